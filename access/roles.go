@@ -14,6 +14,11 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
+// Roles are documents in the system fabric (b.system), the replicated database that holds users and API keys. They are keyed by fabric
+// name, and a name can be reused: a location that is cut off may set a role for "shop" while another drops "shop" and creates it again.
+// That late write must grant nothing in the new fabric. So writes carry a marker with the creation ids of the fabric that they were
+// meant for, and a role with the marker of a dropped fabric is stale: it counts as missing.
+
 // Role is a named role of a fabric. Rules has the form that package policy defines.
 type Role struct {
 	Name  string
@@ -63,6 +68,7 @@ func (b *rolebook) SetRole(ctx context.Context, tenant, fabricName string, r Rol
 	if err != nil {
 		return fmt.Errorf("%w: %w", ErrBadArgument, err)
 	}
+	// During a rolling upgrade, refuse the kinds of rules that a location is known to be too old for.
 	if rules.HasTopics() {
 		if err := b.system.Require(ctx, feature.Topics); err != nil {
 			return err
@@ -78,7 +84,7 @@ func (b *rolebook) SetRole(ctx context.Context, tenant, fabricName string, r Rol
 	if err != nil {
 		return err
 	}
-	// The marker ties the role to the fabric that has the name now; in a later one the role is stale. The upsert removes earlier markers.
+	// The upsert removes earlier markers, so setting a stale role again repairs it.
 	for _, m := range target.newMarker() {
 		doc = doc.With(m.Name, m.Value)
 	}
@@ -108,7 +114,7 @@ func roleOf(doc value.Value) Role {
 	return Role{Name: text(doc, "role"), Rules: rules}
 }
 
-// Role returns one role of a fabric.
+// Role returns one role of a fabric. If fabricName names a geo-partition (region) of a fabric, that fabric's roles apply.
 func (b *rolebook) Role(tenant, fabricName, name string) (Role, error) {
 	fabricName, _ = region.SplitFabric(fabricName)
 	if name == RoleMonitor {

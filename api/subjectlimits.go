@@ -13,7 +13,8 @@ import (
 	"github.com/selvedge-db/selvedge/fabric"
 )
 
-// SubjectLimits sets and enforces rate limits per subject: an end user without a user record, who has an external token or a ticket (a short-lived token).
+// SubjectLimits keeps one end user of an application (a subject, as in a JWT) from using up the rate limits of the whole tenant. End
+// users have no user record. They present an external token or a ticket, a short-lived token that the database issues for one fabric.
 type SubjectLimits struct {
 	limiter *ratelimit.Limiter
 	fabrics Fabrics
@@ -25,7 +26,7 @@ func (l SubjectLimits) Get(ctx context.Context, c *Call) (ratelimit.Limits, erro
 		return ratelimit.Limits{}, err
 	}
 	limits, err := ratelimit.Read(ctx, c.Fabric)
-	c.saw(c.Fabric.Seen()) // advances the session token
+	c.saw(c.Fabric.Seen()) // the session's later reads must be at least this fresh
 	return limits, orNil(err)
 }
 
@@ -39,13 +40,12 @@ func (l SubjectLimits) Put(ctx context.Context, c *Call, limits ratelimit.Limits
 	return orNil(err)
 }
 
-// find returns the caller's limits, which are zero unless it is an end user. They always come from the ticket's fabric, even if the request names another one,
-// because every request counts for the tenant.
+// find returns an end user's limits, else zero. They come from the credential's fabric, even if the request names another.
 func (l SubjectLimits) find(ctx context.Context, c *Call) (key ratelimit.Key, limits ratelimit.Limits, err error) {
 	if c.Identity.Scope == "" { // only tickets, external tokens and device certificates have a scope
 		return key, limits, nil
 	}
-	f, name := l.ticketFabric(c)
+	f, name := l.ticketFabric(c) // a request to any other fabric counts for the tenant too
 	if f == nil {
 		return key, limits, nil
 	}
@@ -70,7 +70,7 @@ func (l SubjectLimits) ticketFabric(c *Call) (_ *fabric.Fabric, name string) {
 	return nil, name
 }
 
-// hasLimits reports whether the caller has limits. Its requests then run on the fabric's machine, which has its ratelimit.Account.
+// hasLimits reports whether the caller has limits. Its requests then bypass read replicas, which lack its usage counters.
 func (l SubjectLimits) hasLimits(ctx context.Context, c *Call) bool {
 	_, limits, err := l.find(ctx, c)
 	return err != nil || limits != ratelimit.Limits{}
@@ -119,7 +119,7 @@ func (r *Request) admitSubject(ctx context.Context) (err error) {
 	if r.Operation.Class == operation.Streams {
 		use |= ratelimit.Stream
 	}
-	r.permit.Release() // releases the permit of an earlier attempt, made before the fabric's copy arrived
+	r.permit.Release() // the request may have been admitted once already, before the fabric was replicated to this location
 	r.permit, err = r.service.SubjectLimits.admit(ctx, r.Call, use)
 	return err
 }

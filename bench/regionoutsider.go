@@ -17,10 +17,13 @@ import (
 	"github.com/selvedge-db/selvedge/node"
 )
 
+// These workloads measure the cost of data residency. A region holds rows that only certain locations, its members, may store. Any other
+// location is an outsider: under the policy "forward" it passes requests for those rows on to a member. The workloads measure the
+// outsider's I/O and processor time, and the latency that forwarding adds.
+
 const outsiderRequests = 21 // requests of each kind; the median is reported
 
-// outsider is a location that does not store the region (the rows that are restricted to some locations).
-// Its requests do not use package client, which would send them straight to a location of the region.
+// outsider sends plain HTTP requests to a location outside the region. Package client would send them straight to a member.
 type outsider struct {
 	url string
 	pid int // if it has its own process
@@ -46,6 +49,7 @@ func (o outsider) request(ctx context.Context, method, path, body string, result
 	return json.Unmarshal(text, result)
 }
 
+// read fetches the first order, whose key has the form REGION:CUSTOMER:ORDER.
 func (o outsider) read(ctx context.Context) error {
 	var doc struct{ Customer string }
 	err := o.request(ctx, http.MethodGet, "/document/"+placedOrders+"/"+primaryRegion+":c0:0", "", &doc)
@@ -175,7 +179,8 @@ func (o outsider) sampleAggregates(ctx context.Context, all samples, members []r
 	return written, nil
 }
 
-// regionForward measures requests at the first location. Each of the others is a region with 1,000 orders.
+// regionForward measures how much longer than one WAN round trip a forwarded request takes. The first location is the outsider. Each of
+// the others is the only member of a region with 1,000 orders.
 func regionForward(ctx context.Context, r *regionRun) error {
 	const rows = 1000
 	wan, err := node.ParseWAN(r.WAN)

@@ -2,8 +2,9 @@ package client
 
 import "encoding/json"
 
-// Home specifies how a strong collection picks the home of a document, the one location that may write it. It is HomeDocument,
-// HomeCollection, or the name of a field that holds the name of a location. The zero value is for collections that are not strong.
+// Home configures strong consistency. Ordinarily every location accepts writes, and concurrent ones are merged. In a strong collection
+// only one location at a time, the document's home, may write it. Home says how that location is chosen: HomeDocument, HomeCollection,
+// or the name of a field that holds the name of a location. The zero value is for collections that are not strong.
 type Home string
 
 // The values of Home that are not field names.
@@ -39,7 +40,7 @@ func (h *Home) UnmarshalJSON(data []byte) error {
 type Invariants struct {
 	// Unique has the fields of each unique key.
 	Unique [][]string `json:"unique,omitempty"`
-	// Check has C8QL predicates over the fields of one document, such as "end > start".
+	// Check has predicates in the query language over the fields of one document, such as "end > start".
 	Check []string `json:"check,omitempty"`
 	// Reference has the fields that hold the key or the id of a document in another collection.
 	Reference map[string]Reference `json:"reference,omitempty"`
@@ -64,14 +65,15 @@ func (r *Reference) UnmarshalJSON(data []byte) error {
 	return json.Unmarshal(data, (*plain)(r))
 }
 
-// Promise is the state of one constraint of a collection.
+// Promise is the state of one constraint of a collection. A new constraint is pending while unchecked writes can still arrive from other
+// locations, or existing documents violate it.
 type Promise struct {
 	Name  string `json:"name"`  // as in check(end > start)
 	State string `json:"state"` // pending, or active when it holds at every location
 	Since int64  `json:"since"` // when it became active, Unix milliseconds
 	// BrokenBy lists the documents that keep it pending.
 	BrokenBy *BrokenBy `json:"brokenBy,omitempty"`
-	// Regions is set if the collection is stored in regions, and the constraint is pending in any of them.
+	// Regions is set if the collection is geo-partitioned, and the constraint is pending in any partition (region).
 	Regions *PromiseRegions `json:"regions,omitempty"`
 }
 

@@ -79,7 +79,7 @@ const (
 	StillReferenced    Code = "still-referenced"
 	InvariantBroken    Code = "invariant-broken"
 	UpgradeNeeded      Code = "upgrade-needed"
-	HomeUnreachable    Code = "home-unreachable" // the home is the one location that decides about a document or value
+	HomeUnreachable    Code = "home-unreachable" // the one location that may write a document or value does not answer
 	OutOfBounds        Code = "out-of-bounds"
 	RightsUnreachable  Code = "rights-unreachable" // rights are a location's escrow share of a bounded counter
 	TenantLimit        Code = "tenant-limit"
@@ -92,7 +92,7 @@ const (
 	IssuerNotFound      Code = "issuer-not-found"
 )
 
-// The codes of queries, cursors, query workers, transactions and jobs.
+// The codes of queries, cursors, saved queries (query workers), transactions and jobs.
 const (
 	QueryFailed           Code = "query-failed"
 	QueryKilled           Code = "query-killed"
@@ -144,7 +144,7 @@ const (
 
 // The codes of increasing fields, whose value may only rise. NotRaised refuses a write that does not raise it. Sealed refuses
 // a write after the field was sealed, that is, closed to further writes. PromisePending means that some location does not know
-// the declaration yet.
+// yet that the field is declared as increasing.
 const (
 	NotRaised      Code = "not-raised"
 	Sealed         Code = "sealed"
@@ -154,7 +154,7 @@ const (
 // DerivedRows is the code of writes to the rows of a materialized query.
 const DerivedRows Code = "derived-rows"
 
-// The codes of pipelines, and of applying an application's definition.
+// The codes of stream processing jobs (pipelines), and of `selvedge apply`, which deploys an application's schema and code.
 const (
 	PipelineNotFound Code = "pipeline-not-found"
 	PipelineInvalid  Code = "pipeline-invalid"
@@ -200,7 +200,8 @@ const (
 	GraphVertexUnused         Code = "graph-vertex-collection-unused"
 )
 
-// Catalogue returns every row, in the order of the documentation. The copy belongs to the caller.
+// Catalogue returns every row, in the order of the documentation. The copy belongs to the caller. In the texts, "planet" means all
+// locations of an installation, and C8QL is the query language, a dialect of ArangoDB's AQL.
 func Catalogue() []Row {
 	out := append(append(dataRows(), queryRows()...), regionRows()...)
 	return append(append(append(append(out, sessionRows()...), graphRows()...), tenantRows()...), fileRows()...)
@@ -358,7 +359,7 @@ func sessionRows() []Row {
 	}
 }
 
-// tenantRows are the errors of limits, plans, token issuers and machines.
+// tenantRows are the errors of limits, plans (named sets of tenant limits), token issuers and machines.
 func tenantRows() []Row {
 	return []Row{
 		{TenantLimit, 429, 30046, "the tenant is at a limit", "The message names the limit and what was used. Try again after the time in `Retry-After`, use less (for `stored-bytes` remove documents), or ask the operator of the planet for a higher limit.", 10},

@@ -7,8 +7,11 @@ import (
 	"github.com/selvedge-db/selvedge/fabric/changelog"
 )
 
-// foreignCursor is the progress that a feed reader made at another location before it moved here. That location applied
-// transactions in another order and reported expiries at other times. So a transaction that the reader has seen is skipped only
+// A client can read a change feed at location A and resume it at B, with a token that holds the version vector of what it has seen. B
+// may have applied the same transactions in another order, and expired documents (TTL) at other times: foreignCursor handles that. B may
+// also lack some of the transactions: aheadOfLocation handles that.
+
+// foreignCursor is the progress that a reader made at another location. A transaction that the reader has seen there is skipped only
 // while no other change of its documents was delivered here; otherwise the reader would keep an intermediate state.
 type foreignCursor struct {
 	seen          clock.Vector
@@ -52,7 +55,7 @@ func (e *foreignCursor) recordDelivery(t *changelog.Transaction) bool {
 		switch ch := &t.Changes[i]; ch.Type {
 		case changelog.Drop:
 			return false
-		case changelog.Points:
+		case changelog.Points: // points of a time series change no document
 		default:
 			e.delivered[deliveredKey(ch.Name, ch.Key)], e.delivered[deliveredKey(ch.Name, "")] = struct{}{}, struct{}{}
 		}
@@ -60,11 +63,11 @@ func (e *foreignCursor) recordDelivery(t *changelog.Transaction) bool {
 	return len(e.delivered) <= maxDelivered
 }
 
-// aheadOfLocation describes a reader that may have seen entries which this location lacks. They are lost if their writer is evicted
-// before it has sent them.
+// aheadOfLocation describes a reader that may have seen transactions which this location lacks. They are lost if the location that wrote
+// them is evicted (removed from the fabric by force) before it has sent them.
 type aheadOfLocation struct {
 	seen    clock.Vector
-	changed *signal // fires when the vector, the members or the watermark of the location change
+	changed *signal // fires when this location's replication progress or the fabric's membership changes
 }
 
 // checkAhead fails if entries that the reader has seen elsewhere are lost. While that is undecided, it returns a channel that is

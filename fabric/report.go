@@ -7,24 +7,26 @@ import (
 	"github.com/selvedge-db/selvedge/clock"
 )
 
-// Report is the in-memory status of a running fabric. In a location with several machines, one runs the fabric and others
-// follow it as read-only replicas. They receive its writes through the store, but not what it keeps only in memory, such as
-// replication progress and metrics. The report is sent to them as JSON, and Mirror applies it.
+// Report lets read replicas give the same status as their primary. In a location with several machines, one runs the fabric and others
+// follow it read-only. They receive its writes through the store, but not what it keeps only in memory, such as metrics and how far it
+// has applied the logs of other locations. The report is sent to them as JSON, and Mirror applies it.
 type Report struct {
-	// Self, this location's replica id, and Line identify the copy of the fabric. Vector lists the entries that a replica must have
+	// Self, this location's id, and Line identify its copy of the fabric. Vector lists the log entries that a read replica must have
 	// before Stable and Watermark hold for it.
 	Self      clock.Origin
-	Line      uint32 // changes when a snapshot from another location replaces the copy
+	Line      uint32 // a generation number; changes when a snapshot from another location replaces the copy
 	Vector    clock.Vector
-	Stable    clock.Vector // the entries that every member has
-	Watermark clock.Time   // the entries of all members are applied up to this time
+	Stable    clock.Vector // the entries that every location of the fabric has
+	Watermark clock.Time   // the entries of all those locations are applied up to this time
 
 	Counters        Counters
 	Arrivals        []Arrival        // counts of the log entries from each location
 	Filled          map[uint32]int64 // documents that each index build has processed, by index number
 	AwaitsWatermark bool             // expired messages cannot be deleted until Watermark advances, so the fabric is not idle
 	Refusal         string           // why writes are refused; empty if they are not
-	Unmarked        string           // the error of Fabric.Unmarked as text: why commits cannot record their dependency on the system fabric
+	// Other locations should apply a commit only after the changes that it saw in the system fabric, which holds users and roles. A log
+	// entry there, a mark, records this dependency. Unmarked says why marks cannot be written; it is empty if they can.
+	Unmarked string
 }
 
 // mirroredGate is the name under which a replica records why the running fabric refuses writes.
@@ -32,6 +34,7 @@ const mirroredGate = "mirrored"
 
 // ReportOf returns the report of a fabric.
 func ReportOf(f *Fabric) (r Report) {
+	// Read between two group commits, so that the values are consistent.
 	f.pipeline.betweenGroups(func(c *Core) {
 		r = Report{Self: c.pub.self, Line: c.line, Vector: c.pub.vector, Stable: c.pub.stable, Watermark: c.watermark,
 			Counters: c.counters, Filled: map[uint32]int64{}, AwaitsWatermark: c.streams.awaitsWatermark.Load()}
@@ -66,8 +69,7 @@ func Mirror(followed *Fabric, r Report) {
 		p.follower.adoptReport(c)
 	})
 	p.arrivals.replace(r.Arrivals, r.Self)
-	// Commits record their dependency on the system fabric (_system) with a log entry there, called a mark. Copy how often that failed,
-	// and why.
+	// Copy how many commits went without a mark, and why.
 	followed.marks.missed.Store(r.Counters.Unmarked)
 	if r.Unmarked != "" && followed.cfg.System != nil {
 		reason := errors.New(r.Unmarked)
@@ -81,11 +83,11 @@ func Mirror(followed *Fabric, r Report) {
 	} else {
 		p.gate.open(mirroredGate)
 	}
-	p.changed.fire() // a session may wait for the watermark
+	p.changed.fire() // a client's read may be waiting for Watermark
 }
 
 // adoptReport copies Stable and Watermark from the pending report once the entries of its Vector are here. If it did so earlier,
-// a session would be told that an entry which is still on its way cannot arrive.
+// a client that waits to read its own write would be told that the write cannot arrive, while it is still on its way.
 func (fl *follower) adoptReport(c *Core) {
 	r := fl.pendingReport
 	if r == nil || fl.ended != nil || r.Self != c.pub.self || r.Line != c.line || !c.pub.seen.Dominates(r.Vector) {

@@ -11,12 +11,17 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// EachUnsent exports the transactions of this location's own log that are later than after, so that writes which no other
-// location has received are not lost. Recommit can commit them again from the records alone, even when the location has lost
-// its membership and its copy of the fabric. The caller has stopped and flushed all writes. The Local field of each record
-// holds the values that the transaction overwrote, as far as the retained history has them, and its reads of single-writer
-// documents (recommitreads.go). Its causal dependencies include this location's log only up to after: if the location was
-// started from an old copy of its disk, the later entries that other locations have may belong to a fork.
+// A location that is cut off keeps accepting writes. If the others remove it from the fabric meanwhile, they no longer accept its log,
+// and it must join again with a fresh copy of the data. This file saves its unreplicated transactions first, so that Recommit can replay
+// them on that copy, as in a rebase. To detect conflicts, Recommit needs the values that each transaction overwrote. They are found by
+// walking the history backwards.
+
+// EachUnsent visits the transactions of this location's own log that are later than after, as records that Recommit can use without the
+// old copy of the fabric. The caller has stopped and flushed all writes.
+//
+// The Local field of each record holds the values that the transaction overwrote, as far as the retained history has them, and its reads
+// of single-writer documents (recommitreads.go). Its causal dependencies include this location's log only up to after: if the location
+// was started from an old copy of its disk, the later entries that other locations have may belong to a fork.
 func (f *Fabric) EachUnsent(after clock.Time, visit func(stamp clock.Stamp, record []byte) error) error {
 	v := f.View()
 	defer func() { _ = v.Close() }()

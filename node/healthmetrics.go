@@ -13,12 +13,14 @@ import (
 
 // healthSources holds the inputs of a location's health metrics. Every tenant sees these metrics, so they name no fabric.
 type healthSources struct {
-	health   api.Health
-	system   *hosted // the system fabric; nil while the location rejoins
+	health api.Health
+	// system is the fabric that all locations replicate, so its members are this location's peers. It is nil while this location, having
+	// been removed from the cluster, joins again.
+	system   *hosted
 	cfg      *Config
 	fs       disk.FS
-	guard    *guard // monitors the clock and the disk
-	registry registry
+	guard    *guard   // monitors the clock and the disk
+	registry registry // the location's own records, which belong to no fabric
 }
 
 var (
@@ -69,7 +71,8 @@ func oneIf(condition bool) float64 {
 	return 0
 }
 
-// memberNames lists the members whose logs are still being replicated. A location that has rejoined can be in the table twice, and is listed once.
+// memberNames lists the locations whose logs are still being replicated, each once. One that was removed and has joined again can be in
+// the table under both its old and its new id.
 func memberNames(members member.Table) (names []string) {
 	for _, m := range members.Counted() {
 		names = append(names, m.Name)

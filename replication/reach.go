@@ -7,18 +7,21 @@ import (
 	"github.com/selvedge-db/selvedge/fabric"
 )
 
-// This file is the failure detector. It finds the members that this location reaches neither directly nor through a peer that
-// relays for them. Its verdict only ends waits early, so no guarantee depends on it.
+// This file is the failure detector. If the link between locations A and C breaks, B can still relay their log entries. So A counts
+// C as unreachable only if no peer can relay for it. The verdict only ends waits early, so no guarantee depends on it.
 //
-// In a full mesh, each location's heartbeats list the members that it has not heard directly for deafAfter (it is deaf to them), which shows
-// whether it could relay for them. In a larger (sparse) fabric, a member is reachable while its progress reports keep arriving. An
-// origin is the local state about one member, and its field said records when that member's progress reports last arrived.
+// The locations (members) of a small fabric form a full mesh. Each one's heartbeats list the members that it has not heard directly
+// for deafAfter: it is "deaf" to them, and so no direct relay. In a large (sparse) fabric, most members have no direct link. There a
+// member is reachable while its periodic reports of replication progress ("claims") keep arriving.
+//
+// Below, m is this location's replication state machine, p a direct link, and o what m knows of one member. o.said records when that
+// member's reports last arrived.
 
 // Timeouts in milliseconds.
 const (
 	connectTimeout = 3000                  // after the start, for the first connection to a member
-	relayTimeout   = passAgain + deafAfter // between two relayed claims (progress summaries) of a member; a relay resends one after passAgain
-	claimTimeout   = 2 * claimIdleInterval // between two claims of a member, in a fabric without a full mesh
+	relayTimeout   = passAgain + deafAfter // between two relayed reports of a member; a relay resends one after passAgain
+	claimTimeout   = 2 * claimIdleInterval // between two reports of a member, in a sparse fabric
 )
 
 // unheardMembers holds the members that a peer does not hear directly, as its heartbeats list them in the field Deaf.
@@ -72,7 +75,7 @@ func disconnected(m *Machine, o *origin) bool {
 	return m.session(o.id) == nil && slices.ContainsFunc(m.peers, func(p *peer) bool { return p.origin == o.id && !p.up })
 }
 
-// outageOf lists the members without a connection that cannot answer a request for fresh data (Silent), and those among them
+// outageOf lists the members without a connection that cannot confirm that this location has their latest writes (Silent), and those among them
 // whose entries cannot arrive through a relay either (Unreachable).
 func outageOf(m *Machine) (out fabric.Outage) {
 	members := m.progress.Members.Counted()
@@ -89,7 +92,7 @@ func outageOf(m *Machine) (out fabric.Outage) {
 		if unreachable {
 			out.Unreachable = append(out.Unreachable, o.id)
 		}
-		if unreachable || !sparse(m) { // a full mesh relays entries, but not the answers that prove freshness
+		if unreachable || !sparse(m) { // a full mesh relays entries, but not those confirmations
 			out.Silent = append(out.Silent, o.id)
 		}
 	}
@@ -101,7 +104,8 @@ func mayRelay(p *peer) bool { return p.up && p.refused == 0 && !p.joining }
 // isReachableByRelay reports whether entries may still pass between this location and a member through others.
 func isReachableByRelay(m *Machine, o *origin) bool {
 	if sparse(m) {
-		return m.now.Mono-max(o.said.at, m.routes.treesSince, m.startedAt) < patient(m, claimTimeout) // patient lengthens a timeout if all locations share one process
+		// treesSince is when the fabric became sparse. patient lengthens a timeout if all locations share one process.
+		return m.now.Mono-max(o.said.at, m.routes.treesSince, m.startedAt) < patient(m, claimTimeout)
 	}
 	if at := o.said.relayedAt; at != 0 && m.now.Mono-at < relayTimeout {
 		return true

@@ -21,7 +21,7 @@ type follower struct {
 	pinned  bool // it switches location only when its own stops serving
 	token   string
 	docs    map[string]string // by id: the JSON of each document as clients get it
-	visited map[string]bool   // the incarnations (a location from its join to its removal) that it has read from
+	visited map[string]bool   // the locations read from, by site.book: an id that changes if one is removed and joins again
 	log     []string          // the changes received, if tracing is on
 }
 
@@ -44,7 +44,8 @@ func (f *follower) act() {
 		f.site = pick(&f.rng, list)
 	}
 	if slices.ContainsFunc(f.w.gone, func(incarnation string) bool { return f.visited[incarnation] }) {
-		f.restart() // an abandoned incarnation may have reported writes that no other location has
+		// A location that it read from was removed and has discarded its disk. The copy may hold writes that no other location has.
+		f.restart()
 	}
 	if f.site.serves() {
 		f.read()
@@ -60,7 +61,7 @@ func (f *follower) read() {
 		return
 	}
 	feed, err := f.site.core.ChangesOnly(since, f.follows)
-	f.visited[f.site.book()] = true // book names the location's current incarnation
+	f.visited[f.site.book()] = true
 	ctx, cancel := context.WithCancel(context.Background())
 	cancel() // a feed returns available messages before it checks the context
 	for err == nil {
@@ -85,8 +86,8 @@ func (f *follower) follows(collection string) bool {
 }
 
 func (f *follower) apply(m *fabric.Message) {
-	f.w.count.Told++ // counts feed messages
-	f.w.tamperFeed(m)
+	f.w.count.Told++  // counts feed messages
+	f.w.tamperFeed(m) // injects a bug in runs that test the checker itself
 	for _, ch := range m.Changes {
 		id := ch.Collection + "/" + ch.Key
 		if f.w.cfg.Trace != nil {
@@ -104,7 +105,7 @@ func (f *follower) apply(m *fabric.Message) {
 	f.token = m.Token.String()
 }
 
-// restart recovers from a token that is too old: it takes a new token, and then reads the collections.
+// restart rebuilds the copy, as a client must when its token is too old: it takes a new token, and then reads the collections.
 func (f *follower) restart() {
 	if !f.site.serves() {
 		return

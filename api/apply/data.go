@@ -16,9 +16,13 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// planData plans the data steps of an apply, which changes a fabric to match an application's definition. The pending
-// migrations come first. The seed data, the initial documents in the definition, follows them because it is written for the
-// migrated schema. Both run in batches, and continue in the next request if this one runs out of time.
+// `selvedge apply` changes a fabric from what it has (p.have) to what an application's definition declares (p.want). It plans a list of
+// steps, tries them on an empty in-memory copy (the dry run), and then runs them on the real fabric. This file has the steps that write
+// documents: migrations, and the seed data, which is the definition's initial documents. Neither may use geo-partitioned ("placed")
+// collections, whose rows are stored apart from the rest of the fabric.
+
+// planData plans the pending migrations and then the seed data, which is written for the migrated schema. Both run in batches, and
+// continue in the next request if this one runs out of time.
 func (p *plan) planData(ctx context.Context) error {
 	list, positions := make([]migration.Migration, len(p.want.Migrations)), map[string]int{}
 	for i, m := range p.want.Migrations {
@@ -32,8 +36,9 @@ func (p *plan) planData(ctx context.Context) error {
 	p.hasMigrations = len(pending) > 0
 	for _, m := range pending {
 		s := p.add(definition.Run, object(kindMigration, m.Name), []string{"migrations", strconv.Itoa(positions[m.Name])}, nil)
-		s.warnAboutPlacedNames(m, p.have, p.want)                                                                   // migrations must not use placed collections, whose rows are stored in regions
-		s.setRun(phaseData, "runQuery", func(ctx context.Context, t *target) error { return p.migrate(ctx, t, m) }) // the step is authorised as the operation runQuery
+		s.warnAboutPlacedNames(m, p.have, p.want)
+		// The step is authorised as the API operation runQuery.
+		s.setRun(phaseData, "runQuery", func(ctx context.Context, t *target) error { return p.migrate(ctx, t, m) })
 	}
 	return p.planSeed()
 }
@@ -44,9 +49,10 @@ func (p *plan) addProblems(found []migration.Problem) {
 	}
 }
 
-// migrate runs batches of a migration until it is done or the request's time is used up. A dry run only checks the names in a C8QL query.
+// migrate runs batches of a migration until it is done or the request's time is used up. A dry run skips scripts, and only checks the
+// names in a migration that is a query (C8QL is the query language).
 func (p *plan) migrate(ctx context.Context, t *target, m migration.Migration) error {
-	// A migration has all rights in the fabric, like a function without roles. They may exceed those of the caller.
+	// A migration runs with all rights in the fabric, which may exceed the caller's. So can a stored function, hence the same permission.
 	if !p.target.call.Rights.AllowsOperation("deployFunction") {
 		return api.Fail(api.Forbidden, "a role of the caller denies the operation deployFunction, which migrations need")
 	}

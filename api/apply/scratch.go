@@ -18,10 +18,15 @@ import (
 	"github.com/selvedge-db/selvedge/stream/partition"
 )
 
-// scratchLocation is the throwaway in-memory location on which an apply does its dry run. It has one fabric, which also holds
-// its roles. It runs no triggers and no pipelines.
+// scratchLocation is a throwaway in-memory server for dry runs. Before `selvedge apply` changes a fabric to match an application's
+// definition, it tries the changes here, through the real api.Service, to find errors early. It has one fabric, which also holds its
+// roles. It runs no triggers and no pipelines.
+//
+// A definition may declare regions: geo-partitions whose rows only the listed locations store. So that those lists are accepted,
+// scratchLocation pretends that the other locations exist.
 type scratchLocation struct {
-	api.Planet // the interface to all locations; nil, because an apply calls only the methods below
+	// Planet is how the service reaches the cluster. It is nil, because an apply calls only the methods below.
+	api.Planet
 
 	tenant, name string
 	self         api.Location
@@ -63,7 +68,7 @@ func compileCheck(text string) (*fabric.Predicate, error) {
 	return &fabric.Predicate{Fields: p.Fields(), Holds: p.Holds}, nil
 }
 
-// rootCall returns a call with all rights. No tenant limit applies to it, because Home marks it as the operator's.
+// rootCall returns a call with all rights. No tenant limit applies to it, because Home marks the tenant as the one that runs the installation.
 func (l *scratchLocation) rootCall() *api.Call {
 	return &api.Call{Identity: access.Identity{Tenant: l.tenant, User: access.RootUser, Home: true}, Tenant: l.tenant, FabricName: l.name, Fabric: l.fabric}
 }
@@ -79,7 +84,7 @@ func (l *scratchLocation) close() {
 // Fabric implements api.Planet.
 func (l *scratchLocation) Fabric(_, _ string) (*fabric.Fabric, error) { return l.fabric, nil }
 
-// Await implements api.Planet.
+// Await implements api.Planet. There is no replication to wait for.
 func (l *scratchLocation) Await(context.Context, string, string, replication.Want) error { return nil }
 
 // Local implements api.Planet.
@@ -94,7 +99,7 @@ func (l *scratchLocation) AllLocations() []api.Location {
 	return all
 }
 
-// ListFabrics implements api.Planet, so that new regions count towards the limit of the tenant.
+// ListFabrics implements api.Planet, so that new regions count towards the tenant's limit of fabrics.
 func (l *scratchLocation) ListFabrics(string) []api.FabricInfo {
 	own := api.FabricInfo{Tenant: l.tenant, Name: l.name}
 	regions, _ := l.regions.List(l.tenant, l.name) // the list is in memory
@@ -104,7 +109,8 @@ func (l *scratchLocation) ListFabrics(string) []api.FabricInfo {
 	return append(slices.DeleteFunc(slices.Clone(l.fabrics), func(f api.FabricInfo) bool { return f.Name == l.name }), own)
 }
 
-// MeshState implements api.Planet.
+// MeshState implements api.Planet. This location is the only full member of the fabric, and so the one that decides on membership
+// (Anchor).
 func (l *scratchLocation) MeshState(_, _ string) (api.MeshState, error) {
 	return api.MeshState{Location: l.self.Name, Anchor: l.self.Name, Locations: []api.Location{l.self}, Joining: l.others}, nil
 }

@@ -17,10 +17,13 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// functionHost serves the host calls of a running function: the database methods that its code calls from the sandbox. They all
-// run in the transaction of the function call, unless the function is an action, which opens its own transactions. A function that
-// runs in a region (a geo-partition) can also read the global collections of the parent fabric and, if a trigger has called it, publish
-// to the parent's replicated streams.
+// functionHost serves the host calls of a user's JavaScript function: the database methods, such as db.get, that its code calls from the
+// sandbox. They all run in the transaction of the function call, unless the function is an action, which opens its own transactions.
+//
+// Rows that only certain locations may hold are stored in a region: a separate database that belongs to the main ("parent") fabric. A
+// transaction writes only one of the two. A function that runs in a region can still read the parent's collections. If a trigger has
+// called it, it can also publish to the parent's replicated streams: export stores the message in the region, from where it is delivered
+// after the commit.
 type functionHost struct {
 	invocation
 	ctx      context.Context
@@ -30,11 +33,11 @@ type functionHost struct {
 	requests int           // HTTP requests queued in this transaction
 	conflict error         // set after a write conflict; the transaction then runs again
 	hostTime time.Duration // time spent in the methods that the function called
-	depth    int           // how many triggered calls in a row led to the messages that it publishes (consumer.Depth); 0 for a call by a client
+	depth    int           // hop count of the messages that it publishes, to stop trigger loops; 0 for a call by a client
 	trial    *Trial        // records the writes of a trial (dry run); nil for a real call
 
 	action         *action.Call // answers the host calls of an action; nil in a transaction
-	repeatKey      string       // equal for repeats of a call; empty if they cannot be recognized
+	repeatKey      string       // idempotency key, equal for retries of a call; empty if they cannot be recognized
 	secretSnapshot *function.SecretSnapshot
 	exports        *export.Queue // the transactional outbox; nil until a call in a region publishes to a stream of the parent fabric
 }
@@ -190,7 +193,8 @@ func (h *functionHost) write(o api.Operation) ([]byte, error) {
 		e.Index = -1
 		return nil, e
 	}
-	h.recordSubject(results[0].Key) // in a region, notes the person whose data the call handles
+	// In a region, the key can name the person whom the row belongs to. Later requests, timers and exports go under the first such person.
+	h.recordSubject(results[0].Key)
 	return value.AppendJSON(nil, value.Object(value.Member{Name: "_id", Value: value.String(results[0].Collection + "/" + results[0].Key)},
 		value.Member{Name: "_key", Value: value.String(results[0].Key)})), nil
 }

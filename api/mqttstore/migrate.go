@@ -13,8 +13,11 @@ import (
 	"github.com/selvedge-db/selvedge/stream/subscription"
 )
 
-// legacyFilter is the MQTT state in the Filter field of a stream subscription, as JSON. Earlier versions stored an MQTT session
-// as one such subscription in each stream that it read.
+// A persistent MQTT session must survive an upgrade with its topic filters, read positions and unacknowledged messages. Topics are
+// stored in streams. The legacy format keeps a session as one durable subscription (a fabric.Position) in each stream that it reads.
+// This file merges those into the session's own records, and removes them.
+
+// legacyFilter is the MQTT state that a legacy subscription keeps in its Filter field, as JSON.
 type legacyFilter struct {
 	Filters map[string]byte `json:"filters"` // the QoS by topic filter
 	Shared  map[string]byte `json:"shared"`
@@ -95,7 +98,7 @@ func (s *Store) legacySessions() (map[string]*legacySession, error) {
 }
 
 // addLegacy adds the stored subscription p to the session of the same name: its topic filters, its read position and its
-// unacknowledged messages (Position.Left).
+// unacknowledged messages (record.Position.Left).
 func (s *Store) addLegacy(sessions map[string]*legacySession, v *fabric.View, coll *fabric.Collection, p *fabric.Position) error {
 	var filter legacyFilter
 	record, err := stream.DecodeRecord(p.Data)
@@ -120,7 +123,9 @@ func (s *Store) addLegacy(sessions map[string]*legacySession, v *fabric.View, co
 	}
 	handle := s.newStream(coll)
 	cursor := Cursor{Stream: handle.ID, Position: Position{after: record.Position.Upto, numbering: handle.numbering, seen: record.Done}}
-	if p.Passed == 0 { // a state transfer has renumbered the stream's message batches, so mark the cursor's numbers as outdated
+	// A cursor refers to message batches by local sequence numbers. Installing a snapshot from another location renumbers the batches and
+	// zeroes Passed. A mismatched numbering then makes the reader find its place by the version vector seen instead.
+	if p.Passed == 0 {
 		cursor.numbering, record.Position.Left = handle.numbering+1, nil
 	}
 	old.progress.Cursors = append(old.progress.Cursors, cursor)

@@ -13,14 +13,19 @@ import (
 	"github.com/selvedge-db/selvedge/internal/env"
 )
 
-// State combines the constraint and index status of a placed collection, whose rows are partitioned among regions (child fabrics).
+// A placed collection is geo-partitioned: for example, its European rows are stored in the region "eu" and its American rows in "us".
+// Each region is a separate database at some of the locations, while the collection is declared once, in the main ("parent") fabric.
+// Each region builds a new index and validates a new constraint ("promise") by itself, so this file asks the regions for their status
+// and combines the answers.
+
+// State is the status of a placed collection's constraints and indexes, by name.
 type State struct {
 	Promises map[string]Promise
 	Building map[string]bool // the indexes that some region has not reported as built
 }
 
-// Promise is the status of one constraint across all regions. Each region activates a new constraint by itself, once no unchecked
-// write can still arrive and no document violates it. Active means that all regions have done so, and that there is at least one.
+// Promise is the status of one constraint across all regions. A region activates a new constraint once no unchecked write can still
+// arrive and no document violates it. Active means that all regions have done so, and that there is at least one.
 type Promise struct {
 	Active    bool
 	Since     int64    // when it became active in the last region, Unix milliseconds
@@ -40,11 +45,12 @@ type regionState struct {
 }
 
 type regionPromise struct {
-	Number         uint64 // the number of the declaration that added the constraint
+	Number         uint64 // tells the constraint from one of the same name that was declared at another time
 	Active, Broken bool
 	Since          int64
 }
 
+// handleState answers a stateRequest at a location that stores the region.
 func handleState(ctx context.Context, in regional.Inbound) ([]byte, error) {
 	var request stateRequest
 	if err := json.Unmarshal(in.Body, &request); err != nil {
@@ -92,6 +98,7 @@ func (d *Definitions) Describe(ctx context.Context, parent Parent, collections [
 	for _, r := range d.callRegions(ctx, parent, collections, methodState, request) {
 		states := r.states()
 		for _, coll := range collections {
+			// allRegions stands in for regions that could not be listed, which count as not answering.
 			if r.region == allRegions || coll.Placement.Includes(r.region) {
 				out[coll.Name].add(coll, r.region, states[coll.Key()])
 			}

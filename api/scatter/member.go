@@ -14,22 +14,25 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
+// This file is the receiving side of a scatter-gather query. A region, such as "eu", holds rows that only certain locations, its
+// members, may store. The location that runs a query (Coordinator) sends a subquery, the "regional part", to a member of each region
+// that it needs, and reads the result in pages.
+
 // Method is the RPC method under which a regional.Directory delivers a Request.
 const Method = "query"
 
 // PageRows limits the rows per page, because a decoded row takes more memory than its text.
 const PageRows = 16384
 
-// Request asks a member of a region (a location that stores the region's rows) to run a subquery, the "regional part" of a
-// query, or to continue or close its cursor.
+// Request asks a member to run a subquery, or to continue or close its cursor.
 type Request struct {
-	Caller []byte // from Coordinator.Caller
+	Caller []byte // who runs the query, encoded by Coordinator.Caller
 	Cursor string `json:",omitempty"`
 	Close  bool   `json:",omitempty"`
 
 	Text       string          `json:",omitempty"`
 	Bind       json.RawMessage `json:",omitempty"`
-	Aggregates bool            `json:",omitempty"` // as in distribute.Part
+	Aggregates bool            `json:",omitempty"` // return partial aggregates, which the coordinator merges
 	Worker     string          `json:",omitempty"` // the saved query, if any
 	Options    query.Options   `json:",omitzero"`
 	NowMs      int64           `json:",omitempty"`
@@ -72,7 +75,8 @@ func decodePage(reply []byte) (p Page, items []value.Value, err error) {
 	return p, value.Lazy(array).Items(), nil
 }
 
-// Member enforces a region's data residency policy on one request: whether rows, only aggregates or nothing may leave its locations.
+// Member enforces a region's data residency policy (Region.Outside) on one request. The policy says what may leave the region's
+// locations: rows (Forward), only aggregates grouped by the fields in Region.Public (Aggregates), or nothing.
 type Member struct {
 	*Request
 	Region   region.Region

@@ -10,16 +10,19 @@ import (
 	"github.com/selvedge-db/selvedge/region"
 )
 
-// Restored is a region (a geo-partition of a fabric) that was restored from a backup, has no other members and does not serve
-// yet. The backup can hold the rows of persons (data subjects) who were erased since, so they must be erased again. An erasure
-// first deletes their documents; a later purge wipes the bytes from the files.
+// Restored repeats erasures after a restore. If a person (a data subject, in privacy law) is erased on Tuesday, restoring Monday's
+// backup brings their rows back, so they must be erased again. An erasure first deletes the documents. Later each replica (member)
+// purges their bytes from its logs and files, and confirms that.
+//
+// Fabric is the restored region, a geo-partition that is stored as a database of its own. It has no other replicas and does not serve
+// yet.
 type Restored struct {
 	Fabric *fabric.Fabric
 	WallMs int64
 }
 
-// Erase closes subjects to writes and removes their documents, even if they were moving. hashes are the hashes of their names.
-// It schedules their purges from the files without waiting for the log's retention period.
+// Erase blocks further writes for subjects and removes their documents, even if they were being moved to another region. It takes the
+// hashes of their names, because an erasure keeps no name. It schedules the purges without waiting for the log's retention period.
 func (b Restored) Erase(ctx context.Context, hashes []string) error {
 	if err := errors.Join(reserved.Ensure(ctx, b.Fabric, reserved.Subjects), reserved.Ensure(ctx, b.Fabric, reserved.Confirmations)); err != nil {
 		return err
@@ -68,6 +71,7 @@ func (b Restored) step(hash, name string) (t *fabric.Transaction, more bool, err
 		return nil, false, err
 	}
 	if !r.isErased() {
+		// A record that is closed and has no destination of a move (To) means erased.
 		r.State, r.To, r.Refusal, r.ClosedMs = region.Closed, "", "", b.WallMs
 		if r.Documents, err = countDocuments(s.view, name); err != nil {
 			return nil, false, err

@@ -18,7 +18,9 @@ import (
 	"github.com/selvedge-db/selvedge/client"
 )
 
-// hostingCommands manage static files (the site) and the limits of end users, who are identified by the subject of their token.
+// hostingCommands are for serving a web application straight from a fabric. `selvedge site` manages its static website; "site" in this
+// file never means a location. `selvedge subject-limits` sets the rate limits for each of its end users, who are identified by the
+// subject of their token.
 type hostingCommands struct {
 	app     *app
 	confirm confirmation

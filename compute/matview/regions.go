@@ -12,9 +12,10 @@ import (
 	"github.com/selvedge-db/selvedge/region"
 )
 
-// A placed collection keeps its rows in regions: child fabrics that only some locations of the parent fabric hold. Its
-// placement is the rule that assigns rows to regions. A query over placed collections is maintained in each of their regions.
-// As for any placed collection, the parent has an empty collection with a placement, so reads are routed to the regions.
+// This file handles materialized views over geo-partitioned ("placed") collections. Say that European orders may be stored only in
+// Europe. They live in a region, a separate database at the permitted locations, and the collection's placement is the rule that assigns
+// rows to regions. A view of those orders must stay there too, so each region maintains it over its own rows. The main ("parent") fabric
+// has only the view's definition, and an empty collection whose placement routes reads to the regions.
 
 // PlacementOf returns the placement of a query's rows, which is nil if it reads no placed collection.
 func PlacementOf(f *fabric.Fabric, text string) (*region.Placement, error) {
@@ -73,7 +74,7 @@ func (v *Views) FollowParent(notify func()) {
 		for {
 			select {
 			case <-wake:
-				v.schema.Store(nil) // forgets the schema that Notify saw last
+				v.schema.Store(nil) // the region's own schema may be unchanged, so forget that it was handled
 				notify()
 			case <-v.ctx.Done():
 				return
@@ -107,7 +108,7 @@ func (v *Views) Unbuilt() (names []string) {
 	return names
 }
 
-// runInParent creates the empty collection of a regional query.
+// runInParent creates the empty collection that routes reads of the view to the regions.
 func (v *view) runInParent(ctx context.Context) error {
 	if _, err := v.ensureCollection(ctx); err != nil {
 		return err

@@ -12,6 +12,11 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
+// A pipeline is a stream processing job, written in SQL. It reads input streams, and writes to streams, collections or sinks such as
+// HTTP endpoints. Rows for sinks wait in a stream of their own, the outbox. A pipeline normally keeps its progress in a durable
+// subscription to one input. Deploying a new program under the same name must not lose that progress or the waiting rows, so the stored
+// definition also carries facts about earlier deployments.
+
 // Collection holds the definitions of a fabric's pipelines:
 //
 //	NAME  {"text": PROGRAM, "user": USER, "deployed": MS, "stopped": true, "stream": STREAM, "id": ID, "starts": STARTS, "locations": "NAME,NAME",
@@ -29,8 +34,8 @@ const SubscriptionPrefix = fabric.PipelineSubscriptionPrefix
 // only the layout of the state.
 const namedStates = "named"
 
-// Definition is a stream processing job (pipeline) as it is stored: its program, which is the SQL in Text, and the settings of
-// its deployment. Definitions are comparable, and any difference restarts the pipeline.
+// Definition is a pipeline as it is stored: its program (Text) and the settings of its deployment. Definitions are comparable, and any
+// difference restarts the pipeline.
 type Definition struct {
 	Name, Text, User string
 	DeployedAt       int64  // Unix milliseconds
@@ -43,7 +48,7 @@ type Definition struct {
 	starts      string // the start positions in the inputs without a subscription: fabric.JoinInputPositions in base64
 	created     string // when the name was first deployed, in Unix milliseconds; empty if an older release deployed it
 	earlier     string // a JSON array of the previously deployed programs, newest first
-	outboxSince string // the inherited start of the outbox (the stream of pending sink calls), in Unix milliseconds; empty if it is new or already subscribed
+	outboxSince string // where the outbox's subscription is to start, in Unix milliseconds; empty if the outbox is new or already subscribed
 	formerSinks string // the comma-separated sinks that only earlier programs have, and whose rows may still be in the outbox
 
 	legacyStates      bool   // an older release deployed the pipeline, so its states use flow.Plan.WithLegacyFingerprint
@@ -68,7 +73,8 @@ func (d *Definition) SubscribedStream(plan *flow.Plan) string {
 	case d.stream != "":
 		return d.stream
 	case len(plan.Inputs) == 0:
-		return d.Name + FaultsSuffix // every pipeline has this stream; its subscription holds the state of triggers
+		// A pipeline without inputs still needs a subscription for the state of its triggers. Every pipeline has a dead-letter stream.
+		return d.Name + FaultsSuffix
 	}
 	return plan.Inputs[0].Target
 }
@@ -129,7 +135,7 @@ func List(f *fabric.Fabric) ([]Definition, error) {
 	return list(v)
 }
 
-// ListInherited is like List, but for a region (a child fabric held by some of the locations) it returns the definitions of the parent fabric.
+// ListInherited is like List, but f may also be a geo-partition (region), which uses the definitions of the fabric that it belongs to.
 func ListInherited(f *fabric.Fabric) ([]Definition, error) {
 	f, err := scope.DefiningFabric(f)
 	if err != nil {
@@ -149,7 +155,7 @@ func list(v *fabric.View) (all []Definition, err error) {
 	return all, err
 }
 
-// Find returns the definition with a name, or nil. For a region it reads the parent.
+// Find returns the definition with a name, or nil. It treats a geo-partition as ListInherited does.
 func Find(f *fabric.Fabric, name string) (*Definition, error) {
 	f, err := scope.DefiningFabric(f)
 	if err != nil {
@@ -191,5 +197,5 @@ func splitList(text string) []string {
 	return strings.Split(text, ",")
 }
 
-// closeView releases a view. Closing only frees memory, so its error does not matter.
+// closeView releases a read snapshot. Closing only frees memory, so its error does not matter.
 func closeView(v *fabric.View) { _ = v.Close() }

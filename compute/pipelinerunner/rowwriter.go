@@ -15,8 +15,9 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// rowWriter writes the table rows of one step (a batch of events) in an interactive transaction, which checks constraints such
-// as unique keys at each write.
+// rowWriter writes the output of a stream processing job to collections, which its SQL calls tables. The job commits each batch of
+// events (a step) atomically, but one row that violates a constraint, such as a unique key, must not fail the whole step. So rowWriter
+// uses an interactive transaction, which checks each write as it is made and can refuse that row alone.
 type rowWriter struct {
 	tx *fabric.Tx
 	// constrained lists the tables that the step reads through the transaction, so that it cannot commit a row computed from a
@@ -56,13 +57,15 @@ func (w *rowWriter) attach(step *flow.Step) {
 			return findOutsideTx(table, field, want, visit)
 		}
 		if field == "_key" && want.Kind() == value.KindString && want.Str() != "" {
-			w.tx.Target(table, want.Str()) // only the location that owns a strong document knows whether it exists
+			// Only the location that owns a single-writer document knows whether it exists, so record that the step depends on it.
+			w.tx.Target(table, want.Str())
 		}
 		return txTables.Find(table, field, want, visit)
 	}
 }
 
 func (w *rowWriter) write(row *flow.Row) (refused error) {
+	// Depth is a hop count, which stops jobs that feed each other in a loop.
 	if row.Depth >= consumer.MaxDepth || w.failed != nil {
 		return nil // buildOutput reports the exceeded hop limit, and commit reports the failure
 	}
@@ -73,7 +76,7 @@ func (w *rowWriter) write(row *flow.Row) (refused error) {
 	return err
 }
 
-// commit commits the rows together with the rest of the step.
+// commit commits the rows together with the rest of the step: other writes, messages, input positions and operator state (Cells).
 func (w *rowWriter) commit(ctx context.Context, tables *fabric.Tables, rest *fabric.Transaction) error {
 	if w.failed != nil {
 		return w.failed
@@ -92,8 +95,9 @@ func (w *rowWriter) commit(ctx context.Context, tables *fabric.Tables, rest *fab
 		w.tx.Position(p)
 	}
 	tables.Write(w.tx, rest.Cells...)
-	rest.Turn.Pause()                // give up the CPU slot while waiting
-	err := w.tx.ConfirmRefusals(ctx) // if a bounded counter refused a write, recheck it against the other locations
+	rest.Turn.Pause() // give up the CPU slot while waiting
+	// If a counter's bound refused a write, check whether another location has made room meanwhile.
+	err := w.tx.ConfirmRefusals(ctx)
 	if rest.Turn.Resume(ctx); err != nil {
 		return err
 	}

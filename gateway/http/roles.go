@@ -9,7 +9,7 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// roleMembers describes a role: its name, its rules, warnings, and under "implied" the read access and the denials that follow
+// roleMembers returns the JSON fields of a role: its name, its rules, warnings, and under "implied" the read access and the denials that follow
 // from the rules without being written in them.
 func roleMembers(r *roles.Role) []value.Member {
 	out := append([]value.Member{str("name", r.Name)}, r.Rules.Members()...)
@@ -86,7 +86,8 @@ func (q *request) getAssignedRoles() error {
 		return err
 	}
 	reply := []value.Member{member("result", textArray(assigned.Roles)), member("unlimited", value.Bool(assigned.Unrestricted))}
-	if assigned.Stale { // it has no access here, because it received a change that was meant for a dropped fabric of the same name
+	// The user or key has no access to this fabric, because a change of roles for a dropped fabric of the same name reached it late.
+	if assigned.Stale {
 		reply = append(reply, member("stale", value.Bool(true)))
 	}
 	return q.ok(http.StatusOK, reply...)
@@ -111,7 +112,8 @@ func (q *request) setAssignedRoles() error {
 	return q.getAssignedRoles()
 }
 
-// unrestrict answers DELETE /user/NAME/roles and DELETE /key/ID/roles.
+// unrestrict answers DELETE /user/NAME/roles and DELETE /key/ID/roles. Removing all roles and grants lifts the restrictions: a user may
+// then do everything, and a key whatever its user may.
 func (q *request) unrestrict() error {
 	if err := roles.Of(q.server.service).Unrestrict(q.ctx, &q.call, q.holder()); err != nil {
 		return err

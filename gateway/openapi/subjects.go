@@ -1,12 +1,16 @@
 package openapi
 
+// The schemas of replies, in a notation like TypeScript's: "?" marks an optional field, and "...Ok" includes the fields of the schema Ok.
 const (
 	moveReply    = `{...Ok, result: {id: string, complete: boolean, movedTo?: string, problem?: string}}`
 	receiptReply = `{...Ok, result: {complete: boolean, regions: [{region: string, record: string, state: string, documents: integer, ` +
 		`confirmations?: [{location: string, at: integer}], waiting?: [string], evicted?: [string], problem?: string}]}}`
 )
 
-// subjects are the operations on data subjects in the sense of privacy law: persons, each with their rows in one region.
+// subjects are the operations on a person's data (a data subject, in privacy law). A person's rows are stored in one region, a
+// geo-partition that only certain locations hold. They can be moved to another region, or erased. The receipt of an erasure shows which
+// locations have confirmed wiping the rows from their files. A backup may still hold them, so a restore needs the list of erasures to
+// repeat them.
 var subjects = []Operation{
 	{Method: "POST", Path: "/regions/{region}/moves", ID: "moveSubject", Summary: "Moves a data subject to another region. After 202, repeat the request with the id of the reply.",
 		Body: `{subject: string, to: string, id?: string}`, Replies: `200 ` + moveReply + `; 202 ` + moveReply},

@@ -9,18 +9,22 @@ import (
 	"github.com/selvedge-db/selvedge/store/replicated"
 )
 
-// view is an immutable snapshot of this machine's state. The machines of a location form a Raft group, whose leader, the owner, serves the location.
+// A location can run on several machines, which replicate its store through a Raft log. The leader takes the exclusive right to write
+// (Replica.Claim), and is then the owner: it runs the location's databases. The others route clients to it, and may answer reads as
+// followers. This file tracks this machine's role, and whether it is fit to be the owner.
+
+// view is an immutable snapshot of this machine's state.
 type view struct {
 	self     replicated.Member
 	group    uint64              // the ID of the Raft group; 0 until the machine has founded or joined one
 	stores   *stores             // nil while they are closed
 	replica  *replicated.Replica // nil unless the machine takes part in the log
 	activity string              // why the machine has no replica, as a status text
-	copying  bool
+	copying  bool                // it is waiting for a copy of the data, or receiving one
 
-	owning   bool // from before Replica.Claim until after the handover
+	owning   bool // from before Replica.Claim until it has given up ownership
 	owner    *replicated.Owner
-	location Location   // nil unless it serves here
+	location Location   // the running database server; nil unless this machine serves as the owner
 	mesh     *connQueue // the location's listener for other locations
 
 	follower        Follower // nil unless the machine answers reads for another owner
@@ -28,11 +32,11 @@ type view struct {
 
 	started  bool // Start has returned
 	badClock bool // the local clock disagreed with the last trusted clock of an owner
-	drained  bool
+	drained  bool // an operator has asked that it not be the owner
 	stopping bool
 	refusing bool // the machine is stopping, and refuses requests instead of waiting for an owner
 	lowDisk  bool
-	damaged  bool // DamagedFolder exists
+	damaged  bool // corrupt files were set aside in DamagedFolder, and are still there
 	removed  bool // the leader does not list this machine
 
 	outdated chan struct{} // closed when there is a later view

@@ -10,8 +10,12 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// normalizer rewrites a query so that each scan of a placed (geo-partitioned) collection is a FOR, each FILTER has one
-// conjunct, and each INTO has an expression.
+// A geo-partitioned ("placed") collection is spread over regions, which are like shards at different locations. A query over it is split
+// into subqueries that the regions run and a final part that merges their rows. This file first reduces the forms that the splitter must
+// know. The language is like ArangoDB's AQL: FOR scans, FILTER selects, and COLLECT groups, with INTO keeping each group's rows.
+
+// normalizer rewrites a query so that each scan of a placed collection is a FOR, each FILTER has one conjunct, and each INTO has an
+// expression.
 type normalizer struct {
 	*analysis
 	loops map[ast.Expr]bool // the expressions that FOR ... IN iterates over
@@ -83,7 +87,8 @@ func (n normalizer) count(ops ...ast.Operation) ast.Expr {
 // distanceField carries the distance that orders the results of NEAR and WITHIN, if the query does not ask for it.
 const distanceField = "$regionalDistance"
 
-// expandSearch writes out the order and the limit of a geo or fulltext function, so that they also apply across regions.
+// expandSearch writes out the order and the limit of a geo or fulltext function, so that they also apply across regions. For example,
+// each region returns its own 10 nearest rows for NEAR, and the added SORT and LIMIT keep the 10 nearest of them all.
 func (n normalizer) expandSearch(c *ast.Call) ast.Expr {
 	const limitAt, distanceAt, nearLimit = 3, 4, 100
 	argument := func(i int) (value.Value, bool) {

@@ -12,8 +12,10 @@ import (
 	"github.com/selvedge-db/selvedge/stream/subscription"
 )
 
-// runner runs a subscription that has consumers. Its goroutine reads the stream and stores the subscription's position, which
-// says what has been acknowledged. All else happens on the goroutines of its callers, under mu.
+// runner delivers a stream's messages to the consumers of one durable subscription, at least once. In each round, its goroutine reads
+// messages into a bounded in-memory window, hands them out, and, when due, stores the position, which says what has been acknowledged.
+// Delayed messages and those that await a retry can be parked: moved from the window to storage until they are due. All else happens on
+// the goroutines of its callers, under mu.
 type runner struct {
 	parent *Subscriptions
 	name   string
@@ -29,11 +31,11 @@ type runner struct {
 
 	mu             sync.Mutex
 	machine        *subscription.Machine // decides which consumer gets which message, and numbers the changes of the position
-	lot            *parking.Lot          // the parked messages: delayed or failed ones, stored until they are due
+	lot            *parking.Lot          // the parked messages
 	consumers      map[uint64]*Consumer
 	endErr         error // why no consumer can join any more; nil while the subscription runs
 	repositioned   bool  // the subscription ends in the next round, so that it can be changed
-	moved          bool  // the subscription ends in the next round, because Config.Moved returned true
+	moved          bool  // the subscription ends in the next round, because it has another owner; see hasMoved
 	waiters        []flushWaiter
 	deadLetters    []Message     // messages that the position counts as done but that are not yet in the dead-letter stream
 	leftAt         time.Duration // when a consumer last left
@@ -66,8 +68,8 @@ func (s *runner) wake() {
 	}
 }
 
-// hasMoved reports whether this location has lost the partition (Config.Moved), and if so makes the goroutine end the
-// subscription. The caller holds mu.
+// hasMoved reports whether this runner has lost the right to store positions, and if so makes the goroutine end the subscription. That
+// happens when locations share a subscription, and another one takes over this runner's partition of it. The caller holds mu.
 func (s *runner) hasMoved() bool {
 	if !s.moved && s.config.Moved != nil && s.config.Moved() {
 		s.moved = true
@@ -268,7 +270,8 @@ func (s *runner) releaseWaiters(change uint64) {
 	s.waiters = remaining
 }
 
-// endLeases removes the consumers whose lease is over, and returns the time until the next lease ends.
+// endLeases removes the consumers whose lease is over, and returns the time until the next lease ends. A leased consumer need not leave
+// by itself: it is also removed as soon as it holds no messages.
 func (s *runner) endLeases(now time.Duration) time.Duration {
 	wait := time.Hour
 	for _, c := range s.consumers {

@@ -1,4 +1,5 @@
-// Package partition runs global subscriptions, which all locations of a fabric share.
+// Package partition runs global subscriptions, which all locations of a fabric share. Each location has a replica of a stream, but a
+// message, such as an order to ship, should be handled at only one of them, as in a Kafka consumer group.
 //
 // A global subscription is divided into partitions, and one location at a time owns each. A location claims a partition by
 // writing a new term (a random ID for its period of ownership) into the partition's document. That write makes the
@@ -6,22 +7,23 @@
 // committed only under the current term and at the current home. The next owner continues from the last checkpoint.
 //
 // An origin (clock.Origin) identifies a location; the origin of a message is the location that published it. A key group is the keys that hash
-// to one partition. A subscription is "moved" when Subscription.Seek gives it another start.
+// to one partition.
 //
 // Scheduler decides when to claim and Claims admits one claim at a time. Both are state machines without goroutines, clock or disk, which the
-// simulator drives. Coordinator is their runner for one fabric, and Set is its view of one subscription.
+// simulator drives. In a server, a Coordinator drives them for one fabric, with a Set for each subscription.
 //
 // # Guarantees
 //
 //   - A location has at most one claim of a partition in flight, and none of a partition that it owns. Either would fence its own consumers.
 //   - Consumers do not start on a partition while its claim is in flight.
-//   - A Tracker that begins at a checkpoint wants exactly the messages that the checkpoint does not cover. This holds at every location because
+//   - A new owner's Tracker selects exactly the messages that the last checkpoint does not cover. This holds at every location because
 //     the messages of one origin arrive in the same order everywhere.
 //
 // # Errors
 //
 // delivery.ErrStalePosition means that another location or a later term owns the partition, and delivery.ErrRepositioned that the subscription was
-// removed or moved. Errors of the fabric are passed on. Messages that the stream has deleted count as handled.
+// removed, or given another start by Subscription.Seek. Errors of the fabric are passed on.
+// Messages that the stream has deleted count as handled.
 package partition
 
 import (
@@ -32,11 +34,11 @@ import (
 	"github.com/selvedge-db/selvedge/stream/subscription"
 )
 
-// Checkpoint says which messages of each origin (incarnation of a location) are handled. Unlike a subscription.Position,
+// Checkpoint says which messages of each origin are handled. Unlike a subscription.Position,
 // it means the same at every location.
 type Checkpoint = fabric.Checkpoint
 
-// KeyGroups is the number of partitions of a key-shared subscription.
+// KeyGroups is the number of partitions of a key-shared subscription, which gives messages with the same key to the same consumer.
 const KeyGroups = 16
 
 // Count returns the number of partitions of a subscription, or 0 for one partition per origin.

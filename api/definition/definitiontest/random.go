@@ -1,4 +1,6 @@
-// Package definitiontest generates random definitions for property tests.
+// Package definitiontest generates random definitions for property tests. A definition declares an application's collections, streams,
+// roles, functions and so on, and applying it changes a fabric to match. Tests can apply several in a row to cover creating, altering
+// and removing each kind of object.
 package definitiontest
 
 import (
@@ -15,7 +17,7 @@ import (
 type Source interface{ IntN(n int) int }
 
 // Random returns a definition that can be applied to an empty fabric. Its names come from small sets, so two definitions overlap,
-// and sometimes differ in what cannot be altered. It has no issuers: see AddIssuers.
+// and sometimes differ in what cannot be altered. It has no token issuers: see AddIssuers.
 func Random(rng Source) *definition.Definition {
 	g := generator{rng: rng}
 	g.collections()
@@ -29,7 +31,8 @@ func Random(rng Source) *definition.Definition {
 	return &g.d
 }
 
-// AddIssuers adds random issuers. Storing one fetches its keys, so their URLs start with that of a provider that the test runs.
+// AddIssuers adds random token issuers, the identity providers whose JWTs a fabric trusts. Storing one fetches its keys, so provider
+// must be the URL of a server that the test runs.
 func AddIssuers(rng Source, d *definition.Definition, provider string) {
 	g := generator{rng: rng}
 	for _, name := range g.subset("staff", "customers") {
@@ -170,6 +173,7 @@ func (g *generator) roles() {
 				put(&r.Fields, collection, g.pickJSON(`{"hide":["email"]}`))
 			}
 		}
+		// Roles refer to saved queries as workers.
 		for _, worker := range g.subset(slices.Sorted(maps.Keys(g.d.Queries))...) {
 			put(&r.Workers, worker, g.pickJSON(`["run"]`))
 		}
@@ -206,5 +210,6 @@ func (g *generator) data() {
 	for _, path := range g.subset("index.html", "img/logo.png") {
 		put(&g.d.Files, path, []byte(pick(g, "", "hello", "\x00\xff")))
 	}
+	// How many feeds, cursors and the like each end user may keep open.
 	g.d.SubjectLimits.Streams = pick(g, 0, 4, 8)
 }

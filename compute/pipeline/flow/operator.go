@@ -11,12 +11,16 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// operator is a stateful part of a query. Its state is its watermark and its cells, the entries of the state table under its
-// prefix; its other fields are buffers. Queries form no cycles, so an operator never receives a row that it has emitted.
+// A streaming SQL query passes its rows through up to three stateful operators: a pattern match or stream join, a window, and an output
+// rate limit. Events are processed in steps, each one transaction. Operators keep their state in a shared key-value table, whose entries
+// are called cells. Inside PARTITION WITH, a query has separate state for each value of a key, such as each device.
+
+// operator is a stateful part of a query. Its state is its event-time watermark and the cells under its prefix; its other fields are
+// buffers. Queries form no cycles, so an operator never receives a row that it has emitted.
 type operator interface {
 	// processRow handles one input row, which is valid during the call. port is the index of the pattern element or join side that receives it.
 	processRow(port int, row []value.Value, m eventMeta)
-	// advance fires the timers that are due at the operator's watermark. It returns false if the step (one transaction) reaches its size limits first.
+	// advance fires the timers that are due at the operator's watermark. It returns false if the step reaches its size limits first.
 	advance() (done bool)
 	// deadline returns a lower bound of the watermark at which advance emits a row, or never.
 	deadline() int64
@@ -26,7 +30,7 @@ type operator interface {
 // never is a time that no watermark reaches.
 const never = math.MaxInt64
 
-// The slots tell the operators of a query apart in keys and in the header.
+// The slots tell the operators of a query apart in the keys of cells and in the header of the stored state.
 const (
 	reorderSlot = 'o'
 	sourceSlot  = 's'

@@ -18,6 +18,10 @@ import (
 	"github.com/selvedge-db/selvedge/store/kv"
 )
 
+// Pebble takes an unreadable end of its newest write-ahead log ("log" below) or of its manifest for a write that a crash interrupted,
+// and silently drops it. If the cause is disk corruption, that loses acknowledged writes. This file reads both before Pebble does, and
+// tries to tell an interrupted write (Tail) from corruption (Damage).
+
 // CleanFile exists in a store after a clean stop, and in checkpoints. It records the lengths of the newest log and the manifest, so that an
 // invalid record in them is known to be damage and not a write that a crash interrupted.
 const CleanFile = "SELVEDGE-CLEAN"
@@ -91,7 +95,7 @@ type tailCheck struct {
 func logNumber(name string) (uint32, bool) {
 	digits, isLog := strings.CutSuffix(name, ".log")
 	number, err := strconv.ParseUint(digits, 10, 64)
-	return uint32(number), isLog && err == nil // a chunk has the low 32 bits
+	return uint32(number), isLog && err == nil // Pebble's record headers hold only the low 32 bits
 }
 
 func isNewerLog(a, b string) bool { return len(a) > len(b) || len(a) == len(b) && a > b }
@@ -140,7 +144,7 @@ func (f storeFolder) findTails() (*tailCheck, error) {
 	return c, nil
 }
 
-// checkTails reads the newest log and the manifest before Pebble does, because Pebble silently drops their invalid ends.
+// checkTails checks the logs and the manifest. It must run before Pebble opens the store.
 func (f storeFolder) checkTails() (*tailCheck, error) {
 	c, err := f.findTails()
 	if err != nil {
