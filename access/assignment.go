@@ -8,15 +8,14 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// Assignment holds the roles and attributes that a user or API key gets in the commit that
-// creates it, so that no location ever sees it with more rights.
+// Assignment holds the roles and attributes of a new user or API key. They are written in the commit that creates it: with a second
+// commit, a location could see it before it has a list of roles, and so with all rights.
 type Assignment struct {
 	Roles      map[string][]string // by fabric; nil grants all rights, empty grants none
-	Attributes value.Value         // an object, or null
+	Attributes value.Value         // values that access rules can test, such as a team: an object, or null
 }
 
-// documentMembers validates an assignment and returns it as members of the document of
-// the user or key.
+// documentMembers validates an assignment and returns it as JSON fields for the stored record of h, the new user or key.
 func (as Assignment) documentMembers(ctx context.Context, a *Access, h Holder) ([]value.Member, error) {
 	var out []value.Member
 	if !as.Attributes.IsNull() {
@@ -43,7 +42,8 @@ func (as Assignment) documentMembers(ctx context.Context, a *Access, h Holder) (
 		if err != nil {
 			return nil, err
 		}
-		out = append(out, target.newMarker()...) // keeps the roles from applying to a later fabric of the same name
+		// A fabric can be dropped and created again. The marker keeps the roles from applying to a later fabric of the same name.
+		out = append(out, target.newMarker()...)
 		roles[fabricName] = []string{}
 		for _, name := range names {
 			if _, err := a.Role(h.Tenant, fabricName, name); err != nil {

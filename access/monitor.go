@@ -11,11 +11,11 @@ import (
 // CheckRole refuses a colon, so no role that a user has defined has this name.
 const RoleMonitor = "system:monitor"
 
-// monitorFabric is the fabric in which RoleMonitor is given and shown. The role covers all fabrics.
+// monitorFabric is the fabric under which RoleMonitor is listed, since roles are assigned per fabric. The role covers all fabrics.
 const monitorFabric = "_system"
 
-// monitorHashMember replaces the member "hash" in the document of a monitoring key. A version that
-// cannot enforce the role therefore finds no hash, and refuses the key and its tokens.
+// monitorHashMember is the JSON field in which a monitoring key stores the hash of its secret; other keys use "hash". During a rolling
+// upgrade, a server too old to enforce the role therefore finds no hash, and refuses the key and its tokens.
 const monitorHashMember = "monitorHash"
 
 var errMonitorRole = fmt.Errorf("%w: %s can only be the single role of a new API key, in the fabric %s", ErrBadArgument, RoleMonitor, monitorFabric)
@@ -32,7 +32,7 @@ func monitorDocument(doc value.Value) value.Value {
 	return doc.With(monitorHashMember, value.String(text(doc, "hash"))).Without("hash")
 }
 
-// refuseMonitor returns an error for a monitoring key, whose rights cannot be changed.
+// refuseMonitor returns an error if h, a user or API key, is a monitoring key, whose rights cannot be changed.
 func (b *rolebook) refuseMonitor(h Holder) error {
 	if !h.Key {
 		return nil
@@ -44,7 +44,8 @@ func (b *rolebook) refuseMonitor(h Holder) error {
 	return err
 }
 
-// TenantRoot returns the identity of the user root of the same tenant. It preserves Home, which marks the operator's tenant.
+// TenantRoot returns the identity of root, the superuser of i's tenant. It preserves Home, which says whether that tenant operates the
+// installation.
 func (i Identity) TenantRoot() Identity {
 	return Identity{Tenant: i.Tenant, User: RootUser, Home: i.Home}
 }

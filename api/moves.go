@@ -9,11 +9,11 @@ import (
 	"github.com/selvedge-db/selvedge/stream"
 )
 
-// fabricLeases tracks the cursors, transactions and pulled messages that clients would lose if a fabric moved to another machine.
+// fabricLeases tracks what clients lose if a fabric moves between the machines of a location: cursors, transactions, unacknowledged messages.
 type fabricLeases struct {
 	service *Service
 	mu      sync.Mutex
-	pulls   map[routing.Fabric][]stream.Holder // includes ended pulls until addPull prunes them
+	pulls   map[routing.Fabric][]stream.Holder // consumers that have fetched messages; addPull prunes those whose lease has ended
 }
 
 func leasesIn(f routing.Fabric) func(lease.Owner) bool {
@@ -22,7 +22,7 @@ func leasesIn(f routing.Fabric) func(lease.Owner) bool {
 
 func pullEnded(h stream.Holder) bool { return h.Consumer() == nil }
 
-// addPull records the lease of pulled messages. The receiver is nil in a location of one machine.
+// addPull records which consumers hold the messages. l is nil in a location of one machine, where fabrics cannot move.
 func (l *fabricLeases) addPull(f routing.Fabric, messages []stream.LeasedMessage) {
 	if l == nil || len(messages) == 0 {
 		return

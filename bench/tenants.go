@@ -14,6 +14,9 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
+// This is the noisy-neighbour benchmark. It measures a quiet tenant's latency alone, and then beside a busy tenant, first without fair
+// CPU scheduling (not_shared) and then with it (shared).
+
 // tenantClient is a tenant of a location, with a fabric and documents of its own.
 type tenantClient struct {
 	service  *api.Service
@@ -42,8 +45,8 @@ func newTenantClient(l *location, name string, documents int) (*tenantClient, er
 	return t, err
 }
 
-// call runs handler through the request path of the gateways, which authenticates and meters it. The scope OfNothing skips
-// the permission check of that path.
+// call runs handler as the server runs a network request, with authentication and, if t.metered, metering. OfNothing means that the
+// operation names no resource on which to check a permission.
 func (t *tenantClient) call(class operation.Class, handler func(context.Context, *api.Call) error) error {
 	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 	defer cancel()

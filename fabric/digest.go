@@ -16,11 +16,12 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// Digest computes a checksum by which locations compare their copies of the fabric at the given time. Zero selects
-// Fabric.Watermark, the time up to which the writes of all locations are applied here. It reads everything and ends early when
-// ctx does.
+// Digest computes a checksum with which to detect that replicas have diverged. Two digests are comparable if they cover the same
+// writes (Digest.Vector) and use the same time at, which decides what counts as expired. Zero selects Fabric.Watermark, the time up to
+// which the writes of all locations are applied here. Digest reads everything, and ends early when ctx does.
 func (f *Fabric) Digest(ctx context.Context, at clock.Time) (Digest, error) {
 	var v *View
+	// Take a read snapshot (View) between two group commits.
 	f.pipeline.betweenGroups(func(core *Core) {
 		if at == 0 {
 			at = core.watermark
@@ -38,10 +39,11 @@ func (f *Fabric) Digest(ctx context.Context, at clock.Time) (Digest, error) {
 	return d, err
 }
 
-// Digest computes the fingerprint of everything that locations share: the documents of replicated collections as they show at
-// the given time, the schema documents, the stored index entries and replicated state tables. It is a sum of hashes, and does not depend on order,
-// on the local numbers of collections and indexes, or on how much merge metadata is compacted. The view must be taken under the sequencer's lock.
-// A time before the last purge of expired documents is refused, because other locations may still have them.
+// Digest computes the checksum of all replicated data in the snapshot: the documents that have not expired at the given time, the
+// schema, the stored index entries and the replicated state tables (internal key-value state, as of stream processors). It is a sum of
+// hashes, and does not depend on order, on the ids that this location gives to collections and indexes, or on how much CRDT metadata
+// is compacted. The view must be taken under the lock that orders commits. A time before the last purge of expired documents is
+// refused, because other locations may still have them.
 //
 // It reads the store each time. An incremental sum would be faster, but would describe what should have been stored, and the
 // digest exists to detect when the store differs.
@@ -62,7 +64,7 @@ func (v *View) digest(ctx context.Context, at clock.Time) (Digest, error) {
 	}
 	replicated, _ := v.state.schema.Collection(schema.Replicated) // the collection of schema documents
 	for _, c := range append([]*schema.Collection{replicated}, v.state.schema.All()...) {
-		if c.Local {
+		if c.Local { // not replicated
 			continue
 		}
 		for _, k := range allKinds { // time series, streams and documents
@@ -99,7 +101,7 @@ func (d *digester) hashCollection() error {
 	space := d.core.keys.DocumentSpace(d.c.Number)
 	documents := int64(0)
 	err := each(d.reader, space, layout.End(space), func(key, record []byte) error {
-		if codec.RecordHidden(record) {
+		if codec.RecordHidden(record) { // a tombstone, or hidden because its foreign key's target is gone
 			return d.checkContext()
 		}
 		text, key := codec.RecordText(record), key[len(space):]

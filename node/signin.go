@@ -14,7 +14,7 @@ import (
 )
 
 // SignInConfig names the OpenID Connect provider that users may sign in with. An empty
-// issuer disables it.
+// issuer disables it. signInKeys documents the fields.
 type SignInConfig struct {
 	Issuer, ClientID, ClientSecret string
 	Name                           string
@@ -25,7 +25,7 @@ type SignInConfig struct {
 	Create                         bool
 }
 
-// groupRoles holds roles by group and then by fabric.
+// groupRoles maps a user group at the provider to the roles that its users get in each fabric: {"staff": {"shop": ["reader"]}}.
 type groupRoles map[string]map[string][]string
 
 // parseGroupRoles accepts a map from the configuration file, or JSON text from the environment.
@@ -48,6 +48,8 @@ func parseGroupRoles(v any) (groupRoles, error) {
 	return out, nil
 }
 
+// signInKeys lists the settings with their type, default and help text. The "planet" in these texts is the whole installation, and its
+// tenant is the operator's.
 func signInKeys() []ConfigKey {
 	return []ConfigKey{
 		{"sign-in.issuer", "text", "", "Address of an OpenID Connect provider whose accounts people may [sign in](../operate/sign-in.md) with, as its discovery document names it. Without it there is none.",

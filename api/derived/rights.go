@@ -1,8 +1,9 @@
-// Package derived restricts the rights of a caller to the data that the database derives from other data.
+// Package derived keeps a caller from reading forbidden data through copies that the database makes of it.
 //
-// A derived stream holds copies that the database makes of other data: dead letters, failures, queued requests, logs. Its sources are options of the
-// stream (stream.Sources), and a caller may read it only if the caller sees all of each source. The rule is part of the caller's rights, so it holds on
-// every read path.
+// Suppose that a caller may not read the stream orders. Its dead-letter stream holds copies of orders, and must be hidden too. Such a
+// stream is called derived, as are those of failures, queued requests and logs. It records where its data comes from (stream.Sources),
+// and a caller may read it only if the caller sees all of each source. The rule is part of the caller's permissions (policy.Rights),
+// so it holds on every read path. In the code, a stream is a collection whose field Stream is set.
 package derived
 
 import (
@@ -28,7 +29,8 @@ type limit struct {
 	readable map[string]bool // streams that the call was allowed to read
 }
 
-// Restrict applies the rules that depend on what is in the fabric. Its administrators keep all rights.
+// Restrict returns the rights for one API call: those that the caller's roles grant, less those that this package withdraws.
+// Administrators of the fabric keep all rights.
 func Restrict(f *fabric.Fabric, rights *policy.Rights) *policy.Rights {
 	if f == nil || rights.Fabric().Has(policy.Admin) {
 		return rights
@@ -41,8 +43,8 @@ func Restrict(f *fabric.Fabric, rights *policy.Rights) *policy.Rights {
 	return rights.WithLimit(&policy.Limit{Withdrawn: l.withdrawnRights, Tightened: l.hasTightened, Copies: l.fieldCopies})
 }
 
-// find looks a collection up in a fabric. If the fabric is a region (a geo-partition of another one), it falls back to the
-// parent, whose collections the region's calls can read.
+// find looks a collection up in a fabric. Rows that only certain locations may store are kept in a separate fabric, a region. A call
+// in a region can also read the main fabric (the parent), so find falls back to that.
 func find(f *fabric.Fabric, name string) (*fabric.Collection, bool) {
 	coll, ok := f.Collection(name)
 	if !ok && f.Scope.Region != "" {
@@ -53,14 +55,18 @@ func find(f *fabric.Fabric, name string) (*fabric.Collection, bool) {
 	return coll, ok
 }
 
-// fieldCopies maps each derived field of a collection to the fields whose values it contains.
+// fieldCopies maps each field that repeats other fields of its document to those fields. For example, the payload of a retained
+// message encodes its value, and would reveal it.
 func (l *limit) fieldCopies(name string) map[string][]string {
 	coll, _ := find(l.fabric, name)
 	return retained.DerivedFields(coll)
 }
 
+// withdrawnRights returns the rights that the caller loses on a collection. It remembers the streams that it allows, for hasTightened.
 func (l *limit) withdrawnRights(name string) policy.Right {
-	if name == queryworker.Collection { // a direct write would bypass the check of saved queries that pipelines use as sinks
+	// This collection stores the saved queries. Pipelines (streaming SQL jobs) can send their output to one, and a direct write would
+	// bypass the check of queries that are used in this way.
+	if name == queryworker.Collection {
 		if _, pipelines := find(l.fabric, reserved.Pipelines); pipelines {
 			return policy.Write | policy.Admin
 		}
@@ -118,7 +124,7 @@ func (l *limit) seesSource(source string, visited map[string]bool) bool {
 	if !l.roles.Collection(source).SeesAll() {
 		return false
 	}
-	if publisher, events := rows.PublisherOf(source); events {
+	if publisher, isChangeStream := rows.PublisherOf(source); isChangeStream {
 		source = publisher // a change stream stands for its collection
 	}
 	if coll, ok := find(l.fabric, source); ok {
@@ -127,16 +133,16 @@ func (l *limit) seesSource(source string, visited map[string]bool) bool {
 	return l.roles.WithStreamLookup(func(string) bool { return true }).Collection(source).SeesAll() // the dropped source may have been a stream
 }
 
-// WithTopics returns the rights of an MQTT client, in which topic patterns apply. The rights must come from Restrict. No pattern reaches
-// the changes of a collection, and none lets a client publish to a derived stream.
+// WithTopics returns the rights of an MQTT client, whose roles can also grant access by topic filter. The rights must come from
+// Restrict. No filter grants access to a collection's change stream, and none lets a client publish to a derived stream.
 func WithTopics(f *fabric.Fabric, rights *policy.Rights) *policy.Rights {
 	if f == nil {
 		return rights
 	}
 	return rights.WithTopics(stream.TopicsStream, func(name string) policy.Right {
 		coll, ok := f.Collection(name)
-		switch _, events := rows.PublisherOf(name); {
-		case !ok || coll.Stream == nil || events:
+		switch _, isChangeStream := rows.PublisherOf(name); {
+		case !ok || coll.Stream == nil || isChangeStream:
 			return 0
 		case len(stream.Sources(coll)) > 0:
 			return policy.Read

@@ -12,12 +12,15 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// The transaction of a function publishes its HTTP requests to a stream, from which package outbox sends them.
+// A user-defined function calls db.request to send an HTTP request, such as a webhook. Its transaction may still abort or be retried,
+// so the request is only published to a stream, as part of that transaction. Package outbox sends it after the commit. functionHost is
+// the server's side of the db object; elsewhere in this file, a host is the destination of a request.
 
 // maxRequests limits the requests of one transaction, and the hosts of a function.
 const maxRequests = 100
 
-// checkHosts refuses hosts that cannot be granted.
+// checkHosts validates the allowlist of hosts with which a function is deployed. It also checks that the name of its request stream is
+// free, or belongs to a replicated stream.
 func checkHosts(c *api.Call, d *DeployRequest) error {
 	if len(d.Hosts) == 0 {
 		return nil
@@ -47,7 +50,8 @@ func (h *functionHost) queueRequest(address string, options value.Value) error {
 	if err != nil {
 		return err
 	}
-	// In a region, the key names the person whose data the call handles. The depth is a hop count that ends loops of functions.
+	// If the call runs in a region (the part of a fabric that only certain locations may store), h.subject names the person whose data it
+	// handles. h.depth is a hop count that stops functions from triggering each other forever.
 	m := api.StreamMessage{Key: h.subject, Payload: value.AppendJSON(nil, redactor.RedactRequest(r.Value())), Properties: consumer.WithDepth(value.Null(), h.depth), JSON: true}
 	return api.StreamsOf(h.service).PublishUnchecked(h.call, h.function.Name+trigger.RequestsSuffix, m)
 }
@@ -70,6 +74,8 @@ func (h *functionHost) parseRequest(address string, options value.Value) (reques
 	if h.requests++; h.requests > maxRequests {
 		return r, api.Fail(api.ResourceLimit, "a transaction sends at most %d requests", maxRequests)
 	}
+	// r.Reply names the stream that gets the HTTP response. The error suggests an action: a function that is not one transaction, and so
+	// can wait for the response itself.
 	if r.Reply != "" && h.call.Fabric.Scope.Region != "" {
 		return r, api.Fail(api.BadParameter, "db.request: a request in a region has no reply: use fetch in an action")
 	}

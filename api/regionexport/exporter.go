@@ -1,6 +1,10 @@
-// Package regionexport delivers the rows that functions and pipelines in a region (a child fabric at only some locations) write
-// to its parent fabric. The rows wait in the region's outbox (package export). The parent may run on another machine of the
-// location.
+// Package regionexport delivers results that are computed from geographically restricted data to the rest of the database.
+//
+// Suppose that orders may be stored only in the EU, but all locations need their totals. The orders are kept in a region: a separate
+// fabric that only the EU locations hold. The totals belong in the main fabric, its parent. No transaction spans both, so the job that
+// computes them (export.Owner: a user-defined function or a streaming SQL pipeline) commits them to an outbox in the region. Package
+// export implements that outbox. This package carries its batches to the parent by RPC, because the parent may run on another machine
+// of the location.
 package regionexport
 
 import (
@@ -27,7 +31,7 @@ type AwaitCopy func(ctx context.Context, tenant, name string, f *fabric.Fabric, 
 
 // Exporter sends and receives the rows of all regions at a location.
 type Exporter struct {
-	directory regional.Directory // nil at a location without regions
+	directory regional.Directory // lists regions and carries the RPCs; nil at a location without regions
 	location  string
 	awaitCopy AwaitCopy
 	senders   sync.Map // of *export.Sender, by the fabric of its region
@@ -89,7 +93,7 @@ func ownerExists(ctx context.Context, f *fabric.Fabric, owner export.Owner) (boo
 	return true, err
 }
 
-// send passes a batch to the machine of this location that runs the parent.
+// send passes a batch to the machine of this location that runs the parent, and returns the parent's delivery cursor.
 func (e *Exporter) send(ctx context.Context, env *compute.Env, b *export.Batch) (p export.Position, err error) {
 	body, err := json.Marshal(b)
 	if err != nil {
@@ -103,6 +107,7 @@ func (e *Exporter) send(ctx context.Context, env *compute.Env, b *export.Batch) 
 	return p, err
 }
 
+// handle is the receiving end of send, at the parent.
 func (e *Exporter) handle(ctx context.Context, in regional.Inbound) ([]byte, error) {
 	if in.Region != "" || in.From != e.location {
 		return nil, errcode.Fail(errcode.Forbidden, "only a region at this location sends rows to its parent")

@@ -24,7 +24,8 @@ const (
 	maxDefinitionBytes = 16 << 20
 )
 
-// definitionFile is the sidecar of an export: the collection's properties and indexes, and the layout of a CSV file.
+// definitionFile is the file that `selvedge export --with-definition` writes beside the exported documents, so that an import can
+// recreate their collection. It has the collection's properties and indexes, and the layout of a CSV file.
 type definitionFile struct {
 	Version    int               `json:"version"`
 	Collection client.Definition `json:"collection"`
@@ -151,7 +152,7 @@ func indexLabel(x client.Index) string {
 	return label
 }
 
-// canonicalJSON encodes v with sorted members and no white space. Its argument is valid JSON or a struct that always marshals.
+// canonicalJSON encodes v with sorted object keys and no white space. Its argument is valid JSON or a struct that always marshals.
 func canonicalJSON(v any) string {
 	text, _ := json.Marshal(v)
 	decoder := json.NewDecoder(bytes.NewReader(text))
@@ -169,7 +170,7 @@ func listDeclarations(d *client.Definition) string {
 		all["edges"] = ""
 	}
 	delete(all, "type")
-	return strings.Join(plain(slices.Sorted(maps.Keys(all))), ", ")
+	return strings.Join(plain(slices.Sorted(maps.Keys(all))), ", ") // plain replaces control characters
 }
 
 // hasKeys reports whether the exported rows have a _key.

@@ -18,6 +18,10 @@ import (
 	"github.com/selvedge-db/selvedge/placement/cities"
 )
 
+// An operator who knows where the users live asks in which cities to run locations. `selvedge plan --users FILE` proposes up to
+// --budget cities, so that many users have one within the round-trip time --within. With --regions it also proposes sets of locations
+// to which data can be confined, for data residency. The command only prints its proposal.
+
 // placementFlags are the flags with which selvedge plan chooses cities for locations.
 type placementFlags struct {
 	users, cities string
@@ -27,7 +31,7 @@ type placementFlags struct {
 	regions       bool
 }
 
-// withPlacement adds a second mode to `selvedge plan`, which otherwise manages tenants' limits: with --users it chooses cities for locations.
+// withPlacement adds these flags to c, the command `selvedge plan`. Its subcommands are unrelated: they manage tenants' service plans.
 func (a *app) withPlacement(c *cobra.Command) *cobra.Command {
 	var o placementFlags
 	f := c.Flags()

@@ -13,7 +13,8 @@ import (
 	"github.com/selvedge-db/selvedge/client"
 )
 
-// tenantCommand groups the commands with which the operator of a cluster (a "planet") manages its tenants.
+// tenantCommand groups the commands with which an operator manages tenants. In the help texts, the "planet" is the whole installation,
+// and its "own tenant" is the operator's account. Each tenant has a superuser named root, and can have a plan: a named set of limits.
 func (a *app) tenantCommand() *cobra.Command {
 	c := holding("tenant", "List, create, change and drop tenants, the accounts of the planet",
 		"  selvedge tenant list\n  selvedge tenant create kim@acme.example --plan free < password.txt\n  selvedge tenant set acme --active=false",
@@ -52,6 +53,9 @@ func (a *app) tenantListCommand() *cobra.Command {
 	})
 }
 
+// tenantActiveText says whether a tenant is active, and whether its root is suspended (locked out). Suppose that a tenant is dropped
+// and created again while a disconnected location changes the old root's password. That write later replicates into the new root's
+// record. The server suspends the new root, so that the former tenant cannot get in.
 func tenantActiveText(t client.Tenant) string {
 	if t.RootSuspended {
 		return yesNo(t.Active) + " (root suspended)"

@@ -8,18 +8,24 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
+// This file maintains the result of a GROUP BY (COLLECT in the query language) incrementally. When an input row is added or retracted,
+// the operator updates the aggregates of its group, and passes the change of the result to the next operator of the chain (Circuit).
+// Its state is in circuit.cells, an ordered key-value table.
+
 // A group operator buffers changes up to these limits, so that many changes of a group result in one change of its output row.
 const (
 	maxDirtyGroups = 1024
 	maxDirtyBytes  = 4 << 20
 )
 
-// grouping is the plan of a COLLECT (GROUP BY). An input row has the group values and one argument for each aggregate function.
-// An output row has the group values, the results and the number of rows. A total is the running state of one aggregate
-// function, and the spelling is the original text of group values that are not in canonical form. The stored state is:
+// grouping is the plan of a COLLECT. An input row has the group values and one argument for each aggregate function. An output row has
+// the group values, the results and the number of rows.
+//
+// Values such as 1 and 1.0 fall into one group, whose key uses the normalized form. The output should show a form that occurs in the
+// input, so a group also keeps that text, its spelling. With a total as the running state of one aggregate, the table holds:
 //
 //	prefix | group values                     -> number of rows | spelling | totals
-//	prefix | group values | number of a total -> its multiset
+//	prefix | group values | index of a total  -> its input values (see multiset)
 type grouping struct {
 	prefix    byte
 	numKeys   int
@@ -38,10 +44,11 @@ type groupOperator struct {
 
 // dirtyGroup is a group that has changed since the last flush.
 type dirtyGroup struct {
-	key         string
-	values      []value.Value // normalized
-	rows        int64
-	spelling    value.Value // the smallest JSON text of the group values among rows where they are not normalized (1.0 for 1), or null
+	key    string
+	values []value.Value // normalized
+	rows   int64
+	// spelling is the smallest JSON text of the group values among rows where they are not normalized (1.0 for 1), or null.
+	spelling    value.Value
 	totals      []total
 	lastEmitted []value.Value // nil if the group has no output row yet
 }
@@ -58,13 +65,14 @@ func (g *groupOperator) apply(r row, weight int64) {
 		return
 	}
 	values := r.values[:g.numKeys]
-	o := g.load(values)
-	o.rows += weight
-	if !slices.EqualFunc(values, o.values, value.Identical) {
-		o.spelling = g.multiset(o, len(o.totals)).AddExtreme(aggregate.Min, o.spelling, value.String(string(encodeValues(values))), weight)
+	group := g.load(values)
+	group.rows += weight
+	if !slices.EqualFunc(values, group.values, value.Identical) {
+		group.spelling = g.multiset(group, len(group.totals)).AddExtreme(aggregate.Min, group.spelling,
+			value.String(string(encodeValues(values))), weight)
 	}
 	for i, argument := range r.values[g.numKeys:] {
-		o.totals[i].add(argument, weight, g.multiset(o, i))
+		group.totals[i].add(argument, weight, g.multiset(group, i))
 		g.dirtyBytes += argument.Memory()
 	}
 	if len(g.dirty) >= maxDirtyGroups || g.dirtyBytes >= maxDirtyBytes {
@@ -73,45 +81,45 @@ func (g *groupOperator) apply(r row, weight int64) {
 }
 
 // multiset returns the stored input values of one aggregate. MIN, MAX and COUNT_DISTINCT need them to handle retractions.
-func (g *groupOperator) multiset(o *dirtyGroup, number int) aggregate.Multiset {
-	return aggregate.Multiset{Cells: g.circuit.cells, Prefix: binary.AppendUvarint([]byte(o.key), uint64(number))}
+func (g *groupOperator) multiset(group *dirtyGroup, number int) aggregate.Multiset {
+	return aggregate.Multiset{Cells: g.circuit.cells, Prefix: binary.AppendUvarint([]byte(group.key), uint64(number))}
 }
 
 func (g *groupOperator) load(values []value.Value) *dirtyGroup {
 	key := appendKeys([]byte{g.prefix}, values)
-	if o := g.dirty[string(key)]; o != nil {
-		return o
+	if group := g.dirty[string(key)]; group != nil {
+		return group
 	}
-	o := &dirtyGroup{key: string(key), totals: make([]total, len(g.functions))}
+	group := &dirtyGroup{key: string(key), totals: make([]total, len(g.functions))}
 	for _, v := range values {
-		o.values = append(o.values, Normalize(v))
+		group.values = append(group.values, Normalize(v))
 	}
 	for i, kind := range g.functions {
-		o.totals[i].numbers.Kind = kind
+		group.totals[i].numbers.Kind = kind
 	}
 	cell, found := g.circuit.cells.Get(key)
 	if found {
 		d := decoder{g.circuit, cell}
-		o.rows, o.spelling = d.readVarint(), value.Lazy(d.readBytes())
-		for i := range o.totals {
-			o.totals[i].decode(&d)
+		group.rows, group.spelling = d.readVarint(), value.Lazy(d.readBytes())
+		for i := range group.totals {
+			group.totals[i].decode(&d)
 		}
-		o.lastEmitted = g.result(o)
+		group.lastEmitted = g.result(group)
 	}
-	g.dirty[o.key], g.dirtyOrder, g.dirtyBytes = o, append(g.dirtyOrder, o), g.dirtyBytes+len(key)+len(cell)
-	return o
+	g.dirty[group.key], g.dirtyOrder, g.dirtyBytes = group, append(g.dirtyOrder, group), g.dirtyBytes+len(key)+len(cell)
+	return group
 }
 
-func (g *groupOperator) result(o *dirtyGroup) []value.Value {
-	values := o.values
-	if !o.spelling.IsNull() {
-		values = g.circuit.decodeValues([]byte(o.spelling.Str()), g.numKeys)
+func (g *groupOperator) result(group *dirtyGroup) []value.Value {
+	values := group.values
+	if !group.spelling.IsNull() {
+		values = g.circuit.decodeValues([]byte(group.spelling.Str()), g.numKeys)
 	}
 	values = slices.Clip(values)
-	for i := range o.totals {
-		values = append(values, o.totals[i].result(o.rows))
+	for i := range group.totals {
+		values = append(values, group.totals[i].result(group.rows))
 	}
-	return append(values, value.Int(o.rows))
+	return append(values, value.Int(group.rows))
 }
 
 // flush stores the changed groups. For each one whose result has changed, it retracts the old output row and emits the new one.
@@ -119,32 +127,32 @@ func (g *groupOperator) flush() {
 	if g.numKeys == 0 { // this group exists even without rows
 		g.load(nil)
 	}
-	for _, o := range g.dirtyOrder {
+	for _, group := range g.dirtyOrder {
 		var after []value.Value
-		if o.rows == 0 && g.numKeys > 0 {
-			g.circuit.cells.Delete([]byte(o.key))
+		if group.rows == 0 && g.numKeys > 0 {
+			g.circuit.cells.Delete([]byte(group.key))
 		} else {
-			after = g.result(o)
-			g.circuit.cells.Put([]byte(o.key), o.encode())
+			after = g.result(group)
+			g.circuit.cells.Put([]byte(group.key), group.encode())
 		}
-		if slices.EqualFunc(o.lastEmitted, after, value.Identical) {
+		if slices.EqualFunc(group.lastEmitted, after, value.Identical) {
 			continue
 		}
-		if o.lastEmitted != nil {
-			g.next(row{id: o.key, values: o.lastEmitted}, -1)
+		if group.lastEmitted != nil {
+			g.next(row{id: group.key, values: group.lastEmitted}, -1)
 		}
 		if after != nil {
-			g.next(row{id: o.key, values: after}, 1)
+			g.next(row{id: group.key, values: after}, 1)
 		}
 	}
 	clear(g.dirty)
 	g.dirtyOrder, g.dirtyBytes = nil, 0
 }
 
-func (o *dirtyGroup) encode() []byte {
-	cell := appendText(binary.AppendVarint(nil, o.rows), value.AppendJSON(nil, o.spelling))
-	for i := range o.totals {
-		cell = o.totals[i].append(cell)
+func (group *dirtyGroup) encode() []byte {
+	cell := appendText(binary.AppendVarint(nil, group.rows), value.AppendJSON(nil, group.spelling))
+	for i := range group.totals {
+		cell = group.totals[i].append(cell)
 	}
 	return cell
 }

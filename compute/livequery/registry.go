@@ -10,10 +10,11 @@ import (
 	"github.com/selvedge-db/selvedge/query"
 )
 
-// Registry lets identical live queries at a location share one execution, if their Scopes (fabric and permissions) are equal.
-// The zero value is ready for concurrent use.
+// Registry deduplicates live queries, which keep a client's result up to date as the data changes. If many clients at a location open
+// the same dashboard, each has a Query, but those with equal Scopes (fabric and permissions) share one execution. The execution
+// watches for changes and recomputes the result in numbered runs. The zero value is ready for concurrent use.
 type Registry struct {
-	dispatchers Dispatchers
+	dispatchers Dispatchers // read each fabric's change feed for the watches
 	quota       quota
 
 	mu         sync.Mutex
@@ -30,7 +31,8 @@ type executionKey struct {
 	every               time.Duration
 }
 
-// attach moves a query to the execution of a scope, which it creates if necessary.
+// attach makes q share the execution for scope, which it creates if necessary. q leaves its previous execution, if it has one, as when
+// the client's permissions have changed.
 func (r *Registry) attach(q *Query, scope Scope) error {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -53,9 +55,10 @@ func (r *Registry) attach(q *Query, scope Scope) error {
 	}
 	e.refs++
 	r.release(q.execution)
-	q.execution, q.key, q.baseRun = e, key, 0
+	q.execution, q.key, q.baseRun = e, key, 0 // 0: the client's current rows come from no run of e
 	e.mu.Lock()
-	q.lastSeenRun, e.needsFirstResult = e.runs, true // an earlier run may lack what the client has written
+	// Skip the runs that have already begun, because they may lack what the client has written.
+	q.lastSeenRun, e.needsFirstResult = e.runs, true
 	e.mu.Unlock()
 	e.requestRun()
 	return nil
@@ -84,7 +87,7 @@ func (r *Registry) release(e *execution) {
 	}
 }
 
-// readsDynamically reports whether a query may read collections whose names come from data, as with DOCUMENT.
+// readsDynamically reports whether a query may read collections whose names come from data, as in DOCUMENT(order.customerId).
 func (r *Registry) readsDynamically(text string) bool {
 	r.once.Do(func() {
 		for _, f := range query.Functions() {

@@ -11,13 +11,18 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
+// A pipeline (a streaming SQL program) reads events with declared fields, but external data comes in any shape: as a Kafka record, or
+// as the reply to an HTTP request or saved query that the pipeline has sent. The options "map.*" of an input stream (a source) say how
+// to extract the fields. For example, map.attributes = "town = '$.address.town', at = 'trp:offset'" takes town from the JSON payload,
+// and at from a transport property: metadata that comes with the payload.
+
 // Limits of the events of one reply or Kafka record.
 const (
 	MaxMappedEvents = 10_000
 	maxMappedBytes  = 4 << 20
 )
 
-// mapping says how a source turns a Kafka record, or the reply to a sink's call, into events.
+// mapping holds the parsed map.* options of a source.
 type mapping struct {
 	isText     bool                      // the payload is not JSON
 	enclosing  []string                  // the path to the events
@@ -25,7 +30,7 @@ type mapping struct {
 	attributes []attribute
 }
 
-// attribute says where a field comes from: a transport property (see Stream.Events), a capture group of a regular expression, or else a JSON path.
+// attribute says where a field comes from: a transport property, a capture group of a regular expression, or else a JSON path.
 type attribute struct {
 	field    string
 	property string
@@ -47,7 +52,7 @@ func (m *mapping) applyOption(option, setting string) (hint string, known bool) 
 	case option == "type" && strings.EqualFold(setting, "passThrough"):
 	case option == "type":
 		m.isText, hint = parseChoice(setting, "text", "json")
-	case option == "enclosing.element" && setting == "$.*": // the elements of an array or the content of the envelope, as by default
+	case option == "enclosing.element" && setting == "$.*": // the default: the elements of an array, or the content of {"event": ...}
 	case option == "enclosing.element":
 		m.enclosing, hint = parseJSONPath(setting)
 	case option == "attributes":
@@ -112,7 +117,7 @@ func (m *mapping) resolve(fields []Field) (hint string) {
 	for i := range m.attributes {
 		a := &m.attributes[i]
 		at := slices.Index(fieldNames(fields), a.field)
-		if at < 0 { // the name may be part of an option's name, which has lost its case
+		if at < 0 { // a name from the option map.attributes.NAME has lost its case
 			at = slices.IndexFunc(fields, func(f Field) bool { return strings.EqualFold(f.Name, a.field) })
 		}
 		if at < 0 {

@@ -8,9 +8,11 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// The query language C8QL treats null as 0 or as the empty string, which would turn a missing sensor reading into a value.
-// Pipelines therefore propagate nulls. They change how expressions are evaluated and not their text, because stored state is
-// identified by that text.
+// The expressions of a pipeline (a streaming SQL program) are translated to C8QL, the database's query language. C8QL treats null as 0
+// or as the empty string, which would turn a missing sensor reading into a value. This file makes nulls propagate, as in SQL.
+//
+// It must do so without changing how an expression prints (see Text). The stored state of an aggregate such as sum(abs(x)) is
+// identified by that text, and would no longer match.
 
 // nullGuard names a function that gives its first argument, or null if any other is null. The function Text omits these guards.
 const nullGuard = "NULL_GUARD"
@@ -105,7 +107,7 @@ func (s *Stream) guardKeys(condition ast.Expr) ast.Expr {
 	return condition
 }
 
-// qualifiersIn returns the stages or join sides whose fields an expression reads.
+// qualifiersIn returns the aliases of the rows whose fields an expression reads: a and b for a.id == b.id.
 func (s *Stream) qualifiersIn(e ast.Expr) map[string]bool {
 	qualifiers := map[string]bool{}
 	ast.Walk(e, func(e ast.Expr) bool {
@@ -117,8 +119,9 @@ func (s *Stream) qualifiersIn(e ast.Expr) map[string]bool {
 	return qualifiers
 }
 
-// resolveRunningTotal resolves a SET expression that reads the document. Its + and - treat null as 0, so that a total can start
-// in a document that lacks the field, and survives an event that lacks its amount.
+// resolveRunningTotal resolves the names in an update that reads the stored document, such as SET t.total = t.total + amount. As an
+// exception, its + and - treat null as 0, so that a total can start in a document that lacks the field, and survives an event that
+// lacks its amount.
 func (r *resolver) resolveRunningTotal(e ast.Expr) ast.Expr {
 	orZero := func(term ast.Expr) ast.Expr {
 		return &ast.Call{Pos: term.At(), Name: "NOT_NULL", Args: []ast.Expr{r.resolveRunningTotal(term), &ast.Literal{Pos: term.At(), Value: value.Int(0)}}}

@@ -1,4 +1,6 @@
-// Package program turns the source of a function into its stored code, and runs that code in a sandbox, whichever language it is in.
+// Package program compiles and runs user-defined functions in JavaScript, TypeScript or WebAssembly. Compile turns the source into the
+// code that the database stores. Program.Run runs that code in a sandbox, with an event as its argument and a quickjs.Host that
+// answers its calls to the database.
 package program
 
 import (
@@ -24,11 +26,11 @@ type Runner interface {
 type Program struct {
 	sandbox.Function
 	language  string
-	mapDigest string // empty unless the code is a bundle
+	mapDigest string // the hash of the source map if the code is bundled from source files; otherwise empty
 	code      func(ctx context.Context) (function.Code, error)
 }
 
-// New returns the program of a version of a function in a fabric. code loads the source, which only a new instance needs.
+// New returns the program of a version of a function in a fabric. code loads the source on demand: a warm sandbox already has it.
 func New(tenant, fabric string, fn *function.Function, code func(ctx context.Context) (function.Code, error)) Program {
 	return Program{Function: sandbox.Function{Key: tenant + "/" + fabric + "/" + fn.Key(), Name: moduleName(fn), Tenant: tenant, Options: quickjs.Options{Strict: fn.Strict, Action: fn.Action}},
 		language: fn.Language, mapDigest: fn.MapDigest, code: code}
@@ -46,7 +48,7 @@ func moduleName(fn *function.Function) string {
 func (p *Program) Run(ctx context.Context, runner Runner, event []byte, host quickjs.Host) (quickjs.Result, error) {
 	f := p.Function
 	f.Module = p.language == function.WebAssembly
-	if f.Module && f.Export != "" {
+	if f.Module && f.Export != "" { // a query calls a named export of the module
 		return quickjs.Result{}, errcode.Fail(errcode.FunctionFailed, "%s is in WebAssembly: queries can only call functions in JavaScript and TypeScript", p.Name)
 	}
 	f.Source = func() (string, error) {

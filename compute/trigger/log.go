@@ -16,6 +16,9 @@ import (
 	"github.com/selvedge-db/selvedge/stream"
 )
 
+// The console output and call statistics of user-defined functions are buffered in memory, where clients can tail them. A background
+// task also publishes them to the log and metric streams (see pendingLines and pendingCounts), whose messages can trigger functions.
+
 // LogLine is a line that a function has logged, or the error that ended a call.
 type LogLine struct {
 	Number   uint64 // grows with each line of the fabric at this location
@@ -43,9 +46,9 @@ const maxLogBytes = 1 << 20
 // Log keeps the latest lines and the counts of a fabric's functions at this location, in memory. The zero value is empty. It is safe for
 // concurrent use.
 type Log struct {
-	Deliveries      requests.History // of functions and pipelines
-	PipelineTraffic compute.Traffic
-	traffic         compute.Traffic
+	Deliveries      requests.History // the latest outgoing requests of functions and pipelines (streaming SQL jobs)
+	PipelineTraffic compute.Traffic  // counts what pipelines read and write
+	traffic         compute.Traffic  // the same for functions
 
 	mu         sync.Mutex
 	lines      []LogLine
@@ -54,7 +57,7 @@ type Log struct {
 	counts     map[string]Counts // by function
 	appended   chan struct{}     // closed by the next line; nil without a waiting reader
 
-	// These record what has been published to the log and metric streams. They are kept here so that a restarted runner continues from them.
+	// These record what has been published. They are kept here so that the publishing task continues from them if it is restarted.
 	publishedLine   uint64
 	publishedCounts map[string]Counts
 }

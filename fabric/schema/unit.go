@@ -8,17 +8,20 @@ import (
 )
 
 // Unit is a group of fields that merge as one: writing one field writes them all, so the latest write wins for the whole group.
-// Otherwise a merge of two valid documents could violate a declared constraint.
+//
+// Concurrent writes normally merge field by field, which could violate a collection's constraints (Promises). Take the check min <=
+// max and the document {min: 1, max: 9}. One location sets min to 7 while another sets max to 3. Each write is valid, but their merge
+// would not be.
 type Unit struct {
-	Tops  []string     // the top-level members of the document that hold the fields, sorted; each is written whole
+	Tops  []string     // the top-level fields that contain Paths (a for a.b), sorted; each is written whole
 	Paths []value.Path // the fields
 }
 
-// units groups the fields of each check and of each unique key. Units that share a top-level member are merged.
+// units groups the fields of each check and of each unique key. Units that share a top-level field are merged.
 func (p *Promises) units() []Unit {
 	groups := slices.Clone(p.Unique)
 	for _, text := range p.Check {
-		groups = append(groups, p.Named[text])
+		groups = append(groups, p.Named[text]) // the fields that the check uses
 	}
 	var out []Unit
 	for _, fields := range groups {
@@ -39,7 +42,7 @@ func (p *Promises) units() []Unit {
 		})
 		out = append(out, next)
 	}
-	return slices.DeleteFunc(out, func(u Unit) bool { return len(u.Paths) < 2 }) // one register merges as a whole anyway
+	return slices.DeleteFunc(out, func(u Unit) bool { return len(u.Paths) < 2 }) // a single field merges as a whole anyway
 }
 
 func (u *Unit) add(path value.Path) {
@@ -52,6 +55,7 @@ func (u *Unit) add(path value.Path) {
 	}
 }
 
+// checkFieldsValue encodes p.Named for the stored schema. readCheckFields decodes it.
 func (p *Promises) checkFieldsValue() value.Value {
 	var out []value.Member
 	for _, text := range slices.Sorted(maps.Keys(p.Named)) {

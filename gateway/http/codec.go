@@ -10,20 +10,22 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// This file passes a request to api.Service.Do. The request implements api.Codec, so that Do can read it in stages. The methods for
-// forwarding are in forward.go, and Describe is in audit.go.
+// All protocols pass their requests to api.Service.Do, which authenticates, authorizes and routes them. This file is the adapter for
+// HTTP. It implements api.Codec, through which Do reads first the headers and later the body, so that it can refuse a caller before
+// the upload. q.hr is the HTTP request, and q.api its protocol-independent form. The other methods are in forward.go and audit.go.
 
 // noRoute is the operation of a request that matches no route. It requires authentication, so that anonymous callers cannot probe for routes.
 var noRoute = operation.Spec{Right: operation.Authenticated, Scope: operation.OfNothing, Unmetered: true}
 
-// run answers a request with the handler of its route, or with the scatter-gather handler r.spread if the rows are stored in several regions.
+// run answers a request with the handler of its route. A collection can be partitioned into regions, each stored at certain locations.
+// If the request does not resolve to one of them, Do sets q.api.Placement, and run uses the scatter-gather handler r.spread.
 func (q *request) run(r *route) {
 	q.operation = r
 	q.do(&r.Spec, func() error {
 		if err := q.refuseTransaction(); err != nil {
 			return err
 		}
-		if key := q.api.Target.Key; key != "" { // Service.Do may have added a shard to the key
+		if key := q.api.Target.Key; key != "" { // Service.Do may have added a shard prefix to the key
 			q.path.seg[r.rows.key] = key
 		}
 		if q.api.Placement != nil {
@@ -38,7 +40,8 @@ func (q *request) do(op *operation.Spec, handle func() error) {
 	q.api.Operation = op
 	span, hr := startSpan(q.server.service.Tracer, op, q.hr)
 	q.hr = hr
-	err := q.server.service.Do(q.hr.Context(), &q.api, func(context.Context, *api.Request) error { return handle() }) // on failure, Do has already replied through WriteError
+	// On failure, Do has already replied through WriteError.
+	err := q.server.service.Do(q.hr.Context(), &q.api, func(context.Context, *api.Request) error { return handle() })
 	// Detour is set if the request must be routed again. The attempt that answers it exports the span.
 	if q.api.Detour == nil {
 		endSpan(span, &q.call, q.status, err)
@@ -86,9 +89,11 @@ func (q *request) readOperation() (err error) {
 	if op.Class != operation.Streams {
 		return nil
 	}
-	q.api.Peer = q.address() // for the writes that arrive over a WebSocket; other requests compute it only in Describe
+	// Writes that arrive over a WebSocket need the client's address. Other requests compute it only for the audit log (Describe).
+	q.api.Peer = q.address()
 	if ticket := q.query.get("ticket"); ticket != "" && op.Data {
-		// A ticket in the URL stands in for an Authorization header, which browsers cannot set on a WebSocket or an EventSource.
+		// Browsers cannot set an Authorization header on a WebSocket or an EventSource, so they put a short-lived signed credential (a ticket)
+		// in the URL.
 		q.redeemed, err = q.api.RedeemTicket(ticket)
 	}
 	return err
@@ -98,7 +103,7 @@ func (q *request) readOperation() (err error) {
 func (q *request) resource() string {
 	op := q.operation
 	switch {
-	case op.resource < q.path.n:
+	case op.resource < q.path.n: // a segment of the URL path names it
 		return q.path.seg[op.resource]
 	case op.Scope == operation.OfCollection || op.FeedTicket == operation.TicketOfCollection:
 		return q.query.get("collection")
@@ -129,7 +134,7 @@ func (q *request) ReadBody() error {
 	return q.restartDeadline()
 }
 
-// Object implements api.Codec.
+// Object implements api.Codec. It returns the body if that is a JSON object.
 func (q *request) Object() (value.Value, error) {
 	text, err := q.read()
 	if err == nil {

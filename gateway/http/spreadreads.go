@@ -13,8 +13,10 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// The handlers in this file scatter a read over a collection's regions, and merge the replies. A region is a child database for rows
-// that only some locations may store. The requests to the regions are built from s.template, the client's request without its body.
+// A collection can be partitioned so that, say, European customers are stored only at EU locations and American ones only in the US.
+// Each partition is in a separate database, called a region. The handlers in this file scatter a read over the regions, and merge the
+// replies. s.rows describes the collection, and s.regions sends the requests. Most are built from s.template, the client's request
+// without its body.
 
 // locateKey returns the region that stores a key.
 func (s *spreadRequest) locateKey(key value.Value) (string, error) {
@@ -84,6 +86,7 @@ func (s *spreadRequest) listValues(encode func(*api.Document, []byte) []byte) er
 	return s.withListing(page, encode, s.sendListing)
 }
 
+// getValues reads the given keys of a key-value collection, or a page of all its entries if the body names no keys.
 func (s *spreadRequest) getValues() error {
 	q := s.q
 	body, err := q.jsonOr(value.Null())
@@ -122,11 +125,11 @@ func (s *spreadRequest) exportCollection() error {
 	}
 	return s.withListing(page, appendExported, func(list *spread.Listing) error {
 		format := q.query.choice("format")
-		// Parquet needs a temporary file, which a location outside the rows' regions may not write.
+		// Parquet needs a temporary file, and a location that may not store the rows may not write them to its disk either.
 		if err := q.server.regions.checkDiskAllowed(q); err != nil && format == "parquet" {
 			return err
 		}
-		// CSV reads the rows twice, and would drop a member that is added in between.
+		// CSV reads the rows twice, first to find the columns. Without a snapshot it would drop a field that is added in between.
 		if name := list.FirstWithoutSnapshot(); name != "" && format == rowfile.CSV && len(file.csv.Columns) == 0 {
 			return api.Fail(api.WrongScope, "format=csv needs a snapshot to find the columns, and this machine has none of region %s", name).
 				WithHelp("Add `columns`, use `selvedge export`, or name one region in the header `Selvedge-Region`.")
@@ -135,7 +138,7 @@ func (s *spreadRequest) exportCollection() error {
 	})
 }
 
-// withListing passes one page of the rows of all regions to send. It reads a region from a local snapshot (read view) if possible,
+// withListing passes one page of the rows of all regions to send. It reads a region from a local snapshot if possible,
 // and fetches it otherwise. Fetched rows come from the operation's ordinary reply, so encode must produce the same form.
 func (s *spreadRequest) withListing(page api.Page, encode func(*api.Document, []byte) []byte, send func(*spread.Listing) error) error {
 	q := s.q

@@ -1,4 +1,5 @@
-// Package mqtt speaks MQTT 3.1.1 and 5 with devices. It publishes through package api, and keeps sessions in package mqttstore.
+// Package mqtt is a broker for MQTT 3.1.1 and 5. It stores messages in the database's streams: durable logs of keyed messages, as in
+// Kafka. It publishes through package api, and keeps sessions in package mqttstore.
 //
 // # Topics
 //
@@ -10,7 +11,7 @@
 // # Clients
 //
 // A client signs in with a password, an API key, a certificate, the token of an identity provider, or a ticket (a short-lived signed credential).
-// Its rights are its permissions. Topic patterns are the filters in its roles that say which topics it may use.
+// Its roles determine its rights, and can list the topic filters that it may use (topic patterns).
 //
 // # Guarantees
 //
@@ -19,23 +20,26 @@
 //   - A persistent session stores the packet id of a delivery before its PUBLISH, and the receipt of PUBREC before PUBREL. After a broken
 //     connection or a crash, unacknowledged packets come again in order and with the same ids.
 //   - The messages of one topic and QoS arrive in order.
-//   - A shared subscription is a subscription of the stream, which consumers over HTTP can join. Its consumers form a group.
-//     If it was declared global, all locations share it.
+//   - An MQTT shared subscription is a consumer group of the stream, which consumers over HTTP can join.
+//     If the group was declared global, it spans all locations.
 //   - A slow client has a bounded queue, and then reads from the store. Nothing is dropped.
 //   - Every PUBLISH and every SUBSCRIBE checks the rights of the caller; a connection ends when they change.
 //
 // # Machines
 //
-// In a location of several machines every connection reaches the leader (the owner). If a follower runs the client's fabric, the owner
-// authenticates the client and forwards the connection from its first byte. Moving a fabric to another machine ends its connections and
-// delayed wills as a shutdown does.
+// A location can run on several machines, which form a Raft group. Every connection reaches the leader (the owner, in the code). If
+// the leader has assigned the client's fabric to a follower, it authenticates the client and proxies the connection from its first
+// byte. Moving a fabric to another machine has the same effect on its connections and delayed will messages as a shutdown.
 //
 // # Delivery
 //
-// A tail reads the new messages of one stream for all clients, and queues them in feeds. A feed is one client's cursor in one stream. A client's
-// sender runs a loop; in each iteration (a step) it turns messages into flights, which are deliveries that await sending or acknowledgement.
-// A scan reads the retained messages of a filter. A message that is not due yet is parked (stored with the session) or deferred (kept in memory).
-// A batch is what one transaction has published to a stream; a location numbers the batches in order of arrival.
+// Suppose that many clients subscribe to topics of one stream. The stream grows by batches, each holding what one transaction has
+// published, which a location numbers in order of arrival. A single reader, the tail, reads them for all clients. It queues the
+// messages in each client's feed, which is that client's cursor in the stream. The retained messages of a filter are read separately,
+// by a scan.
+//
+// Each client has a sender loop. An iteration (step) turns queued messages into flights: deliveries that await sending or
+// acknowledgement. A message that is scheduled for later waits either in the stored session (parked) or in memory (deferred).
 //
 // # Goroutines
 //

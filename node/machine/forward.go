@@ -13,19 +13,25 @@ import (
 	"github.com/selvedge-db/selvedge/store/replicated"
 )
 
-// These headers are trusted only on a stream from another machine.
+// A location can run on several machines, which form a Raft group. Its leader, called the owner, runs each fabric or delegates it to a
+// follower. A client can connect to any machine, so this file proxies requests to the one that can answer them.
+
+// These headers are trusted only on a connection from another machine.
 const (
 	clientHeader   = "Selvedge-Machine-Client"
 	hopsHeader     = "Selvedge-Machine-Hops"
 	viaOwnerHeader = "Selvedge-Machine-Via-Owner"
 )
 
-// maxHops breaks a forwarding loop between machines that disagree on where a request belongs. A change of leader (owner), or a
+// maxHops breaks a forwarding loop between machines that disagree on where a request belongs. A change of leader, or a
 // fabric's move between machines, adds hops.
 const maxHops = 10
 
-// ForwardHTTP implements routing.Peers. The request of a client is forwarded only after the gateway has returned, so that
-// a handover does not wait for it.
+// ForwardHTTP implements routing.Peers. It proxies a request to the named machine. If it returns false, the caller can route the
+// request again.
+//
+// A client's request, whose writer is a fencedReply, is only marked here. It is forwarded after the local API handler (the gateway)
+// has returned, so that a leadership transfer does not wait for it.
 func (m *Machine) ForwardHTTP(w http.ResponseWriter, hr *http.Request, machine string) bool {
 	if reply, ok := w.(*fencedReply); ok {
 		reply.forward, reply.machine = hr, machine
@@ -39,7 +45,7 @@ func (m *Machine) ForwardHTTP(w http.ResponseWriter, hr *http.Request, machine s
 	return false
 }
 
-// ForwardMQTT implements routing.Peers.
+// ForwardMQTT implements routing.Peers. It proxies a connection to the named machine, and reports whether it could.
 func (m *Machine) ForwardMQTT(ctx context.Context, conn net.Conn, machine string) bool {
 	defer context.AfterFunc(ctx, func() { _ = conn.Close() })()
 	if m.peers.byName(machine).proxyConn(ctx, delegateMQTTStream, conn) {
@@ -49,8 +55,9 @@ func (m *Machine) ForwardMQTT(ctx context.Context, conn net.Conn, machine string
 	return false
 }
 
-// sendGoAway returns when no forwarded request is on its way to this machine, or ctx ends. HTTP/1.1 has no GOAWAY frame, so a
-// connection that looks idle here may already carry a write, and closing it would leave the sender in doubt.
+// sendGoAway tells the other machines to stop forwarding to this one, and returns when no request is on its way here, or ctx ends.
+// HTTP/1.1 has no GOAWAY frame, so a connection that looks idle here may already carry a write. If it were closed, the sender could
+// not know whether the write was applied.
 func (m *Machine) sendGoAway(ctx context.Context) {
 	var calls sync.WaitGroup
 	for _, address := range m.link.refuseHTTP() {

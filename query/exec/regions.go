@@ -10,17 +10,22 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
+// A collection can be partitioned so that, say, European orders are stored only at EU locations. Each partition is in a separate
+// database, called a region, and the collection's Placement maps rows to regions. Package distribute splits a query over such a
+// collection into numbered subqueries (parts) that run in the regions, and a main query that reads their results with GATHER(part).
+// This file has the operator for GATHER, and the checks that keep a subquery within its region.
+
 // NumberWrongScope is the number of the error for a query that would combine the rows of two regions.
 const NumberWrongScope = 30152
 
-// Remote delivers the rows of the regional parts of a query: the subqueries that package distribute sends to regions.
-// A region is a child fabric for the rows that only some locations, its members, may store.
+// Remote delivers the rows that the regions return for each part.
 type Remote interface {
 	// Next returns further rows of a part, and none at its end.
 	Next(ctx context.Context, part int) ([]value.Value, error)
 }
 
-// remoteStep is FOR row IN GATHER(part). It is the first loop of a block that runs once.
+// remoteStep is the operator for FOR row IN GATHER(part). It is the first loop of a query block that runs once, so its input (below)
+// has at most one row. Rows have width columns; out is the column of the loop variable, or negative if it has none.
 type remoteStep struct {
 	below            step
 	width, out, part int
@@ -111,7 +116,7 @@ func crossRegionError(localRegion string, c *rows.Collection) error {
 }
 
 // unknownAtMember is the error for an unknown collection in a query that another location has forwarded here.
-// The name may be that of a local (unreplicated) collection of that location.
+// The name may be that of a local (unreplicated) collection of that location. A member is a location that stores the region.
 func unknownAtMember(localRegion string) error {
 	return &Error{Number: NumberWrongScope, Code: "wrong-scope", Text: "the query follows a reference from region " + localRegion + " to a collection that is unknown there, " +
 		"or local: write its name in the query, as in DOCUMENT(cache, key), or send the query to a member"}

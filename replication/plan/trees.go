@@ -5,7 +5,11 @@ import (
 	"slices"
 )
 
-// Costs in microseconds.
+// In a fabric with many locations (members), a member cannot send its replication log directly to all others. They relay it along a
+// spanning tree over the links in Plan.links. This file builds those trees one after another, from shortest paths. A member that has
+// many children in the earlier trees costs more in the next, which spreads the load.
+
+// These penalties are added to the network delay of a path, in microseconds.
 const (
 	hopCost       = 1_000      // of each relay
 	overloadCost  = 30_000     // of a relay whose load is far above the mean
@@ -146,7 +150,7 @@ func (t *treeBuilder) shortestPaths(root int, first, parents []uint16) {
 		if at == root {
 			next, price = first, 0
 		} else if t.members[at].Leaf {
-			price += leafCost // a leaf relays only if there is no other path
+			price += leafCost // a member marked Leaf relays only if there is no other path
 		}
 		for _, to := range next {
 			if cost := c.cost + t.delay(at, int(to)) + hopCost + price; cost < t.dist[to] {

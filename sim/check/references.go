@@ -11,6 +11,10 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
+// One location can delete a customer (the parent) while another inserts an order (the child) that refers to it. Once the writes merge,
+// the database must either hide the order or keep the customer visible. This file is the simulator's oracle for that rule. It computes
+// the expected documents from the Ledger, the record of all commits of a simulation.
+
 // Link is a foreign key: documents of the collection From refer to documents of To by Field.
 type Link struct {
 	From, Field, To string
@@ -79,7 +83,7 @@ func visibleDocuments(l *Ledger, links []Link, v clock.Vector) map[string]string
 		if root == nil {
 			continue
 		}
-		doc, id := root.members(nil, crdt.Declarations{}), p.name+"/"+p.key
+		doc, id := root.members(nil, crdt.Declarations{}), p.name+"/"+p.key // doc is the merged state as a JSON object
 		all[id] = linkedDocument{string(value.AppendJSON(nil, doc)), exists, parentsOf(links, id, doc, false), parentsOf(links, id, doc, true)}
 	}
 	out := map[string]string{}
@@ -88,6 +92,7 @@ func visibleDocuments(l *Ledger, links []Link, v clock.Vector) map[string]string
 			out[id] = d.text
 		}
 	}
+	// Hiding a child can hide its own children, so repeat until nothing changes.
 	for removed := 1; removed > 0; {
 		before := len(out)
 		maps.DeleteFunc(out, func(id, _ string) bool {
@@ -95,6 +100,7 @@ func visibleDocuments(l *Ledger, links []Link, v clock.Vector) map[string]string
 		})
 		removed = before - len(out)
 	}
+	// Bring back the parents that visible documents refer to, transitively.
 	for todo := slices.Collect(maps.Keys(out)); len(todo) > 0; {
 		id := todo[len(todo)-1]
 		todo = todo[:len(todo)-1]

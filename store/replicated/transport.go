@@ -20,7 +20,9 @@ const (
 	pooledConns = 3
 )
 
-// transport wraps raft's network transport, which runs over Config.Listener and Config.Dial.
+// transport carries the Raft RPCs between the machines of one location, over Config.Listener and Config.Dial. It wraps the transport
+// of hashicorp/raft to limit the commit index that followers learn, and to retry sooner. It also sends no entries or vote requests
+// while the local disk is stalled (sendUnlessStalled), so that the others elect a leader that can write.
 type transport struct {
 	*raft.NetworkTransport
 	replica *Replica
@@ -38,7 +40,8 @@ func (t transport) SetHeartbeatHandler(func(raft.RPC)) {
 
 // AppendEntries implements raft.Transport.
 func (t transport) AppendEntries(id raft.ServerID, to raft.ServerAddress, request *raft.AppendEntriesRequest, reply *raft.AppendEntriesResponse) error {
-	// Without this limit, a follower would also commit entries of its own beyond those that the request has compared.
+	// The request verifies the follower's log only up to last. With a higher commit index, the follower could commit stale entries beyond
+	// it.
 	last := request.PrevLogEntry + uint64(len(request.Entries))
 	request.LeaderCommitIndex = min(request.LeaderCommitIndex, last)
 	// A follower must not apply a write before the leader has, or a later read at the leader could miss it.
@@ -62,8 +65,8 @@ func (t transport) InstallSnapshot(id raft.ServerID, to raft.ServerAddress, requ
 	return t.sendAsLeader(request.Term, to, func() error { return t.NetworkTransport.InstallSnapshot(id, to, request, reply, bytes.NewReader(data)) })
 }
 
-// sendAsLeader retries by itself. Raft would wait up to ten seconds between attempts, and a machine that has
-// returned could not stand in for another one during that time.
+// sendAsLeader retries send while this machine leads in term and the peer is a member. Raft's own backoff reaches ten seconds. A
+// restarted peer would stay behind for that long, and could not complete a quorum if another machine failed.
 func (t transport) sendAsLeader(term uint64, to raft.ServerAddress, send func() error) error {
 	r := t.replica
 	<-r.started

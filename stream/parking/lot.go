@@ -1,17 +1,19 @@
-// Package parking keeps the waiting messages of a subscription in a state table, so that they take no room in its window,
-// the limited set of messages that it holds in memory. A cell is one key and value of that table.
+// Package parking moves the waiting messages of a stream subscription to disk. A subscription holds a limited set of messages in
+// memory, its window. Messages that are scheduled for tomorrow could fill it, and block those that are ready now. So they are parked:
+// copied to an ordered key-value table, whose entries are called cells. When its time comes, a message is recalled into the window.
+// Its cells stay until it is done (acknowledged or dead-lettered). Timers are the cells that index messages by time of recall.
 //
-// A message is parked while it is not due, while it awaits a retry, and in a key-shared subscription while an earlier message of its key
-// is parked for a retry. When its time comes it is recalled into the window. Its cells stay until it is done (acknowledged or dead).
-// The messages that are parked behind each other under one key are its queue. A timer is a cell that is sorted by the time of a recall.
+// A message is parked while it is not due, or awaits a retry. A key-shared subscription, as in Pulsar, delivers the messages of each
+// key in order. There, later messages are also parked behind one that awaits a retry, and together they form the key's queue.
 //
-// A Lot is a state machine beside a subscription.Machine, without goroutine or clock. Its runner passes new messages through Offer, calls
-// Recall when RecallAt says so, and stores what Prepare returns in one transaction, followed by Committed. A failed commit needs no call.
+// A Lot works beside a subscription.Machine, the state machine that manages the window, and has no goroutine or clock. The goroutine
+// that drives both (the runner) passes new messages through Offer, calls Recall when RecallAt says so, and stores what Prepare returns
+// in one transaction, followed by Committed. A failed commit needs no call.
 //
 // # Guarantees
 //
-//   - A position passes a message only in the commit that parks it.
-//   - The cells mean the same at every location, also after a snapshot from another location has renumbered the stream's batches.
+//   - The subscription's stored offset (position) passes a waiting message only in the commit that parks it.
+//   - The cells mean the same at every location, also after a snapshot from another location has changed the stream's local offsets.
 //   - The cells hold a copy of the message, so it depends neither on the retention of its stream, which can be shortened, nor on compaction.
 //   - A queue holds the earliest messages of its key that are due and not done. Later ones are delivered only once the whole queue is in the window.
 //   - Memory and the work for a message do not depend on the number of parked messages.
@@ -35,7 +37,7 @@ type Source interface {
 type Lot struct {
 	source      Source // nil for a subscription that parks nothing
 	machine     *subscription.Machine
-	header      header // as committed
+	header      header // the table's counters and scan bounds, as committed
 	dropPending bool   // a truncation has removed all messages, and the next commit drops their cells
 
 	nextTimer timer // Recall has seen all earlier timers
@@ -72,7 +74,7 @@ func (g *pendingParks) add(how subscription.Parking, key uint64, due int64) {
 	}
 }
 
-// Open returns the lot of a machine that has just started. With a nil source all messages stay in the window.
+// Open returns the lot of a subscription.Machine that has just started. With a nil source all messages stay in the window.
 func Open(source Source, machine *subscription.Machine) (*Lot, error) {
 	l := &Lot{source: source, machine: machine, pending: pendingParks{byKey: map[uint64]int{}}}
 	l.reset(l.header.withoutMessages())
@@ -101,6 +103,7 @@ func (l *Lot) refresh(v *View) {
 		l.reset(l.header.withoutMessages())
 	}
 	if l.dropPending {
+		// The stored cells are obsolete, so read from an empty table until they are dropped.
 		v.Table = state.NewTable(state.NewCache(0), 0)
 		v.Table.Begin(&state.Memory{})
 	}
@@ -131,7 +134,7 @@ func (l *Lot) Truncate(before clock.Stamp) error {
 // Message is a message of the stream.
 type Message struct {
 	subscription.Message
-	Ref Ref
+	Ref Ref // identifies it at every location
 }
 
 // OfferNeedsCommit reports whether Offer has to wait for the outcome of a prepared commit. Recall, CheckRoom, Truncate and Prepare always have to.

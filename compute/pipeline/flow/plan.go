@@ -11,16 +11,23 @@ import (
 	"github.com/selvedge-db/selvedge/query/exec/closure"
 )
 
-// Plan is a program that is ready to run. Any number of Runs can share it.
+// This file compiles a streaming SQL program: it turns expressions into Go closures, and connects each stream to the queries that read
+// it. A query reads the stream From and writes the stream Into. It can aggregate over a window, join, or match a pattern: a sequence
+// of events, such as "an order, then no payment for an hour" (NOT ... FOR), whose elements are called stages.
+//
+// Open windows and partial matches are stored, and the program may be edited before it resumes from that state. The hashes in this
+// file detect whether the stored state fits the program.
+
+// Plan is a program that is ready to run. Any number of Runs, each of which processes one input partition, can share it.
 type Plan struct {
 	Program      *pipeline.Program
 	Inputs       []*pipeline.Stream // the streams of the fabric that the program reads
 	shape        closure.Shape
 	inputReaders [][]streamReader // the readers of each of Inputs
 	allInputs    upstream         // all inputs, as the sources of a watermark
-	triggers     []trigger
+	triggers     []trigger        // streams that produce rows on a schedule
 	queries      []query
-	layout       uint64 // a hash of the layout of its states
+	layout       uint64 // a hash of the layout of the stored state
 	fingerprint  uint64 // a hash of layout and of the input, trigger or query at each position; stored with each state
 }
 
@@ -88,7 +95,8 @@ func Compile(program *pipeline.Program) (*Plan, error) {
 	return p, nil
 }
 
-// computeLags finds the queries whose input lags behind the watermark, because it comes from session windows or from patterns with NOT ... FOR.
+// computeLags computes how far each query's input can lag behind the event-time watermark. Session windows and patterns with NOT ...
+// FOR can emit a row after its event time has passed, and these delays add up along a chain of queries.
 func (p *Plan) computeLags() {
 	lags := map[*pipeline.Stream]int64{}
 	for i := range p.queries { // those that write a stream precede those that read it
@@ -161,7 +169,7 @@ func hashQuery(h io.Writer, number int, q *pipeline.Query) {
 			fmt.Fprintf(h, " %q", pipeline.Text(t.Arg))
 		}
 	}
-	if tracksDepartures(q.Window) { // the sliding window uses the operator expiringWindow
+	if tracksDepartures(q.Window) { // such a sliding window has another operator, with its own state
 		fmt.Fprintf(h, " departures %t", q.Window.Shared)
 	}
 	if q.Window.Unique != nil {
@@ -181,7 +189,7 @@ func hashClauses(h io.Writer, number int, q *pipeline.Query) {
 	}
 	if q.Rate != nil {
 		fmt.Fprintf(h, "\nrate of %d %v", number, *q.Rate)
-		if q.Window == nil { // it holds rows of From
+		if q.Window == nil { // the output rate limiter then buffers rows of From
 			fmt.Fprintf(h, " %v", q.From.Fields)
 		}
 	}

@@ -13,6 +13,10 @@ import (
 	"github.com/selvedge-db/selvedge/internal/env/disk"
 )
 
+// Each encrypted file's header names, by number, the data key that protects it; 0 stands for a plain-text file. The key ring (f.ring)
+// holds the data keys of one folder. After a key rotation, existing files still depend on old keys. To retire those, the caller lists
+// the files with Stale, re-encrypts each with Rewrite, and then calls DropUnusedKeys.
+
 // rewriteSuffix marks the temporary file of a Rewrite.
 const rewriteSuffix = ".rewritten"
 
@@ -26,13 +30,13 @@ type StaleFile struct {
 // interrupted Rewrite.
 func (f *FS) Stale(include func(name string) bool) ([]StaleFile, error) {
 	var out []StaleFile
-	err := eachFile(f.FS, f.ring.dir, func(name string, number uint32, size int64) error {
+	err := eachFile(f.FS, f.ring.dir, func(name string, keyNumber uint32, size int64) error {
 		if strings.HasSuffix(name, rewriteSuffix) {
 			return f.Remove(name)
 		}
 		// A file that is being written may have no header yet and so appear to be plain text, but it will get a current
 		// key.
-		if size > 0 && include(f.PathBase(name)) && !f.ring.isCurrent(number) && !f.hasWriter(name) {
+		if size > 0 && include(f.PathBase(name)) && !f.ring.isCurrent(keyNumber) && !f.hasWriter(name) {
 			out = append(out, StaleFile{name, size})
 		}
 		return nil
@@ -41,7 +45,7 @@ func (f *FS) Stale(include func(name string) bool) ([]StaleFile, error) {
 }
 
 // eachFile visits the files of a folder, with the number of their data key.
-func eachFile(underlying disk.FS, dir string, visit func(name string, number uint32, size int64) error) error {
+func eachFile(underlying disk.FS, dir string, visit func(name string, keyNumber uint32, size int64) error) error {
 	names, err := underlying.List(dir)
 	if err != nil {
 		return err
@@ -49,15 +53,15 @@ func eachFile(underlying disk.FS, dir string, visit func(name string, number uin
 	for _, base := range names {
 		name := underlying.PathJoin(dir, base)
 		info, err := underlying.Stat(name)
-		var number uint32
+		var keyNumber uint32
 		if err == nil && !info.IsDir() && info.Size() >= headerBytes {
-			number, err = keyNumberOf(underlying, name)
+			keyNumber, err = keyNumberOf(underlying, name)
 		}
 		if errors.Is(err, fs.ErrNotExist) || err == nil && info.IsDir() {
 			continue
 		}
 		if err == nil {
-			err = visit(name, number, info.Size())
+			err = visit(name, keyNumber, info.Size())
 		}
 		if err != nil {
 			return err
@@ -152,15 +156,15 @@ func (f *FS) reopen(r *reader, name string) error {
 // IsAllPlaintext reports whether all files in dir are plain text. dir is the ring's folder or a copy of it.
 func (f *FS) IsAllPlaintext(dir string) (bool, error) {
 	plain := true
-	err := eachFile(f.FS, dir, func(_ string, number uint32, _ int64) error {
-		plain = plain && number == 0
+	err := eachFile(f.FS, dir, func(_ string, keyNumber uint32, _ int64) error {
+		plain = plain && keyNumber == 0
 		return nil
 	})
 	return plain, err
 }
 
 // DropUnusedKeys deletes from the key ring the data keys that no file of the folder needs: rotated keys, and those of removed
-// groups. A group is a set of files that share a key, such as the tables of one fabric.
+// groups. A group is a set of files that share a key, such as the SSTables of one fabric.
 func (f *FS) DropUnusedKeys() error {
 	needed, err := f.keysInUse()
 	if err != nil || !f.ring.markUnusedAsOld(needed) {
@@ -180,8 +184,8 @@ func (f *FS) DropUnusedKeys() error {
 // keysInUse returns the numbers of the data keys that files use.
 func (f *FS) keysInUse() (map[uint32]bool, error) {
 	out := map[uint32]bool{}
-	return out, eachFile(f.FS, f.ring.dir, func(_ string, number uint32, _ int64) error {
-		out[number] = true
+	return out, eachFile(f.FS, f.ring.dir, func(_ string, keyNumber uint32, _ int64) error {
+		out[keyNumber] = true
 		return nil
 	})
 }
