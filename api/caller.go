@@ -13,7 +13,7 @@ func (c *Call) RequireAdmin() error {
 	return nil
 }
 
-// RequirePlanetAdmin refuses callers that are not the user root of the tenant that operates the whole installation (the planet).
+// RequirePlanetAdmin admits only the root user of the tenant that operates the whole installation, which is called the planet.
 func (c *Call) RequirePlanetAdmin() error {
 	if !c.Identity.Admin() {
 		return Fail(Forbidden, "only the user root of the planet's own tenant may do this")
@@ -21,7 +21,7 @@ func (c *Call) RequirePlanetAdmin() error {
 	return nil
 }
 
-// Holder is a user or an API key.
+// Holder is something that can be granted rights: a user or an API key.
 type Holder = access.Holder
 
 // HolderOf names a user or API key of the call's tenant.
@@ -29,19 +29,19 @@ func (c *Call) HolderOf(name string, key bool) Holder {
 	return Holder{Tenant: c.Tenant, Name: name, Key: key}
 }
 
-// Owns reports whether a holder is the calling user, the key of the request, or another key of that user. A restricted credential (Less) does not own the user's other keys.
+// Owns reports whether h is the calling user, the API key of the request, or another key of that user.
 func (s *Service) Owns(c *Call, h Holder) bool {
 	id := &c.Identity
 	switch {
 	case h.Tenant != id.Tenant:
 		return false
 	case !h.Key:
-		return h.Name == id.User && id.Scope == ""
+		return h.Name == id.User && id.Scope == "" // a scoped token, such as one issued to a browser, does not count as the user
 	case h.Name == id.KeyID:
 		return true
 	}
 	k, err := s.access.Key(h.Tenant, h.Name)
-	return err == nil && k.User == id.User && !id.Less
+	return err == nil && k.User == id.User && !id.Less // Less marks a credential that may have fewer rights than its user
 }
 
 // RequireOwnerOrRoot refuses callers other than root who do not own a holder.

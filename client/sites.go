@@ -6,7 +6,7 @@ import (
 	"net/http"
 )
 
-// SiteFile describes a static file.
+// SiteFile describes a file of the static website that a fabric can host, such as an application's front end.
 type SiteFile struct {
 	SHA256 string `json:"sha256"` // in hexadecimal
 	Size   int64  `json:"size"`
@@ -59,11 +59,12 @@ func (a Application) RemoveFiles(ctx context.Context) error {
 	return a.Client.do(ctx, &call{method: http.MethodDelete, path: "/site", repeat: repeatSafe}, nil)
 }
 
-// SubjectLimits bound each end user (the holder of a Ticket or of an Issuer's token) at each location. Zero means no limit.
+// SubjectLimits are the rate and concurrency limits for each end user of an application, counted separately at each location. An end user is
+// the subject of an access token from Selvedge (Ticket) or from an identity provider (Issuer). Zero means no limit.
 type SubjectLimits struct {
 	RequestsPerSecond    int `json:"requestsPerSecond"`
 	QueryMillisPerSecond int `json:"queryMillisPerSecond"`
-	Streams              int `json:"streams"` // open feeds, live queries, connections, cursors, transactions and jobs
+	Streams              int `json:"streams"` // open change feeds, live queries, connections, cursors, transactions and jobs
 }
 
 // SubjectLimits returns the limits of end users.

@@ -8,8 +8,11 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// Bounded counters are stored in the extension of a document's record, after its root node. Each has its escrow (rights): how far
-// each origin (incarnation of a location) may lower and raise it without coordination.
+// A bounded counter is a numeric field that must stay within limits, such as a stock that several locations sell from and that must not
+// fall below zero. As in the escrow method, each replica holds rights: how far it may lower and raise the value without coordination.
+// An origin is a replica's id, and a stamp is a commit's timestamp with its origin.
+//
+// The counters follow the tree of fields in a document's stored record.
 // The flag recordCounters marks their presence, so the record of a document without them has no extra bytes.
 //
 //	counters: count | per counter the length of its path, the names in it, its value (varint), count of origins with rights
@@ -36,8 +39,8 @@ func (w *documentWriter) counters(all []crdt.BoundedCounter) {
 				continue
 			}
 			w.out = AppendUvarint(w.out, uint64(r.Origin))
-			if r.Origin == crdt.Pending.Origin { // the transaction is not sequenced yet
-				w.stamp(crdt.Pending) // a placeholder, which the sequencer replaces with the real stamp
+			if r.Origin == crdt.Pending.Origin { // the record is encoded before its transaction has a stamp
+				w.stamp(crdt.Pending) // a placeholder, which the commit overwrites with the real stamp
 			}
 			w.out = AppendVarint(AppendVarint(w.out, r.Down), r.Up)
 		}

@@ -1,5 +1,5 @@
 // Package errcode is the catalogue of errors that clients see. Each Code has a
-// status, a number, a text and a next action; docs/reference/errors.md is
+// row with an HTTP status, a number, a text and advice on what to do next; docs/reference/errors.md is
 // generated from them.
 //
 // Fail and Wrap make an Error. From translates the errors of fabric, query and
@@ -27,17 +27,18 @@ type Error struct {
 	ID, Key, Rev string
 	// RetryAfter is in seconds, above zero when trying again can help.
 	RetryAfter int
-	// Present is the current value of an increasing field (one that may only rise), if a write failed to raise it.
+	// Present is set if a write failed to raise a field that is constrained to increase. It is the field's current value.
 	Present value.Value
 	help    string // the caller's next action, from the catalogue
 	// InDoubt means that the failed write may have been committed, because the store failed while writing it.
 	InDoubt bool
-	// Function has the code and the data of a FunctionError.
+	// Function has the code and the data that a user's server-side function has thrown in a FunctionError.
 	Function value.Value
-	// Region is the region that can answer, and URLs are the addresses of the locations that store it.
+	// For data residency, rows can be confined to a region, which only certain locations store. Region names the one that can answer the
+	// request, and URLs are the addresses of its locations.
 	Region string
 	URLs   []string
-	// MovedTo is the new name of a data subject (a person with their rows) that has moved to another region.
+	// MovedTo is set if the request names a person whose rows have moved to another region. It is the name to use for that person from now on.
 	MovedTo string
 	cause   error
 }

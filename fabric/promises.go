@@ -5,23 +5,27 @@ import (
 	"github.com/selvedge-db/selvedge/fabric/schema"
 )
 
-// Promises enforces the constraints that collections declare (schema.Promises): strong (single-writer) documents, invariants
-// such as unique keys and references, and bounded counters.
+// Promises enforces the constraints that collections declare (schema.Promises), which concurrent writes at different locations could
+// otherwise break: single-writer documents, invariants such as unique keys and foreign keys, and counters with bounds.
 //
-// It belongs to one Core, and installing a snapshot replaces both, so callers do not keep it. The methods that take a context,
-// and Declare, HomeLocations and CountHomes, need a running Fabric. The others also work on a Core that the caller drives itself.
+// It is part of a Core, the fabric's state machine, which has no goroutines and is normally driven by a Fabric. Installing a snapshot
+// replaces the Core, so callers must not keep a Promises. The methods that take a context, and Declare, HomeLocations and CountHomes, need a
+// running Fabric. The others also work on a Core that the caller drives itself.
 type Promises struct {
 	core   *Core
-	fabric *Fabric // nil for a Core that the caller drives itself
-	owners ownershipTable
-	checks checkCache
+	fabric *Fabric        // nil for a Core that the caller drives itself
+	owners ownershipTable // the in-memory part of the records of which location owns a document or unique value
+	checks checkCache     // compiled CHECK constraints
 
-	// The sequencer's lock guards the fields below.
+	// The lock that serializes commits guards the fields below.
 
-	activations  map[uint32]*activation // by collection number
-	orphanCursor []byte                 // the last index entry that OrphanRemovals has examined
-	// pendingEscrow lists the new bounded counters whose initial share this location may not spend yet. Each maps to a version vector
-	// that covers its declaration; confirmEscrow releases the share once all locations have applied that vector.
+	// activations tracks, by collection number, new constraints that still wait for other locations or for a scan of existing documents.
+	activations map[uint32]*activation
+	// orphanCursor is the last index entry that OrphanRemovals has examined in its search for documents with dangling references.
+	orphanCursor []byte
+	// A location may change a bounded counter without coordination only within its share of the allowed range. pendingEscrow lists the new
+	// counters whose initial share this location may not spend yet. Each maps to a version vector that covers its declaration; confirmEscrow
+	// releases the share once all locations have applied that vector.
 	pendingEscrow map[schema.PendingEscrow]clock.Vector
 }
 

@@ -21,14 +21,15 @@ import (
 	"github.com/selvedge-db/selvedge/store/kv/pebble"
 )
 
-// Machine is one running machine of a location that has several. It runs a Node while it is their leader (the owner).
+// Machine is one server of a location that has several, which replicate one store with Raft to survive the loss of a server. While it is
+// their leader, it runs the location's database server, a Node.
 type Machine struct {
 	*machine.Machine
 	url     string
 	release func()
 }
 
-// StartMachine is Start for a configuration with a machine name.
+// StartMachine starts one such server. Use it instead of Start if the configuration has a machine name.
 func StartMachine(ctx context.Context, cfg Config) (*Machine, error) {
 	return startMachineOn(ctx, cfg, env.Real(), testDisk())
 }
@@ -38,9 +39,12 @@ func startMachineOn(ctx context.Context, cfg Config, e env.Env, fs disk.FS) (*Ma
 	if problems := cfg.Validate(); len(problems) > 0 {
 		return nil, fmt.Errorf("%w: %s", ErrConfiguration, problems[0])
 	}
+	// These resources outlive changes of leader. notables holds recent events for operators, and pages serves the web console and documentation.
 	s := shared{env: e, fs: fs, notables: newNotables(e.Clock), plans: replication.NewPlans(plan.Default()), pages: sync.OnceValues(pages)}
 	var err error
-	if cfg.Mesh.Key != "" { // done once, because deriving the certificate authority takes longer than a change of leader
+	// The mesh is the network between locations. Its certificate authority is derived from the key only once, because that takes longer than a
+	// change of leader.
+	if cfg.Mesh.Key != "" {
 		if s.authority, err = cfg.Fixture.authority(cfg.Mesh.Key); err != nil {
 			return nil, err
 		}
@@ -91,6 +95,8 @@ func (m *Machine) Close(ctx context.Context) error {
 // machineConfig builds the configuration for machine.Start, and opens its listeners.
 func (h *machineHost) machineConfig(ctx context.Context, certificates *renewal.Keeper) (c machine.Config, err error) {
 	cfg, own := &h.cfg, h.cfg.Machine
+	// The errors in Final stop all machines instead of causing a failover: the location has left the cluster or was removed from it. Front
+	// configures the server on the client ports.
 	c = machine.Config{Name: own.Name, Address: own.address(), Join: own.Join, Timeout: own.Timeout, Data: cfg.Data, DiskReserve: cfg.Limits.DiskReserve,
 		ClockOffset: cfg.Limits.ClockOffset, Final: []error{ErrLeft, ErrEvicted}, FS: h.shared.fs, Env: h.shared.env, Log: h.log, Host: h,
 		Front: web_.Config{Log: h.log, Multiplex: cfg.HTTP.Multiplex, PlainRefused: !cfg.HTTP.TLS.Empty(), AskCertificates: len(cfg.MQTT.Authorities) > 0, Connections: int(cfg.Limits.Connections)}}

@@ -12,11 +12,14 @@ import (
 // Intervals in milliseconds.
 const (
 	idleReportInterval = 5000
-	idleReportDelay    = 1500    // from the renewal of the closed timestamp in fabric's upkeepLoop to the report, so that the report carries the new one
-	freshnessWindow    = 600_000 // how long heartbeats continue after a read with bounded staleness, to save the next read a round trip
+	// idleReportDelay is how long a report follows the periodic renewal of the closed timestamp (fabric's upkeepLoop), so that it carries the
+	// new one.
+	idleReportDelay = 1500
+	// freshnessWindow is how long heartbeats continue after a read with bounded staleness, to save the next such read a round trip.
+	freshnessWindow = 600_000
 )
 
-// MaxIdleAgeMs is how stale the copy of a healthy member's log can appear in an idle fabric. Each report echoes the send time
+// MaxIdleAgeMs is how stale the copy of a healthy peer's log can appear in an idle fabric. Each report echoes the send time
 // of the last one in the other direction, and proves freshness only as of that time. The age therefore reaches two intervals
 // plus a round trip. The failure detector's timeout, deafAfter, is the allowance for that round trip.
 const MaxIdleAgeMs = 2*idleReportInterval + deafAfter
@@ -28,15 +31,16 @@ type suspension struct {
 	graceUntil     int64 // the time until which the peer may still act on the last Idle flag sent to it
 }
 
-// considerSuspension decides whether this location wants to suspend heartbeats with the peer. own is its vector.
+// considerSuspension decides whether this location wants to suspend heartbeats with the peer. own is this location's version vector,
+// which must equal the one that the peer last sent. The peer's release must also support suspension.
 func (p *peer) considerSuspension(idle bool, own clock.Vector) {
 	p.idle.wanted = idle && p.ready && p.feature >= feature.IdleHeartbeats && p.heard.vector.Equal(own)
 }
 
 func (s *suspension) agreed() bool { return s.wanted && s.sent && s.received }
 
-// announce returns the Idle flag for the next heartbeat. The flag is false while this location receives nothing from some
-// member, because the peers' heartbeats must then relay that member's progress reports.
+// announce returns the Idle flag for the next heartbeat. hearsAll is false while this location receives nothing from some other location of
+// the fabric. The flag is then false too, because the peers' heartbeats must relay that location's replication progress.
 func (s *suspension) announce(now int64, hearsAll bool) bool {
 	if s.sent = s.wanted && hearsAll; s.sent {
 		s.graceUntil = now + idleReportInterval + deafAfter
@@ -44,8 +48,7 @@ func (s *suspension) announce(now int64, hearsAll bool) bool {
 	return s.sent
 }
 
-// allowedSilence returns how long a member may be silent before it is suspected; normally that is deafAfter. p is nil if there
-// is no session with the member.
+// allowedSilence returns how long a location may be silent before it is suspected to have failed. p is nil if there is no session with it.
 func allowedSilence(p *peer, now int64) int64 {
 	if p != nil && p.idle.received && now < p.idle.graceUntil {
 		return idleReportInterval + deafAfter
@@ -53,7 +56,7 @@ func allowedSilence(p *peer, now int64) int64 {
 	return deafAfter
 }
 
-// allSuspended reports whether there are links, and none has heartbeats.
+// allSuspended reports whether at least one peer is connected, and heartbeats are suspended with all connected peers.
 func allSuspended(peers []*peer) (linked bool) {
 	for _, p := range peers {
 		if p.up && !p.idle.agreed() {

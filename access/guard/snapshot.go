@@ -17,7 +17,7 @@ import (
 type snapshot struct {
 	inner     rows.Snapshot
 	rights    *policy.Rights
-	rightsErr error // the lookup of a policy.Membership failed, so all reads and writes fail
+	rightsErr error // set if looking up the caller's memberships, such as its teams, failed; reads and writes then fail
 	mu        sync.Mutex
 	redacted  map[*rows.Collection]*rows.Collection // collections without the indexes of hidden fields
 }
@@ -34,10 +34,10 @@ func (s *snapshot) Close() error { return s.inner.Close() }
 // same shape can share a query plan.
 func (s *snapshot) Shape() string { return s.rights.Shape() }
 
-// Parameters implements query.Limited.
+// Parameters implements query.Limited. It returns the caller's attributes, such as its user name, as bind parameters for Conditions.
 func (s *snapshot) Parameters() value.Value { return s.rights.Parameters() }
 
-// Conditions implements query.Limited.
+// Conditions implements query.Limited. It returns the row-level security filters of the caller's roles, for the query planner.
 func (s *snapshot) Conditions(c *rows.Collection) [][]predicate.Part {
 	return s.rights.Collection(c.Name).Filters()
 }
@@ -53,7 +53,7 @@ const (
 // because it is filtered.
 func (s *snapshot) rightsTo(name string) *policy.Collection {
 	if name == collectionCatalog {
-		return (*policy.Rights)(nil).Collection(name)
+		return (*policy.Rights)(nil).Collection(name) // nil Rights allow everything
 	}
 	return s.rights.Collection(name)
 }
@@ -61,7 +61,8 @@ func (s *snapshot) rightsTo(name string) *policy.Collection {
 // hasAnyRight reports whether the caller has any right to a collection.
 func (s *snapshot) hasAnyRight(name string) bool { return s.rightsTo(name).Right() != 0 }
 
-// SeesAll implements query.Limited. It reports whether the caller sees all of a collection.
+// SeesAll implements query.Limited. It reports whether the caller sees all of a collection. It is false for system collections, whose names
+// begin with "_", so that their documents are always filtered.
 func (s *snapshot) SeesAll(c *rows.Collection) bool {
 	return !strings.HasPrefix(c.Name, "_") && s.rightsTo(c.Name).SeesAll()
 }

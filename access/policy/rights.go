@@ -10,17 +10,19 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// Rights holds what a caller may do in one fabric: the union of its roles. Nil allows everything. Roles can depend on
-// memberships, which are attributes that are looked up in a collection, such as the caller's teams; see resolve.go.
+// Rights holds what a caller may do in one fabric: the union of its roles. Nil allows everything.
+//
+// A role can limit a collection to the rows that meet a condition, such as "the owner is the caller". Conditions read the caller's
+// attributes, such as its user name. Some attributes, such as its teams, are looked up in a collection: these are memberships (resolve.go).
 type Rights struct {
 	fabric        Right
 	collections   map[string]*Collection
-	defaultUser   *Collection // user collections that no role names
-	defaultSystem *Collection // system collections that no role names
-	workers       map[string]Right
-	defaultWorker Right           // workers that no role names; see Worker
-	denied        map[string]bool // by operation ID
-	maybeMisspelt []restriction   // restrictions whose collection may be misspelt
+	defaultUser   *Collection      // user collections that no role names
+	defaultSystem *Collection      // system collections that no role names
+	workers       map[string]Right // by the name of a saved query, function or pipeline
+	defaultWorker Right            // for those that no role names
+	denied        map[string]bool  // by operation ID
+	maybeMisspelt []restriction    // collections that a role restricts but does not grant by name, possibly typos
 	attributes    value.Value
 	parameters    value.Value // the attributes under their names as bind parameters
 	shape         string      // see Shape
@@ -28,11 +30,11 @@ type Rights struct {
 	limit         *Limit                 // withdraws rights depending on the data; may be nil
 	streams       *Rights                // nil if streams have the rights of collections
 	isStream      func(name string) bool // nil without streams
-	topics        []topicGrant
-	topicStreams  *topicStreams  // nil unless the caller is an MQTT client with patterns
-	resolveInputs *resolveInputs // nil without memberships
-	resolved      *Resolved      // nil until the memberships are looked up
-	source        Source         // nil if the memberships are frozen
+	topics        []topicGrant           // rights to MQTT topics, by pattern
+	topicStreams  *topicStreams          // nil unless the caller is an MQTT client with patterns
+	resolveInputs *resolveInputs         // nil without memberships
+	resolved      *Resolved              // nil until the memberships are looked up
+	source        Source                 // nil if the memberships are frozen
 }
 
 // Make combines a caller's roles. attributes is the object that row conditions read.
@@ -194,7 +196,7 @@ func (r *Rights) Fingerprint() string {
 
 // limitedFingerprint returns the fingerprint of the roles and attributes, with a suffix once the Limit has withdrawn more rights.
 func (r *Rights) limitedFingerprint() string {
-	if r.limit != nil && r.limit.Tightened() { // feeds that were opened with these rights must end
+	if r.limit != nil && r.limit.Tightened() { // change feeds that were opened with these rights must end
 		return r.fingerprint + "-tightened"
 	}
 	return r.fingerprint

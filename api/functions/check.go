@@ -15,6 +15,9 @@ import (
 	"github.com/selvedge-db/selvedge/rows"
 )
 
+// A function is user code that the database runs on request, on a schedule, or for each message of a stream. Deploying it stores a version of
+// its code and options. This file validates such a request.
+
 // Normalize returns the version that Deploy would store for a user. It runs no code, and does not check that the roles, secrets and stream exist.
 func (d DeployRequest) Normalize(c *api.Call, user string) (Deployment, error) {
 	if err := d.checkOptions(c); err != nil {
@@ -28,6 +31,7 @@ func (f Verbs) check(ctx context.Context, c *api.Call, d *DeployRequest) error {
 	if err := d.checkOptions(c); err != nil {
 		return err
 	}
+	// Tickets lists the roles for which the function may issue short-lived access tokens.
 	for _, role := range slices.Concat(d.Roles, d.Tickets) {
 		if _, err := f.service.Access().Role(c.Tenant, c.FabricName, role); err != nil {
 			return api.AsError(err)
@@ -79,15 +83,16 @@ func checkLanguage(d *DeployRequest) (err error) {
 	return err
 }
 
-// checkStream refuses streams that a function cannot handle.
+// checkStream checks that the stream that triggers the function exists, and that the name of its dead-letter stream is usable. A stream is a
+// kind of collection, so the two share one namespace.
 func (f Verbs) checkStream(c *api.Call, d *DeployRequest) error {
-	faults := d.Name + trigger.FaultsSuffix
-	if coll, ok := c.Fabric.Collection(faults); ok && coll.Stream == nil || faults == d.Stream {
-		return api.Fail(api.BadParameter, "messages that the function cannot handle go to the stream %s, and another collection has this name: choose another name for the function", errcode.Quote(faults))
+	deadLetters := d.Name + trigger.FaultsSuffix
+	if coll, ok := c.Fabric.Collection(deadLetters); ok && coll.Stream == nil || deadLetters == d.Stream {
+		return api.Fail(api.BadParameter, "messages that the function cannot handle go to the stream %s, and another collection has this name: choose another name for the function", errcode.Quote(deadLetters))
 	}
 	if d.Stream != "" && d.Schedule == "" && !api.StreamsOf(f.service).Exists(c, d.Stream) {
-		if publisher, changes := rows.PublisherOf(d.Stream); changes && c.CheckExists(publisher) == nil {
-			return api.Fail(api.BadParameter, "the collection %s does not publish its changes: set `events` of the collection to true (selvedge collection events %s), then deploy again", errcode.Quote(publisher), publisher)
+		if collection, isChangeStream := rows.PublisherOf(d.Stream); isChangeStream && c.CheckExists(collection) == nil {
+			return api.Fail(api.BadParameter, "the collection %s does not publish its changes: set `events` of the collection to true (selvedge collection events %s), then deploy again", errcode.Quote(collection), collection)
 		}
 		if c.CheckExists(d.Stream) == nil {
 			return api.Fail(api.CollectionNotFound, "there is no stream %s, but a collection: its changes are the stream %s", errcode.Quote(d.Stream), errcode.Quote(d.Stream+":events"))

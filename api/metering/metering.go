@@ -8,7 +8,7 @@
 //
 // # Several machines
 //
-// One machine owns the location, and its counters include those of the others, the followers.
+// A location can run on several machines. The counters of their leader include those of the followers.
 // A follower sends Meter.Report to Follower.Exchange, and passes the answer to Meter.Apply.
 // Between two exchanges each machine can admit all that is left of a limit.
 //
@@ -56,7 +56,8 @@ type Config struct {
 	Timer func(time.Duration) env.Timer
 	// UnixMs is the wall clock, from which minutes and days are counted. If it is nil, they count from the zero of Now.
 	UnixMs func() int64
-	// Plan returns the limits of a tenant's plan, or nil without a plan. The result is cached until PlanVersion changes. Both fields may be nil.
+	// Plan returns the limits of a tenant's service tier, or nil if it has none. The result is cached until PlanVersion changes.
+	// Both fields may be nil.
 	Plan        func(tenant string) *Limits
 	PlanVersion func() uint64
 	// Limits returns the limits of a tenant without a plan, or nil. It is called for each request. The field may be nil.
@@ -91,7 +92,7 @@ type Tenant struct {
 	bytesIn, bytesOut atomic.Uint64
 	streams           atomic.Int64
 	inProgress        atomic.Int64  // requests in progress; negative once the tenant is forgotten
-	storedBytes       atomic.Int64  // bytes at the last measurement
+	storedBytes       atomic.Int64  // the tenant's storage size when Measure last measured it
 	background        atomic.Uint64 // turns of background work, which may write
 	measuredWrites    atomic.Uint64 // writes and background turns at the last measurement
 	nextMeasurement   time.Duration // the earliest time of the next measurement; only Measure uses it
@@ -106,7 +107,8 @@ type Tenant struct {
 	reported         increment    // on a follower, the counters at the last report; guarded by Meter.exchangeMu
 }
 
-// forgotten is a value of inProgress that no number of requests brings above zero.
+// forgotten marks a Tenant as evicted from the Meter. No number of requests brings inProgress from this value above zero, so a request that
+// races with the eviction notices it and looks the tenant up again.
 const forgotten = -1 << 62
 
 // Counters is what a tenant has used since it was last forgotten.
@@ -115,7 +117,7 @@ type Counters struct {
 	Processor time.Duration
 	In, Out   uint64 // bytes of bodies
 	Streams   int64  // open now
-	Stored    int64  // bytes at the last measurement
+	Stored    int64  // bytes of storage at the last measurement
 }
 
 // Used reads the counters.

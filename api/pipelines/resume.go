@@ -14,9 +14,12 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
+// A pipeline is a stream-processing job. Its definition is a replicated document with the program and a "stopped" flag. Resuming creates any
+// missing streams and collections of the job, and clears the flag with a compare-and-swap on the document's revision.
+
 const maxResumeAttempts = 5
 
-// Resume restarts a stopped pipeline, with the same checks as an active deployment. The recorded user and deployment time do
+// Resume restarts a stopped pipeline, with the same checks as deploying and starting it. The recorded user and deployment time do
 // not change, since they describe the program. The user has no effect on permissions: a pipeline has full access to its fabric.
 func (p Verbs) Resume(ctx context.Context, c *api.Call, name string) (Info, error) {
 	if err := c.RequireAdmin(); err != nil {
@@ -40,7 +43,8 @@ func (p Verbs) Resume(ctx context.Context, c *api.Call, name string) (Info, erro
 			return Info{}, err
 		}
 		created, advice := missingTargets(c.Fabric, name, plan.Program), programWarnings(c, plan.Program)
-		// If the pipeline has lost the subscription to its input, reset its start positions, so that it repeats no output.
+		// The pipeline's subscription stores how far it has read, and is lost if, for example, the input stream is dropped. In that case, move the
+		// start positions in the definition, so that the pipeline repeats no output.
 		movedStarts, err := pipelinerunner.MoveLostStarts(c.Fabric, d, p.service.Now())
 		if err != nil {
 			return Info{}, err
@@ -61,19 +65,19 @@ func (p Verbs) Resume(ctx context.Context, c *api.Call, name string) (Info, erro
 	return Info{}, api.Fail(errcode.WriteConflict, "the pipeline %s changed during each of %d attempts to resume it; retry the request", errcode.Quote(name), maxResumeAttempts)
 }
 
-// checkResume compiles a stored program, and refuses it if an active deployment would.
+// checkResume compiles a stored program, and applies the checks for deploying and starting a new one.
 func (p Verbs) checkResume(ctx context.Context, c *api.Call, d *pipelinerunner.Definition) (*flow.Plan, error) {
 	plan, err := p.checkDeployment(ctx, c, &DeployRequest{Name: d.Name, Text: d.Text, Active: true})
 	if err != nil {
 		return nil, err
 	}
-	// chooseScope refuses a program that the fabric's regions (geo-partitions) cannot run, or that their policies forbid.
+	// Data residency can confine rows to certain locations. chooseScope refuses a program that cannot or may not run under those rules.
 	_, err = p.chooseScope(c, d, d, plan)
 	return plan, cmp.Or(err, d.CheckLocations())
 }
 
-// activate provisions a pipeline and marks it as running, if its definition still has the revision rev. Certain makes the
-// commit wait for its outcome even if ctx ends.
+// activate creates the missing streams, collections and subscription of a pipeline. It then marks the pipeline as running, if its definition
+// still has the revision rev.
 func (p Verbs) activate(ctx context.Context, c *api.Call, stored *pipelinerunner.Definition, rev string, plan *flow.Plan) error {
 	env, next := functions.CallEnv(p.service, c), *stored
 	defer pipelinerunner.ReleaseUnusedLinks(ctx, env, stored) // links are the pipeline's Kafka sources and sinks
@@ -89,11 +93,12 @@ func (p Verbs) activate(ctx context.Context, c *api.Call, stored *pipelinerunner
 	}
 	change := fabric.NewWrite(fabric.Update, pipelinerunner.Collection, stored.Name, patch)
 	change.IfRev, change.KeepNull = rev, false
+	// Certain makes the commit wait for its outcome even if ctx ends.
 	receipt, err := c.Fabric.Commit(ctx, fabric.Transaction{Writes: []fabric.Write{change}, Certain: true})
 	if err != nil {
 		return err
 	}
-	c.Observe(receipt.Vector)      // advances the session token
+	c.Observe(receipt.Vector)      // advances the caller's read-your-writes token
 	stored.DeclareOutbox(ctx, env) // creates the subscription that sends queued rows to the sinks
 	return nil
 }

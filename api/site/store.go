@@ -9,10 +9,13 @@ import (
 	"github.com/selvedge-db/selvedge/fabric"
 )
 
+// A fabric can host one static website, here called its site. A deploy stores the files in the fabric in chunks, along with a manifest that
+// maps each path to a hash and size. A head record points to the manifest of the latest deploy.
+
 // maxCachedBytes bounds the stored size of the manifests in memory. A larger manifest is cached alone.
 const maxCachedBytes = 32 << 20
 
-// Store reads and writes the sites of one machine's fabrics. The zero value is ready, and safe for concurrent use.
+// Store reads and writes the websites of one machine's fabrics. The zero value is ready, and safe for concurrent use.
 type Store struct {
 	mu          sync.Mutex
 	manifests   map[File]Manifest // by their own hash, so no entry is ever stale
@@ -20,21 +23,21 @@ type Store struct {
 	deploys     map[*fabric.Fabric]chan struct{} // closed when the deploy ends
 }
 
-// Site is one version of a fabric's static files. It stays readable until the deploy after the one that replaces it, or until the site is removed.
+// Site is one version of a website. It stays readable during the next deploy and until the one after that, unless the website is removed.
 type Site struct {
 	Files  Manifest // shared, so the caller must not change it
 	fabric *fabric.Fabric
 	head   head
 }
 
-// Current returns the site of a fabric, which may have no files.
+// Current returns the website of a fabric, which may have no files.
 func (s *Store) Current(ctx context.Context, f *fabric.Fabric) (*Site, error) {
 	v := f.View()
 	h, err := readHead(v)
 	number := v.Number()
 	_ = v.Close() // closing only frees memory
 	if err == nil {
-		err = f.Settle(ctx, number) // waits until the view is durable
+		err = f.Settle(ctx, number) // waits until the snapshot that was just read is durable
 	}
 	if err != nil {
 		return nil, err

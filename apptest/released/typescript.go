@@ -7,9 +7,13 @@ import (
 	"strings"
 )
 
+// A new release of the TypeScript client must not break programs written for an earlier one. This file describes its API as facts:
+// short statements, such as "argument 1 string", about a subject, which is an exported name or method. BreakingChanges compares them
+// with the recorded facts of an earlier release.
+//
 // `make test` runs without Node.js, so there is no compiler to ask. This file reads declarations by the layout that the client's
 // sources have: a declaration begins in the first column, and a member of a class is indented by two spaces. A declaration that
-// it cannot read is an error or a lost fact, never a pass.
+// it cannot read causes an error or a missing fact, so the comparison does not pass by accident.
 
 var (
 	tsComment  = regexp.MustCompile(`(?ms)^ */\*.*?\*/|(?:^| )// [^\n]*`)
@@ -21,9 +25,8 @@ var (
 	tsInput    = regexp.MustCompile(`(Options|Credentials|Levels|Events)$`) // interfaces that programs fill in
 )
 
-// TypeScriptAPI returns the declarations that the entry files of a folder export or re-export, for comparison with an earlier
-// release. Facts maps each subject, here an exported name or method, to short statements about it. Those added by require say
-// what a caller must supply.
+// TypeScriptAPI returns the facts about the declarations that the entry files of a folder export or re-export. Facts that are added with
+// require say what a caller must supply.
 func TypeScriptAPI(folder fs.FS, entries ...string) (Facts, error) {
 	facts := Facts{}
 	for _, entry := range entries {
@@ -48,7 +51,8 @@ func readTypeScript(folder fs.FS, module string) (string, error) {
 	return tsComment.ReplaceAllString(tsInternal.ReplaceAllStringFunc(string(text), keepConstructor), ""), err
 }
 
-// keepConstructor drops an internal member. It keeps a constructor as private, because its parameters can declare properties.
+// keepConstructor drops a member that is marked @internal. A constructor is renamed to "internal" instead, because its parameters can declare
+// public properties, which addClass still has to find.
 func keepConstructor(internal string) string {
 	if _, parameters, ok := strings.Cut(internal, "  constructor("); ok {
 		return "  internal(" + parameters

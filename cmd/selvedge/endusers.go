@@ -12,7 +12,10 @@ import (
 	"github.com/selvedge-db/selvedge/client"
 )
 
-// endUserCommand holds the state of a running issuer or revoke command. End users sign in with tokens; a token's subject is its user's name.
+// The end users of an application reach the database with tokens. A token comes from a trusted identity provider such as Auth0 (an issuer),
+// or is a short-lived one that Selvedge signs itself (a ticket). Its subject is the name of its user.
+
+// endUserCommand holds the state of a running issuer or revoke command.
 type endUserCommand struct {
 	app   *app
 	cmd   *cobra.Command
@@ -22,7 +25,7 @@ type endUserCommand struct {
 // withEndUsers makes c connect to the server and then call run.
 func withEndUsers(c *cobra.Command, a *app, run func(endUserCommand, []string) error) *cobra.Command {
 	c.RunE = func(cmd *cobra.Command, args []string) error {
-		connected, err := a.connect(true)
+		connected, err := a.connect(true) // without a read-your-writes session
 		if err != nil {
 			return err
 		}
@@ -44,7 +47,7 @@ func (e endUserCommand) issuerCommand() *cobra.Command {
 			e.app, endUserCommand.remove))
 }
 
-// revokeCommand covers both kinds of token: those of an identity provider, and tickets, the short-lived ones that Selvedge signs itself.
+// revokeCommand returns the command that invalidates a user's current tokens of both kinds.
 func (e endUserCommand) revokeCommand() *cobra.Command {
 	return withEndUsers(&cobra.Command{Use: "revoke SUBJECT", Short: "End the tickets and provider tokens of a subject", Example: "  selvedge revoke guest:17", Args: cobra.ExactArgs(1),
 		Long: "End the tickets and provider tokens that a subject has now, with their feeds and connections, at all locations.\n" +

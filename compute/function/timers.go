@@ -11,9 +11,12 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// Timers is the collection with a document {value, expireAt} per one-shot timer. The key is the function's name and creation
-// time, the due time and random digits, so the next timer sorts first. The location that owns the function's document in
-// Schedules removes the timer and publishes its message in one transaction.
+// A function (user code that the database runs) can set a timer to be called later with a value, for example to cancel an unpaid order.
+// Timers are replicated, but only one location fires them: the single writer of the function's document in the collection Schedules. In one
+// transaction, it removes the timer and publishes the stream message that triggers the call.
+
+// Timers is the collection with a document {value, expireAt} per one-shot timer. The key is the function's name and creation time, the due
+// time and random digits, so a function's next timer sorts first.
 const Timers = reserved.Timers
 
 // timerRetentionSeconds is how long an overdue timer is kept while no location can fire it.
@@ -32,7 +35,7 @@ type Timer struct {
 	ID      string
 	Due     int64 // Unix milliseconds
 	Value   value.Value
-	Subject string // the person whom the timer is about, if any; erasing that person also removes the timer
+	Subject string // the person whom the timer is about, if any; erasing that person's data also removes the timer
 }
 
 // TimerPrefix returns the key prefix of a function's timers.

@@ -14,7 +14,11 @@ import (
 
 // CREATE AGGREGATION declares a rollup. It is rewritten to one table for each of its time units, with a document for each
 // period (time bucket) and group, and an UPDATE OR INSERT that adds each event. The current period can therefore be read, and
-// no event is too late.
+// a late event still counts unless its period has expired. For example,
+//
+//	CREATE AGGREGATION Sales SELECT item, sum(price) AS total FROM Orders GROUP BY item AGGREGATE EVERY hour ... day
+//
+// maintains the tables Sales_HOURS and Sales_DAYS. A query reads the first with JOIN Sales ON ... WITHIN from, to PER 'hours'.
 
 // periodField holds the start of a document's period, in Unix milliseconds.
 const periodField = "AGG_TIMESTAMP"
@@ -46,7 +50,7 @@ type aggregation struct {
 	name
 	query statement
 	time  ast.Expr
-	local bool
+	local bool // the tables are not replicated to other locations
 	// retention maps an index in aggregationUnits to how many milliseconds a period is kept after its end. 0 means forever.
 	retention map[int]int64
 }
@@ -191,7 +195,7 @@ func (a *aggregation) declareTable(p *parser, c *checker, unit int) {
 	c.declare(p, table)
 }
 
-// upsert builds the statement of an aggregation's table.
+// upsert builds the UPDATE OR INSERT statement that adds an event to an aggregation's table.
 type upsert struct {
 	statement *statement
 	parser    *parser
@@ -266,7 +270,7 @@ func (u *upsert) rewrite(e ast.Expr, update bool) ast.Expr {
 	return e
 }
 
-// aggregate returns the expression for an aggregate, or nil if documents cannot keep it.
+// aggregate returns the expression for an aggregate, or nil if it cannot be computed from stored sums, minimums and maximums.
 func (u *upsert) aggregate(kind string, args []ast.Expr, update bool) ast.Expr {
 	one, zero := &ast.Literal{Pos: u.pos, Value: value.Int(1)}, &ast.Literal{Pos: u.pos, Value: value.Int(0)}
 	switch {

@@ -16,7 +16,14 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// maxStepInputBytes limits the decoded batches of one input in a step (one transaction). A step that reaches it reads no further batch of that input.
+// A pipeline (a stream-processing job) reads streams in steps, each of which is one transaction. Its work is divided into partitions, for
+// example by key hash. It subscribes to at most one stream, like a Kafka consumer group, and that subscription stores each partition's
+// progress. For any other input, the pipeline stores the progress itself.
+//
+// A stream is stored as batches of messages, which each location numbers in order of arrival. A position (subscription.ID) uses these
+// numbers, so it is only valid here. A checkpoint expresses the same progress in commit timestamps, which are valid at every location.
+
+// maxStepInputBytes limits the decoded batches of one input in a step. A step that reaches it reads no further batch of that input.
 const maxStepInputBytes = 8 << 20
 
 // maxDoublings limits how often the step size doubles during a backlog. Larger steps rewrite each state entry less often, and
@@ -142,7 +149,7 @@ func (in *input) scan(v *fabric.View, c *fabric.Collection, program *Program, en
 				return false
 			}
 			for _, m := range b.group(group) {
-				// isFinal excludes the early results of open windows, and their retractions.
+				// isFinal excludes the provisional results of an upstream pipeline's open windows, and their retractions.
 				if in.consumed.Less(m.ID) && (all || in.filter.Wanted(m.Stamp, m.ID.Index, m.Key)) && isFinal(m.Properties) {
 					in.messages = append(in.messages, m)
 				}

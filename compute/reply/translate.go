@@ -12,7 +12,7 @@ import (
 	"github.com/selvedge-db/selvedge/region"
 )
 
-// Translate converts an error from the named function to an errcode error.
+// Translate converts an error from managing or running the named function (user code in a sandbox) to the error that API clients see.
 func Translate(err error, name string) error {
 	var thrown *quickjs.Error
 	switch {
@@ -30,16 +30,18 @@ func Translate(err error, name string) error {
 		return errcode.Fail(errcode.ShuttingDown, "")
 	case !errors.As(err, &thrown):
 		return errcode.From(err)
-	case thrown.Reply != nil:
+	case thrown.Reply != nil: // the function threw a FunctionError to choose its own error reply
 		return Error(name, thrown).WithCause(err)
 	}
 	e := errcode.Fail(errcode.FunctionFailed, "%s: %s", name, thrown.Error())
 	if thrown.Reason == quickjs.Canceled {
 		e = errcode.Fail(errcode.DeadlineExceeded, "the function %s was stopped; Selvedge-Deadline gives it more time", errcode.Quote(name))
-	} else if entry := errcode.Lookup(errcode.Code(thrown.Code)); entry.Retry > 0 || entry.Code == errcode.WrongScope { // the caller can repeat or redirect the call
+	} else if entry := errcode.Lookup(errcode.Code(thrown.Code)); entry.Retry > 0 || entry.Code == errcode.WrongScope {
+		// Keep the database's code, so that the caller can retry or redirect the call. WrongScope means that the function used data
+		// outside the data residency region that the request selected.
 		e = errcode.Fail(entry.Code, "%s: %s", name, thrown.Error())
 	}
-	e.MovedTo = thrown.MovedTo
+	e.MovedTo = thrown.MovedTo // set if the function addressed a person whose rows have moved to another region
 	return e.WithCause(err)
 }
 
@@ -50,9 +52,8 @@ func VersionNotFound(format string, args ...any) error {
 	return e.WithHelp("GET /functions/NAME lists the versions.")
 }
 
-// Redact hides the data in the error of a function from callers who may
-// not read the function. Errors that the function's own code throws are not
-// redacted.
+// Redact hides the details of a database error inside a function, which can reveal documents that the caller has no right to see. It hides
+// nothing if the caller may read the function's definition (mayRead), or if the function's own code threw the error.
 func Redact(err error, name string, mayRead bool) error {
 	e := errcode.From(err)
 	var thrown *quickjs.Error
@@ -62,7 +63,7 @@ func Redact(err error, name string, mayRead bool) error {
 		return e
 	case isThrown && errcode.Code(thrown.Code) == errcode.WrongScope:
 		return errcode.Fail(errcode.WrongScope, "%s: the function uses data outside the scope of the call: check the header %s", name, region.Header)
-	case !e.Undecided(): // a definite failure
+	case !e.Undecided(): // neither a timeout nor a temporary failure
 		return errcode.Fail(errcode.FunctionFailed, "%s: an operation on the database failed; the log of the function has the cause", name).
 			WithHelp("Nothing was written. Only callers who may read the function get the cause: ask its author, who can catch the error and return a result for it.")
 	case !isThrown && e.Code != errcode.WriteConflict && fabric.CodeOf(e) == "":

@@ -6,11 +6,14 @@ import (
 	"sort"
 )
 
-// minRangeCells is the minimum number of cells (key-value pairs) for a range tombstone. Many small range tombstones slow down all reads of the store.
+// A Table buffers the writes of one transaction (a step) on top of its committed key-value pairs (cells). This file deletes key ranges: a
+// small one key by key, and a large one with a single range tombstone.
+
+// minRangeCells is the minimum number of cells for a range tombstone. Many small range tombstones slow down all reads of the store.
 const minRangeCells = 128
 
 // DeleteRange removes the cells in [from, to). A nil to is no bound. It reads the cells to keep the size of the table exact. A
-// large range takes only one entry in Changes.
+// large range takes only one entry in the step's write set, Changes.
 func (t *Table) DeleteRange(from, to []byte) {
 	var firstKeys [][]byte
 	t.Scan(from, to, func(key, _ []byte) bool {
@@ -28,7 +31,7 @@ func (t *Table) DeleteRange(from, to []byte) {
 	t.Scan(from, to, func(key, value []byte) bool {
 		t.cache.remove(t.owner, key)
 		if e := t.entries[string(key)]; e != nil {
-			e.stored = false
+			e.stored = false // the range tombstone covers the committed copy
 			t.set(e, nil)
 		} else {
 			t.growth -= int64(len(key) + len(value))
@@ -39,7 +42,7 @@ func (t *Table) DeleteRange(from, to []byte) {
 	t.addRange(Range{t.arena.copy(from), bytes.Clone(to)})
 }
 
-// addRange records a range that the current step (transaction) has deleted, and merges it with the ranges that it overlaps.
+// addRange records a range that the current step has deleted, and merges it with the ranges that it overlaps.
 func (s *step) addRange(r Range) {
 	s.dirtyBytes += len(r.From) + len(r.To) + 1
 	first := s.firstRangeEndingAfter(r.From)

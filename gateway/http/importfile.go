@@ -11,6 +11,10 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
+// An import request can upload a file, such as CSV, Parquet or a spreadsheet, whose rows become documents. Package rowfile parses it. That
+// package names its options like command-line flags (--skip-lines), so this file translates them to query parameters (skipLines), in error
+// messages too.
+
 // fileOptions are the parameters that say how a file is read.
 type fileOptions struct {
 	rowfile.Options
@@ -51,7 +55,7 @@ const maxIgnoredParameters = 10
 
 // ignoredParameterWarnings warns of unknown query parameters, and of a repeated "null" parameter. Refusing them would break programs that send them.
 func (r *importRun) ignoredParameterWarnings() (warnings []string) {
-	known, _ := r.q.operation.Parameters() // tests parse all operations
+	known, _ := r.q.operation.Parameters() // the error is ignored because tests parse the parameters of every operation
 	for pair := range strings.SplitSeq(string(r.q.query), "&") {
 		name, text, _ := strings.Cut(pair, "=")
 		if name != "" && !known[name] && text != "undefined" && len(warnings) < maxIgnoredParameters {
@@ -105,9 +109,9 @@ type fileRows struct {
 	reader         *rowfile.Reader
 	limits         value.Limits
 	emptyValues    string
-	prefixedFields []string // the fields among _from and _to that hold bare keys and get a prefix
-	primaryKey     string
-	lostKeyLine    int // the first line whose _key is replaced by its primaryKey member; 0 if none
+	prefixedFields []string // the ends of a graph edge (_from, _to) that hold bare keys and get a collection prefix
+	primaryKey     string   // the field whose value becomes _key, the document's key
+	lostKeyLine    int      // the first line whose _key is replaced by its primaryKey member; 0 if none
 }
 
 // openFile receives the whole body first, so that column types are inferred
@@ -122,6 +126,7 @@ func (q *request) openFile(o fileOptions) (*fileRows, error) {
 		return nil, err
 	}
 	limits := q.server.service.Limits()
+	// file accounts for the memory and disk space that parsing takes. Review adds warnings about likely mistakes, such as misspelt fields.
 	o.MaxExpanded, o.Budget, o.Review = limits.ImportBytes, file, true
 	reader, err := rowfile.Open(rowfile.Input{Name: o.name, At: file, Size: file.size, TempDir: q.server.spools.Path}, o.Options)
 	if err != nil {

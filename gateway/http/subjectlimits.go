@@ -10,7 +10,8 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// subjectLimitsHandler reads and sets the limits of a fabric's end users. A subject is the name of such a user in a token.
+// subjectLimitsHandler serves GET and PUT /subject-limits: the rate and concurrency limits that keep one end user of an application from
+// overloading a fabric. They apply to each subject, the user that an access token names.
 type subjectLimitsHandler struct{ service api.SubjectLimits }
 
 func (h subjectLimitsHandler) get(q *request) error {
@@ -27,6 +28,7 @@ func (h subjectLimitsHandler) put(q *request) error {
 		return err
 	}
 	f := object(body)
+	// An absent limit is 0, which means unlimited. An invalid one sets f.err.
 	limit := func(name string) int { return int(f.integer(name, 0, 0, ratelimit.Max)) }
 	limits := ratelimit.Limits{RequestsPerSecond: limit("requestsPerSecond"), QueryMillisPerSecond: limit("queryMillisPerSecond"), Streams: limit("streams")}
 	if f.err != nil {

@@ -13,10 +13,14 @@ import (
 	"github.com/selvedge-db/selvedge/api/mqttstore"
 )
 
+// MQTT messages are stored in streams, the database's message logs. The topic "sensors/a" goes to the stream "sensors" if that exists, and
+// otherwise to the default stream. So one topic filter can cover several streams, and the set changes as streams are created or dropped. This
+// file keeps a client reading the right ones.
+
 // subscription is a topic filter of a client, with the streams that it covers.
 type subscription struct {
 	mqttstore.Subscription
-	group, filter string          // the parts of Filter; group is empty unless it is shared
+	group, filter string          // the parts of "$share/group/filter"; group is empty for an unshared subscription
 	primaryStream string          // the stream that the filter's first level names, or else the default stream
 	streams       map[string]bool // by stream ID; false if attach has not tried the stream yet
 }
@@ -27,9 +31,9 @@ func newSubscription(stored mqttstore.Subscription) *subscription {
 	return s
 }
 
-// sources holds a client's subscriptions and their readers: a feed (a cursor) for each stream, memberships in shared groups,
-// and scans of retained messages. An active feed is attached to a tail, the stream's live reader that all clients share. A
-// filter is not bound to one stream: it covers every stream that can hold its topics, as streams are created or dropped.
+// sources holds a client's subscriptions and their readers. Unshared subscriptions read through feeds, the client's cursors, one per stream.
+// An active feed catches up from storage and then follows the tail, the stream's live reader that all clients share. Shared subscriptions
+// read as members of consumer groups, and scans read retained messages.
 type sources struct {
 	session *session
 	store   *mqttstore.Store
@@ -105,8 +109,8 @@ func (s *sources) refresh(ctx context.Context) error {
 	return s.failure
 }
 
-// attachAll attaches every subscription to its streams. If a new feed continues topics of the default stream, it sets a
-// barrier, so that the older messages there are delivered first.
+// attachAll attaches every subscription to its streams. Creating a stream redirects topics whose older messages remain in the default stream.
+// To deliver those first, attachAll then sets a barrier at the current end of the default stream.
 func (s *sources) attachAll(ctx context.Context) error {
 	s.version = s.store.Version()
 	before := slices.DeleteFunc(slices.Clone(s.feeds), func(f *feed) bool { return f.tail == nil })
@@ -115,7 +119,7 @@ func (s *sources) attachAll(ctx context.Context) error {
 			return err
 		}
 	}
-	// While a state transfer replaces the fabric's data, streams can seem to be dropped. Their cursors must stay.
+	// While a snapshot from another location replaces the fabric's data, streams can seem to be dropped. Their cursors must stay.
 	if slices.ContainsFunc(s.feeds, func(f *feed) bool { return f.stream.IsStale() }) {
 		return packets.ErrServerBusy
 	}
@@ -154,7 +158,9 @@ func (s *sources) attach(ctx context.Context, sub *subscription, isNew bool) err
 	for _, stream := range covered {
 		sub.streams[stream.ID] = before[stream.ID]
 	}
-	postponed := false // set if a group that all locations share cannot be declared; each further attempt would wait for the same locations
+	// postponed is set once creating a consumer group that spans all locations has failed. Each further attempt would wait for the same
+	// locations.
+	postponed := false
 	for _, stream := range covered {
 		if sub.streams[stream.ID] || postponed && !slices.Contains(sub.Joined, stream.ID) {
 			continue
@@ -218,7 +224,7 @@ func (s *sources) attachFeed(ctx context.Context, sub *subscription, stream mqtt
 		return nil
 	}
 	if f.tail == nil {
-		stream.Renumber(&f.Cursor, &end) // adapts the cursor if a state transfer has renumbered the stream's batches
+		stream.Renumber(&f.Cursor, &end) // adapts the cursor if installing a snapshot has renumbered the stream's batches
 		s.session.hub.attachToTail(f, end)
 	}
 	if isNew {
@@ -306,7 +312,7 @@ func (s *sources) close() {
 	}
 }
 
-// load returns a message of an earlier step or connection. It returns nil if the message is gone, or if the client may not read it any more.
+// load reads a message from storage by its reference. It returns nil if the message is gone, or if the client may not read it any more.
 func (s *sources) load(loader *mqttstore.Loader, ref *mqttstore.Ref) (*message, error) {
 	stored, stream, err := loader.Load(ref)
 	if err != nil || stored == nil {

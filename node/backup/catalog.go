@@ -9,6 +9,10 @@ import (
 	"time"
 )
 
+// For point-in-time recovery, a location uploads snapshots of its store to a bucket, and a log of its write batches in numbered segments. An
+// unbroken sequence of segments is a generation, and a restart begins a new one. After a clean restart, a link object says "generation B
+// continues where A ended", so B needs no snapshot of its own. This file works out from the objects' names which times can be restored.
+
 // segmentID identifies a segment, one uploaded object of the backup's write log.
 type segmentID struct {
 	generation uint64
@@ -22,8 +26,7 @@ type segmentEntry struct {
 	untilMs int64 // this segment and its predecessors contain all batches before this time
 }
 
-// snapshotEntry is a starting point ("start") from which a restore can replay the log: a snapshot, or a link to the end of an
-// earlier generation. A generation is an unbroken sequence of log segments.
+// snapshotEntry is a starting point from which a restore can replay the log: a snapshot or a link.
 type snapshotEntry struct {
 	Object
 	serial int64     // orders snapshots even if a clock was set back
@@ -38,7 +41,7 @@ const (
 	segmentPattern  = "%016x-%012d-%d"
 )
 
-// catalog is the index of a repository, parsed from the names of its objects.
+// catalog is the index of one location's backup, parsed from the names of its objects.
 type catalog struct {
 	snapshots []snapshotEntry // by serial
 	segments  map[segmentID]segmentEntry

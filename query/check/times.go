@@ -11,9 +11,10 @@ import (
 )
 
 // A time series returns its times in one form, ISO text or milliseconds, but accepts many. A query must compare instants, not forms.
-// So the checker tracks series times through variables, and converts the other side of each comparison to their form.
+// For example, FILTER p.time > "2026-01-01" must work even if p.time is a number. So the checker infers which expressions hold times
+// of a series, and converts the other side of each comparison to their form.
 //
-// A shape says where such times are in a value: fn.TimeISO or fn.TimeMs for a time, [shape]
+// The inferred type, a shape, is a JSON value that says where such times are: fn.TimeISO or fn.TimeMs for a time, [shape]
 // for an array, {name: shape} for an object, {"0": shape} for a mixed array, and null for
 // none.
 
@@ -147,7 +148,8 @@ func (c *checker) arrayShape(e *ast.Array) value.Value {
 	return objectOf(members)
 }
 
-// expandedShape returns the shape of the elements that an expansion iterates over.
+// expandedShape returns the shape of the elements that an array expansion, base[*], iterates over. levels is the number of
+// stars; each one after the first flattens one level of nesting.
 func (c *checker) expandedShape(base ast.Expr, levels int) value.Value {
 	shape := elementOf(c.shapeOf(base))
 	for ; levels > 1 && shape.Kind() == value.KindArray; levels-- {
@@ -229,7 +231,7 @@ func (c *checker) aggregateShape(a ast.Aggregate) value.Value {
 	return value.Null()
 }
 
-// intoShape returns the shape of the variable of COLLECT ... INTO.
+// intoShape returns the shape of the variable of COLLECT ... INTO, which lists the rows of each group. COLLECT is like SQL's GROUP BY.
 func (c *checker) intoShape(o *ast.Collect) value.Value {
 	if !c.series {
 		return value.Null()
@@ -303,7 +305,7 @@ func (c *checker) alignTimes(op ast.Op, l, r ast.Expr) (ast.Expr, ast.Expr) {
 	return l, r
 }
 
-// alignQuantifiedTimes is alignTimes for a comparison of each element of the left side.
+// alignQuantifiedTimes is alignTimes for a comparison of each element of the left side, as in times ANY > t.
 func (c *checker) alignQuantifiedTimes(op ast.Op, l, r ast.Expr) (ast.Expr, ast.Expr) {
 	if !c.series {
 		return l, r

@@ -39,7 +39,7 @@ type Row struct {
 	Err      error
 }
 
-// Reader reads the rows of a file.
+// Reader reads the rows of a Parquet file as JSON documents, with one object member for each top-level column.
 type Reader struct {
 	at           io.ReaderAt
 	size         int64
@@ -94,7 +94,9 @@ func recoverCorruption(err *error) {
 	}
 }
 
-// applyLayout parses the metadata that Writer stores, which says how to restore the exported documents, and flags the columns that it names.
+// applyLayout handles a file that Writer has exported. Schemaless documents do not fit typed columns exactly, so Writer stores a layout in
+// the metadata. It names the columns in which NULL means a missing member (Absent), and an overflow column of JSON objects with what the
+// other columns cannot hold (Rest). applyLayout flags these columns.
 func (r *Reader) applyLayout(text string) error {
 	if len(text) > maxLayoutBytes {
 		return corruptionf("its metadata %s has %d bytes", layoutKey, len(text))
@@ -230,7 +232,7 @@ func mergeRest(document, rest []byte) ([]byte, error) {
 		if !found {
 			members = append(members, m)
 		} else if old := members[i].Value; old.Kind() == value.KindNumber && m.Value.Kind() == value.KindNumber && old.Float64() == m.Value.Float64() {
-			members[i] = m
+			members[i] = m // the same number in its original spelling, such as 1.50
 		}
 	}
 	return value.AppendJSON(nil, value.Object(members...)), nil

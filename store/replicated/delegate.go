@@ -10,9 +10,12 @@ import (
 
 var errDelegateClosed = fmt.Errorf("%w: this machine has returned the delegation", kv.ErrClosed)
 
-// Delegate is the handle through which a raft follower reads and writes the store, after the leader (Owner) has delegated some
-// keys to it with a Grant. It becomes invalid when its context ends, on Close, when a batch that it has sent fails, and before
-// any batch of a successor is applied. Its reads and writes then fail as those of a deposed Owner do.
+// The machines of a location replicate one key-value store with Raft. The leader (Owner) can make a follower the writer of some keys. It
+// keeps a Grant for this, and gives the follower a Token that identifies the Grant. The follower reads its own replica, and sends its write
+// batches to the leader, which commits them until it revokes the Grant with a fence record in the log.
+
+// Delegate is that follower's handle on the store. It becomes invalid when its context ends, on Close, when a batch that it has sent fails,
+// and before any batch of the keys' next writer is applied. Its reads and writes then fail as those of a deposed leader do.
 type Delegate struct {
 	guardedStore
 	replica *Replica
@@ -35,6 +38,7 @@ func (r *Replica) Delegate(ctx context.Context, token Token, send func(ctx conte
 	return d
 }
 
+// begin waits for the batches of earlier writers, and registers d so that a fence record for its token invalidates it.
 func (d *Delegate) begin(token Token) error {
 	if err := d.replica.Await(d.ctx, token.Start); err != nil {
 		return err

@@ -14,6 +14,10 @@ import (
 	"github.com/selvedge-db/selvedge/stream/subscription"
 )
 
+// A subscription is a durable position in a stream that several consumers can share, like a consumer group. When its first consumer joins, it
+// gets a runner: a goroutine that reads messages into a bounded in-memory window and hands them out. Delayed and failed messages can be
+// parked, that is, moved from the window to storage until they are due. This file starts, finds and removes the runners.
+
 // Subscriptions holds the subscriptions of a fabric that have consumers. It is safe for concurrent use.
 type Subscriptions struct {
 	clock env.Clock
@@ -37,7 +41,8 @@ type retrySchedule struct {
 // NewSubscriptions returns an empty set of subscriptions. Close ends its goroutines.
 func NewSubscriptions(clock env.Clock) *Subscriptions {
 	b := &Subscriptions{clock: clock, runners: map[string]*runner{}, retries: map[string]retrySchedule{}}
-	b.lastConsumer.Store(uint64(max(0, clock.WallMs())) << 20) // start above the numbers of earlier runs, so that an old lease matches no new consumer
+	// Start above the consumer numbers of earlier runs, so that a number that a client still holds matches no new consumer.
+	b.lastConsumer.Store(uint64(max(0, clock.WallMs())) << 20)
 	b.ctx, b.stop = context.WithCancel(context.Background())
 	return b
 }
@@ -62,8 +67,8 @@ type Start struct {
 // errEnding reports that a subscription is shutting down. The caller waits for that and starts it again.
 var errEnding = errors.New("the subscription is ending")
 
-// Join adds a consumer that holds at most window messages. The name identifies the subscription within the fabric; start loads
-// the subscription if it has no consumers yet. A consumer of another mode than the present ones is refused.
+// Join adds a consumer that holds at most window unacknowledged messages. The name identifies the subscription within the fabric; start loads
+// the subscription if it has no consumers yet. mode says how consumers share the messages, and must match that of the present ones.
 func (b *Subscriptions) Join(ctx context.Context, name string, window int, mode subscription.Mode, start func() (Start, error)) (*Consumer, error) {
 	return b.JoinWith(ctx, make(chan struct{}, 1), name, window, mode, start)
 }
@@ -84,7 +89,7 @@ func (b *Subscriptions) JoinWith(ctx context.Context, ready chan struct{}, name 
 			s.machine.RestoreRetries(b.takeRetries(name))
 			s.machine.RestoreAttempts(initial.Failed)
 			s.parked, s.truncated = initial.Parked, initial.Stream.Truncated()
-			if s.lot, err = parking.Open(s.parked, s.machine); err != nil { // the lot manages the stored delayed and failed messages
+			if s.lot, err = parking.Open(s.parked, s.machine); err != nil { // the lot manages the parked messages
 				return err
 			}
 		} else if len(s.consumers) == 0 && !s.isLingering() || s.hasMoved() {
@@ -233,8 +238,8 @@ func (b *Subscriptions) removeRunner(s *runner) {
 	b.work.Done()
 }
 
-// saveRetries records when the failed messages of a subscription that has ended may be delivered again: a consumer that pulls leaves with its
-// last message, and the next one must not receive the failed ones at once.
+// saveRetries records when the failed messages of an ended runner may be delivered again. A pull consumer leaves with its last message, which
+// can end the runner, and the next consumer must still observe the backoff.
 func (b *Subscriptions) saveRetries(s *runner) {
 	s.mu.Lock()
 	var retries subscription.Retries

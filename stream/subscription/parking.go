@@ -2,15 +2,20 @@ package subscription
 
 import "time"
 
-// FirstRecalled is the lowest ID.Number of a message that has returned from parking. No batch has such a number.
+// A subscription keeps its unacknowledged messages in a bounded in-memory window. Messages that are delayed or await a retry could fill it
+// and stall delivery. So they are parked: package parking stores them, and recalls them into the window under new IDs when they are due. This
+// file is the part of the subscription's state machine (Machine) that selects the messages to park.
+//
+// If the subscription preserves order by key, a message that awaits a retry blocks the later ones of its key, and they are parked with it.
+
+// FirstRecalled is the lowest ID.Number of a recalled message. Other messages have the number of their batch in the stream, which is lower.
 const FirstRecalled = 1 << 63
 
-// Recalled reports whether a message has returned from parking. Positions do not mention it, because package parking keeps it stored until it is done.
+// Recalled reports whether a message has returned from parking. The subscription's stored progress (Position) does not mention such a
+// message, because package parking keeps it stored until it is done.
 func (a ID) Recalled() bool { return a.Number >= FirstRecalled }
 
-// Parking says whether a message leaves the window, the bounded set of messages in memory, and where it then waits. Package
-// parking stores such delayed or failed messages as key-value records (cells), and recalls them into the window under new IDs
-// when they are due.
+// Parking says whether a message leaves the window, and what it then waits for.
 type Parking uint8
 
 // The kinds of parking.
@@ -24,7 +29,7 @@ const (
 type Unfinished struct {
 	ID       ID
 	Key      uint64
-	Failed   uint16
+	Failed   uint16        // the number of failed deliveries
 	Wait     time.Duration // until it may be delivered
 	Parking  Parking
 	FailedBy uint64 // the consumer of its last delivery, which may still acknowledge it; 0 for none
@@ -58,7 +63,7 @@ func (w *window) Unpark(id ID, consumer uint64) bool {
 }
 
 // Park selects the messages that leave the window. It returns them, those that were selected before, and the recalled messages that are
-// not done, in order. A selected message is never delivered from the window again. The caller passes those whose cells it commits to
+// not done, in order. A selected message is never delivered from the window again. The caller passes those whose parked copies it commits to
 // Position, and after the commit to Done.
 func (m *Machine) Park() (out []Unfinished) {
 	m.mayPark = !m.Parks // the messages that stay now are selected once parking is possible
@@ -73,7 +78,7 @@ func (m *Machine) Park() (out []Unfinished) {
 		case m.shouldPark(it, used) && (it.failedAttempts == 0 || m.blocked[it.key] == nil):
 			it.park(ParkedAlone)
 		case keys[it.key]:
-			m.unbind(m.first + uint64(i))
+			m.unbind(m.first + uint64(i)) // detaches the message from the consumer of its key
 			it.park(ParkedByKey)
 		}
 		if it.failedBy != 0 && m.consumer(it.failedBy) == nil {

@@ -12,6 +12,9 @@ import (
 	"strings"
 )
 
+// A project's definition, selvedge.yaml, declares what a fabric should contain, such as server-side functions and their secrets. Settings
+// that differ between environments can be written as ${NAME} or ${NAME:-default}. They are expanded when the project is applied to a server.
+
 // The built-in variables, which depend on the location at which a project is applied.
 const (
 	HostVariable = "SELVEDGE_HOST"
@@ -70,7 +73,8 @@ func (p *Project) Resolve(lookup func(name string) string) (definition []byte, s
 	return definition, secrets, err
 }
 
-// AddressSecrets returns, for each function with HostVariable in its hosts, its secrets whose default has a built-in variable.
+// AddressSecrets finds the secrets that tell a function the database's own address: those whose default uses a built-in variable. It returns
+// them by function, and only for functions that have HostVariable in "hosts", their allowlist for outgoing requests.
 func (p *Project) AddressSecrets() map[string][]string {
 	found := map[string][]string{}
 	for name, v := range asObject(p.definition["functions"]) {
@@ -126,7 +130,7 @@ func randomSecret() string {
 }
 
 // rewriteExpandable returns a copy of a definition with rewrite applied to the strings that may contain variables: the settings
-// of token issuers, the hosts of functions and the locations of regions.
+// of identity providers, the hosts that functions may call, and the locations of data residency regions.
 func rewriteExpandable(definition object, rewrite func(text string, path []string) string) object {
 	out := maps.Clone(definition)
 	for _, section := range []string{"functions", "issuers", "regions"} {

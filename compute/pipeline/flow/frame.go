@@ -10,8 +10,13 @@ import (
 
 // frames is the storage of sliding windows. It keeps the rows of each group as a doubly linked list, with the aggregates of a
 // contiguous range of that list, the frame. Rows are added as they enter the frame and retracted as they leave it, so the cost
-// of a row does not depend on the size of the window. Links avoid range scans, which bypass the cache. In this layout of the
-// state table, scope is the encoded group key, and depth counts the pipelines that a row has passed through:
+// of a row does not depend on the size of the window. A group is the rows with one GROUP BY key, whose encoding is called scope.
+//
+// Pipelines (stream-processing jobs) can feed each other, so each row carries a hop count, its depth. A result must carry the greatest
+// depth of its rows, so the frame counts its rows by depth.
+//
+// The lists live in the pipeline's key-value state table, whose entries are called cells. Links avoid range scans, which bypass the
+// table's cache. There are two key prefixes:
 //
 //	groupSpace | scope -> oldest, first, last | rows of the frame by depth | group | the id of the multiset of each min and max
 //	rowSpace | id      -> previous, next | time, depth | the arguments of the aggregates
@@ -88,7 +93,7 @@ func (o *frames) row(id uint64) (x linkedRow) {
 	if id == 0 {
 		return x
 	}
-	o.r.work += cellWork
+	o.r.work += cellWork // counts towards the work after which this pipeline yields to others
 	cell, _ := o.table.Get(o.rowKey(id))
 	dec := o.decode(cell)
 	x = linkedRow{id: id, previous: dec.uint(), next: dec.uint(), eventMeta: dec.meta()}
@@ -196,7 +201,8 @@ func (o *frames) emitFrame(current linkedRow, m eventMeta) {
 			switch result := &row[len(o.q.keys)+i]; {
 			case f.kind == aggregate.First && first.id != 0:
 				*result = o.argumentAt(first, i)
-			case o.q.Window.Aggregates[i].Kind == pipeline.OwnValue || f.kind == aggregate.Last && current.id == o.last: // OwnValue is the argument of the entering or leaving row
+			// OwnValue is the argument of the entering or leaving row.
+			case o.q.Window.Aggregates[i].Kind == pipeline.OwnValue || f.kind == aggregate.Last && current.id == o.last:
 				*result = o.argumentAt(current, i)
 			case f.kind == aggregate.Last && o.last != 0:
 				*result = o.argumentAt(o.row(o.last), i)

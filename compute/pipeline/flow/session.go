@@ -7,8 +7,11 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// sessionWindow aggregates the rows of a group until a gap of Window.Size. An in-order row touches only one entry (cell) of the
-// state table: the group's latest session. Below, scope is the encoded group key.
+// sessionWindow aggregates bursts of rows with the same GROUP BY key, such as one user's clicks. A session ends after Window.Size of
+// event time without a row. It stays open for out-of-order rows until the watermark reaches its end, so a group can have several.
+//
+// Sessions are stored as entries (cells) of a key-value table, under the three key prefixes below; scope is the encoded group key.
+// A row that extends the group's latest session in order touches only that session's entry.
 //
 //	groupSpace | scope         -> the latest session
 //	earlierSpace | scope | end -> another session that is still open
@@ -98,6 +101,7 @@ func (o *sessionWindow) processRow(_ int, row []value.Value, m eventMeta) {
 
 // begin stores a new session with the current row. Like extend, it returns false at the state's size limit.
 func (o *sessionWindow) begin(m eventMeta, isLatest bool) bool {
+	// load(nil) returns empty aggregates.
 	s := session{group: *o.load(nil), start: m.Time, last: m.Time}
 	if !o.extend(&s, m, true) {
 		return false
