@@ -7,8 +7,8 @@ import (
 	"github.com/selvedge-db/selvedge/fabric"
 )
 
-// Declarations validates new constraints (promises) of a collection, and tracks constraints and indexes until they are ready. For a placed (geo-partitioned)
-// collection the fabric has only the definition, so Declarations asks the regions that store its rows.
+// Declarations validates new constraints (Promises), and tracks constraints and indexes until they are ready. A placed collection keeps
+// its rows in geo-partitions (regions) such as "eu". The caller's fabric, their parent, has only its schema, so Declarations asks them.
 type Declarations struct{ regions *placed.Definitions }
 
 func openDeclarations(cfg *Config) Declarations {
@@ -19,7 +19,7 @@ func (Declarations) parent(c *Call) placed.Parent {
 	return placed.Parent{Tenant: c.Tenant, Fabric: c.FabricName}
 }
 
-// Check refuses new constraints that existing documents violate. For a placed collection it also refuses new bounded counters on fields in use.
+// Check refuses new constraints that existing documents violate and, in a placed collection, new bounded counters on fields in use.
 func (d Declarations) Check(ctx context.Context, c *Call, name string, change fabric.Properties) error {
 	if coll, ok := c.Fabric.Collection(name); ok && coll.DefinitionOnly() {
 		return d.regions.Check(ctx, d.parent(c), coll, change)

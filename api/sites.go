@@ -8,7 +8,7 @@ import (
 	"github.com/selvedge-db/selvedge/api/site"
 )
 
-// Sites implements the operations on a fabric's static files (its site).
+// Sites hosts static websites, at most one per fabric. In this file a site is such a website, never a location.
 type Sites struct{ store site.Store }
 
 func (s *Sites) current(ctx context.Context, c *Call) (*site.Site, error) {
@@ -16,11 +16,11 @@ func (s *Sites) current(ctx context.Context, c *Call) (*site.Site, error) {
 		return nil, err
 	}
 	current, err := s.store.Current(ctx, c.Fabric)
-	c.saw(c.Fabric.Seen()) // advances the session token
+	c.saw(c.Fabric.Seen()) // the client's later reads must see at least this state
 	return current, orNil(err)
 }
 
-// List returns the manifest of the fabric's site. The caller must not change it.
+// List returns the manifest of the fabric's website. The caller must not change it.
 func (s *Sites) List(ctx context.Context, c *Call) (site.Manifest, error) {
 	current, err := s.current(ctx, c)
 	if err != nil {
@@ -29,7 +29,7 @@ func (s *Sites) List(ctx context.Context, c *Call) (site.Manifest, error) {
 	return current.Files, nil
 }
 
-// ReadAll returns the files of the fabric's site.
+// ReadAll returns the files of the fabric's website.
 func (s *Sites) ReadAll(ctx context.Context, c *Call) (map[string][]byte, error) {
 	current, err := s.current(ctx, c)
 	if err != nil {
@@ -39,7 +39,7 @@ func (s *Sites) ReadAll(ctx context.Context, c *Call) (map[string][]byte, error)
 	return files, orNil(err)
 }
 
-// Put replaces all files of the fabric's site at once. Without files it removes the site.
+// Put replaces all files of the fabric's website at once. Without files it removes the site.
 func (s *Sites) Put(ctx context.Context, c *Call, files map[string][]byte) error {
 	if err := c.RequireAdmin(); err != nil {
 		return err
@@ -52,12 +52,12 @@ func (s *Sites) Put(ctx context.Context, c *Call, files map[string][]byte) error
 	return orNil(err)
 }
 
-// Visit admits a request without credentials and returns the site at its address. The site is nil if the tenant or the fabric is
-// missing or has none; visitors cannot tell these apart, or use up the allowance of a tenant that has published nothing.
+// Visit admits an anonymous request and returns the website at its address, or nil if the tenant, fabric or website is missing. Visitors
+// cannot tell these cases apart, or use up the quota of a tenant that has published nothing.
 func (s *Sites) Visit(ctx context.Context, r *Request, a site.Address) (*site.Site, error) {
 	service, c := r.service, r.Call
 	c.Tenant, c.FabricName = cmp.Or(a.Tenant, service.access.Home()), a.Fabric // the default is the operator's tenant
-	if err := r.enterRoute(routing.NeedOwnerCopy); err != nil {                // runs on the machine that leads the location
+	if err := r.enterRoute(routing.NeedOwnerCopy); err != nil {                // must run on the location's Raft leader
 		return nil, err
 	}
 	if err := route(ctx, service, c, &Envelope{Data: true, Routing: r.Envelope.Routing}); err != nil { // fails if another location must answer

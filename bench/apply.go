@@ -51,7 +51,7 @@ func applyRemote(o Options) (r Result, err error) {
 type savedLog struct {
 	file    *os.File
 	sizes   []int      // of the batches in the file
-	past    codec.Past // the dependencies of the previous entry, against which the next batch is delta-encoded
+	past    codec.Past // the previous entry's version vector, against which the next batch is delta-encoded
 	inserts int64
 }
 
@@ -82,7 +82,8 @@ func (l *savedLog) commit(o Options) (seconds float64, err error) {
 		return 0, err
 	}
 	seconds = cpuOnceIdle() - began
-	return seconds, l.save(sender.Core(), receiver.Seen().At(sender.Core().Self())) // the receiver's version vector says how much of the sender's log it has
+	// The receiver's version vector (Seen) says how much of the sender's log it has. Core holds the log, and Self is its replica id.
+	return seconds, l.save(sender.Core(), receiver.Seen().At(sender.Core().Self()))
 }
 
 // save writes the location's own log entries that are newer than after to the file.
@@ -110,7 +111,7 @@ func (l *savedLog) apply(o Options) (seconds float64, err error) {
 	}
 	receiver := &location{node: n, service: n.Service()}
 	defer func() { err = errors.Join(err, receiver.close()) }()
-	c, err := begin(receiver.service)
+	call, err := begin(receiver.service)
 	if err != nil {
 		return 0, err
 	}
@@ -119,7 +120,7 @@ func (l *savedLog) apply(o Options) (seconds float64, err error) {
 		return 0, err
 	}
 	began := cpu()
-	if err := l.replay(c.Fabric); err != nil {
+	if err := l.replay(call.Fabric); err != nil {
 		return 0, err
 	}
 	seconds = cpuOnceIdle() - began

@@ -7,11 +7,12 @@ import (
 	"github.com/selvedge-db/selvedge/clock"
 )
 
-// Each log entry carries a version vector of its dependencies, with one row per origin (replica ID). With hundreds of
-// locations, most rows change from one entry to the next. Nearly all of these changes follow from a few, because dependencies
-// are transitive: an entry that depends on another also depends on all of that entry's dependencies. These few entries are
-// called its generators. A compact entry encodes only their rows. The receiver applies the generators before the entry, so it
-// can add their dependencies. Rows that are added or removed are always encoded.
+// Each log entry carries a version vector of its dependencies. A row of the vector is an origin (replica ID) and a time, which together
+// name a log entry. Only the rows that changed since the previous entry are sent, but with hundreds of locations that is most of them.
+//
+// Dependencies are transitive: if an entry depends on A, and A on B and C, then A's row implies the other two. The few entries whose rows
+// imply the other changes are called the entry's generators. A compact entry encodes only their rows. The receiver applies the generators
+// before the entry, so it can add their dependencies. Rows that are added or removed are always encoded.
 
 // maxGenerators bounds the work of a receiver, which reads one vector per generator. An entry exceeds it when locations lag far behind
 // each other.
@@ -29,10 +30,11 @@ func CompactBatch(b *Batch, past Past, depsOf DepsLookup) []byte {
 	for i := range b.Entries {
 		e := &b.Entries[i]
 		flags, rows := byte(0), e.Deps
-		if e.Strippable {
+		if e.Strippable { // its payloads can be deleted from the log without breaking the running hash
 			flags |= entryStrippable
 		}
-		if e.System != past.System { // the position of the writer's own log in the system fabric
+		// System is the writer's position in another log: its own in _system, the fabric that holds the cluster's metadata.
+		if e.System != past.System {
 			flags |= flagSystem
 		}
 		if !e.Deps.Equal(past.Deps) {
@@ -84,7 +86,7 @@ func reduceToGenerators(previous, current clock.Vector, depsOf DepsLookup) (cloc
 	return reduced, count < len(advanced) && rebuilt.Equal(current)
 }
 
-// Expand completes the dependencies of a compact entry in place. reduced is the result of Coded.Decode, and previous holds the
+// Expand completes the dependencies of a compact entry in place. reduced is the vector as decoded, and previous holds the
 // dependencies of the previous entry. If depsOf does not know a generator, Expand returns false and leaves reduced invalid.
 func Expand(previous, reduced clock.Vector, depsOf DepsLookup) bool {
 	generatorRows := make([]clock.Row, 0, maxGenerators)

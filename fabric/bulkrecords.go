@@ -13,18 +13,22 @@ import (
 	"github.com/selvedge-db/selvedge/fabric/layout"
 )
 
-// A bulk request is divided into chunks of ChunkItems independent writes. A sharedCommit commits several writes of a chunk
-// together, and stores one idempotency record for them all. The records of a chunk are numbered from zero, and a retry of the
-// request reads them all. They have the format of other records (records.go), and the old revision of each result begins with
-// the position of the write in its chunk (2 bytes) and its requestHash (8 bytes). A write that is in no record was refused, was
-// left for a later commit or changed nothing, and a retry evaluates it again.
+// A client that gets no reply to a bulk request resends it with the same idempotency key. Writes that were already committed must then be
+// replayed: answered from a stored idempotency record instead of executed again.
+//
+// The request is divided into chunks of ChunkItems independent writes. A sharedCommit commits several writes of a chunk together, and
+// stores one chunk record for them all. A chunk can take several commits, so its records are numbered from zero, and a retry reads them
+// all. A write that is in no record was refused, was left for a later commit or changed nothing, and a retry evaluates it again.
 //
 // A write that is committed alone has a record of its own under ItemKey, called a single record. Every write gets one while any
-// member of the fabric runs a version that cannot read chunk records.
+// location of the fabric runs a version that cannot read chunk records.
 //
-// To replay a write is to return its recorded result instead of executing it again. A reply may reveal only durable state, so a
-// replay sets sharedCommit.all.lasting, which makes the reply wait for the disk sync.
+// A commit is first prepared, concurrently with others. The sequencer, the fabric's single writer at this location, then checks its reads
+// for conflicts and orders it. A reply may reveal only durable state, so a replay sets sharedCommit.all.lasting, which makes the reply
+// wait for the disk sync.
 
+// A chunk record has the format of other idempotency records (records.go). To identify each write, it prefixes the result's OldRev with
+// the write's position in its chunk (2 bytes) and its requestHash (8 bytes).
 const chunkResultPrefixBytes = 2 + 8
 
 // ItemKey is the idempotency key of one item of a bulk request, empty when the request has none.

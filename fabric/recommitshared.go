@@ -10,9 +10,13 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// A shared commit holds independent writes of a bulk request (bulk.go). If its location is evicted before the commit is
-// replicated, Recommit replays it, and must not refuse all writes because of one. The log record therefore carries a marker in
-// its unreplicated part (Prepared.Local): a change of the document _owners/shared.
+// A location that is cut off keeps accepting writes, and the others may meanwhile remove it from the fabric. It then joins again with a
+// fresh copy of the data, and Recommit commits its unreplicated transactions again, as in a rebase. A transaction that now conflicts is
+// refused as a whole.
+//
+// That would be wrong for a shared commit, which batches independent writes of a bulk request (bulk.go). Its log record therefore carries
+// a marker in the part that is never replicated (Prepared.Local). The marker is encoded as a change of the document sharedKey in the
+// system collection _owners.
 const sharedKey = "shared"
 
 func markShared(p *Prepared) {
@@ -24,9 +28,10 @@ func isSharedMarker(ch *codec.Change) bool {
 	return ch.Kind == codec.Document && ch.Collection == OwnersCollection && ch.Key == sharedKey && len(ch.Ops) == 1
 }
 
-// recommitEachDocument commits the documents of a shared commit again, one transaction each. It returns RecommitRefused if one of them was refused.
+// recommitEachDocument commits the documents of a shared commit again, one transaction each. It returns RecommitRefused if one of them was
+// refused.
 func (r *Recommit) recommitEachDocument(ctx context.Context, old *unsentTransaction) (RecommitOutcome, error) {
-	records := map[string][][]byte{} // the client's idempotency records by the keys that they list
+	records := map[string][][]byte{} // the client's idempotency records by the document keys that they list
 	for _, record := range old.clientRecords {
 		reader := codec.NewReader("idempotency record", record)
 		receipt, _ := readResults(&reader, clock.Stamp{})

@@ -6,8 +6,11 @@ import (
 	"github.com/selvedge-db/selvedge/store/kv"
 )
 
-// tableReader reads the cells (key-value pairs) of one state table. It keeps its iterators until the view closes: opening one costs more than a
-// short scan, and reads in key order continue in the blocks that an iterator has loaded.
+// tableReader reads a state table: an ordered key-value map in which, for example, a stream processor keeps its open windows. The entries,
+// called cells, share a key prefix in the store, and are read through a View, a snapshot of the fabric.
+//
+// The reader keeps its iterators until the view closes: opening one costs more than a short scan, and reads in key order continue in the
+// blocks that an iterator has loaded.
 type tableReader struct {
 	store        kv.Reader
 	space        []byte       // the key prefix of the table
@@ -24,7 +27,8 @@ func (ts *Tables) Reader(v *View, id TableID) state.Reader {
 	if v.common != nil {
 		r.store = v.common.Snapshot // or the one that it shares with other views
 	}
-	if id.owner.kind == ownedByCore && id.owner.key != v.core.tables.coreID() { // a scratch table ends with the Core that created it
+	// A temporary table (ownedByCore) is gone once the fabric is reopened or replaced by another location's copy. Both change coreID.
+	if id.owner.kind == ownedByCore && id.owner.key != v.core.tables.coreID() {
 		r.err = id.owner.goneError()
 	}
 	r.next = v.tableReaders.Swap(r)

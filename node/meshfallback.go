@@ -12,8 +12,9 @@ import (
 	"github.com/selvedge-db/selvedge/internal/env"
 )
 
-// fallbackNet dials the other machines of a location when its published address does not answer. That address belongs
-// to the last known leader, so two locations that both lose their leaders would otherwise never meet again.
+// fallbackNet dials the other machines of a location when its published address does not answer. A location can be a Raft group of
+// machines, and publishes its leader's address in the directory, a replicated list of all locations. If two locations lose their leaders
+// at once, each knows only a dead address of the other. Without the fallback they could never exchange the new ones.
 type fallbackNet struct {
 	env.Net
 	clock      env.Clock
@@ -73,8 +74,8 @@ func (f *fallbackNet) dialFirst(ctx context.Context, network, address string, re
 	return conn, nil
 }
 
-// meshAddresses lists the addresses of all machines for the location's entry in the system fabric (the directory), separated by spaces.
-// It includes the earlier list until every machine has reported its addresses to this leader.
+// meshAddresses lists, separated by spaces, the addresses at which other locations can reach this location's machines. It includes
+// earlier, the list that the directory has, until every machine has reported its addresses. o is this machine's state as Raft leader.
 func (o *ownership) meshAddresses(earlier string) string {
 	if o == nil {
 		return ""

@@ -7,9 +7,12 @@ import (
 	"github.com/selvedge-db/selvedge/internal/env"
 )
 
-// Locations that share one process (Config.OneProcess) each apply every entry on the same few cores. A batch of ten entries
-// costs little more than a batch of one, so under steady writes a runner (the goroutine that replicates one fabric) pauses to
-// let batches form. Single writes pass without delay.
+// When many locations run in one process (Config.OneProcess), each applies every log entry on the same few cores. A batch of ten entries
+// costs little more than a batch of one. So under steady writes a runner, the goroutine that replicates one fabric at one location, pauses
+// between the steps of its loop to let batches form. Without such load, writes pass without delay.
+//
+// A fabric with many locations (members) pauses by its own rate of entries: see load. A small one, whose members all connect to each other
+// in a full mesh, pauses by the number of active runners in the process: see ProcessLoad.
 
 const (
 	loadThreshold  = 20               // entries per second
@@ -42,7 +45,7 @@ func (l *load) pause(now time.Duration, applied uint64, members int) time.Durati
 	return time.Duration(members) * pausePerMember
 }
 
-// ProcessLoad counts the runners of full meshes that apply entries in one process. Many small fabrics, such as regions, load its cores
+// ProcessLoad counts the runners of full meshes that apply entries in one process. Many small fabrics together load its cores
 // as one large fabric does, although none of them is busy by itself. The zero value is ready to use.
 type ProcessLoad struct {
 	mu                sync.Mutex

@@ -13,14 +13,16 @@ const (
 	maxKeywordBytes = 80
 )
 
-// Review looks for documents that are read as written but probably not as meant: several spellings of one field name or of one keyword
-// (a value of an enum-like field), and numbers and dates in JSON strings. It changes no document.
+// Review warns of likely mistakes in the documents of an import: two spellings of a field name, such as Email and email; two spellings of
+// a keyword (a value of an enum-like field); and numbers and dates in JSON strings. It changes no document.
+//
+// A local date is one in a national format, such as 31.01.2024.
 type Review struct {
 	warn            func(string)
 	warnings        int
-	isJSON          bool // the readers of other formats warn of types themselves
-	known           knownFields
-	warnedInvisible []string // the results of describeInvisibleChars that AddRaw has warned of
+	isJSON          bool        // the readers of other formats warn of types themselves
+	known           knownFields // the field names that the target collection has already
+	warnedInvisible []string    // the results of describeInvisibleChars that AddRaw has warned of
 
 	root   reviewedField
 	fields []*reviewedField
@@ -37,7 +39,7 @@ type reviewedField struct {
 	children   []*reviewedField
 	similar    *reviewedField // a sibling with a similar name, until a row has both
 
-	keywords     map[string]int // the first line of each short text, with its quotes and escapes
+	keywords     map[string]int // maps each short string, with its quotes and escapes, to the line where it first occurs
 	tooManyTexts bool
 
 	hasNumbers, hasWords bool    // a word is a string that looks like neither a number nor a local date

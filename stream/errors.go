@@ -10,7 +10,8 @@ import (
 	"github.com/selvedge-db/selvedge/stream/subscription"
 )
 
-// Translate converts err to an error of package errcode. It leaves nil and context errors unchanged.
+// Translate converts an error from consuming a message stream to an API error with a code for the client. It leaves nil and context errors
+// unchanged.
 func Translate(err error) error {
 	switch {
 	case err == nil, errors.Is(err, context.Canceled), errors.Is(err, context.DeadlineExceeded):
@@ -33,9 +34,9 @@ func Translate(err error) error {
 	return errcode.From(err)
 }
 
-// CommitError classifies an error of a commit or read for package delivery. It adds delivery.ErrStalePosition if another
-// location now owns the subscription's partition, and delivery.ErrClosed if the fabric is closed. These errors end a
-// subscription.
+// CommitError marks the errors of a commit or read after which package delivery must stop sending a subscription's messages to its
+// consumers. One location at a time serves each partition of a subscription: if another has taken over, CommitError adds
+// delivery.ErrStalePosition. If the fabric is closed, it adds delivery.ErrClosed.
 func CommitError(err error) error {
 	switch {
 	case err == nil:
@@ -53,7 +54,8 @@ func NoSubscription(stream, name string) error {
 	return errcode.Fail(errcode.SubscriptionNotFound, "the stream %s has no subscription %s", errcode.Quote(stream), errcode.Quote(name))
 }
 
-// LeaseExpired returns the error for the acknowledgement of a message whose lease has ended.
+// LeaseExpired returns the error for an acknowledgement that comes too late: the lease that reserved the message for the consumer has
+// ended.
 func LeaseExpired(lease, id string) *errcode.Error {
 	return errcode.Fail(errcode.MessageNotHeld, "the lease %s is over: the message %s is delivered again", errcode.Quote(lease), errcode.Quote(id))
 }

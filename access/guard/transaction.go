@@ -11,14 +11,15 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// transaction checks reads and writes against a caller's rights.
+// transaction checks reads and writes against a caller's permissions (policy.Rights). These may cover only part of a collection: say, the
+// caller's own orders without their cost field. A write must then preserve the hidden fields, and its reply must not reveal them.
 type transaction struct {
 	snapshot
 	inner  rows.Transaction
-	region Region
+	region Region // the geo-partition that inner writes to, such as "eu"; empty for none
 }
 
-// newTransaction refreshes the memberships in r (attributes that roles look up in collections). If that fails, the reads and
+// newTransaction first refreshes the permissions that depend on stored data, such as the caller's teams. If that fails, the reads and
 // writes of the transaction return the error.
 func newTransaction(inner rows.Transaction, r *policy.Rights, region Region) *transaction {
 	r, err := r.Current()
@@ -33,7 +34,8 @@ func (t *transaction) Commit(ctx context.Context, c rows.CommitOptions) error {
 	return t.redactError(t.inner.Commit(ctx, c))
 }
 
-// Revise implements rows.Transaction. After the commit, it replaces the revision placeholders in a JSON text.
+// Revise implements rows.Transaction. A written document's _rev is a placeholder until the commit. Afterwards, Revise puts the real
+// revisions into a JSON text.
 func (t *transaction) Revise(text []byte) []byte { return t.inner.Revise(text) }
 
 // Again implements rows.Transaction. It begins the retry of the transaction, with the same guard.
@@ -193,13 +195,14 @@ func (t *transaction) redactError(err error) error {
 	return err
 }
 
-// RedactError redacts an error of a fabric: it removes details of documents and declarations.
+// RedactError redacts an error of a fabric: it removes details of documents and constraints.
 func RedactError(err error) error {
 	var e *fabric.Error
 	if !errors.As(err, &e) {
 		return err
 	}
-	if e.Code == fabric.RightsUnreachable { // these "rights" are a bounded counter's escrow share at another location
+	// This code is not about permissions: a bounded counter needed escrow from a location that did not answer.
+	if e.Code == fabric.RightsUnreachable {
 		out := *e // the copy keeps the cause, which records whether that location is known to be unreachable
 		out.Message = "nothing was written: a location that decides about a counter did not answer"
 		return &out

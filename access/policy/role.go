@@ -42,22 +42,23 @@ func (r Right) String() string {
 // wildcard matches every name that has no entry of its own.
 const wildcard = "*"
 
-// Role is one role of a fabric.
+// Role is a set of permissions within one fabric, written as JSON. For example, {"rows": {"orders": "d.owner == @user"}} lets users read
+// only their own orders.
 type Role struct {
 	text                 value.Value // the canonical form that Value returns
 	fabric               Right
 	collections, workers map[string]Right
-	fields               map[string]fieldRules
-	rows                 map[string]*predicate.Condition
-	memberships          map[string]Membership
+	fields               map[string]fieldRules           // by collection
+	rows                 map[string]*predicate.Condition // row-level security, by collection
+	memberships          map[string]Membership           // caller attributes that are looked up in a collection, such as the caller's teams
 	topics               []topicRule
-	deny                 []string // the IDs of denied operations
+	deny                 []string // the IDs of denied API operations
 }
 
 // fieldRules holds a role's restrictions on the fields of a collection.
 type fieldRules struct {
 	hide   []value.Path
-	change []value.Path // nil allows every field
+	change []value.Path // the fields that may be written; nil allows all
 	// defects describe paths that cannot work as written. They are not parse errors, because
 	// roles that are already stored must still load.
 	defects  []string
@@ -312,7 +313,7 @@ func (p *parser) fields(v value.Value) (map[string]fieldRules, value.Value) {
 	out := map[string]fieldRules{}
 	return out, p.object(v, `an object such as {"customers": {"hide": ["password"]}}`, func(p parser, name string, v value.Value) value.Value {
 		var f fieldRules
-		var derived []value.Path
+		var derived []value.Path // hidden paths with their brackets and wildcards resolved: a.b for a[*].b
 		v = p.object(v, `an object such as {"hide": ["password"]}`, func(p parser, name string, v value.Value) value.Value {
 			switch name {
 			case "hide":
@@ -329,7 +330,7 @@ func (p *parser) fields(v value.Value) (map[string]fieldRules, value.Value) {
 			if slices.ContainsFunc(f.hide, changed.HasPrefix) {
 				return p.fail(contradiction, changed)
 			}
-			if slices.ContainsFunc(derived, changed.HasPrefix) { // earlier versions stored such roles
+			if slices.ContainsFunc(derived, changed.HasPrefix) { // not an error, because stored roles may have this
 				f.addDefect(&p, contradiction, changed)
 			}
 		}

@@ -1,12 +1,14 @@
-// Package clientregistry tells the locations of a fabric when an MQTT client has last connected to any of them. A location uses that to drop the
-// will message of a connection that the client has replaced elsewhere.
+// Package clientregistry tells the locations of a fabric when an MQTT client has last connected to any of them. Say that a device loses
+// its link to Paris and reconnects in Berlin. When Paris finds the old connection dead, it would publish the device's will message,
+// typically "offline". The record of the newer connection lets it drop that message.
 //
-// A record is a document {at, expireAt} of the system collection _system.mqttclients. Its key is a hash of the client, a colon, and the member number of
-// the location, so each record has one writer and shows no name. The field at, in Unix milliseconds, exceeds that of every earlier connection that the
-// location knew, regardless of clock skew.
+// A record is a document {at, expireAt} of the system collection _system.mqttclients. Its key is a hash of the client, a colon, and the
+// location's replica id, so each record has one writer and shows no name. The field at, in Unix milliseconds, exceeds that of every
+// earlier connection that the location knew, regardless of clock skew.
 //
-// Records are written in the background and replicate like other documents. No client waits for them, and they can be lost: after a crash, while
-// the fabric takes no writes, and beyond the limits. A lost record means only that a will is published. A fabric with one member has no records.
+// Records are written in the background and replicate like other documents. No client waits for them, and they can be lost: after a crash,
+// while the fabric takes no writes, and beyond maxRecords or maxQueued. A lost record means only that a will is published. A fabric with
+// one location writes no records.
 package clientregistry
 
 import (
@@ -87,8 +89,8 @@ func prefixOf(client string) string {
 	return hex.EncodeToString(sum[:16]) + ":"
 }
 
-// Register records a connection in the fabric of a call, and returns its time. client must name the authenticated subject as well as the client
-// id, because the registry checks no rights.
+// Register records a connection in the fabric of a call, and returns its time. client must name the authenticated caller as well as the client
+// id, because the registry checks no permissions.
 func (r *Registry) Register(c *api.Call, client string) (at int64) {
 	f := c.Fabric
 	at = max(r.clock.WallMs(), r.Latest(c, client)+1)

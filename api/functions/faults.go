@@ -11,7 +11,9 @@ import (
 	"github.com/selvedge-db/selvedge/compute/trigger"
 )
 
-// Worker returns the operations on a function's faults (the messages that it failed to handle) and outgoing HTTP requests.
+// Worker returns a handle for troubleshooting the named user-defined function. A function can be triggered by the messages of a stream,
+// and its failures (faults) go to a dead-letter stream. The handle can retry those, and lists the function's recent outgoing HTTP requests
+// (deliveries).
 func Worker(s *api.Service, c *api.Call, name string) api.Worker {
 	env := CallEnv(s, c)
 	return api.NewWorker(env, c, func(ctx context.Context) (faults.Owner, []api.RequestDelivery, error) {
@@ -19,9 +21,9 @@ func Worker(s *api.Service, c *api.Call, name string) api.Worker {
 		if err != nil {
 			return faults.Owner{}, nil, reply.Translate(err, name)
 		}
-		// The stream of faults may be missing because the function's input is partitioned into regions, and this fabric stores none of
-		// it. IsInParent returns an error for that case.
-		if _, own := c.Fabric.Collection(fn.Name + trigger.FaultsSuffix); !own && fn.Stream != "" {
+		// The dead-letter stream may be missing because the input is geo-partitioned, and the call names no partition that stores it. IsInParent
+		// is called only for its error, which tells the client so.
+		if _, hasFaultStream := c.Fabric.Collection(fn.Name + trigger.FaultsSuffix); !hasFaultStream && fn.Stream != "" {
 			if _, err := scope.IsInParent(c.Fabric, fn.Stream); err != nil {
 				return faults.Owner{}, nil, err
 			}

@@ -8,6 +8,10 @@ import (
 	"time"
 )
 
+// One tenant's flood of requests must not starve the others of processor time. While several tenants are active, a request therefore needs
+// a turn to run: a slot of a semaphore with one slot per core. Turns are handed out by fair queuing. If their holders stall, extra turns
+// are added for a while, so that the queue keeps moving.
+
 // These values tune the sharing of the processor. They are estimates that `selvedge bench tenants` confirmed.
 const (
 	inactiveAfter      = 2 * time.Second        // a tenant without requests for this long is inactive
@@ -19,9 +23,8 @@ const (
 	extraTurnsDuration = time.Second            // how long extra turns replace the stalled ones
 )
 
-// scheduler lets as many requests run at once as there are cores, and prefers
-// the tenant that has used least. The permission to run is called a turn.
-// Further requests would wait for a core anyway, but in no useful order.
+// scheduler is the part of a Meter that hands out turns, first to the tenant that has used least. Requests beyond the number of cores
+// would wait for one anyway, but in no useful order.
 type scheduler struct {
 	contention contention
 	running    atomic.Int64 // requests that have a turn; a request that waits for something else has none
@@ -57,7 +60,7 @@ func (s *contention) observe(t *Tenant, now time.Duration) bool {
 
 // tenantState is a tenant's state in the scheduler.
 type tenantState struct {
-	virtualTime atomic.Int64    // the processor time that the scheduler compares
+	virtualTime atomic.Int64    // processor time used; acquire raises it to enforce maxCredit
 	queue       []chan struct{} // guarded by scheduler.mu
 }
 

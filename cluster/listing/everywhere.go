@@ -6,14 +6,18 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// Resolve completes the catalog entry (listing) of a fabric that is replicated everywhere. It sets Locations to all members of the
-// cluster (planet) except the excluded ones. It does nothing for other fabrics, or for a dropped one.
-func (l *Listing) Resolve(planet []member.Member) {
+// A Listing is a fabric's document in the cluster's catalog, and says which locations store the fabric. It either names them, or sets
+// Everywhere: all locations, future ones included, except those that were excluded one by one. Changes to the document are JSON merge
+// patches, in which null deletes a field.
+
+// Resolve sets Locations to the cluster's current locations, except the excluded ones. It does nothing unless Everywhere is set, or if the
+// fabric was dropped.
+func (l *Listing) Resolve(clusterMembers []member.Member) {
 	if !l.Everywhere || !l.Lives() {
 		return
 	}
-	l.Locations = make(map[string]bool, len(planet))
-	for _, m := range planet {
+	l.Locations = make(map[string]bool, len(clusterMembers))
+	for _, m := range clusterMembers {
 		if !l.excluded[m.Origin] {
 			l.Locations[m.Name] = true
 		}
@@ -49,8 +53,8 @@ func (l Listing) ResetEverywhere(patch value.Value, everywhere bool) value.Value
 	return patch.With("everywhere", value.Null())
 }
 
-// Without returns the patch that removes a location from the list. For a fabric that is replicated everywhere it excludes only
-// origin, the location's replica id in the system fabric, so a later location of the same name gets the fabric again.
+// Without returns the patch that removes a location from the list. With Everywhere it also excludes origin, the location's id as a member
+// of the cluster, unless that is 0. A later location of the same name has another id, so it gets the fabric again.
 func (l Listing) Without(location string, origin clock.Origin) value.Value {
 	patch := value.Object(value.Member{Name: "locations", Value: value.Object(value.Member{Name: location, Value: value.Null()})})
 	if l.Everywhere && origin != 0 {

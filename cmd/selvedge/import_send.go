@@ -13,9 +13,14 @@ import (
 	"github.com/selvedge-db/selvedge/client"
 )
 
-// send imports rows and returns those that the server refused. If a row's content makes the
-// whole call fail, it bisects the call to isolate that row. keySuffix distinguishes the Idempotency-Keys of parts that
-// begin within the same line. It is empty for other parts, which keep the keys that earlier releases sent.
+// `selvedge import` sends its input in batches, and records its progress in a state file. A run that resumes an interrupted one may resend
+// rows that the server has already stored. These should be neither stored twice nor reported as duplicates.
+
+// send imports rows of the batch that begins at row index first, and returns those that the server refused. If a row's content makes the
+// whole call fail, it bisects the call to isolate that row.
+//
+// One input line can hold many rows, so keySuffix distinguishes the Idempotency-Keys of halves that begin within the same line. It is
+// otherwise empty, so that the keys match those of a run that an earlier release began.
 func (r *importRun) send(ctx context.Context, first int64, rows []indexedRow, keySuffix string) ([]indexedRow, error) {
 	if len(rows) == 0 {
 		return nil, nil
@@ -48,7 +53,8 @@ func (r *importRun) send(ctx context.Context, first int64, rows []indexedRow, ke
 	}
 	for i := range slices.Backward(items) {
 		if item := &items[i]; item.Err == nil && item.Key != "" {
-			rows[i].lastWritten = &witness{item.Key, item.Rev, rows[i].Line} // a resumed import looks it up, to detect rows that a restore has lost
+			// A resumed import looks this document up, to detect that a restore from backup has lost imported rows.
+			rows[i].lastWritten = &witness{item.Key, item.Rev, rows[i].Line}
 			break
 		}
 	}
@@ -81,8 +87,8 @@ func (r *importRun) refusedRows(ctx context.Context, rows []indexedRow, items []
 }
 
 // isUnreachable reports whether a row was refused only because a location that must approve the write did not answer. The row is not bad,
-// so it is never skipped. That location is a replica of the row's region, the single writer (home) of a linearizable document,
-// or a holder of the escrow (rights) of a bounded counter.
+// so it is never skipped. That location stores the row's geo-partition (region), is the single writer of a linearizable document
+// ("home-unreachable"), or holds escrow of a bounded counter ("rights-unreachable").
 func isUnreachable(row indexedRow) bool {
 	var refusal *client.Error
 	return regionUnavailable(row.Err) || errors.As(row.Err, &refusal) && (refusal.Code == "home-unreachable" || refusal.Code == "rights-unreachable")
@@ -114,7 +120,7 @@ func (r *importRun) alreadyImported(ctx context.Context, row *indexedRow, refusa
 		if client.IsNotFound(err) {
 			err = nil // removed since
 		} else if asContentError(err) != nil {
-			err = nil // the read needs a key that names a region, so the row is reported as a duplicate
+			err = nil // the read needs a key with a geo-partition prefix, so the row is reported as a duplicate
 		}
 		return false, err
 	}

@@ -10,9 +10,11 @@ import (
 	"github.com/selvedge-db/selvedge/cmd/selvedge/project"
 )
 
-// defaultFabric chooses the database (fabric) of a command that runs in dir and was given none; "" stands for _system.
-// In a project, a folder with selvedge.yaml, the commands that manage end users and static files use the fabric that the project declares.
-// Commands that predate projects keep the system fabric, and print a note.
+// defaultFabric chooses the fabric for a command, such as "selvedge query", that runs in dir without --fabric. "" stands for _system, the
+// built-in fabric.
+//
+// If dir is an application's project folder, its selvedge.yaml may declare another fabric. The commands for the application's end users
+// and its static website ("site") use that one. The commands of the second case keep _system for compatibility, and print a hint.
 func defaultFabric(commandPath, dir string, notes io.Writer) string {
 	words := strings.Fields(commandPath)
 	if len(words) < 2 || project.CheckFolder(dir) != nil {

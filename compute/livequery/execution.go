@@ -11,23 +11,26 @@ import (
 	"github.com/selvedge-db/selvedge/internal/env"
 )
 
+// A live query sends a client its result, and then the differences as the data changes. Each client has a Query. Clients with the same
+// query and permissions share one execution, so that a change costs one run of the query for them all.
+
 // After a run an execution cools down for cooldownFactor times as long as the run took, so that it uses at most a fifth of a core.
 const (
 	cooldownFactor = 4
 	minCooldown    = 50 * time.Millisecond
 )
 
-// queueRetryInterval is the pause after the engine's queue was full. One commit can wake more executions than the queue holds.
+// queueRetryInterval is the pause after the query engine's queue was full. One commit can wake more executions than the queue holds.
 const queueRetryInterval = 250 * time.Millisecond
 
-// execution runs a query for all the Query values that share it. One of them at a time is the leader, which waits for
-// changes and runs the query on its own goroutine.
+// execution holds the shared result. The waiting clients take turns as its leader, which waits for changes and runs the query on that
+// client's goroutine.
 type execution struct {
 	key          executionKey
 	refs         int             // guarded by Registry.mu
 	ctx          context.Context // ends with the last reference
 	stop         context.CancelFunc
-	watch        *Watch
+	watch        *Watch        // signals commits that may affect the result
 	leader       chan struct{} // holds an element while there is a leader
 	runRequested chan struct{} // holds an element while a query waits for its first result
 
@@ -40,9 +43,9 @@ type execution struct {
 	// Only the leader uses these. The times are monotonic.
 	stale     bool          // the data may have changed since the last run
 	notBefore time.Duration // the end of the cooldown
-	refreshAt time.Duration // when Request.Every makes the result stale; 0 for never
+	refreshAt time.Duration // when the periodic refresh (Request.Every) is due; 0 for never
 	reads     live.ReadSet
-	strategy  strategy
+	strategy  strategy // chooses between a full run and incremental maintenance
 }
 
 func newExecution(key executionKey, watch *Watch) *execution {
@@ -182,7 +185,8 @@ func (e *execution) narrowWatch(q *Query, read map[string]bool) {
 	}
 	for name := range read {
 		e.reads.Collections[name] = nil
-		if q.caller.CanReadAll(name) { // a hidden field is null to the query, but not to the dispatcher
+		// The watch tests the query's filters on stored documents. That is wrong if permissions hide a field, which the query sees as null.
+		if q.caller.CanReadAll(name) {
 			e.reads.Collections[name] = conditions[name]
 		}
 	}

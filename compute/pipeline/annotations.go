@@ -5,6 +5,10 @@ import (
 	"strings"
 )
 
+// A pipeline is a stream-processing program in an SQL-like language. Annotations configure the whole program, as in @App:name('x'), or the
+// next declaration, as in @sink(type = 'log'). Syntax that older releases reject sets usesNewerSyntax, because locations can run different
+// releases during an upgrade.
+
 // annotationCall is a parsed annotation.
 type annotationCall struct {
 	name
@@ -54,7 +58,8 @@ func (a *annotationCall) read(p *parser) {
 	}
 }
 
-// ignoredAnnotations are accepted for compatibility with the service whose API Selvedge also serves. Each maps to the reason why it has no effect.
+// ignoredAnnotations are accepted so that programs ported from another service still compile. Each maps to the reason why it has no
+// effect.
 var ignoredAnnotations = map[string]string{
 	"purge":          "windows and patterns free their state, and running totals stay",
 	"async":          autoTuningReason,
@@ -88,8 +93,7 @@ func (p *parser) annotation(c *checker) {
 	}
 }
 
-// annotate applies an annotation. For an invalid one it returns a hint that says what is valid. Annotations that older releases
-// reject set c.usesNewerSyntax.
+// annotate applies an annotation. For an invalid one it returns a hint that says what is valid.
 func (c *checker) annotate(annotation, option, text string) (hint string) {
 	if strings.EqualFold(annotation, "info") || strings.EqualFold(annotation, "name") { // the name of a query
 		return ""
@@ -105,19 +109,19 @@ func (c *checker) annotate(annotation, option, text string) (hint string) {
 		c.Name = text
 	case "description":
 		c.Description = text
-	case "qlversion":
+	case "qlversion": // marks a ported program; the version itself is only validated
 		c.compatMode = true
 		if text != "1" && text != "2" {
 			return "versions of the language are '1' and '2'"
 		}
-	case "placement":
+	case "placement": // which location processes which events
 		c.explicitPlacement = true
 		if c.Placement = Placement(strings.ToLower(text)); !slices.Contains([]Placement{ByOrigin, ByKey, SingleLocation, Everywhere}, c.Placement) {
 			return "the placement is 'origin', 'key', 'one' or 'everywhere'"
 		}
 	case "lateness":
 		c.Lateness, hint = parseDuration(text)
-	case "language":
+	case "language": // the version of Selvedge's own pipeline language
 		if text != "1" && text != "2" {
 			return "the language is '1' or '2'"
 		}

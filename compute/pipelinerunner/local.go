@@ -12,9 +12,12 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// With the placement "everywhere", each location processes all messages as one partition, partition.Whole. It stores the checkpoint
-// (record) in the unreplicated collection reserved.PipelineStates, as {"name": NAME, "state": BASE64} under the id of the pipeline. The
-// entries (cells) of the state are in an unreplicated table.
+// A pipeline is a stream-processing program. Usually each input message is processed at one location. With the placement "everywhere",
+// each location processes all messages by itself, as the single partition partition.Whole, so its state is not replicated.
+//
+// That state has two parts. The checkpoint record is the document {"name": NAME, "state": BASE64} in the collection
+// reserved.PipelineStates, under the id of the pipeline. Bulky state, such as open windows, is in a key-value table, whose entries are
+// called cells.
 
 // openLocal resumes a pipeline with the placement "everywhere".
 func (r *pipelineRun) openLocal(ctx context.Context) (*partitionRun, error) {
@@ -74,12 +77,13 @@ func localStateKeys(f *fabric.Fabric) (keys []string, err error) {
 
 // ownsState reports whether a key of reserved.PipelineStates belongs to one of the pipelines.
 func ownsState(all []Definition, key string) bool {
-	id := strings.TrimSuffix(key, expiredSuffix)
+	id := strings.TrimSuffix(key, expiredSuffix) // a pipeline may have a second document, which counts its expired output
 	return slices.ContainsFunc(all, func(d Definition) bool { return d.id == id })
 }
 
-// cleanLocalState retracts the provisional rows (early window results) of the state with a key, unless its pipeline exists. If
-// remove is set, it then removes the record and the cells. The run of the pipeline must have ended.
+// cleanLocalState cleans up after a dropped pipeline, which must have stopped running. It does nothing if key belongs to an existing one.
+// The pipeline may have emitted early results for windows that will now never close, so it retracts those. If remove is set, it then
+// deletes the checkpoint record and the table.
 func cleanLocalState(ctx context.Context, f *fabric.Fabric, key string, remove bool) error {
 	for {
 		t, err := nextLocalCleanup(f, key, remove)

@@ -8,6 +8,9 @@ import (
 	"time"
 )
 
+// User-defined functions and stream-processing programs (pipelines) send HTTP requests, such as webhooks, from a queue of messages. The
+// latest attempts are kept so that a developer can see why they fail. A request's owner is the function or pipeline that made it.
+
 // Delivery is one attempt to send a request. It has no path, query, header or body, because those can hold credentials.
 type Delivery struct {
 	At      int64 // Unix milliseconds
@@ -22,8 +25,8 @@ type Delivery struct {
 
 // Limits of a History.
 const (
-	maxDeliveries = 50   // per owner, which is a function or pipeline
-	maxOwners     = 2000 // more than a fabric can have, so that only dropped owners make a history this large
+	maxDeliveries = 50   // per owner
+	maxOwners     = 2000 // beyond this, Add clears the history; a fabric reaches it only by counting deleted owners
 )
 
 // History keeps the latest deliveries of each function and pipeline of a fabric at this location, in memory. The zero value is empty. It is

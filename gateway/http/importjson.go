@@ -17,9 +17,11 @@ import (
 // sniffBytes is how much of a body is inspected to decide whether it is plain JSON.
 const sniffBytes = 64 << 10
 
-// openJSON reads a body whose documents need no conversion: JSON Lines, one
-// array, or lines of arrays below a line of names. kind is the query parameter
-// "type". The source is nil if package rowfile must read the body.
+// openJSON is the fast path of a bulk import. It reads a body whose documents need no conversion: JSON Lines, one array, or a table with a
+// line such as ["id","name"] above lines such as [1,"Ana"]. The source is nil if the body needs package rowfile, the general reader for
+// CSV and other formats.
+//
+// kind is the query parameter "type": "documents" means JSON Lines, "" and "auto" detect the format, and anything else means an array.
 func openJSON(body *upload, kind string, limit int64) (rowSource, error) {
 	head, whole, err := body.peek(sniffBytes)
 	if err != nil {
@@ -93,7 +95,7 @@ func needsDecoding(text []byte) bool {
 	return !utf8.Valid(complete) || len(text) > 1 && text[1] == 0
 }
 
-// isBracketedName recognizes a table whose first column has a name such as [id], as some databases write it.
+// isBracketedName recognizes CSV whose first column has a name such as [id], as some databases write it.
 func isBracketedName(text []byte) bool {
 	name, _, closed := bytes.Cut(text[1:], []byte("]"))
 	return closed && len(bytes.TrimSpace(name)) > 0 && !bytes.ContainsAny(name, "{[\",\n") && !json.Valid(name)

@@ -7,8 +7,9 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// getTree answers GET /mesh/tree with the tree of links over which one location's log is replicated. A node's "feeder" is its
-// parent, from which it receives the log. "direct" means a full mesh, in which that location sends to all others itself.
+// getTree answers GET /mesh/tree with the planned route of one location's writes to the fabric's other locations. In a small fabric that
+// location sends to all others itself, and "direct" is true. In a large one they relay the writes along a tree with that location at its
+// root. Each node is a receiving location, and its "feeder" is its parent in the tree.
 func (q *request) getTree() error {
 	tree, err := api.TreeOf(q.server.service, &q.call, q.query.get("location"))
 	if err != nil {

@@ -2,6 +2,11 @@ package openapi
 
 import "strings"
 
+// This file declares the REST operations for access control. The routes and the OpenAPI document are generated from them.
+//
+// Bodies and replies use a notation like TypeScript's: [T] is an array, <T> a map with values of type T, ...Name includes the members of a
+// named schema, and a bare ... allows any others. WHO and Holder are placeholders for a user or an API key.
+
 // grantBody is the body that sets an access level: rw, ro or none.
 const grantBody = `{grant: string}`
 
@@ -30,8 +35,8 @@ func roles() []Operation {
 	})...)
 }
 
-// permissions lists the operations on access levels, attributes and access tokens. Levels exist beside roles for clients written for other
-// databases, such as those with the query language AQL. A query worker is a saved query.
+// permissions lists the operations on access levels, attributes and access tokens. A level (rw, ro or none) is a coarser alternative to
+// roles, for clients written for other databases such as ArangoDB. A query worker is a saved query.
 func permissions() []Operation {
 	const done = `202 Ok`
 	return append(forUsersAndKeys([]Operation{

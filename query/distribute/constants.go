@@ -10,6 +10,10 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
+// A geo-partitioned collection stores its rows in regions, such as "eu" and "us", and a document's key begins with its region. To send a
+// query only to the regions that it needs, the planner evaluates keys and filter values in advance: CONCAT("eu:", @id) needs only "eu".
+// This file does that constant folding. In the query language, LET defines a variable, FOR loops, and COLLECT is GROUP BY.
+
 const (
 	// maxSteps bounds the analysis, whose work is the product of regions, conditions and the items of lists.
 	maxSteps = 30_000_000
@@ -19,7 +23,7 @@ const (
 
 // constants evaluates what is known before a query runs.
 type constants struct {
-	bind    map[string]value.Value
+	bind    map[string]value.Value     // the bind parameters
 	defined map[*ast.Variable]ast.Expr // by LET, or as a group of COLLECT
 	lists   map[*ast.Variable]ast.Expr // what a FOR iterates over
 	steps   int

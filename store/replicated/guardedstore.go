@@ -8,9 +8,12 @@ import (
 	"github.com/selvedge-db/selvedge/store/kv/pebble"
 )
 
-// guardedStore is the read side of a writer: the leader's Owner, or a follower's Delegate. The underlying store later applies
-// the batches of the next writer. A writer's context is cancelled before the first such batch is applied, and each read checks
-// that context after it has taken its snapshot. So no read returns data of a successor.
+// guardedStore fences the reads of a writer that has been replaced. The machines of a location replicate one Pebble store with Raft. A
+// writer is the leader (Owner), or a follower that the leader lets write some keys (Delegate). After a failover, the old writer's store
+// goes on to apply its successor's batches, which the old writer must not read.
+//
+// So a writer's context is cancelled before the first such batch is applied, and each read checks that context after it has taken its
+// snapshot.
 type guardedStore struct {
 	*pebble.DB
 	ctx context.Context
@@ -79,7 +82,7 @@ func (g *guardedStore) Snapshot() kv.Snapshot {
 	return ownerSnapshot{s}
 }
 
-// belowPosition caps the upper bound of a scan, so that it excludes the reserved key of the Position.
+// belowPosition caps the upper bound of a scan, to hide positionKey: the store's last key, which holds the applied Raft index.
 func belowPosition(upper []byte) []byte {
 	if upper == nil || string(upper) > positionKey {
 		return []byte(positionKey)
@@ -87,7 +90,7 @@ func belowPosition(upper []byte) []byte {
 	return upper
 }
 
-// ownerSnapshot is the snapshot of an Owner or a Delegate. Its scans exclude the reserved key of the Position.
+// ownerSnapshot is the snapshot of an Owner or a Delegate. Its scans exclude positionKey.
 type ownerSnapshot struct{ kv.Snapshot }
 
 // Scan implements kv.Reader.

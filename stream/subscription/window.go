@@ -2,9 +2,11 @@ package subscription
 
 import "slices"
 
-// window holds the messages that a subscription's state machine has in memory, and the order in which Machine.Next examines
-// them for delivery. Messages are numbered in the order in which they were added. A delayed or failed message can be parked:
-// stored outside the window, and recalled into it when it is due.
+// window is a subscription's sliding window over a message stream. Machine.Next picks ready messages from it and sends them to consumers.
+// These acknowledge in any order, so messages that are done can remain between those that are not. Messages are numbered in the order in
+// which they were added.
+//
+// A delayed or failed message can be parked: stored outside the window, and recalled into it under another ID when it is due.
 type window struct {
 	items      []item        // in order; the first is not done
 	numbers    map[ID]uint64 // the number of each item, by ID
@@ -13,7 +15,9 @@ type window struct {
 	unexamined uint64        // number of the first message that Next has not examined
 	redeliver  []uint64      // messages before unexamined that can be delivered
 	unsorted   bool          // redeliver is not sorted
-	doneUpTo   ID            // all messages up to this one are done or parked, except the items and Machine.pendingAttempts
+	// All messages up to doneUpTo are done or parked, except those in items, and those that the stored checkpoint lists as unacknowledged and
+	// that have not been added again yet (Machine.pendingAttempts).
+	doneUpTo ID
 }
 
 func (w *window) at(number uint64) *item { return &w.items[number-w.first] }
@@ -25,7 +29,7 @@ func (w *window) find(id ID) (number uint64, ok bool) {
 }
 
 // Holder returns the consumer to which a message was last delivered, or 0 for none. open is false if the message is done
-// or was never offered.
+// or was never added.
 func (w *window) Holder(id ID) (consumer uint64, open bool) {
 	number, ok := w.find(id)
 	if !ok || w.at(number).state == done {
@@ -49,7 +53,7 @@ func (w *window) forget(id ID) {
 	}
 }
 
-// compact drops the done messages. It renumbers the kept ones in the lists, and removes the others from them.
+// compact drops the done messages, which renumbers the rest. It updates redeliver and the caller's lists of message numbers to match.
 func (w *window) compact(lists []*[]uint64) {
 	kept := make([]item, 0, len(w.items))
 	numbers := make([]uint64, len(w.items)+1) // for each old index, the new number of the first kept message from there on
@@ -89,7 +93,8 @@ func (w *window) nextCandidate() (number uint64, requeued, ok bool) {
 	return 0, false, false
 }
 
-// releaseQueued hands as many of a consumer's queued messages back to Next as the consumer has room for.
+// releaseQueued hands as many of a consumer's queued messages back to Next as the consumer has room for. In KeyShared mode, messages with
+// the same key go to one consumer, the key's owner, and wait in its queue while it is full.
 func (w *window) releaseQueued(c *consumer) {
 	n := min(len(c.queue), max(0, c.limit-c.inFlight))
 	w.requeue(c.queue[:n]...)

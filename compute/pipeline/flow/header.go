@@ -9,8 +9,12 @@ import (
 	"github.com/selvedge-db/selvedge/fabric/state"
 )
 
-// The header is the part of a Run's state that is stored outside its key-value table (whose entries are called cells). Its size
-// depends only on the program and on the number of origins, the ids of the publishing locations:
+// A stream-processing program (Plan) must resume where it stopped. Its state for one input partition is a Run, which has one chain of
+// operators for each query. A Run's checkpoint has two parts. Bulky state, such as the contents of windows, is in a key-value table, whose
+// entries are called cells. Counters and event-time progress are in the header, which this file encodes.
+//
+// The header's size depends only on the program and on the number of origins, the locations that publish input. Below, events to faults
+// are the Counts, and a trigger is a source of scheduled events:
 //
 //	version | Plan.Fingerprint, 8 bytes | events | rows | late | faults | clocks | for each trigger: its next time
 //	| last sequence number | last query id | for each stateful query: id, operators: slot, watermark, pending
@@ -46,7 +50,7 @@ func (r *Run) appendPrefixAndCounts(version byte) []byte {
 }
 
 // appendWatermarks encodes the operators of one query. Each has its slot, which identifies it within the query, its watermark,
-// and a flag that says whether its advance method still has to be called.
+// and a flag that says whether it still has work to do for that watermark.
 func (c *chain) appendWatermarks(b []byte) []byte {
 	b = appendUints(b, uint64(len(c.all)))
 	for _, op := range c.all {
@@ -70,7 +74,7 @@ func (c *chain) readWatermarks(dec *decoder) {
 // Open restores a Run from a header of this program and its table. stored can also be empty, for a new partition, or a version
 // 1 state, which Open converts to uncommitted cells. The table is empty in both cases. After ErrState the table has no changes.
 //
-// The caller calls Begin on the table before Open and before each Do, and commits its changes together with Header.
+// The caller calls Begin on the table before Open and before each processing step (Run.Do), and commits its changes together with Header.
 func (p *Plan) Open(table *state.Table, stored []byte) (*Run, error) {
 	r := p.newRun(table)
 	if len(stored) == 0 {

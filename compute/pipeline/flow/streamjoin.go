@@ -10,12 +10,15 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// streamJoin is the operator for a windowed join of two streams. Whether two rows match depends on their event times, not on
-// their arrival order. The rows that a row matches are its partners.
+// streamJoin is the operator for a windowed join of two streams, such as orders with the payments that follow within ten minutes. Each
+// side (0 is left, 1 is right) has a time window (Sliding), a count-based window (LastRows) or none. In time windows, whether two rows
+// match depends on their event times, not on their arrival order. The rows that a row matches are its partners.
+//
+// In the methods, o.q is the compiled query, and o.r is the running program, whose rowErr is the failure of the current row.
 type streamJoin struct {
 	joinBuffer
 	unmatched state.Timers // the rows of an outer join that still wait for a partner; see outerjoin.go
-	// These are buffers.
+	// Scratch space, reused for each row.
 	joined   []value.Value
 	partners []bufferedRow
 	fields   []byte
@@ -39,8 +42,8 @@ func (o *streamJoin) fieldsOf(side int) []value.Value {
 	return o.joined[s.First : s.First+len(s.From.Fields)]
 }
 
-// evaluateScope sets o.scope to the row's encoded key of PARTITION WITH and join key. It returns false if the join key is null,
-// which matches nothing.
+// evaluateScope sets o.scope to the key under which the row is buffered and finds partners: the query's partition key (PARTITION WITH),
+// followed by the join key. It returns false if the join key is null, which matches nothing.
 func (o *streamJoin) evaluateScope(side int, row []value.Value) bool {
 	s := &o.q.StreamJoin.Sides[side]
 	if o.scope = o.appendPartitionKey(o.scope[:0]); s.JoinField == nil {
@@ -55,7 +58,7 @@ func (o *streamJoin) evaluateScope(side int, row []value.Value) bool {
 // asRight. Each side keeps its buffered rows in one linked list for each key (o.scope), and heads are the starts of those two
 // lists.
 func (o *streamJoin) processRow(port int, row []value.Value, m eventMeta) {
-	r, side := o.r, asLeft-port
+	r, side := o.r, asLeft-port // asRight is asLeft-1
 	own, other := &o.q.StreamJoin.Sides[side], &o.q.StreamJoin.Sides[1-side]
 	if m.Time < o.watermark {
 		r.countLate()
@@ -85,6 +88,7 @@ func (o *streamJoin) processRow(port int, row []value.Value, m eventMeta) {
 	for i := 0; i < len(o.partners) && r.rowErr == nil; i++ {
 		partner, meta := &o.partners[i], m
 		o.fill(partner)
+		// Depth is a hop count, which stops loops between programs.
 		meta.Time, meta.Depth = max(m.Time, partner.Time), max(m.Depth, partner.Depth)
 		o.joined[len(o.joined)-1] = value.Int(meta.Time)
 		r.filterRow(o.q.number, o.joined, meta) // passes the result to the rest of the query
