@@ -8,9 +8,11 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// inertResource names a placeholder grant that changes no access level, because no resource has its kind. A holder (a user or API key)
-// without roles and grants is unrestricted, so dropping a fabric must not remove its last grant. A holder without roles therefore gets
-// the placeholder whenever a drop removes some of its grants: a concurrent drop may remove the others.
+// Users and API keys (holders) have permissions by fabric name: roles, and grants of an access level to a resource. A holder with
+// neither is unrestricted. So if a user's only grant is in the fabric "shop", dropping "shop" must not leave the user without grants.
+//
+// inertResource names the placeholder grant that prevents this. It is stored under Default, the wildcard "*", and matches no resource.
+// A holder without roles gets it whenever a drop removes some of its grants, because a concurrent drop may remove the others.
 const inertResource = "restricted/" + Default
 
 // ForgetFabric removes the roles and grants of a dropped fabric, so that a later fabric of that name does not inherit them. A holder
@@ -27,7 +29,8 @@ func (b *rolebook) ForgetFabric(ctx context.Context, tenant, fabricName string) 
 		return err
 	}
 	err = b.eachHolder(tenant, func(h Holder, stored *privileges) {
-		// Markers record which fabric of this name the roles and grants were assigned in. The write replaces them with a tombstone.
+		// Names can be reused, so the holder's document has markers that say which incarnation of the fabric its permissions were
+		// assigned in. The write replaces them with a tombstone.
 		patch := stored.removalPatch(fabricName)
 		if patch == nil && !slices.ContainsFunc(stored.markers[fabricName], fabricMarker.isAssignment) {
 			return

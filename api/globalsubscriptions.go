@@ -10,7 +10,8 @@ import (
 	"github.com/selvedge-db/selvedge/stream/partition"
 )
 
-// ScopeGlobal is the SubscriptionSpec.Scope of a subscription that all locations share, like a consumer group. One location at a time owns each of its partitions.
+// ScopeGlobal is the SubscriptionSpec.Scope of a stream subscription that all locations share, like a consumer group. Its settings (the
+// declaration) are replicated. Its messages are divided into partitions, each of which one location at a time owns and delivers.
 const ScopeGlobal = stream.ScopeGlobal
 
 const maxDeclareAttempts = 5
@@ -141,8 +142,7 @@ func (s Streams) RemoveGlobal(ctx context.Context, c *Call, g *partition.Subscri
 	return nil
 }
 
-// moveGlobal restarts a global subscription at another position, with new
-// partitions.
+// moveGlobal restarts a global subscription at another position, with new partitions.
 func (s Streams) moveGlobal(ctx context.Context, c *Call, ref *subscriptionRef, to string) error {
 	moved := *ref.global
 	if err := s.seekGlobal(ctx, c, &moved, to); err != nil {

@@ -9,15 +9,16 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// follower is the source of a change feed. It yields changes in local apply order or, at the consistency level stable, in one global order once all locations have them.
+// follower is the source of a change feed. An ordinary feed yields changes as this location applies them. An ordered feed (consistency
+// level "stable") yields them in one global order once all locations have them, so one silent location holds it up.
 type follower interface {
 	Next(ctx context.Context) (fabric.Message, error)
 }
 
-// silenceThresholdMs is how long a location must be silent to be reported as delaying feeds at the level stable.
+// silenceThresholdMs is how long a location must be silent to be reported as delaying ordered feeds.
 const silenceThresholdMs = replication.MaxIdleAgeMs
 
-// HeldUpBy lists the silent locations for which a feed at the level stable is waiting.
+// HeldUpBy lists the silent locations for which an ordered feed is waiting.
 func (s *Service) HeldUpBy(ctx context.Context, c *Call, f *Feed) []string {
 	if f.ordered == nil {
 		return nil
@@ -31,8 +32,7 @@ func (s *Service) HeldUpBy(ctx context.Context, c *Call, f *Feed) []string {
 	return nil
 }
 
-// Position returns a token for resuming after the feed's last message and any later entries that had nothing for this
-// reader. It is empty unless the feed is ordered.
+// Position returns a token that resumes an ordered feed after the last log entry that it has sent or skipped. It is "" for other feeds.
 func (f *Feed) Position() string {
 	if f.ordered == nil {
 		return ""

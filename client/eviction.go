@@ -5,11 +5,11 @@ import (
 	"net/http"
 )
 
-// Eviction asks to remove locations from the installation (the planet) without their cooperation.
+// Eviction asks to remove locations from the cluster without their cooperation, for example after the loss of a data centre.
 type Eviction struct {
 	Locations []string `json:"locations"`
-	// Replace declares that the locations have stopped for good. New locations of the same names get their fabrics.
-	// If one of them was the anchor of a fabric (the location that decides on its membership), another location takes that role.
+	// Replace declares that the locations have stopped for good. New locations of the same names take their places in their fabrics.
+	// Each fabric has one location, its anchor, that decides which locations join and leave. If that one is replaced, another takes the role.
 	Replace bool `json:"replace,omitempty"`
 	// DryRun gives the same answer and changes nothing.
 	DryRun bool `json:"dryRun,omitempty"`
@@ -25,7 +25,8 @@ type EvictedFabric struct {
 	Warning   string `json:"warning,omitempty"` // explains "lost" and "blocked"
 }
 
-// EvictFromPlanet evicts locations from the fabrics of all tenants. Repeating it continues an interrupted eviction.
+// EvictFromPlanet evicts locations from the whole cluster (the planet), that is, from the fabrics of all tenants.
+// Repeating it continues an interrupted eviction.
 func (c *Client) EvictFromPlanet(ctx context.Context, e Eviction) ([]EvictedFabric, error) {
 	var answer struct {
 		Result []EvictedFabric `json:"result"`

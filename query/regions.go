@@ -9,12 +9,14 @@ import (
 	"github.com/selvedge-db/selvedge/rows"
 )
 
-// Part makes a request run one part of a query over regions, the child fabrics whose rows only some locations may store. Package distribute
-// cuts such a query into regional parts and a final part that combines their rows. The plan of a part is not cached.
+// Part makes a request run one part of a scatter-gather query. A collection can be partitioned into regions, such as "eu" and "us", whose
+// rows only certain locations may store. Package distribute cuts a query over such a collection into parts that run in the regions, and a
+// final part that combines their rows. The plan of a part is not cached.
 type Part struct {
 	Checked *check.Checked // replaces Request.Text
 	NowMs   int64          // the result of DATE_NOW, which is the same in all parts
-	// Remote is set for the final part. Query listings do not show its text, because it may run outside the regions.
+	// Remote is set for the final part. That part may run outside the regions, and the query's text may contain their data, so query
+	// listings do not show the text.
 	Remote Remote
 }
 
@@ -45,7 +47,7 @@ func (r *Request) Check(ctx context.Context, reader rows.Reader) (*check.Checked
 	return checked, fault(r.Text, err) // fault converts err into a query error
 }
 
-// checked returns a copy that the planner may change. The final part itself reads no collection whose rows are placed in regions.
+// checked returns a copy that the planner may change. For the final part it omits the partitioned collections, which the regions read.
 func (p *Part) checked() *check.Checked {
 	c := *p.Checked
 	if p.Remote != nil {

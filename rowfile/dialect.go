@@ -10,7 +10,8 @@ import (
 	"strings"
 )
 
-// sample is the beginning of an input, read in one dialect.
+// sample is the beginning of a CSV file, parsed with one guess at its dialect: the delimiter, escape character and padding.
+// sniff compares the samples of several guesses. The header need not come first, because exports often have title lines above it.
 type sample struct {
 	dialect
 	firstLine         int // the line in which the text begins

@@ -7,9 +7,13 @@ import (
 	"github.com/selvedge-db/selvedge/codec"
 )
 
-// To compress the dependency vector of a log entry, replication sends only its generators: the few entries whose own
-// dependencies imply the rest. The receiver rebuilds the vector from those dependencies. smallInboxBytes is a receive buffer
-// size that leaves it little room to cache them.
+// This file has two deliberate bugs (mutants), which tests enable through world.mutant to check that the simulator detects them.
+//
+// Both are in the compression of causal dependencies. Each replica (origin) has a log, and each entry has a version vector of the entries
+// that it depends on. If C depends on A and B, and B depends on A, the sender need only name B, a "generator" of C's vector.
+// The receiver rebuilds the rest from the dependencies of B.
+
+// smallInboxBytes is a size of the receive buffer that leaves the receiver little room to cache dependencies.
 const smallInboxBytes = 1000
 
 // tamperGenerators injects a bug: it names only the newest entry as a generator, as if that entry depended on all earlier ones.
@@ -30,8 +34,8 @@ func (w *world) tamperGenerators(s *site, origin clock.Origin, after clock.Time,
 	})
 }
 
-// tamperPast is a mutant that forgets the dependencies of a remote entry as soon as a later one has arrived. past is the
-// context that is needed to decode the origin's entries after the time at.
+// tamperPast injects a bug: the location s forgets the dependencies of a remote entry as soon as a later one has arrived. past holds
+// the dependencies of the origin's entry at the time at, which are needed to decode the next entry.
 func (w *world) tamperPast(s *site, origin clock.Origin, at clock.Time, past codec.Past) codec.Past {
 	if w.mutant == "forgotten-dependencies" && origin != s.self && at < (store{s}).Progress().Vector.At(origin) {
 		past.Deps = nil

@@ -13,8 +13,9 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// Membership is an entry of "memberships" in a role: an attribute of the caller that is looked up in a collection, such as the
-// caller's teams. Its value is the array SELECT Select FROM Collection WHERE Where.
+// Membership lets a role express rules such as "users may read the rows of their teams". The role's row conditions and topic patterns
+// refer to attributes of the caller, such as @user. An entry of "memberships" defines a further attribute, such as @teams, that is looked
+// up in a collection; see membershipExample. Its value is the array SELECT Select FROM Collection WHERE Where.
 type Membership struct {
 	// ID is a hash of the definition, because two roles may give one name to different memberships. It also names the bind parameter.
 	ID         string
@@ -177,7 +178,7 @@ func (p *parser) membershipPath(field string) value.Path {
 	return path
 }
 
-// HasMemberships reports whether the role has the member "memberships", which versions below feature.Applications cannot read.
+// HasMemberships reports whether the role has the JSON field "memberships", which releases before feature.Applications cannot read.
 func (r *Role) HasMemberships() bool { return r.memberships != nil }
 
 // usesAttribute reports whether a condition or a topic pattern names an attribute.
@@ -225,6 +226,7 @@ func (r *Role) filtersOf(c *predicate.Condition) []predicate.Part {
 	return parts
 }
 
+// reviewMemberships reports likely mistakes, such as an unused membership, or one whose collection the role's own users may write.
 func (r *Role) reviewMemberships(out *Review, catalog Catalog) {
 	for _, name := range slices.Sorted(maps.Keys(r.memberships)) {
 		m, entryPath := r.memberships[name], "memberships."+name

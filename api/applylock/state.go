@@ -21,10 +21,12 @@ const (
 	partBytes        = 1 << 20
 )
 
-// record is the stored state of the lock that allows one apply of a definition at a time. Times are Unix milliseconds.
+// record is the stored state of the lock that allows one apply at a time. An apply is a deployment: it changes a fabric to match an
+// application's definition, and runs the data migrations in batches. Times are Unix milliseconds.
 type record struct {
-	// Updates is a counter that makes every migration batch change the record. A location that returns after an eviction recommits
-	// its unreplicated transactions; this write makes such a batch fail if another apply has run it again in the meantime.
+	// Updates is a counter that makes every migration batch change the record. Suppose that a location commits a batch, and is removed
+	// from the fabric before it can replicate it. If it returns, it commits its unreplicated transactions again. The write to this
+	// record then makes the batch fail if another apply has run it in the meantime.
 	Updates int64 `json:"updates"`
 
 	Token      string `json:"token"`  // identifies the last apply
@@ -94,7 +96,7 @@ func CheckpointIn(v *fabric.View, name string) (Checkpoint, error) {
 	return c, err
 }
 
-// SaveCheckpoint adds a checkpoint to the transaction of its batch, and calls Fence on that transaction.
+// SaveCheckpoint adds a checkpoint to the transaction of its batch. It calls Fence, so the transaction commits only while l is held.
 func (l *Lock) SaveCheckpoint(tx *fabric.Tx, c *Checkpoint) error {
 	return cmp.Or(l.Fence(tx), put(tx, reserved.AppliedData, checkpointPrefix+c.Name, c))
 }
@@ -169,7 +171,7 @@ func decode(d *fabric.Document, target any) error {
 	return json.Unmarshal([]byte(text.Str()), target)
 }
 
-// put stores content as one string, because the fields of a document would merge separately.
+// put stores content as one string, because a document is a CRDT whose fields would merge separately.
 func put(tx *fabric.Tx, collection, key string, content any) error {
 	text, err := json.Marshal(content)
 	if err == nil {

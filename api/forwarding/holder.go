@@ -9,15 +9,16 @@ import (
 	"github.com/selvedge-db/selvedge/mesh"
 )
 
+// A location that lacks the data for a request, for example because it is still copying the fabric, forwards the request to a holder:
+// a location with a complete copy. This file is the holder's side of that RPC.
+
 // These error codes mean that the holder has not run the request.
 const (
 	codeDeclined = "declined"
 	codeUnknown  = "unknown-method" // sent by earlier versions
 )
 
-// holderCatchUpTimeout is how long a holder (a location that has the fabric) waits for
-// entries that the caller has seen, before it lets the caller try another
-// holder.
+// holderCatchUpTimeout is how long a holder waits to receive the writes that the caller has seen, before it lets the caller try another.
 const holderCatchUpTimeout = 2 * time.Second
 
 // Holder answers forwarded requests at a location that has the fabric.
@@ -29,7 +30,7 @@ type Holder struct {
 	Serve func(context.Context, *Request) *Reply
 }
 
-// Answer answers a call of Method from another location.
+// Answer handles the forwarding RPC (Method). from is the name of the calling location.
 func (h Holder) Answer(ctx context.Context, from string, body []byte) ([]byte, error) {
 	var c call
 	if err := decode(body, &c); err != nil {

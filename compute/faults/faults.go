@@ -1,12 +1,14 @@
-// Package faults retries the faults (dead letters) of a function or pipeline: it calls the function with the event again, or puts the request back into the
-// outbox. Other readers of the event's stream see nothing twice.
+// Package faults redrives dead letters, for example after a bug has been fixed. When a stored function gives up on a stream message (an
+// event), or an outgoing HTTP request of a function or pipeline fails for good, the server publishes a dead letter, called a fault. A retry
+// calls the function with the event again, or puts the request back into the outbox. Other readers of the event's stream see nothing twice.
 //
 // # Guarantees
 //
-//   - A fault is retried at most once across all locations. The transaction of the retry advances a cursor in a strong document, which only
+//   - A fault is retried at most once across all locations. The transaction of the retry advances a cursor over the faults, which only
 //     one location at a time, its home, may write. An action (a function with its own transactions) runs before that transaction,
 //     so a crash or a concurrent retry can repeat it.
-//   - Only faults with delivery.Tag.Fault are retried. A retry has the owner's rights and secrets, and any writer can publish to the stream.
+//   - Only faults that the server has marked with delivery.Tag.Fault are retried. Any writer can publish to the stream of faults, and a
+//     forged fault would otherwise run with the rights and secrets of the function or pipeline.
 //   - A retry that fails leaves a new fault, which a later run retries.
 //   - Faults stay in their stream.
 //
@@ -30,7 +32,7 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// Kind is the kind of an owner, and the JSON field of a fault that holds the owner's name.
+// Kind says whether a fault belongs to a function or a pipeline. It is also the JSON field of the fault that holds that owner's name.
 type Kind string
 
 // The kinds.
@@ -39,7 +41,7 @@ const (
 	Pipeline Kind = "pipeline"
 )
 
-// Owner is a function or a pipeline.
+// Owner is the function or pipeline (a streaming SQL job) whose faults are retried.
 type Owner struct {
 	Kind   Kind
 	Name   string

@@ -16,7 +16,9 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// Besides the state of its incremental query (circuit), a view's key-value table has these entries (cells):
+// A materialized view is kept up to date by a circuit, a dataflow that turns changed documents into changed result rows. Clients read the
+// rows from a collection. During a rebuild the old rows stay there, and the new ones are staged in the key-value table that holds the
+// circuit's state. The entries of that table are called cells, and this file adds two kinds:
 //
 //	checkpointCell       -> the checkpoint, as JSON
 //	stagedPrefix | _key  -> a row of a rebuild
@@ -77,6 +79,7 @@ func openWriter(v *view, id fabric.TableID) (*writer, error) {
 }
 
 func (w *writer) write(key string, text []byte) {
+	// If this fabric is one geo-partition (region) of a database, the keys of its rows begin with the region's name.
 	key = materialized.RegionKey(w.view.fabric.Scope.Region, key)
 	switch {
 	case !w.checkpoint.Staging:
@@ -95,8 +98,8 @@ func (w *writer) addPending(key string, text []byte) {
 
 func (w *writer) Pending() (rows, bytes int) { return len(w.pending), w.pendingBytes }
 
-// Failure skips the failed document or group of a simple query (Plan.HasSourceKeys). In other queries a missing
-// row could make further ones wrong, so a failure switches the view to full refreshes.
+// Failure handles a document or group for which the query fails or, if f.Err is nil, no longer fails. If each row has the key of its source
+// document or group, it is skipped. Otherwise a missing row could make further ones wrong, so the view switches to full refreshes.
 func (w *writer) Failure(f circuit.Failure) error {
 	label := "the document " + f.Collection + "/" + f.Key
 	if f.Key == "" {

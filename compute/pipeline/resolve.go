@@ -9,7 +9,9 @@ import (
 	"github.com/selvedge-db/selvedge/query/ast"
 )
 
-// resolver resolves the names in the expressions of one query.
+// resolver binds the names in the expressions of one streaming SQL query to variables. The input is a stream, a join, or a pattern: a
+// sequence of named events (stages), as in MATCH_RECOGNIZE. Without a window, names refer to the fields of an input row. With one, SELECT
+// and HAVING see the result row of a group instead, which holds the grouping keys and then the aggregates.
 type resolver struct {
 	*checker
 	query *Query
@@ -221,7 +223,7 @@ func (r *resolver) resolveField(e *ast.Ref) ast.Expr {
 	return ref(e.Pos, from.Row[i])
 }
 
-// expandCall replaces a call by the expansion of its function.
+// expandCall replaces a call by the expression that implements it. Built-in functions are expanded like macros.
 func (r *resolver) expandCall(e *ast.Call, args []ast.Expr) ast.Expr {
 	if strings.EqualFold(e.Name, "eventTimestamp") && len(args) == 0 {
 		return ref(e.Pos, r.query.From.EventTime)
@@ -254,8 +256,8 @@ func (r *resolver) expandCall(e *ast.Call, args []ast.Expr) ast.Expr {
 		r.recordDifference(parsesJSON) // notes that the language versions differ for this program
 		args[0] = callOf(e.Pos, "JSON_PARSE", args[0])
 	}
-	// An expansion can repeat its arguments, so nested calls grow exponentially. Null guards do not count towards
-	// maxExprNodes, because stored programs were checked without them.
+	// An expansion can repeat its arguments, so nested calls grow exponentially. The null checks that the compiler inserts (guards) do not
+	// count towards maxExprNodes, because programs that are already deployed were checked without them.
 	out := f.expandCall(e.Pos, args)
 	if exceedsNodes(out, maxGuardedNodes) || exceedsNodes(withoutGuards(out), maxExprNodes) {
 		r.fail(e.Pos.Offset, fmt.Sprintf(tooManyNodesFormat, maxExprNodes)+" once "+f.qualifiedName()+"() is expanded", "compute a part of it in an upstream query")

@@ -14,7 +14,8 @@ import (
 // error never handles the second.
 
 const (
-	// trackerID is the function id with which the tracker of vendor/build.mjs calls the host.
+	// trackerID identifies the callback by which QuickJS, running as WebAssembly, reports a rejection to Go (the host).
+	// See the tracker in vendor/build.mjs.
 	trackerID = 1
 	// maxRejections is how many rejected promises are kept for the log. Others are only counted.
 	maxRejections = 10
@@ -107,6 +108,7 @@ func (i *Instance) rejectionReason(promise uint32) (*Error, error) {
 	if err != nil {
 		return nil, i.markBroken(err)
 	}
+	// The prelude, the JavaScript that is loaded before the user's code, formats the reason as JSON.
 	text, thrown, err := i.callPrelude("describe", reason)
 	if i.broken {
 		return nil, cmp.Or[error](err, &Error{Reason: Broken, Message: "the JavaScript engine failed"})

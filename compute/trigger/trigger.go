@@ -44,6 +44,7 @@ const maxBatchSize = 100
 
 // Subscription returns the name of a function's subscription. The name changes each time the function is attached to a stream,
 // so that a location that learns of a change late removes only the obsolete subscription.
+// since is the time of the attachment.
 func Subscription(name string, since int64) string {
 	return SubscriptionPrefix + name + ":" + strconv.FormatInt(since, 36)
 }
@@ -74,6 +75,7 @@ func triggersOf(env compute.Env, fn *function.Function) (out []*trigger) {
 	exists := func(collection string) bool { _, ok := env.Fabric.Collection(collection); return ok }
 	requests, timers := fn.Name+RequestsSuffix, fn.Name+TimersSuffix
 	hasTimers := exists(function.Timers) && exists(timers) // without the collection, a stream of that name belongs to a user
+	// If the stream is geo-partitioned, its consumers run in each partition. RunsConsumers reports whether they run in this fabric.
 	if fn.Stream != "" && !(hasTimers && fn.Stream == timers) && scope.RunsConsumers(env.Fabric, fn.Stream) {
 		add(kindStream, fn.Stream, fn.Since)
 	}
@@ -96,7 +98,8 @@ func Declare(ctx context.Context, env compute.Env, fn *function.Function) error 
 	return nil
 }
 
-// errObsolete interrupts a trigger whose function was dropped or now consumes a different stream. The supervisor is about to stop the trigger.
+// errObsolete interrupts a trigger whose function was dropped or now consumes a different stream. The supervisor, which starts and stops
+// triggers as functions change, is about to stop it.
 var errObsolete = fmt.Errorf("the function does not handle the stream any more: %w", compute.ErrRestart)
 
 // currentFunction returns the version of the function that is in use.
@@ -203,6 +206,7 @@ func (h handler) invocation(fn *function.Function, m *stream.LeasedMessage) (com
 	if depth > consumer.MaxDepth {
 		return compute.Invocation{}, errcode.Fail(errcode.FunctionFailed, "%s: the message comes from a chain of more than %d functions and pipelines: end the loop", fn.Name, consumer.MaxDepth)
 	}
+	// In a geo-partition, a key such as "eu:ana:42" names the person whom the data is about. Subject is that prefix, "eu:ana".
 	return compute.Invocation{Message: name + "/" + stream.MessageID(&m.Message), Event: value.AppendJSON(nil, consumer.Event(name, m)), Trigger: describe(fn, name, m), Depth: depth,
 		Subject: scope.Subject(h.env.Fabric.Scope.Region, string(m.Key))}, nil
 }

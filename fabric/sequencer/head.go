@@ -9,14 +9,18 @@ import (
 	"github.com/selvedge-db/selvedge/store/kv"
 )
 
-// StoredHead is the sequencer's position in one fabric: its counters, its clock and the version vector of the log entries that
-// it has applied. Every group commit writes it, and a restart resumes from it.
+// StoredHead is the position of the sequencer, which applies the local and replicated transactions of one fabric in sequence. Every group
+// commit writes it, and a restart resumes from it. Each replica (origin) has its own log, ordered by hybrid logical clock time.
 type StoredHead struct {
 	Order    uint64 // the number of the last changelog record
 	LogBytes uint64
-	Mark     clock.Time   // the clock's high-water mark; unlike Vector, it covers origins that have left the fabric or were evicted
-	Ceiling  clock.Time   // upper bound of all stamps and of the times up to which this location has told others that its log is complete
-	Vector   clock.Vector // one row per origin (replica id): the time up to which its log is applied
+	// Mark is the clock's high-water mark. Unlike Vector, it covers replicas that are no longer members.
+	Mark clock.Time
+	// Ceiling keeps the clock from going back after a crash. It is an upper bound of this location's timestamps, including those up to
+	// which it has told others that its log is complete.
+	Ceiling clock.Time
+	// Vector is a version vector with one row per origin: the time up to which its log is applied.
+	Vector clock.Vector
 	// Partial means that Vector has only the rows that are later than in the base vector, a separate record. With hundreds of locations the
 	// whole vector would be most of a group's writes.
 	Partial bool

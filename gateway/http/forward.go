@@ -16,7 +16,8 @@ import (
 )
 
 // routing reports whether the request can be, or has been, forwarded to another location. A location forwards while it is still
-// copying the fabric, or if it does not store the region (geo-partition) of the request's rows.
+// copying the fabric, or if the rows are restricted to a set of locations (a region, such as "eu") to which it does not belong.
+// Server.region is unrelated: it holds the name of this location.
 func (q *request) routing() api.Routing {
 	o := q.operation
 	canRunElsewhere := o != nil && o.forwardable
@@ -34,7 +35,7 @@ func (q *request) routing() api.Routing {
 	return api.Routing{Forwardable: true, Portable: true, Lease: q.transaction()}
 }
 
-// Encode implements api.Codec.
+// Encode implements api.Codec. It reads the whole body, and returns the request in the form that is sent to another location.
 func (q *request) Encode() (*forwarding.Request, error) {
 	if _, err := q.read(); err != nil {
 		return nil, err
@@ -46,7 +47,7 @@ func (q *request) Encode() (*forwarding.Request, error) {
 		Header: q.hr.Header, Body: q.body, ReadOnly: q.operation.ID != "visitFunction" && (q.isReadMethod() || q.operation.ReadOnly())}, nil
 }
 
-// WriteForwarded implements api.Codec.
+// WriteForwarded implements api.Codec. It passes the other location's reply to the client.
 func (q *request) WriteForwarded(reply *forwarding.Reply) {
 	maps.Copy(q.w.Header(), reply.Header)
 	q.status = reply.Status

@@ -36,7 +36,7 @@ const (
 )
 
 // publishBySocket publishes what a producer sends. Frames that arrive during a commit share the next transaction.
-// Path segment 7 names the stream; see readStreamPath.
+// The path is /_ws/ws/v2/producer/persistent/TENANT/FABRIC/STREAM, so segment 7 names the stream.
 func (q *request) publishBySocket() error {
 	if err := q.ensureTopic(); err != nil {
 		return err
@@ -67,7 +67,8 @@ func (q *request) publishBySocket() error {
 	for {
 		got, err := f.next()
 		switch {
-		case f.ctx.Err() != nil && !q.server.stopped(q.api.Visit): // the connection has ended, and not for a shutdown or a move of the fabric
+		// The connection has ended, and not because the server is shutting down or handing the fabric to another machine.
+		case f.ctx.Err() != nil && !q.server.stopped(q.api.Visit):
 			return nil
 		case err == nil && got:
 			err = q.publishFrames(f.ctx, r, takeBatch(f.message, frames))
@@ -169,8 +170,8 @@ func (q *request) publishFrames(ctx context.Context, r *socketClient, frames []p
 	return nil
 }
 
-// publishBatch publishes messages to the producer's stream. If the stream is partitioned over regions ("placed"), each message
-// goes to the region that its key names.
+// publishBatch publishes messages to the producer's stream. If the stream is geo-partitioned (Placed returns non-nil), the key of
+// each message decides which locations store it.
 func (q *request) publishBatch(ctx context.Context, messages []api.StreamMessage) (ids []string, err error) {
 	if len(messages) == 0 {
 		return nil, nil

@@ -17,6 +17,10 @@ import (
 	"github.com/selvedge-db/selvedge/region"
 )
 
+// A location may consist of several machines: a leader and its followers. Each fabric runs on one of them, and can move to another.
+// An MQTT client's fabric is known only after its CONNECT packet has been read. So the leader records that packet and, if the fabric runs
+// on a follower, replays it there and proxies the rest of the connection.
+
 // clientAddress says where a client connects from.
 type clientAddress struct {
 	address netip.AddrPort
@@ -53,9 +57,8 @@ func (n *session) readConnect() (first *packets.Packet, replay []byte, err error
 	return first, in.recorded, err
 }
 
-// route finds the machine of the location that runs the client's fabric. If it is this machine, route returns nil; a move of
-// the fabric then calls shutDown, and waits for detach. Otherwise the owner (the location's leader machine) proxies the
-// connection until it ends, and route returns errForwarded.
+// route returns nil if this machine runs the client's fabric. A later move of the fabric then calls shutDown, and waits for detach.
+// Otherwise the leader proxies the connection until it ends, and route returns errForwarded. A follower refuses it instead.
 func (n *session) route(p *packets.ConnectParams, replay []byte, shutDown func()) error {
 	routes := n.server.service.Routes
 	ctx, cancel := context.WithTimeout(n.ctx, n.server.service.Limits().Deadline)
@@ -71,7 +74,8 @@ func (n *session) route(p *packets.ConnectParams, replay []byte, shutDown func()
 		lifetime, leave, err := routes.Attach(ctx, fabric)
 		if err == nil {
 			release := func() {}
-			if p.WillFlag { // a move would publish the will, as if the device had failed
+			// Block all but forced moves: a move would publish the client's last will, as if the device had failed.
+			if p.WillFlag {
 				release = routes.MarkBusy(fabric)
 			}
 			n.attachment = newAttachment(lifetime, func() { release(); leave() }, shutDown)
@@ -105,7 +109,7 @@ func (n *session) identify(ctx context.Context, p *packets.ConnectParams) (routi
 	return routing.Fabric{Tenant: r.Call.Tenant, Name: fabricName}, err
 }
 
-// syncAccess makes a follower machine catch up with the owner, and rechecks the client's permissions, which may just have been revoked.
+// syncAccess makes a follower catch up with the leader, and rechecks the client's permissions, which may just have been revoked.
 func (n *session) syncAccess() error {
 	routes := n.server.service.Routes
 	if !routes.Follower() {

@@ -17,9 +17,11 @@ import (
 	"github.com/selvedge-db/selvedge/store/replicated"
 )
 
-// streamKind identifies the protocol of a connection between machines. Connections use TLS with the location's mesh identity.
-// The dialler first sends a hello with the kind, and the reply is either empty or the reason for a refusal.
+// The machines of a location form a Raft group, and use one port for all protocols between them. Each connection (a stream) uses TLS
+// with the location's certificate. The dialler first sends a hello that names the protocol, and the reply is either empty or the reason
+// for a refusal.
 
+// streamKind identifies the protocol of a connection.
 type streamKind string
 
 const (
@@ -28,7 +30,7 @@ const (
 	httpStream    streamKind = "http"
 	mqttStream    streamKind = "mqtt"
 	meshStream    streamKind = "mesh"
-	// followStream carries the RPCs between a follower and the owner (the Raft leader). A version that changes them must use a new kind.
+	// followStream carries the RPCs between a follower and the Raft leader. A version that changes them must use a new kind.
 	followStream       streamKind = "follow/1"
 	delegateMQTTStream streamKind = "delegate-mqtt"
 )
@@ -90,7 +92,8 @@ type link struct {
 	cfg    *Config
 	state  *state
 	queues sync.Map // streamKind to *connQueue
-	// callers gets the addresses of machines that look for an earlier member with this machine's name.
+	// callers gets the addresses of machines that dial an earlier Raft member with this machine's name. A machine that has lost its disk
+	// learns from them that a group exists, and that it must not bootstrap a new one.
 	callers chan string
 	// forwarders has the addresses of the machines that have opened an httpStream, as keys. A removed machine may be among them.
 	forwarders sync.Map

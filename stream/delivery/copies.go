@@ -9,11 +9,13 @@ import (
 	"github.com/selvedge-db/selvedge/stream/subscription"
 )
 
-// Ref returns the identifier of the message that is valid at every location.
+// A message that is due tomorrow, or that waits for a retry, should not hold up its subscription. So the subscription parks it: it stores
+// a copy in a separate table, and moves on. When the message is due, the subscription recalls it: it loads the copy under a new ID.
+
+// Ref identifies the message by its commit timestamp (Stamp) and its index in the batch. Unlike ID, it is valid at every location.
 func (m *Message) Ref() parking.Ref { return parking.Ref{Stamp: m.Stamp, Index: m.ID.Index} }
 
-// EncodeCopy encodes the message, without its stamp and ID, as a batch of one. A delayed or failed message is stored ("parked")
-// in this form, and is loaded again ("recalled") under a new ID when it is due.
+// EncodeCopy encodes the message for parking, as a batch of one, without its Stamp and ID.
 func (m *Message) EncodeCopy() []byte {
 	data := codec.AppendMessagesHead(make([]byte, 0, m.size()), Producer([]Tag{m.Tag}), 1)
 	data = codec.AppendMessage(data, &codec.Message{Key: m.Key, EventTime: m.EventTime, Due: m.Due, Properties: m.Properties, Payload: m.Payload, JSON: m.JSON})
@@ -85,7 +87,7 @@ func (c *Consumer) IsParked(id subscription.ID, ref parking.Ref) (bool, error) {
 	return data != nil, err
 }
 
-// DoneParked is Done, or DoneUpTo, for a message that was parked after its delivery to this consumer.
+// DoneParked acknowledges a message that was parked after its delivery to this consumer. With upTo it is cumulative, like DoneUpTo.
 func (c *Consumer) DoneParked(id subscription.ID, ref parking.Ref, upTo bool) error {
 	s := c.runner
 	s.mu.Lock()

@@ -10,9 +10,10 @@ import (
 	"github.com/selvedge-db/selvedge/stream/subscription"
 )
 
-// Tracker converts between the checkpoints of a partition and positions at this location. A checkpoint identifies messages by
-// their commit stamps, and is valid everywhere. A position uses batch numbers, which each location assigns in order of arrival.
-// A Tracker is immutable.
+// Tracker lets this location continue a partition of a subscription where another location has stopped. Each location numbers the batches
+// of a stream in order of arrival, so a position, which uses these numbers, means nothing elsewhere. Locations share a Checkpoint
+// instead, which identifies batches by commit timestamp (stamp): all messages up to the version vector Done are handled, except those in
+// Pending. A Tracker converts between positions and checkpoints. It is immutable.
 type Tracker struct {
 	Partition
 	start        Checkpoint   // the checkpoint at which this location began

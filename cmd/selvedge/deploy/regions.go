@@ -10,9 +10,9 @@ import (
 	"github.com/selvedge-db/selvedge/api/definition"
 )
 
-// fitRegions adapts the project's regions (geo-partitions, each a list of locations) to the development cluster. It drops the
-// locations that the cluster lacks, and assigns the first location to a region that would be left with none. It returns a
-// warning line for each changed region.
+// fitRegions lets a project that is written for production run on a development cluster. The project may restrict rows to a region,
+// a named list of locations such as eu = [fra, par], and the cluster may lack those locations. fitRegions drops the missing ones, and
+// gives the cluster's first location to a region that would be left with none. It returns a warning line for each changed region.
 func (d *Deployment) fitRegions(cluster []Location) (warnings string, err error) {
 	var sections map[string]json.RawMessage
 	if err := json.Unmarshal(d.request.Definition, &sections); err != nil || sections["regions"] == nil {

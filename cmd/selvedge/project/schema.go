@@ -18,7 +18,8 @@ func mapSchema(values object, description string) object {
 	return object{"type": "object", "additionalProperties": values, "description": description}
 }
 
-// manifestSchema derives the JSON Schema of selvedge.yaml from the schema of the application definition that the server accepts.
+// manifestSchema returns the JSON Schema of a project's manifest, selvedge.yaml. It extends the schema of the application definition that
+// the server accepts with what the CLI resolves, such as source files and the files of the project's static website (the "site" below).
 func manifestSchema() object {
 	schema, err := decodeObject(definition.Schema())
 	invariant.Check(err == nil, "decoding the schema: %v", err)
@@ -49,7 +50,7 @@ func allowSourceFile(schema object) {
 	properties["verbatim"] = typeSchema("boolean", "Send the file byte for byte, without bundling, and FILE.map as its source map.")
 }
 
-// allowBareNames lets editors accept a name without a value wherever an object is expected.
+// allowBareNames lets editors accept a YAML key without a value, such as "orders:", wherever an object is expected.
 func allowBareNames(schema any) {
 	for _, item := range asList(schema) {
 		allowBareNames(item)

@@ -1,6 +1,7 @@
-// Package typegen generates the TypeScript declarations of a project from its definition. It is pure and deterministic.
+// Package typegen generates TypeScript declarations for an application's collections and server-side functions, from the JSON definition
+// that lists them. It is pure and deterministic.
 //
-// Keywords of a schema that TypeScript cannot express are left to the server. Names and
+// JSON Schema keywords that TypeScript cannot express are left for the server to enforce. Names and
 // descriptions appear only as string literals and comments, so none can become code.
 package typegen
 
@@ -44,7 +45,8 @@ type collection struct {
 	Schema     any
 	CRDT       map[string]any
 	Expiration bool
-	Placement  struct{ By, ShardBy string } // the field that decides in which region a document is stored; at most one is set
+	// Placement names the document field that decides which locations store a document. At most one of the two is set.
+	Placement  struct{ By, ShardBy string }
 	TimeSeries *struct{ Values []string }
 }
 
@@ -113,7 +115,7 @@ func (t *translator) documentType(c collection) string {
 	return intersection(parts)
 }
 
-// modelFields returns the fields that follow from the type and the placement of a collection.
+// modelFields returns the fields that the settings of a collection imply, such as _from and _to for the edges of a graph.
 func (c *collection) modelFields() (fields []string) {
 	switch {
 	case c.Type == "edge":

@@ -7,13 +7,14 @@ import (
 	"github.com/selvedge-db/selvedge/fabric/state"
 )
 
-// calendar records the bounds of tumbling windows of months and years. An open window keeps its bounds even if its query would
-// now compute different ones. That happens when a redeployment changes 30 days to 1 month, and with the 30-day months that
-// older releases stored. New windows are shortened to fit between existing ones. The state table holds these keys, where part
-// is the key of PARTITION WITH:
+// calendar records the bounds of a streaming query's tumbling windows of months and years. Suppose that a query is redeployed with
+// windows of 1 month instead of 30 days, or finds the 30-day months that older releases stored. Its open windows already hold rows, so
+// they keep their bounds, and new windows are shortened to fit between them.
+//
+// A query with PARTITION WITH has separate windows for each partition key, called part below. The query's key-value state has:
 //
 //	boundsSpace | part | end -> the first and the last millisecond of the window
-//	expirySpace: a timer (end, part) for each of them
+//	expirySpace: a timer (end, part) for each window, which deletes its bounds
 //	closedSpace -> the time before which no window opens
 type calendar struct {
 	*operatorBase
@@ -96,6 +97,7 @@ func (c *calendar) open(at, start, end int64) int64 {
 
 // advance deletes the bounds of windows that ended before the current period. A window that ended within the period is kept,
 // because it determines the start of the next window.
+// It returns false if it has to stop early, for example because the current transaction is full.
 func (c *calendar) advance() bool {
 	if start, _ := c.q.period(c.watermark); start <= c.watermark {
 		c.closeUpto(start)

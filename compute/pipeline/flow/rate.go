@@ -9,6 +9,10 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
+// An output rate (OUTPUT ... EVERY) throttles the results of a streaming query. It divides them into periods, by row count or by time.
+// FIRST emits the first row of each GROUP BY group at once, and drops the others of the period. The other kinds emit when the period ends:
+// ALL every row, LAST the last row of each group, and SNAPSHOT the latest row of each group, even if that is from an earlier period.
+
 // delayedRow is a row that a query has computed, and that its output rate has not emitted yet.
 type delayedRow struct {
 	group []byte
@@ -26,9 +30,9 @@ func (d *decoder) delayedRow() delayedRow {
 	return x
 }
 
-// rate is the common part of rowRate and timeRate, which throttle a query's results (OUTPUT ... EVERY).
-// The rows of a period have sequence numbers, and leave in that order.
-// All rates but ALL keep one row for each group. Below, part is the key of PARTITION WITH:
+// rate is the common part of rowRate and timeRate. The rows of a period have sequence numbers, and leave in that order. They wait in the
+// query's key-value state, whose values are called cells. All kinds but ALL keep one row for each group, which they find through this
+// index. part is the partition key of a query with PARTITION WITH:
 //
 //	indexSpace | period | part | group -> the number of its row
 type rate struct{ operatorBase }
@@ -110,8 +114,9 @@ func (o *rowRate) processRow(_ int, row []value.Value, m eventMeta) {
 		o.table.Put(o.batches.memberKey(b, number), cell)
 	}
 	if b.last = m.Time; o.r.rowErr == nil {
-		o.batches.mustReleaseAtOnce = o.r.version1State != nil // the single-record state format (version 1) cannot represent a partly emitted period
-		o.batches.countRow(b, o.q.Rate.Every)                  // emits the batch once it is full
+		// Version 1 of the state format, a single record, cannot represent a partly emitted period.
+		o.batches.mustReleaseAtOnce = o.r.version1State != nil
+		o.batches.countRow(b, o.q.Rate.Every) // emits the batch once it is full
 	} else if number != nil {
 		o.batches.store(b)
 	}
