@@ -10,12 +10,15 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
+// A person who signs in through an OpenID Connect provider acts as a database user, which is found by name or e-mail address. The
+// provider may later give that name or address to someone else, but never the subject (the claim sub). So the user is linked to the
+// subject at the first sign-in, and later sign-ins must match it.
+
 // Account identifies a person at an OpenID Connect provider. The client is part of it, because some providers give each client
 // a different subject for the same person.
 type Account struct{ Issuer, ClientID, Subject string }
 
-// subjectsMember is the JSON field of a user's document that links it to accounts: {"ISSUER CLIENT": SUBJECT}. A provider may
-// reassign an e-mail address or a name to another person, but never a subject.
+// subjectsMember is the JSON field of a user's document that links it to accounts: {"ISSUER CLIENT": SUBJECT}.
 const subjectsMember = "subjects"
 
 func (a Account) key() string { return a.Issuer + " " + a.ClientID }
@@ -25,8 +28,7 @@ func (a Account) linkPatch() value.Member {
 	return field(subjectsMember, value.Object(field(a.key(), value.String(a.Subject))))
 }
 
-// link binds the user of a Guest (a person whom the provider has authenticated) to the provider account at the first sign-in.
-// It fails if the user is bound to another account.
+// link binds the database user g.Name to the account with which g is signing in. It fails if the user is bound to another account.
 func (g *Guest) link(ctx context.Context, a *Access) error {
 	a.naming.Lock()
 	defer a.naming.Unlock()

@@ -6,12 +6,12 @@ import (
 	"github.com/selvedge-db/selvedge/fabric"
 )
 
-// extraConsistency is the key in CollectionSpec.Extra of the collection's default consistency level, in the syntax of
-// the header Selvedge-Consistency.
+// extraConsistency is the key in CollectionSpec.Extra of the default consistency level for reads: session (no older than what the
+// client has seen), bounded=AGE (also at most AGE stale) or stable (only writes that every location has).
 const extraConsistency = "consistency"
 
-// parseDefaultLevel validates a collection's default consistency level. It returns "" for no default, and for "strong" on a
-// strong collection (each document has one writing location at a time), where that is implied.
+// parseDefaultLevel validates a default level and returns the text to store, or "" for none. If the collection is declared strong, one
+// location at a time writes each document, and reads by key default to "strong" (linearizable), so that level is not stored.
 func parseDefaultLevel(text string, strong bool) (string, error) {
 	text = strings.TrimSpace(text)
 	if text == "" || text == "strong" && strong {
@@ -28,14 +28,14 @@ func parseDefaultLevel(text string, strong bool) (string, error) {
 	return text, nil
 }
 
-// defaultLevel returns the consistency level for a read whose request names none. single marks a read by key, which is linearizable (level strong) in a strong collection.
-func defaultLevel(coll *fabric.Collection, single bool) level {
+// defaultLevel returns the consistency level for a read whose request names none.
+func defaultLevel(coll *fabric.Collection, byKey bool) level {
 	if text := coll.Extra[extraConsistency]; text != "" {
 		if l, err := parseLevel(text); err == nil { // else a newer version wrote it
 			return l
 		}
 	}
-	return level{session: true, strong: single && coll.Promises.Strong()}
+	return level{session: true, strong: byKey && coll.Promises.Strong()}
 }
 
 // defaultLevelText returns the default level as users see it.

@@ -20,6 +20,9 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
+// This file benchmarks message streams and live queries (queries that push changes of their result). Each benchmark starts its own
+// servers in this process, and calls them over the network or directly, where begin authenticates the call as root.
+
 const (
 	benchStream  = "events"
 	messageBytes = 128

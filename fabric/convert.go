@@ -13,13 +13,13 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// The older index format rounded integers to float64, so neighbours beyond 2^53 could share a key. Such entries are converted
-// in place if package index can recognize them. Few entries differ between the formats, and a unique index stays enforced
-// during the conversion. Concurrent writes use the new format, so a scanned range stays converted and an interrupted scan can
-// start again.
+// This file upgrades secondary indexes that an older release wrote. Their format rounded integers to float64, so 2^53 and 2^53+1
+// shared a key. If package index can recognize the outdated entries, a background scan converts them in place instead of rebuilding
+// the index: few entries differ, and a unique index stays enforced meanwhile. Concurrent writes use the new format, so a scanned range
+// stays converted and an interrupted scan can start again.
 
 const (
-	// maxConvertScan is how many entries one round of upkeep (background maintenance) examines.
+	// maxConvertScan is how many entries one call of convertSome examines. It replaces at most upkeepChunk of them.
 	maxConvertScan = 32 * upkeepChunk
 	// maxSeeksAtOpen limits the seeks in indexes while a fabric opens.
 	maxSeeksAtOpen = 10_000
@@ -32,16 +32,17 @@ func (c *Core) convertible(coll *schema.Collection, x *schema.Index) bool {
 
 // convertSome converts a bounded range of an index.
 func (c *Core) convertSome(coll *schema.Collection, x *schema.Index) error {
-	space := c.keys.IndexSpace(nil, x.Number)
+	indexPrefix := c.keys.IndexSpace(nil, x.Number)
 	progress, begun := c.filling[x.Number] // the progress of the index build
 	if !begun {
-		progress.next = space
+		progress.next = indexPrefix
 	}
-	it, err := c.db.Scan(progress.next, layout.End(space))
+	it, err := c.db.Scan(progress.next, layout.End(indexPrefix))
 	if err != nil {
 		return err
 	}
-	work := sequencer.Prepared{Quiet: true, Snapshot: c.seq.Number()} // Quiet: the commit makes no log entry
+	// Each location converts its own indexes, so the commit is Quiet: it stays out of the replication log.
+	work := sequencer.Prepared{Quiet: true, Snapshot: c.seq.Number()}
 	var last []byte
 	more := it.Next()
 	scanned := 0
@@ -57,7 +58,8 @@ func (c *Core) convertSome(coll *schema.Collection, x *schema.Index) error {
 		return err
 	}
 	if more {
-		c.filling[x.Number] = filling{next: append(last, 0), documents: progress.documents + int64(scanned)} // an estimate: a document may have several entries
+		// The count of documents is an estimate: a document may have several entries.
+		c.filling[x.Number] = filling{next: append(last, 0), documents: progress.documents + int64(scanned)}
 		return c.quietly(&work)
 	}
 	return c.filled(coll, x, &work) // commits the last entries and completes the index
@@ -163,25 +165,25 @@ func (c *Core) skipConversions() error {
 // indexProbe searches indexes for outdated entries with a limited number of seeks.
 type indexProbe struct {
 	it        kv.Iterator
-	seeksLeft int // how many seeks are left
+	seeksLeft int
 }
 
 // isCurrent reports whether an index certainly has no outdated entry.
-func (l *indexProbe) isCurrent(db kv.Reader, space []byte, fields int) (bool, error) {
-	it, err := db.Scan(space, layout.End(space))
+func (p *indexProbe) isCurrent(db kv.Reader, indexPrefix []byte, fields int) (bool, error) {
+	it, err := db.Scan(indexPrefix, layout.End(indexPrefix))
 	if err != nil {
 		return false, err
 	}
-	l.it = it
-	clean := l.isPrefixCurrent(space, fields)
+	p.it = it
+	clean := p.isPrefixCurrent(indexPrefix, fields)
 	return clean, it.Close()
 }
 
 // isPrefixCurrent reports whether the entries under a prefix are all current. It seeks to where outdated values of the next field would be,
 // then recurses into each value that is present. It returns false when the seeks run out.
-func (l *indexProbe) isPrefixCurrent(prefix []byte, fields int) bool {
+func (p *indexProbe) isPrefixCurrent(prefix []byte, fields int) bool {
 	for _, r := range value.OffsetRanges() { // the key ranges of numbers too large for an exact float64
-		if l.seeksLeft--; l.seeksLeft < 0 || l.it.SeekGE(slices.Concat(prefix, r.Lower)) && bytes.Compare(l.it.Key(), slices.Concat(prefix, r.Upper)) < 0 {
+		if p.seeksLeft--; p.seeksLeft < 0 || p.it.SeekGE(slices.Concat(prefix, r.Lower)) && bytes.Compare(p.it.Key(), slices.Concat(prefix, r.Upper)) < 0 {
 			return false
 		}
 	}
@@ -189,18 +191,18 @@ func (l *indexProbe) isPrefixCurrent(prefix []byte, fields int) bool {
 		return true
 	}
 	for at := prefix; ; {
-		if l.seeksLeft--; l.seeksLeft < 0 {
+		if p.seeksLeft--; p.seeksLeft < 0 {
 			return false
 		}
-		if !l.it.SeekGE(at) || !bytes.HasPrefix(l.it.Key(), prefix) {
+		if !p.it.SeekGE(at) || !bytes.HasPrefix(p.it.Key(), prefix) {
 			return true
 		}
-		rest, err := value.SkipKey(l.it.Key()[len(prefix):])
+		rest, err := value.SkipKey(p.it.Key()[len(prefix):])
 		if err != nil {
 			return false
 		}
-		valuePrefix := bytes.Clone(l.it.Key()[:len(l.it.Key())-len(rest)])
-		if !l.isPrefixCurrent(valuePrefix, fields-1) {
+		valuePrefix := bytes.Clone(p.it.Key()[:len(p.it.Key())-len(rest)])
+		if !p.isPrefixCurrent(valuePrefix, fields-1) {
 			return false
 		}
 		at = layout.End(valuePrefix)

@@ -9,22 +9,24 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// txStreams holds the messages, reader positions and state table writes (cells) of an interactive transaction. Not even the transaction
-// can read them before its commit.
+// An interactive transaction (Tx) can write documents, publish messages to streams and advance a consumer's offset (its position) in
+// one atomic commit, so that a consumed message takes effect once. This file buffers the stream writes until then.
+
+// txStreams holds the buffered writes. Not even the transaction can read them before its commit.
 type txStreams struct {
 	published []publication
 	messages  int
 	positions []PositionWrite
-	cells     []CellsWrite
+	cells     []CellsWrite // changes to key-value state, such as that of a consumer
 }
 
 // publication is what a transaction publishes to one stream.
 type publication struct {
 	stream   *schema.Collection
 	messages int
-	data     []byte // without the head of a batch
-	producer []byte // the messages' tags (per-message metadata), stored as the batch's producer name
-	causes   causeRuns
+	data     []byte    // the encoded messages, without the batch header
+	producer []byte    // the header's field for the producer name, reused for per-message metadata (tags)
+	causes   causeRuns // the tracing contexts of the messages
 }
 
 // Publish appends a batch of messages to those that the transaction publishes.
@@ -38,7 +40,7 @@ func (t *Tx) Publish(stream string, batch []byte) error {
 	}
 	count, bad := checkBatch(t.core, coll, &MessagesWrite{Batch: batch})
 	if bad == nil {
-		bad = placementCheck{t.core, &t.state, coll}.messages(batch) // refuses, for example, messages that belong in another region
+		bad = placementCheck{t.core, &t.state, coll}.messages(batch) // refuses, for example, messages that belong in another geo-partition
 	}
 	switch {
 	case bad != nil:
@@ -47,7 +49,8 @@ func (t *Tx) Publish(stream string, batch []byte) error {
 		return failure(TooLarge, "the transaction publishes more than %d messages: publish them in parts", t.core.limits.Writes).in(stream, "")
 	case t.Bytes()+len(batch) > t.limit:
 		return failure(TooLarge, "the transaction exceeds its limit of %d bytes", t.limit)
-	case bytes.Contains(batch, []byte(t.marker)): // marker is the placeholder in an uncommitted _rev
+	// A document's revision (_rev) is assigned at the commit. Until then it contains the placeholder t.marker.
+	case bytes.Contains(batch, []byte(t.marker)):
 		return failure(BadDocument, "the message holds the _rev of a document that this transaction writes: it is not known before the commit, so it cannot be published").in(stream, "")
 	}
 	to := t.publication(coll)
@@ -56,7 +59,7 @@ func (t *Tx) Publish(stream string, batch []byte) error {
 	for r.Next(&m) {
 		to.data = codec.AppendMessage(to.data, &m)
 	}
-	to.causes = to.causes.add(to.messages, t.cause) // records which trace these messages continue
+	to.causes = to.causes.add(to.messages, t.cause)
 	to.messages += count
 	t.streams.messages += count
 	t.kept += len(batch) // counts against the transaction's size limit
@@ -76,7 +79,7 @@ func (t *Tx) publication(coll *schema.Collection) *publication {
 // Position stores the position of a reader with the transaction.
 func (t *Tx) Position(w PositionWrite) { t.streams.positions = append(t.streams.positions, w) }
 
-// Receipt returns the receipt of the commit. Its stamp is zero before the commit, and if nothing was written.
+// Receipt returns the receipt of the commit. Its timestamp is zero before the commit, and if nothing was written.
 func (t *Tx) Receipt() Receipt { return t.receipt }
 
 // into adds the messages, positions and cells to the transaction that will be committed.
@@ -98,7 +101,8 @@ func (s *txStreams) touches(c *schema.Collection) bool {
 	return false
 }
 
-// writeTx publishes a document as the JSON payload of a message. The key of the write becomes the key of the message.
+// writeTx handles a document write whose target is a stream: an insert publishes the document as the JSON payload of a message.
+// The key of the write becomes the key of the message.
 func (streamKind) writeTx(t *Tx, coll *schema.Collection, w Write) (TxWritten, error) {
 	if w.Op != Insert {
 		return TxWritten{}, failure(BadArgument, "%s is a stream: its messages cannot be updated, replaced or removed. Publish another message with INSERT", coll.Name).in(coll.Name, "")

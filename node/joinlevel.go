@@ -11,9 +11,12 @@ import (
 	"github.com/selvedge-db/selvedge/internal/feature"
 )
 
-// joinLevel returns the feature level (cluster version; see package feature) that a location needs to join f. offered is the
-// level of the joining location. Documents are scanned only for features above that level, so the result is exact only if it
-// exceeds offered.
+// Locations can run different releases. One that asks to join a fabric, that is, to become a replica of it, must understand all that
+// the fabric stores. Each release has a feature level, like etcd's cluster version, and each constant of package feature is the level
+// that introduced a feature.
+
+// joinLevel returns the feature level that a location needs to join f. offered is the level of the joining location. Documents are
+// scanned only for features above that level, so the result is exact only if it exceeds offered.
 func joinLevel(f *fabric.Fabric, offered uint32) (uint32, error) {
 	needed := f.JoinLevel() // covers the features in the schema and the log
 	for _, stored := range []struct {
@@ -26,7 +29,7 @@ func joinLevel(f *fabric.Fabric, offered uint32) (uint32, error) {
 		{feature.LargeClasses, func(f *fabric.Fabric) (bool, error) { return fabric.HasLargeClasses(f.Schema().All()), nil }},
 		{feature.Applications, hasApplicationCollections},
 		{feature.Applications, function.HasApplicationOptions},
-		{feature.Cells, pipelinerunner.NeedsCells}, // pipelines with state tables
+		{feature.Cells, pipelinerunner.NeedsCells}, // streaming SQL jobs with newer syntax or connectors
 		{feature.Webhooks, function.HasSignedRequests},
 		{feature.Webhooks, pipelinerunner.HasWebhookSink},
 		{feature.Applications, access.HasMembershipRoles}, // roles that look up attributes, such as the caller's teams
@@ -51,6 +54,8 @@ func joinLevel(f *fabric.Fabric, offered uint32) (uint32, error) {
 	return needed, nil
 }
 
+// hasApplicationCollections reports whether f has an internal collection for hosting an application. reserved.Site holds its static
+// website.
 func hasApplicationCollections(f *fabric.Fabric) (bool, error) {
 	for _, name := range []string{reserved.Application, reserved.Site, reserved.EndUsers, reserved.Revocations} {
 		if _, ok := f.Collection(name); ok {

@@ -10,31 +10,36 @@ import (
 	"github.com/selvedge-db/selvedge/stream/subscription"
 )
 
-// ParkedTable is the key-value state table with the parked messages of a local subscription or a partition. Parked messages are
-// delayed or failed ones, stored separately so that the subscription's position can advance past them.
+// A message that is delayed, or has failed and awaits a retry, would hold back the position (offset) of its subscription. So it can be
+// parked: stored in a key-value table, from which it is recalled when it is due. Package parking has the logic, and this file connects
+// it to storage. A subscription that is local to one location has one such table. One that locations share has a table for each of its
+// partitions.
+
+// ParkedTable is the table of parked messages of a local subscription or a partition.
 type ParkedTable struct {
-	Log        Log
+	Log        Log // the stream
 	ID         fabric.TableID
 	Replicated bool // the table belongs to a partition, so other locations have it too
 }
 
 // ReadParked implements parking.Source.
 func (t ParkedTable) ReadParked(read func(*parking.View) error) error {
-	v, coll, err := t.Log.Open()
+	snapshot, coll, err := t.Log.Open()
 	if err != nil {
 		return err
 	}
-	defer closeView(v)
-	view, err := t.OpenForWrite(v, coll)
+	defer closeView(snapshot)
+	view, err := t.OpenForWrite(snapshot, coll)
 	if err != nil {
 		return err
 	}
 	return read(view)
 }
 
-// OpenForWrite returns the table as of view v, and sets whether it accepts more messages. It uses only the Core of t.Log.
-func (t ParkedTable) OpenForWrite(v *fabric.View, coll *fabric.Collection) (*parking.View, error) {
-	view, err := t.openForRead(v, coll)
+// OpenForWrite returns the table as of a snapshot, and sets whether it accepts more messages. coll is the stream's schema entry. Of
+// t.Log, only the field Core needs to be set.
+func (t ParkedTable) OpenForWrite(snapshot *fabric.View, coll *fabric.Collection) (*parking.View, error) {
+	view, err := t.openForRead(snapshot, coll)
 	if tables := t.Log.Core.Streams().Tables(); err == nil {
 		view.Accepts = tables.MayGrow(view.Table.Bytes()) && (!t.Replicated || tables.Replicates())
 	}
@@ -42,31 +47,31 @@ func (t ParkedTable) OpenForWrite(v *fabric.View, coll *fabric.Collection) (*par
 }
 
 // openForRead is OpenForWrite for readers. It leaves Accepts unset, because computing that can measure the tenant's storage again.
-func (t ParkedTable) openForRead(v *fabric.View, coll *fabric.Collection) (*parking.View, error) {
+func (t ParkedTable) openForRead(snapshot *fabric.View, coll *fabric.Collection) (*parking.View, error) {
 	streams := t.Log.Core.Streams()
-	table, err := streams.Tables().Open(v, t.ID)
+	table, err := streams.Tables().Open(snapshot, t.ID)
 	if err != nil {
 		return nil, err
 	}
 	view := &parking.View{Table: table}
-	view.BatchOf = func(stamp clock.Stamp) (uint64, bool, error) { return v.BatchOf(coll, stamp) }
+	view.BatchOf = func(stamp clock.Stamp) (uint64, bool, error) { return snapshot.BatchOf(coll, stamp) }
 	if coll.Stream.Compact == 0 { // a compacted stream may keep a message for ever
 		view.KeepMs = 2 * coll.Stream.EffectiveRetention().Milliseconds()
 	}
-	view.Truncated, err = streams.Truncated(v, coll)
+	view.Truncated, err = streams.Truncated(snapshot, coll)
 	return view, err
 }
 
-// Summary describes the parked messages in a view.
-func (t ParkedTable) Summary(v *fabric.View, coll *fabric.Collection) (parking.Summary, error) {
-	view, err := t.openForRead(v, coll)
+// Summary describes the parked messages as of a snapshot.
+func (t ParkedTable) Summary(snapshot *fabric.View, coll *fabric.Collection) (parking.Summary, error) {
+	view, err := t.openForRead(snapshot, coll)
 	if err != nil {
 		return parking.Summary{}, err
 	}
 	return view.Summary()
 }
 
-// Writes returns a commit's changes to the table, which are stored together with its position.
+// Writes returns a commit's changes to the table, which are stored together with the subscription's position.
 func (t ParkedTable) Writes(c *parking.Commit) []fabric.CellsWrite {
 	if c.Cells.Empty() && !c.Drop {
 		return nil
@@ -79,29 +84,30 @@ func (l Log) parkedTable(coll *fabric.Collection, subscription string) ParkedTab
 }
 
 // Backlog counts the messages that a local subscription has not acknowledged, and those that expired before it did.
-func (l Log) Backlog(v *fabric.View, coll *fabric.Collection, p *fabric.Position, r *Record) (backlog, skipped int64, err error) {
-	parked, err := l.parkedTable(coll, p.Name).Summary(v, coll)
+func (l Log) Backlog(snapshot *fabric.View, coll *fabric.Collection, p *fabric.Position, r *Record) (backlog, skipped int64, err error) {
+	parked, err := l.parkedTable(coll, p.Name).Summary(snapshot, coll)
 	if err != nil {
 		return 0, 0, err
 	}
-	left, err := l.countLeft(v, coll, r.Position.Left)
+	left, err := l.countLeft(snapshot, coll, r.Position.Left)
 	if err != nil {
 		return 0, 0, err
 	}
-	backlog, err = CountAfter(v, coll, r.Position.Upto)
+	backlog, err = CountAfter(snapshot, coll, r.Position.Upto)
 	return backlog + left + parked.Messages, int64(p.Skipped) + parked.Skipped, err
 }
 
-// countLeft counts the unacknowledged messages of a stored position, without those that a truncation has removed since.
-func (l Log) countLeft(v *fabric.View, coll *fabric.Collection, left []subscription.Unacked) (n int64, err error) {
-	if truncated, err := l.Core.Streams().Truncated(v, coll); err != nil || truncated.IsZero() {
+// countLeft counts the unacknowledged messages that a stored position has passed, without those that a truncation has removed since.
+// Messages are stored in batches, one for each transaction, and ID.Number is the number of the batch.
+func (l Log) countLeft(snapshot *fabric.View, coll *fabric.Collection, left []subscription.Unacked) (n int64, err error) {
+	if truncated, err := l.Core.Streams().Truncated(snapshot, coll); err != nil || truncated.IsZero() {
 		return int64(len(left)), err
 	}
 	next := uint64(0) // the first remaining batch at or after the current message
 	for _, m := range left {
 		if next < m.ID.Number {
 			next = math.MaxUint64
-			if err := v.Batches(coll, m.ID.Number, func(b fabric.Batch) bool { next = b.Number; return false }); err != nil {
+			if err := snapshot.Batches(coll, m.ID.Number, func(b fabric.Batch) bool { next = b.Number; return false }); err != nil {
 				return 0, err
 			}
 		}
@@ -112,14 +118,14 @@ func (l Log) countLeft(v *fabric.View, coll *fabric.Collection, left []subscript
 	return n, nil
 }
 
-// ParseRef is ParseMessageID for package parking.
+// ParseRef converts the ID that a client has for a message into the form that package parking uses.
 func ParseRef(messageID string) (parking.Ref, error) {
 	stamp, index, err := ParseMessageID(messageID)
 	return parking.Ref{Stamp: stamp, Index: index}, err
 }
 
-// LocateFor is Locate for a message that consumer k has received; k may be nil. A message that was recalled from parking has a
-// new ID, and may no longer be in the stream.
+// LocateFor converts the ID that a client has for a message into its offset at this location. k is the consumer that received it, or
+// nil. It is asked first, because a message that was recalled from parking has a new offset, and may no longer be in the stream.
 func (l Log) LocateFor(k *delivery.Consumer, messageID string) (subscription.ID, error) {
 	if ref, err := ParseRef(messageID); err == nil && k != nil {
 		if id, recalled := k.Recalled(ref); recalled {

@@ -15,6 +15,12 @@ import (
 	"github.com/selvedge-db/selvedge/fabric"
 )
 
+// A developer declares an application, and an apply changes the fabric to match, as in Terraform. This file plans that for functions,
+// secrets, saved queries, materialized views and pipelines (streaming SQL jobs). Each difference between what exists (p.have) and what
+// is declared (p.want) becomes a step. setRun gives a step its phase, which orders the steps, the API operation that authorises it,
+// and its work. A step that loses data gives the reason in Destructive. A dry run first tries the steps on a copy of the fabric
+// without its data.
+
 const runAsCaller = "caller"
 
 // functionOf converts a deployed function to normal form, which omits defaults so that it can be compared with its declaration.
@@ -37,12 +43,13 @@ func deployRequest(name string, f definition.Function) functions.DeployRequest {
 		Limits: function.Limits(f.Limits), Action: f.Action, Strict: f.Strict}
 }
 
-// planFunctions adds the steps that turn the deployed functions (p.have) into the declared ones (p.want). A step that loses
-// data gives the reason in Destructive.
+// planFunctions plans the server-side functions. Removing one, or changing the stream that triggers it, discards its unhandled
+// messages.
 func (p *plan) planFunctions(ctx context.Context) {
 	droppedBacklog := func(name string) string {
 		if have := p.have.Functions[name]; have.Stream != "" && have.Stream != p.want.Functions[name].Stream {
-			if p.have.isPlaced(have.Stream) { // only its regions know the backlog
+			// A placed stream is split into geo-partitions (regions), and only they know the backlog.
+			if p.have.isPlaced(have.Stream) {
 				return "messages that wait in the regions of " + have.Stream + " are never handled"
 			}
 			if b := p.target.functions().Backlog(ctx, p.target.call, name); b.Messages > 0 {
@@ -57,12 +64,14 @@ func (p *plan) planFunctions(ctx context.Context) {
 		s.setRun(phaseFunctions, "deployFunction", func(ctx context.Context, t *target) error {
 			return errorOf(t.functions().Deploy(ctx, t.call, deployRequest(s.Name, want)))
 		})
+		// The function consumes a dead-letter stream.
 		if strings.HasSuffix(want.Stream, trigger.FaultsSuffix) {
 			s.phase = phaseFaultHandlers
 		}
 	}
 	for _, s := range planRemovals(p, kindFunction, "functions", p.have.Functions, p.want.Functions) {
 		s.Destructive = droppedBacklog(s.Name)
+		// A function that may call external hosts has a queue of outgoing HTTP requests.
 		if hasQueues := len(p.have.Functions[s.Name].Hosts) > 0 || hasKey(p.have.Streams, s.Name+trigger.TimersSuffix); hasQueues && s.Destructive == "" {
 			s.Destructive = "its pending timers and queued requests are lost"
 		}
@@ -86,6 +95,7 @@ func (p *plan) planSecrets() {
 	}
 }
 
+// planQueries plans the saved queries, which the API's operations call "workers".
 func (p *plan) planQueries() {
 	for _, s := range planUpserts(p, kindQuery, "queries", p.have.Queries, p.want.Queries) {
 		want := p.want.Queries[s.Name]
@@ -197,7 +207,7 @@ func lostState(f *fabric.Fabric, name, text string) string {
 		return ""
 	}
 	d := pipelinerunner.Definition{Name: name, Text: text}
-	if abandoned, _ := d.InheritFrom(previous, next, ""); abandoned != "" { // the new program gives up the subscription
+	if abandoned, _ := d.InheritFrom(previous, next, ""); abandoned != "" { // the new program gives up the old one's input subscription
 		return allStateLost
 	}
 	if lost := old.LostStates(next); len(lost) > 0 {

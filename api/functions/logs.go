@@ -12,6 +12,9 @@ import (
 	"github.com/selvedge-db/selvedge/compute/trigger"
 )
 
+// This file lets users monitor their server-side functions. Each location keeps its own log lines and call counters. A function that a
+// stream triggers consumes it through a subscription (a consumer group), whose lag is the function's backlog.
+
 // LogLine is a line of the log of a function, or the error that ended a call.
 type LogLine = trigger.LogLine
 
@@ -41,14 +44,16 @@ func (f Verbs) Logs(ctx context.Context, c *api.Call, name string, after uint64,
 	}
 }
 
-// Stats describe the work of a function at this location.
+// Stats describes the work of a function at this location.
 type Stats struct {
 	Counts
 	Backlog       int64               // unhandled messages of its stream, across all locations
 	Partitions    []api.PartitionInfo // the partitions of its subscription, and where they are handled
 	FaultMessages int64               // messages in its dead-letter stream, from all locations
 	Connections   []api.Connection    // what its calls have read and written
-	BlockedReason string              // why the messages that it publishes from a region to the parent fabric are stuck
+	// A function that runs in a geo-partition can publish to the rest of the database through an outbox (package export).
+	// BlockedReason says why those messages are stuck, if they are.
+	BlockedReason string
 }
 
 // Stats returns the statistics of a function. The backlog is optional,
@@ -58,6 +63,7 @@ func (f Verbs) Stats(ctx context.Context, c *api.Call, fn *Deployment, backlog b
 	out.BlockedReason = f.service.Exports.BlockedReason(c.Fabric, export.Owner{Kind: export.Function, Name: fn.Name})
 	out.FaultMessages = api.CountFaults(c, fn.Name+trigger.FaultsSuffix)
 	out.Connections = f.service.Compute.Log(c.Tenant, c.FabricName).Connections(fn, func(name string) bool { return c.Rights.Collection(name).SeesAll() })
+	// Each geo-partition is a fabric of its own, so the stream may be consumed in a fabric other than c.Fabric.
 	if fn.Stream == "" || !backlog || !scope.RunsConsumers(c.Fabric, fn.Stream) {
 		return out, nil
 	}

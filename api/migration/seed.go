@@ -18,10 +18,14 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
+// An application can declare initial (seed) documents, such as a list of countries. Every deployment carries that list, but must not
+// bring back a document that users have deleted since. So the transaction that seeds a document also writes a marker to the internal
+// collection reserved.AppliedData, and later deployments skip the marked documents.
+
 // seedBatchBytes ends a batch of large documents early.
 const seedBatchBytes = 1 << 20
 
-// seedDocument is a document of an application's initial (seed) data that no apply (deployment) has inserted yet.
+// seedDocument is one declared document.
 type seedDocument struct {
 	collection, key string
 	content         value.Value
@@ -36,7 +40,7 @@ func (d *seedDocument) markerKey() string {
 	return "seed:" + hex.EncodeToString(sum[:16])
 }
 
-// PendingSeed counts, by collection, the documents that no apply has seeded yet, even if their keys exist.
+// PendingSeed counts, by collection, the declared documents that are not marked as seeded, even if their keys exist.
 func PendingSeed(fab *fabric.Fabric, seed map[string][]json.RawMessage) (map[string]int, []Problem, error) {
 	pending, problems, err := findUnseeded(fab, seed)
 	counts := map[string]int{}
@@ -107,7 +111,8 @@ func (r *Runner) Seed(ctx context.Context, seed map[string][]json.RawMessage, bu
 	if err != nil || len(pending) == 0 {
 		return nil, err == nil, err
 	}
-	if err := r.DB.Synchronize(ctx); err != nil { // another location may have one of the keys
+	// Wait for the writes of the other locations, which may have inserted one of the keys.
+	if err := r.DB.Synchronize(ctx); err != nil {
 		return nil, false, err
 	}
 	seeded = map[string]int{}
@@ -140,7 +145,7 @@ func (r *Runner) seedBatch(tx Tx, batch []*seedDocument) error {
 			return prefixError(d.id(), err)
 		}
 	}
-	return r.Lock.Fence(tx.Storage()) // lets the transaction commit only while this request holds the apply lock
+	return r.Lock.Fence(tx.Storage()) // lets the transaction commit only while this request holds the deployment lock
 }
 
 // seedBatches divides documents so that none refers to one in a later batch.

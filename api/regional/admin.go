@@ -8,13 +8,16 @@ import (
 	"github.com/selvedge-db/selvedge/region"
 )
 
-// Admin is implemented by a Directory that can create, change and drop regions. A region is a child fabric that only some of
-// its parent's locations store; the others are outsiders. The methods work at any location of the parent, and List reflects a
-// change once they return.
+// Some rows may be stored only at certain locations: those of EU customers only in Frankfurt and Paris, say. They go into a region, a
+// geo-partition that is replicated as a separate fabric among those locations. The fabric that it belongs to is its parent, and the
+// parent's other locations are outsiders.
+
+// Admin is implemented by a Directory (the catalog of regions) that can also create, change and drop them. The methods work at any
+// location of the parent, and Directory.List reflects a change once they return.
 type Admin interface {
-	// Create works on any machine. By default a region has the parent's locations, and refuses outsiders.
+	// Create works on any machine of a location. By default all of the parent's locations store the region, and outsiders may read nothing.
 	Create(context.Context, Ref, Change) error
-	// Update must run on the machine that owns the location, like Drop.
+	// Update must run on the leader of the location's machines, like Drop.
 	Update(context.Context, Ref, Change) error
 	Drop(context.Context, Ref) error
 }
@@ -28,7 +31,7 @@ type Change struct {
 }
 
 const (
-	// MaxRegions limits the regions of one fabric, shards included.
+	// MaxRegions limits the regions of one fabric. The shards of a collection are stored as regions, so they count too.
 	MaxRegions = 1024
 
 	maxPublicFields = 256

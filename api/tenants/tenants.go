@@ -1,6 +1,7 @@
-// Package tenants implements the operations that create, change and remove tenants and their plans. Package metering enforces their limits.
+// Package tenants creates, changes and removes tenants and their plans. A tenant is a customer account with its own users and fabrics.
+// A plan is a named set of limits, which package metering enforces.
 //
-// The planet is the whole installation. One tenant operates it, and that tenant's user root is the planet's administrator.
+// One tenant, the operator, runs the whole installation (the planet). Its user root is the planet's administrator.
 package tenants
 
 import (
@@ -39,6 +40,7 @@ func (v Verbs) List(_ context.Context, c *api.Call) ([]Tenant, error) {
 		return out, errcode.OrNil(err)
 	}
 	own, err := v.tenancy().Get(c.Tenant)
+	// A user of the tenant's application, who has no database account, learns only the name and whether the tenant is active.
 	if c.Identity.User == access.EndUser {
 		own = Tenant{Name: own.Name, Active: own.Active}
 	}
@@ -54,7 +56,7 @@ func (v Verbs) Get(_ context.Context, c *api.Call, name string) (Tenant, error) 
 	return v.forOperator(v.tenancy().Get(name))
 }
 
-// forOperator sets RootSuspended in a tenant, unless the call that returned the tenant has failed.
+// forOperator adds what only the operator is told: whether the tenant's user root is locked out. It passes a non-nil err through.
 func (v Verbs) forOperator(t Tenant, err error) (Tenant, error) {
 	if err == nil {
 		t.RootSuspended, err = v.service.Access().RootSuspended(t.Name)
@@ -74,7 +76,7 @@ func (v Verbs) Create(ctx context.Context, c *api.Call, t Tenant, password strin
 	return v.create(ctx, t, password)
 }
 
-// create creates the fabric before the record, so that a location which has the record also knows the fabric.
+// create creates the fabric before the tenant's record, so that a location which has the record also knows the fabric.
 func (v Verbs) create(ctx context.Context, t Tenant, password string) (Tenant, error) {
 	if t.Name == "" {
 		t.Name = access.TenantName(t.Email)
@@ -89,7 +91,8 @@ func (v Verbs) create(ctx context.Context, t Tenant, password string) (Tenant, e
 		return t, api.AsError(err)
 	}
 	err := v.tenancy().Create(ctx, t, password, func() error {
-		if err := v.service.Planet().DropFabric(ctx, t.Name, ""); err != nil { // removes the remains of an earlier tenant with that name
+		// An empty fabric name drops all fabrics of the tenant: here, the remains of an earlier tenant with that name.
+		if err := v.service.Planet().DropFabric(ctx, t.Name, ""); err != nil {
 			return err
 		}
 		err := v.service.Planet().CreateFabric(ctx, t.Name, api.FabricSpec{Name: api.SystemFabric, Metadata: value.Object()})

@@ -126,8 +126,7 @@ func (a *app) printAuditEntry(e *client.AuditEntry) error {
 	return err
 }
 
-// formatAuditEntry formats the actor, action, target and address of an entry. Subject is the end user or device that a token or
-// certificate names. A ticket is a short-lived token with limited permissions.
+// formatAuditEntry formats the actor, action, target and address of an entry.
 func formatAuditEntry(e *client.AuditEntry) string {
 	actor := e.User
 	if actor == "" {
@@ -136,6 +135,8 @@ func formatAuditEntry(e *client.AuditEntry) string {
 	if e.APIKey != "" {
 		actor += " (key " + e.APIKey + ")"
 	}
+	// Subject is the person or device that the caller's token or certificate names. A ticket is a short-lived token with limited
+	// permissions.
 	if e.Subject != "" {
 		actor += " (" + e.Subject + ")"
 	} else if e.Ticket {

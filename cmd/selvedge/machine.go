@@ -14,8 +14,9 @@ import (
 	"github.com/selvedge-db/selvedge/client"
 )
 
-// machineCommands builds `selvedge machine` and its subcommands. The machines of a location form a Raft group, whose leader is
-// called the owner. Each machine has a copy of all databases (fabrics) of the location, and one machine runs each of them.
+// machineCommands builds `selvedge machine` and its subcommands. To survive the loss of a server, a location can run on several
+// machines that form a Raft group. The help texts call its leader the owner. Every machine stores all fabrics of the location, but
+// only one at a time runs a given fabric, that is, executes its writes. Moving a fabric therefore shifts load and copies no data.
 type machineCommands struct {
 	app     *app
 	timeout time.Duration
@@ -68,6 +69,7 @@ func (m *machineCommands) command() *cobra.Command {
 	for _, c := range []*cobra.Command{drain, remove} {
 		c.Flags().DurationVar(&m.timeout, "timeout", 30*time.Second, "how long to wait for another machine to own the location")
 	}
+	// holding builds a parent command that only groups its subcommands.
 	return holding("machine", "List, drain, remove and add the machines of a location, and move fabrics", list.Example+"\n"+drain.Example, list, add, drain, move, remove)
 }
 

@@ -10,8 +10,10 @@ import (
 	"github.com/selvedge-db/selvedge/client"
 )
 
-// regionalCommands can be limited to one region: the part of a database that only some locations, its members, store.
-// Other commands change definitions, or take the region from the key of a document.
+// A database can keep some rows, such as those of EU customers, at certain locations only. Such a geo-partition is a region, and the
+// locations that store it are its members. With --region eu, a command runs in that region.
+
+// regionalCommands accept --region. Other commands change the schema or configuration, or take the region from the key of a document.
 var regionalCommands = []string{
 	"put", "import", "export", "query", "worker run", "changes", "conflicts", "collection show", "collection truncate",
 	"stream list", "stream publish", "stream read", "stream subscribe", "stream seek",

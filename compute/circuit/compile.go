@@ -12,26 +12,30 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// segmentBuilder collects the stateless operations between two operators (a segment) until its projection is known.
+// A circuit keeps a query's result up to date incrementally: changed documents flow through stateful operators, such as joins and
+// aggregations. Between them lie segments: stateless runs of FILTER, LET, SORT and loops over arrays, which end in a projection. This
+// file compiles a segment into Go closures.
+
+// segmentBuilder collects the operations of a segment until its projection is known.
 type segmentBuilder struct {
 	segment   *segment
-	variables []*ast.Variable // by slot
+	variables []*ast.Variable // a variable's index here is its slot: the index of its value at run time
 	ops       []ast.Operation
 }
 
-func (d *segmentBuilder) slot(v *ast.Variable) int { return slices.Index(d.variables, v) }
+func (b *segmentBuilder) slot(v *ast.Variable) int { return slices.Index(b.variables, v) }
 
-func (d *segmentBuilder) add(o ast.Operation) {
-	d.ops = append(d.ops, o)
+func (b *segmentBuilder) add(o ast.Operation) {
+	b.ops = append(b.ops, o)
 	if collectionOf(o) == "" { // a loop over a collection gets its document from the input row
-		d.variables = append(d.variables, ast.Declares(o)...)
+		b.variables = append(b.variables, ast.Declares(o)...)
 	}
 }
 
 // bindsAll reports whether all variables of e are bound in the segment.
-func (d *segmentBuilder) bindsAll(e ast.Expr) bool {
+func (b *segmentBuilder) bindsAll(e ast.Expr) bool {
 	for v := range ast.Uses(e) {
-		if d.slot(v) < 0 {
+		if b.slot(v) < 0 {
 			return false
 		}
 	}
@@ -39,11 +43,11 @@ func (d *segmentBuilder) bindsAll(e ast.Expr) bool {
 }
 
 // compile finishes the segment. Its output rows consist of the values of keys, followed by those of others.
-func (d *segmentBuilder) compile(shape *closure.Shape, keys, others []ast.Expr) (err error) {
-	compiler := &closure.Compiler{Shape: shape, Slot: d.slot, Subquery: compileSubquery}
-	s := d.segment
-	s.slots, s.numKeys, s.steps = len(d.variables), len(keys), make([]step, len(d.ops))
-	for i, o := range d.ops {
+func (b *segmentBuilder) compile(shape *closure.Shape, keys, others []ast.Expr) (err error) {
+	compiler := &closure.Compiler{Shape: shape, Slot: b.slot, Subquery: compileSubquery}
+	s := b.segment
+	s.slots, s.numKeys, s.steps = len(b.variables), len(keys), make([]step, len(b.ops))
+	for i, o := range b.ops {
 		if s.steps[i], err = compileStep(compiler, o); err != nil {
 			return err
 		}
@@ -74,13 +78,14 @@ func compileStep(c *closure.Compiler, o ast.Operation) (step, error) {
 	return documentStep, nil
 }
 
-// compileSubquery turns a subquery over arrays into a standalone query, with its outer variables as parameters. The host runs it.
+// compileSubquery turns a subquery over arrays into a standalone query, with its outer variables as parameters. It is not incremental:
+// each evaluation passes its text to circuit.host, which runs it.
 func compileSubquery(s *ast.Subquery, c *closure.Compiler) (closure.Eval, error) {
 	body, bind, unnamed := &ast.Block{}, &ast.Object{}, map[*ast.Variable]ast.Expr{}
 	for i, v := range slices.SortedFunc(maps.Keys(ast.Uses(s)), func(a, b *ast.Variable) int { return a.ID - b.ID }) {
 		parameter := &ast.Param{Name: "v" + strconv.Itoa(i)}
 		bind.Members = append(bind.Members, ast.ObjectMember{Name: parameter.Name, Value: ref(v)})
-		if c.Slot(v) < 0 { // the element of an array expansion
+		if c.Slot(v) < 0 { // the current element of an array expansion, as in list[*]
 			unnamed[v] = parameter
 		} else {
 			body.Ops = append(body.Ops, &ast.Let{Var: v, Expr: parameter})
@@ -95,6 +100,7 @@ func compileSubquery(s *ast.Subquery, c *closure.Compiler) (closure.Eval, error)
 	return func(env *closure.Env, variables []value.Value) value.Value {
 		circuit := env.Task.(*Circuit)
 		result, failure, err := circuit.host.Subquery(text, parameters(env, variables))
+		// A non-nil err ends the whole circuit. A failure, or a result that needs too much memory, fails only the current row.
 		circuit.stop(err)
 		circuit.failRow(failure)
 		circuit.failRow(circuit.grow(estimateJSONSize(result, maxAllocatedBytes)))

@@ -15,6 +15,10 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
+// A client that opens a live query gets its whole result once, and then the changes. If a thousand clients show the same dashboard,
+// the query should not run a thousand times. So identical queries with equal permissions share an execution, which holds the latest
+// result and numbers its runs. When a client's permissions change, its query moves to another execution.
+
 // Limits of one run of a live query.
 const (
 	maxRows    = 10_000
@@ -34,7 +38,8 @@ type Request struct {
 type Caller interface {
 	// Scope returns the current Scope, which changes with the client's permissions.
 	Scope() Scope
-	// Refresh reloads the permissions that depend on documents. All other methods use the permissions of the last Refresh.
+	// Refresh reloads the permissions that depend on documents, such as a list of the client's teams. All other methods use the
+	// permissions of the last Refresh.
 	Refresh() error
 	// Watch returns a context that is also cancelled when those documents may have changed.
 	Watch(ctx context.Context) (context.Context, context.CancelFunc)
@@ -58,8 +63,8 @@ type Scope struct {
 	Strong bool   // the query reads with strong consistency
 }
 
-// Query is the live query of one client. It belongs to one goroutine. Identical queries share an execution, which holds the latest
-// result. While they wait in Next, one of them at a time is the leader, and reruns the query for all.
+// Query is the live query of one client. It belongs to one goroutine. Of the queries that share an execution and wait in Next, one at
+// a time is the leader, and reruns the query for all.
 type Query struct {
 	registry *Registry
 	clock    env.Clock
@@ -126,7 +131,7 @@ func (q *Query) next(ctx context.Context) (Message, error) {
 		}
 		select {
 		case <-changed:
-		case q.execution.leader <- struct{}{}:
+		case q.execution.leader <- struct{}{}: // a semaphore: this query is now the leader
 			leadErr = q.execution.runAsLeader(ctx, q)
 			<-q.execution.leader
 		case <-ctx.Done():

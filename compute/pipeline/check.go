@@ -12,7 +12,12 @@ import (
 	"github.com/selvedge-db/selvedge/rows"
 )
 
-// Read parses and checks a program.
+// This file is the semantic analysis of a pipeline, a streaming SQL program. A program declares streams and tables, and connects them
+// with queries such as INSERT INTO alerts SELECT ... FROM readings. Events can be published at any location, so a program also has a
+// placement, which says where they are processed. With the default, ByOrigin, each location handles the events published there, and a
+// count covers only those. With SingleLocation, one location sees them all.
+
+// Read parses and checks a program. It makes a second pass if the first shows that the default placement does not fit.
 func Read(src string) (*Program, error) {
 	if len(src) > MaxTextBytes {
 		return nil, errorAt(src, 0, fmt.Sprintf("the program has %d bytes, more than %d", len(src), MaxTextBytes), "divide it into several pipelines")
@@ -29,8 +34,8 @@ func Read(src string) (*Program, error) {
 	return c.Program, nil
 }
 
-// read parses and checks a program. The language version and the placement, which says where events are processed, apply unless
-// the program declares its own. An empty placement means ByOrigin: at the location where each event was published.
+// read makes one pass. The language version and the placement apply unless the program declares its own. An empty placement means
+// ByOrigin.
 func read(src string, language int, placement Placement) *checker {
 	c := newChecker(&Program{src: src, Language: language, Placement: cmp.Or(placement, ByOrigin), Lateness: defaultLateness})
 	c.explicitPlacement = placement != ""
@@ -55,6 +60,8 @@ func (c *checker) inferPlacement() Placement {
 		return q.Window != nil || q.Pattern != nil || q.StreamJoin != nil || q.Rate != nil
 	}
 	switch {
+	// Nothing is inferred if the author chose a placement or unreplicated state, or for a native version 1 program without CREATE
+	// AGGREGATION.
 	case c.explicitPlacement || c.LocalState || c.Language == 1 && !c.compatMode && c.aggregations == nil:
 	case slices.ContainsFunc(c.Streams, func(s *Stream) bool { return s.Input && s.Local }):
 		return Everywhere // the program reads an unreplicated stream, so it runs at each location
@@ -78,13 +85,14 @@ type checker struct {
 	explicitPlacement bool      // the program declares its placement
 	err               *parse.Error
 
-	compatMode         bool                    // the program was written for the service that Selvedge is compatible with: it has @App:qlVersion or is classic
-	classic            bool                    // the program uses the older syntax with @source, @sink or @store
+	// Selvedge also accepts programs written for another vendor's service. compatMode marks one: it has @App:qlVersion or is classic.
+	compatMode         bool
+	classic            bool                    // the program uses that service's older syntax with @source, @sink or @store
 	pendingAnnotations []annotationCall        // annotations that wait for their declaration
 	aggregations       map[string]*aggregation // by name
 	fractions          map[ast.Expr]bool       // the literals that are written as DOUBLE, such as 2.0
 	callTypes          map[ast.Expr]Type       // the types of expanded calls
-	differences        map[string]bool         // the differences between the languages that affect the program (differences.go)
+	differences        map[string]bool         // how language versions 1 and 2 differ for this program (differences.go)
 }
 
 func (c *checker) fail(at int, message, hint string) {
@@ -97,7 +105,8 @@ func (s *Stream) fieldIndex(name string) int {
 	return slices.IndexFunc(s.Fields, func(f Field) bool { return f.Name == name })
 }
 
-// stageFieldIndex returns the index of a field of a pattern stage, of a join side or of the stream itself, or -1.
+// stageFieldIndex returns the index of the field stage.name, or -1. stage names an element of a pattern (a or b in a=readings ->
+// b=doors), a side of a join, or the stream itself.
 func (s *Stream) stageFieldIndex(stage, name string) int {
 	return slices.IndexFunc(s.Fields, func(f Field) bool {
 		return f.Name == name && (f.qualifier == stage || f.qualifier == "" && stage == s.Name)
@@ -139,6 +148,7 @@ func (c *checker) declare(p *parser, s *Stream) {
 	if hint := s.resolveTopic(); hint != "" {
 		p.fail(s.at, s.Name+" cannot read its topic", hint)
 	}
+	// OnError asks for a fault stream, which receives the rows that fail.
 	if s.onError && (s.Table || s.Sink.Kind != "") {
 		p.fail(s.at, s.Name+" cannot have a fault stream", "leave OnError out, and read the stream NAME-faults with another pipeline")
 	}
@@ -281,15 +291,18 @@ func (r *resolver) resolveInput(s *statement) {
 		r.resolveTokenizer(s)
 	case s.join != nil || s.alias.text != "":
 		if r.resolveJoin(s); r.err == nil && q.Join != nil {
-			// guardKeys keeps null join keys from matching each other.
-			q.Join.On = q.From.guardKeys(q.Join.On) // resolveJoin also serves UPDATE, which must find the nulls that it has inserted
+			// guardKeys keeps null join keys from matching each other. It is not part of resolveJoin, because that also serves UPDATE,
+			// which must find the nulls that it has inserted.
+			q.Join.On = q.From.guardKeys(q.Join.On)
 		}
 	default:
 		q.From = r.input(s.from)
 	}
 }
 
-// reportIgnoredClause records a JOIN or tokenizer that the input of a query leaves out, as a warning and for Program.CheckNew.
+// reportIgnoredClause records a JOIN or tokenizer in a combination that resolveInput would ignore. Older releases stored such
+// programs, and users must still be able to view them, so Read only warns. Program.CheckNew returns the error that keeps them from
+// running.
 func (r *resolver) reportIgnoredClause(s *statement) {
 	var offset int
 	var clause string

@@ -5,9 +5,12 @@ import (
 	"strings"
 )
 
-// Declaration documents a kind of CREATE statement. The tables in this file supply the reference page and the hints in error messages.
+// This file holds user documentation of the streaming SQL in which pipelines (stream-processing jobs) are written. Its tables supply
+// the reference page and the hints in error messages. Doc strings are Markdown, with links relative to that page.
+
+// Declaration documents a kind of CREATE statement.
 type Declaration struct {
-	form form
+	form form // the keyword after CREATE
 	// Example shows the declaration in a program.
 	Example, Doc string
 }
@@ -46,6 +49,8 @@ var annotations = []Annotation{
 	{"name", "@App:name('averages')", "The name of the pipeline."},
 	{"description", "@App:description('of machines')", "What it is for."},
 	{"language", "@App:language('2')", "The [version of the language](../guides/pipeline-languages.md). The default is 1."},
+	// origin groups events by the location that published them, and key by their message key. With one, a single location processes
+	// all events; with everywhere, each location does.
 	{"placement", "@App:placement('one')", "Which events are processed together: `origin`, `key`, `one` or `everywhere`."},
 	{"lateness", "@App:lateness('5 sec')", "How late events may come."},
 	{"late", "@App:late('late-readings')", "The stream that receives late events. Without it they are dropped. They are counted either way."},

@@ -10,9 +10,10 @@ import (
 	"github.com/selvedge-db/selvedge/stream/partition"
 )
 
-// Each partition stores a record, its checkpoint, beside its position. Until all locations support feature.Cells, the record
-// holds all window state inline (version 1). Afterwards it names a state table, a key-value store whose entries are called
-// cells (version 2):
+// A pipeline (a streaming SQL job) splits its input into partitions. To resume after a crash or failover, each partition commits a
+// record of how far it has read and of its operator state, such as open windows, which package flow encodes. Version 1 holds all that
+// state inline. Version 2 names a state table, a separate key-value store, and is used once the software at all locations supports
+// such tables (feature.Cells):
 //
 //	version 1: input positions | flow.Run.State
 //	version 2: input positions | tableTag | name | local at | bytes | steps | 1 if state was lost | flow.Run.Header
@@ -29,11 +30,11 @@ type record struct {
 
 // tableInfo describes the state table of a partition.
 type tableInfo struct {
-	name    string       // the partition that created the table; a successor that inherits the table keeps this name
-	localAt clock.Origin // the only location that has the cells, with @App:state('local'); 0 otherwise
+	name    string       // the partition that created the table; a partition that inherits it keeps this name
+	localAt clock.Origin // the only location that has the table, if @App:state('local') turns replication off; 0 otherwise
 	bytes   int64
 	steps   uint64 // counts commits, so that each record differs from the last and a writer notices commits by others
-	lost    bool   // the partition lost its local cells and restarted empty
+	lost    bool   // the partition lost its unreplicated table and restarted empty
 }
 
 func (r *record) hasTable() bool { return r.table.name != "" }

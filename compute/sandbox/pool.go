@@ -17,7 +17,8 @@ const (
 	maxIdleBytes         = 1 << 30          // memory of all idle instances
 )
 
-// Pool runs functions in this process. It keeps idle instances for the next call of the same function.
+// Pool runs users' server-side functions in this process. A JavaScript function is loaded into an instance of the QuickJS interpreter,
+// which serves one call at a time. The pool keeps idle instances, so that the next call of the same function avoids a cold start.
 type Pool struct {
 	clock       env.Clock
 	limits      quickjs.Limits
@@ -26,7 +27,7 @@ type Pool struct {
 	engineMu sync.Mutex // held while the engine is created
 	engine   *quickjs.Engine
 
-	modules moduleCache
+	modules moduleCache // for functions that are WebAssembly modules
 
 	mu          sync.Mutex
 	idle        []idleInstance // most recently used last
@@ -72,7 +73,8 @@ func (p *Pool) Close() {
 	p.modules.close()
 }
 
-// Run calls a function. Without an event it only loads it.
+// Run calls a function with event as its input; host is the function's interface to the database. With an empty event it only loads
+// the code.
 func (p *Pool) Run(ctx context.Context, f *Function, event []byte, host quickjs.Host) (quickjs.Result, error) {
 	if f.Module {
 		if err := p.begin(); err != nil {

@@ -8,13 +8,17 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// ForeignKey is a declared reference between two live collections.
+// Locations commit without coordination, so one can remove a customer (the parent) while another inserts an order (the child) that
+// refers to it. A foreign key therefore also says how that conflict is resolved. Users declare a Reference among a collection's
+// constraints (Promises), and this file resolves it to a ForeignKey.
+
+// ForeignKey says that Field, in the documents of From, refers to a document of To. Both collections are live, that is, not dropped.
 type ForeignKey struct {
 	Field    string
 	From, To *Collection
-	// HideChild selects the outcome when a document is removed while another location adds a reference to it. If true, the
-	// referring document is hidden. Otherwise the removed one stays until its last reference is gone. All foreign keys of a chain
-	// share one value. If a merge of concurrent declarations leaves both, false applies.
+	// HideChild resolves the conflict by hiding the child. If false, the removed parent stays until its last reference is gone. All
+	// foreign keys of a chain, such as items -> orders -> customers, share one value. If concurrent declarations disagree, false
+	// applies.
 	HideChild bool
 	// Since is when the foreign key was declared, or 0 if it was declared with its collection. Documents removed before then
 	// stay removed.
@@ -57,7 +61,7 @@ func (f *ForeignKey) Value(doc value.Value) value.Value {
 	return v
 }
 
-// ReferenceValues returns the two ways to refer to a document: by its key and by its id.
+// ReferenceValues returns the two ways to refer to a document: by its key and by its id, COLLECTION/KEY.
 func (f *ForeignKey) ReferenceValues(key string) [2]value.Value {
 	return [2]value.Value{value.String(key), value.String(f.To.Name + "/" + key)}
 }

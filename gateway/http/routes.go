@@ -10,17 +10,17 @@ import (
 	"github.com/selvedge-db/selvedge/gateway/openapi"
 )
 
-// route is an operation with its handler.
+// route is an API endpoint (an OpenAPI operation) with its handler. Segments are the parts of the URL path, counted from 0.
 type route struct {
 	openapi.Operation
 	handle       func(*request) error
-	spread       func(*request) error   // the scatter-gather handler across regions (see spreadHandlers); nil for most routes
-	rows         rowAddress             // the path segments that name the collection, key and region
+	spread       func(*request) error   // the scatter-gather handler across geo-partitions; nil for most routes
+	rows         rowAddress             // the path segments that name the collection, key and geo-partition
 	override     *route                 // takes precedence if the request has the query parameter override.When
 	resource     int                    // the segment that names the resource whose permission is checked; mostSegments if none
 	forwardable  bool                   // another location can answer it
-	leaseSegment int                    // the segment that names a cursor or transaction, or -1
-	answered     [classes]atomic.Uint64 // requests by class of status
+	leaseSegment int                    // the segment that names an open cursor or transaction, or -1
+	answered     [classes]atomic.Uint64 // requests by status class, such as 2xx
 }
 
 // node is a node in the tree of path segments.
@@ -78,7 +78,8 @@ func newRoutes(operations []openapi.Operation, handlers map[string]func(*request
 	return r, nil
 }
 
-// resourceSegment finds the segment of the path that names the resource on which the operation needs a permission.
+// resourceSegment returns the index of the path segment that names the resource on which the operation needs a permission: a
+// collection, a fabric or stored code (a worker). If there is none, it returns mostSegments, the limit on the number of segments.
 func resourceSegment(o *openapi.Operation) int {
 	parameter := map[operation.Scope]string{operation.OfCollection: "{collection}", operation.OfFabric: "{name}", operation.OfWorker: "{name}"}[o.Scope]
 	if at := slices.Index(strings.Split(o.Path, "/"), parameter); at > 0 {
@@ -174,7 +175,8 @@ func (n *node) findAlternatives(path []string, byMethod *[methods]*route) (rest 
 	return rest
 }
 
-// find returns the operation of a request. If there is none, it returns the methods that the path allows, and whether one of them is public.
+// find returns the operation of a request. If there is none, it returns the methods that the path allows, and whether one of them
+// needs no authentication.
 func (r *routes) find(p *path, method string, params query) (found *route, allowed string, public bool) {
 	if found = r.root.find(p.seg[:p.n], methodOf(method)); found != nil {
 		if found.override != nil && params.get(found.override.When) != "" {

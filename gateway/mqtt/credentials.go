@@ -15,11 +15,16 @@ import (
 	"github.com/selvedge-db/selvedge/region"
 )
 
+// An MQTT client authenticates once, in CONNECT, which has no field for the database. So the user name can also select the fabric, and
+// a region (geo-partition) of it. This file translates CONNECT into an api.Envelope, the equivalent of a request's HTTP headers.
+// Authenticating that fills an api.Call with the client's identity and permissions (Rights). A connection can outlive both, so they
+// are checked again while it lasts.
+
 // apiKeyUser is the user name that goes with an API key.
 const apiKeyUser = "apikey"
 
 // credentials reads a password or API key from CONNECT. The user name is USER, FABRIC:USER or FABRIC.REGION:USER,
-// with USER as in HTTP Basic, or apikey for an API key.
+// with USER as in HTTP Basic, or apikey for an API key. local means that the client is on this machine.
 func credentials(p *packets.ConnectParams, address string, local bool) api.Envelope {
 	e := api.Envelope{Local: local}
 	user, password := string(p.Username), string(p.Password)
@@ -70,7 +75,7 @@ func (n *session) envelopeOf(p *packets.ConnectParams) api.Envelope {
 	return e
 }
 
-// tokenTenant reads the user name that goes with a provider token: bearer, or TENANT/bearer.
+// tokenTenant reads the user name that goes with a token of an external identity provider: bearer, or TENANT/bearer.
 func tokenTenant(user string) (tenant string, ok bool) {
 	if user == "bearer" {
 		return "", true
@@ -102,7 +107,7 @@ const recheckInterval = 15 * time.Second
 // watchAccess ends the session when its credential expires or is revoked, or when the rights of the caller change. It returns after one
 // check and schedules the next, so that an idle connection needs no goroutine for it.
 func (n *session) watchAccess() {
-	// Rights can also depend on memberships: attributes that a role looks up in a collection, such as the caller's teams.
+	// Rights can also depend on documents, such as those that list the client's team memberships.
 	rightsChanged, stopWatchingMemberships := n.call.Rights.Watch(n.server.service.UntilRightsChange())
 	authorityChanged := n.envelope.Device.UntilChange() // ends when the device's certificate authority changes
 	interval, err := n.server.checkAccess(n.ctx, n.copyCall(), &n.envelope)

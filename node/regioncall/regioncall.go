@@ -1,4 +1,6 @@
-// Package regioncall encodes the calls to a region that travel between locations, and between the machines of one.
+// Package regioncall is the wire format of RPCs to a region. A region holds the rows of a fabric (its parent) that only certain
+// locations (its members) may store, such as those of EU customers. Other locations must call a member to use these rows. The same
+// messages travel between the machines of one location.
 //
 // A message is one line of JSON, followed by the body as it is. Readers ignore unknown JSON fields. An errcode.Error
 // arrives with all its details, but without its cause.
@@ -16,13 +18,14 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// Request is a call of a method in a region, a geo-partition that only some locations (its members) store.
+// Request is a call of a method in a region. System and Parent are the caller's version vectors of the system fabric, which lists
+// users and fabrics, and of the region's parent. They tell the receiving location what it must catch up with.
 type Request struct {
 	Tenant, Fabric, Region string
 	Method                 string
 	From                   string        // the calling location
 	At                     string        `json:",omitempty"` // the location that must answer; empty for any member
-	System, Parent         clock.Vector  `json:",omitempty"` // the caller's version vectors of the system fabric and of the region's parent fabric
+	System, Parent         clock.Vector  `json:",omitempty"`
 	Timeout                time.Duration `json:",omitempty"`
 	Body                   []byte        `json:"-"`
 }
@@ -37,7 +40,8 @@ type reply struct {
 	Failure  *failure `json:",omitempty"`
 }
 
-// failure replaces the fields of an error that have no JSON encoding.
+// failure is the wire form of an errcode.Error. It shadows the details Present and Function, whose type encoding/json cannot handle,
+// and adds the help text.
 type failure struct {
 	errcode.Error
 	Present, Function json.RawMessage

@@ -9,7 +9,11 @@ import (
 	"github.com/selvedge-db/selvedge/query/fn"
 )
 
-// lastCollect returns the final COLLECT of a regional part (the subquery that one geo-partition runs) and its block, or nil.
+// A query over geo-partitioned data is split: each partition (region) runs a subquery, the regional part, and a coordinator merges the
+// results. This file is the region's side for queries with COLLECT, the query language's GROUP BY. A region can forbid its rows to
+// leave and still allow totals, such as the number of orders by status, if the grouping field is declared public.
+
+// lastCollect returns the COLLECT before the final RETURN, and its block, or nil.
 func lastCollect(b *ast.Block) (*ast.Block, *ast.Collect) {
 	if len(b.Ops) < 2 {
 		return nil, nil
@@ -18,22 +22,22 @@ func lastCollect(b *ast.Block) (*ast.Block, *ast.Collect) {
 	case *ast.Collect:
 		return b, o
 	case *ast.For:
-		if s, ok := o.In.(*ast.Subquery); ok && o.Var.Internal { // the checker has nested the block
+		if s, ok := o.In.(*ast.Subquery); ok && o.Var.Internal { // package check has wrapped the block in a subquery
 			return lastCollect(s.Body)
 		}
 	}
 	return nil, nil
 }
 
-// PartialAggregates changes a checked query that ends with COLLECT and RETURN, so that it returns the groups and the states of the
-// aggregates. The RETURN of the text is discarded, so nothing else can leave the region.
+// PartialAggregates rewrites a query that ends with COLLECT and RETURN, so that it returns the groups and the mergeable states of the
+// aggregates, such as a sum and a count for an average. The original RETURN is discarded, so nothing else can leave the region.
 func PartialAggregates(checked *check.Checked) error {
 	b, collect := lastCollect(checked.Query.Body)
 	if b == nil || !isDecomposable(collect) {
 		return refuse("the regional part of the query does not end with aggregates")
 	}
 	for i, a := range collect.Aggregates {
-		// The results of these three are their states, and the planner has shortcuts for them.
+		// The results of LENGTH (a count), MIN and MAX can be merged as they are, and the planner has shortcuts for them.
 		if f, _ := fn.LookupAggregate(a.Func); f.Name != "LENGTH" && f.Name != "MIN" && f.Name != "MAX" {
 			collect.Aggregates[i].Func = fn.PartialPrefix + a.Func
 		}

@@ -1,16 +1,18 @@
-// Package plan computes the topology of a fabric: which locations keep a link, and from
-// which neighbour (its feeder) each location gets each log. Every member writes one log, so a
-// clock.Origin identifies both a member and its log.
+// Package plan computes the replication topology of a fabric. Every location that stores the fabric (a member) writes one log, which
+// all other members need. A full mesh does not scale, so in a large fabric members relay each other's logs. The plan says which
+// members keep a connection (a link), and from which neighbour (its feeder) each member gets each log. A clock.Origin identifies both
+// a member and its log.
 //
 // # Shapes
 //
 // Up to Shape.Mesh members, the plan is the complete graph and every member sends its log directly to all others. Above that,
 // a location links to its nearest neighbours, to the nearest one in each direction, and to some far ones. The log of each member
-// travels down a shortest-path tree over these links, with that member as the root. Busy relays cost more, which spreads the load.
+// travels down a shortest-path tree over these links, with that member as the root.
+// A path costs more if its relays already forward many logs, which spreads the load.
 //
 // # Guarantees
 //
-//   - The plan is a pure function of the members and the shape: locations that
+//   - The plan is a pure function of the members and the Shape: locations that
 //     know the same members have the same plan, without a message.
 //   - The links connect all members, and each tree reaches all of them.
 //   - A root has at most Shape.Children children, unless removing it would

@@ -5,9 +5,13 @@ import (
 	"github.com/selvedge-db/selvedge/crdt"
 )
 
-// CheckAuctionResult checks an auction result that a location reports as final. It must be the highest bid, committed at any location, with a
-// stamp up to that of the earliest seal, the operation that closes the auction.
-func (l *Ledger) CheckAuctionResult(site, collection, key string, amount int64) {
+// In a simulated auction, locations concurrently bid on one document: OpRaise raises a max register, and OpSeal closes the auction. A
+// location must not report the result as final while a higher bid from before the seal is still replicating. The Ledger, the
+// simulator's record of the commits at all locations, knows the true result.
+
+// CheckAuctionResult checks an amount that a location reports as final. It must be the highest bid, committed at any location, with a
+// timestamp up to that of the earliest seal.
+func (l *Ledger) CheckAuctionResult(location, collection, key string, amount int64) {
 	var bids []event
 	var seal clock.Stamp
 	for p, events := range l.docs {
@@ -16,7 +20,9 @@ func (l *Ledger) CheckAuctionResult(site, collection, key string, amount int64) 
 		}
 		for _, e := range events {
 			switch {
-			case e.entry.lost || l.Beyond(e.entry): // the commit was lost, or discarded by an eviction
+			// Skip commits that a crash lost before they were durable, or that were discarded when their location was removed by
+			// force.
+			case e.entry.lost || l.Beyond(e.entry):
 			case e.op.Kind == crdt.OpRaise:
 				bids = append(bids, e)
 			case e.op.Kind == crdt.OpSeal && (seal.IsZero() || e.entry.Stamp.Less(seal)):
@@ -32,6 +38,7 @@ func (l *Ledger) CheckAuctionResult(site, collection, key string, amount int64) 
 	}
 	l.Reads++
 	if seal.IsZero() || amount != highest {
-		l.Fail(Finality, site, "reports %d as the final bid for %s/%s; want %d, bid at %s, sealed at %s", amount, collection, key, highest, winner, seal)
+		l.Fail(Finality, location, "reports %d as the final bid for %s/%s; want %d, bid at %s, sealed at %s",
+			amount, collection, key, highest, winner, seal)
 	}
 }

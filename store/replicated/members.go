@@ -63,7 +63,7 @@ func (r *Replica) Remove(ctx context.Context, m Member) error {
 	return r.await(ctx, func() raft.Future { return r.raft.RemoveServer(raft.ServerID(m.ID), 0, callTimeout) })
 }
 
-// Transfer passes the leadership on. The Owner should be closed first.
+// Transfer passes the leadership on. The caller should first close the Owner, the leader's handle for using the store.
 func (r *Replica) Transfer(ctx context.Context, to Member) error {
 	if to.Voter = true; to.ID == r.cfg.Self.ID || !slices.Contains(r.Members(), to) {
 		return fmt.Errorf("machine %s cannot take over: it is not another voting member", to.ID)
@@ -81,8 +81,8 @@ type awaitedEntry struct {
 	onStored func()
 }
 
-// awaitCaughtUp returns when a member has stored a new entry. Raft's second transfer to a member that does not answer
-// would never end, and raft refuses all writes during a transfer.
+// awaitCaughtUp appends an entry and waits until m has stored it, which proves that m is reachable and up to date. Transfer needs that
+// proof: hashicorp/raft refuses all writes during a transfer, and a second transfer to an unresponsive member would never end.
 func (r *Replica) awaitCaughtUp(ctx context.Context, m Member) error {
 	waiting, arrived := context.WithCancel(ctx)
 	defer arrived()
@@ -93,7 +93,7 @@ func (r *Replica) awaitCaughtUp(ctx context.Context, m Member) error {
 	if err := r.await(ctx, func() raft.Future { return r.raft.Barrier(0) }); err != nil {
 		return err
 	}
-	if env.Sleep(waiting, r.cfg.Clock, r.cfg.Timeout) == nil {
+	if env.Sleep(waiting, r.cfg.Clock, r.cfg.Timeout) == nil { // nil: the whole timeout has passed
 		return fmt.Errorf("machine %s cannot take over: it has not caught up within %v", m.ID, r.cfg.Timeout)
 	}
 	return context.Cause(ctx)

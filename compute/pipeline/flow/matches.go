@@ -11,9 +11,14 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// matches stores the partial matches of a row pattern in the state table. They are kept in lists, indexed by the join key that
-// the next row must have. A list is named part | join key as JSON | 0 | stage, where part is the key of PARTITION WITH and a
-// stage is one element of the pattern.
+// A streaming query can search for a sequence of rows, as in EVERY a=readings -> b=readings[machine == a.machine] WITHIN 5 sec. a and
+// b are the stages of this pattern. A row that fits a begins a partial match, which waits for a b with the same machine (its join key)
+// or times out. Without EVERY, no second match begins beside the first. A stage NOT ... FOR is passed when no fitting row arrives for
+// the given time.
+
+// matches stores partial matches in the state table, the query's persistent key-value store. They are kept in lists, indexed by the
+// join key that the next row must have. A list is named part | join key as JSON | 0 | stage, where | is concatenation and part is the
+// key by which PARTITION WITH splits the input. Each kind of entry (cell) has its own key prefix:
 //
 //	matchSpace | list | number -> a match
 //	headSpace | list           -> how many matches it has, and a lower bound of their numbers. It saves scans, and lets scans skip old tombstones.
@@ -257,9 +262,10 @@ func (o *matches) fireTimers(expire func(p *partialMatch)) (done bool) {
 	for i := range o.queues { // the timeout queue fires last, because a match that passes a NOT ... FOR can get a new timeout
 		done = o.queues[(i+1)%len(o.queues)].Fire(o.watermark, func(_ int64, name, _ []byte) bool {
 			p := o.readByName(name)
-			if o.r.stepFull() {
+			if o.r.stepFull() { // the current transaction should end
 				return false
 			}
+			// A failure is reported for this match, not for the event that advanced the time.
 			o.r.isolateFaults(p.Depth, func() { expire(&p) })
 			return true
 		})
@@ -276,6 +282,7 @@ func (o *matches) emitMatch(p *partialMatch) {
 	o.r.filterRow(o.q.number, p.row, p.eventMeta)
 }
 
+// deadline returns the time of the earliest timer, or never. It ignores the matches that can only time out.
 func (o *matches) deadline() int64 {
 	earliest := int64(never)
 	for _, queue := range o.queues[1:] {

@@ -1,7 +1,8 @@
-// Package canary searches the files of a data folder for texts, so that tests can prove that data is absent.
+// Package canary lets tests prove that data is absent from the disk. A test writes marker strings (canaries), has them erased, for
+// example, and searches the data folder of the Pebble store. It should first find its canaries, as a positive control.
 //
-// It looks at names and raw bytes, at logs and manifests without their block headers, and at the decompressed contents of tables,
-// including overwritten versions and the keys of deletions. A test should first find its canaries, as a positive control.
+// The search covers file names and raw bytes, write-ahead logs and manifests without their block headers, and the decompressed
+// contents of SSTables, including overwritten versions and the keys of deletions.
 package canary
 
 import (
@@ -20,7 +21,7 @@ import (
 	"github.com/selvedge-db/selvedge/internal/env/disk"
 )
 
-// Match is an occurrence of a canary (a marker string that the test has written) in a file.
+// Match is an occurrence of a canary in a file.
 type Match struct{ File, Canary string }
 
 // Search returns the matches in a folder and its subfolders. The store may be running; the search restarts if a file is deleted under it.
@@ -125,7 +126,7 @@ func (s *search) scanTable(path string, data []byte) (err error) {
 		return err
 	}
 	defer func() { err = errors.Join(err, it.Close()) }()
-	for pair := it.First(); pair != nil; pair = it.Next() { // ranges are not compressed, so the raw search has seen them
+	for pair := it.First(); pair != nil; pair = it.Next() { // range tombstones are not compressed, so the raw search has seen them
 		value, _, err := pair.Value(nil)
 		if err != nil {
 			return err
