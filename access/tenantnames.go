@@ -9,14 +9,16 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// reserveTenantName keeps two locations from creating tenants of the same name. It writes a strong (single-writer) document for
-// the name, and returns that write so that the commit which creates the tenant can repeat it. It reserves nothing while a
-// location runs a version without strong documents, because the system collections that they need would damage that location's
-// store.
+// reserveTenantName keeps two locations from creating tenants of the same name at once. It writes a document for the name to the
+// system fabric, which all locations hold. Unlike ordinary documents, this one has a single writer: only one location may write it.
+// The write is returned, so that the commit which creates the tenant can repeat it.
+//
+// Nothing is reserved while any location runs a release without single-writer documents, because the system collections that they
+// need would damage that location's store.
 func reserveTenantName(ctx context.Context, system *fabric.Fabric, name string, nowMs int64) ([]fabric.Write, error) {
 	err := reserved.Ensure(ctx, system, namesCollection) // it waits briefly for locations whose version is unknown
 	switch {
-	case feature.Lacks(system.FeatureLevel(), feature.Promises): // this feature includes strong documents
+	case feature.Lacks(system.FeatureLevel(), feature.Promises): // Promises is the feature level that adds single-writer documents
 		return nil, nil
 	case fabric.CodeOf(err) == fabric.UpgradeNeeded:
 		return nil, &fabric.Error{Code: fabric.PromisePending, Index: -1,

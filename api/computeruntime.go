@@ -24,7 +24,7 @@ import (
 // FunctionRunner runs the code of functions.
 type FunctionRunner = program.Runner
 
-// ComputeRuntime is what the functions and pipelines of all fabrics of a location share.
+// ComputeRuntime is what all user code at a location shares: deployed functions, and pipelines (streaming SQL programs).
 type ComputeRuntime struct {
 	Runner  FunctionRunner
 	Sender  *requests.Sender
@@ -67,7 +67,7 @@ func (r *ComputeRuntime) Log(tenant, fabric string) *trigger.Log {
 // dropLog deletes the log of a fabric that was dropped or has left this machine.
 func (r *ComputeRuntime) dropLog(tenant, fabric string) { r.logs.Delete(tenant + "/" + fabric) }
 
-// scriptsOf returns the user-defined functions of a query, or nil if it cannot call any.
+// scriptsOf returns the user-defined functions of a query, or nil if its text lacks the "::" that their names contain.
 func scriptsOf(s *Service, c *Call, text string) query.Scripts {
 	if !strings.Contains(text, "::") {
 		return nil
@@ -76,9 +76,9 @@ func scriptsOf(s *Service, c *Call, text string) query.Scripts {
 		Runner: s.Compute.Runner, Log: s.Compute.Log(c.Tenant, c.FabricName), Clock: s.clock})
 }
 
-// RunAs gives a call the identity and the rights of a function, until the caller calls restore. Unless fn.RunAsCaller is set, that is the user root, limited to fn.Roles.
+// RunAs makes c run as root, limited to fn.Roles if set, until restore is called. With fn.RunAsCaller, c keeps its identity.
 func (s *Service) RunAs(c *Call, fn *function.Function) (restore func(), err error) {
-	if fn.RunAsCaller { // an action (a function that can wait for other services) may get here long after its caller was checked
+	if fn.RunAsCaller { // the function may have waited for other services since its caller's permissions were checked
 		return func() {}, s.CheckRightsUnchanged(c)
 	}
 	identity, rights := c.Identity, c.Rights

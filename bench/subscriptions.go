@@ -16,7 +16,8 @@ const (
 	backlogReads    = 200
 )
 
-// subscriptionWorkload measures two key-shared subscriptions, each with its own stream: a local one, and a global one, which all locations share.
+// subscriptionWorkload measures the CPU cost of consuming a stream through a key-shared subscription (as in Pulsar: ordered per key).
+// It runs twice, each time on a new stream: with a subscription local to one location, and with a global one, which all locations share.
 type subscriptionWorkload struct {
 	name    string
 	measure func(q *workQueue, messages int, r *Result) error

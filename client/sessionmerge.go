@@ -7,9 +7,9 @@ import (
 	"slices"
 )
 
-// A burst of calls leaves a session with one token for each, and a location limits the tokens of a request. So the client merges them.
-// A token has a version vector for each fabric, and the merge keeps the latest time of each origin (writing location).
-// Package api/session defines the format.
+// For read-your-writes across locations, a session keeps the tokens that replies carry, and sends them with later requests. Concurrent
+// calls leave it with one token each, but a server accepts only so many per request, so the client merges them. A token has a version
+// vector for each fabric, and the merge keeps the latest time of each origin (writing location). Package api/session defines the format.
 const (
 	mergeAbove         = 4  // a session merges its tokens when it has more than this many
 	maxTokens          = 12 // older locations accept at most 16

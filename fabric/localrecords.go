@@ -11,9 +11,9 @@ import (
 	"github.com/selvedge-db/selvedge/store/kv"
 )
 
-// RecordWrite stores a record as part of a Transaction. A record is a raw key and value for the state of stream readers.
-// Records are for cases with too many readers for stored positions (PositionWrite), and with state that changes too often for
-// documents. Like positions, records are not logged, stay at this location, and are part of backups. They also survive when a
+// RecordWrite stores a record, a raw key and value that is not replicated, as part of a Transaction. Records hold state such as the
+// progress of MQTT sessions through a stream: there are too many sessions for ordinary consumer offsets (PositionWrite), and their state
+// changes too often for documents. Like offsets, records bypass the replication log and are part of backups. They also survive when a
 // snapshot from another location replaces this location's copy of the fabric.
 //
 // The caller chooses keys and formats, and is the only writer of its keys. Keys that begin with a zero byte are reserved for
@@ -56,8 +56,8 @@ func (ss *Streams) EachRecordKey(v *View, from, to string, visit func(key string
 	return it.Err()
 }
 
-// Numbering returns the epoch of a stream's local batch numbers. Installing a snapshot renumbers the batches of replicated
-// streams, and so changes it.
+// Numbering returns the epoch within which a stream's batch numbers are valid. A stream stores its messages in batches, which each
+// location numbers for itself. Installing a snapshot renumbers the batches of replicated streams, and so starts a new epoch.
 func (ss *Streams) Numbering(stream *Collection) uint32 {
 	if stream.Local {
 		return 0
@@ -66,8 +66,8 @@ func (ss *Streams) Numbering(stream *Collection) uint32 {
 }
 
 // HoldKey returns the key of a hold: a record that keeps retention from deleting the batch with the given number and all later
-// ones, as a stored position does. identity is the text of the stream's Identity. Holds sort by number, so retention reads only
-// two of them, however many there are.
+// ones, as a consumer offset does. identity is the stream's Identity().Text(), and owner names the reader. Holds sort by numbering and
+// number, so retention reads only the first and the last, however many there are.
 func HoldKey(identity string, numbering uint32, number uint64, owner string) string {
 	return holdPrefix(identity) + string(layout.Long(layout.Number(nil, numbering), number)) + owner
 }

@@ -18,6 +18,9 @@ import (
 	"github.com/selvedge-db/selvedge/internal/env"
 )
 
+// Functions are code that tenants deploy to the database. One that hangs could stall the server, so they normally run in a child
+// process, the sandbox. Tenants listed as Trusted run their JavaScript in the server's own process, which is faster.
+
 // FunctionsConfig specifies which networks functions can reach, through which proxy, and where they run.
 type FunctionsConfig struct {
 	Networks    []string
@@ -63,7 +66,7 @@ const engineFolder = "SELVEDGE-ENGINE"
 
 // ServeFunctions runs functions for the process that started this one, until the input ends. See Config.FunctionCommand.
 func ServeFunctions(in io.Reader, out io.Writer, folder string) error {
-	env.Expendable()
+	env.Expendable() // on Linux, the OOM killer then prefers this process to the server
 	debug.SetGCPercent(-1)
 	debug.SetMemoryLimit(sandboxHeapLimit)
 	return sandbox.Serve(in, out, env.RealClock(), quickjs.DefaultLimits(), folder)

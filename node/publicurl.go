@@ -7,7 +7,8 @@ import (
 	"strings"
 )
 
-// publicURL returns http.url, or else http.fallback-url. A location with certificates refuses plain HTTP, so its fallback gets https.
+// publicURL returns the setting http.url, or else http.fallback-url. A location with certificates refuses plain HTTP,
+// so its fallback gets https.
 func (c HTTPConfig) publicURL() string {
 	if c.URL != "" {
 		return c.URL
@@ -28,8 +29,8 @@ func (c HTTPConfig) servedHosts() []string {
 
 var siteDomainName = regexp.MustCompile(`^([a-z0-9-]+\.)*[a-z][a-z0-9-]*$`)
 
-// validateSiteDomain keeps the location's own hosts out of the domain, because a tenant's static site there could set their
-// cookies. say records a problem if its first argument is true.
+// validateSiteDomain checks http.site-domain, the domain under which tenants' static websites are served. The server's own host names
+// must lie outside it, or a tenant's web page could set cookies for them. say records a problem if its first argument is true.
 func (c HTTPConfig) validateSiteDomain(say sayer) {
 	if c.SiteDomain == "" {
 		return

@@ -8,7 +8,10 @@ import (
 	"github.com/selvedge-db/selvedge/fabric/member"
 )
 
-// Unmet is the error of a Want (a condition on the progress of replication) that does not hold. It names the locations that are missing.
+// Some requests must wait for replication: a write until it is durable at two locations, say, or a read until the local copy is at
+// most a second stale. A Want states such a condition. Each location logs its own writes, and the others replicate that log.
+
+// Unmet is the error of a wait that ended before its Want held. It names the locations that were still awaited.
 type Unmet struct {
 	Locations []string
 	AgeMs     int64 // age of the oldest local copy of their logs, or -1 if unknown; only for Want.Fresh
@@ -58,7 +61,7 @@ func (r *Runner) unmetError(lacks []Lack, cause error) *Unmet {
 	u := &Unmet{cause: cause}
 	_, members := r.cfg.Fabric.Membership()
 	for _, l := range lacks {
-		if l.Origin != 0 {
+		if l.Origin != 0 { // the replica id of the awaited location; 0 if none can be named
 			u.Locations = append(u.Locations, nameOf(members, l.Origin))
 		}
 		if l.AgeMs < 0 || u.AgeMs >= 0 && l.AgeMs > u.AgeMs {

@@ -12,8 +12,9 @@ import (
 // value, and every other field is text.
 const anyJSON = "json"
 
-// Layout says exactly what the fields of a CSV file mean, so that a reader detects nothing. An export stores it as the member "csv" of its
-// definition, the JSON file that describes the exported collection. An empty field without quotes is an absent member unless it is the column's null text.
+// Layout lets JSON documents survive a round trip through CSV, where a reader would otherwise guess whether 42 is a number or a string.
+// An export stores it under "csv" in the JSON file that describes the exported collection. An empty field without quotes means that
+// the document lacks that member, unless the column's Null is the empty string.
 type Layout struct {
 	Delimiter string `json:"delimiter"`
 	// EscapeFormulas means that texts and column names that look like formulas have an apostrophe before them.
@@ -60,7 +61,7 @@ func (c LayoutColumn) nullText() string {
 	return *c.Null
 }
 
-// layout describes the CSV file that results from writing the surveyed rows with the options o.
+// layout describes the CSV file that an export writes with the options o. s is the result of its first pass over the rows.
 func (s *Survey) layout(o CSVOptions) *Layout {
 	l := &Layout{Delimiter: string(rune(o.Delimiter)), EscapeFormulas: o.EscapeFormulas}
 	for _, name := range o.Columns {

@@ -21,7 +21,7 @@ const (
 	maxRSABits = 8192
 )
 
-// Keys are the public signing keys of a provider. A Keys value is immutable.
+// Keys are the public signing keys of an identity provider. A Keys value is immutable.
 type Keys struct {
 	Text string // a JWKS with only these keys, in a stable order
 	list []key

@@ -1,9 +1,9 @@
 // Package credential has the credentials with which devices sign in to MQTT besides passwords and API keys: tickets and client certificates.
 // A ticket is a short-lived token that Selvedge has signed.
 //
-// Both stand for roles and attributes in one fabric, and both expire. A Device checks the expiry when it is made, and the gateway ends the
-// connection at that time. Identify checks everything else on each call. So the will message of a connection is published after its credential
-// has expired, but not after it was revoked.
+// Both stand for roles and attributes in one fabric, and both expire. The expiry is checked only when a Device is created; the MQTT
+// gateway then closes the connection once the credential expires. Identify checks everything else on each call. So a connection's
+// MQTT last will is still published if its credential has expired, but not if it was revoked.
 //
 // Errors wrap access.ErrUnauthorized.
 package credential
@@ -39,7 +39,7 @@ func Ticket(password string, now time.Time) *Device {
 	return &Device{Fabric: t.Fabric, Expires: t.Expires, identify: t.Identify}
 }
 
-// ProviderToken returns the credential for a password that has the form of a provider token, and nil for any other.
+// ProviderToken returns the credential for a password that has the form of an identity provider's token, and nil for any other.
 func ProviderToken(password, fabric string, now time.Time) *Device {
 	if !issuer.IsToken(password) {
 		return nil
@@ -67,7 +67,8 @@ func unauthorized(format string, args ...any) error {
 // Identify returns the identity of the device, unless its credential is invalid or revoked.
 func (d *Device) Identify(a *access.Access) (access.Identity, error) { return d.identify(a) }
 
-// UntilChange returns a context that ends when the files of the device's authority change. For a ticket, or a nil Device, it never ends.
+// UntilChange returns a context that ends when the files of the device's certificate authority change. For a ticket, or a nil Device,
+// it never ends.
 func (d *Device) UntilChange() context.Context {
 	if d == nil || d.authority == nil {
 		return context.Background()

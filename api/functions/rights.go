@@ -10,6 +10,10 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
+// A deployed function runs either with its caller's permissions (RunAsCaller) or with its own Roles, where nil means all permissions.
+// In the second case it may also issue tickets: short-lived access tokens for an application's users. For example, a login function
+// checks a password and returns a ticket with the role "customer". Tickets lists the roles that it may hand out.
+
 // checkRights refuses RunAsCaller where there is no caller or the function has permissions of its own, and ticket roles that
 // the function itself lacks.
 func (d *DeployRequest) checkRights() error {
@@ -27,7 +31,7 @@ func (d *DeployRequest) checkRights() error {
 	return nil
 }
 
-// checkCaller refuses to run a RunAsCaller function without a caller, for example for a timer that an earlier version set.
+// checkCaller refuses to run a RunAsCaller function without a caller, for example for a timer that an earlier deployment set.
 func (h *functionHost) checkCaller() error {
 	if h.function.RunAsCaller && h.caller == nil {
 		return api.Fail(api.Forbidden, "the function %s runs with the rights of its caller, and this event has none", errcode.Quote(h.function.Name))
@@ -35,7 +39,7 @@ func (h *functionHost) checkCaller() error {
 	return nil
 }
 
-// ticket implements tickets.issue and tickets.revoke. A ticket is a short-lived access token for an end user.
+// ticket serves the calls tickets.issue and tickets.revoke from the function's code.
 func (h *functionHost) ticket(method string, args []value.Value) ([]byte, error) {
 	if len(h.function.Tickets) == 0 {
 		return nil, api.Fail(api.Forbidden, "the function may not issue or revoke tickets: deploy it with their roles in `tickets`")
@@ -46,11 +50,12 @@ func (h *functionHost) ticket(method string, args []value.Value) ([]byte, error)
 			Caller: h.caller, RevokedCaller: h.caller != nil && *h.revokedCaller}, args[0])
 		return value.AppendJSON(nil, issued), err
 	}
+	// args[0] names the user to revoke. If that is the caller, record it, so that a ticket issued later in this call is not revoked too.
 	if h.caller != nil && h.caller.Name() == args[0].Str() {
 		*h.revokedCaller = true
 	}
 	err := h.service.EndUserRegistry().Revoke(tx, args[0].Str())
-	if h.trial != nil { // a dry run may precede the first deployment, which creates the collection
+	if h.trial != nil { // a dry run may precede the first deployment, which creates the collection of revocations
 		err = errcode.Ignore(err, api.CollectionNotFound)
 	}
 	return nil, err

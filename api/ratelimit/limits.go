@@ -12,7 +12,8 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// Limits bound one end user or public function at one location. Zero means no limit.
+// Limits bound the load that one end user or one public function causes at one location. An end user is an application's user, who
+// has a token but no database account. A public function can be called without credentials. Zero means no limit.
 type Limits struct {
 	RequestsPerSecond    int `json:"requestsPerSecond,omitempty"`
 	QueryMillisPerSecond int `json:"queryMillisPerSecond,omitempty"`
@@ -56,8 +57,8 @@ func (l Limits) Members() (members []value.Member) {
 	return members
 }
 
-// The limits of a fabric's end users (subjects) are one document of reserved.EndUsers. Token issuers are stored there too, so
-// its key is one that no issuer can have.
+// All end users of a fabric ("subjects" in errors) have the same limits, stored as one document in the system collection
+// reserved.EndUsers. That collection also holds the trusted token issuers, so limitsKey is a key that no issuer can have.
 const (
 	limitsKey     = ":limits"
 	formatVersion = 1

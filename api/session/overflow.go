@@ -7,10 +7,16 @@ import (
 	"github.com/selvedge-db/selvedge/clock"
 )
 
-// A session token has one section for each of up to eight fabrics. A section is a version vector: each row holds a time for one
-// origin (replica id). The rows of older fabrics move to a ninth section, the overflow. There the origin of a row is 24 bits of
-// its fabric's hash followed by 8 bits of the real origin. When the overflow is full, its oldest rows collapse into one time,
-// the floor, which applies to every fabric. Older versions treat the overflow as the section of an unrelated fabric.
+// A session token records which writes a client has seen, so that another location can wait for them before it serves a read. The
+// token must stay small however many fabrics the client uses, so it loses precision in steps:
+//
+//   - Up to eight fabrics have a section each. A section is a version vector: each row holds a time for one origin (replica id).
+//   - The rows of older fabrics move to a ninth section, the overflow. To tell fabrics apart there, the origin of a row is 24 bits
+//     of its fabric's hash followed by 8 bits of the real origin.
+//   - When the overflow is full, its oldest rows collapse into one time, the floor, stored under floorOrigin. A location then needs
+//     all writes up to that time, whichever fabric the request uses.
+//
+// Older releases treat the overflow as the section of an unrelated fabric.
 const (
 	overflowFabric  = math.MaxUint64
 	maxOverflowRows = 64

@@ -7,15 +7,17 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// source is the operator for a loop over a collection. It stores the rows that it has emitted for each document in one
-// key-value entry (cell), so it can retract them without the earlier version of the document. A document without rows has no
-// cell, and one whose evaluation failed has an empty cell.
+// source is where document changes enter a Circuit, the dataflow graph that maintains a query's result incrementally. In
+// FOR o IN orders FILTER o.open ..., closing an order must retract the row that the order produced earlier.
+//
+// So source stores the rows that it has emitted for each document in one key-value entry (cell), and can retract them without the earlier
+// version of the document. A document without rows has no cell, and one whose evaluation failed has an empty cell.
 //
 //	prefix | document key -> ID and values of each row
 type source struct {
 	prefix     byte
 	collection string
-	segment    *segment
+	segment    *segment // the stateless steps, such as filters and the projection, that turn a document into rows
 }
 
 // set evaluates the new version of a document, which is null after a removal. It retracts the rows that no longer result
@@ -32,6 +34,7 @@ func (s *source) set(c *Circuit, key string, document value.Value, next receiver
 	}
 	cellKey := append([]byte{s.prefix}, key...)
 	stored, found := c.cells.Get(cellKey)
+	// Report that the document fails, or with a nil Err that it no longer does.
 	if c.err == nil && (failure != nil || found && len(stored) == 0) {
 		c.stop(c.output.Failure(Failure{Collection: s.collection, Key: key, Err: failure}))
 	}

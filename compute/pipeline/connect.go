@@ -6,12 +6,17 @@ import (
 	"strings"
 )
 
+// A pipeline is a streaming SQL program whose queries read and write named streams and tables. Some of those exist in the fabric;
+// others only carry rows from one query to the next, or are triggers, which generate timer events. This file tells them apart.
+//
+// It also checks them against the program's placement, which says where an event is processed: at the location where it was published
+// (ByOrigin), at one chosen by its key, at a single location, or everywhere. For example, a Local stream is not replicated, so only
+// a program that runs everywhere sees all its events.
+
 // maxInputs limits the streams of the fabric that a program reads.
 const maxInputs = 10
 
-// markInputsAndOutputs decides which streams are inputs and outputs in the fabric, and which are internal to the program. It
-// checks them against the program's placement, which says where an event is processed: where it was published (ByOrigin), by
-// its key, at one location, or at every location.
+// markInputsAndOutputs sets Input and Output on the streams that the program reads from or writes to the fabric, and validates them.
 func (c *checker) markInputsAndOutputs() {
 	inputs := 0
 	for _, s := range c.Streams {
@@ -36,8 +41,10 @@ func (c *checker) markInputsAndOutputs() {
 		c.checkPlacement(s)
 	}
 	for _, q := range c.Queries {
+		// If the target table is searched other than by key and the query selects no key, generate one, so that a later row of the
+		// same transaction finds the document.
 		if slices.ContainsFunc(q.Into.lookupFields, func(field string) bool { return field != keyField }) && !slices.ContainsFunc(q.Select, func(column Column) bool { return column.Name == keyField }) {
-			q.Select = append(q.Select, Column{keyField, newKey(q.Into.at)}) // so that a later row of the same transaction finds the document
+			q.Select = append(q.Select, Column{keyField, newKey(q.Into.at)})
 		}
 		if q.Into.Table && !q.Into.Local && q.Window != nil && c.Placement == ByOrigin && q.Into.fieldIndex("_key") >= 0 {
 			c.fail(q.Into.at, "each location has results of its own for the events that were published there, and would overwrite those of the others in "+q.Into.Name,
@@ -45,6 +52,7 @@ func (c *checker) markInputsAndOutputs() {
 		}
 	}
 	for _, s := range c.Streams {
+		// Refuse feedback loops, including those through the stream for late events or the change events of an output table.
 		if s.Input && (s.Target == c.Late || slices.ContainsFunc(c.Streams, func(o *Stream) bool {
 			return o.Output && o.Sink.Kind == "" && (!o.Table && o.Target == s.Target || o.Table && o.Target == s.ChangesOf)
 		})) {
@@ -53,7 +61,7 @@ func (c *checker) markInputsAndOutputs() {
 	}
 }
 
-// setTriggerPlacement makes a program run at one location if it declares no placement and reads only triggers, which are streams of timer events.
+// setTriggerPlacement makes a program run at one location if it declares no placement and reads only triggers.
 func (c *checker) setTriggerPlacement() {
 	triggers := false
 	for _, s := range c.Streams {

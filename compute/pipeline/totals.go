@@ -7,10 +7,11 @@ import (
 	"github.com/selvedge-db/selvedge/query/ast"
 )
 
-// OnlyAggregates reports whether the rows of a stream provably hold only counts, sums and averages over fixed periods of time,
-// the GROUP BY values, and values computed from those. groups lists the input and table fields from which the GROUP BY values
-// derive, as "collection.field". Callers use it to enforce data residency policies that let only aggregates leave a region (a
-// subset of the locations).
+// OnlyAggregates supports data residency rules such as "orders stay at the EU locations, but hourly sales per product may leave".
+// It reports whether the rows of a stream provably hold only counts, sums and averages over fixed periods of time, the GROUP BY
+// values, and values computed from those.
+//
+// The GROUP BY values reveal data too, so groups lists the input and table fields from which they derive, as "collection.field".
 func (p *Program) OnlyAggregates(s *Stream) (groups []string, ok bool) {
 	t := aggregateProof{program: p, proven: map[*Stream]bool{}, traced: map[*Field]bool{}}
 	if !t.proveStream(s) {

@@ -16,7 +16,8 @@ import (
 // maxRedirects is the limit of the Fetch Standard.
 const maxRedirects = 20
 
-// Fetch is a request whose caller waits for the response. It is not retried, and gets no idempotency key.
+// Fetch is an outgoing HTTP request that a user's function makes with JavaScript's fetch(). The function waits for the response, so
+// unlike a queued Request it is not retried, and gets no idempotency key.
 type Fetch struct {
 	URL      string
 	Method   string

@@ -18,7 +18,7 @@ import (
 	"github.com/selvedge-db/selvedge/stream"
 )
 
-// sendersPerFunction is the number of concurrent requests of one function at a location.
+// sendersPerFunction is the number of concurrent outgoing HTTP requests of one function at a location.
 const sendersPerFunction = 4
 
 // Run runs the triggers of a fabric and publishes the log of its functions. It returns when the context has ended and all its goroutines have exited.
@@ -28,8 +28,12 @@ func Run(ctx context.Context, env compute.Env, log *Log) {
 		Backoff: backoff.Policy{Min: 500 * time.Millisecond, Max: 5 * time.Second}, Clock: env.Clock, Log: env.Log}).Run(ctx)
 }
 
-// runner turns the user functions of a fabric into the tasks of a supervisor. A function has one trigger, with its own
-// subscription, for each stream that is consumed on its behalf: its input, its due timers and its queued HTTP requests.
+// runner lists the background tasks that the user functions of a fabric need, and a supervisor keeps them running. A function's input
+// messages, its due timers and its queued HTTP requests each arrive on a stream. A trigger consumes one such stream through its own
+// subscription. Once no function needs a subscription it must be removed, or it would keep the stream's messages.
+//
+// Rows that only certain locations may hold, such as those of EU customers, are stored in a region: a separately replicated
+// fabric.Fabric with its own runner and subscriptions. There a subscription can arrive before its function, so removal takes extra care.
 type runner struct {
 	env compute.Env
 	log *Log
@@ -58,7 +62,7 @@ func storedTriggers(env compute.Env) (triggers []*trigger, subscriptions map[com
 
 // tasks lists the tasks. Their names cannot collide, because the name of a function has neither a slash nor a space.
 func (r *runner) tasks(context.Context) ([]compute.Task, error) {
-	tasks, current := r.reportTasks(), r.env.Fabric.Schema()
+	tasks, current := r.reportTasks(), r.env.Fabric.Schema() // report tasks publish logs and metrics
 	if _, exists := r.env.Fabric.Collection(function.Collection); !exists && !r.inRegion() {
 		return tasks, nil
 	}
@@ -149,8 +153,8 @@ func (r *runner) removeObsolete(ctx context.Context, _ func()) error {
 	return err
 }
 
-// Sources returns the lineage of a function's request and timer streams: the function's code, and any data of the fabric.
-// Readers of those streams need permission to read both.
+// Sources returns the lineage of a function's request and timer streams. Their messages may reveal the function's code and any data
+// of the fabric, so readers of those streams need permission to read both.
 func Sources(name string) []string { return []string{stream.AllData, stream.WorkerSource + name} }
 
 // recordSources records the lineage (see Sources) of the streams that belong to triggers. It is missing if an older release

@@ -13,7 +13,7 @@ var errDamagedTimer = errors.New("a timer in a state table is damaged")
 //	prefix                  a lower bound of the timers, as time | key; absent if there is none
 //	prefix | time | key     the value of a timer
 //
-// Scans begin at the bound, so they do not pass the tombstones of fired timers. All state is in the table.
+// Scans begin at the bound, so they need not step over the tombstones of fired timers. All state is in the table.
 type Timers struct {
 	table  *Table
 	prefix []byte

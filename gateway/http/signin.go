@@ -26,7 +26,7 @@ type signInCookie struct {
 	Return string // the console path to open after the sign-in
 }
 
-// listSignIns tells the console how people may sign in.
+// listSignIns tells the console (the web UI) how people may sign in.
 func (q *request) listSignIns() error {
 	methods := []value.Value{value.Object(str("kind", "password"), str("name", "User and password")), value.Object(str("kind", "apikey"), str("name", "API key"))}
 	if a := q.server.service.Accounts(); a != nil {

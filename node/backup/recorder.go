@@ -11,8 +11,13 @@ import (
 	"github.com/selvedge-db/selvedge/store/kv"
 )
 
+// Continuous backup works like WAL archiving: it uploads snapshots of the key-value store, and a log of its write batches, cut into
+// numbered segments. A restore replays the log on top of a snapshot, so the log must have no gaps. If a batch cannot be recorded, for
+// example because uploads lag and the buffer is full, the write still proceeds and the log ends. Each unbroken log is called a
+// generation, and needs a snapshot of its own.
+
 const (
-	// segmentBytes is the size at which a segment is shipped before its interval ends.
+	// segmentBytes is the size at which a segment is uploaded before its interval ends.
 	segmentBytes = 2 << 20
 	// maxBatchBytes keeps a segment within the size limits of the compressor and of a single upload.
 	maxBatchBytes = 1 << 30
@@ -20,7 +25,7 @@ const (
 	clockToleranceMs = 250
 )
 
-// generation is an unbroken sequence of the store's write batches, which the continuous backup uploads as numbered log segments.
+// generation identifies one unbroken log, and tracks how much of it is uploaded.
 type generation struct {
 	id         uint64
 	snapshotMs atomic.Int64 // the time of its last complete snapshot, or 0
@@ -78,6 +83,7 @@ type recordedBatch struct {
 }
 
 func (b *recordedBatch) record(kind byte, key, operand []byte) {
+	// Keys under machinePrefix describe this machine's copy of the store, and are not backed up.
 	if b.oversized || len(key) > 0 && key[0] == machinePrefix {
 		return
 	}
@@ -202,8 +208,8 @@ func (r *recorder) beginGeneration() (begun bool) {
 	return true
 }
 
-// barrier returns nil when all earlier batches are durable and this process still owns the store. Without it a
-// deposed machine would declare the log complete for a time in which its successor wrote.
+// barrier returns nil when all earlier batches are durable and this process is still the store's writer. The store may be replicated
+// over several machines. Without the barrier, a deposed leader would declare the log complete for a time in which its successor wrote.
 func (r *recorder) barrier() error {
 	pending, err := r.DB.Apply(r.DB.NewBatch())
 	if err != nil {

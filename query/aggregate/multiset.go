@@ -16,7 +16,9 @@ type Cells interface {
 	ScanReverse(from, to []byte, visit func(key, value []byte) bool)
 }
 
-// Multiset keeps values with their weights in the order of value.Compare. Each distinct value is one cell:
+// Multiset lets an aggregate such as MIN or a distinct count be maintained while rows come and go: when the minimum is removed, the
+// next value must be known. It keeps values in the order of value.Compare, each with its weight (number of occurrences). Adding a
+// negative weight retracts occurrences. Each distinct value is one cell:
 //
 //	Prefix | 0 | value.AppendKey -> weight, as a varint | JSON
 //

@@ -5,6 +5,12 @@ import (
 	"errors"
 )
 
+// The machines of one location replicate a store with Raft. The leader ("owner" in errors) can let a follower write some of the keys: it
+// issues a numbered grant, and sends the follower a Token for it. The follower then works through a store handle, the Delegate.
+//
+// To revoke the grant, the leader appends a fence record to the log. The Delegate must stop when its machine applies that fence, because
+// later entries may come from the keys' next writer. All grants also end with the leader's epoch, its period of leadership.
+
 var (
 	errEpochEnded   = errors.New("the owner that made the delegation has ended")
 	errFenceUnknown = errors.New("this machine has skipped entries that may have revoked the delegation")
@@ -16,13 +22,11 @@ const fenceBytes = 8
 
 func encodeFence(grant uint64) []byte { return binary.BigEndian.AppendUint64(nil, grant) }
 
-// fences invalidates the delegates of one machine. A delegate writes on a follower under a grant from the leader (the owner).
-// It must stop when the log reaches the record that revokes the grant (a fence), or the end of the owner's epoch. The lock of
-// the state machine guards this type.
+// fences stops the delegates of one machine when their grants end. The lock of the state machine guards it.
 type fences struct {
 	// grants holds the grants of this epoch that were used here or revoked, by number. The value is nil after the fence.
 	grants      map[uint64]*Delegate
-	lastSkipped uint64 // index of the last log entry that the replica has skipped
+	lastSkipped uint64 // index of the last log entry that was skipped because the store already had its writes
 }
 
 func (f *fences) set(grant uint64, d *Delegate) {

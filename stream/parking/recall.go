@@ -5,6 +5,13 @@ import (
 	"github.com/selvedge-db/selvedge/stream/subscription"
 )
 
+// A stream subscription holds a limited set of messages in memory, its window, which a subscription.Machine manages. Messages that are
+// due tomorrow, or await a retry, could fill the window and block the rest. So they are parked in a table on disk, the Lot. This file
+// recalls them: it loads them back into the window when they are due.
+//
+// Timers index the parked messages by due time. Messages that must stay in key order wait in one queue per key, and only the first
+// has a timer.
+
 // minRecallBatch shares the cost of a scan among several messages when consumers have room for few.
 const minRecallBatch = 64
 
@@ -14,9 +21,9 @@ func (l *Lot) RecallAt() (at int64, ok bool) {
 	return l.nextTimer.at, l.nextTimer.at != never && !l.reparking && len(l.recalled) < l.machine.Window && l.machine.Demand() > 0
 }
 
-// Recall loads the parked (delayed or failed) messages that are due from their table back into the memory (window) of the
-// subscription.Machine. Machine.Wanted must list no pending messages. recallAgain reports that more are due and should be
-// recalled before the stream is read. It is false after retries, which could otherwise starve new messages.
+// Recall loads due messages into the window. The caller must first have reloaded the messages that the subscription's stored position
+// left unacknowledged (pending in Machine.Wanted). recallAgain reports that more are due and should be recalled before the stream is
+// read. It is false if this call recalled a retry, because retries could otherwise starve new messages.
 func (l *Lot) Recall(nowMs int64) (recallAgain bool, err error) {
 	if at, ok := l.RecallAt(); !ok || at > nowMs {
 		return false, nil
@@ -44,9 +51,8 @@ func (l *Lot) nextID(ref Ref) subscription.ID {
 	return subscription.ID{Number: subscription.FirstRecalled + l.recallSeq, Index: ref.Index}
 }
 
-// recallScan is the state of one call of Recall. It walks the table's timers, an index of the parked messages by due time.
-// Messages that must stay in key order wait in one queue per key, and only the first has a timer. Messages that have expired or
-// were truncated from the stream are loaded as already done, so that the next commit deletes them.
+// recallScan is the state of one call of Recall. Messages that have expired or were truncated from the stream are loaded as already
+// done, as if acknowledged, so that the next commit deletes them.
 type recallScan struct {
 	*Lot
 	view       *View

@@ -10,6 +10,9 @@ import (
 	"github.com/selvedge-db/selvedge/internal/textinput"
 )
 
+// A project is a folder that declares what a fabric should contain, such as functions and migrations. Its manifest, selvedge.yaml,
+// can name source files explicitly; others are discovered by the subfolder that they are in. This file finds and reads both kinds.
+
 // maxProjectBytes is the default limit of a request body. It keeps a stray video from being read into memory.
 const maxProjectBytes = 64 << 20
 
@@ -98,7 +101,7 @@ func (l *loader) readText(file string, reference Position) ([]byte, bool) {
 func (l *loader) listFolder(folder string) []fs.DirEntry {
 	entries, err := fs.ReadDir(l.root.FS(), folder)
 	if err != nil {
-		// A link whose target is missing must not pass for an empty folder: the apply would remove its contents.
+		// A link whose target is missing must not pass for an empty folder: applying the project would remove what the folder declares.
 		if _, linkErr := l.root.Lstat(folder); !errors.Is(linkErr, fs.ErrNotExist) {
 			l.failf(Position{File: folder}, "cannot list the folder: %v", causeOf(err))
 		}

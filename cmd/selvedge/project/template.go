@@ -29,7 +29,8 @@ func Templates() (names []string) {
 	return names
 }
 
-// Template returns the files of a new project. A template whose fabric is "app" takes the project's name instead, if that is a valid one.
+// Template returns the files of a new project. If the template's manifest (selvedge.yaml) says "fabric: app", the fabric is renamed
+// to projectName, provided that this is a valid fabric name.
 func Template(template, projectName string) (Files, error) {
 	if !slices.Contains(Templates(), template) {
 		return nil, fmt.Errorf("unknown template %q%s", template, suggest(template, Templates()))
@@ -64,8 +65,8 @@ func (p *Project) Generate() ([]string, error) {
 	return names, Files(files).Write(p.Dir, true)
 }
 
-// addClientTypes gives tsc the JavaScript client without npm. The bundler ignores the paths of a tsconfig.json that end
-// with .d.ts, so a stale copy never reaches a page.
+// addClientTypes copies the sources of the JavaScript client into the project, so that tsc can check types without npm install.
+// A stale copy never ends up in a web page's bundle, because the bundler ignores tsconfig.json paths that end with .d.ts.
 func addClientTypes(files Files) error {
 	for _, entry := range []string{"index", "react"} {
 		files[".selvedge/"+entry+".d.ts"] = []byte("export * from './client/" + entry + "'\n")

@@ -6,13 +6,14 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// In version 2 of the pipeline language, an outer join emits a null-padded row only once no matching row (partner) can still
-// arrive. Until its first partner arrives, a row of an outer side has this entry in the state table, where part is the key of
-// PARTITION WITH:
+// Take a left outer join of two streams, orders and payments, each with a ten-minute window. An order without a matching row (partner)
+// may still get one. So version 2 of the pipeline language emits the null-padded row only when the order leaves its window unmatched.
 //
-//	unmatchedSpace: a timer (when it leaves its window, part | side | link.number) -> depth | fields
+// Until its first partner arrives, a row of an outer side is stored as a timer, under the key prefix unmatchedSpace:
 //
-// link.number numbers the buffered rows in arrival order, and depth counts the pipelines that a row has passed through. In a
+//	when it leaves its window | PARTITION WITH key | side (0 or 1) | number -> depth | fields
+//
+// number is the row's sequence number in arrival order, and depth counts the pipelines that the row has passed through. In a
 // count-based window the timer never fires, because a row leaves only when another displaces it.
 const unmatchedSpace = 'u'
 
@@ -46,7 +47,7 @@ func (o *streamJoin) trackPartners(side int, number uint64, m eventMeta) {
 	o.unmatched.Insert(due, key, o.cell)
 }
 
-// emitDisplaced emits the row that has just left a count-based window, if it had no partner. number is the link.number of the arriving row.
+// emitDisplaced emits the row that has just left a count-based window, if it had no partner. number is that of the arriving row.
 func (o *streamJoin) emitDisplaced(side int, number uint64, at int64) {
 	if length := uint64(o.q.StreamJoin.Sides[side].Size); o.waitsForPartner(side) && o.isCountBased(side) && number > length {
 		due, key := o.unmatchedTimer(side, number-length, at)
