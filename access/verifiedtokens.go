@@ -20,7 +20,8 @@ type verifiedToken struct {
 	claims *claims
 }
 
-// bearer verifies a bearer credential, which is a token or a ticket for a fabric. The claims are shared and must not be changed.
+// bearer verifies a JWT, which is an ordinary token or one with limited rights, and returns its claims.
+// The claims are shared and must not be changed.
 func (s signer) bearer(text string) (*claims, error) {
 	sum := sha256.Sum256([]byte(text))
 	slot := &s.access.verified[int(binary.LittleEndian.Uint16(sum[:]))%len(s.access.verified)]

@@ -16,7 +16,7 @@ const (
 	FromLatest   = stream.FromLatest
 )
 
-// StreamReader reads a stream without a subscription. It belongs to one goroutine.
+// StreamReader reads a stream without a subscription, so the caller keeps the position. It belongs to one goroutine.
 type StreamReader struct {
 	reader   *stream.Reader
 	position string
@@ -27,7 +27,7 @@ func (s Streams) MayRead(c *Call, name string) error {
 	v, _, err := openStream(c, name, policy.Read)
 	if err == nil {
 		shut(v)
-		err = refusePlaced(c.Fabric, name) // a geo-partitioned stream is read in one of its regions
+		err = refusePlaced(c.Fabric, name) // a geo-partitioned stream must be read in one of its partitions
 	}
 	return err
 }

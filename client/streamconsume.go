@@ -9,8 +9,12 @@ import (
 	"github.com/selvedge-db/selvedge/internal/env"
 )
 
+// A consumer pulls messages in batches. The server reserves each batch for it under a lease, and the consumer reports each message as
+// done, failed or released (given back without counting as a failed attempt).
+
 const (
-	numMessageNotHeld = 30063       // the lease expired or the subscription was moved; unacknowledged messages are redelivered
+	// numMessageNotHeld is the error number for an expired lease or a moved subscription. Unacknowledged messages are redelivered.
+	numMessageNotHeld = 30063
 	unreachablePause  = time.Second // before retrying an unreachable location
 	consumeLease      = time.Minute
 )
@@ -20,7 +24,7 @@ const (
 // key-shared subscription, later messages of a key wait for one that failed.
 //
 // Consume retries an unreachable location, and returns when the context ends or the server
-// refuses. With a subscription of ScopeGlobal it fails over to another location of the client.
+// refuses. If all locations share the subscription (ScopeGlobal), it fails over to another location of the client.
 func (s Stream) Consume(ctx context.Context, subscription string, handle func(StreamMessage) error) error {
 	return s.consume(ctx, subscription, handle, nil)
 }
@@ -39,8 +43,8 @@ func (o *pullOutcomes) fail(m *StreamMessage) {
 	}
 }
 
-// committer acknowledges the handled messages, and records in o those that it cannot acknowledge. pinned calls only the location
-// that granted the lease.
+// committer lets ConsumeOnce acknowledge the handled messages together with the handler's writes. It records in o those that it
+// cannot acknowledge. The stream pinned sends its requests only to the location that granted the lease.
 type committer func(ctx context.Context, pinned Stream, lease string, o *pullOutcomes)
 
 // consume implements Consume. If commit is set, it acknowledges the messages.

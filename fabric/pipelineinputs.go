@@ -11,10 +11,12 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// A pipeline (a stream processing job) reads at most one stream through a global subscription, whose progress all locations share
-// (see PartitionsCollection). It keeps its positions in its other input streams itself. Retention must not delete messages that the
-// pipeline has yet to read, so the fabric decodes those positions too.
-// The field "starts" of its definition has the first positions, and the state of each partition begins with the current ones:
+// Retention deletes a stream's old messages, but waits for readers that are behind, so it needs their positions. Subscriptions record
+// those. However, a pipeline (a stream processing job) has a subscription for at most one of its input streams: if it joins two, it keeps
+// its position in the second itself. This file encodes such positions and finds them for retention.
+//
+// The field "starts" of a pipeline's definition has the initial positions. A pipeline runs as one or more partitions, and the stored
+// state of each begins with its current positions:
 //
 //	inputPositionsTag | number of streams | for each: Collection.ID, checkpoint, each after its length | the rest of the state
 
@@ -88,8 +90,8 @@ func (k *retentionRound) loadPipelines() error {
 			return err
 		}
 		collection, prefix := pipelineStatesCollection, s.id
-		// If the pipeline has a subscription, its state is stored with that subscription's partitions. Keys that begin with "d:"
-		// declare subscriptions, and "slices" is their number of partitions.
+		// If the pipeline has a subscription, its state is stored with that subscription's progress, which all locations share in
+		// PartitionsCollection. There, keys that begin with "d:" declare subscriptions, and "slices" is their number of partitions.
 		err = k.eachDocumentIn(PartitionsCollection, "d:", func(_ string, declaration value.Value) error {
 			if spec, _ := declaration.Get("spec"); stringField(spec, "pipeline") == name && stringField(declaration, "name") == PipelineSubscriptionPrefix+name {
 				n, _ := declaration.Get("slices")

@@ -15,7 +15,7 @@ import (
 // visibility keeps foreign keys intact when one location removes a document while another adds a reference to it. It does so by
 // deciding which documents are visible. The result depends only on the merged documents, so it is the same at every location.
 //
-// A child is a document that refers to another, its parent. ForeignKey.HideChild selects one of two rules.
+// A child, such as an order, refers to a parent, such as its customer. ForeignKey.HideChild selects one of two rules.
 //
 // Parent rule: a removed document stays visible ("retained") while a visible document refers to it. Removed documents in a
 // cycle do not retain each other.
@@ -27,16 +27,16 @@ import (
 type visibility struct {
 	core       *Core
 	get        func(dkey []byte) ([]byte, error) // the present record of a document
-	recordRead func(hash uint64)                 // records a read; nil where no commit can intervene
-	inOrder    bool                              // reads include the open group commit
+	recordRead func(hash uint64)                 // adds to the read set for conflict detection; nil where no commit can intervene
+	inOrder    bool                              // reads include the pending group commit (writes not yet in the store)
 	nodes      map[string]*visibilityNode
 	// open lists the nodes whose visibility may change. referring indexes the same nodes by the store key of their parents.
 	open      []*visibilityNode
 	referring map[string][]*visibilityNode
 }
 
-// visibilityNode is a document under evaluation. The embedded writing has its store key in dkey, its stored record in old, and
-// its content, visible or not, in value. Its field stored says whether the document was visible before.
+// visibilityNode is a document under evaluation. From the embedded struct it uses dkey (the store key), old (the stored record),
+// value (the content, visible or not) and stored (whether the document was visible before).
 type visibilityNode struct {
 	*writing
 	doc            *crdt.Document // the merged state; nil if the record is up to date
@@ -266,7 +266,7 @@ func (v *visibility) eachParent(n *visibilityNode, visit func(*visibilityNode)) 
 	return nil
 }
 
-// isRetained reports whether a shown document refers to a removed one, which was removed after the reference was declared.
+// isRetained reports whether a visible document refers to the removed n, through a foreign key that was declared before the removal.
 func (v *visibility) isRetained(n *visibilityNode) (held bool, err error) {
 	removed, err := n.removedAt()
 	for _, f := range n.collection.ReferencedBy {
@@ -320,7 +320,7 @@ func (v *visibility) eachReferrer(f *schema.ForeignKey, key string, space byte, 
 		}
 		return err
 	}
-	// The stored indexes lack the references that the open group commit has written, so those come from memory (core.links).
+	// The stored indexes lack the references that the pending group commit has written, so those come from memory (core.links).
 	if v.inOrder {
 		for _, dkey := range v.core.links.referring[string(parent)] {
 			if child := []byte(dkey); more && bytes.HasPrefix(child, v.core.keys.DocumentSpace(f.From.Number)) {
@@ -330,7 +330,7 @@ func (v *visibility) eachReferrer(f *schema.ForeignKey, key string, space byte, 
 				}
 			}
 		}
-		if more && v.core.links.filled[f.Index.Number] { // the open group commit has built this index, so scan the documents instead
+		if more && v.core.links.filled[f.Index.Number] { // the pending group commit has built this index, so scan the documents instead
 			return v.core.eachRecord(f.From.Number, func(dkey, _ []byte) error {
 				if !more {
 					return nil

@@ -10,14 +10,14 @@ import (
 )
 
 const (
-	// contactTimeout ends the wait for locations that never meet, for example because one of them was evicted.
+	// contactTimeout ends the wait for locations that never meet, for example because one of them was removed from the cluster.
 	contactTimeout      = 10 * time.Second
 	contactPollInterval = 10 * time.Millisecond
 )
 
-// awaitContact waits until each location lists all others as up. Locations join through one member and dial each other
-// afterwards, so a client that started at once would miss some of them. An installation without a full mesh does not wait,
-// because its locations learn of each other through relays, which takes seconds.
+// awaitContact waits until each location of a development cluster, which runs in one process, lists all others as up. Locations join
+// through one member and dial each other afterwards, so a client that started at once would miss some of them. A cluster without a
+// full mesh does not wait, because its locations learn of each other indirectly, which takes seconds.
 func (d *Dev) awaitContact(ctx context.Context) error {
 	nodes, clock := d.Nodes(), d.shared.env.Clock
 	if len(nodes) > d.shared.plans.Mesh() { // too many locations for a full mesh

@@ -39,7 +39,7 @@ func (o ObjectStoreConfig) OpenRepository(ctx context.Context, address, location
 // stagingFolder holds the store until it is complete, so that no location can start on the remains of a killed restore.
 const stagingFolder = "unfinished-restore"
 
-// download builds the data folder from the plan.
+// download builds the data folder from the snapshot and the log segments that r.Plan lists.
 func (r Restorer) download(ctx context.Context) error {
 	if r.Plan.Store.Format > pebble.FormatVersion {
 		return fmt.Errorf("the backup has store format %d, and this version reads up to %d: use a newer selvedge", r.Plan.Store.Format, pebble.FormatVersion)
@@ -53,7 +53,7 @@ func (r Restorer) download(ctx context.Context) error {
 		err = errors.Join(r.Plan.Restore(ctx, db, r.filter, r.Progress), db.Close())
 	}
 	if err == nil {
-		err = r.markRestored(ctx, staging)
+		err = r.markRestored(ctx, staging) // makes the copy safe to start; see Restorer
 	}
 	if err == nil {
 		err = moveStore(fs, staging, r.Data)

@@ -7,7 +7,7 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// mask is a set of fields, stored as a tree of names. Nil is the empty set.
+// mask is a set of document fields, such as those that a role hides from its users. It is stored as a tree of names. Nil is the empty set.
 type mask struct {
 	name     string
 	whole    bool    // includes all nested fields

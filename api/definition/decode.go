@@ -15,7 +15,8 @@ import (
 // maxProblems bounds the reply to a large value that is wrong throughout.
 const maxProblems = 100
 
-// Decode reads a definition. It reports unknown and missing members, and values of the wrong type.
+// Decode reads a Definition, the manifest that declares an application's collections, functions and so on, from parsed JSON.
+// It reports unknown and missing members, and values of the wrong type.
 // Null stands for an absent member or an empty object.
 func Decode(v value.Value) (*Definition, []Problem) {
 	var out Definition
@@ -46,7 +47,7 @@ func (d *decoder) decode(v value.Value, into reflect.Value) {
 	want := jsonType(t)
 	n, whole := v.Int64()
 	switch {
-	case want == "":
+	case want == "": // any JSON value is allowed
 		into.Set(reflect.ValueOf(v))
 	case t.Kind() == reflect.Pointer:
 		into.Set(reflect.New(t.Elem()))

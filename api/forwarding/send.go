@@ -11,18 +11,20 @@ import (
 	"github.com/selvedge-db/selvedge/mesh"
 )
 
+// A location that is still copying a fabric can already serve clients: it forwards their requests to a holder, a location that has the
+// whole fabric. Once the copy is installed and has caught up, requests switch to it.
+
 const (
 	holderListTTL = time.Second // how long the list of holders is cached, and a failed holder is skipped
 	probeTimeout  = 5 * time.Second
 )
 
-// Errors of Forward. Any other error means that no holder (a location that has
-// the whole fabric) has run the request.
+// Errors of Forward. Any other error means that no holder has run the request.
 var (
 	// ErrInDoubt means that a holder may have run a request that changes something.
 	ErrInDoubt = errors.New("its reply was lost")
-	// ErrLocal means that the request must run at this location after all. Requests are forwarded while the fabric is being copied
-	// here. Either they have since switched to the local copy, or that copy is installed and no holder answers.
+	// ErrLocal means that the request must run at this location after all. Either requests have switched to the local copy,
+	// or that copy is installed and no holder answers.
 	ErrLocal = errors.New("the local copy serves from now on")
 )
 
@@ -75,7 +77,7 @@ func isNotExecuted(err error) bool {
 	return errors.Is(err, mesh.ErrUnsent) || errors.As(err, &refused) && (refused.Code == codeDeclined || refused.Code == codeUnknown)
 }
 
-// failureReason explains to a client why a holder has not served it. It omits the addresses of the mesh.
+// failureReason explains to a client why a holder has not served it. It omits the internal addresses of locations.
 func failureReason(err error) string {
 	var refused *mesh.CallError
 	switch {
@@ -90,11 +92,12 @@ func failureReason(err error) string {
 // callHolder makes one call and records whether the holder serves.
 func (f *Forwarder) callHolder(ctx context.Context, holder mesh.Peer, r *Request) (*Reply, error) {
 	c := call{Fabric: f.cfg.ID, Request: r}
+	// The holder must first apply this location's own changes to users and rights, which are in the System fabric.
 	if self, _ := f.cfg.System.Membership(); f.cfg.System.Seen().At(self) != 0 {
-		c.System = clock.VectorOf(clock.Row{Origin: self, Time: f.cfg.System.Seen().At(self)}) // the holder must first apply this location's own changes to users and rights
+		c.System = clock.VectorOf(clock.Row{Origin: self, Time: f.cfg.System.Seen().At(self)})
 	}
 	f.mu.Lock()
-	c.Seen = f.replyVector
+	c.Seen = f.replyVector // the holder must also have all writes that earlier replies showed
 	f.mu.Unlock()
 	var reply Reply
 	body, err := encode(&c)

@@ -16,7 +16,7 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// Secret is a value that functions may read. No API operation returns its Value.
+// Secret is a credential, such as the key of a payment service, that user-defined functions may read. No API operation returns its Value.
 type Secret = function.Secret
 
 const (
@@ -82,7 +82,7 @@ func CheckSecrets(ctx context.Context, c *api.Call, names []string) error {
 	return nil
 }
 
-// secret implements secrets.get, and secrets.sign when a text follows the name.
+// secret serves two calls from sandboxed code: secrets.get(name), and secrets.sign(name, text), which returns an HMAC of the text.
 func (h *functionHost) secret(args []value.Value) ([]byte, error) {
 	name := args[0].Str()
 	if !slices.Contains(h.function.Secrets, name) {
@@ -100,7 +100,7 @@ func (h *functionHost) secret(args []value.Value) ([]byte, error) {
 	return value.AppendJSON(nil, value.String(text)), nil
 }
 
-// secrets returns the secrets of the call. All transactions of an action share them.
+// secrets returns the secrets of this function call. If the call runs several transactions, they share one snapshot.
 func (h *functionHost) secrets() *function.SecretSnapshot {
 	if h.secretSnapshot == nil {
 		h.secretSnapshot = h.function.SecretSnapshot(h.call.Fabric)

@@ -6,6 +6,10 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
+// The rows of a collection can be partitioned into regions, each stored by its own set of locations. The collection's Placement picks
+// a row's region by a field, by where the row is written, or by a hash, in which case the regions are called shards. A stored key begins
+// with its region, as in "eu:ana", but a client may insert just "ana". This file adds the prefix.
+
 // WholeKey prefixes a key with its shard if the collection is sharded by _key, and otherwise returns it unchanged. p may be nil.
 func WholeKey(p *region.Placement, key string) string {
 	if p == nil || p.ShardBy != region.KeyField {
@@ -26,14 +30,13 @@ func completeKey(p *region.Placement, localRegion, key string, doc value.Value) 
 	return stored
 }
 
-// Keys converts client keys to stored keys for one collection in a region (a child fabric that holds a partition of its rows).
-// A stored key begins with the name of its region. The zero value changes no key.
+// Keys converts client keys to stored keys for one collection in one region. The zero value changes no key.
 type Keys struct {
 	placement *region.Placement
 	region    string
 }
 
-// KeysOf returns the Keys of a collection.
+// KeysOf returns the Keys of a collection. Each region runs as a Fabric of its own; for any other f the result changes no key.
 func KeysOf(f *fabric.Fabric, collection string) Keys {
 	if f.Scope.Region != "" {
 		if coll, ok := f.Collection(collection); ok && !coll.Derived && coll.Series == nil && coll.Stream == nil {

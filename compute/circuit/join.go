@@ -18,9 +18,10 @@ const (
 	right = 1
 )
 
-// join is an incremental inner equi-join with a collection. The first values of a row are its join keys. Each change, an
-// insertion (weight 1) or a retraction (weight -1), is stored before the next one probes the other side, so two rows that
-// change together are joined exactly once. The key-value state (Circuit.cells) is:
+// join keeps an inner equi-join up to date as its inputs change. It stores the rows of both sides, so a changed row needs only a
+// lookup of its matches. The first values of a row are its join keys. Each change, an insertion (weight 1) or a retraction (weight -1),
+// is stored before the next one probes the other side, so two rows that change together are joined exactly once.
+// The state is in Circuit.cells, the key-value table that the operators of a query share:
 //
 //	prefix | side | join keys | row ID -> the other values
 type join struct {
@@ -30,6 +31,7 @@ type join struct {
 	widths  [2]int // how many other values each side has
 }
 
+// connect returns the left input, for the preceding operator, and registers the right one for a collection's changes. Output goes to next.
 func (j *join) connect(c *Circuit, next receiver) receiver {
 	c.inputs[j.source] = func(r row, weight int64) { j.apply(c, right, r, weight, next) }
 	return func(r row, weight int64) { j.apply(c, left, r, weight, next) }

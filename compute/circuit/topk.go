@@ -7,9 +7,12 @@ import (
 	"github.com/selvedge-db/selvedge/fabric/state"
 )
 
-// topK maintains LIMIT incrementally: it passes on the rows with ranks in [offset, end). Row IDs sort in result order. It
-// stores all rows, and the last ID within each of the two bounds. An insertion (weight 1) or a retraction (weight -1) moves
-// each bound by at most one row. DISTINCT is the first row of each partition of equal values. The key-value state is:
+// topK keeps the result of LIMIT up to date as its input changes. When a row of a top ten is deleted, the eleventh must replace it
+// without running the query again, so topK stores all input rows, under IDs that sort in result order.
+//
+// It outputs the rows with ranks in [offset, end), and remembers the last ID within each of these two bounds. An insertion (weight 1)
+// or a retraction (weight -1) moves each bound by at most one row. LIMIT has all rows in one partition. DISTINCT is a LIMIT 1 on each
+// partition of equal rows. The state is in Circuit.cells, the key-value table that the operators of a query share:
 //
 //	prefix | partition          -> number of rows | last ID within offset | last ID within end
 //	prefix | partition | row ID -> values
@@ -27,6 +30,7 @@ type topKPartition struct {
 	size      int64  // the number of rows before the change
 }
 
+// connect returns the operator's input. Its output goes to next, the following operator.
 func (t *topK) connect(c *Circuit, next receiver) receiver {
 	return func(r row, weight int64) {
 		if c.yield() == nil {

@@ -12,14 +12,18 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// Limits for the circuits (incremental executions) of all live queries of a location.
+// A live query keeps a client's result up to date. To avoid running again after every write, it can use a circuit: a dataflow that
+// turns changed documents into changed result rows, one batch of input (a step) at a time. A circuit keeps state, such as both
+// sides of a join, in a temporary key-value table. This file manages that table and its quota.
+
+// Limits for the circuits of all live queries of a location.
 const (
 	maxCircuits         = 256
 	maxConcurrentBuilds = 2
 )
 
-// A circuit buffers the changed entries (cells) of its state table in memory up to these limits. The number of steps, or
-// batches of input, is limited too, because cells that are added and deleted again take memory without counting as dirty.
+// A circuit buffers the writes to its table in memory up to these limits. Steps are limited too, because entries that are added and
+// deleted again take memory without counting as dirty.
 const (
 	spillBytes = 256 << 10
 	spillSteps = 256
@@ -127,7 +131,8 @@ func (s *scratchSink) Commit(ctx context.Context, p circuitrunner.Progress) erro
 		return nil
 	}
 	s.steps = 0
-	s.table.Put([]byte{circuit.FreePrefix}, nil) // the runner needs a commit, and the fabric skips an empty one
+	// The runner needs a commit, and the fabric skips an empty one, so write a key that the circuit does not use.
+	s.table.Put([]byte{circuit.FreePrefix}, nil)
 	return s.table.Commit(ctx, nil)
 }
 

@@ -8,19 +8,19 @@ import (
 	"github.com/selvedge-db/selvedge/query/ast"
 )
 
-// Each is the plan of an UNNEST: it produces one row for each element of a list, or for each field of an object.
+// Each is the plan of an UNNEST in streaming SQL: it produces one row for each element of a list, or for each field of an object.
 type Each struct {
 	Stream *Stream
 	Source ast.Expr // the list or object, over the fields of Stream
 }
 
-// Tokenizer is a function after the name of a stream, as in FROM s#list:tokenize(field).
+// Tokenizer is a function with which a query asks for an UNNEST: FROM orders#list:tokenize(items) has a row for each item of each order.
 type Tokenizer struct {
 	Name, Params, Doc string
 	// KeyField and ValueField name the fields that are added to rows: the position or name of the element, and the element. Programs
 	// cannot refer to a field with an empty name.
 	KeyField, ValueField string
-	definition           string // the list or object in C8QL, as for a Function
+	definition           string // yields the list or object, in the database's query language; @name is a parameter
 }
 
 // Signature is the call with its parameters.

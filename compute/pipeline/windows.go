@@ -9,7 +9,7 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// WindowForm describes one window of the language, for the checker and the reference page.
+// WindowForm describes one window of the streaming SQL in which pipelines are written, for semantic analysis and the documentation.
 type WindowForm struct {
 	Kind  WindowKind
 	Names []string
@@ -66,8 +66,8 @@ func (r *resolver) resolveWindow(s *statement) {
 	r.attachWindow(s, w)
 }
 
-// windowToRate turns a tumbling window without aggregates into an output rate, which emits all rows at the end of the period.
-// It records that the program is affected by this difference between the language versions.
+// windowToRate handles a tumbling window without aggregates, which only delays rows until its period ends. It becomes the equivalent
+// of OUTPUT ALL EVERY period (a Rate). recordDifference notes that the program's meaning depends on its language version.
 func (r *resolver) windowToRate(s *statement, w *Window) {
 	if r.recordDifference(emitsAllRows); s.rate != nil || w.Cron != nil || w.Zone != nil || w.Months != 0 || w.Offset != 0 || w.Kind == Batch && s.having != nil {
 		r.fail(s.window.at, "this window needs a total or GROUP BY", "select list:collect(field), or write OUTPUT ALL EVERY 1 hour in place of the window")
@@ -97,7 +97,8 @@ func (r *resolver) setWindowSize(w *Window, call *windowCall, form *WindowForm) 
 	if w.Kind == Hopping && len(call.args) == 2 {
 		w.Hop, call.args, r.usesNewerSyntax = call.args[1].ms, call.args[:1], true
 	}
-	if r.compatMode && !form.Rows && len(call.args) == 1 { // in programs written for the compatible API, a bare number means milliseconds
+	// In programs written for the service that Selvedge is compatible with, a bare number means milliseconds.
+	if r.compatMode && !form.Rows && len(call.args) == 1 {
 		if l, ok := call.args[0].expr.(*ast.Literal); ok && l.Value.Kind() == value.KindNumber && l.Value.Float64() <= maxDuration {
 			call.args, r.usesNewerSyntax = []argument{{ms: int64(l.Value.Float64())}}, true
 		}
@@ -140,7 +141,7 @@ func (r *resolver) setCronSchedule(w *Window, call *windowCall) {
 	w.Cron, w.Size = &at, time.Minute.Milliseconds()
 }
 
-// setWindowEvents applies EXPIRED EVENTS or ALL EVENTS to the window of a query.
+// setWindowEvents applies EXPIRED EVENTS or ALL EVENTS, which ask for output when a row leaves the window.
 func (r *resolver) setWindowEvents(s *statement) {
 	w := r.query.Window
 	switch {

@@ -16,12 +16,15 @@ import (
 	"github.com/selvedge-db/selvedge/store/kv"
 )
 
-// Compaction is one round of log compaction for a stream. It keeps the message with the latest commit timestamp (stamp) of each
-// key, and deletes the others and those without a key. The caller passes it each message once, in stream order. An empty
-// message is a tombstone, which DeleteEmpty removes later. A batch holds the messages of one transaction. It starts as one
-// record in the store, and compaction splits it into one record per surviving message.
+// Compaction is one round of Kafka-style log compaction for a stream. Of each message key it keeps the message with the latest commit
+// timestamp (stamp), and deletes the others and those without a key. The caller passes it each message once, in stream order.
+// An empty message is a tombstone, which DeleteEmpty removes later.
 //
-// Records with the prefix k hold the last message so far of each key:
+// The messages of one transaction form a batch, and a Position is a batch's number and an index in that batch. A batch starts as one
+// record (key-value pair) in the store, and compaction splits it into one record per surviving message.
+//
+// Two indexes under the prefix Log.LastMessages persist between rounds: l has the last message so far of each key, and e lists the
+// tombstones by age. The columns are the index, its key and its value:
 //
 //	+---+-------------------+-------------------------------------------------------------+
 //	| l | hash of key (16)  | number u64, index u32, stamp, 1 if the message is empty     |

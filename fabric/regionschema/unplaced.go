@@ -5,8 +5,10 @@ import (
 	"github.com/selvedge-db/selvedge/fabric/schema"
 )
 
-// HasUnplaced reports whether a parent fabric holds rows of a geo-partitioned ("placed") collection. Such rows belong in the
-// partitions, which are child fabrics called regions. They end up in the parent if one location creates the collection
+// HasUnplaced reports whether rows of a geo-partitioned ("placed") collection are stored outside its partitions.
+//
+// Rows that only certain locations may hold, say those in the EU, belong in a region: a separate database at those locations. The main
+// database, parent, should have only the collection's definition. It gets rows too if one location creates the collection
 // unpartitioned and writes to it, while another concurrently creates it partitioned.
 func HasUnplaced(parent *fabric.Fabric) bool {
 	s := parent.Schema()

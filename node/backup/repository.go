@@ -1,9 +1,11 @@
-// Package backup keeps encrypted backups of a store in an object store, and restores the state of any time that they cover.
+// Package backup keeps encrypted backups of a location's key-value store in an object store, and restores the state of any time that they cover.
 //
 // A snapshot is a copy of all keys and values in chunks. Chunks are named by their content and end at boundaries chosen by key hashes, so
-// snapshots share what has not changed, whichever files the store keeps it in. A generation is an unbroken run of the
-// store's batches, shipped in numbered segments. The state of a time is a snapshot plus the following batches of its generation.
-// After a clean stop, a link lets the next generation begin with the last state of the one before, until it has its own snapshot.
+// snapshots share what has not changed, whichever files the store keeps it in.
+//
+// The store's write batches are uploaded too, in numbered segments, as in WAL archiving. A generation is a run of batches without a gap.
+// The state at a given time is a snapshot plus the following batches of its generation. After a clean stop, a marker object (a link)
+// lets the next generation begin with the last state of the one before, until it has its own snapshot.
 //
 // # Guarantees
 //

@@ -9,8 +9,9 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// walk describes which regions (geo-partitions) a graph traversal or a path search reads. A placed collection is partitioned by
-// region, and a global one is stored at all locations.
+// walk tells the planner where a graph traversal or a path search can run. A "placed" collection is partitioned into regions, each
+// stored only at certain locations, whereas a global one is stored at all. If edges are partitioned by _from, for example, an outbound
+// traversal finds all edges of a vertex in one region, but an inbound one may need every region.
 type walk struct {
 	placed *rows.Collection // a placed edge collection, or the placed collection of a constant start vertex; nil if there is none
 	// followable means that all edges that lead on from a vertex are global or in one region. The executor then notices when the walk

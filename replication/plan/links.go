@@ -8,9 +8,11 @@ import (
 	"github.com/cespare/xxhash/v2"
 )
 
-// chooseLinks decides which members replicate directly to each other when there is no full mesh. It returns each member's neighbours
-// as indexes into p.members. A link exists if either end picks it. Links to the nearest member in each compass direction keep
-// detours short. Far links are picked by a hash of both names, so that most of them stay the same when a member joins.
+// chooseLinks decides which members (the locations of a fabric) replicate directly to each other when there is no full mesh.
+// It returns each member's neighbours as indexes into p.members. A link exists if either end picks it.
+//
+// A member picks its s.Near nearest members, the nearest in each compass direction, which keeps detours short, and up to s.Far
+// distant ones. Those are picked by a hash of both names, so that most of them stay the same when a member joins.
 func (p *Plan) chooseLinks(s Shape) [][]uint16 {
 	n := len(p.members)
 	linked := make([]bool, n*n)

@@ -6,10 +6,12 @@ import (
 	"strings"
 )
 
-// HandledOnce checks exactly-once processing, from the results that one location (site) shows for a subscription that all
-// locations share. A result has the form MESSAGE:OUTCOME:PAYLOAD:HANDLER, where the outcome is "done" or "fault" (a dead
-// letter). No message may have two results, and exactly the payloads that end with "!" must be faults. At the end of a run,
-// published lists all messages, and each must have a result.
+// In the simulation, all locations consume one shared subscription and commit a result for each message, in the form
+// MESSAGE:OUTCOME:PAYLOAD:HANDLER. A handler that succeeds has the outcome "done", and also queues an outgoing request, as in a
+// transactional outbox. A payload that ends with "!" is a poison message, which must end as a dead letter with the outcome "fault".
+
+// HandledOnce checks exactly-once processing in the results that one location (site) shows. No message may have two results, and
+// exactly the poison messages must be faults. At the end of a run, published lists all messages, and each must have a result.
 func HandledOnce(r *Report, site string, results, published []string) {
 	counts := map[string]int{}
 	for _, result := range results {

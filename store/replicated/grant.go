@@ -7,19 +7,22 @@ import (
 	"github.com/selvedge-db/selvedge/store/kv"
 )
 
+// The machines of a location replicate one key-value store with Raft. The leader (Owner) can make a follower (Delegate) the writer of
+// some keys. That follower sends its write batches to the leader, which commits them. To take the keys back, the leader commits a
+// fence: a log record that stops the Delegate before its replica applies any batch of the next writer.
+
 // ErrRevoked refuses the batches of a Grant after Revoke.
 var ErrRevoked = errors.New("the owner has revoked the delegation")
 
 // Token identifies a Grant to the machine that uses it.
 type Token struct {
-	Epoch     uint64 `json:"epoch"`
+	Epoch     uint64 `json:"epoch"`     // identifies the Owner's period of leadership
 	Number    uint64 `json:"number"`    // unique within the epoch
 	Start     Commit `json:"start"`     // covers the batches of earlier writers
 	LastIndex uint64 `json:"lastIndex"` // the log's last index at the time of the grant; the fence comes after it
 }
 
-// Grant is the leader's (Owner's) side of a delegation of writes to a follower. It commits the batches of that follower's
-// Delegate until it is revoked by a fence record in the log.
+// Grant is the leader's side of one delegation. It commits the Delegate's batches until it is revoked.
 type Grant struct {
 	owner    *Owner
 	token    Token
@@ -32,7 +35,7 @@ type Grant struct {
 // Grant lets another machine write. The previous writer of the same keys must have finished.
 func (o *Owner) Grant() *Grant {
 	start, err := o.latestCommit()
-	if err != nil { // the owner has ended, and no Delegate begins with the zero Token
+	if err != nil { // the Owner is no longer usable, and no Delegate begins with the zero Token
 		return &Grant{owner: o, revoked: true}
 	}
 	return &Grant{owner: o, token: Token{o.epoch.Load(), o.grants.Add(1), start, o.replica.raft.LastIndex()}}
@@ -77,7 +80,7 @@ func (g *Grant) beginApply() bool {
 }
 
 // Revoke refuses further batches, waits for those under way, and commits the fence that ends the Delegate. It needs no
-// answer from that machine, may be repeated, and fails only if the owner has ended.
+// answer from that machine, may be repeated, and fails only if the Owner is no longer usable.
 func (g *Grant) Revoke() error {
 	g.mu.Lock()
 	g.revoked = true

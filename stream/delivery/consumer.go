@@ -8,9 +8,11 @@ import (
 	"github.com/selvedge-db/selvedge/stream/subscription"
 )
 
-// Consumer receives messages of a subscription. The subscription's runner queues deliveries for it, and it reports
-// acknowledgements to the runner's state machine, which decides which consumer gets which message. Only one goroutine may call Next; the
-// other methods are safe for concurrent use.
+// Consumer is one of the receivers among which a subscription's messages are divided. The subscription's runner reads the stream, and
+// its state machine assigns each message to a consumer. That consumer "holds" the message until it acknowledges it, gives it back or
+// times out. For a client that pulls a batch and acknowledges it in a later request, Lease keeps the messages held in between.
+//
+// Only one goroutine may call Next; the other methods are safe for concurrent use.
 type Consumer struct {
 	runner *runner
 	number uint64
@@ -167,7 +169,7 @@ func (c *Consumer) Release(id subscription.ID) error {
 	return c.acknowledge(id, func(m *subscription.Machine) error { m.Release(id); return nil })
 }
 
-// Lease stops further deliveries. The consumer holds the messages that it received for d; those that it has not
+// Lease stops further deliveries. For the duration d, the consumer keeps the messages that it has received; those that it has not
 // acknowledged by then go to others.
 func (c *Consumer) Lease(d time.Duration) {
 	s := c.runner
@@ -214,8 +216,8 @@ func (c *Consumer) Leave(crashed bool) {
 	c.runner.removeConsumer(c, crashed)
 }
 
-// Flush waits until all acknowledgements so far are durable. A lease ends with its last message, so another consumer can join an exclusive
-// subscription after that.
+// Flush waits until all acknowledgements so far are durable. It also removes a leased consumer that holds no more messages, so that
+// another can join a subscription that allows only one.
 func (c *Consumer) Flush(ctx context.Context) error {
 	s := c.runner
 	s.mu.Lock()

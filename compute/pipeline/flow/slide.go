@@ -5,11 +5,13 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// slidingWindow emits, for each row, the aggregates of the window that ends with that row. In a time window, a group's rows are
-// sorted by time and kept until the watermark has passed their windows, because an out-of-order row moves the frame (the rows
-// being aggregated) back. Below, scope is the encoded group key.
+// slidingWindow emits, for each row, the aggregates of the window that ends with that row, such as a customer's total of the last hour.
+// The rows of each GROUP BY group form a linked list that begins at oldest. The aggregates cover the frame, the part from first to last,
+// and are updated as rows enter and leave it. The row id 0 means none.
 //
-//	expirySpace: a timer (when the oldest row leaves, scope) for each group
+// In a time window, the list is sorted by time. An out-of-order row moves the frame back, so rows are kept until the watermark has
+// passed their windows. Each group has a timer in expiry for when its oldest row leaves, keyed by scope, the encoded group key.
+// In the methods, o.q is the query and o.r is the running job.
 type slidingWindow struct {
 	frames
 	expiry state.Timers
@@ -41,8 +43,7 @@ func (o *slidingWindow) processRow(_ int, row []value.Value, m eventMeta) {
 	}
 }
 
-// insert adds the current row to its group, and moves the frame to the window that ends with that row. A group's rows form a
-// linked list that begins at o.oldest, and the frame runs from o.first to o.last. The row id 0 means none.
+// insert adds the current row to its group, and moves the frame to the window that ends with that row.
 func (o *slidingWindow) insert(m eventMeta) {
 	o.loadGroup()
 	defer o.storeGroup()
