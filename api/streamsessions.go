@@ -23,7 +23,7 @@ type SessionDirectory struct {
 	listed  int // the maximum number of sessions in a listing
 }
 
-// listedSessions returns the cap on listed sessions: the subscription limit plus the two extra tenths that admitSubscription allows.
+// listedSessions caps a listing at a stream's subscription limit plus the two 10% reserves that admitSubscription allows beyond it.
 func listedSessions(subscriptions int) int { return subscriptions + 2*((subscriptions+9)/10) }
 
 // Register adds the sessions of the gateway.
@@ -35,7 +35,7 @@ func (d *SessionDirectory) CountUnlisted(c *Call, streamName string) (int, error
 	if err != nil {
 		return 0, err
 	}
-	shut(v)
+	shut(v) // the snapshot was opened only to check access to the stream
 	sessions := d.gateway.Load()
 	if sessions == nil {
 		return 0, nil

@@ -7,11 +7,14 @@ import (
 	"net/url"
 )
 
-// Cost is the current cost of enforcing one declared constraint (a "promise", such as a unique key) when the client's location writes a document.
+// Cost says whether one constraint makes a write at the client's location wait for another location. For example, a unique key may
+// need a round trip to the location that decides on the value. A bounded counter, such as a stock that must not fall below zero,
+// needs none while the change fits into this location's escrow share.
 type Cost struct {
-	Promise string `json:"promise"` // as in strong or unique(email), or the path of a bounded counter
+	// Promise names the constraint, as in "unique(email)", "strong" (one location at a time writes the document) or a bounded counter's path.
+	Promise string `json:"promise"`
 	// Cost describes the cost in words: "local", "home fra: 88 ms away" or "local while rights last: 340 left here".
-	// The home is the location that must approve the write. Rights are this location's escrow share of a bounded counter; see Down and Up.
+	// "home" is the location that must approve the write, and "rights" are the escrow share.
 	Cost         string  `json:"cost"`
 	Collection   string  `json:"collection,omitempty"` // set in the costs of a query
 	Location     string  `json:"location,omitempty"`   // the location that has to be asked

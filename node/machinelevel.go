@@ -12,9 +12,11 @@ import (
 	"github.com/selvedge-db/selvedge/store/kv"
 )
 
-// A feature level is a cluster version: it identifies the features that a binary supports. Any machine may become the leader,
-// so a location reports the lowest level of its machines. The level is stored and never falls, because other locations may have
-// begun to use its features.
+// During a rolling upgrade, a feature may be used only once all locations support it. So each reports a feature level, a number like
+// etcd's cluster version. A location can be a raft group of several machines, any of which may become the leader, so it reports the lowest
+// level among them. The level is stored and never falls, because other locations may have begun to use its features.
+//
+// The methods here run on the leader; ownership is the state that a machine has while it leads.
 
 // firstMachineLevel is the level of the first version that supported several machines per location. That version did not store its level.
 const firstMachineLevel = feature.Cells

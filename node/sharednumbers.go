@@ -6,9 +6,11 @@ import (
 	"github.com/selvedge-db/selvedge/fabric"
 )
 
-// separateSharedNumbers gives each local fabric its own number, which is the prefix of its keys in the store.
-// Earlier versions could give one number to two fabrics that arrived concurrently. The
-// stored data belongs to one of them, and the location rejoins the others as a new member and copies them again.
+// separateSharedNumbers repairs a store in which several fabrics have the same number, the prefix of their keys. Earlier versions
+// could assign one number twice when two fabrics were added to this location concurrently. regs has the stored record of each fabric.
+//
+// The fabric whose ID is stored under the prefix keeps it. Each of the others gets a new, empty prefix and is marked as joining, so
+// that this location later enters its replica set as a new replica, and copies its data from the other locations.
 func separateSharedNumbers(n *Node, regs []registration) error {
 	sharing := map[uint32]int{}
 	for _, reg := range regs {
@@ -30,7 +32,7 @@ func separateSharedNumbers(n *Node, regs []registration) error {
 		if reg.Number, err = n.registry.nextNumber(); err != nil {
 			return err
 		}
-		// Record an unfinished join, with a new request id (nonce). The join evicts this location's old replica id.
+		// Self is this location's replica id, and Replaces asks the join to remove that old replica. Nonce identifies the join request.
 		if reg.Self != 0 {
 			reg.Self, reg.Replaces = 0, reg.Self
 		}

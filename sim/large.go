@@ -6,10 +6,8 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// Simulations with many locations are slow: every location applies every commit, and every subscriber polls a partition for
-// each location. Such a run therefore starts its workers (stream consumers and pipelines) at only a few locations. It also
-// forces a transfer of a bounded counter's escrow, because the shop workload of counters.go trades too rarely there to cause
-// one.
+// Simulations with many locations are slow: every location applies every commit, and every subscriber polls one stream partition
+// per location. Such a run therefore starts its workers (stream consumers and streaming queries) at only a few locations.
 
 const (
 	maxSmallRunLocations = 32 // a run with more locations is Large
@@ -33,14 +31,16 @@ func (k *subscriber) nextPause() int64 {
 	return pause
 }
 
-// demandEscrow restocks at one location and buys at another, which most likely has to request escrow for the purchase.
-func demandEscrow(rng *random, list []*site) {
+// demandEscrow provokes a transfer of escrow. The stock of the simulated shop (counters.go) is a bounded counter: a location may sell
+// only its own share (escrow), and must ask another for more. A Large run trades too rarely for that to happen by itself. So this
+// restocks at one location and buys at another, which most likely has to ask.
+func demandEscrow(rng *random, sites []*site) {
 	const key, restock = "s0", 10
-	if len(list) == 0 {
+	if len(sites) == 0 {
 		return
 	}
-	supplier := pick(rng, list)
-	buyers := slices.DeleteFunc(list, func(s *site) bool {
+	supplier := pick(rng, sites)
+	buyers := slices.DeleteFunc(sites, func(s *site) bool {
 		v := s.core.NewView(s.wall())
 		defer func() { _ = v.Close() }()
 		r, _, err := v.CounterRights(shopName, key, value.Path{stockField})

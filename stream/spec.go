@@ -13,16 +13,17 @@ import (
 // ScopeGlobal is the Spec.Scope of a subscription that all locations share.
 const ScopeGlobal = "global"
 
-// Spec declares a subscription. It is stored as JSON.
+// Spec declares a subscription: a named, durable position in a stream, from which consumers receive and acknowledge messages.
+// The types are those of Apache Pulsar. A Spec is stored as JSON.
 type Spec struct {
 	Type       string `json:"type"`                 // exclusive (default), failover, shared or key-shared
 	AckTimeout int64  `json:"ackTimeout,omitempty"` // milliseconds; 0 for none
 	RetryDelay int64  `json:"retryDelay,omitempty"` // milliseconds before the second delivery; doubles up to a minute
 	Attempts   int    `json:"attempts,omitempty"`   // deliveries before a message is dead; 0 for any number
 	DeadLetter string `json:"deadLetter,omitempty"` // the stream for dead messages
-	Filter     string `json:"filter,omitempty"`     // selects the messages that consumers want, in a gateway's syntax; the others are acknowledged undelivered
+	Filter     string `json:"filter,omitempty"`     // such as an MQTT topic filter; other messages are acknowledged undelivered
 	Scope      string `json:"scope,omitempty"`      // ScopeGlobal, or empty for a subscription of this location alone
-	Pipeline   string `json:"pipeline,omitempty"`   // the pipeline that handles the messages; empty for consumers
+	Pipeline   string `json:"pipeline,omitempty"`   // the streaming SQL program that handles the messages; empty for consumers
 	Creator    string `json:"creator,omitempty"`    // a hash of the creator's identity; set by the database, and empty in what earlier versions stored
 	Private    bool   `json:"private,omitempty"`    // only the creator and administrators of the stream may consume
 }

@@ -10,7 +10,11 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// Source supplies the memberships of one caller: the attributes that its roles look up in collections. It must be safe for concurrent use.
+// A role can say "users may read the rows of their teams". The caller's teams are then a membership: a list that is looked up in a
+// collection, using attributes of the caller such as the user name. The list can change while the caller is connected, so this file
+// recomputes the permissions (Rights) that depend on it.
+
+// Source looks up the memberships of one caller. It must be safe for concurrent use.
 type Source interface {
 	// Current returns memberships that are at least as new as everything that was read from the fabric before the call.
 	Current() (*Resolved, error)
@@ -61,8 +65,8 @@ func newResolveInputs(roles []Role, attributes value.Value) *resolveInputs {
 	return inputs
 }
 
-// topicAttributes encodes the attributes used by roles that have both memberships and MQTT topic patterns. The fingerprint can
-// lack them, because a pattern with a membership grants nothing until it is resolved.
+// topicAttributes encodes the attributes used by roles that have both memberships and MQTT topic patterns. RolesFingerprint adds them
+// because the hash of unresolved rights can lack them: a pattern with a membership grants nothing before the lookup.
 func topicAttributes(roles []Role, attributes value.Value) string {
 	var used []value.Member
 	for _, m := range attributes.Members() {
@@ -144,7 +148,7 @@ func (r *Rights) RolesFingerprint() string {
 	if r.Memberships() == nil {
 		return r.Fingerprint()
 	}
-	// limitedFingerprint covers the roles and attributes, and changes once the caller's Limit withdraws more rights.
+	// limitedFingerprint covers the roles and attributes. It changes if the cap on what the roles may grant (Limit) is tightened.
 	return r.limitedFingerprint() + r.resolveInputs.key
 }
 

@@ -9,6 +9,10 @@ import (
 	"github.com/selvedge-db/selvedge/api/definition"
 )
 
+// An apply makes a fabric match a declarative definition: it plans one step for each difference, and runs the steps phase by phase.
+// This file plans the graphs. A graph lists edge definitions, such as "the edges in the collection likes lead from users to posts".
+// Graphs that share an edge collection must define it alike, which constrains the order of the steps.
+
 // graphOf returns a graph in the sorted normal form in which definitions are compared. Orphans are the vertex collections that
 // are in no edge definition.
 func graphOf(g api.Graph) (out definition.Graph) {
@@ -47,7 +51,7 @@ func (p *plan) planGraphs() {
 	for _, s := range planRemovals(p, kindGraph, "graphs", p.have.Graphs, p.want.Graphs) {
 		s.setRun(phaseRemoveDerived, "dropGraph", func(ctx context.Context, t *target) error { return t.service.DropGraph(ctx, t.call, s.Name, false) })
 		if conflictingGraph(p.have.Graphs[s.Name], p.want.Graphs) != "" {
-			s.phase = phaseRemoveConflicts
+			s.phase = phaseRemoveConflicts // drop it before the declared graphs are written
 		}
 	}
 	final := objectsAfter(p, kindGraph, p.have.Graphs, p.want.Graphs)
@@ -61,7 +65,8 @@ func (p *plan) planGraphs() {
 		if other := conflictingGraph(want, final); other != "" {
 			p.problems.addf(s.path, "the graph %q has another definition of one of its edge collections", other)
 		}
-		if s.Action == definition.Update { // before new graphs, which must agree with it
+		// New graphs must agree with updated ones, so updates borrow phaseStreams, the phase before phaseStructure.
+		if s.Action == definition.Update {
 			s.setRun(phaseStreams, "", func(ctx context.Context, t *target) error { return alterGraph(ctx, t, s.Name, want) })
 			continue
 		}

@@ -9,12 +9,15 @@ import (
 	"github.com/selvedge-db/selvedge/errcode"
 )
 
-// Authorize applies two extra checks to tickets (short-lived scoped tokens) and provider tokens, beyond their roles. An end
-// user needs the admin right for diagnostics, and administering a fabric needs a location that can check revocations.
+// Authorize adds two checks to those of the caller's roles. They concern tokens that are limited to one fabric: tickets, which are
+// short-lived and signed by the database, and the tokens of an external identity provider.
+//   - An end user (a user of an application, without a database account) needs the admin right to see diagnostics.
+//   - A token may administer its fabric only at a location that can tell whether it was revoked.
 func (r *Registry) Authorize(id *access.Identity, op *operation.Spec) error {
 	switch {
 	case op.Diagnostic && id.User == access.EndUser: // anybody may be able to sign up as an end user
 		return r.requireAdmin(id)
+	// An operation with op.Data needs the fabric's contents, so it cannot run without a local copy anyway.
 	case op.Right == operation.Admin && op.Scope == operation.OfFabric && !op.Data:
 		return r.requireRevocationCheck(id)
 	}

@@ -27,9 +27,12 @@ const (
 	pipelineTrialTimeout = 20 * time.Second
 )
 
-// Try is a dry run: it feeds messages to a program, then advances time until its windows close. Without messages it only checks
-// the program. Joins consult documents, a JSON object keyed by table and then by key, before the fabric. The caller must
-// administer the fabric.
+// Try is a dry run of a pipeline, the streaming SQL program in text. It feeds it the messages, then advances time until its windows
+// close. Without messages it only checks the program. documents has test rows as {table: [row, ...]}, which joins use in place of
+// stored rows with the same key. The caller must administer the fabric.
+//
+// Rows that only certain locations may hold, such as those of EU customers, are stored in a separate fabric, called a region. If
+// c.Fabric is one, joins can also read the unrestricted collections of the main fabric, its parent.
 func (p Verbs) Try(ctx context.Context, c *api.Call, text string, messages []api.StreamMessage, documents value.Value) (Trial, error) {
 	if err := c.RequireAdmin(); err != nil {
 		return Trial{}, err
@@ -60,19 +63,20 @@ func (p Verbs) Try(ctx context.Context, c *api.Call, text string, messages []api
 	}
 	ctx, cancel := context.WithTimeout(ctx, pipelineTrialTimeout)
 	defer cancel()
-	parent, err := scope.DefiningFabric(c.Fabric) // the parent of a region; otherwise the fabric itself
+	parent, err := scope.DefiningFabric(c.Fabric) // c.Fabric itself unless it is a region
 	if err != nil {
 		return Trial{}, err
 	}
-	v, global := c.Fabric.View(), parent.View()
-	defer func() { _ = global.Close() }()
-	defer func() { _ = v.Close() }()
+	snapshot, parentSnapshot := c.Fabric.View(), parent.View()
+	defer func() { _ = parentSnapshot.Close() }()
+	defer func() { _ = snapshot.Close() }()
 	inputs := make([]pipelinerunner.TrialMessage, len(messages))
 	for i := range messages {
 		name, _ := messages[i].Properties.Get("stream")
 		inputs[i] = pipelinerunner.TrialMessage{Stream: name.Str(), Key: messages[i].Key, EventTime: messages[i].EventTime, Payload: messages[i].Payload}
 	}
-	if err := out.Run(ctx, plan, pipelinerunner.TrialInput{Messages: inputs, Documents: documents, View: v, Parent: global, Now: p.service.Now(), Random: p.service.Compute.Rand.Uint64, Env: env}); err != nil {
+	if err := out.Run(ctx, plan, pipelinerunner.TrialInput{Messages: inputs, Documents: documents, View: snapshot, Parent: parentSnapshot,
+		Now: p.service.Now(), Random: p.service.Compute.Rand.Uint64, Env: env}); err != nil {
 		return Trial{}, err
 	}
 	c.Observe(c.Fabric.Seen()) // the caller's session token now covers what the dry run has read

@@ -13,7 +13,7 @@ import (
 // Collection describes a declared collection or stream.
 type Collection = membership.Collection
 
-// Declared lists what a fabric will hold once an application's definition is applied.
+// Declared lists what a fabric will hold once an application's declarative configuration is deployed.
 type Declared struct {
 	Collections map[string]Collection // includes streams
 	Workers     []string              // saved queries, functions and pipelines
@@ -27,8 +27,9 @@ type CheckResult struct {
 	Warnings []string
 }
 
-// Check validates a role against declarations, without a fabric. It is stricter than Review: it also rejects implicit grants,
-// and a membership (a looked-up attribute, such as the caller's teams) whose collection is missing.
+// Check validates a role before deployment, against declarations instead of a live fabric. It rejects two things that Review only warns of:
+//   - an entry that grants read access to a collection as a side effect, without the role naming that right;
+//   - a membership (a lookup, such as the caller's teams) in a collection that is not declared.
 func Check(rules value.Value, d Declared) CheckResult {
 	role, err := policy.ParseRole(rules)
 	if err != nil {

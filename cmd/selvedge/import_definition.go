@@ -17,12 +17,14 @@ const importDefinitionHelp = `
 If FILE.definition.json lies beside the file, as selvedge export --with-definition writes it, the import takes the column types from it and
 restores the collection with its indexes, CRDT types, schema and promises. It writes nothing if a collection with documents differs from it.`
 
-// definitionFlags are the import flags for the definitionFile that an export wrote next to its rows.
+// definitionFlags are the import flags for FILE.definition.json, in which an export describes the collection that its rows came from.
 type definitionFlags struct {
 	name               string
 	disabled, rowsOnly bool
-	withSeals          bool            // the caller restores the frozen state of increase-only fields after the import; see sealedField
-	file               *definitionFile // nil if there is none
+	// An increase-only field can be frozen (sealed), like the highest bid of a closed auction. An export loses that, so the import warns.
+	// withSeals suppresses the warning: a restore from a backup sets it, and freezes the fields again itself.
+	withSeals bool
+	file      *definitionFile // nil if there is none
 }
 
 func (d *definitionFlags) bind(c *cobra.Command) {

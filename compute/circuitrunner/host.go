@@ -11,11 +11,13 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
+// A circuit is an incrementally maintained query: each Runner.Step feeds it changed documents, and commits the changes of its result.
+// A step can be long, so the circuit calls back into its host, which enforces limits and shares the CPU with other tenants.
+
 // yieldsPerSlot is the number of Yield calls after which a circuit releases its CPU slot to other tenants.
 const yieldsPerSlot = 8192
 
-// host schedules a Runner's circuit (an incrementally maintained query) and evaluates its subqueries. While the circuit
-// computes, the host holds one of the tenant's CPU slots.
+// host schedules a Runner's circuit and evaluates its subqueries. While the circuit computes, it holds one of the tenant's CPU slots.
 type host struct {
 	runner  *Runner
 	store   rows.Store      // for subqueries; nil before the first
@@ -50,7 +52,7 @@ func (h *host) Yield() error {
 	case r.isPartLimitReached(2):
 		return h.commitPart(Progress{DocumentsScanned: r.progress.DocumentsScanned})
 	case h.yields == yieldsPerSlot:
-		r.table.Release()
+		r.table.Release() // closes the read snapshot of the circuit's state before the wait
 		h.releaseCPU()
 		h.acquireCPU(h.ctx)
 	}
@@ -84,7 +86,8 @@ func (h *host) evaluate(text string, bind value.Value) (value.Value, error) {
 	return list[0], nil
 }
 
-// emptyStore wraps a store that hides all collections. Its queries need not wait until their snapshot is durable.
+// emptyStore wraps a store that hides all collections. A query normally waits until the commits in its snapshot are on disk.
+// One that can read no documents need not.
 type emptyStore struct{ rows.Store }
 
 func (s emptyStore) Snapshot(ctx context.Context) (rows.Snapshot, error) {

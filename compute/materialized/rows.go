@@ -13,7 +13,11 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// Rows that take their keys from the result need these cells (entries of the state table) to number duplicates as ResultKeys does:
+// A materialized query stores each result row as a document, which needs a unique key. The key comes from the row's source document or
+// group, or else from the row itself (fromResult): its explicit _key field, or a hash of its content. In that last case rows can share
+// a key, and are stored as "a", "a:2" and so on, as in a full refresh (ResultKeys).
+//
+// To number them incrementally, Rows adds these entries (cells) to the state table, the key-value store of the incremental query (circuit):
 //
 //	duplicatesPrefix | key              -> how many rows have it; negative for a hash of their content
 //	duplicatesPrefix | key | 0 | row ID -> the row, if the key is its explicit _key
@@ -32,7 +36,7 @@ const (
 // ErrKeyCollision says that only a full refresh can assign the keys of the rows.
 var ErrKeyCollision = errors.New("the _key values of its rows collide")
 
-// Rows turns the output of an incremental query (a circuit), which is added and retracted rows, into document writes.
+// Rows turns the output of a circuit into document writes. A positive Weight adds a row, and a negative one retracts it.
 type Rows struct {
 	Plan  *Plan
 	Cells aggregate.Cells               // the circuit's state table

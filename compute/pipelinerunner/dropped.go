@@ -13,16 +13,19 @@ import (
 	"github.com/selvedge-db/selvedge/internal/env"
 )
 
-// A dropped pipeline can come back: if a location changes its definition before it has received the drop, that write recreates
-// the definition. Without its local state and the subscription of its outbox (the stream of pending sink calls), the pipeline would
-// then start again from its first positions and repeat its output. So both are kept until the drop is stable: all locations have
-// it, and no concurrent change can arrive any more.
+// A pipeline (a streaming SQL program) records its progress in a local checkpoint, and in a subscription to its outbox, the stream
+// that queues its calls to external sinks. This file deletes both after the pipeline is dropped.
+//
+// It cannot do so at once. If location A drops the pipeline while B edits it, B's write recreates the definition. Without its recorded
+// progress, the pipeline would start over and repeat its output. So the deletion waits until the drop is stable: all locations have
+// it, and no concurrent edit can arrive any more.
 
 // stabilityCheckInterval is how often a location checks whether a drop is stable.
 const stabilityCheckInterval = time.Second
 
-// droppedTask runs removeDropped at the start, after each state transfer (which replaces the fabric.Core), and whenever a pipeline
-// with an id appears or disappears. A pipeline without an id stores nothing outside the subscription of its input.
+// droppedTask returns the background task for removeDropped. It runs at the start, and again whenever its Version changes: when a
+// snapshot from another location replaces the fabric's data (and so its Core), or a pipeline with an id appears or disappears.
+// A pipeline without an id stores nothing outside the subscription of its input.
 func (r *Runner) droppedTask(listed []Definition) compute.Task {
 	version := struct {
 		core *fabric.Core
@@ -62,8 +65,8 @@ func (r *Runner) removeDropped(ctx context.Context, listed []Definition) error {
 		return err
 	}
 	var err error
-	// Retract the early window results of dropped pipelines now, without waiting for a stable drop. Runner.cleanUp usually does that,
-	// but it misses a drop that arrived while no runner was active.
+	// A dropped pipeline may have emitted provisional results for windows that will never close. Retract those now, but keep the state.
+	// Runner.cleanUp usually does that, but it misses a drop that arrived while no runner was active.
 	for _, key := range keys {
 		err = errors.Join(err, cleanLocalState(ctx, f, key, false))
 	}

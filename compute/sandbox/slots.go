@@ -7,7 +7,7 @@ import (
 )
 
 const (
-	// maxCalls bounds the concurrent calls of a process, and thereby its memory.
+	// maxCalls bounds the concurrent calls of user functions in a process, and thereby its memory.
 	maxCalls = 32
 	// MaxCallsPerTenant bounds the concurrent calls of one tenant, so that other tenants soon get a slot.
 	MaxCallsPerTenant = maxCalls * 3 / 4

@@ -7,13 +7,18 @@ import (
 	"github.com/selvedge-db/selvedge/store/kv"
 )
 
-// BatchSpace returns the key prefix of the records that ReadBatch decodes. A batch is what one transaction published to a
-// stream. It is stored as one record, until compaction or an erasure divides it into several.
+// When a person's data must be erased, single messages have to go from the middle of a stream. They are stored in batches: what one
+// transaction published to the stream is one key-value record, until compaction or an erasure divides it into several. A message's id
+// includes its index in the batch, so the remaining messages must keep their indexes.
+
+// BatchSpace returns the key prefix of the records that ReadBatch decodes.
 func (l Log) BatchSpace() []byte { return l.key(byNumber) }
 
-// Erase deletes the messages of a record for which selects returns true, and returns their number. The others keep their
-// indexes. A tombstone stands for the original batch in digests (the checksums that locations compare), so they agree even
-// while only some locations have erased the messages.
+// Erase deletes the messages of record b for which selects returns true, and returns their number. Each run of remaining messages
+// becomes a record of its own.
+//
+// Locations compare checksums of their streams, which must agree even while only some have erased the messages. So the first
+// division of a batch leaves a tombstone with the original hash, which the checksums use instead.
 func (c *Compaction) Erase(b *Batch, selects func(*codec.Message) bool) (int, error) {
 	var list []codec.Message
 	var erased []int

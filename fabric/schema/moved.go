@@ -5,9 +5,9 @@ import (
 	"slices"
 )
 
-// ExtraMovedTo is the option that renames (moves) a collection. Its identity stays: log entries, store keys and digests keep the
-// name that it was created with. So a move copies nothing, and a location that does not know the option keeps replicating the
-// collection under the old name.
+// ExtraMovedTo is the key in Collection.Extra that holds the new name of a renamed (moved) collection. If "a" is renamed to "b", users
+// see "b", but the replication log, store keys and checksums keep "a". So a rename copies nothing, and a location with an older version,
+// which ignores this key, keeps replicating the collection as "a".
 const ExtraMovedTo = "movedTo"
 
 func (c *Collection) readMove() {
@@ -16,13 +16,14 @@ func (c *Collection) readMove() {
 	}
 }
 
-// StoredName is the name of the collection in entries, store keys and digests. Users know it by Name.
+// StoredName is the name of the collection in the replication log, store keys and checksums. Users know it by Name.
 func (c *Collection) StoredName() string { return cmp.Or(c.MovedFrom, c.Name) }
 
 // Key is the key of the collection's schema document.
 func (c *Collection) Key() string { return Key(c.StoredName(), c.Generation) }
 
-// NameOf returns the name by which users know a collection, given the name and the generation under which log entries refer to it.
+// NameOf returns the name by which users know a collection. The replication log refers to it by its stored name and its generation,
+// a number that tells apart the collections that were created under one name.
 func (s *Schema) NameOf(stored string, generation uint32) string {
 	if c, ok := s.Identified(Identity{Name: stored, Generation: generation}); ok {
 		return c.Name
@@ -30,9 +31,9 @@ func (s *Schema) NameOf(stored string, generation uint32) string {
 	return stored
 }
 
-// NextGeneration returns the generation of a new collection, which distinguishes it from earlier ones of that name. It is 0 for
-// one that takes the name of a moved collection: a location that does not know ExtraMovedTo resolves a name to its highest
-// generation, and its users must still find the moved collection.
+// NextGeneration returns the generation of a new collection; local means that its contents are not replicated. It is normally the
+// highest so far plus one, but 0 if a replicated collection reuses the old name of a renamed, replicated one. A location that ignores
+// ExtraMovedTo resolves a name to its highest generation, and its users must still find the renamed collection.
 func (s *Schema) NextGeneration(name string, local bool) uint32 {
 	n, _ := s.lookupName(name)
 	if !local && slices.ContainsFunc(n.moved, func(c *Collection) bool { return !c.Local }) {

@@ -1,5 +1,8 @@
 package state
 
+// A table is an ordered key-value map in which a stream processor keeps its state, such as open windows. Its one writer reads the
+// committed contents through a Reader, buffers its writes, and commits them as Changes.
+
 // Reader reads the committed cells (key-value pairs) of one table. A visit function may call the Reader again.
 type Reader interface {
 	// Get returns a value that is valid until the next call.
@@ -8,7 +11,7 @@ type Reader interface {
 	Scan(from, to []byte, reverse bool, visit func(key, value []byte) bool) error
 }
 
-// Changes are the writes of one step (one transaction of the writer) to a table.
+// Changes are the writes of one transaction to a table.
 type Changes struct {
 	Ranges []Range // deleted before Cells are applied; sorted and disjoint
 	Cells  []Cell  // sorted by key

@@ -11,7 +11,10 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// applicationMethod is a method of apply.Application, which manages the declarative definition of a fabric. Its result is the reply.
+// An application's definition is one JSON value that declares what a fabric holds: collections, roles, functions and so on. As with
+// Terraform, a client can read the definition of the live fabric (pull), compare its own with it (diff), and make the fabric match (apply).
+
+// applicationMethod adapts a method of apply.Application to an HTTP handler. Its result is the reply.
 type applicationMethod[T any] func(*apply.Application, context.Context) (T, error)
 
 func (method applicationMethod[T]) serve(q *request) error {
@@ -42,7 +45,7 @@ func (method definitionMethod[T]) serve(q *request) error {
 	if err != nil {
 		return err
 	}
-	f := object(body)
+	f := object(body) // reads typed fields, and records a failure in f.err
 	r := apply.Request{Definition: f.sub("definition"), Secrets: map[string]string{}, AllowDestructive: f.flag("allowDestructive", false), Token: f.text("token")}
 	for _, m := range body.Members() {
 		if !slices.Contains([]string{"definition", "secrets", "allowDestructive", "token"}, m.Name) {

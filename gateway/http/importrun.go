@@ -41,7 +41,9 @@ type sourceSummary struct {
 	empty    int // blank lines
 }
 
-// importRun is one request to POST /import.
+// importRun is one request to POST /import. It reads rows from the body and writes them in batches, so a failure can leave earlier
+// batches written. The body is either plain JSON, whose documents are taken as written, or a file (report.fromFile), such as CSV or
+// Parquet, which package rowfile converts.
 type importRun struct {
 	q           *request
 	request     api.ImportRequest // the request for the next batch
@@ -120,9 +122,11 @@ func (q *request) newImportRun() (*importRun, error) {
 		flagPlace{"details", &run.report.withDetails}, flagPlace{"dryRun", &run.dryRun})
 }
 
-// writeAll writes the rows in batches. Their boundaries depend only on the body, so a retry has the same batches. A body within
-// the limits of an ordinary request is one batch if it is plain JSON without stopOnError, or has an idempotency key outside a
-// transaction; neither applies to a dry run. An all-or-nothing import (Complete) must fit into one batch.
+// writeAll writes the rows in batches. Their boundaries depend only on the body, so a retry has the same batches.
+// An all-or-nothing import (Complete) must fit into one batch. Except in a dry run, a body within the limits of an ordinary
+// request is also one batch if:
+//   - it is plain JSON and stopOnError is off, or
+//   - the request has an idempotency key and is outside a transaction.
 func (r *importRun) writeAll() error {
 	limits := r.q.server.service.Limits()
 	repeatable := r.q.call.Idempotency != "" && r.q.transaction() == "" && !r.dryRun
@@ -159,7 +163,8 @@ func (r *importRun) writeAll() error {
 		switch {
 		case r.exhausted && len(r.pending) == 0:
 			return nil
-		case r.report.undecidedErr != nil: // later rows with the same key must not overtake a row that a retry may still write
+		// A row has failed, but a retry may still write it. Stop, so that later rows with the same key do not overtake it.
+		case r.report.undecidedErr != nil:
 			return r.report.undecidedErr
 		}
 	}
@@ -257,8 +262,10 @@ func (r *importRun) write(batch []importRow, longDeadline bool) error {
 		var documents []value.Value
 		documents, reply = api.PreviewImport(&r.request)
 		r.report.addPreview(documents)
-	case len(parsed) == 0 && (r.report.fromFile || r.report.rows+len(batch) > 1 && r.isNotJSON()): // overwrite must not empty the collection for a batch without valid rows
-	case r.request.Overwrite && r.report.rows+len(batch) > 0 && r.hasNoDocuments(): // nor for a misspelt primaryKey
+	// With Overwrite, the first write empties the collection. The next two cases skip the write, so that neither unreadable input
+	// nor a misspelt primaryKey does that.
+	case len(parsed) == 0 && (r.report.fromFile || r.report.rows+len(batch) > 1 && r.isNotJSON()):
+	case r.request.Overwrite && r.report.rows+len(batch) > 0 && r.hasNoDocuments():
 		_, reply = api.PreviewImport(&r.request)
 	default:
 		if reply, err = q.server.service.Import(q.ctx, &q.call, r.request); err != nil {

@@ -9,7 +9,11 @@ import (
 	"github.com/selvedge-db/selvedge/api/mqttstore"
 )
 
-// membership makes a client a member of the group of a shared subscription in one stream. Its goroutine waits for the group's messages.
+// Clients that subscribe to "$share/workers/sensors/#" divide the matching messages among themselves. The messages are stored in
+// streams (logs): the topic "sensors/a" goes to a dedicated stream "sensors" if that exists, and otherwise to the default stream.
+// So a shared subscription can cover several streams, and uses a separate consumer group in each.
+
+// membership is a client's place in one consumer group. Its goroutine passes messages to the sender, the goroutine that writes to the client.
 type membership struct {
 	subscription *subscription
 	stream       mqttstore.Stream
@@ -26,14 +30,14 @@ const memberBuffer = 64
 // join does not create a group in the default stream, but joins an existing one to drain its remaining messages. isNew means
 // that the client has just sent SUBSCRIBE.
 func (s *sources) join(ctx context.Context, sub *subscription, stream mqttstore.Stream, isNew bool) error {
-	n, joined := s.session, slices.Contains(sub.Joined, stream.ID)
-	// A new group is shared by all locations if its counterpart in TemplateStream is.
+	sess, joined := s.session, slices.Contains(sub.Joined, stream.ID)
+	// A group serves one location or all of them. A new one serves all if its counterpart in the stream TemplateStream does.
 	r := mqttstore.GroupRequest{Stream: stream, Group: sub.group, Filter: sub.filter, Window: s.window, TemplateStream: sub.Stream,
 		Create: stream.Name != DefaultStream || sub.primaryStream == DefaultStream}
 	if !isNew && !joined {
 		r.Since = sub.Since // a group that is created late begins at the time of the SUBSCRIBE
 	}
-	group, err := s.store.Join(ctx, n.copyCall(), r)
+	group, err := s.store.Join(ctx, sess.copyCall(), r)
 	if group == nil {
 		sub.streams[stream.ID] = false // marks the stream for another attempt
 		return err
@@ -44,12 +48,12 @@ func (s *sources) join(ctx context.Context, sub *subscription, stream mqttstore.
 		sub.Joined, s.changed = append(slices.DeleteFunc(slices.Clone(sub.Joined), gone), stream.ID), true
 	}
 	m := &membership{subscription: sub, stream: stream, group: group, messages: make(chan *mqttstore.GroupMessage, memberBuffer), ended: make(chan struct{})}
-	ctx, m.stop = context.WithCancel(n.ctx)
+	ctx, m.stop = context.WithCancel(sess.ctx)
 	s.members = append(s.members, m)
 	go func() {
 		defer close(m.ended)
 		if err := m.run(ctx, s.wakeup); ctx.Err() == nil && !errors.Is(err, mqttstore.ErrGone) {
-			n.stop(err)
+			sess.stop(err)
 		}
 	}()
 	return nil
@@ -58,21 +62,21 @@ func (s *sources) join(ctx context.Context, sub *subscription, stream mqttstore.
 // retryInterval is the delay before another attempt to create a global group, which is a consumer group that all locations share.
 const retryInterval = 30 * time.Second
 
-// scheduleRetry makes the sender refresh its sources after retryInterval.
+// scheduleRetry wakes the sender after retryInterval, to check the client's streams again and retry the postponed joins.
 func (s *sources) scheduleRetry() {
 	if s.retryScheduled {
 		return
 	}
 	s.retryScheduled = true
-	n := s.session
-	n.goroutines.Go(func() {
-		timer := n.server.clock.Timer(retryInterval)
+	sess := s.session
+	sess.goroutines.Go(func() {
+		timer := sess.server.clock.Timer(retryInterval)
 		defer timer.Stop()
 		select {
 		case <-timer.C():
 			s.retryDue.Store(true)
 			signal(s.wakeup)
-		case <-n.ctx.Done():
+		case <-sess.ctx.Done():
 		}
 	})
 }

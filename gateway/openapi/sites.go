@@ -2,7 +2,8 @@ package openapi
 
 const subjectLimitsReply = `200 {...Ok, result: {requestsPerSecond: integer, queryMillisPerSecond: integer, streams: integer}}`
 
-// siteOperations are the operations on static files and on the limits of end users.
+// siteOperations describes two groups of endpoints for web applications. /site manages the static website that a fabric serves.
+// /subject-limits manages the quotas of each of the application's end users, who is identified by the subject of a token.
 var siteOperations = []Operation{
 	{Method: "GET", Path: "/site", ID: "getSite", Summary: "Lists the static files of the fabric by their paths.", Replies: `200 {...Ok, result: <{sha256: string, size: integer}>}`},
 	{Method: "PUT", Path: "/site", ID: "putSite", Summary: "Replaces all static files at once. files has their contents in base64 by their paths. Every location of the fabric serves them without credentials, below the path in the result.", Body: `{files: <string>}`, Replies: `200 {...Ok, result: {path: string, files: integer}}`},

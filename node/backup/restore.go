@@ -10,13 +10,17 @@ import (
 	"github.com/selvedge-db/selvedge/store/kv"
 )
 
+// A backup holds snapshots of a location's store, and a log of its writes in numbered segments. A restore loads a snapshot and replays
+// the log up to the chosen time. An unbroken sequence of segments is a generation, and a restart begins a new one. After a clean restart,
+// a link object says "generation B continues where A ended", so a replay can cross from A to B.
+
 const endOfTime = math.MaxInt64
 
 // Point selects the point in time to restore.
 type Point struct {
 	// Time selects the state with all writes before it. Nil selects the newest state that can be restored.
 	Time *time.Time
-	// Generation names an unbroken sequence of log segments. It is needed only where the time ranges of two generations overlap.
+	// Generation is needed only where the time ranges of two generations overlap.
 	Generation string
 }
 
@@ -24,7 +28,8 @@ type Point struct {
 type Plan struct {
 	Time  time.Time
 	Store StoreInfo
-	// LaterLog is the end time of another log that appears newer than the state selected by the zero Point. It is zero if there is none.
+	// LaterLog warns that a restore of the newest state (the zero Point) may miss writes: it is the end time of another generation's log
+	// that appears newer. It is zero if there is none.
 	LaterLog time.Time
 
 	repository *Repository
@@ -33,7 +38,7 @@ type Plan struct {
 	beforeMs   int64
 }
 
-// Plan finds the objects of a state.
+// Plan finds the snapshot and the log segments that restore the given point.
 func (r *Repository) Plan(ctx context.Context, at Point) (*Plan, error) {
 	c, err := r.catalog(ctx)
 	if err != nil {
@@ -72,9 +77,9 @@ func (c *catalog) ambiguityError() error {
 	return fmt.Errorf("the backup has several histories, because a clock was set back or two processes wrote to it: %s; choose one with --generation", c.coverage())
 }
 
-// currentGeneration returns the generation of the last snapshot, or the last one that continues it through links. A link is a
-// backup object which says that one generation begins where another has ended. laterLog is the end of any other log that seems
-// newer. Upload times distinguish a concurrent writer, which is an error, from an earlier writer whose clock was ahead.
+// currentGeneration returns the generation of the last snapshot, or the last one that continues it through links. laterLog is the end
+// of any other log that seems newer. Upload times distinguish a concurrent writer, which is an error, from an earlier writer whose
+// clock was ahead.
 func (c *catalog) currentGeneration() (name string, laterLog time.Time, err error) {
 	last := c.lastSuccessor(c.snapshots[len(c.snapshots)-1])
 	name = last.next.generationName() // next is the first log segment after the snapshot or link

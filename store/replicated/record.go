@@ -7,17 +7,23 @@ import (
 	"github.com/selvedge-db/selvedge/store/kv"
 )
 
+// The machines of a location keep their stores equal by sending each write batch through a raft log. A new leader first commits a claim.
+// That begins its epoch, in which it is the only machine that appends batches. Its later commits renew a lease, during which it may
+// read without asking the others.
+
 // formatVersion is the first byte of records, positions and log entries.
 const formatVersion = 1
 
 type recordKind byte
 
 const (
-	claimRecord   recordKind = iota + 1 // makes the leader the only writer (owner) for an epoch, whose number is the record's index
+	claimRecord   recordKind = iota + 1 // begins an epoch, whose number is this record's index in the log
 	releaseRecord                       // ends the epoch and its lease
-	leaseRecord                         // changes nothing; its commit renews the owner's lease. With data it is a fence, which revokes a follower's permission to write (Grant)
-	partRecord                          // a part of a batch that later records complete
-	batchRecord                         // a batch, or its last part
+	// leaseRecord without data only renews the lease. With data it revokes a Grant, the permission of a follower to send batches
+	// through the leader.
+	leaseRecord
+	partRecord  // a part of a batch that later records complete
+	batchRecord // a batch, or its last part
 )
 
 // record is a command in the raft log: version, kind, epoch (8 bytes), batchSeq (8 bytes), part (4 bytes), data.

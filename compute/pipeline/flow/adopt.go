@@ -7,10 +7,14 @@ import (
 	"github.com/selvedge-db/selvedge/fabric/state"
 )
 
-// OpenFrom is like Open, for state that a previous version of the pipeline's program has stored. Each query runs as a chain of
-// operators, whose id identifies its entries in the state table. Queries that are equivalent in both versions keep their ids,
-// and so their state. The event-time clocks, the counters and the triggers common to both are kept too. Other queries start
-// empty, and later calls of Run.Do delete the state of removed queries (dropped.go).
+// A pipeline is a program of streaming SQL queries. When a user edits one query and deploys again, the unchanged queries should keep
+// their state, such as open windows. This file carries that state from one compiled program (Plan) to a running instance (Run) of the next.
+
+// OpenFrom is like Open, for a checkpoint of the previous program: table has the operators' state, and stored is its Run.Header.
+//
+// Each query runs as a chain of operators, and the chain's id identifies its entries in table. Queries that are equivalent in both
+// versions keep their ids, and so their state. Other queries start empty, and later calls of Run.Do delete the state of removed ones
+// (dropped.go). The counters are kept too, as are the event-time clocks and the timers (triggers) that both versions have.
 func (p *Plan) OpenFrom(previous *Plan, table *state.Table, stored []byte) (*Run, error) {
 	old, err := previous.Open(table, stored)
 	if err != nil {
