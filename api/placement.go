@@ -11,7 +11,7 @@ import (
 	"github.com/selvedge-db/selvedge/region"
 )
 
-// place adds a placement (the rule that assigns each row to a region), unless it is nil, to the spec of a new collection or stream.
+// place makes a new collection or stream partitioned, unless p is nil. p assigns each row to a region: a partition stored at chosen locations.
 func place(ctx context.Context, spec *fabric.CollectionSpec, p *region.Placement, s *Service, c *Call) error {
 	if p == nil {
 		return nil
@@ -21,12 +21,12 @@ func place(ctx context.Context, spec *fabric.CollectionSpec, p *region.Placement
 	}
 	spec.Extra[schema.ExtraPlacement] = p.String()
 	if _, err := fabric.CreateCollection(*spec, nil)(c.Fabric.Schema()); err != nil {
-		return AsError(err) // before any shard is created
+		return AsError(err) // a dry run, so that an invalid spec leaves no shards behind
 	}
 	if err := c.Fabric.Require(ctx, feature.Regions); err != nil {
 		return AsError(err)
 	}
-	if err := (Regions{s, c}).EnsureShards(ctx, p.Shards); err != nil {
+	if err := (Regions{s, c}).EnsureShards(ctx, p.Shards); err != nil { // hash partitioning needs one region per shard
 		return err
 	}
 	regions, err := Regions{s, c}.List()

@@ -9,6 +9,9 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
+// This file evaluates CHECK constraints on writes, and provides the tests for existing documents when a constraint of any kind is added.
+// The code calls a declared constraint (check, unique key, foreign key and so on) a promise.
+
 // Predicate is a compiled check constraint. It is safe for concurrent use.
 type Predicate struct {
 	Fields []value.Path // the fields that the check reads
@@ -40,8 +43,8 @@ func (p *checkCache) get(text string) (*Predicate, error) {
 	return entry.predicate, entry.err
 }
 
-// canEvaluate reports whether this binary can compile all checks of a collection, and no concurrent declaration has given one
-// of their fields a merge rule.
+// canEvaluate reports whether this binary can compile all checks of a collection, and the fields that they read (Promises.Named) still merge
+// by last writer wins. Another location may have concurrently made one a CRDT, whose merges produce values that no write was checked for.
 func (p *checkCache) canEvaluate(coll *Collection) bool {
 	return !slices.ContainsFunc(coll.Promises.Check, func(text string) bool {
 		_, err := p.get(text)
@@ -49,7 +52,7 @@ func (p *checkCache) canEvaluate(coll *Collection) bool {
 	})
 }
 
-// enforce refuses a write that leaves a document in violation of a check.
+// enforce refuses a write that leaves a document in violation of a check. d is the document after the write.
 func (p *checkCache) enforce(d *writing) error {
 	if !d.exists {
 		return nil
@@ -84,8 +87,8 @@ func (p *checkCache) violation(text string, doc value.Value) (string, error) {
 	return "", nil
 }
 
-// inspections returns, by name, a function for each of the promises (declared constraints) that tests whether a document
-// violates it. stored reads the current state of a document.
+// inspections returns a test for each constraint whose name is a key of promises. The test reports whether a document violates that
+// constraint. stored reads the current state of a document.
 func (ps *Promises) inspections(coll *Collection, promises map[string]uint64, stored func(key string) (value.Value, bool, error)) map[string]inspection {
 	out := map[string]inspection{}
 	for _, text := range coll.Promises.Check {
@@ -114,7 +117,7 @@ func (ps *Promises) inspections(coll *Collection, promises map[string]uint64, st
 // findDuplicates finds documents whose values in the fields equal those of an earlier document. It remembers at most
 // maxRememberedValues values.
 func findDuplicates(fields []string, stored func(key string) (value.Value, bool, error)) inspection {
-	first := map[uint64]string{} // maps the hash (guard) of a value to the first document that has it
+	first := map[uint64]string{} // maps guard(value), a 64-bit hash, to the first document that has it
 	return func(key string, doc value.Value) (bool, error) {
 		encoded, complete := uniqueValue(fields, doc)
 		if !complete {

@@ -11,6 +11,13 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
+// Constraints (promises, in the code) are normally checked at the commit. A caller that wants to skip a bad write and continue needs the
+// error at the write itself, which this file provides.
+//
+// Bounded counters, such as a stock that must not fall below 0, need extra care. Each location may spend its own share (escrow) of the
+// counter without coordination; a change beyond that share is a shortage. The local value may be stale, so a refusal based on it is
+// provisional: another location may have restocked.
+
 // txChecks is the state of a transaction's immediate constraint checks, which run at each write instead of at the commit.
 type txChecks struct {
 	immediate bool
@@ -19,8 +26,8 @@ type txChecks struct {
 	outOfBounds *escrowShortage
 }
 
-// CheckEachWrite makes the following writes of a transaction fail at once when they break a promise (a declared constraint), as if
-// each were committed alone. Without it promises are checked at the commit only. The checks count as reads, so the commit fails
+// CheckEachWrite makes the following writes of a transaction fail at once when they break a constraint, as if
+// each were committed alone. Without it constraints are checked at the commit only. The checks count as reads, so the commit fails
 // with Conflict when their result may have changed. A caller that continues after a refusal calls ConfirmRefusals before the
 // commit.
 func (t *Tx) CheckEachWrite() { t.checks.immediate = true }
@@ -30,7 +37,7 @@ func (t *Tx) CheckEachWrite() { t.checks.immediate = true }
 // The error is RightsUnreachable when a location does not answer.
 func (t *Tx) ConfirmRefusals(ctx context.Context) error {
 	s := t.checks.outOfBounds
-	if s == nil || t.fabric == nil || t.fabric.pipeline.cfg.Fresh == nil { // without Fresh, no other location writes
+	if s == nil || t.fabric == nil || t.fabric.pipeline.cfg.Fresh == nil { // Fresh waits for remote commits; nil if no other location writes
 		return nil
 	}
 	// Treat the refused change as a commit would: for a change beyond the bounds, requireEscrow waits for the other locations.
@@ -41,10 +48,9 @@ func (t *Tx) ConfirmRefusals(ctx context.Context) error {
 // Constrained reports whether a collection can refuse a write because of other documents, earlier values or other locations.
 func Constrained(c *Collection) bool { return !c.Promises.Empty() || c.Linked() || !c.CRDT.Empty() }
 
-// checkWrite refuses a write that violates a promise. d is the document after the write; before is its earlier state.
+// checkWrite refuses a write that violates a constraint. d is the document after the write; before is its earlier state.
 func checkWrite(t *Tx, d *writing, before *inTx) error {
-	// A shortage is a change of a bounded counter that exceeds this location's escrow share. Here it fails the write only if it also
-	// crosses the counter's bounds. The list is cleared, because the commit computes it again.
+	// A shortage fails the write here only if it also crosses the counter's bounds. The list is cleared, because the commit computes it again.
 	shortages := t.state.needs.shortages
 	t.state.needs.shortages = nil
 	if !t.checks.immediate || d.exists && before.visible && value.Identical(before.value, d.value) {

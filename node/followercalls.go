@@ -8,18 +8,22 @@ import (
 	"github.com/selvedge-db/selvedge/store/replicated"
 )
 
-// This file is the protocol between a follower (follower.go) and the owner, the leading machine of their location (followerlink.go).
-// Its version is part of followStream in package machine. The comment on a call gives "request; reply".
+// A location can consist of several machines that replicate one store with raft. The leader is called the owner. To spread the load, it
+// delegates fabrics to followers, which then run them. Their writes to the store still pass through the owner, and so does their traffic
+// on the mesh, the network between locations.
+//
+// This file is the protocol between a follower (follower.go) and the owner (followerlink.go). Its version is part of followStream in
+// package machine. The trailing comment on a call gives "request; reply".
 
 // The calls that a follower makes to the owner.
 const (
 	callAttach    = "attach"     // attachRequest; attachReply
 	callReadIndex = "read-index" // nothing; the version of the fabric catalog (8 bytes) and the replicated.Commit that a read must wait for
-	callLookUp    = "look-up"    // routing.Fabric; its registration, or null if only the owner can answer for it
+	callLookUp    = "look-up"    // routing.Fabric; its catalog entry (registration), or null if only the owner can answer for it
 	callApply     = "apply"      // a batch and the fabric's number (4 bytes); its replicated.Commit
-	callMark      = "mark"       // nothing; returns when the system fabric's log depends on all applied entries (fabric.Mark)
+	callMark      = "mark"       // nothing; runs fabric.Mark, which orders later commits after the applied changes of users and roles
 	callMeshState = "mesh-state" // routing.Fabric; api.MeshState
-	callSendRooms = "send-rooms" // a meshEvent; a call, because presence rooms must know whether their frame was queued
+	callSendRooms = "send-rooms" // a meshEvent; not a notification, because presence channels (rooms) must know whether it was queued
 	callResign    = "resign"     // nothing; returns when the follower runs no fabric
 )
 
@@ -27,7 +31,7 @@ const (
 const (
 	callAdopt   = "adopt"   // adoptRequest; returns when the follower runs the fabric
 	callRelease = "release" // releaseRequest; api.Carryover, or null if the fabric is in use
-	callReport  = "report"  // the lowest feature level of all locations; followerReport
+	callReport  = "report"  // the lowest feature level (cluster version) of all locations; followerReport
 	callAwait   = "await"   // awaitRequest
 )
 
@@ -40,15 +44,15 @@ const (
 
 type attachRequest struct {
 	Name  string
-	Level uint32 // the follower's feature level (cluster version); see package feature
+	Level uint32 // the follower's feature level; see package feature
 	Cores int
 }
 
 type attachReply struct {
-	System registration
-	Tenant string // of the installation's root user
-	Start  uint64 // identifies this run of the owner's mesh transport
-	Level  uint32 // the location's feature level
+	System registration // of the system fabric, which holds users and roles
+	Tenant string       // of the installation's root user
+	Start  uint64       // identifies this run of the owner's mesh transport
+	Level  uint32       // the location's feature level
 }
 
 // routeChange announces which machine now runs a fabric.
@@ -61,7 +65,7 @@ type routeChange struct {
 type adoptRequest struct {
 	Registration registration
 	Token        replicated.Token // the fencing token for the follower's writes
-	Generation   uint32           // starts the counter of the fabric's replication runs; see streamMemory.reserveGeneration
+	Generation   uint32           // numbers the restarts of the fabric's replication; see streamMemory.reserveGeneration
 	WallMs       int64            // the owner's clock; the follower refuses if its own differs too much
 	Carryover    *api.Carryover   // the in-memory state that moves with the fabric
 }

@@ -16,8 +16,12 @@ import (
 	"github.com/selvedge-db/selvedge/store/replicated"
 )
 
-// Each other location has one mesh connection (a "stream") to this one, and the leading machine (the owner) holds it.
-// The owner relays the frames of delegated fabrics: those that run on another machine, their delegate.
+// A location can consist of several machines, but only their leader (the owner) is connected to the mesh, the network between locations.
+// It holds one connection (stream) per peer location. To spread the load, the owner can have a follower machine run a fabric, as its
+// delegate. That fabric still has to replicate, so the owner relays its frames:
+//
+//	outgoing: relayedStreams on the delegate -> owner -> peer
+//	incoming: peer -> remoteRunner on the owner -> delegate
 
 // meshStreams is the part of the transport that a fabric uses.
 type meshStreams interface {
@@ -153,7 +157,8 @@ func (r *remoteRunner) Frame(peer string, payload []byte) {
 	r.relay(meshEvent{kind: replicationFrame, peer: peer, payload: payload})
 }
 
-// Durable implements replicator. The delegate follows the system fabric itself.
+// Durable implements replicator. There is nothing to relay: the delegate itself sees the progress of the system fabric (users and
+// roles), for which the entries of other fabrics may wait.
 func (*remoteRunner) Durable() {}
 
 // Close implements replicator. The delegate closes its runner when it releases the fabric.

@@ -6,6 +6,9 @@ import "github.com/selvedge-db/selvedge/fabric/member"
 // its predecessor. Peers see no end of a session, and they drop messages whose counters or monotonic times are below those of
 // the predecessor. So each successor gets a higher Config.Generation, and each generation has its own range of both. This needs
 // no support from the peers.
+//
+// The counters number hellos (handshake messages) and follow lists. In a small fabric, each location sends its log directly to all
+// others: a full mesh. In a larger one, logs are relayed along trees, and a follow list tells a peer which logs to forward here (follow.go).
 
 // Generation 0 has the lower half of each 32-bit counter, because its counters grow with the age of the process.
 const (
@@ -17,7 +20,7 @@ const (
 // MaxGeneration is the largest Config.Generation. It leaves room for counters that outgrow their range.
 const MaxGeneration = 60000
 
-// maxIgnoredHellos is the number of unanswered hellos (handshake messages) after which a successor assumes that its hello counter is too low.
+// maxIgnoredHellos is the number of unanswered hellos after which a successor assumes that its hello counter is too low.
 const maxIgnoredHellos = 4
 
 func (c *Config) isSuccessor() bool { return c.Generation > 0 }
@@ -34,13 +37,13 @@ func (c *Config) counterFloor(now Instant) uint32 {
 // becomes negative, and so counts as none.
 func (c *Config) monoOffset() int64 { return int64(c.Generation) * monoRange }
 
-// momentOffset is monoOffset for Claim.Moment, the time of a progress report. Replies echo that time, and relays keep them
-// beyond a restart of the report's author, whose new clock may show the same time again. So this offset also depends on
-// Config.Start, a random number drawn at each start of the process.
+// momentOffset is like monoOffset, for the time in this location's progress reports (Claim.Moment). Replies echo that time. A relaying
+// location may still hold a reply after this process has restarted, when the new monotonic clock may show the same time again. So this
+// offset also depends on Config.Start, a random number drawn at each start of the process.
 func (c *Config) momentOffset() int64 { return c.monoOffset() + int64(uint32(c.Start)) }
 
 // mayInheritTrees reports whether peers may hold follow lists of a predecessor, although the fabric has shrunk to a full mesh.
-// Such a list names the logs that a peer forwards here (follow.go). It can only be replaced, so the successor must keep sending lists.
+// Such a list can only be replaced, so the successor must keep sending lists.
 func (c *Config) mayInheritTrees(members member.Table) bool {
 	return c.isSuccessor() && len(members.Members()) > c.Plans.Mesh()
 }
@@ -76,8 +79,8 @@ func (h *hellos) nextCount(floor uint32) uint32 {
 // rewinds only a stream that is ahead of the receiver. With relay trees, the successor's follow list has the same effect.
 func (p *peer) requestRewind() { p.in.rewindDue, p.eager.answer = true, true }
 
-// rewindPrelude returns the heartbeat that precedes h if a rewind is due. It pretends that this location is joining,
-// because peers of all versions rewind when a location has finished joining.
+// rewindPrelude returns the heartbeat that precedes h if a rewind is due. It pretends that this location is still joining the fabric
+// as a new replica. h then looks like the end of the join, at which peers of all versions rewind.
 func rewindPrelude(h Heartbeat) Heartbeat {
 	h.Mono, h.Joining, h.Ask = h.Mono-1, true, false
 	return h

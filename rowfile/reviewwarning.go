@@ -9,6 +9,9 @@ import (
 	"strings"
 )
 
+// A Review collects facts about each field while a file is imported. This file turns them into warnings of likely mistakes, such as the
+// field names Email and email, or the keywords (values of an enum-like field) "Paid" and "paid".
+
 const maxReviewWarnings = 10
 
 // identifierFieldPattern matches the names of fields whose digits are labels, not amounts.

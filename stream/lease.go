@@ -14,6 +14,11 @@ import (
 	"github.com/selvedge-db/selvedge/stream/subscription"
 )
 
+// A client can pull messages in one request and acknowledge them in another, as with the visibility timeout of Amazon SQS. Each pull joins
+// the subscription as a temporary consumer, whose number is the lease ID. Messages that it still holds when the lease ends are delivered again.
+//
+// A Cursor is a local subscription, which belongs to one location, with its stored position. All locations share a global subscription.
+
 // PullRequest asks for messages that the caller holds for a limited time.
 type PullRequest struct {
 	Max      int           // the maximum number of messages
@@ -21,7 +26,7 @@ type PullRequest struct {
 	Window   int           // the subscription's limit on unacknowledged messages in memory, used if it has no consumer yet; 0 for DefaultWindow
 	Lease    time.Duration // unacknowledged messages are delivered again after this time
 	Wait     time.Duration // how long to wait for the first message
-	Linger   time.Duration // see delivery.Config
+	Linger   time.Duration // how long a subscription that has read ahead keeps running after its last consumer
 }
 
 // PullResult is the result of a pull.
@@ -61,23 +66,23 @@ type Receipt struct {
 
 // Release returns the message for another delivery without counting a failed attempt.
 func (r Receipt) Release() {
-	if k := r.Consumer(); k != nil {
-		_ = k.Release(r.ID) // it fails only if the consumer no longer has the message
+	if consumer := r.Consumer(); consumer != nil {
+		_ = consumer.Release(r.ID) // it fails only if the consumer no longer has the message
 	}
 }
 
 // Fail counts a failed attempt. The message is delivered again after the backoff of its subscription, or after delay if that is longer.
 func (r Receipt) Fail(delay time.Duration) error {
-	if k := r.Consumer(); k != nil {
-		return k.Fail(r.ID, delay)
+	if consumer := r.Consumer(); consumer != nil {
+		return consumer.Fail(r.ID, delay)
 	}
 	return delivery.ErrNotHeld
 }
 
 // EndLease makes the consumer leave, which releases all of its messages.
 func (r Receipt) EndLease() {
-	if k := r.Consumer(); k != nil {
-		k.Leave(false) // false: no failed attempt is counted
+	if consumer := r.Consumer(); consumer != nil {
+		consumer.Leave(false) // false: no failed attempt is counted
 	}
 }
 
@@ -91,7 +96,7 @@ func (c *Cursor) Holder(subscriptions *delivery.Subscriptions, lease string) Hol
 // the cursor again.
 func (c *Cursor) Pull(ctx context.Context, subscriptions *delivery.Subscriptions, r PullRequest, reload func() error) (PullResult, error) {
 	out, key := PullResult{Type: c.Spec.Type}, c.Key()
-	k, err := subscriptions.Join(ctx, key, r.Max, c.Spec.Mode(), func() (delivery.Start, error) {
+	consumer, err := subscriptions.Join(ctx, key, r.Max, c.Spec.Mode(), func() (delivery.Start, error) {
 		err := reload()
 		start := c.Start(r.Window)
 		start.Config.Linger = r.Linger
@@ -102,25 +107,25 @@ func (c *Cursor) Pull(ctx context.Context, subscriptions *delivery.Subscriptions
 	}
 	waitCtx, cancel := context.WithTimeout(ctx, r.Wait)
 	defer cancel()
-	holder := Holder{subscriptions, key, k.Number()}
-	for bytes := 0; len(out.Messages) < r.Max && bytes < r.MaxBytes && (k.HasNext(ctx) || len(out.Messages) == 0 && r.Wait > 0); {
-		d, err := k.Next(waitCtx)
+	holder := Holder{subscriptions, key, consumer.Number()}
+	for bytes := 0; len(out.Messages) < r.Max && bytes < r.MaxBytes && (consumer.HasNext(ctx) || len(out.Messages) == 0 && r.Wait > 0); {
+		d, err := consumer.Next(waitCtx)
 		if errors.Is(err, context.DeadlineExceeded) || errors.Is(err, context.Canceled) && ctx.Err() == nil && len(out.Messages) > 0 {
 			break
 		}
 		if err != nil {
-			k.Leave(false)
+			consumer.Leave(false)
 			return PullResult{}, errcode.From(Translate(err))
 		}
 		out.Messages, bytes = append(out.Messages, LeasedMessage{d, Receipt{holder, d.ID}}), bytes+len(d.Payload)
 		cancel() // only the first message is waited for, even if a truncation removes those that HasNext saw
 	}
 	if len(out.Messages) == 0 {
-		k.Leave(false)
+		consumer.Leave(false)
 		return out, nil
 	}
-	k.Lease(r.Lease)
-	out.Lease = strconv.FormatUint(k.Number(), 10)
+	consumer.Lease(r.Lease)
+	out.Lease = strconv.FormatUint(consumer.Number(), 10)
 	return out, nil
 }
 
@@ -135,46 +140,46 @@ type Acknowledgement struct {
 }
 
 // Acknowledge applies an acknowledgement for a consumer of the stream. It becomes durable in the background, or with Flush.
-func (l Log) Acknowledge(k *delivery.Consumer, a Acknowledgement) error {
-	id, err := l.LocateFor(k, a.ID)
+func (l Log) Acknowledge(consumer *delivery.Consumer, a Acknowledgement) error {
+	id, err := l.LocateFor(consumer, a.ID)
 	if err != nil {
 		return err
 	}
-	return a.Apply(k, id)
+	return a.Apply(consumer, id)
 }
 
 // Apply is Log.Acknowledge for a message whose ID the caller got from LocateFor. It also handles a message that has since been
 // parked: stored on disk for a later delivery.
-func (a Acknowledgement) Apply(k *delivery.Consumer, id subscription.ID) (err error) {
-	held := k.Holds(id)
+func (a Acknowledgement) Apply(consumer *delivery.Consumer, id subscription.ID) (err error) {
+	held := consumer.Holds(id)
 	switch {
 	case a.Released:
-		err = k.Release(id)
+		err = consumer.Release(id)
 	case a.Failed:
-		err = k.Fail(id, a.Delay)
+		err = consumer.Fail(id, a.Delay)
 	case a.UpTo:
-		err = k.DoneUpTo(id)
+		err = consumer.DoneUpTo(id)
 	default:
-		err = k.Done(id)
+		err = consumer.Done(id)
 	}
 	if held {
 		return Translate(err)
 	}
 	ref, _ := ParseRef(a.ID)
-	parked, readErr := k.IsParked(id, ref) // subscription.Machine cannot tell a parked message from one that is done
+	parked, readErr := consumer.IsParked(id, ref) // the in-memory state cannot tell a parked message from one that is done
 	switch {
 	case parked && (a.Failed || a.Released):
 		return nil
 	case parked:
-		err = k.DoneParked(id, ref, a.UpTo)
+		err = consumer.DoneParked(id, ref, a.UpTo)
 	}
 	return Translate(cmp.Or(err, readErr))
 }
 
 // Flush waits until the acknowledgements of consumers are durable.
 func Flush(ctx context.Context, consumers ...*delivery.Consumer) error {
-	for _, k := range consumers {
-		if err := k.Flush(ctx); err != nil {
+	for _, consumer := range consumers {
+		if err := consumer.Flush(ctx); err != nil {
 			return errcode.Fail(errcode.DeadlineExceeded, "the acknowledgements are not on disk yet")
 		}
 	}
@@ -183,17 +188,17 @@ func Flush(ctx context.Context, consumers ...*delivery.Consumer) error {
 
 // AcknowledgeLease applies acknowledgements of pulled messages and makes them durable. It tries all, and returns the first error.
 func (c *Cursor) AcknowledgeLease(ctx context.Context, subscriptions *delivery.Subscriptions, lease string, list []Acknowledgement) error {
-	k := c.Holder(subscriptions, lease).Consumer()
-	if k == nil {
+	consumer := c.Holder(subscriptions, lease).Consumer()
+	if consumer == nil {
 		return c.checkAcknowledged(lease, list)
 	}
 	var first error
 	for i := range list {
-		if err := c.Acknowledge(k, list[i]); err != nil && first == nil {
+		if err := c.Acknowledge(consumer, list[i]); err != nil && first == nil {
 			first = AtIndex(i, err)
 		}
 	}
-	if err := Flush(ctx, k); err != nil {
+	if err := Flush(ctx, consumer); err != nil {
 		return err
 	}
 	return first

@@ -14,16 +14,17 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// Mapping maps the certificates of an authority to a tenant, a fabric, roles and attributes.
+// Mapping says what a device may do when it signs in with a TLS client certificate from one certificate authority. The device acts as the
+// tenant's root user, limited to one fabric and to Roles. Attributes are named values that the access rules of those roles can refer to.
 type Mapping struct {
-	Tenant     string            `json:"tenant"` // empty for the operator's tenant
-	Fabric     string            `json:"fabric"` // empty for _system
+	Tenant     string            `json:"tenant"` // empty for the tenant of the installation's operator
+	Fabric     string            `json:"fabric"` // empty for the system fabric, _system
 	Roles      []string          `json:"roles"`
 	Attributes map[string]string `json:"attributes"`       // the same for all certificates
-	Fields     map[string]string `json:"from-certificate"` // the field of the certificate, by attribute
+	Fields     map[string]string `json:"from-certificate"` // maps an attribute to the certificate's field that supplies it
 }
 
-// userAttribute names the caller in roles. Without a mapping it is the common name.
+// userAttribute holds the device's name. It is the certificate's common name, unless Mapping.Fields chooses another field.
 const userAttribute = "user"
 
 // certificateFields returns the fields that a Mapping can name. Most can occur several times.
@@ -114,7 +115,7 @@ func Certificate(authorities []*Authority, chain []*x509.Certificate, now time.T
 	if c.authority == nil {
 		return rejectedDevice("%s", reason)
 	}
-	if !now.Before(expires) { // Verify accepts the instant at which the gateway ends the connection
+	if !now.Before(expires) { // x509 still accepts the instant of expiry, at which the connection would be closed
 		return rejectedDevice("the client certificate has expired")
 	}
 	m := &c.authority.mapping
@@ -132,11 +133,13 @@ func Certificate(authorities []*Authority, chain []*x509.Certificate, now time.T
 
 // certificate is the client certificate of a connection.
 type certificate struct {
-	chain           []*x509.Certificate
-	signedIn        time.Time
-	authority       *Authority
-	holder          access.CertificateHolder
-	verifiedAgainst atomic.Pointer[trustStore] // the CA files that it was last verified against, so that a message costs no signature check
+	chain     []*x509.Certificate
+	signedIn  time.Time
+	authority *Authority
+	holder    access.CertificateHolder
+	// verifiedAgainst is the version of the CA certificates and revocation lists that last accepted the chain. Until it is replaced,
+	// a message costs no signature check.
+	verifiedAgainst atomic.Pointer[trustStore]
 }
 
 func (c *certificate) identify(a *access.Access) (access.Identity, error) {

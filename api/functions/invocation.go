@@ -11,10 +11,13 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// invocation describes what triggered a function call and who made it. None of it is taken from the event.
+// invocation describes what triggered a call of a user-defined function, and who made it. None of it is taken from the event (the
+// function's JSON argument), which a caller could forge.
 type invocation struct {
 	trigger value.Value
-	subject string           // in a region, the person whose data the call handles: the owner of the message, or else of the first key that the call uses
+	// subject is the person to whom the call's HTTP requests and timers are attributed: the owner of the triggering message, or else of
+	// the first key that the call uses. It applies in a region, the part of a fabric that only certain locations may store.
+	subject string
 	caller  *access.Identity // nil unless the call is authenticated
 	// revokedCaller is set once the call has revoked its own caller's tickets (short-lived credentials). All transactions of the call share it.
 	revokedCaller *bool
@@ -46,8 +49,8 @@ func (h *functionHost) property(name string) ([]byte, error) {
 		value.Member{Name: "roles", Value: value.Array(roles...)}, value.Member{Name: "attributes", Value: attributes})), nil
 }
 
-// checkEventStream protects code that recognizes its timers by event.stream: it refuses a call with such an event, unless the caller
-// administers the fabric.
+// checkEventStream keeps callers from faking a timer. A timer calls its function with an event whose field "stream" is FUNCTION-timers,
+// and the function's code may trust that field. So only an administrator of the fabric may pass such an event.
 func checkEventStream(c *api.Call, fn *Deployment, event []byte) error {
 	if !bytes.Contains(event, []byte(trigger.TimersSuffix)) || c.RequireAdmin() == nil {
 		return nil

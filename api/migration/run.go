@@ -14,6 +14,11 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
+// Deploying an application (an "apply") can run data migrations, such as filling a new field in all documents. A migration is a script, or
+// a query in the query language C8QL. It runs in batches, each of which returns the cursor for the next. A batch commits together with a
+// checkpoint, so a later apply resumes an interrupted migration. A query has several batches only if it is paged: it takes the cursor
+// as @after and the batch size as @limit.
+
 // Database runs batches with the checks and limits of a request. Package api/functions implements it.
 type Database interface {
 	// Transact runs do in a transaction, and again after a conflict.
@@ -34,7 +39,7 @@ type Tx interface {
 	Written() int64
 }
 
-// Runner changes the data of a fabric for the apply (the deployment of an application) that holds its lock.
+// Runner changes the data of a fabric for the apply that holds the fabric's deployment lock.
 type Runner struct {
 	Fabric *fabric.Fabric
 	DB     Database
@@ -106,7 +111,8 @@ func (m *Migration) canShrink(err error) bool {
 	return paged
 }
 
-// GlobalOnly is the end of the error message for a migration that uses a collection or stream that is stored in regions.
+// GlobalOnly is the end of the error message for a migration that uses a collection or stream that is "placed":
+// partitioned into regions, which only certain locations may store.
 const GlobalOnly = "a migration reaches only global data: after the apply, run a query or a function in each region instead"
 
 // batchError names the migration and the batch in an error. A transient error keeps its code.

@@ -15,8 +15,9 @@ const (
 	maxRemovalBytes  = 32 << 20
 )
 
-// planRemovals returns the next writes that erase the documents of one person (data subject). name is the key prefix REGION:ID
-// of those documents. Other subjects' edges to or from them are removed too, and their foreign keys to them are set to null.
+// planRemovals returns the next batch of writes that erase one person (a data subject, as in the GDPR). name is the key prefix of the person's
+// documents, such as eu:ana, where eu is the region (geo-partition) that stores them. Other subjects' graph edges to or from those
+// documents are removed too, and their foreign keys to them are set to null.
 func planRemovals(v *fabric.View, name string, limit int) ([]fabric.Write, error) {
 	b := removalBatch{view: v, name: name, limit: limit, planned: map[documentID]bool{}}
 	err := b.fill()
@@ -50,6 +51,7 @@ func (b *removalBatch) fill() error {
 	return eachForeignEdge(b.view, placed, b.name, b.addRoot)
 }
 
+// addRoot walks the references to one document, and then adds the removals that a cycle has held back.
 func (b *removalBatch) addRoot(c *fabric.Collection, key string) error {
 	if _, err := b.add(c, key); err != nil {
 		return err
@@ -85,11 +87,12 @@ func (b *removalBatch) add(c *fabric.Collection, key string) (planned bool, err 
 			return false, err
 		}
 	}
-	ground := b.view.Ground() // raw access to the store, which also has the hidden documents
-	record, _, err := ground.Reader.Get(ground.Keys.Document(nil, c.Number, key))
+	// Read the raw record, because View.Get hides documents that have expired, and orphans, whose foreign key has lost its target.
+	raw := b.view.Ground()
+	record, _, err := raw.Reader.Get(raw.Keys.Document(nil, c.Number, key))
 	b.bytes += len(record)
-	w := fabric.Write{Op: fabric.Expel, Collection: c.Name, Key: key} // Expel also removes an expired document
-	if codec.RecordOrphaned(record) {                                 // it is hidden because a document that it refers to is gone
+	w := fabric.Write{Op: fabric.Expel, Collection: c.Name, Key: key} // a delete that also applies to an expired document
+	if codec.RecordOrphaned(record) {
 		w.Op = fabric.RemoveOrphan
 	}
 	if b.planned[id] = planned; planned {

@@ -19,6 +19,9 @@ import (
 	"github.com/selvedge-db/selvedge/rowfile"
 )
 
+// `selvedge import` sends the rows of a file in batches, and saves its progress so that --resume can continue after a failure. The user may
+// have corrected the file in between, so the state has hashes by which the imported rows are recognized.
+
 // stateSuffix is appended to the input's name to name the state file.
 const stateSuffix = ".selvedge-import"
 
@@ -75,9 +78,8 @@ type importState struct {
 	hint             string // a notice to print before the import starts
 }
 
-// importedAhead records what a stopped import did after the row at which it stopped. The
-// rows before index To are imported, except the refused ones. importState.Rows is then the index of the
-// first refused row.
+// importedAhead records progress beyond importState.Rows. If the server refuses row 5 of a batch but accepts the later ones, a resumed run
+// must start at row 5 and skip those. The rows before index To are imported, except those in Refused; importState.Rows is the first of these.
 type importedAhead struct {
 	To      int64   `json:"to,omitempty"`
 	Refused []int64 `json:"refused,omitempty"`

@@ -12,8 +12,8 @@ import (
 	"github.com/selvedge-db/selvedge/client"
 )
 
-// regionCommands are the subcommands of region, with their flags. A region is the part of a database (fabric) that only some of
-// its locations, the region's members, may store.
+// regionCommands are the subcommands of region, with their flags. Regions provide data residency: the rows of a region eu are stored only
+// at the locations chosen for it, its members. A collection's placement is the rule that assigns each of its rows to a region.
 type regionCommands struct {
 	app     *app
 	regions client.Regions
@@ -45,7 +45,7 @@ func (r *regionCommands) command() *cobra.Command {
 // withAction makes c connect to the server and then call run with the region's name, if there is one.
 func (r *regionCommands) withAction(run func(ctx context.Context, name string) error, c *cobra.Command) *cobra.Command {
 	c.RunE = func(cmd *cobra.Command, args []string) error {
-		connected, err := r.app.connect(true)
+		connected, err := r.app.connect(true) // true: without session tokens
 		if err != nil {
 			return err
 		}

@@ -2,6 +2,8 @@ package binding
 
 import "github.com/selvedge-db/selvedge/value"
 
+// objects groups the methods that user-defined functions, which run inside the database, can call: db.get, kv.set and so on.
+// Each entry has a name, a TypeScript type and a text for users. "Once each on the planet" means once across all locations.
 var objects = []Object{
 	{Database, "Database", "The second argument of a function. Its methods read and write in the transaction of the call."},
 	{"kv", "KeyValues", "Entries of key-value collections, in the same transaction."},
@@ -73,6 +75,7 @@ var methods = []Method{
 		Doc:     "Cancels a timer, and tells whether it was still set at this location. One that fires elsewhere at the same moment still calls the function.",
 		Example: "[timers.cancel(timers.after(1000, null)), timers.cancel('1')]", Result: `[true, false]`},
 
+	// A ticket is a short-lived signed token for an end user (its subject). Provider tokens come from an external identity provider.
 	{Object: "tickets", Name: "issue", Params: []Parameter{{Name: "options", Kind: value.KindObject, Type: "{ subject: string; roles?: string[]; attributes?: Record<string, unknown>; seconds?: number }"}},
 		Returns: "{ ticket: string; expires: number }", ReadOnly: true,
 		Doc:     "Signs a ticket for a subject, which rules see as `@user`. It lasts 900 `seconds` by default, and `expires` is in Unix seconds. `roles` is optional if the function may issue only one.",

@@ -13,8 +13,14 @@ import (
 	"github.com/selvedge-db/selvedge/internal/backoff"
 )
 
+// A live query sends its clients a new result when the data changes. At first it is rerun in full each time (a "run"). If runs are
+// expensive, this file switches to incremental view maintenance: it builds a circuit, a dataflow of stateful operators that updates the
+// result from the changed documents. Runs remain the fallback while the circuit is being built, lags or has failed.
+//
+// Clients that share a query's result share an execution. Their goroutines take turns as its leader, which computes the result for all.
+
 const (
-	// buildThreshold is how many documents a run must read to justify a circuit: the stateful, incremental form of a query.
+	// buildThreshold is how many documents a run must read to justify a circuit.
 	buildThreshold = 1000
 	// buildFactor delays a build, which scans all sources, until the runs so far have read 1/buildFactor as many documents.
 	buildFactor = 10
@@ -40,8 +46,7 @@ func Choose(f *fabric.Fabric, r Request, strong bool) (plan *circuit.Plan, reaso
 	return plan, ""
 }
 
-// strategy decides whether an execution gets its next result from a circuit or from a full run. Only the execution's leader
-// uses it: the client's goroutine that currently runs the query for all clients that share it.
+// strategy decides whether an execution gets its next result from a circuit or from a full run. Only the leader uses it.
 type strategy struct {
 	circuit   *liveCircuit  // nil for none
 	scanned   int64         // documents that runs have read since the last build
@@ -143,6 +148,7 @@ func (c *liveCircuit) rows() (rows []string, ready bool, err error) {
 
 func (c *liveCircuit) run(ctx context.Context, env circuitrunner.Env) {
 	defer close(c.done)
+	// The sink keeps the result in memory. The circuit's state spills to a temporary table.
 	s := &scratchSink{quota: c.quota, tenant: c.tenant, id: c.fabric.Streams().Tables().NewScratch(), fabric: c.fabric}
 	defer s.close(ctx)
 	if s.table, c.err = circuitrunner.OpenTable(c.fabric, s.id); c.err != nil {

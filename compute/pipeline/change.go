@@ -7,6 +7,13 @@ import (
 	"github.com/selvedge-db/selvedge/query/ast"
 )
 
+// A pipeline is a streaming SQL program. This file compiles its statements that change a table (a collection) for each event, such as:
+//
+//	UPDATE OR INSERT INTO machines SET n = machines.n + 1 ON machines._key == _key SELECT machine AS _key, 1 AS n FROM readings;
+//
+// The program's placement says where events are processed. With ByOrigin, each location processes those that were published there, so
+// several may change a replicated table (one that is not Local) at once. A SET like the one above would then lose updates, and is refused.
+
 // checkChangeStatement turns an UPDATE, DELETE or UPDATE OR INSERT INTO statement into queries: one that selects rows, and others that
 // join those rows with the documents of the table.
 func (c *checker) checkChangeStatement(s *statement) {
@@ -21,8 +28,9 @@ func (c *checker) checkChangeStatement(s *statement) {
 	selection := *s
 	selection.change, selection.into = nil, rows
 	if c.checkQuery(&selection); c.err == nil {
-		c.stream(rows.text).Target = "the rows for " + table.Target // stored state is matched by Target, so it must not depend on the order of statements
-		if table.Aggregated {                                       // the table belongs to a CREATE AGGREGATION
+		// A redeployed program finds its stored state by Target, so that name must not depend on the order of statements.
+		c.stream(rows.text).Target = "the rows for " + table.Target
+		if table.Aggregated { // the table belongs to a CREATE AGGREGATION
 			copy(table.Fields, c.stream(rows.text).Fields) // with the inferred types
 		}
 		c.addChangeQuery(s, rows, table, false)
@@ -81,7 +89,8 @@ func (c *checker) addChangeQuery(s *statement, rows name, table *Stream, insert 
 		}
 		readsDocument := !j.readsOnlyStream(e)
 		if b, ok := w.expr.(*ast.Binary); ok && readsDocument && !table.Aggregated && (b.Op == ast.OpAdd || b.Op == ast.OpSubtract) {
-			c.recordDifference(addsToNull) // the two language versions differ here: in version 2, adding to a missing field gives null
+			// The two versions of the pipeline language differ here: in version 2, adding to a missing field gives null.
+			c.recordDifference(addsToNull)
 		}
 		if readsDocument && c.Language == 1 && !table.Aggregated {
 			e = r.resolveRunningTotal(w.expr) // its + and - treat null as 0
@@ -99,8 +108,7 @@ func (c *checker) addChangeQuery(s *statement, rows name, table *Stream, insert 
 	c.Queries = append(c.Queries, q)
 }
 
-// explainInvalidSet explains why a field cannot be set to e, which reads the document or the event time, under the placement
-// ByOrigin: each location processes only the events that were published there.
+// explainInvalidSet explains why, under ByOrigin, a field cannot be set to e, which reads the document or the event time.
 func (j *Join) explainInvalidSet(field string, e ast.Expr) (message, hint string) {
 	readsDocument := false
 	ast.Walk(e, func(e ast.Expr) bool {

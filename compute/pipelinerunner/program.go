@@ -14,14 +14,18 @@ import (
 	"github.com/selvedge-db/selvedge/stream/delivery"
 )
 
+// A pipeline is a streaming SQL job that stores the state of its windows and aggregates. A user can redeploy it with a changed text, so the
+// state found at a start may come from another program. A state carries the fingerprint of the plan that wrote it, by which resume finds
+// that plan and takes over what still applies. Older releases use a "legacy" fingerprint, which covers the state's layout but no names.
+
 // defaultStepEvents is the default of Program.StepEvents.
 const defaultStepEvents = 5000
 
 // Program is the compiled SQL text of a stored pipeline (a Definition). A Processor runs it for one partition. All processors
 // of a pipeline at one location share the Program, on one goroutine.
 type Program struct {
-	// StepEvents is the target size of a step (one transaction): the average number of messages per key group (hash partition)
-	// after which it reads no further batch of an input. It doubles up to maxDoublings times during a backlog.
+	// StepEvents is the target size of one transaction (a step). A step stops reading batches of an input once it has this many messages
+	// per hash partition, on average. During a backlog the number doubles, up to maxDoublings times.
 	StepEvents int
 
 	def             Definition
@@ -50,7 +54,7 @@ func NewProgram(d *Definition, maxMessageBytes int, log *slog.Logger) (*Program,
 // NextRound is called after each round-robin pass over the processors. It frees the batches that they no longer read.
 func (p *Program) NextRound() { p.reader.nextRound() }
 
-// stateful reports whether the program keeps anything from one event to the next.
+// stateful reports whether the program keeps anything from one event to the next. LostStates(nil) lists all stateful queries.
 func (p *Program) stateful() bool { return len(p.plan.LostStates(nil)) > 0 }
 
 // resume restores the state that this program or a previously deployed one has stored. It fails with flow.ErrState if no known
@@ -67,7 +71,8 @@ func (p *Program) resume(v *fabric.View, table *state.Table, stored []byte) (run
 	if run, err = resume(stored); !errors.Is(err, flow.ErrState) {
 		return run, false, err
 	}
-	// Another location may already run a newer program. The definition replicates before the state, so the supervisor is about to restart the pipeline.
+	// Another location may already run a newer program. Its definition replicates before its state, so v would show it.
+	// ErrRepositioned then restarts the pipeline.
 	if current, err := find(v, p.def.Name); err != nil || current != nil && current.Text != p.def.Text {
 		return nil, false, cmp.Or(err, delivery.ErrRepositioned)
 	}
@@ -76,14 +81,16 @@ func (p *Program) resume(v *fabric.View, table *state.Table, stored []byte) (run
 			return run, true, err
 		}
 	}
-	if p.def.Scope.Regional() { // a region (child fabric) replicates separately, so its state can arrive before the definition
+	// A pipeline over geo-partitioned data keeps its state in that partition (region), which replicates separately from the definition.
+	// So there the state can arrive first.
+	if p.def.Scope.Regional() {
 		return nil, false, errcode.Fail(errcode.RegionUnreachable, "another member has run a program that this location does not have yet; if that persists, drop the pipeline and deploy it again")
 	}
 	p.log.Warn("the windows and aggregates of a pipeline are reset: its stored state matches no known program", "pipeline", p.def.Name)
 	return nil, true, flow.ErrState
 }
 
-// possibleWriters lists the plans that may have stored a state. A legacy state (see flow.Plan.WithLegacyFingerprint) fits every
+// possibleWriters lists the plans that may have stored a state. A legacy state fits every
 // program with the same layout, so the last program that stored such states comes first among the legacy plans.
 func (d *Definition) possibleWriters() []*flow.Plan {
 	var current, legacy []*flow.Plan

@@ -1,8 +1,8 @@
-// Package requests validates and sends the outgoing HTTP requests of functions and pipelines.
+// Package requests validates and sends the outgoing HTTP requests of user code in the database: functions and stream pipelines.
 //
 // # Guarantees
 //
-//   - A request goes to a host that its owner has granted, and to no address of the location's own networks: see Allowed.
+//   - A request goes to a host on that code's allowlist, and to no address of the location's own networks: see Allowed.
 //   - Only Fetch follows redirects, under the same rules. The location adds no cookies or credentials of its own.
 //   - The sizes of requests and answers are limited, and so is their duration.
 //

@@ -10,9 +10,11 @@ import (
 //
 // An epoch begins each time the option is turned on. Each epoch has a stream with a new identity (Collection.Generation), because
 // some locations may have deleted the messages of the previous one.
+//
+// StreamSpec.Whole is the time from which a stream is complete: all locations have the same messages from then on.
 
 // ExtraEvents is the key of the option in CollectionSpec.Extra. Its value is {"turn": EPOCH, "stream": SETTINGS}. SETTINGS is a string
-// in the format of ExtraStream, and is empty if changes are not published.
+// with an encoded StreamSpec, and is empty if changes are not published.
 const ExtraEvents = "events"
 
 // ExtraEventsKept is the key of a second option, which holds later changes to the stream's settings, such as its retention. Its
@@ -45,14 +47,15 @@ func (c *Collection) eventsEpoch() int64 {
 	return epoch
 }
 
-// readEvents derives EventStream from the collection's options, if it publishes its changes.
+// readEvents derives EventStream from the collection's options, if it publishes its changes. numbers supplies the number that
+// identifies the stream in storage keys.
 func (c *Collection) readEvents(numbers Numbers) {
 	epoch, stream := readEventsText(c.Extra[ExtraEvents])
 	if stream == nil || !c.HoldsDocuments() || c.Derived {
 		return
 	}
 	if settingsEpoch, settings := readEventsText(c.Extra[ExtraEventsKept]); settings != nil && settingsEpoch == epoch {
-		settings.Whole = max(settings.Whole, stream.Whole) // Whole is the time from which all locations have the same messages
+		settings.Whole = max(settings.Whole, stream.Whole)
 		stream = settings
 	}
 	c.Events = true
@@ -67,7 +70,7 @@ func (c *Collection) Publishing(on bool, wallMs, maxClockOffsetMs int64) string 
 	if !on {
 		return eventsText(c.eventsEpoch(), nil)
 	}
-	// Whole is the time from which all locations have the same messages. It is set to a time that no clock has reached yet.
+	// Whole is set to a time that no clock has reached yet.
 	// Earlier messages can differ: a location that learns of several epochs at once keeps messages that others have deleted.
 	return eventsText(c.eventsEpoch()+1, &StreamSpec{Whole: wallMs + maxClockOffsetMs})
 }

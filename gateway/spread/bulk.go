@@ -9,8 +9,9 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// The functions in this file split a bulk request into one Part per region (a child database that only some locations hold), and
-// merge the replies in the original order.
+// A geo-partitioned collection stores each row in one region, such as eu or us, which only certain locations hold. A bulk request may mix
+// rows of several regions, but no transaction spans two. So this file splits it into one subrequest (Part) per region, and merges the
+// replies in the original order.
 
 // Item is the outcome of one item of a bulk request.
 type Item struct {
@@ -86,7 +87,7 @@ func (p *Part) merge(outcomes []Item) *errcode.Error {
 
 // WriteEach writes items that succeed or fail independently. It returns an error only if every region failed as a whole, for the same reason.
 func (c *Collection) WriteEach(ctx context.Context, r Request, items []value.Value, locate Locator) ([]Item, error) {
-	parts, outcomes := split(r.withParameter("silent", ""), items, locate) // a silent reply has no positions
+	parts, outcomes := split(r.withParameter("silent", ""), items, locate) // turns silent off, because merge needs a reply for each item
 	c.Send(ctx, parts)
 	var failures []*errcode.Error
 	for i := range parts {
@@ -162,7 +163,7 @@ func (c *Collection) ReadEach(ctx context.Context, r Request, keys []value.Value
 }
 
 // ReadFound is like ReadEach, for an operation whose reply omits missing keys. A key that names no region fails the request,
-// because the row may exist under a key with a region prefix.
+// because the row may exist under a key with a region prefix, such as eu:ana for ana.
 func (c *Collection) ReadFound(ctx context.Context, r Request, keys []value.Value, locate Locator) ([]Item, error) {
 	parts, err := splitAll(r, keys, locate)
 	if err != nil {

@@ -7,11 +7,14 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
+// A "placed" collection is partitioned into regions, such as eu and us, which may be stored at different locations. A query over it runs as
+// scatter-gather: to sum all orders, each region sums its own, and the coordinator adds up the results. Other replicated collections are
+// global: every region can read them. The query language resembles ArangoDB's AQL: FOR scans, COLLECT groups, DOCUMENT fetches by key.
+
 // maxParts bounds the cursors that one query opens in a region.
 const maxParts = 32
 
-// cutter splits ("cuts") a normalized query into regional parts and the final part that combines their rows. A regional part
-// runs in each region (geo-partition) of the placed, that is partitioned, collections that it reads.
+// cutter splits ("cuts") a normalized query into parts that run in each region, and the final part that combines their rows.
 type cutter struct {
 	*analysis
 	parts         []*Part
@@ -41,7 +44,8 @@ func (c *cutter) cutBlock(b *ast.Block, fullCount bool) *ast.Block {
 	if at := slices.IndexFunc(ops, is[*ast.Collect]); at >= 0 {
 		needed := uses(ops[at+1:]...)
 		if slices.ContainsFunc(h.lets, func(o ast.Operation) bool { return needed.Has(o.(*ast.Let).Var) }) {
-			row := c.newVariable("row") // COLLECT hides the variables of its own block only
+			// COLLECT would hide the LET variables that are needed after it. It hides only those of its own block, so move it into a subquery.
+			row := c.newVariable("row")
 			ops = []ast.Operation{&ast.For{Var: row, In: subquery(ops...)}, returning(ref(row))}
 		}
 	}
@@ -65,8 +69,10 @@ func (c *cutter) loopStaysInRegion(o ast.Operation, following []ast.Operation) b
 	if loop, ok := o.(*ast.For); ok {
 		return c.rowOf[loop.Var] == nil || c.Confined || c.colocated(loop, following) // rowOf is nil unless the loop scans a placed collection
 	}
-	w := walkOf(o, c.analysis)                      // a graph traversal; followable if the edges from each vertex are global or all in one region
-	return (w.followable || c.Confined) && !w.local // local means that an edge collection is not replicated
+	// A graph traversal is followable if the edges from each vertex are global or all in one region. It is local if one of its edge
+	// collections is not replicated.
+	w := walkOf(o, c.analysis)
+	return (w.followable || c.Confined) && !w.local
 }
 
 // sameEverywhere reports whether each region gets the same result for an operation, given the same variables.

@@ -30,6 +30,9 @@ const (
 const entryHeaderBytes = 10
 
 // Log is one machine's copy of the raft log. It implements raft.LogStore and raft.StableStore.
+//
+// The machines of a location apply the log to their data stores, each of which records its progress as a Position. So a raft snapshot
+// holds no data, only the index that a data store must have reached to do without the entries that the snapshot replaces.
 type Log struct {
 	db       *pebble.DB
 	saving   semaphore // held while the snapshot changes
@@ -57,6 +60,7 @@ func OpenLog(db *pebble.DB) (*Log, error) {
 
 // CanReplayFrom reports whether the log can bring a store at this position up to date. If not, the store needs a full copy from another machine.
 func (l *Log) CanReplayFrom(p Position) bool {
+	// Group is 0 for a store that is not replicated. Partial marks an unfinished copy.
 	return p.Group != 0 && !p.Partial && p.Index >= l.snapshot.Load().Position
 }
 

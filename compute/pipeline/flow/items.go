@@ -8,13 +8,13 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// items is a handle to the values of an aggregate that grows with its input, such as distinctCount. Each value is one entry
-// (cell) of the state table:
+// items is a handle to the values of an aggregate that grows with its input, such as distinctCount. Each value is a separate
+// entry (cell) in the stream operator's key-value table, so adding one does not rewrite the others. itemSpace is a key prefix:
 //
 //	a set:  itemSpace | id | JSON     -> how often it was added, in a sliding window
 //	a list: itemSpace | id | position -> JSON
 //
-// A set does not use aggregate.Multiset, because version 1 of the language compares values, like group keys, by their JSON text.
+// Version 1 of the pipeline language compares values and group keys by their JSON text, so a set cannot use aggregate.Multiset.
 type items struct {
 	id    uint64 // a sequence number; 0 before the first value
 	first int64  // the position at which a list begins
@@ -28,7 +28,7 @@ func (s *items) prefix(o *operatorBase) []byte {
 	return appendOrdered(o.key(itemSpace), s.id)
 }
 
-// members returns what an argument adds to a set or list.
+// members returns what an argument adds to a set or list: itself, or its elements if the aggregate combines lists (unnests).
 func (f aggregateFunc) members(v value.Value) []value.Value {
 	if f.unnests {
 		return v.Items()
@@ -79,7 +79,7 @@ func (s *items) addWeighted(o *operatorBase, v value.Value, weight int64) {
 // push appends a value to a list.
 func (s *items) push(o *operatorBase, v value.Value) {
 	o.cell = value.AppendJSON(o.cell[:0], v)
-	o.table.Insert(state.AppendTime(s.prefix(o), s.first+s.count), o.cell)
+	o.table.Insert(state.AppendTime(s.prefix(o), s.first+s.count), o.cell) // AppendTime serves as an ordered encoding of int64
 	s.count++
 }
 
@@ -129,12 +129,12 @@ func (s *items) clear(o *operatorBase) {
 	if s.count > 0 {
 		prefix := s.prefix(o)
 		o.table.DeleteRange(prefix, state.PrefixEnd(prefix))
-		o.r.work += int(s.count)
+		o.r.work += int(s.count) // counts towards the work after which this pipeline yields to others
 	}
 	*s = items{}
 }
 
-// result returns the value of the aggregate. A list that exceeds the memory of a row fails that row.
+// result returns the value of the aggregate. If a list exceeds the memory limit of one row, env.Grow fails that row.
 func (s *items) result(o *operatorBase, f aggregateFunc) value.Value {
 	if f.storage == inSet && !f.unnests {
 		return value.Int(s.count)
