@@ -7,6 +7,10 @@ import (
 	"strings"
 )
 
+// A user's grants map resources to access levels, as in {"collection/*": rw, "stream/orders": ro}. A message stream is stored as a
+// collection, and inherits the level of collections unless a grant on streams overrides it. This file builds a second map for checking
+// access to streams, in which "stream/orders" is rekeyed as "collection/orders", so that the same checks serve both.
+
 // streamLevels returns the access levels (rw, ro, ...) that apply to streams, keyed like those of collections. It returns nil
 // if no level names a stream.
 func streamLevels(levels map[string]Level) map[string]Level {
@@ -20,15 +24,16 @@ func streamLevels(levels map[string]Level) map[string]Level {
 		if out == nil {
 			out = maps.Clone(levels)
 		}
-		// Macrometa clients add these prefixes to stream names.
+		// Clients written for Macrometa, a service whose API Selvedge supports, add these prefixes to stream names.
 		name = strings.TrimPrefix(strings.TrimPrefix(name, "c8globals."), "c8locals.")
 		out[KindCollection+"/"+name] = levels[subject]
 	}
 	return out
 }
 
-// cappedStreamLevels is streamLevels with caps: the upper bounds that grants for all fabrics impose. It translates both before
-// it combines them, so that a cap on one kind of resource cannot raise the level of the other.
+// cappedStreamLevels is streamLevels with caps: the upper bounds that grants for all fabrics impose. It rekeys levels and caps before it
+// combines them, so that a cap on streams cannot raise a level inherited from collections, or the reverse. It returns nil if streams need
+// no map of their own.
 func cappedStreamLevels(levels, caps map[string]Level) map[string]Level {
 	streamCaps := streamLevels(caps)
 	if streamCaps == nil {
@@ -56,7 +61,7 @@ func onlyStreamLevels(levels map[string]Level) map[string]Level {
 func capInheritedLevels(levels, own, caps map[string]Level) map[string]Level {
 	const wildcard = KindCollection + "/" + Default
 	out := maps.Clone(levels)
-	// The default comes first, because named streams fall back to it.
+	// The wildcard comes first, because named streams fall back to it.
 	for _, resource := range slices.Concat([]string{wildcard}, slices.Collect(maps.Keys(levels)), slices.Collect(maps.Keys(caps))) {
 		kind, name, _ := strings.Cut(resource, "/")
 		limit := caps[resource]

@@ -11,7 +11,7 @@ import (
 	"github.com/selvedge-db/selvedge/rows"
 )
 
-// limitsByPlan returns the limits of a tenant's plan, or nil without a plan. It ignores limits that a later version has added.
+// limitsByPlan returns the quotas of a tenant's plan (service tier), or nil without a plan. It ignores quotas unknown to this release.
 func limitsByPlan(plans access.Plans, tenant string, log *slog.Logger) *TenantLimits {
 	plan, hasPlan, err := plans.Of(tenant)
 	if err != nil && log != nil {
@@ -22,15 +22,15 @@ func limitsByPlan(plans access.Plans, tenant string, log *slog.Logger) *TenantLi
 	}
 	out := new(TenantLimits)
 	for _, l := range metering.All() {
-		*l.Of(out) = plan.Limits[l.Name]
+		*l.Of(out) = plan.Limits[l.Name] // Of points to this limit's field in out
 	}
 	return out
 }
 
-// limitUsage returns a tenant's current use of each limit.
+// limitUsage returns a tenant's current use of each limit. s.planet is the catalog of fabrics.
 func limitUsage(s *Service, tenant string) []LimitUsage {
 	spent, limit := s.tenants.SpentBy(tenant), s.tenants.LimitsOf(tenant)
-	if spent.StoredBytes == 0 { // it has not been measured since the start
+	if spent.StoredBytes == 0 { // it has not been measured since this process started
 		spent.StoredBytes = estimateStoredBytes(s.planet, tenant)
 	}
 	used := TenantLimits{StoredBytes: spent.StoredBytes, RequestsPerMinute: spent.Requests, ProcessorPerMinute: spent.ProcessorMs, Streams: spent.Streams,
@@ -42,7 +42,7 @@ func limitUsage(s *Service, tenant string) []LimitUsage {
 	return out
 }
 
-// fabricsOf counts the fabrics of a tenant besides _system, and their regions.
+// fabricsOf counts a tenant's fabrics besides _system. Each region (geo-partition) counts too, since it is stored as a separate fabric.
 func fabricsOf(fabrics Fabrics, tenant string) (n int64) {
 	for _, f := range fabrics.ListFabrics(tenant) {
 		n += int64(len(f.Regions))

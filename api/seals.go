@@ -7,11 +7,11 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// IncreasingField is the state of an increasing field, whose value only rises until a seal closes it to further writes.
+// IncreasingField is the state of a field that only rises, such as the highest bid of an auction. A seal closes it to further writes. Bids
+// made before the seal may still arrive from other locations, so the value becomes final only later.
 type IncreasingField struct {
-	Field string
-	// Sealed is the time of the seal in Unix milliseconds, or 0 if there is none. Only earlier writes count.
-	Sealed int64
+	Field  string
+	Sealed int64       // the time of the seal in Unix milliseconds, or 0 if there is none; only earlier writes count
 	Final  bool        // every location has this value, and it cannot change
 	Value  value.Value // null if the field was never written
 }
@@ -32,8 +32,8 @@ func (s *Service) Seal(ctx context.Context, c *Call, collection, key, field stri
 	return s.SealStatus(ctx, c, collection, key, field, final)
 }
 
-// SealStatus returns the state of an increasing field. With final, or at the consistency level stable (c.stable), it waits
-// until the result of a sealed field is final.
+// SealStatus returns the state of an increasing field. It waits until the value of a sealed field is final if final is set, or if the
+// request asks to read only what every location has (c.stable).
 func (s *Service) SealStatus(ctx context.Context, c *Call, collection, key, field string, final bool) (IncreasingField, error) {
 	if err := c.open(collection); err != nil {
 		return IncreasingField{}, err
@@ -44,6 +44,6 @@ func (s *Service) SealStatus(ctx context.Context, c *Call, collection, key, fiel
 	if err != nil {
 		return IncreasingField{}, AsError(err)
 	}
-	c.saw(c.Fabric.Seen()) // advances the session token
+	c.saw(c.Fabric.Seen()) // advances the client's session token, for monotonic reads
 	return IncreasingField{Field: state.Field, Sealed: state.Sealed.Millis(), Final: state.Final, Value: state.Value}, nil
 }

@@ -8,10 +8,10 @@ import (
 	"time"
 )
 
-// These error numbers mean that the location which must decide the request is unreachable.
+// Some writes need the cooperation of one particular location. These error numbers mean that the server could not reach it.
 const (
 	numHomeUnreachable   = 30020 // the only location that may write the document
-	numRightsUnreachable = 30029 // a location with the escrow share that a bounded counter needs
+	numRightsUnreachable = 30029 // a location that holds a needed share of a bounded counter, such as stock split among locations
 )
 
 // reportsOutage reports whether an error is due to a network partition. A partition usually outlasts all retries, so only
@@ -21,12 +21,13 @@ func reportsOutage(err error) bool {
 	return errors.As(err, &busy) && (busy.refusal.ErrorNum == numHomeUnreachable || busy.refusal.ErrorNum == numRightsUnreachable)
 }
 
-// isProxyFailure reports whether a proxy answered in place of its location. The errors of a location have a number.
+// isProxyFailure reports whether a reverse proxy answered in place of the server behind it. An error from the server has an ErrorNum, or
+// has Function set if it is the reply of a user's server-side function.
 func isProxyFailure(e *Error) bool {
 	return e.ErrorNum == 0 && e.Function == nil && e.Status >= http.StatusBadGateway && e.Status <= http.StatusGatewayTimeout
 }
 
-// isBadGateway reports whether a proxy got no answer from its location. The request may have arrived there.
+// isBadGateway reports whether a proxy got no answer from the server. The request may have arrived there.
 func isBadGateway(e *Error) bool { return e.Status == http.StatusBadGateway && isProxyFailure(e) }
 
 // keepDoubt chooses the error to report after retries. earlier, if not nil, is the error of an attempt whose write may have

@@ -10,7 +10,7 @@ import (
 )
 
 // collectionKind is the behaviour that depends on what a collection holds: documents (including edges and key-values), points
-// of a time series, or messages.
+// of a time series, or messages. In its methods, Core is the fabric's state machine at this location, and View is a read snapshot.
 type collectionKind interface {
 	// declare validates the spec of a new collection of this kind.
 	declare(spec *CollectionSpec) error
@@ -18,8 +18,8 @@ type collectionKind interface {
 	checkSupports(coll *CollectionSpec, f capability) error
 	// upkeep does a bounded round of background maintenance in the open group commit, and reports whether more is waiting.
 	upkeep(c *Core, wallMs int64) (more bool, err error)
-	// prepare adds a write to a transaction that is being prepared; index is its position in the transaction. The write is passed by value: a pointer
-	// would move each write to the heap.
+	// prepare computes the effect of a write and adds it to p, a transaction that has yet to commit. index is its position there. The write is
+	// passed by value: a pointer would move each write to the heap.
 	prepare(c *Core, p *Prepared, coll *schema.Collection, w Write, index int) *Error
 	// writeTx adds one write to an interactive transaction.
 	writeTx(t *Tx, coll *schema.Collection, w Write) (TxWritten, error)
@@ -27,14 +27,15 @@ type collectionKind interface {
 	checkKeyed(coll *schema.Collection, key string) error
 	// each visits the visible documents, as View.Each does.
 	each(v *View, coll *schema.Collection, after string, reverse bool, visit func(Document) bool) error
-	// count is exact. estimate may lag, and is not recorded as a read.
+	// count is exact. estimate may lag, and is not added to a transaction's read set.
 	count(v *View, coll *schema.Collection) (int64, error)
 	estimate(v *View, coll *schema.Collection) (int64, error)
 
 	// Two locations that create one name concurrently may leave a collection with data of several kinds. The following
 	// methods are therefore called for each of allKinds, regardless of the collection's kind.
 
-	// truncate removes the data of this kind that a truncation with the stamp covers.
+	// truncate applies a replicated truncation to the data of this kind. stamp is its commit timestamp, and seen is the version vector of the
+	// writes that the truncating location had applied.
 	truncate(m *merging, coll *schema.Collection, stamp clock.Stamp, seen clock.Vector, out *sequencer.Prepared) error
 	// drop deletes all data of this kind in a collection that was dropped.
 	drop(c *Core, dropped *schema.Collection, work *sequencer.Prepared)
@@ -49,7 +50,7 @@ type capability uint8
 
 const (
 	ofSchema       capability = iota // a JSON Schema
-	ofDeclarations                   // merge rules for fields
+	ofDeclarations                   // rules for merging concurrent writes to a field
 	ofIndexes
 	ofConstraints // declared constraints (schema.Promises)
 	ofReferrers   // references from other collections to this one

@@ -5,15 +5,20 @@ import (
 	"time"
 )
 
-// A transaction may have to wait before it commits: for confirmation that this location was not evicted, for the ownership of a
-// single-writer document or a unique value, for a share of a bounded counter (escrow), or for an older transaction's locks. These
-// prerequisites show only when it is prepared, that is, when its writes are computed from the current state. So the commit loop
-// prepares a transaction, acquires the first missing prerequisite, and prepares it again, because others may have written during
-// the wait. A transaction with nothing missing is queued.
+// A transaction may have to wait for these prerequisites before it commits:
 //
-// HAZARD: a transaction that has had several conflicts is prepared under the lock of the sequencer
-// (request.prepareAndSequence), where nothing can wait, and may then lack a new prerequisite. That is harmless for locks. A
-// mandatory prerequisite must be checked there too.
+//   - Membership: confirmation that the other locations have not removed this one from the fabric.
+//   - Resources: ownership of a document or unique value that only one location at a time may write.
+//   - Escrow: a large enough share of a bounded counter, such as a stock that is split among the locations.
+//   - Locks: the end of an older local transaction that has locked a key which this one writes.
+//
+// They show only when the transaction is prepared, that is, when its writes are computed from the current state. So the commit loop
+// prepares it, acquires the first missing prerequisite, and prepares it again, because others may have written during the wait. A
+// transaction with nothing missing is queued for the sequencer, which checks for conflicts and orders this location's commits.
+//
+// HAZARD: after several conflicts, a transaction is prepared under the sequencer's lock (request.prepareAndSequence). It may then lack a
+// new prerequisite, and cannot wait there. That is harmless for key locks, which only reduce retries. A prerequisite that correctness
+// depends on must be checked there too.
 
 // acquireFunc waits until one prerequisite of a transaction is met, or returns why it cannot be.
 type acquireFunc func(context.Context) error

@@ -34,7 +34,7 @@ func NewRectangle(a, b Point) (Rectangle, error) {
 	return r, nil
 }
 
-// rectangleSlack is a centimetre in degrees.
+// rectangleSlack is the tolerance at the boundary: one centimetre on the Earth, in degrees. touchAngle is the same in radians.
 const rectangleSlack = touchAngle * 180 / math.Pi
 
 // Contains reports whether all vertices of a shape lie in the rectangle.
@@ -57,8 +57,8 @@ func (r Rectangle) containsPoint(p Point) bool {
 	return east <= r.width+rectangleSlack || east >= 360-rectangleSlack || math.Abs(p.Latitude) >= 90-rectangleSlack // a pole has all longitudes
 }
 
-// Intervals returns the index ranges in which every shape inside the rectangle has an entry. points is true for an
-// index that holds only points.
+// Intervals returns the ranges of S2 cell IDs to scan in a geospatial index: every shape inside the rectangle has an entry in one of them.
+// points is true for an index that holds only points.
 func (r Rectangle) Intervals(points bool) []Interval {
 	const radians = math.Pi / 180
 	lat := r1.Interval{Lo: r.south * radians, Hi: r.north * radians}.Expanded(2 * touchAngle).Intersection(r1.Interval{Lo: -math.Pi / 2, Hi: math.Pi / 2})

@@ -10,11 +10,14 @@ import (
 	"github.com/selvedge-db/selvedge/internal/env"
 )
 
-// pipe is one direction of an in-memory stream between two transports of the same process (see Exchange). Its Emulator adds the
-// configured network delay.
+// When many locations run in one process, their Transports can connect through memory, which saves TCP, TLS and gRPC for each pair. Such a
+// stream has a session at each end and a pipe in each direction. The Exchange, which the transports share, schedules the deliveries of all
+// pipes.
+
+// pipe is one direction of an in-memory stream. Its Emulator queues each item for the configured network delay.
 type pipe struct {
 	from, to  *session
-	open      chan struct{} // closed after the receiver's handler got OnUp
+	open      chan struct{} // closed after the receiver's handler was told that the peer is connected (OnUp)
 	deliverMu sync.Mutex    // held while that handler receives frames
 
 	mu            sync.Mutex
@@ -93,7 +96,7 @@ func acceptPipe(t *Transport, s *session) error {
 // carryPiped allows deliveries until the session fails, and returns after the handler has
 // received the last frame.
 func (s *session) carryPiped() {
-	in := s.pipe.to.pipe
+	in := s.pipe.to.pipe // the peer's outgoing pipe
 	s.tick(s.t.now())
 	close(in.open)
 	<-s.failed

@@ -20,6 +20,9 @@ import (
 	"github.com/selvedge-db/selvedge/store/kv/pebble"
 )
 
+// Data at rest uses envelope encryption: the operator's keys encrypt data keys, which encrypt each file's key. The fabrics share a Pebble
+// store, but each has its own data key, which is destroyed when the fabric is dropped.
+
 // EncryptionConfig supplies the keys that encrypt the location's data on disk, in a file or
 // in Key. Without keys the data is plain text.
 type EncryptionConfig struct {
@@ -55,7 +58,8 @@ func (e EncryptionConfig) openKeyed(data string, o pebble.Options) (db *pebble.D
 	if o.Keys, err = e.keys(); err != nil {
 		return nil, err
 	}
-	o.Beside, o.Groups = isSalvage, keyGroupOf // encrypt salvage files too, and give each fabric its own data key
+	// Beside selects files in the folder that are not Pebble's but are encrypted too. Groups selects the data key for each key range.
+	o.Beside, o.Groups = isSalvage, keyGroupOf
 	db, err = pebble.Open(data, o)
 	return db, adviseOnKey(err)
 }
@@ -79,8 +83,8 @@ func adviseOnKey(err error) error {
 
 const keyGroupFormat = "fabric %d"
 
-// keyGroupOf groups the keys of a store by fabric, so that each has a data key (encryption key) of its own. group is empty outside
-// of fabrics. end is the exclusive upper bound of the group, or nil if it has none.
+// keyGroupOf maps a Pebble key to its group: the key range of one fabric, which is encrypted with one data key. group is empty outside of
+// fabrics. end is the exclusive upper bound of the range, or nil if it has none.
 func keyGroupOf(key []byte) (group string, end []byte) {
 	first := layout.Prefix(0)
 	switch {
@@ -93,7 +97,7 @@ func keyGroupOf(key []byte) (group string, end []byte) {
 	return "", nil
 }
 
-// forget deletes the tables of a dropped fabric and then destroys its data key, in the background.
+// forget deletes the SSTables of a dropped fabric and then destroys its data key, in the background.
 func (n *Node) forget(id string, number uint32) {
 	n.go_(func(context.Context) {
 		n.backups.betweenSnapshots(func() { destroyDataKey(n.db.DB, n.log, id, number) })
@@ -138,7 +142,8 @@ func forgetDropped(db *pebble.DB, log *slog.Logger) {
 	}
 }
 
-// salvagePrefix starts the names of salvage files, which hold data that may exist at no other location (salvage.go).
+// salvagePrefix starts the names of salvage files. Before a location discards its replica of a fabric, it saves in such a file the data
+// that may exist at no other location (salvage.go).
 const salvagePrefix = "salvage-"
 
 func isSalvage(name string) bool { return strings.HasPrefix(name, salvagePrefix) }

@@ -8,12 +8,15 @@ import (
 	"github.com/selvedge-db/selvedge/mesh"
 )
 
+// A Plan chooses cities for locations by their latency to users. Data residency laws may also require that the data of, say, EU users
+// stays in the EU. This file groups the planned locations by jurisdiction, and shows where another one would be needed.
+
 // Region is a proposal to keep the data of one jurisdiction's users at the planned locations within it.
 type Region struct {
 	Name        string  // "eu", or the code of a country in lower case
 	Locations   []Place // may be empty
 	Users       float64
-	UsersWithin float64 // those within the limit of one of Locations
+	UsersWithin float64 // the users whose round trip to one of Locations is at most Request.Within
 	// SuggestedCity is a further candidate for a region with fewer than two locations, which would not survive the loss of one. It may be nil.
 	SuggestedCity *Place
 }

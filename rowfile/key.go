@@ -9,8 +9,8 @@ import (
 	"unicode/utf8"
 )
 
-// checkDocument validates the text of an object, and adds the _key.
-func checkDocument(text []byte, key string) ([]byte, error) {
+// checkDocument validates an imported row as a JSON object. If keyField is not empty, that field supplies _key, the primary key.
+func checkDocument(text []byte, keyField string) ([]byte, error) {
 	switch {
 	case !utf8.Valid(text):
 		return nil, errors.New("the row is not valid UTF-8")
@@ -19,30 +19,30 @@ func checkDocument(text []byte, key string) ([]byte, error) {
 	case text[0] != '{':
 		return nil, errNoObject
 	}
-	return withKeyFrom(text, key)
+	return withKeyFrom(text, keyField)
 }
 
 var errNoObject = errors.New("the row is not a JSON object")
 
 // withKeyFrom sets the _key of an object to the value of one of its members.
-func withKeyFrom(text []byte, key string) ([]byte, error) {
-	if key == "" || key == "_key" {
+func withKeyFrom(text []byte, keyField string) ([]byte, error) {
+	if keyField == "" || keyField == "_key" {
 		return text, nil
 	}
 	var members map[string]json.RawMessage
 	if err := json.Unmarshal(text, &members); err != nil {
 		return nil, err
 	}
-	value, found := members[key]
+	value, found := members[keyField]
 	if !found {
-		return nil, fmt.Errorf("the row has no field %q for the key", key)
+		return nil, fmt.Errorf("the row has no field %q for the key", keyField)
 	}
 	if _, taken := members["_key"]; taken {
-		return nil, fmt.Errorf("the row has a _key already, so field %q can't be it", key)
+		return nil, fmt.Errorf("the row has a _key already, so field %q can't be it", keyField)
 	}
 	keyText, err := keyOf(value)
 	if err != nil {
-		return nil, fmt.Errorf("field %q: %w", key, err)
+		return nil, fmt.Errorf("field %q: %w", keyField, err)
 	}
 	return withKey(keyText, text), nil
 }

@@ -13,9 +13,12 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// A derived stream holds copies that the database makes of other data: dead letters, error records, queued requests, logs. Its
-// sources decide who may read it, so they are recorded before anything is copied. The sources stay recorded until the
-// stream is dropped, because its messages outlive the subscription, function or pipeline that produced them.
+// A user who may not read the stream "orders" must not see its messages in a dead-letter stream either. A stream that the database fills
+// with such copies (dead letters, error records, queued requests, logs) is called derived. Permission to read it depends on its sources,
+// so they are recorded before anything is copied. They stay recorded until the stream is dropped, because its messages outlive the
+// subscription, server-side function or pipeline (streaming SQL job) that produced them.
+//
+// A stream is stored as a collection whose field Stream is set.
 
 // A source is the name of a collection or stream, or one of these constants, which are not valid collection names.
 const (
@@ -31,7 +34,7 @@ const (
 )
 
 const (
-	// RetainedSuffix is appended to the name of a stream to name the collection that holds its retained messages.
+	// RetainedSuffix is appended to the name of a stream to name the collection that holds its MQTT retained messages.
 	RetainedSuffix = "-retained"
 	// SourceOption precedes a source in CollectionSpec.Extra. Each source is an option of its own, so concurrent additions merge.
 	SourceOption = "source:"
@@ -81,7 +84,7 @@ func AddSources(ctx context.Context, f *fabric.Fabric, stream string, sources ..
 	return f.SchemaUpdate(ctx, fabric.SetProperties(stream, fabric.Properties{Extra: added}))
 }
 
-// Ensure creates a stream with the default retention unless the name is in use.
+// Ensure creates a stream with the default retention unless the name is in use. The messages of a local stream are not replicated.
 func Ensure(ctx context.Context, f *fabric.Fabric, name string, local bool) error {
 	if _, ok := f.Collection(name); ok {
 		return nil

@@ -7,8 +7,12 @@ import (
 	"github.com/selvedge-db/selvedge/rows"
 )
 
-// Target implements rows.Transaction. It announces a write to a document, which can transfer the ownership of a single-writer
-// (strong) document to this location. It therefore does nothing for a caller that may not write.
+// In a strongly consistent collection, one location at a time owns a document, and the copies elsewhere may be stale. A transaction that
+// reads such a copy could wrongly skip a write, or fail with "not found". Target and Confirm let the store (t.inner) detect that. The
+// wrappers here apply the caller's permissions.
+
+// Target implements rows.Transaction. It announces that the caller will read a document to decide whether to write it. That can transfer
+// the document's ownership to this location, so Target does nothing for a caller that may not write.
 func (t *transaction) Target(c *rows.Collection, key string) {
 	if t.rightsTo(c.Name).Right().Has(policy.Write) {
 		t.inner.Target(c, key)

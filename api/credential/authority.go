@@ -16,7 +16,7 @@ import (
 // Authority is a certificate authority whose certificates devices may sign in with. It is safe for concurrent use.
 type Authority struct {
 	name    string
-	mapping Mapping
+	mapping Mapping // the tenant, fabric, roles and attributes that its certificates get
 	trust   atomic.Pointer[trustStore]
 }
 
@@ -24,7 +24,7 @@ type Authority struct {
 type trustStore struct {
 	roots         *x509.CertPool
 	revoked       map[revocation]bool
-	untilReplaced context.Context // ends when other files replace these
+	untilReplaced context.Context // cancelled when Load installs the next version
 	markReplaced  context.CancelFunc
 }
 

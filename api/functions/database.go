@@ -14,6 +14,9 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
+// Users deploy functions (server-side code) and pipelines (streaming SQL jobs). Background tasks, called runners, feed stream messages to
+// them. This file gives runners transactions that commit the effects of a message together with its acknowledgement.
+
 // RunnerEnv returns the dependencies of the runners of functions and pipelines
 // in one fabric.
 func RunnerEnv(s *api.Service, tenant, name string, f *fabric.Fabric, streams *partition.Coordinator) compute.Env {
@@ -28,13 +31,15 @@ func CallEnv(s *api.Service, c *api.Call) compute.Env {
 	return RunnerEnv(s, c.Tenant, c.FabricName, c.Fabric, nil)
 }
 
-// database implements compute.Database for the background tasks (runners) that drive triggers and pipelines. It extends
-// api.RunnerVerbs with transactions in which functions can run.
+// database implements compute.Database. The embedded RunnerVerbs has the methods that run no user code, including Admit, which runs a
+// callback as one request within the tenant's limits.
 type database struct {
 	*api.RunnerVerbs
 	service *api.Service
 }
 
+// Transact runs do in a transaction that also acknowledges options.Acks. It has the permissions of the function options.As, or all rights
+// in the fabric if that is nil.
 func (d *database) Transact(ctx context.Context, options compute.TxOptions, do func(context.Context, compute.Tx) error) error {
 	return d.Admit(ctx, options, func(ctx context.Context, c *api.Call, acks stream.Acks) error {
 		tx := &runnerTx{service: d.service, call: c, batched: len(options.Acks) > 1}
@@ -62,6 +67,7 @@ func (d *database) CallAction(ctx context.Context, options compute.TxOptions, ca
 	})
 }
 
+// Forward acknowledges m and publishes messages to the stream named to, in one transaction.
 func (d *database) Forward(ctx context.Context, m *stream.LeasedMessage, to string, messages []consumer.Message) error {
 	return d.Transact(ctx, compute.TxOptions{Acks: []stream.LeasedMessage{*m}}, func(ctx context.Context, tx compute.Tx) error {
 		if len(messages) == 0 {
@@ -71,11 +77,11 @@ func (d *database) Forward(ctx context.Context, m *stream.LeasedMessage, to stri
 	})
 }
 
-// runnerTx implements compute.Tx for the transaction that a call has joined.
+// runnerTx implements compute.Tx on the open transaction of an internal API request (call).
 type runnerTx struct {
 	service *api.Service
 	call    *api.Call
-	host    *functionHost // nil unless the transaction runs as a function
+	host    *functionHost // serves the function's database calls; nil without TxOptions.As
 	batched bool          // the transaction acknowledges several messages
 }
 
@@ -86,6 +92,7 @@ func (t *runnerTx) Publish(ctx context.Context, stream string, messages []consum
 	return err
 }
 
+// RunSinkQuery runs a saved query that receives the output of a pipeline as its parameters (bind).
 func (t *runnerTx) RunSinkQuery(ctx context.Context, name string, bind value.Value) (result []byte, more bool, err error) {
 	b, err := t.service.RunSinkQuery(ctx, t.call, name, &api.QueryRequest{Bind: bind, BatchSize: pipeline.MaxMappedEvents, TTL: api.QueryTTL})
 	return b.Rows, b.More, err

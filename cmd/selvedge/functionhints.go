@@ -12,6 +12,10 @@ import (
 	"github.com/selvedge-db/selvedge/client"
 )
 
+// Each `selvedge fn deploy` creates a version of a server-side function with only the settings on that command line. A user who forgets to
+// repeat --stream thus removes the trigger that calls the function for each message. This file warns of such removals, refuses those that
+// would lose messages, and adds advice to errors.
+
 // deployFunction deploys a version, and warns of settings that the previous version had and
 // this one lacks.
 func (a *app) deployFunction(ctx context.Context, c *client.Client, f client.Deployment, dropBacklog bool) (client.Deployment, error) {
@@ -59,7 +63,7 @@ func checkBacklog(ctx context.Context, c *client.Client, current, next *client.D
 		"keep them with a version that has %s, wait until they are handled, or add --drop-backlog", flag)
 }
 
-// checkRollback is checkBacklog for an earlier version, by default the previous one. It leaves a missing version for the location to report.
+// checkRollback is checkBacklog for an earlier version, by default the previous one. It leaves a missing version for the server to report.
 func checkRollback(ctx context.Context, c *client.Client, name, version string) error {
 	current, err := c.Deployment(ctx, name)
 	if err != nil {

@@ -10,7 +10,9 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// Plan is a query compiled for incremental maintenance. It is immutable, so several running instances (circuits) may share it.
+// Plan is a query compiled for incremental view maintenance: changes to documents flow through a chain of operators, such as joins and
+// aggregations, which update the result without rerunning the query. A Circuit is a running instance of a plan, and holds the operators'
+// state. A Plan is immutable, so circuits may share it.
 type Plan struct {
 	Collections []string // the distinct collections that the query reads
 
@@ -63,7 +65,8 @@ func Compile(body *ast.Block) (plan *Plan, reason string) {
 	return p.plan, ""
 }
 
-// flatten splits filters at AND, and undoes the nesting by which package check keeps early variables visible after COLLECT.
+// flatten splits filters at AND, and inlines the internal subquery that semantic analysis (package check) adds to keep early variables
+// visible after COLLECT, the query language's GROUP BY.
 func flatten(ops []ast.Operation) (flat []ast.Operation) {
 	for _, o := range ops {
 		switch o := o.(type) {

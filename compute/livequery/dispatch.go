@@ -9,6 +9,9 @@ import (
 	"github.com/selvedge-db/selvedge/fabric"
 )
 
+// A live query keeps a client's result up to date, so it must learn of the writes that can affect it. Each query registers what it reads
+// in a Watch. One dispatcher per fabric follows the change feed for all of them, and wakes the watches that a change matches.
+
 // Dispatchers holds one dispatcher for each watched fabric. The zero value is ready for concurrent use.
 type Dispatchers struct {
 	Ignore func(collection string) bool // selects collections whose changes are not signalled; nil for none
@@ -18,7 +21,7 @@ type Dispatchers struct {
 }
 
 // dispatcher reads the change feed of one fabric, and signals the watches that each change can affect. It measures progress in
-// commit groups: the consecutively numbered batches of a location's group commit. The feed calls such a number an order.
+// commit groups: the consecutively numbered batches of a location's group commit. Feed.LastOrder is the last one fully read.
 type dispatcher struct {
 	owner  *Dispatchers
 	fabric *fabric.Fabric
@@ -44,7 +47,7 @@ type Watch struct {
 	signalledGroup uint64 // the newest commit group that may have a change for the watch
 }
 
-// Open begins to watch a fabric.
+// Open begins to watch a fabric. The watch matches all changes until Narrow is called.
 func (ds *Dispatchers) Open(f *fabric.Fabric) (*Watch, error) {
 	ds.mu.Lock()
 	defer ds.mu.Unlock()
@@ -179,7 +182,8 @@ func (d *dispatcher) run(ctx context.Context, feed *fabric.Feed) {
 		if ctx.Err() != nil {
 			return
 		}
-		if fabric.CodeOf(err) == fabric.HistoryGone { // a state transfer has replaced the data, so all queries must run again
+		if fabric.CodeOf(err) == fabric.HistoryGone {
+			// A snapshot from another location has replaced the data, so all queries must run again.
 			if feed, err = d.openFeed(); err == nil {
 				d.restart(feed.LastOrder())
 				continue

@@ -6,8 +6,14 @@ import (
 	"strings"
 )
 
-// classicForms maps each annotation of the older ("classic") syntax, which Selvedge accepts for compatibility, to the kind of
-// declaration that it stands for.
+// A pipeline is a stream processing program in SQL. It declares an input with CREATE SOURCE ... WITH (options). For compatibility,
+// an older ("classic") syntax is accepted too, in which an annotation gives the role and the options:
+//
+//	@source(type = 'c8streams', stream.list = 'scans') define stream Scans (k string, v int);
+//
+// This file translates such annotations into ordinary declarations. The type c8streams means a message stream of the database.
+
+// classicForms maps each classic annotation to the kind of declaration that it stands for.
 var classicForms = map[string]form{"source": formSource, "sink": formSink, "store": formStore}
 
 // declareAnnotated declares a stream or table with the annotations that precede it. Each @sink after the first classic
@@ -45,8 +51,8 @@ func (c *checker) declareAnnotated(p *parser, s *Stream) {
 	}
 }
 
-// apply applies the settings of an annotation as options of s, and records that older releases cannot run the program. A
-// classic annotation also makes version 2 of the language the default.
+// apply applies the settings of an annotation as options of s. It sets usesNewerSyntax because older releases of Selvedge cannot run these
+// annotations. A classic annotation also makes version 2 of the pipeline language the default.
 func (a *annotationCall) apply(p *parser, c *checker, s *Stream) {
 	if c.usesNewerSyntax = true; classicForms[a.text] != "" {
 		if c.classic, c.compatMode = true, true; !c.explicitLanguage {

@@ -7,6 +7,10 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
+// A source, the input of a streaming SQL pipeline, can read MQTT messages by topic. With the filter 'sensors/{{room}}/#' it reads the
+// stream sensors (Stream.Target), and a message to sensors/kitchen/temp becomes a row whose field room is "kitchen". Functions that return
+// a hint return advice for the user if an option is invalid, and "" otherwise.
+
 // Topic selects the messages of a source by their MQTT topics, and fills fields from them. The payload never sets those fields, so a
 // device cannot claim the name of another.
 type Topic struct {
@@ -116,8 +120,9 @@ func (t *Topic) spreadsFieldOverTopics() bool {
 	return slices.Contains(t.levels[first+1:], "+") || slices.Contains(t.levels, "#")
 }
 
-// checkTopicSources refuses a second source for a stream that is read by topic, because a pipeline has one position in each stream. It
-// also refuses the placement ByKey if it would spread one value of a {{field}} over several partitions, each with a partial result.
+// checkTopicSources refuses a second source for a stream that is read by topic, because a pipeline has one read offset in each stream. It
+// also refuses partitioning by message key (ByKey) if that would spread one value of a {{field}} over several partitions, each with a
+// partial result.
 func (c *checker) checkTopicSources() {
 	for _, s := range c.Streams {
 		readsSameStream := func(other *Stream) bool { return other != s && other.Input && other.Target == s.Target }

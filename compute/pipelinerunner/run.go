@@ -19,26 +19,28 @@ import (
 // idleInterval is the longest time between two steps when no messages arrive. A step processes one batch of input in one transaction.
 const idleInterval = 10 * time.Second
 
-// pipelineRun runs one pipeline, a stream processing job in SQL, at this location. If the pipeline has a subscription, the
-// locations share its partitions; otherwise this location processes the input by itself. A run ends at its first error, and the
-// supervisor starts a new one from the stored checkpoints.
+// pipelineRun runs one pipeline, a stream processing job in SQL, at this location. If the pipeline reads through a subscription (a
+// consumer group), the locations divide its partitions among them; otherwise this location processes the input by itself. A run ends at
+// its first error, and the supervisor starts a new one from the stored checkpoints.
 type pipelineRun struct {
 	*Config
 	program *Program
-	core    *fabric.Core  // the fabric's core at the start; a state transfer replaces it and renumbers the batches
+	core    *fabric.Core  // the local replica when the run began; inputView detects its replacement
 	wake    chan struct{} // holds one element when the next step should not wait
 
+	// A pipeline may run on rows that only some locations may store, such as EU orders, and write totals for all locations. globalTargets
+	// holds the tables and outputs of such a pipeline that lie outside that restriction.
 	checkedSchema *schema.Schema                      // the schema for which globalTargets was computed
-	globalTargets map[*pipeline.Stream]export.Content // in a region (child fabric): the tables and outputs that live in the parent
+	globalTargets map[*pipeline.Stream]export.Content // each with a description of its rows, for the residency policy
 }
 
-// runPipeline implements compute.Task.Run for a definition.
+// runPipeline implements compute.Task.Run for a stored pipeline. clearFailure removes the previous run's error from the status.
 func runPipeline(ctx context.Context, cfg *Config, d *Definition, clearFailure func()) error {
 	program, err := NewProgram(d, cfg.Fabric.Limits().DocumentBytes, cfg.Log)
 	if err != nil {
 		return err
 	}
-	if err := program.plan.Program.CheckNew(); err != nil { // an earlier version may have stored a program with a clause that has no effect
+	if err := program.plan.Program.CheckNew(); err != nil { // an earlier release may have stored a program with a clause that has no effect
 		return errcode.Fail(errcode.PipelineInvalid, "replace it to process the waiting messages: %v", err)
 	}
 	r := &pipelineRun{Config: cfg, program: program, core: cfg.Fabric.Core(), wake: make(chan struct{}, 1)}
@@ -76,7 +78,8 @@ func (r *pipelineRun) run(ctx context.Context, clearFailure func()) error {
 	return r.loop(ctx, parts.step, clearFailure)
 }
 
-// loop calls step repeatedly, waiting up to the delay that it returns. It also runs the sender of the outbox, the stream of pending sink calls.
+// loop calls step repeatedly, waiting up to the delay that it returns. Steps queue their calls to sinks, such as HTTP endpoints, in a
+// transactional outbox, which loop sends in the background.
 func (r *pipelineRun) loop(ctx context.Context, step func(context.Context) (time.Duration, error), clearFailure func()) error {
 	ctx, cancel := context.WithCancel(ctx)
 	var background sync.WaitGroup
@@ -108,8 +111,9 @@ func (r *pipelineRun) loop(ctx context.Context, step func(context.Context) (time
 	return ctx.Err()
 }
 
-// inputView opens a read snapshot in which the processors' positions are valid. It fails once a state transfer from
-// another location has renumbered the batches. The next run then starts from the stored checkpoints.
+// inputView opens a read snapshot in which the run's input offsets are valid. They refer to the local replica's numbering of message
+// batches, so inputView fails once a copy from another location has replaced that replica. The next run then starts from the stored
+// checkpoints.
 func (r *pipelineRun) inputView() (*fabric.View, error) {
 	v := r.Fabric.View()
 	if r.Fabric.Core() != r.core {

@@ -14,7 +14,7 @@ import (
 	"github.com/selvedge-db/selvedge/internal/env"
 )
 
-// The engine, built by vendor/build.mjs, and the script that each instance runs before the function.
+// The QuickJS JavaScript engine as WebAssembly, built by vendor/build.mjs, and the script that runs before a user's code.
 var (
 	//go:embed vendor/quickjs.wasm
 	module []byte
@@ -29,7 +29,8 @@ const (
 	stackBytes = 1 << 20 // bytes of the engine's stack that functions may use
 )
 
-// Engine creates instances. It is safe for concurrent use.
+// Engine creates instances: sandboxes for users' JavaScript functions, each with its own WebAssembly memory. To start quickly, an instance
+// copies a snapshot of initialized memory. An Engine is safe for concurrent use.
 type Engine struct {
 	clock       env.Clock
 	runtime     wazero.Runtime
@@ -73,8 +74,9 @@ func compile(ctx context.Context, clock env.Clock, config wazero.RuntimeConfig) 
 func (e *Engine) Close() error { return e.runtime.Close(context.Background()) }
 
 // provideImports supplies the module's imports: host calls and a clock. The module gets no other access to the machine.
+// Each import reads its arguments from stack, and leaves its result, if any, in stack[0].
 func (e *Engine) provideImports(ctx context.Context) error {
-	known := map[string]func(ctx context.Context, m api.Module, s []uint64){
+	known := map[string]func(ctx context.Context, m api.Module, stack []uint64){
 		"call_function":    callFunction,
 		"should_interrupt": shouldInterrupt,
 		"resize_heap":      resizeHeap,
@@ -97,14 +99,14 @@ func (e *Engine) provideImports(ctx context.Context) error {
 	return err
 }
 
-// dateNow returns the time. QuickJS seeds Math.random from the clock when it creates a context, so that single reading
-// gets a marker instead.
-func (e *Engine) dateNow(ctx context.Context, _ api.Module, s []uint64) {
+// dateNow returns the time. QuickJS seeds Math.random from the clock when it creates a context, so that single reading gets a marker
+// instead. Searching the snapshot for the marker locates the generator's state, which instances must not share.
+func (e *Engine) dateNow(ctx context.Context, _ api.Module, stack []uint64) {
 	now := e.clock.WallMs()
 	if i := instanceOf(ctx); i != nil && i.seeding {
 		now = seedMarkerMs
 	}
-	s[0] = api.EncodeF64(float64(now))
+	stack[0] = api.EncodeF64(float64(now))
 }
 
 const wasiBadFile = 8
@@ -112,19 +114,19 @@ const wasiBadFile = 8
 // stub returns a host function that only yields a constant. Calls that must not return, such
 // as abort, are followed by a trap in the module.
 func stub(result uint64) func(context.Context, api.Module, []uint64) {
-	return func(_ context.Context, _ api.Module, s []uint64) {
-		if len(s) > 0 {
-			s[0] = result
+	return func(_ context.Context, _ api.Module, stack []uint64) {
+		if len(stack) > 0 {
+			stack[0] = result
 		}
 	}
 }
 
 // resizeHeap grows the memory to the requested size, by at least a fifth. It enforces the
 // memory limit, because the engine counts allocations but not their size.
-func resizeHeap(ctx context.Context, m api.Module, s []uint64) {
+func resizeHeap(ctx context.Context, m api.Module, stack []uint64) {
 	memory := m.Memory()
-	have, want := memory.Size()/pageBytes, (uint32(s[0])+pageBytes-1)/pageBytes
-	s[0] = 0
+	have, want := memory.Size()/pageBytes, (uint32(stack[0])+pageBytes-1)/pageBytes
+	stack[0] = 0
 	limit := uint32(maxPages)
 	if i := instanceOf(ctx); i != nil {
 		limit = min(limit, uint32((i.engine.engineBytes+i.memory)/pageBytes))
@@ -134,20 +136,20 @@ func resizeHeap(ctx context.Context, m api.Module, s []uint64) {
 	}
 	for _, pages := range []uint32{min(max(want, have+have/5), limit), want} {
 		if pages <= have {
-			s[0] = 1
+			stack[0] = 1
 			return
 		}
 		if _, ok := memory.Grow(pages - have); ok {
-			s[0] = 1
+			stack[0] = 1
 			return
 		}
 	}
 }
 
 // localTime fills a struct tm, in UTC.
-func localTime(_ context.Context, m api.Module, s []uint64) {
-	t := time.Unix(int64(s[0]), 0).UTC()
-	at := uint32(s[1])
+func localTime(_ context.Context, m api.Module, stack []uint64) {
+	t := time.Unix(int64(stack[0]), 0).UTC()
+	at := uint32(stack[1])
 	for i, v := range []int{t.Second(), t.Minute(), t.Hour(), t.Day(), int(t.Month()) - 1, t.Year() - 1900, int(t.Weekday()), t.YearDay() - 1, 0, 0} {
 		m.Memory().WriteUint32Le(at+uint32(4*i), uint32(int32(v)))
 	}

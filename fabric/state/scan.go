@@ -7,8 +7,11 @@ import (
 	"github.com/RaduBerinde/btreemap"
 )
 
-// maxScannedBytes limits the scanned cells (key-value pairs) that a step (transaction) retains. A retained cell can be changed
-// or deleted without another read.
+// A Table is an ordered map of key-value pairs, called cells, such as the state of a stream processing job. Its open transaction, called a
+// step, buffers changed (dirty) cells and range deletions in memory. A scan overlays these on the stored cells, so that the step reads its
+// own writes.
+
+// maxScannedBytes limits the scanned cells that a step caches. A cached cell can be changed or deleted without another read.
 const maxScannedBytes = StepBytes
 
 // Scan visits the cells in [from, to) in key order until visit returns false. A nil to is no bound. The slices are valid during the visit.

@@ -14,8 +14,9 @@ import (
 	"github.com/selvedge-db/selvedge/internal/multiplex"
 )
 
-// Front holds the connections of clients on one machine of a location that has several. It outlives the Server, which
-// is replaced when the machine becomes or stops being the location's leader (its owner).
+// Front keeps client connections open across a change of leader. A location can consist of several machines, one of which leads it. A
+// machine replaces its Server, which handles API requests, when it gains or loses that role. The connections therefore belong to the
+// Front, which outlives the Server.
 type Front struct {
 	port        *listen.Port
 	http        *http.Server
@@ -36,7 +37,8 @@ func NewFront(cfg Config, handler http.Handler, mqtt func(net.Conn)) *Front {
 	return f
 }
 
-// NewInnerFront makes a front for the requests of the other machines' proxies, which detect stalled clients themselves.
+// NewInnerFront returns a Front for the requests that other machines of the location proxy to this one. It has no stall timeout, because
+// those machines detect stalled clients themselves.
 func NewInnerFront(connections int, handler http.Handler, log *slog.Logger) *Front {
 	port := listen.New(listen.Config{Connections: connections, NoStallTimeout: true})
 	return &Front{port: port, http: newHTTPServer(handler, port.MarkUsed, log)}
@@ -62,8 +64,8 @@ func (f *Front) Shutdown(ctx context.Context) {
 	}
 }
 
-// TryHTTP answers a request that a Front has received. During shutdown, which cancels s.streams, it returns false without
-// effect. s.relays lets the shutdown wait for these requests, or abort them.
+// TryHTTP answers a request that a Front has received. It returns false without effect once the Server's shutdown has cancelled the
+// context s.streams. The shutdown waits for running requests through s.relays.lock, and aborts them by cancelling s.relays.open.
 func (s *Server) TryHTTP(w http.ResponseWriter, hr *http.Request) bool {
 	if !s.relays.lock.TryRLock() {
 		return false

@@ -10,7 +10,10 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// regionAdminRequest is a request that lists or changes regions: the child databases for rows that only some locations may store.
+// Data residency rules may require that some rows, say those of EU customers, are stored only at certain locations. A region is such a
+// named set of locations, with the rows that only they store. This file has the HTTP handlers that manage the regions of a fabric.
+
+// regionAdminRequest is a request that lists or changes regions.
 type regionAdminRequest struct {
 	*request
 	regions api.Regions
@@ -22,8 +25,8 @@ func forRegionAdmin(handler func(regionAdminRequest) error) func(*request) error
 	}
 }
 
-// regionValue encodes a region. "outside" is the policy for requests from locations outside the region, and "public" lists the
-// fields by which they may group its aggregates. "member" says whether this location is inside it.
+// regionValue encodes a region as a JSON object. "outside" says what locations outside the region may read. "public" lists the fields by
+// which they may group aggregates of its rows, as in sales per country. "member" says whether this location is in the region.
 func (q regionAdminRequest) regionValue(r *regional.Info) value.Value {
 	text := func(s *string) value.Value { return value.String(*s) }
 	return value.Object(str("name", r.Name), member("locations", each(r.Locations, text)), str("outside", string(r.Outside)),

@@ -14,6 +14,10 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
+// An MQTT client can leave a will, typically "offline", to be published if its connection breaks. A device that loses its link to Paris
+// may reconnect in Berlin before Paris notices. The locations therefore replicate the time of each client's latest connection (package
+// clientregistry), and a location drops a will if it knows of a newer connection.
+
 // will is the message that is published for a client whose connection ends without a normal DISCONNECT. Wills are kept in memory only, because
 // publishing one takes the client's credential, which the location does not store.
 type will struct {
@@ -26,7 +30,8 @@ type will struct {
 	message     api.Publication
 	request     api.Request
 	envelope    api.Envelope
-	attachment  *attachment // makes a move of the fabric to another machine wait for the will
+	// In a location of several machines, the fabric can move from one to another. attachment makes that move wait for the will.
+	attachment *attachment
 
 	endDelay context.CancelCauseFunc // drops the will, unless the cause is errSessionEnded
 	done     chan struct{}           // closed when a delayed will is published or dropped
@@ -80,12 +85,13 @@ func (n *session) readWill(p *packets.Packet) packets.Code {
 		err = authorizePublish(&n.request, &message)
 	}
 	if err == nil {
+		// Data residency rules may confine the message to certain locations, and forbid publishing it from this one.
 		err = n.checkWillRegion(&message)
 	}
 	switch {
 	case err == nil:
 		n.will = w
-	case c.WillTopic != bridgeStateTopic(n.clientID): // a bridge sets that will by default, and needs no right for it to connect
+	case c.WillTopic != bridgeStateTopic(n.clientID): // a Mosquitto bridge sets that will by default; it may connect without it
 		n.connectErr = err
 	}
 	return codeOf(n.connectErr)

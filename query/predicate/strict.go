@@ -8,12 +8,15 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
+// In the query language a missing field is null, null equals null, and null sorts before all other values. An access rule such as "d.level
+// < 3" would thus admit a document without a level. This file rewrites it to "d.level != null AND d.level < 3".
+
 // strictRewriter rewrites conditions so that a missing value never matches. It expands SQL's
 // three-valued logic: each subexpression is tested either for being true or for being false,
 // and both tests require all its operands to be present.
 type strictRewriter struct {
-	document   *ast.Variable
-	checkTypes bool // a comparison between different types is unknown too
+	document   *ast.Variable // the variable for the tested document: d in the example
+	checkTypes bool          // a comparison between different types is unknown too
 }
 
 // truthTest returns an expression that is true exactly if e is known and has the truth value want.

@@ -8,6 +8,9 @@ import (
 	"strings"
 )
 
+// A project is a folder with an application's manifest (selvedge.yaml), code and data, which Load reads. To redeploy when a file is saved,
+// the CLI polls the folder with Scan and compares the snapshots.
+
 // Snapshot has the size and the modification time of each file that can affect a project, by its path.
 type Snapshot map[string]fileVersion
 
@@ -25,8 +28,8 @@ func isSource(file string) bool {
 		slices.Contains(strings.Fields(".yaml .js .mjs .cjs .jsx .ts .mts .cts .tsx .json .jsonl .csv .css .html .wasm .sql .c8ql"), extension)
 }
 
-// Scan takes a snapshot of a folder and of the inputs of its last Load. It leaves out other files, such as a log
-// or a database's data folder, and those that it cannot read, which Load reports.
+// Scan takes a snapshot of the project files in dir and of inputs, the files that the last Load has read. It leaves out other files, such
+// as a log or a database's data folder, and those that it cannot read, which Load reports.
 func Scan(dir string, inputs []string) Snapshot {
 	snapshot := Snapshot{}
 	record := func(file string) {

@@ -38,12 +38,13 @@ func (o *operatorBase) mergeScan(prefixes [][]byte, start []byte, visit func(key
 	}
 }
 
-// rangeCursor iterates over the state table's entries (cells) with a prefix. It reads them in chunks, because a table scan cannot be suspended.
+// rangeCursor iterates over the keys with a prefix in the ordered key-value table that holds a stream operator's state. It reads them in
+// chunks, because a table scan cannot be suspended.
 type rangeCursor struct {
 	index     int // among the ranges
 	prefix    []byte
-	key, cell []byte
-	chunk     []byte // the following keys and cells
+	key, cell []byte // the current key and its value
+	chunk     []byte // the following keys and values
 	resume    []byte // where the next chunk begins
 	more      bool   // there may be a next chunk
 }
