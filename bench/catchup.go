@@ -29,7 +29,9 @@ func atTwoLocations(measure func(*planet, Options) (Result, error)) func(Options
 	}
 }
 
-// catchUp compares the latency of local commits at an idle location with that while it applies the backlog of another one.
+// catchUp measures how much catching up after downtime slows a location's own commits. It times commits at the first location (the
+// receiver), and stops it while the second (the sender) writes a backlog. It then restarts the receiver, and times commits
+// again while the backlog is applied.
 func (p *planet) catchUp(o Options) (r Result, err error) {
 	r.Name = "catch-up"
 	if o.Documents < 1 || o.Rate < 1 {
@@ -40,6 +42,7 @@ func (p *planet) catchUp(o Options) (r Result, err error) {
 	if err := p.awaitCollection(ctx); err != nil {
 		return r, err
 	}
+	// The writers record latencies in their field before, or in copying while the flag during is set.
 	idle := startWriters(p, o.Rate)
 	time.Sleep(o.Warmup)
 	idle.before.clear() // discards the latencies of the warm-up
@@ -55,7 +58,7 @@ func (p *planet) catchUp(o Options) (r Result, err error) {
 		return r, err
 	}
 	busy := startWriters(p, o.Rate)
-	busy.during.Store(true) // latencies go to busy.copying while this is set, and to busy.before otherwise
+	busy.during.Store(true)
 	applied, err := p.awaitBacklog(ctx)
 	busy.during.Store(false)
 	if err = errors.Join(err, busy.stop()); err != nil {
@@ -124,7 +127,7 @@ func (p *planet) awaitBacklog(ctx context.Context) (float64, error) {
 		return 0, err
 	}
 	began, before := time.Now(), receiver.Status().Counters.Entries
-	err = receiver.Await(ctx, sender.Seen())
+	err = receiver.Await(ctx, sender.Seen()) // Seen is the sender's version vector
 	applied := receiver.Status().Counters.Entries - before
 	if err == nil && applied == 0 {
 		err = errors.New("the backlog was applied before the first local commit: raise --documents")

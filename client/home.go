@@ -7,15 +7,15 @@ import (
 	"net/url"
 )
 
-// Home returns the only location that may write a document of a strong (single-writer) collection.
-// It is empty if every location may write the document.
+// Home returns the location that owns a document. In a strongly consistent collection, only one location at a time, the
+// document's home, may write it. The result is empty if every location may write the document.
 func (c *Client) Home(ctx context.Context, collection, key string) (string, error) {
 	var out struct{ Home string }
 	err := c.do(ctx, &call{method: http.MethodGet, path: homePath(collection, key), repeat: repeatSafe}, &out)
 	return out.Home, err
 }
 
-// MoveHome makes a location the home of a strong document.
+// MoveHome transfers the ownership of a document in a strongly consistent collection to a location.
 func (c *Client) MoveHome(ctx context.Context, collection, key, location string) error {
 	body, err := json.Marshal(map[string]string{"location": location})
 	if err != nil {

@@ -10,13 +10,13 @@ import (
 	"github.com/selvedge-db/selvedge/crdt"
 )
 
-// Payloads can be stripped from a log without breaking its hash chain, in which each entry's hash also covers all earlier
-// entries. The hash of a strippable entry is computed over its body with each payload replaced by a Payload record, which
-// describes the payload and holds its hash. The chain is therefore the same with all, some or none of the payloads, and still
-// covers every remaining byte.
+// Bulk data, such as expired stream messages, must be removable from entries that stay in the replication log. But the log is a
+// hash chain: each entry's hash also covers all earlier entries. So an entry can be flagged as strippable. Its body, the list of
+// its changes, is then hashed with each such payload replaced by a Payload record, which describes the payload and holds its
+// hash. The chain is therefore the same with all, some or none of the payloads, and still covers every remaining byte.
 //
-// Only stream messages and cells (the keys and values of state tables) are payloads. Stripping another kind of change would
-// need a new cluster version (feature level).
+// Only stream messages and cells (the key-value pairs in which stream processors keep state) are payloads. Stripping another
+// kind of change would need a new cluster version.
 
 // Payload describes a stripped payload. It is the data of a Stripped change.
 type Payload struct {
@@ -142,8 +142,9 @@ func StrippedHash(body []byte) (uint32, error) {
 	return ^BodyHash(stripped), err
 }
 
-// StripRecord removes the payloads of one collection from a log record. stripped is false if there was nothing to remove. The
-// replicated part of a non-strippable entry stays whole, because other locations hold the same bytes.
+// StripRecord removes the messages of one collection from a log record, the stored form of the entry committed at t. stripped is
+// false if there was nothing to remove. A record has a replicated body and a part that stays at this location. The body of a
+// non-strippable entry stays whole, because other locations hold the same bytes.
 func StripRecord(t clock.Time, data []byte, collection string, generation uint32) (record []byte, stripped bool, err error) {
 	p, err := splitRecord(t, data)
 	if err != nil {

@@ -9,17 +9,19 @@ import (
 	"github.com/selvedge-db/selvedge/internal/feature"
 )
 
-// olderForm converts a snapshot, the copy of a fabric that is sent to another location, to the storage formats of a receiver
-// whose feature level (cluster version) is below feature.Forms. Index entries lose the part that makes large integers exact
-// (index.OlderEntry), and conflict records get version 1.
+// olderForm serves a rolling upgrade, in which a location with an older release may ask for a snapshot (a full copy) of a fabric.
+// It converts the snapshot's key-value pairs for a receiver whose feature level (cluster version) is below feature.Forms. Numbers
+// in index entries become plain float64 keys, without the suffix that keeps large integers exact. Records of write conflicts
+// are converted to their format version 1.
 type olderForm struct {
-	records map[string]bool          // keys of the records of indexes whose entries change
+	records map[string]bool          // keys of the metadata records of indexes whose entries change
 	entries map[string]*schema.Index // those indexes, by the key prefix of their entries
 }
 
 // ForLevel sets the feature level of the location that installs the snapshot. Call it before the first Chunk.
 func (s *Snapshot) ForLevel(level uint32) error {
-	if s.cells && level < feature.Cells { // cells are the key-value pairs of state tables
+	// The key-value state of stream processors (the cells of state tables) cannot be converted.
+	if s.cells && level < feature.Cells {
 		return failure(UpgradeNeeded, "the location that asks for a snapshot runs a version that cannot read state tables: upgrade it")
 	}
 	if level >= feature.Forms {
@@ -37,7 +39,8 @@ func (s *Snapshot) ForLevel(level uint32) error {
 			if err != nil {
 				return err
 			}
-			if found && record[len(record)-1] != index.Filling { // the index is completely built
+			// The last byte is the format version of the index's entries, or Filling while the index is being built.
+			if found && record[len(record)-1] != index.Filling {
 				s.older.records[string(key)] = true
 				s.older.entries[string(s.core.keys.IndexSpace(nil, x.Number))] = x
 			}
@@ -46,7 +49,7 @@ func (s *Snapshot) ForLevel(level uint32) error {
 	return nil
 }
 
-// of returns a record of the store in the older format.
+// of returns a key-value pair of the store in the older format.
 func (o *olderForm) of(key, data []byte) (olderKey, olderData []byte) {
 	const space = layout.PrefixLen + 5 // the length of an index's key prefix
 	switch key[layout.PrefixLen] {

@@ -8,6 +8,9 @@ import (
 	"strings"
 )
 
+// An import guesses the delimiter, the header and the column types of a CSV input. These warnings tell the user which guesses are
+// doubtful, and how to override them. A stream, such as a pipe, cannot be read twice, so its types are guessed from its start.
+
 // maxColumnWarnings bounds the warnings about a wide table.
 const maxColumnWarnings = 20
 
@@ -43,13 +46,15 @@ func (s *csvSource) warnOfHeader(found *sample, alternative byte) {
 	}
 }
 
-// warnOfColumn issues the warning about a column, once per topic.
+// warnOfColumn warns about a column's name and its chosen type. p summarises its values. It may run again for the same column, and
+// then repeats neither the warning about the name nor the last kind of warning (topic) about the type.
 func (s *csvSource) warnOfColumn(index int, p profile, chosen typeChoice) {
 	c := &s.columns[index]
 	if c.generatedName && p.total > 0 && !c.nameWarned {
 		c.nameWarned = true
 		s.warnColumnf("column %d has values but no name, and is called %q; name it in the header, or leave it out with an empty name in --columns", index+1, c.name)
 	}
+	// A column _id is dropped, unless it stands in for the primary key _key (idColumn), which a value with a slash cannot do.
 	if c.name == "_id" && p.total > 0 && !c.nameWarned && s.o.Key != "_id" && !slices.ContainsFunc(s.columns, func(c column) bool { return c.name == "_key" }) {
 		if c.nameWarned = true; s.idColumn < 0 || strings.Contains(p.first(^kindSet(0)).text, "/") {
 			s.warnColumnf("%s", droppedIDWarning)

@@ -13,14 +13,17 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// worker checks exactly-once processing with a local subscription. It consumes a stream at one simulated location, and writes a
-// result document for each message in the transaction that acknowledges it. At any time, a message must have a document if and
-// only if the subscription's stored position marks it as acknowledged.
+// worker checks exactly-once processing in the simulator. It consumes a stream at one location through a subscription (a durable
+// consumer), and writes a result document for each message in the transaction that acknowledges it. At any time, a message must
+// have a document if and only if the subscription's stored position marks it as acknowledged.
+//
+// Each location numbers a stream's batches of messages in their order of arrival. Installing a snapshot from another location
+// renumbers them, which invalidates the position, so the worker then starts over with a new subscription.
 type worker struct {
-	s          *site
+	s          *site // the simulated location; s.w is the whole simulation
 	rng        random
-	core       *fabric.Core // replaced after a restart, or when a snapshot from another location is installed
-	round      int          // counts the restarts of the subscription, each after an installed snapshot has renumbered the messages
+	core       *fabric.Core // the database instance; differs from s.core after a restart or an installed snapshot
+	round      int          // how often the worker has started over
 	machine    *subscription.Machine
 	committing bool // a commit is in flight
 	slow       bool // it pauses for longer than the retention
@@ -43,7 +46,7 @@ func (w *world) planWorkers() {
 	}
 }
 
-// act handles the available messages, and schedules its next call.
+// act handles the available messages, and schedules its next call. Times are in simulated microseconds.
 func (k *worker) act() {
 	pause := k.rng.between(50_000, 500_000)
 	if k.slow && k.s.w.now < k.s.w.cfg.Duration.Microseconds()-10_000_000 && k.hasPending() && k.rng.chance(50) {
@@ -51,7 +54,8 @@ func (k *worker) act() {
 		return
 	}
 	defer k.s.w.after(pause, k.act)
-	if !k.s.serves() || k.s.timing.bad || k.core == k.s.core && k.committing { // timing.bad: the location distrusts its clock and refuses writes
+	// While timing.bad is set, the location distrusts its clock and refuses writes.
+	if !k.s.serves() || k.s.timing.bad || k.core == k.s.core && k.committing {
 		return
 	}
 	if k.core != k.s.core && !k.load() {
@@ -81,7 +85,7 @@ func (k *worker) resultKey(id subscription.ID) string {
 	return fmt.Sprintf("%s-%d-%d", k.subscriptionName(), id.Number, id.Index)
 }
 
-// openStream returns a view and the stream, once the location has the worker's collections.
+// openStream returns a read view, which the caller must close, and the stream, once the location has the worker's collections.
 func (k *worker) openStream() (v *fabric.View, coll *fabric.Collection, ok bool) {
 	v = k.s.core.NewView(k.s.wall())
 	coll, ok = v.Collection(streamName)

@@ -1,6 +1,9 @@
-// Package forwarding lets a location serve a fabric before its copy is complete: it sends each request to a holder, which is a member
-// that has the whole fabric, and returns the holder's reply. A member is one of the fabric's locations.
-// Regions sends the same requests to the members of a region: a child fabric for the rows that only some locations may store.
+// Package forwarding proxies requests for data that this location does not have. A location that is added to a fabric must first
+// copy it. Meanwhile it sends each request to a holder, a location that has the whole fabric, and returns the holder's reply.
+// When its own copy is complete, it switches to that.
+//
+// Some rows may be stored only at certain locations, such as those in the EU (a region). The type Regions forwards requests for
+// such rows to those locations.
 //
 // # Guarantees
 //
@@ -12,5 +15,6 @@
 //
 // # What is not guaranteed
 //
-// All of this state is in memory. After a restart only session tokens keep the order, and cursors and transactions are not found.
+// All of this state is in memory. After a restart cursors and transactions are not found, and a caller is sure to read its own
+// writes only if it sends the session token from an earlier reply.
 package forwarding

@@ -5,11 +5,12 @@ import (
 	"time"
 )
 
-// Work meters one request in progress. Tenants share the processor cores through turns: a turn is the scheduler's permission to
-// use one core. The zero value belongs to no tenant and meters nothing.
+// Work meters one request in progress, so that a busy tenant cannot starve the others. A request queues for a turn, the
+// permission to use one processor core, and gives it up while it waits for something else (Pause). Its tenant is charged for
+// the elapsed time without those waits. The zero value belongs to no tenant and meters nothing.
 type Work struct {
 	Tenant  *Tenant
-	Budget  Budget // charged in addition to the tenant; may be nil
+	Budget  Budget // a further time allowance to charge, such as an end user's; may be nil
 	class   Class
 	since   time.Duration // the start of the time that is not charged yet
 	hasTurn bool          // the request holds a turn, or takes one again after a Pause
@@ -17,8 +18,8 @@ type Work struct {
 
 // Begin counts a request and waits for its turn. It fails with *LimitError if the request would exceed a limit. The caller
 // must call End even after an error.
-func (m *Meter) Begin(ctx context.Context, w *Work, name string, class Class) error {
-	t := m.enter(name)
+func (m *Meter) Begin(ctx context.Context, w *Work, tenant string, class Class) error {
+	t := m.enter(tenant)
 	w.Tenant, w.class, w.since = t, class, m.Now()
 	if class == Streams { // a request that stays open until the client ends it
 		t.streams.Add(1)
@@ -41,8 +42,8 @@ func (m *Meter) Begin(ctx context.Context, w *Work, name string, class Class) er
 
 // BeginSpeculative is Begin for a request that may still be forwarded to another machine. The request is counted only by
 // Accept, but the tenant pays for its processor time either way.
-func (m *Meter) BeginSpeculative(ctx context.Context, w *Work, name string, class Class) error {
-	*w = Work{Tenant: m.enter(name), class: class, since: m.Now()}
+func (m *Meter) BeginSpeculative(ctx context.Context, w *Work, tenant string, class Class) error {
+	*w = Work{Tenant: m.enter(tenant), class: class, since: m.Now()}
 	if err := w.checkLimits(); err != nil {
 		return err
 	}
@@ -66,8 +67,8 @@ func (w *Work) checkLimits() error {
 }
 
 // BeginBackground starts background work and waits for its turn. The tenant is charged for it, and no limit refuses it.
-func (m *Meter) BeginBackground(ctx context.Context, w *Work, name string) {
-	*w = Work{Tenant: m.enter(name), since: m.Now()}
+func (m *Meter) BeginBackground(ctx context.Context, w *Work, tenant string) {
+	*w = Work{Tenant: m.enter(tenant), since: m.Now()}
 	w.Tenant.background.Add(1)
 	_ = w.takeTurn(ctx) // the caller checks the context
 }
@@ -138,7 +139,7 @@ func (w *Work) Pause() time.Duration {
 	return w.Tenant.meter.Now()
 }
 
-// Resume waits for a turn after Pause. The time since paused is not charged, except for the duration work.
+// Resume waits for a turn after Pause. The time since paused is not charged, except for work, the part of it that counts as processing.
 func (w *Work) Resume(ctx context.Context, paused, work time.Duration) {
 	if w.Tenant == nil {
 		return

@@ -1,5 +1,8 @@
 // Package roles implements the operations that define roles, and assign roles, access levels and attributes to users and API
-// keys (holders). Package access stores them, and api.Service.Do enforces them.
+// keys (api.Holder is either). Package access stores them, and api.Service.Do enforces them.
+//
+// A role is a named set of rules in one fabric. An access level is coarser, such as read-only on a collection. A user with
+// neither is unrestricted and may do everything, so the first assignment takes rights away, possibly in other fabrics too.
 package roles
 
 import (
@@ -94,13 +97,15 @@ func (v Verbs) DropRole(ctx context.Context, c *api.Call, name string) error {
 // Assigned is what a user or API key has in one fabric.
 type Assigned struct {
 	Roles        []string
-	Unrestricted bool // it has no roles or grants in any fabric: a user may do everything, and a key what its user may
-	Stale        bool // it has no access, because a change of its roles or levels was meant for a dropped fabric of the same name
+	Unrestricted bool // it has no roles or levels in any fabric: a user may do everything, and a key what its user may
+	// Stale means that it has no access to the fabric: it has received a change of roles or levels that was meant for an earlier,
+	// dropped fabric of the same name.
+	Stale bool
 }
 
 // RolesOf lists the roles of a user or API key in the fabric.
 func (v Verbs) RolesOf(_ context.Context, c *api.Call, h api.Holder) (Assigned, error) {
-	if !v.service.Owns(c, h) {
+	if !v.service.Owns(c, h) { // users may ask about themselves and their own keys
 		if err := v.requireFabricAdmin(c, c.FabricName); err != nil {
 			return Assigned{}, err
 		}
@@ -137,8 +142,8 @@ func (v Verbs) checkFirstRole(ctx context.Context, c *api.Call, h api.Holder) er
 	return api.Fail(api.Forbidden, "%s has only access levels, and a first role would end its access to other fabrics: set a level instead, or ask the user root", h)
 }
 
-// checkRestrictionChange lets only root restrict an unrestricted holder, or make a holder unrestricted. The latter happens when the last grant of a holder
-// without roles is cleared.
+// checkRestrictionChange lets only root restrict an unrestricted user or key, or risk making one unrestricted. The risk arises
+// if the change removes an access level (clears) and h has no roles, because that level may be its last.
 func (v Verbs) checkRestrictionChange(c *api.Call, h api.Holder, clears bool) error {
 	limited, err := v.service.Access().Limited(h)
 	if err != nil {
@@ -158,7 +163,7 @@ func (v Verbs) checkRestrictionChange(c *api.Call, h api.Holder, clears bool) er
 	return nil
 }
 
-// Unrestrict removes all roles and grants from a user or API key. A user may then do everything, and a key what its user may.
+// Unrestrict removes all roles and access levels from a user or API key. A user may then do everything, and a key what its user may.
 func (v Verbs) Unrestrict(ctx context.Context, c *api.Call, h api.Holder) error {
 	if err := c.RequireRoot(); err != nil {
 		return err

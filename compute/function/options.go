@@ -8,7 +8,7 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// Limits bound the use of a public function at each location. Zero means no limit.
+// Limits bound, at each location, the calls of a function that come without credentials. Zero means no limit.
 type Limits struct {
 	RequestsPerSecond    int `json:"requestsPerSecond,omitempty"`
 	QueryMillisPerSecond int `json:"queryMillisPerSecond,omitempty"`
@@ -37,7 +37,7 @@ func decodeLimits(doc value.Value) Limits {
 	return Limits{number("requestsPerSecond"), number("queryMillisPerSecond"), number("streams")}
 }
 
-// DigestMap returns the hash of a source map, which is included in the version id. It returns "" for an empty map.
+// DigestMap returns the hash of a source map, which is included in the id of the function's version. It returns "" for an empty map.
 func DigestMap(sourceMap string) string {
 	if sourceMap == "" {
 		return ""
@@ -49,9 +49,8 @@ func DigestMap(sourceMap string) string {
 // mapKey is the key of the source map, which has a document of its own so that it does not count against the size of the code.
 func (f *Function) mapKey() string { return f.Key() + ":map" }
 
-// ApplicationOptions returns the options strict, action, runAs, tickets and limits as JSON members, omitting those that are not
-// set. A strict function fails on unhandled rejections and unsupported locale options. An action runs its own transactions.
-// tickets lists the roles for which the function may issue short-lived credentials.
+// ApplicationOptions returns, as JSON members, the options that are set and need the cluster version feature.Applications. During
+// a rolling upgrade, a location with an older release would not enforce them. The fields of Function describe each option.
 func (f *Function) ApplicationOptions() (out []value.Member) {
 	if f.Strict {
 		out = append(out, value.Member{Name: "strict", Value: value.Bool(true)})
@@ -100,7 +99,7 @@ func (f *Function) decodeOptions(doc value.Value) {
 	}
 }
 
-// NeedsApplications reports whether the version has an option that locations without feature.Applications would ignore.
+// NeedsApplications reports whether this version of the function has an option that locations without feature.Applications would ignore.
 func (f *Function) NeedsApplications() bool { return len(f.options()) > 0 }
 
 // HasApplicationOptions reports whether any version of a function of the fabric needs feature.Applications.

@@ -12,6 +12,10 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
+// A materialized query (a materialized view) keeps its result rows in a collection of the same name. Its definition reaches
+// other locations with the replicated schema, as JSON in the free-form options (Extra) of one system collection. Setting an
+// option to "" deletes it.
+
 const (
 	// Catalogue is the collection whose options define the materialized queries of a fabric. It has no documents.
 	Catalogue = reserved.Materialized
@@ -22,15 +26,17 @@ const (
 
 // Definition is the replicated part of a materialized query.
 type Definition struct {
-	Query     string             `json:"query"`
-	User      string             `json:"user,omitempty"`      // the user who defined it
-	Placement *region.Placement  `json:"placement,omitempty"` // of the rows; nil unless the query reads collections that are stored in regions
+	Query string `json:"query"`
+	User  string `json:"user,omitempty"` // the user who defined it
+	// Placement decides which locations may store each result row. It is nil unless the query reads collections with such a
+	// data residency rule.
+	Placement *region.Placement  `json:"placement,omitempty"`
 	Indexes   []fabric.IndexSpec `json:"-"`
 }
 
 // fingerprint returns the text that is stored with a query's collection, to distinguish it from the collection of an earlier definition.
 func (d *Definition) fingerprint() string {
-	// Raising the version drops the rows of all views. The state has a version of its own, in the checkpoint.
+	// Raising the version drops the rows of all materialized queries. Their incremental state is versioned separately, in its checkpoint.
 	return string(value.AppendJSON(nil, value.Object(value.Member{Name: "query", Value: value.String(d.Query)}, value.Member{Name: "version", Value: value.Int(1)})))
 }
 
@@ -122,7 +128,8 @@ func CreateIndex(ctx context.Context, f *fabric.Fabric, collection string, spec 
 	if coll, ok := f.Collection(collection); !ok || !coll.Derived { // Derived marks the rows of a materialized query
 		return f.CreateIndex(ctx, collection, spec)
 	}
-	// A view that is catching up with an earlier change of the definitions drops an index that is not defined yet.
+	// The index is built before it is defined. If the task that maintains the query applies an earlier change of the definitions
+	// in between, it drops the index as undefined, so retry.
 	const attempts = 5
 	for range attempts {
 		if x, created, err = f.CreateIndex(ctx, collection, spec); fabric.CodeOf(err) != fabric.IndexNotFound {

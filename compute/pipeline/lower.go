@@ -9,7 +9,10 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// lower rewrites constructs that have no runtime operator in terms of those that do, before the statements are checked.
+// lower rewrites streaming SQL constructs that have no runtime operator in terms of those that do, before the statements are checked.
+//
+// Many of them are windows. A query can emit rows as they enter its window (CurrentEvents), as they leave it (ExpiredEvents), or both.
+// So a delay of 5 seconds becomes an extra query that emits the rows leaving a sliding window of 5 seconds.
 func (c *checker) lower() {
 	for _, s := range slices.Clone(c.statements) {
 		c.refuseUnusedWindows(s)
@@ -37,8 +40,9 @@ func (c *checker) refuseUnusedWindows(s *statement) {
 			c.fail(s.at, "the window "+abbreviate(w.text)+" would have no effect in this query", ownQueryHint)
 		}
 	}
-	// The stages are the elements of a row pattern. A pattern ignores the windows that its input streams declare.
-	for _, st := range s.stages { // other windows pass on all rows as they arrive
+	// A pattern query matches a sequence of rows (its stages), and ignores the windows that its input streams declare. That matters
+	// only for delay and the deduplicating (unique) windows, because the others pass on all rows as they arrive.
+	for _, st := range s.stages {
 		if from := c.stream(st.from.text); from != nil && from.window != nil && (from.window.unique != nil || strings.EqualFold(from.window.text, "delay")) {
 			refuse(from.window)
 		}
@@ -59,7 +63,8 @@ const faultPrefix = "!"
 // declareFaults declares the fault stream of s, if a query reads it. Otherwise failed rows remain dead letters of the whole pipeline.
 func (c *checker) declareFaults(s *Stream) {
 	faults := faultPrefix + s.Name
-	if !s.onError || !slices.ContainsFunc(c.statements, func(reader *statement) bool { return reader.reads(faults) }) { // onError is the option OnError.action = 'stream'
+	// onError is the option OnError.action = 'stream'.
+	if !s.onError || !slices.ContainsFunc(c.statements, func(reader *statement) bool { return reader.reads(faults) }) {
 		return
 	}
 	s.Faults = &Stream{Name: faults, Target: faultPrefix + s.Target, at: s.at, form: formSource, written: true, Fields: append(slices.Clone(s.Fields), Field{Name: "_error", Type: String})}
@@ -90,7 +95,7 @@ func (c *checker) lowerWindow(s *statement) {
 		kind = "unique:" + kind
 	}
 	withSameArgs := func(window string) *windowCall { return &windowCall{name: name{window, w.at}, args: w.args} }
-	keys := []ast.Expr{w.unique}
+	keys := []ast.Expr{w.unique} // the key by which a unique window deduplicates
 	isFirst := &ast.Binary{Pos: posAt(w.at), Op: ast.OpEqual, L: callOf(posAt(w.at), "count"), R: &ast.Literal{Pos: posAt(w.at), Value: value.Int(1)}}
 	switch kind {
 	case "delay":
@@ -128,10 +133,11 @@ func (c *checker) insertUpstream(s, upstream *statement) {
 		c.fail(s.window.at, "this window takes one plain stream and has no expired events", ownQueryHint)
 	}
 	intermediate := "the rows of " + s.from.text + " for " + s.into.text
-	if s.part != nil { // inside PARTITION WITH, where # marks an inner stream
+	if s.part != nil { // in a PARTITION WITH block, which runs per key, # marks a stream private to the block
 		intermediate = "#" + intermediate
 	}
-	upstream.target = intermediate // stored state is matched by Target, so it must not depend on the order of statements
+	// A redeployed program finds its stored state by target, so target omits the suffix below, which depends on statement order.
+	upstream.target = intermediate
 	for slices.ContainsFunc(c.statements, func(other *statement) bool { return other.into.text == intermediate }) {
 		intermediate += "'"
 	}

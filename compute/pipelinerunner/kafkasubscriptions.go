@@ -15,10 +15,13 @@ import (
 	"github.com/selvedge-db/selvedge/stream/partition"
 )
 
-// A pipeline's program is its SQL text. Its Definition is the stored record with that program and a bounded history of the
-// programs deployed before it. A link is the connector task that copies between Kafka and one of the pipeline's buffer streams.
-// It stores its progress in a subscription of that stream. The subscription is created before the Definition is stored, so a
-// failed deployment can leave it behind.
+// A pipeline is a streaming SQL job. Each of its Kafka sources and sinks is buffered in a stream of this database (Stream.Target).
+// A task called a link copies between that stream and Kafka, and stores its progress in a subscription (a durable consumer) of
+// the stream. This file creates and removes those subscriptions.
+//
+// A deployment first creates the subscriptions, so it can leave them behind if it fails. It then stores the Definition, which has
+// the SQL text (the program) and a bounded history of earlier programs. A sink that was removed may still have unsent rows, so it
+// keeps its link while a program in that history declares it.
 
 // maxDeploymentTime is an upper bound of the time that a deployment takes from creating its subscriptions to storing its definition.
 const maxDeploymentTime = 30 * time.Minute
@@ -69,8 +72,10 @@ func DeclareLinks(ctx context.Context, db compute.Database, d, previous *Definit
 	current := kafkaStreams(d.Text)
 	for _, s := range slices.Concat(d.kafkaLinks()) {
 		from := stream.FromLatest
-		if !hasTarget(added, s.Target) { // if the subscription has to be recreated, include the rows that the previous program wrote
-			since := max(previous.DeployedAt, previous.outboxStart()) // outboxStart is later only if MoveLostStarts has reset the start positions
+		// If the subscription of an existing link has to be recreated, include the rows that the previous program wrote.
+		if !hasTarget(added, s.Target) {
+			// outboxStart is later only if the pipeline lost its input subscription and got new start positions (MoveLostStarts).
+			since := max(previous.DeployedAt, previous.outboxStart())
 			from = time.UnixMilli(since).UTC().Format(time.RFC3339Nano)
 		}
 		if err := subscribe(s.Target, d.linkSubscription(), from); err != nil && (hasTarget(current, s.Target) || !isDropped(err)) {
@@ -98,7 +103,7 @@ func ReleaseLinks(ctx context.Context, db compute.Database, d, next *Definition)
 func ReleaseUnusedLinks(ctx context.Context, env compute.Env, d *Definition) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), commitTimeout)
 	defer cancel()
-	all, complete, err := listComplete(env.Fabric)
+	all, complete, err := listComplete(env.Fabric) // incomplete while the fabric is being copied from another location
 	if complete && !slices.Contains(all, *d) {
 		var stored *Definition
 		if i := slices.IndexFunc(all, func(other Definition) bool { return other.Name == d.Name }); i >= 0 {

@@ -11,24 +11,26 @@ import (
 	"github.com/selvedge-db/selvedge/stream"
 )
 
-// FaultOwner describes a function to package faults, which lists and retries its dead letters. A retried event goes through the
-// trigger that first delivered it.
+// FaultOwner lets package faults list and retry the dead letters ("faults") of a user's function: stream messages that it failed to
+// handle, and outgoing HTTP requests that failed. A retried message goes through the trigger (the stream consumer) that first
+// delivered it. Call runs the function in the given transaction; CallAction is for a function that runs its own transactions.
 func FaultOwner(env compute.Env, fn *function.Function) faults.Owner {
+	// A trigger of kindRequests only sends the HTTP requests queued in the function's outbox stream.
 	triggers := slices.DeleteFunc(triggersOf(env, fn), func(t *trigger) bool { return t.kind == kindRequests })
-	find := func(name string) int {
-		return slices.IndexFunc(triggers, func(t *trigger) bool { return t.consumer.Stream == name })
+	find := func(streamName string) int {
+		return slices.IndexFunc(triggers, func(t *trigger) bool { return t.consumer.Stream == streamName })
 	}
 	return faults.Owner{Kind: faults.Function, Name: fn.Name, Faults: fn.Name + FaultsSuffix, Outbox: fn.Name + RequestsSuffix, Since: fn.Created, Function: fn,
-		Consumes: func(name string) bool { return find(name) >= 0 },
-		CallAction: func(ctx context.Context, name string, m *stream.LeasedMessage) error {
-			return handler{trigger: triggers[find(name)]}.callAction(ctx, fn, m, nil)
+		Consumes: func(streamName string) bool { return find(streamName) >= 0 },
+		CallAction: func(ctx context.Context, streamName string, m *stream.LeasedMessage) error {
+			return handler{trigger: triggers[find(streamName)]}.callAction(ctx, fn, m, nil)
 		},
-		Call: func(ctx context.Context, tx compute.Tx, name string, m *stream.LeasedMessage) error {
-			return handler{trigger: triggers[find(name)]}.call(ctx, tx, fn, m, nil)
+		Call: func(ctx context.Context, tx compute.Tx, streamName string, m *stream.LeasedMessage) error {
+			return handler{trigger: triggers[find(streamName)]}.call(ctx, tx, fn, m, nil)
 		}}
 }
 
-// Deliveries returns the latest attempts of this location to send the requests of a function, the newest first.
+// Deliveries returns the latest attempts of this location to send the outgoing HTTP requests of a function, the newest first.
 func Deliveries(env compute.Env, fn *function.Function) []requests.Delivery {
 	return env.Deliveries.List(Subscription(fn.Name, fn.Created))
 }

@@ -7,8 +7,9 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// getCosts answers GET /cost/COLLECTION/KEY. For each constraint ("promise" in the API), it reports the coordination with other
-// locations that a write of the document needs at this location.
+// getCosts answers GET /cost/COLLECTION/KEY: would a write of this document here have to wait for another location? Most writes
+// commit locally, but a constraint such as a unique key can need a round trip. The reply lists this cost by constraint
+// ("promise" in the API).
 func (q *request) getCosts() error {
 	costs, err := q.server.service.Costs(q.ctx, &q.call, q.path.at(1), q.path.at(2))
 	if err != nil {
@@ -17,7 +18,8 @@ func (q *request) getCosts() error {
 	return q.result(http.StatusOK, costsValue(costs))
 }
 
-// costsValue encodes costs. For a bounded counter, "down" and "up" are the amounts that this location may subtract and add without coordination.
+// costsValue encodes costs. A bounded counter, such as stock that must not fall below zero, splits its headroom among the
+// locations (escrow). "down" and "up" are the amounts that this location may subtract and add without asking another.
 func costsValue(costs []api.Cost) value.Value {
 	return each(costs, func(c *api.Cost) value.Value {
 		out := []value.Member{str("promise", c.Promise), str("cost", c.Text)}

@@ -7,7 +7,8 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// placement reads the rule that assigns rows or messages to regions (sets of locations that may store them), or returns nil.
+// placement reads the data residency rule of a collection or stream from a JSON request body, or returns nil if there is none.
+// The rule assigns each row or message to a region: the locations that may store it, such as those in the EU.
 // Other spellings of "placement" are refused, because ignoring one would store the rows at all locations.
 func (f *fields) placement() *region.Placement {
 	for _, m := range f.of.Members() {
@@ -38,8 +39,8 @@ func withPlacement(p *region.Placement, members ...value.Member) []value.Member 
 	return append(members, member("placement", v))
 }
 
-// streamPlacement reads the body of a request that creates a stream. Clients written for other services send other bodies, which
-// are ignored.
+// streamPlacement reads the placement from the body of a request that creates a stream. A body that does not seem to mention one
+// is ignored, even if malformed, because clients written for other services send bodies of their own.
 func streamPlacement(body []byte) (*region.Placement, error) {
 	if text := strings.ToLower(string(body)); !strings.Contains(text, "place") && !strings.Contains(text, "shardby") {
 		return nil, nil

@@ -9,27 +9,29 @@ import (
 // publicPrefix begins the paths of public functions: /_fabric/FABRIC/_api/web/FUNCTION/...
 const publicPrefix = "web"
 
-// callPublicFunction answers a request to a public function, which needs no credentials.
+// callPublicFunction runs a user's server-side function that anyone may call without credentials, such as a webhook or a web page.
+// The function gets the HTTP request as its argument (publicEvent), and chooses the status, headers and body of the reply.
 func (q *request) callPublicFunction() error {
 	if err := q.restartDeadline(); err != nil {
 		return err
 	}
+	// The request may name a region: the part of the data that only certain locations may store.
 	region, err := q.operation.rows.namedRegion(q)
 	if err != nil {
 		return err
 	}
 	q.envelope = api.Envelope{Tenant: q.path.tenant, Fabric: q.path.fabric, Region: region, Durability: q.header(durabilityHeader), Routing: q.routing()}
-	q.call.Detach = q.detach
+	q.call.Detach = q.detach // lets the call continue after the client disconnects
 	reply, err := q.functions().CallPublic(q.ctx, &q.api, q.path.at(1), q.publicEvent)
 	if err != nil {
 		return err
 	}
 	h := q.headers()
-	delete(h, "Selvedge-Session")
+	delete(h, "Selvedge-Session") // the read-your-writes token of API clients
 	for _, set := range reply.Headers {
 		h.Set(set.Name, set.Value.Str())
 	}
-	// A function's page has this server's origin, and must not reach what the console stores in the browser.
+	// A function's page has this server's origin, and must not reach what the admin console stores in the browser.
 	// Browsers enforce this policy in addition to the function's own.
 	h.Add("Content-Security-Policy", "sandbox allow-scripts allow-forms allow-popups allow-modals allow-downloads")
 	h.Set("X-Content-Type-Options", "nosniff")

@@ -28,8 +28,11 @@ type inboundPacket struct {
 	ignored  bool // it is acknowledged, and not published
 }
 
-// publisher commits and answers a client's PUBLISH and PUBREL packets in the order of their arrival. Packets that arrive during a commit share
-// the next one. Its goroutine runs only while packets are queued.
+// publisher stores the messages of one MQTT connection in streams. It commits and answers PUBLISH and PUBREL packets in the order
+// of their arrival. Packets that arrive during a commit share the next one. Its goroutine runs only while packets are queued.
+//
+// With QoS 2 (exactly once), a client may repeat a PUBLISH until it gets PUBREC, and then releases the packet id with PUBREL.
+// The publisher remembers the unreleased ids to detect duplicates.
 type publisher struct {
 	session  *session
 	stored   *mqttstore.Session
@@ -43,14 +46,14 @@ type publisher struct {
 	pongAt        time.Duration // monotonic; when a blocked reader sends PINGRESP; 0 if it has not waited since the goroutine began
 
 	// The following fields belong to the goroutine.
-	commitQueue *commitQueue
+	commitQueue *commitQueue // group commit with the other connections that use the same credential
 	// unreleased has the digests of the QoS 2 messages without a PUBREL. A client that has lost its state reuses an id without releasing it, so
 	// only a message with the same digest is a duplicate.
 	unreleased map[uint16]uint64
 	failed     bool // a packet was left unanswered; later ones must not overtake it, because the client will send it again
 }
 
-// maxQueuedBytes limits the queue of a publisher, the queue of a subscriber's stream reader (feed), and the size of a merged commit.
+// maxQueuedBytes limits the queue of a publisher, the queue of a subscriber's stream reader, and the size of a merged commit.
 const maxQueuedBytes = 4 << 20
 
 func newPublisher(n *session, stored *mqttstore.Session) *publisher {
@@ -193,8 +196,8 @@ func (p *publisher) publish(list []inboundPacket, useSharedQueue bool) {
 		in := messages[0]
 		_, reason := n.redactForLog(in, err)
 		n.server.log.Debug("a message of an MQTT client was refused", "client", n.clientID, "stream", in.message.Stream, "error", reason)
-		// By default an MQTT 3 bridge publishes its connection state. If it lacks the right, drop that message silently, because a refusal
-		// would close the connection.
+		// By default an MQTT 3 bridge (another broker) publishes its connection state. If it lacks the permission, drop that message
+		// silently, because a refusal would close the connection.
 		if in.ignored = n.version < 5 && codeOf(err) == packets.ErrNotAuthorized && in.message.Key == bridgeStateTopic(n.clientID); !in.ignored {
 			in.refusal = err
 		}
@@ -252,7 +255,9 @@ func (p *publisher) commit(messages []*inboundPacket, unreleased map[uint16]uint
 	if storeIDs {
 		t.records = append(t.records, p.stored.UnreleasedRecord(unreleased))
 	}
-	if p.session.server.firstPlacedStream(&p.session.call, t) != nil { // some stream is partitioned over regions
+	// A "placed" stream has a data residency rule. Its messages are stored apart from the MQTT session, and cannot share a
+	// transaction with the ids.
+	if p.session.server.firstPlacedStream(&p.session.call, t) != nil {
 		return true, p.commitPlaced(t, unreleased)
 	}
 	if useSharedQueue {

@@ -10,6 +10,9 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
+// For data residency, a collection can be partitioned into regions, such as "eu" and "us", each stored only at certain locations.
+// To list the collection, this machine reads the regions that it stores, and fetches the others from machines that have them.
+
 const (
 	pageRows = 2000
 	// maxKeylessRows bounds the time-series points or messages fetched from a region. They have no key after which a second page could begin.
@@ -19,14 +22,14 @@ const (
 // Rows visits rows as JSON text, which is valid during the visit only. It stops at the first error and returns it.
 type Rows func(ctx context.Context, visit func(row []byte) error) error
 
-// Listing is a range of the rows of a collection that is partitioned over regions. Keys begin with the name of their region, so
-// reading the regions one after another gives key order.
+// Listing is a range of the rows of a partitioned collection. Keys begin with the name of their region, so reading the regions one
+// after another gives key order.
 type Listing struct {
 	Collection    *Collection
 	Request       Request // fetches a page, given the parameters limit and after
 	Offset, Limit int     // a negative limit means all
 	Descending    bool
-	Keyless       bool            // the rows are points or messages
+	Keyless       bool            // the rows are time-series points or stream messages
 	Snapshots     map[string]Rows // read views of the regions that this machine stores; the others are fetched in pages
 }
 
@@ -143,7 +146,7 @@ func (p *Part) rows() ([]json.RawMessage, error) {
 
 // keyOf returns the key of a row that is a document or a key.
 func keyOf(row []byte) string {
-	v, _ := value.Parse(row, value.Limits{Bytes: len(row)}) // a location has encoded it
+	v, _ := value.Parse(row, value.Limits{Bytes: len(row)}) // cannot be malformed: one of our servers has encoded it
 	if key, ok := v.Get("_key"); ok {
 		return key.Str()
 	}

@@ -15,7 +15,9 @@ func skipsAuthorisation(name string) bool {
 	return false
 }
 
-// checkRequestPath keeps gateways from calling the parts of api that do not authorise, meter or audit.
+// checkRequestPath keeps the protocol front ends under gateway/ from bypassing api.Service.Do and Open, which authorise, meter and
+// audit a request. The functions and fields that it reports are meant for trusted code, such as the operation handlers ("verbs")
+// that run after those checks. It matches by name alone, without type information.
 func checkRequestPath(t *Tree) (out []Finding) {
 	for _, p := range t.Packages {
 		for _, f := range p.Files {

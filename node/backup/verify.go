@@ -8,13 +8,17 @@ import (
 
 // Report is the result of Verify.
 type Report struct {
-	Ranges  []Range  `json:"ranges"`
+	Ranges  []Range  `json:"ranges"` // the spans of time that can be restored
 	Objects int      `json:"objects"`
 	Bytes   int64    `json:"bytes"`
 	Damage  []string `json:"damaged"`
 }
 
 // Verify reads and authenticates every object that a restore may need, and looks for holes in the log.
+//
+// A restore loads a snapshot, stored as a manifest and its chunks, and replays the log segments after it. Segments are numbered
+// within a generation, which is one unbroken run of the log. A generation starts from a snapshot, or from a link to the end of
+// an earlier generation (its parent).
 func (r *Repository) Verify(ctx context.Context, progress func(done, total int64)) (Report, error) {
 	c, err := r.catalog(ctx)
 	if err != nil {
@@ -23,8 +27,8 @@ func (r *Repository) Verify(ctx context.Context, progress func(done, total int64
 	report := Report{Ranges: c.ranges(), Damage: []string{}}
 	var objects []Object
 	listed := map[string]bool{}
-	first := map[uint64]int64{} // by generation (an unbroken sequence of log segments), the first segment that a restore needs
-	// A restore starts from a snapshot, or from a link to the end of an earlier generation. A link has a parent, and no chunks.
+	first := map[uint64]int64{} // by generation, the first segment that a restore needs
+	// c.starts has the snapshots and the links. s.next is the segment that follows one. A link has no chunks.
 	for _, s := range slices.Backward(c.starts) {
 		first[s.next.generation] = s.next.number
 		if objects = append(objects, s.Object); s.parent != nil {

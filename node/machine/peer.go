@@ -18,17 +18,19 @@ import (
 	"github.com/selvedge-db/selvedge/store/replicated"
 )
 
-// peer is another machine, and the connections to it besides those of raft.
+// peer is the client for another machine of this location, whose machines form a Raft group. It carries the traffic besides
+// Raft's own: control requests, such as status polls, and client requests and connections that are proxied to that machine.
 type peer struct {
 	member    replicated.Member // without an ID, any machine at the address is accepted
-	link      *link
+	link      *link             // dials other machines
 	ctx       context.Context
 	close     context.CancelFunc
 	control   *http.Transport
 	proxy     *gateway.Proxy
-	current   atomic.Pointer[report] // nil while it does not answer
+	current   atomic.Pointer[report] // its latest status; nil while it does not answer
 	lastKnown atomic.Pointer[report] // nil if it has never answered
-	goingAway atomic.Bool            // it refuses forwarded requests until it restarts, so each attempt would waste a TLS handshake
+	// goingAway is set once the peer refuses forwarded requests until it restarts. Each further attempt would waste a TLS handshake.
+	goingAway atomic.Bool
 
 	mu            sync.Mutex
 	streamsCtx    context.Context // the lifetime of the current connections
@@ -65,6 +67,7 @@ func (s *stream) Close() error {
 	return s.Conn.Close()
 }
 
+// dial opens a connection that disconnect can end. h is its first message, which tells the peer what the connection is for.
 func (p *peer) dial(ctx context.Context, h hello) (*stream, error) {
 	p.mu.Lock()
 	lifetime := p.streamsCtx

@@ -10,10 +10,11 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// optionValue computes a name or value in OPTIONS, or warns that it cannot. The checker allows only deterministic expressions
-// there, and makes their parameters part of the key of the cached plan.
+// optionValue evaluates a name or value of a query's OPTIONS {...} clause during planning, or warns that it cannot. The result is
+// safe in a cached plan: package check allows only deterministic expressions there, and adds their bind parameters to the cache key.
 func (l *lowering) optionValue(e ast.Expr) (value.Value, bool) {
-	if v, ok := l.constant(e); ok && v.Memory() <= foldedMemory { // compute bounds the size of a larger one
+	// A small constant is used as it is. A larger one goes through compute, which enforces a memory limit.
+	if v, ok := l.constant(e); ok && v.Memory() <= foldedMemory {
 		return v, true
 	}
 	v, err := l.compute(e)
@@ -47,7 +48,7 @@ func (l *lowering) compute(e ast.Expr) (value.Value, error) {
 		Warn: func(number int, text string) { l.warned(number, e.At(), text) },
 		Fail: func(cause error) { err = cmp.Or(err, cause) },
 	}}
-	compiler.Shape.Begin(env, value.Object(bind...))
+	compiler.Shape.Begin(env, value.Object(bind...)) // binds the parameters in env
 	v := eval(env, nil)
 	return v, err
 }

@@ -1,11 +1,11 @@
 // Package predicate compiles conditions over the fields of one document: the checks that a
-// collection declares, such as "end > start" (Predicate), and the row rules of roles, such
+// collection declares, such as "end > start" (Predicate), and the row-level security rules of roles, such
 // as "d.owner == @user" (Condition).
 //
 // They differ on missing fields: a check then holds, but a missing field never makes a condition hold.
 //
-// A predicate is a C8QL expression whose names are fields of the document. As in SQL, it
-// holds if it is true or a field is missing or null: only the conjuncts whose fields are all
+// A predicate is an expression of the query language, C8QL, whose names are fields of the document. Like a CHECK
+// constraint in SQL, it holds if it is true or a field is missing or null: only the conjuncts whose fields are all
 // present are evaluated.
 //
 // Guarantees: a document gives the same answer at every location and time. Subqueries and
@@ -33,7 +33,7 @@ import (
 // Predicate is a compiled check of a collection.
 type Predicate struct {
 	fields []value.Path
-	names  []string // the top-level fields, in row order
+	names  []string // the top-level fields, in the order in which compiled tests expect their values
 	shape  closure.Shape
 	parts  []part
 	envs   sync.Pool // of *environment, one per running evaluation
@@ -111,7 +111,7 @@ func (p *Predicate) Holds(doc value.Value) bool {
 	return true
 }
 
-// freeNames lists the names that stand for fields, sorted.
+// freeNames lists the names that stand for fields, sorted. CURRENT is not one: it is the element in an array filter.
 func freeNames(e ast.Expr) []string {
 	var names []string
 	ast.Walk(e, func(x ast.Expr) bool {

@@ -22,8 +22,9 @@ var (
 	errRoundOver = errors.New("the deferred messages are due")
 )
 
-// ConsumeDeferring is Consume for a handler that may need other locations. It defers the messages that need an unreachable location, and later
-// ones with the same key, and handles the others. Deferred messages are delivered again in their order, without counting an attempt.
+// ConsumeDeferring is Consume without head-of-line blocking during an outage. A handler's write may need another location, for
+// example to claim a unique value. If that location is unreachable, the message is deferred, as are later ones with the same
+// key, and the others are handled. Deferred messages are delivered again in their order, without counting an attempt.
 func (c Consumer) ConsumeDeferring(ctx context.Context, h Handler[stream.LeasedMessage], maxBatch int, log *slog.Logger) error {
 	for logged := ""; ; {
 		r := deferralRound{session: session{Handler: h, consumer: c}}
@@ -37,7 +38,8 @@ func (c Consumer) ConsumeDeferring(ctx context.Context, h Handler[stream.LeasedM
 	}
 }
 
-// deferralRound is a session that holds its deferred messages until it ends, between minDeferral and maxDeferral after the first one.
+// deferralRound is one run of the receive-and-handle loop (Run). It keeps deferred messages leased and unacknowledged. Between
+// minDeferral and maxDeferral after the first deferral it ends and releases them, so that they are delivered again.
 type deferralRound struct {
 	session
 	deferred     []stream.Receipt // bounded by the subscription's limit on unacknowledged messages
@@ -57,6 +59,7 @@ func (r *deferralRound) run(ctx context.Context, maxBatch int) error {
 	for i := range r.held { // the messages of the last pull
 		receipts = append(receipts, r.held[i].Receipt)
 	}
+	// Return the messages for redelivery, then leave the subscription as a consumer (EndLease).
 	for _, receipt := range receipts {
 		receipt.Release()
 	}
@@ -97,7 +100,7 @@ func (r *deferralRound) Handle(ctx context.Context, messages []stream.LeasedMess
 		return nil
 	}
 	e := errcode.From(err)
-	// These codes mean that a write has to wait for another location: the one that decides about a document or value, one that holds
+	// These codes mean that a write has to wait for another location: the owner (home) of a document or unique value, one that holds
 	// a share of a bounded counter, or those between which a person's data is moving.
 	if e.Code != errcode.HomeUnreachable && e.Code != errcode.RightsUnreachable && e.Code != errcode.SubjectMoving {
 		return err

@@ -36,8 +36,9 @@ func (a ID) compare(b ID) int {
 
 func sortIDs(list []ID) { slices.SortFunc(list, ID.compare) }
 
-// Position is the durable progress of a subscription: all messages up to Upto are done (acknowledged or dead-lettered) or
-// parked (stored separately for a later delivery), except those in Left.
+// Position is the durable progress of a subscription. Consumers acknowledge out of order, so it is a high-water mark with
+// exceptions: after acknowledgements of 1, 2 and 5, Upto is 5 and Left has 3 and 4. Every other message up to Upto is done
+// (acknowledged or dead-lettered) or parked (stored separately for a later delivery).
 type Position struct {
 	Upto ID
 	Left []Unacked // in order
@@ -49,8 +50,8 @@ type Unacked struct {
 	Failed uint16 // the number of failed attempts
 }
 
-// Position returns the position to store, and the number of the latest change in it. The position advances past the messages in
-// parked, which the caller must store in the same commit.
+// Position returns the position to store, and a change counter to pass to Stored once it is durable. The position advances past
+// the messages in parked, which the caller must store in the same commit.
 func (m *Machine) Position(parked ...ID) (p Position, change uint64) {
 	p.Upto = m.doneUpTo
 	for id, failed := range m.pendingAttempts { // unacknowledged messages of the stored position that are not loaded yet
@@ -96,7 +97,8 @@ func (m *Machine) Change() uint64 { return m.changes }
 // Unstored reports whether the position has changed since the one that was stored last.
 func (m *Machine) Unstored() bool { return m.changes > m.storedChange }
 
-// Stored records that a position is durable. Messages whose failed attempts it counts may be delivered again.
+// Stored records that a position is durable, and schedules the retries of the failed attempts that it counts. A retry waits for
+// this, so that a crash cannot lose the count.
 func (m *Machine) Stored(change uint64) {
 	m.storedChange = max(m.storedChange, change)
 	n := 0

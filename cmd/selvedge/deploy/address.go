@@ -12,8 +12,10 @@ import (
 	"github.com/selvedge-db/selvedge/cmd/selvedge/project"
 )
 
-// A function that calls its own location has the host in its allowlist `hosts` and the URL in a secret. Deploying the project
-// (an "apply") through another address changes the host, so it must change the secret too.
+// A server-side function that calls the database's own HTTP API needs the address twice: the host in `hosts`, its allowlist for
+// outgoing requests, and the URL in a secret. The project's definition can derive both `hosts` and the secret's default from the
+// address through which it is deployed ("applied"). An apply through another address updates `hosts`, but an existing secret
+// would keep the old URL, which the function may no longer call. This file finds and resets such secrets.
 
 // secretResetTimeout bounds the update of such secrets, which also runs after a cancelled apply.
 const secretResetTimeout = 30 * time.Second
@@ -27,7 +29,7 @@ func (t Target) host() string {
 // staleSecrets finds the secrets that still hold the address of an earlier apply. It maps each to a function that uses it.
 func (t Target) staleSecrets(ctx context.Context, p *project.Project) (map[string]string, error) {
 	secrets := p.AddressSecrets()
-	if len(secrets) == 0 || t.Getenv(project.HostVariable) != "" {
+	if len(secrets) == 0 || t.Getenv(project.HostVariable) != "" { // the variable overrides the derived host
 		return nil, nil
 	}
 	deployed, err := t.Client.Deployments(ctx)
@@ -40,7 +42,7 @@ func (t Target) staleSecrets(ctx context.Context, p *project.Project) (map[strin
 		for _, secret := range secrets[f.Name] {
 			switch {
 			case !slices.Contains(f.Secrets, secret) || len(f.Hosts) == 0 || slices.Contains(f.Hosts, t.host()):
-			case p.IsOnlyForOwnHost(secret):
+			case p.IsOnlyForOwnHost(secret): // its readers may call no host but the database's
 				stale[secret] = f.Name
 			default: // the user may have set it to one of the other hosts
 				problems = append(problems, p.Locate([]string{"functions", f.Name, "hosts"}, fmt.Sprintf(

@@ -8,8 +8,9 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// In the values of the state table, numbers are varints and strings are length-prefixed. In keys, numbers have an
-// order-preserving encoding, and JSON is terminated by a zero byte, which it never contains.
+// A streaming query keeps its state, such as open windows, in an ordered key-value store: the state table. In its values, numbers
+// are varints and strings are length-prefixed. In its keys, numbers have an order-preserving encoding, and JSON is terminated by
+// a zero byte, which it never contains.
 
 // appendOrdered appends a number to a key: its length, and its significant bytes.
 func appendOrdered(key []byte, n uint64) []byte {
@@ -86,6 +87,7 @@ func appendTimes(b []byte, start, last int64) []byte {
 	return binary.AppendVarint(binary.AppendVarint(b, start), last-start)
 }
 
+// appendMeta appends a row's event time and its hop count through pipelines (Depth).
 func appendMeta(b []byte, m eventMeta) []byte { return append(binary.AppendVarint(b, m.Time), m.Depth) }
 
 // appendValue appends a value as a JSON text, which is empty for null.
@@ -108,8 +110,8 @@ func appendRow(b []byte, row []value.Value) []byte {
 	return b
 }
 
-// decoder reads a key or value of the state table, a header, or state in the version 1 format. After a failure it returns
-// zeros. Returned strings and values alias its buffer.
+// decoder reads a key or value of the state table, the Header stored beside it, or state in the older storage format. After a
+// failure it returns zeros. Returned strings and values alias its buffer.
 type decoder struct {
 	b      []byte
 	failed *bool

@@ -2,9 +2,10 @@ package flow
 
 import "sort"
 
-// shortcuts are skip pointers into a joinBuffer, which keeps the rows of a stream join in one linked list per side and join
-// key, latest expiry first. Without them, each row of a backlog would scan all newer rows with its key, which pile up while the
-// publishing location is unreachable. They are not stored, and losing them only costs time.
+// shortcuts are skip pointers that speed up a join of two streams after an outage. While a publishing location is unreachable, the
+// watermark stalls and rows from the others pile up in the joinBuffer, which has one linked list per side and join key, latest
+// expiry first. When the delayed rows arrive, each would have to scan all those newer rows with its key to reach its matches.
+// Shortcuts are not stored, and losing them only costs time.
 type shortcuts struct {
 	byScope [2]map[string][]shortcut // for each side, by encoded join key (scope), in list order
 	count   int
@@ -12,8 +13,8 @@ type shortcuts struct {
 }
 
 type shortcut struct {
-	link
-	earliest int64 // a lower bound of the times from the head of the list to this row
+	link           // points to a row by its number (0 for none) and expiry
+	earliest int64 // a lower bound of the event times from the head of the list to this row
 }
 
 const (
@@ -41,18 +42,18 @@ func (s *shortcuts) adjustForInsert(x *bufferedRow) {
 	}
 }
 
-// seek skips the leading rows of the current join key's list whose event times are later than after. It returns a link to the
-// last of them, or else head. The argument after is at least the watermark, so the skipped rows have not expired.
-func (o *joinBuffer) seek(side int, head link, after int64) link {
-	if o.isCountBased(side) || head.number == 0 || head.expiry <= o.expiryOf(side, after) {
+// seek skips the leading rows of the current join key's list whose event times are later than cutoff. It returns a link to the
+// last of them, or else head. cutoff is at least the watermark, so the skipped rows have not expired.
+func (o *joinBuffer) seek(side int, head link, cutoff int64) link {
+	if o.isCountBased(side) || head.number == 0 || head.expiry <= o.expiryOf(side, cutoff) {
 		return head
 	}
 	list, last := o.shortcuts.byScope[side][string(o.scope)], shortcut{head, never}
-	if list = list[:sort.Search(len(list), func(i int) bool { return list[i].earliest <= after })]; len(list) > 0 {
+	if list = list[:sort.Search(len(list), func(i int) bool { return list[i].earliest <= cutoff })]; len(list) > 0 {
 		last = list[len(list)-1]
 	}
 	passed := 0
-	for x, found := o.followLink(side, last.link); found && x.Time > after; x, found = o.followLink(side, x.next) {
+	for x, found := o.followLink(side, last.link); found && x.Time > cutoff; x, found = o.followLink(side, x.next) {
 		last = shortcut{x.link, min(last.earliest, x.Time)}
 		if passed++; passed%rowsPerShortcut == 0 && o.shortcuts.count < maxShortcuts {
 			list = append(list, last)
