@@ -8,7 +8,7 @@ import (
 	"slices"
 )
 
-// FunctionLimits bound the use of a public function at each location. Zero means no limit.
+// FunctionLimits bound, at each location, the use of a server-side function that can be called without credentials. Zero means no limit.
 type FunctionLimits struct {
 	RequestsPerSecond    int `json:"requestsPerSecond,omitempty"`
 	QueryMillisPerSecond int `json:"queryMillisPerSecond,omitempty"`

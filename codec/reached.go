@@ -29,12 +29,12 @@ const (
 	minRunBytes       = StampSize + 3
 )
 
-// AppendCheckpoint encodes r.
-func AppendCheckpoint(dst []byte, r *Checkpoint) []byte {
-	dst = AppendUvarint(AppendVector(append(dst, checkpointVersion), r.Done), uint64(len(r.Pending)))
-	for _, l := range r.Pending {
-		dst = AppendUvarint(AppendUvarint(AppendStamp(dst, l.Stamp), uint64(l.First)), uint64(l.Last-l.First))
-		dst = AppendUvarint(dst, uint64(l.Failed))
+// AppendCheckpoint encodes c.
+func AppendCheckpoint(dst []byte, c *Checkpoint) []byte {
+	dst = AppendUvarint(AppendVector(append(dst, checkpointVersion), c.Done), uint64(len(c.Pending)))
+	for _, run := range c.Pending {
+		dst = AppendUvarint(AppendUvarint(AppendStamp(dst, run.Stamp), uint64(run.First)), uint64(run.Last-run.First))
+		dst = AppendUvarint(dst, uint64(run.Failed))
 	}
 	return dst
 }
@@ -45,34 +45,34 @@ func DecodeCheckpoint(data []byte) (Checkpoint, error) {
 	if dec.Byte() != checkpointVersion {
 		dec.FailNewer("unknown version")
 	}
-	r := Checkpoint{Done: dec.Vector()}
+	c := Checkpoint{Done: dec.Vector()}
 	for n := dec.Count(minRunBytes); n > 0 && dec.Err() == nil; n-- {
-		l := MessageRun{Stamp: dec.Stamp(), First: dec.Uvarint32()}
+		run := MessageRun{Stamp: dec.Stamp(), First: dec.Uvarint32()}
 		length, failed := dec.Uvarint32(), dec.Uvarint32()
-		if length > ^uint32(0)-l.First || failed > 1<<16-1 {
+		if length > ^uint32(0)-run.First || failed > 1<<16-1 {
 			dec.Fail("a run of messages is too long")
 		}
-		l.Last, l.Failed = l.First+length, uint16(failed)
-		if k := len(r.Pending); k > 0 && !r.Pending[k-1].before(l.Stamp, l.First) {
+		run.Last, run.Failed = run.First+length, uint16(failed)
+		if k := len(c.Pending); k > 0 && !c.Pending[k-1].before(run.Stamp, run.First) {
 			dec.Fail("messages are out of order")
 		}
-		r.Pending = append(r.Pending, l)
+		c.Pending = append(c.Pending, run)
 	}
 	if err := dec.Done(); err != nil {
 		return Checkpoint{}, err
 	}
-	return r, nil
+	return c, nil
 }
 
 // before reports whether the whole run comes before a message.
-func (l *MessageRun) before(s clock.Stamp, index uint32) bool {
-	return l.Stamp.Less(s) || l.Stamp == s && l.Last < index
+func (run *MessageRun) before(s clock.Stamp, index uint32) bool {
+	return run.Stamp.Less(s) || run.Stamp == s && run.Last < index
 }
 
 // find returns the index of the first run in Pending that does not end before the given message.
-func (r *Checkpoint) find(s clock.Stamp, index uint32) int {
-	at, _ := slices.BinarySearchFunc(r.Pending, s, func(l MessageRun, s clock.Stamp) int {
-		if l.before(s, index) {
+func (c *Checkpoint) find(s clock.Stamp, index uint32) int {
+	at, _ := slices.BinarySearchFunc(c.Pending, s, func(run MessageRun, s clock.Stamp) int {
+		if run.before(s, index) {
 			return -1
 		}
 		return 1
@@ -81,21 +81,21 @@ func (r *Checkpoint) find(s clock.Stamp, index uint32) int {
 }
 
 // IsHandled reports whether a message was handled, and if not, how many attempts failed.
-func (r *Checkpoint) IsHandled(s clock.Stamp, index uint32) (done bool, failed uint16) {
-	if !r.Done.Covers(s) {
+func (c *Checkpoint) IsHandled(s clock.Stamp, index uint32) (done bool, failed uint16) {
+	if !c.Done.Covers(s) {
 		return false, 0
 	}
-	if i := r.find(s, index); i < len(r.Pending) && r.Pending[i].Stamp == s && r.Pending[i].First <= index {
-		return false, r.Pending[i].Failed
+	if i := c.find(s, index); i < len(c.Pending) && c.Pending[i].Stamp == s && c.Pending[i].First <= index {
+		return false, c.Pending[i].Failed
 	}
 	return true, 0
 }
 
 // IsBatchHandled reports whether all messages of a batch were handled.
-func (r *Checkpoint) IsBatchHandled(s clock.Stamp) bool {
-	if !r.Done.Covers(s) {
+func (c *Checkpoint) IsBatchHandled(s clock.Stamp) bool {
+	if !c.Done.Covers(s) {
 		return false
 	}
-	i := r.find(s, 0)
-	return i == len(r.Pending) || r.Pending[i].Stamp != s
+	i := c.find(s, 0)
+	return i == len(c.Pending) || c.Pending[i].Stamp != s
 }

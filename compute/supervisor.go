@@ -65,8 +65,8 @@ type removedTask struct {
 	failures int // failed calls of Cleanup
 }
 
-// warnAfterCleanups is the number of failed cleanups after which a warning is logged. The first failures are normal: a
-// subscription is in use until its last consumer has stored the position.
+// warnAfterCleanups is the number of failed cleanups after which a warning is logged. The first failures are normal: a task's
+// subscription to a stream cannot be deleted until its last consumer has stored its position.
 const warnAfterCleanups = 8
 
 // NewSupervisor returns a supervisor that starts with Run.
@@ -104,7 +104,9 @@ func (s *Supervisor) Run(ctx context.Context) {
 	wake := make(chan struct{}, 1)
 	wake <- struct{}{} // for the first listing
 	defer s.cfg.Fabric.Observers().Watch(s.cfg.Definitions, wake)()
-	if s.cfg.Fabric.Scope.Region != "" { // a region is a child fabric, whose definitions are stored in its parent
+	// Rows that only certain locations may hold are stored in a separate fabric, a region. Its tasks are defined in the main fabric (the
+	// parent), so changes there must wake the supervisor too.
+	if s.cfg.Fabric.Scope.Region != "" {
 		var watch sync.WaitGroup
 		defer watch.Wait()
 		watch.Go(func() { scope.WatchParent(ctx, s.cfg.Clock, s.cfg.Fabric, s.cfg.Definitions, wake) })

@@ -23,11 +23,12 @@ func finishUpgrade(ctx context.Context, n *Node) error {
 	if err := n.guard.held(ctx); err != nil { // waits until the startup checks allow writes
 		return err
 	}
-	for _, h := range n.all() {
+	for _, h := range n.all() { // the fabrics of this location
 		title, tenant := h.titled()
 		moves, err := h.fabric.MoveCollections(ctx, collidesWithSystemName)
 		if fabric.CodeOf(err) == fabric.ReadOnly && n.guard.trust() == "" {
-			// The clock is not the cause, so the local copy is being replaced or removed. Another member has to rename the collections.
+			// guard.trust has no objection to the clock, so the fabric is read-only because its local copy is being replaced or removed. Another
+			// location has to rename the collections.
 			n.log.Warn("collections with reserved names are not renamed until another location of the fabric is upgraded", "fabric", h.reg.ID, "error", err)
 			continue
 		}
@@ -46,7 +47,7 @@ func finishUpgrade(ctx context.Context, n *Node) error {
 // store of format 1 also holds the system collections that upgraded locations have sent to it.
 func collidesWithSystemName(v *fabric.View, c *fabric.Collection) (bool, error) {
 	switch c.Name {
-	case "_owners", "_slices", "_pipelinestates": // the system makes them locally, or only after all members are upgraded
+	case "_owners", "_slices", "_pipelinestates": // the system makes them locally, or only after all locations of the fabric are upgraded
 		return true, nil
 	case "_audit", "_timers", "_functionreplies": // users could enable expiry only on key-value collections
 		return !c.Expires || c.Model != api.ModelDoc, nil

@@ -11,13 +11,14 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// liveQueries checks the invalidation of live queries at one simulated location. A query's cached result is refreshed only when
-// live.Matcher reports a relevant change from the change feed. Without such a report, the result must still be current.
+// liveQueries checks, at one simulated location, that live queries (queries whose results a client subscribes to) miss no change. It
+// caches each result, and refreshes it when live.Matcher reports a relevant change from the change feed. It periodically compares the
+// cache with a full scan: a result that stays stale without such a report fails the simulation.
 type liveQueries struct {
 	w          *world
 	rng        random
 	site       *site
-	core       *fabric.Core // changes after a restart
+	core       *fabric.Core // the location's database engine; a restart replaces it
 	feed       *fabric.Feed
 	matcher    *live.Matcher[int]
 	conditions []live.Condition // by query
@@ -82,7 +83,7 @@ func (q *liveQueries) act() {
 			if q.dirty[i] {
 				q.results[i] = current
 			}
-		case !wasStale: // a view shows commits before they are durable, and the feed reports them only afterwards
+		case !wasStale: // a read sees commits before they are durable, and the feed reports them only afterwards
 			q.staleSince[i] = q.w.now
 		case q.w.now-staleSince > maxLiveStaleness:
 			q.w.fail(check.Feeds, q.site, "live query %d was not notified that its result changed from %.200q to %.200q", i, q.results[i], current)

@@ -11,7 +11,11 @@ import (
 	"github.com/selvedge-db/selvedge/stream/parking"
 )
 
-// PositionWriter is a delivery.Stream whose position can be part of another transaction.
+// A consumer can acknowledge messages in the transaction that stores the results of processing them, so that both happen or neither does.
+// Acknowledging means writing the new position (the consumer offset) of each subscription, so this file adds those writes to the
+// transaction.
+
+// PositionWriter is a delivery.Stream that can return the writes for a subscription's position instead of committing them itself.
 type PositionWriter interface {
 	// CommitWrites returns the writes that store a position and its parked (delayed or failed) messages. The caller calls committed
 	// once the writes are committed.
@@ -29,7 +33,8 @@ type ackGroup struct {
 	seen          map[delivery.Ack]bool
 }
 
-// Add adds a message, and refuses more than limit of one subscription. Commit checks whether the lease still holds the message.
+// Add adds a message, and refuses more than limit of one subscription. Only Commit checks that the message is still leased to its
+// consumer.
 func (a *Acks) Add(r Receipt, limit int) error {
 	g, ack := a.group(r.Subscriptions, r.Key), delivery.Ack{Consumer: r.Number, ID: r.ID}
 	if !g.seen[ack] && len(g.acks) >= limit {

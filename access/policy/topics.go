@@ -10,6 +10,9 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
+// Many MQTT topics are stored in one stream, so a right to the whole stream is too coarse for a device. A role can grant topics by
+// pattern instead: {"vehicles/@device/#": ["publish"]} lets a caller whose attribute "device" is 7 publish below vehicles/7.
+
 // topicRule is an entry of "topics" in a role: an MQTT topic filter in which a level @NAME stands for an attribute of the caller.
 type topicRule struct {
 	pattern string
@@ -74,7 +77,7 @@ func checkPattern(pattern string) string {
 	return ""
 }
 
-// HasTopics reports whether the role has the member "topics", which versions below feature.Topics cannot read.
+// HasTopics reports whether the role has the member "topics", which releases older than feature.Topics cannot read.
 func (r *Role) HasTopics() bool {
 	_, ok := r.text.Get("topics")
 	return ok
@@ -171,8 +174,9 @@ func digestTopics(to io.Writer, grants []topicGrant) {
 // HasTopics reports whether a pattern of the caller's roles grants anything.
 func (r *Rights) HasTopics() bool { return r != nil && len(r.topics) > 0 }
 
-// WithTopics returns the rights of an MQTT client. Rights.Collection then grants all of each stream that can hold a topic of a pattern, so the
-// holder of these rights must check every topic with MayPublish and every filter with MaySubscribe.
+// WithTopics returns the rights of an MQTT client; see topicStreams for the parameters. If a pattern grants some topics of a stream,
+// Rights.Collection then reports that right for the whole stream. The holder of these rights must therefore check every topic with
+// MayPublish and every filter with MaySubscribe.
 func (r *Rights) WithTopics(fallback string, available func(stream string) Right) *Rights {
 	if !r.HasTopics() {
 		return r

@@ -12,6 +12,9 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
+// Deploying an application compares its declared objects (collections, roles and so on) with the fabric, and plans a step for each
+// difference. This file adds warnings to steps that are valid, but may not do what the author meant.
+
 func (s *step) warnf(format string, args ...any) {
 	s.Details = append(s.Details, "warning: "+fmt.Sprintf(format, args...))
 }
@@ -56,7 +59,8 @@ var (
 		minProperties maxProperties $ref $id id $schema $comment title description default examples`))
 )
 
-// warnAboutKeywords finds misspelt keywords. It only warns, because JSON Schema allows unknown ones and the result of Pull must stay valid.
+// warnAboutKeywords finds misspelt keywords. It only warns, because JSON Schema allows unknown ones, and declarations that were exported
+// from an existing fabric (Application.Pull) must stay valid.
 func (s *step) warnAboutKeywords(schema value.Value) {
 	for _, item := range schema.Items() {
 		s.warnAboutKeywords(item)
@@ -79,8 +83,8 @@ func (s *step) warnAboutKeywords(schema value.Value) {
 
 var ruleParameter = regexp.MustCompile(`\B@\w+`)
 
-// warnAboutParameters finds misspelt names of memberships (attributes that a role looks up in a collection). A row rule would
-// silently treat them as ordinary attributes of the caller.
+// warnAboutParameters finds misspelt parameters in the row-level access rules of a role. A role can define memberships: lists, such as
+// @teams, that are looked up in a collection. A rule would silently treat the typo @taems as an ordinary attribute of the caller.
 func (s *step) warnAboutParameters(rules string, memberships []string) {
 	for _, parameter := range sortedSet(ruleParameter.FindAllString(rules, -1)) {
 		name := parameter[1:]

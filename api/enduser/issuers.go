@@ -17,6 +17,9 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
+// An application's users sign in with tokens from an external identity provider, the issuer. The system collection reserved.EndUsers
+// replicates each issuer's settings as the document "issuer:NAME", and its fetched public keys (JWKS) as "keys:NAME".
+
 const (
 	formatVersion = 1
 	issuerPrefix  = "issuer:"

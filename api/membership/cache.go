@@ -34,7 +34,8 @@ type table struct {
 	observed atomic.Uint64                     // the sequence number of the last changelog record that observe has applied; 0 if unknown
 }
 
-// fieldIndex indexes entries by the first Where condition of their memberships, to find those that a changed document affects.
+// fieldIndex finds the entries that a changed document may affect. A membership is a lookup such as SELECT team FROM members WHERE user =
+// "ann". Its entry is indexed by the first condition, so a change to a document of members whose old or new user is "ann" finds it.
 type fieldIndex struct {
 	term    policy.Term
 	entries map[string]map[*entry]struct{} // by the encoded value
@@ -178,7 +179,8 @@ func (t *table) invalidateAffected(ch *changelog.Change) {
 		return
 	}
 	for _, f := range t.fields[ch.Name] {
-		if ch.Before == nil || ch.Type == changelog.Write && ch.Text == nil { // the record lacks the old or the new document, so the affected callers are unknown
+		// If the record lacks the old document (Before) or the new one (Text), the affected callers are unknown.
+		if ch.Before == nil || ch.Type == changelog.Write && ch.Text == nil {
 			t.clear()
 			return
 		}

@@ -36,7 +36,8 @@ func Review(f *fabric.Fabric, operations policy.Operations, roles ...access.Role
 	v := f.View()
 	defer func() { _ = v.Close() }()
 	catalog := policy.Catalog{Collections: visibleNames(v), Operations: operations, TopicsStream: stream.TopicsStream,
-		CheckMembership: func(m *policy.Membership) error { // m is a list that the role looks up in a collection, such as the caller's teams
+		// A membership is a list that the role looks up in a collection, such as the caller's teams.
+		CheckMembership: func(m *policy.Membership) error {
 			c, exists := v.Collection(m.Collection)
 			if !exists {
 				return nil
@@ -101,7 +102,8 @@ func hasField(v value.Value, path value.Path) bool {
 	return ok && hasField(member, path[1:])
 }
 
-// WithoutMisspelt removes the caller's access to collections for which a role has a misspelt restriction.
+// WithoutMisspelt makes a misspelt restriction fail closed. A role that grants "orders" but restricts the rows of "ordres" would expose
+// all orders, so the caller loses access to the collection that was probably meant.
 func WithoutMisspelt(f *fabric.Fabric, rights *policy.Rights) *policy.Rights {
 	if !rights.NeedsSchema() || f == nil {
 		return rights

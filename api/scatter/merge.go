@@ -11,8 +11,9 @@ import (
 // mergeBatchRows is how many rows a merge hands on at a time.
 const mergeBatchRows = 256
 
-// merge is a k-way merge, by sort key, of the rows that regions return for one subquery (Part). Streams with equal keys
-// alternate, so that no remote cursor stays idle for long.
+// merge is the gather side of a scatter-gather query. Each region (a geo-partition of the data) runs a subquery, the Part, on its own
+// rows and streams the result. merge combines these streams in a k-way merge by sort key. Streams with equal keys alternate, so that no
+// remote cursor stays idle for long.
 type merge struct {
 	*distribute.Part
 	ready   []*regionStream // the streams with buffered rows, sorted by their first row

@@ -8,6 +8,8 @@ import (
 	"strings"
 )
 
+// A script of HTTP requests is replayed against a server, to check that its replies are still compatible with those of earlier releases.
+
 // Request is one line of a script:
 //
 //	METHOD PATH [Header=value ...] [BODY] [=> NAME=.member.path | => shallow]
@@ -87,6 +89,7 @@ func (f Facts) addReply(subject string, r Reply, shallow bool) (body any) {
 	return body
 }
 
+// addValue records the JSON type of v and of its contents, as in ".result[].name string". Of a null it records only that it is present.
 func (f Facts) addValue(subject, path string, v any, shallow bool) {
 	kind, descend := untypedSuffix, !shallow || path == ""
 	switch v := v.(type) {

@@ -11,7 +11,7 @@ import (
 	"github.com/selvedge-db/selvedge/client"
 )
 
-// fieldNamesTimeout bounds the wait for names, because a read of a linearizable (strong) collection waits for the owning location.
+// fieldNamesTimeout bounds fieldNames, because a read of a linearizable collection may wait for another location, which can be down.
 const fieldNamesTimeout = 3 * time.Second
 
 // fieldNames returns the top-level field names in a collection's schema, indexes and first documents. They are used only for

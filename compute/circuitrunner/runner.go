@@ -1,5 +1,6 @@
-// Package circuitrunner feeds a circuit, the incremental form of a query, with the documents and the change feed of a fabric.
-// It serves live and materialized queries.
+// Package circuitrunner keeps the results of live and materialized queries up to date (incremental view maintenance). A query is compiled
+// to a circuit: dataflow operators that turn changes of documents into changes of the result. A Runner feeds it from a fabric's change
+// log.
 //
 // A build computes the first result. It alternates between scanning the source collections in key order and applying their
 // changes, so that a long build does not lose its position in the log. A scan sees data that is newer than that position: it
@@ -60,7 +61,8 @@ type Sink interface {
 	circuit.Output
 	// Pending returns the size of the uncommitted output.
 	Pending() (rows, bytes int)
-	// Commit ends a step, or a part of one. It must commit at least one cell unless the progress is exact.
+	// Commit ends a step, or a part of one. Unless the progress is exact, it must commit at least one cell: Step relies on that write to know
+	// that all it has read ahead is in the log.
 	Commit(ctx context.Context, p Progress) error
 }
 
@@ -85,7 +87,8 @@ type Runner struct {
 	circuit  *circuit.Circuit
 	host     *host
 	progress Progress
-	exactAt  uint64 // the sequence number ("order") of the group commit that the feed must reach to cover all earlier read-ahead
+	// exactAt is the log sequence number that Feed.LastOrder must reach to cover all earlier read-ahead.
+	exactAt uint64
 
 	// The current step.
 	documents, bytes int

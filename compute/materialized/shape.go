@@ -7,6 +7,10 @@ import (
 	"github.com/selvedge-db/selvedge/query/fn"
 )
 
+// A materialized query stores its result as rows, each of which needs a primary key (_key). This file derives it from the form of the
+// query. The rows of FOR o IN orders RETURN {total: o.total} get the keys of their orders. With COLLECT city = o.city, the query
+// language's GROUP BY, they are keyed by city.
+
 // keySource says where the rows of a query get their keys. Applications read rows by key, so it must never change for a query.
 type keySource int
 

@@ -7,7 +7,8 @@ import (
 	"strings"
 )
 
-// Kafka holds the options of a source or sink of the type kafka.
+// Kafka holds the options with which a pipeline (a streaming SQL program) reads from Kafka as a source, or writes to it as a sink. The
+// program states them as pairs such as bootstrap.servers = 'kafka.example.org:9092', which this file parses and validates.
 type Kafka struct {
 	Servers []string // host:port of the bootstrap brokers
 	Hosts   []string // further brokers that the cluster may advertise; *.example.org:9092 matches all subdomains
@@ -24,7 +25,7 @@ type Kafka struct {
 	Latest     bool             // a new source skips the records that exist
 	Group      string           // the consumer group whose offsets a new source starts from; empty for none
 	NoCommits  bool             // the source does not report its offsets to that group
-	SkipLost   bool             // offsets that Kafka no longer has are reported as a fault (dead letter) instead of stopping the source
+	SkipLost   bool             // offsets that Kafka no longer has are reported as a dead letter instead of stopping the source
 
 	// Sink options. The strings can contain {{field}} placeholders.
 	Topic, Key, Partition string
@@ -234,7 +235,7 @@ func (k *Kafka) complete(s *Stream) (hint string) {
 			return "add the topics of topic.offsets.map to topic.list"
 		}
 	}
-	if s.fieldIndex(k.Key) >= 0 { // as in stream sinks, a bare field name selects that field
+	if s.fieldIndex(k.Key) >= 0 { // as in sinks that write to a stream of the fabric, a bare field name selects that field
 		k.Key = "{{" + k.Key + "}}"
 	}
 	for _, found := range placeholderRegexp.FindAllStringSubmatch(k.Topic+" "+k.Key+" "+k.Partition, -1) {

@@ -9,10 +9,12 @@ import (
 	"github.com/selvedge-db/selvedge/compute/pipeline"
 )
 
-// Each Kafka source or sink has a buffer stream, which the pipeline reads or writes like any other. A link is the connector
-// task that copies between that stream and Kafka. It has a global subscription (a consumer group across locations) with one
-// partition, which fences it: only the location that owns the partition can commit. The partition also stores the offsets of a
-// source.
+// A pipeline (a streaming SQL program) does not talk to Kafka itself. Each of its Kafka sources and sinks has a buffer stream in the
+// fabric, named by Stream.Target. A background task, the link, copies between that stream and Kafka.
+//
+// Only one location at a time may do the copying. So each link has a subscription (a consumer group of the fabric, not of Kafka) that all
+// locations share. It has one partition, which acts as a fence: only the location that owns it can commit. That partition also stores the
+// Kafka offsets of a source.
 
 // linkInfix follows the name of a pipeline in the names of the tasks and subscriptions of its links.
 const linkInfix = ":kafka:"
@@ -28,7 +30,7 @@ func kafkaStreams(text string) []*pipeline.Stream {
 
 // Secrets lists the secrets that the pipeline uses.
 func (d *Definition) Secrets() []string {
-	secrets := d.Grant().Secrets
+	secrets := d.Grant().Secrets // those of its HTTP sinks
 	for _, s := range kafkaStreams(d.Text) {
 		secrets = append(secrets, s.Kafka().Secrets()...)
 	}
@@ -70,7 +72,8 @@ func (r *Runner) linkTasks(d Definition) (tasks []compute.Task) {
 	return tasks
 }
 
-// OwnerOf returns the pipeline that a stream belongs to, if the stream is named like a pipeline's outbox or connector stream.
+// OwnerOf returns the pipeline that a stream belongs to, judging by the name alone. It recognizes the buffer streams of sources and
+// sinks, and the outbox, in which a pipeline queues its HTTP requests and calls of saved queries.
 func OwnerOf(stream string) (name string, ok bool) {
 	if name, ok = strings.CutSuffix(stream, OutboxSuffix); ok {
 		return name, true
@@ -78,8 +81,8 @@ func OwnerOf(stream string) (name string, ok bool) {
 	return pipeline.ConnectorOwner(stream)
 }
 
-// Trusts reports whether the pipeline assumes that it is the only publisher to a stream. That holds for the streams that it
-// forwards to a sink, and those that it reads as replies or Kafka records.
+// Trusts reports whether the pipeline assumes that it is the only publisher to a stream, so that ordinary users must not publish there.
+// That holds for its outbox, the streams that receive the replies to its requests, and its Kafka buffer streams.
 func (d *Definition) Trusts(stream string) bool {
 	if stream == d.Name+OutboxSuffix {
 		return d.HasOutbox()

@@ -1,5 +1,9 @@
-// Package messages stores the messages of a stream at one location, as batches in order of arrival. A batch has the same
-// stamp (the hybrid logical time of its commit) at every location, and a different number at each.
+// Package messages stores the messages of a stream at one location, in order of arrival. The messages that one transaction published form
+// a batch. Its stamp, the hybrid logical time of the commit, is the same at every location. Its number is local, because batches arrive
+// in different orders.
+//
+// Messages are deleted by retention, by truncation of the stream, by compaction (which keeps the last message of each key, as in Kafka),
+// and by erasure of one person's data.
 //
 // Keys, after the prefix of the collection:
 //
@@ -89,7 +93,7 @@ func (l Log) keyOf(b *Batch) []byte {
 	return l.batchKey(b.Number)
 }
 
-// PendingBatch is a batch before it is sequenced. Number then completes its records in place.
+// PendingBatch holds the b and s records of a batch whose place in the commit order is not known yet. Number fills in the blanks later.
 type PendingBatch struct{ batch, stamp sequencer.Put }
 
 // NewBatch makes the records of a batch. A zero stamp stands for the stamp of the commit.
@@ -100,7 +104,7 @@ func (l Log) NewBatch(stamp clock.Stamp, data []byte) PendingBatch {
 	at := len(a.stamp.Key)
 	a.stamp.Key, a.stamp.Value = codec.AppendStamp(a.stamp.Key, stamp), make([]byte, 8)
 	if stamp.IsZero() {
-		a.batch.Stamps, a.stamp.KeyStamp = []int{stampOffset}, at
+		a.batch.Stamps, a.stamp.KeyStamp = []int{stampOffset}, at // the offsets at which the commit writes its stamp
 	}
 	return a
 }
@@ -126,8 +130,9 @@ type Head struct {
 	EmptyHorizon EmptyHorizon
 }
 
-// EmptyHorizon determines when compaction may delete empty messages, which mark their keys as removed: once all batches before
-// Before are compacted, no message stamped up to Until is left to compact or can arrive. It is zero without empty messages.
+// EmptyHorizon determines when compaction may delete empty messages. An empty message marks its key as removed, and must stay while an
+// older message could bring the key back. Once all batches numbered below Before are compacted, no message stamped up to Until is left to
+// compact or can arrive. The horizon is zero without empty messages.
 type EmptyHorizon struct {
 	Until  clock.Time
 	Before uint64
@@ -312,8 +317,8 @@ func (l Log) NumberOf(r kv.Reader, stamp clock.Stamp) (number uint64, found bool
 	return binary.BigEndian.Uint64(data), true, nil
 }
 
-// LastAtOrBefore finds the last remaining message at or before a position. The empty record that an erasure leaves counts as its
-// first message, after whose id a reader can still resume.
+// LastAtOrBefore finds the last remaining message at or before a position. An erasure can leave a record without messages. Such a record
+// counts as one message at Batch.First, because a reader can still resume after that message.
 func (l Log) LastAtOrBefore(r kv.Reader, at Position) (stamp clock.Stamp, index uint32, found bool, err error) {
 	it, err := r.Scan(l.batchKey(0), append(l.partKey(at), 0))
 	if err != nil {

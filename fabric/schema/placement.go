@@ -2,8 +2,9 @@ package schema
 
 import "github.com/selvedge-db/selvedge/region"
 
-// ExtraPlacement is the option of a placed collection, whose rows are stored in regions: child fabrics that only some locations hold.
-// If two locations create a collection concurrently and only one sets the option, the collection is placed.
+// ExtraPlacement names the option that partitions a collection, for example to keep the rows of EU customers at EU locations. Its value,
+// the placement, is the rule that assigns each row to a region: a partition that only certain locations store. A collection with this
+// option is called placed. If two locations create a collection concurrently and only one sets the option, the collection is placed.
 const ExtraPlacement = "placement"
 
 // PlacementOf reads the placement from the options in CollectionSpec.Extra. It returns nil for none.
@@ -22,5 +23,5 @@ func readPlacement(text string) *region.Placement {
 	return p
 }
 
-// HasPlaced reports whether any live collection has a placement.
+// HasPlaced reports whether any collection, other than a dropped one, has a placement.
 func (s *Schema) HasPlaced() bool { return s.placed > 0 }

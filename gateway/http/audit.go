@@ -22,8 +22,8 @@ func (q *request) Describe(e *api.AuditEntry) {
 	}
 }
 
-// isAuditableParameter reports whether a path parameter may appear in the audit log. The log reaches locations that do not hold the fabric, so it
-// must not contain document keys, or the names of rooms or subscriptions.
+// isAuditableParameter reports whether a path parameter may appear in the audit log. The log reaches locations that do not hold the
+// fabric, so it must not contain application data: document keys, or the names of subscriptions or broadcast channels ({room}).
 func isAuditableParameter(parameter string) bool {
 	switch parameter {
 	case "{name}", "{id}", "{user}", "{role}", "{attribute}", "{number}", "{tenant}", "{plan}", "{graph}", "{type}", "{kind}", "{thing}",

@@ -10,6 +10,9 @@ import (
 	"github.com/selvedge-db/selvedge/api/operation"
 )
 
+// In a location of several machines, any of them may receive a request, but only one writes a given fabric. A request that was tried here
+// may thus have to be sent on to that machine. An HTTP body can be read only once, so this file keeps a copy for the replay.
+
 // hasShortBody reports whether a request's body is small, and is sent without waiting for 100 Continue.
 func hasShortBody(hr *http.Request) bool {
 	return hr.ContentLength >= 0 && hr.ContentLength <= maxShortBodyBytes && len(hr.Header["Expect"]) == 0
@@ -26,7 +29,7 @@ func (d *dispatch) maySpeculate() bool {
 	if d.hr.Method != http.MethodPost || !hasShortBody(d.hr) || p.cut(d.hr.URL) != nil {
 		return false
 	}
-	// The location's leading machine writes every fabric that it has not delegated to a follower, so it needs no replica.
+	// The location's Raft leader writes every fabric that it has not assigned to a follower, and needs no replica for those.
 	if routes := d.server.service.Routes; !routes.Follower() && !routes.AnyDelegated(p.fabric) {
 		return false
 	}
@@ -34,9 +37,9 @@ func (d *dispatch) maySpeculate() bool {
 	return op != nil && op.Machine == operation.OnAnyMachineIfShort
 }
 
-// bufferBody reads the body before the first attempt, so that a slow client cannot delay a move of the fabric to another
-// machine. The buffer is not pooled, because the Front, which holds the client connections, forwards a request after the
-// gateway has returned.
+// bufferBody reads the body before the first attempt. Moving a fabric to another machine waits for running requests, and a slow client
+// must not delay that. The buffer is not pooled, because the proxy in front of this handler forwards a request after the handler has
+// returned.
 func (d *dispatch) bufferBody() error {
 	d.body = make([]byte, d.hr.ContentLength)
 	if _, err := io.ReadFull(d.hr.Body, d.body); err != nil {

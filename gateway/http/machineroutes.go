@@ -9,7 +9,7 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// Machines manages the machines of a location that has several. Its errors are those of package errcode.
+// Machines manages the members of a location that runs as a Raft cluster of several machines. Its errors are those of package errcode.
 type Machines interface {
 	// List returns the last known state without waiting, and Refresh updates that state.
 	List() []Machine
@@ -21,7 +21,7 @@ type Machines interface {
 
 // Fabrics places the fabrics (databases) of a location on its machines. Its errors are those of package errcode.
 type Fabrics interface {
-	// Move returns when the machine runs the fabric. With force it ends open transactions and cursors.
+	// Move moves a fabric to a machine, and waits until it runs there. With force it ends open transactions and cursors.
 	Move(ctx context.Context, tenant, fabric, machine string, force bool) error
 	// Placement returns the fabrics that a machine runs, as tenant/name, and the share of its processor that is in use. It does not wait.
 	Placement(machine string) (fabrics []string, busy float64)
@@ -34,7 +34,7 @@ type Machine struct {
 	Behind, FreeBytes                     int64 // raft log entries that it lacks; free disk space
 }
 
-// healthMembers leaves the address out, because every tenant may see the health of a location.
+// healthMembers returns the JSON fields of a machine. It omits the address, because every tenant may see the health of a location.
 func (m *Machine) healthMembers() []value.Member {
 	return []value.Member{str("name", m.Name), str("state", m.State), str("detail", m.Detail), str("version", m.Version),
 		member("voter", value.Bool(m.Voter)), member("behind", value.Int(m.Behind)), member("freeBytes", value.Int(m.FreeBytes))}
@@ -57,7 +57,7 @@ type machineRoute struct {
 	status int
 }
 
-// extendSelf adds the machines, if there are several, to the reply of GET /mesh/self.
+// extendSelf adds the machines, if there are several, to the reply of GET /mesh/self, in which a location describes itself.
 func (s *Server) extendSelf(admin bool, self ...value.Member) value.Value {
 	if s.machines == nil {
 		return value.Object(self...)

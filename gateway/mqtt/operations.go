@@ -2,13 +2,19 @@ package mqtt
 
 import "github.com/selvedge-db/selvedge/api/operation"
 
-// connectOperation describes a whole connection for authorization and metering. Any valid credential opens one; its packets are
-// authorised one by one. Class Streams means a long-lived request. Fabric and Data mean that it needs the fabric and its
-// contents. ByHeader means that it runs in the region (geo-partition) that the client names, if any.
-var connectOperation = operation.Spec{ID: "connectByMQTT", Right: operation.Authenticated, Scope: operation.OfNothing, Class: operation.Streams, Regional: operation.ByHeader,
-	Fabric: true, Data: true}
+// connectOperation presents a whole MQTT connection to the API as one request, for authorization and metering.
+var connectOperation = operation.Spec{
+	ID:       "connectByMQTT",
+	Right:    operation.Authenticated, // any valid credential may connect
+	Scope:    operation.OfNothing,     // packets are authorised one by one instead
+	Class:    operation.Streams,       // a long-lived request
+	Regional: operation.ByHeader,      // runs in the geo-partition that the client names, if any
+	Fabric:   true,
+	Data:     true, // needs the fabric's contents, so it is served by the machine that runs the fabric
+}
 
-// identifyOperation only authenticates the client. Unlike connectOperation, it can run on any machine of the location.
+// identifyOperation only authenticates the client, to learn which tenant's fabric the connection must be routed to. Unlike
+// connectOperation, it can run on any machine of the location.
 var identifyOperation = operation.Spec{ID: connectOperation.ID, Right: operation.Authenticated, Scope: operation.OfNothing, Unmetered: true,
 	Regional: operation.ByHeader}
 

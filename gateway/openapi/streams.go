@@ -7,8 +7,10 @@ const (
 	socketTopic   = "/persistent/{tenant}/{namespace}/{collection}"
 )
 
-// streamOperations are the operations on streams. {collection} is the name of a stream, with or without the prefix "c8globals."
-// or "c8locals.". A room is a channel for presence and for broadcasts that are not stored; its guests are the connected clients.
+// streamOperations are the HTTP routes of streams, which are publish/subscribe logs. {collection} is the name of a stream, with or
+// without the prefix "c8globals." (replicated) or "c8locals." (at one location). A subscription is a consumer group with a stored
+// position. A room is a channel for presence and for broadcasts that are not stored; its guests are the connected clients.
+//
 // The field Also lists alias routes, Hidden omits an operation from the OpenAPI document, and Alone excludes it from batches and
 // background jobs. Reserved keeps the last word of a path from matching a parameter of another route.
 var streamOperations = []Operation{

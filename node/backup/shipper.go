@@ -15,6 +15,9 @@ import (
 	"github.com/selvedge-db/selvedge/store/kv"
 )
 
+// A continuous backup consists of periodic snapshots of the key-value store and a log of its writes, as in WAL archiving. The log is
+// uploaded in segments to a repository in an object store. A restore loads a snapshot and replays the segments after it.
+
 // Config describes the backups of a store.
 type Config struct {
 	DB    kv.DB

@@ -7,13 +7,17 @@ import (
 	"github.com/selvedge-db/selvedge/store/replicated"
 )
 
-// meshRouter routes connections from other locations to the owner (this location's Raft leader), which terminates their TLS.
+// The mesh is the network between locations. A location of several machines must appear on it as one peer. Any of its machines accepts
+// connections, but only the owner, the Raft leader among them, answers them.
+
+// meshRouter routes connections from other locations to the owner, which terminates their TLS.
 type meshRouter struct {
 	state *state
 	peers *peers
 }
 
-// route handles a connection that was accepted on this machine's mesh port.
+// route handles a connection that was accepted on this machine's mesh port. It offers it to the local listener (v.mesh), which is
+// open only on the owner, and otherwise proxies it to the owner. Each attempt gets a fresh snapshot v of this machine's state.
 func (r meshRouter) route(ctx context.Context, conn net.Conn) {
 	if !r.state.retryUntilRouted(ctx, func(v *view) bool {
 		return v.mesh.offer(ctx, conn) || r.peers.owner(v).proxyConn(ctx, meshStream, conn)
@@ -36,7 +40,7 @@ func (r meshRouter) deliver(ctx context.Context, conn net.Conn) {
 }
 
 // meshNet is the fenced network of one owner. An owner that was deposed, for example while its process was paused, cannot send
-// on it. Otherwise other locations would trust its stale answers, and mistake the new owner for a clone of the location.
+// on it. Otherwise other locations would trust its stale answers, and mistake the new owner for a second server with the same identity.
 type meshNet struct {
 	cfg   *Config
 	state *state
@@ -78,6 +82,7 @@ type fencedConn struct {
 	owner *replicated.Owner
 }
 
+// Write sends only after confirming that this machine still holds the leader's lease.
 func (c fencedConn) Write(data []byte) (int, error) {
 	if err := c.owner.Confirm(); err != nil {
 		return 0, err

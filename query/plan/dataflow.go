@@ -8,8 +8,9 @@ import (
 	"github.com/selvedge-db/selvedge/query/fn"
 )
 
-// dataflow allocates the variables of a query, and tracks variable uses and side effects through nested plans. It knows neither
-// schema, statistics nor rules.
+// dataflow tells the optimizer which variables a plan node reads, and whether the node may be moved or skipped. It follows nested plans,
+// both those of a node (plansOf) and those inside its expressions (inline). It also allocates the variables of a query. It knows nothing
+// of the schema, statistics or optimizer rules.
 type dataflow struct {
 	whole        *Plan                   // the outermost plan
 	inline       map[*ast.Subquery]*Plan // the plans of subqueries that remain inside expressions
@@ -144,7 +145,8 @@ func (d *dataflow) countUses(p *Plan, out map[*ast.Variable]int) {
 	}
 }
 
-// gathered reports whether a COLLECT ... INTO, at any depth, captures the variable by name.
+// gathered reports whether a COLLECT ... INTO (a GROUP BY that keeps the rows of each group), at any depth, captures the variable by
+// name.
 func (d *dataflow) gathered(list []Node, v *ast.Variable) bool {
 	return slices.ContainsFunc(list, func(n Node) bool {
 		if c, ok := n.(*Collect); ok && slices.Contains(c.Gather, v) {

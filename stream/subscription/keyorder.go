@@ -2,9 +2,11 @@ package subscription
 
 import "slices"
 
-// blockedKeys preserves the order of each key's messages in a KeyShared subscription: while one awaits a retry, the later ones
-// are held back. It is indexed by the hash of the key, and identifies messages by their sequence numbers in the Machine's
-// in-memory window. In other modes it is nil and blocks nothing.
+// blockedKeys preserves the order of each key's messages in a KeyShared subscription, which divides messages among its consumers by key.
+// While a failed message awaits a retry, the dispatcher (Machine.Next) holds back the later ones with the same key.
+//
+// The map is indexed by the hash of the key; 0 means that a message has no key. Messages are identified by the sequence numbers that they
+// get when they are loaded into memory. In other kinds of subscription the map is nil and blocks nothing.
 type blockedKeys map[uint64]*blockedKey
 
 type blockedKey struct {

@@ -9,11 +9,12 @@ import (
 	"github.com/selvedge-db/selvedge/fabric/state"
 )
 
-// When a new version of a pipeline drops or restarts a query, the query's cells (its keys and values in the state table) are deleted.
-// Its provisional rows, the early results of windows that are still open, are retracted first, because no final row will follow.
+// A pipeline is a program of streaming queries, which keep their state as key-value pairs (cells) in one table, each under its own id.
+// When a new version of the program drops or restarts a query, its cells are deleted. The query may have emitted provisional rows, the
+// early results of windows that are still open. They are retracted first, because no final row will follow.
 //
 // That may be too much for one step (one transaction), so the remaining key ranges are queued under the id 0, which no query has.
-// The queue is a state.Timers with the phase in place of the time, which puts all retractions first:
+// The queue reuses state.Timers, a stored queue sorted by time. The phase takes the place of the time, which puts all retractions first:
 //
 //	(phase, key prefix of the range) -> the key at which to resume, without the prefix
 const (
@@ -26,7 +27,7 @@ const deletedBytesPerWork = 16
 
 func droppedRanges(table *state.Table) state.Timers { return state.NewTimers(table, []byte{0}) }
 
-// drop schedules the removal of a query's cells.
+// drop schedules the removal of the cells of the query whose operators c holds.
 func (c *chain) drop(table *state.Table) {
 	for _, op := range c.all {
 		if _, ok := op.(previewer); ok { // a window that can emit provisional rows, which it stores under previewSpace
