@@ -24,7 +24,7 @@ func (c *checker) markInputsAndOutputs() {
 		s.Input = external && s.Trigger == nil
 		// A written stream is an output if no query reads it, or if it is declared as more than a plain STREAM (stored). An inner
 		// stream, whose name begins with #, never leaves its PARTITION WITH block.
-		s.Output = s.written && s.inner == nil && (s.stored || s.inferred && !s.read || !s.read)
+		s.Output = s.written && s.inner == nil && (s.stored || !s.read)
 		switch {
 		case s.Trigger != nil && s.written:
 			c.fail(s.at, s.Name+" is a trigger, which is only read", "write to another stream")
