@@ -14,7 +14,7 @@ import (
 // built-in fabric.
 //
 // If dir is an application's project folder, its selvedge.yaml may declare another fabric. The commands for the application's end users
-// and its static website ("site") use that one. The commands of the second case keep _system for compatibility, and print a hint.
+// and its static website ("site") use that one. Commands that predate projects keep _system; some print a hint.
 func defaultFabric(commandPath, dir string, notes io.Writer) string {
 	words := strings.Fields(commandPath)
 	if len(words) < 2 || project.CheckFolder(dir) != nil {

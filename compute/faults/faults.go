@@ -4,7 +4,7 @@
 //
 // # Guarantees
 //
-//   - A fault is retried at most once across all locations. The transaction of the retry advances a cursor over the faults, which only
+//   - A fault is retried at most once across all locations. The transaction of the retry advances a cursor in a strong document, which only
 //     one location at a time, its home, may write. An action (a function with its own transactions) runs before that transaction,
 //     so a crash or a concurrent retry can repeat it.
 //   - Only faults that the server has marked with delivery.Tag.Fault are retried. Any writer can publish to the stream of faults, and a

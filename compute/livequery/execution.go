@@ -185,7 +185,7 @@ func (e *execution) narrowWatch(q *Query, read map[string]bool) {
 	}
 	for name := range read {
 		e.reads.Collections[name] = nil
-		// The watch tests the query's filters on stored documents. That is wrong if permissions hide a field, which the query sees as null.
+		// The watch tests the query's filters on stored documents. It must not if permissions hide a field, which the query sees as null.
 		if q.caller.CanReadAll(name) {
 			e.reads.Collections[name] = conditions[name]
 		}

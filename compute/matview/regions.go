@@ -13,7 +13,7 @@ import (
 )
 
 // This file handles materialized views over geo-partitioned ("placed") collections. Say that European orders may be stored only in
-// Europe. They live in a region, a separate database at the permitted locations, and the collection's placement is the rule that assigns
+// Europe. They live in a region, a child fabric at the permitted locations, and the collection's placement is the rule that assigns
 // rows to regions. A view of those orders must stay there too, so each region maintains it over its own rows. The main ("parent") fabric
 // has only the view's definition, and an empty collection whose placement routes reads to the regions.
 

@@ -99,7 +99,7 @@ func (w *writer) addPending(key string, text []byte) {
 func (w *writer) Pending() (rows, bytes int) { return len(w.pending), w.pendingBytes }
 
 // Failure handles a document or group for which the query fails or, if f.Err is nil, no longer fails. If each row has the key of its source
-// document or group, it is skipped. Otherwise a missing row could make further ones wrong, so the view switches to full refreshes.
+// document or group, the failed one is skipped. Otherwise a missing row could make others wrong, so the view switches to full refreshes.
 func (w *writer) Failure(f circuit.Failure) error {
 	label := "the document " + f.Collection + "/" + f.Key
 	if f.Key == "" {

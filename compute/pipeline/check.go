@@ -17,7 +17,7 @@ import (
 // placement, which says where they are processed. With the default, ByOrigin, each location handles the events published there, and a
 // count covers only those. With SingleLocation, one location sees them all.
 
-// Read parses and checks a program. It makes a second pass if the first shows that the default placement does not fit.
+// Read parses and checks a program. It makes a second pass if inferPlacement chooses a placement other than the default.
 func Read(src string) (*Program, error) {
 	if len(src) > MaxTextBytes {
 		return nil, errorAt(src, 0, fmt.Sprintf("the program has %d bytes, more than %d", len(src), MaxTextBytes), "divide it into several pipelines")
