@@ -135,7 +135,7 @@ func List(f *fabric.Fabric) ([]Definition, error) {
 	return list(v)
 }
 
-// ListInherited is like List, but f may also be a geo-partition (region), which uses the definitions of the fabric that it belongs to.
+// ListInherited is like List, but f may also be a region (see Scope), which uses the definitions of its parent fabric.
 func ListInherited(f *fabric.Fabric) ([]Definition, error) {
 	f, err := scope.DefiningFabric(f)
 	if err != nil {
@@ -155,7 +155,7 @@ func list(v *fabric.View) (all []Definition, err error) {
 	return all, err
 }
 
-// Find returns the definition with a name, or nil. It treats a geo-partition as ListInherited does.
+// Find returns the definition with a name, or nil. For a region it reads the parent fabric.
 func Find(f *fabric.Fabric, name string) (*Definition, error) {
 	f, err := scope.DefiningFabric(f)
 	if err != nil {

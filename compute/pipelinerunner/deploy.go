@@ -238,7 +238,7 @@ func MoveLostStarts(f *fabric.Fabric, d *Definition, now int64) (patch value.Val
 func lostSubscription(f *fabric.Fabric, d *Definition, plan *flow.Plan) (bool, error) {
 	subscribed := d.SubscribedStream(plan)
 	if subscribed == "" || d.Scope.Regional() {
-		return false, nil // the positions are in each location's own state, or in the fabric's geo-partitions
+		return false, nil // the positions are in each location's own state, or in the fabric's regions
 	}
 	subscription, err := partition.Lookup(stream.NewLog(f, subscribed, ""), d.Scope.Subscription(d.Name))
 	if errors.Is(err, delivery.ErrGone) {

@@ -21,7 +21,7 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// A pipeline (a streaming query) cannot commit to the fabric and to Kafka atomically. So it writes its output rows to a buffer stream in
+// A pipeline (a streaming SQL program) cannot commit to the fabric and to Kafka atomically. So it writes its output rows to a buffer stream in
 // the fabric, and one location at a time, the owner, forwards them. Another location can take over, and should not send them again. It
 // recognises a row by its id: the replica id of the location that wrote it (its origin), the commit time, and its index in the commit.
 // Problems with rows are published as dead letters, called faults.

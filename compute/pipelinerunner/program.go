@@ -54,7 +54,7 @@ func NewProgram(d *Definition, maxMessageBytes int, log *slog.Logger) (*Program,
 // NextRound is called after each round-robin pass over the processors. It frees the batches that they no longer read.
 func (p *Program) NextRound() { p.reader.nextRound() }
 
-// stateful reports whether the program keeps anything from one event to the next. LostStates(nil) lists all stateful queries.
+// stateful reports whether the program keeps anything from one event to the next. LostStates(nil) lists the outputs of all stateful queries.
 func (p *Program) stateful() bool { return len(p.plan.LostStates(nil)) > 0 }
 
 // resume restores the state that this program or a previously deployed one has stored. It fails with flow.ErrState if no known
@@ -81,7 +81,7 @@ func (p *Program) resume(v *fabric.View, table *state.Table, stored []byte) (run
 			return run, true, err
 		}
 	}
-	// A pipeline over geo-partitioned data keeps its state in that partition (region), which replicates separately from the definition.
+	// A regional pipeline (see Scope) keeps its state in the region, which replicates separately from the definition.
 	// So there the state can arrive first.
 	if p.def.Scope.Regional() {
 		return nil, false, errcode.Fail(errcode.RegionUnreachable, "another member has run a program that this location does not have yet; if that persists, drop the pipeline and deploy it again")

@@ -135,9 +135,9 @@ func listComplete(f *fabric.Fabric) (all []Definition, complete bool, err error)
 	return all, err == nil && f.Here() && f.Core() == core, err // the data is present, and was not replaced during the read
 }
 
-// cleanUp runs after a definition was replaced or dropped. For a dropped pipeline it retracts the early results of this location's open
-// windows, and leaves the rest to removeDropped. If the new program needs no outbox, the stream that queues calls to external sinks, it
-// removes the subscription of that stream.
+// cleanUp runs after a definition was replaced or dropped. For a dropped pipeline it retracts the early results in its local state
+// (placement "everywhere"), and leaves the rest to removeDropped. If the pipeline continues without an outbox, the stream that queues
+// calls to current and former sinks, it removes the subscription of that stream.
 func (r *Runner) cleanUp(ctx context.Context, old *Definition) error {
 	if old.id == "" { // a pipeline without an id stores nothing outside the subscription of its input
 		return nil

@@ -32,7 +32,7 @@ func (o *Output) publishRow(v *fabric.View, row *flow.Row, m *codec.Message) err
 	if o.region.isExported(row) {
 		return o.export(row)
 	}
-	// In a region, the message key says whose personal data the message holds.
+	// In a region, the message key can say whose personal data the message holds.
 	if err := o.setRegionKey(v, row, m); err != nil {
 		return err
 	}

@@ -13,8 +13,8 @@ import (
 // operators for each query. A Run's checkpoint has two parts. Bulky state, such as the contents of windows, is in a key-value table, whose
 // entries are called cells. Counters and event-time progress are in the header, which this file encodes.
 //
-// The header's size depends only on the program and on the number of origins, the locations that publish input. Below, events to faults
-// are the Counts, and a trigger is a source of scheduled events:
+// The header's size depends only on the program and on the number of origins, the replica ids of the publishing locations. Below,
+// events to faults are the Counts, and a trigger is a source of scheduled events:
 //
 //	version | Plan.Fingerprint, 8 bytes | events | rows | late | faults | clocks | for each trigger: its next time
 //	| last sequence number | last query id | for each stateful query: id, operators: slot, watermark, pending

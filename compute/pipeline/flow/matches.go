@@ -282,7 +282,7 @@ func (o *matches) emitMatch(p *partialMatch) {
 	o.r.filterRow(o.q.number, p.row, p.eventMeta)
 }
 
-// deadline returns the time of the earliest timer, or never. It ignores the matches that can only time out.
+// deadline returns the watermark at which the earliest timer fires, or never. It ignores the matches that can only time out.
 func (o *matches) deadline() int64 {
 	earliest := int64(never)
 	for _, queue := range o.queues[1:] {

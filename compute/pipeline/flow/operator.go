@@ -12,7 +12,9 @@ import (
 )
 
 // A streaming SQL query passes its rows through up to three stateful operators: a pattern match or stream join, a window, and an output
-// rate limit. Events are processed in steps, each one transaction. Operators keep their state in a shared key-value table, whose entries
+// rate limit. A fourth, the reorder buffer, may sort the rows for the first of them.
+//
+// Events are processed in steps, each one transaction. Operators keep their state in a shared key-value table, whose entries
 // are called cells. Inside PARTITION WITH, a query has separate state for each value of a key, such as each device.
 
 // operator is a stateful part of a query. Its state is its event-time watermark and the cells under its prefix; its other fields are

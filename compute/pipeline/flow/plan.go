@@ -95,8 +95,8 @@ func Compile(program *pipeline.Program) (*Plan, error) {
 	return p, nil
 }
 
-// computeLags computes how far each query's input can lag behind the event-time watermark. Session windows and patterns with NOT ...
-// FOR can emit a row after its event time has passed, and these delays add up along a chain of queries.
+// computeLags computes how far each query's input can lag behind the event-time watermark. Session windows and, in language 1,
+// patterns with NOT ... FOR can emit a row after its event time has passed, and these delays add up along a chain of queries.
 func (p *Plan) computeLags() {
 	lags := map[*pipeline.Stream]int64{}
 	for i := range p.queries { // those that write a stream precede those that read it

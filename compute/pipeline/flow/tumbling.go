@@ -11,7 +11,7 @@ import (
 // of one GROUP BY key in one window are a group. Its entry in the state table sorts by the window's end, so it doubles as the timer that
 // emits the result when the watermark gets there:
 //
-//	groupSpace | end | encoded group key -> group
+//	groupSpace | end | scope (the encoded group key) -> group
 type tumblingWindow struct {
 	windowBase
 	previews previews // tracks the provisional (early) results of open windows
@@ -58,10 +58,10 @@ func (o *tumblingWindow) windowKey(end int64) []byte {
 }
 
 // start returns the start of the window of a group.
-func (o *tumblingWindow) start(end int64, groupKey []byte) int64 {
+func (o *tumblingWindow) start(end int64, scope []byte) int64 {
 	start, _ := o.cron.period(o.q, end-1)
 	if o.calendar != nil {
-		o.restorePartitionKey(groupKey)
+		o.restorePartitionKey(scope)
 		start, _ = o.calendar.start(end)
 	}
 	return start
@@ -70,14 +70,14 @@ func (o *tumblingWindow) start(end int64, groupKey []byte) int64 {
 // advance emits and deletes the windows that the watermark has passed. It returns false if more remain for a later transaction.
 func (o *tumblingWindow) advance() bool {
 	previewed := o.previews.exist()
-	done := o.groups.Fire(o.watermark, func(end int64, groupKey, encoded []byte) bool {
+	done := o.groups.Fire(o.watermark, func(end int64, scope, encoded []byte) bool {
 		if o.r.stepFull() {
 			return false
 		}
 		g := o.load(bytes.Clone(encoded))
 		first := len(o.r.out.Rows)
-		if o.emit(groupKey, g, o.start(end, groupKey), end-1); previewed {
-			o.previews.finalize(groupPosition{end, groupKey}, first) // replaces or retracts the group's early result
+		if o.emit(scope, g, o.start(end, scope), end-1); previewed {
+			o.previews.finalize(groupPosition{end, scope}, first) // replaces or retracts the group's early result
 		}
 		o.deleteItems(g) // the separately stored values of aggregates such as distinctCount
 		return true
