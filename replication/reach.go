@@ -104,7 +104,8 @@ func mayRelay(p *peer) bool { return p.up && p.refused == 0 && !p.joining }
 // isReachableByRelay reports whether entries may still pass between this location and a member through others.
 func isReachableByRelay(m *Machine, o *origin) bool {
 	if sparse(m) {
-		// treesSince is when the fabric became sparse. patient lengthens a timeout if all locations share one process.
+		// treesSince is when this location began to use relay trees.
+		// patient lengthens a timeout if all locations share one process.
 		return m.now.Mono-max(o.said.at, m.routes.treesSince, m.startedAt) < patient(m, claimTimeout)
 	}
 	if at := o.said.relayedAt; at != 0 && m.now.Mono-at < relayTimeout {

@@ -36,7 +36,7 @@ func (t ParkedTable) ReadParked(read func(*parking.View) error) error {
 	return read(view)
 }
 
-// OpenForWrite returns the table as of a snapshot, and sets whether it accepts more messages. coll is the stream's schema entry. Of
+// OpenForWrite returns the table as of a read view, and sets whether it accepts more messages. coll is the stream's schema entry. Of
 // t.Log, only the field Core needs to be set.
 func (t ParkedTable) OpenForWrite(snapshot *fabric.View, coll *fabric.Collection) (*parking.View, error) {
 	view, err := t.openForRead(snapshot, coll)
@@ -62,7 +62,7 @@ func (t ParkedTable) openForRead(snapshot *fabric.View, coll *fabric.Collection)
 	return view, err
 }
 
-// Summary describes the parked messages as of a snapshot.
+// Summary describes the parked messages as of a read view.
 func (t ParkedTable) Summary(snapshot *fabric.View, coll *fabric.Collection) (parking.Summary, error) {
 	view, err := t.openForRead(snapshot, coll)
 	if err != nil {

@@ -19,8 +19,8 @@ type recordKind byte
 const (
 	claimRecord   recordKind = iota + 1 // begins an epoch, whose number is this record's index in the log
 	releaseRecord                       // ends the epoch and its lease
-	// leaseRecord without data only renews the lease. With data it revokes a Grant, the permission of a follower to send batches
-	// through the leader.
+	// leaseRecord without data only renews the lease. With data it is also a fence: it revokes a Grant, the permission of a follower
+	// to send batches through the leader.
 	leaseRecord
 	partRecord  // a part of a batch that later records complete
 	batchRecord // a batch, or its last part

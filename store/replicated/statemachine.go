@@ -88,8 +88,8 @@ func (m *stateMachine) applyOnce(entry *raft.Log) applyResult {
 }
 
 // apply executes one record. A lease record renews the Owner's lease, and a release record ends its epoch. The Owner can permit a follower to
-// write too; either record may carry a fence, which revokes such a permission. A large batch spans several records, which are buffered until
-// the last one arrives.
+// write too; a lease record with data is a fence, which revokes such a permission. A large batch spans several records, which are buffered
+// until the last one arrives.
 func (m *stateMachine) apply(entry *raft.Log) error {
 	r, err := decodeRecord(entry.Data)
 	switch {

@@ -23,7 +23,7 @@ func (s *runner) fill() (more bool, err error) {
 	s.round++
 	err = errors.Join(s.applyTruncation(), s.checkRoom())
 	s.machine.Tick(s.clock.Monotonic())
-	// pending lists the messages that were unacknowledged in the checkpoint from which the subscription started.
+	// pending lists the messages that were unacknowledged in the stored position from which the subscription started.
 	pending, after, limit := s.machine.Wanted()
 	demand, recalls, stalled := s.machine.Demand(), s.recallDue(), s.lot.Stalled()
 	s.mu.Unlock()
@@ -106,7 +106,7 @@ func (s *runner) checkStream() error {
 	}
 }
 
-// fillPending offers the messages that were unacknowledged in the checkpoint.
+// fillPending offers the messages that the stored position has left unacknowledged.
 func (s *runner) fillPending(pending []subscription.ID) error {
 	var messages []Message
 	for _, id := range pending {

@@ -35,7 +35,7 @@ type runner struct {
 	consumers      map[uint64]*Consumer
 	endErr         error // why no consumer can join any more; nil while the subscription runs
 	repositioned   bool  // the subscription ends in the next round, so that it can be changed
-	moved          bool  // the subscription ends in the next round, because it has another owner; see hasMoved
+	moved          bool  // the subscription ends in the next round, because it can no longer store positions; see hasMoved
 	waiters        []flushWaiter
 	deadLetters    []Message     // messages that the position counts as done but that are not yet in the dead-letter stream
 	leftAt         time.Duration // when a consumer last left
@@ -69,7 +69,7 @@ func (s *runner) wake() {
 }
 
 // hasMoved reports whether this runner has lost the right to store positions, and if so makes the goroutine end the subscription. That
-// happens when locations share a subscription, and another one takes over this runner's partition of it. The caller holds mu.
+// happens, for example, when another location takes over this runner's partition of a global subscription. The caller holds mu.
 func (s *runner) hasMoved() bool {
 	if !s.moved && s.config.Moved != nil && s.config.Moved() {
 		s.moved = true

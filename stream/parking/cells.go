@@ -144,7 +144,7 @@ type View struct {
 	Truncated clock.Stamp  // the stream has lost the messages with lower stamps
 	KeepMs    int64        // how long a message is kept after it was first parked or due; 0 for no limit
 	Accepts   bool         // further messages may be parked
-	// BatchOf returns the position, in this location's copy of the stream, of the messages that were committed with a stamp.
+	// BatchOf returns the batch number, in this location's copy of the stream, of the messages that were committed with a stamp.
 	BatchOf func(clock.Stamp) (number uint64, found bool, err error)
 
 	readErr error

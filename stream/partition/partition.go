@@ -22,7 +22,7 @@
 // # Errors
 //
 // delivery.ErrStalePosition means that another location or a later term owns the partition, and delivery.ErrRepositioned that the subscription was
-// removed, or given another start by Subscription.Seek. Errors of the fabric are passed on.
+// removed, or "moved": given another start by Subscription.Seek. Errors of the fabric are passed on.
 // Messages that the stream has deleted count as handled.
 package partition
 

@@ -15,7 +15,7 @@ type window struct {
 	unexamined uint64        // number of the first message that Next has not examined
 	redeliver  []uint64      // messages before unexamined that can be delivered
 	unsorted   bool          // redeliver is not sorted
-	// All messages up to doneUpTo are done or parked, except those in items, and those that the stored checkpoint lists as unacknowledged and
+	// All messages up to doneUpTo are done or parked, except those in items, and those that the stored position lists as unacknowledged and
 	// that have not been added again yet (Machine.pendingAttempts).
 	doneUpTo ID
 }
