@@ -126,7 +126,6 @@ func reportAccounts(n *Node, conn *rpc.Conn) (flush func(context.Context)) {
 	conn.Listen(topicTotals, r.applyTotals)
 	conn.Handle(callFlushAccounts, func(ctx context.Context, _ []byte) ([]byte, error) { return nil, r.flush(ctx) })
 	rpc.HandleJSON(conn, callScrape, func(ctx context.Context, s scrapeRequest) ([]scrapedSeries, error) { return s.collect(ctx, n) })
-	// go_ starts a background goroutine.
 	n.go_(r.relayAudit)
 	n.go_(func(ctx context.Context) {
 		for env.Sleep(ctx, n.env.Clock, usageInterval) == nil {

@@ -23,7 +23,7 @@ func finishUpgrade(ctx context.Context, n *Node) error {
 	if err := n.guard.held(ctx); err != nil { // waits until the startup checks allow writes
 		return err
 	}
-	for _, h := range n.all() { // the fabrics of this location
+	for _, h := range n.all() {
 		title, tenant := h.titled()
 		moves, err := h.fabric.MoveCollections(ctx, collidesWithSystemName)
 		if fabric.CodeOf(err) == fabric.ReadOnly && n.guard.trust() == "" {

@@ -170,8 +170,8 @@ func (q *request) publishFrames(ctx context.Context, r *socketClient, frames []p
 	return nil
 }
 
-// publishBatch publishes messages to the producer's stream. If the stream is geo-partitioned (Placed returns non-nil), the key of
-// each message decides which locations store it.
+// publishBatch publishes messages to the producer's stream. If the stream is geo-partitioned (Placed returns non-nil), its placement
+// rule decides which region stores each message.
 func (q *request) publishBatch(ctx context.Context, messages []api.StreamMessage) (ids []string, err error) {
 	if len(messages) == 0 {
 		return nil, nil

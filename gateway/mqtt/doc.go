@@ -39,7 +39,7 @@
 // by a scan.
 //
 // Each client has a sender loop. An iteration (step) turns queued messages into flights: deliveries that await sending or
-// acknowledgement. A message that is scheduled for later waits either in the stored session (parked) or in memory (deferred).
+// acknowledgement. Of a message that is scheduled for later, the session keeps a copy (parked) or only a reference (deferred).
 //
 // # Goroutines
 //

@@ -58,7 +58,7 @@ func (n *session) readConnect() (first *packets.Packet, replay []byte, err error
 }
 
 // route returns nil if this machine runs the client's fabric. A later move of the fabric then calls shutDown, and waits for detach.
-// Otherwise the leader proxies the connection until it ends, and route returns errForwarded. A follower refuses it instead.
+// If another machine runs it, the leader proxies the connection until it ends and returns errForwarded; a follower refuses the client.
 func (n *session) route(p *packets.ConnectParams, replay []byte, shutDown func()) error {
 	routes := n.server.service.Routes
 	ctx, cancel := context.WithTimeout(n.ctx, n.server.service.Limits().Deadline)

@@ -11,7 +11,8 @@ import (
 
 // For point-in-time recovery, a location uploads snapshots of its store to a bucket, and a log of its write batches in numbered segments. An
 // unbroken sequence of segments is a generation, and a restart begins a new one. After a clean restart, a link object says "generation B
-// continues where A ended", so B needs no snapshot of its own. This file works out from the objects' names which times can be restored.
+// continues where A ended", so B can be restored before it has its own snapshot. This file works out from the objects' names which
+// times can be restored.
 
 // segmentID identifies a segment, one uploaded object of the backup's write log.
 type segmentID struct {

@@ -14,7 +14,7 @@ import (
 // Continuous backup works like WAL archiving: it uploads snapshots of the key-value store, and a log of its write batches, cut into
 // numbered segments. A restore replays the log on top of a snapshot, so the log must have no gaps. If a batch cannot be recorded, for
 // example because uploads lag and the buffer is full, the write still proceeds and the log ends. Each unbroken log is called a
-// generation, and needs a snapshot of its own.
+// generation, and starts from a snapshot of its own or, after a clean restart, from the end of the previous one (links.go).
 
 const (
 	// segmentBytes is the size at which a segment is uploaded before its interval ends.
