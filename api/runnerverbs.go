@@ -17,16 +17,14 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// RunnerVerbs gives database access to runners: the background tasks that feed stream messages to users' functions and streaming SQL
-// pipelines. It is the part of compute.Database that runs no user code. It calls the same API methods (verbs) as clients do, so the
-// same checks and limits apply.
+// RunnerVerbs is the part of compute.Database that runs no user code. It calls the clients' API methods (verbs), with their checks and limits.
 type RunnerVerbs struct {
 	service      *Service
 	tenant, name string
 	fabric       *fabric.Fabric
 }
 
-// ForRunners returns the RunnerVerbs of the fabric f.
+// ForRunners returns the verbs for f's runners: the background tasks that feed stream messages to users' functions and pipelines.
 func (s *Service) ForRunners(tenant, name string, f *fabric.Fabric) *RunnerVerbs {
 	return &RunnerVerbs{s, tenant, name, f}
 }

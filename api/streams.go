@@ -237,11 +237,11 @@ type StreamMessage struct {
 	Properties value.Value // an object of strings, or null
 	Payload    []byte
 	JSON       bool           // Payload is JSON text
-	Tag        MessageTag     // set by the MQTT gateway and for dead letters; never taken from a request or shown in a reply
+	Tag        MessageTag     // set by the MQTT gateway and for faults; never taken from a request or shown in a reply
 	receipt    stream.Receipt // for acknowledging: ID is set on every read, Holder (of the lease) only on a pull
 }
 
-// MessageTag says how a message was published over MQTT, or that it is a dead letter of a user's function or streaming SQL pipeline.
+// MessageTag says how a message was published over MQTT, or that it is a fault: the record of a failed function, pipeline or outgoing request.
 type MessageTag = delivery.Tag
 
 func toStreamMessage(m *delivery.Message) StreamMessage {

@@ -9,7 +9,7 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// Subjects erases one person's rows (a GDPR data subject), or moves them between regions: groups of locations to which rows are confined.
+// Subjects erases one person's rows (a GDPR data subject), or moves them between regions: partitions that only some locations store.
 type Subjects struct {
 	Regions Regions
 	Region  string

@@ -133,7 +133,7 @@ func queryGrows(text string) bool {
 	return false
 }
 
-// Received counts bytes of the request's body, except in a speculative call: a query that a read replica tries, and forwards if it fails.
+// Received counts bytes of the request's body. For a query that a read replica only tries (speculative), acceptSpeculative counts them.
 func (c *Call) Received(bytes int) {
 	if c.work.Tenant != nil && !c.speculative {
 		c.work.Tenant.AddBytesIn(bytes)

@@ -13,7 +13,7 @@ import (
 )
 
 // MQTT topics are stored in streams, and a persistent session keeps its undelivered messages from being trimmed, with a record called
-// a hold. So a device that never returns pins a backlog. This file lets the stream API list, move and remove sessions: each appears as
+// a hold. So an offline device can pin a backlog. This file lets the stream API list, move and remove sessions: each appears as
 // a subscription of every stream in which it has a hold or an MQTT shared subscription ($share/...).
 //
 // A stored session has three parts. Its head has the topic filters. Progress has its cursors, in-flight deliveries and unfinished scans

@@ -14,7 +14,7 @@ import (
 )
 
 // A placed collection is geo-partitioned: for example, its European rows are stored in the region "eu" and its American rows in "us".
-// Each region is a separate database at some of the locations, while the collection is declared once, in the main ("parent") fabric.
+// Each region is a separate fabric at some of the locations, while the collection is declared once, in the main ("parent") fabric.
 // Each region builds a new index and validates a new constraint ("promise") by itself, so this file asks the regions for their status
 // and combines the answers.
 

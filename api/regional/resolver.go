@@ -12,7 +12,7 @@ import (
 
 // Resolver finds where the rows of one request are stored, so that the request can be routed there.
 //
-// Some rows may be stored only at certain locations, such as those in the EU. They live in a region: a separate database at those
+// Some rows may be stored only at certain locations, such as those in the EU. They live in a region: a separate fabric at those
 // locations (its members), attached to a parent fabric. A "placed" collection is partitioned among regions by a rule, its Placement:
 // by a field, by a hash, or by where each row is written (Placement.Here). A "global" collection keeps its rows in the parent.
 type Resolver struct {

@@ -148,8 +148,7 @@ func (v Verbs) SetLevel(ctx context.Context, c *api.Call, h api.Holder, resource
 	if err != nil {
 		return err
 	}
-	// A holder without any role or level is unrestricted, so setting its first level or clearing its last affects all fabrics, and needs
-	// root.
+	// Only root may restrict an unrestricted holder, or clear a level of one whose roles are unset: either can affect all fabrics.
 	if err := v.checkRestrictionChange(c, h, l == ""); err != nil {
 		return err
 	}

@@ -1,8 +1,8 @@
 // Package roles implements the operations that define roles, and assign roles, access levels and attributes to users and API
 // keys (api.Holder is either). Package access stores them, and api.Service.Do enforces them.
 //
-// A role is a named set of rules in one fabric. An access level is coarser, such as read-only on a collection. A user with
-// neither is unrestricted and may do everything, so the first assignment takes rights away, possibly in other fabrics too.
+// A role is a named set of rules in one fabric. An access level is coarser, such as read-only on a collection. A user who was never given
+// either is unrestricted and may do everything, so the first assignment takes rights away, possibly in other fabrics too.
 package roles
 
 import (
@@ -97,7 +97,7 @@ func (v Verbs) DropRole(ctx context.Context, c *api.Call, name string) error {
 // Assigned is what a user or API key has in one fabric.
 type Assigned struct {
 	Roles        []string
-	Unrestricted bool // it has no roles or levels in any fabric: a user may do everything, and a key what its user may
+	Unrestricted bool // it has no levels in any fabric, and its roles are unset: a user may do everything, and a key what its user may
 	// Stale means that it has no access to the fabric: it has received a change of roles or levels that was meant for an earlier,
 	// dropped fabric of the same name.
 	Stale bool
@@ -143,7 +143,7 @@ func (v Verbs) checkFirstRole(ctx context.Context, c *api.Call, h api.Holder) er
 }
 
 // checkRestrictionChange lets only root restrict an unrestricted user or key, or risk making one unrestricted. The risk arises
-// if the change removes an access level (clears) and h has no roles, because that level may be its last.
+// if the change removes an access level (clears) and the roles of h are unset, because that level may be its last.
 func (v Verbs) checkRestrictionChange(c *api.Call, h api.Holder, clears bool) error {
 	limited, err := v.service.Access().Limited(h)
 	if err != nil {

@@ -19,7 +19,7 @@ import (
 //
 // Two locations may deploy at once, and neither may delete a chunk that the other reuses. So chunks and heads belong to a generation, to
 // which only one replica id adds. A deploy under another id begins a higher generation. The highest one is served, and its head has the
-// last key of the collection:
+// last key of the collection. The documents are:
 //
 //	c:GENERATION:SHA256:INDEX  {"data": BASE64}
 //	h:GENERATION               {"version": 1, "number": N, "origin": N, "manifest": {"sha256": HEX, "size": N}, "bytes": N}

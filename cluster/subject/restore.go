@@ -14,7 +14,7 @@ import (
 // backup brings their rows back, so they must be erased again. An erasure first deletes the documents. Later each replica (member)
 // purges their bytes from its logs and files, and confirms that.
 //
-// Fabric is the restored region, a geo-partition that is stored as a database of its own. It has no other replicas and does not serve
+// Fabric is the restored region, a geo-partition that is stored as a fabric of its own. It has no other replicas and does not serve
 // yet.
 type Restored struct {
 	Fabric *fabric.Fabric
