@@ -10,7 +10,7 @@ import (
 
 // TableID names a state table: an ordered map in which a background job keeps its working state, such as the open windows of a
 // streaming query. The table's key-value pairs are called cells. The constructor of the id decides whether the table replicates, and
-// which object owns it. Deleting that owner deletes the table.
+// which object owns it. The table is garbage-collected once that owner is gone.
 type TableID struct {
 	Name  string // distinguishes the tables of one owner
 	scope byte   // layout.ReplicatedScope or layout.LocalScope

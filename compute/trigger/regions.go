@@ -43,7 +43,7 @@ func Provision(ctx context.Context, clock env.Clock, f *fabric.Fabric, fn *funct
 	if err != nil {
 		return err
 	}
-	// The function's subscriptions begin at fn.Created. If this clock is behind that time, they would miss messages published now.
+	// The request and timer subscriptions begin at fn.Created. If this clock is behind, they would miss messages published now.
 	if early := fn.Created - clock.WallMs(); early > 0 {
 		if err := env.Sleep(ctx, clock, time.Duration(early)*time.Millisecond); err != nil {
 			return err

@@ -98,7 +98,7 @@ func (h *Head) isIntact(s span) bool {
 
 // Count returns how many messages match each selection, in the batches numbered from and higher.
 func (c *Counter) Count(r kv.Reader, from uint64, selections []Selection) ([]int64, error) {
-	head, err := c.Log.Head(r) // how far old batches have been deleted
+	head, err := c.Log.Head(r) // how far old batches have been deleted or compacted
 	if err != nil {
 		return nil, err
 	}

@@ -9,9 +9,10 @@ import (
 
 // A constraint ("promise"), such as a unique key or a CHECK, can be added to a collection while all locations keep writing. It cannot
 // be relied on at once: existing documents may violate it, and so may the writes of locations that have not learned of it yet. The
-// location that declared it (Promises.Owner) records it as active once both are ruled out.
+// location that declared the collection's first constraint (Promises.Owner), or its successor, records it as active
+// once both are ruled out.
 
-// ExtraActive is the key in CollectionSpec.Extra under which Activation is stored as JSON. Promises.Owner writes it.
+// ExtraActive is the key in CollectionSpec.Extra under which Activation is stored as JSON.
 const ExtraActive = "active"
 
 // Activation records which promises of a collection are in force. An active one holds at every location that has applied this record.

@@ -22,6 +22,7 @@ const sniffBytes = 64 << 10
 // CSV and other formats.
 //
 // kind is the query parameter "type": "documents" means JSON Lines, "" and "auto" detect the format, and anything else means an array.
+// Only "" detects a table.
 func openJSON(body *upload, kind string, limit int64) (rowSource, error) {
 	head, whole, err := body.peek(sniffBytes)
 	if err != nil {

@@ -33,7 +33,7 @@ func (q *request) getVersion() error {
 	return q.plain(http.StatusOK, value.Object(out...))
 }
 
-// getEngine, getTime, getStatus, getAvailability and getRole answer the server probes that other databases' drivers send.
+// getEngine, getTime, getStatus, getAvailability and getRole answer the server probes that ArangoDB drivers send.
 func (q *request) getEngine() error {
 	return q.plain(http.StatusOK, value.Object(str("name", "selvedge"), member("supports", value.Object(
 		member("dfdb", value.Bool(false)), member("indexes", textArray([]string{"primary", "edge", "persistent", "hash", "skiplist", "ttl", "geo", "fulltext"}))))))
