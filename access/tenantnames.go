@@ -10,7 +10,7 @@ import (
 )
 
 // reserveTenantName keeps two locations from creating tenants of the same name at once. It writes a document for the name to the
-// system fabric, which all locations hold. Unlike ordinary documents, this one has a single writer: only one location may write it.
+// system fabric, which all locations hold. Unlike ordinary documents, this one may be written by only one location at a time.
 // The write is returned, so that the commit which creates the tenant can repeat it.
 //
 // Nothing is reserved while any location runs a release without single-writer documents, because the system collections that they

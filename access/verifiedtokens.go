@@ -20,7 +20,7 @@ type verifiedToken struct {
 	claims *claims
 }
 
-// bearer verifies a JWT, which is an ordinary token or one with limited rights, and returns its claims.
+// bearer verifies a JWT, which is a session token or a ticket for a fabric (not a single-purpose ticket), and returns its claims.
 // The claims are shared and must not be changed.
 func (s signer) bearer(text string) (*claims, error) {
 	sum := sha256.Sum256([]byte(text))

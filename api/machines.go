@@ -11,8 +11,7 @@ import (
 	"github.com/selvedge-db/selvedge/fabric"
 )
 
-// A location may be a Raft group of machines, whose leader the code calls the owner. Each fabric is writable on one machine and can move to
-// another; the rest have read replicas. Rows that only some locations may store are in a region: a separate fabric under the addressed parent.
+// A location may be a Raft group of machines, led by the "owner". Each fabric is writable on one machine at a time; the rest have read replicas.
 
 // authenticateAndRoute identifies the caller and opens the fabric, or sets r.Detour: the request must wait or run on another machine.
 func (r *Request) authenticateAndRoute(ctx context.Context) error {
@@ -26,7 +25,7 @@ func (r *Request) authenticateAndRoute(ctx context.Context) error {
 	} else if err := s.identify(ctx, c, e); err != nil {
 		return r.deferToOwner(err)
 	}
-	if router := r.router(); router.needsRouting() { // the rows may be in a region
+	if router := r.router(); router.needsRouting() { // the rows may be in a region, a geo-partition of the addressed (parent) fabric
 		if err := router.chooseOnMachine(ctx, needsFabric); err != nil {
 			return err
 		}

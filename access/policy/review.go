@@ -13,8 +13,9 @@ import (
 )
 
 // A role is a JSON document that an administrator writes. Its sections "fabric", "collections" and "workers" grant permissions. "rows" and
-// "fields" restrict them, by collection, to some documents and fields. A typo can expose data: a row filter for "ordrs" leaves "orders"
-// unfiltered. This file finds such mistakes by comparing the role with what the fabric contains.
+// "fields" restrict them, by collection, to some documents and fields. A typo defeats a restriction: a row filter for "ordrs" does not
+// filter "orders", so Rights.WithoutMisspelt has to deny that collection. This file finds such mistakes by comparing the role with what
+// the fabric contains.
 
 // Catalog describes the contents of a fabric for the review of a role.
 type Catalog struct {

@@ -52,7 +52,8 @@ func (p *plan) addProblems(found []migration.Problem) {
 // migrate runs batches of a migration until it is done or the request's time is used up. A dry run skips scripts, and only checks the
 // names in a migration that is a query (C8QL is the query language).
 func (p *plan) migrate(ctx context.Context, t *target, m migration.Migration) error {
-	// A migration runs with all rights in the fabric, which may exceed the caller's. So can a stored function, hence the same permission.
+	// A migration runs with all rights in the fabric, which may exceed the caller's. It therefore needs the permission to
+	// deploy a function, which could have those rights too.
 	if !p.target.call.Rights.AllowsOperation("deployFunction") {
 		return api.Fail(api.Forbidden, "a role of the caller denies the operation deployFunction, which migrations need")
 	}

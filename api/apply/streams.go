@@ -56,7 +56,7 @@ func (p *plan) planStreams() {
 	collections := objectsAfter(p, kindCollection, p.have.Collections, p.want.Collections) // the collections as they will be after the plan
 	declared := map[string]definition.Stream{}
 	for name := range p.have.Streams {
-		// p.managed holds the objects that an earlier apply declared.
+		// p.managed holds the objects that this apply or an earlier one declared.
 		if collection, ok := rows.PublisherOf(name); ok && collections[collection].Events && p.managed[object(kindStream, name)] {
 			declared[name] = definition.Stream{} // an undeclared change stream stays, with default settings
 		}

@@ -18,7 +18,7 @@
 // A ticket records the last revocation of its subject that the issuing location knew of, and any later revocation invalidates
 // it. No clocks are compared, so this also covers a ticket that a disconnected location issued before it learned of a
 // revocation. For a token, its issue time (the claim iat) is compared with the time of the revocation. A ticket that is
-// obtained with another ticket inherits what that ticket has recorded.
+// obtained with a token or another ticket inherits the records of that credential.
 package enduser
 
 import (

@@ -17,7 +17,7 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// functionHost serves the host calls of a user's JavaScript function: the database methods, such as db.get, that its code calls from the
+// functionHost serves the host calls of a running function: the database methods, such as db.get, that its code calls from the
 // sandbox. They all run in the transaction of the function call, unless the function is an action, which opens its own transactions.
 //
 // Rows that only certain locations may hold are stored in a region: a separate database that belongs to the main ("parent") fabric. A

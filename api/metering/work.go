@@ -5,7 +5,7 @@ import (
 	"time"
 )
 
-// Work meters one request in progress, so that a busy tenant cannot starve the others. A request queues for a turn, the
+// Work meters one request in progress, so that a busy tenant cannot starve the others. A request may queue for a turn, the
 // permission to use one processor core, and gives it up while it waits for something else (Pause). Its tenant is charged for
 // the elapsed time without those waits. The zero value belongs to no tenant and meters nothing.
 type Work struct {
