@@ -139,7 +139,7 @@ type cache struct {
 	rights       map[rightsKey]cachedRights
 	emails       map[string]userName // users by emailKey; nil until it is loaded
 	secret       []byte              // signs tokens; nil until it is loaded
-	plansVersion atomic.Uint64       // counts invalidations that may affect tenants' plans
+	plansVersion atomic.Uint64       // counts invalidations that may affect tenants' limits (their plans)
 }
 
 // maxCacheEntries bounds the cached users, keys and tenants. The whole cache is reset when one of these maps exceeds it.
@@ -162,7 +162,8 @@ func (c *cache) drop(collection, key string) {
 	switch {
 	case key == "" || len(c.users) > maxCacheEntries || len(c.keys) > maxCacheEntries || len(c.tenants) > maxCacheEntries:
 		c.reset()
-	case collection == usersCollection && strings.HasSuffix(key, ":"+RootUser): // root tells which users belong to its tenant (parseUser)
+	case collection == usersCollection && strings.HasSuffix(key, ":"+RootUser):
+		// parseUser consults a tenant's root user to suspend users left from an earlier tenant of the same name, so all of them may be stale.
 		tenant := strings.TrimSuffix(key, ":"+RootUser)
 		maps.DeleteFunc(c.users, func(_ string, u *user) bool { return u.Tenant == tenant })
 		maps.DeleteFunc(c.rights, func(entry rightsKey, _ cachedRights) bool { return entry.id.Tenant == tenant })

@@ -6,12 +6,15 @@ import (
 	"net/url"
 )
 
-// Region is a subset of a fabric's locations that stores some of its rows.
+// Region is a geo-partition: a named subset of a fabric's locations, with rows that only they store. A region "eu" can keep the rows of
+// European customers in Frankfurt and Paris, for example. A collection's Placement assigns its rows to regions.
 type Region struct {
 	Name      string   `json:"name"`
 	Locations []string `json:"locations"`
-	Outside   string   `json:"outside,omitempty"` // access through other locations: refuse (the default), aggregates (only) or forward
-	Public    []string `json:"public,omitempty"`  // the COLLECTION.FIELD by which other locations may group aggregates
+	// Outside says how other locations treat requests for these rows: "refuse" them (the default), answer only queries for
+	// "aggregates", or "forward" them to the region.
+	Outside string   `json:"outside,omitempty"`
+	Public  []string `json:"public,omitempty"` // the COLLECTION.FIELD by which other locations may group aggregates
 }
 
 // RegionInfo is a region as one location sees it.
@@ -26,14 +29,14 @@ type RegionChange struct {
 	Locations []string `json:"locations,omitzero"`
 	Outside   string   `json:"outside,omitzero"`
 	Public    []string `json:"public,omitzero"`
-	Force     bool     `json:"force,omitzero"` // remove locations that cannot hand over their writes
+	Force     bool     `json:"force,omitzero"` // remove locations even if their latest writes cannot be replicated first
 }
 
 // Regions manages the regions of a fabric, through any of the fabric's locations.
 type Regions struct {
 	// Client must be set. Changes need admin permission.
 	Client *Client
-	// Fabric is the parent of the regions. The default is the client's fabric.
+	// Fabric names the fabric whose regions are managed. The default is the client's fabric.
 	Fabric string
 }
 
@@ -70,7 +73,7 @@ func (r Regions) Create(ctx context.Context, region Region) (info RegionInfo, er
 	return info, err
 }
 
-// Update changes a region. New locations copy it, and those that are left out hand over their writes first.
+// Update changes a region. Added locations copy its rows. Removed ones first replicate their writes to those that remain.
 func (r Regions) Update(ctx context.Context, name string, change RegionChange) (info RegionInfo, err error) {
 	err = r.do(ctx, &call{method: http.MethodPatch, path: regionPath(name), body: change}, &info)
 	return info, err

@@ -7,6 +7,10 @@ import (
 	"github.com/selvedge-db/selvedge/fabric/changelog"
 )
 
+// An OrderedReader is a change feed in commit timestamp order. It reads the replication logs, which have operations rather than the
+// resulting documents. Before and after images come from the changelog, this location's record of what it applied. That is in order
+// of arrival, so finding a transaction in it needs an index.
+
 // IncludeStates makes the reader fill in FeedChange.Before and After, as long as the changelog still has the transaction in
 // memory. They are the document before and after this location applied the transaction, and both are empty if it changed
 // nothing here.
@@ -23,8 +27,8 @@ type tailIndex struct {
 
 // tailPosition is the position of a transaction in the changelog.
 type tailPosition struct {
-	order uint64
-	index int
+	order uint64 // the sequence number of the record, which holds one group commit
+	index int    // in Record.Transactions
 }
 
 // minTailPositions is the size up to which a tailIndex is not pruned.
@@ -92,7 +96,8 @@ func (x *tailIndex) addStates(c *Core, stamp clock.Stamp, changes []FeedChange) 
 	schema := c.state.Load().schema
 	for i := range changes {
 		ch := &changes[i]
-		if coll, ok := schema.Collection(ch.Collection); ok && coll.Local { // the changelog omits a replicated collection that a local one hides
+		if coll, ok := schema.Collection(ch.Collection); ok && coll.Local {
+			// An unreplicated collection shadows the replicated one of the same name, whose changes the changelog then omits.
 			continue
 		}
 		ch.Before, ch.After = []byte{}, []byte{}

@@ -7,6 +7,9 @@ import (
 	"github.com/golang/geo/s2"
 )
 
+// The edges of a GeoJSON ring are normally read as geodesics. That fails for a ring such as the bounding box of a world map, whose
+// corners all lie on the poles. This file reads such rings as drawn on a flat map, and converts them to S2 loops.
+
 // spansHalfMap reports whether the longitudes of a ring, as written, span at least 180 degrees.
 func spansHalfMap(ring []Point) bool {
 	west, east := ring[0].Longitude, ring[0].Longitude

@@ -13,10 +13,12 @@ import (
 	"github.com/selvedge-db/selvedge/store/kv/pebble"
 )
 
-// A continuous backup resumes after a restart only with proof that the store was not written in between. The shipper uploads
-// the log of writes, and a handoff records where it stopped. The proof cannot rely on writers to invalidate the handoff,
-// because an older version would not do so. A location of one machine therefore compares the store's files, and a location of
-// several machines watches its Raft log.
+// A continuous backup is a snapshot plus a log of later writes, which the shipper uploads. At shutdown the shipper leaves a handoff: a
+// record of where it stopped. The next shipper may continue from there only with proof that the store was not written in between.
+// Otherwise the backup has a gap until the next snapshot.
+//
+// The proof cannot rely on writers to invalidate the handoff, because an older version would not do so. A location of one machine
+// therefore compares the store's files, and a location of several machines watches its Raft log.
 
 const (
 	handoffFile     = "SELVEDGE-BACKUP"
@@ -94,7 +96,7 @@ type handoffWatch struct {
 	current atomic.Pointer[backup.Handoff]
 }
 
-// observe must see every batch. It ignores a write of the feature level (a version number), which a new leader stores
+// observe must see every batch. It ignores a write of levelKey (the cluster version), which a new leader stores
 // before it has a shipper. resume repeats that write.
 func (w *handoffWatch) observe(batch iter.Seq[kv.Operation]) {
 	for op := range batch {

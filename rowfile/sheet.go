@@ -13,7 +13,7 @@ import (
 // maxSheetWarnings limits the warnings about a sheet with thousands of columns.
 const maxSheetWarnings = 20
 
-// sheetSource yields the rows of a sheet below its header.
+// sheetSource converts the rows of an Excel sheet below its header to JSON documents for import. _key is a document's primary key.
 type sheetSource struct {
 	reader      *Reader
 	options     Options
@@ -29,10 +29,10 @@ type sheetSource struct {
 }
 
 type sheetColumn struct {
-	name          string // empty for a column that is left out
-	jsonKey       []byte // the name as JSON, and a colon
-	generatedName bool   // the header has no name for it; its empty cells are left out
-	prefix        string
+	name          string    // empty for a column that is left out
+	jsonKey       []byte    // the name as JSON, and a colon
+	generatedName bool      // the header has no name for it; its empty cells are left out
+	prefix        string    // prepended to the column's values
 	typ           string    // what all cells are converted to; empty if each keeps its type
 	firstKind     xlsx.Kind // the kind of the first cell that was returned
 	// nullable makes empty cells null. inferTypes sets it for a column that has only numbers or only booleans.

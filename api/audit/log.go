@@ -16,7 +16,7 @@ import (
 
 // Bounds of the log.
 const (
-	Burst         = 1000             // the capacity of the token bucket that limits distinct refusals
+	Burst         = 1000             // the capacity of the token bucket that limits distinct refusals (status 401 or 403)
 	Refill        = 10               // the tokens added to that bucket per minute
 	maxQueued     = 10_000           // entries in memory
 	maxBatch      = 256              // entries per commit
@@ -52,7 +52,8 @@ type Log struct {
 	processID             string // makes the keys of this process unique
 	written, failed, lost atomic.Uint64
 	commits               atomic.Uint64
-	relay                 atomic.Pointer[Relay] // set on a follower machine, which sends its entries to the location's leader
+	// A location may be a Raft group of several machines. relay is set on a follower, which sends its entries to the leader.
+	relay atomic.Pointer[Relay]
 
 	mu            sync.Mutex
 	queue         []*record         // not written yet
@@ -120,6 +121,7 @@ func (l *Log) enqueue(e Entry, at, count int64) {
 		return
 	}
 	if e.refused() && l.refusalBudget <= 0 {
+		// A flood of refusals must not fill the log, so drop the details and count them by status only.
 		e = Entry{Status: e.Status, Coalesce: true}
 		if r := l.coalescing[e]; r != nil {
 			r.count, r.last, r.dirty = r.count+count, max(r.last, at), true

@@ -7,7 +7,7 @@ import (
 	"github.com/selvedge-db/selvedge/clock"
 )
 
-// Method is the name of the mesh call that carries a forwarded request. Earlier versions refuse it as unknown.
+// Method is the name of the RPC between locations that carries a forwarded request. Earlier versions refuse it as unknown.
 const Method = "forward"
 
 // Limits of bodies in bytes. Both ends keep a body in memory whole.
@@ -16,7 +16,8 @@ const (
 	MaxReply   = 32 << 20 // large enough for one batch of a query cursor
 )
 
-// Request is an HTTP request as the client sent it. It is forwarded to a holder: a location with a complete copy of the fabric.
+// Request is an HTTP request as the client sent it. A location that lacks the data, for example because it is still copying the
+// fabric, forwards the request to a holder: a location with a complete copy.
 type Request struct {
 	Method, Target string
 	Host, Remote   string // the Host header, and the client's address
@@ -24,10 +25,11 @@ type Request struct {
 	Body           []byte
 	ReadOnly       bool // it changes nothing, so a second holder may run it again
 
-	Region string // the region in which it must run; empty if the receiver chooses
-	// The receiver sets these from what the mesh has authenticated.
+	// Region is the geo-partition in which the request must run, such as the rows that only EU locations store. If empty, the receiver chooses.
+	Region string
+	// The receiver sets these from the authenticated identity of its peer.
 	From     string // the sending location
-	Outsider bool   // that location is not a member of the region
+	Outsider bool   // that location does not store the region
 }
 
 // Reply is the answer of the holder that ran the request.

@@ -18,8 +18,12 @@ import (
 	"github.com/selvedge-db/selvedge/stream/delivery"
 )
 
+// MQTT clients that subscribe to $share/GROUP/FILTER are the members of a group, and each message goes to one of them. Messages are
+// stored in streams, so a group is backed by a durable subscription in each stream that it reads. A local subscription divides the
+// messages among the members at one location, and a global one among the members at all locations.
+
 const (
-	// groupLease is how long a client of an MQTT shared subscription (a member of a group) may hold a message. A member returns its
+	// groupLease is how long a member may hold a message. A member returns its
 	// messages when it leaves, and leases end with the process, so the lease only has to outlast a slow client.
 	groupLease  = 12 * time.Hour
 	pullTimeout = time.Minute
@@ -29,17 +33,18 @@ const (
 	declareTimeout = 5 * time.Second
 )
 
-// ErrNotDeclared means that a global group (one that all locations share) could not be declared in a further stream. The error also wraps the cause.
+// ErrNotDeclared means that a global group could not create its subscription in a further stream. The error also wraps the cause.
 var ErrNotDeclared = errors.New("the global group could not be declared")
 
-// GroupRequest is a request to join a group (an MQTT shared subscription) in one stream.
+// GroupRequest is a request to join a group in one stream.
 type GroupRequest struct {
-	Stream         Stream
-	Group, Filter  string
-	Window         int    // the most messages that the member holds unacknowledged
-	Create         bool   // the subscription of the group is created if it does not exist
-	Since          int64  // where a new subscription begins, in Unix milliseconds; 0 for the end of the stream
-	TemplateStream string // a stream name; a new subscription is global if the group's subscription in that stream is global
+	Stream        Stream
+	Group, Filter string
+	Window        int   // the most messages that the member holds unacknowledged
+	Create        bool  // the subscription of the group is created if it does not exist
+	Since         int64 // where a new subscription begins, in Unix milliseconds; 0 for the end of the stream
+	// A wildcard filter can span several streams. A new subscription is global if the group's subscription in TemplateStream is.
+	TemplateStream string
 }
 
 // groupName names the subscription of a group. The name is that of the group, so that consumers over HTTP can join. If the filter covers only a
@@ -57,7 +62,8 @@ func groupName(streamName, group, filter string) string {
 	return name
 }
 
-// coversStream reports whether a filter matches every message of a stream. The topics of api.TopicsStream do not begin with its name.
+// coversStream reports whether a filter matches every message of a stream. A topic begins with the name of its stream, except in
+// api.TopicsStream, the default stream for all other topics.
 func coversStream(filter, streamName string) bool {
 	if streamName == api.TopicsStream {
 		return filter == "#"

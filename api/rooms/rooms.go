@@ -14,8 +14,8 @@ import (
 )
 
 // Verbs implements the operations on rooms, which list their connected clients (guests) and relay messages without storing
-// them. A room belongs to a stream, uses that stream's permissions, and exists while it has guests. The rooms of a local stream
-// are local.
+// them. A room belongs to a stream, uses that stream's permissions, and exists while it has guests. The rooms of a local (unreplicated)
+// stream are not shared with other locations.
 type Verbs struct{ service *api.Service }
 
 // Of returns the room operations of a service.

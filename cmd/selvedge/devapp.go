@@ -11,16 +11,16 @@ import (
 	"github.com/selvedge-db/selvedge/node"
 )
 
-// readyLine tells scripts that the local cluster of `selvedge dev` (a dev planet) is serving, with its application if it has one.
+// readyLine tells scripts that the local cluster of `selvedge dev` is serving, with its application if it has one.
 const readyLine = "ready\n"
 
-// devApplication is the project that a dev planet runs.
+// devApplication is the project folder that `selvedge dev --app` deploys to its cluster.
 type devApplication struct {
 	dir              string // empty for none
 	allowDestructive bool
 }
 
-// check validates the flags and the folder before the planet starts. Mistakes inside the project can be corrected while it runs.
+// check validates the flags and the folder before the cluster starts. Mistakes inside the project can be corrected while it runs.
 func (o *devApplication) check() error {
 	if o.dir != "" {
 		o.dir = projectFolder([]string{o.dir})
@@ -32,7 +32,7 @@ func (o *devApplication) check() error {
 	return nil
 }
 
-// watch applies the project to a planet on every save, until stop is called. first is false after a restart of the planet.
+// watch deploys the project whenever a file is saved, until stop is called. first is false after a restart of the cluster.
 func (o *devApplication) watch(ctx context.Context, a *app, d *node.Dev, first bool) (stop func(), err error) {
 	c, err := client.New(client.Config{URL: d.Locations()[0].URL, APIKey: d.APIKey()})
 	if err != nil {

@@ -9,8 +9,9 @@ import (
 	"github.com/selvedge-db/selvedge/client"
 )
 
-// addPlacementFlags adds the flags that assign the rows of a new collection or stream to regions, which are subsets of the locations.
-// *placement is set only if one of them is given.
+// addPlacementFlags adds the flags that decide where the rows of a new collection or stream are stored. A region is a named subset of
+// the locations: with --place-by area, a row whose area is "eu" is stored only at the locations of the region eu.
+// *placement is set when the command runs, and only if one of the flags is given.
 func addPlacementFlags(c *cobra.Command, placement **client.Placement) {
 	var p client.Placement
 	flags := c.Flags()

@@ -11,8 +11,11 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// CallField is the JSON field that an outbox message has if its pipeline sink has a sink.id, which pairs the sink with the
-// sources that receive its responses (replies). Call builds its value.
+// A pipeline (a streaming SQL program) can call a service and process the answer: a sink sends an address to a geocoder, say, and a
+// source reads the coordinates. The option sink.id pairs the two. Each call, an HTTP request or a run of a saved query, waits as a
+// message in an outbox stream until a Sender makes it. This file turns the reply into events for the paired sources.
+
+// CallField is the JSON field that an outbox message has if its sink has a sink.id. Call builds its value.
 const CallField = "call"
 
 // maxEventsPerPublish is the number of events of a reply that are published in one call.
@@ -57,7 +60,7 @@ func (r *reply) property(name string) value.Value {
 // publishReply publishes the events of a reply in the transaction that acknowledges its request. A reply that a source cannot
 // parse becomes a fault (dead letter) that is never retried, because the call has succeeded.
 func (s *Sender) publishReply(ctx context.Context, tx compute.Tx, m *stream.LeasedMessage, r *reply, payload []byte) error {
-	depth := consumer.Depth(&m.Message)
+	depth := consumer.Depth(&m.Message) // a hop count, which ends loops of pipelines and functions
 	for _, source := range r.sources {
 		var messages []consumer.Message
 		to := source.Target

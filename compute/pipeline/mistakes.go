@@ -8,11 +8,12 @@ import (
 	"github.com/selvedge-db/selvedge/query/ast"
 )
 
-// A mistake is a construct that compiles but does not behave as written. The compiler reports it and keeps the behaviour: a
-// change would make stored programs lose their state or outputs, and locations that run older versions would compute different
-// results.
+// A mistake is a construct of a streaming SQL program that compiles but does not behave as written, such as a cast to a misspelled
+// type, which gives a double. The compiler reports it and keeps the behaviour: a change would make stored programs lose their state or
+// outputs, and locations that run older versions would compute different results.
 
-// CheckDeploy returns an error for a program that must not be newly deployed. A stored one still runs, unless it has an ignored clause (CheckNew).
+// CheckDeploy returns an error for a program that must not be newly deployed. A program that is already deployed keeps running
+// despite its mistakes, but not if it fails CheckNew, which rejects certain clauses that have no effect.
 func (p *Program) CheckDeploy() error { return cmp.Or(p.CheckNew(), p.mistake) }
 
 // reportMistake records a warning. If the mistake gives wrong results for every input, CheckDeploy also refuses the program.

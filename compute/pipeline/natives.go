@@ -13,7 +13,10 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// Names of native functions, which are implemented in Go because the query language C8QL lacks them. The checker generates calls to them.
+// The expressions of a pipeline (a streaming SQL program) are translated to C8QL, the database's query language. Functions that
+// pipelines need and C8QL lacks are implemented in Go, and called natives.
+
+// Names of natives to which the type checker generates calls.
 const (
 	quotientCall  = "QUOTIENT"
 	presentCall   = "IS_PRESENT"

@@ -15,9 +15,9 @@ import (
 	"github.com/selvedge-db/selvedge/compute/requests"
 )
 
-// Sinks of the types http and query-worker use a transactional outbox: their rows are published to the pipeline's outbox
-// stream, so nothing is sent for a transaction that does not commit. An outbox.Sender then sends the requests and runs the
-// saved queries.
+// A pipeline (a streaming SQL program, stored as a Definition) can have sinks that send HTTP requests or run saved queries. They use a
+// transactional outbox: their rows are published to the pipeline's outbox stream, so nothing is sent for a transaction that does not
+// commit. An outbox.Sender reads that stream through a durable subscription, and makes the calls.
 
 // These prefixes mark the names of saved queries and of signing secrets in a list of sinks. The other entries are hosts, which contain no slash.
 const (
@@ -69,7 +69,7 @@ func (d *Definition) Grant() (grant outbox.Grant) {
 	return grant
 }
 
-// outboxSubscription names the subscription of the outbox. The name contains the id, so a pipeline that is dropped and
+// outboxSubscription names the subscription of the outbox. The name contains the pipeline's unique id, so a pipeline that is dropped and
 // created again does not send the requests of the old one.
 func (d *Definition) outboxSubscription() string { return SubscriptionPrefix + d.Name + ":" + d.id }
 

@@ -17,10 +17,14 @@ const (
 	maxLinesPerReport = 1000
 )
 
-// reportTasks returns the tasks that publish the functions' logs and metrics. Each runs only if a user has created its stream.
+// reportTasks returns the tasks that publish the logs and metrics of users' server-side functions to two streams. A user opts in
+// to each by creating its stream.
+//
+// A runner for a region (a geo-partition, such as the rows that must stay in the EU) publishes neither: log lines may contain personal
+// data, and a request to erase a person's data would miss them.
 func (r *runner) reportTasks() (tasks []compute.Task) {
 	add := func(name string, interval time.Duration, pending func() ([]consumer.Message, func())) {
-		if _, exists := r.env.Fabric.Collection(name); !exists || r.inRegion() { // not in regions (child fabrics), where erasing a person's data would miss these lines
+		if _, exists := r.env.Fabric.Collection(name); !exists || r.inRegion() {
 			return
 		}
 		tasks = append(tasks, compute.Task{Name: "reports to " + name, Run: func(ctx context.Context, clearFailure func()) error {
@@ -44,6 +48,7 @@ func (r *runner) reportTasks() (tasks []compute.Task) {
 	return tasks
 }
 
+// logReports returns the next unpublished lines. done marks them as published, so skipping it after a failure offers them again.
 func (r *runner) logReports() (messages []consumer.Message, done func()) {
 	lines, done := r.log.pendingLines(maxLinesPerReport)
 	for _, l := range lines {

@@ -13,14 +13,15 @@ import (
 const (
 	ExtraGeneratesKeys = "generatesKeys" // not empty if users may not choose the keys of new documents
 	ExtraSchema        = "schema"        // the JSON Schema definition (package validation); "" disables validation
-	ExtraMaterialized  = "materialized"  // of a local collection: the query whose rows it holds
+	ExtraMaterialized  = "materialized"  // of an unreplicated collection: the query whose result it materializes
 )
 
-// Validator checks the documents of local writes. It is safe for concurrent use.
+// Validator checks documents against a collection's JSON Schema, at the location where they are written.
+// It is safe for concurrent use.
 type Validator struct {
 	definition    func() (*validation.Definition, error) // parsed on first use, because there can be many collections
 	rules         sync.Pool                              // of *validation.Rule, one for each check that runs
-	ignoredMember string                                 // a system member that the check ignores
+	ignoredMember string                                 // a built-in field that the check ignores
 }
 
 // readExtra parses the options in CollectionSpec.Extra into the fields of the collection.
@@ -41,10 +42,12 @@ func (c *Collection) readExtra() {
 	c.Derived = c.Local && c.Extra[ExtraMaterialized] != ""
 	options, _ := value.Parse([]byte(c.Extra[ExtraKeyOptions]), value.DefaultLimits) // absent options give the defaults
 	c.Keys = ParseKeyOptions(options)
-	c.Placement = readPlacement(c.Extra[ExtraPlacement])
-	c.readEscrow() // which locations hold the initial shares of bounded counters
-	// Promises are the declared constraints, Activation says which are in force, and Units are the fields that they tie together.
+	c.Placement = readPlacement(c.Extra[ExtraPlacement]) // which locations store which rows
+	// A bounded counter, such as stock >= 0, is split into shares that locations spend independently. Read who holds them at first.
+	c.readEscrow()
+	// Promises are the declared constraints, such as unique keys and checks. Activation says which are in force.
 	c.Promises, c.Activation = readPromises(c.Extra[ExtraPromises]), readActivation(c.Extra[ExtraActive])
+	// The fields of a constraint such as start < end merge as one unit, because a mix of two concurrent writes could violate it.
 	c.Units = c.Promises.units()
 }
 
@@ -66,6 +69,7 @@ func (v *Validator) Check(old value.Value, existed bool, next value.Value) (viol
 	if reason == nil {
 		return "", nil
 	}
+	// The moderate level allows changes to a document that is known to have been invalid already.
 	if d.Level == validation.Moderate && existed {
 		if before := rule.Check(v.withoutIgnored(old)); before != nil && !errors.Is(before, validation.ErrUndecided) {
 			return "", nil

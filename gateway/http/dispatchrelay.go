@@ -14,8 +14,9 @@ import (
 	"github.com/selvedge-db/selvedge/internal/env"
 )
 
-// Other locations forward their requests to the owner, the machine that leads this location. If the owner has delegated the
-// fabric to another machine (a follower), it relays the whole forwarding.Request, because that request and its reply have
+// A location that lacks the data for a client's request forwards it to one that has it. If that location is a Raft group of several
+// machines, the request arrives at the leader (the owner). The owner may have delegated the fabric to a follower, so the request needs
+// a second hop, which this file implements. The owner relays the whole forwarding.Request, because that request and its reply have
 // fields that plain HTTP cannot carry.
 
 // relayHeader marks a request whose body is a forwarding.Request in gob. Only a follower accepts it, and only from the owner.
@@ -24,11 +25,12 @@ const relayHeader = "Selvedge-Machine-Relay"
 // relayRetryInterval is how long the owner waits before it retries a request that a follower has refused.
 const relayRetryInterval = 20 * time.Millisecond
 
-// forwardRelayed is like forward, for a request that came from another location.
+// forwardRelayed sends another location's request to machine, and leaves the reply in w. It returns false if the caller must look up
+// the fabric's machine again and retry.
 func (d *dispatch) forwardRelayed(w *relay, machine string) bool {
 	var body bytes.Buffer
 	if d.server.service.Routes.Follower() || gob.NewEncoder(&body).Encode(w.request) != nil {
-		w.delegated = true // without a reply, so that the sender routes it again
+		w.delegated = true // without a reply, so that the sending location routes it again
 		return true
 	}
 	hr := &http.Request{Method: http.MethodPost, URL: &url.URL{Path: "/"}, Proto: "HTTP/1.1", ProtoMajor: 1, ProtoMinor: 1, Host: "localhost",

@@ -48,7 +48,7 @@ type Server struct {
 
 	mu          sync.Mutex
 	sessions    map[string]*session // connected clients, by session.key
-	hubs        map[any]*hub        // by fabric
+	hubs        map[any]*hub        // the state that connections share, by fabric
 	assignedIDs atomic.Uint64       // counts the client ids that the server has assigned
 }
 
@@ -102,9 +102,11 @@ func (s *Server) maxPacketBytes() int {
 	return s.service.Limits().Streams.MessageBytes + maxConnectBytes
 }
 
-// serve runs one connection; local means that the client is on this machine and is no web page. In a location of several
-// machines service.Routes is set. The connection may then be proxied to the machine that runs the client's fabric, beginning
-// with the bytes already read (replay). If the fabric runs here and moves away, shutDown ends the connection.
+// serve runs one connection; local means that the client is on this machine and is no web page.
+//
+// A location may spread its fabrics over several machines, in which case service.Routes is set. CONNECT tells which fabric the client
+// wants. If another machine runs it, the connection may be proxied there, beginning with the bytes already read (replay). If it runs
+// here and is later moved to another machine, shutDown ends the connection, and the move waits for n.detach.
 func (s *Server) serve(ctx context.Context, conn net.Conn, from netip.AddrPort, local bool) {
 	defer func() { _ = conn.Close() }()
 	s.metrics.open.Add(1)
@@ -131,7 +133,7 @@ func (s *Server) serve(ctx context.Context, conn net.Conn, from netip.AddrPort, 
 			return
 		}
 	}
-	// The request closes after disconnect has ended, because the last packet is charged to it.
+	// n.request accounts for the connection's usage. It closes after disconnect has ended, so that the last packet is counted.
 	defer func() { n.request.Close(cmp.Or(n.connectErr, context.Cause(n.ctx))) }()
 	closed := make(chan struct{})
 	cancel := context.AfterFunc(n.ctx, func() { defer close(closed); n.disconnect() })

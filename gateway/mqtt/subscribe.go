@@ -11,6 +11,10 @@ import (
 	"github.com/selvedge-db/selvedge/api/mqttstore"
 )
 
+// MQTT messages are stored in streams (durable logs). The topic orders/new belongs to the stream orders if that exists, and otherwise
+// to a default stream. The same rule gives a filter its primary stream, though a wildcard can match further ones. Subscribing attaches
+// a filter to its streams. A client's subscriptions and their cursors are kept in the type sources, from which its sender delivers.
+
 // maxFilters is the limit of filters per client.
 const maxFilters = 1000
 
@@ -19,7 +23,7 @@ func (n *session) handleSubscribe(p *packets.Packet) error {
 	if err := n.publisher.drain(); err != nil { // the client's earlier messages come before the subscription
 		return err
 	}
-	if err := n.syncAccess(); err != nil { // on a follower machine, rechecks the client's permissions
+	if err := n.syncAccess(); err != nil { // a Raft follower may not have seen a revocation of permissions yet
 		return err
 	}
 	return n.sender.withLock(func(ctx context.Context) error {
@@ -69,8 +73,7 @@ func (s *sender) commitSubscriptions(answer *packets.Packet) error {
 	return s.session.write(answer)
 }
 
-// subscribe adds a subscription, or replaces the options of one with the same filter. Its primary stream is the one that the
-// filter's first level names, or else the default stream.
+// subscribe adds a subscription, or replaces the options of one with the same filter.
 func (s *sources) subscribe(ctx context.Context, request *packets.Subscription) error {
 	n := s.session
 	_, filter, ok := splitShared(request.Filter)
@@ -83,14 +86,15 @@ func (s *sources) subscribe(ctx context.Context, request *packets.Subscription) 
 		return packets.ErrQuotaExceeded
 	}
 	primaryStream, _ := n.resolveStream(filter)
-	if err := n.server.checkStreamInRegion(&n.call, primaryStream, filter); err != nil { // applies to connections to a region (geo-partition)
+	// A client may connect to one region (a geo-partition, such as the data that must stay in the EU), and can then use only its streams.
+	if err := n.server.checkStreamInRegion(&n.call, primaryStream, filter); err != nil {
 		return err
 	}
 	if err := n.server.ensureDefaultStream(ctx, &n.request, primaryStream); err != nil {
 		return err
 	}
 	err := n.authorizeSubscribe(primaryStream, request.Filter, func() error {
-		if err := s.refresh(ctx); err != nil {
+		if err := s.refresh(ctx); err != nil { // catches up with streams that were created or dropped
 			n.stop(err) // other subscriptions are affected
 			return err
 		}

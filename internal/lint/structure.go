@@ -100,8 +100,9 @@ func receiverTypeName(d *ast.FuncDecl) string {
 	return ""
 }
 
-// measureAPIGoroutines counts the goroutines that each file of a package of verbs (the methods behind API operations) starts.
-// Only bulk requests and transactions may start any: background work belongs below api, where the simulator can drive it.
+// measureAPIGoroutines counts the goroutines that each file of a package of API operations starts.
+// Only bulk requests and transactions may start any: background work belongs in the layers below api, where deterministic simulation
+// tests can drive it.
 func measureAPIGoroutines(p *Package) (out []measure) {
 	started := map[string]int{}
 	eachFunction(p, func(f *File, d *ast.FuncDecl) {
@@ -122,7 +123,7 @@ func measureAPIGoroutines(p *Package) (out []measure) {
 	return out
 }
 
-// maxAPILines limits package api, without its tests. The verbs of a new feature belong in a package above it, as api/functions is.
+// maxAPILines limits package api, without its tests. A new feature's operations belong in a package that imports it, like api/functions.
 const maxAPILines = 16_000
 
 func measureAPILines(p *Package) measure {

@@ -16,7 +16,8 @@ const (
 	maxRetainedBytes = 4 << 30
 )
 
-// maintenance is the periodic maintenance of a replica: it tracks membership, promotes learners, checks the disk and trims the log.
+// maintenance is the periodic work of one machine in the Raft group that forms a location.
+// It tracks membership, promotes learners, checks the disk and trims the log.
 type maintenance struct {
 	cfg     *Config
 	state   *state
@@ -64,7 +65,8 @@ func (u *maintenance) syncMembers(ctx context.Context) error {
 	return u.stores.saveMembers(leader.Members)
 }
 
-// checkDamaged keeps view.damaged set until an operator deletes DamagedFolder, because the repair itself ends too soon to trigger an alert.
+// checkDamaged flags this machine as damaged while DamagedFolder exists. The automatic repair of a corrupt store moves the bad files
+// there. It ends too soon to trigger an alert, so the flag stays until an operator deletes the folder.
 func (u *maintenance) checkDamaged() error {
 	damaged, err := disk.Exists(u.cfg.FS, u.cfg.FS.PathJoin(u.cfg.Data, DamagedFolder))
 	if err == nil && damaged != u.state.load().damaged {
@@ -73,7 +75,7 @@ func (u *maintenance) checkDamaged() error {
 	return err
 }
 
-// checkDisk updates view.lowDisk, and returns the capacity of the disk.
+// checkDisk records whether this machine is low on space, and returns the capacity of the disk.
 func (u *maintenance) checkDisk() int64 {
 	usage, err := u.cfg.FS.GetDiskUsage(u.cfg.Data)
 	if err != nil {

@@ -17,7 +17,7 @@ import (
 // documentVariable is the variable name by which a condition refers to the document.
 const documentVariable = "d"
 
-// Condition is a compiled condition over a document d and the caller's attributes, such as
+// Condition is a compiled row-level security predicate over a document d and the attributes of the signed-in caller, such as
 // "d.owner == @user".
 type Condition struct {
 	text       string
@@ -69,7 +69,8 @@ func NewCondition(text string) (*Condition, error) {
 	s := strictRewriter{document: vars[0]}
 	for _, conjunct := range conjuncts(e, nil) {
 		part := Part{Document: vars[0], Expr: conjunct, Fields: s.paths(conjunct)}
-		if hasFilter(conjunct) { // a query treats missing values in an expansion's filter differently
+		if hasFilter(conjunct) {
+			// In an array filter, such as d.items[* FILTER ...], a query treats missing values differently, so spell out the three-valued logic.
 			part.Expr = s.truthTest(conjunct, true)
 		}
 		part.Expr = ast.Rewrite(part.Expr, func(x ast.Expr) ast.Expr {
@@ -152,7 +153,7 @@ func (b *Bound) evaluateAndRelease(t *evaluation) bool {
 	return holds
 }
 
-// Holds reports whether the condition is true of a document with its system attributes. It
+// Holds reports whether the condition is true of a document that includes _key and _id. It
 // returns false if the evaluation needs too much memory.
 func (b *Bound) Holds(doc value.Value) bool {
 	t := b.acquireEvaluation()
