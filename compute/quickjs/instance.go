@@ -294,13 +294,16 @@ func (i *Instance) free(values ...uint32) error {
 // callPrelude calls the prelude's `run` and frees value. It returns the resulting string or the
 // address of the thrown value.
 func (i *Instance) callPrelude(method string, value uint32) (text []byte, thrown uint32, err error) {
-	name, err := i.makeString([]byte(method))
-	if err != nil {
-		return nil, 0, err
+	name, temporary := i.engine.snapshot.callCommand, []uint32{value}
+	if method != "call" {
+		if name, err = i.makeString([]byte(method)); err != nil {
+			return nil, 0, err
+		}
+		temporary = []uint32{name, value}
 	}
 	result, thrown, err := i.callJS(i.preludeRun, name, value)
 	if err == nil {
-		err = i.free(name, value)
+		err = i.free(temporary...)
 	}
 	if err != nil || thrown != 0 {
 		return nil, thrown, err

@@ -41,6 +41,7 @@
   const exact = Symbol('digits of large integers')
   const mark = `digits${Math.random()}` // surrounds digits while they are a string
   const integers = new Map() // digits by the rounded numbers of this call; null where several integers round to one number
+  let hasIntegers = false // cheaper to read than the size of the map
 
   /** @param {Record<string, any>} holder @param {Record<string, any>} digits has the same shape */
   const remember = (holder, digits) => {
@@ -50,6 +51,7 @@
       if (typeof value === 'number') {
         const known = integers.get(value)
         integers.set(value, known === undefined || known === own ? own : null)
+        hasIntegers = true
         holder[exact] = digits
       } else {
         remember(value, own)
@@ -70,7 +72,7 @@
 
   /** @param {unknown} value @param {boolean} strict refuses a number that may stand for several integers; otherwise it stays rounded */
   const encode = (value, strict) => {
-    if (integers.size === 0) return stringify(value)
+    if (!hasIntegers) return stringify(value)
     const lists = new Map() // results of inPlace
     const json = stringify(value, function (key, member) {
       let digits = typeof member === 'number' ? integers.get(member) : undefined
@@ -110,8 +112,10 @@
   if (action) objects.db.transaction = action.transaction
   const { db, ...others } = Object.fromEntries(Object.entries(objects).map(([name, methods]) => [name, bind(name, methods)]))
   const context = new Map() // the properties that this call has read
+  let hasContext = false
   for (const name of properties) {
     const get = () => {
+      hasContext = true
       if (!context.has(name)) context.set(name, invoke(name))
       return context.get(name)
     }
@@ -134,7 +138,7 @@
   })
 
   // forEach discards the promises of an async callback, so their rejections fail the call. The host logs other unhandled rejections.
-  let lost = [] // the reasons of those in this call
+  let lost // the reasons of those in this call; undefined until it uses such a callback
   const { getPrototypeOf } = Object
   const asyncPrototype = getPrototypeOf(async () => {})
   for (const { prototype } of [Array, Map, Set]) {
@@ -142,7 +146,7 @@
     prototype.forEach = {
       forEach(callback, self = undefined) {
         if (typeof callback !== 'function' || getPrototypeOf(callback) !== asyncPrototype) return apply(plain, this, [callback, self])
-        const reasons = lost
+        const reasons = lost ??= []
         return apply(plain, this, [(...list) => { apply(then, apply(callback, self, list), [undefined, reason => { reasons[reasons.length] = reason }]) }])
       },
     }.forEach
@@ -161,10 +165,11 @@
   }
   /** @param {string} given the event or the arguments of a call */
   const begin = given => {
-    lost = []
-    promised = undefined
-    integers.clear()
-    context.clear()
+    // Most calls use none of this, and a reset would only pull its memory into the processor's cache.
+    if (hasIntegers) integers.clear()
+    if (hasContext) context.clear()
+    hasIntegers = hasContext = false
+    lost = promised = undefined
     return decode(given)
   }
   const describe = thrown => {
@@ -180,6 +185,10 @@
   }
   const run = (what, given) => {
     switch (what) {
+      case 'call': // first, because the cases are compared in turn
+        if (!isFunction(main)) throw new TypeError('the module has functions for queries only: for calls write export default function (event, db) { ... }')
+        action?.begin()
+        return answer(main(begin(given), db, others))
       case 'load':
         exported = given
         main = given.default
@@ -189,10 +198,6 @@
       case 'adapt':
         main = given(main)
         return ''
-      case 'call':
-        if (!isFunction(main)) throw new TypeError('the module has functions for queries only: for calls write export default function (event, db) { ... }')
-        action?.begin()
-        return answer(main(begin(given), db, others))
       case 'apply': {
         const [name, list] = begin(given)
         const called = exported[name]
@@ -206,11 +211,11 @@
       case 'stop':
         throw new Error('stopped')
       case 'check':
-        if (lost.length > 0) throw lost[0]
+        if (lost?.length > 0) throw lost[0]
         return ''
       case 'settle':
         if (promised.failed) throw promised.error
-        if (lost.length > 0) throw lost[0]
+        if (lost?.length > 0) throw lost[0]
         if (!promised.done) throw new Error('the promise that the function returned is never settled: there are no timers and no network to wait for')
         return result(promised.value)
       case 'describe':

@@ -20,6 +20,7 @@ type snapshot struct {
 
 	runtime, context, undefined uint32 // addresses
 	boot, prelude               uint32 // addresses of the functions that the scripts evaluate to
+	callCommand                 uint32 // the address of the string "call", which every call would otherwise allocate
 	randomState                 uint32 // the address of the state of Math.random
 }
 
@@ -57,6 +58,9 @@ func (s *snapshot) take(e *Engine) error {
 		return err
 	}
 	if s.prelude, err = i.eval("selvedge", strings.TrimSpace(prelude)+"("+binding.Script()+")", asScript); err != nil {
+		return err
+	}
+	if s.callCommand, err = i.makeString([]byte("call")); err != nil {
 		return err
 	}
 	if _, err = i.callExport("free", uint64(i.buffer)); err != nil {
