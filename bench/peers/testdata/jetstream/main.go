@@ -167,7 +167,7 @@ func publish(ctx context.Context, o *options, js jetstream.JetStream, metrics ma
 
 func replay(ctx context.Context, o *options, js jetstream.JetStream, metrics map[string]float64) error {
 	payload := make([]byte, messageBytes)
-	for range o.messages / batchSize {
+	for range (o.messages + batchSize - 1) / batchSize {
 		if err := batch(js, payload); err != nil {
 			return err
 		}
