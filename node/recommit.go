@@ -38,7 +38,7 @@ func unsentPrefix(id string) []byte {
 	return append(append(append([]byte(nil), unsentSpace...), id...), 0)
 }
 
-// saveUnsent saves the transactions that this replica committed later than after. They are also exported for the operator, to the
+// saveUnsent saves the transactions that this replica committed after the given time. They are also exported for the operator, to the
 // "salvage file", so a failure is only logged and does not stop the rejoin.
 func (h *hosted) saveUnsent(after clock.Time) {
 	if h.departure.sent.Load() { // after a graceful leave, the other members have everything
@@ -60,7 +60,7 @@ func (h *hosted) saveUnsent(after clock.Time) {
 		return h.node.registry.apply(full)
 	})
 	if err = errors.Join(err, h.node.registry.apply(batch)); err != nil {
-		h.node.log.Error("what others may not have cannot be committed again by itself: write it again from the salvage file", "fabric", h.reg.ID, "error", err)
+		h.node.log.Error("unreplicated writes could not be saved for replay: write them again from the salvage file", "fabric", h.reg.ID, "error", err)
 	}
 }
 
@@ -78,12 +78,13 @@ func (h *hosted) commitAgain() {
 		// Nothing more can be committed, so report the results.
 		if err != nil || key == nil {
 			h.reportRecommitted(count, err)
-			// A geo-partition must now purge the personal data that was erased while this location was away.
+			// A region stores personal data that only certain locations may hold. While this location was away, a person (data subject)
+			// may have been erased or moved to another region. The replay has dropped their writes, and erased data must now leave the disk.
 			if h.fabric.Scope.Region != "" {
 				n.go_(func(context.Context) { h.purger.purgeAfterReturn(ctx) })
 			}
 			if title, tenant := h.titled(); recommit.Dropped > 0 {
-				n.note(api.EventWarn, "salvage", tenant, "of what only this location had of %s, %s dropped: their data subjects have moved or were erased",
+				n.note(api.EventWarn, "salvage", tenant, "unreplicated writes to %s: %s dropped, because their data subjects have moved or were erased",
 					title, counted(int64(recommit.Dropped), "write"))
 			}
 			return
@@ -176,7 +177,7 @@ func (h *hosted) reportRecommitted(count map[fabric.RecommitOutcome]int, err err
 	if refused > 0 {
 		level = api.EventWarn
 	}
-	n.note(level, "salvage", tenant, "of what only this location had of %s, %s committed again and %d refused: the conflicts at this location have those",
+	n.note(level, "salvage", tenant, "unreplicated writes to %s: %s committed again and %d refused; see the conflicts at this location",
 		title, counted(int64(committed), "transaction"), refused)
 }
 
@@ -185,8 +186,9 @@ func (h *hosted) reportRecommitted(count map[fabric.RecommitOutcome]int, err err
 // permissions.
 func skipsRecommit(collection string) bool {
 	switch collection {
-	case locationsCollection, fabricsCollection, reserved.Schema, reserved.LocalSchema, reserved.Owners, reserved.EndUsers,
-		reserved.Subjects, reserved.Confirmations:
+	case locationsCollection, fabricsCollection, reserved.Schema, reserved.LocalSchema, reserved.EndUsers,
+		reserved.Owners,                           // which location may write a single-writer document, or use a unique value
+		reserved.Subjects, reserved.Confirmations: // the progress of erasing or moving a person's data
 		return true
 	// The files of a hosted web site. A deploy is several transactions, and its removals without the final switch to the new files would
 	// destroy the current site.

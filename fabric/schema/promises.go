@@ -26,7 +26,7 @@ const ExtraPromises = "promises"
 
 // Promises are the constraints of one collection. The zero value declares nothing.
 type Promises struct {
-	// Owner is the location that declared the constraints. The exclusive right to write a strong document, or to use a unique value,
+	// Owner is the location that declared the first constraint. The exclusive right to write a strong document, or to use a unique value,
 	// is with Owner until it is transferred. That includes keys and values that do not exist yet.
 	Owner clock.Origin
 	// Home is HomeDocument, HomeCollection, or the field in which each document names its home. It is "" unless documents are strong.
