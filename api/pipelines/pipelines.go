@@ -215,7 +215,7 @@ func (p Verbs) QueryTable(ctx context.Context, c *api.Call, name, text string) (
 	return p.service.Query(ctx, c, &api.QueryRequest{Text: query, Bind: value.Object(value.Member{Name: "@table", Value: value.String(table.Target)}), BatchSize: maxTableQueryRows})
 }
 
-// Drop removes a pipeline. Its output and its dead-letter stream are kept.
+// Drop removes a pipeline. Its output and its dead-letter stream are kept. Repeating an interrupted Drop finishes it.
 func (p Verbs) Drop(ctx context.Context, c *api.Call, name string) error {
 	if err := c.RequireAdmin(); err != nil {
 		return err
@@ -226,6 +226,11 @@ func (p Verbs) Drop(ctx context.Context, c *api.Call, name string) error {
 	}
 	defer unlock()
 	d, err := findPipeline(c, name)
+	if err != nil && api.AsError(err).Code == api.PipelineNotFound {
+		if found, err := p.removeLeftovers(ctx, c, name); found || err != nil {
+			return err
+		}
+	}
 	if err == nil {
 		// A window may emit provisional results before it closes. The drop fails while those may still need to be retracted.
 		err = pipelinerunner.CheckDrop(c.Fabric, d)
@@ -243,7 +248,36 @@ func (p Verbs) Drop(ctx context.Context, c *api.Call, name string) error {
 		return nil // a later version of Selvedge wrote the program; its subscription is dropped with its stream
 	}
 	// ReleaseLinks removes the subscriptions of the pipeline's Kafka connectors.
-	return cmp.Or(p.unsubscribe(ctx, c, name, d.SubscribedStream(plan)), pipelinerunner.ReleaseLinks(ctx, functions.CallEnv(p.service, c).DB, d, nil))
+	err = cmp.Or(p.unsubscribe(ctx, c, name, d.SubscribedStream(plan)), pipelinerunner.ReleaseLinks(ctx, functions.CallEnv(p.service, c).DB, d, nil))
+	if err == nil {
+		_, err = p.removeLeftovers(ctx, c, name)
+	}
+	return err
+}
+
+// removeLeftovers removes the input subscriptions of a pipeline that has no definition. A subscription and its definition are
+// separate commits, so an interrupted deployment or drop can leave one on any stream, and users cannot remove it directly.
+func (p Verbs) removeLeftovers(ctx context.Context, c *api.Call, name string) (found bool, err error) {
+	v := c.Fabric.View()
+	collections := v.Collections()
+	_ = v.Close()
+	for _, coll := range collections {
+		if coll.Stream == nil {
+			continue
+		}
+		subscription, err := pipelineSubscription(c, pipelinerunner.SubscriptionPrefix+name, coll.Name)
+		if err != nil && !errors.Is(err, delivery.ErrGone) {
+			return found, stream.Translate(err)
+		}
+		if subscription == nil || subscription.Spec.Pipeline != name { // a user may have chosen the same name
+			continue
+		}
+		if err := api.StreamsOf(p.service).RemoveGlobal(ctx, c, subscription); err != nil {
+			return found, err
+		}
+		found = true
+	}
+	return found, nil
 }
 
 // unsubscribe removes a pipeline's subscription to a stream, if it has one.

@@ -1,0 +1,55 @@
+package pipelinerunner_test
+
+import (
+	"testing"
+
+	"github.com/selvedge-db/selvedge/api"
+	"github.com/selvedge-db/selvedge/api/pipelines"
+	"github.com/selvedge-db/selvedge/compute/pipelinerunner"
+	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/stream"
+	"github.com/selvedge-db/selvedge/stream/partition"
+)
+
+func (l *location) hasInputSubscription(streamName string) bool {
+	l.t.Helper()
+	s, err := partition.Lookup(stream.NewLog(l.fabric, streamName, ""), "pipeline-p")
+	l.check(err)
+	return s != nil
+}
+
+// A crash can end a drop after it has removed the definition, and before it has removed the subscription.
+func TestRepeatedDropFinishesAnInterruptedOne(t *testing.T) {
+	t.Parallel()
+	atLocation(t, func(l *location) {
+		l.deploy(`CREATE STREAM s (v STRING); INSERT INTO out SELECT v FROM s;`)
+		_, err := l.fabric.Commit(l.t.Context(), fabric.Transaction{Writes: []fabric.Write{fabric.NewWrite(fabric.Remove, pipelinerunner.Collection, "p", parse("null"))}})
+		l.check(err)
+		if l.dropPipeline(); l.hasInputSubscription("s") {
+			l.t.Error("the subscription is left")
+		}
+		if err := pipelines.Of(l.service).Drop(l.t.Context(), l.rootCall(), "p"); err == nil || api.AsError(err).Code != api.PipelineNotFound {
+			l.t.Errorf("a drop with nothing to remove: %v", err)
+		}
+	})
+}
+
+// An interrupted deployment leaves a subscription on a stream that the stored program does not read.
+func TestDropRemovesLeftoversButNoSubscriptionOfAUser(t *testing.T) {
+	t.Parallel()
+	atLocation(t, func(l *location) {
+		l.deploy(`CREATE STREAM s (v STRING); INSERT INTO out SELECT v FROM s;`)
+		for name, pipeline := range map[string]string{"former": "p", "users": ""} {
+			l.createStream(name)
+			spec := api.SubscriptionSpec{Type: "shared", Scope: stream.ScopeGlobal, Pipeline: pipeline}
+			_, err := api.StreamsOf(l.service).Subscribe(l.t.Context(), l.rootCall(), name, "pipeline-p", stream.FromLatest, spec)
+			l.check(err)
+		}
+		l.dropPipeline()
+		for name, want := range map[string]bool{"s": false, "former": false, "users": true} {
+			if got := l.hasInputSubscription(name); got != want {
+				l.t.Errorf("%s has the subscription: %t", name, got)
+			}
+		}
+	})
+}
