@@ -62,10 +62,13 @@ func readHead(v *fabric.View) (h head, err error) {
 	if err != nil || len(last) == 0 || !strings.HasPrefix(last[0].Key, headPrefix) {
 		return h, err
 	}
-	if err = json.Unmarshal(last[0].Text, &h); h.Version != formatVersion {
+	if err = json.Unmarshal(last[0].Text, &h); h.Version > formatVersion {
 		return head{}, errcode.Fail(errcode.UpgradeNeeded, "the static files are stored in format %d: upgrade this location", h.Version)
 	}
-	return h, err
+	if err != nil || h.Version != formatVersion {
+		return head{}, fmt.Errorf("the record %s of the static files is damaged", last[0].Key)
+	}
+	return h, nil
 }
 
 // StoredBytes returns the size of the fabric's site, or 0 if it cannot be read.

@@ -234,6 +234,12 @@ func TestStoredFormat(t *testing.T) {
 	if _, err := l.store.Current(t.Context(), l.fabric); err == nil || errcode.From(err).Code != errcode.UpgradeNeeded {
 		t.Errorf("a newer format: %v", err)
 	}
+	for _, damaged := range []string{`{}`, `{"version":"x"}`, `{"version":1,"bytes":"x"}`} {
+		store("h:0000000200000002", damaged)
+		if _, err := l.store.Current(t.Context(), l.fabric); err == nil || !strings.Contains(err.Error(), "damaged") {
+			t.Errorf("the head %s: %v", damaged, err)
+		}
+	}
 }
 
 func TestServe(t *testing.T) {
