@@ -354,3 +354,19 @@ func BenchmarkColdStart(b *testing.B) {
 		i.Close()
 	}
 }
+
+// An instance serves many callers, so a call must never see the context of the previous one.
+func TestEachCallReadsItsOwnContext(t *testing.T) {
+	t.Parallel()
+	i, err := load(t, `export default (event, db, context) => [context.caller.user, context.caller.user]`, quickjs.DefaultLimits())
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, user := range []string{"first", "second"} {
+		h := &host{answer: func(string, []byte) []byte { return fmt.Appendf(nil, `{"user":%q}`, user) }}
+		r, err := i.Call(t.Context(), []byte(`{}`), h)
+		if err != nil || string(r.Value) != fmt.Sprintf("[%q,%q]", user, user) || len(h.calls) != 1 {
+			t.Errorf("%s gets %s, %v, after the host calls %q", user, r.Value, err, h.calls)
+		}
+	}
+}
