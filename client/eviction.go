@@ -9,7 +9,7 @@ import (
 type Eviction struct {
 	Locations []string `json:"locations"`
 	// Replace declares that the locations have stopped for good. New locations of the same names take their places in their fabrics.
-	// Each fabric has one location, its anchor, that decides which locations join and leave. If that one is replaced, another takes the role.
+	// Each fabric has one location, its anchor, that decides which locations join and leave. If the anchor is replaced, another takes the role.
 	Replace bool `json:"replace,omitempty"`
 	// DryRun gives the same answer and changes nothing.
 	DryRun bool `json:"dryRun,omitempty"`

@@ -39,7 +39,7 @@ func (Empty) effect()   {}
 type Replace struct {
 	Fabric Fabric
 	Reason replication.Reason // why the replica must not continue
-	// Planet is set if Fabric is the system fabric, which holds the installation's metadata. Every location needs that one, so it is
+	// Planet is set if Fabric is the system fabric, which holds the installation's metadata. Every location needs that fabric, so it is
 	// never dropped, and an eviction from it stops the location.
 	Planet bool
 	// Listed reports whether the fabric still belongs at this location.

@@ -97,7 +97,7 @@ type evictionStep struct {
 	fabric listing.Listing
 }
 
-// fabricsInScope returns the fabrics to examine: regions before their parent, and the system fabric last.
+// fabricsInScope returns the fabrics to examine, with the system fabric last. The id of a region sorts before that of its parent.
 func (e *evictor) fabricsInScope(listings map[string]listing.Listing) (fabrics []listing.Listing) {
 	for _, id := range slices.Sorted(maps.Keys(listings)) {
 		l, requested := listings[id], listings[e.fabricID]
