@@ -29,7 +29,7 @@ func (a Account) linkPatch() value.Member {
 }
 
 // link binds the database user g.Name to the account with which g is signing in. It fails if the user is bound to another account.
-func (g *Guest) link(ctx context.Context, a *Access) error {
+func (g *SSOUser) link(ctx context.Context, a *Access) error {
 	a.naming.Lock()
 	defer a.naming.Unlock()
 	doc, _, err := a.read(usersCollection, g.Tenant+":"+g.Name)

@@ -20,7 +20,7 @@ func openForGuests(t *testing.T) *Access {
 }
 
 // admitGuest signs in a guest, a person whom an external identity provider has authenticated, and creates the user if necessary.
-func admitGuest(t *testing.T, a *Access, g Guest) (user string, err error) {
+func admitGuest(t *testing.T, a *Access, g SSOUser) (user string, err error) {
 	t.Helper()
 	g.Create, g.Roles = true, map[string][]string{"shop": {"read"}}
 	_, id, err := a.Admit(t.Context(), g)
@@ -39,7 +39,7 @@ func TestEachSubjectGetsItsOwnUser(t *testing.T) {
 	owners := map[string]Account{}
 	for range 2 {
 		for _, account := range accounts {
-			user, err := admitGuest(t, a, Guest{Name: account.Subject, Email: "shared@example.org", Account: account})
+			user, err := admitGuest(t, a, SSOUser{Name: account.Subject, Email: "shared@example.org", Account: account})
 			if owner, taken := owners[user]; err != nil || taken && owner != account {
 				t.Errorf("%+v maps to user %q, which belongs to %+v, %v", account, user, owner, err)
 			}
@@ -50,7 +50,7 @@ func TestEachSubjectGetsItsOwnUser(t *testing.T) {
 	if len(owners) != len(accounts) || owners["ann"].Subject != "ann" || owners["_auth0_5f7c-60b7dc23f76aba7cd07f058420a9a9bd"].Subject != "auth0|5f7c" {
 		t.Errorf("%d accounts have the users %v", len(accounts), owners)
 	}
-	if user, err := admitGuest(t, a, Guest{Name: "ann", Account: Account{Issuer: "https://other.example.org", Subject: "ann"}}); !errors.Is(err, ErrUnauthorized) {
+	if user, err := admitGuest(t, a, SSOUser{Name: "ann", Account: Account{Issuer: "https://other.example.org", Subject: "ann"}}); !errors.Is(err, ErrUnauthorized) {
 		t.Errorf("the same subject of another issuer is the user %q, %v", user, err)
 	}
 }
@@ -64,7 +64,7 @@ func TestSameEmailCannotTakeOverLinkedUser(t *testing.T) {
 	}
 	expect := func(email, client, subject, want string) {
 		t.Helper()
-		user, err := admitGuest(t, a, Guest{Email: email, Account: Account{Issuer: testIssuer, ClientID: client, Subject: subject}})
+		user, err := admitGuest(t, a, SSOUser{Email: email, Account: Account{Issuer: testIssuer, ClientID: client, Subject: subject}})
 		if user != want || (want == "") != errors.Is(err, ErrUnauthorized) {
 			t.Errorf("%s with the subject %s at %s: user %q, %v; want %q", email, subject, client, user, err, want)
 		}
@@ -107,7 +107,7 @@ func TestSimilarAddressDoesNotSignIn(t *testing.T) {
 		if err := a.CreateUser(t.Context(), User{Tenant: AdminTenant, Name: "kim", Email: c.stored, Active: true, Extra: value.Object()}, "long enough"); err != nil {
 			t.Fatal(err)
 		}
-		user, err := admitGuest(t, a, Guest{Email: c.given, Account: Account{Issuer: testIssuer, ClientID: "fra", Subject: "1"}})
+		user, err := admitGuest(t, a, SSOUser{Email: c.given, Account: Account{Issuer: testIssuer, ClientID: "fra", Subject: "1"}})
 		if user != c.want || (c.want == "") != errors.Is(err, ErrUnauthorized) {
 			t.Errorf("%+q for %+q: user %q, %v; want %q", c.given, c.stored, user, err, c.want)
 		}

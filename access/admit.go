@@ -15,8 +15,8 @@ import (
 // This file is the last step of single sign-on. An OpenID Connect provider has confirmed, say, that the caller is ada@example.com
 // and belongs to the group "analysts". MapGroups turns the groups into roles, and Admit signs her in as a database user with them.
 
-// Guest is a person whom an external identity provider has authenticated.
-type Guest struct {
+// SSOUser is a person whom an external identity provider has authenticated.
+type SSOUser struct {
 	Tenant string // empty means the tenant of the installation's operator
 	// Name is the provider's name for the person, which decides the user name. If it is empty, the user is looked up by Email.
 	Name               string
@@ -53,7 +53,7 @@ func MapGroups(mapping map[string]map[string][]string, groups []string) map[stri
 
 // Admit completes a single sign-on: it finds or creates the guest's user, updates its roles and signs a session token. It
 // refuses the user root, because an external provider must not decide who that is.
-func (a *Access) Admit(ctx context.Context, g Guest) (string, Identity, error) {
+func (a *Access) Admit(ctx context.Context, g SSOUser) (string, Identity, error) {
 	if g.Tenant == "" {
 		g.Tenant = a.planet() // the operator's tenant
 	}
@@ -92,7 +92,7 @@ func (a *Access) Admit(ctx context.Context, g Guest) (string, Identity, error) {
 }
 
 // resolveUser returns the guest's user, or nil, and sets g.Name to the name of that user.
-func (g *Guest) resolveUser(a *Access) (*user, error) {
+func (g *SSOUser) resolveUser(a *Access) (*user, error) {
 	if g.Name != "" {
 		// An invalid name is replaced by a generated one, _TEXT-HASH. So is a name that already has that form, because it could
 		// otherwise claim the user that was generated for another person.
@@ -151,7 +151,7 @@ func userNameFromEmail(email string) string {
 
 // provision creates the guest's user. It sets a random password, because tokens are bound to
 // the password hash.
-func (g *Guest) provision(ctx context.Context, a *Access) error {
+func (g *SSOUser) provision(ctx context.Context, a *Access) error {
 	if !g.Create {
 		return fmt.Errorf("%w: there is no user for %s here; ask the owner of the planet for one, with the name %s", ErrUnauthorized, g.label(), g.Name)
 	}
@@ -169,7 +169,7 @@ func (g *Guest) provision(ctx context.Context, a *Access) error {
 }
 
 // syncRoles stores g.Roles, if set, in an existing user. It refuses the sign-in if that leaves the user without any role or direct grant.
-func (g *Guest) syncRoles(ctx context.Context, a *Access, current *privileges) error {
+func (g *SSOUser) syncRoles(ctx context.Context, a *Access, current *privileges) error {
 	if g.Roles == nil {
 		return nil
 	}
@@ -201,14 +201,14 @@ func (g *Guest) syncRoles(ctx context.Context, a *Access, current *privileges) e
 	return nil
 }
 
-func (g *Guest) label() string {
+func (g *SSOUser) label() string {
 	if g.Email != "" {
 		return g.Email
 	}
 	return g.Name
 }
 
-func (g *Guest) errNoRole() error {
+func (g *SSOUser) errNoRole() error {
 	return fmt.Errorf("%w: no group of %s has a role here; ask the owner of the planet", ErrUnauthorized, g.label())
 }
 

@@ -44,22 +44,22 @@ func TestAdmit(t *testing.T) {
 	none := map[string][]string{"shop": {}}
 	for _, tt := range []struct {
 		name, user, refused string
-		guest               Guest
+		guest               SSOUser
 		roles               []string
 	}{
-		{"by address, without a mapping", "ben", "", Guest{Email: "ben@Example.org"}, nil},
-		{"by name", "ben", "", Guest{Name: "ben", Roles: reads}, []string{"read"}},
-		{"out of all groups", "", "no group of ben@example.org has a role", Guest{Email: "ben@example.org", Roles: none}, nil},
-		{"inactive", "", "cid is not active", Guest{Email: "cid@example.org", Roles: reads, Create: true}, nil},
-		{"of another tenant", "", "of another tenant", Guest{Email: "dan@example.org", Roles: reads, Create: true}, nil},
-		{"root", "", "the user root signs in", Guest{Name: RootUser, Roles: reads}, nil},
-		{"nobody", "", "there is no user for eve@example.org", Guest{Email: "eve@example.org", Roles: reads}, nil},
-		{"a newcomer without a group", "", "no group of eve@example.org", Guest{Email: "eve@example.org", Roles: none, Create: true}, nil},
-		{"a newcomer without a mapping", "", "no group of eve@example.org", Guest{Email: "eve@example.org", Create: true}, nil},
-		{"a newcomer", "eve@example.org", "", Guest{Email: "eve@example.org", Roles: reads, Create: true}, []string{"read"}},
-		{"once more, with another role", "eve@example.org", "", Guest{Email: "eve@example.org", Roles: map[string][]string{"shop": {"write"}}}, []string{"write"}},
-		{"a name with other letters", "_1_o_neil@example.org", "", Guest{Email: "1'o'neil@example.org", Roles: reads, Create: true}, []string{"read"}},
-		{"an unknown role", "", "the role cook of the fabric shop", Guest{Name: "ben", Roles: map[string][]string{"shop": {"cook"}}}, nil},
+		{"by address, without a mapping", "ben", "", SSOUser{Email: "ben@Example.org"}, nil},
+		{"by name", "ben", "", SSOUser{Name: "ben", Roles: reads}, []string{"read"}},
+		{"out of all groups", "", "no group of ben@example.org has a role", SSOUser{Email: "ben@example.org", Roles: none}, nil},
+		{"inactive", "", "cid is not active", SSOUser{Email: "cid@example.org", Roles: reads, Create: true}, nil},
+		{"of another tenant", "", "of another tenant", SSOUser{Email: "dan@example.org", Roles: reads, Create: true}, nil},
+		{"root", "", "the user root signs in", SSOUser{Name: RootUser, Roles: reads}, nil},
+		{"nobody", "", "there is no user for eve@example.org", SSOUser{Email: "eve@example.org", Roles: reads}, nil},
+		{"a newcomer without a group", "", "no group of eve@example.org", SSOUser{Email: "eve@example.org", Roles: none, Create: true}, nil},
+		{"a newcomer without a mapping", "", "no group of eve@example.org", SSOUser{Email: "eve@example.org", Create: true}, nil},
+		{"a newcomer", "eve@example.org", "", SSOUser{Email: "eve@example.org", Roles: reads, Create: true}, []string{"read"}},
+		{"once more, with another role", "eve@example.org", "", SSOUser{Email: "eve@example.org", Roles: map[string][]string{"shop": {"write"}}}, []string{"write"}},
+		{"a name with other letters", "_1_o_neil@example.org", "", SSOUser{Email: "1'o'neil@example.org", Roles: reads, Create: true}, []string{"read"}},
+		{"an unknown role", "", "the role cook of the fabric shop", SSOUser{Name: "ben", Roles: map[string][]string{"shop": {"cook"}}}, nil},
 	} {
 		token, id, err := a.Admit(ctx, tt.guest)
 		if tt.refused != "" {

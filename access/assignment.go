@@ -33,7 +33,7 @@ func (as Assignment) documentMembers(ctx context.Context, a *Access, h Holder) (
 	if err := a.system.Require(ctx, feature.Roles); err != nil { // all locations must run a version with roles
 		return nil, err
 	}
-	if h.Key && isMonitor(as.Roles) { // the built-in role for reading metrics needs no lookup
+	if h.IsAPIKey && isMonitor(as.Roles) { // the built-in role for reading metrics needs no lookup
 		return append(out, field(rolesMember, rolesValue(as.Roles))), nil
 	}
 	roles := map[string][]string{}
@@ -68,7 +68,7 @@ func (as Assignment) CreateUser(ctx context.Context, a *Access, u User, password
 
 // CreateKey creates an API key that has the assignment, and returns its full text.
 func (as Assignment) CreateKey(ctx context.Context, a *Access, tenant, user, id string) (string, error) {
-	extraMembers, err := as.documentMembers(ctx, a, Holder{Tenant: tenant, Name: id, Key: true})
+	extraMembers, err := as.documentMembers(ctx, a, Holder{Tenant: tenant, Name: id, IsAPIKey: true})
 	if err != nil {
 		return "", err
 	}

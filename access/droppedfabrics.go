@@ -11,9 +11,9 @@ import (
 // Users and API keys (holders) have permissions by fabric name: roles, and grants of an access level to a resource. A holder with
 // neither is unrestricted. So if a user's only grant is in the fabric "shop", dropping "shop" must not leave the user without grants.
 //
-// inertResource names the placeholder grant that prevents this. It is stored under Default, the wildcard "*", and matches no resource.
+// placeholderResource names the placeholder grant that prevents this. It is stored under Default, the wildcard "*", and matches no resource.
 // A holder without roles gets it whenever a drop removes some of its grants, because a concurrent drop may remove the others.
-const inertResource = "restricted/" + Default
+const placeholderResource = "restricted/" + Default
 
 // ForgetFabric removes the roles and grants of a dropped fabric, so that a later fabric of that name does not inherit them. A holder
 // that had roles only there is left with none, and one that had grants only there stays restricted. It stops if the name has been
@@ -56,7 +56,7 @@ func (b *rolebook) ForgetFabric(ctx context.Context, tenant, fabricName string) 
 
 // hasLevels reports whether there is a grant other than the inert one.
 func (g Grants) hasLevels() bool {
-	onlyInert := len(g) == 1 && len(g[Default]) == 1 && g[Default][inertResource] != ""
+	onlyInert := len(g) == 1 && len(g[Default]) == 1 && g[Default][placeholderResource] != ""
 	return len(g) > 0 && !onlyInert
 }
 
@@ -68,7 +68,7 @@ func (h *privileges) removalPatch(fabricName string) (patch []value.Member) {
 	if _, ok := h.grants[fabricName]; ok {
 		grants := value.Object(field(fabricName, value.Null()))
 		if h.roles == nil {
-			grants = grants.With(Default, levelsPatch(map[string]Level{inertResource: ReadWrite}))
+			grants = grants.With(Default, levelsPatch(map[string]Level{placeholderResource: ReadWrite}))
 		}
 		patch = append(patch, field(grantsMember, grants))
 	}
@@ -79,12 +79,12 @@ func (h *privileges) removalPatch(fabricName string) (patch []value.Member) {
 // too, because revoking a holder's last grant ends its restriction. If the inert grant is already the only one, the change must revoke
 // the default level for all fabrics.
 func (g Grants) revokesLastGrant(fabricName string, changes map[string]Level) bool {
-	if g[Default][inertResource] == "" {
+	if g[Default][placeholderResource] == "" {
 		return false
 	}
 	for name, levels := range g {
 		for resource := range levels {
-			if _, changed := changes[resource]; resource != inertResource && (name != fabricName || !changed) {
+			if _, changed := changes[resource]; resource != placeholderResource && (name != fabricName || !changed) {
 				return false
 			}
 		}

@@ -8,7 +8,7 @@ import (
 // One location removes the grants of a key, so that it has its user's rights, while another drops a fabric of those grants.
 func TestLateDropDoesNotRaiseAKeyAboveItsUser(t *testing.T) {
 	t.Parallel()
-	ctx, key := t.Context(), Holder{Tenant: "t", Name: "k", Key: true}
+	ctx, key := t.Context(), Holder{Tenant: "t", Name: "k", IsAPIKey: true}
 	create := func(a *Access) error {
 		_, err := Assignment{}.CreateKey(ctx, a, "t", "ann", key.Name)
 		return err
@@ -41,7 +41,7 @@ func TestLateDropDoesNotRaiseAKeyAboveItsUser(t *testing.T) {
 
 func TestLateWriteOpensNoFabricToAnUnrestrictedKey(t *testing.T) {
 	t.Parallel()
-	ctx, key := t.Context(), Holder{Tenant: "t", Name: "k", Key: true}
+	ctx, key := t.Context(), Holder{Tenant: "t", Name: "k", IsAPIKey: true}
 	for _, late := range []func(*Access){
 		func(b *Access) { dropShop(t, b) },
 		func(b *Access) { noError(t, b.SetGrant(ctx, key, wholeShop, ReadWrite)) },
@@ -69,7 +69,7 @@ func TestLateWriteOpensNoFabricToAnUnrestrictedKey(t *testing.T) {
 
 func TestLateDropRestoresNoRemovedRole(t *testing.T) {
 	t.Parallel()
-	ctx, key := t.Context(), Holder{Tenant: "t", Name: "k", Key: true}
+	ctx, key := t.Context(), Holder{Tenant: "t", Name: "k", IsAPIKey: true}
 	a, b := cutShop(t, func(a *Access) {
 		_, err := Assignment{}.CreateKey(ctx, a, "t", "ann", key.Name)
 		noError(t, errors.Join(err, a.SetRoles(ctx, key, "shop", []string{RoleRead}), a.SetRoles(ctx, key, "payroll", []string{RoleAdmin})))
@@ -86,7 +86,7 @@ func TestLateDropRestoresNoRemovedRole(t *testing.T) {
 
 func TestDropBesideARevocationLeavesAKeyOfRootRestricted(t *testing.T) {
 	t.Parallel()
-	ctx, key, all := t.Context(), Holder{Tenant: "t", Name: "k", Key: true}, Subject{Fabric: Default}
+	ctx, key, all := t.Context(), Holder{Tenant: "t", Name: "k", IsAPIKey: true}, Subject{Fabric: Default}
 	a, b := cutShop(t, func(a *Access) {
 		_, err := Assignment{}.CreateKey(ctx, a, "t", RootUser, key.Name)
 		noError(t, errors.Join(err, a.SetGrant(ctx, key, wholeShop, ReadOnly), a.SetGrant(ctx, key, all, ReadOnly)))
@@ -101,7 +101,7 @@ func TestDropBesideARevocationLeavesAKeyOfRootRestricted(t *testing.T) {
 
 func TestKeyOfRootStaysRestrictedAfterItsLastFabric(t *testing.T) {
 	t.Parallel()
-	a, ctx, key := openWithUsers(t), t.Context(), Holder{Tenant: "t", Name: "k", Key: true}
+	a, ctx, key := openWithUsers(t), t.Context(), Holder{Tenant: "t", Name: "k", IsAPIKey: true}
 	_, err := Assignment{}.CreateKey(ctx, a, "t", RootUser, key.Name)
 	noError(t, errors.Join(err, a.SetGrant(ctx, key, wholeShop, ReadOnly), a.ForgetFabric(ctx, "t", "shop")))
 	expectOrders(t, key, "other", ReadWrite, a)
@@ -115,7 +115,7 @@ func TestGrantsOfDroppedFabricsAllowNoSignIn(t *testing.T) {
 	a, ctx := openWithUsers(t, "ann"), t.Context()
 	noError(t, errors.Join(a.SetGrant(ctx, annHolder, wholeShop, ReadOnly), a.ForgetFabric(ctx, "t", "shop")))
 	noError(t, a.SetRoles(ctx, annHolder, "other", []string{RoleRead}))
-	guest := Guest{Tenant: "t", Name: "ann", Account: Account{"issuer", "client", "1"}, Roles: map[string][]string{"other": {}}}
+	guest := SSOUser{Tenant: "t", Name: "ann", Account: Account{"issuer", "client", "1"}, Roles: map[string][]string{"other": {}}}
 	if _, _, err := a.Admit(ctx, guest); err == nil || err.Error() != guest.errNoRole().Error() {
 		t.Errorf("got %v, want %v", err, guest.errNoRole())
 	}

@@ -14,15 +14,15 @@ import (
 // record, and releases without end users refuse it.
 const EndUser = "(end user)"
 
-// Visitor describes an end user who has exactly the roles and attributes of a scope. The attribute "user" names the person.
-type Visitor struct {
+// ScopedEndUser describes an end user who has exactly the roles and attributes of a scope. The attribute "user" names the person.
+type ScopedEndUser struct {
 	Tenant string
 	Scope  Scope
 }
 
 // Identify returns the identity of the visitor. Less marks it as a restricted credential, and Home is set if its tenant is the one that
 // operates the installation (a.planet). It fails if the attributes are invalid or the tenant is suspended.
-func (v Visitor) Identify(a *Access) (Identity, error) {
+func (v ScopedEndUser) Identify(a *Access) (Identity, error) {
 	if err := checkAttributes(v.Scope.Attributes); err != nil {
 		return Identity{}, err
 	}

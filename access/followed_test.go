@@ -38,7 +38,7 @@ func TestFollowedSystemFabric(t *testing.T) {
 	check(err)
 	_, err = follower.Rights(id, "_system")
 	check(err)
-	ticket, err := follower.Ticket(ctx, "ApiKey "+key, false, "test")
+	ticket, err := follower.IssueTicket(ctx, "ApiKey "+key, false, "test")
 	check(err)
 	_, _, err = owner.Redeem(ticket)
 	check(err)

@@ -92,7 +92,7 @@ func (g Grants) levelsIn(fabric string, defaultReadWrite bool) map[string]Level 
 	}
 	maps.Copy(out, g[fabric])
 	// A holder without roles and grants is unrestricted. This placeholder grant only keeps the drop of a fabric from making it so.
-	delete(out, inertResource)
+	delete(out, placeholderResource)
 	return out
 }
 
@@ -174,7 +174,7 @@ func (b *rolebook) HasImplicitDefault(h Holder) (bool, error) {
 // Level returns a holder's effective level on a subject, from roles or grants.
 func (b *rolebook) Level(h Holder, s Subject) (Level, error) {
 	id := Identity{Tenant: h.Tenant, User: h.Name}
-	if h.Key {
+	if h.IsAPIKey {
 		id.KeyID = h.Name
 		if k, err := b.findKey(h.Tenant, h.Name); err != nil {
 			return "", err
@@ -261,7 +261,7 @@ func (b *rolebook) Billing(h Holder) (Level, error) {
 		return "", err
 	case stored.billing != "":
 		return stored.billing, nil
-	case !h.Key && h.Name == RootUser:
+	case !h.IsAPIKey && h.Name == RootUser:
 		return ReadWrite, nil
 	}
 	return NoAccess, nil

@@ -24,11 +24,11 @@ import (
 // Holder is a user or an API key: anything that can hold roles, grants and attributes.
 type Holder struct {
 	Tenant, Name string
-	Key          bool // Name is the id of an API key
+	IsAPIKey     bool // Name is the id of an API key
 }
 
 func (h Holder) String() string {
-	if h.Key {
+	if h.IsAPIKey {
 		return "the API key " + h.Name
 	}
 	return "the user " + h.Name
@@ -36,14 +36,14 @@ func (h Holder) String() string {
 
 // documentKey returns the collection and key of the holder's document.
 func (h Holder) documentKey() (collection, key string) {
-	if h.Key {
+	if h.IsAPIKey {
 		return keysCollection, h.Tenant + ":" + h.Name
 	}
 	return usersCollection, h.Tenant + ":" + h.Name
 }
 
 func (h Holder) errNotFound() error {
-	if h.Key {
+	if h.IsAPIKey {
 		return fmt.Errorf("%w: %s", ErrKeyNotFound, h.Name)
 	}
 	return fmt.Errorf("%w: %s", ErrUserNotFound, h.Name)
@@ -112,7 +112,7 @@ func stringArray(list []string) value.Value {
 
 // findPrivileges reads the privileges of a holder.
 func (b *rolebook) findPrivileges(h Holder) (*privileges, error) {
-	if h.Key {
+	if h.IsAPIKey {
 		k, err := b.findKey(h.Tenant, h.Name)
 		if err == nil && k != nil {
 			return &k.held, nil
@@ -155,7 +155,7 @@ func (b *rolebook) Limited(h Holder) (bool, error) {
 	if err != nil || !stored.limited() {
 		return false, err
 	}
-	if !h.Key || stored.hasOwnRights() {
+	if !h.IsAPIKey || stored.hasOwnRights() {
 		return true, nil
 	}
 	k, err := b.findKey(h.Tenant, h.Name)
@@ -221,7 +221,7 @@ func field(name string, v value.Value) value.Member { return value.Member{Name: 
 
 // checkRestrictable refuses the user root, which always has all rights.
 func (h Holder) checkRestrictable() error {
-	if !h.Key && h.Name == RootUser {
+	if !h.IsAPIKey && h.Name == RootUser {
 		return fmt.Errorf("%w: the user root may do everything; give roles to an API key of root instead", ErrBadArgument)
 	}
 	return nil
@@ -233,7 +233,7 @@ func (b *rolebook) Unrestrict(ctx context.Context, h Holder) error {
 	if err != nil {
 		return err
 	}
-	if h.Key && stored.limited() {
+	if h.IsAPIKey && stored.limited() {
 		if err := b.revokeKeyPrivileges(ctx, h); err != nil {
 			return err
 		}
@@ -338,7 +338,7 @@ func (b *rolebook) QueryAttributes(id Identity) (user, key value.Value, err erro
 		}
 	}
 	if id.KeyID != "" {
-		key, err = b.Attributes(Holder{Tenant: id.Tenant, Name: id.KeyID, Key: true})
+		key, err = b.Attributes(Holder{Tenant: id.Tenant, Name: id.KeyID, IsAPIKey: true})
 		if errors.Is(err, ErrKeyNotFound) {
 			err = fmt.Errorf("%w: the API key does not exist", ErrUnauthorized)
 		}

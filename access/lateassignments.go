@@ -211,11 +211,11 @@ func (f currentFabric) assignmentPatch(held *privileges, roles []string, levels 
 	}
 	if len(changes) > 0 {
 		grants := value.Object(field(f.name, levelsPatch(changes)))
-		// A holder without roles and grants is unrestricted, so a drop may have left a placeholder grant on inertResource to keep it
+		// A holder without roles and grants is unrestricted, so a drop may have left a placeholder grant on placeholderResource to keep it
 		// restricted. An explicit revocation of the last real grant removes the placeholder too.
 		if held.grants.revokesLastGrant(f.name, changes) {
 			allFabrics, _ := grants.Get(Default)
-			grants = grants.With(Default, overlay(levelsPatch(map[string]Level{inertResource: ""}), allFabrics))
+			grants = grants.With(Default, overlay(levelsPatch(map[string]Level{placeholderResource: ""}), allFabrics))
 		}
 		patch = append(patch, field(grantsMember, grants))
 	}

@@ -165,7 +165,7 @@ func TestLateKeyDoesNotOpenANewFabric(t *testing.T) {
 			t.Errorf("the key has the right %v in the new fabric", right)
 		}
 	}
-	key := Holder{Tenant: "t", Name: "late", Key: true}
+	key := Holder{Tenant: "t", Name: "late", IsAPIKey: true}
 	noError(t, a.Unrestrict(t.Context(), key))
 	expectOrders(t, key, "shop", ReadWrite, a)
 }
@@ -189,7 +189,7 @@ func TestLateRoleDoesNotApplyInANewFabric(t *testing.T) {
 	if _, err := a.Role("t", "shop", "clerk"); !errors.Is(err, ErrRoleNotFound) || slices.ContainsFunc(roles, func(r Role) bool { return r.Name == "clerk" }) {
 		t.Errorf("the role is shown: %v, %v", roles, err)
 	}
-	guest := Guest{Tenant: "t", Name: "bob", Create: true, Account: Account{"issuer", "client", "1"}, Roles: map[string][]string{"shop": {"clerk"}, "other": {RoleRead}}}
+	guest := SSOUser{Tenant: "t", Name: "bob", Create: true, Account: Account{"issuer", "client", "1"}, Roles: map[string][]string{"shop": {"clerk"}, "other": {RoleRead}}}
 	if _, _, err := a.Admit(ctx, guest); err != nil {
 		t.Errorf("a stale role refuses a sign-in: %v", err)
 	}
@@ -261,7 +261,7 @@ func TestAssignmentAfterADropIsStaleUntilASignIn(t *testing.T) {
 	noError(t, b.SetRoles(ctx, annHolder, "shop", []string{RoleAdmin}))
 	heal(t, a, b)
 	expectOrders(t, annHolder, "shop", NoAccess, a, b)
-	_, _, err := a.Admit(ctx, Guest{Tenant: "t", Name: "ann", Account: Account{"issuer", "client", "1"}, Roles: map[string][]string{"shop": {RoleRead}}})
+	_, _, err := a.Admit(ctx, SSOUser{Tenant: "t", Name: "ann", Account: Account{"issuer", "client", "1"}, Roles: map[string][]string{"shop": {RoleRead}}})
 	noError(t, err)
 	expectOrders(t, annHolder, "shop", ReadOnly, a)
 }

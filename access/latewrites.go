@@ -36,7 +36,7 @@ func (b *rolebook) changeMarker(u *user) value.Member {
 
 // holderMarker returns a changeMarker if h names an existing user, and nothing for an API key or a missing user.
 func (b *rolebook) holderMarker(h Holder) ([]value.Member, error) {
-	if h.Key {
+	if h.IsAPIKey {
 		return nil, nil
 	}
 	u, err := b.findUser(h.Tenant, h.Name)

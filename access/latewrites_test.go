@@ -141,7 +141,7 @@ func TestResetRemovesALateAccountLink(t *testing.T) {
 	a := openWithUsers(t, "ann")
 	b := recreateAnn(t, a)
 	changeLater(t, a, b, func(n string) error { return changeUser(t, b, "t", "ann", UserChange{DisplayName: &n}) })
-	guest := Guest{Tenant: "t", Name: "ann", Account: Account{"https://provider.example", "client", "former"}}
+	guest := SSOUser{Tenant: "t", Name: "ann", Account: Account{"https://provider.example", "client", "former"}}
 	_, _, err := b.Admit(t.Context(), guest)
 	noError(t, err)
 	heal(t, a, b)

@@ -34,7 +34,7 @@ func monitorDocument(doc value.Value) value.Value {
 
 // refuseMonitor returns an error if h, a user or API key, is a monitoring key, whose rights cannot be changed.
 func (b *rolebook) refuseMonitor(h Holder) error {
-	if !h.Key {
+	if !h.IsAPIKey {
 		return nil
 	}
 	k, err := b.findKey(h.Tenant, h.Name)

@@ -93,7 +93,7 @@ func TestRestoredCredentialsDoNotAuthenticate(t *testing.T) {
 	noError(t, errors.Join(a.DropUser(ctx, "t", "ann"), a.DropUser(ctx, "t", "eve"), a.DropKey(ctx, "t", "bob"), a.DropKey(ctx, "t", "root")))
 	keys := []string{"ann", "bob", "root"}
 	for _, id := range keys {
-		patchLater(t, a, b, Holder{Tenant: "t", Name: id, Key: true})
+		patchLater(t, a, b, Holder{Tenant: "t", Name: id, IsAPIKey: true})
 	}
 	password, no, yes := "pw", false, true
 	_, err := b.ChangeUser(ctx, "t", "ann", UserChange{Password: &password})

@@ -74,7 +74,7 @@ func TestRolesRestrictUser(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if _, seen := r.Collection("orders").Show(object(t, `{"owner":"ann"}`)); !seen {
+	if _, seen := r.Collection("orders").Redact(object(t, `{"owner":"ann"}`)); !seen {
 		t.Error("@user is not the name of the user")
 	}
 	if err := a.SetRole(ctx, "t", "shop", Role{"clerk", object(t, `{"collections":{"*":["write"]}}`)}); err != nil {
@@ -136,7 +136,7 @@ func TestRolesOfKeys(t *testing.T) {
 		t.Errorf("%+v is not root", id)
 	}
 	for key := range header {
-		if err := a.SetRoles(ctx, Holder{Tenant: "t", Name: key, Key: true}, "shop", []string{"write"}); err != nil {
+		if err := a.SetRoles(ctx, Holder{Tenant: "t", Name: key, IsAPIKey: true}, "shop", []string{"write"}); err != nil {
 			t.Fatal(err)
 		}
 		if id := identityOf(key); id.Root() || !id.Less || a.rightOnCollection(t, id, "shop", "c") != policy.Read|policy.Write || a.rightOnCollection(t, id, "other", "c") != 0 {
@@ -204,7 +204,7 @@ func TestGrants(t *testing.T) {
 func TestAttributes(t *testing.T) {
 	t.Parallel()
 	a, ctx := openWithUsers(t), t.Context()
-	key := Holder{Tenant: "t", Name: "root", Key: true}
+	key := Holder{Tenant: "t", Name: "root", IsAPIKey: true}
 	for _, step := range []struct{ set, want string }{
 		{`{"a":"1","b":[2],"c":true}`, `{"a":"1","b":[2],"c":true}`}, {`{"a":"2","b":null}`, `{"a":"2","c":true}`}, {`{}`, `{"a":"2","c":true}`},
 	} {
@@ -261,7 +261,7 @@ func TestTicketsOfFormerAdministrators(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		_, seen := r.Collection("orders").Show(object(t, doc))
+		_, seen := r.Collection("orders").Redact(object(t, doc))
 		return seen
 	}
 	if !isVisible(`{"owner":"bob"}`) || isVisible(`{"owner":"ann"}`) {
@@ -308,7 +308,7 @@ func ticketsForFabrics(t *testing.T) {
 				t.Fatal(err)
 			}
 			for doc, want := range map[string]bool{`{"owner":"u1","shop":7}`: true, `{"owner":"u1","shop":8}`: false, `{"owner":"root","shop":7}`: false} {
-				if _, seen := r.Collection("orders").Show(object(t, doc)); seen != want {
+				if _, seen := r.Collection("orders").Redact(object(t, doc)); seen != want {
 					t.Errorf("%s is seen: %v", doc, seen)
 				}
 			}
@@ -365,7 +365,7 @@ func TestDerivedFeedTicketKeepsScope(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	text, err := a.Ticket(ctx, "bearer "+scoped, false, "reading")
+	text, err := a.IssueTicket(ctx, "bearer "+scoped, false, "reading")
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -210,6 +210,6 @@ func (b *rolebook) eachHolder(tenant string, visit func(Holder, *privileges)) er
 	}
 	return b.scan(keysCollection, tenant, func(doc value.Value) {
 		stored := privilegesOf(doc)
-		visit(Holder{Tenant: tenant, Name: text(doc, "keyid"), Key: true}, &stored)
+		visit(Holder{Tenant: tenant, Name: text(doc, "keyid"), IsAPIKey: true}, &stored)
 	})
 }

@@ -28,7 +28,7 @@ func TestTickets(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, header := range []string{"apikey demo.root.secret", "Bearer " + token, "Basic cm9vdDp3b3Jk"} {
-		ticket, err := a.Ticket(ctx, header, false, "reading")
+		ticket, err := a.IssueTicket(ctx, header, false, "reading")
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -58,7 +58,7 @@ func TestTickets(t *testing.T) {
 			t.Errorf("%.9q redeemed: %v", bad, err)
 		}
 	}
-	if _, err := a.Ticket(ctx, "", false, "reading"); !errors.Is(err, ErrUnauthorized) {
+	if _, err := a.IssueTicket(ctx, "", false, "reading"); !errors.Is(err, ErrUnauthorized) {
 		t.Errorf("a ticket without credentials: %v", err)
 	}
 }
@@ -83,7 +83,7 @@ func TestTicketsEndWithTheirCredential(t *testing.T) {
 		t.Fatal(err)
 	}
 	const nearExpiryMs = int64(TokenLife/1e6) - 30_000
-	old, err := withClockAhead(t, a, nearExpiryMs).Ticket(ctx, "bearer "+token, false, "")
+	old, err := withClockAhead(t, a, nearExpiryMs).IssueTicket(ctx, "bearer "+token, false, "")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -116,7 +116,7 @@ func TestTicketsEndWithTheirCredential(t *testing.T) {
 			return err
 		}},
 	} {
-		ticket, err := a.Ticket(ctx, test.header, false, "")
+		ticket, err := a.IssueTicket(ctx, test.header, false, "")
 		if err != nil {
 			t.Fatalf("%s: %v", test.name, err)
 		}

@@ -23,7 +23,7 @@ type AuditCounters = audit.Counters
 // openAudit makes the audit log of the location.
 func (s *Service) openAudit(cfg *Config) *audit.Log {
 	return audit.New(audit.Config{Clock: s.clock, Location: cfg.Planet.Local().Name, Retention: s.limits.AuditAge, System: s.auditFabric,
-		Report: func(lost uint64, err error) {
+		OnFailure: func(lost uint64, err error) {
 			if cfg.Log != nil {
 				cfg.Log.Error("the audit log is not complete: entries cannot be written, or were lost", "lost", lost, "error", err)
 			}

@@ -26,7 +26,7 @@ type Holder = access.Holder
 
 // HolderOf names a user or API key of the call's tenant.
 func (c *Call) HolderOf(name string, key bool) Holder {
-	return Holder{Tenant: c.Tenant, Name: name, Key: key}
+	return Holder{Tenant: c.Tenant, Name: name, IsAPIKey: key}
 }
 
 // Owns reports whether h is the calling user, the API key of the request, or another key of that user.
@@ -35,7 +35,7 @@ func (s *Service) Owns(c *Call, h Holder) bool {
 	switch {
 	case h.Tenant != id.Tenant:
 		return false
-	case !h.Key:
+	case !h.IsAPIKey:
 		return h.Name == id.User && id.Scope == "" // a scoped token, such as one issued to a browser, does not count as the user
 	case h.Name == id.KeyID:
 		return true

@@ -39,12 +39,12 @@ func (s *Service) Costs(_ context.Context, c *Call, collection, key string) ([]C
 	out := make([]Cost, len(list))
 	for i, source := range list {
 		cost := Cost{Promise: source.Promise, Text: "local", Counter: source.Counter, Down: source.Down, Up: source.Up}
-		if source.At != 0 { // another location must decide the write
-			cost.Location = state.Names[source.At]
+		if source.Coordinator != 0 { // another location must decide the write
+			cost.Location = state.Names[source.Coordinator]
 			cost.Milliseconds = roundTripMs(&state, cost.Location)
 			cost.Text = "home " + distanceText(&cost)
 		}
-		if source.Unique && source.At != 0 {
+		if source.Unique && source.Coordinator != 0 {
 			cost.Text = "local while the value stays; a new one: " + distanceText(&cost)
 		}
 		if source.Counter {
@@ -63,7 +63,7 @@ func (s *Service) Costs(_ context.Context, c *Call, collection, key string) ([]C
 func (c *Cost) describeForQuery(collection string, source *fabric.Cost) {
 	c.Collection = collection
 	switch {
-	case source.Each: // each document has its own owning location
+	case source.PerDocument: // each document has its own owning location
 		c.Text = "at the home of each document; of new ones: " + strings.TrimPrefix(c.Text, "home ")
 	case source.Counter:
 		c.Text, c.Down, c.Up = "local while the rights on each document last", value.Null(), value.Null()

@@ -134,5 +134,5 @@ func (e *Envelope) ticketFor(ctx context.Context, s *Service, purpose string) (s
 	if err != nil {
 		return "", err
 	}
-	return s.access.Ticket(ctx, authorization, e.Local, purpose)
+	return s.access.IssueTicket(ctx, authorization, e.Local, purpose)
 }

@@ -21,10 +21,10 @@ type Routing struct {
 	Forwarded   bool   // another location has forwarded it to this one
 	Lease       string // the ID of the open cursor or transaction that the request continues
 
-	Portable bool   // the operation can be forwarded to a member of its region
-	From     string // the location that has forwarded it
-	Regional bool   // that location has chosen the region, so the request goes no further
-	Outsider bool   // that location is not a member of the region
+	RegionForwardable bool   // the operation can be forwarded to a member of its region
+	From              string // the location that has forwarded it
+	RegionChosen      bool   // that location has chosen the region, so the request goes no further
+	Outsider          bool   // that location is not a member of the region
 }
 
 // remote specifies where a call must run instead of at this location.

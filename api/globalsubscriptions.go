@@ -76,7 +76,7 @@ func (s Streams) tryDeclareGlobal(ctx context.Context, c *Call, ref *subscriptio
 
 // seekGlobal sets where a global subscription begins, by default FromLatest.
 func (s Streams) seekGlobal(ctx context.Context, c *Call, g *partition.Subscription, from string) error {
-	if err := reserved.Ensure(ctx, c.Fabric, reserved.Slices); err != nil { // the system collection for the state of partitions
+	if err := reserved.Ensure(ctx, c.Fabric, reserved.Partitions); err != nil { // the system collection for the state of partitions
 		return err
 	}
 	v, coll, err := g.Log.Open()

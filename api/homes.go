@@ -75,7 +75,7 @@ func (s *Service) Homes(_ context.Context, c *Call, collection string) (Homes, e
 		}
 		return counts
 	}
-	out = Homes{Home: coll.Promises.Home, Locations: byName(homes.Given), Waiting: byName(homes.Waiting), More: homes.More}
+	out = Homes{Home: coll.Promises.Home, Locations: byName(homes.Transferred), Waiting: byName(homes.Waiting), More: homes.More}
 	if coll.Promises.Strong() {
 		out.Owner = nameOf(homes.Owner)
 	}

@@ -22,14 +22,14 @@ type (
 	LiveMessage = livequery.Message
 )
 
-// Live opens a live query, which reports each change of its result until ctx ends. A nonzero every also reruns it periodically, for time-dependent results.
-func Live(ctx context.Context, s *Service, c *Call, r *QueryRequest, every time.Duration) (*LiveQuery, error) {
+// OpenLiveQuery opens a live query, which reports each change of its result until ctx ends. A nonzero every also reruns it periodically, for time-dependent results.
+func OpenLiveQuery(ctx context.Context, s *Service, c *Call, r *QueryRequest, every time.Duration) (*LiveQuery, error) {
 	if every != 0 && every < time.Second {
 		return nil, Fail(BadParameter, "every is %s, the minimum is 1s; changes of the data are reported without it", every)
 	}
 	r.Options.Stream, r.Options.Count = true, false
 	caller := &liveCaller{service: s, call: c, callerCtx: ctx, rights: c.Rights, request: *r, usesIdentity: query.MayReadIdentity(r.Text)}
-	return s.live.Open(ctx, s.clock, caller, livequery.Request{Text: r.Text, Bind: r.Bind, Options: r.Options, Every: every}), nil
+	return s.live.Open(ctx, s.clock, caller, livequery.Request{Text: r.Text, Bind: r.Bind, Options: r.Options, RefreshInterval: every}), nil
 }
 
 // liveCaller runs a live query with the permissions of the request (Call) that opened it, and charges its tenant for the CPU time.
@@ -110,7 +110,7 @@ func (l *liveCaller) checkSameLog(collection string) error {
 func (l *liveCaller) CircuitEnv(collections []string) (circuitrunner.Env, bool) {
 	s, rights, tenant, callerCtx, budget := l.service, l.rights, l.call.Tenant, l.callerCtx, l.call.work.Budget
 	env := circuitrunner.Env{Engine: s.queries, FabricKey: l.call.area(),
-		FilterDocument: func(name string, doc value.Value) (value.Value, bool) { return rights.Collection(name).Show(doc) },
+		FilterDocument: func(name string, doc value.Value) (value.Value, bool) { return rights.Collection(name).Redact(doc) },
 		AcquireCPU: func(ctx context.Context) (rows.Turn, func(time.Duration)) { // waits for a core, and charges the tenant
 			w := &metering.Work{}
 			if s.tenants.BeginBackground(ctx, w, tenant); callerCtx.Err() == nil { // the incremental query may outlive the caller that began it

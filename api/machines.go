@@ -37,7 +37,7 @@ func (r *Request) authenticateAndRoute(ctx context.Context) error {
 		return err
 	}
 	// A read may use this machine's read replica (c.followed). A query is only tried there (c.speculative): if it fails, the fabric's machine runs it.
-	c.followed = need == routing.NeedReadable && r.Visit.Followed
+	c.followed = need == routing.NeedReadable && r.Visit.OnReadReplica
 	c.speculative = c.followed && r.Operation.Machine == operation.OnAnyMachineIfShort
 	var err error
 	if needsFabric {
@@ -68,7 +68,7 @@ func (s scopeRouter) chooseOnMachine(ctx context.Context, identify bool) (err er
 	if err == nil {
 		err = s.choose()
 	}
-	if err == nil || r.Detour != nil || e.Routing.Regional || r.context().Err() != nil { // Regional: the forwarding location has already chosen the region
+	if err == nil || r.Detour != nil || e.Routing.RegionChosen || r.context().Err() != nil { // Regional: the forwarding location has already chosen the region
 		return err
 	}
 	if code := AsError(err).Code; routing.IsViaOwner(r.ctx) && (code == FabricNotFound || code == ReadOnly) {

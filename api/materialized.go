@@ -296,7 +296,7 @@ func staleViews(s *Service, c *Call) []string {
 	}
 	if _, hasDefinitions := c.Fabric.Collection(matview.Catalogue); hasDefinitions || c.Fabric.Scope.Region != "" {
 		if views := viewsOf(s, c); views != nil {
-			return views.AllBehind()
+			return views.ListBehind()
 		}
 	}
 	return nil

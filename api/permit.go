@@ -256,7 +256,7 @@ func filterDocument(rights *policy.Rights, doc *Document) bool {
 	if !p.Right().Has(policy.Read) {
 		return false
 	}
-	row, visible := p.ShowStored(&rows.Row{Collection: &rows.Collection{Name: doc.Collection}, Key: []byte(doc.Key), Text: doc.Text, Stamp: doc.Stamp, Hash: doc.Hash})
+	row, visible := p.RedactStored(&rows.Row{Collection: &rows.Collection{Name: doc.Collection}, Key: []byte(doc.Key), Text: doc.Text, Stamp: doc.Stamp, Hash: doc.Hash})
 	doc.Text, doc.Hash = row.Text, row.Hash
 	return visible
 }

@@ -29,7 +29,7 @@ func limitsByPlan(plans access.Plans, tenant string, log *slog.Logger) *TenantLi
 
 // limitUsage returns a tenant's current use of each limit. s.planet is the catalog of fabrics.
 func limitUsage(s *Service, tenant string) []LimitUsage {
-	spent, limit := s.tenants.SpentBy(tenant), s.tenants.LimitsOf(tenant)
+	spent, limit := s.tenants.LimitUsageOf(tenant), s.tenants.LimitsOf(tenant)
 	if spent.StoredBytes == 0 { // it has not been measured since this process started
 		spent.StoredBytes = estimateStoredBytes(s.planet, tenant)
 	}

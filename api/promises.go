@@ -33,7 +33,7 @@ func (r *PromisesRequest) declare(ctx context.Context, c *Call, collection strin
 	if err := checkReferenceRights(c, &d, collection); err != nil {
 		return nil, err
 	}
-	if requested := new(schema.Promises).Declared(d); !requested.Empty() { // unless it only drops constraints, all locations must support them
+	if requested := new(schema.Promises).WithDeclaration(d); !requested.Empty() { // unless it only drops constraints, all locations must support them
 		if err := c.Fabric.Require(ctx, feature.Promises); err != nil {
 			return nil, AsError(err)
 		}
@@ -96,7 +96,7 @@ func (r *CollectionRequest) addPromises(ctx context.Context, c *Call, spec *fabr
 	if err != nil || d == nil {
 		return err
 	}
-	promises := new(schema.Promises).Declared(*d) // applies the change to an empty set of constraints
+	promises := new(schema.Promises).WithDeclaration(*d) // applies the change to an empty set of constraints
 	if promises.Empty() {
 		return nil
 	}

@@ -86,7 +86,7 @@ func (q regionQueries) withinScope(access func(string, bool) error) func(string,
 			return err
 		}
 		if selected != "" {
-			return regional.NotInRegion(collection, selected)
+			return regional.NotInRegionError(collection, selected)
 		}
 		return rowset.CheckScope(f, collection)
 	}

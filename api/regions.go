@@ -43,7 +43,7 @@ func (r Regions) Get(name string) (regional.Info, error) {
 	if i := slices.IndexFunc(all, func(info regional.Info) bool { return info.Name == name }); i >= 0 {
 		return all[i], err
 	}
-	return regional.Info{}, cmp.Or[error](err, regional.NotFound(r.ref(name)))
+	return regional.Info{}, cmp.Or[error](err, regional.NotFoundError(r.ref(name)))
 }
 
 // URLs returns the addresses of the locations that store an existing region, the nearest first.
@@ -79,7 +79,7 @@ func (r Regions) Create(ctx context.Context, name string, settings regional.Chan
 		return Fail(BadParameter, "a new region needs locations, and takes no force")
 	}
 	if _, err := r.Get(name); err == nil {
-		return regional.Exists(r.ref(name))
+		return regional.AlreadyExistsError(r.ref(name))
 	}
 	admin, err := r.check(settings, 1)
 	if err != nil {

@@ -216,7 +216,7 @@ func (r *Request) run(handler Verb) error {
 	if err := r.preflight(); err != nil {
 		return err
 	}
-	if err := r.router().runVerb(handler); err != nil || r.Codec != nil {
+	if err := r.router().runHandler(handler); err != nil || r.Codec != nil {
 		return err
 	}
 	return r.Confirm(r.ctx, !r.Operation.ReadOnly())

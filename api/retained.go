@@ -90,6 +90,6 @@ func (p *Publication) retainWrites(ctx context.Context, f *fabric.Fabric) ([]fab
 	if err := retained.Ensure(ctx, f, p.Stream); err != nil {
 		return nil, AsError(err)
 	}
-	writes, err := retained.RemoveEarlier(f, p.Stream, p.Key) // deletes any copy that the default MQTT stream still retains
+	writes, err := retained.RemoveFromTopicsStream(f, p.Stream, p.Key) // deletes any copy that the default MQTT stream still retains
 	return append(writes, retained.Write(f, p.Stream, &retained.Message{Key: p.Key, Properties: p.Properties, Payload: p.Payload, JSON: p.JSON, Tag: p.Tag})), orNil(err)
 }

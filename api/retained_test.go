@@ -29,7 +29,7 @@ func TestRetainedPublishIsNotBilledForItsCommit(t *testing.T) {
 		t.Fatal(err)
 	}
 	meter.End(&c.work)
-	if ms := meter.SpentBy("t").ProcessorMs; ms != 0 || meter.Now() == 0 {
+	if ms := meter.LimitUsageOf("t").ProcessorMs; ms != 0 || meter.Now() == 0 {
 		t.Errorf("billed %d ms of %s", ms, meter.Now())
 	}
 }

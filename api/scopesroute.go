@@ -33,7 +33,7 @@ type Target struct {
 	From            string // the vertex whose outgoing edges it lists
 	Lease           string // the id of the open cursor or transaction that it continues
 	Region          string // a parameter in place of the header Selvedge-Region; a fabric without regions ignores it
-	Spreads         bool   // the gateway can fan the request out over the regions of a placed collection
+	CanFanOut       bool   // the gateway can fan the request out over the regions of a placed collection
 }
 
 // scopeChoice is how a request was routed.
@@ -125,21 +125,21 @@ func (s scopeRouter) openParent(ctx context.Context) (none regional.Resolver, er
 // opened: its id (Target.Lease) encodes the region and the location.
 func (s scopeRouter) resolve(resolver regional.Resolver) (string, error) {
 	r := s.request
-	resolver.Named = cmp.Or(r.Envelope.Region, r.scope.redirect)
+	resolver.RequestedRegion = cmp.Or(r.Envelope.Region, r.scope.redirect)
 	if r.Target.Lease == "" {
 		return s.resolveRows(resolver)
 	}
-	leaseRegion, location := lease.Place(r.Target.Lease)
+	leaseRegion, location := lease.ParseID(r.Target.Lease)
 	if parentCursor := leaseRegion == "" && r.Operation.Scope == operation.OfOwn && r.Operation.Transaction == operation.TxJoined; parentCursor {
 		return "", nil // even if the request names a region: a query for that region's aggregates runs in the parent (see applyPolicy)
 	}
-	if resolver.Named != "" && resolver.Named != leaseRegion {
-		return "", Fail(WrongScope, "the cursor or transaction was not opened in region %s", quote(resolver.Named))
+	if resolver.RequestedRegion != "" && resolver.RequestedRegion != leaseRegion {
+		return "", Fail(WrongScope, "the cursor or transaction was not opened in region %s", quote(resolver.RequestedRegion))
 	}
 	if p, _ := resolver.Placement(r.Target.Collection); p != nil && leaseRegion == "" {
-		return "", regional.NeedsRegion(r.Target.Collection)
+		return "", regional.NeedsRegionError(r.Target.Collection)
 	}
-	resolver.Named, r.scope.location = leaseRegion, location
+	resolver.RequestedRegion, r.scope.location = leaseRegion, location
 	name, err := s.resolveRows(resolver)
 	if err == nil && name != leaseRegion {
 		err = Fail(WrongScope, "the transaction is for global collections, and cannot write region %s", name)
@@ -152,22 +152,22 @@ func (s scopeRouter) resolveRows(resolver regional.Resolver) (string, error) {
 	class, t := r.Operation.Regional, &r.Target // class says which part of the request determines its region
 	p, exists := resolver.Placement(t.Collection)
 	switch {
-	case exists && p == nil && class == operation.ByKey && r.Operation.ReadOnly() && t.Lease == "" && resolver.Named != "":
-		_, err := resolver.Find(resolver.Named) // every region sees the global documents
+	case exists && p == nil && class == operation.ByKey && r.Operation.ReadOnly() && t.Lease == "" && resolver.RequestedRegion != "":
+		_, err := resolver.Find(resolver.RequestedRegion) // every region sees the global documents
 		return "", err
 	case class == operation.ByBatch, class == operation.ByDeclaration: // a transaction, routed by its operations or its declared collections
 		return s.resolveTransaction(resolver)
 	case p == nil, class == operation.ByHeaderMetadata: // no placed collection, or only its definition, which the parent has too
-		return resolver.Named, nil
+		return resolver.RequestedRegion, nil
 	case class == operation.Unclassified:
 		return "", Fail(WrongScope, "%s is not available for placed collections", r.Operation.ID)
 	case class == operation.ByKey:
-		t.Key = regional.WholeKey(p, t.Key) // adds the shard's prefix if the collection is sharded by _key
+		t.Key = regional.StoredKey(p, t.Key) // adds the shard's prefix if the collection is sharded by _key
 		return resolver.OfExistingRow(p, t.Key)
 	case t.From != "" && p.Field() == "_from": // edges are stored in the region of their source vertex
 		return resolver.OfValue(p, value.String(t.From))
-	case resolver.Named != "": // the region refuses rows of another one
-		return resolver.Named, nil
+	case resolver.RequestedRegion != "": // the region refuses rows of another one
+		return resolver.RequestedRegion, nil
 	case class == operation.ByBody:
 		doc, err := s.readObject()
 		if err != nil {
@@ -177,12 +177,12 @@ func (s scopeRouter) resolveRows(resolver regional.Resolver) (string, error) {
 			return resolver.OfNewRow(p, "", doc)
 		}
 	}
-	if t.Spreads {
+	if t.CanFanOut {
 		r.Placement = p
 		return "", nil
 	}
 	if r.Operation.ID == "listEdges" { // the local region would return only some of the edges
-		return "", regional.NeedsRegion(t.Collection)
+		return "", regional.NeedsRegionError(t.Collection)
 	}
 	return resolver.OfCollection(t.Collection, p)
 }
@@ -196,7 +196,7 @@ func (s scopeRouter) resolveTransaction(resolver regional.Resolver) (string, err
 		return resolver.OfBatch(body)
 	}
 	name, err := resolver.OfTransaction(body)
-	if err != nil && resolver.Named == "" && s.request.Operation.ID == "runScript" {
+	if err != nil && resolver.RequestedRegion == "" && s.request.Operation.ID == "runScript" {
 		return "", nil // start in the parent; the first key of a region that the script uses restarts it there (prepareRedirect)
 	}
 	return name, err
@@ -224,7 +224,7 @@ func (s scopeRouter) applyPolicy() error {
 		return err
 	}
 	r.scope.region, r.scope.global = info.Name, false
-	alreadyForwarded, replyLeaves := e.Routing.Regional, e.Routing.Outsider || s.leavesRegion(c, info)
+	alreadyForwarded, replyLeaves := e.Routing.RegionChosen, e.Routing.Outsider || s.leavesRegion(c, info)
 	if replyLeaves && !mayLeaveRegion(info.Outside, r.Operation) {
 		isNewQuery := r.Operation.Regional == operation.ByQuery && !alreadyForwarded && r.Target.Lease == "" && r.scope.redirect == ""
 		if info.Outside != region.Aggregates || !isNewQuery {
@@ -240,7 +240,7 @@ func (s scopeRouter) applyPolicy() error {
 	switch {
 	case info.Member && !mustForward && (r.scope.location == "" || r.scope.location == s.location || alreadyForwarded):
 		return nil
-	case !e.Routing.Portable || alreadyForwarded: // only Portable operations can be forwarded, and only once
+	case !e.Routing.RegionForwardable || alreadyForwarded: // only Portable operations can be forwarded, and only once
 		return s.OutsideError(c, info)
 	}
 	return cmp.Or(r.enterRoute(routing.NeedWritable), errForwardToMember) // forward from the parent's machine, which has the idempotency keys
@@ -279,7 +279,7 @@ func (s scopeRouter) checkCollection() error {
 	case coll.Placement == nil && r.Target.Lease != "" && r.Operation.ReadOnly():
 		return nil
 	}
-	return regional.NotInRegion(name, c.Fabric.Scope.Region)
+	return regional.NotInRegionError(name, c.Fabric.Scope.Region)
 }
 
 // holdsRegionalRows reports whether a collection of a region is open to requests. Its system collections are not: they hold definitions.
@@ -305,7 +305,7 @@ func (s scopeRouter) prepareRedirect(err error) bool {
 // needsMember reports whether a request that has not run must go to another member. A new member may have no copy of its region yet.
 func (s scopeRouter) needsMember(err error) bool {
 	r := s.request
-	if r.scope.region == "" || r.Call.Fabric != nil || !r.Envelope.Routing.Portable || r.Envelope.Routing.Regional {
+	if r.scope.region == "" || r.Call.Fabric != nil || !r.Envelope.Routing.RegionForwardable || r.Envelope.Routing.RegionChosen {
 		return false
 	}
 	return errors.Is(err, errForwardToMember) || AsError(err).Code == RegionUnreachable

@@ -29,8 +29,8 @@ func (s *Scopes) sleepBeforeRetry(ctx context.Context) bool {
 	return env.Sleep(ctx, s.service.clock, scopeRetryInterval) == nil
 }
 
-// runVerb runs verb, the request's handler. It refuses a moved or erased subject, and retries a moving one for up to subjectMoveTimeout.
-func (s scopeRouter) runVerb(verb Verb) error {
+// runHandler runs verb, the request's handler. It refuses a moved or erased subject, and retries a moving one for up to subjectMoveTimeout.
+func (s scopeRouter) runHandler(verb Verb) error {
 	r := s.request
 	if r.Call.parent == nil { // the request does not run in a region
 		return verb(r.context(), r)
@@ -101,7 +101,7 @@ func checkReadKey(scope fabric.Scope, v *fabric.View, collection, key string) er
 	name, regionalKey := region.OfKey(key)
 	switch {
 	case scope.Region == "":
-		e := regional.NeedsRegion(collection)
+		e := regional.NeedsRegionError(collection)
 		e.Region = name
 		return e
 	case regionalKey && name != scope.Region:
@@ -122,7 +122,7 @@ func failsOneKey(err error) bool {
 // refusePlaced refuses to read a geo-partitioned collection (one with a Placement) in the parent, where it would seem empty.
 func refusePlaced(f *fabric.Fabric, collection string) error {
 	if coll, ok := f.Collection(collection); ok && coll.Placement != nil && f.Scope.Region == "" {
-		return regional.NeedsRegion(collection)
+		return regional.NeedsRegionError(collection)
 	}
 	return nil
 }
@@ -131,14 +131,14 @@ func refusePlaced(f *fabric.Fabric, collection string) error {
 func (j *joined) checkScope(collection string, write bool) error {
 	coll, stored := j.state.Tx().View().Collection(collection)
 	if j.scope.Region == "" && stored && coll.Placement != nil {
-		return regional.NeedsRegion(collection)
+		return regional.NeedsRegionError(collection)
 	}
 	if j.scope.Region == "" || stored && holdsRegionalRows(coll) {
 		return nil
 	}
 	if parent := j.scope.Parent(); parent != nil {
 		if coll, ok := parent.Collection(collection); ok && (write || coll.Placement != nil) {
-			return regional.NotInRegion(collection, j.scope.Region)
+			return regional.NotInRegionError(collection, j.scope.Region)
 		}
 	}
 	return nil
@@ -152,6 +152,6 @@ func (j *joined) noteRegion(collection, key string, w *fabric.Write) {
 	case w != nil:
 		j.wanted, _ = coll.Placement.Target(key, w.Document) // a malformed row names no region
 	default:
-		j.wanted, _ = region.OfKey(regional.WholeKey(coll.Placement, key))
+		j.wanted, _ = region.OfKey(regional.StoredKey(coll.Placement, key))
 	}
 }

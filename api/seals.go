@@ -40,7 +40,9 @@ func (s *Service) SealStatus(ctx context.Context, c *Call, collection, key, fiel
 	}
 	var state fabric.IncreasingState
 	var err error
-	c.work.Wait(ctx, func() { state, err = c.Fabric.Promises().AwaitIncrease(ctx, collection, key, field, final || c.stable) })
+	c.work.Wait(ctx, func() {
+		state, err = c.Fabric.Promises().AwaitIncreasingState(ctx, collection, key, field, final || c.stable)
+	})
 	if err != nil {
 		return IncreasingField{}, AsError(err)
 	}

@@ -10,13 +10,13 @@ import (
 
 // Accounts configures sign-in with an OpenID Connect provider.
 type Accounts struct {
-	Provider *provider.Provider
-	Name     string                         // the provider's display name
-	Begin    string                         // the URL at which sign-in starts
-	Tenant   string                         // the tenant of its users; empty for the operator's tenant
-	ByEmail  bool                           // users are found by their e-mail address, else by their name
-	Roles    map[string]map[string][]string // by group at the provider, then by fabric
-	Create   bool                           // sign-in creates an unknown user who has a role
+	Provider    *provider.Provider
+	Name        string                         // the provider's display name
+	SignInURL   string                         // the URL at which sign-in starts
+	Tenant      string                         // the tenant of its users; empty for the operator's tenant
+	ByEmail     bool                           // users are found by their e-mail address, else by their name
+	Roles       map[string]map[string][]string // by group at the provider, then by fabric
+	CreateUsers bool                           // sign-in creates an unknown user who has a role
 }
 
 // SignInAttempt is the state that a browser keeps during sign-in at the provider. SignInAnswer holds the parameters of the provider's callback.
@@ -47,7 +47,7 @@ func (s *Service) EndSignIn(ctx context.Context, attempt SignInAttempt, answer S
 	if err != nil {
 		return "", id, translateProviderError(err)
 	}
-	g := access.Guest{Tenant: a.Tenant, Name: p.Name, Email: p.Email, DisplayName: p.DisplayName, Create: a.Create,
+	g := access.SSOUser{Tenant: a.Tenant, Name: p.Name, Email: p.Email, DisplayName: p.DisplayName, Create: a.CreateUsers,
 		Account: access.Account{Issuer: p.Issuer, ClientID: p.ClientID, Subject: p.Subject}}
 	if a.ByEmail {
 		g.Name, g.Email = "", p.Name

@@ -77,7 +77,7 @@ func RateLimitDelay(err error) time.Duration {
 
 // MeasureTenants updates the stored bytes of tenants that wrote, and forgets tenants that have been idle for a day.
 func (s *Service) MeasureTenants() {
-	s.tenants.Measure(func(tenant string) int64 { return estimateStoredBytes(s.planet, tenant) })
+	s.tenants.MeasureStorage(func(tenant string) int64 { return estimateStoredBytes(s.planet, tenant) })
 	s.tenants.EvictIdle(24 * time.Hour)
 }
 

@@ -21,7 +21,7 @@ func orderText(i, total int) []byte {
 // liveGrouped measures a write that changes one group of a live query over all documents.
 func liveGrouped(l *location, o Options) (Result, error) {
 	return measureViewMaintenance(l, o, "live-grouped", func(ctx context.Context, s *api.Service, c *api.Call) (func() error, error) {
-		q, err := api.Live(ctx, s, c, &api.QueryRequest{Text: "FOR o IN " + benchDocuments +
+		q, err := api.OpenLiveQuery(ctx, s, c, &api.QueryRequest{Text: "FOR o IN " + benchDocuments +
 			" COLLECT customer = o.customer AGGREGATE orders = COUNT(), total = SUM(o.total) RETURN {customer, orders, total}"}, 0)
 		if err != nil {
 			return nil, err

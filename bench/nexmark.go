@@ -63,7 +63,7 @@ func nexmarkPass(plan *flow.Plan, events []flow.Event) error {
 		}
 		stored.Apply(table.Changes())
 		table.Committed()
-		events = events[out.Taken:]
+		events = events[out.Consumed:]
 	}
 	return run.Err()
 }

@@ -478,7 +478,7 @@ func liveQuery(ctx context.Context, s *api.Service, city int) (*api.LiveQuery, e
 	if err != nil {
 		return nil, err
 	}
-	q, err := api.Live(ctx, s, c, &api.QueryRequest{Text: "FOR p IN " + benchDocuments + " FILTER p.city == @city RETURN p.name",
+	q, err := api.OpenLiveQuery(ctx, s, c, &api.QueryRequest{Text: "FOR p IN " + benchDocuments + " FILTER p.city == @city RETURN p.name",
 		Bind: value.Object(value.Member{Name: "city", Value: value.String("city-" + strconv.Itoa(city))})}, 0)
 	if err != nil {
 		return nil, err

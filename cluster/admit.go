@@ -66,7 +66,7 @@ func (a *Admit) Next(_ int64, last Outcome) Effect {
 // location replaces its replica id, or never learned of its admission, that id is evicted and the join begins at step 1.
 func (a *Admit) answerMember(m member.Member, members member.Table) Effect {
 	r := a.Request
-	previous, err := a.Fabric.Remembered(r.Name)
+	previous, err := a.Fabric.StoredAdmission(r.Name)
 	if err != nil {
 		return Done{Err: err}
 	}
@@ -113,7 +113,7 @@ func (a *Admit) admit(members member.Table) Effect {
 	}
 	if a.remembered != origin {
 		a.remembered = origin
-		return Remember{Name: r.Name, Admission: Admission{Nonce: r.Nonce, Origin: origin}}
+		return StoreAdmission{Name: r.Name, Admission: Admission{Nonce: r.Nonce, Origin: origin}}
 	}
 	return Append{Change: member.Change{Kind: member.Join, Origin: origin, Name: r.Name, Address: r.Address, Latitude: r.Latitude, Longitude: r.Longitude}}
 }

@@ -90,9 +90,9 @@ type Append struct {
 // Flush makes earlier local commits durable.
 type Flush struct{}
 
-// Remember durably stores the nonce and replica id of a join before the anchor commits it, so that the anchor recognizes a
-// repeated request after a crash. Fabric.Remembered reads it back.
-type Remember struct {
+// StoreAdmission durably stores the nonce and replica id of a join before the anchor commits it, so that the anchor recognizes a
+// repeated request after a crash. Fabric.StoredAdmission reads it back.
+type StoreAdmission struct {
 	Name string // of the location
 	Admission
 }
@@ -113,14 +113,14 @@ type Done struct {
 	Err  error
 }
 
-func (Call) effect()     {}
-func (Append) effect()   {}
-func (Flush) effect()    {}
-func (Remember) effect() {}
-func (Sleep) effect()    {}
-func (Await) effect()    {}
-func (Gate) effect()     {}
-func (Done) effect()     {}
+func (Call) effect()           {}
+func (Append) effect()         {}
+func (Flush) effect()          {}
+func (StoreAdmission) effect() {}
+func (Sleep) effect()          {}
+func (Await) effect()          {}
+func (Gate) effect()           {}
+func (Done) effect()           {}
 
 // Outcome is the result of an effect.
 type Outcome struct {
@@ -142,8 +142,8 @@ type Fabric interface {
 	Members() (self clock.Origin, members member.Table)
 	// Address returns the address at which a member takes calls.
 	Address(m member.Member) string
-	// Remembered returns the last admission that this anchor recorded for a location.
-	Remembered(name string) (Admission, error)
+	// StoredAdmission returns the last admission that this anchor recorded for a location.
+	StoredAdmission(name string) (Admission, error)
 	// Up reports whether a location is connected.
 	Up(name string) bool
 	// LaggingMember names a member that has not yet reported that it has all local commits, or is empty.

@@ -26,14 +26,14 @@ type fakeFabric struct {
 	admissions map[string]Admission
 }
 
-func (p *fakeFabric) ID() string                             { return "f" }
-func (p *fakeFabric) Title() string                          { return "shop" }
-func (p *fakeFabric) Members() (clock.Origin, member.Table)  { return p.self, p.members }
-func (p *fakeFabric) Address(m member.Member) string         { return "at " + m.Name }
-func (p *fakeFabric) Remembered(n string) (Admission, error) { return p.admissions[n], nil }
-func (p *fakeFabric) Up(name string) bool                    { return slices.Contains(p.up, name) }
-func (p *fakeFabric) End() clock.Time                        { return p.time }
-func (p *fakeFabric) WritesRefused() error                   { return p.writesErr }
+func (p *fakeFabric) ID() string                                  { return "f" }
+func (p *fakeFabric) Title() string                               { return "shop" }
+func (p *fakeFabric) Members() (clock.Origin, member.Table)       { return p.self, p.members }
+func (p *fakeFabric) Address(m member.Member) string              { return "at " + m.Name }
+func (p *fakeFabric) StoredAdmission(n string) (Admission, error) { return p.admissions[n], nil }
+func (p *fakeFabric) Up(name string) bool                         { return slices.Contains(p.up, name) }
+func (p *fakeFabric) End() clock.Time                             { return p.time }
+func (p *fakeFabric) WritesRefused() error                        { return p.writesErr }
 
 func (p *fakeFabric) LaggingMember() string {
 	next := p.lagging[0]
@@ -103,7 +103,7 @@ func (p *fakeFabric) runProtocol(t *testing.T, next func(int64, Outcome) Effect,
 			if last.Err = p.members.Check(e.Change, p.self); last.Err == nil {
 				p.commit(t, e.Change)
 			}
-		case Remember:
+		case StoreAdmission:
 			p.admissions[e.Name] = e.Admission
 		case Gate:
 			trace = append(trace, strings.ToLower(fmt.Sprintf("gate%+v", e)))

@@ -72,7 +72,7 @@ func AppendMessage(dst []byte, m *Message) []byte {
 // MessageReader reads a batch message by message.
 type MessageReader struct {
 	Producer Producer
-	Messages int // the number of unread messages
+	Unread   int // the number of unread messages
 	r        Reader
 }
 
@@ -82,20 +82,20 @@ func ReadMessages(data []byte) MessageReader {
 	if b.Producer.Name = b.r.String(); b.Producer.Name != "" {
 		b.Producer.Last = b.r.Uvarint()
 	}
-	b.Messages = b.r.Count(2)
+	b.Unread = b.r.Count(2)
 	return b
 }
 
 // Next reads the next message into m, whose slices point into the batch. It returns false at the end or after a
 // failure, which Err reports.
 func (b *MessageReader) Next(m *Message) bool {
-	if b.Messages == 0 || b.r.err != nil {
+	if b.Unread == 0 || b.r.err != nil {
 		if b.r.err == nil {
 			_ = b.r.Done()
 		}
 		return false
 	}
-	b.Messages--
+	b.Unread--
 	flags := b.r.Byte()
 	if flags >= messageFlagsEnd {
 		b.r.FailNewer("unknown flags of a message") // reported as a format of a newer version

@@ -30,7 +30,7 @@ type Payload struct {
 func payloadOf(kind ChangeKind, data []byte) Payload {
 	p := Payload{Kind: kind, Bytes: len(data), Hash: xxhash.Sum64(data)}
 	if kind == Messages {
-		p.Items = ReadMessages(data).Messages
+		p.Items = ReadMessages(data).Unread
 	}
 	return p
 }

@@ -162,9 +162,9 @@ type Acquisition struct {
 // Requested reports whether a request exists that must be withdrawn in the end.
 func (a *Acquisition) Requested() bool { return a.key != "" }
 
-// Need adds what a transaction needs to the request, and reports whether the request must be written again. deadlineMs is when
+// AddNeeds adds what a transaction needs to the request, and reports whether the request must be written again. deadlineMs is when
 // the requester stops waiting, in Unix milliseconds.
-func (a *Acquisition) Need(t *Prepared, deadlineMs int64) (write bool) {
+func (a *Acquisition) AddNeeds(t *Prepared, deadlineMs int64) (write bool) {
 	if a.documents == nil {
 		a.documents = map[string]string{}
 	}
@@ -189,7 +189,7 @@ func (a *Acquisition) prepare(core *Core, wallMs int64, inOrder bool) (*Prepared
 	p := core.begin(wallMs, inOrder)
 	if a.Withdraw {
 		core.promises.owners.abandon(a.key)
-		return p, a.Conclude(core, p)
+		return p, a.AddWithdrawal(core, p)
 	}
 	// The request gets its time and key once, so that it keeps its position in the queue when it is written again.
 	if a.requester = p.seen.self; a.createdAt == 0 {
@@ -221,9 +221,9 @@ func (a *Acquisition) missingResources(core *Core) ([]neededResource, error) {
 	return p.needs.missing, nil
 }
 
-// Conclude withdraws the request as part of a transaction. Of the resources that the transaction does not use, unique values and the
+// AddWithdrawal withdraws the request as part of a transaction. Of the resources that the transaction does not use, unique values and the
 // rights to write absent documents return to their default owner.
-func (a *Acquisition) Conclude(core *Core, p *Prepared) error {
+func (a *Acquisition) AddWithdrawal(core *Core, p *Prepared) error {
 	c := constraintCheck{core, p}
 	for _, name := range a.resources {
 		res, ok := parseResource(p.schema, name)
@@ -272,7 +272,7 @@ func (p *commitPipeline) requireResources(t *Prepared, c *commitOptions) acquire
 		if c.acquisition == nil {
 			c.acquisition = &Acquisition{}
 		}
-		if c.acquisition.Need(t, p.wall()+ownershipTimeout.Milliseconds()) {
+		if c.acquisition.AddNeeds(t, p.wall()+ownershipTimeout.Milliseconds()) {
 			if _, err := p.commit(ctx, commitOptions{}, c.acquisition.prepare); err != nil {
 				return err
 			}
@@ -340,14 +340,14 @@ func homeUnreachableError(core *Core, missing []neededResource, why string) *Err
 	return failure(HomeUnreachable, "nothing was written: %s %s, which %s", what, strings.Join(at, ", "), why).in(missing[0].collection.Name, "")
 }
 
-// withConclude wraps a preparation so that the transaction also withdraws the request.
-func (a *Acquisition) withConclude(prepare prepareFunc) prepareFunc {
+// withWithdrawal wraps a preparation so that the transaction also withdraws the request.
+func (a *Acquisition) withWithdrawal(prepare prepareFunc) prepareFunc {
 	return func(core *Core, wall int64, inOrder bool) (*Prepared, error) {
 		t, err := prepare(core, wall, inOrder)
 		if err != nil || t.Lacks() || t.Empty() || t.Quiet { // ownership is still missing, or there is no log entry
 			return t, err // after an empty transaction, commitPipeline.withdraw removes the request
 		}
-		return t, a.Conclude(core, t)
+		return t, a.AddWithdrawal(core, t)
 	}
 }
 

@@ -81,7 +81,7 @@ func (p *commitPipeline) commit(ctx context.Context, c commitOptions, prepare pr
 				return Receipt{}, err
 			}
 			if c.acquisition != nil && !withdrawsAcquisition { // make the commit itself withdraw the request to other locations
-				prepare, withdrawsAcquisition = c.acquisition.withConclude(prepare), true
+				prepare, withdrawsAcquisition = c.acquisition.withWithdrawal(prepare), true
 			}
 			continue
 		}

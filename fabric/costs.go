@@ -13,11 +13,11 @@ import (
 
 // Cost is the coordination that one promise needs for a write at this location.
 type Cost struct {
-	Promise string       // a name such as strong or unique(email), or the path of a bounded counter
-	At      clock.Origin // the location that must be asked, or 0
-	Unique  bool         // a unique key: At is asked only for a new value
-	Each    bool         // the home is per document, not per collection
-	Counter bool         // a bounded counter: Down and Up apply
+	Promise     string       // a name such as strong or unique(email), or the path of a bounded counter
+	Coordinator clock.Origin // the location that must be asked, or 0
+	Unique      bool         // a unique key: At is asked only for a new value
+	PerDocument bool         // the home is per document, not per collection
+	Counter     bool         // a bounded counter: Down and Up apply
 	// Down and Up are how far this location may lower and raise a bounded counter without coordination; null if unbounded.
 	Down, Up value.Value
 }
@@ -43,12 +43,12 @@ func (ps *Promises) Costs(collection, key string) ([]Cost, error) {
 			if err != nil {
 				return nil, err
 			}
-			cost.At, cost.Each = ifRemote(home), coll.Promises.Home != schema.HomeCollection
+			cost.Coordinator, cost.PerDocument = ifRemote(home), coll.Promises.Home != schema.HomeCollection
 		}
 		for _, fields := range coll.Promises.Unique {
 			if name == schema.NameOf(schema.Unique, fields...) {
 				// The declaring location grants unique values. If it has left the fabric, its successor does.
-				cost.At, cost.Unique = ifRemote(ps.owners.successor(coll.Promises.Owner)), true
+				cost.Coordinator, cost.Unique = ifRemote(ps.owners.successor(coll.Promises.Owner)), true
 			}
 		}
 		out = append(out, cost)

@@ -76,7 +76,7 @@ func checkChangedPromises(s *schema.Schema, c *Collection, props *Properties) er
 		if err := checkImmutableRules(&c.Promises, props.Declaration); err != nil {
 			return err
 		}
-		next.Promises = c.Promises.Declared(*props.Declaration)
+		next.Promises = c.Promises.WithDeclaration(*props.Declaration)
 		if err := checkStillIncreasing(&c.Promises, &next.Promises); err != nil {
 			return err
 		}
@@ -115,7 +115,7 @@ func checkImmutableRules(current *schema.Promises, d *Declaration) error {
 	if d.Home != nil && *d.Home != "" && current.Strong() && *d.Home != current.Home {
 		return failure(BadArgument, `strong: the home is %q and cannot be changed to %q: send "strong": false first, then declare it again`, current.Home, *d.Home)
 	}
-	if !slices.Contains(d.Kinds, schema.Referring) {
+	if !slices.Contains(d.Kinds, schema.ReferenceKind) {
 		return nil
 	}
 	for _, r := range d.Invariants.Reference {

@@ -21,7 +21,7 @@ func (ps *Promises) CheckDeclaration(ctx context.Context, collection string, d *
 	defer deadline.Suspend(ctx)()
 	// Build the collection as it would be after d, and find the constraints that d adds: they carry its number.
 	next := *coll
-	next.Promises = coll.Promises.Declared(*d)
+	next.Promises = coll.Promises.WithDeclaration(*d)
 	newPromises := map[string]uint64{}
 	for name, number := range next.Promises.Numbers {
 		if number == d.Number {
@@ -33,7 +33,7 @@ func (ps *Promises) CheckDeclaration(ctx context.Context, collection string, d *
 	next.References = nil
 	for _, r := range next.Promises.Reference {
 		if to, ok := f.Collection(r.Collection); ok {
-			key, err := r.Between(&next, to)
+			key, err := r.ForeignKey(&next, to)
 			if err != nil {
 				return failure(BadArgument, "invariants.reference: %v", err).from(err)
 			}

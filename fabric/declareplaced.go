@@ -81,7 +81,7 @@ func (s *schemaWrite) preparePlaced(current *schema.Definition) {
 	closedTimestamp := clock.Time(s.core.vouched.Load())
 	now := max(p.seen.now, closedTimestamp)
 	if !schema.IsCopy(patch) {
-		patch = current.Stamp(patch, clock.Stamp{Time: max(now.Next(), clock.TimeOf(p.wallMs)), Origin: p.seen.self})
+		patch = current.VersionedPatch(patch, clock.Stamp{Time: max(now.Next(), clock.TimeOf(p.wallMs)), Origin: p.seen.self})
 	}
 	next, patch := current.Apply(patch)
 	if s.core.region != "" && !next.Dropped {
@@ -142,9 +142,9 @@ func recreatePlaced(scope Scope, d *schema.Definition) SchemaChange {
 	}
 }
 
-// repeatSetting is like recreatePlaced for one lost setting. key is the collection's key in the catalog, versionedName has the form
+// replaySetting is like recreatePlaced for one lost setting. key is the collection's key in the catalog, versionedName has the form
 // "VERSION NAME", and text is the setting's value as JSON. Only the creation of an index can be replayed.
-func repeatSetting(key, versionedName string, text value.Value) SchemaChange {
+func replaySetting(key, versionedName string, text value.Value) SchemaChange {
 	return func(s *schema.Schema) ([]Write, error) {
 		index, missing := cmp.Or(s.Definition(key), &schema.Definition{}).Missing(versionedName)
 		if !missing || text.IsNull() {

@@ -167,7 +167,7 @@ func (d *referenceDeclaration) checkParent(r *schema.Reference) (*schema.Foreign
 	case to.Expiring() || !r.HideChild && d.coll.Expiring():
 		return nil, d.refuse("invariants.reference: %s: %s", r.Field, expiryHelp)
 	}
-	return r.Between(d.coll, to)
+	return r.ForeignKey(d.coll, to)
 }
 
 // checkExisting refuses references that would hide existing documents whose parents are missing.
@@ -290,7 +290,7 @@ func (ps *Promises) recomputeVisibility(old *schema.Schema, touched []*schema.Co
 		}
 		// If no reference keeps removed parents visible any more, delete the version vectors that delay the collection of their
 		// tombstones.
-		if !after.Retains() {
+		if !after.RetainsReferenced() {
 			c.deleteSpace(layout.Number(c.keys.Space(nil, layout.Hidden), after.Number))
 		}
 		if v == nil {

@@ -81,7 +81,7 @@ func (v *View) digest(ctx context.Context, at clock.Time) (Digest, error) {
 // digester computes the digest of one collection.
 type digester struct {
 	*View
-	c       *schema.Collection
+	coll    *schema.Collection
 	ctx     context.Context
 	scanned int // records and entries
 	sum     uint64
@@ -98,18 +98,18 @@ func (d *digester) checkContext() error {
 
 // hashCollection adds the collection's documents and index entries to the sum.
 func (d *digester) hashCollection() error {
-	space := d.core.keys.DocumentSpace(d.c.Number)
+	space := d.core.keys.DocumentSpace(d.coll.Number)
 	documents := int64(0)
 	err := each(d.reader, space, layout.End(space), func(key, record []byte) error {
 		if codec.RecordHidden(record) { // a tombstone, or hidden because its foreign key's target is gone
 			return d.checkContext()
 		}
 		text, key := codec.RecordText(record), key[len(space):]
-		visible := !d.c.Expiring() || index.ExpiresAt(d.c, value.Lazy(text)) > d.wallMs
+		visible := !d.coll.Expiring() || index.ExpiresAt(d.coll, value.Lazy(text)) > d.wallMs
 		if visible {
 			documents++
 			stamp, _ := codec.RecordRev(record)
-			d.buffer = append(append(append(d.buffer[:0], d.c.StoredName()...), 0), key...)
+			d.buffer = append(append(append(d.buffer[:0], d.coll.StoredName()...), 0), key...)
 			d.buffer = codec.AppendStamp(append(d.buffer, 0), stamp)
 			d.sum += xxhash.Sum64(append(d.buffer, text...))
 		}
@@ -118,19 +118,19 @@ func (d *digester) hashCollection() error {
 		}
 		return d.checkContext()
 	})
-	if err != nil || !d.c.HoldsDocuments() {
+	if err != nil || !d.coll.HoldsDocuments() {
 		return err
 	}
-	count, err := d.count(d.c)
+	count, err := d.count(d.coll)
 	if err != nil {
 		return err
 	}
-	if d.c.Number >= schema.FirstNumber && count != documents { // lower numbers are internal collections
+	if d.coll.Number >= schema.FirstNumber && count != documents { // lower numbers are internal collections
 		// A wrong count must show as a difference between locations even when all documents agree.
-		d.sum += xxhash.Sum64String(fmt.Sprintf("count of %s is %d", d.c.StoredName(), count))
+		d.sum += xxhash.Sum64String(fmt.Sprintf("count of %s is %d", d.coll.StoredName(), count))
 	}
-	for i := range d.c.Indexes {
-		if x := &d.c.Indexes[i]; x.Ready {
+	for i := range d.coll.Indexes {
+		if x := &d.coll.Indexes[i]; x.Ready {
 			if err := d.hashIndex(x); err != nil {
 				return err
 			}
@@ -144,15 +144,15 @@ func (d *digester) hashCollection() error {
 func (d *digester) adjustIndexSum(key, text []byte, visible bool) error {
 	var doc value.Value
 	parsed := false
-	for i := range d.c.Indexes {
-		x := &d.c.Indexes[i]
-		if x.Ready == visible || !d.c.HoldsDocuments() {
+	for i := range d.coll.Indexes {
+		x := &d.coll.Indexes[i]
+		if x.Ready == visible || !d.coll.HoldsDocuments() {
 			continue
 		}
 		if !parsed {
 			var err error
 			if doc, err = value.Parse(text, storedLimits); err != nil {
-				return corrupt([]byte(d.c.Name+"/"+string(key)), err)
+				return corrupt([]byte(d.coll.Name+"/"+string(key)), err)
 			}
 			parsed = true
 		}
@@ -187,7 +187,7 @@ func (d *digester) hashIndex(x *schema.Index) error {
 }
 
 func (d *digester) hashEntry(x *schema.Index, entry []byte, documentKey string) uint64 {
-	d.buffer = append(append(append(append(d.buffer[:0], d.c.StoredName()...), 0), x.Name...), 0)
+	d.buffer = append(append(append(append(d.buffer[:0], d.coll.StoredName()...), 0), x.Name...), 0)
 	d.buffer = append(append(append(d.buffer, entry...), 0), documentKey...)
 	return xxhash.Sum64(d.buffer)
 }

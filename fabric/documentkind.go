@@ -246,7 +246,7 @@ func (k documentKind) drop(c *Core, dropped *schema.Collection, work *sequencer.
 }
 
 func (documentKind) digest(ctx context.Context, v *View, coll *schema.Collection) (uint64, error) {
-	d := digester{View: v, c: coll, ctx: ctx}
+	d := digester{View: v, coll: coll, ctx: ctx}
 	err := d.hashCollection()
 	return d.sum, err
 }

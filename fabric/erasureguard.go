@@ -101,7 +101,7 @@ func (r *subjectRecords) withoutErased(batch []byte) ([]byte, int, *Error) {
 func withoutMessages(batch []byte, drop func(key string) bool) ([]byte, int) {
 	var body, tags []byte
 	reader, m, kept := codec.ReadMessages(batch), codec.Message{}, 0
-	all := reader.Messages
+	all := reader.Unread
 	for i := 0; reader.Next(&m); i++ {
 		if !drop(string(m.Key)) {
 			body = codec.AppendMessage(body, &m)

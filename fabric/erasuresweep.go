@@ -33,14 +33,14 @@ const (
 
 // sweep is the state of one pass. Purge drives it in bounded rounds, and commits the changes of each round without replicating them.
 type sweep struct {
-	core     *Core
-	reader   kv.Reader
-	set      *SubjectSet        // the subjects to erase
-	final    bool               // this is the final pass
-	closedAt clock.Time         // when the last of the subjects was marked as erased or moved
-	blocked  map[string]string  // the subjects that this pass cannot finish, with what each waits for
-	cut      purgeMark          // the log position up to which entries may hold the subjects' data; the log will be truncated there
-	work     sequencer.Prepared // the writes of the current round
+	core       *Core
+	reader     kv.Reader
+	set        *SubjectSet        // the subjects to erase
+	final      bool               // this is the final pass
+	closedAt   clock.Time         // when the last of the subjects was marked as erased or moved
+	blocked    map[string]string  // the subjects that this pass cannot finish, with what each waits for
+	truncateAt purgeMark          // the log position up to which entries may hold the subjects' data; the log will be truncated there
+	work       sequencer.Prepared // the writes of the current round
 }
 
 // sweepScan is the progress of a sweep through the keys with a prefix.
@@ -173,7 +173,7 @@ func (s *sweep) eraseMessages(scan *sweepScan) error {
 			return err
 		}
 		s.work.Counts = append(s.work.Counts, sequencer.Count{Collection: coll.Number, Delta: -int64(erased)})
-		if !s.final || s.cut.vector.Covers(b.Stamp) { // truncating the log will delete a covered entry
+		if !s.final || s.truncateAt.vector.Covers(b.Stamp) { // truncating the log will delete a covered entry
 			return nil
 		}
 		return s.stripEntry(b.Stamp, coll, subjects)
@@ -216,10 +216,10 @@ func (s *sweep) block(subject, waitsFor string) {
 	}
 }
 
-// emptyEntry turns the log entry at the truncation point, if it still exists, into one that the log can begin with. All locations must
+// clearEntry turns the log entry at the truncation point, if it still exists, into one that the log can begin with. All locations must
 // have the entry. It loses its changes, keeps its place in the log's hash chain, and lists its causal dependencies in full, so that
 // decoding needs no earlier entry. It is marked as stripped, so replication never sends it.
-func (s *sweep) emptyEntry(stamp clock.Stamp) error {
+func (s *sweep) clearEntry(stamp clock.Stamp) error {
 	key := s.core.keys.LogRecord(nil, stamp.Origin, stamp.Time)
 	record, found, err := s.reader.Get(key)
 	if err != nil || !found {

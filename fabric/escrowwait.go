@@ -93,7 +93,7 @@ func (p *commitPipeline) awaitEscrow(ctx context.Context, t *Prepared, c *commit
 		c.acquisition = &Acquisition{}
 	}
 	// Other locations receive the request through the log, so commit it if it is new or has changed.
-	if c.acquisition != nil && c.acquisition.Need(t, p.wall()+left.Milliseconds()) {
+	if c.acquisition != nil && c.acquisition.AddNeeds(t, p.wall()+left.Milliseconds()) {
 		if _, err := p.commit(ctx, commitOptions{}, c.acquisition.prepare); err != nil {
 			return err
 		}

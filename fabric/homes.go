@@ -45,8 +45,8 @@ func (ps *Promises) MoveHome(ctx context.Context, collection, key, location stri
 type Homes struct {
 	// Owner is the home of all documents whose home was never transferred.
 	Owner clock.Origin
-	// Given counts the homes that were transferred to each location. A home that all documents share (schema.HomeCollection) counts once.
-	Given map[clock.Origin]int
+	// Transferred counts the homes that were transferred to each location. A home that all documents share (schema.HomeCollection) counts once.
+	Transferred map[clock.Origin]int
 	// Waiting counts the homes that each location has requested and not yet received.
 	Waiting map[clock.Origin]int
 	More    bool // there are more than were counted
@@ -58,7 +58,7 @@ const maxCountedHomes = 100_000
 // CountHomes counts the homes of a collection's documents.
 func (ps *Promises) CountHomes(coll *Collection) (Homes, error) {
 	// successor maps a location that has left or was evicted to the one that inherited its homes.
-	out := Homes{Owner: ps.owners.successor(coll.Promises.Owner), Given: map[clock.Origin]int{}, Waiting: map[clock.Origin]int{}}
+	out := Homes{Owner: ps.owners.successor(coll.Promises.Owner), Transferred: map[clock.Origin]int{}, Waiting: map[clock.Origin]int{}}
 	// The key of a transfer is "t:", a prefix for the collection, one byte for the kind of thing that is owned, and its hash.
 	prefix := resource{collection: coll}.name()
 	prefix = prefix[:strings.LastIndexByte(prefix, ':')+1]
@@ -75,7 +75,7 @@ func (ps *Promises) CountHomes(coll *Collection) (Homes, error) {
 			// The right to use a value of a unique key is transferred in the same way, but is not a home.
 			if kindAndHash[0] != uniqueValueRight {
 				receiver := originIn(value.Lazy(d.Text), "to")
-				out.Given[ps.owners.successor(receiver)]++
+				out.Transferred[ps.owners.successor(receiver)]++
 			}
 			return true
 		})

@@ -144,8 +144,8 @@ func formatWallTime(t clock.Time) string {
 	return time.UnixMilli(t.Millis()).UTC().Format("2006-01-02T15:04:05.000Z")
 }
 
-// Increase returns the state of an increasing field. An empty name selects the only one.
-func (v *View) Increase(collection, key, name string) (IncreasingState, error) {
+// IncreasingState returns the state of an increasing field. An empty name selects the only one.
+func (v *View) IncreasingState(collection, key, name string) (IncreasingState, error) {
 	var out IncreasingState
 	c, err := v.collection(collection)
 	if err != nil {
@@ -188,14 +188,14 @@ func (ps *Promises) Seal(ctx context.Context, collection, key, field string) (Re
 	return receipt, err
 }
 
-// AwaitIncrease returns the durable state of an increasing field. With final it waits until the value of a sealed field is
+// AwaitIncreasingState returns the durable state of an increasing field. With final it waits until the value of a sealed field is
 // final; it does not wait for a seal.
-func (ps *Promises) AwaitIncrease(ctx context.Context, collection, key, field string, final bool) (IncreasingState, error) {
+func (ps *Promises) AwaitIncreasingState(ctx context.Context, collection, key, field string, final bool) (IncreasingState, error) {
 	f := ps.fabric
 	for {
 		wake := f.pipeline.changed.wait()
 		v := f.View()
-		out, err := v.Increase(collection, key, field)
+		out, err := v.IncreasingState(collection, key, field)
 		lastCommit := v.Number()
 		_ = v.Close()
 		if err == nil {

@@ -62,7 +62,7 @@ func (a *auction) state(r *replica) fabric.IncreasingState {
 	a.t.Helper()
 	v := r.core.NewView(r.wall)
 	defer func() { _ = v.Close() }()
-	state, err := v.Increase("lots", "k", "highest")
+	state, err := v.IncreasingState("lots", "k", "highest")
 	if err != nil {
 		a.t.Fatal(err)
 	}
@@ -262,7 +262,7 @@ func TestIncreasingFieldOfExpiredDocumentIsNotFound(t *testing.T) {
 	r.must(put(t, "lots", "k", fmt.Sprintf(`{"n":1,"expireAt":%d}`, wallBase/1000+10)))
 	for ms, want := range map[int64]fabric.Code{0: "", 10_000: fabric.NotFound} {
 		v := r.core.NewView(wallBase + ms)
-		if got, err := v.Increase("lots", "k", "n"); fabric.CodeOf(err) != want {
+		if got, err := v.IncreasingState("lots", "k", "n"); fabric.CodeOf(err) != want {
 			t.Errorf("after %d ms: %+v, %v, want %q", ms, got, err, want)
 		}
 		_ = v.Close()

@@ -56,9 +56,9 @@ func (ss *Streams) EachRecordKey(v *View, from, to string, visit func(key string
 	return it.Err()
 }
 
-// Numbering returns the epoch within which a stream's batch numbers are valid. A stream stores its messages in batches, which each
+// NumberingEpoch returns the epoch within which a stream's batch numbers are valid. A stream stores its messages in batches, which each
 // location numbers for itself. Installing a snapshot renumbers the batches of replicated streams, and so starts a new epoch.
-func (ss *Streams) Numbering(stream *Collection) uint32 {
+func (ss *Streams) NumberingEpoch(stream *Collection) uint32 {
 	if stream.Local {
 		return 0
 	}
@@ -91,7 +91,7 @@ func (ss *Streams) firstHeld(stream *schema.Collection) (uint64, error) {
 		if len(hold) < 12 { // the numbering (4 bytes) and the batch number (8)
 			return 0, fmt.Errorf("the hold %x is too short: %w", it.Key(), kv.ErrCorrupt)
 		}
-		if binary.BigEndian.Uint32(hold) != ss.Numbering(stream) {
+		if binary.BigEndian.Uint32(hold) != ss.NumberingEpoch(stream) {
 			return 0, nil
 		}
 		first = min(first, binary.BigEndian.Uint64(hold[4:]))

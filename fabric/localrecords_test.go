@@ -9,7 +9,7 @@ import (
 )
 
 // A hold is a local record that, like a consumer offset, keeps expired messages from a batch number on, for at most twice the
-// retention. Installing a snapshot renumbers the batches, so a hold also names the epoch of its number, Streams.Numbering. In
+// retention. Installing a snapshot renumbers the batches, so a hold also names the epoch of its number, Streams.NumberingEpoch. In
 // the first case both holds are current, and batches 2 and 3 stay. In the second, one hold is from another epoch, so all
 // batches stay.
 func TestHoldsKeepMessages(t *testing.T) {
@@ -24,7 +24,7 @@ func TestHoldsKeepMessages(t *testing.T) {
 		v := r.core.NewView(r.wall)
 		t.Cleanup(func() { _ = v.Close() })
 		in, _ := v.Collection("s")
-		identity, current := in.Identity().Text(), r.core.Streams().Numbering(in)
+		identity, current := in.Identity().Text(), r.core.Streams().NumberingEpoch(in)
 		if _, err := r.try(fabric.Transaction{Records: []fabric.RecordWrite{
 			{Key: fabric.HoldKey(identity, current, 2, "slow"), Data: []byte{}},
 			{Key: fabric.HoldKey(identity, current+uint32(numbering), 4, "fast"), Data: []byte{}},

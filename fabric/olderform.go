@@ -57,7 +57,7 @@ func (o *olderForm) of(key, data []byte) (olderKey, olderData []byte) {
 		return key, olderConflict(data)
 	case layout.State:
 		if o.records[string(key)] {
-			return key, withVersion(data, index.Older)
+			return key, withVersion(data, index.OlderVersion)
 		}
 	case layout.Indexes:
 		if x := o.entries[string(key[:space])]; x != nil {

@@ -53,10 +53,10 @@ type orderedEntry struct {
 // Operation is one CRDT operation of a write, such as "add 1 to this counter", as the writing location logged it. The operations and
 // their order are enough to compute the same result at every location.
 type Operation struct {
-	Type  string   // insert, assign, unset, delta, add, drop, max, min, multi, raise or seal
-	Path  []string // none for the whole document
-	Value value.Value
-	Bare  bool // there is no value
+	Type    string   // insert, assign, unset, delta, add, drop, max, min, multi, raise or seal
+	Path    []string // none for the whole document
+	Value   value.Value
+	NoValue bool // there is no value
 }
 
 const (
@@ -353,13 +353,13 @@ func (c logMerger) describeDocumentChange(out *FeedChange, ch *codec.Change, sta
 		if op.Kind == crdt.OpGive || op.Kind == crdt.OpExpire {
 			continue
 		}
-		operation := Operation{Type: op.Kind.String(), Path: op.Path, Value: op.Value, Bare: !op.Kind.HasValue()}
+		operation := Operation{Type: op.Kind.String(), Path: op.Path, Value: op.Value, NoValue: !op.Kind.HasValue()}
 		if op.Kind == crdt.OpDelta || op.Kind == crdt.OpCount {
 			scale := 0
 			if exists {
 				scale = coll.CRDT.At(op.Path).Scale
 			}
-			operation.Type, operation.Value, operation.Bare = crdt.OpDelta.String(), crdt.Decimal(op.Number, scale), false
+			operation.Type, operation.Value, operation.NoValue = crdt.OpDelta.String(), crdt.Decimal(op.Number, scale), false
 		}
 		out.Operations = append(out.Operations, operation)
 		if len(op.Path) == 0 {

@@ -401,7 +401,7 @@ func TestMoveHomeAndTruncateStrongCollection(t *testing.T) {
 		}
 		time.Sleep(time.Second)
 		in, _ := fra.Collection("c")
-		if h, err := fra.Fabric.Promises().CountHomes(in); err != nil || h.Owner != fra.self || h.Given[syd.self] != 2 || len(h.Waiting) > 0 {
+		if h, err := fra.Fabric.Promises().CountHomes(in); err != nil || h.Owner != fra.self || h.Transferred[syd.self] != 2 || len(h.Waiting) > 0 {
 			t.Errorf("homes: %+v, %v", h, err)
 		}
 		if err := tok.Truncate(t.Context(), "c"); err != nil {

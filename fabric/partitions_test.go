@@ -24,7 +24,7 @@ func TestPartitionHandoverFencesPreviousOwner(t *testing.T) {
 		if _, err := fra.CreateCollection(t.Context(), streamSpec("s", false), nil); err != nil {
 			t.Fatal(err)
 		}
-		if err := reserved.Ensure(t.Context(), fra.Fabric, reserved.Slices); err != nil {
+		if err := reserved.Ensure(t.Context(), fra.Fabric, reserved.Partitions); err != nil {
 			t.Fatal(err)
 		}
 		time.Sleep(time.Second)
@@ -96,7 +96,7 @@ func TestGlobalSubscriptionDelaysRetention(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if err := reserved.Ensure(t.Context(), f, reserved.Slices); err != nil {
+		if err := reserved.Ensure(t.Context(), f, reserved.Partitions); err != nil {
 			t.Fatal(err)
 		}
 		// This is the stored form of a subscription. With 0 slices, it has one partition for each publishing location.

@@ -52,7 +52,7 @@ func (p *Prepared) addPosition(c *Core, w *PositionWrite) *Error {
 			return failure(TooLarge, "the stream %s has %d positions already, and cannot have more", coll.Name, maxPositions).in(coll.Name, "")
 		}
 	}
-	p.Puts = append(p.Puts, sequencer.Put{Key: key, Value: append(layout.Long(layout.Number(nil, c.line), max(w.Passed, 1)), w.Data...)})
+	p.Puts = append(p.Puts, sequencer.Put{Key: key, Value: append(layout.Long(layout.Number(nil, c.line), max(w.FirstNeeded, 1)), w.Data...)})
 	return nil
 }
 
@@ -72,7 +72,7 @@ func eachPosition(r kv.Reader, c *Core, coll *schema.Collection, visit func(Posi
 		}
 		p := Position{Name: string(it.Key()[len(space):]), Data: append([]byte{}, record[12:]...)}
 		if coll.Local || binary.BigEndian.Uint32(record) == c.line { // otherwise a snapshot has renumbered the batches, and Passed stays 0
-			p.Passed = binary.BigEndian.Uint64(record[4:])
+			p.FirstNeeded = binary.BigEndian.Uint64(record[4:])
 		}
 		data, found, err := r.Get(append(skipped[:len(skipped):len(skipped)], p.Name...))
 		if err != nil {

@@ -64,7 +64,7 @@ func (p *commitPipeline) requireLocks(t *Prepared, c *commitOptions) acquireFunc
 		timer := p.cfg.Env.Clock.Timer(left)
 		defer timer.Stop()
 		select {
-		case <-older.Ended():
+		case <-older.Released():
 		case <-timer.C():
 		case <-ctx.Done():
 			return timedOut(ctx, "nothing was written; an older transaction works on the same documents")

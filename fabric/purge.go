@@ -133,7 +133,7 @@ func (p *Purge) advanceMark(records *subjectRecords, subject string, wallMs int6
 	case !p.erasure.Now && wallMs < dueMs:
 		p.WaitsFor = "the history to pass, at " + time.UnixMilli(dueMs).UTC().Format(time.RFC3339)
 	default:
-		cut := &p.sweep.cut
+		cut := &p.sweep.truncateAt
 		cut.order, cut.vector = max(cut.order, mark.order), cut.vector.Max(mark.vector)
 		return true, nil
 	}
@@ -160,7 +160,7 @@ func (p *Purge) runScanRound() error {
 	// Record which commit erases the messages, and keep stream retention from running in the same group commit.
 	if erasedMessages := len(s.work.Counts) > 0; erasedMessages {
 		c.streams.cleaned = true
-		c.streams.erasedAt.Store(c.seq.Number() + 1)
+		c.streams.lastErasureCommit.Store(c.seq.Number() + 1)
 	}
 	// Make live queries and materialized views read the time series again, and invalidate background work planned on the old points.
 	if erasedPoints := len(s.work.Changes) > 0; erasedPoints {
@@ -189,22 +189,22 @@ func (p *Purge) finish() error {
 }
 
 // truncateLogs deletes the local copy of each member's log, and the changelog, up to the truncation point s.cut. An entry may need its
-// predecessors to be decoded, so ordinary log retention keeps some. A purge must not: emptyEntry makes the entry at that point
+// predecessors to be decoded, so ordinary log retention keeps some. A purge must not: clearEntry makes the entry at that point
 // self-contained instead.
 func (p *Purge) truncateLogs() error {
 	s := &p.sweep
 	c := s.core
-	for _, row := range s.cut.vector {
-		if err := s.emptyEntry(clock.Stamp{Time: row.Time, Origin: row.Origin}); err != nil {
+	for _, row := range s.truncateAt.vector {
+		if err := s.clearEntry(clock.Stamp{Time: row.Time, Origin: row.Origin}); err != nil {
 			return err
 		}
 	}
-	for _, row := range s.cut.vector {
+	for _, row := range s.truncateAt.vector {
 		c.seq.DeleteRange(c.keys.LogSpace(row.Origin), c.keys.LogRecord(nil, row.Origin, row.Time))
 	}
-	c.seq.DeleteRange(c.keys.OrderRecord(0), c.keys.OrderRecord(s.cut.order+1)) // the changelog
+	c.seq.DeleteRange(c.keys.OrderRecord(0), c.keys.OrderRecord(s.truncateAt.order+1)) // the changelog
 	// Store how far the logs are truncated, and note that the open group commit deletes log entries.
-	c.trimmed, c.cut = c.trimmed.Max(s.cut.vector), true
+	c.trimmed, c.cut = c.trimmed.Max(s.truncateAt.vector), true
 	s.put(c.keys.State(layout.StateTrim), codec.AppendVector(nil, c.trimmed))
 	return nil
 }

@@ -61,8 +61,8 @@ const maxRecommitAttempts = 16
 // reasonSalvaged begins the Reason of a conflict record that holds a write of a refused transaction. The cause of the refusal follows it.
 const reasonSalvaged = "salvaged"
 
-// Entry recommits one transaction, given its original commit timestamp and log record. After an error the caller retries it later.
-func (r *Recommit) Entry(ctx context.Context, stamp clock.Stamp, record []byte) (RecommitOutcome, error) {
+// ReplayEntry recommits one transaction, given its original commit timestamp and log record. After an error the caller retries it later.
+func (r *Recommit) ReplayEntry(ctx context.Context, stamp clock.Stamp, record []byte) (RecommitOutcome, error) {
 	old, err := r.decodeEntry(stamp, record)
 	if err != nil || old == nil {
 		return RecommitSkipped, err

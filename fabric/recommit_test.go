@@ -82,7 +82,7 @@ func (w *salvageFixture) parseWrites(text string) (out []fabric.Write) {
 func (w *salvageFixture) recommitAfter(after clock.Time) (outcomes []fabric.RecommitOutcome) {
 	w.t.Helper()
 	err := w.evicted.EachUnsent(after, func(stamp clock.Stamp, record []byte) error {
-		outcome, err := w.recommit.Entry(context.Background(), stamp, record)
+		outcome, err := w.recommit.ReplayEntry(context.Background(), stamp, record)
 		outcomes = append(outcomes, outcome)
 		return err
 	})
@@ -240,7 +240,7 @@ func TestHandledMessagesAreNotCommittedAgain(t *testing.T) {
 		if _, err := f.CreateCollection(t.Context(), streamSpec("s", false), nil); err != nil {
 			t.Fatal(err)
 		}
-		if err := reserved.Ensure(t.Context(), f, reserved.Slices); err != nil {
+		if err := reserved.Ensure(t.Context(), f, reserved.Partitions); err != nil {
 			t.Fatal(err)
 		}
 	})
@@ -371,7 +371,7 @@ func TestRecommitDetectsCollectionReplacedAfterPlanning(t *testing.T) {
 		})}
 		var got fabric.RecommitOutcome
 		err := w.evicted.EachUnsent(after, func(stamp clock.Stamp, record []byte) (err error) {
-			got, err = w.recommit.Entry(ctx, stamp, record)
+			got, err = w.recommit.ReplayEntry(ctx, stamp, record)
 			return err
 		})
 		if other := text(t, w.survivor, "c", "a"); got != want || err != nil || other != "" {

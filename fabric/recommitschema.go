@@ -20,7 +20,7 @@ const notRepeatedMessage = "a change to the options of a collection, or its remo
 //
 // New collections and indexes are created again, unless the name exists. Other changes are refused, because they affect what others
 // have written since. So are declared constraints, because they name the evicted replica as their owner. Geo-partitioned
-// collections have their own rules, in recreatePlaced and repeatSetting.
+// collections have their own rules, in recreatePlaced and replaySetting.
 //
 // A refusal is final, and explains the reason to the user. An error leaves the change undecided.
 func redeclare(ctx context.Context, f *Fabric, d *unsentDocument) (refusal string, err error) {
@@ -35,7 +35,7 @@ func redeclare(ctx context.Context, f *Fabric, d *unsentDocument) (refusal strin
 			// f is a geo-partition of another fabric. It will copy this collection's schema from there, and activate its constraints again.
 			continue
 		case len(op.Path) == 2 && op.Path[0] == schema.SettingsMember: // changes a setting of a geo-partitioned collection
-			change = repeatSetting(d.key, op.Path[1], op.Value)
+			change = replaySetting(d.key, op.Path[1], op.Value)
 		case createsCollection:
 			change = recreateCollection(d.key, op.Value)
 		case len(op.Path) == 2 && op.Path[0] == "indexes" && op.Kind == crdt.OpAssign && !op.Value.IsNull():

@@ -187,7 +187,7 @@ func (n *writing) changelogEntry(nowMs int64) changelog.Change {
 // that reappears finds them. If a removed document reappears, the version vector that canFoldRemoved has stored for it is deleted.
 func linkEffects(c *Core, p *sequencer.Prepared, d *writing) error {
 	reappears := d.old != nil && !d.stored && d.exists
-	if d.collection.Retains() && reappears {
+	if d.collection.RetainsReferenced() && reappears {
 		p.Deletes = append(p.Deletes, sequencer.Put{Key: c.keys.Hidden(d.collection.Number, d.key)})
 	}
 	wasOrphan, isOrphan := codec.RecordOrphaned(d.old), codec.RecordOrphaned(d.record)
@@ -280,7 +280,7 @@ func canFoldRemoved(c *Core, d *writing, doc *crdt.Document) (bool, error) {
 	if !doc.Stable(stable) {
 		return false, nil
 	}
-	if !d.collection.Retains() {
+	if !d.collection.RetainsReferenced() {
 		return hasNoOrphans(c, d)
 	}
 	vectorKey := c.keys.Hidden(d.collection.Number, d.key)
@@ -321,7 +321,7 @@ func hasNoOrphans(c *Core, d *writing) (bool, error) {
 // whether a document's parent is missing.
 func (ps *Promises) inspectReferences(coll *schema.Collection, constraints map[string]uint64, out map[string]inspection) {
 	for _, fk := range coll.References {
-		name := schema.NameOf(schema.Referring, fk.Field)
+		name := schema.NameOf(schema.ReferenceKind, fk.Field)
 		if _, wanted := constraints[name]; !wanted {
 			continue
 		}

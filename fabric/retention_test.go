@@ -37,7 +37,7 @@ func (r *replica) publish(stream string, payloads ...string) {
 // storePosition records that the named reader has consumed all batches below number. Nil data deletes the position.
 func (r *replica) storePosition(stream, name string, number uint64, data []byte) {
 	r.t.Helper()
-	if _, err := r.try(fabric.Transaction{Positions: []fabric.PositionWrite{{Stream: stream, Name: name, Passed: number, Data: data}}}); err != nil {
+	if _, err := r.try(fabric.Transaction{Positions: []fabric.PositionWrite{{Stream: stream, Name: name, FirstNeeded: number, Data: data}}}); err != nil {
 		r.t.Fatal(err)
 	}
 	r.seal()
@@ -167,10 +167,10 @@ func TestPositionsStayAtTheirLocation(t *testing.T) {
 	if got := readStream(t, v, "own", 0); !slices.Equal(got, []string{"1:mine"}) {
 		t.Errorf("after a copy over it, the local stream has %q", got)
 	}
-	if p := readPosition(t, v, "s", "reader"); string(p.Data) != "of b" || p.Passed != 0 {
+	if p := readPosition(t, v, "s", "reader"); string(p.Data) != "of b" || p.FirstNeeded != 0 {
 		t.Errorf("the position is %+v", p)
 	}
-	if p := readPosition(t, v, "own", "reader"); string(p.Data) != "local" || p.Passed != 2 {
+	if p := readPosition(t, v, "own", "reader"); string(p.Data) != "local" || p.FirstNeeded != 2 {
 		t.Errorf("the position in the local stream is %+v", p)
 	}
 	if err := b.schema(fabric.DropCollection("own")); err != nil {

@@ -135,7 +135,7 @@ func (c *Core) changeSchema(written []schemaDocument, onDrop func(*schema.Collec
 	}
 	// An unreplicated collection shadows a replicated one of the same name. If it was dropped, tell change feeds what now shows.
 	for _, ch := range changes {
-		if err := ch.reportUncovered(c); err != nil {
+		if err := ch.reportUnshadowed(c); err != nil {
 			return err
 		}
 	}

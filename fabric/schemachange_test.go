@@ -107,7 +107,7 @@ func randomChange(random *rand.Rand) SchemaChange {
 	if random.IntN(4) > 0 {
 		invariants.Reference = []schema.Reference{{Field: "r" + name(), Collection: name(), HideChild: random.IntN(2) == 0}}
 	}
-	return SetProperties(in, Properties{Declaration: &Declaration{Invariants: &invariants, By: 1, Number: random.Uint64()>>12 | 1, Kinds: []string{schema.Referring}}})
+	return SetProperties(in, Properties{Declaration: &Declaration{Invariants: &invariants, By: 1, Number: random.Uint64()>>12 | 1, Kinds: []string{schema.ReferenceKind}}})
 }
 
 // describeSchema formats a schema for comparison, without pointers.

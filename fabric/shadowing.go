@@ -47,9 +47,9 @@ func (f *Feed) checkListed(t *changelog.Transaction) error {
 	return nil
 }
 
-// reportUncovered adds the documents of a replicated collection to the changelog when the local one that shadowed it is dropped.
+// reportUnshadowed adds the documents of a replicated collection to the changelog when the local one that shadowed it is dropped.
 // For a large collection it adds one change that makes its readers start again.
-func (r redefinition) reportUncovered(c *Core) error {
+func (r redefinition) reportUnshadowed(c *Core) error {
 	if r.now != nil || r.was == nil || !r.was.Local { // not the drop of a local collection
 		return nil
 	}

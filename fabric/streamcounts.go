@@ -33,15 +33,15 @@ func (q MessageCount) Run(v *View, stream *Collection) ([]int64, error) {
 	c := shared.(*streamCounter)
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	erasedAt := min(v.core.streams.erasedAt.Load(), v.Number()) // the sums of an older view must not serve newer ones
+	erasedAt := min(v.core.streams.lastErasureCommit.Load(), v.Number()) // the sums of an older view must not serve newer ones
 	if c.counter.Log.Collection != stream.Number || c.counter.Truncated != r.truncated || c.spec != *stream.Stream || c.erasedAt != erasedAt {
 		c.spec, c.erasedAt, c.counter = *stream.Stream, erasedAt, messages.Counter{Log: r.Log, Truncated: r.truncated}
 	}
 	return c.counter.Count(r.Reader, q.From, q.Selections)
 }
 
-// Truncated returns the stamp of the last truncation of a stream, which has removed the messages with lower stamps.
-func (*Streams) Truncated(v *View, stream *Collection) (clock.Stamp, error) {
+// LastTruncation returns the stamp of the last truncation of a stream, which has removed the messages with lower stamps.
+func (*Streams) LastTruncation(v *View, stream *Collection) (clock.Stamp, error) {
 	r, err := v.stream(stream)
 	return r.truncated, err
 }

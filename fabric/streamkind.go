@@ -84,7 +84,7 @@ func SetStream(name string, change StreamChange, wallMs int64) SchemaChange {
 		}
 		option, text := schema.ExtraStream, c.Stream.EncodeChanged(retention, compact, wallMs, maxClockOffsetMs)
 		if isEvents {
-			option, text = schema.ExtraEventsKept, writer.EventSettingsText(text)
+			option, text = schema.ExtraEventSettings, writer.EventSettingsText(text)
 		}
 		return value.Object(value.Member{Name: "extra", Value: value.Object(value.Member{Name: option, Value: value.String(text)})}), checkRetention(name, retention)
 	})
@@ -155,7 +155,7 @@ func (k streamKind) count(v *View, coll *schema.Collection) (n int64, err error)
 
 func countMessages(batch []byte) int64 {
 	b := codec.ReadMessages(batch)
-	return int64(b.Messages)
+	return int64(b.Unread)
 }
 
 func (streamKind) estimate(v *View, coll *schema.Collection) (int64, error) {
@@ -208,7 +208,7 @@ func (streamKind) digest(ctx context.Context, v *View, coll *schema.Collection) 
 	inRetention := func(stamp clock.Stamp) bool {
 		at := stamp.Time.Millis()
 		// Before the time Stream.Whole, some locations may have deleted messages under an earlier, shorter retention.
-		return at+retentionMs > v.wallMs && at >= coll.Stream.Whole && !stamp.Less(r.truncated)
+		return at+retentionMs > v.wallMs && at >= coll.Stream.CompleteFromMs && !stamp.Less(r.truncated)
 	}
 	add := func(g messages.Tombstone) {
 		buffer = codec.AppendStamp(append(append(buffer[:0], coll.Name...), 0), g.Stamp)
@@ -474,7 +474,7 @@ func (k *retentionRound) loadReaders() error {
 		return err
 	}
 	return eachPosition(k.core.db, k.core, k.coll, func(p Position) bool {
-		k.readers, k.firstNeeded = append(k.readers, storedReader{Position: p}), min(k.firstNeeded, p.Passed)
+		k.readers, k.firstNeeded = append(k.readers, storedReader{Position: p}), min(k.firstNeeded, p.FirstNeeded)
 		return true
 	})
 }
@@ -498,7 +498,7 @@ func (k *retentionRound) deletable(b *Batch) bool {
 // counted, to avoid false alarms.
 func (k *retentionRound) countSkipped(number uint64, messages int64) {
 	for i := range k.readers {
-		if r := &k.readers[i]; r.Passed != 0 && r.Passed <= number {
+		if r := &k.readers[i]; r.FirstNeeded != 0 && r.FirstNeeded <= number {
 			r.Skipped, r.missed = r.Skipped+uint64(messages), true
 		}
 	}

@@ -118,7 +118,7 @@ func TestExpiredMessagesAreStrippedFromLogDuringOutage(t *testing.T) {
 		t.Errorf("the document that came with messages is %q", got)
 	}
 	v = away.core.NewView(away.wall)
-	if got, p := readStream(t, v, "s", 0), readPosition(t, v, "s", "reader"); len(got) > 0 || p.Skipped != 3 || p.Passed != 1 {
+	if got, p := readStream(t, v, "s", 0), readPosition(t, v, "s", "reader"); len(got) > 0 || p.Skipped != 3 || p.FirstNeeded != 1 {
 		t.Errorf("the location that was away has %d messages, and its reader the position %+v", len(got), p)
 	}
 	_ = v.Close()

@@ -33,11 +33,11 @@ import (
 // location installs a copy of the data from a peer, so callers do not keep it. Alter, DurableEnd and PublishedUpto need a running
 // Fabric. The other methods also work on a bare Core, as in the simulator.
 type Streams struct {
-	core     *Core
-	fabric   *Fabric // nil for a bare Core
-	watchers streamWatchers
-	counters sync.Map      // a *streamCounter by the number of its stream
-	erasedAt atomic.Uint64 // the number of the last commit that erased messages
+	core              *Core
+	fabric            *Fabric // nil for a bare Core
+	watchers          streamWatchers
+	counters          sync.Map      // a *streamCounter by the number of its stream
+	lastErasureCommit atomic.Uint64 // the number of the last commit that erased messages
 	// awaitsWatermark is set while the deletion of expired messages waits for the watermark, the time up to which the writes of all
 	// locations are applied here (see maxWatermarkLagMs). The fabric is not idle then.
 	awaitsWatermark atomic.Bool
@@ -91,10 +91,10 @@ type MessagesWrite struct {
 type PositionWrite struct {
 	Stream, Name string
 	StreamID     string // unless empty, the stream must have this Collection.ID, because a later one may reuse the name
-	// Passed is the number of the first batch that the reader still needs; earlier ones may be deleted after the retention. 0
+	// FirstNeeded is the number of the first batch that the reader still needs; earlier ones may be deleted after the retention. 0
 	// is stored as 1, the first number.
-	Passed uint64
-	Data   []byte // nil removes the position
+	FirstNeeded uint64
+	Data        []byte // nil removes the position
 	// Partition is set for a subscription that all locations share by dividing it into partitions. It says which one advances.
 	Partition *PartitionWrite
 	// Cells change the reader's key-value state atomically with its position. They apply after the Cells of the Transaction.
@@ -103,10 +103,10 @@ type PositionWrite struct {
 
 // Position is the stored position of a reader.
 type Position struct {
-	Name    string
-	Passed  uint64 // 0 when the numbers of batches have changed since it was stored: find the batch by its stamp (View.BatchOf)
-	Skipped uint64 // messages deleted before the reader passed them: see retentionRound.deletable and streampayloads.go
-	Data    []byte
+	Name        string
+	FirstNeeded uint64 // 0 when the numbers of batches have changed since it was stored: find the batch by its stamp (View.BatchOf)
+	Skipped     uint64 // messages deleted before the reader passed them: see retentionRound.deletable and streampayloads.go
+	Data        []byte
 }
 
 const (
@@ -259,7 +259,7 @@ func (ss *Streams) numberBatch(a pendingBatch, wallMs int64) (done func(), err e
 		return nil, err
 	}
 	at := max(wallMs, t.At)
-	a.Number(t.Next, at)
+	a.SetNumber(t.Next, at)
 	return func() {
 		ss.tails[a.stream] = messages.Tail{Next: t.Next + 1, At: at}
 		ss.arrived = append(ss.arrived, a.stream)
@@ -382,13 +382,13 @@ func (v *View) Bounds(stream *Collection) (first, next uint64, err error) {
 	return first, t.Next, err
 }
 
-// ArrivedAt returns the number of the first batch that arrived here at a time (Unix milliseconds) or later, or the next number.
-func (v *View) ArrivedAt(stream *Collection, wallMs int64) (uint64, error) {
+// FirstBatchSince returns the number of the first batch that arrived here at a time (Unix milliseconds) or later, or the next number.
+func (v *View) FirstBatchSince(stream *Collection, wallMs int64) (uint64, error) {
 	r, err := v.stream(stream)
 	if err != nil {
 		return 0, err
 	}
-	return r.ArrivedAt(r.Reader, wallMs)
+	return r.FirstBatchSince(r.Reader, wallMs)
 }
 
 // LastAtOrBefore finds the last remaining message at or before the given batch number and index.
@@ -407,7 +407,7 @@ func (v *View) ResumeAfter(stream *Collection, deleted clock.Stamp) (uint64, err
 	if stream.Stream.Compact == 0 {
 		return 0, nil // all remaining messages arrived later
 	}
-	return v.ArrivedAt(stream, deleted.Time.Millis()-maxClockOffsetMs)
+	return v.FirstBatchSince(stream, deleted.Time.Millis()-maxClockOffsetMs)
 }
 
 // BatchOf finds the number that the batch of a transaction has here.

@@ -85,7 +85,7 @@ func TestPublishingAndReading(t *testing.T) {
 		t.Errorf("published again as %+v", again)
 	}
 	publish(fabric.Transaction{Messages: []fabric.MessagesWrite{{Stream: "events", Batch: batchOf("three")}}})
-	done := publish(fabric.Transaction{Positions: []fabric.PositionWrite{{Stream: "events", Name: "reader", Passed: 2, Data: []byte("d")}}})
+	done := publish(fabric.Transaction{Positions: []fabric.PositionWrite{{Stream: "events", Name: "reader", FirstNeeded: 2, Data: []byte("d")}}})
 	if !done.Stamp.IsZero() {
 		t.Errorf("a position was logged at %s", done.Stamp)
 	}
@@ -108,7 +108,7 @@ func TestPublishingAndReading(t *testing.T) {
 	}
 	var positions []fabric.Position
 	if err := v.Positions(events, func(p fabric.Position) bool { positions = append(positions, p); return true }); err != nil || len(positions) != 1 ||
-		positions[0].Name != "reader" || positions[0].Passed != 2 || string(positions[0].Data) != "d" {
+		positions[0].Name != "reader" || positions[0].FirstNeeded != 2 || string(positions[0].Data) != "d" {
 		t.Errorf("positions are %+v, %v", positions, err)
 	}
 }

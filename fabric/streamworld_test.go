@@ -130,7 +130,7 @@ func (w *streamWorld) advanceReader(r *replica) {
 		w.t.Fatal(err)
 	}
 	w.positions[r] = max(w.positions[r], next-uint64(w.rng.IntN(int(min(next, 10)))))
-	if _, err := r.try(fabric.Transaction{Positions: []fabric.PositionWrite{{Stream: "s", Name: "reader", Passed: w.positions[r], Data: []byte(r.name)}}}); err != nil {
+	if _, err := r.try(fabric.Transaction{Positions: []fabric.PositionWrite{{Stream: "s", Name: "reader", FirstNeeded: w.positions[r], Data: []byte(r.name)}}}); err != nil {
 		w.t.Fatal(err)
 	}
 	r.seal()

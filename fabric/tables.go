@@ -43,8 +43,8 @@ type Tables struct {
 	levelStored bool // the flag replicates is persisted, under layout.StateCells
 	// Cells replicate inside log entries, and are later stripped from them. The key space layout.Stripping lists the entries that still
 	// carry cells. unstripped is a lower bound of its keys, or nil if there are none.
-	unstripped []byte
-	sweep      tableSweep
+	stripCursor []byte
+	sweep       tableSweep
 }
 
 // Tables returns the state tables of the core.
@@ -55,7 +55,7 @@ func (ts *Tables) load(c *Core, o *Options) (err error) {
 		ts.cache = state.NewCache(state.DefaultCacheBytes)
 	}
 	ts.coreID = sync.OnceValue(func() string { return strconv.FormatUint(c.random(), 36) })
-	ts.unstripped = c.keys.Space(nil, layout.Stripping)
+	ts.stripCursor = c.keys.Space(nil, layout.Stripping)
 	_, ts.levelStored, err = c.db.Get(c.keys.State(layout.StateCells))
 	ts.replicates.Store(ts.levelStored || !o.Mixed) // Mixed means that other members may run older versions
 	return err

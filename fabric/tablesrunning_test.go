@@ -48,7 +48,7 @@ func openOrCreateFabric(t testing.TB, db kv.DB, lowestLevel func() uint32) *fabr
 // prepareSubscriptions creates the stream s, and the system collection that holds the partitions (slices) of subscriptions.
 func prepareSubscriptions(t testing.TB, f *fabric.Fabric) {
 	_, err := f.CreateCollection(t.Context(), streamSpec("s", false), nil)
-	noError(t, errors.Join(err, reserved.Ensure(t.Context(), f, reserved.Slices)))
+	noError(t, errors.Join(err, reserved.Ensure(t.Context(), f, reserved.Partitions)))
 }
 
 // subscribeAt declares a subscription to s, and returns the state table of its partition. The tests write that table in steps:

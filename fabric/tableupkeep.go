@@ -43,7 +43,7 @@ func (ts *Tables) upkeep(wallMs int64) (more bool, err error) {
 	// Only subscriptions that all locations share write replicated tables. If the fabric uses those, and every replica runs a
 	// version that can read such tables, persist the latter fact.
 	if _, subscribed := c.schema.Collection(PartitionsCollection); subscribed && ts.replicates.Load() {
-		ts.storeLevel()
+		ts.storeFeatureLevel()
 	}
 	if more, err = ts.stripLog(); err != nil {
 		return false, err
@@ -54,19 +54,19 @@ func (ts *Tables) upkeep(wallMs int64) (more bool, err error) {
 
 // stripLog removes the table updates from the log entries that every replica has.
 func (ts *Tables) stripLog() (more bool, err error) {
-	if ts.unstripped == nil {
+	if ts.stripCursor == nil {
 		return false, nil
 	}
 	c := ts.core
 	// This key range is a queue of the log entries that still carry cells, and ts.unstripped is where its scan resumes. Rewrite and
 	// dequeue the entries in order, until the round is full or an entry has not reached every replica.
 	space := c.keys.Space(nil, layout.Stripping)
-	queue, err := c.take(ts.unstripped, layout.End(space), upkeepChunk+1) // one key more than a round handles
+	queue, err := c.take(ts.stripCursor, layout.End(space), upkeepChunk+1) // one key more than a round handles
 	if err != nil {
 		return false, err
 	}
 	work, size := sequencer.Prepared{Quiet: true, Snapshot: c.seq.Number()}, 0
-	ts.unstripped = nil
+	ts.stripCursor = nil
 	for i, queued := range queue {
 		stamp, err := codec.DecodeStamp(queued[len(space):])
 		if err != nil {
@@ -74,7 +74,7 @@ func (ts *Tables) stripLog() (more bool, err error) {
 		}
 		more = i == upkeepChunk || size >= maxStripRoundBytes
 		if more || !c.pub.stable.Covers(stamp) { // stable is the version vector that all replicas have reached
-			ts.unstripped = queued
+			ts.stripCursor = queued
 			break
 		}
 		key := c.keys.LogRecord(nil, stamp.Origin, stamp.Time)

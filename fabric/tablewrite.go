@@ -204,16 +204,16 @@ func (t *tableChange) Write(batch kv.Batch, stamp clock.Stamp) {
 func (ts *Tables) queueForStripping(batch kv.Batch, stamp clock.Stamp) {
 	key := codec.AppendStamp(ts.core.keys.Space(nil, layout.Stripping), stamp)
 	batch.Set(key, nil)
-	if ts.unstripped == nil || bytes.Compare(key, ts.unstripped) < 0 { // unstripped is a lower bound of the queue's keys
-		ts.unstripped = key
+	if ts.stripCursor == nil || bytes.Compare(key, ts.stripCursor) < 0 { // unstripped is a lower bound of the queue's keys
+		ts.stripCursor = key
 	}
 	ts.replicates.Store(true)
-	ts.storeLevel()
+	ts.storeFeatureLevel()
 }
 
-// storeLevel records in the open group commit that all replicas support replicated tables (feature.Cells). The tables then stay writable
+// storeFeatureLevel records in the open group commit that all replicas support replicated tables (feature.Cells). The tables then stay writable
 // after a restart, even if the other replicas cannot be asked.
-func (ts *Tables) storeLevel() {
+func (ts *Tables) storeFeatureLevel() {
 	if !ts.levelStored {
 		ts.core.seq.Set(ts.core.keys.State(layout.StateCells), nil)
 		ts.levelStored = true

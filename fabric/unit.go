@@ -16,7 +16,7 @@ func (d *writing) completeUnits(ops []crdt.Op) []crdt.Op {
 	inserted := slices.ContainsFunc(ops, func(op crdt.Op) bool { return len(op.Path) == 0 })
 	for _, u := range d.collection.Units {
 		// Locations can declare a merge rule and a constraint for one field concurrently. The merge rule then wins.
-		topFields := slices.DeleteFunc(slices.Clone(u.Tops), func(top string) bool { return d.collection.CRDT.Below(value.Path{top}) })
+		topFields := slices.DeleteFunc(slices.Clone(u.TopLevelFields), func(top string) bool { return d.collection.CRDT.Below(value.Path{top}) })
 		inUnit := func(op crdt.Op) bool { return len(op.Path) > 0 && slices.Contains(topFields, op.Path[0]) }
 		if !inserted && !slices.ContainsFunc(ops, inUnit) {
 			continue

@@ -201,7 +201,7 @@ func (v *visibility) applyParentRule() error {
 	var queue []*visibilityNode
 	for i := 0; i < len(v.open); i++ { // the loop also covers nodes that it opens
 		n := v.open[i]
-		if !n.alive && !n.parentRuleDone && n.collection.Retains() {
+		if !n.alive && !n.parentRuleDone && n.collection.RetainsReferenced() {
 			n.parentRuleDone, n.shown = true, false
 			queue = append(queue, n)
 		}

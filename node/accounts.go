@@ -25,8 +25,8 @@ const (
 	callFlushAccounts = "accounts.flush"  // to a follower, which makes the two calls above
 	topicTotals       = "accounts.totals" // to a follower, before any other message
 
-	usageInterval   = time.Second
-	accountsTimeout = 2 * time.Second // for a machine that is connected and does not answer
+	usageInterval     = time.Second
+	accountingTimeout = 2 * time.Second // for a machine that is connected and does not answer
 )
 
 type usageReport struct {
@@ -71,8 +71,8 @@ func (t *followerTally) set(http web_.Tally, mqttTally mqtt.Tally) {
 	t.http, t.mqtt = http, mqttTally
 }
 
-// collectAccounts takes the reports of a follower until its connection ends. Call it before the connection starts.
-func collectAccounts(n *Node, conn *rpc.Conn) {
+// collectAccounting takes the reports of a follower until its connection ends. Call it before the connection starts.
+func collectAccounting(n *Node, conn *rpc.Conn) {
 	meter, log := n.web.service.Accounting()
 	tenants, tally := meter.AddFollower(), &followerTally{web: n.web}
 	rpc.HandleJSON(conn, callUsage, func(_ context.Context, r usageReport) (metering.Totals, error) {
@@ -94,13 +94,13 @@ func collectAccounts(n *Node, conn *rpc.Conn) {
 	})
 }
 
-// flushFollowers returns when each follower has reported and has the new totals, or after accountsTimeout.
+// flushFollowers returns when each follower has reported and has the new totals, or after accountingTimeout.
 func (w *web) flushFollowers() {
 	var calls sync.WaitGroup
 	for key := range w.followers.Range {
 		calls.Go(func() {
 			conn := key.(*rpc.Conn)
-			ctx, cancel := context.WithTimeout(conn.Context(), accountsTimeout)
+			ctx, cancel := context.WithTimeout(conn.Context(), accountingTimeout)
 			defer cancel()
 			_, _ = conn.Call(ctx, callFlushAccounts, nil) // a late report still counts
 		})
@@ -118,8 +118,8 @@ type accountReporter struct {
 	usage, audit *rpc.Batcher
 }
 
-// reportAccounts starts the reports of a follower. Call it before the connection starts, and flush after the last request.
-func reportAccounts(n *Node, conn *rpc.Conn) (flush func(context.Context)) {
+// reportAccounting starts the reports of a follower. Call it before the connection starts, and flush after the last request.
+func reportAccounting(n *Node, conn *rpc.Conn) (flush func(context.Context)) {
 	meter, log := n.web.service.Accounting()
 	r := &accountReporter{web: n.web, owner: conn, meter: meter, relay: log.StartRelay()}
 	r.usage, r.audit = rpc.NewBatcher(conn.Context(), r.sendUsage), rpc.NewBatcher(conn.Context(), r.sendAudit)
@@ -135,7 +135,7 @@ func reportAccounts(n *Node, conn *rpc.Conn) (flush func(context.Context)) {
 		}
 	})
 	return func(ctx context.Context) {
-		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), accountsTimeout) // requests may have used up the caller's time
+		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), accountingTimeout) // requests may have used up the caller's time
 		defer cancel()
 		_ = r.flush(ctx) // the relay logs what is lost
 		r.relay.Close()

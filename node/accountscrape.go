@@ -38,7 +38,7 @@ func (s scrapedSeries) metric() prometheus.Metric {
 
 // collectDelegated fetches the metrics of the given fabrics from their delegate, and passes them to the scrape.
 func (c fabricCollector) collectDelegated(to chan<- prometheus.Metric, delegate *rpc.Conn, fabrics []string) {
-	ctx, cancel := context.WithTimeout(c.node.ctx, accountsTimeout)
+	ctx, cancel := context.WithTimeout(c.node.ctx, accountingTimeout)
 	defer cancel()
 	all, err := rpc.CallJSON[[]scrapedSeries](ctx, delegate, callScrape, scrapeRequest{c.caller, c.allTenants, fabrics})
 	if err != nil {

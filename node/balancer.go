@@ -87,8 +87,8 @@ func (b *balancer) measure() (machines []balance.Machine) {
 			return
 		}
 		m := balance.Machine{Name: name, Cores: float64(cores), Fabrics: b.fabricWeights(before, now)}
-		m.Busy = min(1, float64(now.Processor-before.Processor)/float64(now.At-before.At)/m.Cores)
-		b.utilization.Store(name, m.Busy)
+		m.Utilization = min(1, float64(now.Processor-before.Processor)/float64(now.At-before.At)/m.Cores)
+		b.utilization.Store(name, m.Utilization)
 		machines = append(machines, m)
 	}
 	add(n.cfg.Machine.Name, usableCores(), n.cfg.Machine.sampleLoad(n.env.Clock, n.routes, n.all()))

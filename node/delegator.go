@@ -67,14 +67,14 @@ func (d *delegator) serve(conn *rpc.Conn) {
 	defer d.links.Done()
 	l := &followerLink{node: d.node, conn: conn, attached: make(chan struct{})}
 	l.registerHandlers()
-	collectAccounts(d.node, conn) // receives the follower's metrics, usage and audit entries
+	collectAccounting(d.node, conn) // receives the follower's metrics, usage and audit entries
 	// Keep the follower's query settings in sync with the owner's.
 	publishQueryProperties(&d.node.web.service.Offload.Properties, conn)
 	conn.Start()
 	defer conn.Wait()
 	// When the delegator stops, ask the follower to close its fabrics before disconnecting it.
 	defer context.AfterFunc(d.stopping, func() {
-		if conn.Notify(topicDismiss, nil) == nil {
+		if conn.Notify(topicOwnerStopping, nil) == nil {
 			_ = env.Sleep(conn.Context(), d.node.env.Clock, dismissTimeout) // the follower closes the connection when it is done
 		}
 		conn.Close()

@@ -167,7 +167,7 @@ func (n *Node) SetFabricLocations(ctx context.Context, tenant, name string, loca
 		return err
 	}
 	if l.Everywhere {
-		return n.writeListing(ctx, l, l.Placement(), true)
+		return n.writeListing(ctx, l, l.PlacementPatch(), true)
 	}
 	// Each region (child fabric) must keep at least one location.
 	if err := n.regions.checkRemaining(h.reg, func(location string) bool { return l.Locations[location] }); err != nil {

@@ -61,7 +61,7 @@ func (r listingReader) fabricCreations(tenant, name string) (creations []string,
 	err = eachGeneration(v, fabricName{tenant, name}, func(d fabric.Document, doc value.Value) {
 		l := listing.Of(d.Key, doc)
 		onlyMetadata := name == systemID && l.Generation() == 0 // not a listing, but the system fabric's metadata
-		if !onlyMetadata && (!listed || listing.Newer(l, latest) > 0) {
+		if !onlyMetadata && (!listed || listing.CompareRecency(l, latest) > 0) {
 			latest, listed = l, true
 		}
 	})
@@ -144,7 +144,7 @@ func (r listingReader) resolve(each func(visit func(fabric.Document, value.Value
 			}
 			l.Locations = maps.Clone(everywhere)
 		}
-		if old, ok := out[name]; !ok || listing.Newer(l, old) > 0 {
+		if old, ok := out[name]; !ok || listing.CompareRecency(l, old) > 0 {
 			out[name] = l
 		}
 	})

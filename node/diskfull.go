@@ -38,7 +38,7 @@ func (n *Node) beReadOnly() error {
 		available = int64(usage.AvailBytes)
 	}
 	// Make all fabrics refuse writes, with a message that says how much free space awaitRoom waits for.
-	n.roomWanted = requiredFreeBytes(n.cfg.Limits.DiskReserve, n.db.RoomNeeded(), available)
+	n.roomWanted = requiredFreeBytes(n.cfg.Limits.DiskReserve, n.db.SpaceNeeded(), available)
 	n.guard.refuse("disk", fmt.Sprintf("the disk is full: free room; it takes writes again by itself when %d MiB are free", (n.roomWanted+1<<20-1)>>20))
 	return nil
 }
@@ -57,7 +57,7 @@ func requiredFreeBytes(reserve, needed, available int64) int64 {
 // awaitRoom requests a restart if the disk has enough free space again. It checks once, and does not block.
 func (n *Node) awaitRoom() {
 	usage, err := n.shared.fs.GetDiskUsage(n.cfg.Data)
-	if err == nil && int64(usage.AvailBytes) < max(n.cfg.Limits.DiskReserve, n.roomWanted) || n.db.Room() != nil {
+	if err == nil && int64(usage.AvailBytes) < max(n.cfg.Limits.DiskReserve, n.roomWanted) || n.db.CheckFreeSpace() != nil {
 		return
 	}
 	n.broken.Do(func() {

@@ -163,7 +163,7 @@ func SurveyEncryption(data string) (EncryptionSurvey, error) {
 	if err != nil {
 		return EncryptionSurvey{}, err
 	}
-	return encrypted.SurveyFolder(disk.Real(), data, func(name string) bool { return pebble.IsFile(name) || isSalvage(name) })
+	return encrypted.SurveyFolder(disk.Real(), data, func(name string) bool { return pebble.IsDataFile(name) || isSalvage(name) })
 }
 
 // ReadEncrypted copies the plain text of a file in a data folder, such as a salvage file.

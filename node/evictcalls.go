@@ -25,9 +25,9 @@ import (
 // necessary to take over as the anchor first.
 
 const (
-	methodSurvey      = "eviction-survey"
-	methodOrder       = "eviction-order"
-	codeUnknownMethod = "unknown-method"
+	methodSurvey        = "eviction-survey"
+	methodEvictionOrder = "eviction-order"
+	codeUnknownMethod   = "unknown-method"
 
 	surveyTimeout      = 5 * time.Second
 	orderTimeout       = time.Minute
@@ -100,7 +100,7 @@ func (e *evictor) sendOrder(ctx context.Context, steps []evictionStep) error {
 	if steps[0].Executor == e.node.cfg.Location.Name {
 		return order.execute(ctx, e.node)
 	}
-	_, err := e.call(ctx, steps[0].Executor, methodOrder, order)
+	_, err := e.call(ctx, steps[0].Executor, methodEvictionOrder, order)
 	return err
 }
 

@@ -12,8 +12,8 @@ import (
 func LinkAccounts(ctx context.Context, owner, follower *Node) (unlink func()) {
 	a, b := net.Pipe()
 	down, up := rpc.New(ctx, a, owner.env.Clock, time.Hour), rpc.New(ctx, b, owner.env.Clock, time.Hour)
-	collectAccounts(owner, down)
-	flush := reportAccounts(follower, up)
+	collectAccounting(owner, down)
+	flush := reportAccounting(follower, up)
 	down.Start()
 	up.Start()
 	return func() {

@@ -59,7 +59,7 @@ func (f *follower) start(ctx context.Context) error {
 	if err := n.openWeb(); err != nil {
 		return err
 	}
-	f.flush = reportAccounts(n, f.Owner)
+	f.flush = reportAccounting(n, f.Owner)
 	followQueryProperties(&n.web.service.Offload.Properties, f.Owner) // keeps the query settings equal to the owner's
 	f.registerOwnerHandlers()
 	f.Owner.Start()
@@ -108,7 +108,7 @@ func (f *follower) registerOwnerHandlers() {
 		return nil, errNotDelegated
 	})
 	f.Owner.Handle(methodRegion, f.node.regions.serveRelayedCall)
-	f.Owner.Listen(topicDismiss, func([]byte) { f.dismiss() })
+	f.Owner.Listen(topicOwnerStopping, func([]byte) { f.dismiss() })
 	f.Owner.Listen(topicMesh, f.queueEvent)
 	f.Owner.Listen(topicRoute, func(body []byte) {
 		var change routeChange

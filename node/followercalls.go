@@ -37,9 +37,9 @@ const (
 
 // The notifications.
 const (
-	topicMesh    = "mesh"    // a meshEvent, in either direction
-	topicRoute   = "route"   // routeChange
-	topicDismiss = "dismiss" // the owner stops
+	topicMesh          = "mesh"    // a meshEvent, in either direction
+	topicRoute         = "route"   // routeChange
+	topicOwnerStopping = "dismiss" // the owner stops
 )
 
 type attachRequest struct {

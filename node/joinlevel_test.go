@@ -106,7 +106,7 @@ func TestJoinNeedsTheLevelOfStoredFeatures(t *testing.T) {
 		{"a bounded counter", storeCollection(fabric.CollectionSpec{}, map[string]value.Value{"n": bounded}), feature.Promises},
 		{"a stream", storeCollection(fabric.CollectionSpec{Stream: &fabric.StreamSpec{}}, nil), feature.Strippable},
 		{"a compacted stream", storeCollection(fabric.CollectionSpec{Stream: &fabric.StreamSpec{Compact: 1}}, nil), feature.Strippable},
-		{"global subscriptions", storeReserved(reserved.Slices), feature.Cells},
+		{"global subscriptions", storeReserved(reserved.Partitions), feature.Cells},
 		{"materialized queries", storeReserved(reserved.Materialized), feature.Materialized},
 		{"events", storeCollection(fabric.CollectionSpec{Events: true}, nil), feature.Events},
 		{"secrets", storeFunction(function.Function{Secrets: []string{"key"}}), feature.Functions},

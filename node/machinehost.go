@@ -97,7 +97,7 @@ func (h *machineHost) OpenLog(folder string, failed func(error)) (db *pebble.DB,
 
 // IsStoreFile implements machine.Host.
 func (h *machineHost) IsStoreFile(name string) bool {
-	return pebble.IsFile(name) || isSalvage(name) || strings.HasPrefix(name, "SELVEDGE-") || strings.HasPrefix(name, "marker.")
+	return pebble.IsDataFile(name) || isSalvage(name) || strings.HasPrefix(name, "SELVEDGE-") || strings.HasPrefix(name, "marker.")
 }
 
 // dropCheckInterval is how soon a follower destroys the data key of a dropped fabric.

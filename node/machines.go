@@ -98,7 +98,7 @@ func (h *machineHost) machineConfig(ctx context.Context, certificates *renewal.K
 	// The errors in Final stop all machines instead of causing a failover: the location has left the cluster or was removed from it. Front
 	// configures the server on the client ports.
 	c = machine.Config{Name: own.Name, Address: own.address(), Join: own.Join, Timeout: own.Timeout, Data: cfg.Data, DiskReserve: cfg.Limits.DiskReserve,
-		ClockOffset: cfg.Limits.ClockOffset, Final: []error{ErrLeft, ErrEvicted}, FS: h.shared.fs, Env: h.shared.env, Log: h.log, Host: h,
+		MaxClockOffset: cfg.Limits.ClockOffset, FatalErrors: []error{ErrLeft, ErrEvicted}, FS: h.shared.fs, Env: h.shared.env, Log: h.log, Host: h,
 		Front: web_.Config{Log: h.log, Multiplex: cfg.HTTP.Multiplex, PlainRefused: !cfg.HTTP.TLS.Empty(), AskCertificates: len(cfg.MQTT.Authorities) > 0, Connections: int(cfg.Limits.Connections)}}
 	if c.Identity, err = h.shared.meshIdentity(cfg, certificates); err != nil {
 		return c, err

@@ -116,7 +116,7 @@ func startViews(h *hosted) (stop func()) {
 
 // startTriggers starts running the user-defined functions that have triggers.
 func startTriggers(h *hosted) (stop func()) {
-	return h.startRunner(functions.Of(h.node.web.service).Run)
+	return h.startRunner(functions.Of(h.node.web.service).RunTriggers)
 }
 
 // startPipelines starts the stream processing jobs. In a region it also starts the outbox, through which jobs

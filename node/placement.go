@@ -68,13 +68,13 @@ func (p placement) delist(ctx context.Context, l listing.Listing, location strin
 		return nil
 	}
 	m, _ := p.system.fabric.Status().Members.ByName(location)
-	return p.node.writeListing(ctx, l, l.Without(location, m.Origin), true)
+	return p.node.writeListing(ctx, l, l.RemovalPatch(location, m.Origin), true)
 }
 
 // freezeLocations turns a fabric that lives everywhere into one that lists its current locations.
 func (p placement) freezeLocations(ctx context.Context, l listing.Listing) error {
 	l.Everywhere = false
-	if err := p.node.writeListing(ctx, l, l.Placement(), true); err != nil {
+	if err := p.node.writeListing(ctx, l, l.PlacementPatch(), true); err != nil {
 		return err
 	}
 	// Wait briefly for the new list to reach all locations, because a location needs it to remove itself. The caller's next step

@@ -57,7 +57,7 @@ func (h *hosted) performEffect(ctx context.Context, e cluster.Effect) error {
 		return h.fabric.Flush(ctx)
 	case cluster.Await: // waits until another location's log entry is applied here
 		return h.fabric.Await(ctx, clock.VectorOf(clock.Row{Origin: e.Stamp.Origin, Time: e.Stamp.Time}))
-	case cluster.Remember: // stores a join request before it is granted
+	case cluster.StoreAdmission: // stores a join request before it is granted
 		return h.node.registry.setAdmission(h.reg.ID, e.Name, e.Admission)
 	case cluster.Gate:
 		h.departure.applyWriteGate(h.fabric, e) // blocks or allows writes while this location leaves
@@ -102,7 +102,7 @@ func (n *Node) answer(ctx context.Context, from, method string, body []byte) ([]
 		return nil, nil
 	case methodSurvey: // asks for this location's view of its peers, to decide on evictions
 		return new(surveyRequest).serve(n, from, body)
-	case methodOrder: // tells this location to evict others
+	case methodEvictionOrder: // tells this location to evict others
 		return nil, new(evictionOrder).serve(ctx, n, body)
 	case methodStanding: // asks for the membership status of the caller's replicas
 		return n.answerStanding(from, body)
@@ -170,8 +170,8 @@ func (v fabricView) Members() (clock.Origin, member.Table) {
 // Address implements cluster.Fabric.
 func (v fabricView) Address(m member.Member) string { return v.node.addressOf(m) }
 
-// Remembered implements cluster.Fabric. It returns the join request that cluster.Remember stored for a location.
-func (v fabricView) Remembered(name string) (cluster.Admission, error) {
+// StoredAdmission implements cluster.Fabric. It returns the join request that cluster.Remember stored for a location.
+func (v fabricView) StoredAdmission(name string) (cluster.Admission, error) {
 	return v.node.registry.admission(v.reg.ID, name)
 }
 

@@ -130,14 +130,14 @@ func purgeRetry() backoff.Policy {
 	return backoff.Policy{Min: 100 * time.Millisecond, Max: 5 * time.Minute}
 }
 
-// purgedOriginKey is the key of the replica ID (clock.Origin) under which this location last finished purgeAfterReturn. Each rejoin
+// purgedOriginKey is the key of the replica ID (clock.Origin) under which this location last finished purgeAfterRejoin. Each rejoin
 // gives the location a new ID.
 const purgedOriginKey = "\x01purged-for"
 
-// purgeAfterReturn purges all erased subjects at a location that has rejoined after an eviction or a restore. The erasures may
+// purgeAfterRejoin purges all erased subjects at a location that has rejoined after an eviction or a restore. The erasures may
 // have finished without it. Nothing else would then remove the subjects from its local state, its older store files, and the
 // salvage files in which it saved its unreplicated writes.
-func (p regionPurger) purgeAfterReturn(ctx context.Context) {
+func (p regionPurger) purgeAfterRejoin(ctx context.Context) {
 	f, status := p.fabric, p.fabric.Status()
 	isEarlierMembership := func(m member.Member) bool { return m.Name == p.location && m.Origin != status.Self }
 	if !slices.ContainsFunc(status.Members.Members(), isEarlierMembership) {

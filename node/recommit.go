@@ -81,11 +81,11 @@ func (h *hosted) commitAgain() {
 			// A region stores personal data that only certain locations may hold. While this location was away, a person (data subject)
 			// may have been erased or moved to another region. The replay has dropped their writes, and erased data must now leave the disk.
 			if h.fabric.Scope.Region != "" {
-				n.go_(func(context.Context) { h.purger.purgeAfterReturn(ctx) })
+				n.go_(func(context.Context) { h.purger.purgeAfterRejoin(ctx) })
 			}
 			if title, tenant := h.titled(); recommit.Dropped > 0 {
 				n.note(api.EventWarn, "salvage", tenant, "unreplicated writes to %s: %s dropped, because their data subjects have moved or were erased",
-					title, counted(int64(recommit.Dropped), "write"))
+					title, formatCount(int64(recommit.Dropped), "write"))
 			}
 			return
 		}
@@ -133,7 +133,7 @@ func (h *hosted) recommitEntry(ctx context.Context, recommit *fabric.Recommit, k
 	}
 	ctx, cancel := context.WithTimeout(ctx, recommitTimeout)
 	defer cancel()
-	outcome, err = recommit.Entry(ctx, stamp, record)
+	outcome, err = recommit.ReplayEntry(ctx, stamp, record)
 	return outcome, true, err
 }
 
@@ -178,7 +178,7 @@ func (h *hosted) reportRecommitted(count map[fabric.RecommitOutcome]int, err err
 		level = api.EventWarn
 	}
 	n.note(level, "salvage", tenant, "unreplicated writes to %s: %s committed again and %d refused; see the conflicts at this location",
-		title, counted(int64(committed), "transaction"), refused)
+		title, formatCount(int64(committed), "transaction"), refused)
 }
 
 // skipsRecommit reports whether writes to a collection are not committed again. The

@@ -177,7 +177,7 @@ func (c regionChange) create(ctx context.Context) error {
 func (c regionChange) claim(ctx context.Context) error {
 	creating := &c.node.regions.creating
 	if _, taken := creating.LoadOrStore(c.ref, true); taken {
-		return regional.Exists(c.ref)
+		return regional.AlreadyExistsError(c.ref)
 	}
 	defer creating.Delete(c.ref)
 	// The receiver first catches up with this location's directory, so it sees an earlier creation that succeeded here.
@@ -211,7 +211,7 @@ func (c regionChange) createAsFounder(ctx context.Context) error {
 		return listing.BindTo(accessPatch, self, parent)
 	})
 	if err != nil && api.AsError(err).Code == api.FabricExists {
-		return regional.Exists(c.ref)
+		return regional.AlreadyExistsError(c.ref)
 	}
 	return err
 }

@@ -251,7 +251,7 @@ func (d *regionDirectory) find(ref regional.Ref) (*listedRegion, error) {
 	if r := c.regions[ref]; r != nil {
 		return r, nil
 	}
-	return nil, regional.NotFound(ref)
+	return nil, regional.NotFoundError(ref)
 }
 
 // regionsOf returns the listings of a fabric's regions. With an error, some may be missing.

@@ -65,7 +65,7 @@ func regionsUnplaced(t *testing.T, p *regionPlanet) {
 	// The definition arrives as it would from a location that has created the collection concurrently.
 	spec := fabric.CollectionSpec{Name: "people", Type: fabric.DocumentCollection, Events: true, Extra: map[string]string{schema.ExtraPlacement: `{"by":"_key"}`}}
 	parent := at(t, p.Dev, "fra", f.name)
-	placed := schema.ReadDefinition(new(schema.Definition).Stamp(schema.DocumentOf(spec, 1, nil), parent.Status().Members.Created()))
+	placed := schema.ReadDefinition(new(schema.Definition).VersionedPatch(schema.DocumentOf(spec, 1, nil), parent.Status().Members.Created()))
 	f.must(parent.SchemaUpdate(within(t), fabric.CopyDefinitions([]*schema.Definition{placed})))
 	if r := f.expectStatus(200, "fra", "GET", path, ""); !strings.Contains(r.body, `[{"_key":"ana"}]`) || !strings.Contains(strings.Join(p.Node("fra").Health().Reasons, ""), "unplaced") {
 		t.Errorf("%s; health %v", r.body, p.Node("fra").Health())

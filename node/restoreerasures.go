@@ -38,9 +38,9 @@ func (n RegionName) String() string { return n.Tenant + "." + region.FabricName(
 // RestoredRegion reports how a restore has kept erased subjects out of a region.
 type RestoredRegion struct {
 	RegionName
-	Rejoins bool // the region will copy data and erasures from its other members
-	Listed  bool // later erasures are known, from Restorer.Erasures or Restorer.Newest
-	Erased  int  // data subjects that the restore had to erase
+	Rejoins       bool // the region will copy data and erasures from its other members
+	ErasuresKnown bool // later erasures are known, from Restorer.Erasures or Restorer.Newest
+	Erased        int  // data subjects that the restore had to erase
 }
 
 // restoredRegion is a region in an offline store.
@@ -101,7 +101,7 @@ func (r Restorer) applyErasures(ctx context.Context, db *pebble.DB, folder strin
 		if newest, found := later[g.reg.ID]; found {
 			hashes, listed = slices.Concat(hashes, newest), true
 		}
-		report := RestoredRegion{RegionName: g.name, Rejoins: g.rejoins(), Listed: listed}
+		report := RestoredRegion{RegionName: g.name, Rejoins: g.rejoins(), ErasuresKnown: listed}
 		if !report.Rejoins {
 			if report.Erased, err = g.erase(ctx, folder, hashes, temporary); err != nil {
 				return fmt.Errorf("apply the erasures of %s: %w", g.name, err)
@@ -217,7 +217,7 @@ func eraseOffline(ctx context.Context, f *fabric.Fabric, e fabric.Erasure) error
 		}
 	}
 	f.SetStable(f.Seen()) // with a single member, every write counts as fully replicated
-	if err := (subject.Restored{Fabric: f, WallMs: env.RealClock().WallMs()}).Erase(ctx, e.Subjects); err != nil {
+	if err := (subject.ErasureReplay{Fabric: f, WallMs: env.RealClock().WallMs()}).Erase(ctx, e.Subjects); err != nil {
 		return err
 	}
 	// A purge pass needs the writes to be marked as fully replicated. It ends early if background maintenance has committed since SetStable.

@@ -41,19 +41,19 @@ func (h *hosted) describeLocalData() (string, error) {
 			return "", err
 		}
 		if count > 0 {
-			descriptions = append(descriptions, fmt.Sprintf("%s, %s", c.Name, counted(count, "document")))
+			descriptions = append(descriptions, fmt.Sprintf("%s, %s", c.Name, formatCount(count, "document")))
 		}
 	}
 	if len(descriptions) == 0 {
 		return "", nil
 	}
 	title, _ := h.titled() // the fabric's name in messages for users
-	return fmt.Sprintf("%s has %s of %s (%s) that no other location has", h.node.cfg.Location.Name, counted(int64(len(descriptions)), "local collection"), title,
+	return fmt.Sprintf("%s has %s of %s (%s) that no other location has", h.node.cfg.Location.Name, formatCount(int64(len(descriptions)), "local collection"), title,
 		strings.Join(descriptions, "; ")), nil
 }
 
-// counted formats a number with its noun, as in "1 write" or "2 writes".
-func counted(n int64, what string) string {
+// formatCount formats a number with its noun, as in "1 write" or "2 writes".
+func formatCount(n int64, what string) string {
 	if n != 1 {
 		what += "s"
 	}

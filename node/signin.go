@@ -111,7 +111,7 @@ func (n *Node) accounts() *api.Accounts {
 		groups = ""
 	}
 	baseURL := fmt.Sprintf("%s/_open/oidc/", strings.TrimRight(n.web.url, "/"))
-	return &api.Accounts{Name: s.Name, Begin: baseURL + "start", Tenant: s.Tenant, ByEmail: s.UserClaim == "email", Roles: s.Roles, Create: s.Create,
+	return &api.Accounts{Name: s.Name, SignInURL: baseURL + "start", Tenant: s.Tenant, ByEmail: s.UserClaim == "email", Roles: s.Roles, CreateUsers: s.Create,
 		Provider: provider.New(provider.Config{Issuer: s.Issuer, ClientID: s.ClientID, ClientSecret: s.ClientSecret, Scopes: s.Scopes,
-			User: s.UserClaim, Groups: groups, Redirect: baseURL + "callback", Env: n.env})}
+			UserClaim: s.UserClaim, GroupsClaim: groups, Redirect: baseURL + "callback", Env: n.env})}
 }

@@ -57,7 +57,7 @@ func (c Config) signUp(n *Node) *api.SignUp {
 	}
 	console := strings.TrimRight(n.web.url, "/") + "/console/planet"
 	return &api.SignUp{Plan: s.Plan, Page: console + "#sign-up=", Mail: signup.Config{Server: s.SMTP, User: s.User, Password: s.Password, From: s.From,
-		Domains: s.Domains, SignIn: console, Env: n.env, Log: n.log}}
+		Domains: s.Domains, SignInURL: console, Env: n.env, Log: n.log}}
 }
 
 // maxPlansInWarning bounds the plans that a warning lists.

@@ -44,7 +44,7 @@ func (r *Runner) Await(ctx context.Context, w Want) error {
 	unmet := make(chan *Unmet, 1)
 	r.put(input{call: func() {
 		delete(r.met, id)
-		unmet <- r.unmetError(r.machine.GiveUp(r.now(), id), cause)
+		unmet <- r.unmetError(r.machine.CancelWant(r.now(), id), cause)
 	}})
 	select {
 	case u := <-unmet:
@@ -57,7 +57,7 @@ func (r *Runner) Await(ctx context.Context, w Want) error {
 }
 
 // unmetError builds the error that names the locations for which a Want still waits.
-func (r *Runner) unmetError(lacks []Lack, cause error) *Unmet {
+func (r *Runner) unmetError(lacks []AwaitedMember, cause error) *Unmet {
 	u := &Unmet{cause: cause}
 	_, members := r.cfg.Fabric.Membership()
 	for _, l := range lacks {

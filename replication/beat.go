@@ -153,7 +153,7 @@ func onBeat(m *Machine, p *peer, b Beat) {
 	p.beats.peerInterval, p.follows.confirmed = max(int64(b.Within), busyBeatDelay), b.Follows
 	// The follow list may have to be sent again if the neighbour has not confirmed its latest version.
 	unconfirmed := p.follows.confirmed != p.follows.version
-	m.routes.followsPending = m.routes.followsPending || unconfirmed && !b.Joining && (m.routes.resendAt == 0 || m.now.Mono >= followsDue(m, p))
+	m.routes.followsPending = m.routes.followsPending || unconfirmed && !b.Joining && (m.routes.resendAt == 0 || m.now.Mono >= followResendAt(m, p))
 	m.setJoining(p, b.Joining, p.heard.vector)
 	// Record whether a silent neighbour is back and can forward logs again.
 	m.routes.peerRevived = m.routes.peerRevived || !p.follows.alive && mayFeed(p)

@@ -24,9 +24,9 @@ type dialState struct {
 	lastExpandedAt int64    // when extraLinks last grew
 }
 
-// dial emits the set of wanted links when it changes. m is the replication state machine, which does no I/O: its runner opens the
+// updateWantedLinks emits the set of wanted links when it changes. m is the replication state machine, which does no I/O: its runner opens the
 // connections.
-func dial(m *Machine) {
+func updateWantedLinks(m *Machine) {
 	d, p := &m.routes.dialState, m.routes.plan
 	planned := p.Links(m.cfg.Self)
 	live := 0

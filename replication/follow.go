@@ -127,7 +127,7 @@ func updateRoutes(m *Machine) {
 		r.livenessCheckedAt, r.peerRevived = m.now.Mono, false
 		changed := refreshLiveness(m) || r.dirty
 		if changed || r.isolated {
-			dial(m)
+			updateWantedLinks(m)
 		}
 		if changed {
 			for _, o := range m.origins {
@@ -146,14 +146,14 @@ func updateRoutes(m *Machine) {
 	r.followsPending, r.resendAt = false, 0
 	for _, p := range m.peers {
 		if sendFollows(m, p); mayFeed(p) && p.follows.confirmed != p.follows.version {
-			at := max(followsDue(m, p), m.now.Mono+livenessInterval)
+			at := max(followResendAt(m, p), m.now.Mono+livenessInterval)
 			r.resendAt = min(cmp.Or(r.resendAt, at), at)
 		}
 	}
 }
 
-// followsDue returns when an unconfirmed follow list is resent. patient lengthens a timeout if all locations share one process.
-func followsDue(m *Machine, p *peer) int64 {
+// followResendAt returns when an unconfirmed follow list is resent. patient lengthens a timeout if all locations share one process.
+func followResendAt(m *Machine, p *peer) int64 {
 	return p.follows.at + patient(m, max(followRetryInterval, 2*p.rtt()))
 }
 
@@ -301,7 +301,7 @@ func onFeederEntries(m *Machine, o *origin, p *peer, last clock.Time) {
 // sendFollows sends a neighbour its follow list until the neighbour confirms it.
 func sendFollows(m *Machine, p *peer) {
 	f := &p.follows
-	if !p.ready || p.joining || p.feature < feature.Trees || f.confirmed == f.version || f.sent == f.version && m.now.Mono < followsDue(m, p) {
+	if !p.ready || p.joining || p.feature < feature.Trees || f.confirmed == f.version || f.sent == f.version && m.now.Mono < followResendAt(m, p) {
 		return
 	}
 	if f.confirmed > f.version {

@@ -10,7 +10,7 @@ import (
 
 // Replication is asynchronous, but a request can ask for more: "reply once my write is at three locations", or "read data that is at
 // most 500 ms old". This file implements those waits. The caller registers a condition with Machine.Want, which does not block. The
-// state machine emits Met when the condition holds, unless the caller has cancelled it with GiveUp.
+// state machine emits Met when the condition holds, unless the caller has cancelled it with CancelWant.
 //
 // Each member (a location that replicates the fabric) appends its commits to its own log, and applies the logs of the others. Heartbeats
 // carry progress reports (type claim), which say how far their author has got in each log. A wait asks for new reports at once, and
@@ -38,8 +38,8 @@ type Want struct {
 // Everywhere, as Want.Copies, stands for all members.
 const Everywhere = -1
 
-// Lack is a member that a Want waits for.
-type Lack struct {
+// AwaitedMember is a member that a Want waits for.
+type AwaitedMember struct {
 	Origin clock.Origin // the member's replica id, which also names its log; 0 if no member can be named
 	AgeMs  int64        // age of the local copy of its log, or -1 if unknown; only for Want.Fresh
 }
@@ -104,8 +104,8 @@ func (m *Machine) Want(now Instant, id uint64, w Want) {
 	m.settle() // runs the work that is now due
 }
 
-// GiveUp cancels a wait and returns the members that were missing.
-func (m *Machine) GiveUp(now Instant, id uint64) []Lack {
+// CancelWant cancels a wait and returns the members that were missing.
+func (m *Machine) CancelWant(now Instant, id uint64) []AwaitedMember {
 	m.enter(now)
 	i := slices.IndexFunc(m.wants.list, func(w pendingWant) bool { return w.id == id })
 	if i < 0 {
@@ -136,8 +136,8 @@ func (m *Machine) meetWants() {
 
 // awaitedMembers returns the members that a want waits for, judging by their progress reports. If stopAtFirst is true,
 // it may stop after finding one.
-func (m *Machine) awaitedMembers(w *pendingWant, stopAtFirst bool) []Lack {
-	var out []Lack
+func (m *Machine) awaitedMembers(w *pendingWant, stopAtFirst bool) []AwaitedMember {
+	var out []AwaitedMember
 	if w.Fresh {
 		if out = w.staleMembers(m, stopAtFirst); stopAtFirst && len(out) > 0 {
 			return out
@@ -148,7 +148,7 @@ func (m *Machine) awaitedMembers(w *pendingWant, stopAtFirst bool) []Lack {
 		return out
 	}
 	if stopAtFirst && w.Copies == Everywhere {
-		return append(out, Lack{AgeMs: -1}) // naming the members would compare a vector with each of them
+		return append(out, AwaitedMember{AgeMs: -1}) // naming the members would compare a vector with each of them
 	}
 	// Count the other current members that have the entries. For a number of copies, a member's newest report is enough, or the
 	// version vector in its last heartbeat. Everywhere is stricter: a report counts only once everything that its author had written
@@ -164,14 +164,14 @@ func (m *Machine) awaitedMembers(w *pendingWant, stopAtFirst bool) []Lack {
 			w.Copies != Everywhere && (m.claimCovers(&o.said.newest, w.Held) || neighbourCovers(m, o, w.Held)):
 			copies++
 		default:
-			out = append(out, Lack{o.id, -1})
+			out = append(out, AwaitedMember{o.id, -1})
 		}
 	}
 	if w.Copies != Everywhere && copies >= w.Copies {
 		return out[:staleCount]
 	}
 	if len(out) == 0 { // no other member is known
-		out = append(out, Lack{AgeMs: -1})
+		out = append(out, AwaitedMember{AgeMs: -1})
 	}
 	return out
 }
@@ -180,15 +180,15 @@ func (m *Machine) awaitedMembers(w *pendingWant, stopAtFirst bool) []Lack {
 func (w *Want) appliesTo(o clock.Origin) bool { return len(w.Of) == 0 || slices.Contains(w.Of, o) }
 
 // staleMembers returns the members whose logs are not as fresh as the want requires. If stopAtFirst is true, it may stop after finding one.
-func (w *pendingWant) staleMembers(m *Machine, stopAtFirst bool) (out []Lack) {
+func (w *pendingWant) staleMembers(m *Machine, stopAtFirst bool) (out []AwaitedMember) {
 	for _, id := range w.Of {
 		if o := m.known(id); o == nil || !counted(o) {
-			out = append(out, Lack{id, -1}) // the member cannot answer
+			out = append(out, AwaitedMember{id, -1}) // the member cannot answer
 		}
 	}
 	if len(w.Of) == 0 && m.progress.Founders != nil {
 		// Several locations created the fabric concurrently. One of them is not known here yet, and may have written anything.
-		out = append(out, Lack{AgeMs: -1})
+		out = append(out, AwaitedMember{AgeMs: -1})
 	}
 	for _, o := range m.origins {
 		if stopAtFirst && len(out) > 0 {
@@ -198,7 +198,7 @@ func (w *pendingWant) staleMembers(m *Machine, stopAtFirst bool) (out []Lack) {
 			continue
 		}
 		if w.Now && !o.fresh.isCompleteAsOf(w.after) || !w.Now && !o.fresh.within(m.now.Mono, w.AgeMs) {
-			out = append(out, Lack{o.id, o.fresh.age(m.now.Mono)})
+			out = append(out, AwaitedMember{o.id, o.fresh.age(m.now.Mono)})
 		}
 	}
 	if w.Whole && len(out) == 0 {
@@ -209,7 +209,7 @@ func (w *pendingWant) staleMembers(m *Machine, stopAtFirst bool) (out []Lack) {
 
 // firstIncompleteLog returns a log in which this location is behind what the members had applied when they answered, or nil.
 // Later entries do not count, or a wait for a busy member would never end.
-func (w *pendingWant) firstIncompleteLog(m *Machine) []Lack {
+func (w *pendingWant) firstIncompleteLog(m *Machine) []AwaitedMember {
 	// The first call fixes the target from the members' newest reports. A report has either a version vector, or only an upper
 	// bound of the timestamps that the member has. All logs must then be complete here up to that bound.
 	if w.requiredVector == nil {
@@ -223,11 +223,11 @@ func (w *pendingWant) firstIncompleteLog(m *Machine) []Lack {
 		}
 	}
 	if row, found := m.missing(m.progress.Vector, w.requiredVector); found {
-		return []Lack{{row.Origin, -1}}
+		return []AwaitedMember{{row.Origin, -1}}
 	}
 	for _, o := range m.origins {
 		if w.requiredTime > 0 && counted(o) && o.id != m.cfg.Self && completeThrough(m, o) < w.requiredTime {
-			return []Lack{{o.id, -1}}
+			return []AwaitedMember{{o.id, -1}}
 		}
 	}
 	return nil

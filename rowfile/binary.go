@@ -99,7 +99,7 @@ func (o *Options) checkApplicable(format string, allowed ...string) error {
 	}
 	given := map[string]bool{
 		"encoding": o.Encoding != "", "key": o.Key != "", "delimiter": o.Delimiter != 0, "decimal": o.Decimal != "",
-		"date-format": o.DateFormat != "", "columns": len(o.Columns) > 0, "skip-lines": o.Above != nil, "null": o.Null != nil,
+		"date-format": o.DateFormat != "", "columns": len(o.Columns) > 0, "skip-lines": o.SkipLines != nil, "null": o.Null != nil,
 		"escape": o.Escape != 0, "from-prefix": o.Prefix["_from"] != "", "to-prefix": o.Prefix["_to"] != "", "types": len(o.Types) > 0,
 		"sheet": o.Sheet != "", "member": o.Member != "",
 	}

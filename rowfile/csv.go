@@ -22,8 +22,8 @@ type column struct {
 
 // csvSource turns the records of a CSV input into documents.
 type csvSource struct {
-	r         *Reader
-	o         Options
+	reader    *Reader
+	options   Options
 	body      *bodyReader
 	columns   []column
 	keyColumn int // index of the column that Options.Key names, else -1
@@ -77,13 +77,13 @@ func (s *csvSource) check(rec *record) error {
 	}
 	err := fmt.Errorf("the row has %d fields, want %d", len(rec.fields), len(s.columns))
 	switch hint := delimiterHint(rec.fields); {
-	case hint != "" && s.o.Delimiter == 0 && len(rec.fields) < len(s.columns):
+	case hint != "" && s.options.Delimiter == 0 && len(rec.fields) < len(s.columns):
 		return fmt.Errorf("%w; %s", err, hint)
 	case len(rec.fields) == 1 && bytes.HasPrefix(rec.fields[0].text, []byte("```")):
 		return fmt.Errorf("%w; it is a Markdown code fence, so remove it", err)
 	case len(rec.fields) == 1 && isNote(rec.fields):
 		return fmt.Errorf("%w; remove it if it is a note", err)
-	case s.o.Above == nil && len(s.columns) == 1 && len(s.o.Columns) == 0:
+	case s.options.SkipLines == nil && len(s.columns) == 1 && len(s.options.Columns) == 0:
 		return fmt.Errorf("%w; want --skip-lines if there are title lines above the header", err)
 	}
 	return err
@@ -94,10 +94,10 @@ func (s *csvSource) document(rec *record) (_ []byte, err error) {
 		return nil, err
 	}
 	out := append(s.out[:0], '{')
-	if s.keyColumn >= 0 && s.o.Key != "_key" {
+	if s.keyColumn >= 0 && s.options.Key != "_key" {
 		f := rec.fields[s.keyColumn]
 		if f.null || len(f.text) == 0 {
-			return nil, fmt.Errorf("field %q is empty and can't be the key", s.o.Key)
+			return nil, fmt.Errorf("field %q is empty and can't be the key", s.options.Key)
 		}
 		out = appendString(append(out, `"_key":`...), f.text)
 	}

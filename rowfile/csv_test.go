@@ -86,7 +86,7 @@ func TestLinesAboveRowsSkipExactlyTheHeader(t *testing.T) {
 	for _, header := range []string{"id,name,n", "sep=,\nid,name,n", "sep=,\nSales,,\nid,name,n", "Person,,Values\nid,name,n", "id,\"first\nname\",n"} {
 		in := fileOf("", header+"\n1,Ana,5\n")
 		above := outcomeOf(in, Options{}).detected.LinesAboveRows
-		if got := outcomeOf(in, Options{Above: &above, Columns: []string{"a", "b", "c"}}); got.rows != `{"a":1,"b":"Ana","c":5}` {
+		if got := outcomeOf(in, Options{SkipLines: &above, Columns: []string{"a", "b", "c"}}); got.rows != `{"a":1,"b":"Ana","c":5}` {
 			t.Errorf("%q without %d lines: %s", header, above, got.rows)
 		}
 	}

@@ -19,16 +19,16 @@ const (
 
 // openCSV finds the dialect, the header and the types of the columns, and leaves the input at its first row.
 func (r *Reader) openCSV(in *textInput, o Options) error {
-	s := &csvSource{r: r, o: o, keyColumn: -1, idColumn: -1}
+	s := &csvSource{reader: r, options: o, keyColumn: -1, idColumn: -1}
 	if err := s.parseOptions(); err != nil {
 		return err
 	}
 	if delimiter := skipSeparatorLine(in.window); o.Delimiter == 0 {
-		s.o.Delimiter = delimiter
+		s.options.Delimiter = delimiter
 	}
 	top := in.line
-	if o.Above != nil { // --skip-lines
-		in.skipTo(top + *o.Above)
+	if o.SkipLines != nil { // --skip-lines
+		in.skipTo(top + *o.SkipLines)
 	}
 	size := dialectSampleBytes
 	if !in.rereadable {
@@ -36,7 +36,7 @@ func (r *Reader) openCSV(in *textInput, o Options) error {
 	}
 	text := in.peek(size)
 	truncated := len(text) == size || !in.reachedEOF()
-	found, otherDelimiter := sniff(text, in.line, truncated, in.name, s.o)
+	found, otherDelimiter := sniff(text, in.line, truncated, in.name, s.options)
 	if found.err != nil {
 		if in.err != nil && !in.reachedEOF() {
 			return in.err
@@ -78,12 +78,12 @@ func (r *Reader) openCSV(in *textInput, o Options) error {
 }
 
 func (s *csvSource) parseOptions() (err error) {
-	if s.o.Decimal != "" && s.o.Decimal != "." && s.o.Decimal != "," {
-		return fmt.Errorf("--decimal %q: want point or comma", s.o.Decimal)
+	if s.options.Decimal != "" && s.options.Decimal != "." && s.options.Decimal != "," {
+		return fmt.Errorf("--decimal %q: want point or comma", s.options.Decimal)
 	}
-	if s.o.DateFormat != "" {
-		if s.tally.dates, err = parseDateFormat(s.o.DateFormat); err != nil {
-			return fmt.Errorf("--date-format %q: %w", s.o.DateFormat, err)
+	if s.options.DateFormat != "" {
+		if s.tally.dates, err = parseDateFormat(s.options.DateFormat); err != nil {
+			return fmt.Errorf("--date-format %q: %w", s.options.DateFormat, err)
 		}
 	}
 	return nil
@@ -97,7 +97,7 @@ func (s *csvSource) headerNames(found *sample, c *charset) ([]string, error) {
 		return nil, fmt.Errorf("line %d: the header %w", rec.line, err)
 	}
 	for i, f := range rec.fields {
-		if exact := string(f.text); exact != "" && (s.o.Types[exact] != "" || s.o.Key == exact) && found.header.rows == 1 {
+		if exact := string(f.text); exact != "" && (s.options.Types[exact] != "" || s.options.Key == exact) && found.header.rows == 1 {
 			names[i] = exact
 		}
 		if fromWindows1252 {
@@ -113,7 +113,7 @@ func (s *csvSource) headerNames(found *sample, c *charset) ([]string, error) {
 
 // nameColumns sets the columns, and returns their names as the input or the option spells them.
 func (s *csvSource) nameColumns(found *sample, c *charset) (names []string, err error) {
-	if names, s.headerQuoted = s.o.Columns, true; len(names) == 0 {
+	if names, s.headerQuoted = s.options.Columns, true; len(names) == 0 {
 		if names, err = s.headerNames(found, c); err != nil {
 			return nil, err
 		}
@@ -129,23 +129,23 @@ func (s *csvSource) nameColumns(found *sample, c *charset) (names []string, err 
 	}
 	final := slices.Clone(names)
 	for i, name := range names {
-		if name == "" && len(s.o.Columns) == 0 {
+		if name == "" && len(s.options.Columns) == 0 {
 			final[i] = generatedName(i, taken)
 		}
-		s.columns = append(s.columns, column{name: final[i], jsonKey: append(AppendString(nil, final[i]), ':'), prefix: s.o.Prefix[name], generatedName: final[i] != name})
+		s.columns = append(s.columns, column{name: final[i], jsonKey: append(AppendString(nil, final[i]), ':'), prefix: s.options.Prefix[name], generatedName: final[i] != name})
 	}
-	if s.o.Key != "" {
-		if s.keyColumn = slices.Index(final, s.o.Key); s.keyColumn < 0 {
-			return nil, fmt.Errorf("there is no column %q for the key", s.o.Key)
+	if s.options.Key != "" {
+		if s.keyColumn = slices.Index(final, s.options.Key); s.keyColumn < 0 {
+			return nil, fmt.Errorf("there is no column %q for the key", s.options.Key)
 		}
 	} else if !taken["_key"] {
 		s.idColumn = slices.Index(names, "_id")
 	}
-	if s.keyColumn >= 0 && s.o.Key != "_key" && taken["_key"] {
-		return nil, fmt.Errorf("there is a column _key already, so column %q can't be the key", s.o.Key)
+	if s.keyColumn >= 0 && s.options.Key != "_key" && taken["_key"] {
+		return nil, fmt.Errorf("there is a column _key already, so column %q can't be the key", s.options.Key)
 	}
-	s.r.warnOfUnusedPrefixes(s.o, final)
-	return names, checkTypes(s.o, final)
+	s.reader.warnOfUnusedPrefixes(s.options, final)
+	return names, checkTypes(s.options, final)
 }
 
 // warnOfUnusedPrefixes warns of a prefix whose column is not among names.
@@ -175,8 +175,8 @@ func (s *csvSource) scan(body *bodyReader) error {
 
 // chooseTypes infers the types of the columns, and records them and the decimal sign in Reader.Detected.
 func (s *csvSource) chooseTypes() error {
-	inf, profiles := newInference(&s.tally, s.o, s.headerQuoted)
-	d := &s.r.detected
+	inf, profiles := newInference(&s.tally, s.options, s.headerQuoted)
+	d := &s.reader.detected
 	var signs kindSet
 	hasDates := false
 	for i, p := range profiles {
@@ -201,8 +201,8 @@ func (s *csvSource) chooseTypes() error {
 			d.Columns = append(d.Columns, Column{c.name, reported})
 		}
 	}
-	if sign := decimalSignOf(signs, hasDecimalPoint, hasDecimalComma); s.o.Decimal != "" || sign == 0 {
-		d.Decimal = s.o.Decimal
+	if sign := decimalSignOf(signs, hasDecimalPoint, hasDecimalComma); s.options.Decimal != "" || sign == 0 {
+		d.Decimal = s.options.Decimal
 	} else {
 		d.Decimal = string(rune(sign))
 	}
@@ -215,15 +215,15 @@ func (s *csvSource) checkDates(hasDates bool, profiles []profile) error {
 	case s.tally.dates == nil || s.tally.lastLine == 0:
 		return nil
 	case hasDates && s.tally.dates.shortYear:
-		s.r.warnf("two-digit years are read as 1969 to 2068; use four digits for years outside that range")
+		s.reader.warnf("two-digit years are read as 1969 to 2068; use four digits for years outside that range")
 	}
 	if hasDates {
 		return nil
 	}
 	for i, p := range profiles {
 		if p.hasAny(1 << localDate) { // a date such as 31.01.2024
-			return fmt.Errorf("--date-format %q fits no column: column %q has %s", s.o.DateFormat, s.columns[i].name, p.first(1<<localDate))
+			return fmt.Errorf("--date-format %q fits no column: column %q has %s", s.options.DateFormat, s.columns[i].name, p.first(1<<localDate))
 		}
 	}
-	return fmt.Errorf("--date-format %q fits no column: correct it or leave it out", s.o.DateFormat)
+	return fmt.Errorf("--date-format %q fits no column: correct it or leave it out", s.options.DateFormat)
 }

@@ -19,7 +19,7 @@ var timeOfDay = regexp.MustCompile(`\d\d:\d\d:\d\d`)
 // warnOfHeader reports what was assumed about the delimiter and the first lines. The header takes h.rows records, and h.above
 // records, such as titles, precede it. alternative is another delimiter that fits equally well, or 0.
 func (s *csvSource) warnOfHeader(found *sample, alternative byte) {
-	h, r := found.header, s.r
+	h, r := found.header, s.reader
 	if alternative != 0 {
 		r.warnf("both %q and %q could be the delimiter, and %[1]q is used; choose with --delimiter", found.delimiter, alternative)
 	}
@@ -39,7 +39,7 @@ func (s *csvSource) warnOfHeader(found *sample, alternative byte) {
 		r.warnf("line %d is taken for the names of the columns, though it has numbers; if it is a row, name the columns with --columns", line)
 	case len(bodyCells) > 0 && slices.ContainsFunc(names, timeOfDay.MatchString) && slices.ContainsFunc(bodyCells[0], timeOfDay.MatchString):
 		r.warnf("line %d is taken for the names of the columns, though it has a time of day; if it is a row, name the columns with --columns; --columns line --delimiter tab reads a log by lines", line)
-	case len(names) == 1 && s.o.Delimiter == 0 && strings.ContainsAny(names[0], " :"):
+	case len(names) == 1 && s.options.Delimiter == 0 && strings.ContainsAny(names[0], " :"):
 		r.warnf("line %d has no comma, semicolon, tab or |, so there is one column, %.60q; --delimiter names another delimiter, and --skip-lines skips title lines", line, s.columns[0].name)
 	case len(bodyCells) > 2 && countNonBlank(bodyCells[0]) > 0 && !slices.ContainsFunc(bodyCells[0], beginsWithDigit) && 2*wordsAboveDigits(bodyCells) > countNonBlank(bodyCells[0]):
 		r.warnf("line %d has words where the lines below have numbers; if it holds units or more names, remove it", found.body()[0].line)
@@ -55,7 +55,7 @@ func (s *csvSource) warnOfColumn(index int, p profile, chosen typeChoice) {
 		s.warnColumnf("column %d has values but no name, and is called %q; name it in the header, or leave it out with an empty name in --columns", index+1, c.name)
 	}
 	// A column _id is dropped, unless it stands in for the primary key _key (idColumn), which a value with a slash cannot do.
-	if c.name == "_id" && p.total > 0 && !c.nameWarned && s.o.Key != "_id" && !slices.ContainsFunc(s.columns, func(c column) bool { return c.name == "_key" }) {
+	if c.name == "_id" && p.total > 0 && !c.nameWarned && s.options.Key != "_id" && !slices.ContainsFunc(s.columns, func(c column) bool { return c.name == "_key" }) {
 		if c.nameWarned = true; s.idColumn < 0 || strings.Contains(p.first(^kindSet(0)).text, "/") {
 			s.warnColumnf("%s", droppedIDWarning)
 		}
@@ -68,9 +68,9 @@ func (s *csvSource) warnOfColumn(index int, p profile, chosen typeChoice) {
 
 func (s *csvSource) warnColumnf(format string, args ...any) {
 	if s.warnings++; s.warnings <= maxColumnWarnings {
-		s.r.warnf(format, args...)
+		s.reader.warnf(format, args...)
 	} else if s.warnings == maxColumnWarnings+1 {
-		s.r.warnf("more columns have warnings; --types gives columns their types")
+		s.reader.warnf("more columns have warnings; --types gives columns their types")
 	}
 }
 
@@ -79,7 +79,7 @@ func (s *csvSource) warnAtEnd() {
 	if s.typesFromSample {
 		s.warnOfLateValues()
 	}
-	s.body.warnOfSkipped(s.r)
+	s.body.warnOfSkipped(s.reader)
 }
 
 // warnOfSkipped reports the lines that were skipped, and those that may not be rows.
@@ -107,7 +107,7 @@ func (l lineRun) phrase(singular, plural string) string {
 
 // warnOfLateValues compares the types that were inferred from the start of a stream with those of the whole stream.
 func (s *csvSource) warnOfLateValues() {
-	inf, profiles := newInference(&s.tally, s.o, s.headerQuoted)
+	inf, profiles := newInference(&s.tally, s.options, s.headerQuoted)
 	for i, p := range profiles {
 		c := &s.columns[i]
 		if c.name == "" {
@@ -122,7 +122,7 @@ func (s *csvSource) warnOfLateValues() {
 		default:
 			s.warnOfColumn(i, p, typeChoice{})
 			late := slices.MaxFunc(append(p.groups, valueGroup{}), func(a, b valueGroup) int { return cmp.Compare(a.first.line, b.first.line) })
-			s.r.warnf("column %q was read as %s by the first %d MiB of the input, but later values, as %s, make it %s; import from a file, or give its type with --types",
+			s.reader.warnf("column %q was read as %s by the first %d MiB of the input, but later values, as %s, make it %s; import from a file, or give its type with --types",
 				c.name, assumed.name, streamSampleBytes>>20, late.first, actual.name)
 		}
 	}

@@ -50,7 +50,7 @@ func readSample(text []byte, line int, truncated bool, d dialect, o Options) *sa
 	case len(s.records) == 0:
 		s.err = cmp.Or(s.err, errNoHeader)
 	default:
-		s.findHeader(o.Above != nil)
+		s.findHeader(o.SkipLines != nil)
 	}
 	for _, rec := range s.records[s.header.above:] {
 		if rec.err == nil && len(rec.fields) == len(s.header.names) {

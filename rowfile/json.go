@@ -12,7 +12,7 @@ import (
 
 // jsonRows converts the values of a JSON input to rows.
 type jsonRows struct {
-	r            *Reader
+	reader       *Reader
 	in           *textInput
 	key          string // Options.Key
 	rows         int
@@ -22,7 +22,7 @@ type jsonRows struct {
 // openJSON decides from the first value whether the input has one object per line. lines is true if the file name or an option
 // asks for that. It installs the source for JSON Lines first, so each early return of nil selects that format.
 func (r *Reader) openJSON(in *textInput, lines bool, key string) error {
-	rows := &jsonRows{r: r, in: in, key: key}
+	rows := &jsonRows{reader: r, in: in, key: key}
 	r.source, r.detected.Format = &lineSource{rows}, JSONL
 	first, err := in.peekToken()
 	switch {
@@ -111,7 +111,7 @@ func WrapperWarning(object []byte) string {
 func (j *jsonRows) warnOnce(topic, format string, args ...any) {
 	if !slices.Contains(j.warnedTopics, topic) {
 		j.warnedTopics = append(j.warnedTopics, topic)
-		j.r.warnf(format, args...)
+		j.reader.warnf(format, args...)
 	}
 }
 

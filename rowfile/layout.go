@@ -69,7 +69,7 @@ func (s *Survey) layout(o CSVOptions) *Layout {
 		column := LayoutColumn{Name: name, Type: cmp.Or(found.kind, Text)}
 		if found.hasNulls {
 			null := o.Null
-			if null == "" && found.present < s.rows { // the empty field is needed for absent members
+			if null == "" && found.rowCount < s.rows { // the empty field is needed for absent members
 				null = `\N`
 				if o.Delimiter == '\\' || o.Delimiter == 'N' {
 					null = "null"

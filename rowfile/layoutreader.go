@@ -62,7 +62,7 @@ func (l *Layout) conflictingOption(o Options) string {
 	}{
 		{"--delimiter", o.Delimiter != 0 && o.Delimiter != l.Delimiter[0]}, {"--null", o.Null != nil && slices.ContainsFunc(l.Columns, otherNull)},
 		{"--encoding", o.Encoding != "" && o.Encoding != UTF8}, {"--decimal", o.Decimal == ","}, {"--date-format", o.DateFormat != ""},
-		{"--columns", len(o.Columns) > 0}, {"--skip-lines", o.Above != nil && *o.Above > 0}, {"--escape", o.Escape != 0},
+		{"--columns", len(o.Columns) > 0}, {"--skip-lines", o.SkipLines != nil && *o.SkipLines > 0}, {"--escape", o.Escape != 0},
 		{"--from-prefix", o.Prefix["_from"] != ""}, {"--to-prefix", o.Prefix["_to"] != ""}, {"--types", len(o.Types) > 0}, {"--sheet", o.Sheet != ""},
 	} {
 		if option.conflicts {

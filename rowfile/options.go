@@ -35,8 +35,8 @@ type Options struct {
 	DateFormat string
 	// Columns names the fields in order, and an empty name leaves a field out. Without columns the header names them.
 	Columns []string
-	// Above is the number of lines to skip (--skip-lines): those before the header, or before the rows if Columns is set.
-	Above *int
+	// SkipLines is the number of lines to skip (--skip-lines): those before the header, or before the rows if Columns is set.
+	SkipLines *int
 	// Null is the text of an unquoted field that means null. If it is nil, no
 	// field is null.
 	Null *string
@@ -103,12 +103,12 @@ func ParseOptions(get func(name string) (string, bool)) (Options, error) {
 	return o, nil
 }
 
-// wantError rejects the value of an option. Its text describes the valid values.
-type wantError string
+// optionValueError rejects the value of an option. Its text describes the valid values.
+type optionValueError string
 
-func (e wantError) Error() string { return "want " + string(e) }
+func (e optionValueError) Error() string { return "want " + string(e) }
 
-const errEscape = wantError("one character other than quote and delimiter")
+const errEscape = optionValueError("one character other than quote and delimiter")
 
 func (o *Options) set(name, text string) (err error) {
 	switch name {
@@ -122,7 +122,7 @@ func (o *Options) set(name, text string) (err error) {
 		o.Delimiter, err = parseDelimiter(text)
 	case "decimal":
 		if o.Decimal = map[string]string{".": ".", "point": ".", "dot": ".", ",": ",", "comma": ","}[strings.ToLower(text)]; o.Decimal == "" {
-			return wantError("point or comma")
+			return optionValueError("point or comma")
 		}
 	case "date-format":
 		o.DateFormat = text
@@ -132,9 +132,9 @@ func (o *Options) set(name, text string) (err error) {
 	case "skip-lines":
 		above, err := strconv.Atoi(text)
 		if err != nil || above < 0 {
-			return wantError("0 or more")
+			return optionValueError("0 or more")
 		}
-		o.Above = &above
+		o.SkipLines = &above
 	case "null":
 		o.Null = &text
 	case "escape":
@@ -161,7 +161,7 @@ func parseFormat(text string) (string, error) {
 	format := strings.ToLower(text)
 	format = cmp.Or(map[string]string{"ndjson": JSONL, "geojson": JSON, "tsv": CSV}[format], format)
 	if !slices.Contains([]string{CSV, JSONL, JSON, "xlsx", "parquet"}, format) {
-		return "", wantError("csv, jsonl, json, xlsx or parquet")
+		return "", optionValueError("csv, jsonl, json, xlsx or parquet")
 	}
 	return format, nil
 }
@@ -179,7 +179,7 @@ func parseEncoding(text string) (string, error) {
 	case "windows1252", "cp1252", "latin1", "iso88591":
 		return Windows1252, nil
 	}
-	return "", wantError("utf-8, utf-16, utf-16le, utf-16be or windows-1252")
+	return "", optionValueError("utf-8, utf-16, utf-16le, utf-16be or windows-1252")
 }
 
 func parseDelimiter(text string) (byte, error) {
@@ -187,7 +187,7 @@ func parseDelimiter(text string) (byte, error) {
 	case text == "tab" || text == `\t`:
 		return '\t', nil
 	case len(text) > 1 || text[0] >= utf8.RuneSelf || strings.ContainsAny(text, "\"\r\n"):
-		return 0, wantError("one character of ASCII other than a quote, or tab")
+		return 0, optionValueError("one character of ASCII other than a quote, or tab")
 	}
 	return text[0], nil
 }
@@ -195,7 +195,7 @@ func parseDelimiter(text string) (byte, error) {
 func parseList(text string) ([]string, error) {
 	records, err := csv.NewReader(strings.NewReader(text)).ReadAll()
 	if err != nil || len(records) != 1 {
-		return nil, wantError("one line with commas between the entries, and quotes around an entry that has a comma")
+		return nil, optionValueError("one line with commas between the entries, and quotes around an entry that has a comma")
 	}
 	return records[0], nil
 }
@@ -208,7 +208,7 @@ func (o *Options) setTypes(text string) error {
 		case word == "auto":
 			o.AutoTypes = true
 		case at < 1:
-			return wantError("auto, or NAME=text, NAME=number, NAME=boolean or NAME=decimal-comma")
+			return optionValueError("auto, or NAME=text, NAME=number, NAME=boolean or NAME=decimal-comma")
 		case o.Types == nil:
 			o.Types = map[string]string{word[:at]: word[at+1:]}
 		default:

@@ -35,7 +35,7 @@ func (r *Reader) openParquet(in Input, o Options) error {
 	for _, c := range file.Columns() {
 		r.detected.Columns = append(r.detected.Columns, Column{Name: c.Name, Type: c.Type})
 		if hasKey = hasKey || c.Name == o.Key; c.Name == "_id" {
-			source.idConverter = &jsonRows{r: r, key: o.Key}
+			source.idConverter = &jsonRows{reader: r, key: o.Key}
 		}
 	}
 	if !hasKey {

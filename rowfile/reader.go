@@ -129,7 +129,7 @@ type Detected struct {
 	HeaderLine  int      `json:"headerLine,omitempty"`
 	Sheet       string   `json:"sheet,omitempty"`
 	Columns     []Column `json:"columns,omitempty"`
-	// LinesAboveHeader and LinesAboveRows are set with HeaderLine. Like Options.Above, they do not count a leading "sep=" line.
+	// LinesAboveHeader and LinesAboveRows are set with HeaderLine. Like Options.SkipLines, they do not count a leading "sep=" line.
 	LinesAboveHeader int `json:"linesAboveHeader,omitempty"`
 	LinesAboveRows   int `json:"linesAboveRows,omitempty"`
 	// SheetWidth is the number of names that Options.Columns needs for the first rows of a sheet. It counts from column A, and

@@ -39,12 +39,12 @@ type reviewedField struct {
 	children   []*reviewedField
 	similar    *reviewedField // a sibling with a similar name, until a row has both
 
-	keywords     map[string]int // maps each short string, with its quotes and escapes, to the line where it first occurs
+	shortStrings map[string]int // maps each short string, with its quotes and escapes, to the line where it first occurs
 	tooManyTexts bool
 
-	hasNumbers, hasWords bool    // a word is a string that looks like neither a number nor a local date
-	numberText, dateText example // the first string that looks like a number, and like a local date
-	longInteger          example // an integer that ends in .0 and has more than maxExactDigits digits
+	hasNumbers, hasPlainText bool    // a word is a string that looks like neither a number nor a local date
+	numberText, dateText     example // the first string that looks like a number, and like a local date
+	longInteger              example // an integer that ends in .0 and has more than maxExactDigits digits
 }
 
 // NewReview begins a review of documents in a format. Fields are the names that the target collection has already.
@@ -155,20 +155,20 @@ func (r *Review) addText(f *reviewedField, quoted []byte) {
 		return
 	}
 	if len(quoted) > maxKeywordBytes {
-		f.hasWords = true
+		f.hasPlainText = true
 		return
 	}
-	if r.isJSON && !f.hasWords {
+	if r.isJSON && !f.hasPlainText {
 		f.classify(quoted, r.line)
 	}
-	if f.tooManyTexts || f.keywords[string(quoted)] > 0 {
+	if f.tooManyTexts || f.shortStrings[string(quoted)] > 0 {
 		return
 	}
-	if f.keywords == nil {
-		f.keywords = map[string]int{}
+	if f.shortStrings == nil {
+		f.shortStrings = map[string]int{}
 	}
-	if f.keywords[string(quoted)] = r.line; len(f.keywords) > maxKeywords {
-		f.keywords, f.tooManyTexts = nil, true
+	if f.shortStrings[string(quoted)] = r.line; len(f.shortStrings) > maxKeywords {
+		f.shortStrings, f.tooManyTexts = nil, true
 	}
 }
 
@@ -195,7 +195,7 @@ func (f *reviewedField) classify(quoted []byte, line int) {
 	case kind == localDate:
 		first = &f.dateText
 	case !jsonNumberKinds.has(kind) || kind == signedInteger && bytes.ContainsAny(text, "eE"):
-		f.hasWords = true
+		f.hasPlainText = true
 		return
 	case skipDigits(text, 1) > maxExactDigits:
 		return

@@ -50,8 +50,8 @@ func TestReviewIsBounded(t *testing.T) {
 	for i := range 2 * maxKeywords {
 		r.Add(fmt.Appendf(nil, `{"name":"n%d","f%[1]d":"1"}`, i), i+1)
 	}
-	if r.End(); len(r.fields) != maxReviewFields || r.fields[0].keywords != nil || warnings != maxReviewWarnings+1 {
-		t.Errorf("%d fields, %d keywords, %d warnings", len(r.fields), len(r.fields[0].keywords), warnings)
+	if r.End(); len(r.fields) != maxReviewFields || r.fields[0].shortStrings != nil || warnings != maxReviewWarnings+1 {
+		t.Errorf("%d fields, %d keywords, %d warnings", len(r.fields), len(r.fields[0].shortStrings), warnings)
 	}
 }
 

@@ -102,14 +102,14 @@ func (r *Review) End() {
 }
 
 // warnOfTypes warns of long integers that end in .0, and of a field whose strings all look like numbers or all look like dates.
-// numberText, dateText and longInteger are the first examples of each, with line 0 if there is none. hasWords means that some
+// numberText, dateText and longInteger are the first examples of each, with line 0 if there is none. hasPlainText means that some
 // string looks like neither a number nor a date.
 func (r *Review) warnOfTypes(f *reviewedField) {
 	numbers, dates := f.numberText.line > 0, f.dateText.line > 0
 	switch {
 	case f.longInteger.line > 0:
 		r.warnf("field %q has long whole numbers with a point, as %s, which queries round; remove the .0 to compare all digits", f.path, f.longInteger)
-	case f.hasWords || numbers == dates:
+	case f.hasPlainText || numbers == dates:
 	case dates:
 		r.warnf("field %q has dates like %s, which stay as they are; date functions and sorting need ISO 8601, as 2024-01-31", f.path, f.dateText)
 	case f.hasNumbers || !identifierFieldPattern.MatchString(f.path) && !codeColumnPattern.MatchString(f.name):
@@ -123,9 +123,11 @@ func (r *Review) warnOfKeywords(f *reviewedField) {
 		return
 	}
 	first := map[string]example{}
-	byLine := func(a, b string) int { return cmp.Or(cmp.Compare(f.keywords[a], f.keywords[b]), cmp.Compare(a, b)) }
-	for _, quoted := range slices.SortedFunc(maps.Keys(f.keywords), byLine) {
-		current := example{f.keywords[quoted], unquoteJSON([]byte(quoted))}
+	byLine := func(a, b string) int {
+		return cmp.Or(cmp.Compare(f.shortStrings[a], f.shortStrings[b]), cmp.Compare(a, b))
+	}
+	for _, quoted := range slices.SortedFunc(maps.Keys(f.shortStrings), byLine) {
+		current := example{f.shortStrings[quoted], unquoteJSON([]byte(quoted))}
 		folded := foldKeyword(current.text)
 		earlier, found := first[folded]
 		switch {

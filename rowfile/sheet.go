@@ -70,7 +70,7 @@ func (s *sheetSource) setColumns(names []string) (err error) {
 		return fmt.Errorf("there is a column _key already, so column %q can't be the key", o.Key)
 	}
 	if s.usedNames["_id"] && !s.usedNames["_key"] {
-		s.idConverter = &jsonRows{r: s.reader, key: o.Key}
+		s.idConverter = &jsonRows{reader: s.reader, key: o.Key}
 	}
 	s.reader.warnOfUnusedPrefixes(o, final)
 	return checkTypes(o, final)

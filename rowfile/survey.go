@@ -24,7 +24,7 @@ type Survey struct {
 
 // surveyedColumn summarises the values of one member across all rows.
 type surveyedColumn struct {
-	present  int64  // rows that have the member
+	rowCount int64  // rows that have the member
 	hasNulls bool   // some of them have null
 	kind     string // the type of the non-null values: Number, Text, Boolean or anyJSON; empty while there are none
 }
@@ -55,7 +55,7 @@ func (s *Survey) Add(row []byte) error {
 }
 
 func (c *surveyedColumn) add(value []byte) {
-	c.present++
+	c.rowCount++
 	kind := Number
 	switch value[0] {
 	case 'n':

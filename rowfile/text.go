@@ -35,14 +35,14 @@ func (r *Reader) openText(in Input, o Options) error {
 	switch format := cmp.Or(o.Format, text.detectFormat(formatByName)); {
 	case o.Sheet != "":
 		return errors.New("--sheet belongs to a workbook, and the input is text")
-	case format == CSV && len(o.Columns) == 0 && o.Above == nil && o.Delimiter == 0 && text.detectFormat(CSV) != CSV:
+	case format == CSV && len(o.Columns) == 0 && o.SkipLines == nil && o.Delimiter == 0 && text.detectFormat(CSV) != CSV:
 		return errors.New("the input is JSON, not CSV: leave out --format, or give --format json")
 	case format == CSV:
 		r.detected.Format = CSV
 		return r.openCSV(text, o)
 	case format != JSON && format != JSONL:
 		return fmt.Errorf("--format %s: the input is text; leave the option out, or give csv, jsonl or json", format)
-	case o.Delimiter != 0 || len(o.Columns) > 0 || o.Above != nil || o.Null != nil || o.Escape != 0 || len(o.Prefix) > 0 || len(o.Types) > 0 || o.AutoTypes:
+	case o.Delimiter != 0 || len(o.Columns) > 0 || o.SkipLines != nil || o.Null != nil || o.Escape != 0 || len(o.Prefix) > 0 || len(o.Types) > 0 || o.AutoTypes:
 		return fmt.Errorf("delimiter, columns, lines to skip, null, escape, prefixes and types belong to csv, not to %s", format)
 	case o.Decimal != "" || o.DateFormat != "":
 		return fmt.Errorf("--decimal and --date-format belong to csv, not to %s", format)

@@ -174,10 +174,10 @@ func (s *sheetRecords) next() (*record, error) {
 }
 
 func (s *sheetSource) linesToSkip() int {
-	if s.options.Above == nil {
+	if s.options.SkipLines == nil {
 		return 0
 	}
-	return *s.options.Above
+	return *s.options.SkipLines
 }
 
 // readHead reads the first rows after skipRows, which are then searched for the header.
@@ -210,7 +210,7 @@ func (s *sheetSource) readHeader(head []xlsx.Row, merges []xlsx.Range) (names []
 	left := slices.MinFunc(head, func(a, b xlsx.Row) int { return a.Cells[0].Column - b.Cells[0].Column }).Cells[0].Column
 	records := headRecords(head, left)
 	h := header{rows: 1, names: records[0]}
-	if s.options.Above == nil {
+	if s.options.SkipLines == nil {
 		if h, err = findHeader(records); errors.Is(err, errNoHeader) {
 			return nil, 0, err
 		} else if err != nil { // the line numbers in err are not the sheet's row numbers

@@ -155,7 +155,7 @@ func TestHeaderOfASheet(t *testing.T) {
 	got.wantWarnings(t, "line 5 and 1 more look like a total or a note", "line 3 has the names")
 	readSheet(none, rowXML("_id")+rowXML("#7")+`<row r="5"/>`+rowXML("b")).wantRows(t, "one column, _id", `2 {"_key":"7"}`, `6 {"_key":"b"}`)
 	one := 1
-	readSheet(rowfile.Options{Above: &one}, rowXML("a", "b")+rowXML("id", "id")+rowXML("#1", "#2")).wantError(t, "twice", `columns A and B are both named "id"`)
+	readSheet(rowfile.Options{SkipLines: &one}, rowXML("a", "b")+rowXML("id", "id")+rowXML("#1", "#2")).wantError(t, "twice", `columns A and B are both named "id"`)
 }
 
 func TestOptionsForASheet(t *testing.T) {
@@ -163,7 +163,7 @@ func TestOptionsForASheet(t *testing.T) {
 	rows, one, null := rowXML("id", "zip", "_to")+rowXML("#1", "#50667", "#7")+rowXML("#2", "01067", "NA"), 1, "NA"
 	readSheet(rowfile.Options{Key: "id", AutoTypes: true, Null: &null, Prefix: map[string]string{"_to": "c/"}}, rows).
 		wantRows(t, "auto", `2 {"_key":"1","id":1,"zip":"50667","_to":"c/7"}`, `3 {"_key":"2","id":2,"zip":"01067","_to":null}`)
-	readSheet(rowfile.Options{Above: &one, Columns: []string{"_key", "", "n"}, Types: map[string]string{"n": rowfile.Number}}, rows).
+	readSheet(rowfile.Options{SkipLines: &one, Columns: []string{"_key", "", "n"}, Types: map[string]string{"n": rowfile.Number}}, rows).
 		wantRows(t, "columns", `2 {"_key":"1","n":7}`, `3 cell C3 (column "n") holds "NA", which is not a number`)
 	readSheet(rowfile.Options{DateFormat: "DD.MM.YYYY", Types: map[string]string{"n": rowfile.DecimalComma}}, rowXML("d", "n")+rowXML("03.04.2025", "1.234,5")+rowXML("open", "#1.5")).
 		wantRows(t, "texts that were typed", `2 {"d":"2025-04-03","n":1234.5}`, `3 {"d":"open","n":1.5}`)

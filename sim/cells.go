@@ -32,7 +32,7 @@ type cellWriter struct {
 }
 
 func newCellWriter(rng random, s *site) *cellWriter {
-	k := &cellWriter{subscriber: subscriber{subscriptionSpec: subscriptionSpec{tasksName, "cells", 2}, s: s, rng: rng}}
+	k := &cellWriter{subscriber: subscriber{subscriptionSpec: subscriptionSpec{tasksName, "cells", 2}, site: s, rng: rng}}
 	s.w.after(k.rng.between(500_000, 1_000_000), k.act) // s.w is the simulated world, which schedules events
 	return k
 }
@@ -40,11 +40,11 @@ func newCellWriter(rng random, s *site) *cellWriter {
 // act checks the table of a random partition, may change it or take ownership of it, and schedules its next call. It stops when
 // fault injection ends (healed).
 func (k *cellWriter) act() {
-	if k.s.w.healed {
+	if k.site.w.healed {
 		return
 	}
-	defer k.s.w.after(k.rng.between(100_000, 400_000), k.act)
-	if !k.s.serves() || k.s.timing.bad { // the location takes no requests, or distrusts its clock
+	defer k.site.w.after(k.rng.between(100_000, 400_000), k.act)
+	if !k.site.serves() || k.site.timing.bad { // the location takes no requests, or distrusts its clock
 		return
 	}
 	if k.resetIfRestarted() {
@@ -79,7 +79,7 @@ func (k *cellWriter) checkedTable(v *fabric.View, coll *fabric.Collection, p sto
 		}
 	}
 	if err != nil {
-		k.s.w.fail(check.Convergence, k.s, "the state table of partition %s: %v", p.Name, err)
+		k.site.w.fail(check.Convergence, k.site, "the state table of partition %s: %v", p.Name, err)
 		return nil
 	}
 	return table
@@ -113,7 +113,7 @@ func (k *cellWriter) commitRandomChanges(table *state.Table, coll *fabric.Collec
 	k.committing[p.Name] = true
 	k.commit(fabric.Transaction{Positions: []fabric.PositionWrite{w}}, func(ok bool) {
 		if k.committing[p.Name] = false; ok {
-			k.s.w.count.Cells += uint64(len(w.Cells[0].Changes.Cells))
+			k.site.w.count.Cells += uint64(len(w.Cells[0].Changes.Cells))
 		}
 	})
 }
@@ -121,19 +121,19 @@ func (k *cellWriter) commitRandomChanges(table *state.Table, coll *fabric.Collec
 // checkFinal checks all tables at the end of a run. Entries of the replication log carry cells only to replicate them, and are stripped of
 // them later. So it also checks that the queue of entries to strip (layout.Stripping) is empty.
 func (k *cellWriter) checkFinal() {
-	if !k.s.serves() || k.s.state.dead {
+	if !k.site.serves() || k.site.state.dead {
 		return
 	}
 	k.resetIfRestarted()
-	v := k.core.NewView(k.s.wall())
+	v := k.core.NewView(k.site.wall())
 	defer func() { _ = v.Close() }()
 	coll, _ := v.Collection(k.stream)
 	for _, part := range k.allPartitions() {
 		stored, _ := k.loadPartition(v, part)
 		k.checkedTable(v, coll, stored)
 	}
-	if n := k.s.count(layout.NewKeys(fabricNumber).Space(nil, layout.Stripping), nil); n > 0 {
-		k.s.w.fail(check.Metadata, k.s, "%d log entries still have their cells", n)
+	if n := k.site.count(layout.NewKeys(fabricNumber).Space(nil, layout.Stripping), nil); n > 0 {
+		k.site.w.fail(check.Metadata, k.site, "%d log entries still have their cells", n)
 	}
 }
 

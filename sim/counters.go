@@ -37,7 +37,7 @@ func (w *world) planShop() {
 			return
 		}
 		if list := w.writable(); len(list) > 0 {
-			pick(&rng, list).trade(randomTrade(rng.split()))
+			pick(&rng, list).changeStock(randomTrade(rng.split()))
 		}
 		pauseMicros := w.shared(&rng, 20_000, 250_000) // random in this range, and scaled up in runs with many locations
 		w.after(pauseMicros, tick)
@@ -57,9 +57,9 @@ func randomTrade(rng random) (key string, delta int64) {
 	return key, delta
 }
 
-// trade changes a stock, whether its document exists or was removed. A delta of zero removes the document.
+// changeStock changes a stock, whether its document exists or was removed. A delta of zero removes the document.
 // Otherwise it writes the new total, and checks that the database has logged that write as an increment by delta.
-func (s *site) trade(key string, delta int64) {
+func (s *site) changeStock(key string, delta int64) {
 	c := &commit{done: func(bool, clock.Stamp) {}}
 	c.prepare = func() (*fabric.Prepared, error) {
 		v := s.core.NewView(s.wall())

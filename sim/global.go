@@ -94,7 +94,7 @@ var errPoison = errors.New("the message is poison")
 // planGlobal starts the consumers of a location.
 func (w *world) planGlobal(s *site) {
 	for _, spec := range []subscriptionSpec{{tasksName, tasksSubscription, 0}, {requestsName, requestsSubscription, 0}} {
-		k := &consumerGroup{subscriber: subscriber{subscriptionSpec: spec, s: s, rng: w.rng.split(), connected: s.index%2 == 0}}
+		k := &consumerGroup{subscriber: subscriber{subscriptionSpec: spec, site: s, rng: w.rng.split(), connected: s.index%2 == 0}}
 		w.consumerGroups = append(w.consumerGroups, k)
 		w.after(k.rng.between(500_000, 1_000_000), k.act)
 	}
@@ -103,8 +103,8 @@ func (w *world) planGlobal(s *site) {
 // act may connect or disconnect the consumers and publish tasks. It then runs the partitions that the location owns, and
 // schedules its next call. Once fault injection has ended (healed), the consumers stay connected and nothing is published.
 func (k *consumerGroup) act() {
-	defer k.s.w.after(k.nextPause(), k.act)
-	if !k.s.serves() || k.s.timing.bad { // the location takes no requests, or distrusts its clock
+	defer k.site.w.after(k.nextPause(), k.act)
+	if !k.site.serves() || k.site.timing.bad { // the location takes no requests, or distrusts its clock
 		return
 	}
 	if k.resetIfRestarted() {
@@ -112,8 +112,8 @@ func (k *consumerGroup) act() {
 	}
 	// Once fault injection has ended (healed), the consumers stay connected and no more tasks are published.
 	toggle := k.rng.chance(4)
-	k.connected = k.connected != toggle || k.s.w.healed
-	if !k.s.w.healed && k.stream == tasksName && k.rng.chance(50) {
+	k.connected = k.connected != toggle || k.site.w.healed
+	if !k.site.w.healed && k.stream == tasksName && k.rng.chance(50) {
 		k.publish()
 	}
 	v, coll, ok := k.openStream()
@@ -125,7 +125,7 @@ func (k *consumerGroup) act() {
 		k.checkResults(v, nil)
 	}
 	for _, part := range k.allPartitions() {
-		if k.core != k.s.core || !k.s.serves() { // a commit has found the disk broken, so the replica (core) is gone
+		if k.core != k.site.core || !k.site.serves() { // a commit has found the disk broken, so the replica (core) is gone
 			return
 		}
 		stored, owned := k.loadPartition(v, part)
@@ -163,7 +163,7 @@ func (k *consumerGroup) publish() {
 	batch := codec.AppendMessagesHead(nil, codec.Producer{}, n)
 	for i := range n {
 		k.published++
-		text := fmt.Appendf(nil, "%s.%d.%d", k.s.name, k.published, i)
+		text := fmt.Appendf(nil, "%s.%d.%d", k.site.name, k.published, i)
 		if k.rng.chance(5) {
 			text = append(text, '!')
 		}
@@ -174,24 +174,24 @@ func (k *consumerGroup) publish() {
 
 // resumePartition continues from the checkpoint of the previous owner.
 func (k *consumerGroup) resumePartition(v *fabric.View, coll *fabric.Collection, stored storedPartition) *consumerPartition {
-	if k.s.w.mutant == "forgotten-left" { // injected bug: skip what the previous owner left unacknowledged
+	if k.site.w.mutant == "forgotten-left" { // injected bug: skip what the previous owner left unacknowledged
 		stored.checkpoint.Pending = nil
 	}
 	t, position, failed, err := partition.Begin(v, coll, stored.Partition, stored.checkpoint)
 	if err != nil {
-		k.s.w.fail(check.Delivery, k.s, "continuing with the partition %s: %v", stored.Name, err)
+		k.site.w.fail(check.Delivery, k.site, "continuing with the partition %s: %v", stored.Name, err)
 	}
 	p := &consumerPartition{storedPartition: stored, k: k, initialTracker: t, tracker: t, unacked: map[subscription.ID]task{}}
 	p.machine = subscription.New(subscription.Config{Mode: subscription.Shared, Backoff: time.Second, MaxBackoff: time.Second, Window: 2 * consumerWindow}, position)
 	p.machine.RestoreAttempts(failed)
 	if err := p.machine.Join(workerID, consumerWindow); err != nil {
-		k.s.w.fail(check.Delivery, k.s, "joining: %v", err)
+		k.site.w.fail(check.Delivery, k.site, "joining: %v", err)
 	}
 	p.resume, p.stop = iter.Pull(func(yield func(struct{}) bool) {
 		p.yield = yield
 		err := runner.Run(context.Background(), p, consumerWindow)
 		if !errors.Is(err, runner.ErrUnavailable) {
-			k.s.w.fail(check.Delivery, k.s, "the consumer of partition %s stopped: %v", stored.Name, err)
+			k.site.w.fail(check.Delivery, k.site, "the consumer of partition %s stopped: %v", stored.Name, err)
 		}
 	})
 	k.parts[stored.Name] = p
@@ -222,13 +222,13 @@ func (p *consumerPartition) Receive(_ context.Context, limit int) ([]task, error
 // take returns up to limit durable messages.
 func (p *consumerPartition) take(limit int) (out []task) {
 	k := p.k
-	v := k.core.NewView(k.s.wall())
+	v := k.core.NewView(k.site.wall())
 	defer func() { _ = v.Close() }()
 	coll, ok := v.Collection(k.stream)
 	if !ok {
 		return nil
 	}
-	p.machine.Tick(time.Duration(k.s.mono()) * time.Millisecond)
+	p.machine.Tick(time.Duration(k.site.mono()) * time.Millisecond)
 	// Feed p.machine from the stream. It requests the unacknowledged messages that it must reload or, if there are none, up to room
 	// new ones. Reading stops at a batch that is not yet durable here, if its publisher is still a member of the fabric.
 	requested, after, room := p.machine.Wanted()
@@ -237,7 +237,7 @@ func (p *consumerPartition) take(limit int) (out []task) {
 		from, wanted[id] = min(from, id.Number), true
 	}
 	var offered []subscription.Message
-	durable := store{k.s}.Progress().Vector
+	durable := store{k.site}.Progress().Vector
 	err := v.Batches(coll, from, func(b fabric.Batch) bool {
 		if !durable.Covers(b.Stamp) && k.core.Members().StateOf(b.Stamp.Origin) == member.Joined {
 			return false
@@ -254,7 +254,7 @@ func (p *consumerPartition) take(limit int) (out []task) {
 		return len(requested) > 0 || len(offered) < room
 	})
 	if err != nil {
-		k.s.w.fail(check.Delivery, k.s, "reading messages: %v", err)
+		k.site.w.fail(check.Delivery, k.site, "reading messages: %v", err)
 	}
 	p.machine.Offer(offered)
 	for len(out) < limit {
@@ -274,7 +274,7 @@ func (p *consumerPartition) Handle(ctx context.Context, list []task) error {
 	k := p.k
 	if k.stream == requestsName {
 		for i := range list {
-			k.s.w.sent = append(k.s.w.sent, sentRequest{list[i].payload, k.s.self})
+			k.site.w.sent = append(k.site.w.sent, sentRequest{list[i].payload, k.site.self})
 		}
 		return p.acknowledge(fabric.Transaction{}, list)
 	}
@@ -282,7 +282,7 @@ func (p *consumerPartition) Handle(ctx context.Context, list []task) error {
 	batch := codec.AppendMessagesHead(nil, codec.Producer{}, len(list))
 	for i := range list {
 		m := &list[i]
-		if m.isPoison() && k.s.w.mutant == "shared-attempts" {
+		if m.isPoison() && k.site.w.mutant == "shared-attempts" {
 			return p.failAll(ctx, list)
 		}
 		if m.isPoison() {
@@ -291,8 +291,8 @@ func (p *consumerPartition) Handle(ctx context.Context, list []task) error {
 		result := p.resultKey(m, "done")
 		t.Writes = append(t.Writes, fabric.NewWrite(fabric.Insert, doneName, result, value.Object()))
 		batch = codec.AppendMessage(batch, &codec.Message{Payload: []byte(result)})
-		if k.s.w.mutant == "early-requests" {
-			k.s.w.sent = append(k.s.w.sent, sentRequest{result, k.s.self})
+		if k.site.w.mutant == "early-requests" {
+			k.site.w.sent = append(k.site.w.sent, sentRequest{result, k.site.self})
 		}
 	}
 	t.Messages = []fabric.MessagesWrite{{Stream: requestsName, Batch: batch}}
@@ -312,7 +312,7 @@ func (p *consumerPartition) failAll(ctx context.Context, list []task) error {
 // resultKey returns the key of the document that records the outcome of a message. Each attempt gets a different key.
 func (p *consumerPartition) resultKey(m *task, kind string) string {
 	p.resultSeq++
-	return fmt.Sprint(m.name, ":", kind, ":", m.payload, ":", p.k.s.name, ":", p.k.s.life, ":", p.term, ":", p.resultSeq)
+	return fmt.Sprint(m.name, ":", kind, ":", m.payload, ":", p.k.site.name, ":", p.k.site.life, ":", p.term, ":", p.resultSeq)
 }
 
 // Failed implements consumer.Steps. After the last attempt the message becomes a dead letter.
@@ -322,7 +322,7 @@ func (p *consumerPartition) Failed(_ context.Context, m task, cause error) error
 	}
 	if m.failedAttempts+1 < consumerAttempts {
 		if err := p.machine.Fail(m.id, 0); err != nil {
-			p.k.s.w.fail(check.Delivery, p.k.s, "failing %v: %v", m.id, err)
+			p.k.site.w.fail(check.Delivery, p.k.site, "failing %v: %v", m.id, err)
 		}
 		return p.acknowledge(fabric.Transaction{}, nil)
 	}
@@ -333,27 +333,27 @@ func (p *consumerPartition) Failed(_ context.Context, m task, cause error) error
 // were full.
 func (p *consumerPartition) acknowledge(t fabric.Transaction, list []task) error {
 	k := p.k
-	if !k.s.w.healed && k.rng.chance(3) {
+	if !k.site.w.healed && k.rng.chance(3) {
 		return runner.ErrUnavailable
 	}
 	for i := range list {
 		if !p.machine.PrepareAck(workerID, list[i].id) {
-			k.s.w.fail(check.Delivery, k.s, "%v is not held", list[i].id)
+			k.site.w.fail(check.Delivery, k.site, "%v is not held", list[i].id)
 		}
 	}
-	v := k.core.NewView(k.s.wall())
+	v := k.core.NewView(k.site.wall())
 	coll, _ := v.Collection(k.stream)
 	position, change := p.machine.Position()
 	reached, next, err := p.tracker.Advance(v, coll, &position) // converts the local position into a checkpoint for all locations
 	if _ = v.Close(); err != nil {
-		k.s.w.fail(check.Delivery, k.s, "advancing the partition %s: %v", p.Name, err)
+		k.site.w.fail(check.Delivery, k.site, "advancing the partition %s: %v", p.Name, err)
 	}
 	key := fabric.PartitionKey(k.name, p.Name)
 	t.Positions = []fabric.PositionWrite{{Stream: k.stream, Partition: &fabric.PartitionWrite{Key: key, Term: p.term, Checkpoint: reached}}}
 	switch {
-	case k.s.w.mutant == "slice-first" && k.rng.chance(10): // injected bug: acknowledge without the results
+	case k.site.w.mutant == "slice-first" && k.rng.chance(10): // injected bug: acknowledge without the results
 		t.Writes = nil
-	case k.s.w.mutant == "unfenced-slice": // injected bug: store the checkpoint without checking the term
+	case k.site.w.mutant == "unfenced-slice": // injected bug: store the checkpoint without checking the term
 		doc := value.Object(value.Member{Name: "reached", Value: value.String(fabric.CheckpointText(&reached))})
 		t.Writes, t.Positions = append(t.Writes, fabric.NewWrite(fabric.UpsertPatch, fabric.PartitionsCollection, key, doc)), nil
 	}
@@ -364,9 +364,9 @@ func (p *consumerPartition) acknowledge(t fabric.Transaction, list []task) error
 		p.machine.FinishAck(list[i].id, true)
 		delete(p.unacked, list[i].id)
 	}
-	k.s.w.count.Shared += uint64(len(list))
+	k.site.w.count.Shared += uint64(len(list))
 	p.tracker = next
-	p.machine.Stored(max(change, p.machine.Change()))
+	p.machine.MarkStored(max(change, p.machine.Change()))
 	return nil
 }
 
@@ -408,17 +408,17 @@ func (k *consumerGroup) checkResults(v *fabric.View, published []string) {
 	if err != nil {
 		return // the collection is not here yet
 	}
-	k.s.w.report.Now = k.s.w.now
-	check.HandledOnce(k.s.w.report, k.s.name, results, published)
+	k.site.w.report.Now = k.site.w.now
+	check.HandledOnce(k.site.w.report, k.site.name, results, published)
 	if published == nil {
 		return
 	}
 	sent := map[string]bool{}
-	for _, e := range k.s.w.sent {
+	for _, e := range k.site.w.sent {
 		// A sent request must have a result only if its sender is still a member: the last commits of a removed location may be lost.
 		sent[e.result] = sent[e.result] || k.core.Members().StateOf(e.origin) == member.Joined
 	}
-	check.SentAsCommitted(k.s.w.report, k.s.name, results, sent)
+	check.SentAsCommitted(k.site.w.report, k.site.name, results, sent)
 }
 
 // stopShared stops the coroutines that still wait for messages or commits.
@@ -432,10 +432,10 @@ func (w *world) stopShared() {
 func (w *world) checkGlobal() {
 	checkParked(w.reminders)
 	for _, k := range w.consumerGroups {
-		if !k.s.serves() || k.s.state.dead || k.core != k.s.core {
+		if !k.site.serves() || k.site.state.dead || k.core != k.site.core {
 			continue
 		}
-		v := k.s.core.NewView(k.s.wall())
+		v := k.site.core.NewView(k.site.wall())
 		if coll, ok := v.Collection(tasksName); ok {
 			published := []string{}
 			_ = v.Batches(coll, 0, func(b fabric.Batch) bool {

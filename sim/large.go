@@ -25,7 +25,7 @@ func (c Config) runsWorkers(s *site) bool {
 // nextPause returns the microseconds until the subscriber acts again.
 func (k *subscriber) nextPause() int64 {
 	pause := k.rng.between(50_000, 300_000)
-	if k.s.w.cfg.Large() {
+	if k.site.w.cfg.Large() {
 		return pause * largeRunPauseFactor
 	}
 	return pause
@@ -47,8 +47,8 @@ func demandEscrow(rng *random, sites []*site) {
 		stock, _ := r.Value.Int64()
 		return s == supplier || err != nil || stock <= 0
 	})
-	supplier.trade(key, restock)
+	supplier.changeStock(key, restock)
 	if len(buyers) > 0 {
-		pick(rng, buyers).trade(key, -1)
+		pick(rng, buyers).changeStock(key, -1)
 	}
 }

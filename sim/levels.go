@@ -74,7 +74,7 @@ func (s *site) waitFor(want replication.Want, onMet func()) {
 	s.later(3_000_000, func() {
 		if _, pending := s.pending.wants[id]; pending {
 			delete(s.pending.wants, id)
-			s.machine.GiveUp(s.instant(), id)
+			s.machine.CancelWant(s.instant(), id)
 		}
 	})
 }

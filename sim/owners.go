@@ -88,7 +88,7 @@ func (c *commit) acquire(p *fabric.Prepared) {
 				return p, err
 			}
 			// Withdraw the request as part of p. Unused unique values and absent documents return to their default owner.
-			return p, c.acquisition.Conclude(s.core, p)
+			return p, c.acquisition.AddWithdrawal(s.core, p)
 		}
 		done := c.done
 		c.done = func(ok bool, stamp clock.Stamp) {
@@ -96,7 +96,7 @@ func (c *commit) acquire(p *fabric.Prepared) {
 			done(ok, stamp)
 		}
 	}
-	if requestChanged := c.acquisition.Need(p, s.wall()+acquireTimeout/1000); !requestChanged {
+	if requestChanged := c.acquisition.AddNeeds(p, s.wall()+acquireTimeout/1000); !requestChanged {
 		c.awaitOwnership(s.w.now + acquireTimeout)
 		return
 	}

@@ -53,7 +53,7 @@ type reminderConsumer struct {
 
 // start runs the consumer at a location.
 func (k *reminderConsumer) start(s *site) {
-	k.subscriber = subscriber{subscriptionSpec: subscriptionSpec{remindersName, remindersName, 1}, s: s, rng: s.w.rng.split(), connected: true}
+	k.subscriber = subscriber{subscriptionSpec: subscriptionSpec{remindersName, remindersName, 1}, site: s, rng: s.w.rng.split(), connected: true}
 	s.w.reminders = append(s.w.reminders, k)
 	s.w.after(k.rng.between(500_000, 1_000_000), k.act)
 }
@@ -61,7 +61,7 @@ func (k *reminderConsumer) start(s *site) {
 // ok reports whether err is nil, and fails the run otherwise.
 func (k *reminderConsumer) ok(err error) bool {
 	if err != nil {
-		k.s.w.fail(check.Delivery, k.s, "parked messages: %v", err)
+		k.site.w.fail(check.Delivery, k.site, "parked messages: %v", err)
 	}
 	return err == nil
 }
@@ -72,7 +72,7 @@ func (k *subscriber) parkedTable(coll *fabric.Collection, p partition.Partition)
 
 // ReadParked implements parking.Source.
 func (k *reminderConsumer) ReadParked(read func(*parking.View) error) error {
-	v := k.core.NewView(k.s.wall())
+	v := k.core.NewView(k.site.wall())
 	defer func() { _ = v.Close() }()
 	coll, _ := v.Collection(k.stream)
 	view, err := k.parkedTable(coll, partition.Whole()).OpenForWrite(v, coll)
@@ -84,18 +84,18 @@ func (k *reminderConsumer) ReadParked(read func(*parking.View) error) error {
 
 // act publishes a message or consumes some, and schedules its next call. Once fault injection has ended, it only consumes.
 func (k *reminderConsumer) act() {
-	defer k.s.w.after(k.rng.between(50_000, 300_000), k.act)
-	if !k.s.serves() || k.s.timing.bad { // the location takes no requests, or distrusts its clock
+	defer k.site.w.after(k.rng.between(50_000, 300_000), k.act)
+	if !k.site.serves() || k.site.timing.bad { // the location takes no requests, or distrusts its clock
 		return
 	}
 	if k.resetIfRestarted() {
 		k.term, k.committing = "", false
 	}
 	// Until the faults end, the consumer connects and disconnects at random, and some calls publish a message instead of consuming.
-	toggle, faultsEnded := k.rng.chance(4), k.s.w.healed
+	toggle, faultsEnded := k.rng.chance(4), k.site.w.healed
 	k.connected = k.connected != toggle || faultsEnded
 	if !faultsEnded && k.rng.chance(20) {
-		m := codec.Message{Key: []byte{byte(1 + k.rng.below(4))}, Due: pick(&k.rng, []int64{0, 0, 0, k.s.wall() + k.rng.between(0, 8000), neverDue})}
+		m := codec.Message{Key: []byte{byte(1 + k.rng.below(4))}, Due: pick(&k.rng, []int64{0, 0, 0, k.site.wall() + k.rng.between(0, 8000), neverDue})}
 		batch := codec.AppendMessage(codec.AppendMessagesHead(nil, codec.Producer{}, 1), &m)
 		k.commit(fabric.Transaction{Messages: []fabric.MessagesWrite{{Stream: k.stream, Batch: batch}}}, func(bool) {})
 		return
@@ -132,7 +132,7 @@ func (k *reminderConsumer) resumePartition(v *fabric.View, coll *fabric.Collecti
 
 // durableMessages returns the durable messages, starting at the batch with the number from.
 func (k *reminderConsumer) durableMessages(v *fabric.View, coll *fabric.Collection, from uint64) (out []delivery.Message) {
-	durable := store{k.s}.Progress().Vector
+	durable := store{k.site}.Progress().Vector
 	k.ok(stream.EachBatch(v, coll, from, math.MaxUint64, func(_ uint64, batch []delivery.Message) bool {
 		// The version vector omits former members, so only the batches of current ones are checked against it.
 		if s := batch[0].Stamp; !durable.Covers(s) && k.core.Members().StateOf(s.Origin) == member.Joined {
@@ -146,18 +146,18 @@ func (k *reminderConsumer) durableMessages(v *fabric.View, coll *fabric.Collecti
 
 // offerMessages offers the state machine the parked messages that are due, then unread ones.
 func (k *reminderConsumer) offerMessages(v *fabric.View, coll *fabric.Collection) {
-	k.machine.Tick(time.Duration(k.s.mono()) * time.Millisecond)
-	_, err := k.parked.Recall(k.s.wall())
+	k.machine.Tick(time.Duration(k.site.mono()) * time.Millisecond)
+	_, err := k.parked.Recall(k.site.wall())
 	k.ok(err)
 	_, after, room := k.machine.Wanted()
 	unread := k.durableMessages(v, coll, after.Number+1)
 	for _, m := range unread[:min(room, len(unread))] {
-		offer := subscription.Message{ID: m.ID, Key: uint64(m.Key[0]), Delay: parking.Until(m.Due, k.s.wall())}
+		offer := subscription.Message{ID: m.ID, Key: uint64(m.Key[0]), Delay: parking.Until(m.Due, k.site.wall())}
 		offer.Done = !k.tracker.Wanted(m.Stamp, 0, nil) // the checkpoint already covers it
-		if k.s.w.mutant == "overtaken-retry" {          // injected bug: bypass the parked messages of the same key
+		if k.site.w.mutant == "overtaken-retry" {       // injected bug: bypass the parked messages of the same key
 			k.machine.Offer([]subscription.Message{offer})
 		} else {
-			k.ok(k.parked.Offer([]parking.Message{{Message: offer, Ref: m.Ref()}}, k.s.wall()))
+			k.ok(k.parked.Offer([]parking.Message{{Message: offer, Ref: m.Ref()}}, k.site.wall()))
 		}
 	}
 }
@@ -176,19 +176,19 @@ func (k *reminderConsumer) deliverAndCommit(v *fabric.View, coll *fabric.Collect
 	// Each delivery either fails and is retried later, or adds a result document to the transaction.
 	for d, ok := k.machine.Next(); ok; d, ok = k.machine.Next() {
 		i := find(d.ID)
-		if i < 0 || !k.s.w.healed && k.rng.chance(15) { // a parked message may not be durable here yet
+		if i < 0 || !k.site.w.healed && k.rng.chance(15) { // a parked message may not be durable here yet
 			k.ok(k.machine.Fail(d.ID, 2*time.Second))
 			continue
 		}
 		k.checkDelivery(all[i], all[:i], func(s clock.Stamp) bool { return handled[s] || hasReminderResult(v, s) })
 		if d.ID.Recalled() {
-			k.s.w.count.Recalled++
+			k.site.w.count.Recalled++
 		}
 		handled[all[i].Stamp] = k.ok(k.machine.Done(d.ID))
 		t.Writes = append(t.Writes, fabric.NewWrite(fabric.Insert, reminderResultsName, messageName(all[i].Stamp, 0), value.Object()))
 	}
 	// Add the changes to the table, with a copy of each newly parked message, and the checkpoint that advances past those messages.
-	c, err := k.parked.Prepare(k.s.wall(), func(id subscription.ID) (parking.Copy, error) {
+	c, err := k.parked.Prepare(k.site.wall(), func(id subscription.ID) (parking.Copy, error) {
 		m := &all[find(id)]
 		return parking.Copy{Ref: m.Ref(), Due: m.Due, Data: m.EncodeCopy()}, nil
 	})
@@ -199,7 +199,7 @@ func (k *reminderConsumer) deliverAndCommit(v *fabric.View, coll *fabric.Collect
 	t.Positions = []fabric.PositionWrite{{Stream: k.stream, Cells: k.parkedTable(coll, partition.Whole()).Writes(c),
 		Partition: &fabric.PartitionWrite{Key: k.subscription().Key(partition.Whole()), Term: k.term, Checkpoint: reached}}}
 	k.committing = k.ok(err)
-	if k.s.w.mutant == "unparked-position" { // injected bug: store the position without the parked messages
+	if k.site.w.mutant == "unparked-position" { // injected bug: store the position without the parked messages
 		t.Positions[0].Cells = nil
 	}
 	k.commit(t, func(ok bool) {
@@ -208,8 +208,8 @@ func (k *reminderConsumer) deliverAndCommit(v *fabric.View, coll *fabric.Collect
 			return
 		}
 		k.tracker = next
-		k.parked.Committed(c)
-		k.machine.Stored(c.Change)
+		k.parked.MarkCommitted(c)
+		k.machine.MarkStored(c.Change)
 	})
 }
 
@@ -221,12 +221,12 @@ func hasReminderResult(v *fabric.View, s clock.Stamp) bool {
 // checkDelivery checks that m is not delivered early or twice. If m is undelayed, it must not overtake an earlier undelayed message
 // with the same key. It compares only messages that one replica published, whose order is the same at every location.
 func (k *reminderConsumer) checkDelivery(m delivery.Message, earlier []delivery.Message, done func(clock.Stamp) bool) {
-	if done(m.Stamp) || m.Due > k.s.wall() {
-		k.s.w.fail(check.Delivery, k.s, "the reminder %v, due at %d, is delivered early or twice at %d", m.Stamp, m.Due, k.s.wall())
+	if done(m.Stamp) || m.Due > k.site.wall() {
+		k.site.w.fail(check.Delivery, k.site, "the reminder %v, due at %d, is delivered early or twice at %d", m.Stamp, m.Due, k.site.wall())
 	}
 	for _, e := range earlier {
 		if m.Due == 0 && e.Due == 0 && e.Key[0] == m.Key[0] && e.Stamp.Origin == m.Stamp.Origin && !done(e.Stamp) {
-			k.s.w.fail(check.Delivery, k.s, "the reminder %v overtakes %v", m.Stamp, e.Stamp)
+			k.site.w.fail(check.Delivery, k.site, "the reminder %v overtakes %v", m.Stamp, e.Stamp)
 		}
 	}
 }
@@ -235,7 +235,7 @@ func (k *reminderConsumer) checkDelivery(m delivery.Message, earlier []delivery.
 func checkParked(consumers []*reminderConsumer) {
 	for _, k := range consumers {
 		// Skip a location that is out of service, or has reopened the fabric since its consumer last ran.
-		if !k.s.serves() || k.s.state.dead || k.core != k.s.core {
+		if !k.site.serves() || k.site.state.dead || k.core != k.site.core {
 			continue
 		}
 		v, coll, ok := k.openStream()
@@ -246,8 +246,8 @@ func checkParked(consumers []*reminderConsumer) {
 			parked, err := parking.ReadCopy(k, m.Ref())
 			done := hasReminderResult(v, m.Stamp)
 			bothOrNeither := done == (parked != nil)
-			if k.ok(err) && (bothOrNeither || !done && m.Due < k.s.wall()-5000) {
-				k.s.w.fail(check.Delivery, k.s, "the reminder %v, due at %d: done %v, parked %v", m.Stamp, m.Due, done, parked != nil)
+			if k.ok(err) && (bothOrNeither || !done && m.Due < k.site.wall()-5000) {
+				k.site.w.fail(check.Delivery, k.site, "the reminder %v, due at %d: done %v, parked %v", m.Stamp, m.Due, done, parked != nil)
 			}
 		}
 		_ = v.Close()

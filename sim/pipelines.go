@@ -61,7 +61,7 @@ type simPipeline struct {
 	parts     map[string]*pipelinePartition
 	published int // counts the messages published here
 
-	tables, keptTables map[string]*state.Table // cached window state by partition, for the mutant "kept-cache"
+	tables, staleTables map[string]*state.Table // cached window state by partition, for the mutant "kept-cache"
 }
 
 // pipelinePartition is a partition that the location owns.
@@ -80,7 +80,7 @@ func (w *world) planPipelines(s *site) {
 			groupBy = "'all'"
 		}
 		d := &pipelinerunner.Definition{Name: spec.name, Text: fmt.Sprintf(salesProgram, spec.name, spec.name, groupBy)}
-		k := &simPipeline{subscriber: subscriber{subscriptionSpec: spec, s: s, rng: w.rng.split(), connected: true}}
+		k := &simPipeline{subscriber: subscriber{subscriptionSpec: spec, site: s, rng: w.rng.split(), connected: true}}
 		var err error
 		if k.plan, err = pipelinerunner.Compile(d.Text); err == nil {
 			k.program, err = pipelinerunner.NewProgram(d, fabric.DefaultLimits().DocumentBytes, slog.New(slog.DiscardHandler))
@@ -98,15 +98,15 @@ func (w *world) planPipelines(s *site) {
 // act may publish, runs a step of each partition that the location owns, and schedules its next call. It stops publishing when
 // fault injection ends.
 func (k *simPipeline) act() {
-	defer k.s.w.after(k.nextPause(), k.act)
-	if !k.s.serves() || k.s.timing.bad { // the location takes no requests, or distrusts its clock
+	defer k.site.w.after(k.nextPause(), k.act)
+	if !k.site.serves() || k.site.timing.bad { // the location takes no requests, or distrusts its clock
 		return
 	}
 	if k.resetIfRestarted() || k.parts == nil {
-		k.parts, k.tables, k.keptTables = map[string]*pipelinePartition{}, map[string]*state.Table{}, map[string]*state.Table{}
+		k.parts, k.tables, k.staleTables = map[string]*pipelinePartition{}, map[string]*state.Table{}, map[string]*state.Table{}
 	}
 	// Until the faults end, the consumer connects and disconnects at random. Only the pipeline "origin" publishes.
-	toggle, faultsEnded := k.rng.chance(4), k.s.w.healed
+	toggle, faultsEnded := k.rng.chance(4), k.site.w.healed
 	k.connected = k.connected != toggle || faultsEnded
 	if byOrigin := k.partitions == 0; !faultsEnded && byOrigin && k.rng.chance(40) {
 		k.publish()
@@ -120,7 +120,7 @@ func (k *simPipeline) act() {
 		k.checkRows(v, coll, false)
 	}
 	for _, part := range k.allPartitions() {
-		if k.core != k.s.core || !k.s.serves() { // a commit has found the disk broken
+		if k.core != k.site.core || !k.site.serves() { // a commit has found the disk broken
 			return
 		}
 		stored, owned := k.loadPartition(v, part)
@@ -150,13 +150,13 @@ func (k *simPipeline) publish() {
 	batch := codec.AppendMessagesHead(nil, codec.Producer{}, n)
 	for range n {
 		k.published++
-		item, shop := fmt.Sprint(k.s.name, "-", k.s.life, "-", k.published), fmt.Sprint("s", k.rng.below(4))
+		item, shop := fmt.Sprint(k.site.name, "-", k.site.life, "-", k.published), fmt.Sprint("s", k.rng.below(4))
 		price, m := k.rng.below(100), codec.Message{JSON: true}
 		if k.rng.chance(5) {
-			shop, m.EventTime = lateSaleKey, k.s.wall()-lateSaleAgeMs
+			shop, m.EventTime = lateSaleKey, k.site.wall()-lateSaleAgeMs
 		}
 		m.Key = []byte(shop)
-		m.Payload = fmt.Appendf(nil, `{"at":%q,"shop":%q,"item":%q,"pieces":%d,"price":%d}`, k.s.self, shop, item, 1+k.rng.below(9), price)
+		m.Payload = fmt.Appendf(nil, `{"at":%q,"shop":%q,"item":%q,"pieces":%d,"price":%d}`, k.site.self, shop, item, 1+k.rng.below(9), price)
 		batch = codec.AppendMessage(batch, &m)
 		t.Writes = append(t.Writes, fabric.NewWrite(fabric.Insert, pricesName, item, value.Object(value.Member{Name: "price", Value: value.Int(int64(price))})))
 	}
@@ -169,11 +169,11 @@ func (k *simPipeline) resumePartition(v *fabric.View, coll *fabric.Collection, s
 	tracker, position, _, err := partition.Begin(v, coll, stored.Partition, stored.checkpoint)
 	p := &pipelinePartition{storedPartition: stored, tracker: tracker}
 	if err == nil {
-		cursor := &pipelinerunner.Cursor{Self: k.s.self, Declaration: fabric.SubscriptionKey(coll, k.name), SubscriptionID: k.name, StreamID: coll.ID(), Tracker: tracker, Upto: position.Upto}
+		cursor := &pipelinerunner.Cursor{Self: k.site.self, Declaration: fabric.SubscriptionKey(coll, k.name), SubscriptionID: k.name, StreamID: coll.ID(), Tracker: tracker, Upto: position.Upto}
 		p.processor, err = pipelinerunner.NewProcessor(v, pipelineTables{k.core.Streams().Tables(), k, stored.Name}, k.program, stored.Partition, cursor, stored.state)
 	}
 	if err != nil {
-		k.s.w.fail(check.Delivery, k.s, "continuing the partition %s: %v", stored.Name, err)
+		k.site.w.fail(check.Delivery, k.site, "continuing the partition %s: %v", stored.Name, err)
 		return nil
 	}
 	k.parts[stored.Name] = p
@@ -185,7 +185,7 @@ func (k *simPipeline) resumePartition(v *fabric.View, coll *fabric.Collection, s
 func (k *simPipeline) publishedUpto(origin clock.Origin) int64 {
 	t := k.core.Watermark()
 	if origin != 0 && origin == k.core.Self() {
-		t = max(t, k.core.Progress(k.s.wall()).Vouched) // the location's own log is complete up to this time
+		t = max(t, k.core.Progress(k.site.wall()).Vouched) // the location's own log is complete up to this time
 	}
 	return t.Millis()
 }
@@ -195,22 +195,22 @@ func (k *simPipeline) step(v *fabric.View, coll *fabric.Collection, p *pipelineP
 	// The step may read messages that are not durable yet, because its own commit cannot become durable before them.
 	noLimit := func(*fabric.Collection) (uint64, error) { return math.MaxUint64, nil }
 	if err := p.processor.Read(v, k.publishedUpto(p.Origin), noLimit); err != nil {
-		k.s.w.fail(check.Delivery, k.s, "reading the messages of the partition %s: %v", p.Name, err)
+		k.site.w.fail(check.Delivery, k.site, "reading the messages of the partition %s: %v", p.Name, err)
 		return
 	}
 	if p.processor.Idle() {
 		return
 	}
 	events := p.processor.Pending()
-	out, _, err := p.processor.Run(v, flow.Step{Now: k.s.wall(), Random: k.rng.next, Find: pipelinerunner.Tables{View: v}.Find}, events, k.monotonic())
+	out, _, err := p.processor.Run(v, flow.Step{Now: k.site.wall(), Random: k.rng.next, Find: pipelinerunner.Tables{View: v}.Find}, events, k.monotonic())
 	if err != nil {
-		k.s.w.fail(check.Delivery, k.s, "a step of the partition %s: %v", p.Name, err)
+		k.site.w.fail(check.Delivery, k.site, "a step of the partition %s: %v", p.Name, err)
 	}
 	if out == nil {
 		return
 	}
 	for _, faults := range out.Messages() { // these pipelines publish nothing but dead letters
-		k.s.w.fail(check.Delivery, k.s, "the partition %s has faults: %q", p.Name, faults.Batch)
+		k.site.w.fail(check.Delivery, k.site, "the partition %s has faults: %q", p.Name, faults.Batch)
 	}
 	// One transaction stores the output rows, the processor's state and the position in the stream. It carries the term of
 	// ownership, so that it fails if another location has taken the partition over.
@@ -219,26 +219,28 @@ func (k *simPipeline) step(v *fabric.View, coll *fabric.Collection, p *pipelineP
 	if err == nil {
 		w.Checkpoint, next, err = p.tracker.Advance(v, coll, &checkpoint.Position)
 	}
-	if err == nil && k.s.w.mutant == "silent-late" { // drops late events without counting them
+	if err == nil && k.site.w.mutant == "silent-late" { // drops late events without counting them
 		w.State, err = k.withoutLate(w.State)
 	}
 	if err != nil {
-		k.s.w.fail(check.Delivery, k.s, "advancing the partition %s: %v", p.Name, err)
+		k.site.w.fail(check.Delivery, k.site, "advancing the partition %s: %v", p.Name, err)
 		return
 	}
 	k.commitStep(p, fabric.Transaction{Writes: out.Writes, Cells: checkpoint.Cells, Positions: []fabric.PositionWrite{{Stream: k.stream, Partition: &w}}}, func() {
 		// A processor stores its state either as one record, or as the entries (cells) of a key-value table. Count the migrations to a table.
 		before, _ := pipelinerunner.Describe(partition.Record{State: p.state}) // cannot fail: the processor has decoded it
 		if before.Bytes > 0 && !before.InCells && len(checkpoint.Cells) > 0 {
-			k.s.w.count.Converted++
+			k.site.w.count.Converted++
 		}
 		p.tracker, p.state = next, w.State
 		p.processor.Committed(&checkpoint, k.monotonic())
-		k.s.w.count.Summed += uint64(events)
+		k.site.w.count.Summed += uint64(events)
 	})
 }
 
-func (k *simPipeline) monotonic() time.Duration { return time.Duration(k.s.w.now) * time.Microsecond }
+func (k *simPipeline) monotonic() time.Duration {
+	return time.Duration(k.site.w.now) * time.Microsecond
+}
 
 // withoutLate clears the count of late events in a state that is stored as one record, not as a table.
 func (k *simPipeline) withoutLate(stored []byte) ([]byte, error) {
@@ -254,23 +256,23 @@ func (k *simPipeline) withoutLate(stored []byte) ([]byte, error) {
 // mutants act here: "early-slice" commits the partition's checkpoint before its output rows, "kept-windows" keeps the
 // processor after a failed commit, and "kept-cache" keeps only its cached state table.
 func (k *simPipeline) commitStep(p *pipelinePartition, t fabric.Transaction, onCommit func()) {
-	if k.s.w.mutant == "early-slice" && len(t.Writes) > 0 {
+	if k.site.w.mutant == "early-slice" && len(t.Writes) > 0 {
 		rows := fabric.Transaction{Writes: t.Writes}
 		t.Writes = nil
-		defer k.s.later(k.rng.between(10_000, 1_000_000), func() { k.commit(rows, func(bool) {}) })
+		defer k.site.later(k.rng.between(10_000, 1_000_000), func() { k.commit(rows, func(bool) {}) })
 	}
 	done := func(ok bool) {
 		switch p.committing = false; {
 		case ok:
 			onCommit()
-		case k.s.w.mutant == "kept-cache":
-			k.keepCache(p.Name)
+		case k.site.w.mutant == "kept-cache":
+			k.injectStaleCache(p.Name)
 			delete(k.parts, p.Name)
-		case k.s.w.mutant != "kept-windows":
+		case k.site.w.mutant != "kept-windows":
 			delete(k.parts, p.Name)
 		}
 	}
-	if p.committing = true; !k.s.w.healed && k.rng.chance(3) {
+	if p.committing = true; !k.site.w.healed && k.rng.chance(3) {
 		done(false)
 		return
 	}
@@ -301,20 +303,20 @@ func (k *simPipeline) checkRows(v *fabric.View, coll *fabric.Collection, final b
 		}
 	}
 	if err != nil {
-		k.s.w.fail(check.Delivery, k.s, "reading the output of pipeline %s: %v", k.name, err)
+		k.site.w.fail(check.Delivery, k.site, "reading the output of pipeline %s: %v", k.name, err)
 		return
 	}
-	k.s.w.report.Now = k.s.w.now
-	model.Check(k.s.w.report, k.s.name, k.name, late, final)
+	k.site.w.report.Now = k.site.w.now
+	model.Check(k.site.w.report, k.site.name, k.name, late, final)
 	if final {
-		k.s.w.count.Late = max(k.s.w.count.Late, late)
+		k.site.w.count.Late = max(k.site.w.count.Late, late)
 	}
 }
 
 // checkPipelines checks the complete output of all pipelines at the end of a run.
 func (w *world) checkPipelines() {
 	for _, k := range w.pipelines {
-		if !k.s.serves() || k.s.state.dead || k.core != k.s.core {
+		if !k.site.serves() || k.site.state.dead || k.core != k.site.core {
 			continue
 		}
 		if v, coll, ok := k.openStream(); ok {

@@ -17,29 +17,29 @@ type pipelineTables struct {
 // Replicates turns true in the first half of a run, at a time that depends on the location. It stays false for the mutant (injected bug)
 // "silent-late", which can only edit a state that is one record.
 func (t pipelineTables) Replicates() bool {
-	w := t.pipeline.s.w
-	return w.mutant != "silent-late" && w.now >= w.cfg.Duration.Microseconds()*int64(2+(uint64(t.pipeline.s.index)+w.cfg.Seed)%4)/10
+	w := t.pipeline.site.w
+	return w.mutant != "silent-late" && w.now >= w.cfg.Duration.Microseconds()*int64(2+(uint64(t.pipeline.site.index)+w.cfg.Seed)%4)/10
 }
 
 // Open opens a state table. Every third location gets a minimal cache, of one cell (a key and its value).
 func (t pipelineTables) Open(v *fabric.View, id fabric.TableID) (*state.Table, error) {
-	if kept := t.pipeline.keptTables[t.part]; kept != nil {
-		delete(t.pipeline.keptTables, t.part)
+	if kept := t.pipeline.staleTables[t.part]; kept != nil {
+		delete(t.pipeline.staleTables, t.part)
 		return kept, nil
 	}
 	table, err := t.Tables.Open(v, id)
-	if err == nil && t.pipeline.s.index%3 == 2 {
+	if err == nil && t.pipeline.site.index%3 == 2 {
 		table = state.NewTable(state.NewCache(1), table.Bytes())
 	}
 	t.pipeline.tables[t.part] = table
 	return table, err
 }
 
-// keepCache injects a bug: it caches the changes of a failed commit as if they were committed, and passes the table to the
+// injectStaleCache injects a bug: it caches the changes of a failed commit as if they were committed, and passes the table to the
 // partition's next processor.
-func (k *simPipeline) keepCache(part string) {
+func (k *simPipeline) injectStaleCache(part string) {
 	if table := k.tables[part]; table != nil {
 		table.Committed()
-		k.keptTables[part] = table
+		k.staleTables[part] = table
 	}
 }

@@ -57,7 +57,7 @@ func (s *site) runProtocolUntil(deadline int64, next stepFunc, done func(body []
 			s.seal() // write the pending batch to the store
 			s.whenDurable(func() { step(cluster.Outcome{}) })
 			s.settle() // carry out the pending effects of replication
-		case cluster.Remember: // record which replica ID a join request was given
+		case cluster.StoreAdmission: // record which replica ID a join request was given
 			s.admitted[e.Name] = e.Admission
 			step(cluster.Outcome{})
 		case cluster.Await:
@@ -193,8 +193,10 @@ func (f fabricView) Members() (clock.Origin, member.Table) { return f.core.Self(
 // Address returns the name of a member, which is its address in the simulation.
 func (f fabricView) Address(m member.Member) string { return m.Name }
 
-// Remembered returns the last join request of the named location, with the replica ID that it was given here.
-func (f fabricView) Remembered(name string) (cluster.Admission, error) { return f.admitted[name], nil }
+// StoredAdmission returns the last join request of the named location, with the replica ID that it was given here.
+func (f fabricView) StoredAdmission(name string) (cluster.Admission, error) {
+	return f.admitted[name], nil
+}
 
 // Up reports whether there is a connection to a location.
 func (f fabricView) Up(name string) bool {

@@ -22,14 +22,14 @@ import (
 // The client sends each request to a random member's replica, a *site. It carries only its session token between them, which has a
 // section for each fabric that it has used: the version vector of what it has seen there.
 type regionClient struct {
-	p          *planet // the simulation run
+	planet     *planet // the simulation run
 	token      string
 	seenWrites map[*personWrite]bool
 }
 
 // checkSubject returns an error if the person (data subject) with this name is moving, has moved or was erased.
 func (m *regionMember) checkSubject(name string) error {
-	s := m.s
+	s := m.site
 	v := s.core.NewView(s.wall())
 	defer func() { _ = v.Close() }()
 	return fabric.Scope{Region: s.w.scope.region}.CheckSubject(v, name)
@@ -54,7 +54,7 @@ func (p *planet) resolve(name string, canServe func(*site) bool) (s *site, last 
 
 // request reads a person, checks that the session still sees the writes that it saw before, and may add a write.
 func (c *regionClient) request() {
-	p, who := c.p, c.p.people.pick()
+	p, who := c.planet, c.planet.people.pick()
 	// Pick any name, even that of an unfinished move: a query over several regions can reveal it to a client.
 	requestedName := pick(&p.rng, who.names)
 	s, name, refusal := p.resolve(requestedName, c.canServe)
@@ -88,7 +88,7 @@ func (c *regionClient) request() {
 
 // write sets a new field in one of the person's documents. With ignoreFence, it writes even if the person is moving, moved or erased.
 func (c *regionClient) write(s *site, who *person, name string, ignoreFence bool) {
-	p := c.p
+	p := c.planet
 	w := &personWrite{field: fmt.Sprint("w", len(who.writes)), scope: s.w}
 	who.writes = append(who.writes, w)
 	// All writes also set "note", so that concurrent ones conflict. The canary is a string that marks data as this person's.
@@ -110,7 +110,7 @@ func (c *regionClient) parseToken(s *site, token string) (own clock.Vector, othe
 		return nil, others
 	}
 	own, others, err := sessions.Parse(token, fabricName, s.w.scope.region)
-	c.p.ok(s, err)
+	c.planet.ok(s, err)
 	return own, others
 }
 
@@ -131,9 +131,9 @@ func (c *regionClient) canServe(s *site) bool {
 func (c *regionClient) updateToken(s *site, seen clock.Vector) {
 	const sections = 8 // the number of fabrics that a token can hold
 	own, others := c.parseToken(s, c.token)
-	if c.p.rng.chance(20) {
+	if c.planet.rng.chance(20) {
 		full := c.token
-		if c.p.cfg.Mutant == "token-drops-sections" {
+		if c.planet.cfg.Mutant == "token-drops-sections" {
 			full = ""
 		}
 		for i := range sections {

@@ -22,10 +22,10 @@ import (
 // location by force (eviction) can lose a change in the parent that a region already has.
 
 const (
-	accountsName = "accounts" // gains and loses a unique key, a check and a bounded counter
-	paymentsName = "payments" // gains and loses a foreign key to accounts, and single-writer mode
-	visitsName   = "visits"   // is created with different partitioning rules or none, expires, and is dropped
-	byKey        = `{"by":"_key"}`
+	accountsName   = "accounts" // gains and loses a unique key, a check and a bounded counter
+	paymentsName   = "payments" // gains and loses a foreign key to accounts, and single-writer mode
+	visitsName     = "visits"   // is created with different partitioning rules or none, expires, and is dropped
+	placementByKey = `{"by":"_key"}`
 
 	noteOption   = "note" // a setting of accounts that each change gives a new value
 	accountCheck = "low <= high"
@@ -107,7 +107,7 @@ func (d *schemaDriver) randomChange(s *site, kind int) fabric.SchemaChange {
 	case 3:
 		return fabric.SetProperties(accountsName, fabric.Properties{CRDT: map[string]value.Value{"credit": parse(fmt.Sprintf(`{"type":"counter","min":%d}`, minCredit))}})
 	case 4, 5:
-		return fabric.CreateCollection(placedSpec(visitsName, pick(rng, []string{"", byKey, `{"here":["eu"]}`, `{"here":["us","ap"]}`})), nil)
+		return fabric.CreateCollection(placedSpec(visitsName, pick(rng, []string{"", placementByKey, `{"here":["eu"]}`, `{"here":["us","ap"]}`})), nil)
 	}
 	return pick(rng, []fabric.SchemaChange{fabric.DropCollection(visitsName), fabric.DropIndex(visitsName, "by_at", &index),
 		fabric.CreateIndex(visitsName, fabric.IndexSpec{Name: "by_at", Type: schema.TTL, Fields: []string{"at"}, ExpireAfter: 1}, &index),
@@ -232,7 +232,7 @@ func (d *schemaDriver) checkConstraints(s *site) {
 		credit, _ := field(doc, "credit").Int64()
 		return credit >= minCredit
 	})
-	checkAll(paymentsName, schema.NameOf(schema.Referring, "account"), func(doc value.Value) bool {
+	checkAll(paymentsName, schema.NameOf(schema.ReferenceKind, "account"), func(doc value.Value) bool {
 		_, found, err := v.Get(accountsName, field(doc, "account").Str())
 		return found && err == nil
 	})

@@ -26,8 +26,8 @@ const stepRetryInterval = 500_000
 // regionMember does that work at one replica of a region, and copies schemas from the parent fabric. It stands in for subject.Runner
 // and regionschema.Copier.
 type regionMember struct {
-	p        *planet          // the simulation run
-	s        *site            // the simulated replica
+	planet   *planet          // the simulation run
+	site     *site            // the simulated replica
 	retryAt  map[string]int64 // when a running step may be retried, by a key such as its subject's hash
 	salvage  salvager         // recovers this replica's unreplicated writes after an eviction
 	purging  bool             // tells injected bugs that the current write batch belongs to a purge
@@ -35,7 +35,7 @@ type regionMember struct {
 }
 
 func newRegionMember(p *planet, s *site) *regionMember {
-	m := &regionMember{p: p, s: s, retryAt: map[string]int64{}, salvage: salvager{p: p, s: s}}
+	m := &regionMember{planet: p, site: s, retryAt: map[string]int64{}, salvage: salvager{planet: p, site: s}}
 	// A round runs only while the replica is idle: it serves requests and has no commit in flight. It first brings the schema up to
 	// date. After an eviction, purges wait until the replica's unreplicated writes are committed again.
 	p.repeat(regionalTick, func() {
@@ -52,22 +52,22 @@ func newRegionMember(p *planet, s *site) *regionMember {
 
 // openState opens a read snapshot of the replica, from which the next steps are planned.
 func (m *regionMember) openState() *subject.State {
-	return subject.Open(m.s.core, m.s.w.scope.region, m.s.wall())
+	return subject.Open(m.site.core, m.site.w.scope.region, m.site.wall())
 }
 
 // tryBegin reports whether the step with this key may start now. If so, it blocks the key for stepRetryInterval.
 func (m *regionMember) tryBegin(key string) bool {
-	if m.retryAt[key] > m.p.now {
+	if m.retryAt[key] > m.planet.now {
 		return false
 	}
-	m.retryAt[key] = m.p.now + stepRetryInterval
+	m.retryAt[key] = m.planet.now + stepRetryInterval
 	return true
 }
 
 // commit starts to commit t, unless t is nil or tryBegin still blocks the hash.
 func (m *regionMember) commit(hash string, t *fabric.Transaction) {
 	if t != nil && m.tryBegin(hash) {
-		m.p.commit(m.s, t, func(clock.Stamp, error) { delete(m.retryAt, hash) })
+		m.planet.commit(m.site, t, func(clock.Stamp, error) { delete(m.retryAt, hash) })
 	}
 }
 
@@ -75,25 +75,25 @@ func (m *regionMember) commit(hash string, t *fabric.Transaction) {
 func (m *regionMember) planAndCommit(hash string, next func(*subject.State) (*fabric.Transaction, error)) {
 	state := m.openState()
 	defer state.Close()
-	if t, err := next(state); m.p.ok(m.s, err) {
+	if t, err := next(state); m.planet.ok(m.site, err) {
 		m.commit(hash, t)
 	}
 }
 
 // advanceMovesAndErasures advances each unfinished move and erasure.
 func (m *regionMember) advanceMovesAndErasures() {
-	if !m.p.isIdle(m.s) {
+	if !m.planet.isIdle(m.site) {
 		return
 	}
 	state := m.openState()
 	defer state.Close()
 	active, err := state.Active()
-	m.p.ok(m.s, err)
+	m.planet.ok(m.site, err)
 	for _, hash := range active {
 		step, err := state.Step(hash)
 		step = m.tamperStep(state, hash, step)
 		switch {
-		case !m.p.ok(m.s, err): // ok has failed the run
+		case !m.planet.ok(m.site, err): // ok has failed the run
 		case step.Commit != nil:
 			m.commit(hash, step.Commit)
 		case step.Offer != nil && m.tryBegin("call "+hash):
@@ -106,7 +106,7 @@ func (m *regionMember) advanceMovesAndErasures() {
 
 // sendOffer sends the documents of a moving subject to a member of the target region, and commits the answer.
 func (m *regionMember) sendOffer(o subject.Offer) {
-	p := m.p
+	p := m.planet
 	commitAnswer := func(a *subject.Answer) {
 		m.planAndCommit(o.From.Record, func(state *subject.State) (*fabric.Transaction, error) {
 			t, err := state.ApplyAnswer(&o, a)
@@ -119,17 +119,17 @@ func (m *regionMember) sendOffer(o subject.Offer) {
 		})
 	}
 	target := pick(&p.rng, p.regionOf(o.To).sites)
-	p.send(m.s, target, func() {
-		p.members[target].receiveOffer(o, 10, func(a *subject.Answer) { p.send(target, m.s, func() { commitAnswer(a) }) })
+	p.send(m.site, target, func() {
+		p.members[target].receiveOffer(o, 10, func(a *subject.Answer) { p.send(target, m.site, func() { commitAnswer(a) }) })
 	})
 	if p.cfg.Mutant == "reopen-on-timeout" && !p.healed {
-		m.s.later(stepRetryInterval, func() { commitAnswer(&subject.Answer{Refusal: "timeout"}) })
+		m.site.later(stepRetryInterval, func() { commitAnswer(&subject.Answer{Refusal: "timeout"}) })
 	}
 }
 
 // receiveOffer imports or refuses an offer. It replies once all members have the decision, and checks for that up to polls more times.
 func (m *regionMember) receiveOffer(o subject.Offer, polls int, reply func(*subject.Answer)) {
-	p, s := m.p, m.s
+	p, s := m.planet, m.site
 	if !p.isIdle(s) {
 		return
 	}
@@ -163,7 +163,7 @@ func (m *regionMember) receiveOffer(o subject.Offer, polls int, reply func(*subj
 
 // commitDecision commits an import or a refusal. Now and then the member is evicted before any other member has the decision.
 func (m *regionMember) commitDecision(t *fabric.Transaction) {
-	p, s := m.p, m.s
+	p, s := m.planet, m.site
 	s.submit(&commit{
 		prepare: func() (*fabric.Prepared, error) {
 			m.deciding = true
@@ -182,14 +182,14 @@ func (m *regionMember) commitDecision(t *fabric.Transaction) {
 
 // propagateErasure passes an erasure on to the names (key prefixes) that its subject had in other regions.
 func (m *regionMember) propagateErasure(hash string, erasures []subject.Erasure) {
-	p, confirmed := m.p, map[subject.Link]bool{}
+	p, confirmed := m.planet, map[subject.Link]bool{}
 	for _, e := range erasures {
 		target := pick(&p.rng, p.region(e.Region).sites)
-		p.send(m.s, target, func() {
+		p.send(m.site, target, func() {
 			if !p.members[target].eraseFormerName(e) {
 				return
 			}
-			p.send(target, m.s, func() {
+			p.send(target, m.site, func() {
 				if confirmed[e.Link] = true; len(confirmed) == len(erasures) {
 					m.planAndCommit(hash, func(state *subject.State) (*fabric.Transaction, error) { return state.MarkNotified(hash, e.Now) })
 				}
@@ -205,7 +205,7 @@ func (m *regionMember) eraseFormerName(e subject.Erasure) bool {
 	t, refusal := state.Erase(e)
 	m.commit(e.Record, t)
 	stable, err := state.IsStable(e.Record)
-	return m.p.ok(m.s, err) && stable && t == nil && refusal == nil
+	return m.planet.ok(m.site, err) && stable && t == nil && refusal == nil
 }
 
 // purge makes one pass over the store for each subject whose remaining data this member must delete, and confirms the purges that are done.
@@ -213,12 +213,12 @@ func (m *regionMember) purge() {
 	state := m.openState()
 	defer state.Close()
 	due, completions, err := state.Purges()
-	m.p.ok(m.s, err)
+	m.planet.ok(m.site, err)
 	// Run the purges that are due, and confirm those that finish. Then commit the last step of any finished move or erasure.
 	due = slices.DeleteFunc(due, func(one subject.Purge) bool { return !m.tryBegin("purge "+one.Hash) || !m.runPurgePass(one) })
 	if len(due) > 0 {
 		m.salvage.pruneFile() // the writes saved at an eviction may hold personal data too
-		m.p.commit(m.s, state.Confirm(due), nil)
+		m.planet.commit(m.site, state.Confirm(due), nil)
 	}
 	for _, t := range completions {
 		m.commit(t.Writes[0].Key, t)
@@ -227,14 +227,14 @@ func (m *regionMember) purge() {
 
 // runPurgePass runs one purge over the whole store, and reports whether the subject is now fully purged.
 func (m *regionMember) runPurgePass(purge subject.Purge) (done bool) {
-	s, pass := m.s, fabric.Erasure{Subjects: []string{purge.Hash}, Now: purge.Now}.Purge()
+	s, pass := m.site, fabric.Erasure{Subjects: []string{purge.Hash}, Now: purge.Immediate}.Purge()
 	m.purging = true
 	defer func() { m.purging = false }()
 	for more := true; more && s.up; {
 		var err error
 		s.core.Begin()
 		more, err = pass.Step(s.core, s.wall())
-		m.p.ok(s, err)
+		m.planet.ok(s, err)
 		s.seal() // write the batch to the store
 	}
 	if pass.WaitsFor != "" {
@@ -249,9 +249,9 @@ func (m *regionMember) pendingWork() string {
 	defer state.Close()
 	active, err := state.Active()
 	switch {
-	case !m.p.isIdle(m.s):
+	case !m.planet.isIdle(m.site):
 		return "a commit is under way"
-	case m.p.ok(m.s, err) && len(active) > 0:
+	case m.planet.ok(m.site, err) && len(active) > 0:
 		return "the move or erasure of " + active[0] + " has not ended"
 	case !m.salvage.isDone():
 		return "the salvage has not ended"

@@ -100,12 +100,12 @@ func (d usurpingDB) Get(key []byte) ([]byte, bool, error) {
 // tamperStep injects the bugs "export-before-stable" and "remove-before-stable": it plans the next step of a move or erasure as
 // if all members had every write that this one has.
 func (m *regionMember) tamperStep(state *subject.State, hash string, step subject.Step) subject.Step {
-	exportsEarly := m.p.cfg.Mutant == "export-before-stable"
-	if !exportsEarly && m.p.cfg.Mutant != "remove-before-stable" {
+	exportsEarly := m.planet.cfg.Mutant == "export-before-stable"
+	if !exportsEarly && m.planet.cfg.Mutant != "remove-before-stable" {
 		return step
 	}
 	allStable := *state
-	allStable.Stable = m.s.w.ledger.Holds(m.s.book()) // the version vector of all that this member has applied
+	allStable.Stable = m.site.w.ledger.Holds(m.site.book()) // the version vector of all that this member has applied
 	if early, err := allStable.Step(hash); err == nil && exportsEarly == (early.Offer != nil) {
 		return early
 	}
@@ -114,14 +114,14 @@ func (m *regionMember) tamperStep(state *subject.State, hash string, step subjec
 
 // tamperRepeatedOffer injects "import-without-record": it writes the documents of a move again although they were already imported.
 func (m *regionMember) tamperRepeatedOffer(o *subject.Offer, a *subject.Answer) {
-	if m.p.cfg.Mutant != "import-without-record" || !a.Imported {
+	if m.planet.cfg.Mutant != "import-without-record" || !a.Imported {
 		return
 	}
 	t := &fabric.Transaction{IgnoreSubjects: true}
 	for _, d := range o.Documents {
 		t.Writes = append(t.Writes, fabric.NewWrite(fabric.Upsert, d.Collection, d.Key, parse(string(d.Text))))
 	}
-	m.p.commit(m.s, t, nil)
+	m.planet.commit(m.site, t, nil)
 }
 
 // tamperReceiptPart injects the "receipt-" bugs. A receipt is assembled by following links from one region's part to the next, so a

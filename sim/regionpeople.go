@@ -65,7 +65,7 @@ func newPopulation(p *planet) *population { return &population{p: p} }
 // plan schedules clients, moves and erasures until fault injection ends. Unfinished erasures are retried after that too.
 func (pop *population) plan() {
 	for range 2 {
-		c := &regionClient{p: pop.p, seenWrites: map[*personWrite]bool{}}
+		c := &regionClient{planet: pop.p, seenWrites: map[*personWrite]bool{}}
 		pop.p.repeatUntilHealed(50_000, c.request)
 	}
 	pop.p.repeatUntilHealed(400_000, pop.moveOrErase)

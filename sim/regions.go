@@ -110,7 +110,7 @@ func (p *planet) addScope(region string, locations ...int) error {
 // regions copy later. A region starts with two system collections: Subjects records the persons who are moving, have moved or were
 // erased, and Confirmations which replicas have purged an erased person.
 func (p *planet) initialSchema(w *world, defaultWriter clock.Origin) (changes []fabric.SchemaChange) {
-	specs := []fabric.CollectionSpec{placedSpec(personsName, byKey), placedSpec(accountsName, byKey), placedSpec(paymentsName, byKey)}
+	specs := []fabric.CollectionSpec{placedSpec(personsName, placementByKey), placedSpec(accountsName, placementByKey), placedSpec(paymentsName, placementByKey)}
 	if w != p.parent {
 		records := fabric.PartitionsSpec(defaultWriter) // borrows the spec of another system collection with single-writer documents
 		records.Name = reserved.Subjects

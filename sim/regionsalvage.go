@@ -18,8 +18,8 @@ import (
 // Alice's write must now be refused, and deleted from the file. Production uses fabric.Recommit for step 4; here the file is a slice.
 // Error codes and checks call a person a subject, as the GDPR does.
 type salvager struct {
-	p           *planet      // the simulation run
-	s           *site        // the simulated replica
+	planet      *planet      // the simulation run
+	site        *site        // the simulated replica
 	replicaID   clock.Origin // its replica ID at the last collect; each rejoin assigns a new one
 	localWrites []localWrite // local writes that an eviction could still lose
 	file        []localWrite // the writes that evictions have discarded
@@ -43,7 +43,7 @@ func (v *salvager) recordCommit(stamp clock.Stamp, writes []fabric.Write, recomm
 }
 
 // hasNewID reports whether the replica has changed its ID, as it does to rejoin, since collect last completed.
-func (v *salvager) hasNewID() bool { return v.replicaID != v.s.self }
+func (v *salvager) hasNewID() bool { return v.replicaID != v.site.self }
 
 func (v *salvager) isDone() bool { return !v.hasNewID() && len(v.queue) == 0 }
 
@@ -53,17 +53,17 @@ func (v *salvager) step() bool {
 	if v.hasNewID() {
 		v.collect()
 	}
-	if len(v.queue) == 0 || v.p.now < v.retryAt {
+	if len(v.queue) == 0 || v.planet.now < v.retryAt {
 		return v.isDone()
 	}
 	next := v.queue[0]
-	v.retryAt = v.p.now + stepRetryInterval
+	v.retryAt = v.planet.now + stepRetryInterval
 	// A mutant is a bug that is injected to prove that the checks find it.
-	skipPersonCheck := v.p.cfg.Mutant == "salvage-ignores-fence"
+	skipPersonCheck := v.planet.cfg.Mutant == "salvage-ignores-fence"
 	t := &fabric.Transaction{Writes: []fabric.Write{next.Write}, IgnoreSubjects: skipPersonCheck}
-	v.p.commit(v.s, t, func(stamp clock.Stamp, refusal error) {
+	v.planet.commit(v.site, t, func(stamp clock.Stamp, refusal error) {
 		if codeOf(refusal) != fabric.SubjectMoving {
-			v.p.count.Salvaged++
+			v.planet.count.Salvaged++
 			v.recordCommit(stamp, t.Writes, true)
 			v.queue, v.retryAt = slices.DeleteFunc(v.queue, func(w localWrite) bool { return w.stamp == next.stamp }), 0
 		}
@@ -74,7 +74,7 @@ func (v *salvager) step() bool {
 // collect moves the writes that an eviction has discarded to file, and queues those that are to be committed again. It does
 // nothing until the remaining replicas have decided how much of the evicted replica's log they keep.
 func (v *salvager) collect() {
-	ledger := v.s.w.ledger // the simulator's record of all commits
+	ledger := v.site.w.ledger // the simulator's record of all commits
 	if _, decided := ledger.End(v.replicaID); !decided && v.replicaID != 0 {
 		return
 	}
@@ -88,15 +88,15 @@ func (v *salvager) collect() {
 		}
 		return decided
 	})
-	v.replicaID = v.s.self
+	v.replicaID = v.site.self
 	v.pruneFile()
 }
 
 // pruneFile removes the writes of erased and moved persons from the file.
 func (v *salvager) pruneFile() {
 	v.file = slices.DeleteFunc(v.file, func(w localWrite) bool {
-		code := codeOf(v.p.members[v.s].checkSubject(w.Key))
-		return (code == fabric.SubjectErased || code == fabric.SubjectMoved) && v.p.cfg.Mutant != "salvage-file-kept"
+		code := codeOf(v.planet.members[v.site].checkSubject(w.Key))
+		return (code == fabric.SubjectErased || code == fabric.SubjectMoved) && v.planet.cfg.Mutant != "salvage-file-kept"
 	})
 }
 

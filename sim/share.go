@@ -33,11 +33,11 @@ func sharedStream(name string) fabric.CollectionSpec {
 
 // planShared starts the workloads that use global subscriptions at a location, if it is configured to run them and does not yet.
 func (w *world) planShared(s *site) {
-	if !w.cfg.runsWorkers(s) || slices.ContainsFunc(w.consumerGroups, func(k *consumerGroup) bool { return k.s == s }) {
+	if !w.cfg.runsWorkers(s) || slices.ContainsFunc(w.consumerGroups, func(k *consumerGroup) bool { return k.site == s }) {
 		return
 	}
 	if w.cfg.Cells { // random writes to the partitions' key-value state replace the other workloads
-		if !slices.ContainsFunc(w.cellWriters, func(k *cellWriter) bool { return k.s == s }) {
+		if !slices.ContainsFunc(w.cellWriters, func(k *cellWriter) bool { return k.site == s }) {
 			w.cellWriters = append(w.cellWriters, newCellWriter(w.rng.split(), s))
 		}
 		return
@@ -53,7 +53,7 @@ func (w *world) planShared(s *site) {
 // state machines of package partition, which subscriber drives in virtual time.
 type subscriber struct {
 	subscriptionSpec
-	s               *site
+	site            *site
 	rng             random
 	core            *fabric.Core                  // the location's open replica; a restart or a state transfer replaces it
 	connected       bool                          // it has a consumer
@@ -77,17 +77,17 @@ type storedPartition struct {
 
 // resetIfRestarted reports whether the location has a new core since the last call, and then resets the state machines.
 func (k *subscriber) resetIfRestarted() bool {
-	if k.core == k.s.core {
+	if k.core == k.site.core {
 		return false
 	}
-	k.core, k.declaring = k.s.core, false
+	k.core, k.declaring = k.site.core, false
 	k.scheduler, k.claims, k.waiters, k.claimCounts = partition.Scheduler{}, partition.Claims{}, map[*partition.Claim][]func(){}, map[string]int{}
 	return true
 }
 
 // openStream returns the stream, once the subscription is declared. The caller closes the view.
 func (k *subscriber) openStream() (v *fabric.View, coll *fabric.Collection, ok bool) {
-	v = k.core.NewView(k.s.wall())
+	v = k.core.NewView(k.site.wall())
 	coll, ok = v.Collection(k.stream)
 	if _, hasPartitions := v.Collection(fabric.PartitionsCollection); !ok || !hasPartitions {
 		_ = v.Close()
@@ -113,11 +113,11 @@ func (k *subscriber) allPartitions() []partition.Partition {
 // commit submits t. It does not call done if the location has a new core by then.
 func (k *subscriber) commit(t fabric.Transaction, done func(ok bool)) {
 	core := k.core
-	k.s.submit(&commit{prepare: func() (*fabric.Prepared, error) { return k.s.core.Prepare(t, k.s.wall()) }, done: func(ok bool, stamp clock.Stamp) {
+	k.site.submit(&commit{prepare: func() (*fabric.Prepared, error) { return k.site.core.Prepare(t, k.site.wall()) }, done: func(ok bool, stamp clock.Stamp) {
 		if hasCheckpoint := len(t.Positions) > 0; hasCheckpoint {
 			k.lastCheckpoint = max(k.lastCheckpoint, stamp.Time)
 		}
-		if core == k.core && core == k.s.core {
+		if core == k.core && core == k.site.core {
 			done(ok)
 		}
 	}})
@@ -130,13 +130,13 @@ func (k *subscriber) declare(coll *fabric.Collection) {
 	if k.declaring {
 		return
 	}
-	if knowsAllFounders := k.s.founders(k.core.Members()) == nil; !knowsAllFounders {
+	if knowsAllFounders := k.site.founders(k.core.Members()) == nil; !knowsAllFounders {
 		return
 	}
 	if k.foundersKnownAt == 0 {
-		k.foundersKnownAt = k.s.w.now
+		k.foundersKnownAt = k.site.w.now
 	}
-	if k.s.w.now-k.foundersKnownAt < 1_000_000 {
+	if k.site.w.now-k.foundersKnownAt < 1_000_000 {
 		return
 	}
 	k.declaring = true
@@ -154,7 +154,7 @@ func (k *subscriber) statuses(v *fabric.View, list ...partition.Partition) (out 
 	for _, p := range list {
 		status, err := k.subscription().Status(v, p)
 		if err != nil {
-			k.s.w.fail(check.Delivery, k.s, "reading the partition %s: %v", p.Name, err)
+			k.site.w.fail(check.Delivery, k.site, "reading the partition %s: %v", p.Name, err)
 		}
 		out = append(out, status)
 	}
@@ -163,21 +163,21 @@ func (k *subscriber) statuses(v *fabric.View, list ...partition.Partition) (out 
 
 // pollPartitions claims the partitions that the scheduler selects, as partition.Set.Poll does.
 func (k *subscriber) pollPartitions(v *fabric.View, coll *fabric.Collection) {
-	now := time.Duration(k.s.mono()) * time.Millisecond
-	if !k.connected || k.core != k.s.core || !k.s.serves() || !k.scheduler.PollDue(now) {
+	now := time.Duration(k.site.mono()) * time.Millisecond
+	if !k.connected || k.core != k.site.core || !k.site.serves() || !k.scheduler.PollDue(now) {
 		return
 	}
 	if err := k.scheduler.Observe(v, coll, k.core); err != nil {
-		k.s.w.fail(check.Delivery, k.s, "reading new messages: %v", err)
+		k.site.w.fail(check.Delivery, k.site, "reading new messages: %v", err)
 	}
 	statuses := k.statuses(v, k.allPartitions()...)
 	// The checkpoint advances past delayed (parked) messages, so the scheduler must be told separately when one is due.
 	for i := 0; i < len(statuses) && k.stream == remindersName; i++ {
-		if err := statuses[i].ReadOverdue(v, coll, k.parkedTable(coll, statuses[i].Partition), k.s.wall()); err != nil {
-			k.s.w.fail(check.Delivery, k.s, "reading parked messages: %v", err)
+		if err := statuses[i].ReadOverdue(v, coll, k.parkedTable(coll, statuses[i].Partition), k.site.wall()); err != nil {
+			k.site.w.fail(check.Delivery, k.site, "reading parked messages: %v", err)
 		}
 	}
-	if wanted := k.scheduler.Select(now, k.s.self, statuses); len(wanted) > 0 {
+	if wanted := k.scheduler.Select(now, k.site.self, statuses); len(wanted) > 0 {
 		k.claim(k.statuses(v, wanted...), k.scheduler.ClaimFinished)
 	}
 }
@@ -187,14 +187,14 @@ func (k *subscriber) loadPartition(v *fabric.View, part partition.Partition) (p 
 	status := k.statuses(v, part)[0]
 	record, err := k.subscription().Record(v, part)
 	if err != nil {
-		k.s.w.fail(check.Delivery, k.s, "reading the partition %s: %v", part.Name, err)
+		k.site.w.fail(check.Delivery, k.site, "reading the partition %s: %v", part.Name, err)
 	}
 	p = storedPartition{Partition: part, term: record.Term, checkpoint: record.Checkpoint, state: record.State}
-	if status.OwnedBy(k.s.self) {
+	if status.OwnedBy(k.site.self) {
 		return p, k.claims.InFlight(status.Key) == nil
 	}
 	// The first consumer claims its location's partition without waiting for a poll.
-	if k.connected && k.scheduler.ClaimAtOnce(part, k.s.self) {
+	if k.connected && k.scheduler.ClaimAtOnce(part, k.site.self) {
 		k.claim([]partition.Status{status}, func() {})
 	}
 	return p, false
@@ -203,10 +203,10 @@ func (k *subscriber) loadPartition(v *fabric.View, part partition.Partition) (p 
 // claim takes ownership of the wanted partitions, joining any claims that are in flight for them. It calls finished when all these claims have ended.
 func (k *subscriber) claim(wanted []partition.Status, finished func()) {
 	claims := &k.claims
-	if k.s.w.mutant == "concurrent-claims" { // injected bug: ignore the claims in flight
+	if k.site.w.mutant == "concurrent-claims" { // injected bug: ignore the claims in flight
 		claims = &partition.Claims{}
 	}
-	started, awaited := claims.Begin(k.s.self, wanted)
+	started, awaited := claims.Begin(k.site.self, wanted)
 	if started != nil {
 		awaited = append(awaited, started)
 	}
@@ -233,18 +233,18 @@ func (k *subscriber) commitClaim(c *partition.Claim) {
 	for _, p := range c.Partitions {
 		// Refuse to hand the partition over while a consumer is connected and faults are still being injected (until healed). The
 		// exception is p.Origin, the replica that publishes its messages.
-		k.core.Promises().PinHome(fabric.PartitionsCollection, p.Key, p.Origin, func() bool { return k.connected && !k.s.w.healed })
+		k.core.Promises().PinHome(fabric.PartitionsCollection, p.Key, p.Origin, func() bool { return k.connected && !k.site.w.healed })
 	}
 	// life counts the location's starts.
-	newTerm := func() string { k.termCount++; return fmt.Sprint(k.s.name, ".", k.s.life, ".", k.termCount) }
+	newTerm := func() string { k.termCount++; return fmt.Sprint(k.site.name, ".", k.site.life, ".", k.termCount) }
 	k.commit(c.Transaction(newTerm), func(ok bool) {
 		for i := 0; ok && i < len(c.Partitions); i++ {
 			key := c.Partitions[i].Key
 			if k.claimCounts[key] != before[key] {
-				k.s.w.fail(check.Delivery, k.s, "two concurrent claims have each begun a term of the partition %s", key)
+				k.site.w.fail(check.Delivery, k.site, "two concurrent claims have each begun a term of the partition %s", key)
 			}
 			k.claimCounts[key]++
-			k.s.w.count.Claimed++
+			k.site.w.count.Claimed++
 		}
 		k.claims.Finish(c)
 		for _, notify := range k.waiters[c] {
@@ -295,17 +295,17 @@ func (w *world) lastStep(rng *random) {
 // lastCheckpoint returns the time of the last checkpoint that a location has committed.
 func (w *world) lastCheckpoint(s *site) (last clock.Time) {
 	for _, k := range w.consumerGroups {
-		if k.s == s {
+		if k.site == s {
 			last = max(last, k.lastCheckpoint)
 		}
 	}
 	for _, k := range w.pipelines {
-		if k.s == s {
+		if k.site == s {
 			last = max(last, k.lastCheckpoint)
 		}
 	}
 	for _, k := range w.cellWriters {
-		if k.s == s {
+		if k.site == s {
 			last = max(last, k.lastCheckpoint)
 		}
 	}

@@ -49,7 +49,7 @@ func (s *site) writeStrong(n int64) {
 		if ok {
 			op.Complete()
 		} else {
-			op.Refused()
+			op.MarkRefused()
 		}
 	}
 	s.submit(t)

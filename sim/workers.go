@@ -105,7 +105,7 @@ func (k *worker) readPosition(v *fabric.View, coll *fabric.Collection) (p subscr
 			if p, err = subscription.DecodePosition(position.Data); err != nil {
 				k.s.w.fail(check.Delivery, k.s, "the position of %s: %v", k.subscriptionName(), err)
 			}
-			at, valid = position, position.Passed != 0 // Passed, the first batch still needed, is 0 after renumbering
+			at, valid = position, position.FirstNeeded != 0 // Passed, the first batch still needed, is 0 after renumbering
 		}
 		return true
 	})
@@ -187,7 +187,7 @@ func (k *worker) offer(v *fabric.View, coll *fabric.Collection) {
 
 func messageCount(b *fabric.Batch) int {
 	r := codec.ReadMessages(b.Data)
-	return r.Messages
+	return r.Unread
 }
 
 // commit stores the results of messages and the position in one transaction.
@@ -200,7 +200,7 @@ func (k *worker) commit(done []subscription.ID) {
 	if k.s.w.mutant == "forgotten-readers" { // a mutant is a deliberately injected bug
 		oldestNeeded = math.MaxUint64
 	}
-	stored := []fabric.PositionWrite{{Stream: streamName, Name: k.subscriptionName(), Passed: oldestNeeded, Data: position.Append(nil)}}
+	stored := []fabric.PositionWrite{{Stream: streamName, Name: k.subscriptionName(), FirstNeeded: oldestNeeded, Data: position.Append(nil)}}
 	writes := []fabric.Write{fabric.NewWrite(fabric.Upsert, resultsName, "busy", value.Object(value.Member{Name: "at", Value: value.Int(k.s.w.now)}))}
 	for _, id := range done {
 		writes = append(writes, fabric.NewWrite(fabric.Insert, resultsName, k.resultKey(id), value.Object()))
@@ -225,7 +225,7 @@ func (k *worker) commit(done []subscription.ID) {
 		}
 		if ok {
 			k.s.w.count.Handled += uint64(len(done))
-			k.machine.Stored(max(change, k.machine.Change()))
+			k.machine.MarkStored(max(change, k.machine.Change()))
 		}
 	}})
 }

@@ -98,7 +98,7 @@ func (c *Cursor) Load() (found bool, err error) {
 		if c.Record, visitErr = DecodeRecord(p.Data); visitErr != nil {
 			return false
 		}
-		if c.firstUnacked = p.Passed; p.Passed == 0 { // Passed is the stored firstUnacked; 0 means that a snapshot has renumbered the batches
+		if c.firstUnacked = p.FirstNeeded; p.FirstNeeded == 0 { // Passed is the stored firstUnacked; 0 means that a snapshot has renumbered the batches
 			visitErr = c.renumber(v, coll)
 		}
 		return false
@@ -235,7 +235,7 @@ func (c *Cursor) Transaction() (t fabric.Transaction, err error) {
 	}
 	c.firstUnacked = max(c.firstUnacked, needed)
 	data, encodeErr := c.encode()
-	t.Positions = []fabric.PositionWrite{{Stream: c.Name, StreamID: coll.ID(), Name: c.Subscription, Passed: needed, Data: data}}
+	t.Positions = []fabric.PositionWrite{{Stream: c.Name, StreamID: coll.ID(), Name: c.Subscription, FirstNeeded: needed, Data: data}}
 	if c.dropParked {
 		c.dropParked, t.Positions[0].Cells = false, []fabric.CellsWrite{{Table: fabric.PositionTable(coll, c.Subscription), Drop: true}}
 	}

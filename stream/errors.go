@@ -24,7 +24,7 @@ func Translate(err error) error {
 		return errcode.Fail(errcode.Overloaded, "%v", delivery.ErrStalePosition)
 	case errors.Is(err, delivery.ErrRepositioned):
 		return errcode.Fail(errcode.Overloaded, "%v", delivery.ErrRepositioned)
-	case errors.Is(err, subscription.ErrTaken), errors.Is(err, delivery.ErrMode), errors.Is(err, delivery.ErrBusy):
+	case errors.Is(err, subscription.ErrExclusiveInUse), errors.Is(err, delivery.ErrMode), errors.Is(err, delivery.ErrBusy):
 		return errcode.Fail(errcode.SubscriptionInUse, "%v", err)
 	case errors.Is(err, subscription.ErrCumulative):
 		return errcode.Fail(errcode.BadParameter, "%v", err)

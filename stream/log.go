@@ -152,7 +152,7 @@ func EachBatch(v *fabric.View, coll *fabric.Collection, from, end uint64, visit 
 
 func decodeBatch(b *fabric.Batch) ([]delivery.Message, error) {
 	r := codec.ReadMessages(append([]byte(nil), b.Data...))
-	count := r.Messages
+	count := r.Unread
 	out := make([]delivery.Message, 0, count)
 	var m codec.Message
 	for r.Next(&m) {

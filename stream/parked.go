@@ -56,9 +56,9 @@ func (t ParkedTable) openForRead(snapshot *fabric.View, coll *fabric.Collection)
 	view := &parking.View{Table: table}
 	view.BatchOf = func(stamp clock.Stamp) (uint64, bool, error) { return snapshot.BatchOf(coll, stamp) }
 	if coll.Stream.Compact == 0 { // a compacted stream may keep a message for ever
-		view.KeepMs = 2 * coll.Stream.EffectiveRetention().Milliseconds()
+		view.RetentionMs = 2 * coll.Stream.EffectiveRetention().Milliseconds()
 	}
-	view.Truncated, err = streams.Truncated(snapshot, coll)
+	view.Truncated, err = streams.LastTruncation(snapshot, coll)
 	return view, err
 }
 
@@ -100,7 +100,7 @@ func (l Log) Backlog(snapshot *fabric.View, coll *fabric.Collection, p *fabric.P
 // countLeft counts the unacknowledged messages that a stored position has passed, without those that a truncation has removed since.
 // Messages are stored in batches, one for each transaction, and ID.Number is the number of the batch.
 func (l Log) countLeft(snapshot *fabric.View, coll *fabric.Collection, left []subscription.Unacked) (n int64, err error) {
-	if truncated, err := l.Core.Streams().Truncated(snapshot, coll); err != nil || truncated.IsZero() {
+	if truncated, err := l.Core.Streams().LastTruncation(snapshot, coll); err != nil || truncated.IsZero() {
 		return int64(len(left)), err
 	}
 	next := uint64(0) // the first remaining batch at or after the current message

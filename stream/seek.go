@@ -48,7 +48,7 @@ func seek(v *fabric.View, coll *fabric.Collection, from string) (after subscript
 		return beforeLast(v, coll, int64(n))
 	}
 	if at, err := time.Parse(time.RFC3339Nano, from); err == nil {
-		number, err := v.ArrivedAt(coll, at.UnixMilli())
+		number, err := v.FirstBatchSince(coll, at.UnixMilli())
 		return subscription.Before(number), err
 	}
 	stamp, index, err := ParseMessageID(from)
@@ -80,7 +80,7 @@ func beforeLast(v *fabric.View, coll *fabric.Collection, n int64) (after subscri
 	}
 	after = subscription.Before(begin)
 	err = v.Batches(coll, begin, func(b fabric.Batch) bool {
-		count := int64(codec.ReadMessages(b.Data).Messages)
+		count := int64(codec.ReadMessages(b.Data).Unread)
 		if skip > 0 {
 			after = subscription.ID{Number: b.Number, Index: b.First + uint32(min(skip, count)) - 1}
 		}

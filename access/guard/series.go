@@ -33,7 +33,7 @@ func seriesVisible(p *policy.Collection, c *rows.Collection, keys []value.Value)
 			doc = doc.With(name, keys[i])
 		}
 	}
-	_, ok := p.Show(doc)
+	_, ok := p.Redact(doc)
 	return ok
 }
 

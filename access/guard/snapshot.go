@@ -69,7 +69,7 @@ func (s *snapshot) SeesAll(c *rows.Collection) bool {
 
 // seesEveryRow reports whether the caller sees at least part of every document.
 func (s *snapshot) seesEveryRow(c *rows.Collection) bool {
-	return !strings.HasPrefix(c.Name, "_") && s.rightsTo(c.Name).SeesRows()
+	return !strings.HasPrefix(c.Name, "_") && s.rightsTo(c.Name).SeesAllRows()
 }
 
 // checkRead fails if the caller lacks the right to read a collection.
@@ -95,7 +95,7 @@ func (s *snapshot) filterRow(p *policy.Collection, doc *rows.Row) (rows.Row, boo
 			return *doc, false
 		}
 	}
-	return p.ShowStored(doc)
+	return p.RedactStored(doc)
 }
 
 // Collection implements rows.Reader.

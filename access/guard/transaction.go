@@ -79,7 +79,7 @@ func replyDocument(p *policy.Collection, doc value.Value) value.Value {
 	if doc.IsNull() {
 		return doc
 	}
-	if seen, ok := p.Show(doc); ok && p.Right().Has(policy.Read) {
+	if seen, ok := p.Redact(doc); ok && p.Right().Has(policy.Read) {
 		return seen
 	}
 	out := value.Object()
@@ -136,7 +136,7 @@ func (t *transaction) checkWrite(p *policy.Collection, w rows.Write) (rows.Write
 	if found {
 		found = false
 		if p.Right().Has(policy.Read) {
-			redacted, found = p.ShowStored(&row)
+			redacted, found = p.RedactStored(&row)
 		}
 		if !found && upsert {
 			return w, &fabric.Error{Code: fabric.KeyExists, Index: -1, Collection: w.Collection.Name, Key: key, Message: fmt.Sprintf("a document with key %q exists already", key)}

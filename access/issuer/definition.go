@@ -126,15 +126,15 @@ func CheckAll(all map[string]Definition) error {
 		return fmt.Errorf("a fabric has at most %d issuers", maxIssuers)
 	}
 	for _, name := range slices.Sorted(maps.Keys(all)) {
-		if err := Conflict(all, name); err != nil {
+		if err := CheckConflict(all, name); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// Conflict returns an error if another issuer accepts the same tokens as the named one, or maps different people to the same subjects.
-func Conflict(all map[string]Definition, name string) error {
+// CheckConflict returns an error if another issuer accepts the same tokens as the named one, or maps different people to the same subjects.
+func CheckConflict(all map[string]Definition, name string) error {
 	d := all[name]
 	for _, otherName := range slices.Sorted(maps.Keys(all)) {
 		switch other := all[otherName]; {

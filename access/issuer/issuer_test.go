@@ -62,7 +62,7 @@ func TestClaims(t *testing.T) {
 	d := must(definition(`"roleClaims":{"https://a.example/app.plan":{"pro":["p"],"free":["f"]},"groups":{"x":["x","read"]},"scope":{"b":["b"]},"name":{"b":["no"]},"ok":{"true":["ok"]}},
 		"attributes":{"teams":"groups","none":"name.first"}`).Check("a"))
 	claims := must(value.Parse([]byte(`{"https://a.example/app":{"plan":"pro"},"groups":["x","admin"],"scope":"a b","name":"a b","ok":true,"user":"root"}`), value.DefaultLimits))
-	if got := fmt.Sprint(d.Map(&Token{subject: "root", claims: claims})); got != `[b ok p read x] {"teams":["x","admin"],"user":"a:root"}` {
+	if got := fmt.Sprint(d.MapClaims(&Token{subject: "root", claims: claims})); got != `[b ok p read x] {"teams":["x","admin"],"user":"a:root"}` {
 		t.Error(got)
 	}
 }
@@ -83,7 +83,7 @@ func TestBadDefinitions(t *testing.T) {
 		}
 	}
 	for _, document := range []string{`<html>`, `{"issuer":"https://a.example","jwks_uri":"https://a.example/k"}`, `{"issuer":"https://a.example/","jwks_uri":"http://a.example/k"}`} {
-		if _, err := definition(`"jwksUri":""`).Discover([]byte(document)); err == nil {
+		if _, err := definition(`"jwksUri":""`).ParseDiscovery([]byte(document)); err == nil {
 			t.Errorf("accepted %s", document)
 		}
 	}

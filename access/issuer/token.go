@@ -113,9 +113,9 @@ func (t *Token) HasKeyIDIn(keys *Keys) bool {
 	return slices.ContainsFunc(keys.list, func(k key) bool { return k.ID == t.keyID })
 }
 
-// Map returns the roles that a token grants, and the attributes that the conditions of roles can test. The attribute "user" is
+// MapClaims returns the roles that a token grants, and the attributes that the conditions of roles can test. The attribute "user" is
 // SubjectPrefix followed by the claim sub.
-func (d Definition) Map(t *Token) (roles []string, attributes value.Value) {
+func (d Definition) MapClaims(t *Token) (roles []string, attributes value.Value) {
 	roles = append([]string{}, d.Roles...)
 	for path, byValue := range d.RoleClaims {
 		for _, claimed := range claimValues(t.claims, path) {
@@ -167,8 +167,8 @@ func claimValues(claims value.Value, path string) (texts []string) {
 	return texts
 }
 
-// Discover returns the address of the keys from an OpenID discovery document.
-func (d Definition) Discover(document []byte) (string, error) {
+// ParseDiscovery returns the address of the keys from an OpenID discovery document.
+func (d Definition) ParseDiscovery(document []byte) (string, error) {
 	var found struct {
 		Issuer string `json:"issuer"`
 		Keys   string `json:"jwks_uri"`

@@ -53,8 +53,8 @@ func (c *Collection) Whole() bool {
 // SeesAll reports whether every field of every document is visible.
 func (c *Collection) SeesAll() bool { return c.right.Has(Read) && c.seesAll }
 
-// SeesRows reports whether at least part of every document is visible.
-func (c *Collection) SeesRows() bool {
+// SeesAllRows reports whether at least part of every document is visible.
+func (c *Collection) SeesAllRows() bool {
 	return c.right.Has(Read) && c.seesDocument == nil && (c.seesAll || slices.ContainsFunc(c.reads, func(g *grant) bool { return g.condition == nil }))
 }
 
@@ -88,8 +88,8 @@ func (c *Collection) Hides(path value.Path) bool { return c.everHidden.overlaps(
 // HidesFields reports whether any field is hidden in some document.
 func (c *Collection) HidesFields() bool { return c.everHidden != nil }
 
-// Show returns a document without its hidden fields, or false if it is not visible.
-func (c *Collection) Show(doc value.Value) (value.Value, bool) {
+// Redact returns a document without its hidden fields, or false if it is not visible.
+func (c *Collection) Redact(doc value.Value) (value.Value, bool) {
 	if c.seesDocument != nil {
 		if key, _ := doc.Get("_key"); !c.seesDocument(key.Str(), doc) {
 			return value.Null(), false
@@ -111,9 +111,9 @@ func (c *Collection) Show(doc value.Value) (value.Value, bool) {
 	return doc, true
 }
 
-// ShowStored is Show for a stored row, which has no _key, _id or _rev in its text. It copies only if it
+// RedactStored is Show for a stored row, which has no _key, _id or _rev in its text. It copies only if it
 // hides a field.
-func (c *Collection) ShowStored(doc *rows.Row) (rows.Row, bool) {
+func (c *Collection) RedactStored(doc *rows.Row) (rows.Row, bool) {
 	hidden, ok := c.visibility(func(b *predicate.Bound) bool { return b.HoldsStored(doc.Text, doc.Collection.Name, doc.Key) })
 	ok = ok && (c.seesDocument == nil || c.seesDocument(string(doc.Key), value.Lazy(doc.Text)))
 	out := *doc

@@ -13,8 +13,8 @@ type Limit struct {
 	Withdrawn func(collection string) Right
 	// Tightened reports whether Withdrawn now withdraws a right that it allowed earlier.
 	Tightened func() bool
-	// Copies, unless nil, maps each derived field of a collection to the fields whose values it contains.
-	Copies func(collection string) map[string][]string
+	// FieldSources, unless nil, maps each derived field of a collection to the fields whose values it contains.
+	FieldSources func(collection string) map[string][]string
 }
 
 // WithLimit returns the same rights under a limit. r must not be nil.
@@ -29,8 +29,8 @@ func (l *Limit) apply(name string, c *Collection) *Collection {
 	if l == nil || c.right == 0 {
 		return c
 	}
-	if c.HidesFields() && l.Copies != nil {
-		c = hideCopies(c, l.Copies(name))
+	if c.HidesFields() && l.FieldSources != nil {
+		c = hideCopies(c, l.FieldSources(name))
 	}
 	withdrawn := l.Withdrawn(name)
 	if c.right&withdrawn == 0 {

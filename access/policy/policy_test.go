@@ -137,8 +137,8 @@ func TestShowFiltersRowsAndFields(t *testing.T) {
 	} {
 		c := rights(t, of.roles...).Collection("c")
 		doc := mustParse(t, of.doc)
-		got, ok := c.Show(doc)
-		stored, storedOK := c.ShowStored(&rows.Row{Collection: &rows.Collection{Name: "c"}, Text: value.AppendJSON(nil, doc), Key: []byte("k")})
+		got, ok := c.Redact(doc)
+		stored, storedOK := c.RedactStored(&rows.Row{Collection: &rows.Collection{Name: "c"}, Text: value.AppendJSON(nil, doc), Key: []byte("k")})
 		if ok != (of.want != "") || ok != storedOK {
 			t.Errorf("%v: %s is seen: %v and %v", of.roles, of.doc, ok, storedOK)
 		} else if want := mustParse(t, "["+of.want+"]").Items(); ok && (!value.Identical(got, want[0]) || string(stored.Text) != want[0].String()) {
@@ -243,7 +243,7 @@ func FuzzParseRole(f *testing.F) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		made.Collection("orders").Show(v)
+		made.Collection("orders").Redact(v)
 		_ = made.Collection("orders").Change(v, v)
 	})
 }
@@ -253,7 +253,7 @@ func BenchmarkShow(b *testing.B) {
 	doc := &rows.Row{Collection: &rows.Collection{Name: "c"}, Text: []byte(`{"amount":12.5,"created":"2025-01-01T00:00:00Z","owner":"ada","status":"open"}`)}
 	b.ReportAllocs()
 	for b.Loop() {
-		if _, ok := c.ShowStored(doc); !ok {
+		if _, ok := c.RedactStored(doc); !ok {
 			b.Fatal("it is hidden")
 		}
 	}
@@ -274,8 +274,8 @@ func TestFieldsStayHiddenWhenNoDocumentIsVisible(t *testing.T) {
 	t.Parallel()
 	const hide = `"fields":{"staff":{"hide":["salary"]}},"rows":{"staff":"d.team IN @teams"}`
 	limit := &policy.Limit{
-		Withdrawn: func(string) policy.Right { return 0 },
-		Copies:    func(string) map[string][]string { return map[string][]string{"row": {"salary"}} },
+		Withdrawn:    func(string) policy.Right { return 0 },
+		FieldSources: func(string) map[string][]string { return map[string][]string{"row": {"salary"}} },
 	}
 	for _, role := range []string{
 		`{` + hide + `}`,

@@ -89,7 +89,7 @@ func (s claimSources) find(path string) any {
 
 // needsUserInfo reports whether a configured claim is missing. Many providers put few claims in the token.
 func (p *Provider) needsUserInfo(s claimSources) bool {
-	return s.find(p.cfg.User) == nil || p.cfg.Groups != "" && s.find(p.cfg.Groups) == nil
+	return s.find(p.cfg.UserClaim) == nil || p.cfg.GroupsClaim != "" && s.find(p.cfg.GroupsClaim) == nil
 }
 
 func fetchUserInfo(ctx context.Context, o *oidc.Provider, token *oauth2.Token, subject string) (claims, error) {
@@ -110,12 +110,12 @@ func fetchUserInfo(ctx context.Context, o *oidc.Provider, token *oauth2.Token, s
 // person builds a Person from the claims. An unverified e-mail address is dropped, or is an error if it serves as the user name.
 func (p *Provider) person(s claimSources) (out Person, err error) {
 	out = Person{Issuer: p.cfg.Issuer, ClientID: p.cfg.ClientID, Subject: s[0].text("sub"),
-		Name: textOf(s.find(p.cfg.User)), Email: textOf(s.find("email")), DisplayName: textOf(s.find("name"))}
+		Name: textOf(s.find(p.cfg.UserClaim)), Email: textOf(s.find("email")), DisplayName: textOf(s.find("name"))}
 	if out.Name == "" {
-		return Person{}, fmt.Errorf("%w: the provider did not send the claim %q, which names users here (sign-in.claims.user)", ErrRefused, p.cfg.User)
+		return Person{}, fmt.Errorf("%w: the provider did not send the claim %q, which names users here (sign-in.claims.user)", ErrRefused, p.cfg.UserClaim)
 	}
 	if slices.ContainsFunc(s, func(c claims) bool { return c.marksUnverified(out.Email) }) {
-		if p.cfg.User == "email" {
+		if p.cfg.UserClaim == "email" {
 			return Person{}, fmt.Errorf("%w: the provider has not verified the e-mail address %s", ErrRefused, out.Email)
 		}
 		out.Email = ""
@@ -129,7 +129,7 @@ func (p *Provider) person(s claimSources) (out Person, err error) {
 // groups returns the person's groups, and fails if they are unknown. Assuming none would remove the user's roles, and keeping
 // the stored roles could keep those of groups that the person has left.
 func (p *Provider) groups(s claimSources) ([]string, error) {
-	path := p.cfg.Groups
+	path := p.cfg.GroupsClaim
 	if path == "" {
 		return nil, nil
 	}

@@ -58,7 +58,7 @@ func TestClaimsOfRealProviders(t *testing.T) {
 	} {
 		server.SetTokenClaims(c.token)
 		server.SetUserInfo(c.info)
-		p, err := signIn(t, client(server, func(cfg *provider.Config) { cfg.User, cfg.Groups = c.user, c.groups }), nil)
+		p, err := signIn(t, client(server, func(cfg *provider.Config) { cfg.UserClaim, cfg.GroupsClaim = c.user, c.groups }), nil)
 		if c.refusal != "" && (!errors.Is(err, provider.ErrRefused) || !strings.Contains(err.Error(), c.refusal)) {
 			t.Errorf("%s: %+v, %v; want the refusal %q", c.name, p, err, c.refusal)
 		}

@@ -32,8 +32,8 @@ import (
 type Config struct {
 	Issuer, ClientID, ClientSecret string
 	Scopes                         []string // besides openid
-	User                           string   // the claim that names the person
-	Groups                         string   // the claim that lists the person's groups; optional
+	UserClaim                      string   // the claim that names the person
+	GroupsClaim                    string   // the claim that lists the person's groups; optional
 	Redirect                       string   // the redirect URI
 	Env                            env.Env
 }
@@ -80,7 +80,7 @@ type Callback struct {
 
 // Person is an authenticated user.
 type Person struct {
-	Name, Email, DisplayName string // Name is the value of the claim Config.User
+	Name, Email, DisplayName string // Name is the value of the claim Config.UserClaim
 	Groups                   []string
 	// Subject identifies the person. It is unique only at one issuer, and some issuers give each client another one.
 	Issuer, ClientID, Subject string

@@ -17,7 +17,7 @@ import (
 
 func client(server *providertest.Provider, change func(*provider.Config)) *provider.Provider {
 	cfg := provider.Config{Issuer: server.URL, ClientID: providertest.ClientID, ClientSecret: providertest.ClientSecret, Scopes: []string{"email"},
-		User: "email", Groups: "groups", Redirect: "http://127.0.0.1:1/back", Env: env.Real()}
+		UserClaim: "email", GroupsClaim: "groups", Redirect: "http://127.0.0.1:1/back", Env: env.Real()}
 	if change != nil {
 		change(&cfg)
 	}

@@ -138,7 +138,7 @@ func (a *Application) compare(ctx context.Context, r Request) (*plan, error) {
 	p := newLivePlan(a.live, have, want, &stored)
 	p.secrets, p.version = r.Secrets, digest(encode(want.Definition))[:12]
 	// An unreachable location may have data in collections that look empty here.
-	p.partialView = (r.Token == "" || stored.Version != p.version) && a.live.hasLinkDown(ctx) // later requests count new collections as empty
+	p.locationUnreachable = (r.Token == "" || stored.Version != p.version) && a.live.hasLinkDown(ctx) // later requests count new collections as empty
 	p.newlyPlaced = setOf(without(sortedKeys(want.placements()), sortedKeys(have.placements())))
 	if r.Token != "" && stored.Version == p.version {
 		p.newlyPlaced = setOf(stored.NewlyPlaced)
@@ -207,9 +207,9 @@ func (a *Application) Apply(ctx context.Context, r Request) (Result, error) {
 		return Result{}, err
 	}
 	// A slow plan extends the budget, so that planning never takes most of an apply.
-	run := &execution{lock: lock, until: t.service.Monotonic()}
+	run := &execution{lock: lock, deadline: t.service.Monotonic()}
 	if a.budget > 0 {
-		run.until += max(a.budget, run.until-started)
+		run.deadline += max(a.budget, run.deadline-started)
 	}
 	out, err := p.execute(ctx, run)
 	switch {
@@ -229,7 +229,7 @@ func (a *Application) Apply(ctx context.Context, r Request) (Result, error) {
 // execution is the state of the steps of one request.
 type execution struct {
 	lock     *applylock.Lock
-	until    time.Duration // monotonic time after which no further step begins
+	deadline time.Duration // monotonic time after which no further step begins
 	progress *Progress
 }
 
@@ -240,7 +240,7 @@ func (p *plan) execute(ctx context.Context, run *execution) (Result, error) {
 	p.run = run
 	out := Result{Changes: []definition.Change{}, Version: p.version}
 	for i, s := range p.steps {
-		if i > 0 && p.target.service.Monotonic() >= run.until {
+		if i > 0 && p.target.service.Monotonic() >= run.deadline {
 			return out, nil
 		}
 		err := run.lock.Check(ctx)

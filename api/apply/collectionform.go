@@ -164,14 +164,14 @@ func setPromises(c *definition.Collection, p schema.Promises) {
 		c.Strong = p.StrongValue()
 	}
 	c.Invariants = definition.Invariants{Unique: slices.SortedFunc(slices.Values(p.Unique), slices.Compare), Check: sortedSet(p.Check), Increasing: sortedSet(p.Increasing)}
-	if references, ok := p.Invariants().Get(schema.Referring); ok {
+	if references, ok := p.Invariants().Get(schema.ReferenceKind); ok {
 		c.Invariants.Reference = membersOf(references)
 	}
 }
 
 // promisesRequest returns a request that replaces all constraints. It lists every kind, because omitted kinds would stay unchanged.
 func promisesRequest(c definition.Collection) api.PromisesRequest {
-	kinds := map[string]value.Value{schema.Unique: {}, schema.Check: {}, schema.Referring: {}, schema.Increasing: {}}
+	kinds := map[string]value.Value{schema.Unique: {}, schema.Check: {}, schema.ReferenceKind: {}, schema.Increasing: {}}
 	maps.Copy(kinds, membersOf(valueOf(c.Invariants)))
 	return api.PromisesRequest{Strong: &c.Strong, Invariants: new(objectOf(kinds))}
 }

@@ -58,7 +58,7 @@ func operationFor(c definition.Collection, general, keyValue string) string {
 // because they may form a cycle.
 func dropCollection(ctx context.Context, t *target, name string, removed map[string]bool) error {
 	// A null value for schema.Referring removes all foreign keys of a collection.
-	dropReferences := api.PropertiesChange{Promises: api.PromisesRequest{Invariants: new(value.Object(value.Member{Name: schema.Referring}))}}
+	dropReferences := api.PropertiesChange{Promises: api.PromisesRequest{Invariants: new(value.Object(value.Member{Name: schema.ReferenceKind}))}}
 	for _, child := range t.call.Fabric.Schema().Referring(name) {
 		if child.Name != name && removed[child.Name] {
 			if _, err := t.service.SetProperties(ctx, t.call, child.Name, dropReferences); err != nil {
@@ -135,7 +135,7 @@ func (p *plan) keptConstraints(name string, have, want schema.Promises) schema.P
 	declared := setOf(want.Names())
 	have.Unique = slices.DeleteFunc(have.Unique, func(fields []string) bool { return !declared[schema.NameOf(schema.Unique, fields...)] })
 	have.Check = slices.DeleteFunc(have.Check, func(text string) bool { return !declared[schema.NameOf(schema.Check, text)] })
-	have.Reference = slices.DeleteFunc(have.Reference, func(r schema.Reference) bool { return !declared[schema.NameOf(schema.Referring, r.Field)] })
+	have.Reference = slices.DeleteFunc(have.Reference, func(r schema.Reference) bool { return !declared[schema.NameOf(schema.ReferenceKind, r.Field)] })
 	for _, r := range have.Reference {
 		if !slices.ContainsFunc(want.Reference, r.Same) {
 			p.problems.addf([]string{"collections", name, "invariants", "reference", r.Field}, "the reference to %q %s", r.Collection, twoApplies)

@@ -70,7 +70,7 @@ func (p *plan) migrate(ctx context.Context, t *target, m migration.Migration) er
 		}
 		return err
 	}
-	progress, err := t.migrations().Migrate(ctx, p.run.lock, m, p.run.until-t.service.Monotonic())
+	progress, err := t.migrations().Migrate(ctx, p.run.lock, m, p.run.deadline-t.service.Monotonic())
 	p.run.progress = &Progress{Migration: m.Name, Batches: progress.Batches, Rows: progress.Rows}
 	if err == nil && !progress.Done {
 		return errUnfinished
@@ -109,7 +109,7 @@ func (p *plan) planSeed() error {
 			if t.isDryRun { // see checkSeed
 				return nil
 			}
-			_, done, err := t.migrations().Seed(ctx, p.run.lock, seed, p.run.until-t.service.Monotonic())
+			_, done, err := t.migrations().Seed(ctx, p.run.lock, seed, p.run.deadline-t.service.Monotonic())
 			if err == nil && !done {
 				return errUnfinished
 			}
@@ -133,7 +133,7 @@ func (r *dryRun) checkSeed(ctx context.Context) error {
 		}
 	}
 	// Drop references and strong consistency, because the copy has neither the referenced documents nor the other locations.
-	detach := api.PropertiesChange{Promises: api.PromisesRequest{Strong: new(value.Null()), Invariants: new(value.Object(value.Member{Name: schema.Referring}))}}
+	detach := api.PropertiesChange{Promises: api.PromisesRequest{Strong: new(value.Null()), Invariants: new(value.Object(value.Member{Name: schema.ReferenceKind}))}}
 	options := api.DefaultWriteOptions()
 	for _, name := range sortedKeys(p.seeds) {
 		coll, _ := t.call.Fabric.Collection(name) // the next call fails if it is missing

@@ -93,8 +93,8 @@ func (p *plan) mayLoseData(kind, name string) bool {
 	if p.newlyPlaced[sourceCollection(name)] {
 		return false
 	}
-	// partialView means that a location is unreachable, and may have data in a collection that is empty here.
-	return p.target.mayHoldData(name) || p.partialView && p.have.kindOf(name) == kind && !p.local[object(kind, name)]
+	// locationUnreachable means that a location is unreachable, and may have data in a collection that is empty here.
+	return p.target.mayHoldData(name) || p.locationUnreachable && p.have.kindOf(name) == kind && !p.local[object(kind, name)]
 }
 
 // rolesPositionName is the key of a version vector that one apply leaves for the next. Roles and the definitions of regions

@@ -102,7 +102,7 @@ func refusePlacedQuery(ctx context.Context, t *target, text string) error {
 	}
 	for _, name := range parsed.Collections {
 		if coll, ok := t.call.Fabric.Collection(name); ok && coll.Placement != nil {
-			return api.Fail(api.BadParameter, "%q is stored in regions, and %s", name, migration.GlobalOnly)
+			return api.Fail(api.BadParameter, "%q is stored in regions, and %s", name, migration.GlobalOnlyHint)
 		}
 	}
 	return nil
@@ -117,6 +117,6 @@ func (s *step) warnAboutPlacedNames(m migration.Migration, have, want *contents)
 	}
 	placed := slices.DeleteFunc(collectionName.FindAllString(m.Code, -1), func(word string) bool { return !want.isPlaced(word) && !have.isPlaced(word) })
 	for _, name := range sortedSet(placed) {
-		s.warnf("it stops the apply if it uses the placed %q, because %s", name, migration.GlobalOnly)
+		s.warnf("it stops the apply if it uses the placed %q, because %s", name, migration.GlobalOnlyHint)
 	}
 }

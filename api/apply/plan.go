@@ -70,11 +70,11 @@ type plan struct {
 	secrets    map[string]string
 	version    string // a hash of the declared definition
 
-	stored          *record                    // the record of the last apply; nil in a dry run
-	local           map[definition.Object]bool // the present and the declared objects that are not replicated
-	remoteLeftovers map[string]bool            // unreplicated collections and streams that are no longer declared, and that other locations still have
-	newlyPlaced     map[string]bool            // the geo-partitioned collections and streams that this apply creates, in any of its requests
-	partialView     bool                       // a location is unreachable, and may have data in collections that are empty here
+	stored              *record                    // the record of the last apply; nil in a dry run
+	local               map[definition.Object]bool // the present and the declared objects that are not replicated
+	remoteLeftovers     map[string]bool            // unreplicated collections and streams that are no longer declared, and that other locations still have
+	newlyPlaced         map[string]bool            // the geo-partitioned collections and streams that this apply creates, in any of its requests
+	locationUnreachable bool                       // a location is unreachable, and may have data in collections that are empty here
 
 	steps         []*step
 	problems      problems

@@ -67,7 +67,7 @@ func formatTime(ms int64) string { return time.UnixMilli(ms).UTC().Format("2006-
 
 // document returns the stored form of a record, which stands for r.count identical entries between the times r.at and r.last.
 func (r *record) document(location string, retention time.Duration) value.Value {
-	members := []value.Member{{Name: "time", Value: value.String(formatTime(r.at))}, {Name: "location", Value: value.String(location)}}
+	members := []value.Member{{Name: "time", Value: value.String(formatTime(r.firstAt))}, {Name: "location", Value: value.String(location)}}
 	for _, m := range []struct{ name, text string }{{"operation", r.Operation}, {"outcome", r.outcome()}, {"tenant", r.Tenant}, {"user", r.User}, {"key", r.Key},
 		{"subject", r.Subject}, {"of", r.Of}, {"fabric", r.Fabric}, {"collection", r.Collection}, {"name", r.Name}, {"address", r.Address}} {
 		if m.text != "" {
@@ -79,9 +79,9 @@ func (r *record) document(location string, retention time.Duration) value.Value 
 		members = append(members, value.Member{Name: "ticket", Value: value.Bool(true)})
 	}
 	if r.count > 1 {
-		members = append(members, value.Member{Name: "count", Value: value.Int(r.count)}, value.Member{Name: "last", Value: value.String(formatTime(r.last))})
+		members = append(members, value.Member{Name: "count", Value: value.Int(r.count)}, value.Member{Name: "last", Value: value.String(formatTime(r.lastAt))})
 	}
-	return value.Object(append(members, value.Member{Name: "expireAt", Value: value.Int(r.last/1000 + int64(retention/time.Second))})...)
+	return value.Object(append(members, value.Member{Name: "expireAt", Value: value.Int(r.lastAt/1000 + int64(retention/time.Second))})...)
 }
 
 // Query selects entries. Empty fields match all.

@@ -34,8 +34,8 @@ type Config struct {
 	Retention time.Duration // the retention of entries
 	// System finds the fabric that has the log of a tenant.
 	System func(tenant string) (*fabric.Fabric, error)
-	// Report is called when entries cannot be written or were lost.
-	Report func(lost uint64, err error)
+	// OnFailure is called when entries cannot be written or were lost.
+	OnFailure func(lost uint64, err error)
 }
 
 // Counters are the metrics of a Log.
@@ -80,10 +80,10 @@ type Log struct {
 // record is an entry with its key, times and count.
 type record struct {
 	Entry
-	key      string
-	at, last int64 // Unix milliseconds
-	count    int64
-	dirty    bool // the count has grown since the record was queued
+	key             string
+	firstAt, lastAt int64 // Unix milliseconds
+	count           int64
+	dirty           bool // the count has grown since the record was queued
 }
 
 // New makes a log. Close ends it.
@@ -117,14 +117,14 @@ func (l *Log) Record(e Entry) {
 // enqueue queues an entry that has happened count times. The caller holds mu.
 func (l *Log) enqueue(e Entry, at, count int64) {
 	if r := l.coalescing[e]; e.Coalesce && r != nil {
-		r.count, r.last, r.dirty = r.count+count, max(r.last, at), true
+		r.count, r.lastAt, r.dirty = r.count+count, max(r.lastAt, at), true
 		return
 	}
 	if e.refused() && l.refusalBudget <= 0 {
 		// A flood of refusals must not fill the log, so drop the details and count them by status only.
 		e = Entry{Status: e.Status, Coalesce: true}
 		if r := l.coalescing[e]; r != nil {
-			r.count, r.last, r.dirty = r.count+count, max(r.last, at), true
+			r.count, r.lastAt, r.dirty = r.count+count, max(r.lastAt, at), true
 			return
 		}
 	} else if e.refused() {
@@ -139,7 +139,7 @@ func (l *Log) enqueue(e Entry, at, count int64) {
 		l.failingQueued++
 	}
 	l.lastSeq++
-	r := &record{Entry: e, key: fmt.Sprintf("%013d-%s-%s-%08d", at, l.cfg.Location, l.processID, l.lastSeq), at: at, last: at, count: count}
+	r := &record{Entry: e, key: fmt.Sprintf("%013d-%s-%s-%08d", at, l.cfg.Location, l.processID, l.lastSeq), firstAt: at, lastAt: at, count: count}
 	if l.queue = append(l.queue, r); e.Coalesce {
 		l.coalescing[e] = r
 	}
@@ -264,7 +264,7 @@ func (l *Log) report(err error, final bool) {
 	if err == nil && lost == l.reported || now == l.reportedMinute && !final {
 		return
 	}
-	l.cfg.Report(lost, err)
+	l.cfg.OnFailure(lost, err)
 	l.reported, l.reportedMinute = lost, now
 }
 

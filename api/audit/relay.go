@@ -79,7 +79,7 @@ func (r *Relay) Send(send func(Batch) error) error {
 	b.Now = r.log.cfg.Clock.Monotonic()
 	err := send(b)
 	if err != nil {
-		r.log.cfg.Report(r.log.lost.Add(b.Lost+uint64(len(b.Entries))), err)
+		r.log.cfg.OnFailure(r.log.lost.Add(b.Lost+uint64(len(b.Entries))), err)
 	}
 	return err
 }

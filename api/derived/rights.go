@@ -40,7 +40,7 @@ func Restrict(f *fabric.Fabric, rights *policy.Rights) *policy.Rights {
 		return ok && coll.Stream != nil
 	})
 	l := &limit{fabric: f, roles: rights}
-	return rights.WithLimit(&policy.Limit{Withdrawn: l.withdrawnRights, Tightened: l.hasTightened, Copies: l.fieldCopies})
+	return rights.WithLimit(&policy.Limit{Withdrawn: l.withdrawnRights, Tightened: l.hasTightened, FieldSources: l.fieldCopies})
 }
 
 // find looks a collection up in a fabric. Rows that only certain locations may store are kept in a separate fabric, a region. A call

@@ -50,7 +50,7 @@ func (r *Registry) Issue(c FunctionCall, options value.Value) (value.Value, erro
 	}
 	o.Fabric = fabricID(c.Fabric)
 	scope.Origin = jsonText(o)
-	id, err := access.Visitor{Tenant: c.Tenant, Scope: scope}.Identify(r.cfg.Access())
+	id, err := access.ScopedEndUser{Tenant: c.Tenant, Scope: scope}.Identify(r.cfg.Access())
 	if err != nil {
 		return value.Null(), err
 	}

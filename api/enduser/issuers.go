@@ -108,7 +108,7 @@ func (r *Registry) loadIssuers(f *fabric.Fabric, old *issuerSnapshot) (list []*t
 		return nil, err
 	}
 	for _, name := range slices.Sorted(maps.Keys(all)) {
-		t := &trustedIssuer{Definition: all[name], name: name, revision: hashOf(jsonText(all[name]))[:24], conflict: issuer.Conflict(all, name)}
+		t := &trustedIssuer{Definition: all[name], name: name, revision: hashOf(jsonText(all[name]))[:24], conflict: issuer.CheckConflict(all, name)}
 		if before := old.find(name); before != nil && before.Issuer == t.Issuer && before.JWKSURI == t.JWKSURI {
 			t.ring = before.ring
 		} else {

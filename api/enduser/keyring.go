@@ -157,7 +157,7 @@ func (k *keyRing) download(ctx context.Context) (*issuer.Keys, error) {
 	body, err := k.get(ctx, k.definition.KeySource())
 	if err == nil && k.definition.JWKSURI == "" {
 		var address string
-		if address, err = k.definition.Discover(body); err == nil {
+		if address, err = k.definition.ParseDiscovery(body); err == nil {
 			body, err = k.get(ctx, address)
 		}
 	}

@@ -113,13 +113,13 @@ func (r *Registry) verify(ctx context.Context, f *fabric.Fabric, s *issuerSnapsh
 		return nil, unauthorized("%v", t.conflict)
 	}
 	scope := access.Scope{Fabric: c.Fabric}
-	scope.Roles, scope.Attributes = t.Map(token)
+	scope.Roles, scope.Attributes = t.MapClaims(token)
 	subject := scope.Subject()
 	// Origin records how the identity was obtained. Check uses it to reject the identity if the issuer's settings change, or if the
 	// user is revoked at or after the time at which the token was issued.
 	revocationsAfter := map[string]int64{subject: token.Issued.UnixMilli() - 1}
 	scope.Origin = jsonText(provenance{Fabric: fabricID(f), Issuer: t.name, Revision: t.revision, After: revocationsAfter})
-	id, err := access.Visitor{Tenant: strings.Clone(c.Tenant), Scope: scope}.Identify(r.cfg.Access())
+	id, err := access.ScopedEndUser{Tenant: strings.Clone(c.Tenant), Scope: scope}.Identify(r.cfg.Access())
 	if err != nil && errcode.From(err).Code == errcode.BadParameter {
 		err = unauthorized("the claims of the token do not fit the issuer %s: %v", t.name, err)
 	}

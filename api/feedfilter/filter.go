@@ -50,11 +50,11 @@ func (f *Filter) CheckResume(feed *fabric.Feed) error {
 	if f.rights == nil || f.replay {
 		return nil
 	}
-	// The feed must still know (Recalls) the previous states in each collection that has hidden rows. SeesRows means that no row is
+	// The feed must still know (Recalls) the previous states in each collection that has hidden rows. SeesAllRows means that no row is
 	// hidden entirely, although some fields may be.
 	known, err := feed.Recalls(func(collection string) bool {
 		rights := f.rights.Collection(collection)
-		return rights.Right().Has(policy.Read) && !rights.SeesRows()
+		return rights.Right().Has(policy.Read) && !rights.SeesAllRows()
 	})
 	if err != nil {
 		return errcode.From(err)
@@ -82,8 +82,8 @@ func (f *Filter) Apply(ch *fabric.FeedChange) bool {
 		return true
 	}
 	if ch.Type == "write" && ch.Document == nil { // a later change has the document
-		if ch.After == nil || rights.SeesRows() || isStateVisible(rights, ch, ch.After) {
-			f.undecidable = f.undecidable || ch.After == nil && !f.replay && !rights.SeesRows()
+		if ch.After == nil || rights.SeesAllRows() || isStateVisible(rights, ch, ch.After) {
+			f.undecidable = f.undecidable || ch.After == nil && !f.replay && !rights.SeesAllRows()
 			return false
 		}
 		ch.Type = "remove" // this write hides the document, so the later change finds it hidden and reports no removal
@@ -109,7 +109,7 @@ func (f *Filter) Apply(ch *fabric.FeedChange) bool {
 // wasVisible reports whether the caller could see a document before a change.
 func (f *Filter) wasVisible(rights *policy.Collection, ch *fabric.FeedChange) bool {
 	switch {
-	case rights.SeesRows():
+	case rights.SeesAllRows():
 		return true
 	case ch.Before != nil:
 		return isStateVisible(rights, ch, ch.Before)
@@ -126,7 +126,7 @@ func isStateVisible(rights *policy.Collection, ch *fabric.FeedChange, text []byt
 	if len(text) == 0 {
 		return false
 	}
-	_, seen := rights.ShowStored(&rows.Row{Collection: &rows.Collection{Name: ch.Collection}, Key: []byte(ch.Key), Text: text})
+	_, seen := rights.RedactStored(&rows.Row{Collection: &rows.Collection{Name: ch.Collection}, Key: []byte(ch.Key), Text: text})
 	return seen
 }
 
@@ -154,7 +154,7 @@ func filterDocument(rights *policy.Collection, ch *fabric.FeedChange) bool {
 		doc = doc.Without(name)
 	}
 	stamp, hash, _ := fabric.ParseRev(ch.Rev)
-	row, seen := rights.ShowStored(&rows.Row{Collection: &rows.Collection{Name: ch.Collection}, Key: []byte(ch.Key), Text: value.AppendJSON(nil, doc), Stamp: stamp, Hash: hash})
+	row, seen := rights.RedactStored(&rows.Row{Collection: &rows.Collection{Name: ch.Collection}, Key: []byte(ch.Key), Text: value.AppendJSON(nil, doc), Stamp: stamp, Hash: hash})
 	if !seen {
 		return false
 	}

@@ -51,7 +51,7 @@ type Forwarder struct {
 	idle atomic.Bool // the local copy serves everything, and there is nothing to wait for
 
 	mu            sync.Mutex
-	began         time.Duration // monotonic, like all times here
+	copyStartedAt time.Duration // monotonic, like all times here
 	installed     chan struct{} // closed when the initial copy of the fabric is installed here
 	switched      bool          // requests have switched to the local copy
 	replyVector   clock.Vector  // the version vector of all forwarded replies; nil once the local copy covers it
@@ -97,7 +97,7 @@ func (f *Forwarder) Restart() {
 		f.installed = make(chan struct{})
 	}
 	now := f.cfg.Clock.Monotonic()
-	f.began, f.switched, f.catchUpTarget, f.targetSetAt, f.listedAt = now, false, nil, now-maxSwitchLag, now-holderListTTL
+	f.copyStartedAt, f.switched, f.catchUpTarget, f.targetSetAt, f.listedAt = now, false, nil, now-maxSwitchLag, now-holderListTTL
 	f.idle.Store(false)
 }
 
@@ -127,7 +127,7 @@ func (f *Forwarder) Local() bool {
 func (f *Forwarder) MustForward(ctx context.Context, a Affinity) bool {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	if remaining, installed := f.began+copyGracePeriod-f.cfg.Clock.Monotonic(), f.installed; remaining > 0 && !f.isInstalled() {
+	if remaining, installed := f.copyStartedAt+copyGracePeriod-f.cfg.Clock.Monotonic(), f.installed; remaining > 0 && !f.isInstalled() {
 		f.mu.Unlock()
 		timer := f.cfg.Clock.Timer(remaining)
 		select {

@@ -150,7 +150,7 @@ func (f *Forwarder) Serving() bool {
 		return true
 	}
 	f.mu.Lock()
-	installed, early := f.isInstalled(), f.cfg.Clock.Monotonic() < f.began+copyGracePeriod
+	installed, early := f.isInstalled(), f.cfg.Clock.Monotonic() < f.copyStartedAt+copyGracePeriod
 	f.mu.Unlock()
 	if installed || early { // early in the copy, requests wait for it and are not forwarded
 		return installed

@@ -25,14 +25,14 @@ func checkAction(d *DeployRequest) error {
 	return nil
 }
 
-// id returns the value that the code reads as its property "id". It derives from repeatKey, which identifies the call's
+// id returns the value that the code reads as its property "id". It derives from idempotencyKey, which identifies the call's
 // idempotency key or triggering message, so retries get the same id. A call with neither gets a random one.
 func (h *functionHost) id() string {
-	if h.repeatKey == "" {
+	if h.idempotencyKey == "" {
 		random := h.service.Compute.Rand
-		h.repeatKey = fmt.Sprint(random.Uint64(), random.Uint64())
+		h.idempotencyKey = fmt.Sprint(random.Uint64(), random.Uint64())
 	}
-	return action.ID(h.call.Tenant+"/"+h.call.FabricName, h.function.Name, h.repeatKey)
+	return action.ID(h.call.Tenant+"/"+h.call.FabricName, h.function.Name, h.idempotencyKey)
 }
 
 // beginAction prepares h, which serves the calls that sandboxed code makes to the database, to run an action. h has no
@@ -103,7 +103,7 @@ func (h *functionHost) storeResult(idempotent idempotentCall, result []byte) err
 // actionTransaction is the action.Transact of a real call.
 func (h *functionHost) actionTransaction(do func(action.Tx) error) (func([]byte) []byte, error) {
 	return Of(h.service).transact(h.ctx, h.call, h.function, stream.Acks{}, func(inner *functionHost) error {
-		inner.invocation, inner.depth, inner.repeatKey, inner.secretSnapshot = h.invocation, h.depth, h.repeatKey, h.secrets()
+		inner.invocation, inner.depth, inner.idempotencyKey, inner.secretSnapshot = h.invocation, h.depth, h.idempotencyKey, h.secrets()
 		tx := h.call.Tx()
 		if h.depth > 0 { // depth is the length of the chain of triggered calls, or 0 for a call by a client
 			tx.CausedBy(h.depth, tracing.FromContext(h.ctx))

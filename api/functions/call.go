@@ -44,7 +44,7 @@ func (f Verbs) call(ctx context.Context, c *api.Call, fn *Deployment, invokedBy 
 		if c.Detach != nil {
 			ctx = c.Detach()
 		}
-		host := &functionHost{ctx: ctx, service: f.service, call: c, function: fn, invocation: invokedBy, repeatKey: idempotent.keyHash}
+		host := &functionHost{ctx: ctx, service: f.service, call: c, function: fn, invocation: invokedBy, idempotencyKey: idempotent.keyHash}
 		return host.callAction(event, idempotent)
 	}
 	var r quickjs.Result
@@ -54,7 +54,7 @@ func (f Verbs) call(ctx context.Context, c *api.Call, fn *Deployment, invokedBy 
 			r = quickjs.Result{Value: stored}
 			return err
 		}
-		host.invocation, host.repeatKey = invokedBy, idempotent.keyHash
+		host.invocation, host.idempotencyKey = invokedBy, idempotent.keyHash
 		if r, err = f.invoke(ctx, c, fn, event, host); err != nil {
 			return err
 		}

@@ -58,7 +58,7 @@ func (d *database) Transact(ctx context.Context, options compute.TxOptions, do f
 // CallAction runs an action, a function that commits its own transactions, and then acknowledges its message.
 func (d *database) CallAction(ctx context.Context, options compute.TxOptions, call compute.Invocation) error {
 	return d.Admit(ctx, options, func(ctx context.Context, c *api.Call, acks stream.Acks) error {
-		host := &functionHost{ctx: ctx, service: d.service, call: c, function: options.As, invocation: invocation{trigger: call.Trigger, subject: call.Subject}, depth: call.Depth, repeatKey: call.Message}
+		host := &functionHost{ctx: ctx, service: d.service, call: c, function: options.As, invocation: invocation{trigger: call.Trigger, subject: call.Subject}, depth: call.Depth, idempotencyKey: call.Message}
 		_, err := host.runAction(call.Event, idempotentCall{})
 		if err == nil && acks.Len() > 0 {
 			_, err = d.service.RunTx(ctx, c, acks, func() error { return nil })
@@ -101,7 +101,7 @@ func (t *runnerTx) RunSinkQuery(ctx context.Context, name string, bind value.Val
 // CallFunction runs the function for one message. It does not log a failure in a batch, because the consumer retries that message alone.
 func (t *runnerTx) CallFunction(ctx context.Context, call compute.Invocation) error {
 	fn := t.host.function
-	t.host.depth, t.host.invocation, t.host.repeatKey = call.Depth, invocation{trigger: call.Trigger, subject: call.Subject}, call.Message
+	t.host.depth, t.host.invocation, t.host.idempotencyKey = call.Depth, invocation{trigger: call.Trigger, subject: call.Subject}, call.Message
 	r, err := Of(t.service).invoke(ctx, t.call, fn, call.Event, t.host)
 	if err == nil {
 		t.service.Compute.Log(t.call.Tenant, t.call.FabricName).Record(fn, t.service.Now(), &r, nil)

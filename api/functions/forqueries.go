@@ -60,9 +60,9 @@ func (f Verbs) Unregister(ctx context.Context, c *api.Call, name string, group b
 	return n, nil
 }
 
-// Registered lists the query functions of a namespace, or all if namespace is empty, sorted by name. Callers who do not
+// QueryFunctions lists the query functions of a namespace, or all if namespace is empty, sorted by name. Callers who do not
 // administer the fabric see none.
-func (f Verbs) Registered(c *api.Call, namespace string) ([]QueryFunction, error) {
+func (f Verbs) QueryFunctions(c *api.Call, namespace string) ([]QueryFunction, error) {
 	if c.RequireAdmin() != nil {
 		return nil, nil
 	}

@@ -36,8 +36,8 @@ func Of(s *api.Service) Verbs { return Verbs{s} }
 // Deployment is a version of a function.
 type Deployment = function.Function
 
-// Run runs the triggers of one fabric until the context ends.
-func (f Verbs) Run(ctx context.Context, env compute.Env) {
+// RunTriggers runs the triggers of one fabric until the context ends.
+func (f Verbs) RunTriggers(ctx context.Context, env compute.Env) {
 	trigger.Run(ctx, env, f.service.Compute.Log(env.Tenant, env.Name))
 }
 
@@ -165,7 +165,7 @@ func prepareFunction(ctx context.Context, c *api.Call, d *DeployRequest) error {
 	}
 	// A subscription that all locations share stores the state of its partitions in the collection reserved.Slices.
 	if coll, ok := c.Fabric.Collection(d.Stream); len(ownStreams) > 0 || ok && !coll.Local {
-		return errcode.OrNil(reserved.Ensure(ctx, c.Fabric, reserved.Slices))
+		return errcode.OrNil(reserved.Ensure(ctx, c.Fabric, reserved.Partitions))
 	}
 	return nil
 }

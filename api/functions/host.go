@@ -37,7 +37,7 @@ type functionHost struct {
 	trial    *Trial        // records the writes of a trial (dry run); nil for a real call
 
 	action         *action.Call // answers the host calls of an action; nil in a transaction
-	repeatKey      string       // idempotency key, equal for retries of a call; empty if they cannot be recognized
+	idempotencyKey string       // idempotency key, equal for retries of a call; empty if they cannot be recognized
 	secretSnapshot *function.SecretSnapshot
 	exports        *export.Queue // the transactional outbox; nil until a call in a region publishes to a stream of the parent fabric
 }
@@ -115,12 +115,12 @@ func (h *functionHost) dispatch(method string, args []value.Value) ([]byte, erro
 	case "update", "replace":
 		return h.write(api.Operation{Kind: method, Collection: args[0].Str(), Key: args[1].Str(), Document: args[2]})
 	case "secrets.get", "secrets.sign":
-		return h.secret(args)
+		return h.serveSecrets(args)
 	case "tickets.issue", "tickets.revoke":
-		return h.ticket(method, args)
+		return h.serveTickets(method, args)
 	}
 	if name, ok := strings.CutPrefix(method, "timers."); ok {
-		return h.timer(name, args)
+		return h.serveTimers(name, args)
 	}
 	return h.keyValue(strings.TrimPrefix(method, "kv."), args)
 }

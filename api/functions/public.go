@@ -33,4 +33,4 @@ func (f Verbs) CallPublic(ctx context.Context, r *api.Request, name string, read
 }
 
 // PublicReply is the HTTP response of a public function.
-type PublicReply = reply.Public
+type PublicReply = reply.PublicResponse

@@ -39,8 +39,8 @@ func (h *functionHost) checkCaller() error {
 	return nil
 }
 
-// ticket serves the calls tickets.issue and tickets.revoke from the function's code.
-func (h *functionHost) ticket(method string, args []value.Value) ([]byte, error) {
+// serveTickets serves the calls tickets.issue and tickets.revoke from the function's code.
+func (h *functionHost) serveTickets(method string, args []value.Value) ([]byte, error) {
 	if len(h.function.Tickets) == 0 {
 		return nil, api.Fail(api.Forbidden, "the function may not issue or revoke tickets: deploy it with their roles in `tickets`")
 	}

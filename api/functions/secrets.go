@@ -82,8 +82,8 @@ func CheckSecrets(ctx context.Context, c *api.Call, names []string) error {
 	return nil
 }
 
-// secret serves two calls from sandboxed code: secrets.get(name), and secrets.sign(name, text), which returns an HMAC of the text.
-func (h *functionHost) secret(args []value.Value) ([]byte, error) {
+// serveSecrets serves two calls from sandboxed code: secrets.get(name), and secrets.sign(name, text), which returns an HMAC of the text.
+func (h *functionHost) serveSecrets(args []value.Value) ([]byte, error) {
 	name := args[0].Str()
 	if !slices.Contains(h.function.Secrets, name) {
 		return nil, api.Fail(api.Forbidden, "the function may not read the secret %s: deploy it with that in `secrets`", errcode.Quote(name))

@@ -26,8 +26,8 @@ func usesTimers(d *DeployRequest) bool {
 	return timersPattern.MatchString(d.Source) || d.Language == function.WebAssembly && strings.Contains(d.Source, "timers")
 }
 
-// timer implements timers.after, timers.at and timers.cancel.
-func (h *functionHost) timer(method string, args []value.Value) ([]byte, error) {
+// serveTimers implements timers.after, timers.at and timers.cancel.
+func (h *functionHost) serveTimers(method string, args []value.Value) ([]byte, error) {
 	tx := h.call.Tx()
 	if method == "cancel" {
 		_, err := tx.Write(function.DropTimer(function.TimerPrefix(h.function.Name, h.function.Created), args[0].Str()))

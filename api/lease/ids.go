@@ -12,8 +12,8 @@ import (
 // client's requests may arrive elsewhere. An id in a region is therefore NUMBER.REGION.LOCATION, so that any location or machine can route
 // a request to the issuer without keeping state.
 
-// Place returns the region and the location that an id names. Both are empty for an id that was issued outside any region.
-func Place(id string) (region, location string) {
+// ParseID returns the region and the location that an id names. Both are empty for an id that was issued outside any region.
+func ParseID(id string) (region, location string) {
 	_, place, _ := strings.Cut(id, ".")
 	if region, location, _ = strings.Cut(place, "."); location == "" {
 		return "", ""

@@ -28,10 +28,10 @@ type Cache struct {
 
 // table has the entries of one fabric. The mutex of the cache guards its maps.
 type table struct {
-	cache    *Cache
-	entries  map[string]*entry
-	fields   map[string]map[string]*fieldIndex // by collection and field
-	observed atomic.Uint64                     // the sequence number of the last changelog record that observe has applied; 0 if unknown
+	cache       *Cache
+	entries     map[string]*entry
+	fields      map[string]map[string]*fieldIndex // by collection and field
+	observedSeq atomic.Uint64                     // the sequence number of the last changelog record that observe has applied; 0 if unknown
 }
 
 // fieldIndex finds the entries that a changed document may affect. A membership is a lookup such as SELECT team FROM members WHERE user =
@@ -43,11 +43,11 @@ type fieldIndex struct {
 
 // entry caches the memberships of all callers that have the same roles and attributes.
 type entry struct {
-	table       *table
-	key         string
-	memberships []policy.Membership
-	valid       context.Context // ends when the entry leaves the table
-	cancel      context.CancelFunc
+	table            *table
+	key              string
+	memberships      []policy.Membership
+	untilInvalidated context.Context // ends when the entry leaves the table
+	cancel           context.CancelFunc
 
 	load sync.Once // sets result; runs only while refs is above 0
 	result
@@ -66,7 +66,7 @@ func (t *table) acquire(key string, memberships []policy.Membership) *entry {
 	e := t.entries[key]
 	if e == nil {
 		e = &entry{table: t, key: key, memberships: memberships}
-		e.valid, e.cancel = context.WithCancel(context.Background())
+		e.untilInvalidated, e.cancel = context.WithCancel(context.Background())
 		t.add(e)
 	}
 	e.refs++
@@ -159,7 +159,7 @@ func (t *table) observe(r *changelog.Record) {
 	defer t.cache.mu.Unlock()
 	if r == nil {
 		t.clear()
-		t.observed.Store(0)
+		t.observedSeq.Store(0)
 		return
 	}
 	for i := range r.Transactions {
@@ -168,7 +168,7 @@ func (t *table) observe(r *changelog.Record) {
 		}
 	}
 	if len(r.Transactions) > 0 {
-		t.observed.Store(r.Order)
+		t.observedSeq.Store(r.Order)
 	}
 }
 

@@ -108,7 +108,7 @@ func visibleTeams(rights *policy.Rights) (teams string) {
 		return err.Error()
 	}
 	for _, team := range []string{"a", "b", "c", "d"} {
-		if _, ok := rights.Collection("notes").Show(value.Lazy(`{"team":"` + team + `"}`)); ok {
+		if _, ok := rights.Collection("notes").Redact(value.Lazy(`{"team":"` + team + `"}`)); ok {
 			teams += team
 		}
 	}

@@ -45,7 +45,7 @@ func (r *Resolver) isBehind(v *fabric.View) bool {
 	if v.Number() <= r.fabric.Core().DurableNumber() {
 		return false
 	}
-	observed, ground := r.table.observed.Load(), v.Ground()                   // Ground gives the view's store snapshot, key layout, schema and time
+	observed, ground := r.table.observedSeq.Load(), v.Ground()                // Ground gives the view's store snapshot, key layout, schema and time
 	_, newer, err := ground.Reader.Get(ground.Keys.OrderRecord(observed + 1)) // the changelog record of the next commit group
 	return observed == 0 || newer || err != nil
 }
@@ -92,7 +92,7 @@ func (s *source) loadEntry() *entry {
 func (s *source) Watch(ctx context.Context) (context.Context, context.CancelFunc) {
 	e := s.table.acquire(s.key, s.rights.Memberships())
 	ctx, cancel := context.WithCancel(ctx)
-	stop := context.AfterFunc(e.valid, cancel)
+	stop := context.AfterFunc(e.untilInvalidated, cancel)
 	return ctx, sync.OnceFunc(func() {
 		stop()
 		cancel()

@@ -91,13 +91,13 @@ const day = 24 * time.Hour
 // periods holds the rate limits of one tenant.
 type periods struct{ requests, processor, egress period }
 
-// Spent is a tenant's current usage of each limit.
-type Spent struct {
+// LimitUsage is a tenant's current usage of each limit.
+type LimitUsage struct {
 	StoredBytes, Requests, ProcessorMs, Streams, Egress int64
 }
 
-// Spent returns the tenant's current use of each limit. It also starts a new minute or day if the previous one has ended.
-func (t *Tenant) Spent() (s Spent) {
+// LimitUsage returns the tenant's current use of each limit. It also starts a new minute or day if the previous one has ended.
+func (t *Tenant) LimitUsage() (s LimitUsage) {
 	unix := t.meter.unix()
 	s.StoredBytes, s.Streams = t.storedBytes.Load(), t.openStreams()
 	s.Requests, _ = t.periods.requests.used(unix, time.Minute, int64(t.totalRequests()))
@@ -110,7 +110,7 @@ func (t *Tenant) Spent() (s Spent) {
 // RestoreEgress adds the bytes that were sent to the tenant today before this
 // location started.
 func (t *Tenant) RestoreEgress(bytes int64) {
-	t.Spent() // starts the current period, to which add applies
+	t.LimitUsage() // starts the current period, to which add applies
 	t.egress.add(bytes)
 }
 
@@ -179,12 +179,12 @@ func (m *Meter) LimitsOf(name string) Limits {
 	return Limits{}
 }
 
-// SpentBy returns a tenant's current use of each limit. It is zero for an inactive tenant.
-func (m *Meter) SpentBy(name string) Spent {
+// LimitUsageOf returns a tenant's current use of each limit. It is zero for an inactive tenant.
+func (m *Meter) LimitUsageOf(name string) LimitUsage {
 	if t := (*m.byName.Load())[name]; t != nil {
-		return t.Spent()
+		return t.LimitUsage()
 	}
-	return Spent{}
+	return LimitUsage{}
 }
 
 // CheckEgress fails if a long-lived request has reached its tenant's egress limit.
@@ -224,7 +224,7 @@ func (m *Meter) CheckGrowth(name string) error {
 	if t == nil {
 		return nil
 	}
-	t.background.Add(1) // triggers a new measurement: a connected consumer can store delayed messages without any request
+	t.backgroundTurns.Add(1) // triggers a new measurement: a connected consumer can store delayed messages without any request
 
 	if t.storedBytes.Load() == 0 { // background work starts before plans can be read, and measurements start afterwards
 		return nil
@@ -235,12 +235,12 @@ func (m *Meter) CheckGrowth(name string) error {
 	return nil
 }
 
-// Measure updates the stored bytes of the tenants that may have written since the last call, and starts the periods that are due.
-func (m *Meter) Measure(stored func(tenant string) int64) {
+// MeasureStorage updates the stored bytes of the tenants that may have written since the last call, and starts the periods that are due.
+func (m *Meter) MeasureStorage(stored func(tenant string) int64) {
 	m.syncWallClock()
 	m.Each(func(t *Tenant) {
-		t.Spent() // starts the periods that are due
-		written := t.requests[Writes].Load() + t.requests[Queries].Load() + t.requests[Calls].Load() + t.background.Load()
+		t.LimitUsage() // starts the periods that are due
+		written := t.requests[Writes].Load() + t.requests[Queries].Load() + t.requests[Calls].Load() + t.backgroundTurns.Load()
 		now := m.Now()
 		if written == t.measuredWrites.Load() || now < t.nextMeasurement {
 			return

@@ -95,7 +95,7 @@ func TestCheckStorageFailsAtStorageLimit(t *testing.T) {
 	b := h.newMeter(2)
 	b.Limits = func(string) *Limits { return &Limits{StoredBytes: 100} }
 	h.request(t, b, "one", Writes, time.Millisecond)
-	b.Measure(func(string) int64 { return 100 })
+	b.MeasureStorage(func(string) int64 { return 100 })
 	var w Work
 	defer b.End(&w)
 	if err := b.Begin(t.Context(), &w, "one", Writes); err != nil {
@@ -104,11 +104,11 @@ func TestCheckStorageFailsAtStorageLimit(t *testing.T) {
 	if err := w.CheckStorage(); err == nil || err.Error() != "stored-bytes: 100 of 100 bytes are used" {
 		t.Error(err)
 	}
-	b.Measure(func(string) int64 { return 99 })
+	b.MeasureStorage(func(string) int64 { return 99 })
 	if err := w.CheckStorage(); err != nil {
 		t.Error(err)
 	}
-	b.Measure(func(string) int64 { t.Error("measured again though nothing was written"); return 0 })
+	b.MeasureStorage(func(string) int64 { t.Error("measured again though nothing was written"); return 0 })
 }
 
 // Measure skips a tenant in the next round only if measuring its storage was slow.
@@ -119,7 +119,7 @@ func TestMeasureBacksOffWhenSlow(t *testing.T) {
 		b, measured := h.newMeter(2), 0
 		for range 2 {
 			h.request(t, b, "one", Writes, time.Millisecond)
-			b.Measure(func(string) int64 { measured++; h.now += took; return 1 })
+			b.MeasureStorage(func(string) int64 { measured++; h.now += took; return 1 })
 		}
 		if measured != want {
 			t.Errorf("a tenant that takes %v to measure was measured %d times, want %d", took, measured, want)
@@ -161,7 +161,7 @@ func TestBackgroundWorkIsMeasuredAndStopsAtTwiceTheLimit(t *testing.T) {
 		var w Work
 		b.BeginBackground(t.Context(), &w, "one")
 		b.End(&w)
-		b.Measure(func(string) int64 { return stored })
+		b.MeasureStorage(func(string) int64 { return stored })
 		if err := b.CheckGrowth("one"); (err != nil) != (stored == 200) || b.CheckGrowth("other") != nil {
 			t.Errorf("with %d bytes: %v", stored, err)
 		}
@@ -178,7 +178,7 @@ func TestGrowthWithoutRequestsIsMeasured(t *testing.T) {
 	}
 	defer b.End(&w)
 	for _, stored := range []int64{0, 200, 50} {
-		b.Measure(func(string) int64 { return stored })
+		b.MeasureStorage(func(string) int64 { return stored })
 		if err := b.CheckGrowth("one"); (err != nil) != (stored == 200) {
 			t.Errorf("with %d bytes: %v", stored, err)
 		}

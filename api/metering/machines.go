@@ -139,7 +139,7 @@ func (f *Follower) Exchange(r Report) Totals {
 
 // merge adds a follower's usage. What it used in a period that has ended does not count against the current one.
 func (t *Tenant) merge(used *increment, reported, now time.Duration) {
-	t.Spent() // starts the periods that are due
+	t.LimitUsage() // starts the periods that are due
 	for i, expired := range used.rates() {
 		if reported/periodLengths[i] == now/periodLengths[i] {
 			expired -= used.InPeriod[i]
@@ -152,7 +152,7 @@ func (t *Tenant) merge(used *increment, reported, now time.Duration) {
 	t.processorTime.Add(int64(used.Processor))
 	t.bytesIn.Add(used.In)
 	t.bytesOut.Add(used.Out)
-	t.background.Add(used.Background)
+	t.backgroundTurns.Add(used.Background)
 }
 
 // Report returns a follower's usage since the last call. The caller must pass the owner's answer to Apply before the next call.
@@ -161,7 +161,7 @@ func (m *Meter) Report() Report {
 	defer m.exchangeMu.Unlock()
 	r := Report{Unix: m.unix(), Tenants: map[string]increment{}}
 	m.Each(func(t *Tenant) {
-		used, before := increment{Counters: t.Used(), Background: t.background.Load()}, t.reported
+		used, before := increment{Counters: t.Used(), Background: t.backgroundTurns.Load()}, t.reported
 		used.Streams, used.Stored = t.streams.Load(), 0
 		if used == before {
 			return

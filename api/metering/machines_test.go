@@ -131,7 +131,7 @@ func TestFollowersLearnStorageAndRemoval(t *testing.T) {
 	for _, forget := range []func(){func() { l.machines[0].Drop("one") }, func() { l.exchange(); l.machines[0].EvictIdle(0) }} {
 		l.wantAdmitted(true, Writes, 1)
 		l.exchange()
-		l.machines[0].Measure(func(string) int64 { return 20 })
+		l.machines[0].MeasureStorage(func(string) int64 { return 20 })
 		l.exchange()
 		l.wantAdmitted(false, Writes, 0, 1, 2)
 		if l.machines[2].CheckGrowth("one") == nil {

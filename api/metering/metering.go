@@ -93,7 +93,7 @@ type Tenant struct {
 	streams           atomic.Int64
 	inProgress        atomic.Int64  // requests in progress; negative once the tenant is forgotten
 	storedBytes       atomic.Int64  // the tenant's storage size when Measure last measured it
-	background        atomic.Uint64 // turns of background work, which may write
+	backgroundTurns   atomic.Uint64 // turns of background work, which may write
 	measuredWrites    atomic.Uint64 // writes and background turns at the last measurement
 	nextMeasurement   time.Duration // the earliest time of the next measurement; only Measure uses it
 	plan              atomic.Pointer[cachedPlan]

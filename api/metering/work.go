@@ -69,7 +69,7 @@ func (w *Work) checkLimits() error {
 // BeginBackground starts background work and waits for its turn. The tenant is charged for it, and no limit refuses it.
 func (m *Meter) BeginBackground(ctx context.Context, w *Work, tenant string) {
 	*w = Work{Tenant: m.enter(tenant), since: m.Now()}
-	w.Tenant.background.Add(1)
+	w.Tenant.backgroundTurns.Add(1)
 	_ = w.takeTurn(ctx) // the caller checks the context
 }
 

@@ -111,9 +111,9 @@ func (m *Migration) canShrink(err error) bool {
 	return paged
 }
 
-// GlobalOnly is the end of the error message for a migration that uses a collection or stream that is "placed":
+// GlobalOnlyHint is the end of the error message for a migration that uses a collection or stream that is "placed":
 // partitioned into regions, which only certain locations may store.
-const GlobalOnly = "a migration reaches only global data: after the apply, run a query or a function in each region instead"
+const GlobalOnlyHint = "a migration reaches only global data: after the apply, run a query or a function in each region instead"
 
 // batchError names the migration and the batch in an error. A transient error keeps its code.
 func batchError(c *applylock.Checkpoint, err error) error {
@@ -126,7 +126,7 @@ func batchError(c *applylock.Checkpoint, err error) error {
 	case errcode.CollectionNotFound:
 		hint = "; if the application no longer has that collection, delete the migration"
 	case errcode.WrongScope: // its own message recommends a header, which does not help here
-		return errcode.Fail(errcode.MigrationFailed, "%s, batch %d: it uses a placed collection or stream, and %s", c.Name, c.Batches+1, GlobalOnly)
+		return errcode.Fail(errcode.MigrationFailed, "%s, batch %d: it uses a placed collection or stream, and %s", c.Name, c.Batches+1, GlobalOnlyHint)
 	case errcode.TransactionTooLarge:
 		hint = "; work in smaller batches"
 	}

@@ -168,7 +168,7 @@ func (s *Store) declareIfGlobal(ctx context.Context, c *api.Call, r *GroupReques
 	return true, err
 }
 
-// GroupMessage is a message that a member holds until it calls Done, passes it to Session.Take, or leaves.
+// GroupMessage is a message that a member holds until it calls Done, passes it to Session.TransferFromGroups, or leaves.
 type GroupMessage struct {
 	Message
 	group   *Group
@@ -189,7 +189,7 @@ func (g *Group) Next(ctx context.Context) (*GroupMessage, error) {
 
 func (g *Group) message(m delivery.Message) Message {
 	if m.ID.Recalled() { // a delayed or retried message that was stored outside the stream
-		return g.stream.recalledMessage(&m, g.store.clock.WallMs())
+		return g.stream.unparkedMessage(&m, g.store.clock.WallMs())
 	}
 	return g.stream.message(&m)
 }

@@ -108,9 +108,9 @@ func (n *Session) readParked(s *Stream, read func(fabric.TableID, *parking.View)
 	return errors.Join(err, view.Table.Err())
 }
 
-// Recall removes parked messages of a stream that are due and visits them, until visit returns false. It does not visit those that have
+// UnparkDue removes parked messages of a stream that are due and visits them, until visit returns false. It does not visit those that have
 // expired or were truncated.
-func (n *Session) Recall(s *Stream, nowMs int64, visit func(*Message) bool) error {
+func (n *Session) UnparkDue(s *Stream, nowMs int64, visit func(*Message) bool) error {
 	p := &n.Parked
 	c := p.pendingChange(s)
 	err := n.readParked(s, func(_ fabric.TableID, v *parking.View) (err error) {
@@ -120,10 +120,10 @@ func (n *Session) Recall(s *Stream, nowMs int64, visit func(*Message) bool) erro
 				return false
 			}
 			c.cells, p.changedBytes = append(c.cells, state.Cell{Key: bytes.Clone(key)}), p.changedBytes+messageOverhead+len(data)
-			if m.Stamp.Less(v.Truncated) || v.KeepMs > 0 && nowMs-m.Due > v.KeepMs {
+			if m.Stamp.Less(v.Truncated) || v.RetentionMs > 0 && nowMs-m.Due > v.RetentionMs {
 				return !p.Full()
 			}
-			recalled := s.recalledMessage(&m, nowMs)
+			recalled := s.unparkedMessage(&m, nowMs)
 			return visit(&recalled) && !p.Full()
 		})
 		return err
@@ -148,9 +148,9 @@ func decodeCell(key, data []byte) (delivery.Message, error) {
 	return m, errors.Join(err, r.Done())
 }
 
-// recalledMessage converts a parked message so that a session can reload it by its Ref. The Ref points at the original in the
+// unparkedMessage converts a parked message so that a session can reload it by its Ref. The Ref points at the original in the
 // stream, or embeds the content if the original has outlived the retention period.
-func (s *Stream) recalledMessage(m *delivery.Message, nowMs int64) Message {
+func (s *Stream) unparkedMessage(m *delivery.Message, nowMs int64) Message {
 	out := s.message(m)
 	coll, ok := s.log.Fabric.Collection(s.Name)
 	if ok && coll.Stream != nil && nowMs-m.Stamp.Time.Millis() < coll.Stream.EffectiveRetention().Milliseconds() {

@@ -284,9 +284,9 @@ func (n *Session) SaveSubscriptions(subscriptions []Subscription, p *Progress) e
 	return n.save(&writeBatch{}, &next, p, true)
 }
 
-// Take transfers messages from shared subscriptions (groups) to the session. It stores the progress and acknowledges them in
+// TransferFromGroups transfers messages from shared subscriptions (groups) to the session. It stores the progress and acknowledges them in
 // one transaction, so each message has exactly one holder. On failure the messages return to their groups.
-func (n *Session) Take(p *Progress, messages []*GroupMessage) (err error) {
+func (n *Session) TransferFromGroups(p *Progress, messages []*GroupMessage) (err error) {
 	defer func() {
 		for _, m := range messages {
 			m.finish(err)

@@ -48,7 +48,7 @@ const idSeparator = "\x00"
 
 func (s *Store) newStream(coll *fabric.Collection) Stream {
 	l := stream.NewLog(s.fabric, coll.Name, coll.ID())
-	return Stream{Name: coll.Name, ID: coll.Name + idSeparator + coll.Identity().Text(), log: l, local: coll.Local, numbering: l.Core.Streams().Numbering(coll)}
+	return Stream{Name: coll.Name, ID: coll.Name + idSeparator + coll.Identity().Text(), log: l, local: coll.Local, numbering: l.Core.Streams().NumberingEpoch(coll)}
 }
 
 // Stream finds a stream by its name.

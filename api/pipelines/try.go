@@ -17,8 +17,8 @@ import (
 // The result of a dry run of a program, and its parts.
 type (
 	Trial      = pipelinerunner.Trial
-	TriedRow   = pipelinerunner.TrialRow
-	TriedFault = pipelinerunner.TrialFault
+	TrialRow   = pipelinerunner.TrialRow
+	TrialFault = pipelinerunner.TrialFault
 )
 
 // Limits of dry runs.

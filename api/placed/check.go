@@ -62,7 +62,7 @@ func addedConstraints(coll *fabric.Collection, d *fabric.Declaration) []string {
 	if d == nil {
 		return nil
 	}
-	next := coll.Promises.Declared(*d) // the constraints after d; the added ones have d.Number as their id
+	next := coll.Promises.WithDeclaration(*d) // the constraints after d; the added ones have d.Number as their id
 	return slices.DeleteFunc(next.Names(), func(name string) bool { return next.Numbers[name] != d.Number })
 }
 

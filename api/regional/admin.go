@@ -66,12 +66,12 @@ func (r Ref) FabricName() string {
 	return region.FabricName(r.Fabric, r.Region)
 }
 
-// NotFound is the error for a region that its parent does not have.
-func NotFound(r Ref) error {
+// NotFoundError is the error for a region that its parent does not have.
+func NotFoundError(r Ref) error {
 	return errcode.Fail(errcode.RegionNotFound, "%s in fabric %q", errcode.Quote(r.Region), r.Fabric)
 }
 
-// Exists returns the error for an attempt to create a region that already exists.
-func Exists(r Ref) error {
+// AlreadyExistsError returns the error for an attempt to create a region that already exists.
+func AlreadyExistsError(r Ref) error {
 	return errcode.Fail(errcode.RegionExists, "%q in fabric %q", r.Region, r.Fabric)
 }

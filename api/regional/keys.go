@@ -10,8 +10,8 @@ import (
 // a row's region by a field, by where the row is written, or by a hash, in which case the regions are called shards. A stored key begins
 // with its region, as in "eu:ana", but a client may insert just "ana". This file adds the prefix.
 
-// WholeKey prefixes a key with its shard if the collection is sharded by _key, and otherwise returns it unchanged. p may be nil.
-func WholeKey(p *region.Placement, key string) string {
+// StoredKey prefixes a key with its shard if the collection is sharded by _key, and otherwise returns it unchanged. p may be nil.
+func StoredKey(p *region.Placement, key string) string {
 	if p == nil || p.ShardBy != region.KeyField {
 		return key
 	}
@@ -46,8 +46,8 @@ func KeysOf(f *fabric.Fabric, collection string) Keys {
 	return Keys{}
 }
 
-// Stored returns the key under which the collection stores a row; see WholeKey.
-func (k Keys) Stored(key string) string { return WholeKey(k.placement, key) }
+// Stored returns the key under which the collection stores a row; see StoredKey.
+func (k Keys) Stored(key string) string { return StoredKey(k.placement, key) }
 
 // AllStored is Stored for a list, which it does not change.
 func (k Keys) AllStored(keys []string) []string {

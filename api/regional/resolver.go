@@ -16,10 +16,10 @@ import (
 // locations (its members), attached to a parent fabric. A "placed" collection is partitioned among regions by a rule, its Placement:
 // by a field, by a hash, or by where each row is written (Placement.Here). A "global" collection keeps its rows in the parent.
 type Resolver struct {
-	Regions  []Info
-	ListErr  error  // set if Regions may be incomplete; only global collections resolve then
-	Location string // the location that received the request from the client
-	Named    string // the region that the request names, or ""
+	Regions         []Info
+	ListErr         error  // set if Regions may be incomplete; only global collections resolve then
+	Location        string // the location that received the request from the client
+	RequestedRegion string // the region that the request names, or ""
 	// Placement returns the placement of a collection, which is nil for a global one. ok is false if the caller has no such collection.
 	Placement func(collection string) (p *region.Placement, ok bool)
 }
@@ -37,7 +37,7 @@ func (r Resolver) Find(name string) (Info, error) {
 
 // OfExistingRow returns the region of a stored row, which its key determines: eu:ana is in the region eu.
 func (r Resolver) OfExistingRow(p *region.Placement, key string) (string, error) {
-	name, err := p.RegionOfKey(WholeKey(p, key))
+	name, err := p.RegionOfKey(StoredKey(p, key))
 	if err != nil {
 		return "", errcode.Wrap(errcode.BadKey, err)
 	}
@@ -75,7 +75,7 @@ func (r Resolver) checkOrDefault(p *region.Placement, name string, err error) (s
 	if err != nil {
 		return "", errcode.Wrap(errcode.BadDocument, err)
 	}
-	if name = cmp.Or(name, r.Named); name != "" {
+	if name = cmp.Or(name, r.RequestedRegion); name != "" {
 		return name, r.check(name)
 	}
 	if r.ListErr != nil {
@@ -89,10 +89,10 @@ func (r Resolver) checkOrDefault(p *region.Placement, name string, err error) (s
 }
 
 func (r Resolver) check(name string) error {
-	if _, err := r.Find(name); err != nil || r.Named == "" || r.Named == name {
+	if _, err := r.Find(name); err != nil || r.RequestedRegion == "" || r.RequestedRegion == name {
 		return err
 	}
-	return errcode.Fail(errcode.WrongScope, "the row belongs to region %s, but the request or its transaction is for region %s", name, errcode.Quote(r.Named))
+	return errcode.Fail(errcode.WrongScope, "the row belongs to region %s, but the request or its transaction is for region %s", name, errcode.Quote(r.RequestedRegion))
 }
 
 // localRegions returns the regions of p.Here that include r.Location. Here is set for a collection that stores each row in the
@@ -109,8 +109,8 @@ func (r Resolver) localRegions(p *region.Placement) (names []string) {
 // OfCollection returns the region of a request about a whole collection: the one that the request names, or else the only
 // region of Placement.Here of which r.Location is a member.
 func (r Resolver) OfCollection(collection string, p *region.Placement) (string, error) {
-	if r.Named != "" {
-		return r.Named, nil
+	if r.RequestedRegion != "" {
+		return r.RequestedRegion, nil
 	}
 	if r.ListErr != nil {
 		return "", r.ListErr
@@ -118,17 +118,17 @@ func (r Resolver) OfCollection(collection string, p *region.Placement) (string, 
 	if local := r.localRegions(p); len(local) == 1 {
 		return local[0], nil
 	}
-	return "", NeedsRegion(collection)
+	return "", NeedsRegionError(collection)
 }
 
-// NeedsRegion is the error for a request that runs in the parent but needs the rows of a placed collection.
-func NeedsRegion(collection string) *errcode.Error {
+// NeedsRegionError is the error for a request that runs in the parent but needs the rows of a placed collection.
+func NeedsRegionError(collection string) *errcode.Error {
 	return errcode.Fail(errcode.WrongScope, "the rows of %s are stored in regions: name one in the header %s, for a transaction when it begins",
 		errcode.Quote(collection), region.Header).WithHelp("Commands take `--region`, the Go client `InRegion`, and the JavaScript client `inRegion`.")
 }
 
-// NotInRegion is the error for a request in a region about a collection that is stored elsewhere.
-func NotInRegion(collection, name string) *errcode.Error {
+// NotInRegionError is the error for a request in a region about a collection that is stored elsewhere.
+func NotInRegionError(collection, name string) *errcode.Error {
 	return errcode.Fail(errcode.WrongScope, "%s is not stored in region %s, which the request or its transaction is for", errcode.Quote(collection), name)
 }
 
@@ -151,12 +151,12 @@ func (r Resolver) OfTransaction(body value.Value) (string, error) {
 			if p != nil {
 				name, err = r.OfCollection(collection.Str(), p)
 			}
-			if err = cmp.Or(err, scope.add(r.Named, name, collection.Str())); err != nil {
+			if err = cmp.Or(err, scope.add(r.RequestedRegion, name, collection.Str())); err != nil {
 				return "", err
 			}
 		}
 	}
-	return cmp.Or(scope.region, r.Named), nil
+	return cmp.Or(scope.region, r.RequestedRegion), nil
 }
 
 // OfBatch returns the region of an atomic batch, or "" for the parent. Malformed operations are left for the handler to report.
@@ -174,7 +174,7 @@ func (r Resolver) OfBatch(body value.Value) (string, error) {
 			acked = collection
 		} else if ok {
 			name, err := r.ofOperation(p, kind, op)
-			if err = cmp.Or(err, scope.add(r.Named, name, collection)); err != nil {
+			if err = cmp.Or(err, scope.add(r.RequestedRegion, name, collection)); err != nil {
 				e := errcode.From(err)
 				e.Index = i
 				return "", e
@@ -184,11 +184,11 @@ func (r Resolver) OfBatch(body value.Value) (string, error) {
 	if acked != "" && scope.region == "" {
 		p, _ := r.Placement(acked)
 		if p == nil || scope.collection != "" {
-			return "", NeedsRegion(acked)
+			return "", NeedsRegionError(acked)
 		}
 		return r.OfCollection(acked, p)
 	}
-	return cmp.Or(scope.region, r.Named), nil
+	return cmp.Or(scope.region, r.RequestedRegion), nil
 }
 
 func (r Resolver) ofOperation(p *region.Placement, kind string, op value.Value) (string, error) {
@@ -220,7 +220,7 @@ func (s *writeScope) add(requested, name, collection string) error {
 	next := writeScope{name, collection}
 	switch {
 	case requested != "" && name == "":
-		return NotInRegion(collection, requested)
+		return NotInRegionError(collection, requested)
 	case s.collection == "":
 		*s = next
 	case s.region != name:

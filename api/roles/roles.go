@@ -94,8 +94,8 @@ func (v Verbs) DropRole(ctx context.Context, c *api.Call, name string) error {
 	return errcode.OrNil(v.service.Access().DropRole(ctx, c.Tenant, c.FabricName, name))
 }
 
-// Assigned is what a user or API key has in one fabric.
-type Assigned struct {
+// Assignment is what a user or API key has in one fabric.
+type Assignment struct {
 	Roles        []string
 	Unrestricted bool // it has no levels in any fabric, and its roles are unset: a user may do everything, and a key what its user may
 	// Stale means that it has no access to the fabric: it has received a change of roles or levels that was meant for an earlier,
@@ -104,16 +104,16 @@ type Assigned struct {
 }
 
 // RolesOf lists the roles of a user or API key in the fabric.
-func (v Verbs) RolesOf(_ context.Context, c *api.Call, h api.Holder) (Assigned, error) {
+func (v Verbs) RolesOf(_ context.Context, c *api.Call, h api.Holder) (Assignment, error) {
 	if !v.service.Owns(c, h) { // users may ask about themselves and their own keys
 		if err := v.requireFabricAdmin(c, c.FabricName); err != nil {
-			return Assigned{}, err
+			return Assignment{}, err
 		}
 	}
 	roles, _, rolesErr := v.service.Access().RolesOf(h, c.FabricName)
 	limited, limitedErr := v.service.Access().Limited(h)
 	stale, staleErr := v.service.Access().StaleIn(h, c.FabricName)
-	return Assigned{roles, !limited, stale}, errcode.OrNil(cmp.Or(rolesErr, limitedErr, staleErr))
+	return Assignment{roles, !limited, stale}, errcode.OrNil(cmp.Or(rolesErr, limitedErr, staleErr))
 }
 
 // SetRoles gives a user or API key exactly these roles in the fabric.

@@ -34,8 +34,8 @@ type Visit struct {
 	// Abort, unless nil, cuts the request off. It must not block, and is never called after Leave.
 	Abort func()
 	// Enter sets Machine to the machine that runs the fabric, and Followed if that is another one, so that this machine has at most a read replica.
-	Machine  string
-	Followed bool
+	Machine       string
+	OnReadReplica bool
 
 	table     *Table
 	route     *route
@@ -51,7 +51,7 @@ func (t *Table) Enter(v *Visit, f Fabric, need Need) error {
 	if err := t.register(v, f, need); err != nil {
 		return err
 	}
-	if v.Followed && need == NeedReadable && (t.cfg.Readable == nil || !t.cfg.Readable(f)) {
+	if v.OnReadReplica && need == NeedReadable && (t.cfg.Readable == nil || !t.cfg.Readable(f)) {
 		v.Leave()
 		return &WrongMachineError{v.Machine}
 	}
@@ -63,13 +63,13 @@ func (t *Table) register(v *Visit, f Fabric, need Need) error {
 	defer t.mu.Unlock()
 	r := t.route(f)
 	defer t.prune(r)
-	v.Machine, v.Followed = r.machine, r.machine != t.cfg.Self
+	v.Machine, v.OnReadReplica = r.machine, r.machine != t.cfg.Self
 	switch {
 	case need == NeedOwnerCopy && t.Follower():
 		return &WrongMachineError{Owner}
 	case r.moving != nil:
 		return ErrMoving
-	case need == NeedWritable && v.Followed:
+	case need == NeedWritable && v.OnReadReplica:
 		return &WrongMachineError{r.machine}
 	}
 	v.table, v.route, v.lifetime, v.longLived = t, r, r.lifetime, false

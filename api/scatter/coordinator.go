@@ -114,7 +114,7 @@ func (c *Coordinator) config(r *query.Request, definitions rows.Reader) distribu
 		cfg.Regions = append(cfg.Regions, info.Region)
 		cfg.Confined = c.SelectedRegion != "" // the query ignores the rows of other regions
 		if info.Member {
-			cfg.Member = append(cfg.Member, info.Name)
+			cfg.MemberRegions = append(cfg.MemberRegions, info.Name)
 		}
 	}
 	return cfg

@@ -50,10 +50,10 @@ type Config struct {
 	Domains        []string // the domains whose addresses may sign up; empty for all
 	// Link returns the URL for the mail, or "" if the person already has an account.
 	Link func(email string) (string, error)
-	// SignIn is the URL at which people with an account sign in.
-	SignIn string
-	Env    env.Env
-	Log    *slog.Logger
+	// SignInURL is the URL at which people with an account sign in.
+	SignInURL string
+	Env       env.Env
+	Log       *slog.Logger
 	// TLS, unless nil, says which authorities are trusted for the server's certificate.
 	TLS *tls.Config
 }
@@ -155,7 +155,7 @@ func (m *Mailer) sendLink(ctx context.Context, email string) error {
 		"To make it, choose a password within an hour:\r\n\r\n"+link+"\r\n\r\nIf it was not you, there is nothing to do.\r\n"
 	if link == "" {
 		text = "Somebody, probably you, asked for a Selvedge account with this e-mail address. There is one already:\r\n\r\n" +
-			m.cfg.SignIn + "\r\n\r\nIf it was not you, there is nothing to do.\r\n"
+			m.cfg.SignInURL + "\r\n\r\nIf it was not you, there is nothing to do.\r\n"
 	}
 	now := time.UnixMilli(m.cfg.Env.Clock.WallMs()).UTC()
 	_, domain, _ := strings.Cut(m.cfg.From, "@")

@@ -15,7 +15,7 @@ import (
 func newMailer(t *testing.T, change func(*Config)) (*Mailer, <-chan string) {
 	t.Helper()
 	address, mails := signuptest.StartServer(t)
-	cfg := Config{Server: address, From: "accounts@planet.example", Env: env.Real(), SignIn: "https://planet.example/console/",
+	cfg := Config{Server: address, From: "accounts@planet.example", Env: env.Real(), SignInURL: "https://planet.example/console/",
 		Link: func(email string) (string, error) { return "https://planet.example/#" + email, nil }}
 	if change != nil {
 		change(&cfg)

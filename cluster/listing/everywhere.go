@@ -24,8 +24,8 @@ func (l *Listing) Resolve(clusterMembers []member.Member) {
 	}
 }
 
-// Placement returns the patch to the listing's document that stores Everywhere and Locations, and clears all exclusions.
-func (l Listing) Placement() value.Value {
+// PlacementPatch returns the patch to the listing's document that stores Everywhere and Locations, and clears all exclusions.
+func (l Listing) PlacementPatch() value.Value {
 	var locations []value.Member
 	for name := range l.storedLocations {
 		if !l.Locations[name] {
@@ -53,9 +53,9 @@ func (l Listing) ResetEverywhere(patch value.Value, everywhere bool) value.Value
 	return patch.With("everywhere", value.Null())
 }
 
-// Without returns the patch that removes a location from the list. With Everywhere it also excludes origin, the location's id as a member
+// RemovalPatch returns the patch that removes a location from the list. With Everywhere it also excludes origin, the location's id as a member
 // of the cluster, unless that is 0. A later location of the same name has another id, so it gets the fabric again.
-func (l Listing) Without(location string, origin clock.Origin) value.Value {
+func (l Listing) RemovalPatch(location string, origin clock.Origin) value.Value {
 	patch := value.Object(value.Member{Name: "locations", Value: value.Object(value.Member{Name: location, Value: value.Null()})})
 	if l.Everywhere && origin != 0 {
 		return patch.With("excluded", value.Object(value.Member{Name: origin.String(), Value: value.Bool(true)}))

@@ -23,7 +23,7 @@ func TestStoredFormOfEverywhere(t *testing.T) {
 		t.Errorf("resolved to %v", l.Locations)
 	}
 	l.Everywhere = false
-	if l = listing.Of(l.Key, value.MergePatch(doc, l.Placement(), false, true)); l.Everywhere || !maps.Equal(l.Locations, want) {
+	if l = listing.Of(l.Key, value.MergePatch(doc, l.PlacementPatch(), false, true)); l.Everywhere || !maps.Equal(l.Locations, want) {
 		t.Errorf("as a list: %+v", l)
 	}
 }

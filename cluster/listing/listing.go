@@ -197,9 +197,9 @@ func (l Listing) Drop() value.Value {
 	return patch
 }
 
-// Newer compares two listings of one name, like cmp.Compare. A live listing is greater than
+// CompareRecency compares two listings of one name, like cmp.Compare. A live listing is greater than
 // a dropped one; otherwise the later generation is greater.
-func Newer(a, b Listing) int {
+func CompareRecency(a, b Listing) int {
 	if a.Lives() != b.Lives() {
 		if a.Lives() {
 			return 1

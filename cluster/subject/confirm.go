@@ -16,10 +16,10 @@ import (
 
 // Purge asks this member to wipe one subject's data from its files.
 type Purge struct {
-	Hash  string      // the key of the subject's record: a hash of its name
-	Round int         // incremented by each erasure, which invalidates earlier confirmations
-	Stamp clock.Stamp // identifies a log entry that all members have, and that follows all entries with the subject's data
-	Now   bool        // do not wait for the log's retention period
+	Hash      string      // the key of the subject's record: a hash of its name
+	Round     int         // incremented by each erasure, which invalidates earlier confirmations
+	Stamp     clock.Stamp // identifies a log entry that all members have, and that follows all entries with the subject's data
+	Immediate bool        // do not wait for the log's retention period
 }
 
 // Confirmation is a member's statement that its files no longer hold a subject.
@@ -84,7 +84,7 @@ func (s *State) Purges() (due []Purge, completions []*fabric.Transaction, err er
 			return nil, nil, err
 		}
 		if at == 0 {
-			due = append(due, Purge{Hash: hash, Round: r.Round, Stamp: r.stamp, Now: r.Now})
+			due = append(due, Purge{Hash: hash, Round: r.Round, Stamp: r.stamp, Immediate: r.Now})
 		} else if t, err := s.planCompletion(r); err != nil {
 			return nil, nil, err
 		} else if t != nil {

@@ -31,7 +31,7 @@ type export struct {
 func (e *export) run() error {
 	geoPartitioned := placedCollections(e.view)
 	for _, c := range geoPartitioned {
-		if err := eachStored(e.view, c, e.from, func(key string) error { return e.add(c, key) }); err != nil {
+		if err := eachDocumentKey(e.view, c, e.from, func(key string) error { return e.add(c, key) }); err != nil {
 			return err
 		}
 	}
@@ -64,7 +64,7 @@ func (e *export) add(c *fabric.Collection, key string) error {
 	d := Document{Collection: c.Name, Generation: c.Generation, Key: e.rename(key), Text: value.AppendJSON(nil, e.rewrite(doc))}
 	// An increase-only field can be sealed, which forbids further change. The JSON does not show that, so it is sent separately.
 	for _, field := range c.Promises.Increasing {
-		state, err := e.view.Increase(c.Name, key, field)
+		state, err := e.view.IncreasingState(c.Name, key, field)
 		if err != nil {
 			return err
 		}

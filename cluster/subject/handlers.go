@@ -124,7 +124,7 @@ func (m *Member) handleImport(ctx context.Context, o Offer) (answer *Answer, err
 		return t, err
 	}
 	err = m.commit(ctx, decide)
-	if reason := Refusal(err); reason != "" { // the import failed for good, so commit a refusal instead
+	if reason := RefusalReason(err); reason != "" { // the import failed for good, so commit a refusal instead
 		o.Refusal = reason
 		err = m.commit(ctx, decide)
 	}
@@ -176,7 +176,7 @@ func (m *Member) Erase(ctx context.Context, q EraseRequest) (Receipt, error) {
 		if isRegionDropped(err) {
 			return Part{Link: l, State: Dropped}
 		} else if err != nil {
-			return Part{Link: l, State: Pending, Problem: problemOf(err)}
+			return Part{Link: l, State: Pending, Problem: redactError(err)}
 		}
 		return p
 	})

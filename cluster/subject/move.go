@@ -57,8 +57,8 @@ func (o obstacle) Error() string { return string(o) }
 
 func obstaclef(format string, args ...any) error { return obstacle(fmt.Sprintf(format, args...)) }
 
-// Refusal returns the reason to refuse an offer whose import failed, or "" if another attempt may succeed.
-func Refusal(err error) string {
+// RefusalReason returns the reason to refuse an offer whose import failed, or "" if another attempt may succeed.
+func RefusalReason(err error) string {
 	var e *fabric.Error
 	if !errors.As(err, &e) || reserved.Hidden(e.Collection) {
 		return ""

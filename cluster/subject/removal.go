@@ -44,7 +44,7 @@ type removalBatch struct {
 func (b *removalBatch) fill() error {
 	placed := placedCollections(b.view) // the collections that are partitioned by region
 	for _, c := range placed {
-		if err := eachStored(b.view, c, b.name, func(key string) error { return b.addRoot(c, key) }); err != nil {
+		if err := eachDocumentKey(b.view, c, b.name, func(key string) error { return b.addRoot(c, key) }); err != nil {
 			return err
 		}
 	}

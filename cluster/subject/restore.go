@@ -10,20 +10,20 @@ import (
 	"github.com/selvedge-db/selvedge/region"
 )
 
-// Restored repeats erasures after a restore. If a person (a data subject, in privacy law) is erased on Tuesday, restoring Monday's
+// ErasureReplay repeats erasures after a restore. If a person (a data subject, in privacy law) is erased on Tuesday, restoring Monday's
 // backup brings their rows back, so they must be erased again. An erasure first deletes the documents. Later each replica (member)
 // purges their bytes from its logs and files, and confirms that.
 //
 // Fabric is the restored region, a geo-partition that is stored as a fabric of its own. It has no other replicas and does not serve
 // yet.
-type Restored struct {
+type ErasureReplay struct {
 	Fabric *fabric.Fabric
 	WallMs int64
 }
 
 // Erase blocks further writes for subjects and removes their documents, even if they were being moved to another region. It takes the
 // hashes of their names, because an erasure keeps no name. It schedules the purges without waiting for the log's retention period.
-func (b Restored) Erase(ctx context.Context, hashes []string) error {
+func (b ErasureReplay) Erase(ctx context.Context, hashes []string) error {
 	if err := errors.Join(reserved.Ensure(ctx, b.Fabric, reserved.Subjects), reserved.Ensure(ctx, b.Fabric, reserved.Confirmations)); err != nil {
 		return err
 	}
@@ -46,7 +46,7 @@ func (b Restored) Erase(ctx context.Context, hashes []string) error {
 }
 
 // findNames finds the names of those subjects that have documents, in one scan.
-func (b Restored) findNames(hashes []string) (map[string]string, error) {
+func (b ErasureReplay) findNames(hashes []string) (map[string]string, error) {
 	v := b.Fabric.View()
 	writes, err := fabric.Erasure{Subjects: hashes}.Removals(v, math.MaxInt)
 	names := map[string]string{}
@@ -59,7 +59,7 @@ func (b Restored) findNames(hashes []string) (map[string]string, error) {
 }
 
 // step plans the next transaction of a subject's erasure, and reports whether another must follow.
-func (b Restored) step(hash, name string) (t *fabric.Transaction, more bool, err error) {
+func (b ErasureReplay) step(hash, name string) (t *fabric.Transaction, more bool, err error) {
 	s := openView(b.Fabric.Core(), b.Fabric.Scope.Region, b.WallMs)
 	defer s.Close()
 	r, err := s.record(hash)

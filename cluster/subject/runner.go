@@ -102,7 +102,7 @@ func (r *Runner) drive(ctx context.Context, hash string, slots chan struct{}) {
 			continue
 		case err != nil && ctx.Err() == nil && !isStale(err): // a plan from an outdated snapshot is no failure
 			delay = max(delay, maxStepPollInterval/8)
-			_ = r.commit(ctx, func(s *State) (*fabric.Transaction, error) { return s.recordFailure(hash, problemOf(err)) })
+			_ = r.commit(ctx, func(s *State) (*fabric.Transaction, error) { return s.recordFailure(hash, redactError(err)) })
 		}
 		delay = nextPoll(delay, maxStepPollInterval)
 		_ = env.Sleep(ctx, r.Clock, delay)
@@ -139,8 +139,8 @@ func (r *Runner) execute(ctx context.Context, hash string, step Step) (progresse
 	return false, nil
 }
 
-// problemOf describes an error without its message, which may quote a key.
-func problemOf(err error) string {
+// redactError describes an error without its message, which may quote a key.
+func redactError(err error) string {
 	code := string(errcode.From(err).Code)
 	var remote *callError
 	var local *fabric.Error
@@ -166,7 +166,7 @@ func (r *Runner) purgeLoop(ctx context.Context) {
 		swept, sweepErr = r.sweep(ctx, swept)
 		pending, err := r.purgeRound(ctx)
 		if err = errors.Join(sweepErr, err); err != nil && ctx.Err() == nil && r.Fabric.WritesRefused() == nil {
-			r.Log.Warn("closed data subjects are not purged yet; the location tries again", "error", problemOf(err))
+			r.Log.Warn("closed data subjects are not purged yet; the location tries again", "error", redactError(err))
 		}
 		timer := r.Clock.Timer(delay)
 		if !pending && err == nil {
@@ -231,7 +231,7 @@ func (r *Runner) purge(ctx context.Context, core *fabric.Core, due []Purge, now 
 	var hashes []string
 	byHash := map[string]Purge{}
 	for _, p := range due {
-		if p.Now == now {
+		if p.Immediate == now {
 			hashes, byHash[p.Hash] = append(hashes, p.Hash), p
 		}
 	}

@@ -50,8 +50,8 @@ func scan(v *fabric.View, lower, upper []byte, visit func(key, data []byte) erro
 	return errors.Join(err, it.Close())
 }
 
-// eachStored visits the keys of a subject's documents that are not removed.
-func eachStored(v *fabric.View, c *fabric.Collection, name string, visit func(key string) error) error {
+// eachDocumentKey visits the keys of a subject's documents that are not removed.
+func eachDocumentKey(v *fabric.View, c *fabric.Collection, name string, visit func(key string) error) error {
 	storeKey := func(key string) []byte { return v.Ground().Keys.Document(nil, c.Number, key) }
 	start := len(storeKey(""))
 	stored := func(key, record []byte) error {
@@ -69,7 +69,7 @@ func eachStored(v *fabric.View, c *fabric.Collection, name string, visit func(ke
 // countDocuments returns how many documents a subject has. The name may be empty.
 func countDocuments(v *fabric.View, name string) (count int, err error) {
 	for _, c := range placedCollections(v) {
-		err = errors.Join(err, eachStored(v, c, name, func(string) error { count++; return nil }))
+		err = errors.Join(err, eachDocumentKey(v, c, name, func(string) error { count++; return nil }))
 	}
 	return count, err
 }

@@ -295,7 +295,7 @@ func TestSalvageDropsClosedSubjectsAndAwaitsMovingOnes(t *testing.T) {
 
 		recommit := fabric.Recommit{Fabric: w.eu.Fabric, IsSystemCollection: reserved.Hidden}
 		salvage := func(stamp clock.Stamp, record []byte) error {
-			_, err := recommit.Entry(ctx, stamp, record)
+			_, err := recommit.ReplayEntry(ctx, stamp, record)
 			return err
 		}
 		w.check(w.eu.commit(ctx, func(s *State) (*fabric.Transaction, error) { return s.Move("eu:ana", "us:new") }))

@@ -108,7 +108,7 @@ func (s *testRegion) create(spec fabric.CollectionSpec, by, options string) {
 	}
 	d, err := s.Fabric.Promises().Declare(strong, invariants)
 	s.w.check(err)
-	if promises := new(schema.Promises).Declared(d); !promises.Empty() {
+	if promises := new(schema.Promises).WithDeclaration(d); !promises.Empty() {
 		spec.Extra[schema.ExtraPromises] = promises.Text()
 	}
 	_, err = s.Fabric.CreateCollection(s.w.Context(), spec, types)

@@ -223,7 +223,7 @@ func (p *projectCommands) apply(ctx context.Context, dir string) error {
 	}
 	report.Applied, report.Version, report.Changes, report.Site = true, result.Version, result.Changes, deployment.SiteURL(c.URL())
 	return p.app.print(report, func(w io.Writer) {
-		fmt.Fprintf(w, "%s: fabric %s has version %s\n", deploy.CountChanges(len(report.Changes)), report.Fabric, report.Version)
+		fmt.Fprintf(w, "%s: fabric %s has version %s\n", deploy.FormatChangeCount(len(report.Changes)), report.Fabric, report.Version)
 		if report.Site != "" {
 			fmt.Fprintln(w, "site", report.Site)
 		}
@@ -239,7 +239,7 @@ func (p *projectCommands) reportDryRun(report *applyReport) error {
 	if err != nil || len(report.Changes) == 0 {
 		return err
 	}
-	return fmt.Errorf("dry run: an apply would make %s to the fabric %s", deploy.CountChanges(len(report.Changes)), report.Fabric)
+	return fmt.Errorf("dry run: an apply would make %s to the fabric %s", deploy.FormatChangeCount(len(report.Changes)), report.Fabric)
 }
 
 func (p *projectCommands) pullCommand() *cobra.Command {

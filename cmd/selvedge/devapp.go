@@ -44,7 +44,7 @@ func (o *devApplication) watch(ctx context.Context, a *app, d *node.Dev, first b
 		watcher.Locations = append(watcher.Locations, deploy.Location{Name: l.Name, URL: l.URL})
 	}
 	if first {
-		watcher.Ready = "\n" + readyLine
+		watcher.ReadyMessage = "\n" + readyLine
 	}
 	ctx, cancel := context.WithCancel(ctx)
 	var running sync.WaitGroup

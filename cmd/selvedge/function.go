@@ -109,7 +109,7 @@ func (o *functionFlags) bind(c *cobra.Command) *cobra.Command {
 	f.IntVar(&o.limits.RequestsPerSecond, "requests-per-second", 0, "with --public, the requests that each location accepts per second; 0 for no limit")
 	f.IntVar(&o.limits.QueryMillisPerSecond, "query-millis-per-second", 0, "with --public, the milliseconds that its calls may compute per second at each location; 0 for no limit")
 	f.IntVar(&o.limits.Streams, "concurrent-calls", 0, "with --public, the calls that may run at once at each location; 0 for no limit")
-	return dropBacklogFlag(c, &o.dropBacklog)
+	return withDropBacklogFlag(c, &o.dropBacklog)
 }
 
 // buildDeployment builds a deployment from a file and its imports. inputs are the files that it has read.
@@ -266,7 +266,7 @@ func (a *app) tailFunctionLogs(ctx context.Context, c *client.Client, name strin
 
 func (a *app) functionRollbackCommand() *cobra.Command {
 	var dropBacklog bool
-	return dropBacklogFlag(a.withClientFlags(&cobra.Command{
+	return withDropBacklogFlag(a.withClientFlags(&cobra.Command{
 		Use:     "rollback FUNCTION [VERSION]",
 		Short:   "Roll a function back to an earlier version",
 		Long:    "Roll a function back to an earlier version: the named one, or by default the previous one.",

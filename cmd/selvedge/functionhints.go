@@ -39,8 +39,8 @@ func (a *app) deployFunction(ctx context.Context, c *client.Client, f client.Dep
 	return deployed, nil
 }
 
-// dropBacklogFlag adds the flag that skips checkBacklog.
-func dropBacklogFlag(c *cobra.Command, target *bool) *cobra.Command {
+// withDropBacklogFlag adds the flag that skips checkBacklog.
+func withDropBacklogFlag(c *cobra.Command, target *bool) *cobra.Command {
 	c.Flags().BoolVar(target, "drop-backlog", false, "remove the function's stream or schedule even if it has unhandled messages")
 	return c
 }

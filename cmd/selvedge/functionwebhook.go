@@ -56,7 +56,7 @@ func (a *app) functionWebhookCommand() *cobra.Command {
 			return a.done(map[string]any{"function": deployed.Name, "version": deployed.Version}, "%s is deployed, and calls %s for the messages of %s", deployed.Name, f.Hosts[0], f.Stream)
 		},
 	})
-	f := dropBacklogFlag(c, &o.dropBacklog).Flags()
+	f := withDropBacklogFlag(c, &o.dropBacklog).Flags()
 	f.StringVar(&o.stream, "stream", "", "post the messages of this stream")
 	f.StringVar(&o.collection, "collection", "", "post the changes of this collection")
 	f.StringSliceVar(&o.changeKinds, "on", nil, "with --collection, only these changes: "+strings.Join(changeTypes(), ", "))

@@ -107,7 +107,7 @@ func (r *importRun) alreadyImported(ctx context.Context, row *indexedRow, refusa
 		return false, nil
 	case row.generatedKey:
 		return true, nil
-	case row.index >= r.sentEarlier || slices.Contains(r.ahead.Refused, row.index): // no earlier run sent the row, or the server refused it then
+	case row.index >= r.previousSentEnd || slices.Contains(r.ahead.Refused, row.index): // no earlier run sent the row, or the server refused it then
 		return false, nil
 	}
 	var sent, stored map[string]any

@@ -239,7 +239,7 @@ func (o *collectionRestoreFlags) load(ctx context.Context, a *app, cluster *clie
 	err = a.importFile(ctx, "-", importFlags{to: o.target, onError: o.onError, overwrite: o.overwrite, batch: 1000, edges: isEdgeCollection(&definition.Collection),
 		readOptions: rowfile.Options{Format: rowfile.JSONL}, definition: definitionFlags{name: "the backup", file: definition, rowsOnly: o.rowsOnly, withSeals: true}})
 	if err == nil {
-		err = o.loadSeals(ctx, a, cluster, file) // freezes the increase-only fields that were frozen in the backup
+		err = o.restoreSeals(ctx, a, cluster, file) // freezes the increase-only fields that were frozen in the backup
 	}
 	if err != nil {
 		retryFlag := "--replace"

@@ -76,10 +76,10 @@ func reportErasures(w io.Writer, lists map[node.RegionName][]string, regions []n
 	erased := map[string]int{}
 	for _, g := range regions {
 		switch {
-		case g.Rejoins && g.Listed:
+		case g.Rejoins && g.ErasuresKnown:
 			fmt.Fprintf(w, "warning: the list for %s is not used, because the region will take the data and erasures of its other members\n", g.RegionName)
 		case g.Rejoins:
-		case g.Listed:
+		case g.ErasuresKnown:
 			erased[g.String()] = g.Erased
 			fmt.Fprintf(w, "data subjects erased in %s: %d\n", g.RegionName, g.Erased)
 		default:

@@ -64,8 +64,8 @@ func (o *collectionRestoreFlags) extractSeals(ctx context.Context, a *app, sourc
 
 var errValueChanged = errors.New("its value is not that of the backup")
 
-// loadSeals seals a field only if it still has the value from the backup, because a seal cannot be taken back.
-func (o *collectionRestoreFlags) loadSeals(ctx context.Context, a *app, cluster *client.Client, file string) error {
+// restoreSeals seals a field only if it still has the value from the backup, because a seal cannot be taken back.
+func (o *collectionRestoreFlags) restoreSeals(ctx context.Context, a *app, cluster *client.Client, file string) error {
 	if _, err := os.Stat(file + sealsSuffix); errors.Is(err, os.ErrNotExist) {
 		return nil
 	}

@@ -48,9 +48,9 @@ type dirtyGroup struct {
 	values []value.Value // normalized
 	rows   int64
 	// spelling is the smallest JSON text of the group values among rows where they are not normalized (1.0 for 1), or null.
-	spelling    value.Value
-	totals      []total
-	lastEmitted []value.Value // nil if the group has no output row yet
+	spelling        value.Value
+	aggregateStates []aggregateState
+	lastEmitted     []value.Value // nil if the group has no output row yet
 }
 
 func (g *grouping) connect(c *Circuit, next receiver) receiver {
@@ -68,11 +68,11 @@ func (g *groupOperator) apply(r row, weight int64) {
 	group := g.load(values)
 	group.rows += weight
 	if !slices.EqualFunc(values, group.values, value.Identical) {
-		group.spelling = g.multiset(group, len(group.totals)).AddExtreme(aggregate.Min, group.spelling,
+		group.spelling = g.multiset(group, len(group.aggregateStates)).AddExtreme(aggregate.Min, group.spelling,
 			value.String(string(encodeValues(values))), weight)
 	}
 	for i, argument := range r.values[g.numKeys:] {
-		group.totals[i].add(argument, weight, g.multiset(group, i))
+		group.aggregateStates[i].add(argument, weight, g.multiset(group, i))
 		g.dirtyBytes += argument.Memory()
 	}
 	if len(g.dirty) >= maxDirtyGroups || g.dirtyBytes >= maxDirtyBytes {
@@ -90,19 +90,19 @@ func (g *groupOperator) load(values []value.Value) *dirtyGroup {
 	if group := g.dirty[string(key)]; group != nil {
 		return group
 	}
-	group := &dirtyGroup{key: string(key), totals: make([]total, len(g.functions))}
+	group := &dirtyGroup{key: string(key), aggregateStates: make([]aggregateState, len(g.functions))}
 	for _, v := range values {
 		group.values = append(group.values, Normalize(v))
 	}
 	for i, kind := range g.functions {
-		group.totals[i].numbers.Kind = kind
+		group.aggregateStates[i].numbers.Kind = kind
 	}
 	cell, found := g.circuit.cells.Get(key)
 	if found {
 		d := decoder{g.circuit, cell}
 		group.rows, group.spelling = d.readVarint(), value.Lazy(d.readBytes())
-		for i := range group.totals {
-			group.totals[i].decode(&d)
+		for i := range group.aggregateStates {
+			group.aggregateStates[i].decode(&d)
 		}
 		group.lastEmitted = g.result(group)
 	}
@@ -116,8 +116,8 @@ func (g *groupOperator) result(group *dirtyGroup) []value.Value {
 		values = g.circuit.decodeValues([]byte(group.spelling.Str()), g.numKeys)
 	}
 	values = slices.Clip(values)
-	for i := range group.totals {
-		values = append(values, group.totals[i].result(group.rows))
+	for i := range group.aggregateStates {
+		values = append(values, group.aggregateStates[i].result(group.rows))
 	}
 	return append(values, value.Int(group.rows))
 }
@@ -151,8 +151,8 @@ func (g *groupOperator) flush() {
 
 func (group *dirtyGroup) encode() []byte {
 	cell := appendText(binary.AppendVarint(nil, group.rows), value.AppendJSON(nil, group.spelling))
-	for i := range group.totals {
-		cell = group.totals[i].append(cell)
+	for i := range group.aggregateStates {
+		cell = group.aggregateStates[i].append(cell)
 	}
 	return cell
 }

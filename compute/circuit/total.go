@@ -14,15 +14,15 @@ var retractable = map[string]aggregate.Kind{
 	"STDDEV_POPULATION": aggregate.StdDev, "STDDEV_SAMPLE": aggregate.SampleStdDev,
 }
 
-// total is the running state of one aggregate function for one group. It follows the rules of C8QL for nulls and types.
-type total struct {
+// aggregateState is the running state of one aggregate function for one group. It follows the rules of C8QL for nulls and types.
+type aggregateState struct {
 	numbers    aggregate.Accumulator
 	nonNumbers int64       // how many values are neither numbers nor null
 	extreme    value.Value // the result of MIN or MAX, wrapped by withSpelling
 }
 
 // add adds a value (weight 1) or retracts it (weight -1). values stores the inputs of MIN, MAX and COUNT_DISTINCT.
-func (t *total) add(v value.Value, weight int64, values aggregate.Multiset) {
+func (t *aggregateState) add(v value.Value, weight int64, values aggregate.Multiset) {
 	switch kind := t.numbers.Kind; {
 	case kind == aggregate.Count: // COUNT_DISTINCT: values.Add returns the change in the number of distinct values
 		t.numbers.Add(v, values.Add(v, weight))
@@ -45,7 +45,7 @@ func withSpelling(v value.Value) value.Value {
 	return value.Array(v, value.String(v.String()))
 }
 
-func (t *total) result(rows int64) value.Value {
+func (t *aggregateState) result(rows int64) value.Value {
 	switch extreme := t.extreme.Items(); {
 	case len(extreme) > 0:
 		return extreme[0]
@@ -57,14 +57,14 @@ func (t *total) result(rows int64) value.Value {
 	return t.numbers.Result()
 }
 
-func (t *total) append(cell []byte) []byte {
+func (t *aggregateState) append(cell []byte) []byte {
 	if !t.numbers.Kind.Invertible() {
 		return appendText(cell, value.AppendJSON(nil, t.extreme))
 	}
 	return t.numbers.Append(binary.AppendVarint(cell, t.nonNumbers))
 }
 
-func (t *total) decode(d *decoder) {
+func (t *aggregateState) decode(d *decoder) {
 	if !t.numbers.Kind.Invertible() {
 		t.extreme = value.Lazy(d.readBytes())
 		return

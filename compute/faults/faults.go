@@ -43,11 +43,11 @@ const (
 
 // Owner is the function or pipeline (a streaming SQL job) whose faults are retried.
 type Owner struct {
-	Kind   Kind
-	Name   string
-	Faults string // the stream of its faults
-	Outbox string // the stream of its requests; empty if nothing sends them
-	Since  int64  // Unix milliseconds; earlier faults are those of a dropped owner with the same name
+	Kind         Kind
+	Name         string
+	FaultStream  string // the stream of its faults
+	OutboxStream string // the stream of its requests; empty if nothing sends them
+	Since        int64  // Unix milliseconds; earlier faults are those of a dropped owner with the same name
 
 	// Only a function has these.
 	Function   *function.Function
@@ -82,7 +82,7 @@ const (
 // Retry retries the oldest faults that no location has retried.
 func Retry(ctx context.Context, env compute.Env, owner Owner, bounds Range) (Result, error) {
 	r := &retrier{env: env, owner: owner, since: bounds.Since, visited: cursor{}}
-	if _, exists := env.Fabric.Collection(owner.Faults); !exists {
+	if _, exists := env.Fabric.Collection(owner.FaultStream); !exists {
 		return Result{}, nil
 	}
 	defer deadline.Suspend(ctx)() // each transaction has the time limit of a triggered call
@@ -137,8 +137,8 @@ func (r *retrier) retry(ctx context.Context, fault *delivery.Message) error {
 	}
 	event, _ := content.Get("event")
 	source, m, found, err := messageOf(r.env.Fabric, event)
-	_, hasOutbox := r.env.Fabric.Collection(r.owner.Outbox)
-	isRequest := hasOutbox && source == r.owner.Outbox
+	_, hasOutbox := r.env.Fabric.Collection(r.owner.OutboxStream)
+	isRequest := hasOutbox && source == r.owner.OutboxStream
 	isEvent := r.owner.Function != nil && r.owner.Consumes(source)
 	switch {
 	case err != nil:
@@ -148,7 +148,7 @@ func (r *retrier) retry(ctx context.Context, fault *delivery.Message) error {
 		r.result.Unmarked++
 	case isRequest:
 		err = r.commit(ctx, fault, nil, func(ctx context.Context, tx compute.Tx) error {
-			return tx.Publish(ctx, source, []consumer.Message{outbox.Copy(&m.Message, 0)})
+			return tx.Publish(ctx, source, []consumer.Message{outbox.CopyForRetry(&m.Message, 0)})
 		})
 		if !consumer.IsTooLarge(err) {
 			return err
@@ -212,7 +212,7 @@ func (r *retrier) publishFault(ctx context.Context, fault *delivery.Message, con
 		if w.Op, w.IfRev, triedRev = fabric.Replace, rev, rev; rev == "" {
 			w.Op = fabric.Insert
 		}
-		if publishErr = r.env.DB.PublishWith(ctx, []fabric.Write{w}, r.owner.Faults, next); publishErr == nil {
+		if publishErr = r.env.DB.PublishWith(ctx, []fabric.Write{w}, r.owner.FaultStream, next); publishErr == nil {
 			r.result.Failed++
 			return nil
 		}

@@ -29,7 +29,7 @@ type page struct {
 
 // readPage reads a page of the faults up to the one with the id until, or up to the newest.
 func (r *retrier) readPage(until string) (page, error) {
-	log, err := stream.OpenLog(r.env.Fabric, r.owner.Faults)
+	log, err := stream.OpenLog(r.env.Fabric, r.owner.FaultStream)
 	if err != nil {
 		return page{}, err
 	}

@@ -17,8 +17,8 @@ var scripts embed.FS
 //go:embed scripts/boot.js
 var boot string
 
-// Boot returns the script that declares the globals. Its value is a function that takes the host callback and the result of MayCompareLocales.
-func Boot() string { return boot }
+// BootScript returns the script that declares the globals. Its value is a function that takes the host callback and the result of MayCompareLocales.
+func BootScript() string { return boot }
 
 // singleArgumentCompare matches calls that clearly have one argument, such as localeCompare(b.name.toLowerCase()).
 var singleArgumentCompare = regexp.MustCompile(`localeCompare\((?:\.?[\w$\s?|\[\]]|'\w*'|"\w*"|\([\w$.\[\]]*\))*\)`)

@@ -18,8 +18,8 @@ type Splice struct {
 	Insert     []string
 }
 
-// Changes returns the splices that turn old into current. They share memory with current.
-func Changes(old, current []string) (out []Splice) {
+// Diff returns the splices that turn old into current. They share memory with current.
+func Diff(old, current []string) (out []Splice) {
 	prefix := 0 // rows at the beginning that are the same
 	for prefix < min(len(old), len(current)) && old[prefix] == current[prefix] {
 		prefix++

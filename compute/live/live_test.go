@@ -23,7 +23,7 @@ func TestChanges(t *testing.T) {
 		{"equal rows", []string{"a", "a", "a"}, []string{"a", "a"}, []Splice{{2, 1, []string{}}}},
 		{"all gone", []string{"a", "b"}, nil, []Splice{{0, 2, nil}}},
 	} {
-		got := Changes(c.old, c.now)
+		got := Diff(c.old, c.now)
 		if fmt.Sprint(got) != fmt.Sprint(c.want) {
 			t.Errorf("%s: %v, want %v", c.name, got, c.want)
 		}
@@ -48,7 +48,7 @@ func TestAppliedChangesGiveNewResult(t *testing.T) {
 				now = slices.Insert(now, at, fmt.Sprint(pick(8)))
 			}
 		}
-		changes := Changes(old, now)
+		changes := Diff(old, now)
 		if got := Apply(slices.Clone(old), changes); !slices.Equal(got, now) {
 			t.Fatalf("%v with %v gives %v, want %v", old, changes, got, now)
 		}

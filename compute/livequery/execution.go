@@ -43,7 +43,7 @@ type execution struct {
 	// Only the leader uses these. The times are monotonic.
 	stale     bool          // the data may have changed since the last run
 	notBefore time.Duration // the end of the cooldown
-	refreshAt time.Duration // when the periodic refresh (Request.Every) is due; 0 for never
+	refreshAt time.Duration // when the periodic refresh (Request.RefreshInterval) is due; 0 for never
 	reads     live.ReadSet
 	strategy  strategy // chooses between a full run and incremental maintenance
 }
@@ -66,7 +66,7 @@ func (r *result) changesSince(number uint64, rows []string) []live.Splice {
 	if number != 0 && number == r.previous {
 		return r.changes
 	}
-	return live.Changes(rows, r.rows)
+	return live.Diff(rows, r.rows)
 }
 
 // requestRun makes the leader run the query without waiting for a change or the cooldown.
@@ -120,13 +120,13 @@ func (e *execution) runAsLeader(ctx context.Context, q *Query) error {
 	}
 	ended := q.clock.Monotonic()
 	e.stale, e.notBefore = false, ended+max(minCooldown, cooldownFactor*(ended-began))
-	if e.key.every > 0 {
-		e.refreshAt = ended + e.key.every
+	if e.key.refreshInterval > 0 {
+		e.refreshAt = ended + e.key.refreshInterval
 	}
 	e.narrowWatch(q, read)
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	e.result = result{number: number, rows: rows, previous: e.result.number, changes: live.Changes(e.result.rows, rows)}
+	e.result = result{number: number, rows: rows, previous: e.result.number, changes: live.Diff(e.result.rows, rows)}
 	close(e.changed)
 	e.changed = make(chan struct{})
 	return nil

@@ -28,10 +28,10 @@ const (
 
 // Request describes a live query.
 type Request struct {
-	Text    string
-	Bind    value.Value
-	Options query.Options
-	Every   time.Duration // unless 0, the query also runs at this interval
+	Text            string
+	Bind            value.Value
+	Options         query.Options
+	RefreshInterval time.Duration // unless 0, the query also runs at this interval
 }
 
 // Caller runs one live query with the permissions of the client that opened it.
@@ -85,7 +85,7 @@ type Query struct {
 
 // Open begins a live query, which ends with ctx. The query first runs in Next.
 func (r *Registry) Open(ctx context.Context, clock env.Clock, caller Caller, request Request) *Query {
-	key := executionKey{text: request.Text, bind: string(value.AppendJSON(nil, request.Bind)), options: fmt.Sprint(request.Options), every: request.Every}
+	key := executionKey{text: request.Text, bind: string(value.AppendJSON(nil, request.Bind)), options: fmt.Sprint(request.Options), refreshInterval: request.RefreshInterval}
 	q := &Query{registry: r, clock: clock, caller: caller, request: request, ctx: ctx, key: key}
 	context.AfterFunc(ctx, func() { r.close(q) })
 	return q

@@ -75,7 +75,7 @@ func newLimitedFixture(t *testing.T, limits fabric.Limits) *fixture {
 func (x *fixture) open(rights string, every time.Duration) (*livequery.Query, *keyLister) {
 	x.t.Helper()
 	caller := &keyLister{scope: livequery.Scope{Fabric: x.fabric, Rights: rights}}
-	q := x.registry.Open(x.t.Context(), env.Real().Clock, caller, livequery.Request{Text: "FOR d IN read RETURN d._key", Every: every})
+	q := x.registry.Open(x.t.Context(), env.Real().Clock, caller, livequery.Request{Text: "FOR d IN read RETURN d._key", RefreshInterval: every})
 	x.expect(q, `{"result":[]}`)
 	return q, caller
 }
@@ -135,7 +135,7 @@ func TestOtherCollectionsCauseNoRun(t *testing.T) {
 	})
 }
 
-// With Request.Every, a query runs periodically even if no data changes.
+// With Request.RefreshInterval, a query runs periodically even if no data changes.
 func TestPeriodicQueryRunsWithoutChanges(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {

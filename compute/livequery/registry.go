@@ -28,7 +28,7 @@ type Registry struct {
 type executionKey struct {
 	Scope
 	text, bind, options string
-	every               time.Duration
+	refreshInterval     time.Duration
 }
 
 // attach makes q share the execution for scope, which it creates if necessary. q leaves its previous execution, if it has one, as when

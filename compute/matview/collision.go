@@ -23,7 +23,7 @@ const (
 // hasCollision reports whether a replicated collection has the name of a running view. The caller holds v.mu.
 func (v *Views) hasCollision(all *schema.Schema) bool {
 	for name := range v.running {
-		if _, exists := all.Shared(name); exists {
+		if _, exists := all.FindReplicated(name); exists {
 			return true
 		}
 	}
@@ -35,7 +35,7 @@ func (v *Views) resolveCollisions() (errs error) {
 	f := v.cfg.Fabric
 	defined := Definitions(f)
 	for name := range defined {
-		if _, exists := f.Schema().Shared(name); !exists {
+		if _, exists := f.Schema().FindReplicated(name); !exists {
 			continue
 		}
 		newName := alternativeName(name, func(newName string) bool {

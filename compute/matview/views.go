@@ -272,8 +272,8 @@ func (v *Views) IsBehind(name string) bool {
 	return lagsBehindLog || slices.Contains(v.Unbuilt(), name)
 }
 
-// AllBehind lists the materialized queries that Await would wait for.
-func (v *Views) AllBehind() (names []string) {
+// ListBehind lists the materialized queries that Await would wait for.
+func (v *Views) ListBehind() (names []string) {
 	names = v.Unbuilt()
 	lastCommit := v.cfg.Fabric.NewestOrder()
 	v.mu.Lock()

@@ -132,7 +132,7 @@ func (s *Sender) send(ctx context.Context, grant *Grant, m *stream.LeasedMessage
 	span := startRequestSpan(ctx, &r)
 	answer, err := s.Env.HTTP.Send(ctx, &r, key)
 	r.URL, answer.Location = redactor.MaskText(r.URL), redactor.MaskText(answer.Location) // logs, faults and answers show them
-	delivery := requests.Delivery{At: at, Took: s.Env.Clock.Monotonic() - start, ID: id, Attempt: attempt, Method: r.Method, Server: requests.Server(r.URL), Status: answer.Status}
+	delivery := requests.Delivery{At: at, Took: s.Env.Clock.Monotonic() - start, ID: id, Attempt: attempt, Method: r.Method, Server: requests.SchemeAndHost(r.URL), Status: answer.Status}
 	if err != nil {
 		delivery.Error = redactor.MaskText(err.Error())
 	}

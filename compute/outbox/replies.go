@@ -21,8 +21,8 @@ const CallField = "call"
 // maxEventsPerPublish is the number of events of a reply that are published in one call.
 const maxEventsPerPublish = 500
 
-// Call returns the value of CallField. It records the sink and the row, so that the reply can be routed to the sources that consume it.
-func Call(sinkID string, row value.Value) value.Value {
+// CallFieldValue returns the value of CallField. It records the sink and the row, so that the reply can be routed to the sources that consume it.
+func CallFieldValue(sinkID string, row value.Value) value.Value {
 	return value.Object(value.Member{Name: "sink", Value: value.String(sinkID)}, value.Member{Name: "row", Value: row})
 }
 

@@ -54,8 +54,8 @@ func attemptOf(m *stream.LeasedMessage) int {
 	return min(max(earlier, 0), maxAttempts) + int(m.Failed) + 1
 }
 
-// Copy returns a copy of an outbox message that keeps its idempotency key, and records how many attempts have failed.
-func Copy(m *delivery.Message, attempts int) consumer.Message {
+// CopyForRetry returns a copy of an outbox message that keeps its idempotency key, and records how many attempts have failed.
+func CopyForRetry(m *delivery.Message, attempts int) consumer.Message {
 	properties := value.Object(value.Member{Name: idProperty, Value: value.String(RequestID(m))},
 		value.Member{Name: attemptsProperty, Value: value.String(strconv.Itoa(attempts))})
 	return consumer.Message{Key: string(m.Key), Properties: properties, Value: consumer.Content(m.Payload, true).Value, Depth: consumer.Depth(m)}
@@ -73,7 +73,7 @@ func (s *Sender) retry(ctx context.Context, m *stream.LeasedMessage, cause error
 	if feature.Lacks(s.Env.Fabric.FeatureLevel(), feature.Webhooks) { // a location with an older version would send the copy under a new idempotency key
 		return consumer.Retry(m, delay)
 	}
-	next := Copy(&m.Message, attempt)
+	next := CopyForRetry(&m.Message, attempt)
 	next.Due = s.Env.Clock.WallMs() + delay.Milliseconds()
 	span := s.Env.TraceMessage("postpone", s.Consumer.Stream, m) // the copy continues the trace
 	err := s.Env.DB.Forward(tracing.NewContext(ctx, span), m, s.Consumer.Stream, []consumer.Message{next})

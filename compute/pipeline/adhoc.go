@@ -23,10 +23,10 @@ func (p *Program) TranslateAdHoc(src string) (query string, table *Stream, err e
 		return "", nil, scanErr
 	}
 	program := *p // checking writes to it
-	program.src, program.warnings, program.Mistakes, program.mistake = src, nil, nil, nil
+	program.src, program.warnings, program.Mistakes, program.deployErr = src, nil, nil, nil
 	c := newChecker(&program)
 	c.adHoc = true
-	reader := &parser{src: src, tokens: tokens, fractions: c.fractions}
+	reader := &parser{src: src, tokens: tokens, doubleLiterals: c.doubleLiterals}
 	reader.next()
 	q := reader.adHocQuery()
 	if reader.err != nil {
@@ -38,8 +38,8 @@ func (p *Program) TranslateAdHoc(src string) (query string, table *Stream, err e
 	if c.err != nil {
 		return "", nil, c.err
 	}
-	if c.mistake != nil { // the query is valid, but would give wrong results
-		return "", nil, c.mistake
+	if c.deployErr != nil { // the query is valid, but would give wrong results
+		return "", nil, c.deployErr
 	}
 	return query, table, nil
 }

@@ -217,7 +217,7 @@ func (u *upsert) add(field name, inserted, updated ast.Expr) {
 // in a new document or, if update is set, in an existing one.
 func (u *upsert) partial(kind string, arg ast.Expr, update bool) ast.Expr {
 	text := ast.String(ast.Rewrite(arg, func(e ast.Expr) ast.Expr {
-		if u.parser.fractions[e] { // v / 2.0 differs from v / 2
+		if u.parser.doubleLiterals[e] { // v / 2.0 differs from v / 2
 			return callOf(u.pos, string(Double), e)
 		}
 		return e

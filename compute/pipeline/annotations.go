@@ -127,12 +127,12 @@ func (c *checker) annotate(annotation, option, text string) (hint string) {
 		}
 		c.Language, c.explicitLanguage, c.usesNewerSyntax = int(text[0]-'0'), true, true
 	case "idle":
-		if c.Idle, c.usesNewerSyntax = NeverIdle, true; !strings.EqualFold(text, "never") {
-			c.Idle, hint = parseDuration(text)
+		if c.IdleTimeout, c.usesNewerSyntax = NeverIdle, true; !strings.EqualFold(text, "never") {
+			c.IdleTimeout, hint = parseDuration(text)
 		}
 	case "provisional": // the delay after which a window that waits only for unreachable locations emits early results
 		c.usesNewerSyntax = true
-		if c.Provisional, hint = parseDuration(text); c.Provisional == 0 {
+		if c.ProvisionalDelay, hint = parseDuration(text); c.ProvisionalDelay == 0 {
 			return "write a time such as '10 sec'"
 		}
 	case "state":
@@ -140,7 +140,7 @@ func (c *checker) annotate(annotation, option, text string) (hint string) {
 			return "the state is 'replicated' or 'local'"
 		}
 	case "late": // the stream that receives late events
-		if c.Late = text; text == "" {
+		if c.LateStream = text; text == "" {
 			return "write the name of a stream"
 		}
 	default:

@@ -39,7 +39,7 @@ func Read(src string) (*Program, error) {
 func read(src string, language int, placement Placement) *checker {
 	c := newChecker(&Program{src: src, Language: language, Placement: cmp.Or(placement, ByOrigin), Lateness: defaultLateness})
 	c.explicitPlacement = placement != ""
-	p := &parser{src: src, fractions: c.fractions}
+	p := &parser{src: src, doubleLiterals: c.doubleLiterals}
 	if p.tokens, c.err = scan(src); c.err != nil {
 		return c
 	}
@@ -51,7 +51,7 @@ func read(src string, language int, placement Placement) *checker {
 }
 
 func newChecker(p *Program) *checker {
-	return &checker{Program: p, fractions: map[ast.Expr]bool{}, callTypes: map[ast.Expr]Type{}, differences: map[string]bool{}}
+	return &checker{Program: p, doubleLiterals: map[ast.Expr]bool{}, callTypes: map[ast.Expr]Type{}, differences: map[string]bool{}}
 }
 
 // inferPlacement returns the placement for a program that declares none and for which the default is wrong. Otherwise it returns "".
@@ -90,7 +90,7 @@ type checker struct {
 	classic            bool                    // the program uses that service's older syntax with @source, @sink or @store
 	pendingAnnotations []annotationCall        // annotations that wait for their declaration
 	aggregations       map[string]*aggregation // by name
-	fractions          map[ast.Expr]bool       // the literals that are written as DOUBLE, such as 2.0
+	doubleLiterals     map[ast.Expr]bool       // the literals that are written as DOUBLE, such as 2.0
 	callTypes          map[ast.Expr]Type       // the types of expanded calls
 	differences        map[string]bool         // how language versions 1 and 2 differ for this program (differences.go)
 }
@@ -247,7 +247,7 @@ func (c *checker) checkQuery(s *statement) {
 			q.Into.Fields = append(q.Into.Fields, Field{Name: column.Name})
 		}
 		if strings.HasPrefix(s.into.text, "#") {
-			q.Into.inner = s.part // a #stream belongs to its PARTITION WITH block
+			q.Into.privateTo = s.partitionBlock // a #stream belongs to its PARTITION WITH block
 		}
 		q.Into.initRowVariables()
 		c.Streams = append(c.Streams, q.Into)

@@ -65,7 +65,7 @@ func (a *annotationCall) apply(p *parser, c *checker, s *Stream) {
 		kind = a.settings[0].value
 	}
 	for _, o := range a.settings {
-		if o.text == "collection" && strings.EqualFold(kind, "c8streams") || o.text == "stream" && s.RepliesOf() != "" {
+		if o.text == "collection" && strings.EqualFold(kind, "c8streams") || o.text == "stream" && s.ReplySinkKind() != "" {
 			c.warnIgnored("the option "+o.text, "the type "+kind+" does not use it")
 		} else if hint := c.applyOption(s, o.text, o.value); hint != "" {
 			p.fail(o.at, s.Name+" cannot have "+o.text+" = '"+abbreviate(o.value)+"'", hint)

@@ -27,10 +27,10 @@ type joinClause struct {
 // partition is a parsed PARTITION WITH (...) clause.
 type partition struct {
 	at   int
-	keys []partKey
+	keys []partitionKey
 }
 
-type partKey struct {
+type partitionKey struct {
 	stream name
 	key    ast.Expr
 }
@@ -181,7 +181,7 @@ func (p *parser) partition(c *checker) {
 	p.expectKeyword("WITH")
 	p.expect("(")
 	for more := true; more && p.err == nil; more = p.accept(",") {
-		k := partKey{key: p.partKey()}
+		k := partitionKey{key: p.partitionKey()}
 		p.expectKeyword("OF")
 		k.stream = p.name("the name of a stream")
 		block.keys = append(block.keys, k)
@@ -204,15 +204,15 @@ func (p *parser) partition(c *checker) {
 			p.fail(p.current.at, fmt.Sprintf("the program has more than %d statements", maxStatements), "divide it into several pipelines")
 			return
 		}
-		s := p.query(&statement{at: p.current.at, part: block})
+		s := p.query(&statement{at: p.current.at, partitionBlock: block})
 		if c.statements = append(c.statements, s); !p.current.is("END") {
 			p.expect(";")
 		}
 	}
 }
 
-// partKey reads an expression, or conditions with names: v < 10 AS 'low' OR v >= 10 AS 'high'.
-func (p *parser) partKey() ast.Expr {
+// partitionKey reads an expression, or conditions with names: v < 10 AS 'low' OR v >= 10 AS 'high'.
+func (p *parser) partitionKey() ast.Expr {
 	type part struct {
 		when ast.Expr
 		name string

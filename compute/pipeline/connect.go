@@ -24,11 +24,11 @@ func (c *checker) markInputsAndOutputs() {
 		s.Input = external && s.Trigger == nil
 		// A written stream is an output if no query reads it, or if it is declared as more than a plain STREAM (stored). An inner
 		// stream, whose name begins with #, never leaves its PARTITION WITH block.
-		s.Output = s.written && s.inner == nil && (s.stored || !s.read)
+		s.Output = s.written && s.privateTo == nil && (s.stored || !s.read)
 		switch {
 		case s.Trigger != nil && s.written:
 			c.fail(s.at, s.Name+" is a trigger, which is only read", "write to another stream")
-		case s.inner != nil && !s.read:
+		case s.privateTo != nil && !s.read:
 			c.fail(s.at, "no query of the partition reads "+s.Name, "leave the # out: then it is a stream of the fabric")
 		case s.Input:
 			if inputs++; inputs > maxInputs {
@@ -53,7 +53,7 @@ func (c *checker) markInputsAndOutputs() {
 	}
 	for _, s := range c.Streams {
 		// Refuse feedback loops, including those through the stream for late events or the change events of an output table.
-		if s.Input && (s.Target == c.Late || slices.ContainsFunc(c.Streams, func(o *Stream) bool {
+		if s.Input && (s.Target == c.LateStream || slices.ContainsFunc(c.Streams, func(o *Stream) bool {
 			return o.Output && o.Sink.Kind == "" && (!o.Table && o.Target == s.Target || o.Table && o.Target == s.ChangesOf)
 		})) {
 			c.fail(s.at, "the program reads "+s.Target+" and writes to it", "write to another stream or table")

@@ -64,8 +64,8 @@ func (s *Stream) Kafka() *Kafka {
 	return s.Connector.Kafka
 }
 
-// RepliesOf returns the kind of sink whose replies this source receives. It is empty for other streams.
-func (s *Stream) RepliesOf() SinkKind {
+// ReplySinkKind returns the kind of sink whose replies this source receives. It is empty for other streams.
+func (s *Stream) ReplySinkKind() SinkKind {
 	if s.Connector == nil {
 		return ""
 	}
@@ -75,7 +75,7 @@ func (s *Stream) RepliesOf() SinkKind {
 // TakesReply reports whether this input receives a sink's reply with the given HTTP status. The status is 0 for the result of a saved query.
 func (s *Stream) TakesReply(sinkID string, status int) bool {
 	switch k := s.Connector; {
-	case !s.Input || s.RepliesOf() == "" || k.SinkID != sinkID:
+	case !s.Input || s.ReplySinkKind() == "" || k.SinkID != sinkID:
 		return false
 	case k.repliesOf == ToQuery || status == 0:
 		return k.repliesOf == ToQuery && status == 0
@@ -131,7 +131,7 @@ func (s *Stream) applyConnectorOption(option, setting string) (hint string, know
 		s.streamOption = option
 		return "", false
 	case option == "sink.id":
-		if s.Sink.Kind != ToHTTP && s.Sink.Kind != ToQuery && s.RepliesOf() == "" {
+		if s.Sink.Kind != ToHTTP && s.Sink.Kind != ToQuery && s.ReplySinkKind() == "" {
 			return "write type = 'http-call', 'http-call-response' or 'query-worker' before it", true
 		}
 		s.ensureConnector().SinkID = setting

@@ -62,7 +62,7 @@ func (q *Query) findDifferences(record func(meaning string)) {
 	for _, column := range q.Select {
 		expressions = append(expressions, column.Expr)
 	}
-	for _, part := range q.Parts {
+	for _, part := range q.PartitionKeys {
 		expressions = append(expressions, part.Key)
 	}
 	if q.Pattern != nil || q.Rate != nil {
@@ -139,7 +139,7 @@ func (q *Query) HasFractionalKeys() bool {
 	for i := 0; q.StreamJoin != nil && i < len(q.StreamJoin.Sides); i++ {
 		keys = append(keys, &ast.Ref{Var: q.StreamJoin.Sides[i].JoinField})
 	}
-	return slices.ContainsFunc(keys, q.From.isFractional) || slices.ContainsFunc(q.Parts, func(p PartitionKey) bool { return p.Stream.isFractional(p.Key) })
+	return slices.ContainsFunc(keys, q.From.isFractional) || slices.ContainsFunc(q.PartitionKeys, func(p PartitionKey) bool { return p.Stream.isFractional(p.Key) })
 }
 
 func (s *Stream) isFractional(e ast.Expr) bool {

@@ -294,7 +294,7 @@ func (p *parser) numberLiteral(t *token) ast.Expr {
 	}
 	literal := &ast.Literal{Pos: posAt(t.at), Value: v}
 	if strings.ContainsAny(p.src[t.at:t.end], ".eEfFdD") {
-		p.fractions[literal] = true // the literal has the type DOUBLE, even if its value is whole
+		p.doubleLiterals[literal] = true // the literal has the type DOUBLE, even if its value is whole
 	}
 	return literal
 }

@@ -53,7 +53,7 @@ func (r *resolver) nodeType(e ast.Expr) Type {
 	}
 	switch e := e.(type) {
 	case *ast.Literal:
-		if r.fractions[e] { // written as a floating-point number, such as 2.0 or 2e3
+		if r.doubleLiterals[e] { // written as a floating-point number, such as 2.0 or 2e3
 			return Double
 		}
 		return literalTypes[e.Value.Kind()]

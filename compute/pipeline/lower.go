@@ -133,7 +133,7 @@ func (c *checker) insertUpstream(s, upstream *statement) {
 		c.fail(s.window.at, "this window takes one plain stream and has no expired events", ownQueryHint)
 	}
 	intermediate := "the rows of " + s.from.text + " for " + s.into.text
-	if s.part != nil { // in a PARTITION WITH block, which runs per key, # marks a stream private to the block
+	if s.partitionBlock != nil { // in a PARTITION WITH block, which runs per key, # marks a stream private to the block
 		intermediate = "#" + intermediate
 	}
 	// A redeployed program finds its stored state by target, so target omits the suffix below, which depends on statement order.
@@ -141,7 +141,7 @@ func (c *checker) insertUpstream(s, upstream *statement) {
 	for slices.ContainsFunc(c.statements, func(other *statement) bool { return other.into.text == intermediate }) {
 		intermediate += "'"
 	}
-	upstream.at, upstream.selectAll, upstream.part, upstream.into = s.at, true, s.part, name{intermediate, s.at}
+	upstream.at, upstream.selectAll, upstream.partitionBlock, upstream.into = s.at, true, s.partitionBlock, name{intermediate, s.at}
 	upstream.from, upstream.alias, upstream.filters = s.from, s.alias, s.filters
 	s.alias, s.from, s.filters, s.window = cmp.Or(s.alias, s.from), upstream.into, nil, nil
 	c.statements, c.usesNewerSyntax = append(c.statements, upstream), true // older releases reject these windows

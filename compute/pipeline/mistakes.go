@@ -14,7 +14,7 @@ import (
 
 // CheckDeploy returns an error for a program that must not be newly deployed. A program that is already deployed keeps running
 // despite its mistakes, but not if it fails CheckNew, which rejects certain clauses that have no effect.
-func (p *Program) CheckDeploy() error { return cmp.Or(p.CheckNew(), p.mistake) }
+func (p *Program) CheckDeploy() error { return cmp.Or(p.CheckNew(), p.deployErr) }
 
 // reportMistake records a warning. If the mistake gives wrong results for every input, CheckDeploy also refuses the program.
 func (p *Program) reportMistake(at int, wrongResults bool, message, hint string) {
@@ -22,8 +22,8 @@ func (p *Program) reportMistake(at int, wrongResults bool, message, hint string)
 	if text := message + ": " + hint; !slices.Contains(p.Mistakes, text) {
 		p.Mistakes = append(p.Mistakes, text)
 	}
-	if wrongResults && p.mistake == nil {
-		p.mistake = errorAt(p.src, at, message, hint)
+	if wrongResults && p.deployErr == nil {
+		p.deployErr = errorAt(p.src, at, message, hint)
 	}
 }
 

@@ -43,7 +43,7 @@ type parser struct {
 	depth           int               // nesting depth of the current expression
 	nodes           int               // how many nodes the current expression has
 	usesNewerSyntax bool              // the text has syntax that older releases reject; see Program.usesNewerSyntax
-	fractions       map[ast.Expr]bool // the literals that are written as DOUBLE, such as 2.0; shared with the checker
+	doubleLiterals  map[ast.Expr]bool // the literals that are written as DOUBLE, such as 2.0; shared with the checker
 }
 
 // statement is a parsed query, such as INSERT INTO ... SELECT, before its names are resolved.
@@ -70,7 +70,7 @@ type statement struct {
 	rate           *Rate
 	events         Events
 	change         *changeClause // nil for INSERT INTO
-	part           *partition    // nil outside of PARTITION WITH
+	partitionBlock *partition    // nil outside of PARTITION WITH
 }
 
 // reads reports whether the statement reads a stream.
@@ -382,7 +382,7 @@ func (p *parser) options(c *checker, s *Stream) {
 // query reads INSERT INTO ... SELECT ... FROM ..., or an UPDATE or DELETE. The clauses may come in any order, to accept the
 // older ("classic") syntax of compatible systems, which begins with FROM.
 func (p *parser) query(s *statement) *statement {
-	for p.err == nil && !p.isSymbol(";") && p.current.kind != tokenEOF && (s.part == nil || !p.current.is("END")) {
+	for p.err == nil && !p.isSymbol(";") && p.current.kind != tokenEOF && (s.partitionBlock == nil || !p.current.is("END")) {
 		switch {
 		case s.into.text == "" && p.acceptKeyword("INSERT"):
 			if p.acceptKeyword("EVENTS") { // short for CURRENT EVENTS

@@ -24,7 +24,7 @@ func (r *resolver) resolvePattern(s *statement) {
 		if match.hasStage(st.text) {
 			r.fail(st.from.at, "two rows of the pattern are called "+st.text, "give each a name: "+st.text+strconv.Itoa(i+1)+"="+st.from.text)
 		}
-		p.Stages = append(p.Stages, Stage{Name: st.text, From: from, First: len(match.Fields), Absent: st.absentMillis, Min: st.minRows, Max: st.maxRows, Pair: st.pair, Never: st.negated && st.absentMillis == 0})
+		p.Stages = append(p.Stages, Stage{Name: st.text, From: from, First: len(match.Fields), AbsentMillis: st.absentMillis, Min: st.minRows, Max: st.maxRows, Pair: st.pair, Forbidden: st.negated && st.absentMillis == 0})
 		for _, f := range from.Fields {
 			match.Fields = append(match.Fields, Field{f.Name, f.Type, st.text})
 		}
@@ -59,19 +59,19 @@ func (p *Pattern) checkStage(r *resolver, s *statement, i int) {
 	second := i > 0 && p.Stages[i-1].Pair != ""
 	paired, last := st.Pair != "" || second, i == len(p.Stages)-1
 	switch {
-	case st.Absent > 0 && i == 0:
+	case st.AbsentMillis > 0 && i == 0:
 		r.fail(at, "a pattern cannot begin with NOT ... FOR", "write what comes before: every a=... -> NOT "+s.stages[i].from.text+" FOR 5 sec")
-	case paired && (st.Max > 0 || st.Absent > 0):
+	case paired && (st.Max > 0 || st.AbsentMillis > 0):
 		r.fail(at, "a row with AND or OR cannot have a repetition or FOR", "write a query for each of the cases")
-	case st.Never && !paired:
+	case st.Forbidden && !paired:
 		r.fail(at, "NOT "+s.stages[i].from.text+" has no duration", "write NOT "+s.stages[i].from.text+" FOR 5 sec, or AND and the row that ends the wait")
-	case st.Never && (st.Pair == Either || second && (p.Stages[i-1].Pair == Either || p.Stages[i-1].Never)):
+	case st.Forbidden && (st.Pair == Either || second && (p.Stages[i-1].Pair == Either || p.Stages[i-1].Forbidden)):
 		r.fail(at, "NOT without FOR needs AND with a row that is not negated", "write NOT a AND b")
-	case p.Adjacent && (st.Never || st.Absent > 0):
+	case p.Adjacent && (st.Forbidden || st.AbsentMillis > 0):
 		r.fail(at, "a sequence cannot use NOT, because its rows are consecutive", "write -> in place of the commas")
 	case st.Max > 0 && st.Min == 0 && (i == 0 || last):
 		r.fail(at, "a pattern cannot begin or end with an optional row", "leave "+st.Name+" out, or write + in place of * and ?")
-	case st.Never && (i == 0 || i == 1 && second):
+	case st.Forbidden && (i == 0 || i == 1 && second):
 		r.reportMistake(at, false, "NOT has no effect at the start of a pattern", "write the row that begins the match first, as in x=s -> NOT a AND b")
 	}
 }

@@ -15,23 +15,23 @@ type Program struct {
 	Placement         Placement
 	Lateness          int64    // how late events may arrive, in milliseconds
 	Earliest          bool     // the last subscription.initial.position option in the text says Earliest; see StartsEarliest
-	Late              string   // the stream that gets late events; empty when they are dropped
+	LateStream        string   // the stream that gets late events; empty when they are dropped
 	Mistakes          []string // warnings about constructs that compile but do not behave as written
 	Streams           []*Stream
 	Queries           []*Query // in dataflow order: the writers of a stream precede its readers
 
-	Language    int   // the version of the pipeline language: 1 or 2
-	Idle        int64 // the milliseconds after which a drained input stops holding back the watermark, or NeverIdle
-	Provisional int64 // the milliseconds after which a window that waits only for unreachable locations emits early results; 0 for never
-	LocalState  bool  // with the placement ByOrigin, operator state is not replicated
-	Scripts     []Script
+	Language         int   // the version of the pipeline language: 1 or 2
+	IdleTimeout      int64 // the milliseconds after which a drained input stops holding back the watermark, or NeverIdle
+	ProvisionalDelay int64 // the milliseconds after which a window that waits only for unreachable locations emits early results; 0 for never
+	LocalState       bool  // with the placement ByOrigin, operator state is not replicated
+	Scripts          []Script
 
 	src              string
 	explicitLanguage bool     // the program declares its language
 	usesNewerSyntax  bool     // see NeedsCells
 	warnings         []string // found while checking
 	ignoredClause    error    // see CheckNew
-	mistake          error    // see CheckDeploy
+	deployErr        error    // see CheckDeploy
 }
 
 // NeverIdle is the Idle of a program whose inputs hold back the watermark until their next event.
@@ -114,7 +114,7 @@ type Stream struct {
 
 	at               int // offset in the program text
 	form             form
-	inner            *partition // for a stream named #name, the PARTITION WITH block to which it is private; otherwise nil
+	privateTo        *partition // for a stream named #name, the PARTITION WITH block to which it is private; otherwise nil
 	written, read    bool
 	stored, inferred bool        // stored: declared as more than a plain STREAM, so never internal; inferred: a query defines its fields
 	onError          bool        // it has OnError.action = 'stream'
@@ -159,19 +159,19 @@ func (s *Stream) LookupFields() []string { return s.lookupFields }
 
 // Query is INSERT INTO ... SELECT, UPDATE or DELETE.
 type Query struct {
-	From, Into *Stream        // for a pattern, From is a synthetic stream with one row per match
-	Pattern    *Pattern       // nil for none
-	Join       *Join          // nil for none; otherwise From has the fields of both sides
-	StreamJoin *StreamJoin    // nil for none
-	Each       *Each          // unnests a list or object, and From then includes the element; nil for none
-	Parts      []PartitionKey // inside PARTITION WITH, one for each stream that the query reads
-	Filter     ast.Expr       // over a row of From; nil for none
-	Window     *Window        // nil when each row gives one row
-	Select     []Column       // one for each field of Into, over a row of From, or over one of the window
-	Having     ast.Expr       // over the same row as Select; nil for none
-	Rate       *Rate          // nil when rows are emitted at once
-	Change     Change         // what rows do to a table
-	Ordered    bool           // its running or sliding window needs rows in event-time order, in both language versions
+	From, Into    *Stream        // for a pattern, From is a synthetic stream with one row per match
+	Pattern       *Pattern       // nil for none
+	Join          *Join          // nil for none; otherwise From has the fields of both sides
+	StreamJoin    *StreamJoin    // nil for none
+	Each          *Each          // unnests a list or object, and From then includes the element; nil for none
+	PartitionKeys []PartitionKey // inside PARTITION WITH, one for each stream that the query reads
+	Filter        ast.Expr       // over a row of From; nil for none
+	Window        *Window        // nil when each row gives one row
+	Select        []Column       // one for each field of Into, over a row of From, or over one of the window
+	Having        ast.Expr       // over the same row as Select; nil for none
+	Rate          *Rate          // nil when rows are emitted at once
+	Change        Change         // what rows do to a table
+	Ordered       bool           // its running or sliding window needs rows in event-time order, in both language versions
 }
 
 // Change is what a row does to a table.
@@ -251,20 +251,20 @@ type Pattern struct {
 
 // Stage is a row that a pattern waits for.
 type Stage struct {
-	Name   string
-	From   *Stream
-	First  int      // the index of its first field in the row of a match
-	Filter ast.Expr // over the partial match; nil for none
-	Absent int64    // for NOT ... FOR, the milliseconds in which no such row may arrive; otherwise 0
+	Name         string
+	From         *Stream
+	First        int      // the index of its first field in the row of a match
+	Filter       ast.Expr // over the partial match; nil for none
+	AbsentMillis int64    // for NOT ... FOR, the milliseconds in which no such row may arrive; otherwise 0
 	// JoinField, a field of this row, must equal EarlierField, a field of an earlier row; Filter includes this condition. Nil for
 	// none.
 	JoinField, EarlierField *ast.Variable
 
 	// Min and Max bound how many rows the stage takes. Both are 0 for a stage of exactly one row. For other stages, the row of
 	// a match has the fields of the stage's last row, followed by an array of all its rows so far, as objects.
-	Min, Max int
-	Pair     PairKind // the operator that pairs this stage with the next one
-	Never    bool     // NOT in a pair: such a row ends the match if it arrives before the other stage's row
+	Min, Max  int
+	Pair      PairKind // the operator that pairs this stage with the next one
+	Forbidden bool     // NOT in a pair: such a row ends the match if it arrives before the other stage's row
 }
 
 // PairKind is the logical operator between two stages.

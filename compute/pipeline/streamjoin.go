@@ -118,30 +118,30 @@ func (q *Query) inputs() (out []*Stream) {
 }
 
 // resolvePartitionKeys resolves the keys of the PARTITION WITH block s.part. A stream named #name is private to one block,
-// Stream.inner, and needs no key.
+// Stream.privateTo, and needs no key.
 func (r *resolver) resolvePartitionKeys(s *statement) {
-	if inner := strings.HasPrefix(s.into.text, "#"); inner && (s.part == nil || r.query.Into != nil && r.query.Into.inner != s.part) {
+	if inner := strings.HasPrefix(s.into.text, "#"); inner && (s.partitionBlock == nil || r.query.Into != nil && r.query.Into.privateTo != s.partitionBlock) {
 		r.fail(s.into.at, s.into.text+" is a stream within a partition", "write a name without #")
 	}
-	if s.part == nil {
-		if i := slices.IndexFunc(r.query.inputs(), func(s *Stream) bool { return s.inner != nil }); i >= 0 {
+	if s.partitionBlock == nil {
+		if i := slices.IndexFunc(r.query.inputs(), func(s *Stream) bool { return s.privateTo != nil }); i >= 0 {
 			r.fail(s.at, r.query.inputs()[i].Name+" is a stream within a partition", "read it in a query of the partition")
 		}
 		return
 	}
 	for _, from := range r.query.inputs() {
 		part := PartitionKey{Stream: from}
-		if from.inner != nil && from.inner != s.part {
+		if from.privateTo != nil && from.privateTo != s.partitionBlock {
 			r.fail(s.at, from.Name+" is a stream within another partition", "write it as a stream without #, or put the queries into one partition")
 		}
-		if from.inner == nil {
-			i := slices.IndexFunc(s.part.keys, func(k partKey) bool { return k.stream.text == from.Name })
+		if from.privateTo == nil {
+			i := slices.IndexFunc(s.partitionBlock.keys, func(k partitionKey) bool { return k.stream.text == from.Name })
 			if i < 0 {
 				r.fail(s.at, "the partition has no key for "+from.Name, "write PARTITION WITH (field OF "+from.Name+")")
 				return
 			}
-			part.Key = (&resolver{checker: r.checker, query: &Query{From: from}}).inputExpr(s.part.keys[i].key)
+			part.Key = (&resolver{checker: r.checker, query: &Query{From: from}}).inputExpr(s.partitionBlock.keys[i].key)
 		}
-		r.query.Parts = append(r.query.Parts, part)
+		r.query.PartitionKeys = append(r.query.PartitionKeys, part)
 	}
 }

@@ -45,7 +45,7 @@ func (t *aggregateProof) allWriters(s *Stream, test func(*Query) bool) bool {
 			continue
 		}
 		// The proof does not cover patterns, joins of two streams, unnested lists (Each) or PARTITION WITH (Parts).
-		if written = true; q.Pattern != nil || q.StreamJoin != nil || q.Each != nil || len(q.Parts) > 0 || !test(q) {
+		if written = true; q.Pattern != nil || q.StreamJoin != nil || q.Each != nil || len(q.PartitionKeys) > 0 || !test(q) {
 			return false
 		}
 	}

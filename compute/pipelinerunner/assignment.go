@@ -42,7 +42,7 @@ func (s *subscriptionRun) updateAssignment() {
 	_, members := s.Fabric.Membership()
 	// If the pipeline's state is not replicated, each partition stays at the location that published its messages.
 	if s.program.hasFixedPartitions() {
-		s.set.Assign(fixedAssignment(members))
+		s.partitionSet.Assign(fixedAssignment(members))
 		return
 	}
 	now := s.Clock.Monotonic()
@@ -50,7 +50,7 @@ func (s *subscriptionRun) updateAssignment() {
 		return
 	}
 	s.nextAssign = now + partition.PollInterval
-	s.set.Assign(s.program.def.assignment(s.subscription.Partitions(), members, s.RoundTrip))
+	s.partitionSet.Assign(s.program.def.assignment(s.subscription.Partitions(), members, s.RoundTrip))
 }
 
 // assignment chooses a listed location for each partition, or returns nil without a list. A partition that holds the messages

@@ -29,7 +29,7 @@ func (d *Definition) endpoint(use compute.Use, s *pipeline.Stream) compute.Endpo
 
 // lateEndpoint describes the stream that receives the program's late events.
 func lateEndpoint(program *pipeline.Program) compute.Endpoint {
-	return compute.Endpoint{Use: compute.Output, Kind: compute.KindStream, Name: program.Late}
+	return compute.Endpoint{Use: compute.Output, Kind: compute.KindStream, Name: program.LateStream}
 }
 
 // Connections lists what a pipeline reads and writes, with traffic counts. backlog is the total for all inputs.
@@ -58,7 +58,7 @@ func (d *Definition) Connections(traffic *compute.Traffic, plan *flow.Plan, prog
 			add(d.endpoint(compute.Output, s), 0)
 		}
 	}
-	if plan.Program.Late != "" {
+	if plan.Program.LateStream != "" {
 		add(lateEndpoint(plan.Program), 0)
 	}
 	return out
@@ -88,7 +88,7 @@ func (s *stepTraffic) addTo(t *compute.Traffic, p *Program) {
 	for into, n := range rows {
 		t.Add(d.Name, d.id, d.endpoint(compute.Output, into), n)
 	}
-	if p.plan.Program.Late != "" {
+	if p.plan.Program.LateStream != "" {
 		t.Add(d.Name, d.id, lateEndpoint(p.plan.Program), s.late)
 	}
 }

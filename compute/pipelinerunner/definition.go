@@ -43,13 +43,13 @@ type Definition struct {
 	Locations        string // the comma-separated locations that may run it; empty for all
 	Scope            Scope  // whether it runs in the fabric itself or once in each geo-partition of its input
 
-	stream      string // the stream of the subscription, when that is not the first input
-	id          string // differs each time that the pipeline is created; empty when needsID is false
-	starts      string // the start positions in the inputs without a subscription: fabric.JoinInputPositions in base64
-	created     string // when the name was first deployed, in Unix milliseconds; empty if an older release deployed it
-	earlier     string // a JSON array of the previously deployed programs, newest first
-	outboxSince string // where the outbox's subscription is to start, in Unix milliseconds; empty if the outbox is new or already subscribed
-	formerSinks string // the comma-separated sinks that only earlier programs have, and whose rows may still be in the outbox
+	stream              string // the stream of the subscription, when that is not the first input
+	id                  string // differs each time that the pipeline is created; empty when needsID is false
+	starts              string // the start positions in the inputs without a subscription: fabric.JoinInputPositions in base64
+	createdAt           string // when the name was first deployed, in Unix milliseconds; empty if an older release deployed it
+	earlierProgramsJSON string // a JSON array of the previously deployed programs, newest first
+	outboxSince         string // where the outbox's subscription is to start, in Unix milliseconds; empty if the outbox is new or already subscribed
+	formerSinks         string // the comma-separated sinks that only earlier programs have, and whose rows may still be in the outbox
 
 	legacyStates      bool   // an older release deployed the pipeline, so its states use flow.Plan.WithLegacyFingerprint
 	legacyFingerprint string // the fingerprint of the last program that such a release deployed
@@ -82,7 +82,7 @@ func (d *Definition) SubscribedStream(plan *flow.Plan) string {
 // optionalStrings maps the names of the optional string members of the document to their fields.
 func (d *Definition) optionalStrings() map[string]*string {
 	return map[string]*string{"stream": &d.stream, "id": &d.id, "starts": &d.starts, "locations": &d.Locations, "sends": &d.formerSinks, "unnamed": &d.legacyFingerprint,
-		"created": &d.created, "outbox": &d.outboxSince, "placed": &d.Scope.input, "placedSince": &d.Scope.since}
+		"created": &d.createdAt, "outbox": &d.outboxSince, "placed": &d.Scope.input, "placedSince": &d.Scope.firstDeployedAt}
 }
 
 // Document returns the stored form of the definition.
@@ -101,7 +101,7 @@ func (d *Definition) Document() value.Value {
 		}
 	}
 	if len(d.earlierPrograms()) > 0 {
-		doc = doc.With("earlier", value.Lazy([]byte(d.earlier)))
+		doc = doc.With("earlier", value.Lazy([]byte(d.earlierProgramsJSON)))
 	}
 	return doc
 }
@@ -120,7 +120,7 @@ func decodeDefinition(stored *fabric.Document) Definition {
 		*field = text(name)
 	}
 	if earlier, found := doc.Get("earlier"); found {
-		d.earlier = earlier.String()
+		d.earlierProgramsJSON = earlier.String()
 	}
 	return d
 }

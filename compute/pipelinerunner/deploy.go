@@ -39,10 +39,10 @@ func (d *Definition) InheritFrom(previous *Definition, plan *flow.Plan, newID st
 		d.id = newID
 	}
 	if previous == nil {
-		d.created = strconv.FormatInt(d.DeployedAt, 10)
+		d.createdAt = strconv.FormatInt(d.DeployedAt, 10)
 		return "", nil
 	}
-	d.created = previous.created
+	d.createdAt = previous.createdAt
 	if abandonedStream, err = d.keepSubscription(previous, plan); err != nil {
 		return "", err
 	}
@@ -115,14 +115,14 @@ func (d *Definition) keepPrograms(previous *Definition) {
 			kept = append(kept, value.String(text))
 		}
 	}
-	if d.earlier = ""; len(kept) > 0 {
-		d.earlier = value.Array(kept...).String()
+	if d.earlierProgramsJSON = ""; len(kept) > 0 {
+		d.earlierProgramsJSON = value.Array(kept...).String()
 	}
 }
 
 // earlierPrograms returns the earlier programs, the latest first.
 func (d *Definition) earlierPrograms() (texts []string) {
-	programs, _ := value.Parse([]byte(d.earlier), value.DefaultLimits) // an empty text gives null, which has no items
+	programs, _ := value.Parse([]byte(d.earlierProgramsJSON), value.DefaultLimits) // an empty text gives null, which has no items
 	for _, text := range programs.Items() {
 		texts = append(texts, text.Str())
 	}

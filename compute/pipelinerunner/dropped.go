@@ -24,10 +24,10 @@ import (
 // stabilityCheckInterval is how often a location checks whether a drop is stable.
 const stabilityCheckInterval = time.Second
 
-// droppedTask returns the background task for removeDropped. It runs at the start, and again whenever its Version changes: when a
+// removeDroppedTask returns the background task for removeDropped. It runs at the start, and again whenever its Version changes: when a
 // snapshot from another location replaces the fabric's data (and so its Core), or a pipeline with an id appears or disappears.
 // A pipeline without an id stores nothing outside the subscription of its input.
-func (r *Runner) droppedTask(listed []Definition) compute.Task {
+func (r *Runner) removeDroppedTask(listed []Definition) compute.Task {
 	version := struct {
 		core *fabric.Core
 		ids  string
@@ -99,7 +99,7 @@ func isObsoleteOutbox(s compute.SubscriptionID, all []Definition) bool {
 func (r *Runner) awaitStable(ctx context.Context) error {
 	f := r.cfg.Fabric
 	for seen := f.Seen(); !f.Core().Stable().Dominates(seen); {
-		if isAlone(f) {
+		if isSoleWriter(f) {
 			break
 		}
 		if err := env.Sleep(ctx, r.cfg.Clock, stabilityCheckInterval); err != nil {

@@ -40,7 +40,7 @@ type readHorizon struct {
 // applyTo copies the horizon into a step. later are the events that have been read but are left for a later step.
 func (h *readHorizon) applyTo(step *flow.Step, later []flow.Event) {
 	h.uptoAt = cmp.Or(h.uptoAt, step.Now)
-	step.Upto, step.UptoAt, step.Closed, step.Unread = h.upto, h.uptoAt, h.closed, withSources(h.unread, later)
+	step.Upto, step.UptoObservedAt, step.Closed, step.Unread = h.upto, h.uptoAt, h.closed, withSources(h.unread, later)
 }
 
 // withSources returns the union of some sources and those of events.
@@ -61,7 +61,7 @@ func (p *Processor) needsUpto() bool {
 		return true
 	}
 	mergesSources := plan.Program.Placement != pipeline.ByOrigin || len(plan.Inputs) > 1
-	return mergesSources || plan.Program.Provisional > 0 // Provisional: the job emits early results of open windows
+	return mergesSources || plan.Program.ProvisionalDelay > 0 // Provisional: the job emits early results of open windows
 }
 
 // nextStepDelay returns how long to wait before the next step (transaction) if no message arrives.
@@ -74,7 +74,7 @@ func (p *Processor) nextStepDelay() time.Duration {
 		return idleInterval
 	}
 	// Early results of open windows become due even while event time is stalled.
-	if after := p.program.plan.Program.Provisional; after > 0 {
+	if after := p.program.plan.Program.ProvisionalDelay; after > 0 {
 		ms = min(ms, after/4)
 	}
 	return min(idleInterval, max(shortest, time.Duration(ms)*time.Millisecond))
@@ -129,10 +129,10 @@ func (p *Program) lastBatches(v *fabric.View, in *input) ([]numberedStamp, error
 	if err != nil {
 		return nil, err
 	}
-	cache := p.backlogs[in.streamID]
+	cache := p.lastBatchCaches[in.streamID]
 	if from := in.readEnd.Number; cache == nil || from < cache.from || from > cache.next {
 		cache = &lastBatchCache{from: from, next: from}
-		p.backlogs[in.streamID] = cache
+		p.lastBatchCaches[in.streamID] = cache
 	}
 	err = v.Batches(c, cache.next, func(b fabric.Batch) bool {
 		cache.last = slices.DeleteFunc(cache.last, func(earlier numberedStamp) bool { return earlier.stamp.Origin == b.Stamp.Origin })
@@ -142,8 +142,8 @@ func (p *Program) lastBatches(v *fabric.View, in *input) ([]numberedStamp, error
 	return cache.last, err
 }
 
-// watermarkHold decodes a partition's stored state, and returns the stream and location that its watermark is waiting for.
-func watermarkHold(stored []byte, plan *flow.Plan, members member.Table) WatermarkHolder {
+// findWatermarkHolder decodes a partition's stored state, and returns the stream and location that its watermark is waiting for.
+func findWatermarkHolder(stored []byte, plan *flow.Plan, members member.Table) WatermarkHolder {
 	r, err := decodeRecord(stored)
 	source, ok := plan.HeldBy(r.flow)
 	if err != nil || !ok {

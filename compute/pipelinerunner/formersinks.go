@@ -76,7 +76,7 @@ func (r Retirement) drained(d *Definition) bool {
 	v := f.View()
 	defer closeView(v)
 	stored, found, err := v.Get(Collection, d.Name)
-	if err != nil || !found || !isAlone(f) && !f.Core().Stable().Covers(stored.Stamp) {
+	if err != nil || !found || !isSoleWriter(f) && !f.Core().Stable().Covers(stored.Stamp) {
 		return false // a location that lacks the definition still runs an earlier program
 	}
 	log := stream.NewLog(f, d.Name+OutboxSuffix, "")
@@ -97,8 +97,8 @@ func (r Retirement) drained(d *Definition) bool {
 	return err == nil && unreported == 0
 }
 
-// isAlone reports whether no other location can commit to a fabric.
-func isAlone(f *fabric.Fabric) bool {
+// isSoleWriter reports whether no other location can commit to a fabric.
+func isSoleWriter(f *fabric.Fabric) bool {
 	_, members := f.Membership()
 	return len(members.Counted()) == 1
 }
@@ -108,7 +108,7 @@ func isAlone(f *fabric.Fabric) bool {
 func (r *pipelineRun) retireWhileAlone(ctx context.Context) {
 	d := &r.program.def
 	for d.formerSinks != "" && env.Sleep(ctx, r.Clock, retireInterval) == nil {
-		if !isAlone(r.Fabric) || !(Retirement{r.Fabric, r.Clock.WallMs()}).rowsArrived(d) {
+		if !isSoleWriter(r.Fabric) || !(Retirement{r.Fabric, r.Clock.WallMs()}).rowsArrived(d) {
 			continue
 		}
 		backlog, err := r.DB.Backlog(ctx, d.Name+OutboxSuffix, d.outboxSubscription())
@@ -120,7 +120,7 @@ func (r *pipelineRun) retireWhileAlone(ctx context.Context) {
 		if err != nil || stored == nil || *stored != *d {
 			continue // the former sinks of a later deployment may still get rows
 		}
-		if !isAlone(r.Fabric) {
+		if !isSoleWriter(r.Fabric) {
 			continue // a location has joined since the first check
 		}
 		// "sends" is the stored name of formerSinks.

@@ -117,7 +117,7 @@ func (s *subscriptionRun) inheritedRecord(v *fabric.View, history incarnations) 
 		return nil, unused, err
 	}
 	if !everOwned(&previous) {
-		s.set.RequestClaim(part, nil) // only an owner can mark it as final
+		s.partitionSet.RequestClaim(part, nil) // only an owner can mark it as final
 	}
 	return nil, false, nil
 }
@@ -190,7 +190,7 @@ func (s *subscriptionRun) handOver(ctx context.Context, run *partitionRun) (fina
 	}
 	if own.Final {
 		if run.handedOver = everOwned(&next); !run.handedOver { // the handover is complete once the next partition has had an owner
-			s.set.RequestClaim(successor, nil) // open windows must close even if no message follows
+			s.partitionSet.RequestClaim(successor, nil) // open windows must close even if no message follows
 		}
 		return true, nil
 	}

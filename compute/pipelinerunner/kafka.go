@@ -88,6 +88,6 @@ func (d *Definition) Trusts(stream string) bool {
 		return d.HasOutbox()
 	}
 	program, err := pipeline.Read(d.Text)
-	return err == nil && slices.ContainsFunc(program.Streams, func(s *pipeline.Stream) bool { return s.RepliesOf() != "" && s.Target == stream }) ||
+	return err == nil && slices.ContainsFunc(program.Streams, func(s *pipeline.Stream) bool { return s.ReplySinkKind() != "" && s.Target == stream }) ||
 		hasTarget(slices.Concat(d.kafkaLinks()), stream)
 }

@@ -28,7 +28,7 @@ const maxDeploymentTime = 30 * time.Minute
 
 // linkSubscription names the subscriptions of the pipeline's links. A pipeline that is dropped and created again gets new ones.
 func (d *Definition) linkSubscription() string {
-	return SubscriptionPrefix + d.Name + linkInfix + d.created
+	return SubscriptionPrefix + d.Name + linkInfix + d.createdAt
 }
 
 // linkChange is the replacement of one definition by another, as it affects links. Either may be nil.
@@ -44,7 +44,7 @@ func (c linkChange) removed() []*pipeline.Stream {
 		return nil
 	}
 	links := slices.Concat(c.from.kafkaLinks())
-	if len(links) == 0 || c.to == nil || c.to.created != c.from.created {
+	if len(links) == 0 || c.to == nil || c.to.createdAt != c.from.createdAt {
 		return links
 	}
 	kept := slices.Concat(c.to.kafkaLinks())

@@ -41,7 +41,7 @@ func TestAFormerSinkGetsItsSubscriptionBack(t *testing.T) {
 	t.Parallel()
 	busy, dropped := errcode.Fail(errcode.Overloaded, "busy"), errcode.Fail(errcode.CollectionNotFound, "dropped")
 	previous := &Definition{Text: programWithSink, DeployedAt: 1000}
-	next := &Definition{Text: programWithoutSink, earlier: value.Array(value.String(programWithSink)).String()}
+	next := &Definition{Text: programWithoutSink, earlierProgramsJSON: value.Array(value.String(programWithSink)).String()}
 	for cause, want := range map[error]error{nil: nil, busy: busy, dropped: nil} {
 		start := ""
 		err := DeclareLinks(t.Context(), nil, next, previous, func(_, _, from string) error { start = from; return cause })

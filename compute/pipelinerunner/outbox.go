@@ -100,10 +100,10 @@ func (d *Definition) Deliveries(env compute.Env) []requests.Delivery {
 
 // FaultOwner describes the pipeline to package faults, which manages its dead letters.
 func (d *Definition) FaultOwner() faults.Owner {
-	owner := faults.Owner{Kind: faults.Pipeline, Name: d.Name, Faults: d.Name + FaultsSuffix}
-	owner.Since, _ = strconv.ParseInt(d.created, 10, 64) // 0 if it is unknown
+	owner := faults.Owner{Kind: faults.Pipeline, Name: d.Name, FaultStream: d.Name + FaultsSuffix}
+	owner.Since, _ = strconv.ParseInt(d.createdAt, 10, 64) // 0 if it is unknown
 	if d.HasOutbox() {
-		owner.Outbox = d.Name + OutboxSuffix
+		owner.OutboxStream = d.Name + OutboxSuffix
 	}
 	return owner
 }

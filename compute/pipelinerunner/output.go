@@ -95,7 +95,7 @@ func (p *Processor) buildOutput(v *fabric.View, r *flow.Result, messages []*deli
 		out.setSubject(v, messages[f.Event].Key, messages[f.Event].Payload)
 		out.addFault(f.Depth, f.Err.Error(), eventMember(messages[f.Event]))
 	}
-	if lateStream := p.program.plan.Program.Late; lateStream != "" {
+	if lateStream := p.program.plan.Program.LateStream; lateStream != "" {
 		for _, i := range r.Late {
 			if out.setSubject(v, messages[i].Key, nil); !out.subjectErasedOrMoved {
 				out.publishLate(lateStream, messages[i])

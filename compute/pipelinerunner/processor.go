@@ -80,7 +80,7 @@ func NewProcessor(v *fabric.View, tables StateTables, program *Program, part par
 		return nil, err
 	}
 	// Streams are stored as numbered batches of messages. A state transfer from another location may have renumbered them.
-	program.backlogs = map[string]*lastBatchCache{}
+	program.lastBatchCaches = map[string]*lastBatchCache{}
 	p := &Processor{program: program, part: part, cursor: cursor, tables: tables, stored: r}
 	if p.inputs, err = openInputs(v, program, part, cursor, r.positions); err != nil {
 		return nil, err
@@ -188,8 +188,8 @@ func (p *Processor) Run(v *fabric.View, step flow.Step, limit int, now time.Dura
 	if err := p.run.Err(); err != nil {
 		return nil, false, errors.Join(errUnreadable, err)
 	}
-	p.consume(result.Taken)
-	changed := result.Taken+len(result.Rows)+len(result.Faults) > 0 || result.Fired || p.needsCheckpoint || p.cells.dirty()
+	p.consume(result.Consumed)
+	changed := result.Consumed+len(result.Rows)+len(result.Faults) > 0 || result.Fired || p.needsCheckpoint || p.cells.dirty()
 	if changed || p.hasUnstoredPosition() && now-p.committedAt >= positionInterval {
 		out = p.buildOutput(v, &result, p.messages[first:])
 		out.traffic = stepTraffic{events: p.events[first:p.consumed], rows: result.Rows, late: len(result.Late)}

@@ -35,7 +35,7 @@ type Program struct {
 	reader          batchReader
 	maxMessageBytes int
 	log             *slog.Logger
-	backlogs        map[string]*lastBatchCache // by Collection.ID
+	lastBatchCaches map[string]*lastBatchCache // by Collection.ID
 }
 
 // NewProgram compiles a definition for a fabric that accepts messages of up to maxMessageBytes.

@@ -101,7 +101,7 @@ func (d *Definition) partitionProgress(v *fabric.View, plan *flow.Plan, members 
 	if p.Status, err = Describe(stored); err != nil {
 		return p, err
 	}
-	p.HeldBy = watermarkHold(stored.State, plan, members)
+	p.HeldBy = findWatermarkHolder(stored.State, plan, members)
 	p.Backlog, p.inputBacklogs, err = d.backlog(v, plan, part, stored.State)
 	return p, err
 }

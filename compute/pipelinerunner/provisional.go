@@ -67,9 +67,9 @@ func checkDiscard(f *fabric.Fabric, d *Definition, plan *flow.Plan, errorPrefix 
 		return errcode.From(stream.Translate(err))
 	case open:
 		return errcode.Fail(errcode.BadParameter, "%s while it has provisional rows: deploy it without their queries, and let it run until it has retracted them", errorPrefix)
-	case plan.Program.Provisional > 0 && !d.Stopped:
+	case plan.Program.ProvisionalDelay > 0 && !d.Stopped:
 		return errcode.Fail(errcode.BadParameter, "%s while it can emit provisional rows: stop it first, or deploy it without @App:provisional", errorPrefix)
-	case plan.Program.Provisional == 0 && !slices.ContainsFunc(d.earlierPrograms(), isProvisional):
+	case plan.Program.ProvisionalDelay == 0 && !slices.ContainsFunc(d.earlierPrograms(), isProvisional):
 		return nil
 	}
 	// A location that has not received the latest definition may still run one that emits provisional rows.
@@ -84,7 +84,7 @@ func checkDiscard(f *fabric.Fabric, d *Definition, plan *flow.Plan, errorPrefix 
 
 func isProvisional(text string) bool {
 	program, err := pipeline.Read(text)
-	return err == nil && program.Provisional > 0
+	return err == nil && program.ProvisionalDelay > 0
 }
 
 // hasProvisionalRows reports whether a partition has rows that it has neither replaced nor retracted.

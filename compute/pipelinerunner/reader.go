@@ -63,7 +63,7 @@ func (r *batchReader) decode(streamID string, stored *fabric.Batch, groups uint3
 // routeBatch decodes a batch, and orders its messages by key group with a counting sort.
 func routeBatch(stored *fabric.Batch, groups uint32) (*routedBatch, error) {
 	r := codec.ReadMessages(bytes.Clone(stored.Data))
-	decoded, groupOf := make([]delivery.Message, 0, r.Messages), make([]uint32, 0, r.Messages)
+	decoded, groupOf := make([]delivery.Message, 0, r.Unread), make([]uint32, 0, r.Unread)
 	starts := make([]int32, groups+1)
 	var m codec.Message
 	for index := stored.First; r.Next(&m); index++ {

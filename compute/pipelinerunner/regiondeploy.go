@@ -25,8 +25,8 @@ import (
 // Scope says where a pipeline runs. One with a placed input is regional: it runs once in each region of that input, and not in the
 // parent. Other pipelines have the zero Scope.
 type Scope struct {
-	input string // the placed stream
-	since string // the first deployment, in Unix milliseconds
+	input           string // the placed stream
+	firstDeployedAt string // the first deployment, in Unix milliseconds
 }
 
 // Regional reports whether the pipeline runs in regions.
@@ -47,7 +47,7 @@ const maxRegionalName = 40
 // learn of both at once. To tell the two pipelines apart, a regional name includes the time of the first deployment.
 func (sc Scope) Subscription(pipelineName string) string {
 	if sc.Regional() {
-		return SubscriptionPrefix + pipelineName + ":" + sc.since
+		return SubscriptionPrefix + pipelineName + ":" + sc.firstDeployedAt
 	}
 	return SubscriptionPrefix + pipelineName
 }
@@ -58,7 +58,7 @@ func ChooseScope(f *fabric.Fabric, regions []region.Region, d, previous *Definit
 	if previous != nil {
 		sc = previous.Scope
 	} else if input != "" {
-		sc = Scope{input: input, since: strconv.FormatInt(d.DeployedAt, 10)}
+		sc = Scope{input: input, firstDeployedAt: strconv.FormatInt(d.DeployedAt, 10)}
 	}
 	switch {
 	case sc.input != input:
@@ -122,12 +122,12 @@ func (sc Scope) globalTargets(parent *fabric.Fabric, pipelineName string, plan *
 			return nil, sc.refuse("cannot use %s, which is not placed in all of them", quoted)
 		// Late is the stream for events that miss their window. With `here`, the location that receives a row determines its region, not the
 		// row's content.
-		case placement != nil && name == plan.Program.Late && len(placement.Here) == 0:
+		case placement != nil && name == plan.Program.LateStream && len(placement.Here) == 0:
 			return nil, sc.refuse("needs a stream of late events that is placed with `here`, unlike %s", quoted)
 		case placement != nil:
 		case s.Local || exists && coll.Local:
 			return nil, sc.refuse("cannot use the local %s: give that a placement instead", quoted)
-		case name == plan.Program.Late:
+		case name == plan.Program.LateStream:
 			return nil, sc.refuse("keeps its late events there: create %s with the placement `here`", quoted)
 		case s.Output && joinsOrUpdates(plan.Program, name):
 			return nil, sc.refuse("can either join the global %s or insert into it, and cannot update it: insert into a global stream, and read that with another pipeline", quoted)
@@ -165,7 +165,7 @@ func unsupportedInRegions(plan *flow.Plan) string {
 		return "a second input: publish all events to one placed stream"
 	case p.Placement == pipeline.Everywhere: // @App:placement says at which locations a pipeline runs; it is not a region.Placement
 		return "the placement 'everywhere'"
-	case p.Provisional > 0:
+	case p.ProvisionalDelay > 0:
 		return "@App:provisional"
 	case p.UsesConnectors():
 		return "a connector to Kafka, or replies of sinks"

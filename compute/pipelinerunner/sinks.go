@@ -78,7 +78,7 @@ func (o *Output) publishRow(v *fabric.View, row *flow.Row, m *codec.Message) err
 func (o *Output) publishCall(row *flow.Row, m *codec.Message, content value.Value) error {
 	if k := row.Into.Connector; k != nil && k.SinkID != "" {
 		// Record the sink and the row, so that the reply can be routed to the pipeline's inputs that consume it.
-		content = content.With(outbox.CallField, outbox.Call(k.SinkID, value.Lazy(row.Text)))
+		content = content.With(outbox.CallField, outbox.CallFieldValue(k.SinkID, value.Lazy(row.Text)))
 	}
 	m.Payload = value.AppendJSON(nil, content)
 	return o.publish(o.pipeline+OutboxSuffix, m)

@@ -28,7 +28,7 @@ type subscriptionRun struct {
 	*pipelineRun
 	subscription    *partition.Subscription
 	subscriptionKey string                      // see fabric.SubscriptionKey
-	set             *partition.Set              // tracks and claims ownership
+	partitionSet    *partition.Set              // tracks and claims ownership
 	owned           map[string]*partitionRun    // by the name of the partition
 	watches         map[string]*partition.Watch // by the name of an input without a subscription
 	closed          atomic.Bool                 // until it is set, this location keeps its partitions
@@ -57,7 +57,7 @@ func (r *pipelineRun) openSubscription(ctx context.Context) (*subscriptionRun, e
 	if stored, err := Find(r.Fabric, r.program.def.Name); err != nil || stored == nil || *stored != r.program.def {
 		return nil, cmp.Or(err, compute.ErrRestart)
 	}
-	s := &subscriptionRun{pipelineRun: r, subscription: subscription, set: r.Streams.Set(subscription), owned: map[string]*partitionRun{}, watches: map[string]*partition.Watch{}}
+	s := &subscriptionRun{pipelineRun: r, subscription: subscription, partitionSet: r.Streams.Set(subscription), owned: map[string]*partitionRun{}, watches: map[string]*partition.Watch{}}
 	for _, in := range r.program.plan.Inputs {
 		if in.Target != log.Name {
 			s.watches[in.Target] = &partition.Watch{}
@@ -76,7 +76,7 @@ func (r *pipelineRun) openSubscription(ctx context.Context) (*subscriptionRun, e
 // close lets other locations take the partitions.
 func (s *subscriptionRun) close() {
 	s.closed.Store(true)
-	s.set.NotifyIdle()
+	s.partitionSet.NotifyIdle()
 }
 
 // busy reports whether this location still uses its partitions. While it does, only a partition's preferred owner can take one away.
@@ -100,7 +100,7 @@ func (s *subscriptionRun) step(ctx context.Context) (delay time.Duration, err er
 	}
 	s.updateAssignment()
 	// Poll claims, in the background, the partitions that this location should take over.
-	if err := s.set.Poll(s.wake); err != nil {
+	if err := s.partitionSet.Poll(s.wake); err != nil {
 		return 0, err
 	}
 	if err := s.pollInputs(); err != nil {
@@ -135,7 +135,7 @@ func (s *subscriptionRun) mayNeedTakeover() bool {
 			return true
 		}
 	}
-	return s.pollSkipped || s.set.NeedsPoll()
+	return s.pollSkipped || s.partitionSet.NeedsPoll()
 }
 
 // stepPartition does a step of a partition if this location owns it.
@@ -148,7 +148,7 @@ func (s *subscriptionRun) stepPartition(ctx context.Context, part partition.Part
 			return left, nil
 		}
 	}
-	owns, err := s.set.Owns(ctx, part)
+	owns, err := s.partitionSet.Owns(ctx, part)
 	if err != nil {
 		return 0, err
 	}
@@ -165,7 +165,7 @@ func (s *subscriptionRun) stepPartition(ctx context.Context, part partition.Part
 }
 
 func (s *subscriptionRun) stepOwned(ctx context.Context, part partition.Partition) (delay time.Duration, err error) {
-	owned, err := s.set.Open(part, s.busy)
+	owned, err := s.partitionSet.Open(part, s.busy)
 	if err != nil {
 		return 0, err
 	}
@@ -202,10 +202,10 @@ func (s *subscriptionRun) pollInputs() error {
 			return err
 		}
 		neverOwned := status.Term == ""
-		preferred := s.set.Preferred(part)
+		preferred := s.partitionSet.Preferred(part)
 		prefersOther := preferred != self && preferred != 0
 		if neverOwned && !prefersOther && s.mayOwn(part) {
-			s.set.RequestClaim(part, s.wake)
+			s.partitionSet.RequestClaim(part, s.wake)
 			return nil
 		}
 	}
@@ -245,8 +245,8 @@ func (s *subscriptionRun) pollInput(v *fabric.View, name string, now time.Durati
 			return false, err
 		}
 		checkpoint := checkpointIn(coll.ID(), positions, s.program.starts)
-		if watch.Due(part, checkpoint, now, s.set.Preferred(part) == self) {
-			s.set.RequestClaim(part, s.wake)
+		if watch.Due(part, checkpoint, now, s.partitionSet.Preferred(part) == self) {
+			s.partitionSet.RequestClaim(part, s.wake)
 			return true, nil
 		}
 	}

@@ -24,8 +24,8 @@ func Targets(name string, program *pipeline.Program) (targets []*pipeline.Stream
 		targets = append(targets, &pipeline.Stream{Name: target, Target: target, Output: true, Local: program.Placement == pipeline.Everywhere})
 	}
 	addImplicit(name + FaultsSuffix)
-	if program.Late != "" {
-		addImplicit(program.Late)
+	if program.LateStream != "" {
+		addImplicit(program.LateStream)
 	}
 	for _, s := range program.Streams {
 		switch {
@@ -71,7 +71,7 @@ func AddSources(ctx context.Context, f *fabric.Fabric, name string, program *pip
 	if sinks[string(pipeline.ToQuery)] {
 		faultsSources = append(slices.Clip(outboxSources), stream.AllData) // the error of a saved query can quote anything that it reads
 	}
-	err := errors.Join(stream.AddSources(ctx, f, name+FaultsSuffix, faultsSources...), stream.AddSources(ctx, f, program.Late, inputs...))
+	err := errors.Join(stream.AddSources(ctx, f, name+FaultsSuffix, faultsSources...), stream.AddSources(ctx, f, program.LateStream, inputs...))
 	if sinks[string(pipeline.ToLog)] {
 		err = errors.Join(err, stream.AddSources(ctx, f, name+LogSuffix, data...))
 	}
@@ -86,14 +86,14 @@ func AddSources(ctx context.Context, f *fabric.Fabric, name string, program *pip
 func addConnectorSources(ctx context.Context, f *fabric.Fabric, name string, program *pipeline.Program, data []string) (err error) {
 	for _, s := range program.Streams {
 		switch {
-		case s.Input && s.RepliesOf() == pipeline.ToQuery:
+		case s.Input && s.ReplySinkKind() == pipeline.ToQuery:
 			err = errors.Join(err, stream.AddSources(ctx, f, s.Target, stream.AllData))
-		case s.Input && (s.Kafka() != nil || s.RepliesOf() != ""):
+		case s.Input && (s.Kafka() != nil || s.ReplySinkKind() != ""):
 			err = errors.Join(err, stream.AddSources(ctx, f, s.Target, stream.WorkerSource+name)) // the messages are fetched with the program's credentials
 		}
 	}
 	for _, s := range program.Streams { // a second pass, because stream.AddSources also copies the sources that the inputs got above
-		if s.Input && s.RepliesOf() != "" || s.Output && s.Kafka() != nil {
+		if s.Input && s.ReplySinkKind() != "" || s.Output && s.Kafka() != nil {
 			err = errors.Join(err, stream.AddSources(ctx, f, s.Target, data...))
 		}
 	}

@@ -99,7 +99,7 @@ func (t *Trial) Run(ctx context.Context, plan *flow.Plan, in TrialInput) error {
 				return errcode.From(scripts.err)
 			}
 			t.add(r, len(messages)-len(events))
-			if events = events[r.Taken:]; !r.More && len(events) == 0 { // a step that reaches its size limits consumes only some events
+			if events = events[r.Consumed:]; !r.More && len(events) == 0 { // a step that reaches its size limits consumes only some events
 				break
 			}
 		}

@@ -67,7 +67,7 @@ func scanShare(v *fabric.View, table string) (share float64) {
 	documents, bytes := 0, 0
 	_, _ = Tables{View: v}.Find(table, "", value.Null(), func(doc value.Value) bool { // a read that only serves a warning must not fail a deployment
 		documents, bytes = documents+1, bytes+doc.Memory()
-		share = flow.ScanShare(documents, bytes)
+		share = flow.ScanLimitFraction(documents, bytes)
 		return share <= 1
 	})
 	return share

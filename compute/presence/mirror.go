@@ -42,6 +42,6 @@ func (m *Mirror) Replay(deliver func(location string, frame []byte)) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	for location, machine := range m.peers {
-		deliver(location, machine.ListOf(location))
+		deliver(location, machine.GuestListFrame(location))
 	}
 }

@@ -234,7 +234,7 @@ func (r *Rooms) apply(result room.Result) {
 	}
 	for _, s := range result.Send {
 		if r.send(s.To, s.Frame) != nil {
-			r.machine.Lost(s.To)
+			r.machine.MarkFrameLost(s.To)
 			r.scheduleRepair()
 		}
 	}

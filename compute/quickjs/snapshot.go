@@ -54,7 +54,7 @@ func (s *snapshot) take(e *Engine) error {
 	if err := s.createContext(i); err != nil {
 		return err
 	}
-	if s.boot, err = i.eval("selvedge", globals.Boot(), asScript); err != nil {
+	if s.boot, err = i.eval("selvedge", globals.BootScript(), asScript); err != nil {
 		return err
 	}
 	if s.prelude, err = i.eval("selvedge", strings.TrimSpace(prelude)+"("+binding.Script()+")", asScript); err != nil {

@@ -12,8 +12,8 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// Public is the HTTP response of a function that is called without credentials.
-type Public struct {
+// PublicResponse is the HTTP response of a function that is called without credentials.
+type PublicResponse struct {
 	Status  int
 	Headers []value.Member // the values are strings
 	Body    []byte
@@ -21,14 +21,14 @@ type Public struct {
 
 // Read converts the result of a function to an HTTP response. An object with a numeric status describes the response, including
 // its headers and body. Any other result is sent as JSON.
-func Read(name string, result []byte) (Public, error) {
+func Read(name string, result []byte) (PublicResponse, error) {
 	v, err := value.Parse(result, value.Limits{Bytes: len(result)})
 	if err != nil {
-		return Public{}, errcode.Fail(errcode.FunctionFailed, "%s: the result is not JSON: %v", name, err)
+		return PublicResponse{}, errcode.Fail(errcode.FunctionFailed, "%s: the result is not JSON: %v", name, err)
 	}
 	status, _ := v.Get("status")
 	if status.Kind() != value.KindNumber {
-		return Public{Status: http.StatusOK, Headers: []value.Member{{Name: "Content-Type", Value: value.String("application/json; charset=utf-8")}}, Body: result}, nil
+		return PublicResponse{Status: http.StatusOK, Headers: []value.Member{{Name: "Content-Type", Value: value.String("application/json; charset=utf-8")}}, Body: result}, nil
 	}
 	r, problem := readObject(v)
 	if problem != "" {
@@ -47,7 +47,7 @@ var publicHeaders = []string{"access-control-allow-origin", "access-control-expo
 // addresses, or control its cache. Some proxies treat an underscore as a hyphen.
 var proxyHeaders = regexp.MustCompile(`^x[-_](accel|sendfile2?|lighttpd|litespeed|reproxy|envoy|varnish|esi)([-_]|$)`)
 
-func readObject(v value.Value) (r Public, problem string) {
+func readObject(v value.Value) (r PublicResponse, problem string) {
 	contentType := "text/plain; charset=utf-8"
 	for _, m := range v.Members() {
 		switch m.Name {
@@ -114,7 +114,7 @@ func unknownMember(name string) string {
 }
 
 // addHeader checks and adds a header. allowed admits a name that is not among publicHeaders.
-func (r *Public) addHeader(h value.Member, allowed bool) (problem string) {
+func (r *PublicResponse) addHeader(h value.Member, allowed bool) (problem string) {
 	name, text := strings.ToLower(h.Name), h.Value.Str()
 	if !allowed && !slices.Contains(publicHeaders, name) && !strings.HasPrefix(name, "x-") || strings.ContainsFunc(name+text, func(c rune) bool { return c < ' ' || c > '~' }) ||
 		strings.ContainsAny(name, " :") || h.Value.Kind() != value.KindString {

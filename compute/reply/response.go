@@ -27,7 +27,7 @@ var serverHeaders = []string{"alt-svc", "connection", "content-length", "cross-o
 var bearerChallenge = regexp.MustCompile(`^Bearer( \w+="[^"\\]*"(, ?\w+="[^"\\]*")*)?$`)
 
 // readResponse adds the headers and the body of a Response, in the form that handler.js of package quickjs gives them.
-func (r *Public) readResponse(response value.Value) (problem string) {
+func (r *PublicResponse) readResponse(response value.Value) (problem string) {
 	headers, _ := response.Get("headers")
 	body, _ := response.Get("body")
 	var err error

@@ -16,8 +16,8 @@ func splitURL(address string) (server, rest string) {
 	return address[:end], address[end:]
 }
 
-// Server returns the scheme and the host of a URL. Unlike the path and the query, they rarely hold a token.
-func Server(address string) string {
+// SchemeAndHost returns the scheme and the host of a URL. Unlike the path and the query, they rarely hold a token.
+func SchemeAndHost(address string) string {
 	server, _ := splitURL(address)
 	return server
 }

@@ -149,8 +149,8 @@ func (m *Machine) Down(location string) (r Result) {
 	return r
 }
 
-// Lost records that a frame to a reachable location could not be sent. CatchUp repairs that.
-func (m *Machine) Lost(location string) {
+// MarkFrameLost records that a frame to a reachable location could not be sent. CatchUp repairs that.
+func (m *Machine) MarkFrameLost(location string) {
 	if p := m.peers[location]; p != nil {
 		p.needsList = true
 	}
@@ -275,8 +275,8 @@ func (m *Machine) send(r *Result, f *frame, recipients map[string]bool) {
 	}
 }
 
-// ListOf returns the frame in which another location would send its full list of guests.
-func (m *Machine) ListOf(location string) []byte {
+// GuestListFrame returns the frame in which another location would send its full list of guests.
+func (m *Machine) GuestListFrame(location string) []byte {
 	return encode(&frame{IsFullList: true, Entered: m.sharedGuests(location)})
 }
 

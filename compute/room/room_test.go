@@ -51,7 +51,7 @@ func (p *cluster) applyResult(at string, r Result) {
 	for _, s := range r.Send {
 		route := [2]string{at, s.To}
 		if p.lossy && p.rand.IntN(4) == 0 {
-			p.machines[at].Lost(s.To)
+			p.machines[at].MarkFrameLost(s.To)
 			continue
 		}
 		p.inFlight[route] = append(p.inFlight[route], s.Frame)

@@ -20,7 +20,7 @@ func FaultOwner(env compute.Env, fn *function.Function) faults.Owner {
 	find := func(streamName string) int {
 		return slices.IndexFunc(triggers, func(t *trigger) bool { return t.consumer.Stream == streamName })
 	}
-	return faults.Owner{Kind: faults.Function, Name: fn.Name, Faults: fn.Name + FaultsSuffix, Outbox: fn.Name + RequestsSuffix, Since: fn.Created, Function: fn,
+	return faults.Owner{Kind: faults.Function, Name: fn.Name, FaultStream: fn.Name + FaultsSuffix, OutboxStream: fn.Name + RequestsSuffix, Since: fn.Created, Function: fn,
 		Consumes: func(streamName string) bool { return find(streamName) >= 0 },
 		CallAction: func(ctx context.Context, streamName string, m *stream.LeasedMessage) error {
 			return handler{trigger: triggers[find(streamName)]}.callAction(ctx, fn, m, nil)

@@ -110,7 +110,7 @@ func (l *location) start() {
 	ctx, cancel := context.WithCancel(l.Context())
 	var running sync.WaitGroup
 	running.Go(func() {
-		functions.Of(l.service).Run(ctx, functions.RunnerEnv(l.service, "demo", api.SystemFabric, l.fabric, l.streams))
+		functions.Of(l.service).RunTriggers(ctx, functions.RunnerEnv(l.service, "demo", api.SystemFabric, l.fabric, l.streams))
 	})
 	l.stop = func() { cancel(); running.Wait() }
 }

@@ -34,7 +34,7 @@ func (m *Module) Call(ctx context.Context, event []byte, host quickjs.Host) (qui
 	runtime.LockOSThread() // the thread's processor time is measured
 	defer runtime.UnlockOSThread()
 	e := m.engine
-	cpuTime := env.ThreadClock(e.machine.Clock)
+	cpuTime := env.ThreadClock(e.hostEnv.Clock)
 	r := &callState{host: host, limits: e.limits, hostCallsLeft: e.limits.HostCalls, clock: func() int64 { return int64(cpuTime()) }}
 	began := cpuTime()
 	computeTime := func() time.Duration { return cpuTime() - began - time.Duration(r.hostTime.Load()) }
@@ -42,13 +42,13 @@ func (m *Module) Call(ctx context.Context, event []byte, host quickjs.Host) (qui
 	watchDone := make(chan struct{})
 	go func() {
 		defer close(watchDone)
-		r.watch(ctx, runCtx, stop, e.machine.Clock, computeTime)
+		r.watch(ctx, runCtx, stop, e.hostEnv.Clock, computeTime)
 	}()
 	out, logs := &output{limit: e.limits.Result}, &quickjs.Log{}
 	lines := &logWriter{to: logs}
-	config := wazero.NewModuleConfig().WithName("").WithStdin(bytes.NewReader(event)).WithStdout(out).WithStderr(lines).WithRandSource(randReader{e.machine.Rand}).
-		WithWalltime(func() (int64, int32) { ms := e.machine.Clock.WallMs(); return ms / 1000, int32(ms%1000) * 1e6 }, sys.ClockResolution(time.Millisecond)).
-		WithNanotime(func() int64 { return int64(e.machine.Clock.Monotonic()) }, 1)
+	config := wazero.NewModuleConfig().WithName("").WithStdin(bytes.NewReader(event)).WithStdout(out).WithStderr(lines).WithRandSource(randReader{e.hostEnv.Rand}).
+		WithWalltime(func() (int64, int32) { ms := e.hostEnv.Clock.WallMs(); return ms / 1000, int32(ms%1000) * 1e6 }, sys.ClockResolution(time.Millisecond)).
+		WithNanotime(func() int64 { return int64(e.hostEnv.Clock.Monotonic()) }, 1)
 	instance, err := e.runtime.InstantiateModule(runCtx, m.compiled, config) // this runs _start
 	took := computeTime()
 	stopCause := context.Cause(runCtx)

@@ -39,14 +39,14 @@ const pageBytes = 64 << 10
 
 // Engine compiles modules. It is safe for concurrent use.
 type Engine struct {
-	machine env.Env // supplies the clock and randomness
+	hostEnv env.Env // supplies the clock and randomness
 	limits  quickjs.Limits
 	runtime wazero.Runtime
 }
 
 // New returns an Engine whose programs run within limits.
 func New(ctx context.Context, machine env.Env, limits quickjs.Limits) (*Engine, error) {
-	e := &Engine{machine: machine, limits: limits, runtime: wazero.NewRuntimeWithConfig(ctx,
+	e := &Engine{hostEnv: machine, limits: limits, runtime: wazero.NewRuntimeWithConfig(ctx,
 		wazero.NewRuntimeConfig().WithMemoryLimitPages(uint32(limits.Memory/pageBytes)).WithCloseOnContextDone(true).WithDebugInfoEnabled(false))}
 	_, err := wasi_snapshot_preview1.Instantiate(ctx, e.runtime)
 	if err == nil {
@@ -101,7 +101,7 @@ func (e *Engine) KeepAlive(host quickjs.Host) (stop func()) {
 	stopped := make(chan struct{})
 	go func() {
 		defer close(stopped)
-		for n := 0; n < maxCompileKeepalives && env.Sleep(ctx, e.machine.Clock, keepaliveInterval) == nil; n++ {
+		for n := 0; n < maxCompileKeepalives && env.Sleep(ctx, e.hostEnv.Clock, keepaliveInterval) == nil; n++ {
 			host.Alive()
 		}
 	}()

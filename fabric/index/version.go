@@ -108,8 +108,8 @@ func Current(typ string, writtenVersion byte) bool {
 	return writtenVersion != Filling && writtenVersion >= version && writtenVersion <= max(version, lastSharedVersion)
 }
 
-// Older returns the version that an index has in a snapshot whose entries OlderEntry has converted.
-func Older(version byte) byte { return min(FromSnapshot(version), lastSharedVersion) }
+// OlderVersion returns the version that an index has in a snapshot whose entries OlderEntry has converted.
+func OlderVersion(version byte) byte { return min(FromSnapshot(version), lastSharedVersion) }
 
 // OlderEntry converts an entry for programs without exact integers, which would take an integer's offset for a part of the
 // document's key. HasValues must hold for the index.

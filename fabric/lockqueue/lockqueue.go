@@ -67,8 +67,8 @@ func (q *Queue) Enter() *Lock {
 // Age returns the lock's position in the order; lower is older.
 func (l *Lock) Age() uint64 { return l.age }
 
-// Ended returns a channel that is closed when the lock is released.
-func (l *Lock) Ended() <-chan struct{} { return l.ended }
+// Released returns a channel that is closed when the lock is released.
+func (l *Lock) Released() <-chan struct{} { return l.ended }
 
 // Await adds the reads of the last attempt to the lock, and waits until no older lock overlaps it. The lock is then held
 // until End. Await returns the context's error if that ends first.

@@ -258,10 +258,10 @@ func (c *Counter) summarize(b *Batch) originSummary {
 	}
 	o, r, m := summaryOf(b.Stamp), codec.ReadMessages(b.Data), codec.Message{}
 	if !c.countsGroups {
-		o.messages[0] = int64(r.Messages)
+		o.messages[0] = int64(r.Unread)
 		return o
 	}
-	worthCaching := r.Messages >= minCachedMessages
+	worthCaching := r.Unread >= minCachedMessages
 	for r.Next(&m) {
 		o.messages[KeyGroup(m.Key)]++
 	}

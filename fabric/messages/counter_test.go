@@ -63,7 +63,7 @@ func (l *testLog) publish(batches int) {
 		l.last++
 		l.newest.Raise(origin, l.newest.At(origin)+1)
 		b := l.log.NewBatch(clock.Stamp{Time: l.newest.At(origin), Origin: origin}, data)
-		b.Number(l.last, 1)
+		b.SetNumber(l.last, 1)
 		puts = append(puts, b.Puts()...)
 	}
 	l.write(puts)

@@ -46,7 +46,7 @@ type Batch struct {
 // End is the index after the last message.
 func (b *Batch) End() uint32 {
 	r := codec.ReadMessages(b.Data)
-	return b.First + uint32(r.Messages)
+	return b.First + uint32(r.Unread)
 }
 
 // Divided reports whether the batch was split, by compaction or by the erasure of a person's data, so that more records with
@@ -112,8 +112,8 @@ func (l Log) NewBatch(stamp clock.Stamp, data []byte) PendingBatch {
 // Puts returns the records of the batch. They share memory with it, so a later call of Number updates them.
 func (a PendingBatch) Puts() []sequencer.Put { return []sequencer.Put{a.batch, a.stamp} }
 
-// Number sets the batch's number in the stream and its arrival time.
-func (a PendingBatch) Number(n uint64, wallMs int64) {
+// SetNumber sets the batch's number in the stream and its arrival time.
+func (a PendingBatch) SetNumber(n uint64, wallMs int64) {
 	binary.BigEndian.PutUint64(a.batch.Key[len(a.batch.Key)-8:], n)
 	binary.BigEndian.PutUint64(a.stamp.Value, n)
 	binary.BigEndian.PutUint64(a.batch.Value, uint64(wallMs))
@@ -246,8 +246,8 @@ func (l Log) Tail(r kv.Reader) (t Tail, err error) {
 	return t, it.Close()
 }
 
-// ArrivedAt returns the number of the first batch that arrived at or after a time, or the next unused number if there is none.
-func (l Log) ArrivedAt(r kv.Reader, wallMs int64) (uint64, error) {
+// FirstBatchSince returns the number of the first batch that arrived at or after a time, or the next unused number if there is none.
+func (l Log) FirstBatchSince(r kv.Reader, wallMs int64) (uint64, error) {
 	t, err := l.Tail(r)
 	if err != nil {
 		return 0, err

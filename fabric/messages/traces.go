@@ -34,9 +34,9 @@ func WithTraces(batch []byte, runs []TraceRun) []byte {
 		return batch
 	}
 	r := codec.ReadMessages(batch)
-	name := []byte(SliceTags(r.Producer.Name, 0, r.Messages))
+	name := []byte(SliceTags(r.Producer.Name, 0, r.Unread))
 	if len(name) > 0 {
-		name = AppendTags(name, r.Messages, TagFormat) // pads the tags, so that no run is read as one
+		name = AppendTags(name, r.Unread, TagFormat) // pads the tags, so that no run is read as one
 	}
 	name = append(name, traceFormat...)
 	for _, run := range runs {
@@ -44,8 +44,8 @@ func WithTraces(batch []byte, runs []TraceRun) []byte {
 		copy(ids[:], run.Trace)
 		name = append(binary.BigEndian.AppendUint32(name, uint32(run.From)), ids[:]...)
 	}
-	head := codec.AppendMessagesHead(nil, r.Producer, r.Messages)
-	return append(codec.AppendMessagesHead(nil, codec.Producer{Name: string(name)}, r.Messages), batch[len(head):]...)
+	head := codec.AppendMessagesHead(nil, r.Producer, r.Unread)
+	return append(codec.AppendMessagesHead(nil, codec.Producer{Name: string(name)}, r.Unread), batch[len(head):]...)
 }
 
 // TraceAt returns the trace context of the message at index, given the producer name of a batch of count messages.

@@ -36,7 +36,7 @@ const (
 	Schema          = "_schema"
 	LocalSchema     = "_schema_local"
 	Owners          = "_owners"       // which location may write a single-writer document, or use a unique value
-	Slices          = "_slices"       // the partitions of stream subscriptions that all locations consume together
+	Partitions      = "_slices"       // the partitions of stream subscriptions that all locations consume together
 	Materialized    = "_materialized" // the definitions of materialized views; also the prefix of the collections with their state
 	Pipelines       = "_pipelines"    // streaming SQL programs
 	PipelineStates  = "_pipelinestates"
@@ -92,7 +92,7 @@ var table = []collection{
 	{name: Schema, createdElsewhere: true},
 	{name: LocalSchema, createdElsewhere: true},
 	{name: Owners, createdElsewhere: true},
-	{name: Slices, strong: true, level: feature.GlobalSubscriptions},
+	{name: Partitions, strong: true, level: feature.GlobalSubscriptions},
 	{name: Materialized, level: feature.Materialized},
 	{name: Pipelines},
 	{name: PipelineStates, local: true},

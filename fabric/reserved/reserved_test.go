@@ -71,7 +71,7 @@ func TestEnsureCreatesOnce(t *testing.T) {
 
 func TestEnsureRequiresTheLevel(t *testing.T) {
 	t.Parallel()
-	for name, level := range map[string]uint32{Slices: feature.GlobalSubscriptions, Materialized: feature.Materialized, TenantNames: feature.Promises} {
+	for name, level := range map[string]uint32{Partitions: feature.GlobalSubscriptions, Materialized: feature.Materialized, TenantNames: feature.Promises} {
 		f := open(t, level-1)
 		err := Ensure(t.Context(), f, name)
 		if _, created := f.Collection(name); created || fabric.CodeOf(err) != fabric.UpgradeNeeded {

@@ -67,8 +67,8 @@ func (s *Schema) Collection(name string) (*Collection, bool) {
 	return nil, false
 }
 
-// Shared finds a live replicated collection by name, even if a local one of that name hides it here.
-func (s *Schema) Shared(name string) (*Collection, bool) {
+// FindReplicated finds a live replicated collection by name, even if a local one of that name hides it here.
+func (s *Schema) FindReplicated(name string) (*Collection, bool) {
 	c := s.findByLocality(name, false)
 	return c, c != nil
 }

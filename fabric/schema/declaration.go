@@ -31,13 +31,13 @@ type Declaration struct {
 
 // The kinds of invariants, as users write them.
 const (
-	Unique     = "unique"
-	Check      = "check"
-	Referring  = "reference"  // foreign keys
-	Increasing = "increasing" // fields that may only grow
+	Unique        = "unique"
+	Check         = "check"
+	ReferenceKind = "reference"  // foreign keys
+	Increasing    = "increasing" // fields that may only grow
 )
 
-var kinds = [...]string{Unique, Check, Referring, Increasing}
+var kinds = [...]string{Unique, Check, ReferenceKind, Increasing}
 
 // Declare parses the fields "strong" and "invariants" of a request. A nil argument changes nothing, and JSON null drops all
 // constraints of that field. The caller sets By and Number.
@@ -81,7 +81,7 @@ func Declare(strong, invariants *value.Value) (Declaration, error) {
 // adds a child. ParseInvariants silently reads a misspelled field name or a wrong type as the default, "parent". It has to stay lenient,
 // because all versions must read stored constraints alike, so only new requests get this check.
 func checkConflictRules(invariants value.Value) error {
-	references, _ := invariants.Get(Referring)
+	references, _ := invariants.Get(ReferenceKind)
 	for _, r := range references.Members() {
 		rule, _ := r.Value.Get("onConflict")
 		if !rule.IsNull() && rule.Kind() != value.KindString {
@@ -96,9 +96,9 @@ func checkConflictRules(invariants value.Value) error {
 	return nil
 }
 
-// Declared returns the constraints that result from applying d to p. Added ones get d.Number as their id, and kept ones keep theirs.
+// WithDeclaration returns the constraints that result from applying d to p. Added ones get d.Number as their id, and kept ones keep theirs.
 // Existing documents are validated for each id, so a constraint that is dropped and added again is validated again.
-func (p *Promises) Declared(d Declaration) Promises {
+func (p *Promises) WithDeclaration(d Declaration) Promises {
 	next := *p
 	if d.Home != nil {
 		next.Home = *d.Home
@@ -109,7 +109,7 @@ func (p *Promises) Declared(d Declaration) Promises {
 			next.Unique = d.Invariants.Unique
 		case Check:
 			next.Check, next.Named = d.Invariants.Check, d.Invariants.Named // Named has the fields that each check reads
-		case Referring:
+		case ReferenceKind:
 			next.Reference = d.Invariants.Reference
 		case Increasing:
 			next.Increasing = d.Invariants.Increasing
@@ -148,7 +148,7 @@ func (p *Promises) Names() []string {
 		out = append(out, NameOf(Check, text))
 	}
 	for _, r := range p.Reference {
-		out = append(out, NameOf(Referring, r.Field))
+		out = append(out, NameOf(ReferenceKind, r.Field))
 	}
 	for _, field := range p.Increasing {
 		out = append(out, NameOf(Increasing, field))

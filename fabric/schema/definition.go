@@ -188,8 +188,8 @@ func IsCopy(patch value.Value) bool {
 	return ok
 }
 
-// Stamp turns an ordinary write of a schema document into versioned settings. d is the zero Definition for a new collection.
-func (d *Definition) Stamp(write value.Value, stamp clock.Stamp) value.Value {
+// VersionedPatch turns an ordinary write of a schema document into versioned settings. d is the zero Definition for a new collection.
+func (d *Definition) VersionedPatch(write value.Value, stamp clock.Stamp) value.Value {
 	for _, s := range d.settings {
 		stamp.Time = max(stamp.Time, s.time().Next()) // a copy can come from a location whose clock is ahead
 	}

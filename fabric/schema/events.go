@@ -11,16 +11,16 @@ import (
 // An epoch begins each time the option is turned on. Each epoch has a stream with a new identity (Collection.Generation), because
 // some locations may have deleted the messages of the previous one.
 //
-// StreamSpec.Whole is the time from which a stream is complete: all locations have the same messages from then on.
+// StreamSpec.CompleteFromMs is the time from which a stream is complete: all locations have the same messages from then on.
 
 // ExtraEvents is the key of the option in CollectionSpec.Extra. Its value is {"turn": EPOCH, "stream": SETTINGS}. SETTINGS is a string
 // with an encoded StreamSpec, and is empty if changes are not published.
 const ExtraEvents = "events"
 
-// ExtraEventsKept is the key of a second option, which holds later changes to the stream's settings, such as its retention. Its
+// ExtraEventSettings is the key of a second option, which holds later changes to the stream's settings, such as its retention. Its
 // value has the form of ExtraEvents, and applies only to the epoch that it names. It merges separately from ExtraEvents, so that
 // changing the settings never turns events back on after another location has turned them off.
-const ExtraEventsKept = "eventsKept"
+const ExtraEventSettings = "eventsKept"
 
 // epochBits is how many low bits of a stream's generation hold the epoch. The other bits hold the generation of the collection.
 const epochBits = 12
@@ -54,8 +54,8 @@ func (c *Collection) readEvents(numbers Numbers) {
 	if stream == nil || !c.HoldsDocuments() || c.Derived {
 		return
 	}
-	if settingsEpoch, settings := readEventsText(c.Extra[ExtraEventsKept]); settings != nil && settingsEpoch == epoch {
-		settings.Whole = max(settings.Whole, stream.Whole)
+	if settingsEpoch, settings := readEventsText(c.Extra[ExtraEventSettings]); settings != nil && settingsEpoch == epoch {
+		settings.CompleteFromMs = max(settings.CompleteFromMs, stream.CompleteFromMs)
 		stream = settings
 	}
 	c.Events = true
@@ -72,10 +72,10 @@ func (c *Collection) Publishing(on bool, wallMs, maxClockOffsetMs int64) string 
 	}
 	// Whole is set to a time that no clock has reached yet.
 	// Earlier messages can differ: a location that learns of several epochs at once keeps messages that others have deleted.
-	return eventsText(c.eventsEpoch()+1, &StreamSpec{Whole: wallMs + maxClockOffsetMs})
+	return eventsText(c.eventsEpoch()+1, &StreamSpec{CompleteFromMs: wallMs + maxClockOffsetMs})
 }
 
-// EventSettingsText returns the value of ExtraEventsKept for a new declaration of the stream, which StreamSpec.EncodeChanged produces.
+// EventSettingsText returns the value of ExtraEventSettings for a new declaration of the stream, which StreamSpec.EncodeChanged produces.
 func (c *Collection) EventSettingsText(stream string) string {
 	return eventsText(c.eventsEpoch(), readStream(stream))
 }

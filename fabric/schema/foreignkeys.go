@@ -31,8 +31,8 @@ type ForeignKey struct {
 	path      value.Path
 }
 
-// Between returns the foreign key that r declares between two collections, without its index.
-func (r Reference) Between(from, to *Collection) (*ForeignKey, error) {
+// ForeignKey returns the foreign key that r declares between two collections, without its index.
+func (r Reference) ForeignKey(from, to *Collection) (*ForeignKey, error) {
 	path, err := parseFieldPath(r.Field)
 	return &ForeignKey{Field: r.Field, From: from, To: to, HideChild: r.HideChild, Since: r.Since, path: path}, err
 }
@@ -72,8 +72,8 @@ func (f *ForeignKey) Name() string { return f.From.Name + "." + f.Field }
 // Linked reports whether foreign keys begin or end at the collection.
 func (c *Collection) Linked() bool { return len(c.References)+len(c.ReferencedBy) > 0 }
 
-// Retains reports whether documents of the collection stay visible after their removal while others refer to them.
-func (c *Collection) Retains() bool {
+// RetainsReferenced reports whether documents of the collection stay visible after their removal while others refer to them.
+func (c *Collection) RetainsReferenced() bool {
 	return slices.ContainsFunc(c.ReferencedBy, func(f *ForeignKey) bool { return !f.HideChild })
 }
 
@@ -109,7 +109,7 @@ func (s *Schema) link(collections []*Collection) {
 			if to == nil || !c.HoldsDocuments() || !to.HoldsDocuments() {
 				continue
 			}
-			f, err := r.Between(c, to)
+			f, err := r.ForeignKey(c, to)
 			if err != nil {
 				continue
 			}
@@ -129,7 +129,7 @@ func (s *Schema) link(collections []*Collection) {
 	for changed := true; changed; {
 		changed = false
 		for _, f := range all {
-			if f.HideChild && (f.To.Retains() || slices.ContainsFunc(f.To.References, retainsParent) || slices.ContainsFunc(f.From.ReferencedBy, retainsParent)) {
+			if f.HideChild && (f.To.RetainsReferenced() || slices.ContainsFunc(f.To.References, retainsParent) || slices.ContainsFunc(f.From.ReferencedBy, retainsParent)) {
 				f.HideChild, changed = false, true
 			}
 		}

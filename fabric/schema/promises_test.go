@@ -64,7 +64,7 @@ func TestRedeclaredConstraintNeedsNewActivation(t *testing.T) {
 			t.Fatal(err)
 		}
 		d.By, d.Number = clock.Origin(number), number
-		return p.Declared(d)
+		return p.WithDeclaration(d)
 	}
 	first := declare(Promises{}, 1, `{"check":["a > 0"]}`)
 	both := declare(first, 2, `{"unique":[["a"]]}`)

@@ -15,9 +15,9 @@ type StreamSpec struct {
 	// Retention is the minimum time for which messages are kept. They then stay until the stored positions of all readers have passed them, but at
 	// most for twice the retention. 0 means DefaultRetention.
 	Retention time.Duration
-	// Whole is the Unix time in milliseconds from which the stream is complete. Some locations may have deleted older messages under an
+	// CompleteFromMs is the Unix time in milliseconds from which the stream is complete. Some locations may have deleted older messages under an
 	// earlier, shorter retention.
-	Whole int64
+	CompleteFromMs int64
 	// Compact keeps the last message of each key beyond the retention. It is the Unix time in milliseconds from which this holds: no
 	// location has deleted such a message that was published since. It is 0 for a stream that is not compacted.
 	Compact int64
@@ -40,8 +40,8 @@ func (s *StreamSpec) EffectiveRetention() time.Duration {
 // text encodes the declaration as one register, so that a merge never mixes two declarations.
 func (s *StreamSpec) text() string {
 	members := []value.Member{{Name: "retention", Value: value.Int(s.Retention.Milliseconds())}}
-	if s.Whole != 0 {
-		members = append(members, value.Member{Name: "whole", Value: value.Int(s.Whole)})
+	if s.CompleteFromMs != 0 {
+		members = append(members, value.Member{Name: "whole", Value: value.Int(s.CompleteFromMs)})
 	}
 	if s.Compact != 0 {
 		members = append(members, value.Member{Name: "compact", Value: value.Int(s.Compact)})
@@ -58,17 +58,17 @@ func readStream(text string) *StreamSpec {
 	ms, _ := integer(d, "retention")
 	whole, _ := integer(d, "whole")
 	compact, _ := integer(d, "compact")
-	return &StreamSpec{Retention: time.Duration(max(ms, 0)) * time.Millisecond, Whole: whole, Compact: compact}
+	return &StreamSpec{Retention: time.Duration(max(ms, 0)) * time.Millisecond, CompleteFromMs: whole, Compact: compact}
 }
 
 // EncodeChanged returns the text for CollectionSpec.Extra that declares the stream with a new retention and compaction setting.
 // The clocks of locations differ by less than maxSkewMs.
 func (s *StreamSpec) EncodeChanged(retention time.Duration, compact bool, wallMs, maxSkewMs int64) string {
-	next := StreamSpec{Retention: retention, Whole: max(s.Whole, wallMs+maxSkewMs-s.EffectiveRetention().Milliseconds())}
+	next := StreamSpec{Retention: retention, CompleteFromMs: max(s.CompleteFromMs, wallMs+maxSkewMs-s.EffectiveRetention().Milliseconds())}
 	if next.Compact = s.Compact; !compact {
 		next.Compact = 0
 	} else if s.Compact == 0 {
-		next.Compact = max(next.Whole, CompactAll)
+		next.Compact = max(next.CompleteFromMs, CompactAll)
 	}
 	return next.text()
 }

@@ -13,8 +13,8 @@ import (
 // max and the document {min: 1, max: 9}. One location sets min to 7 while another sets max to 3. Each write is valid, but their merge
 // would not be.
 type Unit struct {
-	Tops  []string     // the top-level fields that contain Paths (a for a.b), sorted; each is written whole
-	Paths []value.Path // the fields
+	TopLevelFields []string     // the top-level fields that contain Paths (a for a.b), sorted; each is written whole
+	Paths          []value.Path // the fields
 }
 
 // units groups the fields of each check and of each unique key. Units that share a top-level field are merged.
@@ -32,7 +32,7 @@ func (p *Promises) units() []Unit {
 			}
 		}
 		out = slices.DeleteFunc(out, func(other Unit) bool {
-			shared := slices.ContainsFunc(other.Tops, func(top string) bool { return slices.Contains(next.Tops, top) })
+			shared := slices.ContainsFunc(other.TopLevelFields, func(top string) bool { return slices.Contains(next.TopLevelFields, top) })
 			for _, path := range other.Paths {
 				if shared {
 					next.add(path)
@@ -46,9 +46,9 @@ func (p *Promises) units() []Unit {
 }
 
 func (u *Unit) add(path value.Path) {
-	if !slices.Contains(u.Tops, path[0]) {
-		u.Tops = append(u.Tops, path[0])
-		slices.Sort(u.Tops)
+	if !slices.Contains(u.TopLevelFields, path[0]) {
+		u.TopLevelFields = append(u.TopLevelFields, path[0])
+		slices.Sort(u.TopLevelFields)
 	}
 	if !slices.ContainsFunc(u.Paths, func(known value.Path) bool { return slices.Equal(known, path) }) {
 		u.Paths = append(u.Paths, path)

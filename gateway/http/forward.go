@@ -23,16 +23,16 @@ func (q *request) routing() api.Routing {
 	canRunElsewhere := o != nil && o.forwardable
 	if q.relay != nil {
 		sent, thisLocation := q.relay.request, q.server.region[0]
-		return api.Routing{Forwarded: sent.From != thisLocation, Portable: canRunElsewhere, From: sent.From, Regional: sent.Region != "",
+		return api.Routing{Forwarded: sent.From != thisLocation, RegionForwardable: canRunElsewhere, From: sent.From, RegionChosen: sent.Region != "",
 			Outsider: sent.Outsider} // set if the sender does not store the region
 	}
 	if !canRunElsewhere {
 		return api.Routing{}
 	}
 	if o.leaseSegment >= 0 { // the path names a cursor or transaction
-		return api.Routing{Forwardable: true, Portable: true, Lease: q.path.at(o.leaseSegment)}
+		return api.Routing{Forwardable: true, RegionForwardable: true, Lease: q.path.at(o.leaseSegment)}
 	}
-	return api.Routing{Forwardable: true, Portable: true, Lease: q.transaction()}
+	return api.Routing{Forwardable: true, RegionForwardable: true, Lease: q.transaction()}
 }
 
 // Encode implements api.Codec. It reads the whole body, and returns the request in the form that is sent to another location.

@@ -250,7 +250,7 @@ func (q *request) dropSecret() error {
 
 // listUserFunctions, createUserFunction and dropUserFunction manage the user-defined functions of queries, for ArangoDB drivers.
 func (q *request) listUserFunctions() error {
-	list, err := q.functions().Registered(&q.call, q.query.get("namespace"))
+	list, err := q.functions().QueryFunctions(&q.call, q.query.get("namespace"))
 	if err != nil {
 		return err
 	}

@@ -201,7 +201,7 @@ func (w *world) startTriggers() {
 	ctx, cancel := context.WithCancel(context.Background())
 	var done sync.WaitGroup
 	done.Go(func() {
-		functions.Of(w.server.service).Run(ctx, functions.RunnerEnv(w.server.service, "demo", "_system", f, streams))
+		functions.Of(w.server.service).RunTriggers(ctx, functions.RunnerEnv(w.server.service, "demo", "_system", f, streams))
 	})
 	w.t.Cleanup(func() { cancel(); done.Wait() })
 }

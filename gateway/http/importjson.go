@@ -49,7 +49,7 @@ func openJSON(body *upload, kind string, limit int64) (rowSource, error) {
 	switch {
 	case kind == "" && hasHeaderRow(text, limits):
 		lines := newJSONLines(body, head, limits)
-		lines.table = true
+		lines.withHeaderRow = true
 		return lines, nil
 	case detect && (!whole || isBracketedName(text)) || kind == "" && (needsConversion(text[:min(sniffed, len(text))]) || needsDecoding(text)):
 		return nil, nil
@@ -153,7 +153,7 @@ func hasHeaderRow(text []byte, limits value.Limits) bool {
 type jsonLines struct {
 	in                *bufio.Reader
 	limits            value.Limits
-	table             bool          // the first line has the names of the members
+	withHeaderRow     bool          // the first line has the names of the members
 	names             []value.Value // of a table
 	line              int
 	pendingBlankLines int // blank lines since the last row
@@ -172,7 +172,7 @@ func newJSONLines(body io.Reader, head []byte, limits value.Limits) *jsonLines {
 func (s *jsonLines) next() (importRow, error) {
 	for {
 		text, err := s.readLine()
-		if errors.Is(err, io.EOF) && !s.table { // the blank lines around a table do not count
+		if errors.Is(err, io.EOF) && !s.withHeaderRow { // the blank lines around a table do not count
 			s.blankLines, s.pendingBlankLines = s.blankLines+s.pendingBlankLines, 0
 		}
 		if err != nil {
@@ -187,12 +187,12 @@ func (s *jsonLines) next() (importRow, error) {
 		s.sawObject = s.sawObject || text[0] == '{'
 		row.text = text
 		row.document, err = value.Parse(text, s.limits)
-		if s.table && s.names == nil {
+		if s.withHeaderRow && s.names == nil {
 			s.names, s.pendingBlankLines = row.document.Items(), 0
 			continue
 		}
 		s.blankLines, s.pendingBlankLines = s.blankLines+s.pendingBlankLines, 0
-		if err == nil && s.table {
+		if err == nil && s.withHeaderRow {
 			row.document, err = documentOfRow(s.names, row.document)
 		}
 		if err != nil {

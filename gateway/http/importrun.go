@@ -310,7 +310,7 @@ func (r *importRun) isNotJSON() bool {
 		source = reviewed.rowSource
 	}
 	lines, ok := source.(*jsonLines)
-	return ok && !lines.table && !lines.sawObject
+	return ok && !lines.withHeaderRow && !lines.sawObject
 }
 
 // failIfNoRowAccepted fails a file import in which no row was accepted, because a

@@ -78,7 +78,7 @@ func (q *request) openLiveQuery() (*follower[api.LiveMessage], context.CancelFun
 	if err != nil {
 		return nil, nil, err
 	}
-	query, err := api.Live(q.hr.Context(), q.server.service, &q.call, &r, time.Duration(intervalSeconds)*time.Second)
+	query, err := api.OpenLiveQuery(q.hr.Context(), q.server.service, &q.call, &r, time.Duration(intervalSeconds)*time.Second)
 	if err != nil {
 		return nil, nil, err
 	}

@@ -21,8 +21,8 @@ import (
 
 // Errors of Proxy.Forward may wrap one of these. Otherwise the outcome of the request is unknown.
 var (
-	ErrRepeatable = errors.New("the request can be forwarded again")
-	ErrBadBody    = errors.New("the body of the request could not be read")
+	ErrRetryable = errors.New("the request can be forwarded again")
+	ErrBadBody   = errors.New("the body of the request could not be read")
 )
 
 // Proxy forwards the requests of a Front to another machine of the location, including WebSockets and streamed replies.
@@ -110,7 +110,7 @@ func (p *Proxy) Forward(w http.ResponseWriter, hr *http.Request, additional http
 	switch bodyErr := body.end(); {
 	case err == nil:
 	case !connected.Load() || IsReadOnly(hr):
-		return errors.Join(ErrRepeatable, err)
+		return errors.Join(ErrRetryable, err)
 	case bodyErr != nil && !errors.Is(bodyErr, io.EOF):
 		return fmt.Errorf("%w: %w", ErrBadBody, bodyErr)
 	}

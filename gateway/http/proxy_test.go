@@ -21,11 +21,11 @@ func proxyTo(t *testing.T, owner http.HandlerFunc) *httptest.Server {
 	down := NewProxy(func(context.Context) (net.Conn, error) { return nil, net.ErrClosed })
 	up := NewProxy(func(context.Context) (net.Conn, error) { return net.Dial("tcp", backend.Listener.Addr().String()) })
 	front := httptest.NewUnstartedServer(http.HandlerFunc(func(w http.ResponseWriter, hr *http.Request) {
-		if err := down.Forward(w, hr, nil); !errors.Is(err, ErrRepeatable) {
+		if err := down.Forward(w, hr, nil); !errors.Is(err, ErrRetryable) {
 			t.Errorf("without a connection: %v", err)
 		}
 		if err := up.Forward(w, hr, http.Header{"Added": {"by the proxy"}}); err != nil {
-			fmt.Fprintf(w, "repeatable %v, bad body %v", errors.Is(err, ErrRepeatable), errors.Is(err, ErrBadBody))
+			fmt.Fprintf(w, "repeatable %v, bad body %v", errors.Is(err, ErrRetryable), errors.Is(err, ErrBadBody))
 		}
 	}))
 	t.Cleanup(front.Close)
@@ -86,7 +86,7 @@ func TestRetiredProxyConnectionsOnlyFinishTheirReplies(t *testing.T) {
 
 	refusing.Store(true)
 	proxy.RetireConnections()
-	if err := write(); !errors.Is(err, ErrRepeatable) {
+	if err := write(); !errors.Is(err, ErrRetryable) {
 		t.Errorf("a later write: %v", err)
 	}
 	close(finish)

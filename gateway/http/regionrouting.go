@@ -43,7 +43,7 @@ func rowAddressOf(o *openapi.Operation) rowAddress {
 func (a rowAddress) target(q *request) api.Target {
 	o := q.operation
 	canFanOut := o.spread != nil // over several regions
-	t := api.Target{Collection: q.path.at(a.collection), Key: q.path.at(a.key), Region: q.query.choice("region"), Spreads: canFanOut}
+	t := api.Target{Collection: q.path.at(a.collection), Key: q.path.at(a.key), Region: q.query.choice("region"), CanFanOut: canFanOut}
 	takesCollection := o.Scope == operation.OfCollection || o.FeedTicket == operation.TicketOfCollection || o.ID == "listConflicts"
 	if t.Collection == "" && takesCollection {
 		t.Collection = q.query.get("collection")

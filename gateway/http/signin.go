@@ -30,7 +30,7 @@ type signInCookie struct {
 func (q *request) listSignIns() error {
 	methods := []value.Value{value.Object(str("kind", "password"), str("name", "User and password")), value.Object(str("kind", "apikey"), str("name", "API key"))}
 	if a := q.server.service.Accounts(); a != nil {
-		methods = append(methods, value.Object(str("kind", "oidc"), str("name", a.Name), str("start", a.Begin)))
+		methods = append(methods, value.Object(str("kind", "oidc"), str("name", a.Name), str("start", a.SignInURL)))
 	}
 	if q.server.service.OffersSignUp() {
 		methods = append(methods, value.Object(str("kind", "sign-up"), str("name", "Create an account")))
@@ -104,7 +104,7 @@ func consolePath(text string) (string, error) {
 // isSignInOverTLS reports whether the configuration says that browsers reach this location over TLS.
 func (q *request) isSignInOverTLS() bool {
 	a := q.server.service.Accounts()
-	return a != nil && strings.HasPrefix(a.Begin, "https://")
+	return a != nil && strings.HasPrefix(a.SignInURL, "https://")
 }
 
 // attemptCookieName is the name of the cookie. With the __Host- prefix, browsers accept it from this exact host only.

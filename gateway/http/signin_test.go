@@ -20,8 +20,8 @@ func newOIDCWorld(t *testing.T, address string) (*world, *providertest.Provider)
 	w, idp := newWorld(t), providertest.New(t)
 	oidcBase := address + "/_open/oidc/"
 	service := api.New(api.Config{Planet: w, Access: w.access, Env: env.Real(), Version: "0.1.0", Accounts: &api.Accounts{
-		Name: "Company account", Begin: oidcBase + "start", ByEmail: true, Create: true, Roles: map[string]map[string][]string{"makers": {"_system": {"read"}}},
-		Provider: provider.New(provider.Config{Issuer: idp.URL, ClientID: providertest.ClientID, ClientSecret: providertest.ClientSecret, User: "email", Groups: "groups",
+		Name: "Company account", SignInURL: oidcBase + "start", ByEmail: true, CreateUsers: true, Roles: map[string]map[string][]string{"makers": {"_system": {"read"}}},
+		Provider: provider.New(provider.Config{Issuer: idp.URL, ClientID: providertest.ClientID, ClientSecret: providertest.ClientSecret, UserClaim: "email", GroupsClaim: "groups",
 			Redirect: oidcBase + "callback", Env: env.Real()})}})
 	t.Cleanup(service.Close)
 	server, err := New(Config{Service: service})

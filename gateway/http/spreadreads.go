@@ -101,7 +101,7 @@ func (s *spreadRequest) getValues() error {
 		return s.listValues((*api.Document).AppendServed)
 	}
 	for i, key := range keys {
-		keys[i] = regional.WholeKey(s.rows.Placement, key) // adds the shard prefix if the collection is sharded by _key
+		keys[i] = regional.StoredKey(s.rows.Placement, key) // adds the shard prefix if the collection is sharded by _key
 	}
 	found, err := s.regions.ReadFound(q.ctx, s.template, textArray(keys).Items(), s.locateKey)
 	if err != nil {

@@ -69,10 +69,10 @@ func (q *request) tryPipeline() error {
 		return err
 	}
 	return q.result(http.StatusOK, value.Object(str("reads", t.Reads), member("writes", textArray(t.Writes)),
-		member("rows", each(t.Rows, func(r *pipelines.TriedRow) value.Value {
+		member("rows", each(t.Rows, func(r *pipelines.TrialRow) value.Value {
 			return value.Object(str("into", r.Into), member("collection", value.Bool(r.Table)), member("eventTime", value.Int(r.Time)), member("value", value.Lazy(r.Text)))
 		})),
-		member("faults", each(t.Faults, func(f *pipelines.TriedFault) value.Value {
+		member("faults", each(t.Faults, func(f *pipelines.TrialFault) value.Value {
 			return value.Object(member("message", value.Int(int64(f.Message))), str("error", f.Error))
 		})), member("late", value.Int(t.Late)), member("omitted", value.Int(int64(t.Omitted))), member("warnings", textArray(t.Warnings))))
 }

@@ -86,7 +86,7 @@ func TestRevokedConnectionIsAudited(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := newBroker(t, api.Limits{})
 		d := b.connect("reader", b.keyWithRight("reader", "read"), 0)
-		must(t, b.access.SetRoles(t.Context(), access.Holder{Tenant: "demo", Name: "reader", Key: true}, "_system", []string{"write"}))
+		must(t, b.access.SetRoles(t.Context(), access.Holder{Tenant: "demo", Name: "reader", IsAPIKey: true}, "_system", []string{"write"}))
 		<-d.ended
 		b.expectAudit("connectByMQTT 403 reader _system")
 	})

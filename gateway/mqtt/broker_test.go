@@ -133,7 +133,7 @@ func (b *broker) keyWithRole(name, role string) string {
 	must(b.t, b.access.SetRole(ctx, "demo", "_system", access.Role{Name: name, Rules: rules}))
 	key, err := b.access.CreateKey(ctx, "demo", "root", name, "")
 	must(b.t, err)
-	must(b.t, b.access.SetRoles(ctx, access.Holder{Tenant: "demo", Name: name, Key: true}, "_system", []string{name}))
+	must(b.t, b.access.SetRoles(ctx, access.Holder{Tenant: "demo", Name: name, IsAPIKey: true}, "_system", []string{name}))
 	return key
 }
 

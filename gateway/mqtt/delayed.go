@@ -14,14 +14,14 @@ func (d *dispatcher) delay(f *feed, m *message) {
 // dispatchParked moves the parked messages that are due to the queue of outgoing messages (d.flights).
 func (d *dispatcher) dispatchParked() error {
 	// Two byte limits apply besides the queue's own: on the message copies in flight, and on uncommitted changes to the parked table.
-	hasRoom := func() bool { return !d.flights.full() && d.flights.hasRoomForCopies() && !d.record.Parked.Full() }
+	hasRoom := func() bool { return !d.flights.full() && d.flights.hasCopyCapacity() && !d.record.Parked.Full() }
 	for _, f := range d.feeds {
 		if due, found := d.record.Parked.NextDue(f.stream.ID); !found || due > d.now || !hasRoom() {
 			continue
 		}
 		d.flights.mustSave = true
 		// Recall removes the due messages from the table. Those that no longer match a subscription are dropped.
-		err := d.record.Recall(&f.stream, d.now, func(stored *mqttstore.Message) bool {
+		err := d.record.UnparkDue(&f.stream, d.now, func(stored *mqttstore.Message) bool {
 			if delivery := d.match(f, newMessage(stored, topicOf(f.stream.Name, string(stored.Key)))); delivery != nil {
 				d.flights.add(delivery)
 			}
@@ -43,7 +43,7 @@ func (s *sources) firstDue(o *flights) (due int64, found bool) {
 		}
 	}
 	for _, f := range s.feeds {
-		if at, ok := s.record.Parked.NextDue(f.stream.ID); ok && o.hasRoomForCopies() && (!found || at < due) {
+		if at, ok := s.record.Parked.NextDue(f.stream.ID); ok && o.hasCopyCapacity() && (!found || at < due) {
 			due, found = at, true
 		}
 	}

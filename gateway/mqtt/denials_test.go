@@ -38,7 +38,7 @@ func TestDeniedSubscriptionIsNotResumed(t *testing.T) {
 		}
 		d.dropConnection()
 		b.keyWithRole("denied", `{"collections":{"news":["read"]},"operations":{"deny":["consumeBySocket"]}}`)
-		must(t, b.access.SetRoles(t.Context(), access.Holder{Tenant: "demo", Name: "reader", Key: true}, "_system", []string{"denied"}))
+		must(t, b.access.SetRoles(t.Context(), access.Holder{Tenant: "demo", Name: "reader", IsAPIKey: true}, "_system", []string{"denied"}))
 		b.publish("1")
 		if p := b.connect("one", key, 3600).next(); p != nil {
 			t.Errorf("the device gets %+v", p)

@@ -65,7 +65,7 @@ func (d *dispatcher) hasPendingWork() bool {
 	at, deferred := d.firstDue(d.flights)
 	return slices.ContainsFunc(d.scans, d.mayScan) || deferred && at <= d.session.server.clock.WallMs() ||
 		slices.ContainsFunc(d.feeds, func(f *feed) bool { return d.mayRead(f) && f.hasPending() }) ||
-		d.flights.freeSlots() > 0 && d.flights.hasRoomForCopies() && slices.ContainsFunc(d.members, func(m *membership) bool { return len(m.messages) > 0 })
+		d.flights.freeSlots() > 0 && d.flights.hasCopyCapacity() && slices.ContainsFunc(d.members, func(m *membership) bool { return len(m.messages) > 0 })
 }
 
 func (d *dispatcher) mayRead(f *feed) bool {
@@ -226,7 +226,7 @@ func (d *dispatcher) dispatchShared() {
 	for round, found := 0, true; found && round < maxInFlight; round++ {
 		found = false
 		for _, from := range d.members {
-			if d.flights.freeSlots() == 0 || !d.flights.unsentFitWindow() || d.flights.full() || !d.flights.hasRoomForCopies() {
+			if d.flights.freeSlots() == 0 || !d.flights.unsentFitWindow() || d.flights.full() || !d.flights.hasCopyCapacity() {
 				return
 			}
 			select {

@@ -68,13 +68,13 @@ func (f *feed) setStart(key string, end mqttstore.Position) {
 	f.readUpTo(end)
 }
 
-// repeatKey is the key in Starts for a repeated SUBSCRIBE of a filter. No filter has a zero byte.
-func repeatKey(filter string) string { return "\x00" + filter }
+// resubscribeKey is the key in Starts for a repeated SUBSCRIBE of a filter. No filter has a zero byte.
+func resubscribeKey(filter string) string { return "\x00" + filter }
 
 // subscribedAt returns the first batch after the last SUBSCRIBE of a filter, which is where its retained messages belong. It returns 0 if the
 // feed has passed that batch.
 func (f *feed) subscribedAt(filter string) uint64 {
-	return max(f.Starts[filter], f.Starts[repeatKey(filter)])
+	return max(f.Starts[filter], f.Starts[resubscribeKey(filter)])
 }
 
 func (f *feed) finishBacklog() { f.backlog, f.Position = nil, maxPosition(f.Position, f.end) }

@@ -27,7 +27,7 @@ type flights struct {
 	unsent       []*flight // in order, including those with QoS 0
 	unsentBytes  int
 	copyBytes    int                       // the size of the message copies in byID; see maxCopyBytes
-	releases     []pendingPubrel           // the PUBREL packets that are to be sent
+	pubrels      []pendingPubrel           // the PUBREL packets that are to be sent
 	resumed      map[mqttstore.Ref]*flight // Shared flights of an earlier connection, which their subscriptions may deliver again
 
 	mustSave bool // a packet that is to be sent depends on state that is not stored
@@ -53,7 +53,7 @@ func (o *flights) restore(p *mqttstore.Progress) {
 		o.track(f)
 		o.mustSave = o.mustSave || !f.Sent // after a crash the stored flight must show that the client may have it
 		if f.Released {
-			f.inWindow, o.used, o.releases = true, o.used+1, append(o.releases, pendingPubrel{id: f.PacketID})
+			f.inWindow, o.used, o.pubrels = true, o.used+1, append(o.pubrels, pendingPubrel{id: f.PacketID})
 			continue
 		}
 		if o.unsent = append(o.unsent, f); f.Shared {
@@ -92,7 +92,7 @@ func (o *flights) track(f *flight) {
 // copies. A flight needs a copy if its message may outlive the stream's retention, as a delayed message can.
 const maxCopyBytes = 256 << 10
 
-func (o *flights) hasRoomForCopies() bool { return o.copyBytes < maxCopyBytes }
+func (o *flights) hasCopyCapacity() bool { return o.copyBytes < maxCopyBytes }
 
 func (o *flights) freeSlots() int { return max(o.window-o.used, 0) }
 
@@ -143,7 +143,7 @@ func (o *flights) acknowledge(a ack) {
 	f := o.byID[a.id]
 	switch {
 	case f == nil && a.kind == packets.Pubrec && !a.refused:
-		o.releases = append(o.releases, pendingPubrel{a.id, packets.ErrPacketIdentifierNotFound.Code})
+		o.pubrels = append(o.pubrels, pendingPubrel{a.id, packets.ErrPacketIdentifierNotFound.Code})
 	case f == nil || !f.Sent:
 	case a.kind == packets.Puback && f.QoS == 1, a.kind == packets.Pubcomp && f.Released, a.kind == packets.Pubrec && f.QoS == 2 && a.refused:
 		o.finish(f)
@@ -154,7 +154,7 @@ func (o *flights) acknowledge(a ack) {
 }
 
 func (o *flights) queuePubrel(f *flight) {
-	f.Released, o.changed, o.releases = true, true, append(o.releases, pendingPubrel{id: f.PacketID})
+	f.Released, o.changed, o.pubrels = true, true, append(o.pubrels, pendingPubrel{id: f.PacketID})
 }
 
 // finish ends a flight and frees its id.

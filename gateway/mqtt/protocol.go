@@ -25,11 +25,11 @@ const (
 
 // protocolState holds the settings that CONNECT has negotiated, and the state that carries over between packets, such as topic aliases.
 type protocolState struct {
-	bridge    bool // the client is a broker that forwards messages in MQTT 3
-	anonymous bool // CONNECT had an empty client id
-	will      *will
-	inAliases inboundAliases
-	packet    packets.Packet // the last packet read; reused, because it is too large to allocate for each message
+	bridge        bool // the client is a broker that forwards messages in MQTT 3
+	emptyClientID bool // CONNECT had an empty client id
+	will          *will
+	inAliases     inboundAliases
+	packet        packets.Packet // the last packet read; reused, because it is too large to allocate for each message
 
 	// locationCtx ends when the location stops or the fabric moves to another machine. A read error does not reveal these cases,
 	// because a WebSocket also reports an expired deadline as context.Canceled.
@@ -43,7 +43,7 @@ type protocolState struct {
 
 // negotiate records the settings of CONNECT, even of a refused one, and returns the protocol version.
 func (s *protocolState) negotiate(p *packets.Packet) (version byte) {
-	s.bridge, s.anonymous = p.ProtocolVersion&bridgeLevel != 0, p.Connect.ClientIdentifier == ""
+	s.bridge, s.emptyClientID = p.ProtocolVersion&bridgeLevel != 0, p.Connect.ClientIdentifier == ""
 	s.sendLimit, s.outAliases.limit = p.Properties.MaximumPacketSize, min(int(p.Properties.TopicAliasMaximum), maxAliases)
 	return p.ProtocolVersion &^ bridgeLevel
 }

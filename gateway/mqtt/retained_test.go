@@ -22,7 +22,7 @@ func TestRolesHideTheCopiesInARetainedDocument(t *testing.T) {
 			payload, message bool
 		}{{"a", "value.pin", false, false}, {"b", "tag", true, false}, {"c", "other", true, true}} {
 			key := b.keyWithRole(c.role, `{"fabric":["read"],"fields":{"news-retained":{"hide":["`+c.hidden+`"]}}}`)
-			shown, visible := b.callAs(key).Rights.Collection("news-retained").Show(doc)
+			shown, visible := b.callAs(key).Rights.Collection("news-retained").Redact(doc)
 			_, payload := shown.Get("payload")
 			if _, message := shown.Get("message"); !visible || payload != c.payload || message != c.message {
 				t.Errorf("a role that hides %s sees %s", c.hidden, shown)

@@ -199,7 +199,7 @@ func (s *sender) claimShared(list []*flight) error {
 	for i, f := range list {
 		messages[i], f.group = f.group, nil
 	}
-	err := s.stored.Take(s.progress(true), messages)
+	err := s.stored.TransferFromGroups(s.progress(true), messages)
 	if err == nil {
 		s.flights.mustSave = false
 		return nil
@@ -267,10 +267,10 @@ func (s *sender) nextDue() time.Duration {
 func (s *sender) send() error {
 	n := s.session
 	loader := mqttstore.Loader{Store: n.hub.store}
-	for len(s.flights.releases)+len(s.flights.unsent) > 0 {
+	for len(s.flights.pubrels)+len(s.flights.unsent) > 0 {
 		now := n.server.clock.WallMs()
 		batch, err := s.nextBatch(&loader, now)
-		if err != nil || len(batch)+len(s.flights.releases) == 0 {
+		if err != nil || len(batch)+len(s.flights.pubrels) == 0 {
 			return err
 		}
 		if err := n.server.service.CheckRightsUnchanged(&n.call); err != nil {
@@ -310,13 +310,13 @@ func (s *sender) nextBatch(loader *mqttstore.Loader, now int64) (batch []*flight
 func (s *sender) encode(to *bytes.Buffer, batch []*flight, now int64) error {
 	n := s.session
 	p := packets.Packet{ProtocolVersion: n.version, FixedHeader: packets.FixedHeader{Type: packets.Pubrel}}
-	for _, r := range s.flights.releases {
+	for _, r := range s.flights.pubrels {
 		p.PacketID, p.ReasonCode = r.id, r.code
 		if err := n.encodeNext(to, &p); err != nil {
 			return err
 		}
 	}
-	s.flights.releases = nil
+	s.flights.pubrels = nil
 	for _, f := range batch {
 		err := n.appendPublish(to, &p, f, now)
 		if errors.Is(err, errTooLarge) { // MQTT requires that such a message is dropped as if it had been delivered

@@ -169,7 +169,7 @@ func TestWillNeedsTheRightToPublish(t *testing.T) {
 		h := delayedWillConnect("a", 1, 100)
 		h.key = b.keyWithRight("writer", "write")
 		b.mustHandshake(h).dropConnection()
-		must(t, b.access.SetRoles(t.Context(), access.Holder{Tenant: "demo", Name: "writer", Key: true}, "_system", []string{"reader"}))
+		must(t, b.access.SetRoles(t.Context(), access.Holder{Tenant: "demo", Name: "writer", IsAPIKey: true}, "_system", []string{"reader"}))
 		watcher.expect("nothing")
 	})
 }

@@ -151,7 +151,7 @@ func (s *sources) scanRetained(ctx context.Context, sub *subscription, isNew boo
 			} else if err != nil {
 				return err
 			}
-			f.setStart(repeatKey(sub.Filter), end) // the retained messages are sent again at this position of the stream
+			f.setStart(resubscribeKey(sub.Filter), end) // the retained messages are sent again at this position of the stream
 		}
 		s.scans = append(s.scans, mqttstore.Scan{Filter: sub.Filter, Stream: f.stream.ID})
 	}

@@ -113,7 +113,7 @@ func (n *session) supersedeWills(clean bool) {
 		<-previous.done // a will that is being committed must come before the messages of this connection
 	}
 	at := n.server.clock.WallMs()
-	if !n.anonymous {
+	if !n.emptyClientID {
 		at = all.registry.Register(&n.call, n.key)
 	}
 	if n.will != nil {

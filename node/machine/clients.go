@@ -108,12 +108,12 @@ func (c *clientRouter) route(w http.ResponseWriter, hr *http.Request, hops int) 
 		if !local.TryHTTP(reply, hr) {
 			return false
 		}
-		if reply.err == nil && reply.forward == nil {
+		if reply.err == nil && reply.forwardRequest == nil {
 			return true
 		}
 		clear(w.Header())
-		if reply.forward != nil { // the gateway wrote no reply, and names the machine that should
-			if hr = reply.forward.WithContext(ctx); reply.machine != routing.Owner {
+		if reply.forwardRequest != nil { // the gateway wrote no reply, and names the machine that should
+			if hr = reply.forwardRequest.WithContext(ctx); reply.machine != routing.Owner {
 				reason = "machine " + reply.machine + ", which runs the fabric, does not answer"
 			}
 			return c.forward(w, hr, c.peers.nextHop(c.state.load(), reply.machine), hops, v.location != nil)

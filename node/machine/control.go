@@ -16,7 +16,7 @@ const (
 	reportPath = "/report"
 	joinPath   = "/join"   // a joinRequest, to the leader
 	drainPath  = "/drain"  // true drains the machine, and false ends that
-	stopPath   = "/end"    // stops the machine; the body is the text of a fatal error from Config.Final
+	stopPath   = "/end"    // stops the machine; the body is the text of a fatal error from Config.FatalErrors
 	copyPath   = "/copy"   // streams a full copy of the store
 	purgePath  = "/purge"  // a PurgeRequest, which removes deleted data from the machine's files
 	goAwayPath = "/goaway" // the ID of a stopping member; the reply waits for the requests that were forwarded to it
@@ -39,7 +39,7 @@ func controlHandler(cfg *Config, s *state, members *Membership, fail func(error)
 	mux.Handle(goAwayPath, controlCall(s, members.peers.handleGoAway))
 	mux.Handle(stopPath, controlCall(s, func(_ context.Context, text string) error {
 		s.update(func(v *view) { v.stopping = true })
-		for _, final := range cfg.Final {
+		for _, final := range cfg.FatalErrors {
 			if final.Error() == text {
 				fail(final)
 			}

@@ -34,7 +34,7 @@ const maxHops = 10
 // has returned, so that a leadership transfer does not wait for it.
 func (m *Machine) ForwardHTTP(w http.ResponseWriter, hr *http.Request, machine string) bool {
 	if reply, ok := w.(*fencedReply); ok {
-		reply.forward, reply.machine = hr, machine
+		reply.forwardRequest, reply.machine = hr, machine
 		return true
 	}
 	v := m.state.load()
@@ -76,7 +76,7 @@ func (c *clientRouter) forward(w http.ResponseWriter, hr *http.Request, to *peer
 	}
 	err := to.proxy.Forward(w, hr, http.Header{clientHeader: {hr.RemoteAddr}, hopsHeader: {strconv.Itoa(hops + 1)}, viaOwnerHeader: {strconv.FormatBool(fromOwner)}})
 	switch {
-	case errors.Is(err, gateway.ErrRepeatable):
+	case errors.Is(err, gateway.ErrRetryable):
 		return false
 	case errors.Is(err, gateway.ErrBadBody):
 		writeError(w, errcode.Fail(errcode.BadParameter, "%v", err))

@@ -48,10 +48,10 @@ type Config struct {
 	Join    []string      // addresses of other machines; without any, a new machine bootstraps the group
 	Timeout time.Duration // how long the owner may be silent before another machine takes over
 	About   About
-	// ClockOffset is how far this machine's clock may be from the owner's.
-	ClockOffset time.Duration
-	// Final lists the errors of the Location after which no other machine should take over: they stop all machines.
-	Final []error
+	// MaxClockOffset is how far this machine's clock may be from the owner's.
+	MaxClockOffset time.Duration
+	// FatalErrors lists the errors of the Location after which no other machine should take over: they stop all machines.
+	FatalErrors []error
 
 	Data        string // the data folder
 	DiskReserve int64  // with less free space the machine avoids being the owner

@@ -88,10 +88,10 @@ func (l *lifecycle) isTakeover(ctx context.Context) bool {
 	})
 }
 
-// matchFinalError returns the error of Config.Final that err wraps, or nil. Such an error means that the whole location has left the
+// matchFinalError returns the error of Config.FatalErrors that err wraps, or nil. Such an error means that the whole location has left the
 // cluster or was removed from it, so no other machine should take over.
 func (l *lifecycle) matchFinalError(err error) error {
-	for _, final := range l.cfg.Final {
+	for _, final := range l.cfg.FatalErrors {
 		if errors.Is(err, final) {
 			return final
 		}
@@ -141,7 +141,7 @@ func (l *lifecycle) handOver(ctx context.Context, replica *replicated.Replica) b
 	l.cfg.Log.Info("this machine has handed the location over", "to", nameOf(next.member.ID), "because", reason)
 	// Client requests wait on this machine until they can be forwarded, so wait for the successor to serve. That takes a while if it has
 	// many fabrics to open.
-	ctx, cancel = context.WithTimeout(ctx, holdTimeout)
+	ctx, cancel = context.WithTimeout(ctx, ownerWaitTimeout)
 	defer cancel()
 	for r := next.poll(ctx); r != nil && !r.Serving && r.Unfit == "" && (r.Leader || transfer.Err() == nil); r = next.poll(ctx) {
 		_ = env.Sleep(ctx, l.cfg.Env.Clock, recheckInterval)

@@ -199,7 +199,7 @@ const (
 func (ps *peers) compareClock(wallMs int64) {
 	ps.clockCheck.Store(&clockCheck{ps.cfg.Env.Clock.Monotonic(), wallMs})
 	offset := time.Duration(ps.cfg.Env.Clock.WallMs()-wallMs) * time.Millisecond
-	if bad := offset.Abs() > ps.cfg.ClockOffset+maxClockOffsetMs*time.Millisecond; bad != ps.state.load().badClock {
+	if bad := offset.Abs() > ps.cfg.MaxClockOffset+maxClockOffsetMs*time.Millisecond; bad != ps.state.load().badClock {
 		ps.state.update(func(v *view) { v.badClock = bad })
 	}
 }

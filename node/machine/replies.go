@@ -27,9 +27,9 @@ type fencedReply struct {
 	begun bool
 	err   error
 
-	// forward is set if the gateway has written no reply, and wants this request forwarded to machine.
-	forward *http.Request
-	machine string
+	// forwardRequest is set if the gateway has written no reply, and wants this request forwarded to machine.
+	forwardRequest *http.Request
+	machine        string
 }
 
 // WriteHeader implements http.ResponseWriter.

@@ -114,13 +114,13 @@ func (s *state) awaitView(ctx context.Context, condition func(*view) bool) {
 	}
 }
 
-// holdTimeout is how long a client waits for an owner before it is refused.
-const holdTimeout = 10 * time.Second
+// ownerWaitTimeout is how long a client waits for an owner before it is refused.
+const ownerWaitTimeout = 10 * time.Second
 
-// retryUntilRouted repeats an attempt to reach the owner until one succeeds. It gives up after holdTimeout, or when the machine stops.
+// retryUntilRouted repeats an attempt to reach the owner until one succeeds. It gives up after ownerWaitTimeout, or when the machine stops.
 func (s *state) retryUntilRouted(ctx context.Context, attempt func(*view) bool) bool {
 	clock := s.cfg.Env.Clock
-	for deadline := clock.Monotonic() + holdTimeout; ctx.Err() == nil && clock.Monotonic() < deadline; {
+	for deadline := clock.Monotonic() + ownerWaitTimeout; ctx.Err() == nil && clock.Monotonic() < deadline; {
 		v := s.load()
 		if attempt(v) {
 			return true

@@ -89,7 +89,7 @@ func (u *maintenance) checkDisk() int64 {
 
 // retention says how much of the Raft log the other machines still need, going by the positions that they last reported.
 func (u *maintenance) retention(diskBytes int64) replicated.Retention {
-	keep := replicated.Retention{Needed: math.MaxUint64, NeededByUp: math.MaxUint64, RetainBytes: min(diskBytes/retainedShare, maxRetainedBytes)}
+	keep := replicated.Retention{Needed: math.MaxUint64, NeededByReachable: math.MaxUint64, RetainBytes: min(diskBytes/retainedShare, maxRetainedBytes)}
 	for _, p := range u.peers.all() {
 		var index uint64
 		if r := p.lastKnown.Load(); r != nil {
@@ -97,7 +97,7 @@ func (u *maintenance) retention(diskBytes int64) replicated.Retention {
 		}
 		keep.Needed = min(keep.Needed, index)
 		if r := p.current.Load(); r.isReplicating() || r != nil && r.Copying {
-			keep.NeededByUp = min(keep.NeededByUp, index)
+			keep.NeededByReachable = min(keep.NeededByReachable, index)
 		}
 	}
 	return keep

@@ -59,7 +59,7 @@ func (s *ExactSum) Decode(b []byte) error {
 // Append appends the encoded sum.
 func (s *ExactSum) Append(b []byte) []byte {
 	flags := len(b)
-	b = binary.AppendVarint(append(b, 0), s.whole)
+	b = binary.AppendVarint(append(b, 0), s.intSum)
 	for i, part := range s.parts {
 		if part != 0 {
 			b[flags] |= 1 << i
@@ -116,7 +116,7 @@ func (d *decoder) bytes(n int64) (b []byte) {
 
 func (d *decoder) sum(s *ExactSum) {
 	flags := d.bytes(1)
-	if s.whole = d.number(); d.failed || flags[0] == 0 {
+	if s.intSum = d.number(); d.failed || flags[0] == 0 {
 		return
 	}
 	for i := range s.parts {

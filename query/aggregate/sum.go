@@ -20,9 +20,9 @@ const (
 //
 // Its value is the sum of its fields. Usual numbers need no allocation: each part takes the rounding errors of the one before.
 type ExactSum struct {
-	whole int64
-	parts [4]float64
-	wide  *big.Float // what the parts cannot hold; it is replaced and never changed
+	intSum int64
+	parts  [4]float64
+	wide   *big.Float // what the parts cannot hold; it is replaced and never changed
 }
 
 func newWide() *big.Float { return new(big.Float).SetPrec(widePrecision) }
@@ -107,11 +107,11 @@ func (s *ExactSum) addWeighted(f float64, weight int64) {
 
 // AddInt adds an integer.
 func (s *ExactSum) AddInt(n int64) {
-	if (n >= 0) != (s.whole+n >= s.whole) {
-		s.addWide(newWide().SetInt64(s.whole), 1)
-		s.whole = 0
+	if (n >= 0) != (s.intSum+n >= s.intSum) {
+		s.addWide(newWide().SetInt64(s.intSum), 1)
+		s.intSum = 0
 	}
-	s.whole += n
+	s.intSum += n
 }
 
 // AddFloat adds a double. An infinity counts as a number beyond the range of doubles, and NaN as +Inf.
@@ -151,7 +151,7 @@ func (s *ExactSum) addWide(x *big.Float, weight int64) {
 
 // Merge adds another sum.
 func (s *ExactSum) Merge(other *ExactSum) {
-	s.AddInt(other.whole)
+	s.AddInt(other.intSum)
 	for _, part := range other.parts {
 		if part != 0 {
 			s.AddFloat(part)
@@ -163,7 +163,7 @@ func (s *ExactSum) Merge(other *ExactSum) {
 }
 
 func (s *ExactSum) exact() *big.Float {
-	sum := newWide().SetInt64(s.whole)
+	sum := newWide().SetInt64(s.intSum)
 	for _, part := range s.parts {
 		if part != 0 {
 			sum.Add(sum, big.NewFloat(part))
@@ -177,7 +177,7 @@ func (s *ExactSum) exact() *big.Float {
 
 // Float64 returns the nearest double, which may be infinite.
 func (s *ExactSum) Float64() float64 {
-	if whole := float64(s.whole); math.Abs(whole) < maxExactInt {
+	if whole := float64(s.intSum); math.Abs(whole) < maxExactInt {
 		folded := *s
 		if folded.addToParts(whole); folded.parts[2] == 0 && folded.parts[3] == 0 && folded.wide == nil {
 			return folded.parts[0] + folded.parts[1] // one addition rounds once
@@ -189,8 +189,8 @@ func (s *ExactSum) Float64() float64 {
 
 // Value returns the sum with all its digits if it is an integer of 64 bits, otherwise the nearest double, and null on overflow.
 func (s *ExactSum) Value() value.Value {
-	if *s == (ExactSum{whole: s.whole}) {
-		return value.Int(s.whole)
+	if *s == (ExactSum{intSum: s.intSum}) {
+		return value.Int(s.intSum)
 	}
 	f := s.Float64()
 	if math.Abs(f) >= maxExactInt {

@@ -42,7 +42,7 @@ func (c *cutter) cutBlock(b *ast.Block, fullCount bool) *ast.Block {
 		ops = cutLoop(ops, first, c, fullCount) // pushes what it can down into a regional part
 	}
 	if at := slices.IndexFunc(ops, is[*ast.Collect]); at >= 0 {
-		needed := uses(ops[at+1:]...)
+		needed := freeVariables(ops[at+1:]...)
 		if slices.ContainsFunc(h.lets, func(o ast.Operation) bool { return needed.Has(o.(*ast.Let).Var) }) {
 			// COLLECT would hide the LET variables that are needed after it. It hides only those of its own block, so move it into a subquery.
 			row := c.newVariable("row")
@@ -91,7 +91,7 @@ func (h *hoister) define(let *ast.Let) ast.Expr {
 	h.indexVariables(let)
 	h.lets = append(h.lets, let)
 	h.loopInvariant.Add(let.Var)
-	if uses(let).Within(h.portable) && h.sameEverywhere(let) {
+	if freeVariables(let).Within(h.portable) && h.sameEverywhere(let) {
 		h.portable.Add(let.Var)
 		h.prelude = append(h.prelude, let)
 	}

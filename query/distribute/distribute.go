@@ -32,10 +32,10 @@ import (
 
 // Config describes the regions and the caller for which a query is split.
 type Config struct {
-	Reader  rows.Reader // the fabric's definitions, as the caller sees them
-	Bind    value.Value
-	Regions []region.Region // sorted by name
-	Member  []string        // the regions of which this location is a member
+	Reader        rows.Reader // the fabric's definitions, as the caller sees them
+	Bind          value.Value
+	Regions       []region.Region // sorted by name
+	MemberRegions []string        // the regions of which this location is a member
 	// Confined means that the caller has selected the one entry of Regions, so the rows of other regions do not count.
 	Confined  bool
 	FullCount bool // the caller also wants the number of rows before the last LIMIT
@@ -100,7 +100,7 @@ func Analyze(checked *check.Checked, cfg Config) (*Query, error) {
 func (q *Query) mayRunIn(name string) bool {
 	a := q.analysis
 	return a.leakedKeyRegion(name, q.checked.Query.Body.Ops...) == "" && a.checkStepLimit() == nil &&
-		(slices.Contains(a.Member, name) || !q.ReadsLocal && !anyExpr(q.body.Ops, a.needsCoordinator))
+		(slices.Contains(a.MemberRegions, name) || !q.ReadsLocal && !anyExpr(q.body.Ops, a.needsCoordinator))
 }
 
 // Plan is a query that was split into regional parts and a final part.
@@ -133,7 +133,7 @@ func (q *Query) Cut() (*Plan, error) {
 	if i := slices.IndexFunc(c.Regions, func(r region.Region) bool { return r.Name == q.SingleRegion }); i >= 0 {
 		c.Regions, c.Confined = c.Regions[i:i+1], true
 	}
-	uniqueNames(q.body, c.analysis)
+	makeNamesUnique(q.body, c.analysis)
 	body := c.cutBlock(q.body, q.analysis.FullCount)
 	if name := c.firstPlaced(body.Ops...); name != "" { // the final part would still read a placed collection
 		c.fail(refuse("the query would join %s across regions. Begin with the loop over the placed collection, and join other placed collections "+

@@ -91,7 +91,7 @@ func (f footprint) addWrite(collection string, target ast.Expr, insert bool) {
 			return
 		}
 		// With the rule Here, a new row goes to the first of the listed regions that this location stores (f.Member).
-		if i := slices.IndexFunc(p.Here, func(name string) bool { return slices.Contains(f.Member, name) }); insert && i >= 0 {
+		if i := slices.IndexFunc(p.Here, func(name string) bool { return slices.Contains(f.MemberRegions, name) }); insert && i >= 0 {
 			f.regions[p.Here[i]] = true
 			return
 		}

@@ -29,8 +29,8 @@ func normalize(body *ast.Block, a *analysis) *ast.Block {
 	return &ast.Block{Pos: body.Pos, Ops: rewriteBlocks(ast.TransformAll(body.Ops, n.rewriteExpr), n.rewriteOperations)}
 }
 
-// uniqueNames renames variables, so that those of different blocks do not clash in the query text that is sent to a region.
-func uniqueNames(body *ast.Block, a *analysis) {
+// makeNamesUnique renames variables, so that those of different blocks do not clash in the query text that is sent to a region.
+func makeNamesUnique(body *ast.Block, a *analysis) {
 	clear(a.names)
 	eachOperation(body.Ops, func(o ast.Operation, _ []ast.Operation) {
 		for _, v := range ast.Declares(o) {

@@ -62,7 +62,7 @@ func cutLoop(ops []ast.Operation, first int, c *cutter, fullCount bool) []ast.Op
 // hasVariables reports whether a region has every variable that an operation uses. Each must be declared by an operation that
 // was pushed down, or be portable: constant for the whole query, and computable in any region.
 func (p *pushdown) hasVariables(o ast.Operation) bool {
-	for v := range uses(o) {
+	for v := range freeVariables(o) {
 		if !p.regional.Has(v) && !p.portable.Has(v) {
 			return false
 		}
@@ -229,7 +229,7 @@ func (p *pushdown) packJoin(rest []ast.Operation) []ast.Operation {
 	if p.regional = outer; !p.touchesPlaced(rest[:n]...) {
 		return rest
 	}
-	needed, joined := uses(rest[n:]...), p.newVariable("joined")
+	needed, joined := freeVariables(rest[n:]...), p.newVariable("joined")
 	declared = slices.DeleteFunc(declared, func(v *ast.Variable) bool { return !needed.Has(v) })
 	packed := []ast.Operation{&ast.For{Var: joined, In: subquery(append(rest[:n:n], returning(arrayOf(declared)))...)}}
 	for i, v := range declared {
@@ -246,7 +246,7 @@ func (p *pushdown) project(rest []ast.Operation) []ast.Operation {
 	}
 	distinct := false
 	// The regions evaluate a RETURN themselves if they can, unless it contains a document key that must not leave its region.
-	if r, ok := rest[0].(*ast.Return); ok && p.computable(r) && uses(r).Within(p.regional) && p.leakedKeyRegion("", r) == "" {
+	if r, ok := rest[0].(*ast.Return); ok && p.computable(r) && freeVariables(r).Within(p.regional) && p.leakedKeyRegion("", r) == "" {
 		distinct, rest = r.Distinct, []ast.Operation{&ast.Return{Distinct: r.Distinct, Expr: p.column(r.Expr)}}
 	}
 	rest = ast.TransformAll(rest, func(e ast.Expr) ast.Expr {

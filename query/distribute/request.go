@@ -133,7 +133,7 @@ func (p *pushdown) narrowParameter(e ast.Expr) ast.Expr {
 // withPrelude prepends the LET statements that ops need. It takes them from p.prelude, which defines the loop-invariant
 // variables that each region can compute itself.
 func (p *pushdown) withPrelude(ops []ast.Operation) []ast.Operation {
-	needed := uses(ops...)
+	needed := freeVariables(ops...)
 	var lets []ast.Operation
 	for _, let := range slices.Backward(p.prelude) {
 		if needed.Has(let.Var) {

@@ -40,8 +40,8 @@ func is[T ast.Operation](o ast.Operation) bool {
 	return ok
 }
 
-// uses returns the variables that some operations need from outside.
-func uses(ops ...ast.Operation) ast.Set { return ast.BlockUses(&ast.Block{Ops: ops}) }
+// freeVariables returns the variables that some operations need from outside.
+func freeVariables(ops ...ast.Operation) ast.Set { return ast.BlockUses(&ast.Block{Ops: ops}) }
 
 // anyExpr reports whether a test holds for some expression, at any depth.
 func anyExpr(ops []ast.Operation, test func(ast.Expr) bool) (found bool) {

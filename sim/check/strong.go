@@ -56,8 +56,8 @@ func (a *Access) Complete() {
 // CompleteRead records the reply to a read.
 func (a *Access) CompleteRead(n int64) { a.value = n; a.Complete() }
 
-// Refused records that a write certainly had no effect. It then looks like an unanswered read, which Check skips.
-func (a *Access) Refused() { a.write = false }
+// MarkRefused records that a write certainly had no effect. It then looks like an unanswered read, which Check skips.
+func (a *Access) MarkRefused() { a.write = false }
 
 // Forget excludes a document from all checks, because its owning location was lost or rolled back with writes that no other
 // location has.

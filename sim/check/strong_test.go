@@ -33,7 +33,7 @@ func TestRegisters(t *testing.T) {
 			r.Read("b", "d").CompleteRead(0)
 			r.Read("b", "d").CompleteRead(1)
 		}, true},
-		{"a refused write", func(r *check.Registers) { r.Write("a", "d", 1).Refused(); r.Read("b", "d").CompleteRead(1) }, false},
+		{"a refused write", func(r *check.Registers) { r.Write("a", "d", 1).MarkRefused(); r.Read("b", "d").CompleteRead(1) }, false},
 		{"a lost home", func(r *check.Registers) {
 			r.Write("a", "d", 1).Complete()
 			r.Forget("d") // exempts d from the check: the location that owned it (its home) was lost with unreplicated writes

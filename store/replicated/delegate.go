@@ -44,8 +44,8 @@ func (d *Delegate) begin(token Token) error {
 		return err
 	}
 	m := d.replica.state
-	m.applying.acquire()
-	defer m.applying.release()
+	m.applyLock.acquire()
+	defer m.applyLock.release()
 	if err := d.replica.Err(); err != nil {
 		return err
 	}

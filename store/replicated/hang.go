@@ -23,7 +23,7 @@ func (r *Replica) IsDiskStalled() bool {
 		return true
 	}
 	// A write stall may last longer, but its flushes and compactions keep writing.
-	w := r.state.writing.Load()
+	w := r.state.currentWrite.Load()
 	return w != nil && min(now-w.began, r.cfg.Store.SinceDiskWrite()) >= callTimeout+time.Duration(w.bytes>>20)*applyTimePerMiB
 }
 

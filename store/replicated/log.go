@@ -34,14 +34,14 @@ const entryHeaderBytes = 10
 // The machines of a location apply the log to their data stores, each of which records its progress as a Position. So a raft snapshot
 // holds no data, only the index that a data store must have reached to do without the entries that the snapshot replaces.
 type Log struct {
-	db       *pebble.DB
-	saving   semaphore // held while the snapshot changes
-	snapshot atomic.Pointer[snapshot]
+	db           *pebble.DB
+	snapshotLock semaphore // held while the snapshot changes
+	snapshot     atomic.Pointer[snapshot]
 }
 
 // OpenLog uses a store for the log. The caller closes the store.
 func OpenLog(db *pebble.DB) (*Log, error) {
-	l, latest := &Log{db: db, saving: newSemaphore()}, new(snapshot)
+	l, latest := &Log{db: db, snapshotLock: newSemaphore()}, new(snapshot)
 	data, found, err := db.Get([]byte(snapshotKey))
 	if err != nil {
 		return nil, err

@@ -210,7 +210,7 @@ func (m *machine) trim() error {
 	select {
 	case p.trimming <- struct{}{}:
 		defer p.trimming.release()
-		return p.replica.Trim(Retention{Needed: math.MaxUint64, NeededByUp: math.MaxUint64})
+		return p.replica.Trim(Retention{Needed: math.MaxUint64, NeededByReachable: math.MaxUint64})
 	default:
 		return kv.ErrClosed
 	}

@@ -86,10 +86,10 @@ type awaitedEntry struct {
 func (r *Replica) awaitCaughtUp(ctx context.Context, m Member) error {
 	waiting, arrived := context.WithCancel(ctx)
 	defer arrived()
-	if !r.awaited.CompareAndSwap(nil, &awaitedEntry{raft.ServerID(m.ID), r.raft.LastIndex() + 1, arrived}) {
+	if !r.transferEntry.CompareAndSwap(nil, &awaitedEntry{raft.ServerID(m.ID), r.raft.LastIndex() + 1, arrived}) {
 		return raft.ErrLeadershipTransferInProgress
 	}
-	defer r.awaited.Store(nil)
+	defer r.transferEntry.Store(nil)
 	if err := r.await(ctx, func() raft.Future { return r.raft.Barrier(0) }); err != nil {
 		return err
 	}

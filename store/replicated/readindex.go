@@ -63,7 +63,7 @@ func (r *Replica) Await(ctx context.Context, c Commit) (err error) {
 
 // stepTowards applies one entry, or waits until further entries have been stored or applied.
 func (r *Replica) stepTowards(ctx context.Context, c Commit) error {
-	progress, applying := r.progress.next(), r.state.applying
+	progress, applying := r.progress.next(), r.state.applyLock
 	for {
 		select {
 		case applying <- struct{}{}:

@@ -59,14 +59,14 @@ type Replica struct {
 	work     sync.WaitGroup
 	lastTrim time.Duration // monotonic; only Trim uses it
 
-	lastClaim    atomic.Uint64                 // the index of the latest claim record that was applied since the start
-	lastRecord   atomic.Uint64                 // the index of the latest record that was stored since the start
-	truncations  atomic.Uint64                 // counts raft's deletions of entries, before it stores others in their place
-	progress     signal                        // entries were stored or applied
-	writingSince atomic.Pointer[time.Duration] // monotonic; nil unless entries are being written
-	awaited      atomic.Pointer[awaitedEntry]  // during a leadership transfer, the entry that the successor must store
-	workMu       sync.Mutex                    // orders additions to work before Close waits for it
-	closeOnce    sync.Once
+	lastClaim     atomic.Uint64                 // the index of the latest claim record that was applied since the start
+	lastRecord    atomic.Uint64                 // the index of the latest record that was stored since the start
+	truncations   atomic.Uint64                 // counts raft's deletions of entries, before it stores others in their place
+	progress      signal                        // entries were stored or applied
+	writingSince  atomic.Pointer[time.Duration] // monotonic; nil unless entries are being written
+	transferEntry atomic.Pointer[awaitedEntry]  // during a leadership transfer, the entry that the successor must store
+	workMu        sync.Mutex                    // orders additions to work before Close waits for it
+	closeOnce     sync.Once
 }
 
 // cachedEntries are kept in memory, so that sending and applying the latest ones reads no disk.
@@ -176,8 +176,8 @@ func (r *Replica) Close() {
 		r.raft.Barrier(0)
 		r.work.Wait()
 		_ = r.raft.Shutdown().Error() // it is always nil
-		r.state.applying.acquire()    // a follower read (Replica.Await) may still use the stores
-		defer r.state.applying.release()
+		r.state.applyLock.acquire()   // a follower read (Replica.Await) may still use the stores
+		defer r.state.applyLock.release()
 		r.state.fences.endAll(r.Err())
 	})
 }

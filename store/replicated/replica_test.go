@@ -54,10 +54,10 @@ func TestTrimKeepsWhatOthersNeed(t *testing.T) {
 				c.t.Errorf("%+v: the log begins at %d, want %d", keep, first, want)
 			}
 		}
-		trim(Retention{Needed: 2, NeededByUp: 2, RetainBytes: math.MaxInt64}, 2)
-		trim(Retention{Needed: 3, NeededByUp: 3, RetainBytes: math.MaxInt64}, 2) // a member has not reached the last snapshot
-		trim(Retention{Needed: 4, NeededByUp: math.MaxUint64, RetainBytes: 1 << 30}, 4)
-		trim(Retention{Needed: 4, NeededByUp: 4, RetainBytes: 1}, w.replica.Index()+1)
+		trim(Retention{Needed: 2, NeededByReachable: 2, RetainBytes: math.MaxInt64}, 2)
+		trim(Retention{Needed: 3, NeededByReachable: 3, RetainBytes: math.MaxInt64}, 2) // a member has not reached the last snapshot
+		trim(Retention{Needed: 4, NeededByReachable: math.MaxUint64, RetainBytes: 1 << 30}, 4)
+		trim(Retention{Needed: 4, NeededByReachable: 4, RetainBytes: 1}, w.replica.Index()+1)
 	})
 }
 

@@ -51,8 +51,8 @@ func (s *snapshotStore) Create(version raft.SnapshotVersion, index, term uint64,
 // remembers the end of the old log, so the replica must then restart; it accepts the snapshot when the leader sends it again.
 func (s *snapshotStore) save(next *snapshot) error {
 	l := s.log
-	l.saving.acquire()
-	defer l.saving.release()
+	l.snapshotLock.acquire()
+	defer l.snapshotLock.release()
 	if next.Meta.Index < l.snapshot.Load().Meta.Index {
 		return errors.New("this machine has a later snapshot")
 	}

@@ -22,21 +22,21 @@ import (
 // stateMachine applies committed records to the store. Raft calls it from one goroutine. Replica.Await calls it too, for
 // entries that are known to be committed before raft announces them.
 type stateMachine struct {
-	replica *Replica
-	store   *pebble.DB
-	applied atomic.Uint64              // the index up to which the store needs no entry
-	latest  atomic.Pointer[Commit]     // the last change of the store, set before it is visible
-	writing atomic.Pointer[storeWrite] // nil between batches
+	replica      *Replica
+	store        *pebble.DB
+	applied      atomic.Uint64              // the index up to which the store needs no entry
+	latest       atomic.Pointer[Commit]     // the last change of the store, set before it is visible
+	currentWrite atomic.Pointer[storeWrite] // nil between batches
 
-	applying semaphore // guards the fields below
-	fences   fences
-	position Position
-	parts    [][]byte // the parts of an incomplete batch
-	batchSeq uint64   // sequence number of that batch
+	applyLock semaphore // guards the fields below
+	fences    fences
+	position  Position
+	parts     [][]byte // the parts of an incomplete batch
+	batchSeq  uint64   // sequence number of that batch
 }
 
 func resumeStateMachine(r *Replica, position Position, snapshotIndex uint64) *stateMachine {
-	m := &stateMachine{replica: r, store: r.cfg.Store, position: position, applying: newSemaphore()}
+	m := &stateMachine{replica: r, store: r.cfg.Store, position: position, applyLock: newSemaphore()}
 	m.skipTo(max(position.Index, snapshotIndex))
 	return m
 }
@@ -64,8 +64,8 @@ var (
 
 // Apply implements raft.FSM.
 func (m *stateMachine) Apply(entry *raft.Log) any {
-	m.applying.acquire()
-	defer m.applying.release()
+	m.applyLock.acquire()
+	defer m.applyLock.release()
 	return m.applyOnce(entry)
 }
 
@@ -128,8 +128,8 @@ func (m *stateMachine) apply(entry *raft.Log) error {
 
 // advance writes the new position together with an encoded batch, if there is one.
 func (m *stateMachine) advance(entry *raft.Log, epoch uint64, batch []byte) (err error) {
-	m.writing.Store(&storeWrite{m.replica.cfg.Clock.Monotonic(), len(batch)})
-	defer m.writing.Store(nil)
+	m.currentWrite.Store(&storeWrite{m.replica.cfg.Clock.Monotonic(), len(batch)})
+	defer m.currentWrite.Store(nil)
 	m.parts = nil
 	b := m.store.NewBatch()
 	if batch != nil {
@@ -158,8 +158,8 @@ func (m *stateMachine) StoreConfiguration(index uint64, _ raft.Configuration) {
 
 // Snapshot implements raft.FSM. The position may be ahead of raft's index, which is safe: Restore then requires a more recent store.
 func (m *stateMachine) Snapshot() (raft.FSMSnapshot, error) {
-	m.applying.acquire()
-	defer m.applying.release()
+	m.applyLock.acquire()
+	defer m.applyLock.release()
 	if err := m.replica.Err(); err != nil {
 		return nil, err
 	}
@@ -175,8 +175,8 @@ func (m *stateMachine) Restore(from io.ReadCloser) error {
 	if err := binary.Read(from, binary.BigEndian, &needed); err != nil {
 		return err
 	}
-	m.applying.acquire()
-	defer m.applying.release()
+	m.applyLock.acquire()
+	defer m.applyLock.release()
 	if m.position.Index < needed {
 		m.replica.stop(ErrBehind)
 	} else if m.replica.Err() == nil {

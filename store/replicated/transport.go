@@ -50,7 +50,7 @@ func (t transport) AppendEntries(id raft.ServerID, to raft.ServerAddress, reques
 	}
 	err := t.sendAsLeader(request.Term, to, func() error { return t.NetworkTransport.AppendEntries(id, to, request, reply) })
 	// A leadership handover waits until one member has stored a certain entry.
-	if awaited := t.replica.awaited.Load(); awaited != nil && awaited.member == id && last >= awaited.index && err == nil && reply.Success {
+	if awaited := t.replica.transferEntry.Load(); awaited != nil && awaited.member == id && last >= awaited.index && err == nil && reply.Success {
 		awaited.onStored()
 	}
 	return err

@@ -17,9 +17,9 @@ const (
 
 // Retention says which entries other machines still need.
 type Retention struct {
-	Needed      uint64 // the lowest Index of all members
-	NeededByUp  uint64 // the lowest Index of the members that answer
-	RetainBytes int64  // how much is kept for a member that does not answer
+	Needed            uint64 // the lowest Index of all members
+	NeededByReachable uint64 // the lowest Index of the members that answer
+	RetainBytes       int64  // how much is kept for a member that does not answer
 }
 
 // Trim takes a snapshot and truncates the log, if that is due. One goroutine calls it regularly.
@@ -31,7 +31,7 @@ func (r *Replica) Trim(keep Retention) error {
 	}
 	size := log.bytesFrom(0)
 	allowCatchUp := size/catchUpFactor < keep.RetainBytes
-	if allowCatchUp && keep.NeededByUp < previous {
+	if allowCatchUp && keep.NeededByReachable < previous {
 		return nil
 	}
 	if r.Index() > previous {
@@ -42,7 +42,7 @@ func (r *Replica) Trim(keep Retention) error {
 	r.lastTrim = now
 	first := log.snapshot.Load().Meta.Index
 	if allowCatchUp {
-		first = min(first, keep.NeededByUp)
+		first = min(first, keep.NeededByReachable)
 	}
 	if log.bytesFrom(keep.Needed) < keep.RetainBytes {
 		first = min(first, keep.Needed)

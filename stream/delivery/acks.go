@@ -10,7 +10,7 @@ import (
 
 // A consumer can acknowledge messages in the same transaction as the writes that they cause, so that both happen or neither does. The
 // transaction does so by storing the subscription's position: the record of which messages are acknowledged. The subscription's runner, which
-// delivers its messages, also stores positions, so the semaphore runner.storing is held from PrepareAcks until Finish.
+// delivers its messages, also stores positions, so the semaphore runner.storeLock is held from PrepareAcks until Finish.
 
 // Ack is the acknowledgement of a message by the consumer that holds it.
 type Ack struct {
@@ -38,7 +38,7 @@ func (b *Subscriptions) PrepareAcks(ctx context.Context, name string, acks []Ack
 	}
 	for {
 		select {
-		case s.storing <- struct{}{}:
+		case s.storeLock <- struct{}{}:
 		case <-ctx.Done():
 			return nil, ctx.Err()
 		}
@@ -46,7 +46,7 @@ func (b *Subscriptions) PrepareAcks(ctx context.Context, name string, acks []Ack
 		if x != nil {
 			return x, nil
 		}
-		<-s.storing
+		<-s.storeLock
 		if err == nil {
 			err = s.flush(ctx)
 		}
@@ -78,7 +78,7 @@ func (s *runner) prepareAcks(acks []Ack) (*PendingAcks, error) {
 	}
 	s.machine.Tick(s.clock.Monotonic())
 	// s.lot keeps delayed and failed messages on disk until they are due. Its changes are committed with the next position.
-	c, err := s.lot.Prepare(s.clock.WallMs(), nil)
+	c, err := s.parkingLot.Prepare(s.clock.WallMs(), nil)
 	if err != nil {
 		s.finishAcks(acks, false)
 		return nil, err
@@ -104,11 +104,11 @@ func (x *PendingAcks) Finish(committed bool) {
 		if unchanged {
 			x.Change = s.machine.Change()
 		}
-		s.lot.Committed(x.Commit)
-		s.machine.Stored(x.Change)
+		s.parkingLot.MarkCommitted(x.Commit)
+		s.machine.MarkStored(x.Change)
 		s.releaseWaiters(x.Change)
 	}
 	s.mu.Unlock()
-	<-s.storing
+	<-s.storeLock
 	s.wake()
 }

@@ -184,7 +184,7 @@ func (c *Consumer) Lease(d time.Duration) {
 		}
 	}
 	c.queue = nil
-	s.machine.Allow(c.number, 0)
+	s.machine.SetLimit(c.number, 0)
 	c.leased, c.leaseEnd = true, s.clock.Monotonic()+d
 	s.wake()
 }

@@ -50,7 +50,7 @@ func (s *runner) message(id subscription.ID) (m Message, found bool, err error) 
 		return m, found && !m.Stamp.Less(s.stream.Truncated()), err // the cache can be older than a truncation
 	}
 	s.mu.Lock()
-	ref, recalled := s.lot.Ref(id)
+	ref, recalled := s.parkingLot.Ref(id)
 	s.mu.Unlock()
 	if !recalled {
 		return m, false, nil
@@ -68,7 +68,7 @@ func (s *runner) message(id subscription.ID) (m Message, found bool, err error) 
 func (c *Consumer) Recalled(ref parking.Ref) (subscription.ID, bool) {
 	c.runner.mu.Lock()
 	defer c.runner.mu.Unlock()
-	return c.runner.lot.ID(ref)
+	return c.runner.parkingLot.ID(ref)
 }
 
 // IsParked reports whether a message is parked, or on its way into or out of parking. It checks memory before the stored table, so it does not
@@ -77,7 +77,7 @@ func (c *Consumer) IsParked(id subscription.ID, ref parking.Ref) (bool, error) {
 	s := c.runner
 	s.mu.Lock()
 	_, unacked := s.machine.Holder(id)
-	_, recalled := s.lot.Ref(id)
+	_, recalled := s.parkingLot.Ref(id)
 	inTransit := s.machine.InTransit(id)
 	s.mu.Unlock()
 	if unacked || recalled {
@@ -92,7 +92,7 @@ func (c *Consumer) DoneParked(id subscription.ID, ref parking.Ref, upTo bool) er
 	s := c.runner
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	defer s.lockStoring()()
+	defer s.lockStore()()
 	defer s.wake()
 	done := s.machine.Done
 	if upTo {
@@ -101,7 +101,7 @@ func (c *Consumer) DoneParked(id subscription.ID, ref parking.Ref, upTo bool) er
 	switch {
 	case upTo && !s.machine.Mode.Cumulative():
 		return subscription.ErrCumulative
-	case c.err != nil || !s.lot.Acknowledge(c.number, id, ref, done):
+	case c.err != nil || !s.parkingLot.Acknowledge(c.number, id, ref, done):
 		return ErrNotHeld
 	}
 	return nil

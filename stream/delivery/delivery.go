@@ -105,8 +105,8 @@ type Config struct {
 	// Moved, unless nil, reports that the Stream can no longer store positions. It is called before a further consumer joins and in
 	// PrepareAcks; if it is true, the consumers end with ErrStalePosition.
 	Moved func() bool
-	// Ended, unless nil, is called when the subscription has no consumers any more and its position is stored.
-	Ended func()
+	// OnEnd, unless nil, is called when the subscription has no consumers any more and its position is stored.
+	OnEnd func()
 }
 
 // Delivery is a message for a consumer.

@@ -25,7 +25,7 @@ func (s *runner) fill() (more bool, err error) {
 	s.machine.Tick(s.clock.Monotonic())
 	// pending lists the messages that were unacknowledged in the stored position from which the subscription started.
 	pending, after, limit := s.machine.Wanted()
-	demand, recalls, stalled := s.machine.Demand(), s.recallDue(), s.lot.Stalled()
+	demand, recalls, stalled := s.machine.Demand(), s.recallDue(), s.parkingLot.Stalled()
 	s.mu.Unlock()
 	if err != nil {
 		return false, err
@@ -68,8 +68,8 @@ func (s *runner) applyTruncation() error {
 	if !s.truncated.Less(truncated) {
 		return nil
 	}
-	defer s.lockStoring()()
-	if err := s.lot.Truncate(truncated); err != nil {
+	defer s.lockStore()()
+	if err := s.parkingLot.Truncate(truncated); err != nil {
 		return err
 	}
 	for _, c := range s.consumers {
@@ -81,18 +81,18 @@ func (s *runner) applyTruncation() error {
 	return nil
 }
 
-// roomCheckInterval is how often a subscription whose table of parked messages is full checks it for room.
-const roomCheckInterval = 10 * time.Second
+// capacityCheckInterval is how often a subscription whose table of parked messages is full checks it for room.
+const capacityCheckInterval = 10 * time.Second
 
 // checkRoom periodically checks whether a full table of parked messages accepts more again. The caller holds mu, which
 // checkRoom releases while it waits.
 func (s *runner) checkRoom() error {
-	if !s.lot.Full() || s.clock.Monotonic() < s.nextRoomCheck {
+	if !s.parkingLot.Full() || s.clock.Monotonic() < s.nextCapacityCheck {
 		return nil
 	}
-	s.nextRoomCheck = s.clock.Monotonic() + roomCheckInterval
-	defer s.lockStoring()()
-	return s.lot.CheckRoom()
+	s.nextCapacityCheck = s.clock.Monotonic() + capacityCheckInterval
+	defer s.lockStore()()
+	return s.parkingLot.CheckCapacity()
 }
 
 // checkStream finds out whether the stream was dropped or replaced while fill has no reason to read it. Such a stream signals a change at once,
@@ -142,10 +142,10 @@ func (s *runner) offer(messages []Message, pending bool) error {
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.lot.OfferNeedsCommit() {
-		defer s.lockStoring()()
+	if s.parkingLot.OfferNeedsCommit() {
+		defer s.lockStore()()
 	}
-	err := s.lot.Offer(offered, now)
+	err := s.parkingLot.Offer(offered, now)
 	if err == nil {
 		s.skippedChanges += skipped
 	}
@@ -154,7 +154,7 @@ func (s *runner) offer(messages []Message, pending bool) error {
 
 // recallDue reports whether parked messages are due and a consumer has room for them. The caller holds mu.
 func (s *runner) recallDue() bool {
-	at, ok := s.lot.RecallAt()
+	at, ok := s.parkingLot.RecallAt()
 	return ok && at <= s.clock.WallMs()
 }
 
@@ -162,12 +162,12 @@ func (s *runner) recallDue() bool {
 func (s *runner) recall() (recallAgain bool, err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	defer s.lockStoring()()
+	defer s.lockStore()()
 	// Another location may have taken over this partition of the subscription.
 	if s.hasMoved() {
 		return false, ErrStalePosition
 	}
-	return s.lot.Recall(s.clock.WallMs())
+	return s.parkingLot.Recall(s.clock.WallMs())
 }
 
 // canFill reports whether fill has work to do at once. more is its last result, and failed is true if the last round ended with an error.

@@ -57,7 +57,7 @@ func TestLeases(t *testing.T) {
 		c := w.join(3)
 		ids := w.expectMessages(c, "a", "b")
 		c.Lease(time.Minute) // message "c" was queued for the consumer but not received, so the lease excludes it
-		if _, err := w.subscriptions.Join(t.Context(), "s", 1, subscription.Exclusive, nil); !errors.Is(err, subscription.ErrTaken) {
+		if _, err := w.subscriptions.Join(t.Context(), "s", 1, subscription.Exclusive, nil); !errors.Is(err, subscription.ErrExclusiveInUse) {
 			t.Errorf("a second consumer: %v", err)
 		}
 		if err := w.subscriptions.WhileIdle(t.Context(), "s", func() error { return nil }); !errors.Is(err, ErrBusy) {

@@ -26,12 +26,12 @@ type runner struct {
 	clock  env.Clock
 	wakeup chan struct{} // holds one element when the goroutine has something to do
 	ended  chan struct{} // closed when the goroutine has returned and the final position is stored
-	// storing is a lock that is held while a position is being stored. It is acquired before mu.
-	storing chan struct{}
+	// storeLock is a lock that is held while a position is being stored. It is acquired before mu.
+	storeLock chan struct{}
 
 	mu             sync.Mutex
 	machine        *subscription.Machine // decides which consumer gets which message, and numbers the changes of the position
-	lot            *parking.Lot          // the parked messages
+	parkingLot     *parking.Lot          // the parked messages
 	consumers      map[uint64]*Consumer
 	endErr         error // why no consumer can join any more; nil while the subscription runs
 	repositioned   bool  // the subscription ends in the next round, so that it can be changed
@@ -49,7 +49,7 @@ type runner struct {
 	streamEnd subscription.ID // the last message of the stream in that round; zero if the stream was not read to its end
 	truncated clock.Stamp     // the last truncation that the machine reflects
 
-	nextRoomCheck time.Duration // when to check again whether a full lot accepts messages
+	nextCapacityCheck time.Duration // when to check again whether a full lot accepts messages
 }
 
 // flushWaiter is a caller that waits until a change is durable.
@@ -179,8 +179,8 @@ func (s *runner) maintain(ctx context.Context, failed *error) time.Duration {
 	if s.config.Wanted != nil {
 		wait = min(wait, skippedStoreInterval) // the stream may signal only wanted messages
 	}
-	if s.lot.Full() {
-		wait = min(wait, roomCheckInterval)
+	if s.parkingLot.Full() {
+		wait = min(wait, capacityCheckInterval)
 	}
 	if at, ok := s.machine.NextDeadline(); ok {
 		wait = min(wait, max(0, at-now))
@@ -188,10 +188,10 @@ func (s *runner) maintain(ctx context.Context, failed *error) time.Duration {
 	if *failed != nil {
 		return min(wait, storeRetryDelay)
 	}
-	if at, ok := s.lot.RecallAt(); ok { // when the next parked message is due
+	if at, ok := s.parkingLot.RecallAt(); ok { // when the next parked message is due
 		wait = min(wait, parking.Until(at, s.clock.WallMs()))
 	}
-	if !s.lot.Unstored() && len(s.deadLetters) == 0 {
+	if !s.parkingLot.Unstored() && len(s.deadLetters) == 0 {
 		s.releaseWaiters(^uint64(0))
 		return wait
 	}
@@ -207,7 +207,7 @@ func (s *runner) maintain(ctx context.Context, failed *error) time.Duration {
 // nextStoreTime returns when unstored changes are stored, unless a caller waits for them.
 func (s *runner) nextStoreTime(now time.Duration) time.Duration {
 	due := s.storedAt + s.config.StoreInterval
-	if at, ok := s.lot.CommitDeadline(); ok {
+	if at, ok := s.parkingLot.CommitDeadline(); ok {
 		return min(due, now+parking.Until(at, s.clock.WallMs()))
 	}
 	// If the position has only moved past filtered-out messages, storing it can wait longer.
@@ -222,22 +222,22 @@ const skippedStoreInterval = time.Minute
 
 // store makes the position durable. It releases mu while it waits.
 func (s *runner) store(ctx context.Context) error {
-	defer s.lockStoring()()
+	defer s.lockStore()()
 	return s.write(ctx)
 }
 
-// lockStoring acquires the lock s.storing for a caller that holds mu, which it releases while it waits.
-func (s *runner) lockStoring() (unlock func()) {
+// lockStore acquires the lock s.storing for a caller that holds mu, which it releases while it waits.
+func (s *runner) lockStore() (unlock func()) {
 	s.mu.Unlock()
-	s.storing <- struct{}{}
+	s.storeLock <- struct{}{}
 	s.mu.Lock()
-	return func() { <-s.storing }
+	return func() { <-s.storeLock }
 }
 
 // write does the work of store. The caller holds the lock s.storing.
 func (s *runner) write(ctx context.Context) error {
 	s.machine.Tick(s.clock.Monotonic())
-	c, err := s.lot.Prepare(s.clock.WallMs(), s.copyOf) // builds the commit of the position and the messages to park
+	c, err := s.parkingLot.Prepare(s.clock.WallMs(), s.copyOf) // builds the commit of the position and the messages to park
 	if err != nil {
 		return err
 	}
@@ -250,8 +250,8 @@ func (s *runner) write(ctx context.Context) error {
 		return err
 	}
 	s.deadLetters = s.deadLetters[len(dead):]
-	s.lot.Committed(c)
-	s.machine.Stored(change)
+	s.parkingLot.MarkCommitted(c)
+	s.machine.MarkStored(change)
 	s.storedChange, s.skippedChanges = change, s.skippedChanges-skipped
 	s.releaseWaiters(change)
 	return nil
@@ -297,7 +297,7 @@ func (s *runner) removeConsumer(c *Consumer, crashed bool) {
 	s.leftAt = s.clock.Monotonic()
 	s.machine.Tick(s.leftAt) // the wait for a retry begins now
 	s.machine.Leave(c.number, crashed)
-	s.lot.Leave(c.number)
+	s.parkingLot.Leave(c.number)
 	c.err, c.queue = ErrLeft, nil
 	c.wake()
 	s.wake()
@@ -335,11 +335,11 @@ func (s *runner) endIfDone(err error) bool {
 
 // storeFinal stores the last position, after any transaction that is storing one.
 func (s *runner) storeFinal(ctx context.Context) {
-	s.storing <- struct{}{}
-	<-s.storing
+	s.storeLock <- struct{}{}
+	<-s.storeLock
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if errors.Is(s.endErr, ErrGone) || errors.Is(s.endErr, ErrStalePosition) || !s.lot.Unstored() && len(s.deadLetters) == 0 {
+	if errors.Is(s.endErr, ErrGone) || errors.Is(s.endErr, ErrStalePosition) || !s.parkingLot.Unstored() && len(s.deadLetters) == 0 {
 		return
 	}
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), 5*time.Second)

@@ -57,11 +57,11 @@ func (b *Subscriptions) Close() {
 
 // Start is the initial state and configuration of a subscription, loaded when its first consumer joins.
 type Start struct {
-	Stream   Stream
-	Config   Config
-	Position subscription.Position
-	Failed   map[subscription.ID]uint16 // failed attempts of messages after the position
-	Parked   parking.Source             // nil keeps all waiting messages in the window
+	Stream         Stream
+	Config         Config
+	Position       subscription.Position
+	FailedAttempts map[subscription.ID]uint16 // failed attempts of messages after the position
+	Parked         parking.Source             // nil keeps all waiting messages in the window
 }
 
 // errEnding reports that a subscription is shutting down. The caller waits for that and starts it again.
@@ -87,9 +87,9 @@ func (b *Subscriptions) JoinWith(ctx context.Context, ready chan struct{}, name 
 			s.reader.wanted = initial.Config.Wanted
 			s.machine = subscription.New(initial.Config.Config, initial.Position)
 			s.machine.RestoreRetries(b.takeRetries(name))
-			s.machine.RestoreAttempts(initial.Failed)
+			s.machine.RestoreAttempts(initial.FailedAttempts)
 			s.parked, s.truncated = initial.Parked, initial.Stream.Truncated()
-			if s.lot, err = parking.Open(s.parked, s.machine); err != nil { // the lot manages the parked messages
+			if s.parkingLot, err = parking.Open(s.parked, s.machine); err != nil { // the lot manages the parked messages
 				return err
 			}
 		} else if len(s.consumers) == 0 && !s.isLingering() || s.hasMoved() {
@@ -218,7 +218,7 @@ func (b *Subscriptions) getOrCreate(name string) (s *runner, created bool, err e
 		return s, false, nil
 	}
 	s = &runner{parent: b, name: name, clock: b.clock, wakeup: make(chan struct{}, 1), ended: make(chan struct{}),
-		storing: make(chan struct{}, 1), consumers: map[uint64]*Consumer{}}
+		storeLock: make(chan struct{}, 1), consumers: map[uint64]*Consumer{}}
 	s.mu.Lock()
 	b.runners[name] = s
 	b.work.Add(1)
@@ -232,8 +232,8 @@ func (b *Subscriptions) removeRunner(s *runner) {
 	delete(b.runners, s.name)
 	b.mu.Unlock()
 	close(s.ended)
-	if s.config.Ended != nil {
-		s.config.Ended()
+	if s.config.OnEnd != nil {
+		s.config.OnEnd()
 	}
 	b.work.Done()
 }

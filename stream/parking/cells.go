@@ -98,11 +98,11 @@ func (h *header) withoutMessages() header {
 // entry is the scheduling metadata of a parked message.
 type entry struct {
 	timer
-	ref    Ref
-	key    uint64 // the hash of the message's key
-	failed uint16
-	since  int64 // when it was first parked or due, whichever is later
-	queued bool  // it waits in the queue of its key, not alone
+	ref            Ref
+	key            uint64 // the hash of the message's key
+	failedAttempts uint16
+	since          int64 // when it was first parked or due, whichever is later
+	queued         bool  // it waits in the queue of its key, not alone
 }
 
 func (e *entry) cellKey() []byte {
@@ -114,7 +114,7 @@ func (e *entry) cellKey() []byte {
 
 func (e *entry) encode() []byte {
 	data := codec.AppendStamp(e.timer.append(make([]byte, 0, 64)), e.ref.Stamp)
-	for _, n := range []uint64{uint64(e.ref.Index), e.key, uint64(e.failed)} {
+	for _, n := range []uint64{uint64(e.ref.Index), e.key, uint64(e.failedAttempts)} {
 		data = codec.AppendUvarint(data, n)
 	}
 	if data = codec.AppendVarint(data, e.since); e.queued {
@@ -140,10 +140,10 @@ func queuedCell(key, sequence uint64) []byte {
 // View is the committed state of a Lot and its stream. Table holds the parked messages as key-value pairs,
 // called cells. The read methods record their first error, which err returns.
 type View struct {
-	Table     *state.Table // has no uncommitted writes
-	Truncated clock.Stamp  // the stream has lost the messages with lower stamps
-	KeepMs    int64        // how long a message is kept after it was first parked or due; 0 for no limit
-	Accepts   bool         // further messages may be parked
+	Table       *state.Table // has no uncommitted writes
+	Truncated   clock.Stamp  // the stream has lost the messages with lower stamps
+	RetentionMs int64        // how long a message is kept after it was first parked or due; 0 for no limit
+	Accepts     bool         // further messages may be parked
 	// BatchOf returns the batch number, in this location's copy of the stream, of the messages that were committed with a stamp.
 	BatchOf func(clock.Stamp) (number uint64, found bool, err error)
 

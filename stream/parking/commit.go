@@ -87,8 +87,8 @@ func (l *Lot) countPendingParks(unfinished []subscription.Unfinished, nowMs int6
 	}
 }
 
-// Committed records that a commit is durable, and frees the room of the messages that it has parked.
-func (l *Lot) Committed(c *Commit) {
+// MarkCommitted records that a commit is durable, and frees the room of the messages that it has parked.
+func (l *Lot) MarkCommitted(c *Commit) {
 	l.header, l.dropPending, l.reparking = c.header, false, false
 	l.nextTimer = earlier(l.nextTimer, c.earliest)
 	for id, e := range c.updated {
@@ -194,8 +194,8 @@ func (w *commitBuilder) parkMessage(u subscription.Unfinished) error {
 // updateRecalled stores the new attempt count, due time and queue of a recalled message. Its copy is not rewritten.
 func (w *commitBuilder) updateRecalled(u subscription.Unfinished, old entry) {
 	e := old
-	if u.Failed != e.failed {
-		e.failed, e.at = u.Failed, w.dueTime(u)
+	if u.Failed != e.failedAttempts {
+		e.failedAttempts, e.at = u.Failed, w.dueTime(u)
 		e.queued = e.queued || w.lot.isOrderedKey(e.key) // after a restart, only a queue holds back the rest of its key
 	}
 	if u.Parking != subscription.NotParked {

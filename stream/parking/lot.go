@@ -115,8 +115,8 @@ func (l *Lot) Full() bool { return l.source != nil && !l.machine.Parks }
 // Stalled reports whether the runner must not read further messages. Those of a parked key would have to join its queue in a full table.
 func (l *Lot) Stalled() bool { return l.Full() && l.header.queues > 0 }
 
-// CheckRoom reads whether the table accepts messages. That can change without a commit of the lot, as when its tenant deletes documents.
-func (l *Lot) CheckRoom() error {
+// CheckCapacity reads whether the table accepts messages. That can change without a commit of the lot, as when its tenant deletes documents.
+func (l *Lot) CheckCapacity() error {
 	return l.source.ReadParked(func(v *View) error {
 		l.refresh(v)
 		return nil
@@ -128,7 +128,7 @@ func (l *Lot) Truncate(before clock.Stamp) error {
 	if l.machine.Truncate(before); l.source == nil {
 		return nil
 	}
-	return l.CheckRoom()
+	return l.CheckCapacity()
 }
 
 // Message is a message of the stream.
@@ -137,7 +137,7 @@ type Message struct {
 	Ref Ref // identifies it at every location
 }
 
-// OfferNeedsCommit reports whether Offer has to wait for the outcome of a prepared commit. Recall, CheckRoom, Truncate and Prepare always have to.
+// OfferNeedsCommit reports whether Offer has to wait for the outcome of a prepared commit. Recall, CheckCapacity, Truncate and Prepare always have to.
 func (l *Lot) OfferNeedsCommit() bool {
 	return l.machine.Mode == subscription.KeyShared && len(l.recalled) > 0
 }

@@ -177,8 +177,8 @@ func (w *harness) commit() {
 		w.cells.Apply(c.Cells)
 	}
 	w.position, w.pending, w.cellsWritten = c.Position, nil, w.cellsWritten+len(c.Cells.Cells)
-	w.lot.Committed(c)
-	w.machine.Stored(c.Change)
+	w.lot.MarkCommitted(c)
+	w.machine.MarkStored(c.Change)
 	for i, acked := range w.acked {
 		w.messages[i].durable = acked
 	}

@@ -99,11 +99,11 @@ func (r *recallScan) recallEntry(e entry) bool {
 		return false
 	}
 	id := r.nextID(e.ref)
-	m := subscription.Message{ID: id, Stamp: e.ref.Stamp, Offset: offset, Key: e.key, Failed: e.failed, FailedBy: r.failures[e.ref].consumer, Done: e.ref.Stamp.Less(r.view.Truncated)}
-	if e.failed > 0 {
+	m := subscription.Message{ID: id, Stamp: e.ref.Stamp, Offset: offset, Key: e.key, Failed: e.failedAttempts, FailedBy: r.failures[e.ref].consumer, Done: e.ref.Stamp.Less(r.view.Truncated)}
+	if e.failedAttempts > 0 {
 		m.Delay, r.hasRetries = Until(e.at, r.nowMs), true
 	}
-	if !m.Done && r.view.KeepMs > 0 && r.nowMs-e.since > r.view.KeepMs { // it has been parked for too long
+	if !m.Done && r.view.RetentionMs > 0 && r.nowMs-e.since > r.view.RetentionMs { // it has been parked for too long
 		m.Done, r.expired[id] = true, true
 	}
 	if !e.queued {

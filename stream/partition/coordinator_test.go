@@ -43,7 +43,7 @@ func newUnclaimedSetWithQuota(t *testing.T, kind string, checkGrowth func() erro
 	t.Cleanup(func() { _ = f.Close() })
 	check(t, f.Create(t.Context(), member.Change{Kind: member.Create, Origin: 1, Fabric: "f", Name: "fra"}))
 	check(t, stream.Ensure(t.Context(), f, "s", false))
-	check(t, reserved.Ensure(t.Context(), f, reserved.Slices))
+	check(t, reserved.Ensure(t.Context(), f, reserved.Partitions))
 	sub := &Subscription{Log: stream.NewLog(f, "s", ""), Name: "g", Spec: stream.Spec{Type: kind, Scope: stream.ScopeGlobal}}
 	sub.Count = Count(sub.Spec.Mode())
 	v, in, err := sub.Log.Open()

@@ -195,11 +195,11 @@ func (p *puller) openPartition(part Partition) (delivery.Start, error) {
 	// Skip the messages of other partitions, and those that are already acknowledged.
 	config.Wanted = func(m *delivery.Message) bool { return owned.Tracker.Wanted(m.Stamp, m.ID.Index, m.Key) }
 	config.Moved = func() bool { return errors.Is(owned.Verify(), delivery.ErrStalePosition) }
-	config.Ended, config.Linger = ended, p.request.Linger
+	config.OnEnd, config.Linger = ended, p.request.Linger
 	// Keep the retry counts only of messages after the position at which delivery resumes.
 	maps.DeleteFunc(owned.failedAttempts, func(id subscription.ID, _ uint16) bool { return !owned.Position.Upto.Less(id) })
 	return delivery.Start{
-		Stream: owned, Config: config, Position: owned.Position, Failed: maps.Clone(owned.failedAttempts),
+		Stream: owned, Config: config, Position: owned.Position, FailedAttempts: maps.Clone(owned.failedAttempts),
 		Parked: p.set.sub.parkedTable(part), // where delayed and failed messages wait until they are due
 	}, nil
 }

@@ -155,9 +155,9 @@ func Get(v *fabric.View, streamName, key string) (m Message, found bool, err err
 	return decode(&d), true, nil
 }
 
-// RemoveEarlier returns the write that deletes a topic's retained message from stream.TopicsStream, the default stream that
+// RemoveFromTopicsStream returns the write that deletes a topic's retained message from stream.TopicsStream, the default stream that
 // held the topic before it got a stream of its own. It returns no write if there is no such message.
-func RemoveEarlier(f *fabric.Fabric, streamName, key string) ([]fabric.Write, error) {
+func RemoveFromTopicsStream(f *fabric.Fabric, streamName, key string) ([]fabric.Write, error) {
 	if streamName == stream.TopicsStream {
 		return nil, nil
 	}

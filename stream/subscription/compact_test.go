@@ -41,7 +41,7 @@ func TestDelayedMessagesDoNotHoldTheWindow(t *testing.T) {
 	if len(deliveries) != total-2 || p.Upto.Number != total || len(p.Left) != 3 {
 		t.Fatalf("%d messages were delivered, and the position is %v", len(deliveries), p)
 	}
-	m.Stored(change)
+	m.MarkStored(change)
 	for step(time.Hour) {
 	}
 	for n := uint64(1); n <= total; n++ {

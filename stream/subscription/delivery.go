@@ -17,15 +17,15 @@ import (
 // Join adds a consumer that takes up to limit messages at once.
 func (m *Machine) Join(consumerID uint64, limit int) error {
 	if m.Mode == Exclusive && len(m.consumers) > 0 {
-		return ErrTaken
+		return ErrExclusiveInUse
 	}
 	m.consumers = append(m.consumers, &consumer{number: consumerID, limit: limit})
 	return nil
 }
 
-// Allow changes how many messages a consumer takes at once. A limit of 0 stops further deliveries; with KeyShared the consumer
+// SetLimit changes how many messages a consumer takes at once. A limit of 0 stops further deliveries; with KeyShared the consumer
 // then owns a key only while it has a message of that key in flight.
-func (m *Machine) Allow(consumerID uint64, limit int) {
+func (m *Machine) SetLimit(consumerID uint64, limit int) {
 	c := m.consumer(consumerID)
 	if c == nil {
 		return

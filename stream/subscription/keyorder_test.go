@@ -39,7 +39,7 @@ func TestKeyWaitsForRetry(t *testing.T) {
 		deliverAll(m)
 		check(m.Fail(ID{Number: 1}, 0))
 		p, change := m.Position()
-		if m.Stored(change); c.restart {
+		if m.MarkStored(change); c.restart {
 			retries := m.Retries()
 			m = New(config, p)
 			m.RestoreRetries(retries)
@@ -71,7 +71,7 @@ func TestStoppedConsumerKeepsOnlyKeysInFlight(t *testing.T) {
 	}
 	offerKeys(m, 7, 7, 8, 7, 8, 9, 7)
 	expectDeliveries(m.Join(1, 3), "[1 2 3]")
-	m.Allow(1, 0)
+	m.SetLimit(1, 0)
 	expectDeliveries(nil, "[]")
 	expectDeliveries(m.Join(2, 20), "[6]")
 	offerKeys(m, 10, 11, 12, 13, 14, 15)

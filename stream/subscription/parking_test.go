@@ -64,6 +64,6 @@ func TestAKeyThatFillsTheWindowIsParkedAtItsSecondTimeout(t *testing.T) {
 		if parked := m.Park(); len(parked) != want || m.InTransit(ID{Number: 1}) != (want > 0) {
 			t.Errorf("timeout %d parks %v", timeouts+1, parked)
 		}
-		m.Stored(m.Change())
+		m.MarkStored(m.Change())
 	}
 }

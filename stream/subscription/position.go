@@ -97,9 +97,9 @@ func (m *Machine) Change() uint64 { return m.changes }
 // Unstored reports whether the position has changed since the one that was stored last.
 func (m *Machine) Unstored() bool { return m.changes > m.storedChange }
 
-// Stored records that a position is durable, and schedules the retries of the failed attempts that it counts. A retry waits for
+// MarkStored records that a position is durable, and schedules the retries of the failed attempts that it counts. A retry waits for
 // this, so that a crash cannot lose the count.
-func (m *Machine) Stored(change uint64) {
+func (m *Machine) MarkStored(change uint64) {
 	m.storedChange = max(m.storedChange, change)
 	n := 0
 	for _, number := range m.unstoredFailures {

@@ -87,9 +87,9 @@ type Delivery struct {
 
 // Errors that the Machine returns.
 var (
-	ErrTaken       = errors.New("the subscription is exclusive and has a consumer")
-	ErrUndelivered = errors.New("the message was not delivered since the location started: it will be delivered again")
-	ErrCumulative  = errors.New("cumulative acknowledgements need an exclusive or failover subscription")
+	ErrExclusiveInUse = errors.New("the subscription is exclusive and has a consumer")
+	ErrUndelivered    = errors.New("the message was not delivered since the location started: it will be delivered again")
+	ErrCumulative     = errors.New("cumulative acknowledgements need an exclusive or failover subscription")
 )
 
 // state is the delivery state of a message in the window.

@@ -88,7 +88,7 @@ func (r *model) join(t *rapid.T) {
 	r.lastConsumer++
 	limit := rapid.IntRange(0, 4).Draw(t, "most")
 	err := r.m.Join(r.lastConsumer, limit)
-	if taken := r.m.Mode == Exclusive && len(r.consumers) > 0; taken != errors.Is(err, ErrTaken) {
+	if taken := r.m.Mode == Exclusive && len(r.consumers) > 0; taken != errors.Is(err, ErrExclusiveInUse) {
 		t.Fatalf("join: %v with %d consumers", err, len(r.consumers))
 	}
 	if err == nil {
@@ -124,7 +124,7 @@ func (r *model) allow(t *rapid.T) {
 	if consumerID != 0 {
 		r.consumers[consumerID] = limit
 	}
-	r.m.Allow(consumerID, limit)
+	r.m.SetLimit(consumerID, limit)
 }
 
 func (r *model) deliver(t *rapid.T) {
@@ -278,7 +278,7 @@ func (r *model) finishAck(t *rapid.T) {
 	r.m.FinishAck(m.message.ID, committed)
 	if committed {
 		m.done, m.holders = true, nil
-		r.m.Stored(r.pending.change)
+		r.m.MarkStored(r.pending.change)
 		r.disk, r.written = r.pending, r.pending
 	} else {
 		r.mayReorder = true // another consumer may have received the next message
@@ -312,7 +312,7 @@ func (r *model) sync(*rapid.T) {
 		return
 	}
 	r.disk = r.written
-	r.m.Stored(r.disk.change)
+	r.m.MarkStored(r.disk.change)
 }
 
 // crash restarts the machine from the durable position.
@@ -545,7 +545,7 @@ func TestDeadLetteringOfALoadedMessageIsRetried(t *testing.T) {
 		if err := m.Fail(id, time.Second); err != nil {
 			t.Errorf("attempt %d: %v", attempt, err)
 		}
-		m.Stored(m.Change())
+		m.MarkStored(m.Change())
 	}
 	if err := m.Done(id); err != nil || m.HasExhausted() {
 		t.Errorf("the message is not done: %v", err)

@@ -145,7 +145,7 @@ func (d *Deployment) applyDefinition(ctx context.Context) (client.ApplyResult, e
 		if m := step.Progress; m != nil {
 			fmt.Fprintf(d.target.Messages, "migration %s: batch %d, rows so far: %d\n", m.Migration, m.Batches, m.Rows)
 		} else if time.Since(began) >= progressDelay && changes > 0 {
-			fmt.Fprintf(d.target.Messages, "%s done\n", CountChanges(changes))
+			fmt.Fprintf(d.target.Messages, "%s done\n", FormatChangeCount(changes))
 		}
 	}}
 	var deadline time.Time
@@ -210,8 +210,8 @@ func Warnings(changes []client.ApplicationChange) (warnings []string) {
 	return warnings
 }
 
-// CountChanges returns a phrase such as "3 changes".
-func CountChanges(n int) string {
+// FormatChangeCount returns a phrase such as "3 changes".
+func FormatChangeCount(n int) string {
 	switch n {
 	case 0:
 		return "no changes"

@@ -36,8 +36,8 @@ type Watcher struct {
 	Dir       string
 	Target    Target // where to deploy; the project's selvedge.yaml chooses the fabric
 	Locations []Location
-	// Ready is printed once: when all locations have the first version, or applying it has failed.
-	Ready string
+	// ReadyMessage is printed once: when all locations have the first version, or applying it has failed.
+	ReadyMessage string
 
 	out           io.Writer // Target.Messages, for concurrent use
 	readyOnce     sync.Once
@@ -91,7 +91,7 @@ func (w *Watcher) Run(ctx context.Context) {
 
 func timeOfDay() string { return time.Now().Format(time.TimeOnly) }
 
-func (w *Watcher) printReady() { w.readyOnce.Do(func() { fmt.Fprint(w.out, w.Ready) }) }
+func (w *Watcher) printReady() { w.readyOnce.Do(func() { fmt.Fprint(w.out, w.ReadyMessage) }) }
 
 func isTransient(err error) bool {
 	_, unreachable := errors.AsType[*client.UnreachableError](err)
@@ -152,7 +152,7 @@ func (w *Watcher) apply(ctx context.Context) error {
 	w.stopRollout()
 	w.appliedFabric = fabric
 	fmt.Fprintf(w.out, "%s%s applied version %s to %s: %s in %s\n", FormatChanges(result.Changes), timeOfDay(), result.Version, fabric,
-		CountChanges(len(result.Changes)), time.Since(began).Round(time.Millisecond))
+		FormatChangeCount(len(result.Changes)), time.Since(began).Round(time.Millisecond))
 	functions, err := target.Client.Deployments(ctx)
 	if err != nil {
 		return err

@@ -51,7 +51,7 @@ func newArrivalCheck(t *testing.T, program string, seed uint64) *arrivalCheck {
 func (c *arrivalCheck) deliver(events []flow.Event, upto, now int64) {
 	for more := true; more; {
 		n, budget := min(len(events), 1+c.rnd.IntN(8)), 1+c.rnd.IntN(40)
-		step := flow.Step{Events: slices.Clone(events[:n]), Now: now, Upto: upto, UptoAt: now, Overdue: func() bool { budget--; return budget < 0 }}
+		step := flow.Step{Events: slices.Clone(events[:n]), Now: now, Upto: upto, UptoObservedAt: now, Overdue: func() bool { budget--; return budget < 0 }}
 		for _, e := range events[n:] {
 			step.Unread = append(step.Unread, flow.Source{Input: e.Input, Origin: e.Origin})
 		}
@@ -66,7 +66,7 @@ func (c *arrivalCheck) deliver(events []flow.Event, upto, now int64) {
 		if c.commit(); c.rnd.IntN(2) == 0 {
 			c.reopen()
 		}
-		c.rows, events = append(c.rows, out.Rows...), events[out.Taken:]
+		c.rows, events = append(c.rows, out.Rows...), events[out.Consumed:]
 		more = out.More || len(events) > 0
 	}
 }

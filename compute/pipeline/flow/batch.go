@@ -111,7 +111,7 @@ func (s *batches) advance() bool {
 		s.restorePartitionKey(part)
 		dec := s.decode(cell)
 		b := dec.batch()
-		next, done := s.drain(b, dec.b, s.r.stepFull)
+		next, done := s.drain(b, dec.remaining, s.r.stepFull)
 		if !done {
 			s.full.Set(number, part, append(b.append(nil), next...))
 		}

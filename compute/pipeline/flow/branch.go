@@ -49,7 +49,7 @@ func commonField(p *pipeline.Pattern) *ast.Variable {
 // canTake reports whether the match can accept a row of the given stage next. c.taken counts the rows of its current stage; in
 // a pair, it is 1 if the first stage has matched and 2 if the second has.
 func (c *partialMatch) canTake(stages []pipeline.Stage, stage int) bool {
-	for at, taken := c.stage, c.taken; at <= stage; at, taken = at+1, 0 {
+	for at, taken := c.stage, c.stageProgress; at <= stage; at, taken = at+1, 0 {
 		s := &stages[at]
 		switch {
 		case s.Pair != "":
@@ -67,7 +67,7 @@ func (c *partialMatch) canTake(stages []pipeline.Stage, stage int) bool {
 // first, but not the stage before the pair. The version 1 state format records the time of that stage only if it is the single
 // first row.
 func (c *partialMatch) tooEarly(p *pipeline.Pattern, at int64) bool {
-	if p.Stages[c.stage].Pair == pipeline.Both && c.taken > 0 {
+	if p.Stages[c.stage].Pair == pipeline.Both && c.stageProgress > 0 {
 		switch {
 		case c.stage == 0:
 			return p.Within > 0 && c.Time-at > p.Within
@@ -88,20 +88,20 @@ func (c *partialMatch) advance(stages []pipeline.Stage, stage int) bool {
 	switch {
 	case stages[first].Pair != "":
 		other := &stages[first+1-(stage-first)]
-		if stages[first].Pair == pipeline.Either || other.Never || c.stage == first && c.taken > 0 {
-			c.stage, c.taken = first+2, 0
+		if stages[first].Pair == pipeline.Either || other.Forbidden || c.stage == first && c.stageProgress > 0 {
+			c.stage, c.stageProgress = first+2, 0
 		} else {
-			c.stage, c.taken = first, 1+stage-first
+			c.stage, c.stageProgress = first, 1+stage-first
 		}
 	case s.Max > 0:
 		if c.stage != stage {
-			c.stage, c.taken = stage, 0
+			c.stage, c.stageProgress = stage, 0
 		}
-		if c.taken++; c.taken == s.Max || stage == len(stages)-1 && c.taken >= s.Min {
-			c.stage, c.taken = stage+1, 0
+		if c.stageProgress++; c.stageProgress == s.Max || stage == len(stages)-1 && c.stageProgress >= s.Min {
+			c.stage, c.stageProgress = stage+1, 0
 		}
 	default:
-		c.stage, c.taken = stage+1, 0
+		c.stage, c.stageProgress = stage+1, 0
 	}
 	return c.stage == len(stages)
 }
@@ -160,8 +160,8 @@ func (o *branchingPattern) offer(stage int, row []value.Value, m eventMeta) (tak
 		case c.lastSequence == o.current || o.r.rowErr != nil || !c.canTake(stages, stage) || q.awaitsWatermark(c, m.Time):
 		case q.exceedsWithin(c, m.Time):
 			o.drop(c)
-		case c.tooEarly(q.Pattern, m.Time) || s.Absent > 0 && m.Time >= c.Time+s.Absent || !o.extend(c, stage, row, m):
-		case s.Absent > 0 || s.Never: // the row matches a negated stage: NOT ... FOR, or NOT in a pair
+		case c.tooEarly(q.Pattern, m.Time) || s.AbsentMillis > 0 && m.Time >= c.Time+s.AbsentMillis || !o.extend(c, stage, row, m):
+		case s.AbsentMillis > 0 || s.Forbidden: // the row matches a negated stage: NOT ... FOR, or NOT in a pair
 			o.drop(c)
 		case !c.advance(stages, stage):
 			taken = true
@@ -187,7 +187,7 @@ func (o *branchingPattern) extend(c *partialMatch, stage int, row []value.Value,
 	if test := o.q.stages[stage]; test != nil && !test(o.r.env, c.row) || o.r.rowErr != nil {
 		return false
 	}
-	if s.Absent > 0 || s.Never {
+	if s.AbsentMillis > 0 || s.Forbidden {
 		return true
 	}
 	if s.Max > 0 { // a repeated stage also keeps an array of all its rows, after its fields
@@ -211,7 +211,7 @@ func (o *branchingPattern) begin(from *pipeline.Stream, row []value.Value, m eve
 	stages := o.q.Pattern.Stages
 	for stage := 0; stage < len(stages) && isStartStage(stages, stage); stage++ {
 		c := o.emptyMatch(m)
-		if stages[stage].From != from || stages[stage].Never || !o.extend(&c, stage, row, m) {
+		if stages[stage].From != from || stages[stage].Forbidden || !o.extend(&c, stage, row, m) {
 			continue
 		}
 		if c.advance(stages, stage) {
@@ -230,7 +230,7 @@ func (o *branchingPattern) store(c *partialMatch) {
 	stages := o.q.Pattern.Stages
 	queue, due := 0, o.timeout(c)
 	for stage := c.stage; stage < len(stages); stage++ {
-		if end := saturatingAdd(c.Time, stages[stage].Absent); stages[stage].Absent > 0 && end < due && c.canTake(stages, stage) {
+		if end := saturatingAdd(c.Time, stages[stage].AbsentMillis); stages[stage].AbsentMillis > 0 && end < due && c.canTake(stages, stage) {
 			queue, due = 1, end
 		}
 	}
@@ -271,12 +271,14 @@ func isStartStage(stages []pipeline.Stage, stage int) bool {
 }
 
 // needsRow reports whether a stage is neither negated nor optional.
-func needsRow(s pipeline.Stage) bool { return s.Absent == 0 && !s.Never && (s.Max == 0 || s.Min > 0) }
+func needsRow(s pipeline.Stage) bool {
+	return s.AbsentMillis == 0 && !s.Forbidden && (s.Max == 0 || s.Min > 0)
+}
 
 // awaitsWatermark reports whether a match that ends with NOT ... FOR has outlasted that period by the given time, and only waits for the watermark to confirm it.
 func (q *query) awaitsWatermark(c *partialMatch, at int64) bool {
 	last := len(q.Pattern.Stages) - 1
-	absent := q.Pattern.Stages[last].Absent
+	absent := q.Pattern.Stages[last].AbsentMillis
 	return absent > 0 && c.Time+absent <= at && c.canTake(q.Pattern.Stages, last) && !q.exceedsWithin(c, c.Time+absent)
 }
 
@@ -285,7 +287,7 @@ func (q *query) awaitsWatermark(c *partialMatch, at int64) bool {
 func passAbsences(q *query, c *partialMatch, at int64, before int) bool {
 	stages := q.Pattern.Stages
 	for stage := c.stage; stage < before; stage++ {
-		absent := stages[stage].Absent
+		absent := stages[stage].AbsentMillis
 		if absent > 0 && c.Time+absent <= at && c.canTake(stages, stage) && !q.exceedsWithin(c, c.Time+absent) {
 			c.Time += absent
 			c.advance(stages, stage)

@@ -89,7 +89,7 @@ func (c *calendar) open(at, start, end int64) int64 {
 	case found:
 	case at < closed:
 		return math.MinInt64
-	case end > c.watermark && c.r.hasRoom(len(c.boundsKey(end))):
+	case end > c.watermark && c.r.hasCapacity(len(c.boundsKey(end))):
 		c.record(max(start, closed), end)
 	}
 	return end

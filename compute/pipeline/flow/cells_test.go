@@ -81,7 +81,7 @@ func (c *cellRun) do(upto int64, events ...flow.Event) (rows []string) {
 			rows = append(rows, row.Into.Name+string(row.Text))
 		}
 		c.commit()
-		if c.faults, events = append(c.faults, out.Faults...), events[out.Taken:]; !out.More {
+		if c.faults, events = append(c.faults, out.Faults...), events[out.Consumed:]; !out.More {
 			return rows
 		}
 		c.reopen()
@@ -180,7 +180,7 @@ func (c *cellRun) processInRandomSteps(seed uint64, events []flow.Event) (rows [
 		if c.commit(); rnd.IntN(3) > 0 {
 			c.reopen()
 		}
-		events, more = events[out.Taken:], out.More
+		events, more = events[out.Consumed:], out.More
 	}
 	return rows
 }

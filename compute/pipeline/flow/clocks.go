@@ -18,8 +18,8 @@ import (
 // that is further ahead says nothing about the time of other events.
 const maxAhead = 60_000
 
-// unset is the time of a clock or watermark that has not started. It lies before all others.
-const unset = math.MinInt64
+// unsetTime is the time of a clock or watermark that has not started. It lies before all others.
+const unsetTime = math.MinInt64
 
 // Source identifies the events that one location publishes to one input stream. The location is named by its origin, a replica
 // id that changes when it joins the fabric anew or is restored from a backup.
@@ -41,9 +41,9 @@ type clocks struct {
 	floor             int64 // the watermark inherited from state in the older storage format; a lower bound for all queries
 
 	// These are not stored.
-	awaited       []Source // the sources that have unread messages and no clock yet
-	triggeredUpto int64    // the time up to which the triggers, streams that emit rows on a schedule, have fired
-	changed       bool     // the clocks have changed since the operators last got their watermarks
+	pendingSources []Source // the sources that have unread messages and no clock yet
+	triggeredUpto  int64    // the time up to which the triggers, streams that emit rows on a schedule, have fired
+	changed        bool     // the clocks have changed since the operators last got their watermarks
 }
 
 // sourceClock is the event time of a source.
@@ -55,7 +55,7 @@ type sourceClock struct {
 }
 
 func newClocks(p *pipeline.Program) clocks {
-	return clocks{oneOrigin: p.Placement == pipeline.ByOrigin, lateness: p.Lateness, idleAfter: p.Idle, completeUpto: unset, combinedWatermark: unset, floor: unset, triggeredUpto: unset}
+	return clocks{oneOrigin: p.Placement == pipeline.ByOrigin, lateness: p.Lateness, idleAfter: p.IdleTimeout, completeUpto: unsetTime, combinedWatermark: unsetTime, floor: unsetTime, triggeredUpto: unsetTime}
 }
 
 func (c *clocks) find(s Source) *sourceClock {
@@ -69,10 +69,10 @@ func (c *clocks) find(s Source) *sourceClock {
 
 // holdForUnread makes the sources of unread messages hold back the watermark. They get no clock yet, because those messages may produce no row.
 func (c *clocks) holdForUnread(unread []Source, events []Event) {
-	c.awaited, c.changed = c.awaited[:0], true
+	c.pendingSources, c.changed = c.pendingSources[:0], true
 	add := func(s Source) {
-		if c.find(s) == nil && !slices.Contains(c.awaited, s) {
-			c.awaited = append(c.awaited, s)
+		if c.find(s) == nil && !slices.Contains(c.pendingSources, s) {
+			c.pendingSources = append(c.pendingSources, s)
 		}
 	}
 	for _, s := range unread {
@@ -86,14 +86,14 @@ func (c *clocks) holdForUnread(unread []Source, events []Event) {
 // observe records an event. A clock never passes the time of publication, because it would stay ahead and make all on-time events late.
 func (c *clocks) observe(s Source, published, at int64) {
 	if at > published+maxAhead {
-		at = unset
+		at = unsetTime
 	}
 	at = min(at, published)
 	switch o := c.find(s); {
 	case o == nil:
 		c.list, c.changed = append(c.list, sourceClock{Source: s, published: published, eventTime: at}), true
-		c.awaited = slices.DeleteFunc(c.awaited, func(other Source) bool { return other == s })
-	case at != unset:
+		c.pendingSources = slices.DeleteFunc(c.pendingSources, func(other Source) bool { return other == s })
+	case at != unsetTime:
 		c.changed = c.changed || at > o.eventTime
 		o.published, o.eventTime, o.idle = max(o.published, published), max(min(o.eventTime, o.published), at), false // a stored clock may be ahead
 	}
@@ -109,7 +109,7 @@ func (c *clocks) advanceIdle(upto int64, unread []Source) {
 		if upto <= o.published || !c.isIdle(o.idle, upto-o.published) || slices.Contains(unread, o.Source) {
 			continue
 		}
-		if o.eventTime == unset {
+		if o.eventTime == unsetTime {
 			o.eventTime = o.published
 		}
 		o.eventTime, o.published, o.idle = min(o.eventTime, o.published)+upto-o.published, upto, true
@@ -146,9 +146,9 @@ func (c *clocks) dropClosedOrigins(closed []clock.Origin, unread []Source) {
 // inputTime returns the time of the slowest clock of an input, and that clock's origin, which is 0 if it is not known. An idle
 // input without events holds nothing back, so its time is the constant never, which is later than all others.
 func (c *clocks) inputTime(input int) (at int64, slowest clock.Origin) {
-	for _, s := range c.awaited {
+	for _, s := range c.pendingSources {
 		if s.Input == input {
-			return unset, s.Origin
+			return unsetTime, s.Origin
 		}
 	}
 	at = never
@@ -159,7 +159,7 @@ func (c *clocks) inputTime(input int) (at int64, slowest clock.Origin) {
 	}
 	switch {
 	case at == never && !c.isIdle(false, c.initialSilence()):
-		return unset, 0
+		return unsetTime, 0
 	case at != never && !c.oneOrigin && c.completeUpto <= at:
 		return c.completeUpto, 0
 	}
@@ -180,7 +180,7 @@ func (c *clocks) slowest(of upstream) int64 {
 		}
 	}
 	if earliest == never {
-		return unset
+		return unsetTime
 	}
 	return earliest
 }

@@ -51,7 +51,7 @@ func (r *Run) updateDeadline() {
 		for _, op := range r.chains[i].all {
 			switch at, now := op.deadline(), r.clocks.slowest(from); {
 			case at == never:
-			case op.base().pending || now == unset: // the operator has work left, or its inputs have no event time yet
+			case op.base().pending || now == unsetTime: // the operator has work left, or its inputs have no event time yet
 				r.untilDue = 1
 			default:
 				const maxWaitMillis = 1 << 40 // callers convert the result to nanoseconds

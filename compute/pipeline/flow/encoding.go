@@ -113,40 +113,40 @@ func appendRow(b []byte, row []value.Value) []byte {
 // decoder reads a key or value of the state table, the Header stored beside it, or state in the older storage format. After a
 // failure it returns zeros. Returned strings and values alias its buffer.
 type decoder struct {
-	b      []byte
-	failed *bool
+	remaining []byte
+	failed    *bool
 }
 
 func newDecoder(b []byte) *decoder { return &decoder{b, new(bool)} }
 
-func (d *decoder) fail() { *d.failed, d.b = true, nil }
+func (d *decoder) fail() { *d.failed, d.remaining = true, nil }
 
 func (d *decoder) skip(n int) {
 	if n <= 0 {
 		d.fail()
 		return
 	}
-	d.b = d.b[n:]
+	d.remaining = d.remaining[n:]
 }
 
 func (d *decoder) uint() uint64 {
-	v, n := binary.Uvarint(d.b)
+	v, n := binary.Uvarint(d.remaining)
 	d.skip(n)
 	return v
 }
 
 func (d *decoder) int() int64 {
-	v, n := binary.Varint(d.b)
+	v, n := binary.Varint(d.remaining)
 	d.skip(n)
 	return v
 }
 
 func (d *decoder) byte() (b byte) {
-	if len(d.b) == 0 {
+	if len(d.remaining) == 0 {
 		d.fail()
 		return 0
 	}
-	b, d.b = d.b[0], d.b[1:]
+	b, d.remaining = d.remaining[0], d.remaining[1:]
 	return b
 }
 
@@ -163,7 +163,7 @@ func (d *decoder) ordered() (n uint64) {
 // count reads the length of a list, whose elements have at least one byte each.
 func (d *decoder) count() int {
 	n := d.uint()
-	if n > uint64(len(d.b)) {
+	if n > uint64(len(d.remaining)) {
 		d.fail()
 		return 0
 	}
@@ -172,7 +172,7 @@ func (d *decoder) count() int {
 
 func (d *decoder) text() (text []byte) {
 	n := d.count()
-	text, d.b = d.b[:n:n], d.b[n:]
+	text, d.remaining = d.remaining[:n:n], d.remaining[n:]
 	return text
 }
 

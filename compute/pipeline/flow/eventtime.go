@@ -59,7 +59,7 @@ func (p *Plan) planEventTime() error {
 		}
 		anyProvisional = anyProvisional || q.canPreview()
 	}
-	if p.planReordering(); p.Program.Provisional > 0 && !anyProvisional {
+	if p.planReordering(); p.Program.ProvisionalDelay > 0 && !anyProvisional {
 		return errNothingProvisional
 	}
 	return nil
@@ -95,7 +95,7 @@ func (p *Plan) planReordering() {
 		q := &p.queries[i]
 		if !q.language2 {
 			// A pattern that ends in the absence of an event (NOT ... FOR) waits for the watermark anyway.
-			q.reorders = q.Ordered || q.Pattern != nil && q.Pattern.Stages[len(q.Pattern.Stages)-1].Absent > 0
+			q.reorders = q.Ordered || q.Pattern != nil && q.Pattern.Stages[len(q.Pattern.Stages)-1].AbsentMillis > 0
 		} else {
 			after := orderRequirement{immediate: q.Into.Output}
 			for _, reader := range q.downstream {
@@ -104,7 +104,7 @@ func (p *Plan) planReordering() {
 			}
 			requirements[i], q.reorders = q.inputRequirement(after)
 		}
-		q.identity.role += q.eventTimeRole()
+		q.identity.signature += q.eventTimeRole()
 	}
 }
 
@@ -135,7 +135,7 @@ func (q *query) hasAggregate(kind string) bool {
 	return slices.ContainsFunc(q.Window.Aggregates, func(call pipeline.AggregateCall) bool { return call.Kind == kind })
 }
 
-// eventTimeRole returns the event-time part of identity.role, the signature that decides whether a redeployed query keeps its
+// eventTimeRole returns the event-time part of identity.signature, the signature that decides whether a redeployed query keeps its
 // state. It is empty for all programs that older releases could run.
 func (q *query) eventTimeRole() (role string) {
 	usesFirstOrLast := q.Window != nil && q.Window.Kind != pipeline.Running && (q.hasAggregate("first") || q.hasAggregate("last"))

@@ -209,7 +209,7 @@ func (o *expiringWindow) advance() bool {
 			o.depart(e, eventMeta{Time: at})
 		} else {
 			m := dec.meta()
-			o.encoded = append(o.encoded[:0], dec.b...)
+			o.encoded = append(o.encoded[:0], dec.remaining...)
 			o.arrive(e, m)
 		}
 		return true

@@ -349,7 +349,7 @@ func benchmark(b *testing.B, text string) {
 			r.Header()
 			stored.Apply(table.Changes())
 			table.Committed()
-			rest = rest[out.Taken:]
+			rest = rest[out.Consumed:]
 		}
 		done += len(part)
 	}

@@ -97,7 +97,7 @@ func (o *frames) row(id uint64) (x linkedRow) {
 	cell, _ := o.table.Get(o.rowKey(id))
 	dec := o.decode(cell)
 	x = linkedRow{id: id, previous: dec.uint(), next: dec.uint(), eventMeta: dec.meta()}
-	x.args = dec.b
+	x.args = dec.remaining
 	return x
 }
 
@@ -129,7 +129,7 @@ func (o *frames) setPrevious(id, previous uint64) {
 // encodeRow encodes the current row's aggregate arguments for push, and reports whether the state has room for them.
 func (o *frames) encodeRow() bool {
 	o.encoded = appendRow(o.encoded[:0], o.args)
-	return o.r.hasRoom(len(o.scope) + len(o.encoded))
+	return o.r.hasCapacity(len(o.scope) + len(o.encoded))
 }
 
 // push inserts the current row at the end of the frame.

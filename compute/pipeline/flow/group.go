@@ -153,7 +153,7 @@ func (o *windowBase) read(dec *decoder, g *group) {
 		var err error
 		if t := &g.aggregates[i]; t.storage != inAccumulator {
 			t.items = items{first: dec.int(), id: dec.uint(), count: int64(dec.uint())}
-		} else if dec.b, err = t.accumulator.Decode(dec.b); err != nil {
+		} else if dec.remaining, err = t.accumulator.Decode(dec.remaining); err != nil {
 			dec.fail()
 		}
 	}
@@ -194,7 +194,7 @@ func (o *windowBase) fits(g *group, isNew bool) bool {
 			growth += v.Memory() - t.accumulator.Result().Memory()
 		}
 	}
-	return o.r.hasRoom(growth)
+	return o.r.hasCapacity(growth)
 }
 
 // add adds the current row to a group.

@@ -90,7 +90,7 @@ func (p *Plan) Open(table *state.Table, stored []byte) (*Run, error) {
 	} else {
 		r.importVersion1(dec)
 	}
-	if *dec.failed || len(dec.b) > 0 {
+	if *dec.failed || len(dec.remaining) > 0 {
 		table.Discard()
 		return nil, ErrState
 	}

@@ -15,9 +15,9 @@ import (
 
 // identity identifies a query independently of its position in the program.
 type identity struct {
-	role    string // the streams that it reads and writes, and the layout of its state
-	columns string // columns and filters distinguish queries that have the same role
-	filters string
+	signature string // the streams that it reads and writes, and the layout of its state
+	columns   string // columns and filters distinguish queries that have the same role
+	filters   string
 }
 
 // identify returns the identity of a query.
@@ -75,14 +75,14 @@ func (p *Plan) namedFingerprint() uint64 {
 	}
 	roles := map[string]int{}
 	for i := range p.queries {
-		roles[p.queries[i].identity.role]++
+		roles[p.queries[i].identity.signature]++
 	}
 	for i := range p.queries {
 		q := &p.queries[i]
 		if !q.stateful() {
 			continue
 		}
-		if fmt.Fprintf(h, "\nquery %q", q.identity.role); roles[q.identity.role] > 1 {
+		if fmt.Fprintf(h, "\nquery %q", q.identity.signature); roles[q.identity.signature] > 1 {
 			fmt.Fprintf(h, " %q %q", q.identity.columns, q.identity.filters)
 		}
 	}
@@ -105,9 +105,9 @@ func (p *Plan) matchQueries(previous *Plan) []int {
 	out, taken := slices.Repeat([]int{-1}, len(p.queries)), make([]bool, len(previous.queries))
 	for round, key := range []func(identity) identity{
 		func(i identity) identity { return i },
-		func(i identity) identity { return identity{role: i.role, columns: i.columns} },
-		func(i identity) identity { return identity{role: i.role, filters: i.filters} },
-		func(i identity) identity { return identity{role: i.role} },
+		func(i identity) identity { return identity{signature: i.signature, columns: i.columns} },
+		func(i identity) identity { return identity{signature: i.signature, filters: i.filters} },
+		func(i identity) identity { return identity{signature: i.signature} },
 	} {
 		old := previous.groupUnmatched(key, func(number int) bool { return !taken[number] })
 		for k, numbers := range p.groupUnmatched(key, func(number int) bool { return out[number] < 0 }) {

@@ -59,7 +59,7 @@ func (x *bufferedRow) append(b []byte) []byte {
 func (o *joinBuffer) readRow(at link, cell []byte) bufferedRow {
 	dec := o.decode(cell)
 	x := bufferedRow{link: at, side: int(dec.byte() & 1), scope: dec.text(), next: dec.link(), eventMeta: dec.meta()}
-	x.fields = dec.b
+	x.fields = dec.remaining
 	return x
 }
 

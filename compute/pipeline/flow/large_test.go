@@ -40,7 +40,7 @@ func TestLargeResultsArriveWhole(t *testing.T) {
 				if run, err = plan.Resume(run.State()); err != nil {
 					t.Fatal(err)
 				}
-				events, more = events[out.Taken:], out.More
+				events, more = events[out.Consumed:], out.More
 			}
 			for k := range groups {
 				if row := fmt.Sprintf(`o{"k":%d,"n":1}`, k); seen[row] != 1 {
@@ -73,7 +73,7 @@ func TestCountWindowsEmitInOrder(t *testing.T) {
 			}
 			next++
 		}
-		events, more = events[out.Taken:], out.More
+		events, more = events[out.Consumed:], out.More
 	}
 	if next != 118_000 {
 		t.Errorf("%d rows, want those of two windows", next-100_000)

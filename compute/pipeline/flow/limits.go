@@ -70,8 +70,8 @@ func (r *Run) canWrite() bool {
 	return r.Err() == nil
 }
 
-// hasRoom reports whether the state can grow by about this many bytes. If not, it fails the current row.
-func (r *Run) hasRoom(growth int) bool {
+// hasCapacity reports whether the state can grow by about this many bytes. If not, it fails the current row.
+func (r *Run) hasCapacity(growth int) bool {
 	if growth > 0 && (r.table.Bytes()+int64(growth) > r.MaxBytes || r.version1State != nil && !r.version1State.fits(r, growth)) {
 		r.fail(errStateFull)
 		return false

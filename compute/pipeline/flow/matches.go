@@ -32,8 +32,8 @@ type matches struct {
 }
 
 const (
-	matchSpace = 'm'
-	begunSpace = 'b'
+	matchSpace   = 'm'
+	startedSpace = 'b'
 	// maxMatchBytes limits the size of a match, which holds every row of its repeated stages.
 	maxMatchBytes = 2 << 20
 )
@@ -43,13 +43,13 @@ var errLongMatch = fmt.Errorf("a match of the pattern has more than %d MiB: limi
 // partialMatch is a match that lacks some of its rows. A pair is two stages joined by AND or OR. A pattern is branching if its
 // matches can continue in several ways, as with pairs or repeated stages.
 type partialMatch struct {
-	eventMeta           // of the last row
-	firstTime    int64  // the time of the first row
-	gap          int64  // in a branching pattern, the time from the row before the last to the last; 0 if it is not known
-	stage        int    // the stage that it is filling or waiting for; for a pair, the first of the two
-	taken        int    // how many rows of that stage it has; for a pair, 1 if the first stage has matched and 2 if the second has
-	lastSequence uint64 // in a branching pattern, the sequence number of the last row that it took
-	row          []value.Value
+	eventMeta            // of the last row
+	firstTime     int64  // the time of the first row
+	gap           int64  // in a branching pattern, the time from the row before the last to the last; 0 if it is not known
+	stage         int    // the stage that it is filling or waiting for; for a pair, the first of the two
+	stageProgress int    // how many rows of that stage it has; for a pair, 1 if the first stage has matched and 2 if the second has
+	lastSequence  uint64 // in a branching pattern, the sequence number of the last row that it took
+	row           []value.Value
 
 	// The remaining fields locate the match in the state table.
 	list   []byte
@@ -125,7 +125,7 @@ func (o *matches) read(list []byte, number uint64, cell []byte) partialMatch {
 		dec.fail()
 		return p
 	}
-	p.stage, p.queue, p.taken, p.lastSequence = int(stage), int(queue), int(dec.uint()), dec.uint()
+	p.stage, p.queue, p.stageProgress, p.lastSequence = int(stage), int(queue), int(dec.uint()), dec.uint()
 	dec.row(p.row[:len(p.row)-1])
 	return p
 }
@@ -135,7 +135,7 @@ func (o *matches) readByName(name []byte) partialMatch {
 	_, rest := cutJSON(o.restorePartitionKey(name))
 	dec := o.decode(rest)
 	dec.ordered() // the stage
-	list := name[:len(name)-len(dec.b)]
+	list := name[:len(name)-len(dec.remaining)]
 	cell, _ := o.table.Get(append(o.key(matchSpace), name...))
 	return o.read(list, dec.ordered(), cell)
 }
@@ -149,7 +149,7 @@ func (o *matches) put(p *partialMatch, queue int, due int64) {
 		}
 	}
 	o.cell = binary.AppendVarint(binary.AppendVarint(appendMeta(o.cell[:0], p.eventMeta), p.firstTime-p.Time), p.due-p.Time)
-	o.cell = appendRow(appendUints(o.cell, uint64(p.gap), uint64(p.stage), uint64(p.queue), uint64(p.taken), p.lastSequence), p.row[:len(p.row)-1])
+	o.cell = appendRow(appendUints(o.cell, uint64(p.gap), uint64(p.stage), uint64(p.queue), uint64(p.stageProgress), p.lastSequence), p.row[:len(p.row)-1])
 	if key := o.matchKey(p.list, p.number); p.size == 0 {
 		o.table.Insert(key, o.cell)
 	} else { // Insert skips reading the old value, which may not be cached after a long scan
@@ -166,7 +166,7 @@ func (o *matches) cancelTimer(p *partialMatch) {
 
 // fits reports whether there is room for a match as it is now. If not, it fails the current row.
 func (o *matches) fits(p *partialMatch) bool {
-	if o.cell = appendRow(o.cell[:0], p.row); !o.r.hasRoom(len(o.cell) - p.size) {
+	if o.cell = appendRow(o.cell[:0], p.row); !o.r.hasCapacity(len(o.cell) - p.size) {
 		return false
 	}
 	if len(o.cell) > maxMatchBytes {
@@ -223,19 +223,19 @@ func (o *matches) startedMatch() (list []byte, begun bool) {
 	if o.q.Pattern.Every {
 		return nil, false
 	}
-	return o.table.Get(o.appendPartitionKey(o.key(begunSpace)))
+	return o.table.Get(o.appendPartitionKey(o.key(startedSpace)))
 }
 
 func (o *matches) markStarted(list []byte) {
 	if !o.q.Pattern.Every {
-		o.table.Put(o.appendPartitionKey(o.key(begunSpace)), list)
+		o.table.Put(o.appendPartitionKey(o.key(startedSpace)), list)
 	}
 }
 
 // allowRestart lets a pattern without EVERY begin another match.
 func (o *matches) allowRestart() {
 	if !o.q.Pattern.Every {
-		o.table.Delete(o.appendPartitionKey(o.key(begunSpace)))
+		o.table.Delete(o.appendPartitionKey(o.key(startedSpace)))
 	}
 }
 
@@ -300,8 +300,8 @@ func (q *query) exceedsWithin(p *partialMatch, at int64) bool {
 func (q *query) expiryInterval() int64 {
 	interval := q.Pattern.Within
 	for _, s := range q.Pattern.Stages {
-		if s.Absent > 0 && (interval == 0 || s.Absent/16 < interval) {
-			interval = max(1, s.Absent/16)
+		if s.AbsentMillis > 0 && (interval == 0 || s.AbsentMillis/16 < interval) {
+			interval = max(1, s.AbsentMillis/16)
 		}
 	}
 	if q.language2 {

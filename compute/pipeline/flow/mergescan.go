@@ -66,7 +66,7 @@ func (c *rangeCursor) next(o *operatorBase, chunkBytes int) (found bool) {
 	}
 	dec := o.decode(c.chunk)
 	c.key, c.cell = dec.text(), dec.text()
-	c.chunk = dec.b
+	c.chunk = dec.remaining
 	return true
 }
 

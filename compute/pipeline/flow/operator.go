@@ -180,7 +180,7 @@ func (q *query) stateful() bool {
 }
 
 // isPartitioned reports whether a query is inside PARTITION WITH.
-func (q *query) isPartitioned() bool { return len(q.Parts) > 0 }
+func (q *query) isPartitioned() bool { return len(q.PartitionKeys) > 0 }
 
 // ignoresTime reports whether the windows of the query are never closed by the passing of time.
 func (q *query) ignoresTime() bool {

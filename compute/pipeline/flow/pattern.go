@@ -22,7 +22,7 @@ func newPattern(base operatorBase) *pattern { return &pattern{newMatches(base, l
 // cannotComplete reports whether a match that waits for a stage has timed out by the time at. A match that ends with NOT
 // ... FOR is exempt if that period ends in time, because it may only be waiting for the watermark.
 func (q *query) cannotComplete(p *partialMatch, stage int, at int64) bool {
-	absent := q.Pattern.Stages[stage].Absent // the length of the NOT ... FOR period; 0 for other stages
+	absent := q.Pattern.Stages[stage].AbsentMillis // the length of the NOT ... FOR period; 0 for other stages
 	complete := absent > 0 && stage == len(q.Pattern.Stages)-1 && !q.exceedsWithin(p, p.Time+absent)
 	return q.exceedsWithin(p, at) && !complete
 }
@@ -32,7 +32,7 @@ func (o *pattern) processRow(stage int, row []value.Value, m eventMeta) {
 		o.begin(row, m)
 		return
 	}
-	if o.q.Pattern.Stages[stage-1].Absent > 0 {
+	if o.q.Pattern.Stages[stage-1].AbsentMillis > 0 {
 		o.passAbsences(stage-1, m.Time)
 	}
 	s := &o.q.Pattern.Stages[stage]
@@ -47,9 +47,9 @@ func (o *pattern) processRow(stage int, row []value.Value, m eventMeta) {
 		switch {
 		case o.q.cannotComplete(p, stage, m.Time):
 			o.drop(p)
-		case m.Time < p.Time || s.Absent > 0 && m.Time >= p.Time+s.Absent: // outside the period of this match
+		case m.Time < p.Time || s.AbsentMillis > 0 && m.Time >= p.Time+s.AbsentMillis: // outside the period of this match
 		case o.r.rowErr != nil || !o.extend(p, row): // the row does not meet the condition
-		case s.Absent > 0:
+		case s.AbsentMillis > 0:
 			o.drop(p)
 		default:
 			o.removeWaiting(p)
@@ -92,7 +92,7 @@ func (o *pattern) advanceStage(p *partialMatch) {
 		return
 	}
 	s := &o.q.Pattern.Stages[p.stage]
-	if list, ok := o.listOf(p.stage, s.EarlierField, p.row, 0); (ok || s.Absent > 0) && o.fits(p) {
+	if list, ok := o.listOf(p.stage, s.EarlierField, p.row, 0); (ok || s.AbsentMillis > 0) && o.fits(p) {
 		o.storeWaiting(p, list)
 	} else {
 		o.allowRestart()
@@ -103,7 +103,7 @@ func (o *pattern) advanceStage(p *partialMatch) {
 // The end of a NOT ... FOR period goes into the queue with the number of its stage.
 func (o *pattern) storeWaiting(p *partialMatch, list []byte) {
 	o.addToList(p, list)
-	absent := o.q.Pattern.Stages[p.stage].Absent
+	absent := o.q.Pattern.Stages[p.stage].AbsentMillis
 	if end := saturatingAdd(p.Time, absent); absent > 0 && end < o.timeout(p) {
 		o.put(p, p.stage, end)
 	} else {

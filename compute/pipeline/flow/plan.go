@@ -113,7 +113,7 @@ func (p *Plan) computeLags() {
 		}
 		if q.Pattern != nil {
 			for _, s := range q.Pattern.Stages {
-				if q.lag = max(q.lag, lags[s.From]); s.Absent > 0 && !q.language2 {
+				if q.lag = max(q.lag, lags[s.From]); s.AbsentMillis > 0 && !q.language2 {
 					// Version 1 of the language checks the timeouts of NOT ... FOR only periodically.
 					q.patternLag = q.expiryInterval()
 				}
@@ -148,12 +148,12 @@ func hashQuery(h io.Writer, number int, q *pipeline.Query) {
 	hashClauses(h, number, q)
 	for i := 0; q.Pattern != nil && i < len(q.Pattern.Stages); i++ {
 		s := &q.Pattern.Stages[i]
-		fmt.Fprintf(h, "\n%d %t %d %v", s.Absent, q.Pattern.Every, q.Pattern.Within, s.From.Fields)
+		fmt.Fprintf(h, "\n%d %t %d %v", s.AbsentMillis, q.Pattern.Every, q.Pattern.Within, s.From.Fields)
 		if s.JoinField != nil {
 			fmt.Fprintf(h, " %d %d", s.JoinField.ID, s.EarlierField.ID)
 		}
 		if isBranching(q.Pattern) {
-			fmt.Fprintf(h, " %d %d %s %t %t %t", s.Min, s.Max, s.Pair, s.Never, q.Pattern.Adjacent, q.Pattern.Restarts)
+			fmt.Fprintf(h, " %d %d %s %t %t %t", s.Min, s.Max, s.Pair, s.Forbidden, q.Pattern.Adjacent, q.Pattern.Restarts)
 		}
 	}
 	if q.Window == nil {
@@ -182,7 +182,7 @@ func hashQuery(h io.Writer, number int, q *pipeline.Query) {
 
 // hashClauses writes what the state depends on besides windows and patterns.
 func hashClauses(h io.Writer, number int, q *pipeline.Query) {
-	for _, part := range q.Parts {
+	for _, part := range q.PartitionKeys {
 		if fmt.Fprintf(h, "\npart of %d", number); part.Key != nil {
 			fmt.Fprintf(h, " %q", pipeline.Text(part.Key))
 		}
@@ -228,7 +228,7 @@ func (p *Plan) readers(stream *pipeline.Stream) (out []streamReader, err error) 
 	}
 	for i, q := range p.Program.Queries {
 		reader := streamReader{query: i, faults: faults}
-		for _, part := range q.Parts {
+		for _, part := range q.PartitionKeys {
 			if part.Stream == stream && part.Key != nil {
 				if reader.partitionKey, err = compilerFor(&p.shape, stream.Row).Eval(part.Key); err != nil {
 					return nil, err

@@ -99,7 +99,7 @@ func (q *query) keysCallFunctions() (calls bool) {
 	if q.Window != nil {
 		all = append(all, q.Window.Keys...)
 	}
-	for _, part := range q.Parts {
+	for _, part := range q.PartitionKeys {
 		all = append(all, part.Key)
 	}
 	for _, e := range all {

@@ -43,17 +43,17 @@ func (q *query) canPreview() bool {
 	return periodic && q.Rate == nil && q.Into.Output && !q.Into.Table && q.Into.Sink.Kind == "" && q.Into.Connector == nil
 }
 
-// preview emits provisional rows if the input lags by more than the delay Program.Provisional, as it does while a location is
-// unreachable. The input is complete up to Step.Upto, as observed at the time Step.UptoAt. preview emits the rows of the
+// preview emits provisional rows if the input lags by more than the delay Program.ProvisionalDelay, as it does while a location is
+// unreachable. The input is complete up to Step.Upto, as observed at the time Step.UptoObservedAt. preview emits the rows of the
 // windows that would close if the input lagged by only that delay.
 func (s *Step) preview(r *Run) (done bool) {
-	assumed := s.UptoAt - r.plan.Program.Provisional
-	if r.plan.Program.Provisional == 0 || s.UptoAt == 0 || r.clocks.completeUpto >= assumed {
+	assumed := s.UptoObservedAt - r.plan.Program.ProvisionalDelay
+	if r.plan.Program.ProvisionalDelay == 0 || s.UptoObservedAt == 0 || r.clocks.completeUpto >= assumed {
 		return true
 	}
 	// Advance a copy of the event-time clocks, as if the input were complete up to the assumed time.
 	c := r.clocks
-	c.list, c.awaited, c.idleAfter = slices.Clone(c.list), nil, 0
+	c.list, c.pendingSources, c.idleAfter = slices.Clone(c.list), nil, 0
 	c.advanceIdle(assumed, s.Unread)
 	for i := range r.chains { // a chain holds the operators of one query
 		for _, op := range r.chains[i].all {
@@ -77,11 +77,11 @@ func (p groupPosition) append(b []byte) []byte {
 }
 
 func (d *decoder) position() groupPosition {
-	if len(d.b) < state.TimeLen {
+	if len(d.remaining) < state.TimeLen {
 		d.fail()
 		return groupPosition{}
 	}
-	return groupPosition{state.Time(d.b), d.b[state.TimeLen:]}
+	return groupPosition{state.Time(d.remaining), d.remaining[state.TimeLen:]}
 }
 
 // skipTo moves the position to the beginning of a window, unless it is there or further.
@@ -97,7 +97,7 @@ func (o *operatorBase) position(space byte) groupPosition {
 	if dec := o.decode(cell); found {
 		return dec.position()
 	}
-	return groupPosition{window: unset}
+	return groupPosition{window: unsetTime}
 }
 
 func (o *operatorBase) putPosition(space byte, at groupPosition) {
@@ -115,7 +115,7 @@ const (
 	previewSpace   = 'v'
 )
 
-func (p previews) exist() bool { return p.position(previewedSpace).window != unset }
+func (p previews) exist() bool { return p.position(previewedSpace).window != unsetTime }
 
 // forgetUpto is called when all windows before the given one have closed. It deletes the preview position if only those had previews.
 func (p previews) forgetUpto(window int64) {
@@ -166,7 +166,7 @@ func (p previews) finalize(at groupPosition, first int) {
 // retraction returns the retraction of a provisional row. cell decodes the row's entry in the state table, whose bytes the result's Text aliases.
 func retraction(key []byte, cell decoder) Row {
 	into, m := formerOutput(string(cell.text()), string(cell.text())), cell.meta()
-	return Row{Into: into, Text: cell.b, eventMeta: m, Revision: newRevision(Retracted, key)}
+	return Row{Into: into, Text: cell.remaining, eventMeta: m, Revision: newRevision(Retracted, key)}
 }
 
 // withStepText copies the text of a row to the buffer of the step, where it counts towards the step's size.

@@ -57,16 +57,16 @@ func (o *rate) admit(period int64, row []value.Value, m eventMeta) (number, cell
 	if o.cell = x.append(o.cell[:0]); number != nil {
 		return number, o.cell
 	}
-	if !o.r.hasRoom(len(o.cell)) {
+	if !o.r.hasCapacity(len(o.cell)) {
 		return nil, nil
 	}
-	if number = o.newNumber(period, x.group); kind == pipeline.RateFirst {
+	if number = o.assignSequence(period, x.group); kind == pipeline.RateFirst {
 		o.r.emit(o.q.number, row, m)
 	}
 	return number, o.cell
 }
 
-func (o *rate) newNumber(period int64, group []byte) []byte {
+func (o *rate) assignSequence(period int64, group []byte) []byte {
 	number := appendOrdered(nil, o.r.nextSequence())
 	if o.q.Rate.Kind != pipeline.RateAll {
 		o.table.Insert(o.indexKey(period, group), number)
@@ -222,7 +222,7 @@ func (o *timeRate) snapshot(end int64, key, timer []byte) (done bool) {
 		return true
 	}
 	done = true
-	o.scan(o.latestKey(nil), dec.b, func(group, cell []byte) bool {
+	o.scan(o.latestKey(nil), dec.remaining, func(group, cell []byte) bool {
 		if done = !o.mustPause(); done {
 			o.emit(cell, end-1)
 		} else {

@@ -84,7 +84,7 @@ func (o *reorderBuffer) processRow(port int, row []value.Value, m eventMeta) {
 		o.r.countLate()
 	default:
 		o.cell = appendRow(o.appendPartitionKey(append(binary.AppendVarint(o.cell[:0], int64(port)), m.Depth)), row[:len(row)-1])
-		if o.r.hasRoom(len(o.cell)) {
+		if o.r.hasCapacity(len(o.cell)) {
 			o.rows.Insert(m.Time, appendOrdered(o.r.rowID.append(o.keyBuffer[:0]), o.r.nextSequence()), o.cell)
 		}
 	}
@@ -108,8 +108,8 @@ func (o *reorderBuffer) advance() bool {
 func (o *reorderBuffer) release(at int64, cell []byte) {
 	r, dec := o.r, o.decode(cell)
 	port, m := int(dec.int()), eventMeta{Time: at, Depth: dec.byte()}
-	part := dec.b
-	for o.row, dec.b = o.row[:0], o.restorePartitionKey(part); len(dec.b) > 0; {
+	part := dec.remaining
+	for o.row, dec.remaining = o.row[:0], o.restorePartitionKey(part); len(dec.remaining) > 0; {
 		o.row = append(o.row, dec.value())
 	}
 	o.row = append(o.row, value.Int(at))

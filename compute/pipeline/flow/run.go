@@ -40,10 +40,10 @@ type Step struct {
 	Now    int64         // the time that functions see
 	Random func() uint64 // may be nil
 	// Upto is the publication time up to which the input is complete after this step, except for the sources in Unread. It is 0 if unknown.
-	Upto   int64
-	UptoAt int64          // the time at which Upto was looked up; with 0 the step emits no provisional rows
-	Unread []Source       // sources that have messages after Events, and so are not idle
-	Closed []clock.Origin // replica ids that are retired: they publish nothing after Events and Unread
+	Upto           int64
+	UptoObservedAt int64          // the time at which Upto was looked up; with 0 the step emits no provisional rows
+	Unread         []Source       // sources that have messages after Events, and so are not idle
+	Closed         []clock.Origin // replica ids that are retired: they publish nothing after Events and Unread
 	// Find visits, in key order, the documents of a table whose field has the given value, or all documents if field is empty. See also KeysAfter.
 	// indexed is false when no index covers the field. Programs without joins do not need it.
 	Find func(table, field string, wanted value.Value, visit func(doc value.Value) bool) (indexed bool, err error)
@@ -80,14 +80,14 @@ type Fault struct {
 
 // Result is the output of a step.
 type Result struct {
-	// Taken is how many events the step has consumed. A step that reaches its size limits leaves the rest for the next one. More
+	// Consumed is how many events the step has consumed. A step that reaches its size limits leaves the rest for the next one. More
 	// reports that another step is needed, even without events.
-	Taken  int
-	More   bool
-	Rows   []Row
-	Faults []Fault
-	Late   []int // events that came too late for a query
-	Fired  bool  // a trigger (a scheduled source of rows) has fired, so the state has to be stored
+	Consumed int
+	More     bool
+	Rows     []Row
+	Faults   []Fault
+	Late     []int // events that came too late for a query
+	Fired    bool  // a trigger (a scheduled source of rows) has fired, so the state has to be stored
 }
 
 // Counts holds the counters of a run since the program was deployed.
@@ -176,7 +176,7 @@ func (r *Run) Do(s *Step) Result {
 	if r.updateDeadline(); r.version1State != nil {
 		r.version1State.commit()
 	}
-	r.Events += uint64(out.Taken)
+	r.Events += uint64(out.Consumed)
 	r.Rows += uint64(len(out.Rows))
 	r.Faults += uint64(len(out.Faults))
 	r.out, r.env, r.tables, r.write, r.overdue = nil, nil, joinTables{}, nil, nil
@@ -192,22 +192,22 @@ func (r *Run) process(s *Step) (done bool) {
 	}
 	fireTriggers(r, s.Now)
 	r.prefetch(s.Events)
-	for out := r.out; ; out.Taken++ {
+	for out := r.out; ; out.Consumed++ {
 		r.rowErr, r.allocated = nil, 0
 		if r.advanceRequested && !r.advance() {
 			return false
 		}
-		if out.Taken == len(s.Events) {
+		if out.Consumed == len(s.Events) {
 			break
 		}
-		if r.eventLate = false; r.stepFull() || !r.consume(&s.Events[out.Taken]) {
+		if r.eventLate = false; r.stepFull() || !r.consume(&s.Events[out.Consumed]) {
 			return false
 		}
 		if r.rowErr != nil {
-			out.Faults = append(out.Faults, Fault{out.Taken, r.rowErr, s.Events[out.Taken].Depth})
+			out.Faults = append(out.Faults, Fault{out.Consumed, r.rowErr, s.Events[out.Consumed].Depth})
 		}
 		if r.eventLate {
-			out.Late = append(out.Late, out.Taken)
+			out.Late = append(out.Late, out.Consumed)
 		}
 	}
 	if r.version1 && len(s.Unread) > 0 { // an older Selvedge that resumes this state would not wait for the unread sources

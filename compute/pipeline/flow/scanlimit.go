@@ -1,7 +1,7 @@
 package flow
 
-// ScanShare returns the size of a table as a fraction of the limit for a join without an index. Above 1 the join fails. bytes
+// ScanLimitFraction returns the size of a table as a fraction of the limit for a join without an index. Above 1 the join fails. bytes
 // is the sum of Value.Memory over the documents.
-func ScanShare(documents, bytes int) float64 {
+func ScanLimitFraction(documents, bytes int) float64 {
 	return max(float64(documents)/maxScanned, float64(bytes)/maxStepBytes)
 }

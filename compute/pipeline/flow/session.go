@@ -22,7 +22,7 @@ type sessionWindow struct {
 	latest session // a buffer
 }
 
-const earlierSpace = 'e'
+const earlierSessionSpace = 'e'
 
 type session struct {
 	group
@@ -43,7 +43,7 @@ func (o *sessionWindow) withinGap(s *session, at int64) bool {
 	return at < o.end(s.last) && s.start < o.end(at)
 }
 
-func (o *sessionWindow) earlierPrefix() []byte { return append(o.key(earlierSpace), o.scope...) }
+func (o *sessionWindow) earlierPrefix() []byte { return append(o.key(earlierSessionSpace), o.scope...) }
 
 func (o *sessionWindow) earlierKey(end int64) []byte { return state.AppendTime(o.earlierPrefix(), end) }
 
@@ -93,7 +93,7 @@ func (o *sessionWindow) processRow(_ int, row []value.Value, m eventMeta) {
 		if o.extend(latest, m, false) {
 			o.put(o.groupKey(), latest)
 		}
-	case o.begin(m, true) && found: // the new session displaces the latest, which moves to earlierSpace
+	case o.begin(m, true) && found: // the new session displaces the latest, which moves to earlierSessionSpace
 		o.expiry.Cancel(latest.timer, o.scope)
 		o.schedule(latest, false)
 	}

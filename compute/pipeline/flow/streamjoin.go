@@ -78,7 +78,7 @@ func (o *streamJoin) processRow(port int, row []value.Value, m eventMeta) {
 	// partners may arrive out of order. number stays 0 if the row is not buffered.
 	var number uint64
 	if r.rowErr == nil && (o.isCountBased(side) || hasKey && (own.Kind != "" || other.Kind == pipeline.Sliding)) {
-		if o.fields = appendRow(o.fields[:0], o.fieldsOf(side)); r.hasRoom(len(o.scope) + len(o.fields)) {
+		if o.fields = appendRow(o.fields[:0], o.fieldsOf(side)); r.hasCapacity(len(o.scope) + len(o.fields)) {
 			number = o.insert(side, heads, o.fields, m)
 		}
 	}

@@ -87,7 +87,7 @@ func TestRowLimitSplitsSteps(t *testing.T) {
 	rows, steps := 0, 0
 	for more := true; more; steps++ {
 		out := run.Do(&flow.Step{Events: events})
-		if events, more, rows = events[out.Taken:], out.More, rows+len(out.Rows); len(out.Rows) > 11_000 {
+		if events, more, rows = events[out.Consumed:], out.More, rows+len(out.Rows); len(out.Rows) > 11_000 {
 			t.Fatalf("%d rows at once", len(out.Rows))
 		}
 	}
@@ -107,7 +107,7 @@ func TestWorkLimitSplitsSteps(t *testing.T) {
 	rows, steps := 0, 0
 	for ; len(events) > 0; steps++ {
 		out := run.Do(&flow.Step{Events: events})
-		events, rows = events[out.Taken:], rows+len(out.Rows)
+		events, rows = events[out.Consumed:], rows+len(out.Rows)
 	}
 	if rows != 1 || steps < 3 {
 		t.Errorf("%d rows in %d steps", rows, steps)

@@ -49,7 +49,7 @@ func TestResumeFromRecordedVersion1State(t *testing.T) {
 	for i, program := range version1Programs() {
 		plan := compile(t, program)
 		pattern := plan.Program.Queries[0].Pattern
-		corrected := pattern != nil && pattern.Stages[len(pattern.Stages)-1].Absent > 0 // on cells, such a pattern sorts its events by time, so its rows differ
+		corrected := pattern != nil && pattern.Stages[len(pattern.Stages)-1].AbsentMillis > 0 // on cells, such a pattern sorts its events by time, so its rows differ
 		if got := digestRows(newCellRun(t, plan, states[i]).processInRandomSteps(1, events)); (got != digests[i]) != corrected {
 			t.Errorf("%s on cells: %s, want %s", program, got, digests[i])
 		}

@@ -28,7 +28,7 @@ func (o *matches) exportMatches(stages int, appendRest func(b []byte, p *partial
 		lists []autoMap[encodedList]
 	}
 	var parts autoMap[section]
-	o.eachCell(begunSpace, func(_, _ []byte) { parts.entry(o.r.partitionKey).begun = true })
+	o.eachCell(startedSpace, func(_, _ []byte) { parts.entry(o.r.partitionKey).begun = true })
 	o.eachCell(matchSpace, func(rest, cell []byte) {
 		key, _ := cutJSON(rest)
 		s, p := parts.entry(o.r.partitionKey), o.read(nil, 0, cell)
@@ -74,13 +74,13 @@ func (o *pattern) importSection(dec *decoder, _ int64) {
 
 func (o *branchingPattern) exportSections() map[string][]byte {
 	return o.exportMatches(1, func(b []byte, p *partialMatch) []byte {
-		return appendRow(appendUints(b, uint64(p.stage), uint64(p.taken)), p.row[:len(p.row)-1])
+		return appendRow(appendUints(b, uint64(p.stage), uint64(p.stageProgress)), p.row[:len(p.row)-1])
 	})
 }
 
 func (o *branchingPattern) importSection(dec *decoder, _ int64) {
 	o.importMatches(dec, 1, func(p *partialMatch, list []byte) {
-		if p.stage, p.taken = int(dec.uint()), int(dec.uint()); p.stage < 0 || p.stage >= len(o.q.stages) {
+		if p.stage, p.stageProgress = int(dec.uint()), int(dec.uint()); p.stage < 0 || p.stage >= len(o.q.stages) {
 			dec.fail()
 			return
 		}
@@ -208,7 +208,7 @@ func (o *rowRate) importSection(dec *decoder, _ int64) {
 	for range dec.count() {
 		b := batch{id: o.r.nextSequence(), rows: uint64(dec.int())}
 		o.importRows(dec, func(group, cell []byte) {
-			number := o.newNumber(int64(b.id), group)
+			number := o.assignSequence(int64(b.id), group)
 			o.table.Insert(o.batches.memberKey(b, number), cell)
 		})
 		o.batches.store(b)
@@ -230,7 +230,7 @@ func (o *timeRate) exportSections() map[string][]byte {
 func (o *timeRate) importSection(dec *decoder, watermark int64) {
 	for range dec.count() {
 		end := saturatingAdd(dec.int(), o.interval)
-		o.importRows(dec, func(group, cell []byte) { o.put(end, o.newNumber(end, group), cell) })
+		o.importRows(dec, func(group, cell []byte) { o.put(end, o.assignSequence(end, group), cell) })
 	}
 	o.importRows(dec, func(group, cell []byte) {
 		o.table.Insert(o.latestKey(group), cell)

@@ -305,7 +305,7 @@ func (o *sessionWindow) exportSections() map[string][]byte {
 		o.readSession(stored, s)
 		byPartition.entry(o.r.partitionKey).sessions.entry(keys).add(o.exportGroup(appendTimes(nil, s.start, s.last), &s.group))
 	}
-	o.eachCell(earlierSpace, export) // the open sessions before each group's latest
+	o.eachCell(earlierSessionSpace, export) // the open sessions before each group's latest
 	o.eachCell(groupSpace, export)
 	return o.encodeSections(byPartition, o.watermark)
 }

@@ -8,10 +8,10 @@ import (
 
 // Machine is the load of one machine during the last interval.
 type Machine struct {
-	Name    string
-	Cores   float64
-	Busy    float64 // the share of its cores that it used
-	Fabrics []Fabric
+	Name        string
+	Cores       float64
+	Utilization float64 // the share of its cores that it used
+	Fabrics     []Fabric
 }
 
 // Fabric is the load that one fabric puts on its machine.
@@ -36,12 +36,12 @@ const (
 
 // Plan returns the best move away from the busiest machine that a move can help. It has no fabrics if there is none.
 func Plan(machines []Machine) (best Move) {
-	byLoad := slices.SortedStableFunc(slices.Values(machines), func(a, b Machine) int { return cmp.Compare(b.Busy, a.Busy) })
+	byLoad := slices.SortedStableFunc(slices.Values(machines), func(a, b Machine) int { return cmp.Compare(b.Utilization, a.Utilization) })
 	for i, from := range byLoad {
-		if len(best.Fabrics) > 0 || from.Busy < minBusy {
+		if len(best.Fabrics) > 0 || from.Utilization < minBusy {
 			break
 		}
-		lowestPeak := from.Busy - minGain
+		lowestPeak := from.Utilization - minGain
 		for _, to := range slices.Backward(byLoad[i+1:]) { // the least busy wins a tie
 			if fabrics, peak := equalize(from, to); peak < lowestPeak {
 				best, lowestPeak = Move{fabrics, to.Name}, peak
@@ -57,12 +57,12 @@ func equalize(from, to Machine) (fabrics []string, peak float64) {
 	for _, f := range from.Fabrics {
 		total += f.Weight
 	}
-	source, target := from.Busy, to.Busy
+	source, target := from.Utilization, to.Utilization
 	for _, f := range slices.SortedStableFunc(slices.Values(from.Fabrics), func(a, b Fabric) int { return cmp.Compare(b.Weight, a.Weight) }) {
 		if !f.Movable || f.Weight <= 0 {
 			continue
 		}
-		share := from.Busy * f.Weight / total
+		share := from.Utilization * f.Weight / total
 		// The target may end up the busier one, but not by so much that the fabric would move back.
 		if next := target + share*from.Cores/to.Cores; share >= minShare && next <= source-share/4 {
 			source, target, fabrics = source-share, next, append(fabrics, f.ID)

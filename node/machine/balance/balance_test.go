@@ -8,7 +8,7 @@ import (
 )
 
 func machine(name string, cores, busy float64, weights ...float64) Machine {
-	m := Machine{Name: name, Cores: cores, Busy: busy}
+	m := Machine{Name: name, Cores: cores, Utilization: busy}
 	for i, w := range weights { // a negative weight marks a fabric that cannot be moved
 		m.Fabrics = append(m.Fabrics, Fabric{fmt.Sprint(name, i), math.Abs(w), w >= 0})
 	}
@@ -49,8 +49,8 @@ func TestRebalancingConverges(t *testing.T) {
 			machines, highest := []Machine{machine("0", 4, 0), machine("1", 4, 0), machine("2", 4, 0)}, 0.0
 			for _, f := range fabrics {
 				m := &machines[machineOf[f.ID]]
-				m.Busy, m.Fabrics = m.Busy+f.Weight, append(m.Fabrics, f)
-				highest = max(highest, m.Busy)
+				m.Utilization, m.Fabrics = m.Utilization+f.Weight, append(m.Fabrics, f)
+				highest = max(highest, m.Utilization)
 			}
 			if highest > peak || round > 10 {
 				t.Fatalf("seed %d, round %d: the highest load goes from %v to %v", seed, round, peak, highest)

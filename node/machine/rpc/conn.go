@@ -29,7 +29,7 @@ func (e RemoteError) Error() string { return string(e) }
 
 // Conn is one end of a connection. Call Handle and Listen before Start; the other methods are safe for concurrent use.
 type Conn struct {
-	network     net.Conn
+	netConn     net.Conn
 	clock       env.Clock
 	idleTimeout time.Duration
 	ctx         context.Context
@@ -50,7 +50,7 @@ type Conn struct {
 // New takes over a connection. It ends with ctx, or when nothing has arrived for idleTimeout, which must be positive and about the same at both ends.
 func New(ctx context.Context, network net.Conn, clock env.Clock, idleTimeout time.Duration) *Conn {
 	c := &Conn{
-		network: network, clock: clock, idleTimeout: idleTimeout,
+		netConn: network, clock: clock, idleTimeout: idleTimeout,
 		handlers:        map[string]func(context.Context, []byte) ([]byte, error){},
 		listeners:       map[string]func([]byte){},
 		out:             outbox{limit: maxQueuedBytes, ready: make(chan struct{}, 1)},

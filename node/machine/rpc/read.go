@@ -11,7 +11,7 @@ type activityReader struct{ conn *Conn }
 
 // Read implements io.Reader.
 func (r activityReader) Read(into []byte) (int, error) {
-	n, err := r.conn.network.Read(into)
+	n, err := r.conn.netConn.Read(into)
 	if n > 0 {
 		r.conn.received.Store(true)
 	}

@@ -116,7 +116,7 @@ func (c *Conn) write() error {
 			}
 			continue
 		}
-		if _, err := c.network.Write(frames); err != nil {
+		if _, err := c.netConn.Write(frames); err != nil {
 			return err
 		}
 		c.out.framed.Add(-int64(len(frames)))

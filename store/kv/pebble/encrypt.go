@@ -89,8 +89,8 @@ func (v *encryption) copyKeysTo(dir string) (version int, err error) {
 	return encryptedVersion, v.ring.SaveTo(dir)
 }
 
-// IsFile reports whether a file in a store's directory is one of the engine's data files.
-func IsFile(name string) bool {
+// IsDataFile reports whether a file in a store's directory is one of the engine's data files.
+func IsDataFile(name string) bool {
 	return isTable(name) || strings.HasSuffix(name, ".log") || strings.HasPrefix(name, "MANIFEST-") || strings.HasPrefix(name, "OPTIONS-")
 }
 

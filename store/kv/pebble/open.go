@@ -122,7 +122,7 @@ func newDB(dir string, lock *pebble.Lock, o Options, ring *encrypted.Ring, saved
 			d.encryption.files.SetGrouping(isTable, d.Groups.groupOfTable)
 		}
 		// Beside selects other files of the directory that are encrypted like the store.
-		d.encryption.shouldRewrite = func(name string) bool { return IsFile(name) || o.Beside != nil && o.Beside(name) }
+		d.encryption.shouldRewrite = func(name string) bool { return IsDataFile(name) || o.Beside != nil && o.Beside(name) }
 	}
 	d.spaces = newBusySpaces(o.MemtableBytes) // tracks hot key prefixes, which get their own sstables
 	d.filters = keyfilter.New(d, o.MemtableBytes/4)
@@ -173,12 +173,12 @@ func openEngine(dir string, o *pebble.Options) (db *pebble.DB, err error) {
 // store stays read-only until it is reopened, which can succeed once Room returns nil.
 func (d *DB) ReadOnly() error { return d.readOnly }
 
-// Room checks for disk space. It returns nil if a read-only store can be reopened for writing. The error is marked kv.ErrFull
+// CheckFreeSpace checks for disk space. It returns nil if a read-only store can be reopened for writing. The error is marked kv.ErrFull
 // if the cause is a lack of space.
-func (d *DB) Room() error { return checkFreeSpace(d.guard.FS, d.dir, d.RoomNeeded()) }
+func (d *DB) CheckFreeSpace() error { return checkFreeSpace(d.guard.FS, d.dir, d.SpaceNeeded()) }
 
-// RoomNeeded estimates the free bytes needed to reopen a read-only store for writing, which flushes the logs to tables.
-func (d *DB) RoomNeeded() int64 {
+// SpaceNeeded estimates the free bytes needed to reopen a read-only store for writing, which flushes the logs to tables.
+func (d *DB) SpaceNeeded() int64 {
 	var logs int64 // including logs that are kept for reuse
 	names, _ := d.guard.FS.List(d.dir)
 	for _, name := range names {

@@ -88,7 +88,7 @@ func TestOpenOnFullDisk(t *testing.T) {
 			expectNoTables(t, f)
 			end()
 			db := open(t, "store", o)
-			if err := errors.Join(db.ReadOnly(), db.Room(), put(db, 3)); err != nil {
+			if err := errors.Join(db.ReadOnly(), db.CheckFreeSpace(), put(db, 3)); err != nil {
 				t.Fatalf("after space was freed: %v", err)
 			}
 			prefix(t, db, 4, 4)

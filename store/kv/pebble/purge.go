@@ -187,7 +187,9 @@ func (p Purge) replaceLogs(ctx context.Context) error {
 	if err := p.flush(ctx); err != nil { // lets Pebble finish recycling a log file, if it has begun to
 		return err
 	}
-	old, err := p.listFiles(func(name string) bool { return IsFile(name) && strings.HasSuffix(name, ".log") || g.isManifest(name) })
+	old, err := p.listFiles(func(name string) bool {
+		return IsDataFile(name) && strings.HasSuffix(name, ".log") || g.isManifest(name)
+	})
 	if err != nil {
 		return err
 	}

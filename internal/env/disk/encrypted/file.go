@@ -78,22 +78,22 @@ func (c *fileCipher) info(i vfs.FileInfo, err error) (vfs.FileInfo, error) {
 // header.
 type writer struct {
 	vfs.File
-	fs          *FS
-	name        string // the final name
-	currentName string // differs from name during a Rewrite
-	key         []byte
-	c           *fileCipher
-	stream      cipher.Stream
-	size        int64
-	hasHeader   bool // a header was written
-	sealed      bool // the header is final
-	writeErr    error
+	fs            *FS
+	name          string // the final name
+	currentName   string // differs from name during a Rewrite
+	key           []byte
+	contentCipher *fileCipher
+	stream        cipher.Stream
+	size          int64
+	hasHeader     bool // a header was written
+	sealed        bool // the header is final
+	writeErr      error
 }
 
 func newWriter(fs *FS, f vfs.File, name string) *writer {
 	w := &writer{File: f, fs: fs, name: name, key: random(keyBytes)}
-	w.c = newFileCipher(w.key)
-	w.stream = w.c.stream(0)
+	w.contentCipher = newFileCipher(w.key)
+	w.stream = w.contentCipher.stream(0)
 	return w
 }
 
@@ -158,7 +158,7 @@ func (w *writer) writeDeferredHeader() error {
 }
 
 // content returns a reader of the plain text written so far.
-func (w *writer) content() io.ReaderAt { return decryptingReader{w.File, w.c} }
+func (w *writer) content() io.ReaderAt { return decryptingReader{w.File, w.contentCipher} }
 
 type decryptingReader struct {
 	f io.ReaderAt
@@ -178,7 +178,9 @@ func (w *writer) Read([]byte) (int, error) {
 }
 
 // ReadAt implements vfs.File.
-func (w *writer) ReadAt(p []byte, off int64) (int, error) { return w.c.readAt(w.File, p, off) }
+func (w *writer) ReadAt(p []byte, off int64) (int, error) {
+	return w.contentCipher.readAt(w.File, p, off)
+}
 
 // Sync implements vfs.File.
 func (w *writer) Sync() error {
@@ -214,23 +216,23 @@ func (w *writer) Close() error {
 }
 
 // Stat implements vfs.File.
-func (w *writer) Stat() (vfs.FileInfo, error) { return w.c.info(w.File.Stat()) }
+func (w *writer) Stat() (vfs.FileInfo, error) { return w.contentCipher.info(w.File.Stat()) }
 
 // reader is a file that is open for reading, encrypted or not. Rewrite can replace the underlying file.
 type reader struct {
-	fs         *FS
-	name       string
-	mu         sync.RWMutex
-	underlying vfs.File
-	c          *fileCipher
-	closed     bool
-	offset     int64 // of Read
+	fs            *FS
+	name          string
+	mu            sync.RWMutex
+	underlying    vfs.File
+	contentCipher *fileCipher
+	closed        bool
+	offset        int64 // of Read
 }
 
 func (r *reader) ReadAt(p []byte, off int64) (int, error) {
 	r.mu.RLock()
 	defer r.mu.RUnlock()
-	return r.c.readAt(r.underlying, p, off)
+	return r.contentCipher.readAt(r.underlying, p, off)
 }
 
 func (r *reader) Read(p []byte) (int, error) {
@@ -244,13 +246,13 @@ func (r *reader) Read(p []byte) (int, error) {
 func (r *reader) Prefetch(offset, length int64) error {
 	r.mu.RLock()
 	defer r.mu.RUnlock()
-	return r.underlying.Prefetch(offset+r.c.contentOffset(), length)
+	return r.underlying.Prefetch(offset+r.contentCipher.contentOffset(), length)
 }
 
 func (r *reader) Stat() (vfs.FileInfo, error) {
 	r.mu.RLock()
 	defer r.mu.RUnlock()
-	return r.c.info(r.underlying.Stat())
+	return r.contentCipher.info(r.underlying.Stat())
 }
 
 // swap replaces the underlying file and closes the old one.
@@ -261,7 +263,7 @@ func (r *reader) swap(underlying vfs.File, c *fileCipher) error {
 		return underlying.Close()
 	}
 	old := r.underlying
-	r.underlying, r.c = underlying, c
+	r.underlying, r.contentCipher = underlying, c
 	return old.Close()
 }
 

@@ -114,7 +114,7 @@ func (f *FS) Open(name string, o ...vfs.OpenOption) (vfs.File, error) {
 	if err != nil {
 		return nil, errors.Join(&fs.PathError{Op: "open", Path: name, Err: err}, file.Close())
 	}
-	r := &reader{fs: f, name: name, underlying: file, c: c}
+	r := &reader{fs: f, name: name, underlying: file, contentCipher: c}
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if f.mu.reading[name] == nil {
