@@ -53,7 +53,7 @@ func (a *Access) CreateAccessToken(ctx context.Context, tenant, user, label stri
 		until = now/1000 + int64(defaultAccessTokenLifetime.Seconds())
 	}
 	if label == "" || len(label) > 100 || until <= now/1000 {
-		return AccessToken{}, fmt.Errorf("%w: an access token has a name of 1 to 100 bytes and an expiry in the future", ErrBadArgument)
+		return AccessToken{}, fmt.Errorf("%w: an access token needs a name of 1 to 100 bytes and an expiry in the future", ErrBadArgument)
 	}
 	u, err := a.alive(tenant, user) // fails unless the user exists and is active
 	if err != nil {
@@ -64,7 +64,7 @@ func (a *Access) CreateAccessToken(ctx context.Context, tenant, user, label stri
 		return AccessToken{}, err
 	}
 	if slices.ContainsFunc(all, func(t AccessToken) bool { return t.Label == label }) {
-		return AccessToken{}, fmt.Errorf("%w: %s has an access token of the name %s", ErrKeyExists, user, label)
+		return AccessToken{}, fmt.Errorf("%w: %s already has an access token named %s", ErrKeyExists, user, label)
 	}
 	t := AccessToken{Number: int64(a.random.Uint64() % maxAccessTokenNumber)}
 	w, keyText := a.keyWrite(fabric.Insert, tenant, user, accessTokenIDPrefix+strconv.FormatInt(t.Number, 10), "")

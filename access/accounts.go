@@ -42,7 +42,7 @@ func (g *SSOUser) link(ctx context.Context, a *Access) error {
 		// Subjects are unique only per issuer. If the subject serves as the user name, a link to another issuer belongs to someone else.
 		foreign := g.bySubject && !strings.HasPrefix(m.Name, g.Account.Issuer+" ")
 		if foreign || m.Name == g.Account.key() && m.Value.Str() != g.Account.Subject {
-			return fmt.Errorf("%w: the user %s belongs to another account; to pass it on, root sends {\"unlink\": true} with PATCH /user/NAME", ErrUnauthorized, g.Name)
+			return fmt.Errorf("%w: the user %s belongs to another account; to reassign it, root sends {\"unlink\": true} with PATCH /user/NAME", ErrUnauthorized, g.Name)
 		}
 		linked = linked || m.Name == g.Account.key()
 	}

@@ -74,7 +74,7 @@ func (a *Access) Admit(ctx context.Context, g SSOUser) (string, Identity, error)
 	case u == nil:
 		err = g.provision(ctx, a)
 	case u.Name == RootUser:
-		err = fmt.Errorf("%w: the user root signs in with its own password or key alone", ErrUnauthorized)
+		err = fmt.Errorf("%w: the user root signs in only with its own password or API key", ErrUnauthorized)
 	case !u.Active:
 		err = fmt.Errorf("%w: the user %s is not active", ErrUnauthorized, u.Name)
 	default:
@@ -116,7 +116,7 @@ func (g *SSOUser) resolveUser(a *Access) (*user, error) {
 	case err != nil:
 		return nil, err
 	case known.Tenant != g.Tenant:
-		return nil, fmt.Errorf("%w: the user with the address %s is of another tenant", ErrUnauthorized, g.Email)
+		return nil, fmt.Errorf("%w: the user with the address %s belongs to another tenant", ErrUnauthorized, g.Email)
 	case lowerReversibly(known.Email) != lowerReversibly(g.Email):
 		// The lookup ignores case, and so equates a dotless i with i, and the Kelvin sign with k.
 		return nil, fmt.Errorf("%w: the address %+q only resembles that of a user", ErrUnauthorized, g.Email)

@@ -51,7 +51,7 @@ func TestAdmit(t *testing.T) {
 		{"by name", "ben", "", SSOUser{Name: "ben", Roles: reads}, []string{"read"}},
 		{"out of all groups", "", "no group of ben@example.org has a role", SSOUser{Email: "ben@example.org", Roles: none}, nil},
 		{"inactive", "", "cid is not active", SSOUser{Email: "cid@example.org", Roles: reads, Create: true}, nil},
-		{"of another tenant", "", "of another tenant", SSOUser{Email: "dan@example.org", Roles: reads, Create: true}, nil},
+		{"belongs to another tenant", "", "belongs to another tenant", SSOUser{Email: "dan@example.org", Roles: reads, Create: true}, nil},
 		{"root", "", "the user root signs in", SSOUser{Name: RootUser, Roles: reads}, nil},
 		{"nobody", "", "there is no user for eve@example.org", SSOUser{Email: "eve@example.org", Roles: reads}, nil},
 		{"a newcomer without a group", "", "no group of eve@example.org", SSOUser{Email: "eve@example.org", Roles: none, Create: true}, nil},

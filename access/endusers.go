@@ -28,7 +28,7 @@ func (v ScopedEndUser) Identify(a *Access) (Identity, error) {
 	}
 	id := Identity{Tenant: v.Tenant, User: EndUser, Scope: v.Scope.String(), Origin: v.Scope.Origin, Home: v.Tenant == a.planet(), Less: true}
 	if len(id.Scope) > maxScopeBytes {
-		return Identity{}, fmt.Errorf("%w: roles and attributes have %d bytes, at most %d", ErrBadArgument, len(id.Scope), maxScopeBytes)
+		return Identity{}, fmt.Errorf("%w: roles and attributes have %d bytes; the limit is %d", ErrBadArgument, len(id.Scope), maxScopeBytes)
 	}
 	return id, id.CheckTenant(a)
 }

@@ -301,7 +301,7 @@ func checkAttributes(attributes value.Value) error {
 			return fmt.Errorf("%w: the name of an attribute has 1 to 100 bytes", ErrBadArgument)
 		}
 		if m.Value.Kind() == value.KindObject {
-			return fmt.Errorf("%w: the attribute %q is an object; want a text, a number, a boolean or an array", ErrBadArgument, m.Name)
+			return fmt.Errorf("%w: the attribute %q is an object; want a string, a number, a boolean or an array", ErrBadArgument, m.Name)
 		}
 	}
 	return nil

@@ -79,7 +79,7 @@ func (a *Access) Delegate(ctx context.Context, authorization string, local bool,
 		return "", expires, err
 	}
 	if lifetime < time.Second || lifetime > MaxScopeLifetime {
-		return "", expires, fmt.Errorf("%w: a ticket is good for 1 second to %d", ErrBadArgument, int(MaxScopeLifetime.Seconds()))
+		return "", expires, fmt.Errorf("%w: a ticket's lifetime must be 1 to %d seconds", ErrBadArgument, int(MaxScopeLifetime.Seconds()))
 	}
 	if s, err = a.checkScope(id, s); err != nil {
 		return "", expires, err
@@ -88,7 +88,7 @@ func (a *Access) Delegate(ctx context.Context, authorization string, local bool,
 	id.Less = true // the ticket may have fewer rights than its user
 	id.Origin = cmp.Or(s.Origin, id.Origin)
 	if len(id.Scope) > maxScopeBytes {
-		return "", expires, fmt.Errorf("%w: roles and attributes have %d bytes, at most %d", ErrBadArgument, len(id.Scope), maxScopeBytes)
+		return "", expires, fmt.Errorf("%w: roles and attributes have %d bytes; the limit is %d", ErrBadArgument, len(id.Scope), maxScopeBytes)
 	}
 	sign, err := a.signer()
 	if err != nil {

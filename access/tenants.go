@@ -256,7 +256,7 @@ func (y Tenancy) Change(ctx context.Context, name string, c TenantChange) (Tenan
 		return t, err
 	}
 	if name == a.planet() && c.Active != nil && !*c.Active {
-		return t, fmt.Errorf("%w: the planet's own tenant stays active", ErrBadArgument)
+		return t, fmt.Errorf("%w: the planet's own tenant cannot be deactivated", ErrBadArgument)
 	}
 	if c.Plan != nil {
 		plan, err := PlansOf(a).CanonicalName(*c.Plan)

@@ -45,7 +45,7 @@ func (s *Service) Costs(_ context.Context, c *Call, collection, key string) ([]C
 			cost.Text = "home " + distanceText(&cost)
 		}
 		if source.Unique && source.Coordinator != 0 {
-			cost.Text = "local while the value stays; a new one: " + distanceText(&cost)
+			cost.Text = "local while the value is unchanged; for a new value: " + distanceText(&cost)
 		}
 		if source.Counter {
 			cost.Text = "local while rights last: " + escrowText(&source) + " left here"
@@ -98,7 +98,7 @@ func roundTripMs(state *MeshState, to string) float64 {
 
 func distanceText(c *Cost) string {
 	if c.Milliseconds == 0 {
-		return c.Location + ", which is not reached now"
+		return c.Location + ", which is unreachable now"
 	}
 	return fmt.Sprintf("%s: %.0f ms away", c.Location, math.Ceil(c.Milliseconds))
 }

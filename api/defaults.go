@@ -23,7 +23,7 @@ func parseDefaultLevel(text string, strong bool) (string, error) {
 	case l.strong:
 		return "", Fail(BadParameter, `consistency is strong: declare "strong": true instead; single documents are then read at that level`)
 	case !l.session:
-		return "", Fail(BadParameter, "consistency is eventual: want session, bounded=500ms or stable; a request that needs less can say so itself")
+		return "", Fail(BadParameter, "consistency is eventual: want session, bounded=500ms or stable; eventual can be set only per request")
 	}
 	return text, nil
 }

@@ -21,6 +21,6 @@ func checkDeadLetterStream(c *Call, name string) error {
 	if err != nil || first == next {
 		return orNil(err)
 	}
-	return Fail(Forbidden, "the stream %s has other messages, and dead letters would close it to all who cannot read their source: "+
+	return Fail(Forbidden, "the stream %s has other messages, and dead letters would make it unreadable for callers who cannot read their source: "+
 		"name a new or empty stream, or declare the subscription with the right to admin this one", quote(name))
 }

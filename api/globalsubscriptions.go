@@ -36,7 +36,7 @@ func (s Streams) declareGlobal(ctx context.Context, c *Call, ref *subscriptionRe
 
 func (s Streams) tryDeclareGlobal(ctx context.Context, c *Call, ref *subscriptionRef, from string, change SubscriptionChange) error {
 	if found, err := ref.Load(); err != nil || found {
-		return cmp.Or[error](err, Fail(BadParameter, "%s has a subscription %s of this location alone: remove it first, or use another name", quote(ref.Name), quote(ref.Subscription)))
+		return cmp.Or[error](err, Fail(BadParameter, "%s already has a local subscription %s: remove it first, or use another name", quote(ref.Name), quote(ref.Subscription)))
 	}
 	g, err := partition.Lookup(ref.Log, ref.Subscription)
 	if err != nil {
@@ -85,7 +85,7 @@ func (s Streams) seekGlobal(ctx context.Context, c *Call, g *partition.Subscript
 	}
 	defer shut(v)
 	if coll.Local {
-		return Fail(BadParameter, "the stream %s is at this location alone, and so are its subscriptions", quote(coll.Name))
+		return Fail(BadParameter, "the stream %s is local to this location, so its subscriptions cannot be global", quote(coll.Name))
 	}
 	if err := g.Seek(v, coll, cmp.Or(from, FromLatest), s.service.rand); err != nil {
 		return err

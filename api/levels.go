@@ -42,7 +42,7 @@ func parseLevel(text string) (level, error) {
 	case name == "bounded":
 		age, err := time.ParseDuration(strings.TrimSpace(rest))
 		if err != nil || age < time.Millisecond {
-			return level{}, Fail(BadParameter, "Selvedge-Consistency: %s; say how old the data may be, from 1ms on, as in bounded=500ms", quote(text))
+			return level{}, Fail(BadParameter, "Selvedge-Consistency: %s; want a maximum staleness of at least 1ms, as in bounded=500ms", quote(text))
 		}
 		return level{explicit: true, session: true, bounded: true, maxAge: age}, nil
 	}

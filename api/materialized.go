@@ -81,7 +81,7 @@ func (r *CollectionRequest) checkViewOptions() error {
 		{"placement", r.Placement != nil}, {"timeseries", !r.TimeSeries.IsNull()}, {"schema", !r.Schema.IsNull()}, {"keyOptions", r.KeyOptions.Len() > 0}, {"consistency", r.Consistency != ""},
 		{"events", r.Events}, {"strong", r.Promises.Strong != nil}, {"invariants", r.Promises.Invariants != nil}} {
 		if o.set {
-			return Fail(BadParameter, "%s cannot be combined with materialized: the rows follow from the query alone", o.name)
+			return Fail(BadParameter, "%s cannot be combined with materialized: only the query determines the rows", o.name)
 		}
 	}
 	return nil
@@ -220,7 +220,7 @@ func dropView(ctx context.Context, s *Service, c *Call, name string) error {
 // redefineView changes the query, which is the only property that can change.
 func redefineView(ctx context.Context, s *Service, c *Call, coll *fabric.Collection, p *PropertiesChange) (CollectionInfo, error) {
 	if !coll.Derived {
-		return CollectionInfo{}, Fail(BadParameter, "materialized: %s holds documents of its own; make a collection of another name", quote(coll.Name))
+		return CollectionInfo{}, Fail(BadParameter, "materialized: %s holds documents of its own; create a collection with a different name", quote(coll.Name))
 	}
 	if p.Materialized == nil {
 		return CollectionInfo{}, Fail(BadParameter, "%s is a materialized query, of which only the query can change: send materialized", quote(coll.Name))
@@ -268,7 +268,7 @@ func awaitViews(ctx context.Context, s *Service, c *Call, names []string) (err e
 	case err == nil || ctx.Err() == nil:
 		return nil
 	case errors.Is(err, context.DeadlineExceeded):
-		return Fail(DeadlineExceeded, "the rows of %s do not have everything yet that the session has seen; Selvedge-Consistency: eventual shows what is there", strings.Join(names, ", "))
+		return Fail(DeadlineExceeded, "the rows of %s have not caught up with the session yet; Selvedge-Consistency: eventual reads them without waiting", strings.Join(names, ", "))
 	}
 	return orNil(err)
 }

@@ -30,7 +30,7 @@ func mayRequest(c *Call, stream string) error {
 		return checkFunctionLookup(name, stream, err)
 	}
 	if len(fn.Secrets) > 0 {
-		return Fail(Forbidden, "the function %s sends its requests with secrets: to publish one takes the right to admin the fabric %s", quote(name), quote(c.FabricName))
+		return Fail(Forbidden, "the function %s sends its requests with secrets: publishing one requires the right to admin the fabric %s", quote(name), quote(c.FabricName))
 	}
 	return nil
 }
@@ -64,7 +64,7 @@ func checkTriggerForm(c *Call, stream string, m *StreamMessage) error {
 	if !reserved {
 		return nil
 	}
-	return Fail(Forbidden, "a function would take the message in %s for a timer or a time of its schedule, which only an administrator may publish: leave out eventTime", quote(stream))
+	return Fail(Forbidden, "a function would treat the message in %s as a timer or a scheduled run, which only an administrator may publish: leave out eventTime", quote(stream))
 }
 
 // checkTimerPublish refuses callers who publish to the timers of a function, unless they administer the fabric.
@@ -75,7 +75,7 @@ func checkTimerPublish(c *Call, name string) error {
 	if _, err := function.Find(context.Background(), c.Fabric, name); errors.Is(err, function.ErrNotFound) {
 		return nil
 	}
-	return Fail(Forbidden, "the stream %s has the timers of the function %s: to publish one takes the right to admin the fabric %s",
+	return Fail(Forbidden, "the stream %s has the timers of the function %s: publishing one requires the right to admin the fabric %s",
 		quote(name+trigger.TimersSuffix), quote(name), quote(c.FabricName))
 }
 
@@ -90,7 +90,7 @@ func checkOutboxPublish(c *Call, name, stream string) error {
 		return AsError(err)
 	}
 	if d != nil && d.Trusts(stream) { // the pipeline assumes that it is the stream's only publisher
-		return Fail(Forbidden, "the pipeline %s calls its sinks for the messages of %s: to publish one takes the right to admin the fabric %s",
+		return Fail(Forbidden, "the pipeline %s calls its sinks for the messages of %s: publishing one requires the right to admin the fabric %s",
 			quote(name), quote(stream), quote(c.FabricName))
 	}
 	return nil
@@ -113,7 +113,7 @@ func mayEditQuery(c *Call, name string, now int64) error {
 	}
 	for i := range all {
 		if (pipelinerunner.Retirement{Fabric: c.Fabric, Now: now}).NeedsQuery(&all[i], name) {
-			return Fail(Forbidden, "a pipeline runs the saved query %s with all rights: to change it takes the right to admin the fabric %s", quote(name), quote(c.FabricName))
+			return Fail(Forbidden, "a pipeline runs the saved query %s with all rights: changing it requires the right to admin the fabric %s", quote(name), quote(c.FabricName))
 		}
 	}
 	return nil

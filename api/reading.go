@@ -254,7 +254,7 @@ type staleSnapshotError struct {
 }
 
 func (e *staleSnapshotError) Error() string {
-	return "the query finds only while it runs that it reads " + e.name + ", for which its snapshot is too old: name the collection in a FOR, or do not stream the result"
+	return "the query dynamically reads " + e.name + ", for which its snapshot is too old: name the collection in a FOR, or do not stream the result"
 }
 
 // checkReads returns a *staleSnapshotError if the query must wait before it reads these collections.

@@ -76,7 +76,7 @@ func (r Regions) Create(ctx context.Context, name string, settings regional.Chan
 		return Wrap(BadName, err).WithHelp("Choose a name such as `eu` or `us-west`.")
 	}
 	if settings.Locations == nil || settings.Force {
-		return Fail(BadParameter, "a new region needs locations, and takes no force")
+		return Fail(BadParameter, "a new region needs locations, and force is not allowed")
 	}
 	if _, err := r.Get(name); err == nil {
 		return regional.AlreadyExistsError(r.ref(name))

@@ -29,7 +29,7 @@ func (p *Publication) CheckTopic(c *Call) error {
 // PublishAll publishes messages to several streams in one transaction, together with writes to the stored state of MQTT sessions (records).
 func (s Streams) PublishAll(ctx context.Context, c *Call, list []Publication, records ...fabric.RecordWrite) error {
 	if c.joined != nil { // inside an interactive transaction
-		return Fail(TransactionOperation, "messages are published by themselves, or by an atomic batch")
+		return Fail(TransactionOperation, "cannot publish these messages in a transaction: publish them outside it, or use an atomic batch")
 	}
 	t := fabric.Transaction{Records: records}
 	var names []string

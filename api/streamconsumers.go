@@ -38,7 +38,7 @@ const defaultConsumerWindow = 1000
 func (s Consumers) Consume(ctx context.Context, c *Call, r ConsumerRequest) (*StreamConsumer, error) {
 	window, maxWindow := cmp.Or(r.Window, defaultConsumerWindow), s.service.limits.Streams.Window
 	if window < 1 || window > maxWindow {
-		return nil, Fail(BadParameter, "a consumer has from 1 to %d messages at once, not %d", maxWindow, window)
+		return nil, Fail(BadParameter, "a consumer's window must be from 1 to %d messages, not %d", maxWindow, window)
 	}
 	ref, err := StreamsOf(s.service).locate(c, r.Stream, r.Subscription)
 	if err != nil {

@@ -97,7 +97,7 @@ func (s Consumers) Extend(c *Call, streamName, name, lease string, d time.Durati
 		}
 	}
 	if !extended {
-		return Fail(MessageNotHeld, "the lease %s is over: messages that were not acknowledged are delivered again", quote(lease))
+		return Fail(MessageNotHeld, "the lease %s is no longer held: unacknowledged messages will be redelivered", quote(lease))
 	}
 	return nil
 }

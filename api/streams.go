@@ -256,7 +256,7 @@ func toStreamMessage(m *delivery.Message) StreamMessage {
 // encode checks the messages of a call and makes a batch of them.
 func (l *StreamLimits) encode(messages []StreamMessage) ([]byte, error) {
 	if len(messages) == 0 || len(messages) > l.Messages {
-		return nil, Fail(BadParameter, "%d messages: a call publishes from 1 to %d", len(messages), l.Messages)
+		return nil, Fail(BadParameter, "%d messages: a call must publish from 1 to %d", len(messages), l.Messages)
 	}
 	const framing = 8 // an estimate for each message, which saves copies of a growing batch
 	tags, size := make([]MessageTag, len(messages)), 0
@@ -269,7 +269,7 @@ func (l *StreamLimits) encode(messages []StreamMessage) ([]byte, error) {
 		encoded := codec.Message{Key: []byte(m.Key), EventTime: m.EventTime, Due: m.Due, Payload: m.Payload, JSON: m.JSON}
 		if !m.Properties.IsNull() {
 			if m.Properties.Kind() != value.KindObject || slices.ContainsFunc(m.Properties.Members(), func(p value.Member) bool { return p.Value.Kind() != value.KindString }) {
-				return nil, atIndex(i, Fail(BadParameter, "the properties of a message are an object of strings"))
+				return nil, atIndex(i, Fail(BadParameter, "the properties of a message must be an object of strings"))
 			}
 			encoded.Properties = value.AppendJSON(nil, m.Properties)
 		}

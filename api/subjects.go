@@ -22,7 +22,7 @@ func (s Subjects) Move(ctx context.Context, subject, to, id string) (value.Value
 		err = s.check(subject)
 	}
 	if err == nil && source.Outside != region.Forward {
-		err = s.requireAdmin("the policy of the region keeps its data inside")
+		err = s.requireAdmin("the region's policy restricts moving data out of it")
 	}
 	if err == nil {
 		_, err = s.Regions.Get(to)
@@ -40,7 +40,7 @@ func (s Subjects) Move(ctx context.Context, subject, to, id string) (value.Value
 func (s Subjects) Erase(ctx context.Context, subject string, now bool) (value.Value, error) {
 	err := s.check(subject)
 	if err == nil && now {
-		err = s.requireAdmin("now cuts the history of the whole region")
+		err = s.requireAdmin("the option now truncates the change history of the whole region")
 	}
 	if err != nil {
 		return value.Null(), err

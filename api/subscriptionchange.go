@@ -64,14 +64,14 @@ func checkDeadLetter(c *Call, cursor *stream.Cursor, spec *SubscriptionSpec) err
 	if err := mayRequest(c, spec.DeadLetter); err != nil { // protects the outboxes, request streams and timer streams of functions and pipelines
 		return err
 	}
-	if err := checkName("stream for dead messages", spec.DeadLetter, false); err != nil {
+	if err := checkName("dead-letter stream", spec.DeadLetter, false); err != nil {
 		return err
 	}
 	if coll, ok := c.Fabric.Collection(spec.DeadLetter); ok && coll.Stream == nil || spec.DeadLetter == cursor.Name {
 		return Fail(BadParameter, "deadLetter %s: want another stream, or one that does not exist yet", quote(spec.DeadLetter))
 	}
 	if coll, ok := parentOf(c.Fabric).Collection(spec.DeadLetter); ok && (coll.Placement != nil || c.Fabric.Scope.Region != "") {
-		return Fail(WrongScope, "deadLetter %s: dead messages stay in the scope of their subscription", quote(spec.DeadLetter)).
+		return Fail(WrongScope, "deadLetter %s: dead letters must stay in the scope of their subscription", quote(spec.DeadLetter)).
 			WithHelp("Leave `deadLetter` out, or choose a name that the fabric does not have.")
 	}
 	return checkDeadLetterStream(c, spec.DeadLetter)

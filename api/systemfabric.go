@@ -35,7 +35,7 @@ func awaitSystemFabric(ctx context.Context, s *Service, c *Call, e *Envelope) (*
 // sleepForSystemFabric waits between two checks for a tenant's fabric _system. It fails when ctx ends.
 func sleepForSystemFabric(ctx context.Context, s *Service, tenant string) error {
 	if env.Sleep(ctx, s.clock, systemPollInterval) != nil {
-		return Fail(ReadOnly, "tenant %s is new at this location, and its fabric _system is still on the way", quote(tenant))
+		return Fail(ReadOnly, "tenant %s is new at this location, and its fabric _system is not available here yet", quote(tenant))
 	}
 	return nil
 }

@@ -103,7 +103,7 @@ func (s *Service) Restore(ctx context.Context, c *Call, collection, key, id stri
 	}
 	at := slices.IndexFunc(list, func(l fabric.LostWrite) bool { return l.ID == id })
 	if at < 0 {
-		return WriteReply{}, Fail(BadParameter, "restore: %s; this location knows no such lost write of %s. It keeps them for a day: ask for the list again", quote(id), quote(collection+"/"+key))
+		return WriteReply{}, Fail(BadParameter, "restore: %s; this location knows no such lost write of %s. Lost writes are kept for a day: list them again", quote(id), quote(collection+"/"+key))
 	}
 	for attempt := 1; ; attempt++ {
 		reply, err := s.tryRestore(ctx, c, &list[at])

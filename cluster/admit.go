@@ -54,7 +54,7 @@ func (a *Admit) Next(_ int64, last Outcome) Effect {
 	r := a.Request
 	// A former member, which may have been restored from a backup, is admitted even if unlisted, so that it can leave gracefully.
 	if !a.Listed && r.Replaces == 0 {
-		return refuse(CodeNotYet, "location %s is not on the list of %s, as far as its anchor knows", r.Name, r.Fabric)
+		return refuse(CodeNotYet, "location %s is not on the list of locations of %s, according to the fabric's anchor", r.Name, r.Fabric)
 	}
 	if m, isMember := members.ByName(r.Name); isMember {
 		return a.answerMember(m, members)

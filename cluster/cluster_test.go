@@ -259,10 +259,10 @@ func TestLeave(t *testing.T) {
 	}{
 		{"when the others have all", "syd", nil, false, []string{"tok", ""}, nil, closed + "; Flush; sleep; " + final + "; evict at fra"},
 		{"the anchor hands over", "fra", []string{"tok"}, false, []string{""}, nil, "anchor 00000003; " + closed + "; Flush; " + final + "; evict at tok"},
-		{"nobody takes over", "fra", nil, false, nil, nil, opened + `; mesh: call refused (refused): this location decides on the members of fabric "shop", and no other one is up to take over`},
+		{"nobody takes over", "fra", nil, false, nil, nil, opened + `; mesh: call refused (refused): this location is the anchor of fabric "shop", and no other member is up to take over`},
 		{"it stays after all", "syd", nil, true, []string{""}, nil, closed + "; Flush; " + opened},
-		{"one is behind for too long", "syd", nil, false, []string{"tok"}, []any{errLost}, closed + "; Flush; sleep; mesh: call refused (late): location tok has not reported all of " +
-			"what was committed here: it is behind or cut off; evict it first, or evict this location at another"},
+		{"one is behind for too long", "syd", nil, false, []string{"tok"}, []any{errLost}, closed + "; Flush; sleep; mesh: call refused (late): location tok has not acknowledged all of " +
+			"what was committed here: it is behind or cut off; evict it first, or ask another member to evict this location"},
 	} {
 		p := newFakeFabric(t, c.self, "syd", "tok")
 		p.up, p.lagging = c.up, c.lagging

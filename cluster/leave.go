@@ -39,9 +39,9 @@ func (h *HandOver) Next(_ int64, last Outcome) Effect {
 		}
 	}
 	if others == 0 {
-		return refuse(CodeRefused, "this location is the only one of fabric %q: its data would be lost. Delete the fabric, add a location, or just stop this one", h.Fabric.Title())
+		return refuse(CodeRefused, "this location is the only member of fabric %q: its data would be lost. Delete the fabric, add a location, or just stop this one", h.Fabric.Title())
 	}
-	return refuse(CodeRefused, "this location decides on the members of fabric %q, and no other one is up to take over", h.Fabric.Title())
+	return refuse(CodeRefused, "this location is the anchor of fabric %q, and no other member is up to take over", h.Fabric.Title())
 }
 
 // Drain waits until every other member has reported all local commits. The caller has
@@ -66,9 +66,9 @@ func (d *Drain) Next(_ int64, last Outcome) Effect {
 	case last.Err != nil && d.laggingMember == "":
 		return Done{Err: last.Err}
 	case last.Err != nil:
-		return refuse(CodeLate, "location %s has not reported all of what was committed here: it is behind or cut off; evict it first, or evict this location at another", d.laggingMember)
+		return refuse(CodeLate, "location %s has not acknowledged all of what was committed here: it is behind or cut off; evict it first, or ask another member to evict this location", d.laggingMember)
 	case self != d.self || members.StateOf(self) >= member.Evicting:
-		return refuse(CodeRefused, "this location was evicted from fabric %q before the others had all that was committed here", d.Fabric.Title())
+		return refuse(CodeRefused, "this location was evicted from fabric %q before all of its commits had replicated to the other members", d.Fabric.Title())
 	}
 	if d.laggingMember = d.Fabric.LaggingMember(); d.laggingMember == "" {
 		return Done{}

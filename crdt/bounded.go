@@ -200,11 +200,11 @@ func (b Bounds) Headroom(sum int64, side Sides) int64 {
 func (b *Bounds) parse(name string, v value.Value, scale int) error {
 	units, exact := Units(v, scale)
 	if !exact || units > MaxCount || units < -MaxCount {
-		return fmt.Errorf("%s must be a number with at most %d digits after the point, which is the scale, and up to 2^53 in its last digit", name, scale)
+		return fmt.Errorf("%s must be a number with at most %d digits after the point (the scale), and within 2^53 units of its last digit from 0", name, scale)
 	}
 	if name == "min" {
 		if units > 0 {
-			return fmt.Errorf("min is %s and must be 0 or less, since a counter begins at 0; 0 is what a stock needs", v)
+			return fmt.Errorf("min is %s and must be 0 or less, since a counter begins at 0; use 0 to forbid negative values", v)
 		}
 		b.Sides, b.Min = b.Sides|Down, units
 		return nil

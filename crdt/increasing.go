@@ -42,7 +42,7 @@ func (e *NotRaisedError) Error() string {
 	if e.Removes {
 		return fmt.Sprintf("%q only increases: it cannot be removed or replaced by something else; remove the document to reset it", e.Path.String())
 	}
-	return fmt.Sprintf("%q only increases: write more than is there, %.200s", e.Path.String(), value.AppendJSON(nil, e.Present))
+	return fmt.Sprintf("%q only increases: write a value greater than the current %.200s", e.Path.String(), value.AppendJSON(nil, e.Present))
 }
 
 // SealedError refuses a transaction that raises or seals a field which is already sealed in its snapshot.
@@ -52,7 +52,7 @@ type SealedError struct {
 }
 
 func (e *SealedError) Error() string {
-	return fmt.Sprintf("%q is sealed since %s: it takes no more changes", e.Path.String(), e.At)
+	return fmt.Sprintf("%q is sealed since %s: it can no longer be changed", e.Path.String(), e.At)
 }
 
 func compareSeals(a, b Seal) int {

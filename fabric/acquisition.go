@@ -335,7 +335,7 @@ func homeUnreachableError(core *Core, missing []neededResource, why string) *Err
 	}
 	what := "the home of the document is"
 	if missing[0].kind == uniqueValueRight {
-		what = "the unique values are given out at"
+		what = "the rights to the unique values are at"
 	}
 	return failure(HomeUnreachable, "nothing was written: %s %s, which %s", what, strings.Join(at, ", "), why).in(missing[0].collection.Name, "")
 }

@@ -139,10 +139,10 @@ func isInTransit(row clock.Row, c *Core) bool {
 }
 
 func (d *durableState) describeLag(missing clock.Row) string {
-	text := fmt.Sprintf("the session has seen location %s up to %s, here it is known up to %s", nameOf(d.members, missing.Origin), missing.Time,
+	text := fmt.Sprintf("the session has seen location %s up to %s, but this location has its writes only up to %s", nameOf(d.members, missing.Origin), missing.Time,
 		d.vector.At(missing.Origin))
 	if d.members.StateOf(missing.Origin) == member.Evicting {
-		text += "; that location is being evicted, and whether any other has the rest is not decided yet"
+		text += "; that location is being evicted, and it is not yet known whether another location has the missing writes"
 	}
 	return text
 }

@@ -61,7 +61,7 @@ func (p *checkCache) enforce(d *writing) error {
 		reason, err := p.violation(text, d.value)
 		name := schema.NameOf(schema.Check, text)
 		if err != nil {
-			return failure(SchemaInvalid, "%s cannot be computed by the version of this location: upgrade it, or remove the check: %v", name, err).in(d.collection.Name, d.key).from(err)
+			return failure(SchemaInvalid, "%s cannot be evaluated by the version that this location runs: upgrade it, or remove the check: %v", name, err).in(d.collection.Name, d.key).from(err)
 		}
 		if reason != "" {
 			return failure(InvariantBroken, "%s %s", name, reason).in(d.collection.Name, d.key)

@@ -35,7 +35,7 @@ func RecordCheckFields(d *Declaration, compile func(text string) (*Predicate, er
 	checks := checkCache{compile: compile}
 	for _, text := range d.Invariants.Check {
 		if len(text) > maxCheckBytes {
-			return failure(BadArgument, "invariants.check: a predicate has %d bytes, at most %d are possible", len(text), maxCheckBytes)
+			return failure(BadArgument, "invariants.check: a predicate has %d bytes, at most %d are allowed", len(text), maxCheckBytes)
 		}
 		p, err := checks.get(text)
 		if err == nil {
@@ -121,7 +121,7 @@ func checkImmutableRules(current *schema.Promises, d *Declaration) error {
 	for _, r := range d.Invariants.Reference {
 		i := slices.IndexFunc(current.Reference, func(old schema.Reference) bool { return old.Field == r.Field })
 		if i >= 0 && !current.Reference[i].Same(r) {
-			return failure(BadArgument, "invariants.reference: what %s refers to cannot be changed: leave it out first, then declare it again", r.Field)
+			return failure(BadArgument, "invariants.reference: the reference %s cannot be changed: remove it first, then declare it again", r.Field)
 		}
 	}
 	return nil
@@ -139,16 +139,16 @@ func checkPromises(s *schema.Schema, c *Collection) error {
 	}
 	switch {
 	case c.Local:
-		return refuse("a local collection has no strong documents and no invariants: no other location writes to it, and a unique index is possible")
+		return refuse("a local collection cannot have strong documents or invariants: no other location writes to it; for uniqueness, use a unique index")
 	case c.AllowAsync:
 		return refuse("allowAsync cannot be combined with strong documents or invariants: a write that is acknowledged before it is on disk could be lost after others relied on it")
 	case len(p.Names()) > maxInvariants:
-		return refuse("%d invariants are declared: at most %d are possible", len(p.Names()), maxInvariants)
+		return refuse("%d invariants are declared: at most %d are allowed", len(p.Names()), maxInvariants)
 	case len(p.Unique) > 0 && c.Expiring():
-		return refuse("documents of this collection expire, and no location knows for sure when another one has seen that, so they cannot have unique keys: remove them instead, or use a collection without expiry")
+		return refuse("documents of this collection expire, so they cannot have unique keys (a location cannot know when the others have seen an expiry): remove documents explicitly, or use a collection without expiry")
 	}
 	if i := slices.IndexFunc(p.Reference, func(r schema.Reference) bool { return r.HideChild }); i >= 0 && len(p.Unique) > 0 {
-		return refuse("invariants: unique keys cannot be combined with onConflict child of the reference %s: it hides documents that may come back, when others have their unique values. "+
+		return refuse("invariants: unique keys cannot be combined with onConflict child of the reference %s: it hides documents that may reappear after others have taken their unique values. "+
 			"Leave out onConflict, so that documents stay while others refer to them, or leave out the unique keys", p.Reference[i].Field)
 	}
 	if err := addIncreasing(c); err != nil {
@@ -176,7 +176,7 @@ func checkLastWriterWins(c *Collection, promise string, fields []string) error {
 			return failure(BadArgument, "%s: %v", promise, err).from(err)
 		}
 		if c.CRDT.Below(path[:1]) {
-			return failure(BadArgument, "%s: there is a crdt declaration of %s, or of a field in it, so that its value comes from merging: use a field without one", promise, path[0]).in(c.Name, "")
+			return failure(BadArgument, "%s: there is a crdt declaration of %s, or of a field in it, so its value results from a merge: use a field without a crdt declaration", promise, path[0]).in(c.Name, "")
 		}
 	}
 	return nil

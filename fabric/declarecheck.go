@@ -55,7 +55,7 @@ func (ps *Promises) CheckDeclaration(ctx context.Context, collection string, d *
 			err = a.checkDocument(d.Key, doc)
 		}
 		if ctx.Err() != nil {
-			err = timedOut(ctx, "the documents are still being compared with what is declared, and nothing was declared; give the request more time")
+			err = timedOut(ctx, "validation of the existing documents did not finish, and nothing was declared; increase the request timeout")
 		}
 		visitErr = err
 		return err == nil

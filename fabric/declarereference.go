@@ -114,7 +114,7 @@ func (d *referenceDeclaration) checkExpiry() error {
 	return nil
 }
 
-const expiryHelp = "those that others refer to must not expire, and those that refer to others may do so only with onConflict child"
+const expiryHelp = "referenced documents must not expire, and referring documents may expire only with onConflict child"
 
 // setSince validates the new references and sets the time since which they hold.
 func (d *referenceDeclaration) setSince(constraints *schema.Promises) error {
@@ -130,7 +130,7 @@ func (d *referenceDeclaration) setSince(constraints *schema.Promises) error {
 			return err
 		}
 		if x, taken := d.coll.IndexNamed(schema.ReferenceIndex(r.Field)); taken && !x.Reference {
-			return d.refuse("the index %s has the name that the index of the reference %s gets: drop it first", x.Name, r.Field)
+			return d.refuse("the index %s has the name reserved for the index of the reference %s: drop it first", x.Name, r.Field)
 		}
 		if at := slices.IndexFunc(constraints.Reference, r.Clashes); at >= 0 {
 			return d.refuse("invariants.reference: %s and %s both need an index named %s: rename one of the fields, or declare only one of the references",

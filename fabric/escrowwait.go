@@ -134,7 +134,7 @@ func (s *escrowShortage) shouldRetry(core *Core, t *Prepared, a *Acquisition) (b
 // unreachableError returns the error that names the locations whose escrow did not arrive.
 func (s *escrowShortage) unreachableError(core *Core) *Error {
 	if len(s.holders) == 0 {
-		return failure(RightsUnreachable, "nothing was written: %s has room, but its declaration has not reached every location yet, and nobody can use it until then", s.path).
+		return failure(RightsUnreachable, "nothing was written: %s would stay within its bounds, but its declaration has not reached every location yet, and it cannot be used until then", s.path).
 			in(s.doc.collection.Name, s.doc.key)
 	}
 	var at []string
@@ -142,7 +142,7 @@ func (s *escrowShortage) unreachableError(core *Core) *Error {
 	for _, h := range s.holders {
 		at = append(at, nameOf(members, h.origin))
 	}
-	return failure(RightsUnreachable, "nothing was written: %s has room, but the rights for this change are at %s, and did not arrive in time", s.path, joinLocations(at)).
+	return failure(RightsUnreachable, "nothing was written: %s would stay within its bounds, but the rights for this change are at %s, and did not arrive in time", s.path, joinLocations(at)).
 		in(s.doc.collection.Name, s.doc.key)
 }
 

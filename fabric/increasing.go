@@ -130,7 +130,7 @@ func (d *writing) inexpressible(err error) *Error {
 		return e.in(d.collection.Name, d.key).from(err)
 	}
 	if notRaised != nil {
-		e := failure(NotRaised, "%s is %.200s, and takes only more than that", notRaised.Path, notRaised.Present)
+		e := failure(NotRaised, "%s is %.200s, and accepts only a greater value", notRaised.Path, notRaised.Present)
 		if notRaised.Removes {
 			e = failure(NotRaised, "%s cannot be removed or changed into something else: remove the document to reset it", notRaised.Path)
 		}

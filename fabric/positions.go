@@ -30,7 +30,7 @@ func (p *Prepared) addPosition(c *Core, w *PositionWrite) *Error {
 	case w.StreamID != "" && w.StreamID != coll.ID():
 		return failure(CollectionNotFound, "stream %q was dropped and created again", w.Stream).in(w.Stream, "")
 	case w.Name == "" || len(w.Name) > c.limits.KeyBytes:
-		return failure(BadArgument, "the name of a position has 1 to %d bytes, this one has %d", c.limits.KeyBytes, len(w.Name)).in(coll.Name, "")
+		return failure(BadArgument, "the name of a position must have 1 to %d bytes, but has %d", c.limits.KeyBytes, len(w.Name)).in(coll.Name, "")
 	case len(w.Data) > maxPositionBytes:
 		return failure(TooLarge, "a position has %d bytes, at most %d are allowed", len(w.Data), maxPositionBytes).in(coll.Name, "")
 	}

@@ -108,7 +108,7 @@ func (p *commitPipeline) awaitMembership(ctx context.Context) error {
 			return err
 		}
 		if ctx.Err() != nil {
-			return failure(HomeUnreachable, "no other location has answered this one since its start, so it may have been evicted and cannot decide about strong documents: "+
+			return failure(HomeUnreachable, "no other location has answered this one since its start, so it may have been evicted and cannot act as the home of strong documents: "+
 				"restore the link, or evict the others if they are gone").from(ctx.Err())
 		}
 		select {
@@ -126,7 +126,7 @@ func (p *commitPipeline) checkNotRejected() error {
 	p.gate.mu.Lock()
 	defer p.gate.mu.Unlock()
 	if reason := p.gate.reasons[RejectedGate]; reason != nil {
-		return failure(ReadOnly, "this location cannot decide about strong documents: %s", reason.Message)
+		return failure(ReadOnly, "this location cannot act as the home of strong documents: %s", reason.Message)
 	}
 	return nil
 }

@@ -136,7 +136,7 @@ func streamOf(s *schema.Schema, name string) (*schema.Collection, *Error) {
 func publishableStream(s *schema.Schema, name string) (*schema.Collection, *Error) {
 	coll, err := streamOf(s, name)
 	if err == nil && coll.Publisher.Name != "" {
-		return nil, failure(BadArgument, "%s has the changes of %s: write to the collection, and they are published", name, coll.Publisher.Name).in(name, "")
+		return nil, failure(BadArgument, "%s is the change stream of %s: write to the collection instead of publishing", name, coll.Publisher.Name).in(name, "")
 	}
 	return coll, err
 }

@@ -39,9 +39,9 @@ func backupKeys() []ConfigKey {
 			func(c *Config) any { return &c.Backup.ObjectStore.S3.AccessKey }},
 		{"backup.secret-key", "text", "", "Secret of `backup.access-key`.",
 			func(c *Config) any { return &c.Backup.ObjectStore.S3.SecretKey }},
-		{"backup.encryption.key-file", "text", "", "File with the keys that encrypt backups in an object store, the present one first. Without it the keys of `encryption`.",
+		{"backup.encryption.key-file", "text", "", "File with the keys that encrypt backups in an object store, the current key first. Without it the keys of `encryption`.",
 			func(c *Config) any { return &c.Backup.ObjectStore.Keys.KeyFile }},
-		{"backup.encryption.key", "text", "", "The keys themselves, with commas between, in the place of `backup.encryption.key-file`.",
+		{"backup.encryption.key", "text", "", "The keys themselves, comma-separated, instead of `backup.encryption.key-file`.",
 			func(c *Config) any { return &c.Backup.ObjectStore.Keys.Key }},
 		{"backup.log-interval", "duration", "5s", "Time between two uploads of the log, at least 100ms.",
 			func(c *Config) any { return &c.Backup.LogInterval }},
@@ -67,7 +67,7 @@ func (b *BackupConfig) setDefaults(r Resources, environment []string) {
 // validate checks the backup settings. say records a configuration error if its first argument is true.
 func (b *BackupConfig) validate(say sayer) {
 	o := b.ObjectStore
-	say((o.S3.AccessKey == "") != (o.S3.SecretKey == ""), "backup: access-key and secret-key belong together")
+	say((o.S3.AccessKey == "") != (o.S3.SecretKey == ""), "backup: access-key and secret-key must be set together")
 	say(o.Keys.KeyFile != "" && o.Keys.Key != "", "backup.encryption: give either key-file or key")
 	if b.To == "" {
 		return

@@ -120,7 +120,7 @@ func (b *backups) resume(db *store) error {
 	if db.handoff == nil || !b.shipper.Resume(*db.handoff) {
 		return nil
 	}
-	b.log.Info("the store is as the last backup left it, so its history is continued")
+	b.log.Info("the store is unchanged since the last backup; continuing its history")
 	if db.folder != nil { // a location of one machine
 		return nil
 	}

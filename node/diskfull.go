@@ -32,7 +32,7 @@ func (n *Node) beReadOnly() error {
 	if !complete {
 		return fmt.Errorf("this location has no complete copy of the system fabric yet, and there is no disk space for one: free some space, then start it again: %w", reason)
 	}
-	n.log.Error("the disk is full: the location serves reads, and takes writes again by itself when there is room", "folder", n.cfg.Data, "error", reason)
+	n.log.Error("the disk is full: the location serves reads, and resumes writes automatically when space is available", "folder", n.cfg.Data, "error", reason)
 	available := int64(0)
 	if usage, err := n.shared.fs.GetDiskUsage(n.cfg.Data); err == nil {
 		available = int64(usage.AvailBytes)
@@ -61,7 +61,7 @@ func (n *Node) awaitRoom() {
 		return
 	}
 	n.broken.Do(func() {
-		n.log.Warn("the disk has room again: the location opens its store for writes", "folder", n.cfg.Data)
+		n.log.Warn("disk space is available again: the location opens its store for writes", "folder", n.cfg.Data)
 		n.fail(ErrReopen)
 	})
 }

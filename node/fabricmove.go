@@ -51,7 +51,7 @@ func (d *delegator) move(f routing.Fabric, to *followerLink, force bool) error {
 		case to.isDelegateOf(h):
 			return nil
 		case !to.acceptsFabrics():
-			return moveRefusedError("the machine takes no fabrics")
+			return moveRefusedError("the machine is not accepting fabrics")
 		case d.node.memories.forFabric(h.reg.ID).generationsExhausted():
 			// Each move restarts the fabric's replication, and the counter that tells those runs apart is close to its limit.
 			return moveRefusedError("it has moved too often since the owner started; drain the owner once")

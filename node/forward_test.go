@@ -208,7 +208,7 @@ func TestSystemFabricOfATenantIsForwarded(t *testing.T) {
 	tok.expectFrom("fra", 200, "orders", "GET", acme+"collection/orders", "")
 
 	// A request that cannot be forwarded waits for the copy until its deadline.
-	tok.expectFrom("tok", 503, "still on the way", "GET", acme+"conflicts", "", "Selvedge-Deadline", "100ms")
+	tok.expectFrom("tok", 503, "not available here yet", "GET", acme+"conflicts", "", "Selvedge-Deadline", "100ms")
 	tok.to.Deafen("acme", "_system", false)
 	tok.expectFrom("tok", 200, "", "GET", acme+"conflicts", "")
 }

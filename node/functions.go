@@ -31,7 +31,7 @@ type FunctionsConfig struct {
 
 func functionKeys() []ConfigKey {
 	return []ConfigKey{
-		{"functions.networks", "list", "", "Networks that are not public, to which [functions](../guides/functions.md) may send requests all the same, for example 10.0.0.0/8.",
+		{"functions.networks", "list", "", "Non-public networks to which [functions](../guides/functions.md) may send requests, for example 10.0.0.0/8.",
 			func(c *Config) any { return &c.Functions.Networks }},
 		{"functions.proxy", "text", "", "The [HTTP proxy](outgoing-requests.md#proxy) for all requests of functions and pipelines, for example http://USER:PASSWORD@proxy.internal:3128.",
 			func(c *Config) any { return &c.Functions.Proxy }},

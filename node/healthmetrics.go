@@ -25,7 +25,7 @@ type healthSources struct {
 
 var (
 	metricReady      = prometheus.NewDesc("selvedge_ready", "1 while /health/ready answers 200, otherwise 0.", nil, nil)
-	metricReadOnly   = prometheus.NewDesc("selvedge_read_only", "1 while the location takes no writes, 0 while it does.", nil, nil)
+	metricReadOnly   = prometheus.NewDesc("selvedge_read_only", "1 while the location refuses writes, otherwise 0.", nil, nil)
 	metricPeerUp     = prometheus.NewDesc("selvedge_peer_up", "1 while the link to another location is up, or a large planet relays its reports; otherwise 0.", []string{"to"}, nil)
 	metricDisk       = prometheus.NewDesc("selvedge_disk_bytes", "Space on the file system of the data folder. Writes are refused when less than the reserve is free.", []string{"of"}, nil)
 	metricClock      = prometheus.NewDesc("selvedge_clock_offset_seconds", "How far the clock of this location is ahead of the median of the clocks that it knows.", nil, nil)

@@ -31,7 +31,7 @@ func (r Restorer) markFabrics(restored registry) error {
 			system = core
 		case hasData || !r.Alone: // the data is in the backup, or can be copied from other locations
 		case reg.ID == systemID:
-			return errors.New("the fabric _system was being copied at the time of the backup, so the location cannot go on alone: use another time or location")
+			return errors.New("the fabric _system was being copied at the time of the backup, so the location cannot continue alone: use another time or location")
 		default:
 			// No copy of the fabric is left. Record it as an unfinished join, which remembers the old replica id but has no current one.
 			// The fabric then counts as lost, and startup does not wait for its members.

@@ -54,7 +54,7 @@ func TestRestoreNamesIncompleteFabrics(t *testing.T) {
 		t.Error(err)
 	}
 	s.stop("fra")
-	if err := restoreWithout("_system"); err == nil || !strings.Contains(err.Error(), "cannot go on alone") {
+	if err := restoreWithout("_system"); err == nil || !strings.Contains(err.Error(), "cannot continue alone") {
 		t.Errorf("without _system: %v", err)
 	}
 }

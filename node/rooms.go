@@ -34,7 +34,7 @@ func (h *hosted) heardOfRooms(peer string, frame []byte) {
 		return
 	}
 	if err := h.rooms.Load().Receive(peer, frame); err != nil {
-		h.node.log.Warn("a frame about rooms was not understood", "fabric", h.reg.ID, "peer", peer, "error", err)
+		h.node.log.Warn("cannot decode a room frame", "fabric", h.reg.ID, "peer", peer, "error", err)
 	}
 }
 

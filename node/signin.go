@@ -52,17 +52,17 @@ func parseGroupRoles(v any) (groupRoles, error) {
 // tenant is the operator's.
 func signInKeys() []ConfigKey {
 	return []ConfigKey{
-		{"sign-in.issuer", "text", "", "Address of an OpenID Connect provider whose accounts people may [sign in](../operate/sign-in.md) with, as its discovery document names it. Without it there is none.",
+		{"sign-in.issuer", "text", "", "Address of an OpenID Connect provider whose accounts people may [sign in](../operate/sign-in.md) with, as its discovery document names it. Without it single sign-on is disabled.",
 			func(c *Config) any { return &c.SignIn.Issuer }},
 		{"sign-in.client-id", "text", "", "The client ID of this planet at the provider.",
 			func(c *Config) any { return &c.SignIn.ClientID }},
-		{"sign-in.client-secret", "text", "", "The secret that the provider gave with it. It may be empty where the provider asks for none.",
+		{"sign-in.client-secret", "text", "", "The client secret from the provider. It may be empty if the provider requires none.",
 			func(c *Config) any { return &c.SignIn.ClientSecret }},
 		{"sign-in.name", "text", "Company account", "What the button says: Sign in with NAME.",
 			func(c *Config) any { return &c.SignIn.Name }},
-		{"sign-in.tenant", "text", "", "Tenant of the users. Without it that of the planet.",
+		{"sign-in.tenant", "text", "", "Tenant of the users. Defaults to the planet's tenant.",
 			func(c *Config) any { return &c.SignIn.Tenant }},
-		{"sign-in.scopes", "list", "email,profile", "The scopes to request besides `openid`. Some want `groups` here.",
+		{"sign-in.scopes", "list", "email,profile", "The scopes to request besides `openid`. Some providers require `groups` here.",
 			func(c *Config) any { return &c.SignIn.Scopes }},
 		{"sign-in.claims.user", "text", "email", "The claim that identifies the user: `email` finds users by their e-mail address, another one, such as `sub`, by their name.",
 			func(c *Config) any { return &c.SignIn.UserClaim }},

@@ -20,9 +20,9 @@ type SignUpConfig struct {
 
 func signUpKeys() []ConfigKey {
 	return []ConfigKey{
-		{"sign-up.smtp", "text", "", "Mail server, HOST:PORT, by which people get a link to [make a tenant](../operate/tenants.md#sign-up) of their own. Without it nobody can.",
+		{"sign-up.smtp", "text", "", "Mail server, HOST:PORT, that sends users a link to [create a tenant](../operate/tenants.md#sign-up). Without it sign-up is off.",
 			func(c *Config) any { return &c.SignUp.SMTP }},
-		{"sign-up.user", "text", "", "User at the mail server, if it wants one.",
+		{"sign-up.user", "text", "", "User name for the mail server, if it requires authentication.",
 			func(c *Config) any { return &c.SignUp.User }},
 		{"sign-up.password", "text", "", "Password of that user. It is sent only over TLS.",
 			func(c *Config) any { return &c.SignUp.Password }},
@@ -30,7 +30,7 @@ func signUpKeys() []ConfigKey {
 			func(c *Config) any { return &c.SignUp.From }},
 		{"sign-up.plan", "text", "free", "Plan for new tenants. The log has a warning at the start when there is no such plan.",
 			func(c *Config) any { return &c.SignUp.Plan }},
-		{"sign-up.domains", "list", "", "Domains of the e-mail addresses that may sign up. Without it all may.",
+		{"sign-up.domains", "list", "", "Domains of the e-mail addresses that may sign up. Without it any domain is allowed.",
 			func(c *Config) any { return &c.SignUp.Domains }},
 	}
 }

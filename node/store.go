@@ -83,7 +83,7 @@ func openOwnStore(n *Node) (*store, error) {
 	}
 	if isReplica(db, n.shared.fs, n.cfg.Data) {
 		return nil, errors.Join(fmt.Errorf("%w: machine.name: missing: data folder %s belongs to a location of several machines; "+
-			"to go on without them, use `selvedge restore %[2]s --data NEW`", ErrConfiguration, n.cfg.Data), db.Close())
+			"to continue without them, use `selvedge restore %[2]s --data NEW`", ErrConfiguration, n.cfg.Data), db.Close())
 	}
 	return &store{DB: db, writer: db, handoff: folder.take(fingerprintBeforeOpen), folder: folder, purging: make(chan struct{}, 1)}, nil
 }

@@ -26,7 +26,7 @@ func tracingKeys() []ConfigKey {
 			func(c *Config) any { return &c.Tracing.Headers }},
 		{"tracing.sample-ratio", "number", "0.01", "Share of the requests without a `traceparent` header that are traced, 0 to 1.",
 			func(c *Config) any { return &c.Tracing.SampleRatio }},
-		{"tracing.max-per-second", "integer", "100", "Most requests in a second that are traced by `tracing.sample-ratio`. As many more are traced because their client asks for it.",
+		{"tracing.max-per-second", "integer", "100", "Maximum requests per second sampled by `tracing.sample-ratio`. The same limit applies separately to traces that clients request.",
 			func(c *Config) any { return &c.Tracing.MaxPerSecond }},
 	}
 }

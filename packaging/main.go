@@ -26,8 +26,8 @@ const allPlatforms = "linux/amd64,linux/arm64,darwin/amd64,darwin/arm64,windows/
 
 func main() {
 	out := flag.String("out", filepath.Join(root, "dist"), "folder for the results; earlier ones in it are removed")
-	platforms := flag.String("platforms", allPlatforms, "what to build for, as OS/ARCHITECTURE with commas")
-	binary := flag.String("binary", "", "package this program of this platform instead of building it")
+	platforms := flag.String("platforms", allPlatforms, "target platforms, as a comma-separated list of OS/ARCHITECTURE")
+	binary := flag.String("binary", "", "package this binary for the host platform instead of building one")
 	debOnly := flag.Bool("deb", false, "for Linux, make only the Debian package")
 	flag.Parse()
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt)

@@ -159,7 +159,7 @@ func TestEncodings(t *testing.T) {
 		{name: "UTF-16LE without a mark", in: le, rows: rows},
 		{name: "UTF-16BE without a mark", in: inUTF16(text, binary.BigEndian), rows: rows},
 		{name: "JSON in UTF-16", in: inUTF16(rows, binary.LittleEndian), rows: rows},
-		{name: "half a character", in: le[:len(le)-4], rows: "2!", wantMessages: "half of a character"},
+		{name: "half a character", in: le[:len(le)-4], rows: "2!", wantMessages: "an incomplete character"},
 		{name: "UTF-32", in: "\xff\xfe\x00\x00a\x00\x00\x00", rows: "!", wantMessages: "UTF-32"},
 		{name: "Windows-1252", in: "Gr\xf6\xdfe;b\n\x84Fu\xdf\x93;5 \x80 net\n", rows: `{"Größe":"„Fuß“","b":"5 € net"}`, wantMessages: `Windows-1252, which gives "Größe" in line 1`},
 		{name: "JSON in Windows-1252", in: "{\"a\":1}\n{\"a\":\"K\xf6ln\"}\n", rows: `{"a":1} {"a":"Köln"}`, wantMessages: `"Köln" in line 2`},

@@ -104,7 +104,7 @@ func (s *csvSource) headerNames(found *sample, c *charset) ([]string, error) {
 			names[i] = string(appendWindows1252(nil, []byte(names[i])))
 		}
 		if strings.Contains(names[i], "\x00") {
-			return nil, fmt.Errorf("line %d has zero bytes, so the input is binary data or its encoding is unknown: save it as CSV in UTF-8, or give --encoding", rec.line)
+			return nil, fmt.Errorf("line %d has NUL bytes, so the input is binary data or its encoding is unknown: save it as CSV in UTF-8, or give --encoding", rec.line)
 		}
 		s.headerQuoted = s.headerQuoted && f.quoted
 	}

@@ -36,9 +36,9 @@ func (s *csvSource) warnOfHeader(found *sample, alternative byte) {
 	case h.above > 0:
 		r.warnf("line %d has the names of the columns; --skip-lines %d takes them from line %d", line, found.records[0].line-found.firstLine, found.records[0].line)
 	case slices.ContainsFunc(names, func(name string) bool { return IsNumber(name) && !isYear(name) }):
-		r.warnf("line %d is taken for the names of the columns, though it has numbers; if it is a row, name the columns with --columns", line)
+		r.warnf("line %d is read as the header, though it has numbers; if it is a row, name the columns with --columns", line)
 	case len(bodyCells) > 0 && slices.ContainsFunc(names, timeOfDay.MatchString) && slices.ContainsFunc(bodyCells[0], timeOfDay.MatchString):
-		r.warnf("line %d is taken for the names of the columns, though it has a time of day; if it is a row, name the columns with --columns; --columns line --delimiter tab reads a log by lines", line)
+		r.warnf("line %d is read as the header, though it has a time of day; if it is a row, name the columns with --columns; --columns line --delimiter tab reads a log by lines", line)
 	case len(names) == 1 && s.options.Delimiter == 0 && strings.ContainsAny(names[0], " :"):
 		r.warnf("line %d has no comma, semicolon, tab or |, so there is one column, %.60q; --delimiter names another delimiter, and --skip-lines skips title lines", line, s.columns[0].name)
 	case len(bodyCells) > 2 && countNonBlank(bodyCells[0]) > 0 && !slices.ContainsFunc(bodyCells[0], beginsWithDigit) && 2*wordsAboveDigits(bodyCells) > countNonBlank(bodyCells[0]):
@@ -85,10 +85,10 @@ func (s *csvSource) warnAtEnd() {
 // warnOfSkipped reports the lines that were skipped, and those that may not be rows.
 func (b *bodyReader) warnOfSkipped(r *Reader) {
 	if run := b.skipped.empty; run.count > 0 {
-		r.warnf("%s no values and no document", run.phrase("has", "have"))
+		r.warnf("%s no values and will be skipped", run.phrase("has", "have"))
 	}
 	if run := b.skipped.headers; run.count > 0 {
-		r.warnf("%s the names of the columns and no document", run.phrase("has", "have"))
+		r.warnf("%s the column names and will be skipped", run.phrase("has", "have"))
 	}
 	if run := b.footer; run.count > 0 {
 		r.warnf("%s like a total or a note; such lines are read as rows, so remove any that are not data", run.phrase("looks", "look"))

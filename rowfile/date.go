@@ -27,7 +27,7 @@ var dateTokens = []struct{ token, layout, compact string }{
 var strftime = strings.NewReplacer("%Y", "yyyy", "%y", "yy", "%m", "mm", "%d", "dd", "%B", "mmmm", "%b", "mmm", "%H", "hh", "%I", "hh",
 	"%M", "mm", "%S", "ss", "%p", "a", "%z", "z")
 
-const errDateFormat = optionValueError("a year, a month and a day as in DD.MM.YYYY, MM/DD/YYYY or 'D MMM YYYY', and perhaps a time as in HH:mm:ss")
+const errDateFormat = optionValueError("a year, a month and a day as in DD.MM.YYYY, MM/DD/YYYY or 'D MMM YYYY', and optionally a time as in HH:mm:ss")
 
 // parseDateFormat translates a format like DD.MM.YYYY or %d.%m.%Y into layouts for time.Parse.
 func parseDateFormat(text string) (*dateFormat, error) {

@@ -144,7 +144,7 @@ func (c *charset) isWindows1252(row []byte, line int) (bool, error) {
 	case c.name != Windows1252 && utf8.Valid(row):
 		return false, nil
 	case c.name == UTF16LE || c.name == UTF16BE:
-		return false, errors.New("is not valid UTF-16: it has half of a character; save the file again, as UTF-8")
+		return false, errors.New("is not valid UTF-16: it has an incomplete character; save the file again, as UTF-8")
 	case c.name == UTF8 && c.guessed && c.line != line:
 		return false, fmt.Errorf("is not valid UTF-8, but line %d is: the input mixes encodings; save all of it as UTF-8, or give --encoding", c.line)
 	case c.name == UTF8:

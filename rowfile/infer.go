@@ -156,7 +156,7 @@ func (inf inference) chooseNumber(name string, p profile) typeChoice {
 	case guessed && p.hasAny(ambiguousKinds|groupsOfThree) && (!p.hasOnly(jsonNumberKinds) || sign != '.'):
 		first := p.first(ambiguousKinds | groupsOfThree)
 		number, _ := appendLocalNumber(nil, []byte(first.text), cmp.Or(sign, '.'))
-		return c.warnf("column %q has values like %s, which is read as %s; --decimal point or --decimal comma says which sign is the decimal one, and --types '%s=text' keeps the texts",
+		return c.warnf("column %q has values like %s, which is read as %s; --decimal point or --decimal comma sets the decimal separator, and --types '%s=text' keeps the texts",
 			name, first, number, name)
 	case inf.decimalOption == 0 && p.quoting == forcedQuotes && inf.ignoredQuotes == forcedQuotes:
 		return c.warnf("column %q has quoted values like %s, which are read as numbers; --types '%s=text' keeps the texts", name, p.first(^jsonNumberKinds), name)
@@ -177,7 +177,7 @@ func (c typeChoice) withNumberAdvice(name string, p profile, o Options) typeChoi
 	case p.hasOnly(1<<integer) && codeColumnPattern.MatchString(name):
 		return c.warnf("column %q is read as numbers, since no value begins with 0; --types '%s=text' keeps codes as text", name, name)
 	case dateColumnPattern.MatchString(name) && skipDigits(first.text, 0) == 5:
-		return c.warnf("column %q has numbers like %s, which may be dates as a spreadsheet counts them; if so, format the column as dates and save it again", name, first)
+		return c.warnf("column %q has numbers like %s, which may be dates stored as spreadsheet serial numbers; if so, format the column as dates and save it again", name, first)
 	case p.empty > 0:
 		return c.warnf("column %q has numbers and empty fields, which become empty texts; %s makes them null", name, o.emptyAdvice())
 	}
@@ -225,7 +225,7 @@ func (inf inference) chooseUntyped(name string, p profile) typeChoice {
 	case p.hasOnly(1 << quotedNumber):
 		return c.warnf("column %q has numbers in quotes, as %s, which stay text; --types '%s=number' makes them numbers", name, p.first(p.kinds), name)
 	case p.invisibleChars != "":
-		return c.warnf("column %q has %s, as %s; they are kept, so a query has to spell them", name, p.invisibleChars, p.invisibleExample)
+		return c.warnf("column %q has %s, as %s; they are kept, so a query must include them to match", name, p.invisibleChars, p.invisibleExample)
 	}
 	return c
 }

@@ -115,7 +115,7 @@ func (j *jsonRows) warnOnce(topic, format string, args ...any) {
 	}
 }
 
-const invisibleCharsWarning = "line %d has %s; they are kept, so a query has to spell them"
+const invisibleCharsWarning = "line %d has %s; they are kept, so a query must include them to match"
 
 // parseRow converts the text of one JSON value to a Row. valid is true if its syntax was already checked.
 func (j *jsonRows) parseRow(text []byte, line int, valid bool) Row {

@@ -140,7 +140,7 @@ func (s *layoutSource) document(fields []field) ([]byte, error) {
 		out = append(AppendString(out, column.Name), ':')
 		switch {
 		case !utf8.Valid(f.text):
-			return nil, fmt.Errorf("field %q is not valid UTF-8, which the export was", column.Name)
+			return nil, fmt.Errorf("field %q is not valid UTF-8, although the export was written in UTF-8", column.Name)
 		case null:
 			out = append(out, "null"...)
 		case column.Type == anyJSON && json.Valid(f.text), column.Type == Number && isNumber(f.text):

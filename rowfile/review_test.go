@@ -20,7 +20,7 @@ func TestReviewWarnsOfLikelyMistakes(t *testing.T) {
 		{`{"id":1}` + "\n" + `{"id":"2"}`, "", `field "id" has numbers in quotes, as "2" in line 2`},
 		{`{"day":"31\/01\/2024"}`, "", `field "day" has dates like "31/01/2024"`},
 		{`{"first_name":"a"}` + "\n" + `{"firstName":"b"}`, "", `field "firstName" in line 2 is not field "first_name" in line 1`},
-		{`{"a":12.0,"n":369553424691494911.0 }`, "", `field "n" has long whole numbers with a point`},
+		{`{"a":12.0,"n":369553424691494911.0 }`, "", `field "n" has long integers with a decimal point`},
 		{"_KEY,n\na,1\n", "", `field "_KEY" is not _key`},
 		{"First Name,n\na,1\n", "n,first_name", `field "First Name" is not the collection's field "first_name"`},
 		{"Key,n\na,1\n", "n", `field "Key" is new to the collection and is not the _key`},

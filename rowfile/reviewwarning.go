@@ -75,9 +75,9 @@ func (r *Review) warnOfName(f *reviewedField) {
 			f.path, parent, "`"+f.path+"`")
 	case r.known.exact[f.path]:
 	case folded != f.path && slices.Contains([]string{"_key", "_from", "_to"}, folded):
-		r.warnf("field %q is not %s, which has small letters; rename it in the file", f.path, folded)
+		r.warnf("field %q is not %s, which is lowercase; rename it in the file", f.path, folded)
 	case r.known.folded[folded] != "":
-		r.warnf("field %q is not the collection's field %q; rename it in the file if they are one", f.path, r.known.folded[folded])
+		r.warnf("field %q is not the collection's field %q; rename it in the file if they are the same field", f.path, r.known.folded[folded])
 	}
 }
 
@@ -90,7 +90,7 @@ func (r *Review) End() {
 	hasKey := slices.ContainsFunc(r.root.children, func(f *reviewedField) bool { return f.name == "_key" })
 	for _, f := range r.fields {
 		if f.similar != nil && f.similar.line <= f.line { // similar is a sibling field with almost the same name
-			r.warnf("field %q in line %d is not field %q in line %d; give them one name if they are one", f.path, f.line, f.similar.path, f.similar.line)
+			r.warnf("field %q in line %d is not field %q in line %d; give them one name if they are the same field", f.path, f.line, f.similar.path, f.similar.line)
 			f.similar.similar = nil
 		}
 		if !hasKey && len(r.known.exact) > 0 && strings.EqualFold(f.path, "key") && r.known.folded["key"] == "" {
@@ -108,7 +108,7 @@ func (r *Review) warnOfTypes(f *reviewedField) {
 	numbers, dates := f.numberText.line > 0, f.dateText.line > 0
 	switch {
 	case f.longInteger.line > 0:
-		r.warnf("field %q has long whole numbers with a point, as %s, which queries round; remove the .0 to compare all digits", f.path, f.longInteger)
+		r.warnf("field %q has long integers with a decimal point, as %s, which queries round; remove the .0 to compare all digits", f.path, f.longInteger)
 	case f.hasPlainText || numbers == dates:
 	case dates:
 		r.warnf("field %q has dates like %s, which stay as they are; date functions and sorting need ISO 8601, as 2024-01-31", f.path, f.dateText)
@@ -135,7 +135,7 @@ func (r *Review) warnOfKeywords(f *reviewedField) {
 			first[folded] = current
 		case folded == "" || earlier.text == current.text: // one of them has escapes
 		case r.isJSON || strings.TrimSpace(earlier.text) != strings.TrimSpace(current.text): // the reader of CSV warns of spaces
-			r.warnf("field %q has %s and %s, which stay different values; spell them alike if they are one", f.path, earlier, current)
+			r.warnf("field %q has %s and %s, which stay different values; use one spelling if they mean the same", f.path, earlier, current)
 			return
 		}
 	}

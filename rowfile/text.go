@@ -34,7 +34,7 @@ func (r *Reader) openText(in Input, o Options) error {
 	formatByName := formatOfName(in.Name)
 	switch format := cmp.Or(o.Format, text.detectFormat(formatByName)); {
 	case o.Sheet != "":
-		return errors.New("--sheet belongs to a workbook, and the input is text")
+		return errors.New("--sheet applies only to a workbook, and the input is text")
 	case format == CSV && len(o.Columns) == 0 && o.SkipLines == nil && o.Delimiter == 0 && text.detectFormat(CSV) != CSV:
 		return errors.New("the input is JSON, not CSV: leave out --format, or give --format json")
 	case format == CSV:

@@ -231,7 +231,7 @@ func (s *sheetSource) readHeader(head []xlsx.Row, merges []xlsx.Range) (names []
 	case h.above > 0:
 		s.reader.warnf("row %d has the names of the columns; --skip-lines %d takes them from row %d", top, first-1, first)
 	case slices.ContainsFunc(h.names, func(name string) bool { return IsNumber(name) && !isYear(name) }):
-		s.reader.warnf("row %d is taken for the names of the columns, though it has numbers; if it is data, name the columns with --columns", top)
+		s.reader.warnf("row %d is read as the header, though it has numbers; if it is data, name the columns with --columns", top)
 	}
 	return append(make([]string, left), h.names...), top + h.rows - 1, nil
 }

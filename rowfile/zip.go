@@ -70,7 +70,7 @@ func (r *Reader) openZip(in Input, o Options) error {
 		a.description, a.opened = "the workbook", map[*zip.File]bool{}
 		return r.openWorkbook(a.openPart, in.TempDir, o)
 	case has("_rels/.rels"):
-		return errors.New("the input is an Office document, but no workbook: save its table as .xlsx or as CSV")
+		return errors.New("the input is an Office document, but not a workbook: save its table as .xlsx or as CSV")
 	case has("mimetype") && has("content.xml"):
 		return errors.New("the input is an OpenDocument file (.ods): save it as .xlsx or as CSV")
 	case has("index/document.iwa"):

@@ -138,7 +138,7 @@ func (m *regionMember) receiveOffer(o subject.Offer, polls int, reply func(*subj
 	}
 	decided := o
 	if p.rng.chance(25) { // pretend that the documents violate a constraint
-		decided.Refusal = "a promise or a schema stands against it"
+		decided.Refusal = "it violates a promise or a schema"
 	}
 	state := m.openState()
 	defer state.Close()

@@ -71,7 +71,7 @@ func (s *Spec) Validate(name string) error {
 	case s.Attempts < 0 || s.Attempts > 1000:
 		return errcode.Fail(errcode.BadParameter, "attempts is %d, want 0 to 1000", s.Attempts)
 	case s.Attempts == 0 && s.DeadLetter != "":
-		return errcode.Fail(errcode.BadParameter, "deadLetter needs attempts: say after how many deliveries a message is dead")
+		return errcode.Fail(errcode.BadParameter, "deadLetter needs attempts: set the number of deliveries before a message is dead-lettered")
 	}
 	return nil
 }

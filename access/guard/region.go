@@ -35,7 +35,7 @@ func (name Region) withStoredKey(w rows.Write, key string) (rows.Write, error) {
 	placement := w.Collection.Placement
 	storedKey, err := placement.Key(string(name), key, w.Document)
 	if keyField, ok := w.Document.Get("_key"); ok && keyField.Str() != key {
-		err = errors.New("the document has another _key than the write")
+		err = errors.New("the document's _key differs from the key of the write")
 	}
 	if err == nil {
 		_, err = placement.RegionOfKey(storedKey)

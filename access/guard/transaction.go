@@ -204,7 +204,7 @@ func RedactError(err error) error {
 	// This code is not about permissions: a bounded counter needed escrow from a location that did not answer.
 	if e.Code == fabric.RightsUnreachable {
 		out := *e // the copy keeps the cause, which records whether that location is known to be unreachable
-		out.Message = "nothing was written: a location that decides about a counter did not answer"
+		out.Message = "nothing was written: a location that coordinates a bounded counter did not answer"
 		return &out
 	}
 	text := map[fabric.Code]string{

@@ -117,7 +117,7 @@ func CheckURL(address string) error {
 			return nil
 		}
 	}
-	return errors.New("the keys need an address with https and without a password, or with http on loopback: correct issuer or jwksUri")
+	return errors.New("the URL of the keys must use https (or http on loopback) and contain no credentials: correct issuer or jwksUri")
 }
 
 // CheckAll refuses issuers that one fabric cannot have together.

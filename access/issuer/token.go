@@ -60,7 +60,7 @@ func ParseToken(text string, now time.Time) (*Token, error) {
 		return nil, errors.New("the token is not a valid JWT")
 	}
 	if !slices.Contains(algorithms, parsed.Method.Alg()) {
-		return nil, fmt.Errorf("the token is signed with %s: let the provider use one of %s", parsed.Method.Alg(), strings.Join(algorithms, ", "))
+		return nil, fmt.Errorf("the token is signed with %s: configure the provider to use one of %s", parsed.Method.Alg(), strings.Join(algorithms, ", "))
 	}
 	if _, critical := parsed.Header["crit"]; critical {
 		return nil, errors.New("the token needs extensions (crit) that this location does not support")
@@ -70,7 +70,7 @@ func ParseToken(text string, now time.Time) (*Token, error) {
 	t.Issuer, _ = c["iss"].(string)
 	t.Audience, _ = c.GetAudience() // a malformed audience matches no issuer
 	if t.subject, _ = c["sub"].(string); t.subject == "" || len(t.subject) > maxSubjectBytes {
-		return nil, fmt.Errorf("the token needs the claim sub, a text of 1 to %d bytes", maxSubjectBytes)
+		return nil, fmt.Errorf("the token needs the claim sub, a string of 1 to %d bytes", maxSubjectBytes)
 	}
 	if t.claims, err = value.Parse(decodeBytes(parts[1]), value.DefaultLimits); err != nil {
 		return nil, fmt.Errorf("the claims of the token: %w", err)

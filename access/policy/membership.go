@@ -121,7 +121,7 @@ func (p *parser) membership(v value.Value) (Membership, value.Value) {
 		case name != "collection" && name != "select":
 			return p.failUnknown(name, []string{"collection", "where", "select"})
 		case v.Kind() != value.KindString:
-			return p.fail("a name is wanted, not %s", describeKind(v))
+			return p.fail("want a name, not %s", describeKind(v))
 		case name == "select":
 			m.Select = p.membershipPath(v.Str())
 		case isSystemCollection(v.Str()) || v.Str() == wildcard:

@@ -99,10 +99,10 @@ func fetchUserInfo(ctx context.Context, o *oidc.Provider, token *oauth2.Token, s
 		err = info.Claims(&all)
 	}
 	if err != nil {
-		return nil, fmt.Errorf("%w: asking for more claims: %w", ErrUnavailable, err)
+		return nil, fmt.Errorf("%w: fetching UserInfo claims: %w", ErrUnavailable, err)
 	}
 	if info.Subject != subject { // OpenID Connect Core, section 5.3.2
-		return nil, fmt.Errorf("%w: the provider's UserInfo endpoint describes another subject than its token", ErrRefused)
+		return nil, fmt.Errorf("%w: the provider's UserInfo endpoint returned a subject that differs from the token's", ErrRefused)
 	}
 	return all, nil
 }

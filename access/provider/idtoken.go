@@ -49,9 +49,9 @@ func (p *Provider) verify(ctx context.Context, o *oidc.Provider, token, nonce st
 	var expired *oidc.TokenExpiredError
 	switch {
 	case keys.fetchErr != nil:
-		return nil, fmt.Errorf("%w: asking for its keys: %w", ErrUnavailable, keys.fetchErr)
+		return nil, fmt.Errorf("%w: fetching its keys: %w", ErrUnavailable, keys.fetchErr)
 	case errors.As(err, &expired):
-		return nil, fmt.Errorf("%w: the provider's token ended at %s: check the clocks of the provider and of this location", ErrRefused, expired.Expiry.UTC().Format(time.RFC3339))
+		return nil, fmt.Errorf("%w: the provider's token expired at %s: check the clocks of the provider and of this location", ErrRefused, expired.Expiry.UTC().Format(time.RFC3339))
 	case err != nil:
 		return nil, fmt.Errorf("%w: the provider's token is invalid: %w", ErrRefused, err)
 	case nonce == "" || subtle.ConstantTimeCompare([]byte(id.Nonce), []byte(nonce)) != 1:

@@ -121,9 +121,9 @@ func (p *Provider) End(ctx context.Context, a Attempt, callback Callback) (Perso
 	var refused *oauth2.RetrieveError
 	switch {
 	case errors.As(err, &refused) && !isOutage(refused.Response.StatusCode):
-		return Person{}, fmt.Errorf("%w: the provider does not take the code: %s %s", ErrRefused, refused.ErrorCode, refused.ErrorDescription)
+		return Person{}, fmt.Errorf("%w: the provider rejected the authorization code: %s %s", ErrRefused, refused.ErrorCode, refused.ErrorDescription)
 	case err != nil:
-		return Person{}, fmt.Errorf("%w: asking for a token: %w", ErrUnavailable, err)
+		return Person{}, fmt.Errorf("%w: requesting a token: %w", ErrUnavailable, err)
 	}
 	text, _ := token.Extra("id_token").(string)
 	idToken, err := p.verify(ctx, o, text, a.Nonce)

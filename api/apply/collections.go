@@ -201,7 +201,7 @@ func (p *plan) checkDocuments(ctx context.Context, name string, next schema.Prom
 		path, _ := value.ParsePath(r.Field) // it is in normal form
 		if err := eachDocument(ctx, f, name, func(key string, doc value.Value) error {
 			if v, _ := doc.At(path); !v.IsNull() {
-				return api.Fail(api.BadParameter, "%s of the document %q refers to the new collection %q: fill that in a migration", r.Field, key, r.Collection)
+				return api.Fail(api.BadParameter, "%s of the document %q refers to the new collection %q: populate that collection in a migration", r.Field, key, r.Collection)
 			}
 			return nil
 		}); err != nil {

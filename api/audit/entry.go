@@ -117,7 +117,7 @@ func ParseBound(name, text string, now int64) (string, error) {
 	if isKey(text) {
 		return text, nil
 	}
-	return "", errcode.Fail(errcode.BadParameter, "%s=%s: want a time as 2026-01-31T12:00:00Z, Unix milliseconds, a span before now as 24h, or the _key of an entry", name, errcode.Quote(text))
+	return "", errcode.Fail(errcode.BadParameter, "%s=%s: want a time such as 2026-01-31T12:00:00Z, Unix milliseconds, an age such as 24h, or the _key of an entry", name, errcode.Quote(text))
 }
 
 // Read returns the newest entries that match, oldest first. It calls stop before each entry and ends if that returns an error.

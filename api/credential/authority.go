@@ -102,7 +102,7 @@ func (t *trustStore) addRevocationList(der []byte, signers []*x509.Certificate) 
 	}
 	i := slices.IndexFunc(signers, func(c *x509.Certificate) bool { return list.CheckSignatureFrom(c) == nil })
 	if i < 0 {
-		return errors.New("no certificate of the authority has signed the revocation list: add its signer to the file of ca")
+		return errors.New("no certificate of the authority has signed the revocation list: add its signer to the ca file")
 	}
 	for _, entry := range list.RevokedCertificateEntries {
 		t.revoked[revocation{string(signers[i].RawSubject), entry.SerialNumber.String()}] = true

@@ -87,7 +87,7 @@ func (c FunctionCall) readOptions(options value.Value) (access.Scope, time.Durat
 			valid = o.Value.Kind() == value.KindArray && o.Value.Len() > 0
 			for _, role := range o.Value.Items() {
 				if !slices.Contains(c.Roles, role.Str()) {
-					return scope, 0, errcode.Fail(errcode.Forbidden, "the function may not issue the role %.80s: deploy it with that in `tickets`", role)
+					return scope, 0, errcode.Fail(errcode.Forbidden, "the function may not issue the role %.80s: deploy it with that role in `tickets`", role)
 				}
 				scope.Roles = append(scope.Roles, role.Str())
 			}
@@ -101,7 +101,7 @@ func (c FunctionCall) readOptions(options value.Value) (access.Scope, time.Durat
 		}
 		if !valid {
 			return scope, 0, errcode.Fail(errcode.BadParameter,
-				"tickets.issue: the option %.80q: want subject (a text), roles (at least one), attributes (an object without user and tenant) or seconds (1 to 86400)", o.Name)
+				"tickets.issue: the option %.80q: want subject (a string), roles (at least one), attributes (an object without user and tenant) or seconds (1 to 86400)", o.Name)
 		}
 	}
 	if scope.Roles == nil {

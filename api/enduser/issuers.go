@@ -150,7 +150,7 @@ func (r *Registry) SetIssuer(ctx context.Context, f *fabric.Fabric, name string,
 		return fmt.Sprintf("the keys could not be fetched: %v", err), nil
 	}
 	if t.ring.keys.Load().Len() == 0 {
-		return "the provider publishes no usable key: let it sign with RSA of at least 2048 bits, ECDSA or Ed25519", nil
+		return "the provider publishes no usable key: configure it to sign with RSA of at least 2048 bits, ECDSA or Ed25519", nil
 	}
 	return "", nil
 }

@@ -191,7 +191,7 @@ func (r *Registry) OriginOf(f *fabric.Fabric, parent *access.Identity, scope acc
 	}
 	text := jsonText(o)
 	if len(text) > maxProvenanceBytes {
-		return "", errcode.Fail(errcode.BadParameter, "the ticket derives from too many others: issue it with the first credential")
+		return "", errcode.Fail(errcode.BadParameter, "the ticket's delegation chain is too long: issue it with the original credential")
 	}
 	return text, nil
 }

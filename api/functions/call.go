@@ -21,7 +21,7 @@ import (
 // key gets the result of the first one.
 func (f Verbs) Call(ctx context.Context, c *api.Call, name string, event []byte) ([]byte, error) {
 	if c.Strong() {
-		return nil, api.Fail(api.BadParameter, "Selvedge-Consistency: strong; a function reads what is at this location: ask for session, bounded=500ms or stable")
+		return nil, api.Fail(api.BadParameter, "Selvedge-Consistency: strong; a function reads only this location's replica: ask for session, bounded=500ms or stable")
 	}
 	fn, err := function.Find(ctx, c.Fabric, name)
 	if err != nil {

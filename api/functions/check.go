@@ -95,7 +95,7 @@ func (f Verbs) checkStream(c *api.Call, d *DeployRequest) error {
 			return api.Fail(api.BadParameter, "the collection %s does not publish its changes: set `events` of the collection to true (selvedge collection events %s), then deploy again", errcode.Quote(collection), collection)
 		}
 		if c.CheckExists(d.Stream) == nil {
-			return api.Fail(api.CollectionNotFound, "there is no stream %s, but a collection: its changes are the stream %s", errcode.Quote(d.Stream), errcode.Quote(d.Stream+":events"))
+			return api.Fail(api.CollectionNotFound, "there is no stream %s, only a collection of that name: its changes are the stream %s", errcode.Quote(d.Stream), errcode.Quote(d.Stream+":events"))
 		}
 		return api.Fail(api.CollectionNotFound, "there is no stream %s", errcode.Quote(d.Stream))
 	}

@@ -25,7 +25,7 @@ func (f Verbs) Register(ctx context.Context, c *api.Call, fn *QueryFunction) (cr
 	}
 	parts := strings.Split(fn.Name, "::")
 	if len(parts) < 2 || len(fn.Name) > maxQueryFunctionNameBytes {
-		return false, api.Fail(api.BadName, "%s: a function for queries has a name with a namespace in front, as in shop::price, of up to %d bytes", errcode.Quote(fn.Name), maxQueryFunctionNameBytes)
+		return false, api.Fail(api.BadName, "%s: the name of a query function needs a namespace prefix, as in shop::price, and is limited to %d bytes", errcode.Quote(fn.Name), maxQueryFunctionNameBytes)
 	}
 	for _, part := range parts {
 		if err := api.CheckName("part of the name of a function", part, true); err != nil {

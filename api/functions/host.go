@@ -177,7 +177,7 @@ func (h *functionHost) query(text string, bind value.Value) ([]byte, error) {
 		return nil, err
 	}
 	if b.More {
-		return nil, api.Fail(api.ResourceLimit, "a query of a function gives at most %d rows and %d bytes: select fewer, or let the query compute more", maxFunctionRows, h.service.Limits().Cursors.BatchBytes)
+		return nil, api.Fail(api.ResourceLimit, "a query in a function may return at most %d rows and %d bytes: select fewer, or let the query compute more", maxFunctionRows, h.service.Limits().Cursors.BatchBytes)
 	}
 	return append(append(append(make([]byte, 0, len(b.Rows)+2), '['), b.Rows...), ']'), nil
 }
@@ -218,7 +218,7 @@ func (h *functionHost) publish(stream string, content, options value.Value) erro
 			m.Due, valid = o.Value.Int64()
 		}
 		if !valid {
-			return api.Fail(api.BadParameter, "db.publish: the option %s: want key (a text), properties (an object of texts), eventTime or due (Unix milliseconds)", errcode.Quote(o.Name))
+			return api.Fail(api.BadParameter, "db.publish: the option %s: want key (a string), properties (an object of strings), eventTime or due (Unix milliseconds)", errcode.Quote(o.Name))
 		}
 	}
 	m.Properties = consumer.WithDepth(m.Properties, h.depth)

@@ -63,10 +63,10 @@ func (h *functionHost) parseRequest(address string, options value.Value) (reques
 		return r, api.Fail(api.BadParameter, "db.request: %v", err)
 	}
 	if !r.Granted(h.function.Hosts) {
-		return r, api.Fail(api.Forbidden, "the function may not send requests to %s: deploy it with that in `hosts` (--host on the command line)", errcode.Quote(r.Host()))
+		return r, api.Fail(api.Forbidden, "the function may not send requests to %s: deploy it with that host in `hosts` (--host on the command line)", errcode.Quote(r.Host()))
 	}
 	if r.Sign != "" && !slices.Contains(h.function.Secrets, r.Sign) {
-		return r, api.Fail(api.Forbidden, "the function may not sign with the secret %s: deploy it with that in `secrets`", errcode.Quote(r.Sign))
+		return r, api.Fail(api.Forbidden, "the function may not sign with the secret %s: deploy it with that name in `secrets`", errcode.Quote(r.Sign))
 	}
 	if _, hasKey := r.Header(requests.KeyHeader); (hasKey || r.Sign != "") && feature.Lacks(h.call.Fabric.FeatureLevel(), feature.Webhooks) {
 		return r, api.Fail(errcode.UpgradeNeeded, "db.request: a location runs a version that cannot send a request with sign or its own Idempotency-Key: upgrade all locations")

@@ -33,7 +33,7 @@ func (f Verbs) SetSecret(ctx context.Context, c *api.Call, name, text string) er
 		return err
 	}
 	if len(text) < function.MinSecretBytes || len(text) > maxSecretBytes || !utf8.ValidString(text) {
-		return api.Fail(api.BadParameter, "the value of a secret is a text of %d to %d bytes, not %d", function.MinSecretBytes, maxSecretBytes, len(text))
+		return api.Fail(api.BadParameter, "the value of a secret must be a string of %d to %d bytes, not %d", function.MinSecretBytes, maxSecretBytes, len(text))
 	}
 	seen, err := function.SetSecret(ctx, c.Fabric, &Secret{Name: name, Value: text, Changed: f.service.Now(), User: c.Identity.User})
 	if err != nil {
@@ -86,7 +86,7 @@ func CheckSecrets(ctx context.Context, c *api.Call, names []string) error {
 func (h *functionHost) serveSecrets(args []value.Value) ([]byte, error) {
 	name := args[0].Str()
 	if !slices.Contains(h.function.Secrets, name) {
-		return nil, api.Fail(api.Forbidden, "the function may not read the secret %s: deploy it with that in `secrets`", errcode.Quote(name))
+		return nil, api.Fail(api.Forbidden, "the function may not read the secret %s: deploy it with that name in `secrets`", errcode.Quote(name))
 	}
 	text, err := h.secrets().Get(h.ctx, name)
 	if err != nil {

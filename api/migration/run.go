@@ -158,7 +158,7 @@ func (m *Migration) runBatch(tx Tx, c *applylock.Checkpoint, limit int) (err err
 	case !strings.ContainsAny(next[:1], `"-0123456789`): // an arrow function easily returns the result of a write, and would repeat that write
 		return errcode.Fail(errcode.BadParameter, "the migration has returned %.100s: return a string or a number as the next cursor, or nothing to end it", next)
 	case len(next) > maxCursorBytes:
-		return errcode.Fail(errcode.BadParameter, "the cursor has %d bytes, and may have %d: return only the last key", len(next), maxCursorBytes)
+		return errcode.Fail(errcode.BadParameter, "the cursor has %d bytes, and the limit is %d: return only the last key", len(next), maxCursorBytes)
 	case next == c.Cursor || next == c.Earlier:
 		return errcode.Fail(errcode.BadParameter, "the cursor does not advance: an earlier batch has returned %.100s too; return null to end the migration", next)
 	}

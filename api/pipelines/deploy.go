@@ -271,7 +271,7 @@ func (p Verbs) checkStateLoss(c *api.Call, r *DeployRequest, previous *pipeliner
 	if r.Restart != nil && !*r.Restart {
 		return nil, api.Fail(api.PipelineRestarts, "%s", warning)
 	}
-	p.service.Compute.Logger.Warn("a program drops windows and totals of the one before", "pipeline", r.Name, "fabric", c.FabricName, "of", lost)
+	p.service.Compute.Logger.Warn("the new program drops windows and totals of the previous deployment", "pipeline", r.Name, "fabric", c.FabricName, "of", lost)
 	return []string{warning}, nil
 }
 
@@ -351,7 +351,7 @@ func subscriptionSpec(d *pipelinerunner.Definition, plan *flow.Plan) api.Subscri
 // ensureTarget creates a stream or collection of a program, or checks that the existing one fits.
 func (p Verbs) ensureTarget(ctx context.Context, c *api.Call, s *pipeline.Stream) error {
 	if name := cmp.Or(s.ChangesOf, s.Target); reserved.Hidden(name) {
-		return api.Fail(api.BadParameter, "%s is of the system", errcode.Quote(name))
+		return api.Fail(api.BadParameter, "%s is a system collection", errcode.Quote(name))
 	}
 	if s.ChangesOf != "" {
 		return p.ensureChangeFeed(ctx, c, s.ChangesOf)

@@ -140,7 +140,7 @@ func (p Verbs) describe(c *api.Call, d *pipelinerunner.Definition) Info {
 	out.FaultMessages = api.CountFaults(c, out.Faults)
 	plan, err := runner.Plan(d)
 	if err != nil {
-		out.BlockedReason = "this version does not know the program: " + err.Error()
+		out.BlockedReason = "this version cannot compile the program: " + err.Error()
 		return out
 	}
 	out.Reads, out.Writes, out.Placement = pipelinerunner.InputNames(plan), pipelinerunner.OutputNames(plan), string(plan.Program.Placement)

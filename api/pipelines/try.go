@@ -49,7 +49,7 @@ func (p Verbs) Try(ctx context.Context, c *api.Call, text string, messages []api
 	}
 	for _, s := range pipelinerunner.Targets("", plan.Program) {
 		if name := cmp.Or(s.ChangesOf, s.Target); reserved.Hidden(name) { // ChangesOf is the collection behind a change stream
-			return Trial{}, api.Fail(api.BadParameter, "%s is of the system", errcode.Quote(name))
+			return Trial{}, api.Fail(api.BadParameter, "%s is a system collection", errcode.Quote(name))
 		}
 		// Refuse to join a table whose rows are stored only in regions that this request does not run in.
 		if _, err := scope.IsInParent(c.Fabric, s.Target); err != nil && len(s.LookupFields()) > 0 && len(messages) > 0 {

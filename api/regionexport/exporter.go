@@ -110,7 +110,7 @@ func (e *Exporter) send(ctx context.Context, env *compute.Env, b *export.Batch) 
 // handle is the receiving end of send, at the parent.
 func (e *Exporter) handle(ctx context.Context, in regional.Inbound) ([]byte, error) {
 	if in.Region != "" || in.From != e.location {
-		return nil, errcode.Fail(errcode.Forbidden, "only a region at this location sends rows to its parent")
+		return nil, errcode.Fail(errcode.Forbidden, "only a region at this location may send rows to its parent")
 	}
 	var b export.Batch
 	if err := json.Unmarshal(in.Body, &b); err != nil {

@@ -31,7 +31,7 @@ const (
 // find checks a right on the stream, and returns the rooms of the fabric and the key of the room.
 func (r Verbs) find(c *api.Call, stream, name string, right policy.Right) (rooms *presence.Rooms, key string, local bool, err error) {
 	if name == "" || len(name) > maxRoomNameBytes {
-		return nil, "", false, api.Fail(api.BadParameter, "the name of a room has 1 to %d bytes, this one %d", maxRoomNameBytes, len(name))
+		return nil, "", false, api.Fail(api.BadParameter, "the name of a room must have 1 to %d bytes, not %d", maxRoomNameBytes, len(name))
 	}
 	rooms, local, err = api.StreamsOf(r.service).Rooms(c, stream, right)
 	return rooms, stream + "/" + name, local, err
@@ -114,7 +114,7 @@ func encodeGuestData(data value.Value) (json.RawMessage, error) {
 func roomError(err error) error {
 	switch {
 	case errors.Is(err, presence.ErrFull):
-		return api.Fail(api.Overloaded, "%v: come back when others have left, or go to another location", err)
+		return api.Fail(api.Overloaded, "%v: retry after other guests leave, or connect to another location", err)
 	case errors.Is(err, presence.ErrClosed):
 		return api.Fail(api.FabricNotFound, "%v", err)
 	}

@@ -187,7 +187,7 @@ func (g *Gather) clientError(s *regionStream, err error) error {
 	case e.Code != errcode.OutsideRegion:
 		e.Message += " (in region " + s.ref.Region + ")"
 	case slices.ContainsFunc(g.streams, func(other *regionStream) bool { return other.ref != s.ref }):
-		e.Message += "; ask each region by itself with the header " + region.Header + ", or leave this one out with a FILTER or with partial: true"
+		e.Message += "; query each region separately with the header " + region.Header + ", or leave this one out with a FILTER or with partial: true"
 	default:
 		e.Region, e.URLs = s.ref.Region, g.directory.URLs(s.ref)
 	}

@@ -113,7 +113,7 @@ func (m *Member) Prepare(ctx context.Context, r *query.Request) error {
 		return err
 	}
 	if len(checked.Writes) > 0 {
-		return errcode.Fail(errcode.WrongScope, "a query over regions only reads")
+		return errcode.Fail(errcode.WrongScope, "a query over regions must be read-only")
 	}
 	if m.isRestricted() {
 		if err := distribute.CheckPublic(checked, m.Region.Public); err != nil {

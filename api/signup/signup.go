@@ -100,7 +100,7 @@ func (m *Mailer) Request(email, caller string) {
 	select {
 	case m.queueSlots <- struct{}{}:
 	default:
-		m.logFailure(errors.New("too many others wait for the server"))
+		m.logFailure(errors.New("the mail queue is full"))
 		return
 	}
 	m.work.Go(func() {

@@ -99,7 +99,7 @@ func TestMailDroppedByFullQueueIsLogged(t *testing.T) {
 	}
 	close(blocked)
 	m.work.Wait()
-	if n := strings.Count(log.String(), "too many others wait"); n != 1 {
+	if n := strings.Count(log.String(), "the mail queue is full"); n != 1 {
 		t.Errorf("%d mails were logged as dropped:\n%s", n, log.String())
 	}
 }

@@ -168,7 +168,7 @@ func (s *Resolver) Call(ctx context.Context, name string, arguments []value.Valu
 	}
 	event := value.AppendJSON(nil, value.Array(arguments...))
 	if len(event) > program.MaxEventBytes {
-		return nil, errcode.Fail(errcode.ResourceLimit, "%s: the arguments of a function have at most %d bytes, not %d", name, program.MaxEventBytes, len(event))
+		return nil, errcode.Fail(errcode.ResourceLimit, "%s: the arguments of a function may have at most %d bytes, not %d", name, program.MaxEventBytes, len(event))
 	}
 	key := string(event)
 	s.mu.Lock()

@@ -133,7 +133,7 @@ func (s Survey) Plan(id string, listed map[string]bool) Step {
 	// The anchor itself is a target. Only a replacement, whose targets have stopped for good, picks a new one automatically.
 	if !s.Replace {
 		return blocked(fmt.Sprintf("location %q is the anchor of ", anchor), fmt.Sprintf(": let another member take over first "+
-			"(location anchor NAME; with --force, asked at NAME, when %s is gone for good), or use location replace", anchor))
+			"(location anchor NAME; run it at NAME with --force if %s is gone for good), or use location replace", anchor))
 	}
 	if step.Executor, step.TakeOver = s.successor(id, holders, listed), true; step.Executor == "" {
 		return blocked("no member of ", " takes writes, so none can become the anchor: selvedge location show says why")

@@ -244,7 +244,7 @@ func (r *Runner) purge(ctx context.Context, core *fabric.Core, due []Purge, now 
 	}
 	if waitsFor != "" && waitsFor != r.lastWaitReason[now] {
 		r.lastWaitReason[now] = waitsFor
-		r.Log.Info("the purge of closed data subjects waits", "for", waitsFor)
+		r.Log.Info("the purge of closed data subjects is waiting", "for", waitsFor)
 	}
 	for batch := range slices.Chunk(purged, maxRemovalWrites) {
 		var done []Purge

@@ -29,7 +29,7 @@ func (f *attributeFlags) parse() (map[string]any, error) {
 	for _, flag := range f.jsonValues {
 		name, text, _ := strings.Cut(flag, "=")
 		if name == "" || !json.Valid([]byte(text)) {
-			return nil, usagef("--attribute-json %s: want NAME=JSON, as in clearance=1; a text goes into --attribute", flag)
+			return nil, usagef("--attribute-json %s: want NAME=JSON, as in clearance=1; use --attribute for a string", flag)
 		}
 		if _, duplicate := out[name]; duplicate {
 			return nil, usagef("the attribute %s is given twice", name)
@@ -46,7 +46,7 @@ type assignmentFlags struct {
 }
 
 func (f *assignmentFlags) bind(c *cobra.Command, defaultText string) {
-	c.Flags().StringSliceVar(&f.roles, "role", nil, "roles in the fabric, with commas; only root may give them (default: "+defaultText+")")
+	c.Flags().StringSliceVar(&f.roles, "role", nil, "comma-separated roles in the fabric; only root may assign them (default: "+defaultText+")")
 	f.attributes.bind(c, "region=eu")
 }
 

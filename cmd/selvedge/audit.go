@@ -42,7 +42,7 @@ func (a *app) auditCommand() *cobra.Command {
 	})
 	c.Flags().StringVar(&q.Since, "since", "", "only from this time on: 2026-01-31T12:00:00Z, or a duration before now such as 24h")
 	c.Flags().StringVar(&q.Until, "until", "", "only before this time")
-	c.Flags().StringVar(&q.User, "by", "", "only what this user did or was refused")
+	c.Flags().StringVar(&q.User, "by", "", "only this user's actions and refused requests")
 	c.Flags().StringVar(&q.Operation, "operation", "", "only this operation, by its id in docs/reference/operations.md")
 	c.Flags().IntVar(&q.Limit, "limit", 100, "number of entries, counted from the newest")
 	c.Flags().BoolVar(&follow, "follow", false, "keep printing new entries")

@@ -26,7 +26,7 @@ func (b *bucketFlags) bind(c *cobra.Command) {
 	f.StringVar(&b.store.S3.Endpoint, "endpoint", "", "URL of the object store ($AWS_ENDPOINT_URL)")
 	f.StringVar(&b.store.S3.Region, "region", "", "region of the bucket ($AWS_REGION)")
 	f.StringVar(&b.store.Keys.KeyFile, "backup-key-file", "", "file with the keys of a backup in an object store (default: that of --encryption-key-file)")
-	f.StringVar(&b.location, "location", "", "location whose backup to read, if the path has those of several")
+	f.StringVar(&b.location, "location", "", "location whose backup to read, if the path has backups of several locations")
 }
 
 // checkBackupSource refuses an invalid address, and for a folder the flags that need an object store.

@@ -162,7 +162,7 @@ func (a *app) updatePromises(ctx context.Context, c *client.Client, name string,
 func (a *app) awaitActive(ctx context.Context, c *client.Client, coll client.Collection, wait time.Duration) (client.Collection, error) {
 	name := coll.Name
 	defer a.reportProgress(ctx, func(ctx context.Context) string {
-		return cmp.Or(indexProgress(ctx, c, name), "waiting until every location obeys the promises and all documents are checked")
+		return cmp.Or(indexProgress(ctx, c, name), "waiting until every location enforces the promises and all documents are checked")
 	})()
 	for end := time.Now().Add(wait); ; {
 		i := slices.IndexFunc(coll.Promises, func(p client.Promise) bool { return p.State != "active" })

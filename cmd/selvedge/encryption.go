@@ -40,7 +40,7 @@ func (a *app) encryptionStatusCommand() *cobra.Command {
 		Use:   "status FOLDER",
 		Short: "Show how much of a data folder or a backup is encrypted, and with which key",
 		Long: "Show how much of the data folder of a location or a backup is encrypted, and the name of the key that opens it. It reads the\n" +
-			"folder on this machine, needs no key, and the location may run.",
+			"folder on this machine, needs no key, and works while the location is running.",
 		Example: "  selvedge encryption status ./syd",
 		Args:    cobra.ExactArgs(1),
 		RunE: func(_ *cobra.Command, args []string) error {

@@ -43,14 +43,14 @@ func (e endUserCommand) issuerCommand() *cobra.Command {
 		withEndUsers(&cobra.Command{Use: "set ISSUER FILE", Short: "Create or replace a token issuer", Example: setExample, Args: cobra.ExactArgs(2),
 			Long: "Create or replace a token issuer. FILE, or - for the standard input, has a JSON object with issuer and audience,\n" +
 				"roles or roleClaims, and optionally jwksUri, subjectPrefix and attributes."}, e.app, endUserCommand.set),
-		withEndUsers(&cobra.Command{Use: "remove ISSUER", Short: "Remove a token issuer, which ends its tokens", Example: "  selvedge issuer remove auth0", Args: cobra.ExactArgs(1)},
+		withEndUsers(&cobra.Command{Use: "remove ISSUER", Short: "Remove a token issuer and invalidate its tokens", Example: "  selvedge issuer remove auth0", Args: cobra.ExactArgs(1)},
 			e.app, endUserCommand.remove))
 }
 
 // revokeCommand returns the command that invalidates a user's current tokens of both kinds.
 func (e endUserCommand) revokeCommand() *cobra.Command {
-	return withEndUsers(&cobra.Command{Use: "revoke SUBJECT", Short: "End the tickets and provider tokens of a subject", Example: "  selvedge revoke guest:17", Args: cobra.ExactArgs(1),
-		Long: "End the tickets and provider tokens that a subject has now, with their feeds and connections, at all locations.\n" +
+	return withEndUsers(&cobra.Command{Use: "revoke SUBJECT", Short: "Revoke the tickets and provider tokens of a subject", Example: "  selvedge revoke guest:17", Args: cobra.ExactArgs(1),
+		Long: "Revoke the tickets and provider tokens that a subject has now, and close their feeds and connections, at all locations.\n" +
 			"The subject of a ticket is its attribute user. Later tickets and tokens work."}, e.app, endUserCommand.revoke)
 }
 

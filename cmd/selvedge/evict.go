@@ -34,11 +34,11 @@ func (e *evictionCommands) withFlags(c *cobra.Command) *cobra.Command {
 func (e *evictionCommands) evictCommand() *cobra.Command {
 	return e.withFlags(&cobra.Command{
 		Use:   "evict LOCATION",
-		Short: "Close a location out of a fabric",
-		Long: "Close a location out of a fabric, because it is gone for good. All other members must be reachable. Writes that only\n" +
+		Short: "Evict a location from a fabric",
+		Long: "Evict a location from a fabric, because it is gone for good. All other members must be reachable. Writes that only\n" +
 			"it has are missing until it comes back with its data folder and is put on the fabric's list of locations again. It then\n" +
-			"commits those again that do not conflict, and keeps all in a salvage file.\n\n" +
-			"An eviction from _system is one from the planet. It covers all fabrics, and names those that no other location has.\n" +
+			"recommits the writes that do not conflict, and saves all its unreplicated writes in a salvage file.\n\n" +
+			"An eviction from _system removes the location from the planet. It covers all fabrics, and names those that no other location has.\n" +
 			"If a new location is to take its place, use location replace instead.",
 		Example: "  selvedge location evict tok --dry-run\n  selvedge location evict syd --fabric shop",
 		Args:    cobra.ExactArgs(1),
@@ -62,7 +62,7 @@ func (e *evictionCommands) evictCommand() *cobra.Command {
 				result["fabrics"] = fabrics
 				writeDataLossWarnings(e.app.err, fabrics)
 			}
-			return e.app.done(result, "%s is closed out of %s", args[0], c.FabricName())
+			return e.app.done(result, "%s is evicted from %s", args[0], c.FabricName())
 		},
 	})
 }

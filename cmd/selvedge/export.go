@@ -42,10 +42,10 @@ func (a *app) exportCommand() *cobra.Command {
 		Use:   "export COLLECTION",
 		Short: "Write all documents of a collection to a file",
 		Long: "Write all documents of a collection as of one moment, in the order of their keys, without _id and _rev. The name of the file\n" +
-			"chooses the format: .jsonl, .json, .csv, .tsv or .parquet, and .gz after it compresses. The file gets its name when it is complete.\n\n" +
+			"chooses the format: .jsonl, .json, .csv, .tsv or .parquet, with .gz appended for compression. The file has a temporary name until it is complete.\n\n" +
 			"--with-definition also writes FILE.definition.json: the type of the collection, its indexes, CRDT types, schema and promises.\n" +
 			"selvedge import finds it there and restores the collection with all of them.\n\n" +
-			"CSV has a column for every member of any document, or those of --columns. Text that looks like a number, a boolean or null has\n" +
+			"CSV has a column for each field in any document, or only those in --columns. Text that looks like a number, a boolean or null has\n" +
 			"quotes; objects and arrays are JSON. With the definition, which holds the column types, an import gives exactly the same documents.\n\n" +
 			escapeFormulasHelp + "\nAn import with the definition removes the apostrophes.",
 		Example: "  selvedge export places --out places.jsonl\n" +
@@ -76,7 +76,7 @@ func (a *app) exportCommand() *cobra.Command {
 	f := c.Flags()
 	f.StringVar(&o.out, "out", "-", "file to write, - for the standard output")
 	f.StringVar(&o.format, "format", "", "jsonl, json, csv or parquet (default: by the file's extension, otherwise jsonl)")
-	f.StringSliceVar(&o.csv.Columns, "columns", nil, "members to write to CSV, in this order (default: all)")
+	f.StringSliceVar(&o.csv.Columns, "columns", nil, "fields to write to CSV, in this order (default: all)")
 	f.StringVar(&o.delimiter, "delimiter", "", "character between CSV fields, or tab (default: a comma, or a tab for .tsv without --format)")
 	f.StringVar(&o.csv.Null, "null", "", "text for null in CSV")
 	f.BoolVar(&o.csv.EscapeFormulas, "escape-formulas", false, escapeFormulasUsage)
@@ -93,7 +93,7 @@ func (o *exportFlags) check() error {
 		return err
 	}
 	if o.format != rowfile.CSV && (len(o.csv.Columns) > 0 || o.delimiter != "" || o.csv.EscapeFormulas) {
-		return usagef("--columns, --delimiter and --escape-formulas belong to --format csv, not to %s", o.format)
+		return usagef("--columns, --delimiter and --escape-formulas apply only to --format csv, not to %s", o.format)
 	}
 	options, err := rowfile.ParseOptions(func(name string) (string, bool) { return o.delimiter, name == "delimiter" })
 	if err == nil && o.format == rowfile.CSV {
@@ -128,7 +128,7 @@ func (o *exportFlags) chooseFormat() error {
 		case "tsv":
 			o.format, o.delimiter = rowfile.CSV, cmp.Or(o.delimiter, "tab")
 		case "xlsx", "xls", "ods", "zip":
-			return usagef("export does not write .%s files: name the file .csv, which spreadsheets open, or .jsonl, .json or .parquet; .gz after it compresses", extension)
+			return usagef("export does not write .%s files: name the file .csv, which spreadsheets open, or .jsonl, .json or .parquet; append .gz to compress it", extension)
 		default:
 			o.format = rowfile.JSONL
 		}
@@ -187,7 +187,7 @@ func (a *app) export(ctx context.Context, c *client.Client, collection string, o
 func (a *app) definitionTargets(o *exportFlags) (names []string) {
 	sidecar := o.out + definitionSuffix
 	if _, err := os.Stat(sidecar); err == nil && o.isFileOutput() && filepath.Clean(sidecar) != filepath.Clean(o.definition) {
-		fmt.Fprintf(a.err, "%s belongs to this file and is written again, too\n", sidecar)
+		fmt.Fprintf(a.err, "also overwriting %s, the definition file of this output\n", sidecar)
 		if o.definition == "" {
 			o.definition = sidecar
 		} else {

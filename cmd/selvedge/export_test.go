@@ -119,7 +119,7 @@ func TestExportCSVWithoutDefinition(t *testing.T) {
 		}
 	}
 	f.command(t, "export", "c", "--format", "csv", "--columns", "sign,late", "--escape-formulas").wantOut(t, "sign,late\n'-5,\n,-5\n")
-	f.command(t, "export", "c", "--escape-formulas").want(t, exitUsage, "belong to --format csv")
+	f.command(t, "export", "c", "--escape-formulas").want(t, exitUsage, "apply only to --format csv")
 	f.command(t, "export", "c", "--with-definition").want(t, exitUsage, "--definition FILE")
 }
 
@@ -133,7 +133,7 @@ func TestQueryCSVKeepsTextAndLateFields(t *testing.T) {
 	if want := "a,'=late\n" + strings.Repeat(long+",\n", tableRows) + "\"50667\",'=1+1\n"; r.code != exitDone || r.out != want {
 		t.Errorf("exit code %d, %.20q to %q\n%s", r.code, r.out, r.out[max(len(r.out)-30, 0):], r.err)
 	}
-	f.command(t, "query", "RETURN 1", "--escape-formulas").want(t, exitUsage, "belongs to --output csv")
+	f.command(t, "query", "RETURN 1", "--escape-formulas").want(t, exitUsage, "applies only to --output csv")
 }
 
 // An interrupted export leaves the existing file unchanged, and no temporary file behind.

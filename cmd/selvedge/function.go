@@ -97,7 +97,7 @@ func (o *functionFlags) bind(c *cobra.Command) *cobra.Command {
 	f.StringVar(&o.name, "name", "", "name of the function (default: the file's name)")
 	f.StringVar(&o.stream, "stream", "", "call the function for each message of this stream")
 	f.StringVar(&o.schedule, "schedule", "", "call the function on a schedule: 'every 10m', '@daily', or five fields as in cron; in UTC unless 'CRON_TZ=ZONE' comes first")
-	f.IntVar(&o.attempts, "attempts", 0, "with --stream or --schedule, how often a call is tried before its event goes to the stream FUNCTION-faults; 0 for 5")
+	f.IntVar(&o.attempts, "attempts", 0, "with --stream or --schedule, the number of attempts per call before its event goes to the stream FUNCTION-faults; 0 for 5")
 	f.StringArrayVar(&o.hosts, "host", nil, "let the function send requests to this host, as in api.example.org or localhost:8080; can be repeated")
 	f.BoolVar(&o.public, "public", false, "let the function answer requests without credentials, as browsers and webhooks send them")
 	f.StringArrayVar(&o.secrets, "secret", nil, "let the function read this secret (see selvedge fn secret set); can be repeated")
@@ -107,7 +107,7 @@ func (o *functionFlags) bind(c *cobra.Command) *cobra.Command {
 	f.StringVar(&o.runAs, "run-as", "", "'caller' runs the function with the rights of its caller")
 	f.StringArrayVar(&o.ticketRoles, "ticket-role", nil, "let the function issue tickets with this role; can be repeated")
 	f.IntVar(&o.limits.RequestsPerSecond, "requests-per-second", 0, "with --public, the requests that each location accepts per second; 0 for no limit")
-	f.IntVar(&o.limits.QueryMillisPerSecond, "query-millis-per-second", 0, "with --public, the milliseconds that its calls may compute per second at each location; 0 for no limit")
+	f.IntVar(&o.limits.QueryMillisPerSecond, "query-millis-per-second", 0, "with --public, the milliseconds of compute time that its calls may use per second at each location; 0 for no limit")
 	f.IntVar(&o.limits.Streams, "concurrent-calls", 0, "with --public, the calls that may run at once at each location; 0 for no limit")
 	return withDropBacklogFlag(c, &o.dropBacklog)
 }
@@ -136,7 +136,7 @@ func (a *app) functionDeployCommand() *cobra.Command {
 			"the fabric as soon as it arrives. With --stream it also handles the messages of a stream, with --schedule it runs by itself.\n" +
 			"The files and npm packages that it imports are bundled with it.\n" +
 			"A version has only the settings that its own command names: without --stream or --schedule the function loses the trigger of the version\n" +
-			"before, and does not handle the events in between later. The command lists what is removed; fn rollback brings it back.\n" +
+			"before, and never handles the events that it misses meanwhile. The command lists what is removed; fn rollback brings it back.\n" +
 			"It refuses to remove a trigger that has unhandled messages, unless --drop-backlog is given.\n" +
 			"With --try nothing is deployed or written: the function runs for an event, and the command prints what it does.",
 		Example: "  selvedge fn deploy greet.js\n  selvedge fn deploy greet.js --name arrived --stream arrivals --role write\n  selvedge fn deploy greet.js --name nightly --schedule '30 3 * * *'\n  selvedge fn deploy greet.js --try '{\"name\":\"Ada\"}'",
@@ -287,7 +287,7 @@ func (a *app) functionRollbackCommand() *cobra.Command {
 			if err != nil {
 				return functionError(args[0], err)
 			}
-			return a.done(map[string]any{"function": restored.Name, "version": restored.Version}, "%s uses version %s of %s", restored.Name, restored.Version, restored.Deployed)
+			return a.done(map[string]any{"function": restored.Name, "version": restored.Version}, "%s uses version %s, deployed at %s", restored.Name, restored.Version, restored.Deployed)
 		},
 	}), &dropBacklog)
 }

@@ -34,7 +34,7 @@ func (a *app) deployFunction(ctx context.Context, c *client.Client, f client.Dep
 		fmt.Fprintf(a.err, "warning: %s %s\n", deployed.Name, setting)
 	}
 	if len(removed) > 0 {
-		fmt.Fprintf(a.err, "To undo that, deploy again with the flags in brackets, or return to the version before: selvedge fn rollback %s %s\n", deployed.Name, current.Version)
+		fmt.Fprintf(a.err, "To undo that, deploy again with the flags in parentheses, or roll back to the previous version: selvedge fn rollback %s %s\n", deployed.Name, current.Version)
 	}
 	return deployed, nil
 }

@@ -33,7 +33,7 @@ func (a *app) functionInitCommand() *cobra.Command {
 				}
 			}
 			if err := writeNewFile(file, template); errors.Is(err, fs.ErrExist) {
-				return fmt.Errorf("%s exists already, and stays as it is", file)
+				return fmt.Errorf("%s exists already and was not overwritten", file)
 			} else if err != nil {
 				return err
 			}

@@ -50,7 +50,7 @@ func (a *app) secretSetCommand() *cobra.Command {
 		Use:   "set SECRET",
 		Short: "Create or replace a secret",
 		Long: "Create or replace a secret. At a terminal the value is asked for; otherwise it is all of the standard input, without\n" +
-			"the end of the last line. Functions read it from their next call on.",
+			"the trailing newline. Functions read it from their next call on.",
 		Example: "  selvedge fn secret set mail-key < key.txt",
 		Args:    cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {

@@ -84,9 +84,9 @@ func (o *webhookFlags) buildDeployment(name, address string) (client.Deployment,
 	target, err := url.Parse(address)
 	switch {
 	case err != nil || target.Scheme != "https" && target.Scheme != "http" || target.Host == "" || target.User != nil:
-		return client.Deployment{}, usagef("the URL is https://HOST/PATH or http://HOST/PATH, without a password")
+		return client.Deployment{}, usagef("the URL must be https://HOST/PATH or http://HOST/PATH, without a password")
 	case (o.stream == "") == (o.collection == ""):
-		return client.Deployment{}, usagef("name what the webhook is called for: either --stream or --collection")
+		return client.Deployment{}, usagef("the webhook needs exactly one trigger: either --stream or --collection")
 	case len(o.changeKinds) > 0 && o.collection == "":
 		return client.Deployment{}, usagef("--on needs --collection")
 	}

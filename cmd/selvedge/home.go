@@ -13,8 +13,8 @@ func (a *app) homeCommand() *cobra.Command {
 	c := a.withClientFlags(&cobra.Command{
 		Use:   "home COLLECTION/KEY",
 		Short: "Show or move the home of a strong document",
-		Long: "Show which location alone writes a document of a strong collection. Writes at its home need no other location;\n" +
-			"elsewhere they take one round trip, which also brings the home along. --move gives the home to a location at once.",
+		Long: "Show the only location that can write a document of a strong collection. Writes at its home need no other location;\n" +
+			"elsewhere they take one round trip, which also moves the home there. --move transfers the home to a location immediately.",
 		Example: "  selvedge home accounts/ana\n  selvedge home accounts/ana --move syd",
 		Args:    cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {

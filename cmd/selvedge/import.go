@@ -79,7 +79,7 @@ func (a *app) importCommand() *cobra.Command {
 	f.StringVar(&o.maxExpanded, "max-expanded", "", "maximum decompressed size of the file (default: 256GiB)")
 	f.StringVar(&o.onError, "on-error", "stop", "stop or skip")
 	f.BoolVar(&o.resume, "resume", false, "resume where an earlier import of the same file stopped")
-	f.BoolVar(&o.force, "force", false, "with --resume, go on although imported documents are missing")
+	f.BoolVar(&o.force, "force", false, "with --resume, continue even if imported documents are missing")
 	f.BoolVar(&o.overwrite, "overwrite", false, "replace documents whose key exists")
 	f.BoolVar(&o.edges, "edges", false, "make an edge collection if the collection is missing")
 	f.BoolVar(&o.quiet, "quiet", false, "print neither progress nor what was detected")
@@ -116,7 +116,7 @@ func addReadingFlags(c *cobra.Command) {
 	f.String("format", "", "csv, jsonl, json, xlsx or parquet")
 	f.String("encoding", "", "utf-8, utf-16, utf-16le, utf-16be or windows-1252")
 	f.String("delimiter", "", "character between CSV fields, or tab")
-	f.String("decimal", "", "decimal sign of numbers: point or comma")
+	f.String("decimal", "", "decimal separator of numbers: point or comma")
 	f.String("date-format", "", "how dates are written, for example DD.MM.YYYY; they become ISO 8601 text")
 	f.Int("skip-lines", 0, "lines above the header")
 	f.StringSlice("columns", nil, "names of the columns of a file without a header; an empty name leaves its column out")
@@ -173,7 +173,7 @@ func (o *importFlags) parse(cmd *cobra.Command, file string) (err error) {
 		format = strings.ToLower(strings.TrimPrefix(filepath.Ext(file), "."))
 	}
 	if (o.readOptions.AutoTypes || len(o.readOptions.Types) > 0) && slices.Contains([]string{rowfile.JSON, rowfile.JSONL, "ndjson"}, format) {
-		return usagef("--types belongs to csv: in %s each value says its type", format)
+		return usagef("--types applies only to csv: %s values are already typed", format)
 	}
 	return nil
 }

@@ -47,7 +47,7 @@ func (a *app) loadDefinition(input string, o *importFlags) (err error) {
 	}
 	if d.name == "" {
 		if d.rowsOnly {
-			return usagef("--rows-only needs a definition, and none lies beside the input: give --definition FILE")
+			return usagef("--rows-only needs a definition, and none was found next to the input: give --definition FILE")
 		}
 		return nil
 	}

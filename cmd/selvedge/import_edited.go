@@ -142,7 +142,7 @@ func (s *importState) mismatchError(input string) error {
 	case s.fromOlderRelease:
 		return fmt.Errorf("an earlier version of selvedge began the import of %s and may have counted its rows differently: resume with that version, or %s", input, advice)
 	}
-	return fmt.Errorf("these options read other rows from %s than were imported: give the options of the first run, or %s", input, advice)
+	return fmt.Errorf("these options read different rows from %s than were imported: give the options of the first run, or %s", input, advice)
 }
 
 // relocate reports whether an edited input still has all imported rows. Rows before s.Rows, the resume position, must be at the

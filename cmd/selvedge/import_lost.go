@@ -48,14 +48,14 @@ func (s *importState) checkImported(ctx context.Context, c *client.Client, coll 
 	}
 	switch {
 	case client.StatusOf(err) == http.StatusForbidden:
-		fmt.Fprintf(warnings, "warning: without the right to read %s, it is not checked that the %d imported rows are still there\n", o.to, s.Imported)
+		fmt.Fprintf(warnings, "warning: no permission to read %s: cannot verify that the %d imported rows are still there\n", o.to, s.Imported)
 	case err != nil:
 		return fmt.Errorf("check the rows that were imported: %w", err)
 	case loss != "" && !o.force:
 		return advise(fmt.Errorf("cannot resume, because the collection %s %s: this location has not received the rows yet, "+
 			"or it was restored from an older backup, or documents were removed", o.to, loss),
 			"if another location has the rows, run `selvedge status --wait` and resume again; "+
-				"if they are gone, remove %s and what is left of the imported rows to start again, or go on without them by --resume --force", s.file)
+				"if they are gone, remove %s and what is left of the imported rows to start again, or continue without them using --resume --force", s.file)
 	}
 	return nil
 }

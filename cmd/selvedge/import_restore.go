@@ -65,7 +65,7 @@ func (a *app) adaptDefinition(file *definitionFile, target string, withSeals boo
 	}
 	setInvariants(&d, invariants)
 	if len(invariants.Increasing) > 0 && !withSeals {
-		fmt.Fprintf(a.err, "warning: an export has no seals: seal again those values of %s that were sealed\n", plain([]string{strings.Join(invariants.Increasing, ", ")})[0])
+		fmt.Fprintf(a.err, "warning: an export has no seals: reseal the values of %s that were sealed\n", plain([]string{strings.Join(invariants.Increasing, ", ")})[0])
 	}
 	var keys map[string]json.RawMessage
 	if json.Unmarshal(d.Properties["keyOptions"], &keys) == nil && string(keys["allowUserKeys"]) == "false" && file.hasKeys() {
@@ -143,7 +143,7 @@ func (r *collectionRestore) checkExisting(ctx context.Context, want *client.Defi
 	}
 	if len(differences) > 0 {
 		return advise(fmt.Errorf("collection %s differs from %s, so nothing was imported: %s", name, r.file, strings.Join(plain(differences), "; ")),
-			"import into a new collection, change this one to match, or take the rows alone with --rows-only")
+			"import into a new collection, change this one to match, or import only the rows with --rows-only")
 	}
 	if !lacksLate {
 		r.late.Properties = nil

@@ -146,7 +146,7 @@ func restoreIntoExisting(t *testing.T, l devLocation) {
 	l.command(t, "import", file, "--to", "orphans").want(t, exitFailed, `refers to collection "absent"`, "import that collection first")
 	l.command(t, "collection", "show", "orphans").want(t, exitFailed, "1203")
 
-	l.command(t, "export", "filled", "--out", file).want(t, exitDone, "is written again")
+	l.command(t, "export", "filled", "--out", file).want(t, exitDone, "also overwriting")
 	l.command(t, "import", file, "--to", "again").want(t, exitDone, "declares crdt(stock)\n")
 }
 

@@ -128,7 +128,7 @@ func openImportState(input string, id fileIdentity, resume bool, dest importTarg
 		return state, nil
 	}
 	if !resume {
-		state.hint = fmt.Sprintf("an earlier import of this file stopped after %d rows; this one starts from the beginning, so that rows without a _key come in again; --resume would go on", old.Rows)
+		state.hint = fmt.Sprintf("an earlier import of this file stopped after %d rows; this one starts from the beginning, so rows without a _key will be duplicated; --resume would continue the earlier import", old.Rows)
 		return state, nil
 	}
 	if old.Target.Region != dest.Region {

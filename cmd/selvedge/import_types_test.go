@@ -36,7 +36,7 @@ func TestImportWithTypes(t *testing.T) {
 	f.command(t, "import", file, "--to", "c", "--types", "zip=number").want(t, exitFailed, file+`:3: field "zip": "01234" is not a number; --types 'zip=text'`)
 	f.command(t, "import", file, "--to", "c", "--types", "zap=number").want(t, exitFailed, `no column "zap"`)
 	f.command(t, "import", file, "--to", "c", "--types", "number").want(t, exitUsage, "--types")
-	f.command(t, "import", write(t, "x.jsonl", "{}\n"), "--to", "c", "--types", "auto").want(t, exitUsage, "--types belongs to csv")
+	f.command(t, "import", write(t, "x.jsonl", "{}\n"), "--to", "c", "--types", "auto").want(t, exitUsage, "--types applies only to csv")
 }
 
 // A single non-numeric value turns a column into text, and the import reports that value.

@@ -45,7 +45,7 @@ func (m *machineCommands) command() *cobra.Command {
 		Use:   "drain MACHINE",
 		Short: "Move the location and its clients off a machine",
 		Long: "Prepare a machine for maintenance, and wait until another one owns the location. A drained machine still keeps its copy,\n" +
-			"votes and passes clients on, but tells load balancers that it is not ready. A restart or selvedge machine add ends that.",
+			"votes and forwards client traffic, but tells load balancers that it is not ready. A restart or selvedge machine add ends that.",
 		Example: "  selvedge machine drain b",
 		Args:    cobra.ExactArgs(1),
 	})
@@ -53,7 +53,7 @@ func (m *machineCommands) command() *cobra.Command {
 		Use:   "remove MACHINE",
 		Short: "Take a machine out of the location",
 		Long: "Take a machine out of the location; it is drained first. A majority of the remaining machines must be up.\n" +
-			"The machine keeps its data folder, and passes clients on until you stop it.",
+			"The machine keeps its data folder, and forwards client traffic until you stop it.",
 		Example: "  selvedge machine remove c",
 		Args:    cobra.ExactArgs(1),
 	})

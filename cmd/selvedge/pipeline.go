@@ -152,7 +152,7 @@ func showPipeline(w io.Writer, p *client.Pipeline) {
 		fmt.Fprintf(w, "It runs at %s.\n", locationsText(p.Locations))
 	}
 	if p.StateLost {
-		fmt.Fprintln(w, "Some of its windows and totals have begun again, because they were local to a location that is gone.")
+		fmt.Fprintln(w, "Some of its windows and totals were reset, because they were local to a location that is gone.")
 	}
 	if p.Waits != "" {
 		fmt.Fprintf(w, "It waits: %s\n", p.Waits)

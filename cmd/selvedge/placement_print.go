@@ -153,9 +153,9 @@ func (r *placementResult) print(w io.Writer) {
 	case r.Next != nil:
 		fmt.Fprintf(w, "One more location, in %s, would bring %s (%s users) more within %g ms.\n", plain([]string{r.Next.City})[0], formatPercent(r.Next.Share), formatUsers(r.Next.Users), r.LimitMs)
 	case len(r.Far) > 0:
-		fmt.Fprintln(w, "One more location would bring nobody within the limit: no city of the list is near enough to those who are left.")
+		fmt.Fprintln(w, "One more location would bring nobody within the limit: no candidate city is close enough to the remaining users.")
 	default:
-		fmt.Fprintln(w, "One more location would bring nobody within the limit: everybody is.")
+		fmt.Fprintln(w, "Another location is not needed: all users are already within the limit.")
 	}
 	if r.UnknownUsers > 0 {
 		fmt.Fprintf(w, "Users at unknown places (%s) do not count: %s. Check the spelling, or give these rows a latitude and a longitude.\n", formatUsers(r.UnknownUsers), quotedList(r.UnknownPlaces))
@@ -164,7 +164,7 @@ func (r *placementResult) print(w io.Writer) {
 		fmt.Fprintf(w, "Users of whom only the country is known (%s) count as spread over its cities.\n", formatUsers(r.CountryOnlyUsers))
 	}
 	if len(r.Unlisted) > 0 {
-		fmt.Fprintf(w, "Among them are those of cities that the table lacks: %s. Check the spelling, or give these rows a latitude and a longitude.\n", quotedList(r.Unlisted))
+		fmt.Fprintf(w, "They include users in unrecognized cities: %s. Check the spelling, or give these rows a latitude and a longitude.\n", quotedList(r.Unlisted))
 	}
 	printProposedRegions(w, r.Regions)
 }

@@ -20,7 +20,7 @@ func (a *app) planCommand() *cobra.Command {
 			"  selvedge plan set team requests-per-minute=60000 stored-bytes=10GiB\n  selvedge plan list",
 		a.planListCommand(), a.planSetCommand(), a.planDropCommand())
 	c.Long = "With --users, choose cities for locations so that as many users as possible have a short round trip to one. The file has a\n" +
-		"line for each place of users, with a city, a country or coordinates, and their number. No location is asked.\n\n" +
+		"line for each place of users, with a city, a country or coordinates, and their number. The command runs offline.\n\n" +
 		"The commands below list, create and remove plans, which are named sets of limits for tenants. They are for the operator of the planet. The\n" +
 		"plans free and unlimited exist from the start. Limits are those of limits.tenant in the configuration, and apply to each location separately."
 	return c

@@ -31,7 +31,7 @@ func (p *promiseFlags) bindPromises(c *cobra.Command) {
 	f := c.Flags()
 	f.BoolVar(&p.strong, "strong", false, "give each document a home, which follows the requests")
 	f.StringVar(&p.home, "home", "", "strong, with this home: document, collection, or a field that names a location")
-	f.StringArrayVar(&p.unique, "unique", nil, "field whose values are unique; several with commas are unique together; a.b is a nested field, so a name with a dot needs backticks around it; may be repeated")
+	f.StringArrayVar(&p.unique, "unique", nil, "field whose values are unique; comma-separated fields form a composite key; a.b is a nested field, so a name with a dot needs backticks around it; may be repeated")
 	f.StringArrayVar(&p.check, "check", nil, "C8QL condition that every document fulfils, as 'end > start'; may be repeated")
 	f.StringSliceVar(&p.reference, "reference", nil, "fields with keys of other documents: FIELD=COLLECTION[:child],...; with child, a concurrent removal of the target removes them too")
 	f.StringSliceVar(&p.increasing, "increasing", nil, "fields that only grow, until they are sealed")

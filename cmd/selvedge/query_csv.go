@@ -54,7 +54,7 @@ func (c *csvRows) release() { _ = c.spool.Close() }
 // checkForm refuses an option that the output format would ignore.
 func (f *queryFlags) checkForm(format string) error {
 	if f.escapeFormulas && format != outputCSV {
-		return usagef("--escape-formulas belongs to --output csv, not to %s", format)
+		return usagef("--escape-formulas applies only to --output csv, not to %s", format)
 	}
 	return nil
 }

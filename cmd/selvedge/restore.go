@@ -153,7 +153,7 @@ func (o *restoreFlags) run(ctx context.Context, a *app) error {
 	}
 	// A location that rejoins its peers copies their current data, which undoes a restore to an earlier time.
 	if o.point.Time != nil && !r.Alone {
-		fmt.Fprintln(a.err, "warning: without --alone, the location takes the present data of each fabric that has other members")
+		fmt.Fprintln(a.err, "warning: without --alone, the location catches up to the current data of each fabric that has other members")
 	}
 	return a.print(result, func(w io.Writer) { fmt.Fprintf(w, "%s is ready to start, as a new incarnation\n", r.Data) })
 }

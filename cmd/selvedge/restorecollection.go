@@ -62,7 +62,7 @@ func (o *collectionRestoreFlags) check(cmd *cobra.Command) error {
 		return usagef("--on-error %q: want stop or skip", o.onError)
 	}
 	o.target = cmp.Or(o.target, o.name)
-	return refuseFlags(cmd, "belongs to the restore of a data folder, not to --collection", "data", "alone", "discard-damaged-log")
+	return refuseFlags(cmd, "applies only to the restore of a data folder, not to --collection", "data", "alone", "discard-damaged-log")
 }
 
 func (o *collectionRestoreFlags) run(ctx context.Context, a *app, r node.Restorer) error {

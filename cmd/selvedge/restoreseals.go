@@ -62,7 +62,7 @@ func (o *collectionRestoreFlags) extractSeals(ctx context.Context, a *app, sourc
 	return errors.Join(err, out.Close())
 }
 
-var errValueChanged = errors.New("its value is not that of the backup")
+var errValueChanged = errors.New("its value differs from the backup")
 
 // restoreSeals seals a field only if it still has the value from the backup, because a seal cannot be taken back.
 func (o *collectionRestoreFlags) restoreSeals(ctx context.Context, a *app, cluster *client.Client, file string) error {

@@ -155,7 +155,7 @@ func parseRole(text []byte) (client.Role, error) {
 	d := json.NewDecoder(strings.NewReader(string(text)))
 	d.DisallowUnknownFields()
 	if err := d.Decode(&r); err != nil {
-		return r, usagef("the rules are not those of a role: %w", err)
+		return r, usagef("invalid role rules: %w", err)
 	}
 	return r, nil
 }
@@ -330,7 +330,7 @@ func describeHeldRoles(holder, fabric string, held client.HeldRoles) string {
 		}
 		return fmt.Sprintf("%s has no access to %s, because a change for a dropped fabric of that name arrived late; %s", holder, fabric, repair)
 	case held.Unlimited:
-		return holder + " has no roles in any fabric, which leaves all rights"
+		return holder + " has no roles in any fabric, so it keeps all rights"
 	case len(held.Roles) == 0:
 		return fmt.Sprintf("%s has no roles in %s", holder, fabric)
 	}

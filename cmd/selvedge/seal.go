@@ -14,7 +14,7 @@ func (a *app) sealCommand() *cobra.Command {
 	var wait, show bool
 	c := a.withClientFlags(&cobra.Command{
 		Use:   "seal COLLECTION/KEY [FIELD]",
-		Short: "Close an auction: a field that only increases takes no more changes",
+		Short: "Freeze an increase-only field, for example to close an auction",
 		Long: "Close a field that only increases (collection create --increasing). What was written before the seal counts, at any\n" +
 			"location. The result is provisional until every such write has arrived: --wait waits for that. FIELD may be left out\n" +
 			"when the collection has one such field.",
@@ -55,7 +55,7 @@ func writeSeal(w io.Writer, s *client.Seal) {
 	case s.Sealed == "":
 		fmt.Fprintf(w, "%s is not sealed, and shows %s\n", s.Field, s.Value)
 	case s.Final:
-		fmt.Fprintf(w, "%s was sealed at %s, and is %s for good\n", s.Field, s.Sealed, s.Value)
+		fmt.Fprintf(w, "%s was sealed at %s, and its final value is %s\n", s.Field, s.Sealed, s.Value)
 	default:
 		fmt.Fprintf(w, "%s was sealed at %s; provisional: %s\n", s.Field, s.Sealed, s.Value)
 	}

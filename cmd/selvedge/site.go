@@ -105,7 +105,7 @@ func readSite(folder string) (map[string][]byte, error) {
 			return fmt.Errorf("%s is not a regular file: replace it with a copy", name)
 		}
 		if total += info.Size(); total > maxSiteBytes {
-			return fmt.Errorf("%s takes the site beyond %d MiB", name, maxSiteBytes>>20)
+			return fmt.Errorf("%s makes the site exceed the limit of %d MiB", name, maxSiteBytes>>20)
 		}
 		files[name], err = root.ReadFile(name)
 		return err
@@ -158,7 +158,7 @@ func (h *hostingCommands) limitsCommand() *cobra.Command {
 	c := h.withAction(&cobra.Command{
 		Use:     "subject-limits",
 		Short:   "Show or change what each end user may use",
-		Long:    "Show or change what each subject of a ticket or token may use at each location. 0 is no limit. A limit without a flag stays.",
+		Long:    "Show or change what each subject of a ticket or token may use at each location. 0 means no limit. Omitted limits are unchanged.",
 		Example: "  selvedge subject-limits --requests-per-second 20 --streams 10",
 		Args:    cobra.NoArgs,
 	}, h.changeLimits)

@@ -137,7 +137,7 @@ func (a *app) streamKeepCommand() *cobra.Command {
 	c.RunE = func(cmd *cobra.Command, args []string) error {
 		compactGiven := cmd.Flags().Changed("compact")
 		if len(args) == 1 && !compactGiven {
-			return usagef("nothing to change: want a retention as 30d, or --compact")
+			return usagef("nothing to change: give a retention such as 30d, or --compact")
 		}
 		c, err := a.connect(true)
 		if err != nil {

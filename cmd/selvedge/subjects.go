@@ -37,10 +37,10 @@ func (s *subjectCommands) commands() []*cobra.Command {
 		Example: "  selvedge move eu:ana --to us"})
 	move.Flags().StringVar(&s.targetRegion, "to", "", "the target region")
 	erase := s.withAction(s.erase, &cobra.Command{Use: "erase SUBJECT", Short: "Erase a data subject and print the receipt", Args: cobra.ExactArgs(1),
-		Long: "Remove the documents, messages and points of a data subject, and close its name for good. The members purge their files\n" +
-			"when the history has passed. Repeat the command until the receipt is complete, or use --wait.",
+		Long: "Remove the documents, messages and points of a data subject, and block its name permanently. The members purge their files\n" +
+			"when the retained history expires. Repeat the command until the receipt is complete, or use --wait.",
 		Example: "  selvedge erase eu:ana\n  selvedge erase eu:ana --now --wait"})
-	erase.Flags().BoolVar(&s.purgeNow, "now", false, "cut the history of the regions instead of waiting until it has passed")
+	erase.Flags().BoolVar(&s.purgeNow, "now", false, "truncate the history of the regions instead of waiting for it to expire")
 	erase.Flags().BoolVar(&s.wait, "wait", false, "wait until the receipt is complete")
 	list := s.withAction(s.printErasures, &cobra.Command{Use: "erasures [REGION...]", Short: "Export the list of erased and moved data subjects", Args: cobra.ArbitraryArgs,
 		Long:    "Print the hashes of the closed names of some or all regions, as one line of JSON for each region. A restore applies this list.",
@@ -63,7 +63,7 @@ func (s *subjectCommands) withAction(run func(context.Context, []string) error, 
 
 func checkSubjectName(name string) error {
 	if subject, ok := region.SubjectOf(name); !ok || subject != name {
-		return usagef("%q is no data subject: give the first two parts of a regional key, such as %s", name, cmp.Or(subject, "eu:ana"))
+		return usagef("%q is not a data subject: give the first two parts of a regional key, such as %s", name, cmp.Or(subject, "eu:ana"))
 	}
 	return nil
 }
@@ -94,7 +94,7 @@ func (s *subjectCommands) move(ctx context.Context, args []string) error {
 }
 
 // historyHint explains why an erasure takes long.
-const historyHint = "Members purge their files when the history has passed (24 hours by default); --now cuts it."
+const historyHint = "Members purge their files when the retained history expires (24 hours by default); --now truncates it."
 
 func (s *subjectCommands) reportReceipt(r client.ErasureReceipt) {
 	if s.lastProgress == "" && !s.purgeNow {

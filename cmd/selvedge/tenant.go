@@ -98,7 +98,7 @@ func (a *app) tenantCreateCommand() *cobra.Command {
 		Use:   "create TENANT|EMAIL",
 		Short: "Create a tenant with its first user, root",
 		Long: "Create a tenant with the user root, whose password is asked for at a terminal and otherwise read as a line from the standard\n" +
-			"input. An e-mail address gives the tenant its name, with _ in the place of @, and is one that its root can sign in with.",
+			"input. An e-mail address gives the tenant its name, with @ replaced by _, and root can sign in with that address.",
 		Example: "  selvedge tenant create kim@acme.example --plan free < password.txt\n  selvedge tenant create acme --name 'Acme Ltd' < password.txt",
 		Args:    cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {

@@ -16,7 +16,7 @@ func (a *app) usageCommand() *cobra.Command {
 		Use:   "usage",
 		Short: "Show what a tenant used at a location",
 		Long: "Show what the tenant used at the location at --url: requests by kind, processor time, bytes of requests and answers, and the\n" +
-			"most that was open and stored. Its limits are limits.tenant of the configuration.",
+			"peaks of open resources and storage. Its limits are set by limits.tenant in the configuration.",
 		Example: "  selvedge usage --span day",
 		Args:    cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {

@@ -21,7 +21,7 @@ func (a *app) verifyCommand() *cobra.Command {
 		Long: "Check a backup, or the data folder of a stopped location: read the manifest, the write-ahead log and every\n" +
 			"block of every table, and compare their checksums. It changes nothing, and exits with 1 if a file is damaged or missing.\n" +
 			"An encrypted folder needs its key.\n\n" +
-			"Of a backup at s3://BUCKET/PATH it reads every object that a restore may need, and lists the times that can be restored.\n" + bucketHelp,
+			"For a backup at s3://BUCKET/PATH it reads every object that a restore may need, and lists the times that can be restored.\n" + bucketHelp,
 		Example: "  selvedge backup ./fra-2026-02-28\n  selvedge verify ./fra-2026-02-28",
 		Args:    cobra.ExactArgs(1),
 		ValidArgsFunction: func(*cobra.Command, []string, string) ([]string, cobra.ShellCompDirective) {

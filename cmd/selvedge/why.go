@@ -35,7 +35,7 @@ func (a *app) whyCommand() *cobra.Command {
 				if err != nil {
 					return fmt.Errorf("why %s: %w", args[0], err)
 				}
-				return a.print(meta, func(w io.Writer) { fmt.Fprintf(w, "%s has the lost value again\n", args[0]) })
+				return a.print(meta, func(w io.Writer) { fmt.Fprintf(w, "the lost value of %s is restored\n", args[0]) })
 			}
 			why, err := c.Why(cmd.Context(), collection, key)
 			if err != nil {

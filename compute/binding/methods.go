@@ -7,8 +7,8 @@ import "github.com/selvedge-db/selvedge/value"
 var objects = []Object{
 	{Database, "Database", "The second argument of a function. Its methods read and write in the transaction of the call."},
 	{"kv", "KeyValues", "Entries of key-value collections, in the same transaction."},
-	{"secrets", "Secrets", "Values that are set apart from the code, such as keys of other services. A deployment names those that the function may read."},
-	{"timers", "Timers", "Calls of this function later, once each on the planet. They are set and cancelled when the transaction is committed. The event is a message of the stream `FUNCTION-timers`, with the id as `key`."},
+	{"secrets", "Secrets", "Values that are stored separately from the code, such as keys of other services. A deployment names those that the function may read."},
+	{"timers", "Timers", "Scheduled calls of this function, each run once across the planet. They are set and cancelled when the transaction is committed. The event is a message of the stream `FUNCTION-timers`, with the id as `key`."},
 	{"tickets", "Tickets", "Credentials for end users. A deployment names the roles that the function may issue."},
 }
 
@@ -59,7 +59,7 @@ var methods = []Method{
 		Doc:     "Sets the value of a key. With `ttl` it expires after so many seconds, if the collection lets entries expire.",
 		Example: "[kv.set('sessions', 'kim', 7, {ttl: 3600}), kv.get('sessions', 'kim')]", Result: `[null, 7]`},
 	{Object: "kv", Name: "remove", Params: []Parameter{collection, key}, Returns: "boolean",
-		Doc: "Removes a key, and tells whether it was there.", Example: "[kv.remove('sessions', 'ada'), kv.remove('sessions', 'ada')]", Result: `[true, false]`},
+		Doc: "Removes a key, and returns whether it existed.", Example: "[kv.remove('sessions', 'ada'), kv.remove('sessions', 'ada')]", Result: `[true, false]`},
 
 	{Object: "secrets", Name: "get", Params: []Parameter{stringParam("name")}, Returns: "string", ReadOnly: true,
 		Doc: "Gives the value that a secret has at the moment. Logs show `***` in its place.", Example: "secrets.get('shop-key').length", Result: `12`},
@@ -72,7 +72,7 @@ var methods = []Method{
 	{Object: "timers", Name: "at", Params: []Parameter{{Name: "time", Type: "number | Date"}, anyParam("value")}, Returns: "string",
 		Doc: "Calls this function at a time: Unix milliseconds, or a `Date`.", Example: "timers.at(new Date('2026-01-31T12:00:00Z'), 'noon').split('-')[0]", Result: `"01769860800000"`},
 	{Object: "timers", Name: "cancel", Params: []Parameter{stringParam("id")}, Returns: "boolean",
-		Doc:     "Cancels a timer, and tells whether it was still set at this location. One that fires elsewhere at the same moment still calls the function.",
+		Doc:     "Cancels a timer, and returns whether it was still set at this location. One that fires elsewhere at the same moment still calls the function.",
 		Example: "[timers.cancel(timers.after(1000, null)), timers.cancel('1')]", Result: `[true, false]`},
 
 	// A ticket is a short-lived signed token for an end user (its subject). Provider tokens come from an external identity provider.

@@ -89,7 +89,7 @@ func (p *Plan) inspect(b *ast.Block) error {
 		f, _ := fn.Lookup(call.Name)
 		switch {
 		case f != nil && (f.Name == "CALL" || f.Name == "APPLY"):
-			refuse("%s() runs a function that the data selects; write that function into the query", f.Name)
+			refuse("%s() selects its function at run time; call that function directly in the query", f.Name)
 		case f != nil && f.Name == fn.Script:
 			refuse("a materialized query cannot call functions in JavaScript: write what %s computes into the query", call.Args[0].(*ast.Literal).Value.Str())
 		case f == nil || f.Deterministic:

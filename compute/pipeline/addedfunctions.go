@@ -39,7 +39,7 @@ var addedFunctions = append([]Function{
 	{"map", "create", "", "An object without members.", `{}`, `map:create()`, `{}`},
 	{"regex", "find", "pattern, text, from", "Whether a regular expression is found in the text from a position on.", `REGEX_TEST(SUBSTRING(@text, @from), @pattern)`, `regex:find('a', 'abc', 1)`, `false`},
 
-	{"pii", "fake", "value, kind, [random]", "An invented text of a kind such as 'NAME_FULLNAME' or 'ADDRESS_CITY'. Unless random is true, it is a hash of the value without a secret: equal values give equal texts, and a guess can be confirmed.", `PSEUDONYM(@random ? RAND() : @value, @kind)`, `str:length(pii:fake('Ada', 'ADDRESS_ZIPCODE'))`, `5`},
+	{"pii", "fake", "value, kind, [random]", "A fake string of a kind such as 'NAME_FULLNAME' or 'ADDRESS_CITY'. Unless random is true, it is a hash of the value without a secret: equal values give equal texts, and a guess can be confirmed.", `PSEUDONYM(@random ? RAND() : @value, @kind)`, `str:length(pii:fake('Ada', 'ADDRESS_ZIPCODE'))`, `5`},
 }, unitConversions()...)
 
 // Language2Functions lists the functions whose results in language 2 differ from those in language 1.

@@ -90,7 +90,7 @@ func (p *parser) adHocQuery() *adHocQuery {
 		p.fail(q.at, "the query has no SELECT or no FROM", "write SELECT * FROM table LIMIT 10")
 	}
 	if p.err == nil && q.isAggregating() {
-		p.fail(q.at, "a query of a table has no totals", "write it in C8QL: FOR d IN "+q.from.text+" COLLECT AGGREGATE n = COUNT(d) RETURN n")
+		p.fail(q.at, "a query of a table cannot use aggregates or GROUP BY", "write it in C8QL: FOR d IN "+q.from.text+" COLLECT AGGREGATE n = COUNT(d) RETURN n")
 	}
 	return q
 }

@@ -29,7 +29,7 @@ func TestAdHocQueriesTranslateToC8QL(t *testing.T) {
 		"SELECT convert(n, 'text') AS v FROM t":                "write 'string'",
 		"SELECT x FROM t":                                      "t has no field x",
 		"SELECT k FROM s":                                      "s is not a table",
-		"SELECT count() AS n FROM t":                           "has no totals",
+		"SELECT count() AS n FROM t":                           "cannot use aggregates or GROUP BY",
 		"DELETE t ON t.k == 1":                                 "unexpected 'DELETE'",
 		"SELECT k FROM t LIMIT 1.5":                            "a number of rows",
 	} {

@@ -180,7 +180,7 @@ func (a *aggregation) declareTable(p *parser, c *checker, unit int) {
 	u.add(name{expiryField, a.at}, expiry, &ast.Ref{Pos: pos, Name: expiryField})
 	for _, column := range a.query.columns {
 		if column.text == expiryField {
-			p.fail(column.at, expiryField+" says when a period is purged", "give the column another name with AS")
+			p.fail(column.at, expiryField+" is reserved for the expiry time of a period", "give the column another name with AS")
 		}
 		u.add(column.name, u.rewrite(column.expr, false), u.rewrite(column.expr, true))
 	}
@@ -266,7 +266,7 @@ func (u *upsert) rewrite(e ast.Expr, update bool) ast.Expr {
 			return out
 		}
 	}
-	u.parser.fail(e.At().Offset, "an aggregation has sum(), count(), avg(), min() and max()", "write a query with WINDOW TUMBLING_TIME(1 hour) for other totals")
+	u.parser.fail(e.At().Offset, "an aggregation supports only sum(), count(), avg(), min() and max()", "write a query with WINDOW TUMBLING_TIME(1 hour) for other totals")
 	return e
 }
 
@@ -317,7 +317,7 @@ func (c *checker) joinAggregation(s *statement) {
 	}
 	a := c.aggregations[j.other.text]
 	if (a != nil) != (j.within != nil) {
-		c.fail(j.other.at, "a join has WITHIN and PER if it is with an aggregation", "write JOIN aggregation ON ... WITHIN from, to PER 'hours'")
+		c.fail(j.other.at, "WITHIN and PER are required in a join with an aggregation, and not allowed in other joins", "write JOIN aggregation ON ... WITHIN from, to PER 'hours'")
 	}
 	if j.within == nil || c.err != nil {
 		return

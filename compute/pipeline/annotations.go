@@ -64,7 +64,7 @@ var ignoredAnnotations = map[string]string{
 	"purge":          "windows and patterns free their state, and running totals stay",
 	"async":          autoTuningReason,
 	"app:instances":  "the placement says where a pipeline runs",
-	"app:playback":   "windows always go by the time of events",
+	"app:playback":   "windows always use event time",
 	"app:statistics": "pipelines always count their events",
 }
 

@@ -85,7 +85,7 @@ func (c *checker) addChangeQuery(s *statement, rows name, table *Stream, insert 
 		}
 		e := r.inputExpr(w.expr)
 		if w.text == j.Field && s.change.insert && !insert && !ast.Same(e, j.Equals) {
-			c.fail(w.at, "the field "+w.text+" says which document is meant", "leave it out of SET")
+			c.fail(w.at, "the field "+w.text+" identifies the document to update", "leave it out of SET")
 		}
 		readsDocument := !j.readsOnlyStream(e)
 		if b, ok := w.expr.(*ast.Binary); ok && readsDocument && !table.Aggregated && (b.Op == ast.OpAdd || b.Op == ast.OpSubtract) {

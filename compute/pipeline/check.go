@@ -186,7 +186,7 @@ func (c *checker) check() {
 			return !slices.ContainsFunc(remaining, func(other *statement) bool { return s.reads(other.into.text) || c.readsFaultsOf(s, other) })
 		})
 		if i < 0 {
-			c.fail(remaining[0].at, remaining[0].from.text+" gets what is made of it", "a program cannot go in circles: write to another stream")
+			c.fail(remaining[0].at, remaining[0].from.text+" depends on a cycle of queries", "a program cannot contain a cycle: write to another stream")
 			break
 		}
 		c.checkQuery(remaining[i])
@@ -352,7 +352,7 @@ func (c *checker) orderColumns(s *statement, q *Query) {
 	if c.compatMode && len(q.Select) == len(q.Into.Fields) { // compatible programs match columns by position
 		for i, f := range q.Into.Fields {
 			if column := &q.Select[i]; q.Into.fieldIndex(column.Name) < 0 && !slices.ContainsFunc(q.Select, func(other Column) bool { return other.Name == f.Name }) {
-				c.warn("the column " + column.Name + " fills the field " + f.Name + " of " + q.Into.Name + ", which has its position")
+				c.warn("the column " + column.Name + " fills the field " + f.Name + " of " + q.Into.Name + ", matched by position")
 				column.Name, c.usesNewerSyntax = f.Name, true
 			}
 		}
@@ -361,7 +361,7 @@ func (c *checker) orderColumns(s *statement, q *Query) {
 	for _, f := range q.Into.Fields {
 		i := slices.IndexFunc(q.Select, func(column Column) bool { return column.Name == f.Name })
 		if i < 0 {
-			c.fail(s.at, q.Into.Name+" has the field "+f.Name+", which the query does not give", "add it to SELECT, as in x AS "+f.Name)
+			c.fail(s.at, q.Into.Name+" has the field "+f.Name+", which the query does not select", "add it to SELECT, as in x AS "+f.Name)
 			return
 		}
 		out = append(out, q.Select[i])

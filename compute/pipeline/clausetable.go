@@ -68,7 +68,7 @@ FROM EVERY (a=readings, b=readings[temperature > a.temperature AND (b[last].temp
 		`INSERT INTO latest SELECT machine, temperature FROM readings GROUP BY machine OUTPUT LAST EVERY 1 sec;`,
 		[]string{`0 readings {"machine": "a", "temperature": 1}`, `500 readings {"machine": "a", "temperature": 2}`, `600 readings {"machine": "b", "temperature": 3}`},
 		[]string{`latest {"machine":"a","temperature":2}`, `latest {"machine":"b","temperature":3}`}},
-	{"OUTPUT SNAPSHOT", "OUTPUT SNAPSHOT EVERY 1 min", "The last row of each group, every minute again.",
+	{"OUTPUT SNAPSHOT", "OUTPUT SNAPSHOT EVERY 1 min", "The last row of each group, repeated every minute.",
 		`INSERT INTO state SELECT machine, temperature FROM readings GROUP BY machine OUTPUT SNAPSHOT EVERY 5 sec;`,
 		[]string{`0 readings {"machine": "a", "temperature": 1}`, `7000 readings {"machine": "b", "temperature": 3}`, `9000 readings {"machine": "b", "temperature": 4}`},
 		[]string{`state {"machine":"a","temperature":1}`, `state {"machine":"a","temperature":1}`, `state {"machine":"b","temperature":4}`}},
@@ -93,7 +93,7 @@ INSERT INTO during SELECT d.machine AS machine, r.temperature AS temperature FRO
 		[]string{`0 readings {"machine": "saw", "temperature": 1}`, `1000 readings {"machine": "press", "temperature": 2}`},
 		[]string{`gone {"machine":"saw","remaining":1}`, `gone {"machine":"press","remaining":0}`}},
 	{"DELAY", "WINDOW DELAY(5 sec)",
-		"Each row arrives so much later in event time.",
+		"Delays each row by the given duration in event time.",
 		`INSERT INTO later SELECT machine FROM readings WINDOW DELAY(1500 ms);
 INSERT INTO now SELECT machine FROM readings;`,
 		[]string{`0 readings {"machine": "saw", "temperature": 1}`, `1000 readings {"machine": "press", "temperature": 2}`},

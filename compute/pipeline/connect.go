@@ -83,7 +83,7 @@ func (c *checker) checkPlacement(s *Stream) {
 	case s.Input && s.Local && !everywhere:
 		c.fail(s.at, s.Name+" is a local stream", "read a stream that all locations have, or write @App:placement('everywhere') above the program")
 	case s.Trigger != nil && s.read && c.Placement != SingleLocation && !everywhere:
-		c.fail(s.at, "the program runs at several locations, and "+s.Name+" would come at each of them", "write @App:placement('one') above the program, or give the trigger a pipeline of its own")
+		c.fail(s.at, "the program runs at several locations, and "+s.Name+" would fire at each of them", "write @App:placement('one') above the program, or give the trigger a pipeline of its own")
 	case everywhere && s.Output && s.Sink.Kind != "" && s.Sink.Kind != ToLog:
 		c.fail(s.at, "each location would send the rows of "+s.Name, "choose a placement other than 'everywhere'")
 	case everywhere && s.Output && s.Sink.Kind == "" && !s.Local:

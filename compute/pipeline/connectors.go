@@ -176,7 +176,7 @@ func (k *Connector) setStatus(pattern string) (hint string) {
 			return ""
 		}
 	}
-	return "write a status or a regular expression for some, as in '200' or '4..'"
+	return "write a status code or a regular expression for status codes, as in '200' or '4..'"
 }
 
 // completeConnector validates a connector once the stream's fields are known. It returns a hint for a missing or invalid option, or "".
@@ -212,7 +212,7 @@ func (c *checker) linkConnector(s *Stream) {
 	case c.Placement == Everywhere || s.Local:
 		c.fail(s.at, "one location handles each message of "+s.Name, "choose a placement other than 'everywhere', and leave out replication.type")
 	case c.Placement == ByKey && k.repliesOf != "":
-		c.fail(s.at, "the replies of "+s.Name+" have no key, so they would not meet the events that caused them", "write @App:placement('one') above the program")
+		c.fail(s.at, "the replies of "+s.Name+" have no key, so they would not reach the partition of the events that caused them", "write @App:placement('one') above the program")
 	case c.Placement == ByOrigin && k.repliesOf != "" && c.combinesRowsOf(s, c.statements):
 		c.fail(s.at, "any location may make a call, so the replies of "+s.Name+" could miss their join, pattern or window", "write @App:placement('one') above the program")
 	case len(slices.DeleteFunc(slices.Clone(c.Streams), func(s *Stream) bool { return s.Kafka() == nil })) > maxKafkaStreams:

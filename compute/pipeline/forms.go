@@ -54,7 +54,7 @@ var annotations = []Annotation{
 	{"placement", "@App:placement('one')", "Which events are processed together: `origin`, `key`, `one` or `everywhere`."},
 	{"lateness", "@App:lateness('5 sec')", "How late events may come."},
 	{"late", "@App:late('late-readings')", "The stream that receives late events. Without it they are dropped. They are counted either way."},
-	{"idle", "@App:idle('30 sec')", "How long an input without messages holds back the watermark, or `never`. The default is no time."},
+	{"idle", "@App:idle('30 sec')", "How long an input without messages holds back the watermark, or `never`. The default is 0."},
 	{"provisional", "@App:provisional('10 sec')", "After how long a window that waits only for unreachable locations emits provisional rows."},
 	{"state", "@App:state('local')", "The state of the placement `origin` is not replicated, and is lost with its location. The default is `replicated`."},
 }

@@ -259,7 +259,7 @@ var aggregateTable = map[string]Aggregate{
 	"min":             {signature: "min(value)", args: 1, Doc: "The least value.", Example: `min(v)`, Result: `1`},
 	"max":             {signature: "max(value)", args: 1, Doc: "The greatest value.", Example: `max(v)`, Result: `3`},
 	"stddev":          {signature: "stdDev(number)", args: 1, Doc: "The standard deviation of all rows.", Example: `stdDev(v) > 0.7`, Result: `true`},
-	"distinctcount":   {signature: "distinctCount(value)", args: 1, Doc: "How many different values there are.", Example: `distinctCount(v)`, Result: `3`},
+	"distinctcount":   {signature: "distinctCount(value)", args: 1, Doc: "The number of distinct values.", Example: `distinctCount(v)`, Result: `3`},
 	"first":           {signature: "first(value)", args: 1, Doc: "The value of the row that came first.", Example: `first(v)`, Result: `3`},
 	"last":            {signature: "last(value)", args: 1, Doc: "The value of the row that came last. Selecting a field that is not in GROUP BY gives the same.", Example: `last(v)`, Result: `2`},
 	"list:collect":    {signature: "list:collect(value, [distinct])", args: 1, kind: "collect", Doc: "A list of the values, in the order in which the rows came. With true, each value comes once.", Example: `list:collect(v)`, Result: `[3,1,2,2]`},

@@ -136,7 +136,7 @@ func skipSpace(src string, at int) (int, *parse.Error) {
 		case strings.HasPrefix(rest, "/*"):
 			n := strings.Index(rest, "*/")
 			if n < 0 {
-				return at, errorAt(src, at, "the comment does not end", "close it with */")
+				return at, errorAt(src, at, "unterminated comment", "close it with */")
 			}
 			at += n + len("*/")
 		default:
@@ -155,7 +155,7 @@ func scanQuoted(src string, at int) (token, *parse.Error) {
 	from := at + len(quote)
 	n := strings.Index(src[from:], quote)
 	if n < 0 {
-		return token{}, errorAt(src, at, "the string does not end", "close it with "+quote)
+		return token{}, errorAt(src, at, "unterminated string", "close it with "+quote)
 	}
 	t := token{kind: tokenString, text: src[from : from+n], at: at, end: from + n + len(quote)}
 	if quote == "`" {

@@ -246,7 +246,7 @@ func (p *parser) create(c *checker) {
 	}
 	n := p.name("a name")
 	if p.previous.kind == tokenWord && strings.HasPrefix(n.text, faultPrefix) {
-		p.fail(n.at, "a fault stream is not declared", "leave the statement out: OnError.action = 'stream' declares it")
+		p.fail(n.at, "a fault stream cannot be declared explicitly", "leave the statement out: OnError.action = 'stream' declares it")
 	}
 	s.Name, s.Target, s.at = n.text, n.text, n.at
 	for p.err == nil && !p.isSymbol(";") && p.current.kind != tokenEOF && !p.current.is("AS") {
@@ -279,7 +279,7 @@ func (p *parser) create(c *checker) {
 	}
 	if s.form == formWindow {
 		if s.form = formStream; s.window == nil {
-			p.fail(s.at, "the window "+s.Name+" does not say which rows it holds", "write CREATE WINDOW "+s.Name+" (...) SLIDING_TIME(5 min);")
+			p.fail(s.at, "the window "+s.Name+" has no window type", "write CREATE WINDOW "+s.Name+" (...) SLIDING_TIME(5 min);")
 		}
 	}
 	if p.err == nil {

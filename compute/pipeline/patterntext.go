@@ -43,7 +43,7 @@ func (p *parser) fromClause(s *statement) {
 	if bracket {
 		p.expect(")")
 		if s.every, s.restarts = false, true; p.atStageSeparator() {
-			p.fail(p.current.at, "unexpected "+p.current.String()+" after EVERY (...)", "put the first row alone into the brackets, or the whole pattern")
+			p.fail(p.current.at, "unexpected "+p.current.String()+" after EVERY (...)", "put either the first row or the whole pattern in the parentheses")
 		}
 	}
 	if s.adjacent && !s.every && !s.restarts && first.text == "" {
@@ -73,7 +73,7 @@ func (p *parser) stages(s *statement, first stage) {
 				p.fail(separatorToken.at, "AND and OR combine only two rows", "write a query for each of the cases")
 			}
 		case separator != "" && separator != separatorToken.text:
-			p.fail(separatorToken.at, "unexpected "+separatorToken.String()+" in a pattern", "expected "+separator+" as before: -> when other rows may come between two, and a comma when none may")
+			p.fail(separatorToken.at, "unexpected "+separatorToken.String()+" in a pattern", "expected "+separator+" as before: -> allows other rows in between, and a comma requires consecutive rows")
 		default:
 			separator, s.adjacent = separatorToken.text, separatorToken.text == ","
 		}

@@ -12,7 +12,7 @@ const (
 	mappingHint      = "leave it out: declare the fields of the JSON messages, and reshape them in a query"
 	distributionHint = "write a sink for each destination, and a query with a condition for each"
 	joinLatestHint   = "write the rows to a table with the key as _key, and join that table"
-	bridgeHint       = "use the type 'kafka', 'mqtt' or 'http', or a stream that a client of yours serves"
+	bridgeHint       = "use the type 'kafka', 'mqtt' or 'http', or a stream that your own client reads or writes"
 	serviceHint      = "write a function in JavaScript, which can answer requests"
 	scriptHint       = "declare a function in JavaScript with CREATE FUNCTION"
 	cacheHint        = "keep the values in a table, with UPDATE OR INSERT INTO and JOIN"

@@ -23,7 +23,7 @@ func (r *resolver) inputExpr(e ast.Expr) ast.Expr {
 	return r.walk(e, func(e ast.Expr) (ast.Expr, bool) {
 		if call, ok := e.(*ast.Call); ok {
 			if _, aggregate := aggregateTable[strings.ToLower(call.Name)]; aggregate {
-				r.fail(call.Pos.Offset, call.Name+"() is an aggregate, but this expression is evaluated for each row", "write conditions over totals after HAVING")
+				r.fail(call.Pos.Offset, call.Name+"() is an aggregate, but this expression is evaluated for each row", "put conditions on aggregates after HAVING")
 			}
 			if strings.EqualFold(call.Name, "windowStart") {
 				r.fail(call.Pos.Offset, "there is no window", "write WINDOW TUMBLING_TIME(5 sec) after the input")

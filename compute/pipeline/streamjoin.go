@@ -58,7 +58,7 @@ func (r *resolver) applySideWindow(side *Side, w *windowCall) {
 		return
 	}
 	if w.unique != nil {
-		r.fail(w.at, "the streams of a join have no unique windows", joinLatestHint)
+		r.fail(w.at, "the streams of a join cannot have unique windows", joinLatestHint)
 	}
 	i := r.windowNamed(w)
 	if i < 0 {

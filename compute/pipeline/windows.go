@@ -70,7 +70,7 @@ func (r *resolver) resolveWindow(s *statement) {
 // of OUTPUT ALL EVERY period (a Rate). recordDifference notes that the program's meaning depends on its language version.
 func (r *resolver) windowToRate(s *statement, w *Window) {
 	if r.recordDifference(emitsAllRows); s.rate != nil || w.Cron != nil || w.Zone != nil || w.Months != 0 || w.Offset != 0 || w.Kind == Batch && s.having != nil {
-		r.fail(s.window.at, "this window needs a total or GROUP BY", "select list:collect(field), or write OUTPUT ALL EVERY 1 hour in place of the window")
+		r.fail(s.window.at, "this window needs an aggregate or GROUP BY", "select list:collect(field), or write OUTPUT ALL EVERY 1 hour in place of the window")
 	}
 	r.query.Rate = &Rate{Kind: RateAll, Every: w.Size, Events: w.Kind == Batch}
 }

@@ -190,7 +190,7 @@ func eventMember(m *delivery.Message) value.Member {
 
 // addLoopFault reports a row or message that has reached consumer.MaxDepth.
 func (o *Output) addLoopFault(depth uint8, detail value.Member) {
-	o.addFault(depth, "the message has passed "+strconv.Itoa(consumer.MaxDepth)+" pipelines, which may form a loop", detail)
+	o.addFault(depth, "the message has passed through "+strconv.Itoa(consumer.MaxDepth)+" pipelines, which may form a loop", detail)
 }
 
 // addFault publishes to the dead-letter stream. Other pipelines may read that stream and so form a loop. A fault therefore has a depth

@@ -39,7 +39,7 @@ func TestRefusedRowsAreFaults(t *testing.T) {
 		"check":      {withInvariants(`{"check":["v > 0"]}`), "", insert, []string{"a 1", "b -1", "a -2", "c 2"}, `"a1","c2"`, "check(v > 0)", 2},
 		"reference":  {withInvariants(`{"reference":{"v":"parents"}}`), "", insert, []string{`a "p"`, `b "none"`, `c "p"`}, `"ap","cp"`, "does not exist", 1},
 		"referenced": {api.CollectionRequest{Name: "t", WaitForSync: true}, `[{"_key":"a","v":1},{"_key":"b","v":2},{"_key":"c","v":3}]`, remove, []string{"a 0", "b 0", "c 0"}, `"b2"`, "refer to it", 1},
-		"increasing": {withInvariants(`{"increasing":["v"]}`), "", insert, []string{"a 5", "a 9", "a 7", "b 1"}, `"a9","b1"`, "takes only more", 1},
+		"increasing": {withInvariants(`{"increasing":["v"]}`), "", insert, []string{"a 5", "a 9", "a 7", "b 1"}, `"a9","b1"`, "only a greater", 1},
 		"counter":    {boundedCounter, `{"_key":"a","v":2}`, add, []string{"a -1", "a -1", "a -1", "a -1", "a 1"}, `"a1"`, "would go below", 2},
 		"strong":     {strong, `{"_key":"a","v":2}`, add, []string{"a -3", "a -1"}, `"a1"`, "check(v >= 0)", 1},
 		"schema":     {api.CollectionRequest{Name: "t", Schema: parse(`{"rule":{"properties":{"v":{"minimum":0}}}}`)}, `{"_key":"a","v":2}`, add, []string{"a -3", "a -1"}, `"a1"`, "minimum", 1},

@@ -89,7 +89,7 @@ func (t *Trial) Run(ctx context.Context, plan *flow.Plan, in TrialInput) error {
 	for _, upto := range []int64{now, now + trialHorizon} {
 		for step.Upto = upto; ; {
 			if ctx.Err() != nil {
-				return errcode.Fail(errcode.DeadlineExceeded, "the trial took too long, after %d of %d messages: give fewer of them, or make windows and joins narrower", len(messages)-len(events), len(messages))
+				return errcode.Fail(errcode.DeadlineExceeded, "the trial took too long, after %d of %d messages: send fewer messages, or make windows and joins narrower", len(messages)-len(events), len(messages))
 			}
 			step.Events = events[:min(len(events), trialStepMessages)]
 			scripts := attachScripts(ctx, &in.Env, "", plan.Program, &step) // lets the step call the program's user-defined functions

@@ -48,7 +48,7 @@ func indexAdvice(coll *fabric.Collection, field string) string {
 	case "_key":
 		return ""
 	case "":
-		return "write after ON that its _key or an indexed field equals a value of the stream"
+		return "add an ON condition that its _key or an indexed field equals a value of the stream"
 	}
 	advice := fmt.Sprintf("create one with `selvedge index create %s %s`", coll.Name, field)
 	for i := range coll.Indexes {

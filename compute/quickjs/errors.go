@@ -77,7 +77,7 @@ func (i *Instance) errorFromThrown(thrown uint32) error {
 	e.Message += missingGlobalHint(e.Message)
 	switch {
 	case canceled:
-		e.Reason, e.Message = Canceled, "the function was stopped, as its caller waits no longer"
+		e.Reason, e.Message = Canceled, "the function was stopped, because its caller stopped waiting"
 	case stopped:
 		e.Reason, e.Message = Time, fmt.Sprintf("the function was stopped: it computed for more than %s", i.limits.Time)
 	case err != nil || found.Name == "" || found.Name == "InternalError" && found.Message == "out of memory":

@@ -184,7 +184,7 @@ func TestCanceledContextStopsCall(t *testing.T) {
 	}
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
-	if _, err := i.Call(ctx, []byte("{}"), &host{}); err == nil || !strings.Contains(err.Error(), "caller waits no longer") {
+	if _, err := i.Call(ctx, []byte("{}"), &host{}); err == nil || !strings.Contains(err.Error(), "caller stopped waiting") {
 		t.Errorf("%v", err)
 	}
 }

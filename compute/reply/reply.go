@@ -60,7 +60,7 @@ func readObject(v value.Value) (r PublicResponse, problem string) {
 		case "headers":
 			headers, ok := headersOf(m.Value)
 			if !ok {
-				return r, "has a malformed list of headers: want an object, or [name, value] pairs of texts"
+				return r, "has a malformed list of headers: want an object, or [name, value] pairs of strings"
 			}
 			for _, h := range headers {
 				if problem := r.addHeader(h, false); problem != "" {
@@ -118,7 +118,7 @@ func (r *PublicResponse) addHeader(h value.Member, allowed bool) (problem string
 	name, text := strings.ToLower(h.Name), h.Value.Str()
 	if !allowed && !slices.Contains(publicHeaders, name) && !strings.HasPrefix(name, "x-") || strings.ContainsFunc(name+text, func(c rune) bool { return c < ' ' || c > '~' }) ||
 		strings.ContainsAny(name, " :") || h.Value.Kind() != value.KindString {
-		return "has the header " + errcode.Quote(h.Name) + ": want texts in ASCII, and one of " + strings.Join(publicHeaders, ", ") + " or x-..."
+		return "has the header " + errcode.Quote(h.Name) + ": want ASCII strings, and one of " + strings.Join(publicHeaders, ", ") + " or x-..."
 	}
 	if proxyHeaders.MatchString(name) {
 		return "has the header " + errcode.Quote(h.Name) + ", which controls reverse proxies: leave it out"

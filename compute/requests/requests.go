@@ -91,7 +91,7 @@ func readRequest(address string, options value.Value, headerLimit int) (Request,
 			valid = false
 		}
 		if !valid {
-			return r, fmt.Errorf("%s: want method (GET, POST, PUT, PATCH, DELETE or HEAD), headers (an object of up to %d texts), body (a text or JSON of up to %d bytes), reply (a stream) or sign (the name of a secret)",
+			return r, fmt.Errorf("%s: want method (GET, POST, PUT, PATCH, DELETE or HEAD), headers (an object of up to %d strings), body (a string or JSON of up to %d bytes), reply (a stream) or sign (the name of a secret)",
 				o.Name, maxHeaders, MaxBodyBytes)
 		}
 	}

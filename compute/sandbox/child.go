@@ -123,7 +123,7 @@ func (k *call) run(f *Function, event []byte) {
 	r, err := k.child.pool.Run(k.ctx, f, event, k)
 	if errors.Is(err, context.Canceled) {
 		// Other errors reach the parent as plain text, and it would report them as internal errors.
-		err = &quickjs.Error{Reason: quickjs.Canceled, Message: "the function was stopped, as its caller waits no longer"}
+		err = &quickjs.Error{Reason: quickjs.Canceled, Message: "the function was stopped, because its caller stopped waiting"}
 	}
 	k.end(r, err)
 }
@@ -162,7 +162,7 @@ func (k *call) Ask(method string, arguments []byte) []byte {
 }
 
 func cancelledAnswer() []byte {
-	return (&quickjs.Failure{Message: "the caller waits no longer"}).Answer()
+	return (&quickjs.Failure{Message: "the caller stopped waiting"}).Answer()
 }
 
 // Alive tells the parent that the function is still interruptible.

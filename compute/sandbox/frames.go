@@ -101,7 +101,7 @@ func readFrame(from io.Reader) (frame, error) {
 	return f, err
 }
 
-var errShortFrame = errors.New("a frame ends too early")
+var errShortFrame = errors.New("truncated frame")
 
 // cutText splits a length-prefixed text off the content.
 func cutText(content []byte) (text string, rest []byte, err error) {

@@ -234,7 +234,7 @@ func TestCanceledCallFails(t *testing.T) {
 		ctx, cancel := context.WithCancel(t.Context())
 		defer cancel()
 		_, err := r.Run(ctx, jsFunction("waits", `export default (event, db) => { db.get('a', 'b'); while (true) {} }`), []byte(`{}`), cancelingHost{cancel})
-		if !errors.Is(err, context.Canceled) && (err == nil || !strings.Contains(err.Error(), "its caller waits no longer")) {
+		if !errors.Is(err, context.Canceled) && (err == nil || !strings.Contains(err.Error(), "its caller stopped waiting")) {
 			t.Errorf("a canceled call returned %v, which does not name the cancellation", err)
 		}
 	})

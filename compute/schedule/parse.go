@@ -117,7 +117,7 @@ func (f *field) parse(text string) (set uint64, err error) {
 		step := 1
 		if stepped {
 			if step, err = strconv.Atoi(by); err != nil || step < 1 {
-				return 0, fmt.Errorf("%q is not a step above zero", by)
+				return 0, fmt.Errorf("%q is not a step: want a positive integer", by)
 			}
 		}
 		first, last, err := f.parseRange(span, stepped)

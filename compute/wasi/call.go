@@ -85,7 +85,7 @@ func (e *Engine) outcome(r *quickjs.Result, out *output, lines *logWriter, err, 
 	var exit *sys.ExitError
 	switch {
 	case errors.Is(stopCause, errCallerGone):
-		return &quickjs.Error{Reason: quickjs.Canceled, Message: "the function was stopped, as its caller waits no longer"}
+		return &quickjs.Error{Reason: quickjs.Canceled, Message: "the function was stopped, because its caller stopped waiting"}
 	case errors.Is(stopCause, errTimeLimit):
 		return &quickjs.Error{Reason: quickjs.Time, Message: fmt.Sprintf("the function was stopped: it computed for more than %s", e.limits.Time)}
 	case out.exceeded:

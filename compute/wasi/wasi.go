@@ -157,7 +157,7 @@ func ask(ctx context.Context, m api.Module, s []uint64) {
 	case binding.Find(string(method)) == nil && !binding.IsProperty(string(method)):
 		fail("unknown host method or property %.60q", method)
 	case r.hostCallsLeft < 0:
-		fail("a call uses the database at most %d times: a query reads or writes many documents at once", r.limits.HostCalls)
+		fail("a call may use the database at most %d times: use a query to read or write many documents at once", r.limits.HostCalls)
 	case len(arguments) > r.limits.Result:
 		fail("the function passed %d bytes in one host call: the limit is %d", len(arguments), r.limits.Result)
 	default:

@@ -135,7 +135,7 @@ func TestCanceledContextStopsCall(t *testing.T) {
 	}
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
-	if _, err := m.Call(ctx, nil, host{}); err == nil || !strings.Contains(err.Error(), "waits no longer") {
+	if _, err := m.Call(ctx, nil, host{}); err == nil || !strings.Contains(err.Error(), "stopped waiting") {
 		t.Errorf("%v", err)
 	}
 }

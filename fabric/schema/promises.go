@@ -173,7 +173,7 @@ func parseReferences(v value.Value) ([]Reference, error) {
 
 func parseStrings(v value.Value) ([]string, error) {
 	if v.Kind() != value.KindArray {
-		return nil, fmt.Errorf("%s is %s, want a list of texts", v, v.Kind())
+		return nil, fmt.Errorf("%s is %s, want an array of strings", v, v.Kind())
 	}
 	var out []string
 	for _, item := range v.Items() {
@@ -203,7 +203,7 @@ func parseFieldPath(name string) (value.Path, error) {
 	case strings.ContainsAny(name, "()<>=+*/ ") && !strings.Contains(name, "`"):
 		return nil, fmt.Errorf("%q is not a field: want its name, or a path such as address.zip", name)
 	case len(path) == 0 || Expands(name):
-		return nil, fmt.Errorf("%q is not a field: a promise is about a field or one below an object, not about elements of arrays", name)
+		return nil, fmt.Errorf("%q is not a field: a promise applies to a top-level or nested field, not to array elements", name)
 	case path[0] == "_key" || path[0] == "_id" || path[0] == "_rev":
 		return nil, fmt.Errorf("%s is set by the database and needs no promise", path[0])
 	}

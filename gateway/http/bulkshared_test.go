@@ -60,7 +60,7 @@ func TestBulkCallsAgreeWithSingleWrites(t *testing.T) {
 		{"strong", `"strong":true,"events":true`, "does not exist", true},
 		{"check", `"invariants":{"check":["n > 2"]}`, "does not hold", true},
 		{"bounds", `"crdt":{"n":{"type":"counter","min":0,"max":10}}`, "out-of-bounds", true},
-		{"increasing", `"invariants":{"increasing":["n"]}`, "takes only more", true},
+		{"increasing", `"invariants":{"increasing":["n"]}`, "only a greater", true},
 		{"unique", `"events":true,"invariants":{"unique":[["u"]]}`, "has the same value", false},
 		{"local", `"isLocal":true`, "has the same value", false},
 		{"reference", `"events":true,"invariants":{"reference":{"parent":"c"}}`, "refer to it", false},

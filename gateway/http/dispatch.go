@@ -230,7 +230,7 @@ func (d *dispatch) forwardRecorded(w *recorder, hr *http.Request, machine string
 	hr = hr.Clone(context.WithValue(hr.Context(), http.ServerContextKey, d.server.http))
 	defer func() {
 		if p := recover(); p != nil {
-			d.server.log.Warn("the reply of another machine broke off", "machine", machine, "path", d.server.regions.loggedPath(hr), "cause", p)
+			d.server.log.Warn("the reply from another machine was interrupted", "machine", machine, "path", d.server.regions.loggedPath(hr), "cause", p)
 			answered = true
 			w.broken.Store(true)
 		}

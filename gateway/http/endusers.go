@@ -58,10 +58,10 @@ func (q endUserRequest) setIssuer() error {
 	name, decoder := q.path.at(1), json.NewDecoder(strings.NewReader(body.String()))
 	decoder.DisallowUnknownFields()
 	if err := decoder.Decode(&given); err != nil {
-		return api.Fail(api.BadParameter, "want issuer, audience, jwksUri and subjectPrefix (texts), roles ([ROLE]), roleClaims ({CLAIM: {VALUE: [ROLE]}}) and attributes ({NAME: CLAIM}): %.200v", err)
+		return api.Fail(api.BadParameter, "want issuer, audience, jwksUri and subjectPrefix (strings), roles ([ROLE]), roleClaims ({CLAIM: {VALUE: [ROLE]}}) and attributes ({NAME: CLAIM}): %.200v", err)
 	}
 	if given.Name != "" && given.Name != name {
-		return api.Fail(api.BadParameter, "the body has another name than the path: leave it out")
+		return api.Fail(api.BadParameter, "the name in the body differs from the name in the path: omit it from the body")
 	}
 	stored, warning, err := q.endUsers.SetIssuer(q.ctx, name, given.Issuer)
 	if err != nil {

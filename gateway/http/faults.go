@@ -28,7 +28,7 @@ func (r workerRoutes) retryFaults(q *request) error {
 	if since := f.textOr("since"); since != nil {
 		at, err := time.Parse(time.RFC3339, *since)
 		if err != nil {
-			return api.Fail(api.BadParameter, "since is no time: want one such as 2026-01-31T12:00:00Z")
+			return api.Fail(api.BadParameter, "since is not a valid time: want RFC 3339, such as 2026-01-31T12:00:00Z")
 		}
 		bounds.Since = at.UnixMilli()
 	}

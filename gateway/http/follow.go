@@ -160,7 +160,7 @@ func (q *request) endFeed(ctx context.Context, err error) error {
 func serveSocket[M any](f *follower[M], first []byte, appendMessage func(dst []byte, m *M, got bool) []byte) error {
 	q := f.request
 	if q.header("Upgrade") == "" {
-		return api.Fail(api.BadParameter, "this path takes a WebSocket")
+		return api.Fail(api.BadParameter, "this path requires a WebSocket")
 	}
 	heartbeats, err := q.query.flag("heartbeat", false)
 	if err != nil {

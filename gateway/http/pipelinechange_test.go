@@ -36,7 +36,7 @@ func TestPipelineDryRunCannotReadSystemCollections(t *testing.T) {
 		program := value.String("CREATE STREAM s (k STRING); CREATE TABLE t (_key STRING, text STRING) WITH (collection = '" + table + "');" +
 			"INSERT INTO out SELECT s.k AS k, t.text AS text FROM s LEFT JOIN t ON s.k == t._key;").String()
 		got := w.call("POST", base+"/pipelines/try", `{"text":`+program+`,"messages":[{"value":{"k":"root"}}]}`)
-		if got.status != 400 || !strings.Contains(got.body, "is of the system") {
+		if got.status != 400 || !strings.Contains(got.body, "is a system collection") {
 			t.Errorf("%s: %d %s", table, got.status, got.body)
 		}
 	}

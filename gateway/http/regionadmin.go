@@ -53,7 +53,7 @@ func (q regionAdminRequest) readSettings() (name string, _ regional.Change, err 
 	decoder := json.NewDecoder(strings.NewReader(body.String()))
 	decoder.DisallowUnknownFields()
 	if err := decoder.Decode(&given); err != nil {
-		return "", given.Change, api.Fail(api.BadParameter, "want name and outside (texts), and locations and public (lists of texts): %.200v", err)
+		return "", given.Change, api.Fail(api.BadParameter, "want name and outside (strings), and locations and public (arrays of strings): %.200v", err)
 	}
 	return given.Name, given.Change, nil
 }

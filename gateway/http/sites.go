@@ -98,7 +98,7 @@ func (h *siteHandler) put(q *request) error {
 	files := make(map[string][]byte, encoded.Len())
 	for _, m := range encoded.Members() {
 		if files[m.Name], err = base64.StdEncoding.DecodeString(m.Value.Str()); err != nil || m.Value.Kind() != value.KindString {
-			return api.Fail(api.BadParameter, "the content of %s is not a text in base64", quote(m.Name))
+			return api.Fail(api.BadParameter, "the content of %s is not a base64 string", quote(m.Name))
 		}
 	}
 	if err := q.restartDeadline(); err != nil { // decoding a large site is part of its upload

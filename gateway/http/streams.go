@@ -143,7 +143,7 @@ func (q *request) keepStream() error {
 	}
 	var warnings []string
 	if body, err := q.jsonOr(value.Object()); err != nil || body.Len() > 0 {
-		const advice = "put retention and compact into the address, as in ?retention=7d"
+		const advice = "put retention and compact in the query string, as in ?retention=7d"
 		if text == "" {
 			return api.Fail(api.BadParameter, "the body of the request cannot change a stream: %s", advice)
 		}
@@ -452,7 +452,7 @@ func (q *request) seekSubscription() error {
 		case m.Name == "dryRun" && m.Value.Kind() == value.KindBool:
 			r.DryRun = m.Value.Bool()
 		default:
-			return api.Fail(api.BadParameter, "%s: want after, a text, and dryRun, true or false", quote(m.Name))
+			return api.Fail(api.BadParameter, "%s: want after (a string) and dryRun (a boolean)", quote(m.Name))
 		}
 	}
 	moved, err := api.StreamsOf(q.server.service).Seek(q.ctx, &q.call, r)

@@ -40,7 +40,7 @@ func (q *request) openSocket(w http.ResponseWriter) (*socketClient, error) {
 
 func (q *request) requireUpgrade() error {
 	if q.header("Upgrade") == "" {
-		return api.Fail(api.BadParameter, "this path takes a WebSocket")
+		return api.Fail(api.BadParameter, "this path requires a WebSocket")
 	}
 	return nil
 }

@@ -154,7 +154,7 @@ func (f *uploadedFile) Write(p []byte) (int, error) {
 func spoolError(err error, limit int64) error {
 	switch {
 	case errors.Is(err, spool.ErrQuota):
-		return api.Fail(api.BodyTooLarge, "the files that a tenant imports at one time have at most %d bytes (limits.import); "+
+		return api.Fail(api.BodyTooLarge, "a tenant's concurrent imports may total at most %d bytes (limits.import); "+
 			"compress or split the file, or use selvedge import", limit)
 	case errors.Is(err, spool.ErrNoSpace) || errors.Is(err, syscall.ENOSPC):
 		return api.Fail(api.BodyTooLarge, "the location has too little free disk space to hold the file; compress or split it, or use selvedge import")

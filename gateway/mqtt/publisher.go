@@ -333,7 +333,7 @@ func (p *publisher) logFatalRefusal(in *inboundPacket) {
 	}
 	if second := s.clock.WallMs() / 1000; s.refusalLoggedAt.Swap(second) != second {
 		topic, reason := n.redactForLog(in, in.refusal)
-		s.log.Warn("a refused message closes the connection of an MQTT 3 client, and blocks its later messages while it sends that one again",
+		s.log.Warn("a refused message closes the connection of an MQTT 3 client, and blocks its later messages as long as the client resends it",
 			"client", n.clientID, "topic", topic, "error", reason)
 	}
 }

@@ -85,7 +85,7 @@ func (s *Server) Serve(ctx context.Context, conn net.Conn) {
 // ServeHTTP serves MQTT over a WebSocket.
 func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	if r.Header.Get("Upgrade") == "" {
-		http.Error(w, "this path takes a WebSocket that speaks MQTT", http.StatusUpgradeRequired)
+		http.Error(w, "this path requires a WebSocket that speaks MQTT", http.StatusUpgradeRequired)
 		return
 	}
 	// The Origin header is not checked: credentials come in the first packet, so a browser never adds them automatically.

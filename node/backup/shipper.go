@@ -117,7 +117,7 @@ func (s *Shipper) Run(ctx context.Context) {
 // flush ships the last writes. It does not wait for an object store that is known to fail.
 func (s *Shipper) flush(ctx context.Context) error {
 	if s.failing.Load() {
-		return errors.New("the object store does not take uploads")
+		return errors.New("uploads to the object store are failing")
 	}
 	s.seal()
 	return s.drain(ctx)
@@ -227,7 +227,7 @@ func (s *Shipper) snapshotLoop(ctx context.Context) {
 				return err
 			}
 			if err := s.cfg.Repository.prune(ctx, clock.WallMs(), s.cfg.Retention); err != nil && ctx.Err() == nil {
-				s.cfg.Log.Warn("expired backups stay until the next snapshot", "error", err)
+				s.cfg.Log.Warn("cannot delete expired backups; retrying after the next snapshot", "error", err)
 			}
 			return nil
 		})

@@ -67,7 +67,7 @@ func (l *lifecycle) knownAddresses(ctx context.Context) []string {
 	defer timer.Stop()
 	select {
 	case caller := <-l.peers.link.callers:
-		l.cfg.Log.Warn("other machines know this one, so it founds no group; list them in machine.join", "other", caller)
+		l.cfg.Log.Warn("other machines know this one, so it does not bootstrap a new Raft group; list them in machine.join", "other", caller)
 		l.callers = append(l.callers, caller)
 	case <-timer.C():
 	case <-ctx.Done():

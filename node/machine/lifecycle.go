@@ -54,12 +54,12 @@ func (l *lifecycle) run(ctx context.Context) error {
 		case errors.As(err, new(fatalError)), errors.Is(err, ErrConfiguration), errors.Is(err, kv.ErrFormat):
 			return err
 		case errors.Is(err, kv.ErrFull):
-			l.cfg.Log.Error("the disk is full: this machine takes part again when there is room", "error", err)
+			l.cfg.Log.Error("the disk is full: this machine resumes replication when space is available", "error", err)
 			l.state.update(func(v *view) { v.activity = "its disk is full" })
 		case errors.Is(err, kv.ErrSync): // a second sync could report success for pages that the system has dropped
 			return fmt.Errorf("the disk has failed: check it, then start this machine again: %w", err)
 		default:
-			l.cfg.Log.Warn("this machine does not take part yet", "error", err)
+			l.cfg.Log.Warn("this machine is not replicating yet", "error", err)
 		}
 		if env.Sleep(ctx, l.cfg.Env.Clock, backoff.Policy{Min: 100 * time.Millisecond, Max: 2 * time.Second}.Delay(failures)) != nil {
 			return nil

@@ -180,7 +180,7 @@ func (l *link) handshake(ctx context.Context, raw net.Conn) (net.Conn, *connQueu
 		l.noteCaller(&h)
 		err = fmt.Errorf("it is not member %s, or has lost that member's data", h.To)
 	case !served:
-		err = fmt.Errorf("it takes no %s stream now", h.Kind)
+		err = fmt.Errorf("it is not accepting %s streams", h.Kind)
 	}
 	if err != nil {
 		return nil, nil, errors.Join(err, writeMessage(secured, err.Error()))

@@ -55,7 +55,7 @@ func (m *Machine) Purge(ctx context.Context, r PurgeRequest) error {
 	return errors.Join(failures...)
 }
 
-var errNoReplica = errors.New("the machine takes no part in the shared log at present")
+var errNoReplica = errors.New("the machine is not currently replicating the shared log")
 
 // awaitIndex waits until a member has an entry, because truncating the log would otherwise make it copy the store.
 func (ps *peers) awaitIndex(ctx context.Context, id string, index uint64) error {

@@ -30,9 +30,9 @@ func (e *exporter) ExportSpans(_ context.Context, spans []sdk.ReadOnlySpan) erro
 	err := e.SpanExporter.ExportSpans(ctx, spans)
 	switch {
 	case err != nil && !e.failing:
-		e.log.Warn("spans are dropped until the collector takes them; check the collector, tracing.endpoint and tracing.headers", "cause", e.outcome)
+		e.log.Warn("spans are dropped until the collector accepts them; check the collector, tracing.endpoint and tracing.headers", "cause", e.outcome)
 	case err == nil && e.failing:
-		e.log.Info("the collector takes spans again")
+		e.log.Info("the collector accepts spans again")
 	}
 	e.failing = err != nil
 	return nil

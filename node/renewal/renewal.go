@@ -191,8 +191,8 @@ func (k *Keeper) renew(c *activeCertificate, files [][]byte, err error) {
 		c.rejection, c.logged = err.Error(), false
 	case !c.logged:
 		c.logged = true
-		k.cfg.Log.Warn("a new certificate was not taken, the old one stays in use", "for", c.Of, "key", c.Key, "error", err)
-		k.cfg.Note("a new certificate for " + c.Of + " was not taken, the old one stays in use; the log of the location says why")
+		k.cfg.Log.Warn("a new certificate was not loaded, so the old one stays in use", "for", c.Of, "key", c.Key, "error", err)
+		k.cfg.Note("a new certificate for " + c.Of + " was not loaded, so the old one stays in use; the log of the location says why")
 	}
 }
 

@@ -127,7 +127,7 @@ func (n normalizer) expandSearch(c *ast.Call) ast.Expr {
 // unsupported records that a search cannot be merged across regions. For a query that is confined to one region, this is an
 // error only if the query has to be split.
 func (n normalizer) unsupported(c *ast.Call) ast.Expr {
-	const needs = "needs a constant limit of at least 1, and a constant name of its own for a distance"
+	const needs = "needs a constant limit of at least 1, and any distance field needs a constant name that does not begin with _ and is not the placing field"
 	if n.Confined {
 		n.cutErr = refuse("region %s cannot run the whole query, so %s() %s", n.Regions[0].Name, c.Name, needs)
 	} else {

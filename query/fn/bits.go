@@ -7,7 +7,7 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-const bitsDoc = " Numbers with bits are whole ones from 0 to 4294967295, and positions go from 0 to 31; others give null and a warning."
+const bitsDoc = " Operands are integers from 0 to 4294967295, and bit positions are 0 to 31; other values give null and a warning."
 
 // bitFunction declares a function of integers. Its first argument is the bit pattern, and limits holds the maximum of each further argument.
 func bitFunction(name, doc, query, result string, returns Types, others []Param, limits []uint64, f func(n uint64, a []uint64) value.Value) Function {
@@ -32,15 +32,15 @@ func bitFunction(name, doc, query, result string, returns Types, others []Param,
 func lowBits(n, count uint64) value.Value { return value.Int(int64(n & (1<<count - 1))) }
 
 var bitFunctions = []Function{
-	bitFunction("BIT_NEGATE", "Turns the lowest bits round, as many as are given, and drops the others.", `RETURN BIT_NEGATE(5, 4)`, `[10]`, Number,
+	bitFunction("BIT_NEGATE", "Inverts the given number of low bits and clears the others.", `RETURN BIT_NEGATE(5, 4)`, `[10]`, Number,
 		[]Param{one("bits", Number)}, []uint64{32}, func(n uint64, a []uint64) value.Value { return lowBits(^n, a[0]) }),
-	bitFunction("BIT_SHIFT_LEFT", "Moves the bits up and keeps the lowest, as many as are given.", `RETURN BIT_SHIFT_LEFT(5, 2, 4)`, `[4]`, Number,
+	bitFunction("BIT_SHIFT_LEFT", "Shifts left and keeps the given number of low bits.", `RETURN BIT_SHIFT_LEFT(5, 2, 4)`, `[4]`, Number,
 		[]Param{one("shift", Number), one("bits", Number)}, []uint64{32, 32}, func(n uint64, a []uint64) value.Value { return lowBits(n<<a[0], a[1]) }),
-	bitFunction("BIT_SHIFT_RIGHT", "Moves the bits down and keeps the lowest, as many as are given.", `RETURN BIT_SHIFT_RIGHT(20, 2, 8)`, `[5]`, Number,
+	bitFunction("BIT_SHIFT_RIGHT", "Shifts right and keeps the given number of low bits.", `RETURN BIT_SHIFT_RIGHT(20, 2, 8)`, `[5]`, Number,
 		[]Param{one("shift", Number), one("bits", Number)}, []uint64{32, 32}, func(n uint64, a []uint64) value.Value { return lowBits(n>>a[0], a[1]) }),
 	bitFunction("BIT_TEST", "Tells whether the bit at a position is 1.", `RETURN [BIT_TEST(4, 2), BIT_TEST(4, 1)]`, `[[true, false]]`, Bool,
 		[]Param{one("position", Number)}, []uint64{31}, func(n uint64, a []uint64) value.Value { return value.Bool(n>>a[0]&1 == 1) }),
-	bitFunction("BIT_TO_STRING", "Writes the lowest bits, as many as are given, as text.", `RETURN BIT_TO_STRING(5, 8)`, `["00000101"]`, Text,
+	bitFunction("BIT_TO_STRING", "Formats the given number of low bits as a binary string.", `RETURN BIT_TO_STRING(5, 8)`, `["00000101"]`, Text,
 		[]Param{one("bits", Number)}, []uint64{32}, func(n uint64, a []uint64) value.Value {
 			digits := make([]byte, a[0])
 			for i := range digits {
@@ -76,7 +76,7 @@ var bitFunctions = []Function{
 	},
 	{
 		Name: "BIT_FROM_STRING", Family: "numeric", Deterministic: true, Cost: 3, Returns: Number | Null,
-		Params: unary("text", Text), Doc: "Reads a number from at most 32 digits 0 and 1." + bitsDoc,
+		Params: unary("text", Text), Doc: "Parses a string of at most 32 binary digits." + bitsDoc,
 		Examples: []Example{{`RETURN BIT_FROM_STRING("0101")`, `[5]`}},
 		Eval: func(c *Context, a []value.Value) value.Value {
 			n, err := strconv.ParseUint(a[0].Str(), 2, 32)

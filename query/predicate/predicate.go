@@ -166,7 +166,7 @@ func validateCheck(text string, e ast.Expr) (err error) {
 			refuse(x, "a check is about one document, not about a collection", "name its fields only")
 		case *ast.Literal:
 			if x.Value.IsNull() {
-				refuse(x, "a check holds while a field is missing or null, so it cannot compare with null", "require fields in the schema of the collection")
+				refuse(x, "a check passes when a field is missing or null, so it cannot compare with null", "require fields in the schema of the collection")
 			}
 		case *ast.Call:
 			if f, ok := fn.Lookup(x.Name); ok && (!f.Deterministic || f.Reads || x.Name == "CALL" || x.Name == "APPLY") { // package check reports unknown ones

@@ -58,7 +58,7 @@ func (d *decompressor) decompress(codec format.CompressionCodec, page []byte, si
 		err = errPageSize
 	}
 	if err != nil {
-		return nil, corruptionf("a page in %s can't be expanded: %v", codec, err)
+		return nil, corruptionf("a page in %s can't be decompressed: %v", codec, err)
 	}
 	return out, nil
 }

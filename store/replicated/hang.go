@@ -8,7 +8,7 @@ import (
 // applyTimePerMiB extends the stall timeout for a large batch, which is sorted and synced without a sign of progress.
 const applyTimePerMiB = time.Second
 
-var errDiskStalled = errors.New("the disk of the log or of the store does not answer")
+var errDiskStalled = errors.New("the disk of the log or of the store is stalled")
 
 // storeWrite describes the batch that the state machine is applying.
 type storeWrite struct {

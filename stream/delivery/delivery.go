@@ -47,7 +47,7 @@ var (
 	ErrMode          = errors.New("the subscription has consumers of another type")
 	ErrLeft          = errors.New("the consumer has left")
 
-	ErrRepositioned = errors.New("the subscription was moved to another place in the stream: connect again")
+	ErrRepositioned = errors.New("the subscription was moved to another position in the stream: connect again")
 )
 
 // Message is a decoded message of a stream.

@@ -129,10 +129,10 @@ func (d *manifestDecoder) decodeValue(n *yaml.Node, schema object, path []string
 		d.reject(n, nil, "values are nested more than %d deep", maxDepth)
 		return nil
 	case n.Style&yaml.TaggedStyle != 0 && n.Tag != "!!str":
-		d.reject(n, path, "YAML takes %s for a tag; quote text that begins with !", n.Tag)
+		d.reject(n, path, "YAML parses %s as a tag; quote text that begins with !", n.Tag)
 		return nil
 	case n.Style&yaml.TaggedStyle == 0 && n.Kind == yaml.ScalarNode && d.exclamations[[2]int{n.Line, n.Column}]:
-		d.reject(n, path, "YAML takes ! for a tag; quote text that begins with !")
+		d.reject(n, path, "YAML parses ! as a tag; quote text that begins with !")
 		return nil
 	}
 	choices := alternatives(schema)

@@ -152,7 +152,7 @@ func CheckFolder(dir string) error {
 			return fmt.Errorf("rename %s to %s", filepath.Join(dir, misspelling), ManifestFile)
 		}
 	}
-	return fmt.Errorf("%s does not exist; selvedge init creates a project, and selvedge pull writes that of a fabric", filepath.Join(dir, ManifestFile))
+	return fmt.Errorf("%s does not exist; selvedge init creates a project, and selvedge pull exports one from a fabric", filepath.Join(dir, ManifestFile))
 }
 
 func openLoader(dir string) (*loader, error) {

@@ -142,8 +142,8 @@ func badManifests() map[string][]string {
 		"secrets: {a: {generate: true, default: x}}":         {"has both"},
 		"issuers: {a: {issuer: '${NONE}', audience: '${a'}}": {"malformed variable", "NONE is not set"},
 		"functions:\n  f:\n    code: x\n    roles:":          {":4: functions.f.roles: want a list"},
-		"roles:\n  r:\n    rows:\n      c: !d.hidden":        {":4: roles.r.rows.c: YAML takes !d.hidden for a tag"},
-		"roles:\n  r:\n    rows:\n      c: ! d.hidden":       {":4: roles.r.rows.c: YAML takes ! for a tag"},
+		"roles:\n  r:\n    rows:\n      c: !d.hidden":        {":4: roles.r.rows.c: YAML parses !d.hidden as a tag"},
+		"roles:\n  r:\n    rows:\n      c: ! d.hidden":       {":4: roles.r.rows.c: YAML parses ! as a tag"},
 		"colections:\ncollections:\n  a: {type: egde}":       {`:1: unknown member "colections"; did you mean "collections"?`, `:3: collections.a.type: unknown value "egde"; did you mean "edge"?`},
 	}
 }

@@ -37,11 +37,11 @@ export interface KeyValues {
   get<T = any>(collection: string, key: string): T | null
   /** Sets the value of a key. With `ttl` it expires after so many seconds, if the collection lets entries expire. */
   set(collection: string, key: string, value: unknown, options?: { ttl?: number }): void
-  /** Removes a key, and tells whether it was there. */
+  /** Removes a key, and returns whether it existed. */
   remove(collection: string, key: string): boolean
 }
 
-/** Values that are set apart from the code, such as keys of other services. A deployment names those that the function may read. */
+/** Values that are stored separately from the code, such as keys of other services. A deployment names those that the function may read. */
 export interface Secrets {
   /** Gives the value that a secret has at the moment. Logs show `***` in its place. */
   get(name: string): string
@@ -49,13 +49,13 @@ export interface Secrets {
   sign(name: string, text: string): string
 }
 
-/** Calls of this function later, once each on the planet. They are set and cancelled when the transaction is committed. The event is a message of the stream `FUNCTION-timers`, with the id as `key`. */
+/** Scheduled calls of this function, each run once across the planet. They are set and cancelled when the transaction is committed. The event is a message of the stream `FUNCTION-timers`, with the id as `key`. */
 export interface Timers {
   /** Calls this function after a time, with a value, and gives the id of the timer. */
   after(milliseconds: number, value: unknown): string
   /** Calls this function at a time: Unix milliseconds, or a `Date`. */
   at(time: number | Date, value: unknown): string
-  /** Cancels a timer, and tells whether it was still set at this location. One that fires elsewhere at the same moment still calls the function. */
+  /** Cancels a timer, and returns whether it was still set at this location. One that fires elsewhere at the same moment still calls the function. */
   cancel(id: string): boolean
 }
 

@@ -67,7 +67,7 @@ func (s separators) parseCount(text string) (float64, error) {
 	case err != nil || strings.ContainsFunc(number, unicode.IsLetter):
 		return 0, fmt.Errorf("%.40q is not a number of users", text)
 	case value < 0:
-		return 0, fmt.Errorf("%.40q is less than no users", text)
+		return 0, fmt.Errorf("%.40q is a negative number of users", text)
 	case value > maxCount:
 		return 0, fmt.Errorf("%.40q is too large for a number of users", text)
 	}
@@ -105,7 +105,7 @@ func parseDegrees(text string, limit float64) (float64, error) {
 		value += part / unit
 	}
 	if value > limit {
-		return 0, fmt.Errorf("%.40q is beyond %g degrees: are latitude and longitude exchanged?", text, limit)
+		return 0, fmt.Errorf("%.40q is beyond %g degrees: are latitude and longitude swapped?", text, limit)
 	}
 	return sign * value, nil
 }

@@ -98,7 +98,7 @@ func TestErrorsNameLineAndRemedy(t *testing.T) {
 		"":                                    {"empty"},
 		"id,revenue\n1,2\n":                   {`"id", "revenue"`, "city,country,users"},
 		"city,users\nOslo,many\n":             {"line 2", `"many" is not a number`},
-		"city,users\nOslo,-3\n":               {"line 2", "less than no users"},
+		"city,users\nOslo,-3\n":               {"line 2", "a negative number of users"},
 		"city,users\nOslo,1e300\n":            {"line 2", "not a number"},
 		"city,users\nOslo,1.5\nRome,\"2,5\"":  {"line 2", "decimal comma", "one way"},
 		"lat,lon,users\n10,20,1\n133,-33,1":   {"line 3", "exchanged"},

@@ -19,7 +19,7 @@ func Explain(err error) (cause, next string) {
 	}
 	switch {
 	case is(syscall.EDQUOT):
-		return "the disk quota is used up", "free room or raise the quota"
+		return "the disk quota is used up", "free disk space or raise the quota"
 	case is(syscall.ENOSPC):
 		return "the disk is full", "free room"
 	case is(syscall.EROFS):
@@ -29,9 +29,9 @@ func Explain(err error) (cause, next string) {
 	case is(syscall.ENOTDIR):
 		return "a part of the path is a file", "name a folder"
 	case errors.Is(err, fs.ErrExist), errors.Is(err, fs.ErrNotExist):
-		return "the path ends in a link to nothing, or the folder was removed", "make the folder, or mount what belongs there"
+		return "the path ends in a dangling symlink, or the folder was removed", "make the folder, or mount the missing volume"
 	case is(syscall.ENOLCK, syscall.EOPNOTSUPP, syscall.ENOTSUP, syscall.ENOSYS, syscall.EINVAL):
-		return "the file system has no locks", "turn locks on where it is a network file system, or take a local disk"
+		return "the file system has no locks", "turn locks on if it is a network file system, or use a local disk"
 	}
 	return "", ""
 }

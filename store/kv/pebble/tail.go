@@ -49,7 +49,7 @@ type Tail struct {
 func (t Tail) String() string {
 	text := fmt.Sprintf("the last %d bytes of %s, from offset %d", t.Bytes, t.File, t.Offset)
 	if t.Records > 0 {
-		text += fmt.Sprintf(", with %d valid records behind an invalid one", t.Records)
+		text += fmt.Sprintf(", with %d valid records after an invalid one", t.Records)
 	}
 	return text
 }
