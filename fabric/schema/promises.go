@@ -25,6 +25,7 @@ import (
 const ExtraPromises = "promises"
 
 // Promises are the constraints of one collection. The zero value declares nothing.
+// The field names are part of the wire format: a Declaration is sent to other locations as JSON.
 type Promises struct {
 	// Owner is the location that declared the first constraint. The exclusive right to write a strong document, or to use a unique value,
 	// is with Owner until it is transferred. That includes keys and values that do not exist yet.
