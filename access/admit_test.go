@@ -20,7 +20,7 @@ func TestMapGroups(t *testing.T) {
 	}
 }
 
-// Admit maps a Guest, a person whom an external identity provider has authenticated, to a user and its roles.
+// Admit maps an SSOUser, a person whom an external identity provider has authenticated, to a user and its roles.
 func TestAdmit(t *testing.T) {
 	t.Parallel()
 	ctx := context.Background()

@@ -68,7 +68,7 @@ func (s scopeRouter) chooseOnMachine(ctx context.Context, identify bool) (err er
 	if err == nil {
 		err = s.choose()
 	}
-	if err == nil || r.Detour != nil || e.Routing.RegionChosen || r.context().Err() != nil { // Regional: the forwarding location has already chosen the region
+	if err == nil || r.Detour != nil || e.Routing.RegionChosen || r.context().Err() != nil {
 		return err
 	}
 	if code := AsError(err).Code; routing.IsViaOwner(r.ctx) && (code == FabricNotFound || code == ReadOnly) {

@@ -52,7 +52,7 @@ func appendOperations(dst []byte, all []fabric.Operation) []byte {
 			path[i] = value.String(name)
 		}
 		members := []value.Member{{Name: "type", Value: value.String(op.Type)}, {Name: "path", Value: value.Array(path...)}}
-		if !op.NoValue { // a bare operation has no value
+		if !op.NoValue {
 			members = append(members, value.Member{Name: "value", Value: op.Value})
 		}
 		dst = value.AppendJSON(append(dst, separator), value.Object(members...))

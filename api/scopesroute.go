@@ -240,7 +240,7 @@ func (s scopeRouter) applyPolicy() error {
 	switch {
 	case info.Member && !mustForward && (r.scope.location == "" || r.scope.location == s.location || alreadyForwarded):
 		return nil
-	case !e.Routing.RegionForwardable || alreadyForwarded: // only Portable operations can be forwarded, and only once
+	case !e.Routing.RegionForwardable || alreadyForwarded:
 		return s.OutsideError(c, info)
 	}
 	return cmp.Or(r.enterRoute(routing.NeedWritable), errForwardToMember) // forward from the parent's machine, which has the idempotency keys

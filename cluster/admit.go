@@ -11,7 +11,7 @@ import (
 // one Admit at a time. Any other member replies with the anchor's address.
 //
 // Admit is a state machine: the caller performs each Effect that Next returns, until Done. An ordinary join takes four steps:
-//  1. Remember persists the request's nonce with the new replica id (origin), so that a retry is recognized after a crash.
+//  1. StoreAdmission persists the request's nonce with the new replica id (origin), so that a retry is recognized after a crash.
 //  2. Append commits the join to the fabric's log.
 //  3. Flush makes sure that the join is durable.
 //  4. Done replies with the replica id and the addresses of the other members.
@@ -33,7 +33,7 @@ type Admit struct {
 	// fabric concurrently, and so may act as anchors too.
 	Reply JoinReply
 
-	remembered clock.Origin // the origin last persisted with a Remember effect
+	remembered clock.Origin // the origin last persisted with a StoreAdmission effect
 	flushed    bool         // a Flush effect was returned
 }
 

@@ -145,9 +145,9 @@ func (c constraintCheck) nameSuccessors() error {
 // production and by the simulator in virtual time. One request serves all attempts of the transaction, because an older
 // request can take acquired resources away until the transaction has its place in the commit order.
 //
-//	Need ──> Prepare, commit ──> Ready? ──> prepare the transaction, Conclude, commit ──> done
-//	 ^                                                  │ something is missing
-//	 └──────────────────────────────────────────────────┘
+//	AddNeeds ──> Prepare, commit ──> Ready? ──> prepare the transaction, AddWithdrawal, commit ──> done
+//	 ^                                                      │ something is missing
+//	 └──────────────────────────────────────────────────────┘
 //
 // To give up, the caller sets Withdraw and commits what Prepare returns.
 type Acquisition struct {

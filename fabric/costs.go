@@ -15,7 +15,7 @@ import (
 type Cost struct {
 	Promise     string       // a name such as strong or unique(email), or the path of a bounded counter
 	Coordinator clock.Origin // the location that must be asked, or 0
-	Unique      bool         // a unique key: At is asked only for a new value
+	Unique      bool         // a unique key: Coordinator is asked only for a new value
 	PerDocument bool         // the home is per document, not per collection
 	Counter     bool         // a bounded counter: Down and Up apply
 	// Down and Up are how far this location may lower and raise a bounded counter without coordination; null if unbounded.

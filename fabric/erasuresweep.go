@@ -184,7 +184,7 @@ func (s *sweep) eraseMessages(scan *sweepScan) error {
 	return round.AddWrites(&s.work)
 }
 
-// stripEntry removes a stream's messages from a log entry that lies after the truncation point, s.cut. If it cannot, the
+// stripEntry removes a stream's messages from a log entry that lies after s.truncateAt. If it cannot, the
 // subjects wait for a later truncation. The stamp identifies the entry by its commit time and the location that wrote it.
 func (s *sweep) stripEntry(stamp clock.Stamp, stream *schema.Collection, subjects []string) error {
 	key := s.core.keys.LogRecord(nil, stamp.Origin, stamp.Time)

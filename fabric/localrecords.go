@@ -74,7 +74,7 @@ func HoldKey(identity string, numbering uint32, number uint64, owner string) str
 
 func holdPrefix(identity string) string { return "\x00" + identity + "\x00" }
 
-// firstHeld returns the number of the first batch that a hold keeps. A hold from an earlier Numbering keeps all batches.
+// firstHeld returns the number of the first batch that a hold keeps. A hold from an earlier NumberingEpoch keeps all batches.
 func (ss *Streams) firstHeld(stream *schema.Collection) (uint64, error) {
 	space := recordKey(ss.core.keys, holdPrefix(stream.Identity().Text()))
 	it, err := ss.core.db.Scan(space, layout.End(space))

@@ -14,7 +14,7 @@ import (
 // A reader's position in a stream is stored as a local record, keyed by the identity of the stream. Installing a snapshot, a
 // copy of the fabric from another location, renumbers collections and batches of messages but leaves positions unchanged. So a
 // record holds the value of Core.line (4 bytes), which changes with each installed snapshot. The number of the first batch that
-// is still needed (Passed, 8 bytes) and the reader's data follow.
+// is still needed (FirstNeeded, 8 bytes) and the reader's data follow.
 
 // positionsPrefix returns the key prefix of a stream's positions, or of their counts of skipped messages.
 func positionsPrefix(keys layout.Keys, stateKind byte, stream schema.Identity) []byte {
@@ -71,7 +71,7 @@ func eachPosition(r kv.Reader, c *Core, coll *schema.Collection, visit func(Posi
 			return fmt.Errorf("position %x has %d bytes: %w", it.Key(), len(record), kv.ErrCorrupt)
 		}
 		p := Position{Name: string(it.Key()[len(space):]), Data: append([]byte{}, record[12:]...)}
-		if coll.Local || binary.BigEndian.Uint32(record) == c.line { // otherwise a snapshot has renumbered the batches, and Passed stays 0
+		if coll.Local || binary.BigEndian.Uint32(record) == c.line { // otherwise a snapshot has renumbered the batches, and FirstNeeded stays 0
 			p.FirstNeeded = binary.BigEndian.Uint64(record[4:])
 		}
 		data, found, err := r.Get(append(skipped[:len(skipped):len(skipped)], p.Name...))

@@ -188,7 +188,7 @@ func (p *Purge) finish() error {
 	return nil
 }
 
-// truncateLogs deletes the local copy of each member's log, and the changelog, up to the truncation point s.cut. An entry may need its
+// truncateLogs deletes the local copy of each member's log, and the changelog, up to s.truncateAt. An entry may need its
 // predecessors to be decoded, so ordinary log retention keeps some. A purge must not: clearEntry makes the entry at that point
 // self-contained instead.
 func (p *Purge) truncateLogs() error {

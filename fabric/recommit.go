@@ -15,7 +15,7 @@ import (
 
 // Recommit rescues transactions that were committed but never replicated. Say that a location is cut off and keeps accepting writes,
 // while the others evict it from the fabric. They no longer accept its log, so it rejoins with a fresh copy under a new replica id: as a
-// new incarnation. The caller then passes the old incarnation's unsent transactions to Entry, in the order of Fabric.EachUnsent.
+// new incarnation. The caller then passes the old incarnation's unsent transactions to ReplayEntry, in the order of Fabric.EachUnsent.
 //
 // As in a rebase, each becomes a new transaction on the current data, with all declared constraints checked. If that is refused, all its
 // writes are stored as conflict records, for the user to inspect.

@@ -207,7 +207,7 @@ func (streamKind) digest(ctx context.Context, v *View, coll *schema.Collection) 
 	var buffer []byte
 	inRetention := func(stamp clock.Stamp) bool {
 		at := stamp.Time.Millis()
-		// Before the time Stream.Whole, some locations may have deleted messages under an earlier, shorter retention.
+		// Before CompleteFromMs, some locations may have deleted messages under an earlier, shorter retention.
 		return at+retentionMs > v.wallMs && at >= coll.Stream.CompleteFromMs && !stamp.Less(r.truncated)
 	}
 	add := func(g messages.Tombstone) {
@@ -494,7 +494,7 @@ func (k *retentionRound) deletable(b *Batch) bool {
 }
 
 // countSkipped counts expired messages as skipped for each reader that has not passed them. A snapshot from another location
-// renumbers the batches. A reader's progress is then unknown (Passed is 0) until it stores its position again, and nothing is
+// renumbers the batches. A reader's progress is then unknown (FirstNeeded is 0) until it stores its position again, and nothing is
 // counted, to avoid false alarms.
 func (k *retentionRound) countSkipped(number uint64, messages int64) {
 	for i := range k.readers {

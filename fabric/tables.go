@@ -42,7 +42,7 @@ type Tables struct {
 
 	levelStored bool // the flag replicates is persisted, under layout.StateCells
 	// Cells replicate inside log entries, and are later stripped from them. The key space layout.Stripping lists the entries that still
-	// carry cells. unstripped is a lower bound of its keys, or nil if there are none.
+	// carry cells. stripCursor is a lower bound of its keys, or nil if there are none.
 	stripCursor []byte
 	sweep       tableSweep
 }

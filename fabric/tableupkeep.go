@@ -58,7 +58,7 @@ func (ts *Tables) stripLog() (more bool, err error) {
 		return false, nil
 	}
 	c := ts.core
-	// This key range is a queue of the log entries that still carry cells, and ts.unstripped is where its scan resumes. Rewrite and
+	// This key range is a queue of the log entries that still carry cells, and ts.stripCursor is where its scan resumes. Rewrite and
 	// dequeue the entries in order, until the round is full or an entry has not reached every replica.
 	space := c.keys.Space(nil, layout.Stripping)
 	queue, err := c.take(ts.stripCursor, layout.End(space), upkeepChunk+1) // one key more than a round handles

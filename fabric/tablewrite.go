@@ -204,7 +204,7 @@ func (t *tableChange) Write(batch kv.Batch, stamp clock.Stamp) {
 func (ts *Tables) queueForStripping(batch kv.Batch, stamp clock.Stamp) {
 	key := codec.AppendStamp(ts.core.keys.Space(nil, layout.Stripping), stamp)
 	batch.Set(key, nil)
-	if ts.stripCursor == nil || bytes.Compare(key, ts.stripCursor) < 0 { // unstripped is a lower bound of the queue's keys
+	if ts.stripCursor == nil || bytes.Compare(key, ts.stripCursor) < 0 {
 		ts.stripCursor = key
 	}
 	ts.replicates.Store(true)

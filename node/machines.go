@@ -95,7 +95,7 @@ func (m *Machine) Close(ctx context.Context) error {
 // machineConfig builds the configuration for machine.Start, and opens its listeners.
 func (h *machineHost) machineConfig(ctx context.Context, certificates *renewal.Keeper) (c machine.Config, err error) {
 	cfg, own := &h.cfg, h.cfg.Machine
-	// The errors in Final stop all machines instead of causing a failover: the location has left the cluster or was removed from it. Front
+	// FatalErrors stop all machines instead of causing a failover: the location has left the cluster or was removed from it. Front
 	// configures the server on the client ports.
 	c = machine.Config{Name: own.Name, Address: own.address(), Join: own.Join, Timeout: own.Timeout, Data: cfg.Data, DiskReserve: cfg.Limits.DiskReserve,
 		MaxClockOffset: cfg.Limits.ClockOffset, FatalErrors: []error{ErrLeft, ErrEvicted}, FS: h.shared.fs, Env: h.shared.env, Log: h.log, Host: h,

@@ -102,7 +102,7 @@ func (n *Node) answer(ctx context.Context, from, method string, body []byte) ([]
 		return nil, nil
 	case methodSurvey: // asks for this location's view of its peers, to decide on evictions
 		return new(surveyRequest).serve(n, from, body)
-	case methodEvictionOrder: // tells this location to evict others
+	case methodEvictionOrder:
 		return nil, new(evictionOrder).serve(ctx, n, body)
 	case methodStanding: // asks for the membership status of the caller's replicas
 		return n.answerStanding(from, body)
@@ -170,7 +170,7 @@ func (v fabricView) Members() (clock.Origin, member.Table) {
 // Address implements cluster.Fabric.
 func (v fabricView) Address(m member.Member) string { return v.node.addressOf(m) }
 
-// StoredAdmission implements cluster.Fabric. It returns the join request that cluster.Remember stored for a location.
+// StoredAdmission implements cluster.Fabric. It returns the join request that cluster.StoreAdmission stored for a location.
 func (v fabricView) StoredAdmission(name string) (cluster.Admission, error) {
 	return v.node.registry.admission(v.reg.ID, name)
 }

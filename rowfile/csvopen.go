@@ -27,7 +27,7 @@ func (r *Reader) openCSV(in *textInput, o Options) error {
 		s.options.Delimiter = delimiter
 	}
 	top := in.line
-	if o.SkipLines != nil { // --skip-lines
+	if o.SkipLines != nil {
 		in.skipTo(top + *o.SkipLines)
 	}
 	size := dialectSampleBytes

@@ -42,7 +42,7 @@ type reviewedField struct {
 	shortStrings map[string]int // maps each short string, with its quotes and escapes, to the line where it first occurs
 	tooManyTexts bool
 
-	hasNumbers, hasPlainText bool    // a word is a string that looks like neither a number nor a local date
+	hasNumbers, hasPlainText bool    // plain text is a string that looks like neither a number nor a local date
 	numberText, dateText     example // the first string that looks like a number, and like a local date
 	longInteger              example // an integer that ends in .0 and has more than maxExactDigits digits
 }

@@ -82,7 +82,7 @@ func (s *site) checkLots() {
 	v := s.core.NewView(s.wall())
 	defer func() { _ = v.Close() }()
 	for n := range lotCount {
-		result, err := v.IncreasingState(lotsName, lotKey(n), "high") // only reads the field
+		result, err := v.IncreasingState(lotsName, lotKey(n), "high")
 		switch codeOf(err) {
 		case "":
 		case fabric.NotFound, fabric.CollectionNotFound:

@@ -127,7 +127,7 @@ func (c *commit) awaitOwnership(until int64) {
 	}
 }
 
-// withdrawOwnershipRequest withdraws the ownership request of a transaction that has ended without Conclude withdrawing it.
+// withdrawOwnershipRequest withdraws the ownership request of a transaction that has ended without AddWithdrawal.
 func (c *commit) withdrawOwnershipRequest() {
 	if c.acquisition.Withdraw || !c.acquisition.Requested() {
 		return

@@ -40,7 +40,7 @@ func parkedCollections() []fabric.CollectionSpec {
 	return []fabric.CollectionSpec{sharedStream(remindersName), {Name: reminderResultsName, Type: fabric.DocumentCollection}}
 }
 
-// reminderConsumer publishes and consumes at one location. In its methods, k.s is that simulated location, and k.s.w the simulation.
+// reminderConsumer publishes and consumes at one location. In its methods, k.site.w is the simulation.
 type reminderConsumer struct {
 	subscriber
 	// term identifies one period of ownership, like a Raft term. The next three fields were loaded for it. Empty forces a reload.

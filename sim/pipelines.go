@@ -27,7 +27,7 @@ import (
 //
 // To test the checks themselves, a run may enable one deliberate bug, a mutant, which they must catch.
 //
-// Throughout, k.s is the simulated location, k.core its open replica, and k.s.w the whole simulation.
+// Throughout, k.core is the location's open replica, and k.site.w the whole simulation.
 
 const (
 	salesName       = "sales"

@@ -105,7 +105,7 @@ func (k *worker) readPosition(v *fabric.View, coll *fabric.Collection) (p subscr
 			if p, err = subscription.DecodePosition(position.Data); err != nil {
 				k.s.w.fail(check.Delivery, k.s, "the position of %s: %v", k.subscriptionName(), err)
 			}
-			at, valid = position, position.FirstNeeded != 0 // Passed, the first batch still needed, is 0 after renumbering
+			at, valid = position, position.FirstNeeded != 0 // FirstNeeded is 0 after renumbering
 		}
 		return true
 	})

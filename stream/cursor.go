@@ -98,7 +98,7 @@ func (c *Cursor) Load() (found bool, err error) {
 		if c.Record, visitErr = DecodeRecord(p.Data); visitErr != nil {
 			return false
 		}
-		if c.firstUnacked = p.FirstNeeded; p.FirstNeeded == 0 { // Passed is the stored firstUnacked; 0 means that a snapshot has renumbered the batches
+		if c.firstUnacked = p.FirstNeeded; p.FirstNeeded == 0 { // 0 means that a snapshot has renumbered the batches
 			visitErr = c.renumber(v, coll)
 		}
 		return false

@@ -111,7 +111,7 @@ func (c *Collection) Redact(doc value.Value) (value.Value, bool) {
 	return doc, true
 }
 
-// RedactStored is Show for a stored row, which has no _key, _id or _rev in its text. It copies only if it
+// RedactStored is Redact for a stored row, which has no _key, _id or _rev in its text. It copies only if it
 // hides a field.
 func (c *Collection) RedactStored(doc *rows.Row) (rows.Row, bool) {
 	hidden, ok := c.visibility(func(b *predicate.Bound) bool { return b.HoldsStored(doc.Text, doc.Collection.Name, doc.Key) })

@@ -57,7 +57,7 @@ func operationFor(c definition.Collection, general, keyValue string) string {
 // dropCollection drops a collection. It first removes the foreign keys of the other removed collections that refer to it,
 // because they may form a cycle.
 func dropCollection(ctx context.Context, t *target, name string, removed map[string]bool) error {
-	// A null value for schema.Referring removes all foreign keys of a collection.
+	// A null value for schema.ReferenceKind removes all foreign keys of a collection.
 	dropReferences := api.PropertiesChange{Promises: api.PromisesRequest{Invariants: new(value.Object(value.Member{Name: schema.ReferenceKind}))}}
 	for _, child := range t.call.Fabric.Schema().Referring(name) {
 		if child.Name != name && removed[child.Name] {

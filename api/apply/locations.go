@@ -93,7 +93,6 @@ func (p *plan) mayLoseData(kind, name string) bool {
 	if p.newlyPlaced[sourceCollection(name)] {
 		return false
 	}
-	// locationUnreachable means that a location is unreachable, and may have data in a collection that is empty here.
 	return p.target.mayHoldData(name) || p.locationUnreachable && p.have.kindOf(name) == kind && !p.local[object(kind, name)]
 }
 

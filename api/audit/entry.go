@@ -65,7 +65,7 @@ func (e Entry) truncated() Entry {
 
 func formatTime(ms int64) string { return time.UnixMilli(ms).UTC().Format("2006-01-02T15:04:05.000Z") }
 
-// document returns the stored form of a record, which stands for r.count identical entries between the times r.at and r.last.
+// document returns the stored form of a record, which stands for r.count identical entries between the times r.firstAt and r.lastAt.
 func (r *record) document(location string, retention time.Duration) value.Value {
 	members := []value.Member{{Name: "time", Value: value.String(formatTime(r.firstAt))}, {Name: "location", Value: value.String(location)}}
 	for _, m := range []struct{ name, text string }{{"operation", r.Operation}, {"outcome", r.outcome()}, {"tenant", r.Tenant}, {"user", r.User}, {"key", r.Key},

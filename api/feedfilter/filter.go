@@ -50,8 +50,7 @@ func (f *Filter) CheckResume(feed *fabric.Feed) error {
 	if f.rights == nil || f.replay {
 		return nil
 	}
-	// The feed must still know (Recalls) the previous states in each collection that has hidden rows. SeesAllRows means that no row is
-	// hidden entirely, although some fields may be.
+	// The feed must still know (Recalls) the previous states in each collection that has hidden rows.
 	known, err := feed.Recalls(func(collection string) bool {
 		rights := f.rights.Collection(collection)
 		return rights.Right().Has(policy.Read) && !rights.SeesAllRows()

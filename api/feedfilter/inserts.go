@@ -68,7 +68,7 @@ func (n *Inserts) effectOf(ch *fabric.FeedChange) Effect {
 		return Insert
 	case f.rights != nil && !f.wasVisible(f.rights.Collection(ch.Collection), ch): // the reader's roles hid it before the write
 		return Insert
-	case ch.Before != nil, f.rights != nil && !f.rights.Collection(ch.Collection).SeesAllRows(): // it was visible; SeesAllRows is false if the roles hide some documents
+	case ch.Before != nil, f.rights != nil && !f.rights.Collection(ch.Collection).SeesAllRows(): // it was visible
 		return Update
 	}
 	switch {

@@ -163,7 +163,7 @@ func prepareFunction(ctx context.Context, c *api.Call, d *DeployRequest) error {
 			return api.AsError(err)
 		}
 	}
-	// A subscription that all locations share stores the state of its partitions in the collection reserved.Slices.
+	// A subscription that all locations share stores the state of its partitions in the collection reserved.Partitions.
 	if coll, ok := c.Fabric.Collection(d.Stream); len(ownStreams) > 0 || ok && !coll.Local {
 		return errcode.OrNil(reserved.Ensure(ctx, c.Fabric, reserved.Partitions))
 	}

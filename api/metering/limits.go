@@ -252,7 +252,7 @@ func (m *Meter) MeasureStorage(stored func(tenant string) int64) {
 }
 
 // measureBackoff limits the time spent measuring a tenant with very many collections to 1 %. measureInterval is roughly the time between two calls of
-// Measure.
+// MeasureStorage.
 const (
 	measureBackoff  = 100
 	measureInterval = 10 * time.Second

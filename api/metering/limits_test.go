@@ -111,7 +111,7 @@ func TestCheckStorageFailsAtStorageLimit(t *testing.T) {
 	b.MeasureStorage(func(string) int64 { t.Error("measured again though nothing was written"); return 0 })
 }
 
-// Measure skips a tenant in the next round only if measuring its storage was slow.
+// MeasureStorage skips a tenant in the next round only if measuring its storage was slow.
 func TestMeasureBacksOffWhenSlow(t *testing.T) {
 	t.Parallel()
 	for took, want := range map[time.Duration]int{90 * time.Millisecond: 2, time.Second: 1} {

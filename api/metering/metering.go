@@ -92,10 +92,10 @@ type Tenant struct {
 	bytesIn, bytesOut atomic.Uint64
 	streams           atomic.Int64
 	inProgress        atomic.Int64  // requests in progress; negative once the tenant is forgotten
-	storedBytes       atomic.Int64  // the tenant's storage size when Measure last measured it
+	storedBytes       atomic.Int64  // the tenant's storage size when MeasureStorage last measured it
 	backgroundTurns   atomic.Uint64 // turns of background work, which may write
 	measuredWrites    atomic.Uint64 // writes and background turns at the last measurement
-	nextMeasurement   time.Duration // the earliest time of the next measurement; only Measure uses it
+	nextMeasurement   time.Duration // the earliest time of the next measurement; only MeasureStorage uses it
 	plan              atomic.Pointer[cachedPlan]
 	lastRequestCount  uint64        // requests at the last EvictIdle
 	lastActive        time.Duration // when EvictIdle last saw new requests

@@ -124,7 +124,7 @@ func (s *Store) addLegacy(sessions map[string]*legacySession, v *fabric.View, co
 	handle := s.newStream(coll)
 	cursor := Cursor{Stream: handle.ID, Position: Position{after: record.Position.Upto, numbering: handle.numbering, seen: record.Done}}
 	// A cursor refers to message batches by local sequence numbers. Installing a snapshot from another location renumbers the batches and
-	// zeroes Passed. A mismatched numbering then makes the reader find its place by the version vector seen instead.
+	// zeroes FirstNeeded. A mismatched numbering then makes the reader find its place by the version vector seen instead.
 	if p.FirstNeeded == 0 {
 		cursor.numbering, record.Position.Left = handle.numbering+1, nil
 	}

@@ -29,7 +29,7 @@ const parkedVersion = 1
 const maxChangedBytes = 1 << 20
 
 // Parked holds a session's parked messages. Its changes are committed with the session's next delivery checkpoint (Progress), so the caller
-// must store a Progress between two calls of Recall for the same stream.
+// must store a Progress between two calls of UnparkDue for the same stream.
 type Parked struct {
 	tables       map[string]tableSummary // as stored, by Stream.ID
 	changes      map[string]*tableChange // by Stream.ID

@@ -6,7 +6,7 @@
 //
 // Read positions refer to batches. A batch is the messages that one transaction publishes to a stream, and its number is like a log offset.
 // But each location numbers the batches itself, and installing a snapshot from another location renumbers them. So a batch number is valid
-// only together with the id of that numbering (fabric.Streams.Numbering).
+// only together with the id of that numbering (fabric.Streams.NumberingEpoch).
 //
 // # Guarantees
 //

@@ -69,7 +69,7 @@ func (r Resolver) OfValue(p *region.Placement, v value.Value) (string, error) {
 	return r.checkOrDefault(p, name, err)
 }
 
-// checkOrDefault checks the region that a placement has chosen. If it chose none, the row goes to r.Named, or else to the first of
+// checkOrDefault checks the region that a placement has chosen. If it chose none, the row goes to r.RequestedRegion, or else to the first of
 // localRegions.
 func (r Resolver) checkOrDefault(p *region.Placement, name string, err error) (string, error) {
 	if err != nil {

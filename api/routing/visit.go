@@ -33,7 +33,7 @@ const (
 type Visit struct {
 	// Abort, unless nil, cuts the request off. It must not block, and is never called after Leave.
 	Abort func()
-	// Enter sets Machine to the machine that runs the fabric, and Followed if that is another one, so that this machine has at most a read replica.
+	// Enter sets Machine to the machine that runs the fabric, and OnReadReplica if that is another one, so that this machine has at most a read replica.
 	Machine       string
 	OnReadReplica bool
 

@@ -57,7 +57,7 @@ func run(t *testing.T, q *nexmark.Query, all []nexmark.Event) (rows []string) {
 		for _, row := range out.Rows {
 			rows = append(rows, string(row.Text))
 		}
-		if left = left[out.Consumed:]; len(left) > 0 || out.More { // Taken counts the consumed events; More asks for another step
+		if left = left[out.Consumed:]; len(left) > 0 || out.More { // More asks for another step
 			continue
 		}
 		if upto > 0 {

@@ -139,7 +139,7 @@ func (s *State) offerDocuments(name, newName string) (*Offer, error) {
 }
 
 // Import returns the transaction that decides on an offer. Later calls return nothing until all members have that decision, and then
-// the answer. If the commit fails and Refusal gives a reason, the caller sets o.Refusal and calls Import again.
+// the answer. If the commit fails and RefusalReason gives a reason, the caller sets o.Refusal and calls Import again.
 func (s *State) Import(o *Offer) (*fabric.Transaction, *Answer, error) {
 	r, err := s.record(region.RecordKey(o.To))
 	if err != nil || !s.Stable.Covers(r.stamp) { // wait until all members have the record's latest write

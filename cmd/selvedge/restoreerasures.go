@@ -71,7 +71,7 @@ func decodeErasures(from io.Reader, erasures map[node.RegionName][]string) error
 
 // reportErasures prints for each region whether its erasure list was applied, and returns the number of erased subjects by region.
 // A region that will copy its data from other replicas (Rejoins) gets their erasures too, and needs no list. Any other region brings
-// erased persons back, unless the restore knew the erasures after the backup (Listed).
+// erased persons back, unless the restore knew the erasures after the backup.
 func reportErasures(w io.Writer, lists map[node.RegionName][]string, regions []node.RestoredRegion) map[string]int {
 	erased := map[string]int{}
 	for _, g := range regions {

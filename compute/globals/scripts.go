@@ -1,7 +1,7 @@
 // Package globals implements the web's standard globals for JavaScript functions: scripts with the classes, and the native
 // operations that these call. Package quickjs connects the two.
 //
-// An instance of the JavaScript engine starts with Boot alone, which loads each other script when a function first uses one of its globals.
+// An instance of the JavaScript engine starts with BootScript alone, which loads each other script when a function first uses one of its globals.
 // Native operations run on the function's thread, so they count against its time.
 package globals
 
@@ -34,7 +34,7 @@ var (
 	exportPattern = regexp.MustCompile(`\nexport \{`)
 )
 
-// Script returns a script as a function that takes Boot's loader. The files are ES modules, so that tsc checks them together, but a getter
+// Script returns a script as a function that takes BootScript's loader. The files are ES modules, so that tsc checks them together, but a getter
 // cannot wait for import(). They have single-line named imports and one final export list, which are rewritten here.
 func Script(name string) (string, error) {
 	source, err := scripts.ReadFile("scripts/" + name + ".js")

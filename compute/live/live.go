@@ -1,5 +1,5 @@
 // Package live has the pure parts of live queries: which changes can affect a result (Conditions, Matcher), and how a result
-// has changed (Changes).
+// has changed (Diff).
 //
 // A result is a list of rows as JSON text. Changes are splices, as in JavaScript: applied in order to the old result, they give
 // the new one. A row that moved is removed and inserted again, and as few rows as possible move.

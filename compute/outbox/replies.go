@@ -15,7 +15,7 @@ import (
 // source reads the coordinates. The option sink.id pairs the two. Each call, an HTTP request or a run of a saved query, waits as a
 // message in an outbox stream until a Sender makes it. This file turns the reply into events for the paired sources.
 
-// CallField is the JSON field that an outbox message has if its sink has a sink.id. Call builds its value.
+// CallField is the JSON field that an outbox message has if its sink has a sink.id. CallFieldValue builds its value.
 const CallField = "call"
 
 // maxEventsPerPublish is the number of events of a reply that are published in one call.

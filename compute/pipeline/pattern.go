@@ -51,8 +51,8 @@ func (r *resolver) resolvePattern(s *statement) {
 	r.stage = ""
 }
 
-// checkStage refuses a stage that is not allowed at its position in the pattern. In a Stage, Absent is the duration of NOT ...
-// FOR, Never marks NOT without FOR, and Pair is the AND or OR that links it to the next stage. Min and Max bound a repetition,
+// checkStage refuses a stage that is not allowed at its position in the pattern. In a Stage, AbsentMillis is the duration of NOT ...
+// FOR, Forbidden marks NOT without FOR, and Pair is the AND or OR that links it to the next stage. Min and Max bound a repetition,
 // and are 0 without one.
 func (p *Pattern) checkStage(r *resolver, s *statement, i int) {
 	st, at := &p.Stages[i], s.stages[i].from.at

@@ -34,7 +34,7 @@ type Program struct {
 	deployErr        error    // see CheckDeploy
 }
 
-// NeverIdle is the Idle of a program whose inputs hold back the watermark until their next event.
+// NeverIdle is the IdleTimeout of a program whose inputs hold back the watermark until their next event.
 const NeverIdle = -1
 
 // NeedsCells reports whether the program uses syntax or connectors that releases without feature.Cells cannot read. That feature is named for

@@ -117,7 +117,7 @@ func (q *Query) inputs() (out []*Stream) {
 	return out
 }
 
-// resolvePartitionKeys resolves the keys of the PARTITION WITH block s.part. A stream named #name is private to one block,
+// resolvePartitionKeys resolves the keys of the PARTITION WITH block s.partitionBlock. A stream named #name is private to one block,
 // Stream.privateTo, and needs no key.
 func (r *resolver) resolvePartitionKeys(s *statement) {
 	if inner := strings.HasPrefix(s.into.text, "#"); inner && (s.partitionBlock == nil || r.query.Into != nil && r.query.Into.privateTo != s.partitionBlock) {

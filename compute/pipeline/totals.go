@@ -44,7 +44,7 @@ func (t *aggregateProof) allWriters(s *Stream, test func(*Query) bool) bool {
 		if q.Into != s {
 			continue
 		}
-		// The proof does not cover patterns, joins of two streams, unnested lists (Each) or PARTITION WITH (Parts).
+		// The proof does not cover patterns, joins of two streams, unnested lists (Each) or PARTITION WITH.
 		if written = true; q.Pattern != nil || q.StreamJoin != nil || q.Each != nil || len(q.PartitionKeys) > 0 || !test(q) {
 			return false
 		}

@@ -61,7 +61,7 @@ func (p *Processor) needsUpto() bool {
 		return true
 	}
 	mergesSources := plan.Program.Placement != pipeline.ByOrigin || len(plan.Inputs) > 1
-	return mergesSources || plan.Program.ProvisionalDelay > 0 // Provisional: the job emits early results of open windows
+	return mergesSources || plan.Program.ProvisionalDelay > 0
 }
 
 // nextStepDelay returns how long to wait before the next step (transaction) if no message arrives.

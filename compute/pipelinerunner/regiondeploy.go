@@ -120,8 +120,7 @@ func (sc Scope) globalTargets(parent *fabric.Fabric, pipelineName string, plan *
 		case IsOwnStream(pipelineName, name):
 		case placement != nil && !scope.Covers(placement, input):
 			return nil, sc.refuse("cannot use %s, which is not placed in all of them", quoted)
-		// Late is the stream for events that miss their window. With `here`, the location that receives a row determines its region, not the
-		// row's content.
+		// With `here`, the location that receives a row determines its region, not the row's content.
 		case placement != nil && name == plan.Program.LateStream && len(placement.Here) == 0:
 			return nil, sc.refuse("needs a stream of late events that is placed with `here`, unlike %s", quoted)
 		case placement != nil:

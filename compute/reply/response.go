@@ -10,7 +10,7 @@ import (
 )
 
 // A user's JavaScript function can answer an unauthenticated HTTP request with a Response of the Fetch API. It shares the server's origin
-// with other pages, such as the admin console, so its headers are filtered before they enter the HTTP response (Public).
+// with other pages, such as the admin console, so its headers are filtered before they enter the HTTP response (PublicResponse).
 
 // responseHeaders are the headers that a JavaScript Response may set in addition to publicHeaders. Each affects only its own response.
 var responseHeaders = []string{"accept-ranges", "access-control-allow-credentials", "access-control-allow-headers", "access-control-allow-methods",

@@ -93,7 +93,7 @@ func (l Log) keyOf(b *Batch) []byte {
 	return l.batchKey(b.Number)
 }
 
-// PendingBatch holds the b and s records of a batch whose place in the commit order is not known yet. Number fills in the blanks later.
+// PendingBatch holds the b and s records of a batch whose place in the commit order is not known yet. SetNumber fills in the blanks later.
 type PendingBatch struct{ batch, stamp sequencer.Put }
 
 // NewBatch makes the records of a batch. A zero stamp stands for the stamp of the commit.
@@ -109,7 +109,7 @@ func (l Log) NewBatch(stamp clock.Stamp, data []byte) PendingBatch {
 	return a
 }
 
-// Puts returns the records of the batch. They share memory with it, so a later call of Number updates them.
+// Puts returns the records of the batch. They share memory with it, so a later call of SetNumber updates them.
 func (a PendingBatch) Puts() []sequencer.Put { return []sequencer.Put{a.batch, a.stamp} }
 
 // SetNumber sets the batch's number in the stream and its arrival time.

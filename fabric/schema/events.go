@@ -70,7 +70,7 @@ func (c *Collection) Publishing(on bool, wallMs, maxClockOffsetMs int64) string 
 	if !on {
 		return eventsText(c.eventsEpoch(), nil)
 	}
-	// Whole is set to a time that no clock has reached yet.
+	// CompleteFromMs is set to a time that no clock has reached yet.
 	// Earlier messages can differ: a location that learns of several epochs at once keeps messages that others have deleted.
 	return eventsText(c.eventsEpoch()+1, &StreamSpec{CompleteFromMs: wallMs + maxClockOffsetMs})
 }

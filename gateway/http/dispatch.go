@@ -169,7 +169,7 @@ func (d *dispatch) finishVisit(q *request) {
 	case q.call.Fabric == nil:
 		d.visit.Leave()
 	case d.visit.OnReadReplica || op.Machine != operation.OnFabricMachine && op.Machine != operation.OnAnyMachineIfShort:
-		// Report no load if another machine runs the fabric (Followed), or if the operation is not tied to the machine that runs it.
+		// Report no load if another machine runs the fabric (OnReadReplica), or if the operation is not tied to the machine that runs it.
 		d.visit.Finish(0)
 	case op.Class == operation.Queries || q.upload != nil:
 		d.visit.Finish(routing.RequestWork + d.server.service.Monotonic() - q.started)

@@ -20,7 +20,7 @@ func (d *dispatcher) dispatchParked() error {
 			continue
 		}
 		d.flights.mustSave = true
-		// Recall removes the due messages from the table. Those that no longer match a subscription are dropped.
+		// Due messages that no longer match a subscription are dropped.
 		err := d.record.UnparkDue(&f.stream, d.now, func(stored *mqttstore.Message) bool {
 			if delivery := d.match(f, newMessage(stored, topicOf(f.stream.Name, string(stored.Key)))); delivery != nil {
 				d.flights.add(delivery)

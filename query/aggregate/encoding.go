@@ -11,7 +11,7 @@ import (
 
 // An encoded accumulator has no kind and no version: the caller that stores it must know both. Numbers are varints, and byte
 // strings are length-prefixed. The selected value is the result of an aggregate such as Min, and order is its position (see
-// AddOrdered). An ExactSum is the total of an integer (whole), four doubles (parts), and a big.Float (wide) for what those
+// AddOrdered). An ExactSum is the total of an integer (intSum), four doubles (parts), and a big.Float (wide) for what those
 // cannot hold.
 //
 //	accumulator: count | sum, if the kind has one | sum of squares, likewise | JSON of the selected value and its order, if there is one

@@ -90,7 +90,7 @@ func (f footprint) addWrite(collection string, target ast.Expr, insert bool) {
 		if !insert && f.addKey(p, target) || f.addKey(p, key) || f.addPlacingField(p, target) {
 			return
 		}
-		// With the rule Here, a new row goes to the first of the listed regions that this location stores (f.Member).
+		// With the rule Here, a new row goes to the first of the listed regions that this location stores.
 		if i := slices.IndexFunc(p.Here, func(name string) bool { return slices.Contains(f.MemberRegions, name) }); insert && i >= 0 {
 			f.regions[p.Here[i]] = true
 			return

@@ -56,7 +56,7 @@ func (b *Subscriptions) PrepareAcks(ctx context.Context, name string, acks []Ack
 	}
 }
 
-// prepareAcks does the work of PrepareAcks; the caller holds the lock s.storing. It returns nil and no error if dead letters
+// prepareAcks does the work of PrepareAcks; the caller holds s.storeLock. It returns nil and no error if dead letters
 // must be stored first, because the new position would count them as acknowledged.
 func (s *runner) prepareAcks(acks []Ack) (*PendingAcks, error) {
 	s.mu.Lock()
@@ -77,7 +77,7 @@ func (s *runner) prepareAcks(acks []Ack) (*PendingAcks, error) {
 		}
 	}
 	s.machine.Tick(s.clock.Monotonic())
-	// s.lot keeps delayed and failed messages on disk until they are due. Its changes are committed with the next position.
+	// Changes to the parked messages are committed with the next position.
 	c, err := s.parkingLot.Prepare(s.clock.WallMs(), nil)
 	if err != nil {
 		s.finishAcks(acks, false)

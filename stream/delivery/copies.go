@@ -42,7 +42,7 @@ func (s *runner) copyOf(id subscription.ID) (parking.Copy, error) {
 	return parking.Copy{Ref: m.Ref(), Due: m.Due, Data: m.EncodeCopy()}, nil
 }
 
-// message reads a message from the stream or, if it was recalled, from its parked copy. s.lot, which tracks the parked messages,
+// message reads a message from the stream or, if it was recalled, from its parked copy. s.parkingLot
 // maps the new ID to the Ref under which the copy is stored. The caller does not hold mu.
 func (s *runner) message(id subscription.ID) (m Message, found bool, err error) {
 	if !id.Recalled() {

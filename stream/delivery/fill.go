@@ -13,7 +13,7 @@ import (
 
 // A subscription's backlog may not fit in memory. Its state machine (s.machine), which assigns messages to consumers, therefore holds only
 // a bounded window of them, and the runner refills that from the stream. Messages that are delayed or await a retry would clog the window.
-// They can be moved to a stored table ("parked" in s.lot), and loaded again ("recalled") when they are due.
+// They can be moved to a stored table ("parked" in s.parkingLot), and loaded again ("recalled") when they are due.
 
 // fill reads messages into the window, and reports whether the stream may have more. Parked messages that are due come before new ones. It
 // reads new ones only when a consumer has room, because a subscription restarts for each pull by a client, and each would otherwise read a

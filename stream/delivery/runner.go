@@ -226,7 +226,7 @@ func (s *runner) store(ctx context.Context) error {
 	return s.write(ctx)
 }
 
-// lockStore acquires the lock s.storing for a caller that holds mu, which it releases while it waits.
+// lockStore acquires s.storeLock for a caller that holds mu, which it releases while it waits.
 func (s *runner) lockStore() (unlock func()) {
 	s.mu.Unlock()
 	s.storeLock <- struct{}{}
@@ -234,7 +234,7 @@ func (s *runner) lockStore() (unlock func()) {
 	return func() { <-s.storeLock }
 }
 
-// write does the work of store. The caller holds the lock s.storing.
+// write does the work of store. The caller holds s.storeLock.
 func (s *runner) write(ctx context.Context) error {
 	s.machine.Tick(s.clock.Monotonic())
 	c, err := s.parkingLot.Prepare(s.clock.WallMs(), s.copyOf) // builds the commit of the position and the messages to park

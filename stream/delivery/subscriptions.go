@@ -89,7 +89,7 @@ func (b *Subscriptions) JoinWith(ctx context.Context, ready chan struct{}, name 
 			s.machine.RestoreRetries(b.takeRetries(name))
 			s.machine.RestoreAttempts(initial.FailedAttempts)
 			s.parked, s.truncated = initial.Parked, initial.Stream.Truncated()
-			if s.parkingLot, err = parking.Open(s.parked, s.machine); err != nil { // the lot manages the parked messages
+			if s.parkingLot, err = parking.Open(s.parked, s.machine); err != nil {
 				return err
 			}
 		} else if len(s.consumers) == 0 && !s.isLingering() || s.hasMoved() {

@@ -40,7 +40,7 @@ type Copy struct {
 // Commit is what one transaction has to store: the subscription's position, and the changes to the table's key-value pairs (cells).
 type Commit struct {
 	Position subscription.Position
-	Change   uint64 // for Machine.Stored
+	Change   uint64 // for Machine.MarkStored
 	Drop     bool   // the table is deleted before Cells are applied
 	Cells    state.Changes
 

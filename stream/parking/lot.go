@@ -8,7 +8,7 @@
 //
 // A Lot works beside a subscription.Machine, the state machine that manages the window, and has no goroutine or clock. The goroutine
 // that drives both (the runner) passes new messages through Offer, calls Recall when RecallAt says so, and stores what Prepare returns
-// in one transaction, followed by Committed. A failed commit needs no call.
+// in one transaction, followed by MarkCommitted. A failed commit needs no call.
 //
 // # Guarantees
 //

@@ -50,7 +50,7 @@ type Unacked struct {
 	Failed uint16 // the number of failed attempts
 }
 
-// Position returns the position to store, and a change counter to pass to Stored once it is durable. The position advances past
+// Position returns the position to store, and a change counter to pass to MarkStored once it is durable. The position advances past
 // the messages in parked, which the caller must store in the same commit.
 func (m *Machine) Position(parked ...ID) (p Position, change uint64) {
 	p.Upto = m.doneUpTo

@@ -5,8 +5,8 @@
 // clock or disk. Its caller, the runner,
 //
 //   - feeds it messages in the order of the stream: Wanted says which, Offer takes them;
-//   - tells it of consumers, of acknowledgements and of the time: Join, Allow, Leave, Done, Fail, Tick;
-//   - sends what Next returns, and stores what Position returns, followed by Stored.
+//   - tells it of consumers, of acknowledgements and of the time: Join, SetLimit, Leave, Done, Fail, Tick;
+//   - sends what Next returns, and stores what Position returns, followed by MarkStored.
 //
 // The window is the limited set of messages in memory. Messages that wait for a delay or a retry could fill it and stall the rest.
 // So package parking "parks" them on disk (see Park), and "recalls" them into the window, under a new ID, when they are due.

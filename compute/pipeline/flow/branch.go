@@ -46,7 +46,7 @@ func commonField(p *pipeline.Pattern) *ast.Variable {
 	return common
 }
 
-// canTake reports whether the match can accept a row of the given stage next. c.taken counts the rows of its current stage; in
+// canTake reports whether the match can accept a row of the given stage next. c.stageProgress counts the rows of its current stage; in
 // a pair, it is 1 if the first stage has matched and 2 if the second has.
 func (c *partialMatch) canTake(stages []pipeline.Stage, stage int) bool {
 	for at, taken := c.stage, c.stageProgress; at <= stage; at, taken = at+1, 0 {

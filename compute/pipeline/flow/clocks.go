@@ -50,7 +50,7 @@ type clocks struct {
 type sourceClock struct {
 	Source
 	published int64 // the time up to which its publications are known
-	eventTime int64 // its event time as of published; unset if all its events were more than maxAhead ahead
+	eventTime int64 // its event time as of published; unsetTime if all its events were more than maxAhead ahead
 	idle      bool  // it has been silent for clocks.idleAfter
 }
 

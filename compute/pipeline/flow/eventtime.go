@@ -135,14 +135,14 @@ func (q *query) hasAggregate(kind string) bool {
 	return slices.ContainsFunc(q.Window.Aggregates, func(call pipeline.AggregateCall) bool { return call.Kind == kind })
 }
 
-// eventTimeRole returns the event-time part of identity.signature, the signature that decides whether a redeployed query keeps its
+// eventTimeRole returns the event-time part of identity.signature, which decides whether a redeployed query keeps its
 // state. It is empty for all programs that older releases could run.
 func (q *query) eventTimeRole() (role string) {
 	usesFirstOrLast := q.Window != nil && q.Window.Kind != pipeline.Running && (q.hasAggregate("first") || q.hasAggregate("last"))
 	if q.language2 && (q.reorders || q.StreamJoin != nil || usesFirstOrLast || q.HasFractionalKeys()) { // other states mean the same in both languages
 		role = "\nlanguage 2"
 	}
-	if q.reorders && q.Pattern == nil && q.StreamJoin == nil { // the others have their fields in the role already
+	if q.reorders && q.Pattern == nil && q.StreamJoin == nil { // the others have their fields in the signature already
 		role += fmt.Sprintf("\nreorders %v", q.From.Fields)
 	}
 	if j := q.StreamJoin; j != nil && q.language2 {

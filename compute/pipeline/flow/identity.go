@@ -16,7 +16,7 @@ import (
 // identity identifies a query independently of its position in the program.
 type identity struct {
 	signature string // the streams that it reads and writes, and the layout of its state
-	columns   string // columns and filters distinguish queries that have the same role
+	columns   string // columns and filters distinguish queries that have the same signature
 	filters   string
 }
 
@@ -100,7 +100,7 @@ func (p *Plan) WithLegacyFingerprint() *Plan {
 }
 
 // matchQueries returns, for each query, the index of the query in previous whose state it takes over, or -1. Both must have
-// the same role. Among several of one role, columns decide and then filters; where neither does, the queries start empty.
+// the same signature. Among several of one signature, columns decide and then filters; where neither does, the queries start empty.
 func (p *Plan) matchQueries(previous *Plan) []int {
 	out, taken := slices.Repeat([]int{-1}, len(p.queries)), make([]bool, len(previous.queries))
 	for round, key := range []func(identity) identity{

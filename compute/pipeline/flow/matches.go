@@ -23,7 +23,7 @@ import (
 //	matchSpace | list | number -> a match
 //	headSpace | list           -> how many matches it has, and a lower bound of their numbers. It saves scans, and lets scans skip old tombstones.
 //	expirySpace | queue: a timer (when it times out or passes a NOT ... FOR, list | number) for each match that has such a deadline
-//	begunSpace | part          -> without EVERY: present once a match has begun, with the list that it waits in
+//	startedSpace | part        -> without EVERY: present once a match has begun, with the list that it waits in
 type matches struct {
 	operatorBase
 	queues []state.Timers // the first is for matches that can only time out

@@ -39,7 +39,7 @@ func (o *streamJoin) trackPartners(side int, number uint64, m eventMeta) {
 	}
 	// The current row has no partner yet, so store it until it leaves its window.
 	if o.cell = appendRow(append(o.cell[:0], m.Depth), o.fieldsOf(side)); number == 0 {
-		if number = o.r.nextSequence(); !o.r.hasCapacity(len(o.cell)) { // hasRoom fails the row if it does not fit into the state
+		if number = o.r.nextSequence(); !o.r.hasCapacity(len(o.cell)) { // hasCapacity fails the row if it does not fit into the state
 			return
 		}
 	}

@@ -13,8 +13,8 @@ import (
 // Sessions are stored as entries (cells) of a key-value table, under the three key prefixes below; scope is the encoded group key.
 // A row that extends the group's latest session in order touches only that session's entry.
 //
-//	groupSpace | scope         -> the latest session
-//	earlierSpace | scope | end -> another session that is still open
+//	groupSpace | scope                -> the latest session
+//	earlierSessionSpace | scope | end -> another session that is still open
 //	expirySpace: a timer (end, scope) for each session. The latest session's timer may fire early, and is then set again.
 type sessionWindow struct {
 	windowBase

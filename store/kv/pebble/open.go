@@ -170,7 +170,7 @@ func openEngine(dir string, o *pebble.Options) (db *pebble.DB, err error) {
 }
 
 // ReadOnly returns the reason, marked kv.ErrFull, why the store was opened read-only, or nil if it is writable. The
-// store stays read-only until it is reopened, which can succeed once Room returns nil.
+// store stays read-only until it is reopened, which can succeed once CheckFreeSpace returns nil.
 func (d *DB) ReadOnly() error { return d.readOnly }
 
 // CheckFreeSpace checks for disk space. It returns nil if a read-only store can be reopened for writing. The error is marked kv.ErrFull
