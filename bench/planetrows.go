@@ -2,6 +2,7 @@ package bench
 
 // planetRows are the table rows of the benchmark with many locations, `bench/run.sh planet`.
 // An entry is one commit in the replication log. Its origin, the location that wrote it, sends it to the others over a tree of relays.
+// The extra delay is the replication latency minus the one-way network delay between the two locations.
 //
 // The arguments of atMost are a label, a unit, the upper limit to meet, and the workload and metric that supply the measurement. An
 // untargeted row only reports its measurement. In the struct literals, target is a lower limit.

@@ -13,14 +13,14 @@ type Savepoint struct {
 	changes   overlay.Version
 	documents map[*writing]savedDocument // the earlier state of the documents written since the savepoint
 	added     map[uint32]int64           // Tx.added: the change in the number of documents, by collection
-	streams   txStreams
-	points    int // len(Tx.points)
-	kept      int // Tx.kept: the bytes of content that the transaction holds
+	streams   txStreams                  // the buffered writes to streams
+	points    int                        // len(Tx.points): the number of buffered writes to time series
+	kept      int                        // Tx.kept: the bytes of content that the transaction holds
 }
 
 type savedDocument struct {
-	content writing
-	written *inTx // the transaction's own view of the document; nil if the transaction had not written it
+	content writing // the pending write: what the document was and what it becomes
+	written *inTx   // the transaction's own view of the document; nil if the transaction had not written it
 }
 
 // Savepoint records the state of a transaction. The caller ends it with Release.

@@ -117,7 +117,7 @@ func (r *resolver) variableType(v *ast.Variable) Type {
 		return Double
 	case "sum":
 		return arithmeticType(r.typeOf(a.Arg))
-	case "min", "max", "first", "last", OwnValue:
+	case "min", "max", "first", "last", OwnValue: // OwnValue yields its argument for the row that enters or leaves the window
 		return r.typeOf(a.Arg)
 	}
 	return Object
@@ -160,7 +160,7 @@ func (r *resolver) cast(e ast.Expr, into *Stream, field int) ast.Expr {
 		return e
 	}
 	if actual != "" {
-		r.recordDifference(castsColumns)
+		r.recordDifference(castsColumns) // notes that the program behaves differently in language 1
 	}
 	return callOf(e.At(), castPrefix+string(declared), e)
 }

@@ -8,7 +8,10 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// Selector is called with each string among the key values of a series. The series is selected if any call returns true.
+// Erasing a person's data must also delete their time series. A series is identified by the values of its tag fields, such as a user id;
+// their encoding is its name. Points are first stored in the batches in which they arrived, and later compacted into chunks of one series.
+
+// Selector is called with each string among the tag values of a series. The series is selected if any call returns true.
 type Selector func(text string) bool
 
 // has reports whether the series with this encoded name is selected. A nil Selector selects none.
@@ -26,7 +29,7 @@ func (s Selector) has(name []byte) bool {
 }
 
 // Eraser builds a Round, a set of changes to the store, that deletes whole time series with their roll-ups. It does not need
-// the collection's declaration, so it also works on points that were stored under a different one (another layout).
+// the collection's schema, so it also works on points that were stored with other fields.
 type Eraser struct {
 	round   *Round
 	selects Selector
@@ -41,12 +44,14 @@ func NewEraser(r kv.Reader, space []byte, selects Selector) Eraser {
 func (e Eraser) Visit(key, data []byte) error {
 	rest := key[len(e.round.table.space):]
 	before, after := 1, timeBytes // the bytes around the name of the series
-	switch rest[0] {              // the kind of record; the package comment lists their keys
+	switch rest[0] {              // the kind of record
 	case counted: // the number of points
 		return nil
 	case arrivals: // a batch that is not compacted yet
 		return e.eraseFromArrival(key, data)
-	case settling, rollups: // these keys have a time or a span before the name
+	case settling, rollups:
+		// A settling record marks a chunk whose points still carry commit timestamps for conflict resolution. Its key has the newest of
+		// them before the name, and a roll-up's key has the width of its time buckets there.
 		before += 8
 	case reached: // the progress of a series' roll-ups
 		after = 0

@@ -10,8 +10,10 @@ import (
 	"github.com/selvedge-db/selvedge/query/ast"
 )
 
-// A stored state lists the states of the queries by position, after a fingerprint of the program. The fingerprint covers which query, input or trigger
-// is at each position, so Resume refuses the state of a program that orders them differently. Adopt then maps each of them to its new position.
+// A pipeline's program consists of streaming SQL queries, input streams, and triggers, which generate rows on a schedule. Its checkpoint
+// refers to them by position, and a new version of the program may reorder them. So the checkpoint has a fingerprint of what is at each
+// position, and Plan.Open refuses that of another program. Plan.OpenFrom carries the state over to a new version instead: it uses
+// matchQueries to decide which query inherits which state, such as open windows.
 
 // identity identifies a query independently of its position in the program.
 type identity struct {
@@ -44,7 +46,7 @@ func identify(q *pipeline.Query) identity {
 	case q.Join != nil:
 		reads = []*pipeline.Stream{q.Join.Stream, q.Join.Table}
 		addFilter(q.Join.On)
-	case q.Each != nil:
+	case q.Each != nil: // the query unnests a list or object
 		reads = []*pipeline.Stream{q.Each.Stream}
 		addFilter(q.Each.Source)
 	}
@@ -62,7 +64,7 @@ func identify(q *pipeline.Query) identity {
 	return identity{role.String(), columns.String(), filters.String()}
 }
 
-// namedFingerprint hashes the layout together with the input, trigger or query at each position. Columns and filters count
+// namedFingerprint hashes the layout of the state together with the input, trigger or query at each position. Columns and filters count
 // only where they tell two queries apart: elsewhere they can change without an effect on the state.
 func (p *Plan) namedFingerprint() uint64 {
 	h := fnv.New64a()
@@ -89,7 +91,7 @@ func (p *Plan) namedFingerprint() uint64 {
 	return h.Sum64()
 }
 
-// Fingerprint differs between programs that cannot Resume each other's states.
+// Fingerprint differs between programs that cannot continue from each other's checkpoints.
 func (p *Plan) Fingerprint() uint64 { return p.fingerprint }
 
 // WithLegacyFingerprint returns a copy of the plan with the fingerprint that earlier versions use, which covers the layout of the state but no names.
