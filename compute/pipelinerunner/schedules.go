@@ -9,6 +9,10 @@ import (
 	"github.com/selvedge-db/selvedge/internal/feature"
 )
 
+// In a pipeline (a streaming SQL program), a trigger is a source that emits rows on a schedule. A cron schedule is "extended" if it has a
+// time zone, a macro such as @daily, the full name of a day or month, or a range that wraps around. Only releases with feature.TimeZones
+// can parse those.
+
 func hasExtendedTrigger(program *pipeline.Program) bool {
 	return slices.ContainsFunc(program.Streams, func(s *pipeline.Stream) bool { return s.Trigger != nil && s.Trigger.At.Extended() })
 }

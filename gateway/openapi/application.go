@@ -3,7 +3,8 @@ package openapi
 const applicationBody = `{definition: {...}, secrets?: {...}, allowDestructive?: boolean, token?: string}`
 
 // applicationOperations manage a fabric declaratively. A definition is one JSON value that describes all its objects, and an
-// apply makes the fabric match the definition.
+// apply makes the fabric match the definition. In the replies, an object is unmanaged if it exists but no apply has declared it, and
+// adopted if this definition is the first to declare it, so that the apply takes the existing object over.
 var applicationOperations = []Operation{
 	{Method: "GET", Path: "/application", ID: "getApplication", Summary: "Shows the last apply, and the drift since: what applying its definition again would change. appliedAt is in Unix milliseconds.",
 		Replies: `200 {...Ok, result: {version: string, appliedAt: integer, user: string, state: string, drift: [ApplicationChange], unmanaged: [ApplicationObject], migrations: [{name: string, done: boolean, batches: integer}]}}`},

@@ -40,7 +40,7 @@ func (o *Owner) ReadIndex() (Commit, error) {
 }
 
 // latestCommit returns the last commit that changed the store, including a batch that is being applied and may already be visible.
-// It waits for that batch, so that no follower shows it before the owner does.
+// It waits for that batch, so that no follower shows it before the leader does.
 func (o *Owner) latestCommit() (Commit, error) {
 	latest := *o.replica.state.latest.Load()
 	if err := o.replica.Await(o.ctx, latest); err != nil {
@@ -49,8 +49,9 @@ func (o *Owner) latestCommit() (Commit, error) {
 	return latest, nil
 }
 
-// Await returns when this machine has applied a commit that an Owner or a Grant of the group has returned. Raft announces
-// a commit only with its next message, so Await applies the entries itself as soon as the local log has them.
+// Await returns when this machine has applied c, which must come from the Raft leader: from its handle to the store (Owner), or from
+// a Grant, through which it commits a follower's batches. Raft announces a commit only with its next message, so Await applies the
+// entries itself as soon as the local log has them.
 func (r *Replica) Await(ctx context.Context, c Commit) (err error) {
 	for r.state.applied.Load() < c.Index {
 		if err != nil {

@@ -14,7 +14,7 @@ import (
 // entries are called cells. Counters and event-time progress are in the header, which this file encodes.
 //
 // The header's size depends only on the program and on the number of origins, the replica ids of the publishing locations. Below,
-// events to faults are the Counts, and a trigger is a source of scheduled events:
+// four counters count input events, output rows, late events and failures, and a trigger is a source of scheduled events:
 //
 //	version | Plan.Fingerprint, 8 bytes | events | rows | late | faults | clocks | for each trigger: its next time
 //	| last sequence number | last query id | for each stateful query: id, operators: slot, watermark, pending

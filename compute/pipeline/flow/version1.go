@@ -18,9 +18,12 @@ import (
 //	version | Plan.Fingerprint, 8 bytes | events | rows | late | faults | clocks
 //	| all windows | all patterns | all branching patterns | all joins of streams | all output rates | for each trigger: its next time
 //
-// Events, rows, late and faults are counters. An operator's state is one section, which begins with its watermark. Inside the SQL clause
-// PARTITION WITH, an operator has separate state for each key (a part), and stores a list of keys with a section each.
-// Each list is prefixed with its length.
+// The four counters count input events, output rows, late events and failures. Clocks is the event-time progress of the inputs.
+// A pattern matches a sequence of events, like MATCH_RECOGNIZE in SQL; it is branching if a partial match can continue in several ways.
+// An output rate throttles a query's results (OUTPUT ... EVERY). A trigger is a source that emits rows on a schedule.
+//
+// An operator's state is one section, which begins with its watermark. Inside the SQL clause PARTITION WITH, an operator has separate
+// state for each key (a part), and stores a list of keys with a section each. Each list is prefixed with its length.
 const version1 = 1
 
 // MaxStateBytes limits the size of a version 1 state.
