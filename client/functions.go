@@ -27,7 +27,7 @@ type Deployment struct {
 	Strict  bool           `json:"strict,omitempty"`  // unsupported locale options and unhandled rejections fail the call
 	Action  bool           `json:"action,omitempty"`  // it may await outgoing HTTP requests and run several transactions
 	RunAs   string         `json:"runAs,omitempty"`   // "caller" gives it the rights of its caller
-	Tickets []string       `json:"tickets,omitempty"` // the roles for which it may issue a Ticket
+	Tickets []string       `json:"tickets,omitempty"` // the roles for which it may issue a short-lived bearer token (Ticket)
 	Limits  FunctionLimits `json:"limits,omitzero"`   // of a public function
 
 	// Only Client.Deployment sets SourceMap, Code and Versions.

@@ -307,8 +307,8 @@ func (r resolvedNames) check(s *schema.Schema) error {
 	return nil
 }
 
-// resolveNames finds the collections that the transaction used. It returns a refusal if one is hidden by another of the same name.
-// A commit addresses collections by name, so it would use the other one.
+// resolveNames finds the collections that the transaction used. It returns a refusal if one is hidden by another of the same name,
+// such as an unreplicated one at this location. A commit addresses collections by name, so it would use the other one.
 func (t *unsentTransaction) resolveNames(s *schema.Schema) (resolved resolvedNames, refusal string) {
 	var used []schema.Identity
 	for _, d := range t.docs {

@@ -37,7 +37,7 @@ func (l *Log) StartRelay() *Relay {
 	return r
 }
 
-// record queues an entry. Like the log, it limits distinct refusals, so that a flood of them displaces no other entry.
+// record queues an entry. Like the log, it limits distinct refusals (status 401 or 403), so that a flood of them displaces no other entry.
 func (r *Relay) record(e Entry) {
 	r.mu.Lock()
 	defer r.mu.Unlock()

@@ -177,6 +177,7 @@ func (c *checker) check() {
 		c.fail(len(c.src), "the program has no query", "write INSERT INTO results SELECT ... FROM ...")
 	}
 	c.lower() // rewrites the constructs that have no runtime operator
+	// A program that reads only triggers (streams of timer events) defaults to SingleLocation, so that each fires once.
 	c.setTriggerPlacement()
 	remaining := slices.Clone(c.statements)
 	for len(remaining) > 0 && c.err == nil {
@@ -280,7 +281,8 @@ func (r *resolver) columns(s *statement) (out []selectColumn) {
 	return out
 }
 
-// resolveInput builds the input of a query.
+// resolveInput builds the input of a query. That is a stream, a join, a pattern (a sequence of events to match, as in MATCH_RECOGNIZE),
+// or a tokenizer (a function that expands one row into several, like UNNEST).
 func (r *resolver) resolveInput(s *statement) {
 	q := r.query
 	r.reportIgnoredClause(s)

@@ -12,6 +12,9 @@ import (
 // tail (the stream's live reader, shared by all clients), and older ones from the store. A queue that overflows is dropped and
 // its messages are read from the store, so a slow client delays no other and loses nothing. Positions count batches; a batch is
 // the messages of one transaction.
+//
+// Topics without a stream of their own are stored in the default stream (api.TopicsStream). If a topic gets its own stream later,
+// its older messages stay in the default one, and barrier ensures that they are delivered first.
 type feed struct {
 	mqttstore.Cursor // the messages before its position are handled
 	stream           mqttstore.Stream

@@ -1,7 +1,7 @@
 package flow
 
-// cronPeriods finds the periods of a CRON window. It caches the last two, because a search is slow, and out-of-order rows
-// alternate between adjacent periods.
+// cronPeriods finds the periods of a CRON window: a tumbling window whose boundaries are the times of a cron schedule.
+// It caches the last two, because a search is slow, and out-of-order rows alternate between adjacent periods.
 type cronPeriods [2]struct{ start, end int64 }
 
 // period extends query.period to CRON windows. For a time outside the schedule, it returns an empty period.
