@@ -10,8 +10,8 @@ import (
 // be sent as JSON.
 type Carryover struct {
 	Fabric       routing.Fabric
-	Tracking     Tracking // the settings of query tracking
-	Log          trigger.LogState
+	Tracking     Tracking           // the settings of the lists of running and slow queries
+	Log          trigger.LogState   // the recent output lines and call counts of the fabric's functions
 	Transactions []endedTransaction // recent outcomes, so that a client can retry a commit
 }
 

@@ -5,7 +5,7 @@ package policy
 func (r *Rights) WithStreams(streams *Rights) *Rights {
 	out := *r
 	out.streams = streams
-	out.shape, out.fingerprint = r.shape+"-"+streams.shape, r.fingerprint+"-"+streams.fingerprint // these identify the rights; see Shape and Fingerprint
+	out.shape, out.fingerprint = r.shape+"-"+streams.shape, r.fingerprint+"-"+streams.fingerprint // keys for sharing query plans and results
 	return &out
 }
 
@@ -20,7 +20,7 @@ func (r *Rights) WithStreamLookup(isStream func(name string) bool) *Rights {
 	return &out
 }
 
-// granted returns the rights that the roles give to a collection or stream, before a Limit withdraws any.
+// granted returns the rights that the roles give to a collection or stream, before any are withdrawn for reasons in the data (Limit).
 func (r *Rights) granted(name string) *Collection {
 	c, named := r.collections[name]
 	switch {

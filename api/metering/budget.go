@@ -25,8 +25,8 @@ func (t *Tenant) charge(b Budget, work time.Duration) time.Duration {
 }
 
 // Turn returns the handle through which a query of the request shares processor cores, or nil if the request is not metered.
-// With throttle, a query that has exhausted the budget slows down to the budget's rate. Work started by BeginPart is never
-// throttled, because other callers may share its result.
+// With throttle, a query that has exhausted the budget slows down to the budget's rate. A subtask of a request (BeginPart),
+// such as one run of a live query, is never throttled, because other callers may share its result.
 func (w *Work) Turn(throttle bool) rows.Turn {
 	switch {
 	case w.Tenant == nil:

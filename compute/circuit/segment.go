@@ -23,7 +23,11 @@ var (
 	errTooLarge    = errors.New("its contribution is too large to be stored")
 )
 
-// segment is a sequence of FILTER, LET, SORT and loops over arrays, followed by a projection. It has no state.
+// segment is a sequence of FILTER, LET, SORT and loops over arrays, followed by a projection. It is the stateless part of a
+// Circuit, the chain of operators that maintains a query's result incrementally.
+//
+// Each row has an ID, a byte string that both identifies it and sorts in result order. The steps build it: a loop appends the document's
+// key or the array index, and SORT prepends its keys.
 type segment struct {
 	slots   int // the number of variables; the values of the input row fill the first slots
 	steps   []step
@@ -38,11 +42,11 @@ type step func(e *evaluation, next int, id string)
 type evaluation struct {
 	*segment
 	circuit     *Circuit
-	documentKey string // empty unless the segment belongs to a source
+	documentKey string // empty unless the segment reads the documents of a collection
 	variables   []value.Value
 	rows        []row
 	bytes       int
-	converted   int // the bytes of converted text that the variables hold now
+	converted   int // the bytes that LET variables now retain from conversions to strings and copies of objects
 }
 
 // evaluate returns the output rows for one input row, or none if the evaluation fails.

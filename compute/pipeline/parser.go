@@ -50,20 +50,20 @@ type parser struct {
 type statement struct {
 	at             int
 	into, from     name
-	stages         []stage // the elements of a row pattern; from is then the input of the first one
+	stages         []stage // the elements of a row pattern, as in MATCH_RECOGNIZE; from is then the input of the first one
 	every          bool    // EVERY applies to the first stage
 	restarts       bool    // EVERY (...) encloses the whole pattern
-	adjacent       bool    // commas separate the stages
+	adjacent       bool    // commas separate the stages: no other row may come between those of a match
 	within         int64   // WITHIN of a pattern, in milliseconds
 	alias          name    // the alias of from
 	join           *joinClause
-	tokenizer      *eachCall
-	filters, where ast.Expr // the conditions in [...] after the input, and the one after WHERE
+	tokenizer      *eachCall // an UNNEST, such as #list:tokenize(items)
+	filters, where ast.Expr  // the conditions in [...] after the input, and the one after WHERE
 	window         *windowCall
 	selectAll      bool   // SELECT *
 	firstRow       bool   // * stands for the first row of a group, not the last
-	ordered        bool   // see Query.Ordered
-	target         string // the Target of a generated output stream; empty for its name
+	ordered        bool   // the window needs its rows in event-time order
+	target         string // the name in the fabric of a generated output stream; empty if it is the name in the program
 	columns        []selectColumn
 	groups         []ast.Expr
 	having         ast.Expr
@@ -94,7 +94,7 @@ type selectColumn struct {
 type windowCall struct {
 	name
 	args       []argument
-	unique     ast.Expr // the key of a unique window; nil for other windows
+	unique     ast.Expr // the key by which a UNIQUE window deduplicates rows; nil for other windows
 	sessionKey ast.Expr // the key of a session, once a query has moved it from args to its groups
 	unbounded  bool     // the window counts rows and has no size limit
 }

@@ -12,7 +12,9 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// snapshot is a raft snapshot without data. It records that a store at Position or later needs no entry up to Meta.Index.
+// snapshot is a raft snapshot without data. Each machine applies the log to a data store on its own disk, so a snapshot only
+// records that a store whose applied index is at least Position needs no entry up to Meta.Index. A machine whose store is further
+// behind must copy the store of another (ReceiveCopy).
 type snapshot struct {
 	Version  int               `json:"version"`
 	Meta     raft.SnapshotMeta `json:"meta"`
@@ -22,7 +24,7 @@ type snapshot struct {
 // snapshotBytes is the size of the snapshot data that raft sees, which is only the Position.
 const snapshotBytes = 8
 
-// snapshotStore keeps the latest snapshot in the log's store.
+// snapshotStore keeps the latest snapshot in the key-value store of the raft log, which is separate from the data store.
 type snapshotStore struct {
 	log guardedLog
 }
