@@ -20,8 +20,8 @@ type verifiedToken struct {
 	claims *claims
 }
 
-// bearer verifies a JWT, which is a session token or a ticket for a fabric (not a single-purpose ticket), and returns its claims.
-// The claims are shared and must not be changed.
+// bearer verifies a JWT and returns its claims, which are shared and must not be changed. It accepts only a token from a sign-in, or a
+// short-lived one that is limited to one fabric (a ticket).
 func (s signer) bearer(text string) (*claims, error) {
 	sum := sha256.Sum256([]byte(text))
 	slot := &s.access.verified[int(binary.LittleEndian.Uint16(sum[:]))%len(s.access.verified)]

@@ -14,7 +14,7 @@ import (
 var ErrReopen = errors.New("the location has to be started again")
 
 // beReadOnly refuses writes if the store is read-only. It fails if the location has no
-// complete copy of the system fabric.
+// complete copy of the system fabric: the database of users, roles and fabrics that every location has.
 func (n *Node) beReadOnly() error {
 	reason := n.db.ReadOnly()
 	if reason == nil {

@@ -8,9 +8,11 @@ import (
 	"github.com/selvedge-db/selvedge/query/parse"
 )
 
-// Operations maps each public operation to the operations that a role denies by
-// naming it: the operation itself and its variants. The list is empty for an
-// operation that needs no credential. A nil map expands nothing.
+// A role can forbid API operations by name, in its list "operations.deny". That also forbids their variants: other endpoints that do the
+// same job. For example, denying insertDocument also denies insertDocuments and insertEdge.
+
+// Operations maps each API operation to the operations that a role denies by naming it: the operation itself and its variants. The
+// list is empty for an operation that needs no credential. A nil map expands nothing.
 type Operations map[string][]string
 
 // Expand returns the role with the variants of its denied operations denied
@@ -44,6 +46,8 @@ func (o Operations) similarNames(name string) []string {
 	return slices.DeleteFunc(ids, func(id string) bool { return !strings.Contains(strings.ToLower(id), strings.ToLower(name)) })
 }
 
+// review lints a deny list, and adds the operations that it denies without naming them to out.Denied. A defect, unlike a warning,
+// keeps a new role from being stored.
 func (o Operations) review(out *Review, deny []string) {
 	for _, name := range deny {
 		list, known := o[name]

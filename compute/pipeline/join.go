@@ -6,6 +6,13 @@ import (
 	"github.com/selvedge-db/selvedge/query/ast"
 )
 
+// A streaming SQL query can join its stream with a table, which is a collection of documents:
+//
+//	FROM Orders AS o JOIN Customers AS c ON c._key == o.customer
+//
+// This is a lookup join: each row of the stream fetches the matching documents. This file turns the parsed statement into a Join, and
+// chooses the field for that lookup. The type Stream describes any source of rows: a stream, a table, or the joined rows.
+
 // keyField is the field that holds the key of a document.
 const keyField = "_key"
 
@@ -55,7 +62,8 @@ func (r *resolver) resolveJoin(s *statement) {
 	if j.Field, j.Equals = j.findJoinKey(j.On, keyField); j.Equals == nil {
 		j.Field, j.Equals = j.findJoinKey(j.On, "")
 	}
-	// WITHIN is the time range of a join with an aggregation table. It narrows the range of keys to read.
+	// The table may be a rollup (CREATE AGGREGATION), with a document for each time bucket (period) and group. WITHIN then gives a
+	// time range, which narrows the range of keys to read.
 	if s.join.within != nil {
 		j.findPeriods(r, s.join)
 	}
@@ -76,7 +84,8 @@ func (s *statement) swapJoinSides() {
 	slices.Reverse(j.unidirectional[:])
 }
 
-// addTableFields adds the fields of the table to those of the stream.
+// addTableFields adds the fields of the table to those of the stream. In outer and unidirectional, index 0 is the stream and 1 the table.
+// UNIDIRECTIONAL marks the only side whose arriving rows produce results, so it cannot be the table.
 func (r *resolver) addTableFields(s *statement, j *Join, row *Stream) {
 	if j.Left, j.Table = s.join.outer[0], r.table(s.join.other); j.Table == nil {
 		return
@@ -122,7 +131,7 @@ func (j *Join) findJoinKey(e ast.Expr, name string) (field string, expr ast.Expr
 }
 
 // readsOnlyStream reports whether an expression refers only to fields of the stream. The event time does not count as a field:
-// counting it would change the lookups and the default placement of programs that are already deployed.
+// counting it would change the lookups of programs that are already deployed, and the default for which location processes their events.
 func (j *Join) readsOnlyStream(e ast.Expr) bool {
 	onlyStream := true
 	ast.Walk(e, func(e ast.Expr) bool {

@@ -8,8 +8,9 @@ import (
 	"github.com/selvedge-db/selvedge/stream/partition"
 )
 
-// Every message wakes the whole pipeline, but belongs to only one partition. The other partitions stay idle: they skip the
-// message without the ownership and time checks that begin a step (one transaction).
+// A pipeline (a streaming SQL job) can partition its input by publishing location or by key group, a hash bucket of message keys. Every
+// message wakes the whole pipeline, but belongs to only one partition. The other partitions stay idle: they skip the message without the
+// ownership and time checks that begin a step (one transaction).
 
 // idleFor marks a partition as idle until its next step is due, or its ownership has to be checked again.
 func (r *partitionRun) idleFor(delay time.Duration) {

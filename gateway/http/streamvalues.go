@@ -26,7 +26,7 @@ func parseMilliseconds(v value.Value) (ms int64, ok bool) {
 	return int64(max(n, 0)), true
 }
 
-// frameTime reads a time in a producer's frame: Unix milliseconds or RFC 3339.
+// frameTime reads a time in the JSON object that a producer has sent over a WebSocket: Unix milliseconds or RFC 3339.
 func frameTime(frame value.Value, name string) (unixMs int64, ok bool) {
 	v, _ := frame.Get(name)
 	if v.IsNull() {
