@@ -15,7 +15,7 @@ const (
 	largeRunPauseFactor  = 4  // workers pause this many times longer in a Large run
 )
 
-// Large reports whether the run has so many locations that only a few of them run the workers of Config.Global.
+// Large reports whether the run has so many locations that only a few of them run workers, if Config.Global enables those.
 func (c Config) Large() bool { return c.Locations > maxSmallRunLocations }
 
 func (c Config) runsWorkers(s *site) bool {

@@ -65,6 +65,7 @@ func memberNames(members member.Table) (names []string) {
 // sees the messages that are published to such a stream at the other locations.
 func localInputWarnings(f *fabric.Fabric, d *pipelinerunner.Definition) (warnings []string) {
 	plan, err := pipelinerunner.Compile(d.Text)
+	// Everywhere: each location runs the program separately, and writes only unreplicated data.
 	if err != nil || d.Locations == "" || plan.Program.Placement != pipeline.Everywhere {
 		return nil
 	}

@@ -8,6 +8,9 @@ import (
 	"time"
 )
 
+// The machines of a location form a Raft group, whose leader is called the owner. One machine runs each fabric, that is, executes its
+// writes: the leader, unless it has delegated the fabric to a follower.
+
 // WrongMachineError is the error for a request that another machine must run.
 type WrongMachineError struct{ Machine string }
 
@@ -25,7 +28,7 @@ type Need uint8
 const (
 	NeedWritable  Need = iota // the writable copy
 	NeedReadable              // a read replica is enough
-	NeedOwnerCopy             // the copy, writable or not, on the machine that owns the location
+	NeedOwnerCopy             // the copy, writable or not, on the Raft leader
 )
 
 // Visit registers one in-progress request with its fabric on this machine, so that Drain can wait for it before the fabric

@@ -29,8 +29,8 @@ import (
 // secondCopyTimeout is how long a sink waits for its rows to reach a second location before it reports a failure.
 const secondCopyTimeout = 3 * time.Second
 
-// sinkLink sends the rows in a sink's buffer stream to Kafka. It commits the Kafka transaction first, and then its position in
-// the fabric. After a crash between the two, the sentMark stored in Kafka tells the next run which rows to skip.
+// sinkLink is the connector (link) that sends the rows in a sink's buffer stream to Kafka. It commits the Kafka transaction first, and then
+// its position in the fabric. After a crash between the two, the sentMark stored in Kafka tells the next run which rows to skip.
 type sinkLink struct {
 	// link.owned is the owner's handle for reading the buffer stream, and has its position.
 	*link

@@ -20,7 +20,7 @@ import (
 )
 
 // A pipeline is a streaming SQL job. Deploying one stores a Definition, a replicated record with its program (the SQL text). The Runner of
-// each location watches these records, and starts and stops tasks to match them.
+// each location watches these records, and starts and stops tasks to match them. Each Kafka connector (a link) has a task of its own.
 //
 // Rows that only certain locations may hold are stored in a region, which is implemented as a separate fabric. A pipeline that reads such
 // rows runs in each region.
@@ -135,9 +135,9 @@ func listComplete(f *fabric.Fabric) (all []Definition, complete bool, err error)
 	return all, err == nil && f.Here() && f.Core() == core, err // the data is present, and was not replaced during the read
 }
 
-// cleanUp runs after a definition was replaced or dropped. For a dropped pipeline it retracts the early results in its local state
-// (placement "everywhere"), and leaves the rest to removeDropped. If the pipeline continues without an outbox, the stream that queues
-// calls to current and former sinks, it removes the subscription of that stream.
+// cleanUp runs after a definition was replaced or dropped. A dropped pipeline may have emitted provisional results for windows that will
+// now never close. If each location ran it separately, on unreplicated state, cleanUp retracts them here, and removeDropped deletes the state.
+// If the pipeline continues without an outbox, the stream that queues calls to current and former sinks, cleanUp unsubscribes from that stream.
 func (r *Runner) cleanUp(ctx context.Context, old *Definition) error {
 	if old.id == "" { // a pipeline without an id stores nothing outside the subscription of its input
 		return nil
