@@ -12,7 +12,7 @@ import (
 // systemPollInterval is the time between two checks for a tenant's fabric _system.
 const systemPollInterval = 20 * time.Millisecond
 
-// awaitSystemFabric waits for the fabric _system of a tenant, which reaches each location shortly after the tenant's record.
+// awaitSystemFabric waits for a tenant's default database, _system, whose copy can reach a location after the tenant's record.
 func awaitSystemFabric(ctx context.Context, s *Service, c *Call, e *Envelope) (*fabric.Fabric, error) {
 	tenant := c.Tenant
 	for {

@@ -22,6 +22,7 @@ func (s fabricScrape) collectPipelines(ctx context.Context) error {
 	return err
 }
 
+// pipelineSamples returns the metrics of one pipeline. In the help texts, slices are its input partitions, and faults are dead letters.
 func pipelineSamples(p *pipelines.Info) []metricSample {
 	const counter, gauge = prometheus.CounterValue, prometheus.GaugeValue
 	blocked := func(part api.PartitionInfo) bool { return part.Backlog > 0 && part.BlockedReason != "" }

@@ -14,6 +14,7 @@ import (
 )
 
 // planCommand builds the command group `selvedge plan`, which manages quota plans for tenants. withPlacement adds its --users mode.
+// The "planet" in the help text is the whole installation, with all its locations.
 func (a *app) planCommand() *cobra.Command {
 	c := holding("plan", "Choose cities for locations, or manage plans, which are named sets of limits for tenants",
 		"  selvedge plan --users users.csv\n  selvedge plan --users users.csv --within 30ms --budget 10 --keep Frankfurt,Sydney\n"+

@@ -39,8 +39,8 @@ type query struct {
 	keys, args     []closure.Eval  // the window's grouping keys and aggregate arguments; an argument is nil for count()
 	fields         []closure.Eval  // compute the fields of a row that other queries read
 	emit           closure.Emit    // encodes a row that leaves the program; nil if no rows leave it
-	key            closure.Eval    // the value that a join looks up, or the list that a tokenizer splits; nil for none
-	periods        []closure.Eval  // select the time buckets that a join reads from an aggregation; see pipeline.Join.Periods
+	key            closure.Eval    // the value that a join looks up, or the list to unnest; nil for none
+	periods        []closure.Eval  // select the time buckets that a join reads from a roll-up table; see pipeline.Join.Periods
 	unique         closure.Eval    // the unique key of a window; nil for none
 	on             closure.Test    // the condition of the join
 	stages         []closure.Test  // the condition of each pattern stage; nil for none
@@ -95,8 +95,8 @@ func Compile(program *pipeline.Program) (*Plan, error) {
 	return p, nil
 }
 
-// computeLags computes how far each query's input can lag behind the event-time watermark. Session windows and, in language 1,
-// patterns with NOT ... FOR can emit a row after its event time has passed, and these delays add up along a chain of queries.
+// computeLags computes how far each query's input can lag behind the event-time watermark. Session windows and, in version 1 of the
+// language, patterns with NOT ... FOR can emit a row after its event time has passed, and these delays add up along a chain of queries.
 func (p *Plan) computeLags() {
 	lags := map[*pipeline.Stream]int64{}
 	for i := range p.queries { // those that write a stream precede those that read it
@@ -133,7 +133,7 @@ func (p *Plan) computeLags() {
 // layoutHash differs between programs whose states have different layouts.
 func (p *Plan) layoutHash() uint64 {
 	h := fnv.New64a()
-	fmt.Fprint(h, p.Program.Placement)
+	fmt.Fprint(h, p.Program.Placement) // how the input is partitioned, for example by key or by publishing location
 	if len(p.Inputs) != 1 || len(p.triggers) > 0 {
 		fmt.Fprintf(h, " %d %d", len(p.Inputs), len(p.triggers))
 	}
@@ -169,7 +169,8 @@ func hashQuery(h io.Writer, number int, q *pipeline.Query) {
 			fmt.Fprintf(h, " %q", pipeline.Text(t.Arg))
 		}
 	}
-	if tracksDepartures(q.Window) { // such a sliding window has another operator, with its own state
+	// A sliding window that must handle each row that leaves it, for example to emit a result then, has another operator and state.
+	if tracksDepartures(q.Window) {
 		fmt.Fprintf(h, " departures %t", q.Window.Shared)
 	}
 	if q.Window.Unique != nil {
