@@ -54,7 +54,7 @@ func (b *rolebook) ForgetFabric(ctx context.Context, tenant, fabricName string) 
 	return nil
 }
 
-// hasLevels reports whether there is a grant other than the inert one.
+// hasLevels reports whether there is a grant other than the placeholder.
 func (g Grants) hasLevels() bool {
 	onlyInert := len(g) == 1 && len(g[Default]) == 1 && g[Default][placeholderResource] != ""
 	return len(g) > 0 && !onlyInert
@@ -75,8 +75,8 @@ func (h *privileges) removalPatch(fabricName string) (patch []value.Member) {
 	return patch
 }
 
-// revokesLastGrant reports whether a change of the access levels in a fabric leaves only the inert grant. The caller then removes that
-// too, because revoking a holder's last grant ends its restriction. If the inert grant is already the only one, the change must revoke
+// revokesLastGrant reports whether a change of the access levels in a fabric leaves only the placeholder grant. The caller then removes that
+// too, because revoking a holder's last grant ends its restriction. If the placeholder is already the only one, the change must revoke
 // the default level for all fabrics.
 func (g Grants) revokesLastGrant(fabricName string, changes map[string]Level) bool {
 	if g[Default][placeholderResource] == "" {

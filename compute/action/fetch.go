@@ -13,6 +13,9 @@ import (
 	"github.com/selvedge-db/selvedge/compute/requests"
 )
 
+// An action is a user-defined function that does not run as one transaction, so it can wait for HTTP responses. This file implements its
+// JavaScript fetch. In a dry run (a trial), requests are recorded instead of sent.
+
 // Limits of the requests of one call.
 const (
 	MaxFetches       = 200

@@ -11,9 +11,11 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// NeedsFeature reports whether a fabric has timers, or a function with secrets or in WebAssembly. These need feature.Functions,
-// a capability that older server versions lack. Earlier versions of a function count too, because a rollback does not check
-// that all locations support the feature.
+// A location that runs an older release may join a fabric only if it can run the fabric's user-defined functions. This file detects which
+// newer capabilities they use. Each constant of package feature is the level, like etcd's cluster version, that introduced one.
+
+// NeedsFeature reports whether a fabric has timers, or a function with secrets or in WebAssembly. These need feature.Functions.
+// Earlier versions of a function count too, because a rollback does not check that all locations support the feature.
 func NeedsFeature(fab *fabric.Fabric) (found bool, err error) {
 	if _, ok := fab.Collection(Timers); ok {
 		return true, nil
@@ -26,7 +28,7 @@ func NeedsFeature(fab *fabric.Fabric) (found bool, err error) {
 	return found, err
 }
 
-// HasExtendedSchedule reports whether any version of a function of the fabric has a schedule that needs feature.TimeZones.
+// HasExtendedSchedule reports whether any version of a function of the fabric has a cron schedule that needs feature.TimeZones.
 func HasExtendedSchedule(fab *fabric.Fabric) (found bool, err error) {
 	err = scan(fab, Collection, "", func(key string, doc value.Value) bool {
 		found = schedule.IsExtended(decode(key, doc).Schedule)
@@ -36,8 +38,8 @@ func HasExtendedSchedule(fab *fabric.Fabric) (found bool, err error) {
 }
 
 // HasSignedRequests reports whether an active function of the fabric seems to need feature.Webhooks. A deployment does not
-// declare that it signs requests, so this searches for the option "sign" in the code of the functions that have hosts and
-// secrets.
+// declare that it signs its outgoing HTTP requests, so this searches for the option "sign" in the code of the functions that have
+// secrets and Hosts, the allowlist for such requests.
 func HasSignedRequests(fab *fabric.Fabric) (bool, error) {
 	all, err := All(fab)
 	if err != nil {
@@ -59,10 +61,11 @@ func HasSignedRequests(fab *fabric.Fabric) (bool, error) {
 	return false, nil
 }
 
-// HasEscapedSecrets reports whether an active function of the fabric can queue requests that need feature.SecretEncodings: it has
-// hosts, and a secret to which a URL gives a form that older versions lack.
+// HasEscapedSecrets reports whether an active function of the fabric can queue HTTP requests that need feature.SecretEncodings.
+// A queued request has a placeholder for each secret, which names the secret and how to escape it. Older releases know only some
+// kinds of percent-encoding, so this looks for a secret that the other kinds escape differently.
 func HasEscapedSecrets(fab *fabric.Fabric) (bool, error) {
-	if fab.FeatureLevel() < feature.SecretEncodings { // Redactor writes no such references now
+	if fab.FeatureLevel() < feature.SecretEncodings { // below this level, placeholders use only the older encodings
 		return false, nil
 	}
 	all, err := All(fab)

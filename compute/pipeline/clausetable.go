@@ -1,6 +1,10 @@
 package pipeline
 
 // clauses is the source of the section on queries in the reference page. A test runs each example.
+// An entry has a name, the syntax, a description, an example program, its input (milliseconds, stream, row) and its output.
+//
+// In the descriptions, language 1 and 2 are versions of this streaming SQL dialect, a step is one transaction of a running program, and
+// a fault is a dead letter. The placement says where a program runs: at a single location (one), or at each independently (everywhere).
 var clauses = []Clause{
 	{"Several queries", "INSERT INTO name ...; INSERT INTO other ... FROM name", "A query can read what another one writes. The stream between them is internal to the program.",
 		`INSERT INTO hot SELECT machine, temperature FROM readings[temperature > 90];

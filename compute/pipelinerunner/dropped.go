@@ -13,9 +13,9 @@ import (
 	"github.com/selvedge-db/selvedge/internal/env"
 )
 
-// A pipeline (a streaming SQL program) can record progress outside the subscription of its input: in a local checkpoint, with the
-// placement "everywhere", and in a subscription to its outbox, the stream that queues its calls to sinks. This file deletes those two
-// after the pipeline is dropped.
+// A pipeline (a streaming SQL program) can record progress outside the subscription of its input: in a local checkpoint, if each
+// location runs it independently, and in a subscription to its outbox, the stream that queues its calls to sinks. This file deletes
+// those two after the pipeline is dropped.
 //
 // It cannot do so at once. If location A drops the pipeline while B edits it, B's write recreates the definition. Without its recorded
 // progress, the pipeline would start over and repeat its output. So the deletion waits until the drop is stable: all locations have

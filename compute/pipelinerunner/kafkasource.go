@@ -17,6 +17,10 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
+// A pipeline (a streaming SQL job) does not read Kafka itself. For each Kafka source that it declares, a connector (a link) copies the
+// records into a buffer stream in the fabric (stream.Target), which the pipeline reads like any other input. One location at a time
+// runs the link. Its Kafka offsets are replicated, so that another can resume from them.
+
 const (
 	// A source checks the backlog of its pipeline after this many events, and pauses until the backlog is below this number.
 	maxSourceBacklog    = 50_000
@@ -105,7 +109,7 @@ func (l *sourceLink) commitBatch(ctx context.Context) error {
 	cpuSlot, releaseCPU := l.DB.AcquireCPU(ctx) // wait for the tenant's CPU slot
 	defer releaseCPU(0)
 	out := l.newOutput()
-	for _, loss := range l.source.TakeLosses() {
+	for _, loss := range l.source.TakeLosses() { // each skipped gap in a topic is reported as a dead letter
 		out.addFault(0, loss, value.Member{Name: "source", Value: value.String(l.stream.Name)})
 	}
 	l.source.Take(func(r *kafka.Record) bool {
