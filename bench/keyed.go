@@ -37,6 +37,7 @@ func readings(events, keys int) iter.Seq[api.StreamMessage] {
 }
 
 // keyedState measures a pipeline that counts and sums by key: over a backlog, and then for single events once its state is built.
+// o.Placement says how the pipeline partitions its input, for example by publishing location ("origin") or by message key ("key").
 func keyedState(l *location, o Options) (r Result, err error) {
 	if o.Keys < 1 {
 		return r, errors.New("--keys must be at least 1")

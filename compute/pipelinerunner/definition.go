@@ -73,7 +73,7 @@ func (d *Definition) SubscribedStream(plan *flow.Plan) string {
 	case d.stream != "":
 		return d.stream
 	case len(plan.Inputs) == 0:
-		// A pipeline without inputs still needs a subscription for the state of its triggers. Every pipeline has a dead-letter stream.
+		// A pipeline without inputs still needs a subscription for the state of its timers. Every pipeline has a dead-letter stream.
 		return d.Name + FaultsSuffix
 	}
 	return plan.Inputs[0].Target
@@ -135,7 +135,7 @@ func List(f *fabric.Fabric) ([]Definition, error) {
 	return list(v)
 }
 
-// ListInherited is like List, but f may also be a region (see Scope), which uses the definitions of its parent fabric.
+// ListInherited is like List, but f may also be a region (a geo-partition), which uses the definitions of its parent fabric.
 func ListInherited(f *fabric.Fabric) ([]Definition, error) {
 	f, err := scope.DefiningFabric(f)
 	if err != nil {

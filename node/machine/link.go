@@ -26,13 +26,13 @@ type streamKind string
 
 const (
 	raftStream    streamKind = "raft"
-	controlStream streamKind = "control"
-	httpStream    streamKind = "http"
-	mqttStream    streamKind = "mqtt"
-	meshStream    streamKind = "mesh"
+	controlStream streamKind = "control" // administrative calls, such as status polls and joins
+	httpStream    streamKind = "http"    // forwarded client requests
+	mqttStream    streamKind = "mqtt"    // an MQTT client, proxied to the leader
+	meshStream    streamKind = "mesh"    // a connection from another location, proxied to the leader
 	// followStream carries the RPCs between a follower and the Raft leader. A version that changes them must use a new kind.
 	followStream       streamKind = "follow/1"
-	delegateMQTTStream streamKind = "delegate-mqtt"
+	delegateMQTTStream streamKind = "delegate-mqtt" // an MQTT client, proxied to the follower that runs its fabric
 )
 
 const (

@@ -8,6 +8,7 @@ import (
 )
 
 // Rows flow through Plan.nodes from first to last. The nodes "above" a node are the later ones, which consume its rows.
+// COLLECT is the query language's GROUP BY, and its INTO clause makes an array with an element for each row of the group.
 
 // countGroups replaces the INTO of a COLLECT by a count if only the length of each group is read. That requires an INTO
 // expression that can neither warn nor fail, and that no later COLLECT ... INTO captures the group (gathered).

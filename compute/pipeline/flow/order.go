@@ -56,6 +56,7 @@ func (p *Plan) mergesByEventTime() bool {
 }
 
 // clockTime returns the time to which an event would advance its source's event-time clock, or false if it would not. It overwrites row.
+// A source is one input stream as published at one location. The slowest sources determine the watermark.
 func (e *Event) clockTime(input *pipeline.Stream, row []value.Value) (int64, bool) {
 	if e.Time == 0 && input.Time < 0 { // this saves decoding most messages twice
 		return e.At, true
