@@ -10,7 +10,8 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// joinClause is a parsed JOIN clause.
+// joinClause is a parsed JOIN clause of a pipeline, a streaming SQL program. The other side can be an aggregation: the rollup tables of a
+// CREATE AGGREGATION statement, one for each unit of time, such as hours and days.
 type joinClause struct {
 	other, alias   name
 	outer          [2]bool // per side: rows without a match are kept
@@ -21,7 +22,7 @@ type joinClause struct {
 	on             ast.Expr
 	within         []ast.Expr // the time range of a join with an aggregation
 	per            name       // its unit of time
-	groupColumns   []string   // see aggregation.groupColumns
+	groupColumns   []string   // the columns that hold the aggregation's GROUP BY keys
 }
 
 // partition is a parsed PARTITION WITH (...) clause.
@@ -118,7 +119,7 @@ func (p *parser) input(what string) name {
 	return name{"#" + n.text, begin}
 }
 
-// rate reads what follows OUTPUT.
+// rate reads what follows OUTPUT, such as LAST EVERY 5 sec, which limits how often a query emits rows.
 func (p *parser) rate() *Rate {
 	r := &Rate{Kind: RateAll}
 	for _, kind := range []RateKind{RateAll, RateFirst, RateLast, RateSnapshot} {
@@ -237,7 +238,7 @@ func (p *parser) partitionKey() ast.Expr {
 	return out
 }
 
-// trigger reads what follows CREATE TRIGGER.
+// trigger reads what follows CREATE TRIGGER. Unlike in SQL, a trigger is a stream that emits rows on a schedule, or once at deployment.
 func (p *parser) trigger(c *checker) {
 	n := p.name("the name of the trigger")
 	s := &Stream{Name: n.text, Target: n.text, at: n.at, form: formTrigger, Fields: []Field{{Name: "triggered_time", Type: Long}}, Trigger: &Trigger{}}
@@ -309,7 +310,8 @@ func secondsPeriod(text string) int64 {
 	return n * 1000
 }
 
-// readEvents reads CURRENT EVENTS, EXPIRED EVENTS or ALL EVENTS, if one of them is next.
+// readEvents reads CURRENT EVENTS, EXPIRED EVENTS or ALL EVENTS, if one of them is next. They say whether a sliding window emits a result
+// when a row enters it, when a row leaves it, or both.
 func (s *statement) readEvents(p *parser) {
 	for events, keyword := range []string{CurrentEvents: "CURRENT", ExpiredEvents: "EXPIRED", AllEvents: "ALL"} {
 		if p.acceptKeyword(keyword) {

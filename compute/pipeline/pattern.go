@@ -6,7 +6,10 @@ import (
 	"github.com/selvedge-db/selvedge/query/ast"
 )
 
-// stageRowsField names the field of a match that holds all rows of a stage (one element of a pattern). Programs access it as name[position].
+// A pattern matches a series of stream rows, like SQL's MATCH_RECOGNIZE. `EVERY a=orders -> b=payments[id == a.id] WITHIN 5 sec` finds orders
+// that are paid within five seconds; a and b are its stages. This file validates a parsed pattern and resolves the names in it.
+
+// stageRowsField names the field of a match that holds all rows of a stage. Programs access it as name[position].
 const stageRowsField = "[]"
 
 // hiddenField is the name of fields that programs cannot refer to.

@@ -6,9 +6,9 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// Queries order all values, numbers before strings, so 9 <= "1" is true there. In a
-// condition such a comparison is unknown. This file builds type guards: expressions that are
-// false if another expression would compare different types. A nil guard always holds.
+// Queries order all values, numbers before strings, so 9 <= "1" is true there. In a row-level security predicate (Condition) such a
+// comparison is unknown, as one with NULL is in SQL. This file builds type guards: expressions that are false if another expression would
+// compare different types. A nil guard always holds.
 // Guards accept null, because the rewrite in strict.go handles missing values.
 
 // typeGuard returns the guard for the test e == want, where e is an operand of AND, OR or NOT.

@@ -1,5 +1,9 @@
 package flow
 
+// This file closes the windows of a running pipeline (Run) as event time advances. Event time is tracked separately for each input stream
+// and publishing location, and each such value is called a clock. A query's watermark is the slowest clock of its inputs, less the allowed
+// lateness. The clock of an idle input can advance without events, so the caller needs to know when to wake up (MillisUntilDue).
+
 // countLate records that a row came too late for a query.
 func (r *Run) countLate() {
 	r.Late++
@@ -61,7 +65,8 @@ func (r *Run) updateDeadline() {
 	}
 }
 
-// MillisUntilDue returns how many milliseconds the input has to be idle until a window closes or a trigger fires, or 0 when nothing is pending.
+// MillisUntilDue returns how many milliseconds the input has to be idle until a window closes or a trigger (a stream that emits rows on
+// a schedule) fires, or 0 when nothing is pending.
 func (r *Run) MillisUntilDue() int64 {
 	if wait := untilTrigger(r); r.untilDue == never || wait != 0 && wait < r.untilDue {
 		return wait
