@@ -12,12 +12,13 @@ type Tenant struct {
 	Name        string          `json:"tenant"`
 	Email       string          `json:"email"`
 	DisplayName string          `json:"displayName"`
-	Plan        string          `json:"plan"`
+	Plan        string          `json:"plan"` // names the set of limits that applies to the tenant
 	Active      bool            `json:"active"`
 	CreatedAt   int64           `json:"createdAt,omitempty"` // Unix milliseconds; 0 for the operator's own tenant
 	Contact     json.RawMessage `json:"contact,omitempty"`
 	Metadata    json.RawMessage `json:"metadata,omitempty"`
-	// RootSuspended is User.Suspended of its user root, and only the operator sees it. A TenantChange with a Password ends that.
+	// RootSuspended means that the tenant's user root is locked out, because replication merged into it a write meant for a removed tenant
+	// of the same name. Only the operator sees this field. A TenantChange with a Password unlocks the user.
 	RootSuspended bool `json:"rootSuspended,omitempty"`
 }
 

@@ -96,13 +96,13 @@ func (m *StreamJoin) findJoinKey(e ast.Expr) {
 // inputs lists what a query reads.
 func (q *Query) inputs() (out []*Stream) {
 	switch {
-	case q.Pattern != nil:
+	case q.Pattern != nil: // a sequence of events, as in MATCH_RECOGNIZE; each stage is one of its elements
 		for _, s := range q.Pattern.Stages {
 			if !slices.Contains(out, s.From) {
 				out = append(out, s.From)
 			}
 		}
-	case q.Join != nil:
+	case q.Join != nil: // a stream-table join
 		out = append(out, q.Join.Stream)
 	case q.Each != nil: // the query unnests a list or object
 		out = append(out, q.Each.Stream)
@@ -117,8 +117,9 @@ func (q *Query) inputs() (out []*Stream) {
 	return out
 }
 
-// resolvePartitionKeys resolves the keys of the PARTITION WITH block s.partitionBlock. A stream named #name is private to one block,
-// Stream.privateTo, and needs no key.
+// resolvePartitionKeys resolves the key of each input of a query in a PARTITION WITH block, which the errors call a partition. As after
+// Flink's keyBy, the block's queries keep separate state for each key. A stream named #name is private to one block (Stream.privateTo),
+// and needs no key expression, because its rows keep their key.
 func (r *resolver) resolvePartitionKeys(s *statement) {
 	if inner := strings.HasPrefix(s.into.text, "#"); inner && (s.partitionBlock == nil || r.query.Into != nil && r.query.Into.privateTo != s.partitionBlock) {
 		r.fail(s.into.at, s.into.text+" is a stream within a partition", "write a name without #")

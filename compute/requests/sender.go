@@ -20,13 +20,13 @@ const (
 	requestTimeout = 30 * time.Second
 	maxHeaderBytes = 64 << 10
 
-	// If a request has no Reply, or failed temporarily, the response body is drained within these limits: for error messages, and
-	// so that the connection can be reused.
+	// If a request names no destination for its response (Request.Reply), or failed temporarily, the response body is drained within these
+	// limits: for error messages, and so that the connection can be reused.
 	maxDrainBytes = 64 << 10
 	drainTimeout  = time.Second
 )
 
-// Sender sends requests.
+// Sender sends the outgoing HTTP requests of users' functions and pipelines, and guards against server-side request forgery.
 type Sender struct {
 	networks []netip.Prefix
 	proxy    *Proxy // nil for none
@@ -37,7 +37,7 @@ type Sender struct {
 	forwarded *http.Transport // passes the host to the proxy; nil without one
 }
 
-// NewSender returns a Sender that reaches only the addresses that Allowed permits for networks. proxy may be nil.
+// NewSender returns a Sender that reaches only public addresses and the allowlist networks, as Allowed decides. proxy may be nil.
 func NewSender(networks []netip.Prefix, proxy *Proxy, clock env.Clock) *Sender {
 	s := &Sender{networks: networks, proxy: proxy, clock: clock}
 	s.guarded = newTransport(env.NetTo(s.allowed).Dial)

@@ -5,6 +5,8 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
+// schemaFunctions give queries access to document validation. A collection's "schema" is an object: rule is the JSON Schema itself, level
+// selects the writes that are checked, and message is a custom error text.
 var schemaFunctions = []Function{
 	{
 		Name: "SCHEMA_GET", Family: "database", Reads: true, Cost: 100, Returns: Object | Null,

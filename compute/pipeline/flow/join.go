@@ -10,10 +10,13 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
+// This file runs the stream-table (lookup) joins of streaming SQL. A table is the program's name for a collection of documents, its Target.
+
 // maxScanned limits the documents that a join reads from a table without an index.
 const maxScanned = 10_000
 
-// documentWork is what a document counts towards maxStepWork, since its fields are read as well.
+// documentWork is the cost of examining a document and its fields. It counts towards maxStepWork, the budget after which a pipeline
+// yields to the next one.
 const documentWork = 10
 
 // joinTables gives stream-table joins access to documents, including those written by the current step (one call of Run.Do, and one transaction).
