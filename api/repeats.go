@@ -7,7 +7,7 @@ import (
 	"github.com/selvedge-db/selvedge/fabric"
 )
 
-// replayReceipt adapts the stored receipt of an idempotent retry for a caller with restricted rights. The stored receipt has
+// replayReceipt answers an idempotent retry by a caller with row or field rules. The stored receipt, the outcome of the first commit, has
 // one result per changed document, in the order of the writes, and unredacted revisions.
 func replayReceipt(ctx context.Context, c *Call, writes []fabric.Write, stored fabric.Receipt) (fabric.Receipt, error) {
 	remaining, first := stored.Results, map[string]int{}

@@ -12,7 +12,7 @@ type Acknowledgement = stream.Acknowledgement
 
 // PulledAcks names pulled messages that a transaction acknowledges when it commits.
 type PulledAcks struct {
-	Stream, Subscription, Lease string
+	Stream, Subscription, Lease string // Lease identifies the pull, which reserves its messages for a limited time
 	IDs                         []string
 }
 
@@ -74,7 +74,7 @@ func (s Consumers) addAcks(c *Call, acks *stream.Acks, pulled *PulledAcks) error
 	return nil
 }
 
-// receipt returns the receipt for a message of a lease.
+// receipt returns the handle for acknowledging one delivery: the consumer that has the lease (Holder), and the message's local ID.
 func (ref *subscriptionRef) receipt(lease, messageID string) (stream.Receipt, error) {
 	if ref.global != nil {
 		return ref.coordinator.Receipt(ref.global, lease, messageID)

@@ -42,7 +42,7 @@ func (l SubjectLimits) Put(ctx context.Context, c *Call, limits ratelimit.Limits
 
 // find returns an end user's limits, else zero. They come from the credential's fabric, even if the request names another.
 func (l SubjectLimits) find(ctx context.Context, c *Call) (key ratelimit.Key, limits ratelimit.Limits, err error) {
-	if c.Identity.Scope == "" { // only tickets, external tokens and device certificates have a scope
+	if c.Identity.Scope == "" { // Scope limits a credential to one fabric; only tickets, external tokens and device certificates have it
 		return key, limits, nil
 	}
 	f, name := l.ticketFabric(c) // a request to any other fabric counts for the tenant too
@@ -116,7 +116,7 @@ func (r *Request) admitSubject(ctx context.Context) (err error) {
 		return r.checkReserve()
 	}
 	use := ratelimit.Request
-	if r.Operation.Class == operation.Streams {
+	if r.Operation.Class == operation.Streams { // a long-lived request, such as a change feed, also counts against the limit on concurrent uses
 		use |= ratelimit.Stream
 	}
 	r.permit.Release() // the request may have been admitted once already, before the fabric was replicated to this location

@@ -54,7 +54,8 @@ func (h *heard) clampOffset(apparent, maxDelay int64) {
 	h.offset = min(max(h.offset, apparent), apparent+maxDelay)
 }
 
-// offsetIsCurrent reports whether a peer's offset may be used to judge whether this location's clock is wrong.
+// offsetIsCurrent reports whether a peer's offset may be used to judge whether this location's clock is wrong. Silent is negative if
+// the peer was never heard, Idle means that heartbeats are suspended, and Unsure that the offset awaits confirmation.
 func (p *PeerStatus) offsetIsCurrent() bool {
 	return p.Connected && p.Silent >= 0 && !p.Idle && !p.Unsure
 }

@@ -5,6 +5,8 @@ import (
 	"github.com/selvedge-db/selvedge/codec"
 )
 
+// An insert is a write whose Before, the document's previous content, is empty but not nil. That content is not stored.
+//
 // A stored changelog record with inserts ends with a trailer that marks them: it has one bit for each change, up to the last
 // insert. The trailer is encoded as a transaction without a stamp that drops collection 0, with the bits as its name. Older
 // readers skip it, like any change of a collection that is not a user's, so the record needs no new version.

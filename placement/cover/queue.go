@@ -1,6 +1,6 @@
 package cover
 
-// candidate is a set and an upper bound of its gain.
+// candidate is a set that the greedy search for maximum coverage may choose, with an upper bound of its gain: the weight that it would newly cover.
 type candidate struct {
 	set  int
 	gain float64
