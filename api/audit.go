@@ -87,9 +87,9 @@ func (r *Request) auditEntry(op *operation.Spec, collection string, status int) 
 		e.Fabric = SystemFabric
 	}
 	if id := &r.Call.Identity; id.User != "" {
-		e.Tenant, e.User, e.Key, e.Ticket, e.Subject = id.Tenant, id.User, id.KeyID, id.Scope != "", id.Subject
+		e.Tenant, e.User, e.Key, e.Ticket, e.Subject = id.Tenant, id.User, id.KeyID, id.Scope != "", id.Subject // Ticket: a short-lived token
 		if id.User == access.EndUser {
-			e.Subject = access.TicketPrefix + id.Name()
+			e.Subject = access.TicketPrefix + id.Name() // end users share one User, so Subject, otherwise a device, tells them apart
 		}
 	}
 	if r.Call.Tenant != e.Tenant {

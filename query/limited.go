@@ -120,8 +120,8 @@ func (l *rowFilterInjector) instantiate(loop *ast.For, part predicate.Part) ast.
 	})
 }
 
-// withFreshVariables gives an expansion fresh variables, because a condition may occur several times
-// in a query.
+// withFreshVariables gives an array expansion, such as d.tags[* FILTER CURRENT != ""], fresh variables, because a condition may occur
+// several times in a query.
 func (l *rowFilterInjector) withFreshVariables(e *ast.Expansion) ast.Expr {
 	clone, replacements := *e, map[*ast.Variable]ast.Expr{}
 	for _, v := range []**ast.Variable{&clone.Current, &clone.Element} {

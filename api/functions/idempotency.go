@@ -31,7 +31,7 @@ func idempotentCallOf(c *api.Call, fn *Deployment, event []byte) idempotentCall 
 	key, call := c.Idempotency, fn.Name+" "+string(event)
 	if c.Identity.User == access.EndUser {
 		// A renewed token may carry different claims. A retry with it must neither run again nor get a result that was computed under
-		// the earlier permissions.
+		// the earlier permissions. So bearer, the key's prefix that identifies the caller with those claims, moves to the hash of the call.
 		bearer := c.Identity.Bearer()
 		key, call = strconv.Quote(c.Identity.Name())+strings.TrimPrefix(key, bearer), bearer+" "+call
 	}

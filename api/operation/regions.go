@@ -41,7 +41,11 @@ const (
 )
 
 // regionalIDs lists the operations of each class by Spec.ID. An operation that addresses no fabric may be omitted, and is then InParent.
+// Package gateway/openapi has the HTTP route and a summary of each.
 var regionalIDs = map[Regional]string{
+	// Access control, schema, deployed code and settings, which all regions share. In these names, a Ticket is a short-lived access token,
+	// a Worker a saved query, a StreamApp a pipeline, a Site a static website, and a Subject an end user. freeUser and freeKey lift the
+	// restriction to roles, keepStream sets retention and compaction, and UnplacedRows are rows of a placed collection left in the parent.
 	InParent: `listIssuers getIssuer setIssuer dropIssuer revokeTickets
 		listRoles showRole setRole removeRole createTicket getUserRoles setUserRoles freeUser getKeyRoles setKeyRoles freeKey
 		listFabrics createFabric listFabricsInFull getFabric setFabricLocations getFabricMetadata replaceFabricMetadata updateFabricMetadata dropFabric
@@ -59,6 +63,9 @@ var regionalIDs = map[Regional]string{
 		createStream keepStream dropStream listAudit getUsage
 		listRegions createRegion getRegion updateRegion dropRegion`,
 
+	// Operations on many rows, or on what each region has of its own: running queries and code, transactions, subscriptions, presence
+	// channels (rooms, with their guests) and, in the last line, replication and membership. Figures are statistics, Faults are dead
+	// letters, and Deliveries are attempts to send outgoing requests. setAnchor chooses the location that decides on membership.
 	ByHeader: `getCollectionFigures getHomes truncateCollection readDocuments removeDocuments listEdges
 		listConflicts followChanges followChangesBySocket
 		listKeysOfValues truncateKeyValues setValues getValues removeValues insertPoints importLines importRows exportCollection
@@ -77,12 +84,18 @@ var regionalIDs = map[Regional]string{
 
 	ByHeaderCount: `countDocuments countKeyValues`,
 
+	// Operations on one document. Besides reading and writing it, they concern:
+	//   - closing an increasing field to later writes (getSeal, sealField);
+	//   - where its values came from, and which lost to concurrent writes (getProvenance, getWhy, restoreLost);
+	//   - what the collection's constraints would cost a write at this location (getCosts);
+	//   - the one location that may write it, if it is strongly consistent (getHome, moveHome; getHomes above counts them for a collection);
+	//   - each location's escrow share of its bounded counters (getRights).
 	ByKey: `getDocument headDocument replaceDocument updateDocument removeDocument getSeal sealField
 		getProvenance getWhy getCosts restoreLost getHome moveHome getRights getValue headValue removeValue
 		getVertex updateVertex replaceVertex removeVertex getEdge updateEdge replaceEdge removeEdge`,
 
 	ByBody:        `insertDocument insertDocuments replaceDocuments updateDocuments insertVertex insertEdge`,
-	ByPath:        `moveSubject eraseSubject listErasures`,
+	ByPath:        `moveSubject eraseSubject listErasures`, // here a subject is the person whom data is about, as in the GDPR
 	ByBatch:       `writeAtomically`,
 	ByDeclaration: `beginTransaction runScript`,
 	ByQuery:       `runQuery runWorker explainQuery exportQuery`,

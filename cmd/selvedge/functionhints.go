@@ -105,6 +105,8 @@ func removedSettings(current, next *client.Deployment) (out []string) {
 }
 
 // removedOptions is the part of removedSettings for --run-as, --action, --strict, --ticket-role and the limits of public functions.
+// An action may await HTTP requests and run several transactions. A strict function fails on an unhandled promise rejection or an
+// unsupported locale option. A ticket is a short-lived access token.
 func removedOptions(current, next *client.Deployment) (out []string) {
 	note := func(removed bool, format string, args ...any) {
 		if removed {
