@@ -9,6 +9,9 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
+// A role's rule for a collection can restrict fields: "hide" lists those that the caller cannot read, and "change" the only ones that
+// it may write. This file parses the paths in both lists.
+
 // subscripts matches the brackets at the end of a name, as in addresses[*] and addresses[0].
 var subscripts = regexp.MustCompile(`(\[[^\[\]]*\])+$`)
 

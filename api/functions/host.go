@@ -116,7 +116,7 @@ func (h *functionHost) dispatch(method string, args []value.Value) ([]byte, erro
 		return h.write(api.Operation{Kind: method, Collection: args[0].Str(), Key: args[1].Str(), Document: args[2]})
 	case "secrets.get", "secrets.sign":
 		return h.serveSecrets(args)
-	case "tickets.issue", "tickets.revoke":
+	case "tickets.issue", "tickets.revoke": // tickets are short-lived access tokens
 		return h.serveTickets(method, args)
 	}
 	if name, ok := strings.CutPrefix(method, "timers."); ok {

@@ -50,7 +50,12 @@ func DigestMap(sourceMap string) string {
 func (f *Function) mapKey() string { return f.Key() + ":map" }
 
 // ApplicationOptions returns, as JSON members, the options that are set and need the cluster version feature.Applications. During
-// a rolling upgrade, a location with an older release would not enforce them. The fields of Function describe each option.
+// a rolling upgrade, a location with an older release would not enforce them. They are:
+//   - strict: unhandled promise rejections and unsupported locale options fail the call.
+//   - action: a call runs its own transactions instead of being one.
+//   - runAs: the function has its caller's permissions.
+//   - tickets: the roles for which it may issue short-lived access tokens.
+//   - limits: see Limits.
 func (f *Function) ApplicationOptions() (out []value.Member) {
 	if f.Strict {
 		out = append(out, value.Member{Name: "strict", Value: value.Bool(true)})

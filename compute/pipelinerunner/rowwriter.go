@@ -124,7 +124,7 @@ func (w *rowWriter) close() {
 }
 
 // causedByRow reports whether an error comes from the data that is written, so that the step can continue without the
-// row.
+// row. Timeouts and other transient errors (Undecided) do not.
 func causedByRow(err error) bool {
 	switch fabric.CodeOf(err) {
 	case fabric.PartitionMoved, fabric.CollectionNotFound: // the pipeline waits until the collection exists again

@@ -14,7 +14,7 @@ import (
 
 type kind byte
 
-// The kinds of frames.
+// The kinds of frames. In a call, key identifies the code, name is its module name, export is the entry point, and event is the input.
 const (
 	kindCall      kind = iota + 1 // to the child: key, name, export, event
 	kindHostReply                 // to the child: the reply to kindHostCall

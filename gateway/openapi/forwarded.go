@@ -26,7 +26,7 @@ func (o *Operation) Forwardable() bool {
 // LeaseSegment returns the index of the path segment that names a cursor or a transaction, or -1.
 func (o *Operation) LeaseSegment() int {
 	before, _, found := strings.Cut(o.Path, "/{id}")
-	if !found || o.Scope != operation.OfOwn {
+	if !found || o.Scope != operation.OfOwn { // OfOwn marks operations on what belongs to one user
 		return -1
 	}
 	return strings.Count(before, "/")
