@@ -20,7 +20,7 @@ type ScopedEndUser struct {
 	Scope  Scope
 }
 
-// Identify returns the identity of the visitor. Less marks it as a restricted credential, and Home is set if its tenant is the one that
+// Identify returns the identity of the end user. Less marks it as a restricted credential, and Home is set if its tenant is the one that
 // operates the installation (a.planet). It fails if the attributes are invalid or the tenant is suspended.
 func (v ScopedEndUser) Identify(a *Access) (Identity, error) {
 	if err := checkAttributes(v.Scope.Attributes); err != nil {

@@ -11,7 +11,8 @@ var (
 	helpFlag    = regexp.MustCompile(`(?m)^  (?:(-\w), |    )(--[\w-]+)(?: (\S+))?  .*?(\(default [^ ]*\))?$`)
 )
 
-// Commands returns a program's commands and flags as Facts, for comparison with an earlier release. It parses the help text of each subcommand.
+// Commands parses the help text of each subcommand into Facts: short statements that must stay true in later releases. Each has a
+// command as its subject, and says that it exists, or has a certain alias or flag.
 func Commands(help func(path []string) string) Facts {
 	facts := Facts{}
 	facts.addCommand(nil, help)

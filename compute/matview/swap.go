@@ -8,7 +8,10 @@ import (
 	"github.com/selvedge-db/selvedge/fabric"
 )
 
-// stagedCell returns the key of the state table entry (cell) in which a rebuild stages a new row, while readers still see the old rows.
+// While a materialized view is rebuilt, readers still see the old rows in its collection. The new rows are staged in w.table, the view's
+// internal key-value state, whose entries are called cells. This file moves them to the collection once the rebuild is complete.
+
+// stagedCell returns the key of the cell in which a row is staged.
 func stagedCell(key string) []byte { return append([]byte{stagedPrefix}, key...) }
 
 // swap replaces the old rows by the staged ones, in one commit if they fit. The staged cells are deleted by the last commit, so a swap

@@ -7,8 +7,9 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// These handlers serve /user/NAME/... and /key/ID/...: the attributes of a user or API key, and its access level (roles.Level) for each resource.
-// Clients written for other databases set permissions this way instead of with roles.
+// These handlers serve /user/NAME/... and /key/ID/...: the attributes and access levels of a user or API key (the holder).
+// Attributes are named values that the conditions of roles can test. A level is a coarse permission on a fabric or a resource in it:
+// rw, ro, wo or none. Macrometa and ArangoDB clients set permissions this way instead of with roles.
 
 // grantResource reads the resource (a roles.Subject) that the path names after /database. Drivers of AQL databases omit the
 // kind, and put a collection directly after its database.

@@ -25,7 +25,8 @@ var (
 	ErrBadBody   = errors.New("the body of the request could not be read")
 )
 
-// Proxy forwards the requests of a Front to another machine of the location, including WebSockets and streamed replies.
+// Proxy is a reverse proxy to another machine of the same location. A client may connect to any machine, which forwards the requests
+// that it cannot answer itself, including WebSockets and those with streamed replies.
 type Proxy struct {
 	transport *rotatingTransport
 	clock     env.Clock
@@ -117,7 +118,8 @@ func (p *Proxy) Forward(w http.ResponseWriter, hr *http.Request, additional http
 	return err
 }
 
-// IsReadOnly reports whether a request has no effect and no body. A public function may write on GET.
+// IsReadOnly reports whether a request has no effect and no body. Paths under publicPrefix run a user's server-side function,
+// which may write on GET.
 func IsReadOnly(hr *http.Request) bool {
 	var p path
 	return (hr.Method == http.MethodGet || hr.Method == http.MethodHead) && hr.ContentLength == 0 && hr.Header.Get("Upgrade") == "" &&
