@@ -24,7 +24,7 @@ type SSOUser struct {
 	Email, DisplayName string
 	// Roles replaces the user's roles in the listed fabrics. Other fabrics are unaffected.
 	Roles map[string][]string
-	// Create allows creating the user, provided that the guest has a role.
+	// Create allows creating the user, provided that the person has a role.
 	Create bool
 
 	// Admit records how the person was identified: by Email, or by a Name that is the provider's account ID (Account.Subject).
@@ -51,7 +51,7 @@ func MapGroups(mapping map[string]map[string][]string, groups []string) map[stri
 	return out
 }
 
-// Admit completes a single sign-on: it finds or creates the guest's user, updates its roles and signs a session token. It
+// Admit completes a single sign-on: it finds or creates the person's user, updates its roles and signs a session token. It
 // refuses the user root, because an external provider must not decide who that is.
 func (a *Access) Admit(ctx context.Context, g SSOUser) (string, Identity, error) {
 	if g.Tenant == "" {
@@ -91,7 +91,7 @@ func (a *Access) Admit(ctx context.Context, g SSOUser) (string, Identity, error)
 	return token, id, err
 }
 
-// resolveUser returns the guest's user, or nil, and sets g.Name to the name of that user.
+// resolveUser returns the person's user, or nil, and sets g.Name to the name of that user.
 func (g *SSOUser) resolveUser(a *Access) (*user, error) {
 	if g.Name != "" {
 		// An invalid name is replaced by a generated one, _TEXT-HASH. So is a name that already has that form, because it could
@@ -149,7 +149,7 @@ func userNameFromEmail(email string) string {
 	return name
 }
 
-// provision creates the guest's user. It sets a random password, because tokens are bound to
+// provision creates the person's user. It sets a random password, because tokens are bound to
 // the password hash.
 func (g *SSOUser) provision(ctx context.Context, a *Access) error {
 	if !g.Create {

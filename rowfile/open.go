@@ -13,6 +13,7 @@ func (r *Reader) open(in Input, o Options) error {
 	if err := nonTableError(head); err != nil {
 		return err
 	}
+	// A layout is the delimiter and the column types that an export saved for its CSV file. With one, nothing is inferred.
 	if usesLayout(in, o) {
 		return r.openLayout(in, o)
 	}

@@ -148,7 +148,8 @@ func (v Verbs) SetLevel(ctx context.Context, c *api.Call, h api.Holder, resource
 	if err != nil {
 		return err
 	}
-	// Only root may restrict an unrestricted holder, or clear a level of one whose roles are unset: either can affect all fabrics.
+	// A user without roles and levels may do everything, and such a key all that its user may. Setting the first level or clearing the
+	// last thus affects all fabrics, so only root may make a change that could do either.
 	if err := v.checkRestrictionChange(c, h, l == ""); err != nil {
 		return err
 	}

@@ -99,7 +99,8 @@ func Reads(plan *flow.Plan, name string) bool {
 	return slices.ContainsFunc(plan.Inputs, func(s *pipeline.Stream) bool { return s.Target == name })
 }
 
-// keepPrograms adds the previous program to the earlier ones.
+// keepPrograms adds the previous program to the earlier ones. Stored state names its program by a hash (fingerprint), which older releases
+// compute from less of the program. So keepPrograms also records which program such a release deployed last.
 func (d *Definition) keepPrograms(previous *Definition) {
 	d.legacyFingerprint = previous.legacyFingerprint
 	if old, err := Compile(previous.Text); err == nil && previous.legacyStates {

@@ -2,7 +2,7 @@ package messages
 
 import "strings"
 
-// A tag is fixed-size metadata of one message, to which package stream gives a meaning. A batch stores its tags in the field
+// A tag is fixed-size metadata of one message, such as its MQTT publish options (see delivery.Tag). A batch stores its tags in the field
 // for its producer's name: TagFormat, then TagBytes bytes for each message. Messages beyond the last tag have a tag of zeros.
 const (
 	TagFormat = "\x01"
