@@ -33,10 +33,10 @@ func (c *Call) HolderOf(name string, key bool) Holder {
 func (s *Service) Owns(c *Call, h Holder) bool {
 	id := &c.Identity
 	switch {
-	case h.Tenant != id.Tenant:
+	case h.Tenant != id.Tenant, id.Scope != "": // a scoped token, such as a browser's, does not count as the user or key that issued it
 		return false
 	case !h.IsAPIKey:
-		return h.Name == id.User && id.Scope == "" // a scoped token, such as one issued to a browser, does not count as the user
+		return h.Name == id.User
 	case h.Name == id.KeyID:
 		return true
 	}

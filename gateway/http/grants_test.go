@@ -162,3 +162,17 @@ func TestAccessTokens(t *testing.T) {
 	w.bad(404, 100015, "DELETE", "/_api/token/ann/"+id, "")
 	w.bad(401, 11, "GET", base+"/collection", "", "Authorization", "bearer "+login)
 }
+
+// A ticket is limited to one fabric, so its holder must not learn what the API key that issued it can do elsewhere.
+func TestTicketDoesNotOwnTheKeyThatIssuedIt(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t)
+	key := []string{"Authorization", "apikey " + field(t, w.good(201, "POST", base+"/key", `{"keyid":"backend"}`), "key").Str()}
+	w.good(200, "PUT", base+"/role/reader", `{"fabric":["read"]}`)
+	ticket := asBearer(field(t, w.good(201, "POST", base+"/ticket", `{"roles":["reader"]}`, key...), "ticket").Str())
+	for _, path := range []string{"/database", "/database/_system", "/attributes"} {
+		w.good(200, "GET", base+"/key/backend"+path, "", key...)
+		w.expectStatus(403, [][3]string{{"GET", base + "/key/backend" + path}}, ticket...)
+	}
+	w.expectStatus(404, [][3]string{{"GET", base + "/key/backend"}, {"DELETE", base + "/key/backend"}}, ticket...)
+}
