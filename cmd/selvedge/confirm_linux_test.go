@@ -3,9 +3,15 @@ package main
 import (
 	"bytes"
 	"io"
+	"net/http"
+	"net/http/httptest"
+	"net/http/httputil"
+	"net/url"
 	"os"
+	"path/filepath"
 	"strconv"
 	"strings"
+	"sync"
 	"testing"
 
 	"golang.org/x/sys/unix"
@@ -66,5 +72,39 @@ func TestDropsAreConfirmed(t *testing.T) {
 		if f.command(t, command...).want(t, exitDone); len(f.dropped) != 1 {
 			t.Errorf("%v in a script: %v", command, f.dropped)
 		}
+	}
+}
+
+// After an accidental drop, an application may create the collection again while the restore is reading the backup.
+func TestRestoreAsksBeforeDroppingACollectionThatAppeared(t *testing.T) {
+	t.Parallel()
+	l, folder := startDevLocation(t), filepath.Join(t.TempDir(), "backup")
+	l.command(t, "collection", "create", "c").want(t, exitDone)
+	l.command(t, "backup", folder).want(t, exitDone)
+	l.command(t, "collection", "drop", "c").want(t, exitDone)
+	target, _ := url.Parse(l.url)
+	proxy := httputil.NewSingleHostReverseProxy(target)
+	recreate := sync.OnceFunc(func() {
+		l.command(t, "collection", "create", "c")
+		l.command(t, "query", `INSERT {_key: "written-since"} INTO c`)
+	})
+	proxy.ModifyResponse = func(r *http.Response) error {
+		if r.StatusCode == http.StatusNotFound && strings.Contains(r.Request.URL.Path, "/collection/c") {
+			recreate()
+		}
+		return nil
+	}
+	server := httptest.NewServer(proxy)
+	defer server.Close()
+	person, terminal := openTerminal(t)
+	defer terminal.Close()
+	if _, err := person.WriteString("n\n"); err != nil {
+		t.Fatal(err)
+	}
+	go func() { _, _ = io.Copy(io.Discard, person) }()
+	code := run(t.Context(), []string{"restore", folder, "--collection", "c", "--replace"}, terminal, io.Discard, terminal,
+		[]string{"SELVEDGE_URL=" + server.URL, "SELVEDGE_API_KEY=" + l.key})
+	if state := l.dumpCollection(t, "c"); code != exitFailed || !strings.Contains(state, "written-since") {
+		t.Errorf("exit code %d, and the collection is\n%s", code, state)
 	}
 }

@@ -81,8 +81,7 @@ func (o *collectionRestoreFlags) run(ctx context.Context, a *app, r node.Restore
 	}
 	exists, err := o.checkTarget(ctx, cluster)
 	if err == nil && exists && o.replace {
-		err = o.confirmation.ask(ctx, a, fmt.Sprintf("Drop %s in the fabric %s of the tenant %s at every location, and restore it from the backup?",
-			o.target, cluster.FabricName(), tenant))
+		err = o.confirmDrop(ctx, a, cluster)
 	}
 	if err == nil && o.region != "" {
 		err = o.addLiveErasures(ctx, cluster, &r)
@@ -100,7 +99,12 @@ func (o *collectionRestoreFlags) run(ctx context.Context, a *app, r node.Restore
 	if err := o.extract(ctx, a, r, cluster.FabricName(), file); err != nil {
 		return err
 	}
-	return o.load(ctx, a, cluster, file)
+	return o.load(ctx, a, cluster, file, exists)
+}
+
+func (o *collectionRestoreFlags) confirmDrop(ctx context.Context, a *app, cluster *client.Client) error {
+	return o.confirmation.ask(ctx, a, fmt.Sprintf("Drop %s in the fabric %s of the tenant %s at every location, and restore it from the backup?",
+		o.target, cluster.FabricName(), o.tenant))
 }
 
 // checkTarget refuses an existing collection unless the flags say what to do with it.
@@ -218,7 +222,7 @@ func (o *collectionRestoreFlags) extract(ctx context.Context, a *app, r node.Res
 
 // load imports an extracted collection. It passes the file as the standard input, so that the import does not offer to resume from a
 // file that is about to be deleted.
-func (o *collectionRestoreFlags) load(ctx context.Context, a *app, cluster *client.Client, file string) error {
+func (o *collectionRestoreFlags) load(ctx context.Context, a *app, cluster *client.Client, file string, existedAtStart bool) error {
 	definition, err := readDefinitionFile(file + definitionSuffix)
 	if err != nil {
 		return err
@@ -229,6 +233,9 @@ func (o *collectionRestoreFlags) load(ctx context.Context, a *app, cluster *clie
 	}
 	defer func() { _ = documents.Close() }()
 	exists, err := o.checkTarget(ctx, cluster) // again, because the extraction can take long
+	if err == nil && exists && o.replace && !existedAtStart {
+		err = o.confirmDrop(ctx, a, cluster)
+	}
 	if err == nil && exists && o.replace {
 		err = o.dropTarget(ctx, cluster, definition.Collection)
 	}
