@@ -21,6 +21,7 @@ import (
 	"io"
 	"maps"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/selvedge-db/selvedge/placement/cities"
@@ -155,6 +156,9 @@ func decodeFields(document []byte) (map[string]string, error) {
 			out[name] = strings.TrimSpace(value)
 		case json.Number:
 			out[name] = value.String()
+			if number, err := value.Float64(); err == nil { // writes an exponent out
+				out[name] = strconv.FormatFloat(number, 'f', -1, 64)
+			}
 			if _, decimals, _ := strings.Cut(out[name], "."); len(decimals) == 3 {
 				out[name] += "0" // the point in the JSON number 12.345 is not a thousands separator
 			}
