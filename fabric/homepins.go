@@ -3,7 +3,8 @@ package fabric
 import "github.com/selvedge-db/selvedge/clock"
 
 // A single-writer document may be written by only one location, its home. The home normally hands that role to any location that
-// requests it. A pin postpones the handover.
+// requests it. A pin postpones the handover. Stream consumers need that, because a location owns a partition by being the home of the
+// document with its checkpoint.
 
 // PinHome keeps the home of a document at this location while busy returns true, so that a consumer does not lose its partition in the
 // middle of its work. Only the location except may still take it. busy runs on the commit path and must not wait for a transaction.
@@ -15,9 +16,9 @@ func (ps *Promises) PinHome(collection, key string, except clock.Origin, busy fu
 	ps.owners.mu.Lock()
 	defer ps.owners.mu.Unlock()
 	if ps.owners.pins == nil {
-		ps.owners.pins = map[string]homePin{}
+		ps.owners.pins = map[string]*homePin{}
 	}
-	ps.owners.pins[homeResource(coll, key).name()] = homePin{except, busy}
+	ps.owners.pins[homeResource(coll, key).name()] = &homePin{except, busy}
 }
 
 // homePin is a home that this location refuses to transfer.
@@ -39,6 +40,9 @@ func (o *ownershipTable) isPinned(name string, requester clock.Origin) bool {
 	}
 	o.mu.Lock()
 	defer o.mu.Unlock()
+	if current := o.pins[name]; current != nil && current != k { // pinned again while busy ran
+		return requester != current.except
+	}
 	delete(o.pins, name)
 	return false
 }

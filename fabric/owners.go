@@ -106,8 +106,8 @@ type ownershipTable struct {
 	successors map[clock.Origin]clock.Origin
 	// reserved holds the names of the unique values that have been granted to some location.
 	reserved map[string]bool
-	pins     map[string]homePin // write rights that this location refuses to transfer, by name
-	wake     chan struct{}      // wakes the goroutine that grants requests; capacity 1
+	pins     map[string]*homePin // write rights that this location refuses to transfer, by name
+	wake     chan struct{}       // wakes the goroutine that grants requests; capacity 1
 	// unconfirmed is set after a start until another member has answered. This location may have been evicted while it was down,
 	// and have lost its resources to a successor (restart.go).
 	unconfirmed atomic.Bool

@@ -19,7 +19,7 @@ import (
 type globalSubscription struct {
 	id          string
 	start       Checkpoint
-	partitions  int                   // 0 for one partition per origin
+	partitions  int                   // 0 for one partition per publishing location (origin)
 	checkpoints map[string]Checkpoint // by partition name
 	skipped     uint64                // messages that this location has deleted before they were handled
 }
@@ -74,7 +74,7 @@ func (ss *Streams) globalSubscriptions(stream *schema.Collection) (out []globalS
 	}
 	err = eachStored(c, coll, SubscriptionKey(stream, ""), func(_ string, doc value.Value) error {
 		id, _ := doc.Get("id")
-		n, _ := doc.Get("slices")
+		n, _ := doc.Get("slices") // the stored name of the partition count
 		partitions, _ := n.Int64()
 		start, _, err := CheckpointIn(doc, "start")
 		skippedCount, countErr := readSkippedCount(c.db, skippedKey(c, stream, id.Str()))
