@@ -69,7 +69,7 @@ func (ps *Promises) Activate() (change SchemaChange, more bool, err error) {
 		// Otherwise the declaration has changed, so start again at step 1.
 		a := ps.activations[coll.Number]
 		switch {
-		case a != nil && a.done && a.isRecorded(coll):
+		case a != nil && a.done && a.isRecorded(coll) && a.covers(pending):
 			a.pending = pending // the promises that are no longer pending have become active
 		case a == nil || !maps.Equal(a.pending, pending):
 			a = &activation{pending: pending, declared: c.pub.vector}
@@ -84,6 +84,16 @@ func (ps *Promises) Activate() (change SchemaChange, more bool, err error) {
 		}
 	}
 	return nil, more, nil
+}
+
+// covers reports whether a was started for each of these declarations, and not for an earlier one of the same promise.
+func (a *activation) covers(pending map[string]uint64) bool {
+	for name, number := range pending {
+		if a.pending[name] != number {
+			return false
+		}
+	}
+	return true
 }
 
 // pendingPromises returns the declaration number of each promise that is not active yet, by name.

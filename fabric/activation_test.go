@@ -95,3 +95,23 @@ func TestActivationTakesTwoRounds(t *testing.T) {
 		}
 	}
 }
+
+// The outcome of a scan belongs to one declaration. Another of the same constraint needs its own waits and its own scan.
+func TestActivationRestartsForARedeclaredConstraint(t *testing.T) {
+	t.Parallel()
+	p := newPlanet(t, 1, 1)
+	a := p.all[0]
+	a.must(fabric.NewWrite(fabric.Insert, "docs", "k", value.Object(value.Member{Name: "end", Value: value.Int(1)}, value.Member{Name: "start", Value: value.Int(2)})))
+	for round := range 2 {
+		for _, invariants := range []string{`{"check":[]}`, `{"check":["end > start"]}`} {
+			if err := a.declare("docs", "false", invariants); err != nil {
+				t.Fatal(err)
+			}
+		}
+		a.learn(p.all)
+		a.activate()
+		if active, broken := a.promiseStates("docs"); len(active) != 0 || broken != 1 {
+			t.Fatalf("round %d: active %v, violations %d", round, active, broken)
+		}
+	}
+}
