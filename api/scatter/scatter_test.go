@@ -276,3 +276,16 @@ func TestSelectedRegionRunsAnySearch(t *testing.T) {
 		t.Errorf("with a local collection outside the region: %v", err)
 	}
 }
+
+// The local collection keeps the LET at the coordinator. If the later loop ran before it, each joined row would draw its own value.
+func TestLoopDoesNotOvertakeARandomValue(t *testing.T) {
+	t.Parallel()
+	p := newFakeRegions(t, region.Forward).joinAll()
+	orders := len(p.result(p.run(allKeys, query.Options{})))
+	const text = `FOR o IN orders LET t = [UUID(), DOCUMENT(cache, o._key)] FOR g IN products RETURN DISTINCT t[0]`
+	run, err := p.start(t.Context(), text, query.Options{}, true)
+	p.must(err)
+	if got := len(p.result(run)); got != orders || orders == 0 {
+		t.Errorf("%d values for %d orders", got, orders)
+	}
+}

@@ -123,7 +123,7 @@ func (p *pushdown) pushRowwise(ops []ast.Operation) (rest []ast.Operation) {
 	for i, o := range ops {
 		fits := p.computable(o) && p.loopStaysInRegion(o, ops[i+1:])
 		switch {
-		case fits && rowwise(o) && (len(rest) == 0 || cannotFail(o)):
+		case fits && rowwise(o) && (len(rest) == 0 || canOvertake(o, rest)):
 			p.push(o)
 		case fits && len(rest) == 0 && p.groupsWithinRegion(o) && anyExpr(ops[i+1:], p.readsPlaced):
 			p.push(o)
@@ -134,6 +134,13 @@ func (p *pushdown) pushRowwise(ops []ast.Operation) (rest []ast.Operation) {
 		}
 	}
 	return rest
+}
+
+// canOvertake reports whether an operation may run before earlier ones that remain for the final part. A loop multiplies the rows for
+// which those run, so it must not overtake a volatile function such as UUID.
+func canOvertake(o ast.Operation, earlier []ast.Operation) bool {
+	isLoop := is[*ast.For](o) || is[*ast.Traversal](o) || is[*ast.PathSearch](o)
+	return cannotFail(o) && !(isLoop && anyExpr(earlier, callsVolatileBuiltin))
 }
 
 // cannotFail reports whether an operation may also run for rows that the final part discards before it.

@@ -107,8 +107,14 @@ func functionOf(e ast.Expr) (*ast.Call, *fn.Function) {
 func repeatable(ops ...ast.Operation) bool {
 	return !anyExpr(ops, func(e ast.Expr) bool {
 		_, f := functionOf(e)
-		return f != nil && (callsByName(f) || !f.Deterministic && !f.Stable && !f.Reads)
+		return f != nil && callsByName(f) || callsVolatileBuiltin(e)
 	})
+}
+
+// callsVolatileBuiltin reports whether e calls a built-in function that has side effects, or a new result each time.
+func callsVolatileBuiltin(e ast.Expr) bool {
+	_, f := functionOf(e)
+	return f != nil && !callsByName(f) && !f.Deterministic && !f.Stable && !f.Reads
 }
 
 func callsByName(f *fn.Function) bool { return f.Name == "CALL" || f.Name == "APPLY" }
