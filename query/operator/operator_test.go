@@ -329,3 +329,16 @@ func TestArithmeticOfIntegers(t *testing.T) {
 		}
 	}
 }
+
+func TestRangeDescendsFromUnsignedToNegative(t *testing.T) {
+	t.Parallel()
+	for _, from := range []uint64{math.MaxUint64, math.MaxInt64 + 1, 1} {
+		s, want := operator.StepsOf(value.Uint(from), value.Int(-2)), new(big.Int).SetUint64(from)
+		for range 4 {
+			if got := string(value.AppendJSON(nil, s.Next())); got != want.String() {
+				t.Errorf("%d..-2 gives %s, want %s", from, got, want)
+			}
+			want.Sub(want, big.NewInt(1))
+		}
+	}
+}

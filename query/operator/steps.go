@@ -13,14 +13,14 @@ type Steps struct {
 	Left   uint64 // how many numbers remain
 	at     uint64 // the next number; an int64 unless unsigned is set
 	stride uint64 // 1, or -1 in two's complement
-	// unsigned means that neither end is negative, so the numbers may exceed an int64.
+	// unsigned means that the numbers may exceed an int64. No query iterates from such a number all the way to a negative one.
 	unsigned bool
 }
 
 // StepsOf returns the range from..to, which descends if from is greater.
 func StepsOf(from, to value.Value) Steps {
 	first, last := fn.ToWhole(from), fn.ToWhole(to)
-	s := Steps{at: first.Bits(), stride: 1, unsigned: !first.Negative() && !last.Negative()}
+	s := Steps{at: first.Bits(), stride: 1, unsigned: !first.Negative() && (!last.Negative() || first.Bits() > math.MaxInt64)}
 	if first.Compare(last) > 0 {
 		s.stride = math.MaxUint64
 		first, last = last, first
