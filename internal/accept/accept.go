@@ -6,18 +6,22 @@ import (
 	"strings"
 )
 
-// Gzip reports whether the value of an Accept-Encoding header allows gzip.
+// Gzip reports whether the value of an Accept-Encoding header allows gzip. An entry for gzip takes precedence over "*".
 func Gzip(header string) bool {
-	for one := range strings.SplitSeq(header, ",") {
-		coding, q, weighed := strings.Cut(one, ";")
-		if name := strings.TrimSpace(coding); name != "gzip" && name != "*" {
-			continue
+	byWildcard := false
+	for entry := range strings.SplitSeq(strings.ToLower(header), ",") {
+		coding, q, hasWeight := strings.Cut(entry, ";")
+		allowed := true
+		if hasWeight {
+			weight, err := strconv.ParseFloat(strings.TrimPrefix(strings.TrimSpace(q), "q="), 64)
+			allowed = err == nil && weight > 0
 		}
-		if !weighed {
-			return true
+		switch strings.TrimSpace(coding) {
+		case "gzip":
+			return allowed
+		case "*":
+			byWildcard = allowed
 		}
-		weight, err := strconv.ParseFloat(strings.TrimPrefix(strings.TrimSpace(q), "q="), 64)
-		return err == nil && weight > 0
 	}
-	return false
+	return byWildcard
 }
