@@ -215,7 +215,7 @@ func (p Verbs) QueryTable(ctx context.Context, c *api.Call, name, text string) (
 	return p.service.Query(ctx, c, &api.QueryRequest{Text: query, Bind: value.Object(value.Member{Name: "@table", Value: value.String(table.Target)}), BatchSize: maxTableQueryRows})
 }
 
-// Drop removes a pipeline. Its output and its dead-letter stream are kept. Repeating an interrupted Drop finishes it.
+// Drop removes a pipeline. Its output and its dead-letter stream are kept.
 func (p Verbs) Drop(ctx context.Context, c *api.Call, name string) error {
 	if err := c.RequireAdmin(); err != nil {
 		return err
@@ -243,15 +243,14 @@ func (p Verbs) Drop(ctx context.Context, c *api.Call, name string) error {
 		return api.AsError(err)
 	}
 	c.Observe(receipt.Vector)
-	plan, err := pipelinerunner.Compile(d.Text)
-	if err != nil {
-		return nil // a later version of Selvedge wrote the program; its subscription is dropped with its stream
+	if plan, err := pipelinerunner.Compile(d.Text); err == nil { // otherwise a later version of Selvedge wrote the program
+		db := functions.CallEnv(p.service, c).DB
+		// ReleaseLinks removes the subscriptions of the pipeline's Kafka connectors.
+		if err := cmp.Or(p.unsubscribe(ctx, c, name, d.SubscribedStream(plan)), pipelinerunner.ReleaseLinks(ctx, db, d, nil)); err != nil {
+			return err
+		}
 	}
-	// ReleaseLinks removes the subscriptions of the pipeline's Kafka connectors.
-	err = cmp.Or(p.unsubscribe(ctx, c, name, d.SubscribedStream(plan)), pipelinerunner.ReleaseLinks(ctx, functions.CallEnv(p.service, c).DB, d, nil))
-	if err == nil {
-		_, err = p.removeLeftovers(ctx, c, name)
-	}
+	_, err = p.removeLeftovers(ctx, c, name)
 	return err
 }
 
@@ -271,6 +270,12 @@ func (p Verbs) removeLeftovers(ctx context.Context, c *api.Call, name string) (f
 		}
 		if subscription == nil || subscription.Spec.Pipeline != name { // a user may have chosen the same name
 			continue
+		}
+		if pipelinerunner.MayBeDeployingElsewhere(c.Fabric, subscription.StoredAt()) {
+			continue
+		}
+		if d, err := pipelinerunner.Find(c.Fabric, name); err != nil || d != nil { // another location has deployed it again
+			return found, errcode.OrNil(err)
 		}
 		if err := api.StreamsOf(p.service).RemoveGlobal(ctx, c, subscription); err != nil {
 			return found, err

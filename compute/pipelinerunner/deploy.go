@@ -7,6 +7,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/selvedge-db/selvedge/clock"
 	"github.com/selvedge-db/selvedge/compute/pipeline"
 	"github.com/selvedge-db/selvedge/compute/pipeline/flow"
 	"github.com/selvedge-db/selvedge/errcode"
@@ -272,4 +273,11 @@ func (d *Definition) startPositions() []fabric.InputPosition {
 		return nil
 	}
 	return starts
+}
+
+// MayBeDeployingElsewhere reports whether another location created a subscription so recently that the definition of its pipeline,
+// which is a later commit, may still arrive.
+func MayBeDeployingElsewhere(f *fabric.Fabric, subscribedAt clock.Stamp) bool {
+	self, _ := f.Membership()
+	return subscribedAt.Origin != self && f.Watermark().Millis() < subscribedAt.Time.Millis()+maxDeploymentTime.Milliseconds()
 }

@@ -2,9 +2,11 @@ package pipelinerunner_test
 
 import (
 	"testing"
+	"time"
 
 	"github.com/selvedge-db/selvedge/api"
 	"github.com/selvedge-db/selvedge/api/pipelines"
+	"github.com/selvedge-db/selvedge/clock"
 	"github.com/selvedge-db/selvedge/compute/pipelinerunner"
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/stream"
@@ -50,6 +52,20 @@ func TestDropRemovesLeftoversButNoSubscriptionOfAUser(t *testing.T) {
 			if got := l.hasInputSubscription(name); got != want {
 				l.t.Errorf("%s has the subscription: %t", name, got)
 			}
+		}
+	})
+}
+
+func TestRecentSubscriptionOfAnotherLocationIsNoLeftover(t *testing.T) {
+	t.Parallel()
+	atLocation(t, func(l *location) {
+		subscribedAt := clock.Stamp{Time: clock.TimeOf(time.Now().Add(-time.Hour).UnixMilli()), Origin: 2}
+		l.fabric.SetWatermark(subscribedAt.Time) // as in a cut that began then
+		if !pipelinerunner.MayBeDeployingElsewhere(l.fabric, subscribedAt) {
+			l.t.Error("a leftover, although the definition may not have arrived")
+		}
+		if l.advance(2 * time.Second); pipelinerunner.MayBeDeployingElsewhere(l.fabric, subscribedAt) {
+			l.t.Error("no leftover, although the commits of an hour have arrived")
 		}
 	})
 }

@@ -24,10 +24,10 @@ import (
 // stabilityCheckInterval is how often a location checks whether a drop is stable.
 const stabilityCheckInterval = time.Second
 
-// removeDroppedTask returns the background task for removeDropped. It runs at the start, and again whenever its Version changes: when a
+// droppedCleanupTask returns the background task for removeDropped. It runs at the start, and again whenever its Version changes: when a
 // snapshot from another location replaces the fabric's data (and so its Core), or a pipeline with an id appears or disappears.
 // A pipeline without an id stores nothing outside the subscription of its input.
-func (r *Runner) removeDroppedTask(listed []Definition) compute.Task {
+func (r *Runner) droppedCleanupTask(listed []Definition) compute.Task {
 	version := struct {
 		core *fabric.Core
 		ids  string

@@ -90,7 +90,7 @@ func (r *Runner) tasks(context.Context) (tasks []compute.Task, err error) {
 	}
 	if _, used := r.cfg.Fabric.Collection(Collection); used {
 		tasks = append(tasks, compute.Task{Name: "obsolete subscriptions", Version: r.cfg.Fabric.Core(), Run: r.removeObsoleteLinks}) // cannot collide: pipeline names contain no spaces
-		tasks = append(tasks, r.removeDroppedTask(all))
+		tasks = append(tasks, r.droppedCleanupTask(all))
 	}
 	return tasks, err
 }

@@ -111,7 +111,7 @@ func TestJoinWarningsAgreeWithFaults(t *testing.T) {
 		_, err := l.service.CreateIndex(l.t.Context(), l.rootCall(), "parts", api.IndexRequest{Type: "persistent", Fields: []string{"serial"}})
 		l.check(err)
 		join("parts.serial == a.n", "", 1)
-		join("parts.serial < a.n", "become faults: write after ON", 2)
+		join("parts.serial < a.n", "become faults: add an ON condition", 2)
 	})
 }
 

@@ -35,6 +35,12 @@ type Subscription struct {
 	rev string // revision of that document; empty if it is not stored yet
 }
 
+// StoredAt returns the timestamp of the last commit that wrote the declaration.
+func (s *Subscription) StoredAt() clock.Stamp {
+	stamp, _, _ := fabric.ParseRev(s.rev)
+	return stamp
+}
+
 // NewID returns a random identifier, such as that of a subscription or a term.
 func NewID(r env.Rand) string {
 	return strconv.FormatUint(r.Uint64(), 36) + strconv.FormatUint(r.Uint64(), 36)
