@@ -15,8 +15,8 @@ import (
 // kinds of short-lived JWT, called tickets, may appear there. A single-purpose ticket, issued in this file, stands in for a header in one kind
 // of request. A ticket for a fabric (Access.Delegate) is itself a bearer token, whose Scope limits it to some roles in that fabric.
 
-// TicketLifetime is how long a single-purpose ticket may be redeemed.
-const TicketLifetime = time.Minute
+// TicketLife is how long a single-purpose ticket may be redeemed.
+const TicketLife = time.Minute
 
 // Single-purpose tickets have their own JWT issuers, so that they are refused as tokens. One that derives from a ticket for a
 // fabric (see Access.Delegate) has scopedTicketIssuer, so that versions without roles refuse it.
@@ -35,7 +35,7 @@ type ticket struct {
 	Until   *jwt.NumericDate `json:"until"` // the expiry of the credential that issued the ticket
 }
 
-// IssueTicket exchanges an Authorization header for a single-purpose ticket, which any location can redeem for TicketLifetime. local means that the
+// IssueTicket exchanges an Authorization header for a single-purpose ticket, which any location can redeem for TicketLife. local means that the
 // client is on this machine and is not a page of another website; see Authenticate.
 func (a *Access) IssueTicket(ctx context.Context, header string, local bool, purpose string) (string, error) {
 	id, err := a.Authenticate(ctx, header, local)
@@ -54,7 +54,7 @@ func (a *Access) IssueTicket(ctx context.Context, header string, local bool, pur
 	if id.Scope != "" {
 		issuerName = scopedTicketIssuer
 	}
-	c, err := s.claims(id, issuerName, s.now().Add(TicketLifetime))
+	c, err := s.claims(id, issuerName, s.now().Add(TicketLife))
 	if err != nil {
 		return "", err
 	}

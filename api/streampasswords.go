@@ -48,7 +48,7 @@ func (p *passwords) markUsed(purpose string, now time.Duration) error {
 	}
 	if len(p.used) >= maxUsedPasswords || len(p.used) > 0 && len(p.used)%1000 == 0 {
 		for old, usedAt := range p.used {
-			if now-usedAt > 2*access.TicketLifetime {
+			if now-usedAt > 2*access.TicketLife {
 				delete(p.used, old)
 			}
 		}

@@ -40,7 +40,7 @@ func (s Subjects) Move(ctx context.Context, subject, to, id string) (value.Value
 func (s Subjects) Erase(ctx context.Context, subject string, now bool) (value.Value, error) {
 	err := s.check(subject)
 	if err == nil && now {
-		err = s.requireAdmin("the option now truncates the change history of the whole region")
+		err = s.requireAdmin("the option `now` truncates the change history of the whole region")
 	}
 	if err != nil {
 		return value.Null(), err

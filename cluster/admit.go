@@ -11,7 +11,7 @@ import (
 // one Admit at a time. Any other member replies with the anchor's address.
 //
 // Admit is a state machine: the caller performs each Effect that Next returns, until Done. An ordinary join takes four steps:
-//  1. StoreAdmission persists the request's nonce with the new replica id (origin), so that a retry is recognized after a crash.
+//  1. SaveAdmission persists the request's nonce with the new replica id (origin), so that a retry is recognized after a crash.
 //  2. Append commits the join to the fabric's log.
 //  3. Flush makes sure that the join is durable.
 //  4. Done replies with the replica id and the addresses of the other members.
@@ -33,7 +33,7 @@ type Admit struct {
 	// fabric concurrently, and so may act as anchors too.
 	Reply JoinReply
 
-	remembered clock.Origin // the origin last persisted with a StoreAdmission effect
+	remembered clock.Origin // the origin last persisted with a SaveAdmission effect
 	flushed    bool         // a Flush effect was returned
 }
 
@@ -113,7 +113,7 @@ func (a *Admit) admit(members member.Table) Effect {
 	}
 	if a.remembered != origin {
 		a.remembered = origin
-		return StoreAdmission{Name: r.Name, Admission: Admission{Nonce: r.Nonce, Origin: origin}}
+		return SaveAdmission{Name: r.Name, Admission: Admission{Nonce: r.Nonce, Origin: origin}}
 	}
 	return Append{Change: member.Change{Kind: member.Join, Origin: origin, Name: r.Name, Address: r.Address, Latitude: r.Latitude, Longitude: r.Longitude}}
 }

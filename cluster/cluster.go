@@ -90,9 +90,9 @@ type Append struct {
 // Flush makes earlier local commits durable.
 type Flush struct{}
 
-// StoreAdmission durably stores the nonce and replica id of a join before the anchor commits it, so that the anchor recognizes a
+// SaveAdmission durably stores the nonce and replica id of a join before the anchor commits it, so that the anchor recognizes a
 // repeated request after a crash. Fabric.StoredAdmission reads it back.
-type StoreAdmission struct {
+type SaveAdmission struct {
 	Name string // of the location
 	Admission
 }
@@ -113,14 +113,14 @@ type Done struct {
 	Err  error
 }
 
-func (Call) effect()           {}
-func (Append) effect()         {}
-func (Flush) effect()          {}
-func (StoreAdmission) effect() {}
-func (Sleep) effect()          {}
-func (Await) effect()          {}
-func (Gate) effect()           {}
-func (Done) effect()           {}
+func (Call) effect()          {}
+func (Append) effect()        {}
+func (Flush) effect()         {}
+func (SaveAdmission) effect() {}
+func (Sleep) effect()         {}
+func (Await) effect()         {}
+func (Gate) effect()          {}
+func (Done) effect()          {}
 
 // Outcome is the result of an effect.
 type Outcome struct {

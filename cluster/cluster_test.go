@@ -103,7 +103,7 @@ func (p *fakeFabric) runProtocol(t *testing.T, next func(int64, Outcome) Effect,
 			if last.Err = p.members.Check(e.Change, p.self); last.Err == nil {
 				p.commit(t, e.Change)
 			}
-		case StoreAdmission:
+		case SaveAdmission:
 			p.admissions[e.Name] = e.Admission
 		case Gate:
 			trace = append(trace, strings.ToLower(fmt.Sprintf("gate%+v", e)))

@@ -39,7 +39,7 @@ func (h *HandOver) Next(_ int64, last Outcome) Effect {
 		}
 	}
 	if others == 0 {
-		return refuse(CodeRefused, "this location is the only member of fabric %q: its data would be lost. Delete the fabric, add a location, or just stop this one", h.Fabric.Title())
+		return refuse(CodeRefused, "this location is the only one that holds fabric %q: its data would be lost. Delete the fabric, add a location, or just stop this one", h.Fabric.Title())
 	}
 	return refuse(CodeRefused, "this location is the anchor of fabric %q, and no other member is up to take over", h.Fabric.Title())
 }

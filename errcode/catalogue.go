@@ -260,7 +260,7 @@ func dataRows() []Row {
 		{APIKeyExists, 409, 100020, "duplicate API key id", "Choose another id, or delete the key that has it.", 0},
 		{BadKeyID, 400, 100020, "bad API key id", "Use a letter or _, then letters, digits, _ and -, 100 characters at most.", 0},
 		{RoleNotFound, 404, 30044, "role not found", "Check the name; GET /role lists the roles of the fabric.", 0},
-		{RoleInUse, 409, 30045, "the role is in use", "The message says who has the role. Revoke it with PUT /user/NAME/roles or PUT /apikey/ID/roles first.", 0},
+		{RoleInUse, 409, 30045, "the role is in use", "The message says who has the role. Remove it from them with PUT /user/NAME/roles or PUT /apikey/ID/roles first.", 0},
 		{LocationNotFound, 404, 102024, "location not found", "GET /datacenter/all lists the locations.", 0},
 		{Refused, 403, 30011, "refused", "The message names the rule that forbids this, and what it protects.", 0},
 		{IdempotencyReused, 422, 30012, "the idempotency key belongs to another request", "Nothing was written. Repeat a request unchanged, and use a new key for each new request.", 0},

@@ -57,7 +57,7 @@ func (h *hosted) performEffect(ctx context.Context, e cluster.Effect) error {
 		return h.fabric.Flush(ctx)
 	case cluster.Await: // waits until another location's log entry is applied here
 		return h.fabric.Await(ctx, clock.VectorOf(clock.Row{Origin: e.Stamp.Origin, Time: e.Stamp.Time}))
-	case cluster.StoreAdmission: // stores a join request before it is granted
+	case cluster.SaveAdmission: // stores a join request before it is granted
 		return h.node.registry.setAdmission(h.reg.ID, e.Name, e.Admission)
 	case cluster.Gate:
 		h.departure.applyWriteGate(h.fabric, e) // blocks or allows writes while this location leaves
@@ -170,7 +170,7 @@ func (v fabricView) Members() (clock.Origin, member.Table) {
 // Address implements cluster.Fabric.
 func (v fabricView) Address(m member.Member) string { return v.node.addressOf(m) }
 
-// StoredAdmission implements cluster.Fabric. It returns the join request that cluster.StoreAdmission stored for a location.
+// StoredAdmission implements cluster.Fabric. It returns the join request that cluster.SaveAdmission stored for a location.
 func (v fabricView) StoredAdmission(name string) (cluster.Admission, error) {
 	return v.node.registry.admission(v.reg.ID, name)
 }

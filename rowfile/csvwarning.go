@@ -34,7 +34,7 @@ func (s *csvSource) warnOfHeader(found *sample, alternative byte) {
 	case h.rows == 2:
 		r.warnf("lines %d and %d are read as one header; --skip-lines %d takes the names from line %[1]d alone", line, found.records[h.above+1].line, r.detected.LinesAboveHeader)
 	case h.above > 0:
-		r.warnf("line %d has the names of the columns; --skip-lines %d takes them from line %d", line, found.records[0].line-found.firstLine, found.records[0].line)
+		r.warnf("line %d has the column names; --skip-lines %d takes them from line %d", line, found.records[0].line-found.firstLine, found.records[0].line)
 	case slices.ContainsFunc(names, func(name string) bool { return IsNumber(name) && !isYear(name) }):
 		r.warnf("line %d is read as the header, though it has numbers; if it is a row, name the columns with --columns", line)
 	case len(bodyCells) > 0 && slices.ContainsFunc(names, timeOfDay.MatchString) && slices.ContainsFunc(bodyCells[0], timeOfDay.MatchString):

@@ -37,7 +37,7 @@ func TestRowsThatResembleHeaders(t *testing.T) {
 		{name: "rows that end with a delimiter", in: "name,street\nAna,Main St,\nBob,3rd St,\n", rows: "2! 3!", wantMessages: "3 fields, want 2"},
 		{name: "one column of lists", in: "Product tags\na;b;c\nd;e;f\n", rows: `{"Product tags":"a;b;c"} {"Product tags":"d;e;f"}`, wantMessages: "--skip-lines"},
 		{name: "one column with one list", in: "tag\nx\na|b\n7\n", rows: `{"tag":"x"} {"tag":"a|b"} {"tag":7}`, wantMessages: "numbers (1) and texts (2)"},
-		{name: "a title above words", in: "Our shops\n\na;b\nx;y\n", rows: `{"a":"x","b":"y"}`, wantMessages: "line 3 has the names"},
+		{name: "a title above words", in: "Our shops\n\na;b\nx;y\n", rows: `{"a":"x","b":"y"}`, wantMessages: "line 3 has the column names"},
 	})
 }
 

@@ -44,7 +44,7 @@ func TestVariantsOfOneTable(t *testing.T) {
 	for cause, in := range map[string]string{
 		"--date-format":                  with("2024-03-05", "05/03/2024", "2024-12-24", "24/12/2024", "2025-01-02", "02/01/2025"),
 		`dates like "5 Mar 2024"`:        with("2024-03-05", "5 Mar 2024", "2024-12-24", "24 Dec 2024", "2025-01-02", "2 Jan 2025"),
-		"dates as a spreadsheet counts":  with("2024-03-05", "45356", "2024-12-24", "45650", "2025-01-02", "45659"),
+		"spreadsheet serial numbers":     with("2024-03-05", "45356", "2024-12-24", "45650", "2025-01-02", "45659"),
 		`"(0.25)" in line 4`:             with("-0.25", "(0.25)"),
 		`"−0.25" in line 4`:              with("-0.25", "−0.25"),
 		"a unit or a sign":               with("1234.50", "$1234.50", ",80", ",$80", "-0.25", "-$0.25"),

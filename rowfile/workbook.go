@@ -229,7 +229,7 @@ func (s *sheetSource) readHeader(head []xlsx.Row, merges []xlsx.Range) (names []
 	case h.rows == 2:
 		s.reader.warnf("rows %d and %d are read as one header; --skip-lines %d takes the names from row %[1]d alone", top, top+1, top-1)
 	case h.above > 0:
-		s.reader.warnf("row %d has the names of the columns; --skip-lines %d takes them from row %d", top, first-1, first)
+		s.reader.warnf("row %d has the column names; --skip-lines %d takes them from row %d", top, first-1, first)
 	case slices.ContainsFunc(h.names, func(name string) bool { return IsNumber(name) && !isYear(name) }):
 		s.reader.warnf("row %d is read as the header, though it has numbers; if it is data, name the columns with --columns", top)
 	}

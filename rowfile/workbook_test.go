@@ -152,7 +152,7 @@ func TestHeaderOfASheet(t *testing.T) {
 		rowXML("", "Total", "", "#3")+`<row r="7"/>`+rowXML("", "Source: our shop"))
 	got.wantRows(t, "footer", `2 {"item":"a","unit":"kg","price":1}`, `4 {"item":"b","unit":"kg","price":2}`,
 		`5 {"item":"Total","unit":"","price":3}`, `8 {"item":"Source: our shop","unit":"","price":""}`)
-	got.wantWarnings(t, "line 5 and 1 more look like a total or a note", "line 3 has the names")
+	got.wantWarnings(t, "line 5 and 1 more look like a total or a note", "line 3 has the column names")
 	readSheet(none, rowXML("_id")+rowXML("#7")+`<row r="5"/>`+rowXML("b")).wantRows(t, "one column, _id", `2 {"_key":"7"}`, `6 {"_key":"b"}`)
 	one := 1
 	readSheet(rowfile.Options{SkipLines: &one}, rowXML("a", "b")+rowXML("id", "id")+rowXML("#1", "#2")).wantError(t, "twice", `columns A and B are both named "id"`)

@@ -57,7 +57,7 @@ func (s *site) runProtocolUntil(deadline int64, next stepFunc, done func(body []
 			s.seal() // write the pending batch to the store
 			s.whenDurable(func() { step(cluster.Outcome{}) })
 			s.settle() // carry out the pending effects of replication
-		case cluster.StoreAdmission: // record which replica ID a join request was given
+		case cluster.SaveAdmission: // record which replica ID a join request was given
 			s.admitted[e.Name] = e.Admission
 			step(cluster.Outcome{})
 		case cluster.Await:

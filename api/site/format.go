@@ -65,8 +65,11 @@ func readHead(v *fabric.View) (h head, err error) {
 	if err = json.Unmarshal(last[0].Text, &h); h.Version > formatVersion {
 		return head{}, errcode.Fail(errcode.UpgradeNeeded, "the static files are stored in format %d: upgrade this location", h.Version)
 	}
-	if err != nil || h.Version != formatVersion {
-		return head{}, fmt.Errorf("the record %s of the static files is damaged", last[0].Key)
+	if err == nil && h.Version != formatVersion {
+		err = fmt.Errorf("invalid version %d", h.Version)
+	}
+	if err != nil {
+		return head{}, fmt.Errorf("the record %s of the static files is damaged: %w", last[0].Key, err)
 	}
 	return h, nil
 }

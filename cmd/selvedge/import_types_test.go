@@ -81,7 +81,7 @@ func TestImportOfSpreadsheet(t *testing.T) {
 	t.Parallel()
 	f := newFakeLocation(t)
 	file := write(t, "sales.csv", "Sales 2025;;\r\n_key;Ort;Umsatz\r\na;Köln;1.189,82\r\nb;Bonn;7\r\n")
-	f.command(t, "import", file, "--to", "typed").want(t, exitDone, "imported 2, skipped 0", "line 2 has the names of the columns; --skip-lines 0 ")
+	f.command(t, "import", file, "--to", "typed").want(t, exitDone, "imported 2, skipped 0", "line 2 has the column names; --skip-lines 0 ")
 	if got := string(f.documents("typed")["a"]); got != `{"_key":"a","Ort":"Köln","Umsatz":1189.82}` {
 		t.Error(got)
 	}

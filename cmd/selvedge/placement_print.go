@@ -155,7 +155,7 @@ func (r *placementResult) print(w io.Writer) {
 	case len(r.Far) > 0:
 		fmt.Fprintln(w, "One more location would bring nobody within the limit: no candidate city is close enough to the remaining users.")
 	default:
-		fmt.Fprintln(w, "Another location is not needed: all users are already within the limit.")
+		fmt.Fprintln(w, "Another location is not needed: all users at known places are already within the limit.")
 	}
 	if r.UnknownUsers > 0 {
 		fmt.Fprintf(w, "Users at unknown places (%s) do not count: %s. Check the spelling, or give these rows a latitude and a longitude.\n", formatUsers(r.UnknownUsers), quotedList(r.UnknownPlaces))

@@ -15,7 +15,7 @@ func TestPlacement(t *testing.T) {
 	nowhere := []string{"SELVEDGE_URL=http://127.0.0.1:1"}
 	runWith(t, "", nowhere, "plan", "--users", users, "--budget", "2").want(t, exitDone, "89.7 % of 39000 users are within 20 ms of 2 locations",
 		"Chicago", "Sydney  AU        4000", "One more location, in Sydney, would bring 10.2 % (4000 users) more", `"Atlantis-on-Sea"`)
-	runWith(t, someUsers, nowhere, "plan", "--users", "-", "--within", "400ms").want(t, exitDone, "100 % of 39000 users are within 400 ms of 1 location", "all users are already within the limit")
+	runWith(t, someUsers, nowhere, "plan", "--users", "-", "--within", "400ms").want(t, exitDone, "100 % of 39000 users are within 400 ms of 1 location", "all users at known places are already within the limit")
 	r := runWith(t, "", nowhere, "plan", "--users", users, "--keep", "Paris,sydney", "--budget", "3", "--output", "json")
 	r.want(t, exitDone)
 	var plan placementResult
