@@ -107,6 +107,7 @@ func (p Verbs) Deploy(ctx context.Context, c *api.Call, r DeployRequest) (Info, 
 	if _, err := storeMovedStarts(ctx, c, r.Name, "", startsPatch); err != nil && fabric.CodeOf(err) != fabric.NotFound {
 		return Info{}, api.AsError(err)
 	}
+	warnings = append(warnings, skipWarnings(c, previous, startsPatch)...)
 	created, advice := missingTargets(c.Fabric, r.Name, plan.Program), programWarnings(c, plan.Program)
 	defer pipelinerunner.ReleaseUnusedLinks(ctx, env, &d) // on failure, removes the subscriptions that provision made for Kafka
 	if err := p.provision(ctx, c, &d, previous, plan); err != nil {
@@ -125,7 +126,7 @@ func (p Verbs) Deploy(ctx context.Context, c *api.Call, r DeployRequest) (Info, 
 		return Info{}, err
 	}
 	info, err := p.Get(ctx, c, r.Name)
-	info.Created, info.Warnings = created, slices.Concat(warnings, movedStartsWarnings(startsPatch), advice, localInputWarnings(c.Fabric, &d))
+	info.Created, info.Warnings = created, slices.Concat(warnings, advice, localInputWarnings(c.Fabric, &d))
 	return info, err
 }
 
@@ -242,9 +243,9 @@ func storeMovedStarts(ctx context.Context, c *api.Call, name, rev string, patch 
 	return receipt.Results[0].Rev, nil
 }
 
-// movedStartsWarnings returns a warning if a reset of start positions skips messages of an input.
-func movedStartsWarnings(patch value.Value) []string {
-	if _, moved := patch.Get("starts"); !moved {
+// skipWarnings warns if a stored pipeline, which may be nil, restarts beyond its waiting messages. It has to precede provision.
+func skipWarnings(c *api.Call, stored *pipelinerunner.Definition, startsPatch value.Value) []string {
+	if _, moved := startsPatch.Get("starts"); stored == nil || !moved && !pipelinerunner.SkipsBacklog(c.Fabric, stored) {
 		return nil
 	}
 	return []string{"the pipeline lost its position when it or one of its inputs was dropped; it starts like a new pipeline, and skips the messages that were waiting, unless an input starts at the earliest message"}

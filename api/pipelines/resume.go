@@ -49,13 +49,14 @@ func (p Verbs) Resume(ctx context.Context, c *api.Call, name string) (Info, erro
 		if err != nil {
 			return Info{}, err
 		}
+		warnings := skipWarnings(c, d, movedStarts)
 		rev, failure := storeMovedStarts(ctx, c, name, rev, movedStarts)
 		if failure == nil {
 			failure = p.activate(ctx, c, d, rev, plan)
 		}
 		if failure == nil {
 			info, err := p.Get(ctx, c, name)
-			info.Created, info.Warnings = created, slices.Concat(movedStartsWarnings(movedStarts), advice, localInputWarnings(c.Fabric, d))
+			info.Created, info.Warnings = created, slices.Concat(warnings, advice, localInputWarnings(c.Fabric, d))
 			return info, err
 		}
 		if _, current, err := pipelinerunner.FindRevision(c.Fabric, name); err != nil || current == rev { // retry only if the definition has changed

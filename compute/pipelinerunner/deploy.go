@@ -190,6 +190,18 @@ func (d *Definition) advanceOutboxStart(v *fabric.View) error {
 	return err
 }
 
+// SkipsBacklog reports whether a stored pipeline has lost its subscription of a stream that exists, and would subscribe again at its end.
+func SkipsBacklog(f *fabric.Fabric, d *Definition) bool {
+	plan, err := Compile(d.Text)
+	if err != nil {
+		return false // a newer release wrote the program
+	}
+	subscribed := d.SubscribedStream(plan)
+	_, exists := f.Collection(subscribed)
+	lost, err := lostSubscription(f, d, plan)
+	return err == nil && lost && exists && Reads(plan, subscribed) && StartFrom(plan, subscribed) == stream.FromLatest
+}
+
 // MoveLostStarts resets the start positions of a stored pipeline to those that a new pipeline would get, if it has lost the
 // subscription of its input. That subscription held its progress in all inputs. From the old start positions it would repeat the
 // output of its other inputs, and the calls of its sinks. An outbox that still has its subscription keeps its position. now is in

@@ -40,10 +40,15 @@ func TestRevivedPipelineSaysHowToRunIt(t *testing.T) {
 	atLocation(t, func(l *location) {
 		l.deploy(`CREATE STREAM s (v STRING); INSERT INTO out SELECT v FROM s;`)
 		l.dropAndRevive()
-		if got := l.info().BlockedReason; !strings.Contains(got, "resume the pipeline") {
+		if got := l.info().BlockedReason; !strings.Contains(got, "resume or deploy the pipeline") {
 			t.Errorf("the pipeline waits because %q", got)
 		}
-		l.resume()
+		l.publish("s", `{"v":"skipped"}`)
+		l.advance(time.Second)
+		info, err := pipelines.Of(l.service).Resume(l.t.Context(), l.rootCall(), "p")
+		if err != nil || !strings.Contains(strings.Join(info.Warnings, " "), "skips the messages") {
+			t.Errorf("the warnings are %q, %v", info.Warnings, err)
+		}
 		l.publish("s", `{"v":"a"}`)
 		l.advance(10 * time.Second)
 		l.wantMessages("out", `{"v":"a"}`)

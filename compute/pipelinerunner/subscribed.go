@@ -49,7 +49,7 @@ func (r *pipelineRun) openSubscription(ctx context.Context) (*subscriptionRun, e
 		return nil, err
 	}
 	if subscription == nil {
-		return nil, errcode.Fail(errcode.SubscriptionNotFound, "the subscription %s of %s does not exist, as after a drop of the pipeline or the stream: resume the pipeline to run it again, or drop it",
+		return nil, errcode.Fail(errcode.SubscriptionNotFound, "the subscription %s of %s does not exist, as after a drop of the pipeline or the stream: resume or deploy the pipeline to run it again, or drop it",
 			errcode.Quote(name), errcode.Quote(log.Name))
 	}
 	// Restart if the stored definition differs from the one being run. When a lost subscription is created again, MoveLostStarts first
