@@ -282,10 +282,16 @@ func TestLoopDoesNotOvertakeARandomValue(t *testing.T) {
 	t.Parallel()
 	p := newFakeRegions(t, region.Forward).joinAll()
 	orders := len(p.result(p.run(allKeys, query.Options{})))
-	const text = `FOR o IN orders LET t = [UUID(), DOCUMENT(cache, o._key)] FOR g IN products RETURN DISTINCT t[0]`
-	run, err := p.start(t.Context(), text, query.Options{}, true)
-	p.must(err)
-	if got := len(p.result(run)); got != orders || orders == 0 {
-		t.Errorf("%d values for %d orders", got, orders)
+	for _, random := range []string{`UUID()`, `CALL("uuid")`} {
+		text := `FOR o IN orders LET t = [` + random + `, DOCUMENT(cache, o._key)] FOR g IN products RETURN DISTINCT t[0]`
+		run, err := p.start(t.Context(), text, query.Options{}, true)
+		p.must(err)
+		if got := len(p.result(run)); got != orders || orders == 0 {
+			t.Errorf("%s: %d values for %d orders", random, got, orders)
+		}
 	}
+	const join = ` FOR c IN customers FILTER c._key == o.customer RETURN [t, c._key]`
+	p.wantRefused(`FOR o IN orders LET t = [UUID(), DOCUMENT(cache, o._key)]`+join, query.Options{}, errcode.WrongScope, "join customers")
+	p.run(`FOR o IN orders LET id = UUID() LET t = [id, DOCUMENT(cache, o._key)]`+join, query.Options{})
+	p.must(p.compareWithNaive(`FOR o IN orders LET t = NOOPT(DOCUMENT(cache, o._key))`+join, false, false))
 }

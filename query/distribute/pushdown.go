@@ -137,10 +137,10 @@ func (p *pushdown) pushRowwise(ops []ast.Operation) (rest []ast.Operation) {
 }
 
 // canOvertake reports whether an operation may run before earlier ones that remain for the final part. A loop multiplies the rows for
-// which those run, so it must not overtake a volatile function such as UUID.
+// which those run, so it must not overtake one that draws a random value.
 func canOvertake(o ast.Operation, earlier []ast.Operation) bool {
 	isLoop := is[*ast.For](o) || is[*ast.Traversal](o) || is[*ast.PathSearch](o)
-	return cannotFail(o) && !(isLoop && anyExpr(earlier, callsVolatileBuiltin))
+	return cannotFail(o) && !(isLoop && anyExpr(earlier, drawsRandomValue))
 }
 
 // cannotFail reports whether an operation may also run for rows that the final part discards before it.

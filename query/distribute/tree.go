@@ -1,6 +1,8 @@
 package distribute
 
 import (
+	"strings"
+
 	"github.com/selvedge-db/selvedge/query/ast"
 	"github.com/selvedge-db/selvedge/query/fn"
 	"github.com/selvedge-db/selvedge/rows"
@@ -107,14 +109,19 @@ func functionOf(e ast.Expr) (*ast.Call, *fn.Function) {
 func repeatable(ops ...ast.Operation) bool {
 	return !anyExpr(ops, func(e ast.Expr) bool {
 		_, f := functionOf(e)
-		return f != nil && callsByName(f) || callsVolatileBuiltin(e)
+		return f != nil && (callsByName(f) || !f.Deterministic && !f.Stable && !f.Reads)
 	})
 }
 
-// callsVolatileBuiltin reports whether e calls a built-in function that has side effects, or a new result each time.
-func callsVolatileBuiltin(e ast.Expr) bool {
-	_, f := functionOf(e)
-	return f != nil && !callsByName(f) && !f.Deterministic && !f.Stable && !f.Reads
-}
-
 func callsByName(f *fn.Function) bool { return f.Name == "CALL" || f.Name == "APPLY" }
+
+// drawsRandomValue reports whether e calls a random function, directly or by a literal name.
+func drawsRandomValue(e ast.Expr) bool {
+	c, f := functionOf(e)
+	if f != nil && callsByName(f) && len(c.Args) > 0 {
+		if name, ok := c.Args[0].(*ast.Literal); ok {
+			f, _ = fn.Lookup(strings.ToUpper(name.Value.Str()))
+		}
+	}
+	return f != nil && (f.Name == "RAND" || f.Name == "RANDOM_TOKEN" || f.Name == "UUID")
+}
