@@ -51,13 +51,13 @@ func TestHeaders(t *testing.T) {
 	t.Parallel()
 	const table, rows = "id,name,n\n1,Ana,5\n2,Bob,6\n", `{"id":1,"name":"Ana","n":5} {"id":2,"name":"Bob","n":6}`
 	checkCases(t, []readCase{
-		{name: "a title above words", in: "Customers March,,\nid,name,city\nC1,Ana,Bonn\n", rows: `{"id":"C1","name":"Ana","city":"Bonn"}`, wantMessages: "line 2 has the names"},
-		{name: "titles", in: "Sales\n\n\"As of 1 May, all shops\"\n,,\n" + table, rows: rows, wantMessages: "line 5 has the names"},
-		{name: "a title with a comma", in: "Sales, 2025\na;b\nx;1,5\ny;2,5\n", rows: `{"a":"x","b":1.5} {"a":"y","b":2.5}`, wantMessages: "line 2 has the names"},
-		{name: "a title above a quoted delimiter", in: "Sales\nNo,\"City, land\"\n-1,Bonn\n", rows: `{"No":-1,"City, land":"Bonn"}`, wantMessages: "line 2 has the names"},
+		{name: "a title above words", in: "Customers March,,\nid,name,city\nC1,Ana,Bonn\n", rows: `{"id":"C1","name":"Ana","city":"Bonn"}`, wantMessages: "line 2 has the column names"},
+		{name: "titles", in: "Sales\n\n\"As of 1 May, all shops\"\n,,\n" + table, rows: rows, wantMessages: "line 5 has the column names"},
+		{name: "a title with a comma", in: "Sales, 2025\na;b\nx;1,5\ny;2,5\n", rows: `{"a":"x","b":1.5} {"a":"y","b":2.5}`, wantMessages: "line 2 has the column names"},
+		{name: "a title above a quoted delimiter", in: "Sales\nNo,\"City, land\"\n-1,Bonn\n", rows: `{"No":-1,"City, land":"Bonn"}`, wantMessages: "line 2 has the column names"},
 		{name: "comments", in: "# one, two, three, four\n# five\n" + table, rows: rows, wantMessages: "line 3 has the column names"},
-		{name: "details above", in: "Exported,2025-03-16\nSource,shop\n\n" + table, rows: rows, wantMessages: "line 4 has the names"},
-		{name: "years below a title", in: "Sales;;\ncity;2023;2024\nBonn;1;2\n", rows: `{"city":"Bonn","2023":1,"2024":2}`, wantMessages: "line 2 has the names"},
+		{name: "details above", in: "Exported,2025-03-16\nSource,shop\n\n" + table, rows: rows, wantMessages: "line 4 has the column names"},
+		{name: "years below a title", in: "Sales;;\ncity;2023;2024\nBonn;1;2\n", rows: `{"city":"Bonn","2023":1,"2024":2}`, wantMessages: "line 2 has the column names"},
 		{name: "empty lines above", in: strings.Repeat("\n", 100) + table, rows: rows},
 		{name: "lines to skip", in: "a,b,c\n" + table, options: "skip-lines=1", rows: rows},
 		{name: "groups above the names", in: "Person,,Values\n" + table, rows: rows, wantMessages: "lines 1 and 2 are read as one header"},

@@ -141,7 +141,7 @@ func TestHeaderOfASheet(t *testing.T) {
 	none := rowfile.Options{}
 	got := readSheet(none, rowXML("", "Customers")+`<row r="3"/>`+rowXML("", " id ", "name")+rowXML("", "#1", "Ana")+rowXML("", " ")+`<row r="90"/>`+rowXML("", "#2"), "B1:C1")
 	got.wantRows(t, "title", `5 {"id":1,"name":"Ana"}`, `91 {"id":2,"name":""}`)
-	got.wantWarnings(t, "row 4 has the names")
+	got.wantWarnings(t, "row 4 has the column names")
 	readSheet(none, rowXML("id", "Address", "", "Sales")+rowXML("", "city", "zip", "#2025", "#2026")+rowXML("#1", "Bonn", "53111", "#5", "#6"), "A1:A2", "B1:C1", "D1:E1").
 		wantRows(t, "two rows", `3 {"id":1,"city":"Bonn","zip":"53111","2025":5,"2026":6}`)
 	readSheet(none, rowXML("id", "name", "city")+rowXML("#1", "Ana", "Bonn")+rowXML("#2", "Bob"), "C2:C3").wantWarnings(t, "merged among the rows, first at C2")

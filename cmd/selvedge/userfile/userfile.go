@@ -156,7 +156,7 @@ func decodeFields(document []byte) (map[string]string, error) {
 			out[name] = strings.TrimSpace(value)
 		case json.Number:
 			out[name] = value.String()
-			if number, err := value.Float64(); err == nil { // writes an exponent out
+			if number, err := value.Float64(); err == nil && strings.ContainsAny(out[name], "eE") {
 				out[name] = strconv.FormatFloat(number, 'f', -1, 64)
 			}
 			if _, decimals, _ := strings.Cut(out[name], "."); len(decimals) == 3 {
