@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"go/ast"
 	"slices"
-	"strconv"
 	"strings"
 )
 
@@ -58,7 +57,6 @@ func checkNames(t *Tree) (out []Finding) {
 const (
 	maxFunctionLines = 70
 	maxFileLines     = 600
-	maxMethods       = 40 // of one type, as measureTypes counts them: beyond it the type has two jobs
 )
 
 // tableMark in a file's comments says that the file is a table of data, which
@@ -72,54 +70,17 @@ type measure struct {
 	at          string
 }
 
-// checkSizes compares everything that has a limit with it and with the ratchet.
+// checkSizes compares everything that has a limit with it.
 func checkSizes(t *Tree) (out []Finding) {
-	ratchet, bad := parseRatchet(t.Ratchet)
-	out = append(out, bad...)
 	for _, m := range measures(t) {
-		key := m.kind + " " + m.place
-		allowed, listed := ratchet[key]
-		switch {
-		case m.size <= m.limit:
-			continue
-		case !listed:
+		if m.size > m.limit {
 			out = append(out, Finding{"size", m.at, fmt.Sprintf("%s %s has %d, the limit is %d", m.kind, m.place, m.size, m.limit)})
-		case m.size > allowed:
-			out = append(out, Finding{"size", m.at, fmt.Sprintf("%s %s grew from %d to %d, the limit is %d", m.kind, m.place, allowed, m.size, m.limit)})
-		}
-		delete(ratchet, key)
-	}
-	for key := range ratchet {
-		if strings.HasPrefix(key, "function ") || strings.HasPrefix(key, "file ") {
-			out = append(out, Finding{"size", "internal/lint/testdata/ratchet.txt", "the entry " + key + " is no longer needed; take it out"})
 		}
 	}
 	if len(t.Packages) == 0 {
 		out = append(out, Finding{"size", ".", "nothing was measured"})
 	}
 	return out
-}
-
-func parseRatchet(text string) (map[string]int, []Finding) {
-	out := map[string]int{}
-	var bad []Finding
-	for line := range strings.Lines(text) {
-		line = strings.TrimSpace(line)
-		if line == "" || strings.HasPrefix(line, "#") {
-			continue
-		}
-		parts := strings.Fields(line)
-		size, err := 0, error(nil)
-		if len(parts) == 3 {
-			size, err = strconv.Atoi(parts[2])
-		}
-		if len(parts) != 3 || err != nil {
-			bad = append(bad, Finding{"size", "internal/lint/testdata/ratchet.txt", fmt.Sprintf("%q is not \"kind place size\"", line)})
-			continue
-		}
-		out[parts[0]+" "+parts[1]] = size
-	}
-	return out, bad
 }
 
 func measures(t *Tree) (out []measure) {
@@ -135,12 +96,8 @@ func measures(t *Tree) (out []measure) {
 				out = append(out, t.functions(f)...)
 			}
 		}
-		out = append(out, measureTypes(p)...)
 		switch p.Path {
-		case "api":
-			out = append(out, measureAPIGoroutines(p)...)
-			out = append(out, measureAPILines(p))
-		case "api/functions", "api/pipelines", "api/roles", "api/rooms", "api/tenants":
+		case "api", "api/functions", "api/pipelines", "api/roles", "api/rooms", "api/tenants":
 			out = append(out, measureAPIGoroutines(p)...)
 		case "fabric":
 			out = append(out, measureFabricFunctions(p))

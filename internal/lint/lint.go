@@ -12,13 +12,6 @@
 //
 // It reads syntax, not types: a banned function reached through a variable or
 // an alias goes unseen.
-//
-// # Ratchet
-//
-// testdata/ratchet.txt lists what may exceed a size limit, as lines
-// "kind place size". An entry may shrink and never grow. An entry for a function
-// or a file must go when it is no longer needed. Other entries are sums to which
-// concurrent changes contribute, so a falling figure never fails the check.
 package lint
 
 import (
@@ -70,8 +63,7 @@ type Package struct {
 // Tree is the repository.
 type Tree struct {
 	Packages     []*Package
-	Architecture string // text of ARCHITECTURE.md
-	Ratchet      string
+	Architecture string   // text of ARCHITECTURE.md
 	Scripts      []Script // what browsers get
 	fset         *token.FileSet
 }
@@ -98,8 +90,7 @@ func Load(root string) (*Tree, error) {
 		t.Packages = append(t.Packages, p)
 	}
 	for name, text := range map[string]*string{
-		"ARCHITECTURE.md":                    &t.Architecture,
-		"internal/lint/testdata/ratchet.txt": &t.Ratchet,
+		"ARCHITECTURE.md": &t.Architecture,
 	} {
 		data, err := os.ReadFile(filepath.Join(root, name))
 		if err != nil {

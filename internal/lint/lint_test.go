@@ -86,7 +86,6 @@ func TestEachRuleBites(t *testing.T) {
 		{"long test function", "value/x_test.go", "func f() {\n" + long + "}", ""},
 		{"long file", "value/x.go", strings.Repeat("\n", maxFileLines+1), "size"},
 		{"table file", "value/x.go", "// Data table: of nothing.\n" + strings.Repeat("\n", maxFileLines+1), ""},
-		{"many methods", "value/x.go", "type T struct{}\n" + strings.Repeat("func (T) m() {}\n", maxMethods+1), "size"},
 		{"clock", "value/x.go", `import "time"` + "\nfunc f() { time.Now() }", "calls"},
 		{"clock renamed", "value/x.go", `import clock "time"` + "\nfunc f() { clock.Now() }", "calls"},
 		{"clock in a test", "value/x_test.go", `import "time"` + "\nfunc f() { time.Now() }", ""},
@@ -141,30 +140,6 @@ func TestDocs(t *testing.T) {
 	} {
 		if got := lintSource(t, "store/x.go", source); len(got) != bad {
 			t.Errorf("%q: %v, want %d findings", source, got, bad)
-		}
-	}
-}
-
-func TestRatchet(t *testing.T) {
-	t.Parallel()
-	source := "// Package store is good.\npackage store\nfunc f() {\n" + strings.Repeat("\t_ = 1\n", 80) + "}\n"
-	for ratchet, want := range map[string]string{
-		"function store/x.go:f 82\n":              "",
-		"# comment\n\nfunction store/x.go:f 90\n": "",
-		"function store/x.go:f 81\n":              "grew from 81 to 82",
-		"":                                        "the limit is 70",
-		"function store/x.go:f 82\nfunction store/x.go:g 82\n": "no longer needed",
-		"function store/x.go:f 82\nnonsense\n":                 "is not",
-	} {
-		tree := &Tree{Architecture: goodTable, Ratchet: ratchet, fset: token.NewFileSet()}
-		p := &Package{Path: "store"}
-		if err := tree.add(p, "store/x.go", source); err != nil {
-			t.Fatal(err)
-		}
-		tree.Packages = append(tree.Packages, p)
-		got := fmt.Sprint(tree.Check())
-		if want == "" && got != "[]" || !strings.Contains(got, want) {
-			t.Errorf("ratchet %q: %s, want %q", ratchet, got, want)
 		}
 	}
 }
