@@ -78,9 +78,24 @@ const (
 	SecretEncodings = 27
 	// AssignmentMarkers adds markers that stop the permissions of a dropped fabric from applying to a later one of the same name.
 	AssignmentMarkers = 28
+	// MergedDefinitions adds definitions whose parts merge separately, such as the promises of a collection. The following features
+	// share its level.
+	MergedDefinitions = 29
+	// Withdrawals adds removals of access that win over concurrent changes.
+	Withdrawals = MergedDefinitions
+	// KeyedWrites adds idempotency keys to queries, graphs and the other writes that are not safe to repeat.
+	KeyedWrites = MergedDefinitions
+	// KeyValueGroups adds groups of key-values.
+	KeyValueGroups = MergedDefinitions
+	// StreamRules adds row rules on streams.
+	StreamRules = MergedDefinitions
+	// PipelineOptions adds the constructs of pipelines that older versions accept but do not apply.
+	PipelineOptions = MergedDefinitions
+	// StateErasure adds the erasure of data subjects from the state of pipelines.
+	StateErasure = MergedDefinitions
 
 	// Current is the level of this program.
-	Current = AssignmentMarkers
+	Current = MergedDefinitions
 )
 
 // levelInfo describes a level in error messages.
@@ -123,6 +138,7 @@ var table = [Current + 1]levelInfo{
 
 	SecretEncodings:   {name: "secrets in all URL encodings"},
 	AssignmentMarkers: {name: "the markers of roles and grants"},
+	MergedDefinitions: {name: "this form of the request", risk: "would not apply it"},
 }
 
 // Name returns what a level introduced, for messages. The level is one of the constants.
