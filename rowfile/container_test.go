@@ -186,7 +186,7 @@ func TestDamagedContainersNameTheCause(t *testing.T) {
 		"tar":           {gzipped("p.csv" + strings.Repeat("\x00", 252) + "ustar\x0000"), "tar archive"},
 		"xz":            {"\xfd7zXZ\x00\x00", "xz"},
 		"ods":           {zipped("mimetype", "x", "content.xml", "x"), ".ods"},
-		"docx":          {zipped("_rels/.rels", "x", "word/document.xml", "x"), "not a workbook"},
+		"docx":          {zipped("_rels/.rels", `<Relationship Type="x/officeDocument" Target="word/document.xml"/>`, "word/document.xml", "<document/>"), "not a workbook"},
 		"xlsb":          {zipped("_rels/.rels", "x", "xl/workbook.bin", "x"), ".xlsb"},
 		"password":      {"\xd0\xcf\x11\xe0\xa1\xb1\x1a\xe1", "password"},
 	} {

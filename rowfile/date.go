@@ -3,6 +3,7 @@ package rowfile
 import (
 	"bytes"
 	"fmt"
+	"regexp"
 	"strings"
 	"time"
 )
@@ -14,7 +15,8 @@ type dateFormat struct {
 	hasTime   bool
 	hasZone   bool
 	shortYear bool
-	compact   bool // dates consist of digits only, and so look like numbers
+	compact   bool   // dates consist of digits only, and so look like numbers
+	fraction  string // the layout of the longest fraction of a second so far, such as ".000"
 }
 
 // dateTokens maps the lower-case tokens of a date format to layouts of package time, longer tokens first. layout accepts a day
@@ -96,7 +98,8 @@ func (f *dateFormat) appendISO(out, text []byte) ([]byte, bool) {
 		if t, err := time.Parse(layout, string(text)); err == nil && (!f.compact || len(text) >= len(layout)) {
 			iso := time.DateOnly
 			if f.hasZone {
-				iso = time.RFC3339Nano
+				f.widenFraction(text, t)
+				iso = "2006-01-02T15:04:05" + f.fraction + "Z07:00"
 			} else if f.hasTime || layout != f.layouts[0] {
 				iso = "2006-01-02T15:04:05.999999999"
 			}
@@ -104,6 +107,19 @@ func (f *dateFormat) appendISO(out, text []byte) ([]byte, bool) {
 		}
 	}
 	return out, false
+}
+
+var secondFraction = regexp.MustCompile(`:\d\d[.,](\d{1,9})`)
+
+// widenFraction makes room for the fraction of t, which was parsed from text. Times with a zone sort only if they have one width.
+func (f *dateFormat) widenFraction(text []byte, t time.Time) {
+	digits := len(t.Format(".999999999")) - 1
+	if written := secondFraction.FindSubmatch(text); written != nil {
+		digits = max(digits, len(written[1]))
+	}
+	if digits >= len(f.fraction) {
+		f.fraction = "." + strings.Repeat("0", digits)
+	}
 }
 
 // matches reports whether a text of the given kind is a date in this format.

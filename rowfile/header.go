@@ -46,6 +46,9 @@ func findHeader(records [][]string) (header, error) {
 		}
 		onlyTitles = false
 	}
+	if top, ok := narrowerHeader(records, at); ok {
+		return header{above: top, rows: 1, names: records[top]}, nil
+	}
 	for _, upper := range []int{at - 1, at} {
 		if upper >= first && upper < len(records) && isTwoRowHeader(records[upper:]) {
 			return header{above: upper, rows: 2, names: joinNames(records[upper], records[upper+1])}, nil
@@ -64,6 +67,25 @@ func findHeader(records [][]string) (header, error) {
 		return h, oneNameError(1, first+1, first+1, len(h.names))
 	}
 	return h, nil
+}
+
+// narrowerHeader finds the header of a narrower table that ends directly above records[at]. The wider records are then its bad rows, even
+// if they are the majority. Lines like "Source,shop" above a header look the same, but a wrong guess this way stops the import, whereas
+// the other would drop rows.
+func narrowerHeader(records [][]string, at int) (top int, ok bool) {
+	if at == 0 || at == len(records) || len(records[at-1]) >= len(records[at]) {
+		return 0, false
+	}
+	for top = at; top > 0 && len(records[top-1]) == len(records[at-1]) && countNonBlank(records[top-1]) > 0; {
+		top--
+	}
+	names := records[top]
+	if at-top < 2 || countNonBlank(names) < 2 || !areNames(names) || strings.HasPrefix(names[0], "#") || strings.HasSuffix(names[0], ":") {
+		return 0, false
+	}
+	// Several words above numbers are a header, and so is a word above a first column that has numbers only from there on.
+	startsNumbers := at+1 < len(records) && beginsWithDigit(records[at+1][0]) && !beginsWithDigit(records[at-1][0])
+	return top, hasPlaceholder(records[at]) || wordsAboveDigits(records[at:]) < 2 && !startsNumbers
 }
 
 // oneNameError reports a header that names only one column. top is the line from which --skip-lines counts.

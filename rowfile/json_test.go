@@ -61,12 +61,12 @@ func TestMongoExport(t *testing.T) {
 	checkCases(t, []readCase{
 		{name: "_id", in: "{\"_id\":\"ac3\",\"n\":1}\n{\"n\":2, \"_id\" : 7}\n", file: "x.json", rows: `{"_key":"ac3","n":1} {"n":2, "_key":"7"}`},
 		{name: "relaxed", in: `{"_id":{"$oid":"65f1"},"at":{"$date":"2024-03-05T10:00:00.5Z"},"refs":[{"$ref":"c","$id":{"$oid":"65f2"}}]}`,
-			rows: `{"_key":"65f1","at":"2024-03-05T10:00:00.5Z","refs":[{"$ref":"c","$id":"65f2"}]}`},
+			rows: `{"_key":"65f1","at":"2024-03-05T10:00:00.500Z","refs":[{"$ref":"c","$id":"65f2"}]}`},
 		{name: "canonical", in: `[{"_id":{"$numberInt":"1"},"at":{ "$date" : {"$numberLong":"1709632800500"}},"l":{"$numberLong":"9007199254740993"},"d":{"$numberDecimal":"1.50"}}]`,
-			rows: `{"_key":"1","at":"2024-03-05T10:00:00.5Z","l":9007199254740993,"d":1.50}`},
+			rows: `{"_key":"1","at":"2024-03-05T10:00:00.500Z","l":9007199254740993,"d":1.50}`},
 		{name: "the rest", in: `{"_id":{"$binary":{"base64":"AAECAwQFBgcICQoLDA0ODw==","subType":"04"}},"b":{"$binary":"AQ==","$type":"00"},"t":{"$timestamp":{"t":1,"i":2}},` +
 			`"r":{"$regularExpression":{"pattern":"a","options":"i"}},"u":{"$undefined":true},"m":{"$minKey":1},"s":"{\"$oid\":\"x\"}","at":{"$date":-1000}}`,
-			rows: `{"_key":"00010203-0405-0607-0809-0a0b0c0d0e0f","b":"AQ==","t":{"t":1,"i":2},"r":{"pattern":"a","options":"i"},"u":null,"m":{"$minKey":1},"s":"{\"$oid\":\"x\"}","at":"1969-12-31T23:59:59Z"}`},
+			rows: `{"_key":"00010203-0405-0607-0809-0a0b0c0d0e0f","b":"AQ==","t":{"t":1,"i":2},"r":{"pattern":"a","options":"i"},"u":null,"m":{"$minKey":1},"s":"{\"$oid\":\"x\"}","at":"1969-12-31T23:59:59.000Z"}`},
 		{name: "NaN", in: `{"_id":1,"d":{"$numberDouble":"NaN"}}`, rows: `{"_key":"1","d":"NaN"}`, wantMessages: "becomes text"},
 		{name: "an object as _id", in: `{"_id":{"a":1}}`, rows: "1!", wantMessages: "can't be a key|--key"},
 		{name: "another key", in: `{"_id":{"$oid":"65f1"},"n":2}`, options: "key=n", rows: `{"_key":"2","_id":"65f1","n":2}`, wantMessages: "is not stored"},

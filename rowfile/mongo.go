@@ -99,7 +99,7 @@ func (u *unwrapper) unwrapValue(object []byte) []byte {
 		}
 	case "$date":
 		if isText {
-			return m.value
+			return AppendString(nil, padMilliseconds(text))
 		}
 		return u.unwrapDate(m.value)
 	case "$binary":
@@ -114,7 +114,19 @@ func (u *unwrapper) unwrapValue(object []byte) []byte {
 	return nil
 }
 
-// unwrapDate formats milliseconds since 1970 as relaxed Extended JSON does.
+// mongoTimeLayout has a fixed width, because "00.15Z" would sort before "00.1Z" and "00Z".
+const mongoTimeLayout = "2006-01-02T15:04:05.000Z07:00"
+
+// padMilliseconds restores the zeros that relaxed Extended JSON cuts from a time.
+func padMilliseconds(text string) string {
+	t, err := time.Parse(time.RFC3339, text)
+	if err != nil || t.Nanosecond()%int(time.Millisecond) != 0 {
+		return text
+	}
+	return t.Format(mongoTimeLayout)
+}
+
+// unwrapDate formats milliseconds since 1970 in ISO 8601.
 func (u *unwrapper) unwrapDate(value []byte) []byte {
 	digits, wrapped := stringOf(memberOf(value, "$numberLong").value)
 	if !wrapped {
@@ -129,7 +141,7 @@ func (u *unwrapper) unwrapDate(value []byte) []byte {
 		u.warning = "a date outside the years 0 to 9999 becomes its number of milliseconds"
 		return strconv.AppendInt(nil, ms, 10)
 	}
-	return AppendString(nil, t.Format("2006-01-02T15:04:05.999Z"))
+	return AppendString(nil, t.Format(mongoTimeLayout))
 }
 
 // unwrapBinary returns a UUID in its usual spelling and other bytes as Base64.

@@ -36,6 +36,8 @@ type rawParquet struct {
 	codec   format.CompressionCodec
 	page    string
 	rows    int64
+
+	footerExcess int64 // added to the number of rows in the footer
 }
 
 func plainParquet(physical format.Type, logical format.LogicalTypeValue, page string) rawParquet {
@@ -61,7 +63,7 @@ func (p rawParquet) file() string {
 		NumValues: int64(p.header.DataPageHeader.V.NumValues)}}
 	footer, _ := thrift.Marshal(new(thrift.CompactProtocol), &format.FileMetaData{
 		Schema:  []format.SchemaElement{{Name: "root", NumChildren: thrift.New[int32](1)}, p.element},
-		NumRows: p.rows, RowGroups: []format.RowGroup{{NumRows: p.rows, Columns: []format.ColumnChunk{chunk}}}})
+		NumRows: p.rows + p.footerExcess, RowGroups: []format.RowGroup{{NumRows: p.rows, Columns: []format.ColumnChunk{chunk}}}})
 	return withFooter(string(header)+p.page, string(footer))
 }
 
@@ -94,7 +96,7 @@ func TestParquetLogicalTypes(t *testing.T) {
 		`"01:00:00.5"`:                     plainParquet(format.Int32, &format.TimeType{Unit: millis}, le(int32(3_600_500))),
 		`"1969-12-31T23:59:59.999999Z"`:    plainParquet(format.Int64, &format.TimestampType{IsAdjustedToUTC: true, Unit: micros}, le(int64(-1))),
 		`"1970-01-01T00:00:01.000000001"`:  plainParquet(format.Int64, &format.TimestampType{Unit: nanos}, le(int64(1_000_000_001))),
-		`"1970-01-01T00:00:02Z"`:           withConvertedType(plainParquet(format.Int64, nil, le(int64(2000))), deprecated.TimestampMillis),
+		`"1970-01-01T00:00:02.000Z"`:       withConvertedType(plainParquet(format.Int64, nil, le(int64(2000))), deprecated.TimestampMillis),
 		`"2000-01-01T00:00:00.000000007Z"`: plainParquet(format.Int96, nil, le(int64(7))+le(int32(2451545))),
 		`"P14M3DT1.5S"`:                    withConvertedType(plainParquet(fixed, nil, le([]uint32{14, 3, 1500})), deprecated.Interval),
 		`"red"`:                            plainParquet(format.ByteArray, &format.EnumType{}, "red"),
@@ -237,4 +239,15 @@ func FuzzBinaryFormats(f *testing.F) {
 			t.Errorf("the stream gives %q and %v, the file %q", stream.rows, stream.err, got.rows)
 		}
 	})
+}
+
+func TestRowGroupsCountTheRows(t *testing.T) {
+	t.Parallel()
+	p := plainParquet(format.Int32, nil, "\x07\x00\x00\x00")
+	p.footerExcess = -1
+	got := readAsFile("", p.file(), rowfile.Options{})
+	got.wantRows(t, "fewer in the footer", `1 {"v":7}`)
+	got.wantWarnings(t, "declares 0 rows")
+	p.footerExcess = 1
+	readAsFile("", p.file(), rowfile.Options{}).wantError(t, "a missing row group", "its row groups have 1")
 }

@@ -10,9 +10,6 @@ import (
 	"github.com/selvedge-db/selvedge/rowfile/xlsx"
 )
 
-// maxSheetWarnings limits the warnings about a sheet with thousands of columns.
-const maxSheetWarnings = 20
-
 // sheetSource converts the rows of an Excel sheet below its header to JSON documents for import. _key is a document's primary key.
 type sheetSource struct {
 	reader      *Reader
@@ -37,6 +34,10 @@ type sheetColumn struct {
 	firstKind     xlsx.Kind // the kind of the first cell that was returned
 	// nullable makes empty cells null. inferTypes sets it for a column that has only numbers or only booleans.
 	nullable bool
+
+	firstEmptyRow int     // the first row in which the cell became an empty text, or 0
+	firstText     example // the first cell that is a text
+	textKinds     kindSet // what the texts look like
 }
 
 // setColumns creates the columns from their names, and validates the options that refer to columns.
@@ -154,6 +155,7 @@ func (s *sheetSource) Next() (Row, error) {
 		if err == io.EOF && !s.ended {
 			s.ended = true
 			s.body.warnOfSkipped(s.reader)
+			s.warnOfTextColumns()
 		}
 		return Row{}, err
 	}
@@ -215,9 +217,7 @@ func (s *sheetSource) appendCell(out []byte, c *sheetColumn, cell xlsx.Cell, row
 	case s.isNull(cell), cell.Text == "" && (c.nullable || c.prefix != ""):
 		return append(out, "null"...), nil
 	case cell.Text == "":
-		if c.typ == "" && differInJSON(c.firstKind, xlsx.Text) {
-			s.warnOnce(c, cell, row, "is empty and becomes an empty text; "+s.options.emptyAdvice()+" makes it null")
-		}
+		c.firstEmptyRow = cmp.Or(c.firstEmptyRow, row)
 	case cell.Kind == xlsx.Formula:
 		return nil, fmt.Errorf("has the formula %.80q, but no result; open the workbook in a spreadsheet program and save it again", cell.Text)
 	case cell.Note != "":
@@ -226,6 +226,9 @@ func (s *sheetSource) appendCell(out []byte, c *sheetColumn, cell xlsx.Cell, row
 		s.warnOnce(c, cell, row, "has another type than the first cell of its column, and each keeps its own; --types gives the column one type")
 	case c.firstKind == "":
 		c.firstKind = cell.Kind
+	}
+	if c.typ == "" {
+		s.reviewCell(c, cell, row)
 	}
 	if out, ok := s.appendTyped(out, c, cell); ok {
 		return out, nil
@@ -259,16 +262,4 @@ func (s *sheetSource) appendTyped(out []byte, c *sheetColumn, cell xlsx.Cell) ([
 		}
 	}
 	return AppendString(out, cell.Text), ownType || cell.Kind == xlsx.Date || cell.Kind == xlsx.Timestamp
-}
-
-// warnOnce adds a warning about a cell, once for each column and remark.
-func (s *sheetSource) warnOnce(c *sheetColumn, cell xlsx.Cell, row int, remark string) {
-	if len(s.warned) > maxSheetWarnings || s.warned[c.name+remark] {
-		return
-	}
-	if s.warned[c.name+remark] = true; len(s.warned) > maxSheetWarnings {
-		s.reader.warnf("more columns have warnings like these")
-		return
-	}
-	s.reader.warnf("cell %s (%.40q in column %.200q) %s", xlsx.CellName(cell.Column, row), cell.Text, c.name, remark)
 }

@@ -217,3 +217,35 @@ func TestSheetWidthCountsEmptyColumns(t *testing.T) {
 		t.Errorf("width %d, columns %v", got.SheetWidth, got.Columns)
 	}
 }
+
+func TestWorkbookInAnotherFolder(t *testing.T) {
+	t.Parallel()
+	for _, folder := range []string{"", "book/"} {
+		file := zipped("_rels/.rels", `<Relationships><Relationship Id="a" Type="x/officeDocument" Target="`+folder+`main.xml"/></Relationships>`,
+			folder+"_rels/main.xml.rels", `<Relationships><Relationship Id="s" Type="x/worksheet" Target="s.xml"/></Relationships>`,
+			folder+"main.xml", `<workbook><sheets><sheet name="S" id="s"/></sheets></workbook>`, folder+"s.xml", sheetXML(rowXML("id", "n")+rowXML("#1", "#2")))
+		readAsFile("", file, rowfile.Options{}).wantRows(t, folder, `2 {"id":1,"n":2}`)
+	}
+}
+
+func TestTextsThatAreMeantAsNumbersWarn(t *testing.T) {
+	t.Parallel()
+	for _, c := range []struct{ column, cells, want string }{
+		{"price", "|#5|#7", `cell B2 ("" in column "price") is empty`},
+		{"price", "5|7.5|", `cell B2 ("5" in column "price") is a number that was typed as text`},
+		{"price", "5|7,5", "decimal-comma"},
+		{"price", "5|#7", "has another type"},
+		{"sold", "31.01.2024|01.02.2024", "--date-format"},
+		{"title", "1984|Emma", ""},
+		{"area", "50667|01067", ""},
+		{"zip", "50667|53111", ""},
+	} {
+		rows := rowXML("id", c.column)
+		for cell := range strings.SplitSeq(c.cells, "|") {
+			rows += rowXML("#1", cell)
+		}
+		if got := readSheet(rowfile.Options{}, rows); got.err != nil || !strings.Contains(got.warnings, c.want) || c.want == "" && got.warnings != "" {
+			t.Errorf("%s: %+v, want the warning %q", c.cells, got, c.want)
+		}
+	}
+}

@@ -66,11 +66,9 @@ func (r *Reader) openZip(in Input, o Options) error {
 	switch has := func(name string) bool { return a.byName[name] != nil }; {
 	case has("xl/workbook.bin"):
 		return errors.New("the input is a binary Excel workbook (.xlsb): save it as .xlsx or as CSV")
-	case has("_rels/.rels") && slices.ContainsFunc(a.files, func(f *zip.File) bool { return strings.HasPrefix(strings.ToLower(f.Name), "xl/") }):
+	case has("_rels/.rels"):
 		a.description, a.opened = "the workbook", map[*zip.File]bool{}
 		return r.openWorkbook(a.openPart, in.TempDir, o)
-	case has("_rels/.rels"):
-		return errors.New("the input is an Office document, but not a workbook: save its table as .xlsx or as CSV")
 	case has("mimetype") && has("content.xml"):
 		return errors.New("the input is an OpenDocument file (.ods): save it as .xlsx or as CSV")
 	case has("index/document.iwa"):

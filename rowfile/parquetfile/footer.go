@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"math"
 	"runtime"
 
 	"github.com/parquet-go/parquet-go/encoding/thrift"
@@ -105,17 +106,25 @@ func readFooter(at io.ReaderAt, size, length int64) (*footer, error) {
 	if f.Encryption.Valid {
 		return nil, errEncrypted
 	}
-	rows := f.Rows
-	for _, group := range f.Groups {
-		if group.Rows < 0 || group.Rows > rows {
-			return nil, corruptionf("it declares %d rows, fewer than its row groups have", f.Rows)
-		}
-		rows -= group.Rows
-	}
-	if rows != 0 {
-		return nil, corruptionf("it declares %d rows, but its row groups have %d", f.Rows, f.Rows-rows)
-	}
 	return f, nil
+}
+
+// checkRows compares the footer's total with the row groups. Some writers leave it too low. One that is too high means missing rows.
+func (f *footer) checkRows(warn func(string)) error {
+	var rows int64
+	for _, group := range f.Groups {
+		if group.Rows < 0 || group.Rows > math.MaxInt64-rows {
+			return corruptionf("a row group declares %d rows", group.Rows)
+		}
+		rows += group.Rows
+	}
+	if rows < f.Rows {
+		return corruptionf("it declares %d rows, but its row groups have %d", f.Rows, rows)
+	}
+	if rows > f.Rows {
+		warn(fmt.Sprintf("the Parquet file declares %d rows, but its row groups have %d; all of them are read", f.Rows, rows))
+	}
+	return nil
 }
 
 func readRange(at io.ReaderAt, offset, length int64) ([]byte, error) {

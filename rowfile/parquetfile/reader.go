@@ -74,6 +74,9 @@ func Open(at io.ReaderAt, size int64, limits Limits, warn func(string)) (r *Read
 	if err != nil {
 		return nil, err
 	}
+	if err := f.checkRows(warn); err != nil {
+		return nil, err
+	}
 	r = &Reader{at: at, size: size, limits: limits, warn: warn, groups: f.Groups, footerBytes: footerMemory(length)}
 	if r.root, err = r.parseSchema(f.Schema); err != nil {
 		return nil, err

@@ -73,10 +73,8 @@ func scalarOf(e *format.SchemaElement, c *column) scalarConverter {
 			return appendTimeOfDay(dst, c.integer(raw), unit)
 		})
 	case *format.TimestampType:
-		unit, layout := unitOf(t.Unit), time.RFC3339Nano
-		if !t.IsAdjustedToUTC {
-			layout = strings.TrimSuffix(layout, "Z07:00")
-		}
+		unit := unitOf(t.Unit)
+		layout := timestampLayout(unit, t.IsAdjustedToUTC)
 		if c.physical != format.Int96 {
 			return scalarIf(is64 && unit > 0, "timestamp", func(dst, raw []byte) ([]byte, error) {
 				if n := c.integer(raw); n == math.MaxInt64 || n == -math.MaxInt64 {
@@ -258,6 +256,21 @@ func timeOf(n int64, unit time.Duration) time.Time {
 	return time.Unix(n/perSecond, n%perSecond*int64(unit))
 }
 
+// timestampLayout returns a layout whose texts sort by time. Before a zone the fraction needs a fixed width, because "00.15Z" sorts
+// before "00.1Z".
+func timestampLayout(unit time.Duration, utc bool) string {
+	const seconds = "2006-01-02T15:04:05"
+	switch {
+	case !utc:
+		return seconds + ".999999999"
+	case unit == time.Millisecond:
+		return seconds + ".000Z"
+	case unit == time.Microsecond:
+		return seconds + ".000000Z"
+	}
+	return seconds + ".000000000Z"
+}
+
 func appendTime(dst []byte, t time.Time, layout string) []byte {
 	return append(t.UTC().AppendFormat(append(dst, '"'), layout), '"')
 }
@@ -276,7 +289,10 @@ func appendTimeOfDay(dst []byte, n int64, unit time.Duration) ([]byte, error) {
 func appendInt96(dst, raw []byte) ([]byte, error) {
 	const julianUnixEpoch = 2440588
 	days := int64(int32(binary.LittleEndian.Uint32(raw[8:]))) - julianUnixEpoch
-	return appendTime(dst, time.Unix(days*86400, int64(binary.LittleEndian.Uint64(raw))), time.RFC3339Nano), nil
+	if days < -julianUnixEpoch {
+		return dst, errors.New("the INT96 time has a negative Julian day, so it has probably overflowed; write the column as TIMESTAMP_MICROS")
+	}
+	return appendTime(dst, time.Unix(days*86400, int64(binary.LittleEndian.Uint64(raw))), timestampLayout(time.Nanosecond, true)), nil
 }
 
 // appendInterval writes months, days and milliseconds as a duration of ISO 8601.

@@ -68,6 +68,9 @@ func (w *Workbook) load() error {
 		return err
 	}
 	main := partOf(top, "officeDocument")
+	if err := w.checkMainPart(main); err != nil {
+		return err
+	}
 	related, err := w.relationships(main)
 	if err != nil {
 		return err
@@ -100,6 +103,24 @@ func (w *Workbook) load() error {
 	}
 	if part := partOf(related, "sharedStrings"); err == nil && part != "" {
 		err = w.loadStrings(part)
+	}
+	return err
+}
+
+var errNotWorkbook = errors.New("the input is an Office document, but not a workbook: save its table as .xlsx or as CSV")
+
+// checkMainPart recognizes a workbook by its root element, because the format does not fix the names of parts.
+func (w *Workbook) checkMainPart(part string) error {
+	if part == "" {
+		return errNotWorkbook
+	}
+	s, err := w.newScanner(part)
+	if err != nil {
+		return err
+	}
+	root, err := s.nextElement()
+	if err == nil && root.Name.Local != "workbook" {
+		return errNotWorkbook
 	}
 	return err
 }
