@@ -79,7 +79,7 @@ func (a *app) importCommand() *cobra.Command {
 	f.StringVar(&o.maxExpanded, "max-expanded", "", "maximum decompressed size of the file (default: 256GiB)")
 	f.StringVar(&o.onError, "on-error", "stop", "stop or skip")
 	f.BoolVar(&o.resume, "resume", false, "resume where an earlier import of the same file stopped")
-	f.BoolVar(&o.force, "force", false, "with --resume, continue even if imported documents are missing")
+	f.BoolVar(&o.force, "force", false, "with --resume, continue even if imported documents are missing, or unanswered rows may be stored twice")
 	f.BoolVar(&o.overwrite, "overwrite", false, "replace documents whose key exists")
 	f.BoolVar(&o.edges, "edges", false, "make an edge collection if the collection is missing")
 	f.BoolVar(&o.quiet, "quiet", false, "print neither progress nor what was detected")

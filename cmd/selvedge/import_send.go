@@ -9,12 +9,26 @@ import (
 	"net/http"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/selvedge-db/selvedge/client"
 )
 
 // `selvedge import` sends its input in batches, and records its progress in a state file. A run that resumes an interrupted one may resend
 // rows that the server has already stored. These should be neither stored twice nor reported as duplicates.
+
+// maxResendAge leaves a margin below the ten minutes for which a location remembers an Idempotency-Key.
+const maxResendAge = 8 * time.Minute
+
+// checkResend refuses to resend rows that neither their keys nor an Idempotency-Key would keep from being stored twice.
+func (r *importRun) checkResend() error {
+	s := r.state
+	if !r.rejectsUserKeys || s.SentEnd <= s.Rows || r.flags.force || time.Since(time.UnixMilli(s.SentAt)) < maxResendAge {
+		return nil
+	}
+	return advise(fmt.Errorf("cannot resume: rows %d to %d may be imported already, and the location no longer recognizes them, because %s takes no keys from an import",
+		s.Rows+1, s.SentEnd, r.flags.to), "remove those rows if the collection has them; --resume --force then sends them again")
+}
 
 // send imports rows of the batch that begins at row index first, and returns those that the server refused. If a row's content makes the
 // whole call fail, it bisects the call to isolate that row.

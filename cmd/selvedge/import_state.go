@@ -60,6 +60,8 @@ type importState struct {
 	Ahead    importedAhead `json:"ahead"`
 	// SentEnd is the index after the last row sent, while a reply is missing. The rows from Rows up to SentEnd may or may not have been imported.
 	SentEnd int64 `json:"sent,omitempty"`
+	// SentAt is when the latest batch was first sent, in Unix milliseconds.
+	SentAt int64 `json:"sentAt,omitempty"`
 	// PrefixHash is the hash of the rows before Rows; see extendHash. It is 0 in states of earlier versions.
 	PrefixHash uint64 `json:"seen,omitempty"`
 	// DetectedFormat is the detected format of the imported rows. States of earlier versions have none.
@@ -140,6 +142,9 @@ func openImportState(input string, id fileIdentity, resume bool, dest importTarg
 	}
 	if old.Started == 0 && old.Ahead.To == 0 { // written by a version that did not record which rows it sent
 		old.SentEnd = old.Rows + maxBatchRows
+	}
+	if info, err := os.Stat(state.file); err == nil && old.SentAt == 0 { // an earlier version saved the state just before it sent
+		old.SentAt = info.ModTime().UnixMilli()
 	}
 	old.file, old.resumed, old.edited = state.file, true, old.Input != state.Input
 	old.ownsFile, old.fromOlderRelease = true, old.DetectedFormat == nil
