@@ -75,7 +75,13 @@ type process struct {
 // start runs the binary until the test ends.
 func start(t testing.TB, folder string, environment []string, args ...string) *process {
 	t.Helper()
-	c := exec.Command(built, args...)
+	return startBinary(t, built, folder, environment, args...)
+}
+
+// startBinary is start for any version of the program.
+func startBinary(t testing.TB, binary, folder string, environment []string, args ...string) *process {
+	t.Helper()
+	c := exec.Command(binary, args...)
 	c.Dir = folder
 	// What a killed process leaves in the temporary folder goes with the test's.
 	c.Env = append(append(os.Environ(), "TMPDIR="+folder), environment...)

@@ -22,6 +22,7 @@ var crashTestEnv = []string{"SELVEDGE_TEST_DISK=strict", "SELVEDGE_MACHINE_TIMEO
 // machinePlanet is a cluster whose locations have three machines each, one process per machine. Machine i belongs to location i/3.
 type machinePlanet struct {
 	t            testing.TB
+	binary       string // what launch starts
 	folder       string
 	port         int // first port for clients
 	internalPort int // first port for traffic between locations and between machines
@@ -33,9 +34,13 @@ type machinePlanet struct {
 }
 
 func newMachinePlanet(t testing.TB, environment []string, locations ...string) *machinePlanet {
+	return newMachinePlanetOf(t, built, environment, locations...)
+}
+
+func newMachinePlanetOf(t testing.TB, binary string, environment []string, locations ...string) *machinePlanet {
 	page, err := os.ReadFile("../docs/operate/machines.md")
 	must(t, err)
-	p := &machinePlanet{t: t, folder: t.TempDir(), port: testport.Take(t, 3*len(locations)), internalPort: testport.Take(t, 6*len(locations)), locations: locations, environment: environment,
+	p := &machinePlanet{t: t, binary: binary, folder: t.TempDir(), port: testport.Take(t, 3*len(locations)), internalPort: testport.Take(t, 6*len(locations)), locations: locations, environment: environment,
 		sections: regexp.MustCompile(`(?m)^machine: .*`).FindAllString(string(page), -1), processes: make([]*process, 3*len(locations))}
 	if len(p.sections) != 4 {
 		t.Fatalf("the manual has the sections %q", p.sections)
@@ -69,7 +74,7 @@ func (p *machinePlanet) launch(machines ...int) {
 			p.locations[i/3], i, p.address(i, 0), p.address(i, 1), planet, hosts.Replace(p.sections[i%3]))
 		file := filepath.Join(p.folder, fmt.Sprintf("%d.yaml", i))
 		must(p.t, os.WriteFile(file, []byte(text), 0o600))
-		p.processes[i] = start(p.t, p.folder, p.environment, "serve", "--config", file)
+		p.processes[i] = startBinary(p.t, p.binary, p.folder, p.environment, "serve", "--config", file)
 	}
 	for _, i := range machines {
 		p.processes[i].waitReady()

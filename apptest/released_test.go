@@ -8,6 +8,7 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"sync"
 	"testing"
 
 	"github.com/selvedge-db/selvedge/apptest/released"
@@ -39,12 +40,23 @@ func checkReleases(t *testing.T, file string, observe func(release string) (rele
 	}
 }
 
-// releasedLocation starts a single location, and returns a function that sends it a request as root.
+// releasedLocation starts a single location, and returns a function that sends it a request as root. Requests about
+// machines go to a second location, which has three.
 func releasedLocation(t *testing.T) func(released.Request) released.Reply {
 	t.Helper()
 	port := testport.Take(t, 1)
 	dev(t, t.TempDir(), port, "--locations", "fra", "--api-key", apiKey, "--root-password", "sample", "--wan", "none")
-	return func(r released.Request) released.Reply { return sendAsRoot(t, port, r) }
+	machines := sync.OnceValue(func() *machinePlanet { return newMachinePlanet(t, []string{"SELVEDGE_MACHINE_TIMEOUT=2s"}, "fra") })
+	return func(r released.Request) (reply released.Reply) {
+		if strings.HasPrefix(r.Path, "/_api/machines") {
+			return sendAsRoot(t, machines().port, r)
+		}
+		eventually(func() bool {
+			reply = sendAsRoot(t, port, r)
+			return !r.Poll || reply.Status != http.StatusAccepted
+		})
+		return reply
+	}
 }
 
 func sendAsRoot(t *testing.T, port int, r released.Request) released.Reply {

@@ -39,7 +39,7 @@ INSERT INTO totals SELECT flight AS _key, count() AS booked FROM bookings GROUP 
 // from one backup.
 func TestTicketShop(t *testing.T) {
 	t.Parallel()
-	s := openTicketShop(t)
+	s := openTicketShop(t, built)
 	s.sell(5, false)
 	s.checkCounts("with all locations up")
 
@@ -94,10 +94,10 @@ type passenger struct {
 
 type booking struct{ Flight, Passenger string }
 
-func openTicketShop(t *testing.T) *ticketShop {
+func openTicketShop(t *testing.T, binary string) *ticketShop {
 	s := &ticketShop{bookings: map[string]booking{}, signals: map[int]chan struct{}{}}
 	s.planetOfProcesses, s.wan = newDistantMesh(t, []string{"SELVEDGE_TEST_DISK=strict"})
-	s.launchAll()
+	s.launchBinary(binary)
 	s.world = importFlights(t, s.folder, s.port, ",FRA,")
 	s.mustSendAsRoot(0, "POST", "/collection", object{"name": "flights", "crdt": object{"seats": object{"type": "counter", "min": 0}}})
 	s.mustSendAsRoot(0, "POST", "/collection", object{"name": "bookings", "events": true, "invariants": object{"reference": object{"flight": "flights"}}})
@@ -125,15 +125,6 @@ func openTicketShop(t *testing.T) *ticketShop {
 	return s
 }
 
-func (s *ticketShop) launchAll() {
-	for i := range s.names {
-		s.launch(i)
-	}
-	for _, p := range s.processes {
-		p.waitReady()
-	}
-}
-
 func (s *ticketShop) mustSendAsRoot(location int, method, path string, body any) restReply {
 	s.t.Helper()
 	r := restClient{port: s.port + location}.with("Selvedge-Deadline", "1m").send(method, path, body)
@@ -145,11 +136,15 @@ func (s *ticketShop) mustSendAsRoot(location int, method, path string, body any)
 
 // sell makes every passenger send the given number of booking requests, rotating through the flights.
 func (s *ticketShop) sell(requests int, duringCut bool) {
+	s.repeatForAll(requests, func(p *passenger) { s.book(p, duringCut) })
+}
+
+func (s *ticketShop) repeatForAll(requests int, request func(*passenger)) {
 	var all sync.WaitGroup
 	for _, p := range s.passengers {
 		all.Go(func() {
 			for range requests {
-				s.book(p, duringCut)
+				request(p)
 			}
 		})
 	}
@@ -170,6 +165,11 @@ func (s *ticketShop) book(p *passenger, duringCut bool) {
 	}) {
 		s.t.Errorf("booking %s has no answer: %s", id, r)
 	}
+	s.record(p, id, flight, r)
+}
+
+// record counts the answer to a booking, and reports whether the passenger got the seat.
+func (s *ticketShop) record(p *passenger, id, flight string, r restReply) bool {
 	var result struct{ Booked, SoldOut bool }
 	r.decode(&result)
 	s.mu.Lock()
@@ -186,6 +186,7 @@ func (s *ticketShop) book(p *passenger, duringCut bool) {
 		close(signal)
 		delete(s.signals, p.location)
 	}
+	return result.Booked
 }
 
 // nextBookingAt returns a channel that is closed when a location has answered its next booking.
@@ -210,7 +211,7 @@ func (s *ticketShop) restoreFromBackup() {
 		must(s.t, os.RemoveAll(filepath.Join(s.folder, name)))
 	}
 	run("restore", backup, "--data", "fra", "--alone")
-	s.launchAll()
+	s.launchBinary(built)
 }
 
 // shopCounts is what a location says about the shop.

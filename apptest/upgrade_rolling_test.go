@@ -134,20 +134,31 @@ func lostWrites(t *testing.T, reader *rollingWriter, writers []*rollingWriter) s
 // releaseBuilds holds a function for each commit that builds it once, since parallel tests share its folder.
 var releaseBuilds sync.Map
 
+func releaseBinary(t *testing.T, commit string) string {
+	t.Helper()
+	build, _ := releaseBuilds.LoadOrStore(commit, sync.OnceValues(func() (string, error) { return buildRelease(commit) }))
+	binary, err := build.(func() (string, error))()
+	must(t, err)
+	return binary
+}
+
 // startRelease starts the cluster of the documentation with the binary of an earlier release.
 func startRelease(t *testing.T, commit string) *planetOfProcesses {
 	t.Helper()
-	build, _ := releaseBuilds.LoadOrStore(commit, sync.OnceValues(func() (string, error) { return buildRelease(commit) }))
-	previous, err := build.(func() (string, error))()
-	must(t, err)
+	binary := releaseBinary(t, commit)
 	m := newMesh(t, nil)
-	for i, file := range m.files {
-		c := exec.Command(previous, "serve", "--config", file)
-		c.Dir = m.folder
-		m.processes[i] = startCommand(t, c)
-		m.processes[i].waitReady()
-	}
+	m.launchBinary(binary)
 	return m
+}
+
+// launchBinary starts all locations with one version of the program.
+func (m *planetOfProcesses) launchBinary(binary string) {
+	for i, file := range m.files {
+		m.processes[i] = startBinary(m.t, binary, m.folder, m.env, "serve", "--config", file)
+	}
+	for _, p := range m.processes {
+		p.waitReady()
+	}
 }
 
 // startPrevious starts the previous release, and gives it a fabric and a writer for each location.

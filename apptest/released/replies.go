@@ -12,13 +12,14 @@ import (
 
 // Request is one line of a script:
 //
-//	METHOD PATH [Header=value ...] [BODY] [=> NAME=.member.path | => shallow]
+//	METHOD PATH [Header=value ...] [BODY] [=> NAME=.member.path | => shallow | => poll]
 //
 // $NAME in a later line stands for that member of the reply. "shallow" keeps only the top members of a reply whose details depend
-// on timing. Empty lines and those that begin with # are skipped.
+// on timing. "poll" repeats a request while it gets 202. Empty lines and those that begin with # are skipped.
 type Request struct {
 	Method, Path, Body string
 	Headers            map[string]string
+	Poll               bool // the sender repeats it until the status is not 202
 }
 
 // Reply is the server's answer to a Request.
@@ -29,7 +30,7 @@ type Reply struct {
 }
 
 var (
-	scriptLine = regexp.MustCompile(`^([A-Z]+) (\S+)((?: [A-Z][\w-]+=\S+)*)(?: (.*?))??(?: => (shallow|\w+=\.\S+))?$`)
+	scriptLine = regexp.MustCompile(`^([A-Z]+) (\S+)((?: [A-Z][\w-]+=\S+)*)(?: (.*?))??(?: => (shallow|poll|\w+=\.\S+))?$`)
 	scriptName = regexp.MustCompile(`\$[A-Z]+`)
 )
 
@@ -48,7 +49,7 @@ func Replay(script string, send func(Request) Reply) (Facts, error) {
 		fill := func(text string) string {
 			return scriptName.ReplaceAllStringFunc(text, func(name string) string { return variables[name[1:]] })
 		}
-		request := Request{Method: match[1], Path: fill(match[2]), Body: fill(match[4]), Headers: map[string]string{}}
+		request := Request{Method: match[1], Path: fill(match[2]), Body: fill(match[4]), Headers: map[string]string{}, Poll: match[5] == "poll"}
 		for header := range strings.FieldsSeq(fill(match[3])) {
 			name, text, _ := strings.Cut(header, "=")
 			request.Headers[name] = text
