@@ -29,6 +29,7 @@ func joinLevel(f *fabric.Fabric, offered uint32) (uint32, error) {
 		{feature.LargeClasses, func(f *fabric.Fabric) (bool, error) { return fabric.HasLargeClasses(f.Schema().All()), nil }},
 		{feature.Applications, hasApplicationCollections},
 		{feature.Applications, function.HasApplicationOptions},
+		{feature.PipelineOptions, pipelinerunner.NeedsOptions},
 		{feature.Cells, pipelinerunner.NeedsCells}, // streaming SQL jobs with newer syntax or connectors
 		{feature.Webhooks, function.HasSignedRequests},
 		{feature.Webhooks, pipelinerunner.HasWebhookSink},

@@ -106,6 +106,7 @@ func TestJoinNeedsTheLevelOfStoredFeatures(t *testing.T) {
 		{"a bounded counter", storeCollection(fabric.CollectionSpec{}, map[string]value.Value{"n": bounded}), feature.Promises},
 		{"a stream", storeCollection(fabric.CollectionSpec{Stream: &fabric.StreamSpec{}}, nil), feature.Strippable},
 		{"a compacted stream", storeCollection(fabric.CollectionSpec{Stream: &fabric.StreamSpec{Compact: 1}}, nil), feature.Strippable},
+		{"a conversion to an SQL type", storePipeline("CREATE STREAM s (k LONG); INSERT INTO o SELECT cast(k, 'text') AS k FROM s;"), feature.PipelineOptions},
 		{"global subscriptions", storeReserved(reserved.Partitions), feature.Cells},
 		{"materialized queries", storeReserved(reserved.Materialized), feature.Materialized},
 		{"events", storeCollection(fabric.CollectionSpec{Events: true}, nil), feature.Events},

@@ -292,7 +292,7 @@ func TestStoredPipelineWithAMistakeCanBeStopped(t *testing.T) {
 	w.must(err)
 	d.Text = text
 	w.must(errorOf(w.fabric.Commit(t.Context(), fabric.Transaction{Writes: []fabric.Write{fabric.NewWrite(fabric.Upsert, pipelinerunner.Collection, "p", d.Document())}})))
-	if got := string(encode(w.diff(declare(text, false)))); !strings.Contains(got, "warning: the options of o") {
+	if got := string(encode(w.diff(declare(text, false)))); !strings.Contains(got, "warning: the option stream of o") {
 		t.Errorf("no warning: %s", got)
 	}
 	w.must(errorOf(w.apply(declare(text, false))))

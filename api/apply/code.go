@@ -3,6 +3,7 @@ package apply
 import (
 	"context"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/selvedge-db/selvedge/api"
@@ -162,8 +163,8 @@ func (p *plan) planPipelines() {
 	for _, s := range planUpserts(p, kindPipeline, "pipelines", p.have.Pipelines, p.want.Pipelines) {
 		want := p.want.Pipelines[s.Name]
 		if compiled, err := pipelinerunner.Compile(want.Program); err == nil { // the deployment reports an error
-			for _, mistake := range compiled.Program.Mistakes {
-				s.warnf("%s", mistake)
+			for _, warning := range slices.Concat(compiled.Program.Mistakes, compiled.Program.LanguageWarnings(), compiled.IdleWarnings()) {
+				s.warnf("%s", warning)
 			}
 		}
 		if s.Action == definition.Update {

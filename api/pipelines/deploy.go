@@ -75,9 +75,8 @@ func (p Verbs) Deploy(ctx context.Context, c *api.Call, r DeployRequest) (Info, 
 	if err != nil {
 		return Info{}, err
 	}
-	// A program that is already stored is exempt, so that it can still be deployed as inactive.
-	if err := plan.Program.CheckDeploy(); err != nil && !r.Stored && (previous == nil || previous.Text != r.Text) {
-		return Info{}, api.Fail(api.PipelineInvalid, "%v", err)
+	if err := checkIfNew(ctx, c, &r, previous, plan); err != nil {
+		return Info{}, err
 	}
 	d := pipelinerunner.Definition{Name: r.Name, Text: r.Text, User: c.Identity.User, DeployedAt: p.service.Now(), Stopped: !r.Active}
 	if d.Locations, err = p.locationList(c, r.Locations); err != nil {
@@ -108,7 +107,7 @@ func (p Verbs) Deploy(ctx context.Context, c *api.Call, r DeployRequest) (Info, 
 		return Info{}, api.AsError(err)
 	}
 	warnings = append(warnings, skipWarnings(c, previous, startsPatch)...)
-	created, advice := missingTargets(c.Fabric, r.Name, plan.Program), programWarnings(c, plan.Program)
+	created, advice := missingTargets(c.Fabric, r.Name, plan.Program), programWarnings(c, plan)
 	defer pipelinerunner.ReleaseUnusedLinks(ctx, env, &d) // on failure, removes the subscriptions that provision made for Kafka
 	if err := p.provision(ctx, c, &d, previous, plan); err != nil {
 		return Info{}, err
@@ -288,11 +287,20 @@ func missingTargets(f *fabric.Fabric, name string, program *pipeline.Program) (m
 	return missing
 }
 
-// programWarnings warns of names that look misspelt, of joins that need an index, and of missing saved queries.
-func programWarnings(c *api.Call, program *pipeline.Program) []string {
+// checkIfNew runs the checks of new programs. One that is already stored is exempt, so that it can still be deployed as inactive.
+func checkIfNew(ctx context.Context, c *api.Call, r *DeployRequest, previous *pipelinerunner.Definition, plan *flow.Plan) error {
+	if r.Stored || previous != nil && previous.Text == r.Text {
+		return nil
+	}
+	return pipelinerunner.CheckNewProgram(ctx, c.Fabric, plan.Program)
+}
+
+// programWarnings warns of names that look misspelt, of joins that need an index, of missing saved queries, and of risky defaults.
+func programWarnings(c *api.Call, plan *flow.Plan) []string {
+	program := plan.Program
 	v := c.Fabric.View()
 	defer func() { _ = v.Close() }()
-	return slices.Concat(program.Warnings(slices.DeleteFunc(slices.Clone(v.Listed()), reserved.Hidden)), pipelinerunner.Warnings(v, program))
+	return slices.Concat(program.Warnings(slices.DeleteFunc(slices.Clone(v.Listed()), reserved.Hidden)), pipelinerunner.Warnings(v, program), plan.IdleWarnings())
 }
 
 // setStartPositions records where a pipeline starts in its inputs, and waits until those positions are durable.

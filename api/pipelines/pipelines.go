@@ -61,7 +61,7 @@ type Info struct {
 	Connections      []api.Connection
 	BlockedReason    string   // why it makes no progress at this location; empty while it does
 	Locations        []string // the locations that may run it; empty for all
-	Warnings         []string // effects of a change that its author may not expect
+	Warnings         []string // effects of a change that its author may not expect; in a status, what the pipeline drops or ignores
 	Created          []string // streams and collections that the deployment has created
 }
 
@@ -147,6 +147,7 @@ func (p Verbs) describe(c *api.Call, d *pipelinerunner.Definition) Info {
 	progress, err := p.progress(c, d, plan, &out)
 	out.Counts, out.State = progress.Counts, progress.Status
 	out.Backlog += progress.Backlog
+	out.Warnings = append(plan.StatusWarnings(out.Counts), pipelinerunner.TargetMismatches(c.Fabric, plan.Program)...)
 	if err != nil && out.BlockedReason == "" {
 		out.BlockedReason = api.AsError(err).Message
 	}

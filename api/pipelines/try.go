@@ -56,7 +56,7 @@ func (p Verbs) Try(ctx context.Context, c *api.Call, text string, messages []api
 			return Trial{}, err
 		}
 	}
-	out := Trial{Reads: pipelinerunner.InputNames(plan), Writes: pipelinerunner.OutputNames(plan), Warnings: programWarnings(c, plan.Program)}
+	out := Trial{Reads: pipelinerunner.InputNames(plan), Writes: pipelinerunner.OutputNames(plan), Warnings: programWarnings(c, plan)}
 	env := functions.CallEnv(p.service, c)
 	if err := pipelinerunner.CheckScripts(ctx, env, plan.Program); err != nil || len(messages) == 0 {
 		return out, err
@@ -73,7 +73,7 @@ func (p Verbs) Try(ctx context.Context, c *api.Call, text string, messages []api
 	inputs := make([]pipelinerunner.TrialMessage, len(messages))
 	for i := range messages {
 		name, _ := messages[i].Properties.Get("stream")
-		inputs[i] = pipelinerunner.TrialMessage{Stream: name.Str(), Key: messages[i].Key, EventTime: messages[i].EventTime, Payload: messages[i].Payload}
+		inputs[i] = pipelinerunner.TrialMessage{Stream: name.Str(), Key: messages[i].Key, EventTime: messages[i].EventTime, Due: messages[i].Due, Payload: messages[i].Payload}
 	}
 	if err := out.Run(ctx, plan, pipelinerunner.TrialInput{Messages: inputs, Documents: documents, View: snapshot, Parent: parentSnapshot,
 		Now: p.service.Now(), Random: p.service.Compute.Rand.Uint64, Env: env}); err != nil {

@@ -146,6 +146,7 @@ func showPipeline(w io.Writer, p *client.Pipeline) {
 	if p.Late > 0 {
 		fmt.Fprintln(w, "An event is late when its window ends before the watermark. One with a newer time, or without a time, makes older ones late: @App:lateness allows more disorder.")
 	}
+	printPipelineWarnings(w, p)
 	if p.Regional { // the input is geo-partitioned, and each part (region) is processed separately
 		fmt.Fprintln(w, "It runs in each region of its input. Only --region shows the counts, for that region.")
 	} else {
@@ -187,7 +188,7 @@ func (a *app) deployPipeline(ctx context.Context, c *client.Client, confirm *con
 	return c.DeployPipelineWith(ctx, name, text, o)
 }
 
-// printPipelineWarnings prints the warnings of a deployment.
+// printPipelineWarnings prints the warnings of a deployment or a status.
 func printPipelineWarnings(w io.Writer, p *client.Pipeline) {
 	for _, warning := range p.Warnings {
 		fmt.Fprintln(w, "note: "+warning)

@@ -182,3 +182,26 @@ func (h *queueHeap) Pop() any {
 	*h = (*h)[:len(*h)-1]
 	return last
 }
+
+// Backlog describes what a partition has beyond the records that Take has delivered.
+type Backlog struct {
+	Topic     string
+	Partition int32
+	Unused    bool    // the partition has never had a committed record
+	Unread    bool    // it has further records
+	Next      *Record // the first of them; nil if that is not in memory
+}
+
+// Backlogs yields the backlog of each partition.
+func (s *Source) Backlogs(yield func(Backlog) bool) {
+	for id, q := range s.queues {
+		awaited := q.isBehind() && (q.deadline == 0 || s.pollTime < q.deadline)
+		b := Backlog{Topic: id.topic, Partition: id.number, Unused: q.end == 0, Unread: awaited || len(q.records) > 0}
+		if i := slices.IndexFunc(q.records, func(e *entry) bool { return !e.control }); i >= 0 && !q.records[i].placeholder {
+			b.Next = &q.records[i].Record
+		}
+		if !yield(b) {
+			return
+		}
+	}
+}

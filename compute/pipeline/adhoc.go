@@ -25,7 +25,7 @@ func (p *Program) TranslateAdHoc(src string) (query string, table *Stream, err e
 	program := *p // checking writes to it
 	program.src, program.warnings, program.Mistakes, program.deployErr = src, nil, nil, nil
 	c := newChecker(&program)
-	c.adHoc = true
+	c.checkComments()
 	reader := &parser{src: src, tokens: tokens, doubleLiterals: c.doubleLiterals}
 	reader.next()
 	q := reader.adHocQuery()

@@ -26,7 +26,7 @@ func TestAdHocQueriesTranslateToC8QL(t *testing.T) {
 		"SELECT k FROM t[n > currentTimeMillis() - 60 * 1000]": "FILTER d.n > ", // an index can serve it
 		"SELECT * FROM t; WHERE n > 1":                         "unexpected 'WHERE'",
 		"SELECT k FROM t;;":                                    "RETURN [d.k]",
-		"SELECT convert(n, 'text') AS v FROM t":                "write 'string'",
+		"SELECT convert(n, 'txet') AS v FROM t":                "write 'string'",
 		"SELECT x FROM t":                                      "t has no field x",
 		"SELECT k FROM s":                                      "s is not a table",
 		"SELECT count() AS n FROM t":                           "cannot use aggregates or GROUP BY",
@@ -70,7 +70,8 @@ func TestAdHocExpressionsEvaluateAsInPrograms(t *testing.T) {
 	t.Parallel()
 	for i, language := range []string{"", language2} {
 		p := mustRead(t, language+sampleTable)
-		for _, m := range append([][3]string{{"i" + strings.Repeat(" + i", 99), "700", "700"}}, expressionCases...) {
+		for _, m := range append([][3]string{{"i" + strings.Repeat(" + i", 99), "700", "700"}, {"convert(2.5, 'integer')", "2", "2"},
+			{"json:getInt(map:create('a', list:create(4, 5)), str:concat('$.a', '[1]'))", "5", "5"}}, expressionCases...) {
 			text, _, err := p.TranslateAdHoc("SELECT " + m[0] + " AS x FROM docs")
 			if err != nil {
 				t.Fatalf("%s: %v", m[0], err)
@@ -94,6 +95,9 @@ func TestAdHocFunctionsTreatNullAsProgramsDo(t *testing.T) {
 		calls, count := []string{f.Example}, strings.Count(f.Params, ",")+1
 		for i := range count {
 			args := slices.Repeat([]string{"t"}, count)
+			if f.Params == "value, type" {
+				args[1] = "'long'"
+			}
 			args[i] = "none"
 			calls = append(calls, name+"("+strings.Join(args, ", ")+")")
 		}

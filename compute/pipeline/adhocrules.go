@@ -22,16 +22,18 @@ const (
 )
 
 var callRules = map[string]string{
-	"TO_NUMBER":  numericOperand + ` ? TO_NUMBER(@a0) : null`,
-	"TO_BOOL":    numericOperand + ` ? TO_NUMBER(@a0) != 0 : LOWER(TRIM(@a0)) IN ['true', 't', 'yes', 'y', 'on'] ? true : LOWER(TRIM(@a0)) IN ['false', 'f', 'no', 'n', 'off'] ? false : null`,
-	"IN_RANGE":   `@a0 != null && @a1 != null && @a2 != null && IN_RANGE(@a0, @a1, @a2, @a3, @a4)`,
-	presentCall:  `@a0 != null`,
-	quotientCall: `@a0 == null || @a1 == null || @a1 == 0 ? null : (@a0 - @a0 % @a1) / @a1`,
-	logicNot:     `@a0 == null ? null : !@a0`,
-	logicBetween: `@a0 == null ? null : @a1 != null && @a0 < @a1 || @a2 != null && @a0 > @a2 ? false : @a1 == null || @a2 == null ? null : true`,
-	"SQL_AND":    `@a0 != null && !@a0 || @a1 != null && !@a1 ? false : @a0 == null || @a1 == null ? null : true`,
-	"SQL_OR":     `@a0 || @a1 ? true : @a0 == null || @a1 == null ? null : false`,
-	"SQL_IN":     `@a0 == null || @a1 == null ? null : @a0 IN @a1 ? true : null IN @a1 ? null : false`,
+	"TO_NUMBER":   numericOperand + ` ? TO_NUMBER(@a0) : null`,
+	"TO_BOOL":     numericOperand + ` ? TO_NUMBER(@a0) != 0 : LOWER(TRIM(@a0)) IN ['true', 't', 'yes', 'y', 'on'] ? true : LOWER(TRIM(@a0)) IN ['false', 'f', 'no', 'n', 'off'] ? false : null`,
+	"IN_RANGE":    `@a0 != null && @a1 != null && @a2 != null && IN_RANGE(@a0, @a1, @a2, @a3, @a4)`,
+	typeNameCall:  typeNameRule(),
+	pathStepsCall: pathStepsRule,
+	presentCall:   `@a0 != null`,
+	quotientCall:  `@a0 == null || @a1 == null || @a1 == 0 ? null : (@a0 - @a0 % @a1) / @a1`,
+	logicNot:      `@a0 == null ? null : !@a0`,
+	logicBetween:  `@a0 == null ? null : @a1 != null && @a0 < @a1 || @a2 != null && @a0 > @a2 ? false : @a1 == null || @a2 == null ? null : true`,
+	"SQL_AND":     `@a0 != null && !@a0 || @a1 != null && !@a1 ? false : @a0 == null || @a1 == null ? null : true`,
+	"SQL_OR":      `@a0 || @a1 ? true : @a0 == null || @a1 == null ? null : false`,
+	"SQL_IN":      `@a0 == null || @a1 == null ? null : @a0 IN @a1 ? true : null IN @a1 ? null : false`,
 }
 
 // translate returns a resolved expression as C8QL over the document d.

@@ -130,8 +130,8 @@ func (a *aggregation) readOptions(p *parser, c *checker) {
 		return
 	}
 	const retentionOption = "purge.retentionperiod."
-	purges := true
-	var invalidEnable *name // a purge.enable option whose value is neither 'true' nor a spelling of false
+	const retentionHint = "write purge.retentionPeriod.hours = '30 days', or 'all'"
+	purges, asksToPurge := true, false
 	for p.expect("("); p.err == nil && !p.accept(")"); p.accept(",") {
 		written := p.dottedName()
 		p.expect("=")
@@ -142,21 +142,25 @@ func (a *aggregation) readOptions(p *parser, c *checker) {
 		case strings.HasPrefix(option, retentionOption):
 			unit := aggregationUnit(option[len(retentionOption):])
 			if a.retention[unit], _ = parseDuration(text); unit < 0 || a.retention[unit] == 0 && text != "all" {
-				p.fail(written.at, a.text+" cannot have this "+written.text, "write purge.retentionPeriod.hours = '30 days', or 'all'")
+				p.fail(written.at, a.text+" cannot have this "+written.text, retentionHint)
 			}
-		case option == "purge.enable" && text != "true":
-			purges = false
-			if meant := castToBool(nil, []value.Value{value.String(text)}); meant.String() != "false" {
-				invalidEnable = &written
+		case option == "purge.enable":
+			enabled := castToBool(nil, []value.Value{value.String(text)})
+			if enabled.IsNull() {
+				c.reportMistake(written.at, "this value of purge.enable turns retention off for "+a.text, "write 'true' or 'false'")
 			}
+			purges, asksToPurge = enabled.Bool(), enabled.Bool()
+			c.NeedsOptions = c.NeedsOptions || purges && text != "true"
+		case option == "purge.interval":
+			c.warnIgnored(written.text, "periods expire at the end of their retention")
 		case strings.HasPrefix(option, "purge."):
-			c.warnIgnored(written.text, "the periods of a unit expire if it has a purge.retentionPeriod")
+			c.reportMistake(written.at, written.text+" has no effect", retentionHint)
 		default:
 			p.fail(written.at, a.text+" cannot have this "+written.text, "write store.type = 'database', store.replication.type = 'global'")
 		}
 	}
-	if invalidEnable != nil {
-		c.reportMistake(invalidEnable.at, false, "this value of purge.enable turns retention off for "+a.text, "write 'true' or 'false'")
+	if asksToPurge && len(a.retention) == 0 {
+		c.warn("no unit of " + a.text + " has a retention period, so all periods stay: " + retentionHint)
 	}
 	if !purges {
 		clear(a.retention)
@@ -184,7 +188,7 @@ func (a *aggregation) declareTable(p *parser, c *checker, unit int) {
 		}
 		u.add(column.name, u.rewrite(column.expr, false), u.rewrite(column.expr, true))
 	}
-	table := &Stream{Name: s.into.text, Target: s.into.text, at: a.at, form: formTable, Local: a.local, Aggregated: true}
+	table := &Stream{Name: s.into.text, Target: s.into.text, at: a.at, form: formTable, Local: a.local, Aggregated: true, Purged: a.retention[unit] > 0}
 	for _, column := range s.columns {
 		table.Fields = append(table.Fields, Field{Name: column.text})
 	}

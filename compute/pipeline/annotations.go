@@ -61,7 +61,7 @@ func (a *annotationCall) read(p *parser) {
 // ignoredAnnotations are accepted so that programs ported from another service still compile. Each maps to the reason why it has no
 // effect.
 var ignoredAnnotations = map[string]string{
-	"purge":          "windows and patterns free their state, and running totals stay",
+	"purge":          "windows and patterns free their state",
 	"async":          autoTuningReason,
 	"app:instances":  "the placement says where a pipeline runs",
 	"app:playback":   "windows always use event time",
@@ -86,6 +86,7 @@ func (p *parser) annotation(c *checker) {
 		}
 	case ignoredAnnotations[lower] != "":
 		c.warnIgnored("@"+written, ignoredAnnotations[lower])
+		c.hints = append(c.hints, a)
 	default:
 		if hint := c.annotate(a.text, a.option, argument); hint != "" {
 			p.fail(a.at, "unknown annotation @"+a.text+":"+a.option+"('"+abbreviate(argument)+"')", hint)
@@ -127,6 +128,7 @@ func (c *checker) annotate(annotation, option, text string) (hint string) {
 		}
 		c.Language, c.explicitLanguage, c.usesNewerSyntax = int(text[0]-'0'), true, true
 	case "idle":
+		c.ExplicitIdle = true
 		if c.IdleTimeout, c.usesNewerSyntax = NeverIdle, true; !strings.EqualFold(text, "never") {
 			c.IdleTimeout, hint = parseDuration(text)
 		}

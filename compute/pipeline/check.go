@@ -28,6 +28,7 @@ func Read(src string) (*Program, error) {
 		c.usesNewerSyntax = true // older releases cannot run the program
 		c.warn("the program names no placement and runs with '" + string(placement) + "': write @App:placement above it to choose one")
 	}
+	c.checkComments()
 	if c.err != nil {
 		return nil, c.err
 	}
@@ -81,7 +82,6 @@ type checker struct {
 	*Program
 	statements        []*statement
 	fieldless         []*Stream // declarations whose streams are inferred from their AS SELECT instead
-	adHoc             bool      // the input is an ad hoc query (Program.TranslateAdHoc)
 	explicitPlacement bool      // the program declares its placement
 	err               *parse.Error
 
@@ -89,6 +89,7 @@ type checker struct {
 	compatMode         bool
 	classic            bool                    // the program uses that service's older syntax with @source, @sink or @store
 	pendingAnnotations []annotationCall        // annotations that wait for their declaration
+	hints              []annotationCall        // the annotations that have no effect
 	aggregations       map[string]*aggregation // by name
 	doubleLiterals     map[ast.Expr]bool       // the literals that are written as DOUBLE, such as 2.0
 	callTypes          map[ast.Expr]Type       // the types of expanded calls
@@ -195,8 +196,7 @@ func (c *checker) check() {
 	}
 	if c.err == nil {
 		c.markInputsAndOutputs()
-		c.checkDroppedOptions(c.fieldless)
-		c.checkWrittenEventTimes()
+		c.checkOptions()
 		c.checkTopicSources()
 	}
 	if c.LocalState && c.Placement != ByOrigin && c.Placement != Everywhere {
@@ -251,6 +251,7 @@ func (c *checker) checkQuery(s *statement) {
 			q.Into.privateTo = s.partitionBlock // a #stream belongs to its PARTITION WITH block
 		}
 		q.Into.initRowVariables()
+		c.inheritOptions(q.Into)
 		c.Streams = append(c.Streams, q.Into)
 	}
 	c.orderColumns(s, q)
@@ -333,7 +334,7 @@ func (c *checker) input(from name) *Stream {
 		c.fail(from.at, "no query of the partition writes "+from.text, "write INSERT INTO "+from.text+" SELECT ... before")
 		return &Stream{}
 	case s == nil && strings.HasPrefix(from.text, faultPrefix):
-		c.fail(from.at, from.text[1:]+" has no fault stream", "declare it WITH (OnError.action = 'stream')")
+		c.fail(from.at, from.text[1:]+" has no fault stream", "declare it WITH (OnError.action = 'stream') and with its fields")
 		return &Stream{}
 	case s == nil:
 		var known []string

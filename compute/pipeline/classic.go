@@ -31,7 +31,8 @@ func (c *checker) declareAnnotated(p *parser, s *Stream) {
 				a.settings[k].text = "onerror.action"
 			}
 		case i == 0 && kind == formStore && s.form == formStream:
-			c.warnIgnored("@store before the stream "+s.Name, "it belongs before a table")
+			c.usesNewerSyntax = true
+			c.reportMistake(a.at, "@store has no effect before the stream "+s.Name, "write DEFINE TABLE, or leave @store out")
 			continue
 		case i == 0 && (s.form == formStream || s.form == formTable && kind == formStore):
 			s.form = kind

@@ -33,8 +33,8 @@ func (p *Program) warn(text string) {
 	}
 }
 
-// languageWarnings says how language 2 would change the results of a program that names no language.
-func (p *Program) languageWarnings() []string {
+// LanguageWarnings says how language 2 would change the results of a program that names no language.
+func (p *Program) LanguageWarnings() []string {
 	if p.Language != 1 || p.explicitLanguage {
 		return nil
 	}

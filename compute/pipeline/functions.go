@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"maps"
 	"slices"
-	"strconv"
 	"strings"
 
 	"github.com/selvedge-db/selvedge/query/ast"
@@ -110,22 +109,15 @@ func expand(text string, pos ast.Pos, bindings map[string]ast.Expr) ast.Expr {
 // or has an index. Other literals must still be split at run time: a window finds its stored state by the text of its expanded keys and
 // aggregates (flow.Plan), so that text must not change between releases.
 func pathExpr(pos ast.Pos, e ast.Expr) ast.Expr {
-	if l, ok := e.(*ast.Literal); ok && l.Value.Kind() == value.KindString && (l.Value.Str() == "$" || strings.Contains(l.Value.Str(), "[")) {
-		text := strings.ReplaceAll(strings.TrimPrefix(l.Value.Str(), "$"), "[", ".[")
-		var parts []value.Value
-		for part := range strings.SplitSeq(strings.TrimPrefix(text, "."), ".") {
-			if text == "" {
-				break // the path $ selects the whole value
-			}
-			if n, err := strconv.Atoi(strings.Trim(part, "[]")); err == nil && strings.HasPrefix(part, "[") {
-				parts = append(parts, value.Int(int64(n)))
-			} else {
-				parts = append(parts, value.String(part))
-			}
-		}
-		return &ast.Literal{Pos: pos, Value: value.Array(parts...)}
+	text, constant := stringLiteral(e)
+	if text == "$" || strings.Contains(text, "[") {
+		return &ast.Literal{Pos: pos, Value: splitPath(strings.TrimPrefix(text, "$"))}
 	}
-	return expand(computedPath, pos, map[string]ast.Expr{"path": e})
+	parts := expand(computedPath, pos, map[string]ast.Expr{"path": e})
+	if constant {
+		return parts
+	}
+	return callOf(pos, pathStepsCall, parts)
 }
 
 // findFunction searches only the functions that every release supports. Those in addedFunctions need all locations to be upgraded.

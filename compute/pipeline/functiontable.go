@@ -21,7 +21,7 @@ var functions = []Function{
 	{"", "between", "value, low, high", "Whether a value is between `low` and `high`, inclusive. `value BETWEEN low AND high` means the same.", `IN_RANGE(@value, @low, @high, true, true)`, `between(2, 1, 3) AND 3 BETWEEN 1 AND 3`, `true`},
 	{"", "cast", "value, type", "The same as convert.", convertDefinition, `cast(1, 'string')`, `"1"`},
 	{"", "coalesce", "value...", "The first value that is not null.", `NOT_NULL`, `coalesce(null, 2, 3)`, `2`},
-	{"", "convert", "value, type", "The value as a 'string', 'int', 'long', 'double', 'float' or 'bool', or null if it [cannot be converted](../guides/pipelines.md#missing-values).", convertDefinition, `convert('12', 'int')`, `12`},
+	{"", "convert", "value, type", "The value as a 'string', 'int', 'long', 'double', 'float' or 'bool', or null if it [cannot be converted](../guides/pipelines.md#missing-values). The SQL names 'text', 'varchar', 'integer', 'bigint', 'decimal' and 'boolean' work too.", convertDefinition, `convert('12', 'int')`, `12`},
 	{"", "createSet", "value...", "A list of the distinct values.", `UNIQUE(@value)`, `createSet(1, 2, 1)`, `[1,2]`},
 	{"", "currentTimeMillis", "", "The time of the step, in Unix milliseconds.", `DATE_NOW()`, `currentTimeMillis() > 0`, `true`},
 	{"", "default", "value, otherwise", "The value, or `otherwise` if it is null.", `@value == null ? @otherwise : @value`, `default(null, 1)`, `1`},
@@ -110,7 +110,7 @@ var functions = []Function{
 	{"time", "timestampInMilliseconds", "time", "The time in Unix milliseconds.", `DATE_TIMESTAMP(@time)`, `time:timestampInMilliseconds('1970-01-02')`, `86400000`},
 	{"time", "utcTimestamp", "", "The same as currentTimestamp.", `DATE_ISO8601(DATE_NOW())`, `str:length(time:utcTimestamp())`, `24`},
 
-	{"json", "getBool", "json, path", "The bool at a path such as '$.a[0].b', null for anything else. In all `json` functions, only a literal path can have indexes.", `IS_BOOL(` + jsonAt + `) ? ` + jsonAt + ` : null`, `json:getBool(json:toObject('{"a": true}'), '$.a')`, `true`},
+	{"json", "getBool", "json, path", "The bool at a path such as '$.a[0].b', null for anything else.", `IS_BOOL(` + jsonAt + `) ? ` + jsonAt + ` : null`, `json:getBool(json:toObject('{"a": true}'), '$.a')`, `true`},
 	{"json", "getDouble", "json, path", "The number at a path.", `IS_NUMBER(` + jsonAt + `) ? ` + jsonAt + ` : null`, `json:getDouble(json:toObject('{"a": {"b": 1.5}}'), '$.a.b')`, `1.5`},
 	{"json", "getFloat", "json, path", "The number at a path.", `IS_NUMBER(` + jsonAt + `) ? ` + jsonAt + ` : null`, `json:getFloat(json:toObject('{"a": 1.5}'), '$.a')`, `1.5`},
 	{"json", "getInt", "json, path", "The whole number at a path.", jsonInteger, `json:getInt(json:toObject('{"a": 2}'), '$.a')`, `2`},

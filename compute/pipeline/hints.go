@@ -104,7 +104,7 @@ func fieldNames(fields []Field) (out []string) {
 // Warnings returns the checker's warnings, plus one for each stream or collection that the program may be creating by mistake:
 // a new input, or a new output whose name resembles an existing one. existing lists the streams and collections of the fabric.
 func (p *Program) Warnings(existing []string) (out []string) {
-	out = slices.Concat(p.warnings, p.languageWarnings())
+	out = slices.Concat(p.warnings, p.LanguageWarnings())
 	for _, s := range p.Streams {
 		name, kind := s.Target, "stream"
 		if s.Table {

@@ -127,7 +127,7 @@ func (r *resolver) variableType(v *ast.Variable) Type {
 func (r *resolver) resultType(f *Function, args []ast.Expr) Type {
 	switch f.qualifiedName() {
 	case "convert", "cast":
-		name, _ := stringLiteral(args[1])
+		name, _ := stringLiteral(withoutGuards(args[1]))
 		return Type(strings.ToUpper(name)).widened()
 	case "ifThenElse":
 		return r.typeOf(args[1:]...)

@@ -164,7 +164,7 @@ func (c *checker) lowerExternalTime(s *statement, w *windowCall) {
 	}
 	if w.args = w.args[1:]; len(w.args) == 2 {
 		if _, isField := w.args[1].expr.(*ast.Ref); isField {
-			c.warnIgnored("the start time of a window", "periods begin at multiples of their size")
+			c.reportMistake(w.args[1].at, "the start time of a window has no effect", "leave it out: periods begin at multiples of their size")
 			w.args = w.args[:1]
 		}
 	}

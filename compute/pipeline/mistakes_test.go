@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-// Likely mistakes cause a warning, and some fail a deployment. The program still parses, so that a stored one keeps running.
+// Mistakes fail a deployment. The program still parses, so that a stored one keeps running.
 func TestMistakesWarnAndStoredProgramsRun(t *testing.T) {
 	t.Parallel()
 	const (
@@ -17,25 +17,44 @@ func TestMistakesWarnAndStoredProgramsRun(t *testing.T) {
 		text, warning string
 		refused       bool
 	}{
-		{"CREATE STREAM o WITH (stream = 'x') AS SELECT k FROM s", "options of o", true},
-		{"CREATE STREAM o WITH (key = 'k') AS SELECT k FROM s", "options of o", false},
-		{"CREATE STREAM o WITH (key = 'k') AS SELECT k FROM s; FROM o INSERT INTO p", "options of o", false},
+		{"CREATE STREAM o WITH (stream = 'x') AS SELECT k FROM s", "option stream of o", true},
+		{"CREATE STREAM o WITH (key = 'k') AS SELECT k FROM s", "", false},
+		{"CREATE STREAM o WITH (key = 'k') AS SELECT k FROM s; FROM o INSERT INTO p", "key of o has no effect", false},
 		{"CREATE STREAM o WITH (stream = 'x', key = 'k') (k STRING) AS SELECT k FROM s", "", false},
 		{"CREATE STREAM o WITH (map.type = 'json') AS SELECT k FROM s", "", false},
-		{"CREATE STREAM o WITH (event.time = 'k') (k STRING); FROM s INSERT INTO o; FROM o INSERT INTO p", "event.time has no effect on o", false},
-		{"CREATE STREAM o WITH (event.time = 'k') (k STRING); FROM s INSERT INTO o", "event.time has no effect on o", false},
+		{"CREATE STREAM o WITH (event.time = 'k') (k STRING); FROM s INSERT INTO o; FROM o INSERT INTO p", "event.time has no effect on o", true},
+		{"CREATE STREAM o WITH (event.time = 'k') (k STRING); FROM s INSERT INTO o", "", false},
 		{"CREATE STREAM i WITH (event.time = 'k') (k STRING); FROM s INSERT INTO o; FROM i INSERT INTO o", "", false},
-		{sessions, "key of the session", false},
+		{sessions, "key of the session", true},
 		{sessions + " GROUP BY k", "", false},
 		{sessions + " GROUP BY w.k", "", false},
-		{"INSERT INTO o SELECT x.k FROM NOT s[k == 'a'] AND x=s", "NOT has no effect", false},
-		{"INSERT INTO o SELECT x.k FROM x=s AND NOT s[k == 'a']", "NOT has no effect", false},
+		{"INSERT INTO o SELECT x.k FROM NOT s[k == 'a'] AND x=s", "NOT has no effect", true},
+		{"INSERT INTO o SELECT x.k FROM x=s AND NOT s[k == 'a']", "NOT has no effect", true},
 		{"INSERT INTO o SELECT x.k FROM y=s -> NOT s[k == 'a'] AND x=s", "", false},
-		{"INSERT INTO o SELECT convert(k, 'text') AS v FROM s", "write 'string'", false},
-		{"INSERT INTO o SELECT cast(k, 'boolean') AS v FROM s", "write 'bool'", false},
-		{"INSERT INTO o SELECT convert(k, 'number') AS v FROM s", "as 'double'", false},
+		{"INSERT INTO o SELECT convert(k, 'text') AS v FROM s", "", false},
+		{"INSERT INTO o SELECT cast(k, 'boolean') AS v FROM s", "", false},
+		{"INSERT INTO o SELECT convert(k, 'number') AS v FROM s", "", false},
 		{"INSERT INTO o SELECT convert(k, 'Long') AS v FROM s", "", false},
-		{purge + "'yes'" + hourly, "turns retention off", false},
+		{purge + "'yes'" + hourly, "", false},
+		{purge + "'maybe'" + hourly, "turns retention off", true},
+		{purge + "'true', purge.retention = '1 day'" + hourly, "purge.retention has no effect", true},
+		{"INSERT INTO o SELECT convert(k, 'strng') AS v FROM s", "as 'double'", true},
+		{"CREATE STREAM o WITH (key = 'x') AS SELECT k FROM s", "not one of its columns", true},
+		{"CREATE STREAM o WITH (event.time = 't') AS SELECT eventTimestamp() AS t FROM s; FROM o INSERT INTO p", "", false},
+		{"CREATE STREAM o WITH (stream = 'x') (k STRING); FROM s INSERT INTO o; FROM o INSERT INTO p", "nothing is published", true},
+		{"@App:placement('key') CREATE STREAM o WITH (key = 'k') AS SELECT k FROM s; FROM o INSERT INTO p", "other slices", true},
+		{"CREATE SINK o WITH (key = 'k', type = 'log') (k STRING); FROM s INSERT INTO o", "has no key", true},
+		{"CREATE SINK LOCAL o WITH (type = 'log') (k STRING); FROM s INSERT INTO o", "cannot be local", true},
+		{"CREATE SINK o WITH (subscription.initial.position = 'Earliest') (k STRING); FROM s INSERT INTO o", "not an input", true},
+		{"CREATE SOURCE i WITH (subscription.initial.position = 'Earliest') (k STRING); FROM s INSERT INTO o; FROM i INSERT INTO o", "s has no subscription", false},
+		{"CREATE SOURCE i WITH (stream = 's', subscription.initial.position = 'Earliest') (k STRING); FROM s INSERT INTO o; FROM i INSERT INTO o", "different positions", true},
+		{"@store(type = 'c8db') DEFINE STREAM o (k STRING); FROM s INSERT INTO o", "@store has no effect", true},
+		{"INSERT INTO o SELECT count() AS n FROM s#window.externalTimeBatch(k, 1 sec, k)", "start time", true},
+		{"@purge(enable = 'true') INSERT INTO o SELECT count() AS n FROM s", "does not reset", true},
+		{"@purge(enable = 'false') INSERT INTO o SELECT count() AS n FROM s", "no effect", false},
+		{"@App:playback(idle.time = '1 sec') FROM s INSERT INTO o", "@App:idle", true},
+		{"FROM s INSERT INTO o; /*/ FROM s INSERT INTO p; /*/", "cannot begin with", true},
+		{"FROM s[k == '/*/'] /* a /*/ INSERT INTO o -- /*/", "", false},
 		{purge + "'no'" + hourly, "", false},
 		{strings.Repeat(";", maxStatements) + strings.Repeat("FROM s INSERT INTO o;", maxStatements), "more than 200 statements", false},
 	} {

@@ -45,6 +45,8 @@ var strictNatives = map[string]evalFunc{
 	"FROM_HEX":      fromHex,
 	"FILL_TEMPLATE": fillTemplate,
 	"PSEUDONYM":     pseudonym,
+	typeNameCall:    typeName,
+	pathStepsCall:   pathSteps,
 }
 
 // lookupNative returns the Go implementation of a function that C8QL lacks, or nil.

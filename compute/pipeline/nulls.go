@@ -82,7 +82,7 @@ func sameText(a, b ast.Expr) bool { return ast.Same(withoutGuards(a), withoutGua
 
 func withoutGuards(e ast.Expr) ast.Expr {
 	return ast.Rewrite(e, func(e ast.Expr) ast.Expr {
-		if call, ok := e.(*ast.Call); ok && call.Name == nullGuard {
+		if call, ok := e.(*ast.Call); ok && (call.Name == nullGuard || call.Name == typeNameCall || call.Name == pathStepsCall) {
 			return call.Args[0]
 		}
 		return e

@@ -75,7 +75,7 @@ func (p *Pattern) checkStage(r *resolver, s *statement, i int) {
 	case st.Max > 0 && st.Min == 0 && (i == 0 || last):
 		r.fail(at, "a pattern cannot begin or end with an optional row", "leave "+st.Name+" out, or write + in place of * and ?")
 	case st.Forbidden && (i == 0 || i == 1 && second):
-		r.reportMistake(at, false, "NOT has no effect at the start of a pattern", "write the row that begins the match first, as in x=s -> NOT a AND b")
+		r.reportMistake(at, "NOT has no effect at the start of a pattern", "write the row that begins the match first, as in x=s -> NOT a AND b")
 	}
 }
 

@@ -36,7 +36,7 @@ INSERT INTO latest SELECT readings.machine AS _key, temperature FROM readings;`)
 	if err != nil {
 		t.Fatal(err)
 	}
-	if p.Name != "averages" || p.Description != "of machines" || p.Lateness != 65_000 || p.Placement != pipeline.SingleLocation || !p.Earliest || len(p.Queries) != 3 {
+	if p.Name != "averages" || p.Description != "of machines" || p.Lateness != 65_000 || p.Placement != pipeline.SingleLocation || !p.StartsEarliest("temperatures") || len(p.Queries) != 3 {
 		t.Errorf("%+v", p)
 	}
 	for _, s := range p.Streams {

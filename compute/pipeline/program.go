@@ -14,7 +14,6 @@ type Program struct {
 	Name, Description string // empty if the program declares none
 	Placement         Placement
 	Lateness          int64    // how late events may arrive, in milliseconds
-	Earliest          bool     // the last subscription.initial.position option in the text says Earliest; see StartsEarliest
 	LateStream        string   // the stream that gets late events; empty when they are dropped
 	Mistakes          []string // warnings about constructs that compile but do not behave as written
 	Streams           []*Stream
@@ -22,6 +21,8 @@ type Program struct {
 
 	Language         int   // the version of the pipeline language: 1 or 2
 	IdleTimeout      int64 // the milliseconds after which a drained input stops holding back the watermark, or NeverIdle
+	ExplicitIdle     bool  // the program declares its IdleTimeout
+	NeedsOptions     bool  // it has a construct that releases without feature.PipelineOptions accept but do not apply
 	ProvisionalDelay int64 // the milliseconds after which a window that waits only for unreachable locations emits early results; 0 for never
 	LocalState       bool  // with the placement ByOrigin, operator state is not replicated
 	Scripts          []Script
@@ -36,6 +37,15 @@ type Program struct {
 
 // NeverIdle is the IdleTimeout of a program whose inputs hold back the watermark until their next event.
 const NeverIdle = -1
+
+// FirstEventWait returns for how many milliseconds a location or Kafka partition without any event holds back the others. It is finite
+// even with NeverIdle, because many never get one.
+func (p *Program) FirstEventWait() int64 {
+	if p.IdleTimeout == NeverIdle {
+		return time.Minute.Milliseconds()
+	}
+	return p.IdleTimeout
+}
 
 // NeedsCells reports whether the program uses syntax or connectors that releases without feature.Cells cannot read. That feature is named for
 // storing pipeline state as key-value entries (cells).
@@ -101,6 +111,7 @@ type Stream struct {
 	Time          int      // the field that has the time of events, -1 for none
 
 	Aggregated   bool       // a table of CREATE AGGREGATION, whose documents expire at the time in their field expireAt
+	Purged       bool       // such a table with a retention period
 	Connector    *Connector // set for Kafka sources and sinks, and for the sinks and sources of calls with replies; otherwise nil
 	streamOption string     // an option already applied with its meaning for ordinary streams; a later connector type is then an error
 

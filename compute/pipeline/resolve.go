@@ -238,7 +238,7 @@ func (r *resolver) expandCall(e *ast.Call, args []ast.Expr) ast.Expr {
 		return e
 	}
 	if f.Definition == convertDefinition { // a type conversion
-		r.checkConversion(e.Pos.Offset, args[1], r.adHoc)
+		args[1] = r.conversionType(e.Pos, args[1])
 	}
 	switch {
 	case f.Family == "time":

@@ -31,15 +31,17 @@ const (
 
 // readHorizon describes how complete the input is after a read, which limits how far the watermark may advance.
 type readHorizon struct {
-	upto   int64          // all messages published up to this time, in Unix ms, have been read; 0 if unknown
-	uptoAt int64          // when upto was looked up
-	unread []flow.Source  // the exceptions to upto: sources that still have a backlog
-	closed []clock.Origin // replicas that have left the fabric and will never publish again
+	upto    int64          // all messages published up to this time, in Unix ms, have been read; 0 if unknown
+	uptoAt  int64          // when upto was looked up
+	unread  []flow.Source  // the exceptions to upto: sources that still have a backlog
+	closed  []clock.Origin // replicas that have left the fabric and will never publish again
+	members []clock.Origin // replicas that can publish
 }
 
 // applyTo copies the horizon into a step. later are the events that have been read but are left for a later step.
 func (h *readHorizon) applyTo(step *flow.Step, later []flow.Event) {
 	h.uptoAt = cmp.Or(h.uptoAt, step.Now)
+	step.Members = h.members
 	step.Upto, step.UptoObservedAt, step.Closed, step.Unread = h.upto, h.uptoAt, h.closed, withSources(h.unread, later)
 }
 
@@ -82,7 +84,10 @@ func (p *Processor) nextStepDelay() time.Duration {
 
 // updateHorizon sets p.horizon after a read. It records which origins are closed, and which still have unread messages.
 func (p *Processor) updateHorizon(v *fabric.View, upto int64) error {
-	p.horizon = readHorizon{upto: upto}
+	p.horizon = readHorizon{upto: upto, members: p.horizon.members[:0]}
+	for _, m := range p.members.Counted() {
+		p.horizon.members = append(p.horizon.members, m.Origin)
+	}
 	for _, m := range p.members.Closed() {
 		p.horizon.closed = append(p.horizon.closed, m.Origin)
 	}

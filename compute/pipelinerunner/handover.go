@@ -197,7 +197,9 @@ func (s *subscriptionRun) handOver(ctx context.Context, run *partitionRun) (fina
 	level := s.Fabric.FeatureLevel() // the lowest protocol version of the members
 	run.timeLimit = 0
 	successorHasOwnState := len(next.State) > 0 && s.program.stateful()
-	if successorHasOwnState || feature.Lacks(level, feature.Handover) {
+	// The successor in a program without windows does not wait for this state, so this partition releases its own delayed messages.
+	keepsDelayed := !s.program.stateful() && run.processor.run.HasDelayed()
+	if successorHasOwnState || keepsDelayed || feature.Lacks(level, feature.Handover) {
 		return false, nil // older releases start the next partition without this state, so this partition closes its own windows
 	}
 	// Stop event time at the start of the next incarnation. Otherwise this partition could close a window for which the next one still

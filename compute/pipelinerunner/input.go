@@ -36,6 +36,7 @@ type input struct {
 	streamID    string             // fabric.Collection.ID
 	index       int                // in flow.Plan.Inputs; -1 for a subscribed stream that the program does not read
 	readsTopics bool               // the program reads the topics of its messages
+	fromKafka   bool               // its messages can have a lead
 	filter      *partition.Tracker // selects the unprocessed messages of the partition
 
 	// The trackers turn positions into checkpoints. They are nil for the subscribed stream, whose partition does that.
@@ -67,7 +68,7 @@ func inputStream(v *fabric.View, name string) (*fabric.Collection, error) {
 func openInputs(v *fabric.View, program *Program, part partition.Partition, cursor *Cursor, positions []fabric.InputPosition) ([]*input, error) {
 	var inputs []*input
 	for i, s := range program.plan.Inputs {
-		inputs = append(inputs, &input{name: s.Target, index: i, readsTopics: s.Topic != nil})
+		inputs = append(inputs, &input{name: s.Target, index: i, readsTopics: s.Topic != nil, fromKafka: s.Kafka() != nil})
 	}
 	if cursor != nil && !slices.ContainsFunc(inputs, func(in *input) bool { return in.name == program.subscribed }) {
 		inputs = append(inputs, &input{name: program.subscribed, index: -1})
@@ -113,6 +114,12 @@ func (in *input) read(v *fabric.View, program *Program, durableEnd func(*fabric.
 	for i, m := range in.messages {
 		in.events = append(in.events, flow.Event{Input: in.index, Origin: m.Stamp.Origin, At: m.Stamp.Time.Millis(), Count: m.Stamp.Time.Count(), Index: m.ID.Index,
 			Time: m.EventTime, Depth: depthOf(m), Payload: m.Payload})
+		if m.Due != 0 && !program.ignoresDue {
+			in.events[i].Due, in.events[i].Key = m.Due, m.Key
+		}
+		if in.fromKafka && m.Properties != nil {
+			in.events[i].Lead = leadOf(m.Properties)
+		}
 		if in.readsTopics {
 			in.events[i].Topic = stream.TopicOf(in.name, string(m.Key))
 		}

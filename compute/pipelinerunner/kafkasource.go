@@ -3,12 +3,14 @@ package pipelinerunner
 import (
 	"context"
 	"encoding/base64"
+	"errors"
 	"reflect"
 	"time"
 	"unicode/utf8"
 
 	"github.com/selvedge-db/selvedge/codec"
 	"github.com/selvedge-db/selvedge/compute/kafka"
+	"github.com/selvedge-db/selvedge/compute/pipeline"
 	"github.com/selvedge-db/selvedge/internal/env"
 	"github.com/selvedge-db/selvedge/stream"
 	"github.com/selvedge-db/selvedge/stream/consumer"
@@ -33,7 +35,8 @@ const (
 type sourceLink struct {
 	*link
 	source           *kafka.Source
-	eventsSinceCheck int // events since the last check of the backlog
+	clocks           *kafkaClocks // nil if the program needs none
+	eventsSinceCheck int          // events since the last check of the backlog
 
 	reported bool          // the consumer group has the stored offsets
 	reportAt time.Duration // the earliest time of the next report
@@ -48,6 +51,7 @@ func (l *sourceLink) runSource(ctx context.Context) (err error) {
 		return l.recordFailure(ctx, err)
 	}
 	defer l.source.Close()
+	l.clocks = newKafkaClocks(l.plan, l.stream.Target)
 	if l.state.Offsets == nil { // store the start offsets now: after a restart, "latest" would resolve to a later offset
 		if err := l.commitBatch(ctx); err != nil {
 			return err
@@ -112,14 +116,7 @@ func (l *sourceLink) commitBatch(ctx context.Context) error {
 	for _, loss := range l.source.TakeLosses() { // each skipped gap in a topic is reported as a dead letter
 		out.addFault(0, loss, value.Member{Name: "source", Value: value.String(l.stream.Name)})
 	}
-	l.source.Take(func(r *kafka.Record) bool {
-		l.add(out, r)
-		count, bytes := 0, 0
-		for i := range out.batches {
-			count, bytes = count+out.batches[i].count, bytes+len(out.batches[i].data)
-		}
-		return count < maxLinkRecords && bytes < maxLinkBytes
-	})
+	l.copyRecords(out)
 	next := linkState{Offsets: l.source.Offsets()}
 	if len(out.batches) == 0 && reflect.DeepEqual(next, l.state) {
 		return nil
@@ -136,36 +133,56 @@ func (l *sourceLink) commitBatch(ctx context.Context) error {
 	return l.commit(ctx, cpuSlot, out, subscription.Before(nextBatch), next)
 }
 
-// add publishes the events of a record, or a fault (dead letter) if that fails. A tombstone (a record without a value) has no event.
-func (l *sourceLink) add(out *Output, r *kafka.Record) {
+// copyRecords publishes the events of a batch of fetched records, and a fault (dead letter) for each record that fails.
+func (l *sourceLink) copyRecords(out *Output) {
+	var events []kafkaEvent
+	eventBytes := 0
+	l.source.Take(func(r *kafka.Record) bool {
+		payloads, err := recordEvents(l.stream, r)
+		if err != nil {
+			l.addFault(out, r, err)
+		}
+		for _, payload := range payloads {
+			events = append(events, kafkaEvent{record: r, payload: payload})
+			eventBytes += len(r.Key) + len(payload)
+		}
+		count, bytes := len(events), eventBytes
+		for i := range out.batches {
+			count, bytes = count+out.batches[i].count, bytes+len(out.batches[i].data)
+		}
+		return count < maxLinkRecords && bytes < maxLinkBytes
+	})
+	l.clocks.setLeads(events, l.source.Backlogs, l.Clock.WallMs())
+	for _, e := range events {
+		if err := out.publish(l.stream.Target, &codec.Message{Key: e.record.Key, Properties: leadProperties(e.lead), Payload: e.payload, JSON: true}); err != nil {
+			l.addFault(out, e.record, err)
+		}
+	}
+	l.eventsSinceCheck += len(events)
+}
+
+// recordEvents returns the events of a record, and encodes its key as text. A tombstone (a record without a value) has none.
+func recordEvents(source *pipeline.Stream, r *kafka.Record) ([][]byte, error) {
 	if r.Value == nil {
-		return
+		return nil, nil
 	}
 	if !utf8.Valid(r.Key) {
 		r.Key = base64.StdEncoding.AppendEncode(nil, r.Key)
 	}
-	fault := func(reason string) {
-		content := consumer.Content(r.Value, true)
-		record := recordProperties(r)
-		if len(r.Value) < out.maxMessageBytes/8 { // escaping enlarges it, and the offset matters more
-			record = record.With(content.Name, content.Value)
-		}
-		out.addFault(0, reason, value.Member{Name: "record", Value: record}, value.Member{Name: "source", Value: value.String(l.stream.Name)})
-	}
-	events, err := l.stream.Events(r.Value, func(name string) value.Value { v, _ := recordProperties(r).Get(name); return v })
-	if err != nil {
-		fault(err.Error())
-	}
+	events, err := source.Events(r.Value, func(name string) value.Value { v, _ := recordProperties(r).Get(name); return v })
 	if len(events)*len(r.Key) > maxLinkBytes {
-		fault("the key is too long to be repeated for each event of the record")
-		return
+		return nil, errors.New("the key is too long to be repeated for each event of the record")
 	}
-	for _, event := range events {
-		if err := out.publish(l.stream.Target, &codec.Message{Key: r.Key, Payload: event, JSON: true}); err != nil {
-			fault(err.Error())
-		}
+	return events, err
+}
+
+func (l *sourceLink) addFault(out *Output, r *kafka.Record, cause error) {
+	content := consumer.Content(r.Value, true)
+	record := recordProperties(r)
+	if len(r.Value) < out.maxMessageBytes/8 { // escaping enlarges it, and the offset matters more
+		record = record.With(content.Name, content.Value)
 	}
-	l.eventsSinceCheck += len(events)
+	out.addFault(0, cause.Error(), value.Member{Name: "record", Value: record}, value.Member{Name: "source", Value: value.String(l.stream.Name)})
 }
 
 func recordProperties(r *kafka.Record) value.Value {

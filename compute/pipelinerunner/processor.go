@@ -191,7 +191,7 @@ func (p *Processor) Run(v *fabric.View, step flow.Step, limit int, now time.Dura
 	p.consume(result.Consumed)
 	changed := result.Consumed+len(result.Rows)+len(result.Faults) > 0 || result.Fired || p.needsCheckpoint || p.cells.dirty()
 	if changed || p.hasUnstoredPosition() && now-p.committedAt >= positionInterval {
-		out = p.buildOutput(v, &result, p.messages[first:])
+		out = p.buildOutput(v, &result, withReleased(p.messages[first:first+limit], &result))
 		out.traffic = stepTraffic{events: p.events[first:p.consumed], rows: result.Rows, late: len(result.Late)}
 	}
 	return out, more || result.More || p.hasMore, nil

@@ -36,6 +36,7 @@ type Program struct {
 	maxMessageBytes int
 	log             *slog.Logger
 	lastBatchCaches map[string]*lastBatchCache // by Collection.ID
+	ignoresDue      bool                       // a location runs an older release, which would not release delayed messages if it took over their partition
 }
 
 // NewProgram compiles a definition for a fabric that accepts messages of up to maxMessageBytes.

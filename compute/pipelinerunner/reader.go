@@ -68,7 +68,7 @@ func routeBatch(stored *fabric.Batch, groups uint32) (*routedBatch, error) {
 	var m codec.Message
 	for index := stored.First; r.Next(&m); index++ {
 		decoded = append(decoded, delivery.Message{ID: subscription.ID{Number: stored.Number, Index: index}, Stamp: stored.Stamp, Key: m.Key,
-			EventTime: m.EventTime, Properties: m.Properties, Payload: m.Payload, JSON: m.JSON})
+			EventTime: m.EventTime, Due: m.Due, Properties: m.Properties, Payload: m.Payload, JSON: m.JSON})
 		group := uint32(0)
 		if groups > 1 {
 			group = partition.KeyGroupOf(m.Key, groups)

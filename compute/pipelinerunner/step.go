@@ -8,6 +8,7 @@ import (
 
 	"github.com/selvedge-db/selvedge/compute/pipeline/flow"
 	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/internal/feature"
 	"github.com/selvedge-db/selvedge/rows"
 	"github.com/selvedge-db/selvedge/stream"
 	"github.com/selvedge-db/selvedge/stream/delivery"
@@ -75,6 +76,7 @@ func (r *partitionRun) needsWatermark() bool {
 // read hands the next messages to the processor.
 func (r *partitionRun) read(ctx context.Context) error {
 	_, r.processor.members = r.Fabric.Membership()
+	r.program.ignoresDue = feature.Lacks(r.Fabric.FeatureLevel(), feature.PipelineOptions)
 	watermark := int64(0)
 	if r.processor.needsUpto() {
 		watermark = r.publishedUpto() // read first, so that the snapshot v has all messages up to that time

@@ -59,6 +59,7 @@ type TrialMessage struct {
 	Stream    string // needed if the program has several inputs
 	Key       string
 	EventTime int64 // Unix milliseconds; 0 for none
+	Due       int64 // likewise
 	Payload   []byte
 }
 
@@ -82,7 +83,8 @@ func (t *Trial) Run(ctx context.Context, plan *flow.Plan, in TrialInput) error {
 			return err
 		}
 		from := plan.Inputs[input]
-		events = append(events, flow.Event{Input: input, At: now, Index: uint32(i), Time: m.EventTime, Topic: stream.TopicOf(from.Target, m.Key), Payload: asChangeEvent(from, m.Payload)})
+		events = append(events, flow.Event{Input: input, At: now, Index: uint32(i), Time: m.EventTime, Due: m.Due,
+			Topic: stream.TopicOf(from.Target, m.Key), Payload: asChangeEvent(from, m.Payload)})
 	}
 	t.Warnings = slices.Concat(t.Warnings, absentFields(plan, events), skippedTopics(plan, events))
 	// Upto is the time up to which the input is complete. The first pass feeds the messages, and the second closes the windows.
@@ -98,7 +100,7 @@ func (t *Trial) Run(ctx context.Context, plan *flow.Plan, in TrialInput) error {
 			if scripts.err != nil {
 				return errcode.From(scripts.err)
 			}
-			t.add(r, len(messages)-len(events))
+			t.add(r, slices.Concat(step.Events, r.Released))
 			if events = events[r.Consumed:]; !r.More && len(events) == 0 { // a step that reaches its size limits consumes only some events
 				break
 			}
@@ -168,8 +170,8 @@ func inputOf(plan *flow.Plan, m *TrialMessage) (int, error) {
 	return i, nil
 }
 
-// add appends the result of a step. first is the index of the step's first message.
-func (t *Trial) add(r flow.Result, first int) {
+// add appends the result of a step. events are those that its faults index.
+func (t *Trial) add(r flow.Result, events []flow.Event) {
 	for i := range r.Rows {
 		row := &r.Rows[i]
 		if t.bytes += len(row.Text); t.bytes > maxTrialBytes {
@@ -180,7 +182,7 @@ func (t *Trial) add(r flow.Result, first int) {
 	}
 	for _, f := range r.Faults {
 		if f.Event >= 0 {
-			f.Event += first
+			f.Event = int(events[f.Event].Index)
 		}
 		t.Faults = append(t.Faults, TrialFault{f.Event, f.Err.Error()})
 	}

@@ -30,9 +30,10 @@ type Source struct {
 
 // clocks tracks the event time of each source, and derives the watermarks of a partition from the slowest ones. All times are in milliseconds.
 type clocks struct {
-	oneOrigin bool  // the partition has the events of one origin
-	lateness  int64 // how far the watermark stays behind the slowest clock
-	idleAfter int64 // the silence after which a source's clock advances without events, or pipeline.NeverIdle
+	oneOrigin      bool  // the partition has the events of one origin
+	lateness       int64 // how far the watermark stays behind the slowest clock
+	idleAfter      int64 // the silence after which a source's clock advances without events, or pipeline.NeverIdle
+	firstEventWait int64 // see pipeline.Program.FirstEventWait
 
 	list              []sourceClock
 	completeUpto      int64 // the highest Step.Upto; it is the event time of origins that have no clock
@@ -40,10 +41,14 @@ type clocks struct {
 	combinedWatermark int64 // the watermark of all inputs together, which never falls
 	floor             int64 // the watermark inherited from state in the older storage format; a lower bound for all queries
 
+	inputs []inputClock // see inputclocks.go
+
 	// These are not stored.
-	pendingSources []Source // the sources that have unread messages and no clock yet
-	triggeredUpto  int64    // the time up to which the triggers, streams that emit rows on a schedule, have fired
-	changed        bool     // the clocks have changed since the operators last got their watermarks
+	inputsDirty    bool           // inputs differs from its cell
+	members        []clock.Origin // Step.Members
+	pendingSources []Source       // the sources that have unread messages and no clock yet
+	triggeredUpto  int64          // the time up to which the triggers, streams that emit rows on a schedule, have fired
+	changed        bool           // the clocks have changed since the operators last got their watermarks
 }
 
 // sourceClock is the event time of a source.
@@ -54,8 +59,10 @@ type sourceClock struct {
 	idle      bool  // it has been silent for clocks.idleAfter
 }
 
-func newClocks(p *pipeline.Program) clocks {
-	return clocks{oneOrigin: p.Placement == pipeline.ByOrigin, lateness: p.Lateness, idleAfter: p.IdleTimeout, completeUpto: unsetTime, combinedWatermark: unsetTime, floor: unsetTime, triggeredUpto: unsetTime}
+func newClocks(plan *Plan) clocks {
+	p := plan.Program
+	return clocks{oneOrigin: p.Placement == pipeline.ByOrigin, lateness: p.Lateness, idleAfter: p.IdleTimeout, firstEventWait: p.FirstEventWait(), inputs: newInputClocks(plan.Inputs),
+		completeUpto: unsetTime, combinedWatermark: unsetTime, floor: unsetTime, triggeredUpto: unsetTime}
 }
 
 func (c *clocks) find(s Source) *sourceClock {
@@ -84,15 +91,18 @@ func (c *clocks) holdForUnread(unread []Source, events []Event) {
 }
 
 // observe records an event. A clock never passes the time of publication, because it would stay ahead and make all on-time events late.
-func (c *clocks) observe(s Source, published, at int64) {
-	if at > published+maxAhead {
+func (c *clocks) observe(e *Event, at int64) {
+	s, published := e.source(), e.At
+	if at > e.deliveredAt()+maxAhead {
 		at = unsetTime
 	}
 	at = min(at, published)
+	if e.Lead > 0 && at != unsetTime {
+		at = c.holdBack(e.Input, at, e.Lead)
+	}
 	switch o := c.find(s); {
 	case o == nil:
-		c.list, c.changed = append(c.list, sourceClock{Source: s, published: published, eventTime: at}), true
-		c.pendingSources = slices.DeleteFunc(c.pendingSources, func(other Source) bool { return other == s })
+		c.add(sourceClock{Source: s, published: published, eventTime: at})
 	case at != unsetTime:
 		c.changed = c.changed || at > o.eventTime
 		o.published, o.eventTime, o.idle = max(o.published, published), max(min(o.eventTime, o.published), at), false // a stored clock may be ahead
@@ -109,12 +119,14 @@ func (c *clocks) advanceIdle(upto int64, unread []Source) {
 		if upto <= o.published || !c.isIdle(o.idle, upto-o.published) || slices.Contains(unread, o.Source) {
 			continue
 		}
+		o.eventTime = max(o.eventTime, c.inputs[o.Input].latest)
 		if o.eventTime == unsetTime {
 			o.eventTime = o.published
 		}
 		o.eventTime, o.published, o.idle = min(o.eventTime, o.published)+upto-o.published, upto, true
 	}
 	c.completeUpto, c.firstUpto = max(c.completeUpto, upto), cmp.Or(c.firstUpto, upto)
+	c.endWaits()
 }
 
 // initialSilence returns how long an input that has never had an event has been silent, in milliseconds.
@@ -158,7 +170,7 @@ func (c *clocks) inputTime(input int) (at int64, slowest clock.Origin) {
 		}
 	}
 	switch {
-	case at == never && !c.isIdle(false, c.initialSilence()):
+	case at == never && !c.isIdle(false, c.initialSilence()), at == heldTime, c.inputs[input].waitingSince != 0:
 		return unsetTime, 0
 	case at != never && !c.oneOrigin && c.completeUpto <= at:
 		return c.completeUpto, 0
@@ -194,7 +206,7 @@ func (c *clocks) watermark(of upstream) int64 {
 // HeldBy returns the source that holds back the watermark, given a checkpoint of this program from Run.Header or, in the older format,
 // Run.State. Its Origin is 0 if the input is waiting for its first event, or for Step.Upto to advance.
 func (p *Plan) HeldBy(stored []byte) (slowest Source, ok bool) {
-	c, dec, earliest := newClocks(p.Program), decoderAfterFingerprint(stored), int64(never)
+	c, dec, earliest := newClocks(p), decoderAfterFingerprint(stored), int64(never)
 	dec.counts()
 	if c.read(dec, len(p.Inputs)); IsHeader(stored) {
 		c.readVersion2Fields(dec)

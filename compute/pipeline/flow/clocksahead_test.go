@@ -6,7 +6,7 @@ import "testing"
 // must not keep that lead.
 func TestIdleSourceClockLosesItsStoredLead(t *testing.T) {
 	t.Parallel()
-	c := clocks{oneOrigin: true, list: []sourceClock{{published: 1000, eventTime: 61_000}}, combinedWatermark: 61_000}
+	c := clocks{inputs: []inputClock{{latest: unsetTime}}, oneOrigin: true, list: []sourceClock{{published: 1000, eventTime: 61_000}}, combinedWatermark: 61_000}
 	c.advanceIdle(70_000, nil)
 	if mark := c.watermark(upstream{inputs: []int{0}}); mark != 70_000 {
 		t.Errorf("the watermark is %d at 70000", mark)

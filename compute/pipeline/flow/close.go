@@ -43,7 +43,11 @@ func catchUp(op operator) (done bool) {
 
 // updateDeadline computes r.untilDue in advance, because MillisUntilDue is called between steps, when the state table cannot be read.
 func (r *Run) updateDeadline() {
+	const maxWaitMillis = 1 << 40 // callers convert the result to nanoseconds
 	r.untilDue = never
+	if r.HasDelayed() {
+		r.untilDue = min(maxWaitMillis, max(1, r.nextDue-r.now))
+	}
 	if _, found := droppedRanges(r.table).Next(); found { // the state of a dropped query has yet to be deleted
 		r.untilDue = 1
 	}
@@ -58,7 +62,6 @@ func (r *Run) updateDeadline() {
 			case op.base().pending || now == unsetTime: // the operator has work left, or its inputs have no event time yet
 				r.untilDue = 1
 			default:
-				const maxWaitMillis = 1 << 40 // callers convert the result to nanoseconds
 				r.untilDue = min(r.untilDue, maxWaitMillis, max(1, saturatingAdd(saturatingAdd(at, -now), op.base().lag+r.clocks.lateness)))
 			}
 		}

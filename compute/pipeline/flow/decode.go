@@ -11,7 +11,7 @@ import (
 
 // decode turns an event into a row of its input, and returns its event time, which it also stores in the row's last column.
 func (e *Event) decode(input *pipeline.Stream, row []value.Value) (at int64, hasRow bool, err error) {
-	at = cmp.Or(e.Time, e.At)                                                // the publish time, unless the message has an event time
+	at = cmp.Or(e.Time, e.deliveredAt())                                     // unless the message has an event time
 	if hasRow, err = e.decodeFields(input, row); hasRow && input.Time >= 0 { // input.Time is the index of the timestamp field, if any
 		at, err = eventTime(row[input.Time], at)
 	}

@@ -48,7 +48,7 @@ func (p *Plan) mergesByEventTime() bool {
 		return false
 	}
 	for i := range p.queries {
-		if q := &p.queries[i]; q.reorders || q.Pattern != nil || q.StreamJoin != nil || q.Window != nil && !q.ignoresTime() {
+		if p.queries[i].usesEventTime() {
 			return true
 		}
 	}
@@ -63,4 +63,8 @@ func (e *Event) clockTime(input *pipeline.Stream, row []value.Value) (int64, boo
 	}
 	at, hasRow, err := e.decode(input, row)
 	return min(at, e.At), err == nil && hasRow && at <= e.At+maxAhead
+}
+
+func (q *query) usesEventTime() bool {
+	return q.reorders || q.Pattern != nil || q.StreamJoin != nil || q.Window != nil && !q.ignoresTime()
 }

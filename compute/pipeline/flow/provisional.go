@@ -54,6 +54,7 @@ func (s *Step) preview(r *Run) (done bool) {
 	// Advance a copy of the event-time clocks, as if the input were complete up to the assumed time.
 	c := r.clocks
 	c.list, c.pendingSources, c.idleAfter = slices.Clone(c.list), nil, 0
+	c.inputs, c.firstEventWait = slices.Clone(c.inputs), 0
 	c.advanceIdle(assumed, s.Unread)
 	for i := range r.chains { // a chain holds the operators of one query
 		for _, op := range r.chains[i].all {

@@ -26,9 +26,12 @@ type Event struct {
 	At      int64        // when it was published
 	Count   uint16       // the logical counter of its hybrid timestamp; At, Count, Origin and Index identify the message
 	Index   uint32       // its index among the messages of its commit
-	Time    int64        // the event time; 0 for At
+	Time    int64        // the event time; 0 for the later of At and Due
+	Due     int64        // it is not processed before this time; 0 for none
+	Lead    int64        // how far its time is ahead of the slowest partition of its Kafka source, or UnknownLead
 	Depth   uint8        // how many pipelines it has passed through
 	Topic   string       // needed only if the stream has a Topic
+	Key     []byte       // needed only with Due
 	Payload []byte
 }
 
@@ -44,6 +47,7 @@ type Step struct {
 	UptoObservedAt int64          // the time at which Upto was looked up; with 0 the step emits no provisional rows
 	Unread         []Source       // sources that have messages after Events, and so are not idle
 	Closed         []clock.Origin // replica ids that are retired: they publish nothing after Events and Unread
+	Members        []clock.Origin // replica ids that can publish; may be nil
 	// Find visits, in key order, the documents of a table whose field has the given value, or all documents if field is empty. See also KeysAfter.
 	// indexed is false when no index covers the field. Programs without joins do not need it.
 	Find func(table, field string, wanted value.Value, visit func(doc value.Value) bool) (indexed bool, err error)
@@ -88,6 +92,8 @@ type Result struct {
 	Faults   []Fault
 	Late     []int // events that came too late for a query
 	Fired    bool  // a trigger (a scheduled source of rows) has fired, so the state has to be stored
+	// Released has the delayed events of earlier steps that have become due. Faults and Late number them after Step.Events.
+	Released []Event
 }
 
 // Counts holds the counters of a run since the program was deployed.
@@ -112,6 +118,7 @@ type Run struct {
 	sequence         uint64  // see nextSequence
 	lastID           uint64  // the highest chain.id so far
 	untilDue         int64   // how far the clocks have to advance until an operator may emit a row, or never
+	nextDue          int64   // when the first delayed event is due, or never
 	advanceRequested bool    // an operator has work to do before the next event, even if the watermark stands still
 	damaged          bool    // a cell is missing or cannot be decoded
 
@@ -143,11 +150,13 @@ const maxEventMemory = 16 << 20
 
 // newRun returns a run that has no operators yet.
 func (p *Plan) newRun(table *state.Table) *Run {
-	r := &Run{MaxBytes: DefaultMaxBytes, plan: p, table: table, clocks: newClocks(p.Program), untilDue: never, chains: make([]chain, len(p.queries)),
+	r := &Run{MaxBytes: DefaultMaxBytes, plan: p, table: table, clocks: newClocks(p), untilDue: never, chains: make([]chain, len(p.queries)),
 		outputRows: make([][]value.Value, len(p.queries)), nextFire: make([]int64, len(p.triggers))}
 	for _, input := range p.Inputs {
 		r.inputRows = append(r.inputRows, make([]value.Value, len(input.Row)))
 	}
+	r.loadInputClocks()
+	r.loadNextDue()
 	return r
 }
 
@@ -173,6 +182,7 @@ func (r *Run) Do(s *Step) Result {
 	r.beginStep(s, &out)
 	// First delete the state of queries that a redeployment has removed. Events wait until that is done.
 	out.More = !removeDropped(r) || !r.process(s)
+	r.storeInputClocks()
 	if r.updateDeadline(); r.version1State != nil {
 		r.version1State.commit()
 	}
@@ -200,15 +210,17 @@ func (r *Run) process(s *Step) (done bool) {
 		if out.Consumed == len(s.Events) {
 			break
 		}
-		if r.eventLate = false; r.stepFull() || !r.consume(&s.Events[out.Consumed]) {
+		e := &s.Events[out.Consumed]
+		if !r.releaseDelayed(s, e.At) {
 			return false
 		}
-		if r.rowErr != nil {
-			out.Faults = append(out.Faults, Fault{out.Consumed, r.rowErr, s.Events[out.Consumed].Depth})
+		if r.eventLate = false; r.stepFull() || !r.admit(e) {
+			return false
 		}
-		if r.eventLate {
-			out.Late = append(out.Late, out.Consumed)
-		}
+		r.recordOutcome(out.Consumed, e.Depth)
+	}
+	if !r.releaseDelayed(s, max(s.Now, s.Upto)) {
+		return false
 	}
 	if r.version1 && len(s.Unread) > 0 { // an older Selvedge that resumes this state would not wait for the unread sources
 		return true
@@ -218,10 +230,21 @@ func (r *Run) process(s *Step) (done bool) {
 	return r.advance() && s.preview(r) // preview emits the provisional rows
 }
 
+// recordOutcome reports the current event as a fault or as late, if it is one.
+func (r *Run) recordOutcome(index int, depth uint8) {
+	if r.rowErr != nil {
+		r.out.Faults = append(r.out.Faults, Fault{index, r.rowErr, depth})
+	}
+	if r.eventLate {
+		r.out.Late = append(r.out.Late, index)
+	}
+	r.rowErr, r.allocated = nil, 0
+}
+
 // beginStep creates the environment of expressions. Each step gets a new one, because expressions cache what is constant within a step.
 func (r *Run) beginStep(s *Step, out *Result) {
 	r.out, r.tables.find, r.write, r.now, r.work = out, s.Find, s.Write, s.Now, 0
-	r.overdue = s.Overdue
+	r.overdue, r.clocks.members = s.Overdue, s.Members
 	r.outputJSON = make([]byte, 0, len(r.outputJSON)+len(r.outputJSON)/8) // a new buffer, because earlier rows still point into the old one
 	grow := func(bytes int) error {
 		if r.allocated += bytes; r.allocated <= maxEventMemory {
@@ -249,7 +272,7 @@ func (r *Run) consume(e *Event) bool {
 	if err != nil || !hasRow { // only rows move clocks
 		return true
 	}
-	if r.clocks.observe(e.source(), e.At, at); !r.advance() || r.stepFull() {
+	if r.clocks.observe(e, at); !r.advance() || r.stepFull() {
 		return false
 	}
 	r.eventLate = false // a row of a closing window may have been late
@@ -349,10 +372,15 @@ func (r *Run) emit(queryIndex int, row []value.Value, m eventMeta) {
 		}
 		start := len(r.outputJSON)
 		r.outputJSON = q.emit(r.env, row, r.outputJSON)
+		published := m
+		if q.Into.Time >= 0 && r.rowErr == nil {
+			field, _ := value.Lazy(r.outputJSON[start:]).Get(q.Into.Fields[q.Into.Time].Name)
+			published.Time, r.rowErr = eventTime(field, m.Time)
+		}
 		if r.rowErr != nil {
 			return
 		}
-		r.out.Rows = append(r.out.Rows, Row{Into: q.Into, Change: q.Change, Text: r.outputJSON[start:len(r.outputJSON):len(r.outputJSON)], eventMeta: m})
+		r.out.Rows = append(r.out.Rows, Row{Into: q.Into, Change: q.Change, Text: r.outputJSON[start:len(r.outputJSON):len(r.outputJSON)], eventMeta: published})
 		added := &r.out.Rows[len(r.out.Rows)-1]
 		if q.Into.Table && r.write != nil {
 			added.Refused = r.write(added)

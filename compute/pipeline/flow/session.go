@@ -18,8 +18,9 @@ import (
 //	expirySpace: a timer (end, scope) for each session. The latest session's timer may fire early, and is then set again.
 type sessionWindow struct {
 	windowBase
-	expiry state.Timers
-	latest session // a buffer
+	expiry     state.Timers
+	tombstones state.Timers // see closedsessions.go
+	latest     session      // a buffer
 }
 
 const earlierSessionSpace = 'e'
@@ -32,7 +33,7 @@ type session struct {
 
 func newSessionWindow(g windowBase) *sessionWindow {
 	g.interval = g.q.closeInterval()
-	return &sessionWindow{windowBase: g, expiry: g.timers(expirySpace)}
+	return &sessionWindow{windowBase: g, expiry: g.timers(expirySpace), tombstones: g.timers(closedSessionSpace)}
 }
 
 // end returns when a session ends, given the time of its last row.
@@ -81,7 +82,7 @@ func (o *sessionWindow) processRow(_ int, row []value.Value, m eventMeta) {
 	if !o.evaluate(row) { // computes scope and the aggregates' arguments
 		return
 	}
-	if end := o.end(m.Time); end <= o.watermark || end == never {
+	if end := o.end(m.Time); end <= o.watermark || end == never || o.inClosedSession(m.Time) {
 		o.r.countLate()
 		return
 	}
@@ -177,7 +178,7 @@ func (o *sessionWindow) canMerge(earlier, later *session) bool {
 
 // advance emits the sessions that have ended, in order of their ends and keys.
 func (o *sessionWindow) advance() bool {
-	return o.expiry.Fire(o.watermark, func(at int64, scope, _ []byte) bool {
+	return o.expireTombstones() && o.expiry.Fire(o.watermark, func(at int64, scope, _ []byte) bool {
 		if o.r.stepFull() { // the rest is left for the next transaction
 			return false
 		}
@@ -194,10 +195,13 @@ func (o *sessionWindow) advance() bool {
 			return true
 		}
 		o.table.Delete(key)
+		o.leaveTombstone(at)
 		o.emit(scope, &s.group, s.start, s.last)
 		o.deleteItems(&s.group)
 		return true
 	})
 }
 
-func (o *sessionWindow) deadline() int64 { return o.firstTimer(o.expiry) }
+func (o *sessionWindow) deadline() int64 {
+	return min(o.firstTimer(o.expiry), o.firstTimer(o.tombstones))
+}

@@ -1,0 +1,83 @@
+package flow
+
+import (
+	"bytes"
+	"encoding/binary"
+
+	"github.com/selvedge-db/selvedge/clock"
+	"github.com/selvedge-db/selvedge/compute/pipeline"
+	"github.com/selvedge-db/selvedge/fabric/state"
+)
+
+// A message that is not due yet must not hold back the others, so it waits in the state. It is released before a clock can pass its
+// due time, which is also its default event time. The input is stored by name, because a deployment can renumber the inputs.
+//
+//	delayedPrefix: a timer (due, id of the message) -> stream | name of the input | the Event
+const delayedPrefix = runPrefix + "d"
+
+func (r *Run) delayedEvents() state.Timers { return state.NewTimers(r.table, []byte(delayedPrefix)) }
+
+// deliveredAt returns the time of publication, or the due time if that is later.
+func (e *Event) deliveredAt() int64 {
+	if e.Due == 0 {
+		return e.At
+	}
+	return max(e.At, e.Due)
+}
+
+// HasDelayed reports whether the state holds messages that are not due yet.
+func (r *Run) HasDelayed() bool { return r.nextDue != never }
+
+func (r *Run) loadNextDue() {
+	r.nextDue = never
+	if due, found := r.delayedEvents().Next(); found {
+		r.nextDue = due
+	}
+}
+
+// admit processes an event of a step, or stores it until it is due. It returns false if the step must end first.
+func (r *Run) admit(e *Event) bool {
+	if e.Due <= max(e.At, r.now) || r.version1 {
+		return r.consume(e)
+	}
+	input := r.plan.Inputs[e.Input]
+	cell := appendText(appendText(nil, input.Target), input.Name)
+	cell = appendUints(cell, uint64(e.Origin), uint64(e.Count), uint64(e.Index), uint64(e.Depth))
+	cell = binary.AppendVarint(binary.AppendVarint(cell, e.At), e.Time)
+	cell = appendText(appendText(appendText(cell, e.Topic), e.Key), e.Payload)
+	if r.hasCapacity(len(cell)) {
+		r.delayedEvents().Insert(e.Due, appendOrdered(e.appendID(nil), r.nextSequence()), cell)
+		r.nextDue = min(r.nextDue, e.Due)
+	}
+	return true
+}
+
+// readDelayed decodes a stored event. Its Input is -1 if the program no longer reads its stream.
+func (r *Run) readDelayed(due int64, cell []byte) Event {
+	dec := decoder{bytes.Clone(cell), &r.damaged}
+	input := r.plan.matchInput(&pipeline.Stream{Target: string(dec.text()), Name: string(dec.text())})
+	return Event{Input: input, Due: due, Origin: clock.Origin(dec.uint()), Count: uint16(dec.uint()), Index: uint32(dec.uint()), Depth: uint8(dec.uint()),
+		At: dec.int(), Time: dec.int(), Topic: string(dec.text()), Key: dec.text(), Payload: dec.text()}
+}
+
+// releaseDelayed processes the stored events that are due by a time. It returns false if the step must end first.
+func (r *Run) releaseDelayed(s *Step, upto int64) (done bool) {
+	if upto < r.nextDue {
+		return true
+	}
+	defer r.loadNextDue()
+	return r.delayedEvents().Fire(upto, func(due int64, _, cell []byte) bool {
+		e := r.readDelayed(due, cell)
+		r.rowErr, r.allocated, r.eventLate = nil, 0, false
+		if r.stepFull() || e.Input >= 0 && !r.consume(&e) {
+			return false
+		}
+		r.work += cellWork + len(cell)/releasedBytesPerWork
+		r.recordOutcome(len(s.Events)+len(r.out.Released), e.Depth)
+		r.out.Released = append(r.out.Released, e)
+		return true
+	})
+}
+
+// releasedBytesPerWork is how many bytes of released events count as one unit of maxStepWork. It limits the memory of Result.Released.
+const releasedBytesPerWork = 4

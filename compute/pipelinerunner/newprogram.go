@@ -1,0 +1,56 @@
+package pipelinerunner
+
+import (
+	"context"
+	"slices"
+
+	"github.com/selvedge-db/selvedge/compute/pipeline"
+	"github.com/selvedge-db/selvedge/errcode"
+	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/fabric/schema"
+	"github.com/selvedge-db/selvedge/internal/feature"
+)
+
+// CheckNewProgram refuses a new or changed program that would not do what it says in this fabric.
+func CheckNewProgram(ctx context.Context, f *fabric.Fabric, program *pipeline.Program) error {
+	if err := program.CheckDeploy(); err != nil {
+		return errcode.Fail(errcode.PipelineInvalid, "%v", err)
+	}
+	if mismatches := TargetMismatches(f, program); len(mismatches) > 0 {
+		return errcode.Fail(errcode.PipelineInvalid, "%s", mismatches[0])
+	}
+	if program.NeedsOptions {
+		return errcode.OrNil(f.Require(ctx, feature.PipelineOptions))
+	}
+	return nil
+}
+
+// TargetMismatches describes the existing outputs that lack a property which the program declares.
+func TargetMismatches(f *fabric.Fabric, program *pipeline.Program) (mismatches []string) {
+	for _, s := range program.Streams {
+		coll, exists := f.Collection(s.Target)
+		switch {
+		case !exists || !s.Output || s.Sink.Kind != "":
+		case s.Local && !coll.Local:
+			mismatches = append(mismatches, "the program declares "+s.Target+" as local, but it exists and is replicated: choose another name, or declare it as global")
+		case s.Purged && !expiresPeriods(coll):
+			mismatches = append(mismatches, "the collection "+s.Target+" exists, and would keep its periods beyond their retention: create a ttl index of 0 seconds on its field expireAt")
+		}
+	}
+	return mismatches
+}
+
+func expiresPeriods(coll *fabric.Collection) bool {
+	return coll.Expires || slices.ContainsFunc(coll.Indexes, func(index schema.Index) bool {
+		return index.Type == schema.TTL && slices.Equal(index.Fields, []string{"expireAt"})
+	})
+}
+
+// NeedsOptions reports whether a pipeline of the fabric needs feature.PipelineOptions.
+func NeedsOptions(f *fabric.Fabric) (bool, error) {
+	all, err := List(f)
+	return slices.ContainsFunc(all, func(d Definition) bool {
+		program, err := pipeline.Read(d.Text)
+		return err == nil && program.NeedsOptions
+	}), err
+}
