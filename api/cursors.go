@@ -80,6 +80,7 @@ func (s *Service) Query(ctx context.Context, call *Call, r *QueryRequest) (Batch
 			return Fail(TooManyOpen, "queries of tenant %s write no more until its cursors are read or deleted", quote(c.Tenant))
 		}
 		if write {
+			c.queryWrites = true
 			if err := s.SubjectLimits.checkOverdrawn(c); err != nil {
 				return err
 			}
@@ -105,7 +106,7 @@ func (s *Service) Query(ctx context.Context, call *Call, r *QueryRequest) (Batch
 			}})
 		return b, err
 	}
-	run, err := regionQueries{s, c}.start(ctx, r, asked)
+	run, err := s.startOnce(ctx, c, r, asked)
 	if err != nil {
 		return Batch{}, err
 	}

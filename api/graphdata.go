@@ -109,17 +109,15 @@ func (s *Service) GraphWrite(ctx context.Context, c *Call, op Op, graph, collect
 	if err := cmp.Or(c.checkWriteLevel(collection), err); err != nil {
 		return WriteReply{}, err
 	}
-	var reply WriteReply
-	revise, err := s.atomically(ctx, c, rows.CommitOptions{Async: o.Sync == SyncFalse}, func(j *joined) error {
+	reply, err := s.writeOnce(ctx, c, &w, rows.CommitOptions{Async: o.Sync == SyncFalse}, func(j *joined) (reply WriteReply, err error) {
 		if op != OpRemove {
 			if err := j.checkEnds(g.definition(collection), doc, op == OpUpdate); err != nil {
-				return err
+				return reply, err
 			}
-			reply, err = j.write(&w)
-			return err
+			return j.write(&w)
 		}
 		if reply, err = j.write(&w); err != nil {
-			return err
+			return reply, err
 		}
 		reply.OldRev = ""
 		all, err := j.graphs()
@@ -133,13 +131,11 @@ func (s *Service) GraphWrite(ctx context.Context, c *Call, op Op, graph, collect
 		if err != nil && c.joined != nil {
 			j.doom("a vertex was removed, but not all of its edges")
 		}
-		return err
+		return reply, err
 	})
 	if err != nil { // without MustBeNew: an edge that exists is a duplicate key, not a failed precondition
 		return s.answerWrite(ctx, c, &w, &WriteOptions{Overwrite: o.Overwrite, ReturnOld: o.ReturnOld, ReturnNew: o.ReturnNew}, reply, err)
 	}
-	reply.Rev = string(revise([]byte(reply.Rev)))
-	reply.New = revise(reply.New)
 	return reply, nil
 }
 

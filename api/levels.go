@@ -146,15 +146,12 @@ func durabilityVector(c *Call) clock.Vector {
 	return c.replayed.Max(clock.VectorOf(clock.Row{Origin: self, Time: all.At(self)}))
 }
 
-// repeatCommitHelp replaces the help of DeadlineExceeded: the id of a transaction does what an idempotency key does for other writes.
-const repeatCommitHelp = "Repeat PUT /transaction/ID: a transaction is committed only once. `Selvedge-Deadline` allows more time."
-
-// writeTimeout is the timeout error for a write that is committed. It says how to wait longer.
+// writeTimeout is the timeout error for a write that is committed.
 func writeTimeout(c *Call, cause error, format string, args ...any) error {
 	if c.commits { // the call commits an interactive transaction
-		return AsError(replicationTimeout(cause, format+"; to keep waiting, repeat the commit", args...)).WithHelp(repeatCommitHelp)
+		format += "; to keep waiting, repeat the commit"
 	}
-	return replicationTimeout(cause, format+"; to keep waiting, repeat it with the same Idempotency-Key", args...)
+	return replicationTimeout(cause, format, args...)
 }
 
 func replicationTimeout(cause error, format string, args ...any) error {

@@ -384,7 +384,7 @@ func (j *joined) writeRestricted(w *fabric.Write) (WriteReply, error) {
 // commitRestricted commits writes that are subject to row or field rules. It uses an interactive transaction, so that package guard checks each.
 func (s *Service) commitRestricted(ctx context.Context, c *Call, t *fabric.Transaction) (fabric.Receipt, error) {
 	if t.Idempotency != "" {
-		receipt, committed, err := c.Fabric.Repeated(t.Idempotency) // looks up an earlier commit with this key
+		receipt, committed, err := c.Fabric.RepeatedRequest(t) // looks up an earlier commit with this key
 		if err != nil {
 			return receipt, err
 		}
@@ -404,7 +404,9 @@ func (s *Service) commitRestricted(ctx context.Context, c *Call, t *fabric.Trans
 	var tx *fabric.Tx
 	options := rows.CommitOptions{Idempotency: t.Idempotency, Async: t.Async}
 	withFinalRevs, err := s.atomically(ctx, c, options, func(j *joined) (err error) {
-		tx = j.state.Tx()
+		if tx = j.state.Tx(); t.Idempotency != "" {
+			tx.StandFor(t)
+		}
 		for i := range t.Positions {
 			tx.Position(t.Positions[i])
 		}
@@ -417,7 +419,7 @@ func (s *Service) commitRestricted(ctx context.Context, c *Call, t *fabric.Trans
 		return err
 	})
 	if t.Idempotency != "" && (err != nil || tx.Receipt().Stamp.IsZero() || tx.Receipt().Replayed) && ctx.Err() == nil {
-		if _, committed, _ := c.Fabric.Repeated(t.Idempotency); committed {
+		if _, committed, _ := c.Fabric.RepeatedRequest(t); committed {
 			return s.commitRestricted(ctx, c, t) // another attempt has committed since the lookup above, so its answer counts
 		}
 	}

@@ -34,6 +34,7 @@ type QueryRequest struct {
 	Options QueryOptions
 	Unknown []string        // options that nothing reads: Explain warns of them
 	worker  string          // the query worker whose text this is
+	ownBind value.Value     // of a query worker: Bind without its defaults
 	member  *scatter.Member // set for a regional part
 	export  bool
 }

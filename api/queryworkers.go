@@ -138,7 +138,7 @@ func runSaved(ctx context.Context, s *Service, c *Call, w *QueryWorker, r *Query
 	if k := r.Bind.Kind(); k != value.KindNull && k != value.KindObject {
 		return Batch{}, Fail(BadParameter, "bindVars is %s, want an object", k)
 	}
-	r.Text, r.Bind, r.worker = w.Text, w.Bind(r.Bind), name
+	r.Text, r.ownBind, r.Bind, r.worker = w.Text, r.Bind, w.Bind(r.Bind), name
 	if !readsWorker(c, name) {
 		r.Options.Profile = 0 // it shows the plan
 	}

@@ -105,7 +105,7 @@ func (r *Request) execute(handler Verb) error {
 		return r.Detour
 	}
 	if err = r.confirmFailure(err); r.Codec != nil {
-		r.Codec.WriteError(err)
+		r.Codec.WriteError(r.advise(err))
 	}
 	return err
 }
@@ -406,7 +406,7 @@ func (r *Request) confirmFailure(err error) error {
 	if !r.Call.needsOtherLocations() || r.context().Err() != nil || AsError(err).Status >= http.StatusInternalServerError {
 		return err
 	}
-	if waitErr := r.service.awaitDurability(r.context(), r.Call, false); waitErr != nil {
+	if waitErr := r.service.awaitDurability(r.context(), r.Call, AsError(err).Committed); waitErr != nil {
 		return waitErr
 	}
 	return err

@@ -22,7 +22,7 @@ func (r *Request) OpenPublic(ctx context.Context, name string) (fn function.Func
 	if err := r.enterRoute(routing.NeedWritable); err != nil { // this machine must be the fabric's writer; a handover waits for the request
 		return fn, err
 	}
-	if err := route(ctx, s, c, &Envelope{Data: true, Routing: e.Routing}); err != nil { // fails if another location must serve it
+	if err := route(ctx, s, c, &Envelope{Data: true, Routing: e.Routing, Idempotency: e.Idempotency}); err != nil { // fails if another location must serve it
 		return fn, err
 	}
 	if fn, err = s.findPublic(ctx, c, name); err != nil {
@@ -31,6 +31,7 @@ func (r *Request) OpenPublic(ctx context.Context, name string) (fn function.Func
 	if err := c.parseCopies(e.Durability); err != nil { // how many locations must store a write before the reply
 		return fn, err
 	}
+	c.Idempotency = e.Idempotency
 	// The function's limits come first, so that a refusal costs the tenant nothing.
 	key := ratelimit.Key{Tenant: c.Tenant, Fabric: parentName(c.FabricName), Name: fn.Name, Function: true}
 	if r.permit, err = s.SubjectLimits.limiter.Admit(key, ratelimit.Limits(fn.Limits), ratelimit.Request|ratelimit.Stream); err != nil {

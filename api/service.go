@@ -330,6 +330,7 @@ type Call struct {
 	stable      bool         // the reply waits until what it shows is everywhere
 	copies      int          // locations that a write is on disk at before the reply; 0 and 1 for this one
 	commits     bool         // it commits an interactive transaction, or asks how one ended
+	queryWrites bool         // it runs a query whose plan writes
 	system      *Call        // counts the copies of a write to the system fabric, see Request.parseSystemDurability
 	replayed    clock.Vector // commits of before that were answered again
 	remote      *remote      // set when it has to run at another location

@@ -46,6 +46,7 @@ type transaction struct {
 	copies        int           // the highest durability that one of its requests has asked for
 	cursors       []string
 	permit        ratelimit.Permit
+	replies       txReplies
 }
 
 // joined is a call's part in a transaction.
@@ -205,7 +206,11 @@ func (s *Service) CommitTransaction(ctx context.Context, c *Call, id string) (st
 	c.commits = true
 	h, err := s.takeTransaction(ctx, c, id)
 	if err != nil {
-		if end, ok := s.finished.find(c.owner(), id); ok && end.how == TransactionDone {
+		end, ok, failed := s.findEnding(ctx, c, id)
+		if failed != nil {
+			return "", failed
+		}
+		if ok && end.how == TransactionDone {
 			c.copies = max(c.copies, end.copies)
 			c.saw(c.Fabric.Seen())
 			return TransactionDone, nil
@@ -225,7 +230,7 @@ func (s *Service) CommitTransaction(ctx context.Context, c *Call, id string) (st
 	case <-ctx.Done():
 		e := AsError(ctx.Err())
 		e.Message += "; the transaction is being committed: ask again how it ended"
-		return "", e.WithHelp(repeatCommitHelp)
+		return "", e
 	}
 	if err != nil {
 		return "", failedCommit(c.RedactError(err))
@@ -237,6 +242,7 @@ func (s *Service) CommitTransaction(ctx context.Context, c *Call, id string) (st
 // conclude commits a transaction and notes how that ended. It stays in the hand until that is known, whoever may have
 // gone away meanwhile.
 func (s *Service) conclude(ctx context.Context, h *lease.Held[*transaction]) error {
+	h.Item.state.Tx().Once(commitKey(h.Item.owner.User, h.ID))
 	err := h.Item.acks.Commit(ctx, func(positions []fabric.PositionWrite) error {
 		for _, p := range positions {
 			h.Item.state.Tx().Position(p)
@@ -266,8 +272,10 @@ func failedCommit(err error) *Error {
 func (s *Service) AbortTransaction(ctx context.Context, c *Call, id string) (string, error) {
 	h, err := s.takeTransaction(ctx, c, id)
 	if err != nil {
-		end, ok := s.finished.find(c.owner(), id)
+		end, ok, failed := s.findEnding(ctx, c, id)
 		switch {
+		case failed != nil:
+			return "", failed
 		case ok && end.how == TransactionUndone:
 			return TransactionUndone, nil
 		case ok:
@@ -292,7 +300,10 @@ func (s *Service) TransactionStatus(ctx context.Context, c *Call, id string) (st
 			return TransactionRunning, nil
 		}
 	}
-	end, ok := s.finished.find(c.owner(), id)
+	end, ok, err := s.findEnding(ctx, c, id)
+	if err != nil {
+		return "", err
+	}
 	if !ok {
 		return "", Fail(TransactionNotFound, "%s", quote(id))
 	}

@@ -76,9 +76,9 @@ var writePaths = []writePath{
 		verbInsert: "insertDocuments", verbUpdate: "updateDocuments", verbReplace: "replaceDocuments", verbRemove: "removeDocuments"}},
 	{name: "atomic batch", idempotent: true, send: sendAtomic, verbs: documentVerbs("writeAtomically")},
 	{name: "multipart batch", idempotent: true, send: sendMultipart, verbs: fewVerbs("runBatch")},
-	{name: "query", send: sendQuery, verbs: documentVerbs("runQuery")},
-	{name: "query if-match", conditional: true, send: sendQuery, verbs: verbsOf("runQuery", verbUpdate)},
-	{name: "saved query", send: sendSavedQuery, verbs: fewVerbs("runWorker")},
+	{name: "query", idempotent: true, send: sendQuery, verbs: documentVerbs("runQuery")},
+	{name: "query if-match", idempotent: true, conditional: true, send: sendQuery, verbs: verbsOf("runQuery", verbUpdate)},
+	{name: "saved query", idempotent: true, send: sendSavedQuery, verbs: fewVerbs("runWorker")},
 	{name: "transaction", send: inTransaction(sendSingle), verbs: documentVerbs("commitTransaction")},
 	{name: "transaction if-match", conditional: true, send: inTransaction(sendSingle), verbs: verbsOf("commitTransaction", verbUpdate)},
 	{name: "query in a transaction", send: inTransaction(sendQuery), verbs: fewVerbs("commitTransaction")},
@@ -92,12 +92,12 @@ var writePaths = []writePath{
 	{name: "import of rows", idempotent: true, send: sendRows, verbs: verbsOf("importRows", verbInsert, verbUpsert)},
 	{name: "key-value", model: "kv", idempotent: true, send: sendKeyValue, verbs: map[writeVerb]string{verbUpsert: "setValues", verbRemove: "removeValue"}},
 	{name: "key-values", model: "kv", idempotent: true, send: sendKeys, verbs: verbsOf("removeValues", verbRemove)},
-	{name: "vertex", send: sendToGraph("vertex"), verbs: map[writeVerb]string{
+	{name: "vertex", idempotent: true, send: sendToGraph("vertex"), verbs: map[writeVerb]string{
 		verbInsert: "insertVertex", verbUpdate: "updateVertex", verbReplace: "replaceVertex", verbRemove: "removeVertex"}},
-	{name: "edge", model: "edge", send: sendToGraph("edge"), verbs: map[writeVerb]string{
+	{name: "edge", idempotent: true, model: "edge", send: sendToGraph("edge"), verbs: map[writeVerb]string{
 		verbInsert: "insertEdge", verbUpdate: "updateEdge", verbReplace: "replaceEdge", verbRemove: "removeEdge"}},
-	{name: "truncate", ignoresMissing: true, send: sendTruncate("collection"), verbs: verbsOf("truncateCollection", verbTruncate)},
-	{name: "truncate key-values", model: "kv", ignoresMissing: true, send: sendTruncate("kv"), verbs: verbsOf("truncateKeyValues", verbTruncate)},
+	{name: "truncate", idempotent: true, ignoresMissing: true, send: sendTruncate("collection"), verbs: verbsOf("truncateCollection", verbTruncate)},
+	{name: "truncate key-values", idempotent: true, model: "kv", ignoresMissing: true, send: sendTruncate("kv"), verbs: verbsOf("truncateKeyValues", verbTruncate)},
 }
 
 // notDocumentWrites gives the reason why each of these operations, which could write, is not in the matrix. Promises are the

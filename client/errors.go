@@ -56,6 +56,11 @@ type Error struct {
 	Region string
 	// MovedTo is the new name of a data subject that has moved.
 	MovedTo string
+	// Repeatable is set if the outcome is unknown, and the server says that the same request with the same key has no second effect.
+	// Older servers never set it.
+	Repeatable bool
+	// Committed is set if the call repeats one that has succeeded, and whose result was not kept.
+	Committed bool
 }
 
 // FunctionError holds the details of an error that a function has thrown for its caller.
@@ -150,13 +155,16 @@ type envelope struct {
 	ID           string `json:"_id"`
 	Key          string `json:"_key"`
 	Rev          string `json:"_rev"`
+	Repeatable   bool   `json:"repeatable"`
+	Committed    bool   `json:"committed"`
 
 	Function *FunctionError `json:"functionError"`
 }
 
 func (e *envelope) asError(status int) *Error {
 	out := &Error{Status: status, ErrorNum: e.ErrorNum, Code: e.ErrorCode, Message: e.ErrorMessage, Help: e.ErrorHelp,
-		Index: -1, ID: e.ID, Key: e.Key, Rev: e.Rev, Function: e.Function, Region: e.Region, MovedTo: e.MovedTo}
+		Index: -1, ID: e.ID, Key: e.Key, Rev: e.Rev, Function: e.Function, Region: e.Region, MovedTo: e.MovedTo,
+		Repeatable: e.Repeatable, Committed: e.Committed}
 	if e.Status >= 400 {
 		out.Status = e.Status
 	}

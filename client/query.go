@@ -38,6 +38,9 @@ type Query struct {
 	FailOnWarning bool
 	// Partial leaves out regions that are unreachable or refuse, each with a warning.
 	Partial bool
+	// IdempotencyKey makes a query that writes take effect once: a repeat within ten minutes gets the first result. The client never
+	// repeats a query that may have arrived, because older servers ignore the key. See Error.Repeatable.
+	IdempotencyKey string
 }
 
 // encode returns the JSON text of body. A query without options needs no maps for that.
@@ -131,16 +134,21 @@ func (c *Client) Query(ctx context.Context, q Query) (*Rows, error) {
 	if err != nil {
 		return nil, fmt.Errorf("POST /cursor: encode the request: %w", err)
 	}
-	return c.openRows(ctx, &call{method: http.MethodPost, path: "/cursor", body: body}, "/cursor/")
+	return c.openRows(ctx, &call{method: http.MethodPost, path: "/cursor", body: body, key: q.IdempotencyKey}, "/cursor/")
 }
 
 // RunWorker runs a saved query by its name.
 func (c *Client) RunWorker(ctx context.Context, name string, bind map[string]any, batchSize int) (*Rows, error) {
+	return c.RunWorkerOnce(ctx, name, bind, batchSize, "")
+}
+
+// RunWorkerOnce is RunWorker with an idempotency key, as in Query.
+func (c *Client) RunWorkerOnce(ctx context.Context, name string, bind map[string]any, batchSize int, key string) (*Rows, error) {
 	body := map[string]any{"bindVars": bind}
 	if batchSize > 0 {
 		body["batchSize"] = batchSize
 	}
-	return c.openRows(ctx, &call{method: http.MethodPost, path: "/restql/execute/" + url.PathEscape(name), body: body}, "/restql/fetch/")
+	return c.openRows(ctx, &call{method: http.MethodPost, path: "/restql/execute/" + url.PathEscape(name), body: body, key: key}, "/restql/fetch/")
 }
 
 func (c *Client) openRows(ctx context.Context, k *call, path string) (*Rows, error) {

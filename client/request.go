@@ -49,7 +49,7 @@ type call struct {
 	ifMatch   string
 	body      any // nil, []byte as it is, otherwise encoded as JSON
 	repeat    repeat
-	key       string        // Idempotency-Key of the caller's choice, repeatKeyed only
+	key       string        // Idempotency-Key of the caller's choice
 	made      bool          // the key was made for this call
 	at        string        // the location of the last try
 	held      string        // the location that may have the write, to which all further tries go
@@ -117,7 +117,7 @@ func (c *Client) send(ctx context.Context, k *call, consume func(*http.Response)
 	if err != nil {
 		return nil, fmt.Errorf("%s %s: %w", k.method, k.path, err)
 	}
-	if k.repeat == repeatKeyed && c.transaction != "" { // which knows no keys
+	if k.repeat == repeatKeyed && c.transaction != "" { // older servers ignore keys there
 		k.repeat = repeatUnsent
 	}
 	if k.repeat == repeatKeyed && k.key == "" {
@@ -231,9 +231,7 @@ func (a attempt) fill(f *multiplex.Fields) {
 		f[multiplex.Target] += "?" + a.query.Encode()
 	}
 	f[multiplex.Session], f[multiplex.Consistency], f[multiplex.IfMatch] = a.session, c.cfg.Consistency, a.ifMatch
-	if a.repeat == repeatKeyed {
-		f[multiplex.IdempotencyKey] = a.key
-	}
+	f[multiplex.IdempotencyKey] = a.key
 	if c.cfg.Deadline > 0 {
 		f[multiplex.Deadline] = (c.cfg.Deadline - a.spent).String()
 	}

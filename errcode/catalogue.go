@@ -245,7 +245,7 @@ func dataRows() []Row {
 		{DocumentTooLarge, 413, 1216, "document too large", "Split the document, or raise the limit in the configuration (default 4 MiB).", 0},
 		{BodyTooLarge, 413, 413, "request body too large", "Send the data in several requests; the message gives the limit.", 0},
 		{HistoryGone, 410, 30010, "the change history before this token is gone", "Get a new token with `since=now`, read the collections, and then follow the feed from that token.", 0},
-		{DeadlineExceeded, 504, 30004, "deadline exceeded", "The message says what the request was waiting for. Repeat a write with the same `Idempotency-Key`, as it may have been committed; `Selvedge-Deadline` allows more time.", 0},
+		{DeadlineExceeded, 504, 30004, "deadline exceeded", "The message says what the request was waiting for. A write may have been committed: repeat it only if it had an `Idempotency-Key` or is safe to repeat. `Selvedge-Deadline` allows more time.", 0},
 		{Overloaded, 503, 30001, "overloaded", "Repeat the request after the time in `Retry-After`.", 1},
 		{ReadOnly, 503, 1004, "this location takes no writes now", "The message gives the cause: clock, disk, joining or evicted. Use another location; GET /health/ready reports when this one is ready.", 5},
 		{ShuttingDown, 503, 30, "shutting down", "Use another location, or repeat the request when this one has restarted.", 1},

@@ -32,6 +32,9 @@ type Error struct {
 	help    string // the caller's next action, from the catalogue
 	// InDoubt means that the failed write may have been committed, because the store failed while writing it.
 	InDoubt bool
+	// Committed marks the refusal of a repeat whose first attempt has succeeded.
+	Committed  bool
+	repeatable value.Value // a boolean, see WithAdvice
 	// Function has the code and the data that a user's server-side function has thrown in a FunctionError.
 	Function value.Value
 	// For data residency, rows can be confined to a region, which only certain locations store. Region names the one that can answer the
@@ -81,6 +84,26 @@ func (e *Error) Undecided() bool { return e.Code == DeadlineExceeded || e.RetryA
 func (e *Error) WithHelp(text string) *Error {
 	e.help = text
 	return e
+}
+
+// MayHaveWritten reports whether the request may have taken effect despite the error.
+func (e *Error) MayHaveWritten() bool { return e.InDoubt || e.Code == DeadlineExceeded }
+
+// WithAdvice returns a copy of e that says whether the client may send the request again unchanged. The advice replaces the catalogue's
+// help, or follows that of WithHelp. An error keeps its first advice.
+func (e *Error) WithAdvice(repeatable bool, advice string) *Error {
+	if !e.repeatable.IsNull() {
+		return e
+	}
+	out := *e
+	out.repeatable, out.help = value.Bool(repeatable), advice
+	if e.help != "" && e.help != Lookup(e.Code).Help {
+		out.help = e.help + " " + advice
+	}
+	if e.Code == DeadlineExceeded {
+		out.help += " `Selvedge-Deadline` allows more time."
+	}
+	return &out
 }
 
 // WithCause sets the error that Unwrap returns. It changes and returns e.
@@ -153,6 +176,12 @@ func (e *Error) appendDetails(dst []byte) []byte {
 	}
 	if e.MovedTo != "" {
 		dst = AppendText(append(dst, `,"movedTo":`...), e.MovedTo)
+	}
+	if !e.repeatable.IsNull() {
+		dst = value.AppendJSON(append(dst, `,"repeatable":`...), e.repeatable)
+	}
+	if e.Committed {
+		dst = append(dst, `,"committed":true`...)
 	}
 	if e.InDoubt {
 		dst = append(dst, `,"inDoubt":true`...)

@@ -159,7 +159,7 @@ func (p *commitPipeline) submit(ctx context.Context, r *request, turn rows.Turn)
 	case a := <-r.reply:
 		return a.stamp, a.err
 	case <-cancelled:
-		return clock.Stamp{}, timedOut(ctx, "the transaction may still be committed; repeat it with the same idempotency key")
+		return clock.Stamp{}, timedOut(ctx, "the transaction may still be committed")
 	}
 }
 

@@ -66,6 +66,7 @@ type Tx struct {
 	receipt Receipt
 	depth   int // Write.Depth of the next writes
 	checks  txChecks
+	key     txKey
 
 	savepoint *Savepoint // nil for none
 

@@ -48,6 +48,9 @@ func (t *Tx) Commit(ctx context.Context, o TxCommit) (Receipt, error) {
 		defer func() { again = true }()
 		return t.ending.prepare(core, wall, inOrder, !again && !inOrder)
 	})
+	if err == nil && receipt.Replayed && t.key.once != "" {
+		err = failure(Conflict, "another attempt of the request has committed first")
+	}
 	t.ending.request.spans.end(err)
 	if t.receipt = receipt; CodeOf(err) != Conflict {
 		t.release()
@@ -99,7 +102,7 @@ type txEnding struct {
 // conclude makes out what the transaction comes to, and says whether that is nothing.
 func (t *Tx) conclude(o TxCommit) (nothing bool) {
 	writes := append(t.net(), t.points...)
-	t.ending = &txEnding{tx: t, request: Transaction{Writes: writes, Idempotency: o.Idempotency, IgnoreSubjects: t.options.IgnoreSubjects, interactive: true}, scanned: t.readSet(),
+	t.ending = &txEnding{tx: t, request: Transaction{Writes: writes, Idempotency: cmp.Or(t.key.once, o.Idempotency), key: t.key, IgnoreSubjects: t.options.IgnoreSubjects, interactive: true}, scanned: t.readSet(),
 		unchanged: t.targets.unchanged(writes), validates: len(t.targets.list) > 0 || t.options.ConfirmReads}
 	t.streams.into(&t.ending.request)
 	return t.ending.nothing()

@@ -34,7 +34,8 @@ type Execution struct {
 	since  time.Duration // when the last phase began
 	waited time.Duration // in Commit
 
-	figures exec.Stats // of a run that was recycled
+	figures  exec.Stats // of a run that was recycled
+	replayed *Result    // see Replay
 }
 
 // about is what lists show of a query.
@@ -346,6 +347,11 @@ func (x *Execution) attempt(ctx context.Context, t rows.Transaction) error {
 		return err
 	}
 	x.phase("finalizing")
+	if x.r.BeforeCommit != nil {
+		if err := x.r.BeforeCommit(t, x); err != nil {
+			return err
+		}
+	}
 	began := x.e.clock.Monotonic()
 	err := t.Commit(ctx, rows.CommitOptions{Async: x.r.Options.Async, Idempotency: x.r.Options.Idempotency, Turn: x.r.Turn})
 	x.waited += x.e.clock.Monotonic() - began
@@ -483,6 +489,9 @@ func (x *Execution) Count() (int64, bool) { return x.buffer.rows, !x.stream && x
 
 // Stats are complete when no more rows are there.
 func (x *Execution) Stats() Stats {
+	if x.replayed != nil {
+		return x.replayed.Stats
+	}
 	out := Stats{ExecutionTime: x.took.Seconds(), PlanCached: x.cached}
 	if !x.done {
 		out.ExecutionTime = (x.e.clock.Monotonic() - x.about.begun).Seconds()
@@ -519,6 +528,9 @@ func (x *Execution) Settled() time.Duration {
 
 // Warnings so far.
 func (x *Execution) Warnings() []Warning {
+	if x.replayed != nil {
+		return x.replayed.Warnings
+	}
 	run := x.run.Load()
 	if run == nil {
 		return nil

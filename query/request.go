@@ -31,6 +31,9 @@ type Request struct {
 	// ends the query.
 	Reads func(collections []string) error
 
+	// BeforeCommit, unless nil, can add to the transaction of a query that commits its own writes. It may call Execution.Result.
+	BeforeCommit func(rows.Transaction, *Execution) error
+
 	// Scripts are the functions in JavaScript that the query may call, nil for none.
 	Scripts Scripts
 

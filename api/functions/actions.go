@@ -13,7 +13,6 @@ import (
 	"github.com/selvedge-db/selvedge/compute/trigger"
 	"github.com/selvedge-db/selvedge/internal/tracing"
 	"github.com/selvedge-db/selvedge/stream"
-	"github.com/selvedge-db/selvedge/value"
 )
 
 // checkAction refuses an action in WebAssembly, which cannot await. An action is a function that can wait for other services,
@@ -60,14 +59,8 @@ func (h *functionHost) runAction(event []byte, idempotent idempotentCall) (resul
 	if err != nil {
 		return nil, err
 	}
-	if idempotent.keyHash != "" {
-		_, err := s.RunTx(h.ctx, c, stream.Acks{}, func() (err error) {
-			result, err = idempotent.storedResult(c)
-			return err
-		})
-		if err != nil || result != nil {
-			return result, err
-		}
+	if result, err := idempotent.storedResult(h.ctx, c); err != nil || result != nil {
+		return result, err
 	}
 	r, err := Of(s).invoke(h.action.Context(), c, fn, event, h)
 	if err != nil {
@@ -84,18 +77,14 @@ func (h *functionHost) runAction(event []byte, idempotent idempotentCall) (resul
 
 // storeResult records that an action has finished, with its result unless that is too large.
 func (h *functionHost) storeResult(idempotent idempotentCall, result []byte) error {
-	if idempotent.keyHash == "" {
+	if idempotent.ID == "" {
 		return nil
 	}
-	var kept *value.Value
-	if content, err := value.Parse(result, value.DefaultLimits); err == nil && len(result) <= maxReplyBytes {
-		kept = &content
-	}
 	_, err := h.service.RunTx(h.ctx, h.call, stream.Acks{}, func() error {
-		if stored, err := idempotent.storedResult(h.call); err != nil || stored != nil { // a repeat at another location has finished first
+		if stored, err := idempotent.storedResult(h.ctx, h.call); err != nil || stored != nil { // a repeat at another location has finished first
 			return err
 		}
-		return idempotent.store(h.call, kept, h.service.Now())
+		return idempotent.store(h.call, result, h.service.Now())
 	})
 	return err
 }
@@ -156,8 +145,11 @@ func (h *functionHost) callAction(event []byte, idempotent idempotentCall) ([]by
 	if e.Code == api.FunctionFailed {
 		return nil, e.WithHelp("The transactions and requests that the action had finished are not undone. GET /functions/NAME/logs shows what it has logged.")
 	}
+	if e.InDoubt && idempotent.ID == "" {
+		return nil, e.WithHelp("What the action had finished is not undone.")
+	}
 	if e.InDoubt {
-		return nil, e.WithHelp("What the action had finished is not undone. Repeat the call with the same `Idempotency-Key`, so that it runs with the same id.")
+		return nil, e.WithHelp("What the action had finished is not undone.").WithAdvice(true, "Repeat the call with the same `Idempotency-Key`, so that it runs with the same id.")
 	}
 	return nil, e
 }

@@ -44,17 +44,17 @@ func (f Verbs) call(ctx context.Context, c *api.Call, fn *Deployment, invokedBy 
 		if c.Detach != nil {
 			ctx = c.Detach()
 		}
-		host := &functionHost{ctx: ctx, service: f.service, call: c, function: fn, invocation: invokedBy, idempotencyKey: idempotent.keyHash}
+		host := &functionHost{ctx: ctx, service: f.service, call: c, function: fn, invocation: invokedBy, idempotencyKey: idempotent.ID}
 		return host.callAction(event, idempotent)
 	}
 	var r quickjs.Result
 	revise, err := f.transact(ctx, c, fn, stream.Acks{}, func(host *functionHost) error {
-		stored, err := idempotent.storedResult(c)
+		stored, err := idempotent.storedResult(ctx, c)
 		if err != nil || stored != nil {
 			r = quickjs.Result{Value: stored}
 			return err
 		}
-		host.invocation, host.idempotencyKey = invokedBy, idempotent.keyHash
+		host.invocation, host.idempotencyKey = invokedBy, idempotent.ID
 		if r, err = f.invoke(ctx, c, fn, event, host); err != nil {
 			return err
 		}

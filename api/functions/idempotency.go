@@ -1,93 +1,79 @@
 package functions
 
 import (
-	"crypto/sha256"
-	"encoding/hex"
-	"strconv"
-	"strings"
+	"context"
+	"net/http"
+	"regexp"
+	"slices"
 
-	"github.com/selvedge-db/selvedge/access"
 	"github.com/selvedge-db/selvedge/api"
-	"github.com/selvedge-db/selvedge/compute/function"
-	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/compute/reply"
 	"github.com/selvedge-db/selvedge/value"
 )
 
 // idempotentCall identifies the stored result of a call with an idempotency key. The transaction of the call writes that result, so a repeat
-// after a lost reply has no effect. Both fields are hashes, and empty for a call without an idempotency key.
-type idempotentCall struct{ keyHash, eventHash string }
+// after a lost reply has no effect. ID is empty for a call without a key.
+type idempotentCall struct {
+	api.ReplyKey
+	public bool
+}
 
 // maxReplyBytes limits a stored result.
-const maxReplyBytes = 256 << 10
+const maxReplyBytes = api.MaxStoredReplyBytes
 
 func idempotentCallOf(c *api.Call, fn *Deployment, event []byte) idempotentCall {
-	if c.Idempotency == "" {
+	switch {
+	case c.Idempotency == "":
 		return idempotentCall{}
+	case fn.Public && c.Identity.User == "":
+		// Only the function knows which part of a request is its credential. So the key counts together with the whole request, and a
+		// caller who guesses it can neither read nor block another's call.
+		return idempotentCall{api.NewReplyKey(c, "public "+fn.Name+" "+withoutAttemptHeaders(event), ""), true}
 	}
-	hash := func(text string) string {
-		sum := sha256.Sum256([]byte(text))
-		return hex.EncodeToString(sum[:16])
-	}
-	key, call := c.Idempotency, fn.Name+" "+string(event)
-	if c.Identity.User == access.EndUser {
-		// A renewed token may carry different claims. A retry with it must neither run again nor get a result that was computed under
-		// the earlier permissions. So bearer, the key's prefix that identifies the caller with those claims, moves to the hash of the call.
-		bearer := c.Identity.Bearer()
-		key, call = strconv.Quote(c.Identity.Name())+strings.TrimPrefix(key, bearer), bearer+" "+call
-	}
-	return idempotentCall{keyHash: hash(key), eventHash: hash(call)}
+	return idempotentCall{ReplyKey: api.NewReplyKey(c, "", fn.Name+" "+string(event))}
+}
+
+// attemptHeaders match the headers that clients and proxies change between the attempts of one request.
+var attemptHeaders = regexp.MustCompile(`^(selvedge-(deadline|durability|session)|traceparent|tracestate|baggage|connection|via|x-request-id|x-amzn-trace-id|cf-ray)$`)
+
+func withoutAttemptHeaders(event []byte) string {
+	request := value.Lazy(event)
+	headers, _ := request.Get("headers")
+	kept := slices.DeleteFunc(slices.Clone(headers.Members()), func(m value.Member) bool { return attemptHeaders.MatchString(m.Name) })
+	return string(value.AppendJSON(nil, request.With("headers", value.Object(kept...))))
 }
 
 // storedResult returns the result of the first call, or nil if this is the first.
-func (r idempotentCall) storedResult(c *api.Call) ([]byte, error) {
-	if r.keyHash == "" {
+func (r idempotentCall) storedResult(ctx context.Context, c *api.Call) ([]byte, error) {
+	if r.ID == "" {
 		return nil, nil
 	}
-	doc, found, err := c.Tx().View().Get(function.Replies, r.keyHash)
-	if err != nil || !found {
-		return nil, err
-	}
-	content, err := doc.Value()
-	if err != nil {
-		return nil, err
-	}
-	if eventHash, _ := content.Get("event"); eventHash.Str() != r.eventHash {
-		return nil, api.Fail(api.IdempotencyReused, "the first call with this key differed in its function, action, event or params, or in the caller's roles or attributes")
-	}
-	result, kept := content.Get("result")
-	if !kept {
-		return nil, api.Fail(api.IdempotencyReused, "the transaction with this key is committed, but its result had more than %d bytes and was not kept, or was deleted when personal data was erased: read the data instead", maxReplyBytes)
-	}
-	return value.AppendJSON([]byte{}, result), nil
+	return r.Find(ctx, c)
 }
 
-// storeResult stores the result in the transaction. It fails if the result exceeds maxReplyBytes.
+// storeResult is store, but fails if the result exceeds maxReplyBytes. A public function cannot choose whether it gets a key, so it never fails.
 func (r idempotentCall) storeResult(c *api.Call, result []byte, nowMs int64) error {
-	if r.keyHash == "" {
+	if r.public && !c.Tx().HasWrites() { // anonymous readers must not fill the store
 		return nil
 	}
-	if len(result) > maxReplyBytes {
+	if r.ID != "" && !r.public && len(result) > maxReplyBytes {
 		return api.Fail(api.FunctionFailed, "the result has %d bytes: a call with an Idempotency-Key stores its result, which is limited to %d", len(result), maxReplyBytes)
 	}
-	content, err := value.Parse(result, value.DefaultLimits)
-	if err != nil {
-		return api.Fail(api.FunctionFailed, "the result cannot be kept for a repeated call: %v", err)
-	}
-	return r.store(c, &content, nowMs)
+	return r.store(c, result, nowMs)
 }
 
-// store records the call in the transaction. result is nil when it is too large to keep.
-func (r idempotentCall) store(c *api.Call, result *value.Value, nowMs int64) error {
-	if r.keyHash == "" {
+// store records the call in the transaction, with its result unless that is too large.
+func (r idempotentCall) store(c *api.Call, result []byte, nowMs int64) error {
+	if r.ID == "" {
 		return nil
 	}
-	doc := value.Object(value.Member{Name: "event", Value: value.String(r.eventHash)}, value.Member{Name: "expireAt", Value: value.Int((nowMs + fabric.IdempotencyWindowMs) / 1000)})
-	if result != nil {
-		doc = doc.With("result", *result)
+	if r.public {
+		if answer, err := reply.Read("", result); err == nil && answer.Status >= http.StatusBadRequest { // a refused request is evaluated again
+			return nil
+		}
 	}
-	_, err := c.Tx().Write(fabric.NewWrite(fabric.Insert, function.Replies, r.keyHash, doc))
-	if fabric.CodeOf(err) == fabric.KeyExists { // the earlier result has expired, and is about to be removed
-		return api.Fail(api.WriteConflict, "the call with this idempotency key has just expired")
+	if len(result) > maxReplyBytes {
+		result = nil
 	}
-	return err
+	return r.Store(c.Tx(), result, nowMs)
 }

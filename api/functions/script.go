@@ -44,7 +44,7 @@ func (f Verbs) RunScript(ctx context.Context, c *api.Call, s *Script) ([]byte, e
 	p := program.New(c.Tenant, c.FabricName, &fn, func(context.Context) (function.Code, error) { return code, nil })
 	params := value.AppendJSON(nil, s.Params)
 	idempotent := idempotentCallOf(c, &Deployment{Name: "action:" + fn.Version}, params) // no function has such a name
-	if idempotent.keyHash != "" {
+	if idempotent.ID != "" {
 		if err := reserved.Ensure(ctx, c.Fabric, reserved.FunctionReplies); err != nil {
 			return nil, api.AsError(err)
 		}
@@ -54,7 +54,7 @@ func (f Verbs) RunScript(ctx context.Context, c *api.Call, s *Script) ([]byte, e
 	// fails with WrongScope, and the error names the region in which the script has to run instead.
 	var targetRegion string
 	fillRevisions, err := runFunctionTx(ctx, f.service, c, stream.Acks{}, func() error {
-		stored, err := idempotent.storedResult(c)
+		stored, err := idempotent.storedResult(ctx, c)
 		if err != nil || stored != nil {
 			r = quickjs.Result{Value: stored}
 			return err
@@ -66,10 +66,7 @@ func (f Verbs) RunScript(ctx context.Context, c *api.Call, s *Script) ([]byte, e
 		if err != nil {
 			return err
 		}
-		if len(r.Value) > maxReplyBytes {
-			return idempotent.store(c, nil, f.service.Now())
-		}
-		return idempotent.storeResult(c, r.Value, f.service.Now())
+		return idempotent.store(c, r.Value, f.service.Now())
 	})
 	if targetRegion != "" {
 		e := api.Fail(api.WrongScope, "the script uses rows of region %s", targetRegion)

@@ -12,6 +12,7 @@ type Spec struct {
 	Right Right
 	Scope Scope
 	Class Class
+	Retry Retry
 
 	Fabric bool // it runs in the fabric that the request names
 	Data   bool // it needs the contents of that fabric, so it cannot run at a location that is still copying them
@@ -25,6 +26,7 @@ type Spec struct {
 	Diagnostic        bool // it shows how the locations are doing, which is hidden from end users who do not administer their fabric
 
 	Transaction Transaction
+	KeyRecord   KeyRecord
 	FeedTicket  FeedTicket
 	Audit       Audit
 	Machine     Machine  // which machine runs it, at a location that has several

@@ -59,7 +59,7 @@ func Redact(err error, name string, mayRead bool) error {
 	var thrown *quickjs.Error
 	isThrown := errors.As(e.Unwrap(), &thrown)
 	switch {
-	case mayRead, isThrown && thrown.Code == "":
+	case mayRead, e.Code == errcode.IdempotencyReused, isThrown && thrown.Code == "":
 		return e
 	case isThrown && errcode.Code(thrown.Code) == errcode.WrongScope:
 		return errcode.Fail(errcode.WrongScope, "%s: the function uses data outside the scope of the call: check the header %s", name, region.Header)
@@ -71,5 +71,8 @@ func Redact(err error, name string, mayRead bool) error {
 	}
 	out := errcode.Fail(e.Code, "%s: an operation on the database could not finish; the log of the function has the cause", name)
 	out.RetryAfter, out.InDoubt = e.RetryAfter, e.InDoubt
-	return out.WithHelp("Repeat the call later, with the same `Idempotency-Key`.")
+	if out.MayHaveWritten() { // the advice depends on the request
+		return out
+	}
+	return out.WithHelp("Repeat the call later.")
 }

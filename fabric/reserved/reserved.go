@@ -49,6 +49,8 @@ const (
 	QueryWorkers    = "_restql" // saved queries
 	Graphs          = "_graphs"
 
+	LocalReplies = "_system.localreplies" // like FunctionReplies, for results that show rows of local collections
+
 	MQTTClients = "_system.mqttclients" // when each client last connected to each location
 
 	// For an application, whose collections, functions and files are deployed together from one declaration.
@@ -99,6 +101,7 @@ var table = []collection{
 	{name: Functions},
 	{name: FunctionCode},
 	{name: FunctionReplies, expires: true},
+	{name: LocalReplies, local: true, expires: true},
 	{name: QueryFunctions},
 	{name: Schedules, strong: true},
 	{name: Timers, expires: true},

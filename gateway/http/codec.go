@@ -31,6 +31,12 @@ func (q *request) run(r *route) {
 		if q.api.Placement != nil {
 			return r.spread(q)
 		}
+		if q.api.RecordsReply() {
+			return q.handleOnce(r.handle)
+		}
+		if r.Retry == operation.Unsafe && q.envelope.Idempotency != "" {
+			q.w.Header().Set(retryHeader, string(r.Retry))
+		}
 		return r.handle(q)
 	})
 }

@@ -13,6 +13,7 @@ import (
 
 	"github.com/selvedge-db/selvedge/api"
 	"github.com/selvedge-db/selvedge/api/forwarding"
+	"github.com/selvedge-db/selvedge/api/operation"
 )
 
 // routing reports whether the request can be, or has been, forwarded to another location. A location forwards while it is still
@@ -44,7 +45,7 @@ func (q *request) Encode() (*forwarding.Request, error) {
 		return nil, err
 	}
 	return &forwarding.Request{Method: q.hr.Method, Target: q.hr.URL.RequestURI(), Host: q.hr.Host, Remote: q.hr.RemoteAddr,
-		Header: q.hr.Header, Body: q.body, ReadOnly: q.operation.ID != "visitFunction" && (q.isReadMethod() || q.operation.ReadOnly())}, nil
+		Header: q.hr.Header, Body: q.body, ReadOnly: q.operation.Retry == operation.Safe && (q.isReadMethod() || q.operation.ReadOnly())}, nil
 }
 
 // WriteForwarded implements api.Codec. It passes the other location's reply to the client.

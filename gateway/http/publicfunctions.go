@@ -20,7 +20,8 @@ func (q *request) callPublicFunction() error {
 	if err != nil {
 		return err
 	}
-	q.envelope = api.Envelope{Tenant: q.path.tenant, Fabric: q.path.fabric, Region: region, Durability: q.header(durabilityHeader), Routing: q.routing()}
+	q.envelope = api.Envelope{Tenant: q.path.tenant, Fabric: q.path.fabric, Region: region, Durability: q.header(durabilityHeader), Routing: q.routing(),
+		Idempotency: q.header("Idempotency-Key")}
 	q.call.Detach = q.detach // lets an action (a function that runs its own transactions) continue after the client disconnects
 	reply, err := q.functions().CallPublic(q.ctx, &q.api, q.path.at(1), q.publicEvent)
 	if err != nil {

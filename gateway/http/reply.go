@@ -32,7 +32,7 @@ const (
 		"selvedge-consistency, selvedge-deadline, selvedge-durability, selvedge-region, selvedge-session, traceparent, tracestate, " +
 		"x-arango-allow-dirty-read, x-arango-async, x-arango-driver, x-arango-queue-time-seconds, x-arango-trx-id, x-arango-version, " +
 		"x-c8-async, x-c8-version, x-gdn-trxid"
-	exposedHeaders = "allow, etag, location, retry-after, selvedge-feed-token, selvedge-session, selvedge-session-lost, " +
+	exposedHeaders = "allow, etag, location, retry-after, selvedge-feed-token, selvedge-retry, selvedge-session, selvedge-session-lost, " +
 		"www-authenticate, x-arango-async-id, x-arango-queue-time-seconds, x-c8-async-id, x-c8-error-codes, x-c8-errors, " +
 		"x-gdn-region, x-gdn-requestid, x-gdn-responsetime"
 )
@@ -86,6 +86,11 @@ func appendMilliseconds(dst []byte, d time.Duration) []byte {
 
 // send answers with a JSON text. A long one goes out in parts, for as long as the reader takes them.
 func (q *request) send(status int, text []byte) error {
+	if q.record != nil {
+		if err := q.record(status, text); err != nil {
+			return err
+		}
+	}
 	if err := q.confirm(); err != nil {
 		return err
 	}

@@ -38,16 +38,18 @@ type request struct {
 	out          []byte          // pooled
 	ctx          context.Context // with the deadline of the request
 	cancel       context.CancelFunc
-	stream       bool                          // it lasts as long as its reader wants, which is no latency
-	relay        *relay                        // w, when another location has forwarded the request
-	dispatch     *dispatch                     // nil in a location of one machine
-	whole        bool                          // body has all of the body
-	parsed       value.Value                   // the body, if Object has parsed it
-	upload       *upload                       // the body, when its handler reads it as a stream
-	errorMembers []value.Member                // what an error reply says besides the error
-	redeemed     string                        // the Authorization that stands in for a ticket
-	signing      struct{ tenant, user string } // who signs in, or is meant by somebody who cannot
-	partsMu      sync.Mutex                    // guards the session while parts of the request run in regions
+	stream       bool           // it lasts as long as its reader wants, which is no latency
+	relay        *relay         // w, when another location has forwarded the request
+	dispatch     *dispatch      // nil in a location of one machine
+	whole        bool           // body has all of the body
+	parsed       value.Value    // the body, if Object has parsed it
+	upload       *upload        // the body, when its handler reads it as a stream
+	errorMembers []value.Member // what an error reply says besides the error
+
+	record   func(status int, text []byte) error // see handleOnce
+	redeemed string                              // the Authorization that stands in for a ticket
+	signing  struct{ tenant, user string }       // who signs in, or is meant by somebody who cannot
+	partsMu  sync.Mutex                          // guards the session while parts of the request run in regions
 }
 
 const pooledMost = 1 << 20 // bigger buffers are left to the collector

@@ -86,7 +86,7 @@ func (d *document) components() (tree, error) {
 }
 
 func (d *document) operation(o *Operation) (tree, error) {
-	out := tree{"operationId": o.ID, "summary": o.Summary, "tags": []string{o.Tag}, "x-selvedge-right": o.Needs()}
+	out := tree{"operationId": o.ID, "summary": o.Summary, "tags": []string{o.Tag}, "x-selvedge-right": o.Needs(), "x-selvedge-retry": o.Retry}
 	if o.Right == operation.Public {
 		out["security"] = []tree{}
 	}

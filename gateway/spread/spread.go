@@ -91,6 +91,9 @@ func (p *Part) decodeError(text []byte) *errcode.Error {
 			return p.malformed()
 		}
 	}
+	if e.MayHaveWritten() { // the whole request gets its own advice
+		return e
+	}
 	return e.WithHelp(body.ErrorHelp)
 }
 
@@ -222,7 +225,7 @@ func combinedError(parts []Part) error {
 		if e.Status == http.StatusMisdirectedRequest || e.Status == http.StatusTooManyRequests { // clients repeat these by themselves
 			e = errcode.Fail(errcode.RegionUnreachable, "%s", e.Message)
 		}
-		e.WithHelp("Repeat the request for the regions that failed. With the same `Idempotency-Key`, no row is written twice.")
+		e.WithHelp("Only the regions that failed lack the write.")
 		e.Message += fmt.Sprintf("; the request failed in %s, and took effect in %s", strings.Join(failed, ", "), strings.Join(done, ", "))
 		e.InDoubt, e.RetryAfter = true, 0 // the client must not retry it as if it had had no effect
 	}

@@ -8,12 +8,13 @@ import (
 	"strconv"
 
 	"github.com/selvedge-db/selvedge/errcode"
+	gateway "github.com/selvedge-db/selvedge/gateway/http"
 )
 
-func writeInDoubt(w http.ResponseWriter) {
+func writeInDoubt(w http.ResponseWriter, hr *http.Request) {
 	e := errcode.Fail(errcode.ShuttingDown, "the machine that ran the fabric has gone, and the outcome of the request is unknown")
 	e.InDoubt = true
-	writeError(w, e.WithHelp("Repeat the request. For a write, use the same `Idempotency-Key`."))
+	writeError(w, e.WithAdvice(gateway.RetryAdvice(hr)))
 }
 
 // fence fails once another machine may have taken over.

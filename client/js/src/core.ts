@@ -253,7 +253,7 @@ export class Core {
   }
 
   private async retry<T>(call: Call, once: () => Promise<T>): Promise<T> {
-    if (call.repeat === 'keyed' && this.settings.transaction) call.repeat = 'unsent' // idempotency keys do not apply within a transaction
+    if (call.repeat === 'keyed' && this.settings.transaction) call.repeat = 'unsent' // older servers ignore idempotency keys within a transaction
     if (call.repeat === 'keyed') {
       call.ownKey = call.key !== undefined
       call.key ??= newKey()
@@ -371,7 +371,7 @@ export class Core {
     return {
       ...(call.as && { Authorization: call.as }),
       ...(call.body !== undefined && { 'Content-Type': 'application/json' }),
-      ...(call.key !== undefined && !transaction && { 'Idempotency-Key': call.key }),
+      ...(call.key !== undefined && { 'Idempotency-Key': call.key }),
       ...(consistency && { 'Selvedge-Consistency': consistency }),
       ...(durability && { 'Selvedge-Durability': String(durability) }),
       ...(deadline && { 'Selvedge-Deadline': `${deadline - (call.spent ?? 0)}ms` }),

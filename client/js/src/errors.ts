@@ -25,6 +25,10 @@ export class SelvedgeError extends Error {
    * location.
    */
   inDoubt = false
+  /** The server says that the same call with the same key has no second effect. Older servers never say so. */
+  repeatable = false
+  /** The call repeats one that has succeeded, and whose result was not kept. */
+  committed = false
   /** @internal The call certainly had no effect. */
   unsent = false
   /** @internal Milliseconds that the server asks to wait. */
@@ -50,7 +54,8 @@ export class FunctionError<Data = unknown> extends SelvedgeError {
 
 interface Envelope {
   error?: boolean, code?: number, errorNum?: number, errorMessage?: string, message?: string, errorCode?: string, errorHelp?: string,
-  index?: number, region?: string, urls?: string[], movedTo?: string, inDoubt?: boolean, result?: unknown, functionError?: { code?: string, data?: unknown }
+  index?: number, region?: string, urls?: string[], movedTo?: string, inDoubt?: boolean, repeatable?: boolean, committed?: boolean,
+  result?: unknown, functionError?: { code?: string, data?: unknown }
 }
 
 /** refusal builds the error for an answer with a failure status. */
@@ -73,6 +78,8 @@ export function refusal(status: number, body: string | object, retryAfter: strin
   error.region = e?.region
   error.urls = e?.urls
   error.movedTo = e?.movedTo
+  error.repeatable = e?.repeatable ?? false
+  error.committed = e?.committed ?? false
   error.items = e?.result
   // A 503 has no effect unless its body says otherwise. After a timeout or an internal error, a write may still happen.
   error.inDoubt = e?.inDoubt ?? [500, 502, 504].includes(status)

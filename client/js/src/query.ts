@@ -24,6 +24,8 @@ export interface QueryOptions {
   fullCount?: boolean
   /** Leave out regions that cannot be reached or that refuse, and name them in `cursor.warnings`. */
   partial?: boolean
+  /** Makes a query that writes take effect once. The client does not repeat the query by itself, because older servers ignore the key. */
+  idempotencyKey?: string
   signal?: AbortSignal
 }
 
@@ -71,8 +73,8 @@ export class Cursor<T> implements PromiseLike<T[]>, AsyncIterable<T> {
 
   /** @internal */
   constructor(core: Core, statement: Statement, private readonly options: QueryOptions = {}) {
-    const { batchSize, memoryLimit, maxRuntime, stream, fullCount, partial, signal } = options
-    const call: Call = { method: 'POST', path: '/cursor', body: { ...statement, batchSize, memoryLimit, options: { maxRuntime, stream, fullCount, partial } }, signal }
+    const { batchSize, memoryLimit, maxRuntime, stream, fullCount, partial, signal, idempotencyKey: key } = options
+    const call: Call = { method: 'POST', path: '/cursor', body: { ...statement, batchSize, memoryLimit, options: { maxRuntime, stream, fullCount, partial } }, signal, key, ownKey: key !== undefined }
     this.first = core.call<Batch<T>>(call).then((batch) => [this.took(batch), core.with({ bound: call.at! })])
   }
 

@@ -345,6 +345,13 @@ test('a write whose answer is lost is written once', async () => {
   await assert.rejects(gone.collection('orders').insert({ sum: 1 }), (error) => error.code === 'unreachable' && error.status === 0 && !error.inDoubt)
 })
 
+test('a query with a key writes once', async () => {
+  await db.collection('keyed').create()
+  const insert = () => db.query('INSERT {} INTO keyed RETURN NEW', {}, { idempotencyKey: 'query' })
+  assert.deepEqual(await insert(), await insert())
+  assert.equal(await db.collection('keyed').count(), 1)
+})
+
 test('addresses that are none are refused at once', () => {
   for (const url of ['', 'fra.example.com', 'http://h/path', 'ftp://h', 'http://a,nothing']) assert.throws(() => connect(url), /want http/)
 })

@@ -1,0 +1,80 @@
+package node_test
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+)
+
+const withdrawTen = `{"query":"FOR a IN accounts UPDATE a WITH {balance: a.balance - 10} IN accounts RETURN NEW"}`
+
+// A query that has missed its durability is repeated as the error advises: during the cut, after it, and at another location.
+func TestRepeatedQueryWritesOnce(t *testing.T) {
+	t.Parallel()
+	d, fra, syd := startStrongShop(t, "fra,syd", `{"name":"accounts"}`)
+	fra.expect(202, "", "POST", "document/accounts", `{"_key":"ann","balance":100}`)
+	syncAndPartition(t, d)
+	headers := []string{"Idempotency-Key", "withdrawal", "Selvedge-Durability", "2"}
+	for range 2 {
+		fra.expectTimeout(504, "committed and on disk here", "POST", "cursor", withdrawTen, headers...)
+	}
+	d.Links().HealAll()
+	for _, location := range []caller{fra, syd} {
+		stored, _ := fra.expect(200, "", "GET", "document/accounts/ann", "")
+		location.expect(201, field(t, stored, "_rev"), "POST", "cursor", withdrawTen, headers...)
+		location.expect(200, `"balance":90`, "GET", "document/accounts/ann", "")
+	}
+}
+
+func TestTimeoutAdvisesARepeatOnlyIfThatIsSafe(t *testing.T) {
+	t.Parallel()
+	d, fra, _ := startStrongShop(t, "fra,syd", `{"name":"accounts"}`)
+	syncAndPartition(t, d)
+	const insert = `{"query":"INSERT {} INTO accounts RETURN 1..60000"}`
+	fra.expectTimeout(504, `"repeatable":false`, "POST", "cursor", insert, "Selvedge-Durability", "2")
+	fra.expectTimeout(504, `"repeatable":false`, "POST", "document/accounts", `{}`, "Selvedge-Durability", "2")
+	fra.expectTimeout(504, `"repeatable":true`, "PUT", "collection/accounts/metadata", `{"a":1}`, "Selvedge-Durability", "2")
+	fra.expectTimeout(504, "written nothing", "POST", "cursor", `{"query":"RETURN 1"}`, "Selvedge-Consistency", "bounded=1ms")
+	for range 2 { // the result is too large to keep, but the repeat must wait before it reports the commit
+		if text := fra.expectTimeout(504, "committed and on disk here", "POST", "cursor", insert, "Selvedge-Durability", "2", "Idempotency-Key", "k"); !strings.Contains(text, `"repeatable":true`) {
+			t.Error(text)
+		}
+	}
+}
+
+func TestRepeatsAfterARestart(t *testing.T) {
+	t.Parallel()
+	s := newShop(t, "fra")
+	fra := caller{t, s.nodes["fra"]}
+	fra.expect(200, "", "POST", "collection", `{"name":"accounts"}`)
+	committed, open := fra.begin(`{}`), fra.begin(`{}`)
+	fra.expect(202, "", "POST", "document/accounts", `{"_key":"ann","balance":100}`, inTransaction, committed)
+	fra.expect(200, "committed", "PUT", "transaction/"+committed, "")
+	fra.expect(201, `"balance":90`, "POST", "cursor", withdrawTen, "Idempotency-Key", "k")
+	s.stop("fra")
+	s.start("fra")
+	fra = caller{t, s.nodes["fra"]}
+	fra.expect(201, `"balance":90`, "POST", "cursor", withdrawTen, "Idempotency-Key", "k")
+	fra.expect(200, "committed", "PUT", "transaction/"+committed, "")
+	fra.expect(404, "", "PUT", "transaction/"+open, "")
+}
+
+// Each item refers to the one before, and may need its home from another location.
+func TestBulkKeepsReferencesInOrderAcrossLocations(t *testing.T) {
+	t.Parallel()
+	_, _, syd := startStrongShop(t, "fra,syd", `{"name":"staff","strong":true,"invariants":{"reference":[{"field":"boss","collection":"staff"}]}}`)
+	items := []string{`{"_key":"0"}`}
+	for i := 1; i < 8; i++ {
+		items = append(items, fmt.Sprintf(`{"_key":"%d","boss":"%d"}`, i, i-1))
+	}
+	if text, _ := syd.expect(202, "", "POST", "document/staff", "["+strings.Join(items, ",")+"]"); strings.Contains(text, "error") {
+		t.Error(text)
+	}
+}
+
+func TestBoundedReadBelowTheRoundTrip(t *testing.T) {
+	t.Parallel()
+	_, fra, syd := startStrongShop(t, "fra,syd", `{"name":"c"}`)
+	fra.expect(202, "", "POST", "document/c", `{"_key":"k"}`)
+	syd.expect(200, "", "GET", "document/c/k", "", "Selvedge-Consistency", "bounded=1ms")
+}
