@@ -23,7 +23,7 @@ type Want struct {
 	// Copies is Everywhere.
 	Held   clock.Vector
 	Copies int
-	// Fresh requires that everything that was durable at a member AgeMs ago is applied here.
+	// Fresh requires that everything that was durable at a member AgeMs before the start of the wait is applied here.
 	// If Now is set, AgeMs is ignored, and everything that was durable at the start of the wait is required.
 	Fresh bool
 	AgeMs int64
@@ -64,6 +64,7 @@ type wants struct {
 
 type pendingWant struct {
 	id             uint64
+	began          int64
 	after          int64        // for Want.Now: only answers to heartbeats from this time on count
 	requiredVector clock.Vector // for Want.Whole: what the members had; nil until all have answered
 	requiredTime   clock.Time   // the same for members that report a time instead of a vector
@@ -83,7 +84,7 @@ func (m *Machine) Want(now Instant, id uint64, w Want) {
 		}
 	}
 	// The clock has millisecond resolution, so a heartbeat with the current time may predate this call.
-	pending := pendingWant{id: id, after: now.Mono + 1, Want: w}
+	pending := pendingWant{id: id, began: m.now.Mono, after: now.Mono + 1, Want: w}
 	if len(m.awaitedMembers(&pending, true)) == 0 {
 		m.emit(Met{id})
 		return
@@ -197,7 +198,7 @@ func (w *pendingWant) staleMembers(m *Machine, stopAtFirst bool) (out []AwaitedM
 		if !counted(o) || o.id == m.cfg.Self || !w.appliesTo(o.id) {
 			continue
 		}
-		if w.Now && !o.fresh.isCompleteAsOf(w.after) || !w.Now && !o.fresh.within(m.now.Mono, w.AgeMs) {
+		if w.Now && !o.fresh.isCompleteAsOf(w.after) || !w.Now && !o.fresh.within(w.began, w.AgeMs) {
 			out = append(out, AwaitedMember{o.id, o.fresh.age(m.now.Mono)})
 		}
 	}

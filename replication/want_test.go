@@ -54,7 +54,7 @@ func (w *world) checkMet(s *site, want asked) {
 	if !want.Fresh {
 		return
 	}
-	until := w.now - want.AgeMs
+	until := want.at - want.AgeMs
 	if want.Now {
 		until = want.at
 	}
@@ -115,7 +115,8 @@ func TestWantsTakeOneRoundTrip(t *testing.T) {
 		"now of one": func() replication.Want {
 			return replication.Want{Fresh: true, Now: true, Of: []clock.Origin{w.site("b").fake.self}}
 		},
-		"fresh": func() replication.Want { return replication.Want{Fresh: true, AgeMs: 2*delay + 15} },
+		"fresh":                       func() replication.Want { return replication.Want{Fresh: true, AgeMs: 2*delay + 15} },
+		"fresher than the round trip": func() replication.Want { return replication.Want{Fresh: true, AgeMs: 1} },
 		"held": func() replication.Want {
 			w.commit(a, 100)
 			w.sync(a)

@@ -96,7 +96,7 @@ func (s *site) wantMet(id uint64) {
 	case want.Now:
 		s.w.ledger.CheckStaleness(s.book(), s.w.now-want.startedAt) // book is the location's name in the ledger
 	case want.Fresh:
-		s.w.ledger.CheckStaleness(s.book(), want.AgeMs*1000)
+		s.w.ledger.CheckStaleness(s.book(), s.w.now-want.startedAt+want.AgeMs*1000)
 	case want.Copies == replication.Everywhere:
 		s.w.ledger.CheckOnAllMembers(s.book(), want.Held)
 	default:
