@@ -82,9 +82,10 @@ func (b *bulkWrite) commitBatched(ctx context.Context) (lanes int) {
 		} else if err != nil {
 			break // each item gets its own error
 		}
-		// Sharing stops once it completes too few items. The rest run in order if they may refer to each other, unless some need another location.
+		// Sharing stops once it completes too few items. The rest run in order if they may refer to each other. If that would cost
+		// a round trip for each, only an actual reference counts.
 		if remaining := len(b.pending.Writes); remaining == 0 || remaining == before || (before-remaining)*maxTriesPerDecidedItem < receipt.Tried {
-			if coll, ok := c.Fabric.Collection(b.collection); ok && !receipt.Remote && refersToItself(coll) {
+			if coll, ok := c.Fabric.Collection(b.collection); ok && refersToItself(coll) && (!receipt.Remote || b.pending.DependsOnOrder(c.Fabric, coll)) {
 				return 1
 			}
 			return lanes

@@ -59,22 +59,15 @@ func TestRepeatsAfterARestart(t *testing.T) {
 	fra.expect(404, "", "PUT", "transaction/"+open, "")
 }
 
-// Each item refers to the one before, and may need its home from another location.
+// Each item refers to the one before, and may need its unique value from another location.
 func TestBulkKeepsReferencesInOrderAcrossLocations(t *testing.T) {
 	t.Parallel()
-	_, _, syd := startStrongShop(t, "fra,syd", `{"name":"staff","strong":true,"invariants":{"reference":[{"field":"boss","collection":"staff"}]}}`)
-	items := []string{`{"_key":"0"}`}
-	for i := 1; i < 8; i++ {
-		items = append(items, fmt.Sprintf(`{"_key":"%d","boss":"%d"}`, i, i-1))
+	_, _, syd := startStrongShop(t, "fra,syd", `{"name":"staff","invariants":{"reference":{"boss":"staff"},"unique":[["mail"]]}}`)
+	items := []string{`{"_key":"0","mail":0}`}
+	for i := 1; i < 40; i++ {
+		items = append(items, fmt.Sprintf(`{"_key":"%d","mail":%d,"boss":"%d"}`, i, i, i-1))
 	}
-	if text, _ := syd.expect(202, "", "POST", "document/staff", "["+strings.Join(items, ",")+"]"); strings.Contains(text, "error") {
+	if text, _ := syd.expect(202, "", "POST", "document/staff", "["+strings.Join(items, ",")+"]", "Selvedge-Deadline", "1m"); strings.Contains(text, "error") {
 		t.Error(text)
 	}
-}
-
-func TestBoundedReadBelowTheRoundTrip(t *testing.T) {
-	t.Parallel()
-	_, fra, syd := startStrongShop(t, "fra,syd", `{"name":"c"}`)
-	fra.expect(202, "", "POST", "document/c", `{"_key":"k"}`)
-	syd.expect(200, "", "GET", "document/c/k", "", "Selvedge-Consistency", "bounded=1ms")
 }

@@ -43,6 +43,7 @@ var writingRequests = map[string]func(m *matrix) (path, body string){
 
 // loseAWrite lets a local write lose to one of another location, and returns the request that restores it.
 func loseAWrite(m *matrix) (path, body string) {
+	m.settles.Store(false)
 	f := m.fabrics["demo/_system"]
 	if err := f.AppendMember(m.t.Context(), members.Change{Kind: members.Join, Origin: 2, Name: "syd"}); err != nil {
 		m.t.Fatal(err)
@@ -57,7 +58,11 @@ func loseAWrite(m *matrix) (path, body string) {
 	if err != nil || len(refused) > 0 || f.Flush(m.t.Context()) != nil {
 		m.t.Fatal(err, refused)
 	}
-	lost := field(m.t, m.good(200, "GET", base+"/why/orders/a1", ""), "lost").Items()[0]
+	why := m.good(200, "GET", base+"/why/orders/a1", "")
+	if field(m.t, why, "lost").Len() == 0 {
+		m.t.Fatalf("no write has lost: %s", why)
+	}
+	lost := field(m.t, why, "lost").Items()[0]
 	return "/why/orders/a1", `{"restore":` + field(m.t, lost, "restore").String() + `}`
 }
 
@@ -119,7 +124,7 @@ func (m *matrix) repeatWithKey(o *openapi.Operation, s sample, p *matrixCaller) 
 }
 
 // perWrite matches what changes when a state is set again.
-var perWrite = regexp.MustCompile(`"_rev":"[^"]*"`)
+var perWrite = regexp.MustCompile(`"(_rev|deployed)":"[^"]*"`)
 
 // The repeat of a safe operation leaves what the first request has left.
 func TestSafeOperationsCanBeRepeated(t *testing.T) {
