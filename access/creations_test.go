@@ -17,8 +17,7 @@ func createAnn(t *testing.T, a *Access) {
 func createOlderAnn(t *testing.T, a *Access) {
 	t.Helper()
 	doc := User{Tenant: "t", Name: "ann", Active: true, Extra: value.Object()}.document("hash")
-	_, err := a.system.Commit(t.Context(), fabric.Transaction{Writes: []fabric.Write{fabric.NewWrite(fabric.Insert, usersCollection, "t:ann", doc)}})
-	noError(t, err)
+	noError(t, a.create(t.Context(), fabric.NewWrite(fabric.Insert, usersCollection, "t:ann", doc)))
 }
 
 // expectAuthentication checks the outcome of an Authorization header at each location. A nil want means success.

@@ -20,6 +20,7 @@
 //	attributes  {NAME: VALUE}, for the conditions of roles and for queries
 //	billing     LEVEL; it limits nothing here
 //	assigned:…  {fabric, creations}, also in roles: the fabric that a write was meant for; see lateassignments.go
+//	version:…   [PATH, VALUE], also in roles and tenants: what one write gave to a setting; see withdrawals.go
 //
 // A level is "rw", "ro", "wo" (streams alone) or "none"; "*" in place of a name is for all that have no level of their own.
 //
@@ -48,6 +49,8 @@
 //     location as soon as that change is applied here. A token names the epoch
 //     of the password it was signed under, so another password ends it too,
 //     and one of a removed user is worth nothing to a new user of that name.
+//   - A removal wins over concurrent changes (removals.go). Once all locations have feature.Withdrawals, so does any other
+//     withdrawal of access.
 //   - An API key does not work for a later user of the same name, unless an older version created the key or both users.
 //   - A user is inactive once it has received a change of credentials or permissions for an earlier user of the same name, or if it was
 //     created for an earlier tenant of the same name, unless an older version made that write, or created both users or tenants.

@@ -35,6 +35,11 @@ func (b *rolebook) ForgetFabric(ctx context.Context, tenant, fabricName string) 
 		if patch == nil && !slices.ContainsFunc(stored.markers[fabricName], fabricMarker.isAssignment) {
 			return
 		}
+		for _, v := range stored.versions {
+			if v.path.HasPrefix(value.Path{rolesMember, fabricName}) || v.path.HasPrefix(value.Path{grantsMember, fabricName}) {
+				patch = append(patch, field(v.fieldName, value.Null()))
+			}
+		}
 		collection, key := h.documentKey()
 		w := fabric.NewWrite(fabric.Update, collection, key, value.Object(append(patch, b.fabrics.tombstonePatch(fabricName, stored)...)...))
 		w.KeepNull = false
@@ -47,7 +52,7 @@ func (b *rolebook) ForgetFabric(ctx context.Context, tenant, fabricName string) 
 		if current, err := b.fabrics.current(tenant, fabricName); err != nil || len(current.creations) > 0 { // the name is in use again
 			return err
 		}
-		if err := b.commitExisting(ctx, batch); err != nil { // a holder may have been removed since the scan
+		if err := b.commitRemovals(ctx, batch); err != nil {
 			return err
 		}
 	}

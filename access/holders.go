@@ -61,6 +61,8 @@ type privileges struct {
 	// So each write of roles or grants adds a marker, which says which "shop" it meant. A marker for the old one makes the holder stale:
 	// it has no access to the new "shop" until its rights there are assigned again.
 	markers map[string][]fabricMarker
+
+	versions []version // see withdrawals.go
 }
 
 // The members of a user's or key's document that hold its privileges.
@@ -72,7 +74,7 @@ const (
 )
 
 func privilegesOf(doc value.Value) privileges {
-	h := privileges{markers: fabricMarkersOf(doc)}
+	h := privileges{markers: fabricMarkersOf(doc), versions: versionsOf(doc)}
 	if roles, ok := doc.Get(rolesMember); ok && roles.Kind() == value.KindObject {
 		h.roles = map[string][]string{}
 		for _, m := range roles.Members() {
@@ -140,12 +142,7 @@ func (b *rolebook) patchHolder(ctx context.Context, h Holder, patch ...value.Mem
 	collection, key := h.documentKey()
 	w := fabric.NewWrite(fabric.Update, collection, key, value.Object(slices.Concat(patch, marker)...))
 	w.KeepNull = false
-	_, err = b.system.Commit(ctx, fabric.Transaction{Writes: []fabric.Write{w}})
-	switch fabric.CodeOf(err) {
-	case fabric.NotFound, fabric.BadKey:
-		return h.errNotFound()
-	}
-	return err
+	return b.update(ctx, w, h.errNotFound())
 }
 
 // Limited reports whether roles or grants of its own determine the rights of a user or key. Otherwise a user has all rights, and a

@@ -107,7 +107,7 @@ func keyOf(doc value.Value) *apiKey {
 	}
 	raw, _ := base64.RawStdEncoding.DecodeString(hash)
 	copy(k.sum[:], raw)
-	if len(raw) != sha256.Size {
+	if len(raw) != sha256.Size || len(mismatchedMarkers(doc, []string{k.creation()})) > 0 {
 		k.Active = false
 	}
 	return k
@@ -145,7 +145,8 @@ func createKey(ctx context.Context, a *Access, tenant, user, id, secret string, 
 	if isMonitor(privilegesOf(w.Document).roles) {
 		w.Document = monitorDocument(w.Document)
 	}
-	_, err = a.system.Commit(ctx, fabric.Transaction{Writes: []fabric.Write{w}})
+	w.Document = a.withRestriction(w.Document)
+	err = a.create(ctx, w)
 	if fabric.CodeOf(err) == fabric.KeyExists {
 		return "", fmt.Errorf("%w: %s", ErrKeyExists, id)
 	}
@@ -200,13 +201,12 @@ func (a *Access) Keys(tenant string) ([]Key, error) {
 
 // DropKey removes a key.
 func (a *Access) DropKey(ctx context.Context, tenant, id string) error {
+	if _, err := a.Key(tenant, id); err != nil {
+		return err
+	}
 	writes, err := a.removalWrites(tenant, id, tenant == a.planet())
 	if err != nil {
 		return err
 	}
-	err = a.commitRemovals(ctx, writes)
-	if fabric.CodeOf(err) == fabric.NotFound {
-		return fmt.Errorf("%w: %s", ErrKeyNotFound, id)
-	}
-	return err
+	return a.commitRemovals(ctx, writes)
 }

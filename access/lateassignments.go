@@ -64,9 +64,9 @@ func fabricMarkersOf(doc value.Value) map[string][]fabricMarker {
 }
 
 // HasAssignmentMarkers reports whether the system fabric relies on markers, which a version below feature.AssignmentMarkers would
-// ignore. It returns false while a location may run such a version, because that location must be able to rejoin from its backup.
+// ignore. It returns false while a location is known to run such a version, because that location must be able to rejoin from its backup.
 func HasAssignmentMarkers(system *fabric.Fabric) (found bool, err error) {
-	if system.FeatureLevel() < feature.AssignmentMarkers {
+	if feature.Lacks(system.FeatureLevel(), feature.AssignmentMarkers) {
 		return false, nil
 	}
 	r := records{system: system}

@@ -28,22 +28,29 @@ const (
 	tenantCreationsMember = "tenantCreations"
 )
 
-// changeMarker returns a new marker, to be written with a change of u's credentials or permissions.
-func (b *rolebook) changeMarker(u *user) value.Member {
+// changeMarker returns a new marker, to be written with a change of the credentials or permissions of that creation.
+func (b *rolebook) changeMarker(creation string) value.Member {
 	replicaID, _ := b.system.Membership()
-	return field(fmt.Sprintf("%s%s:%d", changedPrefix, u.creations[0], replicaID), value.String(b.random.text(creationIDBytes)))
+	return field(fmt.Sprintf("%s%s:%d", changedPrefix, creation, replicaID), value.String(b.random.text(creationIDBytes)))
 }
 
-// holderMarker returns a changeMarker if h names an existing user, and nothing for an API key or a missing user.
+// creation returns the creation id of a key, which is derived from its secret. A key with a mismatched marker is inactive.
+func (k *apiKey) creation() string { return fmt.Sprintf("%x", k.sum[:creationIDBytes]) }
+
+// holderMarker returns a changeMarker, or nothing if the holder is missing.
 func (b *rolebook) holderMarker(h Holder) ([]value.Member, error) {
 	if h.IsAPIKey {
-		return nil, nil
+		k, err := b.findKey(h.Tenant, h.Name)
+		if err != nil || k == nil {
+			return nil, err
+		}
+		return []value.Member{b.changeMarker(k.creation())}, nil
 	}
 	u, err := b.findUser(h.Tenant, h.Name)
 	if err != nil || u == nil {
 		return nil, err
 	}
-	return []value.Member{b.changeMarker(u)}, nil
+	return []value.Member{b.changeMarker(u.creations[0])}, nil
 }
 
 // mismatchedMarkers returns the values of the markers in a user's document that name none of the creation ids.
@@ -137,7 +144,7 @@ func (b *rolebook) changeMembers(tenant, name string, c UserChange) ([]value.Mem
 	case c.Password == nil && c.Email == nil && c.Extra == nil && !c.Unlink && !activates:
 		return nil, nil // the change gives nobody access
 	}
-	return []value.Member{b.changeMarker(u)}, nil
+	return []value.Member{b.changeMarker(u.creations[0])}, nil
 }
 
 // resetMembers returns the fields that end a suspension. They accept the mismatched markers, and drop the creation ids made for an
@@ -164,5 +171,5 @@ func (b *rolebook) resetMembers(tenant, name string) ([]value.Member, error) {
 	}
 	accepted := field(acceptedMember, value.Array(mismatchedMarkers(doc, creations)...))
 	noProviderLinks := field(subjectsMember, value.Object())
-	return append(members, accepted, noProviderLinks, b.changeMarker(&user{creations: creations})), nil
+	return append(members, accepted, noProviderLinks, b.changeMarker(creations[0])), nil
 }

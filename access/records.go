@@ -8,6 +8,7 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"github.com/selvedge-db/selvedge/clock"
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/fabric/reserved"
 	"github.com/selvedge-db/selvedge/value"
@@ -15,8 +16,9 @@ import (
 
 // records reads and caches the documents of users, API keys, roles and tenants. They live in the system fabric, which every location holds.
 type records struct {
-	system *fabric.Fabric
-	cache  cache
+	system   *fabric.Fabric
+	cache    cache
+	removing sync.RWMutex // shared by removals, so that a creation can wait for their last commits
 }
 
 // collections creates the named collections if they do not exist.
@@ -29,8 +31,28 @@ func (r *records) collections(ctx context.Context, names ...string) error {
 	return nil
 }
 
-// read returns one document of the system fabric.
+func (r *records) commit(ctx context.Context, w fabric.Write) error {
+	_, err := r.system.Commit(ctx, fabric.Transaction{Writes: []fabric.Write{w}})
+	return err
+}
+
+// read returns one document of the system fabric with its versions applied. A removed record is not found.
 func (r *records) read(collection, key string) (value.Value, bool, error) {
+	stored, err := r.readStored(collection, key)
+	if err != nil || isRemoved(collection, stored.content) {
+		return value.Null(), false, err
+	}
+	return withVersionsApplied(stored.content), true, nil
+}
+
+// storedRecord is a document as the fabric has it.
+type storedRecord struct {
+	content value.Value // null if there is none
+	stamp   clock.Stamp
+	rev     string
+}
+
+func (r *records) readStored(collection, key string) (storedRecord, error) {
 	v := r.system.View()
 	defer closeView(v)
 	doc, found, err := v.Get(collection, key)
@@ -39,10 +61,10 @@ func (r *records) read(collection, key string) (value.Value, bool, error) {
 		case fabric.CollectionNotFound, fabric.BadKey:
 			err = nil // the collection has not replicated yet, or no document can have that key
 		}
-		return value.Null(), false, err
+		return storedRecord{}, err
 	}
 	content, err := doc.Value()
-	return content, err == nil, err
+	return storedRecord{content, doc.Stamp, doc.Rev()}, err
 }
 
 // scan visits a tenant's documents in key order. An empty tenant means all tenants.
@@ -53,8 +75,16 @@ func (r *records) scan(collection, tenant string, visit func(value.Value)) error
 	return r.scanPrefix(collection, tenant+":", visit)
 }
 
-// scanPrefix visits the documents whose keys have a prefix.
+// scanPrefix visits the documents whose keys have a prefix, in the form that read returns.
 func (r *records) scanPrefix(collection, prefix string, visit func(value.Value)) error {
+	return r.scanStored(collection, prefix, func(doc value.Value) {
+		if !isRemoved(collection, doc) {
+			visit(withVersionsApplied(doc))
+		}
+	})
+}
+
+func (r *records) scanStored(collection, prefix string, visit func(value.Value)) error {
 	v := r.system.View()
 	defer closeView(v)
 	const page = 500

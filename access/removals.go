@@ -4,33 +4,125 @@ import (
 	"context"
 	"errors"
 	"slices"
+	"strconv"
+	"strings"
 
 	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/internal/feature"
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// commitRemovals deactivates the users and API keys that the writes remove, and then commits the writes.
+// A later concurrent update at another location restores a removed document with all its fields, and a later concurrent removal takes
+// a successor of the same name with it. So a record is removed in three commits, each of which replicates only its net change:
 //
-// A later concurrent update at another location restores a removed document with all its fields, which must not authenticate.
-// The deactivation needs its own commit, because a transaction replicates only its net change to a document.
+//  1. It gets removalMarker, with which it counts as absent if it is restored.
+//  2. It is removed.
+//  3. An empty document, the tombstone, is inserted. An insert clears only the fields that it has seen, so a successor shows again.
+//     A concurrent update adds fields to the tombstone, but never "tenant", which only a creation writes.
+
+// removalMarker has the result of creationOf. It has the form of a change marker, so that older releases suspend a restored user.
+const removalMarker = changedPrefix + "(removal)"
+
+// isAccessRecord reports whether a collection holds users, API keys, roles or tenants.
+func isAccessRecord(collection string) bool {
+	return collection == usersCollection || collection == keysCollection || collection == rolesCollection || collection == tenantsCollection
+}
+
+// isRemoved reports whether a document, which is null if there is none, counts as absent.
+func isRemoved(collection string, doc value.Value) bool {
+	_, marked := doc.Get(removalMarker)
+	return doc.IsNull() || isAccessRecord(collection) && (marked || text(doc, "tenant") == "")
+}
+
+// creationOf tells a record from a successor of the same name, and a role from that of a later fabric.
+func creationOf(collection string, doc value.Value) string {
+	switch collection {
+	case usersCollection:
+		return creationsOf(doc)[0]
+	case keysCollection:
+		return keyOf(doc).creation()
+	case tenantsCollection:
+		return strconv.FormatInt(number(doc, "createdAt"), 10)
+	}
+	if markers := fabricMarkersOf(doc)[text(doc, "fabric")]; len(markers) > 0 {
+		return strings.Join(markers[0].creations, " ")
+	}
+	return ""
+}
+
+// commitRemovals commits writes that remove records. It skips those that are absent.
 func (r *records) commitRemovals(ctx context.Context, writes []fabric.Write) error {
-	var deactivations []fabric.Write
+	r.removing.RLock()
+	defer r.removing.RUnlock()
+	allReadMarkers := r.system.FeatureLevel() >= feature.Withdrawals
+	leavesTombstones := allReadMarkers && !r.isAlone()
+	var marks, removals, tombstones []fabric.Write
 	for _, w := range writes {
-		if w.Op != fabric.Remove || w.Collection != usersCollection && w.Collection != keysCollection {
+		if w.Op != fabric.Remove {
+			marks = append(marks, w)
 			continue
 		}
-		patch := value.Object(field("active", value.Bool(false)))
-		if w.Collection == usersCollection { // unlike a key, a user can be activated again
-			patch = patch.With("hash", value.String(""))
+		doc, found, err := r.read(w.Collection, w.Key)
+		if err != nil {
+			return err
 		}
-		deactivations = append(deactivations, fabric.NewWrite(fabric.Update, w.Collection, w.Key, patch))
+		if !found {
+			continue
+		}
+		mark := fabric.NewWrite(fabric.Update, w.Collection, w.Key, value.Object())
+		if !allReadMarkers {
+			mark.Document, mark.MergeObjects = deactivation(w.Collection), false
+		}
+		mark.Document = mark.Document.With(removalMarker, value.String(creationOf(w.Collection, doc)))
+		marks, removals = append(marks, mark), append(removals, w)
+		if leavesTombstones && text(doc, "label") == "" { // an access token has a random id, and so no successor
+			tombstones = append(tombstones, fabric.Write{Op: fabric.Insert, Collection: w.Collection, Key: w.Key, Document: value.Object(), IgnoreExisting: true})
+		}
 	}
 	ctx = context.WithoutCancel(ctx) // a request that ends must not leave the removal half done
-	if err := r.commitExisting(ctx, deactivations); err != nil {
+	for _, step := range [][]fabric.Write{marks, removals, tombstones} {
+		if err := r.commitExisting(ctx, step); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// deactivation returns the patch that makes a restored record useless at a location that ignores removalMarker.
+func deactivation(collection string) value.Value {
+	inactive := value.Object(field(activeMember, value.Bool(false)))
+	switch collection {
+	case rolesCollection:
+		return value.Object(field(rulesMember, value.Object()))
+	case usersCollection:
+		return inactive.With("hash", value.String(""))
+	}
+	return inactive
+}
+
+// clearRemoved deletes what is left of a removed record, so that its name can be inserted again.
+func (r *records) clearRemoved(ctx context.Context, collection, key string) error {
+	r.removing.Lock()
+	defer r.removing.Unlock()
+	for {
+		stored, err := r.readStored(collection, key)
+		if err != nil || stored.content.IsNull() || !isRemoved(collection, stored.content) {
+			return err
+		}
+		w := removal(collection, key)
+		w.IfRev = stored.rev
+		if err := r.commit(ctx, w); fabric.CodeOf(err) != fabric.RevConflict {
+			return err
+		}
+	}
+}
+
+// create commits the write of a whole record whose name may have been used before.
+func (r *records) create(ctx context.Context, w fabric.Write) error {
+	if err := r.clearRemoved(ctx, w.Collection, w.Key); err != nil {
 		return err
 	}
-	_, err := r.system.Commit(ctx, fabric.Transaction{Writes: writes})
-	return err
+	return r.commit(ctx, w)
 }
 
 // commitExisting commits writes in one transaction, without those whose document does not exist. It may modify the slice.

@@ -116,6 +116,8 @@ func TestRestoredCredentialsDoNotAuthenticate(t *testing.T) {
 				t.Errorf("the removed key %s: %v", id, err)
 			}
 		}
-		noError(t, errors.Join(at.DropUser(ctx, "t", "ann"), at.DropKey(ctx, "t", "bob")))
+		if err := errors.Join(at.DropUser(ctx, "t", "ann"), at.DropKey(ctx, "t", "bob")); !errors.Is(err, ErrUserNotFound) || !errors.Is(err, ErrKeyNotFound) {
+			t.Errorf("second removals: %v", err)
+		}
 	}
 }

@@ -36,7 +36,7 @@ type rolebook struct {
 type entitlements struct {
 	unrestricted bool // has all rights in all fabrics of the tenant
 	roles        []string
-	omittedRoles []string         // roles that a ticket omits; their denials still apply
+	omittedRoles []string         // roles that a ticket omits, and contested ones; their denials still apply
 	levels       map[string]Level // by resource, such as "collection/orders", or "" for the fabric; nil if grants do not apply
 	caps         map[string]Level // upper bounds on levels, from grants for all fabrics
 	// attributes are the values about the caller that rules can refer to. They are merged from the user, the key and the ticket; later
@@ -138,7 +138,7 @@ func (b *rolebook) entitlementsOf(id Identity, fabric string) (entitlements, err
 	case !effective.limited():
 		entitled.unrestricted = true
 	default:
-		entitled.roles = effective.roles[fabric]
+		entitled.roles, entitled.omittedRoles = effective.roles[fabric], effective.contestedRoles(fabric)
 		if effective.roles == nil || len(effective.grants) > 0 {
 			entitled.levels = effective.grants.levelsIn(fabric, effective.roles == nil) // without roles, the default level is rw
 			entitled.caps = effective.grants.capsIn(fabric)
@@ -163,7 +163,7 @@ func (b *rolebook) narrowToScope(id Identity, fabric string, issuerRights entitl
 	if !admin && s.Attributes.Len() > 0 { // only administrators set attributes, and the issuer is no longer one
 		return entitlements{}, nil
 	}
-	narrowed := entitlements{attributes: overlay(issuerRights.attributes, s.Attributes), omittedRoles: issuerRights.roles}
+	narrowed := entitlements{attributes: overlay(issuerRights.attributes, s.Attributes), omittedRoles: slices.Concat(issuerRights.roles, issuerRights.omittedRoles)}
 	switch {
 	case s.Roles == nil && issuerRights.unrestricted:
 		narrowed.roles = []string{RoleAdmin}

@@ -75,7 +75,7 @@ func (b *rolebook) SetRole(ctx context.Context, tenant, fabricName string, r Rol
 		}
 	}
 	if rules.HasMemberships() {
-		if err := b.system.Require(ctx, feature.Applications); err != nil {
+		if err := b.requireMemberships(ctx); err != nil {
 			return err
 		}
 	}
@@ -84,18 +84,28 @@ func (b *rolebook) SetRole(ctx context.Context, tenant, fabricName string, r Rol
 	if err != nil {
 		return err
 	}
-	// The upsert removes earlier markers, so setting a stale role again repairs it.
-	for _, m := range target.newMarker() {
+	// The upsert removes earlier markers and versions, so setting a stale role again repairs it.
+	for _, m := range append(target.newMarker(), b.newVersion(value.Path{rulesMember}, rules.Value())...) {
 		doc = doc.With(m.Name, m.Value)
 	}
 	w := fabric.NewWrite(fabric.Upsert, rolesCollection, roleKey(tenant, fabricName, r.Name), doc)
-	_, err = b.system.Commit(ctx, fabric.Transaction{Writes: []fabric.Write{w}})
+	err = b.create(ctx, w)
 	if fabric.CodeOf(err) == fabric.CollectionNotFound { // the installation was created by a version without roles
 		if err = b.collections(ctx, rolesCollection); err == nil {
-			_, err = b.system.Commit(ctx, fabric.Transaction{Writes: []fabric.Write{w}})
+			err = b.commit(ctx, w)
 		}
 	}
 	return err
+}
+
+// requireMemberships checks the feature level for the first role with memberships. Later ones must be narrowable during an outage.
+func (b *rolebook) requireMemberships(ctx context.Context) error {
+	if b.system.FeatureLevel() == 0 {
+		if inUse, err := HasMembershipRoles(b.system); inUse || err != nil {
+			return err
+		}
+	}
+	return b.system.Require(ctx, feature.Applications)
 }
 
 // HasMembershipRoles reports whether the system fabric has a role that looks up attributes in a collection (policy.Membership).
@@ -191,12 +201,7 @@ func (b *rolebook) DropRole(ctx context.Context, tenant, fabricName, name string
 	if err != nil {
 		return err
 	}
-	key := roleKey(tenant, fabricName, name)
-	_, err = b.system.Commit(ctx, fabric.Transaction{Writes: []fabric.Write{fabric.NewWrite(fabric.Remove, rolesCollection, key, value.Null())}})
-	if fabric.CodeOf(err) == fabric.NotFound {
-		return fmt.Errorf("%w: %s", ErrRoleNotFound, name)
-	}
-	return err
+	return b.commitRemovals(ctx, []fabric.Write{removal(rolesCollection, roleKey(tenant, fabricName, name))})
 }
 
 // eachHolder visits the users and API keys of a tenant.

@@ -91,8 +91,7 @@ func (y Tenancy) find(name string) (*Tenant, error) {
 	return &tenant, nil
 }
 
-// admits refuses the credentials of inactive and unknown tenants. A partial record, left by a removal that raced with a change
-// at another location, counts as inactive.
+// admits refuses the credentials of inactive and unknown tenants.
 func (y Tenancy) admits(tenant string) error {
 	a := y.access
 	if tenant == a.planet() {
@@ -224,6 +223,9 @@ func (y Tenancy) Create(ctx context.Context, t Tenant, password string, provisio
 	if err := y.commitRemovalBatches(ctx, leftovers); err != nil {
 		return err
 	}
+	if err := a.clearRemoved(ctx, tenantsCollection, t.Name); err != nil {
+		return err
+	}
 	if err := provision(); err != nil {
 		return err
 	}
@@ -294,11 +296,12 @@ func (y Tenancy) Change(ctx context.Context, name string, c TenantChange) (Tenan
 	}
 	w := fabric.NewWrite(op, tenantsCollection, name, value.Object(patch...))
 	w.KeepNull = false
-	_, err = a.system.Commit(ctx, fabric.Transaction{Writes: []fabric.Write{w}})
-	switch {
-	case fabric.CodeOf(err) == fabric.NotFound:
-		return t, fmt.Errorf("%w: %s", ErrTenantNotFound, name)
-	case err != nil:
+	if op == fabric.Update {
+		err = a.update(ctx, w, fmt.Errorf("%w: %s", ErrTenantNotFound, name))
+	} else {
+		err = a.commit(ctx, w)
+	}
+	if err != nil {
 		return t, err
 	}
 	return y.Get(name)

@@ -271,7 +271,7 @@ func createUser(ctx context.Context, a *Access, u User, password string, more ..
 		return err
 	}
 	doc := value.Object(slices.Concat(u.document(hash).Members(), more, creation)...)
-	_, err = a.system.Commit(ctx, fabric.Transaction{Writes: []fabric.Write{fabric.NewWrite(fabric.Insert, usersCollection, u.Tenant+":"+u.Name, doc)}})
+	err = a.create(ctx, fabric.NewWrite(fabric.Insert, usersCollection, u.Tenant+":"+u.Name, a.withRestriction(doc)))
 	if fabric.CodeOf(err) == fabric.KeyExists {
 		return fmt.Errorf("%w: %s", ErrUserExists, u.Name)
 	}
@@ -319,11 +319,7 @@ func (a *Access) ChangeUser(ctx context.Context, tenant, name string, c UserChan
 			return User{}, err
 		}
 	}
-	_, err = a.system.Commit(ctx, fabric.Transaction{Writes: []fabric.Write{w}})
-	switch {
-	case fabric.CodeOf(err) == fabric.NotFound:
-		return User{}, fmt.Errorf("%w: %s", ErrUserNotFound, name)
-	case err != nil:
+	if err := a.update(ctx, w, Holder{Name: name}.errNotFound()); err != nil {
 		return User{}, err
 	}
 	return a.User(tenant, name)
@@ -334,14 +330,12 @@ func (a *Access) DropUser(ctx context.Context, tenant, name string) error {
 	if name == RootUser {
 		return fmt.Errorf("%w: the user root cannot be removed", ErrBadArgument)
 	}
+	if _, err := a.User(tenant, name); err != nil {
+		return err
+	}
 	keys, err := a.keyRemovals(tenant, name)
 	if err != nil {
 		return err
 	}
-	writes := []fabric.Write{fabric.NewWrite(fabric.Remove, usersCollection, tenant+":"+name, value.Null())}
-	err = a.commitRemovals(ctx, append(writes, keys...))
-	if fabric.CodeOf(err) == fabric.NotFound {
-		return fmt.Errorf("%w: %s", ErrUserNotFound, name)
-	}
-	return err
+	return a.commitRemovals(ctx, append(keys, removal(usersCollection, tenant+":"+name)))
 }
