@@ -1,6 +1,7 @@
 package enduser
 
 import (
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"encoding/hex"
@@ -78,6 +79,9 @@ func readAll[T any](f *fabric.Fabric, prefix, member string) (map[string]T, erro
 		if !ok {
 			return false
 		}
+		if isRemoved(doc) {
+			return true
+		}
 		var item T
 		var text value.Value
 		if text, decodeErr = versionedField(doc, member); decodeErr == nil {
@@ -107,8 +111,16 @@ func (r *Registry) loadIssuers(f *fabric.Fabric, old *issuerSnapshot) (list []*t
 	if err != nil {
 		return nil, err
 	}
+	scan, err := scanIssuers(f)
+	if err != nil {
+		return nil, err
+	}
+	if len(scan.leftovers) > 0 {
+		r.startCleanup(f)
+	}
 	for _, name := range slices.Sorted(maps.Keys(all)) {
-		t := &trustedIssuer{Definition: all[name], name: name, revision: hashOf(jsonText(all[name]))[:24], conflict: issuer.CheckConflict(all, name)}
+		t := &trustedIssuer{Definition: all[name], name: name, revision: revisionOf(jsonText(all[name]))}
+		t.conflict = cmp.Or(scan.conflicts[name], issuer.CheckConflict(all, name))
 		if before := old.find(name); before != nil && before.Issuer == t.Issuer && before.JWKSURI == t.JWKSURI {
 			t.ring = before.ring
 		} else {
@@ -134,10 +146,11 @@ func (r *Registry) SetIssuer(ctx context.Context, f *fabric.Fabric, name string,
 	if err := reserved.Ensure(ctx, f, reserved.EndUsers); err != nil {
 		return "", err
 	}
-	if err := removeStrayKeys(ctx, f); err != nil {
+	if err := removeLeftovers(ctx, f); err != nil {
 		return "", err
 	}
 	write := fabric.NewWrite(fabric.Upsert, reserved.EndUsers, issuerPrefix+name, versionedDocument("definition", value.String(jsonText(d))))
+	write.Document = write.Document.With(revisionPrefix+revisionOf(jsonText(d)), value.Bool(true))
 	if _, err := f.Commit(ctx, fabric.Transaction{Writes: []fabric.Write{write}}); err != nil {
 		return "", err
 	}
@@ -157,38 +170,19 @@ func (r *Registry) SetIssuer(ctx context.Context, f *fabric.Fabric, name string,
 
 // DropIssuer removes an issuer with its keys.
 func DropIssuer(ctx context.Context, f *fabric.Fabric, name string) error {
-	if err := removeStrayKeys(ctx, f); err != nil {
+	if err := removeLeftovers(ctx, f); err != nil {
 		return err
 	}
-	writes := []fabric.Write{fabric.NewWrite(fabric.Remove, reserved.EndUsers, issuerPrefix+name, value.Null()), keysRemoval(name)}
-	_, err := f.Commit(ctx, fabric.Transaction{Writes: writes})
+	// The marker needs its own commit, because a transaction replicates only its net change.
+	mark := fabric.NewWrite(fabric.Update, reserved.EndUsers, issuerPrefix+name, value.Object().With(removedMarker, value.Bool(true)))
+	_, err := f.Commit(ctx, fabric.Transaction{Writes: []fabric.Write{mark}})
 	if code := fabric.CodeOf(err); code == fabric.NotFound || code == fabric.CollectionNotFound || code == fabric.BadKey {
 		return errcode.Fail(errcode.IssuerNotFound, "%.80q", name)
 	}
-	return err
-}
-
-// removeStrayKeys removes the stored keys that have no issuer. Another location can store keys concurrently with DropIssuer.
-func removeStrayKeys(ctx context.Context, f *fabric.Fabric) error {
-	if _, exists := f.Collection(reserved.EndUsers); !exists {
-		return nil
+	if err != nil {
+		return err
 	}
-	var writes []fabric.Write
-	issuers := map[string]bool{}
-	view := f.View()
-	err := view.Each(reserved.EndUsers, issuerPrefix, false, func(doc fabric.Document) bool { // issuerPrefix sorts before keysPrefix
-		if name, ok := strings.CutPrefix(doc.Key, issuerPrefix); ok {
-			issuers[strings.Clone(name)] = true
-		} else if name, ok := strings.CutPrefix(doc.Key, keysPrefix); ok && !issuers[name] {
-			writes = append(writes, keysRemoval(name))
-		}
-		return true
-	})
-	_ = view.Close()
-	if err == nil && len(writes) > 0 {
-		_, err = f.Commit(ctx, fabric.Transaction{Writes: writes})
-	}
-	return err
+	return removeLeftovers(context.WithoutCancel(ctx), f)
 }
 
 // keysRemoval returns the write that removes the stored keys of an issuer, if it has any.

@@ -149,6 +149,11 @@ func revokedAt(view *fabric.View, subject string) (int64, error) {
 	}
 	member, err := versionedField(doc, "at")
 	at, _ := member.Int64()
+	for _, m := range value.Lazy(doc.Text).Members() {
+		if concurrent, _ := m.Value.Int64(); strings.HasPrefix(m.Name, revokedPrefix) {
+			at = max(at, concurrent)
+		}
+	}
 	return at, err
 }
 
@@ -220,6 +225,7 @@ func (r *Registry) Revoke(tx *fabric.Tx, subject string) error {
 	}
 	at := max(r.cfg.Clock.WallMs(), last+1)
 	doc := versionedDocument("at", value.Int(at)).With("expireAt", value.Int(time.UnixMilli(at).Add(revocationTTL).Unix()))
+	doc = doc.With(fmt.Sprint(revokedPrefix, at), value.Int(at))
 	_, err = tx.Write(fabric.NewWrite(fabric.Upsert, reserved.Revocations, hashOf(subject), doc))
 	return err
 }

@@ -1,0 +1,108 @@
+package enduser
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/fabric/reserved"
+	"github.com/selvedge-db/selvedge/value"
+)
+
+// Of two concurrent writes to a field, the later one wins, and it also restores a removed document. These members, the markers, keep
+// such a write from undoing a withdrawal of access: it cannot overwrite them, while any write that has seen them removes them.
+const (
+	removedMarker  = "removed"   // in an issuer: it counts as absent
+	revisionPrefix = "revision:" // and the revision of an issuer's definition
+	revokedPrefix  = "at:"       // and the time of a revocation, which is also the value
+)
+
+func isRemoved(doc fabric.Document) bool {
+	_, removed := value.Lazy(doc.Text).Get(removedMarker)
+	return removed
+}
+
+// checkOneRevision fails if an issuer was stored concurrently with another definition, which may have withdrawn what this one gives.
+func checkOneRevision(name string, doc value.Value) error {
+	definition, _ := doc.Get("definition")
+	own := revisionPrefix + revisionOf(definition.Str())
+	if slices.ContainsFunc(doc.Members(), func(m value.Member) bool { return strings.HasPrefix(m.Name, revisionPrefix) && m.Name != own }) {
+		return fmt.Errorf("two locations changed the issuer %s concurrently: check it, and store it again with PUT /issuers/%[1]s", name)
+	}
+	return nil
+}
+
+func revisionOf(definition string) string { return hashOf(definition)[:24] }
+
+// ReplayWithdrawals stores the markers of a write that an evicted location could not commit again, as if the write had been concurrent.
+// patch has the top-level members that it assigned, and null for those that it removed.
+func ReplayWithdrawals(ctx context.Context, f *fabric.Fabric, collection, key string, patch value.Value) error {
+	markers := slices.DeleteFunc(slices.Clone(patch.Members()), func(m value.Member) bool {
+		isMarker := m.Name == removedMarker || strings.HasPrefix(m.Name, revisionPrefix) || strings.HasPrefix(m.Name, revokedPrefix)
+		return !isMarker || m.Value.IsNull()
+	})
+	if len(markers) == 0 {
+		return nil
+	}
+	_, err := f.Commit(ctx, fabric.Transaction{Writes: []fabric.Write{fabric.NewWrite(fabric.Update, collection, key, value.Object(markers...))}})
+	if code := fabric.CodeOf(err); code == fabric.NotFound || code == fabric.CollectionNotFound {
+		return nil
+	}
+	return err
+}
+
+// issuerScan is what concurrent writes have left among the issuers of a fabric.
+type issuerScan struct {
+	conflicts map[string]error // by issuer
+	leftovers []fabric.Write   // the removals of restored issuers, and of keys without an issuer
+}
+
+func scanIssuers(f *fabric.Fabric) (issuerScan, error) {
+	s := issuerScan{conflicts: map[string]error{}}
+	if _, exists := f.Collection(reserved.EndUsers); !exists {
+		return s, nil
+	}
+	view := f.View()
+	defer func() { _ = view.Close() }()
+	err := view.Each(reserved.EndUsers, issuerPrefix, false, func(doc fabric.Document) bool { // issuerPrefix sorts before keysPrefix
+		key := strings.Clone(doc.Key)
+		_, name, _ := strings.Cut(key, ":")
+		switch _, hasIssuer := s.conflicts[name]; {
+		case isRemoved(doc), strings.HasPrefix(key, keysPrefix) && !hasIssuer:
+			s.leftovers = append(s.leftovers, fabric.Write{Op: fabric.Remove, Collection: reserved.EndUsers, Key: key, IfRev: doc.Rev(), IgnoreAbsent: true})
+		case strings.HasPrefix(key, issuerPrefix):
+			s.conflicts[name] = checkOneRevision(name, value.Lazy(doc.Text))
+		}
+		return true
+	})
+	return s, err
+}
+
+// removeLeftovers deletes what remains of removed issuers.
+func removeLeftovers(ctx context.Context, f *fabric.Fabric) error {
+	for {
+		s, err := scanIssuers(f)
+		if err != nil || len(s.leftovers) == 0 {
+			return err
+		}
+		if _, err := f.Commit(ctx, fabric.Transaction{Writes: s.leftovers}); fabric.CodeOf(err) != fabric.RevConflict {
+			return err
+		}
+	}
+}
+
+// startCleanup runs removeLeftovers in the background, because the caller is authenticating a request.
+func (r *Registry) startCleanup(f *fabric.Fabric) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.ctx.Err() != nil {
+		return
+	}
+	r.fetches.Go(func() {
+		if err := removeLeftovers(r.ctx, f); err != nil {
+			r.cfg.Log.Debug("the unused records of a dropped token issuer remain stored", "fabric", f.Name(), "error", err)
+		}
+	})
+}

@@ -1,0 +1,109 @@
+package enduser
+
+import (
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/selvedge-db/selvedge/codec"
+	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/fabric/member"
+	"github.com/selvedge-db/selvedge/fabric/reserved"
+	"github.com/selvedge-db/selvedge/internal/env"
+	"github.com/selvedge-db/selvedge/store/kv/memory"
+)
+
+// replica returns a copy of the fabric at a second location, and a function that delivers its writes to the first.
+func (l *location) replica() (other *fabric.Fabric, deliver func()) {
+	ctx := l.t.Context()
+	other, err := fabric.Open(fabric.Config{Name: "first", DB: memory.New(memory.Options{}), Env: env.Real(), Options: fabric.Options{Number: 1}})
+	l.must(err)
+	l.t.Cleanup(func() { _ = other.Close() })
+	l.must(l.fabric.AppendMember(ctx, member.Change{Kind: member.Join, Origin: 2, Name: "tok", Address: "tok:1"}))
+	s, err := l.fabric.OpenSnapshot(ctx)
+	l.must(err)
+	for i, last := 0, false; !last; i++ {
+		var data []byte
+		data, last, err = s.Chunk(i)
+		l.must(err)
+		l.must(other.InstallChunk(fabric.SnapshotMark{ID: s.ID(), Next: uint32(i)}, data, last, s.Vector(), 2))
+	}
+	l.must(s.Close())
+	return other, func() {
+		data, _, err := other.ReadLog(2, 0, 1<<20)
+		l.must(err)
+		batch, err := codec.DecodeBatch(data, codec.Past{})
+		l.must(err)
+		_, err = l.fabric.ApplyRemote(batch.Entries)
+		l.must(err)
+		l.must(l.fabric.Await(ctx, other.Seen()))
+	}
+}
+
+// setRole stores the issuer with a role, later than all writes so far.
+func (l *location) setRole(f *fabric.Fabric, role string) {
+	time.Sleep(time.Millisecond)
+	all, err := Issuers(f)
+	l.must(err)
+	d := all["a"]
+	d.Roles = []string{role}
+	_, err = l.SetIssuer(l.t.Context(), f, "a", d)
+	l.must(err)
+}
+
+func TestRemovalOfAnIssuerWinsAndLeavesNothing(t *testing.T) {
+	t.Parallel()
+	inVirtualTime(t, func(l *location) {
+		other, deliver := l.replica()
+		l.must(DropIssuer(l.t.Context(), l.fabric, "a"))
+		l.provider.Key.Add(1)
+		l.setRole(other, "write")
+		deliver()
+		l.expect(l.token(), "trusts the issuer")
+		synctest.Wait()
+		for _, key := range []string{issuerPrefix + "a", keysPrefix + "a"} {
+			if _, found, err := l.fabric.Get(l.t.Context(), reserved.EndUsers, key); found || err != nil {
+				l.t.Errorf("%s remains: %t, %v", key, found, err)
+			}
+		}
+	})
+}
+
+func TestConcurrentDefinitionsOfAnIssuerMustAgree(t *testing.T) {
+	t.Parallel()
+	for role, refusal := range map[string]string{"guest": "", "write": "concurrently"} {
+		inVirtualTime(t, func(l *location) {
+			other, deliver := l.replica()
+			l.setRole(l.fabric, "guest")
+			l.setRole(other, role)
+			deliver()
+			l.expect(l.token(), refusal)
+			l.setRole(l.fabric, role)
+			l.expect(l.token(), "")
+		})
+	}
+}
+
+func TestEarlierRevocationDoesNotReplaceALaterOne(t *testing.T) {
+	t.Parallel()
+	inVirtualTime(t, func(l *location) {
+		ctx := l.t.Context()
+		l.must(PrepareRevocations(ctx, l.fabric))
+		other, deliver := l.replica()
+		slow, err := other.Begin(fabric.TxOptions{})
+		l.must(err)
+		l.must(l.Revoke(slow, "a:ann"))
+		time.Sleep(time.Second)
+		token := l.token()
+		quick, err := l.fabric.Begin(fabric.TxOptions{})
+		l.must(err)
+		l.must(l.Revoke(quick, "a:ann"))
+		for _, tx := range []*fabric.Tx{quick, slow} {
+			time.Sleep(time.Millisecond)
+			_, err := tx.Commit(ctx, fabric.TxCommit{})
+			l.must(err)
+		}
+		deliver()
+		l.expect(token, "revoked")
+	})
+}
