@@ -122,6 +122,14 @@ func (s *Service) ChangeUser(ctx context.Context, c *Call, name string, change U
 	return out, orNil(err)
 }
 
+// UserChangeWarnings warns of a change that a restart can undo. It cannot tell for sure, because the setting may be at another location.
+func UserChangeWarnings(c *Call, name string, change UserChange) []string {
+	if !c.Identity.Home || name != access.RootUser || change.Password == nil {
+		return nil
+	}
+	return []string{"if the first location has the setting root-password, its next start replaces this password: remove the setting"}
+}
+
 // DropUser removes a user and the user's keys.
 func (s *Service) DropUser(ctx context.Context, c *Call, name string) error {
 	if err := root(c); err != nil {

@@ -18,6 +18,8 @@ type User struct {
 	// Suspended means that the user is inactive because it has received a write for a removed user or tenant of the same name.
 	// A UserChange with both Active and Password ends that.
 	Suspended bool `json:"suspended,omitempty"`
+	// Warnings is set only by ChangeUser.
+	Warnings []string `json:"warnings,omitempty"`
 }
 
 // UserChange sets the fields that are not nil.

@@ -195,6 +195,9 @@ func (a *app) userPasswordCommand() *cobra.Command {
 			if err != nil {
 				return fmt.Errorf("user %s: %w", args[0], err)
 			}
+			for _, warning := range u.Warnings {
+				fmt.Fprintln(a.err, "warning:", warning)
+			}
 			result := map[string]any{"user": args[0]}
 			switch {
 			case u.Suspended:

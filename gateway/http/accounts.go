@@ -146,7 +146,10 @@ func (q *request) changeUser(whole bool) error {
 		return err
 	}
 	u, err := q.server.service.ChangeUser(q.ctx, &q.call, q.path.at(1), change)
-	return q.user(http.StatusOK, u, err)
+	if err != nil {
+		return err
+	}
+	return q.ok(http.StatusOK, append(userMembers(&u), warningsMember(api.UserChangeWarnings(&q.call, u.Name, change))...)...)
 }
 
 func (q *request) listKeys() error {

@@ -180,8 +180,8 @@ function passwordDialog(work, user) {
       run: async () => {
         wrong.textContent = password.input.value === again.input.value ? '' : 'The passwords differ. Type the password again.'
         if (wrong.textContent) return false
-        await work.api.call('PATCH', `/user/${segment(user.user)}`, { body: { passwd: password.input.value }, signal: work.signal })
-        return done(work, 'users', `The password of ${visible(user.user)} was set.`)
+        const reply = await work.api.call('PATCH', `/user/${segment(user.user)}`, { body: { passwd: password.input.value }, signal: work.signal })
+        return done(work, 'users', [`The password of ${visible(user.user)} was set.`, ...(reply.warnings ?? [])].join(' Warning: '))
       },
     }],
   })
