@@ -134,6 +134,9 @@ func (h *hosted) recommitEntry(ctx context.Context, recommit *fabric.Recommit, k
 	ctx, cancel := context.WithTimeout(ctx, recommitTimeout)
 	defer cancel()
 	outcome, err = recommit.ReplayEntry(ctx, stamp, record)
+	if err == nil {
+		err = h.replayWithdrawals(ctx, stamp, record, outcome)
+	}
 	return outcome, true, err
 }
 
@@ -183,10 +186,10 @@ func (h *hosted) reportRecommitted(count map[fabric.RecommitOutcome]int, err err
 
 // skipsRecommit reports whether writes to a collection are not committed again. The
 // bookkeeping of an ended incarnation is obsolete, and an evicted location must not grant
-// permissions.
+// permissions to users and API keys; see replayWithdrawals.
 func skipsRecommit(collection string) bool {
 	switch collection {
-	case locationsCollection, fabricsCollection, reserved.Schema, reserved.LocalSchema, reserved.EndUsers,
+	case locationsCollection, fabricsCollection, reserved.Schema, reserved.LocalSchema,
 		reserved.Owners,                           // which location may write a single-writer document, or use a unique value
 		reserved.Subjects, reserved.Confirmations: // the progress of erasing or moving a person's data
 		return true

@@ -1,0 +1,62 @@
+package node
+
+import (
+	"context"
+	"errors"
+
+	"github.com/selvedge-db/selvedge/access"
+	"github.com/selvedge-db/selvedge/api/enduser"
+	"github.com/selvedge-db/selvedge/clock"
+	"github.com/selvedge-db/selvedge/codec"
+	"github.com/selvedge-db/selvedge/crdt"
+	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/fabric/reserved"
+	"github.com/selvedge-db/selvedge/value"
+)
+
+// replayWithdrawals repeats the withdrawals of access in an unreplicated transaction that fabric.Recommit has skipped or refused.
+func (h *hosted) replayWithdrawals(ctx context.Context, stamp clock.Stamp, record []byte, outcome fabric.RecommitOutcome) error {
+	refused, isSystem := outcome == fabric.RecommitRefused, h.reg.ID == systemID
+	_, members := h.fabric.Membership()
+	if writer, _ := members.ByOrigin(stamp.Origin); stamp.Time <= writer.End || !refused && !isSystem {
+		return nil
+	}
+	entry, err := codec.DecodeLogRecord(stamp.Origin, stamp.Time, record, codec.Past{})
+	if err != nil {
+		return err
+	}
+	changes, err := codec.DecodeChanges(entry.Body)
+	if err != nil {
+		return err
+	}
+	for _, c := range changes {
+		switch {
+		case c.Kind != codec.Document:
+		case refused && (c.Collection == reserved.EndUsers || c.Collection == reserved.Revocations):
+			err = enduser.ReplayWithdrawals(ctx, h.fabric, c.Collection, c.Key, topLevelPatch(c.Ops))
+		case isSystem && access.Reserved(c.Collection):
+			if !h.node.started.Load() {
+				return errors.New("the location is starting")
+			}
+			err = h.node.access.ReplayWithdrawals(ctx, stamp.Origin, c.Collection, c.Key, topLevelPatch(c.Ops))
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// topLevelPatch returns the top-level members that operations assign, and null for those that they remove.
+func topLevelPatch(ops []crdt.Op) value.Value {
+	var members []value.Member
+	for _, op := range ops {
+		switch len(op.Path) {
+		case 0:
+			members = append(members, op.Value.Members()...)
+		case 1:
+			members = append(members, value.Member{Name: op.Path[0], Value: op.Value})
+		}
+	}
+	return value.Object(members...)
+}
