@@ -1,7 +1,9 @@
 package cluster
 
 import (
+	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 
 	"github.com/selvedge-db/selvedge/clock"
@@ -59,35 +61,38 @@ func (a *MoveAnchor) Next(_ int64, last Outcome) Effect {
 	return Done{Err: last.Err}
 }
 
-func (a *MoveAnchor) begin() Effect {
+// Check returns the refusals that follow from the membership alone, so it also works on a read-only replica.
+func (a *MoveAnchor) Check() error {
 	self, members := a.Fabric.Members()
 	local, _ := members.ByOrigin(self)
 	var joined, known bool
 	a.newAnchor, joined = members.ByName(a.Request.Location)
 	a.oldAnchor, known = members.ByOrigin(members.Anchor())
+	asksAnchor := a.oldAnchor.Origin != a.newAnchor.Origin && a.oldAnchor.Origin != self && !a.Gone
 	switch {
 	case !joined:
-		return refuseNonMember(a.Fabric, a.Request.Location)
+		return refuseNonMember(a.Fabric, a.Request.Location).Err
 	case !known:
-		return refuse(CodeRefused, "fabric %q is still being copied to this location", a.Fabric.Title())
+		return refuse(CodeRefused, "fabric %q is still being copied to this location", a.Fabric.Title()).Err
+	case asksAnchor && a.Force && a.newAnchor.Origin != self:
+		return refuse(CodeRefused, "a takeover is committed by the location that takes over: ask %s for it, not %s", a.newAnchor.Name, local.Name).Err
+	}
+	return nil
+}
+
+func (a *MoveAnchor) begin() Effect {
+	if err := a.Check(); err != nil {
+		return Done{Err: err}
+	}
+	self, members := a.Fabric.Members()
+	switch {
 	case a.oldAnchor.Origin == a.newAnchor.Origin:
 		return Done{}
 	case a.oldAnchor.Origin == self || a.Gone:
 		return a.commitHandover(nil)
-	case a.Force && a.newAnchor.Origin != self:
-		return refuse(CodeRefused, "a takeover is committed by the location that takes over: ask %s for it, not %s", a.newAnchor.Name, local.Name)
 	}
 	a.state, a.Request.Epoch = moveAwaitReply, members.Epoch()
 	return callAnchor(a.Fabric.Address(a.oldAnchor), MethodAnchor, a.Request)
-}
-
-// CheckMember returns the refusal of MoveAnchor if a location is not a member of a fabric.
-func CheckMember(f Fabric, location string) error {
-	_, members := f.Members()
-	if _, joined := members.ByName(location); joined {
-		return nil
-	}
-	return refuseNonMember(f, location).Err
 }
 
 func refuseNonMember(f Fabric, location string) Done {
@@ -107,10 +112,19 @@ func (a *MoveAnchor) onReply(last Outcome) Effect {
 		a.state = moveDone
 		return Await{clock.Stamp(committed)} // until the handover has replicated here
 	}
-	if !a.Force {
+	if !a.Force || !isAnchorLost(last.Err) {
 		return Done{Err: err}
 	}
 	return a.commitHandover(err)
+}
+
+// isAnchorLost reports whether the result of a call allows a takeover: the anchor is silent, lacks the fabric or cannot commit. One that
+// has handed its role over, or has rejected the successor, still decides.
+func isAnchorLost(err error) bool {
+	if reply, ok := errors.AsType[*mesh.CallError](err); ok {
+		return reply.Code != CodeNoMember && reply.Code != CodeNotYet
+	}
+	return err != nil && !errors.Is(err, context.Canceled) && !errors.Is(err, mesh.ErrClosed)
 }
 
 func (a *MoveAnchor) commitHandover(cause error) Effect {
@@ -150,7 +164,7 @@ func (p *PassAnchor) Next(_ int64, last Outcome) Effect {
 	}
 	next, ok := members.ByName(p.Request.Location)
 	if !ok {
-		return refuse(CodeRefused, "location %q is not a member of %s", p.Request.Location, p.Request.Fabric)
+		return refuse(CodeNoMember, "location %q is not a member of %s", p.Request.Location, p.Request.Fabric)
 	}
 	if !p.passed && members.Anchor() != next.Origin {
 		p.passed = true

@@ -219,6 +219,9 @@ func TestMoveAnchor(t *testing.T) {
 		{"it is the anchor", "syd", "fra", false, nil, ""},
 		{"the anchor is silent", "syd", "syd", false, []any{errLost}, "anchor at fra; the fabric's anchor fra, which decides on its members, cannot be reached"},
 		{"and is gone for good", "syd", "syd", true, []any{errLost}, "anchor at fra; anchor 00000002"},
+		{"it cannot commit", "syd", "syd", true, []any{refuse(CodeRefused, "disk full").Err}, "anchor at fra; anchor 00000002"},
+		{"it has evicted the successor", "syd", "syd", true, []any{refuse(CodeNoMember, "syd is out").Err}, "syd is out"},
+		{"its reply is unreadable", "syd", "syd", true, []any{"text"}, "answer of the anchor"},
 		{"for another", "syd", "tok", true, nil, "ask tok for it, not syd"},
 		{"no member", "fra", "nyc", false, nil, `"nyc" is not a member`},
 	} {

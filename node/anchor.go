@@ -9,8 +9,9 @@ import (
 
 // SetAnchor makes a location the anchor of a fabric.
 func (n *Node) SetAnchor(ctx context.Context, tenant, name, location string, force bool) error {
-	if h, err := n.find(tenant, name); err == nil { // a wrong name must not recall the fabric from its machine
-		if err := cluster.CheckMember(fabricView{h}, location); err != nil {
+	if h, err := n.find(tenant, name); err == nil { // a refused request must not recall the fabric from its machine
+		a := cluster.MoveAnchor{Fabric: fabricView{h}, Request: cluster.AnchorRequest{Location: location}, Force: force}
+		if err := a.Check(); err != nil {
 			return n.refusal(err)
 		}
 	}
