@@ -38,7 +38,7 @@ const (
 	PerCaller     = 20 // per hour
 	maxCounters   = 10_000
 	maxConcurrent = 4  // mails that are sent at once
-	maxQueued     = 64 // mails that are queued or being sent; further requests are dropped
+	maxQueued     = 64 // mails that are queued or being sent; further requests get ErrBusy
 	sendTimeout   = 30 * time.Second
 )
 
@@ -91,17 +91,24 @@ func LooksLikeEmail(email string) bool {
 	return ok && name != "" && domain != "" && strings.Trim(domain, ".-") == domain && len(email) <= 254 && !strings.ContainsFunc(name+domain, forbidden)
 }
 
-// Request sends a link to an address in the background. It reports nothing, so that callers cannot probe for accounts.
-func (m *Mailer) Request(email, caller string) {
+// ErrBusy means that the location sends no mail to any address for now.
+var ErrBusy = errors.New("this location has too many sign-ups")
+
+// Request sends a link to an address in the background. It fails only with ErrBusy, so that callers cannot probe for accounts.
+func (m *Mailer) Request(email, caller string) error {
 	email = strings.ToLower(email)
-	if !m.isAllowed(email) || !m.takeQuota("address "+email, "caller "+caller) {
-		return
+	if !m.isAllowed(email) {
+		return nil
 	}
 	select {
 	case m.queueSlots <- struct{}{}:
 	default:
 		m.logFailure(errors.New("the mail queue is full"))
-		return
+		return ErrBusy
+	}
+	if granted, err := m.takeQuota("address "+email, "caller "+caller); !granted {
+		<-m.queueSlots
+		return err
 	}
 	m.work.Go(func() {
 		defer func() { <-m.queueSlots }()
@@ -117,6 +124,7 @@ func (m *Mailer) Request(email, caller string) {
 			m.logFailure(err)
 		}
 	})
+	return nil
 }
 
 func (m *Mailer) logFailure(err error) {
@@ -132,18 +140,21 @@ func (m *Mailer) isAllowed(email string) bool {
 
 // takeQuota counts a mail, unless the address or the caller is at its hourly limit. A refused request adds no entry, so one caller cannot fill the
 // map.
-func (m *Mailer) takeQuota(address, caller string) bool {
+func (m *Mailer) takeQuota(address, caller string) (bool, error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if now := m.cfg.Env.Clock.Monotonic(); now-m.windowStart >= time.Hour {
 		m.windowStart, m.counts = now, map[string]int{}
 	}
-	if m.counts[address] >= PerAddress || m.counts[caller] >= PerCaller || len(m.counts) >= maxCounters {
-		return false
+	if len(m.counts) >= maxCounters {
+		return false, ErrBusy
+	}
+	if m.counts[address] >= PerAddress || m.counts[caller] >= PerCaller {
+		return false, nil
 	}
 	m.counts[address]++
 	m.counts[caller]++
-	return true
+	return true, nil
 }
 
 func (m *Mailer) sendLink(ctx context.Context, email string) error {

@@ -139,3 +139,14 @@ func TestLooksLikeEmailRejectsMalformedAddresses(t *testing.T) {
 		}
 	}
 }
+
+func TestFullCountersRefuseSignUps(t *testing.T) {
+	t.Parallel()
+	m, _ := newMailer(t, func(c *Config) { c.Link = func(string) (string, error) { return "", errors.New("not sent") } })
+	for i := range maxCounters/2 + 1 {
+		if err := m.Request(fmt.Sprintf("a%d@acme.example", i), fmt.Sprint(i)); errors.Is(err, ErrBusy) != (i == maxCounters/2) {
+			t.Fatalf("request %d: %v", i, err)
+		}
+		m.work.Wait()
+	}
+}

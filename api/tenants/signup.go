@@ -25,7 +25,9 @@ func (v Verbs) RequestSignUp(email, caller string) error {
 	if !signup.LooksLikeEmail(email) {
 		return api.Fail(api.BadParameter, "email %s is not an e-mail address", errcode.Quote(email))
 	}
-	mailer.Request(email, throttle.Network(caller))
+	if err := mailer.Request(email, throttle.Network(caller)); err != nil {
+		return api.Fail(errcode.Overloaded, "no mail was sent: %v", err).WithHelp("Try again later; it can take up to an hour.")
+	}
 	return nil
 }
 
