@@ -1,7 +1,6 @@
 package node
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -105,18 +104,23 @@ func (n *Node) everyOf(collection string, visit func(d fabric.Document, doc valu
 	}
 	v := system.fabric.View()
 	defer func() { _ = v.Close() }()
-	var decodeErr error
+	var damaged *damagedEntries
 	err := v.Each(collection, "", false, func(d fabric.Document) bool {
 		doc, err := decodeEntry(d)
-		if decodeErr = cmp.Or(decodeErr, err); err == nil {
-			visit(d, doc)
+		if err != nil {
+			damaged = damaged.with(d.Key, err)
+			return true
 		}
+		visit(d, doc)
 		return true
 	})
 	if fabric.CodeOf(err) == fabric.CollectionNotFound { // it has not been copied here yet
 		return nil
 	}
-	return cmp.Or(err, decodeErr)
+	if err == nil && damaged != nil {
+		return damaged
+	}
+	return err
 }
 
 func (n *Node) places() map[string]place {

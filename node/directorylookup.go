@@ -2,6 +2,7 @@ package node
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"maps"
 	"strings"
@@ -105,6 +106,33 @@ func decodeEntry(d fabric.Document) (value.Value, error) {
 		return value.Null(), fmt.Errorf("%w: entry %s: %v", kv.ErrCorrupt, d.Key, err)
 	}
 	return doc.Clone(), nil
+}
+
+// damagedEntries is the error of a scan that has read the whole directory except some entries.
+type damagedEntries struct {
+	first   error
+	tenants map[string]bool // those of the entries
+}
+
+func (e *damagedEntries) Error() string { return e.first.Error() }
+func (e *damagedEntries) Unwrap() error { return e.first }
+
+// with adds an entry. e may be nil.
+func (e *damagedEntries) with(key string, err error) *damagedEntries {
+	if e == nil {
+		e = &damagedEntries{first: err, tenants: map[string]bool{}}
+	}
+	tenant, _, _ := strings.Cut(strings.Clone(key), ":")
+	e.tenants[tenant] = true
+	return e
+}
+
+// errorFor returns the error of a scan of the directory, unless it concerns only other tenants. The tenant "" stands for all.
+func errorFor(tenant string, err error) error {
+	if damaged, ok := errors.AsType[*damagedEntries](err); ok && tenant != "" && !damaged.tenants[tenant] {
+		return nil
+	}
+	return err
 }
 
 // find returns the current listing of f. It returns false if f was dropped, or its name now belongs to a fabric with another id.

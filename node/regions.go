@@ -162,8 +162,8 @@ func (d *regionDirectory) hasSystemData() bool {
 var errNoDirectory = errors.New("the directory of fabrics is being copied to this location")
 
 // clientError returns the catalog's error in a retryable form. It omits the cause, which may name another tenant's fabric.
-func (c *regionCatalog) clientError() error {
-	if c.err == nil {
+func (c *regionCatalog) clientError(tenant string) error {
+	if errorFor(tenant, c.err) == nil {
 		return nil
 	}
 	return api.Fail(api.RegionUnreachable, "this location cannot read its list of regions").
@@ -232,7 +232,7 @@ func (d *regionDirectory) byDistance(allLocations member.Table, locations map[st
 // List implements regional.Directory. If tenant is empty, it picks any tenant whose fabric of that name has regions.
 func (d *regionDirectory) List(tenant, parent string) ([]regional.Info, error) {
 	c := d.catalog()
-	return c.byParent[fabricName{tenant, parent}], c.clientError()
+	return c.byParent[fabricName{tenant, parent}], c.clientError(tenant)
 }
 
 // URLs implements regional.Directory.
@@ -245,8 +245,8 @@ func (d *regionDirectory) URLs(ref regional.Ref) []string {
 
 func (d *regionDirectory) find(ref regional.Ref) (*listedRegion, error) {
 	c := d.catalog()
-	if c.err != nil {
-		return nil, c.clientError()
+	if err := c.clientError(ref.Tenant); err != nil {
+		return nil, err
 	}
 	if r := c.regions[ref]; r != nil {
 		return r, nil
@@ -260,7 +260,7 @@ func (d *regionDirectory) regionsOf(tenant, parent string) (regions []*listedReg
 	for _, info := range c.byParent[fabricName{tenant, parent}] {
 		regions = append(regions, c.regions[regional.Ref{Tenant: tenant, Fabric: parent, Region: info.Name}])
 	}
-	return regions, c.err
+	return regions, errorFor(tenant, c.err)
 }
 
 // regionJoinTimeout is how long requests wait for a new member's copy. After that they fail at once, so that another member can answer.

@@ -44,6 +44,9 @@ func (f regionFabric) damage(location, region string) {
 
 func damageHidesNoRows(f regionFabric) {
 	f.damage("nyc", "us")
+	if _, err := f.directory("nyc").List("acme", "shop"); err != nil {
+		f.t.Errorf("the regions of another tenant: %v", err)
+	}
 	for _, request := range [][3]string{
 		{"POST", "/cursor", peopleQuery}, {"GET", "/document/people/us:bob"}, {"GET", "/collection/people/count"}, {"GET", "/regions"},
 		{"POST", "/document/people", `[{"_key":"us:cy"}]`}, {"PUT", "/collection/people/truncate"},
