@@ -154,7 +154,29 @@ func (m *machineCommands) drain(ctx context.Context, machines client.Machines, a
 	if err != nil {
 		return err
 	}
-	return m.app.done(map[string]any{"drained": args[0], "owner": owner}, "machine %s is drained; %s owns the location", args[0], owner)
+	result := map[string]any{"drained": args[0], "owner": owner}
+	if list, err := machines.List(ctx); err != nil {
+		fmt.Fprintf(m.app.err, "warning: check selvedge machine list before you stop %s: %v\n", args[0], err)
+	} else if !hasMajorityWithout(list, args[0]) {
+		result["neededForMajority"] = true
+		fmt.Fprintf(m.app.err, "warning: without %s the location has no majority and stops serving: start or add a machine before you stop it\n", args[0])
+	}
+	return m.app.done(result, "machine %s is drained; %s owns the location", args[0], owner)
+}
+
+// hasMajorityWithout reports whether most voters are up when the named machine stops.
+func hasMajorityWithout(list []client.Machine, name string) bool {
+	voters, up := 0, 0
+	for _, one := range list {
+		if !one.Voter {
+			continue
+		}
+		voters++
+		if one.Name != name && one.State != client.MachineDown && one.State != client.MachineJoining {
+			up++
+		}
+	}
+	return up > voters/2
 }
 
 func (m *machineCommands) remove(ctx context.Context, machines client.Machines, args []string) error {

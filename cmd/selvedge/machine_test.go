@@ -128,3 +128,14 @@ func TestMachineMoveAndPlacement(t *testing.T) {
 		l.command(t, "machine", "move", fabric, "b").want(t, exitUsage, "TENANT/FABRIC")
 	}
 }
+
+func TestMajorityWithoutADrainedMachine(t *testing.T) {
+	t.Parallel()
+	for third, want := range map[string]bool{client.MachineFollower: true, client.MachineDrained: true, client.MachineDown: false, client.MachineJoining: false} {
+		list := []client.Machine{{Name: "a", State: client.MachineDrained, Voter: true}, {Name: "b", State: client.MachineOwner, Voter: true},
+			{Name: "c", State: third, Voter: third != client.MachineJoining}}
+		if hasMajorityWithout(list, "a") != want {
+			t.Errorf("the third machine is %s: want %t", third, want)
+		}
+	}
+}
