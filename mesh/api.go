@@ -99,6 +99,7 @@ type Config struct {
 	Handler    Handler
 	OnCall     CallHandler          // nil: calls are refused
 	Admit      func(PeerInfo) error // asked before a stream dialled by the other end is taken; nil: every member of the mesh
+	Planet     func() string        // identifies the installation; streams and calls of another are refused. Nil or "": not known
 	Links      *Links               // nil: a set of its own
 	Exchange   *Exchange            // carries the streams to other transports that have it; nil: all go over the network
 	Ping       time.Duration        // between two pings of a link; default 1 s

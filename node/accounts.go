@@ -121,7 +121,7 @@ type accountReporter struct {
 // reportAccounting starts the reports of a follower. Call it before the connection starts, and flush after the last request.
 func reportAccounting(n *Node, conn *rpc.Conn) (flush func(context.Context)) {
 	meter, log := n.web.service.Accounting()
-	r := &accountReporter{web: n.web, owner: conn, meter: meter, relay: log.StartRelay()}
+	r := &accountReporter{web: n.web, owner: conn, meter: meter, relay: log.StartRelay(n.shared.auditBacklog)}
 	r.usage, r.audit = rpc.NewBatcher(conn.Context(), r.sendUsage), rpc.NewBatcher(conn.Context(), r.sendAudit)
 	conn.Listen(topicTotals, r.applyTotals)
 	conn.Handle(callFlushAccounts, func(ctx context.Context, _ []byte) ([]byte, error) { return nil, r.flush(ctx) })
@@ -137,7 +137,7 @@ func reportAccounting(n *Node, conn *rpc.Conn) (flush func(context.Context)) {
 	return func(ctx context.Context) {
 		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), accountingTimeout) // requests may have used up the caller's time
 		defer cancel()
-		_ = r.flush(ctx) // the relay logs what is lost
+		_ = r.flush(ctx) // the relay keeps what is not delivered
 		r.relay.Close()
 	}
 }
@@ -170,7 +170,7 @@ func (r *accountReporter) relayAudit(ctx context.Context) {
 	for {
 		select {
 		case <-r.relay.Ready():
-			_ = r.audit.Do(ctx) // the relay logs what is lost
+			_ = r.audit.Do(ctx) // the relay keeps what is not delivered
 		case <-ctx.Done():
 			return
 		}

@@ -5,6 +5,7 @@ import (
 	"net"
 	"time"
 
+	"github.com/selvedge-db/selvedge/api/audit"
 	"github.com/selvedge-db/selvedge/node/machine/rpc"
 )
 
@@ -13,6 +14,7 @@ func LinkAccounts(ctx context.Context, owner, follower *Node) (unlink func()) {
 	a, b := net.Pipe()
 	down, up := rpc.New(ctx, a, owner.env.Clock, time.Hour), rpc.New(ctx, b, owner.env.Clock, time.Hour)
 	collectAccounting(owner, down)
+	follower.shared.auditBacklog = new(audit.Backlog)
 	flush := reportAccounting(follower, up)
 	down.Start()
 	up.Start()

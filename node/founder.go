@@ -66,10 +66,28 @@ func (c *founderCheck) expectsPeers() bool {
 	return true
 }
 
+// planetID identifies the installation by its first commit. It is empty until there has been a second member, because a founder on
+// its own must hear from the installation that it may have belonged to.
+func (n *Node) planetID() string {
+	system := n.fabricByID(systemID)
+	if system == nil {
+		return ""
+	}
+	_, members := system.fabric.Membership()
+	if len(members.Members()) < 2 {
+		return ""
+	}
+	return fmt.Sprintf("%x-%x", uint32(members.Created().Origin), uint64(members.Created().Time))
+}
+
 // writeMarker records outside the data folder that the installation has other members.
 func (c *founderCheck) writeMarker() {
 	n, file := c.node, c.node.cfg.Mesh.Marker
 	if file == "" {
+		if n.cfg.Mesh.Create && n.cfg.Mesh.CreateUntil == "" && n.shared.node == nil {
+			n.log.Warn("mesh.create is still set, so a start on an empty disk during a network partition would create a second planet: " +
+				"replace it by mesh.join, or set mesh.create-until or mesh.marker")
+		}
 		return
 	}
 	if err := disk.WritePrivate(file, []byte("This location belongs to a planet with other members. While this file exists, it creates no new planet.\n")); err != nil {

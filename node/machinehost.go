@@ -137,6 +137,8 @@ func (h *machineHost) StartLocation(ctx context.Context, o machine.Ownership) (m
 	if err != nil {
 		return nil, err
 	}
+	_, auditLog := n.web.service.Accounting()
+	auditLog.Adopt(s.auditBacklog)
 	return leaderNode{n, n.web.server, n.guard, n.delegator}, nil
 }
 

@@ -10,6 +10,7 @@ import (
 	"slices"
 	"sync"
 
+	"github.com/selvedge-db/selvedge/api/audit"
 	"github.com/selvedge-db/selvedge/fabric"
 	web_ "github.com/selvedge-db/selvedge/gateway/http"
 	"github.com/selvedge-db/selvedge/internal/env"
@@ -58,6 +59,7 @@ func startMachineOn(ctx context.Context, cfg Config, e env.Env, fs disk.FS) (*Ma
 func startMachine(ctx context.Context, cfg Config, s shared, cleanup func()) (_ *Machine, err error) {
 	cfg.Logger = cmp.Or(cfg.Logger, slog.New(slog.DiscardHandler)).With("machine", cfg.Machine.Name)
 	s.followed = new(fabric.Followers) // the read-only replicas of fabrics that other machines run
+	s.auditBacklog = new(audit.Backlog)
 	host := &machineHost{cfg: cfg, shared: s, log: cfg.Logger.With("location", cfg.Location.Name)}
 	certificates := renewal.New(renewal.Config{Clock: s.env.Clock, Log: host.log, Read: readPEM, Note: func(string) {}})
 	renewing, stop := context.WithCancel(context.Background())

@@ -26,6 +26,7 @@ import (
 
 	"github.com/selvedge-db/selvedge/access"
 	"github.com/selvedge-db/selvedge/api"
+	"github.com/selvedge-db/selvedge/api/audit"
 	"github.com/selvedge-db/selvedge/api/operation"
 	"github.com/selvedge-db/selvedge/api/routing"
 	"github.com/selvedge-db/selvedge/compute/matview"
@@ -76,6 +77,8 @@ type shared struct {
 	nodes      func() []*Node
 	listener   net.Listener // for clients, when it was taken before the start
 	starting   func(*Node)  // called when the location's mesh address is known, nil in serve
+	// auditBacklog outlasts the roles of a machine. It is nil in a location of one machine.
+	auditBacklog *audit.Backlog
 	// generatePassword gives a new root user a random password. Only a dev planet sets it, because nothing else shows that password.
 	generatePassword bool
 	// rejoining is called when the location must join the planet again before it can go on, nil where nobody waits.
@@ -384,7 +387,7 @@ func (n *Node) openTransport() error {
 		n.meshNet.Net = owned.Mesh
 	}
 	n.transport, err = mesh.New(mesh.Config{Name: n.cfg.Location.Name, Identity: identity, Env: env.Env{Clock: n.env.Clock, Rand: n.env.Rand, Net: &n.meshNet}, Handler: n,
-		OnCall: n.answer, Links: n.shared.links, Exchange: n.shared.exchange, Ping: n.shared.ping, Timeout: streamPings * n.shared.ping})
+		OnCall: n.answer, Planet: n.planetID, Links: n.shared.links, Exchange: n.shared.exchange, Ping: n.shared.ping, Timeout: streamPings * n.shared.ping})
 	if err != nil {
 		return err
 	}

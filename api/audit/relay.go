@@ -2,6 +2,7 @@ package audit
 
 import (
 	"errors"
+	"fmt"
 	"sync"
 	"time"
 )
@@ -21,8 +22,9 @@ type relayedEntry struct {
 
 // Relay queues the entries of a follower, which cannot write them. It is safe for concurrent use.
 type Relay struct {
-	log   *Log
-	ready chan struct{}
+	log     *Log
+	backlog *Backlog
+	ready   chan struct{}
 
 	mu         sync.Mutex
 	batch      Batch
@@ -30,9 +32,12 @@ type Relay struct {
 	refusals   int           // distinct ones in the batch
 }
 
-// StartRelay diverts all later entries to the returned Relay.
-func (l *Log) StartRelay() *Relay {
-	r := &Relay{log: l, ready: make(chan struct{}, 1), coalescing: map[Entry]int{}}
+// StartRelay diverts all later entries to the returned Relay, which begins with those of the backlog.
+func (l *Log) StartRelay(backlog *Backlog) *Relay {
+	r := &Relay{log: l, backlog: backlog, batch: backlog.take(), ready: make(chan struct{}, 1), coalescing: map[Entry]int{}}
+	if len(r.batch.Entries) > 0 {
+		r.ready <- struct{}{}
+	}
 	l.relay.Store(r)
 	return r
 }
@@ -66,7 +71,7 @@ func (r *Relay) record(e Entry) {
 // Ready signals that there are entries to send.
 func (r *Relay) Ready() <-chan struct{} { return r.ready }
 
-// Send passes the queued entries to send, if there are any. If that fails, they are counted and reported as lost.
+// Send passes the queued entries to send, if there are any. If that fails, they go to the backlog.
 func (r *Relay) Send(send func(Batch) error) error {
 	r.mu.Lock()
 	b := r.batch
@@ -79,14 +84,15 @@ func (r *Relay) Send(send func(Batch) error) error {
 	b.Now = r.log.cfg.Clock.Monotonic()
 	err := send(b)
 	if err != nil {
-		r.log.cfg.OnFailure(r.log.lost.Add(b.Lost+uint64(len(b.Entries))), err)
+		r.backlog.add(b)
+		r.log.cfg.OnFailure(b.Lost, fmt.Errorf("%d entries wait in memory for the next connection to an owner: %w", len(b.Entries), err))
 	}
 	return err
 }
 
 var errOwnerUnreachable = errors.New("the owner of the location cannot be reached")
 
-// Close reports the entries that were not sent as lost.
+// Close moves the entries that were not sent to the backlog.
 func (r *Relay) Close() { _ = r.Send(func(Batch) error { return errOwnerUnreachable }) }
 
 // Merge queues the entries of a follower, with the times at which they happened.

@@ -14,7 +14,8 @@ func TestRelayKeepsOrderAndCounts(t *testing.T) {
 		owner, follower := newFixture(t), newFixture(t)
 		defer owner.shutdown(t)
 		defer follower.shutdown(t)
-		relay := follower.StartRelay()
+		backlog := new(Backlog)
+		relay := follower.StartRelay(backlog)
 		follower.Record(Entry{Status: 200, Operation: "first"})
 		time.Sleep(time.Second)
 		owner.Record(Entry{Status: 200, Operation: "second"})
@@ -43,8 +44,13 @@ func TestRelayKeepsOrderAndCounts(t *testing.T) {
 		_ = relay.Send(func(b Batch) error { owner.Merge(Batch{Lost: b.Lost}); return nil })
 		follower.Record(Entry{Status: 200})
 		relay.Close()
-		if owner.Counters().Lost != 2 || follower.Counters().Lost != 1 || follower.reports.Load() != 1 {
+		if owner.Counters().Lost != 2 || follower.Counters().Lost != 0 || follower.reports.Load() != 1 {
 			t.Errorf("owner %+v, follower %+v", owner.Counters(), follower.Counters())
+		}
+		follower.StartRelay(backlog).Close() // the next connection fails too, and then the machine becomes the owner
+		owner.Adopt(backlog)
+		if got := len(owner.read(t)); got != len(list)+1 {
+			t.Errorf("%d entries, want the undelivered one besides %d", got, len(list))
 		}
 	})
 }

@@ -1,0 +1,58 @@
+package mesh
+
+import (
+	"context"
+	"fmt"
+
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/metadata"
+)
+
+// Two installations (planets) can share a mesh key and names of locations, as production and staging may. So each stream and call
+// names the planet of its sender. The name is a gRPC header, which older releases neither send nor read.
+const planetHeader = "selvedge-planet"
+
+// planetID is Config.Planet.
+type planetID func() string
+
+func (p planetID) get() string {
+	if p == nil {
+		return ""
+	}
+	return p()
+}
+
+// GetRequestMetadata implements credentials.PerRPCCredentials.
+func (p planetID) GetRequestMetadata(context.Context, ...string) (map[string]string, error) {
+	return map[string]string{planetHeader: p.get()}, nil
+}
+
+// RequireTransportSecurity implements credentials.PerRPCCredentials.
+func (planetID) RequireTransportSecurity() bool { return true }
+
+// check refuses a sender of another planet. final is false while this location does not know its own.
+func (p planetID) check(ctx context.Context) (final bool, err error) {
+	theirs, own := metadata.ValueFromIncomingContext(ctx, planetHeader), p.get()
+	if len(theirs) == 0 || theirs[0] == "" {
+		return true, nil
+	}
+	if own != "" && own != theirs[0] {
+		return false, fmt.Errorf("%w: the two locations belong to different planets; correct the address, and give each planet its own mesh key", ErrRefused)
+	}
+	return own != "", nil
+}
+
+// planetStream checks an accepted stream with each message until the result is final: a location listens before it opens its data.
+type planetStream struct {
+	grpc.ServerStream
+	planet  planetID
+	checked bool
+}
+
+func (s *planetStream) RecvMsg(m any) error {
+	err := s.ServerStream.RecvMsg(m)
+	if err == nil && !s.checked {
+		s.checked, err = s.planet.check(s.Context())
+	}
+	return err
+}
