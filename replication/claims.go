@@ -265,6 +265,15 @@ func claimed(m *Machine, c *claim, log clock.Origin) clock.Time {
 	return c.floor
 }
 
+// claimedOfOwnLog is claimed for this location's log. The log of a member that is away lags in every claim, but it cannot hide this
+// location's join from an author that has as much of it as this location has.
+func claimedOfOwnLog(m *Machine, c claim) clock.Time {
+	c.lags = slices.DeleteFunc(slices.Clone(c.lags), func(lag clock.Row) bool {
+		return lag.Origin != m.cfg.Self && lag.Time >= m.progress.Vector.At(lag.Origin)
+	})
+	return claimed(m, &c, m.cfg.Self)
+}
+
 // minTime returns the time up to which the author of a claim had applied all logs. The author may not know of members that
 // joined later, so the claim says nothing about their logs.
 func (c *claim) minTime() clock.Time {

@@ -154,7 +154,7 @@ func memberStatus(m *Machine) []MemberStatus {
 		if o == nil || o.id == m.cfg.Self {
 			continue
 		}
-		s := MemberStatus{Name: mem.Name, Origin: o.id, Silent: -1, Applied: claimed(m, &o.said.newest, m.cfg.Self)}
+		s := MemberStatus{Name: mem.Name, Origin: o.id, Silent: -1, Applied: claimedOfOwnLog(m, o.said.newest)}
 		if o.said.at != 0 {
 			s.Silent = m.now.Mono - o.said.at
 		}
@@ -183,7 +183,7 @@ func (m *Machine) peerStatus(p *peer) PeerStatus {
 	s.Applied = p.heard.vector.At(m.cfg.Self)
 	if o := m.known(p.origin); o != nil {
 		if sparse(m) { // whole vectors are rare
-			s.Applied = max(s.Applied, claimed(m, &o.said.newest, m.cfg.Self))
+			s.Applied = max(s.Applied, claimedOfOwnLog(m, o.said.newest))
 		}
 		s.Lag, s.LagBytes = o.queued()
 	}
