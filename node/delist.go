@@ -327,7 +327,7 @@ func (h *hosted) leave(ctx context.Context, force bool) error {
 	unpin := h.node.delegator.pinID(h.reg.ID)
 	defer unpin()
 	h = cmp.Or(h.node.fabricByID(h.reg.ID), h)
-	if err := checkNoLocalData([]*hosted{h}); err != nil && !force {
+	if err := checkNoLocalData(ctx, h.withRegions()); err != nil && !force {
 		return &mesh.CallError{Code: codeLocal, Message: api.AsError(err).Message}
 	}
 	return h.node.Leave(ctx, h.reg.Tenant, h.reg.Name, true)

@@ -29,10 +29,10 @@ func (n *Node) Leave(ctx context.Context, tenant, name string, force bool) error
 	if err != nil {
 		return err
 	}
-	leaving := []*hosted{h}
+	leaving := h.withRegions()
 	if h.reg.ID == systemID {
 		if n.delegator != nil && !force { // a refusal must not recall every fabric
-			if err := checkNoLocalData(n.all()); err != nil {
+			if err := checkNoLocalData(ctx, n.all()); err != nil {
 				return err
 			}
 		}
@@ -40,7 +40,7 @@ func (n *Node) Leave(ctx context.Context, tenant, name string, force bool) error
 		leaving = n.all()
 	}
 	if !force {
-		if err := checkNoLocalData(leaving); err != nil {
+		if err := checkNoLocalData(ctx, leaving); err != nil {
 			return err
 		}
 	}

@@ -62,23 +62,36 @@ func formatCount(n int64, what string) string {
 
 const howToForce = "export the documents that you need and empty the collections; or use force, which writes them to a salvage file in that location's data folder"
 
-// checkNoLocalData returns an error if any of the fabrics has a non-empty local collection. The error lists them all.
-func checkNoLocalData(leaving []*hosted) error {
-	var losses []string
-	for _, h := range leaving {
-		text, err := h.describeLocalData()
-		if err != nil {
-			return err
+// checkNoLocalData returns an error if any of the fabrics has a non-empty local collection, or a subscription that only this location
+// has and that is still needed. The error lists them.
+func checkNoLocalData(ctx context.Context, leaving []*hosted) error {
+	var refusals []string
+	for _, kind := range []struct {
+		describe func(*hosted) (string, error)
+		advice   string
+	}{
+		{(*hosted).describeLocalData, howToForce},
+		{func(h *hosted) (string, error) { return h.describeSubscriptions(ctx) }, howToKeepSubscriptions},
+	} {
+		var losses []string
+		for _, h := range leaving {
+			text, err := kind.describe(h)
+			if err != nil {
+				return err
+			}
+			if text != "" {
+				losses = append(losses, text)
+			}
 		}
-		if text != "" {
-			losses = append(losses, text)
+		if len(losses) > 0 {
+			slices.Sort(losses)
+			refusals = append(refusals, strings.Join(losses, "; ")+": "+kind.advice)
 		}
 	}
-	if len(losses) == 0 {
+	if len(refusals) == 0 {
 		return nil
 	}
-	slices.Sort(losses)
-	return api.Fail(api.Refused, "%s: %s", strings.Join(losses, "; "), howToForce)
+	return api.Fail(api.Refused, "%s", strings.Join(refusals, ". "))
 }
 
 // keepOwn stops this location's writes to a fabric and writes the salvage file, once. replicatedUpto is the time up to which all
