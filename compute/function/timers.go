@@ -77,7 +77,8 @@ func NextTimers(v *fabric.View, prefix string, limit int) (out []Timer, err erro
 		due, _, _ := strings.Cut(id, "-")
 		t.Due, decodeErr = strconv.ParseInt(due, 10, 64)
 		stored, _ := content.Get("value")
-		t.Value = stored.Clone()
+		subject, _ := content.Get("subject")
+		t.Value, t.Subject = stored.Clone(), strings.Clone(subject.Str())
 		out = append(out, t)
 		return decodeErr == nil
 	})

@@ -116,7 +116,7 @@ func (t *trigger) publishTimers(ctx context.Context, tx compute.Tx, prefix strin
 		if _, err := storage.Write(function.DropTimer(prefix, timer.ID)); err != nil {
 			return err
 		}
-		messages = append(messages, consumer.Message{Key: timer.ID, Value: timer.Value, EventTime: timer.Due})
+		messages = append(messages, consumer.Message{Key: t.timerKey(timer), Value: timer.Value, EventTime: timer.Due})
 	}
 	if len(messages) == 0 { // another location has published them, or they were cancelled
 		return nil

@@ -206,9 +206,9 @@ func (h handler) invocation(fn *function.Function, m *stream.LeasedMessage) (com
 	if depth > consumer.MaxDepth {
 		return compute.Invocation{}, errcode.Fail(errcode.FunctionFailed, "%s: the message comes from a chain of more than %d functions and pipelines: end the loop", fn.Name, consumer.MaxDepth)
 	}
-	// In a geo-partition, a key such as "eu:ana:42" names the person whom the data is about. Subject is that prefix, "eu:ana".
+	subject, m := h.cutSubject(fn, m)
 	return compute.Invocation{Message: name + "/" + stream.MessageID(&m.Message), Event: value.AppendJSON(nil, consumer.Event(name, m)), Trigger: describe(fn, name, m), Depth: depth,
-		Subject: scope.Subject(h.env.Fabric.Scope.Region, string(m.Key))}, nil
+		Subject: subject}, nil
 }
 
 // Failed schedules a retry of the message, or moves it to the dead-letter stream after the last attempt.

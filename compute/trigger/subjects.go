@@ -1,0 +1,35 @@
+package trigger
+
+import (
+	"strings"
+
+	"github.com/selvedge-db/selvedge/compute/function"
+	"github.com/selvedge-db/selvedge/compute/scope"
+	"github.com/selvedge-db/selvedge/internal/feature"
+	"github.com/selvedge-db/selvedge/stream"
+)
+
+// timerKey returns the key of a fired timer's message: its id and, after a space, its data subject, by which an erasure finds it.
+// Older versions would take all of that for the id.
+func (t *trigger) timerKey(timer function.Timer) string {
+	f, key := t.env.Fabric, timer.ID+" "+timer.Subject
+	if timer.Subject == "" || len(key) > f.Limits().KeyBytes || feature.Lacks(f.FeatureLevel(), feature.StateErasure) {
+		return timer.ID
+	}
+	return key
+}
+
+// cutSubject returns the data subject of a message, and the message as the function sees it.
+func (h handler) cutSubject(fn *function.Function, m *stream.LeasedMessage) (string, *stream.LeasedMessage) {
+	regionName := h.env.Fabric.Scope.Region
+	if regionName == "" {
+		return "", m
+	}
+	id, subject, found := strings.Cut(string(m.Key), " ")
+	if !found || h.consumer.Stream != fn.Name+TimersSuffix || !function.IsTimerID(id, m.EventTime) {
+		return scope.Subject(regionName, string(m.Key)), m
+	}
+	fired := *m
+	fired.Key = []byte(id)
+	return scope.Subject(regionName, subject), &fired
+}
