@@ -69,6 +69,9 @@ func (a *Accumulator) Moments() (sum ExactSum, deviations float64) {
 // Count returns the sum of the weights.
 func (a *Accumulator) Count() int64 { return a.count }
 
+// Order returns the position that AddOrdered gave the selected value.
+func (a *Accumulator) Order() string { return a.order }
+
 // Add adds a value weight times, and copies what it keeps of it. A negative weight retracts the value, and needs an invertible kind.
 func (a *Accumulator) Add(v value.Value, weight int64) {
 	switch {

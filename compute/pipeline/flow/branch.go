@@ -202,6 +202,7 @@ func (o *branchingPattern) extend(c *partialMatch, stage int, row []value.Value,
 		c.gap = max(0, m.Time-c.Time)
 	}
 	c.Time, c.Depth, c.lastSequence = max(c.Time, m.Time), max(c.Depth, m.Depth), o.current
+	c.owners = c.owners.union(m.owners)
 	next := *c
 	return next.advance(o.q.Pattern.Stages, stage) || o.fits(c) // a complete match is not stored, so the size limit does not apply
 }

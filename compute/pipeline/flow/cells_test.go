@@ -24,6 +24,8 @@ type cellRun struct {
 	table  *state.Table
 	tamper func(*state.Changes) // changes a commit; may be nil
 
+	subjects flow.Subjects // nil outside regions
+
 	steps, cellsWritten, peakDirtyBytes int
 	faults                              []flow.Fault
 }
@@ -73,7 +75,7 @@ func (c *cellRun) reopen() { c.open(c.Header()) }
 func (c *cellRun) do(upto int64, events ...flow.Event) (rows []string) {
 	for {
 		c.table.Begin(&c.store)
-		out := c.Do(&flow.Step{Events: events, Now: 1, Upto: upto})
+		out := c.Do(&flow.Step{Events: events, Now: 1, Upto: upto, Subjects: c.subjects})
 		if err := c.Err(); err != nil {
 			c.t.Fatal(err)
 		}

@@ -75,7 +75,7 @@ func (o *expiringWindow) processRow(_ int, row []value.Value, m eventMeta) {
 	switch e.scope = bytes.Clone(o.scope); {
 	case m.Time < o.watermark:
 		o.r.countLate()
-	case !o.encodeRow(): // the state has no room for the row
+	case !o.encodeRow(m.owners): // the state has no room for the row
 	case o.q.ignoresTime():
 		o.arrive(e, m)
 	default:
@@ -192,7 +192,7 @@ func (o *expiringWindow) depart(e windowEntry, m eventMeta) {
 	x := o.row(e.id)
 	o.retractRow(x, 0)
 	o.unlink(x)
-	if o.storeGroup(); o.q.Window.Events != pipeline.CurrentEvents {
+	if o.storeGroup(); o.q.Window.Events != pipeline.CurrentEvents && !o.r.erasing {
 		m.Depth = max(m.Depth, x.Depth) // a hop count, which stops loops between streaming programs
 		o.emitFrame(x, m)
 	}

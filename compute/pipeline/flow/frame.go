@@ -19,7 +19,7 @@ import (
 // table's cache. There are two key prefixes:
 //
 //	groupSpace | scope -> oldest, first, last | rows of the frame by depth | group | the id of the multiset of each min and max
-//	rowSpace | id      -> previous, next | time, depth | the arguments of the aggregates
+//	rowSpace | id      -> previous, next | time, depth | the arguments of the aggregates | owners
 //
 // It holds one group at a time, from loadGroup to storeGroup. Rows are identified by sequence numbers, and 0 means none.
 type frames struct {
@@ -127,8 +127,8 @@ func (o *frames) setPrevious(id, previous uint64) {
 }
 
 // encodeRow encodes the current row's aggregate arguments for push, and reports whether the state has room for them.
-func (o *frames) encodeRow() bool {
-	o.encoded = appendRow(o.encoded[:0], o.args)
+func (o *frames) encodeRow(from owners) bool {
+	o.encoded = append(appendRow(o.encoded[:0], o.args), from...)
 	return o.r.hasCapacity(len(o.scope) + len(o.encoded))
 }
 
@@ -213,6 +213,7 @@ func (o *frames) emitFrame(current linkedRow, m eventMeta) {
 		if first.id == 0 {
 			first.Time = m.Time
 		}
+		m.owners = o.frameOwners(current, row[len(o.q.keys):])
 		o.send(o.scope, row, first.Time, m)
 	})
 }

@@ -64,6 +64,7 @@ func (f aggregateFunc) accepts(v value.Value) bool {
 type group struct {
 	depth      uint8 // the greatest number of pipelines that any of its rows has passed through
 	aggregates []aggregateState
+	holders    holders // of its key; empty if provenance is not tracked
 }
 
 // aggregateState is the state of one aggregate of a group.
@@ -71,6 +72,7 @@ type aggregateState struct {
 	aggregateFunc
 	accumulator aggregate.Accumulator
 	items       items
+	candidates  []candidate // the best first
 }
 
 func (g *group) append(b []byte) []byte {
@@ -82,7 +84,7 @@ func (g *group) append(b []byte) []byte {
 			b = appendUints(binary.AppendVarint(b, t.items.first), t.items.id, uint64(t.items.count))
 		}
 	}
-	return b
+	return g.appendProvenance(b)
 }
 
 // windowBase is embedded by all window operators. It assigns input rows to groups, and computes the result row of each group.
@@ -96,6 +98,9 @@ type windowBase struct {
 	args   []value.Value // what the current row adds to the aggregates
 	group  group         // a buffer
 	result []value.Value // a buffer for the row of a group
+
+	storesRows bool   // it is a sliding window
+	order      []byte // a buffer for candidate.order
 }
 
 func newWindowBase(base operatorBase) windowBase {
@@ -137,7 +142,7 @@ func (o *windowBase) groupKey() []byte { return append(o.key(groupSpace), o.scop
 
 // reset makes a group empty.
 func (o *windowBase) reset(g *group) {
-	g.depth, g.aggregates = 0, g.aggregates[:0]
+	g.depth, g.aggregates, g.holders = 0, g.aggregates[:0], nil
 	for _, f := range o.functions {
 		g.aggregates = append(g.aggregates, aggregateState{aggregateFunc: f, accumulator: aggregate.Accumulator{Kind: f.kind}})
 	}
@@ -156,6 +161,9 @@ func (o *windowBase) read(dec *decoder, g *group) {
 		} else if dec.remaining, err = t.accumulator.Decode(dec.remaining); err != nil {
 			dec.fail()
 		}
+	}
+	if o.tracksGroups() {
+		g.readProvenance(dec)
 	}
 }
 
@@ -200,6 +208,9 @@ func (o *windowBase) fits(g *group, isNew bool) bool {
 // add adds the current row to a group.
 func (o *windowBase) add(g *group, m eventMeta) {
 	g.depth = max(g.depth, m.Depth)
+	if o.tracksGroups() {
+		o.track(g, m)
+	}
 	for i, v := range o.args {
 		switch t := &g.aggregates[i]; {
 		case !t.accepts(v):
@@ -208,10 +219,10 @@ func (o *windowBase) add(g *group, m eventMeta) {
 		case t.storage == inAccumulator:
 			t.accumulator.Add(v, 1)
 		case t.storage == inList:
-			t.items.push(&o.operatorBase, v)
+			t.items.push(&o.operatorBase, v, m.owners)
 		default:
 			for _, member := range t.members(v) {
-				t.items.insert(&o.operatorBase, member)
+				t.items.insert(&o.operatorBase, member, m.owners)
 			}
 		}
 	}
@@ -220,6 +231,7 @@ func (o *windowBase) add(g *group, m eventMeta) {
 // merge moves a group of later rows into g.
 func (o *windowBase) merge(g, later *group) {
 	g.depth = max(g.depth, later.depth)
+	g.mergeProvenance(later)
 	for i := range g.aggregates {
 		if t, other := &g.aggregates[i], &later.aggregates[i]; t.storage == inAccumulator {
 			t.accumulator.Merge(&other.accumulator)
@@ -239,7 +251,7 @@ func (o *windowBase) deleteItems(g *group) {
 // emit emits the result row of a group. If that fails, only this row is reported as a dead letter (Fault).
 func (o *windowBase) emit(scope []byte, g *group, start, last int64) {
 	o.r.isolateFaults(g.depth, func() {
-		o.send(scope, o.results(g), start, eventMeta{Time: last, Depth: g.depth})
+		o.send(scope, o.results(g), start, eventMeta{Time: last, Depth: g.depth, owners: o.resultOwners(g)})
 	})
 }
 
@@ -265,6 +277,7 @@ func (o *windowBase) send(scope []byte, row []value.Value, start int64, m eventM
 		keys = keys[min(len(keys), len(o.cell)+1):]
 	}
 	row[len(row)-2], row[len(row)-1] = value.Int(m.Time), value.Int(start)
+	o.r.rowOwners = m.owners
 	o.r.output(o.q.number, row, m)
 }
 

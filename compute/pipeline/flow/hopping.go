@@ -172,6 +172,7 @@ func (o *hoppingWindow) emitGroup(at groupPosition, cells []*rangeCursor) {
 		dec := o.decode(c.cell)
 		o.read(&dec, &o.pane)
 		g.depth = max(g.depth, o.pane.depth) // the longest chain of stream processing jobs behind any of the rows
+		g.mergeProvenance(&o.pane)
 		for i := range g.aggregates {
 			if t := &o.pane.aggregates[i]; t.storage == inAccumulator {
 				g.aggregates[i].accumulator.Merge(&t.accumulator)
@@ -182,14 +183,15 @@ func (o *hoppingWindow) emitGroup(at groupPosition, cells []*rangeCursor) {
 	}
 	// An error here is reported for this result, not for the input event that closed the window.
 	o.r.isolateFaults(g.depth, func() {
-		row := o.results(g)
+		row, owners := o.results(g), o.resultOwners(g)
 		for i, f := range o.functions {
 			if f.storage != inAccumulator {
 				row[len(o.q.keys)+i] = o.combine(f, o.items[i])
+				owners = o.withItemOwners(owners, f, o.items[i]...)
 			}
 		}
 		start, end := o.q.periodStart(at.window+1-o.panesPerWindow), o.q.periodStart(at.window+1)
-		o.send(at.scope, row, start, eventMeta{Time: end - 1, Depth: g.depth})
+		o.send(at.scope, row, start, eventMeta{Time: end - 1, Depth: g.depth, owners: owners})
 	})
 }
 

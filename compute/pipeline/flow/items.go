@@ -11,8 +11,8 @@ import (
 // items is a handle to the values of an aggregate that grows with its input, such as distinctCount. Each value is a separate
 // entry (cell) in the stream operator's key-value table, so adding one does not rewrite the others. itemSpace is a key prefix:
 //
-//	a set:  itemSpace | id | JSON     -> how often it was added, in a sliding window
-//	a list: itemSpace | id | position -> JSON
+//	a set:  itemSpace | id | JSON     -> how often it was added, in a sliding window; otherwise its holders, if they are tracked
+//	a list: itemSpace | id | position -> JSON, followed by a comma, 0 and its owners if they are tracked
 //
 // Version 1 of the pipeline language compares values and group keys by their JSON text, so a set cannot use aggregate.Multiset.
 type items struct {
@@ -54,10 +54,20 @@ func (s *items) contains(o *operatorBase, v value.Value) (found bool) {
 }
 
 // insert adds a value to a set from which nothing is retracted.
-func (s *items) insert(o *operatorBase, v value.Value) {
+func (s *items) insert(o *operatorBase, v value.Value, from owners) {
 	if !s.contains(o, v) {
-		o.table.Insert(o.q.appendKey(s.prefix(o), v), nil)
+		var h holders
+		if len(from) > 0 {
+			h = h.with(from)
+		}
+		o.table.Insert(o.q.appendKey(s.prefix(o), v), h)
 		s.count++
+	} else if o.r.subjects != nil {
+		key := o.q.appendKey(s.prefix(o), v)
+		cell, _ := o.table.Get(key)
+		if h := storedHolders(cell).with(from); !slices.Equal(h, cell) {
+			o.table.Put(key, h)
+		}
 	}
 }
 
@@ -77,8 +87,11 @@ func (s *items) addWeighted(o *operatorBase, v value.Value, weight int64) {
 }
 
 // push appends a value to a list.
-func (s *items) push(o *operatorBase, v value.Value) {
+func (s *items) push(o *operatorBase, v value.Value, from owners) {
 	o.cell = value.AppendJSON(o.cell[:0], v)
+	if len(from) > 0 {
+		o.cell = append(append(o.cell, ',', 0), from...)
+	}
 	o.table.Insert(state.AppendTime(s.prefix(o), s.first+s.count), o.cell) // AppendTime serves as an ordered encoding of int64
 	s.count++
 }
@@ -98,11 +111,17 @@ func (s *items) forEach(o *operatorBase, storage storageKind, visit func(value.V
 
 // copyFrom adds the values of other to s. In a list, they go to the end.
 func (s *items) copyFrom(o *operatorBase, storage storageKind, other items) {
-	other.forEach(o, storage, func(v value.Value) bool {
-		if storage == inSet {
-			s.insert(o, v)
-		} else {
-			s.push(o, v)
+	if other.count == 0 {
+		return
+	}
+	o.scan(other.prefix(o), nil, func(key, cell []byte) bool {
+		if storage == inList {
+			_, from := cutJSON(cell)
+			s.push(o, value.Lazy(cell), from)
+			return true
+		}
+		for from := range texts(storedHolders(cell)) {
+			s.insert(o, value.Lazy(string(key)), from)
 		}
 		return true
 	})
@@ -120,7 +139,7 @@ func (s *items) merge(o *operatorBase, storage storageKind, later items) {
 	default:
 		moved, *s = *s, items{id: later.id, first: later.first - s.count}
 		s.copyFrom(o, storage, moved)
-		s.count += later.count
+		s.count = moved.count + later.count // including the holes that erasures have left
 	}
 	moved.clear(o)
 }

@@ -43,14 +43,15 @@ func (r *Run) joinTable(queryIndex int, row []value.Value, m eventMeta) {
 	documents, matches := r.joinCandidates(q, joined), 0
 	r.work += documentWork * len(documents)
 	for _, doc := range documents {
-		if !q.matchesDocument(r, joined, doc) {
+		owners := r.documentOwners(doc)
+		if r.anyErased(owners) || !q.matchesDocument(r, joined, doc) {
 			continue
 		}
 		if matches++; matches > maxJoinMatches {
 			r.fail(fmt.Errorf("a row of %s matches more than %d documents of %s: make the condition after ON narrower", q.Join.Stream.Name, maxJoinMatches, q.Join.Table.Name))
 			return
 		}
-		r.filterRow(queryIndex, joined, m)
+		r.filterRow(queryIndex, joined, m.with(owners))
 	}
 	if matches == 0 && q.Join.Left && r.rowErr == nil {
 		clear(joined[fields : len(joined)-1])

@@ -127,6 +127,7 @@ func (o *matches) read(list []byte, number uint64, cell []byte) partialMatch {
 	}
 	p.stage, p.queue, p.stageProgress, p.lastSequence = int(stage), int(queue), int(dec.uint()), dec.uint()
 	dec.row(p.row[:len(p.row)-1])
+	p.owners = dec.remaining
 	return p
 }
 
@@ -150,6 +151,7 @@ func (o *matches) put(p *partialMatch, queue int, due int64) {
 	}
 	o.cell = binary.AppendVarint(binary.AppendVarint(appendMeta(o.cell[:0], p.eventMeta), p.firstTime-p.Time), p.due-p.Time)
 	o.cell = appendRow(appendUints(o.cell, uint64(p.gap), uint64(p.stage), uint64(p.queue), uint64(p.stageProgress), p.lastSequence), p.row[:len(p.row)-1])
+	o.cell = append(o.cell, p.owners...)
 	if key := o.matchKey(p.list, p.number); p.size == 0 {
 		o.table.Insert(key, o.cell)
 	} else { // Insert skips reading the old value, which may not be cached after a long scan
@@ -278,6 +280,8 @@ func (o *matches) fireTimers(expire func(p *partialMatch)) (done bool) {
 
 // emitMatch passes on the row of a complete match.
 func (o *matches) emitMatch(p *partialMatch) {
+	o.markCompleted(p)
+	o.r.rowOwners = p.owners
 	p.row[len(p.row)-1] = value.Int(p.Time)
 	o.r.filterRow(o.q.number, p.row, p.eventMeta)
 }

@@ -26,6 +26,8 @@ type operator interface {
 	advance() (done bool)
 	// deadline returns a lower bound of the watermark at which advance emits a row, or never.
 	deadline() int64
+	// planErasure adds the scans that remove erased data subjects from the operator's cells, including their keys.
+	planErasure(e *Erasure)
 	base() *operatorBase
 }
 
@@ -168,6 +170,7 @@ func newWindow(g windowBase) operator {
 	case pipeline.Session:
 		return newSessionWindow(g)
 	}
+	g.storesRows = true
 	if tracksDepartures(g.q.Window) { // a sliding window that must act on each row that leaves it
 		return newExpiringWindow(g)
 	}

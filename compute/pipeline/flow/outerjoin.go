@@ -38,7 +38,7 @@ func (o *streamJoin) trackPartners(side int, number uint64, m eventMeta) {
 		return
 	}
 	// The current row has no partner yet, so store it until it leaves its window.
-	if o.cell = appendRow(append(o.cell[:0], m.Depth), o.fieldsOf(side)); number == 0 {
+	if o.cell = append(appendRow(append(o.cell[:0], m.Depth), o.fieldsOf(side)), m.owners...); number == 0 {
 		if number = o.r.nextSequence(); !o.r.hasCapacity(len(o.cell)) { // hasCapacity fails the row if it does not fit into the state
 			return
 		}
@@ -64,8 +64,12 @@ func (o *streamJoin) emitUnmatched(side int, cell []byte, at int64) {
 	m := eventMeta{Time: at, Depth: dec.byte()}
 	clear(o.joined)
 	dec.row(o.fieldsOf(side))
+	m.owners = dec.remaining
 	o.joined[len(o.joined)-1] = value.Int(at) // the last column is the event time
-	o.r.isolateFaults(m.Depth, func() { o.r.filterRow(o.q.number, o.joined, m) })
+	o.r.isolateFaults(m.Depth, func() {
+		o.r.rowOwners = m.owners
+		o.r.filterRow(o.q.number, o.joined, m)
+	})
 }
 
 // advance emits the rows that have left their windows without a partner. Like other window results, they carry the window's

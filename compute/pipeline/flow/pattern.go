@@ -54,7 +54,7 @@ func (o *pattern) processRow(stage int, row []value.Value, m eventMeta) {
 		default:
 			o.removeWaiting(p)
 			depth := max(p.Depth, m.Depth) // how many pipelines the events have passed through
-			p.eventMeta = m
+			p.eventMeta = m.with(p.owners)
 			p.Depth = depth
 			o.advanceStage(p)
 		}

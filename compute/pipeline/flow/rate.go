@@ -21,7 +21,7 @@ type delayedRow struct {
 }
 
 func (x *delayedRow) append(b []byte) []byte {
-	return appendRow(appendUints(appendMeta(appendText(b, x.group), x.eventMeta), uint64(len(x.row))), x.row)
+	return append(appendRow(appendUints(appendMeta(appendText(b, x.group), x.eventMeta), uint64(len(x.row))), x.row), x.owners...)
 }
 
 func (d *decoder) delayedRow() delayedRow {
@@ -87,8 +87,11 @@ func (o *rate) unindex(period int64, cell []byte) (group []byte) {
 func (o *rate) emit(cell []byte, at int64) {
 	dec := o.decode(cell)
 	if x := dec.delayedRow(); len(x.row) > 0 {
-		x.Time = at
-		o.r.isolateFaults(x.Depth, func() { o.r.emit(o.q.number, x.row, x.eventMeta) }) // an error is reported for this row, not for the current event
+		x.Time, x.owners = at, dec.remaining
+		o.r.isolateFaults(x.Depth, func() { // an error is reported for this row, not for the current event
+			o.r.rowOwners = x.owners
+			o.r.emit(o.q.number, x.row, x.eventMeta)
+		})
 	}
 }
 

@@ -48,7 +48,7 @@ func (id rowID) append(b []byte) []byte {
 // and id. Each row is stored as a durable timer. port is the operator's input, such as one side of a join, depth is the hop count that
 // ends loops between programs, and part is the row's partition key:
 //
-//	a timer (time, id | sequence number) -> port | depth | part | fields
+//	a timer (time, id | sequence number | owners) -> port | depth | part | fields
 type reorderBuffer struct {
 	operatorBase
 	next operator
@@ -85,7 +85,7 @@ func (o *reorderBuffer) processRow(port int, row []value.Value, m eventMeta) {
 	default:
 		o.cell = appendRow(o.appendPartitionKey(append(binary.AppendVarint(o.cell[:0], int64(port)), m.Depth)), row[:len(row)-1])
 		if o.r.hasCapacity(len(o.cell)) {
-			o.rows.Insert(m.Time, appendOrdered(o.r.rowID.append(o.keyBuffer[:0]), o.r.nextSequence()), o.cell)
+			o.rows.Insert(m.Time, append(appendOrdered(o.r.rowID.append(o.keyBuffer[:0]), o.r.nextSequence()), m.owners...), o.cell)
 		}
 	}
 }
@@ -93,21 +93,21 @@ func (o *reorderBuffer) processRow(port int, row []value.Value, m eventMeta) {
 // advance releases the rows before the watermark. Those at the watermark wait, since one with a lower id can still arrive.
 func (o *reorderBuffer) advance() bool {
 	next := o.next.base()
-	return o.rows.Fire(saturatingAdd(o.watermark, -1), func(at int64, _, cell []byte) bool {
+	return o.rows.Fire(saturatingAdd(o.watermark, -1), func(at int64, key, cell []byte) bool {
 		// The operator first does what is due before the row, so that its results do not depend on how far the watermark jumps.
 		if next.raiseWatermark(saturatingAdd(at, next.lag)); !catchUp(o.next) || o.r.stepFull() {
 			return false
 		}
-		o.release(at, bytes.Clone(cell))
+		o.release(at, o.ownersInKey(key), bytes.Clone(cell))
 		return true
 	})
 }
 
 // release decodes a buffered row, appends its event time, and passes it to each port of the next operator that reads its
 // stream. If that fails, the row goes to the stream's error stream, provided that it has readers (faults).
-func (o *reorderBuffer) release(at int64, cell []byte) {
+func (o *reorderBuffer) release(at int64, from owners, cell []byte) {
 	r, dec := o.r, o.decode(cell)
-	port, m := int(dec.int()), eventMeta{Time: at, Depth: dec.byte()}
+	port, m := int(dec.int()), eventMeta{Time: at, Depth: dec.byte(), owners: from}
 	part := dec.remaining
 	for o.row, dec.remaining = o.row[:0], o.restorePartitionKey(part); len(dec.remaining) > 0; {
 		o.row = append(o.row, dec.value())
@@ -119,7 +119,7 @@ func (o *reorderBuffer) release(at int64, cell []byte) {
 	}
 	for i := 0; i < len(readers) && r.Err() == nil; i++ {
 		r.isolateFaults(m.Depth, func() {
-			r.groupKey, r.rowID = nil, rowID{encoded: o.q.rowID}
+			r.groupKey, r.rowID, r.rowOwners = nil, rowID{encoded: o.q.rowID}, from
 			if o.next.processRow(readers[i].stage, o.row, m); r.rowErr != nil && readers[i].faults != nil {
 				readers[i].sendToFaultStream(r, o.row, m)
 			}

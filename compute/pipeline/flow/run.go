@@ -31,7 +31,7 @@ type Event struct {
 	Lead    int64        // how far its time is ahead of the slowest partition of its Kafka source, or UnknownLead
 	Depth   uint8        // how many pipelines it has passed through
 	Topic   string       // needed only if the stream has a Topic
-	Key     []byte       // needed only with Due
+	Key     []byte       // needed only with Due or Step.Subjects
 	Payload []byte
 }
 
@@ -57,6 +57,8 @@ type Step struct {
 	Script func(name string, args []value.Value) ([]byte, error)
 	// Overdue reports that the step has taken too long, and should leave the rest for the next one. It may be nil.
 	Overdue func() bool
+	// Subjects is nil outside regions, where the state has no provenance.
+	Subjects Subjects
 }
 
 // Row is a row that leaves the program.
@@ -73,6 +75,8 @@ type Row struct {
 type eventMeta struct {
 	Time  int64 // the event time
 	Depth uint8 // the greatest Event.Depth of the events that produced the row
+
+	owners owners
 }
 
 // Fault reports an event that could not be processed, or a result row that could not be computed. Event is an index in Step.Events, or -1 for a row.
@@ -80,6 +84,8 @@ type Fault struct {
 	Event int
 	Err   error
 	Depth uint8 // the depth of the event, or of the events behind the row
+
+	owners owners // of a row
 }
 
 // Result is the output of a step.
@@ -142,6 +148,10 @@ type Run struct {
 	inputRows  [][]value.Value // a row buffer for each input
 	outputRows [][]value.Value // a row buffer for each query
 
+	subjects  Subjects // Step.Subjects
+	erasing   bool     // rows leave their windows without a result
+	rowOwners owners   // of the buffered row that is being emitted, for its fault
+
 	lastPrefetch missCount // the counters as of the last decision whether to prefetch
 }
 
@@ -190,6 +200,7 @@ func (r *Run) Do(s *Step) Result {
 	r.Rows += uint64(len(out.Rows))
 	r.Faults += uint64(len(out.Faults))
 	r.out, r.env, r.tables, r.write, r.overdue = nil, nil, joinTables{}, nil, nil
+	r.subjects, r.rowOwners = nil, nil
 	return out
 }
 
@@ -233,7 +244,7 @@ func (r *Run) process(s *Step) (done bool) {
 // recordOutcome reports the current event as a fault or as late, if it is one.
 func (r *Run) recordOutcome(index int, depth uint8) {
 	if r.rowErr != nil {
-		r.out.Faults = append(r.out.Faults, Fault{index, r.rowErr, depth})
+		r.out.Faults = append(r.out.Faults, Fault{Event: index, Err: r.rowErr, Depth: depth})
 	}
 	if r.eventLate {
 		r.out.Late = append(r.out.Late, index)
@@ -245,6 +256,9 @@ func (r *Run) recordOutcome(index int, depth uint8) {
 func (r *Run) beginStep(s *Step, out *Result) {
 	r.out, r.tables.find, r.write, r.now, r.work = out, s.Find, s.Write, s.Now, 0
 	r.overdue, r.clocks.members = s.Overdue, s.Members
+	if r.version1State == nil {
+		r.subjects = s.Subjects
+	}
 	r.outputJSON = make([]byte, 0, len(r.outputJSON)+len(r.outputJSON)/8) // a new buffer, because earlier rows still point into the old one
 	grow := func(bytes int) error {
 		if r.allocated += bytes; r.allocated <= maxEventMemory {
@@ -277,7 +291,9 @@ func (r *Run) consume(e *Event) bool {
 	}
 	r.eventLate = false // a row of a closing window may have been late
 	r.rowID = rowID{event: e}
-	r.fanOut(r.plan.inputReaders[e.Input], r.inputRows[e.Input], eventMeta{at, e.Depth})
+	if owners, ok := r.eventOwners(e, r.inputRows[e.Input]); ok {
+		r.fanOut(r.plan.inputReaders[e.Input], r.inputRows[e.Input], eventMeta{at, e.Depth, owners})
+	}
 	return true
 }
 
@@ -329,10 +345,13 @@ func (reader *streamReader) setPartitionKey(r *Run, row []value.Value) bool {
 func (r *Run) isolateFaults(depth uint8, do func()) {
 	outerErr, allocated, releasing, part := r.rowErr, r.allocated, r.releasing, r.partitionKey
 	r.rowErr, r.allocated, r.releasing = nil, 0, true
+	outerOwners := r.rowOwners
+	r.rowOwners = nil
 	do()
 	if r.rowErr != nil {
-		r.out.Faults = append(r.out.Faults, Fault{-1, r.rowErr, depth})
+		r.out.Faults = append(r.out.Faults, Fault{-1, r.rowErr, depth, r.rowOwners})
 	}
+	r.rowOwners = outerOwners
 	r.rowErr, r.allocated, r.releasing, r.partitionKey = outerErr, allocated, releasing, part
 }
 

@@ -35,7 +35,7 @@ func (o *slidingWindow) processRow(_ int, row []value.Value, m eventMeta) {
 		o.r.countLate()
 		return
 	}
-	if !o.encodeRow() { // the state has no room for the row
+	if !o.encodeRow(m.owners) { // the state has no room for the row
 		return
 	}
 	if o.insert(m); o.r.rowErr == nil {

@@ -78,7 +78,7 @@ func (o *streamJoin) processRow(port int, row []value.Value, m eventMeta) {
 	// partners may arrive out of order. number stays 0 if the row is not buffered.
 	var number uint64
 	if r.rowErr == nil && (o.isCountBased(side) || hasKey && (own.Kind != "" || other.Kind == pipeline.Sliding)) {
-		if o.fields = appendRow(o.fields[:0], o.fieldsOf(side)); r.hasCapacity(len(o.scope) + len(o.fields)) {
+		if o.fields = append(appendRow(o.fields[:0], o.fieldsOf(side)), m.owners...); r.hasCapacity(len(o.scope) + len(o.fields)) {
 			number = o.insert(side, heads, o.fields, m)
 		}
 	}
@@ -86,7 +86,7 @@ func (o *streamJoin) processRow(port int, row []value.Value, m eventMeta) {
 		o.trackPartners(side, number, m) // updates o.unmatched
 	}
 	for i := 0; i < len(o.partners) && r.rowErr == nil; i++ {
-		partner, meta := &o.partners[i], m
+		partner, meta := &o.partners[i], m.with(o.partners[i].owners)
 		o.fill(partner)
 		// Depth is a hop count, which stops loops between programs.
 		meta.Time, meta.Depth = max(m.Time, partner.Time), max(m.Depth, partner.Depth)
@@ -106,6 +106,7 @@ func (o *streamJoin) processRow(port int, row []value.Value, m eventMeta) {
 func (o *streamJoin) fill(x *bufferedRow) {
 	dec := o.decode(x.fields)
 	dec.row(o.fieldsOf(x.side))
+	x.owners = dec.remaining
 }
 
 // findPartners sets o.partners to the rows of the other side that the current row matches, in their order of arrival.

@@ -110,7 +110,7 @@ func (t *aggregateState) importFrom(dec *decoder, o *operatorBase) {
 	case count <= 0 || t.storage == inSet:
 	case t.storage == inList:
 		for _, v := range storedValue.Items() {
-			t.items.push(o, v)
+			t.items.push(o, v, nil)
 		}
 	case t.kind == aggregate.StdDev:
 		sum.AddFloat(first * float64(count))
@@ -124,7 +124,7 @@ func (t *aggregateState) importFrom(dec *decoder, o *operatorBase) {
 		t.accumulator.Add(storedValue, count)
 	}
 	for range dec.count() {
-		t.items.insert(o, dec.value())
+		t.items.insert(o, dec.value(), nil)
 	}
 }
 

@@ -1,0 +1,234 @@
+package flow
+
+import (
+	"bytes"
+	"fmt"
+	"slices"
+
+	"github.com/selvedge-db/selvedge/fabric/state"
+	"github.com/selvedge-db/selvedge/value"
+)
+
+// Verdict says whether a row or value has to leave the state. That of a row is the greatest of its values.
+type Verdict uint8
+
+// The verdicts.
+const (
+	Keep      Verdict = iota
+	Undecided         // it is untracked, and may belong to an erased subject
+	Remove
+)
+
+// Erasure is one pass that removes the rows and values of all erased subjects from the state of a run. It emits no rows for them.
+// The state is valid after each of its steps, but the pass has to begin again if the run processes an event in between.
+type Erasure struct {
+	// Attribute judges an untracked string, number or boolean.
+	Attribute func(value.Value) Verdict
+	// Undecided reports that the state keeps values which Attribute could not judge.
+	Undecided bool
+
+	r        *Run
+	scans    []erasureScan
+	affected int // the results of other subjects that the current step has lost
+}
+
+// erasureScan visits the cells with a prefix. visit gets the rest of each key. If it fills the step, it gets the same cell again.
+type erasureScan struct {
+	prefix, from []byte
+	visit        func(key, cell []byte)
+}
+
+// Step continues the pass, and sets Result.More unless it has ended. The caller commits it like a step of Run.Do.
+func (e *Erasure) Step(r *Run, subjects Subjects) Result {
+	var out Result
+	r.beginStep(&Step{Now: r.now, Members: r.clocks.members, Subjects: subjects}, &out)
+	if e.r == nil {
+		e.r = r
+		for i := range r.chains {
+			for _, op := range r.chains[i].all {
+				op.planErasure(e)
+			}
+		}
+	}
+	r.erasing, e.affected = true, 0
+	out.More = !removeDropped(r) || !e.runScans()
+	if e.affected > 0 {
+		r.Faults++
+		out.Faults = append(out.Faults, Fault{Event: -1, Err: fmt.Errorf(
+			"an erasure has removed %d pending results that also depended on other data subjects; they cannot be computed again without the erased values", e.affected)})
+	}
+	r.updateDeadline()
+	r.out, r.env, r.subjects, r.erasing = nil, nil, nil, false
+	return out
+}
+
+func (e *Erasure) runScans() (done bool) {
+	r := e.r
+	for ; len(e.scans) > 0; e.scans = e.scans[1:] {
+		s := &e.scans[0]
+		done = true
+		r.table.Scan(slices.Concat(s.prefix, s.from), state.PrefixEnd(s.prefix), func(key, cell []byte) bool {
+			s.from = bytes.Clone(key[len(s.prefix):])
+			if done = !r.stepFull(); done {
+				r.work += cellWork
+				s.visit(s.from, bytes.Clone(cell))
+				done = !r.table.Full()
+			}
+			return done
+		})
+		if !done {
+			return false
+		}
+	}
+	return true
+}
+
+// eachCell plans a scan of a key space.
+func (e *Erasure) eachCell(prefix []byte, visit func(key, cell []byte)) {
+	e.scans = append(e.scans, erasureScan{prefix: bytes.Clone(prefix), visit: visit})
+}
+
+// eachTimer plans a scan of the timers with a prefix.
+func (e *Erasure) eachTimer(prefix []byte, visit func(at int64, key, cell []byte)) {
+	e.eachCell(prefix, func(key, cell []byte) {
+		if len(key) >= state.TimeLen {
+			visit(state.Time(key), key[state.TimeLen:], cell)
+		}
+	})
+	e.renewBound(prefix)
+}
+
+// renewBound plans to advance the stored lower bound of some timers, which may be the key of a cancelled one.
+func (e *Erasure) renewBound(prefix []byte) {
+	timers := state.NewTimers(e.r.table, bytes.Clone(prefix))
+	e.eachCell(prefix, func(key, _ []byte) {
+		if len(key) == 0 {
+			advanceBound(timers)
+		}
+	})
+}
+
+func advanceBound(timers state.Timers) {
+	timers.Fire(never, func(int64, []byte, []byte) bool { return false })
+}
+
+// keyValues decodes the values in a scope, or in a similar key of JSON texts.
+func keyValues(key []byte) (values []value.Value) {
+	for part := range bytes.SplitSeq(key, []byte{0}) {
+		values = append(values, value.Lazy("["+string(bytes.TrimSuffix(part, []byte{','}))+"]").Items()...)
+	}
+	return values
+}
+
+// named reports whether values name a subject, and whether they name an erased one.
+func (e *Erasure) named(values []value.Value) (some, erased bool) {
+	for _, v := range values {
+		if subject := e.r.subjects.Of(v.Str()); subject != "" {
+			some, erased = true, erased || e.r.subjects.Erased([]byte(subject))
+		}
+	}
+	return some, erased
+}
+
+// judge decides on a row with some values that is stored under a key. A key that names an erased subject takes all its rows with it.
+func (e *Erasure) judge(o owners, key []byte, values ...value.Value) Verdict {
+	all := keyValues(key)
+	if _, erased := e.named(all); erased || e.r.anyErased(o) {
+		return Remove
+	}
+	if len(o) > 0 {
+		return Keep
+	}
+	all = append(all, values...)
+	verdict := Keep
+	EachScalar(value.OwnItems(all), func(v value.Value) {
+		if subject := e.r.subjects.Of(v.Str()); subject == "" {
+			verdict = max(verdict, e.Attribute(v))
+		} else if e.r.subjects.Erased([]byte(subject)) {
+			verdict = Remove
+		}
+	})
+	if named, _ := e.named(all); verdict == Undecided && named {
+		return Keep // it is filed under another subject
+	}
+	return verdict
+}
+
+// EachScalar visits the strings, numbers and booleans in a value.
+func EachScalar(v value.Value, visit func(value.Value)) {
+	switch v.Kind() {
+	case value.KindNull:
+	case value.KindArray:
+		for _, item := range v.Items() {
+			EachScalar(item, visit)
+		}
+	case value.KindObject:
+		for _, m := range v.Members() {
+			EachScalar(m.Value, visit)
+		}
+	default:
+		visit(v)
+	}
+}
+
+// removes is judge for a row that stays unless the result is true.
+func (e *Erasure) removes(o owners, key []byte, values ...value.Value) bool {
+	verdict := e.judge(o, key, values...)
+	e.Undecided = e.Undecided || verdict == Undecided
+	if verdict != Remove {
+		return false
+	}
+	if names := o.names(); len(names) > 1 && slices.ContainsFunc(names, func(name string) bool { return !e.r.subjects.Erased([]byte(name)) }) {
+		e.affected++
+	}
+	return true
+}
+
+// removesEncoded is removes for a number of encoded values that are followed by their owners.
+func (e *Erasure) removesEncoded(key []byte, values int, encoded []byte) bool {
+	dec, row := decoder{encoded, &e.r.damaged}, make([]value.Value, values)
+	dec.row(row)
+	return e.removes(dec.remaining, key, row...)
+}
+
+// remaining returns the holders of a value that are not erased.
+func (e *Erasure) remaining(h holders, key []byte, values ...value.Value) (left holders) {
+	undecidedBefore := e.Undecided
+	for o := range texts(h) {
+		if !e.removes(o, key, values...) {
+			left = left.with(o)
+		}
+	}
+	if !bytes.Equal(left, untrackedValue) {
+		e.Undecided = undecidedBefore // a known holder has the value too
+	}
+	return left
+}
+
+// firstFrom returns the rest of the first key at or after prefix | from.
+func (o *operatorBase) firstFrom(prefix, from []byte) (first []byte, found bool) {
+	o.scan(prefix, from, func(key, _ []byte) bool {
+		first, found = bytes.Clone(key), true
+		return false
+	})
+	return first, found
+}
+
+func (o *operatorBase) hasCells(prefix []byte) bool {
+	_, found := o.firstFrom(prefix, nil)
+	return found
+}
+
+// resumeKey returns a position that is equivalent to from for a scan of some prefixes, but is not the key of a removed cell.
+func (o *operatorBase) resumeKey(from []byte, prefixes ...[]byte) []byte {
+	if len(from) == 0 {
+		return nil
+	}
+	next := []byte{0xff}
+	for _, prefix := range prefixes {
+		if key, found := o.firstFrom(prefix, from); found && bytes.Compare(key, next) < 0 {
+			next = key
+		}
+	}
+	return next
+}

@@ -1,0 +1,197 @@
+package flow_test
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/selvedge-db/selvedge/compute/pipeline/flow"
+	"github.com/selvedge-db/selvedge/internal/testsize"
+	"github.com/selvedge-db/selvedge/value"
+)
+
+// erasedSet implements flow.Subjects.
+type erasedSet map[string]bool
+
+func (erasedSet) Of(key string) string {
+	if strings.HasPrefix(key, "eu:") {
+		return key
+	}
+	return ""
+}
+
+func (s erasedSet) Erased(subject []byte) bool { return s[string(subject)] }
+
+const visitStream = `CREATE STREAM s (mail STRING, note STRING, k STRING); `
+
+// visit returns an event whose subject is only in its key.
+func visit(at int64, who, note, k string) flow.Event {
+	e := event(at, fmt.Sprintf(`{"mail":"%s@x","note":"%s-%[1]s","k":%[3]q}`, who, note, k))
+	e.Key = []byte("eu:" + who)
+	return e
+}
+
+func randomVisits(rnd *rand.Rand, from int64, people ...string) (events []flow.Event) {
+	for i := range int64(24) {
+		e := visit(from+10*i, people[rnd.IntN(len(people))], fmt.Sprint(rnd.IntN(9)), fmt.Sprint(rnd.IntN(2)))
+		e.Time = e.At - 10*rnd.Int64N(6)
+		events = append(events, e)
+	}
+	return events
+}
+
+func byName(v value.Value) flow.Verdict {
+	if strings.Contains(v.Str(), "ana") {
+		return flow.Remove
+	}
+	return flow.Keep
+}
+
+// erase runs a pass for eu:ana, and returns whether it has left values undecided.
+func (c *cellRun) erase(attribute func(value.Value) flow.Verdict) (undecided bool) {
+	c.subjects = erasedSet{"eu:ana": true}
+	pass := flow.Erasure{Attribute: attribute}
+	for more := true; more; c.commit() {
+		c.table.Begin(&c.store)
+		out := pass.Step(c.Run, c.subjects)
+		if c.Err() != nil || len(out.Rows) > 0 {
+			c.t.Fatal(c.Err(), out.Rows)
+		}
+		more, c.faults = out.More, append(c.faults, out.Faults...)
+	}
+	return pass.Undecided
+}
+
+func (c *cellRun) cellWith(text string) (found string) {
+	_ = c.store.Memory.Scan(nil, nil, false, func(key, cell []byte) bool {
+		if all := string(key) + " -> " + string(cell); strings.Contains(all, text) {
+			found = all
+		}
+		return found == ""
+	})
+	return found
+}
+
+// erasureQueries returns queries, each with whether its results after an erasure equal those of a run that never had the subject.
+func erasureQueries() map[string]bool {
+	queries := map[string]bool{}
+	for window, exact := range map[string]bool{
+		"": true, "TUMBLING_TIME(10 sec)": true, "TUMBLING_TIME(30 days)": true, "HOPPING_TIME(10 sec, 1 sec)": true, "SESSION(10 sec)": true,
+		"SLIDING_TIME(10 sec)": true, "SLIDING_LENGTH(100)": true, "UNIQUE:EVER(note)": true,
+		"HOPPING_TIME(90 ms, 30 ms)": false, "SESSION(25 ms)": false, "SLIDING_TIME(40 ms)": false, "SLIDING_LENGTH(3)": false, "TUMBLING_LENGTH(14)": false,
+	} {
+		if window != "" {
+			window = "WINDOW " + window
+		}
+		for _, group := range []string{"", " GROUP BY k", " GROUP BY mail"} {
+			queries["list:collect(note) AS a, min(note) AS b, max(note) AS c, first(note) AS d, last(note) AS e, distinctCount(note) AS f, distinctCount(k) AS g FROM s "+window+group] = exact
+		}
+	}
+	for _, rate := range []string{"ALL EVERY 14 EVENTS", "LAST EVERY 14 EVENTS", "FIRST EVERY 10 sec", "ALL EVERY 10 sec", "SNAPSHOT EVERY 100 ms"} {
+		for _, query := range []string{"note FROM s", "mail, count() AS n FROM s GROUP BY mail", "max(note) AS m FROM s WINDOW SLIDING_LENGTH(4)", "list:collect(note) AS l FROM s WINDOW HOPPING_TIME(40 ms, 20 ms)"} {
+			queries[query+" OUTPUT "+rate] = false
+		}
+	}
+	for from, exact := range map[string]bool{
+		"s WINDOW SLIDING_TIME(10 sec) AS a JOIN s WINDOW SLIDING_LENGTH(100) AS b ON a.k == b.k":               true,
+		"s WINDOW SLIDING_TIME(10 sec) AS a JOIN s WINDOW SLIDING_TIME(10 sec) AS b ON a.mail == b.mail":        true,
+		"s WINDOW SLIDING_TIME(70 ms) AS a FULL OUTER JOIN s WINDOW SLIDING_LENGTH(3) AS b ON a.mail == b.note": false,
+		"EVERY a=s -> b=s[mail == a.mail] WITHIN 10 sec":                                                        true,
+		"EVERY a=s -> NOT s[note == a.mail] FOR 300 ms -> b=s[mail == a.mail]":                                  true,
+		"EVERY a=s -> c=s[k == a.k]<2:3> -> b=s WITHIN 10 sec":                                                  false,
+		"EVERY a=s -> b=s -> c=s OUTPUT ALL EVERY 10 sec":                                                       false,
+		"a=s -> b=s[mail == a.mail]":                                                                            false,
+	} {
+		queries["a.note AS x, b.note AS y FROM "+from] = exact
+	}
+	queries["note FROM s WINDOW DELAY(1 sec)"] = true
+	return queries
+}
+
+func TestErasureLeavesNoTraceInAnyOperator(t *testing.T) {
+	t.Parallel()
+	for query, exact := range erasureQueries() {
+		for _, form := range []string{"INSERT INTO o SELECT %s;", "PARTITION WITH (mail OF s) BEGIN INSERT INTO o SELECT %s; END;"} {
+			for _, language := range []string{"1", "2"} {
+				t.Run(language+fmt.Sprintf(form, query), func(t *testing.T) {
+					plan := compile(t, "@App:language('"+language+"') @App:lateness('60 ms') "+visitStream+fmt.Sprintf(form, query))
+					held := false
+					for seed := range uint64(testsize.Of(3, 30)) {
+						tracked := seed%3 > 0
+						held = checkErasure(t, plan, seed, tracked, exact && tracked) || held
+					}
+					if !held && exact {
+						t.Error("the state never held the subject")
+					}
+				})
+			}
+		}
+	}
+}
+
+func checkErasure(t *testing.T, plan *flow.Plan, seed uint64, tracked, exact bool) (held bool) {
+	rnd := rand.New(rand.NewPCG(seed, 1))
+	before := append(randomVisits(rnd, 1100, "ana", "bob", "cem"), visit(1340, "bob", "0", "0"))
+	after := randomVisits(rnd, 1350, "bob", "cem")
+	run, without := newCellRun(t, plan, nil), newCellRun(t, plan, nil)
+	var attribute func(value.Value) flow.Verdict // tracked state must not need it
+	if tracked {
+		run.subjects = erasedSet{}
+	} else {
+		attribute = byName
+	}
+	run.do(0, before...)
+	without.do(0, slices.DeleteFunc(before, func(e flow.Event) bool { return string(e.Key) == "eu:ana" })...)
+	held = run.cellWith("ana") != ""
+	run.erase(attribute)
+	if cell := run.cellWith("ana"); cell != "" {
+		t.Fatalf("seed %d: the state has %q", seed, cell)
+	}
+	got, want := run.do(15_000, append(after, visit(1580, "ana", "1", "1"))...), without.do(15_000, after...)
+	if strings.Contains(fmt.Sprint(got), "ana") || exact && !slices.Equal(got, want) {
+		t.Fatalf("seed %d: got\n%v, want\n%v", seed, got, want)
+	}
+	return held
+}
+
+func TestErasureKeepsUntrackedValuesThatItCannotAttribute(t *testing.T) {
+	t.Parallel()
+	run := newCellRun(t, compile(t, visitStream+"INSERT INTO o SELECT list:collect(mail) AS l FROM s WINDOW TUMBLING_TIME(1 sec);"), nil)
+	run.do(0, visit(1, "bob", "", ""))
+	unknown := func(value.Value) flow.Verdict { return flow.Undecided }
+	if !run.erase(unknown) {
+		t.Error("the pass does not report the value")
+	}
+	if rows := run.do(60_000); !slices.Equal(rows, []string{`o{"l":["bob@x"]}`}) || run.erase(unknown) {
+		t.Errorf("the window gives %v, or leaves a value", rows)
+	}
+}
+
+func TestErasureReportsALostMaximum(t *testing.T) {
+	t.Parallel()
+	run := newCellRun(t, compile(t, visitStream+"INSERT INTO o SELECT max(note) AS m FROM s;"), nil)
+	run.do(0, visit(1, "bob", "1", ""), visit(2, "ana", "2", ""))
+	run.erase(byName)
+	if len(run.faults) != 1 {
+		t.Errorf("the faults are %v", run.faults)
+	}
+}
+
+func TestErasureOfALargeStateTakesSeveralSteps(t *testing.T) {
+	t.Parallel()
+	run := newCellRun(t, compile(t, visitStream+"INSERT INTO o SELECT distinctCount(note) AS n FROM s WINDOW TUMBLING_TIME(10 sec);"), nil)
+	run.subjects = erasedSet{}
+	events := []flow.Event{visit(1, "bob", "", "")}
+	for i := range 600 {
+		events = append(events, visit(2, "ana", fmt.Sprintf("%010000d", i), ""))
+	}
+	run.do(0, events...)
+	steps := run.steps
+	run.erase(nil)
+	steps = run.steps - steps
+	if rows := run.do(60_000); steps < 2 || !slices.Equal(rows, []string{`o{"n":1}`}) {
+		t.Errorf("%d steps leave %v", steps, rows)
+	}
+}

@@ -1,0 +1,232 @@
+package flow
+
+import (
+	"bytes"
+	"encoding/binary"
+	"errors"
+	"iter"
+	"slices"
+
+	"github.com/selvedge-db/selvedge/value"
+)
+
+// In a region, the state records which data subjects each row and value came from, so that an erasure can remove them (erase.go).
+// This provenance is at the end of a cell, where older versions ignore it. Cells that they write have none, and are "untracked".
+
+// Subjects tells a run about the data subjects of its region.
+type Subjects interface {
+	// Of returns the subject that a key or an _id names, or "".
+	Of(key string) string
+	// Erased reports whether a subject was erased.
+	Erased(subject []byte) bool
+}
+
+var errErasedSubject = errors.New("the data subject of the message was erased")
+
+// owners is the set of subjects whose values a row holds, as length-prefixed names. It is empty if they are not tracked, and is never
+// changed in place.
+type owners []byte
+
+// nobody is the owners of a row without personal data.
+var nobody = owners{0}
+
+// maxOwnersBytes bounds the provenance of a row. A row with more is untracked.
+const maxOwnersBytes = 4 << 10
+
+func ownedBy(subject string) owners {
+	if subject == "" {
+		return nobody
+	}
+	return appendText(make([]byte, 0, len(subject)+2), subject)
+}
+
+// texts iterates over length-prefixed texts.
+func texts(b []byte) iter.Seq[[]byte] {
+	return func(yield func([]byte) bool) {
+		for rest := b; len(rest) > 0; {
+			size, n := binary.Uvarint(rest)
+			if n <= 0 || size > uint64(len(rest)-n) || !yield(rest[n:n+int(size)]) {
+				return
+			}
+			rest = rest[n+int(size):]
+		}
+	}
+}
+
+func hasText(b, wanted []byte) bool {
+	for text := range texts(b) {
+		if bytes.Equal(text, wanted) {
+			return true
+		}
+	}
+	return false
+}
+
+// union returns the owners of a row that combines two others.
+func (a owners) union(b owners) owners {
+	if len(a) == 0 || len(b) == 0 {
+		return nil
+	}
+	if bytes.Equal(a, nobody) {
+		return b
+	}
+	for name := range texts(b) {
+		if len(name) > 0 && !hasText(a, name) {
+			a = appendText(slices.Clip(a), name)
+		}
+	}
+	if len(a) > maxOwnersBytes {
+		return nil
+	}
+	return a
+}
+
+func (a owners) names() (names []string) {
+	for name := range texts(a) {
+		if len(name) > 0 {
+			names = append(names, string(name))
+		}
+	}
+	return names
+}
+
+// Subjects lists the data subjects whose values the row holds, as far as they are known.
+func (r *Row) Subjects() []string { return r.owners.names() }
+
+// Subjects lists the data subjects whose values the error of a result row may quote.
+func (f *Fault) Subjects() []string { return f.owners.names() }
+
+// holders lists the owners of the rows that have supplied the same value, such as the key of a group, each with its length. The value
+// stays until all of them are erased.
+type holders []byte
+
+// maxHolders bounds the list. A value that more subjects share identifies none of them, and is kept for good.
+const maxHolders = 8
+
+var (
+	sharedValue    = holders(appendText(nil, []byte(nobody)))
+	untrackedValue = holders{0}
+)
+
+func storedHolders(stored []byte) holders {
+	if len(stored) == 0 {
+		return untrackedValue
+	}
+	return stored
+}
+
+func (h holders) with(o owners) holders {
+	if bytes.Equal(h, sharedValue) || hasText(h, o) {
+		return h
+	}
+	count := 0
+	for range texts(h) {
+		count++
+	}
+	if count == maxHolders || bytes.Equal(o, nobody) {
+		return sharedValue
+	}
+	return appendText(slices.Clip(h), []byte(o))
+}
+
+func (h holders) merge(other holders) holders {
+	for o := range texts(other) {
+		h = h.with(o)
+	}
+	return h
+}
+
+// owners returns whom the value identifies: its only holder, or nobody if it has several.
+func (h holders) owners() owners {
+	var only owners
+	count := 0
+	for o := range texts(h) {
+		only = o
+		count++
+	}
+	if count > 1 {
+		return nobody
+	}
+	return only
+}
+
+// eventOwners returns the subject in the key of an event, or else the first that its row names. It fails the event if that was erased.
+func (r *Run) eventOwners(e *Event, row []value.Value) (o owners, ok bool) {
+	if r.subjects == nil {
+		return nil, true
+	}
+	subject := r.subjects.Of(string(e.Key))
+	for i := 0; subject == "" && i < len(row); i++ {
+		subject = r.subjects.Of(row[i].Str())
+	}
+	o = ownedBy(subject)
+	if r.anyErased(o) {
+		r.fail(errErasedSubject)
+		return nil, false
+	}
+	return o, true
+}
+
+// documentOwners returns the subject in the key of a joined document.
+func (r *Run) documentOwners(doc value.Value) owners {
+	if r.subjects == nil {
+		return nil
+	}
+	key, _ := doc.Get("_key")
+	return ownedBy(r.subjects.Of(key.Str()))
+}
+
+func (r *Run) anyErased(o owners) bool {
+	for name := range texts(o) {
+		if len(name) > 0 && r.subjects.Erased(name) {
+			return true
+		}
+	}
+	return false
+}
+
+// with returns m for a row that also holds values of other owners.
+func (m eventMeta) with(other owners) eventMeta {
+	m.owners = m.owners.union(other)
+	return m
+}
+
+// ownersAfter returns the provenance that follows a number of encoded values.
+func (o *operatorBase) ownersAfter(values int, encoded []byte) owners {
+	dec := o.decode(encoded)
+	for range values {
+		dec.text()
+	}
+	return dec.remaining
+}
+
+// ownersInKey returns the provenance in the key of a buffered row. It is there because the row's fields fill the cell.
+func (o *reorderBuffer) ownersInKey(key []byte) owners {
+	if o.r.subjects == nil {
+		return nil
+	}
+	dec, numbers := o.decode(key), 1 // the sequence number
+	switch dec.byte() {
+	case messageRow:
+		numbers += 5
+	case computedRow:
+		numbers++
+	}
+	for range numbers {
+		dec.ordered()
+	}
+	return bytes.Clone(dec.remaining)
+}
+
+// completedMatch begins the cell in startedSpace once its match is complete, and is followed by its owners. No list has such a name.
+const completedMatch = 0xff
+
+// markCompleted replaces the join key that a pattern without EVERY would otherwise keep for ever.
+func (o *matches) markCompleted(p *partialMatch) {
+	if len(p.owners) == 0 {
+		return
+	}
+	if _, begun := o.startedMatch(); begun {
+		o.markStarted(append([]byte{completedMatch}, p.owners...))
+	}
+}
