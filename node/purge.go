@@ -53,6 +53,9 @@ func (p regionPurger) purge(ctx context.Context, e fabric.Erasure) (done []strin
 	if key, _, err := firstUnsent(p.files.db, p.id); err != nil || key != nil {
 		return nil, "the transactions of an earlier incarnation to be committed again", err
 	}
+	if e.Subjects, waitsFor, err = withoutHeldSubjects(p.fabric, e.Subjects); err != nil || len(e.Subjects) == 0 {
+		return nil, waitsFor, err
+	}
 	e.Records = mqttstore.Erasers() // also erases the subjects from stored MQTT sessions
 	if waitsFor, err = p.removeDerived(ctx, e); waitsFor != "" || err != nil {
 		return nil, waitsFor, err

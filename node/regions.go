@@ -204,7 +204,7 @@ func (d *regionDirectory) fillCatalog(c *regionCatalog, latest map[fabricName]li
 		exposure := l.Exposure() // the policy on what may leave the region
 		parent := fabricName{ref.Tenant, ref.Fabric}
 		c.regions[ref] = r
-		c.byParent[parent] = append(c.byParent[parent], regional.Info{Member: l.Locations[n.cfg.Location.Name],
+		c.byParent[parent] = append(c.byParent[parent], regional.Info{Member: l.Locations[n.cfg.Location.Name], Recreated: l.Recreated(),
 			Region: region.Region{Name: ref.Region, Locations: slices.Sorted(maps.Keys(l.Locations)), Outside: exposure.Outside, Public: exposure.Public}})
 	}
 	for _, parent := range slices.Collect(maps.Keys(c.byParent)) {

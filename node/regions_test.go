@@ -28,6 +28,9 @@ func TestRegions(t *testing.T) {
 	// These run alone, because a purge waits for the readers of all fabrics and delays their writes.
 	t.Run("purge", func(t *testing.T) { regionsPurge(t, p) })
 	t.Run("subjects", func(t *testing.T) { regionsSubjects(t, p) })
+	t.Run("dropped link", func(t *testing.T) { regionsDroppedLink(t, p) })
+	t.Run("derived messages", func(t *testing.T) { regionsDerivedMessages(t, p) })
+	t.Run("pipeline erasure", func(t *testing.T) { regionsPipelineErasure(t, p) })
 	// This one runs alone too: its calls to the anchor (the membership coordinator) could time out under the load of the other subtests.
 	t.Run("apply", func(t *testing.T) { regionsApply(t, p) })
 	run("settings", regionsSettings)
@@ -45,6 +48,7 @@ func TestRegions(t *testing.T) {
 	run("queries", regionsQueries)
 	run("query policies", regionsQueryPolicies)
 	run("members", regionsMembers)
+	run("departing subscription", regionsDepartingSubscription)
 }
 
 // regionPlanet is an in-process cluster with the locations fra, lon and nyc.

@@ -2,6 +2,7 @@ package node
 
 import (
 	"context"
+	"slices"
 
 	"github.com/selvedge-db/selvedge/api/regional"
 	"github.com/selvedge-db/selvedge/cluster/subject"
@@ -23,9 +24,23 @@ type subjectService struct {
 
 // member wraps f, the local replica of a region, with a way to call the parent's other regions.
 func (s subjectService) member(tenant, parent string, f *fabric.Fabric) subject.Member {
-	return subject.Member{Fabric: f, Clock: s.env.Clock, Rand: s.env.Rand, Call: func(ctx context.Context, name, method string, body []byte) ([]byte, error) {
+	m := subject.Member{Fabric: f, Clock: s.env.Clock, Rand: s.env.Rand, Call: func(ctx context.Context, name, method string, body []byte) ([]byte, error) {
 		return s.directory.Call(ctx, regional.Ref{Tenant: tenant, Fabric: parent, Region: name}, method, body)
 	}}
+	known, _ := s.directory.List(tenant, parent) // the call was routed by this list
+	m.Recreated = slices.ContainsFunc(known, func(r regional.Info) bool { return r.Name == f.Scope.Region && r.Recreated })
+	m.Regions = func() (names []string, err error) {
+		regions, err := s.directory.List(tenant, parent)
+		for i := range regions {
+			names = append(names, regions[i].Name)
+		}
+		return names, err
+	}
+	m.Holdup = func(hash string) (string, error) {
+		_, waitsFor, err := withoutHeldSubjects(f, []string{hash})
+		return waitsFor, err
+	}
+	return m
 }
 
 // register installs the handlers for the calls that other regions make during a move or an erasure.
@@ -42,7 +57,7 @@ func (s subjectService) register() {
 func (s subjectService) runner(fabricName string, purger regionPurger) func(context.Context, compute.Env) {
 	return func(ctx context.Context, e compute.Env) {
 		if parent, name := region.SplitFabric(fabricName); name != "" {
-			runner := subject.Runner{Member: s.member(e.Tenant, parent, e.Fabric), Purge: purger.purge, Log: e.Log}
+			runner := subject.Runner{Member: s.member(e.Tenant, parent, e.Fabric), Purge: purger.purge, BeforeSweep: purger.awaitPipelines, Log: e.Log}
 			runner.Run(ctx)
 		}
 	}

@@ -89,6 +89,9 @@ func BindTo(patch value.Value, founder clock.Origin, parent Listing) value.Value
 	return patch.With("parents", value.Object().With(founder.String(), value.String(strings.Join(words, " "))))
 }
 
+// Recreated reports whether a region was created more than once. The bindings of dropped creations stay in its listing.
+func (l Listing) Recreated() bool { return l.Generation() > 1 || len(l.parents.Members()) > 1 }
+
 // Inherit cascades the drop of a parent to its region, in memory. A creation of the region counts as dropped once all creations
 // of the parent that BindTo recorded for it are dropped. This needs no write, so it also ends a region that was created during
 // the drop. parent is the latest listing of the parent's name.

@@ -27,6 +27,7 @@ const (
 	importMethod = "subject.import"
 	closeMethod  = "subject.close"
 	partMethod   = "subject.part"
+	searchMethod = "subject.search"
 )
 
 // Handler answers a call with a JSON body at m, this location's replica of a region. Every call can be repeated.
@@ -41,6 +42,7 @@ func Handlers() map[string]Handler {
 		importMethod:    handler((*Member).handleImport),
 		closeMethod:     handler((*Member).handleClose),
 		partMethod:      handler((*Member).receiptPart),
+		searchMethod:    handler((*Member).handleSearch),
 	}
 }
 
@@ -149,42 +151,12 @@ type EraseRequest struct {
 
 // Erase follows a subject's moves to its latest name, closes that name to writes unless it is closed already, and returns the receipt so far.
 func (m *Member) Erase(ctx context.Context, q EraseRequest) (Receipt, error) {
-	e := Erasure{Link: LinkTo(q.Subject), Name: q.Subject, Now: q.Now}
-	p, err := m.handleClose(ctx, e)
-	for err == nil && p.Next != (Link{}) { // the subject has moved on from this name
-		next := Erasure{Link: p.Next, Name: p.NextName, Now: q.Now}
-		if p, err = call[Part](ctx, m, next.Region, closeMethod, next); isRegionDropped(err) {
-			// The subject moved to a region that no longer exists. Erase the name before that move: Earlier forces this.
-			e.Earlier = true
-			_, err = call[Part](ctx, m, e.Region, closeMethod, e)
-			break
-		}
-		e = next
-	}
+	c := chainErasure{Member: m, now: q.Now, before: map[Link]Link{}, beyondGap: map[Link]bool{}}
+	latest, err := c.closeLatest(ctx, q.Subject)
 	if err != nil {
 		return Receipt{}, err
 	}
-	// Walk back from the latest name, and ask the region of each name for its progress.
-	receipt := Collect(e.Link, func(l Link) Part {
-		ctx, cancel := context.WithTimeout(ctx, replyTimeout)
-		defer cancel()
-		p, err := call[Part](ctx, m, l.Region, partMethod, l)
-		if p.Absent && l != e.Link {
-			// The region has no record of the name: it was created again or restored, possibly after it heard of the erasure.
-			p, err = call[Part](ctx, m, l.Region, closeMethod, Erasure{Link: l, Now: q.Now})
-		}
-		if isRegionDropped(err) {
-			return Part{Link: l, State: Dropped}
-		} else if err != nil {
-			return Part{Link: l, State: Pending, Problem: redactError(err)}
-		}
-		return p
-	})
-	for i := range receipt.Regions {
-		p := &receipt.Regions[i]
-		p.Links, p.Next, p.NextName, p.Absent = nil, Link{}, "", false // these are for regions, not for clients
-	}
-	return receipt, nil
+	return c.receipt(ctx, latest), nil
 }
 
 // handleClose applies an erasure to one name in this region, and returns that name's part of the receipt.
@@ -212,7 +184,11 @@ func (m *Member) handleClose(ctx context.Context, e Erasure) (Part, error) {
 }
 
 func (m *Member) receiptPart(ctx context.Context, l Link) (Part, error) {
-	return inspect(ctx, m, func(s *State) (Part, error) { return s.Part(l.Record) })
+	p, err := inspect(ctx, m, func(s *State) (Part, error) { return s.Part(l.Record) })
+	if err == nil && p.State == Purging && p.Problem == "" && m.Holdup != nil {
+		p.Problem, err = m.Holdup(l.Record)
+	}
+	return p, err
 }
 
 const listPageSize = 10_000

@@ -24,6 +24,12 @@ type Member struct {
 	Rand   env.Rand
 	// Call sends an RPC to a member of the named region of the same parent fabric. Handlers lists the methods.
 	Call func(ctx context.Context, region, method string, body []byte) ([]byte, error)
+	// Regions lists the regions of the parent fabric.
+	Regions func() ([]string, error)
+	// Recreated reports that a dropped region had the same name.
+	Recreated bool
+	// Holdup says which other service keeps this member from purging a subject, or returns "". It may be nil.
+	Holdup func(hash string) (string, error)
 }
 
 const (

@@ -31,6 +31,9 @@ type Offer struct {
 	From      Link       `json:"from"`
 	To        string     `json:"to"`
 	Documents []Document `json:"documents,omitempty"`
+	// Earlier has the names before From, and FromFirst says that none is missing.
+	Earlier   []Link `json:"earlier,omitempty"`
+	FromFirst bool   `json:"fromFirst,omitempty"`
 	// Refusal asks the target to refuse. The source cannot give up alone, because an earlier offer may have been accepted.
 	Refusal string `json:"refusal,omitempty"`
 }
@@ -152,6 +155,7 @@ func (s *State) Import(o *Offer) (*fabric.Transaction, *Answer, error) {
 		writes, err := s.importWrites(o.Documents)
 		if err == nil {
 			r.Arrived, r.Links = true, []Link{o.From}
+			r.Earlier, r.FromFirst = append(slices.Clip(o.Earlier), o.From), o.FromFirst
 			return r.transaction(writes...), nil, nil
 		}
 		r.Refusal = err.Error()

@@ -35,6 +35,7 @@ type Part struct {
 	Evicted       []string       `json:"evicted,omitempty"` // former locations of the region, which cannot confirm
 	Problem       string         `json:"problem,omitempty"` // why the last step failed
 	Links         []Link         `json:"links,omitempty"`   // where the subject came from, and the targets of refused moves
+	Earlier       []Link         `json:"earlier,omitempty"` // the names before this one, the oldest first
 	Next          Link           `json:"next,omitzero"`     // where the subject moved
 	NextName      string         `json:"nextName,omitempty"`
 	Absent        bool           `json:"absent,omitempty"` // the region has no record of the name
@@ -52,7 +53,7 @@ func (s *State) Part(hash string) (Part, error) {
 	if err != nil {
 		return Part{}, err
 	}
-	p := Part{Link: Link{s.region, hash}, State: Pending, Documents: r.Documents, Problem: r.Problem, Links: r.Links, Next: r.Next, Absent: r.rev == ""}
+	p := Part{Link: Link{s.region, hash}, State: Pending, Documents: r.Documents, Problem: r.Problem, Links: r.Links, Earlier: r.earlierNames(), Next: r.Next, Absent: r.rev == ""}
 	if r.State == region.Closed { // the name is retired: its subject has moved or was erased
 		p.NextName = r.To
 	}

@@ -59,6 +59,9 @@ type record struct {
 	Refusal string `json:"refusal,omitempty"` // why this name's import, or its last move, was refused
 	Problem string `json:"problem,omitempty"` // why the last step failed
 
+	Earlier   []Link `json:"earlier,omitempty"`   // see earlierNames
+	FromFirst bool   `json:"fromFirst,omitempty"` // see knowsAllNames
+
 	ClosedMs  int64          `json:"closed,omitempty"`
 	Documents int            `json:"documents,omitempty"` // the number of documents that the name had when it was erased
 	Now       bool           `json:"now,omitempty"`       // the purge does not wait for the log's retention to pass

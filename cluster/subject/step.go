@@ -70,6 +70,9 @@ func (s *State) Step(hash string) (step Step, err error) {
 		if s.Stable.Covers(r.stamp) { // offer only when all members have stopped writing the subject
 			step.Offer, err = s.buildOffer(t.Name, r.To)
 		}
+		if step.Offer != nil {
+			step.Offer.Earlier, step.Offer.FromFirst = r.earlierNames(), r.knowsAllNames()
+		}
 	case r.State == region.Closed && !r.Removed:
 		step.Commit, err = s.planRemoval(r, t.Name)
 	case r.isErased() && !r.Notified && len(r.Links) > 0:
@@ -98,10 +101,13 @@ func (s *State) planRemoval(r *record, name string) (*fabric.Transaction, error)
 	if !s.Stable.Covers(r.stamp) {
 		return nil, nil
 	}
-	if name == "" { // a restore from backup closes subjects knowing only their hashes
+	if name == "" { // a restore, or an erasure across a dropped region, knows only the hash
 		if name, err := findName(s.view, r.hash); err != nil {
 			return nil, err
 		} else if name != "" {
+			if r.Documents, err = countDocuments(s.view, name); err != nil {
+				return nil, err
+			}
 			return r.transaction(put(activePrefix+r.hash, task{Name: name})), nil
 		}
 	}

@@ -26,6 +26,7 @@ import (
 type fixture struct {
 	*testing.T
 	eu, us        *testRegion
+	others        sync.Map     // further regions by name
 	unstable      atomic.Bool  // writes do not become stable, as if another member were cut off
 	repliesToLose atomic.Int32 // number of further import calls whose reply is lost
 }
@@ -60,10 +61,24 @@ func (w *fixture) parse(text string) value.Value {
 }
 
 func (w *fixture) regionByName(name string) *testRegion {
+	if other, ok := w.others.Load(name); ok {
+		return other.(*testRegion)
+	}
 	return map[string]*testRegion{"eu": w.eu, "us": w.us}[name]
 }
 
+func (w *fixture) regionNames() ([]string, error) {
+	names := []string{"eu", "us"}
+	for name := range w.others.Range {
+		names = append(names, name.(string))
+	}
+	return names, nil
+}
+
 func (w *fixture) call(ctx context.Context, name, method string, body []byte) ([]byte, error) {
+	if w.regionByName(name) == nil {
+		return nil, errcode.Fail(errcode.RegionNotFound, "%s", name)
+	}
 	reply, err := Handlers()[method](ctx, &w.regionByName(name).Member, body)
 	if method == importMethod && w.repliesToLose.Add(-1) >= 0 {
 		return nil, errcode.Fail(errcode.RegionUnreachable, "the reply was lost")
@@ -72,7 +87,7 @@ func (w *fixture) call(ctx context.Context, name, method string, body []byte) ([
 }
 
 func (w *fixture) newRegion(name string, origin clock.Origin) *testRegion {
-	s := &testRegion{w: w, name: name, db: memory.New(memory.Options{}), Member: Member{Clock: env.Real().Clock, Rand: env.Real().Rand, Call: w.call}}
+	s := &testRegion{w: w, name: name, db: memory.New(memory.Options{}), Member: Member{Clock: env.Real().Clock, Rand: env.Real().Rand, Call: w.call, Regions: w.regionNames}}
 	s.open()
 	w.Cleanup(func() { _ = s.Fabric.Close() })
 	w.check(s.Fabric.Create(w.Context(), member.Change{Kind: member.Create, Origin: origin, Fabric: name, Name: name + "1"}))
@@ -161,7 +176,9 @@ func (s *testRegion) runner() *Runner {
 func (w *fixture) start() (stop func()) {
 	ctx, cancel := context.WithCancel(w.Context())
 	var group sync.WaitGroup
-	for _, s := range []*testRegion{w.eu, w.us} {
+	names, _ := w.regionNames()
+	for _, name := range names {
+		s := w.regionByName(name)
 		group.Go(func() { s.runner().Run(ctx) })
 		group.Go(func() {
 			for env.Sleep(ctx, s.Clock, 50*time.Millisecond) == nil {

@@ -89,11 +89,12 @@ func (c Content) Check(r region.Region, target string) error {
 type Row struct {
 	Version int `json:"version"`
 	Content
-	Target       string `json:"target"`            // a collection or stream of the parent
-	ToCollection bool   `json:"table,omitempty"`   // the target is a collection, not a stream
-	Value        string `json:"value"`             // JSON
-	Depth        int    `json:"depth,omitempty"`   // length of the chain of jobs that led to the row; limited, so that loops end
-	Subject      string `json:"subject,omitempty"` // the person whom the row is about; erasing that person also removes the row
+	Target       string `json:"target"`             // a collection or stream of the parent
+	ToCollection bool   `json:"table,omitempty"`    // the target is a collection, not a stream
+	Value        string `json:"value"`              // JSON
+	Depth        int    `json:"depth,omitempty"`    // length of the chain of jobs that led to the row; limited, so that loops end
+	Subject      string `json:"subject,omitempty"`  // the person whom the row is about; erasing that person also removes the row
+	Subjects     string `json:"subjects,omitempty"` // like consumer.SubjectsProperty; it counts if Subject is empty
 
 	// Only a message has these.
 	Key        string `json:"key,omitempty"`

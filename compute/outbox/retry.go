@@ -58,6 +58,9 @@ func attemptOf(m *stream.LeasedMessage) int {
 func CopyForRetry(m *delivery.Message, attempts int) consumer.Message {
 	properties := value.Object(value.Member{Name: idProperty, Value: value.String(RequestID(m))},
 		value.Member{Name: attemptsProperty, Value: value.String(strconv.Itoa(attempts))})
+	if subjects := property(m, consumer.SubjectsProperty); subjects != "" {
+		properties = properties.With(consumer.SubjectsProperty, value.String(subjects))
+	}
 	return consumer.Message{Key: string(m.Key), Properties: properties, Value: consumer.Content(m.Payload, true).Value, Depth: consumer.Depth(m)}
 }
 

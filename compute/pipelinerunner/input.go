@@ -113,9 +113,9 @@ func (in *input) read(v *fabric.View, program *Program, durableEnd func(*fabric.
 	}
 	for i, m := range in.messages {
 		in.events = append(in.events, flow.Event{Input: in.index, Origin: m.Stamp.Origin, At: m.Stamp.Time.Millis(), Count: m.Stamp.Time.Count(), Index: m.ID.Index,
-			Time: m.EventTime, Depth: depthOf(m), Payload: m.Payload})
+			Time: m.EventTime, Depth: depthOf(m), Key: m.Key, Payload: m.Payload})
 		if m.Due != 0 && !program.ignoresDue {
-			in.events[i].Due, in.events[i].Key = m.Due, m.Key
+			in.events[i].Due = m.Due
 		}
 		if in.fromKafka && m.Properties != nil {
 			in.events[i].Lead = leadOf(m.Properties)

@@ -38,6 +38,7 @@ type Output struct {
 	exports              []fabric.Write // rows queued for export to the parent fabric
 	subject              string         // the data subject: the person whom the current row or event is about; may be empty
 	subjectErasedOrMoved bool           // that person's data was erased, or has left the region
+	owners               []string       // the subjects whose values the current row holds, whether or not it names them
 }
 
 // outputBatch holds the messages of a step for one stream.
@@ -59,6 +60,7 @@ func (p *Processor) buildOutput(v *fabric.View, r *flow.Result, messages []*deli
 			continue
 		}
 		out.setSubject(v, nil, row.Text) // in a region, notes which person the row is about
+		out.owners = row.Subjects()
 		if row.Depth >= consumer.MaxDepth {
 			p.run.Faults++
 			out.addLoopFault(row.Depth, value.Member{Name: "row", Value: value.Lazy(row.Text)})
@@ -89,6 +91,7 @@ func (p *Processor) buildOutput(v *fabric.View, r *flow.Result, messages []*deli
 	for _, f := range r.Faults {
 		if f.Event < 0 { // the fault concerns a result row, not an input event
 			out.setSubject(v, nil, nil)
+			out.owners = f.Subjects()
 			out.addFault(f.Depth, f.Err.Error())
 			continue
 		}
@@ -202,10 +205,11 @@ func (o *Output) addFault(depth uint8, reason string, details ...value.Member) {
 	key := fmt.Appendf(nil, "%.254s", o.subject)
 	if o.subjectErasedOrMoved {
 		key, reason, details = nil, consumer.ErasedOrMovedReason, nil
+		o.owners = nil
 	}
 	message := func(reason string, members []value.Member) *codec.Message {
 		members = append(members, value.Member{Name: "error", Value: value.String(reason)}, value.Member{Name: "pipeline", Value: value.String(o.pipeline)})
-		return &codec.Message{Key: key, Properties: nextDepthProperties(depth), Payload: value.AppendJSON(nil, value.Object(members...)), JSON: true}
+		return &codec.Message{Key: key, Properties: o.withSubjects(nextDepthProperties(depth)), Payload: value.AppendJSON(nil, value.Object(members...)), JSON: true}
 	}
 	if o.publish(o.pipeline+FaultsSuffix, message(reason, details)) != nil {
 		o.add(o.pipeline+FaultsSuffix, message(fmt.Sprintf("%.300s; the data is too large to be part of this fault", reason), nil))

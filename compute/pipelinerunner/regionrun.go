@@ -43,7 +43,7 @@ func (r *Runner) regionTasks() (tasks []compute.Task, err error) {
 		}
 		version.WriteString(d.Scope.Subscription(d.Name) + " ")
 		tasks = append(tasks, r.sourcesTask(d), compute.Task{Name: d.Name, Version: d, Run: func(ctx context.Context, clearFailure func()) error {
-			if err := r.provision(ctx, &d); err != nil || d.Stopped {
+			if err := r.provision(ctx, &d); err != nil {
 				return err
 			}
 			return runPipeline(ctx, &r.cfg, &d, clearFailure)
@@ -112,6 +112,7 @@ type regionStep struct {
 	parent        *fabric.View
 	globalTargets map[*pipeline.Stream]export.Content
 	queue         *export.Queue
+	subjects      *regionSubjects
 	failed        error // set if the step must not commit; end returns it
 }
 
@@ -155,6 +156,8 @@ func (s *regionStep) attach(v *fabric.View, step *flow.Step) {
 	if s == nil {
 		return
 	}
+	s.subjects = newRegionSubjects(s.scope, v)
+	step.Subjects = s.subjects
 	find, write := step.Find, step.Write
 	step.Find = func(table, field string, want value.Value, visit func(value.Value) bool) (bool, error) {
 		if coll, ok := s.parent.Collection(table); ok && coll.Placement == nil {
@@ -203,6 +206,9 @@ func (s *regionStep) end() error {
 		return nil
 	}
 	closeView(s.parent)
+	if s.subjects.err != nil {
+		return s.subjects.err
+	}
 	return s.failed
 }
 
@@ -221,6 +227,7 @@ func (o *Output) setSubject(v *fabric.View, key, row []byte) {
 		return
 	}
 	name := o.region.scope.Region
+	o.owners = nil
 	if o.subject = scope.Subject(name, string(key)); o.subject == "" {
 		content, _ := value.Parse(row, value.DefaultLimits) // other payloads name no subject
 		o.subject = scope.SubjectIn(name, content)
@@ -233,12 +240,15 @@ func (o *Output) export(row *flow.Row) error {
 	if o.subjectErasedOrMoved {
 		return errors.New(consumer.ErasedOrMovedReason)
 	}
+	if o.region.globalTargets[row.Into].AggregatesOnly {
+		o.owners = nil // totals keep the share of an erased subject
+	}
 	doc := value.Lazy(row.Text)
 	if _, selected := doc.Get("region"); !selected {
 		doc = doc.With("region", value.String(o.region.scope.Region))
 	}
 	w, err := o.region.queue.Add(export.Row{Content: o.region.globalTargets[row.Into], Target: row.Into.Target, ToCollection: row.Into.Table, Value: string(value.AppendJSON(nil, doc)),
-		Depth: int(row.Depth) + 1, Subject: o.subject, Key: string(rowMessage(row, nil).Key), EventTime: row.Time})
+		Depth: int(row.Depth) + 1, Subject: o.subject, Subjects: o.ownerList(), Key: string(rowMessage(row, nil).Key), EventTime: row.Time})
 	if err == nil {
 		o.exports = append(o.exports, w)
 	}
@@ -256,6 +266,9 @@ func (o *Output) setRegionKey(v *fabric.View, row *flow.Row, m *codec.Message) e
 	regionName := o.region.scope.Region
 	if len(m.Key) == 0 || row.Into.Sink.Kind != "" {
 		m.Key = []byte(o.subject)
+	}
+	if row.Into.Sink.Kind != "" {
+		m.Properties = o.withSubjects(m.Properties)
 	}
 	if coll, ok := v.Collection(row.Into.Target); ok && coll.Placement != nil && row.Into.Sink.Kind == "" {
 		if len(m.Key) == 0 && coll.Placement.By != "" {

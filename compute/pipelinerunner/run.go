@@ -32,6 +32,8 @@ type pipelineRun struct {
 	// holds the tables and outputs of such a pipeline that lie outside that restriction.
 	checkedSchema *schema.Schema                      // the schema for which globalTargets was computed
 	globalTargets map[*pipeline.Stream]export.Content // each with a description of its rows, for the residency policy
+
+	erasures erasureWatch
 }
 
 // runPipeline implements compute.Task.Run for a stored pipeline. clearFailure removes the previous run's error from the status.
@@ -40,7 +42,7 @@ func runPipeline(ctx context.Context, cfg *Config, d *Definition, clearFailure f
 	if err != nil {
 		return err
 	}
-	if err := program.plan.Program.CheckNew(); err != nil { // an earlier release may have stored a program with a clause that has no effect
+	if err := program.plan.Program.CheckNew(); err != nil && !d.Stopped { // an earlier release may have stored a program with a clause that has no effect
 		return errcode.Fail(errcode.PipelineInvalid, "replace it to process the waiting messages: %v", err)
 	}
 	r := &pipelineRun{Config: cfg, program: program, core: cfg.Fabric.Core(), wake: make(chan struct{}, 1)}
@@ -55,6 +57,12 @@ func runPipeline(ctx context.Context, cfg *Config, d *Definition, clearFailure f
 
 // run processes messages until the context ends or a step fails.
 func (r *pipelineRun) run(ctx context.Context, clearFailure func()) error {
+	if r.program.def.Scope.Regional() {
+		defer r.watchErasures()()
+		if r.program.def.Stopped {
+			return r.runStopped(ctx, clearFailure)
+		}
+	}
 	for _, target := range Targets(r.program.def.Name, r.program.plan.Program) {
 		if !target.Local {
 			continue // the deployment has created it for all locations

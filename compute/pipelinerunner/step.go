@@ -33,6 +33,7 @@ type partitionRun struct {
 	subscription *partition.Subscription // nil if the pipeline runs everywhere
 	record       []byte                  // the checkpoint's state as this run last read or wrote it
 	idleUntil    time.Duration           // before this monotonic time, only the partition's own messages cause a step
+	erased       partitionErasure
 
 	// A pipeline may have one partition for each replica id that publishes messages. A location that rejoins or is restored gets a new
 	// id, so its old partition must end and pass its state to a successor. The fields below serve that; see handover.go.

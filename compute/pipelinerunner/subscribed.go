@@ -87,6 +87,9 @@ func (s *subscriptionRun) step(ctx context.Context) (delay time.Duration, err er
 	if err := s.subscription.Verify(); err != nil { // fails if the subscription was removed or repositioned
 		return 0, err
 	}
+	if err := s.erase(ctx); err != nil {
+		return 0, err
+	}
 	parts, partial := s.nextPartitions()
 	if !partial {
 		delay = idleInterval
@@ -165,20 +168,32 @@ func (s *subscriptionRun) stepPartition(ctx context.Context, part partition.Part
 }
 
 func (s *subscriptionRun) stepOwned(ctx context.Context, part partition.Partition) (delay time.Duration, err error) {
-	owned, err := s.partitionSet.Open(part, s.busy)
-	if err != nil {
-		return 0, err
+	run, err := s.runOf(part)
+	if err != nil || run == nil {
+		return handoverInterval, err
 	}
-	run := s.owned[part.Name]
-	if run == nil || run.owned != owned {
-		if run, err = s.openPartition(owned); err != nil || run == nil {
-			return handoverInterval, err
-		}
-		s.owned[part.Name] = run
+	if err := run.erase(ctx, nil); err != nil { // the partition may be new here
+		return 0, err
 	}
 	delay, err = s.stepOrHandOver(ctx, run)
 	run.idleFor(delay)
 	return delay, err
+}
+
+// runOf returns the run of a partition that this location owns, or nil while that waits for a handover.
+func (s *subscriptionRun) runOf(part partition.Partition) (*partitionRun, error) {
+	owned, err := s.partitionSet.Open(part, s.busy)
+	if err != nil {
+		return nil, err
+	}
+	run := s.owned[part.Name]
+	if run == nil || run.owned != owned {
+		if run, err = s.openPartition(owned); err != nil || run == nil {
+			return nil, err
+		}
+		s.owned[part.Name] = run
+	}
+	return run, nil
 }
 
 // pollInputs claims a partition in the two cases that Set.Poll cannot see:

@@ -53,6 +53,9 @@ func envelope(streamName string, m *stream.LeasedMessage) []value.Member {
 		{Name: "publishedAt", Value: value.Int(m.Stamp.Time.Millis())}, {Name: "attempt", Value: value.Int(int64(m.Failed) + 1)}}
 }
 
+// SubjectsProperty lists, one on each line, the data subjects whose values a derived message holds. An erasure finds the message by it.
+const SubjectsProperty = "selvedge-subjects"
+
 // maxTopicLevels bounds the topic levels of an event, because a key that did not come by MQTT can have any number of slashes.
 const maxTopicLevels = 1024
 

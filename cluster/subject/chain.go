@@ -1,0 +1,187 @@
+package subject
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"slices"
+
+	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/fabric/reserved"
+)
+
+// The names of a subject form a chain, whose records link to their neighbours. A dropped region leaves a gap in it. The records on both
+// sides still name the lost one, so an erasure searches all regions for them. To bridge longer gaps, a record lists all earlier names.
+// Older versions do not store that list.
+
+// earlierNames returns the known names that the subject had before this one, the oldest first.
+func (r *record) earlierNames() []Link {
+	if len(r.Earlier) == 0 && r.Arrived && len(r.Links) > 0 {
+		return r.Links[:1:1]
+	}
+	return r.Earlier
+}
+
+// knowsAllNames reports whether earlierNames begins with the subject's first name.
+func (r *record) knowsAllNames() bool { return !r.Arrived || r.FromFirst }
+
+// gapSearch asks for the neighbours of a name whose record is lost.
+type gapSearch struct {
+	Lost    Link     `json:"lost"`
+	Regions []string `json:"regions"` // those that exist
+}
+
+// neighbours is the answer to a gapSearch.
+type neighbours struct {
+	Before []Link `json:"before,omitempty"`
+	After  []Link `json:"after,omitempty"`
+	// Untraced names a second dropped region from which a subject has come whose names before that are unknown.
+	Untraced string `json:"untraced,omitempty"`
+}
+
+func (s *State) neighbours(q gapSearch) (n neighbours, err error) {
+	if _, ok := s.view.Collection(reserved.Subjects); !ok {
+		return n, nil
+	}
+	scanErr := s.view.Each(reserved.Subjects, "", false, func(d fabric.Document) bool {
+		var r record
+		if err = json.Unmarshal(d.Text, &r); err != nil {
+			return false
+		}
+		switch earlier := r.earlierNames(); {
+		case r.Next == q.Lost:
+			n.Before = append(n.Before, Link{s.region, d.Key})
+		case slices.Contains(earlier, q.Lost):
+			n.After = append(n.After, Link{s.region, d.Key})
+		case len(earlier) == 0 || r.knowsAllNames() || r.isErased():
+		case earlier[0].Region != q.Lost.Region && !slices.Contains(q.Regions, earlier[0].Region):
+			n.Untraced = earlier[0].Region
+		}
+		return true
+	})
+	return n, errors.Join(err, scanErr)
+}
+
+func (m *Member) handleSearch(ctx context.Context, q gapSearch) (neighbours, error) {
+	return inspect(ctx, m, func(s *State) (neighbours, error) { return s.neighbours(q) })
+}
+
+// searchRegions asks all regions for the neighbours of a lost name. After an error it returns what the others have answered.
+func (m *Member) searchRegions(ctx context.Context, lost Link) (all neighbours, err error) {
+	regions, err := m.Regions()
+	for _, name := range regions {
+		n, failure := call[neighbours](ctx, m, name, searchMethod, gapSearch{lost, regions})
+		if failure != nil && !isRegionDropped(failure) {
+			err = failure
+		}
+		all.Before, all.After = append(all.Before, n.Before...), append(all.After, n.After...)
+		all.Untraced = max(all.Untraced, n.Untraced)
+	}
+	return all, err
+}
+
+// chainErasure is one request to erase a subject under all its names.
+type chainErasure struct {
+	*Member
+	now       bool
+	before    map[Link]Link // for each name that the subject has left, the one before it, if that is known
+	beyondGap map[Link]bool // the names to which no region passes the erasure on
+	doubt     *Part         // set if the subject may have a later name that was not found
+}
+
+// closeLatest follows the subject's moves, closes the last name that it finds, and returns that.
+func (c *chainErasure) closeLatest(ctx context.Context, name string) (Link, error) {
+	e := Erasure{Link: LinkTo(name), Name: name, Now: c.now}
+	p, err := c.handleClose(ctx, e)
+	if unknown := p.Documents == 0 && p.Next == (Link{}) && len(p.Links) == 0; err == nil && unknown && c.Recreated {
+		p.Next, _ = c.laterName(ctx, e.Link) // the subject may have left the dropped region of this name
+	}
+	for err == nil && p.Next != (Link{}) {
+		next := Erasure{Link: p.Next, Name: p.NextName, Now: c.now}
+		p, err = call[Part](ctx, c.Member, next.Region, closeMethod, next)
+		// An imported name links back, unless its region was created again or restored.
+		if lost := isRegionDropped(err) || err == nil && len(p.Links) == 0; lost {
+			later, found := c.laterName(ctx, next.Link)
+			if !found {
+				e.Earlier = true // erases a name although its subject has moved on
+				_, err = call[Part](ctx, c.Member, e.Region, closeMethod, e)
+				break
+			}
+			next = Erasure{Link: later, Now: c.now}
+			p, err = call[Part](ctx, c.Member, next.Region, closeMethod, next)
+		}
+		e = next
+	}
+	return e.Link, err
+}
+
+// laterName returns a name that the subject got after a lost one.
+func (c *chainErasure) laterName(ctx context.Context, lost Link) (later Link, found bool) {
+	switch n, err := c.searchRegions(ctx, lost); {
+	case len(n.After) > 0:
+		return n.After[0], true
+	case err != nil:
+		c.doubt = &Part{Link: lost, State: Pending, Problem: redactError(err)}
+	case n.Untraced != "":
+		c.doubt = &Part{Link: lost, State: Pending,
+			Problem: "the data subject may have moved on through the dropped region " + n.Untraced + ": erase it under its latest name"}
+	}
+	return Link{}, false
+}
+
+// receipt walks back from the latest name, and asks the region of each name for its progress.
+func (c *chainErasure) receipt(ctx context.Context, latest Link) Receipt {
+	receipt := Collect(latest, func(l Link) Part {
+		ctx, cancel := context.WithTimeout(ctx, replyTimeout)
+		defer cancel()
+		p, err := c.part(ctx, l, l == latest)
+		if err != nil {
+			return Part{Link: l, State: Pending, Problem: redactError(err), Links: p.Links}
+		}
+		return p
+	})
+	if c.doubt != nil {
+		receipt.Complete, receipt.Regions = false, append(receipt.Regions, *c.doubt)
+	}
+	for i := range receipt.Regions {
+		p := &receipt.Regions[i]
+		p.Links, p.Earlier, p.Next, p.NextName, p.Absent = nil, nil, Link{}, "", false // these are for regions, not for clients
+	}
+	return receipt
+}
+
+// part returns the progress of one name. If its record is lost, Links has the name before it.
+func (c *chainErasure) part(ctx context.Context, l Link, isLatest bool) (Part, error) {
+	p, err := call[Part](ctx, c.Member, l.Region, partMethod, l)
+	// A region without a record of the name was created again or restored, possibly after it heard of the erasure.
+	if p.Absent && !isLatest || err == nil && c.beyondGap[l] {
+		p, err = call[Part](ctx, c.Member, l.Region, closeMethod, Erasure{Link: l, Now: c.now, Earlier: c.beyondGap[l]})
+	}
+	if isRegionDropped(err) {
+		p, err = Part{Link: l, State: Dropped}, nil
+	}
+	if err != nil {
+		return p, err
+	}
+	var before Link
+	for _, name := range p.Earlier {
+		if c.before[name] == (Link{}) {
+			c.before[name] = before
+		}
+		before = name
+	}
+	before, wasLeft := c.before[l]
+	if lost := wasLeft && p.Next == (Link{}) && len(p.Links) == 0; !lost {
+		return p, nil
+	}
+	p.Links = []Link{before}
+	if before == (Link{}) {
+		var n neighbours
+		n, err = c.searchRegions(ctx, l)
+		p.Links = n.Before
+	}
+	for _, name := range p.Links {
+		c.beyondGap[name] = true
+	}
+	return p, err
+}

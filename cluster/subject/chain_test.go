@@ -1,0 +1,96 @@
+package subject
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/region"
+)
+
+// moveThrough moves eu:ana through some regions to us, drops those regions, and returns her last name. With older, her last record
+// is as an older version stores it.
+func (w *fixture) moveThrough(regions []string, older bool) string {
+	for _, name := range regions {
+		w.others.Store(name, w.newRegion(name, 1))
+	}
+	defer w.others.Clear()
+	defer w.start()()
+	w.check(w.eu.write(ana))
+	name := "eu:ana"
+	for _, to := range append(regions, "us") {
+		var err error
+		name, err = w.move(name, to)
+		w.check(err)
+	}
+	if older {
+		w.check(w.us.commit(w.Context(), func(s *State) (*fabric.Transaction, error) {
+			r, err := s.record(region.RecordKey(name))
+			r.Earlier, r.FromFirst = nil, false
+			return r.transaction(), err
+		}))
+	}
+	return name
+}
+
+func TestErasureBridgesDroppedRegions(t *testing.T) {
+	t.Parallel()
+	for name, c := range map[string]struct {
+		via              string
+		older, recreated bool
+	}{
+		"one":              {via: "uk"},
+		"three":            {via: "uk ch no"},
+		"recreated":        {via: "uk ch", recreated: true},
+		"older":            {via: "uk", older: true},
+		"older, recreated": {via: "uk", older: true, recreated: true},
+	} {
+		for _, byFirstName := range []bool{true, false} {
+			t.Run(name, func(t *testing.T) {
+				withFixture(t, func(w *fixture) {
+					name := w.moveThrough(strings.Fields(c.via), c.older)
+					if c.recreated {
+						w.others.Store("uk", w.newRegion("uk", 1))
+					}
+					defer w.start()()
+					if byFirstName {
+						name = "eu:ana"
+					}
+					if r := w.erase(name, true); !r.Complete || r.Regions[0].Documents != 1 {
+						w.Fatalf("%+v", r)
+					}
+					w.us.wantDocuments()
+					w.wantCode(w.eu.write(ana), fabric.SubjectErased)
+				})
+			})
+		}
+	}
+}
+
+func TestReceiptIsIncompleteWhileAnOlderChainMayContinue(t *testing.T) {
+	t.Parallel()
+	withFixture(t, func(w *fixture) {
+		latest := w.moveThrough([]string{"uk", "ch"}, true)
+		defer w.start()()
+		if r := w.erase("eu:ana", true); r.Complete || !strings.Contains(r.Regions[1].Problem, "dropped region ch") {
+			w.Fatalf("%+v", r)
+		}
+		if !w.erase(latest, true).Complete || !w.erase("eu:ana", true).Complete {
+			w.Fatal("erasing the latest name does not complete the receipts")
+		}
+	})
+}
+
+func TestErasureFollowsAMoveOutOfARecreatedRegion(t *testing.T) {
+	t.Parallel()
+	withFixture(t, func(w *fixture) {
+		w.moveThrough(nil, true)
+		w.eu = w.newRegion("eu", 1)
+		w.eu.Recreated = true
+		defer w.start()()
+		if r := w.erase("eu:ana", true); !r.Complete {
+			w.Fatalf("%+v", r)
+		}
+		w.us.wantDocuments()
+	})
+}

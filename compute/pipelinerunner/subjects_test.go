@@ -1,0 +1,44 @@
+package pipelinerunner
+
+import (
+	"testing"
+
+	"github.com/selvedge-db/selvedge/codec"
+	"github.com/selvedge-db/selvedge/compute/pipeline/flow"
+	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/fabric/member"
+	"github.com/selvedge-db/selvedge/internal/env"
+	"github.com/selvedge-db/selvedge/store/kv/memory"
+	"github.com/selvedge-db/selvedge/stream"
+	"github.com/selvedge-db/selvedge/value"
+)
+
+func TestUntrackedValuesAreAttributedByTheInput(t *testing.T) {
+	t.Parallel()
+	check := func(err error) {
+		if t.Helper(); err != nil {
+			t.Fatal(err)
+		}
+	}
+	f, err := fabric.Open(fabric.Config{Name: "eu", DB: memory.New(memory.Options{}), Env: env.Real(), Options: fabric.Options{Number: 1}})
+	check(err)
+	defer func() { check(f.Close()) }()
+	check(f.Create(t.Context(), member.Change{Kind: member.Create, Origin: 1, Fabric: "eu", Name: "fra"}))
+	check(stream.Ensure(t.Context(), f, "visits", false))
+	var out Output
+	for key, payload := range map[string]string{"eu:ana:1": `{"city":"Oslo","mails":["a@x"]}`, "eu:bob": `{"city":"Oslo"}`, "eu": `{"phone":"555","who":"eu:ana"}`} {
+		out.add("visits", &codec.Message{Key: []byte(key), Payload: []byte(payload), JSON: true})
+	}
+	_, err = f.Commit(t.Context(), fabric.Transaction{Messages: out.Messages()})
+	check(err)
+	v := f.View()
+	defer closeView(v)
+	subjects := &regionSubjects{scope: fabric.Scope{Region: "eu"}, view: v, erased: map[string]bool{"eu:ana": true}}
+	attribute := new(inputEvidence).attributor(subjects, "visits")
+	for text, want := range map[string]flow.Verdict{"a@x": flow.Remove, "555": flow.Remove, "Oslo": flow.Keep, "A@X": flow.Undecided} {
+		if got := attribute(value.String(text)); got != want {
+			t.Errorf("%s has the verdict %d, want %d", text, got, want)
+		}
+	}
+	check(subjects.err)
+}
