@@ -3,7 +3,6 @@ package fabric
 import (
 	"github.com/selvedge-db/selvedge/clock"
 	"github.com/selvedge-db/selvedge/fabric/messages"
-	"github.com/selvedge-db/selvedge/fabric/sequencer"
 )
 
 // Beyond its retention period, a compacted stream keeps only the last message of each key. The last is the one with the latest
@@ -24,9 +23,7 @@ func (k *retentionRound) resetCompaction(head messages.Head) error {
 // stay until all batches numbered below EmptyHorizon.Before are compacted.
 type compactionRound struct {
 	*retentionRound
-	messages.Compaction
-	head    messages.Head // the stream's progress of retention and compaction, as this round will store it
-	deleted int64
+	head messages.Head // the stream's progress of retention and compaction, as this round will store it
 }
 
 // compact commits one compactionRound, and reports whether more work may remain. The round deletes tombstones if they are due,
@@ -35,11 +32,7 @@ func (k *retentionRound) compact(head messages.Head) (more bool, err error) {
 	if err := k.computeCutoff(head.Compacted.Number); err != nil { // determines which batches have expired
 		return false, err
 	}
-	r := compactionRound{retentionRound: k, head: head, Compaction: messages.Compaction{Log: k.log, Reader: k.core.db, Since: head.Since}}
-	r.OnDelete = func(at messages.Position) {
-		r.deleted++
-		k.countSkipped(at.Number, 1) // counts the loss for each reader that has not reached the message
-	}
+	r := compactionRound{retentionRound: k, head: head}
 	due, err := r.canDropEmpty()
 	switch {
 	case err != nil:
@@ -48,15 +41,8 @@ func (k *retentionRound) compact(head messages.Head) (more bool, err error) {
 	default:
 		more, err = r.compactExpired()
 	}
-	if err == nil {
-		err = r.AddWrites(&k.work)
-	}
 	if err != nil {
 		return false, err
-	}
-	// Store the stream's lower message count and the new progress in the same commit as the deletions.
-	if r.deleted > 0 {
-		k.work.Counts = append(k.work.Counts, sequencer.Count{Collection: k.coll.Number, Delta: -r.deleted})
 	}
 	if r.head.Next = max(r.head.Next, r.head.Compacted.Number); r.head != head {
 		k.work.Puts = append(k.work.Puts, k.log.SetHead(r.head))
@@ -71,12 +57,12 @@ func (r *compactionRound) compactExpired() (more bool, err error) {
 	size, atEnd := 0, true
 	err = r.log.EachFrom(r.core.db, r.head.Compacted, func(b *Batch) bool {
 		r.head.Compacted = messages.Position{Number: b.Number, Index: b.First}
-		if more = r.Full() || size > streamRoundBytes; more || !r.deletable(b) {
+		if more = r.edits.Full() || size > streamRoundBytes; more || !r.deletable(b) {
 			atEnd = false
 			return false
 		}
 		size += len(b.Data)
-		more, compactErr = r.Compact(b)
+		more, compactErr = r.edits.Compact(b)
 		atEnd = compactErr == nil && !more
 		return atEnd
 	})
@@ -91,7 +77,7 @@ func (r *compactionRound) compactExpired() (more bool, err error) {
 		r.head.Compacted = messages.Position{Number: end.Next}
 	}
 	// If a tombstone was kept and no deletion of tombstones is scheduled yet, schedule one for when all current batches are compacted.
-	if r.KeptEmpty && r.head.EmptyHorizon.Before == 0 {
+	if r.edits.KeptEmpty && r.head.EmptyHorizon.Before == 0 {
 		r.head.EmptyHorizon = messages.EmptyHorizon{Until: r.completeUpTo(), Before: end.Next}
 		more = true
 	}
@@ -123,11 +109,11 @@ func (r *compactionRound) canDropEmpty() (bool, error) {
 // dropEmpty deletes a bounded number of tombstones up to the time in head.EmptyHorizon. After the last of them it sets a new
 // horizon if later ones remain.
 func (r *compactionRound) dropEmpty() error {
-	more, err := r.DeleteEmpty(r.head.EmptyHorizon.Until)
+	more, err := r.edits.DeleteEmpty(r.head.EmptyHorizon.Until)
 	if more || err != nil {
 		return err
 	}
-	emptyRemain, err := r.HasEmpty(r.head.EmptyHorizon.Until)
+	emptyRemain, err := r.edits.HasEmpty(r.head.EmptyHorizon.Until)
 	if err != nil {
 		return err
 	}

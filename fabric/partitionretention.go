@@ -2,12 +2,13 @@ package fabric
 
 import (
 	"errors"
+	"strconv"
 
 	"github.com/selvedge-db/selvedge/clock"
 	"github.com/selvedge-db/selvedge/codec"
 	"github.com/selvedge-db/selvedge/fabric/layout"
+	"github.com/selvedge-db/selvedge/fabric/messages"
 	"github.com/selvedge-db/selvedge/fabric/schema"
-	"github.com/selvedge-db/selvedge/fabric/sequencer"
 	"github.com/selvedge-db/selvedge/store/kv"
 	"github.com/selvedge-db/selvedge/value"
 )
@@ -22,6 +23,8 @@ type globalSubscription struct {
 	partitions  int                   // 0 for one partition per publishing location (origin)
 	checkpoints map[string]Checkpoint // by partition name
 	skipped     uint64                // messages that this location has deleted before they were handled
+	missed      bool                  // the round has raised skipped
+	byKey       bool                  // the key of a message selects its partition; a pipeline may divide its input in another way
 }
 
 // skippedKey returns the key of the local count of messages that a global subscription has missed. The zero byte sets it apart
@@ -78,7 +81,9 @@ func (ss *Streams) globalSubscriptions(stream *schema.Collection) (out []globalS
 		partitions, _ := n.Int64()
 		start, _, err := CheckpointIn(doc, "start")
 		skippedCount, countErr := readSkippedCount(c.db, skippedKey(c, stream, id.Str()))
-		out = append(out, globalSubscription{id: id.Str(), partitions: int(partitions), start: start,
+		spec, _ := doc.Get("spec")
+		byKey := partitions == messages.KeyGroups && stringField(spec, "pipeline") == ""
+		out = append(out, globalSubscription{id: id.Str(), partitions: int(partitions), start: start, byKey: byKey,
 			checkpoints: map[string]Checkpoint{}, skipped: skippedCount})
 		return errors.Join(err, countErr)
 	})
@@ -97,14 +102,30 @@ func (ss *Streams) globalSubscriptions(stream *schema.Collection) (out []globalS
 	return out, err
 }
 
-// countSkippedGlobal counts the messages that are deleted before a partition has handled them.
-func (k *retentionRound) countSkippedGlobal(b *Batch) {
-	for i := range k.subscriptions {
-		if s := &k.subscriptions[i]; s.needsBatch(b.Stamp) {
-			s.skipped += uint64(countMessages(b.Data))
-			k.work.Puts = append(k.work.Puts, sequencer.Put{Key: skippedKey(k.core, k.coll, s.id), Value: codec.AppendUvarint(nil, s.skipped)})
-		}
+// needsMessage reports whether the partition of a message has yet to handle it.
+func (s *globalSubscription) needsMessage(stamp clock.Stamp, index uint32, key []byte) bool {
+	needs := func(c Checkpoint) bool {
+		handled, _ := c.IsHandled(stamp, index)
+		return !handled
 	}
+	var partition string
+	switch {
+	case s.partitions == 0:
+		partition = OriginPartition(stamp.Origin)
+	case s.byKey:
+		partition = strconv.Itoa(messages.KeyGroup(key))
+	default:
+		for _, c := range s.checkpoints {
+			if needs(c) {
+				return true
+			}
+		}
+		return len(s.checkpoints) < s.partitions && needs(s.start)
+	}
+	if c, ok := s.checkpoints[partition]; ok {
+		return needs(c)
+	}
+	return needs(s.start)
 }
 
 // eachStored visits the documents whose keys begin with a prefix. It passes each key without the prefix.

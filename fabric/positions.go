@@ -21,8 +21,8 @@ func positionsPrefix(keys layout.Keys, stateKind byte, stream schema.Identity) [
 	return append(append(keys.State(stateKind), stream.Text()...), 0)
 }
 
-// addPosition stores one position with the transaction.
-func (p *Prepared) addPosition(c *Core, w *PositionWrite) *Error {
+// addPosition stores one position with the transaction. added counts its new positions by stream.
+func (p *Prepared) addPosition(c *Core, w *PositionWrite, added map[string]int) *Error {
 	coll, err := streamOf(p.schema, w.Stream)
 	switch {
 	case err != nil:
@@ -48,9 +48,10 @@ func (p *Prepared) addPosition(c *Core, w *PositionWrite) *Error {
 		switch {
 		case failed != nil:
 			return failure(Failed, "reading the positions of %s failed", coll.Name).from(failed)
-		case len(all) == maxPositions:
-			return failure(TooLarge, "the stream %s has %d positions already, and cannot have more", coll.Name, maxPositions).in(coll.Name, "")
+		case len(all)+added[coll.Name] >= maxPositions:
+			return failure(TooLarge, "the stream %s cannot have more than %d positions: remove subscriptions that nobody uses", coll.Name, maxPositions).in(coll.Name, "")
 		}
+		added[coll.Name]++
 	}
 	p.Puts = append(p.Puts, sequencer.Put{Key: key, Value: append(layout.Long(layout.Number(nil, c.line), max(w.FirstNeeded, 1)), w.Data...)})
 	return nil

@@ -275,7 +275,11 @@ func (streamKind) upkeep(c *Core, wallMs int64) (more bool, err error) {
 	list := c.schema.Streams(pass.next, streamsPerRound)
 	for _, coll := range list {
 		pass.next = coll.Number
-		k := retentionRound{core: c, coll: coll, log: logOf(c, coll), wallMs: wallMs}
+		// A round does not see the writes of an earlier one in the same group commit.
+		if deleted, err := newRetentionRound(c, coll, wallMs).expireSpared(); deleted || err != nil {
+			return deleted, err
+		}
+		k := newRetentionRound(c, coll, wallMs)
 		more, err := k.run()
 		if !more && err == nil {
 			more, err = k.pruneTombstones()
@@ -307,15 +311,20 @@ type retentionRound struct {
 	readers        []storedReader
 	firstNeeded    uint64 // every reader has passed the batches before this one
 	subscriptions  []globalSubscription
-	deleted        bool // the round deletes a message because of its age
+	deleted        int64               // the messages that the round deletes because of their age
+	edits          messages.Compaction // the changes of records by expiry and compaction
+	countedBatch   uint64              // the number of the batch that countDeleted saw last
+	batchNeeded    bool                // some reader needs that batch
+	checks         int                 // see maxSkipChecks
 	err            error
 	work           sequencer.Prepared
 }
 
-// storedReader is a consumer's durable position in the stream.
-type storedReader struct {
-	Position
-	missed bool // the round deletes a message that the reader has not passed
+func newRetentionRound(c *Core, coll *schema.Collection, wallMs int64) *retentionRound {
+	k := &retentionRound{core: c, coll: coll, log: logOf(c, coll), wallMs: wallMs, truncated: c.truncated[coll.Number],
+		retentionMs: coll.Stream.EffectiveRetention().Milliseconds(), work: sequencer.Prepared{Quiet: true, Snapshot: c.seq.Number()}}
+	k.edits = messages.Compaction{Log: k.log, Reader: c.db, Since: coll.Stream.Compact, OnDelete: k.countDeleted, Spares: k.spares}
+	return k
 }
 
 // run deletes a bounded range of batches, and reports whether more can be deleted. It keeps its progress in the stream's head, a
@@ -330,8 +339,6 @@ func (k *retentionRound) run() (more bool, err error) {
 	if err != nil {
 		return false, err
 	}
-	k.truncated, k.retentionMs = c.truncated[k.coll.Number], k.coll.Stream.EffectiveRetention().Milliseconds()
-	k.work = sequencer.Prepared{Quiet: true, Snapshot: c.seq.Number()}
 	if repaired, err := k.repairHead(head); repaired || err != nil {
 		return repaired, err
 	}
@@ -340,24 +347,25 @@ func (k *retentionRound) run() (more bool, err error) {
 	case head.Since != k.coll.Stream.Compact: // the compaction setting has changed
 		return true, k.resetCompaction(head)
 	case sweeping:
-		from = max(from, c.streams.pass.truncationCursors[k.coll.Number])
+		from = c.streams.pass.truncationCursors[k.coll.Number] // spared messages lie before head.First
 	case compacted:
 		return k.compact(head)
 	}
-	if err := k.computeCutoff(from); err != nil {
+	if err := k.computeCutoff(max(from, head.First)); err != nil {
 		return false, err
 	}
 	before, size, next := head, 0, from
 	keptEarlier := from > head.First // this round or a previous one of the truncation has kept a batch
 	err = k.log.Each(c.db, from, func(b *Batch) bool {
-		if more = b.Number >= next && (size > streamRoundBytes || len(k.work.Deletes) >= 2*upkeepChunk); more {
+		if more = b.Number >= next && (size > streamRoundBytes || len(k.work.Deletes) >= 2*upkeepChunk || k.edits.Full() || k.checks > maxSkipChecks); more {
 			return false // a batch is deleted whole
 		}
 		if k.err != nil {
 			return false
 		}
-		deletes := b.Stamp.Less(k.truncated) || !keptEarlier && !compacted && k.deletable(b)
-		if keptEarlier = keptEarlier || !deletes; keptEarlier && !sweeping {
+		spared := b.Number < before.First
+		deletes := b.Stamp.Less(k.truncated) || !spared && !keptEarlier && !compacted && k.deletable(b)
+		if keptEarlier = keptEarlier || !deletes && !spared; keptEarlier && !sweeping {
 			return false
 		}
 		size += len(b.Data)
@@ -365,18 +373,14 @@ func (k *retentionRound) run() (more bool, err error) {
 		if !deletes {
 			return true
 		}
-		// An expired batch, unlike a truncated one, counts as skipped for the readers that are behind, and leaves the replication log too.
-		if !b.Stamp.Less(k.truncated) {
-			k.countSkipped(b.Number, countMessages(b.Data))
-			if err := k.stripFromLog(b); err != nil { // it may also set k.err and return nil
-				k.err = err
-			}
-			k.countSkippedGlobal(b)
+		if b.Stamp.Less(k.truncated) {
+			k.work.Deletes = append(k.work.Deletes, k.log.Deletes(b)...)
+			k.work.Counts = append(k.work.Counts, sequencer.Count{Collection: k.coll.Number, Delta: -countMessages(b.Data)})
+		} else if err := k.expire(b); err != nil { // it may also set k.err and return nil
+			k.err = err
 		}
-		k.work.Deletes = append(k.work.Deletes, k.log.Deletes(b)...)
-		k.work.Counts = append(k.work.Counts, sequencer.Count{Collection: k.coll.Number, Delta: -countMessages(b.Data)})
 		if head.Next = max(head.Next, next); !keptEarlier {
-			head.First = next
+			head.First = max(head.First, next)
 		}
 		return true
 	})
@@ -403,7 +407,14 @@ func (k *retentionRound) repairHead(head messages.Head) (repaired bool, err erro
 		return false, nil
 	}
 	first := head.First
-	if err := k.log.Each(k.core.db, 0, func(b *Batch) bool { first = b.Number; return false }); err != nil {
+	err = k.log.Each(k.core.db, 0, func(b *Batch) bool {
+		_, spared := b.AsSpared()
+		if !spared {
+			first = b.Number
+		}
+		return spared
+	})
+	if err != nil {
 		return false, err
 	}
 	if pass.checkedUpTo = k.coll.Number; first >= head.First {
@@ -428,17 +439,23 @@ func (k *retentionRound) recordTruncationProgress(head *messages.Head, next uint
 	pass.truncationCursors[k.coll.Number] = next
 }
 
-// computeCutoff determines which batches are old enough to delete. A replicated stream measures age by the watermark. If that stalls,
-// the wall clock takes over, unless it may be wrong or the stream is compacted: there an unreachable location must still receive the
-// last message of each key.
-func (k *retentionRound) computeCutoff(from uint64) error {
-	c, now := k.core, k.core.watermark.Millis()
-	if k.coll.Local {
-		now = k.wallMs
-	} else if k.coll.Stream.Compact == 0 && !c.distrusted {
-		now = max(now, k.wallMs-maxWatermarkLagMs)
+// nowMs returns the time by which the stream measures age. A replicated stream uses the watermark. If that stalls, the wall clock
+// takes over, unless it may be wrong or the stream is compacted: there an unreachable location must still receive the last message of
+// each key.
+func (k *retentionRound) nowMs() int64 {
+	switch {
+	case k.coll.Local:
+		return k.wallMs
+	case k.coll.Stream.Compact == 0 && !k.core.distrusted:
+		return max(k.core.watermark.Millis(), k.wallMs-maxWatermarkLagMs)
 	}
-	k.cutoffMs, k.firstNeeded = now-k.retentionMs, math.MaxUint64
+	return k.core.watermark.Millis()
+}
+
+// computeCutoff determines which batches are old enough to delete.
+func (k *retentionRound) computeCutoff(from uint64) error {
+	c := k.core
+	k.cutoffMs, k.firstNeeded = k.nowMs()-k.retentionMs, math.MaxUint64
 	firstExpired := false
 	err := k.log.Each(c.db, from, func(b *Batch) bool {
 		firstExpired = k.olderThan(b, 1)
@@ -487,34 +504,22 @@ func (k *retentionRound) olderThan(b *Batch, times int64) bool {
 
 // deletable reports whether a batch has expired and has either been read by all readers or is twice as old as the retention.
 func (k *retentionRound) deletable(b *Batch) bool {
-	neededGlobally := func() bool {
-		return slices.ContainsFunc(k.subscriptions, func(s globalSubscription) bool { return s.needsBatch(b.Stamp) })
-	}
-	return k.olderThan(b, 1) && (k.olderThan(b, 2) || b.Number < k.firstNeeded && !neededGlobally())
+	return k.olderThan(b, 1) && (k.olderThan(b, 2) || !k.isNeeded(b))
 }
 
-// countSkipped counts expired messages as skipped for each reader that has not passed them. A snapshot from another location
-// renumbers the batches. A reader's progress is then unknown (FirstNeeded is 0) until it stores its position again, and nothing is
-// counted, to avoid false alarms.
-func (k *retentionRound) countSkipped(number uint64, messages int64) {
-	for i := range k.readers {
-		if r := &k.readers[i]; r.FirstNeeded != 0 && r.FirstNeeded <= number {
-			r.Skipped, r.missed = r.Skipped+uint64(messages), true
-		}
-	}
-	k.deleted = true
+// isNeeded reports whether some reader has not passed a batch.
+func (k *retentionRound) isNeeded(b *Batch) bool {
+	return b.Number >= k.firstNeeded || slices.ContainsFunc(k.subscriptions, func(s globalSubscription) bool { return s.needsBatch(b.Stamp) })
 }
 
-// finish adds the readers' counts of skipped messages to the round's changes, and commits them locally, without a log entry.
+// finish adds the edited records and the new counts to the round's changes, and commits them locally, without a log entry.
 func (k *retentionRound) finish() error {
 	c := k.core
-	for i := range k.readers {
-		if r := &k.readers[i]; r.missed {
-			key := append(positionsPrefix(c.keys, layout.StateSkipped, k.coll.Identity()), r.Name...)
-			k.work.Puts = append(k.work.Puts, skippedPut(key, r.Skipped))
-		}
+	if err := k.edits.AddWrites(&k.work); err != nil {
+		return err
 	}
-	if k.deleted && !k.coll.Local {
+	k.storeCounts()
+	if k.deleted > 0 && !k.coll.Local {
 		k.work.Puts = append(k.work.Puts, sequencer.Put{Key: c.keys.State(layout.StateWatermark), Value: layout.Long(nil, uint64(c.watermark))})
 	}
 	if len(k.work.Puts)+len(k.work.Deletes) == 0 {

@@ -146,12 +146,21 @@ func (k *retentionRound) expiredEverywhere(at clock.Stamp) bool {
 	return at.Time.Millis() <= k.globalCutoffMs
 }
 
-// stripFromLog removes the messages of an expired batch from the log.
-func (k *retentionRound) stripFromLog(b *Batch) error {
+// expire deletes an expired record from the stream and from the log. The log keeps a batch with a spared message until all locations have it.
+func (k *retentionRound) expire(b *Batch) error {
 	// A batch that was split, by compaction or by the erasure of a person's data, gets no tombstone.
 	if !k.expiredEverywhere(b.Stamp) && !b.Divided() {
 		k.work.Puts = append(k.work.Puts, k.log.PutTombstone(messages.Tombstone{Stamp: b.Stamp, Hash: messages.HashOf(b.Data)}))
 	}
+	spared, err := k.edits.Expire(b)
+	if err != nil || spared || b.Divided() { // another record of a divided batch may be spared
+		return err
+	}
+	return k.stripFromLog(b)
+}
+
+// stripFromLog removes the messages of a batch from the log.
+func (k *retentionRound) stripFromLog(b *Batch) error {
 	key := k.core.keys.LogRecord(nil, b.Stamp.Origin, b.Stamp.Time)
 	data, err := k.core.current(key) // the open group commit may have stripped it of the messages of another stream
 	if err != nil || data == nil {

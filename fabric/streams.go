@@ -167,11 +167,12 @@ func (p *Prepared) prepareMessages(c *Core, t *Transaction) *Error {
 	if p.certain {
 		p.lasting = true // reply only after the disk sync
 	}
+	added := map[string]int{}
 	for i := range t.Positions {
 		if t.Positions[i].Partition != nil {
 			continue // preparePartitions handles it
 		}
-		if err := p.addPosition(c, &t.Positions[i]); err != nil {
+		if err := p.addPosition(c, &t.Positions[i], added); err != nil {
 			err.Index = i
 			return err
 		}
@@ -401,13 +402,30 @@ func (v *View) LastAtOrBefore(stream *Collection, number uint64, index uint32) (
 	return stamp, at, found && !stamp.Less(r.truncated), err
 }
 
-// ResumeAfter returns the batch number from which a reader continues after a deleted message. In a compacted stream it is estimated
-// from the message's time, so some earlier messages may be read again.
+// ResumeAfter returns the batch number from which a reader continues after a deleted message. Among the messages that outlive the
+// retention it is estimated from the message's time, so some earlier ones may be read again.
 func (v *View) ResumeAfter(stream *Collection, deleted clock.Stamp) (uint64, error) {
-	if stream.Stream.Compact == 0 {
-		return 0, nil // all remaining messages arrived later
+	from, err := v.FirstBatchSince(stream, deleted.Time.Millis()-maxClockOffsetMs)
+	if err != nil || stream.Stream.Compact != 0 {
+		return from, err
 	}
-	return v.FirstBatchSince(stream, deleted.Time.Millis()-maxClockOffsetMs)
+	r, err := v.stream(stream)
+	if err != nil {
+		return 0, err
+	}
+	head, err := r.Head(r.Reader)
+	if err != nil {
+		return 0, err
+	}
+	from = min(from, head.First) // the unexpired messages all arrived later
+	err = r.each(from, func(b *Batch) bool {
+		earlier := b.Number < head.First && b.Stamp.Less(deleted)
+		if earlier && b.Stamp.Origin == deleted.Origin { // the batches of one origin arrive in order
+			from = b.Number + 1
+		}
+		return earlier
+	})
+	return from, err
 }
 
 // BatchOf finds the number that the batch of a transaction has here.

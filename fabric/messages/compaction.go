@@ -37,8 +37,10 @@ type Compaction struct {
 	Reader kv.Reader
 	// Since is a Unix time in milliseconds. Messages published before it are always deleted.
 	Since int64
-	// OnDelete is called for each deleted message.
-	OnDelete func(Position)
+	// OnDelete is called for each deleted message, with its index in the batch.
+	OnDelete func(b *Batch, index uint32, key []byte)
+	// Spares, unless nil, selects the delayed messages that must not be deleted yet.
+	Spares func(b *Batch, due int64) bool
 
 	changed   map[string][]byte      // records by key, nil for deleted
 	shrunk    map[uint64]clock.Stamp // batches that lost a record
@@ -103,14 +105,19 @@ func (c *Compaction) Compact(b *Batch) (split bool, err error) {
 	if err != nil {
 		return false, err
 	}
-	switch {
-	case len(kept) == 0:
-		c.delete(c.Log.keyOf(b))
-		c.markShrunk(b.Number, b.Stamp)
-	case len(list) > 1:
-		c.delete(c.Log.keyOf(b))
-		for _, i := range kept {
+	if len(kept) == 0 {
+		_, err := c.Expire(b)
+		return false, err
+	}
+	if len(list) == 1 {
+		return false, nil
+	}
+	c.delete(c.Log.keyOf(b))
+	for i := range list {
+		if _, survives := slices.BinarySearch(kept, i); survives {
 			c.put(b, r.Producer.Name, uint32(i), list[i:i+1])
+		} else {
+			c.discard(b, r.Producer.Name, uint32(i), &list[i])
 		}
 	}
 	return false, nil
@@ -126,7 +133,6 @@ func (c *Compaction) selectSurvivors(b *Batch, list []codec.Message) (kept []int
 		m := &list[i]
 		current := lastMessage{Position{b.Number, b.First + uint32(i)}, b.Stamp, isEmpty(m)}
 		if len(m.Key) == 0 || latest[string(m.Key)] != i || b.Stamp.Time.Millis() < c.Since {
-			c.OnDelete(current.Position)
 			continue
 		}
 		hash := hashOf(m.Key)
@@ -135,7 +141,6 @@ func (c *Compaction) selectSurvivors(b *Batch, list []codec.Message) (kept []int
 			return nil, err
 		}
 		if found && current.less(&previous) {
-			c.OnDelete(current.Position)
 			continue
 		}
 		if found && previous.Position != current.Position {
@@ -197,13 +202,12 @@ func (c *Compaction) remove(m *lastMessage) error {
 		keys = append(keys, c.Log.batchKey(m.Number)) // a batch of one message was not divided
 	}
 	for _, key := range keys {
-		if _, found, err := c.get(key); err != nil {
+		b, found, err := c.record(key)
+		if found {
+			_, err = c.Expire(&b)
+		}
+		if found || err != nil {
 			return err
-		} else if found {
-			c.delete(key)
-			c.markShrunk(m.Number, m.stamp)
-			c.OnDelete(m.Position)
-			return nil
 		}
 	}
 	return nil // a truncation removed it

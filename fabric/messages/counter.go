@@ -60,8 +60,14 @@ func (s span) end() uint64 { return s.from + s.size }
 // summary holds the time range and the message counts of a span, for each publishing origin.
 type summary struct {
 	origins []originSummary
-	counted bool // origins has the message counts, and not only the times
-	head    Head // the progress of retention and compaction at the time of the count
+	counted bool             // origins has the message counts, and not only the times
+	head    deletionProgress // at the time of the count
+}
+
+// deletionProgress changes whenever retention or compaction deletes a message.
+type deletionProgress struct {
+	Head
+	firstSpared Spared // zero without spared messages
 }
 
 type originSummary struct {
@@ -124,8 +130,15 @@ func (c *Counter) Count(r kv.Reader, from uint64, selections []Selection) ([]int
 			return nil, err
 		}
 	}
-	w := countWalk{Counter: c, reader: r, head: head, from: from, end: tail.Next, next: max(from, head.First), selections: selections,
+	w := countWalk{Counter: c, reader: r, head: deletionProgress{Head: head}, from: from, end: tail.Next, next: max(from, head.First), selections: selections,
 		counts: make([]int64, len(selections))}
+	err = c.Log.EachSpared(r, func(s Spared) bool {
+		w.head.firstSpared, w.next = s, from // spared messages lie before head.First
+		return false
+	})
+	if err != nil {
+		return nil, err
+	}
 	root := span{0, fanout}
 	for root.size < tail.Next {
 		root.size *= fanout
@@ -160,7 +173,7 @@ func (c *Counter) loadSpanTimes(r kv.Reader, end uint64) error {
 type countWalk struct {
 	*Counter
 	reader     kv.Reader
-	head       Head
+	head       deletionProgress
 	from, end  uint64
 	next       uint64 // no batch before this number is left to visit
 	selections []Selection

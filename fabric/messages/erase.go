@@ -53,10 +53,10 @@ func (c *Compaction) Erase(b *Batch, selects func(*codec.Message) bool) (int, er
 }
 
 // leaveEmpty replaces a record by one without messages, so that a reader can still resume after the id of an erased message. It
-// leaves no record in the part of the stream that is already compacted, because nothing would delete it.
+// leaves no record in the part of the stream that is already expired or compacted, because nothing would delete it.
 func (c *Compaction) leaveEmpty(b *Batch) error {
 	head, err := c.Log.Head(c.Reader)
-	if at := head.Compacted; b.Number < at.Number || b.Number == at.Number && b.First < at.Index {
+	if at := head.Compacted; b.Number < max(at.Number, head.First) || b.Number == at.Number && b.First < at.Index {
 		c.markShrunk(b.Number, b.Stamp)
 	} else {
 		c.put(b, "", 0, nil)

@@ -10,6 +10,7 @@
 //	+---+------------+-----------------------------------------------------------------+
 //	| b | number u64 | time of arrival u64 (Unix ms), stamp, batch (codec/messages.go) |
 //	| s | stamp      | number u64                                                      |
+//	| d | due u64... | nothing; the key ends with number and index, see Spared         |
 //	| h |            | head: progress of retention and compaction                      |
 //	| k | ...        | the last message of each key, see Compaction                    |
 //	| x | stamp      | hash u64 of a batch that is gone, see Tombstone                 |
@@ -68,6 +69,7 @@ type Log struct {
 const (
 	byNumber       = 'b'
 	byStamp        = 's'
+	sparedSpace    = 'd'
 	headSpace      = 'h'
 	tombstoneSpace = 'x'
 
@@ -121,7 +123,7 @@ func (a PendingBatch) SetNumber(n uint64, wallMs int64) {
 
 // Head records the progress of retention, truncation and compaction in a stream.
 type Head struct {
-	First uint64      // batches before this one are gone
+	First uint64      // batches before this one are gone, except for spared messages
 	Swept clock.Stamp // the truncation with this stamp has deleted all its batches
 	Next  uint64      // above the number of every deleted batch; a truncation may remove the last batch and leave earlier ones
 
@@ -173,7 +175,11 @@ func (l Log) SetHead(h Head) sequencer.Put {
 // Deletes returns the deletions of a batch, or of one record of a divided batch. The caller must then delete its other records
 // too.
 func (l Log) Deletes(b *Batch) []sequencer.Put {
-	return []sequencer.Put{{Key: l.keyOf(b)}, {Key: codec.AppendStamp(l.key(byStamp), b.Stamp)}}
+	deletes := []sequencer.Put{{Key: l.keyOf(b)}, {Key: codec.AppendStamp(l.key(byStamp), b.Stamp)}}
+	if s, ok := b.AsSpared(); ok {
+		deletes = append(deletes, sequencer.Put{Key: l.sparedKey(s)})
+	}
+	return deletes
 }
 
 // Each visits the batches from a number on, in order of arrival, until visit returns false.
