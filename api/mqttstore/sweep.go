@@ -42,11 +42,7 @@ func (s *Store) sweep() error {
 		return err
 	}
 	var w writeBatch
-	for _, name := range due {
-		n, err := s.load(name)
-		if err != nil || !n.Present {
-			continue // an unreadable session fails its own client, not the one that happens to sweep
-		}
+	for _, n := range due {
 		if s.isExpired(&n.head) {
 			n.remove(&w)
 			continue
@@ -63,20 +59,23 @@ func (s *Store) sweep() error {
 	return nil
 }
 
-// dueSessions lists the disconnected sessions whose expiry records are due, and the time up to which it has read the records.
-func (s *Store) dueSessions(now int64) (names []string, reached int64, err error) {
+// dueSessions loads the disconnected sessions whose expiry records are due, and returns the time up to which it has read the records.
+func (s *Store) dueSessions(now int64) (due []*Session, reached int64, err error) {
 	v := s.fabric.View()
 	defer closeView(v)
 	reached = now
 	err = s.fabric.Streams().EachRecordKey(v, expiryKey(s.sweptTo), expiryKey(now+1), func(key string) bool {
 		key = key[len(expiryPrefix):]
 		if name := key[8:]; !s.connected[name] {
-			names = append(names, name)
+			// An unreadable session fails its own client. Its record stays, so it must not count towards the limit.
+			if n, err := s.load(name); err == nil && n.Present {
+				due = append(due, n)
+			}
 		}
-		if len(names) == maxSweepSessions {
+		if len(due) == maxSweepSessions {
 			reached = int64(binary.BigEndian.Uint64([]byte(key[:8])))
 		}
-		return len(names) < maxSweepSessions
+		return len(due) < maxSweepSessions
 	})
-	return names, reached, translate(err)
+	return due, reached, translate(err)
 }
