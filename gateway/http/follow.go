@@ -281,15 +281,24 @@ func (q *request) endSocket(socket *websocket.Conn, err error) error {
 		return nil
 	}
 	if !errors.Is(err, context.Canceled) {
-		reported, status := api.AsError(err), websocket.StatusInternalError
-		if reported.Status == http.StatusUnauthorized || reported.Status == http.StatusForbidden {
-			status = websocket.StatusPolicyViolation
-		}
-		if reported.Status == http.StatusTooManyRequests {
-			status = websocket.StatusTryAgainLater
-		}
+		reported := api.AsError(err)
 		reason := reported.Error()
-		_ = socket.Close(status, strings.ToValidUTF8(reason[:min(len(reason), 120)], "")) // a close frame has room for 123 bytes of valid UTF-8
+		_ = socket.Close(closeStatus(reported), strings.ToValidUTF8(reason[:min(len(reason), 120)], "")) // a close frame has room for 123 bytes of valid UTF-8
 	}
 	return nil
+}
+
+// closeStatus returns the close code of a WebSocket that ends with an error.
+func closeStatus(e *api.Error) websocket.StatusCode {
+	switch e.Status {
+	case http.StatusBadRequest:
+		return websocket.StatusInvalidFramePayloadData
+	case http.StatusUnauthorized, http.StatusForbidden:
+		return websocket.StatusPolicyViolation
+	case http.StatusRequestEntityTooLarge:
+		return websocket.StatusMessageTooBig
+	case http.StatusTooManyRequests:
+		return websocket.StatusTryAgainLater
+	}
+	return websocket.StatusInternalError
 }

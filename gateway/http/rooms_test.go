@@ -82,7 +82,8 @@ func TestRoomRejectsInvalidRequests(t *testing.T) {
 		s := joinRoom(t, address, "boards/rooms/"+strconv.Itoa(i)+"/enter") // a new room, because the previous guest may not have left yet
 		expectSocketText(t, s, `"guests"`)
 		sendText(t, s, invalid)
-		if _, text, err := s.Read(t.Context()); websocket.CloseStatus(err) != websocket.StatusInternalError || !strings.Contains(err.Error(), "want") && !strings.Contains(err.Error(), "bytes") && !strings.Contains(err.Error(), "JSON") {
+		want := []websocket.StatusCode{websocket.StatusInvalidFramePayloadData, websocket.StatusInvalidFramePayloadData, websocket.StatusMessageTooBig}[i]
+		if _, text, err := s.Read(t.Context()); websocket.CloseStatus(err) != want || !strings.Contains(err.Error(), "want") && !strings.Contains(err.Error(), "bytes") && !strings.Contains(err.Error(), "JSON") {
 			t.Errorf("after %.20s: %s %v", invalid, text, err)
 		}
 	}
