@@ -243,7 +243,11 @@ func (c *Call) follows(collection string) error {
 }
 
 func (f *Feed) open(c *Call, collection, since string) (err error) {
-	if f.memberships, since, err = feedfilter.NewMemberships(c.Rights, collection, since); err != nil {
+	var location string
+	if c.level.stable {
+		location = feedfilter.OrderedLocation(c.Fabric, c.Rights, collection)
+	}
+	if f.memberships, since, err = feedfilter.NewMemberships(c.Rights, collection, since, location); err != nil {
 		return err
 	}
 	switch {

@@ -15,6 +15,8 @@ type Limit struct {
 	Tightened func() bool
 	// FieldSources, unless nil, maps each derived field of a collection to the fields whose values it contains.
 	FieldSources func(collection string) map[string][]string
+	// Compacted, unless nil, reports whether a message in a stream replaces the earlier ones of its key.
+	Compacted func(stream string) bool
 }
 
 // WithLimit returns the same rights under a limit. r must not be nil.
@@ -89,4 +91,21 @@ func (r *Rights) ReadsAllWorkers() bool {
 		}
 	}
 	return r.defaultWorker.Has(Read)
+}
+
+// HidesRows reports whether the caller may read a collection, but not all of its rows. The name "" stands for any user collection.
+func (r *Rights) HidesRows(collection string) bool {
+	if r == nil {
+		return false
+	}
+	hides := func(c *Collection) bool { return c.right.Has(Read) && !c.SeesAllRows() }
+	if collection != "" {
+		return hides(r.Collection(collection))
+	}
+	for name, c := range r.collections {
+		if !isSystemCollection(name) && hides(c) {
+			return true
+		}
+	}
+	return hides(r.defaultUser)
 }

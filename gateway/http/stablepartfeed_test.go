@@ -30,3 +30,15 @@ func TestStableRowFilteredFeedReportsRemovals(t *testing.T) {
 		t.Errorf("got %q, want %q: %s", changes, want, text)
 	}
 }
+
+func TestStableRowFilteredFeedRefusesTokensOfOtherLocations(t *testing.T) {
+	t.Parallel()
+	w := newShopWorld(t)
+	ann := w.caller("ann", `{"collections":{"*":["read"]},"rows":{"orders":"d.owner == @user"}}`)
+	for collection, status := range map[string]int{"orders": 410, "": 410, "products": 201} {
+		path := base + "/changes/ticket?consistency=stable&collection=" + collection + "&since="
+		token := field(t, w.good(201, "POST", path+"now", "", ann...), "since").Str()
+		w.good(201, "POST", path+token, "", ann...)
+		w.expectStatus(status, [][3]string{{"POST", path + strings.Replace(token, "~~", "~~2", 1), ""}}, ann...)
+	}
+}
