@@ -122,7 +122,11 @@ func (p *plan) planSubscriptions(parent string, have, want map[string]definition
 		}
 		switch {
 		case !hasKey(have, name):
-			p.add(definition.Create, o, path, nil).setRun(phaseStructure, "setSubscription", declare)
+			s := p.add(definition.Create, o, path, nil)
+			s.setRun(phaseStructure, "setSubscription", declare)
+			if !next.Private {
+				s.warnf("it is not private, so every caller who reads the whole stream can take its messages")
+			}
 		case hasKey(want, name) && old != next:
 			checkUnaltered(p, path, old, next, "scope")
 			s := p.add(definition.Update, o, path, differences(old, next))

@@ -237,7 +237,7 @@ func preparations() map[string]string {
 		"export": places + airports, "fabric": "selvedge fabric drop shop" + quiet, "fabric create": "selvedge fabric drop shop" + quiet,
 		"fabric drop": shop, "fabric locations": shop, "get": places + "selvedge put places/p1 '{}' >/dev/null\nselvedge status --wait >/dev/null",
 		"home":          "selvedge collection drop accounts" + quiet + "selvedge collection create accounts --strong >/dev/null\nselvedge put accounts/ana '{}' >/dev/null",
-		"stream create": "selvedge stream drop arrivals" + quiet, "stream seek": "selvedge stream subscribe arrivals mail >/dev/null\n",
+		"stream create": "selvedge stream drop arrivals" + quiet, "stream seek": "selvedge stream subscribe arrivals mail --private >/dev/null\n",
 		"graph": "selvedge graph drop network" + quiet, "graph create": "selvedge graph drop network" + quiet, "graph show": network,
 		"graph drop":      network + "selvedge graph create trade --edges sells=shops:goods" + quiet,
 		"generate places": "selvedge collection drop places" + quiet,

@@ -270,3 +270,14 @@ func TestWriteOnlyCallerCanPublishButNotConsume(t *testing.T) {
 	limited := w.caller("limited", `{"collections":{"orders":["write"]},"rows":{"orders":"d.n == 4"}}`)
 	w.expectStatus(403, append(publishing, query...), limited...)
 }
+
+func TestASubscriptionThatIsOpenByDefaultWarns(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t)
+	w.good(202, "POST", ordersStream, "")
+	for i, body := range []string{`{}`, `{"private":false}`, `{"private":true}`, `{}`} {
+		if _, warns := w.good(200, "PUT", ordersStream+"/subscriptions/mail", body).Get("warnings"); warns != (i == 0) {
+			t.Errorf("request %d warns: %t", i, warns)
+		}
+	}
+}

@@ -427,7 +427,11 @@ func (q *request) setSubscription() error {
 	if err != nil {
 		return err
 	}
-	return q.result(http.StatusOK, subscriptionValue(&created))
+	var warnings []string
+	if _, chosen := body.Get("private"); !chosen && !created.Private {
+		warnings = []string{`every caller who reads the whole stream can take the messages of this subscription: set "private" to true, or to false to confirm that`}
+	}
+	return q.ok(http.StatusOK, append(warningsMember(warnings), member("result", subscriptionValue(&created)))...)
 }
 
 func (q *request) removeSubscription() error {

@@ -5,11 +5,12 @@ import { empty } from '../../app/states.js'
 import { handledAt, places, subscriptions } from '../../app/subscriptions.js'
 import { table } from '../../app/table.js'
 import { count, ms, plural, visible } from '../../app/text.js'
-import { aborted, button, field, formDialog, input, problem, scope, select } from './parts.js'
+import { aborted, button, checkbox, field, formDialog, input, problem, scope, select } from './parts.js'
 import { seekDialog } from './seek.js'
 import { link } from './store.js'
 
 const POLL_MS = 3000 // milliseconds between polls
+const NOT_PRIVATE = 'Not private: every caller who reads the whole stream can take its messages'
 
 const TYPES = { exclusive: 'Exclusive: one consumer receives all messages', failover: 'Failover: the next consumer takes over when one leaves', shared: 'Shared: each message goes to any consumer', 'key-shared': 'Key-shared: messages of a key go to the same consumer, in order' }
 
@@ -94,6 +95,7 @@ function open(host, s, done) {
       h('dl', { class: 'kv' }, [
         ['Location', handledAt(s)], ...(s.slices ?? []).filter(one => one.waits).map(one => ['Waits', `${plural(one.backlog, 'message')}: ${one.waits}`]), ['Type', TYPES[s.type]], ['Backlog', plural(s.backlog, 'message')], ['Consumers', count(s.consumers)],
         ['Acknowledgement timeout', s.ackTimeout ? ms(s.ackTimeout) : 'as long as the consumer is connected'], ['Deliveries', s.attempts > 0 ? `up to ${s.attempts}, then the message goes to ${s.deadLetter}` : 'until the message is acknowledged'],
+        ...(s.worker ? [] : [['Access', s.private ? 'Private' : NOT_PRIVATE]]),
         ...(s.skipped > 0 ? [['Expired unacknowledged', plural(s.skipped, 'message')]] : []),
       ].map(([name, value]) => [h('dt', null, name), h('dd', null, visible(value))])),
       s.worker ? h('p', { class: 'muted', data: { testid: 'data-subscription-worker' } }, 'This subscription belongs to a function or pipeline. Change or drop that under Compute.') : h('div', { class: 'row' },
@@ -110,12 +112,16 @@ function subscribe(host, done) {
   const at = select('data-subscribe-at', [...all.map(one => one.name), ...global])
   const after = select('data-subscribe-after', [['latest', 'the next message'], ['earliest', 'the first message that is kept']])
   const attempts = input('data-subscribe-attempts', { type: 'number', min: 1, max: 1000, placeholder: 'any number' })
+  const warning = h('p', { class: 'muted', role: 'status' })
+  const own = checkbox('data-subscribe-private', 'Private: only you and administrators of the stream may consume', {
+    checked: true, onchange: () => replace(warning, own.box.checked ? '' : `${NOT_PRIVATE}.`),
+  })
   formDialog({
     title: 'New subscription', testid: 'data-subscribe-dialog', action: 'Create',
     body: h('div', { class: 'col' }, field('Name', name), field('Type', type), field('Location', at, 'A location delivers what was published at any location.'), field('Start position', after),
-      field('Maximum deliveries', attempts, 'After so many without an acknowledgement, the message goes to a dead-letter stream.')),
+      field('Maximum deliveries', attempts, 'After so many without an acknowledgement, the message goes to a dead-letter stream.'), own.node, warning),
     async run(signal) {
-      const body = { type: type.value, after: after.value, attempts: Number(attempts.value), ...(at.value === '' && { scope: 'global' }) }
+      const body = { type: type.value, after: after.value, attempts: Number(attempts.value), private: own.box.checked, ...(at.value === '' && { scope: 'global' }) }
       const place = all.find(one => one.name === at.value) ?? all[0]
       const path = `/streams/${encodeURIComponent(host.name)}/subscriptions`
       const { result } = await place.api.call('GET', path, { signal }) // PUT would replace the type of an existing one
