@@ -85,7 +85,7 @@ func (b *batch) add(s *Service, c *Call, p *Operation, place int) error {
 			i = len(b.streams)
 			b.streams = append(b.streams, published{stream: p.Collection})
 		}
-		if err := checkTriggerForm(c, p.Collection, &p.Message); err != nil {
+		if err := checkContent(c, p.Collection, &p.Message, false); err != nil {
 			return err
 		}
 		to := &b.streams[i]

@@ -192,6 +192,9 @@ func Reauthenticate(ctx context.Context, s *Service, c *Call, e Envelope) error 
 
 // countVisible counts the documents of a collection that the caller sees.
 func (s *Service) countVisible(ctx context.Context, c *Call, name string) (int64, error) {
+	if StreamsOf(s).Exists(c, name) {
+		return countMessages(ctx, c, name)
+	}
 	state, err := guard.Store(s.states.of(c).store, c.Rights).Snapshot(ctx)
 	if err != nil {
 		return 0, AsError(err)

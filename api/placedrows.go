@@ -146,8 +146,7 @@ func (p *PlacedRows) Publish(ctx context.Context, list []Publication) (ids []str
 		if target = cmp.Or(target, name); m.Stream != p.Name || err == nil && name != target {
 			return nil, Fail(WrongScope, "the messages of a transaction belong to one region")
 		}
-		// checkTriggerForm keeps clients from forging the messages of timers and schedules.
-		if err = cmp.Or(m.CheckTopic(c), checkTriggerForm(c, p.Name, &m.StreamMessage), err, p.Admit(name)); err != nil {
+		if err = cmp.Or(m.CheckTopic(c), m.CheckContent(c), err, p.Admit(name)); err != nil {
 			return nil, err
 		}
 		messages[i] = regionalMessage{m.Stream, m.Key, value.AppendJSON(nil, m.Properties), m.Payload, m.EventTime, m.Due, m.JSON, m.Retain, m.Tag}

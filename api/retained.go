@@ -47,7 +47,7 @@ func (s Streams) PublishAll(ctx context.Context, c *Call, list []Publication, re
 		if err := p.CheckTopic(c); err != nil {
 			return err
 		}
-		if err := checkTriggerForm(c, p.Stream, &p.StreamMessage); err != nil { // refuses a forged timer or schedule tick
+		if err := p.CheckContent(c); err != nil {
 			return err
 		}
 		// Mark a message that went to the default MQTT stream only because its publisher could not see the topic's own stream.

@@ -55,6 +55,7 @@ func (s Consumers) Consume(ctx context.Context, c *Call, r ConsumerRequest) (*St
 	if err != nil {
 		return nil, stream.Translate(err)
 	}
+	k.Filter = c.messageFilter(r.Stream)
 	return &StreamConsumer{k, stream.Holder{Subscriptions: ref.coordinator.Subscriptions(), Key: ref.Key(), Number: k.Number()}, ref.Cursor}, nil
 }
 
@@ -96,6 +97,7 @@ func (s Consumers) loadToConsume(ctx context.Context, c *Call, r *ConsumerReques
 			return err
 		}
 	}
+	ref.Wanted = s.wantedBy(c, ref.Name)
 	return StreamsOf(s.service).declareLocal(ctx, c, ref, r.From, r.Change)
 }
 

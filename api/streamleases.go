@@ -65,6 +65,7 @@ func (s Consumers) pullLocal(ctx context.Context, c *Call, ref *subscriptionRef,
 	if ref.Spec, err = consumerSpec(c, &consumer, ref.Cursor); err != nil {
 		return out, err
 	}
+	r.Filter = c.messageFilter(ref.Name)
 	return ref.Pull(ctx, ref.coordinator.Subscriptions(), r, func() error { return s.loadToConsume(ctx, c, &consumer, ref) })
 }
 

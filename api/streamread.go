@@ -20,11 +20,12 @@ const (
 type StreamReader struct {
 	reader   *stream.Reader
 	position string
+	filter   delivery.Filter
 }
 
 // MayRead returns the error that Read would return for any position in the stream.
 func (s Streams) MayRead(c *Call, name string) error {
-	v, _, err := openStream(c, name, policy.Read)
+	v, _, err := openMessages(c, name, policy.Read)
 	if err == nil {
 		shut(v)
 		err = refusePlaced(c.Fabric, name) // a geo-partitioned stream must be read in one of its partitions
@@ -34,7 +35,7 @@ func (s Streams) MayRead(c *Call, name string) error {
 
 // Read begins to read at a position in a stream; stream.Seek lists the accepted forms.
 func (s Streams) Read(ctx context.Context, c *Call, name, from string) (*StreamReader, error) {
-	v, coll, err := openStream(c, name, policy.Read)
+	v, coll, err := openMessages(c, name, policy.Read)
 	if err != nil {
 		return nil, err
 	}
@@ -42,11 +43,15 @@ func (s Streams) Read(ctx context.Context, c *Call, name, from string) (*StreamR
 	if err := refusePlaced(c.Fabric, name); err != nil {
 		return nil, err
 	}
+	part := c.visibleMessages(v, coll)
+	if from, err = part.Resolve(ctx, from); err != nil {
+		return nil, AsError(err)
+	}
 	reader, start, err := stream.NewReader(stream.NewLog(c.Fabric, name, coll.ID()), v, coll, from)
 	if err != nil {
 		return nil, err
 	}
-	return &StreamReader{reader, start}, c.settle(ctx, v) // waits until the snapshot is durable
+	return &StreamReader{reader, start, part.Filter}, c.settle(ctx, v) // waits until the snapshot is durable
 }
 
 // Position returns the position from which another reader can continue.
@@ -54,33 +59,55 @@ func (r *StreamReader) Position() string { return r.position }
 
 // Next waits for a message.
 func (r *StreamReader) Next(ctx context.Context) (out StreamMessage, err error) {
-	m, err := r.reader.Next(ctx)
-	r.advance(m, &out)
+	for visible := false; !visible && err == nil; {
+		var m *delivery.Message
+		if m, err = r.reader.Next(ctx); err == nil {
+			visible, err = r.advance(ctx, m, &out)
+		}
+	}
 	return out, err
 }
 
 // TryNext returns the next message if there is one.
 func (r *StreamReader) TryNext() (out StreamMessage, ok bool, err error) {
-	m, err := r.reader.TryNext()
-	r.advance(m, &out)
-	return out, m != nil, err
+	return r.tryNext(context.Background())
 }
 
-// advance converts a message and moves the position past it. If it were inlined, its copy would take stack space in each waiting reader.
+func (r *StreamReader) tryNext(ctx context.Context) (out StreamMessage, ok bool, err error) {
+	for !ok && err == nil {
+		var m *delivery.Message
+		if m, err = r.reader.TryNext(); m == nil {
+			break
+		}
+		ok, err = r.advance(ctx, m, &out)
+	}
+	return out, ok, err
+}
+
+// advance moves the position past a message, and converts it if it is visible. If it were inlined, its copy would take stack space in
+// each waiting reader.
 //
 //go:noinline
-func (r *StreamReader) advance(m *delivery.Message, out *StreamMessage) {
-	if m != nil {
-		*out = toStreamMessage(m)
-		r.position = out.ID
+func (r *StreamReader) advance(ctx context.Context, m *delivery.Message, out *StreamMessage) (visible bool, err error) {
+	if r.filter != nil {
+		if visible, err = r.filter(m); err != nil {
+			return false, err
+		}
+		if !visible {
+			r.position = stream.MessageID(m) // the next request need not read it again
+			return false, ctx.Err()
+		}
 	}
+	*out = toStreamMessage(m)
+	r.position = out.ID
+	return true, nil
 }
 
 // Page returns up to limit messages, and stops once their payloads reach l.CallBytes. If none is available, it blocks for at most wait.
 func (r *StreamReader) Page(ctx context.Context, l *StreamLimits, limit int, wait time.Duration) ([]StreamMessage, error) {
 	var out []StreamMessage
 	for bytes := 0; len(out) < limit && bytes < l.CallBytes; {
-		m, ok, err := r.TryNext()
+		m, ok, err := r.tryNext(ctx)
 		if err == nil && !ok && len(out) == 0 && wait > 0 {
 			waitCtx, cancel := context.WithTimeout(ctx, wait)
 			m, err = r.Next(waitCtx)

@@ -108,7 +108,7 @@ func streamInfo(coll *fabric.Collection) StreamInfo {
 	return StreamInfo{Name: coll.Name, Local: coll.Local, Retention: coll.Stream.EffectiveRetention(), Compact: coll.Stream.Compact != 0, Placement: coll.Placement}
 }
 
-// CanPublish reports whether the caller's roles allow publishing to a stream. That needs no right to read it.
+// CanPublish reports whether the caller's roles allow publishing any message to a stream. That needs no right to read it.
 func CanPublish(c *Call, stream string) bool { return c.Rights.Collection(stream).WritesAll() }
 
 // openStream returns a read snapshot, which the caller closes with shut, and the stream's definition. The right must cover all
@@ -123,6 +123,26 @@ func openStream(c *Call, name string, right policy.Right) (*fabric.View, *fabric
 	if err := requireUnrestricted(c, name); err != nil && !(right == policy.Write && CanPublish(c, name)) {
 		return nil, nil, err
 	}
+	return viewStream(c, name)
+}
+
+// openMessages is openStream for the verbs that apply the caller's rules for rows and fields.
+func openMessages(c *Call, name string, right policy.Right) (*fabric.View, *fabric.Collection, error) {
+	if err := c.open(name); err != nil {
+		return nil, nil, err
+	}
+	if err := c.may(name, right); err != nil {
+		return nil, nil, err
+	}
+	if right == policy.Read {
+		if err := checkRulesApply(c, name); err != nil {
+			return nil, nil, err
+		}
+	}
+	return viewStream(c, name)
+}
+
+func viewStream(c *Call, name string) (*fabric.View, *fabric.Collection, error) {
 	v := c.Fabric.View()
 	coll, ok := v.Collection(name)
 	if !ok || coll.Stream == nil {
@@ -175,7 +195,7 @@ func (s Streams) Create(ctx context.Context, c *Call, r StreamInfo) (StreamInfo,
 
 // Get describes a stream.
 func (s Streams) Get(ctx context.Context, c *Call, name string) (StreamInfo, error) {
-	v, coll, err := openStream(c, name, policy.Read)
+	v, coll, err := openMessages(c, name, policy.Read)
 	if err != nil {
 		return StreamInfo{}, err
 	}
@@ -290,7 +310,7 @@ func atIndex(i int, e *Error) *Error {
 
 // MayPublish returns the error that Publish would return for any message to the stream.
 func (s Streams) MayPublish(c *Call, stream string) error {
-	v, _, err := openStream(c, stream, policy.Write)
+	v, _, err := openMessages(c, stream, policy.Write)
 	if err == nil {
 		shut(v)
 		err = mayRequest(c, stream) // protects the outboxes, request streams and timer streams of functions and pipelines
@@ -305,8 +325,8 @@ func (s Streams) Publish(ctx context.Context, c *Call, stream string, messages [
 		return nil, err
 	}
 	for i := range messages {
-		if err := checkTriggerForm(c, stream, &messages[i]); err != nil { // restricts messages that imitate a function's timers or schedule
-			return nil, err
+		if err := checkContent(c, stream, &messages[i], false); err != nil {
+			return nil, atIndex(i, AsError(err))
 		}
 	}
 	batch, err := s.service.limits.Streams.encode(messages)
@@ -330,7 +350,7 @@ func (s Streams) Publish(ctx context.Context, c *Call, stream string, messages [
 // CheckMessage checks the caller's rights and the form of a message that is published later.
 func (s Streams) CheckMessage(c *Call, name string, m StreamMessage) error {
 	_, encodeErr := s.service.limits.Streams.encode([]StreamMessage{m})
-	return cmp.Or(s.MayPublish(c, name), checkTriggerForm(c, name, &m), encodeErr)
+	return cmp.Or(s.MayPublish(c, name), checkContent(c, name, &m, false), encodeErr)
 }
 
 // PublishUnchecked adds a message to the transaction that the call has joined. It checks no rights.

@@ -28,7 +28,7 @@ func (s Streams) Seek(ctx context.Context, c *Call, r SeekRequest) (Subscription
 		return info, err
 	}
 	if r.DryRun {
-		info.Backlog, err = backlogAfter(ref.Log, r.After)
+		info.Backlog, err = backlogAfter(ctx, c, ref.Log, r.After)
 		return info, err
 	}
 	if err := authorizeManage(c, ref.Cursor, &info.SubscriptionSpec); err != nil { // before its consumers are disconnected
@@ -60,16 +60,20 @@ func (s Streams) Seek(ctx context.Context, c *Call, r SeekRequest) (Subscription
 }
 
 // backlogAfter returns the backlog of a subscription that begins at a position.
-func backlogAfter(l stream.Log, position string) (int64, error) {
+func backlogAfter(ctx context.Context, c *Call, l stream.Log, position string) (int64, error) {
 	v, coll, err := l.Open()
 	if err != nil {
 		return 0, stream.Translate(err)
 	}
 	defer shut(v)
+	part := c.visibleMessages(v, coll)
+	if position, err = part.Resolve(ctx, position); err != nil {
+		return 0, AsError(err)
+	}
 	after, err := stream.Seek(v, coll, position)
 	if err != nil {
 		return 0, err
 	}
-	n, err := stream.CountAfter(v, coll, after)
+	n, err := part.CountAfter(ctx, after)
 	return n, orNil(err)
 }

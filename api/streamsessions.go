@@ -31,13 +31,13 @@ func (d *SessionDirectory) Register(sessions MQTTSessions) { d.gateway.Store(&se
 
 // CountUnlisted counts the sessions of a stream that Streams.Subscriptions leaves out.
 func (d *SessionDirectory) CountUnlisted(c *Call, streamName string) (int, error) {
-	v, _, err := openStream(c, streamName, policy.Read)
+	v, _, err := openMessages(c, streamName, policy.Read)
 	if err != nil {
 		return 0, err
 	}
 	shut(v) // the snapshot was opened only to check access to the stream
 	sessions := d.gateway.Load()
-	if sessions == nil {
+	if sessions == nil || c.RestrictsReading(streamName) {
 		return 0, nil
 	}
 	count, err := (*sessions).Count(c, streamName)

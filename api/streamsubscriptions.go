@@ -128,6 +128,9 @@ func (s Streams) storeLocal(ctx context.Context, c *Call, cursor *stream.Cursor,
 		if err := c.settle(ctx, v); err != nil { // waits until the snapshot is durable
 			return err
 		}
+		if from, err = c.visibleMessages(v, coll).Resolve(ctx, from); err != nil {
+			return err
+		}
 		if err := cursor.Seek(v, coll, from); err != nil {
 			return err
 		}
@@ -165,7 +168,7 @@ func (s Streams) Subscription(ctx context.Context, c *Call, streamName, name str
 
 // subscriptions describes all subscriptions of a stream or, if the argument only is set, the one of that name.
 func (s Streams) subscriptions(ctx context.Context, c *Call, streamName, only string, maxSessions int) (out []SubscriptionInfo, err error) {
-	v, coll, err := openStream(c, streamName, policy.Read)
+	v, coll, err := openMessages(c, streamName, policy.Read)
 	if err != nil {
 		return nil, err
 	}
@@ -175,6 +178,8 @@ func (s Streams) subscriptions(ctx context.Context, c *Call, streamName, only st
 		return nil, err
 	}
 	l := stream.NewLog(c.Fabric, streamName, coll.ID())
+	part := c.visibleMessages(v, coll)
+	restricted := part.Filter != nil
 	var visitErr error
 	err = v.Positions(coll, func(p fabric.Position) bool {
 		if only != "" && p.Name != only {
@@ -184,15 +189,21 @@ func (s Streams) subscriptions(ctx context.Context, c *Call, streamName, only st
 		if r, visitErr = stream.DecodeRecord(p.Data); visitErr != nil {
 			return false
 		}
+		if restricted && !ownsRestricted(c, &r.Spec) {
+			return true
+		}
 		info := SubscriptionInfo{Name: p.Name, SubscriptionSpec: r.Spec, Consumers: coordinator.Subscriptions().Consumers(l.Cursor(p.Name).Key())}
 		info.Backlog, info.Skipped, visitErr = l.Backlog(v, coll, &p, &r)
+		if restricted && visitErr == nil {
+			visitErr = hideCounts(ctx, part, r.Position.Upto, &info)
+		}
 		out = append(out, info)
 		return visitErr == nil
 	})
-	if err = cmp.Or(err, visitErr); err == nil {
+	if err = cmp.Or(err, visitErr); err == nil && !restricted {
 		out, err = s.appendGlobalSubscriptions(c, v, coll, only, out)
 	}
-	if sessions := s.service.Sessions.gateway.Load(); err == nil && sessions != nil && (only == "" || IsSessionSubscription(only)) {
+	if sessions := s.service.Sessions.gateway.Load(); err == nil && !restricted && sessions != nil && (only == "" || IsSessionSubscription(only)) {
 		var list []SubscriptionInfo
 		list, err = (*sessions).List(ctx, c, streamName, only, maxSessions)
 		out = append(out, list...)

@@ -23,11 +23,16 @@ func applySpecChange(c *Call, cursor *stream.Cursor, stored *SubscriptionSpec, c
 	before := SubscriptionSpec{Creator: creatorOf(c)}
 	if stored != nil {
 		before = *stored
+	} else if c.RestrictsReading(cursor.Name) {
+		before.Private, before.RestrictedTo = true, credentialOf(c)
 	}
 	spec := before
 	change(&spec)
-	spec.Creator = before.Creator
+	spec.Creator, spec.RestrictedTo = before.Creator, before.RestrictedTo
 	spec.Normalize()
+	if spec.RestrictedTo != "" && (!spec.Private || spec.Scope == ScopeGlobal) {
+		return spec, Fail(Forbidden, "the subscription of a caller who sees only a part of %s must be private and local: leave out private and scope", quote(cursor.Name))
+	}
 	if stored != nil && spec == before {
 		return spec, authorizeConsume(c, cursor, stored)
 	}
@@ -60,6 +65,8 @@ func checkDeadLetter(c *Call, cursor *stream.Cursor, spec *SubscriptionSpec) err
 		spec.DeadLetter = DefaultDeadLetter(cursor.Name, cursor.Subscription)
 	case c.Rights != nil && !c.Rights.Collection(spec.DeadLetter).Right().Has(policy.Write):
 		return AsError(policy.Missing(policy.Write, spec.DeadLetter))
+	case !CanPublish(c, spec.DeadLetter):
+		return Fail(Forbidden, "a role restricts what the caller publishes to %s, and dead letters are not checked: leave out deadLetter", quote(spec.DeadLetter))
 	}
 	if err := mayRequest(c, spec.DeadLetter); err != nil { // protects the outboxes, request streams and timer streams of functions and pipelines
 		return err

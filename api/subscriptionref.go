@@ -16,7 +16,7 @@ type subscriptionRef struct {
 // locate returns a reference to a subscription, if the caller may read its
 // stream.
 func (s Streams) locate(c *Call, streamName, name string) (*subscriptionRef, error) {
-	v, coll, err := openStream(c, streamName, policy.Read)
+	v, coll, err := openMessages(c, streamName, policy.Read)
 	if err != nil {
 		return nil, err
 	}

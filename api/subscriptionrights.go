@@ -68,6 +68,9 @@ func authorizeManage(c *Call, cursor *stream.Cursor, stored *SubscriptionSpec) e
 	if err := refuseWorkerSubscription(cursor.Name, name, stored); err != nil {
 		return err
 	}
+	if err := refuseSharedSubscription(c, cursor, stored); err != nil {
+		return err
+	}
 	switch {
 	case stored == nil && IsSessionSubscription(name):
 		return Fail(Forbidden, "the subscription %s is reserved for an MQTT session: use another name", quote(name))
@@ -88,7 +91,9 @@ func authorizeConsume(c *Call, cursor *stream.Cursor, stored *SubscriptionSpec) 
 	switch {
 	case cursor.Subscription == c.OwnSubscription:
 		return nil
-	case stored != nil && (stored.Private || IsSessionSubscription(cursor.Subscription)):
+	case stored != nil && stored.RestrictedTo != "" && !ownsRestricted(c, stored):
+		return Fail(Forbidden, "the subscription %s delivers only what its creator may see: use a subscription of your own", quote(cursor.Subscription))
+	case stored != nil && (stored.Private || c.RestrictsReading(cursor.Name) || IsSessionSubscription(cursor.Subscription)):
 		return authorizeManage(c, cursor, stored)
 	}
 	return refuseWorkerSubscription(cursor.Name, cursor.Subscription, stored)

@@ -25,7 +25,7 @@ func (s fabricScrape) collectSubscriptions() (err error) {
 	defer func() { _ = b.view.Close() }()
 	all := b.view.Collections()
 	for i := range all {
-		if coll := &all[i]; coll.Stream != nil && api.StreamsOf(s.service).MayRead(s.call, coll.Name) == nil {
+		if coll := &all[i]; coll.Stream != nil && api.StreamsOf(s.service).MayRead(s.call, coll.Name) == nil && !s.call.RestrictsReading(coll.Name) {
 			log := stream.NewLog(s.call.Fabric, coll.Name, coll.ID())
 			err = errors.Join(err, b.collectLocal(log, coll), b.collectGlobal(log, coll))
 		}

@@ -69,9 +69,10 @@ type Cursor struct {
 	Log
 	Subscription string
 	Record
-	firstUnacked uint64      // batches before this number are acknowledged, and counted in Done
-	parked       ParkedTable // set by Load
-	dropParked   bool        // set by Seek: the next transaction drops the parked messages
+	Wanted       func(*delivery.Message) bool // see delivery.Config
+	firstUnacked uint64                       // batches before this number are acknowledged, and counted in Done
+	parked       ParkedTable                  // set by Load
+	dropParked   bool                         // set by Seek: the next transaction drops the parked messages
 }
 
 // Cursor returns the cursor of a subscription, which may not exist. Load reads its record.
@@ -183,7 +184,9 @@ func doneBefore(v *fabric.View, coll *fabric.Collection, p *subscription.Positio
 
 // Start returns what package delivery needs to run the loaded subscription. window limits unacknowledged messages; 0 is DefaultWindow.
 func (c *Cursor) Start(window int) delivery.Start {
-	return delivery.Start{Stream: c, Config: c.Spec.DeliveryConfig(window), Position: c.Position, Parked: c.parked}
+	config := c.Spec.DeliveryConfig(window)
+	config.Wanted = c.Wanted
+	return delivery.Start{Stream: c, Config: config, Position: c.Position, Parked: c.parked}
 }
 
 // Store implements delivery.Stream. It commits the position, the parked messages and the dead letters together.

@@ -21,12 +21,13 @@ import (
 
 // PullRequest asks for messages that the caller holds for a limited time.
 type PullRequest struct {
-	Max      int           // the maximum number of messages
-	MaxBytes int           // limits the total payload; the message that reaches the limit is the last one
-	Window   int           // the subscription's limit on unacknowledged messages in memory, used if it has no consumer yet; 0 for DefaultWindow
-	Lease    time.Duration // unacknowledged messages are delivered again after this time
-	Wait     time.Duration // how long to wait for the first message
-	Linger   time.Duration // how long a subscription that has read ahead keeps running after its last consumer
+	Max      int             // the maximum number of messages
+	MaxBytes int             // limits the total payload; the message that reaches the limit is the last one
+	Window   int             // the subscription's limit on unacknowledged messages in memory, used if it has no consumer yet; 0 for DefaultWindow
+	Lease    time.Duration   // unacknowledged messages are delivered again after this time
+	Wait     time.Duration   // how long to wait for the first message
+	Linger   time.Duration   // how long a subscription that has read ahead keeps running after its last consumer
+	Filter   delivery.Filter // of the consumer of a local subscription
 }
 
 // PullResult is the result of a pull.
@@ -105,6 +106,7 @@ func (c *Cursor) Pull(ctx context.Context, subscriptions *delivery.Subscriptions
 	if err != nil {
 		return PullResult{}, Translate(err)
 	}
+	consumer.Filter = r.Filter
 	waitCtx, cancel := context.WithTimeout(ctx, r.Wait)
 	defer cancel()
 	holder := Holder{subscriptions, key, consumer.Number()}

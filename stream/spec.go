@@ -26,6 +26,8 @@ type Spec struct {
 	Pipeline   string `json:"pipeline,omitempty"`   // the streaming SQL program that handles the messages; empty for consumers
 	Creator    string `json:"creator,omitempty"`    // a hash of the creator's identity; set by the database, and empty in what earlier versions stored
 	Private    bool   `json:"private,omitempty"`    // only the creator and administrators of the stream may consume
+	// RestrictedTo identifies the only credential that may consume. It is set if the roles of the creator hide messages or fields.
+	RestrictedTo string `json:"restrictedTo,omitempty"`
 }
 
 var modes = map[string]subscription.Mode{"exclusive": subscription.Exclusive, "failover": subscription.Failover,

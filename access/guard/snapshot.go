@@ -77,6 +77,9 @@ func (s *snapshot) checkRead(c *rows.Collection) error {
 	if !s.rightsTo(c.Name).Right().Has(policy.Read) {
 		return policy.Missing(policy.Read, c.Name)
 	}
+	if c.Stream && !s.rightsTo(c.Name).SeesAll() {
+		return &policy.DeniedError{Text: "a role restricts the messages of " + c.Name + ": read or count them outside queries and transactions"}
+	}
 	return s.rightsErr
 }
 

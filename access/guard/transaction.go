@@ -61,7 +61,11 @@ func (t *transaction) Write(w rows.Write) (rows.Written, error) {
 		return written, t.redactError(err)
 	}
 	if w.Collection.Stream {
-		return rows.Written{}, &policy.DeniedError{Missing: policy.Write, Text: "publishing needs the right to write all of the stream " + w.Collection.Name}
+		if err := t.rights.CheckMessage(w.Collection.Name, w.Key, w.Document, false); err != nil {
+			return rows.Written{}, err
+		}
+		written, err := t.inner.Write(w)
+		return written, t.redactError(err)
 	}
 	w, err := t.checkWrite(p, w)
 	if err != nil {

@@ -1,5 +1,4 @@
 package policy
 
-// WritesAll reports whether the caller may write without a condition on rows or fields. Publishing to a stream needs that, because
-// messages are not checked against conditions. It does not need the right to read.
+// WritesAll reports whether the caller may write without a condition on rows or fields. It does not need the right to read.
 func (c *Collection) WritesAll() bool { return c.right.Has(Write) && c.changesAll }

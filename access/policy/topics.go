@@ -192,12 +192,14 @@ func (r *Rights) addTopics(stream string, own *Collection) *Collection {
 	if right == 0 {
 		return own
 	}
-	if own.Whole() { // no rule for rows or fields restricts the caller
-		right |= own.right
-	} else if own.WritesAll() {
-		right |= Write
+	out := *own
+	if !own.Whole() { // patterns must not lift the rules that keep the caller from administering the stream
+		out.right &^= Admin
 	}
-	return &Collection{right: right, seesAll: true, changesAll: true}
+	out.right |= right
+	out.seesAll = own.seesAll || right.Has(Read)
+	out.changesAll = own.changesAll || right.Has(Write)
+	return &out
 }
 
 // topicRight returns what patterns allow for at least some topics of a stream.
@@ -221,14 +223,16 @@ func (r *Rights) topicRight(stream string) (right Right) {
 	return right
 }
 
-// MayPublish reports whether the caller may publish a topic to a stream, by its right to the whole stream or by a pattern.
+// MayPublish reports whether the caller may publish a topic to a stream, by its right to the stream or by a pattern. CheckMessage
+// may still refuse the message.
 func (r *Rights) MayPublish(stream, topic string) bool {
-	return r == nil || r.allowedByPattern(Write, stream, topic) || r.withoutTopics(stream).WritesAll()
+	return r == nil || r.allowedByPattern(Write, stream, topic) || r.withoutTopics(stream).WritesAll() || r.RestrictsMessages(stream, Write)
 }
 
-// MaySubscribe reports whether the caller may read all that a filter matches in a stream, by its right to the whole stream or by one pattern.
+// MaySubscribe reports whether the caller may use a filter in a stream, by its right to the stream or by one pattern. RedactMessage
+// may still hide messages.
 func (r *Rights) MaySubscribe(stream, filter string) bool {
-	return r == nil || r.allowedByPattern(Read, stream, filter) || r.withoutTopics(stream).Whole()
+	return r == nil || r.allowedByPattern(Read, stream, filter) || r.withoutTopics(stream).SeesAll() || r.RestrictsMessages(stream, Read)
 }
 
 func (r *Rights) allowedByPattern(right Right, stream, filter string) bool {

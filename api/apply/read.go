@@ -141,8 +141,8 @@ func (t *target) readStream(ctx context.Context, coll *fabric.Collection) (defin
 	}
 	list, err := t.streams().Subscriptions(ctx, t.call, coll.Name)
 	for _, s := range list {
-		// Leave out the subscriptions of functions, pipelines and MQTT sessions, and those with a topic filter.
-		if !s.Worker && s.Filter == "" && !api.IsSessionSubscription(s.Name) {
+		// Leave out the subscriptions of functions, pipelines and MQTT sessions, and those that a topic filter or a role restricts.
+		if !s.Worker && s.Filter == "" && s.RestrictedTo == "" && !api.IsSessionSubscription(s.Name) {
 			out.Subscriptions[s.Name] = normalizeSubscription(coll.Name, s.Name, definition.Subscription{Type: s.Type, Scope: s.Scope,
 				AckTimeout: s.AckTimeout, RetryDelay: s.RetryDelay, Attempts: s.Attempts, DeadLetter: s.DeadLetter, Private: s.Private})
 		}

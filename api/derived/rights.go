@@ -40,7 +40,12 @@ func Restrict(f *fabric.Fabric, rights *policy.Rights) *policy.Rights {
 		return ok && coll.Stream != nil
 	})
 	l := &limit{fabric: f, roles: rights}
-	return rights.WithLimit(&policy.Limit{Withdrawn: l.withdrawnRights, Tightened: l.hasTightened, FieldSources: l.fieldCopies})
+	return rights.WithLimit(&policy.Limit{Withdrawn: l.withdrawnRights, Tightened: l.hasTightened, FieldSources: l.fieldCopies, Compacted: l.isCompacted})
+}
+
+func (l *limit) isCompacted(name string) bool {
+	coll, ok := find(l.fabric, name)
+	return ok && coll.Stream != nil && coll.Stream.Compact != 0
 }
 
 // find looks a collection up in a fabric. Rows that only certain locations may store are kept in a separate fabric, a region. A call
@@ -72,8 +77,13 @@ func (l *limit) withdrawnRights(name string) policy.Right {
 		}
 	}
 	coll, ok := find(l.fabric, name)
+	var withdrawn policy.Right
+	// Subscribers receive the documents of retained messages, so writing one is publishing.
+	if ok && coll.Extra[fabric.RetainsOption] != "" && !l.roles.Collection(strings.TrimSuffix(name, stream.RetainedSuffix)).WritesAll() {
+		withdrawn = policy.Write | policy.Admin
+	}
 	if ok && !l.seesSources(coll, nil) {
-		return policy.Read
+		return withdrawn | policy.Read
 	}
 	if ok && coll.Stream != nil {
 		l.mu.Lock()
@@ -83,7 +93,7 @@ func (l *limit) withdrawnRights(name string) policy.Right {
 		}
 		l.readable[name] = true
 	}
-	return 0
+	return withdrawn
 }
 
 // hasTightened reports whether a stream that the call may be reading has gained a source that the caller cannot see.

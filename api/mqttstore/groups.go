@@ -90,6 +90,9 @@ type Group struct {
 
 // Join makes a client a member of a group. It returns nil if the group does not exist and r.Create is false. The Group retains c.
 func (s *Store) Join(ctx context.Context, c *api.Call, r GroupRequest) (*Group, error) {
+	if c.RestrictsReading(r.Stream.Name) {
+		return nil, api.Fail(api.Forbidden, "a role restricts the caller to a part of %q, so it cannot share messages with a group: subscribe without $share", r.Stream.Name)
+	}
 	consumers, limits := api.ConsumersOf(s.service), s.service.Limits().Streams
 	name, spec, err := s.findGroup(c, r.Stream.Name, &r)
 	if err != nil || spec == nil && !r.Create {

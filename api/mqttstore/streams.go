@@ -133,6 +133,12 @@ type Ref struct {
 	copy      string // the encoded content of a delayed message, which the stream may have deleted
 }
 
+// StreamName returns the name of the message's stream.
+func (r *Ref) StreamName() string {
+	name, _, _ := strings.Cut(r.Stream, idSeparator)
+	return name
+}
+
 // Batch returns the number of the message's batch. It is 0 for a retained message whose batch is deleted.
 func (r *Ref) Batch() uint64 { return r.id.Number }
 

@@ -75,11 +75,15 @@ func visibleNames(v *fabric.View) []string {
 }
 
 // missingFields returns the paths that none of the first documents of a collection has. It returns none for a collection that
-// is empty or cannot be scanned, such as a stream.
+// is empty or cannot be scanned.
 func missingFields(v *fabric.View, collection string, paths []value.Path) (missing []value.Path, sample int) {
 	missing, bytes := slices.Clone(paths), 0
+	coll, ok := v.Collection(collection)
 	err := v.Each(collection, "", false, func(d fabric.Document) bool {
 		doc := value.Lazy(d.Text)
+		if ok && coll.Stream != nil { // rules apply to the value of a message
+			doc, _ = doc.Get("payload")
+		}
 		missing = slices.DeleteFunc(missing, func(path value.Path) bool { return hasField(doc, path) })
 		sample, bytes = sample+1, bytes+len(d.Text)
 		return len(missing) > 0 && sample < sampleDocuments && bytes < sampleBytes

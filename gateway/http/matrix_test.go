@@ -155,6 +155,11 @@ func (p *matrixCaller) isAllowedOnContent(o *openapi.Operation, s *sample) bool 
 	if o.Tag == "streams" && right == operation.Write && p.restriction == "insert" { // publishing needs no right to read
 		return true
 	}
+	// The sample messages meet no rule, and the sample subscription is shared. messagerules_test.go covers the allowed requests.
+	hidesMessages := p.restriction == "rows" || p.restriction == "hidden"
+	if o.Tag == "streams" && !strings.HasSuffix(o.ID, "BySocket") && (o.PublishOnly && p.restriction != "" || hidesMessages && strings.Contains(o.Path, "{subscription}")) {
+		return false
+	}
 	if !hasRight(p.shopRights, right) || p.restriction != "" && !o.FineGrainedAccess {
 		return false
 	}

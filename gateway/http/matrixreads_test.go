@@ -104,6 +104,12 @@ const connectorPipeline = `@App:name('ask') CREATE STREAM news (text STRING);
 		CREATE SOURCE got WITH (type = 'http-call-response', sink.id = 'w') (text STRING);
 		CREATE SINK topic WITH (type = 'kafka', bootstrap.servers = '127.0.0.1:1', topic = 't') (text STRING); INSERT INTO topic SELECT text FROM got;`
 
+// The messages of the stream news. A reader of a socket stops at the word secret, so the caller's own message has it too.
+const (
+	foreignMessage = `{"owner":"bob","text":"rowsecret","pinsecret":1,"for":"rows"}`
+	ownMessage     = `{"owner":"rows","text":"no secret","pinsecret":1}`
+)
+
 func newReadMatrix(t *testing.T, w *world, service *api.Service, regionHeader ...string) *readMatrix {
 	m := &readMatrix{regionHeader: regionHeader, streams: derivedStreams(), service: service, matrix: &matrix{world: w, allCallers: []*matrixCaller{{name: "root", root: true, header: []string{"Authorization", "apikey " + rootKey}}}}}
 	m.settles.Store(true) // durable writes count as replicated everywhere
@@ -123,7 +129,8 @@ func newReadMatrix(t *testing.T, w *world, service *api.Service, regionHeader ..
 	m.good(200, "POST", base+"/restql", `{"query":{"name":"saved","value":"RETURN 'worksecret'"}}`)
 	m.good(202, "POST", base+"/streams/function-logs", "")
 	m.good(202, "POST", base+"/streams/function-metrics", "")
-	retained := api.Publication{Stream: "news", Retain: true, StreamMessage: api.StreamMessage{Key: "rowsecret/pinsecret", Payload: []byte("1")}}
+	retained := api.Publication{Stream: "news", Retain: true, StreamMessage: api.StreamMessage{Key: "a/rowsecret", Payload: []byte(foreignMessage), JSON: true}}
+	own := api.Publication{Stream: "news", Retain: true, StreamMessage: api.StreamMessage{Key: "b", Payload: []byte(ownMessage), JSON: true}}
 	root := &api.Call{Tenant: "demo", FabricName: "_system", Fabric: m.fabrics["demo/_system"]}
 	if regionHeader == nil {
 		m.deployPipeline("ask", connectorPipeline)
@@ -132,7 +139,7 @@ func newReadMatrix(t *testing.T, w *world, service *api.Service, regionHeader ..
 		root.FabricName, root.Fabric = "_system.eu", m.fabrics["demo/_system.eu"]
 		m.provision(root.Fabric)
 	}
-	if err := api.StreamsOf(service).PublishAll(t.Context(), root, []api.Publication{retained}); err != nil {
+	if err := api.StreamsOf(service).PublishAll(t.Context(), root, []api.Publication{retained, own}); err != nil {
 		t.Fatal(err)
 	}
 	for _, s := range m.streams {
@@ -146,6 +153,9 @@ func newReadMatrix(t *testing.T, w *world, service *api.Service, regionHeader ..
 func (m *readMatrix) produce(s derivedStream) {
 	m.t.Helper()
 	method, path, body := "POST", "/streams/"+s.name+"/messages", `[{"value":"`+s.words+`"}]`
+	if s.name == "news" {
+		body = `[{"value":` + foreignMessage + `},{"value":` + ownMessage + `}]`
+	}
 	if s.pattern == ":events" {
 		m.serial++
 		method, path, body = "PATCH", "/document/orders/rowsecret1", fmt.Sprintf(`{"turn":%d}`, m.serial)
@@ -200,7 +210,7 @@ func (m *readMatrix) readCases(paths []readPath) []readCase {
 					c.secrets = append(c.secrets, word)
 				}
 			}
-			c.root, c.ownRows = got, path.filtersRows && strings.Contains(got.answer.body, `"rows"`)
+			c.root, c.ownRows = got, path.filtersRows && target.pattern == "" && strings.Contains(got.answer.body, `"rows"`)
 			out = append(out, c)
 		}
 	}

@@ -155,6 +155,9 @@ func (d *dispatcher) selects(sub *subscription, stream string, m *message) bool 
 		// the publisher could not see it, so the message went to the default stream.
 		return false
 	}
+	if shown, err := session.redact(m); shown == nil && err == nil { // the sender checks again, and reports an error
+		return false
+	}
 	return session.mayReceive(stream, m.topic)
 }
 

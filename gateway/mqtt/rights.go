@@ -26,3 +26,19 @@ func (n *session) authorizeSubscribe(stream, filter string, subscribe func() err
 func (n *session) mayReceive(stream, topic string) bool {
 	return n.call.Rights.MaySubscribe(stream, topic)
 }
+
+// redact applies the client's rules for rows and fields to a message. It returns nil if the message is hidden.
+func (n *session) redact(m *message) (*message, error) {
+	stream := m.StreamName()
+	if !n.call.RestrictsReading(stream) {
+		return m, nil
+	}
+	_, key := splitTopic(m.topic, func(name string) bool { return name == stream })
+	payload, visible, err := n.call.Rights.RedactMessage(stream, key, m.Payload)
+	if !visible {
+		return nil, err
+	}
+	own := *m // other clients share m
+	own.Payload = payload
+	return &own, nil
+}

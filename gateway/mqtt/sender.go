@@ -298,6 +298,11 @@ func (s *sender) nextBatch(loader *mqttstore.Loader, now int64) (batch []*flight
 				return nil, err
 			}
 		}
+		if f.message != nil {
+			if f.message, err = s.session.redact(f.message); err != nil {
+				return nil, err
+			}
+		}
 		if f.message == nil || !f.Sent && f.message.expires <= now { // a delivery that has begun does not expire
 			s.flights.discard(f)
 			continue

@@ -14,6 +14,9 @@ import (
 //
 // Only one goroutine may call Next; the other methods are safe for concurrent use.
 type Consumer struct {
+	// Filter may be set before the first call of Next. The consumer acknowledges the messages that it hides.
+	Filter Filter
+
 	runner *runner
 	number uint64
 	ready  chan struct{} // signalled when the queue, err or caughtUp has changed
@@ -91,6 +94,11 @@ func (c *Consumer) TryNext() (Delivery, bool, error) {
 			return Delivery{}, false, err
 		}
 		m, found, err := c.runner.message(d.ID)
+		if found && err == nil && c.Filter != nil {
+			filtered := m // keeps m off the heap for consumers without a filter
+			found, err = c.Filter(&filtered)
+			m = filtered
+		}
 		if err != nil {
 			_ = c.Fail(d.ID, 0) // else the message would wait for a timeout
 			return Delivery{}, false, err
@@ -98,7 +106,7 @@ func (c *Consumer) TryNext() (Delivery, bool, error) {
 		if found {
 			return Delivery{Message: m, Failed: d.Failed}, true, nil
 		}
-		if err := c.Done(d.ID); err != nil { // the stream does not have the message any more
+		if err := c.Done(d.ID); err != nil { // the stream does not have the message any more, or it is hidden
 			return Delivery{}, false, err
 		}
 	}

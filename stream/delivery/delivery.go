@@ -78,6 +78,9 @@ type Tag struct {
 // size estimates the memory of a message in bytes.
 func (m *Message) size() int { return 128 + len(m.Key) + len(m.Properties) + len(m.Payload) }
 
+// Filter reports whether a reader may see a message, and can replace its payload. Nil shows all messages.
+type Filter func(m *Message) (visible bool, err error)
+
 // Stream is the storage behind a subscription: its messages and its position. It is safe for concurrent use.
 type Stream interface {
 	// Read visits the batches in order, starting at number from, until visit returns false. It shows only durable batches.

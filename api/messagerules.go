@@ -1,0 +1,121 @@
+package api
+
+import (
+	"context"
+
+	"github.com/selvedge-db/selvedge/access/policy"
+	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/rows"
+	"github.com/selvedge-db/selvedge/stream"
+	"github.com/selvedge-db/selvedge/stream/delivery"
+	"github.com/selvedge-db/selvedge/stream/subscription"
+	"github.com/selvedge-db/selvedge/value"
+)
+
+// This file applies the rules of roles for rows and fields to messages. A consumer acknowledges the messages that it may not see, so a
+// restricted caller uses only subscriptions that it shares with nobody (SubscriptionSpec.RestrictedTo).
+
+// RestrictsReading reports whether the caller sees only some messages or fields of a stream.
+func (c *Call) RestrictsReading(name string) bool {
+	return c.Rights.RestrictsMessages(name, policy.Read)
+}
+
+// checkRulesApply refuses a restricted reader whose rules cannot select any message of a stream.
+func checkRulesApply(c *Call, name string) error {
+	if !c.RestrictsReading(name) {
+		return nil
+	}
+	if publisher, ok := rows.PublisherOf(name); ok {
+		return Fail(Forbidden, "the right to all rows and fields of %s is missing: follow its change feed, which applies the caller's roles", quote(publisher))
+	}
+	if c.Rights.Collection(name).SeesNothing() {
+		return Fail(Forbidden, "the roles of the caller show nothing of %s: check the attributes and memberships that their conditions use", quote(name))
+	}
+	return nil
+}
+
+// checkContent refuses a message that the caller may not publish, although it may publish to the stream.
+func checkContent(c *Call, name string, m *StreamMessage, retain bool) error {
+	if err := checkTriggerForm(c, name, m); err != nil || !c.Rights.RestrictsMessages(name, policy.Write) {
+		return err
+	}
+	content, _ := value.Parse(m.Payload, value.DefaultLimits) // other formats have no fields
+	return orNil(c.Rights.CheckMessage(name, m.Key, content, retain))
+}
+
+// CheckContent checks a message that is published later against the caller's rules for rows and fields.
+func (p *Publication) CheckContent(c *Call) error {
+	return checkContent(c, p.Stream, &p.StreamMessage, p.Retain)
+}
+
+// messageFilter returns nil for a caller who sees all of a stream. The filter may outlive the call.
+func (c *Call) messageFilter(name string) delivery.Filter {
+	if !c.RestrictsReading(name) {
+		return nil
+	}
+	rights := c.Rights
+	return func(m *delivery.Message) (visible bool, err error) {
+		m.Payload, visible, err = rights.RedactMessage(name, string(m.Key), m.Payload)
+		return visible, orNil(err)
+	}
+}
+
+func (c *Call) visibleMessages(v *fabric.View, coll *fabric.Collection) stream.Visible {
+	return stream.Visible{View: v, Stream: coll, Filter: c.messageFilter(coll.Name)}
+}
+
+// wantedBy keeps hidden messages out of a restricted subscription's window, parked messages and dead letters. The subscription can
+// outlive the rights of its first consumer. It then wants all messages, and leaves the choice to the filter of each consumer.
+func (s Consumers) wantedBy(c *Call, name string) func(*delivery.Message) bool {
+	if !c.RestrictsReading(name) {
+		return nil
+	}
+	first := &Call{Identity: c.Identity, Tenant: c.Tenant, FabricName: c.FabricName, Fabric: c.Fabric, Rights: c.Rights, forwarded: c.forwarded}
+	return func(m *delivery.Message) bool {
+		_, visible, err := first.Rights.RedactMessage(name, string(m.Key), m.Payload)
+		return visible || err != nil || s.service.CheckRightsUnchanged(first) != nil
+	}
+}
+
+// credentialOf is creatorOf, but also tells apart the API keys without roles, whose attributes can show them different messages.
+func credentialOf(c *Call) string { return creatorOf(c) + c.Identity.KeyID }
+
+// ownsRestricted reports whether a subscription is restricted to the caller's messages.
+func ownsRestricted(c *Call, spec *SubscriptionSpec) bool {
+	return spec.RestrictedTo == credentialOf(c)
+}
+
+// refuseSharedSubscription keeps a restricted caller from the subscriptions that deliver the messages of others.
+func refuseSharedSubscription(c *Call, cursor *stream.Cursor, stored *SubscriptionSpec) error {
+	if stored == nil || !c.RestrictsReading(cursor.Name) || ownsRestricted(c, stored) {
+		return nil
+	}
+	return Fail(Forbidden, "a role restricts the caller to a part of %s, and the subscription %s delivers other messages: create one with another name",
+		quote(cursor.Name), quote(cursor.Subscription))
+}
+
+// hideCounts removes hidden messages from the counts of a restricted subscription that has read up to an offset.
+func hideCounts(ctx context.Context, part stream.Visible, upTo subscription.ID, info *SubscriptionInfo) error {
+	all, err := stream.CountAfter(part.View, part.Stream, upTo)
+	if err != nil {
+		return err
+	}
+	visible, err := part.CountAfter(ctx, upTo)
+	info.Backlog += visible - all
+	info.Skipped = min(info.Skipped, 1) // deleted messages cannot be told apart
+	return err
+}
+
+// countMessages counts the messages of a stream that the caller sees.
+func countMessages(ctx context.Context, c *Call, name string) (int64, error) {
+	v, coll, err := openMessages(c, name, policy.Read)
+	if err != nil {
+		return 0, err
+	}
+	defer shut(v)
+	n, err := c.visibleMessages(v, coll).CountAfter(ctx, subscription.ID{})
+	if err != nil {
+		return 0, AsError(err)
+	}
+	return n, c.settle(ctx, v)
+}
