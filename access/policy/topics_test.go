@@ -56,14 +56,14 @@ func TestPatternsAddToTheRightsOfStreams(t *testing.T) {
 	const role = `{"collections":{"news":["read"],"v":["read"]},"rows":{"v":"d.a == 1"},"topics":{"v/@device/#":["publish"],"news/@device":["publish"]}}`
 	r := deviceRights(t, role, `{"device":"a"}`)
 	for what, ok := range map[string]bool{
-		"it publishes its own topics":                r.MayPublish("v", "v/a/x") && r.MayPublish("news", "news/a"),
-		"it publishes no others":                     !r.MayPublish("v", "v/b/x") && !r.MayPublish("news", "news/b"),
-		"it keeps its right to a whole stream":       r.MaySubscribe("news", "news/#") && r.Collection("news").Right() == policy.Read|policy.Write,
-		"a condition on rows does not open a stream": !r.MaySubscribe("v", "v/a/#") && r.Collection("v").Right() == policy.Write,
-		"other streams stay hidden":                  r.Collection("w").Right() == 0,
-		"patterns give nothing outside MQTT":         rights(t, `{"topics":{"#":["publish","subscribe"]}}`).Collection("mqtt").Right() == 0,
-		"another attribute changes the fingerprint":  r.Fingerprint() != deviceRights(t, role, `{"device":"b"}`).Fingerprint(),
-		"an unused attribute does not":               r.Fingerprint() == deviceRights(t, role, `{"device":"a","x":1}`).Fingerprint(),
+		"it publishes its own topics":               r.MayPublish("v", "v/a/x") && r.MayPublish("news", "news/a"),
+		"it publishes no others":                    !r.MayPublish("v", "v/b/x") && !r.MayPublish("news", "news/b"),
+		"it keeps its right to a whole stream":      r.MaySubscribe("news", "news/#") && r.Collection("news").Right() == policy.Read|policy.Write,
+		"a condition on rows still limits reading":  r.RestrictsMessages("v", policy.Read) && !r.Collection("v").SeesAll(),
+		"other streams stay hidden":                 r.Collection("w").Right() == 0,
+		"patterns give nothing outside MQTT":        rights(t, `{"topics":{"#":["publish","subscribe"]}}`).Collection("mqtt").Right() == 0,
+		"another attribute changes the fingerprint": r.Fingerprint() != deviceRights(t, role, `{"device":"b"}`).Fingerprint(),
+		"an unused attribute does not":              r.Fingerprint() == deviceRights(t, role, `{"device":"a","x":1}`).Fingerprint(),
 	} {
 		if !ok {
 			t.Errorf("want: %s", what)

@@ -266,9 +266,10 @@ func TestWriteOnlyCallerCanPublishButNotConsume(t *testing.T) {
 			t.Errorf("a %s gets the status %d", kind, status)
 		}
 	}
-	// Messages are not checked against row rules, so a role with one cannot publish.
+	// Only the message of the query meets the row rule.
 	limited := w.caller("limited", `{"collections":{"orders":["write"]},"rows":{"orders":"d.n == 4"}}`)
-	w.expectStatus(403, append(publishing, query...), limited...)
+	w.expectStatus(403, publishing, limited...)
+	w.expectStatus(201, query, limited...)
 }
 
 func TestASubscriptionThatIsOpenByDefaultWarns(t *testing.T) {
