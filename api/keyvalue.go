@@ -205,6 +205,7 @@ type Page struct {
 	Offset, Limit int
 	Descending    bool
 	After         string // the key before the first row, in the order of the page
+	Group         string // if set, only the key-values of this group
 }
 
 // KVPage opens a part of the entries in key order.

@@ -72,10 +72,7 @@ func (l *Listing) Close() {
 // walk visits all documents in the order of the page.
 func (l *Listing) walk(visit func(Document) bool) error {
 	if l.joined != nil {
-		return l.joined.walk(l.collection, l.page.Descending, func(d Document) bool {
-			before := l.page.After != "" && (d.Key == l.page.After || d.Key < l.page.After != l.page.Descending)
-			return before || visit(d)
-		})
+		return l.joined.walk(l.collection, l.page.Descending, func(d Document) bool { return l.page.beginsAfter(d.Key) || visit(d) })
 	}
 	return l.view.Each(l.collection, l.page.After, l.page.Descending, func(d Document) bool { return !filterDocument(l.rights, &d) || visit(d) })
 }
@@ -91,6 +88,9 @@ func (l *Listing) Each(ctx context.Context, visit func(*Document) error) error {
 	err := l.walk(func(d Document) bool {
 		if failed = ctx.Err(); failed != nil {
 			return false
+		}
+		if l.page.Group != "" && KVGroupOf(&d) != l.page.Group {
+			return true
 		}
 		if skip > 0 {
 			skip--

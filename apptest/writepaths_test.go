@@ -105,6 +105,7 @@ var writePaths = []writePath{
 var notDocumentWrites = map[string]string{
 	"beginTransaction":  "the paths that commit a transaction begin one",
 	"abortTransaction":  "it writes nothing",
+	"groupKeyValues":    "it changes only groupID, in the transactions that graphs use",
 	"sealField":         "it changes no value",
 	"moveHome":          "it changes no value",
 	"restoreLost":       "it needs a lost conflict, and then is a single update or replacement",

@@ -13,8 +13,9 @@ type Pair struct {
 	Key   string          `json:"_key"`
 	Value json.RawMessage `json:"value"`
 	// ExpireAt is in unix seconds; zero means never.
-	ExpireAt int64  `json:"expireAt"`
-	Rev      string `json:"_rev,omitempty"`
+	ExpireAt int64   `json:"expireAt"`
+	Rev      string  `json:"_rev,omitempty"`
+	GroupID  GroupID `json:"groupID,omitempty"`
 }
 
 // KVCollection is a key-value collection as the server lists it.

@@ -69,6 +69,7 @@ var regionalIDs = map[Regional]string{
 	ByHeader: `getCollectionFigures getHomes truncateCollection readDocuments removeDocuments listEdges
 		listConflicts followChanges followChangesBySocket
 		listKeysOfValues truncateKeyValues setValues getValues removeValues insertPoints importLines importRows exportCollection
+		countKeyValueGroup listKeyValueGroups groupKeyValues
 		followQuery followLongQuery followQueryBySocket nextBatch nextBatchByPost repeatBatch closeCursor nextBatchOfWorker runSQL parseQuery
 		listRunningQueries listSlowQueries clearSlowQueries killQuery getQueryProperties setQueryProperties
 		listPipelines getPipeline retryPipelineFaults listPipelineDeliveries tryPipeline askStreamApp
@@ -80,7 +81,7 @@ var regionalIDs = map[Regional]string{
 		getMesh followMesh getSelf getTree listEvents getHistory getDigest setAnchor evictLocation leaveFabric`,
 
 	ByHeaderMetadata: `listCollections getCollection getCollectionProperties getCollectionMetadata refreshCollection listKeyValueCollections
-		listIndexes getIndex listStreams getStream createFeedTicket refuseKey groupKeyValues`,
+		listIndexes getIndex listStreams getStream createFeedTicket refuseKey`,
 
 	ByHeaderCount: `countDocuments countKeyValues`,
 

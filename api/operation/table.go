@@ -189,7 +189,9 @@ var groups = []group{
 		{ID: "removeValue", Retry: Keyed, Right: Write, Scope: OfCollection, Class: Writes, FineGrainedAccess: true, FreesStorage: true, Transaction: TxJoined},
 		{ID: "getValues", Retry: Safe, Right: Read, Scope: OfCollection, Class: Reads, FineGrainedAccess: true, Transaction: TxJoined},
 		{ID: "removeValues", Retry: Keyed, Right: Write, Scope: OfCollection, Class: Writes, FineGrainedAccess: true, FreesStorage: true, Transaction: TxJoined},
-		{ID: "groupKeyValues", Retry: Safe, Right: Authenticated, Scope: OfCollection, FineGrainedAccess: true},
+		{ID: "countKeyValueGroup", Retry: Safe, Right: Read, Scope: OfCollection, Class: Reads, FineGrainedAccess: true, Transaction: TxJoined},
+		{ID: "listKeyValueGroups", Retry: Safe, Right: Read, Scope: OfCollection, Class: Reads, FineGrainedAccess: true, Transaction: TxJoined},
+		{ID: "groupKeyValues", Retry: Keyed, KeyRecord: Afterwards, Right: Write, Scope: OfCollection, Class: Writes, FineGrainedAccess: true, Transaction: TxJoined},
 	}},
 	// Indexes
 	{fabricData, []Spec{

@@ -46,8 +46,10 @@ func decodeOperation(item value.Value) (api.Operation, error) {
 	op.Document = f.sub("document")
 	if v, ok := item.Get("value"); ok && op.Kind == "kvset" && op.Document.IsNull() {
 		op.Document = value.Object(member("value", v))
-		if e, ok := item.Get("expireAt"); ok {
-			op.Document = op.Document.With("expireAt", e)
+		for _, name := range []string{"expireAt", groupParameter} {
+			if v, ok := item.Get(name); ok {
+				op.Document = op.Document.With(name, v)
+			}
 		}
 	}
 	if o := object(f.sub("options")); !o.of.IsNull() && f.err == nil {

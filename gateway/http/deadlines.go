@@ -49,7 +49,8 @@ func createsShards(id string) bool {
 // the operation could never finish on a large collection.
 func scansCollection(id string) bool {
 	switch id {
-	case "truncateCollection", "truncateKeyValues", "importLines", "importRows", "createIndex", "createIndexOfType", "setCollectionProperties", "diffApplication", "applyApplication", "putSite", "dropSite":
+	case "truncateCollection", "truncateKeyValues", "importLines", "importRows", "createIndex", "createIndexOfType", "setCollectionProperties", "diffApplication", "applyApplication", "putSite", "dropSite",
+		"countKeyValueGroup", "listKeyValueGroups", "groupKeyValues":
 		return true
 	}
 	return false

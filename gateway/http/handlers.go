@@ -174,6 +174,8 @@ var handlers = map[string]func(*request) error{
 	"removeValue":              (*request).removeValue,
 	"getValues":                (*request).getValues,
 	"removeValues":             (*request).removeValues,
+	"countKeyValueGroup":       (*request).countKeyValueGroup,
+	"listKeyValueGroups":       (*request).listKeyValueGroups,
 	"groupKeyValues":           (*request).groupKeyValues,
 
 	// Indexes.

@@ -2,6 +2,7 @@ package http
 
 import (
 	"net/http"
+	"slices"
 	"strconv"
 
 	"github.com/selvedge-db/selvedge/api"
@@ -31,6 +32,13 @@ func (q *request) dropKeyValueCollection() error {
 }
 
 func (q *request) truncateKeyValues() error {
+	group, err := q.groupToTruncate()
+	if err != nil {
+		return err
+	}
+	if group != "" {
+		return q.named(q.path.at(1), q.server.service.KVTruncateGroup(q.ctx, &q.call, q.path.at(1), group))
+	}
 	return q.named(q.path.at(1), q.server.service.KVTruncate(q.ctx, &q.call, q.path.at(1)))
 }
 
@@ -41,8 +49,6 @@ func (q *request) countKeyValues() error {
 	}
 	return q.ok(http.StatusOK, str("name", q.path.at(1)), member("count", value.Int(n)))
 }
-
-func (q *request) groupKeyValues() error { return later("groups of key-values come later") }
 
 func (q *request) createKeyValueCollection() error {
 	expires, err := q.query.flag("expiration", false)
@@ -57,6 +63,7 @@ func (q *request) createKeyValueCollection() error {
 	spec := api.CollectionRequest{Stream: f.flag("stream", false), WaitForSync: f.flag("waitForSync", false),
 		AllowAsync: f.flag("allowAsync", false), Local: f.flag("isLocal", false), Placement: f.placement()}
 	spec.Schema, _ = body.Get("schema")
+	spec.Promises, _ = f.promises()
 	if f.err == nil && f.flag("blobs", false) {
 		f.err = api.Fail(api.NotAvailable, "blobs come later")
 	}
@@ -213,7 +220,7 @@ func (q *request) page(limit int) (api.Page, error) {
 const pageDefault = 20 // of the reference
 
 func (q *request) listKeysOfValues() error {
-	p, err := q.page(pageDefault)
+	p, err := q.entryPage()
 	if err != nil {
 		return err
 	}
@@ -224,7 +231,7 @@ func (q *request) listKeysOfValues() error {
 // getValues answers the entries of the keys in the body, or a page when there
 // is no body.
 func (q *request) getValues() error {
-	p, err := q.page(pageDefault)
+	p, err := q.entryPage()
 	if err != nil {
 		return err
 	}
@@ -243,6 +250,9 @@ func (q *request) getValues() error {
 	docs, err := q.server.service.KVValues(q.ctx, &q.call, q.path.at(1), keys)
 	if err != nil {
 		return err
+	}
+	if p.Group != "" {
+		docs = slices.DeleteFunc(docs, func(d api.Document) bool { return api.KVGroupOf(&d) != p.Group })
 	}
 	return q.documentList(docs, "result", "")
 }

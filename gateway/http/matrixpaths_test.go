@@ -60,6 +60,7 @@ func readPaths() []readPath {
 		{operation: "readDocuments", filtersRows: true, read: viaRequest("PUT", "/document/orders?onlyget=true", `["a1","rowsecret1"]`)},
 		{operation: "listEdges", filtersRows: true, read: viaRequest("GET", "/edges/links?vertex=orders/b1", "")},
 		{operation: "listKeysOfValues", read: viaRequest("GET", "/kv/pairs/keys", "")},
+		{operation: "listKeyValueGroups", read: viaRequest("GET", "/kv/pairs/groups", "")},
 		{operation: "getValues", filtersRows: true, read: viaRequest("POST", "/kv/pairs/values", `["a1","rowsecret1"]`)},
 		{operation: "exportCollection", filtersRows: true, read: viaRequest("GET", "/export/orders", "")},
 		{operation: "exportCollection", variant: "CSV", filtersRows: true, read: viaRequest("GET", "/export/orders?format=csv", "")},

@@ -36,7 +36,7 @@ var shopSetupRequests = []struct{ method, path, body string }{
 	{"POST", "/import?onDuplicate=replace&collection=links", ownAndForeignRows(`"_from":"orders/b1","_to":"orders/b1"`)},
 	{"POST", "/import?onDuplicate=replace&collection=lots", ownAndForeignRows(`"bid":1`)},
 	{"POST", "/import?onDuplicate=replace&collection=bank", ownAndForeignRows(`"sum":1`)},
-	{"PUT", "/kv/pairs/value", `[{"_key":"a1","value":{"owner":"rows","pinsecret":"pinsecret"}},{"_key":"rowsecret1","value":{"text":"rowsecret","owner":"bob"}}]`},
+	{"PUT", "/kv/pairs/value", `[{"_key":"a1","value":{"owner":"rows","pinsecret":"pinsecret"}},{"_key":"rowsecret1","groupID":"rowsecret","value":{"text":"rowsecret","owner":"bob"}}]`},
 	{"POST", "/document/points", `[{"owner":"rows","at":1700000000000,"v":1},{"owner":"rowsecret","at":1700000000000,"v":2}]`},
 	{"POST", "/import?onDuplicate=replace&collection=vaultsecret", `{"_key":"a1","text":"vaultsecret"}`},
 	{"POST", "/import?onDuplicate=replace&collection=vaultsecretlinks", `{"_key":"a1","_from":"vaultsecret/a1","_to":"orders/rowsecret1"}`},

@@ -33,6 +33,9 @@ var spreadHandlers = map[string]func(*request) error{
 	"countKeyValues":       spreadHandler((*spreadRequest).countKeyValues),
 	"truncateKeyValues":    spreadHandler((*spreadRequest).truncateKeyValues),
 	"listKeysOfValues":     spreadHandler((*spreadRequest).listKeysOfValues),
+	"countKeyValueGroup":   spreadHandler((*spreadRequest).countKeyValues),
+	"listKeyValueGroups":   spreadHandler((*spreadRequest).listKeyValueGroups),
+	"groupKeyValues":       spreadHandler((*spreadRequest).groupKeyValues),
 	"getValues":            spreadHandler((*spreadRequest).getValues),
 	"setValues":            spreadHandler((*spreadRequest).setValues),
 	"removeValues":         spreadHandler((*spreadRequest).removeValues),
@@ -81,10 +84,13 @@ func spreadHandler(handle func(*spreadRequest) error) func(*request) error {
 		if err != nil {
 			return err
 		}
-		if s != nil {
-			return handle(s)
+		if s == nil {
+			return q.operation.handle(q) // the collection has just been dropped
 		}
-		return q.operation.handle(q) // the collection has just been dropped
+		if err := s.passGroup(); err != nil {
+			return err
+		}
+		return handle(s)
 	}
 }
 

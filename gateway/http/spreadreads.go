@@ -79,7 +79,7 @@ func (s *spreadRequest) listKeysOfValues() error {
 }
 
 func (s *spreadRequest) listValues(encode func(*api.Document, []byte) []byte) error {
-	page, err := s.q.page(pageDefault)
+	page, err := s.q.entryPage()
 	if err = cmp.Or(err, s.rows.CheckKeyValues()); err != nil {
 		return err
 	}
@@ -146,7 +146,7 @@ func (s *spreadRequest) withListing(page api.Page, encode func(*api.Document, []
 		return err
 	}
 	fetch := spread.Request{Method: s.template.Method, Query: url.Values{}}
-	for _, name := range []string{"order", "after", "consistency"} {
+	for _, name := range []string{"order", "after", "consistency", groupParameter} {
 		fetch.Query.Set(name, q.query.get(name))
 	}
 	list := &spread.Listing{Collection: &s.regions, Request: fetch, Offset: page.Offset, Limit: page.Limit, Descending: page.Descending,

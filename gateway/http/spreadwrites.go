@@ -113,6 +113,9 @@ func (s *spreadRequest) truncateCollection() error {
 }
 
 func (s *spreadRequest) truncateKeyValues() error {
+	if _, err := s.q.groupToTruncate(); err != nil {
+		return err
+	}
 	return s.q.named(s.rows.Name, s.regions.WriteEverywhere(s.q.ctx, s.template)) // replies with the name, or with the error
 }
 

@@ -152,3 +152,18 @@ func keyOf(row []byte) string {
 	}
 	return v.Str()
 }
+
+// Names sends a request whose result is a list of strings to all regions, and concatenates the lists.
+func (c *Collection) Names(ctx context.Context, r Request) (names []string, _ error) {
+	parts := c.broadcast(ctx, r)
+	for i := range parts {
+		rows, err := parts[i].rows()
+		if err != nil {
+			return nil, c.withRegionHelp(*errcode.From(err))
+		}
+		for _, row := range rows {
+			names = append(names, keyOf(row))
+		}
+	}
+	return names, nil
+}

@@ -8,6 +8,7 @@ export interface Entry<T> {
   _key: string
   value: T
   expireAt?: number
+  groupID?: string
 }
 
 /** KeyValues is a key-value collection. */
@@ -30,8 +31,8 @@ export class KeyValues<T = unknown> {
     return unless(this.core.call<Entry<T>>({ method: 'GET', path: `${this.kv}/value${path(key)}` }).then(({ value }) => value), [1202, 101_000], undefined)
   }
 
-  async set(key: string, value: T, { expireAt }: { expireAt?: number } = {}): Promise<void> {
-    one(await this.setMany([{ _key: key, value, ...(expireAt !== undefined && { expireAt }) }]))
+  async set(key: string, value: T, { expireAt, groupID }: { expireAt?: number, groupID?: string } = {}): Promise<void> {
+    one(await this.setMany([{ _key: key, value, ...(expireAt !== undefined && { expireAt }), ...(groupID !== undefined && { groupID }) }]))
   }
 
   /** delete removes an entry. It returns false if the entry did not exist. */
@@ -48,10 +49,31 @@ export class KeyValues<T = unknown> {
   }
 
   /** entries lists entries by their keys, or those from an offset on, in the order of keys. */
-  async entries({ keys, offset = 0, limit = 100 }: { keys?: string[], offset?: number, limit?: number } = {}): Promise<Entry<T>[]> {
-    if (keys?.length === 0) return [] // the server would list all entries
-    const call: Call = { method: 'POST', path: `${this.kv}/values`, query: { offset, limit }, body: keys ? { keys } : {}, repeat: 'read' }
+  async entries({ keys, offset = 0, limit = 100, groupID }: { keys?: string[], offset?: number, limit?: number, groupID?: string } = {}): Promise<Entry<T>[]> {
+    if (keys?.length === 0 || groupID === '') return [] // the server would list all entries
+    const call: Call = { method: 'POST', path: `${this.kv}/values`, query: { offset, limit, groupID }, body: keys ? { keys } : {}, repeat: 'read' }
     return (await this.core.call<{ result: Entry<T>[] }>(call)).result
+  }
+
+  /** count counts the entries, or those of a group. */
+  async count({ groupID }: { groupID?: string } = {}): Promise<number> {
+    if (groupID === '') return 0 // the server would count all entries
+    return (await this.core.call<{ count: number }>({ method: 'GET', path: `${this.kv}/count`, query: { groupID } })).count
+  }
+
+  /** groups lists the names of the groups in order. */
+  async groups({ offset = 0, limit = 100 } = {}): Promise<string[]> {
+    return (await this.core.call<{ result: string[] }>({ method: 'GET', path: `${this.kv}/groups`, query: { offset, limit } })).result
+  }
+
+  /** renameGroup moves the entries of a group into another. */
+  async renameGroup(oldGroupID: string, newGroupID: string): Promise<void> {
+    await this.core.call({ method: 'PUT', path: `${this.kv}/groupID`, body: { oldGroupID, newGroupID } })
+  }
+
+  /** deleteGroup removes the entries of a group. */
+  async deleteGroup(groupID: string): Promise<void> {
+    await this.core.call({ method: 'DELETE', path: `${this.kv}/groups`, query: { groupID } })
   }
 }
 
