@@ -14,7 +14,9 @@ type path struct {
 	database       bool // the fabric was named as drivers of the AQL family do
 	seg            [mostSegments]string
 	n              int
-	tail           string // for a public function: the path after its name, as it was sent
+	tail           string         // for a public function: the path after its name, as it was sent
+	gaps           uint16         // bit i is set if an empty segment stood before seg[i], or at the end for i == n
+	topicKind      api.StreamKind // what the prefix of a stream's name said
 }
 
 // mostSegments is how many a path has behind the prefix.
@@ -28,19 +30,20 @@ func (p *path) at(i int) string {
 	return ""
 }
 
-// cut reads the path of a URL. Empty segments are passed over, so double
-// slashes and one at the end do no harm.
+// cut reads the path of a URL. Clients send double slashes and one at the end,
+// so empty segments are only noted, for routes.lacksName.
 func (p *path) cut(u *url.URL) error {
 	rest, escaped := u.Path, false
 	if u.RawPath != "" {
 		rest, escaped = u.RawPath, true
 	}
 	prefix := ""
-	start := true
+	start, slash := true, false
 	for rest != "" {
 		var s string
-		s, rest, _ = strings.Cut(rest, "/")
+		s, rest, slash = strings.Cut(rest, "/")
 		if s == "" {
+			p.gaps |= 1 << p.n
 			continue
 		}
 		if escaped {
@@ -75,8 +78,11 @@ func (p *path) cut(u *url.URL) error {
 			if p.tail = "/" + rest; !escaped {
 				p.tail = (&url.URL{Path: p.tail}).EscapedPath()
 			}
-			break
+			return nil
 		}
+	}
+	if slash {
+		p.gaps |= 1 << p.n
 	}
 	return nil
 }
@@ -97,6 +103,10 @@ func (q *request) route() error {
 	}
 	found, allowed, open := q.server.routes.find(&q.path, q.hr.Method, q.query)
 	switch {
+	case found != nil && q.server.routes.lacksName(&q.path, q.hr.Method, found):
+		q.do(&noRoute, func() error {
+			return api.Fail(api.BadParameter, "a name or key in the path %s is empty: fill it in, or remove the extra slash", quote(q.hr.URL.Path))
+		})
 	case found != nil:
 		q.run(found)
 	case allowed == "":

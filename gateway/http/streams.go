@@ -37,8 +37,9 @@ func (q *request) readStreamPath() error {
 		return nil
 	}
 	if at := o.resource; at < q.path.n {
-		name := strings.TrimPrefix(q.path.seg[at], globalTopic)
-		q.path.seg[at] = strings.TrimPrefix(name, localTopic)
+		if name, kind := splitTopic(q.path.seg[at]); kind != api.AnyStream {
+			q.path.seg[at], q.path.topicKind = name, kind
+		}
 	}
 	if q.path.at(0) != "_ws" {
 		return nil
@@ -81,13 +82,13 @@ func (q *request) listStreams() error {
 	if err != nil {
 		return err
 	}
-	global, err := q.query.flag("global", true)
+	kind, err := q.streamKind()
 	if err != nil {
 		return err
 	}
 	wanted := list[:0]
 	for _, s := range list {
-		if q.query.choice("global") == "" || s.Local != global {
+		if kind.Includes(s.Local) {
 			wanted = append(wanted, s)
 		}
 	}
@@ -95,7 +96,7 @@ func (q *request) listStreams() error {
 }
 
 func (q *request) createStream() error {
-	global, err := q.query.flag("global", true)
+	kind, err := q.streamKind()
 	if err != nil {
 		return err
 	}
@@ -115,7 +116,7 @@ func (q *request) createStream() error {
 	if err != nil {
 		return err
 	}
-	created, err := api.StreamsOf(q.server.service).Create(q.ctx, &q.call, api.StreamInfo{Name: q.path.at(1), Local: !global, Retention: retention, Compact: compact, Placement: placement})
+	created, err := api.StreamsOf(q.server.service).Create(q.ctx, &q.call, api.StreamInfo{Name: q.path.at(1), Local: kind == api.LocalStream, Retention: retention, Compact: compact, Placement: placement})
 	if err != nil {
 		return err
 	}
@@ -170,6 +171,13 @@ func (q *request) keepStream() error {
 }
 
 func (q *request) dropStream() error {
+	force, err := q.query.flag("force", true)
+	if !force {
+		err = api.StreamsOf(q.server.service).CheckNoConsumers(q.ctx, &q.call, q.path.at(1))
+	}
+	if err != nil {
+		return err
+	}
 	if err := api.StreamsOf(q.server.service).Drop(q.ctx, &q.call, q.path.at(1)); err != nil {
 		return err
 	}
@@ -487,7 +495,18 @@ func (q *request) removeSubscriptions() error {
 }
 
 func (q *request) forEachSubscription(apply func(stream, name string) error) error {
-	if err := api.StreamsOf(q.server.service).ForEachSubscription(q.ctx, &q.call, q.path.at(2), apply); err != nil {
+	kind, err := q.streamKind()
+	if err != nil {
+		return err
+	}
+	streams := api.StreamsOf(q.server.service)
+	err = streams.ForEachSubscription(q.ctx, &q.call, q.path.at(2), func(stream, name string) error {
+		if streams.CheckKind(&q.call, stream, kind) != nil {
+			return nil
+		}
+		return apply(stream, name)
+	})
+	if err != nil {
 		return err
 	}
 	return q.result(http.StatusOK, value.Bool(true))

@@ -52,16 +52,15 @@ func (q *request) ensureTopic() error {
 		return err
 	}
 	name, streams := q.path.at(7), api.StreamsOf(q.server.service)
-	local := strings.Contains(q.hr.URL.Path, "/"+localTopic+name)
-	if streams.Exists(&q.call, name) || !local && !strings.Contains(q.hr.URL.Path, "/"+globalTopic+name) {
+	if streams.Exists(&q.call, name) || q.path.topicKind == api.AnyStream {
 		return nil
 	}
 	err := q.api.DoNested(operation.Find("createStream"), name, func() error {
-		_, err := streams.Create(q.ctx, &q.call, api.StreamInfo{Name: name, Local: local})
+		_, err := streams.Create(q.ctx, &q.call, api.StreamInfo{Name: name, Local: q.path.topicKind == api.LocalStream})
 		return err
 	})
 	if err != nil && api.AsError(err).Code == api.CollectionExists {
-		return nil // another connection was faster, or the name is not a stream, which the handler reports later
+		return q.checkStreamKind() // another connection was faster, or the name is not a stream, which the handler reports later
 	}
 	return err
 }
@@ -108,7 +107,8 @@ func (q *request) readConsumerOptions() (r api.ConsumerRequest, err error) {
 	if r.Window, err = q.query.number("receiverQueueSize", 0, 1, 1<<30); err != nil {
 		return r, err
 	}
-	kind, deadLetter := q.query.choice("subscriptionType"), strings.TrimPrefix(strings.TrimPrefix(q.query.choice("deadLetterTopic"), globalTopic), localTopic)
+	kind := q.query.choice("subscriptionType")
+	deadLetter, _ := splitTopic(q.query.choice("deadLetterTopic"))
 	const absent = -1
 	timeout, err := q.query.number("ackTimeoutMillis", absent, 0, 1<<30)
 	if err != nil {

@@ -1,0 +1,54 @@
+package api
+
+import (
+	"context"
+	"slices"
+	"strings"
+
+	"github.com/selvedge-db/selvedge/compute/pipelinerunner"
+)
+
+// StreamKind says whether a request means a local or a global stream. In the reference system these have separate names.
+type StreamKind string
+
+// The kinds of streams that a request can mean.
+const (
+	AnyStream    StreamKind = ""
+	LocalStream  StreamKind = "local"
+	GlobalStream StreamKind = "global"
+)
+
+// Includes reports whether a local, or else a global, stream is of this kind.
+func (k StreamKind) Includes(local bool) bool { return k == AnyStream || local == (k == LocalStream) }
+
+// CheckKind fails with CollectionNotFound if the name belongs to a stream of the other kind.
+func (s Streams) CheckKind(c *Call, name string, kind StreamKind) error {
+	if coll, ok := c.Fabric.Collection(name); !ok || kind.Includes(coll.Local) || !s.Exists(c, name) {
+		return nil
+	}
+	return Fail(CollectionNotFound, "there is no %s stream %s: the stream of that name is not %s", kind, quote(name), kind).
+		WithHelp("Correct the prefix `c8locals.` or `c8globals.` and the parameter `global`, or leave them out.")
+}
+
+// UsedByPipeline reports whether a deployed pipeline reads or writes a stream.
+func (s Streams) UsedByPipeline(c *Call, name string) (bool, error) {
+	all, err := pipelinerunner.ListInherited(c.Fabric)
+	return slices.ContainsFunc(all, func(d pipelinerunner.Definition) bool {
+		if !strings.Contains(d.Text, name) {
+			return false
+		}
+		plan, err := pipelinerunner.Compile(d.Text)
+		return err == nil && (pipelinerunner.Reads(plan, name) || slices.Contains(pipelinerunner.OutputNames(plan), name))
+	}), orNil(err)
+}
+
+// CheckNoConsumers fails if a subscription of the stream has consumers at this location.
+func (s Streams) CheckNoConsumers(ctx context.Context, c *Call, name string) error {
+	list, err := s.Subscriptions(ctx, c, name)
+	for i := range list {
+		if list[i].Consumers > 0 {
+			return Fail(SubscriptionInUse, "%s has consumers, and force is false", quote(list[i].Name))
+		}
+	}
+	return err
+}

@@ -1,0 +1,56 @@
+package http
+
+import (
+	"strings"
+
+	"github.com/selvedge-db/selvedge/api"
+	"github.com/selvedge-db/selvedge/api/operation"
+)
+
+// splitTopic separates the name of a stream from the prefix that tells its kind.
+func splitTopic(topic string) (name string, kind api.StreamKind) {
+	if name, ok := strings.CutPrefix(topic, globalTopic); ok {
+		return name, api.GlobalStream
+	}
+	if name, ok := strings.CutPrefix(topic, localTopic); ok {
+		return name, api.LocalStream
+	}
+	return topic, api.AnyStream
+}
+
+// streamKind returns the kind of stream that the request means. A prefix takes precedence over the parameters, because jsC8 and pyC8
+// add global=true by default.
+func (q *request) streamKind() (api.StreamKind, error) {
+	if q.path.topicKind != api.AnyStream || q.query.choice("global") == "" && q.query.choice("local") == "" {
+		return q.path.topicKind, nil
+	}
+	local, err := q.query.flag("local", false)
+	if err != nil {
+		return api.AnyStream, err
+	}
+	if global, err := q.query.flag("global", !local); global || err != nil {
+		return api.GlobalStream, err
+	}
+	return api.LocalStream, nil
+}
+
+// checkStreamKind keeps a request for a local stream away from the global one of that name, and the reverse.
+func (q *request) checkStreamKind() error {
+	o := q.operation
+	if o.Tag != "streams" || o.ID == "createStream" {
+		return nil
+	}
+	kind, err := q.streamKind()
+	if err != nil || kind == api.AnyStream {
+		return err
+	}
+	streams, name := api.StreamsOf(q.server.service), q.path.at(o.resource)
+	mismatch := streams.CheckKind(&q.call, name, kind)
+	// The streams of a stream worker are local by default in the reference system, and global here. Its clients still mean those streams.
+	if mismatch != nil && kind == api.LocalStream && o.Right != operation.Admin {
+		if used, err := streams.UsedByPipeline(&q.call, name); used || err != nil {
+			return err
+		}
+	}
+	return mismatch
+}
