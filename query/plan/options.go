@@ -10,16 +10,16 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// optionValue evaluates a name or value of a query's OPTIONS {...} clause during planning, or warns that it cannot. The result is
+// optionValue evaluates a name or value of a query's OPTIONS {...} clause during planning, or reports that it cannot. The result is
 // safe in a cached plan: package check allows only deterministic expressions there, and adds their bind parameters to the cache key.
-func (l *lowering) optionValue(e ast.Expr) (value.Value, bool) {
+func (l *lowering) optionValue(name string, e ast.Expr) (value.Value, bool) {
 	// A small constant is used as it is. A larger one goes through compute, which enforces a memory limit.
 	if v, ok := l.constant(e); ok && v.Memory() <= foldedMemory {
 		return v, true
 	}
 	v, err := l.compute(e)
 	if err != nil {
-		l.warn(e.At(), "option is ignored because it cannot be computed: %v; pass its value as a bind parameter", err)
+		l.invalidOption(name, e.At(), "an option cannot be computed: %v; pass its value as a bind parameter", err)
 	}
 	return v, err == nil
 }

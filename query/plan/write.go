@@ -19,6 +19,9 @@ func (l *lowering) modify(o *ast.Modify) {
 	if n.Collection == nil {
 		return
 	}
+	if n.Options.KeyField != "" && n.Options.KeyField != "_key" && !n.Collection.Stream {
+		l.fail(InvalidOption, o.Pos, "option keyField needs a stream; give a document its _key")
+	}
 	l.b.writes = true
 	n.Eager = l.p.readsFrom(n.Collection)
 	l.p.add(n)
@@ -31,7 +34,7 @@ func (l *lowering) modifyOptions(o ast.Options) ModifyOptions {
 		{"ignoreErrors", flagOption(&out.IgnoreErrors)}, {"waitForSync", flagOption(&out.WaitForSync)}, {"ignoreRevs", flagOption(&out.IgnoreRevs)},
 		{"keepNull", flagOption(&out.KeepNull)}, {"mergeObjects", flagOption(&out.MergeObjects)}, {"overwrite", flagOption(&overwrite)},
 		{"overwriteMode", textOption(&out.Overwrite, "replace", "update", "ignore", "conflict")},
-		{"keyField", textOption(&out.KeyField)}, {"exclusive", nil}, {"refillIndexCaches", nil},
+		{"keyField", textOption(&out.KeyField)}, {"exclusive", nil}, {"refillIndexCaches", nil}, {versionAttribute, refuseVersions},
 	})
 	if overwrite && out.Overwrite == "" {
 		out.Overwrite = "replace"
@@ -175,39 +178,59 @@ type option struct {
 	take func(v value.Value) (want string)
 }
 
-// options reads the members of OPTIONS. One that is not known, or cannot have its value, is passed
-// over with a warning: what is written for another version of the language runs, and what was mistyped is seen.
+// plannerHints are the options that choose among plans. No value of theirs makes a result wrong.
+var plannerHints = []string{"indexHint", "forceIndexHint", "disableIndex", "method"}
+
+// options reads the members of OPTIONS. An unknown one gives a warning, so that a query for another version of the language runs.
 func (l *lowering) options(o ast.Options, known []option) {
 	if o == nil {
 		return
 	}
 	for _, m := range o.Members {
 		if m.Computed != nil {
-			name, ok := l.optionValue(m.Computed)
+			name, ok := l.optionValue("", m.Computed)
 			if !ok {
 				continue
 			}
 			m.Name = operator.ToString(name)
 		}
-		i := slices.IndexFunc(known, func(k option) bool { return k.name == m.Name })
-		if i < 0 {
+		switch i := slices.IndexFunc(known, func(k option) bool { return strings.EqualFold(k.name, m.Name) }); {
+		case i < 0:
 			var all []string
 			for _, k := range known {
-				if k.take != nil {
+				if k.take != nil && k.name != versionAttribute {
 					all = append(all, k.name)
 				}
 			}
 			l.warn(m.Pos, "unknown option '%s'; there are %s", cut(m.Name), strings.Join(all, ", "))
-		} else if known[i].take != nil {
-			v, ok := l.optionValue(m.Value)
+		case known[i].take == nil:
+		case known[i].name != m.Name:
+			l.invalidOption(known[i].name, m.Pos, "unknown option '%s'; write %s", m.Name, known[i].name)
+		default:
+			v, ok := l.optionValue(m.Name, m.Value)
 			if !ok {
 				continue
 			}
 			if want := known[i].take(v); want != "" && !v.IsNull() {
-				l.warn(m.Pos, "option %s cannot be %s; want %s", m.Name, cut(v.String()), want)
+				l.invalidOption(m.Name, m.Pos, "option %s cannot be %s; want %s", m.Name, cut(v.String()), want)
 			}
 		}
 	}
+}
+
+// invalidOption fails the query, unless its result is right without the option.
+func (l *lowering) invalidOption(name string, pos ast.Pos, format string, args ...any) {
+	if slices.Contains(plannerHints, name) {
+		l.warn(pos, format, args...)
+	} else {
+		l.fail(InvalidOption, pos, format, args...)
+	}
+}
+
+const versionAttribute = "versionAttribute"
+
+func refuseVersions(value.Value) (want string) {
+	return "none, because versions are not compared: FILTER by the version, or declare the field increasing"
 }
 
 // mostWarnings is how many warnings a plan has.
