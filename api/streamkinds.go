@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/selvedge-db/selvedge/compute/pipelinerunner"
+	"github.com/selvedge-db/selvedge/stream"
 )
 
 // StreamKind says whether a request means a local or a global stream. In the reference system these have separate names.
@@ -30,8 +31,13 @@ func (s Streams) CheckKind(c *Call, name string, kind StreamKind) error {
 		WithHelp("Correct the prefix `c8locals.` or `c8globals.` and the parameter `global`, or leave them out.")
 }
 
-// UsedByPipeline reports whether a deployed pipeline reads or writes a stream.
-func (s Streams) UsedByPipeline(c *Call, name string) (bool, error) {
+// KindIsImplied reports whether the server may have chosen another kind for a stream than its clients expect. It chooses that of dead
+// letters. The streams of a pipeline are global by default here, and local in the reference system.
+func (s Streams) KindIsImplied(c *Call, name string) (bool, error) {
+	coll, ok := c.Fabric.Collection(name)
+	if derived := ok && len(stream.Sources(coll)) > 0; derived || !ok || coll.Local {
+		return derived, nil
+	}
 	all, err := pipelinerunner.ListInherited(c.Fabric)
 	return slices.ContainsFunc(all, func(d pipelinerunner.Definition) bool {
 		if !strings.Contains(d.Text, name) {

@@ -59,3 +59,9 @@ func (c *Call) CheckExists(collection string) error { return c.known(collection)
 
 // IsKeyValue reports whether the caller sees a key-value collection of this name.
 func (c *Call) IsKeyValue(collection string) bool { return c.keyValue(collection) == nil }
+
+// DeclareCollections limits the transaction of RunTx to some collections.
+func (s *Service) DeclareCollections(c *Call, r *TransactionRequest) error {
+	c.joined.strict = r.Strict
+	return c.joined.declare(s.Scopes.Parent(c), r)
+}

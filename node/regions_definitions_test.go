@@ -73,6 +73,7 @@ func regionsUnplaced(t *testing.T, p *regionPlanet) {
 	if r := f.expectStatus(200, "fra", "GET", path+"?offset=1", ""); r.field("result").Len() > 0 {
 		t.Error(r.body)
 	}
+	expectContains(t, f.expectStatus(200, "fra", "GET", path+"?offset=1", "").body, `"result":[]`)
 	if f.expectStatus(200, "fra", "DELETE", path, ""); regionschema.HasUnplaced(parent) {
 		t.Error("the rows are still there")
 	}

@@ -82,7 +82,16 @@ func (e *Engine) ClearSlow(fabric string) { e.list.clearSlow(fabric) }
 type Tracking struct {
 	Enabled, Slow, BindVars bool
 	SlowAfter               time.Duration
-	SlowQueries, SlowText   int // of Limits at most
+	SlowStreamAfter         time.Duration // for streamed queries; 0 means SlowAfter
+	SlowQueries, SlowText   int           // of Limits at most
+}
+
+// Threshold returns the time after which a query counts as slow.
+func (t Tracking) Threshold(streamed bool) time.Duration {
+	if streamed && t.SlowStreamAfter > 0 {
+		return t.SlowStreamAfter
+	}
+	return t.SlowAfter
 }
 
 // Tracking tells what is noted of the queries of a fabric, SetTracking changes it until the process ends.

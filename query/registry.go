@@ -138,7 +138,7 @@ func (g *registry) leave(x *Execution, state string, number int) {
 	}
 	g.next()
 	note := g.tracking(x.r.Fabric)
-	if !note.Enabled || !note.Slow || note.SlowQueries <= 0 || took < note.SlowAfter || note.SlowAfter < 0 {
+	if after := note.Threshold(x.r.Options.Stream); !note.Enabled || !note.Slow || note.SlowQueries <= 0 || took < after || after < 0 {
 		return
 	}
 	info := x.info(took, &note)

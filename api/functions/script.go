@@ -27,8 +27,9 @@ var scriptModule string
 // Script is a transaction that a client sends as JavaScript source, as ArangoDB's drivers do. It runs like a deployed function, but with the
 // rights of its caller.
 type Script struct {
-	Action string      // a JavaScript function expression, which is called with Params
-	Params value.Value // any JSON
+	Action   string                  // a JavaScript function expression, which is called with Params
+	Params   value.Value             // any JSON
+	Declared *api.TransactionRequest // if set, the collections that the script may use
 }
 
 // RunScript runs a transaction in JavaScript, and returns the result of its function as JSON. A retry with the same idempotency key
@@ -58,6 +59,11 @@ func (f Verbs) RunScript(ctx context.Context, c *api.Call, s *Script) ([]byte, e
 		if err != nil || stored != nil {
 			r = quickjs.Result{Value: stored}
 			return err
+		}
+		if s.Declared != nil {
+			if err := f.service.DeclareCollections(c, s.Declared); err != nil {
+				return err
+			}
 		}
 		r, err = f.run(ctx, c, &p, params, &functionHost{ctx: ctx, service: f.service, call: c, function: &fn})
 		if targetRegion = c.RequiredRegion(); targetRegion != "" { // even if the script has caught the error

@@ -21,6 +21,8 @@ class Cursor {
 
 const isText = value => typeof value === 'string'
 
+const writeOptions = ['keepNull', 'mergeObjects', 'overwrite', 'overwriteMode', 'returnNew', 'returnOld', 'versionAttribute']
+
 class Collection {
   #name
   constructor(name) { this.#name = name }
@@ -30,11 +32,32 @@ class Collection {
   }
   #rows(query, parameters) { return new Cursor(database.query(query, { '@c': this.#name, ...parameters })) }
   name() { return this.#name }
-  insert(documents) { return Array.isArray(documents) ? documents.map(one => this.insert(one)) : database.insert(this.#name, documents) }
-  save(documents) { return this.insert(documents) }
-  update(of, changes) { return database.update(this.#name, this.#key(of), changes) }
-  replace(of, document) { return database.replace(this.#name, this.#key(of), document) }
-  remove(of) { return database.remove(this.#name, this.#key(of)) }
+  // The methods of the database take no options, so a write that has some runs as a query. Without any this returns undefined.
+  #writeWith(options, statement, parameters, versions = 'OLD, NEW') {
+    if (!writeOptions.some(name => options?.[name] !== undefined)) return undefined
+    const { returnOld, returnNew, ...rest } = options
+    const [before, after] = this.#rows(`${statement} IN @@c OPTIONS ${JSON.stringify(rest)} RETURN [${versions}]`, parameters).next() ?? []
+    const { _id, _key, _rev } = after ?? before ?? this.document(parameters.document)
+    return { _id, _key, _rev, ...(before && after && { _oldRev: before._rev }), ...(returnOld && before && { old: before }), ...(returnNew && after && { new: after }) }
+  }
+  insert(document, options) {
+    if (Array.isArray(document)) return document.map(one => this.insert(one, options))
+    const versions = options?.overwrite || ['update', 'replace'].includes(options?.overwriteMode) ? 'OLD, NEW' : 'null, NEW'
+    return this.#writeWith(options, 'INSERT @document', { document }, versions) ?? database.insert(this.#name, document)
+  }
+  save(documents, options) { return this.insert(documents, options) }
+  update(of, changes, options) {
+    const key = this.#key(of)
+    return this.#writeWith(options, 'UPDATE @key WITH @changes', { key, changes }) ?? database.update(this.#name, key, changes)
+  }
+  replace(of, document, options) {
+    const key = this.#key(of)
+    return this.#writeWith(options, 'REPLACE @key WITH @document', { key, document }) ?? database.replace(this.#name, key, document)
+  }
+  remove(of, options) {
+    const key = this.#key(of)
+    return this.#writeWith(options, 'REMOVE @key', { key }, 'OLD') ?? database.remove(this.#name, key)
+  }
   exists(of) {
     const found = database.get(this.#name, this.#key(of))
     return found ? { _id: found._id, _key: found._key, _rev: found._rev } : false

@@ -67,5 +67,5 @@ func (p *Properties) Watch(notify func(Change)) (stop func()) {
 // canBeSlowWithin reports whether a query of a fabric can count as slow without exceeding the budget.
 func (p *Properties) canBeSlowWithin(fabric string, budget time.Duration) bool {
 	t := p.engine.Tracking(fabric)
-	return t.Enabled && t.Slow && t.SlowAfter >= 0 && t.SlowAfter <= budget
+	return t.Enabled && t.Slow && (t.SlowAfter >= 0 && t.SlowAfter <= budget || t.SlowStreamAfter > 0 && t.SlowStreamAfter <= budget)
 }

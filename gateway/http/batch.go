@@ -1,6 +1,7 @@
 package http
 
 import (
+	"cmp"
 	"strconv"
 
 	"github.com/selvedge-db/selvedge/api"
@@ -59,7 +60,11 @@ func decodeOperation(item value.Value) (api.Operation, error) {
 		if o.flag("overwrite", false) {
 			op.Options.Overwrite = api.OverwriteReplace
 		}
-		f.err = o.err
+		op.Options.Overwrite, f.err = overwriteMode(o.text("overwriteMode"), op.Options.Overwrite)
+		if op.Options.Overwrite == api.OverwriteIgnore {
+			f.fail("overwriteMode is ignore, which a batch cannot do: insert an array with transaction=all")
+		}
+		f.err = cmp.Or(o.err, f.err)
 	}
 	return op, f.err
 }

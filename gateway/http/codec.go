@@ -28,6 +28,9 @@ func (q *request) run(r *route) {
 		if err := q.checkStreamKind(); err != nil {
 			return err
 		}
+		if err := q.checkStrongConsistency(); err != nil {
+			return err
+		}
 		if key := q.api.Target.Key; key != "" { // Service.Do may have added a shard prefix to the key
 			q.path.seg[r.rows.key] = key
 		}

@@ -152,6 +152,7 @@ func decodeCollection(body value.Value) (api.CollectionRequest, error) {
 	synced := f.flagOr("waitForSync")
 	r.Unsynced = named && synced != nil && !*synced
 	f.withoutComputed()
+	f.refuseClusterGuarantees()
 	return r, f.err
 }
 
@@ -203,6 +204,7 @@ func decodeProperties(body value.Value) (api.PropertiesChange, error) {
 		p.WaitForSync = nil // they send it with everything
 	}
 	f.withoutComputed()
+	f.refuseClusterGuarantees()
 	return p, f.err
 }
 
@@ -215,7 +217,11 @@ func (q *request) setCollectionProperties() error {
 	if err != nil {
 		return err
 	}
+	if p.Materialized != nil {
+		if err := q.refuseViewProperties(body); err != nil {
+			return err
+		}
+	}
 	c, warnings, err := api.SetPropertiesAndWarn(q.ctx, q.server.service, &q.call, q.path.at(1), p)
-	warnings = append(warnings, ignoredViewProperties(body, &c)...)
 	return q.collection(c, err, warningsMember(append(warnings, misspeltProperties(body)...))...)
 }

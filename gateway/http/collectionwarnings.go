@@ -30,20 +30,21 @@ func misspeltProperties(body value.Value) (warnings []string) {
 	return warnings
 }
 
-// ignoredViewProperties returns a warning for each property of a materialized view that a request tried to change in vain. Such a view is
+// refuseViewProperties fails if a request would change another property of a materialized view. Such a view is
 // presented as a collection, but only its query, the property "materialized", can change.
-func ignoredViewProperties(body value.Value, c *api.CollectionInfo) (warnings []string) {
-	if c.Upkeep == nil { // only materialized views have a maintenance status
-		return nil
+func (q *request) refuseViewProperties(body value.Value) error {
+	c, err := q.server.service.Collection(q.ctx, &q.call, q.path.at(1))
+	if err != nil || c.Upkeep == nil { // only materialized views have a maintenance status
+		return err
 	}
-	properties := value.Object(collectionMembers(c)...)
+	properties := value.Object(collectionMembers(&c)...)
 	for _, m := range body.Members() {
-		current, _ := properties.Get(m.Name)
-		if m.Name != "materialized" && slices.Contains(collectionProperties, m.Name) && !value.Equal(m.Value, current) {
-			warnings = append(warnings, fmt.Sprintf("%q has no effect: only the query of a materialized query can change", m.Name))
+		current, shown := properties.Get(m.Name)
+		if shown && !m.Value.IsNull() && m.Name != "materialized" && m.Name != "waitForSync" && slices.Contains(collectionProperties, m.Name) && !value.Equal(m.Value, current) {
+			return api.Fail(api.BadParameter, "only the query of a materialized query can change: leave out %q", m.Name)
 		}
 	}
-	return warnings
+	return nil
 }
 
 // warningsMember is the member of a reply for warnings, or nothing if there are none.

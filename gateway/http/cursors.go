@@ -196,21 +196,6 @@ func (q *request) batchOf(b api.Batch, err error, status int) error {
 	return err
 }
 
-func (q *request) listRunningQueries() error {
-	return q.plain(http.StatusOK, each(q.server.service.RunningQueries(q.ctx, &q.call), func(i *api.QueryInfo) value.Value { return runningQuery(i) }))
-}
-
-func (q *request) listSlowQueries() error {
-	return q.plain(http.StatusOK, each(q.server.service.SlowQueries(q.ctx, &q.call), func(i *api.QueryInfo) value.Value {
-		return runningQuery(i).With("exitCode", value.Int(int64(i.Error))).With("warnings", value.Int(int64(i.Warnings)))
-	}))
-}
-
-func (q *request) clearSlowQueries() error {
-	q.server.service.ClearSlowQueries(q.ctx, &q.call)
-	return q.ok(http.StatusOK)
-}
-
 func (q *request) killQuery() error {
 	if err := q.server.service.KillQuery(q.ctx, &q.call, q.path.at(1)); err != nil {
 		return err
@@ -241,7 +226,9 @@ func decodeTracking(body value.Value, t api.Tracking) (api.Tracking, error) {
 	if f.top.floatOr("slowQueryThreshold") != nil {
 		t.SlowAfter = f.seconds("slowQueryThreshold")
 	}
-	_ = f.seconds("slowStreamingQueryThreshold") // it is the same for all
+	if f.top.floatOr("slowStreamingQueryThreshold") != nil {
+		t.SlowStreamAfter = max(f.seconds("slowStreamingQueryThreshold"), time.Nanosecond)
+	}
 	return t, f.err()
 }
 
@@ -268,7 +255,7 @@ func (q *request) setQueryProperties() error {
 func (q *request) tracking(t api.Tracking) error {
 	after := value.Float(t.SlowAfter.Seconds())
 	return q.ok(http.StatusOK, member("enabled", value.Bool(t.Enabled)), member("trackSlowQueries", value.Bool(t.Slow)), member("trackBindVars", value.Bool(t.BindVars)),
-		member("maxSlowQueries", value.Int(int64(t.SlowQueries))), member("slowQueryThreshold", after), member("slowStreamingQueryThreshold", after),
+		member("maxSlowQueries", value.Int(int64(t.SlowQueries))), member("slowQueryThreshold", after), member("slowStreamingQueryThreshold", value.Float(t.Threshold(true).Seconds())),
 		member("maxQueryStringLength", value.Int(int64(t.SlowText))))
 }
 

@@ -38,7 +38,7 @@ func (q *request) readDocuments() error {
 		return err
 	}
 	keys, err := keysToRead(body, q.path.at(1))
-	if err != nil {
+	if err = cmp.Or(err, q.refuseReadRevisions(body)); err != nil {
 		return err
 	}
 	docs, failed, err := q.server.service.ReadMany(q.ctx, &q.call, q.path.at(1), keys)
@@ -98,25 +98,33 @@ func (q *request) writeOptions(op api.Op) (api.WriteOptions, error) {
 	if overwrite {
 		over = api.OverwriteReplace
 	}
-	switch mode := q.query.get("overwriteMode"); mode {
-	case "":
-	case "conflict":
-		over = api.OverwriteConflict
-	case "replace":
-		over = api.OverwriteReplace
-	case "update":
-		over = api.OverwriteUpdate
-	case "ignore":
-		over = api.OverwriteIgnore
-	default:
-		return o, api.Fail(api.BadParameter, "overwriteMode=%s: want conflict, replace, update or ignore", quote(mode))
+	if o.Overwrite, err = overwriteMode(q.query.get("overwriteMode"), over); err != nil {
+		return o, err
 	}
-	o.Overwrite = over
+	if err := refuseVersionAttribute(q.query.choice("versionAttribute"), op, &o); err != nil {
+		return o, err
+	}
 	if o.Sync, err = q.sync(); err != nil {
 		return o, err
 	}
 	o.IfRev = unquote(q.query.get("rev"))
 	return o, q.preconditions(op, &o)
+}
+
+func overwriteMode(mode string, absent api.Overwrite) (api.Overwrite, error) {
+	switch mode {
+	case "":
+		return absent, nil
+	case "conflict":
+		return api.OverwriteConflict, nil
+	case "replace":
+		return api.OverwriteReplace, nil
+	case "update":
+		return api.OverwriteUpdate, nil
+	case "ignore":
+		return api.OverwriteIgnore, nil
+	}
+	return absent, api.Fail(api.BadParameter, "overwriteMode=%s: want conflict, replace, update or ignore", quote(mode))
 }
 
 // mergePatch tells whether the body is a patch of RFC 7396, in which null removes a member.
@@ -359,6 +367,9 @@ func (q *request) preconditions(op api.Op, o *api.WriteOptions) error {
 
 // unconditional refuses preconditions on calls that write many documents.
 func (q *request) unconditional() error {
+	if q.query.choice("rev") != "" {
+		return api.Fail(api.BadParameter, "the parameter rev is for one document; here items may have _rev or rev")
+	}
 	for _, header := range [...]string{ifMatch, ifNoneMatch} {
 		if len(q.hr.Header[header]) > 0 {
 			return api.Fail(api.BadParameter, "%s is for one document; here items may have _rev or rev", header)
@@ -385,6 +396,9 @@ func (q *request) document(doc *api.Document) error {
 func (q *request) preconditioned(doc *api.Document) (answered bool, err error) {
 	rev := doc.Rev()
 	tag := []string{`"` + rev + `"`}
+	if want := unquote(q.query.choice("rev")); want != "" && want != rev {
+		return false, preconditionFailed(doc)
+	}
 	if given, matched := q.matches(ifMatch, rev); given && !matched {
 		return false, preconditionFailed(doc)
 	}

@@ -1,20 +1,35 @@
 package http
 
 import (
+	"context"
 	"net/http/httptest"
 	"strings"
 	"testing"
 )
 
+// firstEventRecorder ends a stream of server-sent events once it has data.
+type firstEventRecorder struct {
+	*httptest.ResponseRecorder
+	end func()
+}
+
+func (r firstEventRecorder) Flush() {
+	if strings.Contains(r.Body.String(), "data:") {
+		r.end()
+	}
+}
+
 // sendAsRoot is call for requests that the OpenAPI document does not describe.
 func (w *world) sendAsRoot(method, path, body string, header ...string) answer {
-	hr := httptest.NewRequest(method, "http://localhost"+path, strings.NewReader(body))
+	ctx, cancel := context.WithCancel(w.t.Context())
+	defer cancel()
+	hr := httptest.NewRequestWithContext(ctx, method, "http://localhost"+path, strings.NewReader(body))
 	hr.Header.Set("Authorization", "apikey "+rootKey)
 	for i := 0; i < len(header); i += 2 {
 		hr.Header.Set(header[i], header[i+1])
 	}
 	rec := httptest.NewRecorder()
-	w.server.ServeHTTP(rec, hr)
+	w.server.ServeHTTP(firstEventRecorder{rec, cancel}, hr)
 	return answer{rec.Code, rec.Header(), rec.Body.String()}
 }
 

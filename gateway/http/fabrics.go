@@ -67,6 +67,7 @@ func fabricValue(f *api.FabricInfo) value.Value {
 func decodeFabric(body value.Value) (api.FabricSpec, error) {
 	f := object(body)
 	spec := api.FabricSpec{Name: f.want("name"), Metadata: value.Object()}
+	f.refuseClusterGuarantees()
 	o := object(f.sub("options"))
 	if o.of.IsNull() || f.err != nil {
 		return spec, f.err

@@ -16,7 +16,7 @@ func (q *request) listGraphs() error {
 }
 
 // graphChanged answers a graph after a change.
-func (q *request) graphChanged(g *api.Graph, err error) error {
+func (q *request) graphChanged(g *api.Graph, err error, warnings ...string) error {
 	if err != nil {
 		return err
 	}
@@ -24,7 +24,7 @@ func (q *request) graphChanged(g *api.Graph, err error) error {
 	if err != nil {
 		return err
 	}
-	return q.ok(status, member("graph", g.Value()))
+	return q.ok(status, append(warningsMember(warnings), member("graph", g.Value()))...)
 }
 
 // changeStatus is 202, or another one with waitForSync.
@@ -72,6 +72,7 @@ func decodeGraph(body value.Value) (api.Graph, error) {
 	} else if g.Orphans = f.texts("orphanCollections"); f.err != nil && g.Orphans == nil && len(list.Items()) == len(g.Edges) && ok {
 		return g, api.Fail(api.GraphOrphans, "orphanCollections is %s", v.Kind())
 	}
+	f.refuseClusterGuarantees()
 	return g, f.err
 }
 
@@ -165,13 +166,16 @@ func (q *request) removeVertexCollection() error {
 	return q.graphChanged(&g, err)
 }
 
-// removeEdgeDefinition passes over dropCollection: drivers send it here too, and the systems that they are made for do so.
+// removeEdgeDefinition keeps the collection despite dropCollection, as the other systems do: programs use it afterwards.
 func (q *request) removeEdgeDefinition() error {
 	passed, drop := false, false
 	if err := q.query.flags(flagPlace{"dropCollection", &passed}, flagPlace{"dropCollections", &drop}); err != nil {
 		return err
 	}
 	g, err := q.server.service.RemoveEdgeDefinition(q.ctx, &q.call, q.path.at(1), q.path.at(3), drop)
+	if passed && !drop {
+		return q.graphChanged(&g, err, "the edge collection was kept: dropCollection is for vertex collections; send dropCollections=true")
+	}
 	return q.graphChanged(&g, err)
 }
 
@@ -202,9 +206,6 @@ func element(edges bool) string {
 
 // graphElement answers a vertex or an edge, with the preconditions of HTTP; rev as a parameter is one, too.
 func (q *request) graphElement(doc *api.Document, edges bool) error {
-	if rev := unquote(q.query.get("rev")); rev != "" && rev != doc.Rev() {
-		return preconditionFailed(doc)
-	}
 	answered, err := q.preconditioned(doc)
 	if answered || err != nil {
 		return err

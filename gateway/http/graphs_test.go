@@ -69,7 +69,7 @@ func TestGraphDefinitions(t *testing.T) {
 		if field(t, got, "graph.orphanCollections").String() != `["animal"]` {
 			t.Errorf("replaced: %s", got)
 		}
-		w.good(202, "DELETE", "/_db/_system/_api/gharial/social/edge/owns?dropCollection=true", "")
+		field(t, w.good(202, "DELETE", "/_db/_system/_api/gharial/social/edge/owns?dropCollection=true", ""), "warnings")
 		w.good(200, "GET", base+"/collection/owns", "") // that parameter is for vertices
 		w.good(202, "POST", g+"/social/edge", `{"collection":"owns","from":["person"],"to":["thing"]}`)
 		got = w.good(202, "DELETE", g+"/social/edge/owns?dropCollections=true", "")

@@ -89,11 +89,12 @@ func (s *Server) alone(p *path, method string) bool {
 
 // job is a request in the background. The answer may be read once done is closed.
 type job struct {
-	answer *recorder
-	done   chan struct{}
-	cancel context.CancelFunc
-	fabric string // that was asked, and what the caller might do there
-	rights string
+	answer  *recorder
+	done    chan struct{}
+	cancel  context.CancelFunc
+	fabric  string // that was asked, and what the caller might do there
+	rights  string
+	created int64 // Unix milliseconds
 }
 
 func (j *job) finished() bool {
@@ -144,7 +145,7 @@ func (q *request) startJob() error {
 		return err
 	}
 	run, cancel := context.WithCancel(s.streams)
-	j := &job{answer: &recorder{header: http.Header{}, limit: s.service.Limits().Jobs.Size}, done: make(chan struct{}), cancel: cancel, fabric: q.path.fabric, rights: rights}
+	j := &job{answer: &recorder{header: http.Header{}, limit: s.service.Limits().Jobs.Size}, done: make(chan struct{}), cancel: cancel, fabric: q.path.fabric, rights: rights, created: s.service.Now()}
 	again := q.hr.Clone(run)
 	again.Header.Del(asyncHeader)
 	again.Header.Del(otherAsyncHeader)
@@ -186,10 +187,14 @@ func (q *request) listPendingJobs() error { return q.listJobs(false) }
 
 // listJobs answers the numbers of the jobs that are finished, or are not.
 func (q *request) listJobs(finished bool) error {
+	count, err := q.query.number("count", 1<<30, 0, 1<<30)
+	if err != nil {
+		return err
+	}
 	out := []value.Value{}
 	for _, id := range q.server.service.Jobs(&q.call) {
 		if kept, ok := q.server.service.Job(&q.call, id); ok {
-			if j, ok := kept.(*job); ok && j.finished() == finished {
+			if j, ok := kept.(*job); ok && j.finished() == finished && len(out) < count {
 				out = append(out, value.String(id))
 			}
 		}
@@ -204,8 +209,21 @@ func (q *request) forgetJobs() error {
 	return q.result(http.StatusOK, value.Bool(true))
 }
 
-// forgetExpiredJobs has nothing to do: what has expired is gone by itself.
-func (q *request) forgetExpiredJobs() error { return q.result(http.StatusOK, value.Bool(true)) }
+// forgetExpiredJobs forgets the finished jobs that were created before stamp.
+func (q *request) forgetExpiredJobs() error {
+	text := q.query.choice("stamp")
+	seconds, err := strconv.ParseFloat(text, 64)
+	if err != nil && text != "" {
+		return api.Fail(api.BadParameter, "stamp=%s: want Unix seconds", quote(text))
+	}
+	for _, id := range q.server.service.Jobs(&q.call) {
+		kept, _ := q.server.service.Job(&q.call, id)
+		if j, ok := kept.(*job); ok && j.finished() && float64(j.created) < seconds*1000 {
+			q.server.service.ForgetJob(q.call.Owner(), id)
+		}
+	}
+	return q.result(http.StatusOK, value.Bool(true))
+}
 
 func (q *request) forgetJob() error {
 	if id := q.path.at(1); !q.server.service.ForgetJob(q.call.Owner(), id) {

@@ -87,6 +87,7 @@ func (q *request) removeValue() error {
 	if o.Sync, err = q.sync(); err != nil {
 		return err
 	}
+	o.IfRev = unquote(q.query.choice("rev"))
 	if err := q.preconditions(api.OpRemove, &o); err != nil {
 		return err
 	}

@@ -184,7 +184,7 @@ func TestMaterializedQueriesCannotReadSystemCollections(t *testing.T) {
 	}
 }
 
-func TestRedefinitionWarnsOfOtherProperties(t *testing.T) {
+func TestRedefinitionRefusesOtherProperties(t *testing.T) {
 	t.Parallel()
 	w := newShopWorld(t)
 	w.materialize("sums", `FOR o IN orders RETURN {sum: o.sum}`)
@@ -192,6 +192,6 @@ func TestRedefinitionWarnsOfOtherProperties(t *testing.T) {
 	if warnings, ok := w.good(200, "PUT", path, w.good(200, "GET", path, "").String()).Get("warnings"); ok {
 		t.Errorf("unchanged properties: %s", warnings)
 	}
-	got := w.good(200, "PUT", path, `{"materialized":"FOR o IN orders RETURN {n: 1}","events":true}`)
-	wantMembers(t, got, map[string]string{"warnings": "events"})
+	got := w.good(400, "PUT", path, `{"materialized":"FOR o IN orders RETURN {n: 1}","events":true}`)
+	wantMembers(t, got, map[string]string{"errorMessage": "events"})
 }

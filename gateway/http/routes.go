@@ -179,7 +179,7 @@ func (n *node) findAlternatives(path []string, byMethod *[methods]*route) (rest 
 // needs no authentication.
 func (r *routes) find(p *path, method string, params query) (found *route, allowed string, public bool) {
 	if found = r.root.find(p.seg[:p.n], methodOf(method)); found != nil {
-		if found.override != nil && params.get(found.override.When) != "" {
+		if found.override != nil && params.selects(found.override.When) {
 			found = found.override
 		}
 		return found, "", false
@@ -196,4 +196,13 @@ func (r *routes) find(p *path, method string, params query) (found *route, allow
 		return nil, strings.Join(names, ", "), public
 	}
 	return rest, "", false
+}
+
+// selects reports whether a parameter chooses the operation that names it in When. onlyget is a flag, so it must not be false.
+func (s query) selects(name string) bool {
+	if name != "onlyget" {
+		return s.get(name) != ""
+	}
+	on, err := s.flag(name, false)
+	return on || err != nil
 }

@@ -30,7 +30,7 @@ func (s *spreadRequest) readDocuments() error {
 		return err
 	}
 	keys, err := keysToRead(body, s.rows.Name)
-	if err = cmp.Or(err, checkItemCount(len(keys), q.server.service.Limits().Items)); err != nil {
+	if err = cmp.Or(err, q.refuseReadRevisions(body), checkItemCount(len(keys), q.server.service.Limits().Items)); err != nil {
 		return err
 	}
 	docs, err := s.regions.ReadEach(q.ctx, s.template, textArray(keys).Items(), s.locateKey)

@@ -46,9 +46,8 @@ func (q *request) checkStreamKind() error {
 	}
 	streams, name := api.StreamsOf(q.server.service), q.path.at(o.resource)
 	mismatch := streams.CheckKind(&q.call, name, kind)
-	// The streams of a stream worker are local by default in the reference system, and global here. Its clients still mean those streams.
-	if mismatch != nil && kind == api.LocalStream && o.Right != operation.Admin {
-		if used, err := streams.UsedByPipeline(&q.call, name); used || err != nil {
+	if mismatch != nil && o.Right != operation.Admin {
+		if implied, err := streams.KindIsImplied(&q.call, name); implied || err != nil {
 			return err
 		}
 	}

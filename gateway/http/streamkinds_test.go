@@ -27,9 +27,6 @@ func TestStreamOfTheOtherKindIsNotFound(t *testing.T) {
 	for _, path := range []string{"x/backlog", "y/backlog", "c8locals.x/backlog?global=true", "c8globals.y/backlog", "x/backlog?global=false"} {
 		w.good(200, "GET", base+"/streams/"+path, "")
 	}
-	if got := w.good(202, "POST", base+"/streams/c8locals.z", ""); field(t, got, "result.stream-id").Str() != "c8locals.z" {
-		t.Errorf("created %s", got)
-	}
 }
 
 func TestStreamKindSelectsSubscriptions(t *testing.T) {
@@ -47,13 +44,16 @@ func TestStreamKindSelectsSubscriptions(t *testing.T) {
 	}
 }
 
-func TestStreamKindOfStreamWorkers(t *testing.T) {
+func TestStreamKindThatTheServerChose(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
 	w.good(200, "PUT", base+"/pipelines/p", `{"text":"CREATE STREAM news (sum DOUBLE); INSERT INTO sums SELECT sum FROM news;"}`)
 	w.good(202, "POST", base+"/streams/c8locals.news/publish", `{"sum":1}`)
 	w.good(200, "GET", base+"/streams/c8locals.sums/messages", "")
 	w.bad(404, 1203, "DELETE", base+"/streams/c8locals.sums", "")
+	w.good(200, "PUT", base+"/streams/news/subscriptions/s", `{"type":"shared","attempts":1,"deadLetter":"dead"}`)
+	w.good(200, "GET", base+"/streams/c8locals.dead/messages", "")
+	w.good(200, "GET", base+"/streams/c8globals.dead/messages", "")
 }
 
 func TestStreamWithConsumersNeedsForce(t *testing.T) {

@@ -53,7 +53,8 @@ func TestProducerEndsWithAFullQueue(t *testing.T) {
 
 func TestProducerFrameMembers(t *testing.T) {
 	t.Parallel()
-	for _, members := range []string{`"key":42,"eventTime":5,"due":7.5`, `"key":"42","eventTime":"1970-01-01T00:00:00.005Z","due":"7"`} {
+	for _, members := range []string{`"key":42,"eventTime":5,"due":7.5`, `"key":"42","eventTime":"1970-01-01T00:00:00.005Z","due":"7"`,
+		`"key":42,"eventTime":"1970-01-01 00:00:00.005","due":"Thu Jan 01 1970 01:00:00.007 GMT+0100 (CET)"`} {
 		got := parseProducerFrame([]byte(`{"payload":"YQ==",` + members + `}`))
 		if m := got.message; got.err != nil || m.Key != "42" || m.EventTime != 5 || m.Due != 7 {
 			t.Errorf("%s: key %q, eventTime %d, due %d, %v", members, m.Key, m.EventTime, m.Due, got.err)
@@ -64,7 +65,7 @@ func TestProducerFrameMembers(t *testing.T) {
 	}
 }
 
-func TestUnreadableEventTimeWarns(t *testing.T) {
+func TestUnreadableEventTimeFails(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
 	w.good(202, "POST", base+"/streams/s", "")
@@ -72,7 +73,7 @@ func TestUnreadableEventTimeWarns(t *testing.T) {
 	for eventTime, want := range map[string]bool{`"yesterday"`: true, `5`: false, `null`: false} {
 		sendText(t, producer, `{"payload":"YQ==","eventTime":`+eventTime+`}`)
 		got := receiveJSON(t, producer)
-		if _, warned := got.Get("warnings"); warned != want || field(t, got, "result").Str() != "ok" {
+		if failed := field(t, got, "result").Str() != "ok"; failed != want {
 			t.Errorf("eventTime %s: %s", eventTime, got)
 		}
 	}

@@ -41,12 +41,11 @@ func (q *request) readStreamPath() error {
 			q.path.seg[at], q.path.topicKind = name, kind
 		}
 	}
-	if q.path.at(0) != "_ws" {
-		return nil
+	if q.path.at(0) == "_ws" {
+		namespace := strings.TrimPrefix(q.path.at(6), globalNamespace)
+		q.path.tenant, q.path.fabric = q.path.at(5), strings.TrimPrefix(namespace, localNamespace)
 	}
-	namespace := strings.TrimPrefix(q.path.at(6), globalNamespace)
-	q.path.tenant, q.path.fabric = q.path.at(5), strings.TrimPrefix(namespace, localNamespace)
-	if otp := q.query.get("otp"); otp != "" {
+	if otp := q.query.get("otp"); otp != "" && o.Alone { // the WebSockets
 		var err error
 		if q.redeemed, err = api.StreamsOf(q.server.service).RedeemPassword(otp); err != nil {
 			return err
@@ -145,7 +144,7 @@ func (q *request) keepStream() error {
 	var warnings []string
 	if body, err := q.jsonOr(value.Object()); err != nil || body.Len() > 0 {
 		const advice = "put retention and compact in the query string, as in ?retention=7d"
-		if text == "" {
+		if compact, _ := body.Get("compact"); text == "" || compact.Bool() && q.query.choice("compact") == "" {
 			return api.Fail(api.BadParameter, "the body of the request cannot change a stream: %s", advice)
 		}
 		warnings = []string{"the body is not used: " + advice} // honouring "compact": false would delete messages that existing callers keep

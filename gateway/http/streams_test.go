@@ -395,7 +395,8 @@ func TestLooselyTypedStreamInput(t *testing.T) {
 		if got := w.good(200, "POST", mail+"/pull?wait=3", ""); field(t, got, "result").Len() != 0 {
 			t.Errorf("during the delay: %s", got)
 		}
-		if got := w.good(200, "PUT", base+"/streams/s?retention=7d", `{"compact":true}`); field(t, got, "result.compact").Bool() || field(t, got, "warnings").Len() != 1 {
+		w.bad(400, 10, "PUT", base+"/streams/s?retention=7d", `{"compact":true}`)
+		if got := w.good(200, "PUT", base+"/streams/s?retention=7d", `{"compact":false}`); field(t, got, "result.compact").Bool() || field(t, got, "warnings").Len() != 1 {
 			t.Errorf("compact in the body: %s", got)
 		}
 		w.bad(400, 10, "POST", mail+"/ack", failed+`"soon"}`)

@@ -25,6 +25,10 @@ func (q *request) runScript() error {
 	f := object(body)
 	params, _ := body.Get("params")
 	s := functions.Script{Action: f.want("action"), Params: params}
+	if !f.flag("allowImplicit", true) {
+		s.Declared = new(api.TransactionRequest)
+		*s.Declared, f.err = decodeTransaction(body)
+	}
 	if f.err != nil {
 		return f.err
 	}

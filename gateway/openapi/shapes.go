@@ -36,7 +36,7 @@ var parameterTexts = map[string]string{
 	"since": "What came after this; see the reference.", "until": "What came before this.", "operation": "The id of an operation.", "at": "A hybrid time.", "interval": "Milliseconds between messages.", "details": "More of it.",
 	"onDuplicate": "error, update, replace or ignore.", "complete": "All rows or none.", "primaryKey": "Member that becomes the _key.", "fromPrefix": "Completes _from.",
 	"toPrefix": "Completes _to.", "type": "Form of the body: documents, list or auto.", "dropCollections": "Drops collections that no other graph names.",
-	"dropCollection": "Drops the collection when no other graph names it.", "stamp": "Unix seconds: those that ended before.", "opening": "A first message with the token.",
+	"dropCollection": "Drops the collection when no other graph names it.", "stamp": "With the id expired, Unix seconds: the finished jobs that were created before.", "opening": "A first message with the token.",
 	"role": "Name of the role.", "plan": "Name of the plan.", "kind": "collection, stream or restql.", "thing": "Its name, or * for all without a level of their own.",
 	"attribute": "Name of the attribute; truncate stands for all.", "number": "The id that was given.", "global": "false: a local stream; true: a replicated one. A prefix of the name takes precedence.", "full": "Lists what is out of reach as well, and collections.",
 	"field": "Name of the field; the only one that is declared when absent.", "wait": "Of a seal, true: answers when the value is final. Of messages, for how many seconds to wait until one comes.",

@@ -172,6 +172,19 @@ test('key-values', async () => {
   assert.deepEqual([await settings.delete('theme'), await settings.delete('theme')], [true, false])
 })
 
+test('groups of key-values', async () => {
+  const carts = db.keyValues('grouped')
+  await carts.create()
+  await carts.set('a', 1, { groupID: 'g' })
+  await carts.set('b', 2, { groupID: 'h' })
+  await carts.renameGroup('h', 'i')
+  assert.deepEqual([await carts.groups(), await carts.count({ groupID: 'i' })], [['g', 'i'], 1])
+  assert.deepEqual((await carts.entries({ groupID: 'i' })).map(({ _key }) => _key), ['b'])
+  await assert.rejects(carts.deleteGroup(''))
+  await carts.deleteGroup('i')
+  assert.deepEqual([await carts.get('a'), await carts.count()], [1, 1])
+})
+
 test('a subscription delivers each message until it is handled', async () => {
   const mails = db.stream('mails')
   await mails.create({ retention: '1h' })
