@@ -104,7 +104,7 @@ var samples = map[string]sample{
 	"removeValue":              {collection: "pairs", writeKind: "replace"},
 	"getValues":                {collection: "pairs", body: `["a1","rowsecret1"]`},
 	"removeValues":             {collection: "pairs", body: `["a1"]`, writeKind: "replace"},
-	"groupKeyValues":           {collection: "pairs", body: `{"oldGroupID":"g","newGroupID":"h"}`, needs: "read"},
+	"groupKeyValues":           {collection: "pairs", body: `{"oldGroupID":"g","newGroupID":"h"}`, writeKind: "update"},
 	"countKeyValueGroup":       {collection: "pairs", query: "groupID=rowsecret"},
 	"listKeyValueGroups":       {collection: "pairs"},
 	"listIndexes":              {},
