@@ -2,6 +2,7 @@ package http
 
 import (
 	"net/http"
+	"slices"
 	"strings"
 
 	"github.com/selvedge-db/selvedge/api"
@@ -117,7 +118,11 @@ func (q *request) createFabric() error {
 	if err := q.server.service.CreateFabric(q.ctx, &q.call, spec, users...); err != nil {
 		return err
 	}
-	return q.result(http.StatusCreated, value.Bool(true))
+	var warnings []string
+	if slices.ContainsFunc(users, func(u api.NewUser) bool { return u.Password != "" }) {
+		warnings = []string{"users sets no rights, so a new user can use all fabrics of the tenant: limit it with PUT /user/NAME/roles"}
+	}
+	return q.ok(http.StatusCreated, append(warningsMember(warnings), member("result", value.Bool(true)))...)
 }
 
 func (q *request) setFabricLocations() error {

@@ -29,3 +29,9 @@ func TestFabricUsers(t *testing.T) {
 		t.Errorf("fabrics: %s", got)
 	}
 }
+
+func TestUsersOfANewFabricGetAWarning(t *testing.T) {
+	t.Parallel()
+	got := newWorld(t).good(201, "POST", base+"/database", `{"name":"f","users":[{"username":"u","passwd":"secret"}]}`)
+	wantMembers(t, got, map[string]string{"warnings": "all fabrics"})
+}

@@ -35,7 +35,7 @@ var groups = []group{
 	{"permissions", "Access levels, attributes and access tokens of users and API keys.", permissions()},
 	{"fabrics", "Databases and where they live.", []Operation{
 		{Method: "GET", Path: "/database", ID: "listFabrics", Summary: "Lists the fabrics at this location.", Replies: `200 {...Ok, result: [string]}`},
-		{Method: "POST", Path: "/database", ID: "createFabric", Names: "name", Summary: "Makes a fabric at the locations of dcList, at all when that is empty; with * also at future ones.", Body: `{name: string, options?: {dcList?: string | [string], metadata?: {...}, ...}, users?: [any]}`, Replies: `201 Done`},
+		{Method: "POST", Path: "/database", ID: "createFabric", Names: "name", Summary: "Makes a fabric at the locations of dcList, at all when that is empty; with * also at future ones.", Body: `{name: string, options?: {dcList?: string | [string], metadata?: {...}, ...}, users?: [any]}`, Replies: `201 {...Done, warnings?: [string]}`},
 		{Method: "GET", Path: "/database/user", ID: "listFabricsInFull", Summary: "Lists the fabrics with their options.", Replies: `200 {...Ok, result: [Fabric]}`},
 		{Method: "GET", Path: "/database/current", ID: "getFabric", Summary: "Shows the fabric of the path.", Replies: `200 {...Ok, result: Fabric}`},
 		{Method: "PUT", Path: "/database/locations/{name}", Also: "PUT /database/locations", ID: "setFabricLocations", Summary: "Changes where a fabric lives.", Body: `{locations: [string], force?: boolean}`, Replies: `200 Done`},
