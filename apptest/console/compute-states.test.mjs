@@ -52,6 +52,15 @@ test('the data flow shows connections, rates, backlog and the cause of a stall',
   assert.deepEqual((await page.locator('.flow-node > bdi').allTextContents()).sort(), ['archive', 'history', 'orders'])
 })
 
+test('a pipeline shows that it has dropped late events', {}, async ({ page, open, shot }) => {
+  await api('PUT', '/pipelines/minutes', { text: 'CREATE STREAM beats (v LONG); INSERT INTO pulse SELECT count() AS n FROM beats WINDOW TUMBLING_TIME(1 min);' })
+  await api('POST', '/streams/beats/messages', [{ value: {} }, { value: {}, eventTime: 1000 }])
+  await open('compute/pipelines/minutes')
+  await page.getByTestId('compute-warnings').getByText(/dropped 1 late event: raise @App:idle/).waitFor()
+  await shot(page, 'compute-late')
+  await api('DELETE', '/pipelines/minutes')
+})
+
 /** @param {string} name @param {string[][]} streams pairs of use and name */
 const pipelineWith = (name, streams) => ({
   kind: 'pipeline', name, state: 'running', why: '', rate: 0, waiting: 0, errors: 0, about: {},

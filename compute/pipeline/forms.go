@@ -81,6 +81,7 @@ func Clauses() []Clause { return slices.Clone(clauses) }
 
 // ExamplePrelude declares the streams and the table that the example of each Clause may use.
 const ExamplePrelude = `@App:language('2')
+@App:idle('1 sec')
 CREATE STREAM readings (machine STRING, temperature DOUBLE);
 CREATE STREAM doors (machine STRING, open BOOL);
 CREATE TABLE machines (_key STRING, most DOUBLE, readings LONG);

@@ -61,6 +61,9 @@ func (c *checker) checkDestination(s *Stream) {
 	case !s.Output:
 		c.warn("the key of " + s.Name + " has no effect: the program publishes no messages there")
 	}
+	if s.Sink.Kind != "" && strings.HasPrefix(s.streamOption, "stream") {
+		c.warn("the option " + s.streamOption + " has no effect: the type " + string(s.Sink.Kind) + " does not use it")
+	}
 	if s.Output && s.Local && s.Sink.Kind != "" && c.Placement != Everywhere {
 		c.reportMistake(s.at, "the rows of "+s.Name+" pass through a replicated stream, so the sink cannot be local", "leave LOCAL and replication.type out")
 	}

@@ -41,12 +41,13 @@ class Detail {
     this.stopping = new AbortController()
     this.state = h('span')
     this.why = h('p', { class: 'compute-why', hidden: true, role: 'status', data: { testid: 'compute-why' } })
+    this.warnings = h('p', { class: 'compute-why', hidden: true, role: 'status', data: { testid: 'compute-warnings' } })
     this.actions = h('div', { class: 'row' })
     this.body = h('div', {}, busy())
     this.node = h('section', { class: 'col compute' }, h('div', { class: 'toolbar' },
       h('div', { class: 'col compute-title' }, h('a', { href: context.href('compute') }, 'Functions and pipelines'),
         h('div', { class: 'row' }, h('h1', {}, name ? h('bdi', {}, visible(name)) : `New ${kind}`), name ? h('span', { class: 'compute-kind', data: { kind } }, kindWords[kind]) : null, this.state)),
-      h('span', { class: 'grow' }), this.actions), this.why, this.body)
+      h('span', { class: 'grow' }), this.actions), this.why, this.warnings, this.body)
   }
 
   // begin opens the editor with a draft that is not deployed yet.
@@ -121,6 +122,9 @@ class Detail {
     this.why.hidden = !this.worker.why
     const why = this.worker.why ? `It waits: ${visible(this.worker.why)}` : ''
     if (this.why.textContent !== why) this.why.textContent = why
+    const warnings = (this.worker.about.warnings ?? []).map((warning) => `Note: ${visible(warning)}.`).join(' ')
+    this.warnings.hidden = !warnings
+    if (this.warnings.textContent !== warnings) this.warnings.textContent = warnings
     this.watching?.(this.worker)
   }
 

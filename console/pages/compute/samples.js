@@ -80,6 +80,7 @@ export const samples = [
     about: 'A window: the average temperature of each machine, every ten seconds.',
     code: script(`
       @App:language('2')
+      @App:idle('5 sec')
       CREATE STREAM readings (machine STRING, temperature DOUBLE);
 
       INSERT INTO averages
@@ -94,6 +95,7 @@ export const samples = [
     about: 'A machine that gets more than 20 degrees hotter within a minute.',
     code: script(`
       @App:language('2')
+      @App:idle('5 sec')
       CREATE STREAM readings (machine STRING, temperature DOUBLE);
 
       INSERT INTO jumps
