@@ -1,25 +1,31 @@
 package docs_test
 
 import (
+	"slices"
 	"testing"
 
-	"github.com/selvedge-db/selvedge/compute/pipeline"
+	"github.com/selvedge-db/selvedge/compute/pipelinerunner"
 )
 
-// TestProgramsOfPipelines checks that the pipeline programs in the guides parse.
+// TestProgramsOfPipelines checks that the pipeline programs in the guides compile, and rely on no default that a deployment warns of.
 func TestProgramsOfPipelines(t *testing.T) {
 	t.Parallel()
-	count := 0
-	for _, b := range append(blocks(t, "guides/pipelines.md"), blocks(t, "guides/event-time.md")...) {
-		if b.kind != "sql" {
-			continue
+	for _, guide := range []string{"pipelines", "event-time", "kafka", "pipeline-calls", "fleet", "regional-compute"} {
+		count := 0
+		for _, b := range blocks(t, "guides/"+guide+".md") {
+			if b.kind != "sql" {
+				continue
+			}
+			count++
+			plan, err := pipelinerunner.Compile(b.text)
+			if err != nil {
+				t.Errorf("%s, line %d: %v", guide, b.line, err)
+			} else if warnings := slices.Concat(plan.Program.Mistakes, plan.Program.LanguageWarnings(), plan.IdleWarnings()); len(warnings) > 0 {
+				t.Errorf("%s, line %d: %q", guide, b.line, warnings)
+			}
 		}
-		count++
-		if _, err := pipeline.Read(b.text); err != nil {
-			t.Errorf("line %d: %v", b.line, err)
+		if count == 0 {
+			t.Errorf("%s has no program", guide)
 		}
-	}
-	if count == 0 {
-		t.Error("the guide has no program")
 	}
 }
