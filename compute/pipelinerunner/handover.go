@@ -198,7 +198,7 @@ func (s *subscriptionRun) handOver(ctx context.Context, run *partitionRun) (fina
 	run.timeLimit = 0
 	successorHasOwnState := len(next.State) > 0 && s.program.stateful()
 	// The successor in a program without windows does not wait for this state, so this partition releases its own delayed messages.
-	keepsDelayed := !s.program.stateful() && run.processor.run.HasDelayed()
+	keepsDelayed := !s.program.stateful() && run.processor.cells.size() > 0
 	if successorHasOwnState || keepsDelayed || feature.Lacks(level, feature.Handover) {
 		return false, nil // older releases start the next partition without this state, so this partition closes its own windows
 	}

@@ -45,7 +45,7 @@ func catchUp(op operator) (done bool) {
 func (r *Run) updateDeadline() {
 	const maxWaitMillis = 1 << 40 // callers convert the result to nanoseconds
 	r.untilDue = never
-	if r.HasDelayed() {
+	if r.nextDue != never {
 		r.untilDue = min(maxWaitMillis, max(1, r.nextDue-r.now))
 	}
 	if _, found := droppedRanges(r.table).Next(); found { // the state of a dropped query has yet to be deleted

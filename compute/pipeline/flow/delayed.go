@@ -3,10 +3,12 @@ package flow
 import (
 	"bytes"
 	"encoding/binary"
+	"slices"
 
 	"github.com/selvedge-db/selvedge/clock"
 	"github.com/selvedge-db/selvedge/compute/pipeline"
 	"github.com/selvedge-db/selvedge/fabric/state"
+	"github.com/selvedge-db/selvedge/value"
 )
 
 // A message that is not due yet must not hold back the others, so it waits in the state. It is released before a clock can pass its
@@ -25,9 +27,6 @@ func (e *Event) deliveredAt() int64 {
 	return max(e.At, e.Due)
 }
 
-// HasDelayed reports whether the state holds messages that are not due yet.
-func (r *Run) HasDelayed() bool { return r.nextDue != never }
-
 func (r *Run) loadNextDue() {
 	r.nextDue = never
 	if due, found := r.delayedEvents().Next(); found {
@@ -39,6 +38,10 @@ func (r *Run) loadNextDue() {
 func (r *Run) admit(e *Event) bool {
 	if e.Due <= max(e.At, r.now) || r.version1 {
 		return r.consume(e)
+	}
+	if r.isOfErasedSubject(e) {
+		r.fail(errErasedSubject)
+		return true
 	}
 	input := r.plan.Inputs[e.Input]
 	cell := appendText(appendText(nil, input.Target), input.Name)
@@ -81,3 +84,24 @@ func (r *Run) releaseDelayed(s *Step, upto int64) (done bool) {
 
 // releasedBytesPerWork is how many bytes of released events count as one unit of maxStepWork. It limits the memory of Result.Released.
 const releasedBytesPerWork = 4
+
+// isOfErasedSubject reports whether a message belongs to an erased data subject: by its key, or else by a field of its payload.
+func (r *Run) isOfErasedSubject(e *Event) bool {
+	if r.subjects == nil {
+		return false
+	}
+	if subject := r.subjects.Of(string(e.Key)); subject != "" {
+		return r.anyErased(ownedBy(subject))
+	}
+	payload, _ := value.Parse(e.Payload, value.DefaultLimits) // one that is not JSON has no fields
+	return slices.ContainsFunc(payload.Members(), func(m value.Member) bool { return r.anyErased(ownedBy(r.subjects.Of(m.Value.Str()))) })
+}
+
+// planDelayed plans the removal of the delayed messages of erased subjects.
+func (e *Erasure) planDelayed() {
+	e.eachTimer([]byte(delayedPrefix), func(due int64, key, cell []byte) {
+		if event := e.r.readDelayed(due, cell); e.r.isOfErasedSubject(&event) {
+			e.r.delayedEvents().Cancel(due, key)
+		}
+	})
+}

@@ -44,6 +44,7 @@ func (e *Erasure) Step(r *Run, subjects Subjects) Result {
 	r.beginStep(&Step{Now: r.now, Members: r.clocks.members, Subjects: subjects}, &out)
 	if e.r == nil {
 		e.r = r
+		e.planDelayed()
 		for i := range r.chains {
 			for _, op := range r.chains[i].all {
 				op.planErasure(e)
@@ -57,6 +58,7 @@ func (e *Erasure) Step(r *Run, subjects Subjects) Result {
 		out.Faults = append(out.Faults, Fault{Event: -1, Err: fmt.Errorf(
 			"an erasure has removed %d pending results that also depended on other data subjects; they cannot be computed again without the erased values", e.affected)})
 	}
+	r.loadNextDue()
 	r.updateDeadline()
 	r.out, r.env, r.subjects, r.erasing = nil, nil, nil, false
 	return out

@@ -1,0 +1,45 @@
+package flow_test
+
+import (
+	"slices"
+	"testing"
+
+	"github.com/selvedge-db/selvedge/compute/pipeline/flow"
+)
+
+func TestErasureRemovesDelayedMessages(t *testing.T) {
+	t.Parallel()
+	run := newCellRun(t, compile(t, visitStream+"INSERT INTO o SELECT mail FROM s;"), nil)
+	events := []flow.Event{visit(10, "bob", "", ""), visit(11, "ana", "", ""), event(12, `{"k":"eu:ana"}`)}
+	for i := range events {
+		events[i].Due = 5000
+	}
+	if rows := run.do(0, events...); len(rows) > 0 || run.cellWith("ana") == "" {
+		t.Fatalf("the messages do not wait: %q", rows)
+	}
+	run.erase(nil)
+	run.do(0, events[1:]...)
+	if cell := run.cellWith("ana"); cell != "" || len(run.faults) != 2 {
+		t.Errorf("the state has %q, and the faults are %v", cell, run.faults)
+	}
+	if rows := run.do(5000); !slices.Equal(rows, []string{`o{"mail":"bob@x"}`}) || run.store.Len() > 0 {
+		t.Errorf("%q, %d cells left", rows, run.store.Len())
+	}
+}
+
+func TestDelayedMessagesAreNotLateHoweverStepsEnd(t *testing.T) {
+	t.Parallel()
+	plan := compile(t, mixedStream+countQuery)
+	var events []flow.Event
+	for i := range int64(100) {
+		e := event(10_000+100*i, `{}`)
+		e.Due = i % 2 * (e.At + 10_000)
+		events = append(events, e)
+	}
+	for seed := range uint64(5) {
+		run := newCellRun(t, plan, nil)
+		if rows := run.processInRandomSteps(seed, events); !slices.Equal(rows, slices.Repeat([]string{`o{"n":5}`}, 20)) || run.store.Len() > 0 {
+			t.Errorf("seed %d: %q, %d cells left", seed, rows, run.store.Len())
+		}
+	}
+}
