@@ -57,7 +57,6 @@ func TestLargeIntegers(t *testing.T) {
 		{`{"id":` + c + `}`, `[JSON.parse(JSON.stringify(e)), Object.keys(e), {other: e.id}]`, `[{"id":` + c + `},["id"],{"other":` + c + `}]`},
 		{`[{"id":` + a + `},{"id":` + b + `}]`, `e.reverse().map(row => ({...row, n: 1}))`, `[{"id":` + b + `,"n":1},{"id":` + a + `,"n":1}]`},
 		{`[` + a + `,` + b + `]`, `(e.push(1), e)`, `[` + a + `,` + b + `,1]`},
-		{`[` + a + `,` + b + `]`, `(e.shift(), e)`, `[` + rounded + `]`},
 		{`[` + a + `,` + b + `]`, `{ try { db.publish('s', e[0]) } catch (error) { return error.name } }`, `"RangeError"`},
 		{a, `undefined`, `null`},
 	} {

@@ -8,8 +8,9 @@
   const { apply } = Reflect
   const { keys, values } = Object
   const { then } = Promise.prototype
-  const { slice, startsWith, replaceAll } = String.prototype
+  const { includes, slice, startsWith, replaceAll } = String.prototype
   const { isArray } = Array
+  const { toString } = Object.prototype
   const isText = value => typeof value === 'string'
 
   class DatabaseError extends Error {
@@ -70,9 +71,8 @@
   /** @param {any[]} list @returns {boolean} whether its large integers are still at their positions */
   const inPlace = list => keys(list[exact]).every(key => !isText(list[exact][key]) || list[key] === +list[exact][key])
 
-  /** @param {unknown} value @param {boolean} strict refuses a number that may stand for several integers; otherwise it stays rounded */
-  const encode = (value, strict) => {
-    if (!hasIntegers) return stringify(value)
+  /** @param {unknown} value @returns {string | undefined} JSON with the digits of large integers */
+  const stringifyExactly = value => {
     const lists = new Map() // results of inPlace
     const json = stringify(value, function (key, member) {
       let digits = typeof member === 'number' ? integers.get(member) : undefined
@@ -80,7 +80,7 @@
         if (isArray(this) && !lists.has(this)) lists.set(this, inPlace(this))
         if (lists.get(this) !== false) digits = this[exact][key]
       }
-      if (digits === null && strict) {
+      if (digits === null) {
         throw new RangeError(`${member} stands for several integers that the function has read, as JavaScript rounds beyond 2^53: `
           + 'leave it in its object or array, or read it with TO_STRING in a query')
       }
@@ -89,9 +89,41 @@
     return json && apply(replaceAll, apply(replaceAll, json, [`"${mark}`, '']), [`${mark}"`, ''])
   }
 
+  /**
+   * Finds an object whose content JSON drops, such as a Set.
+   * @param {any} given @param {string} key @returns {{path: (string | number)[], type: string} | undefined}
+   */
+  const findOpaque = (given, key) => {
+    const value = typeof given?.toJSON === 'function' ? given.toJSON(key) : given
+    if (typeof value !== 'object' || value === null) return undefined
+    const names = isArray(value) ? undefined : keys(value)
+    const { length } = names ?? value
+    for (let i = 0; i < length; i++) {
+      const name = names ? names[i] : i
+      const member = value[name]
+      const found = typeof member === 'object' && findOpaque(member, `${name}`)
+      if (found) return { path: [name, ...found.path], type: found.type }
+    }
+    if (!names || length > 0) return undefined
+    const type = apply(slice, apply(toString, value, []), [8, -1])
+    return type === 'Object' || /^(Number|String|Boolean|Arguments|\w+Array)$/.test(type) ? undefined : { path: [], type }
+  }
+
+  /** @param {unknown} value the result of the call, or the arguments of a method @param {string} [method] */
+  const encode = (value, method) => {
+    const json = hasIntegers ? stringifyExactly(value) : stringify(value)
+    // Searching the text is much cheaper than visiting every value, and most texts have no empty object.
+    const found = json !== undefined && apply(includes, json, ['{}']) && findOpaque(value, '')
+    if (!found) return json
+    const whole = method ? `argument ${+found.path.shift() + 1} of ${method}` : 'the result'
+    const field = found.path.map((name, i) => !isText(name) ? `[${name}]` : i > 0 ? `.${name}` : name).join('')
+    throw new TypeError(`${field && `the field ${field} of `}${whole} has the type ${found.type}, which JSON turns into {}: `
+      + (found.type === 'Promise' ? 'await it' : 'convert it to an array, a plain object or a string'))
+  }
+
   // request asks the host. Its answer is JSON, or the description of an error after an exclamation mark.
   const request = (what, ...list) => {
-    const answer = ask(what, encode(list, true))
+    const answer = ask(what, encode(list, what))
     if (apply(startsWith, answer, ['!'])) throw new DatabaseError(parse(apply(slice, answer, [1])))
     return answer === '' ? undefined : decode(answer)
   }
@@ -156,7 +188,21 @@
   let main
   let promised // the outcome of an asynchronous call
   const isFunction = value => typeof value === 'function'
-  const result = value => encode(value, false) ?? 'null'
+  const isResultUnread = () => {
+    try {
+      return ['stream', 'schedule', 'timer'].includes(others.trigger.type)
+    } catch {
+      return false // the functions of queries and pipelines have no trigger
+    }
+  }
+  const result = value => {
+    try {
+      return encode(value) ?? 'null'
+    } catch (error) {
+      if (isResultUnread()) return stringify(value) // as in `event => cache.set(event.key, 1)`, which returns the Map
+      throw error
+    }
+  }
   const answer = value => {
     if (!(value instanceof Promise)) return result(value)
     const mine = promised = {}

@@ -1,6 +1,7 @@
 import type { Authorization } from './credentials.js'
 import { badGateway, FunctionError, keepDoubt, notEncodable, outsideRegion, refusal, refused, reportsOutage, SelvedgeError, undecided, unreachable } from './errors.js'
 import type { Reply } from './frames.js'
+import { toJSON } from './json.js'
 import { backoff, Locations, pause, usable } from './locations.js'
 import type { Multiplexer, Outgoing } from './multiplex.js'
 import { type RegionList, RegionTable, RegionTables, tableLifetimeMs } from './regions.js'
@@ -94,13 +95,13 @@ function newKey(): string {
 }
 
 /** encode checks the headers and returns the body's text. fetch would report a bad header like a network failure. */
-function encode(headers: Record<string, unknown>, body: unknown): string | null {
+export function encode(headers: Record<string, unknown>, body: unknown): string | null {
   try {
     for (const name in headers) {
       const text = String(headers[name]) // fetch trims line breaks at its ends
       if (/[^\t\n\r -~\x80-\xff]/.test(text) || /[\n\r]/.test(text.trim())) throw new TypeError(`the header ${name} takes only printable Latin-1 characters`)
     }
-    return body === undefined ? null : JSON.stringify(body)
+    return body === undefined ? null : toJSON(body)
   } catch (cause) {
     throw notEncodable(cause)
   }

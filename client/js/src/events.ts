@@ -1,4 +1,4 @@
-import type { Call, Core, Query } from './core.js'
+import { type Call, type Core, encode, type Query } from './core.js'
 import { SelvedgeError, transient } from './errors.js'
 import type { Connected } from './follower.js'
 import { backoff, pause } from './locations.js'
@@ -196,7 +196,7 @@ async function address(core: Core, call: Call): Promise<string> {
   const given = await ticket(core, call, { collection, since })
   const { query, bindVars } = (call.body ?? {}) as { query?: string, bindVars?: object }
   const { consistency, region } = core.settings
-  const parameters = since === undefined ? { ...rest, query, bindVars: bindVars && JSON.stringify(bindVars) } : { ...rest, collection, since: given.since, opening: true }
+  const parameters = since === undefined ? { ...rest, query, bindVars: bindVars && encode({}, bindVars)! } : { ...rest, collection, since: given.since, opening: true }
   return core.url(call.at!, { path: call.path, query: { ...parameters, consistency, region, heartbeat: true, ticket: given.ticket } }, '_ws').replace(/^http/, 'ws')
 }
 

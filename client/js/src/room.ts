@@ -2,6 +2,7 @@ import type { Call, Core } from './core.js'
 import { SelvedgeError } from './errors.js'
 import { type Connection, type Event, follow, texts, ticket } from './events.js'
 import { changesOf } from './follower.js'
+import { toJSON } from './json.js'
 
 /** Guest is a participant in a room, with the data that it shares. */
 export interface Guest<G = unknown> {
@@ -130,7 +131,7 @@ export class Room<G = unknown, M = unknown> {
 
 /** text encodes a value as JSON, and refuses one that exceeds the server's limit. */
 function text(value: unknown, most = Infinity): string {
-  const json = JSON.stringify(value) as string | undefined ?? ''
+  const json = toJSON(value)
   const length = new TextEncoder().encode(json).length
   if (length > most) throw new SelvedgeError(`${length} bytes are too many for a room: at most ${most}`, 413)
   return json
