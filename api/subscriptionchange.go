@@ -72,7 +72,7 @@ func checkDeadLetter(c *Call, cursor *stream.Cursor, spec *SubscriptionSpec) err
 		return err
 	}
 	if err := checkName("dead-letter stream", spec.DeadLetter, false); err != nil {
-		return err
+		return AsError(err).WithHelp("Set `deadLetter` to a valid name of a stream. Its default is STREAM-SUBSCRIPTION-DLQ.")
 	}
 	if coll, ok := c.Fabric.Collection(spec.DeadLetter); ok && coll.Stream == nil || spec.DeadLetter == cursor.Name {
 		return Fail(BadParameter, "deadLetter %s: want another stream, or one that does not exist yet", quote(spec.DeadLetter))

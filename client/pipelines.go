@@ -36,6 +36,9 @@ type Pipeline struct {
 	// FaultMessages counts the messages in the stream FaultsTo, including failed requests and queries of sinks. It is 0 for a caller who may not read them.
 	FaultMessages int64 `json:"faultMessages"`
 
+	// Missed counts the messages of its inputs that retention deleted at this location before it had handled them.
+	Missed int64 `json:"missed"`
+
 	Bytes     int64         `json:"bytes"`           // the size of its state
 	StateLost bool          `json:"stateLost"`       // a partition lost its unreplicated state and restarted empty
 	Watermark int64         `json:"watermark"`       // the lowest of its partitions, in Unix milliseconds; 0 for none

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/selvedge-db/selvedge/errcode"
+	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/stream/delivery"
 	"github.com/selvedge-db/selvedge/stream/subscription"
 )
@@ -60,8 +61,12 @@ func (s *Spec) Normalize() {
 
 // Validate checks the name of a subscription and its normalized declaration.
 func (s *Spec) Validate(name string) error {
-	if name == "" || len(name) > maxNameBytes || strings.ContainsAny(name, "\x00/") {
-		return errcode.Fail(errcode.BadName, "a subscription has a name of 1 to %d bytes without slashes", maxNameBytes)
+	limit := maxNameBytes
+	if strings.HasPrefix(name, fabric.PipelineSubscriptionPrefix) {
+		limit += 32 // for the id that follows the name of the pipeline
+	}
+	if name == "" || len(name) > limit || strings.ContainsAny(name, "\x00/") {
+		return errcode.Fail(errcode.BadName, "a subscription has a name of 1 to %d bytes without slashes", limit)
 	}
 	switch _, ok := modes[s.Type]; {
 	case !ok:

@@ -1,6 +1,7 @@
 package functions
 
 import (
+	"cmp"
 	"context"
 	"time"
 
@@ -51,16 +52,15 @@ type Stats struct {
 	Partitions    []api.PartitionInfo // the partitions of its subscription, and where they are handled
 	FaultMessages int64               // messages in its dead-letter stream, from all locations
 	Connections   []api.Connection    // what its calls have read and written
-	// A function that runs in a geo-partition can publish to the rest of the database through an outbox (package export).
-	// BlockedReason says why those messages are stuck, if they are.
-	BlockedReason string
+	BlockedReason string              // why one of its background tasks fails, or why its messages cannot leave their region
 }
 
 // Stats returns the statistics of a function. The backlog is optional,
 // because it takes time to count and is the same at all locations.
 func (f Verbs) Stats(ctx context.Context, c *api.Call, fn *Deployment, backlog bool) (Stats, error) {
 	out := Stats{Counts: f.service.Compute.Log(c.Tenant, c.FabricName).Counts(fn.Name)}
-	out.BlockedReason = f.service.Exports.BlockedReason(c.Fabric, export.Owner{Kind: export.Function, Name: fn.Name})
+	out.BlockedReason = cmp.Or(f.service.Compute.Log(c.Tenant, c.FabricName).BlockedReason(fn.Name),
+		f.service.Exports.BlockedReason(c.Fabric, export.Owner{Kind: export.Function, Name: fn.Name}))
 	out.FaultMessages = api.CountFaults(c, fn.Name+trigger.FaultsSuffix)
 	out.Connections = f.service.Compute.Log(c.Tenant, c.FabricName).Connections(fn, func(name string) bool { return c.Rights.Collection(name).SeesAll() })
 	// Each geo-partition is a fabric of its own, so the stream may be consumed in a fabric other than c.Fabric.

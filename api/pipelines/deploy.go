@@ -43,6 +43,8 @@ type DeployRequest struct {
 	Locations  []string // the locations that may run it: empty for all, nil to keep the current ones
 	Restart    *bool    // whether changed queries may lose their windows and aggregates; nil allows it with a warning
 	Stored     bool     // Text is copied from a stored pipeline, so the checks of new programs do not apply
+
+	KeepStopped bool // a stopped pipeline stays stopped, even if Active is set
 }
 
 // ProgramName checks a program, and returns its @App:name.
@@ -85,6 +87,7 @@ func (p Verbs) Deploy(ctx context.Context, c *api.Call, r DeployRequest) (Info, 
 	if previous != nil {
 		// Forget the sinks of earlier programs if they have received all their rows.
 		pipelinerunner.Retirement{Fabric: c.Fabric, Now: d.DeployedAt}.BeforeReplacing(previous, d.Text)
+		d.Stopped = d.Stopped || r.KeepStopped && previous.Stopped
 		if r.Locations == nil {
 			d.Locations = previous.Locations
 		}

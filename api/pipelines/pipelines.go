@@ -57,6 +57,7 @@ type Info struct {
 	Counts           flow.Counts
 	State            pipelinerunner.Status
 	Backlog          int64 // messages that it has not processed
+	Missed           int64 // messages that retention deleted at this location before it had processed them
 	Partitions       []api.PartitionInfo
 	Connections      []api.Connection
 	BlockedReason    string   // why it makes no progress at this location; empty while it does
@@ -148,6 +149,9 @@ func (p Verbs) describe(c *api.Call, d *pipelinerunner.Definition) Info {
 	out.Counts, out.State = progress.Counts, progress.Status
 	out.Backlog += progress.Backlog
 	out.Warnings = append(plan.StatusWarnings(out.Counts), pipelinerunner.TargetMismatches(c.Fabric, plan.Program)...)
+	if err == nil {
+		out.Missed, err = d.Missed(c.Fabric, plan)
+	}
 	if err != nil && out.BlockedReason == "" {
 		out.BlockedReason = api.AsError(err).Message
 	}

@@ -193,7 +193,7 @@ async function streamApps(client) {
   check(await client.executeQuery(totals), [2, 7], "running totals");
   const app = client.streamApp("Sample-Cargo-App");
   check((await app.activateStreamApplication(false)).streamApps[0].isActive, false, "stopped");
-  check((await app.updateApplication(["fra"], text)).streamApps[0].isActive, true, "it goes on");
+  check((await app.updateApplication(["fra"], text)).streamApps[0].isActive, false, "it stays stopped");
   check((await client.getAllStreamApps()).streamApps.map((a) => a.name), ["Sample-Cargo-App"], "the list");
   check((await app.retriveApplication()).streamApps[0].definition, text, "the program");
   check((await client.getSampleStreamApps()).error, false, "samples");

@@ -155,6 +155,9 @@ func showPipeline(w io.Writer, p *client.Pipeline) {
 	if p.StateLost {
 		fmt.Fprintln(w, "Some of its windows and totals were reset, because they were local to a location that is gone.")
 	}
+	if p.Missed > 0 {
+		fmt.Fprintf(w, "Messages that expired before it handled them: %d. To outlast longer stalls, raise the retention of its inputs.\n", p.Missed)
+	}
 	if p.Waits != "" {
 		fmt.Fprintf(w, "It waits: %s\n", p.Waits)
 	}

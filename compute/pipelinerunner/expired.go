@@ -22,9 +22,14 @@ const expiredSuffix = ":expired"
 
 // watchExpired calls reportExpired until the context ends.
 func (r *pipelineRun) watchExpired(ctx context.Context) {
+	key := r.program.def.Name + expiredSuffix
+	defer r.failures.Delete(key)
 	for {
 		if err := r.reportExpired(ctx); err != nil && ctx.Err() == nil && r.Fabric.WritesRefused() == nil {
 			r.Log.Warn("the expired rows of an outbox cannot be reported yet", "pipeline", r.program.def.Name, "error", err)
+			r.failures.Store(key, err)
+		} else {
+			r.failures.Delete(key)
 		}
 		if env.Sleep(ctx, r.Clock, outbox.ExpiryCheckInterval) != nil {
 			return

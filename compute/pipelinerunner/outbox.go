@@ -13,6 +13,7 @@ import (
 	"github.com/selvedge-db/selvedge/compute/pipeline"
 	"github.com/selvedge-db/selvedge/compute/pipeline/flow"
 	"github.com/selvedge-db/selvedge/compute/requests"
+	"github.com/selvedge-db/selvedge/errcode"
 )
 
 // A pipeline (a streaming SQL program, stored as a Definition) can have sinks that send HTTP requests or run saved queries. They use a
@@ -125,10 +126,16 @@ func (r *pipelineRun) sendOutbox(ctx context.Context) {
 	sender := outbox.Sender{Env: r.Env, Name: d.Name, Grant: func(context.Context) (outbox.Grant, error) { return grant, nil },
 		Consumer: r.Consumer(d.Name+OutboxSuffix, d.outboxSubscription(), d.Name+FaultsSuffix, d.outboxStart()), Inputs: r.program.plan.Inputs,
 		AddSources: func(ctx context.Context) error { return AddSources(ctx, r.Fabric, d.Name, r.program.plan.Program) }}
+	clearFailure := func() { r.failures.Delete(d.Name + OutboxSuffix) }
+	defer clearFailure()
+	sender.Consumer.OnHealthy = clearFailure
 	compute.Retry(ctx, r.Clock, retryPolicy(), sender.Run, func(err error) {
 		if _, exists := r.Fabric.Collection(d.Name + OutboxSuffix); !exists && len(outboxSinks(r.program.plan)) == 0 {
 			return // only former sinks are left, so their stream may be dropped
 		}
+		cause := *errcode.From(err)
+		cause.Message = "the rows in " + d.Name + OutboxSuffix + " cannot be sent: " + cause.Message
+		r.failures.Store(d.Name+OutboxSuffix, &cause)
 		r.Log.Warn("the outbox sender of a pipeline failed and will retry", "pipeline", d.Name, "error", err)
 	})
 }

@@ -28,6 +28,33 @@ func TestEveryInputHoldsRetention(t *testing.T) {
 				l.wantMessages("b", "")
 			}
 			l.wantMessages("out", `{"x":1} {"x":2}`)
+			if n := l.info().Missed; n != 0 {
+				l.t.Errorf("%s: %d messages count as missed", placement, n)
+			}
+		})
+	}
+}
+
+func TestMissedMessagesOfEveryInputAreCounted(t *testing.T) {
+	t.Parallel()
+	for _, placement := range []string{"origin", "key", "everywhere"} {
+		atLocation(t, func(l *location) {
+			for _, name := range []string{"a", "b"} {
+				_, err := api.StreamsOf(l.service).Create(l.t.Context(), l.rootCall(), api.StreamInfo{Name: name, Retention: 10 * time.Second})
+				l.check(err)
+			}
+			l.stop()
+			l.deploy(fmt.Sprintf(`@App:placement('%s') CREATE STREAM a (x LONG); CREATE STREAM b (x LONG); CREATE STREAM %s out (x LONG);
+				INSERT INTO out SELECT x FROM a; INSERT INTO out SELECT x FROM b;`, placement, map[bool]string{true: "LOCAL"}[placement == "everywhere"]))
+			l.publish("a", `{"x":1}`)
+			l.publish("b", `{"x":2}`, `{"x":3}`)
+			l.advance(time.Minute)
+			l.start()
+			l.advance(10 * time.Second)
+			l.wantMessages("out", "")
+			if n := l.info().Missed; n != 3 {
+				l.t.Errorf("%s: %d messages count as missed, want 3", placement, n)
+			}
 		})
 	}
 }

@@ -34,6 +34,9 @@ type Config struct {
 	Subscribe func(ctx context.Context, d *Definition, plan *flow.Plan, from string) error
 	// RoundTrip estimates the delay between two locations. It has to give the same result at all locations.
 	RoundTrip func(a, b *member.Member) time.Duration
+
+	// failures has the errors of the work that runs beside a pipeline's steps, by the pipeline's name and OutboxSuffix or expiredSuffix.
+	failures *sync.Map
 }
 
 // retryPolicy returns the delays after which a failed pipeline, or the sender of its sinks' calls, starts again.
@@ -50,6 +53,7 @@ type Runner struct {
 
 // New returns a runner that has not started.
 func New(cfg Config) *Runner {
+	cfg.failures = &sync.Map{}
 	r := &Runner{cfg: cfg}
 	r.supervisor = compute.NewSupervisor(compute.SupervisorConfig{Fabric: cfg.Fabric, Definitions: Collection, Tasks: r.tasks, Backoff: retryPolicy(),
 		Clock: cfg.Clock, Log: cfg.Log, Kind: "pipeline"})
@@ -59,9 +63,14 @@ func New(cfg Config) *Runner {
 // Run starts and stops pipelines as their definitions change. It returns when the context has ended and all pipelines have stopped.
 func (r *Runner) Run(ctx context.Context) { r.supervisor.Run(ctx) }
 
-// Status returns the error that blocks a pipeline, or one of its Kafka connectors, at this location, or nil.
+// Status returns the error that blocks a pipeline, its sinks or its Kafka connectors at this location, or nil.
 func (r *Runner) Status(name string) error {
-	return cmp.Or(r.supervisor.Status(name), r.supervisor.FirstStatus(name+linkInfix))
+	failure := func(suffix string) error {
+		stored, _ := r.cfg.failures.Load(name + suffix)
+		err, _ := stored.(error)
+		return err
+	}
+	return cmp.Or(r.supervisor.Status(name), r.supervisor.FirstStatus(name+linkInfix), r.supervisor.FirstStatus(name+"/"), failure(OutboxSuffix), failure(expiredSuffix))
 }
 
 // BlockedReason says why a pipeline does not run at this location, or is empty. The runner may be nil.

@@ -6,6 +6,7 @@ import (
 	"maps"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/selvedge-db/selvedge/compute"
@@ -49,6 +50,8 @@ type Log struct {
 	Deliveries      requests.History // the latest outgoing requests of functions and pipelines (streaming SQL jobs)
 	PipelineTraffic compute.Traffic  // counts what pipelines read and write
 	traffic         compute.Traffic  // the same for functions
+
+	supervisor atomic.Pointer[compute.Supervisor] // nil while the triggers do not run
 
 	mu         sync.Mutex
 	lines      []LogLine

@@ -1,6 +1,7 @@
 package trigger
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -12,6 +13,7 @@ import (
 	"github.com/selvedge-db/selvedge/compute/function"
 	"github.com/selvedge-db/selvedge/compute/outbox"
 	"github.com/selvedge-db/selvedge/compute/quickjs"
+	"github.com/selvedge-db/selvedge/errcode"
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/fabric/schema"
 	"github.com/selvedge-db/selvedge/internal/backoff"
@@ -24,8 +26,21 @@ const sendersPerFunction = 4
 // Run runs the triggers of a fabric and publishes the log of its functions. It returns when the context has ended and all its goroutines have exited.
 func Run(ctx context.Context, env compute.Env, log *Log) {
 	r := &runner{env: env, log: log}
-	compute.NewSupervisor(compute.SupervisorConfig{Fabric: env.Fabric, Definitions: function.Collection, Kind: "function", Tasks: r.tasks,
-		Backoff: backoff.Policy{Min: 500 * time.Millisecond, Max: 5 * time.Second}, Clock: env.Clock, Log: env.Log}).Run(ctx)
+	supervisor := compute.NewSupervisor(compute.SupervisorConfig{Fabric: env.Fabric, Definitions: function.Collection, Kind: "function", Tasks: r.tasks,
+		Backoff: backoff.Policy{Min: 500 * time.Millisecond, Max: 5 * time.Second}, Clock: env.Clock, Log: env.Log})
+	log.supervisor.Store(supervisor)
+	defer log.supervisor.CompareAndSwap(supervisor, nil)
+	supervisor.Run(ctx)
+}
+
+// BlockedReason says why a trigger, schedule, timer or sender of a function fails at this location, or is empty.
+func (l *Log) BlockedReason(name string) string {
+	if s := l.supervisor.Load(); s != nil {
+		if err := cmp.Or(s.Status(name), s.FirstStatus(name+"/")); err != nil {
+			return errcode.From(err).Message
+		}
+	}
+	return ""
 }
 
 // runner lists the background tasks that the user functions of a fabric need, and a supervisor keeps them running. A function's input
@@ -98,9 +113,12 @@ func (r *runner) tasksOf(t *trigger) (tasks []compute.Task) {
 		add("/timers", t.consume)
 		add("/timers/clock", t.pollingTask(timerPollInterval, t.fireTimers))
 	case kindRequests:
-		sender := r.newSender(t)
 		for i := range sendersPerFunction {
-			add("/requests/"+strconv.Itoa(i), func(ctx context.Context, _ func()) error { return sender.Run(ctx) })
+			add("/requests/"+strconv.Itoa(i), func(ctx context.Context, clearFailure func()) error {
+				sender := r.newSender(t)
+				sender.Consumer.OnHealthy = clearFailure
+				return sender.Run(ctx)
+			})
 		}
 		add("/requests/expired", t.pollingTask(outbox.ExpiryCheckInterval, t.reportExpired))
 		tasks[len(tasks)-1].Cleanup = t.forgetExpired

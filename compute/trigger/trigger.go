@@ -125,14 +125,13 @@ func (t *trigger) isNeededBy(fn *function.Function) bool {
 // consume runs the function for each message, until the context ends or an error occurs that is not caused by a message.
 // A message that needs an unreachable location is deferred, with the later ones of its key, so that it does not block the others.
 func (t *trigger) consume(ctx context.Context, clearFailure func()) error {
-	return t.consumer.ConsumeDeferring(ctx, handler{t, clearFailure}, maxBatchSize, t.env.Log.With("function", t.function, "stream", t.consumer.Stream))
+	c := t.consumer
+	c.OnHealthy = clearFailure
+	return c.ConsumeDeferring(ctx, handler{t}, maxBatchSize, t.env.Log.With("function", t.function, "stream", t.consumer.Stream))
 }
 
 // handler implements consumer.Handler with the function of a trigger.
-type handler struct {
-	*trigger
-	clearFailure func() // called after each successful batch; clears the error that the supervisor reports as the status of the task
-}
+type handler struct{ *trigger }
 
 // errSplit makes the consumer split a batch before anything has run, because the failure of one action cannot undo the others.
 var errSplit = errors.New("an action handles one message at a time")
@@ -160,9 +159,6 @@ func (h handler) Handle(ctx context.Context, messages []stream.LeasedMessage) er
 	}
 	for _, span := range spans {
 		errcode.EndSpan(span, err)
-	}
-	if err == nil {
-		h.clearFailure()
 	}
 	return consumer.MarkUnavailable(err)
 }

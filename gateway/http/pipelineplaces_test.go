@@ -26,7 +26,7 @@ func TestPipelinesAtSomeLocations(t *testing.T) {
 	expectLocations(w.good(200, "PUT", base+"/pipelines/p", `{`+program+`}`), `["`+location+`"]`)
 	w.bad(400, 10, "PUT", base+"/pipelines/p/locations", `{}`)
 	expectLocations(w.good(200, "PUT", base+"/pipelines/p/locations", `{"locations":[]}`), `[]`)
-	app := w.good(200, "PUT", base+"/streamapps/p", `{"regions":["`+location+`","elsewhere"],"definition":"CREATE STREAM s (x LONG); INSERT INTO out SELECT x FROM s;"}`)
+	app := w.good(200, "PUT", base+"/streamapps/p", `{"regions":["`+location+`"],"definition":"CREATE STREAM s (x LONG); INSERT INTO out SELECT x FROM s;"}`)
 	if got := app.String(); !strings.Contains(got, `"regions":["`+location+`"]`) {
 		t.Errorf("as a stream application: %s", got)
 	}

@@ -44,6 +44,7 @@ func pipelineValue(p *pipelines.Info) value.Value {
 		count("faults", int64(p.Counts.Faults)),
 		count("faultMessages", p.FaultMessages), // the messages in the dead-letter stream
 		count("backlog", p.Backlog),
+		count("missed", p.Missed),
 		member("slices", partitions),
 		member("locations", textArray(p.Locations)), // where it may run; empty for anywhere
 		member("warnings", textArray(p.Warnings)),

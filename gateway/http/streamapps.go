@@ -1,6 +1,7 @@
 package http
 
 import (
+	"cmp"
 	"net/http"
 	"slices"
 
@@ -30,44 +31,39 @@ func (q *request) fabricLocationNames() (out []string) {
 	return out
 }
 
-// sendStreamApps answers with stream applications.
-func (q *request) sendStreamApps(list []pipelines.Info, err error) error {
+func (q *request) sendStreamApp(p pipelines.Info, err error) error {
 	if err != nil {
 		return err
 	}
-	return q.ok(http.StatusOK, member("streamApps", each(list, q.streamAppValue)))
+	return q.ok(http.StatusOK, append(warningsMember(p.Warnings), member("streamApps", value.Array(q.streamAppValue(&p))))...)
 }
 
-func (q *request) sendStreamApp(p pipelines.Info, err error) error {
-	return q.sendStreamApps([]pipelines.Info{p}, err)
-}
-
-// readStreamApp reads the pipeline in the request body. If name is empty, the annotation @App:name in its text supplies it. Regions that are
-// not locations of the fabric are ignored, because the request may name those of another system.
+// readStreamApp reads the pipeline in the request body. If name is empty, the annotation @App:name in its text supplies it.
 func (q *request) readStreamApp(name string) (r pipelines.DeployRequest, err error) {
 	body, err := q.json()
 	if err != nil {
 		return r, err
 	}
 	f := object(body)
-	r = pipelines.DeployRequest{Name: name, Text: f.want("definition"), Active: true}
-	if regions, _ := body.Get("regions"); regions.Kind() == value.KindArray && f.err == nil {
-		r.Locations = []string{}
-		for _, location := range q.fabricLocationNames() {
-			if slices.ContainsFunc(regions.Items(), func(region value.Value) bool { return region.Str() == location }) {
-				r.Locations = append(r.Locations, location)
-			}
-		}
-	}
+	r = pipelines.DeployRequest{Name: name, Text: f.want("definition"), Active: f.flag("isActive", true), Locations: f.names("regions")}
+	r.KeepStopped = name != "" && f.flagOr("isActive") == nil
+	slices.Sort(r.Locations)
+	r.Locations = slices.Compact(r.Locations)
 	if name == "" && f.err == nil {
 		r.Name, f.err = pipelines.ProgramName(r.Text)
+	}
+	if given := f.text("name"); given != "" && given != r.Name {
+		f.fail("name is %s, but the stream application is called %s: leave name out", quote(given), quote(r.Name))
 	}
 	return r, f.err
 }
 
 func (q *request) listStreamApps() error {
 	list, err := q.pipelines().List(q.ctx, &q.call)
-	return q.sendStreamApps(list, err)
+	if err != nil {
+		return err
+	}
+	return q.ok(http.StatusOK, member("streamApps", each(list, q.streamAppValue)))
 }
 
 func (q *request) createStreamApp() error {
@@ -79,7 +75,11 @@ func (q *request) createStreamApp() error {
 }
 
 func (q *request) checkStreamApp() error {
-	if _, err := q.readStreamApp(""); err != nil {
+	r, err := q.readStreamApp("")
+	if err != nil {
+		return err
+	}
+	if err := q.pipelines().CheckLocations(&q.call, r.Text, r.Locations); err != nil {
 		return err
 	}
 	return q.ok(http.StatusOK)
@@ -106,8 +106,13 @@ func (q *request) activateStreamApp() error {
 	if err != nil {
 		return err
 	}
-	active, err := q.query.flag("active", true)
+	body, err := q.jsonOr(value.Object())
 	if err != nil {
+		return err
+	}
+	f := object(body)
+	active, err := q.query.flag("active", f.flag("active", f.flag("isActive", true)))
+	if err := cmp.Or(f.err, err); err != nil {
 		return err
 	}
 	if !active {

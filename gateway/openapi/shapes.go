@@ -110,11 +110,11 @@ var shapes = map[string]string{
 		slowStreamingQueryThreshold: number, maxQueryStringLength: integer}`,
 	"Function":          `{name: string, signature: string, summary: string, kind: string, deterministic: boolean, example: string, doc: string, family: string}`,
 	"Worker":            `{_key: string, name: string, value: string, parameter?: {...}, type: string, fabric: string, tenant: string, userid: string}`,
-	"StreamApps":        `{...Ok, streamApps: [{name: string, definition: string, isActive: boolean, regions: [string]}]}`,
+	"StreamApps":        `{...Ok, streamApps: [{name: string, definition: string, isActive: boolean, regions: [string]}], warnings?: [string]}`,
 	"ApplicationObject": `{kind: string, name: string}`,
 	"ApplicationChange": `{action: string, kind: string, name: string, details: [string], destructive?: string}`,
 
-	"Pipeline": `{name: string, text: string, user: string, deployed: string, active: boolean, reads: string, writes: [string], placement: string, regional: boolean, faultStream: string, faultMessages: integer, waits: string,
+	"Pipeline": `{name: string, text: string, user: string, deployed: string, active: boolean, reads: string, writes: [string], placement: string, regional: boolean, faultStream: string, faultMessages: integer, missed: integer, waits: string,
 		events: integer, rows: integer, late: integer, faults: integer, backlog: integer, locations: [string], warnings: [string], created: [string], connections: [WorkerConnection],
 		slices: [{name: string, home: string, backlog: integer, waits: string, events: integer, rows: integer, faults: integer, bytes: integer, watermark: integer,
 		stateLost: boolean, heldBy?: {stream: string, location: string}}], bytes: integer, watermark: integer, stateLost: boolean, heldBy?: {stream: string, location: string}}`,

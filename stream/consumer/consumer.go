@@ -43,6 +43,7 @@ type Consumer struct {
 	Subscription string
 	DeadLetters  string // the stream for messages that cannot be handled
 	Since        int64  // Unix milliseconds: when the subscription was first declared, at any location
+	OnHealthy    func() // unless nil, called when a batch is finished, or a pull has found nothing to do
 }
 
 const (
@@ -92,6 +93,9 @@ type session struct {
 // repeat its side effects, such as HTTP requests.
 func (s *session) Receive(ctx context.Context, limit int) ([]stream.LeasedMessage, error) {
 	c := &s.consumer
+	if len(s.held) > 0 {
+		c.reportHealthy()
+	}
 	for checks := 1; ; checks++ {
 		if c.Fabric.WritesRefused() != nil {
 			if err := env.Sleep(ctx, c.Clock, waitDelay(checks)); err != nil {
@@ -107,6 +111,7 @@ func (s *session) Receive(ctx context.Context, limit int) ([]stream.LeasedMessag
 			}
 			s.release()
 		case err == nil:
+			c.reportHealthy()
 			err = ctx.Err() // a cancelled pull returns no messages
 		case errcode.From(err).Code != errcode.SubscriptionNotFound:
 			return nil, err
@@ -119,6 +124,12 @@ func (s *session) Receive(ctx context.Context, limit int) ([]stream.LeasedMessag
 		if err != nil {
 			return nil, err
 		}
+	}
+}
+
+func (c Consumer) reportHealthy() {
+	if c.OnHealthy != nil {
+		c.OnHealthy()
 	}
 }
 
