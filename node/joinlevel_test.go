@@ -53,12 +53,16 @@ func storeWithSecret(fn function.Function, secret string) storeFeature {
 }
 
 func storePipeline(text string) storeFeature {
+	d := pipelinerunner.Definition{Text: text, Stopped: true}
+	return storeDefinition(reserved.Pipelines, d.Document().String())
+}
+
+func storeDefinition(collection, doc string) storeFeature {
 	return func(ctx context.Context, f *fabric.Fabric) error {
-		if err := reserved.Ensure(ctx, f, reserved.Pipelines); err != nil {
+		if err := reserved.Ensure(ctx, f, collection); err != nil {
 			return err
 		}
-		d := pipelinerunner.Definition{Text: text, Stopped: true}
-		_, err := f.Commit(ctx, fabric.Transaction{Writes: []fabric.Write{fabric.NewWrite(fabric.Insert, reserved.Pipelines, "p", d.Document())}})
+		_, err := f.Commit(ctx, fabric.Transaction{Writes: []fabric.Write{fabric.NewWrite(fabric.Insert, collection, "p", value.Lazy(doc))}})
 		return err
 	}
 }
@@ -112,6 +116,9 @@ func TestJoinNeedsTheLevelOfStoredFeatures(t *testing.T) {
 		{"events", storeCollection(fabric.CollectionSpec{Events: true}, nil), feature.Events},
 		{"secrets", storeFunction(function.Function{Secrets: []string{"key"}}), feature.Functions},
 		{"WebAssembly", storeFunction(function.Function{Language: function.WebAssembly}), feature.Functions},
+		{"a dropped function that has returned", storeDefinition(reserved.Functions, `{"dropped":1,"use":"v 1 1"}`), feature.MergedDefinitions},
+		{"a dropped pipeline that has returned", storeDefinition(reserved.Pipelines, `{"created":"1","dropped":"1"}`), feature.MergedDefinitions},
+		{"concurrent deployments", storeDefinition(reserved.Pipelines, `{"deployment:a":[{}],"deployment:b":[{}]}`), feature.MergedDefinitions},
 		{"an action", storeFunction(function.Function{Action: true}), feature.Applications},
 		{"an application", storeReserved(reserved.Application), feature.Applications},
 		{"timers", function.EnsureTimerCollections, feature.Functions},

@@ -118,7 +118,7 @@ func (p Verbs) Deploy(ctx context.Context, c *api.Call, r DeployRequest) (Info, 
 	if err := setStartPositions(ctx, c, &d, previous, plan); err != nil {
 		return Info{}, err
 	}
-	receipt, err := commitDefinition(ctx, c.Fabric, fabric.NewWrite(fabric.Upsert, pipelinerunner.Collection, r.Name, d.Document()))
+	receipt, err := commitDefinition(ctx, c.Fabric, fabric.NewWrite(fabric.Upsert, pipelinerunner.Collection, r.Name, d.DeployedDocument(c.Fabric)))
 	if err != nil {
 		return Info{}, api.AsError(err)
 	}
@@ -136,6 +136,7 @@ func (p Verbs) Deploy(ctx context.Context, c *api.Call, r DeployRequest) (Info, 
 // returns that subscription's stream. It refuses that while the state may still be needed to retract early results of open windows.
 func inheritState(f *fabric.Fabric, d, previous *pipelinerunner.Definition, plan *flow.Plan, newID string) (abandonedStream string, err error) {
 	abandonedStream, err = d.InheritFrom(previous, plan, newID)
+	d.SetOutboxStart(f, previous)
 	if err == nil && abandonedStream != "" {
 		err = pipelinerunner.CheckDrop(f, previous)
 	}
@@ -324,6 +325,10 @@ func (p Verbs) provision(ctx context.Context, c *api.Call, d, previous *pipeline
 		if err := require(ctx, c.Fabric, plan.Program); err != nil {
 			return api.AsError(err)
 		}
+	}
+	// A new subscription must not inherit the position and state of a leftover.
+	if _, err := p.removeLeftovers(ctx, c, d.Name, d.SubscribedStream(plan)); err != nil {
+		return err
 	}
 	if err := reserved.Ensure(ctx, c.Fabric, reserved.Pipelines); err != nil {
 		return api.AsError(err)

@@ -5,6 +5,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"slices"
 	"time"
 
 	"github.com/selvedge-db/selvedge/api"
@@ -243,6 +244,9 @@ func (p Verbs) Drop(ctx context.Context, c *api.Call, name string) error {
 	if err != nil {
 		return err
 	}
+	if err := d.MarkDropped(ctx, c.Fabric); err != nil {
+		return api.AsError(err)
+	}
 	receipt, err := c.Fabric.Commit(ctx, fabric.Transaction{Writes: []fabric.Write{fabric.NewWrite(fabric.Remove, pipelinerunner.Collection, name, value.Null())}})
 	if err != nil && fabric.CodeOf(err) != fabric.NotFound {
 		return api.AsError(err)
@@ -259,28 +263,21 @@ func (p Verbs) Drop(ctx context.Context, c *api.Call, name string) error {
 	return err
 }
 
-// removeLeftovers removes the input subscriptions of a pipeline that has no definition. A subscription and its definition are
-// separate commits, so an interrupted deployment or drop can leave one on any stream, and users cannot remove it directly.
-func (p Verbs) removeLeftovers(ctx context.Context, c *api.Call, name string) (found bool, err error) {
+// removeLeftovers removes the leftover subscriptions of a pipeline (see pipelinerunner.Leftover) from some streams, by default from all.
+func (p Verbs) removeLeftovers(ctx context.Context, c *api.Call, name string, streams ...string) (found bool, err error) {
 	v := c.Fabric.View()
 	collections := v.Collections()
 	_ = v.Close()
 	for _, coll := range collections {
-		if coll.Stream == nil {
+		if coll.Stream == nil || len(streams) > 0 && !slices.Contains(streams, coll.Name) {
 			continue
 		}
-		subscription, err := pipelineSubscription(c, pipelinerunner.SubscriptionPrefix+name, coll.Name)
-		if err != nil && !errors.Is(err, delivery.ErrGone) {
+		subscription, err := pipelinerunner.Leftover(c.Fabric, name, coll.Name)
+		if err != nil {
 			return found, stream.Translate(err)
 		}
-		if subscription == nil || subscription.Spec.Pipeline != name { // a user may have chosen the same name
+		if subscription == nil {
 			continue
-		}
-		if pipelinerunner.MayBeDeployingElsewhere(c.Fabric, subscription.StoredAt()) {
-			continue
-		}
-		if d, err := pipelinerunner.Find(c.Fabric, name); err != nil || d != nil { // another location has deployed it again
-			return found, errcode.OrNil(err)
 		}
 		if err := api.StreamsOf(p.service).RemoveGlobal(ctx, c, subscription); err != nil {
 			return found, err

@@ -89,7 +89,8 @@ func (p Verbs) activate(ctx context.Context, c *api.Call, stored *pipelinerunner
 		return err
 	}
 	patch := value.Object(value.Member{Name: "stopped", Value: value.Null()})
-	if starts, found := next.Document().Get("starts"); found { // it differs, and so replicates, only if an input was recreated
+	before, _ := stored.Document().Get("starts")
+	if starts, found := next.Document().Get("starts"); found && starts.Str() != before.Str() { // it differs only if an input was recreated
 		patch = patch.With("starts", starts)
 	}
 	change := fabric.NewWrite(fabric.Update, pipelinerunner.Collection, stored.Name, patch)

@@ -6,7 +6,8 @@
 //   - A deployment is one transaction, and reaches the other locations of the fabric as such: wherever a function is visible, so is its code.
 //   - A version is immutable: its id is a hash of all that is deployed. If a function is deployed at two locations at the
 //     same moment, all locations end up with one of the two versions, never a mixture.
-//   - A function keeps its last 10 versions. A rollback writes only the id of the version.
+//   - A function keeps its last 10 versions. A rollback copies no code.
+//   - A drop wins over a concurrent deployment or rollback.
 //   - A geo-partition (region) is a child fabric without functions or secrets of its own: reads there return those of its parent.
 //
 // # Storage layout
@@ -262,6 +263,9 @@ func Deploy(ctx context.Context, fab *fabric.Fabric, f *Function, code *Code) (c
 	if f.MapDigest != "" {
 		t.Writes = append(t.Writes, fabric.NewWrite(fabric.Upsert, codeCollection, f.mapKey(), singleField("map", value.String(code.SourceMap))))
 	}
+	if slices.ContainsFunc(existing, func(old Function) bool { return old.Version == f.Version }) {
+		t.Writes = append(t.Writes, keepVersion(f, f.Deployed)...)
+	}
 	existing = slices.DeleteFunc(existing, func(old Function) bool { return old.Version == f.Version })
 	for _, old := range existing[min(len(existing), MaxVersions-1):] {
 		t.Writes = append(t.Writes, versionRemovals(&old)...)
@@ -304,6 +308,9 @@ func Find(ctx context.Context, fab *fabric.Fabric, name string) (Function, error
 		return Function{}, cmp.Or(err, ErrNotFound)
 	}
 	active := decodeActive(head)
+	if active.dropped {
+		return Function{}, ErrNotFound
+	}
 	f, err := Version(ctx, fab, name, active.version)
 	f.Since, f.Created = active.since, active.created
 	return f, err
@@ -313,6 +320,7 @@ func Find(ctx context.Context, fab *fabric.Fabric, name string) (Function, error
 type activeVersion struct {
 	version        string
 	since, created int64
+	dropped        bool // see droppedField
 }
 
 func decodeActive(head value.Value) (active activeVersion) {
@@ -321,6 +329,10 @@ func decodeActive(head value.Value) (active activeVersion) {
 	active.version = parts[0]
 	active.since, _ = strconv.ParseInt(parts[1], 10, 64)
 	active.created, _ = strconv.ParseInt(parts[2], 10, 64)
+	if mark, found := head.Get(droppedField); found {
+		created, _ := mark.Int64()
+		active.dropped = created == active.created
+	}
 	return active
 }
 
@@ -381,7 +393,7 @@ func All(fab *fabric.Fabric) ([]Function, error) {
 		name, version, isVersion := strings.Cut(key, ":")
 		if !isVersion {
 			heads[strings.Clone(name)] = decodeActive(doc)
-		} else if active := heads[name]; active.version == version { // the head document sorts before its versions
+		} else if active := heads[name]; active.version == version && !active.dropped { // the head document sorts before its versions
 			f := decode(strings.Clone(key), doc.Clone())
 			f.Since, f.Created = active.since, active.created
 			out = append(out, f)
@@ -412,7 +424,7 @@ func History(fab *fabric.Fabric, name string) ([]Function, error) {
 // RollBack rolls back to a version, or to the previous one if version is empty.
 func RollBack(ctx context.Context, fab *fabric.Fabric, name, version string, now int64) (Function, clock.Vector, error) {
 	previous, err := Find(ctx, fab, name)
-	// The head can name a missing version, if one location rolled back to it while another pruned it.
+	// The head can name a missing version, if an older release rolled back to it while another pruned it.
 	if err != nil && !errors.Is(err, ErrVersionNotFound) {
 		return previous, nil, err
 	}
@@ -431,7 +443,7 @@ func RollBack(ctx context.Context, fab *fabric.Fabric, name, version string, now
 		return previous, nil, ErrVersionNotFound
 	}
 	next := &all[at]
-	receipt, err := fab.Commit(ctx, fabric.Transaction{Writes: []fabric.Write{fabric.NewWrite(fabric.Replace, Collection, name, activate(now, next, &previous))}})
+	receipt, err := fab.Commit(ctx, fabric.Transaction{Writes: append(keepVersion(next, now), fabric.NewWrite(fabric.Replace, Collection, name, activate(now, next, &previous)))})
 	if fabric.CodeOf(err) == fabric.NotFound {
 		err = ErrNotFound // another caller has just dropped it
 	}
@@ -442,6 +454,9 @@ func RollBack(ctx context.Context, fab *fabric.Fabric, name, version string, now
 func Drop(ctx context.Context, fab *fabric.Fabric, name string) (clock.Vector, error) {
 	all, err := History(fab, name)
 	if err != nil {
+		return nil, err
+	}
+	if err := markDropped(ctx, fab, name); err != nil {
 		return nil, err
 	}
 	t := fabric.Transaction{Writes: []fabric.Write{fabric.NewWrite(fabric.Remove, Collection, name, value.Null())}}

@@ -1,7 +1,6 @@
 package pipelinerunner
 
 import (
-	"slices"
 	"strings"
 
 	"github.com/selvedge-db/selvedge/compute/pipeline"
@@ -23,7 +22,7 @@ import (
 //	      "earlier": [PROGRAM, ...], "sends": "HOST,query/NAME", "states": "named", "unnamed": FINGERPRINT, "created": "MS", "outbox": "MS",
 //	      "placed": STREAM, "placedSince": "MS"}
 //
-// Empty members are omitted. Definition explains each of them.
+// Empty members are omitted. Definition explains each of them, and merge.go adds those that resolve concurrent changes.
 const Collection = reserved.Pipelines
 
 // SubscriptionPrefix precedes the name of a pipeline in the names of its subscriptions.
@@ -106,15 +105,15 @@ func (d *Definition) Document() value.Value {
 	return doc
 }
 
-func decodeDefinition(stored *fabric.Document) Definition {
-	doc := value.Lazy(stored.Text)
+// decodeFields is the inverse of Document.
+func decodeFields(name string, doc value.Value) Definition {
 	text := func(member string) string {
 		v, _ := doc.Get(member)
 		return v.Clone().Str()
 	}
 	deployed, _ := doc.Get("deployed")
 	stopped, _ := doc.Get("stopped")
-	d := Definition{Name: stored.Key, Text: text("text"), User: text("user"), Stopped: stopped.Bool(), legacyStates: text("states") != namedStates}
+	d := Definition{Name: name, Text: text("text"), User: text("user"), Stopped: stopped.Bool(), legacyStates: text("states") != namedStates}
 	d.DeployedAt, _ = deployed.Int64()
 	for name, field := range d.optionalStrings() {
 		*field = text(name)
@@ -149,7 +148,9 @@ func list(v *fabric.View) (all []Definition, err error) {
 		return nil, nil
 	}
 	err = v.Each(Collection, "", false, func(stored fabric.Document) bool {
-		all = append(all, decodeDefinition(&stored))
+		if d, dropped := decodeDefinition(&stored); !dropped {
+			all = append(all, d)
+		}
 		return true
 	})
 	return all, err
@@ -182,11 +183,20 @@ func FindRevision(f *fabric.Fabric, name string) (*Definition, string, error) {
 }
 
 func find(v *fabric.View, name string) (*Definition, error) {
-	all, err := list(v)
-	if i := slices.IndexFunc(all, func(d Definition) bool { return d.Name == name }); i >= 0 && err == nil {
-		return &all[i], nil
+	if _, exists := v.Collection(Collection); !exists {
+		return nil, nil
 	}
-	return nil, err
+	var found *Definition
+	err := v.Each(Collection, "", false, func(stored fabric.Document) bool {
+		if stored.Key != name {
+			return true
+		}
+		if d, dropped := decodeDefinition(&stored); !dropped {
+			found = &d
+		}
+		return false
+	})
+	return found, err
 }
 
 // splitList splits a comma-separated list.

@@ -1,6 +1,7 @@
 package pipelinerunner
 
 import (
+	"cmp"
 	"encoding/base64"
 	"errors"
 	"slices"
@@ -44,6 +45,9 @@ func (d *Definition) InheritFrom(previous *Definition, plan *flow.Plan, newID st
 		return "", nil
 	}
 	d.createdAt = previous.createdAt
+	if d.id != "" && previous.id == "" && plan.Program.Placement != pipeline.Everywhere {
+		d.id = shortHash(d.Name + ":" + d.createdAt) // concurrent deployments must agree on the subscription of the outbox
+	}
 	if abandonedStream, err = d.keepSubscription(previous, plan); err != nil {
 		return "", err
 	}
@@ -76,7 +80,7 @@ func (d *Definition) keepSubscription(previous *Definition, plan *flow.Plan) (ab
 		slices.ContainsFunc(old.Inputs, func(s *pipeline.Stream) bool { return Reads(plan, s.Target) })
 	switch {
 	case !continues:
-		if old.Program.Placement != pipeline.Everywhere && len(outboxSinks(old)) > 0 {
+		if old.Program.Placement != pipeline.Everywhere && (previous.HasOutbox() || previous.id != "" && plan.Program.Placement != pipeline.Everywhere) {
 			d.id = previous.id // it names the subscription of the outbox, whose rows are still to be sent
 		}
 		return subscribed, nil
@@ -107,9 +111,14 @@ func (d *Definition) keepPrograms(previous *Definition) {
 	if old, err := Compile(previous.Text); err == nil && previous.legacyStates {
 		d.legacyFingerprint = fingerprint(old)
 	}
+	d.setEarlierPrograms(append([]string{previous.Text}, previous.earlierPrograms()...))
+}
+
+// setEarlierPrograms keeps as many of the texts as fit, without repeats and without the current program.
+func (d *Definition) setEarlierPrograms(texts []string) {
 	var kept []value.Value
 	size := 0
-	for i, text := range append([]string{previous.Text}, previous.earlierPrograms()...) {
+	for i, text := range texts {
 		if size += len(text); size > maxEarlierBytes && i > 0 || len(kept) == maxEarlierPrograms {
 			break
 		}
@@ -139,6 +148,19 @@ func (d *Definition) keepSinks(previous *Definition, plan *flow.Plan) {
 	former := slices.DeleteFunc(previous.sinks(), func(sink string) bool { return slices.Contains(current, sink) })
 	slices.Sort(former)
 	d.formerSinks = strings.Join(slices.Compact(former), ",")
+}
+
+// SetOutboxStart records where the outbox starts if this deployment adds it. It has to precede the creation of the outbox's stream:
+// all rows of a new stream are due, including those that a concurrent deployment has queued earlier.
+func (d *Definition) SetOutboxStart(f *fabric.Fabric, previous *Definition) {
+	if previous == nil || previous.HasOutbox() || !d.HasOutbox() {
+		return
+	}
+	since := d.DeployedAt
+	if _, exists := f.Collection(d.Name + OutboxSuffix); !exists && !d.Scope.Regional() {
+		since = cmp.Or(previous.createdMs(), previous.DeployedAt)
+	}
+	d.outboxSince = strconv.FormatInt(since, 10)
 }
 
 // StartFrom returns where a new pipeline starts to read an input, in the form that stream.Seek takes. An input that a connector fills, for
@@ -207,7 +229,7 @@ func SkipsBacklog(f *fabric.Fabric, d *Definition) bool {
 // output of its other inputs, and the calls of its sinks. An outbox that still has its subscription keeps its position. now is in
 // Unix milliseconds. The result is a patch of the stored definition, or null if nothing has moved.
 //
-// Dropping the input removes that subscription. So does dropping the pipeline, after which a concurrent change at another
+// Dropping the input removes that subscription. So does a drop by an older release, after which a concurrent change at another
 // location can bring the definition back.
 func MoveLostStarts(f *fabric.Fabric, d *Definition, now int64) (patch value.Value, err error) {
 	plan, err := Compile(d.Text)

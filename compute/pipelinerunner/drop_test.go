@@ -25,8 +25,7 @@ func TestRepeatedDropFinishesAnInterruptedOne(t *testing.T) {
 	t.Parallel()
 	atLocation(t, func(l *location) {
 		l.deploy(`CREATE STREAM s (v STRING); INSERT INTO out SELECT v FROM s;`)
-		_, err := l.fabric.Commit(l.t.Context(), fabric.Transaction{Writes: []fabric.Write{fabric.NewWrite(fabric.Remove, pipelinerunner.Collection, "p", parse("null"))}})
-		l.check(err)
+		l.removeDefinition()
 		if l.dropPipeline(); l.hasInputSubscription("s") {
 			l.t.Error("the subscription is left")
 		}
@@ -66,6 +65,32 @@ func TestRecentSubscriptionOfAnotherLocationIsNoLeftover(t *testing.T) {
 		}
 		if l.advance(2 * time.Second); pipelinerunner.MayBeDeployingElsewhere(l.fabric, subscribedAt) {
 			l.t.Error("no leftover, although the commits of an hour have arrived")
+		}
+	})
+}
+
+// removeDefinition does the first half of a drop.
+func (l *location) removeDefinition() {
+	_, err := l.fabric.Commit(l.t.Context(), fabric.Transaction{Writes: []fabric.Write{fabric.NewWrite(fabric.Remove, pipelinerunner.Collection, "p", parse("null"))}})
+	l.check(err)
+}
+
+func TestLeftoversGoWithoutADrop(t *testing.T) {
+	t.Parallel()
+	atLocation(t, func(l *location) {
+		const program = `CREATE STREAM s (v STRING); INSERT INTO out SELECT count() AS n FROM s;`
+		for range 2 {
+			l.deploy(program)
+			l.publish("s", `{"v":"a"}`)
+			l.advance(5 * time.Second)
+			l.removeDefinition()
+			l.advance(time.Second)
+		}
+		l.wantMessages("out", `{"n":1} {"n":1}`)
+		l.deploy(otherInput)
+		time.Sleep(41 * time.Minute)
+		if l.hasInputSubscription("s") || !l.hasInputSubscription("other") {
+			l.t.Error("want only the subscription of the current input")
 		}
 	})
 }

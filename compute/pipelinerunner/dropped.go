@@ -6,23 +6,18 @@ import (
 	"errors"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/selvedge-db/selvedge/compute"
 	"github.com/selvedge-db/selvedge/fabric"
-	"github.com/selvedge-db/selvedge/internal/env"
 )
 
 // A pipeline (a streaming SQL program) can record progress outside the subscription of its input: in a local checkpoint, if each
 // location runs it independently, and in a subscription to its outbox, the stream that queues its calls to sinks. This file deletes
 // those two after the pipeline is dropped.
 //
-// It cannot do so at once. If location A drops the pipeline while B edits it, B's write recreates the definition. Without its recorded
+// It cannot do so at once. If an older release drops the pipeline while another location edits it, the definition returns. Without its recorded
 // progress, the pipeline would start over and repeat its output. So the deletion waits until the drop is stable: all locations have
 // it, and no concurrent edit can arrive any more.
-
-// stabilityCheckInterval is how often a location checks whether a drop is stable.
-const stabilityCheckInterval = time.Second
 
 // droppedCleanupTask returns the background task for removeDropped. It runs at the start, and again whenever its Version changes: when a
 // snapshot from another location replaces the fabric's data (and so its Core), or a pipeline with an id appears or disappears.
@@ -74,7 +69,7 @@ func (r *Runner) removeDropped(ctx context.Context, listed []Definition) error {
 	if err != nil {
 		return err
 	}
-	if err := cmp.Or(r.awaitStable(ctx), excludeNeeded()); err != nil {
+	if err := cmp.Or(r.cfg.AwaitStable(ctx), excludeNeeded()); err != nil {
 		return err
 	}
 	for _, key := range keys {
@@ -93,18 +88,4 @@ func (r *Runner) removeDropped(ctx context.Context, listed []Definition) error {
 func isObsoleteOutbox(s compute.SubscriptionID, all []Definition) bool {
 	name, isOutbox := strings.CutSuffix(s.Stream, OutboxSuffix)
 	return isOutbox && strings.HasPrefix(s.Name, SubscriptionPrefix+name+":") && !slices.ContainsFunc(all, func(d Definition) bool { return d.needsOutbox(s.Name) })
-}
-
-// awaitStable waits until all other locations have the commits that this one has now.
-func (r *Runner) awaitStable(ctx context.Context) error {
-	f := r.cfg.Fabric
-	for seen := f.Seen(); !f.Core().Stable().Dominates(seen); {
-		if isSoleWriter(f) {
-			break
-		}
-		if err := env.Sleep(ctx, r.cfg.Clock, stabilityCheckInterval); err != nil {
-			return err
-		}
-	}
-	return nil
 }

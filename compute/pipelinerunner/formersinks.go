@@ -9,7 +9,6 @@ import (
 	"github.com/selvedge-db/selvedge/internal/env"
 	"github.com/selvedge-db/selvedge/stream"
 	"github.com/selvedge-db/selvedge/stream/partition"
-	"github.com/selvedge-db/selvedge/value"
 )
 
 // A pipeline (a streaming SQL job) queues rows for its sinks, such as HTTP endpoints and saved queries, in a stream: its outbox. If a user
@@ -28,6 +27,10 @@ const retireInterval = time.Minute
 // reports its progress only every few seconds.
 const maxRetireLag = 20 * time.Second
 
+// retiredSinks replaces the former sinks in a fabric with several locations. It grants nothing, but keeps the outbox's subscription,
+// because a location that was just cut off can still queue rows: by a retry of faults, or by deploying a sink again.
+const retiredSinks = "retired/"
+
 // Retirement decides whether the former sinks of a fabric's pipelines are still needed at a point in time.
 type Retirement struct {
 	Fabric *fabric.Fabric
@@ -39,8 +42,12 @@ type Retirement struct {
 func (r Retirement) BeforeReplacing(d *Definition, next string) {
 	// Concurrent definitions merge field by field, so clear the list only when the text changes too. Otherwise the empty list could
 	// merge with the text of a concurrent deployment that still needs those sinks.
-	if next != d.Text && r.drained(d) {
-		d.formerSinks = ""
+	if next == d.Text || !r.drained(d) {
+		return
+	}
+	d.formerSinks = ""
+	if _, exists := r.Fabric.Collection(d.Name + OutboxSuffix); exists && !isSoleWriter(r.Fabric) {
+		d.formerSinks = retiredSinks
 	}
 }
 
@@ -123,8 +130,8 @@ func (r *pipelineRun) retireWhileAlone(ctx context.Context) {
 		if !isSoleWriter(r.Fabric) {
 			continue // a location has joined since the first check
 		}
-		// "sends" is the stored name of formerSinks.
-		change := fabric.NewWrite(fabric.Update, Collection, d.Name, value.Object(value.Member{Name: "sends", Value: value.String("")}))
+		stored.formerSinks = ""
+		change := fabric.NewWrite(fabric.Replace, Collection, d.Name, stored.DeployedDocument(r.Fabric))
 		change.IfRev = revision
 		if _, err := r.Fabric.Commit(ctx, fabric.Transaction{Writes: []fabric.Write{change}}); err == nil {
 			return

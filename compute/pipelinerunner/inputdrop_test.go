@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/selvedge-db/selvedge/api"
+	"github.com/selvedge-db/selvedge/fabric"
 )
 
 func (l *location) wantError(err error, want string) {
@@ -56,4 +57,21 @@ func TestLocalProvisionalRowsOutlastTheirInput(t *testing.T) {
 		l.advance(time.Second)
 		l.wantRetracted(1)
 	})
+}
+
+// A location that has not received the deployment drops without a check.
+func TestUncheckedDropRetractsProvisionalRows(t *testing.T) {
+	t.Parallel()
+	dropInput := func(l *location) { l.check(l.fabric.SchemaUpdate(l.t.Context(), fabric.DropCollection("s"))) }
+	for _, drop := range []func(*location){dropInput, (*location).removeDefinition, func(l *location) { l.stop(); dropInput(l); l.start() }} {
+		atLocation(t, func(l *location) {
+			l.emitProvisional("key", 1)
+			drop(l)
+			l.advance(5 * time.Second)
+			l.stop()
+			l.start()
+			l.advance(5 * time.Second)
+			l.wantRetracted(1)
+		})
+	}
 }

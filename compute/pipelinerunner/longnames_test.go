@@ -19,7 +19,7 @@ func TestSinksOfPipelinesWithLongNames(t *testing.T) {
 	server := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) { received.Add(1) }))
 	t.Cleanup(server.Close)
 	l := newNetworkedLocation(t, loopback)
-	for length, placement := range map[int]string{1: "origin", 30: "origin", 47: "everywhere", 48: "key"} {
+	for length, placement := range map[int]string{1: "origin", 30: "origin", 47: "one", 48: "key"} {
 		_, err := pipelines.Of(l.service).Deploy(t.Context(), l.rootCall(), pipelines.DeployRequest{Name: strings.Repeat("p", length), Active: true,
 			Text: fmt.Sprintf(`@App:placement('%s') CREATE STREAM s (x LONG); CREATE SINK out WITH (type = 'http', publisher.url = '%s') (x LONG);
 				INSERT INTO out SELECT x FROM s;`, placement, server.URL)})

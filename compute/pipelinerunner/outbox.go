@@ -63,7 +63,7 @@ func (d *Definition) Grant() (grant outbox.Grant) {
 			grant.Queries = append(grant.Queries, name)
 		} else if name, isSecret := strings.CutPrefix(sink, secretPrefix); isSecret {
 			grant.Secrets = append(grant.Secrets, name)
-		} else {
+		} else if sink != retiredSinks {
 			grant.Hosts = append(grant.Hosts, sink)
 		}
 	}
@@ -101,8 +101,7 @@ func (d *Definition) Deliveries(env compute.Env) []requests.Delivery {
 
 // FaultOwner describes the pipeline to package faults, which manages its dead letters.
 func (d *Definition) FaultOwner() faults.Owner {
-	owner := faults.Owner{Kind: faults.Pipeline, Name: d.Name, FaultStream: d.Name + FaultsSuffix}
-	owner.Since, _ = strconv.ParseInt(d.createdAt, 10, 64) // 0 if it is unknown
+	owner := faults.Owner{Kind: faults.Pipeline, Name: d.Name, FaultStream: d.Name + FaultsSuffix, Since: d.createdMs()}
 	if d.HasOutbox() {
 		owner.OutboxStream = d.Name + OutboxSuffix
 	}

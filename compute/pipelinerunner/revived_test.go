@@ -17,7 +17,7 @@ import (
 )
 
 // dropAndRevive drops the pipeline p and stores its definition again. A merge gives that result if another location changes the
-// definition later than the drop, without having seen it.
+// definition later than a drop by an older release, without having seen it.
 func (l *location) dropAndRevive() {
 	l.t.Helper()
 	d, err := pipelinerunner.Find(l.fabric, "p")

@@ -48,7 +48,8 @@ func retryPolicy() backoff.Policy {
 type Runner struct {
 	cfg        Config
 	supervisor *compute.Supervisor
-	plans      sync.Map // the cache of Plan: program text -> compileResult
+	plans      sync.Map   // the cache of Plan: program text -> compileResult
+	retracting sync.Mutex // serializes retractOrphans
 }
 
 // New returns a runner that has not started.
@@ -96,10 +97,11 @@ func (r *Runner) tasks(context.Context) (tasks []compute.Task, err error) {
 	for _, d := range all {
 		tasks = append(tasks, r.sourcesTask(d), r.pipelineTask(d))
 		tasks = append(tasks, r.linkTasks(d)...)
+		tasks = append(tasks, r.orphanTasks(d)...)
 	}
 	if _, used := r.cfg.Fabric.Collection(Collection); used {
 		tasks = append(tasks, compute.Task{Name: "obsolete subscriptions", Version: r.cfg.Fabric.Core(), Run: r.removeObsoleteLinks}) // cannot collide: pipeline names contain no spaces
-		tasks = append(tasks, r.droppedCleanupTask(all))
+		tasks = append(tasks, r.droppedCleanupTask(all), compute.Task{Name: "leftover subscriptions", Run: r.sweepLeftovers})
 	}
 	return tasks, err
 }

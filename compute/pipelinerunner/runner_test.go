@@ -203,7 +203,7 @@ func TestOnlyDeploymentsRetireFormerSinksAmongSeveralLocations(t *testing.T) {
 			l.t.Helper()
 			program += suffix
 			l.deploy(program)
-			if d, _ := definition(); d.HasOutbox() != keepsSink || needsQuery(d) != keepsSink {
+			if d, _ := definition(); len(d.Grant().Queries) > 0 != keepsSink || needsQuery(d) != keepsSink {
 				l.t.Fatalf("after a deployment %s the definition is %+v; want former sinks: %t", when, d, keepsSink)
 			}
 		}
@@ -231,8 +231,10 @@ func TestOnlyDeploymentsRetireFormerSinksAmongSeveralLocations(t *testing.T) {
 		l.advance(70 * time.Second)
 		deploy(" ", false, "after the cut")
 		l.advance(10 * time.Second)
-		if l.outboxSubscriptions() != 0 {
-			l.t.Error("the outbox still has a subscription")
+		l.publish("p"+pipelinerunner.OutboxSuffix, `{"worker":"add","parameters":{"v":"late"}}`) // as from a location that was just cut off
+		l.advance(10 * time.Second)
+		if faults := l.messages("p-faults"); len(faults) != 1 || !strings.Contains(faults[0], "late") {
+			l.t.Errorf("the late row leaves the faults %q", faults)
 		}
 		l.wantMessages("done", `{"v":"a"}`)
 	})

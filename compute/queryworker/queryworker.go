@@ -134,6 +134,7 @@ func (w *Worker) document() value.Value {
 }
 
 func decode(key string, doc value.Value) Worker {
+	doc = winningVersion(doc)
 	text := func(name string) string {
 		v, _ := doc.Get(name)
 		return v.Str()
@@ -153,7 +154,7 @@ func (s Shelf) Save(ctx context.Context, w *Worker) (clock.Vector, error) {
 	if err := reserved.Ensure(ctx, s.fabric, reserved.QueryWorkers); err != nil {
 		return nil, err
 	}
-	return s.commit(ctx, fabric.NewWrite(fabric.Insert, Collection, w.Name, w.document()), w.Name)
+	return s.commit(ctx, fabric.NewWrite(fabric.Insert, Collection, w.Name, s.stored(w)), w.Name)
 }
 
 func (s Shelf) commit(ctx context.Context, w fabric.Write, name string) (clock.Vector, error) {
@@ -239,7 +240,7 @@ func (s Shelf) Change(ctx context.Context, name string, text *string, parameter 
 		if err := s.check(&w); err != nil {
 			return w, nil, err
 		}
-		write := fabric.NewWrite(fabric.Replace, Collection, name, w.document())
+		write := fabric.NewWrite(fabric.Replace, Collection, name, s.stored(&w))
 		write.IfRev = rev
 		seen, err := s.commit(ctx, write, name)
 		if fabric.CodeOf(err) != fabric.RevConflict || attempt == attempts {

@@ -6,9 +6,11 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"slices"
 	"strconv"
 	"time"
 
+	"github.com/selvedge-db/selvedge/clock"
 	"github.com/selvedge-db/selvedge/compute"
 	"github.com/selvedge-db/selvedge/compute/function"
 	"github.com/selvedge-db/selvedge/compute/outbox"
@@ -126,7 +128,13 @@ func (r *runner) tasksOf(t *trigger) (tasks []compute.Task) {
 	if r.inRegion() {
 		return tasks // removeObsoleteInRegion removes the subscription
 	}
-	tasks[0].Cleanup = func(ctx context.Context) error { return r.removeUnlessNeeded(ctx, r.needed, t.subscription()) }
+	tasks[0].Cleanup = r.env.CleanupWhenStable(func(ctx context.Context, _ clock.Vector) error {
+		_, needed, err := storedTriggers(r.env)
+		if err != nil {
+			return err
+		}
+		return r.removeUnlessNeeded(ctx, needed, t.subscription())
+	})
 	return tasks
 }
 
@@ -163,6 +171,16 @@ func (r *runner) removeObsolete(ctx context.Context, _ func()) error {
 	}
 	_, needed, err := storedTriggers(r.env)
 	if err != nil {
+		return err
+	}
+	stored = slices.DeleteFunc(stored, func(id compute.SubscriptionID) bool { return needed[id] })
+	if len(stored) == 0 {
+		return nil
+	}
+	if err := r.env.AwaitStable(ctx); err != nil {
+		return err
+	}
+	if _, needed, err = storedTriggers(r.env); err != nil {
 		return err
 	}
 	for _, id := range stored {

@@ -106,19 +106,25 @@ func (q *request) activateStreamApp() error {
 	if err != nil {
 		return err
 	}
-	body, err := q.jsonOr(value.Object())
+	active, err := q.wantsActive()
 	if err != nil {
-		return err
-	}
-	f := object(body)
-	active, err := q.query.flag("active", f.flag("active", f.flag("isActive", true)))
-	if err := cmp.Or(f.err, err); err != nil {
 		return err
 	}
 	if !active {
 		return q.sendStreamApp(q.pipelines().Stop(q.ctx, &q.call, p.Name))
 	}
 	return q.sendStreamApp(q.pipelines().Resume(q.ctx, &q.call, p.Name))
+}
+
+// wantsActive reads the parameter active. Without it the body decides, so that a request to stop never starts a pipeline.
+func (q *request) wantsActive() (bool, error) {
+	if q.query.get("active") != "" {
+		return q.query.flag("active", true)
+	}
+	body, err := q.jsonOr(value.Object())
+	f := object(body)
+	active := f.flag("active", f.flag("isActive", true))
+	return active, cmp.Or(err, f.err)
 }
 
 // askStreamApp runs an ad hoc query on a table of a pipeline.

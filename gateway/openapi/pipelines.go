@@ -18,7 +18,7 @@ var pipelineOperations = []Operation{
 	{Method: "GET", Path: "/streamapps/samples", ID: "listStreamAppSamples", Summary: "Returns an empty list. The guide about pipelines has examples.", Replies: `200 {...Ok, streamAppSample: [any]}`},
 	{Method: "GET", Path: "/streamapps/{name}", ID: "getStreamApp", Summary: "Shows a pipeline in the format of the compatible API.", Replies: `200 StreamApps`},
 	{Method: "PUT", Path: "/streamapps/{name}", ID: "updateStreamApp", Summary: "Replaces the program of a pipeline. It keeps its regions and isActive unless the body has them.", Body: `{definition: string, regions?: [string], isActive?: boolean, name?: string}`, Replies: `200 StreamApps`},
-	{Method: "PATCH", Path: "/streamapps/{name}/active", ID: "activateStreamApp", Summary: "Stops or resumes a pipeline.", Query: `active?: boolean`, Body: `{active?: boolean, isActive?: boolean}`, Replies: `200 StreamApps`},
+	{Method: "PATCH", Path: "/streamapps/{name}/active", ID: "activateStreamApp", Summary: "Stops or resumes a pipeline.", Query: `active?: boolean`, Replies: `200 StreamApps`},
 	{Method: "POST", Path: "/streamapps/query/{name}", ID: "askStreamApp", Summary: "Reads a table of a pipeline: SELECT ... FROM table WHERE ... ORDER BY ... LIMIT ... Each record is an array of the columns.", Body: `{query: string}`, Replies: `200 {...Ok, records: [[any]]}`},
 	{Method: "DELETE", Path: "/streamapps/{name}", ID: "dropStreamApp", Summary: "Removes a pipeline.", Replies: `200 Done`},
 }
