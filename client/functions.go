@@ -34,6 +34,8 @@ type Deployment struct {
 	SourceMap string       `json:"sourceMap,omitempty"` // of bundled Code, in version 3 of that format
 	Code      string       `json:"code,omitempty"`
 	Versions  []Deployment `json:"versions,omitempty"`
+
+	Warnings []string `json:"warnings,omitempty"` // effects of a deployment or rollback that its author may not expect
 }
 
 // FunctionLog is a line of the log of a function.
@@ -109,9 +111,11 @@ func (c *Client) RollBackFunction(ctx context.Context, name, version string) (De
 
 func (c *Client) fetchDeployment(ctx context.Context, k *call) (Deployment, error) {
 	var answer struct {
-		Result Deployment `json:"result"`
+		Result   Deployment `json:"result"`
+		Warnings []string   `json:"warnings"`
 	}
 	err := c.do(ctx, k, &answer)
+	answer.Result.Warnings = answer.Warnings
 	return answer.Result, err
 }
 

@@ -26,7 +26,7 @@ func joinLevel(f *fabric.Fabric, offered uint32) (uint32, error) {
 		{feature.AssignmentMarkers, access.HasAssignmentMarkers}, // permissions that must not pass to a later fabric of the same name
 		{feature.Withdrawals, access.HasWithdrawals},
 		{feature.MergedDefinitions, pipelinerunner.HasMergedDefinition},
-		{feature.MergedDefinitions, function.HasDroppedHead},
+		{feature.MergedDefinitions, function.HasMergedHead},
 		{feature.SecretEncodings, function.HasEscapedSecrets},
 		// This finds JSON Schema patterns that repeat a large character class many times.
 		{feature.LargeClasses, func(f *fabric.Fabric) (bool, error) { return fabric.HasLargeClasses(f.Schema().All()), nil }},

@@ -192,3 +192,35 @@ func TestWorkerTriggerKeepsItsPositionThroughConcurrentDeployments(t *testing.T)
 	fra.expect(2, "POST", "/streams/s/messages", `[{"value":{"x":2}}]`)
 	fra.awaitRows("FOR d IN done SORT d.x RETURN d.x", "[1,2]")
 }
+
+// lon stores the later version, but cannot create its subscription.
+func TestWorkerTriggerAddedOnBothSidesHandlesMessagesOnce(t *testing.T) {
+	t.Parallel()
+	fra, lon := startWorkerSites(t)
+	const code = `"code":"export default (e, db) => db.insert('done', e.value)"`
+	fra.expect(2, "POST", "/collection", `{"name":"done"}`)
+	fra.expect(2, "POST", "/streams/s", "")
+	fra.expect(2, "PUT", "/functions/f", `{`+code+`}`)
+	duringCut(fra, lon, func() {
+		fra.expect(2, "PUT", "/functions/f", `{"stream":"s",`+code+`}`)
+		lon.expect(5, "PUT", "/functions/f", `{"stream":"s","attempts":2,`+code+`}`)
+		fra.expect(2, "POST", "/streams/s/messages", `[{"value":{"x":1}}]`)
+		fra.awaitRows("FOR d IN done RETURN d.x", "[1]")
+	})
+	fra.expect(2, "POST", "/streams/s/messages", `[{"value":{"x":2}}]`)
+	fra.awaitRows("FOR d IN done SORT d.x RETURN d.x", "[1,2]")
+}
+
+func TestWorkerDeploymentWarnsWhereStrictMatters(t *testing.T) {
+	t.Parallel()
+	fra, _ := startWorkerSites(t)
+	for code, warned := range map[string]bool{"async () => 1": true, "e => e.toLocaleString('de')": true, "e => e.localeCompare(String(1), 'de')": true,
+		"e => [e.toLocaleString(), e.localeCompare(e), 1]": false} {
+		for _, strict := range []bool{false, true} {
+			reply := fra.expect(2, "PUT", "/functions/f", fmt.Sprintf(`{"strict":%t,"code":"export default %s"}`, strict, code))
+			if strings.Contains(reply, "is not strict") != (warned && !strict) {
+				t.Errorf("%s with strict %t: %s", code, strict, reply)
+			}
+		}
+	}
+}

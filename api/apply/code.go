@@ -61,6 +61,9 @@ func (p *plan) planFunctions(ctx context.Context) {
 	}
 	for _, s := range planUpserts(p, kindFunction, "functions", p.have.Functions, p.want.Functions) {
 		want := p.want.Functions[s.Name]
+		for _, warning := range deployRequest(s.Name, want).Warnings() {
+			s.warnf("%s", warning)
+		}
 		s.Destructive = droppedBacklog(s.Name)
 		s.setRun(phaseFunctions, "deployFunction", func(ctx context.Context, t *target) error {
 			return errorOf(t.functions().Deploy(ctx, t.call, deployRequest(s.Name, want)))

@@ -113,7 +113,10 @@ func (f Verbs) Deploy(ctx context.Context, c *api.Call, d DeployRequest) (Deploy
 
 // subscribe declares the subscriptions of a function, so that it gets all messages that are published from now on.
 func (f Verbs) subscribe(ctx context.Context, c *api.Call, fn *Deployment) error {
-	return trigger.Declare(ctx, CallEnv(f.service, c), fn)
+	if err := trigger.Declare(ctx, CallEnv(f.service, c), fn); err != nil {
+		return err
+	}
+	return errcode.OrNil(function.MarkSubscribed(ctx, c.Fabric, fn))
 }
 
 // prepareFunction creates the streams and collections that the function needs. It fails while a location runs a version without the features they use.

@@ -155,3 +155,14 @@ test('a function runs while a location is away for which no message waits', asyn
     await api('DELETE', '/mesh/links')
   }
 })
+
+test('a function warns that it is not strict, and says why its trigger fails', async ({ page, open, shot }) => {
+  await api('POST', '/streams/fleeting')
+  await api('PUT', '/functions/lax', { code: 'export default async () => 1', stream: 'fleeting' })
+  await open('compute/functions/lax')
+  await page.getByTestId('compute-deploy').click()
+  await page.getByText('lax is not strict').waitFor()
+  await api('DELETE', '/streams/fleeting?force=true')
+  await page.getByText(/It waits: .*fleeting/).waitFor()
+  await shot(page, 'compute-failing-trigger')
+})

@@ -22,7 +22,7 @@ import (
 // functionCommand builds the command group `selvedge fn`, which manages server-side functions.
 func (a *app) functionCommand() *cobra.Command {
 	c := holding("fn", "Deploy functions in JavaScript or TypeScript that run beside the data, and call them",
-		"  selvedge fn init greet\n  selvedge fn deploy greet.js\n  selvedge fn call greet '{\"name\":\"Ada\"}'\n  selvedge fn logs greet",
+		"  selvedge fn init greet\n  selvedge fn deploy greet.js --strict\n  selvedge fn call greet '{\"name\":\"Ada\"}'\n  selvedge fn logs greet",
 		a.functionListCommand(), a.functionInitCommand(), a.functionDevCommand(), a.functionDeployCommand(), a.functionWebhookCommand(), a.functionShowCommand(), a.functionCallCommand(), a.functionLogsCommand(),
 		faultCommands{a, false}.command(), a.functionRollbackCommand(), a.functionDropCommand(), a.secretCommand())
 	c.Long = "Deploy functions in JavaScript or TypeScript, and call them. A function runs at the location that receives the call, on the data of that\nlocation, in one transaction."
@@ -139,7 +139,7 @@ func (a *app) functionDeployCommand() *cobra.Command {
 			"before, and never handles the events that it misses meanwhile. The command lists what is removed; fn rollback brings it back.\n" +
 			"It refuses to remove a trigger that has unhandled messages, unless --drop-backlog is given.\n" +
 			"With --try nothing is deployed or written: the function runs for an event, and the command prints what it does.",
-		Example: "  selvedge fn deploy greet.js\n  selvedge fn deploy greet.js --name arrived --stream arrivals --role write\n  selvedge fn deploy greet.js --name nightly --schedule '30 3 * * *'\n  selvedge fn deploy greet.js --try '{\"name\":\"Ada\"}'",
+		Example: "  selvedge fn deploy greet.js --strict\n  selvedge fn deploy greet.js --strict --name arrived --stream arrivals --role write\n  selvedge fn deploy greet.js --strict --name nightly --schedule '30 3 * * *'\n  selvedge fn deploy greet.js --strict --try '{\"name\":\"Ada\"}'",
 		Args:    cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			f, _, err := o.buildDeployment(args[0])
@@ -323,7 +323,7 @@ func (a *app) functionDevCommand() *cobra.Command {
 		Short: "Deploy a function whenever its file changes, and show its log",
 		Long: "Deploy a function, and again whenever its file or an import is saved, until it is interrupted. What the function logs is printed. A version\n" +
 			"that cannot be loaded is reported and not used. As with fn deploy, the function has only the trigger and settings that this command names.",
-		Example: "  selvedge fn dev greet.js",
+		Example: "  selvedge fn dev greet.js --strict",
 		Args:    cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			c, err := a.connect(true)

@@ -26,6 +26,9 @@ func (a *app) deployFunction(ctx context.Context, c *client.Client, f client.Dep
 		}
 	}
 	deployed, err := c.DeployFunction(ctx, f)
+	for _, warning := range plain(deployed.Warnings) {
+		fmt.Fprintf(a.err, "warning: %s\n", warning)
+	}
 	if err != nil || lookupErr != nil { // a new function has no earlier settings
 		return deployed, err
 	}

@@ -312,12 +312,13 @@ func Find(ctx context.Context, fab *fabric.Fabric, name string) (Function, error
 		return Function{}, ErrNotFound
 	}
 	f, err := Version(ctx, fab, name, active.version)
-	f.Since, f.Created = active.since, active.created
+	active.setTimes(&f)
 	return f, err
 }
 
 // activeVersion is the decoded head document of a function.
 type activeVersion struct {
+	head           value.Value
 	version        string
 	since, created int64
 	dropped        bool // see droppedField
@@ -326,7 +327,7 @@ type activeVersion struct {
 func decodeActive(head value.Value) (active activeVersion) {
 	v, _ := head.Get("use")
 	parts := strings.Fields(strings.Clone(v.Str()) + " 0 0 0") // missing parts read as 0
-	active.version = parts[0]
+	active.head, active.version = head, parts[0]
 	active.since, _ = strconv.ParseInt(parts[1], 10, 64)
 	active.created, _ = strconv.ParseInt(parts[2], 10, 64)
 	if mark, found := head.Get(droppedField); found {
@@ -392,10 +393,10 @@ func All(fab *fabric.Fabric) ([]Function, error) {
 	err := scan(fab, Collection, "", func(key string, doc value.Value) bool {
 		name, version, isVersion := strings.Cut(key, ":")
 		if !isVersion {
-			heads[strings.Clone(name)] = decodeActive(doc)
+			heads[strings.Clone(name)] = decodeActive(doc.Clone())
 		} else if active := heads[name]; active.version == version && !active.dropped { // the head document sorts before its versions
 			f := decode(strings.Clone(key), doc.Clone())
-			f.Since, f.Created = active.since, active.created
+			active.setTimes(&f)
 			out = append(out, f)
 		}
 		return true

@@ -2,6 +2,8 @@ package function
 
 import (
 	"context"
+	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/selvedge-db/selvedge/fabric"
@@ -20,10 +22,18 @@ const (
 // markDropped sets droppedField. It needs its own commit, because a transaction replicates only its net effect.
 func markDropped(ctx context.Context, fab *fabric.Fabric, name string) error {
 	head, found, err := read(ctx, fab, Collection, name)
-	if err != nil || !found || fab.FeatureLevel() < feature.MergedDefinitions {
+	if err != nil || !found {
 		return err
 	}
-	mark := fabric.NewWrite(fabric.Update, Collection, name, singleField(droppedField, value.Int(decodeActive(head).created)))
+	return markHead(ctx, fab, name, droppedField, value.Int(decodeActive(head).created))
+}
+
+// markHead sets a field of the head, if that exists and all locations read the field.
+func markHead(ctx context.Context, fab *fabric.Fabric, name, field string, v value.Value) error {
+	if fab.FeatureLevel() < feature.MergedDefinitions {
+		return nil
+	}
+	mark := fabric.NewWrite(fabric.Update, Collection, name, singleField(field, v))
 	if _, err := fab.Commit(ctx, fabric.Transaction{Writes: []fabric.Write{mark}}); fabric.CodeOf(err) != fabric.NotFound {
 		return err
 	}
@@ -38,10 +48,42 @@ func keepVersion(f *Function, now int64) (writes []fabric.Write) {
 	return writes
 }
 
-// HasDroppedHead reports whether a location without feature.MergedDefinitions would run a dropped function.
-func HasDroppedHead(fab *fabric.Fabric) (found bool, err error) {
+// Two locations can give a function the same stream concurrently, each with its own Since and so its own subscription. In a cut only one
+// can create that. If the other's deployment wins, it must continue there, or messages would be handled twice. So the head records
+// the subscriptions that exist, until the next deployment that has seen them:
+//
+//	"subscribed:SINCE": [STREAM, SINCE, CREATED]
+const subscribedPrefix = "subscribed:"
+
+// MarkSubscribed records that the active version of a function has its subscription.
+func MarkSubscribed(ctx context.Context, fab *fabric.Fabric, f *Function) error {
+	if f.Stream == "" {
+		return nil
+	}
+	return markHead(ctx, fab, f.Name, fmt.Sprint(subscribedPrefix, f.Since), value.Array(value.String(f.Stream), value.Int(f.Since), value.Int(f.Created)))
+}
+
+// setTimes sets Since and Created of the active version.
+func (active activeVersion) setTimes(f *Function) {
+	f.Since, f.Created = active.since, active.created
+	for _, m := range active.head.Members() { // sorted, so the latest wins
+		if record := m.Value.Items(); strings.HasPrefix(m.Name, subscribedPrefix) && len(record) == 3 && record[0].Str() == f.Stream {
+			f.Since, _ = record[1].Int64()
+			f.Created, _ = record[2].Int64()
+		}
+	}
+}
+
+// HasMergedHead reports whether a location without feature.MergedDefinitions would run a dropped function, or use another subscription.
+func HasMergedHead(fab *fabric.Fabric) (found bool, err error) {
 	err = scan(fab, Collection, "", func(key string, doc value.Value) bool {
-		found = !strings.Contains(key, ":") && decodeActive(doc).dropped
+		if strings.Contains(key, ":") {
+			return true
+		}
+		active := decodeActive(doc)
+		found = active.dropped || slices.ContainsFunc(doc.Members(), func(m value.Member) bool {
+			return strings.HasPrefix(m.Name, subscribedPrefix) && m.Name != fmt.Sprint(subscribedPrefix, active.since)
+		})
 		return !found
 	})
 	return found, err

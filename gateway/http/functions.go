@@ -111,13 +111,12 @@ func (q *request) deployFunction() error {
 	if deployed.Public {
 		out = out.With("path", value.String("/_tenant/"+q.call.Tenant+"/_fabric/"+q.call.FabricName+"/_api/"+publicPrefix+"/"+deployed.Name))
 	}
-	return q.ok(http.StatusOK, activationMembers(out, &deployed, backlog)...)
+	return q.ok(http.StatusOK, activationMembers(out, &deployed, backlog, d.Warnings()...)...)
 }
 
 // activationMembers returns the JSON fields of the reply to a deployment or rollback. It warns if the active version no longer reads the
 // previous version's stream, which drops the messages that were not handled yet.
-func activationMembers(result value.Value, active *functions.Deployment, before functions.Backlog) []value.Member {
-	var warnings []string
+func activationMembers(result value.Value, active *functions.Deployment, before functions.Backlog, warnings ...string) []value.Member {
 	if before.Messages > 0 && before.Stream != active.Stream {
 		warnings = append(warnings, fmt.Sprintf("the trigger of %s has changed, which drops the messages of %q that it had not handled (%d)", active.Name, before.Stream, before.Messages))
 	}

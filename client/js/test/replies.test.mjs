@@ -202,7 +202,7 @@ test('a name or key cannot select another route', async (t) => {
 test('a value that JSON would empty is refused with its field', async (t) => {
   const bodies = []
   const db = connect(await serve(t, (request, response) => request.on('data', (body) => bodies.push(String(body))).on('end', () => response.end('{}'))))
-  const writes = [(v) => db.collection('c').insert(v), (v) => db.kv('c').set('k', v), (v) => db.stream('s').publish(v), async (v) => db.query('RETURN @a', v)]
+  const writes = [(v) => db.collection('c').insert(v), (v) => db.keyValues('c').set('k', v), (v) => db.stream('s').publish(v), async (v) => db.query('RETURN @a', v)]
   for (const b of [new ArrayBuffer(2), new Blob(['x']), new Set([1]), new Map([[1, 2]]), Promise.resolve(1), /x/, new Error('x'), new Headers({ a: 'b' })]) {
     for (const write of writes) await assert.rejects(write({ a: [{}, { b }] }), { code: 'not-encodable', message: /a\[1\]\.b has the type/ })
   }

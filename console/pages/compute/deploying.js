@@ -72,7 +72,8 @@ export async function deploy(api, draft, signal, agreed = async () => true) {
   const loss = await backlogLoss(api, draft, signal)
   if (loss && !await agreed(loss)) return null
   await provide(api, await missing(api, draft, signal), signal)
-  return (await api.call('PUT', `/functions/${segment(draft.name)}`, { body: settingsOf(draft), signal })).result
+  const { result, warnings = [] } = await api.call('PUT', `/functions/${segment(draft.name)}`, { body: settingsOf(draft), signal })
+  return { ...result, warnings }
 }
 
 /**

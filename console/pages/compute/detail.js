@@ -119,8 +119,9 @@ class Detail {
     if (!this.worker) return
     if (this.state.dataset.state !== this.worker.state) replace(this.state, stateBadge(this.worker))
     this.state.dataset.state = this.worker.state
-    this.why.hidden = !this.worker.why
-    const why = this.worker.why ? `It waits: ${visible(this.worker.why)}` : ''
+    const { missed } = this.worker.about
+    const why = [missed > 0 && `Messages that expired before it handled them: ${missed}.`, this.worker.why && `It waits: ${visible(this.worker.why)}`].filter(Boolean).join(' ')
+    this.why.hidden = !why
     if (this.why.textContent !== why) this.why.textContent = why
     const warnings = (this.worker.about.warnings ?? []).map((warning) => `Note: ${visible(warning)}.`).join(' ')
     this.warnings.hidden = !warnings

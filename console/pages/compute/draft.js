@@ -130,7 +130,7 @@ class DraftView {
       this.unsaved.set(null)
       replace(this.note)
       context.toast('good', `${visible(draft.name)} is deployed`)
-      if (draft.kind === 'pipeline' && made.warnings.length > 0) context.toast('info', made.warnings.join('\n'))
+      if (made.warnings.length > 0) context.toast('info', made.warnings.join('\n'))
       this.deployed(made)
     } catch (error) {
       if (aborted(error)) return

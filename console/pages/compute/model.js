@@ -77,7 +77,7 @@ export class Workers {
     const at = new Map()
     for (const { name, list } of told) {
       const figures = list?.find((one) => one.name === f.name)?.figures
-      if (figures) at.set(name, { ...nothing, ...this.counted(`function ${f.name} ${name}`, figures.calls, figures.failed), failing: failing(f, figures) })
+      if (figures) at.set(name, { ...nothing, ...this.counted(`function ${f.name} ${name}`, figures.calls, figures.failed), failing: failing(f, figures), why: figures.waits ?? '' })
     }
     for (const slice of f.figures.slices) add(at, slice.home, { ...nothing, waiting: slice.backlog, why: obstacle(slice) })
     const connections = this.connections('function', f.name, told)
