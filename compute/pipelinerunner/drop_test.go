@@ -2,6 +2,7 @@ package pipelinerunner_test
 
 import (
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/selvedge-db/selvedge/api"
@@ -89,6 +90,7 @@ func TestLeftoversGoWithoutADrop(t *testing.T) {
 		l.wantMessages("out", `{"n":1} {"n":1}`)
 		l.deploy(otherInput)
 		time.Sleep(41 * time.Minute)
+		synctest.Wait()
 		if l.hasInputSubscription("s") || !l.hasInputSubscription("other") {
 			l.t.Error("want only the subscription of the current input")
 		}

@@ -48,7 +48,7 @@ func TestMissedMessagesOfEveryInputAreCounted(t *testing.T) {
 				INSERT INTO out SELECT x FROM a; INSERT INTO out SELECT x FROM b;`, placement, map[bool]string{true: "LOCAL"}[placement == "everywhere"]))
 			l.publish("a", `{"x":1}`)
 			l.publish("b", `{"x":2}`, `{"x":3}`)
-			l.advance(3 * time.Minute)
+			l.advance(12 * time.Minute) // an idle fabric deletes messages every ten minutes
 			l.start()
 			l.advance(10 * time.Second)
 			l.wantMessages("out", "")

@@ -3,6 +3,7 @@ package trigger_test
 import (
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/selvedge-db/selvedge/api"
@@ -14,6 +15,7 @@ func TestFailingTriggerShowsInTheStatus(t *testing.T) {
 	inLocation(t, func(l *location) {
 		status := func() string {
 			time.Sleep(time.Minute)
+			synctest.Wait()
 			stats, err := functions.Of(l.service).Stats(l.Context(), l.rootCall(), &functions.Deployment{Name: "copy"}, false)
 			l.check(err)
 			return stats.BlockedReason
