@@ -19,6 +19,8 @@ import (
 type PromisesRequest struct {
 	Strong     *value.Value // true, false or {"home": ...}: whether only one location at a time, its home, may write a document
 	Invariants *value.Value // {"unique": ..., "check": ..., "reference": ..., "increasing": ...}
+	// Base holds the invariants that the caller has read. With it, only the differences between Base and Invariants are applied.
+	Base *value.Value
 }
 
 // declare parses the request. It returns nil if the request changes no constraint.
@@ -29,6 +31,13 @@ func (r *PromisesRequest) declare(ctx context.Context, c *Call, collection strin
 	d, err := c.Fabric.Promises().Declare(r.Strong, r.Invariants)
 	if err != nil {
 		return nil, AsError(err)
+	}
+	if r.Base != nil {
+		base, err := schema.ParseInvariants(*r.Base)
+		if err != nil {
+			return nil, Fail(BadParameter, "baseInvariants: %v", err)
+		}
+		d.Base = &base
 	}
 	if err := checkReferenceRights(c, &d, collection); err != nil {
 		return nil, err
@@ -92,6 +101,9 @@ func SetPropertiesAndWarn(ctx context.Context, s *Service, c *Call, name string,
 
 // addPromises adds the requested constraints to the spec of a new collection.
 func (r *CollectionRequest) addPromises(ctx context.Context, c *Call, spec *fabric.CollectionSpec) error {
+	if r.Promises.Base != nil {
+		return Fail(BadParameter, "baseInvariants applies to a change of an existing collection: leave it out")
+	}
 	d, err := r.Promises.declare(ctx, c, r.Name)
 	if err != nil || d == nil {
 		return err

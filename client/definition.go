@@ -79,7 +79,7 @@ func isImplicitIndex(x Index, invariants json.RawMessage) bool {
 			return true
 		}
 	}
-	return x.Type == "primary" || x.Type == "edge" || strings.HasPrefix(x.Name, "unique:")
+	return x.Type == "primary" || x.Type == "edge" || strings.HasPrefix(x.Name, "unique:") || strings.HasPrefix(x.Name, "reference:")
 }
 
 // declaredProperties omits properties that describe state or have their default value.

@@ -73,6 +73,8 @@ type Promise struct {
 	Since int64  `json:"since"` // when it became active, Unix milliseconds
 	// BrokenBy lists the documents that keep it pending.
 	BrokenBy *BrokenBy `json:"brokenBy,omitempty"`
+	// ConflictsWith names a concurrently declared setting that keeps it pending until one of the two is withdrawn.
+	ConflictsWith string `json:"conflictsWith,omitempty"`
 	// Regions is set if the collection is geo-partitioned, and the constraint is pending in any partition (region).
 	Regions *PromiseRegions `json:"regions,omitempty"`
 }

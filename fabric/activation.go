@@ -59,6 +59,9 @@ func (ps *Promises) Activate() (change SchemaChange, more bool, err error) {
 		return change, false, nil
 	}
 	for _, coll := range c.pub.schema.WithUpkeep() { // the collections that need background maintenance
+		if change := ps.repair(coll); change != nil {
+			return change, false, nil
+		}
 		pending := pendingPromises(coll)
 		// Only the declaring location activates promises or, if it has left the fabric, the one that took over from it (its successor).
 		if len(pending) == 0 || !ps.checks.canEvaluate(coll) || ps.owners.successor(coll.Promises.Owner) != c.pub.self {
@@ -86,6 +89,41 @@ func (ps *Promises) Activate() (change SchemaChange, more bool, err error) {
 	return nil, more, nil
 }
 
+// repair returns the schema change that the owner of a collection's promises has to make before it activates any, or nil.
+func (ps *Promises) repair(coll *Collection) SchemaChange {
+	c := ps.core
+	if coll.Promises.Empty() || ps.owners.successor(coll.Promises.Owner) != c.pub.self {
+		return nil
+	}
+	// Writing the promises again, in parts, gives each reference an index.
+	unindexed := slices.ContainsFunc(coll.References, func(fk *schema.ForeignKey) bool { return fk.Unindexed })
+	if unindexed && c.region == "" && c.mergesDefinitions(coll) {
+		return setOptionIfUnchanged(coll, schema.ExtraPromises, coll.Promises.Text())
+	}
+	// A region can activate a promise before an incompatible setting reaches it. The documents need another scan once that is gone.
+	for _, name := range coll.Promises.Names() {
+		if coll.Active(name) && coll.Incompatibility(name) != "" {
+			delete(ps.activations, coll.Number)
+			next := coll.Activation
+			next.Active = maps.Clone(next.Active)
+			delete(next.Active, name)
+			return setOptionIfUnchanged(coll, schema.ExtraActive, next.Text())
+		}
+	}
+	return nil
+}
+
+// setOptionIfUnchanged returns the schema change that sets an option, unless the collection has changed since it was read.
+func setOptionIfUnchanged(coll *Collection, option, text string) SchemaChange {
+	return func(s *schema.Schema) ([]Write, error) {
+		if current, _ := s.Identified(coll.Identity()); current != coll {
+			return nil, nil
+		}
+		extra := value.Object().With(option, value.String(text))
+		return []Write{NewWrite(Update, home(coll.Local), coll.Key(), value.Object().With("extra", extra))}, nil
+	}
+}
+
 // covers reports whether a was started for each of these declarations, and not for an earlier one of the same promise.
 func (a *activation) covers(pending map[string]uint64) bool {
 	for name, number := range pending {
@@ -101,7 +139,7 @@ func pendingPromises(coll *Collection) map[string]uint64 {
 	pending := map[string]uint64{}
 	for _, name := range coll.Promises.Names() {
 		// Of a geo-partitioned collection, the parent fabric has only the definition. Each region activates the promises by itself.
-		if !coll.Active(name) && !coll.DefinitionOnly() {
+		if !coll.Active(name) && !coll.DefinitionOnly() && coll.Incompatibility(name) == "" {
 			pending[name] = coll.Promises.Numbers[name]
 		}
 	}
@@ -208,7 +246,7 @@ func (a *activation) scanDocuments(c *Core, coll *Collection, after string, visi
 func (a *activation) encodeOutcome(coll *Collection) string {
 	next := schema.Activation{Active: map[string]uint64{}, Since: map[string]int64{}, Broken: a.violations}
 	for _, name := range coll.Promises.Names() {
-		if _, broken := a.violations[name]; !broken {
+		if _, broken := a.violations[name]; !broken && coll.Incompatibility(name) == "" {
 			next.Active[name] = coll.Promises.Numbers[name]
 			next.Since[name] = a.doneAt
 			if coll.Active(name) {
@@ -263,7 +301,7 @@ func (ps *Promises) AwaitActive(ctx context.Context, collection string) {
 	f := ps.fabric
 	defer deadline.Suspend(ctx)()
 	until := f.cfg.Env.Clock.Monotonic() + activationTimeout
-	undecided := func(s schema.State) bool { return !s.Active && s.Broken.Count == 0 }
+	undecided := func(s schema.State) bool { return !s.Active && s.Broken.Count == 0 && s.ConflictsWith == "" }
 	for {
 		coll, ok := f.Collection(collection)
 		if !ok || coll.DefinitionOnly() || len(coll.PendingEscrow) == 0 && !slices.ContainsFunc(coll.States(), undecided) {

@@ -43,12 +43,11 @@ func (p *checkCache) get(text string) (*Predicate, error) {
 	return entry.predicate, entry.err
 }
 
-// canEvaluate reports whether this binary can compile all checks of a collection, and the fields that they read (Promises.Named) still merge
-// by last writer wins. Another location may have concurrently made one a CRDT, whose merges produce values that no write was checked for.
+// canEvaluate reports whether this binary can compile all checks of a collection.
 func (p *checkCache) canEvaluate(coll *Collection) bool {
 	return !slices.ContainsFunc(coll.Promises.Check, func(text string) bool {
 		_, err := p.get(text)
-		return err != nil || checkLastWriterWins(coll, text, coll.Promises.Named[text]) != nil
+		return err != nil
 	})
 }
 

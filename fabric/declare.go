@@ -94,10 +94,15 @@ func checkChangedPromises(s *schema.Schema, c *Collection, props *Properties) er
 	if next.CRDT, err = parseDeclarations(next.Declared, props.CRDT); err != nil {
 		return err
 	}
-	if err := checkPromises(s, &next); err != nil {
-		return err
+	// Concurrent declarations can leave promises that do not fit together. That must not prevent their withdrawal, or unrelated changes.
+	present := c.Promises.Names()
+	adds := slices.ContainsFunc(next.Promises.Names(), func(name string) bool { return !slices.Contains(present, name) })
+	if adds || next.AllowAsync || len(props.CRDT) > 0 {
+		if err := checkPromises(s, &next); err != nil {
+			return err
+		}
 	}
-	if text := next.Promises.Text(); text != c.Extra[schema.ExtraPromises] {
+	if text := next.Promises.Text(); text != c.Promises.Text() {
 		if props.Extra = maps.Clone(props.Extra); props.Extra == nil {
 			props.Extra = map[string]string{}
 		}

@@ -64,6 +64,7 @@ func (s *schemaWrite) prepare() error {
 	if setsPlacement && s.write.Op != Insert && s.write.Collection == schema.Replicated {
 		return failure(BadArgument, "placement is set when a collection is created: create another collection, and copy the rows")
 	}
+	s.addParts()
 	// A collection is placed if it already has a Definition, or if this write creates it with a placement or copies its definition.
 	current := s.p.schema.Definition(s.write.Key)
 	if s.write.Collection == schema.Replicated &&
@@ -71,6 +72,30 @@ func (s *schemaWrite) prepare() error {
 		s.preparePlaced(cmp.Or(current, &schema.Definition{}))
 	}
 	return nil
+}
+
+// addParts lets the promises and stream settings that the write changes merge one by one, if all members can read that.
+func (s *schemaWrite) addParts() {
+	w := s.write
+	if w.Collection != schema.Replicated || schema.IsCopy(w.Document) {
+		return
+	}
+	coll, exists := s.p.schema.Described(w.Collection, w.Key)
+	if !exists {
+		if boolField(w.Document, "system") && !declaresInvariants(w.Document) {
+			return // all locations create the database's own collections alike, and parts would keep older versions from joining
+		}
+		coll = &schema.Collection{}
+	}
+	if s.core.mergesDefinitions(coll) {
+		w.Document = coll.WithParts(w.Document)
+	}
+}
+
+func declaresInvariants(write value.Value) bool {
+	text, _ := write.At(value.Path{"extra", schema.ExtraPromises})
+	promises := schema.PromisesOf(map[string]string{schema.ExtraPromises: text.Str()})
+	return promises.Invariants().Len() > 0
 }
 
 // preparePlaced gives a version to each setting that the write changes; a write from CopyDefinitions has versions already.

@@ -58,7 +58,7 @@ func (ps *Promises) declareReferences(p *Prepared, w *Write) error {
 	}
 	constraints := schema.PromisesOf(map[string]string{schema.ExtraPromises: text.Str()})
 	// A strong collection is linearizable: only one location at a time may write each document.
-	if constraints.Strong() && len(d.coll.ReferencedBy) > 0 {
+	if constraints.Strong() && !d.coll.Promises.Strong() && len(d.coll.ReferencedBy) > 0 {
 		return d.refuse("%s refers to it, and references to strong documents are not possible yet", d.coll.ReferencedBy[0].Name())
 	}
 	if err := d.setSince(&constraints); err != nil {
@@ -259,7 +259,7 @@ func (ps *Promises) fillReferences(touched []*schema.Collection) error {
 				continue
 			}
 			work := sequencer.Prepared{Quiet: true, Snapshot: c.seq.Number()} // Quiet: local, with no entry in the replication log
-			if err := c.eachRecord(coll.Number, indexBuild{c, fk.Index, &work}.add); err != nil {
+			if err := c.eachRecord(coll.Number, indexBuild{c, fk.Index, &work}.addReferrer); err != nil {
 				return err
 			}
 			// Mark the index as complete. Its entries can be read only once the group is stored, so list it in links.filled, which
@@ -322,7 +322,7 @@ func isSubset(subset, all []*schema.ForeignKey) bool {
 	return !slices.ContainsFunc(subset, func(fk *schema.ForeignKey) bool {
 		return !slices.ContainsFunc(all, func(g *schema.ForeignKey) bool {
 			return fk.Field == g.Field && fk.From.Number == g.From.Number && fk.To.Number == g.To.Number &&
-				fk.HideChild == g.HideChild && fk.Since == g.Since
+				fk.HideChild == g.HideChild && fk.Since == g.Since && fk.Unindexed == g.Unindexed
 		})
 	})
 }

@@ -85,3 +85,14 @@ func (b indexBuild) add(dkey, record []byte) (err error) {
 	}
 	return nil
 }
+
+// addReferrer is add for the index of a reference, which also lists the orphans, in a key space of their own.
+func (b indexBuild) addReferrer(dkey, record []byte) error {
+	if !codec.RecordOrphaned(record) {
+		return b.add(dkey, record)
+	}
+	for _, entry := range index.Entries(b.index, value.Lazy(codec.RecordText(record)), string(dkey[documentKeyOffset:])) {
+		b.work.Puts = append(b.work.Puts, sequencer.Put{Key: append(b.core.keys.OrphanSpace(b.index.Number), entry...)})
+	}
+	return nil
+}

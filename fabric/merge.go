@@ -344,6 +344,10 @@ func (m *merging) finish(d *writing) error {
 // losses records what lost to a concurrent write, once all operations on the document are merged. An object is recorded
 // whole, not as the members that the write named: putting it back must not lose the others.
 func (m *merging) losses(d *writing, doc *crdt.Document, losses []crdt.Loss) {
+	if _, isDefinition := d.describes(); isDefinition {
+		m.definitionLosses(d, doc, losses)
+		return
+	}
 	for i := range losses {
 		l := &losses[i]
 		if l.KeptMembers {

@@ -68,7 +68,7 @@ func newResource(c *schema.Collection, kind byte, identity []byte) resource {
 }
 
 // name identifies the resource in _owners. Two locations can declare constraints on one collection concurrently, each as the initial
-// owner, and only one declaration survives the merge. The name includes the declarer, so the loser's transfers then have no effect.
+// owner, and only one of them stays the owner. The name includes the declarer, so the loser's transfers then have no effect.
 func (t resource) name() string {
 	return fmt.Sprintf("%s:%d:%d:%c%016x", t.collection.StoredName(), t.collection.Generation, t.collection.Promises.Owner, t.kind, t.hash)
 }

@@ -16,6 +16,7 @@ type Promises struct {
 	fabric *Fabric        // nil for a Core that the caller drives itself
 	owners ownershipTable // the in-memory part of the records of which location owns a document or unique value
 	checks checkCache     // compiled CHECK constraints
+	mixed  bool           // Options.Mixed
 
 	// The lock that serializes commits guards the fields below.
 
@@ -36,8 +37,8 @@ func (c *Core) Promises() *Promises { return &c.promises }
 func (f *Fabric) Promises() *Promises { return &f.Core().promises }
 
 // load reads the ownership table. The core has loaded its schema before.
-func (ps *Promises) load(c *Core, compile func(text string) (*Predicate, error)) error {
-	ps.core, ps.checks.compile = c, compile
+func (ps *Promises) load(c *Core, o *Options) error {
+	ps.core, ps.checks.compile, ps.mixed = c, o.Compile, o.Mixed
 	ps.activations = map[uint32]*activation{}
 	ps.owners.wake = make(chan struct{}, 1)
 	return ps.owners.load(c)

@@ -163,7 +163,7 @@ func stillReferencedError(fk *schema.ForeignKey, first string, count int) *Error
 // index to find a concurrent reference, and must decide as locations with those releases do.
 func unindexedReferenceError(fk *schema.ForeignKey) *Error {
 	return failure(StillReferenced, "no document of %s can be removed while the reference %s has no index: the reference on %s has taken the name %s. "+
-		"Drop one of the two references; to keep it, first copy its field to another name and declare it there",
+		"Upgrade all locations, which gives it an index, or drop one of the two references",
 		fk.To.Name, fk.Name(), fk.Index.Fields[0], fk.Index.Name)
 }
 

@@ -200,6 +200,7 @@ func TestReferencesDoNotShareAnIndex(t *testing.T) {
 
 // storeClashingPair adds a reference on a_b beside that on a.b, as older versions allowed.
 func storeClashingPair(r *replica, arrow string) {
+	r.runBesideOlderVersion(true)
 	pair := referenceOptions("a.b"+arrow+"customers", "a_b"+arrow+"guests")
 	v := r.core.NewView(r.wall)
 	defer func() { _ = v.Close() }()

@@ -104,7 +104,7 @@ func TestJoinNeedsTheLevelOfStoredFeatures(t *testing.T) {
 		{"documents", storeCollection(fabric.CollectionSpec{}, nil), 0},
 		{"a local stream", storeCollection(fabric.CollectionSpec{Local: true, Stream: &fabric.StreamSpec{}}, nil), 0},
 		{"a plain function", storeFunction(function.Function{}), 0},
-		{"strong documents", storeCollection(fabric.CollectionSpec{Extra: map[string]string{schema.ExtraPromises: strong.Text()}}, nil), feature.Promises},
+		{"strong documents", storeCollection(fabric.CollectionSpec{Extra: map[string]string{schema.ExtraPromises: strong.Text()}}, nil), feature.MergedDefinitions},
 		{"a large pattern", storeCollection(fabric.CollectionSpec{Extra: map[string]string{schema.ExtraSchema: `{"level":"strict","rule":{"pattern":"\\pL{50}"}}`}}, nil), feature.LargeClasses},
 		{"a pipeline in language 2", storePipeline("@App:language('2') CREATE STREAM s (k STRING); INSERT INTO o SELECT k FROM s;"), feature.Cells},
 		{"a bounded counter", storeCollection(fabric.CollectionSpec{}, map[string]value.Value{"n": bounded}), feature.Promises},
@@ -138,10 +138,10 @@ func TestJoinNeedsTheLevelOfStoredFeatures(t *testing.T) {
 		if err := fra.CreateFabric(within(t), "demo", api.FabricSpec{Name: name, Locations: []string{"fra"}}); err != nil {
 			t.Fatal(err)
 		}
+		awaitLevel(t, at(t, d, "fra", name))
 		if err := c.store(within(t), at(t, d, "fra", name)); err != nil {
 			t.Fatalf("%s: %v", c.name, err)
 		}
-		awaitLevel(t, at(t, d, "fra", name))
 		if c.level > 0 {
 			wantRefusal(t, c.name, askToJoin(t, fra.LetIn("demo", name), c.level-1), c.level)
 		}

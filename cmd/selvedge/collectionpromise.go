@@ -103,7 +103,7 @@ func (a *app) promiseAddCommand() *cobra.Command {
 }
 
 // withPromises returns the change that adds promises. The server replaces all promises of each kind (unique, check and so on)
-// that a change names, so the change repeats the existing ones.
+// that a change names, so the change repeats the existing ones. With baseInvariants it keeps what others have changed since the read.
 func withPromises(coll *client.Collection, added *client.CollectionSpec) map[string]any {
 	change := map[string]any{}
 	if added.Strong != "" {
@@ -129,7 +129,7 @@ func withPromises(coll *client.Collection, added *client.CollectionSpec) map[str
 		maps.Copy(all.Reference, coll.Invariants.Reference)
 		maps.Copy(all.Reference, extra.Reference)
 	}
-	change["invariants"] = all
+	change["invariants"], change["baseInvariants"] = all, coll.Invariants
 	return change
 }
 
@@ -169,7 +169,9 @@ func (a *app) awaitActive(ctx context.Context, c *client.Client, coll client.Col
 		if i < 0 {
 			return coll, nil
 		}
-		if p := &coll.Promises[i]; isBroken(p) {
+		if p := &coll.Promises[i]; p.ConflictsWith != "" {
+			return coll, advise(fmt.Errorf("%s is %s", p.Name, promiseState(p)), "withdraw one of the two")
+		} else if isBroken(p) {
 			return coll, advise(fmt.Errorf("%s is %s", p.Name, promiseState(p)), "correct or remove these documents, and it becomes active")
 		} else if time.Now().After(end) {
 			return coll, advise(fmt.Errorf("%s is declared, and still pending after %s", p.Name, wait), "it becomes active by itself; selvedge status shows whether a location is behind")
@@ -237,7 +239,7 @@ func withoutPromises(invariants *client.Invariants, dropped []string) map[string
 		}
 	}
 	if len(kinds) > 0 {
-		change["invariants"] = kinds
+		change["invariants"], change["baseInvariants"] = kinds, invariants
 	}
 	return change
 }

@@ -65,6 +65,9 @@ func (p *promiseFlags) put(spec *client.CollectionSpec) error {
 // promiseState describes a constraint, which is pending until it holds at every location, and then active. It names the documents that
 // violate it or, for a geo-partitioned collection, the partitions (regions) that have such documents.
 func promiseState(p *client.Promise) string {
+	if p.ConflictsWith != "" {
+		return "pending: it conflicts with " + p.ConflictsWith
+	}
 	if p.BrokenBy != nil {
 		return fmt.Sprintf("pending: %d documents break it, such as %s", p.BrokenBy.Count, strings.Join(p.BrokenBy.Keys, ", "))
 	}

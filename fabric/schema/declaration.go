@@ -27,6 +27,16 @@ type Declaration struct {
 	// Invariants holds the new invariants of the kinds that Kinds lists. A listed kind without invariants is dropped.
 	Invariants *Promises
 	Kinds      []string
+	// Base holds the invariants that the caller had read before, or is nil. What others have added or withdrawn since then stays so.
+	Base *Promises
+}
+
+// rebased returns d.Invariants with the changes that have led from d.Base to current.
+func (d *Declaration) rebased(current *Promises) *Promises {
+	read, present, listed := d.Base.Names(), current.Names(), d.Invariants.Names()
+	out := d.Invariants.only(func(name string) bool { return slices.Contains(present, name) || !slices.Contains(read, name) })
+	out.add(current.only(func(name string) bool { return !slices.Contains(read, name) && !slices.Contains(listed, name) }))
+	return &out
 }
 
 // The kinds of invariants, as users write them.
@@ -100,6 +110,9 @@ func checkConflictRules(invariants value.Value) error {
 // Existing documents are validated for each id, so a constraint that is dropped and added again is validated again.
 func (p *Promises) WithDeclaration(d Declaration) Promises {
 	next := *p
+	if d.Base != nil && d.Invariants != nil {
+		d.Invariants = d.rebased(p)
+	}
 	if d.Home != nil {
 		next.Home = *d.Home
 	}

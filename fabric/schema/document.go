@@ -162,14 +162,16 @@ func Read(doc value.Value, numbers Numbers) (c *Collection, dropped bool, err er
 	}
 	c.readMove()
 	c.readExtra()
+	c.HasParts = isMarked(stream) || isMarked(c.Extra[ExtraPromises])
 	if c.Definition != nil {
 		c.Placement = c.Definition.Placement
+		c.HasParts = c.HasParts || isMarked(c.Definition.settings[promisesSetting].value().Str()) // a region's overrides drop the mark
 	}
 	if c.Series, err = readSeries(textAt(doc, "series")); err != nil {
 		return nil, false, fmt.Errorf("points of %s: %w", c.Name, err)
 	}
 	if c.Series == nil {
-		c.Stream = readStream(stream)
+		c.Stream = mergeStream(stream, c.Extra)
 	}
 	c.readEvents(numbers)
 	c.readIndexes(doc, numbers)

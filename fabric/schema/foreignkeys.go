@@ -25,8 +25,8 @@ type ForeignKey struct {
 	Since clock.Time
 	// Index is the index on the referring field. Its entries are complete from the moment when the declaration is applied.
 	Index *Index
-	// Unindexed means that Index covers another field and cannot find the referring documents. Only older versions accept the
-	// declarations that cause it, see Reference.Clashes.
+	// Unindexed means that Index covers another field and cannot find the referring documents. That lasts while a member runs a
+	// version that gives both fields one index, see Collection.referenceIndex.
 	Unindexed bool
 	path      value.Path
 }
@@ -89,10 +89,20 @@ func (r Reference) Clashes(other Reference) bool {
 	return ReferenceIndex(r.Field) == ReferenceIndex(other.Field) && !path.Equal(otherPath)
 }
 
+// referenceIndex names the index of a declared reference. Clashing references come from older versions and concurrent declarations.
+// All but the first get a name that no other index can have, once no member runs an older version, which would merge differently.
+func (c *Collection) referenceIndex(r Reference) string {
+	clashesWithEarlier := func(other Reference) bool { return other.Field < r.Field && other.Clashes(r) }
+	if c.HasParts && slices.ContainsFunc(c.Promises.Reference, clashesWithEarlier) {
+		return "reference:" + r.Field
+	}
+	return ReferenceIndex(r.Field)
+}
+
 // addReferenceIndexes adds the indexes that the declared references need.
 func (c *Collection) addReferenceIndexes(numbers Numbers) {
 	for _, r := range c.Promises.Reference {
-		x := Index{IndexSpec: IndexSpec{Name: ReferenceIndex(r.Field), Type: Persistent, Fields: []string{r.Field}, Sparse: true}, Reference: true}
+		x := Index{IndexSpec: IndexSpec{Name: c.referenceIndex(r), Type: Persistent, Fields: []string{r.Field}, Sparse: true}, Reference: true}
 		if _, taken := c.IndexNamed(x.Name); !taken {
 			c.addIndex(x, numbers)
 		}
@@ -114,7 +124,7 @@ func (s *Schema) link(collections []*Collection) {
 				continue
 			}
 			for i := range c.Indexes {
-				if x := &c.Indexes[i]; x.Reference && x.Name == ReferenceIndex(r.Field) {
+				if x := &c.Indexes[i]; x.Reference && x.Name == c.referenceIndex(r) {
 					f.Index, f.Unindexed = x, r.Clashes(Reference{Field: x.Fields[0]})
 				}
 			}

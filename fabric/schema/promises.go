@@ -20,8 +20,8 @@ import (
 //
 // "strong" makes documents linearizable: only one location at a time, the document's home, may write it.
 
-// ExtraPromises is the key in CollectionSpec.Extra under which Promises are stored as JSON. It is one last-writer-wins
-// register, so that a merge never mixes two declarations.
+// ExtraPromises is the key in CollectionSpec.Extra under which Promises are stored as JSON. Each promise also has a register of
+// its own, see parts.go.
 const ExtraPromises = "promises"
 
 // Promises are the constraints of one collection. The zero value declares nothing.
@@ -255,6 +255,10 @@ func (p *Promises) Text() string {
 	if p.Empty() {
 		return ""
 	}
+	return p.encode()
+}
+
+func (p *Promises) encode() string {
 	members := []value.Member{{Name: "owner", Value: value.Uint(uint64(p.Owner))}, {Name: "home", Value: value.String(p.Home)},
 		{Name: "invariants", Value: p.Invariants()}, {Name: "numbers", Value: p.numbersValue()}, {Name: "named", Value: p.checkFieldsValue()}}
 	var since []value.Member
@@ -268,9 +272,6 @@ func (p *Promises) Text() string {
 	}
 	return string(value.AppendJSON(nil, value.Object(members...)))
 }
-
-// PromisesOf reads the promises from the options in CollectionSpec.Extra.
-func PromisesOf(extra map[string]string) Promises { return readPromises(extra[ExtraPromises]) }
 
 // readPromises is the inverse of Text. It returns no promises if it cannot parse the invariants. Only a newer version writes
 // such invariants, and a location of this version never joins a fabric that has them.

@@ -46,7 +46,13 @@ func (c *Collection) DefinitionOnly() bool { return c.Definition != nil && c.Ext
 
 // Promises returns the constraints as they were declared, without a region's overrides.
 func (d *Definition) Promises() Promises {
-	return readPromises(d.settings[promisesSetting].value().Str())
+	options := map[string]string{}
+	for name, s := range d.settings {
+		if strings.HasPrefix(name, promisesSetting) {
+			options[strings.TrimPrefix(name, extraPrefix)] = s.value().Str()
+		}
+	}
+	return PromisesOf(options)
 }
 
 func (d *Definition) scopedOption(option string) string {

@@ -37,7 +37,7 @@ func (s *StreamSpec) EffectiveRetention() time.Duration {
 	return s.Retention
 }
 
-// text encodes the declaration as one register, so that a merge never mixes two declarations.
+// text encodes the declaration as the value of an option.
 func (s *StreamSpec) text() string {
 	members := []value.Member{{Name: "retention", Value: value.Int(s.Retention.Milliseconds())}}
 	if s.CompleteFromMs != 0 {

@@ -46,7 +46,10 @@ func (c *Collection) readExtra() {
 	// A bounded counter, such as stock >= 0, is split into shares that locations spend independently. Read who holds them at first.
 	c.readEscrow()
 	// Promises are the declared constraints, such as unique keys and checks. Activation says which are in force.
-	c.Promises, c.Activation = readPromises(c.Extra[ExtraPromises]), readActivation(c.Extra[ExtraActive])
+	c.Promises, c.Activation = PromisesOf(c.Extra), readActivation(c.Extra[ExtraActive])
+	// A promise overrules a weaker durability that another location has set concurrently.
+	c.AllowAsync = c.AllowAsync && c.Promises.Empty()
+	c.WaitForSync = c.WaitForSync || c.Promises.RequiresSync()
 	// The fields of a constraint such as start < end merge as one unit, because a mix of two concurrent writes could violate it.
 	c.Units = c.Promises.units()
 }

@@ -14,6 +14,9 @@ func (f *fields) promises() (p api.PromisesRequest, explicit bool) {
 	if v, given := f.of.Get("invariants"); given {
 		p.Invariants = &v
 	}
+	if v, given := f.of.Get("baseInvariants"); given {
+		p.Base = &v
+	}
 	if v, given := f.of.Get("strong"); given {
 		p.Strong = &v
 		return p, true
@@ -37,6 +40,9 @@ func promiseMembers(p *api.PromisesInfo) []value.Member {
 		}
 		if s.Since > 0 {
 			members = append(members, member("since", value.Int(s.Since)))
+		}
+		if s.ConflictsWith != "" {
+			members = append(members, str("conflictsWith", s.ConflictsWith))
 		}
 		if s.Broken.Count > 0 {
 			keys := make([]value.Value, len(s.Broken.Keys))

@@ -44,7 +44,8 @@ export function promisesView(host) {
     try {
       const change = form.change()
       if (!change) throw Object.assign(new Error('The field is empty.'), { next: 'Enter a value like the example in it.' })
-      const reply = await host.api.call('PUT', path, { body: together([change], (await read()).invariants), timeout: 0, signal: life.signal })
+      const { invariants } = await read()
+      const reply = await host.api.call('PUT', path, { body: { ...together([change], invariants), baseInvariants: invariants }, timeout: 0, signal: life.signal })
       take(reply)
       replace(message, warnings(reply.warnings))
       form.clear()
@@ -63,7 +64,7 @@ export function promisesView(host) {
     try {
       const current = await read()
       const body = promisesOf(current).find(({ name }) => name === one.name)?.rest
-      const reply = body ? await host.api.call('PUT', path, { body, signal: life.signal }) : current
+      const reply = body ? await host.api.call('PUT', path, { body: { ...body, baseInvariants: current.invariants }, signal: life.signal }) : current
       take(reply)
       replace(message, warnings(reply.warnings?.filter((text) => !text.startsWith(`${one.name} is withdrawn`))))
     } catch (error) {
@@ -104,7 +105,8 @@ function line(host, one, withdraw) {
       one.brokenBy.count > one.brokenBy.keys.length ? `and ${one.brokenBy.count - one.brokenBy.keys.length} more` : null) : null)
 }
 
-function stateWords({ state, brokenBy, since }) {
+function stateWords({ state, brokenBy, conflictsWith, since }) {
+  if (conflictsWith) return `It conflicts with ${conflictsWith}, which another location declared at the same time. Withdraw one of the two.`
   if (state === 'active') return since ? `Holds at every location since ${time(since)}.` : 'Holds at every location.'
   if (!brokenBy) return 'New writes obey it already. It becomes active when every location knows it and all documents have been checked.'
   return `${plural(brokenBy.count, 'document')} from before ${brokenBy.count === 1 ? 'breaks' : 'break'} it. Correct or remove ${brokenBy.count === 1 ? 'it' : 'them'}; the promise then becomes active by itself.`

@@ -16,7 +16,7 @@ export const KINDS = [
 const list = (names) => (names.length < 2 ? names.join('') : `${names.slice(0, -1).join(', ')} and ${names.at(-1)}`)
 
 /**
- * The promises of a collection, which describes itself as `info`: [{kind, name, text, rest, state, brokenBy, since}]. rest is the
+ * The promises of a collection, which describes itself as `info`: [{kind, name, text, rest, state, brokenBy, conflictsWith, since}]. rest is the
  * request that withdraws one, null when that is not possible.
  * @param {{strong?: any, invariants?: any, promises?: any[], crdt?: any}} info
  */
@@ -42,7 +42,7 @@ export function promisesOf({ strong = false, invariants, promises, crdt }) {
   return out
 }
 
-const pick = (state) => ({ state: state?.state ?? 'pending', brokenBy: state?.brokenBy ?? null, since: state?.since ?? null })
+const pick = (state) => ({ state: state?.state ?? 'pending', brokenBy: state?.brokenBy ?? null, conflictsWith: state?.conflictsWith, since: state?.since ?? null })
 
 function homeWords(strong) {
   if (strong === true) return 'Strong documents: each has a home, which moves to where the document is written.'
