@@ -43,7 +43,7 @@
 // may come back, or a base may swallow a sum. The rule about reports in package replication is what prevents it.
 //
 // OpExpire is for documents whose every write is stable, and which all locations know to have expired: what can still arrive then is an
-// insert, which needs nothing of what was there. Fold forgets that at once.
+// insert, which needs nothing of what was there. Fold forgets that at once. Any other use needs Document.Touch.
 //
 // Merge with stamp Pending takes everything in the document as seen. That holds only if the transaction read this very state.
 //

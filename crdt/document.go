@@ -54,6 +54,14 @@ func (d *Document) Merge(stamp clock.Stamp, deps clock.Vector, op Op, log Log) (
 	return m.losses, m.err
 }
 
+// Touch makes a transaction part of the document's revision. After its OpExpire, that keeps Fold from forgetting the fields until the
+// transaction is stable, so a concurrent update brings back the same document everywhere.
+func (d *Document) Touch(stamp clock.Stamp) {
+	if d.touched.Less(stamp) {
+		d.touched = stamp
+	}
+}
+
 // Exists reports whether the document shows at all.
 func (d *Document) Exists() bool { return d.root.State == Object }
 

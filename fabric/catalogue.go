@@ -58,6 +58,12 @@ func (c *Core) expelled(p *Prepared, collection *schema.Collection) ([]Write, er
 		return nil, nil
 	}
 	p.alone = true
+	// Unlike a removal, an expiry spares concurrent writes. Some of those may be updates, so each location keeps the fields of a
+	// document that expires in a schema change until that is stable. Older versions do not.
+	op := expel
+	if !collection.Local && !collection.Promises.Strong() && c.mergesDefinitions(collection) {
+		op = removeExpiredOp
+	}
 	var out []Write
 	visit := func(dkey, record []byte) error {
 		d := &writing{collection: collection, key: string(dkey[layout.PrefixLen+5:]), dkey: dkey}
@@ -65,7 +71,7 @@ func (c *Core) expelled(p *Prepared, collection *schema.Collection) ([]Write, er
 			return err
 		}
 		if d.oldExpiry <= p.judgedMs {
-			out = append(out, NewWrite(expel, collection.Name, d.key, value.Null()))
+			out = append(out, NewWrite(op, collection.Name, d.key, value.Null()))
 		} else if d.oldExpiry != index.Never && (p.AliveUntil == 0 || d.oldExpiry < p.AliveUntil) {
 			p.AliveUntil = d.oldExpiry
 		}

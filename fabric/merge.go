@@ -260,6 +260,9 @@ func (m *merging) document(ch *codec.Change) error {
 			return fmt.Errorf("%s/%s: %w", ch.Collection, ch.Key, err)
 		}
 		losses = append(losses, some...)
+		if ch.Ops[i].Kind == crdt.OpExpire && len(m.schemaWrites) > 0 {
+			doc.Touch(m.entry.Stamp) // see Core.expelled
+		}
 	}
 	m.losses(d, doc, losses)
 	c.counters.Merged++

@@ -5,6 +5,7 @@ import (
 
 	"github.com/selvedge-db/selvedge/clock"
 	"github.com/selvedge-db/selvedge/codec"
+	"github.com/selvedge-db/selvedge/crdt"
 	"github.com/selvedge-db/selvedge/fabric/changelog"
 	"github.com/selvedge-db/selvedge/fabric/index"
 	"github.com/selvedge-db/selvedge/fabric/layout"
@@ -63,6 +64,24 @@ func (p *published) foldable(collection *schema.Collection) clock.Vector {
 		return p.seen
 	}
 	return p.stable
+}
+
+// decode reads a stored record, folded to what is stable. Absent records give an empty document.
+func (c *Core) decode(record []byte, collection *schema.Collection, state *published) (*crdt.Document, error) {
+	doc := crdt.New()
+	if record != nil {
+		var err error
+		if doc, err = codec.DecodeDocument(record); err != nil {
+			return nil, err
+		}
+		if len(collection.ReferencedBy) > 0 && !doc.Exists() {
+			return doc, nil // a reference may still show it again, with all that it held
+		}
+		if doc.Fold(state.foldable(collection), collection.CRDT) {
+			doc = crdt.New()
+		}
+	}
+	return doc, nil
 }
 
 // upkeepChunk is how many records one round of upkeep works on.
