@@ -19,6 +19,7 @@ type truncation struct {
 	name     string
 	last     string // the highest key at the start: writers that append keys must not keep the truncation running
 	removed  int
+	cleared  int // documents whose references were set to null, to break cycles that no transaction can hold
 }
 
 // truncateInBatches empties a collection. If it fails partway, the error says how many documents were removed.
@@ -35,17 +36,24 @@ func (p *commitPipeline) truncateInBatches(ctx context.Context, coll *Collection
 	err = t.removeAll(ctx)
 	if patch := clearSelfReferencesPatch(coll); CodeOf(err) == StillReferenced && patch.Len() > 0 {
 		// Documents of a later batch refer to those of this one, perhaps in a cycle.
-		if _, err = t.writeAll(ctx, Update, patch); err == nil {
+		err = t.removeReferrersFirst(ctx, coll)
+		if CodeOf(err) == TooLarge {
+			t.cleared, err = t.writeAll(ctx, Update, patch)
+		}
+		if err == nil {
 			err = t.removeAll(ctx)
 		}
 	}
 	var cause *Error
-	if t.removed == 0 || !errors.As(err, &cause) {
+	if t.removed+t.cleared == 0 || !errors.As(err, &cause) {
 		return err
 	}
 	stopped := *cause
 	stopped.Index = -1
 	stopped.Message = fmt.Sprintf("the truncation stopped after %d documents; repeat it to remove the rest. Its last batch: %s", t.removed, cause.Message)
+	if t.cleared > 0 {
+		stopped.Message += ". It has set references between the remaining documents to null"
+	}
 	return &stopped
 }
 
@@ -77,9 +85,7 @@ func (t *truncation) writeAll(ctx context.Context, op WriteOp, doc value.Value) 
 		if err = errors.Join(err, v.Close()); err != nil || len(writes) == 0 {
 			return written, t.pipeline.withCode(err)
 		}
-		_, err = t.pipeline.commit(ctx, commitOptions{}, func(core *Core, wall int64, inOrder bool) (*Prepared, error) {
-			return core.prepare(Transaction{Writes: writes}, wall, inOrder)
-		})
+		err = t.commit(ctx, writes)
 		if op == Update && CodeOf(err) == NotFound {
 			continue // another writer has removed one of them
 		}
@@ -88,6 +94,13 @@ func (t *truncation) writeAll(ctx context.Context, op WriteOp, doc value.Value) 
 		}
 		written, after = written+len(writes), writes[len(writes)-1].Key
 	}
+}
+
+func (t *truncation) commit(ctx context.Context, writes []Write) error {
+	_, err := t.pipeline.commit(ctx, commitOptions{}, func(core *Core, wall int64, inOrder bool) (*Prepared, error) {
+		return core.prepare(Transaction{Writes: writes}, wall, inOrder)
+	})
+	return err
 }
 
 // clearSelfReferencesPatch returns the patch that clears the fields by which the documents of a collection refer to each other.

@@ -47,3 +47,27 @@ func TestFailedTruncationReportsProgress(t *testing.T) {
 		}
 	})
 }
+
+// A schema that forbids null shows whether the truncation changes the documents before it removes them.
+func TestTruncationLeavesSelfReferencesUnchanged(t *testing.T) {
+	t.Parallel()
+	f := openOn(t, memory.New(memory.Options{}), fabric.Limits{TruncateBytes: 2000})
+	options := referenceOptions("boss->staff")
+	options[schema.ExtraSchema] = `{"level":"strict","rule":{"properties":{"boss":{"type":"string"}}}}`
+	if _, err := f.CreateCollection(t.Context(), fabric.CollectionSpec{Name: "staff", Type: 2, Events: true, Extra: options}, nil); err != nil {
+		t.Fatal(err)
+	}
+	writes := []fabric.Write{put(t, "staff", "0", `{"boss":"600"}`)} // a cycle of 601, and a chain that leads to it
+	for i := 1; i < 1300; i++ {
+		writes = append(writes, put(t, "staff", fmt.Sprint(i), fmt.Sprintf(`{"boss":"%d"}`, i-1)))
+	}
+	commit(t, f, writes...)
+	if err := f.Truncate(t.Context(), "staff"); err != nil {
+		t.Fatal(err)
+	}
+	v := f.View()
+	defer func() { _ = v.Close() }()
+	if n, err := v.Count("staff"); n != 0 || err != nil {
+		t.Errorf("%d documents are left: %v", n, err)
+	}
+}
