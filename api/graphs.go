@@ -8,6 +8,7 @@ import (
 	"github.com/selvedge-db/selvedge/access/policy"
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/fabric/reserved"
+	"github.com/selvedge-db/selvedge/fabric/rowset"
 	"github.com/selvedge-db/selvedge/rows"
 	"github.com/selvedge-db/selvedge/value"
 )
@@ -90,30 +91,15 @@ func namesValue(list []string) value.Value {
 	return value.Array(out...)
 }
 
-func names(v value.Value) []string {
-	out := make([]string, 0, v.Len())
-	for _, item := range v.Items() {
-		out = append(out, item.Str())
-	}
-	return out
-}
-
 // graphOf reads a stored graph. What it lacks is empty: another location may have written it in another version.
 func graphOf(d *Document) (Graph, error) {
 	doc, err := d.Value()
 	if err != nil {
 		return Graph{}, AsError(err)
 	}
-	g := Graph{Name: strings.Clone(d.Key), Rev: d.Rev()}
-	list, _ := doc.Get("edgeDefinitions")
-	for _, item := range list.Items() {
-		collection, _ := item.Get("collection")
-		from, _ := item.Get("from")
-		to, _ := item.Get("to")
-		g.Edges = append(g.Edges, EdgeDefinition{Collection: collection.Str(), From: names(from), To: names(to)})
-	}
-	orphans, _ := doc.Get("orphanCollections")
-	g.Orphans = names(orphans)
+	stored := rowset.DecodeGraph(strings.Clone(d.Key), doc)
+	g := Graph{Name: stored.Name, Rev: d.Rev(), Edges: stored.Edges, Orphans: stored.Orphans}
+	g.settleOrphans(nil) // another location may have used an orphan in a definition
 	return g, nil
 }
 
@@ -372,6 +358,11 @@ func (s *Service) CreateGraph(ctx context.Context, c *Call, g *Graph) error {
 // changeGraphs reads all graphs and writes those that change gives, in one transaction. Change may run several times.
 // The graph of the name is nil when there is none. Revisions are set when all is done.
 func (s *Service) changeGraphs(ctx context.Context, c *Call, name string, change func(g *Graph, all []Graph) ([]*Graph, error)) error {
+	if c.joined == nil { // a change of the schema would fail the caller's transaction
+		if err := rowset.DeclareGraphSets(ctx, c.Fabric); err != nil {
+			return AsError(err)
+		}
+	}
 	var changed []*Graph
 	revise, err := s.atomically(ctx, c, rows.CommitOptions{}, func(j *joined) error {
 		all, err := j.graphs()
@@ -386,7 +377,7 @@ func (s *Service) changeGraphs(ctx context.Context, c *Call, name string, change
 			return err
 		}
 		for _, g := range changed {
-			w := fabric.NewWrite(fabric.Upsert, GraphsCollection, g.Name, g.document())
+			w := fabric.NewWrite(fabric.Upsert, GraphsCollection, g.Name, g.document().With(rowset.GraphPositions, rowset.EncodeGraphPositions(g.Edges, g.Orphans)))
 			done, err := j.write(&w)
 			if err != nil {
 				return err

@@ -39,5 +39,11 @@ func (r *Rights) SeesGraph(doc value.Value) bool {
 			return false
 		}
 	}
+	positions, _ := doc.Get("positions") // after concurrent changes it can name a collection that has left the graph
+	for _, m := range positions.Members() {
+		if hidden(value.String(m.Name)) {
+			return false
+		}
+	}
 	return !namesHidden(doc, "orphanCollections")
 }

@@ -90,15 +90,7 @@ func (s *Snapshot) Graph(name string) (*rows.Graph, bool, error) {
 	if err != nil || !found {
 		return nil, false, err
 	}
-	doc := value.Lazy(row.Text)
-	g := &rows.Graph{Name: name}
-	definitions, _ := doc.Get("edgeDefinitions")
-	for _, d := range definitions.Items() {
-		collection, _ := d.Get("collection")
-		g.Edges = append(g.Edges, rows.EdgeDefinition{Collection: collection.Str(), From: names(d, "from"), To: names(d, "to")})
-	}
-	g.Orphans = names(doc, "orphanCollections")
-	return g, true, nil
+	return DecodeGraph(name, value.Lazy(row.Text)), true, nil
 }
 
 // names lists the strings of an array.
