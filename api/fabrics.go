@@ -176,11 +176,7 @@ func (s *Service) SetMetadata(ctx context.Context, c *Call, metadata value.Value
 		return Fail(BadParameter, "metadata is %s, want an object", metadata.Kind())
 	}
 	if merge {
-		f, err := s.CurrentFabric(ctx, c)
-		if err != nil {
-			return err
-		}
-		metadata = value.MergePatch(f.Metadata, metadata, false, true)
+		return orNil(s.planet.PatchFabricMetadata(ctx, c.Tenant, c.FabricName, metadata))
 	}
 	return orNil(s.planet.SetFabricMetadata(ctx, c.Tenant, c.FabricName, metadata))
 }

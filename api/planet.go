@@ -37,6 +37,7 @@ type Fabrics interface {
 	// SetFabricLocations adds and drops locations of a live fabric. One that cannot hand over stays, unless forced.
 	SetFabricLocations(ctx context.Context, tenant, name string, locations []string, force bool) error
 	SetFabricMetadata(ctx context.Context, tenant, name string, metadata value.Value) error
+	PatchFabricMetadata(ctx context.Context, tenant, name string, patch value.Value) error
 }
 
 // FabricSpec is what a fabric is made of. No locations means all current ones; see also IsEverywhere.

@@ -348,10 +348,13 @@ func (n *Node) systemListing(tenant string) (l listing.Listing) {
 	return l
 }
 
-func (n *Node) setSystemMetadata(ctx context.Context, tenant string, metadata value.Value) error {
+func (n *Node) setSystemMetadata(ctx context.Context, tenant string, metadata value.Value, merge bool) error {
 	doc := value.Object(value.Member{Name: "tenant", Value: value.String(tenant)}, value.Member{Name: "name", Value: value.String(systemID)},
 		value.Member{Name: "metadata", Value: metadata})
 	write := fabric.NewWrite(fabric.Upsert, fabricsCollection, tenant+":"+systemID, doc)
+	if merge {
+		write.Op, write.KeepNull = fabric.UpsertPatch, false
+	}
 	_, err := n.fabricByID(systemID).fabric.Commit(ctx, fabric.Transaction{Writes: []fabric.Write{write}})
 	return err
 }

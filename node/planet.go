@@ -252,12 +252,21 @@ func dropAll(ctx context.Context, n *Node, tenant string) error {
 
 // SetFabricMetadata replaces a fabric's metadata.
 func (n *Node) SetFabricMetadata(ctx context.Context, tenant, name string, metadata value.Value) error {
+	return n.writeMetadata(ctx, tenant, name, metadata, false)
+}
+
+// PatchFabricMetadata applies a JSON merge patch to a fabric's metadata, in one commit.
+func (n *Node) PatchFabricMetadata(ctx context.Context, tenant, name string, patch value.Value) error {
+	return n.writeMetadata(ctx, tenant, name, patch, true)
+}
+
+func (n *Node) writeMetadata(ctx context.Context, tenant, name string, metadata value.Value, merge bool) error {
 	h, err := n.find(tenant, name)
 	if err != nil {
 		return err
 	}
 	if h.reg.ID == systemID {
-		return n.setSystemMetadata(ctx, tenant, metadata)
+		return n.setSystemMetadata(ctx, tenant, metadata, merge)
 	}
 	l, ok, err := n.regions.reader().find(h.reg)
 	if err != nil {
@@ -266,7 +275,7 @@ func (n *Node) SetFabricMetadata(ctx context.Context, tenant, name string, metad
 	if !ok {
 		return api.Fail(api.FabricNotFound, "fabric %q was dropped", name)
 	}
-	return n.patchListing(ctx, l, value.Member{Name: "metadata", Value: metadata})
+	return n.writeListing(ctx, l, value.Object().With("metadata", metadata), merge)
 }
 
 func (n *Node) patchListing(ctx context.Context, l listing.Listing, member value.Member) error {

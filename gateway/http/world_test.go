@@ -325,6 +325,13 @@ func (w *world) SetFabricMetadata(_ context.Context, tenant, name string, m valu
 	return nil
 }
 
+func (w *world) PatchFabricMetadata(_ context.Context, tenant, name string, patch value.Value) error {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.meta[tenant+"/"+name] = value.MergePatch(w.meta[tenant+"/"+name], patch, false, true)
+	return nil
+}
+
 func (w *world) Local() api.Location {
 	return api.Location{Name: "fra", URL: "http://localhost:8400", City: "Frankfurt", Country: "DE", CountryName: "Germany", Latitude: 50.1, Longitude: 8.7, State: "up", Local: true}
 }
