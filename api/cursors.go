@@ -19,6 +19,7 @@ import (
 type cursor struct {
 	run         *query.Execution
 	opener      *Call // of a streamed query whose first batch did not wait for the level stable; nil otherwise
+	views       *incompleteViews
 	tenant      string
 	batch       int
 	pageBytes   int // of a regional part, whose batches must fit into a message between locations; 0 otherwise
@@ -106,11 +107,12 @@ func (s *Service) Query(ctx context.Context, call *Call, r *QueryRequest) (Batch
 			}})
 		return b, err
 	}
+	views := watchIncompleteViews(s, c, &asked)
 	run, err := s.startOnce(ctx, c, r, asked)
 	if err != nil {
 		return Batch{}, err
 	}
-	cu := cursor{run: run, tenant: c.Tenant, batch: r.BatchSize, count: r.Options.Count, retry: r.Retry, worker: r.worker, in: asked.Transaction}
+	cu := cursor{run: run, views: views, tenant: c.Tenant, batch: r.BatchSize, count: r.Options.Count, retry: r.Retry, worker: r.worker, in: asked.Transaction}
 	if r.member != nil {
 		cu.pageBytes = r.member.PageBytes
 	}
@@ -229,7 +231,7 @@ func (s *Service) fetch(ctx context.Context, c *Call, cu *cursor) (Batch, error)
 	if cu.count {
 		b.Count, b.Counted = cu.run.Count()
 	}
-	b.Stats, b.Warnings, b.Profile = cu.run.Stats(), cu.run.Warnings(), cu.run.Profile()
+	b.Stats, b.Warnings, b.Profile = cu.run.Stats(), cu.views.appendWarning(cu.run.Warnings()), cu.run.Profile()
 	cu.markRead(c)
 	cu.number++
 	if cu.retry {

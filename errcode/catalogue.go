@@ -154,6 +154,9 @@ const (
 // DerivedRows is the code of writes to the rows of a materialized query.
 const DerivedRows Code = "derived-rows"
 
+// IncompleteRows is the code of reads of a materialized query that has failed, or has left something out.
+const IncompleteRows Code = "incomplete-rows"
+
 // The codes of stream processing jobs (pipelines), and of `selvedge apply`, which deploys an application's schema and code.
 const (
 	PipelineNotFound Code = "pipeline-not-found"
@@ -274,6 +277,7 @@ func dataRows() []Row {
 		{NotRaised, 409, 30041, "an increasing field is not raised", "`present` holds the current value. Write a greater value, or leave the field out.", 0},
 		{Sealed, 409, 30042, "the field is sealed", "`present` holds the value currently in effect. GET /document/C/KEY/seal shows whether it is final.", 0},
 		{DerivedRows, 400, 30064, "the rows of a materialized query cannot be written", "Write to the collections that the query reads, and the rows are updated automatically. GET /collection/NAME shows the query.", 0},
+		{IncompleteRows, 409, 30170, "the materialized query fails on some documents, so its rows are incomplete or out of date", "GET /collection/NAME names the cause in `upkeep`. Correct those documents, or the query.", 0},
 		{PromisePending, 503, 30043, "the declaration is not known everywhere yet", "Repeat the request when every location has been reached.", 1},
 		{Internal, 500, 4, "internal error", "This is a failure in the database itself. The log of the location has the cause under the request id; please report it.", 0},
 	}

@@ -269,3 +269,22 @@ func TestRedefinedIndexIsRebuiltOnce(t *testing.T) {
 		}
 	})
 }
+
+func TestUnlistedFailuresStayReported(t *testing.T) {
+	t.Parallel()
+	withOrders(t, func(p *location) {
+		p.define("names", `FOR o IN orders FOR name IN o.names RETURN {name}`)
+		const listed = 100
+		for i := range listed + 1 {
+			p.put("orders", fmt.Sprint(i), `{"names":null}`)
+			awaitIdle()
+		}
+		for i := range listed {
+			p.put("orders", fmt.Sprint(i), `{"names":[]}`)
+		}
+		awaitIdle()
+		if s := p.state("names"); !strings.Contains(s.LeftOut, "orders/100") {
+			p.Errorf("one document still fails: %+v", s)
+		}
+	})
+}

@@ -70,6 +70,9 @@ func (v *view) runCircuit(ctx context.Context, id fabric.TableID) error {
 			err = w.swap(ctx) // replaces the old rows with the rebuilt ones
 		}
 		if err == nil && runner.IsExact() {
+			if len(v.skipped) == 1 && v.skipped[unlistedLabel] != "" {
+				return circuitrunner.ErrRebuild // only a build finds out whether the unlisted ones are corrected too
+			}
 			v.fallback.count = 0
 			v.status.markCaughtUp(w.table.Core(), runner.Feed.LastOrder())
 		}

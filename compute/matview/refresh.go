@@ -63,6 +63,7 @@ func (v *view) runRefreshes(ctx context.Context) error {
 		// The refresh will include all commits up to the local sequence number order. core identifies the copy of the fabric that
 		// the number refers to, because a snapshot from another location can replace that copy.
 		began, core, order := clock.Monotonic(), v.fabric.Core(), v.fabric.NewestOrder()
+		v.clearSkipped(unlistedLabel) // the refresh tries all rows again
 		read, err := v.refresh(ctx)
 		<-v.views.cfg.RefreshSlots
 		if err != nil && ctx.Err() == nil && fabric.CodeOf(err) != fabric.HistoryGone { // it will probably fail until the data change

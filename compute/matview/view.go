@@ -116,13 +116,18 @@ func (v *view) isUnreadable(collection string) bool {
 // maxSkipped is how many skipped documents and rows a view records.
 const maxSkipped = 100
 
+// unlistedLabel stands for all that were skipped beyond maxSkipped. It sorts after the other labels.
+const unlistedLabel = "yet another document or row"
+
 // markSkipped records that a document or row was skipped.
 func (v *view) markSkipped(label string, err error) {
 	if v.skipped == nil {
 		v.skipped = map[string]string{}
 	}
-	if len(v.skipped) < maxSkipped {
+	if _, listed := v.skipped[label]; listed || len(v.skipped) < maxSkipped {
 		v.skipped[label] = err.Error()
+	} else {
+		v.skipped[unlistedLabel] = "there were too many to list"
 	}
 	v.publishSkipped()
 }

@@ -1,0 +1,49 @@
+package api
+
+import (
+	"sync/atomic"
+
+	"github.com/selvedge-db/selvedge/compute/matview"
+	"github.com/selvedge-db/selvedge/errcode"
+	"github.com/selvedge-db/selvedge/query"
+)
+
+// incompleteViews notes whether a query reads a materialized query that has failed, or has left out documents or rows.
+type incompleteViews struct {
+	first atomic.Pointer[query.Warning] // a query can open collections while it runs, on several goroutines
+}
+
+// watchIncompleteViews extends the access check of a request. It returns nil if the fabric has no materialized queries.
+func watchIncompleteViews(s *Service, c *Call, r *query.Request) *incompleteViews {
+	if _, hasDefinitions := c.Fabric.Collection(matview.Catalogue); !hasDefinitions && c.Fabric.Scope.Region == "" {
+		return nil
+	}
+	views := viewsOf(s, c)
+	if views == nil {
+		return nil
+	}
+	found, access, refuse := &incompleteViews{}, r.Access, r.Options.FailOnWarning
+	r.Access = func(collection string, write bool) error {
+		if err := access(collection, write); err != nil {
+			return err
+		}
+		if state, _ := views.State(collection); state.LeftOut == "" && state.Fault == "" {
+			return nil
+		}
+		e := Fail(errcode.IncompleteRows, "%s", quote(collection))
+		if refuse {
+			return e
+		}
+		found.first.CompareAndSwap(nil, &query.Warning{Number: errcode.Lookup(e.Code).Num, Message: e.Message})
+		return nil
+	}
+	return found
+}
+
+// appendWarning adds the warning, if there is one. v may be nil.
+func (v *incompleteViews) appendWarning(list []query.Warning) []query.Warning {
+	if v == nil || v.first.Load() == nil {
+		return list
+	}
+	return append(list[:len(list):len(list)], *v.first.Load())
+}
