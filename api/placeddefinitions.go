@@ -67,7 +67,9 @@ func (d Declarations) describe(ctx context.Context, c *Call, v *fabric.View, inf
 		for k := range info.Promised.States {
 			s := &info.Promised.States[k]
 			p := state.Promises[s.Name]
-			s.Active, s.Since = p.Active, p.Since
+			if s.ConflictsWith == "" {
+				s.Active, s.Since = p.Active, p.Since
+			}
 			if c.Rights != nil && !c.Rights.Collection(info.Name).SeesAll() {
 				p.BrokenIn = nil // it names the regions whose documents violate the constraint
 				state.Promises[s.Name] = p

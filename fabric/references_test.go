@@ -202,10 +202,13 @@ func TestReferencesDoNotShareAnIndex(t *testing.T) {
 func storeClashingPair(r *replica, arrow string) {
 	r.runBesideOlderVersion(true)
 	pair := referenceOptions("a.b"+arrow+"customers", "a_b"+arrow+"guests")
+	promises := schema.PromisesOf(pair)
+	promises.Owner = r.self
+	pair[schema.ExtraPromises] = promises.Text()
 	v := r.core.NewView(r.wall)
 	defer func() { _ = v.Close() }()
 	orders, _ := v.Collection("orders")
-	orders.Promises.Reference = schema.PromisesOf(pair).Reference // only new references are validated
+	orders.Promises.Reference = promises.Reference // only new references are validated
 	r.mustSchema(fabric.SetProperties("orders", fabric.Properties{Extra: pair}))
 }
 
