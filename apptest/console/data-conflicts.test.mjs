@@ -76,3 +76,18 @@ test('conflicts come a page at a time', async ({ page, open }) => {
   await until(async () => bottom().then(() => table.getAttribute('aria-rowcount')).then((n) => n === '131'), 'both pages have come')
   await bottom().then(() => table.locator('[aria-rowindex="131"]').getByText('pairs/').waitFor()) // the second page may have come after the last look
 })
+
+test('a conflict of a definition shows both settings', async ({ page, open, axe, shot }) => {
+  await api('POST', '/collection', { name: 'defined' })
+  await until(async () => (await api('GET', '/collection/defined', undefined, { at: 2, fail: false })).name === 'defined', 'it is in Tokyo')
+  await cutTokyo()
+  for (const at of [0, 2]) await api('PUT', '/collection/defined/properties', { schema: { rule: { required: [`field${at}`] } } }, { at })
+  await api('DELETE', '/mesh/links')
+  await until(async () => (await api('GET', '/conflicts?collection=defined')).result.length === 1, 'the conflict is noted')
+  await open('data/defined?tab=conflicts')
+  await id(page, 'data-conflicts').locator('.table-body .table-row').filter({ hasText: 'schema' }).click()
+  await id(page, 'data-conflict').getByText('changed this setting').waitFor()
+  assert.equal(await id(page, 'data-conflict-do').count(), 0)
+  await axe()
+  await shot(page, 'data-conflict-definition')
+})

@@ -50,16 +50,16 @@ test('promises are declared, kept and withdrawn', async ({ page, open, axe, shot
   await promise(page, 'check(b > 0)').waitFor()
   assert.deepEqual(await checks(), ['a > 0', 'b > 0', 'end > start'])
   await declareElsewhere('c > 0')
-  // One that is declared between the page's read and its write is lost, and the page says so.
+  // One that is declared between the page's read and its write stays too.
   await page.route(`**${path}`, async (route) => {
     if (route.request().method() === 'PUT') await declareElsewhere('e > 0')
     await route.fallback()
   })
   await promise(page, 'check(b > 0)').getByTestId('data-promise-withdraw').click()
   await id(page, 'confirm-action').click()
-  assert.match(await id(page, 'data-promise-warning').textContent(), /^check\(e > 0\) is withdrawn/)
-  assert.deepEqual(await checks(), ['a > 0', 'c > 0', 'end > start'])
-  await shot(page, 'data-promises-warning')
+  await promise(page, 'check(b > 0)').waitFor({ state: 'detached' })
+  assert.deepEqual(await checks(), ['a > 0', 'c > 0', 'e > 0', 'end > start'])
+  await shot(page, 'data-promises-kept')
 })
 
 test('a refusal is said beside the field', async ({ page, open, axe }) => {

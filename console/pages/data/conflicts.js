@@ -3,6 +3,7 @@
 import { h, replace } from '../../app/dom.js'
 import { ago, count, short, time, visible } from '../../app/text.js'
 import { jsonView } from '../../app/jsonview.js'
+import { dialog as showDialog } from '../../app/dialog.js'
 import { table } from '../../app/table.js'
 import { aborted, button, formDialog, problem, scope, select } from './parts.js'
 import { elements, member, members, string } from './scan.js'
@@ -138,7 +139,7 @@ const STATES = {
 }
 
 const COLUMNS = [
-  { name: 'document', title: 'Document', width: 'minmax(9rem, 1.2fr)', cell: c => h('span', { class: 'data-linklike mono', title: 'Compare the two values' }, visible(short(`${c.collection}/${c.key}`, 120))) },
+  { name: 'document', title: 'Document', width: 'minmax(9rem, 1.2fr)', cell: c => h('span', { class: 'data-linklike mono', title: 'Compare the two values' }, visible(short(c.key === '' ? c.collection : `${c.collection}/${c.key}`, 120))) },
   { name: 'path', title: 'Field', width: 'minmax(6rem, 0.8fr)', cell: c => (c.path === '' ? h('em', null, 'whole document') : short(c.path, 60)) },
   { name: 'kept', title: 'Kept', width: 'minmax(10rem, 1.4fr)', cell: c => (c.reason === 'dropped' ? h('em', { class: 'muted' }, 'collection dropped') : sideCell(c.kept)) },
   { name: 'lost', title: 'Lost', width: 'minmax(10rem, 1.4fr)', cell: c => sideCell(c.lost) },
@@ -157,6 +158,14 @@ async function showConflict(host, c, signal, changed) {
   const now = h('div', { class: 'col' }, 'Reading the current value')
   const side = (title, s, kind) => h('section', { class: 'card col grow' }, h('h3', null, title, ' ', h('span', { class: ['badge', kind] }, visible(s.location))),
     s.value === undefined ? h('p', { class: 'muted' }, c.path === '' ? 'Removed the document.' : 'Removed the field.') : jsonView(s.value, { label: title, text: true }), h('small', { class: 'muted mono' }, s.rev))
+  if (c.key === '' && c.reason === 'concurrent') {
+    showDialog({
+      title: visible(`${c.collection}, ${short(c.path, 200)}`), testid: 'data-conflict', wide: true, actions: [{ label: 'Close', kind: '', testid: 'data-conflict-cancel' }],
+      body: h('div', { class: 'col' }, h('p', { class: 'muted' }, `Two locations changed this setting at the same time. To use the lost value, declare it again. Found ${time(c.at)}.`),
+        h('div', { class: 'data-sides' }, side('Kept', c.kept, 'good'), side('Lost', c.lost, 'warn'))),
+    })
+    return
+  }
   const dialog = formDialog({
     title: `${c.collection}/${c.key}${c.path ? ', ' + visible(short(c.path, 200)) : ''}`, testid: 'data-conflict', wide: true, action: 'Use the lost value',
     body: h('div', { class: 'col' }, h('p', { class: 'muted' }, `${REASONS[c.reason] ?? c.reason} Found ${time(c.at)}.`), h('div', { class: 'data-sides' }, c.reason === 'dropped' ? null : side('Kept', c.kept, 'good'), side('Lost', c.lost, 'warn')), h('h3', null, 'Now'), now,

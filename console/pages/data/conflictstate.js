@@ -34,6 +34,7 @@ function stands(c, side, now) {
  * @param {{call: Function}} api @param {Conflict[]} conflicts @param {AbortSignal} signal
  */
 export async function learnStates(api, conflicts, signal) {
+  conflicts = conflicts.filter(c => c.key !== '') // the others concern no document
   if (conflicts.length === 0) return
   const list = conflicts.map(c => ({ id: `${c.collection}/${c.key}`, names: namesOf(c) }))
   const text = await api.call('POST', '/cursor', { body: { query: QUERY, bindVars: { conflicts: list }, batchSize: list.length }, raw: true, signal })
