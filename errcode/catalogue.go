@@ -277,7 +277,6 @@ func dataRows() []Row {
 		{NotRaised, 409, 30041, "an increasing field is not raised", "`present` holds the current value. Write a greater value, or leave the field out.", 0},
 		{Sealed, 409, 30042, "the field is sealed", "`present` holds the value currently in effect. GET /document/C/KEY/seal shows whether it is final.", 0},
 		{DerivedRows, 400, 30064, "the rows of a materialized query cannot be written", "Write to the collections that the query reads, and the rows are updated automatically. GET /collection/NAME shows the query.", 0},
-		{IncompleteRows, 409, 30170, "the materialized query fails on some documents, so its rows are incomplete or out of date", "GET /collection/NAME names the cause in `upkeep`. Correct those documents, or the query.", 0},
 		{PromisePending, 503, 30043, "the declaration is not known everywhere yet", "Repeat the request when every location has been reached.", 1},
 		{Internal, 500, 4, "internal error", "This is a failure in the database itself. The log of the location has the cause under the request id; please report it.", 0},
 	}
@@ -327,6 +326,7 @@ func queryRows() []Row {
 		{ResourceLimit, 400, 32, "resource limit exceeded", "The message names the limit. Read or return less; for the memory of a query, raise `memoryLimit` up to what the configuration allows.", 0},
 		{QueueFull, 503, 21003, "too many queries run", "Repeat the query after the time in `Retry-After`.", 1},
 		{QueryFailed, 400, 1599, "the query failed", "`errorNum` is the number that AQL databases use for this error, and the message gives the cause.", 0},
+		{IncompleteRows, 409, 30170, "the materialized query fails on some documents, so its rows are incomplete or out of date", "GET /collection/NAME names the cause in `upkeep`. Correct those documents, or the query.", 0},
 	}
 }
 

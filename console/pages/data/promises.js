@@ -44,8 +44,7 @@ export function promisesView(host) {
     try {
       const change = form.change()
       if (!change) throw Object.assign(new Error('The field is empty.'), { next: 'Enter a value like the example in it.' })
-      const { invariants } = await read()
-      const reply = await host.api.call('PUT', path, { body: { ...together([change], invariants), baseInvariants: invariants }, timeout: 0, signal: life.signal })
+      const reply = await host.api.call('PUT', path, { body: addition(change, await read()), timeout: 0, signal: life.signal })
       take(reply)
       replace(message, warnings(reply.warnings))
       form.clear()
@@ -79,6 +78,9 @@ export function promisesView(host) {
     close() { clearTimeout(timer); life.close() },
   }
 }
+
+/** The request that adds a promise, and keeps what others have changed since the read. @param {any} change @param {{invariants?: any}} current */
+const addition = (change, { invariants }) => ({ ...together([change], invariants), baseInvariants: invariants })
 
 /** @param {string[]} [texts] */
 const warnings = (texts = []) => texts.map((text) => h('p', { class: 'data-news', role: 'alert', data: { testid: 'data-promise-warning' } }, visible(text)))
