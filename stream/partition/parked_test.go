@@ -256,9 +256,12 @@ func TestParkedMessagesOutliveTheRetention(t *testing.T) {
 			s.publish("", 5*time.Second, "stale")
 			s.publish("", 2*time.Minute, "kept")
 			s.drainAndExpect(2)
-			retention := 10 * time.Second
+			if s.global == nil { // the fixture's unused global subscription would keep the messages in the stream
+				check(t, Each(s.log, func(g *Subscription) error { _, err := s.coordinator.Remove(t.Context(), g); return err }))
+			}
+			retention := time.Minute
 			check(t, s.log.Fabric.Streams().Alter(t.Context(), "s", fabric.StreamChange{Retention: &retention, Compact: &compact}))
-			if <-time.After(2 * time.Minute); s.countMessages("s") != 0 && !compact {
+			if <-time.After(2*time.Minute + 2*retention - 5*time.Second); s.countMessages("s") != 0 && !compact {
 				t.Fatal("the stream still has messages")
 			}
 			if compact {
