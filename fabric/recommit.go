@@ -73,6 +73,7 @@ func (r *Recommit) ReplayEntry(ctx context.Context, stamp clock.Stamp, record []
 	if old.shared {
 		return r.recommitEachDocument(ctx, old)
 	}
+	old.carried = old.clientRecords
 	return r.recommitTransaction(ctx, old)
 }
 
@@ -87,7 +88,8 @@ func (r *Recommit) commitOrRefuse(ctx context.Context, old *unsentTransaction, r
 		if refusal = p.refusal; refusal != "" {
 			break
 		}
-		receipt, err := r.Fabric.Commit(ctx, Transaction{Writes: p.writes, Messages: p.batches, Idempotency: old.idempotencyKey, resolved: p.resolved})
+		receipt, err := r.Fabric.Commit(ctx, Transaction{Writes: p.writes, Messages: p.batches, Idempotency: old.idempotencyKey, resolved: p.resolved,
+			key: txKey{carried: old.carried}})
 		switch code := CodeOf(err); {
 		case err == nil:
 			r.recordCommit(p, receipt.Stamp)
@@ -119,6 +121,7 @@ type unsentTransaction struct {
 	docs           []*unsentDocument
 	other          []codec.Change // Points, Messages and Truncate
 	clientRecords  [][]byte       // idempotency records of clients, which begin with the 16-byte hash of the key
+	carried        [][]byte       // those of them that the new commit stores again
 	schema         []*unsentDocument
 	reads          []strongRead // of single-writer documents
 	shared         bool         // its documents were independent writes of a bulk request

@@ -32,16 +32,22 @@ func isSharedMarker(ch *codec.Change) bool {
 // refused.
 func (r *Recommit) recommitEachDocument(ctx context.Context, old *unsentTransaction) (RecommitOutcome, error) {
 	records := map[string][][]byte{} // the client's idempotency records by the document keys that they list
+	carried := map[string][][]byte{} // by their last key only, because a stored record makes the documents that it lists count as repeated
 	for _, record := range old.clientRecords {
 		reader := codec.NewReader("idempotency record", record)
 		receipt, _ := readResults(&reader, clock.Stamp{})
 		for _, result := range receipt.Results {
 			records[result.Key] = append(records[result.Key], record)
 		}
+		if n := len(receipt.Results); n > 0 {
+			last := receipt.Results[n-1].Key
+			carried[last] = append(carried[last], record)
+		}
 	}
 	worst := RecommitSkipped
 	for i, d := range old.docs {
-		single := &unsentTransaction{stamp: old.stamp, idempotencyKey: old.idempotencyKey + "#" + strconv.Itoa(i), seen: old.seen, docs: []*unsentDocument{d}, clientRecords: records[d.key]}
+		single := &unsentTransaction{stamp: old.stamp, idempotencyKey: old.idempotencyKey + "#" + strconv.Itoa(i), seen: old.seen, docs: []*unsentDocument{d}, clientRecords: records[d.key],
+			carried: carried[d.key]}
 		outcome, err := r.recommitTransaction(ctx, single)
 		if err != nil {
 			return RecommitSkipped, err

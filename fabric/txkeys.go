@@ -2,10 +2,11 @@ package fabric
 
 import "github.com/selvedge-db/selvedge/internal/feature"
 
-// txKey is what an interactive transaction adds to its idempotency record.
+// txKey is what an interactive or salvaged transaction adds to its idempotency record.
 type txKey struct {
-	once  string // see Tx.Once
-	asked uint64 // see Tx.StandFor
+	once    string   // see Tx.Once
+	asked   uint64   // see Tx.StandFor
+	carried [][]byte // the records of the clients whose requests a Recommit commits again
 }
 
 // Once makes the commit store an idempotency record without results, which Fabric.Repeated finds. If the key has a record

@@ -35,6 +35,7 @@ func TestRegions(t *testing.T) {
 	t.Run("apply", func(t *testing.T) { regionsApply(t, p) })
 	run("settings", regionsSettings)
 	run("routing", regionsRouting)
+	run("repeats", regionsRepeats)
 	run("spread", regionsSpread)
 	run("spread refused", regionsSpreadRefused)
 	run("compute totals", regionsTotals)

@@ -18,7 +18,11 @@ func TestRepeatedQueryWritesOnce(t *testing.T) {
 	for range 2 {
 		fra.expectTimeout(504, "committed and on disk here", "POST", "cursor", withdrawTen, headers...)
 	}
+	const other = `{"query":"FOR i IN [] INSERT {} INTO accounts"}` // both sides create the collection of results
+	syd.expect(201, "", "POST", "cursor", other, "Idempotency-Key", "other")
 	d.Links().HealAll()
+	same(t, at(t, d, "fra", "shop"), at(t, d, "syd", "shop"))
+	fra.expect(201, "", "POST", "cursor", other, "Idempotency-Key", "other")
 	for _, location := range []caller{fra, syd} {
 		stored, _ := fra.expect(200, "", "GET", "document/accounts/ann", "")
 		location.expect(201, field(t, stored, "_rev"), "POST", "cursor", withdrawTen, headers...)
@@ -70,4 +74,22 @@ func TestBulkKeepsReferencesInOrderAcrossLocations(t *testing.T) {
 	if text, _ := syd.expect(202, "", "POST", "document/staff", "["+strings.Join(items, ",")+"]", "Selvedge-Deadline", "1m"); strings.Contains(text, "error") {
 		t.Error(text)
 	}
+}
+
+// regionsRepeats repeats writes for the region eu at an outsider and at both members.
+func regionsRepeats(t *testing.T, p *regionPlanet) {
+	f := routedFabric{p.createFabric(t, "repeats", euAndUS("forward")...)}
+	f.expect(200, "", `fra POST /collection {"name":"people","placement":{"by":"region"}}`)
+	f.expect(200, "", `fra POST /collection {"name":"likes","type":3,"placement":{"by":"_from"}}`)
+	f.expect(202, "", `fra POST /graph {"name":"g","edgeDefinitions":[{"collection":"likes","from":["people"],"to":["people"]}]}`)
+	f.expect(202, "", `fra POST /document/people {"_key":"ana","region":"eu","n":0}`)
+	key := []string{"Idempotency-Key", "k"}
+	for _, location := range []string{"nyc", "nyc", "fra", "lon"} {
+		f.awaitReplication()
+		f.expect(200, "", location+` PUT /collection/likes/truncate`, key...)
+		f.expect(201, `"result":[1]`, location+` POST /cursor {"query":"FOR p IN people FILTER p.region == 'eu' UPDATE p WITH {n: p.n + 1} IN people RETURN NEW.n"}`, key...)
+		f.expect(202, "", location+` POST /graph/g/edge/likes {"_from":"people/eu:ana","_to":"people/eu:ana"}`, key...)
+	}
+	f.awaitReplication()
+	f.expect(200, `"count":1`, `fra GET /collection/likes/count`)
 }
