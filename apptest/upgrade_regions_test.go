@@ -20,6 +20,7 @@ const upgradedApplication = `{
 		"orders": {"placement": {"by": "region"}},
 		"carts": {"placement": {"shardBy": "id", "shards": 2}},
 		"members": {"invariants": {"unique": [["id"]]}, "events": true},
+		"keyed": {},
 		"greetings": {}
 	},
 	"roles": {"member": {"collections": {"members": ["read"]}, "rows": {"members": "d.id == @id"}}},
@@ -61,6 +62,7 @@ func TestRollingUpgradeOfRegionsAndMachines(t *testing.T) {
 			u.launch(i)
 			u.awaitProgress()
 		}
+		u.checkKeyedQuery(location)
 	}
 	stop()
 	writers.Wait()
@@ -75,6 +77,24 @@ func TestRollingUpgradeOfRegionsAndMachines(t *testing.T) {
 		}
 		if r := u.mustSend(location, "/application/diff", `{"definition":`+upgradedApplication+`}`); !strings.Contains(r.body, `"changes":[]`) {
 			t.Errorf("the upgrade has changed the application: %s", r)
+		}
+	}
+}
+
+// checkKeyedQuery repeats a query at each machine of an upgraded location. The other location must store it, whatever its version.
+func (u *regionalUpgrade) checkKeyedQuery(location int) {
+	query := object{"query": "INSERT {} INTO keyed RETURN NEW._rev"}
+	headers := []string{"Idempotency-Key", u.locations[location], "Selvedge-Durability", "2"}
+	var first struct{ Result []string }
+	u.mustSend(location, "/cursor", query, headers...).decode(&first)
+	for machine := range 3 {
+		c, r := restClient{port: u.port + 3*location + machine, prefix: "/_fabric/" + u.fabric}.with(headers...), restReply{}
+		eventually(func() bool {
+			r = c.send("POST", "/cursor", query)
+			return r.ok()
+		})
+		if !strings.Contains(r.body, first.Result[0]) {
+			u.t.Errorf("the query has returned %s, and its repeat %s", first.Result, r)
 		}
 	}
 }
