@@ -15,6 +15,7 @@ import (
 	"github.com/selvedge-db/selvedge/api"
 	"github.com/selvedge-db/selvedge/api/rolereview"
 	"github.com/selvedge-db/selvedge/errcode"
+	"github.com/selvedge-db/selvedge/query/predicate"
 	"github.com/selvedge-db/selvedge/value"
 )
 
@@ -49,6 +50,15 @@ func (v Verbs) Roles(_ context.Context, c *api.Call) ([]Role, error) {
 		return nil, api.AsError(err)
 	}
 	return rolereview.Review(c.Fabric, v.service.Access().Operations, stored...)
+}
+
+// FilterOf translates a row condition into the filter with which a query selects the same documents.
+func FilterOf(condition string) (string, error) {
+	c, err := predicate.NewCondition(condition)
+	if err != nil {
+		return "", api.Fail(api.BadParameter, "condition: %v", err)
+	}
+	return c.Filter(), nil
 }
 
 // Role describes a role of the fabric.

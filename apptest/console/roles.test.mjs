@@ -58,6 +58,8 @@ test('a role is made without any JSON, and a mistake is told at its field', asyn
   await axe()
   await page.locator('.dialog-body').evaluate((node) => node.scrollTo(0, 0))
   await shot(page, 'access-role')
+  await id(page, 'access-rows-orders').fill('d.owner > 1') // true of every text in a query, and of none in a role
+  await id(page, 'access-rows-count-orders').getByText('Matches 0 of 3 documents.').waitFor()
   await id(page, 'access-rows-orders').fill('d.owner = @user')
   await id(page, 'access-rows-count-orders').getByText('write == to compare').waitFor()
   await id(page, 'access-role-save').click()

@@ -38,7 +38,16 @@ func (q *request) listRoles() error {
 	if err != nil {
 		return err
 	}
-	return q.result(http.StatusOK, each(all, func(r *roles.Role) value.Value { return value.Object(roleMembers(r)...) }))
+	list := each(all, func(r *roles.Role) value.Value { return value.Object(roleMembers(r)...) })
+	condition := q.query.get("condition")
+	if condition == "" {
+		return q.result(http.StatusOK, list)
+	}
+	filter, err := roles.FilterOf(condition)
+	if err != nil {
+		return err
+	}
+	return q.ok(http.StatusOK, member("result", list), str("filter", filter))
 }
 
 // showRole answers GET /role/ROLE.

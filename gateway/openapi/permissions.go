@@ -22,7 +22,7 @@ func roles() []Operation {
 	const rolesReply = `200 {...Ok, result: [string], unlimited: boolean, stale?: boolean}`
 	const review = `implied?: {collections?: <[string]>, operations?: {deny: [string]}}, warnings?: [string]`
 	return append([]Operation{
-		{Method: "GET", Path: "/role", ID: "listRoles", Summary: "Lists the roles of the fabric.", Replies: `200 {...Ok, result: [{...Role, ` + review + `}]}`},
+		{Method: "GET", Path: "/role", ID: "listRoles", Summary: "Lists the roles of the fabric. Given a row condition, it adds the equivalent filter of a query.", Query: `condition?: string`, Replies: `200 {...Ok, filter?: string, result: [{...Role, ` + review + `}]}`},
 		{Method: "GET", Path: "/role/{role}", ID: "showRole", Summary: "Shows a role.", Replies: `200 {...Ok, ...Role, ` + review + `}`},
 		{Method: "PUT", Path: "/role/{role}", ID: "setRole", Summary: "Creates or replaces a role. It refuses restrictions that cannot work, and warns about names that match no data.", Body: `{name?: string, ...RoleRules, ...}`, Replies: `200 {...Ok, ...Role, ` + review + `}`},
 		{Method: "DELETE", Path: "/role/{role}", ID: "removeRole", Summary: "Removes a role that is not assigned.", Replies: `200 {...Ok, name: string}`},

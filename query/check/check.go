@@ -307,7 +307,7 @@ func callsAnything(name string) bool { return name == "CALL" || name == "APPLY" 
 // function finds a function and checks the number of arguments.
 func (c *checker) function(call *ast.Call) *fn.Function {
 	f, ok := fn.Lookup(call.Name)
-	if !ok || f.Internal {
+	if !ok || f.Internal && !f.InFilters {
 		cure := ""
 		if near := fn.Suggest(call.Name); len(near) > 0 {
 			cure = "did you mean " + near[0] + "()?"

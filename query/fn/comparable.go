@@ -9,12 +9,12 @@ const (
 )
 
 var comparableFunctions = []Function{{
-	Name: Comparable, Family: "control", Internal: true, Deterministic: true, Cost: 1, Returns: Bool,
+	Name: Comparable, Family: "control", Internal: true, InFilters: true, Deterministic: true, Cost: 1, Returns: Bool,
 	Params: []Param{one("left", Anything), one("right", Anything)},
 	Doc:    "Tells whether two values can be compared without comparing different types, at any depth. Null fits every type.",
 	Eval:   func(_ *Context, a []value.Value) value.Value { return value.Bool(sameType(a[0], a[1])) },
 }, {
-	Name: ComparableItems, Family: "control", Internal: true, Deterministic: true, Cost: 5, Returns: Bool,
+	Name: ComparableItems, Family: "control", Internal: true, InFilters: true, Deterministic: true, Cost: 5, Returns: Bool,
 	Params: []Param{many("arrays", Anything)},
 	Doc:    "Tells whether all arguments are arrays or null, and all their elements are of one type.",
 	Eval:   func(_ *Context, a []value.Value) value.Value { return value.Bool(sameItemType(a)) },

@@ -73,6 +73,8 @@ type Function struct {
 	Deterministic, Stable, Reads bool
 	// Internal functions are called by what the checker writes, and by no query.
 	Internal bool
+	// InFilters lets queries call an internal function, because the filters that are made from row conditions have it.
+	InFilters bool
 	// OnCollection is the function to call instead, with the name as a string, when the first argument is a collection.
 	OnCollection string
 	Eval         func(c *Context, args []value.Value) value.Value

@@ -20,6 +20,7 @@ const documentVariable = "d"
 // Condition is a compiled row-level security predicate over a document d and the attributes of the signed-in caller, such as
 // "d.owner == @user".
 type Condition struct {
+	strict     ast.Expr // see Filter
 	text       string
 	attributes []string // in order of appearance
 	parts      []Part
@@ -82,7 +83,8 @@ func NewCondition(text string) (*Condition, error) {
 		c.parts = append(c.parts, part)
 	}
 	s.checkTypes = true // the parts need no type guards, because they may match more documents than the condition
-	return c, c.compile(vars[0], s.truthTest(e, true))
+	c.strict = s.truthTest(e, true)
+	return c, c.compile(vars[0], c.strict)
 }
 
 // compile builds the test of an expression over a document.
@@ -99,6 +101,15 @@ func (c *compiledCondition) compile(variable *ast.Variable, e ast.Expr) error {
 
 // String is the text of the condition.
 func (c *Condition) String() string { return c.text }
+
+// Filter returns an expression for a query that is true exactly if the condition holds. Attributes are its bind parameters.
+func (c *Condition) Filter() string {
+	text := "(" + ast.String(c.strict) + ")"
+	for _, name := range c.attributes {
+		text += " AND @" + name + " != null"
+	}
+	return text
+}
 
 // Attributes returns the names of the attributes that the condition uses.
 func (c *Condition) Attributes() []string { return c.attributes }

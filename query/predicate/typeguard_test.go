@@ -22,6 +22,9 @@ func evalCondition(t *testing.T, text, attributes, doc string) bool {
 	if stored := b.HoldsStored([]byte(doc), "c", nil); stored != got {
 		t.Errorf("%s of %s: %v as a value, %v as stored text", text, doc, got, stored)
 	}
+	if filtered, err := predicate.EvalFilter(c.Filter(), parsed(t, attributes), parsed(t, doc)); err != nil || filtered != got {
+		t.Errorf("%s of %s: %v, but %v by the filter %s: %v", text, doc, got, filtered, c.Filter(), err)
+	}
 	return got
 }
 

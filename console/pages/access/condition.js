@@ -26,13 +26,16 @@ const shown = 5
  * @returns {Promise<{count: string, all: string, some: any[]}>}
  */
 export async function matches(api, collection, condition, attributes, signal) {
+  // Roles compare missing values and different types more strictly than queries do.
+  const { filter } = await api.call('GET', `/role?condition=${encodeURIComponent(condition)}`, { signal })
+  if (!filter) throw new Error('This location runs an older version, which cannot count the matches.')
   const query = `RETURN {
     count: LENGTH(FOR d IN @@of FILTER (
-${condition}
+${filter}
 ) LIMIT ${most + 1} RETURN 1),
     all: LENGTH(FOR d IN @@of LIMIT ${most + 1} RETURN 1),
     some: (FOR d IN @@of FILTER (
-${condition}
+${filter}
 ) LIMIT ${shown} RETURN d) }`
   const bindVars = { '@of': collection, ...Object.fromEntries(attributesIn(condition).map((name) => [name, attributes[name] ?? null])) }
   const { result: [found] } = parse(await api.call('POST', '/export', { body: stringify({ query, bindVars }), raw: true, signal }))
