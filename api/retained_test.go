@@ -1,6 +1,7 @@
 package api
 
 import (
+	"strings"
 	"testing"
 	"time"
 
@@ -31,5 +32,19 @@ func TestRetainedPublishIsNotBilledForItsCommit(t *testing.T) {
 	meter.End(&c.work)
 	if ms := meter.LimitUsageOf("t").ProcessorMs; ms != 0 || meter.Now() == 0 {
 		t.Errorf("billed %d ms of %s", ms, meter.Now())
+	}
+}
+
+func TestRetainedNameFitsOrIsRefused(t *testing.T) {
+	t.Parallel()
+	f := openSingleLocation(t)
+	for length, fits := range map[int]bool{55: true, 56: false, 64: false} {
+		p := Publication{Stream: strings.Repeat("s", length), Retain: true, StreamMessage: StreamMessage{Key: "k", Payload: []byte("a")}}
+		if err := stream.Ensure(t.Context(), f, p.Stream, false); err != nil {
+			t.Fatal(err)
+		}
+		if _, err := p.retainWrites(t.Context(), f); fits != (err == nil) || !fits && AsError(err).Code != BadName {
+			t.Errorf("a name of %d bytes: %v", length, err)
+		}
 	}
 }

@@ -224,3 +224,25 @@ func TestWorkerDeploymentWarnsWhereStrictMatters(t *testing.T) {
 		}
 	}
 }
+
+func TestWorkerStateSurvivesLosingDeploymentWithOtherInputs(t *testing.T) {
+	t.Parallel()
+	fra, lon := startWorkerSites(t)
+	const count = "CREATE STREAM %[1]s (x LONG); CREATE TABLE counts (n LONG); INSERT INTO counts SELECT count() AS n FROM %[1]s;"
+	publish := func(want string) {
+		fra.expect(2, "POST", "/streams/s/messages", `[{"value":{"x":1}}]`)
+		lon.awaitRows("FOR c IN counts SORT c.n RETURN c.n", want)
+	}
+	fra.deploy("p", fmt.Sprintf(count, "s"))
+	publish("[1]")
+	duringCut(fra, lon, func() {
+		fra.deploy("p", fmt.Sprintf(count, "other"))
+		lon.deploy("p", fmt.Sprintf(count, "s"))
+	})
+	publish("[1,2]")
+	lon.await("GET", "/streams/other/subscriptions", "", `"result":[]`)
+	lon.deploy("p", fmt.Sprintf(count, "other"))
+	lon.deploy("p", fmt.Sprintf(count, "s")+" -- afresh") // the abandoned subscription may still exist
+	fra.await("GET", "/pipelines/p", "", "afresh")
+	publish("[1,1,2]")
+}

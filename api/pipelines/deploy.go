@@ -124,12 +124,20 @@ func (p Verbs) Deploy(ctx context.Context, c *api.Call, r DeployRequest) (Info, 
 	}
 	c.Observe(receipt.Vector) // gives the caller's session read-your-writes for this commit
 	d.DeclareOutbox(ctx, env) // subscribes to the queue of rows that wait for sinks
-	if err := cmp.Or(p.unsubscribe(ctx, c, r.Name, abandonedStream), pipelinerunner.ReleaseLinks(ctx, env.DB, previous, &d)); err != nil {
+	if err := cmp.Or(p.abandon(ctx, c, r.Name, abandonedStream), pipelinerunner.ReleaseLinks(ctx, env.DB, previous, &d)); err != nil {
 		return Info{}, err
 	}
 	info, err := p.Get(ctx, c, r.Name)
 	info.Created, info.Warnings = created, slices.Concat(warnings, advice, localInputWarnings(c.Fabric, &d))
 	return info, err
+}
+
+// abandon removes the subscription that a deployment has given up, unless the runner does that later.
+func (p Verbs) abandon(ctx context.Context, c *api.Call, name, subscribed string) error {
+	if pipelinerunner.KeepsAbandoned(c.Fabric) {
+		return nil
+	}
+	return p.unsubscribe(ctx, c, name, subscribed)
 }
 
 // inheritState lets d continue from the previous definition, if any. If d has to give up the old subscription, and with it all state, it

@@ -280,7 +280,9 @@ func (p Verbs) removeLeftovers(ctx context.Context, c *api.Call, name string, st
 			continue
 		}
 		if err := api.StreamsOf(p.service).RemoveGlobal(ctx, c, subscription); err != nil {
-			return found, err
+			if left, lookupErr := pipelinerunner.Leftover(c.Fabric, name, coll.Name); left != nil || lookupErr != nil { // otherwise a runner was first
+				return found, err
+			}
 		}
 		found = true
 	}

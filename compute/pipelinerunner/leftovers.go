@@ -3,12 +3,15 @@ package pipelinerunner
 import (
 	"context"
 	"errors"
+	"slices"
 	"strings"
 	"time"
 
+	"github.com/selvedge-db/selvedge/clock"
 	"github.com/selvedge-db/selvedge/compute"
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/internal/env"
+	"github.com/selvedge-db/selvedge/internal/feature"
 	"github.com/selvedge-db/selvedge/stream"
 	"github.com/selvedge-db/selvedge/stream/delivery"
 	"github.com/selvedge-db/selvedge/stream/partition"
@@ -24,8 +27,11 @@ func Leftover(f *fabric.Fabric, name, streamName string) (*partition.Subscriptio
 	if errors.Is(err, delivery.ErrGone) {
 		return nil, nil
 	}
-	if err != nil || s == nil || s.Spec.Pipeline != name || MayBeDeployingElsewhere(f, s.StoredAt()) { // a user may have chosen the same name
+	if err != nil || s == nil || s.Spec.Pipeline != name { // a user may have chosen the same name
 		return nil, err
+	}
+	if MayBeDeployingElsewhere(f, s.StoredAt()) && !hasState(f, s) {
+		return nil, nil
 	}
 	core := f.Core()
 	d, err := Find(f, name)
@@ -38,6 +44,52 @@ func Leftover(f *fabric.Fabric, name, streamName string) (*partition.Subscriptio
 		}
 	}
 	return s, nil
+}
+
+// hasState reports whether a pipeline has run on a subscription, which proves that its definition has arrived.
+func hasState(f *fabric.Fabric, s *partition.Subscription) bool {
+	v := f.View()
+	defer closeView(v)
+	return slices.ContainsFunc(s.Partitions(), func(part partition.Partition) bool {
+		record, err := s.Record(v, part)
+		return err == nil && len(record.State) > 0
+	})
+}
+
+// KeepsAbandoned reports whether a deployment that replaces all inputs leaves the old subscription to the runner, which removes it once
+// no concurrent deployment can need it.
+func KeepsAbandoned(f *fabric.Fabric) bool {
+	return !isSoleWriter(f) && f.FeatureLevel() >= feature.MergedDefinitions
+}
+
+// abandonTasks returns the task that removes the subscription of a pipeline after a deployment has abandoned it.
+func (r *Runner) abandonTasks(d Definition) []compute.Task {
+	plan, err := r.Plan(&d)
+	if err != nil {
+		return nil
+	}
+	f, subscribed, name := r.cfg.Fabric, d.SubscribedStream(plan), SubscriptionPrefix+d.Name
+	currentID := func() string {
+		if s, err := partition.Lookup(stream.NewLog(f, subscribed, ""), name); err == nil && s != nil && s.Spec.Pipeline == d.Name {
+			return s.ID
+		}
+		return "" // sweepLeftovers makes up for an error
+	}
+	id := currentID()
+	if id == "" {
+		return nil
+	}
+	cleanup := r.cfg.CleanupWhenStable(func(ctx context.Context, _ clock.Vector) error {
+		next, err := Find(f, d.Name)
+		if next == nil || !KeepsAbandoned(f) {
+			return err
+		}
+		if plan, err := r.Plan(next); err != nil || next.SubscribedStream(plan) == subscribed || currentID() != id {
+			return nil
+		}
+		return r.cfg.DB.Unsubscribe(ctx, subscribed, name)
+	})
+	return []compute.Task{{Name: d.Name + "/subscription", Version: id, Run: func(context.Context, func()) error { return nil }, Cleanup: cleanup}}
 }
 
 // sweepLeftovers removes leftovers until the context ends.

@@ -98,6 +98,7 @@ func (r *Runner) tasks(context.Context) (tasks []compute.Task, err error) {
 		tasks = append(tasks, r.sourcesTask(d), r.pipelineTask(d))
 		tasks = append(tasks, r.linkTasks(d)...)
 		tasks = append(tasks, r.orphanTasks(d)...)
+		tasks = append(tasks, r.abandonTasks(d)...)
 	}
 	if _, used := r.cfg.Fabric.Collection(Collection); used {
 		tasks = append(tasks, compute.Task{Name: "obsolete subscriptions", Version: r.cfg.Fabric.Core(), Run: r.removeObsoleteLinks}) // cannot collide: pipeline names contain no spaces
