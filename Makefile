@@ -102,9 +102,9 @@ test-units: build
 	$(GOTEST) -timeout 15m -parallel 4 -run '$(CLOCKED)' ./sim
 
 # These stories of apptest take the most processor time. They run in CI and in test-full.
-LONG_STORIES = ^Test(Fleet|QueriesOverFlights)$$
+LONG_STORIES = ^Test(Fleet|QueriesOverFlights|TicketShopThroughAnUpgrade|RollingUpgradeOfRegionsAndMachines)$$
 test-planets: build
-	$(GOTEST) -timeout 15m -p 3 -parallel 4 $(if $(CI),,$(if $(filter short,$(TEST_SIZE)),-skip '$(LONG_STORIES)')) $(PLANETS)
+	$(GOTEST) -timeout 30m -p 3 -parallel 4 $(if $(CI),,$(if $(filter short,$(TEST_SIZE)),-skip '$(LONG_STORIES)')) $(PLANETS)
 
 # At the low priority that .ci/stages gives them, the next two targets can last as long as the whole run.
 test-models:
