@@ -31,8 +31,7 @@ func (c *checker) declareAnnotated(p *parser, s *Stream) {
 				a.settings[k].text = "onerror.action"
 			}
 		case i == 0 && kind == formStore && s.form == formStream:
-			c.usesNewerSyntax = true
-			c.reportMistake(a.at, "@store has no effect before the stream "+s.Name, "write DEFINE TABLE, or leave @store out")
+			c.warnIgnored("@store before the stream "+s.Name, "it belongs before a table")
 			continue
 		case i == 0 && (s.form == formStream || s.form == formTable && kind == formStore):
 			s.form = kind

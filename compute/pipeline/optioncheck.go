@@ -26,7 +26,7 @@ func (c *checker) inheritOptions(s *Stream) {
 			return s.fieldIndex(name)
 		}
 		s.Key, s.Time = field("key", declared.keyName), field("event.time", declared.timeName)
-		s.Local, s.initialPosition = declared.Local, declared.initialPosition
+		s.Local = declared.Local
 		c.NeedsOptions = c.NeedsOptions || s.Key >= 0 || s.Local
 	}
 }
@@ -54,18 +54,16 @@ func (c *checker) checkDestination(s *Stream) {
 	case internal && s.Target != s.Name:
 		c.reportMistake(s.at, "nothing is published to "+s.Target+", because the program both writes and reads "+s.Name, "write CREATE STREAM GLOBAL, or leave the option stream out")
 	case s.Key < 0:
-	case s.Sink.Kind != "":
-		c.reportMistake(s.at, "a sink of the type "+string(s.Sink.Kind)+" has no key", "leave the option out")
 	case s.written && !s.Output && c.Placement == ByKey:
 		c.reportMistake(s.at, "key does not move the rows of "+s.Name+" to other slices", "leave the option out, or read the stream in a second pipeline")
-	case !s.Output:
+	case !s.Output || s.Sink.Kind != "":
 		c.warn("the key of " + s.Name + " has no effect: the program publishes no messages there")
 	}
 	if s.Sink.Kind != "" && strings.HasPrefix(s.streamOption, "stream") {
 		c.warn("the option " + s.streamOption + " has no effect: the type " + string(s.Sink.Kind) + " does not use it")
 	}
 	if s.Output && s.Local && s.Sink.Kind != "" && c.Placement != Everywhere {
-		c.reportMistake(s.at, "the rows of "+s.Name+" pass through a replicated stream, so the sink cannot be local", "leave LOCAL and replication.type out")
+		c.warn("LOCAL has no effect on " + s.Name + ": like the inputs, the queue of the sink is replicated")
 	}
 }
 
@@ -99,22 +97,15 @@ func (q *Query) isEventTime(column ast.Expr) bool {
 	return field.Var == q.From.EventTime || from.Time >= 0 && field.Var == q.From.Row[from.Time]
 }
 
+// checkInitialPosition warns of an input that takes its position from another declaration, and reports one whose own position is overridden.
 func (c *checker) checkInitialPosition(s *Stream) {
 	const option = "subscription.initial.position"
-	if s.initialPosition != "earliest" {
-		return
-	}
-	if s.written || s.Table {
-		c.reportMistake(s.at, option+" has no effect on "+s.Name+", which is not an input", "write it in the options of each source")
-	}
-	for _, other := range c.Streams {
-		switch {
-		case !other.Input || other.Connector != nil || other.initialPosition == s.initialPosition:
-		case s.Input && other.Target == s.Target:
-			c.reportMistake(other.at, s.Name+" and "+other.Name+" read one stream from different positions", "give both the same "+option)
-		case other.initialPosition == "":
-			c.warn(other.Name + " has no " + option + ", so it starts with the next message: write 'Earliest' or 'Latest' in its options")
-		}
+	switch earliest := c.StartsEarliest(s.Target); {
+	case !s.Input || s.Connector != nil:
+	case s.initialPosition == "" && earliest:
+		c.warn(s.Name + " has no " + option + ", so it follows another declaration and starts with the earliest message: write 'Earliest' or 'Latest' in its options")
+	case s.initialPosition != "" && earliest != (s.initialPosition == "earliest"):
+		c.reportMistake(s.at, "two sources read "+s.Target+" from different positions", "give both the same "+option)
 	}
 }
 

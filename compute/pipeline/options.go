@@ -52,15 +52,17 @@ func (c *checker) applyOption(s *Stream, option, text string) (hint string) {
 		if !strings.EqualFold(text, "earliest") && !strings.EqualFold(text, "latest") {
 			return "it is 'Earliest' or 'Latest'"
 		}
-		s.initialPosition = strings.ToLower(text)
+		c.Earliest, s.initialPosition = strings.EqualFold(text, "earliest"), strings.ToLower(text)
 	default:
 		return c.applyOtherOption(s, option, text)
 	}
 	return ""
 }
 
-// StartsEarliest reports whether a new pipeline reads the messages that an input stream already has.
-func (p *Program) StartsEarliest(input string) (earliest bool) {
+// StartsEarliest reports whether a new pipeline reads the messages that an input stream already has. An input without
+// subscription.initial.position follows the last such option in the program.
+func (p *Program) StartsEarliest(input string) bool {
+	earliest := p.Earliest
 	for _, s := range p.Streams {
 		if s.Input && s.Target == input && s.initialPosition != "" {
 			earliest = s.initialPosition == "earliest"

@@ -14,6 +14,7 @@ type Program struct {
 	Name, Description string // empty if the program declares none
 	Placement         Placement
 	Lateness          int64    // how late events may arrive, in milliseconds
+	Earliest          bool     // the last subscription.initial.position option in the text says Earliest; see StartsEarliest
 	LateStream        string   // the stream that gets late events; empty when they are dropped
 	Mistakes          []string // warnings about constructs that compile but do not behave as written
 	Streams           []*Stream

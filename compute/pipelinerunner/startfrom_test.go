@@ -14,7 +14,7 @@ FROM a INSERT INTO o; FROM b INSERT INTO o; FROM c INSERT INTO o;`)
 	if err != nil {
 		t.Fatal(err)
 	}
-	for input, want := range map[string]string{"a": stream.FromLatest, "b": stream.FromEarliest, "c": stream.FromLatest} {
+	for input, want := range map[string]string{"a": stream.FromLatest, "b": stream.FromEarliest, "c": stream.FromEarliest} {
 		if got := StartFrom(plan, input); got != want {
 			t.Errorf("%s starts from %s, want %s", input, got, want)
 		}
