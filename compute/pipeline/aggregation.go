@@ -145,12 +145,12 @@ func (a *aggregation) readOptions(p *parser, c *checker) {
 				p.fail(written.at, a.text+" cannot have this "+written.text, retentionHint)
 			}
 		case option == "purge.enable":
-			enabled := castToBool(nil, []value.Value{value.String(text)})
-			if enabled.IsNull() {
+			// A stored program with 'yes' has always kept its periods, and an upgrade must not start to delete them.
+			asksToPurge = text == "true"
+			purges = purges && asksToPurge
+			if meant := castToBool(nil, []value.Value{value.String(text)}); !asksToPurge && meant.String() != "false" {
 				c.reportMistake(written.at, "this value of purge.enable turns retention off for "+a.text, "write 'true' or 'false'")
 			}
-			purges, asksToPurge = enabled.Bool(), enabled.Bool()
-			c.NeedsOptions = c.NeedsOptions || purges && text != "true"
 		case option == "purge.interval":
 			c.warnIgnored(written.text, "periods expire at the end of their retention")
 		case strings.HasPrefix(option, "purge."):

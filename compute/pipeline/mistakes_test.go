@@ -35,7 +35,7 @@ func TestMistakesWarnAndStoredProgramsRun(t *testing.T) {
 		{"INSERT INTO o SELECT cast(k, 'boolean') AS v FROM s", "", false},
 		{"INSERT INTO o SELECT convert(k, 'number') AS v FROM s", "", false},
 		{"INSERT INTO o SELECT convert(k, 'Long') AS v FROM s", "", false},
-		{purge + "'yes'" + hourly, "", false},
+		{purge + "'yes'" + hourly, "turns retention off", true},
 		{purge + "'maybe'" + hourly, "turns retention off", true},
 		{purge + "'true', purge.retention = '1 day'" + hourly, "purge.retention has no effect", true},
 		{"INSERT INTO o SELECT convert(k, 'strng') AS v FROM s", "as 'double'", true},
@@ -67,6 +67,20 @@ func TestMistakesWarnAndStoredProgramsRun(t *testing.T) {
 		got := strings.Join(p.warnings, "; ")
 		if !strings.Contains(got, c.warning) || c.warning == "" && got != "" || p.CheckNew() != nil || (p.CheckDeploy() != nil) != c.refused {
 			t.Errorf("%.200s: warnings %q, deployment %v; want %q, refused %t", c.text, got, p.CheckDeploy(), c.warning, c.refused)
+		}
+	}
+}
+
+func TestStoredAggregationWithAnInvalidSwitchKeepsItsPeriods(t *testing.T) {
+	t.Parallel()
+	p, err := Read(`CREATE STREAM s (k STRING);
+CREATE AGGREGATION g WITH (purge.retentionPeriod.hours = '1 day', purge.enable = 'yes') SELECT count() AS n FROM s AGGREGATE EVERY hour`)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, s := range p.Streams {
+		if s.Purged {
+			t.Errorf("the periods of %s expire", s.Name)
 		}
 	}
 }

@@ -24,7 +24,7 @@ func TestOptionsOfAStreamWithoutFieldsAct(t *testing.T) {
 			got = append(got, messages...)
 			return true
 		}))
-		if faults := l.messages("p-faults"); len(got) != 1 || string(got[0].Key) != "a" || got[0].EventTime != 5000 || !out.Local || len(faults) != 1 {
+		if faults := l.messages("p-faults"); len(got) != 2 || string(got[0].Key) != "a" || got[0].EventTime != 5000 || !out.Local || len(faults) != 1 {
 			l.t.Errorf("%d messages, local %t, faults %q", len(got), out.Local, faults)
 		}
 	})
@@ -51,8 +51,8 @@ func TestExistingTargetsMustDoWhatTheProgramSays(t *testing.T) {
 		l.createStream("o")
 		const hourly = " SELECT count() AS n FROM s AGGREGATE EVERY hour"
 		for program, want := range map[string]string{
-			"CREATE AGGREGATION g WITH (purge.retentionPeriod.hours = '1 day', purge.enable = 'yes')" + hourly: "ttl index",
-			"CREATE STREAM LOCAL o (v LONG); FROM s INSERT INTO o":                                             "replicated",
+			"CREATE AGGREGATION g WITH (purge.retentionPeriod.hours = '1 day', purge.enable = 'true')" + hourly: "ttl index",
+			"CREATE STREAM LOCAL o (v LONG); FROM s INSERT INTO o":                                              "replicated",
 		} {
 			if _, err := l.tryDeploy("@App:placement('one') CREATE STREAM s (v LONG); " + program); err == nil || !strings.Contains(err.Error(), want) {
 				l.t.Errorf("%s: %v", program, err)

@@ -391,16 +391,15 @@ func (r *Run) emit(queryIndex int, row []value.Value, m eventMeta) {
 		}
 		start := len(r.outputJSON)
 		r.outputJSON = q.emit(r.env, row, r.outputJSON)
-		published := m
-		if q.Into.Time >= 0 && r.rowErr == nil {
-			field, _ := value.Lazy(r.outputJSON[start:]).Get(q.Into.Fields[q.Into.Time].Name)
-			published.Time, r.rowErr = eventTime(field, m.Time)
-		}
 		if r.rowErr != nil {
 			return
 		}
-		r.out.Rows = append(r.out.Rows, Row{Into: q.Into, Change: q.Change, Text: r.outputJSON[start:len(r.outputJSON):len(r.outputJSON)], eventMeta: published})
+		text := r.outputJSON[start:len(r.outputJSON):len(r.outputJSON)]
+		r.out.Rows = append(r.out.Rows, Row{Into: q.Into, Change: q.Change, Text: text, eventMeta: m})
 		added := &r.out.Rows[len(r.out.Rows)-1]
+		if q.Into.Time >= 0 {
+			r.setOutputTime(added)
+		}
 		if q.Into.Table && r.write != nil {
 			added.Refused = r.write(added)
 		}
@@ -432,4 +431,15 @@ func (r *Run) emit(queryIndex int, row []value.Value, m eventMeta) {
 	}
 	r.fanOut(q.downstream, fields, m)
 	r.rowID = id
+}
+
+// setOutputTime applies the option event.time of an output. An unreadable time is a fault, but does not cost the row.
+func (r *Run) setOutputTime(row *Row) {
+	field, _ := value.Lazy(row.Text).Get(row.Into.Fields[row.Into.Time].Name)
+	at, err := eventTime(field, row.Time)
+	if err != nil {
+		r.out.Faults = append(r.out.Faults, Fault{-1, fmt.Errorf("a row of %s keeps the time of its query: %w", row.Into.Name, err), row.Depth, row.owners})
+		return
+	}
+	row.Time = at
 }
