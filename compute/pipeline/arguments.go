@@ -25,6 +25,7 @@ var conversionTypes = map[string]string{
 	"string": "string", "text": "string", "varchar": "string", "char": "string",
 	"int": "int", "long": "long", "integer": "long", "smallint": "long", "bigint": "long",
 	"double": "double", "float": "double", "number": "double", "numeric": "double", "decimal": "double", "real": "double",
+	"double precision": "double", "float8": "double", "float64": "double",
 	"bool": "bool", "boolean": "bool",
 }
 

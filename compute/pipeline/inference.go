@@ -11,6 +11,10 @@ import (
 // Version 2 of the pipeline language ("language 2") infers types, for integer division and to cast columns. Long stands for INT
 // and LONG, Double for FLOAT and DOUBLE, and the empty type for an unknown one.
 
+// sqlInteger is the type of a conversion to 'integer', 'smallint' or 'bigint'. Stored programs cast and divide it like an unknown type,
+// and their state depends on that. It is inferred only to refuse a division that would keep the fraction.
+const sqlInteger Type = "INTEGER"
+
 func (t Type) widened() Type {
 	switch t {
 	case Int:
@@ -28,6 +32,8 @@ func commonType(a, b Type) Type {
 		return a
 	case a == Long && b == Double, a == Double && b == Long:
 		return Double
+	case a == Long && b == sqlInteger, a == sqlInteger && b == Long:
+		return sqlInteger
 	}
 	return ""
 }
@@ -89,7 +95,7 @@ var literalTypes = map[value.Kind]Type{value.KindNumber: Long, value.KindString:
 
 // arithmeticType returns the result type of arithmetic on operands of type t.
 func arithmeticType(t Type) Type {
-	if t == Long || t == Double {
+	if t == Long || t == Double || t == sqlInteger {
 		return t
 	}
 	return ""
@@ -128,6 +134,9 @@ func (r *resolver) resultType(f *Function, args []ast.Expr) Type {
 	switch f.qualifiedName() {
 	case "convert", "cast":
 		name, _ := stringLiteral(withoutGuards(args[1]))
+		if name = strings.ToLower(name); name != "long" && conversionTypes[name] == "long" {
+			return sqlInteger
+		}
 		return Type(strings.ToUpper(name)).widened()
 	case "ifThenElse":
 		return r.typeOf(args[1:]...)

@@ -45,6 +45,8 @@ func (r *resolver) binary(pos ast.Pos, op ast.Op, left, right ast.Expr) ast.Expr
 		return callOf(pos, logicCalls[op], left, right)
 	case op == ast.OpDivide && r.typeOf(left) == Long && r.typeOf(right) == Long:
 		return callOf(pos, quotientCall, left, right)
+	case op == ast.OpDivide && r.typeOf(left, right) == sqlInteger:
+		r.reportMistake(pos.Offset, "this division keeps the fraction, although it follows a conversion to an SQL integer type", "convert to 'long' or 'double'")
 	}
 	return &ast.Binary{Pos: pos, Op: op, L: left, R: right}
 }
