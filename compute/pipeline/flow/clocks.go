@@ -45,6 +45,7 @@ type clocks struct {
 
 	// These are not stored.
 	inputsDirty    bool           // inputs differs from its cell
+	nearlyFull     bool           // see setStateNearlyFull
 	members        []clock.Origin // Step.Members
 	pendingSources []Source       // the sources that have unread messages and no clock yet
 	triggeredUpto  int64          // the time up to which the triggers, streams that emit rows on a schedule, have fired
@@ -97,7 +98,7 @@ func (c *clocks) observe(e *Event, at int64) {
 		at = unsetTime
 	}
 	at = min(at, published)
-	if e.Lead > 0 && at != unsetTime {
+	if e.Lead > 0 && at != unsetTime && !c.nearlyFull {
 		at = c.holdBack(e.Input, at, e.Lead)
 	}
 	switch o := c.find(s); {

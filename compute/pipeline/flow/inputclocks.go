@@ -79,9 +79,17 @@ func (c *clocks) endWaits() {
 	for i := range c.inputs {
 		in := &c.inputs[i]
 		isSilent := func(origin clock.Origin) bool { return c.find(Source{i, origin}) == nil }
-		if in.waitingSince != 0 && (c.completeUpto >= in.waitingSince+c.firstEventWait || !slices.ContainsFunc(c.members, isSilent)) {
+		if in.waitingSince != 0 && (c.nearlyFull || c.completeUpto >= in.waitingSince+c.firstEventWait || !slices.ContainsFunc(c.members, isSilent)) {
 			in.waitingSince, c.inputsDirty, c.changed = 0, true, true
 		}
+	}
+}
+
+// setStateNearlyFull stops the waiting for publishers without a clock. They may never send anything, whereas a full state is sure to
+// refuse the rest of a backlog.
+func (c *clocks) setStateNearlyFull(nearlyFull bool) {
+	if c.nearlyFull = nearlyFull; nearlyFull {
+		c.endWaits()
 	}
 }
 

@@ -39,3 +39,20 @@ func TestKafkaSourceThatMovedHasOneClock(t *testing.T) {
 	c := newCellRun(t, compile(t, kafkaInput+countQuery), nil)
 	c.wantStep(flow.Step{Events: append(oldEvents(0, 1, 100), oldEvents(0, 2, 5000)...), Upto: now}, `o{"n":1}`)
 }
+
+func TestSilentPublisherDoesNotLetABacklogFillTheState(t *testing.T) {
+	t.Parallel()
+	for input, lead := range map[string]int64{kafkaInput: flow.UnknownLead, "@App:idle('1 hour') " + twoStreams: 0} {
+		c := newCellRun(t, compile(t, input+countQuery), nil)
+		c.MaxBytes = 4096
+		var events []flow.Event
+		for i := range int64(1000) {
+			events = append(events, flow.Event{Origin: 1, At: now, Time: 1000 * (i + 1), Lead: lead, Payload: []byte(`{}`)})
+		}
+		c.Do(&flow.Step{Upto: now})
+		c.Do(&flow.Step{Events: events, Upto: now + day, Members: []clock.Origin{1, 2}})
+		if c.Counts != (flow.Counts{Events: 1000, Rows: 1000}) {
+			t.Errorf("%s: %+v", input, c.Counts)
+		}
+	}
+}

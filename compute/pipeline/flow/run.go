@@ -286,6 +286,7 @@ func (r *Run) consume(e *Event) bool {
 	if err != nil || !hasRow { // only rows move clocks
 		return true
 	}
+	r.clocks.setStateNearlyFull(r.table.Bytes() > r.MaxBytes/4*3)
 	if r.clocks.observe(e, at); !r.advance() || r.stepFull() {
 		return false
 	}
