@@ -14,6 +14,9 @@ import (
 // A message that is not due yet must not hold back the others, so it waits in the state. It is released before a clock can pass its
 // due time, which is also its default event time. The input is stored by name, because a deployment can renumber the inputs.
 //
+// A message can have an event time of its own before its due time. Its windows would have closed by then, so the queries that go by
+// event time get it on arrival, and only the others wait.
+//
 //	delayedPrefix: a timer (due, id of the message) -> stream | name of the input | the Event
 const delayedPrefix = runPrefix + "d"
 
@@ -34,14 +37,51 @@ func (r *Run) loadNextDue() {
 	}
 }
 
+// splitReaders divides the readers of an input by whether their rows reach a query that uses event time.
+type splitReaders struct{ timed, untimed []streamReader }
+
+func (p *Plan) splitInputReaders() {
+	timed := make([]bool, len(p.queries))
+	isTimed := func(reader streamReader) bool { return timed[reader.query] }
+	for i := len(p.queries) - 1; i >= 0; i-- {
+		timed[i] = p.queries[i].usesEventTime() || slices.ContainsFunc(p.queries[i].downstream, isTimed)
+	}
+	for _, readers := range p.inputReaders {
+		var split splitReaders
+		for _, reader := range readers {
+			if isTimed(reader) {
+				split.timed = append(split.timed, reader)
+			} else {
+				split.untimed = append(split.untimed, reader)
+			}
+		}
+		p.splitReaders = append(p.splitReaders, split)
+	}
+}
+
+// delayedReaders returns the readers that get a delayed event on arrival, and those that get it when it is due.
+func (r *Run) delayedReaders(e *Event) (onArrival, whenDue []streamReader) {
+	if split := r.plan.splitReaders[e.Input]; len(split.timed) > 0 {
+		if at, hasRow, err := e.decode(r.plan.Inputs[e.Input], r.inputRows[e.Input]); err == nil && hasRow && at < e.Due {
+			return split.timed, split.untimed
+		}
+	}
+	return nil, r.plan.inputReaders[e.Input]
+}
+
 // admit processes an event of a step, or stores it until it is due. It returns false if the step must end first.
 func (r *Run) admit(e *Event) bool {
 	if e.Due <= max(e.At, r.now) || r.version1 {
-		return r.consume(e)
+		return r.consume(e, r.plan.inputReaders[e.Input])
 	}
 	if r.isOfErasedSubject(e) {
 		r.fail(errErasedSubject)
 		return true
+	}
+	if onArrival, whenDue := r.delayedReaders(e); len(onArrival) > 0 {
+		if done := r.consume(e, onArrival); !done || len(whenDue) == 0 {
+			return done
+		}
 	}
 	input := r.plan.Inputs[e.Input]
 	cell := appendText(appendText(nil, input.Target), input.Name)
@@ -72,8 +112,13 @@ func (r *Run) releaseDelayed(s *Step, upto int64) (done bool) {
 	return r.delayedEvents().Fire(upto, func(due int64, _, cell []byte) bool {
 		e := r.readDelayed(due, cell)
 		r.rowErr, r.allocated, r.eventLate = nil, 0, false
-		if r.stepFull() || e.Input >= 0 && !r.consume(&e) {
+		if r.stepFull() {
 			return false
+		}
+		if e.Input >= 0 {
+			if _, whenDue := r.delayedReaders(&e); !r.consume(&e, whenDue) {
+				return false
+			}
 		}
 		r.work += cellWork + len(cell)/releasedBytesPerWork
 		r.recordOutcome(len(s.Events)+len(r.out.Released), e.Depth)

@@ -43,3 +43,16 @@ func TestDelayedMessagesAreNotLateHoweverStepsEnd(t *testing.T) {
 		}
 	}
 }
+
+func TestDelayedMessageWithAnEarlierEventTimeCountsInItsWindow(t *testing.T) {
+	t.Parallel()
+	c := newCellRun(t, compile(t, mixedStream+`INSERT INTO reminders SELECT v FROM s; FROM s INSERT INTO copied;
+INSERT INTO o SELECT count() AS n FROM copied WINDOW TUMBLING_TIME(1 sec);`), nil)
+	events := []flow.Event{event(1000, `{"v":1}`), event(1100, `{"v":2}`)}
+	events[1].Time, events[1].Due = 1100, 60_000
+	c.wantStep(flow.Step{Events: events, Upto: 59_999}, `reminders{"v":1} o{"n":2}`)
+	c.wantStep(flow.Step{Upto: 60_000}, `reminders{"v":2}`)
+	if c.Late > 0 {
+		t.Errorf("%d events are late", c.Late)
+	}
+}

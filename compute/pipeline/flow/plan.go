@@ -24,6 +24,7 @@ type Plan struct {
 	Inputs       []*pipeline.Stream // the streams of the fabric that the program reads
 	shape        closure.Shape
 	inputReaders [][]streamReader // the readers of each of Inputs
+	splitReaders []splitReaders   // the same, for delayed events
 	allInputs    upstream         // all inputs, as the sources of a watermark
 	triggers     []trigger        // streams that produce rows on a schedule
 	queries      []query
@@ -90,6 +91,7 @@ func Compile(program *pipeline.Program) (*Plan, error) {
 		return nil, err
 	}
 	p.computeLags()
+	p.splitInputReaders()
 	p.layout = p.layoutHash()
 	p.fingerprint = p.namedFingerprint()
 	return p, nil

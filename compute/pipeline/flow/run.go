@@ -278,7 +278,7 @@ func (r *Run) fail(err error) {
 }
 
 // consume processes one event. It returns false when the windows that end before the event have already filled the step.
-func (r *Run) consume(e *Event) bool {
+func (r *Run) consume(e *Event, readers []streamReader) bool {
 	at, hasRow, err := e.decode(r.plan.Inputs[e.Input], r.inputRows[e.Input])
 	if err != nil {
 		r.fail(err)
@@ -293,7 +293,7 @@ func (r *Run) consume(e *Event) bool {
 	r.eventLate = false // a row of a closing window may have been late
 	r.rowID = rowID{event: e}
 	if owners, ok := r.eventOwners(e, r.inputRows[e.Input]); ok {
-		r.fanOut(r.plan.inputReaders[e.Input], r.inputRows[e.Input], eventMeta{at, e.Depth, owners})
+		r.fanOut(readers, r.inputRows[e.Input], eventMeta{at, e.Depth, owners})
 	}
 	return true
 }
