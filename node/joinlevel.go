@@ -33,6 +33,7 @@ func joinLevel(f *fabric.Fabric, offered uint32) (uint32, error) {
 		{feature.Applications, hasApplicationCollections},
 		{feature.Applications, function.HasApplicationOptions},
 		{feature.PipelineOptions, pipelinerunner.NeedsOptions},
+		{feature.PipelineOptions, pipelinerunner.HasDelayed},
 		{feature.Cells, pipelinerunner.NeedsCells}, // streaming SQL jobs with newer syntax or connectors
 		{feature.Webhooks, function.HasSignedRequests},
 		{feature.Webhooks, pipelinerunner.HasWebhookSink},
