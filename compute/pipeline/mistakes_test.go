@@ -46,7 +46,7 @@ func TestMistakesWarnAndStoredProgramsRun(t *testing.T) {
 		{"CREATE STREAM o WITH (event.time = 't') AS SELECT eventTimestamp() AS t FROM s; FROM o INSERT INTO p", "", false},
 		{"CREATE STREAM o WITH (stream = 'x') (k STRING); FROM s INSERT INTO o; FROM o INSERT INTO p", "nothing is published", true},
 		{"@App:placement('key') CREATE STREAM o WITH (key = 'k') AS SELECT k FROM s; FROM o INSERT INTO p", "other slices", true},
-		{"CREATE SINK o WITH (key = 'k', type = 'log') (k STRING); FROM s INSERT INTO o", "key of o has no effect", false},
+		{"CREATE SINK o WITH (key = 'k', type = 'log') (k STRING); FROM s INSERT INTO o", "", false},
 		{"CREATE SINK LOCAL o WITH (type = 'log') (k STRING); FROM s INSERT INTO o", "LOCAL has no effect", false},
 		{"CREATE SINK o WITH (subscription.initial.position = 'Earliest') (k STRING); FROM s INSERT INTO o", "s has no subscription", false},
 		{"CREATE SOURCE i WITH (subscription.initial.position = 'Earliest') (k STRING); FROM s INSERT INTO o; FROM i INSERT INTO o", "s has no subscription", false},

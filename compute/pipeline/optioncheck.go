@@ -56,7 +56,9 @@ func (c *checker) checkDestination(s *Stream) {
 	case s.Key < 0:
 	case s.written && !s.Output && c.Placement == ByKey:
 		c.reportMistake(s.at, "key does not move the rows of "+s.Name+" to other slices", "leave the option out, or read the stream in a second pipeline")
-	case !s.Output || s.Sink.Kind != "":
+	case s.Sink.Kind == ToMQTT:
+		c.warn("the key of " + s.Name + " has no effect: the topic sets the key")
+	case !s.Output:
 		c.warn("the key of " + s.Name + " has no effect: the program publishes no messages there")
 	}
 	if s.Sink.Kind != "" && strings.HasPrefix(s.streamOption, "stream") {
