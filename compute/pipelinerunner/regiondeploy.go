@@ -124,7 +124,7 @@ func (sc Scope) globalTargets(parent *fabric.Fabric, pipelineName string, plan *
 		case placement != nil && name == plan.Program.LateStream && len(placement.Here) == 0:
 			return nil, sc.refuse("needs a stream of late events that is placed with `here`, unlike %s", quoted)
 		case placement != nil:
-		case s.Local || exists && coll.Local:
+		case !exists && s.Local, exists && coll.Local: // a stored program can declare a global output as local; see TargetMismatches
 			return nil, sc.refuse("cannot use the local %s: give that a placement instead", quoted)
 		case name == plan.Program.LateStream:
 			return nil, sc.refuse("keeps its late events there: create %s with the placement `here`", quoted)

@@ -1,0 +1,28 @@
+package pipelinerunner_test
+
+import (
+	"testing"
+
+	"github.com/selvedge-db/selvedge/compute/pipelinerunner"
+	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/fabric/schema"
+)
+
+// Earlier releases created such an output as a global stream. The check of the scope also runs when a stored program starts.
+func TestStoredRegionalProgramKeepsItsGlobalOutput(t *testing.T) {
+	t.Parallel()
+	atLocation(t, func(l *location) {
+		spec := fabric.CollectionSpec{Name: "c", Type: fabric.DocumentCollection, Extra: map[string]string{schema.ExtraPlacement: `{"by":"_key"}`}}
+		l.check(l.fabric.SchemaUpdate(l.t.Context(), fabric.CreateCollection(spec, nil)))
+		l.createStream("o")
+		plan, err := pipelinerunner.Compile(`CREATE SOURCE s WITH (type = 'database', collection = 'c') (v LONG);
+CREATE STREAM o WITH (replication.type = 'local') AS SELECT v FROM s;`)
+		l.check(err)
+		if scope, err := pipelinerunner.ChooseScope(l.fabric, nil, &pipelinerunner.Definition{Name: "p"}, nil, plan); err != nil || !scope.Regional() {
+			l.t.Errorf("regional: %t, %v", scope.Regional(), err)
+		}
+		if pipelinerunner.CheckNewProgram(l.t.Context(), l.fabric, plan.Program) == nil {
+			l.t.Error("it is accepted as a new program")
+		}
+	})
+}
