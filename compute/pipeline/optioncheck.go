@@ -118,10 +118,22 @@ func (c *checker) checkHint(a *annotationCall) {
 	switch {
 	case strings.EqualFold(a.option, "playback") && setsClock:
 		c.reportMistake(a.at, "the arguments of @App:playback have no effect", "write @App:idle('10 sec'), after which event time follows the real time")
-	case strings.EqualFold(a.text, "purge") && !disabled && slices.ContainsFunc(c.Queries, (*Query).keepsStateForever):
+	case strings.EqualFold(a.text, "purge") && !disabled && c.purgeWouldReset(a.at):
 		c.reportMistake(a.at, "@purge does not reset totals, windows of a length or patterns",
 			"leave it out, and write a window such as SESSION(1 hour), WITHIN after a pattern, or purge.retentionPeriod in an aggregation")
 	}
+}
+
+// purgeWouldReset reports whether the @purge at an offset covers state that does not expire. Before a partition it covers only that.
+func (c *checker) purgeWouldReset(at int) bool {
+	next := slices.IndexFunc(c.statements, func(s *statement) bool { return s.at > at })
+	if next < 0 || c.statements[next].partitionBlock == nil {
+		return slices.ContainsFunc(c.Queries, (*Query).keepsStateForever)
+	}
+	return slices.ContainsFunc(c.statements, func(s *statement) bool {
+		return s.partitionBlock == c.statements[next].partitionBlock &&
+			slices.ContainsFunc(c.Queries, func(q *Query) bool { return q.Into.Name == s.into.text && q.keepsStateForever() })
+	})
 }
 
 // keepsStateForever reports whether a query has state that the passing of time does not free.
