@@ -142,15 +142,18 @@ func (e *Erasure) judge(o owners, key []byte, values ...value.Value) Verdict {
 		return Keep
 	}
 	all = append(all, values...)
+	named, _ := e.named(all)
 	verdict := Keep
 	EachScalar(value.OwnItems(all), func(v value.Value) {
-		if subject := e.r.subjects.Of(v.Str()); subject == "" {
+		switch subject := e.r.subjects.Of(v.Str()); {
+		case named && v.Kind() != value.KindString: // the numbers of two subjects are often equal by chance
+		case subject == "":
 			verdict = max(verdict, e.Attribute(v))
-		} else if e.r.subjects.Erased([]byte(subject)) {
+		case e.r.subjects.Erased([]byte(subject)):
 			verdict = Remove
 		}
 	})
-	if named, _ := e.named(all); verdict == Undecided && named {
+	if verdict == Undecided && named {
 		return Keep // it is filed under another subject
 	}
 	return verdict

@@ -46,12 +46,20 @@ func (c *candidate) beats(kind aggregate.Kind, earlier *candidate) bool {
 	return value.Compare(c.value, earlier.value) > 0
 }
 
+func hasOwners(list []candidate, o owners) bool {
+	return len(o) > 0 && slices.ContainsFunc(list, func(c candidate) bool { return bytes.Equal(c.owners, o) })
+}
+
 // rank merges later candidates, which are in order, into those of the aggregate.
 func (t *aggregateState) rank(later ...candidate) {
 	at := 0
 	for _, c := range later {
 		for at < len(t.candidates) && !c.beats(t.kind, &t.candidates[at]) {
 			at++
+		}
+		if at > maxRunnersUp && len(later) == 1 && !hasOwners(t.candidates, c.owners) { // most rows end here
+			t.candidates[at-1].gap = true
+			return
 		}
 		t.candidates = slices.Insert(t.candidates, at, c)
 		at++
@@ -60,7 +68,7 @@ func (t *aggregateState) rank(later ...candidate) {
 	for _, c := range t.candidates[len(kept):] {
 		last := &kept[len(kept)-1]
 		switch {
-		case len(c.owners) > 0 && slices.ContainsFunc(kept, func(k candidate) bool { return bytes.Equal(k.owners, c.owners) }):
+		case hasOwners(kept, c.owners):
 			last.gap = last.gap || c.gap
 		case len(kept) > maxRunnersUp || size+c.value.Memory() > maxRunnerUpBytes:
 			last.gap = true
@@ -164,12 +172,13 @@ func (o *windowBase) resultOwners(g *group) owners {
 
 // withItemOwners adds the owners of the values that an aggregate lists.
 func (o *windowBase) withItemOwners(all owners, f aggregateFunc, lists ...items) owners {
+	all = slices.Clip(all)
 	for _, s := range lists {
 		if len(all) == 0 || s.count == 0 || f.storage != inList && !f.unnests {
 			continue
 		}
 		o.scan(s.prefix(&o.operatorBase), nil, func(_, cell []byte) bool {
-			all = all.union(itemHolders(f.storage, cell).owners())
+			all = all.appendUnion(itemHolders(f.storage, cell).owners())
 			return len(all) > 0
 		})
 	}
@@ -195,10 +204,9 @@ func (o *frames) frameOwners(current linkedRow, results []value.Value) owners {
 	}
 	of := func(x linkedRow) owners { return o.ownersAfter(len(o.args), x.args) }
 	all := nobody
-	if own := of(current); o.hasKey() {
-		if other, _ := o.findRecent(func(x linkedRow) bool { return !bytes.Equal(of(x), own) }); other.id == 0 {
-			all = own
-		}
+	if o.hasKey() {
+		all = of(current)
+		o.findRecent(func(x linkedRow) bool { all = all.intersect(of(x)); return bytes.Equal(all, nobody) })
 	}
 	for i, f := range o.functions {
 		switch {

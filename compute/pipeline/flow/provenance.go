@@ -63,22 +63,44 @@ func hasText(b, wanted []byte) bool {
 }
 
 // union returns the owners of a row that combines two others.
-func (a owners) union(b owners) owners {
+func (a owners) union(b owners) owners { return slices.Clip(a).appendUnion(b) }
+
+// appendUnion is union, but may use the spare capacity of a.
+func (a owners) appendUnion(b owners) owners {
 	if len(a) == 0 || len(b) == 0 {
 		return nil
 	}
 	if bytes.Equal(a, nobody) {
-		return b
+		return slices.Clip(b)
 	}
 	for name := range texts(b) {
 		if len(name) > 0 && !hasText(a, name) {
-			a = appendText(slices.Clip(a), name)
+			a = appendText(a, name)
 		}
 	}
 	if len(a) > maxOwnersBytes {
 		return nil
 	}
 	return a
+}
+
+// intersect returns whom a value belongs to that two rows have. An untracked row tells nothing about that.
+func (a owners) intersect(b owners) (common owners) {
+	if len(a) == 0 {
+		return b
+	}
+	if len(b) == 0 || bytes.Equal(a, b) {
+		return a
+	}
+	for name := range texts(a) {
+		if hasText(b, name) {
+			common = appendText(common, name)
+		}
+	}
+	if common == nil {
+		return nobody
+	}
+	return common
 }
 
 func (a owners) names() (names []string) {
@@ -100,7 +122,8 @@ func (f *Fault) Subjects() []string { return f.owners.names() }
 // stays until all of them are erased.
 type holders []byte
 
-// maxHolders bounds the list. A value that more subjects share identifies none of them, and is kept for good.
+// maxHolders bounds the list. A longer one shrinks to the subjects that all its rows have in common. Without any, the value identifies
+// nobody, and is kept for good.
 const maxHolders = 8
 
 var (
@@ -123,7 +146,14 @@ func (h holders) with(o owners) holders {
 	for range texts(h) {
 		count++
 	}
-	if count == maxHolders || bytes.Equal(o, nobody) {
+	if count == maxHolders {
+		untracked := len(o) == 0 || hasText(h, nil)
+		h, o = nil, h.owners().intersect(o)
+		if untracked {
+			h = untrackedValue
+		}
+	}
+	if bytes.Equal(o, nobody) {
 		return sharedValue
 	}
 	return appendText(slices.Clip(h), []byte(o))
@@ -136,18 +166,12 @@ func (h holders) merge(other holders) holders {
 	return h
 }
 
-// owners returns whom the value identifies: its only holder, or nobody if it has several.
-func (h holders) owners() owners {
-	var only owners
-	count := 0
+// owners returns whom the value identifies: the subjects that are in all rows that have supplied it.
+func (h holders) owners() (common owners) {
 	for o := range texts(h) {
-		only = o
-		count++
+		common = common.intersect(o)
 	}
-	if count > 1 {
-		return nobody
-	}
-	return only
+	return common
 }
 
 // eventOwners returns the subject in the key of an event, or else the first that its row names. It fails the event if that was erased.
