@@ -49,6 +49,7 @@ type regionCatalog struct {
 	version  uint64
 	planet   member.Table // all locations of the installation
 	byParent map[fabricName][]regional.Info
+	dropped  map[fabricName][]string // by parent: the names of its dropped regions, which may be in use again
 	regions  map[regional.Ref]*listedRegion
 	err      error         // the directory could not be read whole, so regions may be missing
 	retryAt  time.Duration // monotonic; when a catalog with an error is read again
@@ -185,8 +186,13 @@ func (d *regionDirectory) isCurrent(c *regionCatalog) bool {
 func (d *regionDirectory) fillCatalog(c *regionCatalog, latest map[fabricName]listing.Listing) {
 	n := d.node
 	places := sync.OnceValue(n.places) // the directory's location records
+	c.dropped = map[fabricName][]string{}
 	for _, l := range latest {
 		ref := refOf(l.Tenant, l.Name)
+		parent := fabricName{ref.Tenant, ref.Fabric}
+		if ref.Region != "" && (!l.Lives() || l.Recreated()) {
+			c.dropped[parent] = append(c.dropped[parent], ref.Region)
+		}
 		if ref.Region == "" || !l.Lives() {
 			continue
 		}
@@ -202,9 +208,8 @@ func (d *regionDirectory) fillCatalog(c *regionCatalog, latest map[fabricName]li
 			}
 		}
 		exposure := l.Exposure() // the policy on what may leave the region
-		parent := fabricName{ref.Tenant, ref.Fabric}
 		c.regions[ref] = r
-		c.byParent[parent] = append(c.byParent[parent], regional.Info{Member: l.Locations[n.cfg.Location.Name], Recreated: l.Recreated(),
+		c.byParent[parent] = append(c.byParent[parent], regional.Info{Member: l.Locations[n.cfg.Location.Name],
 			Region: region.Region{Name: ref.Region, Locations: slices.Sorted(maps.Keys(l.Locations)), Outside: exposure.Outside, Public: exposure.Public}})
 	}
 	for _, parent := range slices.Collect(maps.Keys(c.byParent)) {

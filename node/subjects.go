@@ -2,7 +2,6 @@ package node
 
 import (
 	"context"
-	"slices"
 
 	"github.com/selvedge-db/selvedge/api/regional"
 	"github.com/selvedge-db/selvedge/cluster/subject"
@@ -18,7 +17,7 @@ import (
 // application's main fabric is the parent of its regions. A move involves two regions, which may have no location in common, so they
 // communicate by RPC.
 type subjectService struct {
-	directory regional.Directory // routes an RPC to a location that stores the region
+	directory *regionDirectory // routes an RPC to a location that stores the region
 	env       env.Env
 }
 
@@ -27,8 +26,7 @@ func (s subjectService) member(tenant, parent string, f *fabric.Fabric) subject.
 	m := subject.Member{Fabric: f, Clock: s.env.Clock, Rand: s.env.Rand, Call: func(ctx context.Context, name, method string, body []byte) ([]byte, error) {
 		return s.directory.Call(ctx, regional.Ref{Tenant: tenant, Fabric: parent, Region: name}, method, body)
 	}}
-	known, _ := s.directory.List(tenant, parent) // the call was routed by this list
-	m.Recreated = slices.ContainsFunc(known, func(r regional.Info) bool { return r.Name == f.Scope.Region && r.Recreated })
+	m.Dropped = func() []string { return s.directory.catalog().dropped[fabricName{tenant, parent}] }
 	m.Regions = func() (names []string, err error) {
 		regions, err := s.directory.List(tenant, parent)
 		for i := range regions {

@@ -18,8 +18,7 @@ type Ref struct{ Tenant, Fabric, Region string }
 // Info is a region as this location knows it.
 type Info struct {
 	region.Region
-	Member    bool // this location holds the region
-	Recreated bool // a dropped region had the same name
+	Member bool // this location holds the region
 }
 
 // Inbound is a call that has arrived at a member.

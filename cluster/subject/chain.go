@@ -28,14 +28,14 @@ func (r *record) knowsAllNames() bool { return !r.Arrived || r.FromFirst }
 // gapSearch asks for the neighbours of a name whose record is lost.
 type gapSearch struct {
 	Lost    Link     `json:"lost"`
-	Regions []string `json:"regions"` // those that exist
+	Dropped []string `json:"dropped"` // see Member.Dropped
 }
 
 // neighbours is the answer to a gapSearch.
 type neighbours struct {
 	Before []Link `json:"before,omitempty"`
 	After  []Link `json:"after,omitempty"`
-	// Untraced names a second dropped region from which a subject has come whose names before that are unknown.
+	// Untraced names a dropped region from which a subject has come whose unknown earlier names may include the lost one.
 	Untraced string `json:"untraced,omitempty"`
 }
 
@@ -43,6 +43,8 @@ func (s *State) neighbours(q gapSearch) (n neighbours, err error) {
 	if _, ok := s.view.Collection(reserved.Subjects); !ok {
 		return n, nil
 	}
+	// Two names in a row are lost only with two regions.
+	longGaps := slices.ContainsFunc(q.Dropped, func(name string) bool { return name != q.Lost.Region })
 	scanErr := s.view.Each(reserved.Subjects, "", false, func(d fabric.Document) bool {
 		var r record
 		if err = json.Unmarshal(d.Text, &r); err != nil {
@@ -54,7 +56,7 @@ func (s *State) neighbours(q gapSearch) (n neighbours, err error) {
 		case slices.Contains(earlier, q.Lost):
 			n.After = append(n.After, Link{s.region, d.Key})
 		case len(earlier) == 0 || r.knowsAllNames() || r.isErased():
-		case earlier[0].Region != q.Lost.Region && !slices.Contains(q.Regions, earlier[0].Region):
+		case longGaps && slices.Contains(q.Dropped, earlier[0].Region):
 			n.Untraced = earlier[0].Region
 		}
 		return true
@@ -70,7 +72,7 @@ func (m *Member) handleSearch(ctx context.Context, q gapSearch) (neighbours, err
 func (m *Member) searchRegions(ctx context.Context, lost Link) (all neighbours, err error) {
 	regions, err := m.Regions()
 	for _, name := range regions {
-		n, failure := call[neighbours](ctx, m, name, searchMethod, gapSearch{lost, regions})
+		n, failure := call[neighbours](ctx, m, name, searchMethod, gapSearch{lost, m.Dropped()})
 		if failure != nil && !isRegionDropped(failure) {
 			err = failure
 		}
@@ -93,7 +95,7 @@ type chainErasure struct {
 func (c *chainErasure) closeLatest(ctx context.Context, name string) (Link, error) {
 	e := Erasure{Link: LinkTo(name), Name: name, Now: c.now}
 	p, err := c.handleClose(ctx, e)
-	if unknown := p.Documents == 0 && p.Next == (Link{}) && len(p.Links) == 0; err == nil && unknown && c.Recreated {
+	if unknown := p.Documents == 0 && p.Next == (Link{}) && len(p.Links) == 0; err == nil && unknown && slices.Contains(c.Dropped(), e.Region) {
 		p.Next, _ = c.laterName(ctx, e.Link) // the subject may have left the dropped region of this name
 	}
 	for err == nil && p.Next != (Link{}) {

@@ -14,6 +14,7 @@ func (w *fixture) moveThrough(regions []string, older bool) string {
 	for _, name := range regions {
 		w.others.Store(name, w.newRegion(name, 1))
 	}
+	w.dropped = regions
 	defer w.others.Clear()
 	defer w.start()()
 	w.check(w.eu.write(ana))
@@ -69,16 +70,21 @@ func TestErasureBridgesDroppedRegions(t *testing.T) {
 
 func TestReceiptIsIncompleteWhileAnOlderChainMayContinue(t *testing.T) {
 	t.Parallel()
-	withFixture(t, func(w *fixture) {
-		latest := w.moveThrough([]string{"uk", "ch"}, true)
-		defer w.start()()
-		if r := w.erase("eu:ana", true); r.Complete || !strings.Contains(r.Regions[1].Problem, "dropped region ch") {
-			w.Fatalf("%+v", r)
-		}
-		if !w.erase(latest, true).Complete || !w.erase("eu:ana", true).Complete {
-			w.Fatal("erasing the latest name does not complete the receipts")
-		}
-	})
+	for _, c := range []struct{ via, recreated string }{{"uk ch", ""}, {"uk ch", "ch"}, {"uk ch", "uk ch"}, {"ch uk ch", ""}} {
+		withFixture(t, func(w *fixture) {
+			latest := w.moveThrough(strings.Fields(c.via), true)
+			for name := range strings.FieldsSeq(c.recreated) {
+				w.others.Store(name, w.newRegion(name, 1))
+			}
+			defer w.start()()
+			if r := w.erase("eu:ana", true); r.Complete || !strings.Contains(r.Regions[1].Problem, "dropped region ch") {
+				w.Fatalf("%+v: %+v", c, r)
+			}
+			if !w.erase(latest, true).Complete || !w.erase("eu:ana", true).Complete {
+				w.Fatalf("%+v: erasing the latest name does not complete the receipts", c)
+			}
+		})
+	}
 }
 
 func TestErasureFollowsAMoveOutOfARecreatedRegion(t *testing.T) {
@@ -86,7 +92,7 @@ func TestErasureFollowsAMoveOutOfARecreatedRegion(t *testing.T) {
 	withFixture(t, func(w *fixture) {
 		w.moveThrough(nil, true)
 		w.eu = w.newRegion("eu", 1)
-		w.eu.Recreated = true
+		w.dropped = []string{"eu"}
 		defer w.start()()
 		if r := w.erase("eu:ana", true); !r.Complete {
 			w.Fatalf("%+v", r)

@@ -26,8 +26,8 @@ type Member struct {
 	Call func(ctx context.Context, region, method string, body []byte) ([]byte, error)
 	// Regions lists the regions of the parent fabric.
 	Regions func() ([]string, error)
-	// Recreated reports that a dropped region had the same name.
-	Recreated bool
+	// Dropped lists the names of the parent's dropped regions, including those that were created again.
+	Dropped func() []string
 	// Holdup says which other service keeps this member from purging a subject, or returns "". It may be nil.
 	Holdup func(hash string) (string, error)
 }

@@ -26,7 +26,8 @@ import (
 type fixture struct {
 	*testing.T
 	eu, us        *testRegion
-	others        sync.Map     // further regions by name
+	others        sync.Map // further regions by name
+	dropped       []string
 	unstable      atomic.Bool  // writes do not become stable, as if another member were cut off
 	repliesToLose atomic.Int32 // number of further import calls whose reply is lost
 }
@@ -88,6 +89,7 @@ func (w *fixture) call(ctx context.Context, name, method string, body []byte) ([
 
 func (w *fixture) newRegion(name string, origin clock.Origin) *testRegion {
 	s := &testRegion{w: w, name: name, db: memory.New(memory.Options{}), Member: Member{Clock: env.Real().Clock, Rand: env.Real().Rand, Call: w.call, Regions: w.regionNames}}
+	s.Dropped = func() []string { return w.dropped }
 	s.open()
 	w.Cleanup(func() { _ = s.Fabric.Close() })
 	w.check(s.Fabric.Create(w.Context(), member.Change{Kind: member.Create, Origin: origin, Fabric: name, Name: name + "1"}))
