@@ -78,13 +78,21 @@ func TestErasureIsConfirmedOnlyAfterAllMachinesPurge(t *testing.T) {
 	g := newMachineGroup(t, nil)
 	g.start(0, 1)
 	c := g.client(0)
-	_, err := client.Regions{Client: c}.Create(within(t), client.Region{Name: "eu", Locations: []string{"fra"}})
+	_, err := client.Regions{Client: c}.Create(within(t), client.Region{Name: "eu", Locations: []string{"fra"}, Outside: "forward"})
 	g.must(err)
-	_, err = c.CreateCollection(within(t), client.CollectionSpec{Name: "people", Placement: &client.Placement{By: region.KeyField}})
+	_, err = c.CreateCollection(within(t), client.CollectionSpec{Name: "people", Placement: &client.Placement{By: region.KeyField}, Events: true})
 	g.must(err)
+	_, err = c.DeployPipeline(within(t), "lists", `CREATE SOURCE people WITH (type = 'database', collection = 'people') (_key STRING);
+		INSERT INTO keys SELECT list:collect(_key) AS keys FROM people WINDOW TUMBLING_LENGTH(9);`)
+	g.must(err)
+	g.moveFabric("_system.eu", 1-g.awaitOwner(0, 1))
 	eventually(t, "the region takes a write", func() bool {
 		_, err := c.Insert(within(t), "people", map[string]string{"_key": "eu:canary"}, client.WriteOptions{})
 		return err == nil
+	})
+	eventually(t, "the window has it", func() bool {
+		p, err := c.InRegion("eu").Pipeline(within(t), "lists")
+		return err == nil && p.Events == 1
 	})
 	files := regionFabric{t: t}
 	eventually(t, "the raft log of the follower has it", func() bool {

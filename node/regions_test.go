@@ -31,6 +31,8 @@ func TestRegions(t *testing.T) {
 	t.Run("dropped link", func(t *testing.T) { regionsDroppedLink(t, p) })
 	t.Run("derived messages", func(t *testing.T) { regionsDerivedMessages(t, p) })
 	t.Run("pipeline erasure", func(t *testing.T) { regionsPipelineErasure(t, p) })
+	t.Run("erasure after a departure", func(t *testing.T) { regionsErasureAfterDeparture(t, p) })
+	t.Run("waiting copies", func(t *testing.T) { regionsWaitingCopies(t, p) })
 	// This one runs alone too: its calls to the anchor (the membership coordinator) could time out under the load of the other subtests.
 	t.Run("apply", func(t *testing.T) { regionsApply(t, p) })
 	run("settings", regionsSettings)
