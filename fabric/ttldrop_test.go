@@ -2,9 +2,11 @@ package fabric_test
 
 import (
 	"testing"
+	"testing/synctest"
 
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/fabric/schema"
+	"github.com/selvedge-db/selvedge/internal/feature"
 )
 
 // The drop of a ttl index removes the expired documents, but not what another location has written to their keys.
@@ -38,4 +40,23 @@ func TestDroppedTTLIndexSparesConcurrentWrites(t *testing.T) {
 			}
 		}
 	}
+}
+
+func TestTTLIndexIsDroppedOnlyWithKnownVersions(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		for level, want := range map[uint32]fabric.Code{0: fabric.UpgradeNeeded, feature.MergedDefinitions - 1: ""} {
+			f := openWithFeatureLevel(t, func() uint32 { return level })
+			create(t, f, "c", nil)
+			if _, _, err := f.CreateIndex(t.Context(), "c", fabric.IndexSpec{Name: "t", Type: schema.TTL, Fields: []string{"t"}}); err != nil {
+				t.Error(err)
+			}
+			if _, err := f.DropIndex(t.Context(), "c", "t"); fabric.CodeOf(err) != want {
+				t.Errorf("level %d: %v, want %q", level, err, want)
+			}
+			if err := f.Close(); err != nil {
+				t.Error(err)
+			}
+		}
+	})
 }
