@@ -27,10 +27,11 @@ func TestPromiseCommandsKeepTheOtherPromises(t *testing.T) {
 	run := func(line string) result {
 		return runWith(t, "", nil, strings.Fields("collection promise "+line+" --api-key demo.root.secret --url "+server.URL)...)
 	}
+	const base = `{"baseInvariants":{"unique":[["email"],["a","b"]],"reference":{"team":{"collection":"teams"}}},`
 	for line, want := range map[string]string{
-		"add users --unique badge --unique email":   `{"invariants":{"unique":[["email"],["a","b"],["badge"]]}}`,
-		"add users --strong --reference site=sites": `{"invariants":{"reference":{"site":{"collection":"sites"},"team":{"collection":"teams"}}},"strong":true}`,
-		"drop users unique(email) reference(team)":  `{"invariants":{"reference":{},"unique":[["a","b"]]}}`,
+		"add users --unique badge --unique email":   base + `"invariants":{"unique":[["email"],["a","b"],["badge"]]}}`,
+		"add users --strong --reference site=sites": base + `"invariants":{"reference":{"site":{"collection":"sites"},"team":{"collection":"teams"}}},"strong":true}`,
+		"drop users unique(email) reference(team)":  base + `"invariants":{"reference":{},"unique":[["a","b"]]}}`,
 	} {
 		r := run(line)
 		if r.code != exitDone {
