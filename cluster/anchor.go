@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"slices"
 
 	"github.com/selvedge-db/selvedge/clock"
 	"github.com/selvedge-db/selvedge/fabric/member"
@@ -119,10 +120,10 @@ func (a *MoveAnchor) onReply(last Outcome) Effect {
 }
 
 // isAnchorLost reports whether the result of a call allows a takeover: the anchor is silent, lacks the fabric or cannot commit. One that
-// has handed its role over, or has rejected the successor, still decides.
+// has evicted the successor still decides.
 func isAnchorLost(err error) bool {
 	if reply, ok := errors.AsType[*mesh.CallError](err); ok {
-		return reply.Code != CodeNoMember && reply.Code != CodeNotYet
+		return reply.Code != CodeNoMember
 	}
 	return err != nil && !errors.Is(err, context.Canceled) && !errors.Is(err, mesh.ErrClosed)
 }
@@ -164,7 +165,13 @@ func (p *PassAnchor) Next(_ int64, last Outcome) Effect {
 	}
 	next, ok := members.ByName(p.Request.Location)
 	if !ok {
-		return refuse(CodeNoMember, "location %q is not a member of %s", p.Request.Location, p.Request.Fabric)
+		// An anchor on an old copy or an empty disk may not know the successor, and must not prevent its takeover.
+		code := CodeRefused
+		wasMember := slices.ContainsFunc(members.Members(), func(m member.Member) bool { return m.Name == p.Request.Location })
+		if wasMember && p.Fabric.WritesRefused() == nil {
+			code = CodeNoMember
+		}
+		return refuse(code, "location %q is not a member of %s", p.Request.Location, p.Request.Fabric)
 	}
 	if !p.passed && members.Anchor() != next.Origin {
 		p.passed = true

@@ -233,6 +233,23 @@ func TestMoveAnchor(t *testing.T) {
 	}
 }
 
+func TestOnlyAWorkingAnchorPreventsATakeover(t *testing.T) {
+	t.Parallel()
+	p := newFakeFabric(t, "fra", "syd")
+	p.commit(t, member.Change{Kind: member.Evict, Origin: 2})
+	for _, c := range []struct {
+		successor string
+		writesErr error
+		lost      bool
+	}{{"syd", nil, false}, {"syd", errLost, true}, {"tok", nil, true}} {
+		p.writesErr = c.writesErr
+		a := PassAnchor{Fabric: p, Request: AnchorRequest{Fabric: "f", Location: c.successor}}
+		if done, _ := a.Next(0, Outcome{}).(Done); done.Err == nil || isAnchorLost(done.Err) != c.lost {
+			t.Errorf("%+v: the anchor answers %v", c, done.Err)
+		}
+	}
+}
+
 // TestPassAnchorLate asks a location to hand over the anchor role before it has learned that it holds the role. It must wait,
 // because in its stale view the successor still appears to be the anchor.
 func TestPassAnchorLate(t *testing.T) {
