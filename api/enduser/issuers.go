@@ -115,7 +115,7 @@ func (r *Registry) loadIssuers(f *fabric.Fabric, old *issuerSnapshot) (list []*t
 	if err != nil {
 		return nil, err
 	}
-	if len(scan.leftovers) > 0 {
+	if len(scan.leftovers) > 0 && !scan.removing { // a second removal could take the issuer's successor along
 		r.startCleanup(f)
 	}
 	for _, name := range slices.Sorted(maps.Keys(all)) {
@@ -173,9 +173,7 @@ func DropIssuer(ctx context.Context, f *fabric.Fabric, name string) error {
 	if err := removeLeftovers(ctx, f); err != nil {
 		return err
 	}
-	// The marker needs its own commit, because a transaction replicates only its net change.
-	mark := fabric.NewWrite(fabric.Update, reserved.EndUsers, issuerPrefix+name, value.Object().With(removedMarker, value.Bool(true)))
-	_, err := f.Commit(ctx, fabric.Transaction{Writes: []fabric.Write{mark}})
+	err := markRemoved(ctx, f, name)
 	if code := fabric.CodeOf(err); code == fabric.NotFound || code == fabric.CollectionNotFound || code == fabric.BadKey {
 		return errcode.Fail(errcode.IssuerNotFound, "%.80q", name)
 	}

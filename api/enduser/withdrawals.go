@@ -14,7 +14,7 @@ import (
 // Of two concurrent writes to a field, the later one wins, and it also restores a removed document. These members, the markers, keep
 // such a write from undoing a withdrawal of access: it cannot overwrite them, while any write that has seen them removes them.
 const (
-	removedMarker  = "removed"   // in an issuer: it counts as absent
+	removedMarker  = "removed"   // in an issuer: it counts as absent. The value is the revision that was removed
 	revisionPrefix = "revision:" // and the revision of an issuer's definition
 	revokedPrefix  = "at:"       // and the time of a revocation, which is also the value
 )
@@ -24,10 +24,37 @@ func isRemoved(doc fabric.Document) bool {
 	return removed
 }
 
+// markRemoved makes an issuer count as absent. That needs its own commit, because a transaction replicates only its net change.
+func markRemoved(ctx context.Context, f *fabric.Fabric, name string) error {
+	view := f.View()
+	doc, found, err := view.Get(reserved.EndUsers, issuerPrefix+name)
+	revision := ""
+	if found {
+		revision = storedRevision(value.Lazy(doc.Text))
+	}
+	_ = view.Close()
+	if err != nil {
+		return err
+	}
+	mark := fabric.NewWrite(fabric.Update, reserved.EndUsers, issuerPrefix+name, value.Object().With(removedMarker, value.String(revision)))
+	_, err = f.Commit(ctx, fabric.Transaction{Writes: []fabric.Write{mark}})
+	return err
+}
+
+// isBeingRemoved tells an issuer between the two commits of DropIssuer from one that a concurrent change has restored.
+func isBeingRemoved(doc value.Value) bool {
+	revision, marked := doc.Get(removedMarker)
+	return marked && revision.Str() == storedRevision(doc)
+}
+
+func storedRevision(doc value.Value) string {
+	definition, _ := doc.Get("definition")
+	return revisionOf(definition.Str())
+}
+
 // checkOneRevision fails if an issuer was stored concurrently with another definition, which may have withdrawn what this one gives.
 func checkOneRevision(name string, doc value.Value) error {
-	definition, _ := doc.Get("definition")
-	own := revisionPrefix + revisionOf(definition.Str())
+	own := revisionPrefix + storedRevision(doc)
 	if slices.ContainsFunc(doc.Members(), func(m value.Member) bool { return strings.HasPrefix(m.Name, revisionPrefix) && m.Name != own }) {
 		return fmt.Errorf("two locations changed the issuer %s concurrently: check it, and store it again with PUT /issuers/%[1]s", name)
 	}
@@ -57,6 +84,7 @@ func ReplayWithdrawals(ctx context.Context, f *fabric.Fabric, collection, key st
 type issuerScan struct {
 	conflicts map[string]error // by issuer
 	leftovers []fabric.Write   // the removals of restored issuers, and of keys without an issuer
+	removing  bool             // some location is removing an issuer
 }
 
 func scanIssuers(f *fabric.Fabric) (issuerScan, error) {
@@ -71,6 +99,7 @@ func scanIssuers(f *fabric.Fabric) (issuerScan, error) {
 		_, name, _ := strings.Cut(key, ":")
 		switch _, hasIssuer := s.conflicts[name]; {
 		case isRemoved(doc), strings.HasPrefix(key, keysPrefix) && !hasIssuer:
+			s.removing = s.removing || isBeingRemoved(value.Lazy(doc.Text))
 			s.leftovers = append(s.leftovers, fabric.Write{Op: fabric.Remove, Collection: reserved.EndUsers, Key: key, IfRev: doc.Rev(), IgnoreAbsent: true})
 		case strings.HasPrefix(key, issuerPrefix):
 			s.conflicts[name] = checkOneRevision(name, value.Lazy(doc.Text))

@@ -69,6 +69,21 @@ func TestRemovalOfAnIssuerWinsAndLeavesNothing(t *testing.T) {
 	})
 }
 
+// The removing location may have stored the issuer again by now, and a later removal would win over that.
+func TestTokenDoesNotRepeatARemovalInProgress(t *testing.T) {
+	t.Parallel()
+	inVirtualTime(t, func(l *location) {
+		other, deliver := l.replica()
+		l.must(markRemoved(l.t.Context(), other, "a"))
+		deliver()
+		l.expect(l.token(), "trusts the issuer")
+		synctest.Wait()
+		if _, found, err := l.fabric.Get(l.t.Context(), reserved.EndUsers, issuerPrefix+"a"); !found {
+			l.t.Errorf("the issuer was removed a second time; %v", err)
+		}
+	})
+}
+
 func TestConcurrentDefinitionsOfAnIssuerMustAgree(t *testing.T) {
 	t.Parallel()
 	for role, refusal := range map[string]string{"guest": "", "write": "concurrently"} {
