@@ -10,6 +10,7 @@
 //	_apikeys  key "TENANT:KEYID"  tenant, keyid, user, hash, active, createdAt, userCreation
 //	_config   key "tokens"        secret (base64, 32 bytes; signs the JWTs)
 //	_config   key "plan:NAME"     plan (its name), limits ({NAME: number})
+//	_config   key "feature:withdrawals"  empty; see withdrawals.go
 //	_tenants  key "TENANT"        tenant, email, displayName, plan, active, createdAt, contact, metadata; not of the planet's own
 //	_roles    key "TENANT:FABRIC:ROLE"  tenant, fabric, role (its name), rules (as package policy reads them)
 //

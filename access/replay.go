@@ -26,7 +26,7 @@ func (a *Access) ReplayWithdrawals(ctx context.Context, origin clock.Origin, col
 	}
 	var versions []value.Member
 	for _, m := range patch.Members() {
-		if strings.HasPrefix(m.Name, versionPrefixOf(origin)) {
+		if strings.HasPrefix(m.Name, versionPrefixOf(origin)) && !grantsReadWrite(m) {
 			versions = append(versions, m)
 		}
 	}
@@ -36,6 +36,13 @@ func (a *Access) ReplayWithdrawals(ctx context.Context, origin clock.Origin, col
 	w := fabric.NewWrite(fabric.Update, collection, key, value.Object(versions...))
 	w.KeepNull = false
 	return a.commitExisting(ctx, []fabric.Write{w})
+}
+
+// grantsReadWrite reports whether a version has the highest level. Without its field it would read as a revoked grant, and so take
+// away the level that the holder inherits.
+func grantsReadWrite(m value.Member) bool {
+	v := versionsOf(value.Object(m))
+	return len(v) == 1 && v[0].path[0] == grantsMember && Level(v[0].value.Str()) == ReadWrite
 }
 
 func (a *Access) replayRemoval(ctx context.Context, collection, key string, doc value.Value) error {

@@ -5,10 +5,12 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"slices"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 
 	"github.com/selvedge-db/selvedge/access/policy"
+	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/internal/feature"
 	"github.com/selvedge-db/selvedge/internal/testsize"
 	"github.com/selvedge-db/selvedge/value"
@@ -289,4 +291,34 @@ func TestStableVersionsGoButKeepTheirEffect(t *testing.T) {
 			t.Errorf("the denial is lost; %v", err)
 		}
 	})
+}
+
+func TestLaterChangeOfAnUnheardOlderLocationApplies(t *testing.T) {
+	t.Parallel()
+	var level atomic.Uint32
+	a, ctx := open(t, systemAtLevel(t, level.Load), nil), t.Context()
+	_, err := a.Bootstrap(ctx, Root{Tenant: "t", Password: "pw"})
+	noError(t, errors.Join(err, a.commit(ctx, removal(configCollection, upgradedKey)))) // as an older release leaves the planet
+	createAnn(t, a)
+	partitionedReplica(t, a)
+	for _, heard := range []uint32{0, feature.Withdrawals - 1, feature.Withdrawals} {
+		level.Store(heard)
+		noError(t, RecordUpgrade(ctx, a.system))
+		level.Store(0) // a restart
+		noError(t, changeUser(t, a, "t", "ann", UserChange{Active: new(false)}))
+		noError(t, a.commit(ctx, fabric.NewWrite(fabric.Update, usersCollection, "t:ann", value.Object(field(activeMember, value.Bool(true))))))
+		expectLogin(t, "t", "ann", "pw", pick(heard < feature.Withdrawals, nil, ErrUnauthorized), a)
+	}
+}
+
+func TestReplayedGrantKeepsTheInheritedLevel(t *testing.T) {
+	t.Parallel()
+	ctx := t.Context()
+	for given, want := range map[Level]Level{ReadWrite: ReadOnly, NoAccess: NoAccess} {
+		a, evicted := cutShop(t, func(a *Access) { noError(t, a.SetGrant(ctx, annHolder, Subject{Fabric: "shop"}, ReadOnly)) })
+		noError(t, evicted.SetGrant(ctx, annHolder, shopOrders, given))
+		written, err := evicted.readStored(usersCollection, "t:ann")
+		noError(t, errors.Join(err, a.ReplayWithdrawals(ctx, 2, usersCollection, "t:ann", written.content)))
+		expectOrders(t, annHolder, "shop", want, a)
+	}
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"time"
 
+	"github.com/selvedge-db/selvedge/access"
 	"github.com/selvedge-db/selvedge/api"
 	"github.com/selvedge-db/selvedge/clock"
 	"github.com/selvedge-db/selvedge/cluster"
@@ -86,6 +87,9 @@ func (n *Node) reconcileOnce(ctx context.Context) (settled bool) {
 	announced := n.announce(ctx)
 	if announced != nil {
 		n.log.Debug("not announced yet", "error", announced)
+	}
+	if err := access.RecordUpgrade(ctx, system.fabric); err != nil {
+		n.log.Debug("the upgrade of all locations is not recorded yet", "error", err)
 	}
 	n.introducePeers()
 	for _, h := range n.all() {

@@ -28,18 +28,19 @@ const (
 type reconcileInputs struct {
 	directory clock.Vector // the version vector of the system fabric
 	fabrics   uint64       // counts the changes of local fabrics; see Node.changed
+	level     uint32       // the feature level of the system fabric
 }
 
 func currentReconcileInputs(n *Node) (inputs reconcileInputs) {
 	inputs.fabrics = n.changed.Load()
 	if system := n.fabricByID(systemID); system != nil {
-		inputs.directory = system.fabric.Seen()
+		inputs.directory, inputs.level = system.fabric.Seen(), system.fabric.FeatureLevel()
 	}
 	return inputs
 }
 
 func (j reconcileInputs) same(other reconcileInputs) bool {
-	return j.fabrics == other.fabrics && j.directory.Equal(other.directory)
+	return j.fabrics == other.fabrics && j.level == other.level && j.directory.Equal(other.directory)
 }
 
 // pollsBetween returns the number of polls without a change before the next reconciliation.
