@@ -51,7 +51,8 @@ func TestProxies(t *testing.T) {
 		files[b.kind] = b.text
 	}
 	folder, port := t.TempDir(), testport.Take(t, 2)
-	config := strings.NewReplacer(":8400", fmt.Sprint(":", port), ":8500", fmt.Sprint(":", port+1), "/var/lib/selvedge/", "").Replace(files["yaml"])
+	config := strings.NewReplacer(":8400", fmt.Sprint(":", port), ":8500", fmt.Sprint(":", port+1),
+		"/var/lib/selvedge/", "", "/var/lib/selvedge-marker/", "").Replace(files["yaml"])
 	must(t, os.WriteFile(filepath.Join(folder, "fra.yaml"), []byte(config), 0o600))
 	start(t, folder, []string{"SELVEDGE_ROOT_KEY=" + apiKey, "SELVEDGE_MESH_KEY=one-secret-for-all-locations"}, "serve", "--config", "fra.yaml").waitReady()
 	for name, c := range map[string]struct{ program, config string }{
