@@ -123,7 +123,7 @@ func (s holdScope) key(number uint64, session string) string {
 //
 //	progress = version | last id | holds | cursors | flights | deferrals | scans
 //	hold     = stream | numbering | number
-//	cursor   = stream | numbering | number | index | replay | vector | dormant | (filter | number)...
+//	cursor   = stream | numbering | number | index | replay | vector | dormant | (filter | number)...   see also partialPrefix
 //	flight   = flags | packet id | ref | identifiers
 //	deferral = due | ref
 //	scan     = filter | stream | after
@@ -215,11 +215,12 @@ func (e *progressEncoder) cursor(c *Cursor) {
 	e.stream(c.Stream)
 	e.putUvarints(uint64(c.numbering), c.after.Number, uint64(c.after.Index), c.replayEnd)
 	e.data = codec.AppendVector(e.data, c.seen)
-	filters := slices.DeleteFunc(slices.Sorted(maps.Keys(c.Starts)), e.erased.matchesFilter)
+	starts := c.storedStarts(e.erased)
+	filters := slices.Sorted(maps.Keys(starts))
 	e.putUvarints(flag(c.Dormant, 1), uint64(len(filters)))
 	for _, filter := range filters {
 		e.putString(filter)
-		e.putUvarints(c.Starts[filter])
+		e.putUvarints(starts[filter])
 	}
 }
 
@@ -309,11 +310,7 @@ func (d *progressDecoder) cursor() Cursor {
 	c.numbering, c.after.Number, c.after.Index, c.replayEnd = d.Uvarint32(), d.Uvarint(), d.Uvarint32(), d.Uvarint()
 	c.seen, c.Dormant = d.Vector(), d.Uvarint() == 1
 	for range d.Count(2) {
-		if c.Starts == nil {
-			c.Starts = map[string]uint64{}
-		}
-		filter := d.String()
-		c.Starts[filter] = d.Uvarint()
+		c.loadStart(d.String(), d.Uvarint())
 	}
 	return c
 }

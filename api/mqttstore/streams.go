@@ -106,8 +106,10 @@ func (s *Store) WatchVersion(changed chan<- struct{}) (stop func()) {
 type Position struct {
 	after     subscription.ID
 	numbering uint32
-	seen      clock.Vector // version vector of the batches wholly before the position; used to restore the position after a snapshot
-	replayEnd uint64       // the batches before this number came with a snapshot, and are skipped if seen covers them
+	seen      clock.Vector   // version vector of the batches wholly before the position; used to restore the position after a snapshot
+	replayEnd uint64         // the batches before this number came with a snapshot, and are skipped if seen covers them
+	inside    clock.Stamp    // of the batch after.Number; zero if it is unknown, or the stream is local and so never renumbered
+	partial   partialBatches // as of the last load or snapshot
 }
 
 // Before reports whether a position comes before another.
@@ -154,6 +156,8 @@ type Message struct {
 	properties   []byte
 	seen         clock.Vector
 	replayEnd    uint64
+	inside       clock.Stamp
+	partial      partialBatches
 }
 
 // Properties returns an object of strings, or null.
@@ -181,7 +185,7 @@ func (m *Message) Clone() Message {
 
 // Position returns the position after a message that Read has visited.
 func (m *Message) Position() Position {
-	return Position{after: m.id, numbering: m.numbering, seen: m.seen, replayEnd: m.replayEnd}
+	return Position{after: m.id, numbering: m.numbering, seen: m.seen, replayEnd: m.replayEnd, inside: m.inside, partial: m.partial}
 }
 
 func (s *Stream) message(m *delivery.Message) Message {
@@ -210,11 +214,10 @@ func (s *Stream) End(ctx context.Context) (Position, error) {
 	return end, translate(err)
 }
 
-// Renumber adapts a stored cursor if a snapshot has renumbered the batches. end is the result of End. Only a batch that the cursor was in the
-// middle of is read again.
+// Renumber adapts a stored cursor if a snapshot has renumbered the batches. end is the result of End.
 func (s *Stream) Renumber(c *Cursor, end *Position) {
 	if c.numbering != s.numbering {
-		c.Position, c.Starts = Position{numbering: s.numbering, seen: c.seen, replayEnd: end.NextBatch()}, nil
+		c.Position, c.Starts = Position{numbering: s.numbering, seen: c.seen, replayEnd: end.NextBatch(), partial: c.allPartial()}, nil
 	}
 }
 
@@ -244,12 +247,16 @@ func (s *Stream) Read(from Position, visit func(*Message) bool) (end Position, m
 		}
 		stamp := batch[0].Stamp
 		alreadySeen := number < end.replayEnd && end.seen.Covers(stamp)
+		lastRead, begun := from.partial[stamp]
+		if !s.local {
+			end.inside = stamp
+		}
 		for i := range batch {
-			if size += messageOverhead + len(batch[i].Payload); alreadySeen || !from.after.Less(batch[i].ID) {
+			if size += messageOverhead + len(batch[i].Payload); alreadySeen || !from.after.Less(batch[i].ID) || begun && batch[i].ID.Index <= lastRead {
 				continue
 			}
 			m = s.message(&batch[i])
-			m.seen, m.replayEnd = end.seen, end.replayEnd
+			m.seen, m.replayEnd, m.inside, m.partial = end.seen, end.replayEnd, end.inside, end.partial
 			if more = !visit(&m); more && i < len(batch)-1 {
 				end.after = m.id
 				return false

@@ -204,6 +204,31 @@ func TestSessionsSurviveASnapshot(t *testing.T) {
 	})
 }
 
+func TestSnapshotRepeatsNothingOfAPartlyReadTransaction(t *testing.T) {
+	t.Parallel()
+	withBroker(t, func(t *testing.T, b *broker) {
+		p := b.handshake(receiveMaxOneConnect("a"), "CONNACK 00")
+		p.subscribe("news/#", 1)
+		messages := make([]api.StreamMessage, maxFlightsBeyondWindow+6)
+		for i := range messages {
+			messages[i] = api.StreamMessage{Key: "a", Payload: fmt.Append(nil, i)}
+		}
+		_, err := api.StreamsOf(b.service).Publish(t.Context(), b.callAs(rootKey), "news", messages)
+		must(t, err)
+		for i := range messages {
+			want := fmt.Sprintf("news/a=%d q1", i)
+			if i < 3 {
+				p.expect(want)
+				p.disconnect()
+				b.installSnapshot()
+				p, want = b.handshake(receiveMaxOneConnect("a"), "CONNACK 00 present"), want+" dup"
+			}
+			p.sendAck(packets.Puback, p.expect(want))
+		}
+		p.expect("nothing")
+	})
+}
+
 // storeLegacySession stores a session in the format of earlier versions. It returns the subscription's name, and an API call that acts as the client.
 func (b *broker) storeLegacySession(client, stream, filter string) (string, *api.Call) {
 	c := b.callAs(rootKey)
