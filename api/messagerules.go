@@ -5,7 +5,6 @@ import (
 
 	"github.com/selvedge-db/selvedge/access/policy"
 	"github.com/selvedge-db/selvedge/fabric"
-	"github.com/selvedge-db/selvedge/rows"
 	"github.com/selvedge-db/selvedge/stream"
 	"github.com/selvedge-db/selvedge/stream/delivery"
 	"github.com/selvedge-db/selvedge/stream/subscription"
@@ -20,15 +19,14 @@ func (c *Call) RestrictsReading(name string) bool {
 	return c.Rights.RestrictsMessages(name, policy.Read)
 }
 
-// checkRulesApply refuses a restricted reader whose rules cannot select any message of a stream.
-func checkRulesApply(c *Call, name string) error {
-	if !c.RestrictsReading(name) {
-		return nil
+// checkRulesApply refuses a restricted caller whose rules cannot select any message of a stream.
+func checkRulesApply(c *Call, name string, right policy.Right) error {
+	if err := c.Rights.CheckStreamRules(name, right); err != nil {
+		if coll, ok := c.Fabric.Collection(name); !ok || coll.Stream != nil { // a consumer that names a collection gets its change feed
+			return AsError(err)
+		}
 	}
-	if publisher, ok := rows.PublisherOf(name); ok {
-		return Fail(Forbidden, "the right to all rows and fields of %s is missing: follow its change feed, which applies the caller's roles", quote(publisher))
-	}
-	if c.Rights.Collection(name).SeesNothing() {
+	if right == policy.Read && c.Rights.Collection(name).SeesNothing() {
 		return Fail(Forbidden, "the roles of the caller show nothing of %s: check the attributes and memberships that their conditions use", quote(name))
 	}
 	return nil

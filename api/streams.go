@@ -134,10 +134,8 @@ func openMessages(c *Call, name string, right policy.Right) (*fabric.View, *fabr
 	if err := c.may(name, right); err != nil {
 		return nil, nil, err
 	}
-	if right == policy.Read {
-		if err := checkRulesApply(c, name); err != nil {
-			return nil, nil, err
-		}
+	if err := checkRulesApply(c, name, right); err != nil {
+		return nil, nil, err
 	}
 	return viewStream(c, name)
 }

@@ -16,6 +16,7 @@ import (
 // any read grant that matches the document shows it.
 type Collection struct {
 	right         Right
+	streamRight   Right    // of the roles whose rules apply to a stream of this name
 	reads, writes []*grant // one per role with that right, except roles that can match no document
 	seesAll       bool     // every document, with every field
 	changesAll    bool     // no row condition or field rule restricts writes
@@ -133,12 +134,17 @@ func redactedHash(shown []byte) uint32 { return crc32.ChecksumIEEE(shown) }
 
 // visibility reports whether a document is visible, and which of its fields are hidden. holds evaluates a row condition on that document.
 func (c *Collection) visibility(holds func(*predicate.Bound) bool) (hidden *mask, ok bool) {
+	return c.hiddenBy(func(g *grant) bool { return g.condition == nil || holds(g.condition) })
+}
+
+// hiddenBy returns the fields that all matching read grants hide, or false if none matches.
+func (c *Collection) hiddenBy(matches func(*grant) bool) (hidden *mask, ok bool) {
 	if c.seesAll {
 		return nil, true
 	}
 	for _, g := range c.reads {
 		switch {
-		case g.condition != nil && !holds(g.condition):
+		case !matches(g):
 			continue
 		case ok:
 			hidden = intersect(hidden, g.hidden)

@@ -58,10 +58,13 @@ func commonRules(versions []Role) value.Value {
 			return r.collectionRight(name) &^ Run
 		})
 		collections = append(collections, value.Member{Name: name, Value: rights})
-		if condition := commonCondition(versions, name); condition != "" {
+		// Rules that all versions have from "*" stay there, because naming a stream would open it.
+		namesRows := slices.ContainsFunc(versions, func(r Role) bool { return r.rows[name] != nil })
+		namesFields := slices.ContainsFunc(versions, func(r Role) bool { _, named := r.fields[name]; return named })
+		if condition := commonCondition(versions, name); namesRows {
 			rows = append(rows, value.Member{Name: name, Value: value.String(condition)})
 		}
-		if rules := commonFields(versions, name); rules.Len() > 0 {
+		if rules := commonFields(versions, name); namesFields && rules.Len() > 0 {
 			fields = append(fields, value.Member{Name: name, Value: rules})
 		}
 	}

@@ -17,6 +17,8 @@ func TestIntersect(t *testing.T) {
 		{`{"rows":{"*":"d.a == 1 // x"}}`, `{"rows":{"o":"d.b == 2"}}`, "rows", `{"*":"(d.a == 1 // x\n)","o":"(d.a == 1 // x\n) AND (d.b == 2)"}`},
 		{`{"fields":{"o":{"hide":["a"],"change":["b","c"]}}}`, `{"fields":{"o":{"hide":["c"],"change":["a","b.x"]}}}`, "fields", `{"o":{"change":["b.x"],"hide":["a","c"]}}`},
 		{`{"fields":{"o":{"change":["a"]}}}`, `{"fields":{"o":{"change":["b"]}}}`, "fields", `{"o":{"change":[]}}`},
+		{`{"rows":{"*":"d.a"},"collections":{"s":["read"]}}`, `{"rows":{"*":"d.b"}}`, "rows", `{"*":"(d.a) AND (d.b)"}`},
+		{`{"fields":{"*":{"hide":["a"]}}}`, `{"collections":{"s":["read"]}}`, "fields", `{"*":{"hide":["a"]}}`},
 		{`{"topics":{"a":["publish","subscribe"],"b":["publish"]}}`, `{"topics":{"a":["publish"]}}`, "topics", `{"a":["publish"]}`},
 		{`{"operations":{"deny":["x"]}}`, `{"operations":{"deny":["y"]}}`, "operations", `{"deny":["x","y"]}`},
 		{`{"fabric":["read"],"memberships":{"t":{"collection":"m","where":{"user":"@user"},"select":"t"}}}`, `{"fabric":["read"]}`, "fabric", `null`},

@@ -242,7 +242,10 @@ func combine(roles []Role, name string, attributes value.Value, memberships map[
 			continue
 		}
 		f := entryFor(roles[i].fields, name)
-		g := &grant{hidden: maskOf(f.hide), writable: f.change}
+		g := &grant{hidden: maskOf(f.hide), hide: f.hide, writable: f.change, inStreams: roles[i].appliesToStream(name)}
+		if g.inStreams {
+			c.streamRight |= right
+		}
 		if right.Has(Read) {
 			hiddenByAny = union(hiddenByAny, g.hidden)
 		}
@@ -278,5 +281,7 @@ type grant struct {
 	condition *predicate.Bound // nil matches every document
 	filters   []predicate.Part // the parts of condition, for queries
 	hidden    *mask            // nil hides nothing
+	hide      []value.Path     // the paths that the role hides
 	writable  []value.Path     // nil allows every field
+	inStreams bool             // see Role.appliesToStream
 }

@@ -226,13 +226,13 @@ func (r *Rights) topicRight(stream string) (right Right) {
 // MayPublish reports whether the caller may publish a topic to a stream, by its right to the stream or by a pattern. CheckMessage
 // may still refuse the message.
 func (r *Rights) MayPublish(stream, topic string) bool {
-	return r == nil || r.allowedByPattern(Write, stream, topic) || r.withoutTopics(stream).WritesAll() || r.RestrictsMessages(stream, Write)
+	return r == nil || r.allowedByPattern(Write, stream, topic) || r.withoutTopics(stream).WritesAll() || r.AllowsSomeMessages(stream, Write)
 }
 
 // MaySubscribe reports whether the caller may use a filter in a stream, by its right to the stream or by one pattern. RedactMessage
 // may still hide messages.
 func (r *Rights) MaySubscribe(stream, filter string) bool {
-	return r == nil || r.allowedByPattern(Read, stream, filter) || r.withoutTopics(stream).SeesAll() || r.RestrictsMessages(stream, Read)
+	return r == nil || r.allowedByPattern(Read, stream, filter) || r.withoutTopics(stream).SeesAll() || r.AllowsSomeMessages(stream, Read)
 }
 
 func (r *Rights) allowedByPattern(right Right, stream, filter string) bool {

@@ -299,8 +299,8 @@ func viaMQTT(filter string) readFunc {
 }
 
 // readPacket reads an MQTT packet, and returns what follows its fixed header.
-func (m *readMatrix) readPacket(in *bufio.Reader) []byte {
-	m.t.Helper()
+func (w *world) readPacket(in *bufio.Reader) []byte {
+	w.t.Helper()
 	_, _ = in.ReadByte() // a failure shows in the length
 	length, _, err := packets.DecodeLength(in)
 	body := make([]byte, length)
@@ -308,7 +308,7 @@ func (m *readMatrix) readPacket(in *bufio.Reader) []byte {
 		_, err = io.ReadFull(in, body)
 	}
 	if err != nil || length == 0 {
-		m.t.Fatalf("an MQTT packet of %d bytes: %v", length, err)
+		w.t.Fatalf("an MQTT packet of %d bytes: %v", length, err)
 	}
 	return body
 }

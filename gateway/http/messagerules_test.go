@@ -11,7 +11,7 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-const ownMessages = `{"collections":{"*":["read","write"]},"workers":{"*":["read","run"]},"rows":{"*":"d.owner == @user"},"fields":{"*":{"hide":["pin"]}}}`
+const ownMessages = `{"collections":{"*":["read","write"]},"workers":{"*":["read","run"]},"rows":{"orders":"d.owner == @user"},"fields":{"*":{"hide":["pin"]}}}`
 
 func wantMessageValues(t *testing.T, reply value.Value, want string) {
 	t.Helper()
@@ -131,4 +131,25 @@ func TestEditingRetainedMessagesNeedsTheRightToPublish(t *testing.T) {
 	edits := [][3]string{{"PATCH", base + "/document/orders-retained/k", `{"value":2}`}, {"POST", base + "/document/orders-retained", `{"key":"x"}`}}
 	w.expectStatus(403, edits, w.caller("ann", `{"collections":{"*":["read","write"],"orders":["read"]}}`)...)
 	w.expectStatus(202, edits, w.caller("bob", `{"collections":{"*":["read","write"]}}`)...)
+}
+
+func TestWildcardRulesCloseStreams(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t)
+	w.good(202, "POST", ordersStream, "")
+	address := w.listen()
+	for name, rules := range map[string]string{"ann": `"rows":{"*":"d.secret != true"}`, "bob": `"fields":{"*":{"hide":["pin"]}}`} {
+		caller := w.caller(name, `{"fabric":["read","write"],`+rules+`}`)
+		w.expectStatus(403, [][3]string{
+			{"GET", ordersStream + "/messages", ""},
+			{"PUT", ordersStream + "/subscriptions/mine", `{}`},
+			{"POST", ordersStream + "/publish", `{}`},
+			{"POST", base + "/cursor", `{"query":"INSERT {} INTO orders"}`},
+		}, caller...)
+		for kind, rest := range map[string]string{"producer": "", "reader": "", "consumer": "/mine"} {
+			if _, status := w.dialStream(address, kind, rest, caller); status != 403 {
+				t.Errorf("%s: a %s gets the status %d", rules, kind, status)
+			}
+		}
+	}
 }

@@ -66,3 +66,18 @@ func TestRulesLimitWhatADevicePublishes(t *testing.T) {
 		root.expect("news/ann=on", "nothing")
 	})
 }
+
+func TestWildcardRulesCloseStreamsToDevices(t *testing.T) {
+	t.Parallel()
+	withBroker(t, func(_ *testing.T, b *broker) {
+		root := b.newPeer(5, "root")
+		root.subscribe("news/#", 0)
+		key := b.keyWithRole("all", `{"fabric":["read","write"],"rows":{"*":"d.secret != true"}}`)
+		ann := b.handshake(connectPacket{level: 5, client: "ann", key: key, will: "news/will={}"}, "CONNACK 00")
+		ann.expectRefusal(0, "news/a={}")
+		ann.send(rawPacket(0x82, rawUint16(1), ann.rawProperties(), rawFilter("news/#", 1)))
+		ann.expect("SUBACK 1 87")
+		ann.dropConnection()
+		root.expect("nothing")
+	})
+}

@@ -66,7 +66,7 @@ func newWillScheduler(s *Server) *willScheduler {
 		delayed: map[string]*will{}, bytes: map[string]int{}}
 }
 
-// readWill stores the will of CONNECT. A client with a device credential, or with roles that restrict its topics or messages, is refused
+// readWill stores the will of CONNECT. A client with a device credential, or with roles that restrict its topics, is refused
 // now if it may not publish its will, because it cannot be told later. Other clients expect to connect with any will, so their
 // permission is checked only when the will is due.
 func (n *session) readWill(p *packets.Packet) packets.Code {
@@ -82,10 +82,9 @@ func (n *session) readWill(p *packets.Packet) packets.Code {
 	}
 	var err error
 	if n.envelope.Device != nil || n.call.Rights.HasTopics() {
-		err = authorizePublish(&n.request, &message)
-	}
-	if err == nil {
-		err = message.CheckContent(&n.call)
+		if err = authorizePublish(&n.request, &message); err == nil {
+			err = message.CheckContent(&n.call)
+		}
 	}
 	if err == nil {
 		// Data residency rules may confine the message to certain locations, and forbid publishing it from this one.
