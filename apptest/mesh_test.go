@@ -31,7 +31,7 @@ func newMesh(t *testing.T, env []string) *planetOfProcesses {
 		if !found {
 			continue
 		}
-		text := b.text
+		text := strings.Replace(b.text, "marker:", "# marker:", 1) // the oldest releases that run these files lack the setting
 		for i := range 3 {
 			text = strings.ReplaceAll(text, fmt.Sprintf(":840%d", i), fmt.Sprintf(":%d", m.port+i))
 			text = strings.ReplaceAll(text, fmt.Sprintf(":850%d", i), fmt.Sprintf(":%d", m.port+3+i))
