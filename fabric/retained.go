@@ -1,6 +1,9 @@
 package fabric
 
-import "github.com/selvedge-db/selvedge/value"
+import (
+	"github.com/selvedge-db/selvedge/fabric/schema"
+	"github.com/selvedge-db/selvedge/value"
+)
 
 const (
 	// RetainsOption in CollectionSpec.Extra marks a collection that holds the retained (last) message of each key of a stream.
@@ -9,6 +12,12 @@ const (
 	// RetainedCopy is the field of such a document that holds the encoded message as subscribers receive it.
 	RetainedCopy = "message"
 )
+
+// retainedUnits makes a write of a retained message assign all its fields, so that the later of two concurrent ones wins each of them.
+var retainedUnits = []schema.Unit{{
+	TopLevelFields: []string{RetainedCopy, "payload", "properties", "tag", "value"},
+	Paths:          []value.Path{{RetainedCopy}, {"payload"}, {"properties"}, {"tag"}, {"value"}},
+}}
 
 // withoutStaleCopy removes RetainedCopy from a document whose other fields were edited, so that subscribers get the edit.
 func withoutStaleCopy(before, after value.Value) value.Value {

@@ -14,7 +14,11 @@ func (d *writing) completeUnits(ops []crdt.Op) []crdt.Op {
 		return ops
 	}
 	inserted := slices.ContainsFunc(ops, func(op crdt.Op) bool { return len(op.Path) == 0 })
-	for _, u := range d.collection.Units {
+	units := d.collection.Units
+	if d.collection.Extra[RetainsOption] != "" && !d.collection.Local && len(units) == 0 { // units must not overlap
+		units = retainedUnits
+	}
+	for _, u := range units {
 		// Locations can declare a merge rule and a constraint for one field concurrently. The merge rule then wins.
 		topFields := slices.DeleteFunc(slices.Clone(u.TopLevelFields), func(top string) bool { return d.collection.CRDT.Below(value.Path{top}) })
 		inUnit := func(op crdt.Op) bool { return len(op.Path) > 0 && slices.Contains(topFields, op.Path[0]) }
