@@ -1,6 +1,8 @@
 package quickjs_test
 
 import (
+	"errors"
+	"fmt"
 	"strings"
 	"testing"
 
@@ -31,14 +33,14 @@ func TestValuesThatJSONEmptiesAreRefused(t *testing.T) {
 		refused("db.insert('c', v)", source, class)
 	}
 	for _, use := range []string{"db.update('c', 'k', v)", "db.query('RETURN @a', v)", "db.publish('s', v)", "db.request('u', {body: v})", "kv.set('c', 'k', v)",
-		"timers.after(1, v)", "v", "Promise.resolve(v)"} {
+		"timers.after(1, v)"} {
 		refused(use, "new Set([1])", "Set")
 	}
 	for source, want := range map[string]string{
 		"Object.create(null)": "{}", "new (class {})()": "{}", "new Date(0)": `"1970-01-01T00:00:00.000Z"`, "new Uint8Array([7])": `{"0":7}`, "new Uint8Array()": "{}",
 		"new Number(1)": "1", "[]": "[]", "Object.assign(new Set([1]), {toJSON() { return [...this] }})": "[1]",
 	} {
-		if r, err := i.Call(t.Context(), []byte(`["v","`+source+`"]`), &host{}); err != nil || string(r.Value) != `{"a":[{},{"b":`+want+`}]}` {
+		if r, err := i.Call(t.Context(), []byte(`["v","`+source+`"]`), &host{}); err != nil || len(r.Logs) > 0 || string(r.Value) != `{"a":[{},{"b":`+want+`}]}` {
 			t.Errorf("%s gives %s, %v", source, r.Value, err)
 		}
 	}
@@ -61,5 +63,30 @@ func TestAmbiguousIntegerInResultIsRefused(t *testing.T) {
 		if err == nil || !strings.Contains(err.Error(), "several integers") {
 			t.Errorf("%s gives %s, %v", body, r.Value, err)
 		}
+	}
+}
+
+func TestOpaqueResultIsRefusedOnlyWhereItCanBeStored(t *testing.T) {
+	t.Parallel()
+	i, err := load(t, `export const failure = async () => ({error: new Error('x')})
+		export default refuse => {
+			console.log(new Map())
+			if (refuse) throw new FunctionError('no', {status: 409, data: {cause: new Error('x')}})
+			return failure()
+		}`, quickjs.DefaultLimits())
+	if err != nil {
+		t.Fatal(err)
+	}
+	const message = "the field error of the result has the type Error"
+	if _, err := i.Apply(t.Context(), "failure", []byte("[]"), &host{}); err == nil || !strings.Contains(err.Error(), message) {
+		t.Errorf("for a query: %v", err)
+	}
+	r, err := i.Call(t.Context(), []byte("false"), &host{})
+	if err != nil || string(r.Value) != `{"error":{}}` || !strings.Contains(fmt.Sprint(r.Logs), message) {
+		t.Errorf("a call gives %s, %v, and logs %v", r.Value, err, r.Logs)
+	}
+	var thrown *quickjs.Error
+	if _, err := i.Call(t.Context(), []byte("true"), &host{}); !errors.As(err, &thrown) || thrown.Reply == nil || thrown.Reply.Status != 409 {
+		t.Errorf("a FunctionError has lost its status: %v", err)
 	}
 }

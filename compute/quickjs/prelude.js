@@ -109,16 +109,22 @@
     return type === 'Object' || /^(Number|String|Boolean|Arguments|\w+Array)$/.test(type) ? undefined : { path: [], type }
   }
 
-  /** @param {unknown} value the result of the call, or the arguments of a method @param {string} [method] */
-  const encode = (value, method) => {
+  /**
+   * @param {unknown} value the result of the call, or the arguments of a method @param {string} [method]
+   * @param {(message: string) => void} [tolerate] gets the message about an opaque object, which is otherwise thrown
+   */
+  const encode = (value, method, tolerate) => {
     const json = hasIntegers ? stringifyExactly(value) : stringify(value)
     // Searching the text is much cheaper than visiting every value, and most texts have no empty object.
     const found = json !== undefined && apply(includes, json, ['{}']) && findOpaque(value, '')
     if (!found) return json
     const whole = method ? `argument ${+found.path.shift() + 1} of ${method}` : 'the result'
     const field = found.path.map((name, i) => !isText(name) ? `[${name}]` : i > 0 ? `.${name}` : name).join('')
-    throw new TypeError(`${field && `the field ${field} of `}${whole} has the type ${found.type}, which JSON turns into {}: `
-      + (found.type === 'Promise' ? 'await it' : 'convert it to an array, a plain object or a string'))
+    const message = `${field && `the field ${field} of `}${whole} has the type ${found.type}, which JSON turns into {}: `
+      + (found.type === 'Promise' ? 'await it' : 'convert it to an array, a plain object or a string')
+    if (!tolerate) throw new TypeError(message)
+    tolerate(message)
+    return json
   }
 
   // request asks the host. Its answer is JSON, or the description of an error after an exclamation mark.
@@ -187,19 +193,22 @@
   let exported
   let main
   let promised // the outcome of an asynchronous call
+  let isApplied = false // the result goes to a query or pipeline, which may store it
   const isFunction = value => typeof value === 'function'
   const isResultUnread = () => {
     try {
       return ['stream', 'schedule', 'timer'].includes(others.trigger.type)
     } catch {
-      return false // the functions of queries and pipelines have no trigger
+      return false // not every host has a trigger
     }
   }
+  // A correct function can return `{error}`, or `fetch(url)` for its effect, so an opaque object in a reply does not fail the call.
+  const warnIfRead = message => { if (!isResultUnread()) logger('log warn')(message) }
   const result = value => {
     try {
-      return encode(value) ?? 'null'
+      return encode(value, undefined, isApplied ? undefined : warnIfRead) ?? 'null'
     } catch (error) {
-      if (isResultUnread()) return stringify(value) // as in `event => cache.set(event.key, 1)`, which returns the Map
+      if (!isApplied && isResultUnread()) return stringify(value)
       throw error
     }
   }
@@ -214,7 +223,7 @@
     // Most calls use none of this, and a reset would only pull its memory into the processor's cache.
     if (hasIntegers) integers.clear()
     if (hasContext) context.clear()
-    hasIntegers = hasContext = false
+    hasIntegers = hasContext = isApplied = false
     lost = promised = undefined
     return decode(given)
   }
@@ -224,7 +233,7 @@
     const code = isText(thrown.code) ? thrown.code : undefined
     if (!(thrown instanceof FunctionError)) return { ...common, code, movedTo: isText(thrown.movedTo) ? thrown.movedTo : undefined }
     try {
-      return { ...common, reply: { status: thrown.status | 0, code, data: result(thrown.data) } }
+      return { ...common, reply: { status: thrown.status | 0, code, data: encode(thrown.data, undefined, logger('log warn')) ?? 'null' } }
     } catch (error) {
       return { ...common, message: `${common.message}; its data is not JSON: ${error}` }
     }
@@ -247,6 +256,7 @@
       case 'apply': {
         const [name, list] = begin(given)
         const called = exported[name]
+        isApplied = true
         if (!isFunction(called)) throw new TypeError(`the module exports no function ${name}: it exports ${keys(exported).join(', ')}`)
         return answer(apply(called, undefined, list))
       }
