@@ -246,3 +246,18 @@ func TestWorkerStateSurvivesLosingDeploymentWithOtherInputs(t *testing.T) {
 	fra.await("GET", "/pipelines/p", "", "afresh")
 	publish("[1,1,2]")
 }
+
+func TestWorkerSecondDropWinsOverStaleDeployment(t *testing.T) {
+	t.Parallel()
+	fra, lon := startWorkerSites(t)
+	const body = `{"code":"export default () => 1"}`
+	fra.expect(2, "PUT", "/functions/f", body)
+	duringCut(fra, lon, func() {
+		fra.expect(2, "DELETE", "/functions/f", "")
+		fra.expect(2, "PUT", "/functions/f", body)
+		fra.expect(2, "DELETE", "/functions/f", "")
+		lon.expect(2, "PUT", "/functions/f", `{"code":"export default () => 2"}`)
+	})
+	fra.expect(4, "GET", "/functions/f", "")
+	lon.expect(4, "GET", "/functions/f", "")
+}

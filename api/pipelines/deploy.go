@@ -335,7 +335,7 @@ func (p Verbs) provision(ctx context.Context, c *api.Call, d, previous *pipeline
 		}
 	}
 	// A new subscription must not inherit the position and state of a leftover.
-	if _, err := p.removeLeftovers(ctx, c, d.Name, d.SubscribedStream(plan)); err != nil {
+	if _, err := p.removeLeftovers(ctx, c, d.Name, pipelinerunner.ReplacementGrace, d.SubscribedStream(plan)); err != nil {
 		return err
 	}
 	if err := reserved.Ensure(ctx, c.Fabric, reserved.Pipelines); err != nil {

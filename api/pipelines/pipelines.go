@@ -233,7 +233,7 @@ func (p Verbs) Drop(ctx context.Context, c *api.Call, name string) error {
 	defer unlock()
 	d, err := findPipeline(c, name)
 	if err != nil && api.AsError(err).Code == api.PipelineNotFound {
-		if found, err := p.removeLeftovers(ctx, c, name); found || err != nil {
+		if found, err := p.removeLeftovers(ctx, c, name, pipelinerunner.RemovalGrace); found || err != nil {
 			return err
 		}
 	}
@@ -259,12 +259,12 @@ func (p Verbs) Drop(ctx context.Context, c *api.Call, name string) error {
 			return err
 		}
 	}
-	_, err = p.removeLeftovers(ctx, c, name)
+	_, err = p.removeLeftovers(ctx, c, name, pipelinerunner.RemovalGrace)
 	return err
 }
 
 // removeLeftovers removes the leftover subscriptions of a pipeline (see pipelinerunner.Leftover) from some streams, by default from all.
-func (p Verbs) removeLeftovers(ctx context.Context, c *api.Call, name string, streams ...string) (found bool, err error) {
+func (p Verbs) removeLeftovers(ctx context.Context, c *api.Call, name string, grace time.Duration, streams ...string) (found bool, err error) {
 	v := c.Fabric.View()
 	collections := v.Collections()
 	_ = v.Close()
@@ -272,7 +272,7 @@ func (p Verbs) removeLeftovers(ctx context.Context, c *api.Call, name string, st
 		if coll.Stream == nil || len(streams) > 0 && !slices.Contains(streams, coll.Name) {
 			continue
 		}
-		subscription, err := pipelinerunner.Leftover(c.Fabric, name, coll.Name)
+		subscription, err := pipelinerunner.Leftover(c.Fabric, name, coll.Name, grace)
 		if err != nil {
 			return found, stream.Translate(err)
 		}
@@ -280,7 +280,7 @@ func (p Verbs) removeLeftovers(ctx context.Context, c *api.Call, name string, st
 			continue
 		}
 		if err := api.StreamsOf(p.service).RemoveGlobal(ctx, c, subscription); err != nil {
-			if left, lookupErr := pipelinerunner.Leftover(c.Fabric, name, coll.Name); left != nil || lookupErr != nil { // otherwise a runner was first
+			if left, lookupErr := pipelinerunner.Leftover(c.Fabric, name, coll.Name, grace); left != nil || lookupErr != nil { // otherwise a runner was first
 				return found, err
 			}
 		}

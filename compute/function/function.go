@@ -218,7 +218,7 @@ func singleField(name string, v value.Value) value.Value {
 }
 
 // activate returns the head document (_functions/NAME) that makes next the active version. previous may be empty.
-func activate(now int64, next, previous *Function) value.Value {
+func activate(ctx context.Context, fab *fabric.Fabric, now int64, next, previous *Function) value.Value {
 	next.Since, next.Created = now, now
 	if previous.Created > 0 {
 		next.Created = previous.Created
@@ -226,7 +226,11 @@ func activate(now int64, next, previous *Function) value.Value {
 	if previous.Stream == next.Stream && previous.Since > 0 {
 		next.Since = previous.Since
 	}
-	return singleField("use", value.String(fmt.Sprint(next.Version, " ", next.Since, " ", next.Created)))
+	head := singleField("use", value.String(fmt.Sprint(next.Version, " ", next.Since, " ", next.Created)))
+	if allReadMarks(ctx, fab, next.Name) {
+		return head.With(marksField, value.Bool(true))
+	}
+	return head
 }
 
 // Deploy stores a version, whose id comes from VersionID, and activates it. It prunes the oldest versions beyond MaxVersions.
@@ -258,7 +262,7 @@ func Deploy(ctx context.Context, fab *fabric.Fabric, f *Function, code *Code) (c
 	t := fabric.Transaction{Writes: []fabric.Write{
 		fabric.NewWrite(fabric.Upsert, codeCollection, f.Key(), code.document()),
 		fabric.NewWrite(fabric.Upsert, Collection, f.Key(), f.document()),
-		fabric.NewWrite(fabric.Upsert, Collection, f.Name, activate(f.Deployed, f, &previous)),
+		fabric.NewWrite(fabric.Upsert, Collection, f.Name, activate(ctx, fab, f.Deployed, f, &previous)),
 	}}
 	if f.MapDigest != "" {
 		t.Writes = append(t.Writes, fabric.NewWrite(fabric.Upsert, codeCollection, f.mapKey(), singleField("map", value.String(code.SourceMap))))
@@ -332,7 +336,7 @@ func decodeActive(head value.Value) (active activeVersion) {
 	active.created, _ = strconv.ParseInt(parts[2], 10, 64)
 	if mark, found := head.Get(droppedField); found {
 		created, _ := mark.Int64()
-		active.dropped = created == active.created
+		active.dropped = active.created <= created // an earlier function of that name was dropped too
 	}
 	return active
 }
@@ -444,7 +448,7 @@ func RollBack(ctx context.Context, fab *fabric.Fabric, name, version string, now
 		return previous, nil, ErrVersionNotFound
 	}
 	next := &all[at]
-	receipt, err := fab.Commit(ctx, fabric.Transaction{Writes: append(keepVersion(next, now), fabric.NewWrite(fabric.Replace, Collection, name, activate(now, next, &previous)))})
+	receipt, err := fab.Commit(ctx, fabric.Transaction{Writes: append(keepVersion(next, now), fabric.NewWrite(fabric.Replace, Collection, name, activate(ctx, fab, now, next, &previous)))})
 	if fabric.CodeOf(err) == fabric.NotFound {
 		err = ErrNotFound // another caller has just dropped it
 	}

@@ -19,6 +19,19 @@ const (
 	activatedField = "activated"
 )
 
+// marksField is set in a head that was written when all locations read the marks of this file.
+const marksField = "marks"
+
+// allReadMarks reports whether all locations have feature.MergedDefinitions. While some have not been heard since a restart, the head shows it.
+func allReadMarks(ctx context.Context, fab *fabric.Fabric, name string) bool {
+	if level := fab.FeatureLevel(); level > 0 {
+		return level >= feature.MergedDefinitions
+	}
+	head, _, err := read(ctx, fab, Collection, name)
+	_, found := head.Get(marksField)
+	return err == nil && found
+}
+
 // markDropped sets droppedField. It needs its own commit, because a transaction replicates only its net effect.
 func markDropped(ctx context.Context, fab *fabric.Fabric, name string) error {
 	head, found, err := read(ctx, fab, Collection, name)
@@ -30,7 +43,7 @@ func markDropped(ctx context.Context, fab *fabric.Fabric, name string) error {
 
 // markHead sets a field of the head, if that exists and all locations read the field.
 func markHead(ctx context.Context, fab *fabric.Fabric, name, field string, v value.Value) error {
-	if fab.FeatureLevel() < feature.MergedDefinitions {
+	if !allReadMarks(ctx, fab, name) {
 		return nil
 	}
 	mark := fabric.NewWrite(fabric.Update, Collection, name, singleField(field, v))

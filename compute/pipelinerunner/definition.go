@@ -49,6 +49,7 @@ type Definition struct {
 	earlierProgramsJSON string // a JSON array of the previously deployed programs, newest first
 	outboxSince         string // where the outbox's subscription is to start, in Unix milliseconds; empty if the outbox is new or already subscribed
 	formerSinks         string // the comma-separated sinks that only earlier programs have, and whose rows may still be in the outbox
+	recorded            bool   // the last stored deployment has a record (see merge.go)
 
 	legacyStates      bool   // an older release deployed the pipeline, so its states use flow.Plan.WithLegacyFingerprint
 	legacyFingerprint string // the fingerprint of the last program that such a release deployed

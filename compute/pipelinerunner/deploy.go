@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/selvedge-db/selvedge/clock"
 	"github.com/selvedge-db/selvedge/compute/pipeline"
@@ -44,7 +45,7 @@ func (d *Definition) InheritFrom(previous *Definition, plan *flow.Plan, newID st
 		d.createdAt = strconv.FormatInt(d.DeployedAt, 10)
 		return "", nil
 	}
-	d.createdAt = previous.createdAt
+	d.createdAt, d.recorded = previous.createdAt, previous.recorded
 	if d.id != "" && previous.id == "" && plan.Program.Placement != pipeline.Everywhere {
 		d.id = shortHash(d.Name + ":" + d.createdAt) // concurrent deployments must agree on the subscription of the outbox
 	}
@@ -311,7 +312,7 @@ func (d *Definition) startPositions() []fabric.InputPosition {
 
 // MayBeDeployingElsewhere reports whether another location created a subscription so recently that the definition of its pipeline,
 // which is a later commit, may still arrive.
-func MayBeDeployingElsewhere(f *fabric.Fabric, subscribedAt clock.Stamp) bool {
+func MayBeDeployingElsewhere(f *fabric.Fabric, subscribedAt clock.Stamp, grace time.Duration) bool {
 	self, _ := f.Membership()
-	return subscribedAt.Origin != self && f.Watermark().Millis() < subscribedAt.Time.Millis()+maxDeploymentTime.Milliseconds()
+	return subscribedAt.Origin != self && f.Watermark().Millis() < subscribedAt.Time.Millis()+grace.Milliseconds()
 }

@@ -61,10 +61,17 @@ func TestRecentSubscriptionOfAnotherLocationIsNoLeftover(t *testing.T) {
 	atLocation(t, func(l *location) {
 		subscribedAt := clock.Stamp{Time: clock.TimeOf(time.Now().Add(-time.Hour).UnixMilli()), Origin: 2}
 		l.fabric.SetWatermark(subscribedAt.Time) // as in a cut that began then
-		if !pipelinerunner.MayBeDeployingElsewhere(l.fabric, subscribedAt) {
+		deploying := func(grace time.Duration) bool {
+			return pipelinerunner.MayBeDeployingElsewhere(l.fabric, subscribedAt, grace)
+		}
+		if !deploying(pipelinerunner.ReplacementGrace) {
 			l.t.Error("a leftover, although the definition may not have arrived")
 		}
-		if l.advance(2 * time.Second); pipelinerunner.MayBeDeployingElsewhere(l.fabric, subscribedAt) {
+		l.fabric.SetWatermark(clock.TimeOf(subscribedAt.Time.Millis() + time.Minute.Milliseconds()))
+		if deploying(pipelinerunner.ReplacementGrace) || !deploying(pipelinerunner.RemovalGrace) {
+			l.t.Error("after a minute it must be replaced, but not removed")
+		}
+		if l.advance(2 * time.Second); deploying(pipelinerunner.RemovalGrace) {
 			l.t.Error("no leftover, although the commits of an hour have arrived")
 		}
 	})

@@ -20,9 +20,16 @@ import (
 // leftoverInterval is how often a location looks for leftovers.
 const leftoverInterval = 10 * time.Minute
 
+// How long an unused subscription of another location counts as part of a running deployment there.
+const (
+	RemovalGrace = maxDeploymentTime
+	// ReplacementGrace applies to a deployment that subscribes again. It can be short, because a slower one continues on the new subscription.
+	ReplacementGrace = 5 * time.Second
+)
+
 // Leftover returns a pipeline's input subscription of a stream if no definition uses it, and otherwise nil. A subscription and its
 // definition are separate commits, so an interrupted deployment or drop can leave one, and users cannot remove it directly.
-func Leftover(f *fabric.Fabric, name, streamName string) (*partition.Subscription, error) {
+func Leftover(f *fabric.Fabric, name, streamName string, grace time.Duration) (*partition.Subscription, error) {
 	s, err := partition.Lookup(stream.NewLog(f, streamName, ""), SubscriptionPrefix+name)
 	if errors.Is(err, delivery.ErrGone) {
 		return nil, nil
@@ -30,7 +37,7 @@ func Leftover(f *fabric.Fabric, name, streamName string) (*partition.Subscriptio
 	if err != nil || s == nil || s.Spec.Pipeline != name { // a user may have chosen the same name
 		return nil, err
 	}
-	if MayBeDeployingElsewhere(f, s.StoredAt()) && !hasState(f, s) {
+	if MayBeDeployingElsewhere(f, s.StoredAt(), grace) && !hasState(f, s) {
 		return nil, nil
 	}
 	core := f.Core()
@@ -59,7 +66,7 @@ func hasState(f *fabric.Fabric, s *partition.Subscription) bool {
 // KeepsAbandoned reports whether a deployment that replaces all inputs leaves the old subscription to the runner, which removes it once
 // no concurrent deployment can need it.
 func KeepsAbandoned(f *fabric.Fabric) bool {
-	return !isSoleWriter(f) && f.FeatureLevel() >= feature.MergedDefinitions
+	return !isSoleWriter(f) && !feature.Lacks(f.FeatureLevel(), feature.MergedDefinitions)
 }
 
 // abandonTasks returns the task that removes the subscription of a pipeline after a deployment has abandoned it.
@@ -108,14 +115,14 @@ func (r *Runner) sweepLeftovers(ctx context.Context, _ func()) error {
 
 func (r *Runner) removeIfLeftover(ctx context.Context, id compute.SubscriptionID) error {
 	f, name := r.cfg.Fabric, strings.TrimPrefix(id.Name, SubscriptionPrefix)
-	s, err := Leftover(f, name, id.Stream)
-	if s == nil || r.cfg.Clock.WallMs() < s.StoredAt().Time.Millis()+maxDeploymentTime.Milliseconds() { // this location may be deploying
+	s, err := Leftover(f, name, id.Stream, RemovalGrace)
+	if s == nil || r.cfg.Clock.WallMs() < s.StoredAt().Time.Millis()+RemovalGrace.Milliseconds() { // this location may be deploying
 		return err
 	}
 	if err := r.cfg.AwaitStable(ctx); err != nil {
 		return err
 	}
-	if again, err := Leftover(f, name, id.Stream); again == nil || again.ID != s.ID || f.WritesRefused() != nil {
+	if again, err := Leftover(f, name, id.Stream, RemovalGrace); again == nil || again.ID != s.ID || f.WritesRefused() != nil {
 		return err
 	}
 	return r.cfg.DB.Unsubscribe(ctx, id.Stream, id.Name)

@@ -28,10 +28,17 @@ const recordPrefix = "deployment:"
 // with all its fields, and this one keeps the pipeline dropped.
 const droppedField = "dropped"
 
+// mergesWhole reports whether all locations read records and droppedField. While some have not been heard since a restart, the record
+// of an earlier deployment shows it.
+func (d *Definition) mergesWhole(f *fabric.Fabric) bool {
+	level := f.FeatureLevel()
+	return level >= feature.MergedDefinitions || level == 0 && d.recorded
+}
+
 // DeployedDocument is Document with the record of the deployment, if all locations read that.
 func (d *Definition) DeployedDocument(f *fabric.Fabric) value.Value {
 	doc := d.Document()
-	if f.FeatureLevel() < feature.MergedDefinitions {
+	if !d.mergesWhole(f) {
 		return doc
 	}
 	record := *d
@@ -75,6 +82,7 @@ func decodeDefinition(stored *fabric.Document) (d Definition, dropped bool) {
 	records := decodeRecords(stored.Key, doc)
 	// The latest deployment has no record if an older release made it.
 	if slices.ContainsFunc(records, func(r Definition) bool { return r.DeployedAt == d.DeployedAt }) {
+		d.recorded = true
 		d.adoptWinner(&records[0])
 		if len(records) > 1 { // the former sinks of the winner count too
 			d.addFormerSinks(records[0].formerSinks)
@@ -116,7 +124,7 @@ func (d *Definition) adoptLoser(loser *Definition) {
 
 // MarkDropped sets droppedField, if all locations read it. It needs its own commit, because a transaction replicates only its net effect.
 func (d *Definition) MarkDropped(ctx context.Context, f *fabric.Fabric) error {
-	if f.FeatureLevel() < feature.MergedDefinitions {
+	if !d.mergesWhole(f) {
 		return nil
 	}
 	patch := value.Object(value.Member{Name: droppedField, Value: value.String(d.createdAt)}, value.Member{Name: "starts", Value: value.String("")})

@@ -20,10 +20,12 @@ const (
 	versionPrefix = versionField + ":"
 )
 
-// stored returns the document of a saved query, with its copy if all locations read that.
-func (s Shelf) stored(w *Worker) value.Value {
+// stored returns the document of a saved query, with its copy if all locations read that. While some have not been heard since a
+// restart, a copy in the previous document shows it.
+func (s Shelf) stored(w *Worker, previous value.Value) value.Value {
 	doc := w.document()
-	if s.fabric.FeatureLevel() < feature.MergedDefinitions {
+	_, hadCopy := previous.Get(versionField)
+	if level := s.fabric.FeatureLevel(); feature.Lacks(level, feature.MergedDefinitions) || level == 0 && !hadCopy {
 		return doc
 	}
 	name := fmt.Sprintf("%s%.12x", versionPrefix, sha256.Sum256(value.AppendJSON(nil, doc)))

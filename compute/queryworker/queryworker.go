@@ -154,7 +154,7 @@ func (s Shelf) Save(ctx context.Context, w *Worker) (clock.Vector, error) {
 	if err := reserved.Ensure(ctx, s.fabric, reserved.QueryWorkers); err != nil {
 		return nil, err
 	}
-	return s.commit(ctx, fabric.NewWrite(fabric.Insert, Collection, w.Name, s.stored(w)), w.Name)
+	return s.commit(ctx, fabric.NewWrite(fabric.Insert, Collection, w.Name, s.stored(w, value.Object())), w.Name)
 }
 
 func (s Shelf) commit(ctx context.Context, w fabric.Write, name string) (clock.Vector, error) {
@@ -176,19 +176,19 @@ func (s Shelf) Find(ctx context.Context, name string) (Worker, error) {
 	return w, err
 }
 
-func (s Shelf) find(ctx context.Context, name string) (w Worker, rev string, err error) {
+func (s Shelf) find(ctx context.Context, name string) (Worker, fabric.Document, error) {
 	doc, found, err := s.fabric.Get(ctx, Collection, name)
 	if fabric.CodeOf(err) == fabric.CollectionNotFound || err == nil && !found {
-		return Worker{}, "", failure(NotFound, "%q", name)
+		return Worker{}, doc, failure(NotFound, "%q", name)
 	}
 	if err != nil {
-		return Worker{}, "", err
+		return Worker{}, doc, err
 	}
 	content, err := doc.Value()
 	if err != nil {
-		return Worker{}, "", err
+		return Worker{}, doc, err
 	}
-	return decode(name, content), doc.Rev(), nil
+	return decode(name, content), doc, nil
 }
 
 // All lists the saved queries by name.
@@ -224,7 +224,7 @@ const attempts = 10
 // Change sets what is given: the text, the defaults, or both. Of changes at the same time here all count.
 func (s Shelf) Change(ctx context.Context, name string, text *string, parameter *value.Value) (Worker, clock.Vector, error) {
 	for attempt := 1; ; attempt++ {
-		w, rev, err := s.find(ctx, name)
+		w, previous, err := s.find(ctx, name)
 		if err != nil {
 			return w, nil, err
 		}
@@ -240,8 +240,8 @@ func (s Shelf) Change(ctx context.Context, name string, text *string, parameter 
 		if err := s.check(&w); err != nil {
 			return w, nil, err
 		}
-		write := fabric.NewWrite(fabric.Replace, Collection, name, s.stored(&w))
-		write.IfRev = rev
+		write := fabric.NewWrite(fabric.Replace, Collection, name, s.stored(&w, value.Lazy(previous.Text)))
+		write.IfRev = previous.Rev()
 		seen, err := s.commit(ctx, write, name)
 		if fabric.CodeOf(err) != fabric.RevConflict || attempt == attempts {
 			return w, seen, err
