@@ -9,6 +9,7 @@ import (
 )
 
 // A subscription from fra without a definition looks to syd like a deployment in progress. Only fra knows that there is none.
+// The pipeline is stopped, because stored state would tell syd too.
 func TestDropSparesARecentSubscriptionOfAnotherLocation(t *testing.T) {
 	t.Parallel()
 	dev := startDev(t, "fra,syd", t.TempDir())
@@ -20,7 +21,7 @@ func TestDropSparesARecentSubscriptionOfAnotherLocation(t *testing.T) {
 		}
 	}
 	fra, syd := at(t, dev, "fra", "_system"), at(t, dev, "syd", "_system")
-	send(200, "fra", "PUT", `{"text":"CREATE STREAM s (v STRING); INSERT INTO out SELECT v FROM s;"}`)
+	send(200, "fra", "PUT", `{"active":false,"text":"CREATE STREAM s (v STRING); INSERT INTO out SELECT v FROM s;"}`)
 	removal := fabric.NewWrite(fabric.Remove, pipelinerunner.Collection, "p", value.Null())
 	receipt, err := fra.Commit(within(t), fabric.Transaction{Writes: []fabric.Write{removal}})
 	if err != nil {

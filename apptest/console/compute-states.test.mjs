@@ -166,3 +166,13 @@ test('a function warns that it is not strict, and says why its trigger fails', a
   await page.getByText(/It waits: .*fleeting/).waitFor()
   await shot(page, 'compute-failing-trigger')
 })
+
+test('a pipeline says how many messages expired before it handled them', async ({ page, open, shot, axe }) => {
+  await api('POST', '/streams/brief?retention=1s')
+  await api('PUT', '/pipelines/asleep', { text: 'CREATE STREAM brief (x LONG); INSERT INTO woken SELECT x FROM brief;', active: false })
+  await publish('brief', { x: 1 }, fra)
+  await open('compute/pipelines/asleep')
+  await page.getByText('Messages that expired before it handled them: 1.').waitFor()
+  await shot(page, 'compute-missed')
+  await axe(page)
+})
