@@ -58,6 +58,7 @@ func TestHeaders(t *testing.T) {
 		{name: "comments", in: "# one, two, three, four\n# five\n" + table, rows: rows, wantMessages: "line 3 has the column names"},
 		{name: "details above", in: "Exported,2025-03-16\nSource,shop\n\n" + table, rows: rows, wantMessages: "line 4 has the column names"},
 		{name: "details directly above", in: "Report,sales\nSource,shop\nBy,Ana\n" + table, rows: rows, wantMessages: "line 4 has the column names"},
+		{name: "a date directly above", in: "Report,sales\nExported,2025-03-16\nname,city,n\nAna,Bonn,5\n", rows: `{"name":"Ana","city":"Bonn","n":5}`, wantMessages: "line 3 has the column names"},
 		{name: "wider rows below", in: "name,city\nAna,Bonn\nBob,Ulm\nCid,Hof,new\nDan,Rom,1\nEva,Bern,2\nFay,Graz,3\n",
 			rows: `{"name":"Ana","city":"Bonn"} {"name":"Bob","city":"Ulm"} 4! 5! 6! 7!`, wantMessages: "3 fields, want 2"},
 		{name: "wider rows below numbers", in: "name,age\nAna,5\nCid,old,x\nDan,7,y\nEva,8,z\n", rows: `{"name":"Ana","age":5} 3! 4! 5!`, wantMessages: "3 fields, want 2"},

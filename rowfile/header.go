@@ -3,6 +3,7 @@ package rowfile
 import (
 	"errors"
 	"fmt"
+	"regexp"
 	"slices"
 	"strings"
 )
@@ -73,19 +74,38 @@ func findHeader(records [][]string) (header, error) {
 // if they are the majority. Lines like "Source,shop" above a header look the same, but a wrong guess this way stops the import, whereas
 // the other would drop rows.
 func narrowerHeader(records [][]string, at int) (top int, ok bool) {
-	if at == 0 || at == len(records) || len(records[at-1]) >= len(records[at]) {
+	end := at
+	for end > 0 && at < len(records) && len(records[end-1]) >= len(records[at]) && countNonBlank(records[end-1]) > 0 {
+		end-- // a wider row that is mostly empty
+	}
+	if end == 0 || at == len(records) {
 		return 0, false
 	}
-	for top = at; top > 0 && len(records[top-1]) == len(records[at-1]) && countNonBlank(records[top-1]) > 0; {
+	for top = end; top > 0 && len(records[top-1]) == len(records[end-1]) && countNonBlank(records[top-1]) > 0; {
 		top--
 	}
 	names := records[top]
-	if at-top < 2 || countNonBlank(names) < 2 || !areNames(names) || strings.HasPrefix(names[0], "#") || strings.HasSuffix(names[0], ":") {
+	if end-top < 2 || countNonBlank(names) < 2 || !areNames(names) || strings.HasPrefix(names[0], "#") || strings.HasSuffix(names[0], ":") {
 		return 0, false
 	}
-	// Several words above numbers are a header, and so is a word above a first column that has numbers only from there on.
-	startsNumbers := at+1 < len(records) && beginsWithDigit(records[at+1][0]) && !beginsWithDigit(records[at-1][0])
-	return top, hasPlaceholder(records[at]) || wordsAboveDigits(records[at:]) < 2 && !startsNumbers
+	return top, hasPlaceholder(records[at]) || !beginsOtherTable(records[top+1:end], records[at:])
+}
+
+var leadingDate = regexp.MustCompile(`^ *\d+[-./]\d+[-./]\d+`)
+
+// beginsOtherTable reports whether the first of the lower records is a header, and so does not continue the upper ones.
+func beginsOtherTable(upper, lower [][]string) bool {
+	count := func(records [][]string, column int, matches func(string) bool) (n int) {
+		for _, cells := range records {
+			if column < len(cells) && matches(cells[column]) {
+				n++
+			}
+		}
+		return n
+	}
+	startsNumbers := count(upper, 0, beginsWithDigit) == 0 && 2*count(lower[1:], 0, beginsWithDigit) > len(lower[1:])
+	endsDates := count(upper, 1, leadingDate.MatchString) > 0 && count(lower, 1, leadingDate.MatchString) == 0 // "Exported,2025-03-16"
+	return wordsAboveDigits(lower) > 1 || startsNumbers || endsDates
 }
 
 // oneNameError reports a header that names only one column. top is the line from which --skip-lines counts.
