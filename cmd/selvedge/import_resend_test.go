@@ -29,6 +29,11 @@ func TestLateResumeDoesNotResendRowsWithoutKeys(t *testing.T) {
 	if err := resume(time.Minute).checkResend(); err != nil {
 		t.Errorf("after a minute: %v", err)
 	}
+	points := resume(time.Hour)
+	points.timeSeries = true
+	if err := points.checkResend(); err != nil {
+		t.Errorf("into a time series: %v", err)
+	}
 	late := resume(time.Hour)
 	if err := late.run(t.Context()); !strings.Contains(fmt.Sprint(err), "rows 1001 to 2000 may be imported already") {
 		t.Errorf("after an hour: %v", err)

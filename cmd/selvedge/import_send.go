@@ -23,7 +23,7 @@ const maxResendAge = 8 * time.Minute
 // checkResend refuses to resend rows that neither their keys nor an Idempotency-Key would keep from being stored twice.
 func (r *importRun) checkResend() error {
 	s := r.state
-	if !r.rejectsUserKeys || s.SentEnd <= s.Rows || r.flags.force || time.Since(time.UnixMilli(s.SentAt)) < maxResendAge {
+	if !r.rejectsUserKeys || r.timeSeries || r.collectionMissing || s.SentEnd <= s.Rows || r.flags.force || time.Since(time.UnixMilli(s.SentAt)) < maxResendAge {
 		return nil
 	}
 	return advise(fmt.Errorf("cannot resume: rows %d to %d may be imported already, and the location no longer recognizes them, because %s takes no keys from an import",
