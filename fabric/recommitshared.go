@@ -1,7 +1,9 @@
 package fabric
 
 import (
+	"cmp"
 	"context"
+	"slices"
 	"strconv"
 
 	"github.com/selvedge-db/selvedge/clock"
@@ -32,27 +34,53 @@ func isSharedMarker(ch *codec.Change) bool {
 // refused.
 func (r *Recommit) recommitEachDocument(ctx context.Context, old *unsentTransaction) (RecommitOutcome, error) {
 	records := map[string][][]byte{} // the client's idempotency records by the document keys that they list
-	carried := map[string][][]byte{} // by their last key only, because a stored record makes the documents that it lists count as repeated
 	for _, record := range old.clientRecords {
 		reader := codec.NewReader("idempotency record", record)
 		receipt, _ := readResults(&reader, clock.Stamp{})
 		for _, result := range receipt.Results {
 			records[result.Key] = append(records[result.Key], record)
 		}
-		if n := len(receipt.Results); n > 0 {
-			last := receipt.Results[n-1].Key
-			carried[last] = append(carried[last], record)
-		}
 	}
-	worst := RecommitSkipped
+	worst, done := RecommitSkipped, map[string]clock.Stamp{}
 	for i, d := range old.docs {
-		single := &unsentTransaction{stamp: old.stamp, idempotencyKey: old.idempotencyKey + "#" + strconv.Itoa(i), seen: old.seen, docs: []*unsentDocument{d}, clientRecords: records[d.key],
-			carried: carried[d.key]}
+		single := &unsentTransaction{stamp: old.stamp, idempotencyKey: old.idempotencyKey + "#" + strconv.Itoa(i), seen: old.seen, docs: []*unsentDocument{d}, clientRecords: records[d.key]}
 		outcome, err := r.recommitTransaction(ctx, single)
 		if err != nil {
 			return RecommitSkipped, err
 		}
-		worst = max(worst, outcome)
+		if worst = max(worst, outcome); outcome == RecommitDone {
+			done[d.key] = cmp.Or(r.recommitted[d.documentID], old.stamp)
+		}
+	}
+	// The records come last, because a stored one makes the documents that it lists count as repeated.
+	for i, record := range old.clientRecords {
+		if kept := keepResults(record, done, r.Fabric.pipeline.wall()); kept != nil {
+			keys := &unsentTransaction{stamp: old.stamp, idempotencyKey: old.idempotencyKey + " record " + strconv.Itoa(i), clientRecords: [][]byte{kept}, carried: [][]byte{kept}}
+			if _, err := r.commitOrRefuse(ctx, keys, ""); err != nil {
+				return RecommitSkipped, err
+			}
+		}
 	}
 	return worst, nil
+}
+
+// keepResults returns an idempotency record with only the results for the given document keys, whose revisions get the given stamps.
+// It returns nil if none remains, or the record has expired. A repeat evaluates the other writes again.
+func keepResults(record []byte, stamps map[string]clock.Stamp, nowMs int64) []byte {
+	reader := codec.NewReader("idempotency record", record)
+	receipt, until := readResults(&reader, clock.Stamp{})
+	results := slices.DeleteFunc(receipt.Results, func(r Result) bool { return stamps[r.Key].IsZero() })
+	if reader.Err() != nil || len(results) == 0 || until <= nowMs {
+		return nil
+	}
+	out := codec.AppendUvarint(codec.AppendUvarint(slices.Clone(record[:16]), uint64(until)), uint64(len(results)))
+	for _, r := range results {
+		_, hash, _ := ParseRev(r.Rev)
+		// resultUnchanged makes room for a whole revision, whose stamp is not that of the record's commit.
+		out = append(out, byte(resultUnchanged|b2i(r.Created)*resultCreated|b2i(r.Raised)*resultRaised))
+		for _, text := range []string{r.Key, r.OldRev, FormatRev(stamps[r.Key], hash)} {
+			out = codec.AppendBytes(out, text)
+		}
+	}
+	return append(out, record[len(record)-reader.Len():]...) // the hash of the request
 }
