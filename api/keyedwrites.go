@@ -10,6 +10,7 @@ import (
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/fabric/reserved"
 	"github.com/selvedge-db/selvedge/fabric/rowset"
+	"github.com/selvedge-db/selvedge/internal/feature"
 	"github.com/selvedge-db/selvedge/query"
 	"github.com/selvedge-db/selvedge/rows"
 	"github.com/selvedge-db/selvedge/value"
@@ -105,7 +106,9 @@ func (q *keyedQuery) watchAccess(ctx context.Context, check func(string, bool) e
 		// A region has no local replies, because an erasure would not find them.
 		if coll, ok := f.Collection(name); ok && isLocalOnly(coll) && f.Scope.Region == "" {
 			q.local.Store(true)
-			return reserved.Ensure(ctx, f, reserved.LocalReplies)
+			if f.FeatureLevel() >= feature.KeyedWrites { // an older machine that took over would not hide the collection
+				return reserved.Ensure(ctx, f, reserved.LocalReplies)
+			}
 		}
 		return reserved.Ensure(ctx, f, reserved.FunctionReplies)
 	}

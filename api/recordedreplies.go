@@ -4,8 +4,10 @@ import (
 	"context"
 
 	"github.com/selvedge-db/selvedge/api/operation"
+	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/fabric/reserved"
 	"github.com/selvedge-db/selvedge/rows"
+	"github.com/selvedge-db/selvedge/value"
 )
 
 // Some keyed requests have no commit of their own that could store their key: the writes inside an interactive transaction, and
@@ -31,7 +33,7 @@ const maxTxReplyBytes = 16 << 20
 // RecordsReply reports whether the gateway must run the request's handler through RunOnce.
 func (r *Request) RecordsReply() bool {
 	op, c := r.Operation, r.Call
-	return c.Idempotency != "" && op.Retry == operation.Keyed && r.Placement == nil && (c.joined != nil || op.KeyRecord != operation.WithWrites)
+	return c.Idempotency != "" && op.Retry == operation.Keyed && r.Placement == nil && (c.joined != nil || op.ClaimsKey)
 }
 
 // RunOnce returns the reply to an earlier request with the same key and content. If there is none, it runs handle, which must pass its
@@ -50,41 +52,50 @@ func (r *Request) RunOnce(ctx context.Context, content string, handle func(recor
 	if first, err := findReply[RecordedReply](ctx, c, key); first != nil || err != nil {
 		return first, err
 	}
-	if r.Operation.KeyRecord == operation.Beforehand {
-		if err := s.claimKey(ctx, c, NewReplyKey(c, "begun "+content, "")); err != nil {
-			return nil, err
-		}
+	claim := NewReplyKey(c, "begun "+content, "")
+	if err := s.claimKey(ctx, c, claim); err != nil {
+		return nil, err
 	}
 	c.Idempotency = "" // the commits of the handler may differ between attempts
-	return nil, handle(func(reply *RecordedReply) error {
-		detached, cancel := context.WithTimeout(context.WithoutCancel(ctx), s.limits.DeadlineMax) // a client that has left needs the record most
-		defer cancel()
-		if err := s.commitReply(detached, c, key, reply); err != nil {
+	err = handle(func(reply *RecordedReply) error {
+		if err := s.commitDetached(ctx, c, func(tx *fabric.Tx) error { return storeReply(key, tx, reply, s.Now()) }); err != nil {
 			e := *AsError(err)
 			e.InDoubt = true
-			return e.WithAdvice(false, "The request has taken effect, but its key could not be stored. Do not repeat it.")
+			return e.WithAdvice(false, "The request has taken effect, but its reply could not be stored. Do not repeat it.")
 		}
 		return nil
 	})
+	if err != nil && ctx.Err() == nil && !AsError(err).MayHaveWritten() {
+		// A refused request is evaluated again. If the claim cannot be removed, its repeat is refused, which is safe.
+		_ = s.commitDetached(ctx, c, func(tx *fabric.Tx) error {
+			_, err := tx.Write(fabric.NewWrite(fabric.Remove, reserved.FunctionReplies, claim.ID, value.Value{}))
+			return err
+		})
+	}
+	return nil, err
 }
 
-// claimKey records that a request has begun, and refuses one that had begun before.
+// claimKey records that a request has begun, and refuses one that had begun before: a truncation that ran again would delete what
+// was written since.
 func (s *Service) claimKey(ctx context.Context, c *Call, key ReplyKey) error {
-	begun, err := c.findCommit(ctx, key.recordKey())
-	if err != nil {
-		return err
-	}
-	if begun {
-		return Fail(IdempotencyReused, "the first request with this key failed or was interrupted").WithHelp("Check whether it has taken effect. If not, send it with a new key.")
-	}
-	return s.commitReply(ctx, c, key, nil)
-}
-
-func (s *Service) commitReply(ctx context.Context, c *Call, key ReplyKey, reply *RecordedReply) error {
 	if err := reserved.Ensure(ctx, c.Fabric, reserved.FunctionReplies); err != nil {
 		return err
 	}
-	_, err := s.atomically(ctx, c, rows.CommitOptions{}, func(j *joined) error { return storeReply(key, j.state.Tx(), reply, s.Now()) })
+	_, err := s.atomically(ctx, c, rows.CommitOptions{}, func(j *joined) error {
+		_, err := j.state.Tx().Write(fabric.NewWrite(fabric.Insert, reserved.FunctionReplies, key.ID, key.document(s.Now())))
+		if fabric.CodeOf(err) == fabric.KeyExists {
+			return Fail(IdempotencyReused, "the first request with this key was interrupted").WithHelp("Check whether it has taken effect. If not, send it with a new key.")
+		}
+		return err
+	})
+	return err
+}
+
+// commitDetached commits a transaction even if the client has left, which is when it needs the record most.
+func (s *Service) commitDetached(ctx context.Context, c *Call, write func(*fabric.Tx) error) error {
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), s.limits.DeadlineMax)
+	defer cancel()
+	_, err := s.atomically(ctx, c, rows.CommitOptions{}, func(j *joined) error { return write(j.state.Tx()) })
 	return err
 }
 

@@ -17,14 +17,18 @@ func (r *Request) advise(err error) error {
 		return e.WithAdvice(true, "Repeat PUT /transaction/ID: a transaction is committed only once.")
 	case op.Regional == operation.ByQuery && ranHere && !c.queryWrites && !hasKey:
 		return e.WithAdvice(true, "The query has written nothing. Repeat it.")
-	case hasKey && !ranHere && op.KeyNeedsUpgrade() && r.service.hasOlderLocations():
-		return e.WithAdvice(false, "The request may have taken effect at a location whose version ignores its key. Check its effect before you repeat it.")
 	}
-	return e.WithAdvice(op.RetryAdvice(hasKey, r.Transaction != ""))
+	mixedVersions := hasKey && (r.service.hasOlderMachines() || !ranHere && r.service.hasOlderLocations())
+	return e.WithAdvice(op.RetryAdvice(hasKey, r.Transaction != "", mixedVersions))
 }
 
 // hasOlderLocations reports whether some location may ignore the keys of queries.
 func (s *Service) hasOlderLocations() bool {
 	system, err := s.planet.Fabric(s.access.Home(), SystemFabric)
 	return err != nil || system.FeatureLevel() < feature.KeyedWrites
+}
+
+// hasOlderMachines reports whether a machine that ignores the keys of queries may take over before the repeat arrives.
+func (s *Service) hasOlderMachines() bool {
+	return s.machineLevel != nil && s.machineLevel() < feature.KeyedWrites
 }

@@ -147,6 +147,8 @@ type Config struct {
 	Version    string
 	Limits     Limits
 	Cores      int // that the process may use; those of the machine when zero
+	// MachineLevel returns the lowest feature level among the machines of this location. The field may be nil.
+	MachineLevel func() uint32
 	// Accounts, unless nil, are others that people may sign in with.
 	Accounts *Accounts
 	// SignUp, unless nil, lets people make tenants.
@@ -177,6 +179,7 @@ type Service struct {
 	access       *access.Access
 	clock        env.Clock
 	version      string
+	machineLevel func() uint32
 	limits       Limits
 	queries      *query.Engine
 	counts       counts
@@ -233,7 +236,7 @@ func New(cfg Config) *Service {
 		j.permit.Release()
 		s.jobMemory.Release(j.tenant, j.bytes)
 	})
-	s.Regions = cfg.Regions
+	s.Regions, s.machineLevel = cfg.Regions, cfg.MachineLevel
 	here := cfg.Planet.Local().Name
 	s.Scopes = Scopes{s, here, forwarding.NewRegions(cfg.Regions, here, s.clock)}
 	s.cursors.Location, s.transactions.Location = here, here

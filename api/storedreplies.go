@@ -112,7 +112,7 @@ func (k ReplyKey) resultOf(c *Call, doc *Document) ([]byte, error) {
 	c.recordCommit(&fabric.Receipt{Replayed: true, Stamp: doc.Stamp, Vector: c.Fabric.Seen()})
 	result, kept := content.Get("result")
 	if !kept {
-		return nil, resultNotKept("it was too large, or was deleted when personal data was erased")
+		return nil, resultNotKept("it was too large or showed local collections, or was deleted when personal data was erased")
 	}
 	if rights, _ := content.Get("rights"); k.rights != "" && rights.Str() != k.rights {
 		return nil, resultNotKept("the roles of the caller have changed since")
@@ -135,11 +135,10 @@ func resultNotKept(why string) *Error {
 // learns only that the request is committed. If another attempt has committed first, Store or the commit fails with a write conflict.
 func (k ReplyKey) Store(tx *fabric.Tx, result []byte, nowMs int64) error {
 	collection := k.collection()
-	if _, exists := tx.View().Collection(collection); !exists { // a query has come upon a local collection while it ran
+	if _, exists := tx.View().Collection(collection); !exists { // a query has come upon a local collection while it ran, or during an upgrade
 		collection, result = reserved.FunctionReplies, nil
 	}
-	doc := value.Object(value.Member{Name: "event", Value: value.String(k.request)},
-		value.Member{Name: "expireAt", Value: value.Int((nowMs + fabric.IdempotencyWindowMs) / 1000)})
+	doc := k.document(nowMs)
 	written, err := tx.Write(fabric.NewWrite(fabric.Insert, collection, k.ID, doc))
 	if fabric.CodeOf(err) == fabric.KeyExists {
 		return Fail(WriteConflict, "another request with this idempotency key has just committed or expired")
@@ -168,6 +167,12 @@ func (k ReplyKey) Store(tx *fabric.Tx, result []byte, nowMs int64) error {
 		return nil
 	}
 	return err
+}
+
+// document is the stored form of a request without a result.
+func (k ReplyKey) document(nowMs int64) value.Value {
+	return value.Object(value.Member{Name: "event", Value: value.String(k.request)},
+		value.Member{Name: "expireAt", Value: value.Int((nowMs + fabric.IdempotencyWindowMs) / 1000)})
 }
 
 func (k ReplyKey) collection() string {

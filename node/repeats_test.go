@@ -93,3 +93,15 @@ func regionsRepeats(t *testing.T, p *regionPlanet) {
 	f.awaitReplication()
 	f.expect(200, `"count":1`, `fra GET /collection/likes/count`)
 }
+
+func TestRepeatedQueryOnShards(t *testing.T) {
+	t.Parallel()
+	_, fra, _ := startStrongShop(t, "fra,syd", `{"name":"plain"}`)
+	fra.expect(200, "", "POST", "collection", `{"name":"carts","placement":{"shardBy":"owner","shards":2}}`, "Selvedge-Deadline", "1m")
+	fra.expect(202, "", "POST", "document/carts", `{"owner":"ann","n":0}`, "Selvedge-Deadline", "1m")
+	const add = `{"query":"FOR c IN carts FILTER c.owner == 'ann' UPDATE c WITH {n: c.n + 1} IN carts RETURN NEW.n"}`
+	for range 2 {
+		fra.expect(201, `"result":[1]`, "POST", "cursor", add, "Idempotency-Key", "k")
+	}
+	fra.expect(201, `"result":[1]`, "POST", "cursor", `{"query":"FOR c IN carts RETURN c.n"}`)
+}

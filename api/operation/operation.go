@@ -26,7 +26,7 @@ type Spec struct {
 	Diagnostic        bool // it shows how the locations are doing, which is hidden from end users who do not administer their fabric
 
 	Transaction Transaction
-	KeyRecord   KeyRecord
+	ClaimsKey   bool // of a Keyed operation without one commit that could store its key; see api.Request.RunOnce
 	FeedTicket  FeedTicket
 	Audit       Audit
 	Machine     Machine  // which machine runs it, at a location that has several

@@ -14,18 +14,9 @@ const (
 	Unsafe Retry = "unsafe"
 )
 
-// KeyRecord says when a Keyed operation stores its key.
-type KeyRecord uint8
-
-// The moments at which a key is stored.
-const (
-	WithWrites KeyRecord = iota // in the transaction of the writes
-	Afterwards                  // after the last of several commits; the repeat of an interrupted request runs again
-	Beforehand                  // before the work too; the repeat of an interrupted request is refused
-)
-
 // RetryAdvice says whether a request with an unknown outcome may be sent again unchanged, and explains that to its client.
-func (s *Spec) RetryAdvice(hasKey, inTransaction bool) (repeatable bool, advice string) {
+// mixedVersions means that an older version may have got the request, or may get the repeat.
+func (s *Spec) RetryAdvice(hasKey, inTransaction, mixedVersions bool) (repeatable bool, advice string) {
 	switch {
 	case s.ReadOnly():
 		return true, "Repeat the request."
@@ -35,6 +26,8 @@ func (s *Spec) RetryAdvice(hasKey, inTransaction bool) (repeatable bool, advice 
 		return false, "The request may have taken effect, and a repeat would take effect again."
 	case inTransaction && s.Transaction == TxJoined:
 		return false, "Abort the transaction and begin it again."
+	case hasKey && mixedVersions && s.KeyNeedsUpgrade():
+		return false, "The request may have taken effect, and some server runs a version that ignores its key. Check its effect before you repeat it."
 	case hasKey:
 		return true, "Repeat the request at this location with the same `Idempotency-Key`, within ten minutes: it takes effect only once."
 	}
@@ -47,5 +40,5 @@ func (s *Spec) KeyNeedsUpgrade() bool {
 	case "runQuery", "runWorker", "removeVertex", "insertEdge", "updateEdge", "replaceEdge", "visitFunction":
 		return true
 	}
-	return s.KeyRecord != WithWrites
+	return s.ClaimsKey
 }

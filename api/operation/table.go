@@ -140,7 +140,7 @@ var groups = []group{
 		{ID: "listUnplacedRows", Retry: Safe, Right: Admin, Scope: OfCollection}, // rows of a regional collection that are in no region
 		{ID: "removeUnplacedRows", Retry: Safe, Right: Admin, Scope: OfCollection, Audit: AuditAlways},
 		{ID: "getHomes", Retry: Safe, Right: Read, Scope: OfCollection}, // counts single-writer documents by their owning location
-		{ID: "truncateCollection", Retry: Keyed, KeyRecord: Afterwards, Right: Admin, Scope: OfCollection, Transaction: TxJoined, Audit: AuditAlways},
+		{ID: "truncateCollection", Retry: Keyed, ClaimsKey: true, Right: Admin, Scope: OfCollection, Transaction: TxJoined, Audit: AuditAlways},
 		{ID: "refreshCollection", Retry: Safe, Right: Read, Scope: OfCollection, FineGrainedAccess: true}, // a no-op for compatibility
 		{ID: "renameCollection", Retry: Safe, Right: Admin, Scope: OfCollection, Audit: AuditAlways},
 	}},
@@ -163,10 +163,10 @@ var groups = []group{
 		{ID: "listEdges", Retry: Safe, Right: Read, Scope: OfCollection, Class: Reads, FineGrainedAccess: true, Transaction: TxJoined},
 		{ID: "writeAtomically", Retry: Keyed, Right: Write, Scope: OfContent, Class: Writes, FineGrainedAccess: true, Transaction: TxJoined},
 		{ID: "getProvenance", Retry: Safe, Right: Read, Scope: OfCollection, Class: Reads},
-		{ID: "getWhy", Retry: Safe, Right: Read, Scope: OfCollection, Class: Reads},                                // the writes behind a document, and those that lost conflicts
-		{ID: "getCosts", Retry: Safe, Right: Read, Scope: OfCollection, Class: Reads},                              // what each constraint adds to a write
-		{ID: "restoreLost", Retry: Keyed, KeyRecord: Afterwards, Right: Write, Scope: OfCollection, Class: Writes}, // repeats a write that lost a conflict
-		{ID: "getHome", Retry: Safe, Right: Read, Scope: OfCollection, Class: Reads},                               // the location that owns a single-writer document
+		{ID: "getWhy", Retry: Safe, Right: Read, Scope: OfCollection, Class: Reads},                          // the writes behind a document, and those that lost conflicts
+		{ID: "getCosts", Retry: Safe, Right: Read, Scope: OfCollection, Class: Reads},                        // what each constraint adds to a write
+		{ID: "restoreLost", Retry: Keyed, ClaimsKey: true, Right: Write, Scope: OfCollection, Class: Writes}, // repeats a write that lost a conflict
+		{ID: "getHome", Retry: Safe, Right: Read, Scope: OfCollection, Class: Reads},                         // the location that owns a single-writer document
 		{ID: "moveHome", Retry: Safe, Right: Write, Scope: OfCollection, Class: Writes},
 		{ID: "getRights", Retry: Safe, Right: Read, Scope: OfCollection, Class: Reads}, // the escrow shares of bounded counters
 		{ID: "listConflicts", Retry: Safe, Right: Read, Scope: OfContent, Class: Reads},
@@ -182,7 +182,7 @@ var groups = []group{
 		{ID: "dropKeyValueCollection", Retry: Safe, Right: Admin, Scope: OfCollection, Audit: AuditAlways},
 		{ID: "countKeyValues", Retry: Safe, Right: Read, Scope: OfCollection, Class: Reads, FineGrainedAccess: true, Transaction: TxJoined},
 		{ID: "listKeysOfValues", Retry: Safe, Right: Read, Scope: OfCollection, Class: Reads, FineGrainedAccess: true, Transaction: TxJoined},
-		{ID: "truncateKeyValues", Retry: Keyed, KeyRecord: Afterwards, Right: Admin, Scope: OfCollection, Transaction: TxJoined, Audit: AuditAlways},
+		{ID: "truncateKeyValues", Retry: Keyed, ClaimsKey: true, Right: Admin, Scope: OfCollection, Transaction: TxJoined, Audit: AuditAlways},
 		{ID: "setValues", Retry: Keyed, Right: Write, Scope: OfCollection, Class: Writes, FineGrainedAccess: true, Transaction: TxJoined},
 		{ID: "getValue", Retry: Safe, Right: Read, Scope: OfCollection, Class: Reads, FineGrainedAccess: true, Transaction: TxJoined},
 		{ID: "headValue", Retry: Safe, Right: Read, Scope: OfCollection, Class: Reads, FineGrainedAccess: true, Transaction: TxJoined},
@@ -191,7 +191,7 @@ var groups = []group{
 		{ID: "removeValues", Retry: Keyed, Right: Write, Scope: OfCollection, Class: Writes, FineGrainedAccess: true, FreesStorage: true, Transaction: TxJoined},
 		{ID: "countKeyValueGroup", Retry: Safe, Right: Read, Scope: OfCollection, Class: Reads, FineGrainedAccess: true, Transaction: TxJoined},
 		{ID: "listKeyValueGroups", Retry: Safe, Right: Read, Scope: OfCollection, Class: Reads, FineGrainedAccess: true, Transaction: TxJoined},
-		{ID: "groupKeyValues", Retry: Keyed, KeyRecord: Afterwards, Right: Write, Scope: OfCollection, Class: Writes, FineGrainedAccess: true, Transaction: TxJoined},
+		{ID: "groupKeyValues", Retry: Keyed, ClaimsKey: true, Right: Write, Scope: OfCollection, Class: Writes, FineGrainedAccess: true, Transaction: TxJoined},
 	}},
 	// Indexes
 	{fabricData, []Spec{
@@ -266,7 +266,7 @@ var groups = []group{
 		{ID: "movePipeline", Retry: Safe, Right: Admin, Scope: OfContent, Audit: AuditAlways},
 		{ID: "getPipeline", Retry: Safe, Right: Read, Scope: OfWorker, Class: Reads},
 		{ID: "dropPipeline", Retry: Safe, Right: Admin, Scope: OfContent, Audit: AuditAlways},
-		{ID: "retryPipelineFaults", Retry: Safe, Right: Admin, Scope: OfContent, Audit: AuditAlways},
+		{ID: "retryPipelineFaults", Retry: Keyed, ClaimsKey: true, Right: Admin, Scope: OfContent, Audit: AuditAlways},
 		{ID: "listPipelineDeliveries", Retry: Safe, Right: Read, Scope: OfWorker, Class: Reads},
 		{ID: "tryPipeline", Retry: Safe, Right: Admin, Scope: OfContent, Class: Queries, Audit: AuditAlways},
 		{ID: "listStreamApps", Retry: Safe, Right: Read, Scope: OfContent, Class: Reads},
@@ -287,9 +287,9 @@ var groups = []group{
 		{ID: "dropFunction", Retry: Safe, Right: Admin, Scope: OfContent, Audit: AuditAlways},
 		{ID: "callFunction", Retry: Keyed, Right: Run, Scope: OfWorker, Class: Queries, FineGrainedAccess: true},
 		{ID: "tryFunction", Retry: Safe, Right: Admin, Scope: OfContent, Class: Queries, Audit: AuditAlways},
-		{ID: "rollBackFunction", Retry: Keyed, KeyRecord: Beforehand, Right: Admin, Scope: OfContent, Audit: AuditAlways},
+		{ID: "rollBackFunction", Retry: Keyed, ClaimsKey: true, Right: Admin, Scope: OfContent, Audit: AuditAlways},
 		{ID: "listFunctionLogs", Retry: Safe, Right: Read, Scope: OfWorker, Class: Reads},
-		{ID: "retryFunctionFaults", Retry: Safe, Right: Admin, Scope: OfContent, Audit: AuditAlways},
+		{ID: "retryFunctionFaults", Retry: Keyed, ClaimsKey: true, Right: Admin, Scope: OfContent, Audit: AuditAlways},
 		{ID: "listFunctionDeliveries", Retry: Safe, Right: Read, Scope: OfWorker, Class: Reads},
 		{ID: "visitFunction", Retry: Keyed, Right: Public, Scope: OfPlanet, Class: Queries, Audit: AuditNever}, // calls a public function
 		{ID: "listSecrets", Retry: Safe, Right: Admin, Scope: OfContent, Class: Reads},
@@ -362,9 +362,9 @@ var groups = []group{
 		{ID: "nameSubscriptions", Retry: Safe, Right: Read, Scope: OfCollection, FineGrainedAccess: true},
 		{ID: "listSubscriptions", Retry: Safe, Right: Read, Scope: OfCollection, FineGrainedAccess: true},
 		{ID: "setSubscription", Retry: Safe, Right: Read, Scope: OfCollection, FineGrainedAccess: true},
-		{ID: "seekSubscription", Retry: Safe, Right: Read, Scope: OfCollection, FineGrainedAccess: true},
-		{ID: "clearBacklog", Retry: Safe, Right: Read, Scope: OfCollection, FineGrainedAccess: true},
-		{ID: "clearBacklogs", Retry: Safe, Right: Read, Scope: OfContent},
+		{ID: "seekSubscription", Retry: Keyed, ClaimsKey: true, Right: Read, Scope: OfCollection, FineGrainedAccess: true},
+		{ID: "clearBacklog", Retry: Keyed, ClaimsKey: true, Right: Read, Scope: OfCollection, FineGrainedAccess: true},
+		{ID: "clearBacklogs", Retry: Keyed, ClaimsKey: true, Right: Read, Scope: OfContent},
 		{ID: "pullMessages", Retry: Safe, Right: Read, Scope: OfCollection, Class: Reads, FineGrainedAccess: true},
 		{ID: "acknowledgeMessages", Retry: Safe, Right: Read, Scope: OfCollection, Class: Writes, FreesStorage: true, Transaction: TxJoined, FineGrainedAccess: true},
 		{ID: "extendLease", Retry: Safe, Right: Read, Scope: OfCollection, Class: Reads, FineGrainedAccess: true},

@@ -6,6 +6,7 @@ import (
 	"sync"
 	"testing"
 
+	"github.com/selvedge-db/selvedge/api"
 	"github.com/selvedge-db/selvedge/fabric/reserved"
 )
 
@@ -150,11 +151,38 @@ func TestAdviceForALostReply(t *testing.T) {
 		hr := httptest.NewRequest(test.method, base+test.path, nil)
 		hr.Header.Set(keyHeader, test.key)
 		hr.Header.Set(transactionHeader, test.transaction)
-		if got, advice := RetryAdvice(hr); got != test.repeatable {
+		if got, advice := RetryAdvice(hr, false); got != test.repeatable {
 			t.Errorf("%+v: %s", test, advice)
+		}
+		if got, advice := RetryAdvice(hr, true); got != (test.repeatable && test.key == "") {
+			t.Errorf("%+v with an older machine: %s", test, advice)
 		}
 	}
 	if got := newWorld(t).call("PUT", base+"/cursor/1", "", keyHeader, "k").header.Get(retryHeader); got != "unsafe" {
 		t.Errorf("%s: %q", retryHeader, got)
 	}
+}
+
+func TestTruncationRunsAgainOnlyAfterARefusal(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t)
+	w.bad(404, 1203, "PUT", base+"/collection/c/truncate", "", keyHeader, "k")
+	w.good(200, "POST", base+"/collection", `{"name":"c"}`)
+	w.good(200, "PUT", base+"/collection/c/truncate", "", keyHeader, "k")
+
+	var q request
+	hr := httptest.NewRequest("PUT", base+"/collection/c/truncate", nil)
+	if err := q.path.cut(hr.URL); err != nil {
+		t.Fatal(err)
+	}
+	route, _, _ := w.server.routes.find(&q.path, hr.Method, "")
+	truncate := route.handle
+	route.handle = func(*request) error { return api.Fail(api.DeadlineExceeded, "interrupted") }
+	if got := w.call("PUT", hr.URL.Path, "", keyHeader, "interrupted"); got.status != 504 {
+		t.Fatal(got)
+	}
+	route.handle = truncate
+	w.good(202, "POST", base+"/document/c", `{}`)
+	w.bad(422, 30012, "PUT", hr.URL.Path, "", keyHeader, "interrupted")
+	w.expectCount("c", "1")
 }

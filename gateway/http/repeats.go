@@ -53,12 +53,12 @@ func (q *request) handleOnce(handle func(*request) error) error {
 var adviceRoutes = sync.OnceValues(func() (*routes, error) { return newRoutes(openapi.All(), handlers) })
 
 // RetryAdvice is operation.Spec.RetryAdvice for a request whose reply was lost outside the gateway.
-func RetryAdvice(hr *http.Request) (repeatable bool, advice string) {
+func RetryAdvice(hr *http.Request, mixedVersions bool) (repeatable bool, advice string) {
 	q, op := request{hr: hr}, &operation.Spec{Retry: operation.Unsafe}
 	if all, err := adviceRoutes(); err == nil && q.path.cut(hr.URL) == nil {
 		if found, _, _ := all.find(&q.path, hr.Method, query(hr.URL.RawQuery)); found != nil {
 			op = &found.Spec
 		}
 	}
-	return op.RetryAdvice(q.header("Idempotency-Key") != "", q.transaction() != "")
+	return op.RetryAdvice(q.header("Idempotency-Key") != "", q.transaction() != "", mixedVersions)
 }

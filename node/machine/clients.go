@@ -121,7 +121,7 @@ func (c *clientRouter) route(w http.ResponseWriter, hr *http.Request, hops int) 
 		if gateway.IsReadOnly(hr) {
 			return false
 		}
-		writeInDoubt(w, hr)
+		c.writeInDoubt(w, hr)
 		return true
 	})
 	if !reached {

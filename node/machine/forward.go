@@ -84,7 +84,7 @@ func (c *clientRouter) forward(w http.ResponseWriter, hr *http.Request, to *peer
 		if hr.Context().Err() == nil { // otherwise the client has given up
 			c.cfg.Log.Warn("the outcome of a forwarded request is unknown", "to", nameOf(to.member.ID), "error", err)
 		}
-		writeInDoubt(w, hr)
+		c.writeInDoubt(w, hr)
 	}
 	return true
 }

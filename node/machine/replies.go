@@ -9,12 +9,13 @@ import (
 
 	"github.com/selvedge-db/selvedge/errcode"
 	gateway "github.com/selvedge-db/selvedge/gateway/http"
+	"github.com/selvedge-db/selvedge/internal/feature"
 )
 
-func writeInDoubt(w http.ResponseWriter, hr *http.Request) {
+func (c *clientRouter) writeInDoubt(w http.ResponseWriter, hr *http.Request) {
 	e := errcode.Fail(errcode.ShuttingDown, "the machine that ran the fabric has gone, and the outcome of the request is unknown")
 	e.InDoubt = true
-	writeError(w, e.WithAdvice(gateway.RetryAdvice(hr)))
+	writeError(w, e.WithAdvice(gateway.RetryAdvice(hr, c.peers.anyBelow(feature.KeyedWrites))))
 }
 
 // fence fails once another machine may have taken over.
