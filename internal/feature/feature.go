@@ -138,7 +138,7 @@ var table = [Current + 1]levelInfo{
 
 	SecretEncodings:   {name: "secrets in all URL encodings"},
 	AssignmentMarkers: {name: "the markers of roles and grants"},
-	MergedDefinitions: {name: "this form of the request", risk: "would not apply it"},
+	MergedDefinitions: {name: "merged definitions, key-value groups or the newer options of pipelines", risk: "would misread them"},
 }
 
 // Name returns what a level introduced, for messages. The level is one of the constants.
