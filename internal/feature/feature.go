@@ -87,8 +87,6 @@ const (
 	KeyedWrites = MergedDefinitions
 	// KeyValueGroups adds groups of key-values.
 	KeyValueGroups = MergedDefinitions
-	// StreamRules adds row rules on streams.
-	StreamRules = MergedDefinitions
 	// PipelineOptions adds the constructs of pipelines that older versions accept but do not apply.
 	PipelineOptions = MergedDefinitions
 	// StateErasure adds the erasure of data subjects from the state of pipelines.
