@@ -403,7 +403,7 @@ func (c *Call) reader() (read func(collection, key string) (Document, bool, erro
 		return nil, nil, err
 	}
 	read = func(collection, key string) (Document, bool, error) {
-		if err := checkReadKey(c.Fabric.Scope, v, collection, key); err != nil {
+		if err := checkReadKey(c.Fabric.Scope, rights, v, collection, key); err != nil {
 			return Document{}, false, err
 		}
 		doc, found, err := v.Get(collection, key)

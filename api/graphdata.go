@@ -160,7 +160,7 @@ func (j *joined) checkEnds(d *EdgeDefinition, doc value.Value, partly bool) erro
 		if !ok {
 			return Fail(CollectionNotFound, "%s", quote(collection))
 		}
-		if err := checkReadKey(j.scope, j.state.Tx().View(), collection, key); err != nil {
+		if err := checkReadKey(j.scope, j.rights, j.state.Tx().View(), collection, key); err != nil {
 			return err
 		}
 		_, found, err := j.view().Get(in, key)

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/selvedge-db/selvedge/access/policy"
 	"github.com/selvedge-db/selvedge/api/operation"
 	"github.com/selvedge-db/selvedge/api/regional"
 	"github.com/selvedge-db/selvedge/fabric"
@@ -81,7 +82,9 @@ func (s scopeRouter) runWithSubjectCheck(verb Verb) error {
 func (s scopeRouter) checkSubject() error {
 	c, t := s.request.Call, &s.request.Target
 	key := t.Key
-	if _, vertex, _ := strings.Cut(t.From, "/"); strings.HasPrefix(vertex, c.Fabric.Scope.Region+":") {
+	vertices, vertex, _ := strings.Cut(t.From, "/")
+	ofVertex := strings.HasPrefix(vertex, c.Fabric.Scope.Region+":")
+	if ofVertex {
 		key = vertex
 	}
 	if key == "" || c.joined != nil || !c.exists(t.Collection) {
@@ -89,11 +92,38 @@ func (s scopeRouter) checkSubject() error {
 	}
 	v := c.Fabric.View()
 	defer shut(v)
-	return checkReadKey(c.Fabric.Scope, v, t.Collection, key)
+	if !ofVertex {
+		return checkReadKey(c.Fabric.Scope, c.Rights, v, t.Collection, key)
+	}
+	err := checkReadKey(c.Fabric.Scope, nil, v, t.Collection, key)
+	if c.Rights == nil || c.Rights.Collection(t.Collection).SeesAllRows() || !c.exists(vertices) {
+		return err
+	}
+	return unlessExcluded(err, c.Rights, vertices, key)
+}
+
+// unlessExcluded returns err, or nil if that would reveal a move or an erasure to a caller whose row rules exclude the key. The request
+// then finds no document, as it did before the move.
+func unlessExcluded(err error, rights *policy.Rights, collection, key string) error {
+	if err == nil || rights == nil {
+		return err
+	}
+	e := AsError(err)
+	if e.Code != SubjectMoving && e.Code != SubjectMoved && e.Code != SubjectErased {
+		return err
+	}
+	if rights, err = rights.Current(); err != nil {
+		return err
+	}
+	subject, _ := region.SubjectOf(key)
+	if !rights.ExcludesKey(collection, key) || e.MovedTo != "" && !rights.ExcludesKey(collection, e.MovedTo+key[len(subject):]) {
+		return e
+	}
+	return nil
 }
 
 // checkReadKey refuses to read a key of a geo-partitioned collection outside its region, or if its subject is moving, moved or erased.
-func checkReadKey(scope fabric.Scope, v *fabric.View, collection, key string) error {
+func checkReadKey(scope fabric.Scope, rights *policy.Rights, v *fabric.View, collection, key string) error {
 	coll, ok := v.Collection(collection)
 	if !ok || coll.Placement == nil {
 		return nil
@@ -107,7 +137,11 @@ func checkReadKey(scope fabric.Scope, v *fabric.View, collection, key string) er
 	case regionalKey && name != scope.Region:
 		return Fail(WrongScope, "the key belongs to region %s, but the request or its transaction is for region %s", name, scope.Region)
 	}
-	return orNil(scope.CheckSubject(v, key))
+	err := orNil(scope.CheckSubject(v, key))
+	if !coll.HoldsDocuments() {
+		return err
+	}
+	return unlessExcluded(err, rights, collection, key)
 }
 
 // failsOneKey reports whether an error of checkReadKey leaves the other keys of a request readable.

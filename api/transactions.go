@@ -369,7 +369,7 @@ func (j *joined) any(name string, write bool) (*rows.Collection, error) {
 func (j *joined) get(collection, key string) (Document, bool, error) {
 	in, err := j.find(collection, false)
 	if err == nil && in.Placement != nil {
-		err = checkReadKey(j.scope, j.state.Tx().View(), collection, key)
+		err = checkReadKey(j.scope, j.rights, j.state.Tx().View(), collection, key)
 	}
 	if err != nil {
 		j.noteRegion(collection, key, nil)

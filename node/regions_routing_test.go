@@ -237,6 +237,28 @@ func (f routedFabric) checkSubjectStates() {
 	eventually(f.t, "a read gives up on a moving subject", func() bool {
 		return f.send("nyc", "GET", "/document/people/us:moving", "", "Selvedge-Deadline", "300ms").field("errorCode").Str() == "subject-moving"
 	})
+	f.checkHiddenSubjectStates()
+}
+
+// checkHiddenSubjectStates checks that a caller whose row rule excludes a key does not learn the state of its subject.
+func (f routedFabric) checkHiddenSubjectStates() {
+	f.expect(200, "", `nyc PUT /role/own {"collections":{"people":["read","write"],"likes":["read"]},`+
+		`"rows":{"people":"d._key == @user AND d.team == 'red'","likes":"d.by == @user"}}`)
+	as := func(user string) []string {
+		ticket := f.expect(201, "", `nyc POST /ticket {"roles":["own"],"attributes":{"user":"`+user+`"}}`).field("ticket").Str()
+		return []string{"Authorization", "bearer " + ticket}
+	}
+	bob := as("us:bob")
+	for _, name := range []string{"us:moving", "us:moved", "us:erased"} {
+		f.expect(404, "document-not-found", "nyc GET /document/people/"+name, bob...)
+		f.expect(404, "document-not-found", "nyc DELETE /document/people/"+name, bob...)
+		f.expect(403, "", `nyc POST /document/people {"_key":"`+name+`","region":"us","team":"red"}`, bob...)
+		f.expect(200, "document-not-found", `nyc PUT /document/people?onlyget=true&region=us ["`+name+`"]`, bob...)
+		f.expect(200, `"edges":[]`, "nyc GET /edges/likes?direction=out&vertex=people/"+name, bob...)
+	}
+	f.expect(308, "eu:new", "nyc GET /document/people/us:moved", as("us:moved")...)
+	f.expect(308, "eu:new", "nyc GET /document/people/us:moved", as("eu:new")...)
+	f.expect(410, "", "nyc GET /document/people/us:erased", as("us:erased")...)
 }
 
 // In a location with several machines, a request must reach the machine that runs its region, even though the region is known

@@ -62,6 +62,15 @@ func (c *Collection) SeesAllRows() bool {
 // SeesNothing reports whether no document can be visible.
 func (c *Collection) SeesNothing() bool { return !c.right.Has(Read) || !c.seesAll && len(c.reads) == 0 }
 
+// ExcludesKey reports whether the caller can neither read nor write a document with a key, whatever its content.
+func (r *Rights) ExcludesKey(collection, key string) bool {
+	c := r.Collection(collection)
+	mayMatch := func(g *grant) bool { return g.condition == nil || !g.condition.ExcludesKey(collection, key) }
+	reads := c.right.Has(Read) && (c.seesAll || slices.ContainsFunc(c.reads, mayMatch))
+	writes := c.right.Has(Write) && (c.changesAll || slices.ContainsFunc(c.writes, mayMatch))
+	return !reads && !writes
+}
+
 // computeEverHidden finds the fields that are hidden in some document. Roles without a
 // condition apply to every document.
 func (c *Collection) computeEverHidden() {

@@ -3,6 +3,7 @@ package policy
 import (
 	"slices"
 
+	"github.com/selvedge-db/selvedge/query/predicate"
 	"github.com/selvedge-db/selvedge/rows"
 	"github.com/selvedge-db/selvedge/value"
 )
@@ -144,6 +145,5 @@ func (g *grant) ownsKey() bool { return g.writable == nil && !g.readsContent() }
 
 // readsContent reports whether the grant has a condition on more than the key.
 func (g *grant) readsContent() bool {
-	isContent := func(path value.Path) bool { return len(path) == 0 || path[0] != "_key" && path[0] != "_id" }
-	return g.condition != nil && slices.ContainsFunc(g.condition.Condition().Fields(), isContent)
+	return g.condition != nil && slices.ContainsFunc(g.condition.Condition().Fields(), predicate.IsContent)
 }

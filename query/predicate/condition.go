@@ -24,6 +24,7 @@ type Condition struct {
 	text       string
 	attributes []string // in order of appearance
 	parts      []Part
+	ofKey      ast.Expr // the conjuncts that read only _key and _id; nil if there are none
 	compiledCondition
 }
 
@@ -84,6 +85,11 @@ func NewCondition(text string) (*Condition, error) {
 	}
 	s.checkTypes = true // the parts need no type guards, because they may match more documents than the condition
 	c.strict = s.truthTest(e, true)
+	for i, conjunct := range conjuncts(e, nil) {
+		if !slices.ContainsFunc(c.parts[i].Fields, IsContent) {
+			c.ofKey = and(c.ofKey, s.truthTest(conjunct, true))
+		}
+	}
 	return c, c.compile(vars[0], c.strict)
 }
 
@@ -190,6 +196,18 @@ func (b *Bound) HoldsStored(text []byte, collection string, key []byte) bool {
 		}
 	}
 	return b.evaluateAndRelease(t)
+}
+
+// IsContent reports whether a path reads more of a document than its key.
+func IsContent(path value.Path) bool { return len(path) == 0 || path[0] != "_key" && path[0] != "_id" }
+
+// ExcludesKey reports whether the key alone shows that the condition does not hold. It compiles on each call.
+func (b *Bound) ExcludesKey(collection, key string) bool {
+	c, ofKey := b.condition, Bound{condition: new(Condition), attributes: b.attributes}
+	if c.ofKey == nil || ofKey.condition.compile(c.parts[0].Document, c.ofKey) != nil {
+		return false
+	}
+	return !ofKey.HoldsStored([]byte("{}"), collection, []byte(key))
 }
 
 // validateCondition refuses the constructs that a condition may not contain.
