@@ -33,6 +33,13 @@ func PendingErasures(v *View) (hashes []string, err error) {
 	return slices.Compact(hashes), records.err
 }
 
+// IsErased reports whether the subject with a hash was erased.
+func IsErased(v *View, hash string) (bool, error) {
+	records := subjectRecords{core: v.core, reader: v.reader, schema: v.state.schema}
+	erased := records.state(hash) == SubjectErased
+	return erased, records.err
+}
+
 // EachOfPipelines visits the non-empty tables in which the consumers of global subscriptions keep their own state, including those
 // whose subscription is gone.
 func (ts *Tables) EachOfPipelines(v *View, visit func(id TableID, subscription string) error) error {

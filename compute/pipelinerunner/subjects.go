@@ -10,6 +10,7 @@ import (
 	"github.com/selvedge-db/selvedge/compute/scope"
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/fabric/reserved"
+	"github.com/selvedge-db/selvedge/region"
 	"github.com/selvedge-db/selvedge/stream"
 	"github.com/selvedge-db/selvedge/stream/consumer"
 	"github.com/selvedge-db/selvedge/stream/delivery"
@@ -50,6 +51,16 @@ func (s *regionSubjects) Erased(subject []byte) bool {
 	}
 	if len(s.erased) < maxCachedSubjects {
 		s.erased[string(subject)] = erased
+	}
+	return erased
+}
+
+func (s *regionSubjects) Hash(subject []byte) string { return region.RecordKey(string(subject)) }
+
+func (s *regionSubjects) HashErased(hash []byte) bool {
+	erased, err := fabric.IsErased(s.view, string(hash))
+	if err != nil {
+		s.err = err
 	}
 	return erased
 }

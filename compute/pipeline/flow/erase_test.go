@@ -1,6 +1,7 @@
 package flow_test
 
 import (
+	"encoding/hex"
 	"fmt"
 	"math/rand/v2"
 	"slices"
@@ -23,6 +24,13 @@ func (erasedSet) Of(key string) string {
 }
 
 func (s erasedSet) Erased(subject []byte) bool { return s[string(subject)] }
+
+func (erasedSet) Hash(subject []byte) string { return hex.EncodeToString(subject) }
+
+func (s erasedSet) HashErased(hash []byte) bool {
+	subject, _ := hex.DecodeString(string(hash))
+	return s.Erased(subject)
+}
 
 const visitStream = `CREATE STREAM s (mail STRING, note STRING, k STRING); `
 
@@ -49,9 +57,13 @@ func byName(v value.Value) flow.Verdict {
 	return flow.Keep
 }
 
-// erase runs a pass for eu:ana, and returns whether it has left values undecided.
-func (c *cellRun) erase(attribute func(value.Value) flow.Verdict) (undecided bool) {
-	c.subjects = erasedSet{"eu:ana": true}
+// erase runs a pass for eu:ana and others, and returns whether it has left values undecided.
+func (c *cellRun) erase(attribute func(value.Value) flow.Verdict, others ...string) (undecided bool) {
+	erased := erasedSet{"eu:ana": true}
+	for _, name := range others {
+		erased[name] = true
+	}
+	c.subjects = erased
 	pass := flow.Erasure{Attribute: attribute}
 	for more := true; more; c.commit() {
 		c.table.Begin(&c.store)

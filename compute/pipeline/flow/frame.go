@@ -18,7 +18,7 @@ import (
 // The lists live in the pipeline's key-value state table, whose entries are called cells. Links avoid range scans, which bypass the
 // table's cache. There are two key prefixes:
 //
-//	groupSpace | scope -> oldest, first, last | rows of the frame by depth | group | the id of the multiset of each min and max
+//	groupSpace | scope -> oldest, first, last | rows of the frame by depth | group | the id of the multiset of each min and max | 1 if sameOwners
 //	rowSpace | id      -> previous, next | time, depth | the arguments of the aggregates | owners
 //
 // It holds one group at a time, from loadGroup to storeGroup. Rows are identified by sequence numbers, and 0 means none.
@@ -28,6 +28,7 @@ type frames struct {
 	first, last uint64   // the ends of the frame, which is empty only if the list is
 	depths      []uint64 // how many rows of the frame have each depth; the last is not 0
 	encoded     []byte   // a buffer for the arguments of the current row
+	sameOwners  bool     // all rows of the list are known to have the same owners, which saves frameOwners a search
 }
 
 const rowSpace = 'r'
@@ -43,7 +44,7 @@ func (f aggregateFunc) isMinOrMax() bool { return f.kind == aggregate.Min || f.k
 
 // loadGroup loads the group that o.scope identifies.
 func (o *frames) loadGroup() {
-	o.oldest, o.first, o.last, o.depths = 0, 0, 0, o.depths[:0]
+	o.oldest, o.first, o.last, o.depths, o.sameOwners = 0, 0, 0, o.depths[:0], false
 	cell, found := o.table.Get(o.groupKey())
 	if !found {
 		o.reset(&o.group)
@@ -60,6 +61,7 @@ func (o *frames) loadGroup() {
 			t.items.id = dec.uint()
 		}
 	}
+	o.sameOwners = len(dec.remaining) > 0
 }
 
 // storeGroup writes the group, or deletes it if it has no rows.
@@ -74,6 +76,9 @@ func (o *frames) storeGroup() {
 		if t := &o.group.aggregates[i]; t.isMinOrMax() {
 			o.cell = appendUints(o.cell, t.items.id)
 		}
+	}
+	if o.sameOwners {
+		o.cell = append(o.cell, 1)
 	}
 	o.table.Put(o.groupKey(), o.cell)
 }
@@ -134,6 +139,7 @@ func (o *frames) encodeRow(from owners) bool {
 
 // push inserts the current row at the end of the frame.
 func (o *frames) push(m eventMeta) {
+	o.sameOwners = len(m.owners) > 0 && (o.oldest == 0 || o.sameOwners && o.lastRowHas(m.owners))
 	x := linkedRow{id: o.r.nextSequence(), previous: o.last, eventMeta: m, args: o.encoded}
 	x.next = o.setNext(x.previous, x.id)
 	o.setPrevious(x.next, x.id)

@@ -158,7 +158,7 @@ func (o *windowBase) resultOwners(g *group) owners {
 	}
 	all := nobody
 	if o.hasKey() {
-		all = g.holders.owners()
+		all = o.valueOwners(g.holders)
 	}
 	for i := range g.aggregates {
 		t := &g.aggregates[i]
@@ -178,7 +178,7 @@ func (o *windowBase) withItemOwners(all owners, f aggregateFunc, lists ...items)
 			continue
 		}
 		o.scan(s.prefix(&o.operatorBase), nil, func(_, cell []byte) bool {
-			all = all.appendUnion(itemHolders(f.storage, cell).owners())
+			all = all.appendUnion(o.valueOwners(itemHolders(f.storage, cell)))
 			return len(all) > 0
 		})
 	}
@@ -205,8 +205,10 @@ func (o *frames) frameOwners(current linkedRow, results []value.Value) owners {
 	of := func(x linkedRow) owners { return o.ownersAfter(len(o.args), x.args) }
 	all := nobody
 	if o.hasKey() {
-		all = of(current)
-		o.findRecent(func(x linkedRow) bool { all = all.intersect(of(x)); return bytes.Equal(all, nobody) })
+		if all = of(current); o.sameOwners && (current.id == o.last || o.lastRowHas(all)) {
+			return all
+		}
+		all = o.keyOwners(all)
 	}
 	for i, f := range o.functions {
 		switch {
@@ -230,6 +232,27 @@ func (o *frames) frameOwners(current linkedRow, results []value.Value) owners {
 		}
 	}
 	return all
+}
+
+func (o *frames) lastRowHas(from owners) bool {
+	return o.last != 0 && bytes.Equal(from, o.ownersAfter(len(o.args), o.row(o.last).args))
+}
+
+// keyOwners returns the owners of the group's key, given those of the current row.
+func (o *frames) keyOwners(current owners) owners {
+	if !o.q.mayStoreResults() {
+		o.findRecent(func(x linkedRow) bool {
+			current = current.intersect(o.ownersAfter(len(o.args), x.args))
+			return bytes.Equal(current, nobody)
+		})
+		return current
+	}
+	h := holders(nil).with(current)
+	o.findRecent(func(x linkedRow) bool {
+		h = h.with(o.ownersAfter(len(o.args), x.args))
+		return bytes.Equal(h, sharedValue)
+	})
+	return o.valueOwners(h)
 }
 
 // findRecent searches the latest rows of the frame. complete is false if it has given up before the frame's first row.

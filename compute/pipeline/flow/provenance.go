@@ -19,12 +19,16 @@ type Subjects interface {
 	Of(key string) string
 	// Erased reports whether a subject was erased.
 	Erased(subject []byte) bool
+	// Hash returns a text that identifies a subject and may outlive its erasure.
+	Hash(subject []byte) string
+	// HashErased is Erased for a result of Hash.
+	HashErased(hash []byte) bool
 }
 
 var errErasedSubject = errors.New("the data subject of the message was erased")
 
 // owners is the set of subjects whose values a row holds, as length-prefixed names. It is empty if they are not tracked, and is never
-// changed in place.
+// changed in place. It can also have joint owners (jointowners.go).
 type owners []byte
 
 // nobody is the owners of a row without personal data.
@@ -70,7 +74,7 @@ func (a owners) appendUnion(b owners) owners {
 	if len(a) == 0 || len(b) == 0 {
 		return nil
 	}
-	if bytes.Equal(a, nobody) {
+	if bytes.Equal(a, nobody) && len(b) <= maxOwnersBytes {
 		return slices.Clip(b)
 	}
 	for name := range texts(b) {
@@ -105,7 +109,7 @@ func (a owners) intersect(b owners) (common owners) {
 
 func (a owners) names() (names []string) {
 	for name := range texts(a) {
-		if len(name) > 0 {
+		if len(name) > 0 && name[0] != jointOwner {
 			names = append(names, string(name))
 		}
 	}
@@ -202,7 +206,7 @@ func (r *Run) documentOwners(doc value.Value) owners {
 
 func (r *Run) anyErased(o owners) bool {
 	for name := range texts(o) {
-		if len(name) > 0 && r.subjects.Erased(name) {
+		if len(name) > 0 && r.ownerErased(name) {
 			return true
 		}
 	}

@@ -34,6 +34,33 @@ func TestErasureFindsAValueThatWasJoinedWithManySubjects(t *testing.T) {
 	}
 }
 
+func TestComputedValueStaysUntilAllItsSubjectsAreErased(t *testing.T) {
+	t.Parallel()
+	for _, source := range []string{
+		"k, count() AS n FROM s GROUP BY k",
+		"k, count() AS n FROM s WINDOW TUMBLING_LENGTH(2) GROUP BY k",
+		"k, count() AS n FROM s WINDOW SLIDING_LENGTH(5) GROUP BY k",
+		"list:get(unionSet(list:create(k)), 0) AS k, count() AS n FROM s",
+	} {
+		for _, store := range []string{
+			" OUTPUT ALL EVERY 10 sec;",
+			"; INSERT INTO p SELECT last(k) AS k FROM o WINDOW TUMBLING_TIME(10 sec);",
+			"; INSERT INTO p SELECT k, count() AS n FROM o GROUP BY k OUTPUT ALL EVERY 10 sec;",
+		} {
+			for _, others := range [][]string{nil, {"eu:bob"}} {
+				run := newCellRun(t, compile(t, visitStream+"INSERT INTO o SELECT "+source+store), nil)
+				run.subjects = erasedSet{}
+				run.do(1000, visit(1, "bob", "", "Elm Street"), visit(2, "ana", "", "Elm Street"))
+				run.erase(nil, others...)
+				name, street, rows := run.cellWith("ana"), run.cellWith("Elm"), fmt.Sprint(run.do(60_000))
+				if stays := others == nil; name != "" || (street != "") != stays || strings.Contains(rows, "Elm") != stays {
+					t.Errorf("%s%s erasing also %v: the state has %q and %q, and gives %s", source, store, others, name, street, rows)
+				}
+			}
+		}
+	}
+}
+
 func TestErasureKeepsAnEqualNumberOfAnotherSubject(t *testing.T) {
 	t.Parallel()
 	run := newCellRun(t, compile(t, `CREATE STREAM s (who STRING, v INT);
