@@ -224,6 +224,7 @@ type purgeMark struct {
 const (
 	purgeMarkVersion = 1
 	purgeMarkPrefix  = "\x01purge/"
+	finalMark        = 2 // older versions store 1
 )
 
 func purgeMarkKey(keys layout.Keys, subject string) []byte {
@@ -232,7 +233,7 @@ func purgeMarkKey(keys layout.Keys, subject string) []byte {
 
 func (m *purgeMark) encode() []byte {
 	data := codec.AppendUint32(codec.AppendUint32([]byte{purgeMarkVersion}, uint32(m.self)), m.snapshotEpoch)
-	data = codec.AppendVarint(append(data, byte(b2i(m.final))), m.atMs)
+	data = codec.AppendVarint(append(data, finalMark*byte(b2i(m.final))), m.atMs)
 	return codec.AppendVector(codec.AppendUvarint(data, m.order), m.vector)
 }
 
@@ -244,17 +245,21 @@ func (r *subjectRecords) purgeMark(subject string, self clock.Origin) (m purgeMa
 	if err != nil || !found || record == nil {
 		return m, false, cmp.Or(err, r.err)
 	}
-	m, err = decodePurgeMark(data)
+	_, subscribed := r.schema.Collection(PartitionsCollection)
+	m, err = decodePurgeMark(data, subscribed && r.state(subject) == SubjectErased)
 	changed, _ := codec.RecordRev(record)
 	return m, m.self == self && m.snapshotEpoch == r.core.line && m.vector.Covers(changed), err
 }
 
-func decodePurgeMark(data []byte) (m purgeMark, err error) {
+// decodePurgeMark reads a mark. With erasesState, that of an older version is not final, because it may precede the log entries that
+// erase the subject from the state of pipelines.
+func decodePurgeMark(data []byte, erasesState bool) (m purgeMark, err error) {
 	r := codec.NewReader("mark of a purge", data)
 	if r.Byte() != purgeMarkVersion {
 		r.FailNewer("unknown version")
 	}
-	m = purgeMark{clock.Origin(r.Uint32()), r.Uint32(), r.Byte() == 1, r.Varint(), r.Uvarint(), r.Vector()}
+	self, epoch, final := clock.Origin(r.Uint32()), r.Uint32(), r.Byte()
+	m = purgeMark{self, epoch, final == finalMark || final == 1 && !erasesState, r.Varint(), r.Uvarint(), r.Vector()}
 	return m, r.Done()
 }
 

@@ -37,6 +37,8 @@ type neighbours struct {
 	After  []Link `json:"after,omitempty"`
 	// Untraced names a dropped region from which a subject has come whose unknown earlier names may include the lost one.
 	Untraced string `json:"untraced,omitempty"`
+	// Departed is the answering region, if a subject that is not erased has left it for a dropped region, and so may have got the lost name.
+	Departed string `json:"departed,omitempty"`
 }
 
 func (s *State) neighbours(q gapSearch) (n neighbours, err error) {
@@ -49,6 +51,9 @@ func (s *State) neighbours(q gapSearch) (n neighbours, err error) {
 		var r record
 		if err = json.Unmarshal(d.Text, &r); err != nil {
 			return false
+		}
+		if longGaps && !r.isErased() && slices.Contains(q.Dropped, r.Next.Region) {
+			n.Departed = s.region
 		}
 		switch earlier := r.earlierNames(); {
 		case r.Next == q.Lost:
@@ -77,7 +82,7 @@ func (m *Member) searchRegions(ctx context.Context, lost Link) (all neighbours, 
 			err = failure
 		}
 		all.Before, all.After = append(all.Before, n.Before...), append(all.After, n.After...)
-		all.Untraced = max(all.Untraced, n.Untraced)
+		all.Untraced, all.Departed = max(all.Untraced, n.Untraced), max(all.Departed, n.Departed)
 	}
 	return all, err
 }
@@ -88,7 +93,8 @@ type chainErasure struct {
 	now       bool
 	before    map[Link]Link // for each name that the subject has left, the one before it, if that is known
 	beyondGap map[Link]bool // the names to which no region passes the erasure on
-	doubt     *Part         // set if the subject may have a later name that was not found
+	first     Link          // the subject's first name, if that is known
+	doubt     *Part         // set if the subject may have a name that was not found
 }
 
 // closeLatest follows the subject's moves, closes the last name that it finds, and returns that.
@@ -148,6 +154,7 @@ func (c *chainErasure) receipt(ctx context.Context, latest Link) Receipt {
 	for i := range receipt.Regions {
 		p := &receipt.Regions[i]
 		p.Links, p.Earlier, p.Next, p.NextName, p.Absent = nil, nil, Link{}, "", false // these are for regions, not for clients
+		p.Repeat, p.AwaitsHistory, p.FromFirst = false, false, false
 	}
 	return receipt
 }
@@ -155,15 +162,19 @@ func (c *chainErasure) receipt(ctx context.Context, latest Link) Receipt {
 // part returns the progress of one name. If its record is lost, Links has the name before it.
 func (c *chainErasure) part(ctx context.Context, l Link, isLatest bool) (Part, error) {
 	p, err := call[Part](ctx, c.Member, l.Region, partMethod, l)
+	again := c.beyondGap[l] || p.Repeat || p.AwaitsHistory && c.now && !isLatest
 	// A region without a record of the name was created again or restored, possibly after it heard of the erasure.
-	if p.Absent && !isLatest || err == nil && c.beyondGap[l] {
-		p, err = call[Part](ctx, c.Member, l.Region, closeMethod, Erasure{Link: l, Now: c.now, Earlier: c.beyondGap[l]})
+	if p.Absent && !isLatest || err == nil && again {
+		p, err = call[Part](ctx, c.Member, l.Region, closeMethod, Erasure{Link: l, Now: c.now, Earlier: again})
 	}
 	if isRegionDropped(err) {
 		p, err = Part{Link: l, State: Dropped}, nil
 	}
 	if err != nil {
 		return p, err
+	}
+	if p.FromFirst && len(p.Earlier) > 0 {
+		c.first = p.Earlier[0]
 	}
 	var before Link
 	for _, name := range p.Earlier {
@@ -181,6 +192,10 @@ func (c *chainErasure) part(ctx context.Context, l Link, isLatest bool) (Part, e
 		var n neighbours
 		n, err = c.searchRegions(ctx, l)
 		p.Links = n.Before
+		if len(n.Before) == 0 && n.Departed != "" && l != c.first {
+			c.doubt = &Part{Link: l, State: Pending,
+				Problem: "the data subject may have come from region " + n.Departed + " through dropped regions: erase it under its name there"}
+		}
 	}
 	for _, name := range p.Links {
 		c.beyondGap[name] = true

@@ -100,3 +100,17 @@ func TestErasureFollowsAMoveOutOfARecreatedRegion(t *testing.T) {
 		w.us.wantDocuments()
 	})
 }
+
+func TestReceiptIsIncompleteWhileAnOlderChainMayBeginEarlier(t *testing.T) {
+	t.Parallel()
+	withFixture(t, func(w *fixture) {
+		latest := w.moveThrough([]string{"uk", "ch"}, true)
+		defer w.start()()
+		if r := w.erase(latest, true); r.Complete || !strings.Contains(r.Regions[2].Problem, "from region eu") {
+			w.Fatalf("%+v", r)
+		}
+		if !w.erase("eu:ana", true).Complete || !w.erase(latest, true).Complete {
+			w.Fatal("erasing the first name does not complete the receipts")
+		}
+	})
+}

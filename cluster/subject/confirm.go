@@ -32,6 +32,35 @@ type Confirmation struct {
 type roundConfirmation struct {
 	Round int   `json:"round"`
 	AtMs  int64 `json:"at"`
+	// StateRound is the round of a purge that has covered the state of pipelines, which those of older versions do not. Where that
+	// matters Round is 0, so that an older version cannot complete the erasure.
+	StateRound int `json:"stateRound,omitempty"`
+}
+
+// needsStateErasure reports whether a round of purges must cover the state of pipelines. Round 0 is that of a move. A member cannot
+// see the local state of the others, but every pipeline has had a global subscription.
+func (s *State) needsStateErasure(round int) bool {
+	_, subscribed := s.view.Collection(fabric.PartitionsCollection)
+	return subscribed && round > 0
+}
+
+// mustRepeat reports whether an erasure was completed without covering the state of pipelines.
+func (s *State) mustRepeat(r *record) bool {
+	return r.isErased() && len(r.Confirmed) > 0 && r.StateRound != r.Round && s.needsStateErasure(r.Round)
+}
+
+// olderConfirmer returns a member that has confirmed the current round with an older version, or "".
+func (s *State) olderConfirmer(r *record) (string, error) {
+	for _, m := range s.members.Counted() {
+		var c roundConfirmation
+		if _, err := s.read(reserved.Confirmations, confirmationKey(r.hash, m.Origin), &c); err != nil {
+			return "", err
+		}
+		if c.Round == r.Round && c.StateRound != r.Round {
+			return m.Name, nil
+		}
+	}
+	return "", nil
 }
 
 func confirmationKey(hash string, by clock.Origin) string {
@@ -41,7 +70,11 @@ func confirmationKey(hash string, by clock.Origin) string {
 // confirmedAt returns when a member confirmed the current round, or 0.
 func (s *State) confirmedAt(r *record, by clock.Origin) (int64, error) {
 	var c roundConfirmation
-	if _, err := s.read(reserved.Confirmations, confirmationKey(r.hash, by), &c); err != nil || c.Round != r.Round {
+	_, err := s.read(reserved.Confirmations, confirmationKey(r.hash, by), &c)
+	if s.needsStateErasure(r.Round) {
+		c.Round = c.StateRound
+	}
+	if err != nil || c.Round != r.Round {
 		return 0, err
 	}
 	return c.AtMs, nil
@@ -108,6 +141,11 @@ func (s *State) planCompletion(r *record) (*fabric.Transaction, error) {
 	for _, m := range s.members.Members() {
 		writes = append(writes, remove(confirmationKey(r.hash, m.Origin)))
 	}
+	if older, err := s.olderConfirmer(r); err != nil {
+		return nil, err
+	} else if older == "" {
+		r.StateRound = r.Round
+	}
 	r.Confirmed = confirmed
 	return r.transaction(writes...), nil
 }
@@ -119,7 +157,11 @@ func (s *State) Confirm(done []Purge) *fabric.Transaction {
 	}
 	t := &fabric.Transaction{}
 	for _, p := range done {
-		t.Writes = append(t.Writes, put(confirmationKey(p.Hash, s.self), roundConfirmation{Round: p.Round, AtMs: max(s.wallMs, 1)}))
+		c := roundConfirmation{Round: p.Round, StateRound: p.Round, AtMs: max(s.wallMs, 1)}
+		if s.needsStateErasure(p.Round) {
+			c.Round = 0
+		}
+		t.Writes = append(t.Writes, put(confirmationKey(p.Hash, s.self), c))
 	}
 	return t
 }

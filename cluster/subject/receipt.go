@@ -38,7 +38,10 @@ type Part struct {
 	Earlier       []Link         `json:"earlier,omitempty"` // the names before this one, the oldest first
 	Next          Link           `json:"next,omitzero"`     // where the subject moved
 	NextName      string         `json:"nextName,omitempty"`
-	Absent        bool           `json:"absent,omitempty"` // the region has no record of the name
+	Absent        bool           `json:"absent,omitempty"`        // the region has no record of the name
+	Repeat        bool           `json:"repeat,omitempty"`        // see State.mustRepeat
+	AwaitsHistory bool           `json:"awaitsHistory,omitempty"` // it is purging without Erasure.Now
+	FromFirst     bool           `json:"fromFirst,omitempty"`     // Earlier begins with the subject's first name
 }
 
 // Receipt is the state of an erasure in all regions that stored the subject, or were sent its documents and refused the move.
@@ -57,16 +60,24 @@ func (s *State) Part(hash string) (Part, error) {
 	if r.State == region.Closed { // the name is retired: its subject has moved or was erased
 		p.NextName = r.To
 	}
-	if !r.isErased() {
+	if p.FromFirst, p.Repeat = r.FromFirst, s.mustRepeat(r); p.Repeat {
+		p.Problem = "an older version has not erased from the state of pipelines: upgrade all locations, and repeat the request"
+	}
+	if !r.isErased() || p.Repeat {
 		return p, nil
 	}
 	switch {
 	case len(r.Confirmed) > 0:
 		p.State = Purged
 	case r.Removed:
-		p.State = Purging
+		p.State, p.AwaitsHistory = Purging, !r.Now
 	default:
 		p.State = Removing
+	}
+	if older, err := s.olderConfirmer(r); err != nil {
+		return p, err
+	} else if older != "" && p.Problem == "" && s.needsStateErasure(r.Round) {
+		p.Problem = "location " + older + " has purged with a version that does not erase from the state of pipelines: it purges again once you have upgraded it"
 	}
 	p.Confirmations, p.Waiting, err = s.confirmations(r)
 	for _, m := range s.members.Closed() { // locations that have left the region or were removed by force

@@ -70,6 +70,8 @@ type record struct {
 	Round     int            `json:"round,omitempty"`     // each erasure begins a new round of purges
 	Confirmed []Confirmation `json:"confirmed,omitempty"` // empty until all members have purged
 
+	StateRound int `json:"stateRound,omitempty"` // the last round that all members confirmed with roundConfirmation.StateRound
+
 	hash  string
 	rev   string // empty if there is no record
 	stamp clock.Stamp

@@ -151,6 +151,8 @@ func (s *State) Erase(e Erasure) (*fabric.Transaction, error) {
 		}
 		r.State, r.To, r.ClosedMs, r.Refusal = region.Closed, "", s.wallMs, ""
 		r.Round, r.Confirmed = r.Round+1, nil // every member must purge and confirm again
+	case s.mustRepeat(r):
+		r.Round, r.Confirmed, r.Now = r.Round+1, nil, false // only this request can ask to cut the history again
 	case !e.Now || r.Now: // already erased, and this request is no more urgent
 		return nil, nil
 	}
