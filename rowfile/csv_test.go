@@ -23,6 +23,8 @@ func TestDialects(t *testing.T) {
 		{name: "a CR inside a row", in: "a,b\n1,x\ry\n2\r,z\n", rows: `{"a":1,"b":"x\u000dy"} {"a":"2\u000d","b":"z"}`, wantMessages: "numbers (1) and texts (1)"},
 		{name: "semicolons", in: "a;b\n1;x\n2;y\n", file: "t.txt", rows: two},
 		{name: "tabs", in: "a\tb\n1\tx\n2\ty\n", file: "t.tsv", rows: two},
+		{name: "tsv with more commas than tabs", in: "a\tr,g,b\n1\tx,y,z\n", options: "format=tsv", rows: `{"a":1,"r,g,b":"x,y,z"}`},
+		{name: "tsv of one column", in: "a\nx,y\n", options: "format=tsv", rows: `{"a":"x,y"}`},
 		{name: "bars", in: "a|b\n1|x\n2|y\n", rows: two},
 		{name: "sep=", in: "sep=:\ra:b\r1:x\r2:y\r", rows: two},
 		{name: "bars in values", in: "a,b\n1,x|y|z\n2,u|v|w\n", rows: `{"a":1,"b":"x|y|z"} {"a":2,"b":"u|v|w"}`},

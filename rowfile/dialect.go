@@ -101,6 +101,9 @@ func sniff(text []byte, line int, truncated bool, name string, o Options) (best 
 	if o.Delimiter != 0 {
 		return read(o.Delimiter), 0
 	}
+	if o.tsv && bytes.IndexByte(text, '\t') >= 0 {
+		return read('\t'), 0
+	}
 	// The order breaks ties: a comma is more likely than a tab or semicolon to be
 	// part of the values.
 	for _, delimiter := range []byte("\t;,|") {
@@ -124,7 +127,7 @@ func sniff(text []byte, line int, truncated bool, name string, o Options) (best 
 			}
 		}
 	}
-	if best == nil && strings.EqualFold(path.Ext(name), ".tsv") {
+	if best == nil && (o.tsv || strings.EqualFold(path.Ext(name), ".tsv")) {
 		return read('\t'), 0
 	} else if best == nil {
 		return read(','), 0

@@ -29,6 +29,7 @@ type Options struct {
 
 	// Delimiter separates the fields of CSV.
 	Delimiter byte
+	tsv       bool // the format was given as tsv, so tabs are the delimiter if there are any
 	// Decimal is the decimal sign of the numbers in CSV: "." or ",".
 	Decimal string
 	// DateFormat is how CSV writes dates, as DD.MM.YYYY. They become ISO 8601 text. Without it dates stay as they are.
@@ -114,6 +115,7 @@ func (o *Options) set(name, text string) (err error) {
 	switch name {
 	case "format":
 		o.Format, err = parseFormat(text)
+		o.tsv = strings.EqualFold(text, "tsv")
 	case "encoding":
 		o.Encoding, err = parseEncoding(text)
 	case "key":
