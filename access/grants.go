@@ -185,6 +185,9 @@ func (b *rolebook) Level(h Holder, s Subject) (Level, error) {
 	if _, err := b.findPrivileges(h); err != nil {
 		return "", err
 	}
+	if s.Kind == KindStream {
+		s.Name = bareStreamName(s.Name)
+	}
 	entitled, err := b.entitlementsOf(id, s.Fabric) // the holder's roles, levels and caps in this fabric
 	switch {
 	case err != nil:
@@ -192,7 +195,7 @@ func (b *rolebook) Level(h Holder, s Subject) (Level, error) {
 	case entitled.unrestricted:
 		return ReadWrite, nil
 	case entitled.levels != nil && len(entitled.roles) == 0:
-		return levelAt(capLevels(entitled.levels, entitled.caps), s), nil
+		return levelAt(capLevels(withoutStreamPrefixes(entitled.levels), withoutStreamPrefixes(entitled.caps)), s), nil
 	}
 	r, err := b.buildRights(id.Tenant, s.Fabric, entitled)
 	if err != nil {

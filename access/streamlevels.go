@@ -24,9 +24,23 @@ func streamLevels(levels map[string]Level) map[string]Level {
 		if out == nil {
 			out = maps.Clone(levels)
 		}
-		// Clients written for Macrometa, a service whose API Selvedge supports, add these prefixes to stream names.
-		name = strings.TrimPrefix(strings.TrimPrefix(name, "c8globals."), "c8locals.")
-		out[KindCollection+"/"+name] = levels[subject]
+		out[KindCollection+"/"+bareStreamName(name)] = levels[subject]
+	}
+	return out
+}
+
+// bareStreamName removes the prefixes that clients written for Macrometa, a service whose API Selvedge supports, add to stream names.
+func bareStreamName(name string) string {
+	return strings.TrimPrefix(strings.TrimPrefix(name, "c8globals."), "c8locals.")
+}
+
+// withoutStreamPrefixes adds, under the bare name of each stream, the level that streamLevels chooses for it.
+func withoutStreamPrefixes(levels map[string]Level) map[string]Level {
+	out := maps.Clone(levels)
+	for resource, l := range onlyStreamLevels(levels) {
+		if name, ok := strings.CutPrefix(resource, KindCollection+"/"); ok {
+			out[KindStream+"/"+name] = l
+		}
 	}
 	return out
 }

@@ -201,6 +201,7 @@ type Service struct {
 	rand         env.Rand
 	delivery     func(tenant, fabric string) (*partition.Coordinator, error)
 	passwords    passwords
+	streamUses   streamUses
 	rooms        func(tenant, fabric string) (*presence.Rooms, error)
 	holders      func(tenant, fabric string) ([]Near, error)
 	forwarders   func(tenant, fabric string) *forwarding.Forwarder

@@ -2,8 +2,10 @@ package api
 
 import (
 	"context"
+	"crypto/sha256"
 	"slices"
 	"strings"
+	"sync"
 
 	"github.com/selvedge-db/selvedge/compute/pipelinerunner"
 	"github.com/selvedge-db/selvedge/stream"
@@ -18,6 +20,17 @@ const (
 	LocalStream  StreamKind = "local"
 	GlobalStream StreamKind = "global"
 )
+
+// SplitStreamKind separates the name of a stream from the prefix that tells its kind.
+func SplitStreamKind(topic string) (name string, kind StreamKind) {
+	if name, ok := strings.CutPrefix(topic, "c8globals."); ok {
+		return name, GlobalStream
+	}
+	if name, ok := strings.CutPrefix(topic, "c8locals."); ok {
+		return name, LocalStream
+	}
+	return topic, AnyStream
+}
 
 // Includes reports whether a local, or else a global, stream is of this kind.
 func (k StreamKind) Includes(local bool) bool { return k == AnyStream || local == (k == LocalStream) }
@@ -40,12 +53,40 @@ func (s Streams) KindIsImplied(c *Call, name string) (bool, error) {
 	}
 	all, err := pipelinerunner.ListInherited(c.Fabric)
 	return slices.ContainsFunc(all, func(d pipelinerunner.Definition) bool {
-		if !strings.Contains(d.Text, name) {
-			return false
-		}
-		plan, err := pipelinerunner.Compile(d.Text)
-		return err == nil && (pipelinerunner.Reads(plan, name) || slices.Contains(pipelinerunner.OutputNames(plan), name))
+		return strings.Contains(d.Text, name) && s.service.streamUses.has(d.Text, name)
 	}), orNil(err)
+}
+
+// streamUses remembers which programs read or write which streams, so that publishing a message compiles none.
+type streamUses struct {
+	mu    sync.Mutex
+	known map[streamUse]bool
+}
+
+type streamUse struct {
+	program [sha256.Size]byte
+	stream  string
+}
+
+const maxStreamUses = 4096
+
+func (u *streamUses) has(program, name string) bool {
+	key := streamUse{sha256.Sum256([]byte(program)), strings.Clone(name)}
+	u.mu.Lock()
+	used, ok := u.known[key]
+	u.mu.Unlock()
+	if ok {
+		return used
+	}
+	plan, err := pipelinerunner.Compile(program)
+	used = err == nil && (pipelinerunner.Reads(plan, name) || slices.Contains(pipelinerunner.OutputNames(plan), name))
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	if u.known == nil || len(u.known) >= maxStreamUses {
+		u.known = map[streamUse]bool{}
+	}
+	u.known[key] = used
+	return used
 }
 
 // CheckNoConsumers fails if a subscription of the stream has consumers at this location.

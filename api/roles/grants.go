@@ -156,7 +156,34 @@ func (v Verbs) SetLevel(ctx context.Context, c *api.Call, h api.Holder, resource
 	if err := v.requireResource(c, resource); err != nil {
 		return err
 	}
+	if err := v.checkStreamKind(c, h, resource, l); err != nil {
+		return err
+	}
 	return errcode.OrNil(v.service.Access().SetGrant(ctx, h, resource, l))
+}
+
+// checkStreamKind refuses a level on a local stream that would open the global one of that name, and the reverse.
+func (v Verbs) checkStreamKind(c *api.Call, h api.Holder, resource Subject, l Level) error {
+	name, kind := api.SplitStreamKind(resource.Name)
+	if resource.Kind != KindStream || kind == api.AnyStream || resource.Fabric == access.Default || l == "" || l == access.NoAccess {
+		return nil
+	}
+	f, err := v.service.Planet().Fabric(c.Tenant, resource.Fabric)
+	if err != nil {
+		return api.AsError(err)
+	}
+	streams, in := api.StreamsOf(v.service), &api.Call{Identity: c.Identity, Tenant: c.Tenant, FabricName: resource.Fabric, Fabric: f}
+	mismatch := streams.CheckKind(in, name, kind)
+	if mismatch == nil {
+		return nil
+	}
+	if has, err := v.service.Access().Level(h, resource); has == l || err != nil { // a program may grant on both kinds
+		return errcode.OrNil(err)
+	}
+	if implied, err := streams.KindIsImplied(in, name); implied || err != nil {
+		return err
+	}
+	return mismatch
 }
 
 // LevelWarnings warns of a level that looks like a grant but is only an upper bound.

@@ -1,22 +1,9 @@
 package http
 
 import (
-	"strings"
-
 	"github.com/selvedge-db/selvedge/api"
 	"github.com/selvedge-db/selvedge/api/operation"
 )
-
-// splitTopic separates the name of a stream from the prefix that tells its kind.
-func splitTopic(topic string) (name string, kind api.StreamKind) {
-	if name, ok := strings.CutPrefix(topic, globalTopic); ok {
-		return name, api.GlobalStream
-	}
-	if name, ok := strings.CutPrefix(topic, localTopic); ok {
-		return name, api.LocalStream
-	}
-	return topic, api.AnyStream
-}
 
 // streamKind returns the kind of stream that the request means. A prefix takes precedence over the parameters, because jsC8 and pyC8
 // add global=true by default.

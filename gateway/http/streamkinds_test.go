@@ -63,3 +63,17 @@ func TestStreamWithConsumersNeedsForce(t *testing.T) {
 	w.good(412, "DELETE", base+"/streams/y?force=false", "")
 	w.good(202, "DELETE", base+"/streams/y?force=true", "")
 }
+
+func TestStreamLevelDoesNotOpenTheOtherKind(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t)
+	ann := w.createUser("ann")
+	const levels = "/_api/user/ann/database/_system/stream/"
+	w.good(202, "POST", base+"/streams/y", "")
+	w.good(200, "PUT", levels+"*", `{"grant":"ro"}`)
+	w.bad(404, 1203, "PUT", levels+"c8locals.y", `{"grant":"rw"}`)
+	w.bad(403, 11, "POST", base+"/streams/y/publish", "1", ann...)
+	w.good(200, "PUT", levels+"c8globals.y", `{"grant":"rw"}`)
+	w.good(200, "PUT", levels+"c8locals.y", `{"grant":"rw"}`)
+	w.good(202, "POST", base+"/streams/y/publish", "1", ann...)
+}

@@ -37,7 +37,7 @@ func (q *request) readStreamPath() error {
 		return nil
 	}
 	if at := o.resource; at < q.path.n {
-		if name, kind := splitTopic(q.path.seg[at]); kind != api.AnyStream {
+		if name, kind := api.SplitStreamKind(q.path.seg[at]); kind != api.AnyStream {
 			q.path.seg[at], q.path.topicKind = name, kind
 		}
 	}

@@ -108,7 +108,7 @@ func (q *request) readConsumerOptions() (r api.ConsumerRequest, err error) {
 		return r, err
 	}
 	kind := q.query.choice("subscriptionType")
-	deadLetter, _ := splitTopic(q.query.choice("deadLetterTopic"))
+	deadLetter, _ := api.SplitStreamKind(q.query.choice("deadLetterTopic"))
 	const absent = -1
 	timeout, err := q.query.number("ackTimeoutMillis", absent, 0, 1<<30)
 	if err != nil {
