@@ -256,11 +256,16 @@ func TestOrdersOfManyLoops(t *testing.T) {
 	}
 }
 
-// Unknown options and invalid hints give warnings.
+// Unknown options give warnings, and so do invalid ones that cannot make a result wrong.
 func TestOptions(t *testing.T) {
 	t.Parallel()
 	for text, want := range map[string]string{
 		`FOR x IN d OPTIONS {indexHnt: "a"} RETURN x`:                                                                   "unknown option 'indexHnt'; there are indexHint, forceIndexHint, disableIndex, at line 1, column 21",
+		`INSERT {} INTO d OPTIONS {overwriteMode: "upsert"}`:                                                            `option overwriteMode cannot be "upsert"`,
+		`INSERT {} INTO d OPTIONS {waitforsync: true, versionAttribute: "v"}`:                                           "option versionAttribute cannot be",
+		`FOR v IN 1..2 ANY "c/a" e OPTIONS {uniqueEdges: true, order: "DFS"} RETURN v`:                                  "option uniqueEdges cannot be true",
+		`FOR v IN 1..2 ANY "c/a" e OPTIONS {order: ""} RETURN v`:                                                        `option order cannot be ""`,
+		`FOR v IN ANY SHORTEST_PATH "c/a" TO "c/b" e OPTIONS {order: "bsf", defaultWeight: "1"} RETURN v`:               `option order cannot be "bsf"`,
 		`FOR x IN d OPTIONS {indexHint: 5} RETURN x`:                                                                    "option indexHint cannot be 5; want a name, or an array of them",
 		`FOR x IN d COLLECT a = x.a OPTIONS {method: "hsh"} RETURN a`:                                                   `option method cannot be "hsh"; want sorted, hash`,
 		`FOR v IN 1..2 ANY "c/a" e OPTIONS {bfs: 1, uniqueVertices: "global", parallelism: 4} RETURN v`:                 "",

@@ -232,7 +232,7 @@ func (l *lowering) hint(o *ast.For) *Hint {
 	l.options(o.Options, []option{
 		{"indexHint", namesOption(&h.Indexes)}, {"forceIndexHint", flagOption(&h.Force)}, {"disableIndex", flagOption(&h.Disable)},
 		{"useCache", nil}, {"maxProjections", nil}, {"lookahead", nil},
-	})
+	}, nil)
 	if h.Indexes == nil && !h.Disable {
 		return nil
 	}
@@ -296,7 +296,7 @@ func (l *lowering) collect(o *ast.Collect) {
 		}
 	}
 	method := ""
-	l.options(o.Options, []option{{"method", textOption(&method, "sorted", "hash")}, {"disableIndex", nil}})
+	l.options(o.Options, []option{{"method", textOption(&method, "sorted", "hash")}, {"disableIndex", nil}}, nil)
 	n.fixed, n.wantSorted = method != "", method == "sorted"
 	if len(n.Groups) == 0 && len(n.Aggregates) == 0 && n.Into == nil && n.CountInto != nil {
 		n.Method = CollectCount

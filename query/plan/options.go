@@ -10,18 +10,18 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// optionValue evaluates a name or value of a query's OPTIONS {...} clause during planning, or reports that it cannot. The result is
+// optionValue evaluates a name or value of a query's OPTIONS {...} clause during planning. The result is
 // safe in a cached plan: package check allows only deterministic expressions there, and adds their bind parameters to the cache key.
-func (l *lowering) optionValue(name string, e ast.Expr) (value.Value, bool) {
+func (l *lowering) optionValue(e ast.Expr) (value.Value, error) {
 	// A small constant is used as it is. A larger one goes through compute, which enforces a memory limit.
 	if v, ok := l.constant(e); ok && v.Memory() <= foldedMemory {
-		return v, true
+		return v, nil
 	}
 	v, err := l.compute(e)
 	if err != nil {
-		l.invalidOption(name, e.At(), "an option cannot be computed: %v; pass its value as a bind parameter", err)
+		return v, fmt.Errorf("an option cannot be computed: %w; pass its value as a bind parameter", err)
 	}
-	return v, err == nil
+	return v, nil
 }
 
 // compute evaluates an expression of constants and bind parameters, within the memory limit of constant folding (foldedBytes). Its

@@ -14,12 +14,12 @@ import (
 func (l *lowering) modify(o *ast.Modify) {
 	n := &Modify{
 		Modification: o.Kind, Collection: l.collection(o.Into), Key: l.expr(o.Key), Doc: l.expr(o.Doc),
-		Old: o.Old, New: o.New, Options: l.modifyOptions(o.Options),
+		Old: o.Old, New: o.New, Options: l.modifyOptions(o.Options, o.Kind),
 	}
 	if n.Collection == nil {
 		return
 	}
-	if n.Options.KeyField != "" && n.Options.KeyField != "_key" && !n.Collection.Stream {
+	if o.Kind == ast.Insert && n.Options.KeyField != "" && n.Options.KeyField != "_key" && !n.Collection.Stream {
 		l.fail(InvalidOption, o.Pos, "option keyField needs a stream; give a document its _key")
 	}
 	l.b.writes = true
@@ -27,7 +27,7 @@ func (l *lowering) modify(o *ast.Modify) {
 	l.p.add(n)
 }
 
-func (l *lowering) modifyOptions(o ast.Options) ModifyOptions {
+func (l *lowering) modifyOptions(o ast.Options, kind ast.ModifyKind) ModifyOptions {
 	out := ModifyOptions{IgnoreRevs: true, KeepNull: true, MergeObjects: true}
 	overwrite := false
 	l.options(o, []option{
@@ -35,6 +35,16 @@ func (l *lowering) modifyOptions(o ast.Options) ModifyOptions {
 		{"keepNull", flagOption(&out.KeepNull)}, {"mergeObjects", flagOption(&out.MergeObjects)}, {"overwrite", flagOption(&overwrite)},
 		{"overwriteMode", textOption(&out.Overwrite, "replace", "update", "ignore", "conflict")},
 		{"keyField", textOption(&out.KeyField)}, {"exclusive", nil}, {"refillIndexCaches", nil}, {versionAttribute, refuseVersions},
+	}, func(name string) bool {
+		switch name {
+		case "overwriteMode": // otherwise the insert is right, or fails for a key that exists
+			return kind == ast.Insert && (overwrite || out.IgnoreErrors)
+		case "keyField":
+			return kind == ast.Insert
+		case versionAttribute:
+			return kind != ast.Remove && (kind != ast.Insert || overwrite || out.Overwrite == "replace" || out.Overwrite == "update")
+		}
+		return name != "waitForSync"
 	})
 	if overwrite && out.Overwrite == "" {
 		out.Overwrite = "replace"
@@ -51,7 +61,7 @@ func (l *lowering) upsert(o *ast.Upsert) {
 	found := l.b.variable("lookup")
 	n := &Upsert{
 		Collection: c, Search: l.expr(o.Search), LookupVar: found, Insert: l.expr(o.Insert), Replace: o.Replace,
-		Old: o.Old, New: o.New, Options: l.modifyOptions(o.Options), Eager: l.p.readsFrom(c),
+		Old: o.Old, New: o.New, Options: l.modifyOptions(o.Options, ast.Update), Eager: l.p.readsFrom(c),
 	}
 	if n.Old == nil {
 		n.Old = l.b.variable("OLD")
@@ -116,7 +126,7 @@ func (p *Plan) readsFrom(c *rows.Collection) bool {
 func (l *lowering) traversal(o *ast.Traversal) {
 	n := &Traversal{
 		Vertex: o.Vertex, Edge: o.Edge, Path: o.Path, Start: l.expr(o.Start), PruneVar: o.PruneVar,
-		Prune: l.within(o.Prune, varSet{}.with(o.Vertex, o.Edge, o.Path)), Options: l.traversalOptions(o.Options),
+		Prune: l.within(o.Prune, varSet{}.with(o.Vertex, o.Edge, o.Path)), Options: l.traversalOptions(o.Options, false),
 		NeedVertex: true, NeedEdge: true,
 	}
 	n.Min, n.Max = depths(l.expr(o.Min), l.expr(o.Max))
@@ -144,7 +154,7 @@ func depths(least, most ast.Expr) (low, high ast.Expr) {
 func (l *lowering) pathSearch(o *ast.PathSearch) {
 	n := &PathSearch{
 		Search: o.Kind, Vertex: o.Vertex, Edge: o.Edge, Path: o.Path, Start: l.expr(o.Start), Target: l.expr(o.Target),
-		Options: l.traversalOptions(o.Options), NeedVertex: true, NeedEdge: true,
+		Options: l.traversalOptions(o.Options, true), NeedVertex: true, NeedEdge: true,
 	}
 	if o.Kind == ast.KPaths {
 		n.Min, n.Max = depths(l.expr(o.Min), l.expr(o.Max))
@@ -153,7 +163,7 @@ func (l *lowering) pathSearch(o *ast.PathSearch) {
 	l.p.add(n)
 }
 
-func (l *lowering) traversalOptions(o ast.Options) TraversalOptions {
+func (l *lowering) traversalOptions(o ast.Options, pathSearch bool) TraversalOptions {
 	out := TraversalOptions{UniqueVertices: "none", UniqueEdges: "path", DefaultWeight: 1}
 	bfs := false
 	order := textOption(&out.Order, "dfs", "bfs", "weighted")
@@ -162,6 +172,14 @@ func (l *lowering) traversalOptions(o ast.Options) TraversalOptions {
 		{"uniqueEdges", textOption(&out.UniqueEdges, "none", "path", "global")}, {"weightAttribute", textOption(&out.WeightAttribute)},
 		{"defaultWeight", numberOption(&out.DefaultWeight)}, {"vertexCollections", namesOption(&out.VertexCollections)},
 		{"edgeCollections", namesOption(&out.EdgeCollections)}, {"maxProjections", nil}, {"parallelism", nil}, {"useCache", nil},
+	}, func(name string) bool {
+		switch name {
+		case "order", "mode", "uniqueVertices", "uniqueEdges":
+			return !pathSearch
+		case "weightAttribute", "defaultWeight":
+			return pathSearch || out.Order == "weighted"
+		}
+		return true
 	})
 	if out.Order == "" {
 		out.Order = "dfs"
@@ -178,18 +196,24 @@ type option struct {
 	take func(v value.Value) (want string)
 }
 
-// plannerHints are the options that choose among plans. No value of theirs makes a result wrong.
-var plannerHints = []string{"indexHint", "forceIndexHint", "disableIndex", "method"}
-
-// options reads the members of OPTIONS. An unknown one gives a warning, so that a query for another version of the language runs.
-func (l *lowering) options(o ast.Options, known []option) {
+// options reads the members of OPTIONS, whatever their capitals. An unknown one gives a warning, so that a query for another version of
+// the language runs. An invalid one fails the query if its result could be wrong without it: matters decides that, once the valid ones
+// are read. It is nil for options that only choose among plans.
+func (l *lowering) options(o ast.Options, known []option, matters func(name string) bool) {
 	if o == nil {
 		return
 	}
+	type problem struct {
+		name, text string
+		pos        ast.Pos
+		harmless   bool
+	}
+	var problems []problem
 	for _, m := range o.Members {
 		if m.Computed != nil {
-			name, ok := l.optionValue("", m.Computed)
-			if !ok {
+			name, err := l.optionValue(m.Computed)
+			if err != nil {
+				problems = append(problems, problem{text: err.Error(), pos: m.Computed.At()})
 				continue
 			}
 			m.Name = operator.ToString(name)
@@ -203,28 +227,31 @@ func (l *lowering) options(o ast.Options, known []option) {
 				}
 			}
 			l.warn(m.Pos, "unknown option '%s'; there are %s", cut(m.Name), strings.Join(all, ", "))
-		case known[i].take == nil:
-		case known[i].name != m.Name:
-			l.invalidOption(known[i].name, m.Pos, "unknown option '%s'; write %s", m.Name, known[i].name)
-		default:
-			v, ok := l.optionValue(m.Name, m.Value)
-			if !ok {
-				continue
+		case known[i].take != nil:
+			name := known[i].name
+			if v, err := l.optionValue(m.Value); err != nil {
+				problems = append(problems, problem{name: name, text: err.Error(), pos: m.Value.At()})
+			} else if want := known[i].take(v); want != "" && !v.IsNull() {
+				text := fmt.Sprintf("option %s cannot be %s; want %s", name, cut(v.String()), want)
+				problems = append(problems, problem{name: name, text: text, pos: m.Pos, harmless: meansDefault(name, v)})
 			}
-			if want := known[i].take(v); want != "" && !v.IsNull() {
-				l.invalidOption(m.Name, m.Pos, "option %s cannot be %s; want %s", m.Name, cut(v.String()), want)
-			}
+		}
+	}
+	for _, p := range problems {
+		if p.harmless || matters == nil || !matters(p.name) {
+			l.warn(p.pos, "%s", p.text)
+		} else {
+			l.fail(InvalidOption, p.pos, "%s", p.text)
 		}
 	}
 }
 
-// invalidOption fails the query, unless its result is right without the option.
-func (l *lowering) invalidOption(name string, pos ast.Pos, format string, args ...any) {
-	if slices.Contains(plannerHints, name) {
-		l.warn(pos, format, args...)
-	} else {
-		l.fail(InvalidOption, pos, format, args...)
+// meansDefault reports whether an invalid value asks for what happens without the option. Only uniqueEdges is on by default.
+func meansDefault(name string, v value.Value) bool {
+	if v.Kind() == value.KindBool {
+		return v.Bool() == (name == "uniqueEdges")
 	}
+	return v.Kind() == value.KindString && v.Str() == ""
 }
 
 const versionAttribute = "versionAttribute"
@@ -265,6 +292,9 @@ func flagOption(to *bool) func(value.Value) string {
 
 func numberOption(to *float64) func(value.Value) string {
 	return func(v value.Value) string {
+		if v.Kind() == value.KindString {
+			v, _ = value.Parse([]byte(v.Str()), value.DefaultLimits)
+		}
 		if v.Kind() != value.KindNumber {
 			return "a number"
 		}
@@ -279,10 +309,13 @@ func textOption(to *string, list ...string) func(value.Value) string {
 		switch {
 		case v.Kind() != value.KindString && len(list) == 0:
 			return "a string"
-		case len(list) > 0 && !slices.Contains(list, v.Str()):
+		case len(list) == 0:
+			*to = v.Str()
+		case slices.Contains(list, strings.ToLower(v.Str())):
+			*to = strings.ToLower(v.Str())
+		default:
 			return strings.Join(list, ", ")
 		}
-		*to = v.Str()
 		return ""
 	}
 }
