@@ -59,8 +59,9 @@ type WriteReply struct {
 	Created                      bool
 	Ignored                      bool // WriteAll skipped the insert, because its key exists
 	// Provisional says that the write raised an increasing field, and a write at another location may have raised it more.
-	Provisional bool
-	Message     string // the id of a message, which is all that the reply has then
+	Provisional  bool
+	neverExpires bool   // a key-value has an expireAt, but its collection has no expiration
+	Message      string // the id of a message, which is all that the reply has then
 }
 
 // AppendJSON appends the reply: _id, _key, _rev and what else there is.
@@ -89,6 +90,9 @@ func (r *WriteReply) AppendJSON(dst []byte) []byte {
 	}
 	if r.Ignored {
 		dst = append(dst, `,"ignored":true`...)
+	}
+	if r.neverExpires {
+		dst = append(dst, `,"warnings":["expireAt is only stored: entries expire in a collection that was created with expiration=true"]`...)
 	}
 	if r.Provisional {
 		dst = append(dst, `,"provisional":true`...)

@@ -136,6 +136,7 @@ func (s *Service) KVSet(ctx context.Context, c *Call, collection string, pairs [
 	o := DefaultWriteOptions()
 	o.Overwrite, o.Sync = OverwriteReplace, sync
 	done, err := s.WriteMany(ctx, c, OpInsert, collection, docs, &o)
+	warnOfExpiry(c, collection, docs, done)
 	if err != nil || len(bad) == 0 {
 		return done, err
 	}
@@ -148,6 +149,17 @@ func (s *Service) KVSet(ctx context.Context, c *Call, collection string, pairs [
 		out, done = append(out, done[0]), done[1:]
 	}
 	return out, nil
+}
+
+// warnOfExpiry marks the first written entry whose expireAt will not remove it.
+func warnOfExpiry(c *Call, collection string, docs []value.Value, done []Item) {
+	for i := range done {
+		if at, ok := docs[i].Get("expireAt"); ok && at.Float64() > 0 && done[i].Err == nil {
+			coll, found := parentOf(c.Fabric).Collection(collection)
+			done[i].Reply.neverExpires = found && !coll.Expires
+			return
+		}
+	}
 }
 
 // KVDelete removes one entry.

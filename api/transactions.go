@@ -37,6 +37,7 @@ type transaction struct {
 	state         *rowset.Transaction
 	reads, writes map[string]bool // nil: anything
 	strict        bool
+	onWrite       func(collection string) // may be nil
 	wait          time.Duration
 	until         time.Duration // of the monotonic clock
 	doomed        string        // why it cannot be committed
@@ -155,6 +156,9 @@ func (t *transaction) declare(c *Call, r *TransactionRequest) error {
 
 // allows says whether the transaction may touch a collection.
 func (t *transaction) allows(collection string, write bool) error {
+	if write && t.onWrite != nil {
+		t.onWrite(collection)
+	}
 	switch {
 	case t.reads == nil, write && t.writes[collection], !write && (!t.strict || t.reads[collection]):
 		return nil

@@ -65,3 +65,6 @@ func (s *Service) DeclareCollections(c *Call, r *TransactionRequest) error {
 	c.joined.strict = r.Strict
 	return c.joined.declare(s.Scopes.Parent(c), r)
 }
+
+// ObserveWrites makes the transaction of RunTx report the collections that it writes to.
+func (c *Call) ObserveWrites(observe func(collection string)) { c.joined.onWrite = observe }

@@ -30,6 +30,7 @@ type Script struct {
 	Action   string                  // a JavaScript function expression, which is called with Params
 	Params   value.Value             // any JSON
 	Declared *api.TransactionRequest // if set, the collections that the script may use
+	OnWrite  func(collection string) // may be nil
 }
 
 // RunScript runs a transaction in JavaScript, and returns the result of its function as JSON. A retry with the same idempotency key
@@ -60,6 +61,7 @@ func (f Verbs) RunScript(ctx context.Context, c *api.Call, s *Script) ([]byte, e
 			r = quickjs.Result{Value: stored}
 			return err
 		}
+		c.ObserveWrites(s.OnWrite)
 		if s.Declared != nil {
 			if err := f.service.DeclareCollections(c, s.Declared); err != nil {
 				return err

@@ -65,19 +65,24 @@ func (v Verbs) forOperator(t Tenant, err error) (Tenant, error) {
 	return t, errcode.OrNil(err)
 }
 
+// LocationWarnings warns if the locations given to Create leave one out. jsC8 takes them as a required argument.
+func (v Verbs) LocationWarnings(locations []string) []string {
+	for _, l := range v.service.Planet().AllLocations() {
+		if len(locations) > 0 && !slices.Contains(locations, l.Name) {
+			return []string{"dcList leaves out " + l.Name + ", but a tenant can use every location: give dcList to each fabric"}
+		}
+	}
+	return nil
+}
+
 // Create creates a tenant with the user root and the fabric _system. The default name is derived from the e-mail address. A tenant may
-// use all locations, so a list that leaves one out is refused.
+// use all locations, so the given ones are only validated.
 func (v Verbs) Create(ctx context.Context, c *api.Call, t Tenant, password string, locations []string) (Tenant, error) {
 	if err := c.RequirePlanetAdmin(); err != nil {
 		return t, err
 	}
 	if err := v.service.CheckLocations(locations); err != nil {
 		return t, err
-	}
-	for _, l := range v.service.Planet().AllLocations() {
-		if len(locations) > 0 && !slices.Contains(locations, l.Name) {
-			return t, api.Fail(api.NotAvailable, "dcList leaves out %s, but a tenant can use every location: omit dcList, and give it to each fabric", l.Name)
-		}
 	}
 	return v.create(ctx, t, password)
 }

@@ -152,7 +152,6 @@ func decodeCollection(body value.Value) (api.CollectionRequest, error) {
 	synced := f.flagOr("waitForSync")
 	r.Unsynced = named && synced != nil && !*synced
 	f.withoutComputed()
-	f.refuseClusterGuarantees()
 	return r, f.err
 }
 
@@ -173,7 +172,7 @@ func (q *request) createCollection() error {
 		return err
 	}
 	c, err := q.server.service.CreateCollection(q.ctx, &q.call, r)
-	return q.collection(c, err, warningsMember(misspeltProperties(body))...)
+	return q.collection(c, err, warningsMember(propertyWarnings(body))...)
 }
 
 // decodeProperties reads the body of PUT /collection/C/properties.
@@ -204,7 +203,6 @@ func decodeProperties(body value.Value) (api.PropertiesChange, error) {
 		p.WaitForSync = nil // they send it with everything
 	}
 	f.withoutComputed()
-	f.refuseClusterGuarantees()
 	return p, f.err
 }
 
@@ -223,5 +221,5 @@ func (q *request) setCollectionProperties() error {
 		}
 	}
 	c, warnings, err := api.SetPropertiesAndWarn(q.ctx, q.server.service, &q.call, q.path.at(1), p)
-	return q.collection(c, err, warningsMember(append(warnings, misspeltProperties(body)...))...)
+	return q.collection(c, err, warningsMember(append(warnings, propertyWarnings(body)...))...)
 }

@@ -30,6 +30,11 @@ func misspeltProperties(body value.Value) (warnings []string) {
 	return warnings
 }
 
+// propertyWarnings names the members of a collection's body that have no effect.
+func propertyWarnings(body value.Value) []string {
+	return append(misspeltProperties(body), clusterWarnings(body)...)
+}
+
 // refuseViewProperties fails if a request would change another property of a materialized view. Such a view is
 // presented as a collection, but only its query, the property "materialized", can change.
 func (q *request) refuseViewProperties(body value.Value) error {

@@ -68,7 +68,6 @@ func fabricValue(f *api.FabricInfo) value.Value {
 func decodeFabric(body value.Value) (api.FabricSpec, error) {
 	f := object(body)
 	spec := api.FabricSpec{Name: f.want("name"), Metadata: value.Object()}
-	f.refuseClusterGuarantees()
 	o := object(f.sub("options"))
 	if o.of.IsNull() || f.err != nil {
 		return spec, f.err
@@ -118,9 +117,9 @@ func (q *request) createFabric() error {
 	if err := q.server.service.CreateFabric(q.ctx, &q.call, spec, users...); err != nil {
 		return err
 	}
-	var warnings []string
+	warnings := clusterWarnings(body)
 	if slices.ContainsFunc(users, func(u api.NewUser) bool { return u.Password != "" }) {
-		warnings = []string{"users sets no rights, so a new user can use all fabrics of the tenant: limit it with PUT /user/NAME/roles"}
+		warnings = append(warnings, "users sets no rights, so a new user can use all fabrics of the tenant: limit it with PUT /user/NAME/roles")
 	}
 	return q.ok(http.StatusCreated, append(warningsMember(warnings), member("result", value.Bool(true)))...)
 }

@@ -1,24 +1,36 @@
 package http
 
 import (
+	"slices"
+
 	"github.com/selvedge-db/selvedge/api"
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// This file refuses the options of other databases that ask for a guarantee which the request would not get.
+// This file handles the options of other databases that ask for a guarantee which the request does not get.
 
-// refuseClusterGuarantees checks the body that creates or changes a fabric, collection or graph. Drivers put these members at the top
-// or under "options".
-func (f *fields) refuseClusterGuarantees() {
-	options, _ := f.of.Get("options")
-	for _, in := range []value.Value{f.of, options} {
+// clusterWarnings checks the body that creates or changes a fabric, collection or graph. Drivers put these members at the top
+// or under "options". A refusal would stop released programs when they start.
+func clusterWarnings(body value.Value) (warnings []string) {
+	options, _ := body.Get("options")
+	for _, in := range []value.Value{body, options} {
 		for _, name := range []string{"writeConcern", "minReplicationFactor"} {
 			if v, _ := in.Get(name); v.Kind() == value.KindNumber && v.Float64() > 1 {
-				f.fail("%s is %s, but one location acknowledges a write: leave it out, and send writes with the header %s", name, v, durabilityHeader)
+				warnings = append(warnings, name+" has no effect: one location acknowledges a write, unless it has the header "+durabilityHeader)
 			}
 		}
 		if v, _ := in.Get("isDisjoint"); v.Kind() == value.KindBool && v.Bool() {
-			f.fail("isDisjoint is not enforced: leave it out, and declare a check on the edge collection")
+			warnings = append(warnings, "isDisjoint is not enforced: declare a check on the edge collection")
+		}
+	}
+	return warnings
+}
+
+// undeclaredWriteWarning sets warnings once a script writes to a collection that its request does not list.
+func undeclaredWriteWarning(r *api.TransactionRequest, warnings *[]string) func(collection string) {
+	return func(collection string) {
+		if *warnings == nil && !slices.Contains(r.Write, collection) && !slices.Contains(r.Exclusive, collection) {
+			*warnings = []string{"the script writes to " + quote(collection) + `, which collections does not declare for writing: "allowImplicit": false refuses that`}
 		}
 	}
 }

@@ -72,7 +72,6 @@ func decodeGraph(body value.Value) (api.Graph, error) {
 	} else if g.Orphans = f.texts("orphanCollections"); f.err != nil && g.Orphans == nil && len(list.Items()) == len(g.Edges) && ok {
 		return g, api.Fail(api.GraphOrphans, "orphanCollections is %s", v.Kind())
 	}
-	f.refuseClusterGuarantees()
 	return g, f.err
 }
 
@@ -101,7 +100,7 @@ func (q *request) createGraph() error {
 	if err != nil {
 		return err
 	}
-	return q.graphChanged(&g, q.server.service.CreateGraph(q.ctx, &q.call, &g))
+	return q.graphChanged(&g, q.server.service.CreateGraph(q.ctx, &q.call, &g), clusterWarnings(body)...)
 }
 
 func (q *request) listVertexCollections() error { return q.graphCollections((*api.Graph).Vertices) }

@@ -2,6 +2,7 @@ package http
 
 import (
 	"fmt"
+	"io"
 	"net/url"
 	"os"
 	"path/filepath"
@@ -72,7 +73,7 @@ func readOptionCases(t *testing.T) (cases []optionCase) {
 				shared.setup = append(shared.setup, rest)
 			case "probe":
 				shared.probes = append(shared.probes, rest)
-			case "acts", "fails", "hint", "moot", "test":
+			case "acts", "fails", "warns", "hint", "moot", "test":
 				inputs, context, _ := strings.Cut(rest, " | ")
 				for _, request := range requests {
 					c := shared
@@ -137,6 +138,9 @@ func (c *optionCase) request(t *testing.T, inputs []string) (path, body string, 
 var volatile = regexp.MustCompile(`"(_rev|_oldRev|id|next|globallyUniqueId|objectId|jwt|ticket|token|lease|since|createdAt|created_at|fingerprint|publishedAt|` +
 	`started|deployed|ms|runTime|executionTime|peakMemoryUsage|errorMessage|sealed)":("([^"\\]|\\.)*"|[-+.e0-9]+)|` +
 	`127\.0\.0\.1:\d+|"demo\.\w+\.[-\w]{16,}"|"profile":\{[^}]*\}|\b\d{4}-\d\d-\d\dT[0-9:]+\.\d+Z|"\d{15,}"|"[0-9a-f]{16,}[-:\d]*"`)
+
+// textWarnings matches the warnings of a reply, which must not pass for an effect.
+var textWarnings = regexp.MustCompile(`,"warnings":\[("([^"\\]|\\.)*",?)+\]`)
 
 // observe sends the request to a new server. It returns the status, and the replies to the request and the probes.
 func (c *optionCase) observe(t *testing.T, inputs []string) (status int, seen string) {
@@ -210,8 +214,10 @@ func TestOptionsActOrAreRefused(t *testing.T) {
 					got = "broken"
 				case status >= 400:
 					got = "fails"
-				case seen != plain:
+				case textWarnings.ReplaceAllString(seen, "") != textWarnings.ReplaceAllString(plain, ""):
 					got = "acts"
+				case seen != plain:
+					got = "warns"
 				}
 				if got != strings.Replace(c.verdict, "moot", "hint", 1) {
 					t.Errorf("%s: %s, want %s\nwithout: %s\nwith: %s", c.input, got, c.verdict, plain, seen)
@@ -219,6 +225,17 @@ func TestOptionsActOrAreRefused(t *testing.T) {
 			}
 		})
 	}
+}
+
+// isSentByItsTest reports whether the body of the function that the case names spells the input as a request does.
+func (c *optionCase) isSentByItsTest(t *testing.T) bool {
+	_, body, _ := strings.Cut(readText(t, "../../"+c.context[0]), "\nfunc "+c.context[1]+"(")
+	body, _, _ = strings.Cut(body, "\n}\n")
+	pattern := map[byte]string{'?': `[?&"]NAME=`, '.': `"NAME":`, '^': `"NAME",`}[c.input[0]]
+	if len(c.context) > 2 {
+		pattern = regexp.QuoteMeta(c.context[2])
+	}
+	return pattern != "" && regexp.MustCompile(strings.Replace(pattern, "NAME", c.lastName(), 1)).MatchString(body)
 }
 
 func TestEveryOptionHasACase(t *testing.T) {
@@ -229,8 +246,8 @@ func TestEveryOptionHasACase(t *testing.T) {
 		if outer, _, nested := strings.Cut(c.name()[1:], "."); nested {
 			covered[c.operation+" ."+outer] = true
 		}
-		if c.verdict == "test" && !strings.Contains(readText(t, "../../"+c.context[0]), "func "+c.context[1]+"(") {
-			t.Errorf("%s: there is no test %s", c.place, c.context)
+		if c.verdict == "test" && !c.isSentByItsTest(t) {
+			t.Errorf("%s: there is no test %s that sends %s", c.place, c.context, c.input)
 		}
 	}
 	want := map[string][]string{"*": openapi.CommonInputs()}
@@ -258,7 +275,8 @@ func TestEveryOptionHasACase(t *testing.T) {
 func TestOptionsWithoutEffectAreInTheManual(t *testing.T) {
 	t.Parallel()
 	_, section, _ := strings.Cut(readText(t, "../../docs/reference/hints.md"), "\n## Requests and queries\n")
-	section, _, _ = strings.Cut(section, "\n## ")
+	section, warned, _ := strings.Cut(section, "\n## Accepted with a warning\n")
+	warned, _, _ = strings.Cut(warned, "\n## ")
 	var listed []string
 	for _, row := range regexp.MustCompile(`(?m)^\|[^|]*\|([^|]*)\|`).FindAllStringSubmatch(section, -1) {
 		for _, name := range regexp.MustCompile("`([-\\w]+)`").FindAllStringSubmatch(row[1], -1) {
@@ -275,7 +293,7 @@ func TestOptionsWithoutEffectAreInTheManual(t *testing.T) {
 		}
 	}
 	for _, c := range cases {
-		if c.verdict == "hint" && !slices.Contains(listed, c.lastName()) {
+		if c.verdict == "hint" && !slices.Contains(listed, c.lastName()) || c.verdict == "warns" && !strings.Contains(warned, "`"+c.lastName()+"`") {
 			t.Errorf("%s: add %s to hints.md", c.place, c.lastName())
 		}
 		if c.verdict == "moot" && !has(c.lastName(), "acts", "fails", "test") {
@@ -346,5 +364,43 @@ func TestOptionsOfLogs(t *testing.T) {
 	call.Go(func() { w.call("POST", base+"/functions/f/call", "{}") })
 	if got := w.call("GET", base+"/functions/f/logs?wait=60", "").body; !strings.Contains(got, "awaited") {
 		t.Errorf("logs: %s", got)
+	}
+}
+
+func TestOptionsOfTheSignInCallback(t *testing.T) {
+	t.Parallel()
+	w, _ := newOIDCWorld(t, "http://127.0.0.1:8400")
+	for first, want := range map[string]string{"?state=x": "belongs to no sign-in", "?code=x": "rejected the authorization code",
+		"?error=no&error_description=tomorrow": "tomorrow"} {
+		start := w.browse("/_open/oidc/start", "")
+		back := strings.Replace(authorizeAtProvider(t, start.Header.Get("Location")), "?", first+"&", 1)
+		page, err := io.ReadAll(w.browse(back, start.Cookies()[0].Name+"="+start.Cookies()[0].Value).Body)
+		if !strings.Contains(string(page), want) {
+			t.Errorf("%s: %s, %v", first, page, err)
+		}
+	}
+}
+
+func TestOptionsOfPeriodicQueries(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t)
+	feed, status := openLiveQuery(t, w.listen(), rootKey, "query=RETURN+RAND()&every=1")
+	for results := 0; results < 2; results += strings.Count(feed.Text(), "data:") {
+		if !feed.Scan() {
+			t.Fatalf("the feed ended without a second result: %d, %v", status, feed.Err())
+		}
+	}
+}
+
+func TestOptionsOfExpiry(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t)
+	for expiration, want := range map[string]int{"true": 0, "false": 1} {
+		path := base + "/kv/c" + expiration
+		w.good(200, "POST", path+"?expiration="+expiration, "")
+		got := w.good(202, "PUT", path+"/value", `[{"_key":"a","value":1,"expireAt":-1},{"_key":"b","value":1,"expireAt":9e9},{"_key":"c","value":1,"expireAt":9e9}]`)
+		if strings.Count(got.String(), "warnings") != want || strings.Count(got.Items()[1].String(), "warnings") != want {
+			t.Errorf("expiration=%s: %s", expiration, got)
+		}
 	}
 }

@@ -98,3 +98,10 @@ func (d *recordingDirectory) Update(_ context.Context, _ regional.Ref, c regiona
 func (d *recordingDirectory) Drop(_ context.Context, ref regional.Ref) error {
 	return d.record(ref.Region)
 }
+
+func (d *recordingDirectory) Call(ctx context.Context, ref regional.Ref, method string, body []byte) ([]byte, error) {
+	if method == "subject.move" || method == "subject.erase" {
+		return []byte("{}"), d.record(string(body))
+	}
+	return d.worldDirectory.Call(ctx, ref, method, body)
+}

@@ -11,9 +11,10 @@ import (
 
 // producerFrame is one message to publish, parsed from a frame of Apache Pulsar's WebSocket API.
 type producerFrame struct {
-	message api.StreamMessage
-	context value.Value // echoed in the answer
-	err     error
+	message  api.StreamMessage
+	context  value.Value // echoed in the answer
+	warnings []string
+	err      error
 }
 
 // frameQueue queues the frames that wait for their transaction.
@@ -112,8 +113,8 @@ func parseProducerFrame(text []byte) (s producerFrame) {
 	key, _ := frame.Get("key")
 	s.message.Key = messageKey(key)
 	var ok bool
-	if s.message.EventTime, ok = frameTime(frame, "eventTime"); !ok {
-		s.err = api.Fail(api.BadParameter, "eventTime is not a time: want Unix milliseconds or RFC 3339")
+	if s.message.EventTime, ok = frameTime(frame, "eventTime"); !ok { // existing producers send other date formats
+		s.warnings = []string{"eventTime is not a time, so the message has none: want Unix milliseconds or RFC 3339"}
 	}
 	if s.message.Due, ok = frameTime(frame, "due"); !ok {
 		s.err = api.Fail(api.BadParameter, "due is not a time: want Unix milliseconds or RFC 3339")
@@ -147,6 +148,9 @@ func (q *request) publishFrames(ctx context.Context, r *socketClient, frames []p
 		switch failed := frames[i].err; {
 		case failed == nil && err == nil:
 			answer, ids = answer.With("messageId", value.String(ids[0])), ids[1:]
+			if warnings := frames[i].warnings; warnings != nil {
+				answer = answer.With("warnings", textArray(warnings))
+			}
 		case failed == nil:
 			failed = err
 			fallthrough

@@ -65,7 +65,7 @@ func TestProducerFrameMembers(t *testing.T) {
 	}
 }
 
-func TestUnreadableEventTimeFails(t *testing.T) {
+func TestUnreadableEventTimeWarns(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
 	w.good(202, "POST", base+"/streams/s", "")
@@ -73,7 +73,7 @@ func TestUnreadableEventTimeFails(t *testing.T) {
 	for eventTime, want := range map[string]bool{`"yesterday"`: true, `5`: false, `null`: false} {
 		sendText(t, producer, `{"payload":"YQ==","eventTime":`+eventTime+`}`)
 		got := receiveJSON(t, producer)
-		if failed := field(t, got, "result").Str() != "ok"; failed != want {
+		if _, warned := got.Get("warnings"); warned != want || field(t, got, "result").Str() != "ok" {
 			t.Errorf("eventTime %s: %s", eventTime, got)
 		}
 	}

@@ -25,12 +25,12 @@ func tenantMembers(t *tenants.Tenant) []value.Member {
 	return out
 }
 
-func (q *request) sendTenant(status int, t *tenants.Tenant, err error) error {
+func (q *request) sendTenant(status int, t *tenants.Tenant, err error, warnings ...string) error {
 	if err != nil {
 		return err
 	}
 	members := tenantMembers(t)
-	return q.ok(status, append(members, member("result", value.Object(members...)))...)
+	return q.ok(status, append(append(warningsMember(warnings), members...), member("result", value.Object(members...)))...)
 }
 
 func (q *request) listTenants() error {
@@ -68,7 +68,7 @@ func (q *request) createTenant() error {
 		return f.err
 	}
 	t, err = tenants.Of(q.server.service).Create(q.ctx, &q.call, t, password, locations)
-	return q.sendTenant(http.StatusCreated, &t, err)
+	return q.sendTenant(http.StatusCreated, &t, err, tenants.Of(q.server.service).LocationWarnings(locations)...)
 }
 
 // names reads a comma-separated string, or an array of strings.

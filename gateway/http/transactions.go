@@ -1,6 +1,7 @@
 package http
 
 import (
+	"cmp"
 	"math"
 	"net/http"
 
@@ -25,9 +26,11 @@ func (q *request) runScript() error {
 	f := object(body)
 	params, _ := body.Get("params")
 	s := functions.Script{Action: f.want("action"), Params: params}
-	if !f.flag("allowImplicit", true) {
-		s.Declared = new(api.TransactionRequest)
-		*s.Declared, f.err = decodeTransaction(body)
+	var warnings []string
+	if declared, err := decodeTransaction(body); !f.flag("allowImplicit", true) {
+		s.Declared, f.err = &declared, cmp.Or(f.err, err)
+	} else if len(declared.Read)+len(declared.Write)+len(declared.Exclusive) > 0 {
+		s.OnWrite = undeclaredWriteWarning(&declared, &warnings)
 	}
 	if f.err != nil {
 		return f.err
@@ -36,7 +39,7 @@ func (q *request) runScript() error {
 	if err != nil {
 		return err
 	}
-	return q.result(http.StatusOK, value.Lazy(result))
+	return q.ok(http.StatusOK, append(warningsMember(warnings), member("result", value.Lazy(result)))...)
 }
 
 func (q *request) getTransaction() error {

@@ -36,6 +36,13 @@ func TestWhy(t *testing.T) {
 		t.Fatal(err)
 	}
 
+	w.good(200, "POST", base+"/collection", `{"name":"other"}`)
+	for parameter, want := range map[string]int{"?collection=w": 1, "?collection=other": 0} {
+		if got := w.good(200, "GET", base+"/conflicts"+parameter, ""); field(t, got, "result").Len() != want {
+			t.Errorf("conflicts%s: %s", parameter, got)
+		}
+	}
+
 	why := w.good(200, "GET", base+"/why/w/k", "")
 	if !strings.Contains(why.String(), `"paths":[["a"]]`) || field(t, why, "lost").Len() != 1 {
 		t.Fatalf("why: %s", why)

@@ -165,7 +165,7 @@ var groups = []group{
 	{"transactions", "Several steps as one.", []Operation{
 		{Method: "POST", Path: "/transaction/begin", Reserved: true, ID: "beginTransaction", Summary: "Begins a transaction; its requests carry x-gdn-trxid.", Body: `{collections?: {read?: string | [string], write?: string | [string], exclusive?: string | [string]}, allowImplicit?: boolean, lockTimeout?: number, maxTransactionSize?: integer, ...}`, Replies: `201 Transaction`},
 		{Method: "GET", Path: "/transaction", ID: "listTransactions", Summary: "Lists those that run.", Replies: `200 {...Ok, transactions: [{id: string, state: string}]}`},
-		{Method: "POST", Path: "/transaction", ID: "runScript", Summary: "Runs a function in JavaScript as one transaction, with params as its argument. require('@arangodb') gives it db and aql.", Body: `{action: string, params?: any, ...}`, Replies: `200 {...Ok, result: any}`},
+		{Method: "POST", Path: "/transaction", ID: "runScript", Summary: "Runs a function in JavaScript as one transaction, with params as its argument. require('@arangodb') gives it db and aql.", Body: `{action: string, params?: any, ...}`, Replies: `200 {...Ok, result: any, warnings?: [string]}`},
 		{Method: "GET", Path: "/transaction/{id}", ID: "getTransaction", Summary: "Shows how a transaction stands.", Replies: `200 Transaction`},
 		{Method: "PUT", Path: "/transaction/{id}", ID: "commitTransaction", Summary: "Commits.", Replies: `200 Transaction`},
 		{Method: "DELETE", Path: "/transaction/{id}", ID: "abortTransaction", Summary: "Aborts.", Replies: `200 Transaction`},
@@ -206,7 +206,7 @@ var graphOperations = []Operation{
 	{Method: "GET", Path: "/graph/{graph}/edge", ID: "listEdgeCollections", Summary: "Lists its collections of edges.", Replies: `200 {...Ok, collections: [string]}`},
 	{Method: "POST", Path: "/graph/{graph}/edge", ID: "addEdgeDefinition", Names: "collection", Summary: "Adds an edge definition.", Body: `Edges`, Replies: `202 GraphReply`},
 	{Method: "PUT", Path: "/graph/{graph}/edge/{collection}", ID: "replaceEdgeDefinition", Summary: "Replaces an edge definition.", Body: `Edges`, Replies: `202 GraphReply`},
-	{Method: "DELETE", Path: "/graph/{graph}/edge/{collection}", ID: "removeEdgeDefinition", Summary: "Takes it out.", Query: `dropCollections?: boolean`, Replies: `202 {...GraphReply, warnings?: [string]}`},
+	{Method: "DELETE", Path: "/graph/{graph}/edge/{collection}", ID: "removeEdgeDefinition", Summary: "Takes it out.", Query: `dropCollections?: boolean`, Replies: `202 GraphReply`},
 	{Method: "POST", Path: "/graph/{graph}/vertex/{collection}", ID: "insertVertex", Summary: "Inserts a vertex.", Query: insertOptions, Body: `{...}`, Replies: `201 Vertex; 202 Vertex`},
 	{Method: "GET", Path: "/graph/{graph}/vertex/{collection}/{key}", Also: "HEAD /graph/{graph}/vertex/{collection}/{key}", ID: "getVertex", Summary: "Reads a vertex.", Replies: `200 Vertex`},
 	{Method: "PATCH", Path: "/graph/{graph}/vertex/{collection}/{key}", ID: "updateVertex", Summary: "Merges into a vertex.", Query: updateOptions, Body: `{...}`, Replies: `200 Vertex; 201 Vertex; 202 Vertex`},
