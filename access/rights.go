@@ -244,7 +244,7 @@ func (b *rolebook) loadRole(tenant, fabric, name string) (policy.Role, bool, err
 	if stale, err := b.fabrics.isStale(tenant, fabric, fabricMarkersOf(doc)); stale || err != nil {
 		return policy.Role{}, false, cmp.Or(err, errStaleRole)
 	}
-	r, err := policy.ParseRole(roleOf(doc).Rules)
+	r, err := parseStoredRole(doc)
 	if err != nil {
 		return r, false, fmt.Errorf("the role %s: %w", name, err)
 	}

@@ -141,6 +141,24 @@ func narrowest(path value.Path, values []value.Value) value.Value {
 	return value.Null() // no condition holds for such an attribute
 }
 
+// parseStoredRole parses the record of a role, whose versions must have been applied.
+func parseStoredRole(doc value.Value) (policy.Role, error) {
+	rules := roleOf(doc).Rules
+	var others []policy.Role
+	for _, v := range versionsOf(doc) {
+		if v.path[0] != rulesMember || value.Identical(v.value, rules) {
+			continue
+		}
+		other, err := policy.ParseRole(v.value)
+		if err != nil {
+			return policy.Role{}, err
+		}
+		others = append(others, other)
+	}
+	role, err := policy.ParseRole(rules)
+	return role.WithVersions(others), err
+}
+
 // contestedRoles returns the roles that a holder lacks in a fabric only because of a concurrent assignment. Their denials apply.
 func (h *privileges) contestedRoles(fabricName string) (contested []string) {
 	isHeld := func(role string) bool { return slices.Contains(h.roles[fabricName], role) }

@@ -35,6 +35,23 @@ func Intersect(versions []Role) value.Value {
 	return rules
 }
 
+// WithVersions returns the role that Intersect has made of these versions, with the streams closed that any of them closes.
+// The rules cannot say that: they must repeat each name that a version restricts, and it may be that of a collection.
+func (r Role) WithVersions(versions []Role) Role {
+	r.versions = versions
+	return r
+}
+
+// opensStream reports whether the rules of the role, and those of all its versions, apply to a stream.
+func (r *Role) opensStream(name string) bool {
+	for i := range r.versions {
+		if !r.versions[i].appliesToStream(name) {
+			return false
+		}
+	}
+	return r.appliesToStream(name)
+}
+
 // commonRules spells out each right, because the versions can have different defaults.
 func commonRules(versions []Role) value.Value {
 	common := func(rightOf func(*Role) Right) value.Value {

@@ -4,6 +4,7 @@ import (
 	"crypto/sha256"
 	"encoding/hex"
 	"slices"
+	"strings"
 
 	"github.com/selvedge-db/selvedge/query/predicate"
 	"github.com/selvedge-db/selvedge/rows"
@@ -105,7 +106,11 @@ func build(roles []Role, attributes value.Value, memberships map[string]value.Va
 func (r *Rights) computeDigests(roles []Role) {
 	var texts []string
 	for i := range roles {
-		texts = append(texts, roles[i].text.String())
+		parts := []string{roles[i].text.String()}
+		for _, version := range roles[i].versions {
+			parts = append(parts, version.text.String())
+		}
+		texts = append(texts, strings.Join(parts, ""))
 	}
 	slices.Sort(texts)
 	digest := sha256.New()
@@ -242,7 +247,7 @@ func combine(roles []Role, name string, attributes value.Value, memberships map[
 			continue
 		}
 		f := entryFor(roles[i].fields, name)
-		g := &grant{hidden: maskOf(f.hide), hide: f.hide, writable: f.change, inStreams: roles[i].appliesToStream(name)}
+		g := &grant{hidden: maskOf(f.hide), hide: f.hide, writable: f.change, inStreams: roles[i].opensStream(name)}
 		if g.inStreams {
 			c.streamRight |= right
 		}
@@ -283,5 +288,5 @@ type grant struct {
 	hidden    *mask            // nil hides nothing
 	hide      []value.Path     // the paths that the role hides
 	writable  []value.Path     // nil allows every field
-	inStreams bool             // see Role.appliesToStream
+	inStreams bool             // see Role.opensStream
 }

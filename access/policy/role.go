@@ -53,6 +53,7 @@ type Role struct {
 	memberships          map[string]Membership           // caller attributes that are looked up in a collection, such as the caller's teams
 	topics               []topicRule
 	deny                 []string // the IDs of denied API operations
+	versions             []Role   // see WithVersions
 }
 
 // fieldRules holds a role's restrictions on the fields of a collection.
