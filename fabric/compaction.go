@@ -99,6 +99,9 @@ func (r *compactionRound) canDropEmpty() (bool, error) {
 	if e.Before == 0 || r.head.Compacted.Number < e.Before {
 		return false, nil
 	}
+	if waits, err := r.hasSparedDueBy(e.Until.Millis()); waits || err != nil { // without its tombstone, it would bring a deleted key back
+		return false, err
+	}
 	if err := r.loadReaders(); err != nil {
 		return false, err
 	}

@@ -82,14 +82,35 @@ func TestRetentionCountsFromTheDueTime(t *testing.T) {
 		late.wall = a.wall
 		all = append(all, late)
 		expectAfterHours(t, all, 7, "1:far", "1:near", "2:alone")
-		expectAfterHours(t, all, 2, "1:far")
-		expectAfterHours(t, all, 10)
+		pass(all, 71*hourMs)
+		agree(all)
+		if needed, unneeded := a.count("s"), late.count("s"); needed != 3 || unneeded != 0 {
+			t.Errorf("%d messages wait for the subscription, and %d where there is none", needed, unneeded)
+		}
+		expectAfterHours(t, all, 11)
 		v := a.core.NewView(a.wall)
 		if got, left := readPosition(t, v, "s", "absent").Skipped, a.bytesInSpace(layout.NewKeys(3).Space(nil, layout.Messages)); got != 305 || left > 100 {
 			t.Errorf("%d messages are skipped, and %d bytes are left", got, left)
 		}
 		_ = v.Close()
 	}
+}
+
+func TestDelayedMessagesWaitThreeDaysForASubscription(t *testing.T) {
+	t.Parallel()
+	all := newDelayReplicas(t, 0)
+	for _, r := range all {
+		r.storePosition("s", "absent", 1, []byte("r"))
+	}
+	a := all[0]
+	a.publishBatch(a.dueIn(20, "", "far"), a.dueIn(10, "", "near"), a.dueIn(-1, "", "not delayed"))
+	for range 300 { // enough for cached sums
+		a.publishBatch(codec.Message{Payload: []byte("plain")})
+	}
+	expectAfterHours(t, all, 3, "1:far", "1:near")
+	expectAfterHours(t, all, 78, "1:far", "1:near")
+	expectAfterHours(t, all, 1, "1:far")
+	expectAfterHours(t, all, 10)
 }
 
 func TestCompactionKeepsASupersededMessageUntilItIsDue(t *testing.T) {
@@ -101,6 +122,22 @@ func TestCompactionKeepsASupersededMessageUntilItIsDue(t *testing.T) {
 	a.publishBatch(a.dueIn(8, "k", "middle"), a.dueIn(8, "k", "last"))
 	expectAfterHours(t, all, 2, "1:old", "2:middle", "2:last")
 	expectAfterHours(t, all, 10, "2:last")
+}
+
+func TestATombstoneOutlastsTheDelayedMessageThatItDeletes(t *testing.T) {
+	t.Parallel()
+	all := newDelayReplicas(t, fabric.CompactAll)
+	for _, r := range all {
+		r.storePosition("s", "absent", 1, []byte("r"))
+	}
+	a := all[0]
+	a.publishBatch(a.dueIn(1, "k", "old"))
+	expectAfterHours(t, all, 3, "1:old")
+	a.publishBatch(codec.Message{Key: []byte("k")})
+	for range 3 {
+		expectAfterHours(t, all, 3, "1:old", "2:")
+	}
+	expectAfterHours(t, all, 72)
 }
 
 func TestDelayedMessagesOutlastACut(t *testing.T) {

@@ -53,13 +53,18 @@ func (t ParkedTable) openForRead(snapshot *fabric.View, coll *fabric.Collection)
 	if err != nil {
 		return nil, err
 	}
-	view := &parking.View{Table: table}
+	view := &parking.View{Table: table, InGrace: copyInGrace}
 	view.BatchOf = func(stamp clock.Stamp) (uint64, bool, error) { return snapshot.BatchOf(coll, stamp) }
 	if coll.Stream.Compact == 0 { // a compacted stream may keep a message for ever
 		view.RetentionMs = 2 * coll.Stream.EffectiveRetention().Milliseconds()
 	}
 	view.Truncated, err = streams.LastTruncation(snapshot, coll)
 	return view, err
+}
+
+func copyInGrace(published clock.Stamp, data []byte, nowMs int64) bool {
+	m, err := delivery.DecodeCopy(data)
+	return err == nil && fabric.InDelayedGrace(published, m.Due, nowMs)
 }
 
 // Summary describes the parked messages as of a read view.

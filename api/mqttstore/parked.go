@@ -120,7 +120,7 @@ func (n *Session) UnparkDue(s *Stream, nowMs int64, visit func(*Message) bool) e
 				return false
 			}
 			c.cells, p.changedBytes = append(c.cells, state.Cell{Key: bytes.Clone(key)}), p.changedBytes+messageOverhead+len(data)
-			if m.Stamp.Less(v.Truncated) || v.RetentionMs > 0 && nowMs-m.Due > v.RetentionMs {
+			if m.Stamp.Less(v.Truncated) || v.RetentionMs > 0 && nowMs-m.Due > v.RetentionMs && !fabric.InDelayedGrace(m.Stamp, m.Due, nowMs) {
 				return !p.Full()
 			}
 			recalled := s.unparkedMessage(&m, nowMs)

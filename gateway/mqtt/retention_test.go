@@ -47,6 +47,35 @@ func TestDelayedMessagesWaitForLateConsumers(t *testing.T) {
 	})
 }
 
+func TestDelayedMessagesWaitForConsumersThatConnectAfterTheDueTime(t *testing.T) {
+	t.Parallel()
+	for _, parked := range []bool{false, true} {
+		withBroker(t, func(t *testing.T, b *broker) {
+			names := b.subscribeInBothScopes(2*time.Second, "shared")
+			p := b.handshake(persistentConnect(5, "a"), "CONNACK 00")
+			p.subscribe("news/#", 1)
+			if !parked {
+				p.disconnect()
+			}
+			b.publishDelayed(25*time.Second, "due")
+			if parked {
+				for _, name := range names {
+					b.pull(name, 3*time.Second)
+				}
+				p.disconnect()
+			}
+			b.expectParked(parked)
+			<-time.After(10 * time.Minute)
+			for _, name := range names {
+				if got := b.pull(name, 10*time.Second).Messages; len(got) != 1 || string(got[0].Payload) != "due" {
+					t.Errorf("parked %t: the subscription %s delivers %v", parked, name, got)
+				}
+			}
+			b.handshake(persistentConnect(5, "a"), "CONNACK 00 present").expect("news/a=due q1")
+		})
+	}
+}
+
 func TestSkippedOmitsAcknowledgedMessages(t *testing.T) {
 	t.Parallel()
 	for _, kind := range []string{"shared", "key-shared"} {

@@ -146,6 +146,8 @@ type View struct {
 	Accepts     bool         // further messages may be parked
 	// BatchOf returns the batch number, in this location's copy of the stream, of the messages that were committed with a stamp.
 	BatchOf func(clock.Stamp) (number uint64, found bool, err error)
+	// InGrace reports whether the copy of a message is kept although RetentionMs has passed.
+	InGrace func(published clock.Stamp, data []byte, nowMs int64) bool
 
 	readErr error
 }

@@ -103,7 +103,7 @@ func (r *recallScan) recallEntry(e entry) bool {
 	if e.failedAttempts > 0 {
 		m.Delay, r.hasRetries = Until(e.at, r.nowMs), true
 	}
-	if !m.Done && r.view.RetentionMs > 0 && r.nowMs-e.since > r.view.RetentionMs { // it has been parked for too long
+	if !m.Done && r.hasExpired(e) {
 		m.Done, r.expired[id] = true, true
 	}
 	if !e.queued {
@@ -112,6 +112,15 @@ func (r *recallScan) recallEntry(e entry) bool {
 	r.addRecalled(id, e)
 	r.messages = append(r.messages, m)
 	return true
+}
+
+// hasExpired reports whether a message has been parked for too long.
+func (r *recallScan) hasExpired(e entry) bool {
+	if r.view.RetentionMs == 0 || r.nowMs-e.since <= r.view.RetentionMs {
+		return false
+	}
+	data, _ := r.view.Table.Get(e.ref.cellKey())
+	return r.view.err() == nil && !r.view.InGrace(e.ref.Stamp, data, r.nowMs)
 }
 
 // offsetOf returns the position of a message in this location's copy of the stream, which only cumulative acknowledgements

@@ -253,8 +253,9 @@ func TestParkedMessagesOutliveTheRetention(t *testing.T) {
 	t.Parallel()
 	for _, compact := range []bool{false, true} {
 		forLocalAndGlobal(t, "shared", func(t *testing.T, s *subscriber) {
-			s.publish("", 5*time.Second, "stale")
-			s.publish("", 2*time.Minute, "kept")
+			s.publish("", 0, "stale")
+			check(t, s.acknowledgeAll(s.pull(1), stream.Acknowledgement{Failed: true, Delay: 10 * time.Second}))
+			s.publish("", 20*time.Second, "kept")
 			s.drainAndExpect(2)
 			if s.global == nil { // the fixture's unused global subscription would keep the messages in the stream
 				check(t, Each(s.log, func(g *Subscription) error { _, err := s.coordinator.Remove(t.Context(), g); return err }))
