@@ -76,7 +76,7 @@ func TestSearchFinds(t *testing.T) {
 		{"quickstart", "/docs/guides/quickstart"},
 		{"how do i evict a location", "/docs/operate/members#evicting"},
 		{"limits.history-age", "/docs/reference/configuration"},
-		{"idempotency", "/docs/reference/rest#repeats"},
+		{"idempotency", "/docs/concepts/consistency#repeating-a-write"},
 		{"geo", "/docs/guides/geo"},
 		{"keep unique", "/docs/faq#-keep-a-value-unique"},
 		{"x-gdn-trxid", "/docs/guides/transactions#step-by-step"},
