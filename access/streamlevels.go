@@ -14,18 +14,19 @@ import (
 // streamLevels returns the access levels (rw, ro, ...) that apply to streams, keyed like those of collections. It returns nil
 // if no level names a stream.
 func streamLevels(levels map[string]Level) map[string]Level {
-	var out map[string]Level
-	// Sorted, so that the same level always wins if a stream is named both with and without a prefix.
-	for _, subject := range slices.Sorted(maps.Keys(levels)) {
-		name, isStream := strings.CutPrefix(subject, KindStream+"/")
-		if !isStream {
-			continue
+	streams := map[string]Level{}
+	for subject, level := range levels {
+		if name, isStream := strings.CutPrefix(subject, KindStream+"/"); isStream {
+			// A stream can be named with and without a prefix, and no spelling may undo the restriction of another.
+			resource := KindCollection + "/" + bareStreamName(name)
+			streams[resource] = intersectLevels(cmp.Or(streams[resource], ReadWrite), level)
 		}
-		if out == nil {
-			out = maps.Clone(levels)
-		}
-		out[KindCollection+"/"+bareStreamName(name)] = levels[subject]
 	}
+	if len(streams) == 0 {
+		return nil
+	}
+	out := maps.Clone(levels)
+	maps.Copy(out, streams)
 	return out
 }
 

@@ -77,3 +77,14 @@ func TestStreamLevelDoesNotOpenTheOtherKind(t *testing.T) {
 	w.good(200, "PUT", levels+"c8locals.y", `{"grant":"rw"}`)
 	w.good(202, "POST", base+"/streams/y/publish", "1", ann...)
 }
+
+func TestStrictestSpellingOfAStreamLevelHolds(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t)
+	ann := w.createUser("ann")
+	const levels = "/_api/user/ann/database/_system/stream/"
+	w.good(202, "POST", base+"/streams/y", "")
+	w.good(200, "PUT", levels+"y", `{"grant":"rw"}`)
+	w.good(200, "PUT", levels+"c8globals.y", `{"grant":"ro"}`)
+	w.bad(403, 11, "POST", base+"/streams/y/publish", "1", ann...)
+}
