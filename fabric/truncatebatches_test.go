@@ -51,7 +51,7 @@ func TestFailedTruncationReportsProgress(t *testing.T) {
 // A schema that forbids null shows whether the truncation changes the documents before it removes them.
 func TestTruncationLeavesSelfReferencesUnchanged(t *testing.T) {
 	t.Parallel()
-	f := openOn(t, memory.New(memory.Options{}), fabric.Limits{TruncateBytes: 2000})
+	f := openOn(t, memory.New(memory.Options{}), fabric.Limits{TruncateBytes: 2000, Writes: 1300})
 	options := referenceOptions("boss->staff")
 	options[schema.ExtraSchema] = `{"level":"strict","rule":{"properties":{"boss":{"type":"string"}}}}`
 	if _, err := f.CreateCollection(t.Context(), fabric.CollectionSpec{Name: "staff", Type: 2, Events: true, Extra: options}, nil); err != nil {
@@ -62,6 +62,11 @@ func TestTruncationLeavesSelfReferencesUnchanged(t *testing.T) {
 		writes = append(writes, put(t, "staff", fmt.Sprint(i), fmt.Sprintf(`{"boss":"%d"}`, i-1)))
 	}
 	commit(t, f, writes...)
+	var pairs []fabric.Write // together with the long cycle, they exceed a transaction
+	for i := range 1000 {
+		pairs = append(pairs, put(t, "staff", fmt.Sprint("p", i), fmt.Sprintf(`{"boss":"p%d"}`, 999-i)))
+	}
+	commit(t, f, pairs...)
 	if err := f.Truncate(t.Context(), "staff"); err != nil {
 		t.Fatal(err)
 	}

@@ -13,7 +13,7 @@ import (
 const maxOrderedReferrers = 1_000_000
 
 // removeReferrersFirst removes the documents that refer to others of their collection, each before those that it refers to, so a
-// failure leaves the rest unchanged. All cycles go in one transaction. It fails with TooLarge if there are too many for that.
+// failure leaves the rest unchanged. Connected cycles go in one transaction. It fails with TooLarge if they exceed one.
 func (t *truncation) removeReferrersFirst(ctx context.Context, coll *Collection) error {
 	targets, largest, err := t.selfReferences(coll)
 	if err != nil {
@@ -21,9 +21,14 @@ func (t *truncation) removeReferrersFirst(ctx context.Context, coll *Collection)
 	}
 	ordered, cyclic := topologicalOrder(targets)
 	fitting := t.pipeline.core.Load().limits.BatchBytes / removalBatchDivisor / max(largest, 1)
-	batches := slices.Collect(slices.Chunk(ordered, max(1, min(truncateBatchSize, fitting))))
-	if len(cyclic) > 0 {
-		batches = append(batches, cyclic)
+	size := max(1, min(truncateBatchSize, fitting))
+	batches := slices.Collect(slices.Chunk(ordered, size))
+	for _, group := range connectedComponents(cyclic, targets) {
+		if last := len(batches) - 1; last >= 0 && len(batches[last])+len(group) <= size {
+			batches[last] = append(batches[last], group...)
+		} else {
+			batches = append(batches, group)
+		}
 	}
 	for _, keys := range batches {
 		if ctx.Err() != nil {
@@ -87,4 +92,29 @@ func topologicalOrder(targets map[string][]string) (ordered, cyclic []string) {
 		}
 	}
 	return ordered, slices.DeleteFunc(keys, func(key string) bool { return referrers[key] == 0 })
+}
+
+// connectedComponents divides keys into groups that do not refer to each other. keys includes each of its targets that has targets.
+func connectedComponents(keys []string, targets map[string][]string) (groups [][]string) {
+	referrers, unvisited := map[string][]string{}, map[string]bool{}
+	for _, key := range keys {
+		unvisited[key] = true
+		for _, target := range targets[key] {
+			referrers[target] = append(referrers[target], key)
+		}
+	}
+	for _, first := range keys {
+		var group []string
+		for queue := []string{first}; len(queue) > 0; queue = queue[1:] {
+			if key := queue[0]; unvisited[key] {
+				delete(unvisited, key)
+				group = append(group, key)
+				queue = append(append(queue, targets[key]...), referrers[key]...)
+			}
+		}
+		if len(group) > 0 {
+			groups = append(groups, group)
+		}
+	}
+	return groups
 }
