@@ -89,6 +89,8 @@ func (s *schemaWrite) addParts() {
 	}
 	if s.core.mergesDefinitions(coll) {
 		w.Document = coll.WithParts(w.Document)
+	} else {
+		w.Document = coll.WithDeactivation(w.Document)
 	}
 }
 

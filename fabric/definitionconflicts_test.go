@@ -154,3 +154,24 @@ func TestDeclarationWithBaseKeepsLaterChanges(t *testing.T) {
 		t.Error(got)
 	}
 }
+
+// Beside an older version, the later of two declarations wins whole, and so can undo a withdrawal.
+func TestReturningPromiseIsCheckedAgain(t *testing.T) {
+	t.Parallel()
+	all := newUserReplicas(t, 1).all
+	for _, r := range all {
+		r.runBesideOlderVersion(true)
+	}
+	all[0].mustDeclare("users", "false", `{"unique":[["email"]]}`)
+	healAndActivate(all)
+	all[0].mustDeclare("users", "false", `null`)
+	all[0].must(put(t, "users", "ana", `{"email":"a"}`), put(t, "users", "bob", `{"email":"a"}`))
+	all[1].wall += 120_000
+	all[1].mustDeclare("users", "false", `{"check":["a > b"]}`)
+	healAndActivate(all)
+	for _, r := range all {
+		if c := r.definitionOf("users"); len(c.Promises.Unique) != 1 || c.Active("unique(email)") {
+			t.Errorf("%s: %+v, want a pending unique key", r.name, c.States())
+		}
+	}
+}

@@ -71,6 +71,23 @@ func (c *Collection) Active(name string) bool {
 	return exists && number == c.Promises.Numbers[name]
 }
 
+// WithDeactivation adds to a write of c's schema document that the promises which it withdraws are not active. Where promises merge
+// whole, a concurrent declaration can bring one back with its number, although documents may have broken it in between.
+func (c *Collection) WithDeactivation(write value.Value) value.Value {
+	text, declares := write.At(value.Path{"extra", ExtraPromises})
+	if !declares {
+		return write
+	}
+	next, activation := readPromises(text.Str()), c.Activation
+	kept := next.Names()
+	activation.Active = maps.Clone(activation.Active)
+	maps.DeleteFunc(activation.Active, func(name string, _ uint64) bool { return !slices.Contains(kept, name) })
+	if len(activation.Active) == len(c.Activation.Active) {
+		return write
+	}
+	return WithOption(write, ExtraActive, activation.Text())
+}
+
 // Text returns the form that CollectionSpec.Extra stores.
 func (a *Activation) Text() string {
 	p := Promises{Numbers: a.Active}

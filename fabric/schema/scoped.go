@@ -31,6 +31,15 @@ const (
 	scopedWithdrawn = scopedPrefix + "withdrawn:"
 )
 
+// ExtraExpelled is a scoped option that is set once documents have expired in a schema change, such as the drop of a ttl index.
+// A version below feature.MergedDefinitions would merge a concurrent update of them differently, so it may not join.
+const ExtraExpelled = scopedPrefix + "expelled"
+
+// WithOption returns the write of a schema document that also sets an option.
+func WithOption(write value.Value, option, text string) value.Value {
+	return withNested(write, "extra", option, value.String(text))
+}
+
 // promisesSetting is the key of the declared constraints in Definition.settings.
 const promisesSetting = extraPrefix + ExtraPromises
 
