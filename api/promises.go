@@ -42,7 +42,8 @@ func (r *PromisesRequest) declare(ctx context.Context, c *Call, collection strin
 	if err := checkReferenceRights(c, &d, collection); err != nil {
 		return nil, err
 	}
-	if requested := new(schema.Promises).WithDeclaration(d); !requested.Empty() { // unless it only drops constraints, all locations must support them
+	// Unless it only drops constraints, all locations must support them. Those that merge definitions do.
+	if requested := new(schema.Promises).WithDeclaration(d); !requested.Empty() && !c.Fabric.MergesDefinitions() {
 		if err := c.Fabric.Require(ctx, feature.Promises); err != nil {
 			return nil, AsError(err)
 		}

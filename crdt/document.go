@@ -54,9 +54,14 @@ func (d *Document) Merge(stamp clock.Stamp, deps clock.Vector, op Op, log Log) (
 	return m.losses, m.err
 }
 
-// Touch makes a transaction part of the document's revision. After its OpExpire, that keeps Fold from forgetting the fields until the
-// transaction is stable, so a concurrent update brings back the same document everywhere.
-func (d *Document) Touch(stamp clock.Stamp) {
+// expiriesMember is the member below which Touch leaves its stamps. No content has a member of this name.
+const expiriesMember = "_rev"
+
+// Touch records the transaction of an OpExpire, which origin has committed, in the document and its revision. Fold then keeps the
+// fields until that transaction is stable, so a concurrent update brings back the same document everywhere. Each origin has an absent
+// register for that, because the later of two concurrent expiries can become stable first.
+func (d *Document) Touch(stamp clock.Stamp, origin clock.Origin) {
+	d.root.expand(expiriesMember, true).expand(origin.String(), false).Stamp = stamp
 	if d.touched.Less(stamp) {
 		d.touched = stamp
 	}

@@ -13,9 +13,6 @@ import (
 // The declarations tell which candidate is beaten and what scale a sum has.
 func (d *Document) Fold(stable clock.Vector, decls Declarations) (purge bool) {
 	d.showCounters(decls)
-	if d.root.State == Absent && covers(stable, d.root.Stamp) && !covers(stable, d.touched) {
-		return false // see Touch
-	}
 	d.root.fold(stable, decls.root)
 	return d.root.State == Absent && d.Stable(stable) && len(d.Counters()) == 0
 }

@@ -177,14 +177,6 @@ func (f *Fabric) createUnique(ctx context.Context, collection string, spec Index
 
 // DropIndex drops an index and returns what it was.
 func (f *Fabric) DropIndex(ctx context.Context, collection, name string) (Index, error) {
-	if coll, ok := f.Collection(collection); ok && !coll.Local {
-		// How the expired documents are removed depends on the versions of the members, so those must be known: see Core.expelled.
-		if x, _ := coll.IndexNamed(name); x.Type == schema.TTL && f.FeatureLevel() == 0 {
-			if err := f.Require(ctx, feature.MergedDefinitions); err != nil && f.FeatureLevel() == 0 {
-				return Index{}, err
-			}
-		}
-	}
 	var dropped Index
 	err := f.SchemaUpdate(ctx, DropIndex(collection, name, &dropped))
 	return dropped, err

@@ -43,6 +43,9 @@ func (c *Core) prepareSchema(change SchemaChange, wallMs int64, inOrder bool) (*
 		if err != nil {
 			return nil, err
 		}
+		if len(expelled) > 0 && expelled[0].Op == removeExpiredOp {
+			writes[i].Document = schema.WithOption(writes[i].Document, schema.ExtraExpelled, "true")
+		}
 		writes, needsOwners = append(writes, expelled...), needsOwners || w.needsOwners
 	}
 	if needsOwners {

@@ -33,17 +33,6 @@ func (f *Fabric) Require(ctx context.Context, level uint32) error {
 	return nil
 }
 
-// mergesDefinitions reports whether all members have feature.MergedDefinitions. While some have not been heard, a collection that
-// uses the feature proves it.
-func (c *Core) mergesDefinitions(coll *schema.Collection) bool {
-	f := c.promises.fabric
-	if f == nil {
-		return !c.promises.mixed
-	}
-	level := f.FeatureLevel()
-	return level >= feature.MergedDefinitions || level == 0 && coll.HasParts
-}
-
 // JoinLevel returns the feature level that a new member needs for the schema and the log of the fabric, or 0 for any. It looks for
 // signs of each feature, newest first. Features that are stored in documents, such as roles, are left to their packages.
 //
@@ -60,7 +49,7 @@ func (f *Fabric) JoinLevel() uint32 {
 	streams := f.Core().state.Load().schema.Streams(schema.FirstNumber, math.MaxInt)
 	versionsMayDiffer := f.cfg.Feature != nil // if false, all members count as running this version
 	switch {
-	case slices.ContainsFunc(f.Schema().All(), func(c *schema.Collection) bool { return c.HasParts }):
+	case slices.ContainsFunc(f.Schema().All(), func(c *schema.Collection) bool { return c.HasParts || c.Extra[schema.ExtraExpelled] != "" }):
 		return feature.MergedDefinitions
 	case f.Scope.Region != "" || f.Schema().HasPlaced():
 		return feature.Regions // the fabric is a geo-partition of another, or has geo-partitioned collections

@@ -42,7 +42,10 @@ func (c *Core) Apply(e *codec.Entry, wallMs int64) error {
 			return fmt.Errorf("entry %s: %w", e.Stamp, err)
 		}
 	}
-	if err := m.resolveReferences(); err != nil {
+	if err = m.expirePurged(); err == nil {
+		err = m.resolveReferences()
+	}
+	if err != nil {
 		c.members = members
 		m.undo()
 		return fmt.Errorf("entry %s: %w", e.Stamp, err)
@@ -164,6 +167,8 @@ type merging struct {
 	undone       []func()    // takes back what the entry changed in memory so far
 	// visibility has the merged documents of collections with declared references, nil when there are none.
 	visibility *visibility
+	// endedExpiry has copies of the collections that lose ttl indexes, with only those indexes.
+	endedExpiry []*schema.Collection
 }
 
 // undo takes back what a refused entry did, so that the entries after it in the group find what is in the batch.
@@ -261,7 +266,7 @@ func (m *merging) document(ch *codec.Change) error {
 		}
 		losses = append(losses, some...)
 		if ch.Ops[i].Kind == crdt.OpExpire && len(m.schemaWrites) > 0 {
-			doc.Touch(m.entry.Stamp) // see Core.expelled
+			doc.Touch(m.entry.Stamp, m.entry.Stamp.Origin) // see Core.expelled
 		}
 	}
 	m.losses(d, doc, losses)
@@ -333,6 +338,9 @@ func (m *merging) write(d *writing, doc *crdt.Document, shown bool) error {
 func (m *merging) finish(d *writing) error {
 	if s, ok := d.describes(); ok {
 		m.schemaWrites = append(m.schemaWrites, s)
+		if err := m.noteEndedExpiry(d, s.identity); err != nil {
+			return err
+		}
 	}
 	if err := m.core.effects(&m.out, d, nil, m.wallMs); err != nil {
 		return err

@@ -1,7 +1,10 @@
 package fabric
 
 import (
+	"sync/atomic"
+
 	"github.com/selvedge-db/selvedge/clock"
+	"github.com/selvedge-db/selvedge/fabric/layout"
 	"github.com/selvedge-db/selvedge/fabric/schema"
 )
 
@@ -17,6 +20,8 @@ type Promises struct {
 	owners ownershipTable // the in-memory part of the records of which location owns a document or unique value
 	checks checkCache     // compiled CHECK constraints
 	mixed  bool           // Options.Mixed
+
+	upgraded atomic.Pointer[[]byte] // the value of layout.StateUpgraded
 
 	// The lock that serializes commits guards the fields below.
 
@@ -41,5 +46,10 @@ func (ps *Promises) load(c *Core, o *Options) error {
 	ps.core, ps.checks.compile, ps.mixed = c, o.Compile, o.Mixed
 	ps.activations = map[uint32]*activation{}
 	ps.owners.wake = make(chan struct{}, 1)
+	upgraded, _, err := c.db.Get(c.keys.State(layout.StateUpgraded))
+	if err != nil {
+		return err
+	}
+	ps.upgraded.Store(&upgraded)
 	return ps.owners.load(c)
 }

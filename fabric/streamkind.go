@@ -93,7 +93,7 @@ func SetStream(name string, change StreamChange, wallMs int64) SchemaChange {
 // Alter changes the declaration of a stream.
 func (ss *Streams) Alter(ctx context.Context, name string, change StreamChange) error {
 	f := ss.fabric
-	if coll, ok := f.Collection(name); ok && !coll.Local && change.Compact != nil && *change.Compact {
+	if coll, ok := f.Collection(name); ok && !coll.Local && change.Compact != nil && *change.Compact && !f.MergesDefinitions() {
 		if err := f.Require(ctx, feature.Compaction); err != nil {
 			return err
 		}

@@ -43,9 +43,9 @@ func (f *Fabric) upkeepLoop(ctx context.Context) {
 		if core.promises.owners.hasWork(core.state.Load().members) {
 			core.promises.owners.notify()
 		}
-		// During a rolling upgrade, two features wait until all locations support them: stripping expired messages from log entries,
-		// and replicating the state of stream jobs and subscriptions. These calls check for that support, and remember it once it is
-		// there.
+		// During a rolling upgrade, some features wait until all locations support them: merging definitions, stripping expired messages
+		// from log entries, and replicating the state of stream jobs and subscriptions. These calls remember that support once it is there.
+		storeUpgradedMembers(f)
 		learnStrippable(f)
 		core.tables.Replicates()
 		// With recent writes, renew in every round. Without them, renew once per idleInterval, even if other work keeps rounds

@@ -7,7 +7,6 @@ import (
 
 	"github.com/selvedge-db/selvedge/crdt"
 	"github.com/selvedge-db/selvedge/fabric"
-	"github.com/selvedge-db/selvedge/internal/feature"
 	"github.com/selvedge-db/selvedge/rows"
 	"github.com/selvedge-db/selvedge/value"
 )
@@ -22,7 +21,7 @@ const GraphPositions = "positions"
 // definitions of one edge collection.
 func DeclareGraphSets(ctx context.Context, f *fabric.Fabric) error {
 	coll, ok := f.Collection(graphsName)
-	if !ok || !coll.Declared.Empty() || f.FeatureLevel() < feature.MergedDefinitions {
+	if !ok || !coll.Declared.Empty() || !f.MergesDefinitions() {
 		return nil
 	}
 	set := crdt.Declaration{Type: crdt.Set}.Value()

@@ -241,6 +241,17 @@ func (d *Definition) SameIndex(other *Definition, name string) bool {
 	return d.settings[indexPrefix+name].text == other.settings[indexPrefix+name].text
 }
 
+// EndsIndex reports whether next, a later version of c's schema document, drops an index or, in a placed collection, replaces it.
+// register is the path of the index in c's own document.
+func (c *Collection) EndsIndex(next value.Value, name string) (register value.Path, ended bool) {
+	if d := c.Definition; d != nil {
+		return value.Path{SettingsMember, d.settings[indexPrefix+name].member().Name}, !d.SameIndex(ReadDefinition(next), name)
+	}
+	register = value.Path{"indexes", name}
+	declared, _ := next.At(register)
+	return register, declared.IsNull()
+}
+
 // Missing takes the stored name of a setting ("VERSION NAME"), and reports whether d has only older versions of it. If the
 // setting declares an index, it also returns the index's name.
 func (d *Definition) Missing(member string) (index string, missing bool) {

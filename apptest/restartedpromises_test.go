@@ -1,0 +1,49 @@
+package apptest
+
+import (
+	"fmt"
+	"slices"
+	"testing"
+)
+
+// Two locations declare promises while each runs alone after a restart, and so has heard no other location's version.
+func TestPromisesMergeAfterRestartsInAPartition(t *testing.T) {
+	t.Parallel()
+	m := newMesh(t, nil)
+	const path = "/collection/users/properties"
+	rest := func(i int) restClient { return restClient{port: m.port + i, prefix: "/_fabric/_system"} }
+	runAll := func(first func(), active ...string) {
+		for i := range m.names {
+			m.launch(i)
+		}
+		for _, p := range m.processes {
+			p.waitReady()
+		}
+		first()
+		for i, name := range m.names {
+			until(t, "active promises at "+name, func() string {
+				type promise struct{ Name, State string }
+				var got struct{ Promises []promise }
+				rest(i).send("GET", path, nil).decode(&got)
+				if slices.ContainsFunc(active, func(name string) bool { return !slices.Contains(got.Promises, promise{name, "active"}) }) {
+					return fmt.Sprint(got)
+				}
+				return ""
+			})
+		}
+		m.sameDigests()
+		for _, p := range m.processes {
+			p.stop()
+		}
+	}
+	runAll(func() { m.createCollection("users") })
+	for i, invariants := range []object{{"unique": [][]string{{"email"}}}, {"check": []string{"age >= 0"}}} {
+		m.launch(i)
+		m.processes[i].waitReady()
+		if r := rest(i).send("PUT", path, object{"invariants": invariants}); !r.ok() {
+			t.Fatalf("at %s: %s", m.names[i], r)
+		}
+		m.processes[i].stop()
+	}
+	runAll(func() {}, "unique(email)", "check(age >= 0)")
+}
