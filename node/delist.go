@@ -177,6 +177,11 @@ func (n *Node) SetFabricLocations(ctx context.Context, tenant, name string, loca
 	if anchor := anchorOf(members); !l.Locations[anchor] {
 		return api.Fail(api.BadParameter, "location %q is the anchor of fabric %q: it decides on its members and cannot be dropped; first let another one take over: selvedge location anchor NAME --fabric %s", anchor, name, name)
 	}
+	if !force {
+		if err := n.checkDepartures(ctx, old, l.Locations); err != nil {
+			return err
+		}
+	}
 	if old.Everywhere {
 		if err := n.placement().freezeLocations(ctx, old); err != nil { // replaces "everywhere" by an explicit list
 			return err
@@ -196,7 +201,7 @@ func (n *Node) SetFabricLocations(ctx context.Context, tenant, name string, loca
 	}
 	for _, location := range n.locationsToRemove(before, l.Locations, members) {
 		if err := h.removeLocation(ctx, location, force); err != nil {
-			return err
+			return partlyMoved(err)
 		}
 	}
 	return nil
@@ -252,15 +257,8 @@ func (h *hosted) removeLocation(ctx context.Context, location string, force bool
 	// Ask for the handover if the location is a member of the fabric, or at least of the system fabric. One that is neither, such as one
 	// that awaits its replacement, has nothing to hand over.
 	if !force && (joined || everywhere(n)[location]) {
-		err := h.requestLeave(ctx, location, methodLeave)
-		var answer *mesh.CallError
-		// The location refuses to leave if that would delete its local collections.
-		if errors.As(err, &answer) && answer.Code == codeLocal {
-			return api.Fail(api.Refused, "%s", answer.Message)
-		}
-		if err != nil {
-			return api.Fail(api.Refused, "location %q stays in fabric %q, as it cannot hand over: %v. %s would be missing at the others; use force to remove it anyway",
-				location, h.reg.Name, err, h.describeUnsent(location))
+		if err := h.requestLeave(ctx, location, methodLeave); err != nil {
+			return staysError(h, h.reg.Name, location, err)
 		}
 	}
 	regions, err := n.regions.regionsOf(h.reg.Tenant, h.reg.Name)
@@ -295,8 +293,10 @@ func (h *hosted) describeUnsent(location string) string {
 			return fmt.Sprintf("What it has acknowledged since it was last heard, %s ago,", time.Duration(m.Silent)*time.Millisecond)
 		}
 	}
-	return "What it has acknowledged and not sent"
+	return unknownUnsent
 }
+
+const unknownUnsent = "What it has acknowledged and not sent"
 
 // requestLeave asks a location to leave the fabric, and returns when it has handed over its data and is off the fabric's list.
 func (h *hosted) requestLeave(ctx context.Context, location, method string) error {
@@ -304,11 +304,7 @@ func (h *hosted) requestLeave(ctx context.Context, location, method string) erro
 	if location == n.cfg.Location.Name {
 		return h.leave(ctx, method == methodLeaveForced)
 	}
-	address := n.address(location, n.places()[location].Address) // places is the directory's list of locations
-	if m, ok := h.fabric.Status().Members.ByName(location); ok {
-		address = n.addressOf(m)
-	}
-	data, err := n.transport.Call(ctx, address, method, []byte(h.reg.ID))
+	data, err := n.transport.Call(ctx, n.addressAmong(h.fabric.Status().Members, location), method, []byte(h.reg.ID))
 	if err != nil {
 		return err
 	}
@@ -327,8 +323,8 @@ func (h *hosted) leave(ctx context.Context, force bool) error {
 	unpin := h.node.delegator.pinID(h.reg.ID)
 	defer unpin()
 	h = cmp.Or(h.node.fabricByID(h.reg.ID), h)
-	if err := checkNoLocalData(ctx, h.withRegions()); err != nil && !force {
-		return &mesh.CallError{Code: codeLocal, Message: api.AsError(err).Message}
+	if err := h.checkLeave(ctx); err != nil && !force {
+		return err
 	}
 	return h.node.Leave(ctx, h.reg.Tenant, h.reg.Name, true)
 }

@@ -106,6 +106,8 @@ func (n *Node) answer(ctx context.Context, from, method string, body []byte) ([]
 		return nil, new(evictionOrder).serve(ctx, n, body)
 	case methodStanding: // asks for the membership status of the caller's replicas
 		return n.answerStanding(from, body)
+	case methodLeaveCheck:
+		return nil, n.checkLeave(ctx, string(body))
 	case methodLeave, methodLeaveForced:
 		return n.answerLeave(ctx, string(body), method == methodLeaveForced)
 	}

@@ -243,6 +243,9 @@ func (d *regionDirectory) Update(ctx context.Context, ref regional.Ref, change r
 	if err == nil {
 		_, err = c.checkedParent()
 	}
+	if err == nil && c.Locations != nil && !c.Force {
+		err = n.checkDepartures(ctx, r.Listing, locationSet(c.Locations))
+	}
 	if err != nil {
 		return err
 	}
@@ -262,7 +265,7 @@ func (d *regionDirectory) Update(ctx context.Context, ref regional.Ref, change r
 	for {
 		err := c.callNearest(ctx, methodShrinkRegion, c.Locations...)
 		if err == nil || api.AsError(err).Code != api.RegionUnreachable || api.AsError(err).InDoubt {
-			return err
+			return partlyMoved(err)
 		}
 		if env.Sleep(ctx, n.env.Clock, joinRetry) != nil {
 			return api.Fail(api.RegionUnreachable, "region %q lists %s now, but keeps its other locations until one of these answers with a complete copy", ref.Region, strings.Join(c.Locations, ", ")).
