@@ -23,6 +23,14 @@ func regionsDepartingSubscription(t *testing.T, p *regionPlanet) {
 	}
 	_, err := f.regions("fra").Update(within(t), "eu", client.RegionChange{Locations: []string{"lon"}})
 	f.wantError(err, "billing")
+	before := sendAtFra(f, "GET", "/regions/eu", "")
+	for _, location := range []string{"fra", "nyc"} {
+		f.expectStatus(403, location, "PATCH", "/regions/eu", `{"locations":["nyc"],"outside":"forward"}`)
+	}
+	f.awaitReplication()
+	if after := sendAtFra(f, "GET", "/regions/eu", ""); strings.Contains(after, "nyc") || strings.Contains(after, "forward") {
+		t.Errorf("a refused update has changed %s to %s", before, after)
+	}
 	expectContains(t, sendAtFra(f, "GET", "/streams/jobs/backlog", "", eu...), `:5`)
 	sendAtFra(f, "DELETE", "/streams/jobs/subscriptions/billing", "", eu...)
 	_, err = f.regions("fra").Update(within(t), "eu", client.RegionChange{Locations: []string{"lon"}})
@@ -33,7 +41,23 @@ func regionsDepartingSubscription(t *testing.T, p *regionPlanet) {
 	f.send("nyc", "PUT", "/streams/news/subscriptions/printer", `{}`)
 	f.expectStatus(202, "nyc", "POST", "/streams/news/messages", `[{"value":1}]`)
 	f.wantError(p.Node("fra").SetFabricLocations(within(t), "demo", f.name, []string{"fra", "lon"}, false), "printer")
+	sendAtFra(f, "DELETE", "/regions/eu", "")
+	f.wantError(p.Node("fra").SetFabricLocations(within(t), "demo", f.name, []string{"fra"}, false), "printer")
+	if !p.Node("fra").IsListed("demo", f.name, "lon") {
+		t.Error("a refused change has removed lon")
+	}
 	f.must(p.Node("fra").SetFabricLocations(within(t), "demo", f.name, []string{"fra", "lon"}, true))
+}
+
+func regionsRefusedMove(t *testing.T, p *regionPlanet) {
+	f := p.createFabric(t, "refusedmove", euAndUS("forward")...)
+	sendAtFra(f, "POST", "/collection", `{"name":"people","placement":{"by":"region"}}`)
+	sendAtFra(f, "POST", "/streams/jobs?global=true", `{"placement":{"by":"_key"}}`)
+	sendAtFra(f, "POST", "/document/people", `{"_key":"ana","region":"eu"}`)
+	sendAtFra(f, "POST", "/streams/jobs/messages", `[{"key":"eu:ana","value":1}]`)
+	f.awaitReplication()
+	_, err := client.Subjects{Client: f.client("fra")}.Move(within(t), "eu:ana", "us")
+	f.wantError(err, "was not moved: it has messages, points or timers, so it cannot move from region eu to us")
 }
 
 // regionsDroppedLink erases subjects that have moved through a region that no longer exists, by their first and by their last name.

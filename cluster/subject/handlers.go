@@ -114,7 +114,8 @@ func (m *Member) Move(ctx context.Context, q MoveRequest) (p MoveProgress, err e
 func (s *State) recordUnlessRefused(hash string, to Link) (*record, error) {
 	r, err := s.record(hash)
 	if err == nil && slices.Contains(r.Links, to) {
-		err = notMovedError("region " + to.Region + " did not accept it: " + cmp.Or(r.Refusal, "its new name is closed"))
+		// The target also records the refusals that the source asks for, so the message blames neither.
+		err = notMovedError(cmp.Or(r.Refusal, "its new name is closed") + ", so it cannot move from region " + s.region + " to " + to.Region)
 	}
 	return r, err
 }

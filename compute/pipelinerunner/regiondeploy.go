@@ -119,7 +119,7 @@ func (sc Scope) globalTargets(parent *fabric.Fabric, pipelineName string, plan *
 			return nil, sc.refuse("needs the name %s for a stream of its own: choose another name for the pipeline", quoted)
 		case IsOwnStream(pipelineName, name):
 		case placement != nil && !scope.Covers(placement, input):
-			return nil, sc.refuse("cannot use %s, which is not placed in all of them", quoted)
+			return nil, sc.refuse("cannot use %s, which is not placed in all of them: %s", quoted, coveringAdvice(input))
 		// With `here`, the location that receives a row determines its region, not the row's content.
 		case placement != nil && name == plan.Program.LateStream && len(placement.Here) == 0:
 			return nil, sc.refuse("needs a stream of late events that is placed with `here`, unlike %s", quoted)
@@ -136,6 +136,14 @@ func (sc Scope) globalTargets(parent *fabric.Fabric, pipelineName string, plan *
 		}
 	}
 	return global, nil
+}
+
+// coveringAdvice says which placements have all regions of an input.
+func coveringAdvice(input *region.Placement) string {
+	if input.By != "" {
+		return "the input is also in every future region, so use a target that is placed with `by` (--place-by), or an input that lists the same regions with `here` (--place-here)"
+	}
+	return "use a target with the placement of the input"
 }
 
 func (sc Scope) refuse(format string, args ...any) error {
