@@ -147,11 +147,14 @@ func (h *functionHost) keyValue(method string, args []value.Value) ([]byte, erro
 	}
 	pair := value.Object(value.Member{Name: "value", Value: args[2]})
 	for _, o := range args[3].Members() {
-		seconds, isInteger := o.Value.Int64()
-		if o.Name != "ttl" || !isInteger || seconds <= 0 || seconds > maxTTLSeconds {
-			return nil, api.Fail(api.BadParameter, "kv.set: the option %s: want ttl, in seconds", errcode.Quote(o.Name))
+		switch seconds, isInteger := o.Value.Int64(); {
+		case o.Name == "ttl" && isInteger && seconds > 0 && seconds <= maxTTLSeconds:
+			pair = pair.With("expireAt", value.Int(h.service.Now()/1000+seconds))
+		case o.Name == "groupID" && o.Value.Kind() == value.KindString:
+			pair = pair.With(o.Name, o.Value)
+		default:
+			return nil, api.Fail(api.BadParameter, "kv.set: the option %s: want ttl, in seconds, or groupID, a string", errcode.Quote(o.Name))
 		}
-		pair = pair.With("expireAt", value.Int(h.service.Now()/1000+seconds))
 	}
 	_, err := h.write(api.Operation{Kind: "kvset", Collection: collection, Key: key, Document: pair})
 	return nil, err

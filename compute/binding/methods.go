@@ -55,8 +55,8 @@ var methods = []Method{
 
 	{Object: "kv", Name: "get", Params: []Parameter{collection, key}, Generic: "<T = any>", Returns: "T | null", ReadOnly: true,
 		Doc: "Gives the value of a key, or null if there is none.", Example: "kv.get('sessions', 'ada')", Result: `{"seat": "12a"}`},
-	{Object: "kv", Name: "set", Params: []Parameter{collection, key, anyParam("value"), optionsParam("options", "{ ttl?: number }")}, Returns: "void",
-		Doc:     "Sets the value of a key. With `ttl` it expires after so many seconds, if the collection lets entries expire.",
+	{Object: "kv", Name: "set", Params: []Parameter{collection, key, anyParam("value"), optionsParam("options", "{ ttl?: number, groupID?: string }")}, Returns: "void",
+		Doc:     "Sets the value of a key. With `ttl` it expires after so many seconds, if the collection lets entries expire. `groupID` puts it into a group. An earlier expiry or group is not kept.",
 		Example: "[kv.set('sessions', 'kim', 7, {ttl: 3600}), kv.get('sessions', 'kim')]", Result: `[null, 7]`},
 	{Object: "kv", Name: "remove", Params: []Parameter{collection, key}, Returns: "boolean",
 		Doc: "Removes a key, and returns whether it existed.", Example: "[kv.remove('sessions', 'ada'), kv.remove('sessions', 'ada')]", Result: `[true, false]`},

@@ -35,8 +35,8 @@ export interface Database {
 export interface KeyValues {
   /** Gives the value of a key, or null if there is none. */
   get<T = any>(collection: string, key: string): T | null
-  /** Sets the value of a key. With `ttl` it expires after so many seconds, if the collection lets entries expire. */
-  set(collection: string, key: string, value: unknown, options?: { ttl?: number }): void
+  /** Sets the value of a key. With `ttl` it expires after so many seconds, if the collection lets entries expire. `groupID` puts it into a group. An earlier expiry or group is not kept. */
+  set(collection: string, key: string, value: unknown, options?: { ttl?: number, groupID?: string }): void
   /** Removes a key, and returns whether it existed. */
   remove(collection: string, key: string): boolean
 }
