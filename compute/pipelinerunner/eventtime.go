@@ -36,12 +36,13 @@ type readHorizon struct {
 	unread  []flow.Source  // the exceptions to upto: sources that still have a backlog
 	closed  []clock.Origin // replicas that have left the fabric and will never publish again
 	members []clock.Origin // replicas that can publish
+	shared  []flow.SharedClock
 }
 
 // applyTo copies the horizon into a step. later are the events that have been read but are left for a later step.
 func (h *readHorizon) applyTo(step *flow.Step, later []flow.Event) {
 	h.uptoAt = cmp.Or(h.uptoAt, step.Now)
-	step.Members = h.members
+	step.Members, step.Shared = h.members, h.shared
 	step.Upto, step.UptoObservedAt, step.Closed, step.Unread = h.upto, h.uptoAt, h.closed, withSources(h.unread, later)
 }
 
@@ -84,7 +85,7 @@ func (p *Processor) nextStepDelay() time.Duration {
 
 // updateHorizon sets p.horizon after a read. It records which origins are closed, and which still have unread messages.
 func (p *Processor) updateHorizon(v *fabric.View, upto int64) error {
-	p.horizon = readHorizon{upto: upto, members: p.horizon.members[:0]}
+	p.horizon = readHorizon{upto: upto, members: p.horizon.members[:0], shared: p.horizon.shared[:0]}
 	for _, m := range p.members.Counted() {
 		p.horizon.members = append(p.horizon.members, m.Origin)
 	}
@@ -92,6 +93,9 @@ func (p *Processor) updateHorizon(v *fabric.View, upto int64) error {
 		p.horizon.closed = append(p.horizon.closed, m.Origin)
 	}
 	for _, in := range p.inputs {
+		if in.shared.Published != 0 {
+			p.horizon.shared = append(p.horizon.shared, in.shared)
+		}
 		if !p.hasMore || in.index < 0 { // everything has been read, or the program does not use this stream
 			continue
 		}

@@ -52,6 +52,9 @@ type input struct {
 	messages []*delivery.Message // the message of each event
 	hasMore  bool                // the stream has further unread messages
 
+	shared    flow.SharedClock // see readSharedClock; zero if there is none
+	sharedEnd uint64           // shared covers the batches before this number
+
 	doublings int // how many times the next read doubles Program.StepEvents
 }
 
@@ -124,7 +127,7 @@ func (in *input) read(v *fabric.View, program *Program, durableEnd func(*fabric.
 			in.events[i].Topic = stream.TopicOf(in.name, string(m.Key))
 		}
 	}
-	return nil
+	return in.readSharedClock(v, c, program, end)
 }
 
 // resetSlice empties a buffer for reuse. It clears the old elements, which would keep whole batches in memory.

@@ -1,6 +1,7 @@
 package pipelinerunner
 
 import (
+	"errors"
 	"iter"
 	"math"
 	"slices"
@@ -9,6 +10,7 @@ import (
 	"github.com/selvedge-db/selvedge/compute/kafka"
 	"github.com/selvedge-db/selvedge/compute/pipeline"
 	"github.com/selvedge-db/selvedge/compute/pipeline/flow"
+	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/value"
 )
 
@@ -151,4 +153,53 @@ func leadOf(properties []byte) int64 {
 	text, _ := value.Lazy(properties).Get(leadProperty)
 	lead, _ := strconv.ParseInt(text.Str(), 10, 64) // 0 without the property
 	return lead
+}
+
+// sharedClockBatches is how many of a source's last batches are searched for an event with a usable time.
+const sharedClockBatches = 16
+
+// readSharedClock notes the progress of a Kafka source from its last event of any key. Without it, a key group with silent keys would
+// stop waiting for a slow Kafka partition.
+func (in *input) readSharedClock(v *fabric.View, c *fabric.Collection, program *Program, end uint64) error {
+	_, groups := in.filter.KeyGroup()
+	if !in.fromKafka || groups <= 1 || in.hasMore || program.plan.Inputs[in.index].Time < 0 || !program.plan.WaitsFor(in.index) {
+		return nil
+	}
+	_, tail, err := v.Bounds(c)
+	if err != nil {
+		return err
+	}
+	end, found := min(end, tail), false
+	for next := end; !found && next > in.sharedEnd && end-next < sharedClockBatches; next-- {
+		var decodeErr error
+		err := v.Batches(c, next-1, func(stored fabric.Batch) bool {
+			if stored.Number >= next {
+				return false
+			}
+			var b *routedBatch
+			if b, decodeErr = program.reader.decode(in.streamID, &stored, groups); decodeErr == nil {
+				found = in.noteSharedClock(program.plan, b) || found
+			}
+			return decodeErr == nil
+		})
+		if err := errors.Join(err, decodeErr); err != nil {
+			return err
+		}
+	}
+	in.sharedEnd = end
+	return nil
+}
+
+func (in *input) noteSharedClock(plan *flow.Plan, b *routedBatch) (found bool) {
+	for _, m := range slices.Backward(b.inOrder) {
+		e := flow.Event{Input: in.index, At: m.Stamp.Time.Millis(), Payload: m.Payload}
+		if m.Properties != nil {
+			e.Lead = leadOf(m.Properties)
+		}
+		if shared, ok := plan.SharedClockAt(&e); ok {
+			in.shared = shared
+			return true
+		}
+	}
+	return false
 }

@@ -32,6 +32,7 @@ type batchID struct {
 // routedBatch is a decoded batch.
 type routedBatch struct {
 	messages []*delivery.Message // sorted by key group, and then by index
+	inOrder  []delivery.Message  // sorted by index
 	starts   []int32             // where each key group begins in messages, and where the last one ends
 }
 
@@ -79,7 +80,7 @@ func routeBatch(stored *fabric.Batch, groups uint32) (*routedBatch, error) {
 	for g := range groups {
 		starts[g+1] += starts[g]
 	}
-	b := &routedBatch{messages: make([]*delivery.Message, len(decoded)), starts: starts}
+	b := &routedBatch{messages: make([]*delivery.Message, len(decoded)), inOrder: decoded, starts: starts}
 	for i := len(decoded) - 1; i >= 0; i-- {
 		starts[groupOf[i]]--
 		b.messages[starts[groupOf[i]]] = &decoded[i]

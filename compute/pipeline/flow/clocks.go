@@ -47,6 +47,7 @@ type clocks struct {
 	inputsDirty    bool           // inputs differs from its cell
 	nearlyFull     bool           // see setStateNearlyFull
 	members        []clock.Origin // Step.Members
+	shared         []SharedClock  // Step.Shared
 	pendingSources []Source       // the sources that have unread messages and no clock yet
 	triggeredUpto  int64          // the time up to which the triggers, streams that emit rows on a schedule, have fired
 	changed        bool           // the clocks have changed since the operators last got their watermarks
@@ -120,11 +121,13 @@ func (c *clocks) advanceIdle(upto int64, unread []Source) {
 		if upto <= o.published || !c.isIdle(o.idle, upto-o.published) || slices.Contains(unread, o.Source) {
 			continue
 		}
-		o.eventTime = max(o.eventTime, c.inputs[o.Input].latest)
-		if o.eventTime == unsetTime {
-			o.eventTime = o.published
+		from := min(max(o.eventTime, c.inputs[o.Input].latest), o.published)
+		if from == unsetTime {
+			from = o.published
 		}
-		o.eventTime, o.published, o.idle = min(o.eventTime, o.published)+upto-o.published, upto, true
+		// published advances only as far as the clock does, so that the clock makes up for the wait when the limit ends.
+		to := min(from+upto-o.published, max(o.eventTime, c.idleLimit(o.Input, upto)))
+		o.eventTime, o.published, o.idle = to, o.published+max(to, from)-from, true
 	}
 	c.completeUpto, c.firstUpto = max(c.completeUpto, upto), cmp.Or(c.firstUpto, upto)
 	c.endWaits()
@@ -181,9 +184,12 @@ func (c *clocks) inputTime(input int) (at int64, slowest clock.Origin) {
 
 // slowest returns the time of the slowest clock of some inputs, or unset if they have none.
 func (c *clocks) slowest(of upstream) int64 {
-	earliest := int64(never)
+	earliest, limit := int64(never), int64(never)
 	for _, input := range of.inputs {
 		at, _ := c.inputTime(input)
+		if at == never {
+			limit = min(limit, c.idleLimit(input, c.completeUpto))
+		}
 		earliest = min(earliest, at)
 	}
 	if of.triggers {
@@ -195,7 +201,7 @@ func (c *clocks) slowest(of upstream) int64 {
 	if earliest == never {
 		return unsetTime
 	}
-	return earliest
+	return min(earliest, limit)
 }
 
 // watermark returns the time before which no more events are expected from the given inputs. Unlike an operator's watermark, it

@@ -58,6 +58,32 @@ func (c *clocks) holdBack(input int, at, lead int64) int64 {
 	return max(heldTime, saturatingAdd(at, -lead))
 }
 
+// SharedClock is the progress of a whole Kafka source, for a run that gets only some of its keys.
+type SharedClock struct {
+	Input     int
+	Published int64 // when its last event was published
+	Time      int64 // the event time of its slowest partition
+}
+
+// SharedClockAt returns the progress of a source as of an event, or false if the event moves no clock.
+func (p *Plan) SharedClockAt(e *Event) (SharedClock, bool) {
+	at, ok := ClockTime(p.Inputs[e.Input], e.Payload, e.At)
+	if at = saturatingAdd(at, -e.Lead); e.Lead == UnknownLead {
+		at = unsetTime
+	}
+	return SharedClock{Input: e.Input, Published: e.At, Time: at}, ok
+}
+
+// idleLimit returns the time that an idle input must not pass because its source is still active for other keys, or never.
+func (c *clocks) idleLimit(input int, upto int64) int64 {
+	for _, s := range c.shared {
+		if s.Input == input && !c.nearlyFull && !c.isIdle(false, saturatingAdd(upto, -s.Published)) {
+			return s.Time
+		}
+	}
+	return never
+}
+
 // add starts the clock of a source.
 func (c *clocks) add(o sourceClock) {
 	in := &c.inputs[o.Input]

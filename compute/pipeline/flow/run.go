@@ -48,6 +48,7 @@ type Step struct {
 	Unread         []Source       // sources that have messages after Events, and so are not idle
 	Closed         []clock.Origin // replica ids that are retired: they publish nothing after Events and Unread
 	Members        []clock.Origin // replica ids that can publish; may be nil
+	Shared         []SharedClock  // of the Kafka sources whose events are divided by key
 	// Find visits, in key order, the documents of a table whose field has the given value, or all documents if field is empty. See also KeysAfter.
 	// indexed is false when no index covers the field. Programs without joins do not need it.
 	Find func(table, field string, wanted value.Value, visit func(doc value.Value) bool) (indexed bool, err error)
@@ -255,7 +256,7 @@ func (r *Run) recordOutcome(index int, depth uint8) {
 // beginStep creates the environment of expressions. Each step gets a new one, because expressions cache what is constant within a step.
 func (r *Run) beginStep(s *Step, out *Result) {
 	r.out, r.tables.find, r.write, r.now, r.work = out, s.Find, s.Write, s.Now, 0
-	r.overdue, r.clocks.members = s.Overdue, s.Members
+	r.overdue, r.clocks.members, r.clocks.shared = s.Overdue, s.Members, s.Shared
 	if r.version1State == nil {
 		r.subjects = s.Subjects
 	}
