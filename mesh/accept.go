@@ -9,7 +9,7 @@ import (
 // accept serves a stream that another location opened. A gRPC stream ends for this end when its handler returns, so the
 // session runs beside it and asks it to by failing.
 func (t *Transport) accept(stream grpc.ServerStream) error {
-	stream = &planetStream{ServerStream: stream, planet: t.cfg.Planet}
+	stream = &planetStream{ServerStream: stream, transport: t}
 	h, err := t.firstHello(stream)
 	if err != nil {
 		return refusal(err)

@@ -100,6 +100,7 @@ type Config struct {
 	OnCall     CallHandler          // nil: calls are refused
 	Admit      func(PeerInfo) error // asked before a stream dialled by the other end is taken; nil: every member of the mesh
 	Planet     func() string        // identifies the installation; streams and calls of another are refused. Nil or "": not known
+	Foreign    func(string) bool    // while Planet is not known: whether to refuse the one that a sender names; may be nil
 	Links      *Links               // nil: a set of its own
 	Exchange   *Exchange            // carries the streams to other transports that have it; nil: all go over the network
 	Ping       time.Duration        // between two pings of a link; default 1 s

@@ -198,7 +198,7 @@ func (t *Transport) answer(ctx context.Context, request *incoming) (*outgoing, e
 	if !certifies(leaf, from) {
 		return nil, refusal(fmt.Errorf("%w: a call from %q with the certificate of %q", ErrRefused, from, leaf.Subject.CommonName))
 	}
-	if _, err := planetID(t.cfg.Planet).check(ctx); err != nil {
+	if _, err := t.checkPlanet(ctx); err != nil {
 		return nil, refusal(err)
 	}
 	if from != t.cfg.Name && !t.links.passable(t.cfg.Name, from) {

@@ -30,13 +30,13 @@ func (p planetID) GetRequestMetadata(context.Context, ...string) (map[string]str
 // RequireTransportSecurity implements credentials.PerRPCCredentials.
 func (planetID) RequireTransportSecurity() bool { return true }
 
-// check refuses a sender of another planet. final is false while this location does not know its own.
-func (p planetID) check(ctx context.Context) (final bool, err error) {
-	theirs, own := metadata.ValueFromIncomingContext(ctx, planetHeader), p.get()
+// checkPlanet refuses a sender of another planet. final is false while this location does not know its own.
+func (t *Transport) checkPlanet(ctx context.Context) (final bool, err error) {
+	theirs, own := metadata.ValueFromIncomingContext(ctx, planetHeader), planetID(t.cfg.Planet).get()
 	if len(theirs) == 0 || theirs[0] == "" {
 		return true, nil
 	}
-	if own != "" && own != theirs[0] {
+	if own != "" && own != theirs[0] || own == "" && t.cfg.Foreign != nil && t.cfg.Foreign(theirs[0]) {
 		return false, fmt.Errorf("%w: the two locations belong to different planets; correct the address, and give each planet its own mesh key", ErrRefused)
 	}
 	return own != "", nil
@@ -45,14 +45,14 @@ func (p planetID) check(ctx context.Context) (final bool, err error) {
 // planetStream checks an accepted stream with each message until the result is final: a location listens before it opens its data.
 type planetStream struct {
 	grpc.ServerStream
-	planet  planetID
-	checked bool
+	transport *Transport
+	checked   bool
 }
 
 func (s *planetStream) RecvMsg(m any) error {
 	err := s.ServerStream.RecvMsg(m)
 	if err == nil && !s.checked {
-		s.checked, err = s.planet.check(s.Context())
+		s.checked, err = s.transport.checkPlanet(s.Context())
 	}
 	return err
 }

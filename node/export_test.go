@@ -312,3 +312,9 @@ func (n *Node) Probe(ctx context.Context, other *Node) error {
 	_, err := n.transport.Call(ctx, other.cfg.Mesh.Advertise, methodProbe, []byte(other.cfg.Location.Name))
 	return err
 }
+
+// ProbeFounder calls an address as a member calls a founder that is down.
+func (n *Node) ProbeFounder(ctx context.Context, address, name string) error {
+	_, err := n.transport.Call(ctx, address, methodProbe, []byte(name))
+	return err
+}

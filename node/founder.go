@@ -43,6 +43,7 @@ type founderCheck struct {
 	contacts chan string   // receives the name of a peer that belongs to an existing installation
 	linkDown chan struct{} // wakes probe
 	hasPeers atomic.Bool   // the local installation has had other members, so contacts are expected
+	creates  bool          // this start creates the installation
 	fenced   atomic.Bool   // the local installation is a duplicate, and refuses writes
 }
 
@@ -78,6 +79,17 @@ func (n *Node) planetID() string {
 		return ""
 	}
 	return fmt.Sprintf("%x-%x", uint32(members.Created().Origin), uint64(members.Created().Time))
+}
+
+// predatesPlanet reports whether this installation is older than the one with a planetID. It then is no duplicate of that one.
+func (n *Node) predatesPlanet(id string) bool {
+	var origin, created uint64
+	system := n.fabricByID(systemID)
+	if _, err := fmt.Sscanf(id, "%x-%x", &origin, &created); err != nil || system == nil || system.registered.Load().Joining {
+		return false
+	}
+	_, members := system.fabric.Membership()
+	return len(members.Members()) == 1 && uint64(members.Created().Time) < created
 }
 
 // writeMarker records outside the data folder that the installation has other members.
@@ -136,6 +148,7 @@ func (c *founderCheck) contact(peer string) (expected bool) {
 // beforeCreate returns an error if this location belongs to an existing installation.
 func (c *founderCheck) beforeCreate(ctx context.Context) error {
 	n := c.node
+	c.creates = true
 	if err := n.cfg.Mesh.checkCreation(time.UnixMilli(n.env.Clock.WallMs())); err != nil {
 		return err
 	}
@@ -188,6 +201,9 @@ func (c *founderCheck) start() error {
 	if id.KnownTo != "" {
 		c.fence(id.KnownTo)
 		return nil
+	}
+	if !c.creates && len(c.contacts) > 0 {
+		<-c.contacts // it may have come before predatesPlanet could tell, and a member calls again
 	}
 	n.go_(func(ctx context.Context) {
 		select {

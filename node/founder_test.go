@@ -127,3 +127,20 @@ func TestSettingsPreventASecondPlanetWithoutAnyMember(t *testing.T) {
 		}
 	}
 }
+
+// A duplicate is younger than the planet that calls it, so a call from a younger planet is a wrong address.
+func TestYoungerPlanetDoesNotFenceASingleLocation(t *testing.T) {
+	t.Parallel()
+	older, other, younger := newServed(t, 1, "fra"), newServed(t, 2, "fra", "syd"), newServed(t, 1, "fra")
+	probe := func(s *served) error {
+		return other.nodes["syd"].ProbeFounder(within(t), s.config("fra").Mesh.Listen, "fra")
+	}
+	if err := probe(older); err == nil || !strings.Contains(err.Error(), "different planets") {
+		t.Errorf("the older planet answers %v", err)
+	}
+	makeCollection(t, older.at("fra", "_system"), "c")
+	if err := probe(younger); err != nil {
+		t.Fatal(err)
+	}
+	eventually(t, "the younger planet is fenced", func() bool { return strings.Contains(younger.nodes["fra"].Health().ReadOnly, "second planet") })
+}
