@@ -3,6 +3,8 @@ package access
 import (
 	"context"
 	"errors"
+	"maps"
+	"slices"
 	"strings"
 
 	"github.com/selvedge-db/selvedge/clock"
@@ -11,9 +13,21 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// ReplayWithdrawals repeats what an unreplicated write of an evicted location withdrew, and nothing that it gave. patch has the
-// top-level members that origin assigned in the record, and null for those that it removed. A repeated call is harmless.
+// ReplayWithdrawals repeats what an unreplicated write of an evicted location withdrew, and nothing that it gave, unless root would be
+// locked out (see rootrotation.go). patch has the top-level members that origin assigned in the record, null for those that it removed,
+// and an object for those in which it changed something. A repeated call is harmless.
 func (a *Access) ReplayWithdrawals(ctx context.Context, origin clock.Origin, collection, key string, patch value.Value) error {
+	rotation, err := a.noteRotation(ctx, origin, collection, key, patch)
+	if err == nil {
+		err = a.replayPatch(ctx, origin, collection, key, patch)
+	}
+	if err != nil {
+		return err
+	}
+	return a.finishRotation(ctx, rotation)
+}
+
+func (a *Access) replayPatch(ctx context.Context, origin clock.Origin, collection, key string, patch value.Value) error {
 	doc, found, err := a.read(collection, key)
 	if err != nil || !found || !isAccessRecord(collection) {
 		return err
@@ -34,8 +48,65 @@ func (a *Access) ReplayWithdrawals(ctx context.Context, origin clock.Origin, col
 		return nil
 	}
 	w := fabric.NewWrite(fabric.Update, collection, key, value.Object(versions...))
-	w.KeepNull = false
+	w.KeepNull, w.MergeObjects = false, true
+	inherits, err := a.inheritsLimits(collection, key)
+	if err != nil {
+		return err
+	}
+	for _, v := range versionsOf(w.Document) {
+		if !inherits && narrowsInheritedLevel(doc, v) { // without its field, the version would read as NoAccess
+			w.Document = withSetting(w.Document, v.path, v.value)
+		}
+	}
 	return a.commitExisting(ctx, []fabric.Write{w})
+}
+
+// inheritsLimits reports whether a record is a key with the rights of a restricted user, from which its first grant would free it.
+func (a *Access) inheritsLimits(collection, key string) (bool, error) {
+	stored, err := a.readStored(collection, key)
+	if held := privilegesOf(stored.content); err != nil || collection != keysCollection || held.hasOwnRights() {
+		return false, err
+	}
+	u, err := a.findUser(text(stored.content, "tenant"), text(stored.content, "user"))
+	return u == nil || u.held.limited(), err
+}
+
+// narrowsInheritedLevel reports whether a version gives ro or wo to a subject without a level, and thereby allows nothing new.
+func narrowsInheritedLevel(doc value.Value, v version) bool {
+	given := Level(v.value.Str())
+	if _, has := doc.At(v.path); has || v.path[0] != grantsMember || len(v.path) != settingDepth(grantsMember) || given != ReadOnly && given != WriteOnly {
+		return false
+	}
+	if strings.Contains(v.path[2], "/_") || strings.Contains(v.path[2], "._") { // a level of the fabric does not open every system collection
+		return false
+	}
+	before, after := privilegesOf(doc), privilegesOf(withSetting(doc, v.path, v.value))
+	for _, fabricName := range append(slices.Collect(maps.Keys(after.grants)), "") { // "" stands for the fabrics without grants
+		old, changed := before.effectiveLevels(fabricName), after.effectiveLevels(fabricName)
+		if fabricName != Default && (widens(old[0], changed[0]) || widens(old[1], changed[1])) {
+			return false
+		}
+	}
+	return true
+}
+
+// effectiveLevels returns the capped levels in a fabric, and those that apply to its streams.
+func (h *privileges) effectiveLevels(fabricName string) [2]map[string]Level {
+	levels, caps := h.grants.levelsIn(fabricName, h.roles == nil), h.grants.capsIn(fabricName)
+	capped, streams := capLevels(levels, caps), cappedStreamLevels(levels, caps)
+	if streams == nil {
+		streams = capped
+	}
+	return [2]map[string]Level{capped, streams}
+}
+
+// widens reports whether a change of levels allows more on any resource.
+func widens(old, changed map[string]Level) bool {
+	return slices.ContainsFunc(slices.AppendSeq(slices.Collect(maps.Keys(old)), maps.Keys(changed)), func(resource string) bool {
+		kind, name, _ := strings.Cut(resource, "/")
+		s := Subject{Kind: kind, Name: name}
+		return intersectLevels(levelAt(old, s), levelAt(changed, s)) != levelAt(changed, s)
+	})
 }
 
 // grantsReadWrite reports whether a version has the highest level. Without its field it would read as a revoked grant, and so take

@@ -314,8 +314,10 @@ func TestLaterChangeOfAnUnheardOlderLocationApplies(t *testing.T) {
 func TestReplayedGrantKeepsTheInheritedLevel(t *testing.T) {
 	t.Parallel()
 	ctx := t.Context()
-	for given, want := range map[Level]Level{ReadWrite: ReadOnly, NoAccess: NoAccess} {
-		a, evicted := cutShop(t, func(a *Access) { noError(t, a.SetGrant(ctx, annHolder, Subject{Fabric: "shop"}, ReadOnly)) })
+	for levels, want := range map[[2]Level]Level{{ReadOnly, ReadWrite}: ReadOnly, {ReadOnly, NoAccess}: NoAccess,
+		{ReadWrite, ReadOnly}: ReadOnly, {ReadOnly, ReadOnly}: ReadOnly, {NoAccess, ReadOnly}: NoAccess} {
+		inherited, given := levels[0], levels[1]
+		a, evicted := cutShop(t, func(a *Access) { noError(t, a.SetGrant(ctx, annHolder, Subject{Fabric: "shop"}, inherited)) })
 		noError(t, evicted.SetGrant(ctx, annHolder, shopOrders, given))
 		written, err := evicted.readStored(usersCollection, "t:ann")
 		noError(t, errors.Join(err, a.ReplayWithdrawals(ctx, 2, usersCollection, "t:ann", written.content)))

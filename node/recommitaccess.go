@@ -38,7 +38,7 @@ func (h *hosted) replayWithdrawals(ctx context.Context, stamp clock.Stamp, recor
 			if !h.node.started.Load() {
 				return errors.New("the location is starting")
 			}
-			err = h.node.access.ReplayWithdrawals(ctx, stamp.Origin, c.Collection, c.Key, topLevelPatch(c.Ops))
+			err = h.node.access.ReplayWithdrawals(ctx, stamp.Origin, c.Collection, c.Key, withChangedObjects(topLevelPatch(c.Ops), c.Ops))
 		}
 		if err != nil {
 			return err
@@ -59,4 +59,14 @@ func topLevelPatch(ops []crdt.Op) value.Value {
 		}
 	}
 	return value.Object(members...)
+}
+
+// withChangedObjects adds an empty object for each top-level member inside which an operation assigns a value.
+func withChangedObjects(patch value.Value, ops []crdt.Op) value.Value {
+	for _, op := range ops {
+		if len(op.Path) > 1 && !op.Value.IsNull() {
+			patch = patch.With(op.Path[0], value.Object())
+		}
+	}
+	return patch
 }

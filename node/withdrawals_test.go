@@ -2,6 +2,8 @@ package node_test
 
 import (
 	"encoding/base64"
+	"encoding/json"
+	"fmt"
 	"strings"
 	"testing"
 
@@ -112,9 +114,44 @@ func TestEvictedLocationRepeatsItsWithdrawals(t *testing.T) {
 func TestChangeOfTheRootPasswordWarnsOfTheSetting(t *testing.T) {
 	t.Parallel()
 	p := cutAfter(t, `POST /user {"user":"kim","passwd":"hay stack"}`)
-	for user, want := range map[string]bool{"root": true, "kim": false} {
-		if reply := p.send("tok", "PATCH /user/"+user+` {"passwd":"another one"}`); strings.Contains(reply, "root-password") != want {
-			t.Errorf("%s: %s", user, reply)
+	p.send("fra", `POST /tenant {"name":"other","passwd":"hay stack"}`)
+	for path, want := range map[string]bool{"/user/root": true, "/user/kim": false, "/tenant/demo": true, "/tenant/other": false} {
+		if reply := p.send("fra", "PATCH "+path+` {"passwd":"another one"}`); strings.Contains(reply, "root-password") != want {
+			t.Errorf("%s: %s", path, reply)
+		}
+	}
+}
+
+func TestRootKeyRotatedAtAnEvictedLocationIsValid(t *testing.T) {
+	t.Parallel()
+	p := cutAfter(t)
+	create := func(body string) string {
+		var reply struct{ Key string }
+		if err := json.Unmarshal([]byte(p.send("tok", "POST /key "+body)), &reply); err != nil {
+			t.Fatal(err)
+		}
+		return reply.Key
+	}
+	reader, narrowed, next := create(`{"keyid":"a","roles":["read"]}`), create(`{"keyid":"b"}`), create(`{"keyid":"next"}`)
+	p.send("tok", `PUT /key/b/roles ["read"]`, "DELETE /key/"+strings.Split(key, ".")[1])
+	if err := p.Node("fra").Evict(within(t), "demo", "_system", "tok"); err != nil {
+		t.Fatal(err)
+	}
+	p.Links().HealAll()
+	eventually(t, "tok stops", func() bool { return p.Node("tok") == nil })
+	closeDev(t, p.Dev)
+	p.Dev = startDev(t, "fra,tok", p.dir)
+	status := func(apiKey string) int {
+		got, _ := sendRequest(t, p.Node("fra"), "apikey "+apiKey, "GET", "/_api/user", "")
+		return got
+	}
+	eventually(t, "the old key is refused", func() bool { return status(key) == 401 })
+	eventually(t, "the new key", func() bool {
+		return strings.Contains(fmt.Sprint(p.Node("fra").Service().Access().Keys("demo")), "next")
+	})
+	for apiKey, want := range map[string]int{next: 200, reader: 401, narrowed: 401} {
+		if got := status(apiKey); got != want {
+			t.Errorf("%s: %d, want %d", apiKey, got, want)
 		}
 	}
 }
