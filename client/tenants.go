@@ -20,6 +20,8 @@ type Tenant struct {
 	// RootSuspended means that the tenant's user root is locked out, because replication merged into it a write meant for a removed tenant
 	// of the same name. Only the operator sees this field. A TenantChange with a Password unlocks the user.
 	RootSuspended bool `json:"rootSuspended,omitempty"`
+	// Warnings is set only in the reply to a creation or change.
+	Warnings []string `json:"warnings,omitempty"`
 }
 
 // TenantChange sets the fields that are not nil. Objects are merged, and null removes a member.

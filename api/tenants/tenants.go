@@ -127,6 +127,14 @@ func (v Verbs) Change(ctx context.Context, c *api.Call, name string, change Chan
 	return v.forOperator(v.tenancy().Change(ctx, name, change))
 }
 
+// ChangeWarnings warns of a change that a restart can undo.
+func ChangeWarnings(c *api.Call, name string, change Change) []string {
+	if name != c.Identity.Tenant {
+		return nil
+	}
+	return api.UserChangeWarnings(c, access.RootUser, api.UserChange{Password: change.Password})
+}
+
 // Drop removes a tenant with its fabrics, users and keys. It disables the credentials first, and can be repeated after a failure.
 func (v Verbs) Drop(ctx context.Context, c *api.Call, name string) error {
 	if err := c.RequirePlanetAdmin(); err != nil {

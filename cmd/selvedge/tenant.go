@@ -190,8 +190,12 @@ func (a *app) tenantPasswordCommand() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			if _, err := c.ChangeTenant(cmd.Context(), args[0], client.TenantChange{Password: &password}); err != nil {
+			t, err := c.ChangeTenant(cmd.Context(), args[0], client.TenantChange{Password: &password})
+			if err != nil {
 				return fmt.Errorf("tenant %s: %w", args[0], err)
+			}
+			for _, warning := range t.Warnings {
+				fmt.Fprintln(a.err, "warning:", warning)
 			}
 			return a.done(map[string]any{"tenant": args[0]}, "the user root of %s has another password", args[0])
 		},

@@ -119,7 +119,7 @@ func (q *request) updateTenant() error {
 		return f.err
 	}
 	t, err := tenants.Of(q.server.service).Change(q.ctx, &q.call, q.path.at(1), c)
-	return q.sendTenant(http.StatusOK, &t, err)
+	return q.sendTenant(http.StatusOK, &t, err, tenants.ChangeWarnings(&q.call, t.Name, c)...)
 }
 
 func (q *request) removeTenant() error {
