@@ -14,22 +14,23 @@ PLATFORMS ?= linux/amd64,linux/arm64,darwin/amd64,darwin/arm64,windows/amd64,win
 RACE       = $(shell grep -rlE '"sync["/]|go func|[.]Go.func' --include='*.go' --exclude='*_test.go' access store internal/env internal/multiplex fabric mesh replication api client query/*.go query/exec stream compute gateway node/backup node/machine/rpc | xargs -n1 dirname | sort -u | sed 's|^|./|')
 VERSION   := $(shell git describe --tags --always --dirty 2>/dev/null || echo unknown)
 
-export CGO_ENABLED ?= 0
-# Every go command gets the same flags, also those that tests and scripts start, so a package is compiled once, and once more for the race detector.
-# Nothing here reads DWARF. The compiler, the linker and vet collect garbage less often.
-export GOFLAGS := -trimpath -gcflags=all=-dwarf=false '-toolexec=env GOGC=400' $(GOFLAGS)
+# The program that people install is static. CI compiles everything this way, so that all clones share one build cache.
+# Other targets keep Go's defaults, and so reuse what `go run` has compiled.
+build ci: export CGO_ENABLED := 0
+build ci: export GOFLAGS := -trimpath -gcflags=all=-dwarf=false $(GOFLAGS)
+BUILD = $(GO) build -ldflags '-s -w -X main.version=$(VERSION)'
 
 # An npm tree is installed when it is missing or older than its lock file.
 INSTALLED := node_modules/.package-lock.json
 %/$(INSTALLED): %/package.json %/package-lock.json
 	cd $* && npm ci --no-audit --no-fund
 
-.PHONY: build install dist packages packages-tools vet format lint static test test-full test-units test-planets test-models test-sim race race-units race-node race-build stress ci ci-packages
+.PHONY: build install dist packages packages-tools vet format lint static test test-full test-binary test-stories test-sim race stress ci ci-foreground ci-background
 .PHONY: jsc8 arangojs openapi client-js board console planet-200 console-check quickjs-check console-lint screenshots bench bench-go sim pipeline-kills region-faults fleet differ fuzz clean
 .DEFAULT_GOAL := build
 
 build:
-	$(GO) build -ldflags '-s -w -X main.version=$(VERSION)' -o $(BIN) ./cmd/selvedge
+	GOGC=400 $(BUILD) -o $(BIN) ./cmd/selvedge
 
 $(BIN):
 	$(MAKE) build
@@ -72,50 +73,40 @@ static:
 
 # Random tests run fewer seeds when it is short, and all when it is full (internal/testsize).
 TEST_SIZE ?= short
-# Tests, and the servers that they start, have small heaps and much garbage, so they collect it less often.
-TESTENV = GOGC=400 GOMEMLIMIT=3GiB TEST_SIZE=$(TEST_SIZE)
-# Linked test binaries are kept here (.ci/toolexec). An empty value turns that off.
-LINK_CACHE ?= $(shell $(GO) env GOCACHE)/selvedge-tests
-# Without vet, which is a stage of its own.
-RUNTESTS = $(TESTENV) LINK_CACHE='$(LINK_CACHE)' $(GO) test -toolexec='"$(CURDIR)/.ci/toolexec"' -vet=off -count=1
-GOTEST   = SELVEDGE_BINARY='$(CURDIR)/$(BIN)' $(RUNTESTS)
-# The locations of these stages share one cache of the compiled JavaScript engine, instead of one in each new data folder.
-test-planets stress jsc8 arangojs client-js console: export SELVEDGE_TEST_ENGINE := $(CURDIR)/bin/engine
-# These packages start planets or servers and mostly wait for them, so more of their tests run at once than there are cores.
-PLANETS = ./apptest ./node ./cmd/selvedge ./docs ./gateway/http
-# These packages saturate the processor and read no real clock.
-MODELS  = ./codec ./crdt ./geo ./compute/circuit ./compute/pipeline/... ./docs/site ./fabric/overlay ./fabric/state ./internal/lint \
-	./placement/... ./query/graph ./query/plan ./query/querytest/... ./replication/plan ./rowfile/...
-# So does the simulator, except for these tests.
-CLOCKED = ^TestSessions
+TEST_BIN  := bin/test/selvedge
+# The compiler, the tests and the servers that they start have small heaps and much garbage, so they collect it less often.
+GOTEST = GOGC=400 GOMEMLIMIT=3GiB TEST_SIZE=$(TEST_SIZE) SELVEDGE_BINARY='$(CURDIR)/$(TEST_BIN)' $(GO) test -vet=off -count=1 -timeout 60m
+# Tests that start locations mostly wait for them, so more run at once than there are cores. The locations share the compiled JavaScript engine.
+ENGINE     := $(CURDIR)/bin/engine
+SERVERTEST  = SELVEDGE_TEST_ENGINE='$(ENGINE)' $(GOTEST) -p 3 -parallel 4
+stress jsc8 arangojs client-js console: export SELVEDGE_TEST_ENGINE := $(ENGINE)
 
-test:
-	@MAKE='$(MAKE)' .ci/stages 'test-planets test-units' 'format vet test-models & test-sim'
+SERVERS = ./node ./cmd/selvedge ./gateway/http
+# Of these packages `make test` runs only the tests in QUICK. TestReadme is its story with real processes.
+LONG    = ./apptest ./docs ./sim
+QUICK   = ^Test(Readme|Links|Map|EveryBlockIsTested|Released.*Client|OneSeedIsOneRun|Sessions.*)$$
 
-# The same, with all seeds of the random tests.
-test-full:
-	$(MAKE) test TEST_SIZE=full
+# The suite to run before a commit.
+test: test-binary
+	all=$$($(GO) list ./...) && $(GOTEST) $$(echo "$$all" | grep -vxF "$$($(GO) list $(SERVERS) $(LONG))")
+	$(SERVERTEST) $(SERVERS)
+	$(SERVERTEST) -run '$(QUICK)' $(LONG)
 
-# All other packages.
-test-units: build
-	all=$$($(GO) list ./...) && $(GOTEST) -timeout 15m $$(echo "$$all" | grep -vxF "$$($(GO) list $(PLANETS) $(MODELS) ./sim)")
-	$(GOTEST) -timeout 15m -parallel 4 -run '$(CLOCKED)' ./sim
+test-stories: test-binary
+	$(SERVERTEST) -skip '$(QUICK)' ./apptest ./docs
 
-# These stories of apptest take the most processor time. They run in CI and in test-full.
-LONG_STORIES = ^Test(Fleet|QueriesOverFlights|TicketShopThroughAnUpgrade|RollingUpgradeOfRegionsAndMachines)$$
-test-planets: build
-	$(GOTEST) -timeout 30m -p 3 -parallel 4 $(if $(CI),,$(if $(filter short,$(TEST_SIZE)),-skip '$(LONG_STORIES)')) $(PLANETS)
-
-# At the low priority that .ci/stages gives them, the next two targets can last as long as the whole run.
-test-models:
-	$(GOTEST) -timeout 90m $(MODELS)
-
-# The simulator's mutants run in CI and in test-full.
 test-sim:
-	$(GOTEST) -timeout 90m -skip '$(CLOCKED)$(if $(CI),,$(if $(filter short,$(TEST_SIZE)),|^TestMutants$$))' ./sim
+	$(GOTEST) -skip '$(QUICK)' ./sim
+
+# All Go tests, with all seeds.
+test-full:
+	$(MAKE) test test-stories test-sim TEST_SIZE=full
+
+test-binary:
+	$(BUILD) -o $(TEST_BIN) ./cmd/selvedge
 
 # Repeats the tests RUN of the packages PKG, COUNT times, beside LOAD busy loops.
-stress: build
+stress: test-binary
 	@test -n '$(PKG)' || { echo 'name a package: make stress PKG=./node RUN=TestLeaving'; exit 2; }
 	$(GO) list -export -test $(PKG) >/dev/null
 	@trap 'kill $$loops' EXIT; trap 'exit 130' INT TERM; loops=; \
@@ -125,46 +116,33 @@ stress: build
 # Left to `make test` are tests that take long here and have one goroutine, or many that do what those of other tests do: they break a store at each point in turn,
 # ask one request after the other, measure memory, or compare random runs with a model.
 UNRACED    = CrashWhileRotating|Damage|OpenRemovesPartialFlushOnFullDisk|EveryFault|AgreesWithMemory|KeptIteratorsAgreeWithMemory \
-	|TenPlacesSellOneItem|IndexesLeaveNoDocumentOut|ChecksSurviveMerges|EventsChangeNoDocument|Matrix|ReadMatrix|ReadMatrixInRegions|MatrixOfWritesInRegions|RandomQueriesMatchFilteredStore|ReferencesTellNothingOfOthers|ContentIsHidden \
+	|TenPlacesSellOneItem|IndexesLeaveNoDocumentOut|ChecksSurviveMerges|EventsChangeNoDocument|RandomQueriesMatchFilteredStore \
 	|RandomSchedules|RandomSchedulesOverFewLinks|RandomQueriesOverAFabric|RandomQueriesThroughTheEngine|DistinctIsEstimated|Profile|RowsComeInBatches \
 	|PointsConverge|FeedCopiesConvergeToCollections|Compaction|MessagesConverge|ReplicasConverge|ReferencesNeverDangle|LateDeclarationsConverge|Auctions|RivalDeclarations \
 	|IncrementalSchemaMatchesRebuiltSchema|EachChangeIsPublishedOnce|AHalfSnapshotIsNothing|ChosenKeys|ManyReadsBecomeCoarse|PartsAreEven|DocumentsMoveBetweenManyGroups \
 	|CrashWhileOpening|VerifyFindsDamageAnywhereInATable|CatchUpAfterMonthOffline|ClaimsBypassFeederLoop|BatchesAndJobsAreLimited|PagesForBrowsers \
-	|MachinesGrowAndShrinkALocation|MachineRecoversFromItsDisk|MachinesAvoidWrongClocksAndLeaveTogether|MachineAlerts|ErasureIsConfirmedOnlyAfterAllMachinesPurge|RegionalRequestsFindTheirMachine|RandomFaults|CheckersCatchMutants \
-	|ReadMatrixHasEveryDerivedStream|ReadMatrixHasEveryPath|AlertRules|MemoryIsLimited|MemoryOfPlaces|MemoryIsGivenBack|PeakIsWithinTheLimit|TopRowsAreThoseOfASort
+	|RandomFaults|CheckersCatchMutants|AlertRules|MemoryIsLimited|MemoryOfPlaces|MemoryIsGivenBack|PeakIsWithinTheLimit|TopRowsAreThoseOfASort
 # The detector leaves out wazero's code generator, which works on one goroutine and is slow with it. It still sees wazero's runtime.
 RACEFLAGS  = -race $(foreach p,ssa frontend backend/...,'-gcflags=github.com/tetratelabs/wazero/internal/engine/wazevo/$p=-dwarf=false -race=false')
-# By default the detector makes every process sleep for a second before it exits, and maps the shadow of each large allocation anew, which costs page faults.
-RACETEST   = GORACE='atexit_sleep_ms=50 clear_shadow_mmap_threshold=67108864' CGO_ENABLED=1 $(RUNTESTS) $(RACEFLAGS) -timeout 20m -skip '^Test($(subst $() ,,$(UNRACED)))$$'
-race: race-units race-node
-
-# gateway/http takes longest. It is named first, so that it does not run alone at the end.
-race-units:
+# By default the detector makes every process sleep for a second before it exits, and maps the shadow of each large allocation again.
+RACETEST   = GORACE='atexit_sleep_ms=50 clear_shadow_mmap_threshold=67108864' CGO_ENABLED=1 $(GOTEST) $(RACEFLAGS) -skip '^Test($(subst $() ,,$(UNRACED)))$$'
+race: test-binary
 	$(RACETEST) ./gateway/http $(RACE)
-
-race-node:
 	$(RACETEST) -parallel 4 ./node
 
-# Only compiles what `make race` runs.
-race-build:
-	CGO_ENABLED=1 $(GO) list $(RACEFLAGS) -export -test $(RACE) ./node >/dev/null
-
-# These stages mostly use one core, as do `packages` and `race-node`, so the latter runs beside them. They run in turn because some share an npm tree.
-ONE_CORE = console-check quickjs-check console-lint jsc8 arangojs openapi client-js
-
-# The longer run: CI makes a test that would skip fail instead. The background stages have no deadlines (.ci/stages).
-# Stages that saturate the processor come last, when the background has little work left to fill waits with.
+# Everything that decides a merge. With CI set, a test that would skip fails.
+# .ci/run adds `packages` as CI_EXTRA. It installs a service, which developers may not want on their own machines.
 ci: export CI := true
 ci: export SELVEDGE_KILLS ?= 20
-ci:
-	@MAKE='$(MAKE)' .ci/stages \
-		'format test-units test-planets; $(ONE_CORE) $(CI_FOREGROUND) & race-node; race-units console' \
-		'$(CI_BACKGROUND) race-build vet static & test-models test-sim'
+ci: build
+	$(MAKE) -k -j2 ci-foreground ci-background
 
-# What .ci/run makes. `packages` installs and removes a service, which developers may not want on their own machines.
-ci-packages: CI_FOREGROUND := packages
-ci-packages: CI_BACKGROUND := packages-tools
-ci-packages: ci
+ci-foreground:
+	$(MAKE) -j1 format test test-stories console-check quickjs-check console-lint jsc8 arangojs openapi client-js $(CI_EXTRA) console race
+
+# These checks have no deadlines, so they run while the others wait.
+ci-background:
+	nice -n 19 $(MAKE) -j1 vet static test-sim
 
 # Published JavaScript clients, and a public validator of OpenAPI documents, against the real binary.
 jsc8 arangojs openapi: %: build apptest/%/$(INSTALLED)
@@ -245,4 +223,4 @@ fuzz:
 	done
 
 clean:
-	rm -rf bin dist $(if $(LINK_CACHE),'$(LINK_CACHE)'/*.test '$(LINK_CACHE)'/*.test.race)
+	rm -rf bin dist
