@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"slices"
 	"sync/atomic"
 
 	"github.com/selvedge-db/selvedge/fabric"
@@ -172,6 +173,9 @@ func commitKey(bearer, id string) string { return "commit " + bearer + "\n" + id
 func (s *Service) findEnding(ctx context.Context, c *Call, id string) (end ending, found bool, err error) {
 	if end, found = s.finished.find(c.owner(), id); found {
 		return end, true, nil
+	}
+	if slices.Contains(s.transactions.List(c.owner()), id) { // its commit is still running
+		return end, false, nil
 	}
 	found, err = c.findCommit(ctx, commitKey(c.Identity.Bearer(), id))
 	return ending{how: TransactionDone}, found, err

@@ -53,7 +53,7 @@ func (r *Request) RunOnce(ctx context.Context, content string, handle func(recor
 		return first, err
 	}
 	claim := NewReplyKey(c, "begun "+content, "")
-	if err := s.claimKey(ctx, c, claim); err != nil {
+	if err := s.claimKey(ctx, c, claim, r.Operation.Resumable); err != nil {
 		return nil, err
 	}
 	c.Idempotency = "" // the commits of the handler may differ between attempts
@@ -65,7 +65,7 @@ func (r *Request) RunOnce(ctx context.Context, content string, handle func(recor
 		}
 		return nil
 	})
-	if err != nil && ctx.Err() == nil && !AsError(err).MayHaveWritten() {
+	if err != nil && !r.Operation.Resumable && ctx.Err() == nil && !AsError(err).MayHaveWritten() {
 		// A refused request is evaluated again. If the claim cannot be removed, its repeat is refused, which is safe.
 		_ = s.commitDetached(ctx, c, func(tx *fabric.Tx) error {
 			_, err := tx.Write(fabric.NewWrite(fabric.Remove, reserved.FunctionReplies, claim.ID, value.Value{}))
@@ -75,10 +75,10 @@ func (r *Request) RunOnce(ctx context.Context, content string, handle func(recor
 	return nil, err
 }
 
-// claimKey records that a request has begun, and refuses one that had begun before: a truncation that ran again would delete what
-// was written since.
-func (s *Service) claimKey(ctx context.Context, c *Call, key ReplyKey) error {
-	if err := reserved.Ensure(ctx, c.Fabric, reserved.FunctionReplies); err != nil {
+// claimKey records that a request has begun, and refuses one that had begun before: a rollback that ran again would go back two versions.
+// A resumable request needs only the collection for its reply.
+func (s *Service) claimKey(ctx context.Context, c *Call, key ReplyKey, resumable bool) error {
+	if err := reserved.Ensure(ctx, c.Fabric, reserved.FunctionReplies); err != nil || resumable {
 		return err
 	}
 	_, err := s.atomically(ctx, c, rows.CommitOptions{}, func(j *joined) error {

@@ -27,6 +27,7 @@ type Spec struct {
 
 	Transaction Transaction
 	ClaimsKey   bool // of a Keyed operation without one commit that could store its key; see api.Request.RunOnce
+	Resumable   bool // with ClaimsKey: the repeat of an interrupted request finishes its work, instead of being refused
 	FeedTicket  FeedTicket
 	Audit       Audit
 	Machine     Machine  // which machine runs it, at a location that has several

@@ -28,6 +28,8 @@ func (s *Spec) RetryAdvice(hasKey, inTransaction, mixedVersions bool) (repeatabl
 		return false, "Abort the transaction and begin it again."
 	case hasKey && mixedVersions && s.KeyNeedsUpgrade():
 		return false, "The request may have taken effect, and some server runs a version that ignores its key. Check its effect before you repeat it."
+	case hasKey && s.Resumable:
+		return true, "Repeat the request at this location with the same `Idempotency-Key`, within ten minutes: it runs again only if it has not finished."
 	case hasKey:
 		return true, "Repeat the request at this location with the same `Idempotency-Key`, within ten minutes: it takes effect only once."
 	}

@@ -140,7 +140,7 @@ var groups = []group{
 		{ID: "listUnplacedRows", Retry: Safe, Right: Admin, Scope: OfCollection}, // rows of a regional collection that are in no region
 		{ID: "removeUnplacedRows", Retry: Safe, Right: Admin, Scope: OfCollection, Audit: AuditAlways},
 		{ID: "getHomes", Retry: Safe, Right: Read, Scope: OfCollection}, // counts single-writer documents by their owning location
-		{ID: "truncateCollection", Retry: Keyed, ClaimsKey: true, Right: Admin, Scope: OfCollection, Transaction: TxJoined, Audit: AuditAlways},
+		{ID: "truncateCollection", Retry: Keyed, ClaimsKey: true, Resumable: true, Right: Admin, Scope: OfCollection, Transaction: TxJoined, Audit: AuditAlways},
 		{ID: "refreshCollection", Retry: Safe, Right: Read, Scope: OfCollection, FineGrainedAccess: true}, // a no-op for compatibility
 		{ID: "renameCollection", Retry: Safe, Right: Admin, Scope: OfCollection, Audit: AuditAlways},
 	}},
@@ -182,7 +182,7 @@ var groups = []group{
 		{ID: "dropKeyValueCollection", Retry: Safe, Right: Admin, Scope: OfCollection, Audit: AuditAlways},
 		{ID: "countKeyValues", Retry: Safe, Right: Read, Scope: OfCollection, Class: Reads, FineGrainedAccess: true, Transaction: TxJoined},
 		{ID: "listKeysOfValues", Retry: Safe, Right: Read, Scope: OfCollection, Class: Reads, FineGrainedAccess: true, Transaction: TxJoined},
-		{ID: "truncateKeyValues", Retry: Keyed, ClaimsKey: true, Right: Admin, Scope: OfCollection, Transaction: TxJoined, Audit: AuditAlways},
+		{ID: "truncateKeyValues", Retry: Keyed, ClaimsKey: true, Resumable: true, Right: Admin, Scope: OfCollection, Transaction: TxJoined, Audit: AuditAlways},
 		{ID: "setValues", Retry: Keyed, Right: Write, Scope: OfCollection, Class: Writes, FineGrainedAccess: true, Transaction: TxJoined},
 		{ID: "getValue", Retry: Safe, Right: Read, Scope: OfCollection, Class: Reads, FineGrainedAccess: true, Transaction: TxJoined},
 		{ID: "headValue", Retry: Safe, Right: Read, Scope: OfCollection, Class: Reads, FineGrainedAccess: true, Transaction: TxJoined},

@@ -163,26 +163,31 @@ func TestAdviceForALostReply(t *testing.T) {
 	}
 }
 
-func TestTruncationRunsAgainOnlyAfterARefusal(t *testing.T) {
+func TestRepeatsOfInterruptedRequests(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
 	w.bad(404, 1203, "PUT", base+"/collection/c/truncate", "", keyHeader, "k")
 	w.good(200, "POST", base+"/collection", `{"name":"c"}`)
 	w.good(200, "PUT", base+"/collection/c/truncate", "", keyHeader, "k")
 
-	var q request
-	hr := httptest.NewRequest("PUT", base+"/collection/c/truncate", nil)
-	if err := q.path.cut(hr.URL); err != nil {
-		t.Fatal(err)
+	interrupt := func(method, path string) {
+		var q request
+		if err := q.path.cut(httptest.NewRequest(method, path, nil).URL); err != nil {
+			t.Fatal(err)
+		}
+		route, _, _ := w.server.routes.find(&q.path, method, "")
+		handle := route.handle
+		route.handle = func(*request) error { return api.Fail(api.DeadlineExceeded, "interrupted") }
+		w.bad(504, 30004, method, path, "", keyHeader, "interrupted")
+		route.handle = handle
 	}
-	route, _, _ := w.server.routes.find(&q.path, hr.Method, "")
-	truncate := route.handle
-	route.handle = func(*request) error { return api.Fail(api.DeadlineExceeded, "interrupted") }
-	if got := w.call("PUT", hr.URL.Path, "", keyHeader, "interrupted"); got.status != 504 {
-		t.Fatal(got)
+	interrupt("POST", base+"/functions/f/rollback")
+	w.bad(422, 30012, "POST", base+"/functions/f/rollback", "", keyHeader, "interrupted")
+
+	interrupt("PUT", base+"/collection/c/truncate")
+	for range 2 { // the first repeat finishes the truncation, and the second does nothing
+		w.good(202, "POST", base+"/document/c", `{}`)
+		w.good(200, "PUT", base+"/collection/c/truncate", "", keyHeader, "interrupted")
 	}
-	route.handle = truncate
-	w.good(202, "POST", base+"/document/c", `{}`)
-	w.bad(422, 30012, "PUT", hr.URL.Path, "", keyHeader, "interrupted")
 	w.expectCount("c", "1")
 }
