@@ -165,7 +165,8 @@ func (s *Service) keepCursor(ctx context.Context, c *Call, cu *cursor, ttl time.
 	if err != nil {
 		s.endCursor(cu)
 		if must { // 503 would say that nothing was done
-			return "", Fail(CursorNotFound, "the location is shutting down; what the query wrote is written, its other rows are lost")
+			return "", Fail(CursorNotFound, "the location is shutting down; what the query wrote is written, its other rows are lost").
+				WithHelp("Run a read-only query again at another location. Do not repeat a query that writes.")
 		}
 		return "", leaseError(err, CursorNotFound, CursorBusy, "cursors", s.limits.Cursors.Open)
 	}
@@ -259,7 +260,8 @@ func (s *Service) NextBatch(ctx context.Context, c *Call, id, number string) (Ba
 	cu := h.Item
 	if c.joined != nil && c.joined.id != cu.transaction {
 		h.Return()
-		return Batch{}, Fail(CursorNotFound, "it is not of this transaction")
+		return Batch{}, Fail(CursorNotFound, "it is not of this transaction").
+			WithHelp("Read the cursor in the transaction that opened it.")
 	}
 	if cu.transaction != "" && c.joined == nil {
 		if err := s.joinTransaction(ctx, c, cu.transaction); err != nil {
@@ -280,7 +282,8 @@ func (s *Service) NextBatch(ctx context.Context, c *Call, id, number string) (Ba
 		}
 		if err != nil || wanted != cu.number+1 || cu.retry && !cu.last.More {
 			defer h.Return()
-			return Batch{}, Fail(CursorNotFound, "batch %s: the last one was %d", quote(number), cu.number)
+			return Batch{}, Fail(CursorNotFound, "batch %s: the last one was %d", quote(number), cu.number).
+				WithHelp("Ask for the last batch again, or for the next one.")
 		}
 	}
 	if cu.retry && !cu.last.More { // all was given and only kept to be asked for again

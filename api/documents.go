@@ -152,7 +152,8 @@ func prepare(f *fabric.Fabric, op fabric.WriteOp, collection, key string, doc va
 			}
 		}
 		if k.Str() != key {
-			return fabric.Write{}, Fail(BadKey, "the document says _key %s, the request %s", quote(k.Str()), quote(key))
+			return fabric.Write{}, Fail(BadKey, "the document says _key %s, the request %s", quote(k.Str()), quote(key)).
+				WithHelp("Leave `_key` out of the document, or use the same key in both places.")
 		}
 	}
 	if op == fabric.Insert {
@@ -163,7 +164,8 @@ func prepare(f *fabric.Fabric, op fabric.WriteOp, collection, key string, doc va
 			op = fabric.UpsertPatch
 		}
 	} else if key == "" {
-		return fabric.Write{}, Fail(BadKey, "_key is missing")
+		return fabric.Write{}, Fail(BadKey, "_key is missing").
+			WithHelp("Give each item a `_key`.")
 	}
 	w := fabric.Write{Op: op, Collection: collection, Key: key, IfRev: o.IfRev, KeepNull: o.KeepNull, MergeObjects: o.MergeObjects,
 		ReturnOld: o.ReturnOld, ReturnNew: o.ReturnNew}

@@ -33,7 +33,8 @@ func (s *Service) KeepJob(ctx context.Context, c *Call, what any, bytes int64, c
 	}
 	if !s.jobMemory.Take(j.tenant, bytes, false) {
 		j.permit.Release()
-		return "", nil, Fail(TooManyOpen, "the requests of tenant %s in the background, and their answers, hold %d bytes at most", quote(j.tenant), s.limits.Jobs.Memory)
+		return "", nil, Fail(TooManyOpen, "the requests of tenant %s in the background, and their answers, hold %d bytes at most", quote(j.tenant), s.limits.Jobs.Memory).
+			WithHelp("Fetch or delete the results of finished jobs, or raise `limits.job.memory`.")
 	}
 	h, err := s.jobs.Hold(c.Owner(), j, s.limits.Jobs.TTL)
 	if err != nil {

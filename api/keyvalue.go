@@ -125,7 +125,8 @@ func (s *Service) KVSet(ctx context.Context, c *Call, collection string, pairs [
 	for i, p := range pairs {
 		doc, err := pairDocument(p)
 		if k, ok := p.Get("_key"); err == nil && (!ok || k.Str() == "") {
-			err = Fail(BadKey, "_key is missing")
+			err = Fail(BadKey, "_key is missing").
+				WithHelp("Give each item a `_key`.")
 		}
 		if err != nil {
 			bad[i] = AsError(err)

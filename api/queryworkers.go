@@ -55,7 +55,8 @@ func workerError(err error) *Error {
 	case queryworker.Exists:
 		return Fail(QueryWorkerExists, "%s", own.Text)
 	case queryworker.BadName:
-		return Fail(BadName, "%s", own.Text)
+		return Fail(BadName, "%s", own.Text).
+			WithHelp("Choose a name that follows the rule in the message.")
 	}
 	return Fail(BadParameter, "%s", own.Text)
 }

@@ -29,7 +29,8 @@ func (p *Publication) CheckTopic(c *Call) error {
 // PublishAll publishes messages to several streams in one transaction, together with writes to the stored state of MQTT sessions (records).
 func (s Streams) PublishAll(ctx context.Context, c *Call, list []Publication, records ...fabric.RecordWrite) error {
 	if c.joined != nil { // inside an interactive transaction
-		return Fail(TransactionOperation, "cannot publish these messages in a transaction: publish them outside it, or use an atomic batch")
+		return Fail(TransactionOperation, "cannot publish these messages in a transaction: publish them outside it, or use an atomic batch").
+			WithHelp("Send this request outside the transaction.")
 	}
 	t := fabric.Transaction{Records: records}
 	var names []string

@@ -38,7 +38,8 @@ func (s Consumers) Acknowledge(ctx context.Context, c *Call, streamName, name, l
 func (s Consumers) acknowledgeOnCommit(c *Call, pulled *PulledAcks, list []Acknowledgement) error {
 	for i := range list {
 		if list[i].Failed || list[i].Released {
-			return atIndex(i, Fail(TransactionOperation, "failed and released messages must be reported outside the transaction"))
+			return atIndex(i, Fail(TransactionOperation, "failed and released messages must be reported outside the transaction").
+				WithHelp("Send this request outside the transaction."))
 		}
 		pulled.IDs = append(pulled.IDs, list[i].ID)
 	}

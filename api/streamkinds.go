@@ -94,7 +94,8 @@ func (s Streams) CheckNoConsumers(ctx context.Context, c *Call, name string) err
 	list, err := s.Subscriptions(ctx, c, name)
 	for i := range list {
 		if list[i].Consumers > 0 {
-			return Fail(SubscriptionInUse, "%s has consumers, and force is false", quote(list[i].Name))
+			return Fail(SubscriptionInUse, "%s has consumers, and force is false", quote(list[i].Name)).
+				WithHelp("Close its consumers first, or set `force` to true.")
 		}
 	}
 	return err

@@ -292,7 +292,8 @@ func (l *StreamLimits) encode(messages []StreamMessage) ([]byte, error) {
 			encoded.Properties = value.AppendJSON(nil, m.Properties)
 		}
 		if n := len(encoded.Key) + len(encoded.Properties) + len(encoded.Payload); n > l.MessageBytes {
-			return nil, atIndex(i, Fail(DocumentTooLarge, "a message has %d bytes, at most %d are allowed", n, l.MessageBytes))
+			return nil, atIndex(i, Fail(DocumentTooLarge, "a message has %d bytes, at most %d are allowed", n, l.MessageBytes).
+				WithTitle("message too large").WithHelp("Publish a smaller message, or store the data as documents and publish their keys."))
 		}
 		if batch = codec.AppendMessage(batch, &encoded); len(batch) > l.CallBytes {
 			return nil, atIndex(i, Fail(BodyTooLarge, "a call publishes at most %d bytes: use several", l.CallBytes))

@@ -115,13 +115,15 @@ func admitSubscription(c *Call, stream string, total, limit int, countOwn func(c
 		return err
 	}
 	if byPatterns && own >= maxPatternGroups {
-		return Fail(TooManyOpen, "the caller has created %d groups in the stream %s, the limit for topic patterns: join an existing group, or have one removed", own, quote(stream))
+		return Fail(TooManyOpen, "the caller has created %d groups in the stream %s, the limit for topic patterns: join an existing group, or have one removed", own, quote(stream)).
+			WithHelp("Use an existing subscription, or have an unused one removed.")
 	}
 	reserve := (limit + 9) / 10
 	if total < limit || total < limit+reserve && own < reserve || administersStream(c, stream) && total < limit+2*reserve && own < limit {
 		return nil
 	}
-	return Fail(TooManyOpen, "the stream %s has %d subscriptions, and the caller cannot add one: remove those that nobody uses", quote(stream), total)
+	return Fail(TooManyOpen, "the stream %s has %d subscriptions, and the caller cannot add one: remove those that nobody uses", quote(stream), total).
+		WithHelp("Use an existing subscription, or have an unused one removed.")
 }
 
 // admitDeadLetters refuses a subscription whose new dead-letter stream would exceed the tenant's limit on collections.

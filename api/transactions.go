@@ -98,7 +98,8 @@ func (f *finished) find(owner lease.Owner, id string) (ending, bool) {
 // BeginTransaction opens a transaction on the state of now.
 func (s *Service) BeginTransaction(ctx context.Context, c *Call, r *TransactionRequest) (string, error) {
 	if c.joined != nil {
-		return "", Fail(TransactionOperation, "transactions do not nest")
+		return "", Fail(TransactionOperation, "transactions do not nest").
+			WithHelp("Begin the transaction without the ID of another one.")
 	}
 	t := &transaction{owner: c.owner(), strict: r.Strict, copies: c.copies, wait: r.LockTimeout, until: s.Monotonic() + s.limits.Transactions.Time}
 	most := s.limits.Transactions.Size
@@ -165,7 +166,8 @@ func (t *transaction) allows(collection string, write bool) error {
 	case write:
 		return Fail(TransactionCollection, "%s is not declared for writing", quote(collection))
 	}
-	return Fail(TransactionCollection, "%s is not declared, and allowImplicit is false", quote(collection))
+	return Fail(TransactionCollection, "%s is not declared, and allowImplicit is false", quote(collection)).
+		WithHelp("Name the collection under `read` or `write` when the transaction begins.")
 }
 
 // joinTransaction makes a call part of a transaction, until Request.Close. Another request of the same transaction is waited for.
@@ -188,7 +190,8 @@ func (s *Service) takeTransaction(ctx context.Context, c *Call, id string) (*lea
 	h, err := s.transactions.Take(ctx, owner, id, true)
 	if err == nil && h.Item.until <= s.Monotonic() {
 		s.undo(h)
-		return nil, Fail(TransactionAborted, "it was open for longer than %s", s.limits.Transactions.Time)
+		return nil, Fail(TransactionAborted, "it was open for longer than %s", s.limits.Transactions.Time).
+			WithHelp("Begin a new transaction and commit it sooner, or raise `limits.transaction.time`.")
 	}
 	if err == nil {
 		h.Item.copies = max(h.Item.copies, c.copies)
@@ -197,7 +200,8 @@ func (s *Service) takeTransaction(ctx context.Context, c *Call, id string) (*lea
 	e := leaseError(err, TransactionNotFound, TransactionBusy, "transactions", 0)
 	if end, ok := s.finished.find(owner, id); ok && e.Code == TransactionNotFound {
 		if end.how == TransactionUndone {
-			return nil, Fail(TransactionAborted, "%s was aborted", quote(id))
+			return nil, Fail(TransactionAborted, "%s was aborted", quote(id)).
+				WithHelp("Begin a new transaction.")
 		}
 		return nil, Fail(TransactionNotFound, "%s was committed", quote(id))
 	}
@@ -283,7 +287,8 @@ func (s *Service) AbortTransaction(ctx context.Context, c *Call, id string) (str
 		case ok && end.how == TransactionUndone:
 			return TransactionUndone, nil
 		case ok:
-			return "", Fail(TransactionOperation, "%s was committed", quote(id))
+			return "", Fail(TransactionOperation, "%s was committed", quote(id)).
+				WithTitle("the transaction has ended").WithHelp("A commit is final. Begin a new transaction for further changes.")
 		}
 		return "", err
 	}
@@ -364,7 +369,8 @@ func (j *joined) any(name string, write bool) (*rows.Collection, error) {
 		return nil, Fail(CollectionNotFound, "%s", quote(name))
 	}
 	if of, ok := j.state.Tx().View().Collection(name); ok && j.newest && j.reads != nil && !j.reads[name] && of.Promises.Strong() {
-		return nil, Fail(TransactionCollection, "%s is strong and not declared: a transaction at the level strong names the strong collections that it reads when it begins", quote(name))
+		return nil, Fail(TransactionCollection, "%s is strong and not declared: a transaction at the level strong names the strong collections that it reads when it begins", quote(name)).
+			WithHelp("Name the collection under `read` or `write` when the transaction begins.")
 	}
 	return in, nil
 }

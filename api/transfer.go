@@ -338,14 +338,16 @@ func (r *ImportRequest) document(row value.Value) (value.Value, *Error) {
 	if r.PrimaryKey != "" && r.PrimaryKey != "_key" {
 		k, ok := row.Get(r.PrimaryKey)
 		if !ok {
-			return row, Fail(BadKey, "the row has no %s", quote(r.PrimaryKey))
+			return row, Fail(BadKey, "the row has no %s", quote(r.PrimaryKey)).
+				WithHelp("Give each row a string or number in that field, or take the key from another field.")
 		}
 		text := k.Str()
 		if k.Kind() == value.KindNumber {
 			text = k.Digits()
 		}
 		if text == "" {
-			return row, Fail(BadKey, "%s is %s, want a string or number", quote(r.PrimaryKey), k.Kind())
+			return row, Fail(BadKey, "%s is %s, want a string or number", quote(r.PrimaryKey), k.Kind()).
+				WithHelp("Give each row a string or number in that field, or take the key from another field.")
 		}
 		row = row.With("_key", value.String(text))
 	}

@@ -31,7 +31,8 @@ without ` + "`code`" + `. A failed step of an atomic batch has its ` + "`index`"
 as it is now. A refused write of an increasing field has the value that is there as ` + "`present`" + `. A refused write with ` + "`inDoubt`" + ` may
 have happened all the same: ` + "`repeatable`" + ` says whether to [send it again](../concepts/consistency.md#repeating-a-write). "Retry" is what ` + "`Retry-After`" + ` says, in seconds.
 
-` + "`errorMessage` says what failed and why, `errorHelp`" + ` what to do next in such cases. Paths of a
+` + "`errorMessage` says what failed and why, `errorHelp`" + ` what to do next. Some codes cover several causes, each with its own
+message and help; the table shows the usual one. Paths of a
 fabric are shown without their beginning, ` + "`/_fabric/NAME/_api`" + `.
 
 | errorCode | status | errorNum | what failed | what to do | retry |

@@ -86,6 +86,15 @@ func (e *Error) WithHelp(text string) *Error {
 	return e
 }
 
+// WithTitle replaces the catalogue's text at the start of the message, for a cause that shares the code of another.
+// It changes and returns e.
+func (e *Error) WithTitle(title string) *Error {
+	if detail, ok := strings.CutPrefix(e.Message, Lookup(e.Code).Text); ok {
+		e.Message = title + detail
+	}
+	return e
+}
+
 // MayHaveWritten reports whether the request may have taken effect despite the error.
 func (e *Error) MayHaveWritten() bool { return e.InDoubt || e.Code == DeadlineExceeded }
 

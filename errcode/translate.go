@@ -139,7 +139,7 @@ func translate(err error) *Error {
 		if fe.Code == fabric.RevConflict {
 			e.ID, e.Key, e.Rev = fe.Collection+"/"+fe.Key, fe.Key, fe.Rev
 		}
-		return e
+		return explainLimit(e, fe.Limit)
 	}
 	if e, ok := fromPolicy(err); ok { // before fromQuery, because a query error may wrap a denial
 		return e
@@ -161,6 +161,24 @@ func translate(err error) *Error {
 	}
 	e := Fail(Internal, "")
 	e.cause = err
+	return e
+}
+
+// explainLimit gives e the title and help of the exceeded limit. All limits share DocumentTooLarge, which released clients test for.
+func explainLimit(e *Error, limit fabric.SizeLimit) *Error {
+	switch limit {
+	case fabric.TransactionLimit:
+		return e.WithTitle("transaction too large").
+			WithHelp("Write in several smaller transactions. For a query, select a part of the documents with FILTER and LIMIT, and run it once for each part.")
+	case fabric.MessageLimit:
+		return e.WithTitle("message too large").WithHelp("Publish a smaller message, or store the data as documents and publish their keys.")
+	case fabric.IndexLimit:
+		return e.WithTitle("too many index entries").WithHelp("Shorten the indexed arrays or text, or spread them over several documents.")
+	case fabric.PositionLimit:
+		return e.WithTitle("subscription state too large").WithHelp("Acknowledge outstanding messages, and remove unused subscriptions.")
+	case fabric.TruncateLimit:
+		return e.WithTitle("collection too large to truncate").WithHelp("Remove the documents in parts, or drop the collection and create it again.")
+	}
 	return e
 }
 

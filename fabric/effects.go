@@ -197,7 +197,7 @@ func uniqueViolated(d *writing, name, holder string) error {
 func indexable(c *schema.Collection, doc value.Value, size int, key string) error {
 	for i := range c.Indexes {
 		if x := &c.Indexes[i]; index.TooMany(x, doc, size) {
-			return failure(TooLarge, "the document has more than %d entries in the index %s: shorten the arrays or the text of %s", index.MostEntries, x.Name,
+			return tooLarge(IndexLimit, "the document has more than %d entries in the index %s: shorten the arrays or the text of %s", index.MostEntries, x.Name,
 				strings.Join(x.Fields, ", ")).in(c.Name, key)
 		}
 	}

@@ -32,7 +32,7 @@ func (p *Prepared) addPosition(c *Core, w *PositionWrite, added map[string]int) 
 	case w.Name == "" || len(w.Name) > c.limits.KeyBytes:
 		return failure(BadArgument, "the name of a position must have 1 to %d bytes, but has %d", c.limits.KeyBytes, len(w.Name)).in(coll.Name, "")
 	case len(w.Data) > maxPositionBytes:
-		return failure(TooLarge, "a position has %d bytes, at most %d are allowed", len(w.Data), maxPositionBytes).in(coll.Name, "")
+		return tooLarge(PositionLimit, "a position has %d bytes, at most %d are allowed", len(w.Data), maxPositionBytes).in(coll.Name, "")
 	}
 	space := positionsPrefix(c.keys, layout.StatePositions, coll.Identity())
 	key := append(space[:len(space):len(space)], w.Name...)
@@ -49,7 +49,7 @@ func (p *Prepared) addPosition(c *Core, w *PositionWrite, added map[string]int) 
 		case failed != nil:
 			return failure(Failed, "reading the positions of %s failed", coll.Name).from(failed)
 		case len(all)+added[coll.Name] >= maxPositions:
-			return failure(TooLarge, "the stream %s cannot have more than %d positions: remove subscriptions that nobody uses", coll.Name, maxPositions).in(coll.Name, "")
+			return tooLarge(PositionLimit, "the stream %s cannot have more than %d positions: remove subscriptions that nobody uses", coll.Name, maxPositions).in(coll.Name, "")
 		}
 		added[coll.Name]++
 	}

@@ -130,7 +130,7 @@ func (c *Core) preparePoints(p *Prepared, writes []PointsWrite) *Error {
 		g := c.gathering(p, collection)
 		for k := range writes[i].Series {
 			if total += len(writes[i].Series[k].Times); total > maxColumnPoints {
-				return failure(TooLarge, "the transaction brings more than %d points", maxColumnPoints).in(collection.Name, "")
+				return tooLarge(TransactionLimit, "the transaction brings more than %d points", maxColumnPoints).in(collection.Name, "")
 			}
 			if err := (placementCheck{c, p, collection}).series(writes[i].Series[k].Keys); err != nil {
 				err.Index = k

@@ -79,7 +79,7 @@ func (seriesKind) writeTx(t *Tx, collection *schema.Collection, w Write) (TxWrit
 		return TxWritten{}, err
 	}
 	if len(t.written)+len(t.points) >= t.core.limits.Writes {
-		return TxWritten{}, failure(TooLarge, "the transaction writes more than %d documents: write them in parts", t.core.limits.Writes)
+		return TxWritten{}, tooLarge(TransactionLimit, "the transaction writes more than %d documents: write them in parts", t.core.limits.Writes)
 	}
 	table := t.core.table(collection)
 	g := table.Gather() // a new buffer of points
@@ -88,7 +88,7 @@ func (seriesKind) writeTx(t *Tx, collection *schema.Collection, w Write) (TxWrit
 	}
 	data := g.Encode()
 	if t.Bytes()+len(data) > t.limit {
-		return TxWritten{}, failure(TooLarge, "the transaction exceeds its limit of %d bytes", t.limit)
+		return TxWritten{}, tooLarge(TransactionLimit, "the transaction exceeds its limit of %d bytes", t.limit)
 	}
 	key, _ := points.ArrivalKey(t.core.keys, collection.Number, table.Layout, t.pending, len(t.points))
 	t.reader.Set(key, data)

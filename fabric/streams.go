@@ -155,7 +155,7 @@ func (p *Prepared) prepareMessages(c *Core, t *Transaction) *Error {
 		}
 	}
 	if len(t.Positions) > maxPositions {
-		return failure(TooLarge, "the transaction stores %d positions, at most %d are allowed", len(t.Positions), maxPositions)
+		return tooLarge(TransactionLimit, "the transaction stores %d positions, at most %d are allowed", len(t.Positions), maxPositions)
 	}
 	p.addRecords(c, t.Records)
 	if err := c.tables.prepare(p, t); err != nil {
@@ -234,9 +234,9 @@ func checkBatch(c *Core, coll *schema.Collection, m *MessagesWrite) (int, *Error
 	case count == 0:
 		return 0, failure(BadArgument, "there is no message to publish").in(coll.Name, "")
 	case count > c.limits.Writes:
-		return 0, failure(TooLarge, "the transaction publishes %d messages, at most %d are allowed", count, c.limits.Writes).in(coll.Name, "")
+		return 0, tooLarge(TransactionLimit, "the transaction publishes %d messages, at most %d are allowed", count, c.limits.Writes).in(coll.Name, "")
 	case largest > c.limits.DocumentBytes && !m.Stored:
-		return 0, failure(TooLarge, "a message has %d bytes, at most %d are allowed", largest, c.limits.DocumentBytes).in(coll.Name, "")
+		return 0, tooLarge(MessageLimit, "a message has %d bytes, at most %d are allowed", largest, c.limits.DocumentBytes).in(coll.Name, "")
 	}
 	return count, nil
 }

@@ -72,7 +72,7 @@ func (c *Core) truncatable(collection *schema.Collection) error {
 		return err
 	}
 	if n > c.limits.TruncateBytes {
-		return failure(TooLarge, "collection %s holds more than the %d bytes that can be emptied at once: drop it and create it anew, or remove documents in parts", collection.Name, c.limits.TruncateBytes).in(collection.Name, "")
+		return tooLarge(TruncateLimit, "collection %s holds more than the %d bytes that can be emptied at once: drop it and create it anew, or remove documents in parts", collection.Name, c.limits.TruncateBytes).in(collection.Name, "")
 	}
 	return nil
 }

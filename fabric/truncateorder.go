@@ -68,7 +68,7 @@ func (t *truncation) selfReferences(coll *Collection) (targets map[string][]stri
 		return nil, 0, t.pipeline.withCode(err)
 	}
 	if len(targets) > maxOrderedReferrers {
-		return nil, 0, failure(TooLarge, "more than %d documents refer to others of the collection", maxOrderedReferrers)
+		return nil, 0, tooLarge(TruncateLimit, "more than %d documents refer to others of the collection", maxOrderedReferrers)
 	}
 	return targets, largest, nil
 }

@@ -280,7 +280,7 @@ func (t *Tx) write(d *writing, w *Write) (out TxWritten, err error) {
 		return out, nil // the removal of nothing
 	}
 	if !again && len(t.written) >= t.core.limits.Writes {
-		return out, failure(TooLarge, "the transaction writes more than %d documents: write them in parts", t.core.limits.Writes)
+		return out, tooLarge(TransactionLimit, "the transaction writes more than %d documents: write them in parts", t.core.limits.Writes)
 	}
 	if err := checkExpandedDocument(d, t.core.limits.DocumentBytes); err != nil {
 		return out, err
@@ -397,7 +397,7 @@ func (t *Tx) fits(d *writing, now, was *inTx) error {
 		return failure(BadKey, unknown, "_key").in(d.collection.Name, d.key)
 	}
 	if t.Bytes()+len(now.text)-len(was.text) > t.limit {
-		return failure(TooLarge, "the transaction takes more than the %d bytes that it may", t.limit)
+		return tooLarge(TransactionLimit, "the transaction takes more than the %d bytes that it may", t.limit)
 	}
 	return nil
 }

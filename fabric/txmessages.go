@@ -46,9 +46,9 @@ func (t *Tx) Publish(stream string, batch []byte) error {
 	case bad != nil:
 		return bad
 	case t.streams.messages+count > t.core.limits.Writes:
-		return failure(TooLarge, "the transaction publishes more than %d messages: publish them in parts", t.core.limits.Writes).in(stream, "")
+		return tooLarge(TransactionLimit, "the transaction publishes more than %d messages: publish them in parts", t.core.limits.Writes).in(stream, "")
 	case t.Bytes()+len(batch) > t.limit:
-		return failure(TooLarge, "the transaction exceeds its limit of %d bytes", t.limit)
+		return tooLarge(TransactionLimit, "the transaction exceeds its limit of %d bytes", t.limit)
 	// A document's revision (_rev) is assigned at the commit. Until then it contains the placeholder t.marker.
 	case bytes.Contains(batch, []byte(t.marker)):
 		return failure(BadDocument, "the message holds the _rev of a document that this transaction writes: it is not known before the commit, so it cannot be published").in(stream, "")

@@ -30,7 +30,7 @@ func checkExpandedMessage(w *Write, limit int) error {
 		return nil
 	}
 	if size := len(w.Key) + len(depthProperties(w.Depth)) + jsonLen(w.Document, new([]byte)); size > limit {
-		return failure(TooLarge, "a message has %d bytes, at most %d are allowed", size, limit).in(w.Collection, "")
+		return tooLarge(MessageLimit, "a message has %d bytes, at most %d are allowed", size, limit).in(w.Collection, "")
 	}
 	return nil
 }

@@ -193,7 +193,8 @@ func checkFabricName(name string) error {
 		ok = ok && (letter || i > 0 && (r >= '0' && r <= '9' || r == '_' || r == '-'))
 	}
 	if !ok {
-		return api.Fail(api.BadName, "fabric name %q: 1 to %d letters, digits, _ and -, beginning with a letter", name, maxFabricName)
+		return api.Fail(api.BadName, "fabric name %q: 1 to %d letters, digits, _ and -, beginning with a letter", name, maxFabricName).
+			WithHelp("Choose a name that follows the rule in the message.")
 	}
 	return nil
 }

@@ -66,7 +66,8 @@ func (s *Spec) Validate(name string) error {
 		limit += 32 // for the id that follows the name of the pipeline
 	}
 	if name == "" || len(name) > limit || strings.ContainsAny(name, "\x00/") {
-		return errcode.Fail(errcode.BadName, "a subscription has a name of 1 to %d bytes without slashes", limit)
+		return errcode.Fail(errcode.BadName, "a subscription has a name of 1 to %d bytes without slashes", limit).
+			WithHelp("Choose a name that follows the rule in the message.")
 	}
 	switch _, ok := modes[s.Type]; {
 	case !ok:

@@ -42,7 +42,8 @@ func (f *Filter) Err() error {
 }
 
 func errHistoryGone() error {
-	return errcode.Fail(errcode.HistoryGone, "a role restricts the rows that the caller sees, and this location no longer knows which rows have become hidden since the token: read the collections again, then follow from now")
+	return errcode.Fail(errcode.HistoryGone, "a role restricts the rows that the caller sees, and this location no longer knows which rows have become hidden since the token: read the collections again, then follow from now").
+		WithTitle("the feed cannot continue from this token")
 }
 
 // CheckResume refuses a token after which the previous states of documents are no longer known.

@@ -42,7 +42,8 @@ func NewMemberships(rights *policy.Rights, collection, since, location string) (
 	since, issuer, bound := strings.Cut(since, locationSeparator)
 	if bound && location != "" && issuer != location {
 		return m, since, errcode.Fail(errcode.HistoryGone, "a role restricts the rows that the caller sees, and the token is from another location: "+
-			"resume there, or read the collections again and follow from now")
+			"resume there, or read the collections again and follow from now").
+			WithTitle("the feed cannot continue from this token")
 	}
 	since, digest, marked := strings.Cut(since, digestSeparator)
 	if marked && digest != m.digest {
@@ -52,7 +53,8 @@ func NewMemberships(rights *policy.Rights, collection, since, location string) (
 }
 
 func errMembershipsChanged() error {
-	return errcode.Fail(errcode.HistoryGone, "the memberships of the caller have changed: read the collections again, then follow from now")
+	return errcode.Fail(errcode.HistoryGone, "the memberships of the caller have changed: read the collections again, then follow from now").
+		WithTitle("the feed cannot continue from this token")
 }
 
 // Mark adds the digest and the location to a token.

@@ -36,7 +36,8 @@ func (f Verbs) Call(ctx context.Context, c *api.Call, name string, event []byte)
 
 func (f Verbs) call(ctx context.Context, c *api.Call, fn *Deployment, invokedBy invocation, event []byte) ([]byte, error) {
 	if len(event) > program.MaxEventBytes {
-		return nil, api.Fail(api.BodyTooLarge, "the event of a function has at most %d bytes, not %d", program.MaxEventBytes, len(event))
+		return nil, api.Fail(api.BodyTooLarge, "the event of a function has at most %d bytes, not %d", program.MaxEventBytes, len(event)).
+			WithTitle("event too large").WithHelp("Store the data as documents, and pass their keys to the function.")
 	}
 	idempotent := idempotentCallOf(c, fn, event)
 	if fn.Action {

@@ -46,7 +46,8 @@ func (d *DeployRequest) checkOptions(c *api.Call) error {
 		return err
 	}
 	if len(d.Name) > maxFunctionNameBytes {
-		return api.Fail(api.BadName, "the name of a function has at most %d bytes, not %d", maxFunctionNameBytes, len(d.Name))
+		return api.Fail(api.BadName, "the name of a function has at most %d bytes, not %d", maxFunctionNameBytes, len(d.Name)).
+			WithHelp("Choose a shorter name.")
 	}
 	if err := checkLanguage(d); err != nil {
 		return err

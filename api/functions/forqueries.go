@@ -25,7 +25,8 @@ func (f Verbs) Register(ctx context.Context, c *api.Call, fn *QueryFunction) (cr
 	}
 	parts := strings.Split(fn.Name, "::")
 	if len(parts) < 2 || len(fn.Name) > maxQueryFunctionNameBytes {
-		return false, api.Fail(api.BadName, "%s: the name of a query function needs a namespace prefix, as in shop::price, and is limited to %d bytes", errcode.Quote(fn.Name), maxQueryFunctionNameBytes)
+		return false, api.Fail(api.BadName, "%s: the name of a query function needs a namespace prefix, as in shop::price, and is limited to %d bytes", errcode.Quote(fn.Name), maxQueryFunctionNameBytes).
+			WithHelp("Choose a name that follows the rule in the message.")
 	}
 	for _, part := range parts {
 		if err := api.CheckName("part of the name of a function", part, true); err != nil {

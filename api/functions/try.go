@@ -57,7 +57,8 @@ func (f Verbs) Try(ctx context.Context, c *api.Call, d DeployRequest, event []by
 		return Trial{}, err
 	}
 	if len(event) > program.MaxEventBytes {
-		return Trial{}, api.Fail(api.BodyTooLarge, "the event of a function has at most %d bytes, not %d", program.MaxEventBytes, len(event))
+		return Trial{}, api.Fail(api.BodyTooLarge, "the event of a function has at most %d bytes, not %d", program.MaxEventBytes, len(event)).
+			WithTitle("event too large").WithHelp("Store the data as documents, and pass their keys to the function.")
 	}
 	if err := f.check(ctx, c, &d); err != nil {
 		return Trial{}, err

@@ -157,7 +157,8 @@ func (s *Store) limitOf(c *api.Call) int {
 func (s *Store) admit(w *writeBatch, owner string, limit int) error {
 	count, err := s.countOf(owner)
 	if err == nil && count+w.counts[owner] >= limit {
-		return api.Fail(api.TooManyOpen, "the credential has %d persistent MQTT sessions, which is the limit: end some, or let them expire", count)
+		return api.Fail(api.TooManyOpen, "the credential has %d persistent MQTT sessions, which is the limit: end some, or let them expire", count).
+			WithHelp("End an unused session by connecting with its client ID and a clean session.")
 	}
 	w.adjustCount(owner, 1)
 	return err

@@ -199,7 +199,8 @@ func checkPipeline(c *api.Call, r *DeployRequest) (*flow.Plan, error) {
 		return nil, err
 	}
 	if len(r.Name) > maxPipelineNameBytes {
-		return nil, api.Fail(api.BadName, "a pipeline has a name of at most %d bytes", maxPipelineNameBytes)
+		return nil, api.Fail(api.BadName, "a pipeline has a name of at most %d bytes", maxPipelineNameBytes).
+			WithHelp("Choose a shorter name.")
 	}
 	plan, err := pipelinerunner.Compile(r.Text)
 	if err == nil && r.Active {

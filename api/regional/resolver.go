@@ -60,7 +60,8 @@ func missingField(field string, doc value.Value) error {
 			hint = "; it has " + errcode.Quote(m.Name) + ", which differs in case"
 		}
 	}
-	return errcode.Fail(errcode.BadDocument, "the document lacks the field %s, which chooses its region%s", errcode.Quote(field), hint)
+	return errcode.Fail(errcode.BadDocument, "the document lacks the field %s, which chooses its region%s", errcode.Quote(field), hint).
+		WithTitle("the document has no region").WithHelp("Set the field that the message names.")
 }
 
 // OfValue returns the region of a message or time-series point, given the value of its partitioning field.

@@ -54,7 +54,8 @@ func (r Verbs) Broadcast(c *api.Call, stream, name, from string, message value.V
 	}
 	text := value.AppendJSON(nil, message)
 	if len(text) > maxRoomMessageBytes {
-		return api.Fail(api.BodyTooLarge, "the message has %d bytes; a room takes at most %d. Publish it to the stream", len(text), maxRoomMessageBytes)
+		return api.Fail(api.BodyTooLarge, "the message has %d bytes; a room takes at most %d. Publish it to the stream", len(text), maxRoomMessageBytes).
+			WithTitle("message too large").WithHelp("Send a smaller message, or publish it to the stream.")
 	}
 	rooms.Broadcast(key, from, text, local)
 	return nil
@@ -106,7 +107,8 @@ func encodeGuestData(data value.Value) (json.RawMessage, error) {
 	}
 	text := value.AppendJSON(nil, data)
 	if len(text) > maxGuestDataBytes {
-		return nil, api.Fail(api.BodyTooLarge, "the data of a guest has %d bytes; at most %d are possible", len(text), maxGuestDataBytes)
+		return nil, api.Fail(api.BodyTooLarge, "the data of a guest has %d bytes; at most %d are possible", len(text), maxGuestDataBytes).
+			WithTitle("guest data too large").WithHelp("Give the guest less data.")
 	}
 	return text, nil
 }

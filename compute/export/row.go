@@ -127,7 +127,8 @@ func (q *Queue) Add(r Row) (fabric.Write, error) {
 	r.Version = formatVersion
 	doc, size, err := encodeDocument(r)
 	if size > q.maxBytes {
-		err = errcode.Fail(errcode.DocumentTooLarge, "the row for %s takes %d bytes in the outbox, at most %d are allowed", errcode.Quote(r.Target), size, q.maxBytes)
+		err = errcode.Fail(errcode.DocumentTooLarge, "the row for %s takes %d bytes in the outbox, at most %d are allowed", errcode.Quote(r.Target), size, q.maxBytes).
+			WithTitle("row too large").WithHelp("Send fewer or smaller fields out of the region.")
 	}
 	q.count++
 	return fabric.NewWrite(fabric.Insert, reserved.Exports, fmt.Sprintf("%s%08x", q.prefix, q.count), doc), err

@@ -62,7 +62,8 @@ func (d *dispatch) acceptRelayed() {
 		reply = d.server.ServeForwarded(ctx, &request)
 	}
 	if reply == nil {
-		d.refuse(api.Fail(api.Misdirected, "the header %s is reserved for the machines of a location", relayHeader))
+		d.refuse(api.Fail(api.Misdirected, "the header %s is reserved for the machines of a location", relayHeader).
+			WithTitle("reserved header").WithHelp("Send the request without this header."))
 		return
 	}
 	_ = gob.NewEncoder(d.w).Encode(reply) // the owner detects a truncated reply

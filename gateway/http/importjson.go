@@ -212,7 +212,8 @@ func (s *jsonLines) readLine() ([]byte, error) {
 		var part []byte
 		part, err = s.in.ReadSlice('\n')
 		if line = append(line, part...); len(line) > s.limits.Bytes {
-			return nil, api.Fail(api.BodyTooLarge, "line %d has more than %d bytes", s.line+1, s.limits.Bytes)
+			return nil, api.Fail(api.BodyTooLarge, "line %d has more than %d bytes", s.line+1, s.limits.Bytes).
+				WithTitle("line too long").WithHelp("Put each document on a line of its own, and split documents that exceed the limit.")
 		}
 	}
 	if errors.Is(err, io.EOF) && len(line) > 0 {
@@ -228,7 +229,8 @@ func (s *jsonLines) summary() sourceSummary {
 // documentOfRow converts a line of a table to a document.
 func documentOfRow(names []value.Value, line value.Value) (value.Value, error) {
 	if line.Kind() != value.KindArray || line.Len() != len(names) {
-		return line, api.Fail(api.BadDocument, "want an array of %d values, one for each name in the first line", len(names))
+		return line, api.Fail(api.BadDocument, "want an array of %d values, one for each name in the first line", len(names)).
+			WithHelp("Give the line as many values as the first line has names.")
 	}
 	members := make([]value.Member, len(names))
 	for i, v := range line.Items() {

@@ -73,7 +73,8 @@ func (r *recorder) finish() {
 	case r.broken.Load():
 		e = api.Fail(api.Internal, "the answer broke off")
 	case r.over:
-		e = api.Fail(api.BodyTooLarge, "the answer has more than %d bytes, so it was not kept; what was asked for was done", r.limit)
+		e = api.Fail(api.BodyTooLarge, "the answer has more than %d bytes, so it was not kept; what was asked for was done", r.limit).
+			WithTitle("reply too large").WithHelp("Do not repeat a write. Repeat a read in the foreground, or raise `limits.job.size`.")
 	default:
 		return
 	}
@@ -486,14 +487,16 @@ func (q *request) runPart(ctx context.Context, p *part, limit int64) *recorder {
 	}
 	u, err := url.ParseRequestURI(p.path)
 	if err != nil {
-		return refuse(api.Fail(api.BadBatch, "path %s", quote(p.path)))
+		return refuse(api.Fail(api.BadBatch, "path %s", quote(p.path)).
+			WithHelp("Correct this part and send it on its own. The other parts are not undone."))
 	}
 	var cut path
 	if err := cut.cut(u); err != nil {
 		return refuse(err)
 	}
 	if q.server.alone(&cut, p.method) || p.header.Get(asyncHeader) != "" || p.header.Get(otherAsyncHeader) != "" {
-		return refuse(api.Fail(api.BadBatch, "feeds, batches and jobs cannot be part of a batch"))
+		return refuse(api.Fail(api.BadBatch, "feeds, batches and jobs cannot be part of a batch").
+			WithHelp("Correct this part and send it on its own. The other parts are not undone."))
 	}
 	if q.foreign() { // or the part would pass for a program on this machine
 		p.header.Set("Origin", cmp.Or(q.header("Origin"), "null"))

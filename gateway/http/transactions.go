@@ -90,7 +90,8 @@ func (f *queryFields) errAlso(other *fields) error {
 
 func (q *request) beginTransaction() error {
 	if q.transaction() != "" {
-		return api.Fail(api.TransactionOperation, "transactions do not nest")
+		return api.Fail(api.TransactionOperation, "transactions do not nest").
+			WithHelp("Begin the transaction without the ID of another one.")
 	}
 	body, err := q.jsonOr(value.Object())
 	if err != nil {

@@ -157,7 +157,8 @@ func spoolError(err error, limit int64) error {
 		return api.Fail(api.BodyTooLarge, "a tenant's concurrent imports may total at most %d bytes (limits.import); "+
 			"compress or split the file, or use selvedge import", limit)
 	case errors.Is(err, spool.ErrNoSpace) || errors.Is(err, syscall.ENOSPC):
-		return api.Fail(api.BodyTooLarge, "the location has too little free disk space to hold the file; compress or split it, or use selvedge import")
+		return api.Fail(api.BodyTooLarge, "the location has too little free disk space to hold the file; compress or split it, or use selvedge import").
+			WithTitle("not enough disk space")
 	}
 	return err
 }

@@ -1,0 +1,20 @@
+package fabric
+
+// SizeLimit tells apart the causes of TooLarge, which have different remedies.
+type SizeLimit uint8
+
+// The limits that a write can exceed.
+const (
+	DocumentLimit    SizeLimit = iota // the bytes of one document
+	TransactionLimit                  // the writes or bytes of one transaction
+	MessageLimit                      // the bytes of one message
+	IndexLimit                        // the index entries of one document
+	PositionLimit                     // the size or number of a stream's subscription positions
+	TruncateLimit                     // the size of a collection that is truncated
+)
+
+func tooLarge(limit SizeLimit, format string, args ...any) *Error {
+	e := failure(TooLarge, format, args...)
+	e.Limit = limit
+	return e
+}
