@@ -141,6 +141,9 @@ func (r *row) verdict(v float64) string {
 func (r *row) line(all figures) string {
 	measured, spreadText, target := "not measured", "", ""
 	v, spread, ok := r.value(all)
+	if ok && v < 0 { // only a difference of two measurements can be negative, and it proves nothing about the target
+		measured, ok = "within noise", false
+	}
 	if ok {
 		measured = strings.TrimSpace(number(v) + " " + r.unit)
 	}

@@ -53,3 +53,13 @@ func TestScriptWritesEverySectionOfTheManual(t *testing.T) {
 		t.Errorf("a report without results has left an earlier run, or removed a heading:\n%s", text)
 	}
 }
+
+func TestNegativeCostIsWithinNoise(t *testing.T) {
+	t.Parallel()
+	r := atMost("Cost", "%", 10, "shipping", "more")
+	for cost, want := range map[float64]string{-3: "| Cost | within noise |  | 10 |\n", 0: "| Cost | 0 % |  | 10, met |\n"} {
+		if got := r.line(figures{"shipping": {"more": {cost}}}); got != want {
+			t.Errorf("%v: got %q, want %q", cost, got, want)
+		}
+	}
+}
