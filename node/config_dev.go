@@ -128,7 +128,7 @@ func Misnamed(places []mesh.Place) (string, error) {
 		names = append(names, p.ID)
 	}
 	for _, p := range places {
-		if !slices.Contains(names, p.ID) {
+		if _, found := findCity(p.ID); !found {
 			strange = append(strange, fmt.Sprintf("%s stands in %s", p.ID, p.City))
 		}
 	}
@@ -144,11 +144,14 @@ func placesOf(names []string) ([]mesh.Place, error) {
 	if err != nil {
 		return nil, err
 	}
-	free := slices.DeleteFunc(slices.Clone(known), func(p mesh.Place) bool { return slices.Contains(names, p.ID) })
+	aliases := cityAliases()
+	free := slices.DeleteFunc(known, func(p mesh.Place) bool {
+		return slices.ContainsFunc(names, func(name string) bool { return name == p.ID || aliases[name] == p.ID })
+	})
 	var out []mesh.Place
 	for _, name := range names {
-		if i := slices.IndexFunc(known, func(p mesh.Place) bool { return p.ID == name }); i >= 0 {
-			out = append(out, known[i])
+		if place, found := findCity(name); found {
+			out = append(out, place)
 			continue
 		}
 		if len(free) == 0 {
