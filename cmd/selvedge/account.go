@@ -15,7 +15,7 @@ func (a *app) userCommand() *cobra.Command {
 	c := holding("user", "List, create, change and remove users",
 		"  selvedge user list\n  selvedge user create ana --email ana@example.org < password.txt\n  selvedge user remove ana",
 		a.userListCommand(), a.userCreateCommand(), (&userSetCommand{app: a}).command(), a.userPasswordCommand(), a.userRolesCommand(), a.userRemoveCommand())
-	c.Long = "List, create, change and remove users of the tenant. It is for the user root."
+	c.Long = "List, create, change and remove users of the tenant. Only the user root may do this."
 	return c
 }
 
@@ -124,7 +124,7 @@ func (a *app) userCreateCommand() *cobra.Command {
 	c := a.withClientFlags(&cobra.Command{
 		Use:   "create USER",
 		Short: "Create a user",
-		Long: "Make a user. Without --role the user may do everything in all fabrics of the tenant. The password is asked for at a\n" +
+		Long: "Create a user. Without --role the user may do everything in all fabrics of the tenant. The password is asked for at a\n" +
 			"terminal and otherwise read as a line from the standard input.",
 		Example: "  selvedge user create ana --email ana@example.org --name 'Ana Silva' < password.txt\n" +
 			"  selvedge user create ben --role read --attribute region=eu < password.txt",
@@ -154,7 +154,7 @@ func (a *app) userCreateCommand() *cobra.Command {
 		},
 	})
 	c.Flags().StringVar(&u.Email, "email", "", "address, by which the user can sign in too")
-	c.Flags().StringVar(&u.DisplayName, "name", "", "name for people")
+	c.Flags().StringVar(&u.DisplayName, "name", "", "display name")
 	flags.bind(c, "all rights")
 	return c
 }
@@ -269,8 +269,8 @@ func (a *app) keyCreateCommand() *cobra.Command {
 	c := a.withClientFlags(&cobra.Command{
 		Use:   "create KEYID",
 		Short: "Create an API key, and show it this once",
-		Long: "Make an API key for the user that the command calls as. It alone is the result, so that it can go into a file; nobody\n" +
-			"can show it again. Without --role it has all rights of that user.",
+		Long: "Create an API key for the current user. Only the key is printed, so you can redirect it to a file. It cannot\n" +
+			"be shown again. Without --role it has all rights of that user.",
 		Example: "  selvedge key create deploy > key.txt\n  selvedge key create ci --role read --output json",
 		Args:    cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {

@@ -54,7 +54,7 @@ func (a *app) collectionListCommand() *cobra.Command {
 			})
 		},
 	})
-	c.Flags().BoolVar(&system, "system", false, "those of the system too")
+	c.Flags().BoolVar(&system, "system", false, "include system collections")
 	return c
 }
 
@@ -187,8 +187,8 @@ func (a *app) collectionCreateCommand() *cobra.Command {
 	c := a.withClientFlags(&cobra.Command{
 		Use:   "create COLLECTION",
 		Short: "Create a collection",
-		Long: "Make a collection. --crdt declares how concurrent writes of a field merge: counter, set, max, min or multi; a counter\n" +
-			"of decimals has its digits behind a colon, and so have the bounds that it never leaves. A local collection stays at the location that it is made at. With --time and\n" +
+		Long: "Create a collection. --crdt declares how concurrent writes of a field merge: counter, set, max, min or multi; a counter\n" +
+			"of decimals takes its number of digits after a colon, as it does its bounds. A local collection stays at the location that creates it. With --time and\n" +
 			"--values it is a time series, whose points have a time and numbers, and belong to the series that the fields --series name.\n" +
 			"With --materialized it holds the rows of a query, which each location keeps up to date.\n" +
 			promisesHelp,
@@ -237,9 +237,9 @@ func (a *app) collectionCreateCommand() *cobra.Command {
 	c.Flags().StringVar(&points.Time, "time", "", "for a time series, the field with the time")
 	c.Flags().StringSliceVar(&points.Values, "values", nil, "for a time series, the fields with numbers")
 	c.Flags().StringSliceVar(&points.Series, "series", nil, "fields that name a series; without it there is one series")
-	c.Flags().StringSliceVar(&points.Rollups, "rollups", nil, "spans by which points are summed up as they come: 1m, 1h, 1d, 1mo")
-	c.Flags().StringVar(&points.Retention, "retention", "", "how long a point is kept, from its own time on, as 30d; without it for ever")
-	c.Flags().StringVar(&points.TimeFormat, "time-format", "", "how times are shown: ms or iso; ms without it")
+	c.Flags().StringSliceVar(&points.Rollups, "rollups", nil, "intervals over which points are aggregated as they arrive: 1m, 1h, 1d, 1mo")
+	c.Flags().StringVar(&points.Retention, "retention", "", "how long a point is kept, counted from its timestamp, such as 30d (default: forever)")
+	c.Flags().StringVar(&points.TimeFormat, "time-format", "", "how times are shown: ms (the default) or iso")
 	c.Flags().StringVar(&materialized, "materialized", "", "a query whose rows the collection is to hold")
 	promises.add(c)
 	c.Flags().StringSliceVar(&crdt, "crdt", nil, "how fields merge: PATH=TYPE[:DIGITS][:min=N][:max=N],...")
@@ -315,7 +315,7 @@ func (a *app) collectionEventsCommand() *cobra.Command {
 			return a.done(map[string]any{"collection": args[0], "events": !off}, said, args[0], args[0])
 		},
 	})
-	c.Flags().BoolVar(&off, "off", false, "end it")
+	c.Flags().BoolVar(&off, "off", false, "stop publishing changes, and remove the stream")
 	return c
 }
 
@@ -324,7 +324,7 @@ func (a *app) collectionTruncateCommand() *cobra.Command {
 	return sure.flag(a.withClientFlags(&cobra.Command{
 		Use:     "truncate COLLECTION",
 		Short:   "Remove all documents of a collection, and keep the collection",
-		Long:    "Remove all documents of a collection, and keep the collection. At a terminal it asks first; --yes does without.\nIt shows its progress if it takes long. After an interruption, run it again to remove the rest.",
+		Long:    "Remove all documents of a collection, and keep the collection. At a terminal it asks first; --yes skips the question.\nIt shows its progress if it takes long. After an interruption, run it again to remove the rest.",
 		Example: "  selvedge collection truncate articles --yes",
 		Args:    cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -351,8 +351,8 @@ func (a *app) collectionDropCommand() *cobra.Command {
 	var sure confirmation
 	return sure.flag(a.withClientFlags(&cobra.Command{
 		Use:     "drop COLLECTION",
-		Short:   "Remove a collection with all that is in it",
-		Long:    "Remove a collection with all that is in it. At a terminal it asks first; --yes does without.",
+		Short:   "Remove a collection and all its data",
+		Long:    "Remove a collection and all its data. At a terminal it asks first; --yes skips the question.",
 		Example: "  selvedge collection drop articles --yes",
 		Args:    cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -360,7 +360,7 @@ func (a *app) collectionDropCommand() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			if err := sure.ask(cmd.Context(), a, "Drop the collection "+args[0]+" of the fabric "+c.FabricName()+" with all that is in it?"); err != nil {
+			if err := sure.ask(cmd.Context(), a, "Drop the collection "+args[0]+" of the fabric "+c.FabricName()+" and all its data?"); err != nil {
 				return fmt.Errorf("collection %s: %w", args[0], err)
 			}
 			if err := c.DropCollection(cmd.Context(), args[0]); err != nil {
@@ -428,9 +428,9 @@ func (a *app) indexCreateCommand() *cobra.Command {
 	c := a.withClientFlags(&cobra.Command{
 		Use:   "create COLLECTION FIELD...",
 		Short: "Create an index, and wait until it is filled",
-		Long: "Make an index. A persistent index finds equal values and ranges of its first fields and gives their order; a geo\n" +
-			"index of one field holds GeoJSON or pairs, of two fields latitude and longitude; a ttl index ends documents; a\n" +
-			"fulltext index finds words. [*] behind a field indexes each element of an array.",
+		Long: "Create an index. A persistent index finds equal values and ranges of its first fields and gives their order; a geo\n" +
+			"index of one field holds GeoJSON or pairs, of two fields latitude and longitude; a ttl index expires documents; a\n" +
+			"fulltext index finds words. [*] after a field indexes each element of an array.",
 		Example: "  selvedge index create airports country city\n  selvedge index create airports latitude longitude --type geo\n" +
 			"  selvedge index create shops location --type geo --geojson\n  selvedge index create sessions seen --type ttl --expire-after 3600\n" +
 			"  selvedge index create articles 'tags[*]' --name by-tag",
@@ -458,7 +458,7 @@ func (a *app) indexCreateCommand() *cobra.Command {
 	})
 	f := c.Flags()
 	f.StringVar(&x.Type, "type", "persistent", "persistent, geo, ttl or fulltext")
-	f.StringVar(&x.Name, "name", "", "name; without it one is made up")
+	f.StringVar(&x.Name, "name", "", "name (default: generated)")
 	f.BoolVar(&x.Unique, "unique", false, "refuse equal values; local collections only")
 	f.BoolVar(&x.Sparse, "sparse", false, "leave documents out that lack a field")
 	f.BoolVar(&x.GeoJSON, "geojson", false, "pairs are longitude and latitude, objects are GeoJSON")

@@ -20,8 +20,8 @@ func (a *app) completionCommand() *cobra.Command {
 	return &cobra.Command{
 		Use:   "completion bash|zsh|fish",
 		Short: "Print the completion script of a shell",
-		Long: "Print the completion script of a shell, flags, and the names of collections, fabrics, locations,\n" +
-			"contexts and query workers, which it asks the location for: briefly, and in silence when it cannot be reached.\n\n" +
+		Long: "Print the completion script of a shell. It completes commands, flags, and the names of collections, fabrics, locations,\n" +
+			"contexts and query workers. Names come from the location, and are left out if it does not answer quickly.\n\n" +
 			"bash needs the package bash-completion. To have it in every new shell:\n\n" +
 			"  bash: selvedge completion bash > ~/.local/share/bash-completion/completions/selvedge\n" +
 			"  zsh:  selvedge completion zsh > \"${fpath[1]}/_selvedge\"\n" +

@@ -30,13 +30,13 @@ type globalFlags struct {
 // withClientFlags adds the flags of commands that talk to a location.
 func (a *app) withClientFlags(c *cobra.Command) *cobra.Command {
 	f := c.Flags()
-	f.StringVar(&a.flags.url, "url", "", "address of the location, or of several with commas: the first that serves is used ($SELVEDGE_URL, else that of the context, else "+client.DefaultURL+")")
+	f.StringVar(&a.flags.url, "url", "", "address of the location, or a comma-separated list: the first available one is used ($SELVEDGE_URL, else that of the context, else "+client.DefaultURL+")")
 	f.StringVar(&a.flags.apiKey, "api-key", "", "API key, TENANT.KEYID.SECRET ($SELVEDGE_API_KEY)")
 	f.StringVar(&a.flags.user, "user", "", "user, instead of an API key ($SELVEDGE_USER)")
 	f.StringVar(&a.flags.password, "password", "", "password of the user ($SELVEDGE_PASSWORD)")
-	f.StringVar(&a.flags.ca, "ca", "", "PEM file with the authority of the server's certificate ($SELVEDGE_CA)")
+	f.StringVar(&a.flags.ca, "ca", "", "PEM file with the server's CA certificate ($SELVEDGE_CA)")
 	f.StringVar(&a.flags.fabric, "fabric", client.SystemFabric, "database ($SELVEDGE_FABRIC)")
-	f.StringVar(&a.flags.context, "context", "", "where and as whom, under one name ($SELVEDGE_CONTEXT; selvedge help contexts)")
+	f.StringVar(&a.flags.context, "context", "", "name of a saved address and credentials ($SELVEDGE_CONTEXT; selvedge help contexts)")
 	return c
 }
 

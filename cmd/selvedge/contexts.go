@@ -18,11 +18,11 @@ import (
 )
 
 func (a *app) contextCommand() *cobra.Command {
-	c := holding("context", "Name planets, with where they are and as whom to ask them",
+	c := holding("context", "Save server addresses and credentials under a name",
 		"  selvedge context add home --url http://127.0.0.1:8400 --anonymous\n  selvedge context use home\n  selvedge status",
 		a.contextListCommand(), a.contextAddCommand(), a.contextUseCommand(), a.contextShowCommand(), a.contextRemoveCommand(), a.contextRenameCommand())
-	c.Long = "Name planets, with where they are and as whom to ask them. Names and credentials are in a file of yours alone:\n" +
-		"$XDG_CONFIG_HOME/selvedge/contexts.json, or below ~/.config. selvedge help contexts tells what counts when."
+	c.Long = "Save server addresses and credentials under a name. They are stored in a file that only you can read:\n" +
+		"$XDG_CONFIG_HOME/selvedge/contexts.json, or below ~/.config. selvedge help contexts explains the order of precedence."
 	return c
 }
 
@@ -84,7 +84,7 @@ func (a *app) contextAddCommand() *cobra.Command {
 	c := &cobra.Command{
 		Use:   "add NAME --url URL",
 		Short: "Save an address and credentials under a name",
-		Long: "Name a planet. Its API key, or with --user the password, is asked for at a terminal and otherwise read as a line from\n" +
+		Long: "Save an address and credentials under a name. The API key, or with --user the password, is asked for at a terminal and otherwise read as a line from\n" +
 			"the standard input, so that it stays out of the shell's history and the list of processes; an empty one, or\n" +
 			"--anonymous, leaves the credentials out.",
 		Example: "  selvedge context add home --url http://127.0.0.1:8400 --anonymous --use\n" +
@@ -134,7 +134,7 @@ func (a *app) contextAddCommand() *cobra.Command {
 	c.Flags().StringVar(&made.URL, "url", "", "address of a location (required)")
 	c.Flags().StringVar(&made.Fabric, "fabric", "", "database; without it "+client.SystemFabric)
 	c.Flags().StringVar(&made.User, "user", "", "user, instead of an API key")
-	c.Flags().StringVar(&made.CA, "ca", "", "PEM file with the authority of the server's certificate")
+	c.Flags().StringVar(&made.CA, "ca", "", "PEM file with the server's CA certificate")
 	for _, name := range []string{"api-key", "password"} { // known only to say what to do instead
 		c.Flags().StringVar(&visible, name, "", "")
 		_ = c.Flags().MarkHidden(name)
@@ -220,7 +220,7 @@ func (a *app) contextUseCommand() *cobra.Command {
 	var none bool
 	c := &cobra.Command{
 		Use:     "use NAME",
-		Short:   "Let commands use a context unless they are told otherwise",
+		Short:   "Set the default context",
 		Example: "  selvedge context use home\n  selvedge context use --none",
 		Args: func(_ *cobra.Command, args []string) error {
 			if none == (len(args) == 1) || len(args) > 1 {
@@ -276,7 +276,7 @@ func (a *app) contextShowCommand() *cobra.Command {
 func (a *app) contextRemoveCommand() *cobra.Command {
 	return &cobra.Command{
 		Use:     "remove NAME",
-		Short:   "Forget a context with its credentials",
+		Short:   "Remove a context and its credentials",
 		Example: "  selvedge context remove home",
 		Args:    cobra.ExactArgs(1),
 		RunE: func(_ *cobra.Command, args []string) error {
@@ -288,7 +288,7 @@ func (a *app) contextRemoveCommand() *cobra.Command {
 func (a *app) contextRenameCommand() *cobra.Command {
 	return &cobra.Command{
 		Use:     "rename NAME NEW",
-		Short:   "Give a context another name",
+		Short:   "Rename a context",
 		Example: "  selvedge context rename home local",
 		Args:    cobra.ExactArgs(2),
 		RunE: func(_ *cobra.Command, args []string) error {

@@ -32,6 +32,14 @@ func (o *devApplication) check() error {
 	return nil
 }
 
+// fabric returns the fabric that the project names, or "".
+func (o *devApplication) fabric() string {
+	if o.dir == "" {
+		return ""
+	}
+	return project.DeclaredFabric(o.dir)
+}
+
 // watch deploys the project whenever a file is saved, until stop is called. first is false after a restart of the cluster.
 func (o *devApplication) watch(ctx context.Context, a *app, d *node.Dev, first bool) (stop func(), err error) {
 	c, err := client.New(client.Config{URL: d.Locations()[0].URL, APIKey: d.APIKey()})

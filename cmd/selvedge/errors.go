@@ -208,7 +208,7 @@ func (a *app) passedOver() (name, by string) {
 func nextSteps() map[string]string {
 	again := "somebody wrote it meanwhile: read it anew with selvedge get, and give its _rev"
 	busy := "the location has too much to do: try again, and see selvedge top"
-	large := "selvedge location limits lists how large what may be"
+	large := "selvedge location limits lists the size limits"
 	bind := "--bind NAME=JSON gives a parameter its value, --bind @NAME=COLLECTION that of @@NAME"
 	return map[string]string{
 		"dev-only": "links are bent in selvedge dev only; between real locations the network does it", "revision-conflict": again, "write-conflict": again,

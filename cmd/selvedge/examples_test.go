@@ -126,7 +126,7 @@ func exampleGroup(c *cobra.Command) string {
 		return "regions"
 	case c.Name() == "machine":
 		return "machine"
-	case c.GroupID == "data" || !c.HasParent():
+	case c.GroupID == "data" || c.Name() == "worker" || !c.HasParent():
 		return "data"
 	case c.GroupID == "planet":
 		return "planet"

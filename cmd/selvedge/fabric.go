@@ -59,7 +59,7 @@ func (a *app) fabricCreateCommand() *cobra.Command {
 	c := a.withClientFlags(&cobra.Command{
 		Use:     "create FABRIC",
 		Short:   "Create a fabric",
-		Long:    "Make a fabric, a database of its own. It lives in the locations that are named and nowhere else; without --locations\nin all current ones, and with --everywhere also in those that join later.",
+		Long:    "Create a fabric, which is a separate database. It is stored at the named locations and nowhere else; without --locations\nin all current ones, and with --everywhere also in those that join later.",
 		Example: "  selvedge fabric create shop\n  selvedge fabric create europe --locations fra,syd",
 		Args:    cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -82,12 +82,12 @@ func (a *app) fabricCreateCommand() *cobra.Command {
 			})
 		},
 	})
-	c.Flags().StringSliceVar(&places, "locations", nil, "names of the locations in which it lives; without it all")
+	c.Flags().StringSliceVar(&places, "locations", nil, "locations that store it (default: all)")
 	c.Flags().BoolVar(&everywhere, "everywhere", false, everywhereHelp)
 	return c
 }
 
-const everywhereHelp = "let it live in all locations, future ones included"
+const everywhereHelp = "store it at all locations, future ones included"
 
 func chosenLocations(names []string, everywhere bool) ([]string, error) {
 	if !everywhere {
@@ -110,8 +110,8 @@ func (a *app) fabricDropCommand() *cobra.Command {
 	var sure confirmation
 	return sure.flag(a.withClientFlags(&cobra.Command{
 		Use:     "drop FABRIC",
-		Short:   "Remove a fabric with all that is in it, at all locations",
-		Long:    "Remove a fabric with all that is in it, at all locations. At a terminal it asks first; --yes does without.",
+		Short:   "Remove a fabric and all its data, at all locations",
+		Long:    "Remove a fabric and all its data, at all locations. At a terminal it asks first; --yes skips the question.",
 		Example: "  selvedge fabric drop shop --yes",
 		Args:    cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -119,7 +119,7 @@ func (a *app) fabricDropCommand() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			if err := sure.ask(cmd.Context(), a, "Drop the fabric "+args[0]+" with all that is in it, at all locations?"); err != nil {
+			if err := sure.ask(cmd.Context(), a, "Drop the fabric "+args[0]+" and all its data, at all locations?"); err != nil {
 				return fmt.Errorf("fabric %s: %w", args[0], err)
 			}
 			if err := c.DropFabric(cmd.Context(), args[0]); err != nil {
@@ -135,9 +135,9 @@ func (a *app) fabricLocationsCommand() *cobra.Command {
 	c := a.withClientFlags(&cobra.Command{
 		Use:   "locations FABRIC [LOCATION...]",
 		Short: "Show or choose in which locations a fabric lives",
-		Long: "Show in which locations a fabric lives; with names, let it live in these from now on. Those that come in copy it,\n" +
-			"those that go send what they have first and then drop it. One that cannot send it stays, and the error says what would be\n" +
-			"lost; with --force it is taken off all the same.",
+		Long: "Show the locations that store a fabric, or set them to the named ones. Added locations copy the fabric.\n" +
+			"Removed ones hand over their writes and then delete their copies. One that cannot hand over stays, and the error says\n" +
+			"what would be lost; --force removes it anyway.",
 		Example: "  selvedge fabric locations shop\n  selvedge fabric locations shop --everywhere\n  selvedge fabric locations shop fra syd tok",
 		Args:    cobra.MinimumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -177,7 +177,7 @@ func (a *app) fabricLocationsCommand() *cobra.Command {
 			return advise(fmt.Errorf("there is no fabric %q at %s", args[0], c.URL()), "selvedge fabric list lists what there is")
 		},
 	})
-	c.Flags().BoolVar(&force, "force", false, "take locations off that cannot send what they have: it is lost to the others")
+	c.Flags().BoolVar(&force, "force", false, "remove locations that cannot hand over; writes that only they have are lost")
 	c.Flags().BoolVar(&everywhere, "everywhere", false, everywhereHelp)
 	return c
 }

@@ -22,9 +22,9 @@ func (a *app) changesCommand() *cobra.Command {
 		Use:   "changes [COLLECTION]",
 		Short: "Follow what changes in a fabric",
 		Long: "Follow what changes in a fabric, or in one collection of it, at the location at --url: a line for each change, until it\n" +
-			"is interrupted or --limit is reached. A broken connection is made anew without missing anything. With --output json\n" +
-			"each transaction is one object in a line, with the token behind it, which --since takes. With --consistency stable all\n" +
-			"locations tell the same transactions in the same order; that waits while one of them cannot be reached.",
+			"is interrupted or --limit is reached. A broken connection resumes without missing anything. With --output json\n" +
+			"each transaction is one object in a line, with a resume token for --since. With --consistency stable all\n" +
+			"locations report the same transactions in the same order; that waits while one of them cannot be reached.",
 		Example: "  selvedge changes places --since start --limit 10\n  selvedge changes --since start --limit 1 --output json\n  selvedge changes\n" +
 			"  selvedge changes --since start --limit 10 --consistency stable",
 		Args: cobra.MaximumNArgs(1),
@@ -49,8 +49,8 @@ func (a *app) changesCommand() *cobra.Command {
 		},
 	})
 	c.Flags().StringVar(&since, "since", client.FromNow, "where to begin: start, now, or the token of a transaction")
-	c.Flags().StringVar(&consistency, "consistency", "", "session for the order of the location, stable for the order of all; session without it")
-	c.Flags().IntVar(&limit, "limit", 0, "end after so many transactions; 0 for no end")
+	c.Flags().StringVar(&consistency, "consistency", "", "session (the default) for this location's order, or stable for the order that all locations share")
+	c.Flags().IntVar(&limit, "limit", 0, "stop after this many transactions; 0 for no limit")
 	return c
 }
 
@@ -160,7 +160,7 @@ func (a *app) conflictsCommand() *cobra.Command {
 			return a.print(map[string]any{"conflicts": list, "next": next}, func(w io.Writer) { writeConflicts(w, list, next) })
 		},
 	})
-	c.Flags().StringVar(&since, "since", "", "the place at which the page before ended")
+	c.Flags().StringVar(&since, "since", "", "position at which the previous page ended")
 	c.Flags().IntVar(&limit, "limit", 100, "conflicts on a page")
 	return c
 }
@@ -234,8 +234,8 @@ func (a *app) eventsCommand() *cobra.Command {
 			})
 		},
 	})
-	c.Flags().IntVar(&limit, "limit", 100, "how many, the newest")
-	c.Flags().Int64Var(&since, "since", 0, "only those behind the event of this number")
+	c.Flags().IntVar(&limit, "limit", 100, "number of events, counted from the newest")
+	c.Flags().Int64Var(&since, "since", 0, "only events after the one with this number")
 	return c
 }
 
@@ -264,8 +264,8 @@ func (a *app) metricsCommand() *cobra.Command {
 	var filter string
 	c := a.withClientFlags(&cobra.Command{
 		Use:   "metrics",
-		Short: "Print what a location measures",
-		Long: "Print what the location at --url measures, in the text form that monitoring reads; with --output json or yaml as a\n" +
+		Short: "Print the metrics of a location",
+		Long: "Print the metrics of the location at --url in the Prometheus text format; with --output json or yaml as a\n" +
 			"list of names, labels and values. docs/reference/metrics.md says what they mean.",
 		Example: "  selvedge metrics --filter selvedge_fabric\n  selvedge metrics --filter selvedge_store --output json",
 		Args:    cobra.NoArgs,
@@ -289,7 +289,7 @@ func (a *app) metricsCommand() *cobra.Command {
 			})
 		},
 	})
-	c.Flags().StringVar(&filter, "filter", "", "only those whose name begins so")
+	c.Flags().StringVar(&filter, "filter", "", "only metrics whose names have this prefix")
 	return c
 }
 

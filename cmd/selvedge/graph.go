@@ -72,9 +72,9 @@ func (a *app) graphCreateCommand() *cobra.Command {
 	var edges, vertices []string
 	c := a.withClientFlags(&cobra.Command{
 		Use:   "create GRAPH --edges EDGES=FROM:TO",
-		Short: "Name a graph",
-		Long: "Name a graph: which collections of edges join which collections of vertices. Several stand behind each other with a\n" +
-			"plus sign. Collections that are missing are made.",
+		Short: "Create a named graph",
+		Long: "Create a named graph, which says which edge collections connect which vertex collections. Separate several collections with a\n" +
+			"plus sign. Missing collections are created.",
 		Example: "  selvedge graph create network --edges flights=airports:airports\n" +
 			"  selvedge graph create trade --edges sells=shops+people:goods --edges knows=people:people --vertices towns",
 		Args: cobra.ExactArgs(1),
@@ -111,7 +111,7 @@ func (a *app) graphDropCommand() *cobra.Command {
 	var withCollections bool
 	c := a.withClientFlags(&cobra.Command{
 		Use:     "drop GRAPH",
-		Short:   "Forget a named graph; its documents stay",
+		Short:   "Remove a named graph; its documents stay",
 		Example: "  selvedge graph drop network\n  selvedge graph drop trade --collections",
 		Args:    cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -222,7 +222,7 @@ func (a *app) workerSaveCommand() *cobra.Command {
 		},
 	})
 	c.Flags().StringVar(&file, "file", "", "file with the query, - for the standard input")
-	c.Flags().StringArrayVar(&defaults, "default", nil, "default of a parameter, NAME=JSON; what is not JSON is a string")
+	c.Flags().StringArrayVar(&defaults, "default", nil, "default of a parameter, NAME=JSON; a value that is not JSON is taken as a string")
 	c.Flags().BoolVar(&replace, "replace", false, "replace the query that has the name already")
 	return c
 }
@@ -274,18 +274,18 @@ func (a *app) workerRunCommand() *cobra.Command {
 			return a.showRows(cmd.Context(), rows, text, &f, began)
 		},
 	}))
-	c.Flags().StringArrayVar(&f.bind, "bind", nil, "value of a parameter, NAME=JSON; what is not JSON is a string")
+	c.Flags().StringArrayVar(&f.bind, "bind", nil, "value of a parameter, NAME=JSON; a value that is not JSON is taken as a string")
 	c.Flags().StringSliceVar(&f.columns, "columns", nil, "columns of a table and of CSV, in this order")
 	c.Flags().BoolVar(&f.escapeFormulas, "escape-formulas", false, escapeFormulasUsage)
-	c.Flags().IntVar(&f.batch, "batch", 0, "rows in one answer of the server")
-	c.Flags().BoolVar(&f.timing, "timing", false, "tell how long it took and what was read")
+	c.Flags().IntVar(&f.batch, "batch", 0, "rows per server response")
+	c.Flags().BoolVar(&f.timing, "timing", false, "report the run time and what was read")
 	return c
 }
 
 func (a *app) workerDeleteCommand() *cobra.Command {
 	return a.withClientFlags(&cobra.Command{
 		Use:     "delete WORKER",
-		Short:   "Forget a saved query",
+		Short:   "Delete a saved query",
 		Example: "  selvedge worker delete by-country",
 		Args:    cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {

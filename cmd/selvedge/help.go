@@ -41,21 +41,21 @@ func (a *app) helpCommand() *cobra.Command {
 // topics are what `selvedge help` tells besides commands.
 func topics() []*cobra.Command {
 	return []*cobra.Command{
-		{Use: "exit-codes", Short: "What a command ends with", Long: exitCodesTopic},
-		{Use: "environment", Short: "Variables of the environment that count", Long: environmentTopic},
+		{Use: "exit-codes", Short: "Exit codes", Long: exitCodesTopic},
+		{Use: "environment", Short: "Environment variables", Long: environmentTopic},
 		{Use: "contexts", Short: "Names for addresses and credentials", Long: contextsTopic},
-		{Use: "output", Short: "Forms of results and errors", Long: outputTopic},
+		{Use: "output", Short: "Output formats of results and errors", Long: outputTopic},
 	}
 }
 
-const exitCodesTopic = `A command ends with
+const exitCodesTopic = `Exit codes:
 
-  0  it did its work; also when it was interrupted in what has no end (dev, serve, status --watch, changes, top)
-  1  it failed: the location refused, a file could not be read, a promise was broken
-  2  it was called wrongly, whatever the location says: unknown command or flag, a bad value
+  0  success, or an interrupt of a command that runs until stopped (dev, serve, status --watch, changes, top)
+  1  failure: the location refused, a file could not be read, or a promise was broken
+  2  usage error: an unknown command or flag, or an invalid value
   3  the location could not be reached
 
-With --output json an error is one JSON object on the standard error, and says the same as exitCode.`
+With --output json an error is one JSON object on the standard error, with the code in exitCode.`
 
 const environmentTopic = `Variables that commands read:
 
@@ -63,46 +63,46 @@ const environmentTopic = `Variables that commands read:
   SELVEDGE_API_KEY    API key, TENANT.KEYID.SECRET
   SELVEDGE_USER       user, instead of an API key
   SELVEDGE_PASSWORD   password of the user
-  SELVEDGE_CA         PEM file with the authority of the server's certificate
+  SELVEDGE_CA         PEM file with the server's CA certificate
   SELVEDGE_FABRIC     database
   SELVEDGE_CONTEXT    name of the context (selvedge help contexts)
   NO_COLOR            when it is not empty, top uses no colours
   XDG_CONFIG_HOME     folder with selvedge/contexts.json; without it ~/.config
   XDG_STATE_HOME      folder with the history of the query shell; without it ~/.local/state
 
-A flag beats --context, --context beats a variable, and a variable beats the context in use. serve reads further
+Flags override --context, which overrides variables, which override the current context. serve reads further
 variables, one for each key of its configuration: docs/reference/configuration.md lists them.`
 
-const contextsTopic = `A context is a name for a planet, or for one of its locations: an address, a fabric, and as whom to ask.
+const contextsTopic = `A context is a name for a planet, or for one of its locations: an address, a fabric, and credentials.
 
   selvedge context add prod --url https://fra.example.org:8400 --fabric shop < key.txt
-  selvedge context use prod        commands ask there unless they are told otherwise
-  selvedge status --context home   this command asks elsewhere
+  selvedge context use prod        make prod the default
+  selvedge status --context home   use home for one command
 
-What counts, the strongest first:
+Order of precedence, highest first:
 
   1. the flags --url, --api-key, --user, --password, --ca, --fabric
   2. the context that --context names
   3. the variables SELVEDGE_URL, SELVEDGE_API_KEY, SELVEDGE_USER, SELVEDGE_PASSWORD, SELVEDGE_CA, SELVEDGE_FABRIC
   4. the context that SELVEDGE_CONTEXT names, or else the one in use
 
-Each setting comes from the strongest that has it, the credentials together from one. The context in use does not count
-where 1 or 3 give an address: its credentials go to its own planet alone. --context with --url sends them there.
+Each setting comes from the first source that has it, and all credentials from one source. The current context is ignored
+if 1 or 3 gives an address, so its credentials go only to its own planet. --context with --url sends them to that URL.
 
-Contexts are kept in $XDG_CONFIG_HOME/selvedge/contexts.json or ~/.config/selvedge/contexts.json, for you alone (0600).
-Secrets are in it as they are; they are read from the terminal or the standard input, never from the command line.`
+Contexts are kept in $XDG_CONFIG_HOME/selvedge/contexts.json or ~/.config/selvedge/contexts.json, readable only by you (0600).
+Secrets are stored unencrypted; they are read from the terminal or the standard input, never from the command line.`
 
-const outputTopic = `--output (-o) says in which form a command gives its result:
+const outputTopic = `--output (-o) sets the format of a command's result:
 
-  table   for people; the default. Its form may change
+  table   for people; the default. Its layout may change
   json    one JSON document, indented; what scripts should read. Members may be added, never changed
   yaml    the same as YAML
 
 query and worker run give rows, also as jsonl (one row a line) and csv. The members of a row are served in one order,
-whatever the query says; columns of a table and of CSV stand in the order in which the query's RETURN {...} names them,
+whatever the query says; columns of a table and of CSV appear in the order in which the query's RETURN {...} names them,
 and by name where it names none. --columns chooses them.
 
-dev, serve, sim, bench, export, generate and completion print in a form of their own; there it is the form of errors.
+dev, serve, sim, bench, export, generate and completion have their own formats; for them --output applies only to errors.
 
 Results go to the standard output, everything else to the standard error. An error is a line of text there, followed by
 what to do; with json or jsonl it is one object in a line, with yaml one document:
@@ -117,7 +117,7 @@ func (a *app) manCommand() *cobra.Command {
 	return &cobra.Command{
 		Use:     "man DIR",
 		Short:   "Write a manual page for each command",
-		Long:    "Write a manual page for each command into a folder, which is made if it is missing.",
+		Long:    "Write a manual page for each command into a folder, which is created if it is missing.",
 		Example: "  selvedge man ./man1\n  selvedge man ./share/man/man1 --output json",
 		Args:    cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {

@@ -45,8 +45,8 @@ func (a *app) benchCommand() *cobra.Command {
 	f := c.PersistentFlags()
 	f.StringVar(&o.Dir, "data", "", "data folder; without it a temporary one below the current folder")
 	f.DurationVar(&o.Duration, "duration", 10*time.Second, "measured time")
-	f.DurationVar(&o.Warmup, "warmup", 2*time.Second, "time before it")
-	f.IntVar(&o.Writers, "writers", 64, "callers at once in closed loops")
+	f.DurationVar(&o.Warmup, "warmup", 2*time.Second, "warm-up time before the measurement")
+	f.IntVar(&o.Writers, "writers", 64, "concurrent callers in closed loops")
 	f.IntVar(&o.Documents, "documents", 100_000, "documents written beforehand")
 	f.IntVar(&o.Rate, "rate", 2000, "calls per second in open loops; where a rate is looked for, the first one tried")
 	f.IntVar(&o.Keys, "keys", 1000, "keys of the keyed pipeline")
@@ -55,9 +55,9 @@ func (a *app) benchCommand() *cobra.Command {
 	f.StringVar(&o.WAN, "wan", "none", "delay between locations: real, none, or a round trip in milliseconds")
 	f.StringVar(&o.Flights, "flights", "", "folder with airports.dat and routes.dat of OpenFlights")
 	f.IntVar(&o.Port, "port", 18400, "port of the first location")
-	f.BoolVar(&o.Kill, "kill", false, "end by SIGKILL after the figures; count shows then what was durable")
-	f.StringVar(&cpuProfile, "cpuprofile", "", "file that takes a processor profile")
-	f.StringVar(&allocProfile, "allocprofile", "", "file that takes a profile of allocations")
+	f.BoolVar(&o.Kill, "kill", false, "exit by SIGKILL after printing the figures; bench count then shows what was durable")
+	f.StringVar(&cpuProfile, "cpuprofile", "", "write a CPU profile to this file")
+	f.StringVar(&allocProfile, "allocprofile", "", "write an allocation profile to this file")
 	return c
 }
 
@@ -152,10 +152,10 @@ func (a *app) simCommand() *cobra.Command {
 	c := &cobra.Command{
 		Use:   "sim",
 		Short: "Run simulated locations with faults and check the guarantees",
-		Long: "Run a planet in virtual time in one goroutine: real code, a made-up network, disks and clocks with faults. The same\n" +
+		Long: "Run a planet in virtual time in one goroutine: the real code, with a simulated network, disks, clocks and faults. The same\n" +
 			"seed gives the same run. Ends with 1 when a promise was broken, or when a fault that was asked for never happened.\n" +
-			"The last two lines are what happened, counted, and a hash over every event. With --seeds the runs of that many seeds,\n" +
-			"beginning at --seed, as many at a time as cores and memory allow, are told as one.",
+			"The last two lines are event counts and a hash of all events. --seeds runs that many seeds, beginning at --seed,\n" +
+			"in parallel as far as cores and memory allow, and prints one summary.",
 		Example: "  selvedge sim\n  selvedge sim --seed 7 --locations 25 --duration 60s\n  selvedge sim --seeds 200 --locations 25\n" +
 			"  selvedge sim --faults loss,cut,crash --commits-per-second 5",
 		Args: cobra.NoArgs,
@@ -181,12 +181,12 @@ func (a *app) simCommand() *cobra.Command {
 	f.IntVar(&cfg.Locations, "locations", 10, "how many, 3 to 300; one more joins. Above 32 each has links to a few others")
 	f.BoolVar(&cfg.Sparse, "sparse", false, "few links per location, also with few locations")
 	f.BoolVar(&cfg.Events, "events", false, "collections whose documents expire publish their changes")
-	f.Uint64Var(&cfg.Seed, "seed", 1, "everything that happens by chance follows from it")
+	f.Uint64Var(&cfg.Seed, "seed", 1, "seed of all random choices")
 	f.IntVar(&seeds, "seeds", 1, "how many seeds to run")
 	f.DurationVar(&cfg.Duration, "duration", time.Minute, "virtual time with faults")
 	f.StringVar(&cfg.Faults, "faults", "all", "all, none, or some: loss, repeat, reorder, cut, slow, crash, disk, clock, join, evict, restore, found, leave, anchor")
 	f.Float64Var(&cfg.CommitsPerSecond, "commits-per-second", 0, "of each location, in virtual time; 0: one, or with more than 32 locations 32 in all")
-	f.StringVar(&cfg.Mutant, "mutant", "", "make this mistake on purpose, to see that it is caught")
+	f.StringVar(&cfg.Mutant, "mutant", "", "inject this bug, to check that it is detected")
 	f.BoolVar(&trace, "trace", false, "print every event")
 	f.BoolVar(&cfg.Takeovers, "takeovers", false, "also restart locations on another of their machines")
 	f.BoolVar(&cfg.Moves, "moves", false, "also move the fabric between the machines of a location")

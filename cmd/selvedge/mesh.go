@@ -28,7 +28,7 @@ func (a *app) linkCommand() *cobra.Command {
 func (a *app) linkListCommand() *cobra.Command {
 	return a.withClientFlags(&cobra.Command{
 		Use:     "list",
-		Short:   "List the links between the locations of a fabric, with what they still have to bring",
+		Short:   "List the links between the locations of a fabric, with their backlogs",
 		Example: "  selvedge link list\n  selvedge link list --output json",
 		Args:    cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -54,9 +54,9 @@ func (a *app) linkSetCommand() *cobra.Command {
 	var oneWay bool
 	c := a.withClientFlags(&cobra.Command{
 		Use:   "set A [B]",
-		Short: "Make links slower or worse",
-		Long: "Make links slower or worse: between two locations, or between A and all others of the planet. --delay is of one direction.\n" +
-			"What is not given stays. link heal --all makes everything as it was at first.",
+		Short: "Add delay, jitter or loss to links",
+		Long: "Add delay, jitter or loss to links: between two locations, or between A and all others of the planet. --delay is one-way.\n" +
+			"Omitted settings are unchanged. link heal --all resets all links.",
 		Example: "  selvedge link set fra syd --delay 500ms\n  selvedge link set fra syd --one-way --loss 10 --jitter 50ms",
 		Args:    cobra.RangeArgs(1, 2),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -81,8 +81,8 @@ func (a *app) linkSetCommand() *cobra.Command {
 		},
 	})
 	c.Flags().DurationVar(&delay, "delay", 0, "how long a message travels, one way: 250ms")
-	c.Flags().DurationVar(&jitter, "jitter", 0, "by how much that varies")
-	c.Flags().Float64Var(&loss, "loss", 0, "how many messages of a hundred are lost at first")
+	c.Flags().DurationVar(&jitter, "jitter", 0, "variation of the delay")
+	c.Flags().Float64Var(&loss, "loss", 0, "percentage of messages that are lost on the first attempt")
 	c.Flags().BoolVar(&oneWay, "one-way", false, "only from A to B")
 	return c
 }
@@ -123,8 +123,8 @@ func (a *app) linkCutCommand() *cobra.Command {
 	var oneWay bool
 	c := a.withClientFlags(&cobra.Command{
 		Use:     "cut A [B]",
-		Short:   "Let nothing pass between two locations, or cut one off",
-		Long:    "Let nothing pass between two locations, with --one-way nothing from A to B. Without B, between A and all others\nof the planet. Returns when it is so.",
+		Short:   "Block traffic between two locations, or isolate one",
+		Long:    "Block traffic between two locations, or with --one-way only from A to B. Without B, between A and all others\nof the planet. Returns once the change is in effect.",
 		Example: "  selvedge link cut fra syd\n  selvedge link cut fra syd --one-way\n  selvedge link cut syd",
 		Args:    cobra.RangeArgs(1, 2),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -139,8 +139,8 @@ func (a *app) linkHealCommand() *cobra.Command {
 	var everything, oneWay bool
 	c := a.withClientFlags(&cobra.Command{
 		Use:     "heal [A [B]]",
-		Short:   "Let messages pass again",
-		Long:    "Let messages pass again between two locations, between A and all others of the planet, or everywhere (--all).\nReturns when it is so; catching up takes longer.",
+		Short:   "Restore traffic",
+		Long:    "Restore traffic between two locations, between A and all others of the planet, or everywhere (--all).\nReturns once the change is in effect; catching up takes longer.",
 		Example: "  selvedge link heal fra syd\n  selvedge link heal --all",
 		Args: func(_ *cobra.Command, args []string) error {
 			if (everything && len(args) != 0) || (!everything && len(args) != 1 && len(args) != 2) {
@@ -281,12 +281,12 @@ func (a *app) locationAnchorCommand() *cobra.Command {
 	var force bool
 	c := a.withClientFlags(&cobra.Command{
 		Use:   "anchor LOCATION",
-		Short: "Let a location decide on a fabric's members from now on",
-		Long: "Make a location the anchor of a fabric, which alone decides who joins it and who is closed out. The present anchor\n" +
+		Short: "Choose the location that decides a fabric's membership",
+		Long: "Make a location the anchor of a fabric, which alone decides who joins it and who is evicted. The present anchor\n" +
 			"commits that, so it must be reachable.\n\n" +
-			"When it is gone for good, --force at the location that is to take over (--url) does without it, and location evict\n" +
-			"then closes the old one out. It is your word that the old anchor has stopped and does not come back on its data: if\n" +
-			"it is only cut off, both decide on members, and what one of them let in can be lost. Every fabric has an anchor of\n" +
+			"When it is gone for good, --force at the location that is to take over (--url) skips that step; then remove the old anchor\n" +
+			"with location evict. Use --force only if the old anchor has stopped and will never restart with its data. If\n" +
+			"it is only cut off, both decide on members, and what one of them admitted can be lost. Every fabric has an anchor of\n" +
 			"its own; name it with --fabric.",
 		Example: "  selvedge location anchor syd --fabric shop\n  selvedge location anchor syd --force --fabric shop --url http://127.0.0.1:8401",
 		Args:    cobra.ExactArgs(1),
@@ -335,8 +335,8 @@ func (a *app) locationListCommand() *cobra.Command {
 func (a *app) locationShowCommand() *cobra.Command {
 	return a.withClientFlags(&cobra.Command{
 		Use:     "show [LOCATION]",
-		Short:   "Show what a location knows of itself: health, clock, storage, peers, what it waits for",
-		Long:    "Show what a location knows of itself: health, clock, storage, peers, and what it waits for. Without a name the one at\n--url; another one is asked at its own address.",
+		Short:   "Show the state of a location: health, clock, storage, peers, what it waits for",
+		Long:    "Show the state of a location: health, clock, storage, peers, and what it waits for. Without a name the one at\n--url; another one is asked at its own address.",
 		Example: "  selvedge location show\n  selvedge location show syd --output json",
 		Args:    cobra.MaximumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -467,8 +467,8 @@ func (a *app) locationLeaveCommand() *cobra.Command {
 	c := a.withClientFlags(&cobra.Command{
 		Use:   "leave",
 		Short: "Take the location at --url out of a fabric",
-		Long: "Take the location at --url out of a fabric, in order: another member takes over what it decides, and all that it\n" +
-			"acknowledged is with the others before it goes. One with local collections, which no other has, stays, unless forced. One that\n" +
+		Long: "Take the location at --url out of a fabric gracefully: another member takes over its duties, and all its\n" +
+			"acknowledged writes reach the others first. A location with local collections leaves only with --force. One that\n" +
 			"has left the planet (the fabric _system) ends with exit code 0.",
 		Example: "  selvedge location leave --url http://127.0.0.1:8401 --fabric shop",
 		Args:    cobra.NoArgs,
@@ -487,6 +487,6 @@ func (a *app) locationLeaveCommand() *cobra.Command {
 			return a.done(map[string]any{"leaves": c.URL(), "fabric": c.FabricName()}, "%s leaves %s", c.URL(), c.FabricName())
 		},
 	})
-	c.Flags().BoolVar(&force, "force", false, "leave although local collections are here alone: they go to a salvage file")
+	c.Flags().BoolVar(&force, "force", false, "leave even if there are local collections; they are saved in a salvage file")
 	return c
 }

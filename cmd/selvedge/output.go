@@ -56,7 +56,7 @@ func (a *app) withOutput(c *cobra.Command) *cobra.Command {
 		}
 		last := len(forms) - 1
 		c.Flags().StringVarP(&a.flags.output, "output", "o", outputTable,
-			fmt.Sprintf("form of %s: %s or %s", of, strings.Join(forms[:last], ", "), forms[last]))
+			fmt.Sprintf("format of %s: %s or %s", of, strings.Join(forms[:last], ", "), forms[last]))
 	}
 	return c
 }

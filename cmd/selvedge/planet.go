@@ -47,7 +47,7 @@ func (a *app) devOnce(ctx context.Context, cfg node.DevConfig, o *devFlags, firs
 		defer forget()
 	}
 	if first {
-		a.tellOf(d)
+		a.tellOf(d, o.application.fabric())
 	}
 	var running planet = d
 	if o.demo != "" {
@@ -66,7 +66,7 @@ func (a *app) devOnce(ctx context.Context, cfg node.DevConfig, o *devFlags, firs
 }
 
 // tellOf says where a dev planet is and how to get in.
-func (a *app) tellOf(d *node.Dev) {
+func (a *app) tellOf(d *node.Dev, fabric string) {
 	t := &table{head: []string{"LOCATION", "CITY", "URL"}}
 	for _, l := range d.Locations() {
 		t.add(l.Name, l.City, l.URL)
@@ -86,7 +86,7 @@ func (a *app) tellOf(d *node.Dev) {
 	}
 	fmt.Fprintf(a.out, "CA         %s\n", d.CAFile())
 	first := d.Locations()[0].URL
-	fmt.Fprintf(a.out, "console    %s\ntry        %s\n\n", consoleURL(first, d), tryNext(first, d))
+	fmt.Fprintf(a.out, "console    %s\ntry        %s\n\n", consoleURL(first, fabric, d), tryNext(first, d))
 }
 
 // demoNames lists the demonstrations, demoOf finds one.
@@ -146,11 +146,15 @@ func (a *app) withDemo(ctx context.Context, d *node.Dev, name string) demoed {
 }
 
 // consoleURL is where the console is. The key stands behind the #: browsers send that to nobody.
-func consoleURL(location string, d *node.Dev) string {
-	if d.OpenToAll() {
-		return location + "/console/"
+func consoleURL(location, fabric string, d *node.Dev) string {
+	link := location + "/console/"
+	if fabric != "" {
+		link += "?fabric=" + url.QueryEscape(fabric)
 	}
-	return location + "/console/#apikey=" + url.QueryEscape(d.APIKey())
+	if d.OpenToAll() {
+		return link
+	}
+	return link + "#apikey=" + url.QueryEscape(d.APIKey())
 }
 
 // tryNext is a command that shows that the planet is alive.

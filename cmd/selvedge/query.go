@@ -39,9 +39,9 @@ func (a *app) queryCommand() *cobra.Command {
 		Use:   "query [QUERY]",
 		Short: "Run a query, or a shell for queries",
 		Long: "Run a C8QL query and print its rows. The query is the argument, the text of --file, or what comes on the standard\n" +
-			"input; at a terminal without any of these a shell opens, with history, completion by the tab key and several lines\n" +
-			"to a query (\\h tells more). --explain shows the plan and runs nothing.\n\n" +
-			"Columns of tables and of CSV stand in the order in which the query's RETURN {...} names them, and by name where it\n" +
+			"input; at a terminal without any of these a shell opens, with history, tab completion and multi-line\n" +
+			"queries (\\h tells more). --explain shows the plan and runs nothing.\n\n" +
+			"Columns of tables and of CSV appear in the order in which the query's RETURN {...} names them, and by name where it\n" +
 			"names none; --columns chooses them.\n\n" + escapeFormulasHelp,
 		Example: "  selvedge query 'FOR a IN airports FILTER a.country == @c RETURN a.name' --bind c=Iceland\n" +
 			"  selvedge query --live 'FOR a IN airports COLLECT country = a.country WITH COUNT INTO n RETURN {country, n}'\n" +
@@ -61,25 +61,25 @@ func (a *app) queryCommand() *cobra.Command {
 	}))
 	flags := c.Flags()
 	flags.StringVar(&f.file, "file", "", "file with the query, - for the standard input")
-	flags.StringArrayVar(&f.bind, "bind", nil, "value of a parameter, NAME=JSON; what is not JSON is a string; @NAME=COLLECTION for @@NAME")
+	flags.StringArrayVar(&f.bind, "bind", nil, "value of a parameter, NAME=JSON; a value that is not JSON is taken as a string; @NAME=COLLECTION for @@NAME")
 	flags.BoolVar(&f.live, "live", false, "print the result again whenever it changes, until Ctrl-C; at a terminal in place")
 	flags.DurationVar(&f.every, "every", 0, "with --live, how often the query runs even without changes of the data, at least 1s; without it 1s if it calls DATE_NOW()")
 	flags.BoolVar(&f.explain, "explain", false, "show the plan, run nothing")
 	flags.BoolVar(&f.profile, "profile", false, "run, and show the plan with rows, time and memory of each node")
-	flags.BoolVar(&f.timing, "timing", false, "tell how long it took and what was read")
-	flags.IntVar(&f.batch, "batch", 0, "rows in one answer of the server")
+	flags.BoolVar(&f.timing, "timing", false, "report the run time and what was read")
+	flags.IntVar(&f.batch, "batch", 0, "rows per server response")
 	flags.Int64Var(&f.memory, "memory-limit", 0, "bytes that the query may hold")
 	flags.DurationVar(&f.maxRuntime, "max-runtime", 0, "how long the query may run")
-	flags.BoolVar(&f.fullCount, "full-count", false, "tell how many rows there would be without the last LIMIT")
-	flags.BoolVar(&f.stream, "stream", false, "have rows made only as they are fetched")
+	flags.BoolVar(&f.fullCount, "full-count", false, "report how many rows there would be without the last LIMIT")
+	flags.BoolVar(&f.stream, "stream", false, "compute rows only as they are fetched")
 	flags.BoolVar(&f.failOnWarnings, "fail-on-warning", false, "make the first warning an error")
 	flags.BoolVar(&f.partial, "partial", false, "leave out regions that are unreachable or refuse, with a warning")
 	flags.StringSliceVar(&f.rules, "rule", nil, "switch a rule of the planner off or on, as in -use-indexes")
 	flags.StringSliceVar(&f.columns, "columns", nil, "columns of a table and of CSV, in this order")
 	flags.BoolVar(&f.escapeFormulas, "escape-formulas", false, escapeFormulasUsage)
-	flags.BoolVar(&f.running, "running", false, "list the queries that run now")
-	flags.BoolVar(&f.slow, "slow", false, "list the queries that took long lately")
-	flags.StringVar(&f.kill, "kill", "", "end the running query of this id")
+	flags.BoolVar(&f.running, "running", false, "list running queries")
+	flags.BoolVar(&f.slow, "slow", false, "list recent slow queries")
+	flags.StringVar(&f.kill, "kill", "", "cancel the running query with this id")
 	return c
 }
 

@@ -86,6 +86,8 @@ func (a *app) root() *cobra.Command {
 			"selvedge dev starts several locations on this machine. The other commands use the location at --url.\n" +
 			"selvedge COMMAND --help shows examples.",
 		Example: "  selvedge dev                                   # ten locations on this machine\n" +
+			"  selvedge init my-app                           # create a project folder\n" +
+			"  selvedge apply my-app                          # deploy it\n" +
 			"  selvedge generate places --out places.jsonl\n  selvedge import places.jsonl --to places --format jsonl\n" +
 			"  selvedge status",
 		SilenceErrors:     true,
@@ -100,13 +102,14 @@ func (a *app) root() *cobra.Command {
 	root.SetVersionTemplate(own.line() + "\n")
 	root.SetUsageTemplate(strings.Replace(root.UsageTemplate(), "{{rpad .CommandPath .CommandPathPadding}}", "{{.Root.Name}} help {{rpad .Name 13}}", 1))
 	root.AddGroup(&cobra.Group{ID: "serve", Title: "Server:"}, &cobra.Group{ID: "project", Title: "Applications:"}, &cobra.Group{ID: "data", Title: "Data:"},
-		&cobra.Group{ID: "planet", Title: "Locations and access:"}, &cobra.Group{ID: "tool", Title: "This program:"})
+		&cobra.Group{ID: "compute", Title: "Compute:"}, &cobra.Group{ID: "planet", Title: "Locations and access:"}, &cobra.Group{ID: "tool", Title: "This program:"})
 	root.SetHelpCommandGroupID("tool")
 	grouped(root, "serve", a.devCommand(), a.serveCommand(), a.backupCommand(), a.restoreCommand(), a.verifyCommand(), a.encryptionCommand(), a.simCommand(), a.benchCommand())
 	grouped(root, "project", (&projectCommands{app: a}).commands()...)
 	grouped(root, "data", a.collectionCommand(), a.indexCommand(), a.graphCommand(), a.getCommand(), a.putCommand(), a.deleteCommand(),
-		a.queryCommand(), a.workerCommand(), a.functionCommand(), a.importCommand(), a.exportCommand(), a.changesCommand(), a.streamCommand(), a.pipelineCommand(), a.conflictsCommand(), a.whyCommand(), a.sealCommand(), a.homeCommand(), a.costCommand(), a.generateCommand())
+		a.queryCommand(), a.importCommand(), a.exportCommand(), a.changesCommand(), a.streamCommand(), a.conflictsCommand(), a.whyCommand(), a.sealCommand(), a.homeCommand(), a.costCommand(), a.generateCommand())
 	grouped(root, "data", (&subjectCommands{app: a}).commands()...)
+	grouped(root, "compute", a.functionCommand(), a.pipelineCommand(), a.workerCommand())
 	grouped(root, "planet", a.statusCommand(), a.topCommand(), a.eventsCommand(), a.auditCommand(), a.metricsCommand(), a.usageCommand(), a.locationCommand(), (&machineCommands{app: a}).command(), a.linkCommand(),
 		a.fabricCommand(), (&regionCommands{app: a}).command(), a.tenantCommand(), a.withPlacement(a.planCommand()), a.userCommand(), a.keyCommand(), a.roleCommand(), a.ticketCommand(),
 		endUserCommand{app: a}.issuerCommand(), endUserCommand{app: a}.revokeCommand())

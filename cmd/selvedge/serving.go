@@ -59,9 +59,9 @@ func (a *app) devCommand() *cobra.Command {
 	c := &cobra.Command{
 		Use:   "dev",
 		Short: "Run several locations on this machine",
-		Long: "Run a planet of several locations in one process, with the delays of the real world between them. Location i\n" +
-			"listens on 127.0.0.1, port PORT+i, for HTTP and HTTPS alike. Without --data everything goes when the process ends;\n" +
-			"with it the next start goes on where this one stopped, locations and keys included; DIR/pid has the number of the process.\n\n" +
+		Long: "Run a planet of several locations in one process, with realistic network delays between them. Location i\n" +
+			"listens on 127.0.0.1, port PORT+i, for HTTP and HTTPS alike. Without --data all data is deleted on exit;\n" +
+			"with it the next start resumes where this one stopped, locations and keys included; DIR/pid holds the process ID.\n\n" +
 			"With --machines each location runs on the machines a, b, c and so on, at most 48 in all. The ports of the machines b\n" +
 			"follow those of the machines a. A later start may have more machines but not fewer, and takes removed ones back.\n\n" +
 			"With --app it applies a project folder (see selvedge init) at the start and on every save, and prints the logs of its functions.",
@@ -89,18 +89,18 @@ func (a *app) devCommand() *cobra.Command {
 		},
 	}
 	f := c.Flags()
-	f.StringVar(&o.locations, "locations", "", "how many locations, or their names: fra,syd,tok; an unknown name gets the place of a known one; without it those of the data folder, or 10")
+	f.StringVar(&o.locations, "locations", "", "number of locations, or their city or airport codes, such as fra,lon,nyc; any other name gets an unused city (default: those of the data folder, or 10)")
 	f.IntVar(&o.port, "port", 8400, "port of the first location; the next ones follow")
 	f.IntVar(&o.machines, "machines", 0, "machines of each location, up to 7; without it those of the data folder, or 1")
-	f.StringVar(&o.apiKey, "api-key", "", "API key of the user root, TENANT.KEYID.SECRET; without it one is made up")
-	f.StringVar(&o.rootPassword, "root-password", "", "password of the user root; the empty one lets everybody on this machine in; without it one is made up")
-	f.StringVar(&o.data, "data", "", "folder that keeps the data; without it a temporary one")
+	f.StringVar(&o.apiKey, "api-key", "", "API key of the user root, TENANT.KEYID.SECRET (default: generated)")
+	f.StringVar(&o.rootPassword, "root-password", "", "password of the user root; the empty one lets everybody on this machine in (default: generated)")
+	f.StringVar(&o.data, "data", "", "data folder (default: a temporary one)")
 	keyFileFlag(c, &o.encryption)
 	f.StringVar(&o.wan, "wan", "real", "delay between locations: real, none, or a round trip in milliseconds")
-	f.StringVar(&o.demo, "demo", "", "fill the planet with life: "+strings.Join(demoNames(), ", ")+"; links are cut and heal now and then")
+	f.StringVar(&o.demo, "demo", "", "run a demo workload: "+strings.Join(demoNames(), ", ")+"; links are cut and heal now and then")
 	f.StringVar(&o.application.dir, "app", "", "project folder to apply on every save")
 	f.BoolVar(&o.application.allowDestructive, "allow-destructive", false, "with --app, "+allowDestructiveHelp)
-	f.StringVar(&o.log.Level, "log-level", "warn", "least level to log: debug, info, warn or error")
+	f.StringVar(&o.log.Level, "log-level", "warn", "minimum log level: debug, info, warn or error")
 	f.StringVar(&o.log.Format, "log-format", "text", "text or json")
 	return c
 }
@@ -282,8 +282,8 @@ func (a *app) backupCommand() *cobra.Command {
 		Use:   "backup [FOLDER]",
 		Short: "Copy a location's data while it runs",
 		Long: "Copy all data of the location at --url, consistently and while it runs, to a folder on the location's own machine.\n" +
-			"The folder must not exist; a relative one is taken from here, and only where the location is on this machine. restore\n" +
-			"makes a location of it. The location verifies the copy, and deletes it if it is damaged.\n\n" +
+			"The folder must not exist; a relative path starts at the current folder, and works only if the location is on this machine.\n" +
+			"selvedge restore turns the copy into a data folder. The location verifies the copy, and deletes it if it is damaged.\n\n" +
 			"With --to s3://BUCKET/PATH the location uploads an encrypted snapshot, without the parts that are there already, and reads it back.\n" +
 			"It takes the endpoint, the credentials and the key from its own configuration. Its setting backup.to makes backups continuous.",
 		Example: "  selvedge backup ./fra-2026-01-31\n  selvedge backup ./syd-2026-01-31 --url http://127.0.0.1:8401",

@@ -26,11 +26,11 @@ func (a *app) statusCommand() *cobra.Command {
 	c := a.withClientFlags(&cobra.Command{
 		Use:   "status",
 		Short: "Show the locations of a fabric, their links and how far behind they are",
-		Long: "Show the locations of a fabric as one of them sees it: state, clock, and what each link still has to bring. Lag is\n" +
+		Long: "Show the locations of a fabric as one of them sees it: state, clock, and the backlog of each link. Lag is\n" +
 			"what the one location has committed and the other has not yet made durable.\n\n" +
 			"With --wait it asks all the locations and says in a line when each of them has what any had committed at the\n" +
 			"beginning; when that takes longer than --timeout, it fails and says which location lacks what. With --all-links or\n" +
-			"--output json it also shows the state then. The word that something has arrived takes its time to come back, so lags\n" +
+			"--output json it also shows the state then. Acknowledgements take time to return, so lags\n" +
 			"need not be zero. It waits for one fabric; users, keys and roles are in the fabric _system.\n\n" +
 			"The exit code is 0 whenever the location answers. With --check it is 1 if a location or link is not up, a lag is over a\n" +
 			"minute, or the location that is asked reports a problem of its own, such as a machine that is down.",
@@ -71,12 +71,12 @@ func (a *app) statusCommand() *cobra.Command {
 			return showStatus(cmd.Context(), c, a.print, allLinks, check)
 		},
 	})
-	c.Flags().BoolVar(&watch, "watch", false, "show again and again until interrupted")
+	c.Flags().BoolVar(&watch, "watch", false, "refresh until interrupted")
 	c.Flags().BoolVar(&check, "check", false, "end with exit code 1 if a location, machine or link is unhealthy")
 	c.Flags().BoolVar(&wait, "wait", false, "first wait until every location has what any had committed when the command began")
 	c.Flags().DurationVar(&timeout, "timeout", 30*time.Second, "how long --wait may take")
-	c.Flags().DurationVar(&every, "every", time.Second, "pause between two looks of --watch")
-	c.Flags().BoolVar(&allLinks, "all-links", false, "all links, also where there are many")
+	c.Flags().DurationVar(&every, "every", time.Second, "refresh interval of --watch")
+	c.Flags().BoolVar(&allLinks, "all-links", false, "show all links, even if there are many")
 	return c
 }
 
@@ -464,11 +464,10 @@ func (a *app) topCommand() *cobra.Command {
 	var once bool
 	c := a.withClientFlags(&cobra.Command{
 		Use:   "top",
-		Short: "Watch locations and links, on the whole screen",
-		Long: "Watch a fabric's locations with their lag and their rates, links in trouble (not up, or later than their delay\n" +
-			"explains), the collections that change most (by the change of their counts: changes of documents that stay are not\n" +
-			"seen), and queries that run or took long, which can be ended. The key ? lists the others. --once prints one state\n" +
-			"and ends; it takes two seconds, to know the rates.",
+		Short: "Monitor locations and links in a full-screen view",
+		Long: "Monitor a fabric: the lag and rates of its locations, links that are down or unusually slow, the collections whose\n" +
+			"document counts change most (updates are not counted), and running and slow queries. You can cancel a running query.\n" +
+			"Press ? for the keys. --once measures rates for two seconds, prints one snapshot and exits.",
 		Example: "  selvedge top\n  selvedge top --once\n  selvedge top --once --fabric _system --output json",
 		Args:    cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -490,7 +489,7 @@ func (a *app) topCommand() *cobra.Command {
 			return top.Run(cmd.Context(), &top.Source{Client: c}, in, out, a.environment)
 		},
 	})
-	c.Flags().BoolVar(&once, "once", false, "print one state and end")
+	c.Flags().BoolVar(&once, "once", false, "print one snapshot and exit")
 	return c
 }
 
