@@ -21,7 +21,8 @@ func (s *Service) ReplaceEdgeDefinition(ctx context.Context, c *Call, graph, col
 		return g, err
 	}
 	if d.Collection != collection {
-		return g, Fail(GraphDefinition, "the path names %s, the definition %s", quote(collection), quote(d.Collection))
+		return g, Fail(GraphDefinition, "the path names %s, the definition %s", quote(collection), quote(d.Collection)).
+			WithHelp("Name the same edge collection in the path and in the definition.")
 	}
 	if g.definition(collection) == nil {
 		return g, Fail(GraphEdgeCollectionUnused, "%s", quote(collection))

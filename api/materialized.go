@@ -199,7 +199,8 @@ func viewsReading(f *fabric.Fabric, collections ...string) (names []string) {
 // checkNoViewReads refuses to drop a collection that a materialized query reads.
 func checkNoViewReads(f *fabric.Fabric, collection string) error {
 	if names := viewsNaming(f, collection); len(names) > 0 {
-		return Fail(StillReferenced, "the materialized query %s reads %s: drop it first", strings.Join(names, ", "), quote(collection))
+		return Fail(StillReferenced, "the materialized query %s reads %s: drop it first", strings.Join(names, ", "), quote(collection)).
+			WithHelp("Drop the materialized queries that the message names first.")
 	}
 	return nil
 }

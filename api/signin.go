@@ -64,7 +64,8 @@ func translateProviderError(err error) error {
 	case errors.Is(err, provider.ErrUnavailable):
 		return Wrap(ProviderUnreachable, err)
 	case errors.Is(err, provider.ErrRefused):
-		return Wrap(Unauthorized, err)
+		return Wrap(Unauthorized, err).
+			WithHelp("Sign in at the identity provider again. If that fails, ask the operator to check `sign-in` in the configuration.")
 	}
 	return orNil(err)
 }

@@ -35,7 +35,8 @@ func (s Streams) RedeemPassword(text string) (authorization string, err error) {
 		return "", AsError(err)
 	}
 	if !strings.HasPrefix(purpose, passwordPurpose) {
-		return "", Fail(Unauthorized, "this is not a one-time password for streams: POST /apid/otp gives one")
+		return "", Fail(Unauthorized, "this is not a one-time password for streams: POST /apid/otp gives one").
+			WithHelp("Get a new one-time password for each connection.")
 	}
 	return authorization, s.service.passwords.markUsed(purpose, s.service.clock.Monotonic())
 }
@@ -44,7 +45,8 @@ func (p *passwords) markUsed(purpose string, now time.Duration) error {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if _, used := p.used[purpose]; used {
-		return Fail(Unauthorized, "the one-time password was used already: POST /apid/otp gives another")
+		return Fail(Unauthorized, "the one-time password was used already: POST /apid/otp gives another").
+			WithHelp("Get a new one-time password for each connection.")
 	}
 	if len(p.used) >= maxUsedPasswords || len(p.used) > 0 && len(p.used)%1000 == 0 {
 		for old, usedAt := range p.used {
