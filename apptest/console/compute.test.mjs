@@ -84,12 +84,12 @@ test('a mistake is shown at its line as people type, and versions come back', as
 
 plain('a deployment asks before it drops waiting messages', async () => {
   const functions = [{ name: 'f', stream: 'orders', figures: { backlog: 3 } }]
-  const answer = async (method, path) => ({ result: method === 'PUT' ? 'deployed' : path === '/collection' ? [{ name: 'orders' }] : functions })
+  const answer = async (method, path) => ({ result: method === 'PUT' ? { name: 'f' } : path === '/collection' ? [{ name: 'orders' }] : functions })
   const asked = []
   const deployOn = (trigger, agrees) => deploy({ call: answer }, { kind: 'function', name: 'f', code: '', needs: [], trigger }, undefined, async (why) => asked.push(why) && agrees)
-  assert.equal(await deployOn({ on: 'stream', of: 'orders' }, false), 'deployed')
+  assert.deepEqual(await deployOn({ on: 'stream', of: 'orders' }, false), { name: 'f', warnings: [] })
   assert.equal(await deployOn({ on: 'call' }, false), null)
-  assert.equal(await deployOn({ on: 'call' }, true), 'deployed')
+  assert.deepEqual(await deployOn({ on: 'call' }, true), { name: 'f', warnings: [] })
   assert.equal(asked.length, 2)
   assert.match(asked[0], /orders that are waiting \(3\)/)
 })
