@@ -29,7 +29,7 @@ func (s *Spec) RetryAdvice(hasKey, inTransaction, mixedVersions bool) (repeatabl
 	case hasKey && mixedVersions && s.KeyNeedsUpgrade():
 		return false, "The request may have taken effect, and some server runs a version that ignores its key. Check its effect before you repeat it."
 	case hasKey && s.Resumable:
-		return true, "Repeat the request at this location with the same `Idempotency-Key`, within ten minutes: it runs again only if it has not finished."
+		return true, "Repeat the request at this location with the same `Idempotency-Key`, within ten minutes: if it has not finished it runs again, also over what was written since."
 	case hasKey:
 		return true, "Repeat the request at this location with the same `Idempotency-Key`, within ten minutes: it takes effect only once."
 	}

@@ -208,13 +208,11 @@ func (a *app) passedOver() (name, by string) {
 func nextSteps() map[string]string {
 	again := "somebody wrote it meanwhile: read it anew with selvedge get, and give its _rev"
 	busy := "the location has too much to do: try again, and see selvedge top"
-	large := "selvedge location limits lists the size limits"
 	bind := "--bind NAME=JSON gives a parameter its value, --bind @NAME=COLLECTION that of @@NAME"
 	return map[string]string{
 		"dev-only": "links are bent in selvedge dev only; between real locations the network does it", "revision-conflict": again, "write-conflict": again,
-		"duplicate-key": "selvedge put COLLECTION/KEY replaces the one that is there", "overloaded": busy, "query-queue-full": busy, "too-many-open": busy,
-		"bad-name":           "a name is a letter and then letters, digits, _ and -, 64 at most",
-		"document-too-large": large, "body-too-large": large, "query-bind-missing": bind, "query-bind-undeclared": bind,
+		"duplicate-key": "selvedge put COLLECTION/KEY replaces the one that is there", "overloaded": busy, "query-queue-full": busy,
+		"query-bind-missing": bind, "query-bind-undeclared": bind,
 		"secret-not-found": "selvedge fn secret set NAME stores a secret; selvedge fn secret list lists their names",
 		"query-not-found":  "selvedge query --running lists what runs at this location",
 		"resource-limit": "selvedge query --explain shows what it reads; narrow it, or allow it more with --memory-limit and --max-runtime, " +
