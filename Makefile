@@ -1,4 +1,4 @@
-# Needs Go, git, make and bash only; `make ci` also Node.js, Chromium and a C compiler,
+# Needs Go, git, make, bash and curl only; `make ci` also Node.js, Chromium and a C compiler,
 # which .ci/run installs.
 GO        ?= go
 BIN       := bin/selvedge
@@ -25,7 +25,7 @@ INSTALLED := node_modules/.package-lock.json
 %/$(INSTALLED): %/package.json %/package-lock.json
 	cd $* && npm ci --no-audit --no-fund
 
-.PHONY: build install dist packages packages-tools vet format lint static test test-full test-binary test-stories test-sim race stress ci ci-foreground ci-background
+.PHONY: build install dist packages vet format lint static test test-full test-binary test-stories test-sim race stress ci ci-foreground ci-background
 .PHONY: jsc8 arangojs openapi client-js board console planet-200 console-check quickjs-check console-lint screenshots bench bench-go sim pipeline-kills region-faults fleet differ fuzz clean
 .DEFAULT_GOAL := build
 
@@ -51,9 +51,6 @@ dist:
 # Installs the packages on this Debian machine, upgrades from the previous release and removes them; root or sudo.
 packages: build
 	GO='$(GO)' packaging/check.sh
-
-packages-tools:
-	$(GO) tool -C packaging/tools -n nfpm
 
 vet:
 	GOGC=400 $(GO) vet ./...

@@ -91,7 +91,6 @@ func buildProgram(t *testing.T, folder, name, text string) string {
 	program := filepath.Join(folder, name)
 	must(t, os.WriteFile(program+".go", []byte(text), 0o600))
 	c := exec.Command("go", "build", "-o", program, program+".go")
-	c.Env = append(os.Environ(), "CGO_ENABLED=0")
 	if out, err := c.CombinedOutput(); err != nil {
 		t.Fatalf("the program of the guide: %v\n%s", err, out)
 	}

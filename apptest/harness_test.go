@@ -53,7 +53,6 @@ func runTests(m *testing.M) int {
 	}
 	built = filepath.Join(buildFolder, "selvedge")
 	build := exec.Command("go", "build", "-o", built, "../cmd/selvedge")
-	build.Env = append(os.Environ(), "CGO_ENABLED=0")
 	if out, err := build.CombinedOutput(); err != nil {
 		fmt.Fprintf(os.Stderr, "build: %v\n%s", err, out)
 		return 1

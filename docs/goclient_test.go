@@ -15,7 +15,7 @@ import (
 func TestGoClient(t *testing.T) {
 	t.Parallel()
 	s := newStory(t, 2)
-	s.env = append(s.env, "SELVEDGE_API_KEY="+apiKey, "CGO_ENABLED=0")
+	s.env = append(s.env, "SELVEDGE_API_KEY="+apiKey)
 	program := filepath.Join(s.folder, "main.go")
 	ran := false
 	var printed []byte

@@ -89,7 +89,6 @@ var built = sync.OnceValues(func() (string, error) {
 	}
 	file := filepath.Join(os.Getenv(buildFolder), "selvedge")
 	build := exec.Command("go", "build", "-o", file, "../cmd/selvedge")
-	build.Env = append(os.Environ(), "CGO_ENABLED=0")
 	if out, err := build.CombinedOutput(); err != nil {
 		return file, fmt.Errorf("build: %w\n%s", err, out)
 	}
