@@ -1,8 +1,10 @@
 package fabric_test
 
 import (
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/fabric/schema"
@@ -17,15 +19,9 @@ import (
 func TestPromisesWaitForOldVersions(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		levels := []uint32{feature.Promises - 1}
-		lowest := func() uint32 {
-			level := levels[0]
-			if len(levels) > 1 {
-				levels = levels[1:]
-			}
-			return level
-		}
-		f, err := fabric.Open(fabric.Config{Name: "test", DB: memory.New(memory.Options{}), Env: env.Real(), Options: fabric.Options{Number: 1}, Feature: lowest})
+		var lowest atomic.Uint32
+		lowest.Store(feature.Promises - 1)
+		f, err := fabric.Open(fabric.Config{Name: "test", DB: memory.New(memory.Options{}), Env: env.Real(), Options: fabric.Options{Number: 1}, Feature: lowest.Load})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -36,14 +32,14 @@ func TestPromisesWaitForOldVersions(t *testing.T) {
 		if err := f.Require(t.Context(), feature.Roles); fabric.CodeOf(err) != fabric.UpgradeNeeded {
 			t.Errorf("roles beside an older program: %v", err)
 		}
-		levels = []uint32{0}
+		lowest.Store(0)
 		if err := f.Require(t.Context(), feature.Roles); err != nil {
 			t.Errorf("roles beside a location that is away: %v", err)
 		}
 		if err := f.Require(t.Context(), feature.Promises); fabric.CodeOf(err) != fabric.UpgradeNeeded {
 			t.Errorf("with a location of unknown level: %v", err)
 		}
-		levels = []uint32{0, 0, feature.Promises}
+		time.AfterFunc(time.Second, func() { lowest.Store(feature.Promises) })
 		if err := f.Require(t.Context(), feature.Promises); err != nil {
 			t.Errorf("when all levels are known: %v", err)
 		}

@@ -2,6 +2,7 @@ package fabric_test
 
 import (
 	"slices"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -35,8 +36,9 @@ func streamSpec(name string, local bool) fabric.CollectionSpec {
 // A replicated stream cannot be created while a member runs a version without streams.
 func TestStreamsWaitForOldVersions(t *testing.T) {
 	t.Parallel()
-	level := uint32(feature.Streams - 1)
-	f := openWithFeatureLevel(t, func() uint32 { return level })
+	var level atomic.Uint32
+	level.Store(feature.Streams - 1)
+	f := openWithFeatureLevel(t, level.Load)
 	defer func() { _ = f.Close() }()
 	if _, err := f.CreateCollection(t.Context(), streamSpec("all", false), nil); fabric.CodeOf(err) != fabric.UpgradeNeeded {
 		t.Errorf("beside an older program: %v", err)
@@ -47,7 +49,7 @@ func TestStreamsWaitForOldVersions(t *testing.T) {
 	if needed := f.JoinLevel(); needed != 0 {
 		t.Errorf("with a local stream, level %d is needed to join", needed)
 	}
-	level++
+	level.Add(1)
 	if _, err := f.CreateCollection(t.Context(), streamSpec("all", false), nil); err != nil {
 		t.Errorf("when all know streams: %v", err)
 	}
