@@ -70,8 +70,8 @@ func (c *controls) run(cfg Config) (Result, error) {
 
 // firstSeed is where to begin, for mistakes that few runs show: a seed that has shown it.
 func firstSeed(name string) uint64 {
-	return max(1, map[string]uint64{"age-by-arrival": 7, "any-mark": 3, "claims-at-once": 4, "early-mark": 3, "early-leave": 206, "early-purge": 8, "early-vouch": 2,
-		"forgotten-losers": 11, "forgotten-parent": 8, "forgotten-readers": 37, "halves": 28, "hasty-leave": 37, "obey-when-stable": 3, "purged-counters": 4,
+	return max(1, map[string]uint64{"age-by-arrival": 7, "any-mark": 3, "claims-at-once": 4, "early-fold": 2, "early-mark": 3, "early-leave": 206, "early-purge": 8, "early-vouch": 2,
+		"forgotten-losers": 11, "forgotten-parent": 8, "forgotten-readers": 71, "halves": 28, "hasty-leave": 37, "obey-when-stable": 3, "purged-counters": 4,
 		"short-token": 2, "told-as-written": 24, "unfenced-slice": 9, "kept-windows": 3, "ignored-generation": 13}[name])
 }
 
@@ -84,7 +84,7 @@ func profile(name string) (Config, uint64) {
 		cfg.Merging = false
 	case "early-position", "late-position", "forgotten-readers":
 		cfg.Workers = true
-		return cfg, 60
+		return cfg, 200
 	case "slice-first", "unfenced-slice", "concurrent-claims", "forgotten-left", "shared-attempts", "early-requests", "early-takeover", "early-slice", "kept-windows", "kept-cache", "silent-late":
 		cfg.Locations, cfg.Duration, cfg.CommitsPerSecond, cfg.Global = 5, 25*time.Second, 1, true
 		return cfg, 60
