@@ -25,7 +25,7 @@ INSTALLED := node_modules/.package-lock.json
 %/$(INSTALLED): %/package.json %/package-lock.json
 	cd $* && npm ci --no-audit --no-fund
 
-.PHONY: build install dist packages vet format lint static test test-full test-binary test-stories test-sim race stress ci ci-foreground ci-background
+.PHONY: build install dist packages vet format lint static test test-full test-binary test-stories test-sim race race-units race-node stress ci ci-foreground ci-background
 .PHONY: jsc8 arangojs openapi client-js board console planet-200 console-check quickjs-check console-lint screenshots bench bench-go sim pipeline-kills region-faults fleet differ fuzz clean
 .DEFAULT_GOAL := build
 
@@ -123,8 +123,12 @@ UNRACED    = CrashWhileRotating|Damage|OpenRemovesPartialFlushOnFullDisk|EveryFa
 RACEFLAGS  = -race $(foreach p,ssa frontend backend/...,'-gcflags=github.com/tetratelabs/wazero/internal/engine/wazevo/$p=-dwarf=false -race=false')
 # By default the detector makes every process sleep for a second before it exits, and maps the shadow of each large allocation again.
 RACETEST   = GORACE='atexit_sleep_ms=50 clear_shadow_mmap_threshold=67108864' CGO_ENABLED=1 $(GOTEST) $(RACEFLAGS) -skip '^Test($(subst $() ,,$(UNRACED)))$$'
-race: test-binary
+race: race-units race-node
+
+race-units: test-binary
 	$(RACETEST) ./gateway/http $(RACE)
+
+race-node: test-binary
 	$(RACETEST) -parallel 4 ./node
 
 # Everything that decides a merge. With CI set, a test that would skip fails.
@@ -135,7 +139,7 @@ ci: build
 	$(MAKE) -k -j2 ci-foreground ci-background
 
 ci-foreground:
-	$(MAKE) -j1 format test test-stories console-check quickjs-check console-lint jsc8 arangojs openapi client-js $(CI_EXTRA) console race
+	$(MAKE) -j1 format test race-node test-stories console-check quickjs-check console-lint jsc8 arangojs openapi client-js $(CI_EXTRA) console race-units
 
 # These checks have no deadlines, so they run while the others wait.
 ci-background:
