@@ -2,6 +2,7 @@ package apptest
 
 import (
 	"testing"
+	"time"
 
 	"github.com/selvedge-db/selvedge/client"
 	"github.com/selvedge-db/selvedge/internal/testport"
@@ -51,6 +52,7 @@ func TestCopyOfWhatHasExpired(t *testing.T) {
 	must(t, fra.CutLink(ctx, "fra", "tok"))
 	must(t, fra.CutLink(ctx, "tok", "fra"))
 	update(tok, map[string]int{"value": 1})
+	wait(2 * time.Millisecond) // within one millisecond tok's stamp can be the later one, which keeps the entry alive
 	update(fra, map[string]int{"expireAt": 1_700_000_000})
 	read(func(m client.Message) bool { return m.Transaction == "" }) // the expiry notice, which belongs to no transaction
 	must(t, fra.HealLink(ctx, "fra", "tok"))

@@ -3,6 +3,7 @@ package apptest
 import (
 	"fmt"
 	"slices"
+	"strings"
 	"testing"
 )
 
@@ -36,7 +37,21 @@ func TestPromisesMergeAfterRestartsInAPartition(t *testing.T) {
 			p.stop()
 		}
 	}
-	runAll(func() { m.createCollection("users") })
+	runAll(func() {
+		m.createCollection("users")
+		// A location stores the others' versions in a round of upkeep. One that has activated its own promise has had such a round.
+		for i, name := range m.names[:2] {
+			m.createCollection(name)
+			own := "/collection/" + name + "/properties"
+			until(t, "upkeep at "+name, func() string {
+				r := rest(i).send("PUT", own, object{"invariants": object{"unique": [][]string{{"id"}}}})
+				if !strings.Contains(r.body, `"state":"active"`) {
+					return r.String()
+				}
+				return ""
+			})
+		}
+	})
 	for i, invariants := range []object{{"unique": [][]string{{"email"}}}, {"check": []string{"age >= 0"}}} {
 		m.launch(i)
 		m.processes[i].waitReady()
