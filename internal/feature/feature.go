@@ -91,9 +91,11 @@ const (
 	PipelineOptions = MergedDefinitions
 	// StateErasure adds the erasure of data subjects from the state of pipelines.
 	StateErasure = MergedDefinitions
+	// Commands adds the encoding in which data requests travel between machines and locations; see package dispatch.
+	Commands = 30
 
 	// Current is the level of this program.
-	Current = MergedDefinitions
+	Current = Commands
 )
 
 // levelInfo describes a level in error messages.
@@ -137,6 +139,7 @@ var table = [Current + 1]levelInfo{
 	SecretEncodings:   {name: "secrets in all URL encodings"},
 	AssignmentMarkers: {name: "the markers of roles and grants"},
 	MergedDefinitions: {name: "merged definitions, key-value groups or the newer options of pipelines", risk: "would misread them"},
+	Commands:          {name: "forwarded commands", risk: "would refuse them"},
 }
 
 // Name returns what a level introduced, for messages. The level is one of the constants.
