@@ -25,6 +25,9 @@ type Request struct {
 	Body           []byte
 	ReadOnly       bool // it changes nothing, so a second holder may run it again
 
+	// Command is an encoded command in place of the HTTP request. The Body of the Reply is then its encoded result.
+	Command []byte
+
 	// Region is the geo-partition in which the request must run, such as the rows that only EU locations store. If empty, the receiver chooses.
 	Region string
 	// The receiver sets these from the authenticated identity of its peer.

@@ -84,31 +84,36 @@ func (r *Regions) Send(ctx context.Context, to Destination, request *Request) (_
 	span, request := startSpan(ctx, request)
 	defer func() { endSpan(span, err) }()
 	body, err := encode(request)
-	switch {
-	case err != nil:
-	case to.Location != "":
-		body, err = r.directory.CallAt(ctx, to.Location, to.Ref, requestMethod, body)
-	case to.Key != "":
-		body, err = r.sendKeyed(ctx, to, body)
-	default:
-		body, err = r.directory.Call(ctx, to.Ref, requestMethod, body)
-	}
 	if err != nil {
+		return nil, err
+	}
+	if body, err = r.Call(ctx, to, requestMethod, body); err != nil {
 		return nil, err
 	}
 	reply := new(Reply)
 	return reply, decode(body, reply)
 }
 
+// Call invokes a method of the directory at the member that to chooses.
+func (r *Regions) Call(ctx context.Context, to Destination, method string, body []byte) ([]byte, error) {
+	switch {
+	case to.Location != "":
+		return r.directory.CallAt(ctx, to.Location, to.Ref, method, body)
+	case to.Key != "":
+		return r.sendKeyed(ctx, to, method, body)
+	}
+	return r.directory.Call(ctx, to.Ref, method, body)
+}
+
 // sendKeyed binds the key to a member before it sends, so that a concurrent repeat goes there too.
-func (r *Regions) sendKeyed(ctx context.Context, to Destination, body []byte) (reply []byte, err error) {
+func (r *Regions) sendKeyed(ctx context.Context, to Destination, method string, body []byte) (reply []byte, err error) {
 	hash := keyHash(to.Tenant + "/" + to.Fabric + "/" + to.Region + "/" + to.Key)
 	for range 2 { // the remembered member may have failed since
 		var location string
 		if location, err = r.locate(ctx, to.Ref); err != nil {
 			return nil, err
 		}
-		if reply, err = r.directory.CallAt(ctx, r.bind(hash, location), to.Ref, requestMethod, body); err == nil {
+		if reply, err = r.directory.CallAt(ctx, r.bind(hash, location), to.Ref, method, body); err == nil {
 			break
 		}
 		if e := errcode.From(err); !r.recordFailure(to.Ref, hash, e.Code == errcode.RegionUnreachable && !e.InDoubt) {
