@@ -1,0 +1,128 @@
+package node
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/selvedge-db/selvedge/api"
+	"github.com/selvedge-db/selvedge/internal/env"
+	"github.com/selvedge-db/selvedge/mesh"
+	"github.com/selvedge-db/selvedge/node/machine/rpc"
+	"github.com/selvedge-db/selvedge/node/regioncall"
+)
+
+// This file carries a region's calls over one hop. regioncalls.go chooses the hops.
+
+// send calls another location. Its errors omit internal network addresses, because clients read them.
+func (c regionCall) send(ctx context.Context, location string) ([]byte, error) {
+	n := c.node
+	systemVector, allLocations := n.regions.system.Load().fabric.Known()
+	m, joined := allLocations.ByName(location)
+	if !joined {
+		return nil, regioncall.Declined("is not part of the planet")
+	}
+	parent, err := n.find(c.Tenant, c.Fabric)
+	if err != nil {
+		return nil, err
+	}
+	c.System, c.Parent = systemVector, parent.fabric.Seen() // the version vectors that the receiver must catch up with
+	ctx, cancel := context.WithTimeout(ctx, c.timeLeft(ctx))
+	defer cancel()
+	reply, err := n.transport.CallPooled(ctx, mesh.Peer{Name: location, Address: n.addressOf(m)}, methodRegion, c.Encode())
+	switch {
+	case err == nil:
+		return regioncall.DecodeReply(reply)
+	case errors.Is(err, mesh.ErrUnsent) && errors.Is(err, mesh.ErrTooLarge):
+		return nil, api.Fail(api.BadParameter, "the request to region %q has more than %d bytes: split it, or send it to a member", c.Region, mesh.MaxCall)
+	case errors.Is(err, mesh.ErrUnsent):
+		return nil, regioncall.Declined("cannot be reached")
+	case hasCode(err, codeUnknownMethod):
+		return nil, regioncall.Declined("runs an older version")
+	}
+	return nil, c.inDoubt("location " + location)
+}
+
+func (c regionCall) timeLeft(ctx context.Context) time.Duration {
+	if end, ok := ctx.Deadline(); ok {
+		return max(end.Sub(time.UnixMilli(env.RealClock().WallMs())), time.Millisecond)
+	}
+	return regionCallTimeout
+}
+
+// relay passes the call to another machine of this location.
+func (c regionCall) relay(ctx context.Context, to *rpc.Conn) ([]byte, error) {
+	c.Timeout = c.timeLeft(ctx)
+	reply, err := to.Call(ctx, methodRegion, c.Encode())
+	if err != nil {
+		return nil, c.inDoubt("another machine")
+	}
+	return regioncall.DecodeReply(reply)
+}
+
+// inDoubt returns the error for a call that was sent but not answered, and so may have taken effect.
+func (c regionCall) inDoubt(receiver string) error {
+	err := api.Fail(api.RegionUnreachable, "the request for region %q went to %s, which has not answered", c.Region, receiver)
+	err.InDoubt = true
+	return err
+}
+
+// serveRelayedCall serves a call that another machine has relayed.
+func (d *regionDirectory) serveRelayedCall(ctx context.Context, message []byte) ([]byte, error) {
+	request, err := regioncall.Decode(message)
+	if err != nil {
+		return nil, err
+	}
+	ctx, cancel := context.WithTimeout(ctx, request.Timeout)
+	defer cancel()
+	c := regionCall{request, d.node}
+	if d.node.shared.follower == nil {
+		return regioncall.EncodeReply(c.route(ctx)), nil
+	}
+	return regioncall.EncodeReply(c.run(ctx)), nil
+}
+
+// serveLocationCall serves the call of another location.
+func (d *regionDirectory) serveLocationCall(ctx context.Context, from string, message []byte) ([]byte, error) {
+	request, err := regioncall.Decode(message)
+	if err != nil || request.Region == "" {
+		return nil, &mesh.CallError{Code: "malformed", Message: "the call names no region"}
+	}
+	c := regionCall{request, d.node}
+	c.From = from // the transport has checked this name against the certificate
+	if err := c.admit(ctx); err != nil {
+		return regioncall.EncodeReply(nil, err), nil
+	}
+	reply := regioncall.EncodeReply(c.run(ctx))
+	if len(reply) > mesh.MaxCall {
+		tooLarge := api.Fail(api.BadParameter, "the reply of region %q has more than %d bytes: ask for less, or ask a member", c.Region, mesh.MaxCall)
+		tooLarge.InDoubt = true
+		return regioncall.EncodeReply(nil, tooLarge), nil
+	}
+	return reply, nil
+}
+
+// admit waits until this location has applied all that the caller had seen of the system fabric (users, the list of regions) and of
+// the parent fabric (schemas). It declines the call if that takes too long, or if the calling location is not a replica of the parent.
+func (c regionCall) admit(ctx context.Context) error {
+	n := c.node
+	if !n.started.Load() {
+		return regioncall.Declined("is starting")
+	}
+	ctx, cancel := context.WithTimeout(ctx, regionCatchUpTimeout)
+	defer cancel()
+	for n.regions.system.Load().fabric.Await(ctx, c.System) == nil {
+		if parent, _ := n.find(c.Tenant, c.Fabric); parent != nil && parent.fabric.Here() && parent.fabric.Await(ctx, c.Parent) == nil {
+			_, members := parent.fabric.Known()
+			if _, joined := members.ByName(c.From); !joined {
+				return regioncall.Declined(fmt.Sprintf("does not know %s as a member of the fabric", c.From))
+			}
+			return nil
+		}
+		if env.Sleep(ctx, n.env.Clock, copyPollInterval) != nil { // the parent is new, or moves to another machine
+			break
+		}
+	}
+	return regioncall.Declined(fmt.Sprintf("lacks changes that %s has seen", c.From))
+}
