@@ -13,7 +13,7 @@ import (
 	web_ "github.com/selvedge-db/selvedge/gateway/http"
 	"github.com/selvedge-db/selvedge/gateway/mqtt"
 	"github.com/selvedge-db/selvedge/internal/env"
-	"github.com/selvedge-db/selvedge/node/machine/rpc"
+	"github.com/selvedge-db/selvedge/internal/rpc"
 )
 
 // In a location with several machines, each serves requests, but tenants' usage, the audit log and the metrics (together, the "accounts")

@@ -6,7 +6,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/selvedge-db/selvedge/access"
-	"github.com/selvedge-db/selvedge/node/machine/rpc"
+	"github.com/selvedge-db/selvedge/internal/rpc"
 )
 
 // callScrape asks a delegate, a machine that runs fabrics for the location's leader, for the metrics of their pipelines, functions and

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/selvedge-db/selvedge/api/audit"
-	"github.com/selvedge-db/selvedge/node/machine/rpc"
+	"github.com/selvedge-db/selvedge/internal/rpc"
 )
 
 // LinkAccounts makes follower report its metrics, usage and audit entries to owner, as the machines of one location do, until unlink is called.

@@ -11,7 +11,7 @@ import (
 	"github.com/selvedge-db/selvedge/access"
 	"github.com/selvedge-db/selvedge/api"
 	"github.com/selvedge-db/selvedge/api/functions"
-	"github.com/selvedge-db/selvedge/node/machine/rpc"
+	"github.com/selvedge-db/selvedge/internal/rpc"
 )
 
 // fabricCollector exports the metrics of fabrics to one caller. Fabrics of other tenants get

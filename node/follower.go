@@ -11,8 +11,8 @@ import (
 	"github.com/selvedge-db/selvedge/api"
 	"github.com/selvedge-db/selvedge/api/routing"
 	web_ "github.com/selvedge-db/selvedge/gateway/http"
+	"github.com/selvedge-db/selvedge/internal/rpc"
 	"github.com/selvedge-db/selvedge/node/machine"
-	"github.com/selvedge-db/selvedge/node/machine/rpc"
 	"github.com/selvedge-db/selvedge/store/replicated"
 )
 

@@ -10,8 +10,8 @@ import (
 	"sync/atomic"
 
 	"github.com/selvedge-db/selvedge/api"
+	"github.com/selvedge-db/selvedge/internal/rpc"
 	"github.com/selvedge-db/selvedge/mesh"
-	"github.com/selvedge-db/selvedge/node/machine/rpc"
 	"github.com/selvedge-db/selvedge/replication"
 	"github.com/selvedge-db/selvedge/store/replicated"
 )

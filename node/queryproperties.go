@@ -5,7 +5,7 @@ import (
 	"encoding/json"
 
 	"github.com/selvedge-db/selvedge/api/offload"
-	"github.com/selvedge-db/selvedge/node/machine/rpc"
+	"github.com/selvedge-db/selvedge/internal/rpc"
 )
 
 // These messages keep the query settings equal on a location's leading machine (the owner) and its followers.

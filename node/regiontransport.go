@@ -8,8 +8,8 @@ import (
 
 	"github.com/selvedge-db/selvedge/api"
 	"github.com/selvedge-db/selvedge/internal/env"
+	"github.com/selvedge-db/selvedge/internal/rpc"
 	"github.com/selvedge-db/selvedge/mesh"
-	"github.com/selvedge-db/selvedge/node/machine/rpc"
 	"github.com/selvedge-db/selvedge/node/regioncall"
 )
 

@@ -7,7 +7,7 @@ import (
 
 	gateway "github.com/selvedge-db/selvedge/gateway/http"
 	"github.com/selvedge-db/selvedge/internal/backoff"
-	"github.com/selvedge-db/selvedge/node/machine/rpc"
+	"github.com/selvedge-db/selvedge/internal/rpc"
 	"github.com/selvedge-db/selvedge/store/kv/pebble"
 	"github.com/selvedge-db/selvedge/store/replicated"
 )
