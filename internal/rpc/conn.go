@@ -1,4 +1,4 @@
-// Package rpc carries calls and notifications in both directions over one connection between two machines.
+// Package rpc carries calls and notifications in both directions over one connection between two machines, of one location or of two.
 //
 //   - Senders never wait for the network. They add to a queue, which one goroutine sends in few writes.
 //   - Notifications arrive in order, and before any call or reply that was sent after them. None is lost while the
@@ -11,6 +11,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"net"
 	"sync"
 	"sync/atomic"
@@ -19,17 +20,20 @@ import (
 	"github.com/selvedge-db/selvedge/internal/env"
 )
 
-// ErrClosed marks the errors of a Conn that has ended. A call that fails with it may have run.
+// ErrClosed marks the errors of a Conn that has ended. A call that fails with it may have run, unless it is also ErrUnsent.
 var ErrClosed = errors.New("the connection between the machines is closed")
+
+// ErrUnsent marks the error of a call that the other end has certainly not received.
+var ErrUnsent = errors.New("the call was not sent")
 
 // RemoteError is the text of an error that the other end returned.
 type RemoteError string
 
 func (e RemoteError) Error() string { return string(e) }
 
-// Conn is one end of a connection. Call Handle and Listen before Start; the other methods are safe for concurrent use.
+// Conn is one end of a connection. Call Handle, Listen and Limit before Start; the other methods are safe for concurrent use.
 type Conn struct {
-	netConn     net.Conn
+	netConn     io.ReadWriteCloser
 	clock       env.Clock
 	idleTimeout time.Duration
 	ctx         context.Context
@@ -40,6 +44,9 @@ type Conn struct {
 	received    atomic.Bool // a byte has arrived since the last tick
 	wrote       atomic.Bool // a byte has left since the last tick
 	work        sync.WaitGroup
+	maxChunks   int               // of a received message
+	nextCall    chan incomingCall // to a worker that is idle
+	idleWorkers atomic.Int32
 
 	mu              sync.Mutex
 	lastID          uint64
@@ -48,30 +55,37 @@ type Conn struct {
 }
 
 // New takes over a connection. It ends with ctx, or when nothing has arrived for idleTimeout, which must be positive and about the same at both ends.
-func New(ctx context.Context, network net.Conn, clock env.Clock, idleTimeout time.Duration) *Conn {
+func New(ctx context.Context, network io.ReadWriteCloser, clock env.Clock, idleTimeout time.Duration) *Conn {
 	c := &Conn{
 		netConn: network, clock: clock, idleTimeout: idleTimeout,
 		handlers:        map[string]func(context.Context, []byte) ([]byte, error){},
 		listeners:       map[string]func([]byte){},
 		out:             outbox{limit: maxQueuedBytes, ready: make(chan struct{}, 1)},
+		maxChunks:       maxBodyBytes / chunkBytes,
+		nextCall:        make(chan incomingCall),
 		pendingCalls:    map[uint64]chan message{},
 		runningHandlers: map[uint64]context.CancelFunc{},
 	}
 	c.ctx, c.cancel = context.WithCancelCause(ctx)
 	context.AfterFunc(c.ctx, func() {
-		_ = network.SetDeadline(time.Unix(1, 0)) // frees the reader at once; closing TLS can wait for the peer
+		if socket, ok := network.(net.Conn); ok {
+			_ = socket.SetDeadline(time.Unix(1, 0)) // frees the reader at once; closing TLS can wait for the peer
+		}
 		_ = network.Close()
 	})
 	return c
 }
 
-// Handle registers a method. Each call runs on its own goroutine and owns its body. It must not change its reply after returning.
+// Handle registers a method. Calls run concurrently, and each owns its body. A handler must not change its reply after returning.
 func (c *Conn) Handle(method string, handler func(ctx context.Context, body []byte) ([]byte, error)) {
 	c.handlers[method] = handler
 }
 
 // Listen registers a topic. The listener owns the body. It runs on the goroutine that reads the connection, so it must not block.
 func (c *Conn) Listen(topic string, listener func(body []byte)) { c.listeners[topic] = listener }
+
+// Limit makes a received message end the connection if it exceeds a size, which is rounded up to whole chunks.
+func (c *Conn) Limit(bytes int) { c.maxChunks = (bytes + chunkBytes - 1) / chunkBytes }
 
 // Start begins to read and write. Earlier calls and notifications wait in the queue until then.
 func (c *Conn) Start() {
@@ -87,7 +101,7 @@ func (c *Conn) Start() {
 // Call runs a method at the other end. If ctx ends first, so does the context of the handler. The caller may reuse body afterwards.
 func (c *Conn) Call(ctx context.Context, method string, body []byte) ([]byte, error) {
 	if err := ctx.Err(); err != nil {
-		return nil, err
+		return nil, fmt.Errorf("%w: %w", ErrUnsent, err)
 	}
 	replies := make(chan message, 1)
 	c.mu.Lock()
@@ -96,15 +110,17 @@ func (c *Conn) Call(ctx context.Context, method string, body []byte) ([]byte, er
 	c.pendingCalls[id] = replies
 	c.mu.Unlock()
 	err := c.send(header{callFrame, id}, method, body)
-	if err == nil {
-		select {
-		case reply := <-replies:
-			return reply.result()
-		case <-ctx.Done():
-			err = ctx.Err()
-		case <-c.ctx.Done():
-			err = c.err()
-		}
+	if err != nil {
+		c.takePendingCall(id)
+		return nil, fmt.Errorf("%w: %w", ErrUnsent, err)
+	}
+	select {
+	case reply := <-replies:
+		return reply.result()
+	case <-ctx.Done():
+		err = ctx.Err()
+	case <-c.ctx.Done():
+		err = c.err()
 	}
 	if c.takePendingCall(id) == nil { // the reply arrived at the same time
 		return (<-replies).result()

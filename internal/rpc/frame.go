@@ -77,13 +77,14 @@ func (m message) result() ([]byte, error) {
 
 // frameReader assembles messages. It allocates as chunks arrive, so a wrong length costs no memory.
 type frameReader struct {
-	from    *bufio.Reader
-	partial map[header][][]byte
-	scratch [maxNameBytes]byte
+	from      *bufio.Reader
+	partial   map[header][][]byte
+	maxChunks int
+	scratch   [maxNameBytes]byte
 }
 
-func newFrameReader(from io.Reader) *frameReader {
-	return &frameReader{from: bufio.NewReaderSize(from, chunkBytes/2), partial: map[header][][]byte{}}
+func newFrameReader(from io.Reader, maxChunks int) *frameReader {
+	return &frameReader{from: bufio.NewReaderSize(from, chunkBytes/2), partial: map[header][][]byte{}, maxChunks: maxChunks}
 }
 
 // next returns the next whole message. The name is valid until the next call.
@@ -98,7 +99,7 @@ func (r *frameReader) next() (m message, name []byte, err error) {
 		if fields[1] > 1 || length > chunkBytes || continues && length < chunkBytes {
 			return m, nil, errMalformed
 		}
-		if m.earlierChunks = r.partial[m.header]; len(m.earlierChunks) >= maxBodyBytes/chunkBytes {
+		if m.earlierChunks = r.partial[m.header]; len(m.earlierChunks) >= r.maxChunks {
 			return m, nil, errTooLarge
 		}
 		name, m.lastChunk = r.scratch[:fields[2]], make([]byte, length)

@@ -19,7 +19,8 @@ func (r activityReader) Read(into []byte) (int, error) {
 }
 
 func (c *Conn) read() error {
-	frames := newFrameReader(activityReader{c})
+	defer close(c.nextCall)
+	frames := newFrameReader(activityReader{c}, c.maxChunks)
 	for {
 		m, name, err := frames.next()
 		if err != nil || c.ctx.Err() != nil {
@@ -52,13 +53,43 @@ func (c *Conn) startHandler(call message, method []byte) {
 	c.mu.Lock()
 	c.runningHandlers[call.id] = cancel
 	c.mu.Unlock()
-	c.work.Go(func() {
-		defer c.cancelHandler(call.id)
-		body, err := handler(ctx, call.body())
-		if ctx.Err() == nil {
-			c.reply(call.id, body, err)
+	next := incomingCall{call, ctx, handler}
+	select {
+	case c.nextCall <- next:
+	default:
+		c.startWorker(next)
+	}
+}
+
+type incomingCall struct {
+	message
+	ctx     context.Context
+	handler func(context.Context, []byte) ([]byte, error)
+}
+
+const maxIdleWorkers = 128
+
+// startWorker starts a goroutine that stays for further calls, because growing a new stack costs about as much as a point read.
+func (c *Conn) startWorker(first incomingCall) {
+	c.work.Add(1)
+	go func(call incomingCall) {
+		defer c.work.Done()
+		for ok := true; ok; call, ok = c.awaitCall() {
+			body, err := call.handler(call.ctx, call.body())
+			if call.ctx.Err() == nil {
+				c.reply(call.id, body, err)
+			}
+			c.cancelHandler(call.id)
 		}
-	})
+	}(first)
+}
+
+func (c *Conn) awaitCall() (call incomingCall, ok bool) {
+	defer c.idleWorkers.Add(-1)
+	if c.idleWorkers.Add(1) <= maxIdleWorkers {
+		call, ok = <-c.nextCall
+	}
+	return call, ok
 }
 
 func (c *Conn) cancelHandler(id uint64) {

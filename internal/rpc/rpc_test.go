@@ -63,6 +63,42 @@ func TestCallsInBothDirections(t *testing.T) {
 	})
 }
 
+// Each write takes a millisecond of virtual time, so the time counts the writes.
+func TestConcurrentCallsShareWritesAndLoneCallDoesNotWait(t *testing.T) {
+	t.Parallel()
+	withPair(t, func(t *testing.T, a, b *Conn) {
+		a.Start()
+		b.Start()
+		for callers, writes := range map[int]time.Duration{1: 2, 4 * maxIdleWorkers: 4} {
+			began := time.Now()
+			var calls sync.WaitGroup
+			for range callers {
+				calls.Go(func() { checkEcho(t, a, 100) })
+			}
+			calls.Wait()
+			if took := time.Since(began); took > writes*time.Millisecond {
+				t.Errorf("%d calls took %v", callers, took)
+			}
+		}
+	})
+}
+
+func TestMessageAboveLimitEndsConnection(t *testing.T) {
+	t.Parallel()
+	withPair(t, func(t *testing.T, a, b *Conn) {
+		b.Limit(2 * chunkBytes)
+		a.Start()
+		b.Start()
+		checkEcho(t, a, 2*chunkBytes)
+		if _, err := a.Call(t.Context(), "echo", make([]byte, 2*chunkBytes+1)); !errors.Is(err, ErrClosed) || errors.Is(err, ErrUnsent) {
+			t.Errorf("the large call: %v", err)
+		}
+		if _, err := a.Call(t.Context(), "echo", nil); !errors.Is(err, ErrClosed) || !errors.Is(err, ErrUnsent) {
+			t.Errorf("the next call: %v", err)
+		}
+	})
+}
+
 func TestErrorsLeaveTheConnectionOpen(t *testing.T) {
 	t.Parallel()
 	withPair(t, func(t *testing.T, a, b *Conn) {
@@ -218,7 +254,7 @@ func TestFrames(t *testing.T) {
 	}
 	frames, _ := appendFrame(nil, header{callFrame, 7}, "m", make([]byte, chunkBytes+1))
 	frames, _ = appendFrame(frames, header{cancelFrame, 7}, "", nil)
-	r := newFrameReader(bytes.NewReader(frames))
+	r := newFrameReader(bytes.NewReader(frames), 2)
 	if _, _, err := r.next(); err != nil || len(r.partial) > 0 {
 		t.Errorf("%v; a cancelled call leaves %d partial messages", err, len(r.partial))
 	}
@@ -229,7 +265,7 @@ func FuzzFrameReader(f *testing.F) {
 		f.Add([]byte(seed))
 	}
 	f.Fuzz(func(t *testing.T, data []byte) {
-		r := newFrameReader(bytes.NewReader(data))
+		r := newFrameReader(bytes.NewReader(data), 2)
 		for m, name, err := r.next(); err == nil; m, name, err = r.next() {
 			if frame, _ := appendFrame(nil, m.header, string(name), m.lastChunk); !bytes.Contains(data, frame) || len(m.body()) > len(data) {
 				t.Fatalf("the input lacks the frame %q", frame)

@@ -2,6 +2,7 @@ package rpc
 
 import (
 	"fmt"
+	"runtime"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -114,6 +115,9 @@ func (c *Conn) write() error {
 			case <-c.out.ready:
 			case <-c.ctx.Done():
 			}
+			if c.hasConcurrentCalls() {
+				runtime.Gosched() // lets goroutines that are ready to run add their frames to this write
+			}
 			continue
 		}
 		if _, err := c.netConn.Write(frames); err != nil {
@@ -123,4 +127,10 @@ func (c *Conn) write() error {
 		c.wrote.Store(true)
 	}
 	return nil
+}
+
+func (c *Conn) hasConcurrentCalls() bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return len(c.pendingCalls)+len(c.runningHandlers) > 1
 }
