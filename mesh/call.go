@@ -1,6 +1,7 @@
 package mesh
 
 import (
+	"bytes"
 	"context"
 	"encoding/binary"
 	"errors"
@@ -103,14 +104,13 @@ func callOnce(ctx context.Context, t *Transport, name, address, method string, b
 
 // invoke sends a call over a connection to the named peer, and waits for the reply.
 func invoke(ctx context.Context, t *Transport, conn *grpc.ClientConn, name, method string, body []byte) ([]byte, error) {
-	head := binary.AppendUvarint(nil, ProtocolVersion)
-	head = appendString(appendString(head, t.cfg.Name), method)
+	head := appendRequestHead(nil, t.cfg.Name, method)
 	var reply incoming
 	if err := conn.Invoke(ctx, callMethod, &outgoing{head, body}, &reply); err != nil {
 		return nil, explain(err)
 	}
 	defer reply.release()
-	answer, callErr := decodeReply(reply.bytes())
+	answer, callErr := decodeReply(bytes.Clone(reply.bytes()))
 	if err := t.travel(ctx, name, t.cfg.Name); err != nil {
 		return nil, err
 	}
@@ -133,17 +133,21 @@ func (t *Transport) travel(ctx context.Context, from, to string) error {
 	return nil
 }
 
+func appendRequestHead(b []byte, from, method string) []byte {
+	return appendString(appendString(binary.AppendUvarint(b, ProtocolVersion), from), method)
+}
+
 func appendString(b []byte, s string) []byte {
 	return append(binary.AppendUvarint(b, uint64(len(s))), s...)
 }
 
-// decodeReply copies what it gives.
+// decodeReply keeps the body in the given bytes.
 func decodeReply(b []byte) ([]byte, error) {
 	if len(b) == 0 || b[0] > replyError {
 		return nil, malformed("reply of a call")
 	}
 	if b[0] == replyBody {
-		return append([]byte{}, b[1:]...), nil
+		return b[1:], nil
 	}
 	code, b, ok := cutString(b[1:], maxMethod)
 	if !ok {
@@ -185,9 +189,9 @@ func decodeRequest(b []byte) (from, method string, body []byte, err error) {
 	return from, method, b, nil
 }
 
-// answer serves one call.
-func (t *Transport) answer(ctx context.Context, request *incoming) (*outgoing, error) {
-	from, method, body, err := decodeRequest(request.bytes())
+// answer serves one call. The handler may keep the memory of request.
+func (t *Transport) answer(ctx context.Context, request []byte) (*outgoing, error) {
+	from, method, body, err := decodeRequest(request)
 	if err != nil {
 		return nil, refusal(err)
 	}
@@ -207,8 +211,7 @@ func (t *Transport) answer(ctx context.Context, request *incoming) (*outgoing, e
 	if t.cfg.OnCall == nil {
 		return &outgoing{head: encodeRefusal(&CallError{"unknown", "this location answers no calls"})}, nil
 	}
-	// The handler may keep the body; the buffer goes back to gRPC.
-	reply, err := t.cfg.OnCall(ctx, from, method, append([]byte{}, body...))
+	reply, err := t.cfg.OnCall(ctx, from, method, body)
 	if err != nil {
 		return &outgoing{head: encodeRefusal(err)}, nil
 	}

@@ -8,16 +8,22 @@ import (
 	"time"
 
 	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/connectivity"
+	"google.golang.org/grpc/status"
 
 	"github.com/selvedge-db/selvedge/internal/env"
+	"github.com/selvedge-db/selvedge/internal/rpc"
 )
 
 // ErrUnsent is wrapped in an error of CallPooled if the peer has certainly not received the call, so that a retry is safe.
 var ErrUnsent = errors.New("mesh: the call was not sent")
 
-// connIdleTimeout is the minimum idle time before a pooled connection is closed.
-const connIdleTimeout = time.Minute
+const (
+	connIdleTimeout   = time.Minute      // the minimum idle time before a pooled connection is closed
+	pooledCallTimeout = 10 * time.Minute // for callers without a deadline
+	maxPooledCalls    = 1024             // in flight on one connection; further ones wait
+)
 
 // connPool holds the connections that CallPooled reuses. Each Transport has one, in its field kept.
 type connPool struct {
@@ -25,22 +31,28 @@ type connPool struct {
 	conns map[string]*pooledConn // by address
 }
 
-// pooledConn is one reusable connection. The pool's lock guards its fields.
+// pooledConn is one reusable connection.
 type pooledConn struct {
-	conn    *grpc.ClientConn
-	unwatch context.CancelFunc // stops closeIdle
-	calls   int                // calls in flight
-	used    bool               // used since the last idle check
-	retired bool               // takes no new calls; the last call closes it
+	conn   *grpc.ClientConn
+	ctx    context.Context // ends with the connection
+	cancel context.CancelFunc
+	slots  chan struct{} // has an element for each call that was sent and not answered
+	opened chan struct{} // closed when stream and err are set
+	stream *rpc.Conn     // nil for an older peer, which takes a gRPC call for each call
+	err    error
+
+	// The pool's lock guards these.
+	calls   int  // calls in flight
+	used    bool // used since the last idle check
+	retired bool // takes no new calls; the last call closes it
 }
 
-// CallPooled is like Call, but reuses a pooled connection, which saves two round trips and a handshake each time. ctx needs a deadline.
+// CallPooled is like Call, but shares a connection and its writes with other calls. The context of the handler ends with ctx, or
+// after TimeLeft.
 func (t *Transport) CallPooled(ctx context.Context, to Peer, method string, body []byte) ([]byte, error) {
 	if len(method) > maxMethod || len(body) > MaxCall {
 		return nil, fmt.Errorf("%w: %w", ErrUnsent, ErrTooLarge)
 	}
-	ctx, stop := t.whileOpen(ctx)
-	defer stop()
 	if err := t.travel(ctx, t.cfg.Name, to.Name); err != nil { // emulates the network link to the peer
 		return nil, fmt.Errorf("%w: %w", ErrUnsent, err)
 	}
@@ -48,31 +60,65 @@ func (t *Transport) CallPooled(ctx context.Context, to Peer, method string, body
 	if err != nil {
 		return nil, fmt.Errorf("%w: %w", ErrUnsent, err)
 	}
-	var reply []byte
-	if err = waitReady(ctx, pooled.conn); err == nil {
-		reply, err = invoke(ctx, t, pooled.conn, to.Name, method, body)
-	}
-	var refused *CallError
-	broken := err != nil && !errors.As(err, &refused) && !errors.Is(ctx.Err(), context.Canceled)
+	reply, err := pooled.call(ctx, t, to.Name, method, body)
+	_, refused := errors.AsType[*CallError](err)
+	broken := err != nil && !refused && !errors.Is(ctx.Err(), context.Canceled)
 	t.kept.release(to.Address, pooled, 1, broken)
 	return reply, err
 }
 
-// waitReady blocks until the connection can send a call.
-func waitReady(ctx context.Context, conn *grpc.ClientConn) error {
-	for {
-		state := conn.GetState()
-		switch state {
-		case connectivity.Ready:
-			return nil
-		case connectivity.Idle:
-			conn.Connect()
-		case connectivity.TransientFailure, connectivity.Shutdown:
-			return fmt.Errorf("%w: no connection", ErrUnsent)
+// TimeLeft returns how long the receiver of a call may work on it: until the deadline of ctx, or ten minutes if it has none.
+func TimeLeft(ctx context.Context) time.Duration {
+	if end, ok := ctx.Deadline(); ok {
+		return max(end.Sub(time.UnixMilli(env.RealClock().WallMs())), time.Millisecond)
+	}
+	return pooledCallTimeout
+}
+
+func (p *pooledConn) call(ctx context.Context, t *Transport, name, method string, body []byte) ([]byte, error) {
+	if err := p.takeSlot(ctx); err != nil {
+		return nil, fmt.Errorf("%w: %w", ErrUnsent, err)
+	}
+	defer func() { <-p.slots }()
+	if p.stream != nil {
+		return invokeStreamed(ctx, t, p.stream, name, method, body)
+	}
+	ctx, cancel := context.WithTimeout(ctx, TimeLeft(ctx))
+	defer cancel()
+	return invoke(ctx, t, p.conn, name, method, body)
+}
+
+// takeSlot waits until the connection can send another call. It tries each step without ctx first, which is much cheaper.
+func (p *pooledConn) takeSlot(ctx context.Context) error {
+	if !p.hasOpened() {
+		select {
+		case <-p.opened:
+		case <-ctx.Done():
+			return ctx.Err()
 		}
-		if !conn.WaitForStateChange(ctx, state) {
-			return fmt.Errorf("%w: %w", ErrUnsent, ctx.Err())
-		}
+	}
+	if p.err != nil {
+		return p.err
+	}
+	select {
+	case p.slots <- struct{}{}:
+		return nil
+	default:
+	}
+	select {
+	case p.slots <- struct{}{}:
+		return nil
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+}
+
+func (p *pooledConn) hasOpened() bool {
+	select {
+	case <-p.opened:
+		return true
+	default:
+		return false
 	}
 }
 
@@ -82,12 +128,11 @@ func acquireConn(t *Transport, address string) (*pooledConn, error) {
 	pool.mu.Lock()
 	defer pool.mu.Unlock()
 	pooled := pool.conns[address]
-	if pooled == nil {
+	if pooled == nil || pooled.ctx.Err() != nil {
 		conn, err := t.connect(address)
 		if err != nil {
 			return nil, err
 		}
-		pooled = &pooledConn{conn: conn}
 		t.mu.Lock()
 		defer t.mu.Unlock()
 		if t.closed {
@@ -96,18 +141,52 @@ func acquireConn(t *Transport, address string) (*pooledConn, error) {
 		if pool.conns == nil {
 			pool.conns = map[string]*pooledConn{}
 		}
+		pooled = startConn(t, address, conn)
 		pool.conns[address] = pooled
-		var watched context.Context
-		watched, pooled.unwatch = context.WithCancel(t.ctx)
-		t.wg.Go(func() { closeIdle(watched, t, address, pooled) })
 	}
 	pooled.calls, pooled.used = pooled.calls+1, true
 	return pooled, nil
 }
 
-// closeIdle retires a connection when it has been idle or ctx ends.
-func closeIdle(ctx context.Context, t *Transport, address string, pooled *pooledConn) {
-	for used := true; used && env.Sleep(ctx, t.cfg.Env.Clock, connIdleTimeout) == nil; {
+func startConn(t *Transport, address string, conn *grpc.ClientConn) *pooledConn {
+	p := &pooledConn{conn: conn, slots: make(chan struct{}, maxPooledCalls), opened: make(chan struct{})}
+	p.ctx, p.cancel = context.WithCancel(t.ctx)
+	t.wg.Go(func() { p.hold(t) })
+	t.wg.Go(func() { closeIdle(t, address, p) })
+	return p
+}
+
+// hold opens the connection, and closes it when it has failed or is cancelled. It does not reconnect, because the peer may come back
+// with another version.
+func (p *pooledConn) hold(t *Transport) {
+	defer func() { _ = p.conn.Close() }()
+	defer p.cancel()
+	p.open(t)
+	switch {
+	case p.stream != nil:
+		<-p.stream.Context().Done()
+		p.cancel()
+		p.stream.Wait()
+	case p.err == nil:
+		p.conn.WaitForStateChange(p.ctx, connectivity.Ready)
+	}
+}
+
+func (p *pooledConn) open(t *Transport) {
+	defer close(p.opened)
+	limit, cancel := context.WithTimeout(p.ctx, callSilenceTimeout)
+	defer cancel()
+	stop := context.AfterFunc(limit, p.cancel)
+	defer stop()
+	p.stream, p.err = t.openCalls(p.ctx, p.conn)
+	if status.Code(p.err) == codes.Unimplemented {
+		p.err = nil
+	}
+}
+
+// closeIdle retires a connection when it has been idle or has ended.
+func closeIdle(t *Transport, address string, pooled *pooledConn) {
+	for used := true; used && env.Sleep(pooled.ctx, t.cfg.Env.Clock, connIdleTimeout) == nil; {
 		t.kept.mu.Lock()
 		used, pooled.used = pooled.used, false
 		t.kept.mu.Unlock()
@@ -122,11 +201,10 @@ func (p *connPool) release(address string, pooled *pooledConn, calls int, retire
 	pooled.calls, pooled.retired = pooled.calls-calls, pooled.retired || retire
 	if pooled.retired && p.conns[address] == pooled {
 		delete(p.conns, address)
-		pooled.unwatch()
 	}
 	last := pooled.retired && pooled.calls == 0
 	p.mu.Unlock()
 	if last {
-		_ = pooled.conn.Close() // it may be closed already
+		pooled.cancel()
 	}
 }

@@ -24,6 +24,7 @@ const (
 	kindPing  byte = 2
 	kindPong  byte = 3
 	kindData  byte = 4
+	kindCalls byte = 5 // only on a stream of calls, see callstream.go
 
 	flagClass      byte = 1
 	flagCompressed byte = 2

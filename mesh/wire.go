@@ -1,6 +1,7 @@
 package mesh
 
 import (
+	"bytes"
 	"context"
 	"crypto/x509"
 	"errors"
@@ -20,6 +21,7 @@ const (
 	service      = "selvedge.mesh"
 	streamMethod = "/" + service + "/Stream"
 	callMethod   = "/" + service + "/Call"
+	callsMethod  = "/" + service + "/Calls"
 
 	// Windows of one stream: 4 MiB carry 16 MiB/s over a round trip of 250 ms.
 	streamWindow     = 4 << 20
@@ -53,6 +55,9 @@ type rawCodec struct{}
 func (rawCodec) Name() string { return "selvedge-raw" }
 
 func (rawCodec) Marshal(v any) (mem.BufferSlice, error) {
+	if pooled, ok := v.(mem.Buffer); ok {
+		return mem.BufferSlice{pooled}, nil
+	}
 	m, ok := v.(*outgoing)
 	if !ok {
 		return nil, fmt.Errorf("mesh: cannot send a %T", v)
@@ -76,7 +81,8 @@ func (rawCodec) Unmarshal(data mem.BufferSlice, v any) error {
 // endpoint is what gRPC calls for the service; Transport is the only one.
 type endpoint interface {
 	accept(grpc.ServerStream) error
-	answer(context.Context, *incoming) (*outgoing, error)
+	acceptCalls(grpc.ServerStream) error
+	answer(context.Context, []byte) (*outgoing, error)
 }
 
 func newServer(e endpoint, id *Identity) *grpc.Server {
@@ -101,6 +107,11 @@ func newServer(e endpoint, id *Identity) *grpc.Server {
 			Handler:       func(_ any, s grpc.ServerStream) error { return e.accept(s) },
 			ServerStreams: true,
 			ClientStreams: true,
+		}, {
+			StreamName:    "Calls",
+			Handler:       func(_ any, s grpc.ServerStream) error { return e.acceptCalls(s) },
+			ServerStreams: true,
+			ClientStreams: true,
 		}},
 	}, e)
 	return s
@@ -116,7 +127,7 @@ func serveCall(srv any, ctx context.Context, decode func(any) error, _ grpc.Unar
 	if !ok {
 		return nil, status.Error(codes.Internal, "mesh: wrong service")
 	}
-	reply, err := e.answer(ctx, &request)
+	reply, err := e.answer(ctx, bytes.Clone(request.bytes())) // the buffer goes back to gRPC
 	if err != nil {
 		return nil, err
 	}
