@@ -31,8 +31,7 @@ import (
 const (
 	methodRegion = "region" // between locations, and in both directions between machines
 
-	regionCallTimeout    = 10 * time.Minute // for callers without a deadline
-	regionCatchUpTimeout = 2 * time.Second  // limits the wait for entries that the caller has seen; the caller then tries another member
+	regionCatchUpTimeout = 2 * time.Second // limits the wait for entries that the caller has seen; the caller then tries another member
 )
 
 // regionCall is one RPC to a region as it passes through this machine.

@@ -39,6 +39,7 @@ type regionDirectory struct {
 	cached    atomic.Pointer[regionCatalog]
 	rebuildMu sync.Mutex // held while the catalog is rebuilt
 	handlers  sync.Map   // method to regional.Handler
+	addresses sync.Map   // name of a location to cachedAddress
 	creating  sync.Map   // the regional.Refs whose creation this location is coordinating
 	// absent returns an empty stand-in for a parent that this machine does not have yet.
 	absent func() *fabric.Fabric

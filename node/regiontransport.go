@@ -4,10 +4,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"time"
 
 	"github.com/selvedge-db/selvedge/api"
+	"github.com/selvedge-db/selvedge/clock"
+	"github.com/selvedge-db/selvedge/fabric/member"
 	"github.com/selvedge-db/selvedge/internal/env"
+	"github.com/selvedge-db/selvedge/internal/feature"
 	"github.com/selvedge-db/selvedge/internal/rpc"
 	"github.com/selvedge-db/selvedge/mesh"
 	"github.com/selvedge-db/selvedge/node/regioncall"
@@ -28,9 +30,7 @@ func (c regionCall) send(ctx context.Context, location string) ([]byte, error) {
 		return nil, err
 	}
 	c.System, c.Parent = systemVector, parent.fabric.Seen() // the version vectors that the receiver must catch up with
-	ctx, cancel := context.WithTimeout(ctx, c.timeLeft(ctx))
-	defer cancel()
-	reply, err := n.transport.CallPooled(ctx, mesh.Peer{Name: location, Address: n.addressOf(m)}, methodRegion, c.Encode())
+	reply, err := c.callLocation(ctx, mesh.Peer{Name: location, Address: n.regions.addressOf(m, systemVector)})
 	switch {
 	case err == nil:
 		return regioncall.DecodeReply(reply)
@@ -44,16 +44,43 @@ func (c regionCall) send(ctx context.Context, location string) ([]byte, error) {
 	return nil, c.inDoubt("location " + location)
 }
 
-func (c regionCall) timeLeft(ctx context.Context) time.Duration {
-	if end, ok := ctx.Deadline(); ok {
-		return max(end.Sub(time.UnixMilli(env.RealClock().WallMs())), time.Millisecond)
+// callLocation sends the call in a form that the peer reads.
+func (c regionCall) callLocation(ctx context.Context, to mesh.Peer) ([]byte, error) {
+	n := c.node
+	if n.regions.system.Load().fabric.FeatureLevel() >= feature.Commands {
+		// The level lags when a peer restarts with an older version. That one refuses the head, before it runs anything.
+		if reply, err := n.transport.CallPooled(ctx, to, methodRegion, c.Encode()); err == nil || !hasCode(err, codeMalformedCall) {
+			return reply, err
+		}
 	}
-	return regionCallTimeout
+	return n.transport.CallPooled(ctx, to, methodRegion, c.EncodeJSON())
 }
 
-// relay passes the call to another machine of this location.
+const codeMalformedCall = "malformed"
+
+// cachedAddress is the address of a location at one version of the system fabric.
+type cachedAddress struct {
+	system  clock.Vector
+	address string
+}
+
+// addressOf is Node.addressOf, which reads a document, with a cache. system is the current version vector of the system fabric.
+func (d *regionDirectory) addressOf(m member.Member, system clock.Vector) string {
+	if address := d.node.address(m.Name, ""); address != "" {
+		return address
+	}
+	entry, _ := d.addresses.Load(m.Name)
+	if cached, ok := entry.(cachedAddress); ok && cached.system.Equal(system) {
+		return cached.address
+	}
+	address := d.node.addressOf(m)
+	d.addresses.Store(m.Name, cachedAddress{system, address})
+	return address
+}
+
+// relay passes the call to another machine of this location. Only machines of one level are connected.
 func (c regionCall) relay(ctx context.Context, to *rpc.Conn) ([]byte, error) {
-	c.Timeout = c.timeLeft(ctx)
+	c.Timeout = mesh.TimeLeft(ctx)
 	reply, err := to.Call(ctx, methodRegion, c.Encode())
 	if err != nil {
 		return nil, c.inDoubt("another machine")
@@ -87,7 +114,7 @@ func (d *regionDirectory) serveRelayedCall(ctx context.Context, message []byte) 
 func (d *regionDirectory) serveLocationCall(ctx context.Context, from string, message []byte) ([]byte, error) {
 	request, err := regioncall.Decode(message)
 	if err != nil || request.Region == "" {
-		return nil, &mesh.CallError{Code: "malformed", Message: "the call names no region"}
+		return nil, &mesh.CallError{Code: codeMalformedCall, Message: "the call names no region"}
 	}
 	c := regionCall{request, d.node}
 	c.From = from // the transport has checked this name against the certificate

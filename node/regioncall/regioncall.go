@@ -4,6 +4,9 @@
 //
 // A message is one line of JSON, followed by the body as it is. Readers ignore unknown JSON fields. An errcode.Error
 // arrives with all its details, but without its cause.
+//
+// From feature.Commands on, a request may have a binary head instead: the byte 1, and the fields of Request in their order.
+// The reply to such a request may then report success with the byte 1 and a version vector.
 package regioncall
 
 import (
@@ -14,6 +17,7 @@ import (
 	"time"
 
 	"github.com/selvedge-db/selvedge/clock"
+	"github.com/selvedge-db/selvedge/codec"
 	"github.com/selvedge-db/selvedge/errcode"
 	"github.com/selvedge-db/selvedge/value"
 )
@@ -25,9 +29,13 @@ type Request struct {
 	Method                 string
 	From                   string        // the calling location
 	At                     string        `json:",omitempty"` // the location that must answer; empty for any member
+	Key                    string        `json:",omitempty"` // the idempotency key, which a follower tells its leader
 	System, Parent         clock.Vector  `json:",omitempty"`
+	Seen                   clock.Vector  `json:",omitempty"` // of the region; the receiver must have it first
 	Timeout                time.Duration `json:",omitempty"`
 	Body                   []byte        `json:"-"`
+
+	binary bool // it arrived with a binary head
 }
 
 // Declined is the error of a call that has certainly not run, so another member may be asked.
@@ -36,8 +44,9 @@ type Declined string
 func (d Declined) Error() string { return string(d) }
 
 type reply struct {
-	Declined Declined `json:",omitempty"`
-	Failure  *failure `json:",omitempty"`
+	Seen     clock.Vector `json:",omitempty"`
+	Declined Declined     `json:",omitempty"`
+	Failure  *failure     `json:",omitempty"`
 }
 
 // failure is the wire form of an errcode.Error. It shadows the details Present and Function, whose type encoding/json cannot handle,
@@ -48,19 +57,69 @@ type failure struct {
 	Help              string `json:"errorHelp"`
 }
 
-// Encode returns the message of a request.
-func (r Request) Encode() []byte { return encode(r, r.Body) }
+const (
+	binaryHead  = 1
+	successHead = "{}\n" // of a reply
+)
+
+// Encode returns the message of a request, with a binary head.
+func (r Request) Encode() []byte {
+	var room [256]byte
+	head := append(room[:0], binaryHead)
+	for _, name := range [...]string{r.Tenant, r.Fabric, r.Region, r.Method, r.From, r.At, r.Key} {
+		head = codec.AppendBytes(head, name)
+	}
+	head = codec.AppendVector(head, r.System)
+	head = codec.AppendVector(head, r.Parent)
+	head = codec.AppendVector(head, r.Seen)
+	head = codec.AppendVarint(head, int64(r.Timeout))
+	return slices.Concat(head, r.Body)
+}
+
+// EncodeJSON returns the message of a request in the form that every version reads.
+func (r Request) EncodeJSON() []byte { return encode(r, r.Body) }
 
 // Decode reads a request, whose body then shares the memory of the message.
 func Decode(message []byte) (r Request, err error) {
+	if len(message) == 0 || message[0] != binaryHead {
+		return decodeJSON(message)
+	}
+	in := codec.NewReader("call to a region", message[1:])
+	for _, name := range [...]*string{&r.Tenant, &r.Fabric, &r.Region, &r.Method, &r.From, &r.At, &r.Key} {
+		*name = in.String()
+	}
+	r.System = in.Vector()
+	r.Parent = in.Vector()
+	r.Seen = in.Vector()
+	r.Timeout = time.Duration(in.Varint())
+	r.Body = in.Rest()
+	r.binary = true
+	return r, in.Err()
+}
+
+func decodeJSON(message []byte) (r Request, err error) {
 	body, err := decode(message, &r)
 	r.Body = body
 	return r, err
 }
 
 // EncodeReply returns the message for the result of a call.
-func EncodeReply(body []byte, err error) []byte {
-	var r reply
+func EncodeReply(body []byte, err error) []byte { return Request{}.EncodeReplySeen(body, nil, err) }
+
+// EncodeReplySeen is EncodeReply with the region's version vector after the call.
+func (r Request) EncodeReplySeen(body []byte, seen clock.Vector, err error) []byte {
+	switch {
+	case err == nil && len(seen) == 0:
+		return slices.Concat([]byte(successHead), body)
+	case err == nil && r.binary:
+		var room [128]byte
+		return slices.Concat(codec.AppendVector(append(room[:0], binaryHead), seen), body)
+	}
+	return encodeJSONReply(body, seen, err)
+}
+
+func encodeJSONReply(body []byte, seen clock.Vector, err error) []byte {
+	r := reply{Seen: seen}
 	if err == nil || errors.As(err, &r.Declined) {
 		return encode(r, body)
 	}
@@ -73,20 +132,35 @@ func EncodeReply(body []byte, err error) []byte {
 
 // DecodeReply returns the result of a call.
 func DecodeReply(message []byte) ([]byte, error) {
+	body, _, err := DecodeReplySeen(message)
+	return body, err
+}
+
+// DecodeReplySeen also returns the version vector of EncodeReplySeen. Older versions send none.
+func DecodeReplySeen(message []byte) (body []byte, seen clock.Vector, err error) {
+	if body, ok := bytes.CutPrefix(message, []byte(successHead)); ok {
+		return body, nil, nil
+	}
+	if len(message) > 0 && message[0] == binaryHead {
+		in := codec.NewReader("reply of a region", message[1:])
+		seen = in.Vector()
+		body = in.Rest()
+		return body, seen, in.Err()
+	}
 	var r reply
-	body, err := decode(message, &r)
+	body, err = decode(message, &r)
 	switch {
 	case err != nil:
-		return nil, err
+		return nil, nil, err
 	case r.Declined != "":
-		return nil, r.Declined
+		return nil, r.Seen, r.Declined
 	case r.Failure == nil:
-		return body, nil
+		return body, r.Seen, nil
 	}
 	e := r.Failure.WithHelp(r.Failure.Help)
 	e.Present, _ = value.Parse(r.Failure.Present, value.DefaultLimits) // a detail that cannot be read stays null
 	e.Function, _ = value.Parse(r.Failure.Function, value.DefaultLimits)
-	return nil, e
+	return nil, r.Seen, e
 }
 
 func encode(head any, body []byte) []byte {
