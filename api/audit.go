@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"net/http"
+	"strings"
 	"time"
 
 	"github.com/selvedge-db/selvedge/access"
@@ -42,8 +43,8 @@ func (s *Service) auditFabric(tenant string) (*fabric.Fabric, error) {
 
 // audit writes the entry of a request that has ended, if it needs one. It does not wait for the disk.
 func (r *Request) audit(err error) {
-	if r.forwarded || r.auditedErr != nil && errors.Is(err, r.auditedErr) {
-		return // another location or a nested operation has written the entry
+	if r.auditedErr != nil && errors.Is(err, r.auditedErr) {
+		return // a nested operation has written the entry
 	}
 	status := r.statusOf(err)
 	if r.unfinished { // the handler has panicked
@@ -57,6 +58,8 @@ func (r *Request) audit(err error) {
 	e := r.auditEntry(r.Operation, r.Resource, status)
 	if r.Codec != nil {
 		r.Codec.Describe(&e)
+	} else if r.routed {
+		e.Collection, _, _ = strings.Cut(e.Collection, "/") // a caller may send the id of a document in its place
 	}
 	r.service.audit.Record(r.router().redact(e)) // every location stores the log, so data under residency rules is removed
 }

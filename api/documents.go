@@ -60,7 +60,7 @@ type WriteReply struct {
 	Ignored                      bool // WriteAll skipped the insert, because its key exists
 	// Provisional says that the write raised an increasing field, and a write at another location may have raised it more.
 	Provisional  bool
-	neverExpires bool   // a key-value has an expireAt, but its collection has no expiration
+	NeverExpires bool   // a key-value has an expireAt, but its collection has no expiration
 	Message      string // the id of a message, which is all that the reply has then
 }
 
@@ -91,7 +91,7 @@ func (r *WriteReply) AppendJSON(dst []byte) []byte {
 	if r.Ignored {
 		dst = append(dst, `,"ignored":true`...)
 	}
-	if r.neverExpires {
+	if r.NeverExpires {
 		dst = append(dst, `,"warnings":["expireAt is only stored: entries expire in a collection that was created with expiration=true"]`...)
 	}
 	if r.Provisional {

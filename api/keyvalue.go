@@ -157,7 +157,7 @@ func warnOfExpiry(c *Call, collection string, docs []value.Value, done []Item) {
 	for i := range done {
 		if at, ok := docs[i].Get("expireAt"); ok && at.Float64() > 0 && done[i].Err == nil {
 			coll, found := parentOf(c.Fabric).Collection(collection)
-			done[i].Reply.neverExpires = found && !coll.Expires
+			done[i].Reply.NeverExpires = found && !coll.Expires
 			return
 		}
 	}

@@ -3,7 +3,9 @@ package api
 import (
 	"cmp"
 	"context"
+	"errors"
 	"strings"
+	"time"
 
 	"github.com/selvedge-db/selvedge/api/operation"
 	"github.com/selvedge-db/selvedge/api/routing"
@@ -13,7 +15,7 @@ import (
 
 // A location may be a Raft group of machines, led by the "owner". Each fabric is writable on one machine at a time; the rest have read replicas.
 
-// authenticateAndRoute identifies the caller and opens the fabric, or sets r.Detour: the request must wait or run on another machine.
+// authenticateAndRoute identifies the caller and opens the fabric, or returns an *Elsewhere: the request must wait or run on another machine.
 func (r *Request) authenticateAndRoute(ctx context.Context) error {
 	s, c, e := r.service, r.Call, r.Envelope
 	if s.Routes.Follower() {
@@ -37,7 +39,7 @@ func (r *Request) authenticateAndRoute(ctx context.Context) error {
 		return err
 	}
 	// A read may use this machine's read replica (c.followed). A query is only tried there (c.speculative): if it fails, the fabric's machine runs it.
-	c.followed = need == routing.NeedReadable && r.Visit.OnReadReplica
+	c.followed = need == routing.NeedReadable && r.visit.OnReadReplica
 	c.speculative = c.followed && r.Operation.Machine == operation.OnAnyMachineIfShort
 	var err error
 	if needsFabric {
@@ -46,11 +48,10 @@ func (r *Request) authenticateAndRoute(ctx context.Context) error {
 		err = s.openFabric(ctx, c, e)
 	}
 	if c.followed && (err != nil || !r.canUseReadReplica() || s.SubjectLimits.hasLimits(ctx, c)) {
-		r.Detour = &routing.WrongMachineError{Machine: r.Visit.Machine}
-		return r.Detour
+		return &Elsewhere{Machine: r.visit.Machine}
 	}
 	if r.Operation.Machine == operation.OnOwnerRecalling {
-		r.Visit.Leave() // the operation may move the fabric back to the leader, and that move must not wait for it
+		r.visit.Leave() // the operation may move the fabric back to the leader, and that move must not wait for it
 	}
 	return err
 }
@@ -68,10 +69,11 @@ func (s scopeRouter) chooseOnMachine(ctx context.Context, identify bool) (err er
 	if err == nil {
 		err = s.choose()
 	}
-	if err == nil || r.Detour != nil || e.Routing.RegionChosen || r.context().Err() != nil {
+	to := ElsewhereOf(err)
+	if err == nil || to != nil && to.Place != AtHolder || e.Routing.RegionChosen || r.context().Err() != nil {
 		return err
 	}
-	if code := AsError(err).Code; routing.IsViaOwner(r.ctx) && (code == FabricNotFound || code == ReadOnly) {
+	if code := AsError(err).Code; to == nil && IsViaOwner(r.ctx) && (code == FabricNotFound || code == ReadOnly) {
 		return Fail(ReadOnly, "this machine is still opening fabric %q: repeat the request", c.FabricName)
 	}
 	return cmp.Or(r.enterRoute(routing.NeedWritable), err) // the parent's machine can fetch a token issuer's keys, and knows whether the parent is moving
@@ -79,18 +81,78 @@ func (s scopeRouter) chooseOnMachine(ctx context.Context, identify bool) (err er
 
 // deferToOwner sends a refused request to the leader, which counts the failed logins of the whole location.
 func (r *Request) deferToOwner(err error) error {
-	if r.Visit != nil && r.service.Routes.Follower() && !routing.IsViaOwner(r.ctx) {
-		r.Detour = &routing.WrongMachineError{Machine: routing.Owner}
+	if r.routed && r.service.Routes.Follower() && !IsViaOwner(r.ctx) {
+		return &Elsewhere{Machine: routing.Owner}
 	}
 	return err
 }
 
-// enterRoute registers the request (r.Visit) so that a move of the fabric waits for it, or fails if it cannot run here now.
-func (r *Request) enterRoute(need routing.Need) error {
-	if r.Visit != nil {
-		r.Detour = r.service.Routes.Enter(r.Visit, routing.Fabric{Tenant: r.Call.Tenant, Name: r.Call.FabricName}, need)
+type viaOwnerKey struct{}
+
+// ViaOwner marks a request or connection whose password the owner, or another location, has already throttled.
+func ViaOwner(ctx context.Context) context.Context {
+	return context.WithValue(ctx, viaOwnerKey{}, true)
+}
+
+// IsViaOwner reports whether a context comes from ViaOwner.
+func IsViaOwner(ctx context.Context) bool { return ctx.Value(viaOwnerKey{}) != nil }
+
+// FollowerMayRun reports whether it is worth trying an operation on a follower, before the caller's tenant is known.
+func (s *Service) FollowerMayRun(op *operation.Spec, fabricName string, speculate bool) bool {
+	switch op.Machine {
+	case operation.OnOwner, operation.OnOwnerRecalling:
+		return false
+	case operation.OnAnyMachine:
+		return true
 	}
-	return r.Detour
+	return speculate && op.Machine == operation.OnAnyMachineIfShort || s.Routes.AnyDelegated(cmp.Or(fabricName, SystemFabric))
+}
+
+// amongMachines reports whether the request must find its machine.
+func (r *Request) amongMachines() bool { return r.routed && r.service.Routes != nil }
+
+// enterRoute makes a move of the fabric wait for the request, or returns an *Elsewhere.
+func (r *Request) enterRoute(need routing.Need) error {
+	if !r.amongMachines() {
+		return nil
+	}
+	if r.visit.Abort == nil { // a drain reads it once the request has entered
+		r.visit.Abort = r.Abort
+	}
+	f := routing.Fabric{Tenant: r.Call.Tenant, Name: r.Call.FabricName}
+	err := r.service.Routes.Enter(&r.visit, f, need)
+	if wrong, ok := errors.AsType[*routing.WrongMachineError](err); ok {
+		return &Elsewhere{Machine: wrong.Machine}
+	}
+	if err != nil {
+		return &Elsewhere{Place: AfterMove, Fabric: f}
+	}
+	return nil
+}
+
+// UntilMove declares the request long-lived. A move of its fabric then ends the returned context, instead of waiting for the request.
+func (r *Request) UntilMove() context.Context { return r.visit.MarkLongLived() }
+
+// Moved reports whether a move of its fabric has told the request to end.
+func (r *Request) Moved() bool { return r.visit.Drained() }
+
+// workPerByte is the estimated processing time for each byte of a request's body.
+const workPerByte = 20 * time.Nanosecond
+
+// finishVisit lets the fabric move, and adds the request to its load. A write mostly waits for its commit, so its size counts instead of
+// its duration.
+func (r *Request) finishVisit() {
+	switch op := r.Operation; {
+	case !r.amongMachines():
+	case r.Call.Fabric == nil:
+		r.visit.Leave()
+	case r.visit.OnReadReplica || op.Machine != operation.OnFabricMachine && op.Machine != operation.OnAnyMachineIfShort:
+		r.visit.Finish(0) // moving the fabric would not move this work
+	case op.Class == operation.Queries || r.StreamsBody:
+		r.visit.Finish(routing.RequestWork + r.service.Monotonic() - r.started)
+	default:
+		r.visit.Finish(routing.RequestWork + time.Duration(r.BodyBytes)*workPerByte)
+	}
 }
 
 func (r *Request) routingNeed() routing.Need {
@@ -99,12 +161,12 @@ func (r *Request) routingNeed() routing.Need {
 	case operation.OnOwner, operation.OnOwnerRecalling:
 		return routing.NeedOwnerCopy
 	case operation.OnAnyMachineIfShort:
-		if !r.Replayable { // the gateway could not forward the request after its body was read
+		if r.Codec != nil { // only a command is cheap to forward after it has run
 			break
 		}
 		fallthrough
 	case operation.OnAnyMachine:
-		if r.Transaction == "" && r.Placement == nil && e.Durability == "" && !e.Routing.Forwarded && isLocalConsistency(e.Consistency) {
+		if r.Transaction == "" && !r.scope.split && e.Durability == "" && !e.Routing.Forwarded && isLocalConsistency(e.Consistency) {
 			return routing.NeedReadable
 		}
 	}
@@ -143,12 +205,6 @@ func (r *Request) acceptSpeculative() error {
 	c.Received(r.BodyBytes)
 	r.service.counts.started.Add(1)
 	return nil
-}
-
-// abandonSpeculative leaves a query to the fabric's machine, which also reports its errors.
-func (r *Request) abandonSpeculative() {
-	r.service.tenants.End(&r.Call.work)
-	r.Detour = &routing.WrongMachineError{Machine: r.Visit.Machine}
 }
 
 func isLocalConsistency(consistency string) bool {

@@ -33,7 +33,7 @@ const maxTxReplyBytes = 16 << 20
 // RecordsReply reports whether the gateway must run the request's handler through RunOnce.
 func (r *Request) RecordsReply() bool {
 	op, c := r.Operation, r.Call
-	return c.Idempotency != "" && op.Retry == operation.Keyed && r.Placement == nil && (c.joined != nil || op.ClaimsKey)
+	return c.Idempotency != "" && op.Retry == operation.Keyed && !r.scope.split && (c.joined != nil || op.ClaimsKey)
 }
 
 // RunOnce returns the reply to an earlier request with the same key and content. If there is none, it runs handle, which must pass its

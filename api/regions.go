@@ -168,7 +168,7 @@ func (r Regions) Drop(ctx context.Context, name string, force bool) error {
 		return err
 	}
 	if !force && !r.Call.Fabric.Here() { // this location has no copy of the fabric yet
-		return errStillCopying(r.Call, "its collections may need the region")
+		return StillCopying(r.Call.FabricName, "its collections may need the region")
 	}
 	for _, c := range r.Call.Fabric.Schema().All() {
 		if p := c.Placement; !force && p != nil && p.By == "" && p.Includes(name) { // with By, each row names its own region

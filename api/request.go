@@ -6,20 +6,17 @@ import (
 	"net/http"
 	"time"
 
-	"github.com/selvedge-db/selvedge/api/forwarding"
 	"github.com/selvedge-db/selvedge/api/metering"
 	"github.com/selvedge-db/selvedge/api/operation"
 	"github.com/selvedge-db/selvedge/api/ratelimit"
 	"github.com/selvedge-db/selvedge/api/routing"
 	"github.com/selvedge-db/selvedge/errcode"
 	"github.com/selvedge-db/selvedge/internal/tracing"
-	"github.com/selvedge-db/selvedge/region"
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// Request is one operation that a client asks for. A gateway (the server of one protocol, such as HTTP) sets the exported fields and
-// passes it to Service.Do or Service.Open. A client may connect anywhere, so the request may have to travel on: Do forwards it if
-// another location has the data, and hands it back to the gateway (see Detour) if another machine of this location must run it.
+// Request is one operation that a client asks for. Its caller sets the exported fields, and passes it to Service.Try, or to Service.Do
+// or Service.Open if it cannot travel.
 type Request struct {
 	Operation *operation.Spec
 	Envelope  *Envelope // the credential and the options that every request carries
@@ -32,19 +29,14 @@ type Request struct {
 	BodyBytes   int    // received before admission, which charges them to the tenant
 
 	Target Target // used to choose a region: a geo-partition of the fabric that only some locations store
-	// Placement is set by the request path if the handler must split the request over the regions of Target.Collection.
-	Placement *region.Placement
-
 	// NotFoundIsRefusal is for protocols that answer "not authorised" when a fabric or collection is missing or hidden from the
 	// caller. The audit log then records a refusal too.
 	NotFoundIsRefusal bool
 
-	// Visit tracks the request's use of the fabric on this machine. A gateway that can reroute sets it, and must call its Leave after Do.
-	Visit *routing.Visit
-	// Detour is routing.ErrMoving or a *routing.WrongMachineError if the gateway must reroute. Nothing was answered, counted or audited.
-	Detour error
-	// Replayable says that the gateway can forward the request even after its body was read. Otherwise a Detour leaves the body unread.
-	Replayable bool
+	// Abort, unless nil, cuts the request off when its fabric is forced to move. It must not block.
+	Abort func()
+	// StreamsBody says that the handler reads the body as it arrives, so that BodyBytes is no measure of its work.
+	StreamsBody bool
 
 	service       *Service
 	ctx           context.Context // the context passed to Do; it has no deadline if there is a Codec
@@ -53,7 +45,8 @@ type Request struct {
 	permit        ratelimit.Permit // held against the rate limits of the end user or public function
 	hasFeedTicket bool             // the credential is a feed ticket: a short-lived token that only opens change feeds
 	ticketPurpose string           // the feeds that the ticket covers
-	forwarded     bool             // another location has answered, and has written the audit entry
+	routed        bool             // it was passed to Try, so it may be sent elsewhere
+	visit         routing.Visit    // makes a move of the fabric wait for it
 	tentative     bool             // set by TryWrites: a refusal is not audited, because the gateway then repeats each write alone
 	unfinished    bool             // Do has not returned, so a Close comes from a panic
 	auditedErr    error            // the error of a nested operation whose audit entry covers the whole request
@@ -73,10 +66,6 @@ type Codec interface {
 	Context() context.Context
 	// Object returns the body, or null if it is not a JSON object, and renews the deadline.
 	Object() (value.Value, error)
-	// Encode returns the whole request for another location, and renews the deadline.
-	Encode() (*forwarding.Request, error)
-	// WriteForwarded writes the reply of that location.
-	WriteForwarded(*forwarding.Reply)
 	// WriteError writes the reply of a failed request.
 	WriteError(error)
 	// Status returns the HTTP status of the reply.
@@ -96,39 +85,54 @@ func (s *Service) Do(ctx context.Context, r *Request, handler Verb) (err error) 
 	return err
 }
 
+// Try is Do for a request that can travel. It returns an *Elsewhere if the request cannot run here.
+func (s *Service) Try(ctx context.Context, r *Request, handler Verb) error {
+	r.routed = true
+	return s.Do(ctx, r, handler)
+}
+
 func (r *Request) execute(handler Verb) error {
-	err := r.runOrForward(handler)
-	if err != nil && r.Detour == nil && r.router().prepareRedirect(err) { // a query or script turned out to need a region
-		err = r.runOrForward(handler)
+	err := r.attempt(handler)
+	if err != nil && r.router().prepareRedirect(err) { // a query or script turned out to need a region
+		err = r.attempt(handler)
 	}
-	if err == nil || r.Detour != nil {
-		return r.Detour
+	if err == nil {
+		return nil
 	}
-	if err = r.confirmFailure(err); r.Codec != nil {
-		r.Codec.WriteError(r.advise(err))
+	if to := ElsewhereOf(err); to != nil && r.routed {
+		to.Redirect = r.Envelope.Routing.Redirect
+		return to
+	}
+	err = r.confirmFailure(err)
+	if r.routed {
+		err = r.advise(err)
+	}
+	if r.Codec != nil {
+		r.Codec.WriteError(err)
 	}
 	return err
 }
 
-// runOrForward makes one attempt at the request, here or at another location. It returns r.Detour if that gets set.
-func (r *Request) runOrForward(handler Verb) error {
+// attempt runs the request, and turns the failures that another place would not have into an *Elsewhere.
+func (r *Request) attempt(handler Verb) error {
 	err := r.run(handler)
-	if err != nil && r.Call.speculative { // a query failed on a read replica: reroute it to the fabric's machine
-		r.abandonSpeculative()
+	if err == nil {
+		return nil
 	}
-	if r.Detour != nil {
-		return r.Detour
-	}
-	if err != nil && r.Call.remote != nil && r.Codec != nil { // this location is still copying the fabric
-		if err = r.forward(); err == nil && !r.forwarded { // the copy has finished in the meantime
-			err = r.run(handler)
-		}
-	}
-	if err != nil && r.router().needsMember(err) { // only another location can serve the request's region
-		return r.router().forward()
+	to := ElsewhereOf(err)
+	switch {
+	case r.Call.speculative: // the fabric's machine also reports the errors of a query
+		return &Elsewhere{Machine: r.visit.Machine}
+	case to != nil && to.Place == AtHolder && !r.router().mayRelay():
+		return StillCopying(r.Call.FabricName, "the request may concern a region that allows no forwarding")
+	case to == nil && r.router().lacksRegion(err):
+		return r.router().toMember()
 	}
 	return err
 }
+
+// Service returns the service in which the request runs.
+func (r *Request) Service() *Service { return r.service }
 
 // Open is the part of Do before the handler, for a request that lasts as long as a connection. The caller must call Request.Close
 // even if Open fails.
@@ -139,15 +143,21 @@ func (s *Service) Open(ctx context.Context, r *Request) error {
 
 // Close releases what the request holds and writes its audit entry. The error says why the request ended.
 func (r *Request) Close(err error) {
-	if r.service == nil || r.Detour != nil {
+	if r.service == nil {
 		return
 	}
 	c := r.Call
+	defer r.finishVisit()
+	c.billed = c.work.Tenant
 	r.service.tenants.End(&c.work)
 	r.permit.Release()
 	if c.joined != nil {
 		c.joined.held.Return() // releases the client's open transaction for its next request
 		c.joined = nil
+	}
+	if r.routed && ElsewhereOf(err) != nil {
+		c.billed = nil
+		return
 	}
 	r.audit(err)
 }
@@ -267,6 +277,9 @@ func (r *Request) preflight() error {
 	if r.Transaction != "" && op.Transaction == operation.TxJoined {
 		return r.service.joinTransaction(r.context(), r.Call, r.Transaction)
 	}
+	if r.Transaction != "" && op.Transaction == operation.TxRefused && r.Codec == nil && !op.ReadOnly() {
+		return Fail(TransactionOperation, "%s; commit or abort the transaction first", op.ID)
+	}
 	return nil
 }
 
@@ -281,16 +294,15 @@ func (r *Request) authenticate() error {
 	err := r.identifyAndOpen()
 	if err == nil && r.Operation.Fabric && r.Envelope.Session != "" && !r.scope.chosen && r.router().needsRouting() {
 		// The fabric became geo-partitioned during that wait, so the request must be routed again.
-		if *r.Call = (Call{}); r.Visit != nil {
-			r.Visit.Leave()
-		}
+		*r.Call = Call{}
+		r.visit.Leave()
 		return r.identifyAndOpen()
 	}
 	return err
 }
 
 func (r *Request) identifyAndOpen() error {
-	if r.Operation.Fabric && r.Visit != nil {
+	if r.Operation.Fabric && r.amongMachines() {
 		return r.authenticateAndRoute(r.context())
 	}
 	if err := r.service.identify(r.context(), r.Call, r.Envelope); err != nil {

@@ -11,21 +11,21 @@ func (r *Request) advise(err error) error {
 	if !e.MayHaveWritten() {
 		return err
 	}
-	hasKey, ranHere := r.Envelope.Idempotency != "", c.Fabric != nil && c.remote == nil && r.Placement == nil
+	hasKey, ranHere := r.Envelope.Idempotency != "", c.Fabric != nil && !r.scope.split
 	switch {
 	case c.commits:
 		return e.WithAdvice(true, "Repeat PUT /transaction/ID: a transaction is committed only once.")
 	case op.Regional == operation.ByQuery && ranHere && !c.queryWrites && !hasKey:
 		return e.WithAdvice(true, "The query has written nothing. Repeat it.")
 	}
-	mixedVersions := hasKey && (r.service.hasOlderMachines() || !ranHere && r.service.hasOlderLocations())
+	mixedVersions := hasKey && (r.service.hasOlderMachines() || !ranHere && !r.service.LocationsHave(feature.KeyedWrites))
 	return e.WithAdvice(op.RetryAdvice(hasKey, r.Transaction != "", mixedVersions))
 }
 
-// hasOlderLocations reports whether some location may ignore the keys of queries.
-func (s *Service) hasOlderLocations() bool {
+// LocationsHave reports whether all locations are known to have a feature level.
+func (s *Service) LocationsHave(level uint32) bool {
 	system, err := s.planet.Fabric(s.access.Home(), SystemFabric)
-	return err != nil || system.FeatureLevel() < feature.KeyedWrites
+	return err == nil && system.FeatureLevel() >= level
 }
 
 // hasOlderMachines reports whether a machine that ignores the keys of queries may take over before the repeat arrives.

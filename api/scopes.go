@@ -5,7 +5,6 @@ import (
 	"cmp"
 	"context"
 	"encoding/gob"
-	"net/http"
 	"slices"
 	"strings"
 
@@ -19,7 +18,7 @@ import (
 
 // Scopes routes API calls in a geo-partitioned fabric. Say that a shop must keep its EU customers in the EU. Their rows go into a region: a child
 // fabric that only some locations, its members, store. Clients still address the parent fabric, whose permissions and limits apply. A call then
-// continues in the local replica of the region (Enter) or is sent to a member (Send). The region's policy (regional.Info.Outside) says what data may
+// continues in the local replica of the region (Enter) or is sent to a member (Locate). The region's policy (regional.Info.Outside) says what data may
 // pass through other locations. A scope is the fabric that a call runs in: the parent or one region.
 type Scopes struct {
 	service  *Service
@@ -240,25 +239,29 @@ func (s *Scopes) Serve(serve func(context.Context, *forwarding.Request) *forward
 	}
 }
 
-// Send runs a part of a request in a region, here or at another member, under the region's policy. It may be called concurrently.
-func (s *Scopes) Send(ctx context.Context, r *Request, name string, part *forwarding.Request) (*forwarding.Reply, error) {
+// Locate returns the way to a region for a request or a part of it, if the region's policy allows that, and whether this location is a
+// member. The idempotency key may be empty. Locate may be called concurrently.
+func (s *Scopes) Locate(r *Request, name, key string) (to *Elsewhere, member bool, err error) {
 	c := r.Call
 	info, err := s.Find(c, name)
 	if err != nil {
-		return nil, err
+		return nil, false, err
 	}
-	if s.leavesRegion(c, info) && !mayLeaveRegion(info.Outside, r.Operation) || !info.Member && len(part.Body) > forwarding.MaxRequest {
-		return nil, s.OutsideError(c, info)
+	if s.leavesRegion(c, info) && !mayLeaveRegion(info.Outside, r.Operation) {
+		return nil, false, s.OutsideError(c, info)
 	}
-	to := forwarding.Destination{Ref: s.ref(c, name), Location: r.scope.location}
-	if key := http.Header(part.Header).Get("Idempotency-Key"); key != "" && !info.Member {
-		to.Key = c.Identity.Bearer() + "/" + key // retries must reach the same member
+	ref := s.ref(c, name)
+	to = &Elsewhere{Place: InRegion, Members: s.members, Member: forwarding.Destination{Ref: ref, Location: r.scope.location}}
+	if !info.Member {
+		to.tooLarge = func() error { return s.OutsideError(&Call{Tenant: ref.Tenant, FabricName: ref.Fabric}, info) }
 	}
-	reply, err := s.members.Send(ctx, to, part)
-	return reply, orNil(err)
+	if key != "" && !info.Member {
+		to.Member.Key = c.Identity.Bearer() + "/" + key // retries must reach the same member
+	}
+	return to, info.Member, nil
 }
 
-// MergeSession adds the session token of a reply from Send to c. lost names locations whose last writes the client saw but no replica still has.
+// MergeSession adds the session token of a region's reply to c. lost names locations whose last writes the client saw but no replica still has.
 func (s *Scopes) MergeSession(c *Call, token, lost string) {
 	c.others = c.others.With(token, c.Tenant, c.FabricName)
 	if lost != "" && !slices.Contains(c.lost, lost) {

@@ -3,7 +3,6 @@ package api
 import (
 	"cmp"
 	"context"
-	"errors"
 	"slices"
 	"strings"
 
@@ -30,10 +29,10 @@ func (r *Request) router() scopeRouter { return scopeRouter{&r.service.Scopes, r
 // Target describes the rows that a request addresses in its URL. Empty fields are unspecified.
 type Target struct {
 	Collection, Key string
-	From            string // the vertex whose outgoing edges it lists
-	Lease           string // the id of the open cursor or transaction that it continues
-	Region          string // a parameter in place of the header Selvedge-Region; a fabric without regions ignores it
-	CanFanOut       bool   // the gateway can fan the request out over the regions of a placed collection
+	From            string      // the vertex whose outgoing edges it lists
+	Lease           string      // the id of the open cursor or transaction that it continues
+	Region          string      // a parameter in place of the header Selvedge-Region; a fabric without regions ignores it
+	Body            value.Value // what stands for the body of a request without a Codec
 }
 
 // scopeChoice is how a request was routed.
@@ -41,12 +40,12 @@ type scopeChoice struct {
 	chosen   bool
 	region   string // the chosen region, once it is known to exist
 	location string // the location that holds the cursor or transaction
-	redirect string // the region to which a first attempt in the parent was redirected
+	split    bool   // the request covers all regions of its collection
 	global   bool   // the request is about one global collection
 }
 
-// errForwardToMember makes Request.runOrForward send the request to a location that stores its region.
-var errForwardToMember = errors.New("the request runs at a member of its region")
+// Splits reports whether the handler must split the request over the regions of Target.Collection.
+func (r *Request) Splits() bool { return r.scope.split }
 
 // scopeName returns the name of the fabric or region that the request runs in.
 func (e *Envelope) scopeName() string {
@@ -70,7 +69,7 @@ func (s scopeRouter) checkRegionHeader() error {
 	return nil
 }
 
-// choose sets Envelope.Region to the region in which an authenticated request runs here, or returns errForwardToMember.
+// choose sets Envelope.Region to the region in which an authenticated request runs here, or returns an *Elsewhere.
 func (s scopeRouter) choose() error {
 	if !s.needsRouting() {
 		return nil
@@ -125,7 +124,7 @@ func (s scopeRouter) openParent(ctx context.Context) (none regional.Resolver, er
 // opened: its id (Target.Lease) encodes the region and the location.
 func (s scopeRouter) resolve(resolver regional.Resolver) (string, error) {
 	r := s.request
-	resolver.RequestedRegion = cmp.Or(r.Envelope.Region, r.scope.redirect)
+	resolver.RequestedRegion = cmp.Or(r.Envelope.Region, r.Envelope.Routing.Redirect)
 	if r.Target.Lease == "" {
 		return s.resolveRows(resolver)
 	}
@@ -173,12 +172,12 @@ func (s scopeRouter) resolveRows(resolver regional.Resolver) (string, error) {
 		if err != nil {
 			return "", err
 		}
-		if !doc.IsNull() {
+		if doc.Kind() == value.KindObject {
 			return resolver.OfNewRow(p, "", doc)
 		}
 	}
-	if t.CanFanOut {
-		r.Placement = p
+	if r.Operation.Splits {
+		r.scope.split = true
 		return "", nil
 	}
 	if r.Operation.ID == "listEdges" { // the local region would return only some of the edges
@@ -205,7 +204,7 @@ func (s scopeRouter) resolveTransaction(resolver regional.Resolver) (string, err
 // readObject returns the body, or null if it is not a JSON object.
 func (s scopeRouter) readObject() (value.Value, error) {
 	if s.request.Codec == nil {
-		return value.Null(), nil
+		return s.request.Target.Body, nil
 	}
 	return s.request.Codec.Object()
 }
@@ -226,7 +225,7 @@ func (s scopeRouter) applyPolicy() error {
 	r.scope.region, r.scope.global = info.Name, false
 	alreadyForwarded, replyLeaves := e.Routing.RegionChosen, e.Routing.Outsider || s.leavesRegion(c, info)
 	if replyLeaves && !mayLeaveRegion(info.Outside, r.Operation) {
-		isNewQuery := r.Operation.Regional == operation.ByQuery && !alreadyForwarded && r.Target.Lease == "" && r.scope.redirect == ""
+		isNewQuery := r.Operation.Regional == operation.ByQuery && !alreadyForwarded && r.Target.Lease == "" && r.Envelope.Routing.Redirect == ""
 		if info.Outside != region.Aggregates || !isNewQuery {
 			return s.OutsideError(c, info)
 		}
@@ -235,15 +234,18 @@ func (s scopeRouter) applyPolicy() error {
 	}
 	c.outsider = replyLeaves
 	c.readsParent = r.Operation.Class == operation.Queries || r.Target.Lease != ""
-	// With several machines here (r.Visit), the region's machine would not know of a redirect, and would send the request back to the parent's.
-	mustForward := r.scope.redirect != "" && r.Visit != nil
+	// Only a command takes its redirect to the region's machine, which would send any other request back to the parent's.
+	mustForward := e.Routing.Redirect != "" && r.amongMachines() && r.Codec != nil
 	switch {
 	case info.Member && !mustForward && (r.scope.location == "" || r.scope.location == s.location || alreadyForwarded):
 		return nil
 	case !e.Routing.RegionForwardable || alreadyForwarded:
 		return s.OutsideError(c, info)
 	}
-	return cmp.Or(r.enterRoute(routing.NeedWritable), errForwardToMember) // forward from the parent's machine, which has the idempotency keys
+	if err := r.enterRoute(routing.NeedWritable); err != nil { // forward from the parent's machine, which has the idempotency keys
+		return err
+	}
+	return s.toMember()
 }
 
 // choosePublic is choose for an unauthenticated call of a public function.
@@ -290,25 +292,28 @@ func holdsRegionalRows(coll *fabric.Collection) bool {
 // prepareRedirect resets the request and returns true if a query or script failed without effect because it must run in a region.
 func (s scopeRouter) prepareRedirect(err error) bool {
 	r, class := s.request, s.request.Operation.Regional
-	if class != operation.ByQuery && class != operation.ByDeclaration || r.Codec == nil || r.Envelope.Region != "" || r.Target.Lease != "" {
+	if class != operation.ByQuery && class != operation.ByDeclaration || !r.routed || r.Envelope.Region != "" || r.Target.Lease != "" {
 		return false
 	}
 	e := AsError(err)
-	if e.Code != WrongScope || e.Region == "" || r.Codec.Status() != 0 { // a status means that the reply has begun
+	if e.Code != WrongScope || e.Region == "" || r.replyHasBegun() {
 		return false
 	}
 	s.service.tenants.End(&r.Call.work) // charges the tenant for the first attempt
-	*r.Call, r.scope.redirect = Call{}, e.Region
+	r.visit.Leave()
+	*r.Call, r.Envelope.Routing.Redirect = Call{}, e.Region
 	return true
 }
 
-// needsMember reports whether a request that has not run must go to another member. A new member may have no copy of its region yet.
-func (s scopeRouter) needsMember(err error) bool {
+func (r *Request) replyHasBegun() bool { return r.Codec != nil && r.Codec.Status() != 0 }
+
+// lacksRegion reports whether a request has not run because this location, a new member, has no copy of its region yet.
+func (s scopeRouter) lacksRegion(err error) bool {
 	r := s.request
 	if r.scope.region == "" || r.Call.Fabric != nil || !r.Envelope.Routing.RegionForwardable || r.Envelope.Routing.RegionChosen {
 		return false
 	}
-	return errors.Is(err, errForwardToMember) || AsError(err).Code == RegionUnreachable
+	return AsError(err).Code == RegionUnreachable
 }
 
 // mayRelay reports whether this location may forward the request while it is still copying the fabric. It cannot tell yet which region
@@ -320,22 +325,14 @@ func (s scopeRouter) mayRelay() bool {
 		err == nil && !slices.ContainsFunc(regions, func(info regional.Info) bool { return info.Outside != region.Forward })
 }
 
-// forward runs the request at a member of its region, and writes the reply.
-func (s scopeRouter) forward() error {
+// toMember returns the *Elsewhere for the request's region, or its refusal.
+func (s scopeRouter) toMember() error {
 	r := s.request
-	encoded, err := r.Codec.Encode()
+	to, _, err := s.Locate(r, r.scope.region, r.Envelope.Idempotency)
 	if err != nil {
 		return err
 	}
-	ctx, cancel := r.forwardContext()
-	defer cancel()
-	reply, err := s.Send(ctx, r, r.scope.region, encoded)
-	if err != nil {
-		return err
-	}
-	r.forwarded = true
-	r.Codec.WriteForwarded(reply)
-	return nil
+	return to
 }
 
 // NeedsRedaction reports whether the request may concern regional rows. Logs and audit entries then omit its path and its client.

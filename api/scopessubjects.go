@@ -61,7 +61,7 @@ func (s scopeRouter) canRetry() bool {
 			return false
 		}
 	}
-	return r.Call.joined == nil && r.Codec != nil && r.Codec.Status() == 0 // no HTTP status has been sent yet
+	return r.Call.joined == nil && r.routed && !r.replyHasBegun()
 }
 
 func (s scopeRouter) runWithSubjectCheck(verb Verb) error {

@@ -337,13 +337,13 @@ type Call struct {
 	queryWrites bool         // it runs a query whose plan writes
 	system      *Call        // counts the copies of a write to the system fabric, see Request.parseSystemDurability
 	replayed    clock.Vector // commits of before that were answered again
-	remote      *remote      // set when it has to run at another location
 	forwarded   bool         // it runs here for another location
 	followed    bool         // it reads the followed copy of a fabric that runs on another machine
 	speculative bool         // it is a query on such a copy, and is forwarded if it fails
 	mqtt        bool         // Envelope.MQTT
 	opened      string       // the cursor or transaction that it has left open
 	work        metering.Work
+	billed      *metering.Tenant // pays for a reply that is sent after the work has ended
 
 	// For regions:
 	parent             *fabric.Fabric // of the region that a request runs in

@@ -73,7 +73,7 @@ func (s *Sites) Visit(ctx context.Context, r *Request, a site.Address) (*site.Si
 		}
 	}
 	if !f.Here() { // this location has no copy yet
-		return nil, errStillCopying(c, "cannot be read here yet")
+		return nil, StillCopying(c.FabricName, "cannot be read here yet")
 	}
 	current, err := s.store.Current(ctx, f)
 	if err != nil || len(current.Files) == 0 {

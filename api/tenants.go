@@ -1,6 +1,7 @@
 package api
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"runtime"
@@ -153,10 +154,9 @@ func (c *Call) BeginSend(bytes int) time.Duration {
 
 // EndSend counts the bytes of a written part of the reply, and restarts the meter. began is the result of BeginSend.
 func (c *Call) EndSend(ctx context.Context, bytes int, began time.Duration) {
-	if c.work.Tenant == nil {
-		return
+	if t := cmp.Or(c.work.Tenant, c.billed); t != nil {
+		t.AddBytesOut(bytes)
 	}
-	c.work.Tenant.AddBytesOut(bytes)
 	if began != 0 {
 		c.work.Resume(ctx, began, 0)
 	}

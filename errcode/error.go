@@ -115,6 +115,14 @@ func (e *Error) WithAdvice(repeatable bool, advice string) *Error {
 	return &out
 }
 
+// Advice returns the caller's next action, and whether the request may be repeated, which is null if nobody has said.
+func (e *Error) Advice() (help string, repeatable value.Value) { return e.help, e.repeatable }
+
+// RestoreAdvice sets what Advice has returned on another machine.
+func (e *Error) RestoreAdvice(help string, repeatable value.Value) {
+	e.help, e.repeatable = help, repeatable
+}
+
 // WithCause sets the error that Unwrap returns. It changes and returns e.
 func (e *Error) WithCause(err error) *Error {
 	e.cause = err

@@ -10,7 +10,7 @@ import (
 
 	"github.com/selvedge-db/selvedge/api"
 	"github.com/selvedge-db/selvedge/api/routing"
-	web_ "github.com/selvedge-db/selvedge/gateway/http"
+	"github.com/selvedge-db/selvedge/dispatch"
 	"github.com/selvedge-db/selvedge/internal/rpc"
 	"github.com/selvedge-db/selvedge/node/machine"
 	"github.com/selvedge-db/selvedge/store/replicated"
@@ -221,8 +221,8 @@ func (f *follower) fail(err error) {
 	f.Owner.Close()
 }
 
-// Gateway implements machine.Follower.
-func (f *follower) Gateway() *web_.Server { return f.node.web.server }
+// Backend implements machine.Follower.
+func (f *follower) Backend() *dispatch.Backend { return f.node.web.backend }
 
 // Dismissed implements machine.Follower.
 func (f *follower) Dismissed() <-chan struct{} { return f.dismissed.Done() }

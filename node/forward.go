@@ -75,7 +75,13 @@ func (h *hosted) nearestHolders(system *fabric.Fabric) (out []mesh.Peer) {
 
 // forwardedHandler returns the handler of requests that other locations forward here.
 func forwardedHandler(n *Node) forwarding.Holder {
-	return forwarding.Holder{Serve: n.web.server.ServeForwarded, Find: func(id string) (replica, system *fabric.Fabric) {
+	serve := func(ctx context.Context, r *forwarding.Request) *forwarding.Reply {
+		if r.Command != nil {
+			return n.web.backend.ReceiveForCopy(ctx, r)
+		}
+		return n.web.server.ServeForwarded(ctx, r)
+	}
+	return forwarding.Holder{Serve: serve, Find: func(id string) (replica, system *fabric.Fabric) {
 		h := n.fabricByID(id)
 		if h == nil || !n.started.Load() || h.isCopying() {
 			return nil, nil

@@ -11,8 +11,8 @@ import (
 	"sync"
 	"time"
 
+	"github.com/selvedge-db/selvedge/dispatch"
 	"github.com/selvedge-db/selvedge/fabric/state"
-	web_ "github.com/selvedge-db/selvedge/gateway/http"
 	"github.com/selvedge-db/selvedge/internal/env"
 	"github.com/selvedge-db/selvedge/internal/env/disk"
 	"github.com/selvedge-db/selvedge/internal/rpc"
@@ -139,7 +139,7 @@ func (h *machineHost) StartLocation(ctx context.Context, o machine.Ownership) (m
 	}
 	_, auditLog := n.web.service.Accounting()
 	auditLog.Adopt(s.auditBacklog)
-	return leaderNode{n, n.web.server, n.guard, n.delegator}, nil
+	return leaderNode{n, n.web.backend, n.guard, n.delegator}, nil
 }
 
 // StartFollower implements machine.Host.
@@ -180,7 +180,7 @@ type stoppable interface {
 // leaderNode adapts the Node on the leading machine to machine.Location.
 type leaderNode struct {
 	stoppable
-	gateway   *web_.Server
+	backend   *dispatch.Backend
 	guard     *guard     // monitors the clock and the disk
 	delegator *delegator // lets followers run the writes of some fabrics
 }
@@ -188,8 +188,8 @@ type leaderNode struct {
 // ServeFollower implements machine.Location.
 func (l leaderNode) ServeFollower(conn *rpc.Conn) { l.delegator.serve(conn) }
 
-// Gateway implements machine.Location.
-func (l leaderNode) Gateway() *web_.Server { return l.gateway }
+// Backend implements machine.Location.
+func (l leaderNode) Backend() *dispatch.Backend { return l.backend }
 
 // ClockTrusted implements machine.Location.
 func (l leaderNode) ClockTrusted() bool {

@@ -11,6 +11,7 @@ import (
 	"sync"
 
 	"github.com/selvedge-db/selvedge/api/audit"
+	"github.com/selvedge-db/selvedge/dispatch"
 	"github.com/selvedge-db/selvedge/fabric"
 	web_ "github.com/selvedge-db/selvedge/gateway/http"
 	"github.com/selvedge-db/selvedge/internal/env"
@@ -97,15 +98,17 @@ func (m *Machine) Close(ctx context.Context) error {
 // machineConfig builds the configuration for machine.Start, and opens its listeners.
 func (h *machineHost) machineConfig(ctx context.Context, certificates *renewal.Keeper) (c machine.Config, err error) {
 	cfg, own := &h.cfg, h.cfg.Machine
-	// FatalErrors stop all machines instead of causing a failover: the location has left the cluster or was removed from it. Front
-	// configures the server on the client ports.
+	// FatalErrors stop all machines instead of causing a failover: the location has left the cluster or was removed from it.
 	c = machine.Config{Name: own.Name, Address: own.address(), Join: own.Join, Timeout: own.Timeout, Data: cfg.Data, DiskReserve: cfg.Limits.DiskReserve,
-		MaxClockOffset: cfg.Limits.ClockOffset, FatalErrors: []error{ErrLeft, ErrEvicted}, FS: h.shared.fs, Env: h.shared.env, Log: h.log, Host: h,
-		Front: web_.Config{Log: h.log, Multiplex: cfg.HTTP.Multiplex, PlainRefused: !cfg.HTTP.TLS.Empty(), AskCertificates: len(cfg.MQTT.Authorities) > 0, Connections: int(cfg.Limits.Connections)}}
+		MaxClockOffset: cfg.Limits.ClockOffset, FatalErrors: []error{ErrLeft, ErrEvicted}, FS: h.shared.fs, Env: h.shared.env, Log: h.log, Host: h}
+	front := web_.Config{Log: h.log, Multiplex: cfg.HTTP.Multiplex, PlainRefused: !cfg.HTTP.TLS.Empty(), AskCertificates: len(cfg.MQTT.Authorities) > 0, Connections: int(cfg.Limits.Connections)}
+	c.Fronts = func(d *dispatch.Dispatcher, notReady func() string, mqtt func(net.Conn)) (direct, forwarded machine.Front) {
+		return web_.NewFront(front, d, notReady, mqtt), web_.NewInnerFront(machine.MaxMachines*front.Connections, d, h.log)
+	}
 	if c.Identity, err = h.shared.meshIdentity(cfg, certificates); err != nil {
 		return c, err
 	}
-	if c.Front.TLS, err = h.shared.webTLS(cfg, certificates); err != nil {
+	if front.TLS, err = h.shared.webTLS(cfg, certificates); err != nil {
 		return c, err
 	}
 	if c.Listeners, err = h.listen(ctx); err != nil {
@@ -146,4 +149,15 @@ func meshAddresses(cfg *Config, listening string) []string {
 		listening = net.JoinHostPort(host, port)
 	}
 	return slices.Compact([]string{cmp.Or(cfg.Mesh.Advertise, listening), listening})
+}
+
+// dispatcher returns that of the machine, or nil in a location of one machine.
+func (s *shared) dispatcher() *dispatch.Dispatcher {
+	switch {
+	case s.follower != nil:
+		return s.follower.Machine.Dispatcher()
+	case s.owned != nil:
+		return s.owned.Machine.Dispatcher()
+	}
+	return nil
 }

@@ -17,6 +17,7 @@ import (
 
 	"github.com/selvedge-db/selvedge/api"
 	"github.com/selvedge-db/selvedge/console"
+	"github.com/selvedge-db/selvedge/dispatch"
 	"github.com/selvedge-db/selvedge/docs/site"
 	web_ "github.com/selvedge-db/selvedge/gateway/http"
 	"github.com/selvedge-db/selvedge/gateway/mqtt"
@@ -33,6 +34,7 @@ const Version = "0.1.0"
 type web struct {
 	server   *web_.Server
 	service  *api.Service
+	backend  *dispatch.Backend
 	mqtt     *mqtt.Server
 	listener net.Listener
 	devices  net.Listener // a second address, or nil
@@ -111,7 +113,7 @@ func (n *Node) openWeb() error {
 	}
 	service := api.New(api.Config{Planet: planet, MachineLevel: func() uint32 { return n.level }, Routes: n.routes, Regions: n.regions, Rooms: roomsOf(n), Views: viewsOf(n), Delivery: n.deliveryOf, Holders: holdersOf(n), Forwarders: forwardersOf(n), Plans: n.shared.plans, Env: n.env, Queries: n.engine(), Version: Version, Limits: apiLimits(&l), Accounts: n.accounts(), SignUp: n.cfg.signUp(n), Log: n.log,
 		TenantLimits: func(string) *api.TenantLimits { return &l.Tenant }, Functions: functions, Networks: networks, Proxy: proxy, Tracer: n.traces.tracer})
-	n.web.service = service
+	n.web.service, n.web.backend = service, dispatch.NewBackend(service, n.shared.dispatcher(), n.log)
 	if budget := n.cfg.Machine.queryBudget; budget > 0 {
 		service.Offload.Budget = budget
 	}
@@ -128,7 +130,7 @@ func (n *Node) openWeb() error {
 		return fmt.Errorf("serving MQTT: %w", err)
 	}
 	pages["mqtt"], n.web.mqtt = devices, devices
-	n.web.server, err = web_.New(web_.Config{Service: service, Log: n.log, Registry: registry, TLS: config, AskCertificates: len(authorities) > 0, Spools: spoolFolder(&n.cfg),
+	n.web.server, err = web_.New(web_.Config{Service: service, Backend: n.web.backend, Log: n.log, Registry: registry, TLS: config, AskCertificates: len(authorities) > 0, Spools: spoolFolder(&n.cfg),
 		FabricMetrics: func(c *api.Call, all bool) prometheus.Collector { return fabricCollector{n, c.Identity, all} },
 		Multiplex:     n.cfg.HTTP.Multiplex,
 		PlainRefused:  !n.cfg.HTTP.TLS.Empty(), Hosts: n.cfg.HTTP.servedHosts(), SiteDomain: n.cfg.HTTP.SiteDomain, Connections: int(l.Connections), Starting: true, Pages: pages, MQTT: devices.Serve, Machines: n.shared.owned.admin(), Fabrics: n.delegator.admin()})

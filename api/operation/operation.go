@@ -25,6 +25,13 @@ type Spec struct {
 	Metrics           bool // it only reads metrics, so a monitoring key may run it
 	Diagnostic        bool // it shows how the locations are doing, which is hidden from end users who do not administer their fabric
 
+	// LongRunning operations scan a whole collection or create shards. That time does not count towards the default deadline.
+	LongRunning bool
+	// Splits says that the operation covers all regions of a placed collection, unless the request names or implies one.
+	Splits bool
+	// Command says that the operation is one call of a command of package dispatch/command.
+	Command bool
+
 	Transaction Transaction
 	ClaimsKey   bool // of a Keyed operation without one commit that could store its key; see api.Request.RunOnce
 	Resumable   bool // with ClaimsKey: the repeat of an interrupted request finishes its work, instead of being refused

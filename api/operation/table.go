@@ -128,35 +128,35 @@ var groups = []group{
 	// Collections
 	{fabricData, []Spec{
 		{ID: "listCollections", Retry: Safe, Right: Read, Scope: OfContent, FineGrainedAccess: true},
-		{ID: "createCollection", Retry: Safe, Right: Admin, Scope: OfContent, Audit: AuditAlways},
+		{ID: "createCollection", Retry: Safe, Right: Admin, Scope: OfContent, Audit: AuditAlways, LongRunning: true},
 		{ID: "getCollection", Retry: Safe, Right: Read, Scope: OfCollection, FineGrainedAccess: true},
 		{ID: "dropCollection", Retry: Safe, Right: Admin, Scope: OfCollection, Audit: AuditAlways},
 		{ID: "getCollectionProperties", Retry: Safe, Right: Read, Scope: OfCollection, FineGrainedAccess: true},
-		{ID: "setCollectionProperties", Retry: Safe, Right: Admin, Scope: OfCollection, Audit: AuditAlways},
-		{ID: "countDocuments", Retry: Safe, Right: Read, Scope: OfCollection, Class: Reads, FineGrainedAccess: true, Transaction: TxJoined},
-		{ID: "getCollectionFigures", Retry: Safe, Right: Read, Scope: OfCollection}, // collection statistics
+		{ID: "setCollectionProperties", Retry: Safe, Right: Admin, Scope: OfCollection, Audit: AuditAlways, LongRunning: true},
+		{ID: "countDocuments", Retry: Safe, Right: Read, Scope: OfCollection, Class: Reads, FineGrainedAccess: true, Transaction: TxJoined, Splits: true},
+		{ID: "getCollectionFigures", Retry: Safe, Right: Read, Scope: OfCollection, Splits: true}, // collection statistics
 		{ID: "getCollectionMetadata", Retry: Safe, Right: Read, Scope: OfCollection, FineGrainedAccess: true},
 		{ID: "setCollectionMetadata", Retry: Safe, Right: Admin, Scope: OfCollection, Audit: AuditAlways},
 		{ID: "listUnplacedRows", Retry: Safe, Right: Admin, Scope: OfCollection}, // rows of a regional collection that are in no region
 		{ID: "removeUnplacedRows", Retry: Safe, Right: Admin, Scope: OfCollection, Audit: AuditAlways},
 		{ID: "getHomes", Retry: Safe, Right: Read, Scope: OfCollection}, // counts single-writer documents by their owning location
-		{ID: "truncateCollection", Retry: Keyed, ClaimsKey: true, Resumable: true, Right: Admin, Scope: OfCollection, Transaction: TxJoined, Audit: AuditAlways},
+		{ID: "truncateCollection", Retry: Keyed, ClaimsKey: true, Resumable: true, Right: Admin, Scope: OfCollection, Transaction: TxJoined, Audit: AuditAlways, Splits: true, LongRunning: true},
 		{ID: "refreshCollection", Retry: Safe, Right: Read, Scope: OfCollection, FineGrainedAccess: true}, // a no-op for compatibility
 		{ID: "renameCollection", Retry: Safe, Right: Admin, Scope: OfCollection, Audit: AuditAlways},
 	}},
 	// Documents
 	{fabricData, []Spec{
-		{ID: "insertDocuments", Retry: Keyed, Right: Write, Scope: OfCollection, Class: Writes, FineGrainedAccess: true, Transaction: TxJoined},
-		{ID: "insertDocument", Retry: Keyed, Right: Write, Scope: OfCollection, Class: Writes, FineGrainedAccess: true, Transaction: TxJoined},
-		{ID: "replaceDocuments", Retry: Keyed, Right: Write, Scope: OfCollection, Class: Writes, FineGrainedAccess: true, Transaction: TxJoined},
-		{ID: "readDocuments", Retry: Safe, Right: Read, Scope: OfCollection, Class: Reads, FineGrainedAccess: true, Transaction: TxJoined},
-		{ID: "updateDocuments", Retry: Keyed, Right: Write, Scope: OfCollection, Class: Writes, FineGrainedAccess: true, Transaction: TxJoined},
-		{ID: "removeDocuments", Retry: Keyed, Right: Write, Scope: OfCollection, Class: Writes, FineGrainedAccess: true, FreesStorage: true, Transaction: TxJoined},
-		{ID: "getDocument", Retry: Safe, Right: Read, Scope: OfCollection, Class: Reads, FineGrainedAccess: true, Transaction: TxJoined},
-		{ID: "headDocument", Retry: Safe, Right: Read, Scope: OfCollection, Class: Reads, FineGrainedAccess: true, Transaction: TxJoined},
-		{ID: "replaceDocument", Retry: Keyed, Right: Write, Scope: OfCollection, Class: Writes, FineGrainedAccess: true, Transaction: TxJoined},
-		{ID: "updateDocument", Retry: Keyed, Right: Write, Scope: OfCollection, Class: Writes, FineGrainedAccess: true, Transaction: TxJoined},
-		{ID: "removeDocument", Retry: Keyed, Right: Write, Scope: OfCollection, Class: Writes, FineGrainedAccess: true, FreesStorage: true, Transaction: TxJoined},
+		{ID: "insertDocuments", Retry: Keyed, Right: Write, Scope: OfCollection, Class: Writes, FineGrainedAccess: true, Transaction: TxJoined, Splits: true, Command: true},
+		{ID: "insertDocument", Retry: Keyed, Right: Write, Scope: OfCollection, Class: Writes, FineGrainedAccess: true, Transaction: TxJoined, Splits: true, Command: true},
+		{ID: "replaceDocuments", Retry: Keyed, Right: Write, Scope: OfCollection, Class: Writes, FineGrainedAccess: true, Transaction: TxJoined, Splits: true, Command: true},
+		{ID: "readDocuments", Retry: Safe, Right: Read, Scope: OfCollection, Class: Reads, FineGrainedAccess: true, Transaction: TxJoined, Splits: true},
+		{ID: "updateDocuments", Retry: Keyed, Right: Write, Scope: OfCollection, Class: Writes, FineGrainedAccess: true, Transaction: TxJoined, Splits: true, Command: true},
+		{ID: "removeDocuments", Retry: Keyed, Right: Write, Scope: OfCollection, Class: Writes, FineGrainedAccess: true, FreesStorage: true, Transaction: TxJoined, Splits: true},
+		{ID: "getDocument", Retry: Safe, Right: Read, Scope: OfCollection, Class: Reads, FineGrainedAccess: true, Transaction: TxJoined, Command: true},
+		{ID: "headDocument", Retry: Safe, Right: Read, Scope: OfCollection, Class: Reads, FineGrainedAccess: true, Transaction: TxJoined, Command: true},
+		{ID: "replaceDocument", Retry: Keyed, Right: Write, Scope: OfCollection, Class: Writes, FineGrainedAccess: true, Transaction: TxJoined, Command: true},
+		{ID: "updateDocument", Retry: Keyed, Right: Write, Scope: OfCollection, Class: Writes, FineGrainedAccess: true, Transaction: TxJoined, Command: true},
+		{ID: "removeDocument", Retry: Keyed, Right: Write, Scope: OfCollection, Class: Writes, FineGrainedAccess: true, FreesStorage: true, Transaction: TxJoined, Command: true},
 		{ID: "refuseKey", Retry: Safe, Right: Authenticated, Scope: OfCollection, FineGrainedAccess: true, Transaction: TxJoined}, // rejects a key with a slash
 		{ID: "getSeal", Retry: Safe, Right: Read, Scope: OfCollection, Class: Reads},
 		{ID: "sealField", Retry: Safe, Right: Write, Scope: OfCollection, Class: Writes}, // closes an increasing field to later writes
@@ -178,38 +178,38 @@ var groups = []group{
 	// Key-values
 	{fabricData, []Spec{
 		{ID: "listKeyValueCollections", Retry: Safe, Right: Read, Scope: OfContent, FineGrainedAccess: true},
-		{ID: "createKeyValueCollection", Retry: Safe, Right: Admin, Scope: OfCollection, Audit: AuditAlways},
+		{ID: "createKeyValueCollection", Retry: Safe, Right: Admin, Scope: OfCollection, Audit: AuditAlways, LongRunning: true},
 		{ID: "dropKeyValueCollection", Retry: Safe, Right: Admin, Scope: OfCollection, Audit: AuditAlways},
-		{ID: "countKeyValues", Retry: Safe, Right: Read, Scope: OfCollection, Class: Reads, FineGrainedAccess: true, Transaction: TxJoined},
-		{ID: "listKeysOfValues", Retry: Safe, Right: Read, Scope: OfCollection, Class: Reads, FineGrainedAccess: true, Transaction: TxJoined},
-		{ID: "truncateKeyValues", Retry: Keyed, ClaimsKey: true, Resumable: true, Right: Admin, Scope: OfCollection, Transaction: TxJoined, Audit: AuditAlways},
-		{ID: "setValues", Retry: Keyed, Right: Write, Scope: OfCollection, Class: Writes, FineGrainedAccess: true, Transaction: TxJoined},
-		{ID: "getValue", Retry: Safe, Right: Read, Scope: OfCollection, Class: Reads, FineGrainedAccess: true, Transaction: TxJoined},
-		{ID: "headValue", Retry: Safe, Right: Read, Scope: OfCollection, Class: Reads, FineGrainedAccess: true, Transaction: TxJoined},
+		{ID: "countKeyValues", Retry: Safe, Right: Read, Scope: OfCollection, Class: Reads, FineGrainedAccess: true, Transaction: TxJoined, Splits: true},
+		{ID: "listKeysOfValues", Retry: Safe, Right: Read, Scope: OfCollection, Class: Reads, FineGrainedAccess: true, Transaction: TxJoined, Splits: true},
+		{ID: "truncateKeyValues", Retry: Keyed, ClaimsKey: true, Resumable: true, Right: Admin, Scope: OfCollection, Transaction: TxJoined, Audit: AuditAlways, Splits: true, LongRunning: true},
+		{ID: "setValues", Retry: Keyed, Right: Write, Scope: OfCollection, Class: Writes, FineGrainedAccess: true, Transaction: TxJoined, Splits: true},
+		{ID: "getValue", Retry: Safe, Right: Read, Scope: OfCollection, Class: Reads, FineGrainedAccess: true, Transaction: TxJoined, Command: true},
+		{ID: "headValue", Retry: Safe, Right: Read, Scope: OfCollection, Class: Reads, FineGrainedAccess: true, Transaction: TxJoined, Command: true},
 		{ID: "removeValue", Retry: Keyed, Right: Write, Scope: OfCollection, Class: Writes, FineGrainedAccess: true, FreesStorage: true, Transaction: TxJoined},
-		{ID: "getValues", Retry: Safe, Right: Read, Scope: OfCollection, Class: Reads, FineGrainedAccess: true, Transaction: TxJoined},
-		{ID: "removeValues", Retry: Keyed, Right: Write, Scope: OfCollection, Class: Writes, FineGrainedAccess: true, FreesStorage: true, Transaction: TxJoined},
-		{ID: "countKeyValueGroup", Retry: Safe, Right: Read, Scope: OfCollection, Class: Reads, FineGrainedAccess: true, Transaction: TxJoined},
-		{ID: "listKeyValueGroups", Retry: Safe, Right: Read, Scope: OfCollection, Class: Reads, FineGrainedAccess: true, Transaction: TxJoined},
-		{ID: "groupKeyValues", Retry: Keyed, ClaimsKey: true, Right: Write, Scope: OfCollection, Class: Writes, FineGrainedAccess: true, Transaction: TxJoined},
+		{ID: "getValues", Retry: Safe, Right: Read, Scope: OfCollection, Class: Reads, FineGrainedAccess: true, Transaction: TxJoined, Splits: true},
+		{ID: "removeValues", Retry: Keyed, Right: Write, Scope: OfCollection, Class: Writes, FineGrainedAccess: true, FreesStorage: true, Transaction: TxJoined, Splits: true},
+		{ID: "countKeyValueGroup", Retry: Safe, Right: Read, Scope: OfCollection, Class: Reads, FineGrainedAccess: true, Transaction: TxJoined, Splits: true, LongRunning: true},
+		{ID: "listKeyValueGroups", Retry: Safe, Right: Read, Scope: OfCollection, Class: Reads, FineGrainedAccess: true, Transaction: TxJoined, Splits: true, LongRunning: true},
+		{ID: "groupKeyValues", Retry: Keyed, ClaimsKey: true, Right: Write, Scope: OfCollection, Class: Writes, FineGrainedAccess: true, Transaction: TxJoined, Splits: true, LongRunning: true},
 	}},
 	// Indexes
 	{fabricData, []Spec{
 		{ID: "listIndexes", Retry: Safe, Right: Read, Scope: OfCollection},
-		{ID: "createIndex", Retry: Safe, Right: Admin, Scope: OfCollection, Audit: AuditAlways},
-		{ID: "createIndexOfType", Retry: Safe, Right: Admin, Scope: OfCollection, Audit: AuditAlways},
+		{ID: "createIndex", Retry: Safe, Right: Admin, Scope: OfCollection, Audit: AuditAlways, LongRunning: true},
+		{ID: "createIndexOfType", Retry: Safe, Right: Admin, Scope: OfCollection, Audit: AuditAlways, LongRunning: true},
 		{ID: "getIndex", Retry: Safe, Right: Read, Scope: OfCollection},
 		{ID: "dropIndex", Retry: Safe, Right: Admin, Scope: OfCollection, Audit: AuditAlways},
 	}},
 	// Time series
 	{fabricData, []Spec{
-		{ID: "insertPoints", Retry: Keyed, Right: Write, Scope: OfCollection, Class: Writes, FineGrainedAccess: true},
+		{ID: "insertPoints", Retry: Keyed, Right: Write, Scope: OfCollection, Class: Writes, FineGrainedAccess: true, Splits: true},
 	}},
 	// Import and export
 	{fabricData, []Spec{
-		{ID: "importLines", Retry: Keyed, Right: Write, Scope: OfCollection, Class: Writes, FineGrainedAccess: true, Transaction: TxJoined},
-		{ID: "importRows", Retry: Keyed, Right: Write, Scope: OfCollection, Class: Writes, FineGrainedAccess: true, Transaction: TxJoined},
-		{ID: "exportCollection", Retry: Safe, Right: Read, Scope: OfCollection, Class: Reads, FineGrainedAccess: true, Transaction: TxJoined},
+		{ID: "importLines", Retry: Keyed, Right: Write, Scope: OfCollection, Class: Writes, FineGrainedAccess: true, Transaction: TxJoined, Splits: true, LongRunning: true},
+		{ID: "importRows", Retry: Keyed, Right: Write, Scope: OfCollection, Class: Writes, FineGrainedAccess: true, Transaction: TxJoined, Splits: true, LongRunning: true},
+		{ID: "exportCollection", Retry: Safe, Right: Read, Scope: OfCollection, Class: Reads, FineGrainedAccess: true, Transaction: TxJoined, Splits: true},
 		{ID: "exportQuery", Retry: Safe, Right: Read, Scope: OfContent, Class: Queries, FineGrainedAccess: true, Transaction: TxJoined},
 	}},
 	// Queries
@@ -252,12 +252,12 @@ var groups = []group{
 	{fabricData, []Spec{
 		{ID: "getApplication", Retry: Safe, Right: Admin, Scope: OfFabric, Class: Queries},
 		{ID: "pullApplication", Retry: Safe, Right: Admin, Scope: OfFabric, Class: Queries},
-		{ID: "diffApplication", Retry: Safe, Right: Admin, Scope: OfFabric, Class: Queries, Audit: AuditAlways},
+		{ID: "diffApplication", Retry: Safe, Right: Admin, Scope: OfFabric, Class: Queries, Audit: AuditAlways, LongRunning: true},
 	}},
 	// applyApplication needs the data too, but gets it by moving the fabric to the machine that handles the request. It is never
 	// forwarded to another location.
 	{fabricSettings, []Spec{
-		{ID: "applyApplication", Retry: Safe, Right: Admin, Scope: OfFabric, Class: Queries, Audit: AuditAlways},
+		{ID: "applyApplication", Retry: Safe, Right: Admin, Scope: OfFabric, Class: Queries, Audit: AuditAlways, LongRunning: true},
 	}},
 	// Stream processing. The StreamApp operations present the same pipelines in the format of a compatibility API.
 	{fabricData, []Spec{
@@ -299,8 +299,8 @@ var groups = []group{
 	// Static web sites, and the limits of end users (subjects)
 	{fabricData, []Spec{
 		{ID: "getSite", Retry: Safe, Right: Admin, Scope: OfFabric, Class: Reads},
-		{ID: "putSite", Retry: Safe, Right: Admin, Scope: OfFabric, Class: Writes, Audit: AuditAlways},
-		{ID: "dropSite", Retry: Safe, Right: Admin, Scope: OfFabric, Audit: AuditAlways},
+		{ID: "putSite", Retry: Safe, Right: Admin, Scope: OfFabric, Class: Writes, Audit: AuditAlways, LongRunning: true},
+		{ID: "dropSite", Retry: Safe, Right: Admin, Scope: OfFabric, Audit: AuditAlways, LongRunning: true},
 		{ID: "getSubjectLimits", Retry: Safe, Right: Admin, Scope: OfFabric, Class: Reads},
 		{ID: "setSubjectLimits", Retry: Safe, Right: Admin, Scope: OfFabric, Audit: AuditAlways},
 	}},
@@ -352,12 +352,12 @@ var groups = []group{
 	// Streams
 	{fabricData, []Spec{
 		{ID: "listStreams", Retry: Safe, Right: Read, Scope: OfContent, FineGrainedAccess: true},
-		{ID: "createStream", Retry: Safe, Right: Admin, Scope: OfContent, Audit: AuditAlways},
+		{ID: "createStream", Retry: Safe, Right: Admin, Scope: OfContent, Audit: AuditAlways, LongRunning: true},
 		{ID: "getStream", Retry: Safe, Right: Read, Scope: OfCollection, FineGrainedAccess: true},
 		{ID: "keepStream", Retry: Safe, Right: Admin, Scope: OfCollection, Audit: AuditAlways}, // sets retention and compaction
 		{ID: "dropStream", Retry: Safe, Right: Admin, Scope: OfCollection, Audit: AuditAlways},
-		{ID: "publishMessage", Retry: Keyed, Right: Write, Scope: OfCollection, Class: Writes, PublishOnly: true, Transaction: TxJoined, FineGrainedAccess: true},
-		{ID: "publishMessages", Retry: Keyed, Right: Write, Scope: OfCollection, Class: Writes, PublishOnly: true, Transaction: TxJoined, FineGrainedAccess: true},
+		{ID: "publishMessage", Retry: Keyed, Right: Write, Scope: OfCollection, Class: Writes, PublishOnly: true, Transaction: TxJoined, FineGrainedAccess: true, Splits: true},
+		{ID: "publishMessages", Retry: Keyed, Right: Write, Scope: OfCollection, Class: Writes, PublishOnly: true, Transaction: TxJoined, FineGrainedAccess: true, Splits: true},
 		{ID: "readMessages", Retry: Safe, Right: Read, Scope: OfCollection, Class: Reads, FineGrainedAccess: true},
 		{ID: "nameSubscriptions", Retry: Safe, Right: Read, Scope: OfCollection, FineGrainedAccess: true},
 		{ID: "listSubscriptions", Retry: Safe, Right: Read, Scope: OfCollection, FineGrainedAccess: true},
@@ -373,7 +373,7 @@ var groups = []group{
 		{ID: "listGuests", Retry: Safe, Right: Read, Scope: OfCollection, Class: Reads},                       // the clients in a room (presence channel)
 		{ID: "sayInRoom", Retry: Unsafe, Right: Write, Scope: OfCollection, Class: Writes, PublishOnly: true}, // broadcasts to a room
 		{ID: "enterRoom", Retry: Safe, Right: Read, Scope: OfCollection, Class: Streams, FeedTicket: TicketOfFabric},
-		{ID: "publishBySocket", Retry: Safe, Right: Write, Scope: OfCollection, Class: Streams, PublishOnly: true, FineGrainedAccess: true},
+		{ID: "publishBySocket", Retry: Safe, Right: Write, Scope: OfCollection, Class: Streams, PublishOnly: true, FineGrainedAccess: true, Splits: true},
 		{ID: "consumeBySocket", Retry: Safe, Right: Read, Scope: OfCollection, Class: Streams, FineGrainedAccess: true},
 		{ID: "readBySocket", Retry: Safe, Right: Read, Scope: OfCollection, Class: Streams, FeedTicket: TicketOfFabric, FineGrainedAccess: true},
 	}},

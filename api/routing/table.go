@@ -10,7 +10,6 @@ package routing
 import (
 	"context"
 	"net"
-	"net/http"
 	"sync"
 	"time"
 
@@ -27,7 +26,6 @@ type Fabric struct{ Tenant, Name string }
 // Peers reaches the other machines. A method that returns false has sent and written nothing, and has paused briefly; the
 // caller then routes again.
 type Peers interface {
-	ForwardHTTP(w http.ResponseWriter, hr *http.Request, machine string) bool
 	// ForwardMQTT returns when the connection has ended.
 	ForwardMQTT(ctx context.Context, conn net.Conn, machine string) bool
 }
@@ -189,13 +187,3 @@ func (t *Table) Load() map[Fabric]time.Duration {
 	}
 	return loads
 }
-
-type viaOwnerKey struct{}
-
-// ViaOwner marks a request or connection that the owner has authenticated and forwarded.
-func ViaOwner(ctx context.Context) context.Context {
-	return context.WithValue(ctx, viaOwnerKey{}, true)
-}
-
-// IsViaOwner reports whether a context comes from ViaOwner.
-func IsViaOwner(ctx context.Context) bool { return ctx.Value(viaOwnerKey{}) != nil }

@@ -12,13 +12,13 @@ import (
 
 // All protocols pass their requests to api.Service.Do, which authenticates, authorizes and routes them. This file is the adapter for
 // HTTP. It implements api.Codec, through which Do reads first the headers and later the body, so that it can refuse a caller before
-// the upload. q.hr is the HTTP request, and q.api its protocol-independent form. The other methods are in forward.go and audit.go.
+// the upload. q.hr is the HTTP request, and q.api its protocol-independent form. Describe is in audit.go.
 
 // noRoute is the operation of a request that matches no route. It requires authentication, so that anonymous callers cannot probe for routes.
 var noRoute = operation.Spec{Right: operation.Authenticated, Scope: operation.OfNothing, Unmetered: true}
 
 // run answers a request with the handler of its route. A collection can be partitioned into regions, each stored at certain locations.
-// If the request does not resolve to one of them, Do sets q.api.Placement, and run uses the scatter-gather handler r.spread.
+// If the request does not resolve to one of them, run uses the scatter-gather handler r.spread.
 func (q *request) run(r *route) {
 	q.operation = r
 	q.do(&r.Spec, func() error {
@@ -34,15 +34,13 @@ func (q *request) run(r *route) {
 		if key := q.api.Target.Key; key != "" { // Service.Do may have added a shard prefix to the key
 			q.path.seg[r.rows.key] = key
 		}
-		if q.api.Placement != nil {
+		if q.api.Splits() && r.spread != nil {
 			return r.spread(q)
 		}
-		if q.api.RecordsReply() {
+		if q.api.RecordsReply() && !r.Command {
 			return q.handleOnce(r.handle)
 		}
-		if r.Retry == operation.Unsafe && q.envelope.Idempotency != "" {
-			q.w.Header().Set(retryHeader, string(r.Retry))
-		}
+		q.warnOfUnsafeKey()
 		return r.handle(q)
 	})
 }
@@ -53,9 +51,9 @@ func (q *request) do(op *operation.Spec, handle func() error) {
 	span, hr := startSpan(q.server.service.Tracer, op, q.hr)
 	q.hr = hr
 	// On failure, Do has already replied through WriteError.
-	err := q.server.service.Do(q.hr.Context(), &q.api, func(context.Context, *api.Request) error { return handle() })
-	// Detour is set if the request must be routed again. The attempt that answers it exports the span.
-	if q.api.Detour == nil {
+	err := q.server.service.Try(q.hr.Context(), &q.api, func(context.Context, *api.Request) error { return handle() })
+	q.elsewhere = api.ElsewhereOf(err)
+	if q.elsewhere == nil { // otherwise the attempt that answers exports the span
 		endSpan(span, &q.call, q.status, err)
 	}
 }
@@ -93,7 +91,7 @@ func (q *request) readOperation() (err error) {
 		return err
 	}
 	op := q.operation
-	q.api.Resource, q.api.Transaction = q.resource(), q.transaction()
+	q.api.Resource, q.api.Transaction, q.api.Peer = q.resource(), q.transaction(), q.address()
 	q.api.Target = op.rows.target(q)
 	if q.envelope.Region, err = op.rows.namedRegion(q); err != nil {
 		return err
@@ -101,8 +99,6 @@ func (q *request) readOperation() (err error) {
 	if op.Class != operation.Streams {
 		return nil
 	}
-	// Writes that arrive over a WebSocket need the client's address. Other requests compute it only for the audit log (Describe).
-	q.api.Peer = q.address()
 	if ticket := q.query.get("ticket"); ticket != "" && op.Data {
 		// Browsers cannot set an Authorization header on a WebSocket or an EventSource, so they put a short-lived signed credential (a ticket)
 		// in the URL.
@@ -137,6 +133,7 @@ func (q *request) ReadBody() error {
 		return nil
 	}
 	if q.streamsBody() {
+		q.api.StreamsBody = true
 		q.bodyStream()
 		return nil
 	}
@@ -175,4 +172,9 @@ func (q *request) Status() int { return q.status }
 
 // confirm waits for other locations to acknowledge the request, if the caller asked for that. It must be called before the
 // status of a successful reply is written.
-func (q *request) confirm() error { return q.api.Confirm(q.ctx, !q.isReadMethod()) }
+func (q *request) confirm() error {
+	if q.isCommand { // its result is confirmed
+		return nil
+	}
+	return q.api.Confirm(q.ctx, !q.isReadMethod())
+}

@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/selvedge-db/selvedge/api"
+	"github.com/selvedge-db/selvedge/dispatch/command"
 	"github.com/selvedge-db/selvedge/value"
 )
 
@@ -24,7 +25,7 @@ func (q *request) refuseKey() error {
 
 // getDocument answers a document, with the preconditions of HTTP.
 func (q *request) getDocument() error {
-	doc, err := q.server.service.Read(q.ctx, &q.call, q.path.at(1), q.path.at(2))
+	doc, err := run(q, command.Get{Collection: q.path.at(1), Key: q.path.at(2)})
 	if err != nil {
 		return err
 	}
@@ -180,12 +181,19 @@ func (q *request) write(op api.Op) error {
 		if err := q.unconditional(); err != nil {
 			return err
 		}
-		return q.writeMany(ctx, op, collection, doc.Items(), &o)
+		if q.isCommand { // it runs as an opaque request
+			return nil
+		}
+		many := o
+		if q.api.RecordsReply() && q.operation.Command {
+			return q.handleOnce(func(q *request) error { return q.writeMany(ctx, op, collection, doc.Items(), &many) })
+		}
+		return q.writeMany(ctx, op, collection, doc.Items(), &many)
 	}
 	if key == "" && op == api.OpRemove {
 		return api.Fail(api.BadParameter, "the body is %s, want an array of keys or documents", doc.Kind())
 	}
-	reply, err := q.server.service.Write(ctx, &q.call, op, collection, key, doc, &o)
+	reply, err := run(q, command.Write{Op: op, Collection: collection, Key: key, Document: doc, Options: o})
 	if err != nil {
 		return err
 	}
@@ -193,7 +201,8 @@ func (q *request) write(op api.Op) error {
 	h := q.w.Header()
 	h["Etag"] = vals[0:1:1]
 	if op == api.OpInsert && reply.Key != "" {
-		vals[1] = "/_tenant/" + url.PathEscape(q.call.Tenant) + "/_fabric/" + url.PathEscape(cmp.Or(q.path.fabric, api.SystemFabric)) + "/_api/document/" +
+		tenant, _ := q.caller()
+		vals[1] = "/_tenant/" + url.PathEscape(tenant) + "/_fabric/" + url.PathEscape(cmp.Or(q.path.fabric, api.SystemFabric)) + "/_api/document/" +
 			url.PathEscape(collection) + "/" + url.PathEscape(reply.Key)
 		h["Location"] = vals[1:2:2]
 	}

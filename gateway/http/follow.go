@@ -51,7 +51,7 @@ func watch[M any](q *request, feed source[M]) (*follower[M], context.CancelFunc)
 	f.wait.cancel = func() {}
 	var cancel context.CancelFunc
 	f.ctx, cancel = context.WithCancel(q.hr.Context())
-	stop := q.server.onStop(q.api.Visit, cancel)
+	stop := q.server.onStop(&q.api, cancel)
 	return f, func() { stop(); f.wait.cancel(); cancel() }
 }
 
@@ -276,7 +276,7 @@ func (r *socketClient) close() {
 
 // endSocket closes a WebSocket with the reason.
 func (q *request) endSocket(socket *websocket.Conn, err error) error {
-	if q.server.stopped(q.api.Visit) {
+	if q.server.stopped(&q.api) {
 		_ = socket.Close(websocket.StatusGoingAway, "shutting down")
 		return nil
 	}

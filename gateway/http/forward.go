@@ -5,15 +5,13 @@ import (
 	"context"
 	"fmt"
 	"io"
-	"maps"
 	"math"
 	"net/http"
 	"net/url"
 	"runtime/debug"
 
 	"github.com/selvedge-db/selvedge/api"
-	"github.com/selvedge-db/selvedge/api/forwarding"
-	"github.com/selvedge-db/selvedge/api/operation"
+	"github.com/selvedge-db/selvedge/gateway/http/peer"
 )
 
 // routing reports whether the request can be, or has been, forwarded to another location. A location forwards while it is still
@@ -36,35 +34,15 @@ func (q *request) routing() api.Routing {
 	return api.Routing{Forwardable: true, RegionForwardable: true, Lease: q.transaction()}
 }
 
-// Encode implements api.Codec. It reads the whole body, and returns the request in the form that is sent to another location.
-func (q *request) Encode() (*forwarding.Request, error) {
-	if _, err := q.read(); err != nil {
-		return nil, err
-	}
-	if err := q.restartDeadline(); err != nil {
-		return nil, err
-	}
-	return &forwarding.Request{Method: q.hr.Method, Target: q.hr.URL.RequestURI(), Host: q.hr.Host, Remote: q.hr.RemoteAddr,
-		Header: q.hr.Header, Body: q.body, ReadOnly: q.operation.Retry == operation.Safe && (q.isReadMethod() || q.operation.ReadOnly())}, nil
-}
-
-// WriteForwarded implements api.Codec. It passes the other location's reply to the client.
-func (q *request) WriteForwarded(reply *forwarding.Reply) {
-	maps.Copy(q.w.Header(), reply.Header)
-	q.status = reply.Status
-	q.w.WriteHeader(reply.Status)
-	q.sendBody(reply.Body)
-}
-
 // relay buffers the reply to a request that another location has forwarded.
 type relay struct {
 	recorder
-	reply  forwarding.Reply
+	reply  peer.Reply
 	cancel context.CancelFunc
 
-	request       *forwarding.Request
-	delegated     bool              // the fabric runs on another machine
-	delegateReply *forwarding.Reply // that machine's reply; nil if the request has had no effect
+	request       *peer.Request
+	delegated     bool        // the fabric runs on another machine
+	delegateReply *peer.Reply // that machine's reply; nil if the request has had no effect
 }
 
 // Write cancels the request once its reply is too long to buffer.
@@ -76,21 +54,16 @@ func (r *relay) Write(b []byte) (int, error) {
 	return n, err
 }
 
-// ServeForwarded answers a request that another location has forwarded. During shutdown it returns nil without effect. s.relays
-// lets the shutdown wait for these requests, or cancel them.
-func (s *Server) ServeForwarded(ctx context.Context, r *forwarding.Request) *forwarding.Reply {
-	if !s.relays.lock.TryRLock() {
-		return nil
-	}
-	defer s.relays.lock.RUnlock()
+// ServeForwarded answers a request that another location has forwarded. During shutdown it returns nil without effect.
+func (s *Server) ServeForwarded(ctx context.Context, r *peer.Request) *peer.Reply {
 	target, err := url.ParseRequestURI(r.Target)
 	if s.streams.Err() != nil || err != nil { // s.streams ends at shutdown
 		return nil
 	}
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	defer context.AfterFunc(s.relays.open, cancel)()
-	w := &relay{recorder: recorder{header: http.Header{}, limit: forwarding.MaxReply}, cancel: cancel, request: r}
+	defer context.AfterFunc(s.backend.Lifetime(), cancel)()
+	w := &relay{recorder: recorder{header: http.Header{}, limit: peer.MaxReply}, cancel: cancel, request: r}
 	if r.From == s.region[0] { // this location sent the request, so the reply is not limited by a link between locations
 		w.limit = math.MaxInt64
 	}
@@ -103,11 +76,8 @@ func (s *Server) ServeForwarded(ctx context.Context, r *forwarding.Request) *for
 		w.broken.Store(false) // the cancellation by Write is not a broken reply
 	}
 	if w.over && r.ReadOnly {
-		e := api.Fail(api.ReadOnly, "the fabric is being copied to this location, and a reply of more than %d bytes cannot be forwarded; "+
-			"repeat the request later, or use the first location that GET /nearest lists", forwarding.MaxReply)
-		if r.Region != "" {
-			e = api.Fail(api.ResourceLimit, "a reply of more than %d bytes cannot be forwarded: ask for less, or ask a member of region %s", forwarding.MaxReply, r.Region)
-		} else {
+		e := api.ReplyTooLarge(r.Region)
+		if e.RetryAfter > 0 {
 			w.header.Set("Retry-After", fmt.Sprint(e.RetryAfter))
 		}
 		w.over, w.status, w.body = false, e.Status, e.AppendJSON(nil)
@@ -121,7 +91,7 @@ func (s *Server) ServeForwarded(ctx context.Context, r *forwarding.Request) *for
 	return &w.reply
 }
 
-// serveRelay runs ServeHTTP and recovers from a panic, which would end the process outside an HTTP server.
+// serveRelay recovers from a panic, which would end the process outside an HTTP server.
 func (s *Server) serveRelay(w *relay, hr *http.Request) {
 	defer func() {
 		if p := recover(); p != nil {
@@ -129,5 +99,5 @@ func (s *Server) serveRelay(w *relay, hr *http.Request) {
 			w.broken.Store(true)
 		}
 	}()
-	s.ServeHTTP(w, hr)
+	serveOpaque(s.backend.Dispatcher, s, w, hr, 0)
 }

@@ -2,13 +2,18 @@ package http
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"log/slog"
 	"net"
 	"net/http"
+	"strconv"
 	"strings"
 
+	"github.com/selvedge-db/selvedge/dispatch"
+	"github.com/selvedge-db/selvedge/errcode"
+	"github.com/selvedge-db/selvedge/gateway/http/peer"
 	"github.com/selvedge-db/selvedge/gateway/listen"
 	"github.com/selvedge-db/selvedge/internal/env"
 	"github.com/selvedge-db/selvedge/internal/multiplex"
@@ -23,11 +28,25 @@ type Front struct {
 	multiplexer *multiplex.Server // nil without multiplexing
 }
 
-// NewFront returns a Front that uses the logger and connection settings of cfg. mqtt serves a connection until it ends.
-func NewFront(cfg Config, handler http.Handler, mqtt func(net.Conn)) *Front {
+// NewFront returns a Front that uses the logger and connection settings of cfg. notReady says why a load balancer should avoid this
+// machine, or returns "". mqtt serves a connection until it ends.
+func NewFront(cfg Config, d *dispatch.Dispatcher, notReady func() string, mqtt func(net.Conn)) *Front {
 	port := newPort(&cfg, env.RealClock(), func(conn net.Conn) bool {
 		mqtt(conn)
 		return true
+	})
+	handler := withConnDeadlines(func(w http.ResponseWriter, hr *http.Request) {
+		if live, isProbe := healthProbe(hr); isProbe {
+			if reason := notReady(); reason != "" {
+				writeNotReady(w, live, reason)
+				return
+			}
+		}
+		if s := serverOf(d); s != nil {
+			s.ServeHTTP(w, hr)
+			return
+		}
+		serveOpaque(d, nil, w, hr, 0)
 	})
 	f := &Front{port: port, http: newHTTPServer(handler, port.MarkUsed, cfg.Log)}
 	if cfg.Multiplex {
@@ -39,9 +58,21 @@ func NewFront(cfg Config, handler http.Handler, mqtt func(net.Conn)) *Front {
 
 // NewInnerFront returns a Front for the requests that other machines of the location proxy to this one. It has no stall timeout, because
 // those machines detect stalled clients themselves.
-func NewInnerFront(connections int, handler http.Handler, log *slog.Logger) *Front {
+func NewInnerFront(connections int, d *dispatch.Dispatcher, log *slog.Logger) *Front {
 	port := listen.New(listen.Config{Connections: connections, NoStallTimeout: true})
+	handler := withConnDeadlines(func(w http.ResponseWriter, hr *http.Request) {
+		hr, hops := peer.FromMachine(hr)
+		serveOpaque(d, serverOf(d), w, hr, hops)
+	})
 	return &Front{port: port, http: newHTTPServer(handler, port.MarkUsed, log)}
+}
+
+// serverOf returns the current Server of a machine, or nil.
+func serverOf(d *dispatch.Dispatcher) *Server {
+	if b := d.Backend(); b != nil {
+		return b.Gateway(peer.Protocol).(*Server)
+	}
+	return nil
 }
 
 // Serve answers on a listener until Shutdown; it returns nil then.
@@ -64,46 +95,38 @@ func (f *Front) Shutdown(ctx context.Context) {
 	}
 }
 
-// TryHTTP answers a request that a Front has received. It returns false without effect once the Server's shutdown has cancelled the
-// context s.streams. The shutdown waits for running requests through s.relays.lock, and aborts them by cancelling s.relays.open.
-func (s *Server) TryHTTP(w http.ResponseWriter, hr *http.Request) bool {
-	if !s.relays.lock.TryRLock() {
-		return false
-	}
-	defer s.relays.lock.RUnlock()
-	if s.streams.Err() != nil {
-		return false
-	}
-	ctx, cancel := context.WithCancel(hr.Context())
-	defer cancel()
-	aborted := make(chan struct{})
-	abort := func() { // Shutdown cannot close the Front's connections, so their deadlines are set to the past
-		control := http.NewResponseController(w)
-		_, _ = control.SetReadDeadline(brokenOff), control.SetWriteDeadline(brokenOff)
-	}
-	stopAbort := context.AfterFunc(s.relays.open, func() {
-		defer close(aborted)
-		abort()
-		cancel()
-	})
-	defer func() {
-		if !stopAbort() {
-			<-aborted
-			abort() // the handler may have extended the deadlines, and an empty reply would mean success
-		}
-	}()
-	s.serve(w, hr.WithContext(ctx))
-	return true
-}
-
-// TryMQTT is TryHTTP for a connection that speaks MQTT.
+// TryMQTT serves a connection that a Front has received. It returns false without effect during a shutdown.
 func (s *Server) TryMQTT(conn net.Conn) bool { return s.streams.Err() == nil && s.speakMQTT(conn) }
 
-// HealthProbe reports whether a request asks for a health page, and whether that is the one for liveness.
-func HealthProbe(hr *http.Request) (liveness, ok bool) {
+// healthProbe reports whether a request asks for a health page, and whether that is the one for liveness.
+func healthProbe(hr *http.Request) (liveness, ok bool) {
 	var p path
 	if !strings.Contains(hr.URL.Path, "/health/") || hr.Method != http.MethodGet && hr.Method != http.MethodHead || p.cut(hr.URL) != nil {
 		return false, false
 	}
 	return p.at(1) == "live", p.at(0) == "health"
+}
+
+// writeBareError answers on a machine that has no Server.
+func writeBareError(w http.ResponseWriter, e *errcode.Error) {
+	if e.RetryAfter > 0 {
+		w.Header().Set("Retry-After", strconv.Itoa(e.RetryAfter))
+	}
+	writeBareJSON(w, e.Status, e.AppendJSON(nil))
+}
+
+func writeNotReady(w http.ResponseWriter, healthy bool, reason string) {
+	status := http.StatusServiceUnavailable
+	if healthy {
+		status = http.StatusOK
+	}
+	body, _ := json.Marshal(map[string]any{"live": true, "ready": false, "reasons": []string{reason}, "readOnly": ""}) // these types cannot fail
+	writeBareJSON(w, status, body)
+}
+
+func writeBareJSON(w http.ResponseWriter, status int, body []byte) {
+	w.Header().Set("Content-Type", "application/json; charset=utf-8")
+	w.Header().Set("Access-Control-Allow-Origin", "*")
+	w.WriteHeader(status)
+	_, _ = w.Write(body) // an error means that the client has disconnected
 }

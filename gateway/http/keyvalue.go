@@ -6,6 +6,7 @@ import (
 	"strconv"
 
 	"github.com/selvedge-db/selvedge/api"
+	"github.com/selvedge-db/selvedge/dispatch/command"
 	"github.com/selvedge-db/selvedge/value"
 )
 
@@ -74,7 +75,7 @@ func (q *request) createKeyValueCollection() error {
 }
 
 func (q *request) getValue() error {
-	doc, err := q.server.service.KVGet(q.ctx, &q.call, q.path.at(1), q.path.at(3))
+	doc, err := run(q, command.Get{Collection: q.path.at(1), Key: q.path.at(3), KeyValue: true})
 	if err != nil {
 		return err
 	}

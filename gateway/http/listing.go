@@ -113,7 +113,7 @@ func (f *flow) push() error {
 		f.cut = abortWhenDone(f.ctx, f.control)
 		// HTTP/1.0, which nginx speaks by default, has no chunks: after an orderly close, a part would look like the whole.
 		if !f.q.hr.ProtoAtLeast(1, 1) {
-			f.unframed, _ = f.q.hr.Context().Value(connKey{}).(net.Conn)
+			f.unframed = listen.ConnOf(f.q.hr.Context())
 			listen.SetResetOnClose(f.unframed, true)
 		}
 		f.q.headers()["Content-Type"] = f.media

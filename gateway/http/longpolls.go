@@ -30,10 +30,7 @@ func (q *request) longPoll(poll func(ctx context.Context, wait time.Duration) er
 	if wait == 0 {
 		return poll(ctx, 0)
 	}
-	if visit := q.api.Visit; visit != nil {
-		// visit registers the request with this machine, so that the poll also ends when the fabric moves to another machine.
-		defer context.AfterFunc(visit.MarkLongLived(), cancel)()
-	}
+	defer context.AfterFunc(q.api.UntilMove(), cancel)()
 	var refusal error
 	var watcher sync.WaitGroup
 	caller, changed := api.Call{Identity: q.call.Identity, Rights: q.call.Rights}, q.server.service.UntilRightsChange()
@@ -49,7 +46,7 @@ func (q *request) longPoll(poll func(ctx context.Context, wait time.Duration) er
 	switch {
 	case refusal != nil:
 		return refusal
-	case err != nil && q.api.Visit.Drained() && api.AsError(err).Code == api.DeadlineExceeded:
+	case err != nil && q.api.Moved() && api.AsError(err).Code == api.DeadlineExceeded:
 		// The fabric is moving. The result is empty, as after a shorter wait.
 	case err != nil:
 		return err

@@ -7,9 +7,7 @@ import (
 	"flag"
 	"log/slog"
 	"net"
-	"net/http"
 	"net/http/httptest"
-	"strconv"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -17,8 +15,12 @@ import (
 
 	"github.com/selvedge-db/selvedge/api"
 	"github.com/selvedge-db/selvedge/api/routing"
+	"github.com/selvedge-db/selvedge/dispatch"
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/fabric/fabrictest"
+	"github.com/selvedge-db/selvedge/gateway/http/peer"
+	"github.com/selvedge-db/selvedge/internal/env"
+	"github.com/selvedge-db/selvedge/internal/feature"
 	engine "github.com/selvedge-db/selvedge/query"
 )
 
@@ -34,15 +36,16 @@ type machinesWorld struct {
 	machines map[string]*testMachine
 	followed *fabric.Fabric              // the read-only instance of the fabric
 	runner   atomic.Pointer[testMachine] // the machine that runs the fabric
+	lastHop  atomic.Pointer[testMachine] // the machine to which a request was last forwarded
 }
 
 type testMachine struct {
 	api.Planet
-	routing.Peers
+	name     string
 	location *machinesWorld
 	server   *Server
 	routes   *routing.Table
-	proxy    *Proxy      // to this machine
+	proxy    *peer.Proxy // to this machine
 	cutOff   atomic.Bool // the machine cannot reach the owner
 }
 
@@ -63,8 +66,8 @@ func newMachinesWorld(t *testing.T) *machinesWorld {
 }
 
 func (w *machinesWorld) startMachine(name string) *testMachine {
-	m, cfg := &testMachine{Planet: w.world, location: w}, w.config
-	m.routes = routing.NewTable(routing.Config{Self: name, Clock: cfg.Env.Clock, Peers: m, Sync: m.sync, Readable: func(f routing.Fabric) bool { return f == worldFabric }})
+	m, cfg := &testMachine{Planet: w.world, name: name, location: w}, w.config
+	m.routes = routing.NewTable(routing.Config{Self: name, Clock: cfg.Env.Clock, Sync: m.sync, Readable: func(f routing.Fabric) bool { return f == worldFabric }})
 	cfg.Planet, cfg.Routes, cfg.Queries = m, m.routes, engine.New(engine.Config{Clock: cfg.Env.Clock, Random: cfg.Env.Rand, Limits: engine.Limits{SlowAfter: time.Hour}})
 	service := api.New(cfg)
 	service.Offload.Budget = time.Minute // so that a stall does not change which machine answers
@@ -74,16 +77,13 @@ func (w *machinesWorld) startMachine(name string) *testMachine {
 		owner.Watch(service.Offload.Properties.Apply)
 	}
 	var err error
-	if m.server, err = New(Config{Service: service, Log: slog.New(slog.NewTextHandler(testLog{w.t}, nil))}); err != nil {
+	log := slog.New(slog.NewTextHandler(testLog{w.t}, nil))
+	d := dispatch.New(m, log)
+	if m.server, err = New(Config{Service: service, Backend: dispatch.NewBackend(service, d, log), Log: log}); err != nil {
 		w.t.Fatal(err)
 	}
-	front := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, hr *http.Request) {
-		if hr.Header.Get("Via-Owner") == "true" {
-			hr = hr.WithContext(routing.ViaOwner(hr.Context()))
-		}
-		m.server.TryHTTP(w, hr)
-	}))
-	m.proxy = NewProxy(func(context.Context) (net.Conn, error) { return net.Dial("tcp", front.Listener.Addr().String()) })
+	front := httptest.NewServer(NewInnerFront(1, d, log).http.Handler)
+	m.proxy = peer.NewProxy(func(context.Context) (net.Conn, error) { return net.Dial("tcp", front.Listener.Addr().String()) })
 	w.t.Cleanup(func() {
 		_ = m.server.Shutdown(context.Background())
 		front.Close()
@@ -107,11 +107,26 @@ func (m *testMachine) Fabric(tenant, name string) (*fabric.Fabric, error) {
 	return m.Planet.Fabric(tenant, name)
 }
 
-func (m *testMachine) ForwardHTTP(w http.ResponseWriter, hr *http.Request, machine string) bool {
-	if m.location.machines[machine].proxy.Forward(w, hr, http.Header{"Via-Owner": {strconv.FormatBool(!m.routes.Follower())}}) != nil {
-		w.WriteHeader(http.StatusBadGateway)
-	}
-	return true
+// A testMachine is its own dispatch.Transport and dispatch.Fence, and the dispatch.Peer of the others.
+func (m *testMachine) Backend() (*dispatch.Backend, dispatch.Fence) { return m.server.backend, m }
+func (m *testMachine) AnyBelow(uint32) bool                         { return false }
+func (m *testMachine) Pause(ctx context.Context) bool {
+	return env.Sleep(ctx, env.RealClock(), time.Millisecond) == nil
+}
+func (m *testMachine) Confirm(context.Context) error                                  { return nil }
+func (m *testMachine) Err() error                                                     { return nil }
+func (m *testMachine) Name() string                                                   { return m.name }
+func (m *testMachine) Level() uint32                                                  { return feature.Current }
+func (m *testMachine) Pool(string, func(dispatch.Dialer) dispatch.Pool) dispatch.Pool { return m.proxy }
+
+func (m *testMachine) Peer(name string) dispatch.Peer {
+	to := m.location.machines[name]
+	m.location.lastHop.Store(to)
+	return to
+}
+
+func (m *testMachine) Call(ctx context.Context, message []byte) ([]byte, error) {
+	return m.server.backend.Dispatcher.Receive(ctx, message), nil
 }
 
 // moveFabric hands the fabric to the named machine as a node does: it drains requests, transfers in-memory state and announces the new route.

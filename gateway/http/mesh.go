@@ -198,7 +198,7 @@ func (q *request) followMesh() error {
 		return err
 	}
 	open, cancel := context.WithCancel(q.hr.Context())
-	defer s.onStop(q.api.Visit, cancel)()
+	defer s.onStop(&q.api, cancel)()
 	defer cancel()
 	l.ctx = open
 	_ = l.control.SetReadDeadline(time.Time{})

@@ -43,7 +43,7 @@ func TestCORSCoversAllHeaders(t *testing.T) {
 		}
 		for _, m := range headerName.FindAllStringSubmatch(string(text), -1) {
 			found++
-			if name := strings.ToLower(m[1]); m[1] != relayHeader && !slices.Contains(allowed, name) && !slices.Contains(exposed, name) {
+			if name := strings.ToLower(m[1]); !slices.Contains(allowed, name) && !slices.Contains(exposed, name) {
 				t.Errorf("%s: %s is neither allowed nor exposed to pages of other sites", file, m[1])
 			}
 		}

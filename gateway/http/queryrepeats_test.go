@@ -151,10 +151,12 @@ func TestAdviceForALostReply(t *testing.T) {
 		hr := httptest.NewRequest(test.method, base+test.path, nil)
 		hr.Header.Set(keyHeader, test.key)
 		hr.Header.Set(transactionHeader, test.transaction)
-		if got, advice := RetryAdvice(hr, false); got != test.repeatable {
+		o := opaque{hr: hr}
+		o.describe()
+		if got, advice := o.trip.Operation.RetryAdvice(o.trip.Keyed, o.trip.InTransaction, false); got != test.repeatable {
 			t.Errorf("%+v: %s", test, advice)
 		}
-		if got, advice := RetryAdvice(hr, true); got != (test.repeatable && test.key == "") {
+		if got, advice := o.trip.Operation.RetryAdvice(o.trip.Keyed, o.trip.InTransaction, true); got != (test.repeatable && test.key == "") {
 			t.Errorf("%+v with an older machine: %s", test, advice)
 		}
 	}

@@ -10,7 +10,7 @@ import (
 	"sync/atomic"
 
 	"github.com/selvedge-db/selvedge/api"
-	"github.com/selvedge-db/selvedge/api/forwarding"
+	"github.com/selvedge-db/selvedge/gateway/http/peer"
 	"github.com/selvedge-db/selvedge/gateway/spread"
 )
 
@@ -61,7 +61,7 @@ type spreadRequest struct {
 
 // newSpreadRequest prepares to split a request over regions. It returns nil if the request runs wholly in the parent fabric or in one region.
 func (r regionRelay) newSpreadRequest(q *request) (*spreadRequest, error) {
-	if q.api.Placement == nil {
+	if !q.api.Splits() {
 		return nil, nil
 	}
 	rows := r.scopes.Placed(&q.call, q.api.Target.Collection) // nil unless the collection's rows are stored in regions
@@ -127,7 +127,7 @@ func (s *spreadRequest) send(ctx context.Context, parts []spread.Part) {
 }
 
 // encode gives a part the headers of the client's request.
-func (s *spreadRequest) encode(r *spread.Request) *forwarding.Request {
+func (s *spreadRequest) encode(r *spread.Request) *peer.Request {
 	q := s.q
 	path, header := q.hr.URL.EscapedPath(), q.hr.Header.Clone()
 	if r.Path != "" { // a batch of an import
@@ -139,7 +139,7 @@ func (s *spreadRequest) encode(r *spread.Request) *forwarding.Request {
 	if key := header.Get("Idempotency-Key"); key != "" && r.Batch > 0 {
 		header.Set("Idempotency-Key", fmt.Sprintf("%x-%d", sha256.Sum256([]byte(key)), r.Batch))
 	}
-	return &forwarding.Request{Method: r.Method, Target: path + "?" + r.Query.Encode(), Host: q.hr.Host, Remote: q.hr.RemoteAddr,
+	return &peer.Request{Method: r.Method, Target: path + "?" + r.Query.Encode(), Host: q.hr.Host, Remote: q.hr.RemoteAddr,
 		Header: header, Body: r.Body, ReadOnly: q.isReadMethod() || q.operation.ReadOnly()}
 }
 

@@ -9,9 +9,8 @@ import (
 	"strings"
 
 	"github.com/selvedge-db/selvedge/api"
-	"github.com/selvedge-db/selvedge/api/forwarding"
 	"github.com/selvedge-db/selvedge/api/operation"
-	"github.com/selvedge-db/selvedge/api/routing"
+	"github.com/selvedge-db/selvedge/gateway/http/peer"
 	"github.com/selvedge-db/selvedge/gateway/openapi"
 	"github.com/selvedge-db/selvedge/region"
 )
@@ -42,8 +41,7 @@ func rowAddressOf(o *openapi.Operation) rowAddress {
 // target returns the parts of the request from which api.Service.Do chooses a region.
 func (a rowAddress) target(q *request) api.Target {
 	o := q.operation
-	canFanOut := o.spread != nil // over several regions
-	t := api.Target{Collection: q.path.at(a.collection), Key: q.path.at(a.key), Region: q.query.choice("region"), CanFanOut: canFanOut}
+	t := api.Target{Collection: q.path.at(a.collection), Key: q.path.at(a.key), Region: q.query.choice("region")}
 	takesCollection := o.Scope == operation.OfCollection || o.FeedTicket == operation.TicketOfCollection || o.ID == "listConflicts"
 	if t.Collection == "" && takesCollection {
 		t.Collection = q.query.get("collection")
@@ -85,7 +83,8 @@ func (a rowAddress) movedLocation(q *request, movedTo string) string {
 	}
 	segments := slices.Clone(q.path.seg[:q.path.n])
 	segments[a.key] = movedTo + key[len(oldPrefix):]
-	prefix := "/_tenant/" + q.call.Tenant + "/_fabric/" + cmp.Or(q.path.fabric, api.SystemFabric) + "/_api/"
+	tenant, _ := q.caller()
+	prefix := "/_tenant/" + tenant + "/_fabric/" + cmp.Or(q.path.fabric, api.SystemFabric) + "/_api/"
 	return (&url.URL{Path: prefix + strings.Join(segments, "/"), RawQuery: q.hr.URL.RawQuery}).String()
 }
 
@@ -96,22 +95,26 @@ type regionRelay struct {
 }
 
 // serve answers a forwarded request on the machine that runs the region.
-func (r regionRelay) serve(ctx context.Context, request *forwarding.Request) *forwarding.Reply {
-	prechecked := routing.ViaOwner(ctx) // the sender has already checked the host and throttled password attempts
+func (r regionRelay) serve(ctx context.Context, request *peer.Request) *peer.Reply {
+	prechecked := api.ViaOwner(ctx) // the sender has already checked the host and throttled password attempts
 	return r.server.ServeForwarded(prechecked, request)
 }
 
 // sendPart runs part, a subrequest of q, in the named region. It merges the reply's session token into that of q, so that the client's
 // later reads see what the part did. It may be called concurrently. Call it within api.WaitForClient, which frees q's slot in the CPU
 // scheduler, because the subrequest needs one of its own.
-func (r regionRelay) sendPart(ctx context.Context, q *request, name string, part *forwarding.Request) (*forwarding.Reply, error) {
+func (r regionRelay) sendPart(ctx context.Context, q *request, name string, part *peer.Request) (*peer.Reply, error) {
 	// If the client sent a short-lived token in place of an Authorization header, pass on the header that it was exchanged for.
 	if q.redeemed != "" {
 		signed := *part
 		signed.Header = http.Header(part.Header).Clone()
 		signed.Header["Authorization"], part = []string{q.redeemed}, &signed
 	}
-	reply, err := r.scopes.Send(ctx, &q.api, name, part)
+	to, _, err := r.scopes.Locate(&q.api, name, http.Header(part.Header).Get("Idempotency-Key"))
+	if err != nil {
+		return nil, err
+	}
+	reply, err := peer.ToLocation(ctx, to, part)
 	if err != nil {
 		return nil, err
 	}

@@ -3,12 +3,9 @@ package http
 import (
 	"crypto/sha256"
 	"fmt"
-	"net/http"
-	"sync"
 
 	"github.com/selvedge-db/selvedge/api"
 	"github.com/selvedge-db/selvedge/api/operation"
-	"github.com/selvedge-db/selvedge/gateway/openapi"
 )
 
 // retryHeader tells a client that its idempotency key cannot protect the operation. The request is not refused, because some clients
@@ -49,16 +46,8 @@ func (q *request) handleOnce(handle func(*request) error) error {
 	return q.send(first.Status, []byte(first.Body))
 }
 
-// adviceRoutes finds operations for RetryAdvice, whose caller may have no Server.
-var adviceRoutes = sync.OnceValues(func() (*routes, error) { return newRoutes(openapi.All(), handlers) })
-
-// RetryAdvice is operation.Spec.RetryAdvice for a request whose reply was lost outside the gateway.
-func RetryAdvice(hr *http.Request, mixedVersions bool) (repeatable bool, advice string) {
-	q, op := request{hr: hr}, &operation.Spec{Retry: operation.Unsafe}
-	if all, err := adviceRoutes(); err == nil && q.path.cut(hr.URL) == nil {
-		if found, _, _ := all.find(&q.path, hr.Method, query(hr.URL.RawQuery)); found != nil {
-			op = &found.Spec
-		}
+func (q *request) warnOfUnsafeKey() {
+	if q.operation.Retry == operation.Unsafe && q.envelope.Idempotency != "" {
+		q.w.Header().Set(retryHeader, string(operation.Unsafe))
 	}
-	return op.RetryAdvice(q.header("Idempotency-Key") != "", q.transaction() != "", mixedVersions)
 }

@@ -1,6 +1,7 @@
 package http
 
 import (
+	"cmp"
 	"log/slog"
 	"net/http"
 	"strconv"
@@ -20,8 +21,9 @@ func accessAttrs(q *request, took time.Duration) []slog.Attr {
 		name = q.operation.ID
 	}
 	path, client := q.server.regions.logged(q)
+	tenant, user := q.caller()
 	return []slog.Attr{slog.String("operation", name), slog.String("method", q.hr.Method), slog.String("path", path), slog.Int("status", q.status),
-		slog.Duration("took", took), slog.String("tenant", q.call.Tenant), slog.String("user", q.call.Identity.User),
+		slog.Duration("took", took), slog.String("tenant", tenant), slog.String("user", user),
 		slog.String("remote", client)}
 }
 
@@ -53,7 +55,7 @@ func (q *request) headers() http.Header {
 	f := &q.server.metrics.fixed
 	h["Access-Control-Allow-Origin"] = f.any
 	h["Access-Control-Expose-Headers"] = f.expose
-	if q.call.Identity.User != "" && strings.HasPrefix(q.header("User-Agent"), "Mozilla/") {
+	if _, user := q.caller(); user != "" && strings.HasPrefix(q.header("User-Agent"), "Mozilla/") {
 		// A page without credentials could otherwise read the console's replies from the browser's cache.
 		h["Vary"] = []string{"Authorization, Origin"}
 	}
@@ -62,18 +64,25 @@ func (q *request) headers() http.Header {
 	idEnd := len(text)
 	text = appendMilliseconds(text, q.server.service.Monotonic()-q.started)
 	timeEnd := len(text)
-	all := string(q.server.service.AppendSession(text, &q.call))
+	remote, lost := q.session.Remote(), strings.Join(q.call.LostSeen(), ", ")
+	h["X-Gdn-Region"] = q.server.region[:]
+	if remote == nil {
+		text = q.server.service.AppendSession(text, &q.call)
+	} else {
+		text, lost = append(text, remote.Token...), remote.Lost
+		h["X-Gdn-Region"] = []string{cmp.Or(remote.Location, q.server.region[0])}
+	}
+	all := string(text)
 	vals := &[3]string{all[:idEnd], all[idEnd:timeEnd], all[timeEnd:]}
 	h["X-Gdn-Requestid"], h["X-Gdn-Responsetime"] = vals[0:1:1], vals[1:2:2]
-	h["X-Gdn-Region"] = q.server.region[:]
 	if q.path.database { // drivers of the AQL family judge by it how busy the server is; here no request waits in a queue
 		h["X-Arango-Queue-Time-Seconds"] = f.queued
 	}
 	if vals[2] != "" {
 		h["Selvedge-Session"] = vals[2:3:3]
 	}
-	if lost := q.call.LostSeen(); len(lost) > 0 {
-		h[sessionLostHeader] = []string{strings.Join(lost, ", ")}
+	if lost != "" {
+		h[sessionLostHeader] = []string{lost}
 	}
 	return h
 }

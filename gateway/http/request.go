@@ -14,7 +14,7 @@ import (
 
 	"github.com/selvedge-db/selvedge/api"
 	"github.com/selvedge-db/selvedge/api/operation"
-	"github.com/selvedge-db/selvedge/gateway/timeout"
+	"github.com/selvedge-db/selvedge/dispatch"
 	"github.com/selvedge-db/selvedge/internal/textinput"
 	"github.com/selvedge-db/selvedge/value"
 )
@@ -40,7 +40,8 @@ type request struct {
 	cancel       context.CancelFunc
 	stream       bool           // it lasts as long as its reader wants, which is no latency
 	relay        *relay         // w, when another location has forwarded the request
-	dispatch     *dispatch      // nil in a location of one machine
+	recorded     bool           // w keeps the reply of a job, or of a part of a batch
+	fenced       *fencedReply   // nil for a command, and in a location of one machine
 	whole        bool           // body has all of the body
 	parsed       value.Value    // the body, if Object has parsed it
 	upload       *upload        // the body, when its handler reads it as a stream
@@ -50,16 +51,26 @@ type request struct {
 	redeemed string                              // the Authorization that stands in for a ticket
 	signing  struct{ tenant, user string }       // who signs in, or is meant by somebody who cannot
 	partsMu  sync.Mutex                          // guards the session while parts of the request run in regions
+
+	isCommand  bool // the handler runs before authorisation; see commands.go
+	dispatched bool // it has called run
+	session    dispatch.Session
+	elsewhere  *api.Elsewhere // where an opaque request belongs
+	rerouted   bool           // another attempt answers it
 }
 
 const pooledMost = 1 << 20 // bigger buffers are left to the collector
 
-func (q *request) start(s *Server, w http.ResponseWriter, hr *http.Request) {
-	body, out := q.body[:0], q.out[:0]
-	*q = request{server: s, sent: meteredWriter{w, hr.Context(), &q.call}, hr: hr, started: s.service.Monotonic(), body: body, out: out, query: query(hr.URL.RawQuery)}
+// begin takes a request from the pool.
+func (s *Server) begin(w http.ResponseWriter, hr *http.Request) *request {
+	q := s.pool.Get().(*request)
+	q.server, q.hr, q.started, q.query = s, hr, s.service.Monotonic(), query(hr.URL.RawQuery)
+	q.sent = meteredWriter{w, hr.Context(), &q.call}
 	q.w = &q.sent
-	q.api = api.Request{Envelope: &q.envelope, Call: &q.call, Codec: q}
+	q.api.Envelope, q.api.Call, q.api.Codec = &q.envelope, &q.call, q
 	q.relay, _ = w.(*relay)
+	_, q.recorded = w.(*recorder)
+	return q
 }
 
 // end counts and logs the request and gives it back.
@@ -71,7 +82,7 @@ func (q *request) end() {
 	if q.cancel != nil {
 		q.cancel()
 	}
-	if q.api.Detour == nil {
+	if !q.rerouted {
 		s.record(q)
 	}
 	body, out := q.body, q.out
@@ -81,7 +92,8 @@ func (q *request) end() {
 	if cap(out) > pooledMost {
 		out = nil
 	}
-	*q = request{body: body, out: out}
+	*q = request{}
+	q.body, q.out = body[:0], out[:0]
 	s.pool.Put(q)
 }
 
@@ -184,20 +196,11 @@ func (s query) number(name string, absent, least, most int) (int, error) {
 
 // context gives the request's context with its deadline.
 func (q *request) context() (context.Context, error) {
-	parse := q.server.service.Timeout
-	if q.operation != nil && q.operation.Class == operation.Queries {
-		parse = q.server.service.QueryTimeout
-	}
-	given := q.header("Selvedge-Deadline")
-	d, err := parse(given)
+	ctx, cancel, err := q.server.service.WithDeadline(q.hr.Context(), q.api.Operation, q.header(deadlineHeader))
 	if err != nil {
 		return nil, err
 	}
-	if given == "" {
-		q.ctx, q.cancel = q.defaultDeadline(d)
-	} else {
-		q.ctx, q.cancel = timeout.After(q.hr.Context(), q.server.clock, d)
-	}
+	q.ctx, q.cancel = ctx, cancel
 	return q.ctx, nil
 }
 
@@ -253,8 +256,10 @@ func (q *request) fill() {
 	if e.Consistency == "" {
 		e.Consistency = q.query.get("consistency")
 	}
-	e.Idempotency = q.header("Idempotency-Key")
+	e.Idempotency, e.Deadline = q.header("Idempotency-Key"), q.header(deadlineHeader)
+	redirect := e.Routing.Redirect
 	e.Routing = q.routing()
+	e.Routing.Redirect = redirect
 }
 
 // local tells whether the peer is on this machine and is no page of another
@@ -273,6 +278,9 @@ func (q *request) basic() bool {
 
 // address is that of the caller, or of the last proxy.
 func (q *request) address() string {
+	if host, port, _ := strings.Cut(q.hr.RemoteAddr, ":"); !strings.Contains(port, ":") { // IPv4 needs no allocation
+		return host
+	}
 	if at, err := netip.ParseAddrPort(q.hr.RemoteAddr); err == nil {
 		return at.Addr().Unmap().String()
 	}

@@ -42,14 +42,14 @@ type routes struct {
 // anyMethod is the index in node.routes of an operation that accepts every method.
 const anyMethod = methods - 1
 
-// newRoutes makes the tree of the operations and gives each its handler.
+// newRoutes makes the tree of the operations and gives each its handler. With nil handlers the table only finds operations.
 func newRoutes(operations []openapi.Operation, handlers map[string]func(*request) error) (*routes, error) {
 	r := &routes{byID: make(map[string]*route, len(operations))}
 	for i := range operations {
 		added := &route{Operation: operations[i], handle: handlers[operations[i].ID], resource: resourceSegment(&operations[i])}
 		added.forwardable, added.leaseSegment = added.Forwardable(), added.LeaseSegment()
-		added.spread, added.rows = spreadHandlers[added.ID], rowAddressOf(&added.Operation)
-		if added.handle == nil || added.Right == "" || r.byID[added.ID] != nil {
+		added.rows = rowAddressOf(&added.Operation)
+		if added.handle == nil && handlers != nil || added.Right == "" || r.byID[added.ID] != nil {
 			return nil, fmt.Errorf("http: operation %s has no handler, has no row in package operation, or is declared twice", added.ID)
 		}
 		r.all, r.byID[added.ID] = append(r.all, added), added

@@ -17,7 +17,8 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/selvedge-db/selvedge/api"
-	"github.com/selvedge-db/selvedge/api/routing"
+	"github.com/selvedge-db/selvedge/dispatch"
+	"github.com/selvedge-db/selvedge/gateway/http/peer"
 	"github.com/selvedge-db/selvedge/gateway/listen"
 	"github.com/selvedge-db/selvedge/gateway/openapi"
 	"github.com/selvedge-db/selvedge/internal/env"
@@ -28,6 +29,8 @@ import (
 // Config is what the node gives.
 type Config struct {
 	Service *api.Service
+	// Backend is that of the Service. It may be nil in a location of one machine.
+	Backend *dispatch.Backend
 	Log     *slog.Logger
 	// Registry is what /metrics shows; the server adds its own to it.
 	Registry *prometheus.Registry
@@ -65,30 +68,31 @@ type Config struct {
 
 // Server answers HTTP at one location.
 type Server struct {
-	service  *api.Service
-	clock    env.Clock // of the machine, for deadlines of connections
-	log      *slog.Logger
-	hosts    map[string]bool
-	port     *listen.Port
-	http     *http.Server
-	parts    *multiplex.Server
-	routes   *routes
-	metrics  *metrics
-	scraper  scraper
-	machines Machines
-	fabrics  Fabrics
-	pages    pages
-	regions  regionRelay
-	sites    siteHandler
-	subjects subjectLimitsHandler
-	mqtt     func(ctx context.Context, conn net.Conn)
-	spools   *spool.Folder
-	decoders decoderSlots
-	region   [1]string
-	requests atomic.Uint64
+	service   *api.Service
+	backend   *dispatch.Backend
+	bodyBytes int64     // the limit of the service
+	clock     env.Clock // of the machine, for deadlines of connections
+	log       *slog.Logger
+	hosts     map[string]bool
+	port      *listen.Port
+	http      *http.Server
+	parts     *multiplex.Server
+	routes    *routes
+	metrics   *metrics
+	scraper   scraper
+	machines  Machines
+	fabrics   Fabrics
+	pages     pages
+	regions   regionRelay
+	sites     siteHandler
+	subjects  subjectLimitsHandler
+	mqtt      func(ctx context.Context, conn net.Conn)
+	spools    *spool.Folder
+	decoders  decoderSlots
+	region    [1]string
+	requests  atomic.Uint64
 	ending
 	under    underway
-	relays   underway // requests that other locations have forwarded, or that a Front has received
 	pool     sync.Pool
 	jobs     sync.WaitGroup // requests in the background
 	starting atomic.Bool
@@ -103,9 +107,8 @@ type ending struct {
 
 const (
 	headerBytes   = 64 << 10
-	headerTimeout = 10 * time.Second
+	headerTimeout = peer.HeaderTimeout
 	idleTimeout   = 3 * time.Minute
-	bodyTimeout   = 6 * time.Minute // of a body that is not being read: no request waits longer before it reads
 	closeWithin   = 2 * time.Second // at shutdown, for requests under way; others need the rest of the time
 )
 
@@ -134,6 +137,9 @@ func New(cfg Config) (*Server, error) {
 	if s.routes, err = newRoutes(openapi.All(), handlers); err != nil {
 		return nil, err
 	}
+	for id, handle := range spreadHandlers {
+		s.routes.byID[id].spread = handle
+	}
 	s.metrics = newMetrics(cfg.Service, s.routes)
 	if err := cfg.Registry.Register(s.metrics); err != nil {
 		return nil, fmt.Errorf("http: metrics: %w", err)
@@ -143,12 +149,16 @@ func New(cfg Config) (*Server, error) {
 	s.streams, s.cut = context.WithCancel(context.Background())
 	s.pool.New = func() any { return new(request) }
 	s.under.open, s.under.end = context.WithCancel(context.Background())
-	s.relays.open, s.relays.end = s.under.open, s.under.end
-	s.http = newHTTPServer(http.HandlerFunc(s.serve), func(c net.Conn) { s.port.MarkUsed(c) }, s.log)
+	s.http = newHTTPServer(withConnDeadlines(s.serve), func(c net.Conn) { s.port.MarkUsed(c) }, s.log)
 	if s.parts = multiplex.NewServer(s.http.Handler, s.clock, s.log); cfg.Multiplex {
 		s.http.Handler = withMultiplexing(s.http.Handler, s.parts)
 	}
 	s.http.BaseContext = func(net.Listener) context.Context { return s.under.open }
+	s.backend, s.bodyBytes = cfg.Backend, cfg.Service.Limits().BodyBytes
+	if s.backend == nil {
+		s.backend = dispatch.NewBackend(cfg.Service, nil, s.log)
+	}
+	s.backend.Register(peer.Protocol, s)
 	s.regions = regionRelay{s, &cfg.Service.Scopes}
 	cfg.Service.Scopes.Serve(s.regions.serve)
 	return s, nil
@@ -161,7 +171,7 @@ func newHTTPServer(handler http.Handler, markUsed func(net.Conn), log *slog.Logg
 		}
 	}
 	return &http.Server{Handler: handler, ReadHeaderTimeout: headerTimeout, IdleTimeout: idleTimeout,
-		Protocols: protocols(), HTTP2: streams(), MaxHeaderBytes: headerBytes, ConnState: connState, ConnContext: withConn, ErrorLog: slog.NewLogLogger(complaints{log.Handler()}, slog.LevelDebug)}
+		Protocols: protocols(), HTTP2: streams(), MaxHeaderBytes: headerBytes, ConnState: connState, ConnContext: listen.WithConn, ErrorLog: slog.NewLogLogger(complaints{log.Handler()}, slog.LevelDebug)}
 }
 
 func newPort(cfg *Config, clock env.Clock, mqtt func(net.Conn) bool) *listen.Port {
@@ -200,10 +210,11 @@ func (s *Server) Shutdown(ctx context.Context) error {
 		_ = s.http.Close() // it reports what Shutdown did
 	}
 	s.parts.Shutdown(ctx)
-	s.relays.wait(ctx)
+	s.backend.Drain(ctx)
+	s.backend.Abort()
 	last, cancel := context.WithTimeout(context.WithoutCancel(ctx), closeWithin)
 	defer cancel()
-	if !s.under.close(last) || !s.relays.wait(last) {
+	if !s.under.close(last) || !s.backend.Drain(last) {
 		s.log.Error("requests that were cut off go on")
 	}
 	s.jobs.Wait() // they were told to end
@@ -228,19 +239,21 @@ func (s *Server) speakMQTT(c net.Conn) bool {
 func (s *Server) serve(w http.ResponseWriter, hr *http.Request) {
 	s.under.lock.RLock()
 	defer s.under.lock.RUnlock()
-	if s.under.open.Err() != nil {
-		return
-	}
-	if hr.ContentLength != 0 { // in place of the server's ReadTimeout, which ends requests that take long without a body, too
-		_ = http.NewResponseController(w).SetReadDeadline(deadlineIn(s.clock, bodyTimeout))
-	}
-	if s.service.Routes == nil {
+	if s.under.open.Err() == nil {
 		s.ServeHTTP(w, hr)
-	} else if (&dispatch{server: s, w: w, hr: hr}).run() {
-		return // the front proxies it now, for as long as that takes
 	}
-	if hr.ProtoMajor > 1 { // what goes out after this, as the text of an error does, is not waited for longer either
-		_ = http.NewResponseController(w).SetWriteDeadline(deadlineIn(s.clock, stallTimeout))
+}
+
+// withConnDeadlines bounds how long a connection waits for its client before and after a handler.
+func withConnDeadlines(serve http.HandlerFunc) http.HandlerFunc {
+	return func(w http.ResponseWriter, hr *http.Request) {
+		if hr.ContentLength != 0 { // in place of the server's ReadTimeout, which ends requests that take long without a body, too
+			_ = http.NewResponseController(w).SetReadDeadline(deadlineIn(env.RealClock(), peer.BodyTimeout))
+		}
+		serve(w, hr)
+		if hr.ProtoMajor > 1 { // what goes out after this, as the text of an error does, is not waited for longer either
+			_ = http.NewResponseController(w).SetWriteDeadline(deadlineIn(env.RealClock(), stallTimeout))
+		}
 	}
 }
 
@@ -270,11 +283,6 @@ type underway struct {
 // close ends them and waits for that; false when the context ended before.
 func (u *underway) close(ctx context.Context) bool {
 	u.end()
-	return u.wait(ctx)
-}
-
-// wait waits until none runs; false when the context ended before.
-func (u *underway) wait(ctx context.Context) bool {
 	all := make(chan struct{})
 	go func() {
 		u.lock.Lock()
@@ -287,13 +295,6 @@ func (u *underway) wait(ctx context.Context) bool {
 	case <-ctx.Done():
 		return false
 	}
-}
-
-// connKey is the key of a request's connection in its context.
-type connKey struct{}
-
-func withConn(ctx context.Context, c net.Conn) context.Context {
-	return context.WithValue(ctx, connKey{}, c)
 }
 
 // mqttConnect is the first byte of a client that speaks MQTT. No request begins with it.
@@ -326,14 +327,9 @@ func protocols() *http.Protocols {
 
 // ServeHTTP answers one request.
 func (s *Server) ServeHTTP(w http.ResponseWriter, hr *http.Request) {
-	if s.service.Routes != nil {
-		(&dispatch{server: s, w: w, hr: hr}).run()
-		return
+	if hr = s.serveCommand(w, hr); hr != nil {
+		serveOpaque(s.backend.Dispatcher, s, w, hr, 0)
 	}
-	q := s.pool.Get().(*request)
-	q.start(s, w, hr)
-	defer q.end()
-	s.answer(q)
 }
 
 func (s *Server) answer(q *request) {
@@ -342,7 +338,7 @@ func (s *Server) answer(q *request) {
 	if isSite {
 		address.SetHeaders(q.w.Header())
 	}
-	if q.relay == nil && !address.OwnOrigin && !s.hostServed(hr.Host) && !routing.IsViaOwner(hr.Context()) { // the location or owner that forwards has checked its own names
+	if q.relay == nil && !address.OwnOrigin && !s.hostServed(hr.Host) && !api.IsViaOwner(hr.Context()) { // the location or owner that forwards has checked its own names
 		q.WriteError(api.Fail(api.Misdirected, "%s", quote(hr.Host)))
 		return
 	}

@@ -68,7 +68,7 @@ func (q *request) publishBySocket() error {
 		got, err := f.next()
 		switch {
 		// The connection has ended, and not because the server is shutting down or handing the fabric to another machine.
-		case f.ctx.Err() != nil && !q.server.stopped(q.api.Visit):
+		case f.ctx.Err() != nil && !q.server.stopped(&q.api):
 			return nil
 		case err == nil && got:
 			err = q.publishFrames(f.ctx, r, takeBatch(f.message, frames))

@@ -192,7 +192,7 @@ func deliver(f *follower[api.StreamMessage], r *socketClient) error {
 	for {
 		got, err := f.next()
 		switch {
-		case f.ctx.Err() != nil && !f.server.stopped(f.api.Visit):
+		case f.ctx.Err() != nil && !f.server.stopped(&f.api):
 			return nil
 		case err != nil:
 			return err

@@ -14,7 +14,7 @@ const stallTimeout = listen.StallTimeout
 
 // deadlineIn returns the socket deadline that is d from now.
 func deadlineIn(clock env.Clock, d time.Duration) time.Time {
-	return time.UnixMilli(clock.WallMs()).Add(d)
+	return listen.DeadlineIn(clock, d)
 }
 
 // extendWriteDeadline sets the deadline of the next write on an HTTP/2 stream. For HTTP/1.1, package listen detects a stalled client.

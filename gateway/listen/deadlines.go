@@ -7,6 +7,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/selvedge-db/selvedge/internal/env"
 )
 
 // lazyConn is a connection whose deadlines are cheap to move. They move about a dozen times for each HTTP request, and on a socket
@@ -129,4 +131,9 @@ func (d *lazyDeadline) end(initial time.Time, err error) (repeat bool) {
 	d.applied = d.wanted
 	_ = d.apply(d.wanted) // as in begin
 	return true
+}
+
+// DeadlineIn returns the socket deadline that is d from now.
+func DeadlineIn(clock env.Clock, d time.Duration) time.Time {
+	return time.UnixMilli(clock.WallMs()).Add(d)
 }

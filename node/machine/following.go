@@ -5,7 +5,7 @@ import (
 	"net"
 	"time"
 
-	gateway "github.com/selvedge-db/selvedge/gateway/http"
+	"github.com/selvedge-db/selvedge/dispatch"
 	"github.com/selvedge-db/selvedge/internal/backoff"
 	"github.com/selvedge-db/selvedge/internal/rpc"
 	"github.com/selvedge-db/selvedge/store/kv/pebble"
@@ -26,7 +26,7 @@ type FollowerConfig struct {
 
 // Follower answers reads, and runs the fabrics that the owner delegates to it.
 type Follower interface {
-	Gateway() *gateway.Server
+	Backend() *dispatch.Backend
 	// Dismissed is closed when the owner stops, or the connection to it has ended.
 	Dismissed() <-chan struct{}
 	// Err is not nil once the follower's fabrics may run elsewhere.

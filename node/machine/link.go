@@ -28,6 +28,7 @@ const (
 	raftStream    streamKind = "raft"
 	controlStream streamKind = "control" // administrative calls, such as status polls and joins
 	httpStream    streamKind = "http"    // forwarded client requests
+	commandStream streamKind = "command" // forwarded commands
 	mqttStream    streamKind = "mqtt"    // an MQTT client, proxied to the leader
 	meshStream    streamKind = "mesh"    // a connection from another location, proxied to the leader
 	// followStream carries the RPCs between a follower and the Raft leader. A version that changes them must use a new kind.
@@ -95,7 +96,7 @@ type link struct {
 	// callers gets the addresses of machines that dial an earlier Raft member with this machine's name. A machine that has lost its disk
 	// learns from them that a group exists, and that it must not bootstrap a new one.
 	callers chan string
-	// forwarders has the addresses of the machines that have opened an httpStream, as keys. A removed machine may be among them.
+	// forwarders has the addresses of the machines that have forwarded requests, as keys. A removed machine may be among them.
 	forwarders sync.Map
 }
 
@@ -110,9 +111,10 @@ func (l *link) listen(kind streamKind) net.Listener {
 	return q
 }
 
-// refuseHTTP refuses new streams for forwarded requests, and returns the addresses of the machines that may still have one.
-func (l *link) refuseHTTP() (addresses []string) {
+// refuseRequests refuses new streams for forwarded requests, and returns the addresses of the machines that may still have one.
+func (l *link) refuseRequests() (addresses []string) {
 	l.queues.Delete(httpStream)
+	l.queues.Delete(commandStream)
 	for address := range l.forwarders.Range {
 		addresses = append(addresses, address.(string))
 	}
@@ -171,8 +173,8 @@ func (l *link) handshake(ctx context.Context, raw net.Conn) (net.Conn, *connQueu
 		return nil, nil, err
 	}
 	conn, err := h.wrap(secured)
-	if h.Kind == httpStream {
-		l.forwarders.Store(h.From, nil) // before the lookup, so that refuseHTTP misses no accepted stream
+	if h.Kind == httpStream || h.Kind == commandStream {
+		l.forwarders.Store(h.From, nil) // before the lookup, so that refuseRequests misses no accepted stream
 	}
 	queue, served := l.queues.Load(h.Kind)
 	switch {

@@ -18,6 +18,8 @@
 //	membership.go  adding, promoting, draining and removing machines
 //	clients.go     routing a client's request to an API server (gateway)
 //	forward.go     passing a request on to another machine
+//	transport.go   this machine as package dispatch sees it
+//	commands.go    commands between machines
 //	meshnet.go     routing connections of other locations to the owner
 package machine
 
@@ -29,9 +31,10 @@ import (
 	"net"
 	"net/http"
 	"sync"
+	"sync/atomic"
 	"time"
 
-	gateway "github.com/selvedge-db/selvedge/gateway/http"
+	"github.com/selvedge-db/selvedge/dispatch"
 	"github.com/selvedge-db/selvedge/internal/env"
 	"github.com/selvedge-db/selvedge/internal/env/disk"
 	"github.com/selvedge-db/selvedge/internal/rpc"
@@ -59,9 +62,10 @@ type Config struct {
 	Env         env.Env
 	Log         *slog.Logger
 	Identity    *mesh.Identity
-	Front       gateway.Config // for the server on the client ports
-	Listeners   Listeners
-	Host        Host
+	// Fronts makes the servers for this machine's clients, and for the requests that other machines proxy to it.
+	Fronts    func(d *dispatch.Dispatcher, notReady func() string, mqtt func(net.Conn)) (direct, forwarded Front)
+	Listeners Listeners
+	Host      Host
 }
 
 // About is what a machine tells the others about itself.
@@ -112,7 +116,7 @@ type Ownership struct {
 
 // Location is the database server that the owner runs on the replicated store.
 type Location interface {
-	Gateway() *gateway.Server
+	Backend() *dispatch.Backend
 	// ClockTrusted reports whether the location's checks of its wall clock find nothing wrong.
 	ClockTrusted() bool
 	// ServeFollower serves a follower's connection, and returns when it has ended.
@@ -138,6 +142,9 @@ type Machine struct {
 	work    sync.WaitGroup
 	failed  chan error
 	closing sync.Once
+
+	dispatcher   *dispatch.Dispatcher
+	commandConns atomic.Int32 // those that other machines have open to this one
 }
 
 // Start starts a machine, and returns when it has a copy of the store and can answer or proxy clients' requests.
@@ -148,7 +155,8 @@ func Start(ctx context.Context, cfg Config) (*Machine, error) {
 	m.link = newLink(m.cfg, m.state)
 	m.peers = newPeers(running, m.cfg, m.state, m.link)
 	m.members = &Membership{cfg: m.cfg, state: m.state, peers: m.peers}
-	m.clients = newClientRouter(m.cfg, m.state, m.peers)
+	m.dispatcher = dispatch.New(transport{m.state, m.peers}, cfg.Log)
+	m.clients = newClientRouter(m)
 	m.serve(running)
 	life := &lifecycle{machine: m, cfg: m.cfg, state: m.state, peers: m.peers}
 	m.work.Go(func() { m.fail(life.run(running)) })
@@ -183,6 +191,7 @@ func (m *Machine) serve(ctx context.Context) {
 		m.link.listen(meshStream):         locations.deliver,
 		m.link.listen(mqttStream):         m.clients.serveForwardedMQTT,
 		m.link.listen(delegateMQTTStream): m.clients.serveDelegatedMQTT,
+		m.link.listen(commandStream):      m.serveCommands,
 		m.link.listen(followStream):       m.serveFollower,
 	} {
 		m.work.Go(func() { acceptAll(ctx, m.cfg.Env.Clock, port, handle) })
@@ -201,6 +210,9 @@ func (m *Machine) fail(err error) {
 
 // Failed gives the error after which the machine cannot go on.
 func (m *Machine) Failed() <-chan error { return m.failed }
+
+// Dispatcher routes the requests of this machine.
+func (m *Machine) Dispatcher() *dispatch.Dispatcher { return m.dispatcher }
 
 // Members manages the machines of the location.
 func (m *Machine) Members() *Membership { return m.members }
@@ -247,5 +259,6 @@ func (m *Machine) finishRequests(ctx context.Context) {
 	direct.Go(func() { m.clients.direct.Shutdown(limit) })
 	goAway.Wait()
 	m.clients.forwarded.Shutdown(limit)
+	m.state.awaitView(limit, func(*view) bool { return m.commandConns.Load() == 0 })
 	direct.Wait()
 }

@@ -14,7 +14,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	gateway "github.com/selvedge-db/selvedge/gateway/http"
 	"github.com/selvedge-db/selvedge/store/replicated"
 )
 
@@ -26,7 +25,7 @@ type peer struct {
 	ctx       context.Context
 	close     context.CancelFunc
 	control   *http.Transport
-	proxy     *gateway.Proxy
+	pools     sync.Map               // protocol to dispatch.Pool
 	current   atomic.Pointer[report] // its latest status; nil while it does not answer
 	lastKnown atomic.Pointer[report] // nil if it has never answered
 	// goingAway is set once the peer refuses forwarded requests until it restarts. Each further attempt would waste a TLS handshake.
@@ -35,14 +34,18 @@ type peer struct {
 	mu            sync.Mutex
 	streamsCtx    context.Context // the lifetime of the current connections
 	cancelStreams context.CancelFunc
+
+	commandsLock chan struct{} // guards the following fields
+	commands     *commandConn
+	dialErr      error
+	dialledAt    time.Duration
 }
 
 func newPeer(ctx context.Context, l *link, member replicated.Member) *peer {
-	p := &peer{member: member, link: l}
+	p := &peer{member: member, link: l, commandsLock: make(chan struct{}, 1)}
 	p.ctx, p.close = context.WithCancel(ctx)
 	p.streamsCtx, p.cancelStreams = context.WithCancel(p.ctx)
 	p.control = &http.Transport{DialContext: func(ctx context.Context, _, _ string) (net.Conn, error) { return p.dialConn(ctx, controlStream) }}
-	p.proxy = gateway.NewProxy(func(ctx context.Context) (net.Conn, error) { return p.dialConn(ctx, httpStream) })
 	return p
 }
 

@@ -77,7 +77,7 @@ func (ps *peers) handleGoAway(_ context.Context, id string) error {
 	for key := range ps.open.Range {
 		if p := key.(*peer); p.member.ID == id {
 			p.goingAway.Store(true)
-			p.proxy.RetireConnections()
+			p.retireConnections()
 		}
 	}
 	return nil

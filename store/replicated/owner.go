@@ -112,6 +112,9 @@ func (o *Owner) Confirm() error {
 	return o.Err()
 }
 
+// HasLease reports whether Confirm would return without asking the other machines.
+func (o *Owner) HasLease() bool { return int64(o.replica.cfg.Clock.Monotonic()) < o.leaseEnd.Load() }
+
 // Close implements kv.DB. It ends the lease, so that the next owner need not wait for that, and leaves the store open.
 func (o *Owner) Close() error {
 	if o.closed.Swap(true) {

@@ -2,7 +2,6 @@ package http
 
 import (
 	"fmt"
-	"io"
 	"net/http"
 	"strings"
 	"sync"
@@ -12,7 +11,6 @@ import (
 
 	"github.com/selvedge-db/selvedge/api/metering"
 	"github.com/selvedge-db/selvedge/api/routing"
-	"github.com/selvedge-db/selvedge/internal/env"
 )
 
 // queryCounts holds the query metrics of one machine.
@@ -175,23 +173,4 @@ func TestMovesFailNoQuery(t *testing.T) {
 	}
 	done.Store(true)
 	clients.Wait()
-}
-
-type readDeadlineRecorder struct {
-	http.ResponseWriter
-	deadline time.Time
-}
-
-func (r *readDeadlineRecorder) SetReadDeadline(at time.Time) error {
-	r.deadline = at
-	return nil
-}
-
-func TestReplayedBodyLeavesNoReadDeadline(t *testing.T) {
-	t.Parallel()
-	w := new(readDeadlineRecorder)
-	_, err := io.ReadAll(&proxiedBody{body: strings.NewReader("{}"), control: http.NewResponseController(w), clock: env.RealClock()})
-	if err != nil || !w.deadline.IsZero() {
-		t.Errorf("a long query would be cancelled at %s: %v", w.deadline, err)
-	}
 }

@@ -1,4 +1,4 @@
-package http
+package peer
 
 import (
 	"bufio"
@@ -12,6 +12,11 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
+	"time"
+
+	"github.com/selvedge-db/selvedge/dispatch"
+	"github.com/selvedge-db/selvedge/errcode"
+	"github.com/selvedge-db/selvedge/internal/env"
 )
 
 // proxyTo returns a server, not yet started, that forwards each request first to a machine that is down and then to a handler.
@@ -21,11 +26,11 @@ func proxyTo(t *testing.T, owner http.HandlerFunc) *httptest.Server {
 	down := NewProxy(func(context.Context) (net.Conn, error) { return nil, net.ErrClosed })
 	up := NewProxy(func(context.Context) (net.Conn, error) { return net.Dial("tcp", backend.Listener.Addr().String()) })
 	front := httptest.NewUnstartedServer(http.HandlerFunc(func(w http.ResponseWriter, hr *http.Request) {
-		if err := down.Forward(w, hr, nil); !errors.Is(err, ErrRetryable) {
+		if err := down.Forward(w, hr, nil); !errors.Is(err, dispatch.ErrDeclined) {
 			t.Errorf("without a connection: %v", err)
 		}
 		if err := up.Forward(w, hr, http.Header{"Added": {"by the proxy"}}); err != nil {
-			fmt.Fprintf(w, "repeatable %v, bad body %v", errors.Is(err, ErrRetryable), errors.Is(err, ErrBadBody))
+			fmt.Fprintf(w, "in doubt %v, bad body %v", errors.Is(err, dispatch.ErrInDoubt), errcode.From(err).Code == errcode.BadParameter)
 		}
 	}))
 	t.Cleanup(front.Close)
@@ -86,7 +91,7 @@ func TestRetiredProxyConnectionsOnlyFinishTheirReplies(t *testing.T) {
 
 	refusing.Store(true)
 	proxy.RetireConnections()
-	if err := write(); !errors.Is(err, ErrRetryable) {
+	if err := write(); !errors.Is(err, dispatch.ErrDeclined) {
 		t.Errorf("a later write: %v", err)
 	}
 	close(finish)
@@ -95,7 +100,7 @@ func TestRetiredProxyConnectionsOnlyFinishTheirReplies(t *testing.T) {
 	}
 }
 
-func TestProxyRepeatsOnlyReads(t *testing.T) {
+func TestProxyTellsALostReplyFromABadBody(t *testing.T) {
 	t.Parallel()
 	front := proxyTo(t, func(_ http.ResponseWriter, hr *http.Request) {
 		_, _ = io.Copy(io.Discard, hr.Body)
@@ -103,10 +108,9 @@ func TestProxyRepeatsOnlyReads(t *testing.T) {
 	})
 	front.Start()
 	for _, c := range []struct{ line, rest, want string }{
-		{"GET /_api/document/c/k", "\r\n", "repeatable true, bad body false"},
-		{"GET /" + publicPrefix + "/demo/shop/f", "\r\n", "repeatable false, bad body false"},
-		{"POST /_api/document/c", "Content-Length: 2\r\n\r\n{}", "repeatable false, bad body false"},
-		{"POST /_api/document/c", "Transfer-Encoding: chunked\r\n\r\nnonsense\r\n", "repeatable false, bad body true"},
+		{"GET /_api/document/c/k", "\r\n", "in doubt true, bad body false"},
+		{"POST /_api/document/c", "Content-Length: 2\r\n\r\n{}", "in doubt true, bad body false"},
+		{"POST /_api/document/c", "Transfer-Encoding: chunked\r\n\r\nnonsense\r\n", "in doubt false, bad body true"},
 	} {
 		conn, err := net.Dial("tcp", front.Listener.Addr().String())
 		if err != nil {
@@ -121,5 +125,24 @@ func TestProxyRepeatsOnlyReads(t *testing.T) {
 		if got, _ := io.ReadAll(reply.Body); string(got) != c.want {
 			t.Errorf("%s %q: %s", c.line, c.rest, got)
 		}
+	}
+}
+
+type readDeadlineRecorder struct {
+	http.ResponseWriter
+	deadline time.Time
+}
+
+func (r *readDeadlineRecorder) SetReadDeadline(at time.Time) error {
+	r.deadline = at
+	return nil
+}
+
+func TestReplayedBodyLeavesNoReadDeadline(t *testing.T) {
+	t.Parallel()
+	w := new(readDeadlineRecorder)
+	_, err := io.ReadAll(&proxiedBody{body: strings.NewReader("{}"), control: http.NewResponseController(w), clock: env.RealClock()})
+	if err != nil || !w.deadline.IsZero() {
+		t.Errorf("a long query would be cancelled at %s: %v", w.deadline, err)
 	}
 }

@@ -1,4 +1,4 @@
-package http
+package peer
 
 import (
 	"cmp"
@@ -15,14 +15,17 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/selvedge-db/selvedge/dispatch"
+	"github.com/selvedge-db/selvedge/errcode"
 	"github.com/selvedge-db/selvedge/gateway/listen"
 	"github.com/selvedge-db/selvedge/internal/env"
 )
 
-// Errors of Proxy.Forward may wrap one of these. Otherwise the outcome of the request is unknown.
-var (
-	ErrRetryable = errors.New("the request can be forwarded again")
-	ErrBadBody   = errors.New("the body of the request could not be read")
+const (
+	// HeaderTimeout is how long a server waits for the first request of a connection.
+	HeaderTimeout = 10 * time.Second
+	// BodyTimeout is how long a body may stay unread. No request waits longer before it reads.
+	BodyTimeout = 6 * time.Minute
 )
 
 // Proxy is a reverse proxy to another machine of the same location. A client may connect to any machine, which forwards the requests
@@ -38,8 +41,8 @@ func NewProxy(dial func(context.Context) (net.Conn, error)) *Proxy {
 	return &Proxy{clock: env.RealClock(), transport: &rotatingTransport{inFlight: new(sync.WaitGroup), pool: &http.Transport{
 		DialContext:        func(ctx context.Context, _, _ string) (net.Conn, error) { return dial(ctx) },
 		DisableCompression: true, MaxIdleConnsPerHost: 1024, ExpectContinueTimeout: time.Second,
-		// The other end closes an unused connection after headerTimeout, which could race with a new request.
-		IdleConnTimeout: headerTimeout / 2}}}
+		// The other end closes an unused connection after HeaderTimeout, which could race with a new request.
+		IdleConnTimeout: HeaderTimeout / 2}}}
 }
 
 // RetireConnections makes later requests use new connections, and waits until each earlier request has failed or its reply has begun.
@@ -73,6 +76,7 @@ func (t *rotatingTransport) rotate() {
 }
 
 // Forward sends a request with additional headers, and copies the reply. After an error no reply has been written.
+// Errors are those of a dispatch.Forward.
 func (p *Proxy) Forward(w http.ResponseWriter, hr *http.Request, additional http.Header) (err error) {
 	var connected atomic.Bool
 	var unframed net.Conn // set for an HTTP/1.0 reply without a length, where only a TCP reset can signal truncation
@@ -95,35 +99,37 @@ func (p *Proxy) Forward(w http.ResponseWriter, hr *http.Request, additional http
 		},
 		ModifyResponse: func(reply *http.Response) error {
 			if !hr.ProtoAtLeast(1, 1) && reply.ContentLength < 0 { // a reset at close shows the client that the reply is incomplete
-				unframed, _ = hr.Context().Value(connKey{}).(net.Conn)
+				unframed = listen.ConnOf(hr.Context())
 				listen.SetResetOnClose(unframed, true)
 			}
 			return nil
 		}}
-	trace := &httptrace.ClientTrace{GotConn: func(httptrace.GotConnInfo) { connected.Store(true) }}
 	if hr.ProtoMajor > 1 {
 		w = stallTimeoutWriter{w, p.clock}
 	}
-	proxy.ServeHTTP(w, hr.WithContext(httptrace.WithClientTrace(hr.Context(), trace)))
+	proxy.ServeHTTP(w, hr.WithContext(withConnected(hr.Context(), &connected)))
 	if unframed != nil && control.Flush() == nil {
 		listen.SetResetOnClose(unframed, false)
 	}
 	switch bodyErr := body.end(); {
 	case err == nil:
-	case !connected.Load() || IsReadOnly(hr):
-		return errors.Join(ErrRetryable, err)
+		return nil
 	case bodyErr != nil && !errors.Is(bodyErr, io.EOF):
-		return fmt.Errorf("%w: %w", ErrBadBody, bodyErr)
+		return errcode.Fail(errcode.BadParameter, "the body of the request could not be read: %v", bodyErr)
 	}
-	return err
+	return outcomeOf(err, connected.Load())
 }
 
-// IsReadOnly reports whether a request has no effect and no body. Paths under publicPrefix run a user's server-side function,
-// which may write on GET.
-func IsReadOnly(hr *http.Request) bool {
-	var p path
-	return (hr.Method == http.MethodGet || hr.Method == http.MethodHead) && hr.ContentLength == 0 && hr.Header.Get("Upgrade") == "" &&
-		p.cut(hr.URL) == nil && p.at(0) != publicPrefix
+// withConnected returns a context whose HTTP request sets connected before it sends anything.
+func withConnected(ctx context.Context, connected *atomic.Bool) context.Context {
+	return httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{GotConn: func(httptrace.GotConnInfo) { connected.Store(true) }})
+}
+
+func outcomeOf(err error, connected bool) error {
+	if connected {
+		return fmt.Errorf("%w: %w", dispatch.ErrInDoubt, err)
+	}
+	return fmt.Errorf("%w: %w", dispatch.ErrDeclined, err)
 }
 
 // stallTimeoutWriter cuts off an HTTP/2 client that stops reading. For HTTP/1.1, package listen does that.
@@ -134,7 +140,7 @@ type stallTimeoutWriter struct {
 
 func (w stallTimeoutWriter) Write(data []byte) (int, error) {
 	control := http.NewResponseController(w.ResponseWriter)
-	_ = control.SetWriteDeadline(deadlineIn(w.clock, stallTimeout)) // the write reports a closed stream
+	_ = control.SetWriteDeadline(listen.DeadlineIn(w.clock, listen.StallTimeout)) // the write reports a closed stream
 	n, err := w.ResponseWriter.Write(data)
 	if err == nil {
 		err = errors.Join(control.Flush(), control.SetWriteDeadline(time.Time{}))
@@ -160,7 +166,7 @@ func (b *proxiedBody) Read(into []byte) (int, error) {
 	if b.err != nil {
 		return 0, b.err
 	}
-	_ = b.control.SetReadDeadline(deadlineIn(b.clock, bodyTimeout)) // the read reports a closed connection
+	_ = b.control.SetReadDeadline(listen.DeadlineIn(b.clock, BodyTimeout)) // the read reports a closed connection
 	b.mu.Unlock()
 	n, err := b.body.Read(into)
 	b.mu.Lock()

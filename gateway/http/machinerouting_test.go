@@ -15,23 +15,23 @@ import (
 	"github.com/selvedge-db/selvedge/api"
 	"github.com/selvedge-db/selvedge/api/forwarding"
 	"github.com/selvedge-db/selvedge/api/routing"
+	"github.com/selvedge-db/selvedge/gateway/http/peer"
 )
 
-// expectAnsweredBy checks a request's status, and that only the given machine has replied. The location has three machines: its
+// expectAnsweredBy checks a request's status, and that the given machine has answered. The location has three machines: its
 // owner (leader) and the followers b and c. Any of them can run the fabric; a follower that does is its delegate.
 func (w *machinesWorld) expectAnsweredBy(machine string, status int, method, path, body string, header ...string) {
 	w.t.Helper()
-	want := map[string]uint64{machine: 1}
-	for name, m := range w.machines {
-		want[name] += m.server.requests.Load()
-	}
+	w.lastHop.Store(nil)
 	if got := w.sendUnchecked(method, base+path, body, header...); got.Code != status || len(got.Header()["X-Gdn-Requestid"]) != 1 {
 		w.t.Errorf("%s %s %q: %d %v %s", method, path, header, got.Code, got.Header(), got.Body)
 	}
-	for name, m := range w.machines {
-		if m.server.requests.Load() != want[name] {
-			w.t.Errorf("%s %s %q: want a reply of machine %q alone; %q differs", method, path, header, machine, name)
-		}
+	answered := w.server
+	if m := w.lastHop.Load(); m != nil {
+		answered = m.server
+	}
+	if answered != w.machines[machine].server {
+		w.t.Errorf("%s %s %q: want the answer of machine %q", method, path, header, machine)
 	}
 }
 
@@ -86,7 +86,7 @@ func TestRequestsWithoutAConnectionReachTheDelegate(t *testing.T) {
 	if batch.Header().Get("X-C8-Errors") != "0" {
 		t.Errorf("a batch: %s", batch.Body)
 	}
-	if batch = w.sendUnchecked("POST", base+"/batch", "--x\r\n\r\nPOST /document/c\r\nA b: c\r\n\r\n{}\r\n--x--"); !strings.Contains(batch.Body.String(), "HTTP forbids") {
+	if batch = w.sendUnchecked("POST", base+"/batch", "--x\r\n\r\nPOST /collection\r\nA b: c\r\n\r\n{}\r\n--x--"); !strings.Contains(batch.Body.String(), "HTTP forbids") {
 		t.Errorf("a part with a malformed header: %s", batch.Body)
 	}
 	hr, accepted := httptest.NewRequest("POST", "http://localhost"+base+"/document/c", strings.NewReader(`{}`)), httptest.NewRecorder()
@@ -109,7 +109,7 @@ func TestRequestsWithoutAConnectionReachTheDelegate(t *testing.T) {
 	}
 	for name, m := range w.machines {
 		w.server = m.server
-		w.expectAnsweredBy(name, 421, "GET", "/document/c/a", "", relayHeader, "1") // only the owner may send this header, not a client
+		w.expectAnsweredBy(name, 421, "GET", "/document/c/a", "", peer.RelayHeader, "1") // only the owner may send this header, not a client
 	}
 }
 

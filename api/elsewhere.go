@@ -1,0 +1,66 @@
+package api
+
+import (
+	"errors"
+
+	"github.com/selvedge-db/selvedge/api/forwarding"
+	"github.com/selvedge-db/selvedge/api/routing"
+)
+
+// Place is the kind of place where a request belongs.
+type Place uint8
+
+// The places that an Elsewhere can name.
+const (
+	OnMachine Place = iota // another machine of this location
+	AfterMove              // not known until the fabric has moved between machines
+	InRegion               // a member of the request's region
+	AtHolder               // a location that has the fabric which this one is still copying
+)
+
+// Elsewhere is the error of Service.Try for a request that cannot run here now. Nothing was written, answered or audited.
+// The zero value names the machine that owns the location.
+type Elsewhere struct {
+	Place    Place
+	Machine  string         // for OnMachine
+	Fabric   routing.Fabric // for AfterMove and AtHolder
+	Redirect string         // the Routing.Redirect of the next attempt
+
+	Members *forwarding.Regions // for InRegion
+	Member  forwarding.Destination
+
+	Holders  *forwarding.Forwarder // for AtHolder
+	Affinity forwarding.Affinity
+
+	tooLarge func() error // nil if the request does not leave this location
+}
+
+func (e *Elsewhere) Error() string {
+	return "the request must run on another machine or at another location"
+}
+
+// IsLocation reports whether the request must go to a member or a holder.
+func (e *Elsewhere) IsLocation() bool { return e.Place == InRegion || e.Place == AtHolder }
+
+// CheckSize refuses a request that is too large to travel between locations.
+func (e *Elsewhere) CheckSize(bytes int) error {
+	if bytes > forwarding.MaxRequest && e.tooLarge != nil {
+		return e.tooLarge()
+	}
+	return nil
+}
+
+// ElsewhereOf returns the Elsewhere in an error's chain, or nil.
+func ElsewhereOf(err error) *Elsewhere {
+	to, _ := errors.AsType[*Elsewhere](err)
+	return to
+}
+
+// ReplyTooLarge replaces the reply to a read that cannot travel back to the location that has forwarded it. The region may be empty.
+func ReplyTooLarge(region string) *Error {
+	if region != "" {
+		return Fail(ResourceLimit, "a reply of more than %d bytes cannot be forwarded: ask for less, or ask a member of region %s", forwarding.MaxReply, region)
+	}
+	return Fail(ReadOnly, "the fabric is being copied to this location, and a reply of more than %d bytes cannot be forwarded; "+
+		"repeat the request later, or use the first location that GET /nearest lists", forwarding.MaxReply)
+}

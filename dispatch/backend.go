@@ -1,0 +1,81 @@
+package dispatch
+
+import (
+	"context"
+	"log/slog"
+	"sync"
+
+	"github.com/selvedge-db/selvedge/api"
+)
+
+// Backend is an api.Service with the requests that run in it. A machine replaces its backend when it gains or loses the ownership of its
+// location, and keeps its Dispatcher.
+type Backend struct {
+	Service    *api.Service
+	Dispatcher *Dispatcher
+	OlderPeers OlderPeers // may be nil
+
+	gateways map[string]any
+	location string
+	running  sync.RWMutex // each request has a share of it
+	open     context.Context
+	stop     context.CancelFunc
+	lifetime context.Context
+	abort    context.CancelFunc
+}
+
+// NewBackend makes a backend, and lets it answer the commands for this location's regions. The dispatcher is nil in a location of one machine.
+func NewBackend(service *api.Service, d *Dispatcher, log *slog.Logger) *Backend {
+	b := &Backend{Service: service, Dispatcher: d, gateways: map[string]any{}, location: service.Local().Name}
+	b.open, b.stop = context.WithCancel(context.Background())
+	b.lifetime, b.abort = context.WithCancel(context.Background())
+	if d == nil {
+		b.Dispatcher = New(alone{b}, log)
+	}
+	if service.Regions != nil {
+		service.Regions.Handle(regionMethod, b.receiveForRegion)
+	}
+	return b
+}
+
+// Register names the server that answers a protocol's opaque requests with this backend. Call it before the first request.
+func (b *Backend) Register(protocol string, gateway any) { b.gateways[protocol] = gateway }
+
+// Gateway returns what was registered for a protocol, or nil.
+func (b *Backend) Gateway(protocol string) any { return b.gateways[protocol] }
+
+func (b *Backend) enter() bool {
+	if !b.running.TryRLock() {
+		return false
+	}
+	if b.open.Err() != nil {
+		b.leave()
+		return false
+	}
+	return true
+}
+
+func (b *Backend) leave() { b.running.RUnlock() }
+
+// Drain admits no more requests, and waits for those that run. It returns false if the context ends first.
+func (b *Backend) Drain(ctx context.Context) bool {
+	b.stop()
+	ended := make(chan struct{})
+	go func() {
+		b.running.Lock()
+		defer b.running.Unlock()
+		close(ended)
+	}()
+	select {
+	case <-ended:
+		return true
+	case <-ctx.Done():
+		return false
+	}
+}
+
+// Abort cuts off the requests that run.
+func (b *Backend) Abort() { b.abort() }
+
+// Lifetime ends with Abort.
+func (b *Backend) Lifetime() context.Context { return b.lifetime }

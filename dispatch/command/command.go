@@ -1,0 +1,46 @@
+// Package command has the data requests as values, so that they can travel. Each calls a verb of package api, and has one encoding for
+// itself and its result. Package dispatch runs them.
+//
+// A new command needs the methods of Command, and a line in the table of package dispatch that receives commands.
+package command
+
+import (
+	"context"
+
+	"github.com/selvedge-db/selvedge/api"
+)
+
+// Command is a request of type C whose result has type R.
+type Command[C, R any] interface {
+	// Name identifies the type on the wire. It never changes.
+	Name() string
+	Address() Address
+	// Run calls the verb, for a caller who is authorised and admitted.
+	Run(context.Context, *api.Service, *api.Call) (R, error)
+	// Code encodes the command, or returns the decoded one.
+	Code(*Coder) C
+	CodeResult(*Coder, *R)
+}
+
+// Address is what authorises and routes a command.
+type Address struct {
+	Operation string // an id of package operation
+	Resource  string // what the operation's right applies to, unless that is Target.Collection
+	Target    api.Target
+}
+
+// Splitter is a command about many rows, which may lie in several regions. Its methods have no effects.
+type Splitter[C, R any] interface {
+	// Split must give the same parts for the same command, so that each region recognises a repeat by its idempotency key.
+	Split(*api.PlacedRows) ([]Part[C, R], error)
+	Merge(*api.PlacedRows, []Part[C, R]) (R, error)
+}
+
+// Part is the share of one region in a command, and its outcome.
+type Part[C, R any] struct {
+	Region    string
+	Command   C
+	Positions []int // of its items in the whole command
+	Result    R
+	Err       error // if Split sets it, the part does not run
+}

@@ -1,0 +1,18 @@
+package dispatch
+
+import "github.com/selvedge-db/selvedge/dispatch/command"
+
+// receivers has every command.
+var receivers = byName(
+	// One document or key-value.
+	receiverOf(command.Get{}),
+	receiverOf(command.Write{}),
+
+	// Many rows by their keys.
+
+	// Whole collections.
+
+	// Streams.
+
+	// Queries and transactions.
+)

@@ -1,0 +1,85 @@
+package dispatch
+
+import (
+	"strings"
+
+	"github.com/selvedge-db/selvedge/api"
+	"github.com/selvedge-db/selvedge/api/forwarding"
+	"github.com/selvedge-db/selvedge/clock"
+	"github.com/selvedge-db/selvedge/dispatch/command"
+)
+
+// A request between peers is a requestHead and a command. A reply is a replyHead and, after a success, the command's result.
+
+// passage is what peers tell each other about the way of a command.
+type passage struct {
+	hops        int
+	viaOwner    bool // see api.ViaOwner
+	part        bool // the tenant pays for the bytes of the whole command instead
+	hasFallback bool // the first sender handles ErrOlderPeer
+	forCopy     bool // a location that is copying the fabric has sent it, and needs the progress in the Remote
+}
+
+type requestHead struct {
+	command, operation, traceparent string
+	envelope                        api.Envelope
+	client, transaction, regionHint string
+	bodyBytes                       int
+	passage
+}
+
+func (h *requestHead) code(c *command.Coder) {
+	e := &h.envelope
+	c.Strings(&h.command, &h.operation, &h.traceparent, &h.client, &h.transaction, &h.regionHint)
+	c.Strings(&e.Authorization, &e.Address, &e.Tenant, &e.Fabric, &e.Region, &e.Session, &e.Consistency, &e.Durability, &e.Deadline, &e.Idempotency)
+	c.Strings(&e.Routing.From, &e.Routing.Redirect)
+	c.Bools(&e.Local, &e.MQTT, &e.Routing.Forwarded, &e.Routing.RegionChosen, &e.Routing.Outsider, &h.viaOwner, &h.part, &h.hasFallback, &h.forCopy)
+	command.Int(c, &h.bodyBytes)
+	command.Int(c, &h.hops)
+}
+
+// Remote is what the machine that has answered a command says besides the result.
+type Remote struct {
+	Location     string
+	Tenant, User string // empty if the caller was not authenticated
+	Token        string // the new session token, or empty
+	Lost         string // see api.Call.LostSeen
+
+	seen  clock.Vector // as in forwarding.Reply
+	lease string
+}
+
+type replyHead struct {
+	Remote
+	olderPeer bool
+	err       *api.Error
+}
+
+func (h *replyHead) code(c *command.Coder) {
+	c.Strings(&h.Location, &h.Tenant, &h.User, &h.Token, &h.Lost, &h.lease)
+	command.Slice(c, &h.seen, func(c *command.Coder, row *clock.Row) {
+		command.Int(c, &row.Origin)
+		command.Int(c, &row.Time)
+	})
+	c.Bools(&h.olderPeer)
+	c.Failure(&h.err)
+}
+
+// answerer describes the machine that has answered the last command, which may be this one. It then leaves the location empty.
+func (s *Session) answerer() *Remote {
+	r := s.request
+	if s.remote != nil {
+		return s.remote
+	}
+	if r.Service() == nil {
+		return new(Remote)
+	}
+	a := &Remote{Tenant: r.Call.Tenant, User: r.Call.Identity.User, Token: string(r.Service().AppendSession(nil, r.Call)),
+		Lost: strings.Join(r.Call.LostSeen(), ", ")}
+	if s.forCopy && (s.Routing.RegionChosen || r.Envelope.Region == "") { // the vector of a region means nothing in its parent
+		var progress forwarding.Reply
+		api.Report(r.Call, &progress)
+		a.seen, a.lease = progress.Seen, progress.Lease
+	}
+	return a
+}

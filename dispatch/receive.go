@@ -1,0 +1,150 @@
+package dispatch
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"runtime/debug"
+
+	"github.com/selvedge-db/selvedge/api"
+	"github.com/selvedge-db/selvedge/api/forwarding"
+	"github.com/selvedge-db/selvedge/api/operation"
+	"github.com/selvedge-db/selvedge/api/regional"
+	"github.com/selvedge-db/selvedge/dispatch/command"
+	"github.com/selvedge-db/selvedge/errcode"
+	"github.com/selvedge-db/selvedge/internal/tracing"
+)
+
+// regionMethod is the call of regional.Directory that carries a command.
+const regionMethod = "command"
+
+// receiver runs the commands of one type for a peer.
+type receiver struct {
+	zero interface{ Name() string }
+	run  func(context.Context, *Session, *command.Coder) (codeResult func(*command.Coder), err error)
+}
+
+func receiverOf[C command.Command[C, R], R any](zero C) receiver {
+	return receiver{zero, func(ctx context.Context, s *Session, decoder *command.Coder) (_ func(*command.Coder), err error) {
+		defer s.dispatcher.recoverPanic(zero.Name(), &err)
+		cmd := zero.Code(decoder)
+		if decoder.End() != nil {
+			return nil, errMalformed()
+		}
+		result, err := Run(ctx, s, cmd)
+		return func(c *command.Coder) { cmd.CodeResult(c, &result) }, err
+	}}
+}
+
+func byName(all ...receiver) map[string]receiver {
+	out := make(map[string]receiver, len(all))
+	for _, r := range all {
+		out[r.zero.Name()] = r
+	}
+	return out
+}
+
+func errMalformed() error {
+	return api.Fail(api.BadParameter, "the forwarded command is malformed, or of another version")
+}
+
+// recoverPanic fails one command, where a panic would end the process.
+func (d *Dispatcher) recoverPanic(name string, err *error) {
+	if p := recover(); p != nil {
+		d.log.Error("a command failed", "command", name, "panic", p, "stack", string(debug.Stack()))
+		e := api.Fail(api.Internal, "the command was interrupted")
+		e.InDoubt = true
+		*err = e
+	}
+}
+
+// Receive answers a message of another machine of this location.
+func (d *Dispatcher) Receive(ctx context.Context, message []byte) []byte {
+	var head requestHead
+	decoder := command.NewDecoder(message)
+	head.code(decoder)
+	reply, _ := d.answer(ctx, &head, decoder)
+	return reply
+}
+
+func (b *Backend) receiveForRegion(ctx context.Context, in regional.Inbound) ([]byte, error) {
+	reply := b.receiveFromLocation(ctx, &forwarding.Request{Command: in.Body, Region: in.Region, From: in.From, Outsider: in.Outsider}, false)
+	if reply == nil {
+		return nil, api.Fail(api.RegionUnreachable, "region %s is stopping at %s, or is moving to another machine there", in.Region, b.location)
+	}
+	return reply.Body, nil
+}
+
+// ReceiveForCopy answers the command of a location that is still copying the fabric. It returns nil if the command has not run.
+func (b *Backend) ReceiveForCopy(ctx context.Context, r *forwarding.Request) *forwarding.Reply {
+	return b.receiveFromLocation(ctx, r, true)
+}
+
+// receiveFromLocation takes the sender and the region from the mesh and not from the message, because the region's policy depends on them.
+func (b *Backend) receiveFromLocation(ctx context.Context, r *forwarding.Request, forCopy bool) *forwarding.Reply {
+	if b.open.Err() != nil {
+		return nil
+	}
+	var head requestHead
+	decoder := command.NewDecoder(r.Command)
+	head.code(decoder)
+	e := &head.envelope
+	e.Region = cmp.Or(r.Region, e.Region)
+	e.Routing = api.Routing{Forwarded: r.From != b.location, From: r.From, RegionChosen: r.Region != "", Outsider: r.Outsider}
+	head.hops, head.viaOwner, head.forCopy = 0, !forCopy, forCopy
+	message, reply := b.Dispatcher.answer(ctx, &head, decoder)
+	if len(message) > forwarding.MaxReply && e.Routing.Forwarded {
+		reply.err = api.ReplyTooLarge(r.Region)
+		if !operation.Find(head.operation).ReadOnly() {
+			reply.err = api.Fail(api.BodyTooLarge, "the reply has more than %d bytes, so it cannot be forwarded; what was asked for was done", forwarding.MaxReply).
+				WithTitle("reply too large").WithHelp("Do not repeat a write. Ask for less, or ask a location that stores the data.")
+		}
+		message = reply.encode(nil)
+	}
+	return &forwarding.Reply{Body: message, Seen: reply.seen, Lease: reply.lease}
+}
+
+// answer runs the command that follows a head, and encodes the reply.
+func (d *Dispatcher) answer(ctx context.Context, head *requestHead, decoder *command.Coder) ([]byte, *replyHead) {
+	r, known := receivers[head.command]
+	op := operation.Find(head.operation)
+	if !known || op == nil || !op.Data || op.Right == operation.Public {
+		reply := &replyHead{err: api.AsError(errMalformed())}
+		return reply.encode(nil), reply
+	}
+	s := d.newSession()
+	s.Envelope, s.Operation, s.passage = head.envelope, op, head.passage
+	s.Client, s.Transaction, s.RegionHint, s.BodyBytes = head.client, head.transaction, head.regionHint, head.bodyBytes
+	var span *tracing.Span
+	b := d.Backend()
+	if b != nil && head.traceparent != "" {
+		span = b.Service.Tracer.Request(ctx, head.traceparent, op.ID)
+		ctx = tracing.NewContext(ctx, span)
+	}
+	codeResult, err := r.run(ctx, s, decoder)
+	if c := s.request.Call; c.Fabric != nil { // otherwise the names are unchecked input
+		span.SetFabric(c.Tenant, c.FabricName)
+	}
+	errcode.EndSpan(span, err)
+	reply := &replyHead{Remote: *s.answerer(), olderPeer: errors.Is(err, ErrOlderPeer)}
+	if b != nil {
+		reply.Location = cmp.Or(reply.Location, b.location)
+	}
+	if err != nil {
+		reply.err = api.AsError(err)
+	}
+	message := reply.encode(codeResult)
+	if !s.part {
+		s.Sent(len(message))
+	}
+	return message, reply
+}
+
+func (h *replyHead) encode(codeResult func(*command.Coder)) []byte {
+	encoder := command.NewEncoder(make([]byte, 0, headBytes))
+	h.code(encoder)
+	if h.err == nil {
+		codeResult(encoder)
+	}
+	return encoder.Message()
+}

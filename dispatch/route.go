@@ -1,0 +1,250 @@
+package dispatch
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"time"
+
+	"github.com/selvedge-db/selvedge/api"
+	"github.com/selvedge-db/selvedge/api/forwarding"
+	"github.com/selvedge-db/selvedge/api/operation"
+	"github.com/selvedge-db/selvedge/api/routing"
+	"github.com/selvedge-db/selvedge/internal/env"
+	"github.com/selvedge-db/selvedge/internal/feature"
+	"github.com/selvedge-db/selvedge/internal/timeout"
+)
+
+const (
+	machineTimeout = 10 * time.Second // the longest wait for a machine that takes the request
+	moveTimeout    = 30 * time.Second // the wait for a fabric's move, if the request has no deadline
+	// locationGrace is how long past its deadline a request is awaited from another location, whose error best explains a timeout.
+	locationGrace = 2 * time.Second
+	// maxHops breaks a loop between machines that disagree on where a request belongs. From the third hop on they back off.
+	maxHops    = 10
+	hopBackoff = 20 * time.Millisecond
+)
+
+// NoOwner says why a machine cannot route a request.
+const NoOwner = "no machine serves the location: it is starting, or a majority of its machines is down or cut off from this one"
+
+// Dispatcher routes the requests of one machine. It is safe for concurrent use.
+type Dispatcher struct {
+	transport Transport
+	clock     env.Clock
+	log       *slog.Logger
+}
+
+// New makes the dispatcher of a machine.
+func New(t Transport, log *slog.Logger) *Dispatcher {
+	return &Dispatcher{transport: t, clock: env.RealClock(), log: log}
+}
+
+// Backend returns this machine's current backend, or nil. Only Route may run a request in it.
+func (d *Dispatcher) Backend() *Backend {
+	b, _ := d.transport.Backend()
+	return b
+}
+
+// Trip is what Route knows of a request.
+type Trip struct {
+	Operation            *operation.Spec
+	Repeatable           bool // it changes nothing, so it may run twice
+	Keyed, InTransaction bool
+	Deadline             string // the client's, or empty; Route subtracts the time that the request has waited
+	Hops                 int    // how often machines have passed it on
+
+	began   time.Duration
+	timeout time.Duration // the first Deadline, or 0
+}
+
+// Destination is where a request goes next: a Peer, or else another Location.
+type Destination struct {
+	Peer     Peer
+	ViaOwner bool // this machine is the owner, and has throttled the request's password
+
+	Location *api.Elsewhere
+	service  *api.Service
+}
+
+// Attempt runs a request in this machine's backend. It returns an *api.Elsewhere, ErrInDoubt if the fence has failed, or the request's
+// outcome. A follower must first pass CatchUp.
+type Attempt func(*Backend, Fence) error
+
+// Forward sends a request on. It returns ErrDeclined, ErrInDoubt or the request's outcome.
+type Forward func(context.Context, Destination) error
+
+// Route runs a request here or forwards it, and tries again for a limited time while no machine takes it.
+func (d *Dispatcher) Route(ctx context.Context, t *Trip, here Attempt, forward Forward) error {
+	d.begin(ctx, t)
+	for waitingSince := t.began; ; d.shortenDeadline(t) {
+		b, err := d.tryBackend(ctx, t, here, forward)
+		to := api.ElsewhereOf(err)
+		if to != nil && to.Place == api.AfterMove {
+			if err := d.awaitMove(ctx, t, b, to.Fabric); err != nil {
+				return err
+			}
+			waitingSince = d.clock.Monotonic()
+			continue
+		}
+		if to != nil {
+			err = d.tryMachine(ctx, t, b, to.Machine, forward)
+		}
+		if errors.Is(err, ErrInDoubt) && !t.Repeatable {
+			return d.inDoubt(t)
+		}
+		if !errors.Is(err, ErrInDoubt) && !errors.Is(err, ErrDeclined) {
+			return err
+		}
+		if !d.transport.Pause(ctx) || ctx.Err() != nil || d.expired(t) || to != nil && d.clock.Monotonic()-waitingSince >= machineTimeout {
+			return d.unreached(to)
+		}
+	}
+}
+
+func (d *Dispatcher) begin(ctx context.Context, t *Trip) {
+	t.began, t.timeout = d.clock.Monotonic(), 0
+	if t.Deadline != "" {
+		given, _ := time.ParseDuration(t.Deadline) // the place that runs the request refuses a malformed one
+		t.timeout = max(given, 0)
+	}
+	if t.Hops > 2 {
+		_ = env.Sleep(ctx, d.clock, hopBackoff<<(min(t.Hops, maxHops)-3)) // the attempt checks the context
+	}
+}
+
+func (d *Dispatcher) remaining(t *Trip) time.Duration {
+	return t.began + t.timeout - d.clock.Monotonic()
+}
+
+func (d *Dispatcher) expired(t *Trip) bool { return t.timeout > 0 && d.remaining(t) <= 0 }
+
+func (d *Dispatcher) shortenDeadline(t *Trip) {
+	if t.timeout > 0 {
+		t.Deadline = max(d.remaining(t), time.Millisecond).Round(time.Millisecond).String()
+	}
+}
+
+// untilDeadline bounds a wait by the client's deadline, if there is one.
+func (d *Dispatcher) untilDeadline(ctx context.Context, t *Trip, grace time.Duration) (context.Context, context.CancelFunc) {
+	if t.timeout == 0 {
+		return ctx, func() {}
+	}
+	return timeout.After(ctx, d.clock, d.remaining(t)+grace)
+}
+
+// CatchUp reports whether a follower has every write that the location has acknowledged, after waiting for them.
+func (d *Dispatcher) CatchUp(ctx context.Context, t *Trip, b *Backend) bool {
+	ctx, cancel := d.untilDeadline(ctx, t, 0)
+	defer cancel()
+	return b.Service.Routes.Sync(ctx) == nil
+}
+
+// tryBackend runs a request on this machine, or at the location that its backend names. It returns the backend that it has used.
+func (d *Dispatcher) tryBackend(ctx context.Context, t *Trip, here Attempt, forward Forward) (*Backend, error) {
+	b, fence := d.transport.Backend()
+	limited, cancel := d.untilDeadline(ctx, t, 0)
+	inCharge := b != nil && fence.Confirm(limited) == nil
+	cancel()
+	if !inCharge || !b.enter() {
+		return nil, &api.Elsewhere{Machine: routing.Owner}
+	}
+	defer b.leave()
+	err := here(b, fence)
+	to := api.ElsewhereOf(err)
+	if to == nil || !to.IsLocation() {
+		return b, err
+	}
+	err = d.tryLocation(ctx, t, b, to, forward)
+	if err != nil && fence.Err() != nil {
+		return b, ErrInDoubt
+	}
+	return b, err
+}
+
+func (d *Dispatcher) tryLocation(ctx context.Context, t *Trip, b *Backend, to *api.Elsewhere, forward Forward) error {
+	limit, err := b.Service.TimeoutOf(t.Operation, t.Deadline)
+	if err != nil {
+		return err
+	}
+	if t.Deadline == "" && t.Operation.LongRunning {
+		limit = b.Service.Limits().DeadlineMax
+	}
+	ctx, cancel := context.WithTimeout(ctx, limit+locationGrace)
+	defer cancel()
+	defer context.AfterFunc(b.lifetime, cancel)()
+	err = forward(ctx, Destination{Location: to, service: b.Service})
+	if e, ok := errors.AsType[*api.Error](err); ok && e.MayHaveWritten() {
+		return t.advise(e, !b.Service.LocationsHave(feature.KeyedWrites))
+	}
+	return err
+}
+
+// SendToHolder sends a request to a location that has the fabric which this one is copying.
+func SendToHolder(ctx context.Context, to *api.Elsewhere, r *forwarding.Request) (*forwarding.Reply, error) {
+	reply, err := to.Holders.Forward(ctx, to.Affinity, r)
+	switch {
+	case err == nil:
+		return reply, nil
+	case errors.Is(err, forwarding.ErrLocal): // the copy has finished in the meantime
+		return nil, ErrDeclined
+	case errors.Is(err, forwarding.ErrInDoubt):
+		e := api.Wrap(api.DeadlineExceeded, err)
+		e.InDoubt = true
+		return nil, e
+	}
+	return nil, api.StillCopying(to.Fabric.Name, err.Error())
+}
+
+// tryMachine forwards a request after it has left the backend, so that a handover of this machine does not wait for it.
+func (d *Dispatcher) tryMachine(ctx context.Context, t *Trip, tried *Backend, machine string, forward Forward) error {
+	peer := d.transport.Peer(machine)
+	if peer == nil || t.Hops >= maxHops || d.expired(t) {
+		return ErrDeclined
+	}
+	err := forward(ctx, Destination{Peer: peer, ViaOwner: tried != nil && !tried.Service.Routes.Follower()})
+	if errors.Is(err, ErrInDoubt) && !t.Repeatable && ctx.Err() == nil {
+		d.log.Warn("the outcome of a forwarded request is unknown", "to", peer.Name(), "error", err)
+	}
+	return err
+}
+
+// awaitMove returns nil when the fabric has moved or the backend has stopped.
+func (d *Dispatcher) awaitMove(ctx context.Context, t *Trip, b *Backend, f routing.Fabric) error {
+	limit := d.remaining(t)
+	if t.timeout == 0 {
+		limit += moveTimeout
+	}
+	ctx, cancel := context.WithTimeout(ctx, limit)
+	defer cancel()
+	defer context.AfterFunc(b.open, cancel)()
+	if b.Service.Routes.AwaitMove(ctx, f) == nil && ctx.Err() == nil || b.open.Err() != nil {
+		return nil
+	}
+	return api.Fail(api.DeadlineExceeded, "the fabric is moving to another machine, or its machine does not answer").
+		WithHelp("Nothing was written.").WithAdvice(true, "Repeat the request.")
+}
+
+func (d *Dispatcher) inDoubt(t *Trip) error {
+	e := api.Fail(api.ShuttingDown, "the machine that ran the fabric has gone, and the outcome of the request is unknown")
+	if d.expired(t) {
+		e = api.Fail(api.DeadlineExceeded, "the machine that runs the fabric has not answered")
+	}
+	e.InDoubt = true
+	return t.advise(e, d.transport.AnyBelow(feature.KeyedWrites))
+}
+
+func (t *Trip) advise(e *api.Error, mixedVersions bool) error {
+	return e.WithAdvice(t.Operation.RetryAdvice(t.Keyed, t.InTransaction, mixedVersions))
+}
+
+// unreached is the error of a request that no machine has taken. The last Elsewhere may be nil.
+func (d *Dispatcher) unreached(last *api.Elsewhere) error {
+	reason := NoOwner
+	if _, single := d.transport.(alone); single {
+		reason = "the request has not begun"
+	} else if last != nil && last.Machine != routing.Owner {
+		reason = "machine " + last.Machine + ", which runs the fabric, does not answer"
+	}
+	return api.Fail(api.ShuttingDown, "%s", reason).WithHelp("Nothing was written. Repeat the request, or use another location.")
+}

@@ -1,0 +1,111 @@
+package dispatch
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/selvedge-db/selvedge/api"
+	"github.com/selvedge-db/selvedge/api/forwarding"
+	"github.com/selvedge-db/selvedge/dispatch/command"
+	"github.com/selvedge-db/selvedge/errcode"
+	"github.com/selvedge-db/selvedge/internal/feature"
+	"github.com/selvedge-db/selvedge/internal/tracing"
+)
+
+// ErrOlderPeer means that a command has not run, because it belongs to a peer that may not read commands. The gateway sends the request
+// in its own protocol instead. The session of a connection gets an error for its client in place of this one.
+var ErrOlderPeer = errors.New("the peer runs a version without commands")
+
+const (
+	// machineGrace is how long past the client's deadline a command is awaited from another machine.
+	machineGrace = 300 * time.Millisecond
+	// headBytes is room for the usual head of a message.
+	headBytes = 256
+)
+
+// send is the Forward of a command.
+func send[C command.Command[C, R], R any](ctx context.Context, s *Session, to Destination, cmd C) (result R, err error) {
+	if err := s.checkLevel(to); err != nil {
+		return result, err
+	}
+	head := s.headFor(to, cmd.Name())
+	if span := tracing.FromContext(ctx).Child(tracing.Client, "forward", ""); span != nil {
+		head.traceparent = span.Context().Traceparent()
+		defer func() { errcode.EndSpan(span, err) }()
+	}
+	encoder := command.NewEncoder(make([]byte, 0, headBytes+s.BodyBytes))
+	head.code(encoder)
+	cmd.Code(encoder)
+	message, err := s.call(ctx, to, encoder.Message())
+	if err != nil {
+		return result, err
+	}
+	decoder, reply := command.NewDecoder(message), new(replyHead)
+	reply.code(decoder)
+	if reply.olderPeer {
+		return result, ErrOlderPeer
+	}
+	if reply.err == nil {
+		cmd.CodeResult(decoder, &result)
+	}
+	if err := decoder.End(); err != nil {
+		e := api.Wrap(api.Internal, fmt.Errorf("the reply of a peer: %w", err))
+		e.InDoubt = !s.trip.Repeatable
+		return result, e
+	}
+	s.remote = &reply.Remote
+	if reply.err != nil {
+		return result, reply.err
+	}
+	return result, nil
+}
+
+// checkLevel keeps commands from older peers. Without a fallback a peer of unknown level is tried, because it declines what it cannot read.
+func (s *Session) checkLevel(to Destination) error {
+	if to.Peer == nil {
+		if s.hasFallback && !to.service.LocationsHave(feature.Commands) {
+			return ErrOlderPeer
+		}
+		return nil
+	}
+	level := to.Peer.Level()
+	if s.hasFallback && level < feature.Commands {
+		return ErrOlderPeer
+	}
+	if feature.Lacks(level, feature.Commands) {
+		return errcode.Fail(errcode.UpgradeNeeded, "machine %s runs the fabric, and its version does not serve this protocol: upgrade it", to.Peer.Name())
+	}
+	return nil
+}
+
+func (s *Session) headFor(to Destination, name string) requestHead {
+	s.dispatcher.shortenDeadline(&s.trip)
+	h := requestHead{command: name, operation: s.trip.Operation.ID, envelope: s.Envelope, client: s.Client, transaction: s.Transaction,
+		regionHint: s.RegionHint, bodyBytes: s.BodyBytes, passage: s.passage}
+	h.envelope.Deadline = s.trip.Deadline
+	h.hops, h.viaOwner = s.hops+1, s.viaOwner || to.ViaOwner
+	return h
+}
+
+func (s *Session) call(ctx context.Context, to Destination, message []byte) ([]byte, error) {
+	if to.Peer != nil {
+		ctx, cancel := s.dispatcher.untilDeadline(ctx, &s.trip, machineGrace)
+		defer cancel()
+		return to.Peer.Call(ctx, message)
+	}
+	at := to.Location
+	if err := at.CheckSize(len(message)); err != nil {
+		return nil, err
+	}
+	if at.Place == api.InRegion {
+		reply, err := at.Members.Call(ctx, at.Member, regionMethod, message)
+		return reply, errcode.OrNil(err)
+	}
+	reply, err := SendToHolder(ctx, at, &forwarding.Request{Command: message, ReadOnly: s.trip.Repeatable})
+	if err != nil {
+		return nil, err
+	}
+	return reply.Body, nil
+}

@@ -1,0 +1,169 @@
+package dispatch
+
+import (
+	"cmp"
+	"context"
+	"strings"
+
+	"github.com/selvedge-db/selvedge/api"
+	"github.com/selvedge-db/selvedge/api/operation"
+	"github.com/selvedge-db/selvedge/api/routing"
+	"github.com/selvedge-db/selvedge/dispatch/command"
+)
+
+// Session holds what a client keeps between commands. It outlives the backend. The gateway may change the exported fields between
+// commands. A session runs one command at a time.
+type Session struct {
+	// Envelope has the credential, the fabric and the options. On a connection Run renews the session token, and clears the
+	// idempotency key and BodyBytes, which belong to one command.
+	api.Envelope
+	Client      string // the client's IP address
+	Transaction string // the open transaction that commands join
+	RegionHint  string // like Region, but a fabric without regions ignores it
+	BodyBytes   int    // the size of the command as the client has sent it
+	// Operation, unless nil, replaces the operation of the command for rights, limits and the audit log.
+	Operation *operation.Spec
+
+	dispatcher *Dispatcher
+	request    *api.Request // the last attempt on this machine
+	trip       Trip
+	remote     *Remote
+	member     *api.Elsewhere // of a part whose region this location does not store
+	passage
+	connection bool
+	borrowed   bool // the gateway ends the context of its commands when it shuts down
+}
+
+// NewSession begins the session of a connection.
+func (d *Dispatcher) NewSession(client string) *Session {
+	s := d.newSession()
+	s.Client, s.connection = client, true
+	return s
+}
+
+func (d *Dispatcher) newSession() *Session {
+	all := &struct { // one allocation for all four
+		session  Session
+		request  api.Request
+		envelope api.Envelope
+		call     api.Call
+	}{}
+	all.request.Envelope, all.request.Call = &all.envelope, &all.call
+	all.session.dispatcher, all.session.request = d, &all.request
+	return &all.session
+}
+
+// SessionOf returns a session for the one command that r describes. Afterwards r holds the last attempt on this machine. The gateway
+// must handle ErrOlderPeer.
+func (d *Dispatcher) SessionOf(r *api.Request) Session {
+	return Session{Envelope: *r.Envelope, Client: r.Peer, Transaction: r.Transaction, RegionHint: r.Target.Region, BodyBytes: r.BodyBytes,
+		Operation: r.Operation, dispatcher: d, request: r, borrowed: true, passage: passage{hasFallback: true}}
+}
+
+// Remote describes the peer that has answered the last command. It is nil if that was this machine, or nobody.
+func (s *Session) Remote() *Remote { return s.remote }
+
+// Sent charges the tenant for the reply to the last command.
+func (s *Session) Sent(bytes int) { s.request.Call.EndSend(context.Background(), bytes, 0) }
+
+// Run runs a command wherever it belongs. The context needs no deadline. Every error but ErrOlderPeer is one for errcode.From.
+func Run[C command.Command[C, R], R any](ctx context.Context, s *Session, cmd C) (R, error) {
+	var result, none R
+	address := cmd.Address()
+	s.begin(&address)
+	here := func(b *Backend, fence Fence) error {
+		return s.runHere(ctx, b, fence, &address, func(ctx context.Context, r *api.Request) (err error) {
+			result, err = Execute(ctx, b, r, cmd)
+			return err
+		})
+	}
+	forward := func(ctx context.Context, to Destination) (err error) {
+		result, err = send(ctx, s, to, cmd)
+		return err
+	}
+	err := s.dispatcher.Route(ctx, &s.trip, here, forward)
+	s.end(err)
+	if err != nil {
+		return none, err
+	}
+	return result, nil
+}
+
+func (s *Session) begin(a *command.Address) {
+	op := s.Operation
+	if op == nil {
+		op = operation.Find(a.Operation)
+	}
+	s.remote = nil
+	s.trip = Trip{Operation: op, Repeatable: op.ReadOnly() && op.Retry == operation.Safe, Keyed: s.Idempotency != "", InTransaction: s.Transaction != "",
+		Deadline: s.Deadline, Hops: s.hops}
+	s.Routing.Forwardable, s.Routing.RegionForwardable, s.Routing.Lease = s.Routing.From == "", true, cmp.Or(a.Target.Lease, s.Transaction)
+	a.Target.Region = s.RegionHint
+	if op.Transaction == operation.TxJoined {
+		a.Target.Lease = s.Routing.Lease
+	}
+	if s.connection {
+		*s.request.Call, s.Address = api.Call{}, ""
+		if scheme, _, _ := strings.Cut(s.Authorization, " "); strings.EqualFold(scheme, "basic") {
+			s.Address = s.Client // wrong passwords are throttled by address
+		}
+	}
+}
+
+// firstServerError is the lowest status after which a token may lack what the session had seen, because the wait for that has failed.
+const firstServerError = 500
+
+func (s *Session) end(err error) {
+	if !s.connection {
+		return
+	}
+	s.Idempotency, s.BodyBytes, s.Routing = "", 0, api.Routing{}
+	if err == nil || api.AsError(err).Status < firstServerError {
+		s.Session = cmp.Or(s.answerer().Token, s.Session)
+	}
+}
+
+// runHere is the Attempt of a command.
+func (s *Session) runHere(ctx context.Context, b *Backend, fence Fence, a *command.Address, verb api.Verb) error {
+	if s.member != nil {
+		return s.member
+	}
+	if b.Service.Routes.Follower() && !s.mayRunOnFollower(ctx, b) {
+		return &api.Elsewhere{Machine: routing.Owner}
+	}
+	r := s.request
+	*r.Call, *r.Envelope = api.Call{}, s.Envelope
+	*r = api.Request{Operation: s.trip.Operation, Envelope: r.Envelope, Call: r.Call, Resource: cmp.Or(a.Resource, a.Target.Collection),
+		Transaction: s.Transaction, Peer: s.Client, BodyBytes: s.BodyBytes, Target: a.Target}
+	if s.viaOwner {
+		ctx = api.ViaOwner(ctx)
+	}
+	attempt := ctx
+	if !s.borrowed || b.Service.Routes != nil {
+		attempt, r.Abort = context.WithCancel(ctx)
+		defer r.Abort()
+		defer context.AfterFunc(b.lifetime, r.Abort)()
+	}
+	timed, cancel, err := b.Service.WithDeadline(attempt, r.Operation, s.trip.Deadline)
+	if err != nil {
+		return err
+	}
+	defer cancel()
+	err = b.Service.Try(timed, r, verb)
+	if to := api.ElsewhereOf(err); to != nil {
+		s.Routing.Redirect = to.Redirect
+		return to
+	}
+	if aborted := err != nil && attempt.Err() != nil && ctx.Err() == nil; aborted || fence.Err() != nil {
+		*r.Call = api.Call{} // its session token could name writes that the takeover has lost
+		return ErrInDoubt
+	}
+	return err
+}
+
+func (s *Session) mayRunOnFollower(ctx context.Context, b *Backend) bool {
+	if s.Address != "" && !s.viaOwner { // only the owner throttles passwords
+		return false
+	}
+	return b.Service.FollowerMayRun(s.trip.Operation, s.Fabric, s.Transaction == "") && s.dispatcher.CatchUp(ctx, &s.trip, b)
+}

@@ -1,0 +1,79 @@
+package dispatch
+
+import (
+	"context"
+	"errors"
+	"sync"
+
+	"github.com/selvedge-db/selvedge/api"
+	"github.com/selvedge-db/selvedge/dispatch/command"
+)
+
+// maxConcurrentParts bounds the regions that one command uses at a time.
+const maxConcurrentParts = 32
+
+// OlderPeers sends a part in the form that versions below feature.Commands read. The session describes the part, cmd is a command, and
+// result points to its result. The Remote is nil unless a member has answered.
+type OlderPeers func(ctx context.Context, s *Session, to *api.Elsewhere, cmd, result any) (*Remote, error)
+
+// split runs a command in the regions of its placed collection.
+func split[C command.Command[C, R], R any](ctx context.Context, b *Backend, r *api.Request, cmd C) (none R, _ error) {
+	splitter, splits := any(cmd).(command.Splitter[C, R])
+	rows := b.Service.Scopes.Placed(r.Call, r.Target.Collection)
+	if !splits || rows == nil { // the verb refuses a malformed document, or a collection that has just been dropped
+		return cmd.Run(ctx, b.Service, r.Call)
+	}
+	rows.DelegateWaitsToRegions()
+	parts, err := splitter.Split(rows)
+	if err != nil {
+		return none, err
+	}
+	runParts(ctx, b, r, parts)
+	return splitter.Merge(rows, parts)
+}
+
+// runParts sets the outcomes of the parts, and adds their session tokens to that of the request.
+func runParts[C command.Command[C, R], R any](ctx context.Context, b *Backend, r *api.Request, parts []command.Part[C, R]) {
+	answerers := make([]*Remote, len(parts))
+	r.Call.Work().Wait(ctx, func() { // each part needs a processor slot of its own
+		var running sync.WaitGroup
+		slots := make(chan struct{}, maxConcurrentParts)
+		for i := range parts {
+			if parts[i].Err != nil {
+				continue
+			}
+			slots <- struct{}{}
+			running.Go(func() {
+				defer func() { <-slots }()
+				answerers[i], parts[i].Err = runPart(ctx, b, r, &parts[i])
+			})
+		}
+		running.Wait()
+	})
+	for _, a := range answerers {
+		if a != nil {
+			b.Service.Scopes.MergeSession(r.Call, a.Token, a.Lost)
+		}
+	}
+}
+
+// runPart runs a part as a command of the same caller and operation that names its region.
+func runPart[C command.Command[C, R], R any](ctx context.Context, b *Backend, r *api.Request, p *command.Part[C, R]) (_ *Remote, err error) {
+	defer b.Dispatcher.recoverPanic(p.Command.Name(), &err)
+	s := b.Dispatcher.newSession()
+	s.Envelope, s.Client, s.Operation = *r.Envelope, r.Peer, r.Operation
+	s.Region, s.Address = p.Region, ""
+	s.passage = passage{part: true, viaOwner: true, hasFallback: b.OlderPeers != nil}
+	to, member, err := b.Service.Scopes.Locate(r, p.Region, s.Idempotency)
+	if err != nil {
+		return nil, err
+	}
+	if !member {
+		s.member = to
+	}
+	p.Result, err = Run(ctx, s, p.Command)
+	if errors.Is(err, ErrOlderPeer) {
+		return b.OlderPeers(ctx, s, to, p.Command, &p.Result)
+	}
+	return s.answerer(), err
+}

@@ -1,0 +1,45 @@
+package peer
+
+import (
+	"net/http"
+	"strconv"
+
+	"github.com/selvedge-db/selvedge/api"
+	"github.com/selvedge-db/selvedge/dispatch"
+)
+
+// Protocol names HTTP in package dispatch, and between machines.
+const Protocol = "http"
+
+// These headers are trusted only on a connection from another machine.
+const (
+	clientHeader   = "Selvedge-Machine-Client"
+	hopsHeader     = "Selvedge-Machine-Hops"
+	viaOwnerHeader = "Selvedge-Machine-Via-Owner"
+)
+
+// ToMachine lets another machine answer a request. After an error no reply has been written.
+func ToMachine(w http.ResponseWriter, hr *http.Request, to dispatch.Destination, hops int) error {
+	return proxyOf(to.Peer).Forward(w, hr, machineHeaders(hr.RemoteAddr, to, hops))
+}
+
+func proxyOf(p dispatch.Peer) *Proxy {
+	return p.Pool(Protocol, func(dial dispatch.Dialer) dispatch.Pool { return NewProxy(dial) }).(*Proxy)
+}
+
+func machineHeaders(client string, to dispatch.Destination, hops int) http.Header {
+	return http.Header{clientHeader: {client}, hopsHeader: {strconv.Itoa(hops + 1)}, viaOwnerHeader: {strconv.FormatBool(to.ViaOwner)}}
+}
+
+// FromMachine restores the request that another machine has passed to ToMachine.
+func FromMachine(hr *http.Request) (_ *http.Request, hops int) {
+	hops, _ = strconv.Atoi(hr.Header.Get(hopsHeader))
+	hr.RemoteAddr = hr.Header.Get(clientHeader)
+	if hr.Header.Get(viaOwnerHeader) == "true" {
+		hr = hr.WithContext(api.ViaOwner(hr.Context()))
+	}
+	for _, name := range []string{hopsHeader, clientHeader, viaOwnerHeader} {
+		hr.Header.Del(name)
+	}
+	return hr, hops
+}
