@@ -78,7 +78,7 @@ ENGINE     := $(CURDIR)/bin/engine
 SERVERTEST  = SELVEDGE_TEST_ENGINE='$(ENGINE)' $(GOTEST) -p 3 -parallel 4
 stress jsc8 arangojs client-js console: export SELVEDGE_TEST_ENGINE := $(ENGINE)
 
-SERVERS = ./node ./cmd/selvedge ./gateway/http
+SERVERS = ./node ./cmd/selvedge ./gateway/http ./dispatch/dispatchtest
 # Of these packages `make test` runs only the tests in QUICK. TestReadme is its story with real processes.
 LONG    = ./apptest ./docs ./sim
 QUICK   = ^Test(Readme|Links|Map|EveryBlockIsTested|Released.*Client|OneSeedIsOneRun|Sessions.*)$$

@@ -20,6 +20,9 @@ import (
 //
 // A Fixture lives as long as the process. A nil Fixture shares nothing.
 type Fixture struct {
+	// Seams is optional, and must be set before the first location starts.
+	Seams Seams
+
 	pages   func() (map[string]http.Handler, error)
 	pool    *sandbox.Pool
 	runners atomic.Int64

@@ -367,7 +367,7 @@ func (n *Node) OnFrame(peer string, frame mesh.Frame) {
 	n.mu.Lock()
 	h := n.hosted[id]
 	n.mu.Unlock()
-	if h == nil || h.deaf.Load() {
+	if h == nil || h.deaf.Load() || n.cfg.Fixture.dropsFrame(h) {
 		return // the fabric is not here, or not here yet
 	}
 	if n.delegator != nil && h.reg.Name != systemID {

@@ -73,7 +73,11 @@ func checkImports(t *Tree) (out []Finding) {
 	}
 	for _, p := range t.Packages {
 		top := topOf(p.Path)
-		if _, known := allowed[top]; !known && top != "internal" {
+		row := top
+		if _, own := allowed[p.Path]; own { // a sub-folder's own row replaces that of its top folder
+			row = p.Path
+		}
+		if _, known := allowed[row]; !known && top != "internal" {
 			out = append(out, Finding{"imports", p.Path, "top folder " + top + " is not in the may-import table of ARCHITECTURE.md"})
 			continue
 		}
@@ -82,8 +86,8 @@ func checkImports(t *Tree) (out []Finding) {
 			if !ours || topOf(target) == top || topOf(target) == "internal" {
 				continue
 			}
-			if !underAny(target, allowed[top]) {
-				out = append(out, Finding{"imports", p.Path, fmt.Sprintf("imports %s; %s may import %v (table in ARCHITECTURE.md)", target, top, allowed[top])})
+			if !underAny(target, allowed[row]) {
+				out = append(out, Finding{"imports", p.Path, fmt.Sprintf("imports %s; %s may import %v (table in ARCHITECTURE.md)", target, row, allowed[row])})
 			}
 		}
 	}

@@ -1,0 +1,121 @@
+package dispatchtest
+
+import (
+	"context"
+	"strings"
+	"sync"
+	"testing"
+
+	"github.com/selvedge-db/selvedge/api"
+	"github.com/selvedge-db/selvedge/internal/env"
+	"github.com/selvedge-db/selvedge/region"
+)
+
+// place is an arrangement in which all scripts run.
+type place struct {
+	name    string
+	planet  *planet
+	layout  layout
+	arrange arrangement
+	moving  []string // the fabrics that move between machines during the script
+	barred  bool     // the client's location may not reach the rows
+}
+
+// arrangement prepares a place whose collections exist, and returns the address for its clients.
+type arrangement func(*testing.T, *tenant) string
+
+func (s *suite) places() []place {
+	const all = "fra lon nyc"
+	global, sharded := layout{locations: "fra"}, layout{locations: "fra", sharded: true}
+	atHome := func(locations string, outside region.Policy) layout {
+		return layout{locations: locations, eu: "fra", us: "fra", outside: outside}
+	}
+	return []place{
+		{name: "one-machine", planet: s.single, layout: global, arrange: at("fra")},
+		{name: "copying", planet: s.single, layout: global, arrange: atCopyingLocation},
+		{name: "copying-regions", planet: s.single, layout: atHome("fra", region.Forward), arrange: atCopyingLocation},
+		{name: "member", planet: s.single, layout: layout{locations: "fra lon", eu: "fra lon", us: "fra", outside: region.Refuse}, arrange: at("fra")},
+		{name: "member-of-one", planet: s.single, layout: layout{locations: "fra lon", eu: "fra", us: "lon", outside: region.Forward}, arrange: at("fra")},
+		{name: "outsider-forward", planet: s.single, layout: layout{locations: all, eu: "fra", us: "lon", outside: region.Forward}, arrange: at("nyc")},
+		{name: "outsider-aggregates", planet: s.single, layout: atHome("fra nyc", region.Aggregates), arrange: at("nyc"), barred: true},
+		{name: "outsider-refuse", planet: s.single, layout: atHome("fra nyc", region.Refuse), arrange: at("nyc"), barred: true},
+		{name: "shards", planet: s.single, layout: sharded, arrange: at("fra")},
+		{name: "follower", planet: s.paired, layout: global, arrange: atFollower("fra")},
+		{name: "delegate", planet: s.paired, layout: global, arrange: delegating(shop, atFollower("fra"))},
+		{name: "owner-of-delegate", planet: s.paired, layout: global, arrange: delegating(shop, atOwner)},
+		{name: "moving", planet: s.paired, layout: global, arrange: atFollower("fra"), moving: []string{shop}},
+		{name: "machines-shards", planet: s.paired, layout: sharded, arrange: delegating("shop.s1of2", atFollower("fra"))},
+		{name: "machines-outsider", planet: s.paired, layout: atHome("fra lon", region.Forward), arrange: delegating("shop.eu", atFollower("lon"))},
+	}
+}
+
+func at(location string) arrangement {
+	return func(_ *testing.T, n *tenant) string { return n.planet.address(location, "") }
+}
+
+func atOwner(t *testing.T, n *tenant) string {
+	owner, _ := n.planet.machines(t, home)
+	return n.planet.address(home, owner)
+}
+
+func atFollower(location string) arrangement {
+	return func(t *testing.T, n *tenant) string {
+		_, followers := n.planet.machines(t, location)
+		return n.planet.address(location, followers[0])
+	}
+}
+
+// delegating first moves a fabric or region to a follower.
+func delegating(fabric string, next arrangement) arrangement {
+	return func(t *testing.T, n *tenant) string {
+		_, followers := n.planet.machines(t, home)
+		n.move(t, home, fabric, followers[0])
+		return next(t, n)
+	}
+}
+
+// atCopyingLocation adds a location to the fabric, whose copy stalls until the test ends.
+func atCopyingLocation(t *testing.T, n *tenant) string {
+	const newcomer = "nyc"
+	resume := n.planet.seams.stall(replica{newcomer, n.name, shop})
+	t.Cleanup(func() {
+		defer resume()
+		if f, err := n.planet.Node(newcomer).Fabric(n.name, shop); err == nil && f.Here() {
+			t.Error("the copy did not stall")
+		}
+	})
+	n.administer(t, api.SystemFabric, `PUT /database/locations/shop {"locations":`+jsonList(append(strings.Fields(n.locations), newcomer))+`}`)
+	eventually(t, func() error {
+		_, err := call(n.planet.operator(newcomer, n.name, shop), "GET /collection")
+		return err
+	})
+	return n.planet.address(newcomer, "")
+}
+
+// whileMoving runs work while fabrics move from the owner to a follower and back, at least once.
+func (n *tenant) whileMoving(t *testing.T, fabrics []string, work func()) {
+	if len(fabrics) == 0 {
+		work()
+		return
+	}
+	owner, followers := n.planet.machines(t, home)
+	var mover sync.WaitGroup
+	defer mover.Wait()
+	ctx, stop := context.WithCancel(t.Context())
+	defer stop()
+	mover.Go(func() {
+		for again := true; again; again = ctx.Err() == nil {
+			for _, machine := range []string{followers[0], owner} {
+				for _, fabric := range fabrics {
+					// An open cursor or transaction refuses the move.
+					if err := poll(patience, func() error { return n.tryMove(home, fabric, machine) }); err != nil {
+						t.Error(err)
+						return
+					}
+					_ = env.Sleep(ctx, env.RealClock(), pollInterval) // lets requests through
+				}
+			}
+		}
+	})
+	work()
+}

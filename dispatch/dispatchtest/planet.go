@@ -1,0 +1,175 @@
+package dispatchtest
+
+import (
+	"context"
+	"fmt"
+	"log/slog"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/selvedge-db/selvedge/api"
+	"github.com/selvedge-db/selvedge/internal/env"
+	"github.com/selvedge-db/selvedge/internal/testport"
+	"github.com/selvedge-db/selvedge/node"
+	"github.com/selvedge-db/selvedge/value"
+)
+
+const (
+	operatorTenant = "demo"
+	operatorKey    = "demo.root.0123456789abcdef0123456789abcdef"
+
+	// patience bounds the wait for what must happen.
+	patience     = time.Minute
+	pollInterval = 20 * time.Millisecond
+)
+
+// planet is an installation that several places share. It starts on first use, so that a run of one place starts only its own.
+type planet struct {
+	*node.Dev
+	start func() error
+	seams *seams
+}
+
+func newPlanet(t *testing.T, locations string, machines int) *planet {
+	places, err := node.ParsePlaces(locations)
+	must(t, err)
+	p := &planet{seams: new(seams)}
+	fixture := node.NewFixture()
+	fixture.Seams = p.seams
+	cfg := node.DevConfig{
+		Places: places, Machines: machines, Port: testport.Take(t, len(places)*machines), Data: t.TempDir(), APIKey: operatorKey,
+		Limits: node.DefaultConfig().Limits, Fixture: fixture,
+		Logger: slog.New(slog.NewTextHandler(t.Output(), &slog.HandlerOptions{Level: slog.LevelError})),
+	}
+	p.start = sync.OnceValue(func() (err error) {
+		p.Dev, err = node.StartDev(within(t), cfg)
+		return err
+	})
+	t.Cleanup(func() {
+		if p.Dev != nil {
+			must(t, p.Close(within(t)))
+		}
+	})
+	return p
+}
+
+// address returns where a machine serves clients. The empty name stands for the location's first machine.
+func (p *planet) address(location, machine string) string {
+	url := p.Node(location).URL()
+	for _, m := range p.Machines() {
+		if m.Location == location && m.Name == machine {
+			url = m.URL
+		}
+	}
+	return strings.TrimPrefix(url, "http://")
+}
+
+// operator returns the login of the installation's operator at a location.
+func (p *planet) operator(location, tenant, fabric string) Login {
+	return Login{Address: p.address(location, ""), Tenant: tenant, Fabric: fabric, APIKey: operatorKey}
+}
+
+// call sends "METHOD PATH BODY" over HTTP, in a session of its own.
+func call(login Login, request string) (value.Value, error) {
+	return callAs(login, "", request)
+}
+
+// callAs is call with an Authorization header in place of the login's key.
+func callAs(login Login, authorization, request string) (value.Value, error) {
+	ctx, cancel := context.WithTimeout(context.Background(), patience)
+	defer cancel()
+	c := newHTTPClient(login)
+	defer c.Close()
+	words := append(strings.SplitN(request, " ", 3), "")
+	reply, err := c.send(ctx, words[0], words[1], words[2], map[string]string{"Authorization": authorization, "Selvedge-Deadline": patience.String()})
+	if err != nil {
+		return reply, fmt.Errorf("%s: %w", request, err)
+	}
+	return reply, nil
+}
+
+// machines returns the owner of a location and its followers.
+func (p *planet) machines(t *testing.T, location string) (owner string, followers []string) {
+	t.Helper()
+	eventually(t, func() error {
+		reply, err := call(p.operator(location, "", api.SystemFabric), "GET /machines")
+		followers = nil
+		for _, m := range field(reply, "result").Items() {
+			switch name, state := field(m, "name").Str(), field(m, "state").Str(); state {
+			case "owner":
+				owner = name
+			case "follower":
+				followers = append(followers, name)
+			default:
+				return fmt.Errorf("machine %s of %s is %s", name, location, state)
+			}
+		}
+		return err
+	})
+	return owner, followers
+}
+
+// awaitReplication waits until each of the locations has what the others have committed to a fabric.
+func (p *planet) awaitReplication(t *testing.T, tenant, fabric string, locations ...string) {
+	t.Helper()
+	for _, from := range locations {
+		for _, to := range locations {
+			eventually(t, func() error {
+				source, err := p.Node(from).Fabric(tenant, fabric)
+				if err != nil {
+					return err
+				}
+				target, err := p.Node(to).Fabric(tenant, fabric)
+				if err != nil {
+					return err
+				}
+				if err := target.WritesRefused(); err != nil {
+					return err
+				}
+				if len(target.Status().Members.Remaining()) < len(locations) || target.FeatureLevel() == 0 {
+					return fmt.Errorf("%s does not know all members of %s", to, fabric)
+				}
+				return target.Await(within(t), source.Seen())
+			})
+		}
+	}
+}
+
+func (p *planet) locationNames() (names []string) {
+	for _, l := range p.Locations() {
+		names = append(names, l.Name)
+	}
+	return names
+}
+
+func must(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+func within(t *testing.T) context.Context {
+	ctx, cancel := context.WithTimeout(context.Background(), 2*patience)
+	t.Cleanup(cancel)
+	return ctx
+}
+
+// eventually repeats an attempt until it succeeds.
+func eventually(t *testing.T, attempt func() error) {
+	t.Helper()
+	must(t, poll(patience, attempt))
+}
+
+// poll repeats an attempt until it succeeds or the time is over, and returns its last error.
+func poll(limit time.Duration, attempt func() error) error {
+	ctx, cancel := context.WithTimeout(context.Background(), limit)
+	defer cancel()
+	for {
+		if err := attempt(); err == nil || env.Sleep(ctx, env.RealClock(), pollInterval) != nil {
+			return err
+		}
+	}
+}

@@ -1,0 +1,79 @@
+package dispatchtest
+
+import (
+	"testing"
+
+	"github.com/selvedge-db/selvedge/value"
+)
+
+type suite struct {
+	gateways []Gateway
+	single   *planet // fra, lon and nyc, with one machine each
+	paired   *planet // fra and lon, with two machines each
+}
+
+// Run checks the gateways in parallel subtests, named PLACE/GATEWAY.
+func Run(t *testing.T, gateways ...Gateway) {
+	s := &suite{gateways: gateways, single: newPlanet(t, "fra,lon,nyc", 1), paired: newPlanet(t, "fra,lon", 2)}
+	for _, p := range s.places() {
+		t.Run(p.name, func(t *testing.T) {
+			t.Parallel()
+			s.runPlace(t, p)
+		})
+	}
+}
+
+// runPlace runs one gateway after the other, because usage is counted by tenant.
+func (s *suite) runPlace(t *testing.T, p place) {
+	n := newTenant(t, p.planet, p.name, p.layout)
+	var datasets []*dataset
+	for _, g := range s.gateways {
+		datasets = append(datasets, newDataset(t, n, g))
+	}
+	n.awaitReplication(t)
+	address := p.arrange(t, n)
+	for _, d := range datasets {
+		t.Run(d.gateway.Name, func(t *testing.T) {
+			if !p.barred {
+				n.whileMoving(t, p.moving, func() { d.runScript(t, address, fullScript(p.layout)) })
+				return
+			}
+			member := d.connect(t, admin, p.planet.address(home, ""))
+			must(t, member.checkAll(seedRows()...))
+			d.runScript(t, address, barredScript(p.layout.outside))
+			must(t, member.checkAll(seededRowsAreUnchanged()...))
+		})
+	}
+}
+
+// runScript checks the outcome and the usage of each step, and then the audit log.
+func (d *dataset) runScript(t *testing.T, address string, script []step) {
+	connections := map[caller]connection{}
+	for who := range d.logins {
+		connections[who] = d.connect(t, who, address)
+	}
+	audited, used := auditLog{}, d.usage()
+	run := func(s step) value.Value {
+		result, err := connections[s.caller].check(s)
+		if err != nil {
+			t.Error(err)
+		}
+		before := used
+		used = d.usage()
+		if err := checkUsage(d.layout, s, before, used); err != nil {
+			t.Error(err)
+		}
+		audited.expect(d, s)
+		return result
+	}
+	for _, s := range script {
+		first := run(s)
+		if s.key == "" {
+			continue
+		}
+		if repeat := run(s); repeat.String() != first.String() {
+			t.Errorf("%s: the repeat got %s, want %s", s, repeat, first)
+		}
+	}
+	must(t, d.checkAuditLog(audited))
+}
