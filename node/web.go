@@ -125,7 +125,7 @@ func (n *Node) openWeb() error {
 		return err
 	}
 	pages := maps.Clone(shared) // each location has devices of its own
-	devices, err := mqtt.New(mqtt.Config{Service: service, Log: n.log, Registry: registry, Authorities: authorities})
+	devices, err := mqtt.New(mqtt.Config{Service: service, Backend: n.web.backend, Log: n.log, Registry: registry, Authorities: authorities})
 	if err != nil {
 		return fmt.Errorf("serving MQTT: %w", err)
 	}

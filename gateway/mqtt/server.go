@@ -21,12 +21,14 @@ import (
 	"github.com/selvedge-db/selvedge/api"
 	"github.com/selvedge-db/selvedge/api/credential"
 	"github.com/selvedge-db/selvedge/api/mqttstore"
+	"github.com/selvedge-db/selvedge/dispatch"
 	"github.com/selvedge-db/selvedge/internal/env"
 )
 
 // Config holds the dependencies of a Server.
 type Config struct {
 	Service  *api.Service
+	Backend  *dispatch.Backend // of the service; made if nil
 	Log      *slog.Logger
 	Registry *prometheus.Registry
 	// Authorities have signed the client certificates that devices may sign in with.
@@ -36,6 +38,7 @@ type Config struct {
 // Server serves MQTT on connections that its caller accepts.
 type Server struct {
 	service     *api.Service
+	backend     *dispatch.Backend
 	authorities []*credential.Authority
 	log         *slog.Logger
 	clock       env.Clock // the real one, because it sets deadlines of sockets
@@ -63,6 +66,10 @@ const (
 // New makes a server.
 func New(cfg Config) (*Server, error) {
 	s := &Server{service: cfg.Service, authorities: cfg.Authorities, log: cfg.Log, clock: env.RealClock(), sessions: map[string]*session{}, hubs: map[any]*hub{}}
+	s.backend = cfg.Backend
+	if s.backend == nil {
+		s.backend = dispatch.NewBackend(cfg.Service, nil, cfg.Log)
+	}
 	s.stores = &mqttstore.Config{Service: s.service, Clock: s.clock, Log: s.log, Started: s.clock.WallMs()}
 	s.buffers.New = func() any { return new(bytes.Buffer) }
 	s.service.Sessions.Register(storedSessions{s})
