@@ -65,6 +65,9 @@ func (p *PlacedRows) DelegateWaitsToRegions() {
 	p.call.stable, p.call.copies, p.call.newest = false, 0, true // newest: a strong read counts as satisfied
 }
 
+// Limits returns the limits that apply to all parts of the call together.
+func (p *PlacedRows) Limits() Limits { return p.scopes.service.Limits() }
+
 // CheckKeyValues fails unless this is a key-value collection.
 func (p *PlacedRows) CheckKeyValues() error { return p.call.keyValue(p.Name) }
 

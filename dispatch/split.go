@@ -13,7 +13,8 @@ import (
 const maxConcurrentParts = 32
 
 // OlderPeers sends a part in the form that versions below feature.Commands read. The session describes the part, cmd is a command, and
-// result points to its result. The Remote is nil unless a member has answered.
+// result points to its result. The Remote is nil unless a member has answered. It returns ErrOlderPeer if the part has no such form.
+// The command is then sent after all, because a location also counts as older until it has been heard.
 type OlderPeers func(ctx context.Context, s *Session, to *api.Elsewhere, cmd, result any) (*Remote, error)
 
 // split runs a command in the regions of its placed collection.
@@ -73,7 +74,11 @@ func runPart[C command.Command[C, R], R any](ctx context.Context, b *Backend, r 
 	}
 	p.Result, err = Run(ctx, s, p.Command)
 	if errors.Is(err, ErrOlderPeer) {
-		return b.OlderPeers(ctx, s, to, p.Command, &p.Result)
+		if remote, err := b.OlderPeers(ctx, s, to, p.Command, &p.Result); !errors.Is(err, ErrOlderPeer) {
+			return remote, err
+		}
+		s.hasFallback = false
+		p.Result, err = Run(ctx, s, p.Command)
 	}
 	return s.answerer(), err
 }
