@@ -71,6 +71,11 @@ func (p *PlacedRows) Limits() Limits { return p.scopes.service.Limits() }
 // CheckKeyValues fails unless this is a key-value collection.
 func (p *PlacedRows) CheckKeyValues() error { return p.call.keyValue(p.Name) }
 
+// Describe returns the definition of the collection, with its state in all regions.
+func (p *PlacedRows) Describe(ctx context.Context) (CollectionInfo, error) {
+	return p.scopes.service.Collection(ctx, p.call, p.Name)
+}
+
 // RegionOfKey returns the region of a stored row.
 func (p *PlacedRows) RegionOfKey(key string) (string, error) {
 	return p.resolver.OfExistingRow(p.Placement, key)

@@ -11,6 +11,11 @@ var receivers = byName(
 	// Many rows by their keys.
 
 	// Whole collections.
+	receiverOf(command.Count{}),
+	receiverOf(command.Truncate{}),
+	receiverOf(command.List{}),
+	receiverOf(command.ListGroups{}),
+	receiverOf(command.RenameGroup{}),
 
 	// Streams.
 

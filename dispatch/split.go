@@ -20,17 +20,25 @@ type OlderPeers func(ctx context.Context, s *Session, to *api.Elsewhere, cmd, re
 // split runs a command in the regions of its placed collection.
 func split[C command.Command[C, R], R any](ctx context.Context, b *Backend, r *api.Request, cmd C) (none R, _ error) {
 	splitter, splits := any(cmd).(command.Splitter[C, R])
+	coordinator, coordinates := any(cmd).(command.Coordinator[C, R])
 	rows := b.Service.Scopes.Placed(r.Call, r.Target.Collection)
-	if !splits || rows == nil { // the verb refuses a malformed document, or a collection that has just been dropped
+	if !splits && !coordinates || rows == nil { // the verb refuses a malformed document, or a collection that has just been dropped
 		return cmd.Run(ctx, b.Service, r.Call)
 	}
 	rows.DelegateWaitsToRegions()
+	if coordinates {
+		return coordinator.Coordinate(ctx, rows, runnerOf[C](b, r))
+	}
 	parts, err := splitter.Split(rows)
 	if err != nil {
 		return none, err
 	}
 	runParts(ctx, b, r, parts)
 	return splitter.Merge(rows, parts)
+}
+
+func runnerOf[C command.Command[C, R], R any](b *Backend, r *api.Request) command.Runner[C, R] {
+	return func(ctx context.Context, parts []command.Part[C, R]) { runParts(ctx, b, r, parts) }
 }
 
 // runParts sets the outcomes of the parts, and adds their session tokens to that of the request.
@@ -47,6 +55,9 @@ func runParts[C command.Command[C, R], R any](ctx context.Context, b *Backend, r
 			running.Go(func() {
 				defer func() { <-slots }()
 				answerers[i], parts[i].Err = runPart(ctx, b, r, &parts[i])
+				if r.Operation.ReadOnly() {
+					parts[i].Err = command.NameSilentRegion(parts[i].Err, parts[i].Region)
+				}
 			})
 		}
 		running.Wait()

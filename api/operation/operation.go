@@ -121,7 +121,9 @@ const (
 func (s *Spec) MayGrowStorage() bool { return s.Class == Writes && !s.FreesStorage }
 
 // ReadOnly reports whether the operation is known to write nothing.
-func (s *Spec) ReadOnly() bool { return s.Right == Read && (s.Class == Reads || s.Class == Queries) }
+func (s *Spec) ReadOnly() bool {
+	return s.Right == Read && (s.Class == Reads || s.Class == Queries || s.Splits)
+}
 
 // group is a set of operations with the same target.
 type group struct {

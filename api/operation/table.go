@@ -133,14 +133,14 @@ var groups = []group{
 		{ID: "dropCollection", Retry: Safe, Right: Admin, Scope: OfCollection, Audit: AuditAlways},
 		{ID: "getCollectionProperties", Retry: Safe, Right: Read, Scope: OfCollection, FineGrainedAccess: true},
 		{ID: "setCollectionProperties", Retry: Safe, Right: Admin, Scope: OfCollection, Audit: AuditAlways, LongRunning: true},
-		{ID: "countDocuments", Retry: Safe, Right: Read, Scope: OfCollection, Class: Reads, FineGrainedAccess: true, Transaction: TxJoined, Splits: true},
-		{ID: "getCollectionFigures", Retry: Safe, Right: Read, Scope: OfCollection, Splits: true}, // collection statistics
+		{ID: "countDocuments", Retry: Safe, Right: Read, Scope: OfCollection, Class: Reads, FineGrainedAccess: true, Transaction: TxJoined, Splits: true, Command: true},
+		{ID: "getCollectionFigures", Retry: Safe, Right: Read, Scope: OfCollection, Splits: true, Command: true}, // collection statistics
 		{ID: "getCollectionMetadata", Retry: Safe, Right: Read, Scope: OfCollection, FineGrainedAccess: true},
 		{ID: "setCollectionMetadata", Retry: Safe, Right: Admin, Scope: OfCollection, Audit: AuditAlways},
 		{ID: "listUnplacedRows", Retry: Safe, Right: Admin, Scope: OfCollection}, // rows of a regional collection that are in no region
 		{ID: "removeUnplacedRows", Retry: Safe, Right: Admin, Scope: OfCollection, Audit: AuditAlways},
 		{ID: "getHomes", Retry: Safe, Right: Read, Scope: OfCollection}, // counts single-writer documents by their owning location
-		{ID: "truncateCollection", Retry: Keyed, ClaimsKey: true, Resumable: true, Right: Admin, Scope: OfCollection, Transaction: TxJoined, Audit: AuditAlways, Splits: true, LongRunning: true},
+		{ID: "truncateCollection", Retry: Keyed, ClaimsKey: true, Resumable: true, Right: Admin, Scope: OfCollection, Transaction: TxJoined, Audit: AuditAlways, Splits: true, LongRunning: true, Command: true},
 		{ID: "refreshCollection", Retry: Safe, Right: Read, Scope: OfCollection, FineGrainedAccess: true}, // a no-op for compatibility
 		{ID: "renameCollection", Retry: Safe, Right: Admin, Scope: OfCollection, Audit: AuditAlways},
 	}},
@@ -180,18 +180,18 @@ var groups = []group{
 		{ID: "listKeyValueCollections", Retry: Safe, Right: Read, Scope: OfContent, FineGrainedAccess: true},
 		{ID: "createKeyValueCollection", Retry: Safe, Right: Admin, Scope: OfCollection, Audit: AuditAlways, LongRunning: true},
 		{ID: "dropKeyValueCollection", Retry: Safe, Right: Admin, Scope: OfCollection, Audit: AuditAlways},
-		{ID: "countKeyValues", Retry: Safe, Right: Read, Scope: OfCollection, Class: Reads, FineGrainedAccess: true, Transaction: TxJoined, Splits: true},
+		{ID: "countKeyValues", Retry: Safe, Right: Read, Scope: OfCollection, Class: Reads, FineGrainedAccess: true, Transaction: TxJoined, Splits: true, Command: true},
 		{ID: "listKeysOfValues", Retry: Safe, Right: Read, Scope: OfCollection, Class: Reads, FineGrainedAccess: true, Transaction: TxJoined, Splits: true},
-		{ID: "truncateKeyValues", Retry: Keyed, ClaimsKey: true, Resumable: true, Right: Admin, Scope: OfCollection, Transaction: TxJoined, Audit: AuditAlways, Splits: true, LongRunning: true},
+		{ID: "truncateKeyValues", Retry: Keyed, ClaimsKey: true, Resumable: true, Right: Admin, Scope: OfCollection, Transaction: TxJoined, Audit: AuditAlways, Splits: true, LongRunning: true, Command: true},
 		{ID: "setValues", Retry: Keyed, Right: Write, Scope: OfCollection, Class: Writes, FineGrainedAccess: true, Transaction: TxJoined, Splits: true},
 		{ID: "getValue", Retry: Safe, Right: Read, Scope: OfCollection, Class: Reads, FineGrainedAccess: true, Transaction: TxJoined, Command: true},
 		{ID: "headValue", Retry: Safe, Right: Read, Scope: OfCollection, Class: Reads, FineGrainedAccess: true, Transaction: TxJoined, Command: true},
 		{ID: "removeValue", Retry: Keyed, Right: Write, Scope: OfCollection, Class: Writes, FineGrainedAccess: true, FreesStorage: true, Transaction: TxJoined},
 		{ID: "getValues", Retry: Safe, Right: Read, Scope: OfCollection, Class: Reads, FineGrainedAccess: true, Transaction: TxJoined, Splits: true},
 		{ID: "removeValues", Retry: Keyed, Right: Write, Scope: OfCollection, Class: Writes, FineGrainedAccess: true, FreesStorage: true, Transaction: TxJoined, Splits: true},
-		{ID: "countKeyValueGroup", Retry: Safe, Right: Read, Scope: OfCollection, Class: Reads, FineGrainedAccess: true, Transaction: TxJoined, Splits: true, LongRunning: true},
+		{ID: "countKeyValueGroup", Retry: Safe, Right: Read, Scope: OfCollection, Class: Reads, FineGrainedAccess: true, Transaction: TxJoined, Splits: true, LongRunning: true, Command: true},
 		{ID: "listKeyValueGroups", Retry: Safe, Right: Read, Scope: OfCollection, Class: Reads, FineGrainedAccess: true, Transaction: TxJoined, Splits: true, LongRunning: true},
-		{ID: "groupKeyValues", Retry: Keyed, ClaimsKey: true, Right: Write, Scope: OfCollection, Class: Writes, FineGrainedAccess: true, Transaction: TxJoined, Splits: true, LongRunning: true},
+		{ID: "groupKeyValues", Retry: Keyed, ClaimsKey: true, Right: Write, Scope: OfCollection, Class: Writes, FineGrainedAccess: true, Transaction: TxJoined, Splits: true, LongRunning: true, Command: true},
 	}},
 	// Indexes
 	{fabricData, []Spec{

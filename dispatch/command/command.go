@@ -36,6 +36,14 @@ type Splitter[C, R any] interface {
 	Merge(*api.PlacedRows, []Part[C, R]) (R, error)
 }
 
+// Coordinator replaces Splitter for a command whose parts depend on each other, or that also reads the parent fabric.
+type Coordinator[C, R any] interface {
+	Coordinate(context.Context, *api.PlacedRows, Runner[C, R]) (R, error)
+}
+
+// Runner runs parts concurrently, and sets their outcomes.
+type Runner[C, R any] func(context.Context, []Part[C, R])
+
 // Part is the share of one region in a command, and its outcome.
 type Part[C, R any] struct {
 	Region    string

@@ -115,6 +115,23 @@ func (p *Part[C, R]) Failure() *errcode.Error {
 	return &e
 }
 
+// NameSilentRegion adds the region to the error of a read that has waited for it in vain. It passes other errors, and nil.
+func NameSilentRegion(err error, region string) error {
+	if err == nil {
+		return nil
+	}
+	e := *errcode.From(err)
+	switch {
+	case e.Code == errcode.RegionUnreachable: // its message has the name
+	case e.Code == errcode.DeadlineExceeded, e.Code == errcode.ShuttingDown, e.Status == statusGatewayTimeout:
+		e.Message += fmt.Sprintf("; the request was waiting for region %q", region)
+	default:
+		return err
+	}
+	e.Region = region
+	return &e
+}
+
 // firstError returns the error of a read: that of the first region that has failed, or nil.
 func firstError[C, R any](parts []Part[C, R]) error {
 	for i := range parts {

@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"github.com/selvedge-db/selvedge/api"
+	"github.com/selvedge-db/selvedge/dispatch/command"
 	"github.com/selvedge-db/selvedge/value"
 )
 
@@ -17,7 +18,7 @@ func (q *request) listCollections() error {
 	if err != nil {
 		return err
 	}
-	return q.result(http.StatusOK, each(all, func(c *api.CollectionInfo) value.Value { return value.Object(collectionMembers(c)...) }))
+	return q.result(http.StatusOK, each(all, func(c *api.CollectionInfo) value.Value { return value.Object(command.PropertiesOf(c)...) }))
 }
 
 func (q *request) getCollection() error {
@@ -34,17 +35,19 @@ func (q *request) dropCollection() error {
 }
 
 func (q *request) countDocuments() error {
-	c, n, err := q.server.service.Count(q.ctx, &q.call, q.path.at(1))
-	return q.collection(c, err, member("count", value.Int(n)))
-}
-
-func (q *request) getCollectionFigures() error {
-	c, n, err := q.server.service.Count(q.ctx, &q.call, q.path.at(1))
+	n, err := run(q, command.Count{Collection: q.path.at(1)})
 	if err != nil {
 		return err
 	}
-	p, err := q.server.service.PointFigures(q.ctx, &q.call, q.path.at(1))
-	return q.collection(c, err, member("count", value.Int(n)), member("figures", figures(&c, n, p)))
+	return q.ok(http.StatusOK, append(n.Properties, member("count", value.Int(n.Count)))...)
+}
+
+func (q *request) getCollectionFigures() error {
+	n, err := run(q, command.Count{Collection: q.path.at(1), Figures: true})
+	if err != nil {
+		return err
+	}
+	return q.ok(http.StatusOK, append(n.Properties, member("count", value.Int(n.Count)), member("figures", figures(n.Count, n.Indexes, n.Points)))...)
 }
 
 func (q *request) getCollectionMetadata() error {
@@ -68,8 +71,11 @@ func (q *request) setCollectionMetadata() error {
 }
 
 func (q *request) truncateCollection() error {
-	c, err := q.server.service.Truncate(q.ctx, &q.call, q.path.at(1))
-	return q.collection(c, err)
+	properties, err := run(q, command.Truncate{Collection: q.path.at(1)})
+	if err != nil {
+		return err
+	}
+	return q.ok(http.StatusOK, properties...)
 }
 
 // refreshCollection answers what clients call to have counts and indexes current, which they are at all times.
@@ -87,48 +93,17 @@ func (q *request) collection(c api.CollectionInfo, err error, more ...value.Memb
 	if err != nil {
 		return err
 	}
-	return q.ok(http.StatusOK, append(collectionMembers(&c), more...)...)
+	return q.ok(http.StatusOK, append(command.PropertiesOf(&c), more...)...)
 }
 
-func collectionMembers(c *api.CollectionInfo) []value.Member {
-	out := []value.Member{
-		str("id", c.ID), str("name", c.Name), member("status", value.Int(3)), str("statusString", "loaded"),
-		member("type", value.Int(int64(c.Type))), str("collectionModel", c.Model), member("isLocal", value.Bool(c.Local)),
-		member("isSystem", value.Bool(c.System)), member("hasStream", value.Bool(c.Stream)), member("isStream", value.Bool(c.IsStream)), member("events", value.Bool(c.Events)),
-		member("waitForSync", value.Bool(c.WaitForSync)), member("allowAsync", value.Bool(c.AllowAsync)),
-		str("globallyUniqueId", c.ID), str("objectId", c.ID), member("searchEnabled", value.Bool(false)),
-		member("cacheEnabled", value.Bool(false)), member("keyOptions", c.KeyOptions), member("crdt", c.CRDT), member("schema", c.Schema),
-		str("consistency", c.Consistency),
-	}
-	out = append(withPlacement(c.Placement, out...), promiseMembers(&c.Promised)...)
-	if !c.TimeSeries.IsNull() {
-		out = append(out, member("timeseries", c.TimeSeries))
-	}
-	if c.Upkeep != nil {
-		out = append(out, str("materialized", c.Materialized), member("upkeep", upkeepValue(c.Upkeep)))
-	}
-	return out
-}
-
-// upkeepValue tells how far the rows of a materialized query are.
-func upkeepValue(u *api.Upkeep) value.Value {
-	out := []value.Member{member("incremental", value.Bool(u.Incremental)), member("complete", value.Bool(u.Complete)), member("progress", value.Float(u.Progress))}
-	for name, text := range map[string]string{"because": u.Because, "error": u.Fault, "leftOut": u.LeftOut} {
-		if text != "" {
-			out = append(out, str(name, text))
-		}
-	}
-	return value.Object(out...)
-}
-
-func figures(c *api.CollectionInfo, n int64, p *api.PointFigures) value.Value {
+func figures(n int64, indexes int, p *api.PointFigures) value.Value {
 	if p != nil {
 		return value.Object(member("points", value.Int(n)), member("series", value.Int(int64(p.Series))), member("chunks", value.Int(int64(p.Chunks))),
 			member("chunkPoints", value.Int(p.Points)), member("chunkBytes", value.Int(p.ChunkBytes)), member("rollupBytes", value.Int(p.RollupBytes)),
 			member("arrivedBatches", value.Int(int64(p.Batches))), member("arrivedBytes", value.Int(p.ArrivedBytes)), member("otherBytes", value.Int(p.OtherBytes)))
 	}
 	return value.Object(member("documents", value.Int(n)),
-		member("indexes", value.Object(member("count", value.Int(int64(len(c.Indexes)))))))
+		member("indexes", value.Object(member("count", value.Int(int64(indexes))))))
 }
 
 // decodeCollection reads the body of POST /collection.

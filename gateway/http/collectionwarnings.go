@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/selvedge-db/selvedge/api"
+	"github.com/selvedge-db/selvedge/dispatch/command"
 	"github.com/selvedge-db/selvedge/value"
 )
 
@@ -42,7 +43,7 @@ func (q *request) refuseViewProperties(body value.Value) error {
 	if err != nil || c.Upkeep == nil { // only materialized views have a maintenance status
 		return err
 	}
-	properties := value.Object(collectionMembers(&c)...)
+	properties := value.Object(command.PropertiesOf(&c)...)
 	for _, m := range body.Members() {
 		current, shown := properties.Get(m.Name)
 		if shown && !m.Value.IsNull() && m.Name != "materialized" && m.Name != "waitForSync" && slices.Contains(collectionProperties, m.Name) && !value.Equal(m.Value, current) {

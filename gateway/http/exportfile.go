@@ -7,7 +7,7 @@ import (
 	"net/http"
 
 	"github.com/selvedge-db/selvedge/api"
-	"github.com/selvedge-db/selvedge/gateway/spread"
+	"github.com/selvedge-db/selvedge/dispatch"
 	"github.com/selvedge-db/selvedge/internal/env/spool"
 	"github.com/selvedge-db/selvedge/rowfile"
 )
@@ -18,7 +18,7 @@ type fileExport struct {
 	contentType string
 	write       func(ctx context.Context, out io.Writer) error
 	csv         rowfile.CSVOptions
-	rows        spread.Rows
+	rows        dispatch.Listing
 }
 
 // newFileExport reads the query parameters. It returns nil if the request asks for the ordinary JSON reply.
@@ -61,7 +61,7 @@ func (e *fileExport) parseCSVOptions() error {
 
 // send streams the file as the reply. CSV and Parquet may scan all documents before their first byte, so the default deadline does not apply.
 // A deadline that the caller has set limits the time to the first byte.
-func (e *fileExport) send(rows spread.Rows) error {
+func (e *fileExport) send(rows dispatch.Listing) error {
 	q := e.q
 	e.rows = rows
 	ctx, cancel := context.WithCancel(q.hr.Context())
@@ -85,7 +85,7 @@ func (e *fileExport) send(rows spread.Rows) error {
 		f.breakOff() // aborts the reply, so that the client cannot take it for a complete one
 		return nil
 	case err != nil && deadline.Err() != nil:
-		return deadline.Err()
+		return timeoutError(deadline, err)
 	}
 	return err
 }
@@ -113,20 +113,12 @@ func (w flowWriter) flush() error {
 
 // forEachDocument calls visit with the JSON of each document, and yields to other requests in between.
 func (e *fileExport) forEachDocument(ctx context.Context, visit func(document []byte) error) error {
-	return e.rows(ctx, func(document []byte) error {
+	var document []byte
+	return e.rows.Each(ctx, func(d *api.Document) error {
 		api.GiveWay(ctx, &e.q.call)
+		document = appendExported(d, document[:0])
 		return visit(document)
 	})
-}
-
-func encodedRows(list *api.Listing, encode func(*api.Document, []byte) []byte) spread.Rows {
-	return func(ctx context.Context, visit func([]byte) error) error {
-		var text []byte
-		return list.Each(ctx, func(d *api.Document) error {
-			text = encode(d, text[:0])
-			return visit(text)
-		})
-	}
 }
 
 func (e *fileExport) writeLines(ctx context.Context, out io.Writer) error {
@@ -138,6 +130,10 @@ func (e *fileExport) writeLines(ctx context.Context, out io.Writer) error {
 
 func (e *fileExport) writeCSV(ctx context.Context, out io.Writer) error {
 	if len(e.csv.Columns) == 0 {
+		if name := e.rows.FirstWithoutSnapshot(); name != "" { // a field that is added after the survey would be dropped
+			return api.Fail(api.WrongScope, "format=csv needs a snapshot to find the columns, and this machine has none of region %s", name).
+				WithHelp("Add `columns`, use `selvedge export`, or name one region in the header `Selvedge-Region`.")
+		}
 		var survey rowfile.Survey
 		err := e.forEachDocument(ctx, func(document []byte) error {
 			if err := survey.Add(document); err != nil {
@@ -164,6 +160,9 @@ func (e *fileExport) writeCSV(ctx context.Context, out io.Writer) error {
 
 func (e *fileExport) writeParquet(ctx context.Context, out io.Writer) error {
 	server := e.q.server
+	if err := server.regions.checkDiskAllowed(e.q); err != nil {
+		return err
+	}
 	lease, err := server.spools.Lease(e.q.call.Tenant, server.service.Limits().ImportBytes)
 	if err != nil {
 		return err

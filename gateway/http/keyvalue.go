@@ -37,18 +37,18 @@ func (q *request) truncateKeyValues() error {
 	if err != nil {
 		return err
 	}
-	if group != "" {
-		return q.named(q.path.at(1), q.server.service.KVTruncateGroup(q.ctx, &q.call, q.path.at(1), group))
-	}
-	return q.named(q.path.at(1), q.server.service.KVTruncate(q.ctx, &q.call, q.path.at(1)))
+	_, err = run(q, command.Truncate{Collection: q.path.at(1), KeyValue: true, Group: group})
+	return q.named(q.path.at(1), err)
 }
 
-func (q *request) countKeyValues() error {
-	n, err := q.server.service.KVCount(q.ctx, &q.call, q.path.at(1))
+func (q *request) countKeyValues() error { return q.countEntries("") }
+
+func (q *request) countEntries(group string) error {
+	n, err := run(q, command.Count{Collection: q.path.at(1), KeyValue: true, Group: group})
 	if err != nil {
 		return err
 	}
-	return q.ok(http.StatusOK, str("name", q.path.at(1)), member("count", value.Int(n)))
+	return q.ok(http.StatusOK, str("name", q.path.at(1)), member("count", value.Int(n.Count)))
 }
 
 func (q *request) createKeyValueCollection() error {
@@ -226,8 +226,8 @@ func (q *request) listKeysOfValues() error {
 	if err != nil {
 		return err
 	}
-	list, err := q.server.service.KVPage(q.ctx, &q.call, q.path.at(1), p)
-	return q.listing(q.ctx, list, err, func(d *api.Document, dst []byte) []byte { return api.AppendText(dst, d.Key) })
+	list := command.List{Collection: q.path.at(1), KeyValue: true, Detail: command.KeysOnly, Range: p}
+	return q.listing(list, func(d *api.Document, dst []byte) []byte { return api.AppendText(dst, d.Key) })
 }
 
 // getValues answers the entries of the keys in the body, or a page when there
@@ -246,8 +246,7 @@ func (q *request) getValues() error {
 		return err
 	}
 	if len(keys) == 0 {
-		list, err := q.server.service.KVPage(q.ctx, &q.call, q.path.at(1), p)
-		return q.listing(q.ctx, list, err, func(d *api.Document, dst []byte) []byte { return d.AppendServed(dst) })
+		return q.listing(command.List{Collection: q.path.at(1), KeyValue: true, Range: p}, (*api.Document).AppendServed)
 	}
 	docs, err := q.server.service.KVValues(q.ctx, &q.call, q.path.at(1), keys)
 	if err != nil {

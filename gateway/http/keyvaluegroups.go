@@ -2,11 +2,10 @@ package http
 
 import (
 	"net/http"
-	"strconv"
 	"strings"
 
 	"github.com/selvedge-db/selvedge/api"
-	"github.com/selvedge-db/selvedge/value"
+	"github.com/selvedge-db/selvedge/dispatch/command"
 )
 
 const groupParameter = "groupID"
@@ -32,20 +31,14 @@ func (q *request) groupToTruncate() (string, error) {
 	return group, nil
 }
 
-func (q *request) countKeyValueGroup() error {
-	n, err := q.server.service.KVCountGroup(q.ctx, &q.call, q.path.at(1), q.query.get(groupParameter))
-	if err != nil {
-		return err
-	}
-	return q.ok(http.StatusOK, str("name", q.path.at(1)), member("count", value.Int(n)))
-}
+func (q *request) countKeyValueGroup() error { return q.countEntries(q.query.get(groupParameter)) }
 
 func (q *request) listKeyValueGroups() error {
 	p, err := q.page(pageDefault)
 	if err != nil {
 		return err
 	}
-	names, err := q.server.service.KVGroups(q.ctx, &q.call, q.path.at(1), p)
+	names, err := run(q, command.ListGroups{Collection: q.path.at(1), Range: p})
 	if err != nil {
 		return err
 	}
@@ -63,7 +56,8 @@ func (q *request) groupKeyValues() error {
 	if f.err != nil {
 		return f.err
 	}
-	return q.named(q.path.at(1), q.server.service.KVRenameGroup(q.ctx, &q.call, q.path.at(1), from, to))
+	_, err = run(q, command.RenameGroup{Collection: q.path.at(1), From: from, To: to})
+	return q.named(q.path.at(1), err)
 }
 
 // passGroup makes sure that the regions apply the group that a request names.
@@ -74,28 +68,4 @@ func (s *spreadRequest) passGroup() error {
 	}
 	s.template.Query.Set(groupParameter, group) // net/url drops a parameter that contains a semicolon
 	return s.rows.RequireGroups(s.q.ctx)
-}
-
-func (s *spreadRequest) listKeyValueGroups() error {
-	p, err := s.q.page(pageDefault)
-	if err != nil {
-		return err
-	}
-	r := s.template
-	r.Query.Del("offset")
-	r.Query.Set("after", p.After)
-	r.Query.Set("limit", strconv.Itoa(p.WithSkipped().Limit))
-	names, err := s.regions.Names(s.q.ctx, r)
-	if err != nil {
-		return err
-	}
-	return s.q.result(http.StatusOK, textArray(p.OfNames(names)))
-}
-
-func (s *spreadRequest) groupKeyValues() (err error) {
-	r := s.template
-	if r.Body, err = s.q.read(); err != nil {
-		return err
-	}
-	return s.q.named(s.rows.Name, s.regions.WriteEverywhere(s.q.ctx, r))
 }

@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"github.com/selvedge-db/selvedge/api"
+	"github.com/selvedge-db/selvedge/dispatch"
+	"github.com/selvedge-db/selvedge/dispatch/command"
 	"github.com/selvedge-db/selvedge/gateway/listen"
 	"github.com/selvedge-db/selvedge/value"
 )
@@ -20,12 +22,13 @@ const chunk = 64 << 10
 // from then on the reader has to take one every so often (see stalled). What
 // goes wrong after the first chunk breaks the connection, so that nobody takes
 // a part for the whole.
-func (q *request) listing(deadline context.Context, list *api.Listing, err error, one func(*api.Document, []byte) []byte) error {
+func (q *request) listing(cmd command.List, one func(*api.Document, []byte) []byte) error {
+	list, err := dispatch.OpenListing(q.ctx, q.server.backend, &q.api, cmd)
 	if err != nil {
 		return err
 	}
 	defer list.Close()
-	return q.chunks(deadline, func(ctx context.Context, emit func(func([]byte) []byte) error) error {
+	return q.chunks(q.ctx, func(ctx context.Context, emit func(func([]byte) []byte) error) error {
 		return list.Each(ctx, func(d *api.Document) error { return emit(func(dst []byte) []byte { return one(d, dst) }) })
 	})
 }
@@ -73,9 +76,17 @@ func (q *request) chunks(deadline context.Context, each func(ctx context.Context
 		f.breakOff()
 		return nil
 	case err != nil && deadline.Err() != nil:
-		return deadline.Err()
+		return timeoutError(deadline, err)
 	}
 	return err
+}
+
+// timeoutError replaces the error of work that a deadline has cancelled, unless it says which region did not answer.
+func timeoutError(deadline context.Context, err error) error {
+	if e := api.AsError(err); e.Region != "" || e.Code == api.RegionUnreachable {
+		return err
+	}
+	return deadline.Err()
 }
 
 // flow is a reply that goes out in chunks.

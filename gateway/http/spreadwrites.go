@@ -105,20 +105,6 @@ func (s *spreadRequest) writeValues(op api.Op) error {
 	return s.sendItems(written(op, sync), done, false)
 }
 
-func (s *spreadRequest) truncateCollection() error {
-	if err := s.regions.WriteEverywhere(s.q.ctx, s.template); err != nil {
-		return err
-	}
-	return s.q.getCollection()
-}
-
-func (s *spreadRequest) truncateKeyValues() error {
-	if _, err := s.q.groupToTruncate(); err != nil {
-		return err
-	}
-	return s.q.named(s.rows.Name, s.regions.WriteEverywhere(s.q.ctx, s.template)) // replies with the name, or with the error
-}
-
 // insertPoints writes time-series points, and replies with their total and the highest revision.
 func (s *spreadRequest) insertPoints() error {
 	q := s.q

@@ -5,6 +5,8 @@ import (
 	"strconv"
 
 	"github.com/selvedge-db/selvedge/api"
+	"github.com/selvedge-db/selvedge/dispatch"
+	"github.com/selvedge-db/selvedge/dispatch/command"
 	"github.com/selvedge-db/selvedge/value"
 )
 
@@ -53,12 +55,16 @@ func (q *request) exportCollection() error {
 	if err != nil {
 		return err
 	}
-	list, err := q.server.service.List(q.ctx, &q.call, q.path.at(1), p)
-	if file == nil || err != nil {
-		return q.listing(q.ctx, list, err, appendExported)
+	list := command.List{Collection: q.path.at(1), Detail: command.WithoutRevisions, Range: p}
+	if file == nil {
+		return q.listing(list, appendExported)
 	}
-	defer list.Close()
-	return file.send(encodedRows(list, appendExported))
+	rows, err := dispatch.OpenListing(q.ctx, q.server.backend, &q.api, list)
+	if err != nil {
+		return err
+	}
+	defer rows.Close()
+	return file.send(rows)
 }
 
 // exportPage reads the page of an export, given the function that applies a default limit.

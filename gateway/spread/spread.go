@@ -7,7 +7,6 @@
 package spread
 
 import (
-	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -161,38 +160,6 @@ func (c *Collection) broadcast(ctx context.Context, r Request) []Part {
 	return parts
 }
 
-// Sum sends a request to all regions, and adds up the numbers in their replies, field by field.
-func (c *Collection) Sum(ctx context.Context, r Request) (value.Value, error) {
-	total, parts := value.Object(), c.broadcast(ctx, r)
-	for i := range parts {
-		if e := parts[i].failure(); e != nil {
-			return total, c.withRegionHelp(*e)
-		}
-		reply, err := value.Parse(parts[i].Reply, value.DefaultLimits)
-		if err != nil {
-			return total, parts[i].malformed()
-		}
-		total = addNumbers(total, reply)
-	}
-	return total, nil
-}
-
-func addNumbers(total, more value.Value) value.Value {
-	if total.IsNull() {
-		total = value.Object()
-	}
-	for _, m := range more.Members() {
-		before, _ := total.Get(m.Name)
-		if n, whole := m.Value.Int64(); whole {
-			sum, _ := before.Int64()
-			total = total.With(m.Name, value.Int(sum+n))
-		} else if m.Value.Kind() == value.KindObject {
-			total = total.With(m.Name, addNumbers(before, m.Value))
-		}
-	}
-	return total
-}
-
 // WriteEverywhere sends a write to all regions.
 func (c *Collection) WriteEverywhere(ctx context.Context, r Request) error {
 	if err := c.AdmitAll(); err != nil {
@@ -240,11 +207,23 @@ func pickError(failures []*errcode.Error) *errcode.Error {
 	return failures[max(i, 0)]
 }
 
-// inKeyOrder sorts regions as their keys sort: eu-west:a comes before eu:a.
-func inKeyOrder(regions []string, descending bool) []string {
-	sorted := slices.SortedFunc(slices.Values(regions), func(a, b string) int { return cmp.Compare(a+":", b+":") })
-	if descending {
-		slices.Reverse(sorted)
+// rows returns the result of a read.
+func (p *Part) rows() ([]json.RawMessage, error) {
+	if e := p.failure(); e != nil {
+		return nil, e
 	}
-	return sorted
+	rows, ok := p.elements()
+	if !ok {
+		return nil, p.malformed()
+	}
+	return rows, nil
+}
+
+// keyOf returns the key of a row that is a document or a key.
+func keyOf(row []byte) string {
+	v, _ := value.Parse(row, value.Limits{Bytes: len(row)}) // cannot be malformed: one of our servers has encoded it
+	if key, ok := v.Get("_key"); ok {
+		return key.Str()
+	}
+	return v.Str()
 }

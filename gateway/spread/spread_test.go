@@ -2,10 +2,7 @@ package spread
 
 import (
 	"context"
-	"encoding/json"
-	"fmt"
 	"slices"
-	"strconv"
 	"strings"
 	"testing"
 
@@ -52,43 +49,7 @@ func TestFailedRegion(t *testing.T) {
 		if e := errcode.From(err); !e.InDoubt || e.Status != 503 || !strings.Contains(e.Message, "failed in us, and took effect in eu") {
 			t.Errorf("%s: a partial write gives %+v", code, e)
 		}
-		if (&Listing{Collection: c, Limit: -1}).Check(t.Context()) == nil {
-			t.Errorf("%s: an export starts although a region fails", code)
-		}
-	}
-}
 
-func TestListingPagesInKeyOrder(t *testing.T) {
-	t.Parallel()
-	var all []string
-	for i := range 120 {
-		all = append(all, fmt.Sprintf("%s:%d", []string{"eu", "eu-west", "us"}[i%3], i))
-	}
-	slices.Sort(all)
-	c := mockRegions(func(p *Part) ([]byte, *errcode.Error) {
-		limit, _ := strconv.Atoi(p.Request.Query.Get("limit"))
-		keys := slices.DeleteFunc(slices.Clone(all), func(key string) bool {
-			return !strings.HasPrefix(key, p.Region+":") || key <= p.Request.Query.Get("after")
-		})
-		if keys = keys[:min(limit, len(keys))]; len(keys) > 10 {
-			return nil, errcode.Fail(errcode.ResourceLimit, "")
-		}
-		body, _ := json.Marshal(keys)
-		return body, nil
-	})
-	for _, page := range [][2]int{{0, -1}, {0, 0}, {0, 40}, {39, 2}, {41, -1}, {110, 20}} {
-		want := all[page[0]:]
-		if page[1] >= 0 {
-			want = want[:min(page[1], len(want))]
-		}
-		var got []string
-		err := (&Listing{Collection: c, Offset: page[0], Limit: page[1]}).Each(t.Context(), func(row []byte) error {
-			got = append(got, keyOf(row))
-			return nil
-		})
-		if err != nil || !slices.Equal(got, want) {
-			t.Errorf("offset and limit %v: %v, %v", page, got, err)
-		}
 	}
 }
 

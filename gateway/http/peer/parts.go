@@ -29,6 +29,9 @@ var forms = []form{
 	// Many rows by their keys.
 
 	// Whole collections.
+	formOf(sendCount),
+	formOf(sendTruncate),
+	formOf(sendList),
 
 	// Streams.
 }
