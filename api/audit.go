@@ -60,6 +60,12 @@ func (r *Request) audit(err error) {
 		r.Codec.Describe(&e)
 	} else if r.routed {
 		e.Collection, _, _ = strings.Cut(e.Collection, "/") // a caller may send the id of a document in its place
+		switch r.Operation.Scope {
+		case operation.OfWorker:
+			e.Collection, e.Name = "", r.Resource
+		case operation.OfOwn:
+			e.Name = r.Target.Lease
+		}
 	}
 	r.service.audit.Record(r.router().redact(e)) // every location stores the log, so data under residency rules is removed
 }

@@ -55,6 +55,14 @@ type Batch struct {
 	Profile  *query.Profile
 }
 
+// Unrepeatable returns the id of the batch's cursor if that has more rows and cannot give these again, and otherwise "".
+func (b *Batch) Unrepeatable() string {
+	if b.More && b.Next == "" {
+		return b.ID
+	}
+	return ""
+}
+
 // callFor returns the call against which a query checks its reads. A streamed query gets a copy, because it reads in later batches too,
 // and by then the gateway has reused the original for other requests. finish writes the copy's changes back.
 func (r *QueryRequest) callFor(original *Call) (c *Call, finish func()) {
@@ -126,7 +134,7 @@ func (s *Service) Query(ctx context.Context, call *Call, r *QueryRequest) (Batch
 			kept.opener = c
 		}
 		b.ID, err = s.keepCursor(ctx, c, &kept, r.TTL)
-		kept.last.ID = b.ID
+		kept.last.ID, c.advanced = b.ID, b.Unrepeatable()
 		return b, err
 	}
 	if failed := run.Close(); err == nil && failed != nil {
@@ -299,6 +307,7 @@ func (s *Service) NextBatch(ctx context.Context, c *Call, id, number string) (Ba
 		return b, err
 	}
 	b.ID, cu.last.ID = id, id
+	c.advanced = b.Unrepeatable()
 	if b.More || cu.retry {
 		now := cu.weight()
 		s.cursorMemory.Take(cu.tenant, now-cu.memory, true) // it is not ended for what it has grown

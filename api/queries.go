@@ -42,6 +42,14 @@ type QueryRequest struct {
 // QueryOptions are the options of a query.
 type QueryOptions = query.Options
 
+// The parts of a Batch.
+type (
+	QueryWarning     = query.Warning
+	QueryProfile     = query.Profile
+	QueryPhase       = query.Phase
+	QueryNodeProfile = query.NodeProfile
+)
+
 // Defaults of queries.
 const (
 	QueryBatch = 100

@@ -151,6 +151,9 @@ func (r *Request) Close(err error) {
 	c.billed = c.work.Tenant
 	r.service.tenants.End(&c.work)
 	r.permit.Release()
+	if c.advanced != "" && errors.Is(r.ctx.Err(), context.Canceled) { // the caller has gone
+		_ = r.service.cursors.Drop(c.owner(), c.advanced) // it may have expired
+	}
 	if c.joined != nil {
 		c.joined.held.Return() // releases the client's open transaction for its next request
 		c.joined = nil
@@ -274,6 +277,7 @@ func (r *Request) preflight() error {
 	if err := r.admit(r.context()); err != nil {
 		return err
 	}
+	r.Call.namesTx = r.Transaction != ""
 	if r.Transaction != "" && op.Transaction == operation.TxJoined {
 		return r.service.joinTransaction(r.context(), r.Call, r.Transaction)
 	}

@@ -1,6 +1,8 @@
 package api
 
 import (
+	"strings"
+
 	"github.com/selvedge-db/selvedge/api/operation"
 	"github.com/selvedge-db/selvedge/internal/feature"
 )
@@ -20,6 +22,18 @@ func (r *Request) advise(err error) error {
 	}
 	mixedVersions := hasKey && (r.service.hasOlderMachines() || !ranHere && !r.service.LocationsHave(feature.KeyedWrites))
 	return e.WithAdvice(op.RetryAdvice(hasKey, r.Transaction != "", mixedVersions))
+}
+
+// QueryMayWrite is false only if a query certainly writes nothing. It needs no schema, so any machine can ask.
+func QueryMayWrite(text string) bool {
+	for word := range strings.FieldsFuncSeq(strings.ToUpper(text), func(r rune) bool { return r < 'A' || r > 'Z' }) {
+		for _, keyword := range [...]string{"INSERT", "UPDATE", "REPLACE", "UPSERT", "REMOVE"} {
+			if strings.HasSuffix(word, keyword) { // the digits of a hexadecimal number may precede it
+				return true
+			}
+		}
+	}
+	return false
 }
 
 // LocationsHave reports whether all locations are known to have a feature level.

@@ -33,6 +33,9 @@ type Target struct {
 	Lease           string      // the id of the open cursor or transaction that it continues
 	Region          string      // a parameter in place of the header Selvedge-Region; a fabric without regions ignores it
 	Body            value.Value // what stands for the body of a request without a Codec
+
+	Operations []Operation         // of an atomic batch without a Codec
+	Declared   *TransactionRequest // of a transaction that begins without a Codec
 }
 
 // scopeChoice is how a request was routed.
@@ -154,8 +157,10 @@ func (s scopeRouter) resolveRows(resolver regional.Resolver) (string, error) {
 	case exists && p == nil && class == operation.ByKey && r.Operation.ReadOnly() && t.Lease == "" && resolver.RequestedRegion != "":
 		_, err := resolver.Find(resolver.RequestedRegion) // every region sees the global documents
 		return "", err
-	case class == operation.ByBatch, class == operation.ByDeclaration: // a transaction, routed by its operations or its declared collections
-		return s.resolveTransaction(resolver)
+	case class == operation.ByBatch:
+		return s.resolveBatch(resolver)
+	case class == operation.ByDeclaration:
+		return s.resolveDeclaration(resolver)
 	case p == nil, class == operation.ByHeaderMetadata: // no placed collection, or only its definition, which the parent has too
 		return resolver.RequestedRegion, nil
 	case class == operation.Unclassified:
@@ -184,21 +189,6 @@ func (s scopeRouter) resolveRows(resolver regional.Resolver) (string, error) {
 		return "", regional.NeedsRegionError(t.Collection)
 	}
 	return resolver.OfCollection(t.Collection, p)
-}
-
-func (s scopeRouter) resolveTransaction(resolver regional.Resolver) (string, error) {
-	body, err := s.readObject()
-	if err != nil {
-		return "", err
-	}
-	if s.request.Operation.Regional == operation.ByBatch {
-		return resolver.OfBatch(body)
-	}
-	name, err := resolver.OfTransaction(body)
-	if err != nil && resolver.RequestedRegion == "" && s.request.Operation.ID == "runScript" {
-		return "", nil // start in the parent; the first key of a region that the script uses restarts it there (prepareRedirect)
-	}
-	return name, err
 }
 
 // readObject returns the body, or null if it is not a JSON object.

@@ -342,6 +342,8 @@ type Call struct {
 	speculative bool         // it is a query on such a copy, and is forwarded if it fails
 	mqtt        bool         // Envelope.MQTT
 	opened      string       // the cursor or transaction that it has left open
+	advanced    string       // the cursor that cannot be continued if the reply is lost
+	namesTx     bool         // its request names a transaction, which it need not have joined
 	work        metering.Work
 	billed      *metering.Tenant // pays for a reply that is sent after the work has ended
 

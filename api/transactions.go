@@ -97,7 +97,7 @@ func (f *finished) find(owner lease.Owner, id string) (ending, bool) {
 
 // BeginTransaction opens a transaction on the state of now.
 func (s *Service) BeginTransaction(ctx context.Context, c *Call, r *TransactionRequest) (string, error) {
-	if c.joined != nil {
+	if c.joined != nil || c.namesTx {
 		return "", Fail(TransactionOperation, "transactions do not nest").
 			WithHelp("Begin the transaction without the ID of another one.")
 	}

@@ -20,4 +20,11 @@ var receivers = byName(
 	// Streams.
 
 	// Queries and transactions.
+	receiverOf(command.Query{}),
+	receiverOf(command.Next{}),
+	receiverOf(command.Close{}),
+	receiverOf(command.Begin{}),
+	receiverOf(command.Commit{}),
+	receiverOf(command.Abort{}),
+	receiverOf(command.Atomic{}),
 )

@@ -54,6 +54,7 @@ type Trip struct {
 	Deadline             string // the client's, or empty; Route subtracts the time that the request has waited
 	Hops                 int    // how often machines have passed it on
 
+	query   string // its text, if the request is a query
 	began   time.Duration
 	timeout time.Duration // the first Deadline, or 0
 }
@@ -235,6 +236,10 @@ func (d *Dispatcher) inDoubt(t *Trip) error {
 }
 
 func (t *Trip) advise(e *api.Error, mixedVersions bool) error {
+	// Route does not repeat such a query by itself: it may be long, and may be what has ended the machine or forced the move.
+	if t.query != "" && !t.InTransaction && !api.QueryMayWrite(t.query) {
+		return e.WithAdvice(true, "The query has written nothing. Repeat it.")
+	}
 	return e.WithAdvice(t.Operation.RetryAdvice(t.Keyed, t.InTransaction, mixedVersions))
 }
 

@@ -17,10 +17,12 @@ type Session struct {
 	// Envelope has the credential, the fabric and the options. On a connection Run renews the session token, and clears the
 	// idempotency key and BodyBytes, which belong to one command.
 	api.Envelope
-	Client      string // the client's IP address
-	Transaction string // the open transaction that commands join
-	RegionHint  string // like Region, but a fabric without regions ignores it
-	BodyBytes   int    // the size of the command as the client has sent it
+	Client     string // the client's IP address
+	RegionHint string // like Region, but a fabric without regions ignores it
+	BodyBytes  int    // the size of the command as the client has sent it
+	// Transaction is the open transaction that commands join. On a connection Begin sets it, and Commit and Abort clear it. It stays
+	// after a Commit that should be repeated, such as one in doubt.
+	Transaction string
 	// Operation, unless nil, replaces the operation of the command for rights, limits and the audit log.
 	Operation *operation.Spec
 
@@ -29,12 +31,13 @@ type Session struct {
 	trip       Trip
 	remote     *Remote
 	member     *api.Elsewhere // of a part whose region this location does not store
+	leases     []lease
 	passage
 	connection bool
 	borrowed   bool // the gateway ends the context of its commands when it shuts down
 }
 
-// NewSession begins the session of a connection.
+// NewSession begins the session of a connection. The gateway must call Close.
 func (d *Dispatcher) NewSession(client string) *Session {
 	s := d.newSession()
 	s.Client, s.connection = client, true
@@ -83,6 +86,9 @@ func Run[C command.Command[C, R], R any](ctx context.Context, s *Session, cmd C)
 	}
 	err := s.dispatcher.Route(ctx, &s.trip, here, forward)
 	s.end(err)
+	if s.connection {
+		s.trackLeases(cmd, result, err)
+	}
 	if err != nil {
 		return none, err
 	}
@@ -96,7 +102,7 @@ func (s *Session) begin(a *command.Address) {
 	}
 	s.remote = nil
 	s.trip = Trip{Operation: op, Repeatable: op.ReadOnly() && op.Retry == operation.Safe, Keyed: s.Idempotency != "", InTransaction: s.Transaction != "",
-		Deadline: s.Deadline, Hops: s.hops}
+		Deadline: s.Deadline, Hops: s.hops, query: a.Query}
 	s.Routing.Forwardable, s.Routing.RegionForwardable, s.Routing.Lease = s.Routing.From == "", true, cmp.Or(a.Target.Lease, s.Transaction)
 	a.Target.Region = s.RegionHint
 	if op.Transaction == operation.TxJoined {

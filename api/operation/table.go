@@ -161,7 +161,7 @@ var groups = []group{
 		{ID: "getSeal", Retry: Safe, Right: Read, Scope: OfCollection, Class: Reads},
 		{ID: "sealField", Retry: Safe, Right: Write, Scope: OfCollection, Class: Writes}, // closes an increasing field to later writes
 		{ID: "listEdges", Retry: Safe, Right: Read, Scope: OfCollection, Class: Reads, FineGrainedAccess: true, Transaction: TxJoined},
-		{ID: "writeAtomically", Retry: Keyed, Right: Write, Scope: OfContent, Class: Writes, FineGrainedAccess: true, Transaction: TxJoined},
+		{ID: "writeAtomically", Retry: Keyed, Right: Write, Scope: OfContent, Class: Writes, FineGrainedAccess: true, Transaction: TxJoined, Command: true},
 		{ID: "getProvenance", Retry: Safe, Right: Read, Scope: OfCollection, Class: Reads},
 		{ID: "getWhy", Retry: Safe, Right: Read, Scope: OfCollection, Class: Reads},                          // the writes behind a document, and those that lost conflicts
 		{ID: "getCosts", Retry: Safe, Right: Read, Scope: OfCollection, Class: Reads},                        // what each constraint adds to a write
@@ -217,11 +217,11 @@ var groups = []group{
 		{ID: "followQuery", Retry: Safe, Right: Authenticated, Scope: OfContent, Class: Streams, FineGrainedAccess: true, FeedTicket: TicketOfFabric},
 		{ID: "followLongQuery", Retry: Safe, Right: Authenticated, Scope: OfContent, Class: Streams, FineGrainedAccess: true, FeedTicket: TicketOfFabric},
 		{ID: "followQueryBySocket", Retry: Safe, Right: Authenticated, Scope: OfContent, Class: Streams, FineGrainedAccess: true, FeedTicket: TicketOfFabric},
-		{ID: "runQuery", Retry: Keyed, Right: Authenticated, Scope: OfContent, Class: Queries, FineGrainedAccess: true, Transaction: TxJoined},
-		{ID: "nextBatch", Retry: Unsafe, Right: Authenticated, Scope: OfOwn, Class: Queries, FineGrainedAccess: true, Transaction: TxJoined},
-		{ID: "nextBatchByPost", Retry: Unsafe, Right: Authenticated, Scope: OfOwn, Class: Queries, FineGrainedAccess: true, Transaction: TxJoined},
-		{ID: "repeatBatch", Retry: Safe, Right: Authenticated, Scope: OfOwn, Class: Queries, FineGrainedAccess: true, Transaction: TxJoined},
-		{ID: "closeCursor", Retry: Safe, Right: Authenticated, Scope: OfOwn, Transaction: TxJoined},
+		{ID: "runQuery", Retry: Keyed, Right: Authenticated, Scope: OfContent, Class: Queries, FineGrainedAccess: true, Transaction: TxJoined, Command: true},
+		{ID: "nextBatch", Retry: Unsafe, Right: Authenticated, Scope: OfOwn, Class: Queries, FineGrainedAccess: true, Transaction: TxJoined, Command: true},
+		{ID: "nextBatchByPost", Retry: Unsafe, Right: Authenticated, Scope: OfOwn, Class: Queries, FineGrainedAccess: true, Transaction: TxJoined, Command: true},
+		{ID: "repeatBatch", Retry: Safe, Right: Authenticated, Scope: OfOwn, Class: Queries, FineGrainedAccess: true, Transaction: TxJoined, Command: true},
+		{ID: "closeCursor", Retry: Safe, Right: Authenticated, Scope: OfOwn, Transaction: TxJoined, Command: true},
 		{ID: "runSQL", Retry: Safe, Right: Authenticated, Scope: OfContent},
 		{ID: "parseQuery", Retry: Safe, Right: Authenticated, Scope: OfContent, FineGrainedAccess: true, Transaction: TxIgnored},
 		{ID: "explainQuery", Retry: Safe, Right: Authenticated, Scope: OfContent, Class: Queries, FineGrainedAccess: true, Transaction: TxJoined},
@@ -242,8 +242,8 @@ var groups = []group{
 		{ID: "saveWorker", Retry: Safe, Right: Admin, Scope: OfFabric, Audit: AuditAlways},
 		{ID: "listWorkers", Retry: Safe, Right: Read, Scope: OfContent},
 		{ID: "importWorkers", Retry: Safe, Right: Admin, Scope: OfFabric, Audit: AuditAlways},
-		{ID: "runWorker", Retry: Keyed, Right: Run, Scope: OfWorker, Class: Queries, FineGrainedAccess: true, Transaction: TxJoined},
-		{ID: "nextBatchOfWorker", Retry: Unsafe, Right: Authenticated, Scope: OfOwn, Class: Queries, FineGrainedAccess: true, Transaction: TxJoined},
+		{ID: "runWorker", Retry: Keyed, Right: Run, Scope: OfWorker, Class: Queries, FineGrainedAccess: true, Transaction: TxJoined, Command: true},
+		{ID: "nextBatchOfWorker", Retry: Unsafe, Right: Authenticated, Scope: OfOwn, Class: Queries, FineGrainedAccess: true, Transaction: TxJoined, Command: true},
 		{ID: "getWorker", Retry: Safe, Right: Read, Scope: OfWorker},
 		{ID: "updateWorker", Retry: Safe, Right: Admin, Scope: OfWorker, Audit: AuditAlways},
 		{ID: "removeWorker", Retry: Safe, Right: Admin, Scope: OfWorker, Audit: AuditAlways},
@@ -306,12 +306,12 @@ var groups = []group{
 	}},
 	// Transactions
 	{fabricData, []Spec{
-		{ID: "beginTransaction", Retry: Safe, Right: Authenticated, Scope: OfContent, Class: Queries, FineGrainedAccess: true, Transaction: TxIgnored},
+		{ID: "beginTransaction", Retry: Safe, Right: Authenticated, Scope: OfContent, Class: Queries, FineGrainedAccess: true, Transaction: TxIgnored, Command: true},
 		{ID: "listTransactions", Retry: Safe, Right: Authenticated, Scope: OfOwn},
 		{ID: "runScript", Retry: Keyed, Right: Authenticated, Scope: OfContent, Class: Queries, FineGrainedAccess: true, Transaction: TxIgnored},
 		{ID: "getTransaction", Retry: Safe, Right: Authenticated, Scope: OfOwn},
-		{ID: "commitTransaction", Retry: Safe, Right: Authenticated, Scope: OfOwn, Class: Queries, FineGrainedAccess: true, Transaction: TxIgnored},
-		{ID: "abortTransaction", Retry: Safe, Right: Authenticated, Scope: OfOwn, Class: Queries, FineGrainedAccess: true, Transaction: TxIgnored},
+		{ID: "commitTransaction", Retry: Safe, Right: Authenticated, Scope: OfOwn, Class: Queries, FineGrainedAccess: true, Transaction: TxIgnored, Command: true},
+		{ID: "abortTransaction", Retry: Safe, Right: Authenticated, Scope: OfOwn, Class: Queries, FineGrainedAccess: true, Transaction: TxIgnored, Command: true},
 	}},
 	// Graphs
 	{fabricData, []Spec{

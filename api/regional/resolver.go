@@ -133,48 +133,45 @@ func NotInRegionError(collection, name string) *errcode.Error {
 	return errcode.Fail(errcode.WrongScope, "%s is not stored in region %s, which the request or its transaction is for", errcode.Quote(collection), name)
 }
 
-// OfTransaction returns the region of a transaction, from the collections that the body of its request declares.
-func (r Resolver) OfTransaction(body value.Value) (string, error) {
-	collections, _ := body.Get("collections")
+// OfTransaction returns the region of a transaction, from the collections that it declares.
+func (r Resolver) OfTransaction(written, read []string) (string, error) {
 	var scope writeScope
-	for _, mode := range []string{"write", "exclusive", "read"} {
-		list, _ := collections.Get(mode)
-		names := []value.Value{list}
-		if list.Kind() == value.KindArray {
-			names = list.Items()
+	for i, collection := range slices.Concat(written, read) {
+		p, ok := r.Placement(collection)
+		if !ok || p == nil && i >= len(written) { // every region reads the global collections
+			continue
 		}
-		for _, collection := range names {
-			p, ok := r.Placement(collection.Str())
-			if !ok || p == nil && mode == "read" {
-				continue
-			}
-			name, err := "", error(nil)
-			if p != nil {
-				name, err = r.OfCollection(collection.Str(), p)
-			}
-			if err = cmp.Or(err, scope.add(r.RequestedRegion, name, collection.Str())); err != nil {
-				return "", err
-			}
+		name, err := "", error(nil)
+		if p != nil {
+			name, err = r.OfCollection(collection, p)
+		}
+		if err != nil {
+			return "", err
+		}
+		if err := scope.add(r.RequestedRegion, name, collection); err != nil {
+			return "", err
 		}
 	}
 	return cmp.Or(scope.region, r.RequestedRegion), nil
 }
 
-// OfBatch returns the region of an atomic batch, or "" for the parent. Malformed operations are left for the handler to report.
-func (r Resolver) OfBatch(body value.Value) (string, error) {
-	list, _ := body.Get("operations")
+// Step is what decides the region of one operation of an atomic batch. Collection and Key may be those of a stream and a message.
+type Step struct {
+	Kind, Collection, Key string
+	Document              value.Value
+}
+
+// OfBatch returns the region of an atomic batch, or "" for the parent.
+func (r Resolver) OfBatch(steps []Step) (string, error) {
 	var scope writeScope
 	acked := "" // a placed stream with an ack; an ack has no key, so the other operations choose its region
-	for i, op := range list.Items() {
-		kind, collection := textOf(op, "op"), textOf(op, "collection")
-		if kind == "publish" || kind == "ack" {
-			collection = textOf(op, "stream")
-		}
+	for i, step := range steps {
+		collection := step.Collection
 		p, ok := r.Placement(collection)
-		if kind == "ack" && p != nil {
+		if step.Kind == "ack" && p != nil {
 			acked = collection
 		} else if ok {
-			name, err := r.ofOperation(p, kind, op)
+			name, err := r.ofStep(p, step)
 			if err = cmp.Or(err, scope.add(r.RequestedRegion, name, collection)); err != nil {
 				e := errcode.From(err)
 				e.Index = i
@@ -192,26 +189,18 @@ func (r Resolver) OfBatch(body value.Value) (string, error) {
 	return cmp.Or(scope.region, r.RequestedRegion), nil
 }
 
-func (r Resolver) ofOperation(p *region.Placement, kind string, op value.Value) (string, error) {
-	doc, _ := op.Get("document")
-	key, _ := op.Get("key")
-	switch {
-	case p == nil:
+func (r Resolver) ofStep(p *region.Placement, s Step) (string, error) {
+	if p == nil {
 		return "", nil
-	case kind == "publish":
-		if !key.IsNull() && key.Kind() != value.KindString { // the message has the JSON text as its key
-			key = value.String(string(value.AppendJSON(nil, key)))
-		}
-		return r.OfValue(p, key)
-	case kind == "insert", kind == "upsert", kind == "kvset":
-		return r.OfNewRow(p, key.Str(), doc)
 	}
-	return r.OfExistingRow(p, cmp.Or(key.Str(), textOf(doc, region.KeyField)))
-}
-
-func textOf(object value.Value, name string) string {
-	v, _ := object.Get(name)
-	return v.Str()
+	switch s.Kind {
+	case "publish":
+		return r.OfValue(p, value.String(s.Key))
+	case "insert", "upsert", "kvset":
+		return r.OfNewRow(p, s.Key, s.Document)
+	}
+	key, _ := s.Document.Get(region.KeyField)
+	return r.OfExistingRow(p, cmp.Or(s.Key, key.Str()))
 }
 
 // writeScope is the one region that a transaction writes ("" for the parent), with the first collection that has decided it.

@@ -66,6 +66,15 @@ func Int[T ~int | ~int32 | ~int64 | ~uint8 | ~uint16 | ~uint32 | ~uint64](c *Cod
 	*n, c.data = T(decoded), c.data[size:]
 }
 
+// Float codes a number by its bits.
+func (c *Coder) Float(f *float64) {
+	bits := math.Float64bits(*f)
+	Int(c, &bits)
+	if c.decoding {
+		*f = math.Float64frombits(bits)
+	}
+}
+
 // length codes the number of bytes or items that follow. An item has at least one byte.
 func (c *Coder) length(n int) int {
 	Int(c, &n)

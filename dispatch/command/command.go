@@ -26,6 +26,7 @@ type Command[C, R any] interface {
 type Address struct {
 	Operation string // an id of package operation
 	Resource  string // what the operation's right applies to, unless that is Target.Collection
+	Query     string // the text of a query, for the advice after a lost reply
 	Target    api.Target
 }
 

@@ -5,6 +5,7 @@ import (
 	"strconv"
 
 	"github.com/selvedge-db/selvedge/api"
+	"github.com/selvedge-db/selvedge/dispatch/command"
 	"github.com/selvedge-db/selvedge/value"
 )
 
@@ -86,7 +87,7 @@ func (q *request) writeAtomically() error {
 	if err != nil {
 		return err
 	}
-	done, err := q.server.service.Batch(q.ctx, &q.call, operations, sync)
+	done, err := run(q, command.Atomic{Operations: operations, Sync: sync})
 	if err != nil {
 		return err
 	}

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/selvedge-db/selvedge/api"
+	"github.com/selvedge-db/selvedge/dispatch/command"
 	"github.com/selvedge-db/selvedge/value"
 )
 
@@ -152,7 +153,7 @@ func (f *queryFields) unknown() []string {
 
 func (q *request) closeCursor() error {
 	id := q.path.at(1)
-	if err := q.server.service.DropCursor(q.ctx, &q.call, id); err != nil {
+	if _, err := run(q, command.Close{Cursor: id}); err != nil {
 		return err
 	}
 	return q.ok(http.StatusAccepted, str("id", id))
@@ -171,15 +172,19 @@ func (q *request) runQuery() error {
 			return err
 		}
 	}
-	b, err := q.server.service.Query(q.ctx, &q.call, &r)
+	b, err := run(q, queryCommand(&r))
 	return q.batchOf(b, err, http.StatusCreated)
+}
+
+func queryCommand(r *api.QueryRequest) command.Query {
+	return command.Query{Text: r.Text, Bind: r.Bind, BatchSize: r.BatchSize, TTL: r.TTL, Retry: r.Retry, Options: r.Options}
 }
 
 // nextBatch answers /cursor/ID and, with the number of a batch, /cursor/ID/BATCH.
 func (q *request) nextBatch() error { return q.batchAfter(q.path.at(1), q.path.at(2)) }
 
 func (q *request) batchAfter(id, number string) error {
-	b, err := q.server.service.NextBatch(q.ctx, &q.call, id, number)
+	b, err := run(q, command.Next{Cursor: id, Batch: number})
 	return q.batchOf(b, err, http.StatusOK)
 }
 
@@ -190,8 +195,8 @@ func (q *request) batchOf(b api.Batch, err error, status int) error {
 	}
 	q.out = b.AppendJSON(q.out[:0], status)
 	err = q.send(status, q.out)
-	if b.More && b.Next == "" && q.hr.Context().Err() != nil {
-		_ = q.server.service.DropCursor(q.hr.Context(), &q.call, b.ID) // it may be gone
+	if cursor := b.Unrepeatable(); cursor != "" && q.isCommand && q.hr.Context().Err() != nil { // otherwise api.Request.Close is yet to come
+		q.session.Abandon(cursor)
 	}
 	return err
 }

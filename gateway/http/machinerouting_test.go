@@ -193,12 +193,16 @@ func TestRequestsThatWaitDuringAMove(t *testing.T) {
 		w.good(202, "POST", base+"/streams/s", "")
 		var requests sync.WaitGroup
 		requests.Go(func() { w.good(200, "GET", base+"/streams/s/messages?wait=60", "") })
-		slow := &recorder{header: http.Header{}, limit: 1 << 10}
-		requests.Go(func() {
-			hr, _ := http.NewRequest("POST", "http://localhost"+base+"/cursor", strings.NewReader(`{"query":"RETURN SLEEP(50)"}`))
-			hr.Header.Set("Authorization", "apikey "+rootKey)
-			w.server.ServeHTTP(slow, hr)
-		})
+		sleep := func(padding int) *recorder {
+			reply := &recorder{header: http.Header{}, limit: 1 << 10}
+			requests.Go(func() {
+				hr, _ := http.NewRequest("POST", "http://localhost"+base+"/cursor", strings.NewReader(`{"query":"RETURN SLEEP(50)"}`+strings.Repeat(" ", padding)))
+				hr.Header.Set("Authorization", "apikey "+rootKey)
+				w.server.ServeHTTP(reply, hr)
+			})
+			return reply
+		}
+		asCommand, slow := sleep(0), sleep(maxShortBodyBytes)
 		synctest.Wait()
 		began := time.Now()
 		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
@@ -206,6 +210,9 @@ func TestRequestsThatWaitDuringAMove(t *testing.T) {
 		err := routes.Drain(ctx, worldFabric, true)
 		if requests.Wait(); err != nil || time.Since(began) != time.Second || !slow.broken.Load() {
 			t.Errorf("a forced drain took %s: %v; the query got %s", time.Since(began), err, slow.body)
+		}
+		if asCommand.status != http.StatusServiceUnavailable || !strings.Contains(string(asCommand.body), "has written nothing") {
+			t.Errorf("the command got %s", asCommand.body)
 		}
 		time.AfterFunc(10*time.Second, func() { routes.Set(worldFabric, routing.Owner) })
 		w.good(504, "POST", base+"/collection", `{"name":"c"}`, "Selvedge-Deadline", "1s")

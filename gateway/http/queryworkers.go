@@ -101,7 +101,9 @@ func (q *request) runWorker() error {
 	if err != nil {
 		return err
 	}
-	b, err := q.server.service.RunQuery(q.ctx, &q.call, q.path.at(2), &r)
+	saved := queryCommand(&r)
+	saved.Text, saved.Saved = "", q.path.at(2)
+	b, err := run(q, saved)
 	return q.batchOf(b, err, http.StatusCreated)
 }
 

@@ -7,6 +7,7 @@ import (
 
 	"github.com/selvedge-db/selvedge/api"
 	"github.com/selvedge-db/selvedge/api/functions"
+	"github.com/selvedge-db/selvedge/dispatch/command"
 	"github.com/selvedge-db/selvedge/value"
 )
 
@@ -47,11 +48,11 @@ func (q *request) getTransaction() error {
 }
 
 func (q *request) commitTransaction() error {
-	return q.transactionState(q.server.service.CommitTransaction(q.ctx, &q.call, q.path.at(1)))
+	return q.transactionState(run(q, command.Commit{Transaction: q.path.at(1)}))
 }
 
 func (q *request) abortTransaction() error {
-	return q.transactionState(q.server.service.AbortTransaction(q.ctx, &q.call, q.path.at(1)))
+	return q.transactionState(run(q, command.Abort{Transaction: q.path.at(1)}))
 }
 
 // transactionState answers how a transaction stands.
@@ -89,10 +90,6 @@ func (f *queryFields) errAlso(other *fields) error {
 }
 
 func (q *request) beginTransaction() error {
-	if q.transaction() != "" {
-		return api.Fail(api.TransactionOperation, "transactions do not nest").
-			WithHelp("Begin the transaction without the ID of another one.")
-	}
 	body, err := q.jsonOr(value.Object())
 	if err != nil {
 		return err
@@ -101,7 +98,7 @@ func (q *request) beginTransaction() error {
 	if err != nil {
 		return err
 	}
-	id, err := q.server.service.BeginTransaction(q.ctx, &q.call, &r)
+	id, err := run(q, command.Begin(r))
 	if err != nil {
 		return err
 	}
