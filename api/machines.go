@@ -119,8 +119,12 @@ func (r *Request) enterRoute(need routing.Need) error {
 	if r.visit.Abort == nil { // a drain reads it once the request has entered
 		r.visit.Abort = r.Abort
 	}
-	f := routing.Fabric{Tenant: r.Call.Tenant, Name: r.Call.FabricName}
-	err := r.service.Routes.Enter(&r.visit, f, need)
+	return EnterRoute(r.service.Routes, &r.visit, routing.Fabric{Tenant: r.Call.Tenant, Name: r.Call.FabricName}, need)
+}
+
+// EnterRoute is routing.Table.Enter with an *Elsewhere as its error.
+func EnterRoute(routes *routing.Table, visit *routing.Visit, f routing.Fabric, need routing.Need) error {
+	err := routes.Enter(visit, f, need)
 	if wrong, ok := errors.AsType[*routing.WrongMachineError](err); ok {
 		return &Elsewhere{Machine: wrong.Machine}
 	}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"log/slog"
 	"sync"
+	"sync/atomic"
 
 	"github.com/selvedge-db/selvedge/api"
 )
@@ -14,6 +15,8 @@ type Backend struct {
 	Service    *api.Service
 	Dispatcher *Dispatcher
 	OlderPeers OlderPeers // may be nil
+	// Starting is set while the service cannot authenticate yet. Commands and connections are refused then.
+	Starting atomic.Bool
 
 	gateways map[string]any
 	location string
@@ -38,11 +41,13 @@ func NewBackend(service *api.Service, d *Dispatcher, log *slog.Logger) *Backend 
 	return b
 }
 
-// Register names the server that answers a protocol's opaque requests with this backend. Call it before the first request.
+// Register names the server that answers a protocol's opaque requests or connections with this backend. Call it before the first request.
 func (b *Backend) Register(protocol string, gateway any) { b.gateways[protocol] = gateway }
 
 // Gateway returns what was registered for a protocol, or nil.
 func (b *Backend) Gateway(protocol string) any { return b.gateways[protocol] }
+
+func errStarting() error { return api.Fail(api.ReadOnly, "it serves nothing yet: it is starting") }
 
 func (b *Backend) enter() bool {
 	if !b.running.TryRLock() {
@@ -71,6 +76,16 @@ func (b *Backend) Drain(ctx context.Context) bool {
 		return true
 	case <-ctx.Done():
 		return false
+	}
+}
+
+// UntilDrain returns a context that also ends when Drain begins, for a request that does not end by itself.
+func (b *Backend) UntilDrain(ctx context.Context) (context.Context, context.CancelFunc) {
+	ctx, cancel := context.WithCancel(ctx)
+	forget := context.AfterFunc(b.open, cancel)
+	return ctx, func() {
+		forget()
+		cancel()
 	}
 }
 

@@ -8,6 +8,7 @@
 //   - A location that is still copying a fabric sends its requests to a holder, which has all of it.
 //
 // Dispatcher.Route is the one loop that does so. A request that is no command is opaque: its gateway carries it, and uses that loop too.
+// So does Session.Attach, which takes a whole connection to the machine of its fabric.
 //
 // # Guarantees
 //

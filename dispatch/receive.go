@@ -82,7 +82,7 @@ func (b *Backend) ReceiveForCopy(ctx context.Context, r *forwarding.Request) *fo
 
 // receiveFromLocation takes the sender and the region from the mesh and not from the message, because the region's policy depends on them.
 func (b *Backend) receiveFromLocation(ctx context.Context, r *forwarding.Request, forCopy bool) *forwarding.Reply {
-	if b.open.Err() != nil {
+	if b.open.Err() != nil || b.Starting.Load() {
 		return nil
 	}
 	var head requestHead

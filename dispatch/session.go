@@ -109,11 +109,16 @@ func (s *Session) begin(a *command.Address) {
 		a.Target.Lease = s.Routing.Lease
 	}
 	if s.connection {
-		*s.request.Call, s.Address = api.Call{}, ""
-		if scheme, _, _ := strings.Cut(s.Authorization, " "); strings.EqualFold(scheme, "basic") {
-			s.Address = s.Client // wrong passwords are throttled by address
-		}
+		*s.request.Call, s.Address = api.Call{}, s.throttledAddress()
 	}
+}
+
+// throttledAddress returns the address by which wrong passwords are counted, or "" for another credential.
+func (s *Session) throttledAddress() string {
+	if scheme, _, _ := strings.Cut(s.Authorization, " "); strings.EqualFold(scheme, "basic") {
+		return s.Client
+	}
+	return ""
 }
 
 // firstServerError is the lowest status after which a token may lack what the session had seen, because the wait for that has failed.
@@ -131,6 +136,9 @@ func (s *Session) end(err error) {
 
 // runHere is the Attempt of a command.
 func (s *Session) runHere(ctx context.Context, b *Backend, fence Fence, a *command.Address, verb api.Verb) error {
+	if b.Starting.Load() {
+		return errStarting()
+	}
 	if s.member != nil {
 		return s.member
 	}

@@ -42,6 +42,9 @@ type Peer interface {
 	Level() uint32
 	// Call passes a message to the machine's Dispatcher.Receive. Its error wraps ErrDeclined or ErrInDoubt.
 	Call(ctx context.Context, message []byte) ([]byte, error)
+	// Tunnel passes a client to the machine's Dispatcher.ServeTunnel, and returns when the connection or the context has ended. Its only
+	// error is ErrDeclined, after which nothing was read or written.
+	Tunnel(ctx context.Context, protocol string, viaOwner bool, conn net.Conn) error
 	// Pool returns the connections on which a gateway sends its opaque requests. The first use of a protocol calls open.
 	Pool(protocol string, open func(Dialer) Pool) Pool
 }

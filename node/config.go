@@ -13,6 +13,8 @@ import (
 	"github.com/selvedge-db/selvedge/access"
 	"github.com/selvedge-db/selvedge/api"
 	"github.com/selvedge-db/selvedge/api/metering"
+	"github.com/selvedge-db/selvedge/dispatch"
+	"github.com/selvedge-db/selvedge/gateway/listen"
 	"github.com/selvedge-db/selvedge/mesh"
 )
 
@@ -40,6 +42,8 @@ type Config struct {
 	// FunctionCommand calls ServeFunctions, for a process in which functions run. Without it they run in this one, which a function can then
 	// hold up. It is not a key of the file either.
 	FunctionCommand []string
+	// Protocols adds gateways to the client ports. Each function is called once at the start of a machine, and must not wait. It is not a key of the file.
+	Protocols []func(*dispatch.Dispatcher) listen.Protocol
 	// Fixture is nil outside of tests.
 	Fixture *Fixture
 }

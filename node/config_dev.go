@@ -10,6 +10,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/selvedge-db/selvedge/dispatch"
+	"github.com/selvedge-db/selvedge/gateway/listen"
 	"github.com/selvedge-db/selvedge/mesh"
 	"github.com/selvedge-db/selvedge/replication/plan"
 )
@@ -41,6 +43,8 @@ type DevConfig struct {
 	Logger *slog.Logger
 	// FunctionCommand is as in Config.
 	FunctionCommand []string
+	// Protocols is as in Config.
+	Protocols []func(*dispatch.Dispatcher) listen.Protocol
 	// OwnsProcess lets a planet of very many locations change the memory limit and the threads of the whole process.
 	OwnsProcess bool
 	// ClockOffsets sets the clocks of locations wrong, by name. It is for tests.

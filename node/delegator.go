@@ -43,7 +43,7 @@ func newDelegator(owner *Node) *delegator {
 	d := &delegator{node: owner, followers: map[string]*followerLink{}, delegates: map[routing.Fabric]string{}, moving: map[routing.Fabric]bool{}, pins: map[routing.Fabric]int{}}
 	d.recallSlots, d.moved.L, d.balancer = make(chan struct{}, maxRecalls), &d.mu, &balancer{delegator: d}
 	d.stopping, d.stop = context.WithCancel(context.Background())
-	d.routes = routing.NewTable(routing.Config{Clock: owner.env.Clock, Peers: owner.shared.owned.Machine, Readable: func(f routing.Fabric) bool {
+	d.routes = routing.NewTable(routing.Config{Clock: owner.env.Clock, Readable: func(f routing.Fabric) bool {
 		h, _ := owner.find(f.Tenant, f.Name)
 		return h != nil && h.fabric.Here() // it is open, and its data is at this location
 	}})

@@ -178,6 +178,7 @@ func (d *Dev) config(i int) Config {
 	c.HTTP.Listen = d.cfg.clientAddress(i, 0)
 	c.Mesh = MeshConfig{Listen: "127.0.0.1:0", Create: i == 0}
 	c.Logger, c.Encryption, c.Fixture = d.cfg.Logger, d.cfg.Encryption, d.cfg.Fixture
+	c.Protocols = d.cfg.Protocols
 	c.Functions.Networks = []string{"127.0.0.0/8", "::1/128"} // where the programs run that one tries things with
 	if i > 0 {
 		c.Mesh.Join = []string{d.address(d.cfg.Places[0].ID)}

@@ -49,7 +49,7 @@ func newFollower(cfg Config, s shared, following machine.FollowerConfig, url str
 	f.node = n
 	f.fabrics = &followerFabrics{node: n, owner: f.Owner, replica: f.Replica, catchUp: f.readIndex.Do, awaitApplied: f.awaitApplied}
 	n.routes = routing.NewTable(routing.Config{Self: cfg.Machine.Name, Clock: n.env.Clock, Sync: f.readIndex.Do,
-		Readable: f.fabrics.ensureReadable, Peers: f.Machine})
+		Readable: f.fabrics.ensureReadable})
 	return f
 }
 
@@ -87,7 +87,7 @@ func (f *follower) start(ctx context.Context) error {
 	f.delivery.Go(f.deliverEvents)
 	n.web.service.Attach(n.access)
 	n.started.Store(true)
-	n.web.server.Open()
+	n.web.backend.Starting.Store(false)
 	close(n.serving)
 	if err := spoolFolder(&n.cfg).Clear(); err != nil {
 		n.log.Warn("the temporary files of an earlier run cannot be removed", "error", err)

@@ -14,6 +14,7 @@ import (
 	"github.com/selvedge-db/selvedge/dispatch"
 	"github.com/selvedge-db/selvedge/fabric"
 	web_ "github.com/selvedge-db/selvedge/gateway/http"
+	"github.com/selvedge-db/selvedge/gateway/listen"
 	"github.com/selvedge-db/selvedge/internal/env"
 	"github.com/selvedge-db/selvedge/internal/env/disk"
 	"github.com/selvedge-db/selvedge/node/machine"
@@ -102,8 +103,10 @@ func (h *machineHost) machineConfig(ctx context.Context, certificates *renewal.K
 	c = machine.Config{Name: own.Name, Address: own.address(), Join: own.Join, Timeout: own.Timeout, Data: cfg.Data, DiskReserve: cfg.Limits.DiskReserve,
 		MaxClockOffset: cfg.Limits.ClockOffset, FatalErrors: []error{ErrLeft, ErrEvicted}, FS: h.shared.fs, Env: h.shared.env, Log: h.log, Host: h}
 	front := web_.Config{Log: h.log, Multiplex: cfg.HTTP.Multiplex, PlainRefused: !cfg.HTTP.TLS.Empty(), AskCertificates: len(cfg.MQTT.Authorities) > 0, Connections: int(cfg.Limits.Connections)}
-	c.Fronts = func(d *dispatch.Dispatcher, notReady func() string, mqtt func(net.Conn)) (direct, forwarded machine.Front) {
-		return web_.NewFront(front, d, notReady, mqtt), web_.NewInnerFront(machine.MaxMachines*front.Connections, d, h.log)
+	c.Protocols = cfg.clientProtocols
+	c.Fronts = func(d *dispatch.Dispatcher, notReady func() string, protocols []listen.Protocol) (direct, forwarded machine.Front) {
+		front.Protocols = protocols
+		return web_.NewFront(front, d, notReady), web_.NewInnerFront(machine.MaxMachines*front.Connections, d, h.log)
 	}
 	if c.Identity, err = h.shared.meshIdentity(cfg, certificates); err != nil {
 		return c, err

@@ -114,6 +114,7 @@ func (n *Node) openWeb() error {
 	service := api.New(api.Config{Planet: planet, MachineLevel: func() uint32 { return n.level }, Routes: n.routes, Regions: n.regions, Rooms: roomsOf(n), Views: viewsOf(n), Delivery: n.deliveryOf, Holders: holdersOf(n), Forwarders: forwardersOf(n), Plans: n.shared.plans, Env: n.env, Queries: n.engine(), Version: Version, Limits: apiLimits(&l), Accounts: n.accounts(), SignUp: n.cfg.signUp(n), Log: n.log,
 		TenantLimits: func(string) *api.TenantLimits { return &l.Tenant }, Functions: functions, Networks: networks, Proxy: proxy, Tracer: n.traces.tracer})
 	n.web.service, n.web.backend = service, dispatch.NewBackend(service, n.shared.dispatcher(), n.log)
+	n.web.backend.Starting.Store(true)
 	if budget := n.cfg.Machine.queryBudget; budget > 0 {
 		service.Offload.Budget = budget
 	}
@@ -130,10 +131,20 @@ func (n *Node) openWeb() error {
 		return fmt.Errorf("serving MQTT: %w", err)
 	}
 	pages["mqtt"], n.web.mqtt = devices, devices
-	n.web.server, err = web_.New(web_.Config{Service: service, Backend: n.web.backend, Log: n.log, Registry: registry, TLS: config, AskCertificates: len(authorities) > 0, Spools: spoolFolder(&n.cfg),
+	return n.startServer(web_.Config{Service: service, Backend: n.web.backend, Log: n.log, Registry: registry, TLS: config, AskCertificates: len(authorities) > 0, Spools: spoolFolder(&n.cfg),
 		FabricMetrics: func(c *api.Call, all bool) prometheus.Collector { return fabricCollector{n, c.Identity, all} },
 		Multiplex:     n.cfg.HTTP.Multiplex,
-		PlainRefused:  !n.cfg.HTTP.TLS.Empty(), Hosts: n.cfg.HTTP.servedHosts(), SiteDomain: n.cfg.HTTP.SiteDomain, Connections: int(l.Connections), Starting: true, Pages: pages, MQTT: devices.Serve, Machines: n.shared.owned.admin(), Fabrics: n.delegator.admin()})
+		PlainRefused:  !n.cfg.HTTP.TLS.Empty(), Hosts: n.cfg.HTTP.servedHosts(), SiteDomain: n.cfg.HTTP.SiteDomain, Connections: int(l.Connections), Pages: pages, Machines: n.shared.owned.admin(), Fabrics: n.delegator.admin()})
+}
+
+// startServer makes the HTTP server, and lets it accept on the ports of a location of one machine.
+func (n *Node) startServer(cfg web_.Config) (err error) {
+	if n.web.listener != nil {
+		if cfg.Protocols, err = n.cfg.clientProtocols(n.web.backend.Dispatcher); err != nil {
+			return err
+		}
+	}
+	n.web.server, err = web_.New(cfg)
 	if err != nil {
 		return err
 	}
@@ -190,7 +201,7 @@ func (n *Node) serveWeb() {
 	n.go_(n.backups.shipper.Run)
 	n.web.service.Attach(n.access)
 	n.started.Store(true)
-	n.web.server.Open()
+	n.web.backend.Starting.Store(false)
 	n.note(api.EventInfo, "start", "", "the location serves at %s, version %s", n.URL(), Version)
 }
 

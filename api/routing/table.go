@@ -9,7 +9,6 @@ package routing
 
 import (
 	"context"
-	"net"
 	"sync"
 	"time"
 
@@ -23,18 +22,10 @@ const Owner = ""
 // Fabric names a fabric.
 type Fabric struct{ Tenant, Name string }
 
-// Peers reaches the other machines. A method that returns false has sent and written nothing, and has paused briefly; the
-// caller then routes again.
-type Peers interface {
-	// ForwardMQTT returns when the connection has ended.
-	ForwardMQTT(ctx context.Context, conn net.Conn, machine string) bool
-}
-
 // Config is what a Table needs of its machine.
 type Config struct {
 	Self  string // the name of this machine, or Owner
 	Clock env.Clock
-	Peers Peers
 	// Sync waits until this machine has every write that the location acknowledged before the call. It is nil on the owner.
 	Sync func(context.Context) error
 	// Readable opens this machine's read replica of a fabric if necessary, and reports whether it can answer reads.
@@ -160,9 +151,6 @@ func (t *Table) Sync(ctx context.Context) error {
 	}
 	return t.cfg.Sync(ctx)
 }
-
-// Peers returns the transport to the other machines.
-func (t *Table) Peers() Peers { return t.cfg.Peers }
 
 // Charge adds to the load of a fabric that exists.
 func (t *Table) Charge(f Fabric, work time.Duration) {

@@ -66,6 +66,15 @@ func TestEnterFindsTheMachine(t *testing.T) {
 	}
 }
 
+// attach begins a long-lived visit once the fabric has moved.
+func attach(t *testing.T, table *Table) (lifetime context.Context, leave func()) {
+	t.Helper()
+	v := new(Visit)
+	expect(t, table.AwaitMove(t.Context(), shop), nil)
+	expect(t, table.Enter(v, shop, NeedWritable), nil)
+	return v.MarkLongLived(), v.Leave
+}
+
 // Drain waits for short requests and ends long-lived connections. New requests then wait until Set assigns the fabric to a machine.
 func TestDrainHoldsRequestsUntilSet(t *testing.T) {
 	t.Parallel()
@@ -74,8 +83,7 @@ func TestDrainHoldsRequestsUntilSet(t *testing.T) {
 		var short Visit
 		expect(t, table.Enter(&short, shop, NeedWritable), nil)
 		time.AfterFunc(time.Second, func() { short.Finish(RequestWork) })
-		lifetime, leave, err := table.Attach(t.Context(), shop)
-		expect(t, err, nil)
+		lifetime, leave := attach(t, table)
 		context.AfterFunc(lifetime, leave)
 		expect(t, drain(table, false), nil)
 		expect(t, lifetime.Err(), context.Canceled)
@@ -84,8 +92,7 @@ func TestDrainHoldsRequestsUntilSet(t *testing.T) {
 		}
 		expect(t, table.Enter(new(Visit), shop, NeedReadable), ErrMoving)
 		time.AfterFunc(time.Second, func() { table.Set(shop, Owner) })
-		lifetime, _, err = table.Attach(t.Context(), shop)
-		expect(t, err, nil)
+		lifetime, _ = attach(t, table)
 		expect(t, lifetime.Err(), nil)
 	})
 }
@@ -95,7 +102,7 @@ func TestOnlyAForcedDrainEndsWork(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		table, leases := NewTable(Config{Clock: env.RealClock()}), leaseSet{}
 		table.SetLeases(leases)
-		lifetime, _, _ := table.Attach(t.Context(), shop)
+		lifetime, _ := attach(t, table)
 		aborted, abort := context.WithCancel(t.Context())
 		v := Visit{Abort: abort}
 		expect(t, table.Enter(&v, shop, NeedWritable), nil)

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"sync"
 	"time"
 )
 
@@ -142,23 +141,5 @@ func (t *Table) AwaitMove(ctx context.Context, f Fabric) error {
 		return nil
 	case <-ctx.Done():
 		return ctx.Err()
-	}
-}
-
-// Attach begins the visit of a long-lived connection, first waiting for any move to finish. When lifetime ends, the connection
-// must end and call leave, which may be called more than once. ctx bounds only the wait. The error is *WrongMachineError or
-// that of ctx.
-func (t *Table) Attach(ctx context.Context, f Fabric) (lifetime context.Context, leave func(), err error) {
-	v := new(Visit)
-	for {
-		if err = t.Enter(v, f, NeedWritable); err == nil {
-			return v.MarkLongLived(), sync.OnceFunc(v.Leave), nil
-		}
-		if errors.Is(err, ErrMoving) {
-			err = t.AwaitMove(ctx, f)
-		}
-		if err != nil {
-			return nil, nil, err
-		}
 	}
 }

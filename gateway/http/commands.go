@@ -27,7 +27,7 @@ func run[C command.Command[C, R], R any](q *request, cmd C) (R, error) {
 
 // serveCommand answers a request as a command. Otherwise it has no effect, and returns the request to serve as an opaque one.
 func (s *Server) serveCommand(w http.ResponseWriter, hr *http.Request) (opaque *http.Request) {
-	if hr.ContentLength < 0 || hr.ContentLength > min(maxShortBodyBytes, s.bodyBytes) || len(hr.Header["Expect"]) > 0 || s.starting.Load() {
+	if hr.ContentLength < 0 || hr.ContentLength > min(maxShortBodyBytes, s.bodyBytes) || len(hr.Header["Expect"]) > 0 || s.backend.Starting.Load() {
 		return hr
 	}
 	q := s.begin(w, hr)

@@ -382,7 +382,7 @@ func TestBothOnOnePort(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
 	cert, roots := certificate(t)
-	w.server.port = newPort(&Config{TLS: &tls.Config{Certificates: []tls.Certificate{cert}}}, w.server.clock, w.server.speakMQTT)
+	w.server.port = newPort(&Config{TLS: &tls.Config{Certificates: []tls.Certificate{cert}}}, w.server.clock)
 	address := w.listen()
 	client := &http.Client{Transport: &http.Transport{TLSClientConfig: &tls.Config{RootCAs: roots, ServerName: "localhost"}, DisableKeepAlives: true}}
 	for _, scheme := range []string{"http://", "https://", "http://", "https://"} {

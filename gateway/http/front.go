@@ -28,13 +28,10 @@ type Front struct {
 	multiplexer *multiplex.Server // nil without multiplexing
 }
 
-// NewFront returns a Front that uses the logger and connection settings of cfg. notReady says why a load balancer should avoid this
-// machine, or returns "". mqtt serves a connection until it ends.
-func NewFront(cfg Config, d *dispatch.Dispatcher, notReady func() string, mqtt func(net.Conn)) *Front {
-	port := newPort(&cfg, env.RealClock(), func(conn net.Conn) bool {
-		mqtt(conn)
-		return true
-	})
+// NewFront returns a Front that uses the logger, protocols and connection settings of cfg. notReady says why a load balancer should avoid this
+// machine, or returns "".
+func NewFront(cfg Config, d *dispatch.Dispatcher, notReady func() string) *Front {
+	port := newPort(&cfg, env.RealClock())
 	handler := withConnDeadlines(func(w http.ResponseWriter, hr *http.Request) {
 		if live, isProbe := healthProbe(hr); isProbe {
 			if reason := notReady(); reason != "" {
@@ -94,9 +91,6 @@ func (f *Front) Shutdown(ctx context.Context) {
 		_ = f.http.Close() // its error would only repeat that of Shutdown
 	}
 }
-
-// TryMQTT serves a connection that a Front has received. It returns false without effect during a shutdown.
-func (s *Server) TryMQTT(conn net.Conn) bool { return s.streams.Err() == nil && s.speakMQTT(conn) }
 
 // healthProbe reports whether a request asks for a health page, and whether that is the one for liveness.
 func healthProbe(hr *http.Request) (liveness, ok bool) {

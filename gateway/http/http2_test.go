@@ -22,7 +22,7 @@ import (
 func (w *world) serveTLS(t *testing.T) (address string, client *http.Client, dialed *atomic.Int64) {
 	t.Helper()
 	cert, roots := certificate(t)
-	w.server.port = newPort(&Config{TLS: &tls.Config{Certificates: []tls.Certificate{cert}}}, w.server.clock, w.server.speakMQTT)
+	w.server.port = newPort(&Config{TLS: &tls.Config{Certificates: []tls.Certificate{cert}}}, w.server.clock)
 	dialed = new(atomic.Int64)
 	transport := &http.Transport{ForceAttemptHTTP2: true, TLSClientConfig: &tls.Config{RootCAs: roots, ServerName: "localhost"},
 		DialContext: func(ctx context.Context, network, address string) (net.Conn, error) {

@@ -125,6 +125,10 @@ func (m *testMachine) Peer(name string) dispatch.Peer {
 	return to
 }
 
+func (m *testMachine) Tunnel(context.Context, string, bool, net.Conn) error {
+	return dispatch.ErrDeclined
+}
+
 func (m *testMachine) Call(ctx context.Context, message []byte) ([]byte, error) {
 	return m.server.backend.Dispatcher.Receive(ctx, message), nil
 }

@@ -147,7 +147,7 @@ func (o *opaque) replaceOneTimePassword(authorization string) {
 func (s *Server) followerMayAnswer(hr *http.Request) bool {
 	q := request{hr: hr, query: query(hr.URL.RawQuery)}
 	switch {
-	case s.starting.Load() || hr.Method == http.MethodOptions || q.async() != "" || s.pages.at(hr.URL.Path) != nil || q.path.cut(hr.URL) != nil:
+	case s.backend.Starting.Load() || hr.Method == http.MethodOptions || q.async() != "" || s.pages.at(hr.URL.Path) != nil || q.path.cut(hr.URL) != nil:
 		return false
 	case !api.IsViaOwner(hr.Context()) && (q.basic() || !s.hostServed(hr.Host)): // only the owner throttles passwords
 		return false

@@ -29,7 +29,7 @@ import (
 // Config is what the node gives.
 type Config struct {
 	Service *api.Service
-	// Backend is that of the Service. It may be nil in a location of one machine.
+	// Backend is that of the Service. It may be nil in a location of one machine. While it is Starting, only the health pages answer.
 	Backend *dispatch.Backend
 	Log     *slog.Logger
 	// Registry is what /metrics shows; the server adds its own to it.
@@ -42,7 +42,7 @@ type Config struct {
 	Fabrics Fabrics
 	// TLS, when set, is offered on the same port as plain HTTP.
 	TLS *tls.Config
-	// AskCertificates asks clients of MQTT over TLS for a certificate.
+	// AskCertificates asks clients of the Protocols over TLS for a certificate.
 	AskCertificates bool
 	// PlainRefused leaves TLS only.
 	PlainRefused bool
@@ -57,13 +57,11 @@ type Config struct {
 	Connections int
 	// Spools holds the temporary files of imports and exports; nil is the temporary folder of the system.
 	Spools *spool.Folder
-	// Starting lets only the health pages answer until Open.
-	Starting bool
 	// Pages are for browsers, by the first segment of the path (as "console"; empty for the root). They get the whole path,
 	// need no credentials, and may use GET and HEAD. What is nil is not there.
 	Pages map[string]http.Handler
-	// MQTT speaks with clients of that protocol, on the same port. It returns when the connection has ended, soon after the context.
-	MQTT func(ctx context.Context, conn net.Conn)
+	// Protocols share the port with HTTP.
+	Protocols []listen.Protocol
 }
 
 // Server answers HTTP at one location.
@@ -86,16 +84,14 @@ type Server struct {
 	regions   regionRelay
 	sites     siteHandler
 	subjects  subjectLimitsHandler
-	mqtt      func(ctx context.Context, conn net.Conn)
 	spools    *spool.Folder
 	decoders  decoderSlots
 	region    [1]string
 	requests  atomic.Uint64
 	ending
-	under    underway
-	pool     sync.Pool
-	jobs     sync.WaitGroup // requests in the background
-	starting atomic.Bool
+	under underway
+	pool  sync.Pool
+	jobs  sync.WaitGroup // requests in the background
 }
 
 // ending is what streams end by.
@@ -114,8 +110,7 @@ const (
 
 // New makes a server. Serve starts it.
 func New(cfg Config) (*Server, error) {
-	s := &Server{service: cfg.Service, clock: env.RealClock(), log: cfg.Log, pages: pages{handlers: cfg.Pages}, mqtt: cfg.MQTT, machines: cfg.Machines, fabrics: cfg.Fabrics}
-	s.starting.Store(cfg.Starting)
+	s := &Server{service: cfg.Service, clock: env.RealClock(), log: cfg.Log, pages: pages{handlers: cfg.Pages}, machines: cfg.Machines, fabrics: cfg.Fabrics}
 	s.sites, s.subjects = siteHandler{&cfg.Service.Sites, plainHost(cfg.SiteDomain)}, subjectLimitsHandler{cfg.Service.SubjectLimits}
 	s.spools = cmp.Or(cfg.Spools, &spool.Folder{})
 	if s.log == nil {
@@ -124,7 +119,7 @@ func New(cfg Config) (*Server, error) {
 	if cfg.PlainRefused && cfg.TLS == nil {
 		return nil, errors.New("http: refusing plain HTTP needs a TLS configuration")
 	}
-	s.port = newPort(&cfg, s.clock, s.speakMQTT)
+	s.port = newPort(&cfg, s.clock)
 	s.hosts = make(map[string]bool, 2*len(cfg.Hosts))
 	for _, h := range cfg.Hosts {
 		h = plainHost(h)
@@ -175,13 +170,13 @@ func newHTTPServer(handler http.Handler, markUsed func(net.Conn), log *slog.Logg
 		Protocols: protocols(), HTTP2: streams(), MaxHeaderBytes: headerBytes, ConnState: connState, ConnContext: listen.WithConn, ErrorLog: slog.NewLogLogger(complaints{log.Handler()}, slog.LevelDebug)}
 }
 
-func newPort(cfg *Config, clock env.Clock, mqtt func(net.Conn) bool) *listen.Port {
+func newPort(cfg *Config, clock env.Clock) *listen.Port {
 	connections := cfg.Connections
 	if connections <= 0 {
 		connections = 10_000
 	}
-	return listen.New(listen.Config{Connections: connections, TLS: offered(cfg.TLS), AskCertificates: cfg.AskCertificates, TLSOnly: cfg.PlainRefused, Clock: clock,
-		Protocols: []listen.Protocol{{FirstByte: mqttConnect, Serve: mqtt}}})
+	return listen.New(listen.Config{Connections: connections, TLS: offered(cfg.TLS, cfg.Protocols), AskCertificates: cfg.AskCertificates, TLSOnly: cfg.PlainRefused, Clock: clock,
+		Protocols: cfg.Protocols})
 }
 
 // Serve answers on a listener until Shutdown; it returns nil then.
@@ -192,9 +187,6 @@ func (s *Server) Serve(l net.Listener) error {
 	}
 	return fmt.Errorf("serving HTTP on %s: %w", l.Addr(), err)
 }
-
-// Open begins to answer everything, on a server that was made Starting.
-func (s *Server) Open() { s.starting.Store(false) }
 
 // Shutdown stops accepting, ends the streams and closes connections that never
 // asked anything, then waits for other requests: for 2 seconds or until the
@@ -220,20 +212,6 @@ func (s *Server) Shutdown(ctx context.Context) error {
 	}
 	s.jobs.Wait() // they were told to end
 	return nil
-}
-
-// speakMQTT serves a client of MQTT until its connection ends; false if that protocol is not served.
-func (s *Server) speakMQTT(c net.Conn) bool {
-	if s.mqtt == nil {
-		return false
-	}
-	if s.starting.Load() {
-		return true // the connection is closed, and the client tries again; an answer in HTTP would be a malformed packet to it
-	}
-	s.under.lock.RLock()
-	defer s.under.lock.RUnlock()
-	s.mqtt(s.streams, c)
-	return true
 }
 
 // serve answers a request of a connection.
@@ -298,9 +276,6 @@ func (u *underway) close(ctx context.Context) bool {
 	}
 }
 
-// mqttConnect is the first byte of a client that speaks MQTT. No request begins with it.
-const mqttConnect = 0x10
-
 // streams bounds a connection of HTTP/2. The requests that may be under way in it are the feeds of a page, however many, and
 // what it asks beside them. As much of uploads may wait to be read as the library allows: a line over an ocean needs it.
 func streams() *http.HTTP2Config {
@@ -308,13 +283,16 @@ func streams() *http.HTTP2Config {
 	return &http.HTTP2Config{MaxConcurrentStreams: 250, MaxReceiveBufferPerConnection: window, MaxReceiveBufferPerStream: window}
 }
 
-// offered is a TLS configuration that lets clients choose HTTP/2.
-func offered(cfg *tls.Config) *tls.Config {
+// offered is a TLS configuration that lets clients choose HTTP/2, or one of the other protocols.
+func offered(cfg *tls.Config, others []listen.Protocol) *tls.Config {
 	if cfg == nil || len(cfg.NextProtos) > 0 {
 		return cfg
 	}
 	cfg = cfg.Clone()
-	cfg.NextProtos = []string{"h2", "http/1.1", "mqtt"}
+	cfg.NextProtos = []string{"h2", "http/1.1"}
+	for _, p := range others {
+		cfg.NextProtos = append(cfg.NextProtos, p.Name)
+	}
 	return cfg
 }
 
@@ -348,7 +326,7 @@ func (s *Server) answer(q *request) {
 		return
 	}
 	route := q.route
-	if s.starting.Load() {
+	if s.backend.Starting.Load() {
 		route = q.routeStarting
 	} else if isSite {
 		q.run(s.routes.byID["visitSite"])

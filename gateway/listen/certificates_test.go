@@ -1,6 +1,7 @@
 package listen
 
 import (
+	"context"
 	"crypto/ed25519"
 	"crypto/tls"
 	"crypto/x509"
@@ -35,11 +36,10 @@ func TestBrowsersAreNotAskedForCertificates(t *testing.T) {
 		{[]string{"h2", "http/1.1"}, true, false}, {[]string{"http/1.1"}, true, false}, {nil, false, false},
 	} {
 		presented, asked := 0, false
-		serve := func(conn net.Conn) bool {
+		serve := func(_ context.Context, conn net.Conn) {
 			presented = len(conn.(*prefixConn).PeerCertificates())
-			return true
 		}
-		port := New(Config{Connections: 1, Clock: env.RealClock(), AskCertificates: c.ask, Protocols: []Protocol{{FirstByte: '!', Serve: serve}},
+		port := New(Config{Connections: 1, Clock: env.RealClock(), AskCertificates: c.ask, Protocols: []Protocol{{Detect: func(first byte) bool { return first == '!' }, ServeConn: serve}},
 			TLS: &tls.Config{Certificates: []tls.Certificate{pair}, NextProtos: []string{"h2", "http/1.1", "mqtt"}, SessionTicketsDisabled: true}})
 		near, far := net.Pipe()
 		client := tls.Client(near, &tls.Config{RootCAs: roots, ServerName: "localhost", NextProtos: c.protocols,

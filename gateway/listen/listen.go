@@ -5,12 +5,14 @@
 package listen
 
 import (
+	"context"
 	"crypto/tls"
 	"errors"
 	"io"
 	"net"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"github.com/selvedge-db/selvedge/internal/env"
 	"github.com/selvedge-db/selvedge/internal/env/rawsocket"
@@ -28,22 +30,26 @@ type Config struct {
 	Protocols      []Protocol // the caller of Accept serves every connection that none of these takes
 }
 
-// Protocol is a protocol that is identified by the first byte of a connection,
-// after TLS decryption.
+// Protocol is a gateway that takes whole connections.
 type Protocol struct {
-	FirstByte byte
-	// Serve returns when the connection has ended. It returns false at once if the protocol is not available.
-	Serve func(net.Conn) bool
+	// Name identifies the protocol in TLS (ALPN), and between the machines of a location.
+	Name string
+	// Detect recognises the first byte of a client, after TLS decryption. The first protocol that does so gets the connection.
+	Detect func(first byte) bool
+	// ServeConn gets the connection from its first byte and without a deadline, so it must bound the wait for a silent client. The
+	// connection is closed when it returns. A shutdown closes it too, and ends the context.
+	ServeConn func(context.Context, net.Conn)
 }
 
 // Port holds the connections of any number of listeners under one limit.
 type Port struct {
 	cfg   Config
 	slots chan struct{}
+	open  context.Context // ends with CloseUnused
+	stop  context.CancelFunc
 
-	mu           sync.Mutex
-	unused       map[*conn]struct{} // connections that MarkUsed has not seen
-	unusedClosed bool               // CloseUnused was called
+	mu     sync.Mutex
+	unused map[*conn]struct{} // connections that MarkUsed has not seen
 }
 
 // New makes a port.
@@ -51,7 +57,8 @@ func New(cfg Config) *Port {
 	if cfg.TLS != nil && cfg.AskCertificates {
 		cfg.TLS = requestClientCertificates(cfg.TLS)
 	}
-	return &Port{cfg: cfg, slots: make(chan struct{}, cfg.Connections), unused: map[*conn]struct{}{}}
+	open, stop := context.WithCancel(context.Background())
+	return &Port{cfg: cfg, open: open, stop: stop, slots: make(chan struct{}, cfg.Connections), unused: map[*conn]struct{}{}}
 }
 
 // Listener wraps a listener. Its connections read and write decrypted bytes.
@@ -75,12 +82,12 @@ func (p *Port) MarkUsed(c net.Conn) {
 	delete(p.unused, wrapped)
 }
 
-// CloseUnused closes the connections that have carried no request, and all that are accepted later. Without it, the shutdown of an
-// HTTP server waits for them.
+// CloseUnused closes the connections that have carried no request, those of the Protocols, and all that are accepted later. Without it,
+// the shutdown of an HTTP server waits for them.
 func (p *Port) CloseUnused() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.unusedClosed = true
+	p.stop()
 	for c := range p.unused {
 		_ = c.Conn.Close() // its reader fails and then frees the slot
 	}
@@ -89,7 +96,7 @@ func (p *Port) CloseUnused() {
 func (p *Port) register(c *conn) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if p.unusedClosed {
+	if p.open.Err() != nil {
 		_ = c.Conn.Close()
 		return
 	}
@@ -189,7 +196,9 @@ func (c *conn) detect(b []byte) (int, error) {
 		return 0, errTLSRequired
 	}
 	for _, p := range cfg.Protocols {
-		if n > 0 && b[0] == p.FirstByte && p.Serve(newPrefixConn(plain, b[:n])) {
+		if n > 0 && p.Detect(b[0]) {
+			_ = plain.SetReadDeadline(time.Time{}) // the caller of Read has set one for its own protocol
+			p.ServeConn(c.port.open, newPrefixConn(plain, b[:n]))
 			return 0, io.EOF
 		}
 	}

@@ -1,11 +1,13 @@
 package listen
 
 import (
+	"context"
 	"errors"
 	"io"
 	"net"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"github.com/selvedge-db/selvedge/internal/env"
 )
@@ -38,13 +40,9 @@ func TestFirstByteSelectsProtocol(t *testing.T) {
 		{text: "!one", available: true, tlsOnly: true, err: errTLSRequired},
 	} {
 		var served []byte
-		serve := func(c net.Conn) bool {
-			if test.available {
-				served, _ = io.ReadAll(c)
-			}
-			return test.available
-		}
-		port := New(Config{Connections: 1, TLSOnly: test.tlsOnly, Clock: env.RealClock(), Protocols: []Protocol{{FirstByte: '!', Serve: serve}}})
+		p := Protocol{Detect: func(first byte) bool { return test.available && first == '!' },
+			ServeConn: func(_ context.Context, c net.Conn) { served, _ = io.ReadAll(c) }}
+		port := New(Config{Connections: 1, TLSOnly: test.tlsOnly, Clock: env.RealClock(), Protocols: []Protocol{p}})
 		c, err := port.Listener(fakeListener{text: test.text}).Accept()
 		if err != nil {
 			t.Fatal(err)
@@ -76,6 +74,34 @@ func TestAcceptWaitsForFreeSlot(t *testing.T) {
 		}
 		if n := port.SlotsInUse(); n != 0 || len(port.unused) != 0 {
 			t.Errorf("%d slots and %d connections remain", n, len(port.unused))
+		}
+	})
+}
+
+type oneConnListener struct {
+	net.Listener
+	conn net.Conn
+}
+
+func (l oneConnListener) Accept() (net.Conn, error) { return l.conn, nil }
+
+func TestProtocolLastsUntilShutdown(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		ended := make(chan error)
+		p := Protocol{Detect: func(byte) bool { return true }, ServeConn: func(ctx context.Context, c net.Conn) {
+			_, _ = io.ReadAll(c)
+			ended <- ctx.Err()
+		}}
+		port := New(Config{Connections: 1, Clock: env.RealClock(), Protocols: []Protocol{p}})
+		near, far := net.Pipe()
+		c, _ := port.Listener(oneConnListener{conn: far}).Accept()
+		_ = c.SetReadDeadline(time.Now().Add(time.Second))
+		go func() { _, _ = io.ReadAll(c) }()
+		_, _ = io.WriteString(near, "!")
+		time.AfterFunc(time.Hour, port.CloseUnused)
+		if <-ended == nil {
+			t.Error("the connection has ended before the shutdown")
 		}
 	})
 }

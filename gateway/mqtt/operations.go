@@ -13,11 +13,6 @@ var connectOperation = operation.Spec{
 	Data:     true, // needs the fabric's contents, so it is served by the machine that runs the fabric
 }
 
-// identifyOperation only authenticates the client, to learn which tenant's fabric the connection must be routed to. Unlike
-// connectOperation, it can run on any machine of the location.
-var identifyOperation = operation.Spec{ID: connectOperation.ID, Right: operation.Authenticated, Scope: operation.OfNothing, Unmetered: true,
-	Regional: operation.ByHeader}
-
 // Packets are authorised as the equivalent HTTP operations, so that a role
 // which denies one denies both.
 var (

@@ -13,8 +13,7 @@ import (
 	"github.com/mochi-mqtt/server/v2/packets"
 
 	"github.com/selvedge-db/selvedge/api"
-	"github.com/selvedge-db/selvedge/api/routing"
-	"github.com/selvedge-db/selvedge/region"
+	"github.com/selvedge-db/selvedge/dispatch"
 )
 
 // A location may consist of several machines: a leader and its followers. Each fabric runs on one of them, and can move to another.
@@ -33,17 +32,13 @@ func (o clientAddress) host() string { return o.address.Addr().Unmap().String() 
 // page can connect from a loopback address. No MQTT packet begins with this byte.
 const notLocalMarker = 0
 
-// errForwarded ends a connection that another machine has served.
-var errForwarded = errors.New("the connection was forwarded to another machine")
-
 // readConnect reads the first packet. In a location of several machines it also returns the bytes to replay at another one.
 func (n *session) readConnect() (first *packets.Packet, replay []byte, err error) {
-	routes := n.server.service.Routes
-	if routes == nil {
+	if n.server.service.Routes == nil {
 		first, err = readNewPacket(n.in, 0, maxConnectBytes)
 		return first, nil, err
 	}
-	if routes.Follower() {
+	if api.IsViaOwner(n.ctx) {
 		if head, err := n.in.Peek(1); err == nil && head[0] == notLocalMarker {
 			_, _ = n.in.Discard(1)
 			n.peer.local = false
@@ -57,56 +52,26 @@ func (n *session) readConnect() (first *packets.Packet, replay []byte, err error
 	return first, in.recorded, err
 }
 
-// route returns nil if this machine runs the client's fabric. A later move of the fabric then calls shutDown, and waits for detach.
-// If another machine runs it, the leader proxies the connection until it ends and returns errForwarded; a follower refuses the client.
-func (n *session) route(p *packets.ConnectParams, replay []byte, shutDown func()) error {
-	routes := n.server.service.Routes
-	ctx, cancel := context.WithTimeout(n.ctx, n.server.service.Limits().Deadline)
-	defer cancel()
-	if routes.Sync(ctx) != nil {
+// attach returns nil if this machine runs the client's fabric. A later move of the fabric then calls shutDown, and waits for detach.
+func (n *session) attach(p *packets.ConnectParams, replay []byte, shutDown func()) error {
+	backend := n.server.backend
+	client := backend.Dispatcher.NewSession(n.peer.host())
+	client.Envelope = n.envelopeOf(p)
+	pinned, err := client.Attach(n.ctx, dispatch.Connection{
+		Protocol:   protocolName,
+		Conn:       &replayedConn{Conn: n.conn, in: io.MultiReader(bytes.NewReader(replay), n.in), client: n.peer.address},
+		Operation:  connectOperation.ID,
+		BlocksMove: p.WillFlag, // a move would publish the will, as if the device had failed
+		Backend:    backend,
+	})
+	if e, ok := errors.AsType[*api.Error](err); ok && (e.Code == api.ShuttingDown || e.Code == api.DeadlineExceeded) {
 		return packets.ErrServerUnavailable
 	}
-	fabric, err := n.identify(ctx, p)
 	if err != nil {
 		return err
 	}
-	for ctx.Err() == nil {
-		lifetime, leave, err := routes.Attach(ctx, fabric)
-		if err == nil {
-			release := func() {}
-			// Block all but forced moves: a move would publish the client's last will, as if the device had failed.
-			if p.WillFlag {
-				release = routes.MarkBusy(fabric)
-			}
-			n.attachment = newAttachment(lifetime, func() { release(); leave() }, shutDown)
-			return nil
-		}
-		var elsewhere *routing.WrongMachineError
-		if !errors.As(err, &elsewhere) || routes.Follower() {
-			break
-		}
-		conn := &replayedConn{Conn: n.conn, in: io.MultiReader(bytes.NewReader(replay), n.in), client: n.peer.address}
-		if routes.Peers().ForwardMQTT(n.ctx, conn, elsewhere.Machine) {
-			return errForwarded
-		}
-	}
-	return packets.ErrServerUnavailable
-}
-
-// identify authenticates the client to learn its tenant. It neither uses the fabric nor counts the connection, and audits only a refusal.
-func (n *session) identify(ctx context.Context, p *packets.ConnectParams) (routing.Fabric, error) {
-	envelope := n.envelopeOf(p)
-	if envelope.Fabric == "" {
-		envelope.Fabric = api.SystemFabric
-	}
-	fabricName := envelope.Fabric
-	if envelope.Region != "" {
-		fabricName = region.FabricName(fabricName, envelope.Region)
-	}
-	r := api.Request{Operation: &identifyOperation, Envelope: &envelope, Call: new(api.Call), Peer: n.peer.host(), NotFoundIsRefusal: true}
-	err := n.server.service.Open(ctx, &r)
-	r.Close(err)
-	return routing.Fabric{Tenant: r.Call.Tenant, Name: fabricName}, err
+	n.attachment = newAttachment(pinned.Lifetime, pinned.Release, shutDown)
+	return nil
 }
 
 // syncAccess makes a follower catch up with the leader, and rechecks the client's permissions, which may just have been revoked.

@@ -20,6 +20,7 @@ import (
 
 	"github.com/selvedge-db/selvedge/api"
 	"github.com/selvedge-db/selvedge/api/routing"
+	"github.com/selvedge-db/selvedge/dispatch"
 	"github.com/selvedge-db/selvedge/internal/env"
 )
 
@@ -28,21 +29,53 @@ var brokerFabric = routing.Fabric{Tenant: "demo", Name: "_system"}
 // delegate fakes machine "b" of a location with several machines. It runs the fabric in place of the leader (the owner), so the
 // broker forwards its clients there.
 type delegate struct {
-	routing.Peers
+	dispatch.Peer
+	owner                  *testMachine
 	server                 *Server
 	routes                 *routing.Table
 	forwarded              atomic.Int32
 	unreachable, ownerLost atomic.Bool
 }
 
-func (d *delegate) ForwardMQTT(ctx context.Context, conn net.Conn, _ string) bool {
+func (d *delegate) Tunnel(ctx context.Context, _ string, viaOwner bool, conn net.Conn) error {
 	if d.unreachable.Load() {
-		time.Sleep(time.Second)
-		return false
+		return dispatch.ErrDeclined
 	}
 	d.forwarded.Add(1)
-	d.server.Serve(ctx, conn)
-	return true
+	to := d.server.backend.Dispatcher
+	to.ServeTunnel(ctx, conn, viaOwner, Protocol(to).ServeConn)
+	return nil
+}
+
+// testMachine is a dispatch.Transport and its dispatch.Fence.
+type testMachine struct {
+	dispatch.Transport
+	server  *Server
+	peer    dispatch.Peer
+	deposed atomic.Bool
+}
+
+func newTestMachine(t *testing.T, service *api.Service, peer dispatch.Peer) *testMachine {
+	m, log := &testMachine{peer: peer}, slog.New(slog.DiscardHandler)
+	var err error
+	m.server, err = New(Config{Service: service, Backend: dispatch.NewBackend(service, dispatch.New(m, log), log), Log: log, Registry: prometheus.NewRegistry()})
+	must(t, err)
+	return m
+}
+
+func (m *testMachine) Backend() (*dispatch.Backend, dispatch.Fence) { return m.server.backend, m }
+func (m *testMachine) Peer(string) dispatch.Peer                    { return m.peer }
+func (m *testMachine) Confirm(context.Context) error                { return m.Err() }
+
+func (m *testMachine) Pause(ctx context.Context) bool {
+	return env.Sleep(ctx, env.RealClock(), time.Second) == nil
+}
+
+func (m *testMachine) Err() error {
+	if m.deposed.Load() {
+		return errors.New("deposed")
+	}
+	return nil
 }
 
 func (d *delegate) sync(context.Context) error {
@@ -56,11 +89,10 @@ func (d *delegate) sync(context.Context) error {
 func addDelegate(b *broker) *delegate {
 	d := &delegate{}
 	d.routes = routing.NewTable(routing.Config{Self: "b", Clock: env.RealClock(), Sync: d.sync})
-	b.service.Routes = routing.NewTable(routing.Config{Clock: env.RealClock(), Peers: d})
+	b.service.Routes = routing.NewTable(routing.Config{Clock: env.RealClock()})
 	service := api.New(api.Config{Planet: b, Access: b.access, Env: env.Real(), Routes: d.routes})
-	var err error
-	d.server, err = New(Config{Service: service, Log: slog.New(slog.DiscardHandler), Registry: prometheus.NewRegistry()})
-	must(b.t, err)
+	d.owner = newTestMachine(b.t, b.service, d)
+	b.server, d.server = d.owner.server, newTestMachine(b.t, service, d).server
 	b.t.Cleanup(func() { d.server.Close(); service.Close() })
 	d.routes.Set(brokerFabric, "b")
 	b.service.Routes.Set(brokerFabric, "b")
@@ -107,6 +139,29 @@ func TestRouteRefusesWithoutTheFabric(t *testing.T) {
 		b.service.Routes.Set(brokerFabric, routing.Owner)
 		time.Sleep(time.Second)
 		p.expect("CONNACK 00")
+	})
+}
+
+// A tunnel to the new owner could not say that the client is a web page.
+func TestRouteRefusesAtADeposedOwner(t *testing.T) {
+	t.Parallel()
+	withBroker(t, func(_ *testing.T, b *broker) {
+		addDelegate(b).owner.deposed.Store(true)
+		b.handshake(connectPacket{level: 5, client: "a"}, "CONNACK 88")
+	})
+}
+
+func TestRouteDrainEndsConnectionsDespiteDelayedWills(t *testing.T) {
+	t.Parallel()
+	withBroker(t, func(t *testing.T, b *broker) {
+		d := addDelegate(b)
+		connected := b.mustHandshake(delayedWillConnect("a", 600, 600))
+		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+		defer cancel()
+		if !d.server.backend.Drain(ctx) || len(d.server.sessions) > 0 {
+			t.Error("the session has outlived its backend")
+		}
+		connected.expect("DISCONNECT 8b", "closed")
 	})
 }
 

@@ -22,6 +22,7 @@ import (
 	"github.com/selvedge-db/selvedge/api/credential"
 	"github.com/selvedge-db/selvedge/api/mqttstore"
 	"github.com/selvedge-db/selvedge/dispatch"
+	"github.com/selvedge-db/selvedge/gateway/listen"
 	"github.com/selvedge-db/selvedge/internal/env"
 )
 
@@ -63,6 +64,22 @@ const (
 	largeReadBuffer = 4 << 10
 )
 
+// protocolName also names the tunnels between machines, so all versions must agree on it.
+const protocolName = "mqtt"
+
+// Protocol serves MQTT on the client ports of a machine. A connection belongs to the Server of one backend, and ends with it.
+func Protocol(d *dispatch.Dispatcher) listen.Protocol {
+	serve := func(ctx context.Context, conn net.Conn) {
+		held, err := d.AttachToBackend(ctx, protocolName, conn)
+		if err != nil { // unless it was tunnelled, the client connects again
+			return
+		}
+		defer held.Release()
+		held.Backend.Gateway(protocolName).(*Server).Serve(held.Lifetime, conn)
+	}
+	return listen.Protocol{Name: protocolName, Detect: func(first byte) bool { return first == packets.Connect<<4 }, ServeConn: serve}
+}
+
 // New makes a server.
 func New(cfg Config) (*Server, error) {
 	s := &Server{service: cfg.Service, authorities: cfg.Authorities, log: cfg.Log, clock: env.RealClock(), sessions: map[string]*session{}, hubs: map[any]*hub{}}
@@ -70,6 +87,7 @@ func New(cfg Config) (*Server, error) {
 	if s.backend == nil {
 		s.backend = dispatch.NewBackend(cfg.Service, nil, cfg.Log)
 	}
+	s.backend.Register(protocolName, s)
 	s.stores = &mqttstore.Config{Service: s.service, Clock: s.clock, Log: s.log, Started: s.clock.WallMs()}
 	s.buffers.New = func() any { return new(bytes.Buffer) }
 	s.service.Sessions.Register(storedSessions{s})
@@ -101,7 +119,9 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		return // Accept has answered
 	}
 	at, err := netip.ParseAddrPort(r.RemoteAddr)
-	s.serve(r.Context(), websocket.NetConn(r.Context(), socket, websocket.MessageBinary), at, err == nil && at.Addr().Unmap().IsLoopback() && r.Header.Get("Origin") == "")
+	ctx, cancel := s.backend.UntilDrain(r.Context())
+	defer cancel()
+	s.serve(ctx, websocket.NetConn(r.Context(), socket, websocket.MessageBinary), at, err == nil && at.Addr().Unmap().IsLoopback() && r.Header.Get("Origin") == "")
 }
 
 // maxPacketBytes is the size of the largest message plus room for its topic and properties.
@@ -136,7 +156,8 @@ func (s *Server) serve(ctx context.Context, conn net.Conn, from netip.AddrPort, 
 	_ = conn.SetReadDeadline(time.Time{})
 	n.version = n.negotiate(first)
 	if err == nil && s.service.Routes != nil {
-		if err = n.route(&first.Connect, replay, shutDown); errors.Is(err, errForwarded) {
+		err = n.attach(&first.Connect, replay, shutDown)
+		if errors.Is(err, dispatch.ErrTunnelled) {
 			return
 		}
 	}

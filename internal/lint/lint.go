@@ -237,7 +237,7 @@ func (t *Tree) place(p token.Pos) string {
 func (t *Tree) Check() []Finding {
 	var out []Finding
 	for _, rule := range []func(*Tree) []Finding{
-		checkImports, checkLibraries, checkDocs, checkNames,
+		checkImports, checkRoutingImports, checkLibraries, checkDocs, checkNames,
 		checkSizes, checkCalls, checkRequestPath, checkComments, checkState, checkTests, checkScripts, checkSystemNames,
 	} {
 		out = append(out, rule(t)...)

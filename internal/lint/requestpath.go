@@ -41,3 +41,30 @@ func checkRequestPath(t *Tree) (out []Finding) {
 	}
 	return out
 }
+
+// checkRoutingImports keeps routing out of the gateways, and protocols out of routing.
+func checkRoutingImports(t *Tree) (out []Finding) {
+	for _, p := range t.Packages {
+		for _, target := range p.Imports {
+			if advice := routingImportAdvice(p.Path, target); advice != "" {
+				out = append(out, Finding{"imports", p.Path, "imports " + target + "; " + advice})
+			}
+		}
+	}
+	return out
+}
+
+// routingImportAdvice says what to do in place of an import, or returns "" if it is allowed.
+func routingImportAdvice(folder, target string) string {
+	switch {
+	case folder == "gateway/http/peer", folder == "dispatch/dispatchtest": // HTTP between peers, and the client of a test suite
+		return ""
+	case under(folder, "gateway") && underAny(target, []string{Module + "/api/routing", Module + "/api/forwarding"}):
+		return "a gateway does not route: use dispatch.Run or Session.Attach"
+	case underAny(folder, []string{"dispatch", "api/routing"}) && under(target, "net/http"):
+		return "routing serves every protocol: keep HTTP in gateway/http"
+	case under(folder, "node/machine") && under(target, Module+"/gateway") && target != Module+"/gateway/listen":
+		return "a machine knows no gateway: pass it in machine.Config"
+	}
+	return ""
+}

@@ -17,3 +17,29 @@ func TestGatewaysDoNotSkipAuthorisation(t *testing.T) {
 		}
 	}
 }
+
+func TestRoutingAndProtocolsStayApart(t *testing.T) {
+	t.Parallel()
+	for _, c := range []struct {
+		path, target string
+		refused      bool
+	}{
+		{"gateway/mqtt/x.go", Module + "/api/routing", true},
+		{"gateway/http/x.go", Module + "/api/forwarding", true},
+		{"gateway/http/x_test.go", Module + "/api/forwarding", false},
+		{"gateway/http/peer/x.go", Module + "/api/forwarding", false},
+		{"dispatch/x.go", "net/http", true},
+		{"dispatch/command/x.go", "net/http/httputil", true},
+		{"dispatch/dispatchtest/x.go", "net/http", false},
+		{"api/routing/x.go", "net/http", true},
+		{"node/machine/x.go", Module + "/gateway/http", true},
+		{"node/machine/x.go", Module + "/gateway/http/peer", true},
+		{"node/machine/x.go", Module + "/gateway/mqtt", true},
+		{"node/machine/x.go", Module + "/gateway/listen", false},
+	} {
+		found := lintSource(t, c.path, "package x\nimport _ \""+c.target+"\"")
+		if got := slices.ContainsFunc(found, func(f Finding) bool { return strings.HasPrefix(f.Text, "imports "+c.target+";") }); got != c.refused {
+			t.Errorf("%s in %s: refused %v, want %v", c.target, c.path, got, c.refused)
+		}
+	}
+}

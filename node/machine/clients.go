@@ -5,6 +5,7 @@ import (
 	"net"
 
 	"github.com/selvedge-db/selvedge/dispatch"
+	"github.com/selvedge-db/selvedge/gateway/listen"
 )
 
 // Front is a server that outlives the services of its machine.
@@ -13,32 +14,22 @@ type Front interface {
 	Shutdown(context.Context)
 }
 
-// clientRouter lets clients connect to any machine of a location.
-type clientRouter struct {
+// clientPorts lets clients connect to any machine of a location.
+type clientPorts struct {
 	state     *state
 	peers     *peers
 	direct    Front // for this machine's own clients
 	forwarded Front // for the requests that other machines pass on
 }
 
-func newClientRouter(m *Machine) *clientRouter {
-	c := &clientRouter{state: m.state, peers: m.peers}
-	c.direct, c.forwarded = m.cfg.Fronts(m.dispatcher, c.notReadyReason, c.serveMQTT)
+func newClientPorts(m *Machine, protocols []listen.Protocol) *clientPorts {
+	c := &clientPorts{state: m.state, peers: m.peers}
+	c.direct, c.forwarded = m.cfg.Fronts(m.dispatcher, c.notReadyReason, protocols)
 	return c
 }
 
-type mqttGateway interface{ TryMQTT(net.Conn) bool }
-
-// localGateway returns the gateway of the location's server if this machine runs it and is still the leader, or nil.
-func (v *view) localGateway() mqttGateway {
-	if v.location == nil || v.owner.Confirm() != nil {
-		return nil
-	}
-	return v.location.Backend().Gateway(string(httpStream)).(mqttGateway)
-}
-
 // notReadyReason returns why a load balancer should avoid this machine, or "".
-func (c *clientRouter) notReadyReason() string {
+func (c *clientPorts) notReadyReason() string {
 	v := c.state.load()
 	if v.stopping || v.removed || v.drained && v.location == nil || v.replica == nil {
 		return "this machine is not ready: " + v.unfitReason()
@@ -54,32 +45,4 @@ func (c *clientRouter) notReadyReason() string {
 		return "this machine is catching up with the others"
 	}
 	return ""
-}
-
-// serveMQTT serves or proxies an MQTT connection until it ends. If there is no owner, the client is disconnected and must reconnect.
-func (c *clientRouter) serveMQTT(conn net.Conn) {
-	ctx := c.peers.ctx
-	c.state.retryUntilRouted(ctx, func(v *view) bool {
-		if local := v.localGateway(); local != nil {
-			return local.TryMQTT(conn)
-		}
-		return c.peers.owner(v).proxyConn(ctx, mqttStream, conn)
-	})
-}
-
-// serveForwardedMQTT takes a connection that was proxied here for the leader. If another machine leads, it closes the connection.
-func (c *clientRouter) serveForwardedMQTT(ctx context.Context, conn net.Conn) {
-	defer conn.Close()
-	c.state.retryUntilRouted(ctx, func(v *view) bool {
-		local := v.localGateway()
-		return local != nil && local.TryMQTT(conn) || c.peers.owner(v) != nil
-	})
-}
-
-// serveDelegatedMQTT takes a connection that the owner has passed on, because its fabric runs here.
-func (c *clientRouter) serveDelegatedMQTT(_ context.Context, conn net.Conn) {
-	defer conn.Close()
-	if follower := c.state.load().follower; follower != nil {
-		follower.Backend().Gateway(string(httpStream)).(mqttGateway).TryMQTT(conn)
-	}
 }

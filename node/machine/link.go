@@ -21,7 +21,7 @@ import (
 // with the location's certificate. The dialler first sends a hello that names the protocol, and the reply is either empty or the reason
 // for a refusal.
 
-// streamKind identifies the protocol of a connection.
+// streamKind identifies the protocol of a connection. tunnelKind gives further kinds, which CheckProtocols keeps apart from these.
 type streamKind string
 
 const (
@@ -29,11 +29,9 @@ const (
 	controlStream streamKind = "control" // administrative calls, such as status polls and joins
 	httpStream    streamKind = "http"    // forwarded client requests
 	commandStream streamKind = "command" // forwarded commands
-	mqttStream    streamKind = "mqtt"    // an MQTT client, proxied to the leader
 	meshStream    streamKind = "mesh"    // a connection from another location, proxied to the leader
 	// followStream carries the RPCs between a follower and the Raft leader. A version that changes them must use a new kind.
-	followStream       streamKind = "follow/1"
-	delegateMQTTStream streamKind = "delegate-mqtt" // an MQTT client, proxied to the follower that runs its fabric
+	followStream streamKind = "follow/1"
 )
 
 const (

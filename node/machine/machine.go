@@ -7,7 +7,9 @@
 //
 //	state.go       what the parts of a machine share
 //	link.go        connections between machines
+//	conn.go        accepting, queueing and splicing connections
 //	control.go     what machines ask each other
+//	peer.go        the client for another machine
 //	peers.go       what this machine knows of the others
 //	stores.go      the data store and the Raft log store, and their corruption
 //	join.go        bootstrapping or joining the group, and copying the store
@@ -16,10 +18,12 @@
 //	following.go   running the services of a follower
 //	upkeep.go      periodic checks, and trimming the log
 //	membership.go  adding, promoting, draining and removing machines
-//	clients.go     routing a client's request to an API server (gateway)
-//	forward.go     passing a request on to another machine
+//	purge.go       removing erased data from the files of every machine
+//	clients.go     the servers for clients, and whether this machine is ready for them
 //	transport.go   this machine as package dispatch sees it
 //	commands.go    commands between machines
+//	tunnels.go     clients' connections between machines
+//	goaway.go      telling the others to stop forwarding to this machine
 //	meshnet.go     routing connections of other locations to the owner
 package machine
 
@@ -35,6 +39,7 @@ import (
 	"time"
 
 	"github.com/selvedge-db/selvedge/dispatch"
+	"github.com/selvedge-db/selvedge/gateway/listen"
 	"github.com/selvedge-db/selvedge/internal/env"
 	"github.com/selvedge-db/selvedge/internal/env/disk"
 	"github.com/selvedge-db/selvedge/internal/rpc"
@@ -62,8 +67,10 @@ type Config struct {
 	Env         env.Env
 	Log         *slog.Logger
 	Identity    *mesh.Identity
+	// Protocols makes the gateways besides HTTP. They must pass CheckProtocols.
+	Protocols func(*dispatch.Dispatcher) ([]listen.Protocol, error)
 	// Fronts makes the servers for this machine's clients, and for the requests that other machines proxy to it.
-	Fronts    func(d *dispatch.Dispatcher, notReady func() string, mqtt func(net.Conn)) (direct, forwarded Front)
+	Fronts    func(d *dispatch.Dispatcher, notReady func() string, protocols []listen.Protocol) (direct, forwarded Front)
 	Listeners Listeners
 	Host      Host
 }
@@ -80,6 +87,14 @@ type Listeners struct {
 	Machines net.Listener // for the other machines of this location
 	Mesh     net.Listener // for other locations
 	Clients  []net.Listener
+}
+
+func (l Listeners) close() error {
+	err := errors.Join(l.Machines.Close(), l.Mesh.Close())
+	for _, port := range l.Clients {
+		err = errors.Join(err, port.Close())
+	}
+	return err
 }
 
 // Host opens the stores and starts the services that a machine runs. Package node implements it.
@@ -135,7 +150,7 @@ type Machine struct {
 	link    *link
 	peers   *peers
 	members *Membership
-	clients *clientRouter
+	clients *clientPorts
 	control *http.Server
 
 	stop    context.CancelFunc
@@ -156,7 +171,15 @@ func Start(ctx context.Context, cfg Config) (*Machine, error) {
 	m.peers = newPeers(running, m.cfg, m.state, m.link)
 	m.members = &Membership{cfg: m.cfg, state: m.state, peers: m.peers}
 	m.dispatcher = dispatch.New(transport{m.state, m.peers}, cfg.Log)
-	m.clients = newClientRouter(m)
+	protocols, err := cfg.Protocols(m.dispatcher)
+	if err != nil {
+		m.stop()
+		return nil, errors.Join(err, cfg.Listeners.close())
+	}
+	for _, p := range protocols {
+		m.acceptTunnels(running, p)
+	}
+	m.clients = newClientPorts(m, protocols)
 	m.serve(running)
 	life := &lifecycle{machine: m, cfg: m.cfg, state: m.state, peers: m.peers}
 	m.work.Go(func() { m.fail(life.run(running)) })
@@ -186,13 +209,11 @@ func (m *Machine) serve(ctx context.Context) {
 	}
 	locations := meshRouter{m.state, m.peers}
 	for port, handle := range map[net.Listener]func(context.Context, net.Conn){
-		ports.Machines:                    m.link.accept,
-		ports.Mesh:                        locations.route,
-		m.link.listen(meshStream):         locations.deliver,
-		m.link.listen(mqttStream):         m.clients.serveForwardedMQTT,
-		m.link.listen(delegateMQTTStream): m.clients.serveDelegatedMQTT,
-		m.link.listen(commandStream):      m.serveCommands,
-		m.link.listen(followStream):       m.serveFollower,
+		ports.Machines:               m.link.accept,
+		ports.Mesh:                   locations.route,
+		m.link.listen(meshStream):    locations.deliver,
+		m.link.listen(commandStream): m.serveCommands,
+		m.link.listen(followStream):  m.serveFollower,
 	} {
 		m.work.Go(func() { acceptAll(ctx, m.cfg.Env.Clock, port, handle) })
 	}

@@ -2,21 +2,10 @@ package machine
 
 import (
 	"context"
-	"net"
 	"sync"
 
 	"github.com/selvedge-db/selvedge/store/replicated"
 )
-
-// ForwardMQTT implements routing.Peers. It proxies a connection to the named machine, and reports whether it could.
-func (m *Machine) ForwardMQTT(ctx context.Context, conn net.Conn, machine string) bool {
-	defer context.AfterFunc(ctx, func() { _ = conn.Close() })()
-	if m.peers.byName(machine).proxyConn(ctx, delegateMQTTStream, conn) {
-		return true
-	}
-	m.state.awaitChange(ctx, m.state.load(), recheckInterval)
-	return false
-}
 
 // sendGoAway tells the other machines to stop forwarding to this one, and returns when no request is on its way here, or ctx ends.
 // HTTP/1.1 has no GOAWAY frame, so a connection that looks idle here may already carry a write. If it were closed, the sender could
