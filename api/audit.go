@@ -51,6 +51,8 @@ func (r *Request) audit(err error) {
 		status = http.StatusInternalServerError
 	} else if r.Codec != nil {
 		status = r.Codec.Status()
+	} else if err == nil && r.Call.refusal != nil {
+		status = r.Call.refusal.Status
 	}
 	if !r.isAudited(r.Operation, status) {
 		return
@@ -69,6 +71,12 @@ func (r *Request) audit(err error) {
 	}
 	r.service.audit.Record(r.router().redact(e)) // every location stores the log, so data under residency rules is removed
 }
+
+// AuditAs makes the audit log treat the call as failed with an error that its result contains. The error may be nil.
+func (c *Call) AuditAs(refusal *Error) { c.refusal = refusal }
+
+// AuditAs is Call.AuditAs for the call that was split.
+func (p *PlacedRows) AuditAs(refusal *Error) { p.call.AuditAs(refusal) }
 
 // statusOf returns the HTTP status that stands for an outcome in the audit log.
 func (r *Request) statusOf(err error) int {

@@ -355,6 +355,14 @@ func (c *Call) settle(ctx context.Context, v *fabric.View) error {
 // memory.
 const readManyBodies = 2
 
+// CheckReadBytes refuses a read by keys whose documents have too many bytes.
+func (s *Service) CheckReadBytes(bytes int64) error {
+	if limit := readManyBodies * s.limits.BodyBytes; bytes > limit {
+		return Fail(ResourceLimit, "the documents have more than %d bytes: ask for fewer at once", limit)
+	}
+	return nil
+}
+
 // ReadMany gives documents by key; one that is missing has an error in its
 // place.
 func (s *Service) ReadMany(ctx context.Context, c *Call, collection string, keys []string) ([]Document, []*Error, error) {
@@ -371,20 +379,22 @@ func (s *Service) ReadMany(ctx context.Context, c *Call, collection string, keys
 		if err := s.awaitReadable(ctx, c, collection, keys...); err != nil {
 			return nil, nil, err
 		}
+	} else {
+		c.newest = true // reading nothing meets every level
 	}
 	read, done, err := c.reader()
 	if err != nil {
 		return nil, nil, err
 	}
 	docs, failed := make([]Document, len(keys)), make([]*Error, len(keys))
-	left := readManyBodies * s.limits.BodyBytes
+	var bytes int64
 	for i, key := range keys {
 		doc, found, err := read(collection, key)
-		left -= int64(len(doc.Text))
-		switch {
-		case left < 0:
+		bytes += int64(len(doc.Text))
+		switch tooLarge := s.CheckReadBytes(bytes); {
+		case tooLarge != nil:
 			_ = done(ctx)
-			return nil, nil, Fail(ResourceLimit, "the documents have more than %d bytes: ask for fewer at once", readManyBodies*s.limits.BodyBytes)
+			return nil, nil, tooLarge
 		case fabric.CodeOf(err) == fabric.BadKey, failsOneKey(err):
 			failed[i] = AsError(err)
 		case err != nil:

@@ -326,6 +326,7 @@ type Call struct {
 	Idempotency string
 	others      session.Others // what the session has seen of other fabrics, kept for the reply
 	joined      *joined        // the transaction that the call takes part in
+	refusal     *Error         // see AuditAs
 	InFunction  bool           // a function waits for what the call does
 	seen        clock.Vector
 	lost        []string     // locations whose last writes the session had seen and nobody has any more

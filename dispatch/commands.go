@@ -9,6 +9,10 @@ var receivers = byName(
 	receiverOf(command.Write{}),
 
 	// Many rows by their keys.
+	receiverOf(command.GetMany{}),
+	receiverOf(command.WriteMany{}),
+	receiverOf(command.WriteValues{}),
+	receiverOf(command.InsertPoints{}),
 
 	// Whole collections.
 	receiverOf(command.Count{}),

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"sync"
+	"sync/atomic"
 
 	"github.com/selvedge-db/selvedge/api"
 	"github.com/selvedge-db/selvedge/dispatch/command"
@@ -25,6 +26,9 @@ func split[C command.Command[C, R], R any](ctx context.Context, b *Backend, r *a
 	if !splits && !coordinates || rows == nil { // the verb refuses a malformed document, or a collection that has just been dropped
 		return cmd.Run(ctx, b.Service, r.Call)
 	}
+	if _, err := rows.Regions(); err != nil { // otherwise each item would fail alone
+		return none, err
+	}
 	rows.DelegateWaitsToRegions()
 	if coordinates {
 		return coordinator.Coordinate(ctx, rows, runnerOf[C](b, r))
@@ -44,6 +48,7 @@ func runnerOf[C command.Command[C, R], R any](b *Backend, r *api.Request) comman
 // runParts sets the outcomes of the parts, and adds their session tokens to that of the request.
 func runParts[C command.Command[C, R], R any](ctx context.Context, b *Backend, r *api.Request, parts []command.Part[C, R]) {
 	answerers := make([]*Remote, len(parts))
+	var received atomic.Int64
 	r.Call.Work().Wait(ctx, func() { // each part needs a processor slot of its own
 		var running sync.WaitGroup
 		slots := make(chan struct{}, maxConcurrentParts)
@@ -58,6 +63,7 @@ func runParts[C command.Command[C, R], R any](ctx context.Context, b *Backend, r
 				if r.Operation.ReadOnly() {
 					parts[i].Err = command.NameSilentRegion(parts[i].Err, parts[i].Region)
 				}
+				limitBytes(b.Service, &parts[i], &received)
 			})
 		}
 		running.Wait()
@@ -66,6 +72,18 @@ func runParts[C command.Command[C, R], R any](ctx context.Context, b *Backend, r
 		if a != nil {
 			b.Service.Scopes.MergeSession(r.Call, a.Token, a.Lost)
 		}
+	}
+}
+
+// limitBytes fails a part, and frees its result, once the parts have received too much together.
+func limitBytes[C, R any](s *api.Service, p *command.Part[C, R], received *atomic.Int64) {
+	sizer, limited := any(p.Command).(command.Sizer[R])
+	if !limited || p.Err != nil {
+		return
+	}
+	if err := s.CheckReadBytes(received.Add(sizer.ResultBytes(p.Result))); err != nil {
+		var none R
+		p.Result, p.Err = none, err
 	}
 }
 

@@ -45,6 +45,11 @@ type Coordinator[C, R any] interface {
 // Runner runs parts concurrently, and sets their outcomes.
 type Runner[C, R any] func(context.Context, []Part[C, R])
 
+// Sizer is a Splitter whose parts share the limit on the bytes of one result, because all of them are held in memory.
+type Sizer[R any] interface {
+	ResultBytes(R) int64
+}
+
 // Part is the share of one region in a command, and its outcome.
 type Part[C, R any] struct {
 	Region    string

@@ -72,6 +72,7 @@ type Write struct {
 	Key        string // empty for an insert, or if the document has the key
 	Document   value.Value
 	Options    api.WriteOptions
+	KeyValue   bool // removes a key-value; WriteValues sets them
 }
 
 // Name implements Command.
@@ -79,8 +80,10 @@ func (Write) Name() string { return "write" }
 
 // Address implements Command.
 func (w Write) Address() Address {
-	a := Address{Operation: "insertDocument", Target: api.Target{Collection: w.Collection, Key: w.Key, Body: w.Document}}
+	a := Address{Operation: "insertDocuments", Target: api.Target{Collection: w.Collection, Key: w.Key, Body: w.Document}}
 	switch {
+	case w.KeyValue:
+		a.Operation = "removeValue"
 	case w.Op == Remove:
 		a.Operation = "removeDocument"
 	case w.Op == Update && w.Key == "":
@@ -97,6 +100,12 @@ func (w Write) Address() Address {
 
 // Run implements Command.
 func (w Write) Run(ctx context.Context, s *api.Service, c *api.Call) (api.WriteReply, error) {
+	if w.KeyValue && w.Op != Remove {
+		return api.WriteReply{}, api.Fail(api.BadParameter, "the command Write only removes key-values: set them with WriteValues")
+	}
+	if w.KeyValue {
+		return s.KVDelete(ctx, c, w.Collection, w.Key, &w.Options)
+	}
 	return s.Write(ctx, c, w.Op, w.Collection, w.Key, w.Document, &w.Options)
 }
 
@@ -105,6 +114,7 @@ func (w Write) Code(c *Coder) Write {
 	Int(c, &w.Op)
 	c.Strings(&w.Collection, &w.Key)
 	c.Value(&w.Document)
+	c.Bools(&w.KeyValue)
 	codeWriteOptions(c, &w.Options)
 	return w
 }

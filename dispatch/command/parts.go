@@ -132,6 +132,13 @@ func NameSilentRegion(err error, region string) error {
 	return &e
 }
 
+// itemFailure returns the error of a failed part as that of each of its items.
+func (p *Part[C, R]) itemFailure() *errcode.Error {
+	e := p.Failure()
+	e.Index = -1
+	return e
+}
+
 // firstError returns the error of a read: that of the first region that has failed, or nil.
 func firstError[C, R any](parts []Part[C, R]) error {
 	for i := range parts {

@@ -2,7 +2,6 @@ package http
 
 import (
 	"cmp"
-	"context"
 	"net/http"
 	"net/url"
 	"strconv"
@@ -42,23 +41,24 @@ func (q *request) readDocuments() error {
 	if err = cmp.Or(err, q.refuseReadRevisions(body)); err != nil {
 		return err
 	}
-	docs, failed, err := q.server.service.ReadMany(q.ctx, &q.call, q.path.at(1), keys)
+	found, err := run(q, command.GetMany{Collection: q.path.at(1), Keys: keys})
 	if err != nil {
 		return err
 	}
-	out := append(q.out[:0], '[')
-	for i := range docs {
-		if i > 0 {
-			out = append(out, ',')
-		}
-		if failed[i] != nil {
-			out = failed[i].AppendItem(out)
+	q.out = appendLookups(q.out[:0], found)
+	return q.send(http.StatusOK, q.out)
+}
+
+func appendLookups(out []byte, found []command.Lookup) []byte {
+	out = append(out, '[')
+	for i := range found {
+		if e := found[i].Err; e != nil {
+			out = e.AppendItem(comma(out))
 		} else {
-			out = docs[i].AppendServed(out)
+			out = found[i].Document.AppendServed(comma(out))
 		}
 	}
-	q.out = append(out, ']')
-	return q.send(http.StatusOK, q.out)
+	return append(out, ']')
 }
 
 // keysToRead decodes an array of keys, handles or documents.
@@ -163,7 +163,7 @@ func written(op api.Op, sync api.Sync) int {
 
 // write does one write, or one per element of an array.
 func (q *request) write(op api.Op) error {
-	ctx, collection, key := q.ctx, q.path.at(1), q.path.at(2)
+	collection, key := q.path.at(1), q.path.at(2)
 	if collection == "" {
 		collection = q.query.get("collection")
 	}
@@ -181,14 +181,7 @@ func (q *request) write(op api.Op) error {
 		if err := q.unconditional(); err != nil {
 			return err
 		}
-		if q.isCommand { // it runs as an opaque request
-			return nil
-		}
-		many := o
-		if q.api.RecordsReply() && q.operation.Command {
-			return q.handleOnce(func(q *request) error { return q.writeMany(ctx, op, collection, doc.Items(), &many) })
-		}
-		return q.writeMany(ctx, op, collection, doc.Items(), &many)
+		return q.writeMany(command.WriteMany{Op: op, Collection: collection, Items: doc.Items(), Options: o})
 	}
 	if key == "" && op == api.OpRemove {
 		return api.Fail(api.BadParameter, "the body is %s, want an array of keys or documents", doc.Kind())
@@ -214,21 +207,19 @@ func (q *request) write(op api.Op) error {
 }
 
 // writeMany answers an array with one item per element.
-func (q *request) writeMany(ctx context.Context, op api.Op, collection string, items []value.Value, o *api.WriteOptions) error {
-	service := q.server.service
-	write := service.WriteMany
+func (q *request) writeMany(cmd command.WriteMany) error {
 	switch t := q.query.get("transaction"); t {
 	case "", "item":
 	case "all":
-		write = service.WriteAll
+		cmd.Atomic = true
 	default:
 		return api.Fail(api.BadParameter, "transaction=%s: want all or item", quote(t))
 	}
-	done, err := write(ctx, &q.call, op, collection, items, o)
+	done, err := run(q, cmd)
 	if err != nil {
 		return err
 	}
-	return q.items(written(op, o.Sync), done, o.Silent)
+	return q.items(written(cmd.Op, cmd.Options.Sync), done, cmd.Options.Silent)
 }
 
 // items answers the outcome of a bulk call, with the numbers of the errors in

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/selvedge-db/selvedge/api"
+	"github.com/selvedge-db/selvedge/dispatch"
 	"github.com/selvedge-db/selvedge/rowfile"
 	"github.com/selvedge-db/selvedge/value"
 )
@@ -108,12 +109,16 @@ func (r *importRun) writeFile(file *fileRows) error {
 	return r.writeAll()
 }
 
+func (q *request) importWriter() api.ImportWriter {
+	return dispatch.ImportWriter(q.server.backend, &q.api, importBatchTimeout)
+}
+
 func (q *request) newImportRun() (*importRun, error) {
 	if err := q.unconditional(); err != nil { // refuses conditional headers
 		return nil, err
 	}
 	run := &importRun{q: q, request: api.ImportRequest{Collection: q.query.get("collection"), OnDuplicate: q.query.get("onDuplicate"),
-		PrimaryKey: q.query.get("primaryKey"), FromPrefix: q.query.get("fromPrefix"), ToPrefix: q.query.get("toPrefix"), Writer: q.server.regions.importWriter(q)}}
+		PrimaryKey: q.query.get("primaryKey"), FromPrefix: q.query.get("fromPrefix"), ToPrefix: q.query.get("toPrefix"), Writer: q.importWriter()}}
 	onError := q.query.choice("onError")
 	if run.stopOnError = onError == "stop"; !run.stopOnError && onError != "" && onError != "skip" {
 		return nil, api.Fail(api.BadParameter, "onError=%s: want skip or stop", quote(onError))

@@ -2,7 +2,6 @@ package http
 
 import (
 	"net/http"
-	"slices"
 	"strconv"
 
 	"github.com/selvedge-db/selvedge/api"
@@ -92,7 +91,7 @@ func (q *request) removeValue() error {
 	if err := q.preconditions(api.OpRemove, &o); err != nil {
 		return err
 	}
-	reply, err := q.server.service.KVDelete(q.ctx, &q.call, q.path.at(1), q.path.at(3), &o)
+	reply, err := run(q, command.Write{Op: command.Remove, Collection: q.path.at(1), Key: q.path.at(3), Options: o, KeyValue: true})
 	if err != nil {
 		return err
 	}
@@ -119,38 +118,28 @@ func (q *request) list() ([]value.Value, error) {
 	return nil, api.Fail(api.BadParameter, "the body is %s, want an array", body.Kind())
 }
 
-func (q *request) setValues() error {
-	sync, err := q.sync()
+func (q *request) setValues() error    { return q.writeValues(api.OpInsert) }
+func (q *request) removeValues() error { return q.writeValues(api.OpRemove) }
+
+func (q *request) writeValues(op api.Op) (err error) {
+	cmd := command.WriteValues{Collection: q.path.at(1), Remove: op == api.OpRemove}
+	if cmd.Sync, err = q.sync(); err != nil {
+		return err
+	}
+	if cmd.Items, err = q.list(); err != nil {
+		return err
+	}
+	if cmd.Remove {
+		cmd.Items = keysToRemove(cmd.Items)
+	}
+	done, err := run(q, cmd)
 	if err != nil {
 		return err
 	}
-	pairs, err := q.list()
-	if err != nil {
-		return err
-	}
-	done, err := q.server.service.KVSet(q.ctx, &q.call, q.path.at(1), pairs, sync)
-	if err != nil {
-		return err
-	}
-	if e := allFailed(done); e != nil {
+	if e := cmd.Refusal(done); e != nil {
 		return q.refusedItems(e, done)
 	}
-	return q.items(written(api.OpInsert, sync), done, false)
-}
-
-// allFailed gives the error that stands for a bulk call of which nothing was written, nil for any other. An item that may
-// still be written comes first: a caller must not take the call for one without effect.
-func allFailed(done []api.Item) *api.Error {
-	var first *api.Error
-	for i := range done {
-		switch e := done[i].Err; {
-		case e == nil:
-			return nil
-		case first == nil, e.Code == api.DeadlineExceeded && first.Code != api.DeadlineExceeded:
-			first = e
-		}
-	}
-	return first
+	return q.items(written(op, cmd.Sync), done, false)
 }
 
 // refusedItems answers a call of which nothing was written with the error envelope, and beside it the items as a reply of
@@ -168,25 +157,6 @@ func (q *request) refusedItems(e *api.Error, done []api.Item) error {
 		q.w.Header()["Retry-After"] = []string{strconv.Itoa(e.RetryAfter)}
 	}
 	return q.send(e.Status, append(out, "]}"...))
-}
-
-func (q *request) removeValues() error {
-	sync, err := q.sync()
-	if err != nil {
-		return err
-	}
-	keys, err := q.list()
-	if err != nil {
-		return err
-	}
-	done, err := q.server.service.KVDeleteMany(q.ctx, &q.call, q.path.at(1), keysToRemove(keys), sync)
-	if err != nil {
-		return err
-	}
-	if e := allFailed(done); e != nil && e.Code != api.KeyNotFound { // what is not there need not be removed
-		return q.refusedItems(e, done)
-	}
-	return q.items(written(api.OpRemove, sync), done, false)
 }
 
 func keysToRemove(keys []value.Value) []value.Value {
@@ -245,17 +215,19 @@ func (q *request) getValues() error {
 	if err != nil {
 		return err
 	}
+	if len(keys) == 0 && q.isCommand { // a listing streams, so it runs as an opaque request
+		return nil
+	}
 	if len(keys) == 0 {
 		return q.listing(command.List{Collection: q.path.at(1), KeyValue: true, Range: p}, (*api.Document).AppendServed)
 	}
-	docs, err := q.server.service.KVValues(q.ctx, &q.call, q.path.at(1), keys)
+	found, err := run(q, command.GetMany{Collection: q.path.at(1), Keys: keys, KeyValue: true, Group: p.Group})
 	if err != nil {
 		return err
 	}
-	if p.Group != "" {
-		docs = slices.DeleteFunc(docs, func(d api.Document) bool { return api.KVGroupOf(&d) != p.Group })
-	}
-	return q.documentList(docs, "result", "")
+	q.out = append(q.out[:0], `{"error":false,"code":200,"result":`...)
+	q.out = append(appendLookups(q.out, found), '}')
+	return q.send(http.StatusOK, q.out)
 }
 
 // keysOfValues decodes the keys that getValues is asked for.

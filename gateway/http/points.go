@@ -2,6 +2,7 @@ package http
 
 import (
 	"github.com/selvedge-db/selvedge/api"
+	"github.com/selvedge-db/selvedge/dispatch/command"
 	"github.com/selvedge-db/selvedge/value"
 )
 
@@ -24,7 +25,7 @@ func (q *request) insertPoints() error {
 	if body.Kind() == value.KindArray {
 		documents = body.Items()
 	}
-	done, err := q.server.service.WriteColumnDocuments(q.ctx, &q.call, q.path.at(1), documents, sync)
+	done, err := run(q, command.InsertPoints{Collection: q.path.at(1), Series: documents, Sync: sync})
 	if err != nil {
 		return err
 	}

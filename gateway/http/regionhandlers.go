@@ -20,21 +20,9 @@ import (
 
 // spreadHandlers maps operation ids to such scatter-gather handlers. They replace the ordinary handler if the request names no region.
 var spreadHandlers = map[string]func(*request) error{
-	"insertDocument":   spreadWrite(api.OpInsert),
-	"insertDocuments":  spreadWrite(api.OpInsert),
-	"replaceDocuments": spreadWrite(api.OpReplace),
-	"updateDocuments":  spreadWrite(api.OpUpdate),
-	"removeDocuments":  spreadWrite(api.OpRemove),
-	"readDocuments":    spreadHandler((*spreadRequest).readDocuments),
-	"getValues":        spreadHandler((*spreadRequest).getValues),
-	"setValues":        spreadHandler((*spreadRequest).setValues),
-	"removeValues":     spreadHandler((*spreadRequest).removeValues),
-	"insertPoints":     spreadHandler((*spreadRequest).insertPoints),
-	"publishMessage":   spreadHandler((*spreadRequest).publishMessage),
-	"publishMessages":  spreadHandler((*spreadRequest).publishMessages),
+	"publishMessage":  spreadHandler((*spreadRequest).publishMessage),
+	"publishMessages": spreadHandler((*spreadRequest).publishMessages),
 	// These keep their ordinary handlers, which split each batch by region themselves.
-	"importLines":     (*request).importLines,
-	"importRows":      (*request).importRows,
 	"publishBySocket": (*request).publishBySocket,
 }
 
@@ -82,10 +70,6 @@ func spreadHandler(handle func(*spreadRequest) error) func(*request) error {
 		}
 		return handle(s)
 	}
-}
-
-func spreadWrite(op api.Op) func(*request) error {
-	return spreadHandler(func(s *spreadRequest) error { return s.writeDocuments(op) })
 }
 
 // send runs each part in its region, and frees the request's processor slot meanwhile (api.WaitForClient). The replies are held

@@ -125,6 +125,22 @@ func (r regionRelay) sendPart(ctx context.Context, q *request, name string, part
 	return reply, nil
 }
 
+// checkDiskAllowed returns an error if this location may not store the request's rows, even in a temporary file.
+func (r regionRelay) checkDiskAllowed(q *request) error {
+	if !q.api.Splits() {
+		return nil
+	}
+	rows := r.scopes.Placed(&q.call, q.api.Target.Collection)
+	if rows == nil || rows.MayStore() {
+		return nil
+	}
+	if _, err := rows.Regions(); err != nil {
+		return err
+	}
+	return api.Fail(api.WrongScope, "this file needs a temporary copy on disk, and this location is outside a region of the collection").
+		WithHelp("Use JSON Lines, or the commands `selvedge import` and `selvedge export`, or name one region in the header `Selvedge-Region`.")
+}
+
 // redacted replaces, in logs, the path and the client address of a request that may concern regional rows.
 const redacted = "(regional)"
 

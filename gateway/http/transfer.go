@@ -121,7 +121,7 @@ func (q *request) importRows() error {
 	if err != nil {
 		return err
 	}
-	r.Collection, r.Writer = q.path.at(1), q.server.regions.importWriter(q)
+	r.Collection, r.Writer = q.path.at(1), q.importWriter()
 	done, err := q.server.service.Import(q.ctx, &q.call, r)
 	if err != nil {
 		return err

@@ -27,6 +27,10 @@ func SendPart(ctx context.Context, s *dispatch.Session, to *api.Elsewhere, cmd, 
 // forms has the commands that older versions can serve.
 var forms = []form{
 	// Many rows by their keys.
+	formOf(getMany),
+	formOf(writeMany),
+	formOf(writeValues),
+	formOf(insertPoints),
 
 	// Whole collections.
 	formOf(sendCount),
