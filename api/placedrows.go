@@ -2,7 +2,6 @@ package api
 
 import (
 	"bytes"
-	"cmp"
 	"context"
 	"encoding/gob"
 	"slices"
@@ -16,12 +15,13 @@ import (
 // PlacedRows routes one API call to the rows of a geo-partitioned ("placed") collection. The client addresses one fabric, the parent,
 // but each row is stored in a region: a child fabric that only some locations replicate, such as "eu" for European customers.
 type PlacedRows struct {
-	Name      string
-	Placement *region.Placement
-	Keyless   bool    // the rows are time-series points or messages
-	scopes    *Scopes // passes calls from the parent to its regions
-	call      *Call
-	resolver  regional.Resolver
+	Name       string
+	Placement  *region.Placement
+	Keyless    bool    // the rows are time-series points or messages
+	scopes     *Scopes // passes calls from the parent to its regions
+	call       *Call
+	resolver   regional.Resolver
+	mayPublish bool // Streams.MayPublish has passed
 }
 
 // Placed returns nil unless the call is in a parent fabric that has a placed collection of that name.
@@ -137,34 +137,18 @@ type regionalMessage struct {
 	Tag                 MessageTag
 }
 
-// Publish authorises messages from a WebSocket or MQTT client, and commits them in their region in one transaction. It refuses a list
-// that spans streams or regions; the gateway then publishes fewer at once. MQTT messages get no ids.
-func (p *PlacedRows) Publish(ctx context.Context, list []Publication) (ids []string, err error) {
-	s, c := p.scopes.service, p.call
-	if err := StreamsOf(s).MayPublish(c, p.Name); err != nil {
-		return nil, err
-	}
-	if c.needsOtherLocations() {
-		return nil, Fail(WrongScope, "durability and consistency levels apply to one region: connect to a member with ?region=NAME")
-	}
-	target, messages := "", make([]regionalMessage, len(list))
-	for i := range list {
-		m := &list[i]
-		name, err := p.RegionOfMessage(m.Key)
-		if target = cmp.Or(target, name); m.Stream != p.Name || err == nil && name != target {
-			return nil, Fail(WrongScope, "the messages of a transaction belong to one region")
-		}
-		if err = cmp.Or(m.CheckTopic(c), m.CheckContent(c), err, p.Admit(name)); err != nil {
-			return nil, err
-		}
-		messages[i] = regionalMessage{m.Stream, m.Key, value.AppendJSON(nil, m.Properties), m.Payload, m.EventTime, m.Due, m.JSON, m.Retain, m.Tag}
+// Publish commits messages of a connection at a member below feature.Commands, which relies on AuthorizeMessage. It may be called
+// concurrently.
+func (p *PlacedRows) Publish(ctx context.Context, regionName string, list []StreamMessage) (ids []string, err error) {
+	messages := make([]regionalMessage, len(list))
+	for i, m := range list {
+		messages[i] = regionalMessage{p.Name, m.Key, value.AppendJSON(nil, m.Properties), m.Payload, m.EventTime, m.Due, m.JSON, m.Tag.Retain, m.Tag}
 	}
 	var body bytes.Buffer
 	if err := gob.NewEncoder(&body).Encode(messages); err != nil {
 		return nil, err
 	}
-	var reply []byte
-	c.work.Wait(ctx, func() { reply, err = s.Regions.Call(ctx, p.scopes.ref(c, target), publishMethod, body.Bytes()) })
+	reply, err := p.scopes.service.Regions.Call(ctx, p.scopes.ref(p.call, regionName), publishMethod, body.Bytes())
 	return strings.Fields(string(reply)), orNil(err)
 }
 
@@ -182,17 +166,14 @@ func (s *Scopes) servePublish(ctx context.Context, in regional.Inbound) ([]byte,
 	if gob.NewDecoder(bytes.NewReader(in.Body)).Decode(&sent) != nil || len(sent) == 0 {
 		return nil, Fail(BadParameter, "the messages of a regional call are malformed")
 	}
-	list, messages := make([]Publication, len(sent)), make([]StreamMessage, len(sent))
+	messages := make([]StreamMessage, len(sent))
 	for i, m := range sent {
 		messages[i] = StreamMessage{Key: m.Key, EventTime: m.EventTime, Due: m.Due, Payload: m.Payload, JSON: m.JSON, Tag: m.Tag}
 		if messages[i].Properties, err = value.Parse(m.Properties, value.DefaultLimits); err != nil {
 			return nil, AsError(err)
 		}
-		list[i] = Publication{m.Stream, messages[i], m.Retain}
 	}
-	if sent[0].Tag.MQTT {
-		return nil, StreamsOf(s.service).PublishAll(ctx, c, list)
-	}
+	c.mqtt = sent[0].Tag.MQTT
 	ids, err := StreamsOf(s.service).Publish(ctx, c, sent[0].Stream, messages)
 	return []byte(strings.Join(ids, " ")), err
 }

@@ -37,6 +37,8 @@ type Request struct {
 	Abort func()
 	// StreamsBody says that the handler reads the body as it arrives, so that BodyBytes is no measure of its work.
 	StreamsBody bool
+	// Admitted says that the request is part of one that has been counted, and has passed the limits of the caller and the tenant.
+	Admitted bool
 
 	service       *Service
 	ctx           context.Context // the context passed to Do; it has no deadline if there is a Codec
@@ -188,7 +190,7 @@ func (r *Request) DoWrite(ctx context.Context, id, resource string, handler Verb
 }
 
 // TryWrites is DoWrite for several writes in one transaction. It does not audit an error with a status below 500, because the caller must
-// then pass each of the writes to DoWrite.
+// then pass the writes to DoWrite.
 func (r *Request) TryWrites(ctx context.Context, id string, handler Verb) error {
 	return r.doWrite(ctx, id, "", true, handler)
 }
@@ -366,6 +368,9 @@ func (r *Request) admit(ctx context.Context) error {
 		if err := f.Admission.Check(); err != nil {
 			return AsError(err)
 		}
+	}
+	if r.Admitted {
+		return nil
 	}
 	if err := r.admitSubject(ctx); err != nil { // the rate limits of an end user
 		return err

@@ -44,6 +44,18 @@ func (s Streams) CheckKind(c *Call, name string, kind StreamKind) error {
 		WithHelp("Correct the prefix `c8locals.` or `c8globals.` and the parameter `global`, or leave them out.")
 }
 
+// CheckKindUnlessImplied is CheckKind for a request that uses the stream, and does not administer it.
+func (s Streams) CheckKindUnlessImplied(c *Call, name string, kind StreamKind) error {
+	mismatch := s.CheckKind(c, name, kind)
+	if mismatch == nil {
+		return nil
+	}
+	if implied, err := s.KindIsImplied(c, name); implied || err != nil {
+		return err
+	}
+	return mismatch
+}
+
 // KindIsImplied reports whether the server may have chosen another kind for a stream than its clients expect. It chooses that of dead
 // letters. The streams of a pipeline are global by default here, and local in the reference system.
 func (s Streams) KindIsImplied(c *Call, name string) (bool, error) {

@@ -271,10 +271,18 @@ func toStreamMessage(m *delivery.Message) StreamMessage {
 	return out
 }
 
+// CheckCount refuses a call that publishes no messages, or too many.
+func (l *StreamLimits) CheckCount(messages int) error {
+	if messages == 0 || messages > l.Messages {
+		return Fail(BadParameter, "%d messages: a call must publish from 1 to %d", messages, l.Messages)
+	}
+	return nil
+}
+
 // encode checks the messages of a call and makes a batch of them.
 func (l *StreamLimits) encode(messages []StreamMessage) ([]byte, error) {
-	if len(messages) == 0 || len(messages) > l.Messages {
-		return nil, Fail(BadParameter, "%d messages: a call must publish from 1 to %d", len(messages), l.Messages)
+	if err := l.CheckCount(len(messages)); err != nil {
+		return nil, err
 	}
 	const framing = 8 // an estimate for each message, which saves copies of a growing batch
 	tags, size := make([]MessageTag, len(messages)), 0
@@ -318,8 +326,15 @@ func (s Streams) MayPublish(c *Call, stream string) error {
 }
 
 // Publish publishes messages in one transaction, and returns their ids. Within a client's open transaction (c.joined) it returns no
-// ids, because the commit assigns them.
+// ids, because the commit assigns them. Nor does it for an MQTT client, whose topics it checks and retains.
 func (s Streams) Publish(ctx context.Context, c *Call, stream string, messages []StreamMessage) ([]string, error) {
+	if c.mqtt {
+		list := make([]Publication, len(messages))
+		for i, m := range messages {
+			list[i] = Publication{stream, m, m.Tag.Retain}
+		}
+		return nil, s.PublishAll(ctx, c, list)
+	}
 	if err := s.MayPublish(c, stream); err != nil {
 		return nil, err
 	}
@@ -340,8 +355,9 @@ func (s Streams) Publish(ctx context.Context, c *Call, stream string, messages [
 		return nil, AsError(err)
 	}
 	ids := make([]string, len(messages))
+	prefix := append(receipt.Stamp.AppendText(make([]byte, 0, 64)), '-')
 	for i := range ids {
-		ids[i] = receipt.Stamp.String() + "-" + strconv.Itoa(i)
+		ids[i] = string(strconv.AppendInt(prefix, int64(i), 10))
 	}
 	return ids, nil
 }

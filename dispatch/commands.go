@@ -22,6 +22,7 @@ var receivers = byName(
 	receiverOf(command.RenameGroup{}),
 
 	// Streams.
+	receiverOf(command.Publish{}),
 
 	// Queries and transactions.
 	receiverOf(command.Query{}),

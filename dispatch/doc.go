@@ -9,6 +9,7 @@
 //
 // Dispatcher.Route is the one loop that does so. A request that is no command is opaque: its gateway carries it, and uses that loop too.
 // So does Session.Attach, which takes a whole connection to the machine of its fabric.
+// Produce publishes the messages of such a connection.
 //
 // # Guarantees
 //

@@ -20,7 +20,7 @@ var notSent = map[string]string{
 	"Error.cause":               "it is for the log of the machine that has failed",
 	"Envelope.Data":             "it follows from the operation",
 	"Envelope.metrics":          "it follows from the operation",
-	"Envelope.Device":           "it belongs to a connection",
+	"Envelope.Device":           "its proof travels instead",
 	"StreamMessage.ID":          "only a read sets it",
 	"StreamMessage.Published":   "only a read sets it",
 	"StreamMessage.Failed":      "only a read sets it",

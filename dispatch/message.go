@@ -4,6 +4,7 @@ import (
 	"strings"
 
 	"github.com/selvedge-db/selvedge/api"
+	"github.com/selvedge-db/selvedge/api/credential"
 	"github.com/selvedge-db/selvedge/api/forwarding"
 	"github.com/selvedge-db/selvedge/clock"
 	"github.com/selvedge-db/selvedge/dispatch/command"
@@ -16,6 +17,7 @@ type passage struct {
 	hops        int
 	viaOwner    bool // see api.ViaOwner
 	part        bool // the tenant pays for the bytes of the whole command instead
+	admitted    bool // see api.Request.Admitted
 	hasFallback bool // the first sender handles ErrOlderPeer
 	forCopy     bool // a location that is copying the fabric has sent it, and needs the progress in the Remote
 }
@@ -23,6 +25,7 @@ type passage struct {
 type requestHead struct {
 	command, operation, traceparent string
 	envelope                        api.Envelope
+	device                          *credential.Proof // stands for envelope.Device
 	client, transaction, regionHint string
 	bodyBytes                       int
 	passage
@@ -36,6 +39,10 @@ func (h *requestHead) code(c *command.Coder) {
 	c.Bools(&e.Local, &e.MQTT, &e.Routing.Forwarded, &e.Routing.RegionChosen, &e.Routing.Outsider, &h.viaOwner, &h.part, &h.hasFallback, &h.forCopy)
 	command.Int(c, &h.bodyBytes)
 	command.Int(c, &h.hops)
+	c.Bools(&h.admitted)
+	command.Pointer(c, &h.device, func(c *command.Coder, p *credential.Proof) {
+		c.Strings(&p.Ticket, &p.Token, &p.Holder.Tenant, &p.Holder.Scope, &p.Holder.Subject)
+	})
 }
 
 // Remote is what the machine that has answered a command says besides the result.

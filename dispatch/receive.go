@@ -114,6 +114,7 @@ func (d *Dispatcher) answer(ctx context.Context, head *requestHead, decoder *com
 	}
 	s := d.newSession()
 	s.Envelope, s.Operation, s.passage = head.envelope, op, head.passage
+	s.Device = head.device.Device()
 	s.Client, s.Transaction, s.RegionHint, s.BodyBytes = head.client, head.transaction, head.regionHint, head.bodyBytes
 	var span *tracing.Span
 	b := d.Backend()

@@ -85,6 +85,7 @@ func (s *Session) headFor(to Destination, name string) requestHead {
 	h := requestHead{command: name, operation: s.trip.Operation.ID, envelope: s.Envelope, client: s.Client, transaction: s.Transaction,
 		regionHint: s.RegionHint, bodyBytes: s.BodyBytes, passage: s.passage}
 	h.envelope.Deadline = s.trip.Deadline
+	h.device = s.Device.Proof()
 	h.hops, h.viaOwner = s.hops+1, s.viaOwner || to.ViaOwner
 	return h
 }

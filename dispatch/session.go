@@ -145,10 +145,7 @@ func (s *Session) runHere(ctx context.Context, b *Backend, fence Fence, a *comma
 	if b.Service.Routes.Follower() && !s.mayRunOnFollower(ctx, b) {
 		return &api.Elsewhere{Machine: routing.Owner}
 	}
-	r := s.request
-	*r.Call, *r.Envelope = api.Call{}, s.Envelope
-	*r = api.Request{Operation: s.trip.Operation, Envelope: r.Envelope, Call: r.Call, Resource: cmp.Or(a.Resource, a.Target.Collection),
-		Transaction: s.Transaction, Peer: s.Client, BodyBytes: s.BodyBytes, Target: a.Target}
+	r := s.newAttempt(a)
 	if s.viaOwner {
 		ctx = api.ViaOwner(ctx)
 	}
@@ -173,6 +170,15 @@ func (s *Session) runHere(ctx context.Context, b *Backend, fence Fence, a *comma
 		return ErrInDoubt
 	}
 	return err
+}
+
+// newAttempt resets the request of the session.
+func (s *Session) newAttempt(a *command.Address) *api.Request {
+	r := s.request
+	*r.Call, *r.Envelope = api.Call{}, s.Envelope
+	*r = api.Request{Operation: s.trip.Operation, Envelope: r.Envelope, Call: r.Call, Resource: cmp.Or(a.Resource, a.Target.Collection),
+		Transaction: s.Transaction, Peer: s.Client, BodyBytes: s.BodyBytes, Target: a.Target, Admitted: s.admitted}
+	return r
 }
 
 func (s *Session) mayRunOnFollower(ctx context.Context, b *Backend) bool {

@@ -128,7 +128,7 @@ func Certificate(authorities []*Authority, chain []*x509.Certificate, now time.T
 		attributes = attributes.With(name, value.String(text))
 	}
 	c.holder.Scope = access.Scope{Fabric: m.Fabric, Roles: m.Roles, Attributes: attributes}.String()
-	return &Device{Fabric: m.Fabric, Expires: expires, identify: c.identify, authority: c.authority}
+	return &Device{Fabric: m.Fabric, Expires: expires, identify: c.identify, authority: c.authority, proof: Proof{Holder: c.holder}}
 }
 
 // certificate is the client certificate of a connection.

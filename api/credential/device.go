@@ -25,6 +25,7 @@ type Device struct {
 
 	identify  func(*access.Access) (access.Identity, error)
 	authority *Authority // nil for a ticket
+	proof     Proof
 }
 
 // Ticket returns the credential for a password that has the form of a ticket, and nil for any other.
@@ -36,7 +37,7 @@ func Ticket(password string, now time.Time) *Device {
 	case !now.Before(t.Expires):
 		return rejectedDevice("the ticket has expired: request a new one")
 	}
-	return &Device{Fabric: t.Fabric, Expires: t.Expires, identify: t.Identify}
+	return &Device{Fabric: t.Fabric, Expires: t.Expires, identify: t.Identify, proof: Proof{Ticket: password}}
 }
 
 // ProviderToken returns the credential for a password that has the form of an identity provider's token, and nil for any other.
@@ -51,7 +52,7 @@ func ProviderToken(password, fabric string, now time.Time) *Device {
 	case !now.Before(t.Expires):
 		return rejectedDevice("the token has expired: get a new one from its provider")
 	}
-	return &Device{Fabric: fabric, Expires: t.Expires, Token: password}
+	return &Device{Fabric: fabric, Expires: t.Expires, Token: password, proof: Proof{Token: password}}
 }
 
 // rejectedDevice returns a credential that always fails, so that the request path reports and audits it like any other.

@@ -356,8 +356,8 @@ var groups = []group{
 		{ID: "getStream", Retry: Safe, Right: Read, Scope: OfCollection, FineGrainedAccess: true},
 		{ID: "keepStream", Retry: Safe, Right: Admin, Scope: OfCollection, Audit: AuditAlways}, // sets retention and compaction
 		{ID: "dropStream", Retry: Safe, Right: Admin, Scope: OfCollection, Audit: AuditAlways},
-		{ID: "publishMessage", Retry: Keyed, Right: Write, Scope: OfCollection, Class: Writes, PublishOnly: true, Transaction: TxJoined, FineGrainedAccess: true, Splits: true},
-		{ID: "publishMessages", Retry: Keyed, Right: Write, Scope: OfCollection, Class: Writes, PublishOnly: true, Transaction: TxJoined, FineGrainedAccess: true, Splits: true},
+		{ID: "publishMessage", Retry: Keyed, Right: Write, Scope: OfCollection, Class: Writes, PublishOnly: true, Transaction: TxJoined, FineGrainedAccess: true, Splits: true, Command: true},
+		{ID: "publishMessages", Retry: Keyed, Right: Write, Scope: OfCollection, Class: Writes, PublishOnly: true, Transaction: TxJoined, FineGrainedAccess: true, Splits: true, Command: true},
 		{ID: "readMessages", Retry: Safe, Right: Read, Scope: OfCollection, Class: Reads, FineGrainedAccess: true},
 		{ID: "nameSubscriptions", Retry: Safe, Right: Read, Scope: OfCollection, FineGrainedAccess: true},
 		{ID: "listSubscriptions", Retry: Safe, Right: Read, Scope: OfCollection, FineGrainedAccess: true},

@@ -119,14 +119,3 @@ func (a Atomic) Code(c *Coder) Atomic {
 
 // CodeResult implements Command.
 func (Atomic) CodeResult(c *Coder, replies *[]api.WriteReply) { Slice(c, replies, codeWriteReply) }
-
-func codeMessage(c *Coder, m *api.StreamMessage) {
-	c.String(&m.Key)
-	Int(c, &m.EventTime)
-	Int(c, &m.Due)
-	c.Value(&m.Properties)
-	c.Bytes(&m.Payload)
-	c.Bools(&m.JSON, &m.Tag.MQTT, &m.Tag.Retain, &m.Tag.Shadowed, &m.Tag.Fault)
-	Int(c, &m.Tag.QoS)
-	Int(c, &m.Tag.Client)
-}

@@ -19,12 +19,7 @@ import (
 // and a bulk insert must send each document to its region.
 
 // spreadHandlers maps operation ids to such scatter-gather handlers. They replace the ordinary handler if the request names no region.
-var spreadHandlers = map[string]func(*request) error{
-	"publishMessage":  spreadHandler((*spreadRequest).publishMessage),
-	"publishMessages": spreadHandler((*spreadRequest).publishMessages),
-	// These keep their ordinary handlers, which split each batch by region themselves.
-	"publishBySocket": (*request).publishBySocket,
-}
+var spreadHandlers = map[string]func(*request) error{}
 
 // maxConcurrentParts bounds the regions that one request uses at a time.
 const maxConcurrentParts = 32

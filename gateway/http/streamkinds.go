@@ -32,11 +32,8 @@ func (q *request) checkStreamKind() error {
 		return err
 	}
 	streams, name := api.StreamsOf(q.server.service), q.path.at(o.resource)
-	mismatch := streams.CheckKind(&q.call, name, kind)
-	if mismatch != nil && o.Right != operation.Admin {
-		if implied, err := streams.KindIsImplied(&q.call, name); implied || err != nil {
-			return err
-		}
+	if o.Right == operation.Admin {
+		return streams.CheckKind(&q.call, name, kind)
 	}
-	return mismatch
+	return streams.CheckKindUnlessImplied(&q.call, name, kind)
 }

@@ -1,13 +1,28 @@
 package http
 
 import (
+	"cmp"
 	"context"
 	"encoding/base64"
+	"errors"
 	"net/http"
+	"slices"
 
 	"github.com/selvedge-db/selvedge/api"
+	"github.com/selvedge-db/selvedge/dispatch"
+	"github.com/selvedge-db/selvedge/dispatch/command"
 	"github.com/selvedge-db/selvedge/value"
 )
+
+// publish runs a command for the stream that the request names.
+func (q *request) publish(cmd command.Publish) ([]string, error) {
+	kind, err := q.streamKind()
+	if err != nil {
+		return nil, err
+	}
+	cmd.Stream, cmd.Kind = q.path.at(1), kind
+	return run(q, cmd)
+}
 
 // producerFrame is one message to publish, parsed from a frame of Apache Pulsar's WebSocket API.
 type producerFrame struct {
@@ -123,72 +138,74 @@ func parseProducerFrame(text []byte) (s producerFrame) {
 	return s
 }
 
-// publishFrames publishes frames in one transaction and answers them. If the transaction is refused, it publishes them one by one. An error ends
-// the connection.
-func (q *request) publishFrames(ctx context.Context, r *socketClient, frames []producerFrame) error {
-	var messages []api.StreamMessage
-	for i := range frames {
-		if frames[i].err == nil {
-			messages = append(messages, frames[i].message)
-		}
-	}
-	ids, err := q.publishBatch(ctx, messages)
-	if err != nil && len(messages) > 1 && api.AsError(err).Status < http.StatusInternalServerError {
-		for i := range frames {
-			if err := q.publishFrames(ctx, r, frames[i:i+1]); err != nil {
-				return err
-			}
-		}
-		return nil
-	}
+// publishFrames publishes frames and answers them. An error ends the connection.
+func (q *request) publishFrames(ctx context.Context, r *socketClient, frames []producerFrame) (fatal error) {
+	outcomes := q.produce(ctx, frames)
 	r.conn.hold() // buffers the answers until release
 	defer r.conn.release()
 	for i := range frames {
-		answer := value.Object(str("result", "ok"))
-		switch failed := frames[i].err; {
-		case failed == nil && err == nil:
-			answer, ids = answer.With("messageId", value.String(ids[0])), ids[1:]
-			if warnings := frames[i].warnings; warnings != nil {
-				answer = answer.With("warnings", textArray(warnings))
-			}
-		case failed == nil:
-			failed = err
-			fallthrough
-		default:
-			answer = value.Object(str("result", "send-error:3"), str("errorMsg", api.AsError(failed).Error()))
+		outcome := dispatch.Outcome{Err: frames[i].err}
+		if outcome.Err == nil {
+			outcome, outcomes = outcomes[0], outcomes[1:]
 		}
-		if !frames[i].context.IsNull() {
-			answer = answer.With("context", frames[i].context)
+		if errors.Is(outcome.Err, dispatch.ErrSkipped) {
+			outcome.Err = fatal // clients match answers to frames by their order
 		}
-		if q.sendFrame(ctx, r, answer) != nil {
+		if q.sendFrame(ctx, r, frames[i].answer(outcome)) != nil {
 			return nil // the connection has broken, which ends the context
 		}
+		if fatal == nil && endsProducer(outcome.Err) {
+			fatal = outcome.Err
+		}
+		if fatal != nil && !slices.ContainsFunc(outcomes, func(o dispatch.Outcome) bool { return o.Err == nil }) {
+			break
+		}
 	}
-	if err != nil && (api.AsError(err).Status == http.StatusUnauthorized || api.AsError(err).Status == http.StatusForbidden) {
-		return err
-	}
-	return nil
+	return fatal
 }
 
-// publishBatch publishes messages to the producer's stream. If the stream is geo-partitioned (Placed returns non-nil), its placement
-// rule decides which region stores each message.
-func (q *request) publishBatch(ctx context.Context, messages []api.StreamMessage) (ids []string, err error) {
-	if len(messages) == 0 {
-		return nil, nil
-	}
-	err = q.socketWrite(ctx, func(ctx context.Context, r *api.Request) error {
-		if placed := q.server.service.Scopes.Placed(r.Call, q.path.at(7)); placed != nil {
-			list := make([]api.Publication, len(messages))
-			for i := range messages {
-				list[i] = api.Publication{Stream: placed.Name, StreamMessage: messages[i]}
-			}
-			ids, err = placed.Publish(ctx, list)
-			return err
+func endsProducer(err error) bool {
+	return err != nil && (api.AsError(err).Status == http.StatusUnauthorized || api.AsError(err).Status == http.StatusForbidden)
+}
+
+func (f *producerFrame) answer(outcome dispatch.Outcome) (answer value.Value) {
+	if outcome.Err != nil {
+		answer = value.Object(str("result", "send-error:3"), str("errorMsg", api.AsError(outcome.Err).Error()))
+	} else {
+		answer = value.Object(str("result", "ok"), str("messageId", outcome.ID))
+		if f.warnings != nil {
+			answer = answer.With("warnings", textArray(f.warnings))
 		}
-		ids, err = api.StreamsOf(q.server.service).Publish(ctx, r.Call, q.path.at(7), messages)
-		return err
+	}
+	if !f.context.IsNull() {
+		answer = answer.With("context", f.context)
+	}
+	return answer
+}
+
+// produce returns an outcome for each frame that is well formed.
+func (q *request) produce(ctx context.Context, frames []producerFrame) (outcomes []dispatch.Outcome) {
+	list := make([]api.Publication, 0, len(frames))
+	for i := range frames {
+		if frames[i].err == nil {
+			list = append(list, api.Publication{Stream: q.path.at(7), StreamMessage: frames[i].message})
+		}
+	}
+	if len(list) == 0 {
+		return nil
+	}
+	ends := func(_ int, refusal error) bool { return endsProducer(refusal) }
+	err := q.socketWrite(ctx, func(ctx context.Context, r *api.Request) error {
+		outcomes = dispatch.Produce(ctx, q.server.backend, r, dispatch.Messages{List: list, Operation: &q.operation.Spec, Ends: ends})
+		return nil
 	})
-	return ids, err
+	if outcomes == nil {
+		outcomes = make([]dispatch.Outcome, len(list))
+	}
+	for i := range outcomes { // the request can also fail after the commit, in the wait for its durability
+		outcomes[i].Err = cmp.Or(outcomes[i].Err, err)
+	}
+	return outcomes
 }
 
 // socketWrite runs a write that arrived over a WebSocket.

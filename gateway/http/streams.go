@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/selvedge-db/selvedge/api"
+	"github.com/selvedge-db/selvedge/dispatch/command"
 	"github.com/selvedge-db/selvedge/value"
 )
 
@@ -195,7 +196,7 @@ func (q *request) publishMessage() error {
 	} else if !bytes.Equal(body, q.body) && !declaresText(q.header("Content-Type")) {
 		m.Payload = q.body // binary data that begins like a byte order mark
 	}
-	ids, err := api.StreamsOf(q.server.service).Publish(q.ctx, &q.call, q.path.at(1), []api.StreamMessage{m})
+	ids, err := q.publish(command.Publish{Messages: []api.StreamMessage{m}, Single: true})
 	if err != nil {
 		return err
 	}
@@ -227,7 +228,7 @@ func (q *request) publishMessages() error {
 			return e
 		}
 	}
-	ids, err := api.StreamsOf(q.server.service).Publish(q.ctx, &q.call, q.path.at(1), messages)
+	ids, err := q.publish(command.Publish{Messages: messages})
 	if err != nil {
 		return err
 	}

@@ -3,12 +3,14 @@ package mqtt
 import (
 	"bytes"
 	"context"
+	"errors"
 	"strings"
 
 	"github.com/mochi-mqtt/server/v2/packets"
 
 	"github.com/selvedge-db/selvedge/api"
 	"github.com/selvedge-db/selvedge/api/mqttstore"
+	"github.com/selvedge-db/selvedge/dispatch"
 	"github.com/selvedge-db/selvedge/internal/combine"
 	"github.com/selvedge-db/selvedge/internal/env"
 	"github.com/selvedge-db/selvedge/value"
@@ -135,43 +137,81 @@ func (n *session) commit(t *transaction) error {
 	return n.request.DoWrite(ctx, publishOperation.ID, t.messages[0].Stream, publish)
 }
 
+// errNotAtomic means that messages cannot share a transaction with their session.
+var errNotAtomic = errors.New("the messages need transactions of their own")
+
 // publish authorises and commits a transaction as the caller of a request.
 func (s *Server) publish(ctx context.Context, r *api.Request, t *transaction) error {
-	streams := api.StreamsOf(s.service)
-	var lastName string
-	var lastExists bool
-	exists := func(name string) bool { // most topics of a transaction have the same first level
-		if name != lastName {
-			lastName, lastExists = name, streams.Exists(r.Call, name)
-		}
-		return lastExists
+	streams, topics := api.StreamsOf(s.service), topicChecker{server: s, request: r}
+	var err error
+	for i := 0; i < len(t.messages) && err == nil; i++ {
+		err = topics.check(ctx, &t.messages[i])
 	}
-	for i := range t.messages {
-		m := &t.messages[i]
-		r.Call.Received(len(m.Payload) + messageOverhead)
-		// A stream may have been created or dropped while the message was queued.
-		topic := topicOf(m.Stream, m.Key)
-		if stream, key := splitTopic(topic, exists); stream != m.Stream && topicOf(stream, key) == topic {
-			m.Stream, m.Key = stream, key
-		}
-		if i > 0 && m.Stream == t.messages[i-1].Stream && m.Key == t.messages[i-1].Key {
-			continue
-		}
-		// A client can connect to one region, the store for data that only certain locations may hold. It must then stay within it.
-		if err := s.checkStreamInRegion(r.Call, m.Stream, m.Key); err != nil {
-			return err
-		}
-		if err := s.ensureDefaultStream(ctx, r, m.Stream); err != nil {
-			return err
-		}
-		if err := authorizePublish(r, m); err != nil {
-			return err
-		}
+	if err == nil && !streams.CanPublishAll(r.Call, t.messages) {
+		return errNotAtomic
 	}
-	if rows := s.firstPlacedStream(r.Call, t); rows != nil { // a "placed" stream stores each message in one of the regions
-		return publishPlaced(ctx, rows, t)
+	if err == nil {
+		err = streams.PublishAll(ctx, r.Call, t.messages, t.records...)
 	}
-	return streams.PublishAll(ctx, r.Call, t.messages, t.records...)
+	if len(t.messages) == 1 || !dispatch.IsRefusal(err) { // otherwise they are charged with their next attempt
+		charge(r.Call, t.messages)
+	}
+	return err
+}
+
+// produce publishes messages that succeed or fail by themselves, as the caller of a request.
+func (s *Server) produce(ctx context.Context, r *api.Request, messages dispatch.Messages) []dispatch.Outcome {
+	charge(r.Call, messages.List)
+	topics := topicChecker{server: s, request: r}
+	messages.Operation = publishOperation
+	messages.Prepare = func(m *api.Publication) error { return topics.check(ctx, m) }
+	return dispatch.Produce(ctx, s.backend, r, messages)
+}
+
+func charge(c *api.Call, messages []api.Publication) {
+	bytes := len(messages) * messageOverhead
+	for i := range messages {
+		bytes += len(messages[i].Payload)
+	}
+	c.Received(bytes)
+}
+
+// topicChecker resolves and authorises the topics of one request. Most are like the one before.
+type topicChecker struct {
+	server              *Server
+	request             *api.Request
+	level               string // the first level that was looked up last
+	levelIsStream       bool
+	lastStream, lastKey string // of the last message that has passed
+}
+
+func (t *topicChecker) isStream(level string) bool {
+	if level != t.level {
+		t.level, t.levelIsStream = level, api.StreamsOf(t.server.service).Exists(t.request.Call, level)
+	}
+	return t.levelIsStream
+}
+
+func (t *topicChecker) check(ctx context.Context, m *api.Publication) error {
+	// A stream may have been created or dropped while the message was queued.
+	topic := topicOf(m.Stream, m.Key)
+	if stream, key := splitTopic(topic, t.isStream); stream != m.Stream && topicOf(stream, key) == topic {
+		m.Stream, m.Key = stream, key
+	}
+	if m.Stream == t.lastStream && m.Key == t.lastKey {
+		return nil
+	}
+	if err := api.StreamsOf(t.server.service).CheckTopicScope(t.request.Call, m.Stream, m.Key); err != nil {
+		return err
+	}
+	if err := t.server.ensureDefaultStream(ctx, t.request, m.Stream); err != nil {
+		return err
+	}
+	if err := authorizePublish(t.request, m); err != nil {
+		return err
+	}
+	t.lastStream, t.lastKey = m.Stream, m.Key
+	return nil
 }
 
 // ensureDefaultStream creates the default stream on its first use, if the caller has the right to.

@@ -3,9 +3,9 @@ package mqtt
 import (
 	"bytes"
 	"context"
+	"errors"
 	"hash/fnv"
 	"maps"
-	"net/http"
 	"sync"
 	"time"
 
@@ -13,19 +13,22 @@ import (
 
 	"github.com/selvedge-db/selvedge/api"
 	"github.com/selvedge-db/selvedge/api/mqttstore"
+	"github.com/selvedge-db/selvedge/dispatch"
 )
 
 // inboundPacket is a PUBLISH or PUBREL of a client.
 type inboundPacket struct {
-	message  api.Publication
-	topic    string
-	isPubrel bool // it is a PUBREL
-	qos      byte
-	id       uint16
-	size     int
-	digest   uint64 // a hash of the topic and the payload; only with QoS 2
-	refusal  error
-	ignored  bool // it is acknowledged, and not published
+	message   api.Publication
+	topic     string
+	isPubrel  bool // it is a PUBREL
+	qos       byte
+	id        uint16
+	duplicate bool // it repeats an unreleased message of QoS 2
+	published bool // set only if the other packets may have other outcomes
+	size      int
+	digest    uint64 // a hash of the topic and the payload; only with QoS 2
+	refusal   error
+	failure   error // why the message may not have been published, through no fault of its own
 }
 
 // publisher stores the messages of one MQTT connection in streams. It commits and answers PUBLISH and PUBREL packets in the order
@@ -157,7 +160,7 @@ func (p *publisher) run() {
 		if list == nil {
 			return
 		}
-		p.publish(list, true)
+		p.publish(list)
 	}
 }
 
@@ -168,9 +171,8 @@ func signal(c chan<- struct{}) {
 	}
 }
 
-// publish commits and acknowledges packets. A refusal fails the whole transaction, so publish then bisects it to find the
-// refused messages. useSharedQueue lets the commit merge with those of other connections.
-func (p *publisher) publish(list []inboundPacket, useSharedQueue bool) {
+// publish commits and acknowledges packets, in one transaction if it can.
+func (p *publisher) publish(list []inboundPacket) {
 	if p.failed {
 		return
 	}
@@ -178,30 +180,22 @@ func (p *publisher) publish(list []inboundPacket, useSharedQueue bool) {
 	messages, unreleased := p.selectMessages(list)
 	alone := true
 	err := retryWhileRateLimited(n.ctx, n.server.clock, func() (err error) {
-		alone, err = p.commit(messages, unreleased, useSharedQueue)
+		alone, err = p.commit(messages, unreleased)
 		return err
 	})
 	if err == nil && unreleased != nil {
 		p.unreleased = unreleased
 	}
 	switch {
-	case err == nil, len(messages) == 0, api.AsError(err).Status >= http.StatusInternalServerError:
+	case errors.Is(err, errNotAtomic):
+		p.publishEach(list, messages)
+	case len(messages) == 0 || !dispatch.IsRefusal(err):
 		p.sendAcks(list, err)
-	case !alone: // the commit was merged with those of other connections, which may have caused the refusal
-		p.publish(list, false)
-	case len(messages) > 1:
-		p.publish(list[:len(list)/2], false)
-		p.publish(list[len(list)/2:], false)
-	default:
-		in := messages[0]
-		_, reason := n.redactForLog(in, err)
-		n.server.log.Debug("a message of an MQTT client was refused", "client", n.clientID, "stream", in.message.Stream, "error", reason)
-		// By default an MQTT 3 bridge (another broker) publishes its connection state. If it lacks the permission, drop that message
-		// silently, because a refusal would close the connection.
-		if in.ignored = n.version < 5 && codeOf(err) == packets.ErrNotAuthorized && in.message.Key == bridgeStateTopic(n.clientID); !in.ignored {
-			in.refusal = err
-		}
-		p.publish(list, false)
+	case alone && len(messages) == 1:
+		p.setOutcome(messages[0], err)
+		p.sendOutcomes(list)
+	default: // any message may have caused the refusal, even one of another connection
+		p.publishEach(list, messages)
 	}
 }
 
@@ -227,7 +221,9 @@ func (p *publisher) selectMessages(list []inboundPacket) (messages []*inboundPac
 			return messages, changed
 		case in.isPubrel && used:
 			delete(edit(), in.id)
-		case in.isPubrel, in.refusal != nil, in.ignored, in.qos == 2 && used && digest == in.digest:
+		case in.isPubrel, in.refusal != nil:
+		case in.qos == 2 && used && digest == in.digest:
+			in.duplicate = true
 		case in.qos == 2:
 			edit()[in.id] = in.digest
 			messages = append(messages, in)
@@ -240,7 +236,7 @@ func (p *publisher) selectMessages(list []inboundPacket) (messages []*inboundPac
 
 // commit stores messages and the unreleased ids in one transaction, so that a crash cannot make a message of QoS 2 look new.
 // alone reports that the transaction was not merged with those of other connections.
-func (p *publisher) commit(messages []*inboundPacket, unreleased map[uint16]uint64, useSharedQueue bool) (alone bool, err error) {
+func (p *publisher) commit(messages []*inboundPacket, unreleased map[uint16]uint64) (alone bool, err error) {
 	storeIDs := unreleased != nil && p.stored.Persistent
 	if len(messages) == 0 {
 		if storeIDs {
@@ -248,22 +244,22 @@ func (p *publisher) commit(messages []*inboundPacket, unreleased map[uint16]uint
 		}
 		return true, err
 	}
-	t := &transaction{messages: make([]api.Publication, len(messages))}
-	for i, in := range messages {
-		t.messages[i] = in.message
+	t := &transaction{messages: publicationsOf(messages)}
+	if !api.StreamsOf(p.session.server.service).CanPublishAll(&p.session.call, t.messages) {
+		return true, errNotAtomic
 	}
 	if storeIDs {
 		t.records = append(t.records, p.stored.UnreleasedRecord(unreleased))
 	}
-	// A "placed" stream has a data residency rule. Its messages are stored apart from the MQTT session, and cannot share a
-	// transaction with the ids.
-	if p.session.server.firstPlacedStream(&p.session.call, t) != nil {
-		return true, p.commitPlaced(t, unreleased)
+	return p.commitQueue.commit(p.session, t)
+}
+
+func publicationsOf(messages []*inboundPacket) []api.Publication {
+	list := make([]api.Publication, len(messages))
+	for i, in := range messages {
+		list[i] = in.message
 	}
-	if useSharedQueue {
-		return p.commitQueue.commit(p.session, t)
-	}
-	return true, p.session.commit(t)
+	return list
 }
 
 // endsConnection reports whether a refusal closes the connection, after which the client sends the packet again. MQTT 3 has no
@@ -285,7 +281,20 @@ func failureCode(failure error) packets.Code {
 	return packets.ErrServerBusy
 }
 
-// sendAcks acknowledges packets in one write. failure is the error of their transaction.
+func (in *inboundPacket) reasonCode(failure error) packets.Code {
+	switch {
+	case in.published:
+		return packets.CodeSuccess
+	case in.refusal != nil:
+		return codeOf(in.refusal)
+	case in.failure != nil:
+		return failureCode(in.failure)
+	}
+	return failureCode(failure)
+}
+
+// sendAcks acknowledges packets in one write. failure is the error of their transaction. After a packet that ends the connection it
+// still acknowledges the published ones, which the client would otherwise send again.
 func (p *publisher) sendAcks(list []inboundPacket, failure error) {
 	n := p.session
 	var fatal error
@@ -294,15 +303,15 @@ func (p *publisher) sendAcks(list []inboundPacket, failure error) {
 		ack := packets.Packet{ProtocolVersion: n.version}
 		for i := range list {
 			in := &list[i]
-			code := failureCode(failure)
-			if in.refusal != nil {
-				code = codeOf(in.refusal)
+			if fatal != nil && !in.published {
+				continue
 			}
+			code := in.reasonCode(failure)
 			if code != packets.CodeSuccess {
 				if refused++; p.endsConnection(in, code) {
 					fatal = code
 					p.logFatalRefusal(in)
-					break
+					continue
 				}
 			} else if !in.isPubrel {
 				accepted++

@@ -8,6 +8,7 @@ import (
 
 	"github.com/mochi-mqtt/server/v2/packets"
 
+	"github.com/selvedge-db/selvedge/api"
 	"github.com/selvedge-db/selvedge/api/mqttstore"
 )
 
@@ -87,7 +88,7 @@ func (s *sources) subscribe(ctx context.Context, request *packets.Subscription) 
 	}
 	primaryStream, _ := n.resolveStream(filter)
 	// A client may connect to one region (a geo-partition, such as the data that must stay in the EU), and can then use only its streams.
-	if err := n.server.checkStreamInRegion(&n.call, primaryStream, filter); err != nil {
+	if err := api.StreamsOf(n.server.service).CheckTopicScope(&n.call, primaryStream, filter); err != nil {
 		return err
 	}
 	if err := n.server.ensureDefaultStream(ctx, &n.request, primaryStream); err != nil {

@@ -11,6 +11,7 @@ import (
 
 	"github.com/selvedge-db/selvedge/api"
 	"github.com/selvedge-db/selvedge/api/clientregistry"
+	"github.com/selvedge-db/selvedge/dispatch"
 	"github.com/selvedge-db/selvedge/value"
 )
 
@@ -88,7 +89,7 @@ func (n *session) readWill(p *packets.Packet) packets.Code {
 	}
 	if err == nil {
 		// Data residency rules may confine the message to certain locations, and forbid publishing it from this one.
-		err = n.checkWillRegion(&message)
+		err = api.StreamsOf(n.server.service).CheckDestination(&n.call, &message)
 	}
 	switch {
 	case err == nil:
@@ -161,7 +162,7 @@ func (w *will) retryDelay(err error) time.Duration {
 		return wait
 	}
 	e := api.AsError(err)
-	if e.Status != http.StatusServiceUnavailable || w.waited >= maxWillWait || e.Code == api.RegionUnreachable && e.InDoubt {
+	if e.Status != http.StatusServiceUnavailable || w.waited >= maxWillWait || e.InDoubt && (e.Code == api.RegionUnreachable || e.Code == api.ShuttingDown) {
 		return 0
 	}
 	wait := max(time.Duration(e.RetryAfter)*time.Second, time.Second, min(w.waited, time.Minute))
@@ -245,7 +246,7 @@ func (all *willScheduler) tryPublish(w *will, due bool) (superseded bool, err er
 		if seconds := w.packet.Properties.MessageExpiryInterval; seconds > 0 {
 			m.Properties = m.Properties.With(expiresAt, value.String(expiryText(s.clock.WallMs(), seconds)))
 		}
-		return s.publish(ctx, r, &transaction{messages: []api.Publication{m}})
+		return s.produce(ctx, r, dispatch.Messages{List: []api.Publication{m}})[0].Err
 	})
 	return superseded, err
 }

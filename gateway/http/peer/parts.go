@@ -38,6 +38,7 @@ var forms = []form{
 	formOf(sendList),
 
 	// Streams.
+	formOf(sendPublish),
 }
 
 // form sends the commands of one type. It returns dispatch.ErrOlderPeer for one that older versions cannot serve.
