@@ -2,6 +2,7 @@ package http
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"flag"
 	"fmt"
@@ -35,6 +36,7 @@ import (
 	"github.com/selvedge-db/selvedge/fabric/reserved"
 	"github.com/selvedge-db/selvedge/gateway/openapi/conform"
 	"github.com/selvedge-db/selvedge/internal/env"
+	"github.com/selvedge-db/selvedge/internal/feature"
 	engine "github.com/selvedge-db/selvedge/query"
 	"github.com/selvedge-db/selvedge/query/predicate"
 	"github.com/selvedge-db/selvedge/region"
@@ -70,6 +72,7 @@ type world struct {
 	backups  []string
 	events   []api.Event
 	moved    []api.Delivery
+	level    atomic.Uint32 // the lowest feature level of the locations; 0 for the current one
 	unmet    atomic.Pointer[replication.Unmet]
 	settles  atomic.Bool                            // what is durable counts as being everywhere
 	awaited  atomic.Pointer[replication.Want]       // the last wait
@@ -184,7 +187,8 @@ func (w *world) openLocked(tenant, name string) *fabric.Fabric {
 		scope = fabric.Scope{Region: regionName, Parent: func() *fabric.Fabric { return parent }}
 	}
 	var opened atomic.Pointer[fabric.Fabric]
-	f, err := fabric.Open(fabric.Config{Name: name, Scope: scope, DB: db, Env: env.Real(), Options: fabric.Options{Number: w.number, Compile: compileCheck}, OnDurable: func() {
+	level := func() uint32 { return cmp.Or(w.level.Load(), feature.Current) }
+	f, err := fabric.Open(fabric.Config{Name: name, Feature: level, Scope: scope, DB: db, Env: env.Real(), Options: fabric.Options{Number: w.number, Compile: compileCheck}, OnDurable: func() {
 		if f := opened.Load(); f != nil && w.settles.Load() {
 			f.SetStable(f.Seen())
 		}
