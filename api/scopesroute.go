@@ -185,7 +185,7 @@ func (s scopeRouter) resolveRows(resolver regional.Resolver) (string, error) {
 		r.scope.split = true
 		return "", nil
 	}
-	if r.Operation.ID == "listEdges" { // the local region would return only some of the edges
+	if r.Operation.ListsEdges { // the local region would return only some of the edges
 		return "", regional.NeedsRegionError(t.Collection)
 	}
 	return resolver.OfCollection(t.Collection, p)

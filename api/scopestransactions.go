@@ -62,8 +62,8 @@ func (s scopeRouter) resolveDeclaration(resolver regional.Resolver) (string, err
 		return "", err
 	}
 	name, err := resolver.OfTransaction(declaredInJSON(body, "write", "exclusive"), declaredInJSON(body, "read"))
-	if err != nil && resolver.RequestedRegion == "" && s.request.Operation.ID == "runScript" {
-		return "", nil // start in the parent; the first key of a region that the script uses restarts it there (prepareRedirect)
+	if err != nil && resolver.RequestedRegion == "" && s.request.Operation.FindsRegion {
+		return "", nil // see prepareRedirect
 	}
 	return name, err
 }

@@ -19,23 +19,3 @@ const (
 	// OnAnyMachineIfShort is for queries. A machine may try one on a read replica, and forwards it to the fabric's machine if that fails.
 	OnAnyMachineIfShort
 )
-
-func machineOf(s *Spec) Machine {
-	switch s.ID {
-	case "getDocument", "headDocument", "readDocuments", "countDocuments", "listEdges", "getVertex", "getEdge",
-		"getValue", "headValue", "getValues", "countKeyValues", "listKeysOfValues":
-		return OnAnyMachine
-	case "runQuery", "runWorker": // a worker is a saved query
-		return OnAnyMachineIfShort
-	case "getDigest": // it pauses commits to pair a snapshot with the replication watermark
-		return OnFabricMachine
-	case "applyApplication": // it writes both the fabric and _system, which stores the fabric's roles
-		return OnOwnerRecalling
-	case "createFabric", "dropFabric", "setFabricLocations", "setAnchor", "evictLocation", "leaveFabric":
-		return OnOwnerRecalling
-	}
-	if s.Data {
-		return OnFabricMachine
-	}
-	return OnOwner
-}

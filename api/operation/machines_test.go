@@ -32,10 +32,10 @@ func TestEveryOperationHasItsMachine(t *testing.T) {
 			fits = s.Data && s.ReadOnly() && s.Class == Reads && s.Scope == OfCollection
 		}
 		if !fits {
-			t.Errorf("%s: decide in machineOf where it runs, or list it here as reviewed", s.ID)
+			t.Errorf("%s: decide in its row where it runs, or list it here as reviewed", s.ID)
 		}
 	}
 	if counts[OnAnyMachine] != 12 || counts[OnAnyMachineIfShort] != 2 || counts[OnOwnerRecalling] != 7 {
-		t.Errorf("unexpected numbers of operations per machine; check the names in machineOf: %v", counts)
+		t.Errorf("unexpected numbers of operations per machine; check Machine in the table: %v", counts)
 	}
 }

@@ -32,7 +32,13 @@ type Spec struct {
 	// Command says that the operation is one call of a command of package dispatch/command.
 	Command bool
 
+	LocalState          bool // it uses what each location has of its own, such as subscriptions or logs, so no other can answer it
+	ListsEdges          bool // it lists the edges of a vertex, of which only the outgoing ones can share a region
+	FindsRegion         bool // if its declaration fits no region it starts in the parent, and the first regional key that it uses restarts it
+	FiltersByCollection bool // the request may name a collection, which routes it although the Scope is wider
+
 	Transaction Transaction
+	KeyedLater  bool // it is Keyed only from feature.KeyedWrites on, as is every operation with ClaimsKey
 	ClaimsKey   bool // of a Keyed operation without one commit that could store its key; see api.Request.RunOnce
 	Resumable   bool // with ClaimsKey: the repeat of an interrupted request finishes its work, instead of being refused
 	FeedTicket  FeedTicket
@@ -147,7 +153,12 @@ func All() []Spec {
 		for _, s := range g.operations {
 			s.Fabric = g.target != noFabric && s.Scope != OfPlanet
 			s.Data = g.target == fabricData
-			s.Machine, s.Regional = machineOf(&s), regionalOf(&s)
+			if s.Data && s.Machine == OnOwner {
+				s.Machine = OnFabricMachine
+			}
+			if !s.Fabric && s.Regional == Unclassified {
+				s.Regional = InParent
+			}
 			out = append(out, s)
 		}
 	}

@@ -1,7 +1,6 @@
 package operation
 
 import (
-	"strings"
 	"testing"
 )
 
@@ -11,19 +10,10 @@ func TestEveryOperationHasOneRegionalClass(t *testing.T) {
 	t.Parallel()
 	for _, s := range All() {
 		if s.Regional == Unclassified {
-			t.Errorf("%s is not in regionalIDs", s.ID)
+			t.Errorf("the row of %s needs a class in Regional", s.ID)
 		}
 		if s.Transaction == TxJoined && !s.Regional.TakesRegion() {
 			t.Errorf("%s joins transactions, so it must be able to run in a region", s.ID)
-		}
-	}
-	listed := map[string]bool{}
-	for _, ids := range regionalIDs {
-		for id := range strings.FieldsSeq(ids) {
-			if Find(id) == nil || listed[id] {
-				t.Errorf("%s is not an operation, or is in regionalIDs twice", id)
-			}
-			listed[id] = true
 		}
 	}
 }

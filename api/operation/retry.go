@@ -37,10 +37,4 @@ func (s *Spec) RetryAdvice(hasKey, inTransaction, mixedVersions bool) (repeatabl
 }
 
 // KeyNeedsUpgrade reports whether versions below feature.KeyedWrites ignore the idempotency key of the operation.
-func (s *Spec) KeyNeedsUpgrade() bool {
-	switch s.ID {
-	case "runQuery", "runWorker", "removeVertex", "insertEdge", "updateEdge", "replaceEdge", "visitFunction":
-		return true
-	}
-	return s.ClaimsKey
-}
+func (s *Spec) KeyNeedsUpgrade() bool { return s.KeyedLater || s.ClaimsKey }

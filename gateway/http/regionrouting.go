@@ -42,11 +42,11 @@ func rowAddressOf(o *openapi.Operation) rowAddress {
 func (a rowAddress) target(q *request) api.Target {
 	o := q.operation
 	t := api.Target{Collection: q.path.at(a.collection), Key: q.path.at(a.key), Region: q.query.choice("region")}
-	takesCollection := o.Scope == operation.OfCollection || o.FeedTicket == operation.TicketOfCollection || o.ID == "listConflicts"
+	takesCollection := o.Scope == operation.OfCollection || o.FeedTicket == operation.TicketOfCollection || o.FiltersByCollection
 	if t.Collection == "" && takesCollection {
 		t.Collection = q.query.get("collection")
 	}
-	if o.ID == "listEdges" && q.query.get("direction") == "out" {
+	if o.ListsEdges && q.query.get("direction") == "out" {
 		t.From = q.query.get("vertex")
 	}
 	// A request that continues a cursor or a transaction is routed by its id, the Lease.

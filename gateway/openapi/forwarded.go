@@ -9,19 +9,7 @@ import (
 // Forwardable reports whether a location that is still copying the fabric can forward the operation to another location. Only
 // operations on the fabric's contents (Data) are forwarded, and not those that keep a connection open (Alone) or use
 // per-location state.
-func (o *Operation) Forwardable() bool {
-	if !o.Data || o.Alone {
-		return false
-	}
-	switch o.ID {
-	case "listConflicts", "getRights", "getCosts", "restoreLost", "listTransactions", "listFunctionLogs", "listFunctionDeliveries",
-		"listRunningQueries", "listSlowQueries", "clearSlowQueries", "killQuery", "getQueryProperties", "setQueryProperties":
-		return false
-	case "listStreams", "createStream", "getStream", "publishMessage", "publishMessages":
-		return true
-	}
-	return o.Tag != "streams" && o.Tag != "pipelines"
-}
+func (o *Operation) Forwardable() bool { return o.Data && !o.Alone && !o.LocalState }
 
 // LeaseSegment returns the index of the path segment that names a cursor or a transaction, or -1.
 func (o *Operation) LeaseSegment() int {
