@@ -239,7 +239,7 @@ func New(cfg Config) *Service {
 	})
 	s.Regions, s.machineLevel = cfg.Regions, cfg.MachineLevel
 	here := cfg.Planet.Local().Name
-	s.Scopes = Scopes{s, here, forwarding.NewRegions(cfg.Regions, here, s.clock)}
+	s.Scopes = Scopes{s, here, forwarding.NewRegions(cfg.Regions, here)}
 	s.cursors.Location, s.transactions.Location = here, here
 	s.Declarations = openDeclarations(&cfg)
 	s.Exports = regionexport.New(cfg.Regions, here, s.awaitSecondCopy)

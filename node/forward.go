@@ -30,9 +30,22 @@ func (h *hosted) startForwarding() {
 		f.Restart()
 		return
 	}
+	var router *forwarding.Router
+	if ref := h.reg.ref(); ref.Region != "" {
+		router = n.regions.routers.Of(ref)
+	}
 	h.forwarder.Store(forwarding.New(forwarding.Config{ID: h.reg.ID, Fabric: h.fabric, System: system.fabric, Clock: n.env.Clock,
+		Router: router, HasLeft: h.hasLeft,
 		Holders: func() []mesh.Peer { return h.nearestHolders(system.fabric) },
 		Call: func(ctx context.Context, to mesh.Peer, body []byte) ([]byte, error) {
+			if to.Address == "" {
+				_, planet := system.fabric.Known()
+				m, exists := planet.ByName(to.Name)
+				if !exists {
+					return nil, mesh.ErrUnsent
+				}
+				to.Address = n.addressOf(m)
+			}
 			return n.transport.CallPooled(ctx, to, forwarding.Method, body)
 		},
 		Go: func(work func(context.Context)) {

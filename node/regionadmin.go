@@ -39,6 +39,8 @@ const (
 	methodFoundRegion  = "admin.found"  // at the location that creates the first copy
 	methodProbeRegion  = "admin.probe"  // a member declines unless it has a complete copy
 	methodShrinkRegion = "admin.shrink" // at a member that stays
+
+	methodSucceedMember = "admin.succeed" // a member declines unless it can answer repeats in place of one that has left
 )
 
 // regionChange is the creation or change of one region.
@@ -63,6 +65,8 @@ func (c regionCall) adminHandler() regionAdminHandler {
 		return regionChange.probe
 	case methodShrinkRegion:
 		return regionChange.shrink
+	case methodSucceedMember:
+		return regionChange.succeed
 	}
 	return nil
 }

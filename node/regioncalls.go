@@ -4,11 +4,11 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"slices"
 	"strings"
 	"time"
 
 	"github.com/selvedge-db/selvedge/api"
+	"github.com/selvedge-db/selvedge/api/forwarding"
 	"github.com/selvedge-db/selvedge/api/regional"
 	"github.com/selvedge-db/selvedge/api/routing"
 	"github.com/selvedge-db/selvedge/internal/env"
@@ -22,7 +22,7 @@ import (
 // takes up to three hops:
 //
 //  1. from a follower to its leader (relay, serveRelayedCall);
-//  2. to the leader of a member, the nearest first (route, send, serveLocationCall);
+//  2. to the leader of the member that a forwarding.Router chooses (route, send, serveLocationCall);
 //  3. to the machine there that runs the region (run, runOnMachine), which calls the handler (handle).
 //
 // An attempt that certainly did not execute returns regioncall.Declined, and the next member is tried. A call that was sent but not
@@ -50,16 +50,32 @@ func (d *regionDirectory) Call(ctx context.Context, ref regional.Ref, method str
 
 // CallAt is like Call, but asks only the given location, unless that is empty.
 func (d *regionDirectory) CallAt(ctx context.Context, location string, ref regional.Ref, method string, body []byte) ([]byte, error) {
-	n, here := d.node, d.node.cfg.Location.Name
-	c := regionCall{regioncall.Request{
-		Tenant: ref.Tenant, Fabric: ref.Fabric, Region: ref.Region, Method: method, From: here, At: location, Body: body,
-	}, n}
-	follower := n.shared.follower
+	c := d.newCall(ref, method, body)
+	c.At = location
+	return c.start(ctx)
+}
+
+// CallKeyed implements forwarding.KeyedDirectory.
+func (d *regionDirectory) CallKeyed(ctx context.Context, key string, ref regional.Ref, method string, body []byte) ([]byte, error) {
+	c := d.newCall(ref, method, body)
+	c.Key = key
+	return c.start(ctx)
+}
+
+func (d *regionDirectory) newCall(ref regional.Ref, method string, body []byte) regionCall {
+	return regionCall{regioncall.Request{
+		Tenant: ref.Tenant, Fabric: ref.Fabric, Region: ref.Region, Method: method, From: d.node.cfg.Location.Name, Body: body,
+	}, d.node}
+}
+
+// start makes a call that begins on this machine.
+func (c regionCall) start(ctx context.Context) ([]byte, error) {
+	follower := c.node.shared.follower
 	if follower == nil { // this machine is the leader, or the only one
 		return c.route(ctx)
 	}
 	// A follower first tries the call itself. Calls that administer regions always go to the leader.
-	if cmp.Or(location, here) == here && c.adminHandler() == nil {
+	if cmp.Or(c.At, c.From) == c.From && c.adminHandler() == nil {
 		if reply, err := c.run(ctx); !isDeclined(err) {
 			return reply, err
 		}
@@ -76,34 +92,32 @@ func (c regionCall) ref() regional.Ref {
 
 // route runs on the leader, and tries the members in turn.
 func (c regionCall) route(ctx context.Context) ([]byte, error) {
-	if c.At != "" {
+	if c.At == c.From { // the region may not exist yet, or the call may be for the parent
 		return c.tryEach(ctx, []string{c.At})
 	}
 	r, err := c.node.regions.find(c.ref())
 	if err != nil {
 		return nil, err
 	}
-	return c.tryEach(ctx, r.nearest)
+	router := c.node.regions.routers.Of(c.ref())
+	if c.At != "" {
+		return router.CallAt(ctx, c, c.At)
+	}
+	return router.Call(ctx, c, r.nearest, c.Key)
 }
 
-// tryEach asks the locations until one does not decline. It asks those that seem down last.
+// tryEach asks the locations until one does not decline. It asks those that seem down last. Unlike a router, it keeps no state.
 func (c regionCall) tryEach(ctx context.Context, locations []string) ([]byte, error) {
-	var reasons []string
-	if len(locations) > 0 && locations[0] == c.From {
-		reply, err := c.run(ctx)
-		if !isDeclined(err) {
-			return reply, err
-		}
-		locations, reasons = locations[1:], append(reasons, c.From+" "+err.Error())
-	}
-	if len(locations) > 1 {
-		// Every location replicates the system fabric, so its replication knows which ones are alive.
-		isUp := c.node.regions.system.Load().heard()
-		up := filterUp(locations, isUp)
-		locations = append(up, slices.DeleteFunc(slices.Clone(locations), func(name string) bool { return isUp[name] })...)
-	}
+	var up, down, reasons []string
 	for _, location := range locations {
-		reply, err := c.send(ctx, location)
+		if location == c.From || c.IsUp(location) {
+			up = append(up, location)
+		} else {
+			down = append(down, location)
+		}
+	}
+	for _, location := range append(up, down...) {
+		reply, _, err := c.RunAt(ctx, location, nil)
 		if !isDeclined(err) {
 			return reply, err
 		}
@@ -114,7 +128,7 @@ func (c regionCall) tryEach(ctx context.Context, locations []string) ([]byte, er
 		return nil, api.Fail(api.RegionUnreachable, "creating region %q needs the anchor of fabric %q: %s", c.Region, c.Fabric, strings.Join(reasons, "; ")).
 			WithHelp("Repeat the request when it is back, or choose another with `selvedge location anchor`.")
 	}
-	return nil, api.Fail(api.RegionUnreachable, "no member of region %q answers: %s", c.Region, cmp.Or(strings.Join(reasons, "; "), "all have left the planet"))
+	return nil, forwarding.Unreachable(c.Region, reasons)
 }
 
 // run executes the call in this location. A follower declines it unless it runs the region.
@@ -131,17 +145,15 @@ func (c regionCall) run(ctx context.Context) ([]byte, error) {
 	}
 	name := routing.Fabric{Tenant: c.Tenant, Name: c.ref().FabricName()}
 	for n.routes.AwaitMove(ctx, name) == nil {
-		if reply, err := c.runOnMachine(ctx, name); !errors.Is(err, errRegionMoving) || n.routes.Follower() {
+		if reply, err := c.runOnMachine(ctx, name); !errors.Is(err, forwarding.ErrMoving) || n.routes.Follower() {
 			return reply, err
 		}
 		if env.Sleep(ctx, n.env.Clock, copyPollInterval) != nil || n.ctx.Err() != nil {
 			break
 		}
 	}
-	return nil, errRegionMoving
+	return nil, forwarding.ErrMoving
 }
-
-const errRegionMoving = regioncall.Declined("is moving the region to another machine")
 
 // runOnMachine handles the call here, or relays it to the machine that runs the region. A move of the region waits for a call that runs here.
 func (c regionCall) runOnMachine(ctx context.Context, name routing.Fabric) ([]byte, error) {
@@ -153,7 +165,7 @@ func (c regionCall) runOnMachine(ctx context.Context, name routing.Fabric) ([]by
 	if n.routes.Enter(&visit, name, routing.NeedWritable) == nil { // this machine runs the region
 		defer visit.Finish(routing.RequestWork)
 		if n.routes.Sync(ctx) != nil { // a follower first catches up with the leader
-			return nil, errRegionMoving
+			return nil, forwarding.ErrMoving
 		}
 		return c.handle(ctx)
 	}
@@ -162,7 +174,7 @@ func (c regionCall) runOnMachine(ctx context.Context, name routing.Fabric) ([]by
 	if runsOnFollower && h.remote.delegate.conn.Context().Err() == nil { // and that follower is still connected
 		return c.relay(ctx, h.remote.delegate.conn)
 	}
-	return nil, errRegionMoving
+	return nil, forwarding.ErrMoving
 }
 
 // handle calls the registered handler on this machine.

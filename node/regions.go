@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/selvedge-db/selvedge/api"
+	"github.com/selvedge-db/selvedge/api/forwarding"
 	"github.com/selvedge-db/selvedge/api/regional"
 	"github.com/selvedge-db/selvedge/api/routing"
 	"github.com/selvedge-db/selvedge/clock"
@@ -43,6 +44,8 @@ type regionDirectory struct {
 	creating  sync.Map   // the regional.Refs whose creation this location is coordinating
 	// absent returns an empty stand-in for a parent that this machine does not have yet.
 	absent func() *fabric.Fabric
+	// routers choose the members for the calls of all machines. Only those of the leader are used.
+	routers *forwarding.Routers
 }
 
 // regionCatalog is an immutable snapshot of the regions in the directory.
@@ -149,6 +152,8 @@ func (d *regionDirectory) catalog() *regionCatalog {
 	if err != nil {
 		d.node.log.Warn("requests for regions fail here until the directory can be read", "error", err)
 		c.err, c.retryAt = err, d.node.env.Clock.Monotonic()+catalogRetryInterval
+	} else {
+		d.routers.Prune(func(ref regional.Ref) bool { return c.regions[ref] != nil })
 	}
 	d.cached.Store(c)
 	return c

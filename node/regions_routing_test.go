@@ -13,7 +13,6 @@ import (
 	"github.com/selvedge-db/selvedge/client"
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/fabric/reserved"
-	"github.com/selvedge-db/selvedge/internal/env"
 	"github.com/selvedge-db/selvedge/region"
 	"github.com/selvedge-db/selvedge/value"
 )
@@ -110,7 +109,7 @@ func (f routedFabric) checkRefusals() {
 	regionFabric{f.t, f.planet, "routing.eu"}.expectStatus(404, "fra", "GET", "/document/people/eu:ana", "")
 
 	// A location that still knows an older policy sends the request, and the member refuses it.
-	reply, err := forwarding.NewRegions(f.directory("fra"), "fra", env.RealClock()).Send(within(f.t), forwarding.Destination{Ref: f.ref("us")},
+	reply, err := forwarding.NewRegions(f.directory("fra"), "fra").Send(within(f.t), forwarding.Destination{Ref: f.ref("us")},
 		&forwarding.Request{Method: "GET", Target: "/_fabric/routing/_api/document/people/us:bob", Header: http.Header{"Authorization": {"apikey " + key}}})
 	if f.must(err); reply.Status != 421 {
 		f.t.Errorf("the region served a request from a location outside it: %s", reply.Body)

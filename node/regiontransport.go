@@ -18,30 +18,30 @@ import (
 // This file carries a region's calls over one hop. regioncalls.go chooses the hops.
 
 // send calls another location. Its errors omit internal network addresses, because clients read them.
-func (c regionCall) send(ctx context.Context, location string) ([]byte, error) {
+func (c regionCall) send(ctx context.Context, location string) (body []byte, seen clock.Vector, err error) {
 	n := c.node
 	systemVector, allLocations := n.regions.system.Load().fabric.Known()
 	m, joined := allLocations.ByName(location)
 	if !joined {
-		return nil, regioncall.Declined("is not part of the planet")
+		return nil, nil, regioncall.Declined("is not part of the planet")
 	}
 	parent, err := n.find(c.Tenant, c.Fabric)
 	if err != nil {
-		return nil, err
+		return nil, nil, err
 	}
 	c.System, c.Parent = systemVector, parent.fabric.Seen() // the version vectors that the receiver must catch up with
 	reply, err := c.callLocation(ctx, mesh.Peer{Name: location, Address: n.regions.addressOf(m, systemVector)})
 	switch {
 	case err == nil:
-		return regioncall.DecodeReply(reply)
+		return regioncall.DecodeReplySeen(reply)
 	case errors.Is(err, mesh.ErrUnsent) && errors.Is(err, mesh.ErrTooLarge):
-		return nil, api.Fail(api.BadParameter, "the request to region %q has more than %d bytes: split it, or send it to a member", c.Region, mesh.MaxCall)
+		return nil, nil, api.Fail(api.BadParameter, "the request to region %q has more than %d bytes: split it, or send it to a member", c.Region, mesh.MaxCall)
 	case errors.Is(err, mesh.ErrUnsent):
-		return nil, regioncall.Declined("cannot be reached")
+		return nil, nil, regioncall.Declined("cannot be reached")
 	case hasCode(err, codeUnknownMethod):
-		return nil, regioncall.Declined("runs an older version")
+		return nil, nil, regioncall.Declined("runs an older version")
 	}
-	return nil, c.inDoubt("location " + location)
+	return nil, nil, c.inDoubt("location " + location)
 }
 
 // callLocation sends the call in a form that the peer reads.
@@ -121,7 +121,11 @@ func (d *regionDirectory) serveLocationCall(ctx context.Context, from string, me
 	if err := c.admit(ctx); err != nil {
 		return regioncall.EncodeReply(nil, err), nil
 	}
-	reply := regioncall.EncodeReply(c.run(ctx))
+	if err := c.awaitRegion(ctx); err != nil {
+		return regioncall.EncodeReply(nil, err), nil
+	}
+	body, err := c.run(ctx)
+	reply := c.EncodeReplySeen(body, c.regionVector(), err)
 	if len(reply) > mesh.MaxCall {
 		tooLarge := api.Fail(api.BadParameter, "the reply of region %q has more than %d bytes: ask for less, or ask a member", c.Region, mesh.MaxCall)
 		tooLarge.InDoubt = true

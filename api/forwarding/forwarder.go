@@ -2,13 +2,9 @@ package forwarding
 
 import (
 	"context"
-	"errors"
-	"maps"
 	"sync"
 	"sync/atomic"
 	"time"
-
-	"github.com/cespare/xxhash/v2"
 
 	"github.com/selvedge-db/selvedge/clock"
 	"github.com/selvedge-db/selvedge/fabric"
@@ -23,10 +19,6 @@ const (
 	// maxSwitchLag is how far the local copy may lag behind the forwarded replies
 	// when it takes over. Under steady writes it never catches up completely.
 	maxSwitchLag = time.Second
-
-	keyTTL   = 10 * time.Minute // as long as a holder remembers an idempotency key
-	leaseTTL = time.Hour        // the default limit for cursors and transactions
-	maxPins  = 1 << 20
 )
 
 // Config holds the dependencies of a Forwarder.
@@ -40,6 +32,10 @@ type Config struct {
 	// Call invokes Method at a holder. An error that wraps mesh.ErrUnsent means
 	// that the holder did not receive the call.
 	Call func(ctx context.Context, to mesh.Peer, body []byte) ([]byte, error)
+	// HasLeft reports whether a location has left the fabric, and the local copy has all that remains of its writes.
+	HasLeft func(ctx context.Context, location string) bool
+	// Router is set if the fabric is a region. The keys that it has bound stay with their members, which Call gets without an address.
+	Router *Router
 	// Go runs work in the background.
 	Go func(work func(context.Context))
 }
@@ -47,8 +43,9 @@ type Config struct {
 // Forwarder decides where requests run while a fabric is being copied to this location: at a holder (another location with a
 // complete copy), or here once the local copy has caught up. It is safe for concurrent use.
 type Forwarder struct {
-	cfg  Config
-	idle atomic.Bool // the local copy serves everything, and there is nothing to wait for
+	cfg      Config
+	bindings *bindings
+	idle     atomic.Bool // the local copy serves all new requests, and there is nothing to wait for
 
 	mu            sync.Mutex
 	copyStartedAt time.Duration // monotonic, like all times here
@@ -57,19 +54,10 @@ type Forwarder struct {
 	replyVector   clock.Vector  // the version vector of all forwarded replies; nil once the local copy covers it
 	catchUpTarget clock.Vector  // replyVector as of targetSetAt; the local copy takes over if it gets there within maxSwitchLag
 	targetSetAt   time.Duration
-	pins          map[uint64]pin // by the hash of a cursor id, transaction id or idempotency key
-	sweptAt       time.Duration
 	holders       []mesh.Peer // a cache of Config.Holders, without those that have failed since
 	listedAt      time.Duration
 	lastHolder    mesh.Peer // the holder that answered last; zero when it has failed since
 	probing       bool
-}
-
-// pin binds requests to the holder that has their state.
-type pin struct {
-	holder   mesh.Peer
-	expires  time.Duration
-	repeated bool // a second request has come with the key
 }
 
 // Affinity names the state at a holder that a request may depend on. Empty fields name none.
@@ -78,12 +66,14 @@ type Affinity struct {
 	Key   string // an idempotency key, qualified by its caller
 }
 
-func leaseHash(id string) uint64 { return xxhash.Sum64String("lease " + id) }
-func keyHash(key string) uint64  { return xxhash.Sum64String("key " + key) }
-
 // New makes the forwarder of a copy that begins now.
 func New(cfg Config) *Forwarder {
-	f := &Forwarder{cfg: cfg, installed: make(chan struct{}), pins: map[uint64]pin{}}
+	f := &Forwarder{cfg: cfg, installed: make(chan struct{})}
+	if cfg.Router != nil {
+		f.bindings = cfg.Router.bindings
+	} else {
+		f.bindings = &bindings{table: newTable(cfg.Clock)}
+	}
 	f.Restart()
 	return f
 }
@@ -91,6 +81,9 @@ func New(cfg Config) *Forwarder {
 // Restart records that a new copy of the fabric begins. Later requests must
 // still see what holders have returned so far.
 func (f *Forwarder) Restart() {
+	if f.cfg.Router != nil {
+		defer f.cfg.Router.attach(f) // after the unlock
+	}
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if f.isInstalled() {
@@ -111,7 +104,7 @@ func (f *Forwarder) Installed() {
 }
 
 // Idle reports whether every request runs here without waiting. It is cheap, and true for a nil f.
-func (f *Forwarder) Idle() bool { return f == nil || f.idle.Load() }
+func (f *Forwarder) Idle() bool { return f == nil || f.idle.Load() && f.bindings.isEmpty() }
 
 // Local reports whether the local copy serves new requests. It is true for a nil f.
 func (f *Forwarder) Local() bool {
@@ -154,18 +147,12 @@ func (f *Forwarder) AwaitForwardedReplies(ctx context.Context) error {
 // trySwitch switches to the local copy if that has caught up, and reports whether it serves. The caller holds the lock.
 func (f *Forwarder) trySwitch() bool {
 	now := f.cfg.Clock.Monotonic()
-	if now-f.sweptAt > time.Minute {
-		f.sweptAt = now
-		maps.DeleteFunc(f.pins, func(_ uint64, p pin) bool { return p.expires < now })
-	}
+	f.bindings.table.sweep()
 	switch {
 	case !f.isInstalled():
 	case len(f.replyVector) == 0 || f.hasApplied(f.replyVector):
 		f.switched, f.replyVector = true, nil
-		if len(f.pins) == 0 {
-			f.pins = map[uint64]pin{} // frees the buckets
-			f.idle.Store(true)
-		}
+		f.idle.Store(true)
 	case f.switched || !f.hasApplied(f.catchUpTarget):
 	case now-f.targetSetAt < maxSwitchLag:
 		f.switched = true
@@ -192,84 +179,32 @@ func (f *Forwarder) hasApplied(v clock.Vector) bool {
 	return f.cfg.Fabric.Await(cancelled, v) == nil
 }
 
-// pinnedHolder finds the holder that a request is bound to. The caller holds the lock.
+// pinnedHolder finds the holder that a request is bound to.
 func (f *Forwarder) pinnedHolder(a Affinity) (mesh.Peer, bool) {
-	if p, ok := f.pins[leaseHash(a.Lease)]; ok && a.Lease != "" {
-		return p.holder, true
+	if holder, ok := f.bindings.find(leaseHash(a.Lease)); ok {
+		return holder, true
 	}
-	p, ok := f.pins[keyHash(a.Key)]
-	return p.holder, ok && a.Key != ""
+	return f.bindings.find(keyHash(a.Key))
 }
 
-// pin binds a hash to a holder. The caller holds the lock.
-func (f *Forwarder) pin(hash uint64, holder mesh.Peer, life time.Duration) {
-	f.pins[hash] = pin{holder: holder, expires: f.cfg.Clock.Monotonic() + life}
+// chooseHolder returns the holder of an idempotency key, or else wanted. The caller must release a key that is not empty. After the switch an
+// unbound request gets ErrLocal, because its retry may already have run here.
+func (f *Forwarder) chooseHolder(key string, wanted mesh.Peer) (mesh.Peer, error) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if _, bound := f.bindings.find(keyHash(key)); f.switched && !bound {
+		return wanted, ErrLocal
+	}
+	if key == "" {
+		return wanted, nil
+	}
+	return f.bindings.acquire(key, wanted)
+}
+
+// recordVector makes later requests wait for what a reply has shown.
+func (f *Forwarder) recordVector(seen clock.Vector) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.replyVector = f.replyVector.Max(seen)
 	f.idle.Store(false)
-}
-
-var errPinsFull = errors.New("too many idempotency keys were forwarded in the last ten minutes")
-
-// bindKey binds the idempotency key of a request to a holder before it is sent, so that a concurrent retry goes to the same one. It returns the
-// holder and whether the key was bound before. After the switch an unbound request gets ErrLocal, because its retry may already have run here.
-func (f *Forwarder) bindKey(a Affinity, wanted mesh.Peer) (holder mesh.Peer, wasBound bool, err error) {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	if p, ok := f.pins[keyHash(a.Key)]; ok {
-		p.repeated = true
-		f.pins[keyHash(a.Key)] = p
-	}
-	if holder, ok := f.pinnedHolder(a); ok {
-		return holder, true, nil
-	}
-	if f.switched {
-		return wanted, false, ErrLocal
-	}
-	if a.Key != "" && len(f.pins) >= maxPins {
-		return wanted, false, errPinsFull
-	}
-	if a.Key != "" {
-		f.pin(keyHash(a.Key), wanted, keyTTL)
-	}
-	return wanted, false, nil
-}
-
-// unbindKey unbinds the key of a request that the holder did not run. It returns false if the holder may have run a retry of it.
-func (f *Forwarder) unbindKey(a Affinity) bool {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	if f.pins[keyHash(a.Key)].repeated {
-		return false
-	}
-	delete(f.pins, keyHash(a.Key))
-	return true
-}
-
-// renewKey extends the binding of a request that a holder may have run, because
-// the holder's memory of the key starts at the commit.
-func (f *Forwarder) renewKey(a Affinity, holder mesh.Peer) {
-	if a.Key == "" {
-		return
-	}
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	if p, ok := f.pins[keyHash(a.Key)]; ok {
-		p.expires = f.cfg.Clock.Monotonic() + keyTTL
-		f.pins[keyHash(a.Key)] = p
-	} else if a.Lease == "" { // the binding expired while the request ran
-		f.pin(keyHash(a.Key), holder, keyTTL)
-	}
-}
-
-// recordReply notes the version vector of a reply, and any cursor or transaction that it has opened, before the client gets it.
-func (f *Forwarder) recordReply(holder mesh.Peer, a Affinity, reply *Reply) {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	f.replyVector = f.replyVector.Max(reply.Seen)
-	f.idle.Store(false)
-	if reply.Lease != "" {
-		f.pin(leaseHash(reply.Lease), holder, leaseTTL)
-	}
-	if _, used := f.pins[leaseHash(a.Lease)]; used {
-		f.pin(leaseHash(a.Lease), holder, leaseTTL)
-	}
 }

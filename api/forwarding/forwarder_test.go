@@ -35,6 +35,7 @@ type rig struct {
 	seen          clock.Vector // the version vector in each reply
 	calledHolders []string
 	lastCall      call
+	departed      string // the holder that has left the fabric
 }
 
 func newRig(t *testing.T) *rig {
@@ -50,6 +51,7 @@ func newRig(t *testing.T) *rig {
 	r := &rig{t: t, clock: &manualClock{Clock: env.RealClock()}, holderErrors: map[string]error{}}
 	r.Forwarder = New(Config{ID: "shop", Fabric: local, System: local, Clock: r.clock, Call: r.call,
 		Holders: func() []mesh.Peer { return []mesh.Peer{{Name: "near"}, {Name: "far"}} },
+		HasLeft: func(_ context.Context, location string) bool { return location == r.departed },
 		Go:      func(func(context.Context)) {}})
 	r.clock.now = copyGracePeriod
 	return r
@@ -274,5 +276,22 @@ func TestKeyBindingTTLStartsAtReply(t *testing.T) {
 		if r.Local(); !r.MustForward(t.Context(), a) {
 			t.Errorf("after %v: the repeat runs here, while the holder remembers the key", failure)
 		}
+	}
+}
+
+func TestRepeatRunsHereOnceItsHolderHasLeft(t *testing.T) {
+	t.Parallel()
+	r, a := newRig(t), Affinity{Key: "k"}
+	if _, err := r.send(a, false); err != nil {
+		t.Fatal(err)
+	}
+	r.Installed()
+	r.holderErrors["near"] = mesh.ErrUnsent
+	if _, err := r.send(a, false); !errors.Is(err, ErrRepeatInDoubt) {
+		t.Errorf("while the holder is cut off: %v", err)
+	}
+	r.departed = "near"
+	if _, err := r.send(a, false); !errors.Is(err, ErrLocal) || r.MustForward(t.Context(), a) {
+		t.Errorf("after the holder has left: %v", err)
 	}
 }

@@ -23,6 +23,8 @@ const (
 var (
 	// ErrInDoubt means that a holder may have run a request that changes something.
 	ErrInDoubt = errors.New("its reply was lost")
+	// ErrRepeatInDoubt means that this request has not run, but an earlier one with its idempotency key may have.
+	ErrRepeatInDoubt = errors.New("the first request with this idempotency key may have run")
 	// ErrLocal means that the request must run at this location after all. Either requests have switched to the local copy,
 	// or that copy is installed and no holder answers.
 	ErrLocal = errors.New("the local copy serves from now on")
@@ -32,30 +34,31 @@ var (
 func (f *Forwarder) Forward(ctx context.Context, a Affinity, r *Request) (_ *Reply, err error) {
 	span, r := startSpan(ctx, r)
 	defer func() { endSpan(span, err) }()
-	f.mu.Lock()
-	bound, pinned := f.pinnedHolder(a)
-	f.mu.Unlock()
+	if holder, ok := f.bindings.find(leaseHash(a.Lease)); ok {
+		return f.continueLease(ctx, holder, a.Lease, r)
+	}
+	bound, pinned := f.bindings.find(keyHash(a.Key))
 	holders := []mesh.Peer{bound}
 	if !pinned {
 		holders = f.candidates()
 	}
 	failure := errors.New("no other location that holds it answers")
 	for _, wanted := range holders {
-		holder, pinned, err := f.bindKey(a, wanted) // a concurrent retry may have pinned the idempotency key to another holder
+		holder, err := f.chooseHolder(a.Key, wanted)
 		if err != nil {
 			return nil, err
 		}
-		reply, err := f.callHolder(ctx, holder, r)
-		switch {
-		case err == nil:
-			f.renewKey(a, holder)
-			f.recordReply(holder, a, reply)
-			return reply, nil
-		case !r.ReadOnly && !isNotExecuted(err):
-			f.renewKey(a, holder)
-			return nil, fmt.Errorf("the request was forwarded to %s, and %w", holder.Name, ErrInDoubt)
-		case pinned || !f.unbindKey(a): // this holder has the request's state, or may have run a retry of it
-			return nil, fmt.Errorf("the cursor, transaction or idempotency key of the request is at %s, and %s", holder.Name, failureReason(err))
+		reply, how, err := f.runAt(ctx, holder, r)
+		staysBound := f.bindings.release(a.Key, holder, how)
+		if how != notRun {
+			return reply, err
+		}
+		if staysBound {
+			if !f.cfg.HasLeft(ctx, holder.Name) {
+				return nil, fmt.Errorf("%w at %s, and %s", ErrRepeatInDoubt, holder.Name, failureReason(err))
+			}
+			f.bindings.handOver(a.Key, holder, mesh.Peer{})
+			break
 		}
 		failure = fmt.Errorf("%s was asked instead, but %s", holder.Name, failureReason(err))
 		if ctx.Err() != nil {
@@ -69,6 +72,32 @@ func (f *Forwarder) Forward(ctx context.Context, a Affinity, r *Request) (_ *Rep
 	}
 	f.switched = true
 	return nil, ErrLocal
+}
+
+// continueLease runs a request at the holder of its cursor or transaction.
+func (f *Forwarder) continueLease(ctx context.Context, holder mesh.Peer, lease string, r *Request) (*Reply, error) {
+	reply, how, err := f.runAt(ctx, holder, r)
+	if how == notRun {
+		return nil, fmt.Errorf("the cursor or transaction of the request is at %s, and %s", holder.Name, failureReason(err))
+	}
+	f.bindings.bindLease(lease, holder)
+	return reply, err
+}
+
+// runAt makes one attempt. It records the version vector of the reply, and any cursor or transaction that it has opened, before the client gets it.
+func (f *Forwarder) runAt(ctx context.Context, holder mesh.Peer, r *Request) (*Reply, outcome, error) {
+	reply, err := f.callHolder(ctx, holder, r)
+	if err != nil && (r.ReadOnly || isNotExecuted(err)) {
+		return nil, notRun, err
+	}
+	if err != nil {
+		return nil, mayHaveRun, fmt.Errorf("the request was forwarded to %s, and %w", holder.Name, ErrInDoubt)
+	}
+	f.recordVector(reply.Seen)
+	if reply.Lease != "" {
+		f.bindings.bindLease(reply.Lease, holder)
+	}
+	return reply, mayHaveRun, nil // a repeat with eventual consistency would not wait for the vector, so the key must stay bound
 }
 
 // isNotExecuted reports whether the holder has certainly not run the request.

@@ -16,6 +16,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/selvedge-db/selvedge/api/forwarding"
 	"github.com/selvedge-db/selvedge/clock"
 	"github.com/selvedge-db/selvedge/codec"
 	"github.com/selvedge-db/selvedge/errcode"
@@ -39,9 +40,7 @@ type Request struct {
 }
 
 // Declined is the error of a call that has certainly not run, so another member may be asked.
-type Declined string
-
-func (d Declined) Error() string { return string(d) }
+type Declined = forwarding.Declined
 
 type reply struct {
 	Seen     clock.Vector `json:",omitempty"`

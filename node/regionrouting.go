@@ -1,0 +1,117 @@
+package node
+
+import (
+	"context"
+	"encoding/json"
+	"slices"
+	"time"
+
+	"github.com/selvedge-db/selvedge/api"
+	"github.com/selvedge-db/selvedge/api/forwarding"
+	"github.com/selvedge-db/selvedge/api/regional"
+	"github.com/selvedge-db/selvedge/clock"
+	"github.com/selvedge-db/selvedge/fabric/member"
+	"github.com/selvedge-db/selvedge/internal/env"
+	"github.com/selvedge-db/selvedge/node/regioncall"
+)
+
+// This file gives a forwarding.Router what it needs to change the member of a region safely. It runs on leaders, at both ends of a call.
+
+// regionBehindTimeout is how long a member waits for what another has shown to the caller. It is short, so that even a caller with a
+// short deadline learns the reason. The router asks again.
+const regionBehindTimeout = 100 * time.Millisecond
+
+var _ forwarding.KeyedDirectory = (*regionDirectory)(nil)
+
+// IsUp implements forwarding.MemberCall. Every location replicates the system fabric, so its replication knows which ones are alive.
+func (c regionCall) IsUp(location string) bool {
+	return c.node.transport.StartOf(location) != 0 || c.node.regions.system.Load().heard()[location]
+}
+
+// RunAt implements forwarding.MemberCall.
+func (c regionCall) RunAt(ctx context.Context, location string, after clock.Vector) ([]byte, clock.Vector, error) {
+	c.Key, c.Seen = "", after
+	if location != c.From {
+		return c.send(ctx, location)
+	}
+	if err := c.awaitRegion(ctx); err != nil {
+		return nil, nil, err
+	}
+	reply, err := c.run(ctx)
+	return reply, nil, err
+}
+
+// Succeeds implements forwarding.MemberCall.
+func (c regionCall) Succeeds(ctx context.Context, location, former string) bool {
+	c.Method = methodSucceedMember
+	c.Body, _ = json.Marshal(regional.Change{Locations: []string{former}}) // strings always encode
+	_, _, err := c.RunAt(ctx, location, nil)
+	return err == nil
+}
+
+// awaitRegion declines the call unless this location has what the caller has seen of the region.
+func (c regionCall) awaitRegion(ctx context.Context) error {
+	if len(c.Seen) == 0 || c.regionVector().Dominates(c.Seen) {
+		return nil
+	}
+	h, err := c.node.regions.awaitCopy(ctx, c.ref())
+	if err != nil {
+		return regioncall.Declined("cannot serve it: " + api.AsError(err).Message)
+	}
+	ctx, cancel := context.WithTimeout(ctx, regionBehindTimeout)
+	defer cancel()
+	if h.fabric.Await(ctx, c.Seen) != nil {
+		return forwarding.ErrBehind
+	}
+	return nil
+}
+
+// regionVector returns the version vector of the region here, or nil. It includes the writes that were acknowledged before their sync.
+func (c regionCall) regionVector() clock.Vector {
+	r := c.node.regions.catalog().regions[c.ref()]
+	if r == nil {
+		return nil
+	}
+	h := c.node.fabricByID(r.ID)
+	if h == nil {
+		return nil
+	}
+	return h.fabric.Core().VisibleVector()
+}
+
+// succeed declines unless the named locations have left the region, and this one has all that remains of their writes.
+func (c regionChange) succeed(ctx context.Context) error {
+	h, err := c.node.regions.awaitCopy(ctx, c.ref)
+	if err != nil {
+		return regioncall.Declined("has no complete copy yet")
+	}
+	for _, former := range c.Locations {
+		if !h.hasLeft(ctx, former) {
+			return regioncall.Declined("may still get writes of " + former)
+		}
+	}
+	return nil
+}
+
+// hasLeft reports whether the log of a location is closed in the local copy. The entry that closes a log depends on its end, so the copy
+// then has every idempotency record of that location that will ever arrive. hasLeft waits briefly for a departure that is under way.
+func (h *hosted) hasLeft(ctx context.Context, location string) bool {
+	n := h.node
+	listed, err := n.regions.reader().listsLocation(h.reg, location)
+	_, planet := n.regions.system.Load().fabric.Known()
+	if _, exists := planet.ByName(location); err != nil || listed && exists { // it may have joined again without this copy knowing
+		return false
+	}
+	ctx, cancel := context.WithTimeout(ctx, regionCatchUpTimeout)
+	defer cancel()
+	isNamed := func(m member.Member) bool { return m.Name == location }
+	for {
+		_, members := h.fabric.Known()
+		if h.holdsAll() && slices.ContainsFunc(members.Closed(), isNamed) && !slices.ContainsFunc(members.Counted(), isNamed) {
+			return true
+		}
+		if env.Sleep(ctx, n.env.Clock, copyPollInterval) != nil {
+			return false
+		}
+	}
+}

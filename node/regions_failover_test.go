@@ -1,0 +1,191 @@
+package node_test
+
+import (
+	"fmt"
+	"net/http"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/coder/websocket"
+
+	"github.com/selvedge-db/selvedge/api"
+	"github.com/selvedge-db/selvedge/client"
+	"github.com/selvedge-db/selvedge/mesh"
+	"github.com/selvedge-db/selvedge/region"
+)
+
+// startOutsider starts a planet in which nyc is outside the region eu. fra is nearer to it than lon.
+func startOutsider(t *testing.T, members ...string) routedFabric {
+	f := routedFabric{startRegionPlanet(t).createFabric(t, "shop", client.Region{Name: "eu", Locations: members, Outside: "forward"})}
+	f.expect(200, "", `lon POST /collection {"name":"people","placement":{"by":"region"}}`)
+	f.expect(202, "", `lon POST /streams/clicks {"placement":{"by":"_key"}}`)
+	f.awaitReplication()
+	eventually(t, "nyc hears the others", func() bool {
+		return !slices.ContainsFunc(f.planet.Node("nyc").AllLocations(), func(l api.Location) bool { return l.State != "up" })
+	})
+	if by := f.expect(404, "", "nyc GET /document/people/eu:none").header.Get("X-Gdn-Region"); by != "fra" {
+		t.Fatalf("the nearest member is %s", by)
+	}
+	return f
+}
+
+// awaitReach waits until the calls of nyc reach fra, or fail without being sent.
+func (f routedFabric) awaitReach(reachable bool) {
+	f.t.Helper()
+	eventually(f.t, "nyc notices the state of its link to fra", func() bool {
+		_, err := f.directory("nyc").CallAt(within(f.t), "fra", f.ref("eu"), "none", nil)
+		return strings.Contains(err.Error(), map[bool]string{true: "does not know the method", false: "cannot be reached"}[reachable])
+	})
+}
+
+func (f routedFabric) cutFrankfurtFrom(others ...string) {
+	for _, other := range others {
+		f.must(f.planet.Links().Cut("fra", other, false))
+	}
+}
+
+// keyedWrites insert five people, and publish one message.
+var keyedWrites = []string{
+	`/document/people {"region":"eu"}`,
+	`/document/people [{"region":"eu"},{"region":"eu"}]`,
+	`/cursor?region=eu {"query":"INSERT {region: 'eu'} INTO people RETURN NEW._key"}`,
+	`/streams/clicks/messages [{"key":"eu:a","value":1}]`,
+	`/functions/enrol/call?region=eu {}`,
+}
+
+// sendKeyedWrites returns the results, without the statistics that differ in a repeat.
+func (f routedFabric) sendKeyedWrites(location string) (results []string) {
+	for i, write := range keyedWrites {
+		path, body, _ := strings.Cut(write, " ")
+		reply := f.send(location, "POST", path, body, "Idempotency-Key", fmt.Sprint(i))
+		if result := reply.field("result"); !result.IsNull() {
+			reply.body = result.String()
+		}
+		results = append(results, reply.body)
+	}
+	return results
+}
+
+func TestRepeatsFollowARegion(t *testing.T) {
+	t.Parallel()
+	for name, c := range map[string]struct {
+		members []string
+		to      string
+		evict   bool
+	}{
+		"to another location": {[]string{"fra"}, "lon", false},
+		"to the outsider":     {[]string{"fra"}, "nyc", false},
+		"after an eviction":   {[]string{"lon", "fra"}, "lon", true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			f := startOutsider(t, c.members...)
+			f.expect(200, "", `nyc PUT /functions/enrol {"code":"export default (_, db) => db.insert('people', {region: 'eu'})"}`)
+			first := f.sendKeyedWrites("nyc")
+			if c.evict {
+				f.awaitReplication()
+				f.cutFrankfurtFrom("lon", "nyc")
+				f.awaitReach(false)
+				for _, result := range f.sendKeyedWrites("nyc") {
+					expectContains(t, result, `"inDoubt":true`)
+				}
+			}
+			_, err := f.regions("nyc").Update(within(t), "eu", client.RegionChange{Locations: []string{c.to}, Force: c.evict})
+			f.must(err)
+			for _, location := range []string{"nyc", c.to} {
+				if repeated := f.sendKeyedWrites(location); !slices.Equal(repeated, first) {
+					t.Errorf("at %s:\n%q\nwant\n%q", location, repeated, first)
+				}
+			}
+			f.expect(200, `"count":5`, c.to+" GET /collection/people/count")
+			if got := f.clicksAt(c.to); len(got) != 1 {
+				t.Errorf("messages: %v", got)
+			}
+		})
+	}
+}
+
+// clicksAt returns the keys of the messages at a member, in its order.
+func (f routedFabric) clicksAt(location string) (keys []string) {
+	for _, m := range f.expect(200, "", location+" GET /streams/clicks/messages?after=earliest", region.Header, "eu").field("result").Items() {
+		key, _ := m.Get("key")
+		keys = append(keys, key.Str())
+	}
+	return keys
+}
+
+// producers returns a function for each protocol that publishes at nyc without a session token.
+func (f routedFabric) producers() []func(key string) {
+	address := f.planet.Node("nyc").URL() + "/_ws/ws/v2/producer/persistent/demo/shop/clicks"
+	conn, _, err := websocket.Dial(within(f.t), address, &websocket.DialOptions{HTTPHeader: http.Header{"Authorization": {"apikey " + key}}})
+	f.must(err)
+	f.t.Cleanup(func() { _ = conn.CloseNow() })
+	device := f.connectDevice("nyc", "shop", true)
+	post := func(key string, header ...string) {
+		f.expect(202, "", `nyc POST /streams/clicks/messages [{"key":"`+key+`","value":1}]`, header...)
+	}
+	return []func(string){
+		func(key string) { post(key) },
+		func(key string) { post(key, "Idempotency-Key", key) },
+		func(key string) { device.publishRetained("clicks/"+key, 1, true) },
+		func(key string) {
+			f.must(conn.Write(within(f.t), websocket.MessageText, []byte(`{"payload":"MQ==","key":"`+key+`"}`)))
+			_, answer, err := conn.Read(within(f.t))
+			f.must(err)
+			expectContains(f.t, string(answer), "messageId")
+		},
+	}
+}
+
+func TestProducersAtAnOutsiderKeepTheirOrder(t *testing.T) {
+	t.Parallel()
+	f := startOutsider(t, "lon", "fra")
+	producers := f.producers()
+	var want []string
+	publish := func() {
+		for _, produce := range producers {
+			want = append(want, fmt.Sprint("eu:", len(want)))
+			produce(want[len(want)-1])
+		}
+	}
+	f.must(f.planet.Links().Set("fra", "lon", mesh.LinkSettings{OneWay: time.Second}))
+	publish()
+	f.cutFrankfurtFrom("nyc")
+	f.awaitReach(false)
+	publish() // lon must first get the messages of fra
+	f.cutFrankfurtFrom("lon")
+	publish()
+	f.must(f.planet.Links().Heal("fra", "nyc", false))
+	f.awaitReach(true)
+	publish() // fra is nearer, but cannot get the messages of lon
+	f.must(f.planet.Links().Set("fra", "lon", mesh.LinkSettings{}))
+	f.planet.Links().HealAll()
+	f.awaitReplication()
+	for _, member := range []string{"lon", "fra"} {
+		if got := f.clicksAt(member); !slices.Equal(got, want) {
+			t.Errorf("at %s: %v", member, got)
+		}
+	}
+}
+
+// The only copy of a write is at a member that is cut off, evicted and admitted again.
+func TestRegionOutlivesAMemberWithUnreplicatedWrites(t *testing.T) {
+	t.Parallel()
+	f := startOutsider(t, "lon", "fra")
+	const insert = `nyc POST /document/people {"region":"eu"}`
+	f.cutFrankfurtFrom("lon")
+	f.expect(202, "", insert, "Idempotency-Key", "repeated")
+	f.expect(202, "", `nyc POST /document/people {"_key":"last","region":"eu"}`)
+	f.cutFrankfurtFrom("nyc")
+	f.awaitReach(false)
+	f.expect(202, "", insert, "Idempotency-Key", "new")
+	f.expect(503, `"inDoubt":true`, insert, "Idempotency-Key", "repeated")
+	f.expect(200, "", `nyc PATCH /regions/eu {"locations":["lon"],"force":true}`)
+	f.expect(202, "", insert, "Idempotency-Key", "repeated")
+	f.planet.Links().HealAll()
+	f.expect(200, "", `nyc PATCH /regions/eu {"locations":["lon","fra"]}`)
+	eventually(t, "fra commits its writes again", func() bool { return f.send("lon", "GET", "/document/people/eu:last", "").status == 200 })
+	f.expect(200, `"count":3`, "lon GET /collection/people/count")
+}
