@@ -132,7 +132,7 @@ func (r *remoteRunner) release(force bool) (carried *api.Carryover, released boo
 func (d *delegator) revoke(h *hosted) error {
 	h.remote.delegate.grants.Delete(h.reg.Number)
 	h.end()
-	return d.restartOnError(errors.Join(h.remote.grant.Revoke(), h.fabric.Close()))
+	return d.restartOnError(errors.Join(h.remote.grant.Revoke(), h.retireReplica()))
 }
 
 // delegate opens a suspended fabric on a follower, or on the owner if that fails.

@@ -190,7 +190,11 @@ func (f *followerFabrics) adopt(ctx context.Context, r adoptRequest) (any, error
 	}
 	return nil, f.withLock(func() error {
 		if h, _ := n.find(reg.Tenant, reg.Name); h != nil {
-			if err := h.close(); err != nil {
+			retire := h.retireReplica
+			if h.reg.Number != reg.Number { // a dropped fabric of the same name
+				retire = h.close
+			}
+			if err := retire(); err != nil {
 				return err
 			}
 		}
@@ -242,12 +246,10 @@ func (f *followerFabrics) release(_ context.Context, r releaseRequest) (carried 
 		defer n.routes.Set(name, "")
 		defer n.db.delegated.Delete(h.reg.Number)
 		f.tokens.Delete(r.ID)
-		f.confirmedAt.Delete(name)
 		// Demote stops the background services before the close, because they still look the fabric up while they stop.
 		h.Demote()
 		carried = n.web.service.TakeCarryover(name)
-		// followForRegions reopens the fabric read-only if geo-partitions on this machine need it as their parent.
-		return errors.Join(h.close(), n.db.of(h.reg.Number).Close(), f.followForRegions(h))
+		return errors.Join(f.closeReleased(h), n.db.of(h.reg.Number).Close())
 	})
 	return carried, err
 }

@@ -167,7 +167,7 @@ func (c regionCall) runOnMachine(ctx context.Context, name routing.Fabric) ([]by
 		if n.routes.Sync(ctx) != nil { // a follower first catches up with the leader
 			return nil, forwarding.ErrMoving
 		}
-		return c.handle(ctx)
+		return c.handle(visit.Enclosing(ctx))
 	}
 	h, _ := n.find(name.Tenant, name.Name)
 	runsOnFollower := h != nil && h.remote != nil && h.remote.delegate != nil

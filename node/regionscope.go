@@ -2,7 +2,7 @@ package node
 
 import (
 	"context"
-	"slices"
+	"errors"
 	"sync/atomic"
 	"time"
 
@@ -154,11 +154,43 @@ func (f *followerFabrics) tryFollow(ctx context.Context, name routing.Fabric) {
 	}
 }
 
-// followForRegions reopens for reading a fabric that this machine has stopped running, if regions on this machine need it as
-// their parent. The caller holds f.mu.
-func (f *followerFabrics) followForRegions(released *hosted) error {
-	if !slices.ContainsFunc(f.node.all(), func(h *hosted) bool { return h.reg.isRegionOf(released.reg) }) {
-		return nil
+// isParent reports whether a fabric may have regions. A move of a parent does not hold back the requests of its regions, although they read
+// it. So each machine keeps it readable throughout.
+func (h *hosted) isParent() bool {
+	regions, err := h.node.regions.List(h.reg.Tenant, h.reg.Name)
+	return err != nil || len(regions) > 0
+}
+
+// retireReplica closes a read replica that a move is about to replace. It stays registered until then, so that the fabric never appears to
+// be missing. The replica of a parent stays open for the requests that find it in the meantime.
+func (h *hosted) retireReplica() error {
+	n := h.node
+	h.end()
+	if !h.isParent() || n.ctx.Err() != nil {
+		return h.fabric.Close()
 	}
-	return f.follow(*released.registered.Load())
+	n.go_(func(ctx context.Context) {
+		for replaced := false; !replaced && ctx.Err() == nil; {
+			replaced = n.fabricByID(h.reg.ID) != h
+			_ = env.Sleep(ctx, n.env.Clock, drainTimeout) // a shutdown closes it early
+		}
+		_ = h.fabric.Close() // it was only read
+	})
+	return nil
+}
+
+// closeReleased closes a fabric that this machine has stopped running. A parent gets a read replica first. The caller holds f.mu, and then
+// closes the fabric's store.
+func (f *followerFabrics) closeReleased(h *hosted) error {
+	n := f.node
+	if !h.isParent() {
+		f.confirmedAt.Delete(h.reg.route())
+		return h.close()
+	}
+	_, err := new(remoteRunner).follow(n, *h.registered.Load(), fabric.Config{Feature: f.planetLevel.Load})
+	err = errors.Join(err, h.close())
+	ctx, cancel := context.WithTimeout(n.ctx, drainTimeout)
+	defer cancel()
+	n.routes.AwaitRegions(ctx, h.reg.route()) // their snapshots of the parent end with its store
+	return err
 }

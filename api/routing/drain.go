@@ -3,8 +3,12 @@ package routing
 import (
 	"context"
 	"errors"
+	"maps"
 	"sync"
 	"time"
+
+	"github.com/selvedge-db/selvedge/internal/env"
+	"github.com/selvedge-db/selvedge/region"
 )
 
 // ErrBusy is the error of a Drain that would have to fail a request.
@@ -75,6 +79,29 @@ func (t *Table) Drain(ctx context.Context, f Fabric, force bool) error {
 		t.leases.Drop(f)
 	}
 	return nil
+}
+
+// AwaitRegions waits, at most until ctx ends, for the short requests that are now in progress in the regions of a fabric. It holds none back.
+func (t *Table) AwaitRegions(ctx context.Context, parent Fabric) {
+	running := map[*Visit]*route{}
+	t.mu.Lock()
+	last := t.entered
+	for f, r := range t.routes {
+		if name, _ := region.SplitFabric(f.Name); f.Tenant == parent.Tenant && name == parent.Name {
+			for v := range r.visits {
+				running[v] = r
+			}
+		}
+	}
+	t.mu.Unlock()
+	for len(running) > 0 && env.Sleep(ctx, t.cfg.Clock, time.Millisecond) == nil {
+		t.mu.Lock()
+		maps.DeleteFunc(running, func(v *Visit, r *route) bool {
+			_, inProgress := r.visits[v]
+			return !inProgress || v.longLived || v.number > last // gateways reuse a Visit
+		})
+		t.mu.Unlock()
+	}
 }
 
 // abort aborts either the long-lived visits (requests in progress) or the short ones.

@@ -39,6 +39,7 @@ type Table struct {
 
 	mu        sync.Mutex
 	routes    map[Fabric]*route
+	entered   uint64         // counts the visits
 	delegated map[string]int // by name, how many tenants have a delegated fabric of that name
 }
 

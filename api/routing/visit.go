@@ -43,6 +43,7 @@ type Visit struct {
 	route     *route
 	lifetime  context.Context
 	longLived bool
+	number    uint64 // Table.entered at its start
 }
 
 // Enter makes Drain wait for a request until Leave. It fails with ErrMoving or *WrongMachineError. Entering again has no effect.
@@ -77,6 +78,8 @@ func (t *Table) register(v *Visit, f Fabric, need Need) error {
 	v.table, v.route, v.lifetime, v.longLived = t, r, r.lifetime, false
 	r.visits[v] = struct{}{}
 	r.shortVisits++
+	t.entered++
+	v.number = t.entered
 	return nil
 }
 
@@ -125,16 +128,27 @@ func (v *Visit) leave(exists bool, work time.Duration) {
 	t.prune(r)
 }
 
-// AwaitMove waits for the end of a fabric's move, if one is under way.
+type enclosingKey struct{}
+
+// Enclosing returns the context for work within the visit that enters the table again, on the same goroutine.
+func (v *Visit) Enclosing(ctx context.Context) context.Context {
+	return context.WithValue(ctx, enclosingKey{}, v)
+}
+
+// AwaitMove waits for the end of a fabric's move, if one is under way. It first ends an enclosing visit of that fabric, which the move waits for.
 func (t *Table) AwaitMove(ctx context.Context, f Fabric) error {
 	var moving chan struct{}
 	t.mu.Lock()
-	if r := t.routes[f]; r != nil {
+	r := t.routes[f]
+	if r != nil {
 		moving = r.moving
 	}
 	t.mu.Unlock()
 	if moving == nil {
 		return nil
+	}
+	if v, ok := ctx.Value(enclosingKey{}).(*Visit); ok && v.route == r {
+		v.Leave()
 	}
 	select {
 	case <-moving:
