@@ -255,7 +255,7 @@ func (s *Scopes) Locate(r *Request, name, key string) (to *Elsewhere, member boo
 	if !info.Member {
 		to.tooLarge = func() error { return s.OutsideError(&Call{Tenant: ref.Tenant, FabricName: ref.Fabric}, info) }
 	}
-	if key != "" && !info.Member {
+	if key != "" {
 		to.Member.Key = c.Identity.Bearer() + "/" + key // retries must reach the same member
 	}
 	return to, info.Member, nil

@@ -232,7 +232,7 @@ func (s scopeRouter) applyPolicy() error {
 	case !e.Routing.RegionForwardable || alreadyForwarded:
 		return s.OutsideError(c, info)
 	}
-	if err := r.enterRoute(routing.NeedWritable); err != nil { // forward from the parent's machine, which has the idempotency keys
+	if err := r.enterRoute(routing.NeedWritable); err != nil { // forward from the parent's machine
 		return err
 	}
 	return s.toMember()

@@ -70,7 +70,7 @@ func (d *Dispatcher) Receive(ctx context.Context, message []byte) []byte {
 func (b *Backend) receiveForRegion(ctx context.Context, in regional.Inbound) ([]byte, error) {
 	reply := b.receiveFromLocation(ctx, &forwarding.Request{Command: in.Body, Region: in.Region, From: in.From, Outsider: in.Outsider}, false)
 	if reply == nil {
-		return nil, api.Fail(api.RegionUnreachable, "region %s is stopping at %s, or is moving to another machine there", in.Region, b.location)
+		return nil, forwarding.ErrMoving
 	}
 	return reply.Body, nil
 }

@@ -194,7 +194,9 @@ func SendToHolder(ctx context.Context, to *api.Elsewhere, r *forwarding.Request)
 		e.InDoubt = true
 		return nil, e
 	}
-	return nil, api.StillCopying(to.Fabric.Name, err.Error())
+	e := api.StillCopying(to.Fabric.Name, err.Error())
+	e.InDoubt = errors.Is(err, forwarding.ErrRepeatInDoubt)
+	return nil, e
 }
 
 // tryMachine forwards a request after it has left the backend, so that a handover of this machine does not wait for it.
