@@ -17,8 +17,7 @@ import (
 // noRoute is the operation of a request that matches no route. It requires authentication, so that anonymous callers cannot probe for routes.
 var noRoute = operation.Spec{Right: operation.Authenticated, Scope: operation.OfNothing, Unmetered: true}
 
-// run answers a request with the handler of its route. A collection can be partitioned into regions, each stored at certain locations.
-// If the request does not resolve to one of them, run uses the scatter-gather handler r.spread.
+// run answers a request with the handler of its route.
 func (q *request) run(r *route) {
 	q.operation = r
 	q.do(&r.Spec, func() error {
@@ -33,9 +32,6 @@ func (q *request) run(r *route) {
 		}
 		if key := q.api.Target.Key; key != "" { // Service.Do may have added a shard prefix to the key
 			q.path.seg[r.rows.key] = key
-		}
-		if q.api.Splits() && r.spread != nil {
-			return r.spread(q)
 		}
 		if q.api.RecordsReply() && !r.Command {
 			return q.handleOnce(r.handle)

@@ -59,13 +59,3 @@ func (q *request) groupKeyValues() error {
 	_, err = run(q, command.RenameGroup{Collection: q.path.at(1), From: from, To: to})
 	return q.named(q.path.at(1), err)
 }
-
-// passGroup makes sure that the regions apply the group that a request names.
-func (s *spreadRequest) passGroup() error {
-	group := s.q.query.get(groupParameter)
-	if group == "" {
-		return nil
-	}
-	s.template.Query.Set(groupParameter, group) // net/url drops a parameter that contains a semicolon
-	return s.rows.RequireGroups(s.q.ctx)
-}

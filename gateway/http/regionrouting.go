@@ -100,31 +100,6 @@ func (r regionRelay) serve(ctx context.Context, request *peer.Request) *peer.Rep
 	return r.server.ServeForwarded(prechecked, request)
 }
 
-// sendPart runs part, a subrequest of q, in the named region. It merges the reply's session token into that of q, so that the client's
-// later reads see what the part did. It may be called concurrently. Call it within api.WaitForClient, which frees q's slot in the CPU
-// scheduler, because the subrequest needs one of its own.
-func (r regionRelay) sendPart(ctx context.Context, q *request, name string, part *peer.Request) (*peer.Reply, error) {
-	// If the client sent a short-lived token in place of an Authorization header, pass on the header that it was exchanged for.
-	if q.redeemed != "" {
-		signed := *part
-		signed.Header = http.Header(part.Header).Clone()
-		signed.Header["Authorization"], part = []string{q.redeemed}, &signed
-	}
-	to, _, err := r.scopes.Locate(&q.api, name, http.Header(part.Header).Get("Idempotency-Key"))
-	if err != nil {
-		return nil, err
-	}
-	reply, err := peer.ToLocation(ctx, to, part)
-	if err != nil {
-		return nil, err
-	}
-	h := http.Header(reply.Header)
-	q.partsMu.Lock()
-	defer q.partsMu.Unlock()
-	r.scopes.MergeSession(&q.call, h.Get(sessionHeader), h.Get(sessionLostHeader))
-	return reply, nil
-}
-
 // checkDiskAllowed returns an error if this location may not store the request's rows, even in a temporary file.
 func (r regionRelay) checkDiskAllowed(q *request) error {
 	if !q.api.Splits() {

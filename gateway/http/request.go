@@ -9,7 +9,6 @@ import (
 	"net/url"
 	"strconv"
 	"strings"
-	"sync"
 	"time"
 
 	"github.com/selvedge-db/selvedge/api"
@@ -50,7 +49,6 @@ type request struct {
 	record   func(status int, text []byte) error // see handleOnce
 	redeemed string                              // the Authorization that stands in for a ticket
 	signing  struct{ tenant, user string }       // who signs in, or is meant by somebody who cannot
-	partsMu  sync.Mutex                          // guards the session while parts of the request run in regions
 
 	isCommand  bool // the handler runs before authorisation; see commands.go
 	dispatched bool // it has called run

@@ -14,7 +14,6 @@ import (
 type route struct {
 	openapi.Operation
 	handle       func(*request) error
-	spread       func(*request) error   // the scatter-gather handler across geo-partitions; nil for most routes
 	rows         rowAddress             // the path segments that name the collection, key and geo-partition
 	override     *route                 // takes precedence if the request has the query parameter override.When
 	resource     int                    // the segment that names the resource whose permission is checked; mostSegments if none

@@ -132,9 +132,6 @@ func New(cfg Config) (*Server, error) {
 	if s.routes, err = newRoutes(openapi.All(), handlers); err != nil {
 		return nil, err
 	}
-	for id, handle := range spreadHandlers {
-		s.routes.byID[id].spread = handle
-	}
 	s.metrics = newMetrics(cfg.Service, s.routes)
 	if err := cfg.Registry.Register(s.metrics); err != nil {
 		return nil, fmt.Errorf("http: metrics: %w", err)
