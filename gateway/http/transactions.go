@@ -28,7 +28,9 @@ func (q *request) runScript() error {
 	params, _ := body.Get("params")
 	s := functions.Script{Action: f.want("action"), Params: params}
 	var warnings []string
-	if declared, err := decodeTransaction(body); !f.flag("allowImplicit", true) {
+	begin, err := decodeTransaction(body)
+	declared := api.TransactionRequest(begin)
+	if !f.flag("allowImplicit", true) {
 		s.Declared, f.err = &declared, cmp.Or(f.err, err)
 	} else if len(declared.Read)+len(declared.Write)+len(declared.Exclusive) > 0 {
 		s.OnWrite = undeclaredWriteWarning(&declared, &warnings)
@@ -64,7 +66,7 @@ func (q *request) transactionState(state string, err error) error {
 }
 
 // decodeTransaction reads the body of POST /transaction/begin.
-func decodeTransaction(body value.Value) (api.TransactionRequest, error) {
+func decodeTransaction(body value.Value) (command.Begin, error) {
 	f := object(body)
 	in := &fields{of: f.sub("collections")}
 	list := func(name string) []string {
@@ -73,7 +75,7 @@ func decodeTransaction(body value.Value) (api.TransactionRequest, error) {
 		}
 		return in.texts(name)
 	}
-	r := api.TransactionRequest{Read: list("read"), Write: list("write"), Exclusive: list("exclusive"), Strict: !f.flag("allowImplicit", true)}
+	r := command.Begin{Read: list("read"), Write: list("write"), Exclusive: list("exclusive"), Strict: !f.flag("allowImplicit", true)}
 	both := &queryFields{top: f, options: &fields{}}
 	r.LockTimeout = both.seconds("lockTimeout")
 	r.MaxSize = f.integer("maxTransactionSize", 0, 0, math.MaxInt64)
@@ -98,7 +100,7 @@ func (q *request) beginTransaction() error {
 	if err != nil {
 		return err
 	}
-	id, err := run(q, command.Begin(r))
+	id, err := run(q, r)
 	if err != nil {
 		return err
 	}
