@@ -72,8 +72,10 @@ func compareWithOlderMembers(t *testing.T) {
 	delete(w.handlers, "command")
 	readAll("through an older member")
 
-	if a := w.call("PUT", base+"/kv/c/truncate?groupID=g", ""); !strings.Contains(a.body, string(errcode.UpgradeNeeded)) {
-		t.Errorf("removal of a group: %s", a.body)
+	for _, header := range [][]string{nil, {"Selvedge-Region", "eu"}} {
+		if a := w.call("PUT", base+"/kv/c/truncate?groupID=g", "", header...); !strings.Contains(a.body, string(errcode.UpgradeNeeded)) {
+			t.Errorf("removal of a group with %v: %s", header, a.body)
+		}
 	}
 	w.good(200, "PUT", base+"/kv/c/truncate", "")
 	w.expectKV("count", "count", "0")
