@@ -2,6 +2,7 @@ package node_test
 
 import (
 	"context"
+	"encoding/json"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -19,7 +20,9 @@ func TestRegionsServeDuringMoves(t *testing.T) {
 	g.must(err)
 	_, err = outsider.CreateCollection(within(t), client.CollectionSpec{Name: "people", Placement: &client.Placement{By: "region"}})
 	g.must(err)
-	_, err = outsider.Insert(within(t), "c", map[string]string{"_key": "pen"}, client.WriteOptions{})
+	_, err = outsider.CreateCollection(within(t), client.CollectionSpec{Name: "carts", Placement: &client.Placement{ShardBy: "region", Shards: 2}})
+	g.must(err)
+	_, err = outsider.Insert(within(t), "c", map[string]string{"_key": "pen", "region": "eu"}, client.WriteOptions{})
 	g.must(err)
 	awaitDocuments(t, shop(owner), 1)
 
@@ -28,7 +31,7 @@ func TestRegionsServeDuringMoves(t *testing.T) {
 	defer writers.Wait()
 	defer stop()
 	var written atomic.Int64
-	for i, c := range []*client.Client{shop(0), shop(1), shop(2), outsider} {
+	for i, c := range []*client.Client{shop(0), shop(1), shop(2), outsider, endUserOf(g, owner)} {
 		for name, insert := range regionalInserts(t.Context(), c) {
 			writers.Go(func() {
 				for ctx.Err() == nil {
@@ -60,12 +63,13 @@ func TestRegionsServeDuringMoves(t *testing.T) {
 func regionalInserts(ctx context.Context, c *client.Client) map[string]func() error {
 	row := map[string]string{"region": "eu"}
 	return map[string]func() error{
-		"an insert, after a global one": func() error {
-			if _, err := c.Insert(ctx, "c", row, client.WriteOptions{}); err != nil {
-				return err
+		"an insert, after a global and a sharded one": func() error {
+			for _, collection := range []string{"c", "carts", "people"} {
+				if _, err := c.Insert(ctx, collection, row, client.WriteOptions{}); err != nil {
+					return err
+				}
 			}
-			_, err := c.Insert(ctx, "people", row, client.WriteOptions{})
-			return err
+			return nil
 		},
 		"an array": func() error {
 			items, err := c.InsertMany(ctx, "people", []any{row}, client.WriteOptions{})
@@ -78,4 +82,20 @@ func regionalInserts(ctx context.Context, c *client.Client) map[string]func() er
 			return c.InRegion("eu").QueryAll(ctx, client.Query{Text: "FOR p IN c FILTER p._key == 'pen' INSERT {region: 'eu'} INTO people"}, new([]any))
 		},
 	}
+}
+
+// endUserOf returns a client whose ticket and row rule make each request read the parent.
+func endUserOf(g *machineGroup, machine int) *client.Client {
+	var role client.Role
+	g.must(json.Unmarshal([]byte(`{"name":"local","collections":{"c":["read","write"],"carts":["read","write"],"people":["read","write"]},
+		"rows":{"people":"d.region IN @regions"},"memberships":{"regions":{"collection":"c","where":{"_key":"@user"},"select":"region"}}}`), &role))
+	admin := g.client(machine).InFabric("shop")
+	_, err := admin.SetRole(within(g.t), role)
+	g.must(err)
+	ticket, err := admin.Ticket(within(g.t), client.TicketRequest{Roles: []string{"local"}, Attributes: map[string]any{"user": "pen"}})
+	g.must(err)
+	c, err := client.New(client.Config{URL: "http://" + g.configs[machine].HTTP.Listen, Token: ticket.Token, Fabric: "shop", Retries: -1})
+	g.must(err)
+	g.t.Cleanup(c.CloseIdle)
+	return c
 }

@@ -120,3 +120,40 @@ func TestOnlyAForcedDrainEndsWork(t *testing.T) {
 		}
 	})
 }
+
+func TestWaitForAMoveEndsTheEnclosingVisit(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		table, outer := NewTable(Config{Clock: env.RealClock()}), new(Visit)
+		expect(t, table.Enter(outer, shop, NeedWritable), nil)
+		drained := make(chan error, 1)
+		go func() {
+			drained <- drain(table, false)
+			table.Set(shop, "b")
+		}()
+		synctest.Wait()
+		expect(t, table.AwaitMove(outer.Enclosing(t.Context()), shop), nil)
+		expect(t, <-drained, nil)
+	})
+}
+
+func TestAwaitRegionsIgnoresLaterRequests(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		table, v, eu := NewTable(Config{Clock: env.RealClock()}), new(Visit), Fabric{"demo", "shop.eu"}
+		await := func() error {
+			ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+			defer cancel()
+			table.AwaitRegions(ctx, shop)
+			return ctx.Err()
+		}
+		expect(t, table.Enter(v, eu, NeedWritable), nil)
+		expect(t, await(), context.DeadlineExceeded)
+		done := make(chan error)
+		go func() { done <- await() }()
+		synctest.Wait()
+		v.Finish(0)
+		expect(t, table.Enter(v, eu, NeedWritable), nil)
+		expect(t, <-done, nil)
+	})
+}
