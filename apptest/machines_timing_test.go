@@ -4,7 +4,6 @@ import (
 	"bufio"
 	"flag"
 	"fmt"
-	"io"
 	"net"
 	"net/http"
 	"os"
@@ -92,18 +91,27 @@ func BenchmarkMachines(b *testing.B) {
 	}
 }
 
-// flood repeats a request on 64 connections, and counts the replies.
+const floodConnections = 64
+
+// flood repeats a request on floodConnections connections, and counts the replies.
 func flood(b *testing.B, port int, request string, duration time.Duration) int64 {
+	return floodWith(b, port, floodConnections, func(to []byte) []byte { return append(to, request...) }, duration)
+}
+
+// floodWith is flood for requests that vary.
+func floodWith(b *testing.B, port, connections int, appendRequest func([]byte) []byte, duration time.Duration) int64 {
 	var replies atomic.Int64
 	var callers sync.WaitGroup
 	end := time.Now().Add(duration)
-	for range 64 {
+	for range connections {
 		conn, err := net.Dial("tcp", fmt.Sprintf("127.0.0.1:%d", port))
 		must(b, err)
 		callers.Go(func() {
 			defer conn.Close()
+			var request []byte
 			for in := bufio.NewReader(conn); time.Now().Before(end); replies.Add(1) {
-				_, _ = io.WriteString(conn, request) // the read fails too
+				request = appendRequest(request[:0])
+				_, _ = conn.Write(request) // the read fails too
 				reply, err := http.ReadResponse(in, nil)
 				if err != nil || reply.StatusCode >= 300 || reply.Body.Close() != nil {
 					b.Error(reply, err)

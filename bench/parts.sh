@@ -4,7 +4,7 @@ short_warmup=$((warmup < 2 ? warmup : 2))
 events=${BENCH_EVENTS:-3000000} documents=${BENCH_DOCUMENTS:-1000000}
 compared="$rounds × $seconds s after $warmup s" brief="$short s after $short_warmup s"
 
-sections=(comparisons core import streams mqtt compute applications streaming promises roles machines planet regions)
+sections=(comparisons core import streams mqtt compute applications streaming promises roles machines forwarding planet regions)
 declare -A parts_of=(
 	[comparisons]='insert set queries ycsb jetstream visibility catch-up apply'
 	[core]='insert set queries reads replicate bootstrap series footprint console'
@@ -17,6 +17,7 @@ declare -A parts_of=(
 	[promises]='commits bulk'
 	[roles]='permissions idle-fabrics'
 	[machines]='three-machines shipping'
+	[forwarding]=forwarding
 	[planet]='many-locations born simulator trees'
 	[regions]=regions
 )
@@ -40,6 +41,7 @@ declare -A needs=(
 	[permissions]='./gateway/http ./access/guard'
 	[idle-fabrics]=./node
 	[three-machines]=./apptest
+	[forwarding]=./apptest
 	[shipping]=./node
 )
 
@@ -250,6 +252,12 @@ part_three_machines() {
 		gsub(/[][]/, ""); sub(/:$/, "", $2)
 		for (i = 3; i <= NF; i++) printf "{\"name\":\"machines\",\"figures\":{\"%s\":%s}}\n", $2, $i
 	}' | record
+}
+
+part_forwarding() {
+	lengths "$rounds × $short s after a third of that, $documents documents"
+	go_test ./apptest -test.timeout 2h -test.v -test.run '^$' -test.bench 'Forwarding$' -test.benchtime 1x -forwarding.baseline "${BASELINE:-}" \
+		-forwarding.rounds "$rounds" -forwarding.round "${short}s" -forwarding.documents "$documents" | grep '^{' | record
 }
 
 part_shipping() {

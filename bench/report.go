@@ -33,6 +33,7 @@ func partOf(name string) (part, error) {
 	parts := map[string]part{
 		"":             {"<!-- end of figures -->", coreTables()},
 		"comparisons":  {"<!-- end of figures of comparisons -->", comparisonTables()},
+		"forwarding":   {"<!-- end of figures of forwarding -->", forwardingTables()},
 		"promises":     {"<!-- end of figures of promises -->", promiseTables()},
 		"applications": single("applications", applicationRows()),
 		"compute":      single("functions and pipelines", computeRows()),

@@ -141,7 +141,7 @@ func (a *app) benchReportCommand() *cobra.Command {
 			return os.WriteFile(args[1], out, 0o644)
 		},
 	}
-	c.Flags().StringVar(&part, "part", "", "section to write: applications, comparisons, compute, import, machines, mqtt, planet, promises, regions, roles, streaming or streams; without it the core workloads")
+	c.Flags().StringVar(&part, "part", "", "section to write: applications, comparisons, compute, forwarding, import, machines, mqtt, planet, promises, regions, roles, streaming or streams; without it the core workloads")
 	return c
 }
 
