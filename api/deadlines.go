@@ -6,7 +6,6 @@ import (
 
 	"github.com/selvedge-db/selvedge/api/operation"
 	suspendable "github.com/selvedge-db/selvedge/internal/deadline"
-	"github.com/selvedge-db/selvedge/internal/env"
 	"github.com/selvedge-db/selvedge/internal/timeout"
 )
 
@@ -24,20 +23,20 @@ func (s *Service) WithDeadline(parent context.Context, op *operation.Spec, given
 	switch {
 	case err != nil:
 	case given == "":
-		ctx, cancel = WithDefaultDeadline(parent, op, d)
+		ctx, cancel = s.WithDefaultDeadline(parent, op, d)
 	default:
-		ctx, cancel = timeout.After(parent, env.RealClock(), d)
+		ctx, cancel = timeout.After(parent, s.realClock, d)
 	}
 	return ctx, cancel, err
 }
 
 // WithDefaultDeadline returns the context of a request whose caller has set no deadline. The request fails early if it needs a location
 // that is known to be unreachable.
-func WithDefaultDeadline(parent context.Context, op *operation.Spec, d time.Duration) (ctx context.Context, cancel context.CancelFunc) {
+func (s *Service) WithDefaultDeadline(parent context.Context, op *operation.Spec, d time.Duration) (ctx context.Context, cancel context.CancelFunc) {
 	if op.LongRunning {
-		ctx, cancel = suspendable.After(parent, env.RealClock(), d)
+		ctx, cancel = suspendable.After(parent, s.realClock, d)
 	} else {
-		ctx, cancel = timeout.After(parent, env.RealClock(), d)
+		ctx, cancel = timeout.After(parent, s.realClock, d)
 	}
 	return FailFast(ctx), cancel
 }

@@ -178,6 +178,7 @@ type Service struct {
 	planet       Planet
 	access       *access.Access
 	clock        env.Clock
+	realClock    env.Clock // for the deadlines of contexts
 	version      string
 	machineLevel func() uint32
 	limits       Limits
@@ -228,7 +229,7 @@ type Service struct {
 
 // New makes a service. Close ends what it keeps between requests.
 func New(cfg Config) *Service {
-	s := &Service{planet: cfg.Planet, access: cfg.Access, clock: cfg.Env.Clock, version: cfg.Version, limits: cfg.Limits.orDefaults(), queries: cfg.Queries, accounts: cfg.Accounts, rooms: cfg.Rooms, holders: cfg.Holders, plans: cfg.Plans, maintained: cfg.Views, forwarders: cfg.Forwarders}
+	s := &Service{planet: cfg.Planet, access: cfg.Access, clock: cfg.Env.Clock, realClock: env.RealClock(), version: cfg.Version, limits: cfg.Limits.orDefaults(), queries: cfg.Queries, accounts: cfg.Accounts, rooms: cfg.Rooms, holders: cfg.Holders, plans: cfg.Plans, maintained: cfg.Views, forwarders: cfg.Forwarders}
 	s.Sessions.listed = listedSessions(s.limits.Streams.Subscriptions)
 	s.cursorMemory.Limit, s.jobMemory.Limit = s.limits.Cursors.Memory, s.limits.Jobs.Memory
 	s.cursors = lease.New(cfg.Env, s.limits.Cursors.Open, s.endCursor)

@@ -22,7 +22,8 @@ import (
 //
 // The receiver begins with a message without frames. The caller waits for it, so that a failure to connect leaves no call in doubt.
 const (
-	streamedCall = "" // the only method of the rpc.Conn
+	streamedCall    = ""      // the only method of the rpc.Conn
+	pooledCallBytes = 4 << 10 // a call up to this size is encoded without an allocation
 
 	// callSilenceTimeout ends a stream of calls on which not even pings arrive.
 	callSilenceTimeout = 30 * time.Second
@@ -126,11 +127,12 @@ func (t *Transport) answerStreamed(ctx context.Context, call []byte) ([]byte, er
 }
 
 // invokeStreamed is invoke for a stream of calls.
-func invokeStreamed(ctx context.Context, t *Transport, calls *rpc.Conn, name, method string, body []byte) ([]byte, error) {
-	call := make([]byte, 0, 2*binary.MaxVarintLen64+len(t.cfg.Name)+len(method)+len(body))
-	call = binary.AppendUvarint(call, uint64(TimeLeft(ctx)))
+func (p *pooledConn) invokeStreamed(ctx context.Context, t *Transport, name, method string, body []byte) ([]byte, error) {
+	buffer := p.buffers.Get().(*[pooledCallBytes]byte)
+	defer p.buffers.Put(buffer)
+	call := binary.AppendUvarint(buffer[:0], uint64(TimeLeft(ctx, p.realClock)))
 	call = appendRequestHead(call, t.cfg.Name, method)
-	reply, err := calls.Call(ctx, streamedCall, append(call, body...))
+	reply, err := p.stream.Call(ctx, streamedCall, append(call, body...))
 	if errors.Is(err, rpc.ErrUnsent) {
 		return nil, fmt.Errorf("%w: %w", ErrUnsent, err)
 	}

@@ -41,6 +41,9 @@ type pooledConn struct {
 	stream *rpc.Conn     // nil for an older peer, which takes a gRPC call for each call
 	err    error
 
+	realClock env.Clock
+	buffers   sync.Pool // for encoding calls
+
 	// The pool's lock guards these.
 	calls   int  // calls in flight
 	used    bool // used since the last idle check
@@ -68,9 +71,10 @@ func (t *Transport) CallPooled(ctx context.Context, to Peer, method string, body
 }
 
 // TimeLeft returns how long the receiver of a call may work on it: until the deadline of ctx, or ten minutes if it has none.
-func TimeLeft(ctx context.Context) time.Duration {
+// The clock must be the real one.
+func TimeLeft(ctx context.Context, clock env.Clock) time.Duration {
 	if end, ok := ctx.Deadline(); ok {
-		return max(end.Sub(time.UnixMilli(env.RealClock().WallMs())), time.Millisecond)
+		return max(end.Sub(time.UnixMilli(clock.WallMs())), time.Millisecond)
 	}
 	return pooledCallTimeout
 }
@@ -81,9 +85,9 @@ func (p *pooledConn) call(ctx context.Context, t *Transport, name, method string
 	}
 	defer func() { <-p.slots }()
 	if p.stream != nil {
-		return invokeStreamed(ctx, t, p.stream, name, method, body)
+		return p.invokeStreamed(ctx, t, name, method, body)
 	}
-	ctx, cancel := context.WithTimeout(ctx, TimeLeft(ctx))
+	ctx, cancel := context.WithTimeout(ctx, TimeLeft(ctx, p.realClock))
 	defer cancel()
 	return invoke(ctx, t, p.conn, name, method, body)
 }
@@ -149,7 +153,8 @@ func acquireConn(t *Transport, address string) (*pooledConn, error) {
 }
 
 func startConn(t *Transport, address string, conn *grpc.ClientConn) *pooledConn {
-	p := &pooledConn{conn: conn, slots: make(chan struct{}, maxPooledCalls), opened: make(chan struct{})}
+	p := &pooledConn{conn: conn, realClock: env.RealClock(), slots: make(chan struct{}, maxPooledCalls), opened: make(chan struct{})}
+	p.buffers.New = func() any { return new([pooledCallBytes]byte) }
 	p.ctx, p.cancel = context.WithCancel(t.ctx)
 	t.wg.Go(func() { p.hold(t) })
 	t.wg.Go(func() { closeIdle(t, address, p) })

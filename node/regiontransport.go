@@ -80,7 +80,7 @@ func (d *regionDirectory) addressOf(m member.Member, system clock.Vector) string
 
 // relay passes the call to another machine of this location. Only machines of one level are connected.
 func (c regionCall) relay(ctx context.Context, to *rpc.Conn) ([]byte, error) {
-	c.Timeout = mesh.TimeLeft(ctx)
+	c.Timeout = mesh.TimeLeft(ctx, env.RealClock())
 	reply, err := to.Call(ctx, methodRegion, c.Encode())
 	if err != nil {
 		return nil, c.inDoubt("another machine")

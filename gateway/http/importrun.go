@@ -301,7 +301,7 @@ func (q *request) renewDeadline(longDeadline bool) error {
 	api.GiveWay(q.hr.Context(), &q.call) // yields the processor to other requests
 	q.cancel()
 	if longDeadline && q.header("Selvedge-Deadline") == "" {
-		q.ctx, q.cancel = api.WithDefaultDeadline(q.hr.Context(), q.api.Operation, importBatchTimeout)
+		q.ctx, q.cancel = q.server.service.WithDefaultDeadline(q.hr.Context(), q.api.Operation, importBatchTimeout)
 	} else if _, err := q.context(); err != nil {
 		return err
 	}

@@ -222,13 +222,14 @@ func (s *Server) serve(w http.ResponseWriter, hr *http.Request) {
 
 // withConnDeadlines bounds how long a connection waits for its client before and after a handler.
 func withConnDeadlines(serve http.HandlerFunc) http.HandlerFunc {
+	clock := env.RealClock()
 	return func(w http.ResponseWriter, hr *http.Request) {
 		if hr.ContentLength != 0 { // in place of the server's ReadTimeout, which ends requests that take long without a body, too
-			_ = http.NewResponseController(w).SetReadDeadline(deadlineIn(env.RealClock(), peer.BodyTimeout))
+			_ = http.NewResponseController(w).SetReadDeadline(deadlineIn(clock, peer.BodyTimeout))
 		}
 		serve(w, hr)
 		if hr.ProtoMajor > 1 { // what goes out after this, as the text of an error does, is not waited for longer either
-			_ = http.NewResponseController(w).SetWriteDeadline(deadlineIn(env.RealClock(), stallTimeout))
+			_ = http.NewResponseController(w).SetWriteDeadline(deadlineIn(clock, stallTimeout))
 		}
 	}
 }
