@@ -15,6 +15,8 @@ import (
 	"google.golang.org/grpc/mem"
 	"google.golang.org/grpc/peer"
 	"google.golang.org/grpc/status"
+
+	"github.com/selvedge-db/selvedge/internal/env/rawsocket"
 )
 
 const (
@@ -140,7 +142,8 @@ func (t *Transport) connect(address string) (*grpc.ClientConn, error) {
 		grpc.WithTransportCredentials(credentials.NewTLS(t.cfg.Identity.client())),
 		grpc.WithPerRPCCredentials(planetID(t.cfg.Planet)),
 		grpc.WithContextDialer(func(ctx context.Context, addr string) (net.Conn, error) {
-			return t.cfg.Env.Net.Dial(ctx, "tcp", addr)
+			conn, err := t.cfg.Env.Net.Dial(ctx, "tcp", addr)
+			return rawsocket.Wrap(conn), err
 		}),
 		grpc.WithDefaultCallOptions(
 			grpc.ForceCodecV2(rawCodec{}),

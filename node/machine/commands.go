@@ -2,6 +2,7 @@ package machine
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"net"
 	"sync"
@@ -31,6 +32,9 @@ func (p *peer) Call(ctx context.Context, message []byte) ([]byte, error) {
 	}
 	defer conn.calls.Done()
 	reply, err := conn.Call(ctx, commandMethod, message)
+	if errors.Is(err, rpc.ErrUnsent) {
+		return nil, fmt.Errorf("%w: %w", dispatch.ErrDeclined, err)
+	}
 	if err != nil {
 		return nil, fmt.Errorf("%w: %w", dispatch.ErrInDoubt, err)
 	}

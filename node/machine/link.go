@@ -14,6 +14,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/selvedge-db/selvedge/internal/env/rawsocket"
 	"github.com/selvedge-db/selvedge/store/replicated"
 )
 
@@ -126,7 +127,7 @@ func (l *link) dial(ctx context.Context, to replicated.Member, h hello) (*tls.Co
 	if err != nil {
 		return nil, err
 	}
-	conn, err := l.cfg.Identity.SecureSibling(ctx, raw, true)
+	conn, err := l.cfg.Identity.SecureSibling(ctx, rawsocket.Wrap(raw), true)
 	if err != nil {
 		return nil, err
 	}
@@ -162,7 +163,7 @@ func (l *link) accept(ctx context.Context, raw net.Conn) {
 }
 
 func (l *link) handshake(ctx context.Context, raw net.Conn) (net.Conn, *connQueue, error) {
-	secured, err := l.cfg.Identity.SecureSibling(ctx, raw, false)
+	secured, err := l.cfg.Identity.SecureSibling(ctx, rawsocket.Wrap(raw), false)
 	if err != nil {
 		return nil, nil, err
 	}
