@@ -26,6 +26,9 @@ type Elsewhere struct {
 	Fabric   routing.Fabric // for AfterMove and AtHolder
 	Redirect string         // the Routing.Redirect of the next attempt
 
+	// NoReplica says that no read of this collection can use a read replica, so that the next ones belong on Machine too.
+	NoReplica bool
+
 	Members *forwarding.Regions // for InRegion
 	Member  forwarding.Destination
 

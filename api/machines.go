@@ -48,7 +48,7 @@ func (r *Request) authenticateAndRoute(ctx context.Context) error {
 		err = s.openFabric(ctx, c, e)
 	}
 	if c.followed && (err != nil || !r.canUseReadReplica() || s.SubjectLimits.hasLimits(ctx, c)) {
-		return &Elsewhere{Machine: r.visit.Machine}
+		return &Elsewhere{Machine: r.visit.Machine, NoReplica: err == nil && r.readsUnfollowedCollection()}
 	}
 	if r.Operation.Machine == operation.OnOwnerRecalling {
 		r.visit.Leave() // the operation may move the fabric back to the leader, and that move must not wait for it
@@ -190,6 +190,12 @@ func (r *Request) canUseReadReplica() bool {
 		}
 	}
 	return true
+}
+
+// readsUnfollowedCollection reports whether the request is about a global collection that no read replica serves.
+func (r *Request) readsUnfollowedCollection() bool {
+	coll, ok := r.Call.Fabric.Collection(r.Resource)
+	return ok && !r.Call.speculative && coll.Placement == nil && r.Envelope.Region == "" && !readableWhenFollowed(coll)
 }
 
 // admitSpeculative waits for a CPU slot for a query on a read replica, but only briefly, because a move of the fabric would abort the query.

@@ -18,13 +18,14 @@ type Backend struct {
 	// Starting is set while the service cannot authenticate yet. Commands and connections are refused then.
 	Starting atomic.Bool
 
-	gateways map[string]any
-	location string
-	running  sync.RWMutex // each request has a share of it
-	open     context.Context
-	stop     context.CancelFunc
-	lifetime context.Context
-	abort    context.CancelFunc
+	gateways  map[string]any
+	readHints *readHints
+	location  string
+	running   sync.RWMutex // each request has a share of it
+	open      context.Context
+	stop      context.CancelFunc
+	lifetime  context.Context
+	abort     context.CancelFunc
 }
 
 // NewBackend makes a backend, and lets it answer the commands for this location's regions. The dispatcher is nil in a location of one machine.
@@ -35,6 +36,7 @@ func NewBackend(service *api.Service, d *Dispatcher, log *slog.Logger) *Backend 
 	if d == nil {
 		b.Dispatcher = New(alone{b}, log)
 	}
+	b.readHints = newReadHints(b.Dispatcher.clock)
 	if service.Regions != nil {
 		service.Regions.Handle(regionMethod, b.receiveForRegion)
 	}

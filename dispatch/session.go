@@ -142,8 +142,14 @@ func (s *Session) runHere(ctx context.Context, b *Backend, fence Fence, a *comma
 	if s.member != nil {
 		return s.member
 	}
-	if b.Service.Routes.Follower() && !s.mayRunOnFollower(ctx, b) {
-		return &api.Elsewhere{Machine: routing.Owner}
+	hintKey := readHintKey{s.Authorization, s.Tenant, s.Fabric, a.Target.Collection}
+	if b.Service.Routes.Follower() {
+		if machine, ok := s.hintedMachine(b, hintKey); ok {
+			return &api.Elsewhere{Machine: machine}
+		}
+		if !s.mayRunOnFollower(ctx, b) {
+			return &api.Elsewhere{Machine: routing.Owner}
+		}
 	}
 	r := s.newAttempt(a)
 	if s.viaOwner {
@@ -162,6 +168,9 @@ func (s *Session) runHere(ctx context.Context, b *Backend, fence Fence, a *comma
 	defer cancel()
 	err = b.Service.Try(timed, r, verb)
 	if to := api.ElsewhereOf(err); to != nil {
+		if to.NoReplica {
+			b.readHints.put(hintKey, to.Machine)
+		}
 		s.Routing.Redirect = to.Redirect
 		return to
 	}
@@ -186,4 +195,12 @@ func (s *Session) mayRunOnFollower(ctx context.Context, b *Backend) bool {
 		return false
 	}
 	return b.Service.FollowerMayRun(s.trip.Operation, s.Fabric, s.Transaction == "") && s.dispatcher.CatchUp(ctx, &s.trip, b)
+}
+
+// hintedMachine ignores the hints after the first hop, so that stale ones form no loop, and for passwords, which go to the owner.
+func (s *Session) hintedMachine(b *Backend, key readHintKey) (machine string, ok bool) {
+	if s.trip.Operation.Machine != operation.OnAnyMachine || s.hops > 0 || s.Address != "" {
+		return "", false
+	}
+	return b.readHints.get(key)
 }
