@@ -1,13 +1,40 @@
 package node
 
+import (
+	"github.com/selvedge-db/selvedge/dispatch"
+	"github.com/selvedge-db/selvedge/internal/env"
+	"github.com/selvedge-db/selvedge/mesh"
+	"github.com/selvedge-db/selvedge/node/machine"
+)
+
 // Seams lets a test in another package inject faults between the parts of an installation.
 type Seams interface {
 	// DropsFrame reports whether a location loses a replication frame that has arrived for a fabric.
 	DropsFrame(location, tenant, fabric string) bool
+	// WrapCalls wraps the handler with which a location answers the calls of others.
+	WrapCalls(location string, handler mesh.CallHandler) mesh.CallHandler
+	// WrapNet wraps the network of the machine that the others reach at an address.
+	WrapNet(address string, network env.Net) env.Net
+	// WrapTransport wraps what a machine's dispatcher knows of the location.
+	WrapTransport(dispatch.Transport) dispatch.Transport
 }
 
 func (f *Fixture) hasSeams() bool { return f != nil && f.Seams != nil }
 
 func (f *Fixture) dropsFrame(h *hosted) bool {
 	return f.hasSeams() && f.Seams.DropsFrame(h.node.cfg.Location.Name, h.reg.Tenant, h.reg.Name)
+}
+
+func (f *Fixture) callHandler(n *Node) mesh.CallHandler {
+	if f.hasSeams() {
+		return f.Seams.WrapCalls(n.cfg.Location.Name, n.answer)
+	}
+	return n.answer
+}
+
+func (f *Fixture) wrapMachine(c machine.Config) machine.Config {
+	if f.hasSeams() {
+		c.Env.Net, c.WrapTransport = f.Seams.WrapNet(c.Address, c.Env.Net), f.Seams.WrapTransport
+	}
+	return c
 }

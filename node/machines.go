@@ -75,7 +75,7 @@ func startMachine(ctx context.Context, cfg Config, s shared, cleanup func()) (_ 
 	if err == nil {
 		work.Go(func() { certificates.Run(renewing) })
 		m.url = host.url
-		m.Machine, err = machine.Start(ctx, config)
+		m.Machine, err = machine.Start(ctx, cfg.Fixture.wrapMachine(config))
 	}
 	if errors.Is(err, machine.ErrConfiguration) {
 		err = fmt.Errorf("%w: %w", ErrConfiguration, err)

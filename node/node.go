@@ -389,7 +389,7 @@ func (n *Node) openTransport() error {
 		n.meshNet.Net = owned.Mesh
 	}
 	n.transport, err = mesh.New(mesh.Config{Name: n.cfg.Location.Name, Identity: identity, Env: env.Env{Clock: n.env.Clock, Rand: n.env.Rand, Net: &n.meshNet}, Handler: n,
-		OnCall: n.answer, Planet: n.planetID, Foreign: n.predatesPlanet, Links: n.shared.links, Exchange: n.shared.exchange, Ping: n.shared.ping, Timeout: streamPings * n.shared.ping})
+		OnCall: n.cfg.Fixture.callHandler(n), Planet: n.planetID, Foreign: n.predatesPlanet, Links: n.shared.links, Exchange: n.shared.exchange, Ping: n.shared.ping, Timeout: streamPings * n.shared.ping})
 	if err != nil {
 		return err
 	}

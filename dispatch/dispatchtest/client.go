@@ -18,12 +18,15 @@ type Login struct {
 	Address        string // HOST:PORT
 	Tenant, Fabric string // an empty tenant is that of the key
 	APIKey         string
+	Session        string // the token of a session to continue
 }
 
 // Client is one session. It keeps its session token, its last cursor and its open transaction, and never repeats a request.
 type Client interface {
 	// Do returns the server's refusal as an *errcode.Error; see ParseError.
 	Do(context.Context, Request) (value.Value, error)
+	// Session returns the session token.
+	Session() string
 	Close() error
 }
 

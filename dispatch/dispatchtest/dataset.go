@@ -36,6 +36,7 @@ type dataset struct {
 	gateway Gateway
 	names   *strings.Replacer // from the names in scripts
 	logins  map[caller]Login  // without addresses
+	mutated bool              // see mutant
 }
 
 func newDataset(t *testing.T, n *tenant, g Gateway) *dataset {

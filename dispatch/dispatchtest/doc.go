@@ -5,5 +5,8 @@
 // arrangement of a fabric, its regions and the machine that the client is connected to. It compares results, refusals, audit entries
 // and usage with what the scripts state. Each place has its own tenant, so places run in parallel and share the locations.
 //
+// Further cases inject a fault, such as a lost reply or a takeover. Some run once more with a mutant: a mistake, planted at a seam, that
+// the case must catch.
+//
 // The suite does not check the syntax of a protocol, or the options that only one protocol has.
 package dispatchtest

@@ -26,7 +26,10 @@ type httpClient struct {
 	session, cursor, transaction string
 }
 
-func newHTTPClient(login Login) *httpClient { return &httpClient{login: login} }
+func newHTTPClient(login Login) *httpClient { return &httpClient{login: login, session: login.Session} }
+
+// Session implements Client.
+func (c *httpClient) Session() string { return c.session }
 
 // Close implements Client.
 func (c *httpClient) Close() error {

@@ -44,6 +44,7 @@ func (s *suite) places() []place {
 		{name: "delegate", planet: s.paired, layout: global, arrange: delegating(shop, atFollower("fra"))},
 		{name: "owner-of-delegate", planet: s.paired, layout: global, arrange: delegating(shop, atOwner)},
 		{name: "moving", planet: s.paired, layout: global, arrange: atFollower("fra"), moving: []string{shop}},
+		{name: "moving-regions", planet: s.paired, layout: atHome("fra", region.Forward), arrange: atFollower("fra"), moving: []string{shop, "shop.eu"}},
 		{name: "machines-shards", planet: s.paired, layout: sharded, arrange: delegating("shop.s1of2", atFollower("fra"))},
 		{name: "machines-outsider", planet: s.paired, layout: atHome("fra lon", region.Forward), arrange: delegating("shop.eu", atFollower("lon"))},
 	}

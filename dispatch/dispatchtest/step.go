@@ -53,6 +53,16 @@ func (s step) split(parts int) step {
 	return s
 }
 
+func (s step) wanting(outcome string) step {
+	s.want = outcome
+	return s
+}
+
+func (s step) within(deadline time.Duration) step {
+	s.deadline = deadline
+	return s
+}
+
 func (s step) regional() step {
 	s.inRegion = true
 	return s
@@ -64,6 +74,12 @@ func (s step) String() string {
 
 // send returns the outcome of a step, whatever the step expects.
 func (c connection) send(s step) (value.Value, error) {
+	ctx, cancel := context.WithTimeout(context.Background(), s.deadline+patience)
+	defer cancel()
+	return c.sendUntil(ctx, s)
+}
+
+func (c connection) sendUntil(ctx context.Context, s step) (value.Value, error) {
 	d := c.dataset
 	argument, err := value.Parse([]byte(d.names.Replace(s.argument)), value.DefaultLimits)
 	if err != nil {
@@ -73,8 +89,6 @@ func (c connection) send(s step) (value.Value, error) {
 	if s.inRegion {
 		r.Region = d.scopes()[0]
 	}
-	ctx, cancel := context.WithTimeout(context.Background(), s.deadline+patience)
-	defer cancel()
 	return c.client.Do(ctx, r)
 }
 

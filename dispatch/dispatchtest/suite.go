@@ -12,13 +12,25 @@ type suite struct {
 	paired   *planet // fra and lon, with two machines each
 }
 
-// Run checks the gateways in parallel subtests, named PLACE/GATEWAY.
+// Run checks the gateways in parallel subtests, named PLACE/GATEWAY or FAULT/GATEWAY.
 func Run(t *testing.T, gateways ...Gateway) {
 	s := &suite{gateways: gateways, single: newPlanet(t, "fra,lon,nyc", 1), paired: newPlanet(t, "fra,lon", 2)}
 	for _, p := range s.places() {
 		t.Run(p.name, func(t *testing.T) {
 			t.Parallel()
 			s.runPlace(t, p)
+		})
+	}
+	for _, f := range regionFaults() {
+		t.Run(f.name, func(t *testing.T) {
+			t.Parallel()
+			s.runFault(t, s.single, f)
+		})
+	}
+	for _, f := range machineFaults() {
+		t.Run(f.name, func(t *testing.T) {
+			t.Parallel()
+			s.runFault(t, newPlanet(t, home, 3), f) // these faults affect the whole location
 		})
 	}
 }

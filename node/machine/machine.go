@@ -73,6 +73,9 @@ type Config struct {
 	Fronts    func(d *dispatch.Dispatcher, notReady func() string, protocols []listen.Protocol) (direct, forwarded Front)
 	Listeners Listeners
 	Host      Host
+
+	// WrapTransport is nil outside of tests.
+	WrapTransport func(dispatch.Transport) dispatch.Transport
 }
 
 // About is what a machine tells the others about itself.
@@ -170,7 +173,7 @@ func Start(ctx context.Context, cfg Config) (*Machine, error) {
 	m.link = newLink(m.cfg, m.state)
 	m.peers = newPeers(running, m.cfg, m.state, m.link)
 	m.members = &Membership{cfg: m.cfg, state: m.state, peers: m.peers}
-	m.dispatcher = dispatch.New(transport{m.state, m.peers}, cfg.Log)
+	m.dispatcher = dispatch.New(m.transport(), cfg.Log)
 	protocols, err := cfg.Protocols(m.dispatcher)
 	if err != nil {
 		m.stop()

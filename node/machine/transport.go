@@ -14,6 +14,14 @@ type transport struct {
 	peers *peers
 }
 
+func (m *Machine) transport() dispatch.Transport {
+	t := transport{m.state, m.peers}
+	if m.cfg.WrapTransport != nil {
+		return m.cfg.WrapTransport(t)
+	}
+	return t
+}
+
 func (t transport) Backend() (*dispatch.Backend, dispatch.Fence) {
 	switch v := t.state.load(); {
 	case v.location != nil:

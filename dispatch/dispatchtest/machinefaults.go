@@ -1,0 +1,175 @@
+package dispatchtest
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/selvedge-db/selvedge/api"
+	"github.com/selvedge-db/selvedge/dispatch"
+	"github.com/selvedge-db/selvedge/errcode"
+)
+
+// connectToEach returns a connection to each of the machines.
+func (d *dataset) connectToEach(t *testing.T, machines ...string) (connections []connection) {
+	for _, machine := range machines {
+		connections = append(connections, d.connect(t, admin, d.planet.address(home, machine)))
+	}
+	return connections
+}
+
+// isolate cuts machines off from all others, but not from clients. heal returns when every machine serves again.
+func (p *planet) isolate(t *testing.T, machines ...string) (heal func()) {
+	reply, err := call(p.operator(home, "", api.SystemFabric), "GET /machines")
+	must(t, err)
+	addresses := map[string]string{}
+	for _, m := range field(reply, "result").Items() {
+		addresses[field(m, "name").Str()] = field(m, "address").Str()
+	}
+	for _, machine := range machines {
+		p.seams.isolated.Store(addresses[machine], true)
+	}
+	return sync.OnceFunc(func() {
+		p.seams.isolated.Clear()
+		for machine := range addresses {
+			p.awaitService(t, machine)
+		}
+	})
+}
+
+// awaitService waits until a machine reaches an owner.
+func (p *planet) awaitService(t *testing.T, machine string) {
+	eventually(t, func() error {
+		_, err := call(Login{Address: p.address(home, machine), Fabric: api.SystemFabric, APIKey: operatorKey}, "GET /database")
+		return err
+	})
+}
+
+// insertsDuringMoves writes to a region through every machine, while the region and its parent move. The writes must wait, not fail.
+func insertsDuringMoves(t *testing.T, d *dataset) error {
+	owner, followers := d.planet.machines(t, home)
+	machines := append(followers, owner)
+	connections := d.connectToEach(t, append(machines, machines...)...)
+	ctx, stop := context.WithCancel(t.Context())
+	defer stop()
+	var written atomic.Int64
+	outcome := make(chan error, 1)
+	go func() {
+		outcome <- concurrently(connections, func(c connection) (err error) {
+			for err == nil && ctx.Err() == nil {
+				last := written.Add(2)
+				one, other := fmt.Sprintf(`"eu:%d"`, last-1), fmt.Sprintf(`"eu:%d"`, last)
+				err = c.checkAll(do(Insert, docs, `{"_key":`+one+`}`, one), do(Insert, docs, `[{"_key":`+other+`}]`, `[`+other+`]`))
+			}
+			return err
+		})
+	}()
+	for _, regionAt := range machines[1:] {
+		d.move(t, home, "shop.eu", regionAt)
+		for _, parentAt := range machines {
+			d.move(t, home, shop, parentAt)
+		}
+	}
+	stop()
+	if err := <-outcome; err != nil {
+		return err
+	}
+	return connections[0].checkAll(do(Count, docs, "", fmt.Sprint(written.Load())))
+}
+
+// lostReplyOfMachine checks that a follower sends a read again, and reports a write as in doubt.
+func lostReplyOfMachine(t *testing.T, d *dataset) error {
+	_, followers := d.planet.machines(t, home)
+	c, loss := d.connectToEach(t, followers[0])[0], dispatch.ErrInDoubt
+	if d.mutated {
+		loss = dispatch.ErrDeclined
+	}
+	keyed := do(Insert, docs, `{"_key":"$a2"}`, `"$a2"`).keyed("once")
+	for _, s := range []step{
+		do(Insert, docs, `{"_key":"$a1"}`, "shutting-down in doubt"),
+		keyed.wanting("shutting-down in doubt"),
+		do(Get, "missing", `"$a1"`, "collection-not-found"), // a follower leaves this answer to the owner
+	} {
+		d.planet.seams.nextReply.Store(&loss)
+		err := c.checkAll(s)
+		if d.planet.seams.nextReply.Swap(nil) != nil {
+			return errors.Join(fmt.Errorf("%s has not travelled as a command", s), err)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return c.checkAll(keyed, do(Count, docs, "", "2"))
+}
+
+// takeover deposes the owner between the end of two commands and their replies. The read must run again at the new owner, the write
+// is in doubt, and all sessions go on.
+func takeover(t *testing.T, d *dataset) error {
+	owner, followers := d.planet.machines(t, home)
+	connections := d.connectToEach(t, owner, owner, followers[0], followers[1])
+	survivor := connections[2]
+	must(t, survivor.checkAll(do(Insert, docs, `{"_key":"$a1","n":1}`, `"$a1"`)))
+	read, write := do(Get, docs, `"$a1"`, `{"_key":"$a1","n":2}`), do(Insert, docs, `{"_key":"$a2"}`, `"$a2"`).keyed("once")
+
+	paused, release := context.WithCancel(t.Context())
+	defer release()
+	outcomes := make(chan error, 2)
+	for i, s := range []step{read, write.wanting("shutting-down in doubt")} {
+		reached := d.pauseAtFence(paused)
+		go func() { outcomes <- connections[i].checkAll(s) }()
+		select {
+		case <-reached:
+		case err := <-outcomes:
+			return errors.Join(fmt.Errorf("%s was answered without a check of the fence", s), err)
+		}
+	}
+	heal := d.planet.isolate(t, owner)
+	defer heal()
+	eventually(t, func() error {
+		return survivor.checkAll(do(Update, docs, `{"_key":"$a1","n":2}`, `"$a1"`).within(shortDeadline))
+	})
+	heal()
+	release()
+	if err := errors.Join(<-outcomes, <-outcomes); err != nil {
+		return err
+	}
+	return concurrently(connections, func(c connection) error { return c.checkAll(read, write, do(Count, docs, "", "2")) })
+}
+
+// pauseAtFence holds the next request that has run, until the context ends.
+func (d *dataset) pauseAtFence(ctx context.Context) (reached <-chan struct{}) {
+	arrived := make(chan struct{})
+	check := func(f dispatch.Fence) error {
+		close(arrived)
+		<-ctx.Done()
+		if d.mutated {
+			return nil
+		}
+		return f.Err()
+	}
+	d.planet.seams.nextFence.Store(&check)
+	return arrived
+}
+
+// noMajority checks that the client's deadline ends the wait for an owner, both before and after the machines notice their isolation.
+func noMajority(t *testing.T, d *dataset) error {
+	const hangUpAfter = 7 * time.Second // far beyond the deadline, and less than a machine waits for an owner without one
+	owner, followers := d.planet.machines(t, home)
+	connections := d.connectToEach(t, append(followers, owner)...)
+	defer d.planet.isolate(t, followers...)()
+	return concurrently(connections, func(c connection) error {
+		for _, s := range append([]step{do(Insert, docs, `{}`, ""), do(Get, docs, `"$a1"`, "")}, spanningReads()...) {
+			ctx, cancel := context.WithTimeout(t.Context(), hangUpAfter)
+			result, err := c.sendUntil(ctx, s.within(shortDeadline))
+			cancel()
+			if e, refused := errors.AsType[*errcode.Error](err); !refused || !e.Undecided() {
+				return fmt.Errorf("%s: got %s and %v, want a refusal at the deadline", s, result, err)
+			}
+		}
+		return nil
+	})
+}
