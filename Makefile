@@ -11,7 +11,7 @@ LOAD      ?= $(shell getconf _NPROCESSORS_ONLN)
 PREFIX    ?= /usr/local
 PLATFORMS ?= linux/amd64,linux/arm64,darwin/amd64,darwin/arm64,windows/amd64,windows/arm64
 # The race detector looks at packages that have goroutines or locks; others cannot race.
-RACE       = $(shell grep -rlE '"sync["/]|go func|[.]Go.func' --include='*.go' --exclude='*_test.go' access store internal/env internal/multiplex fabric mesh replication api client query/*.go query/exec stream compute gateway node/backup internal/rpc | xargs -n1 dirname | sort -u | sed 's|^|./|')
+RACE       = $(shell grep -rlE '"sync["/]|go func|[.]Go.func' --include='*.go' --exclude='*_test.go' access store internal/env internal/multiplex fabric mesh replication api dispatch/*.go client query/*.go query/exec stream compute gateway node/backup internal/rpc | xargs -n1 dirname | sort -u | sed 's|^|./|')
 VERSION   := $(shell git describe --tags --always --dirty 2>/dev/null || echo unknown)
 
 # The program that people install is static. CI compiles everything this way, so that all clones share one build cache.
@@ -130,6 +130,7 @@ race-units: test-binary
 
 race-node: test-binary
 	$(RACETEST) -parallel 4 ./node
+	$(RACETEST) -parallel 4 ./dispatch/dispatchtest
 
 # Everything that decides a merge. With CI set, a test that would skip fails.
 # .ci/run adds `packages` as CI_EXTRA. It installs a service, which developers may not want on their own machines.

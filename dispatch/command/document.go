@@ -7,6 +7,12 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
+// Document is the result of a read.
+type Document = api.Document
+
+// WriteReply is the result of a write.
+type WriteReply = api.WriteReply
+
 // Get reads one document or key-value.
 type Get struct {
 	Collection, Key string

@@ -1,6 +1,7 @@
 package dispatchtest
 
 import (
+	"errors"
 	"fmt"
 	"maps"
 	"strings"
@@ -11,6 +12,9 @@ import (
 	"github.com/selvedge-db/selvedge/errcode"
 	"github.com/selvedge-db/selvedge/region"
 )
+
+// accountingTimeout bounds the wait for audit entries and sent bytes, which are recorded after the reply.
+const accountingTimeout = 10 * time.Second
 
 // usage is the number of requests that a tenant is charged for, at all locations.
 type usage struct{ reads, writes, queries int }
@@ -26,22 +30,64 @@ func (u *usage) add(class operation.Class, requests int) {
 	}
 }
 
-func (n *tenant) usage() (total usage) {
+// counters returns what each location has counted for the tenant, on all its machines.
+func (n *tenant) counters() (all []api.UsageCounters) {
 	for _, location := range n.planet.Nodes() {
 		service := location.Service()
 		if service.FlushFollowers != nil {
 			service.FlushFollowers()
 		}
 		service.EachTenant(func(name string, used api.UsageCounters) {
-			if name != n.name {
-				return
-			}
-			for class, requests := range used.Requests {
-				total.add(operation.Class(class), int(requests))
+			if name == n.name {
+				all = append(all, used)
 			}
 		})
 	}
+	return all
+}
+
+func (n *tenant) usage() (total usage) {
+	for _, used := range n.counters() {
+		for class, requests := range used.Requests {
+			total.add(operation.Class(class), int(requests))
+		}
+	}
 	return total
+}
+
+// traffic returns the bytes of the tenant's requests and replies.
+func (n *tenant) traffic() (bytes uint64) {
+	for _, used := range n.counters() {
+		bytes += used.In + used.Out
+	}
+	return bytes
+}
+
+// checkTraffic checks that the tenant pays once for a large request or reply, however far it travels.
+func (c connection) checkTraffic() error {
+	const size = 20_000 // far more than the framing of a protocol
+	document := `{"_key":"$a1","text":"` + strings.Repeat("x", size) + `"}`
+	var errs []error
+	for _, s := range []step{
+		do(Insert, docs, document, `"$a1"`),
+		do(UpdateMany, docs, "["+document+"]", `["$a1"]`),
+		do(Get, docs, `"$a1"`, document),
+		do(GetMany, docs, `["$a1"]`, "["+document+"]"),
+		do(List, docs, `{"limit":1}`, "["+document+"]"),
+		do(Query, "", `{"query":"FOR d IN $docs FILTER d.text RETURN d"}`, `{"hasMore":false,"result":[`+document+`]}`),
+	} {
+		before := c.dataset.traffic()
+		if err := c.checkAll(s); err != nil {
+			return err
+		}
+		errs = append(errs, poll(accountingTimeout, func() error {
+			if charged := c.dataset.traffic() - before; charged < size || charged >= 2*size {
+				return fmt.Errorf("%s of %d bytes was charged as %d", s.command, size, charged)
+			}
+			return nil
+		}))
+	}
+	return errors.Join(errs...)
 }
 
 // checkUsage checks that a step has counted once, however far it travelled, and once more for each of its parts.
@@ -115,18 +161,19 @@ func (d *dataset) readAuditLog() (auditLog, error) {
 			text := func(name string) string { return field(entry, name).Str() }
 			if text("location") == location && strings.HasSuffix(text("key"), "_"+d.gateway.Name) && text("collection") != "missing" {
 				count, _ := field(entry, "count").Int64()
-				log[auditEntry{text("key"), text("operation"), text("fabric"), text("collection"), text("outcome"), text("address") != ""}] += max(int(count), 1)
+				id := text("operation")
+				if id == "insertDocument" { // REST has two routes, and so two ids, for this command
+					id = string(Insert)
+				}
+				log[auditEntry{text("key"), id, text("fabric"), text("collection"), text("outcome"), text("address") != ""}] += max(int(count), 1)
 			}
 		}
 	}
 	return log, nil
 }
 
-// auditTimeout is how long an entry may take to appear. It is recorded after the reply.
-const auditTimeout = 10 * time.Second
-
 func (d *dataset) checkAuditLog(want auditLog) error {
-	return poll(auditTimeout, func() error {
+	return poll(accountingTimeout, func() error {
 		got, err := d.readAuditLog()
 		if err != nil || maps.Equal(got, want) {
 			return err

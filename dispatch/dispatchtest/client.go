@@ -4,13 +4,16 @@ import (
 	"context"
 	"time"
 
+	"github.com/selvedge-db/selvedge/dispatch"
+	"github.com/selvedge-db/selvedge/gateway/listen"
 	"github.com/selvedge-db/selvedge/value"
 )
 
 // Gateway is a protocol under test.
 type Gateway struct {
-	Name string
-	Dial func(context.Context, Login) (Client, error) // a wrong credential fails the commands, not Dial
+	Name     string
+	Protocol func(*dispatch.Dispatcher) listen.Protocol   // nil if every location serves it anyway
+	Dial     func(context.Context, Login) (Client, error) // a wrong credential fails the commands, not Dial
 }
 
 // Login says where a client connects, and as whom.

@@ -107,11 +107,12 @@ func lostReplyOfMachine(t *testing.T, d *dataset) error {
 }
 
 // takeover deposes the owner between the end of two commands and their replies. The read must run again at the new owner, the write
-// is in doubt, and all sessions go on.
+// is in doubt, an open transaction is lost as a whole, and all sessions go on.
 func takeover(t *testing.T, d *dataset) error {
 	owner, followers := d.planet.machines(t, home)
 	connections := d.connectToEach(t, owner, owner, followers[0], followers[1])
-	survivor := connections[2]
+	survivor, inTransaction := connections[2], connections[3]
+	must(t, inTransaction.checkAll(do(Begin, "", `["$docs"]`, ""), do(Insert, docs, `{"_key":"$b1"}`, `"$b1"`)))
 	must(t, survivor.checkAll(do(Insert, docs, `{"_key":"$a1","n":1}`, `"$a1"`)))
 	read, write := do(Get, docs, `"$a1"`, `{"_key":"$a1","n":2}`), do(Insert, docs, `{"_key":"$a2"}`, `"$a2"`).keyed("once")
 
@@ -135,6 +136,9 @@ func takeover(t *testing.T, d *dataset) error {
 	heal()
 	release()
 	if err := errors.Join(<-outcomes, <-outcomes); err != nil {
+		return err
+	}
+	if err := inTransaction.checkAll(do(Insert, docs, `{"_key":"$b2"}`, "transaction-not-found"), do(Commit, "", "", "transaction-not-found")); err != nil {
 		return err
 	}
 	return concurrently(connections, func(c connection) error { return c.checkAll(read, write, do(Count, docs, "", "2")) })

@@ -32,7 +32,7 @@ type planet struct {
 	seams *seams
 }
 
-func newPlanet(t *testing.T, locations string, machines int) *planet {
+func (s *suite) newPlanet(t *testing.T, locations string, machines int) *planet {
 	places, err := node.ParsePlaces(locations)
 	must(t, err)
 	p := &planet{seams: new(seams)}
@@ -42,6 +42,11 @@ func newPlanet(t *testing.T, locations string, machines int) *planet {
 		Places: places, Machines: machines, Port: testport.Take(t, len(places)*machines), Data: t.TempDir(), APIKey: operatorKey,
 		Limits: node.DefaultConfig().Limits, Fixture: fixture,
 		Logger: slog.New(slog.NewTextHandler(t.Output(), &slog.HandlerOptions{Level: slog.LevelError})),
+	}
+	for _, g := range s.gateways {
+		if g.Protocol != nil {
+			cfg.Protocols = append(cfg.Protocols, g.Protocol)
+		}
 	}
 	p.start = sync.OnceValue(func() (err error) {
 		p.Dev, err = node.StartDev(within(t), cfg)
@@ -57,13 +62,12 @@ func newPlanet(t *testing.T, locations string, machines int) *planet {
 
 // address returns where a machine serves clients. The empty name stands for the location's first machine.
 func (p *planet) address(location, machine string) string {
-	url := p.Node(location).URL()
 	for _, m := range p.Machines() {
-		if m.Location == location && m.Name == machine {
-			url = m.URL
+		if m.Location == location && (m.Name == machine || machine == "") {
+			return strings.TrimPrefix(m.URL, "http://")
 		}
 	}
-	return strings.TrimPrefix(url, "http://")
+	return strings.TrimPrefix(p.Node(location).URL(), "http://")
 }
 
 // operator returns the login of the installation's operator at a location.

@@ -127,7 +127,7 @@ func roles() []step {
 		do(Query, "", `{"query":"FOR d IN $docs SORT d.n RETURN d"}`, `{"hasMore":false,"result":[`+a1+`,`+b1+`]}`).as(clerk).split(2),
 		do(Insert, docs, `{"_key":"$a3","team":"blue"}`, "forbidden").as(clerk),
 		do(UpdateMany, docs, `[{"_key":"$b2","n":0},{"_key":"$a1","n":0}]`, `["document-not-found","$a1"]`).as(clerk).split(2),
-		do(Insert, docs, `{"_key":"$a3","team":"red"}`, `"$a3"`).as(clerk).keyed("insert"), // each caller has its own idempotency keys
+		do(Insert, docs, `{"_key":"$a3","team":"red"}`, `"$a3"`).as(clerk).keyed("insert"), // a restricted key has its own idempotency keys
 	}
 }
 

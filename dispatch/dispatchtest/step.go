@@ -85,7 +85,10 @@ func (c connection) sendUntil(ctx context.Context, s step) (value.Value, error) 
 	if err != nil {
 		return value.Null(), err
 	}
-	r := Request{Command: s.command, Collection: d.names.Replace(s.collection), Argument: argument, IdempotencyKey: s.key, Deadline: s.deadline}
+	r := Request{Command: s.command, Collection: d.names.Replace(s.collection), Argument: argument, Deadline: s.deadline}
+	if s.key != "" {
+		r.IdempotencyKey = d.gateway.Name + " " + s.key // the datasets of a tenant share their user
+	}
 	if s.inRegion {
 		r.Region = d.scopes()[0]
 	}

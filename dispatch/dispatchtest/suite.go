@@ -14,7 +14,8 @@ type suite struct {
 
 // Run checks the gateways in parallel subtests, named PLACE/GATEWAY or FAULT/GATEWAY.
 func Run(t *testing.T, gateways ...Gateway) {
-	s := &suite{gateways: gateways, single: newPlanet(t, "fra,lon,nyc", 1), paired: newPlanet(t, "fra,lon", 2)}
+	s := &suite{gateways: gateways}
+	s.single, s.paired = s.newPlanet(t, "fra,lon,nyc", 1), s.newPlanet(t, "fra,lon", 2)
 	for _, p := range s.places() {
 		t.Run(p.name, func(t *testing.T) {
 			t.Parallel()
@@ -30,7 +31,7 @@ func Run(t *testing.T, gateways ...Gateway) {
 	for _, f := range machineFaults() {
 		t.Run(f.name, func(t *testing.T) {
 			t.Parallel()
-			s.runFault(t, newPlanet(t, home, 3), f) // these faults affect the whole location
+			s.runFault(t, s.newPlanet(t, home, 3), f) // these faults affect the whole location
 		})
 	}
 }
@@ -48,6 +49,7 @@ func (s *suite) runPlace(t *testing.T, p place) {
 		t.Run(d.gateway.Name, func(t *testing.T) {
 			if !p.barred {
 				n.whileMoving(t, p.moving, func() { d.runScript(t, address, fullScript(p.layout)) })
+				must(t, d.connect(t, admin, address).checkTraffic())
 				return
 			}
 			member := d.connect(t, admin, p.planet.address(home, ""))
@@ -67,9 +69,7 @@ func (d *dataset) runScript(t *testing.T, address string, script []step) {
 	audited, used := auditLog{}, d.usage()
 	run := func(s step) value.Value {
 		result, err := connections[s.caller].check(s)
-		if err != nil {
-			t.Error(err)
-		}
+		must(t, err)
 		before := used
 		used = d.usage()
 		if err := checkUsage(d.layout, s, before, used); err != nil {
