@@ -53,8 +53,9 @@ type request struct {
 	isCommand  bool // the handler runs before authorisation; see commands.go
 	dispatched bool // it has called run
 	session    dispatch.Session
-	elsewhere  *api.Elsewhere // where an opaque request belongs
-	rerouted   bool           // another attempt answers it
+	message    [1]api.StreamMessage // spares the publishing of one message an allocation
+	elsewhere  *api.Elsewhere       // where an opaque request belongs
+	rerouted   bool                 // another attempt answers it
 }
 
 const pooledMost = 1 << 20 // bigger buffers are left to the collector

@@ -196,7 +196,8 @@ func (q *request) publishMessage() error {
 	} else if !bytes.Equal(body, q.body) && !declaresText(q.header("Content-Type")) {
 		m.Payload = q.body // binary data that begins like a byte order mark
 	}
-	ids, err := q.publish(command.Publish{Messages: []api.StreamMessage{m}, Single: true})
+	q.message[0] = m
+	ids, err := q.publish(command.Publish{Messages: q.message[:], Single: true})
 	if err != nil {
 		return err
 	}
