@@ -75,7 +75,7 @@ func (p *publisher) sendOutcomes(list []inboundPacket) {
 	if ids := p.unreleasedAfter(list, func(in *inboundPacket) bool { return in.published }); !maps.Equal(ids, p.unreleased) {
 		p.unreleased = ids
 		if p.stored.Persistent {
-			err = p.stored.SaveUnreleased(ids)
+			err = p.saveUnreleased(list)
 		}
 	}
 	latest := map[uint16]*inboundPacket{}
@@ -88,6 +88,16 @@ func (p *publisher) sendOutcomes(list []inboundPacket) {
 		}
 	}
 	p.sendAcks(list, err)
+}
+
+// saveUnreleased stores nothing if a message of QoS 2 is in doubt. Its commit may have stored its id, which must answer its repeat.
+func (p *publisher) saveUnreleased(list []inboundPacket) error {
+	for i := range list {
+		if in := &list[i]; in.qos == 2 && in.failure != nil && api.AsError(in.failure).MayHaveWritten() {
+			return in.failure
+		}
+	}
+	return p.stored.SaveUnreleased(p.unreleased)
 }
 
 // unreleasedAfter returns the value of p.unreleased after some of the messages in a list are published.
