@@ -5,7 +5,9 @@
 //
 // # The way of a request
 //
-// Every gateway calls Service.Do, or Service.Open for a connection. Do
+// Package dispatch calls Service.Try, which is Service.Do for a request that
+// can travel: it returns an Elsewhere if the request belongs to another machine
+// or location. A connection calls Service.Open. Do
 // authenticates the caller, finds the fabric, waits until this location has
 // seen what the caller's session has, checks the right that package operation
 // lists, and admits the request under the tenant's limits. A verb then does its
@@ -37,7 +39,7 @@
 //   - A request that ended at its deadline may still be committed. A repeat
 //     with the same idempotency key within ten minutes answers as the first,
 //     but without the contents before and after; another write under that key
-//     is refused. Only writes of documents and key-values heed the key.
+//     is refused. operation.Spec.Retry says which operations heed the key.
 //   - Cursors, transactions and background requests live at the location that
 //     made them, and end with its process.
 //

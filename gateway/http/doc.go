@@ -1,6 +1,6 @@
 // Package http speaks the REST and WebSocket surface of Selvedge: paths,
-// headers, JSON shapes and the error envelope. It translates to the verbs of
-// package api and back and decides nothing.
+// headers, JSON shapes and the error envelope. It translates to commands and
+// to the verbs of package api. Package dispatch decides where they run.
 //
 // # Paths
 //
@@ -37,6 +37,7 @@
 //
 // Package api/operation lists the operations with their rights, and package
 // openapi gives each a method and a path. A new one is a row in both and a line
-// in handlers. Every handler runs inside api.Service.Do, which checks the right;
-// see codec.go.
+// in handlers. The handler of a command decodes, calls run once, and encodes;
+// see commands.go. Any other runs inside api.Service.Try, which checks the
+// right; see opaque.go and codec.go.
 package http
