@@ -49,7 +49,7 @@ func (s *Session) release(leases ...lease) {
 		}
 		own, e := s.dispatcher.newSession(), &l.opener
 		own.Client = s.Client
-		own.Envelope = api.Envelope{Authorization: e.Authorization, Local: e.Local, Address: e.Address, Tenant: e.Tenant, Fabric: e.Fabric}
+		own.Envelope = api.Envelope{Authorization: e.Authorization, Device: e.Device, MQTT: e.MQTT, Local: e.Local, Address: e.Address, Tenant: e.Tenant, Fabric: e.Fabric}
 		if l.isTransaction {
 			_, _ = Run(ctx, own, command.Abort{Transaction: l.id})
 		} else {

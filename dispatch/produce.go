@@ -60,7 +60,7 @@ func Produce(ctx context.Context, b *Backend, r *api.Request, messages Messages)
 			slots <- struct{}{}
 			running.Go(func() {
 				defer func() { <-slots }()
-				_, _ = p.publish(positions, func(positions []int) ([]string, error) { return p.commitInRegion(ctx, to, positions) })
+				p.publishInRegion(ctx, to, positions)
 			})
 		}
 		running.Wait()
@@ -169,6 +169,27 @@ func (p *production) publish(positions []int, commit func([]int) ([]string, erro
 		}
 	}
 	return 0, nil
+}
+
+// publishInRegion is publish for a region. Once that has refused the stream as a whole, the bisection costs no more round trips.
+func (p *production) publishInRegion(ctx context.Context, to regionalStream, positions []int) {
+	var refusal error
+	_, _ = p.publish(positions, func(positions []int) ([]string, error) { // the outcomes have the error
+		if refusal != nil {
+			return nil, refusal
+		}
+		ids, err := p.commitInRegion(ctx, to, positions)
+		if err != nil && refusesStream(err, len(positions)) {
+			refusal = err
+		}
+		return ids, err
+	})
+}
+
+// refusesStream reports whether other messages would get the same error. OutsideRegion also answers a batch too large to forward.
+func refusesStream(err error, messages int) bool {
+	code := api.AsError(err).Code
+	return code == api.CollectionNotFound || code == api.RegionNotFound || code == api.OutsideRegion && messages == 1
 }
 
 func (p *production) fail(positions []int, err error) {

@@ -8,6 +8,7 @@ import (
 
 	"github.com/selvedge-db/selvedge/api"
 	"github.com/selvedge-db/selvedge/dispatch/command"
+	"github.com/selvedge-db/selvedge/internal/deadline"
 )
 
 // maxConcurrentParts bounds the regions that one command uses at a time.
@@ -23,8 +24,11 @@ func split[C command.Command[C, R], R any](ctx context.Context, b *Backend, r *a
 	splitter, splits := any(cmd).(command.Splitter[C, R])
 	coordinator, coordinates := any(cmd).(command.Coordinator[C, R])
 	rows := b.Service.Scopes.Placed(r.Call, r.Target.Collection)
-	if !splits && !coordinates || rows == nil { // the verb refuses a malformed document, or a collection that has just been dropped
+	if rows == nil { // the verb refuses a collection that has just been dropped
 		return cmd.Run(ctx, b.Service, r.Call)
+	}
+	if !splits && !coordinates { // a Write of an object would have been routed to its region
+		return none, api.Fail(api.BadParameter, "the body is %s, want an array", cmd.Address().Target.Body.Kind())
 	}
 	if _, err := rows.Regions(); err != nil { // otherwise each item would fail alone
 		return none, err
@@ -47,6 +51,7 @@ func runnerOf[C command.Command[C, R], R any](b *Backend, r *api.Request) comman
 
 // runParts sets the outcomes of the parts, and adds their session tokens to that of the request.
 func runParts[C command.Command[C, R], R any](ctx context.Context, b *Backend, r *api.Request, parts []command.Part[C, R]) {
+	defer deadline.Suspend(ctx)() // each part has a deadline of its own, which a scan suspends
 	answerers := make([]*Remote, len(parts))
 	var received atomic.Int64
 	r.Call.Work().Wait(ctx, func() { // each part needs a processor slot of its own
@@ -103,7 +108,12 @@ func runPart[C command.Command[C, R], R any](ctx context.Context, b *Backend, r 
 	}
 	p.Result, err = Run(ctx, s, p.Command)
 	if errors.Is(err, ErrOlderPeer) {
-		if remote, err := b.OlderPeers(ctx, s, to, p.Command, &p.Result); !errors.Is(err, ErrOlderPeer) {
+		var remote *Remote
+		err = b.Dispatcher.tryLocation(ctx, &s.trip, b, to, func(ctx context.Context, _ Destination) (err error) {
+			remote, err = b.OlderPeers(ctx, s, to, p.Command, &p.Result)
+			return err
+		})
+		if !errors.Is(err, ErrOlderPeer) {
 			return remote, err
 		}
 		s.hasFallback = false

@@ -69,13 +69,9 @@ func (n Count) Coordinate(ctx context.Context, rows *api.PlacedRows, run Runner[
 	if err := checkGroup(ctx, rows, n.Group); err != nil {
 		return total, err
 	}
-	parts, err := Broadcast(rows, n)
+	parts, err := readEverywhere(ctx, rows, run, n)
 	if err != nil {
 		return total, err
-	}
-	run(ctx, parts)
-	if err := firstError(parts); err != nil {
-		return total, withRegionHelp(rows, err)
 	}
 	for i := range parts {
 		total.add(&parts[i].Result)
@@ -164,15 +160,7 @@ func (t Truncate) Coordinate(ctx context.Context, rows *api.PlacedRows, run Runn
 	if err := checkGroup(ctx, rows, t.Group); err != nil {
 		return nil, err
 	}
-	if err := AdmitAll(rows); err != nil {
-		return nil, err
-	}
-	parts, err := Broadcast(rows, t)
-	if err != nil {
-		return nil, err
-	}
-	run(ctx, parts)
-	if err := combinedError(parts); err != nil || t.KeyValue || t.Group != "" {
+	if err := writeEverywhere(ctx, rows, run, t); err != nil || t.KeyValue || t.Group != "" {
 		return nil, err
 	}
 	info, err := rows.Describe(ctx)

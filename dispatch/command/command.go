@@ -30,14 +30,14 @@ type Address struct {
 	Target    api.Target
 }
 
-// Splitter is a command about many rows, which may lie in several regions. Its methods have no effects.
+// Splitter is a command that names many rows, which may lie in several regions. Its methods neither read nor write rows.
 type Splitter[C, R any] interface {
 	// Split must give the same parts for the same command, so that each region recognises a repeat by its idempotency key.
 	Split(*api.PlacedRows) ([]Part[C, R], error)
 	Merge(*api.PlacedRows, []Part[C, R]) (R, error)
 }
 
-// Coordinator replaces Splitter for a command whose parts depend on each other, or that also reads the parent fabric.
+// Coordinator is a command about a whole collection. It runs its parts itself, because it also reads the parent fabric.
 type Coordinator[C, R any] interface {
 	Coordinate(context.Context, *api.PlacedRows, Runner[C, R]) (R, error)
 }

@@ -31,16 +31,14 @@ func (l ListGroups) Run(ctx context.Context, s *api.Service, c *api.Call) ([]str
 	return s.KVGroups(ctx, c, l.Collection, l.Range)
 }
 
-// Split implements Splitter. A group can have entries in several regions, so only Merge can apply the offset.
-func (l ListGroups) Split(rows *api.PlacedRows) ([]Part[ListGroups, []string], error) {
-	l.Range = l.WithSkipped()
-	return Broadcast(rows, l)
-}
-
-// Merge implements Splitter.
-func (l ListGroups) Merge(rows *api.PlacedRows, parts []Part[ListGroups, []string]) ([]string, error) {
-	if err := firstError(parts); err != nil {
-		return nil, withRegionHelp(rows, err)
+// Coordinate implements Coordinator. A group can have entries in several regions, so none of them can apply the offset.
+func (l ListGroups) Coordinate(ctx context.Context, rows *api.PlacedRows, run Runner[ListGroups, []string]) ([]string, error) {
+	if err := rows.RequireGroups(ctx); err != nil {
+		return nil, err
+	}
+	parts, err := readEverywhere(ctx, rows, run, ListGroups{l.Collection, l.WithSkipped()})
+	if err != nil {
+		return nil, err
 	}
 	var names []string
 	for i := range parts {
@@ -73,17 +71,12 @@ func (r RenameGroup) Run(ctx context.Context, s *api.Service, c *api.Call) (stru
 	return struct{}{}, s.KVRenameGroup(ctx, c, r.Collection, r.From, r.To)
 }
 
-// Split implements Splitter.
-func (r RenameGroup) Split(rows *api.PlacedRows) ([]Part[RenameGroup, struct{}], error) {
-	if err := AdmitAll(rows); err != nil {
-		return nil, err
+// Coordinate implements Coordinator.
+func (r RenameGroup) Coordinate(ctx context.Context, rows *api.PlacedRows, run Runner[RenameGroup, struct{}]) (none struct{}, _ error) {
+	if err := rows.RequireGroups(ctx); err != nil {
+		return none, err
 	}
-	return Broadcast(rows, r)
-}
-
-// Merge implements Splitter.
-func (RenameGroup) Merge(_ *api.PlacedRows, parts []Part[RenameGroup, struct{}]) (struct{}, error) {
-	return struct{}{}, combinedError(parts)
+	return none, writeEverywhere(ctx, rows, run, r)
 }
 
 // Code implements Command.

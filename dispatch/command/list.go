@@ -31,7 +31,7 @@ const (
 )
 
 // List returns the first page of a range of rows. The pages share no snapshot, but a document that exists all the time is on exactly one.
-// Points and messages are paged by offset, so a concurrent write can shift them.
+// A range of points or messages must fit on one page, because a concurrent write would shift the next.
 type List struct {
 	Collection string
 	KeyValue   bool // the collection must hold key-values
@@ -42,7 +42,7 @@ type List struct {
 // Page is the result of List.
 type Page struct {
 	Rows []api.Document
-	More bool // the page is full, and the range may go on; see List.Next
+	More bool // the range goes on; see List.Next
 }
 
 // Next returns the command for the rest of the range, after a page that has rows.
@@ -50,11 +50,7 @@ func (l List) Next(p Page) List {
 	if l.Limit > 0 {
 		l.Limit -= len(p.Rows)
 	}
-	if last := p.Rows[len(p.Rows)-1].Key; last != "" {
-		l.After, l.Offset = last, 0
-	} else {
-		l.Offset += len(p.Rows)
-	}
+	l.After, l.Offset = p.Rows[len(p.Rows)-1].Key, 0
 	return l
 }
 
@@ -106,6 +102,12 @@ func (l List) firstPage(ctx context.Context, each func(context.Context, func(*ap
 	var page Page
 	size := 0
 	err := each(ctx, func(d *api.Document) error {
+		if d.Key == "" && (len(page.Rows) == maxPageRows || size >= maxKeylessPageBytes) {
+			return api.Fail(api.ResourceLimit, "a list of points or messages has at most %d rows and %d bytes: ask for fewer", maxPageRows, maxKeylessPageBytes)
+		}
+		if d.Key != "" && (len(page.Rows) == maxPageRows || size >= maxPageBytes) {
+			return errPageFull
+		}
 		row := api.Document{Key: d.Key}
 		if l.Detail != KeysOnly {
 			row = *d
@@ -113,13 +115,10 @@ func (l List) firstPage(ctx context.Context, each func(context.Context, func(*ap
 		}
 		page.Rows = append(page.Rows, row)
 		size += len(row.Key) + len(row.Text)
-		if len(page.Rows) == maxPageRows || row.Key != "" && size >= maxPageBytes || size >= maxKeylessPageBytes {
-			return errPageFull
-		}
 		return nil
 	})
 	if errors.Is(err, errPageFull) {
-		page.More, err = len(page.Rows) != l.Limit, nil
+		page.More, err = true, nil
 	}
 	return page, err
 }

@@ -63,7 +63,7 @@ func (l List) checkRegions(ctx context.Context, rows *api.PlacedRows) error {
 			return err
 		}
 	}
-	return AdmitAll(rows)
+	return admitAll(rows)
 }
 
 // firstRows returns the command for one region, which cannot know its share of the offset.
@@ -160,8 +160,6 @@ func (r *RegionListing) fetch(ctx context.Context, region string, pageRows int, 
 			continue
 		case failure != nil:
 			return failure
-		case page.More && r.keyless:
-			return api.ReplyTooLarge(region)
 		}
 		for i := range page.Rows {
 			if err := visit(&page.Rows[i]); err != nil {

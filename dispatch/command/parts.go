@@ -1,6 +1,7 @@
 package command
 
 import (
+	"context"
 	"fmt"
 	"slices"
 	"strings"
@@ -65,18 +66,41 @@ func admitParts[C, R any](rows *api.PlacedRows, parts []Part[C, R]) error {
 	return nil
 }
 
-// Broadcast returns a part with the same command for each region of a collection.
-func Broadcast[C Command[C, R], R any](rows *api.PlacedRows, cmd C) ([]Part[C, R], error) {
+// broadcast runs the same command in each region of a collection.
+func broadcast[C, R any](ctx context.Context, rows *api.PlacedRows, run Runner[C, R], cmd C) ([]Part[C, R], error) {
 	names, err := rows.Regions()
+	if err != nil {
+		return nil, err
+	}
 	parts := make([]Part[C, R], len(names))
 	for i, name := range names {
 		parts[i] = Part[C, R]{Region: name, Command: cmd}
 	}
-	return parts, err
+	run(ctx, parts)
+	return parts, nil
 }
 
-// AdmitAll fails unless this location may handle the rows of all regions of a collection.
-func AdmitAll(rows *api.PlacedRows) error {
+func readEverywhere[C, R any](ctx context.Context, rows *api.PlacedRows, run Runner[C, R], cmd C) ([]Part[C, R], error) {
+	parts, err := broadcast(ctx, rows, run, cmd)
+	if err != nil {
+		return nil, err
+	}
+	return parts, withRegionHelp(rows, firstError(parts))
+}
+
+func writeEverywhere[C, R any](ctx context.Context, rows *api.PlacedRows, run Runner[C, R], cmd C) error {
+	if err := admitAll(rows); err != nil {
+		return err
+	}
+	parts, err := broadcast(ctx, rows, run, cmd)
+	if err != nil {
+		return err
+	}
+	return combinedError(parts)
+}
+
+// admitAll fails unless this location may handle the rows of all regions of a collection.
+func admitAll(rows *api.PlacedRows) error {
 	names, err := rows.Regions()
 	if err != nil {
 		return err

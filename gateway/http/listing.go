@@ -81,12 +81,13 @@ func (q *request) chunks(deadline context.Context, each func(ctx context.Context
 	return err
 }
 
-// timeoutError replaces the error of work that a deadline has cancelled, unless it says which region did not answer.
+// timeoutError replaces the error of work that a deadline has cancelled. It keeps what that says about a region that did not answer.
 func timeoutError(deadline context.Context, err error) error {
-	if e := api.AsError(err); e.Region != "" || e.Code == api.RegionUnreachable {
-		return err
+	cause, e := api.AsError(err), *api.AsError(deadline.Err())
+	if cause.Region != "" || cause.Code == api.RegionUnreachable {
+		e.Message, e.Region = cause.Message, cause.Region
 	}
-	return deadline.Err()
+	return &e
 }
 
 // flow is a reply that goes out in chunks.

@@ -43,6 +43,7 @@ var rowSteps = [][2]string{
 	{`POST /document/c?transaction=all [{"_key":"d","r":"eu"},{"_key":"a","r":"eu"}]`, `^409.*"index":1`},
 	{`POST /document/c?transaction=all&overwriteMode=ignore [{"_key":"a","r":"eu"}]`, `"ignored":true`},
 	{`DELETE /document/c ["us:c","eu:d"]`, `us:c.*1202`},
+	{`POST /document/c 7`, `^400.*bad-parameter`},
 	{`POST /document/c []`, `^202 \[\]`},
 	{`PUT /kv/k/value [{"_key":"a","value":1,"expireAt":9},{"_key":"b"},{"_key":"c","value":3,"groupID":"g"}]`, `warnings.*value is missing.*:c"`},
 	{`PUT /kv/k/value [{"_key":"a"},{"_key":"b"}]`, `^400.*"result"`},

@@ -10,17 +10,16 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// documentList answers {NAME: [documents], error, code}.
-func (q *request) documentList(docs []api.Document, name, rest string) error {
-	out := append(q.out[:0], `{"error":false,"code":200,"`...)
-	out = append(append(out, name...), `":[`...)
+func (q *request) sendEdges(docs []api.Document) error {
+	out := append(q.out[:0], `{"error":false,"code":200,"edges":[`...)
 	for i := range docs {
 		if i > 0 {
 			out = append(out, ',')
 		}
 		out = docs[i].AppendServed(out)
 	}
-	q.out = append(append(append(out, ']'), rest...), '}')
+	out = append(out, `],"stats":{"filtered":0,"scannedIndex":`...)
+	q.out = append(strconv.AppendInt(out, int64(len(docs)), 10), "}}"...)
 	return q.send(http.StatusOK, q.out)
 }
 
@@ -42,7 +41,7 @@ func (q *request) listEdges() error {
 	if err != nil {
 		return err
 	}
-	return q.documentList(docs, "edges", `,"stats":{"filtered":0,"scannedIndex":`+strconv.Itoa(len(docs))+`}`)
+	return q.sendEdges(docs)
 }
 
 // exportCollection answers a page of a collection; a limit of 0 means all, as is the default for a file.
