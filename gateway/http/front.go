@@ -82,6 +82,7 @@ func (f *Front) Serve(l net.Listener) error {
 
 // Shutdown stops accepting, and waits for requests until the context ends.
 func (f *Front) Shutdown(ctx context.Context) {
+	f.port.Drain(ctx)
 	f.port.CloseUnused()
 	if f.multiplexer != nil {
 		f.multiplexer.Drain()

@@ -191,10 +191,11 @@ func (s *Server) Serve(l net.Listener) error {
 // returns; what does not within 2 more seconds is left to itself, with a warning.
 func (s *Server) Shutdown(ctx context.Context) error {
 	s.cut()
-	s.port.CloseUnused()
-	s.parts.Drain()
 	ctx, cancel := context.WithTimeout(ctx, closeWithin)
 	defer cancel()
+	s.port.Drain(ctx)
+	s.port.CloseUnused()
+	s.parts.Drain()
 	if err := s.http.Shutdown(ctx); err != nil {
 		s.log.Warn("requests were cut off", "error", err)
 		_ = s.http.Close() // it reports what Shutdown did

@@ -37,8 +37,11 @@ type Protocol struct {
 	// Detect recognises the first byte of a client, after TLS decryption. The first protocol that does so gets the connection.
 	Detect func(first byte) bool
 	// ServeConn gets the connection from its first byte and without a deadline, so it must bound the wait for a silent client. The
-	// connection is closed when it returns. A shutdown closes it too, and ends the context.
+	// connection is closed when it returns. A shutdown first fails its reads, so that a running command is still answered. Then it ends
+	// the context and closes the connection.
 	ServeConn func(context.Context, net.Conn)
+	// NoDrain skips that first step, for a protocol that takes a failed read for the failure of its client.
+	NoDrain bool
 }
 
 // Port holds the connections of any number of listeners under one limit.
@@ -47,6 +50,10 @@ type Port struct {
 	slots chan struct{}
 	open  context.Context // ends with CloseUnused
 	stop  context.CancelFunc
+
+	reading     context.Context // ends with Drain
+	stopReading context.CancelFunc
+	serving     sync.WaitGroup // the connections that Drain waits for; it grows only under mu
 
 	mu     sync.Mutex
 	unused map[*conn]struct{} // connections that MarkUsed has not seen
@@ -57,8 +64,10 @@ func New(cfg Config) *Port {
 	if cfg.TLS != nil && cfg.AskCertificates {
 		cfg.TLS = requestClientCertificates(cfg.TLS)
 	}
-	open, stop := context.WithCancel(context.Background())
-	return &Port{cfg: cfg, open: open, stop: stop, slots: make(chan struct{}, cfg.Connections), unused: map[*conn]struct{}{}}
+	p := &Port{cfg: cfg, slots: make(chan struct{}, cfg.Connections), unused: map[*conn]struct{}{}}
+	p.open, p.stop = context.WithCancel(context.Background())
+	p.reading, p.stopReading = context.WithCancel(context.Background())
+	return p
 }
 
 // Listener wraps a listener. Its connections read and write decrypted bytes.
@@ -198,7 +207,7 @@ func (c *conn) detect(b []byte) (int, error) {
 	for _, p := range cfg.Protocols {
 		if n > 0 && p.Detect(b[0]) {
 			_ = plain.SetReadDeadline(time.Time{}) // the caller of Read has set one for its own protocol
-			p.ServeConn(c.port.open, newPrefixConn(plain, b[:n]))
+			c.port.serve(p, newPrefixConn(plain, b[:n]))
 			return 0, io.EOF
 		}
 	}
@@ -220,14 +229,18 @@ func (c *conn) Close() error {
 // prefixConn returns bytes that were already read, and then the rest of the connection.
 type prefixConn struct {
 	net.Conn
-	prefix []byte
+	prefix  []byte
+	reading context.Context // unless nil, reads fail once it has ended, whatever deadline is set later
 }
 
-func newPrefixConn(c net.Conn, read []byte) net.Conn {
+func newPrefixConn(c net.Conn, read []byte) *prefixConn {
 	return &prefixConn{Conn: c, prefix: append([]byte(nil), read...)}
 }
 
 func (c *prefixConn) Read(b []byte) (int, error) {
+	if c.reading != nil && c.reading.Err() != nil {
+		return 0, net.ErrClosed
+	}
 	if len(c.prefix) > 0 {
 		n := copy(b, c.prefix)
 		c.prefix = c.prefix[n:]

@@ -105,3 +105,28 @@ func TestProtocolLastsUntilShutdown(t *testing.T) {
 		}
 	})
 }
+
+func TestDrainLetsARunningCommandAnswer(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		p := Protocol{Detect: func(byte) bool { return true }, ServeConn: func(_ context.Context, c net.Conn) {
+			<-time.After(time.Second)
+			_, _ = io.WriteString(c, "done")
+			_ = c.SetReadDeadline(time.Time{})
+			_, _ = io.ReadAll(c)
+		}}
+		port := New(Config{Connections: 1, Clock: env.RealClock(), Protocols: []Protocol{p}})
+		near, far := net.Pipe()
+		c, _ := port.Listener(oneConnListener{conn: far}).Accept()
+		go func() { _, _ = io.ReadAll(c) }()
+		_, _ = io.WriteString(near, "!")
+		synctest.Wait()
+		go func() {
+			port.Drain(t.Context())
+			port.CloseUnused()
+		}()
+		if got, _ := io.ReadAll(near); string(got) != "done" {
+			t.Errorf("the client has got %q", got)
+		}
+	})
+}

@@ -77,7 +77,7 @@ func Protocol(d *dispatch.Dispatcher) listen.Protocol {
 		defer held.Release()
 		held.Backend.Gateway(protocolName).(*Server).Serve(held.Lifetime, conn)
 	}
-	return listen.Protocol{Name: protocolName, Detect: func(first byte) bool { return first == packets.Connect<<4 }, ServeConn: serve}
+	return listen.Protocol{Name: protocolName, Detect: func(first byte) bool { return first == packets.Connect<<4 }, ServeConn: serve, NoDrain: true}
 }
 
 // New makes a server.
