@@ -128,7 +128,7 @@ func Certificate(authorities []*Authority, chain []*x509.Certificate, now time.T
 		attributes = attributes.With(name, value.String(text))
 	}
 	c.holder.Scope = access.Scope{Fabric: m.Fabric, Roles: m.Roles, Attributes: attributes}.String()
-	return &Device{Fabric: m.Fabric, Expires: expires, identify: c.identify, authority: c.authority, proof: Proof{Holder: c.holder}}
+	return &Device{Fabric: m.Fabric, Expires: expires, identify: c.identify, certificate: c, proof: Proof{Holder: c.holder}}
 }
 
 // certificate is the client certificate of a connection.
@@ -143,15 +143,22 @@ type certificate struct {
 }
 
 func (c *certificate) identify(a *access.Access) (access.Identity, error) {
+	if err := c.verify(); err != nil {
+		return access.Identity{}, err
+	}
+	return c.holder.Identify(a)
+}
+
+func (c *certificate) verify() error {
 	if t := c.authority.trust.Load(); t != c.verifiedAgainst.Load() {
 		chains, err := t.verify(c.chain, c.signedIn)
 		if err != nil {
-			return access.Identity{}, unauthorized("the client certificate is not valid: %v", err)
+			return unauthorized("the client certificate is not valid: %v", err)
 		}
 		if t.isRevoked(chains) {
-			return access.Identity{}, unauthorized("the client certificate is revoked")
+			return unauthorized("the client certificate is revoked")
 		}
 		c.verifiedAgainst.Store(t)
 	}
-	return c.holder.Identify(a)
+	return nil
 }

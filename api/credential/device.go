@@ -23,9 +23,9 @@ type Device struct {
 	Expires time.Time
 	Token   string // an identity provider's token, which package api/enduser verifies in place of Identify
 
-	identify  func(*access.Access) (access.Identity, error)
-	authority *Authority // nil for a ticket
-	proof     Proof
+	identify    func(*access.Access) (access.Identity, error)
+	certificate *certificate // nil for a ticket
+	proof       Proof
 }
 
 // Ticket returns the credential for a password that has the form of a ticket, and nil for any other.
@@ -71,8 +71,8 @@ func (d *Device) Identify(a *access.Access) (access.Identity, error) { return d.
 // UntilChange returns a context that ends when the files of the device's certificate authority change. For a ticket, or a nil Device,
 // it never ends.
 func (d *Device) UntilChange() context.Context {
-	if d == nil || d.authority == nil {
+	if d == nil || d.certificate == nil {
 		return context.Background()
 	}
-	return d.authority.trust.Load().untilReplaced
+	return d.certificate.authority.trust.Load().untilReplaced
 }

@@ -9,10 +9,13 @@ type Proof struct {
 	Holder        access.CertificateHolder
 }
 
-// Proof returns nil for a nil Device. The caller must just have identified the device, because the receiver has no revocation lists.
+// Proof returns nil for a nil Device. The receiver has no revocation lists, so a revoked certificate gives a proof that it refuses.
 func (d *Device) Proof() *Proof {
 	if d == nil {
 		return nil
+	}
+	if d.certificate != nil && d.certificate.verify() != nil {
+		return new(Proof)
 	}
 	return &d.proof
 }
@@ -30,5 +33,5 @@ func (p *Proof) Device() *Device {
 	if t := access.ParseDeviceTicket(p.Ticket); t != nil {
 		return &Device{identify: t.Identify, proof: *p}
 	}
-	return rejectedDevice("the forwarded credential of the device is malformed")
+	return rejectedDevice("the credential of the device is invalid or revoked")
 }
