@@ -54,9 +54,24 @@ func (r *Request) audit(err error) {
 	} else if err == nil && r.Call.refusal != nil {
 		status = r.Call.refusal.Status
 	}
-	if !r.isAudited(r.Operation, status) {
+	if r.isAudited(r.Operation, status) {
+		r.service.audit.Record(r.describedEntry(status))
+	}
+}
+
+// deferAudit prepares the entry for Elsewhere.AuditFailure, because the request is reused before its outcome is known.
+func (r *Request) deferAudit(to *Elsewhere) {
+	if !to.IsLocation() || r.Operation.Audit != operation.AuditAlways {
 		return
 	}
+	log, e := r.service.audit, r.describedEntry(0)
+	to.audit = func(status int) {
+		e.Status = status
+		log.Record(e)
+	}
+}
+
+func (r *Request) describedEntry(status int) AuditEntry {
 	e := r.auditEntry(r.Operation, r.Resource, status)
 	if r.Codec != nil {
 		r.Codec.Describe(&e)
@@ -69,7 +84,7 @@ func (r *Request) audit(err error) {
 			e.Name = r.Target.Lease
 		}
 	}
-	r.service.audit.Record(r.router().redact(e)) // every location stores the log, so data under residency rules is removed
+	return r.router().redact(e) // every location stores the log, so data under residency rules is removed
 }
 
 // AuditAs makes the audit log treat the call as failed with an error that its result contains. The error may be nil.

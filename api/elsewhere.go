@@ -35,7 +35,8 @@ type Elsewhere struct {
 	Holders  *forwarding.Forwarder // for AtHolder
 	Affinity forwarding.Affinity
 
-	tooLarge func() error // nil if the request does not leave this location
+	tooLarge func() error     // nil if the request does not leave this location
+	audit    func(status int) // nil unless the operation is always audited
 }
 
 func (e *Elsewhere) Error() string {
@@ -51,6 +52,13 @@ func (e *Elsewhere) CheckSize(bytes int) error {
 		return e.tooLarge()
 	}
 	return nil
+}
+
+// AuditFailure records that no member or holder has answered the request, so that none may have audited it.
+func (e *Elsewhere) AuditFailure(err error) {
+	if e.audit != nil {
+		e.audit(AsError(err).Status)
+	}
 }
 
 // ElsewhereOf returns the Elsewhere in an error's chain, or nil.

@@ -160,8 +160,9 @@ func (r *Request) Close(err error) {
 		c.joined.held.Return() // releases the client's open transaction for its next request
 		c.joined = nil
 	}
-	if r.routed && ElsewhereOf(err) != nil {
+	if to := ElsewhereOf(err); to != nil && r.routed {
 		c.billed = nil
+		r.deferAudit(to)
 		return
 	}
 	r.audit(err)

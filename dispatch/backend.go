@@ -26,6 +26,9 @@ type Backend struct {
 	stop      context.CancelFunc
 	lifetime  context.Context
 	abort     context.CancelFunc
+
+	keepFence sync.Once
+	fence     Fence // for parts, which may begin when the Transport has given the backend up
 }
 
 // NewBackend makes a backend, and lets it answer the commands for this location's regions. The dispatcher is nil in a location of one machine.
@@ -63,6 +66,14 @@ func (b *Backend) enter() bool {
 }
 
 func (b *Backend) leave() { b.running.RUnlock() }
+
+type parentKey struct{ dispatcher *Dispatcher }
+
+// ForParts returns the context for the parts of a request that Route runs in this backend, and that waits for them. They are admitted
+// during Drain. Otherwise they would wait for the next owner, who waits for the drain.
+func (b *Backend) ForParts(ctx context.Context) context.Context {
+	return context.WithValue(ctx, parentKey{b.Dispatcher}, b)
+}
 
 // Drain admits no more requests, and waits for those that run. It returns false if the context ends first.
 func (b *Backend) Drain(ctx context.Context) bool {

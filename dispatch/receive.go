@@ -28,12 +28,22 @@ func receiverOf[C command.Command[C, R], R any](zero C) receiver {
 	return receiver{zero, func(ctx context.Context, s *Session, decoder *command.Coder) (_ func(*command.Coder), err error) {
 		defer s.dispatcher.recoverPanic(zero.Name(), &err)
 		cmd := zero.Code(decoder)
-		if decoder.End() != nil {
+		if decoder.End() != nil || !mayStandFor(s.Operation, operation.Find(cmd.Address().Operation)) {
 			return nil, errMalformed()
 		}
 		result, err := Run(ctx, s, cmd)
 		return func(c *command.Coder) { cmd.CodeResult(c, &result) }, err
 	}}
+}
+
+// mayStandFor reports whether a peer may name op for a command whose own operation is own. Rights, the audit log and a region's policy
+// go by that name.
+func mayStandFor(op, own *operation.Spec) bool {
+	if op.Regional == operation.ByHeaderCount && own.Regional != operation.ByHeaderCount {
+		return false
+	}
+	return op.Right == own.Right && op.Scope == own.Scope && op.Audit == own.Audit && op.PublishOnly == own.PublishOnly &&
+		op.FineGrainedAccess == own.FineGrainedAccess
 }
 
 func byName(all ...receiver) map[string]receiver {
@@ -99,7 +109,7 @@ func (b *Backend) receiveFromLocation(ctx context.Context, r *forwarding.Request
 			reply.err = api.Fail(api.BodyTooLarge, "the reply has more than %d bytes, so it cannot be forwarded; what was asked for was done", forwarding.MaxReply).
 				WithTitle("reply too large").WithHelp("Do not repeat a write. Ask for less, or ask a location that stores the data.")
 		}
-		message = reply.encode(nil)
+		message, _ = reply.encode(nil)
 	}
 	return &forwarding.Reply{Body: message, Seen: reply.seen, Lease: reply.lease}
 }
@@ -110,7 +120,8 @@ func (d *Dispatcher) answer(ctx context.Context, head *requestHead, decoder *com
 	op := operation.Find(head.operation)
 	if !known || op == nil || !op.Data || op.Right == operation.Public {
 		reply := &replyHead{err: api.AsError(errMalformed())}
-		return reply.encode(nil), reply
+		message, _ := reply.encode(nil)
+		return message, reply
 	}
 	s := d.newSession()
 	s.Envelope, s.Operation, s.passage = head.envelope, op, head.passage
@@ -134,18 +145,21 @@ func (d *Dispatcher) answer(ctx context.Context, head *requestHead, decoder *com
 	if err != nil {
 		reply.err = api.AsError(err)
 	}
-	message := reply.encode(codeResult)
+	message, payload := reply.encode(codeResult)
 	if !s.part {
-		s.Sent(len(message))
+		s.Sent(payload)
 	}
 	return message, reply
 }
 
-func (h *replyHead) encode(codeResult func(*command.Coder)) []byte {
+// encode also returns the size of the result or the error, which is the part of the message that the tenant pays for.
+func (h *replyHead) encode(codeResult func(*command.Coder)) (message []byte, payload int) {
 	encoder := command.NewEncoder(make([]byte, 0, headBytes))
 	h.code(encoder)
-	if h.err == nil {
-		codeResult(encoder)
+	if h.err != nil {
+		return encoder.Message(), len(h.err.AppendJSON(nil))
 	}
-	return encoder.Message()
+	head := len(encoder.Message())
+	codeResult(encoder)
+	return encoder.Message(), len(encoder.Message()) - head
 }

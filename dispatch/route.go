@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/selvedge-db/selvedge/api"
-	"github.com/selvedge-db/selvedge/api/forwarding"
 	"github.com/selvedge-db/selvedge/api/operation"
 	"github.com/selvedge-db/selvedge/api/routing"
 	"github.com/selvedge-db/selvedge/internal/env"
@@ -63,6 +62,8 @@ type Trip struct {
 type Destination struct {
 	Peer     Peer
 	ViaOwner bool // this machine is the owner, and has throttled the request's password
+	// Timeout is how long the Peer may take to answer, by the client's deadline. It is 0 without one.
+	Timeout time.Duration
 
 	Location *api.Elsewhere
 	service  *api.Service
@@ -144,23 +145,42 @@ func (d *Dispatcher) CatchUp(ctx context.Context, t *Trip, b *Backend) bool {
 // tryBackend runs a request on this machine, or at the location that its backend names. It returns the backend that it has used.
 func (d *Dispatcher) tryBackend(ctx context.Context, t *Trip, here Attempt, forward Forward) (*Backend, error) {
 	b, fence := d.transport.Backend()
-	limited, cancel := d.untilDeadline(ctx, t, 0)
-	inCharge := b != nil && fence.Confirm(limited) == nil
-	cancel()
-	if !inCharge || !b.enter() {
-		return nil, &api.Elsewhere{Machine: routing.Owner}
+	if b == nil || !d.inCharge(ctx, t, fence) || !b.enter() {
+		return d.tryDraining(ctx, t, here, forward)
 	}
 	defer b.leave()
+	b.keepFence.Do(func() { b.fence = fence })
+	return b, d.runIn(ctx, t, b, fence, here, forward)
+}
+
+// tryDraining runs a part in the backend that its parent still holds. Any other request belongs to the owner.
+func (d *Dispatcher) tryDraining(ctx context.Context, t *Trip, here Attempt, forward Forward) (*Backend, error) {
+	if b, _ := ctx.Value(parentKey{d}).(*Backend); b != nil && b.fence != nil && d.inCharge(ctx, t, b.fence) {
+		err := d.runIn(ctx, t, b, b.fence, here, forward)
+		if to := api.ElsewhereOf(err); to == nil || to.Place != api.AfterMove { // a draining backend learns of no more moves
+			return b, err
+		}
+	}
+	return nil, &api.Elsewhere{Machine: routing.Owner}
+}
+
+func (d *Dispatcher) inCharge(ctx context.Context, t *Trip, fence Fence) bool {
+	ctx, cancel := d.untilDeadline(ctx, t, 0)
+	defer cancel()
+	return fence.Confirm(ctx) == nil
+}
+
+func (d *Dispatcher) runIn(ctx context.Context, t *Trip, b *Backend, fence Fence, here Attempt, forward Forward) error {
 	err := here(b, fence)
 	to := api.ElsewhereOf(err)
 	if to == nil || !to.IsLocation() {
-		return b, err
+		return err
 	}
 	err = d.tryLocation(ctx, t, b, to, forward)
-	if err != nil && fence.Err() != nil {
-		return b, ErrInDoubt
+	if err != nil && fence.Err() != nil && !errors.Is(err, ErrDeclined) && !errors.Is(err, ErrOlderPeer) {
+		return ErrInDoubt
 	}
-	return b, err
+	return err
 }
 
 func (d *Dispatcher) tryLocation(ctx context.Context, t *Trip, b *Backend, to *api.Elsewhere, forward Forward) error {
@@ -171,7 +191,11 @@ func (d *Dispatcher) tryLocation(ctx context.Context, t *Trip, b *Backend, to *a
 	if t.Deadline == "" && t.Operation.LongRunning {
 		limit = b.Service.Limits().DeadlineMax
 	}
-	ctx, cancel := context.WithTimeout(ctx, limit+locationGrace)
+	grace := locationGrace
+	if t.Hops > 0 && t.timeout > 0 { // the sending machine must get the error that names the region, or it blames this machine
+		grace = machineGrace / 2
+	}
+	ctx, cancel := context.WithTimeout(ctx, limit+grace)
 	defer cancel()
 	defer context.AfterFunc(b.lifetime, cancel)()
 	err = forward(ctx, Destination{Location: to, service: b.Service})
@@ -181,31 +205,18 @@ func (d *Dispatcher) tryLocation(ctx context.Context, t *Trip, b *Backend, to *a
 	return err
 }
 
-// SendToHolder sends a request to a location that has the fabric which this one is copying.
-func SendToHolder(ctx context.Context, to *api.Elsewhere, r *forwarding.Request) (*forwarding.Reply, error) {
-	reply, err := to.Holders.Forward(ctx, to.Affinity, r)
-	switch {
-	case err == nil:
-		return reply, nil
-	case errors.Is(err, forwarding.ErrLocal): // the copy has finished in the meantime
-		return nil, ErrDeclined
-	case errors.Is(err, forwarding.ErrInDoubt):
-		e := api.Wrap(api.DeadlineExceeded, err)
-		e.InDoubt = true
-		return nil, e
-	}
-	e := api.StillCopying(to.Fabric.Name, err.Error())
-	e.InDoubt = errors.Is(err, forwarding.ErrRepeatInDoubt)
-	return nil, e
-}
-
 // tryMachine forwards a request after it has left the backend, so that a handover of this machine does not wait for it.
 func (d *Dispatcher) tryMachine(ctx context.Context, t *Trip, tried *Backend, machine string, forward Forward) error {
 	peer := d.transport.Peer(machine)
 	if peer == nil || t.Hops >= maxHops || d.expired(t) {
 		return ErrDeclined
 	}
-	err := forward(ctx, Destination{Peer: peer, ViaOwner: tried != nil && !tried.Service.Routes.Follower()})
+	to := Destination{Peer: peer, ViaOwner: tried != nil && !tried.Service.Routes.Follower()}
+	if t.timeout > 0 {
+		d.shortenDeadline(t)
+		to.Timeout = max(d.remaining(t), 0) + machineGrace
+	}
+	err := forward(ctx, to)
 	if errors.Is(err, ErrInDoubt) && !t.Repeatable && ctx.Err() == nil {
 		d.log.Warn("the outcome of a forwarded request is unknown", "to", peer.Name(), "error", err)
 	}

@@ -19,7 +19,7 @@ import (
 var ErrOlderPeer = errors.New("the peer runs a version without commands")
 
 const (
-	// machineGrace is how long past the client's deadline a command is awaited from another machine.
+	// machineGrace is how long past the client's deadline a request is awaited from another machine.
 	machineGrace = 300 * time.Millisecond
 	// headBytes is room for the usual head of a message.
 	headBytes = 256
@@ -96,17 +96,51 @@ func (s *Session) call(ctx context.Context, to Destination, message []byte) ([]b
 		defer cancel()
 		return to.Peer.Call(ctx, message)
 	}
-	at := to.Location
-	if err := at.CheckSize(len(message)); err != nil {
-		return nil, err
-	}
-	if at.Place == api.InRegion {
-		reply, err := at.Members.Call(ctx, at.Member, regionMethod, message)
-		return reply, errcode.OrNil(err)
-	}
-	reply, err := SendToHolder(ctx, at, &forwarding.Request{Command: message, ReadOnly: s.trip.Repeatable})
+	reply, err := SendToLocation(ctx, to.Location, &forwarding.Request{Command: message, ReadOnly: s.trip.Repeatable})
 	if err != nil {
 		return nil, err
 	}
 	return reply.Body, nil
+}
+
+// SendToLocation lets a member or a holder answer a command or an opaque request.
+func SendToLocation(ctx context.Context, to *api.Elsewhere, r *forwarding.Request) (*forwarding.Reply, error) {
+	reply, err := exchange(ctx, to, r)
+	if err == nil || errors.Is(err, ErrDeclined) {
+		return reply, err
+	}
+	to.AuditFailure(err)
+	return nil, errcode.From(err)
+}
+
+func exchange(ctx context.Context, to *api.Elsewhere, r *forwarding.Request) (*forwarding.Reply, error) {
+	if err := to.CheckSize(len(r.Body) + len(r.Command)); err != nil {
+		return nil, err
+	}
+	if to.Place == api.AtHolder {
+		return sendToHolder(ctx, to, r)
+	}
+	if r.Command == nil {
+		return to.Members.Send(ctx, to.Member, r)
+	}
+	body, err := to.Members.Call(ctx, to.Member, regionMethod, r.Command)
+	return &forwarding.Reply{Body: body}, err
+}
+
+// sendToHolder sends a request to a location that has the fabric which this one is copying.
+func sendToHolder(ctx context.Context, to *api.Elsewhere, r *forwarding.Request) (*forwarding.Reply, error) {
+	reply, err := to.Holders.Forward(ctx, to.Affinity, r)
+	switch {
+	case err == nil:
+		return reply, nil
+	case errors.Is(err, forwarding.ErrLocal): // the copy has finished in the meantime
+		return nil, ErrDeclined
+	case errors.Is(err, forwarding.ErrInDoubt):
+		e := api.Wrap(api.DeadlineExceeded, err)
+		e.InDoubt = true
+		return nil, e
+	}
+	e := api.StillCopying(to.Fabric.Name, err.Error())
+	e.InDoubt = errors.Is(err, forwarding.ErrRepeatInDoubt)
+	return nil, e
 }

@@ -52,6 +52,7 @@ func runnerOf[C command.Command[C, R], R any](b *Backend, r *api.Request) comman
 // runParts sets the outcomes of the parts, and adds their session tokens to that of the request.
 func runParts[C command.Command[C, R], R any](ctx context.Context, b *Backend, r *api.Request, parts []command.Part[C, R]) {
 	defer deadline.Suspend(ctx)() // each part has a deadline of its own, which a scan suspends
+	ctx = b.ForParts(ctx)
 	answerers := make([]*Remote, len(parts))
 	var received atomic.Int64
 	r.Call.Work().Wait(ctx, func() { // each part needs a processor slot of its own

@@ -10,8 +10,8 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// All protocols pass their requests to api.Service.Do, which authenticates, authorizes and routes them. This file is the adapter for
-// HTTP. It implements api.Codec, through which Do reads first the headers and later the body, so that it can refuse a caller before
+// All protocols pass their requests to api.Service.Do, which authenticates and authorizes them. This file is the adapter for opaque
+// HTTP requests. It implements api.Codec, through which Do reads first the headers and later the body, so that it can refuse a caller before
 // the upload. q.hr is the HTTP request, and q.api its protocol-independent form. Describe is in audit.go.
 
 // noRoute is the operation of a request that matches no route. It requires authentication, so that anonymous callers cannot probe for routes.

@@ -504,7 +504,7 @@ func (q *request) runPart(ctx context.Context, p *part, limit int64) *recorder {
 	within(u, "_fabric", q.path.fabric, cut.fabric)
 	within(u, "_tenant", q.path.tenant, cut.tenant)
 	hr := (&http.Request{Method: p.method, URL: u, Proto: "HTTP/1.1", ProtoMajor: 1, ProtoMinor: 1, Header: p.header, Host: q.hr.Host,
-		RemoteAddr: q.hr.RemoteAddr, Body: io.NopCloser(bytes.NewReader(p.body)), ContentLength: int64(len(p.body))}).WithContext(ctx)
+		RemoteAddr: q.hr.RemoteAddr, Body: io.NopCloser(bytes.NewReader(p.body)), ContentLength: int64(len(p.body))}).WithContext(q.server.backend.ForParts(ctx))
 	q.server.ServeHTTP(answer, hr)
 	answer.finish()
 	return answer

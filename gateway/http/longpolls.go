@@ -12,11 +12,10 @@ import (
 // deadline is extended by that time. The wait ends early at shutdown, if the credential is revoked, or if the caller's
 // permissions change. After an error the handler must not send the call's result.
 func (q *request) longPoll(poll func(ctx context.Context, wait time.Duration) error) error {
-	seconds, err := q.query.number("wait", 0, 0, 60)
+	wait, err := q.query.pollTime()
 	if err != nil {
 		return err
 	}
-	wait := time.Duration(seconds) * time.Second
 	timeout, err := q.server.service.Timeout(q.header("Selvedge-Deadline"))
 	if err != nil {
 		return err
@@ -52,6 +51,11 @@ func (q *request) longPoll(poll func(ctx context.Context, wait time.Duration) er
 		return err
 	}
 	return q.again(q.hr.Context()) // authenticates the caller again
+}
+
+func (s query) pollTime() (time.Duration, error) {
+	seconds, err := s.number("wait", 0, 0, 60)
+	return time.Duration(seconds) * time.Second, err
 }
 
 // watchAccess checks the caller after each change of credentials or rights, until the check fails or the context ends.

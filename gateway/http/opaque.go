@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"time"
 
 	"github.com/selvedge-db/selvedge/api"
 	"github.com/selvedge-db/selvedge/api/operation"
@@ -27,6 +28,8 @@ type opaque struct {
 	server *Server       // of the last attempt; nil on a machine that has none
 	route  *route        // nil until the request travels, or if it has none
 	whole  *peer.Request // set once it must go to another location
+
+	tenant, user string // as the last attempt has authenticated them, for the access log
 }
 
 // serveOpaque answers a request wherever it belongs. The server may be nil.
@@ -42,10 +45,16 @@ func (o *opaque) refuse(err error) {
 		writeBareError(o.w, api.AsError(err))
 		return
 	}
-	q := o.server.begin(o.w, o.hr)
+	q := o.beginReply()
 	defer q.end()
-	q.operation = o.route
 	q.WriteError(err)
+}
+
+// beginReply returns the request that writes, counts and logs a reply which no handler here has made.
+func (o *opaque) beginReply() *request {
+	q := o.server.begin(o.w, o.hr)
+	q.operation, q.call.Tenant, q.call.Identity.User = o.route, o.tenant, o.user
+	return q
 }
 
 // allRoutes finds operations for a machine that has no Server. New reports an error of the table.
@@ -123,6 +132,7 @@ func (o *opaque) answer(q *request) error {
 		return nil
 	}
 	q.rerouted, o.route = true, q.operation
+	o.tenant, o.user = q.caller()
 	if to.IsLocation() {
 		if _, err := q.read(); err != nil {
 			return err
@@ -171,6 +181,7 @@ func (o *opaque) forward(ctx context.Context, to dispatch.Destination) (err erro
 		return o.toLocation(ctx, to.Location)
 	}
 	o.updateDeadline()
+	to.Timeout = o.replyTimeout(to.Timeout)
 	switch w := o.w.(type) {
 	case *relay:
 		if to.ViaOwner { // otherwise there is no reply, and the sending location routes the request again
@@ -182,6 +193,17 @@ func (o *opaque) forward(ctx context.Context, to dispatch.Destination) (err erro
 		return o.forwardRecorded(w, to)
 	}
 	return peer.ToMachine(o.w, o.hr, to, o.trip.Hops)
+}
+
+// replyTimeout adapts the Timeout of a Destination to the requests whose reply may begin after their deadline. That of an import counts
+// for each of its batches.
+func (o *opaque) replyTimeout(byDeadline time.Duration) time.Duration {
+	op := o.trip.Operation
+	if byDeadline == 0 || op.Class == operation.Streams || op.Regional == operation.ByParts || op.LongRunning && op.Class == operation.Writes {
+		return 0
+	}
+	wait, _ := query(o.hr.URL.RawQuery).pollTime() // the peer refuses a malformed one
+	return byDeadline + wait
 }
 
 // checkGroup keeps a request about one group of key-values from a peer that would apply it to all entries.
@@ -196,11 +218,11 @@ func (o *opaque) checkGroup(to dispatch.Destination) error {
 }
 
 func (o *opaque) toLocation(ctx context.Context, to *api.Elsewhere) error {
-	q := o.server.begin(o.w, o.hr)
+	q := o.beginReply()
 	defer q.end()
-	q.operation, q.relay = o.route, nil
+	q.relay = nil
 	span, _ := startSpan(o.server.service.Tracer, &o.route.Spec, o.hr)
-	reply, err := peer.ToLocation(tracing.NewContext(ctx, span), to, o.whole)
+	reply, err := dispatch.SendToLocation(tracing.NewContext(ctx, span), to, o.whole)
 	if q.rerouted = err != nil; err == nil {
 		maps.Copy(q.w.Header(), reply.Header)
 		q.status = reply.Status

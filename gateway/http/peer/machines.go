@@ -20,7 +20,7 @@ const (
 
 // ToMachine lets another machine answer a request. After an error no reply has been written.
 func ToMachine(w http.ResponseWriter, hr *http.Request, to dispatch.Destination, hops int) error {
-	return proxyOf(to.Peer).Forward(w, hr, machineHeaders(hr.RemoteAddr, to, hops))
+	return proxyOf(to.Peer).Forward(w, hr, machineHeaders(hr.RemoteAddr, to, hops), to.Timeout)
 }
 
 func proxyOf(p dispatch.Peer) *Proxy {

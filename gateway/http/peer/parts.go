@@ -86,7 +86,7 @@ func (p *part) send(ctx context.Context, method, path string, query url.Values, 
 	if s.Local { // the member takes only a loopback address with a port for a local client
 		r.Remote = net.JoinHostPort(s.Client, "0")
 	}
-	reply, err := ToLocation(ctx, p.to, r)
+	reply, err := dispatch.SendToLocation(ctx, p.to, r)
 	if err != nil {
 		return nil, err
 	}

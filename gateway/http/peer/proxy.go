@@ -76,13 +76,22 @@ func (t *rotatingTransport) rotate() {
 }
 
 // Forward sends a request with additional headers, and copies the reply. After an error no reply has been written.
-// Errors are those of a dispatch.Forward.
-func (p *Proxy) Forward(w http.ResponseWriter, hr *http.Request, additional http.Header) (err error) {
+// Errors are those of a dispatch.Forward. A timeout above 0 bounds the wait for the reply to begin; it restarts with each read of the body.
+func (p *Proxy) Forward(w http.ResponseWriter, hr *http.Request, additional http.Header, timeout time.Duration) (err error) {
 	var connected atomic.Bool
 	var unframed net.Conn // set for an HTTP/1.0 reply without a length, where only a TCP reset can signal truncation
 	control := http.NewResponseController(w)
 	body := &proxiedBody{body: hr.Body, control: control, clock: p.clock}
 	defer body.end()
+	ctx, replyBegun := hr.Context(), func() {}
+	if timeout > 0 {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithCancel(ctx)
+		defer cancel()
+		body.replyTimer, body.replyTimeout = p.clock.Timer(timeout), timeout
+		replyBegun = onTimer(body.replyTimer, cancel)
+		defer replyBegun()
+	}
 	proxy := httputil.ReverseProxy{Transport: p.transport, BufferPool: &p.buffers, ErrorLog: slog.NewLogLogger(slog.DiscardHandler, slog.LevelDebug),
 		ErrorHandler: func(_ http.ResponseWriter, _ *http.Request, cause error) { err = cause },
 		Rewrite: func(r *httputil.ProxyRequest) {
@@ -98,6 +107,7 @@ func (p *Proxy) Forward(w http.ResponseWriter, hr *http.Request, additional http
 			}
 		},
 		ModifyResponse: func(reply *http.Response) error {
+			replyBegun()
 			if !hr.ProtoAtLeast(1, 1) && reply.ContentLength < 0 { // a reset at close shows the client that the reply is incomplete
 				unframed = listen.ConnOf(hr.Context())
 				listen.SetResetOnClose(unframed, true)
@@ -107,7 +117,7 @@ func (p *Proxy) Forward(w http.ResponseWriter, hr *http.Request, additional http
 	if hr.ProtoMajor > 1 {
 		w = stallTimeoutWriter{w, p.clock}
 	}
-	proxy.ServeHTTP(w, hr.WithContext(withConnected(hr.Context(), &connected)))
+	proxy.ServeHTTP(w, hr.WithContext(withConnected(ctx, &connected)))
 	if unframed != nil && control.Flush() == nil {
 		listen.SetResetOnClose(unframed, false)
 	}
@@ -118,6 +128,20 @@ func (p *Proxy) Forward(w http.ResponseWriter, hr *http.Request, additional http
 		return errcode.Fail(errcode.BadParameter, "the body of the request could not be read: %v", bodyErr)
 	}
 	return outcomeOf(err, connected.Load())
+}
+
+// onTimer calls f when the timer fires, unless stop was called. stop may be called more than once.
+func onTimer(timer env.Timer, f func()) (stop func()) {
+	stopped := make(chan struct{})
+	go func() {
+		defer timer.Stop()
+		select {
+		case <-timer.C():
+			f()
+		case <-stopped:
+		}
+	}()
+	return sync.OnceFunc(func() { close(stopped) })
 }
 
 // withConnected returns a context whose HTTP request sets connected before it sends anything.
@@ -158,6 +182,9 @@ type proxiedBody struct {
 	clock   env.Clock
 	mu      sync.Mutex
 	err     error // ends all reads
+
+	replyTimer   env.Timer // may be nil; it does not run while the client is awaited
+	replyTimeout time.Duration
 }
 
 func (b *proxiedBody) Read(into []byte) (int, error) {
@@ -165,6 +192,10 @@ func (b *proxiedBody) Read(into []byte) (int, error) {
 	defer b.mu.Unlock()
 	if b.err != nil {
 		return 0, b.err
+	}
+	if b.replyTimer != nil {
+		b.replyTimer.Stop()
+		defer b.replyTimer.Reset(b.replyTimeout)
 	}
 	_ = b.control.SetReadDeadline(listen.DeadlineIn(b.clock, BodyTimeout)) // the read reports a closed connection
 	b.mu.Unlock()

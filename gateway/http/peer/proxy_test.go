@@ -12,6 +12,7 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/selvedge-db/selvedge/dispatch"
@@ -26,10 +27,10 @@ func proxyTo(t *testing.T, owner http.HandlerFunc) *httptest.Server {
 	down := NewProxy(func(context.Context) (net.Conn, error) { return nil, net.ErrClosed })
 	up := NewProxy(func(context.Context) (net.Conn, error) { return net.Dial("tcp", backend.Listener.Addr().String()) })
 	front := httptest.NewUnstartedServer(http.HandlerFunc(func(w http.ResponseWriter, hr *http.Request) {
-		if err := down.Forward(w, hr, nil); !errors.Is(err, dispatch.ErrDeclined) {
+		if err := down.Forward(w, hr, nil, 0); !errors.Is(err, dispatch.ErrDeclined) {
 			t.Errorf("without a connection: %v", err)
 		}
-		if err := up.Forward(w, hr, http.Header{"Added": {"by the proxy"}}); err != nil {
+		if err := up.Forward(w, hr, http.Header{"Added": {"by the proxy"}}, 0); err != nil {
 			fmt.Fprintf(w, "in doubt %v, bad body %v", errors.Is(err, dispatch.ErrInDoubt), errcode.From(err).Code == errcode.BadParameter)
 		}
 	}))
@@ -77,14 +78,16 @@ func TestRetiredProxyConnectionsOnlyFinishTheirReplies(t *testing.T) {
 		}
 		return net.Dial("tcp", backend.Listener.Addr().String())
 	})
-	front := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, hr *http.Request) { _ = proxy.Forward(w, hr, nil) }))
+	front := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, hr *http.Request) { _ = proxy.Forward(w, hr, nil, 0) }))
 	defer front.Close()
 	feed, err := front.Client().Get(front.URL + "/feed")
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer feed.Body.Close()
-	write := func() error { return proxy.Forward(httptest.NewRecorder(), httptest.NewRequest("POST", "/", nil), nil) }
+	write := func() error {
+		return proxy.Forward(httptest.NewRecorder(), httptest.NewRequest("POST", "/", nil), nil, 0)
+	}
 	if err := write(); err != nil {
 		t.Error(err)
 	}
@@ -145,4 +148,33 @@ func TestReplayedBodyLeavesNoReadDeadline(t *testing.T) {
 	if err != nil || !w.deadline.IsZero() {
 		t.Errorf("a long query would be cancelled at %s: %v", w.deadline, err)
 	}
+}
+
+// slowReader takes a minute for each read.
+type slowReader struct{ io.Reader }
+
+func (r slowReader) Read(into []byte) (int, error) {
+	<-time.After(time.Minute)
+	return r.Reader.Read(into)
+}
+
+func TestProxyTimeoutLeavesOutTheTransfers(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		near, far := net.Pipe()
+		go func() {
+			defer far.Close()
+			if hr, err := http.ReadRequest(bufio.NewReader(far)); err == nil {
+				_, _ = io.Copy(io.Discard, hr.Body)
+				fmt.Fprint(far, "HTTP/1.1 200 OK\r\nContent-Length: 5\r\nConnection: close\r\n\r\n")
+				<-time.After(time.Minute)
+				fmt.Fprint(far, "reply")
+			}
+		}()
+		w, proxy := httptest.NewRecorder(), NewProxy(func(context.Context) (net.Conn, error) { return near, nil })
+		err := proxy.Forward(w, httptest.NewRequest("POST", "/", slowReader{strings.NewReader("body")}), nil, time.Second)
+		if err != nil || w.Body.String() != "reply" {
+			t.Errorf("%q, %v", w.Body, err)
+		}
+	})
 }
