@@ -22,6 +22,7 @@ var ErrUnsent = errors.New("mesh: the call was not sent")
 const (
 	connIdleTimeout   = time.Minute      // the minimum idle time before a pooled connection is closed
 	pooledCallTimeout = 10 * time.Minute // for callers without a deadline
+	minConnectTime    = 2 * time.Second  // a connection may take this long to open, even if its callers give up sooner
 	maxPooledCalls    = 1024             // in flight on one connection; further ones wait
 )
 
@@ -42,7 +43,8 @@ type pooledConn struct {
 	err    error
 
 	realClock env.Clock
-	buffers   sync.Pool // for encoding calls
+	startedAt time.Duration // monotonic
+	buffers   sync.Pool     // for encoding calls
 
 	// The pool's lock guards these.
 	calls   int  // calls in flight
@@ -65,7 +67,7 @@ func (t *Transport) CallPooled(ctx context.Context, to Peer, method string, body
 	}
 	reply, err := pooled.call(ctx, t, to.Name, method, body)
 	_, refused := errors.AsType[*CallError](err)
-	broken := err != nil && !refused && !errors.Is(ctx.Err(), context.Canceled)
+	broken := err != nil && !refused && !errors.Is(ctx.Err(), context.Canceled) && !pooled.isConnecting()
 	t.kept.release(to.Address, pooled, 1, broken)
 	return reply, err
 }
@@ -117,6 +119,11 @@ func (p *pooledConn) takeSlot(ctx context.Context) error {
 	}
 }
 
+// isConnecting reports whether the handshakes may still succeed. They take several round trips, which can exceed every caller's deadline.
+func (p *pooledConn) isConnecting() bool {
+	return !p.hasOpened() && p.realClock.Monotonic()-p.startedAt < minConnectTime
+}
+
 func (p *pooledConn) hasOpened() bool {
 	select {
 	case <-p.opened:
@@ -154,6 +161,7 @@ func acquireConn(t *Transport, address string) (*pooledConn, error) {
 
 func startConn(t *Transport, address string, conn *grpc.ClientConn) *pooledConn {
 	p := &pooledConn{conn: conn, realClock: env.RealClock(), slots: make(chan struct{}, maxPooledCalls), opened: make(chan struct{})}
+	p.startedAt = p.realClock.Monotonic()
 	p.buffers.New = func() any { return new([pooledCallBytes]byte) }
 	p.ctx, p.cancel = context.WithCancel(t.ctx)
 	t.wg.Go(func() { p.hold(t) })
