@@ -99,6 +99,8 @@ func (c regionCall) route(ctx context.Context) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
+	// All attempts ask for the same vectors, or a member with a steady lag would never reach them.
+	c.System, c.Parent, _ = c.callerVectors() // send reports the error
 	router := c.node.regions.routers.Of(c.ref())
 	if c.At != "" {
 		return router.CallAt(ctx, c, c.At)

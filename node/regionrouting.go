@@ -44,6 +44,7 @@ func (c regionCall) RunAt(ctx context.Context, location string, after clock.Vect
 // Succeeds implements forwarding.MemberCall.
 func (c regionCall) Succeeds(ctx context.Context, location, former string) bool {
 	c.Method = methodSucceedMember
+	c.System = nil                                                         // the departure may be newer than the call
 	c.Body, _ = json.Marshal(regional.Change{Locations: []string{former}}) // strings always encode
 	_, _, err := c.RunAt(ctx, location, nil)
 	return err == nil

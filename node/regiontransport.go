@@ -4,8 +4,10 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"sync"
 
 	"github.com/selvedge-db/selvedge/api"
+	"github.com/selvedge-db/selvedge/api/forwarding"
 	"github.com/selvedge-db/selvedge/clock"
 	"github.com/selvedge-db/selvedge/fabric/member"
 	"github.com/selvedge-db/selvedge/internal/env"
@@ -17,6 +19,8 @@ import (
 
 // This file carries a region's calls over one hop. regioncalls.go chooses the hops.
 
+var realClock = sync.OnceValue(env.RealClock)
+
 // send calls another location. Its errors omit internal network addresses, because clients read them.
 func (c regionCall) send(ctx context.Context, location string) (body []byte, seen clock.Vector, err error) {
 	n := c.node
@@ -25,11 +29,11 @@ func (c regionCall) send(ctx context.Context, location string) (body []byte, see
 	if !joined {
 		return nil, nil, regioncall.Declined("is not part of the planet")
 	}
-	parent, err := n.find(c.Tenant, c.Fabric)
-	if err != nil {
-		return nil, nil, err
+	if len(c.System) == 0 {
+		if c.System, c.Parent, err = c.callerVectors(); err != nil {
+			return nil, nil, err
+		}
 	}
-	c.System, c.Parent = systemVector, parent.fabric.Seen() // the version vectors that the receiver must catch up with
 	reply, err := c.callLocation(ctx, mesh.Peer{Name: location, Address: n.regions.addressOf(m, systemVector)})
 	switch {
 	case err == nil:
@@ -42,6 +46,15 @@ func (c regionCall) send(ctx context.Context, location string) (body []byte, see
 		return nil, nil, regioncall.Declined("runs an older version")
 	}
 	return nil, nil, c.inDoubt("location " + location)
+}
+
+// callerVectors returns the version vectors that the receiver must catch up with.
+func (c regionCall) callerVectors() (system, parent clock.Vector, err error) {
+	h, err := c.node.find(c.Tenant, c.Fabric)
+	if err != nil {
+		return nil, nil, err
+	}
+	return c.node.regions.system.Load().fabric.Seen(), h.fabric.Seen(), nil
 }
 
 // callLocation sends the call in a form that the peer reads.
@@ -80,7 +93,7 @@ func (d *regionDirectory) addressOf(m member.Member, system clock.Vector) string
 
 // relay passes the call to another machine of this location. Only machines of one level are connected.
 func (c regionCall) relay(ctx context.Context, to *rpc.Conn) ([]byte, error) {
-	c.Timeout = mesh.TimeLeft(ctx, env.RealClock())
+	c.Timeout = mesh.TimeLeft(ctx, realClock())
 	reply, err := to.Call(ctx, methodRegion, c.Encode())
 	if err != nil {
 		return nil, c.inDoubt("another machine")
@@ -141,7 +154,8 @@ func (c regionCall) admit(ctx context.Context) error {
 	if !n.started.Load() {
 		return regioncall.Declined("is starting")
 	}
-	ctx, cancel := context.WithTimeout(ctx, regionCatchUpTimeout)
+	// The refusal must arrive before the deadline, or the call would be in doubt.
+	ctx, cancel := context.WithTimeout(ctx, min(regionCatchUpTimeout, mesh.TimeLeft(ctx, realClock())/2))
 	defer cancel()
 	for n.regions.system.Load().fabric.Await(ctx, c.System) == nil {
 		if parent, _ := n.find(c.Tenant, c.Fabric); parent != nil && parent.fabric.Here() && parent.fabric.Await(ctx, c.Parent) == nil {
@@ -155,5 +169,5 @@ func (c regionCall) admit(ctx context.Context) error {
 			break
 		}
 	}
-	return regioncall.Declined(fmt.Sprintf("lacks changes that %s has seen", c.From))
+	return forwarding.Lagging(c.From)
 }

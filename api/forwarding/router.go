@@ -25,6 +25,8 @@ const (
 	// the region for this location until an operator evicts that member.
 	maxCatchUp   = 5 * time.Second
 	catchUpPause = 20 * time.Millisecond
+	// minRetryTime is what must remain of a deadline to ask a lagging member again. A call that ran out of time would be in doubt.
+	minRetryTime = 800 * time.Millisecond
 )
 
 // Declined is the error of a call that has certainly not run, so another member may be asked.
@@ -34,6 +36,10 @@ func (d Declined) Error() string { return string(d) }
 
 // ErrBehind is how a member declines a call until it has caught up. Its text travels between locations.
 const ErrBehind = Declined("lacks writes that another member has shown")
+
+// Lagging is how a member declines a call until it has the definitions and rights that the calling location has seen. Its text travels
+// between locations, and earlier versions send it too.
+func Lagging(caller string) Declined { return Declined("lacks changes that " + caller + " has seen") }
 
 func isDeclined(err error) bool {
 	_, declined := errors.AsType[Declined](err)
@@ -107,7 +113,7 @@ type Router struct {
 func (r *Router) Call(ctx context.Context, call MemberCall, members []string, key string) ([]byte, error) {
 	for {
 		var reasons []string
-		behind := false
+		behind, lagging := false, false
 		for member := range r.candidates(call, members) {
 			if r.isBound(key) {
 				break
@@ -118,6 +124,7 @@ func (r *Router) Call(ctx context.Context, call MemberCall, members []string, ke
 			}
 			reasons = append(reasons, member+" "+err.Error())
 			behind = behind || errors.Is(err, ErrBehind)
+			lagging = lagging || errors.Is(err, Lagging(r.location))
 			if behind && member == r.location { // no other member would wait for the calls that have run here
 				break
 			}
@@ -125,9 +132,10 @@ func (r *Router) Call(ctx context.Context, call MemberCall, members []string, ke
 		if r.isBound(key) {
 			return r.repeat(ctx, call, members, key)
 		}
-		if !behind || !r.pauseForCatchUp(ctx) {
-			return nil, Unreachable(r.region, reasons)
+		if behind && r.pauseForCatchUp(ctx) || lagging && r.pauseForLag(ctx) {
+			continue
 		}
+		return nil, Unreachable(r.region, reasons)
 	}
 }
 
@@ -139,6 +147,9 @@ func Unreachable(region string, reasons []string) error {
 // CallAt runs a call at the member that has its cursor or transaction.
 func (r *Router) CallAt(ctx context.Context, call MemberCall, member string) ([]byte, error) {
 	reply, _, err := r.run(ctx, call, member, nil)
+	for err != nil && errors.Is(err, Lagging(r.location)) && r.pauseForLag(ctx) {
+		reply, _, err = r.run(ctx, call, member, nil)
+	}
 	if isDeclined(err) {
 		return nil, Unreachable(r.region, []string{member + " " + err.Error()})
 	}
@@ -240,6 +251,9 @@ func (r *Router) run(ctx context.Context, call MemberCall, member string, after 
 	}
 	if len(seen) > 0 {
 		r.mu.Lock()
+		if r.giveUpAt != 0 && seen.Dominates(r.seen) { // the wait is over, so the next one gets its whole time
+			r.giveUpAt = 0
+		}
 		r.seen = r.seen.Max(seen)
 		forwarder := r.forwarder
 		r.mu.Unlock()
@@ -281,7 +295,11 @@ func (r *Router) repeat(ctx context.Context, call MemberCall, members []string, 
 	var err error = Declined("is leaving the region")
 	if slices.Contains(members, peer.Name) {
 		var reply []byte
-		if reply, err = r.resend(ctx, call, peer, key); !isDeclined(err) {
+		reply, err = r.resend(ctx, call, peer, key)
+		for errors.Is(err, Lagging(r.location)) && r.pauseForLag(ctx) {
+			reply, err = r.resend(ctx, call, peer, key)
+		}
+		if !isDeclined(err) {
 			return reply, err
 		}
 	}
@@ -289,12 +307,16 @@ func (r *Router) repeat(ctx context.Context, call MemberCall, members []string, 
 		if member == peer.Name || !call.Succeeds(ctx, member, peer.Name) {
 			continue
 		}
-		if member == r.location {
-			r.bindings.handOver(key, peer, mesh.Peer{})
-		} else {
+		if member != r.location {
 			r.bindings.handOver(key, peer, mesh.Peer{Name: member})
+			return r.Call(ctx, call, []string{member}, key)
 		}
-		return r.Call(ctx, call, []string{member}, key)
+		r.bindings.handOver(key, peer, mesh.Peer{})
+		reply, err := r.Call(ctx, call, []string{member}, key)
+		if err == nil || errcode.From(err).Code != errcode.RegionUnreachable {
+			return reply, err
+		}
+		break
 	}
 	e := errcode.Fail(errcode.RegionUnreachable, "the first request for region %q with this idempotency key went to %s, which %v", r.region, peer.Name, err)
 	e.InDoubt = true
@@ -326,4 +348,10 @@ func (r *Router) pauseForCatchUp(ctx context.Context) bool {
 	}
 	r.mu.Unlock()
 	return env.Sleep(ctx, r.clock, catchUpPause) == nil
+}
+
+// pauseForLag reports whether a call has the time to ask a Lagging member again. One without a deadline does not wait.
+func (r *Router) pauseForLag(ctx context.Context) bool {
+	_, limited := ctx.Deadline()
+	return limited && mesh.TimeLeft(ctx, env.RealClock()) >= minRetryTime && env.Sleep(ctx, r.clock, catchUpPause) == nil
 }

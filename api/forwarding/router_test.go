@@ -26,6 +26,7 @@ type scriptedRegion struct {
 	departed string
 	older    bool // the members know no vectors
 	lag      int  // how many calls a member declines before it catches up
+	stale    int  // likewise, for the definitions and rights
 	writes   clock.Time
 }
 
@@ -50,6 +51,10 @@ func (s *scriptedRegion) Succeeds(_ context.Context, _, former string) bool {
 func (s *scriptedRegion) RunAt(_ context.Context, member string, after clock.Vector) ([]byte, clock.Vector, error) {
 	if member == s.cutOff {
 		return nil, nil, Declined("cannot be reached")
+	}
+	if s.stale > 0 {
+		s.stale--
+		return nil, nil, Declined("lacks changes that nyc has seen")
 	}
 	if !s.vectors[member].Dominates(after) && s.lag > 0 {
 		s.lag--
@@ -210,4 +215,58 @@ func TestKeyIsFreeWhenNoConcurrentAttemptHasRun(t *testing.T) {
 			t.Errorf("bound %t, want %t", bound, want)
 		}
 	}
+}
+
+func TestCallsWaitForALaggingMemberWhileTheyHaveTime(t *testing.T) {
+	t.Parallel()
+	inScriptedRegion(t, func(s *scriptedRegion) {
+		ctx, cancel := context.WithTimeout(s.t.Context(), time.Minute)
+		defer cancel()
+		for _, attempt := range []string{"first", "repeat"} {
+			s.stale = 4
+			if _, err := s.router.Call(ctx, s, scriptedMembers, "k"); err != nil {
+				s.t.Errorf("%s: %v", attempt, err)
+			}
+		}
+		s.stale = 4
+		if _, err := s.router.CallAt(ctx, s, "fra"); err != nil {
+			s.t.Errorf("a cursor: %v", err)
+		}
+		s.stale = never
+		if _, err := s.router.Call(ctx, s, scriptedMembers, ""); err == nil || errcode.From(err).InDoubt || ctx.Err() != nil {
+			s.t.Errorf("want a refusal before the deadline: %v", err)
+		}
+	})
+}
+
+func TestAnEarlierWaitDoesNotShortenTheNext(t *testing.T) {
+	t.Parallel()
+	inScriptedRegion(t, func(s *scriptedRegion) {
+		s.expect("k", "fra")
+		s.cutOff, s.lag = "fra", never
+		ctx, cancel := context.WithTimeout(s.t.Context(), time.Second)
+		defer cancel()
+		if _, err := s.router.Call(ctx, s, scriptedMembers, ""); err == nil {
+			s.t.Fatal("lon has not waited")
+		}
+		s.cutOff = ""
+		s.pass(maxCatchUp)
+		s.expect("k", "fra")
+		s.cutOff, s.lag = "fra", 3
+		s.expect("", "lon")
+		if !s.vectors["lon"].Dominates(s.vectors["fra"]) {
+			s.t.Error("lon has written before it had the writes of fra")
+		}
+	})
+}
+
+func TestRepeatStaysInDoubtIfTheLocalSuccessorDeclines(t *testing.T) {
+	t.Parallel()
+	inScriptedRegion(t, func(s *scriptedRegion) {
+		s.expect("k", "fra")
+		s.departed, s.cutOff = "fra", "nyc"
+		if _, err := s.router.Call(s.t.Context(), s, []string{"nyc"}, "k"); err == nil || !errcode.From(err).InDoubt {
+			s.t.Errorf("want an error in doubt: %v", err)
+		}
+	})
 }
