@@ -10,6 +10,11 @@ import (
 // advise tells the client what to do about an error that leaves the outcome of the request unknown.
 func (r *Request) advise(err error) error {
 	e, c, op := AsError(err), r.Call, r.Operation
+	if r.mayRefuseRepeat(e) {
+		doubted := *e
+		doubted.InDoubt = true
+		e = &doubted
+	}
 	if !e.MayHaveWritten() {
 		return err
 	}
@@ -22,6 +27,13 @@ func (r *Request) advise(err error) error {
 	}
 	mixedVersions := hasKey && (r.service.hasOlderMachines() || !ranHere && !r.service.LocationsHave(feature.KeyedWrites))
 	return e.WithAdvice(op.RetryAdvice(hasKey, r.Transaction != "", mixedVersions))
+}
+
+// mayRefuseRepeat reports whether a member has refused a forwarded write without looking up its idempotency key. It does so when it
+// takes no writes, as during the handover of its region.
+func (r *Request) mayRefuseRepeat(e *Error) bool {
+	forwardedWrite := r.Envelope.Routing.Forwarded && r.scope.region != "" && !r.Operation.ReadOnly()
+	return forwardedWrite && r.Envelope.Idempotency != "" && (e.Code == ReadOnly || e.Code == ShuttingDown)
 }
 
 // QueryMayWrite is false only if a query certainly writes nothing. It needs no schema, so any machine can ask.

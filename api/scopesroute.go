@@ -9,7 +9,6 @@ import (
 	"github.com/selvedge-db/selvedge/api/lease"
 	"github.com/selvedge-db/selvedge/api/operation"
 	"github.com/selvedge-db/selvedge/api/regional"
-	"github.com/selvedge-db/selvedge/api/routing"
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/region"
 	"github.com/selvedge-db/selvedge/value"
@@ -232,7 +231,8 @@ func (s scopeRouter) applyPolicy() error {
 	case !e.Routing.RegionForwardable || alreadyForwarded:
 		return s.OutsideError(c, info)
 	}
-	if err := r.enterRoute(routing.NeedWritable); err != nil { // forward from the parent's machine
+	// The owner makes all calls to other locations, and its handover waits only for those of its own requests.
+	if err := r.deferToOwner(nil); err != nil && e.Routing.Redirect == "" {
 		return err
 	}
 	return s.toMember()

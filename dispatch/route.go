@@ -1,6 +1,7 @@
 package dispatch
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"log/slog"
@@ -9,6 +10,7 @@ import (
 	"github.com/selvedge-db/selvedge/api"
 	"github.com/selvedge-db/selvedge/api/operation"
 	"github.com/selvedge-db/selvedge/api/routing"
+	"github.com/selvedge-db/selvedge/dispatch/command"
 	"github.com/selvedge-db/selvedge/internal/env"
 	"github.com/selvedge-db/selvedge/internal/feature"
 	"github.com/selvedge-db/selvedge/internal/timeout"
@@ -19,6 +21,8 @@ const (
 	moveTimeout    = 30 * time.Second // the wait for a fabric's move, if the request has no deadline
 	// locationGrace is how long past its deadline a request is awaited from another location, whose error best explains a timeout.
 	locationGrace = 2 * time.Second
+	// roundTripGrace replaces it if the client has set the deadline. It covers a round trip between the farthest locations.
+	roundTripGrace = 400 * time.Millisecond
 	// maxHops breaks a loop between machines that disagree on where a request belongs. From the third hop on they back off.
 	maxHops    = 10
 	hopBackoff = 20 * time.Millisecond
@@ -191,18 +195,41 @@ func (d *Dispatcher) tryLocation(ctx context.Context, t *Trip, b *Backend, to *a
 	if t.Deadline == "" && t.Operation.LongRunning {
 		limit = b.Service.Limits().DeadlineMax
 	}
-	grace := locationGrace
-	if t.Hops > 0 && t.timeout > 0 { // the sending machine must get the error that names the region, or it blames this machine
-		grace = machineGrace / 2
-	}
-	ctx, cancel := context.WithTimeout(ctx, limit+grace)
+	ctx, cancel := context.WithTimeout(ctx, limit+t.grace())
 	defer cancel()
 	defer context.AfterFunc(b.lifetime, cancel)()
 	err = forward(ctx, Destination{Location: to, service: b.Service})
-	if e, ok := errors.AsType[*api.Error](err); ok && e.MayHaveWritten() {
-		return t.advise(e, !b.Service.LocationsHave(feature.KeyedWrites))
+	e, ok := errors.AsType[*api.Error](err)
+	if !ok {
+		return err
+	}
+	if e.MayHaveWritten() {
+		err = t.advise(e, !b.Service.LocationsHave(feature.KeyedWrites))
+	}
+	if to.Place == api.InRegion && (t.Operation.ReadOnly() || t.isReadingQuery()) {
+		return command.NameSilentRegion(err, to.Member.Region)
+	}
+	if e.Code == api.RegionUnreachable && t.Operation.Class == operation.Queries {
+		named := *api.AsError(err) // it keeps the doubt: a cursor may have advanced, so a repeat could skip a batch
+		named.Region = cmp.Or(named.Region, to.Member.Region)
+		return &named
 	}
 	return err
+}
+
+// grace returns how long past its deadline the request is awaited from another location.
+func (t *Trip) grace() time.Duration {
+	switch {
+	case t.timeout == 0:
+		return locationGrace
+	case t.Hops > 0: // the sending machine must get the error that names the region, or it blames this machine
+		return machineGrace / 2
+	}
+	return roundTripGrace
+}
+
+func (t *Trip) isReadingQuery() bool {
+	return t.query != "" && !t.InTransaction && !api.QueryMayWrite(t.query)
 }
 
 // tryMachine forwards a request after it has left the backend, so that a handover of this machine does not wait for it.
@@ -250,7 +277,7 @@ func (d *Dispatcher) inDoubt(t *Trip) error {
 
 func (t *Trip) advise(e *api.Error, mixedVersions bool) error {
 	// Route does not repeat such a query by itself: it may be long, and may be what has ended the machine or forced the move.
-	if t.query != "" && !t.InTransaction && !api.QueryMayWrite(t.query) {
+	if t.isReadingQuery() {
 		return e.WithAdvice(true, "The query has written nothing. Repeat it.")
 	}
 	return e.WithAdvice(t.Operation.RetryAdvice(t.Keyed, t.InTransaction, mixedVersions))

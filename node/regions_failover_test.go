@@ -1,6 +1,7 @@
 package node_test
 
 import (
+	"context"
 	"fmt"
 	"net/http"
 	"slices"
@@ -11,6 +12,7 @@ import (
 	"github.com/coder/websocket"
 
 	"github.com/selvedge-db/selvedge/api"
+	"github.com/selvedge-db/selvedge/api/regional"
 	"github.com/selvedge-db/selvedge/client"
 	"github.com/selvedge-db/selvedge/mesh"
 	"github.com/selvedge-db/selvedge/region"
@@ -191,4 +193,38 @@ func TestRegionOutlivesAMemberWithUnreplicatedWrites(t *testing.T) {
 	f.expect(200, "", `nyc PATCH /regions/eu {"locations":["lon","fra"]}`)
 	eventually(t, "fra commits its writes again", func() bool { return f.send("lon", "GET", "/document/people/eu:last", "").status == 200 })
 	f.expect(200, `"count":3`, "lon GET /collection/people/count")
+}
+
+func TestMemberWithoutWritesLeavesRepeatsInDoubt(t *testing.T) {
+	t.Parallel()
+	f := startOutsider(t, "fra")
+	f.expect(200, "", `nyc PUT /functions/enrol {"code":"export default (_, db) => db.insert('people', {region: 'eu'})"}`)
+	first := f.sendKeyedWrites("nyc")
+	f.open("fra", "eu").RefuseWrites("test", "it is leaving")
+	for i, result := range f.sendKeyedWrites("nyc") {
+		if result != first[i] {
+			expectContains(t, result, `"inDoubt":true`)
+		}
+	}
+}
+
+func TestReadsOfASilentRegionAreNotInDoubt(t *testing.T) {
+	t.Parallel()
+	f := startOutsider(t, "fra")
+	f.sendKeyedWrites("nyc")
+	const query = `nyc POST /cursor?region=eu {"query":"FOR p IN people RETURN p","batchSize":1}`
+	cursor := f.expect(201, "", query).field("id").Str()
+	for _, method := range []string{"command", "request"} {
+		f.directory("fra").Handle(method, func(context.Context, regional.Inbound) ([]byte, error) {
+			<-t.Context().Done()
+			return nil, nil
+		})
+	}
+	lostBatch := f.expect(503, `"region":"eu"`, "nyc PUT /cursor/"+cursor, "Selvedge-Deadline", "700ms")
+	expectContains(t, lostBatch.body, `"inDoubt":true`) // the cursor may have advanced
+	for read, status := range map[string]int{"nyc GET /document/people/eu:a": 503, "nyc GET /export/people": 504, query: 503} {
+		if reply := f.expect(status, `"region":"eu"`, read, "Selvedge-Deadline", "700ms"); strings.Contains(reply.body, `"inDoubt"`) {
+			t.Errorf("%s: %s", read, reply.body)
+		}
+	}
 }

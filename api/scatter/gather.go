@@ -181,9 +181,11 @@ func (g *Gather) mayOmit(err error) bool {
 func (g *Gather) clientError(s *regionStream, err error) error {
 	e := *errcode.From(err)
 	e.InDoubt, e.Region, e.URLs = false, "", nil // nothing was written
-	switch {
-	case e.Code == errcode.RegionUnreachable:
+	if e.Code == errcode.RegionUnreachable || e.Code == errcode.DeadlineExceeded {
 		e.Region = s.ref.Region
+	}
+	switch {
+	case e.Code == errcode.RegionUnreachable: // its message has the name
 	case e.Code != errcode.OutsideRegion:
 		e.Message += " (in region " + s.ref.Region + ")"
 	case slices.ContainsFunc(g.streams, func(other *regionStream) bool { return other.ref != s.ref }):

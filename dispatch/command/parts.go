@@ -139,20 +139,21 @@ func (p *Part[C, R]) Failure() *errcode.Error {
 	return &e
 }
 
-// NameSilentRegion adds the region to the error of a read that has waited for it in vain. It passes other errors, and nil.
+// NameSilentRegion adds the region to the error of a read that has waited for it in vain, and removes the doubt, which is about
+// writes. It passes other errors, and nil.
 func NameSilentRegion(err error, region string) error {
 	if err == nil {
 		return nil
 	}
 	e := *errcode.From(err)
 	switch {
-	case e.Code == errcode.RegionUnreachable: // its message has the name
+	case e.Code == errcode.RegionUnreachable, e.Region == region: // its message has the name
 	case e.Code == errcode.DeadlineExceeded, e.Code == errcode.ShuttingDown, e.Status == statusGatewayTimeout:
 		e.Message += fmt.Sprintf("; the request was waiting for region %q", region)
 	default:
 		return err
 	}
-	e.Region = region
+	e.Region, e.InDoubt = region, false
 	return &e
 }
 
