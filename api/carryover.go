@@ -2,14 +2,14 @@ package api
 
 import (
 	"github.com/selvedge-db/selvedge/api/lease"
-	"github.com/selvedge-db/selvedge/api/routing"
+	"github.com/selvedge-db/selvedge/api/machineroute"
 	"github.com/selvedge-db/selvedge/compute/trigger"
 )
 
 // Carryover is the in-memory state of a fabric that must follow it when it moves to another machine of the location. It can
 // be sent as JSON.
 type Carryover struct {
-	Fabric       routing.Fabric
+	Fabric       machineroute.Fabric
 	Tracking     Tracking           // the settings of the lists of running and slow queries
 	Log          trigger.LogState   // the recent output lines and call counts of the fabric's functions
 	Transactions []endedTransaction // recent outcomes, so that a client can retry a commit
@@ -22,7 +22,7 @@ type endedTransaction struct {
 }
 
 // TakeCarryover collects the state of a departing fabric. Call it after the fabric's requests are drained and its background tasks have stopped.
-func (s *Service) TakeCarryover(f routing.Fabric) *Carryover {
+func (s *Service) TakeCarryover(f machineroute.Fabric) *Carryover {
 	area := (&Call{Tenant: f.Tenant, FabricName: f.Name}).area() // the fabric's name in the query engine
 	c := &Carryover{Fabric: f, Tracking: s.queries.Tracking(area), Log: s.Compute.Log(f.Tenant, f.Name).State()}
 	s.Compute.dropLog(f.Tenant, f.Name) // if the fabric returned without a carryover, the log's lines would be published again

@@ -8,8 +8,8 @@ import (
 
 	"github.com/selvedge-db/selvedge/api/lease"
 	"github.com/selvedge-db/selvedge/api/metering"
-	"github.com/selvedge-db/selvedge/api/offload"
 	"github.com/selvedge-db/selvedge/api/ratelimit"
+	"github.com/selvedge-db/selvedge/api/replicaquery"
 	"github.com/selvedge-db/selvedge/query"
 	"github.com/selvedge-db/selvedge/rows"
 	"github.com/selvedge-db/selvedge/value"
@@ -107,7 +107,7 @@ func (s *Service) Query(ctx context.Context, call *Call, r *QueryRequest) (Batch
 		}
 		var b Batch
 		cu := &cursor{batch: r.BatchSize, count: r.Options.Count}
-		err := s.Offload.Run(ctx, &offload.Query{Request: asked, Followed: s.states.of(c).store, Rights: c.Rights,
+		err := s.Offload.Run(ctx, &replicaquery.Query{Request: asked, Followed: s.states.of(c).store, Rights: c.Rights,
 			Fetch: func(ctx context.Context, run *query.Execution) (more bool, err error) {
 				cu.run = run
 				b, err = s.fetch(ctx, c, cu)

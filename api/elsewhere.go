@@ -3,8 +3,8 @@ package api
 import (
 	"errors"
 
-	"github.com/selvedge-db/selvedge/api/forwarding"
-	"github.com/selvedge-db/selvedge/api/routing"
+	"github.com/selvedge-db/selvedge/api/locationroute"
+	"github.com/selvedge-db/selvedge/api/machineroute"
 )
 
 // Place is the kind of place where a request belongs.
@@ -22,18 +22,18 @@ const (
 // The zero value names the machine that owns the location.
 type Elsewhere struct {
 	Place    Place
-	Machine  string         // for OnMachine
-	Fabric   routing.Fabric // for AfterMove and AtHolder
-	Redirect string         // the Routing.Redirect of the next attempt
+	Machine  string              // for OnMachine
+	Fabric   machineroute.Fabric // for AfterMove and AtHolder
+	Redirect string              // the Routing.Redirect of the next attempt
 
 	// NoReplica says that no read of this collection can use a read replica, so that the next ones belong on Machine too.
 	NoReplica bool
 
-	Members *forwarding.Regions // for InRegion
-	Member  forwarding.Destination
+	Members *locationroute.Regions // for InRegion
+	Member  locationroute.Destination
 
-	Holders  *forwarding.Forwarder // for AtHolder
-	Affinity forwarding.Affinity
+	Holders  *locationroute.Forwarder // for AtHolder
+	Affinity locationroute.Affinity
 
 	tooLarge func() error     // nil if the request does not leave this location
 	audit    func(status int) // nil unless the operation is always audited
@@ -48,7 +48,7 @@ func (e *Elsewhere) IsLocation() bool { return e.Place == InRegion || e.Place ==
 
 // CheckSize refuses a request that is too large to travel between locations.
 func (e *Elsewhere) CheckSize(bytes int) error {
-	if bytes > forwarding.MaxRequest && e.tooLarge != nil {
+	if bytes > locationroute.MaxRequest && e.tooLarge != nil {
 		return e.tooLarge()
 	}
 	return nil
@@ -70,8 +70,8 @@ func ElsewhereOf(err error) *Elsewhere {
 // ReplyTooLarge replaces the reply to a read that cannot travel back to the location that has forwarded it. The region may be empty.
 func ReplyTooLarge(region string) *Error {
 	if region != "" {
-		return Fail(ResourceLimit, "a reply of more than %d bytes cannot be forwarded: ask for less, or ask a member of region %s", forwarding.MaxReply, region)
+		return Fail(ResourceLimit, "a reply of more than %d bytes cannot be forwarded: ask for less, or ask a member of region %s", locationroute.MaxReply, region)
 	}
 	return Fail(ReadOnly, "the fabric is being copied to this location, and a reply of more than %d bytes cannot be forwarded; "+
-		"repeat the request later, or use the first location that GET /nearest lists", forwarding.MaxReply)
+		"repeat the request later, or use the first location that GET /nearest lists", locationroute.MaxReply)
 }

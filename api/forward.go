@@ -6,15 +6,15 @@ import (
 
 	"github.com/selvedge-db/selvedge/access/policy"
 	"github.com/selvedge-db/selvedge/api/derived"
-	"github.com/selvedge-db/selvedge/api/forwarding"
+	"github.com/selvedge-db/selvedge/api/locationroute"
+	"github.com/selvedge-db/selvedge/api/machineroute"
 	"github.com/selvedge-db/selvedge/api/rolereview"
-	"github.com/selvedge-db/selvedge/api/routing"
 	"github.com/selvedge-db/selvedge/fabric/reserved"
 )
 
 // Routing says whether a request may be forwarded to another location, and whether it already was. A location that joins a fabric forwards
 // requests until it has copied the data. A location also forwards requests for a region that it does not store. A region holds the rows that
-// only certain locations, its members, may store. See package forwarding.
+// only certain locations, its members, may store. See package locationroute.
 type Routing struct {
 	Forwardable bool   // the request can be sent to another location
 	Forwarded   bool   // another location has forwarded it to this one
@@ -43,7 +43,7 @@ func route(ctx context.Context, s *Service, c *Call, e *Envelope) error {
 			return err
 		}
 	}
-	var a forwarding.Affinity // keeps the request at the location that knows its cursor, transaction or idempotency key
+	var a locationroute.Affinity // keeps the request at the location that knows its cursor, transaction or idempotency key
 	if e.Routing.Forwardable {
 		a.Lease = e.Routing.Lease
 	}
@@ -67,10 +67,10 @@ func route(ctx context.Context, s *Service, c *Call, e *Envelope) error {
 	return orNil(f.AwaitForwardedReplies(ctx))
 }
 
-func atHolder(c *Call, f *forwarding.Forwarder, a forwarding.Affinity) error {
-	to := &Elsewhere{Place: AtHolder, Fabric: routing.Fabric{Tenant: c.Tenant, Name: c.FabricName}, Holders: f, Affinity: a}
+func atHolder(c *Call, f *locationroute.Forwarder, a locationroute.Affinity) error {
+	to := &Elsewhere{Place: AtHolder, Fabric: machineroute.Fabric{Tenant: c.Tenant, Name: c.FabricName}, Holders: f, Affinity: a}
 	to.tooLarge = func() error {
-		return StillCopying(to.Fabric.Name, fmt.Sprintf("a request of more than %d bytes cannot be forwarded", forwarding.MaxRequest))
+		return StillCopying(to.Fabric.Name, fmt.Sprintf("a request of more than %d bytes cannot be forwarded", locationroute.MaxRequest))
 	}
 	return StillCopying(c.FabricName, "this request cannot be forwarded").WithCause(to)
 }
@@ -81,7 +81,7 @@ func StillCopying(fabricName, why string) *Error {
 }
 
 // Report adds the call's version vector, and the cursor or transaction that it has opened, to the reply to a forwarded request.
-func Report(c *Call, reply *forwarding.Reply) { reply.Seen, reply.Lease = c.seen, c.opened }
+func Report(c *Call, reply *locationroute.Reply) { reply.Seen, reply.Lease = c.seen, c.opened }
 
 // effectiveRights applies the restrictions that depend on the contents of the fabric. For a forwarded call it also hides unreplicated (local) collections and the
 // materialized queries over them, because their documents do not exist at the location that the client contacted.

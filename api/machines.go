@@ -7,8 +7,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/selvedge-db/selvedge/api/machineroute"
 	"github.com/selvedge-db/selvedge/api/operation"
-	"github.com/selvedge-db/selvedge/api/routing"
 	"github.com/selvedge-db/selvedge/compute/queryworker"
 	"github.com/selvedge-db/selvedge/fabric"
 )
@@ -39,7 +39,7 @@ func (r *Request) authenticateAndRoute(ctx context.Context) error {
 		return err
 	}
 	// A read may use this machine's read replica (c.followed). A query is only tried there (c.speculative): if it fails, the fabric's machine runs it.
-	c.followed = need == routing.NeedReadable && r.visit.OnReadReplica
+	c.followed = need == machineroute.NeedReadable && r.visit.OnReadReplica
 	c.speculative = c.followed && r.Operation.Machine == operation.OnAnyMachineIfShort
 	var err error
 	if needsFabric {
@@ -76,13 +76,13 @@ func (s scopeRouter) chooseOnMachine(ctx context.Context, identify bool) (err er
 	if code := AsError(err).Code; to == nil && IsViaOwner(r.ctx) && (code == FabricNotFound || code == ReadOnly) {
 		return Fail(ReadOnly, "this machine is still opening fabric %q: repeat the request", c.FabricName)
 	}
-	return cmp.Or(r.enterRoute(routing.NeedWritable), err) // the parent's machine can fetch a token issuer's keys, and knows whether the parent is moving
+	return cmp.Or(r.enterRoute(machineroute.NeedWritable), err) // the parent's machine can fetch a token issuer's keys, and knows whether the parent is moving
 }
 
 // deferToOwner sends a refused request to the leader, which counts the failed logins of the whole location.
 func (r *Request) deferToOwner(err error) error {
 	if r.routed && r.service.Routes.Follower() && !IsViaOwner(r.ctx) {
-		return &Elsewhere{Machine: routing.Owner}
+		return &Elsewhere{Machine: machineroute.Owner}
 	}
 	return err
 }
@@ -112,20 +112,20 @@ func (s *Service) FollowerMayRun(op *operation.Spec, fabricName string, speculat
 func (r *Request) amongMachines() bool { return r.routed && r.service.Routes != nil }
 
 // enterRoute makes a move of the fabric wait for the request, or returns an *Elsewhere.
-func (r *Request) enterRoute(need routing.Need) error {
+func (r *Request) enterRoute(need machineroute.Need) error {
 	if !r.amongMachines() {
 		return nil
 	}
 	if r.visit.Abort == nil { // a drain reads it once the request has entered
 		r.visit.Abort = r.Abort
 	}
-	return EnterRoute(r.service.Routes, &r.visit, routing.Fabric{Tenant: r.Call.Tenant, Name: r.Call.FabricName}, need)
+	return EnterRoute(r.service.Routes, &r.visit, machineroute.Fabric{Tenant: r.Call.Tenant, Name: r.Call.FabricName}, need)
 }
 
-// EnterRoute is routing.Table.Enter with an *Elsewhere as its error.
-func EnterRoute(routes *routing.Table, visit *routing.Visit, f routing.Fabric, need routing.Need) error {
+// EnterRoute is machineroute.Table.Enter with an *Elsewhere as its error.
+func EnterRoute(routes *machineroute.Table, visit *machineroute.Visit, f machineroute.Fabric, need machineroute.Need) error {
 	err := routes.Enter(visit, f, need)
-	if wrong, ok := errors.AsType[*routing.WrongMachineError](err); ok {
+	if wrong, ok := errors.AsType[*machineroute.WrongMachineError](err); ok {
 		return &Elsewhere{Machine: wrong.Machine}
 	}
 	if err != nil {
@@ -153,17 +153,17 @@ func (r *Request) finishVisit() {
 	case r.visit.OnReadReplica || op.Machine != operation.OnFabricMachine && op.Machine != operation.OnAnyMachineIfShort:
 		r.visit.Finish(0) // moving the fabric would not move this work
 	case op.Class == operation.Queries || r.StreamsBody:
-		r.visit.Finish(routing.RequestWork + r.service.Monotonic() - r.started)
+		r.visit.Finish(machineroute.RequestWork + r.service.Monotonic() - r.started)
 	default:
-		r.visit.Finish(routing.RequestWork + time.Duration(r.BodyBytes)*workPerByte)
+		r.visit.Finish(machineroute.RequestWork + time.Duration(r.BodyBytes)*workPerByte)
 	}
 }
 
-func (r *Request) routingNeed() routing.Need {
+func (r *Request) routingNeed() machineroute.Need {
 	e := r.Envelope
 	switch r.Operation.Machine {
 	case operation.OnOwner, operation.OnOwnerRecalling:
-		return routing.NeedOwnerCopy
+		return machineroute.NeedOwnerCopy
 	case operation.OnAnyMachineIfShort:
 		if r.Codec != nil { // only a command is cheap to forward after it has run
 			break
@@ -171,10 +171,10 @@ func (r *Request) routingNeed() routing.Need {
 		fallthrough
 	case operation.OnAnyMachine:
 		if r.Transaction == "" && !r.scope.split && e.Durability == "" && !e.Routing.Forwarded && isLocalConsistency(e.Consistency) {
-			return routing.NeedReadable
+			return machineroute.NeedReadable
 		}
 	}
-	return routing.NeedWritable
+	return machineroute.NeedWritable
 }
 
 // canUseReadReplica reports whether a read replica can serve the request's collection or, for a query, the graph definitions and saved queries.

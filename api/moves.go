@@ -5,7 +5,7 @@ import (
 	"sync"
 
 	"github.com/selvedge-db/selvedge/api/lease"
-	"github.com/selvedge-db/selvedge/api/routing"
+	"github.com/selvedge-db/selvedge/api/machineroute"
 	"github.com/selvedge-db/selvedge/stream"
 )
 
@@ -13,17 +13,17 @@ import (
 type fabricLeases struct {
 	service *Service
 	mu      sync.Mutex
-	pulls   map[routing.Fabric][]stream.Holder // consumers that have fetched messages; addPull prunes those whose lease has ended
+	pulls   map[machineroute.Fabric][]stream.Holder // consumers that have fetched messages; addPull prunes those whose lease has ended
 }
 
-func leasesIn(f routing.Fabric) func(lease.Owner) bool {
+func leasesIn(f machineroute.Fabric) func(lease.Owner) bool {
 	return func(o lease.Owner) bool { return o.Tenant == f.Tenant && o.Fabric == f.Name }
 }
 
 func pullEnded(h stream.Holder) bool { return h.Consumer() == nil }
 
 // addPull records which consumers hold the messages. l is nil in a location of one machine, where fabrics cannot move.
-func (l *fabricLeases) addPull(f routing.Fabric, messages []stream.LeasedMessage) {
+func (l *fabricLeases) addPull(f machineroute.Fabric, messages []stream.LeasedMessage) {
 	if l == nil || len(messages) == 0 {
 		return
 	}
@@ -42,16 +42,16 @@ func (l *fabricLeases) addPull(f routing.Fabric, messages []stream.LeasedMessage
 	l.pulls[f] = pulls
 }
 
-// Any implements routing.Leases. It reports whether a client holds a cursor, a transaction or pulled messages in the fabric.
-func (l *fabricLeases) Any(f routing.Fabric) bool {
+// Any implements machineroute.Leases. It reports whether a client holds a cursor, a transaction or pulled messages in the fabric.
+func (l *fabricLeases) Any(f machineroute.Fabric) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.service.cursors.Any(leasesIn(f)) || l.service.transactions.Any(leasesIn(f)) ||
 		slices.ContainsFunc(l.pulls[f], func(h stream.Holder) bool { return !pullEnded(h) })
 }
 
-// Drop implements routing.Leases. It discards the fabric's leases and its cached query state.
-func (l *fabricLeases) Drop(f routing.Fabric) {
+// Drop implements machineroute.Leases. It discards the fabric's leases and its cached query state.
+func (l *fabricLeases) Drop(f machineroute.Fabric) {
 	l.service.cursors.Evict(leasesIn(f))
 	l.service.transactions.Evict(leasesIn(f))
 	l.service.states.drop(f.Tenant, f.Name)

@@ -3,20 +3,20 @@ package api
 import (
 	"context"
 
-	"github.com/selvedge-db/selvedge/api/placed"
+	"github.com/selvedge-db/selvedge/api/regionschema"
 	"github.com/selvedge-db/selvedge/fabric"
 )
 
 // Declarations validates new constraints (Promises), and tracks constraints and indexes until they are ready. A placed collection keeps
 // its rows in geo-partitions (regions) such as "eu". The caller's fabric, their parent, has only its schema, so Declarations asks them.
-type Declarations struct{ regions *placed.Definitions }
+type Declarations struct{ regions *regionschema.Definitions }
 
 func openDeclarations(cfg *Config) Declarations {
-	return Declarations{placed.New(cfg.Regions, cfg.Env.Clock)}
+	return Declarations{regionschema.New(cfg.Regions, cfg.Env.Clock)}
 }
 
-func (Declarations) parent(c *Call) placed.Parent {
-	return placed.Parent{Tenant: c.Tenant, Fabric: c.FabricName}
+func (Declarations) parent(c *Call) regionschema.Parent {
+	return regionschema.Parent{Tenant: c.Tenant, Fabric: c.FabricName}
 }
 
 // Check refuses new constraints that existing documents violate and, in a placed collection, new bounded counters on fields in use.

@@ -6,7 +6,7 @@ import (
 	"slices"
 
 	"github.com/selvedge-db/selvedge/access/policy"
-	"github.com/selvedge-db/selvedge/api/placed"
+	"github.com/selvedge-db/selvedge/api/regionschema"
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/fabric/schema"
 	"github.com/selvedge-db/selvedge/internal/feature"
@@ -73,8 +73,8 @@ func checkReferenceRights(c *Call, d *fabric.Declaration, collection string) err
 type PromisesInfo struct {
 	Strong, Invariants value.Value // in the syntax of requests
 	IsStrong           bool
-	States             []schema.State            // whether each constraint is active
-	Regions            map[string]placed.Promise // only for a geo-partitioned collection; keyed by the names in States
+	States             []schema.State                  // whether each constraint is active
+	Regions            map[string]regionschema.Promise // only for a geo-partitioned collection; keyed by the names in States
 }
 
 func promisesOf(c *fabric.Collection) PromisesInfo {

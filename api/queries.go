@@ -11,9 +11,9 @@ import (
 	"github.com/selvedge-db/selvedge/access/guard"
 	"github.com/selvedge-db/selvedge/access/policy"
 	"github.com/selvedge-db/selvedge/api/membership"
-	"github.com/selvedge-db/selvedge/api/offload"
 	"github.com/selvedge-db/selvedge/api/ratelimit"
-	"github.com/selvedge-db/selvedge/api/scatter"
+	"github.com/selvedge-db/selvedge/api/regionquery"
+	"github.com/selvedge-db/selvedge/api/replicaquery"
 	"github.com/selvedge-db/selvedge/compute/livequery"
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/fabric/reserved"
@@ -32,10 +32,10 @@ type QueryRequest struct {
 	// Retry keeps the last batch, so that a caller who did not get it can ask for it again.
 	Retry   bool
 	Options QueryOptions
-	Unknown []string        // options that nothing reads: Explain warns of them
-	worker  string          // the query worker whose text this is
-	ownBind value.Value     // of a query worker: Bind without its defaults
-	member  *scatter.Member // set for a regional part
+	Unknown []string            // options that nothing reads: Explain warns of them
+	worker  string              // the query worker whose text this is
+	ownBind value.Value         // of a query worker: Bind without its defaults
+	member  *regionquery.Member // set for a regional part
 	export  bool
 }
 
@@ -206,7 +206,7 @@ func (s *Service) QueryTracking(_ context.Context, c *Call) Tracking {
 func (s *Service) SetQueryTracking(_ context.Context, c *Call, t Tracking) (Tracking, error) {
 	if s.Offload == nil {
 		s.queries.SetTracking(c.area(), t)
-	} else if err := s.Offload.Properties.Set(offload.Change{Fabric: c.area(), Tracking: t}); err != nil {
+	} else if err := s.Offload.Properties.Set(replicaquery.Change{Fabric: c.area(), Tracking: t}); err != nil {
 		return t, Wrap(ShuttingDown, err)
 	}
 	return s.queries.Tracking(c.area()), nil

@@ -8,7 +8,7 @@ import (
 
 	"github.com/selvedge-db/selvedge/api/operation"
 	"github.com/selvedge-db/selvedge/api/regional"
-	"github.com/selvedge-db/selvedge/api/scatter"
+	"github.com/selvedge-db/selvedge/api/regionquery"
 	"github.com/selvedge-db/selvedge/fabric/rowset"
 	"github.com/selvedge-db/selvedge/query"
 	"github.com/selvedge-db/selvedge/region"
@@ -24,7 +24,7 @@ type regionQueries struct {
 }
 
 // route decides which regions a query must run in. It returns nil if the query stays in the call's own fabric or region.
-func (q regionQueries) route(ctx context.Context, r query.Request, preferSplit bool) (*scatter.Route, error) {
+func (q regionQueries) route(ctx context.Context, r query.Request, preferSplit bool) (*regionquery.Route, error) {
 	if c := q.call; q.service.Regions == nil || c.Fabric.Scope.Region != "" || c.joined != nil { // a transaction (joined) never fans out
 		return nil, nil
 	}
@@ -35,7 +35,7 @@ func (q regionQueries) route(ctx context.Context, r query.Request, preferSplit b
 	return coordinator.Route(ctx, &r, preferSplit)
 }
 
-func (q regionQueries) coordinator(ttl time.Duration) (*scatter.Coordinator, error) {
+func (q regionQueries) coordinator(ttl time.Duration) (*regionquery.Coordinator, error) {
 	s, c := q.service, q.call
 	listed, err := s.Scopes.list(c.Tenant, c.FabricName)
 	regions := slices.Clone(listed)
@@ -43,7 +43,7 @@ func (q regionQueries) coordinator(ttl time.Duration) (*scatter.Coordinator, err
 		// Act as one of the region's locations only if the reply passes through no location outside it.
 		regions[i].Member = !s.Scopes.leavesRegion(c, regions[i])
 	}
-	return &scatter.Coordinator{
+	return &regionquery.Coordinator{
 		Directory: s.Regions, Tenant: c.Tenant, Fabric: c.FabricName, Regions: regions, SelectedRegion: c.onlyRegion, Clock: s.clock, TTL: ttl,
 		Caller:             func() []byte { return s.Scopes.EncodeCaller(c) },
 		OutsideRegionError: func(info regional.Info) error { return s.Scopes.OutsideError(c, info) },
@@ -93,7 +93,7 @@ func (q regionQueries) withinScope(access func(string, bool) error) func(string,
 }
 
 // prepare rewrites request as one region's subquery, or as the final stage that merges their rows. Only the latter has a Gather.
-func (q regionQueries) prepare(ctx context.Context, r *QueryRequest, request *query.Request) (*scatter.Gather, error) {
+func (q regionQueries) prepare(ctx context.Context, r *QueryRequest, request *query.Request) (*regionquery.Gather, error) {
 	if subquery := r.member; subquery != nil {
 		return nil, subquery.Prepare(ctx, request)
 	}
@@ -118,7 +118,7 @@ func (q regionQueries) prepare(ctx context.Context, r *QueryRequest, request *qu
 	return coordinator.Open(ctx, route.Plan, request)
 }
 
-// maySpeculate reports whether a read replica may try a query; see package offload.
+// maySpeculate reports whether a read replica may try a query; see package replicaquery.
 func (q regionQueries) maySpeculate(ctx context.Context, request query.Request) bool {
 	if !q.involvesRegions() {
 		return true
@@ -129,9 +129,9 @@ func (q regionQueries) maySpeculate(ctx context.Context, request query.Request) 
 
 // explain returns the plan of a query and the regions that it reads, which are nil if it involves none.
 func (q regionQueries) explain(ctx context.Context, request query.Request, all bool) (_ *query.Explanation, _ []string, err error) {
-	var route *scatter.Route
+	var route *regionquery.Route
 	if name := q.call.Fabric.Scope.Region; name != "" {
-		route, request.Access = &scatter.Route{Home: name}, q.withinScope(request.Access)
+		route, request.Access = &regionquery.Route{Home: name}, q.withinScope(request.Access)
 	} else if q.involvesRegions() {
 		if route, err = q.route(ctx, request, false); err != nil {
 			return nil, nil, err
@@ -144,9 +144,9 @@ func (q regionQueries) explain(ctx context.Context, request query.Request, all b
 	return e, nil, err
 }
 
-// answer serves one page of a subquery (the RPC scatter.Method). It builds q.call from the original caller, named in the request.
+// answer serves one page of a subquery (the RPC regionquery.Method). It builds q.call from the original caller, named in the request.
 func (q regionQueries) answer(ctx context.Context, in regional.Inbound) ([]byte, error) {
-	request, bind, err := scatter.DecodeRequest(in.Body)
+	request, bind, err := regionquery.DecodeRequest(in.Body)
 	if err != nil {
 		return nil, err
 	}
@@ -160,12 +160,12 @@ func (q regionQueries) answer(ctx context.Context, in regional.Inbound) ([]byte,
 	if err != nil {
 		return nil, err
 	}
-	subquery := &scatter.Member{Request: request, Region: info.Region, Outsider: q.call.outsider}
+	subquery := &regionquery.Member{Request: request, Region: info.Region, Outsider: q.call.outsider}
 	if err := subquery.Admit(); err != nil { // enforces the region's policy if the reply will leave the region (Outsider)
 		return nil, err
 	}
 	b, err := q.nextPage(ctx, subquery, bind)
-	page := &scatter.Page{Rows: b.Rows, Location: q.service.Scopes.location, Stats: b.Stats, Warnings: b.Warnings}
+	page := &regionquery.Page{Rows: b.Rows, Location: q.service.Scopes.location, Stats: b.Stats, Warnings: b.Warnings}
 	if err = cmp.Or(err, ctx.Err()); b.More && err != nil {
 		_ = q.service.DropCursor(ctx, q.call, b.ID) // it may be gone
 	} else if b.More {
@@ -178,7 +178,7 @@ func (q regionQueries) answer(ctx context.Context, in regional.Inbound) ([]byte,
 }
 
 // nextPage runs or continues a subquery, and charges the tenant and the end user for the time.
-func (q regionQueries) nextPage(ctx context.Context, m *scatter.Member, bind value.Value) (b Batch, err error) {
+func (q regionQueries) nextPage(ctx context.Context, m *regionquery.Member, bind value.Value) (b Batch, err error) {
 	s, c := q.service, q.call
 	permit, err := s.SubjectLimits.admit(ctx, c, 0) // the end user's limits; 0: the location that received the request counts it
 	if err != nil {
@@ -201,7 +201,7 @@ func (q regionQueries) nextPage(ctx context.Context, m *scatter.Member, bind val
 		}
 		return b, err
 	}
-	b, err = s.Query(ctx, c, &QueryRequest{Text: m.Text, Bind: bind, Options: m.Options, BatchSize: scatter.PageRows, TTL: m.TTL, worker: m.Worker, member: m})
+	b, err = s.Query(ctx, c, &QueryRequest{Text: m.Text, Bind: bind, Options: m.Options, BatchSize: regionquery.PageRows, TTL: m.TTL, worker: m.Worker, member: m})
 	if err == nil && c.needsOtherLocations() {
 		err = s.awaitDurability(ctx, c, false)
 	}

@@ -6,10 +6,10 @@ import (
 	"net/http"
 	"time"
 
+	"github.com/selvedge-db/selvedge/api/machineroute"
 	"github.com/selvedge-db/selvedge/api/metering"
 	"github.com/selvedge-db/selvedge/api/operation"
 	"github.com/selvedge-db/selvedge/api/ratelimit"
-	"github.com/selvedge-db/selvedge/api/routing"
 	"github.com/selvedge-db/selvedge/errcode"
 	"github.com/selvedge-db/selvedge/internal/tracing"
 	"github.com/selvedge-db/selvedge/value"
@@ -43,15 +43,15 @@ type Request struct {
 	service       *Service
 	ctx           context.Context // the context passed to Do; it has no deadline if there is a Codec
 	started       time.Duration
-	scope         scopeChoice      // whether the request runs in the fabric itself or in one of its regions
-	permit        ratelimit.Permit // held against the rate limits of the end user or public function
-	hasFeedTicket bool             // the credential is a feed ticket: a short-lived token that only opens change feeds
-	ticketPurpose string           // the feeds that the ticket covers
-	routed        bool             // it was passed to Try, so it may be sent elsewhere
-	visit         routing.Visit    // makes a move of the fabric wait for it
-	tentative     bool             // set by TryWrites: a refusal is not audited, because the gateway then repeats each write alone
-	unfinished    bool             // Do has not returned, so a Close comes from a panic
-	auditedErr    error            // the error of a nested operation whose audit entry covers the whole request
+	scope         scopeChoice        // whether the request runs in the fabric itself or in one of its regions
+	permit        ratelimit.Permit   // held against the rate limits of the end user or public function
+	hasFeedTicket bool               // the credential is a feed ticket: a short-lived token that only opens change feeds
+	ticketPurpose string             // the feeds that the ticket covers
+	routed        bool               // it was passed to Try, so it may be sent elsewhere
+	visit         machineroute.Visit // makes a move of the fabric wait for it
+	tentative     bool               // set by TryWrites: a refusal is not audited, because the gateway then repeats each write alone
+	unfinished    bool               // Do has not returned, so a Close comes from a panic
+	auditedErr    error              // the error of a nested operation whose audit entry covers the whole request
 }
 
 // Verb is the handler of a request. It runs once the caller is authorised and admitted.
@@ -201,7 +201,7 @@ func (r *Request) doWrite(ctx context.Context, id, resource string, tentative bo
 		if err := routes.Sync(ctx); err != nil { // the machine that leads this location may just have revoked a right
 			return Wrap(ShuttingDown, err)
 		}
-		routes.Charge(routing.Fabric{Tenant: r.Call.Tenant, Name: r.Call.FabricName}, routing.RequestWork)
+		routes.Charge(machineroute.Fabric{Tenant: r.Call.Tenant, Name: r.Call.FabricName}, machineroute.RequestWork)
 	}
 	w := &struct { // one allocation for all four
 		request  Request

@@ -6,8 +6,8 @@ import (
 
 	"github.com/selvedge-db/selvedge/access"
 	"github.com/selvedge-db/selvedge/access/policy"
+	"github.com/selvedge-db/selvedge/api/machineroute"
 	"github.com/selvedge-db/selvedge/api/ratelimit"
-	"github.com/selvedge-db/selvedge/api/routing"
 	"github.com/selvedge-db/selvedge/compute/function"
 	"github.com/selvedge-db/selvedge/region"
 )
@@ -19,7 +19,7 @@ func (r *Request) OpenPublic(ctx context.Context, name string) (fn function.Func
 	if err := r.router().choosePublic(); err != nil { // selects the fabric, or one of its regions (geo-partitions)
 		return fn, err
 	}
-	if err := r.enterRoute(routing.NeedWritable); err != nil { // this machine must be the fabric's writer; a handover waits for the request
+	if err := r.enterRoute(machineroute.NeedWritable); err != nil { // this machine must be the fabric's writer; a handover waits for the request
 		return fn, err
 	}
 	if err := route(ctx, s, c, &Envelope{Data: true, Routing: e.Routing, Idempotency: e.Idempotency}); err != nil { // fails if another location must serve it

@@ -9,7 +9,7 @@ import (
 	"strings"
 
 	"github.com/selvedge-db/selvedge/access"
-	"github.com/selvedge-db/selvedge/api/forwarding"
+	"github.com/selvedge-db/selvedge/api/locationroute"
 	"github.com/selvedge-db/selvedge/api/regional"
 	"github.com/selvedge-db/selvedge/api/session"
 	"github.com/selvedge-db/selvedge/fabric"
@@ -22,8 +22,8 @@ import (
 // pass through other locations. A scope is the fabric that a call runs in: the parent or one region.
 type Scopes struct {
 	service  *Service
-	location string              // the name of this location
-	members  *forwarding.Regions // sends requests to the members of regions
+	location string                 // the name of this location
+	members  *locationroute.Regions // sends requests to the members of regions
 }
 
 // parentName returns the name by which clients address a fabric or a region of it.
@@ -232,7 +232,7 @@ func (s *Scopes) open(ctx context.Context, c *Call, name string) (*fabric.Fabric
 }
 
 // Serve lets a gateway answer the requests that are sent to this location's regions.
-func (s *Scopes) Serve(serve func(context.Context, *forwarding.Request) *forwarding.Reply) {
+func (s *Scopes) Serve(serve func(context.Context, *locationroute.Request) *locationroute.Reply) {
 	if s.service.Regions != nil {
 		s.members.Serve(serve)
 		s.service.Regions.Handle(publishMethod, s.servePublish)
@@ -251,7 +251,7 @@ func (s *Scopes) Locate(r *Request, name, key string) (to *Elsewhere, member boo
 		return nil, false, s.OutsideError(c, info)
 	}
 	ref := s.ref(c, name)
-	to = &Elsewhere{Place: InRegion, Members: s.members, Member: forwarding.Destination{Ref: ref, Location: r.scope.location}}
+	to = &Elsewhere{Place: InRegion, Members: s.members, Member: locationroute.Destination{Ref: ref, Location: r.scope.location}}
 	if !info.Member {
 		to.tooLarge = func() error { return s.OutsideError(&Call{Tenant: ref.Tenant, FabricName: ref.Fabric}, info) }
 	}

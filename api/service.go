@@ -12,15 +12,15 @@ import (
 	"github.com/selvedge-db/selvedge/api/audit"
 	"github.com/selvedge-db/selvedge/api/credential"
 	"github.com/selvedge-db/selvedge/api/enduser"
-	"github.com/selvedge-db/selvedge/api/forwarding"
 	"github.com/selvedge-db/selvedge/api/lease"
+	"github.com/selvedge-db/selvedge/api/locationroute"
+	"github.com/selvedge-db/selvedge/api/machineroute"
 	"github.com/selvedge-db/selvedge/api/metering"
-	"github.com/selvedge-db/selvedge/api/offload"
 	"github.com/selvedge-db/selvedge/api/ratelimit"
 	"github.com/selvedge-db/selvedge/api/regional"
 	"github.com/selvedge-db/selvedge/api/regionexport"
-	"github.com/selvedge-db/selvedge/api/routing"
-	"github.com/selvedge-db/selvedge/api/scatter"
+	"github.com/selvedge-db/selvedge/api/regionquery"
+	"github.com/selvedge-db/selvedge/api/replicaquery"
 	"github.com/selvedge-db/selvedge/api/session"
 	"github.com/selvedge-db/selvedge/api/signup"
 	"github.com/selvedge-db/selvedge/api/throttle"
@@ -140,7 +140,7 @@ type Config struct {
 	Views    func(tenant, fabric string) (*matview.Views, error)         // of materialized queries; nil for none
 	Plans    *replication.Plans                                          // of replication, for the trees of locations
 	// Forwarders gives the forwarder of a fabric that was copied to this location, else nil. The field may be nil.
-	Forwarders func(tenant, fabric string) *forwarding.Forwarder
+	Forwarders func(tenant, fabric string) *locationroute.Forwarder
 	Access     *access.Access
 	Queries    *query.Engine
 	Env        env.Env
@@ -164,7 +164,7 @@ type Config struct {
 	// TenantLimits gives the limits of a tenant without a plan, nil for none. It is called for each request. The field may be nil.
 	TenantLimits func(tenant string) *TenantLimits
 	// Routes is nil in a location of one machine.
-	Routes *routing.Table
+	Routes *machineroute.Table
 	// Regions is nil for a service without regions.
 	Regions regional.Directory
 }
@@ -205,7 +205,7 @@ type Service struct {
 	streamUses   streamUses
 	rooms        func(tenant, fabric string) (*presence.Rooms, error)
 	holders      func(tenant, fabric string) ([]Near, error)
-	forwarders   func(tenant, fabric string) *forwarding.Forwarder
+	forwarders   func(tenant, fabric string) *locationroute.Forwarder
 	plans        *replication.Plans
 	live         livequery.Registry
 	maintained   func(tenant, fabric string) (*matview.Views, error)
@@ -222,9 +222,9 @@ type Service struct {
 	PinFabric func(tenant, fabric string) (unpin func())
 	// Sessions has the persistent MQTT sessions, which are listed with the subscriptions of streams.
 	Sessions SessionDirectory
-	Tracer   *tracing.Tracer // nil while tracing is off
-	Routes   *routing.Table  // nil in a location of one machine
-	Offload  *offload.Runner // nil in a location of one machine
+	Tracer   *tracing.Tracer      // nil while tracing is off
+	Routes   *machineroute.Table  // nil in a location of one machine
+	Offload  *replicaquery.Runner // nil in a location of one machine
 }
 
 // New makes a service. Close ends what it keeps between requests.
@@ -240,7 +240,7 @@ func New(cfg Config) *Service {
 	})
 	s.Regions, s.machineLevel = cfg.Regions, cfg.MachineLevel
 	here := cfg.Planet.Local().Name
-	s.Scopes = Scopes{s, here, forwarding.NewRegions(cfg.Regions, here)}
+	s.Scopes = Scopes{s, here, locationroute.NewRegions(cfg.Regions, here)}
 	s.cursors.Location, s.transactions.Location = here, here
 	s.Declarations = openDeclarations(&cfg)
 	s.Exports = regionexport.New(cfg.Regions, here, s.awaitSecondCopy)
@@ -248,17 +248,17 @@ func New(cfg Config) *Service {
 	s.endUsers = newEndUserRegistry(&cfg, s)
 	s.rand, s.delivery, s.Tracer, s.Routes = cfg.Env.Rand, cfg.Delivery, cfg.Tracer, cfg.Routes
 	if s.Routes != nil {
-		s.leases = &fabricLeases{service: s, pulls: map[routing.Fabric][]stream.Holder{}}
+		s.leases = &fabricLeases{service: s, pulls: map[machineroute.Fabric][]stream.Holder{}}
 		s.Routes.SetLeases(s.leases)
 	}
 	if s.Routes != nil && cfg.Queries != nil {
-		s.Offload = offload.New(cfg.Queries, cfg.Env, readableWhenFollowed)
+		s.Offload = replicaquery.New(cfg.Queries, cfg.Env, readableWhenFollowed)
 	}
 	s.tenants = newMeter(s, &cfg)
 	s.SubjectLimits = SubjectLimits{ratelimit.New(s.clock.Monotonic), s.planet}
 	s.audit = s.openAudit(&cfg)
 	if s.Regions != nil {
-		s.Regions.Handle(scatter.Method, regionQueries{service: s}.answer)
+		s.Regions.Handle(regionquery.Method, regionQueries{service: s}.answer)
 	}
 	if s.signUp = openSignUp(s, cfg.SignUp); s.signUp != nil {
 		s.plan = cfg.SignUp.Plan

@@ -4,7 +4,7 @@ import (
 	"cmp"
 	"context"
 
-	"github.com/selvedge-db/selvedge/api/routing"
+	"github.com/selvedge-db/selvedge/api/machineroute"
 	"github.com/selvedge-db/selvedge/api/site"
 )
 
@@ -57,7 +57,7 @@ func (s *Sites) Put(ctx context.Context, c *Call, files map[string][]byte) error
 func (s *Sites) Visit(ctx context.Context, r *Request, a site.Address) (*site.Site, error) {
 	service, c := r.service, r.Call
 	c.Tenant, c.FabricName = cmp.Or(a.Tenant, service.access.Home()), a.Fabric // the default is the operator's tenant
-	if err := r.enterRoute(routing.NeedOwnerCopy); err != nil {                // must run on the location's Raft leader
+	if err := r.enterRoute(machineroute.NeedOwnerCopy); err != nil {           // must run on the location's Raft leader
 		return nil, err
 	}
 	if err := route(ctx, service, c, &Envelope{Data: true, Routing: r.Envelope.Routing}); err != nil { // fails if another location must answer

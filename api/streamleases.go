@@ -4,7 +4,7 @@ import (
 	"context"
 	"time"
 
-	"github.com/selvedge-db/selvedge/api/routing"
+	"github.com/selvedge-db/selvedge/api/machineroute"
 	"github.com/selvedge-db/selvedge/stream"
 )
 
@@ -56,7 +56,7 @@ func (s Consumers) Pull(ctx context.Context, c *Call, r PullRequest) (PullResult
 	} else {
 		result, err = s.pullLocal(ctx, c, ref, request)
 	}
-	s.service.leases.addPull(routing.Fabric{Tenant: c.Tenant, Name: c.FabricName}, result.Messages)
+	s.service.leases.addPull(machineroute.Fabric{Tenant: c.Tenant, Name: c.FabricName}, result.Messages)
 	return PullResult{Lease: result.Lease, Messages: leasedMessages(result.Messages), Global: result.Global, Type: result.Type, Leased: result.Messages}, err
 }
 

@@ -8,8 +8,8 @@ import (
 	"sync"
 
 	"github.com/selvedge-db/selvedge/api"
+	"github.com/selvedge-db/selvedge/api/machineroute"
 	"github.com/selvedge-db/selvedge/api/operation"
-	"github.com/selvedge-db/selvedge/api/routing"
 	"github.com/selvedge-db/selvedge/region"
 )
 
@@ -39,7 +39,7 @@ type Attachment struct {
 // Attach authenticates the session, and pins its fabric on this machine. If another machine runs the fabric, it tunnels the connection
 // there until it ends, and returns ErrTunnelled. It checks no rights. The context must derive from that of the gateway's ServeConn.
 func (s *Session) Attach(ctx context.Context, c Connection) (*Attachment, error) {
-	var f routing.Fabric
+	var f machineroute.Fabric
 	var identifiedBy *Backend // a retry does not hash the password again
 	return s.dispatcher.attach(ctx, &c, s.Deadline, func(b *Backend, fence Fence) (_ *Attachment, err error) {
 		if identifiedBy != b {
@@ -77,7 +77,7 @@ func (d *Dispatcher) attach(ctx context.Context, c *Connection, deadline string,
 		case c.Backend != nil && c.Backend != b:
 			return errMisrouted()
 		case b.Service.Routes.Follower() && !api.IsViaOwner(ctx):
-			return &api.Elsewhere{Machine: routing.Owner}
+			return &api.Elsewhere{Machine: machineroute.Owner}
 		}
 		attachment, err = try(b, fence)
 		return err
@@ -97,15 +97,15 @@ func errMisrouted() error {
 }
 
 // identify authenticates the session to learn its tenant. It neither opens the fabric nor counts a request, and audits only a refusal.
-func (s *Session) identify(ctx context.Context, b *Backend, id string) (routing.Fabric, error) {
+func (s *Session) identify(ctx context.Context, b *Backend, id string) (machineroute.Fabric, error) {
 	op := &operation.Spec{ID: id, Right: operation.Authenticated, Scope: operation.OfNothing, Unmetered: true, Regional: operation.ByHeader}
 	ctx, cancel, err := b.Service.WithDeadline(ctx, op, s.Deadline)
 	if err != nil {
-		return routing.Fabric{}, err
+		return machineroute.Fabric{}, err
 	}
 	defer cancel()
 	if b.Service.Routes.Sync(ctx) != nil {
-		return routing.Fabric{}, errMisrouted()
+		return machineroute.Fabric{}, errMisrouted()
 	}
 	e := s.Envelope
 	e.Fabric, e.Address = cmp.Or(e.Fabric, api.SystemFabric), s.throttledAddress()
@@ -116,14 +116,14 @@ func (s *Session) identify(ctx context.Context, b *Backend, id string) (routing.
 	r := api.Request{Operation: op, Envelope: &e, Call: new(api.Call), Peer: s.Client, NotFoundIsRefusal: true}
 	err = b.Service.Open(ctx, &r)
 	r.Close(err)
-	return routing.Fabric{Tenant: r.Call.Tenant, Name: name}, err
+	return machineroute.Fabric{Tenant: r.Call.Tenant, Name: name}, err
 }
 
 // pin makes a move of a fabric wait for the attachment, or returns an *api.Elsewhere.
-func (b *Backend) pin(f routing.Fabric, blocksMove bool) (*Attachment, error) {
-	visit, unblock := new(routing.Visit), func() {}
+func (b *Backend) pin(f machineroute.Fabric, blocksMove bool) (*Attachment, error) {
+	visit, unblock := new(machineroute.Visit), func() {}
 	if routes := b.Service.Routes; routes != nil {
-		if err := api.EnterRoute(routes, visit, f, routing.NeedWritable); err != nil {
+		if err := api.EnterRoute(routes, visit, f, machineroute.NeedWritable); err != nil {
 			return nil, err
 		}
 		if blocksMove { // while the visit is short, so that a move which has just begun sees it

@@ -5,7 +5,7 @@ import (
 
 	"github.com/selvedge-db/selvedge/api"
 	"github.com/selvedge-db/selvedge/api/credential"
-	"github.com/selvedge-db/selvedge/api/forwarding"
+	"github.com/selvedge-db/selvedge/api/locationroute"
 	"github.com/selvedge-db/selvedge/clock"
 	"github.com/selvedge-db/selvedge/dispatch/command"
 )
@@ -52,7 +52,7 @@ type Remote struct {
 	Token        string // the new session token, or empty
 	Lost         string // see api.Call.LostSeen
 
-	seen  clock.Vector // as in forwarding.Reply
+	seen  clock.Vector // as in locationroute.Reply
 	lease string
 }
 
@@ -84,7 +84,7 @@ func (s *Session) answerer() *Remote {
 	a := &Remote{Tenant: r.Call.Tenant, User: r.Call.Identity.User, Token: string(r.Service().AppendSession(nil, r.Call)),
 		Lost: strings.Join(r.Call.LostSeen(), ", ")}
 	if s.forCopy && (s.Routing.RegionChosen || r.Envelope.Region == "") { // the vector of a region means nothing in its parent
-		var progress forwarding.Reply
+		var progress locationroute.Reply
 		api.Report(r.Call, &progress)
 		a.seen, a.lease = progress.Seen, progress.Lease
 	}

@@ -7,7 +7,7 @@ import (
 	"runtime/debug"
 
 	"github.com/selvedge-db/selvedge/api"
-	"github.com/selvedge-db/selvedge/api/forwarding"
+	"github.com/selvedge-db/selvedge/api/locationroute"
 	"github.com/selvedge-db/selvedge/api/operation"
 	"github.com/selvedge-db/selvedge/api/regional"
 	"github.com/selvedge-db/selvedge/dispatch/command"
@@ -78,20 +78,20 @@ func (d *Dispatcher) Receive(ctx context.Context, message []byte) []byte {
 }
 
 func (b *Backend) receiveForRegion(ctx context.Context, in regional.Inbound) ([]byte, error) {
-	reply := b.receiveFromLocation(ctx, &forwarding.Request{Command: in.Body, Region: in.Region, From: in.From, Outsider: in.Outsider}, false)
+	reply := b.receiveFromLocation(ctx, &locationroute.Request{Command: in.Body, Region: in.Region, From: in.From, Outsider: in.Outsider}, false)
 	if reply == nil {
-		return nil, forwarding.ErrMoving
+		return nil, locationroute.ErrMoving
 	}
 	return reply.Body, nil
 }
 
 // ReceiveForCopy answers the command of a location that is still copying the fabric. It returns nil if the command has not run.
-func (b *Backend) ReceiveForCopy(ctx context.Context, r *forwarding.Request) *forwarding.Reply {
+func (b *Backend) ReceiveForCopy(ctx context.Context, r *locationroute.Request) *locationroute.Reply {
 	return b.receiveFromLocation(ctx, r, true)
 }
 
 // receiveFromLocation takes the sender and the region from the mesh and not from the message, because the region's policy depends on them.
-func (b *Backend) receiveFromLocation(ctx context.Context, r *forwarding.Request, forCopy bool) *forwarding.Reply {
+func (b *Backend) receiveFromLocation(ctx context.Context, r *locationroute.Request, forCopy bool) *locationroute.Reply {
 	if b.open.Err() != nil || b.Starting.Load() {
 		return nil
 	}
@@ -103,15 +103,15 @@ func (b *Backend) receiveFromLocation(ctx context.Context, r *forwarding.Request
 	e.Routing = api.Routing{Forwarded: r.From != b.location, From: r.From, RegionChosen: r.Region != "", Outsider: r.Outsider}
 	head.hops, head.viaOwner, head.forCopy = 0, !forCopy, forCopy
 	message, reply := b.Dispatcher.answer(ctx, &head, decoder)
-	if len(message) > forwarding.MaxReply && e.Routing.Forwarded {
+	if len(message) > locationroute.MaxReply && e.Routing.Forwarded {
 		reply.err = api.ReplyTooLarge(r.Region)
 		if !operation.Find(head.operation).ReadOnly() {
-			reply.err = api.Fail(api.BodyTooLarge, "the reply has more than %d bytes, so it cannot be forwarded; what was asked for was done", forwarding.MaxReply).
+			reply.err = api.Fail(api.BodyTooLarge, "the reply has more than %d bytes, so it cannot be forwarded; what was asked for was done", locationroute.MaxReply).
 				WithTitle("reply too large").WithHelp("Do not repeat a write. Ask for less, or ask a location that stores the data.")
 		}
 		message, _ = reply.encode(nil)
 	}
-	return &forwarding.Reply{Body: message, Seen: reply.seen, Lease: reply.lease}
+	return &locationroute.Reply{Body: message, Seen: reply.seen, Lease: reply.lease}
 }
 
 // answer runs the command that follows a head, and encodes the reply.

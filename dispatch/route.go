@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"github.com/selvedge-db/selvedge/api"
+	"github.com/selvedge-db/selvedge/api/machineroute"
 	"github.com/selvedge-db/selvedge/api/operation"
-	"github.com/selvedge-db/selvedge/api/routing"
 	"github.com/selvedge-db/selvedge/dispatch/command"
 	"github.com/selvedge-db/selvedge/internal/env"
 	"github.com/selvedge-db/selvedge/internal/feature"
@@ -165,7 +165,7 @@ func (d *Dispatcher) tryDraining(ctx context.Context, t *Trip, here Attempt, for
 			return b, err
 		}
 	}
-	return nil, &api.Elsewhere{Machine: routing.Owner}
+	return nil, &api.Elsewhere{Machine: machineroute.Owner}
 }
 
 func (d *Dispatcher) inCharge(ctx context.Context, t *Trip, fence Fence) bool {
@@ -251,7 +251,7 @@ func (d *Dispatcher) tryMachine(ctx context.Context, t *Trip, tried *Backend, ma
 }
 
 // awaitMove returns nil when the fabric has moved or the backend has stopped.
-func (d *Dispatcher) awaitMove(ctx context.Context, t *Trip, b *Backend, f routing.Fabric) error {
+func (d *Dispatcher) awaitMove(ctx context.Context, t *Trip, b *Backend, f machineroute.Fabric) error {
 	limit := d.remaining(t)
 	if t.timeout == 0 {
 		limit += moveTimeout
@@ -288,7 +288,7 @@ func (d *Dispatcher) unreached(last *api.Elsewhere) error {
 	reason := NoOwner
 	if _, single := d.transport.(alone); single {
 		reason = "the request has not begun"
-	} else if last != nil && last.Machine != routing.Owner {
+	} else if last != nil && last.Machine != machineroute.Owner {
 		reason = "machine " + last.Machine + ", which runs the fabric, does not answer"
 	}
 	return api.Fail(api.ShuttingDown, "%s", reason).WithHelp("Nothing was written. Repeat the request, or use another location.")

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/selvedge-db/selvedge/api"
-	"github.com/selvedge-db/selvedge/api/forwarding"
+	"github.com/selvedge-db/selvedge/api/locationroute"
 	"github.com/selvedge-db/selvedge/dispatch/command"
 	"github.com/selvedge-db/selvedge/errcode"
 	"github.com/selvedge-db/selvedge/internal/feature"
@@ -96,7 +96,7 @@ func (s *Session) call(ctx context.Context, to Destination, message []byte) ([]b
 		defer cancel()
 		return to.Peer.Call(ctx, message)
 	}
-	reply, err := SendToLocation(ctx, to.Location, &forwarding.Request{Command: message, ReadOnly: s.trip.Repeatable})
+	reply, err := SendToLocation(ctx, to.Location, &locationroute.Request{Command: message, ReadOnly: s.trip.Repeatable})
 	if err != nil {
 		return nil, err
 	}
@@ -104,7 +104,7 @@ func (s *Session) call(ctx context.Context, to Destination, message []byte) ([]b
 }
 
 // SendToLocation lets a member or a holder answer a command or an opaque request.
-func SendToLocation(ctx context.Context, to *api.Elsewhere, r *forwarding.Request) (*forwarding.Reply, error) {
+func SendToLocation(ctx context.Context, to *api.Elsewhere, r *locationroute.Request) (*locationroute.Reply, error) {
 	reply, err := exchange(ctx, to, r)
 	if err == nil || errors.Is(err, ErrDeclined) {
 		return reply, err
@@ -113,7 +113,7 @@ func SendToLocation(ctx context.Context, to *api.Elsewhere, r *forwarding.Reques
 	return nil, errcode.From(err)
 }
 
-func exchange(ctx context.Context, to *api.Elsewhere, r *forwarding.Request) (*forwarding.Reply, error) {
+func exchange(ctx context.Context, to *api.Elsewhere, r *locationroute.Request) (*locationroute.Reply, error) {
 	if err := to.CheckSize(len(r.Body) + len(r.Command)); err != nil {
 		return nil, err
 	}
@@ -124,23 +124,23 @@ func exchange(ctx context.Context, to *api.Elsewhere, r *forwarding.Request) (*f
 		return to.Members.Send(ctx, to.Member, r)
 	}
 	body, err := to.Members.Call(ctx, to.Member, regionMethod, r.Command)
-	return &forwarding.Reply{Body: body}, err
+	return &locationroute.Reply{Body: body}, err
 }
 
 // sendToHolder sends a request to a location that has the fabric which this one is copying.
-func sendToHolder(ctx context.Context, to *api.Elsewhere, r *forwarding.Request) (*forwarding.Reply, error) {
+func sendToHolder(ctx context.Context, to *api.Elsewhere, r *locationroute.Request) (*locationroute.Reply, error) {
 	reply, err := to.Holders.Forward(ctx, to.Affinity, r)
 	switch {
 	case err == nil:
 		return reply, nil
-	case errors.Is(err, forwarding.ErrLocal): // the copy has finished in the meantime
+	case errors.Is(err, locationroute.ErrLocal): // the copy has finished in the meantime
 		return nil, ErrDeclined
-	case errors.Is(err, forwarding.ErrInDoubt):
+	case errors.Is(err, locationroute.ErrInDoubt):
 		e := api.Wrap(api.DeadlineExceeded, err)
 		e.InDoubt = true
 		return nil, e
 	}
 	e := api.StillCopying(to.Fabric.Name, err.Error())
-	e.InDoubt = errors.Is(err, forwarding.ErrRepeatInDoubt)
+	e.InDoubt = errors.Is(err, locationroute.ErrRepeatInDoubt)
 	return nil, e
 }

@@ -6,8 +6,8 @@ import (
 	"strings"
 
 	"github.com/selvedge-db/selvedge/api"
+	"github.com/selvedge-db/selvedge/api/machineroute"
 	"github.com/selvedge-db/selvedge/api/operation"
-	"github.com/selvedge-db/selvedge/api/routing"
 	"github.com/selvedge-db/selvedge/dispatch/command"
 )
 
@@ -148,7 +148,7 @@ func (s *Session) runHere(ctx context.Context, b *Backend, fence Fence, a *comma
 			return &api.Elsewhere{Machine: machine}
 		}
 		if !s.mayRunOnFollower(ctx, b) {
-			return &api.Elsewhere{Machine: routing.Owner}
+			return &api.Elsewhere{Machine: machineroute.Owner}
 		}
 	}
 	r := s.newAttempt(a)

@@ -9,7 +9,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/selvedge-db/selvedge/api/routing"
+	"github.com/selvedge-db/selvedge/api/machineroute"
 	"github.com/selvedge-db/selvedge/errcode"
 	web_ "github.com/selvedge-db/selvedge/gateway/http"
 	"github.com/selvedge-db/selvedge/internal/env"
@@ -37,7 +37,7 @@ type loadSample struct {
 }
 
 // sampleLoad reads this machine's counters. It skips the fabrics that another machine runs (h.remote).
-func (m MachineConfig) sampleLoad(c env.Clock, routes *routing.Table, fabrics []*hosted) loadSample {
+func (m MachineConfig) sampleLoad(c env.Clock, routes *machineroute.Table, fabrics []*hosted) loadSample {
 	s, requests := loadSample{c.Monotonic(), env.ProcessorTime(), map[string]time.Duration{}}, routes.Load()
 	if m.processorTime != nil {
 		s.Processor = m.processorTime()
@@ -170,12 +170,12 @@ func (b *balancer) Move(ctx context.Context, tenant, fabricName, name string, fo
 	for deadline := n.env.Clock.Monotonic() + moveRetryTimeout; ; {
 		var err error = moveRefusedError("that machine is down, drained or catching up, or runs another version than the owner; see `selvedge machine list`")
 		if to := d.availableFollowers()[name]; to != nil || name == n.cfg.Machine.Name {
-			err = d.move(routing.Fabric{Tenant: tenant, Name: fabricName}, to, force)
+			err = d.move(machineroute.Fabric{Tenant: tenant, Name: fabricName}, to, force)
 		}
 		switch {
 		case err == nil, errors.As(err, new(*errcode.Error)):
 			return err
-		case errors.Is(err, routing.ErrBusy):
+		case errors.Is(err, machineroute.ErrBusy):
 			return errcode.Fail(errcode.Refused, "fabric %q has open transactions, cursors, pulled messages, MQTT wills or long requests", fabricName).WithHelp("Wait for them to end, or end them with force.")
 		case !errors.As(err, new(moveRefusedError)), fabricName == systemID, n.env.Clock.Monotonic() > deadline, env.Sleep(ctx, n.env.Clock, copyPollInterval) != nil:
 			return errcode.Fail(errcode.Refused, "fabric %q cannot move to machine %s: %v", fabricName, name, err)

@@ -7,7 +7,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/selvedge-db/selvedge/api/routing"
+	"github.com/selvedge-db/selvedge/api/machineroute"
 	"github.com/selvedge-db/selvedge/errcode"
 	"github.com/selvedge-db/selvedge/internal/env"
 	"github.com/selvedge-db/selvedge/internal/rpc"
@@ -23,27 +23,27 @@ import (
 // A location of one machine has a nil delegator, whose pins do nothing.
 type delegator struct {
 	node        *Node
-	routes      *routing.Table // which machine gets each fabric's requests
-	balancer    *balancer      // decides which fabrics to move
-	recallSlots chan struct{}  // a semaphore of maxRecalls
-	links       sync.WaitGroup // the running calls of serve
+	routes      *machineroute.Table // which machine gets each fabric's requests
+	balancer    *balancer           // decides which fabrics to move
+	recallSlots chan struct{}       // a semaphore of maxRecalls
+	links       sync.WaitGroup      // the running calls of serve
 	stopping    context.Context
 	stop        context.CancelFunc
 
 	mu               sync.Mutex
-	moved            sync.Cond                 // signals the end of a move
-	followers        map[string]*followerLink  // by machine name
-	delegates        map[routing.Fabric]string // the name of the follower that runs each delegated fabric
-	moving           map[routing.Fabric]bool
-	reconcileSkipped bool                   // tryPin has failed because a fabric was moving
-	pins             map[routing.Fabric]int // the number of pins on each fabric; the zero key pins all fabrics
+	moved            sync.Cond                      // signals the end of a move
+	followers        map[string]*followerLink       // by machine name
+	delegates        map[machineroute.Fabric]string // the name of the follower that runs each delegated fabric
+	moving           map[machineroute.Fabric]bool
+	reconcileSkipped bool                        // tryPin has failed because a fabric was moving
+	pins             map[machineroute.Fabric]int // the number of pins on each fabric; the zero key pins all fabrics
 }
 
 func newDelegator(owner *Node) *delegator {
-	d := &delegator{node: owner, followers: map[string]*followerLink{}, delegates: map[routing.Fabric]string{}, moving: map[routing.Fabric]bool{}, pins: map[routing.Fabric]int{}}
+	d := &delegator{node: owner, followers: map[string]*followerLink{}, delegates: map[machineroute.Fabric]string{}, moving: map[machineroute.Fabric]bool{}, pins: map[machineroute.Fabric]int{}}
 	d.recallSlots, d.moved.L, d.balancer = make(chan struct{}, maxRecalls), &d.mu, &balancer{delegator: d}
 	d.stopping, d.stop = context.WithCancel(context.Background())
-	d.routes = routing.NewTable(routing.Config{Clock: owner.env.Clock, Readable: func(f routing.Fabric) bool {
+	d.routes = machineroute.NewTable(machineroute.Config{Clock: owner.env.Clock, Readable: func(f machineroute.Fabric) bool {
 		h, _ := owner.find(f.Tenant, f.Name)
 		return h != nil && h.fabric.Here() // it is open, and its data is at this location
 	}})
@@ -112,7 +112,7 @@ func (d *delegator) availableFollowers() map[string]*followerLink {
 }
 
 // setRoute sends the requests for a fabric to a follower, or with an empty name to the owner.
-func (d *delegator) setRoute(f routing.Fabric, follower string) {
+func (d *delegator) setRoute(f machineroute.Fabric, follower string) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if d.delegates[f] = follower; follower == "" {
@@ -139,7 +139,7 @@ func (d *delegator) close() {
 }
 
 // withMoveLock calls move when no other move of the fabric is running. h is the open fabric, and pinned says that it must not leave the owner.
-func (d *delegator) withMoveLock(f routing.Fabric, move func(h *hosted, pinned bool) error) error {
+func (d *delegator) withMoveLock(f machineroute.Fabric, move func(h *hosted, pinned bool) error) error {
 	d.mu.Lock()
 	for d.moving[f] {
 		d.moved.Wait()
@@ -149,7 +149,7 @@ func (d *delegator) withMoveLock(f routing.Fabric, move func(h *hosted, pinned b
 		return errcode.Fail(errcode.ShuttingDown, "the owner of the location is changing")
 	}
 	d.moving[f] = true
-	pinned := d.pins[f]+d.pins[routing.Fabric{}] > 0
+	pinned := d.pins[f]+d.pins[machineroute.Fabric{}] > 0
 	d.mu.Unlock()
 	defer func() {
 		d.mu.Lock()
@@ -169,7 +169,7 @@ func (d *delegator) withMoveLock(f routing.Fabric, move func(h *hosted, pinned b
 }
 
 // addPin must be called with d.mu held, and unpin without it.
-func (d *delegator) addPin(f routing.Fabric) (unpin func()) {
+func (d *delegator) addPin(f machineroute.Fabric) (unpin func()) {
 	d.pins[f]++
 	return func() {
 		d.mu.Lock()
@@ -188,7 +188,7 @@ func (d *delegator) pin(tenant, name string) (unpin func()) {
 	if d == nil {
 		return func() {}
 	}
-	f := routing.Fabric{Tenant: tenant, Name: name}
+	f := machineroute.Fabric{Tenant: tenant, Name: name}
 	d.mu.Lock()
 	unpin = d.addPin(f)
 	d.mu.Unlock()
@@ -245,7 +245,7 @@ func (d *delegator) recallAll(from *followerLink) {
 const maxRecalls = 16
 
 // recallIf waits for any running move of a fabric, and then recalls the fabric if wanted returns true.
-func (d *delegator) recallIf(f routing.Fabric, wanted func(*hosted) bool) {
+func (d *delegator) recallIf(f machineroute.Fabric, wanted func(*hosted) bool) {
 	d.recallSlots <- struct{}{}
 	defer func() { <-d.recallSlots }()
 	_ = d.withMoveLock(f, func(h *hosted, _ bool) error { // a forced recall fails only if the location stops

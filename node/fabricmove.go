@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/selvedge-db/selvedge/api"
-	"github.com/selvedge-db/selvedge/api/routing"
+	"github.com/selvedge-db/selvedge/api/machineroute"
 	"github.com/selvedge-db/selvedge/clock"
 	"github.com/selvedge-db/selvedge/cluster/listing"
 	"github.com/selvedge-db/selvedge/fabric"
@@ -30,7 +30,7 @@ import (
 // drainTimeout is how long a move waits for running requests.
 const drainTimeout = 2 * time.Second
 
-func drain(routes *routing.Table, f routing.Fabric, force bool) error {
+func drain(routes *machineroute.Table, f machineroute.Fabric, force bool) error {
 	ctx, cancel := context.WithTimeout(context.Background(), drainTimeout)
 	defer cancel()
 	return routes.Drain(ctx, f, force)
@@ -41,9 +41,9 @@ type moveRefusedError string
 
 func (e moveRefusedError) Error() string { return string(e) }
 
-// move lets a follower run a fabric, or the owner if to is nil. Without force, it fails with routing.ErrBusy if it would abort a
+// move lets a follower run a fabric, or the owner if to is nil. Without force, it fails with machineroute.ErrBusy if it would abort a
 // request.
-func (d *delegator) move(f routing.Fabric, to *followerLink, force bool) error {
+func (d *delegator) move(f machineroute.Fabric, to *followerLink, force bool) error {
 	return d.withMoveLock(f, func(h *hosted, pinned bool) error {
 		switch {
 		case to == nil:
@@ -89,7 +89,7 @@ func (d *delegator) suspend(h *hosted, force bool) error {
 		carried, released := h.remote.release(force)
 		if !released {
 			d.routes.Set(f, h.remote.delegate.name)
-			return routing.ErrBusy
+			return machineroute.ErrBusy
 		}
 		carried.Restore(n.web.service)
 		return d.revoke(h)

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/selvedge-db/selvedge/api"
-	"github.com/selvedge-db/selvedge/api/routing"
+	"github.com/selvedge-db/selvedge/api/machineroute"
 	"github.com/selvedge-db/selvedge/dispatch"
 	"github.com/selvedge-db/selvedge/internal/rpc"
 	"github.com/selvedge-db/selvedge/node/machine"
@@ -48,7 +48,7 @@ func newFollower(cfg Config, s shared, following machine.FollowerConfig, url str
 	n.last = func() { closeFunctions(s.functions) } // runs at the end of Node.Close
 	f.node = n
 	f.fabrics = &followerFabrics{node: n, owner: f.Owner, replica: f.Replica, catchUp: f.readIndex.Do, awaitApplied: f.awaitApplied}
-	n.routes = routing.NewTable(routing.Config{Self: cfg.Machine.Name, Clock: n.env.Clock, Sync: f.readIndex.Do,
+	n.routes = machineroute.NewTable(machineroute.Config{Self: cfg.Machine.Name, Clock: n.env.Clock, Sync: f.readIndex.Do,
 		Readable: f.fabrics.ensureReadable})
 	return f
 }
@@ -257,5 +257,5 @@ type followerPlanet struct {
 
 // MeshState implements api.Mesh.
 func (p followerPlanet) MeshState(tenant, name string) (api.MeshState, error) {
-	return rpc.CallJSON[api.MeshState](p.owner.Context(), p.owner, callMeshState, routing.Fabric{Tenant: tenant, Name: name})
+	return rpc.CallJSON[api.MeshState](p.owner.Context(), p.owner, callMeshState, machineroute.Fabric{Tenant: tenant, Name: name})
 }

@@ -2,7 +2,7 @@ package node
 
 import (
 	"github.com/selvedge-db/selvedge/api"
-	"github.com/selvedge-db/selvedge/api/routing"
+	"github.com/selvedge-db/selvedge/api/machineroute"
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/replication"
 	"github.com/selvedge-db/selvedge/store/replicated"
@@ -19,10 +19,10 @@ import (
 const (
 	callAttach    = "attach"     // attachRequest; attachReply
 	callReadIndex = "read-index" // nothing; the version of the fabric catalog (8 bytes) and the replicated.Commit that a read must wait for
-	callLookUp    = "look-up"    // routing.Fabric; its catalog entry (registration), or null if only the owner can answer for it
+	callLookUp    = "look-up"    // machineroute.Fabric; its catalog entry (registration), or null if only the owner can answer for it
 	callApply     = "apply"      // a batch and the fabric's number (4 bytes); its replicated.Commit
 	callMark      = "mark"       // nothing; runs fabric.Mark, which orders later commits after the applied changes of users and roles
-	callMeshState = "mesh-state" // routing.Fabric; api.MeshState
+	callMeshState = "mesh-state" // machineroute.Fabric; api.MeshState
 	callSendRooms = "send-rooms" // a meshEvent; not a notification, because presence channels (rooms) must know whether it was queued
 	callResign    = "resign"     // nothing; returns when the follower runs no fabric
 )
@@ -57,7 +57,7 @@ type attachReply struct {
 
 // routeChange announces which machine now runs a fabric.
 type routeChange struct {
-	Fabric  routing.Fabric
+	Fabric  machineroute.Fabric
 	Machine string
 }
 

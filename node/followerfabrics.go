@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/selvedge-db/selvedge/api"
-	"github.com/selvedge-db/selvedge/api/routing"
+	"github.com/selvedge-db/selvedge/api/machineroute"
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/internal/rpc"
 	"github.com/selvedge-db/selvedge/store/replicated"
@@ -35,7 +35,7 @@ type followerFabrics struct {
 	awaitApplied   func(replicated.Commit) error // waits until the commit is applied here
 	planetLevel    atomic.Uint32                 // version gate: the newest feature set that all locations support
 	catalogVersion atomic.Uint64                 // the version of the leader's mapping of names to fabrics, as of the last read index
-	confirmedAt    sync.Map                      // routing.Fabric to the catalogVersion at which the leader has last confirmed it
+	confirmedAt    sync.Map                      // machineroute.Fabric to the catalogVersion at which the leader has last confirmed it
 	tokens         sync.Map                      // the id of a delegated fabric to its fencing token (replicated.Token)
 
 	mu           sync.Mutex // held while a fabric is opened or closed
@@ -115,7 +115,7 @@ func (r *remoteRunner) follow(n *Node, reg registration, cfg fabric.Config) (_ *
 
 // ensureReadable reports whether this machine can answer reads of a fabric, and opens the fabric if necessary. A name can be dropped
 // and reused, so it asks the leader again which fabric the name stands for whenever the catalog has changed.
-func (f *followerFabrics) ensureReadable(name routing.Fabric) bool {
+func (f *followerFabrics) ensureReadable(name machineroute.Fabric) bool {
 	if !f.parentReadable(name) { // a geo-partition also needs its parent fabric open here
 		return false
 	}
@@ -181,7 +181,7 @@ func (f *followerFabrics) adopt(ctx context.Context, r adoptRequest) (any, error
 	if offset := time.Duration(n.env.Clock.WallMs()-r.WallMs) * time.Millisecond; offset.Abs() > n.cfg.Limits.ClockOffset+maxTransitTime {
 		return nil, errors.New("its clock differs from the owner's")
 	}
-	name := routing.Fabric{Tenant: reg.Tenant, Name: reg.Name}
+	name := machineroute.Fabric{Tenant: reg.Tenant, Name: reg.Name}
 	if err := cmp.Or(f.catchUp(ctx), drain(n.routes, name, true)); err != nil {
 		return nil, err
 	}
@@ -237,7 +237,7 @@ func (f *followerFabrics) release(_ context.Context, r releaseRequest) (carried 
 		return nil, errNotDelegated
 	}
 	name := h.reg.route()
-	if err := drain(n.routes, name, r.Force); errors.Is(err, routing.ErrBusy) {
+	if err := drain(n.routes, name, r.Force); errors.Is(err, machineroute.ErrBusy) {
 		return nil, nil
 	} else if err != nil {
 		return nil, err

@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"github.com/selvedge-db/selvedge/api"
-	"github.com/selvedge-db/selvedge/api/routing"
+	"github.com/selvedge-db/selvedge/api/machineroute"
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/internal/env"
 	"github.com/selvedge-db/selvedge/internal/rpc"
@@ -48,7 +48,9 @@ func (l *followerLink) registerHandlers() {
 	n := l.node
 	rpc.HandleJSON(l.conn, callAttach, l.attach)
 	rpc.HandleJSON(l.conn, callLookUp, l.readableFabric)
-	rpc.HandleJSON(l.conn, callMeshState, func(_ context.Context, f routing.Fabric) (api.MeshState, error) { return n.MeshState(f.Tenant, f.Name) })
+	rpc.HandleJSON(l.conn, callMeshState, func(_ context.Context, f machineroute.Fabric) (api.MeshState, error) {
+		return n.MeshState(f.Tenant, f.Name)
+	})
 	l.conn.Handle(callReadIndex, l.readIndex)
 	l.conn.Handle(callApply, l.apply)
 	l.conn.Handle(methodRegion, n.regions.serveRelayedCall)
@@ -87,7 +89,7 @@ func (l *followerLink) readIndex(context.Context, []byte) ([]byte, error) {
 }
 
 // readableFabric returns this location's catalog entry for a fabric, or nil if the fabric is missing or still being copied to this location.
-func (l *followerLink) readableFabric(_ context.Context, f routing.Fabric) (*registration, error) {
+func (l *followerLink) readableFabric(_ context.Context, f machineroute.Fabric) (*registration, error) {
 	h, _ := l.node.find(f.Tenant, f.Name)
 	if h == nil || h.registered.Load().Joining || h.isCopying() {
 		return nil, nil

@@ -7,14 +7,14 @@ import (
 	"strings"
 
 	"github.com/selvedge-db/selvedge/api"
-	"github.com/selvedge-db/selvedge/api/forwarding"
+	"github.com/selvedge-db/selvedge/api/locationroute"
 	"github.com/selvedge-db/selvedge/cluster/listing"
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/mesh"
 )
 
 // A location that is added to a fabric accepts requests before it has copied the data, and forwards them to locations that have it
-// (holders); see package forwarding. Requests to the system fabric are not forwarded, because authentication needs a local copy of it.
+// (holders); see package locationroute. Requests to the system fabric are not forwarded, because authentication needs a local copy of it.
 // That fabric also stores the directory: the replicated catalogue of all locations, and of the fabrics that each should hold.
 
 // startForwarding sets up forwarding for the open fabric h. It is called when a copy of the fabric begins, before replication starts.
@@ -30,11 +30,11 @@ func (h *hosted) startForwarding() {
 		f.Restart()
 		return
 	}
-	var router *forwarding.Router
+	var router *locationroute.Router
 	if ref := h.reg.ref(); ref.Region != "" {
 		router = n.regions.routers.Of(ref)
 	}
-	h.forwarder.Store(forwarding.New(forwarding.Config{ID: h.reg.ID, Fabric: h.fabric, System: system.fabric, Clock: n.env.Clock,
+	h.forwarder.Store(locationroute.New(locationroute.Config{ID: h.reg.ID, Fabric: h.fabric, System: system.fabric, Clock: n.env.Clock,
 		Router: router, HasLeft: h.hasLeft,
 		Holders: func() []mesh.Peer { return h.nearestHolders(system.fabric) },
 		Call: func(ctx context.Context, to mesh.Peer, body []byte) ([]byte, error) {
@@ -46,7 +46,7 @@ func (h *hosted) startForwarding() {
 				}
 				to.Address = n.addressOf(m)
 			}
-			return n.transport.CallPooled(ctx, to, forwarding.Method, body)
+			return n.transport.CallPooled(ctx, to, locationroute.Method, body)
 		},
 		Go: func(work func(context.Context)) {
 			if n.ctx.Err() == nil {
@@ -58,8 +58,8 @@ func (h *hosted) startForwarding() {
 
 // forwardersOf returns the lookup of a fabric's forwarder, which is nil if the fabric needs none. The lookup runs on every request, so
 // it first checks the set of fabrics that startForwarding has recorded.
-func forwardersOf(n *Node) func(tenant, name string) *forwarding.Forwarder {
-	return func(tenant, name string) *forwarding.Forwarder {
+func forwardersOf(n *Node) func(tenant, name string) *locationroute.Forwarder {
+	return func(tenant, name string) *locationroute.Forwarder {
 		entry, _ := n.copied.Load(fabricName{tenant, name})
 		h, copied := entry.(*hosted)
 		if !copied || h.forwarder.Load().Idle() {
@@ -87,14 +87,14 @@ func (h *hosted) nearestHolders(system *fabric.Fabric) (out []mesh.Peer) {
 }
 
 // forwardedHandler returns the handler of requests that other locations forward here.
-func forwardedHandler(n *Node) forwarding.Holder {
-	serve := func(ctx context.Context, r *forwarding.Request) *forwarding.Reply {
+func forwardedHandler(n *Node) locationroute.Holder {
+	serve := func(ctx context.Context, r *locationroute.Request) *locationroute.Reply {
 		if r.Command != nil {
 			return n.web.backend.ReceiveForCopy(ctx, r)
 		}
 		return n.web.server.ServeForwarded(ctx, r)
 	}
-	return forwarding.Holder{Serve: serve, Find: func(id string) (replica, system *fabric.Fabric) {
+	return locationroute.Holder{Serve: serve, Find: func(id string) (replica, system *fabric.Fabric) {
 		h := n.fabricByID(id)
 		if h == nil || !n.started.Load() || h.isCopying() {
 			return nil, nil

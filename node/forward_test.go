@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"github.com/selvedge-db/selvedge/api"
-	"github.com/selvedge-db/selvedge/api/forwarding"
+	"github.com/selvedge-db/selvedge/api/locationroute"
 	"github.com/selvedge-db/selvedge/client"
 	"github.com/selvedge-db/selvedge/node"
 )
@@ -120,8 +120,8 @@ func TestNewcomerForwardsUntilItHasTheCopy(t *testing.T) {
 	tok.expectFrom("fra", 200, "/", "PUT", "functions/hello", `{"code":"export default () => 'hello'","public":true}`)
 	tok.expectFrom("fra", 200, "hello", "GET", "web/hello", "", "Authorization", "")
 	tok.expectFrom("tok", 503, "GET /nearest", "GET", "changes?collection=c", "")
-	tok.expectFrom("tok", 503, "bytes cannot be forwarded", "POST", "document/c", strings.Repeat(" ", forwarding.MaxRequest+1))
-	big := fmt.Sprintf(`{"query":"FOR i IN 1..%d RETURN @text","bindVars":{"text":%q}}`, forwarding.MaxReply>>16+1, strings.Repeat("x", 1<<16))
+	tok.expectFrom("tok", 503, "bytes cannot be forwarded", "POST", "document/c", strings.Repeat(" ", locationroute.MaxRequest+1))
+	big := fmt.Sprintf(`{"query":"FOR i IN 1..%d RETURN @text","bindVars":{"text":%q}}`, locationroute.MaxReply>>16+1, strings.Repeat("x", 1<<16))
 	tok.expect(503, "bytes cannot be forwarded", "POST", "export", big)
 
 	tok.to.Deafen("demo", "shop", false) // stops dropping replication traffic, so the copy proceeds

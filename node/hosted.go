@@ -10,8 +10,8 @@ import (
 	"sync/atomic"
 
 	"github.com/selvedge-db/selvedge/api"
-	"github.com/selvedge-db/selvedge/api/forwarding"
-	"github.com/selvedge-db/selvedge/api/routing"
+	"github.com/selvedge-db/selvedge/api/locationroute"
+	"github.com/selvedge-db/selvedge/api/machineroute"
 	"github.com/selvedge-db/selvedge/clock"
 	"github.com/selvedge-db/selvedge/compute/matview"
 	"github.com/selvedge-db/selvedge/compute/presence"
@@ -29,7 +29,9 @@ type named struct {
 	Number           uint32 // in store keys
 }
 
-func (n named) route() routing.Fabric { return routing.Fabric{Tenant: n.Tenant, Name: n.Name} }
+func (n named) route() machineroute.Fabric {
+	return machineroute.Fabric{Tenant: n.Tenant, Name: n.Name}
+}
 
 // hosted is one fabric that lives here: the fabric and what replicates it.
 type hosted struct {
@@ -48,7 +50,7 @@ type hosted struct {
 	joins       sync.Mutex               // one join at a time, at the anchor
 	ready       chan struct{}            // closed when the fabric can serve
 	once        sync.Once
-	forwarder   atomic.Pointer[forwarding.Forwarder] // nil unless the fabric was copied here since the start
+	forwarder   atomic.Pointer[locationroute.Forwarder] // nil unless the fabric was copied here since the start
 	founding    founding
 	rejectedFor atomic.Uint32                        // replication.Reason, when this incarnation must not go on
 	rejection   atomic.Pointer[replication.Rejected] // of a delegated fabric

@@ -27,9 +27,9 @@ import (
 	"github.com/selvedge-db/selvedge/access"
 	"github.com/selvedge-db/selvedge/api"
 	"github.com/selvedge-db/selvedge/api/audit"
-	"github.com/selvedge-db/selvedge/api/forwarding"
+	"github.com/selvedge-db/selvedge/api/locationroute"
+	"github.com/selvedge-db/selvedge/api/machineroute"
 	"github.com/selvedge-db/selvedge/api/operation"
-	"github.com/selvedge-db/selvedge/api/routing"
 	"github.com/selvedge-db/selvedge/compute/matview"
 	"github.com/selvedge-db/selvedge/compute/sandbox"
 	"github.com/selvedge-db/selvedge/fabric"
@@ -111,9 +111,9 @@ type Node struct {
 	transport   *mesh.Transport
 	streams     meshStreams // the transport, or on a follower its way through the owner
 	meshNet     fallbackNet
-	level       uint32         // of features, which all machines of the location have
-	routes      *routing.Table // nil in a location of one machine
-	delegator   *delegator     // nil unless shared.owned is set
+	level       uint32              // of features, which all machines of the location have
+	routes      *machineroute.Table // nil in a location of one machine
+	delegator   *delegator          // nil unless shared.owned is set
 	directory   listingCache
 	regions     *regionDirectory
 	memories    streamMemories
@@ -217,7 +217,7 @@ func newNode(cfg Config, s shared) *Node {
 	n.lifetime.ctx, n.lifetime.stop = context.WithCancel(context.Background())
 	n.failed, n.founder = make(chan error, 1), newFounderCheck(n)
 	n.regions = &regionDirectory{node: n, absent: sync.OnceValue(func() *fabric.Fabric { return emptyFabric(s.env) })}
-	n.regions.routers = forwarding.NewRouters(cfg.Location.Name, s.env.Clock)
+	n.regions.routers = locationroute.NewRouters(cfg.Location.Name, s.env.Clock)
 	subjectService{n.regions, s.env}.register()
 	n.since = n.env.Clock.Monotonic()
 	n.guard = newGuard(n.env.Clock, cfg.Limits.ClockOffset, n.all)

@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/selvedge-db/selvedge/api/forwarding"
+	"github.com/selvedge-db/selvedge/api/locationroute"
 	"github.com/selvedge-db/selvedge/clock"
 	"github.com/selvedge-db/selvedge/cluster"
 	"github.com/selvedge-db/selvedge/fabric/member"
@@ -91,7 +91,7 @@ func (n *Node) answer(ctx context.Context, from, method string, body []byte) ([]
 	case cluster.MethodAnchor: // moves the role of membership coordinator
 		p := &cluster.PassAnchor{}
 		return n.serveProtocol(ctx, body, &p.Request, &p.Request.Fabric, &p.Fabric, p.Next)
-	case forwarding.Method: // a client's request that another location has passed on
+	case locationroute.Method: // a client's request that another location has passed on
 		return forwardedHandler(n).Answer(ctx, from, body)
 	case methodRegion: // a request for a geo-partition of a fabric
 		return n.regions.serveLocationCall(ctx, from, body)

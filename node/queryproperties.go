@@ -4,12 +4,12 @@ import (
 	"context"
 	"encoding/json"
 
-	"github.com/selvedge-db/selvedge/api/offload"
+	"github.com/selvedge-db/selvedge/api/replicaquery"
 	"github.com/selvedge-db/selvedge/internal/rpc"
 )
 
 // These messages keep the query settings equal on a location's leading machine (the owner) and its followers.
-// Both carry an offload.Change. The notification precedes the reply to any later read index, so a follower knows of a change before
+// Both carry an replicaquery.Change. The notification precedes the reply to any later read index, so a follower knows of a change before
 // it answers a later query.
 const (
 	callSetQueryProperties = "queries.set-properties" // to the owner
@@ -17,9 +17,9 @@ const (
 )
 
 // publishQueryProperties sends each change of the settings to a follower until its connection ends. Call it before the connection starts.
-func publishQueryProperties(p *offload.Properties, follower *rpc.Conn) {
-	rpc.HandleJSON(follower, callSetQueryProperties, func(_ context.Context, c offload.Change) (any, error) { return nil, p.Set(c) })
-	context.AfterFunc(follower.Context(), p.Watch(func(c offload.Change) {
+func publishQueryProperties(p *replicaquery.Properties, follower *rpc.Conn) {
+	rpc.HandleJSON(follower, callSetQueryProperties, func(_ context.Context, c replicaquery.Change) (any, error) { return nil, p.Set(c) })
+	context.AfterFunc(follower.Context(), p.Watch(func(c replicaquery.Change) {
 		if body, err := json.Marshal(c); err != nil || follower.Notify(topicQueryProperties, body) != nil {
 			follower.Close()
 		}
@@ -27,13 +27,13 @@ func publishQueryProperties(p *offload.Properties, follower *rpc.Conn) {
 }
 
 // followQueryProperties is the follower's side of publishQueryProperties.
-func followQueryProperties(p *offload.Properties, owner *rpc.Conn) {
-	p.SendToOwner = func(c offload.Change) error {
+func followQueryProperties(p *replicaquery.Properties, owner *rpc.Conn) {
+	p.SendToOwner = func(c replicaquery.Change) error {
 		_, err := rpc.CallJSON[any](owner.Context(), owner, callSetQueryProperties, c)
 		return err
 	}
 	owner.Listen(topicQueryProperties, func(body []byte) {
-		var c offload.Change
+		var c replicaquery.Change
 		if json.Unmarshal(body, &c) != nil {
 			owner.Close()
 			return

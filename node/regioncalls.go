@@ -8,9 +8,9 @@ import (
 	"time"
 
 	"github.com/selvedge-db/selvedge/api"
-	"github.com/selvedge-db/selvedge/api/forwarding"
+	"github.com/selvedge-db/selvedge/api/locationroute"
+	"github.com/selvedge-db/selvedge/api/machineroute"
 	"github.com/selvedge-db/selvedge/api/regional"
-	"github.com/selvedge-db/selvedge/api/routing"
 	"github.com/selvedge-db/selvedge/internal/env"
 	"github.com/selvedge-db/selvedge/node/regioncall"
 )
@@ -22,7 +22,7 @@ import (
 // takes up to three hops:
 //
 //  1. from a follower to its leader (relay, serveRelayedCall);
-//  2. to the leader of the member that a forwarding.Router chooses (route, send, serveLocationCall);
+//  2. to the leader of the member that a locationroute.Router chooses (route, send, serveLocationCall);
 //  3. to the machine there that runs the region (run, runOnMachine), which calls the handler (handle).
 //
 // An attempt that certainly did not execute returns regioncall.Declined, and the next member is tried. A call that was sent but not
@@ -55,7 +55,7 @@ func (d *regionDirectory) CallAt(ctx context.Context, location string, ref regio
 	return c.start(ctx)
 }
 
-// CallKeyed implements forwarding.KeyedDirectory.
+// CallKeyed implements locationroute.KeyedDirectory.
 func (d *regionDirectory) CallKeyed(ctx context.Context, key string, ref regional.Ref, method string, body []byte) ([]byte, error) {
 	c := d.newCall(ref, method, body)
 	c.Key = key
@@ -130,7 +130,7 @@ func (c regionCall) tryEach(ctx context.Context, locations []string) ([]byte, er
 		return nil, api.Fail(api.RegionUnreachable, "creating region %q needs the anchor of fabric %q: %s", c.Region, c.Fabric, strings.Join(reasons, "; ")).
 			WithHelp("Repeat the request when it is back, or choose another with `selvedge location anchor`.")
 	}
-	return nil, forwarding.Unreachable(c.Region, reasons)
+	return nil, locationroute.Unreachable(c.Region, reasons)
 }
 
 // run executes the call in this location. A follower declines it unless it runs the region.
@@ -145,29 +145,29 @@ func (c regionCall) run(ctx context.Context) ([]byte, error) {
 	if n.routes == nil { // the location has a single machine
 		return c.handle(ctx)
 	}
-	name := routing.Fabric{Tenant: c.Tenant, Name: c.ref().FabricName()}
+	name := machineroute.Fabric{Tenant: c.Tenant, Name: c.ref().FabricName()}
 	for n.routes.AwaitMove(ctx, name) == nil {
-		if reply, err := c.runOnMachine(ctx, name); !errors.Is(err, forwarding.ErrMoving) || n.routes.Follower() {
+		if reply, err := c.runOnMachine(ctx, name); !errors.Is(err, locationroute.ErrMoving) || n.routes.Follower() {
 			return reply, err
 		}
 		if env.Sleep(ctx, n.env.Clock, copyPollInterval) != nil || n.ctx.Err() != nil {
 			break
 		}
 	}
-	return nil, forwarding.ErrMoving
+	return nil, locationroute.ErrMoving
 }
 
 // runOnMachine handles the call here, or relays it to the machine that runs the region. A move of the region waits for a call that runs here.
-func (c regionCall) runOnMachine(ctx context.Context, name routing.Fabric) ([]byte, error) {
+func (c regionCall) runOnMachine(ctx context.Context, name machineroute.Fabric) ([]byte, error) {
 	n := c.node
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	// Enter counts the call as in flight until Finish.
-	visit := routing.Visit{Abort: cancel}
-	if n.routes.Enter(&visit, name, routing.NeedWritable) == nil { // this machine runs the region
-		defer visit.Finish(routing.RequestWork)
+	visit := machineroute.Visit{Abort: cancel}
+	if n.routes.Enter(&visit, name, machineroute.NeedWritable) == nil { // this machine runs the region
+		defer visit.Finish(machineroute.RequestWork)
 		if n.routes.Sync(ctx) != nil { // a follower first catches up with the leader
-			return nil, forwarding.ErrMoving
+			return nil, locationroute.ErrMoving
 		}
 		return c.handle(visit.Enclosing(ctx))
 	}
@@ -176,7 +176,7 @@ func (c regionCall) runOnMachine(ctx context.Context, name routing.Fabric) ([]by
 	if runsOnFollower && h.remote.delegate.conn.Context().Err() == nil { // and that follower is still connected
 		return c.relay(ctx, h.remote.delegate.conn)
 	}
-	return nil, forwarding.ErrMoving
+	return nil, locationroute.ErrMoving
 }
 
 // handle calls the registered handler on this machine.

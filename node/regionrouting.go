@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/selvedge-db/selvedge/api"
-	"github.com/selvedge-db/selvedge/api/forwarding"
+	"github.com/selvedge-db/selvedge/api/locationroute"
 	"github.com/selvedge-db/selvedge/api/regional"
 	"github.com/selvedge-db/selvedge/clock"
 	"github.com/selvedge-db/selvedge/fabric/member"
@@ -15,20 +15,20 @@ import (
 	"github.com/selvedge-db/selvedge/node/regioncall"
 )
 
-// This file gives a forwarding.Router what it needs to change the member of a region safely. It runs on leaders, at both ends of a call.
+// This file gives a locationroute.Router what it needs to change the member of a region safely. It runs on leaders, at both ends of a call.
 
 // regionBehindTimeout is how long a member waits for what another has shown to the caller. It is short, so that even a caller with a
 // short deadline learns the reason. The router asks again.
 const regionBehindTimeout = 100 * time.Millisecond
 
-var _ forwarding.KeyedDirectory = (*regionDirectory)(nil)
+var _ locationroute.KeyedDirectory = (*regionDirectory)(nil)
 
-// IsUp implements forwarding.MemberCall. Every location replicates the system fabric, so its replication knows which ones are alive.
+// IsUp implements locationroute.MemberCall. Every location replicates the system fabric, so its replication knows which ones are alive.
 func (c regionCall) IsUp(location string) bool {
 	return c.node.transport.StartOf(location) != 0 || c.node.regions.system.Load().heard()[location]
 }
 
-// RunAt implements forwarding.MemberCall.
+// RunAt implements locationroute.MemberCall.
 func (c regionCall) RunAt(ctx context.Context, location string, after clock.Vector) ([]byte, clock.Vector, error) {
 	c.Key, c.Seen = "", after
 	if location != c.From {
@@ -41,7 +41,7 @@ func (c regionCall) RunAt(ctx context.Context, location string, after clock.Vect
 	return reply, nil, err
 }
 
-// Succeeds implements forwarding.MemberCall.
+// Succeeds implements locationroute.MemberCall.
 func (c regionCall) Succeeds(ctx context.Context, location, former string) bool {
 	c.Method = methodSucceedMember
 	c.System = nil                                                         // the departure may be newer than the call
@@ -62,7 +62,7 @@ func (c regionCall) awaitRegion(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, regionBehindTimeout)
 	defer cancel()
 	if h.fabric.Await(ctx, c.Seen) != nil {
-		return forwarding.ErrBehind
+		return locationroute.ErrBehind
 	}
 	return nil
 }

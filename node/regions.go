@@ -11,9 +11,9 @@ import (
 	"time"
 
 	"github.com/selvedge-db/selvedge/api"
-	"github.com/selvedge-db/selvedge/api/forwarding"
+	"github.com/selvedge-db/selvedge/api/locationroute"
+	"github.com/selvedge-db/selvedge/api/machineroute"
 	"github.com/selvedge-db/selvedge/api/regional"
-	"github.com/selvedge-db/selvedge/api/routing"
 	"github.com/selvedge-db/selvedge/clock"
 	"github.com/selvedge-db/selvedge/cluster/listing"
 	"github.com/selvedge-db/selvedge/fabric"
@@ -45,7 +45,7 @@ type regionDirectory struct {
 	// absent returns an empty stand-in for a parent that this machine does not have yet.
 	absent func() *fabric.Fabric
 	// routers choose the members for the calls of all machines. Only those of the leader are used.
-	routers *forwarding.Routers
+	routers *locationroute.Routers
 }
 
 // regionCatalog is an immutable snapshot of the regions in the directory.
@@ -311,7 +311,7 @@ func (d *regionDirectory) awaitCopy(ctx context.Context, ref regional.Ref) (*hos
 		// A location can have several machines: one leads, and the others follow its replicas.
 		if f := n.shared.follower; f != nil {
 			// A follower opens the region on demand.
-			f.fabrics.tryFollow(ctx, routing.Fabric{Tenant: r.Tenant, Name: r.Name})
+			f.fabrics.tryFollow(ctx, machineroute.Fabric{Tenant: r.Tenant, Name: r.Name})
 		} else if h == nil && attempt == 0 {
 			// The leader wakes the background loop that joins the fabrics listed for this location.
 			n.nudge()

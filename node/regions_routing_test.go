@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/selvedge-db/selvedge/access/issuer/issuertest"
-	"github.com/selvedge-db/selvedge/api/forwarding"
+	"github.com/selvedge-db/selvedge/api/locationroute"
 	"github.com/selvedge-db/selvedge/client"
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/fabric/reserved"
@@ -109,8 +109,8 @@ func (f routedFabric) checkRefusals() {
 	regionFabric{f.t, f.planet, "routing.eu"}.expectStatus(404, "fra", "GET", "/document/people/eu:ana", "")
 
 	// A location that still knows an older policy sends the request, and the member refuses it.
-	reply, err := forwarding.NewRegions(f.directory("fra"), "fra").Send(within(f.t), forwarding.Destination{Ref: f.ref("us")},
-		&forwarding.Request{Method: "GET", Target: "/_fabric/routing/_api/document/people/us:bob", Header: http.Header{"Authorization": {"apikey " + key}}})
+	reply, err := locationroute.NewRegions(f.directory("fra"), "fra").Send(within(f.t), locationroute.Destination{Ref: f.ref("us")},
+		&locationroute.Request{Method: "GET", Target: "/_fabric/routing/_api/document/people/us:bob", Header: http.Header{"Authorization": {"apikey " + key}}})
 	if f.must(err); reply.Status != 421 {
 		f.t.Errorf("the region served a request from a location outside it: %s", reply.Body)
 	}

@@ -6,7 +6,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/selvedge-db/selvedge/api/routing"
+	"github.com/selvedge-db/selvedge/api/machineroute"
 	"github.com/selvedge-db/selvedge/cluster/listing"
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/fabric/regionschema"
@@ -135,14 +135,14 @@ func parentsFirst(regs []registration) []registration {
 
 // parentReadable opens the parent of a region on a follower, and reports whether it can be read. It returns true for fabrics that
 // are not regions.
-func (f *followerFabrics) parentReadable(name routing.Fabric) bool {
+func (f *followerFabrics) parentReadable(name machineroute.Fabric) bool {
 	ref := refOf(name.Tenant, name.Name)
-	return ref.Region == "" || f.ensureReadable(routing.Fabric{Tenant: ref.Tenant, Name: ref.Fabric})
+	return ref.Region == "" || f.ensureReadable(machineroute.Fabric{Tenant: ref.Tenant, Name: ref.Fabric})
 }
 
 // tryFollow opens a read-only replica of a fabric, but stops waiting when ctx ends. That avoids a deadlock: opening needs f.mu,
 // which f.release holds while it waits for a fabric's background services to stop, and the caller may be one of them.
-func (f *followerFabrics) tryFollow(ctx context.Context, name routing.Fabric) {
+func (f *followerFabrics) tryFollow(ctx context.Context, name machineroute.Fabric) {
 	done := make(chan struct{})
 	go func() { // it ends with the connection to the leader
 		defer close(done)

@@ -7,7 +7,7 @@ import (
 	"sync"
 
 	"github.com/selvedge-db/selvedge/api"
-	"github.com/selvedge-db/selvedge/api/forwarding"
+	"github.com/selvedge-db/selvedge/api/locationroute"
 	"github.com/selvedge-db/selvedge/clock"
 	"github.com/selvedge-db/selvedge/fabric/member"
 	"github.com/selvedge-db/selvedge/internal/env"
@@ -169,5 +169,5 @@ func (c regionCall) admit(ctx context.Context) error {
 			break
 		}
 	}
-	return forwarding.Lagging(c.From)
+	return locationroute.Lagging(c.From)
 }

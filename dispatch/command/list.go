@@ -6,7 +6,7 @@ import (
 	"errors"
 
 	"github.com/selvedge-db/selvedge/api"
-	"github.com/selvedge-db/selvedge/api/forwarding"
+	"github.com/selvedge-db/selvedge/api/locationroute"
 )
 
 // A page ends with the row that reaches one of these bounds. Points and messages have no key after which a second page could begin,
@@ -14,7 +14,7 @@ import (
 const (
 	maxPageRows         = 10_000
 	maxPageBytes        = 4 << 20
-	maxKeylessPageBytes = forwarding.MaxReply
+	maxKeylessPageBytes = locationroute.MaxReply
 )
 
 // Range selects rows by the order of their keys. A negative Limit means all.

@@ -12,8 +12,8 @@ import (
 
 	"github.com/selvedge-db/selvedge/api"
 	"github.com/selvedge-db/selvedge/api/credential"
+	"github.com/selvedge-db/selvedge/api/machineroute"
 	"github.com/selvedge-db/selvedge/api/regional"
-	"github.com/selvedge-db/selvedge/api/routing"
 	"github.com/selvedge-db/selvedge/dispatch/command"
 	"github.com/selvedge-db/selvedge/gateway/http/peer"
 	"github.com/selvedge-db/selvedge/internal/feature"
@@ -72,7 +72,7 @@ func TestOpaqueRequestToAFrozenOwnerMeetsItsDeadline(t *testing.T) {
 	t.Parallel()
 	w := newMachinesWorld(t)
 	near, far := net.Pipe()
-	w.machines[routing.Owner].proxy = peer.NewProxy(func(context.Context) (net.Conn, error) { return near, nil })
+	w.machines[machineroute.Owner].proxy = peer.NewProxy(func(context.Context) (net.Conn, error) { return near, nil })
 	rescue := time.AfterFunc(30*time.Second, func() { _ = far.Close() })
 	got := w.sendUnchecked("POST", base+"/collection", `{"name":"c"}`, deadlineHeader, "700ms")
 	if !rescue.Stop() {

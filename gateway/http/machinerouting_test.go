@@ -13,8 +13,8 @@ import (
 	"time"
 
 	"github.com/selvedge-db/selvedge/api"
-	"github.com/selvedge-db/selvedge/api/forwarding"
-	"github.com/selvedge-db/selvedge/api/routing"
+	"github.com/selvedge-db/selvedge/api/locationroute"
+	"github.com/selvedge-db/selvedge/api/machineroute"
 	"github.com/selvedge-db/selvedge/gateway/http/peer"
 )
 
@@ -45,7 +45,7 @@ func TestWhichMachineAnswers(t *testing.T) {
 	w.deploy("hello", `export default () => 1`, `,"public":true`)
 	session := w.call("POST", base+"/document/c", `{"_key":"a"}`).header.Get(sessionHeader)
 	const wrongPassword = "Basic cm9vdDp4"
-	for _, runner := range []string{routing.Owner, "b", "c"} {
+	for _, runner := range []string{machineroute.Owner, "b", "c"} {
 		w.moveFabric(runner, true)
 		w.expectAnsweredBy("c", 200, "GET", "/document/c/a", "", sessionHeader, session)
 		w.expectAnsweredBy("c", 404, "GET", "/document/c/b", "", "Selvedge-Consistency", "eventual")
@@ -60,14 +60,14 @@ func TestWhichMachineAnswers(t *testing.T) {
 		for _, collection := range []string{"bank", "fast", "agreed", "missing"} {
 			w.expectAnsweredBy(runner, 404, "GET", "/document/"+collection+"/a", "")
 		}
-		w.expectAnsweredBy(routing.Owner, 200, "GET", "/database/current", "")
-		w.expectAnsweredBy(routing.Owner, 401, "GET", "/document/c/a", "", "Authorization", "apikey demo.root.wrong")
-		w.expectAnsweredBy(routing.Owner, 401, "GET", "/document/c/a", "", "Authorization", wrongPassword)
-		w.expectAnsweredBy(routing.Owner, 401, "GET", "/changes?ticket=wrong", "")
-		w.expectAnsweredBy(routing.Owner, 404, "GET", "/document/c/a", "", "Authorization", "apikey other.root.secret")
+		w.expectAnsweredBy(machineroute.Owner, 200, "GET", "/database/current", "")
+		w.expectAnsweredBy(machineroute.Owner, 401, "GET", "/document/c/a", "", "Authorization", "apikey demo.root.wrong")
+		w.expectAnsweredBy(machineroute.Owner, 401, "GET", "/document/c/a", "", "Authorization", wrongPassword)
+		w.expectAnsweredBy(machineroute.Owner, 401, "GET", "/changes?ticket=wrong", "")
+		w.expectAnsweredBy(machineroute.Owner, 404, "GET", "/document/c/a", "", "Authorization", "apikey other.root.secret")
 	}
 	w.machines["c"].cutOff.Store(true)
-	w.expectAnsweredBy(routing.Owner, 200, "GET", "/document/c/a", "")
+	w.expectAnsweredBy(machineroute.Owner, 200, "GET", "/document/c/a", "")
 }
 
 func (w *machinesWorld) openTransaction() string {
@@ -78,7 +78,7 @@ func TestRequestsWithoutAConnectionReachTheDelegate(t *testing.T) {
 	t.Parallel()
 	w := newMachinesWorld(t)
 	w.moveFabric("b", false)
-	owner := w.machines[routing.Owner].server
+	owner := w.machines[machineroute.Owner].server
 	w.server = owner
 	w.good(200, "POST", base+"/collection", `{"name":"c"}`)
 	w.good(200, "POST", base+"/collection", `{"name":"here","isLocal":true}`)
@@ -94,10 +94,10 @@ func TestRequestsWithoutAConnectionReachTheDelegate(t *testing.T) {
 	owner.ServeHTTP(accepted, hr)
 	job := accepted.Header().Get(asyncIDHeader)
 	owner.jobs.Wait()
-	w.expectAnsweredBy(routing.Owner, 202, "PUT", "/job/"+job, "")
+	w.expectAnsweredBy(machineroute.Owner, 202, "PUT", "/job/"+job, "")
 
-	relayed := func(method, path, body string) *forwarding.Reply {
-		return owner.ServeForwarded(t.Context(), &forwarding.Request{Method: method, Target: base + path, Host: "syd.example", Body: []byte(body),
+	relayed := func(method, path, body string) *locationroute.Reply {
+		return owner.ServeForwarded(t.Context(), &locationroute.Request{Method: method, Target: base + path, Host: "syd.example", Body: []byte(body),
 			Header: http.Header{"Authorization": {"apikey " + rootKey}}})
 	}
 	// The reply to a forwarded request names the open transaction (Lease), and carries a version vector (Seen).
@@ -135,7 +135,7 @@ func TestMovesFailNoShortRequest(t *testing.T) {
 	}
 	for i := range 12 {
 		write()
-		w.moveFabric([]string{"b", "c", routing.Owner}[i%3], false)
+		w.moveFabric([]string{"b", "c", machineroute.Owner}[i%3], false)
 	}
 	done.Store(true)
 	writers.Wait()
@@ -151,7 +151,7 @@ func TestFabricMoveWithOpenClientState(t *testing.T) {
 	w := newMachinesWorld(t)
 	w.moveFabric("b", false)
 	wantBusy := func(with string) {
-		if err := w.machines["b"].routes.Drain(t.Context(), worldFabric, false); !errors.Is(err, routing.ErrBusy) {
+		if err := w.machines["b"].routes.Drain(t.Context(), worldFabric, false); !errors.Is(err, machineroute.ErrBusy) {
 			t.Fatalf("a drain with %s: %v", with, err)
 		}
 	}
@@ -188,7 +188,7 @@ func TestRequestsThatWaitDuringAMove(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		w := limitedWorld(t, api.Limits{})
-		routes := routing.NewTable(routing.Config{Clock: w.config.Env.Clock})
+		routes := machineroute.NewTable(machineroute.Config{Clock: w.config.Env.Clock})
 		w.server.service.Routes = routes
 		w.good(202, "POST", base+"/streams/s", "")
 		var requests sync.WaitGroup
@@ -214,7 +214,7 @@ func TestRequestsThatWaitDuringAMove(t *testing.T) {
 		if asCommand.status != http.StatusServiceUnavailable || !strings.Contains(string(asCommand.body), "has written nothing") {
 			t.Errorf("the command got %s", asCommand.body)
 		}
-		time.AfterFunc(10*time.Second, func() { routes.Set(worldFabric, routing.Owner) })
+		time.AfterFunc(10*time.Second, func() { routes.Set(worldFabric, machineroute.Owner) })
 		w.good(504, "POST", base+"/collection", `{"name":"c"}`, "Selvedge-Deadline", "1s")
 		w.good(200, "POST", base+"/collection", `{"name":"c"}`) // the default deadline begins after the move
 	})

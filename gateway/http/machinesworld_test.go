@@ -14,7 +14,7 @@ import (
 	"time"
 
 	"github.com/selvedge-db/selvedge/api"
-	"github.com/selvedge-db/selvedge/api/routing"
+	"github.com/selvedge-db/selvedge/api/machineroute"
 	"github.com/selvedge-db/selvedge/dispatch"
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/fabric/fabrictest"
@@ -27,7 +27,7 @@ import (
 var matrixDelegated = flag.Bool("matrix.delegated", false, "in TestReadMatrixAtAFollower, the other follower runs the fabric")
 
 // worldFabric is the fabric that moves between machines. Unlike a real node, these tests let any machine run _system.
-var worldFabric = routing.Fabric{Tenant: "demo", Name: "_system"}
+var worldFabric = machineroute.Fabric{Tenant: "demo", Name: "_system"}
 
 // machinesWorld is a test location of three machines, each with its own Service: the owner (leader) and the followers b and c.
 // One of them runs the fabric, and the others can only read it. Requests go to c.
@@ -44,7 +44,7 @@ type testMachine struct {
 	name     string
 	location *machinesWorld
 	server   *Server
-	routes   *routing.Table
+	routes   *machineroute.Table
 	proxy    *peer.Proxy // to this machine
 	cutOff   atomic.Bool // the machine cannot reach the owner
 }
@@ -57,22 +57,22 @@ func newMachinesWorld(t *testing.T) *machinesWorld {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { _ = w.followed.Close() })
-	for _, name := range []string{routing.Owner, "b", "c"} {
+	for _, name := range []string{machineroute.Owner, "b", "c"} {
 		w.machines[name] = w.startMachine(name)
 	}
-	w.server, w.owner = w.machines["c"].server, w.machines[routing.Owner].server
-	w.runner.Store(w.machines[routing.Owner])
+	w.server, w.owner = w.machines["c"].server, w.machines[machineroute.Owner].server
+	w.runner.Store(w.machines[machineroute.Owner])
 	return w
 }
 
 func (w *machinesWorld) startMachine(name string) *testMachine {
 	m, cfg := &testMachine{Planet: w.world, name: name, location: w}, w.config
-	m.routes = routing.NewTable(routing.Config{Self: name, Clock: cfg.Env.Clock, Sync: m.sync, Readable: func(f routing.Fabric) bool { return f == worldFabric }})
+	m.routes = machineroute.NewTable(machineroute.Config{Self: name, Clock: cfg.Env.Clock, Sync: m.sync, Readable: func(f machineroute.Fabric) bool { return f == worldFabric }})
 	cfg.Planet, cfg.Routes, cfg.Queries = m, m.routes, engine.New(engine.Config{Clock: cfg.Env.Clock, Random: cfg.Env.Rand, Limits: engine.Limits{SlowAfter: time.Hour}})
 	service := api.New(cfg)
 	service.Offload.Budget = time.Minute // so that a stall does not change which machine answers
-	if name != routing.Owner {
-		owner := &w.machines[routing.Owner].server.service.Offload.Properties
+	if name != machineroute.Owner {
+		owner := &w.machines[machineroute.Owner].server.service.Offload.Properties
 		service.Offload.Properties.SendToOwner = owner.Set
 		owner.Watch(service.Offload.Properties.Apply)
 	}
@@ -101,7 +101,7 @@ func (m *testMachine) sync(context.Context) error {
 }
 
 func (m *testMachine) Fabric(tenant, name string) (*fabric.Fabric, error) {
-	if (routing.Fabric{Tenant: tenant, Name: name}) == worldFabric && m.location.runner.Load() != m {
+	if (machineroute.Fabric{Tenant: tenant, Name: name}) == worldFabric && m.location.runner.Load() != m {
 		return m.location.followed, nil
 	}
 	return m.Planet.Fabric(tenant, name)
@@ -136,7 +136,7 @@ func (m *testMachine) Call(ctx context.Context, message []byte) ([]byte, error) 
 // moveFabric hands the fabric to the named machine as a node does: it drains requests, transfers in-memory state and announces the new route.
 func (w *machinesWorld) moveFabric(name string, force bool) {
 	w.t.Helper()
-	owner, from, to := w.machines[routing.Owner], w.runner.Load(), w.machines[name]
+	owner, from, to := w.machines[machineroute.Owner], w.runner.Load(), w.machines[name]
 	for _, m := range []*testMachine{owner, from, to} {
 		if err := m.routes.Drain(w.t.Context(), worldFabric, force); err != nil {
 			w.t.Fatal(err)

@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/selvedge-db/selvedge/api/forwarding"
+	"github.com/selvedge-db/selvedge/api/locationroute"
 	"github.com/selvedge-db/selvedge/internal/env"
 	"github.com/selvedge-db/selvedge/region"
 )
@@ -98,8 +98,8 @@ func (c *fastClock) Monotonic() time.Duration { return time.Duration(c.hours.Add
 func TestCopyingLocationRelaysNoRegionalRequest(t *testing.T) {
 	t.Parallel()
 	w := newRegionWorld(t)
-	copying := forwarding.New(forwarding.Config{Clock: &fastClock{Clock: env.RealClock()}})
-	w.config.Forwarders = func(_, _ string) *forwarding.Forwarder { return copying }
+	copying := locationroute.New(locationroute.Config{Clock: &fastClock{Clock: env.RealClock()}})
+	w.config.Forwarders = func(_, _ string) *locationroute.Forwarder { return copying }
 	w.server = w.startServer("tok")
 	w.policies.Store("eu", region.Refuse)
 	w.expectReply("allows no forwarding", `POST /document/people {"region":"eu"}`)

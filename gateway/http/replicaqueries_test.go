@@ -9,8 +9,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/selvedge-db/selvedge/api/machineroute"
 	"github.com/selvedge-db/selvedge/api/metering"
-	"github.com/selvedge-db/selvedge/api/routing"
 )
 
 // queryCounts holds the query metrics of one machine.
@@ -54,10 +54,10 @@ func (w *machinesWorld) expectQueryAt(machine, want, text, options string, heade
 	}
 }
 
-// The fabric runs on the leader (routing.Owner) or on machine b. The follower c answers simple reads itself, and forwards other queries.
+// The fabric runs on the leader (machineroute.Owner) or on machine b. The follower c answers simple reads itself, and forwards other queries.
 func TestWhichMachineAnswersAQuery(t *testing.T) {
 	t.Parallel()
-	for _, runner := range []string{routing.Owner, "b"} {
+	for _, runner := range []string{machineroute.Owner, "b"} {
 		w := newMachinesWorld(t)
 		w.settles.Store(true) // durable writes count as replicated everywhere
 		w.moveFabric(runner, false)
@@ -102,7 +102,7 @@ func TestFollowerQueryPlansTrackSchemaChanges(t *testing.T) {
 	t.Parallel()
 	w := newMachinesWorld(t)
 	const text = "FOR d IN c FILTER d.n == 7 RETURN d.n"
-	for _, runner := range []string{"b", "c", routing.Owner} {
+	for _, runner := range []string{"b", "c", machineroute.Owner} {
 		w.good(200, "POST", base+"/collection", `{"name":"c"}`)
 		w.expectQueryAt("c", `"result":[]`, text, "")
 		w.good(202, "POST", base+"/document/c", `[{"n":7},{"n":8},{"n":9}]`)
@@ -118,7 +118,7 @@ func TestFollowerQueryPlansTrackSchemaChanges(t *testing.T) {
 	w.good(200, "POST", base+"/collection", `{"name":"c"}`)
 	w.expectQueryAt("c", `"result":[]`, text, "")
 	w.good(200, "PUT", base+"/collection/c/properties", `{"allowAsync":true}`)
-	w.expectQueryAt(routing.Owner, `"result":[]`, text, "")
+	w.expectQueryAt(machineroute.Owner, `"result":[]`, text, "")
 }
 
 func TestQueriesOfAFollowerAreListedAndKilled(t *testing.T) {
@@ -169,7 +169,7 @@ func TestMovesFailNoQuery(t *testing.T) {
 	}
 	for i := range 12 {
 		writeAndRead()
-		w.moveFabric([]string{"b", "c", routing.Owner}[i%3], false)
+		w.moveFabric([]string{"b", "c", machineroute.Owner}[i%3], false)
 	}
 	done.Store(true)
 	clients.Wait()

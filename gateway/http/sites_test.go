@@ -7,8 +7,8 @@ import (
 
 	"github.com/selvedge-db/selvedge/access"
 	"github.com/selvedge-db/selvedge/api"
+	"github.com/selvedge-db/selvedge/api/machineroute"
 	"github.com/selvedge-db/selvedge/api/metering"
-	"github.com/selvedge-db/selvedge/api/routing"
 	"github.com/selvedge-db/selvedge/value"
 )
 
@@ -78,7 +78,7 @@ func TestSiteHostServesOnlyItsFiles(t *testing.T) {
 func TestSiteIsMeteredOnEveryMachine(t *testing.T) {
 	t.Parallel()
 	w := newMachinesWorld(t)
-	meter, _ := w.machines[routing.Owner].server.service.Accounting()
+	meter, _ := w.machines[machineroute.Owner].server.service.Accounting()
 	sent := func() (bytes uint64) {
 		meter.Each(func(t *metering.Tenant) { bytes += t.Used().Out })
 		return bytes

@@ -19,12 +19,12 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/selvedge-db/selvedge/api"
-	"github.com/selvedge-db/selvedge/api/routing"
+	"github.com/selvedge-db/selvedge/api/machineroute"
 	"github.com/selvedge-db/selvedge/dispatch"
 	"github.com/selvedge-db/selvedge/internal/env"
 )
 
-var brokerFabric = routing.Fabric{Tenant: "demo", Name: "_system"}
+var brokerFabric = machineroute.Fabric{Tenant: "demo", Name: "_system"}
 
 // delegate fakes machine "b" of a location with several machines. It runs the fabric in place of the leader (the owner), so the
 // broker forwards its clients there.
@@ -32,7 +32,7 @@ type delegate struct {
 	dispatch.Peer
 	owner                  *testMachine
 	server                 *Server
-	routes                 *routing.Table
+	routes                 *machineroute.Table
 	forwarded              atomic.Int32
 	unreachable, ownerLost atomic.Bool
 }
@@ -88,8 +88,8 @@ func (d *delegate) sync(context.Context) error {
 // addDelegate makes the broker the owner of a location in which a second machine runs the fabric.
 func addDelegate(b *broker) *delegate {
 	d := &delegate{}
-	d.routes = routing.NewTable(routing.Config{Self: "b", Clock: env.RealClock(), Sync: d.sync})
-	b.service.Routes = routing.NewTable(routing.Config{Clock: env.RealClock()})
+	d.routes = machineroute.NewTable(machineroute.Config{Self: "b", Clock: env.RealClock(), Sync: d.sync})
+	b.service.Routes = machineroute.NewTable(machineroute.Config{Clock: env.RealClock()})
 	service := api.New(api.Config{Planet: b, Access: b.access, Env: env.Real(), Routes: d.routes})
 	d.owner = newTestMachine(b.t, b.service, d)
 	b.server, d.server = d.owner.server, newTestMachine(b.t, service, d).server
@@ -136,7 +136,7 @@ func TestRouteRefusesWithoutTheFabric(t *testing.T) {
 		p = b.openPeer(level)
 		p.send(h.raw())
 		synctest.Wait()
-		b.service.Routes.Set(brokerFabric, routing.Owner)
+		b.service.Routes.Set(brokerFabric, machineroute.Owner)
 		time.Sleep(time.Second)
 		p.expect("CONNACK 00")
 	})
@@ -208,7 +208,7 @@ func TestRouteMoveEndsConnectionsAndWills(t *testing.T) {
 		connected, began := b.mustHandshake(h), time.Now()
 
 		must(t, b.service.Routes.Drain(t.Context(), brokerFabric, false))
-		if err := d.routes.Drain(t.Context(), brokerFabric, false); err != routing.ErrBusy {
+		if err := d.routes.Drain(t.Context(), brokerFabric, false); err != machineroute.ErrBusy {
 			t.Fatalf("a move that is not forced must not publish wills: %v", err)
 		}
 		must(t, d.routes.Drain(t.Context(), brokerFabric, true))
@@ -222,7 +222,7 @@ func TestRouteMoveEndsConnectionsAndWills(t *testing.T) {
 		if len(reader.incoming) > 0 {
 			t.Error("a client is answered during the move")
 		}
-		b.service.Routes.Set(brokerFabric, routing.Owner)
+		b.service.Routes.Set(brokerFabric, machineroute.Owner)
 		reader.expect("CONNACK 00 present", "news/a=off q1", "news/a=off q1", "nothing")
 	})
 }
@@ -233,7 +233,7 @@ func TestRouteSessionSurvivesACrashedDelegate(t *testing.T) {
 	withBroker(t, func(_ *testing.T, b *broker) {
 		h := persistentConnect(5, "a")
 		b.crash(b.mustHandshake(h))
-		b.service.Routes = routing.NewTable(routing.Config{Clock: env.RealClock()})
+		b.service.Routes = machineroute.NewTable(machineroute.Config{Clock: env.RealClock()})
 		b.server.stores.Started -= (2 * time.Hour).Milliseconds()
 		time.Sleep(time.Second)
 		b.handshake(h, "CONNACK 00 present")
@@ -253,7 +253,7 @@ func (u hijackableWriter) Hijack() (net.Conn, *bufio.ReadWriter, error) {
 func TestRouteMoveClosesUnresponsiveWebSocket(t *testing.T) {
 	t.Parallel()
 	withBroker(t, func(t *testing.T, b *broker) {
-		b.service.Routes = routing.NewTable(routing.Config{Clock: env.RealClock()})
+		b.service.Routes = machineroute.NewTable(machineroute.Config{Clock: env.RealClock()})
 		near, far := net.Pipe()
 		defer near.Close()
 		hr := httptest.NewRequest(http.MethodGet, "/mqtt", nil)
@@ -268,7 +268,7 @@ func TestRouteMoveClosesUnresponsiveWebSocket(t *testing.T) {
 		if len(b.server.sessions) > 0 {
 			t.Error("the session has outlived the move")
 		}
-		b.service.Routes.Set(brokerFabric, routing.Owner)
+		b.service.Routes.Set(brokerFabric, machineroute.Owner)
 		b.newWatcher().expect("news/a=off retain")
 	})
 }

@@ -59,9 +59,9 @@ func routingImportAdvice(folder, target string) string {
 	switch {
 	case folder == "gateway/http/peer", folder == "dispatch/dispatchtest": // HTTP between peers, and the client of a test suite
 		return ""
-	case under(folder, "gateway") && underAny(target, []string{Module + "/api/routing", Module + "/api/forwarding"}):
+	case under(folder, "gateway") && underAny(target, []string{Module + "/api/machineroute", Module + "/api/locationroute"}):
 		return "a gateway does not route: use dispatch.Run or Session.Attach"
-	case underAny(folder, []string{"dispatch", "api/routing"}) && under(target, "net/http"):
+	case underAny(folder, []string{"dispatch", "api/machineroute"}) && under(target, "net/http"):
 		return "routing serves every protocol: keep HTTP in gateway/http"
 	case under(folder, "node/machine") && under(target, Module+"/gateway") && target != Module+"/gateway/listen":
 		return "a machine knows no gateway: pass it in machine.Config"

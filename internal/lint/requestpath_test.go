@@ -24,14 +24,14 @@ func TestRoutingAndProtocolsStayApart(t *testing.T) {
 		path, target string
 		refused      bool
 	}{
-		{"gateway/mqtt/x.go", Module + "/api/routing", true},
-		{"gateway/http/x.go", Module + "/api/forwarding", true},
-		{"gateway/http/x_test.go", Module + "/api/forwarding", false},
-		{"gateway/http/peer/x.go", Module + "/api/forwarding", false},
+		{"gateway/mqtt/x.go", Module + "/api/machineroute", true},
+		{"gateway/http/x.go", Module + "/api/locationroute", true},
+		{"gateway/http/x_test.go", Module + "/api/locationroute", false},
+		{"gateway/http/peer/x.go", Module + "/api/locationroute", false},
 		{"dispatch/x.go", "net/http", true},
 		{"dispatch/command/x.go", "net/http/httputil", true},
 		{"dispatch/dispatchtest/x.go", "net/http", false},
-		{"api/routing/x.go", "net/http", true},
+		{"api/machineroute/x.go", "net/http", true},
 		{"node/machine/x.go", Module + "/gateway/http", true},
 		{"node/machine/x.go", Module + "/gateway/http/peer", true},
 		{"node/machine/x.go", Module + "/gateway/mqtt", true},

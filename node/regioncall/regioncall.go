@@ -16,7 +16,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/selvedge-db/selvedge/api/forwarding"
+	"github.com/selvedge-db/selvedge/api/locationroute"
 	"github.com/selvedge-db/selvedge/clock"
 	"github.com/selvedge-db/selvedge/codec"
 	"github.com/selvedge-db/selvedge/errcode"
@@ -40,7 +40,7 @@ type Request struct {
 }
 
 // Declined is the error of a call that has certainly not run, so another member may be asked.
-type Declined = forwarding.Declined
+type Declined = locationroute.Declined
 
 type reply struct {
 	Seen     clock.Vector `json:",omitempty"`

@@ -1,12 +1,12 @@
 package peer
 
-import "github.com/selvedge-db/selvedge/api/forwarding"
+import "github.com/selvedge-db/selvedge/api/locationroute"
 
 // Request and Reply are HTTP messages between locations.
 type (
-	Request = forwarding.Request
-	Reply   = forwarding.Reply
+	Request = locationroute.Request
+	Reply   = locationroute.Reply
 )
 
 // MaxReply is the largest body of a Reply from another location.
-const MaxReply = forwarding.MaxReply
+const MaxReply = locationroute.MaxReply

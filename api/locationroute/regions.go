@@ -1,0 +1,90 @@
+package locationroute
+
+import (
+	"context"
+
+	"github.com/selvedge-db/selvedge/api/regional"
+	"github.com/selvedge-db/selvedge/errcode"
+)
+
+// Rows that must stay in the EU, say, are kept in a region: a geo-partition of a fabric that only some locations, its members, store.
+// When a client asks another location for those rows, that location forwards the request to a member, if the region's policy on access
+// from outside allows it.
+
+// The RPC methods that Regions registers with regional.Directory.
+const (
+	requestMethod = "request" // runs a Request
+	locateMethod  = "locate"  // returns the name of the member that answers; only earlier versions ask
+)
+
+// Regions forwards requests to the members of regions. Its directory finds the members and makes the RPCs. Regions is safe for
+// concurrent use.
+type Regions struct {
+	directory regional.Directory
+	location  string
+}
+
+// KeyedDirectory is implemented by a directory whose regions can have several members.
+type KeyedDirectory interface {
+	// CallKeyed is like Call, but passes an idempotency key to the region's Router.
+	CallKeyed(ctx context.Context, key string, ref regional.Ref, method string, body []byte) ([]byte, error)
+}
+
+// NewRegions returns a Regions for this location, whose name is location.
+func NewRegions(directory regional.Directory, location string) *Regions {
+	return &Regions{directory: directory, location: location}
+}
+
+// Serve answers the requests that arrive for this location's regions. serve must apply the region's policy. It returns nil if it has
+// not run the request.
+func (r *Regions) Serve(serve func(context.Context, *Request) *Reply) {
+	r.directory.Handle(locateMethod, func(context.Context, regional.Inbound) ([]byte, error) { return []byte(r.location), nil })
+	r.directory.Handle(requestMethod, func(ctx context.Context, in regional.Inbound) ([]byte, error) {
+		var request Request
+		if err := decode(in.Body, &request); err != nil {
+			return nil, errcode.Fail(errcode.BadParameter, "the forwarded request is malformed")
+		}
+		request.Region, request.From, request.Outsider = in.Region, in.From, in.Outsider
+		reply := serve(ctx, &request)
+		if reply == nil {
+			return nil, ErrMoving
+		}
+		return encode(reply)
+	})
+}
+
+// ErrMoving is how the handler of a call declines it. The location tries again unless it is stopping.
+const ErrMoving = Declined("is stopping, or is moving the region to another machine")
+
+// Destination says which member gets a request.
+type Destination struct {
+	regional.Ref
+	Location string // the member that holds the request's cursor or transaction; empty for the nearest member
+	Key      string // the idempotency key, qualified by its caller
+}
+
+// Send runs a request in a region.
+func (r *Regions) Send(ctx context.Context, to Destination, request *Request) (_ *Reply, err error) {
+	span, request := startSpan(ctx, request)
+	defer func() { endSpan(span, err) }()
+	body, err := encode(request)
+	if err != nil {
+		return nil, err
+	}
+	if body, err = r.Call(ctx, to, requestMethod, body); err != nil {
+		return nil, err
+	}
+	reply := new(Reply)
+	return reply, decode(body, reply)
+}
+
+// Call invokes a method of the directory at the member that to chooses.
+func (r *Regions) Call(ctx context.Context, to Destination, method string, body []byte) ([]byte, error) {
+	if to.Location != "" {
+		return r.directory.CallAt(ctx, to.Location, to.Ref, method, body)
+	}
+	if keyed, ok := r.directory.(KeyedDirectory); ok && to.Key != "" {
+		return keyed.CallKeyed(ctx, to.Key, to.Ref, method, body)
+	}
+	return r.directory.Call(ctx, to.Ref, method, body)
+}

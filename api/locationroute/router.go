@@ -1,0 +1,357 @@
+package locationroute
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"iter"
+	"maps"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/selvedge-db/selvedge/api/regional"
+	"github.com/selvedge-db/selvedge/clock"
+	"github.com/selvedge-db/selvedge/errcode"
+	"github.com/selvedge-db/selvedge/internal/env"
+	"github.com/selvedge-db/selvedge/mesh"
+)
+
+const (
+	// returnInterval is how long calls stay with a member before a nearer one is tried again.
+	returnInterval = time.Minute
+	// maxCatchUp is how long calls wait for writes that no reachable member has. Without a limit, the crash of one member would stop
+	// the region for this location until an operator evicts that member.
+	maxCatchUp   = 5 * time.Second
+	catchUpPause = 20 * time.Millisecond
+	// minRetryTime is what must remain of a deadline to ask a lagging member again. A call that ran out of time would be in doubt.
+	minRetryTime = 800 * time.Millisecond
+)
+
+// Declined is the error of a call that has certainly not run, so another member may be asked.
+type Declined string
+
+func (d Declined) Error() string { return string(d) }
+
+// ErrBehind is how a member declines a call until it has caught up. Its text travels between locations.
+const ErrBehind = Declined("lacks writes that another member has shown")
+
+// Lagging is how a member declines a call until it has the definitions and rights that the calling location has seen. Its text travels
+// between locations, and earlier versions send it too.
+func Lagging(caller string) Declined { return Declined("lacks changes that " + caller + " has seen") }
+
+func isDeclined(err error) bool {
+	_, declined := errors.AsType[Declined](err)
+	return declined
+}
+
+// MemberCall is one call to a region, which any of its members could run.
+type MemberCall interface {
+	// IsUp reports whether a member seems to be alive.
+	IsUp(member string) bool
+	// RunAt runs the call at a member, which must first have applied the region up to after. seen is its version vector after the call,
+	// also with an error. It is empty for this location and for earlier versions.
+	RunAt(ctx context.Context, member string, after clock.Vector) (reply []byte, seen clock.Vector, err error)
+	// Succeeds reports whether former has left the region, and member has all that remains of its writes.
+	Succeeds(ctx context.Context, member, former string) bool
+}
+
+// Routers has the Router of each region. It is safe for concurrent use.
+type Routers struct {
+	location string
+	table    *table
+
+	mu       sync.RWMutex
+	byRegion map[regional.Ref]*Router
+}
+
+// NewRouters returns the routers of the named location.
+func NewRouters(location string, clock env.Clock) *Routers {
+	return &Routers{location: location, table: newTable(clock), byRegion: map[regional.Ref]*Router{}}
+}
+
+// Of returns the router of a region that exists.
+func (s *Routers) Of(ref regional.Ref) *Router {
+	s.mu.RLock()
+	r := s.byRegion[ref]
+	s.mu.RUnlock()
+	if r != nil {
+		return r
+	}
+	ref = regional.Ref{Tenant: strings.Clone(ref.Tenant), Fabric: strings.Clone(ref.Fabric), Region: strings.Clone(ref.Region)} // they may be parts of a request
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.byRegion[ref] == nil {
+		s.byRegion[ref] = &Router{location: s.location, region: ref.Region, clock: s.table.clock, bindings: &bindings{table: s.table}}
+	}
+	return s.byRegion[ref]
+}
+
+// Prune forgets the regions that were dropped.
+func (s *Routers) Prune(exists func(regional.Ref) bool) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	maps.DeleteFunc(s.byRegion, func(ref regional.Ref, _ *Router) bool { return !exists(ref) })
+}
+
+// Router chooses the member of one region for each call of this location. It is safe for concurrent use.
+type Router struct {
+	location, region string
+	clock            env.Clock
+	bindings         *bindings
+
+	mu        sync.Mutex
+	current   string        // the member that calls stay with
+	returnAt  time.Duration // monotonic; when a call tries the nearest member again
+	seen      clock.Vector  // what the replies of other locations have shown
+	giveUpAt  time.Duration // when calls stop waiting for seen; zero while none waits
+	forwarder *Forwarder    // of the latest copy of the region to this location, or nil
+}
+
+// Call runs a call at one of members, which are sorted by distance. key is its idempotency key, qualified by its caller, or empty.
+func (r *Router) Call(ctx context.Context, call MemberCall, members []string, key string) ([]byte, error) {
+	for {
+		var reasons []string
+		behind, lagging := false, false
+		for member := range r.candidates(call, members) {
+			if r.isBound(key) {
+				break
+			}
+			reply, err := r.try(ctx, call, member, key)
+			if !isDeclined(err) {
+				return reply, err
+			}
+			reasons = append(reasons, member+" "+err.Error())
+			behind = behind || errors.Is(err, ErrBehind)
+			lagging = lagging || errors.Is(err, Lagging(r.location))
+			if behind && member == r.location { // no other member would wait for the calls that have run here
+				break
+			}
+		}
+		if r.isBound(key) {
+			return r.repeat(ctx, call, members, key)
+		}
+		if behind && r.pauseForCatchUp(ctx) || lagging && r.pauseForLag(ctx) {
+			continue
+		}
+		return nil, Unreachable(r.region, reasons)
+	}
+}
+
+// Unreachable returns the error of a call that every member has declined.
+func Unreachable(region string, reasons []string) error {
+	return errcode.Fail(errcode.RegionUnreachable, "no member of region %q answers: %s", region, cmp.Or(strings.Join(reasons, "; "), "all have left the planet"))
+}
+
+// CallAt runs a call at the member that has its cursor or transaction.
+func (r *Router) CallAt(ctx context.Context, call MemberCall, member string) ([]byte, error) {
+	reply, _, err := r.run(ctx, call, member, nil)
+	for err != nil && errors.Is(err, Lagging(r.location)) && r.pauseForLag(ctx) {
+		reply, _, err = r.run(ctx, call, member, nil)
+	}
+	if isDeclined(err) {
+		return nil, Unreachable(r.region, []string{member + " " + err.Error()})
+	}
+	return reply, err
+}
+
+func (r *Router) isBound(key string) bool {
+	if key == "" || r.bindings.isEmpty() {
+		return false
+	}
+	_, bound := r.bindings.find(keyHash(key))
+	return bound
+}
+
+// candidates yields the members in the order in which they are tried: this location, the current member, the others by distance, and
+// last those that seem down.
+func (r *Router) candidates(call MemberCall, members []string) iter.Seq[string] {
+	return func(yield func(string) bool) {
+		others := members
+		if len(others) > 0 && others[0] == r.location {
+			if !yield(r.location) {
+				return
+			}
+			others = others[1:]
+		}
+		if i := slices.Index(others, r.preferred()); i > 0 {
+			others = slices.Concat(others[i:i+1], others[:i], others[i+1:])
+		}
+		var down []string
+		for _, member := range others {
+			if len(others) > 1 && !call.IsUp(member) {
+				down = append(down, member)
+			} else if !yield(member) {
+				return
+			}
+		}
+		for _, member := range down {
+			if !yield(member) {
+				return
+			}
+		}
+	}
+}
+
+// preferred returns the current member, or "" if it is time to try the nearest. Calls never leave a member of an earlier version without
+// need, because the next one would not know what to wait for.
+func (r *Router) preferred() string {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if now := r.clock.Monotonic(); now >= r.returnAt && len(r.seen) > 0 {
+		r.returnAt = now + returnInterval
+		return ""
+	}
+	return r.current
+}
+
+// try offers a call whose key is not bound to one member, and stays with that member if it answers.
+func (r *Router) try(ctx context.Context, call MemberCall, member, key string) (reply []byte, err error) {
+	r.mu.Lock()
+	previous, after := r.current, r.seen
+	r.mu.Unlock()
+	if key == "" || member == r.location {
+		reply, _, err = r.run(ctx, call, member, after)
+	} else {
+		reply, err = r.runKeyed(ctx, call, mesh.Peer{Name: member}, key, after)
+	}
+	if err != nil {
+		return nil, err
+	}
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.giveUpAt = 0
+	if member != previous && r.current == previous { // a late reply must not undo a change
+		r.current, r.returnAt = member, r.clock.Monotonic()+returnInterval
+	}
+	if member == r.location && after.Dominates(r.seen) {
+		r.seen = nil
+	}
+	return reply, nil
+}
+
+// runKeyed runs a call at the member of its key, which is wanted unless a concurrent repeat has bound the key first.
+func (r *Router) runKeyed(ctx context.Context, call MemberCall, wanted mesh.Peer, key string, after clock.Vector) ([]byte, error) {
+	peer, err := r.bindings.acquire(key, wanted)
+	if err != nil {
+		return nil, Declined("was not asked, because " + err.Error())
+	}
+	reply, how, err := r.run(ctx, call, peer.Name, after)
+	r.bindings.release(key, peer, how)
+	return reply, err
+}
+
+// run makes one attempt, and records what its reply has shown before the client gets it.
+func (r *Router) run(ctx context.Context, call MemberCall, member string, after clock.Vector) ([]byte, outcome, error) {
+	serving := r.servingForwarder()
+	reply, seen, err := call.RunAt(ctx, member, after)
+	if isDeclined(err) {
+		return nil, notRun, err
+	}
+	if len(seen) > 0 {
+		r.mu.Lock()
+		if r.giveUpAt != 0 && seen.Dominates(r.seen) { // the wait is over, so the next one gets its whole time
+			r.giveUpAt = 0
+		}
+		r.seen = r.seen.Max(seen)
+		forwarder := r.forwarder
+		r.mu.Unlock()
+		if forwarder != serving { // this location has become a member, and its copy takes over
+			forwarder.recordVector(seen)
+		}
+	}
+	if err != nil {
+		return nil, mayHaveRun, err
+	}
+	return reply, answered, nil
+}
+
+// servingForwarder returns the forwarder if requests have switched to the local copy.
+func (r *Router) servingForwarder() *Forwarder {
+	r.mu.Lock()
+	f := r.forwarder
+	r.mu.Unlock()
+	if !f.Local() {
+		return nil
+	}
+	return f
+}
+
+// attach makes the copy of a new member continue where its calls to other members have left off.
+func (r *Router) attach(f *Forwarder) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.forwarder = f
+	f.recordVector(r.seen)
+}
+
+// repeat runs a call at the member that may have run it before, or at the successor of that member.
+func (r *Router) repeat(ctx context.Context, call MemberCall, members []string, key string) ([]byte, error) {
+	peer, bound := r.bindings.find(keyHash(key))
+	if !bound {
+		return r.Call(ctx, call, members, key)
+	}
+	var err error = Declined("is leaving the region")
+	if slices.Contains(members, peer.Name) {
+		var reply []byte
+		reply, err = r.resend(ctx, call, peer, key)
+		for errors.Is(err, Lagging(r.location)) && r.pauseForLag(ctx) {
+			reply, err = r.resend(ctx, call, peer, key)
+		}
+		if !isDeclined(err) {
+			return reply, err
+		}
+	}
+	for member := range r.candidates(call, members) {
+		if member == peer.Name || !call.Succeeds(ctx, member, peer.Name) {
+			continue
+		}
+		if member != r.location {
+			r.bindings.handOver(key, peer, mesh.Peer{Name: member})
+			return r.Call(ctx, call, []string{member}, key)
+		}
+		r.bindings.handOver(key, peer, mesh.Peer{})
+		reply, err := r.Call(ctx, call, []string{member}, key)
+		if err == nil || errcode.From(err).Code != errcode.RegionUnreachable {
+			return reply, err
+		}
+		break
+	}
+	e := errcode.Fail(errcode.RegionUnreachable, "the first request for region %q with this idempotency key went to %s, which %v", r.region, peer.Name, err)
+	e.InDoubt = true
+	return nil, e
+}
+
+// resend sends a repeat to the member of its key. The first request may never have arrived there, so the repeat must keep the order too.
+func (r *Router) resend(ctx context.Context, call MemberCall, peer mesh.Peer, key string) ([]byte, error) {
+	r.mu.Lock()
+	after := r.seen
+	r.mu.Unlock()
+	for giveUpAt := r.clock.Monotonic() + maxCatchUp; r.clock.Monotonic() < giveUpAt; {
+		reply, err := r.runKeyed(ctx, call, peer, key, after)
+		if !errors.Is(err, ErrBehind) || env.Sleep(ctx, r.clock, catchUpPause) != nil {
+			return reply, err
+		}
+	}
+	return r.runKeyed(ctx, call, peer, key, nil)
+}
+
+// pauseForCatchUp is called when the members that answer lack what earlier replies have shown. It reports whether to try them again.
+func (r *Router) pauseForCatchUp(ctx context.Context) bool {
+	r.mu.Lock()
+	now := r.clock.Monotonic()
+	if r.giveUpAt == 0 {
+		r.giveUpAt = now + maxCatchUp
+	} else if now >= r.giveUpAt {
+		r.seen, r.giveUpAt = nil, 0
+	}
+	r.mu.Unlock()
+	return env.Sleep(ctx, r.clock, catchUpPause) == nil
+}
+
+// pauseForLag reports whether a call has the time to ask a Lagging member again. One without a deadline does not wait.
+func (r *Router) pauseForLag(ctx context.Context) bool {
+	_, limited := ctx.Deadline()
+	return limited && mesh.TimeLeft(ctx, env.RealClock()) >= minRetryTime && env.Sleep(ctx, r.clock, catchUpPause) == nil
+}

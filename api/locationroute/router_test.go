@@ -1,0 +1,272 @@
+package locationroute
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/selvedge-db/selvedge/api/regional"
+	"github.com/selvedge-db/selvedge/clock"
+	"github.com/selvedge-db/selvedge/errcode"
+	"github.com/selvedge-db/selvedge/internal/env"
+	"github.com/selvedge-db/selvedge/mesh"
+)
+
+// scriptedRegion is the region of the members fra and lon, as the outsider nyc sees it. Each call is a write.
+type scriptedRegion struct {
+	t        *testing.T
+	router   *Router
+	vectors  map[string]clock.Vector
+	cutOff   string // the member that cannot be reached
+	mute     string // the member whose replies are lost
+	departed string
+	older    bool // the members know no vectors
+	lag      int  // how many calls a member declines before it catches up
+	stale    int  // likewise, for the definitions and rights
+	writes   clock.Time
+}
+
+var scriptedMembers = []string{"fra", "lon"}
+
+const never = 1 << 30
+
+func newScriptedRegion(t *testing.T, c env.Clock) *scriptedRegion {
+	return &scriptedRegion{t: t, router: NewRouters("nyc", c).Of(regional.Ref{Region: "eu"}), vectors: map[string]clock.Vector{}}
+}
+
+func inScriptedRegion(t *testing.T, test func(*scriptedRegion)) {
+	synctest.Test(t, func(t *testing.T) { test(newScriptedRegion(t, env.RealClock())) })
+}
+
+func (s *scriptedRegion) IsUp(string) bool { return true }
+
+func (s *scriptedRegion) Succeeds(_ context.Context, _, former string) bool {
+	return former == s.departed
+}
+
+func (s *scriptedRegion) RunAt(_ context.Context, member string, after clock.Vector) ([]byte, clock.Vector, error) {
+	if member == s.cutOff {
+		return nil, nil, Declined("cannot be reached")
+	}
+	if s.stale > 0 {
+		s.stale--
+		return nil, nil, Declined("lacks changes that nyc has seen")
+	}
+	if !s.vectors[member].Dominates(after) && s.lag > 0 {
+		s.lag--
+		return nil, nil, ErrBehind
+	}
+	s.writes++
+	s.vectors[member] = s.vectors[member].Max(after).With(clock.Origin(slices.Index(scriptedMembers, member)+1), s.writes)
+	if member == s.mute {
+		return nil, nil, errLost
+	}
+	if s.older {
+		return []byte(member), nil, nil
+	}
+	return []byte(member), s.vectors[member], nil
+}
+
+// expect makes a call. want is the member that answers, "lost" or "in doubt".
+func (s *scriptedRegion) expect(key, want string) {
+	s.t.Helper()
+	reply, err := s.router.Call(s.t.Context(), s, scriptedMembers, key)
+	got := string(reply)
+	if errors.Is(err, errLost) {
+		got = "lost"
+	} else if err != nil && errcode.From(err).InDoubt {
+		got = "in doubt"
+	}
+	if got != want {
+		s.t.Errorf("key %q: got %q, %v; want %q", key, got, err, want)
+	}
+}
+
+func (s *scriptedRegion) pass(d time.Duration) { _ = env.Sleep(s.t.Context(), s.router.clock, d) }
+
+func TestIdempotencyKeyStaysWithItsMember(t *testing.T) {
+	t.Parallel()
+	inScriptedRegion(t, func(s *scriptedRegion) {
+		s.expect("a", "fra")
+		s.cutOff = "fra"
+		s.expect("b", "lon")
+		s.expect("a", "in doubt")
+		s.cutOff, s.mute = "", "lon"
+		s.expect("a", "fra")
+		s.expect("c", "lost")
+		s.cutOff = "lon"
+		s.expect("c", "in doubt")
+		s.departed = "lon"
+		s.expect("c", "fra")
+		s.cutOff, s.mute, s.departed = "fra", "", ""
+		s.expect("c", "in doubt")
+		s.pass(keyTTL)
+		s.expect("c", "lon")
+	})
+}
+
+func TestNextMemberCatchesUpFirst(t *testing.T) {
+	t.Parallel()
+	inScriptedRegion(t, func(s *scriptedRegion) {
+		s.expect("", "fra")
+		s.cutOff, s.lag = "fra", 3
+		s.expect("", "lon")
+		if !s.vectors["lon"].Dominates(s.vectors["fra"]) {
+			s.t.Error("lon has written before it had the write of fra")
+		}
+		s.cutOff = ""
+		s.expect("", "lon")
+		s.expect("k", "lon")
+		s.lag = 1
+		for _, want := range []string{"lon", "fra"} { // calls return to the nearest member once that has caught up
+			s.pass(returnInterval)
+			s.expect("", want)
+			s.expect("", want)
+		}
+	})
+}
+
+func TestCallsStayWithAMemberOfAnEarlierVersion(t *testing.T) {
+	t.Parallel()
+	inScriptedRegion(t, func(s *scriptedRegion) {
+		s.older, s.cutOff = true, "fra"
+		s.expect("", "lon")
+		s.cutOff = ""
+		s.pass(returnInterval)
+		s.expect("", "lon")
+	})
+}
+
+// The wait spans calls, so that it also ends for clients whose deadlines are shorter.
+func TestUnreplicatedWritesDoNotStopARegion(t *testing.T) {
+	t.Parallel()
+	inScriptedRegion(t, func(s *scriptedRegion) {
+		s.expect("", "fra")
+		s.cutOff, s.lag = "fra", never
+		for _, served := range []bool{false, true} {
+			ctx, cancel := context.WithTimeout(s.t.Context(), maxCatchUp*2/3)
+			_, err := s.router.Call(ctx, s, scriptedMembers, "k")
+			cancel()
+			if (err == nil) != served || err != nil && errcode.From(err).InDoubt {
+				s.t.Errorf("want served %t: %v", served, err)
+			}
+		}
+	})
+}
+
+func TestNewMemberInheritsKeysAndReplies(t *testing.T) {
+	t.Parallel()
+	r := newRig(t)
+	s := newScriptedRegion(t, r.clock)
+	s.expect("", "fra")
+	s.mute = "fra"
+	s.expect("k", "lost")
+	r.cfg.Router = s.router
+	r.Forwarder = New(r.cfg)
+	if r.replyVector.At(1) != 1 {
+		t.Errorf("before the copy: %v", r.replyVector)
+	}
+	s.mute = ""
+	s.expect("", "fra")
+	if !r.replyVector.Equal(s.vectors["fra"]) {
+		t.Errorf("during the copy: %v", r.replyVector)
+	}
+	r.Installed()
+	if !r.Local() || r.Idle() || !r.MustForward(t.Context(), Affinity{Key: "k"}) {
+		t.Error("want only the repeat forwarded")
+	}
+	if asked, err := r.send(Affinity{Key: "k"}, false); asked != "fra" {
+		t.Errorf("the repeat went to %q: %v", asked, err)
+	}
+}
+
+func TestFullTableKeepsKeysInDoubt(t *testing.T) {
+	t.Parallel()
+	inScriptedRegion(t, func(s *scriptedRegion) {
+		s.router.bindings.table.limit = 16
+		s.mute = "fra"
+		s.expect("first", "lost")
+		s.mute = ""
+		for i := range 100 {
+			s.pass(time.Second)
+			s.expect(fmt.Sprint(i), "fra")
+		}
+		s.cutOff = "fra"
+		s.expect("first", "in doubt")
+		s.expect("92", "in doubt")
+		s.expect("0", "lon")
+	})
+}
+
+func TestKeyIsFreeWhenNoConcurrentAttemptHasRun(t *testing.T) {
+	t.Parallel()
+	s, fra := &bindings{table: newTable(env.RealClock())}, mesh.Peer{Name: "fra"}
+	for _, wanted := range scriptedMembers {
+		if got, err := s.acquire("k", mesh.Peer{Name: wanted}); got != fra || err != nil {
+			t.Fatalf("%v, %v", got, err)
+		}
+	}
+	for _, want := range []bool{true, false} {
+		if bound := s.release("k", fra, notRun); bound != want || s.isEmpty() == want {
+			t.Errorf("bound %t, want %t", bound, want)
+		}
+	}
+}
+
+func TestCallsWaitForALaggingMemberWhileTheyHaveTime(t *testing.T) {
+	t.Parallel()
+	inScriptedRegion(t, func(s *scriptedRegion) {
+		ctx, cancel := context.WithTimeout(s.t.Context(), time.Minute)
+		defer cancel()
+		for _, attempt := range []string{"first", "repeat"} {
+			s.stale = 4
+			if _, err := s.router.Call(ctx, s, scriptedMembers, "k"); err != nil {
+				s.t.Errorf("%s: %v", attempt, err)
+			}
+		}
+		s.stale = 4
+		if _, err := s.router.CallAt(ctx, s, "fra"); err != nil {
+			s.t.Errorf("a cursor: %v", err)
+		}
+		s.stale = never
+		if _, err := s.router.Call(ctx, s, scriptedMembers, ""); err == nil || errcode.From(err).InDoubt || ctx.Err() != nil {
+			s.t.Errorf("want a refusal before the deadline: %v", err)
+		}
+	})
+}
+
+func TestAnEarlierWaitDoesNotShortenTheNext(t *testing.T) {
+	t.Parallel()
+	inScriptedRegion(t, func(s *scriptedRegion) {
+		s.expect("k", "fra")
+		s.cutOff, s.lag = "fra", never
+		ctx, cancel := context.WithTimeout(s.t.Context(), time.Second)
+		defer cancel()
+		if _, err := s.router.Call(ctx, s, scriptedMembers, ""); err == nil {
+			s.t.Fatal("lon has not waited")
+		}
+		s.cutOff = ""
+		s.pass(maxCatchUp)
+		s.expect("k", "fra")
+		s.cutOff, s.lag = "fra", 3
+		s.expect("", "lon")
+		if !s.vectors["lon"].Dominates(s.vectors["fra"]) {
+			s.t.Error("lon has written before it had the writes of fra")
+		}
+	})
+}
+
+func TestRepeatStaysInDoubtIfTheLocalSuccessorDeclines(t *testing.T) {
+	t.Parallel()
+	inScriptedRegion(t, func(s *scriptedRegion) {
+		s.expect("k", "fra")
+		s.departed, s.cutOff = "fra", "nyc"
+		if _, err := s.router.Call(s.t.Context(), s, []string{"nyc"}, "k"); err == nil || !errcode.From(err).InDoubt {
+			s.t.Errorf("want an error in doubt: %v", err)
+		}
+	})
+}

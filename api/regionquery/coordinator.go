@@ -1,0 +1,196 @@
+// Package regionquery runs scatter-gather queries over geo-partitioned ("placed") collections.
+//
+// Suppose that orders are divided between the regions eu and us. Only some locations, a region's members, store its rows. To sum
+// all orders, the location that received the query (the coordinator) sends a subquery to a member of each region, and adds up the
+// replies. Package distribute splits the query: the subqueries are its regional parts, and the merge is its final part. This
+// package has both sides of the exchange.
+//
+// Guarantees: all first pages are requested at once. The coordinator holds one page for each region and part. A region is in the
+// result as a whole or, with Options.Partial, not at all. The member decides what may leave its region.
+//
+// Not guaranteed: one snapshot across regions or parts.
+//
+// Errors: *errcode.Error and *query.Error. Those of a member name its region.
+package regionquery
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/selvedge-db/selvedge/api/regional"
+	"github.com/selvedge-db/selvedge/errcode"
+	"github.com/selvedge-db/selvedge/internal/env"
+	"github.com/selvedge-db/selvedge/query"
+	"github.com/selvedge-db/selvedge/query/check"
+	"github.com/selvedge-db/selvedge/query/distribute"
+	"github.com/selvedge-db/selvedge/region"
+	"github.com/selvedge-db/selvedge/rows"
+	"github.com/selvedge-db/selvedge/value"
+)
+
+// Coordinator runs one query at the location that received it.
+type Coordinator struct {
+	Directory      regional.Directory
+	Tenant, Fabric string
+	// Regions lists the fabric's regions. Member is true if this location stores the region and the reply will not pass through a
+	// location outside it.
+	Regions            []regional.Info
+	SelectedRegion     string                              // the region that the caller has selected, if any
+	Caller             func() []byte                       // encodes the caller's identity for the members
+	OutsideRegionError func(regional.Info) error           // builds the error that redirects the client to the region's members
+	IsFieldHidden      func(collection, field string) bool // reports whether the caller reads the field as null; may be nil
+	Clock              env.Clock
+	TTL                time.Duration // of the client's cursor
+}
+
+// Route says how a query over placed collections runs: unchanged in the single region Home, or split into parts according to Plan.
+type Route struct {
+	Home string
+	Plan *distribute.Plan
+}
+
+// Route decides how a query runs. It returns nil for a query that names no placed collection. With preferSplit, it chooses a
+// Home only for a query that cannot be split into parts.
+func (c *Coordinator) Route(ctx context.Context, r *query.Request, preferSplit bool) (*Route, error) {
+	definitions, err := r.Store.Snapshot(ctx)
+	if err != nil {
+		return nil, err
+	}
+	defer func() { _ = definitions.Close() }() // it was only read
+	checked, err := r.Check(ctx, definitions)
+	if err != nil {
+		return nil, err
+	}
+	if err := checkRights(r, checked); err != nil {
+		return nil, err
+	}
+	q, err := distribute.Analyze(checked, c.config(r, definitions))
+	if q == nil { // the query is refused or, if err is nil, names no placed collection
+		return nil, queryError(err)
+	}
+	home := c.region(q.SingleRegion)
+	// A region's data residency policy may allow only aggregates to reach locations outside it.
+	onlyAggregates := !home.Member && home.Outside == region.Aggregates
+	// Even a read of one region is split, if possible, when it also reads data that each location keeps for itself, when it accepts a
+	// partial result, or when only aggregates may leave the region.
+	trySplit := preferSplit || q.ReadsLocal || r.Options.Partial || onlyAggregates
+	if !q.Writes && (q.SingleRegion == "" || trySplit) {
+		plan, err := q.Cut() // splits the query into regional parts and a final part
+		if err == nil {
+			return &Route{Plan: plan}, nil
+		} else if q.SingleRegion == "" {
+			return nil, queryError(err)
+		}
+	}
+	if onlyAggregates {
+		return nil, c.OutsideRegionError(home)
+	}
+	return &Route{Home: q.SingleRegion}, nil
+}
+
+// checkRights refuses a forbidden query before its text is sent to other locations. Members check again.
+func checkRights(r *query.Request, checked *check.Checked) error {
+	if r.Access == nil || r.Options.SkipInaccessible {
+		return nil
+	}
+	for _, c := range checked.Reads {
+		if err := r.Access(c.Name, false); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (c *Coordinator) config(r *query.Request, definitions rows.Reader) distribute.Config {
+	cfg := distribute.Config{Reader: definitions, Bind: r.Bind, FullCount: r.Options.FullCount, Hides: c.IsFieldHidden}
+	for _, info := range c.Regions {
+		if c.SelectedRegion != "" && c.SelectedRegion != info.Name {
+			continue
+		}
+		cfg.Regions = append(cfg.Regions, info.Region)
+		cfg.Confined = c.SelectedRegion != "" // the query ignores the rows of other regions
+		if info.Member {
+			cfg.MemberRegions = append(cfg.MemberRegions, info.Name)
+		}
+	}
+	return cfg
+}
+
+// region returns the zero Info for an unknown name.
+func (c *Coordinator) region(name string) regional.Info {
+	if i := slices.IndexFunc(c.Regions, func(info regional.Info) bool { return info.Name == name }); i >= 0 {
+		return c.Regions[i]
+	}
+	return regional.Info{}
+}
+
+// queryError wraps an error of package distribute in a *query.Error. That type marks errors about a query's text, which a client
+// that only runs a saved query must not see.
+func queryError(refusal error) error {
+	if refusal == nil {
+		return nil
+	}
+	return &query.Error{Number: errcode.Lookup(errcode.WrongScope).Num, Code: string(errcode.WrongScope), Message: refusal.Error()}
+}
+
+// Explain describes a route, and lists the regions that it would query. It does not contact them, so its plans lack their statistics.
+func (route *Route) Explain(ctx context.Context, engine *query.Engine, r query.Request, all bool) (*query.Explanation, []string, error) {
+	if route.Plan == nil {
+		e, err := engine.Explain(ctx, r, all)
+		if err == nil {
+			addRegions(e, "regions: "+route.Home+" (the whole query runs there)\n", route.Home)
+		}
+		return e, []string{route.Home}, err
+	}
+	regions := route.Plan.Regions()
+	var text strings.Builder
+	fmt.Fprintf(&text, "regions: %s\n", cmp.Or(strings.Join(regions, ", "), "none"))
+	for i, part := range route.Plan.Parts {
+		if err := explainPart(ctx, &text, engine, r, i, part); err != nil {
+			return nil, nil, err
+		}
+	}
+	r.Part = &query.Part{Checked: route.Plan.Final}
+	e, err := engine.Explain(ctx, r, all)
+	if err == nil {
+		addRegions(e, text.String()+"\nfinal part:\n", regions...)
+	}
+	return e, regions, err
+}
+
+func addRegions(e *query.Explanation, heading string, names ...string) {
+	list := make([]value.Value, len(names))
+	for i, name := range names {
+		list[i] = value.String(name)
+	}
+	e.Text, e.Plans[0] = heading+e.Text, e.Plans[0].With("regions", value.OwnItems(list))
+}
+
+// explainPart writes one plan for all regions that get the same text.
+func explainPart(ctx context.Context, text *strings.Builder, engine *query.Engine, r query.Request, number int, part *distribute.Part) error {
+	receivers := map[string][]string{}
+	for _, request := range part.Requests {
+		receivers[request.Text] = append(receivers[request.Text], request.Region)
+	}
+	sends := "rows"
+	if part.Aggregates {
+		sends = "partial aggregates"
+	}
+	for _, request := range part.Requests {
+		names := receivers[request.Text]
+		if names[0] != request.Region {
+			continue
+		}
+		r.Text, r.Bind, r.Options.NoCache, r.Options.FullCount = request.Text, request.Bind, true, part.FullCount
+		e, err := engine.Explain(ctx, r, false)
+		if err != nil {
+			return err
+		}
+		fmt.Fprintf(text, "\npart %d, which sends %s from %s:\n%s", number, sends, strings.Join(names, ", "), e.Text)
+	}
+	return nil
+}

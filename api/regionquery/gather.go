@@ -1,0 +1,276 @@
+package regionquery
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"maps"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/selvedge-db/selvedge/api/regional"
+	"github.com/selvedge-db/selvedge/errcode"
+	"github.com/selvedge-db/selvedge/internal/env"
+	"github.com/selvedge-db/selvedge/query"
+	"github.com/selvedge-db/selvedge/query/distribute"
+	"github.com/selvedge-db/selvedge/region"
+	"github.com/selvedge-db/selvedge/rows"
+	"github.com/selvedge-db/selvedge/value"
+)
+
+const (
+	// The pages of one query together have about pageBudget bytes.
+	pageBudget                 = 16 << 20
+	minPageBytes, maxPageBytes = 4 << 10, 1 << 20
+	// minTTL lets the cursor of a region wait while the client reads the rows of others.
+	minTTL       = 10 * time.Minute
+	closeTimeout = 2 * time.Second
+)
+
+// Gather is the gather side of a query over a collection that is partitioned into regions, such as "eu" and "us", each stored at its own
+// locations. The planner splits the query into subqueries (parts) that run in the regions, and a final part that runs here. Gather pages
+// through the results of the subqueries, and feeds them to the final part. It implements query.Remote, and belongs to the query's goroutine.
+type Gather struct {
+	directory regional.Directory
+	options   query.Options
+	waited    time.Duration // the time spent waiting for the first pages, before the engine began to count
+	streams   []*regionStream
+	merges    []merge         // by part
+	omitted   []query.Warning // one warning for each region that the result leaves out
+}
+
+// regionStream is the rows of one part in one region.
+type regionStream struct {
+	ref       regional.Ref
+	part      int
+	request   Request
+	refusal   error // the region's data residency policy forbids the request, so it is not sent
+	page      Page
+	pageBytes int
+	items     []value.Value // what is left of the page
+	keys      []value.Value // the elements of items[0], which begin with its sort keys
+}
+
+// Open fetches the first pages, and makes r the final part. If the engine then fails to start r, the caller must close the result.
+func (c *Coordinator) Open(ctx context.Context, plan *distribute.Plan, r *query.Request) (*Gather, error) {
+	g := &Gather{directory: c.Directory, options: r.Options}
+	request := Request{Caller: c.Caller(), Worker: r.Worker, Options: r.Options, NowMs: c.Clock.WallMs(), TTL: max(c.TTL, minTTL)}
+	request.Options.Profile, request.Options.Count = 0, false
+	for i, part := range plan.Parts {
+		g.merges = append(g.merges, merge{Part: part})
+		// The full count (the rows before LIMIT) must come with the first page, because the final part may ask for no other.
+		request.Aggregates, request.Options.FullCount, request.Options.Stream = part.Aggregates, part.FullCount, !part.FullCount
+		for _, to := range part.Requests {
+			request.Text, request.Bind = to.Text, value.AppendJSON(nil, to.Bind)
+			info := c.region(to.Region)
+			// Admit checks what the region lets leave its locations. info.Member says that this location is one of them.
+			g.streams = append(g.streams, &regionStream{ref: regional.Ref{Tenant: c.Tenant, Fabric: c.Fabric, Region: to.Region}, part: i, request: request,
+				refusal: (&Member{&request, info.Region, !info.Member}).Admit()})
+		}
+	}
+	began := c.Clock.Monotonic()
+	if err := g.open(ctx, r.Turn); err != nil {
+		return nil, err
+	}
+	g.waited = c.Clock.Monotonic() - began
+	r.Store, r.Part = &restartableSource{Store: r.Store, gather: g, turn: r.Turn}, &query.Part{Checked: plan.Final, NowMs: request.NowMs, Remote: g}
+	return g, nil
+}
+
+// restartableSource asks the regions again when the final part starts over, as it does after a wait for a consistency level.
+type restartableSource struct {
+	rows.Store
+	gather  *Gather
+	turn    rows.Turn
+	started bool
+}
+
+// Snapshot implements rows.Store.
+func (r *restartableSource) Snapshot(ctx context.Context) (rows.Snapshot, error) {
+	if r.started {
+		r.gather.Close()
+		if err := r.gather.open(ctx, r.turn); err != nil {
+			return nil, err
+		}
+	}
+	r.started = true
+	return r.Store.Snapshot(ctx)
+}
+
+// open fetches the first page from each region, and resets the merges. turn is the query's permission to use a processor core, or
+// nil.
+func (g *Gather) open(ctx context.Context, turn rows.Turn) error {
+	for _, s := range g.streams {
+		if s.refusal != nil && !g.mayOmit(s.refusal) {
+			return g.clientError(s, s.refusal)
+		}
+	}
+	if turn != nil { // a region at this location needs a processor core too, so release this one
+		turn.Pause()
+		defer turn.Resume(ctx)
+	}
+	failures, err := g.fetchFirstPages(ctx)
+	if err != nil {
+		g.Close()
+		return err
+	}
+	g.omitted = nil
+	for _, name := range slices.Sorted(maps.Keys(failures)) {
+		g.omitted = append(g.omitted, query.Warning{Number: failures[name].Num, Message: "the result lacks region " + name + ": " + failures[name].Message})
+	}
+	for i := range g.merges {
+		g.merges[i].ready, g.merges[i].drained = nil, nil
+	}
+	for _, s := range g.streams {
+		if failures[s.ref.Region] != nil {
+			g.release(s)
+			s.page = Page{}
+		} else {
+			g.merges[s.part].drained = append(g.merges[s.part].drained, s)
+		}
+	}
+	return nil
+}
+
+// fetchFirstPages requests the first page of all streams in parallel. It returns the errors of the regions that are left out,
+// or the first error that ends the query.
+func (g *Gather) fetchFirstPages(ctx context.Context) (failures map[string]*errcode.Error, fatal error) {
+	ctx, cancel := g.openingContext(ctx)
+	defer cancel()
+	failures = map[string]*errcode.Error{}
+	var mu sync.Mutex
+	var all sync.WaitGroup
+	for _, s := range g.streams {
+		s.request.PageBytes = min(max(pageBudget/len(g.streams), minPageBytes), maxPageBytes)
+		all.Go(func() {
+			err := s.refusal
+			if err == nil {
+				err = s.setPage(g.directory.Call(ctx, s.ref, Method, s.request.encode()))
+			}
+			mu.Lock()
+			defer mu.Unlock()
+			if err != nil && g.mayOmit(err) {
+				failures[s.ref.Region] = errcode.From(err)
+			} else if err != nil && fatal == nil {
+				fatal = g.clientError(s, err)
+				cancel()
+			}
+		})
+	}
+	all.Wait()
+	return failures, fatal
+}
+
+// openingContext returns the context for the first pages. If partial results are allowed, it reserves a fifth of the remaining
+// time for the final part, which an unresponsive region would otherwise use up.
+func (g *Gather) openingContext(ctx context.Context) (context.Context, context.CancelFunc) {
+	if deadline, ok := ctx.Deadline(); ok && g.options.Partial {
+		return context.WithTimeout(ctx, deadline.Sub(time.UnixMilli(env.RealClock().WallMs()))/5*4)
+	}
+	return context.WithCancel(ctx)
+}
+
+func (g *Gather) mayOmit(err error) bool {
+	code := errcode.From(err).Code
+	return g.options.Partial && !g.options.FailOnWarning &&
+		(code == errcode.RegionUnreachable || code == errcode.OutsideRegion || code == errcode.DeadlineExceeded)
+}
+
+// clientError converts a region's error for the client. It redirects the client to the region's locations only if they could answer the whole query.
+func (g *Gather) clientError(s *regionStream, err error) error {
+	e := *errcode.From(err)
+	e.InDoubt, e.Region, e.URLs = false, "", nil // nothing was written
+	if e.Code == errcode.RegionUnreachable || e.Code == errcode.DeadlineExceeded {
+		e.Region = s.ref.Region
+	}
+	switch {
+	case e.Code == errcode.RegionUnreachable: // its message has the name
+	case e.Code != errcode.OutsideRegion:
+		e.Message += " (in region " + s.ref.Region + ")"
+	case slices.ContainsFunc(g.streams, func(other *regionStream) bool { return other.ref != s.ref }):
+		e.Message += "; query each region separately with the header " + region.Header + ", or leave this one out with a FILTER or with partial: true"
+	default:
+		e.Region, e.URLs = s.ref.Region, g.directory.URLs(s.ref)
+	}
+	return &e
+}
+
+func (r *Request) encode() []byte {
+	body, _ := json.Marshal(r) // Bind is valid JSON
+	return body
+}
+
+func (s *regionStream) setPage(reply []byte, err error) error {
+	if err == nil {
+		s.page, s.items, err = decodePage(reply)
+		s.pageBytes = max(s.pageBytes, len(reply))
+	}
+	return err
+}
+
+// Next implements query.Remote.
+func (g *Gather) Next(ctx context.Context, part int) ([]value.Value, error) {
+	return g.merges[part].next(func(s *regionStream) error {
+		for len(s.items) == 0 && s.page.Cursor != "" {
+			request := Request{Caller: s.request.Caller, Cursor: s.page.Cursor, Aggregates: s.request.Aggregates}
+			if err := s.setPage(g.directory.CallAt(ctx, s.page.Location, s.ref, Method, request.encode())); err != nil {
+				return g.clientError(s, err)
+			}
+		}
+		return nil
+	})
+}
+
+// AddStats implements query.Remote.
+func (g *Gather) AddStats(total query.Stats) query.Stats {
+	if slices.ContainsFunc(g.merges, func(m merge) bool { return m.FullCount }) {
+		total.FullCount = new(int64)
+	}
+	for _, s := range g.streams {
+		stats := &s.page.Stats
+		total.ScannedFull += stats.ScannedFull
+		total.ScannedIndex += stats.ScannedIndex
+		total.Filtered += stats.Filtered
+		total.PeakMemoryUsage += int64(s.pageBytes)
+		if stats.FullCount != nil && s.request.Options.FullCount {
+			*total.FullCount += *stats.FullCount
+		}
+	}
+	total.ExecutionTime += g.waited.Seconds()
+	return total
+}
+
+// Warnings implements query.Remote. No limit hides the warning that a region is missing.
+func (g *Gather) Warnings() []query.Warning {
+	all := slices.Clone(g.omitted)
+	limit := cmp.Or(g.options.MaxWarnings, query.DefaultLimits().Warnings)
+	for _, s := range g.streams {
+		for _, w := range s.page.Warnings {
+			if len(all) < limit {
+				all = append(all, query.Warning{Number: w.Number, Message: w.Message + " (in region " + s.ref.Region + ")"})
+			}
+		}
+	}
+	return all
+}
+
+// Close implements query.Remote. It may be called twice.
+func (g *Gather) Close() {
+	for _, s := range g.streams {
+		g.release(s)
+	}
+}
+
+// release closes the remote cursor of s in the background.
+func (g *Gather) release(s *regionStream) {
+	request, location := Request{Caller: s.request.Caller, Cursor: s.page.Cursor, Close: true}, s.page.Location
+	if s.page.Cursor, s.items = "", nil; request.Cursor == "" {
+		return
+	}
+	go func() {
+		ctx, cancel := context.WithTimeout(context.Background(), closeTimeout)
+		defer cancel()
+		_, _ = g.directory.CallAt(ctx, location, s.ref, Method, request.encode()) // otherwise the cursor expires
+	}()
+}
