@@ -83,11 +83,6 @@ func refOf(tenant, name string) regional.Ref {
 // ref splits the name of a local fabric into parent and region.
 func (n named) ref() regional.Ref { return refOf(n.Tenant, n.Name) }
 
-func (n named) isRegionOf(parent named) bool {
-	ref := n.ref()
-	return ref.Region != "" && ref.Tenant == parent.Tenant && ref.Fabric == parent.Name
-}
-
 // parentIn returns the latest listing of a region's parent. The system fabric is not listed, so it gets a synthetic listing without locations.
 func (d *regionDirectory) parentIn(latest map[fabricName]listing.Listing, ref regional.Ref) listing.Listing {
 	if ref.Fabric == systemID && ref.Tenant == d.system.Load().reg.Tenant {

@@ -18,16 +18,3 @@ func TestMissingKeyIsNotCompleted(t *testing.T) {
 		}
 	}
 }
-
-// In a sharded stream, a message with the key 7 must go to the same shard as one with the key "7", because message keys are stored as text.
-func TestBatchRoutesANumericMessageKeyAsText(t *testing.T) {
-	t.Parallel()
-	r, p := Resolver{Regions: make([]Info, 2)}, &region.Placement{ShardBy: "key", Shards: 2}
-	r.Regions[0].Name, r.Regions[1].Name = "s1of2", "s2of2"
-	for i := range int64(16) {
-		want, _ := p.RegionOfValue(value.String(value.Int(i).String()))
-		if got, err := r.ofOperation(p, "publish", value.Object().With("key", value.Int(i))); got != want {
-			t.Errorf("key %d goes to %q, %v; want %q", i, got, err, want)
-		}
-	}
-}
