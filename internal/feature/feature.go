@@ -93,9 +93,11 @@ const (
 	StateErasure = MergedDefinitions
 	// Commands adds the encoding in which data requests travel between machines and locations; see package dispatch.
 	Commands = 30
+	// Layouts adds what spans the shards and regions of a collection, such as unique keys, totals and schedules.
+	Layouts = 31
 
 	// Current is the level of this program.
-	Current = Commands
+	Current = Layouts
 )
 
 // levelInfo describes a level in error messages.
@@ -140,6 +142,7 @@ var table = [Current + 1]levelInfo{
 	AssignmentMarkers: {name: "the markers of roles and grants"},
 	MergedDefinitions: {name: "merged definitions, key-value groups or the newer options of pipelines", risk: "would misread them"},
 	Commands:          {name: "forwarded commands", risk: "would refuse them"},
+	Layouts:           {name: "definitions that span shards or regions", risk: "would apply them to each one alone"},
 }
 
 // Name returns what a level introduced, for messages. The level is one of the constants.
