@@ -1,0 +1,61 @@
+package region
+
+import (
+	"strings"
+
+	"github.com/selvedge-db/selvedge/value"
+)
+
+// A row of a sharded collection has two names: the bare key that the application chose, home, and the whole key that is stored, s2of3:home.
+
+// CutShard returns what follows the name of a shard at the start of text.
+func CutShard(text string) (rest string, found bool) {
+	rest = text
+	for _, word := range [...]string{"s", "of"} {
+		number, ok := strings.CutPrefix(rest, word)
+		digits := 0
+		for digits < len(number) && number[digits] >= '0' && number[digits] <= '9' {
+			digits++
+		}
+		if !ok || digits == 0 {
+			return text, false
+		}
+		rest = number[digits:]
+	}
+	return rest, true
+}
+
+// BareKey removes the shard from a key or an _id. It returns other texts unchanged.
+func BareKey(key string) string {
+	start := strings.IndexByte(key, '/') + 1
+	if rest, ok := CutShard(key[start:]); ok && len(rest) > 1 && rest[0] == ':' {
+		return key[:start] + rest[1:]
+	}
+	return key
+}
+
+// IsBare reports whether the collection is sharded, and a key lacks its shard. p may be nil.
+func (p *Placement) IsBare(key string) bool {
+	if p == nil || p.ShardBy == "" || key == "" {
+		return false
+	}
+	_, whole := p.includedRegionOf(key)
+	return !whole
+}
+
+// WholeKeys returns the stored keys that a key can mean. Only a bare key of a collection that is sharded by a field has several, one
+// in each shard. p may be nil.
+func (p *Placement) WholeKeys(key string) []string {
+	if !p.IsBare(key) {
+		return []string{key}
+	}
+	if p.ShardBy == KeyField {
+		shard, _ := p.shardOf(value.String(key)) // every string has a shard
+		return []string{shard + ":" + key}
+	}
+	keys := make([]string, p.Shards)
+	for i := range keys {
+		keys[i] = ShardName(i+1, p.Shards) + ":" + key
+	}
+	return keys
+}
