@@ -7,6 +7,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/selvedge-db/selvedge/query/check"
 	"github.com/selvedge-db/selvedge/query/exec"
 	"github.com/selvedge-db/selvedge/rows"
 	"github.com/selvedge-db/selvedge/value"
@@ -14,6 +15,7 @@ import (
 
 // prepared is a query that was read, checked, planned and compiled. It does not change.
 type prepared struct {
+	shardings     value.Value // see check.Checked
 	program       *exec.Program
 	reads, writes []*rows.Collection
 	collections   []*rows.Collection // all that the plan depends on
@@ -26,7 +28,10 @@ type prepared struct {
 }
 
 // cacheKey is what finds plans without reading the text. Its shape is that of a Limited.
-type cacheKey struct{ fabric, text, flags, shape string }
+type cacheKey struct {
+	fabric, text, flags, shape string
+	exactKeys                  bool
+}
 
 // variant is the plan for some values of the parameters of its shape.
 type variant struct {
@@ -141,7 +146,7 @@ func (c *cache) put(key cacheKey, bind value.Value, p *prepared, now time.Durati
 	if c.most <= 0 || !p.keep {
 		return
 	}
-	key = cacheKey{strings.Clone(key.fabric), strings.Clone(key.text), strings.Clone(key.flags), strings.Clone(key.shape)}
+	key = cacheKey{strings.Clone(key.fabric), strings.Clone(key.text), strings.Clone(key.flags), strings.Clone(key.shape), key.exactKeys}
 	v := &variant{shape: shapeOf(p.shape, bind), plan: p, checked: now}
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -179,7 +184,7 @@ func (p *prepared) valid(in rows.Reader) bool {
 			return false
 		}
 	}
-	return true
+	return p.shardings.IsNull() || value.Equal(p.shardings, check.Shardings(in))
 }
 
 func same(a, b *rows.Collection) bool {

@@ -16,7 +16,7 @@ import (
 
 // key finds the plans of a request.
 func (r *Request) key() cacheKey {
-	k := cacheKey{fabric: r.Fabric, text: r.Text}
+	k := cacheKey{fabric: r.Fabric, text: r.Text, exactKeys: r.ExactKeys}
 	if r.Options.FullCount {
 		k.flags = "full "
 	}
@@ -45,7 +45,7 @@ func (r *Request) check(ctx context.Context, in rows.Reader, phase func(name str
 	if err != nil {
 		return nil, nil, err
 	}
-	env := check.Env{Reader: in, Bind: bind}
+	env := check.Env{Reader: in, Bind: bind, ExactKeys: r.ExactKeys}
 	if r.Scripts != nil {
 		env.Script = func(name string) error { return r.Scripts.Find(ctx, name) }
 	}
@@ -69,7 +69,7 @@ func (e *Engine) prepare(ctx context.Context, x *Execution, in rows.Snapshot) (*
 	x.phase("compiling")
 	out := &prepared{
 		reads: checked.Reads, writes: checked.Writes, graphs: checked.Graphs, params: checked.Params, shape: checked.Shape,
-		keep: r.Part == nil, untold: config.Untold,
+		keep: r.Part == nil, untold: config.Untold, shardings: checked.Shardings,
 	}
 	if out.program, err = exec.Compile(p); err != nil {
 		return nil, err

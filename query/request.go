@@ -23,6 +23,7 @@ type Request struct {
 	Transaction rows.Transaction
 	Region      string // that they are of, if any: references into other regions then fail
 	Forwarded   bool   // by another location: in a region, references to unknown collections then fail
+	ExactKeys   bool   // keys have one form, as in a fabric without shards
 	Part        *Part  // nil unless the request is a part of a query over regions
 
 	// Access says whether the caller may read or write a collection, nil for everything. Its error is passed on.

@@ -3,6 +3,7 @@ package policy
 import (
 	"slices"
 
+	"github.com/selvedge-db/selvedge/rows"
 	"github.com/selvedge-db/selvedge/value"
 )
 
@@ -17,6 +18,8 @@ type Limit struct {
 	FieldSources func(collection string) map[string][]string
 	// Compacted, unless nil, reports whether a message in a stream replaces the earlier ones of its key.
 	Compacted func(stream string) bool
+	// Sharded, unless nil, returns a collection and then the sharded ones that its edges may name, or nil if its rows have no sharded keys.
+	Sharded func(collection string) []*rows.Collection
 }
 
 // WithLimit returns the same rights under a limit. r must not be nil.
@@ -31,6 +34,7 @@ func (l *Limit) apply(name string, c *Collection) *Collection {
 	if l == nil || c.right == 0 {
 		return c
 	}
+	c = l.alignKeys(name, c)
 	if c.HidesFields() && l.FieldSources != nil {
 		c = hideCopies(c, l.FieldSources(name))
 	}

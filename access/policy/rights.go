@@ -5,6 +5,7 @@ import (
 	"encoding/hex"
 	"slices"
 	"strings"
+	"sync"
 
 	"github.com/selvedge-db/selvedge/query/predicate"
 	"github.com/selvedge-db/selvedge/rows"
@@ -261,6 +262,9 @@ func combine(roles []Role, name string, attributes value.Value, memberships map[
 				continue
 			}
 			g.condition, g.filters = bound, roles[i].filtersOf(condition)
+			if condition.ReadsKeys() {
+				g.aligned = new(sync.Map)
+			}
 		}
 		if f.hidesAll { // a malformed path could mean any field, so the role shows no document
 			continue
@@ -289,4 +293,5 @@ type grant struct {
 	hide      []value.Path     // the paths that the role hides
 	writable  []value.Path     // nil allows every field
 	inStreams bool             // see Role.opensStream
+	aligned   *sync.Map        // the results of alignGrants, by layout; nil unless the condition reads keys
 }

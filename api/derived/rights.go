@@ -40,7 +40,7 @@ func Restrict(f *fabric.Fabric, rights *policy.Rights) *policy.Rights {
 		return ok && coll.Stream != nil
 	})
 	l := &limit{fabric: f, roles: rights}
-	return rights.WithLimit(&policy.Limit{Withdrawn: l.withdrawnRights, Tightened: l.hasTightened, FieldSources: l.fieldCopies, Compacted: l.isCompacted})
+	return rights.WithLimit(&policy.Limit{Withdrawn: l.withdrawnRights, Tightened: l.hasTightened, FieldSources: l.fieldCopies, Compacted: l.isCompacted, Sharded: l.sharded})
 }
 
 func (l *limit) isCompacted(name string) bool {

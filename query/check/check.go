@@ -56,6 +56,8 @@ type Env struct {
 	Bind map[string]value.Value
 	// Script says why a function in JavaScript, SPACE::NAME, cannot be called. Nil: the query may call none.
 	Script func(name string) error
+	// ExactKeys leaves comparisons of keys as they are; see AlignKeys.
+	ExactKeys bool
 }
 
 // Checked is a query that makes sense.
@@ -75,6 +77,10 @@ type Checked struct {
 	Shape []string
 	// Deterministic queries call nothing that gives something else each time.
 	Deterministic bool
+	// Shardings is the result of the function Shardings if the tree depends on it, and otherwise null.
+	Shardings value.Value
+
+	callsReader bool // it calls a function that reads documents
 }
 
 // Query checks a parsed query.
@@ -90,6 +96,9 @@ func Query(q *ast.Query, env Env) (*Checked, error) {
 		return nil, c.err
 	}
 	c.out.Query = out
+	if env.Reader != nil && !env.ExactKeys {
+		alignKeys(&c.out, env.Reader)
+	}
 	return &c.out, nil
 }
 
@@ -118,6 +127,7 @@ type checker struct {
 	anyPos  *ast.Pos                      // of the first modification
 	series  bool                          // a time series was named
 	times   map[*ast.Variable]value.Value // where variables have times of time series
+	keys    *keyAligner                   // if set, shapes say where keys are instead
 }
 
 func newChecker(text string, env Env) *checker {
@@ -323,6 +333,7 @@ func (c *checker) function(call *ast.Call) *fn.Function {
 	if !f.Deterministic && !f.Stable && (!f.Reads || callsAnything(f.Name)) {
 		c.out.Deterministic = false
 	}
+	c.out.callsReader = c.out.callsReader || f.Reads
 	if f.Reads && c.anyPos != nil {
 		c.fail(call.Pos, AccessAfterWrite, "call it before the modification, or in another query",
 			"access after data-modification by function '%s()', which reads data", call.Name)

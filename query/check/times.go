@@ -87,11 +87,17 @@ func (c *checker) shapeOf(e ast.Expr) value.Value {
 	case *ast.Ref:
 		return c.times[e.Var]
 	case *ast.CollectionRef:
+		if c.keys != nil {
+			return listOf(c.keys.documentShape(e.Collection.Name))
+		}
 		if found, ok := c.env.Reader.Collection(e.Collection.Name); ok && found.Series != nil {
 			return listOf(pointShape(found.Series))
 		}
 	case *ast.Attribute:
-		shape, _ := c.shapeOf(e.Of).Get(e.Name)
+		shape, known := c.shapeOf(e.Of).Get(e.Name)
+		if !known && c.keys != nil {
+			return c.keys.attributeShape(e.Name)
+		}
 		return shape
 	case *ast.Index:
 		return c.indexShape(e)

@@ -158,6 +158,19 @@ type lookup struct {
 	keys       []value.Value // the keys that are known before the query runs
 	complete   bool          // the call reads no other keys
 	array      bool
+	bare       bool // some key was given without its shard
+}
+
+func (l *lookup) addKey(key string) {
+	keys := []string{key}
+	if check.HasBareKeys(l.collection) {
+		keys = l.collection.Placement.WholeKeys(key)
+	}
+	for _, whole := range keys {
+		l.keys = append(l.keys, value.String(whole))
+	}
+	l.bare = l.bare || keys[0] != key
+	l.complete = l.complete && len(keys) == 1 // only the executor notices that a key is ambiguous
 }
 
 // lookupOf returns nil unless e is a call of DOCUMENT that reads a placed collection.
@@ -188,7 +201,7 @@ func (a *analysis) lookupOf(e ast.Expr) *lookup {
 			}
 			l.collection = cmp.Or(l.collection, a.placedCollection(name))
 			if known && l.collection != nil && l.collection.Name == name {
-				l.keys = append(l.keys, value.String(key))
+				l.addKey(key)
 			} else {
 				l.complete = false
 			}

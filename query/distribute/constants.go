@@ -93,6 +93,9 @@ func (k *constants) member(object ast.Expr, name string) ast.Expr {
 
 // computeKey constant-folds the functions that queries use to build keys.
 func (k *constants) computeKey(x *ast.Call) ast.Expr {
+	if fn.ConvertsKeys(x.Name) {
+		return k.convertKeys(x)
+	}
 	if x.Name != "CONCAT" && x.Name != "LOWER" && x.Name != "TO_STRING" {
 		return x
 	}
@@ -105,6 +108,46 @@ func (k *constants) computeKey(x *ast.Call) ast.Expr {
 		args[i] = v
 	}
 	return literal(fn.Call(&fn.Context{}, x.Name, args))
+}
+
+// convertKeys constant-folds a conversion between the forms of sharded keys. Such a call may come from the query's text, so its result
+// counts as work.
+func (k *constants) convertKeys(x *ast.Call) ast.Expr {
+	if x.Name == fn.KeyAs {
+		if bound, _ := k.constant(x.Args[1]); fn.NamesShard(bound) && isLiteralWithTruth(x.Args[2], false) {
+			return k.resolve(x.Args[0])
+		}
+		return x
+	}
+	args := make([]value.Value, len(x.Args))
+	for i, arg := range x.Args {
+		var known bool
+		if args[i], known = k.constantOrArray(arg); !known || args[i].Memory() > maxConvertedBytes {
+			return x
+		}
+	}
+	f, _ := fn.Lookup(x.Name)
+	keys := f.Eval(&fn.Context{}, args)
+	k.steps += len(keys.Items())
+	return literal(keys)
+}
+
+// maxConvertedBytes bounds the lists of keys that are converted in advance. Longer ones reach every shard anyway.
+const maxConvertedBytes = 16 << 10
+
+func (k *constants) constantOrArray(e ast.Expr) (value.Value, bool) {
+	e = k.resolve(e)
+	list, ok := e.(*ast.Array)
+	if !ok {
+		return k.constant(e)
+	}
+	items := make([]value.Value, len(list.Items))
+	for i, item := range list.Items {
+		if items[i], ok = k.constant(item); !ok {
+			return value.Null(), false
+		}
+	}
+	return value.OwnItems(items), true
 }
 
 // items returns the elements of a constant or of an array literal.

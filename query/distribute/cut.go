@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/selvedge-db/selvedge/query/ast"
+	"github.com/selvedge-db/selvedge/query/fn"
 	"github.com/selvedge-db/selvedge/value"
 )
 
@@ -122,7 +123,11 @@ func (h *hoister) hoistLookup(l *lookup) ast.Expr {
 		each := h.newVariable("doc")
 		return subquery(&ast.For{Var: each, In: docs}, returning(attribute(ref(each), name)))
 	}
-	table := h.define(&ast.Let{Var: h.newVariable("table"), Expr: call("ZIP", call("APPEND", fields("_key"), fields("_id")), call("APPEND", docs, docs))})
+	names, values := call("APPEND", fields("_key"), fields("_id")), call("APPEND", docs, docs)
+	if l.bare {
+		names, values = call("APPEND", names, call(fn.BareKey, call("APPEND", fields("_key"), fields("_id")))), call("APPEND", values, values)
+	}
+	table := h.define(&ast.Let{Var: h.newVariable("table"), Expr: call("ZIP", names, values)})
 	if !l.array {
 		return &ast.Index{Of: table, Index: l.argument}
 	}

@@ -44,9 +44,14 @@ func walkOf(o ast.Operation, a *analysis) walk {
 	default:
 		return w
 	}
+	startIsSharded := false
 	if name, key, _ := strings.Cut(start.Str(), "/"); a.placedCollection(name) != nil {
 		w.placed = a.placedCollection(name)
-		w.start, _ = region.OfKey(key)
+		keys := w.placed.Placement.WholeKeys(key)
+		startIsSharded, start = w.placed.Placement.ShardBy != "", value.String(name+"/"+keys[0])
+		if w.start, _ = region.OfKey(keys[0]); len(keys) > 1 {
+			w.followable, w.perEdge = false, false
+		}
 	}
 	for _, edges := range edgesOf(set, a.Reader) {
 		c, exists := a.Reader.Collection(edges.Collection.Name)
@@ -54,7 +59,10 @@ func walkOf(o ast.Operation, a *analysis) walk {
 			w.perEdge, w.local = false, w.local || exists && isUnreplicated(c)
 			continue
 		}
-		field := placingField(c) // the field whose value selects the region of an edge
+		field := placingField(c)                         // the field whose value selects the region of an edge
+		if startIsSharded && c.Placement.ShardBy != "" { // the two forms of its id have different hashes
+			w.followable, w.perEdge = false, false
+		}
 		w.placed, w.edges = c, append(w.edges, c.Placement)
 		w.followable = w.followable && is[*ast.Traversal](o) && // a path search also walks back from its target
 			(field == "_from" && edges.Direction == ast.Outbound || field == "_to" && edges.Direction == ast.Inbound)

@@ -120,7 +120,11 @@ func (f footprint) addKey(p *region.Placement, key ast.Expr) bool {
 		return true
 	}
 	v, _ := f.constant(key)
-	name, err := p.RegionOfKey(v.Str()[strings.IndexByte(v.Str(), '/')+1:])
+	keys := p.WholeKeys(v.Str()[strings.IndexByte(v.Str(), '/')+1:])
+	if len(keys) > 1 {
+		return false
+	}
+	name, err := p.RegionOfKey(keys[0])
 	if err == nil {
 		f.regions[name] = true
 	}

@@ -40,6 +40,9 @@ func (d *data) Document(id string) (value.Value, bool, error) {
 	if err != nil || !ok {
 		return value.Null(), false, err
 	}
+	if key, err = d.t.wholeKey(c, key); err != nil {
+		return value.Null(), false, err
+	}
 	if err := checkKeyRegion(d.t.Region, c, key); err != nil {
 		return value.Null(), false, err
 	}

@@ -210,13 +210,13 @@ func (m *modifying) write(row []value.Value) (rows.Written, error) {
 		w.Op = rows.Replace
 	default:
 		w.Op = rows.Remove
-		return m.t.Transaction.Write(w)
+		return m.t.change(w)
 	}
 	if err := isDocument(doc); err != nil {
 		return rows.Written{}, err
 	}
 	w.Document = doc
-	return m.t.Transaction.Write(w)
+	return m.t.change(w)
 }
 
 func (m *modifying) insert(w rows.Write, doc value.Value) (rows.Written, error) {
@@ -355,6 +355,9 @@ func (u *upserting) write(row []value.Value) (rows.Written, error) {
 	}
 	if err := isDocument(w.Document); err != nil {
 		return rows.Written{}, err
+	}
+	if w.Op != rows.Insert {
+		return u.t.change(w)
 	}
 	return u.t.Transaction.Write(w)
 }

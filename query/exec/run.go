@@ -86,6 +86,7 @@ type Config struct {
 	Remote Remote // for the final part of a query over regions
 	// Forwarded means that another location has received the query, so that its local collections are missing here.
 	Forwarded bool
+	ExactKeys bool // no collection is sharded
 
 	Memory        int64         // bytes, 0 for no limit
 	Deadline      time.Duration // on Clock, 0 for none

@@ -356,11 +356,11 @@ func (v *searching) advance() (done bool, err error) {
 	v.from = row
 	start, ok := v.t.startOf(v.s.start(&v.t.env, row))
 	if !ok {
-		return false, nil
+		return false, v.t.failed
 	}
 	target, ok := v.t.startOf(v.s.target(&v.t.env, row))
 	if !ok {
-		return false, nil
+		return false, v.t.failed
 	}
 	v.trim()
 	weighted := v.weight != nil

@@ -123,11 +123,15 @@ func (w *walker) Edges(vertex string, reverse bool, visit func(graph.Found) bool
 		for _, side := range [2]struct {
 			wanted bool
 			mark   byte
-		}{{out, 'o'}, {in, 'i'}} {
+			field  string
+		}{{out, 'o', "_from"}, {in, 'i', "_to"}} {
 			if !side.wanted {
 				continue
 			}
 			more, err := w.side(i, side.mark, vertex, visit)
+			if bare := w.t.bareID(s.collection, side.field, vertex); bare != "" && more && err == nil {
+				more, err = w.side(i, side.mark, bare, visit)
+			}
 			if err != nil || !more {
 				return err
 			}
@@ -155,6 +159,9 @@ func (w *walker) side(set int, mark byte, vertex string, visit func(graph.Found)
 	for c.Next() {
 		w.t.stats.ScannedIndex++
 		other, _, err := value.DecodeKeyString(c.Entry()[len(b.Lower):])
+		if err == nil {
+			other, err = w.t.wholeID(other)
+		}
 		if err != nil {
 			return false, err
 		}
@@ -300,7 +307,9 @@ func (t *task) startOf(v value.Value) (string, bool) {
 	}
 	if v.Kind() == value.KindString {
 		if name, key, ok := strings.Cut(v.Str(), "/"); ok && name != "" && key != "" {
-			return v.Str(), true
+			id, err := t.wholeID(v.Str())
+			t.fail(err)
+			return id, err == nil
 		}
 	}
 	t.warn(10, "invalid start vertex: give its _id as a string, or an object with _id")

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/selvedge-db/selvedge/query/ast"
+	"github.com/selvedge-db/selvedge/query/check"
 	"github.com/selvedge-db/selvedge/query/operator"
 	"github.com/selvedge-db/selvedge/rows"
 	"github.com/selvedge-db/selvedge/value"
@@ -71,7 +72,7 @@ func (l *lowering) upsert(o *ast.Upsert) {
 		&Singleton{}, &EnumerateCollection{Collection: c, Fetch: Fetch{Out: found}},
 	}}
 	if cond := searchCondition(found, n.Search); cond != nil {
-		n.Lookup.add(&Filter{Cond: cond})
+		n.Lookup.add(&Filter{Cond: check.AlignCondition(cond, found, c, l.b.Reader, false)})
 	}
 	n.Lookup.add(&LimitNode{Count: literal(value.Int(1))})
 	n.Lookup.add(&Return{Expr: ref(found)})
