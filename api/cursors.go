@@ -9,6 +9,7 @@ import (
 	"github.com/selvedge-db/selvedge/api/lease"
 	"github.com/selvedge-db/selvedge/api/metering"
 	"github.com/selvedge-db/selvedge/api/ratelimit"
+	"github.com/selvedge-db/selvedge/api/regionquery"
 	"github.com/selvedge-db/selvedge/api/replicaquery"
 	"github.com/selvedge-db/selvedge/query"
 	"github.com/selvedge-db/selvedge/rows"
@@ -18,7 +19,8 @@ import (
 // cursor is a query whose rows are not all fetched yet.
 type cursor struct {
 	run         *query.Execution
-	opener      *Call // of a streamed query whose first batch did not wait for the level stable; nil otherwise
+	scope       *regionquery.Scope // set alone, for a snapshot that a query on another machine reads
+	opener      *Call              // of a streamed query whose first batch did not wait for the level stable; nil otherwise
 	views       *incompleteViews
 	tenant      string
 	batch       int
@@ -36,6 +38,10 @@ type cursor struct {
 
 // endCursor frees what a cursor holds.
 func (s *Service) endCursor(cu *cursor) {
+	if cu.scope != nil {
+		_ = cu.scope.Close() // it was only read
+		return
+	}
 	cu.permit.Release()
 	s.cursorMemory.Release(cu.tenant, cu.memory)
 	_ = cu.run.Close() // it only frees
@@ -255,6 +261,9 @@ func (s *Service) fetch(ctx context.Context, c *Call, cu *cursor) (Batch, error)
 // markRead records in the call what a batch shows. Once a later batch has read a collection at the level stable, every
 // reply waits, because the wait of the previous one may have failed.
 func (cu *cursor) markRead(c *Call) {
+	if u, ok := cu.run.Scopes().(*regionquery.Union); ok {
+		c.addSessions(u.TakeSessions())
+	}
 	c.saw(c.Fabric.Seen())
 	c.stable = c.stable || cu.opener != nil && cu.opener.stable
 }

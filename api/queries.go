@@ -121,6 +121,9 @@ func (c *Call) reach(collection string, write bool) error {
 	}
 	if c.joined != nil {
 		_, err := c.joined.any(collection, write)
+		if err != nil && !write && c.readsAllScopes() && AsError(err).Code == WrongScope {
+			return nil
+		}
 		return err
 	}
 	return nil
@@ -293,7 +296,8 @@ type opened struct {
 	fabric      *fabric.Fabric
 	store       *rowset.Store
 	memberships *membership.Resolver
-	area        string // kept, as making it for each query costs
+	memo        func() *regionquery.Memo // made on first use
+	area        string                   // kept, as making it for each query costs
 }
 
 // of gives the states of the call's fabric. Those of a fabric that was dropped go when one of its name is made anew.
@@ -314,6 +318,7 @@ func (s *states) of(c *Call) opened {
 		s.byName = map[fabricName]opened{}
 	}
 	have = opened{fabric: c.Fabric, store: rowset.New(c.Fabric, rowset.Options{Hidden: reserved.Hidden}), memberships: s.memberships.Resolver(c.Fabric), area: c.area()}
+	have.memo = sync.OnceValue(func() *regionquery.Memo { return &regionquery.Memo{} })
 	s.byName[name] = have
 	return have
 }

@@ -260,6 +260,9 @@ func (e *staleSnapshotError) Error() string {
 // checkReads returns a *staleSnapshotError if the query must wait before it reads these collections.
 func (q *queryReads) checkReads(names []string) error {
 	c := q.call
+	if slices.ContainsFunc(names, q.isInRegions) {
+		names = slices.DeleteFunc(slices.Clone(names), q.isInRegions)
+	}
 	var views []string
 	for _, name := range q.staleViews {
 		if slices.Contains(names, name) {
@@ -298,9 +301,19 @@ func (q *queryReads) checkReads(names []string) error {
 	return nil
 }
 
+// isInRegions reports whether a query in the parent reads a collection from regions, each of which waits for itself.
+func (q *queryReads) isInRegions(collection string) bool {
+	f := q.call.Fabric
+	if f.Scope.Region != "" || !f.Schema().HasPlaced() {
+		return false
+	}
+	coll, ok := f.Collection(collection)
+	return ok && coll.Placement != nil
+}
+
 // checkLateRead is checkReads for a collection that the query discovers while it runs, as in DOCUMENT(id) with a computed id.
 func (q *queryReads) checkLateRead(collection string, streamed bool) error {
-	if slices.Contains(q.names, collection) {
+	if slices.Contains(q.names, collection) || q.isInRegions(collection) {
 		return nil
 	}
 	// A streamed query may be unable to restart, so it accepts a materialized view that has caught up since the request arrived.

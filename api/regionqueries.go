@@ -3,15 +3,19 @@ package api
 import (
 	"cmp"
 	"context"
+	"errors"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/selvedge-db/selvedge/api/operation"
 	"github.com/selvedge-db/selvedge/api/regional"
 	"github.com/selvedge-db/selvedge/api/regionquery"
 	"github.com/selvedge-db/selvedge/fabric/rowset"
+	"github.com/selvedge-db/selvedge/internal/feature"
 	"github.com/selvedge-db/selvedge/query"
 	"github.com/selvedge-db/selvedge/region"
+	"github.com/selvedge-db/selvedge/rows"
 	"github.com/selvedge-db/selvedge/value"
 )
 
@@ -37,14 +41,19 @@ func (q regionQueries) route(ctx context.Context, r query.Request, preferSplit b
 
 func (q regionQueries) coordinator(ttl time.Duration) (*regionquery.Coordinator, error) {
 	s, c := q.service, q.call
-	listed, err := s.Scopes.list(c.Tenant, c.FabricName)
-	regions := slices.Clone(listed)
-	for i := range regions {
-		// Act as one of the region's locations only if the reply passes through no location outside it.
-		regions[i].Member = !s.Scopes.leavesRegion(c, regions[i])
+	regions, err := s.Scopes.list(c.Tenant, c.FabricName)
+	if c.via != "" {
+		regions = slices.Clone(regions)
+		for i := range regions {
+			// Act as one of the region's locations only if the reply passes through no location outside it.
+			regions[i].Member = !s.Scopes.leavesRegion(c, regions[i])
+		}
 	}
+	parent := parentName(c.FabricName)
 	return &regionquery.Coordinator{
-		Directory: s.Regions, Tenant: c.Tenant, Fabric: c.FabricName, Regions: regions, SelectedRegion: c.onlyRegion, Clock: s.clock, TTL: ttl,
+		Directory: s.Regions, Tenant: c.Tenant, Fabric: parent, Regions: regions, ListErr: err, SelectedRegion: c.onlyRegion, Clock: s.clock, TTL: ttl,
+		Moves: &s.states.of(c).memo().Moves, MembersServeRows: c.Fabric.FeatureLevel() >= feature.Layouts,
+		IsLocal:            func(name string) bool { return s.Routes.Runs(c.Tenant, region.FabricName(parent, name)) },
 		Caller:             func() []byte { return s.Scopes.EncodeCaller(c) },
 		OutsideRegionError: func(info regional.Info) error { return s.Scopes.OutsideError(c, info) },
 		IsFieldHidden:      func(collection, field string) bool { return c.Rights.Collection(collection).Hides(value.Path{field}) },
@@ -61,20 +70,59 @@ func (q regionQueries) start(ctx context.Context, r *QueryRequest, request query
 	if !q.involvesRegions() {
 		return q.service.start(ctx, q.call, request)
 	}
-	s, c, final := q.service, q.call, request
-	gather, err := q.prepare(ctx, r, &final)
-	if err != nil {
+	s := q.service
+	run, err := q.tryLookup(ctx, request)
+	if errors.Is(err, regionquery.ErrNotALookup) {
+		run, err = q.startRouted(ctx, r, request)
+	}
+	if err != nil && q.call.joined == nil {
 		if e := AsError(err); e.Code == WrongScope && e.Region != "" { // the query restarts in that region, and is counted there
 			return nil, e
 		}
-		s.counts.started.Add(1)
-		return nil, s.failedQuery(ctx, c, nil, err)
 	}
-	final.Access = q.withinScope(final.Access)
-	run, err := s.start(ctx, c, final)
-	if err != nil && gather != nil {
-		gather.Close()
+	if s.counts.started.Add(1); err != nil {
+		return nil, s.failedQuery(ctx, q.call, request.Transaction, err)
 	}
+	q.call.work.Exclude(run.Settled())
+	return run, nil
+}
+
+// readsAllScopes reports whether the call's queries see placed collections whole. A call that names a region sees only that one.
+func (c *Call) readsAllScopes() bool {
+	return c.spansScopes || c.Fabric.Scope.Region == "" && c.onlyRegion == ""
+}
+
+// tryLookup runs a query that reads only global rows and single shards on this machine. That needs no analysis, and its plan is
+// cached. Other queries fail with regionquery.ErrNotALookup.
+func (q regionQueries) tryLookup(ctx context.Context, request query.Request) (*query.Execution, error) {
+	c, access := q.call, request.Access
+	if q.service.Regions == nil || c.Fabric.Scope.Region != "" || c.onlyRegion != "" || c.joined != nil || c.level.strong || request.Options.Stream {
+		return nil, regionquery.ErrNotALookup
+	}
+	memo := q.service.states.of(c).memo()
+	if !memo.MayBeLookup(request.Text) {
+		return nil, regionquery.ErrNotALookup
+	}
+	u := q.union()
+	if u.LookupsOnly = true; !u.StoresAll() {
+		return nil, regionquery.ErrNotALookup
+	}
+	request.Access = func(collection string, write bool) error {
+		if write {
+			return regionquery.ErrNotALookup
+		}
+		return access(collection, false)
+	}
+	run, err := q.startOver(ctx, u, request)
+	if errors.Is(err, regionquery.ErrNotALookup) {
+		memo.NoteRouted(request.Text)
+	}
+	return run, err
+}
+
+func (q regionQueries) startOver(ctx context.Context, u *regionquery.Union, request query.Request) (*query.Execution, error) {
+	run, err := u.Start(ctx, request, func(r query.Request) (*query.Execution, error) { return q.service.startQuery(ctx, q.call, r) })
+	u.OnConfirm()
 	return run, err
 }
 
@@ -92,30 +140,68 @@ func (q regionQueries) withinScope(access func(string, bool) error) func(string,
 	}
 }
 
-// prepare rewrites request as one region's subquery, or as the final stage that merges their rows. Only the latter has a Gather.
-func (q regionQueries) prepare(ctx context.Context, r *QueryRequest, request *query.Request) (*regionquery.Gather, error) {
-	if subquery := r.member; subquery != nil {
-		return nil, subquery.Prepare(ctx, request)
+// startRouted starts a query as one region's subquery, as the final stage that merges their rows, or whole.
+func (q regionQueries) startRouted(ctx context.Context, r *QueryRequest, request query.Request) (*query.Execution, error) {
+	request.Access = q.withinScope(request.Access)
+	if r.member != nil {
+		return q.startPart(ctx, r.member, request)
 	}
-	route, err := q.route(ctx, *request, r.export)
+	route, err := q.route(ctx, request, r.export)
 	switch {
-	case route == nil:
+	case err != nil:
 		return nil, err
-	case route.Plan == nil: // the whole query belongs to one region, route.Home
+	case route == nil && (q.service.Regions == nil || !q.call.readsAllScopes()):
+		return q.service.startQuery(ctx, q.call, request)
+	case route == nil:
+		request.Options.Partial = request.Options.Partial && !r.export
+		return q.startOver(ctx, q.union(), request)
+	case route.Home != "":
 		e := Fail(WrongScope, "the query belongs to region %s: name it in the header %s", route.Home, region.Header)
 		e.Region = route.Home
 		return nil, e
 	case r.export && r.Options.Partial:
 		return nil, Fail(BadParameter, "an export cannot warn of a missing region: leave out partial, or use a cursor")
+	case route.Plan != nil:
+		run, err := q.startFinal(ctx, route, r.TTL, request)
+		if err == nil || route.Scanned == nil || AsError(err).Code != WrongScope { // otherwise a reference has left its region
+			return run, err
+		}
 	}
-	coordinator, err := q.coordinator(r.TTL)
+	u := q.union()
+	u.Scanned = route.Scanned
+	return q.startOver(ctx, u, request)
+}
+
+func (q regionQueries) startPart(ctx context.Context, m *regionquery.Member, request query.Request) (*query.Execution, error) {
+	if err := m.Prepare(ctx, &request); err != nil {
+		return nil, err
+	}
+	if m.Moves != nil {
+		request.Store = q.markedStore(*m.Moves, &m.Mark)
+	}
+	q.call.readsParent = strings.Contains(request.Text, "DOCUMENT(") ||
+		slices.ContainsFunc(request.Part.Checked.Reads, func(c *rows.Collection) bool { return c.Placement == nil || c.Type == rows.Edges })
+	return q.service.startQuery(ctx, q.call, request)
+}
+
+func (q regionQueries) startFinal(ctx context.Context, route *regionquery.Route, ttl time.Duration, request query.Request) (*query.Execution, error) {
+	coordinator, err := q.coordinator(ttl)
 	if err != nil {
 		return nil, err
 	}
 	work := &q.call.work
 	began := work.Now()
-	defer func() { work.Exclude(work.Now() - began) }() // each region charges the tenant for its own time
-	return coordinator.Open(ctx, route.Plan, request)
+	gather, err := coordinator.Open(ctx, route.Plan, &request)
+	if work.Exclude(work.Now() - began); err != nil { // each region charges the tenant for its own time
+		return nil, err
+	}
+	run, err := q.service.startQuery(ctx, q.call, request)
+	if err != nil {
+		gather.Close()
+		return nil, err
+	}
+	q.call.addSessions(gather.Sessions())
+	return run, nil
 }
 
 // maySpeculate reports whether a read replica may try a query; see package replicaquery.
@@ -136,6 +222,9 @@ func (q regionQueries) explain(ctx context.Context, request query.Request, all b
 		if route, err = q.route(ctx, request, false); err != nil {
 			return nil, nil, err
 		}
+	}
+	if route != nil && route.Home == "" && route.Plan == nil {
+		request.Store = q.service.Scopes.UnionStore(q.call, request.Store) // for its estimates
 	}
 	if route != nil {
 		return route.Explain(ctx, q.service.queries, request, all)
@@ -165,7 +254,7 @@ func (q regionQueries) answer(ctx context.Context, in regional.Inbound) ([]byte,
 		return nil, err
 	}
 	b, err := q.nextPage(ctx, subquery, bind)
-	page := &regionquery.Page{Rows: b.Rows, Location: q.service.Scopes.location, Stats: b.Stats, Warnings: b.Warnings}
+	page := &regionquery.Page{Rows: b.Rows, Location: q.service.Scopes.location, Stats: b.Stats, Warnings: b.Warnings, Moves: subquery.Mark, Session: q.session()}
 	if err = cmp.Or(err, ctx.Err()); b.More && err != nil {
 		_ = q.service.DropCursor(ctx, q.call, b.ID) // it may be gone
 	} else if b.More {

@@ -133,9 +133,11 @@ func (s *Scopes) Enter(ctx context.Context, c *Call, name string) (*Call, error)
 }
 
 // EncodeCaller encodes the identity, the session and the consistency level of a call for Resume.
-func (s *Scopes) EncodeCaller(c *Call) []byte {
+func (s *Scopes) EncodeCaller(c *Call) []byte { return s.callerOf(c).encode() }
+
+func (r regionalCaller) encode() []byte {
 	var b bytes.Buffer
-	_ = gob.NewEncoder(&b).Encode(s.callerOf(c)) // strings and booleans always encode
+	_ = gob.NewEncoder(&b).Encode(r) // strings and booleans always encode
 	return b.Bytes()
 }
 

@@ -221,7 +221,7 @@ func (s scopeRouter) applyPolicy() error {
 		c.onlyRegion, e.Region = info.Name, "" // coordinate the query here, so that only aggregates leave the region
 		return nil
 	}
-	c.outsider = replyLeaves
+	c.outsider, c.spansScopes = replyLeaves, e.Routing.Redirect != ""
 	c.readsParent = r.Operation.Class == operation.Queries || r.Target.Lease != ""
 	// Only a command takes its redirect to the region's machine, which would send any other request back to the parent's.
 	mustForward := e.Routing.Redirect != "" && r.amongMachines() && r.Codec != nil

@@ -259,6 +259,7 @@ func New(cfg Config) *Service {
 	s.audit = s.openAudit(&cfg)
 	if s.Regions != nil {
 		s.Regions.Handle(regionquery.Method, regionQueries{service: s}.answer)
+		s.Regions.Handle(regionquery.RowsMethod, regionQueries{service: s}.serveRows)
 	}
 	if s.signUp = openSignUp(s, cfg.SignUp); s.signUp != nil {
 		s.plan = cfg.SignUp.Plan
@@ -354,6 +355,7 @@ type Call struct {
 	via                string         // the location that has forwarded it
 	outsider           bool           // its reply passes through a location outside its region
 	readsParent        bool           // it may show global collections, so the session covers the parent too
+	spansScopes        bool           // it runs in a region that the caller has not named, so its queries read the others too
 	onlyRegion         string         // the only region that a query in the parent may ask
 	token, consistency string         // as in the Envelope
 

@@ -179,6 +179,9 @@ func (x *Execution) config(in rows.Snapshot, t rows.Transaction) exec.Config {
 	if p := x.r.Part; p != nil {
 		c.NowMs, c.Remote = p.NowMs, p.Remote
 	}
+	if c.OwnRegion = c.Region; x.r.Scopes != nil {
+		c.Region = ""
+	}
 	if x.r.Scripts != nil {
 		c.Script = x.r.Scripts.Call
 	}
@@ -457,6 +460,9 @@ func (x *Execution) more(ctx context.Context, n int) (err error) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	defer x.guard(&err)
+	if x.r.Scopes != nil {
+		x.r.Scopes.Use(ctx)
+	}
 	run, limit := x.run.Load(), x.e.limits.Rows
 	for x.stream && x.buffer.left() < int64(n) {
 		if x.about.killed.Load() {
@@ -532,11 +538,14 @@ func (x *Execution) Warnings() []Warning {
 	if x.replayed != nil {
 		return x.replayed.Warnings
 	}
+	var out []Warning
+	if x.r.Scopes != nil {
+		out = x.r.Scopes.Warnings()
+	}
 	run := x.run.Load()
 	if run == nil {
-		return nil
+		return out
 	}
-	var out []Warning
 	if remote := x.r.remote(); remote != nil {
 		out = remote.Warnings()
 	}
@@ -556,6 +565,9 @@ func (x *Execution) Close() error {
 	x.buffer = buffer{}
 	if remote := x.r.remote(); remote != nil {
 		remote.Close()
+	}
+	if x.r.Scopes != nil {
+		x.r.Scopes.Close()
 	}
 	return nil
 }

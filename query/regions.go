@@ -31,6 +31,21 @@ type Remote interface {
 	Close()
 }
 
+// Scopes belongs to a query that reads the union of several regions; see package union.
+type Scopes interface {
+	// Use sets the context of further reads, for each batch of a streamed query.
+	Use(ctx context.Context)
+	// Warnings name the regions that a partial result lacks.
+	Warnings() []Warning
+	// WithholdsText reports whether query listings must not show the text, as for a final part.
+	WithholdsText() bool
+	// Close is called by Execution.Close.
+	Close()
+}
+
+// Scopes returns those of the request.
+func (x *Execution) Scopes() Scopes { return x.r.Scopes }
+
 // withheldText replaces the text of a query over regions in query listings.
 const withheldText = "(a query over regions)"
 

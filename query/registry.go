@@ -210,7 +210,7 @@ func (x *Execution) info(took time.Duration, note *Tracking) QueryInfo {
 		ID: x.ID(), Fabric: x.r.Fabric, User: x.r.User, Bearer: x.r.Bearer, Worker: x.r.Worker, Text: shown, StartedMs: x.about.startedMs,
 		RunTime: took.Seconds(), State: "executing", Stream: x.r.Options.Stream, Modifies: x.about.writes.Load(),
 	}
-	if x.r.remote() != nil {
+	if x.r.remote() != nil || x.r.Scopes != nil && x.r.Scopes.WithholdsText() {
 		out.Text = withheldText
 	} else if note.BindVars {
 		out.Bind = shortened(x.r.Bind, note.SlowText)

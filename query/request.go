@@ -25,6 +25,7 @@ type Request struct {
 	Forwarded   bool   // by another location: in a region, references to unknown collections then fail
 	ExactKeys   bool   // keys have one form, as in a fabric without shards
 	Part        *Part  // nil unless the request is a part of a query over regions
+	Scopes      Scopes // nil unless Store and Transaction also show the rows of other regions
 
 	// Access says whether the caller may read or write a collection, nil for everything. Its error is passed on.
 	Access func(collection string, write bool) error

@@ -5,8 +5,12 @@
 // replies. Package distribute splits the query: the subqueries are its regional parts, and the merge is its final part. This
 // package has both sides of the exchange.
 //
+// A query that cannot be split, and one in a transaction, runs whole at the coordinator over a Union, which fetches the rows.
+//
 // Guarantees: all first pages are requested at once. The coordinator holds one page for each region and part. A region is in the
 // result as a whole or, with Options.Partial, not at all. The member decides what may leave its region.
+//
+// A data subject that moves is in the result once; see Mark.
 //
 // Not guaranteed: one snapshot across regions or parts.
 //
@@ -17,6 +21,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -39,6 +44,10 @@ type Coordinator struct {
 	// Regions lists the fabric's regions. Member is true if this location stores the region and the reply will not pass through a
 	// location outside it.
 	Regions            []regional.Info
+	ListErr            error // Regions may be incomplete
+	Moves              *Moves
+	MembersServeRows   bool                                // all locations know RowsMethod
+	IsLocal            func(region string) bool            // reports whether this machine runs a region; may be nil
 	SelectedRegion     string                              // the region that the caller has selected, if any
 	Caller             func() []byte                       // encodes the caller's identity for the members
 	OutsideRegionError func(regional.Info) error           // builds the error that redirects the client to the region's members
@@ -51,6 +60,9 @@ type Coordinator struct {
 type Route struct {
 	Home string
 	Plan *distribute.Plan
+	// Scanned is not nil if the query can run over a Union, which it does without a Home and a Plan, or when a part follows a reference
+	// into another region. It has the regions to scan, for the collections whose filters rule out others.
+	Scanned map[string][]string
 }
 
 // Route decides how a query runs. It returns nil for a query that names no placed collection. With preferSplit, it chooses a
@@ -75,21 +87,85 @@ func (c *Coordinator) Route(ctx context.Context, r *query.Request, preferSplit b
 	home := c.region(q.SingleRegion)
 	// A region's data residency policy may allow only aggregates to reach locations outside it.
 	onlyAggregates := !home.Member && home.Outside == region.Aggregates
-	// Even a read of one region is split, if possible, when it also reads data that each location keeps for itself, when it accepts a
-	// partial result, or when only aggregates may leave the region.
-	trySplit := preferSplit || q.ReadsLocal || r.Options.Partial || onlyAggregates
-	if !q.Writes && (q.SingleRegion == "" || trySplit) {
-		plan, err := q.Cut() // splits the query into regional parts and a final part
-		if err == nil {
-			return &Route{Plan: plan}, nil
-		} else if q.SingleRegion == "" {
-			return nil, queryError(err)
+	if !q.Writes {
+		// Even a read of one region is split, if possible, when it also reads data that each location keeps for itself, when it accepts a
+		// partial result, or when only aggregates may leave the region.
+		if route, err := c.routeRead(q, r, preferSplit || q.ReadsLocal || r.Options.Partial || onlyAggregates); route != nil || err != nil {
+			return route, err
 		}
 	}
 	if onlyAggregates {
 		return nil, c.OutsideRegionError(home)
 	}
 	return &Route{Home: q.SingleRegion}, nil
+}
+
+// routeRead returns nil for a query that is to run unchanged in its single region.
+func (c *Coordinator) routeRead(q *distribute.Query, r *query.Request, trySplit bool) (*Route, error) {
+	route, mayLeave := &Route{}, c.SelectedRegion == "" && q.MayLeaveRegion()
+	staysHome := q.SingleRegion != "" && (!mayLeave || c.refusesRows(q.SingleRegion))
+	if staysHome && !trySplit {
+		return nil, nil
+	}
+	if c.SelectedRegion == "" {
+		route.Scanned = q.Scanned()
+	}
+	plan, err := q.Cut() // splits the query into regional parts and a final part
+	switch {
+	case err != nil && staysHome:
+		return nil, nil
+	case err != nil && route.Scanned == nil:
+		return nil, queryError(err)
+	case err != nil:
+	case route.Scanned == nil || !c.prefersUnion(plan, mayLeave, r.Options.Stream):
+		route.Plan = plan
+	}
+	return route, nil
+}
+
+// prefersUnion reports whether a query that can be split should run whole nevertheless.
+func (c *Coordinator) prefersUnion(plan *distribute.Plan, mayLeave, streamed bool) bool {
+	regions := plan.Regions()
+	if c.IsLocal == nil || slices.ContainsFunc(regions, c.refusesRows) {
+		return false
+	}
+	local := !slices.ContainsFunc(regions, func(name string) bool { return !c.region(name).Member || !c.IsLocal(name) })
+	if mayLeave { // a stream cannot begin again when a reference leaves its region
+		return local || streamed && c.MembersServeRows
+	}
+	// Shards on one machine gain nothing from encoding and merging their groups.
+	reads := plan.Final.Reads
+	return local && len(plan.Parts) == 1 && plan.Parts[0].Aggregates && len(reads) == 1 &&
+		reads[0].Placement != nil && reads[0].Placement.ShardBy != "" && reads[0].Series == nil && !reads[0].Local
+}
+
+func (c *Coordinator) refusesRows(name string) bool {
+	info := c.region(name)
+	return !info.Member && info.Outside != region.Forward
+}
+
+// StoresAll reports whether this location is a member of all regions, and none restricts its rows.
+func (c *Coordinator) StoresAll() bool {
+	for i := range c.Regions {
+		if info := &c.Regions[i]; !info.Member || info.Outside != region.Forward {
+			return false
+		}
+	}
+	return c.ListErr == nil
+}
+
+// rulesExclude reports whether the row rules of a guarded snapshot allow no row of a collection in a region.
+func rulesExclude(guarded rows.Reader, c *rows.Collection, name string) bool {
+	rules, ok := guarded.(query.Limited)
+	// A rule may name a sharded row without its shard, and no policy keeps a reader from asking all shards.
+	if _, isShard := region.CutShard(name); !ok || isShard {
+		return false
+	}
+	return distribute.RulesExclude(guarded, c, name, rules.Conditions(c), rules.Parameters())
+}
+
+func (c *Coordinator) ref(name string) regional.Ref {
+	return regional.Ref{Tenant: c.Tenant, Fabric: c.Fabric, Region: name}
 }
 
 // checkRights refuses a forbidden query before its text is sent to other locations. Members check again.
@@ -107,6 +183,7 @@ func checkRights(r *query.Request, checked *check.Checked) error {
 
 func (c *Coordinator) config(r *query.Request, definitions rows.Reader) distribute.Config {
 	cfg := distribute.Config{Reader: definitions, Bind: r.Bind, FullCount: r.Options.FullCount, Hides: c.IsFieldHidden}
+	cfg.Excludes = func(c *rows.Collection, name string) bool { return rulesExclude(definitions, c, name) }
 	for _, info := range c.Regions {
 		if c.SelectedRegion != "" && c.SelectedRegion != info.Name {
 			continue
@@ -139,6 +216,16 @@ func queryError(refusal error) error {
 
 // Explain describes a route, and lists the regions that it would query. It does not contact them, so its plans lack their statistics.
 func (route *Route) Explain(ctx context.Context, engine *query.Engine, r query.Request, all bool) (*query.Explanation, []string, error) {
+	if route.Plan == nil && route.Home == "" {
+		regions := append([]string{}, slices.Concat(slices.Collect(maps.Values(route.Scanned))...)...)
+		slices.Sort(regions)
+		regions = slices.Compact(regions)
+		e, err := engine.Explain(ctx, r, all)
+		if err == nil {
+			addRegions(e, "regions: "+strings.Join(append(slices.Clip(regions), "any that references lead to"), ", ")+" (the query reads their rows here)\n", regions...)
+		}
+		return e, regions, err
+	}
 	if route.Plan == nil {
 		e, err := engine.Explain(ctx, r, all)
 		if err == nil {

@@ -23,8 +23,8 @@ const (
 	// The pages of one query together have about pageBudget bytes.
 	pageBudget                 = 16 << 20
 	minPageBytes, maxPageBytes = 4 << 10, 1 << 20
-	// minTTL lets the cursor of a region wait while the client reads the rows of others.
-	minTTL       = 10 * time.Minute
+	// MinTTL lets the cursor of a region wait while the client reads the rows of others.
+	MinTTL       = 10 * time.Minute
 	closeTimeout = 2 * time.Second
 )
 
@@ -32,12 +32,15 @@ const (
 // locations. The planner splits the query into subqueries (parts) that run in the regions, and a final part that runs here. Gather pages
 // through the results of the subqueries, and feeds them to the final part. It implements query.Remote, and belongs to the query's goroutine.
 type Gather struct {
-	directory regional.Directory
-	options   query.Options
-	waited    time.Duration // the time spent waiting for the first pages, before the engine began to count
-	streams   []*regionStream
-	merges    []merge         // by part
-	omitted   []query.Warning // one warning for each region that the result leaves out
+	*Coordinator
+	regions  []string
+	mayMove  bool // a subject could be in two of the regions
+	options  query.Options
+	waited   time.Duration // the time spent waiting for the first pages, before the engine began to count
+	streams  []*regionStream
+	sessions []Session
+	merges   []merge         // by part
+	omitted  []query.Warning // one warning for each region that the result leaves out
 }
 
 // regionStream is the rows of one part in one region.
@@ -54,8 +57,9 @@ type regionStream struct {
 
 // Open fetches the first pages, and makes r the final part. If the engine then fails to start r, the caller must close the result.
 func (c *Coordinator) Open(ctx context.Context, plan *distribute.Plan, r *query.Request) (*Gather, error) {
-	g := &Gather{directory: c.Directory, options: r.Options}
-	request := Request{Caller: c.Caller(), Worker: r.Worker, Options: r.Options, NowMs: c.Clock.WallMs(), TTL: max(c.TTL, minTTL)}
+	g := &Gather{Coordinator: c, regions: plan.Regions(), options: r.Options}
+	g.mayMove = len(g.regions) > 1 && slices.ContainsFunc(plan.Parts, func(p *distribute.Part) bool { return slices.ContainsFunc(p.Drivers, mayMove) })
+	request := Request{Caller: c.Caller(), Worker: r.Worker, Options: r.Options, NowMs: c.Clock.WallMs(), TTL: max(c.TTL, MinTTL)}
 	request.Options.Profile, request.Options.Count = 0, false
 	for i, part := range plan.Parts {
 		g.merges = append(g.merges, merge{Part: part})
@@ -65,8 +69,8 @@ func (c *Coordinator) Open(ctx context.Context, plan *distribute.Plan, r *query.
 			request.Text, request.Bind = to.Text, value.AppendJSON(nil, to.Bind)
 			info := c.region(to.Region)
 			// Admit checks what the region lets leave its locations. info.Member says that this location is one of them.
-			g.streams = append(g.streams, &regionStream{ref: regional.Ref{Tenant: c.Tenant, Fabric: c.Fabric, Region: to.Region}, part: i, request: request,
-				refusal: (&Member{&request, info.Region, !info.Member}).Admit()})
+			g.streams = append(g.streams, &regionStream{ref: c.ref(to.Region), part: i, request: request,
+				refusal: (&Member{Request: &request, Region: info.Region, Outsider: !info.Member}).Admit()})
 		}
 	}
 	began := c.Clock.Monotonic()
@@ -102,22 +106,22 @@ func (r *restartableSource) Snapshot(ctx context.Context) (rows.Snapshot, error)
 // nil.
 func (g *Gather) open(ctx context.Context, turn rows.Turn) error {
 	for _, s := range g.streams {
-		if s.refusal != nil && !g.mayOmit(s.refusal) {
-			return g.clientError(s, s.refusal)
+		if s.refusal != nil && !mayOmit(&g.options, s.refusal) {
+			return g.clientError(s.ref.Region, g.regions, s.refusal)
 		}
 	}
 	if turn != nil { // a region at this location needs a processor core too, so release this one
 		turn.Pause()
 		defer turn.Resume(ctx)
 	}
-	failures, err := g.fetchFirstPages(ctx)
+	failures, err := g.fetchConsistent(ctx)
 	if err != nil {
 		g.Close()
 		return err
 	}
-	g.omitted = nil
+	g.omitted, g.sessions = nil, nil
 	for _, name := range slices.Sorted(maps.Keys(failures)) {
-		g.omitted = append(g.omitted, query.Warning{Number: failures[name].Num, Message: "the result lacks region " + name + ": " + failures[name].Message})
+		g.omitted = append(g.omitted, omission(name, failures[name]))
 	}
 	for i := range g.merges {
 		g.merges[i].ready, g.merges[i].drained = nil, nil
@@ -127,16 +131,53 @@ func (g *Gather) open(ctx context.Context, turn rows.Turn) error {
 			g.release(s)
 			s.page = Page{}
 		} else {
+			g.sessions = append(g.sessions, s.page.Session)
 			g.merges[s.part].drained = append(g.merges[s.part].drained, s)
 		}
 	}
 	return nil
 }
 
+func omission(name string, cause *errcode.Error) query.Warning {
+	return query.Warning{Number: cause.Num, Message: "the result lacks region " + name + ": " + cause.Message}
+}
+
+// fetchConsistent repeats fetchFirstPages until the snapshots of the regions show each data subject once.
+func (g *Gather) fetchConsistent(ctx context.Context) (map[string]*errcode.Error, error) {
+	if !g.mayMove {
+		return g.fetchFirstPages(ctx)
+	}
+	for attempt := 0; ; attempt++ {
+		expected := g.Moves.forecast()
+		for _, s := range g.streams {
+			s.request.Moves = &expected.hint
+		}
+		failures, err := g.fetchFirstPages(ctx)
+		var marks []regionMark
+		for _, s := range g.streams {
+			if failures[s.ref.Region] == nil {
+				marks = append(marks, regionMark{s.ref.Region, s.page.Moves})
+			}
+		}
+		if err != nil || expected.holds(marks) {
+			return failures, err
+		}
+		g.Close()
+		g.Moves.learn(marks)
+		if err := pauseForMoves(ctx, g.Clock, attempt); err != nil {
+			return nil, err
+		}
+		g.Probe(ctx, slices.DeleteFunc(slices.Clone(g.regions), func(name string) bool { return failures[name] != nil }))
+	}
+}
+
+// Sessions returns what the snapshots of the regions add to the caller's session.
+func (g *Gather) Sessions() []Session { return g.sessions }
+
 // fetchFirstPages requests the first page of all streams in parallel. It returns the errors of the regions that are left out,
 // or the first error that ends the query.
 func (g *Gather) fetchFirstPages(ctx context.Context) (failures map[string]*errcode.Error, fatal error) {
-	ctx, cancel := g.openingContext(ctx)
+	ctx, cancel := openingContext(ctx, &g.options)
 	defer cancel()
 	failures = map[string]*errcode.Error{}
 	var mu sync.Mutex
@@ -146,14 +187,14 @@ func (g *Gather) fetchFirstPages(ctx context.Context) (failures map[string]*errc
 		all.Go(func() {
 			err := s.refusal
 			if err == nil {
-				err = s.setPage(g.directory.Call(ctx, s.ref, Method, s.request.encode()))
+				err = s.setPage(g.Directory.Call(ctx, s.ref, Method, s.request.encode()))
 			}
 			mu.Lock()
 			defer mu.Unlock()
-			if err != nil && g.mayOmit(err) {
+			if err != nil && mayOmit(&g.options, err) {
 				failures[s.ref.Region] = errcode.From(err)
 			} else if err != nil && fatal == nil {
-				fatal = g.clientError(s, err)
+				fatal = g.clientError(s.ref.Region, g.regions, err)
 				cancel()
 			}
 		})
@@ -164,34 +205,48 @@ func (g *Gather) fetchFirstPages(ctx context.Context) (failures map[string]*errc
 
 // openingContext returns the context for the first pages. If partial results are allowed, it reserves a fifth of the remaining
 // time for the final part, which an unresponsive region would otherwise use up.
-func (g *Gather) openingContext(ctx context.Context) (context.Context, context.CancelFunc) {
-	if deadline, ok := ctx.Deadline(); ok && g.options.Partial {
+func openingContext(ctx context.Context, o *query.Options) (context.Context, context.CancelFunc) {
+	if deadline, ok := ctx.Deadline(); ok && o.Partial {
 		return context.WithTimeout(ctx, deadline.Sub(time.UnixMilli(env.RealClock().WallMs()))/5*4)
 	}
 	return context.WithCancel(ctx)
 }
 
-func (g *Gather) mayOmit(err error) bool {
+func mayOmit(o *query.Options, err error) bool {
 	code := errcode.From(err).Code
-	return g.options.Partial && !g.options.FailOnWarning &&
+	return o.Partial && !o.FailOnWarning &&
 		(code == errcode.RegionUnreachable || code == errcode.OutsideRegion || code == errcode.DeadlineExceeded)
 }
 
-// clientError converts a region's error for the client. It redirects the client to the region's locations only if they could answer the whole query.
-func (g *Gather) clientError(s *regionStream, err error) error {
+// clientError converts the error of one of the regions that a query needs. Clients follow the Region of a 421, so that is set only if
+// its members can answer the whole query.
+func (c *Coordinator) clientError(name string, needed []string, err error) error {
 	e := *errcode.From(err)
 	e.InDoubt, e.Region, e.URLs = false, "", nil // nothing was written
 	if e.Code == errcode.RegionUnreachable || e.Code == errcode.DeadlineExceeded {
-		e.Region = s.ref.Region
+		e.Region = name
+	}
+	if e.Code != errcode.OutsideRegion {
+		if e.Code != errcode.RegionUnreachable { // its message has the name
+			e.Message += " (in region " + name + ")"
+		}
+		return &e
+	}
+	e.URLs = c.Directory.URLs(c.ref(name))
+	common := slices.Clone(e.URLs)
+	for _, other := range needed {
+		if urls := c.Directory.URLs(c.ref(other)); c.region(other).Outside != region.Forward {
+			common = slices.DeleteFunc(common, func(url string) bool { return !slices.Contains(urls, url) })
+		}
 	}
 	switch {
-	case e.Code == errcode.RegionUnreachable: // its message has the name
-	case e.Code != errcode.OutsideRegion:
-		e.Message += " (in region " + s.ref.Region + ")"
-	case slices.ContainsFunc(g.streams, func(other *regionStream) bool { return other.ref != s.ref }):
-		e.Message += "; query each region separately with the header " + region.Header + ", or leave this one out with a FILTER or with partial: true"
+	case len(common) == len(e.URLs):
+		e.Region = name
+	case len(common) > 0:
+		e.URLs = common
 	default:
-		e.Region, e.URLs = s.ref.Region, g.directory.URLs(s.ref)
+		return e.WithHelp("No location may read all regions of the query. Leave this one out with a FILTER or with `partial: true`, " +
+			"and query it at one of `urls` with the header `" + region.Header + "`.")
 	}
 	return &e
 }
@@ -214,8 +269,8 @@ func (g *Gather) Next(ctx context.Context, part int) ([]value.Value, error) {
 	return g.merges[part].next(func(s *regionStream) error {
 		for len(s.items) == 0 && s.page.Cursor != "" {
 			request := Request{Caller: s.request.Caller, Cursor: s.page.Cursor, Aggregates: s.request.Aggregates}
-			if err := s.setPage(g.directory.CallAt(ctx, s.page.Location, s.ref, Method, request.encode())); err != nil {
-				return g.clientError(s, err)
+			if err := s.setPage(g.Directory.CallAt(ctx, s.page.Location, s.ref, Method, request.encode())); err != nil {
+				return g.clientError(s.ref.Region, g.regions, err)
 			}
 		}
 		return nil
@@ -271,6 +326,6 @@ func (g *Gather) release(s *regionStream) {
 	go func() {
 		ctx, cancel := context.WithTimeout(context.Background(), closeTimeout)
 		defer cancel()
-		_, _ = g.directory.CallAt(ctx, location, s.ref, Method, request.encode()) // otherwise the cursor expires
+		_, _ = g.Directory.CallAt(ctx, location, s.ref, Method, request.encode()) // otherwise the cursor expires
 	}()
 }

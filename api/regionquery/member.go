@@ -38,6 +38,7 @@ type Request struct {
 	NowMs      int64           `json:",omitempty"`
 	PageBytes  int             `json:",omitempty"`
 	TTL        time.Duration   `json:",omitempty"`
+	Moves      *Hint           `json:",omitempty"` // set if the query reads rows that can move in several regions
 }
 
 // DecodeRequest returns a request with its parameters.
@@ -59,6 +60,8 @@ type Page struct {
 	Location string // the location that holds the cursor
 	Stats    query.Stats
 	Warnings []query.Warning `json:",omitempty"`
+	Moves    Mark            `json:",omitzero"` // on the first page
+	Session  Session         `json:",omitzero"`
 }
 
 // encode writes a line of JSON, then the rows as an array.
@@ -81,6 +84,7 @@ type Member struct {
 	*Request
 	Region   region.Region
 	Outsider bool // the reply passes through a location outside the region
+	Mark     Mark // of the snapshot that the subquery reads
 }
 
 func (m *Member) isRestricted() bool { return m.Outsider && m.Region.Outside != region.Forward }

@@ -210,7 +210,7 @@ func (p *fakeRegions) request(text string, o query.Options) (*regionquery.Coordi
 		bind = bind.With(name, v)
 	}
 	p.received, p.replied, o.NoCache = map[string]string{}, map[string]string{}, true
-	return &regionquery.Coordinator{Directory: p, Regions: p.regions, SelectedRegion: p.selectedRegion, Clock: env.RealClock(), Caller: func() []byte { return nil },
+	return &regionquery.Coordinator{Directory: p, Moves: &regionquery.Moves{}, Regions: p.regions, SelectedRegion: p.selectedRegion, Clock: env.RealClock(), Caller: func() []byte { return nil },
 			OutsideRegionError: func(info regional.Info) error { return errcode.Fail(errcode.OutsideRegion, "region %s", info.Name) }},
 		query.Request{Text: text, Bind: bind, Options: o, Store: p.data[""]}
 }

@@ -156,7 +156,7 @@ func (s *State) Import(o *Offer) (*fabric.Transaction, *Answer, error) {
 		if err == nil {
 			r.Arrived, r.Links = true, []Link{o.From}
 			r.Earlier, r.FromFirst = append(slices.Clip(o.Earlier), o.From), o.FromFirst
-			return r.transaction(writes...), nil, nil
+			return r.transaction(append(writes, s.noteMove(o))...), nil, nil
 		}
 		r.Refusal = err.Error()
 	}
@@ -220,9 +220,15 @@ func (s *State) ApplyAnswer(o *Offer, a *Answer) (*fabric.Transaction, error) {
 	}
 	if a.Imported {
 		r.State, r.Next, r.ClosedMs, r.Refusal = region.Closed, LinkTo(o.To), s.wallMs, ""
-		return r.transaction(), nil
+		return r.transaction(s.noteMove(o)), nil
 	}
 	// Links remembers the refusing region, so that a later request to erase the person reaches it too.
 	r.State, r.To, r.Refusal, r.Links = "", "", a.Refusal, append(r.Links, LinkTo(o.To))
 	return r.transaction(put(activePrefix+r.hash, task{})), nil
+}
+
+// noteMove records that a subject has entered or left the region. A query over several regions compares these documents with
+// those that it knew, to see whether a move fell between its snapshots. Each member has its own, so that they never conflict.
+func (s *State) noteMove(o *Offer) fabric.Write {
+	return put(fmt.Sprintf("%s%d", lastMovePrefix, s.self), map[string]any{"version": 1, "move": region.RecordKey(o.To)})
 }

@@ -31,6 +31,9 @@ const (
 	activePrefix       = "a:" // the move or erasure has steps left
 	purgePrefix        = "p:" // the members have to purge
 	confirmationPrefix = "c:" // one member has purged
+
+	// lastMovePrefix is followed by a replica ID; see noteMove.
+	lastMovePrefix = "m:"
 )
 
 // Link identifies a subject in a region without revealing its name.

@@ -235,7 +235,7 @@ func (w *fixture) wantOnlyHashes() {
 		}
 		w.check(it.Close())
 	}
-	for _, unwanted := range []string{"eu:", "us:", "confirmations"} {
+	for _, unwanted := range []string{"eu:", "us:", "confirmations a:", "confirmations p:", "confirmations c:"} {
 		if stored := w.eu.dump(true) + w.us.dump(true); strings.Contains(stored, unwanted) {
 			w.Fatalf("%q is in\n%s", unwanted, stored)
 		}

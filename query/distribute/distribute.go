@@ -8,7 +8,7 @@
 // A regional part is a query of its own, written for each region without the conditions that concern other regions. Its rows are
 // arrays: the sort keys, then the columns that the final part needs. The final part reads them with FOR row IN GATHER(n).
 //
-// Guarantees: the result is that of the query over the union of the regions, or the query is refused. No regional part depends on
+// Guarantees: the result is that of the query over the union of the regions, or Cut refuses the query. No regional part depends on
 // the result of another one. None contains a document key of another region, unless that region's policy lets its data pass
 // through other locations (region.Forward).
 //
@@ -41,6 +41,8 @@ type Config struct {
 	FullCount bool // the caller also wants the number of rows before the last LIMIT
 	// Hides reports whether the caller's permissions mask a field, so that it reads as null. It may be nil.
 	Hides func(collection, field string) bool
+	// Excludes reports whether the caller's row rules allow no row of a collection in a region. It may be nil.
+	Excludes func(c *rows.Collection, region string) bool
 }
 
 // Refusal says why a query cannot run over regions, and what to do.
@@ -65,6 +67,7 @@ type Query struct {
 	analysis *analysis
 	checked  *check.Checked
 	body     *ast.Block
+	touched  []string
 }
 
 // Analyze finds the regions of a checked query, and takes ownership of that query. It returns nil if the query names no placed collection.
@@ -77,8 +80,12 @@ func Analyze(checked *check.Checked, cfg Config) (*Query, error) {
 	a.indexVariables(q.body.Ops...)
 	q.ReadsLocal = slices.ContainsFunc(checked.Reads, isUnreplicated)
 	touched := regionsTouched(q.body, a)
-	if err := cmp.Or(a.checkStepLimit(), a.err); err != nil {
+	q.touched = touched
+	if err := cmp.Or(a.checkStepLimit(), a.err); err != nil && q.Writes {
 		return nil, err
+	} else if err != nil {
+		a.cutErr = err
+		return q, nil
 	}
 	for _, c := range checked.Writes {
 		if c.Placement == nil {
@@ -111,10 +118,11 @@ type Plan struct {
 
 // Part is what regions compute for one loop over placed collections.
 type Part struct {
-	Requests   []Request // one for each region that is not pruned
-	Descending []bool    // for each sort key; the rows of the regions are merged in that order
-	Aggregates bool      // the rows are partial aggregates; see PartialAggregates
-	FullCount  bool      // the full count of the query is the sum of the regions' full counts
+	Requests   []Request          // one for each region that is not pruned
+	Drivers    []*rows.Collection // the placed collections whose rows it divides among the regions
+	Descending []bool             // for each sort key; the rows of the regions are merged in that order
+	Aggregates bool               // the rows are partial aggregates; see PartialAggregates
+	FullCount  bool               // the full count of the query is the sum of the regions' full counts
 }
 
 // Request is all that one region learns of a part.

@@ -20,7 +20,7 @@ type walk struct {
 	start      string // the region in which a followable walk begins, if that is known
 	// perEdge means that each row comes from one placed edge, so that the rows of all regions add up to the result.
 	perEdge bool
-	edges   []*region.Placement
+	edges   []*rows.Collection
 	local   bool // some edge collection is not replicated
 }
 
@@ -63,7 +63,7 @@ func walkOf(o ast.Operation, a *analysis) walk {
 		if startIsSharded && c.Placement.ShardBy != "" { // the two forms of its id have different hashes
 			w.followable, w.perEdge = false, false
 		}
-		w.placed, w.edges = c, append(w.edges, c.Placement)
+		w.placed, w.edges = c, append(w.edges, c)
 		w.followable = w.followable && is[*ast.Traversal](o) && // a path search also walks back from its target
 			(field == "_from" && edges.Direction == ast.Outbound || field == "_to" && edges.Direction == ast.Inbound)
 		if name, err := c.Placement.RegionOfValue(start); err == nil {

@@ -60,7 +60,7 @@ func (f footprint) addOperation(o ast.Operation, following []ast.Operation) {
 		}
 		for _, r := range f.Regions {
 			// Prune a region if a filter after the loop is false for all of its rows.
-			if c.Placement.Includes(r.Name) && !slices.ContainsFunc(rowwisePrefix(following), conditionFolder{f.analysis, r.Name, o.Var}.rejectsAllRows) {
+			if f.hasRows(c, r.Name) && !slices.ContainsFunc(rowwisePrefix(following), conditionFolder{f.analysis, r.Name, o.Var}.rejectsAllRows) {
 				f.regions[r.Name] = true
 			}
 		}

@@ -43,7 +43,10 @@ func cutLoop(ops []ast.Operation, first int, c *cutter, fullCount bool) []ast.Op
 	if !p.isDrivingLoop(ops[first]) {
 		return ops
 	}
-	p.driver = len(p.ops)
+	p.driver, p.part.Drivers = len(p.ops), walkOf(ops[first], p.analysis).edges
+	if loop, ok := ops[first].(*ast.For); ok {
+		p.part.Drivers = append(p.part.Drivers, p.rowOf[loop.Var])
+	}
 	p.push(ops[first])
 	rest := p.pushRowwise(ops[first+1:])
 	if collect, ok := rest[0].(*ast.Collect); ok && p.computable(collect) && isDecomposable(collect) {

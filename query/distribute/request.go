@@ -7,7 +7,7 @@ import (
 
 	"github.com/selvedge-db/selvedge/query/ast"
 	"github.com/selvedge-db/selvedge/query/fn"
-	"github.com/selvedge-db/selvedge/region"
+	"github.com/selvedge-db/selvedge/rows"
 	"github.com/selvedge-db/selvedge/value"
 )
 
@@ -49,17 +49,17 @@ func (p *pushdown) startsElsewhere(name string) bool {
 		return startRegion != name
 	}
 	// A one-hop traversal of partitioned edges (perEdge) finds nothing in a region that stores none of its edge collections.
-	return w.perEdge && !slices.ContainsFunc(w.edges, func(p *region.Placement) bool { return p.Includes(name) })
+	return w.perEdge && !slices.ContainsFunc(w.edges, func(c *rows.Collection) bool { return p.hasRows(c, name) })
 }
 
-// lacksCollection reports whether an operation is a loop over a collection that only other regions store.
+// lacksCollection reports whether an operation is a loop over a collection of which the region has no rows for the caller.
 func (f conditionFolder) lacksCollection(o ast.Operation) bool {
 	loop, ok := o.(*ast.For)
 	if !ok {
 		return false
 	}
 	partitioned := f.rowOf[loop.Var] // nil unless the loop scans a partitioned collection
-	return partitioned != nil && !partitioned.Placement.Includes(f.region)
+	return partitioned != nil && !f.hasRows(partitioned, f.region)
 }
 
 // narrowLists removes, from loops such as FOR key IN @keys, the items that cannot match a row of the region. empty is true if a

@@ -16,8 +16,8 @@ type data struct{ t *task }
 // readable finds a collection that the run may read.
 func (d *data) readable(name string) (*rows.Collection, bool, error) {
 	c, ok := d.t.Snapshot.Collection(name)
-	if !ok && d.t.Forwarded && d.t.Region != "" {
-		return nil, false, unknownAtMember(d.t.Region)
+	if !ok && d.t.Forwarded && d.t.OwnRegion != "" {
+		return nil, false, unknownAtMember(d.t.OwnRegion)
 	}
 	if !ok || d.t.Hidden[name] {
 		return nil, false, nil

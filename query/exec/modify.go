@@ -242,7 +242,7 @@ func (m *modifying) insert(w rows.Write, doc value.Value) (rows.Written, error) 
 			break
 		}
 		if p := m.collection.Placement; p != nil {
-			whole, err := p.Key(m.t.Region, key.Str(), doc)
+			whole, err := p.Key(m.t.OwnRegion, key.Str(), doc)
 			if err != nil {
 				break // the write reports it
 			}

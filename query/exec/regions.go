@@ -112,7 +112,7 @@ func checkEdgeRegion(localRegion string, c *rows.Collection, direction byte, ver
 
 func crossRegionError(localRegion string, c *rows.Collection) error {
 	return &Error{Number: NumberWrongScope, Code: "wrong-scope", Text: "the query follows a reference from region " + localRegion + " to rows of " + c.Name +
-		" in another region, and regions cannot be joined: return the reference, and read its target with a second query"}
+		" in another region, but the request is confined to its own: send it without a region"}
 }
 
 // unknownAtMember is the error for an unknown collection in a query that another location has forwarded here.

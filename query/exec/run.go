@@ -84,6 +84,8 @@ type Config struct {
 	Hidden map[string]bool
 	Region string // that the snapshot is of, if any
 	Remote Remote // for the final part of a query over regions
+	// OwnRegion is the region in which the query runs. Region is empty if it reads the others too.
+	OwnRegion string
 	// Forwarded means that another location has received the query, so that its local collections are missing here.
 	Forwarded bool
 	ExactKeys bool // no collection is sharded

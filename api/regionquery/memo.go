@@ -1,0 +1,26 @@
+package regionquery
+
+import (
+	"sync/atomic"
+
+	"github.com/cespare/xxhash/v2"
+)
+
+// Memo is what a machine remembers of the queries of one fabric. Forgetting it costs only time.
+type Memo struct {
+	Moves Moves
+	// routed has hashes of query texts that have ended with ErrNotALookup.
+	routed [256]atomic.Uint64
+}
+
+// MayBeLookup reports whether a query is worth trying with Union.LookupsOnly.
+func (m *Memo) MayBeLookup(text string) bool {
+	sum := xxhash.Sum64String(text)
+	return m.routed[uint8(sum)].Load() != sum
+}
+
+// NoteRouted records that it is not.
+func (m *Memo) NoteRouted(text string) {
+	sum := xxhash.Sum64String(text)
+	m.routed[uint8(sum)].Store(sum)
+}

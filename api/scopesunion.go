@@ -1,0 +1,254 @@
+package api
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"slices"
+	"strings"
+	"sync"
+
+	"github.com/selvedge-db/selvedge/access/guard"
+	"github.com/selvedge-db/selvedge/api/regional"
+	"github.com/selvedge-db/selvedge/api/regionquery"
+	"github.com/selvedge-db/selvedge/api/session"
+	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/query/union"
+	"github.com/selvedge-db/selvedge/region"
+	"github.com/selvedge-db/selvedge/rows"
+)
+
+// Union extends own, a call's guarded snapshot or transaction, by the rows of the other scopes that the policies let it read.
+// Settle adds them to the call's session. The result must be released or closed.
+func (s *Scopes) Union(ctx context.Context, c *Call, own rows.Snapshot) *union.Snapshot {
+	all, _ := regionQueries{s.service, c}.union().Extend(ctx, func() (rows.Snapshot, error) { return own, nil }) // only opening can fail
+	return all
+}
+
+// UnionStore is Union for each snapshot and transaction of a guarded store.
+func (s *Scopes) UnionStore(c *Call, own rows.Store) rows.Store {
+	return union.Store{Own: own, Extend: func(ctx context.Context, open func() (rows.Snapshot, error)) (*union.Snapshot, error) {
+		return regionQueries{s.service, c}.union().Extend(ctx, open)
+	}}
+}
+
+func (q regionQueries) union() *regionquery.Union {
+	s, c := q.service, q.call
+	coordinator, _ := q.coordinator(0) // a read of a region reports its ListErr
+	coordinator.Caller = sync.OnceValue(func() []byte {
+		caller := s.Scopes.callerOf(c)
+		caller.Unrestricted = caller.Unrestricted || c.InFunction // see Restrict
+		return caller.encode()
+	})
+	u := &regionquery.Union{Coordinator: coordinator, Machine: localRegions(q), Own: c.Fabric.Scope.Region, Turn: c.work.Turn(false)}
+	u.OnConfirm = func() { c.addSessions(u.TakeSessions()) }
+	return u
+}
+
+// addSessions makes the call's session cover what it has read in other scopes.
+func (c *Call) addSessions(sessions []regionquery.Session) {
+	for _, added := range sessions {
+		if added.Lost != "" && !slices.Contains(c.lost, added.Lost) {
+			c.lost = append(c.lost, added.Lost)
+		}
+		if added.Token == "" {
+			continue
+		}
+		c.others = c.others.With(added.Token, c.Tenant, c.FabricName)
+		if added.Global {
+			own, _, _ := session.Parse(added.Token, c.Tenant, c.FabricName) // a location issued it
+			c.saw(own)
+		}
+	}
+}
+
+// session returns what the call, which runs in a region, adds to the session of a reader elsewhere.
+func (q regionQueries) session() regionquery.Session {
+	c := q.call
+	c.others = session.Others{} // the reader has them
+	return regionquery.Session{Token: string(q.service.AppendSession(nil, c)), Lost: strings.Join(c.lost, ", "), Global: c.readsParent}
+}
+
+// localRegions implements regionquery.Machine.
+type localRegions regionQueries
+
+// enter returns the caller in a region, or nil unless this machine runs that region and has a complete copy.
+func (l localRegions) enter(ctx context.Context, name string) *Call {
+	s, c := l.service, l.call
+	ref := s.Scopes.ref(c, name)
+	fabricName := region.FabricName(ref.Fabric, name)
+	if info, err := s.Scopes.Find(c, name); err != nil || !info.Member || !s.Routes.Runs(c.Tenant, fabricName) {
+		return nil
+	}
+	f, err := s.Regions.Open(ctx, ref)
+	if err != nil {
+		return nil
+	}
+	return &Call{Identity: c.Identity, Rights: c.Rights, Tenant: c.Tenant, FabricName: fabricName, Fabric: f, parent: parentOf(f),
+		InFunction: c.InFunction, forwarded: c.forwarded, via: c.via}
+}
+
+// Open implements regionquery.Machine.
+func (l localRegions) Open(ctx context.Context, name string, collections []string, hint regionquery.Hint) (*regionquery.Scope, error) {
+	s, c := l.service, l.enter(ctx, name)
+	if c == nil {
+		return nil, nil
+	}
+	if err := s.await(ctx, c, &Envelope{Session: l.call.token, Consistency: l.call.consistency}); err != nil {
+		return nil, err
+	}
+	scope, err := regionQueries{s, c}.openScope(ctx, collections, hint)
+	if err == nil && !s.Routes.Runs(c.Tenant, c.FabricName) { // it has moved to another machine meanwhile
+		return nil, scope.Close()
+	}
+	return scope, err
+}
+
+// Sample implements regionquery.Machine.
+func (l localRegions) Sample(ctx context.Context, name string) rows.Snapshot {
+	c := l.enter(ctx, name)
+	if c == nil {
+		return nil
+	}
+	snapshot, _ := l.service.states.of(c).store.Snapshot(ctx) // the planner can do without
+	return snapshot
+}
+
+// OwnMark implements regionquery.Machine.
+func (l localRegions) OwnMark(hint regionquery.Hint, current bool) (regionquery.Mark, []string, error) {
+	if j := l.call.joined; j != nil && !current {
+		return regionquery.ReadMark(j.state.Ground, hint)
+	}
+	return currentMark(l.call.Fabric, hint)
+}
+
+func currentMark(f *fabric.Fabric, hint regionquery.Hint) (regionquery.Mark, []string, error) {
+	v := f.View()
+	defer shut(v)
+	return regionquery.ReadMark(v.Ground(), hint)
+}
+
+// Restrict implements regionquery.Machine. A member knows the caller of a function, but not the roles with which the function runs.
+func (l localRegions) Restrict(ctx context.Context, remote rows.Snapshot) (rows.Snapshot, error) {
+	if !l.call.InFunction || l.call.Rights == nil {
+		return remote, nil
+	}
+	rights, err := l.call.Rights.Current()
+	if err != nil {
+		return nil, err
+	}
+	return guard.Store(openedStore{snapshot: remote}, rights.WithSource(nil)).Snapshot(ctx)
+}
+
+// openedStore is a store of one snapshot.
+type openedStore struct {
+	rows.Store
+	snapshot rows.Snapshot
+}
+
+// Snapshot implements rows.Store.
+func (s openedStore) Snapshot(context.Context) (rows.Snapshot, error) { return s.snapshot, nil }
+
+// markedStore returns the guarded store of the call's region without the subjects that have left it. Each snapshot sets mark.
+func (q regionQueries) markedStore(hint regionquery.Hint, mark *regionquery.Mark) rows.Store {
+	return guard.Store(regionquery.MarkedStore{Store: q.service.states.of(q.call).store, Hint: hint, Mark: mark}, q.call.Rights)
+}
+
+// openScope takes a durable snapshot of the call's region, once that meets the consistency level for some collections.
+func (q regionQueries) openScope(ctx context.Context, collections []string, hint regionquery.Hint) (_ *regionquery.Scope, err error) {
+	s, c := q.service, q.call
+	reads, scope := newQueryReads(s, c), &regionquery.Scope{}
+	for {
+		if scope.Snapshot, err = q.markedStore(hint, &scope.Moves).Snapshot(ctx); err != nil {
+			return nil, err
+		}
+		if err = reads.checkReads(collections); err == nil {
+			err = scope.Settle(ctx)
+		}
+		if c.saw(c.Fabric.Seen()); err == nil {
+			err = s.awaitDurability(ctx, c, false)
+		}
+		if err == nil {
+			break
+		}
+		_ = scope.Close() // nothing was read
+		if stale, ok := errors.AsType[*staleSnapshotError](err); ok {
+			err = reads.await(ctx, stale)
+		}
+		if err != nil {
+			return nil, err
+		}
+	}
+	wasStable := c.stable
+	scope.Session, scope.IsFresh = q.session(), func(collection string) (bool, error) {
+		if slices.Contains(collections, collection) {
+			return true, nil
+		}
+		err := reads.checkReads([]string{collection})
+		if errors.As(err, new(*staleSnapshotError)) {
+			return false, nil
+		}
+		return err == nil && c.stable == wasStable, err
+	}
+	return scope, nil
+}
+
+// serveRows answers the RPC regionquery.RowsMethod. A snapshot is kept among the cursors, under an owner that no client has.
+func (q regionQueries) serveRows(ctx context.Context, in regional.Inbound) ([]byte, error) {
+	s := q.service
+	request, err := regionquery.DecodeRowsRequest(in.Body)
+	if err != nil {
+		return nil, err
+	}
+	if q.call, err = s.Scopes.Resume(ctx, in, request.Caller); err != nil {
+		return nil, err
+	}
+	info, err := s.Scopes.Find(q.call, in.Region)
+	if err != nil {
+		return nil, err
+	}
+	if err := request.Admit(info.Region, q.call.outsider); err != nil {
+		return nil, err
+	}
+	reply, err := q.answerRows(ctx, request)
+	if err != nil {
+		return nil, AsError(err)
+	}
+	return json.Marshal(reply)
+}
+
+func (q regionQueries) answerRows(ctx context.Context, r *regionquery.RowsRequest) (reply regionquery.RowsReply, err error) {
+	s, c := q.service, q.call
+	owner := c.owner()
+	owner.User, owner.Memberships = "\x00rows "+owner.User, "" // the reader's own cursor ends when its memberships change
+	switch r.Op {
+	case regionquery.OpProbe:
+		reply.Moves, _, err = currentMark(c.Fabric, r.Moves)
+		return reply, err
+	case regionquery.OpClose:
+		_ = s.cursors.Drop(owner, r.Lease) // it may have expired
+		return reply, nil
+	case regionquery.OpOpen:
+		scope, err := q.openScope(ctx, r.Collections, r.Moves)
+		if err != nil {
+			return reply, err
+		}
+		reply = regionquery.RowsReply{Location: s.Scopes.location, Moves: scope.Moves, Session: scope.Session}
+		if err = ctx.Err(); err == nil {
+			reply.Lease, err = s.cursors.Put(owner, &cursor{scope: scope}, min(regionquery.MinTTL, s.limits.Cursors.TTLMost), false)
+		}
+		if err != nil {
+			_ = scope.Close() // nothing was read
+			return reply, leaseError(err, CursorNotFound, CursorBusy, "cursors", s.limits.Cursors.Open)
+		}
+		return reply, nil
+	}
+	held, err := s.cursors.Take(ctx, owner, r.Lease, true)
+	if err != nil {
+		return reply, Fail(RegionUnreachable, "region %s no longer has the snapshot of this request: repeat it", c.Fabric.Scope.Region)
+	}
+	defer held.Return()
+	s.tenants.BeginBackground(ctx, &c.work, c.Tenant) // the reader's location has counted the request
+	defer s.tenants.End(&c.work)
+	return held.Item.scope.Read(r)
+}

@@ -1,0 +1,76 @@
+package distribute
+
+import (
+	"maps"
+	"slices"
+
+	"github.com/selvedge-db/selvedge/query/ast"
+	"github.com/selvedge-db/selvedge/query/check"
+	"github.com/selvedge-db/selvedge/query/predicate"
+	"github.com/selvedge-db/selvedge/rows"
+	"github.com/selvedge-db/selvedge/value"
+)
+
+// A query that cannot be split runs whole over the union of the regions (package union). This file says which regions it needs there.
+
+// Scanned returns, by collection, the regions whose rows can pass the filters of the loops over it. A collection that may be read in
+// other ways is missing. The result is not nil. It must be called before Cut.
+func (q *Query) Scanned() map[string][]string {
+	a, scanned := q.analysis, map[string][]string{}
+	if a.cutErr != nil || anyExpr(q.body.Ops, a.mayScanUnknown) {
+		return scanned
+	}
+	walks := false
+	eachOperation(q.body.Ops, func(o ast.Operation, _ []ast.Operation) { walks = walks || isWalk(o) })
+	eachOperation(q.body.Ops, func(o ast.Operation, following []ast.Operation) {
+		loop, ok := o.(*ast.For)
+		if !ok || a.rowOf[loop.Var] == nil || walks && a.rowOf[loop.Var].Type == rows.Edges {
+			return
+		}
+		f, name := footprint{a, map[string]bool{}}, a.rowOf[loop.Var].Name
+		if f.addOperation(o, following); a.colocated(loop, following) {
+			scanned[name] = append(scanned[name], q.touched...)
+		}
+		scanned[name] = slices.AppendSeq(scanned[name], maps.Keys(f.regions))
+	})
+	return scanned
+}
+
+func isWalk(o ast.Operation) bool { return is[*ast.Traversal](o) || is[*ast.PathSearch](o) }
+
+// MayLeaveRegion reports whether the query follows references that only the rows reveal. A regional part fails if one leads into
+// another region.
+func (q *Query) MayLeaveRegion() (found bool) {
+	a := q.analysis
+	eachOperation(q.body.Ops, func(o ast.Operation, _ []ast.Operation) { found = found || isWalk(o) })
+	return found || anyExpr(q.body.Ops, func(e ast.Expr) bool {
+		c, ok := e.(*ast.Call)
+		if !ok || c.Name != "DOCUMENT" {
+			return a.mayScanUnknown(e)
+		}
+		if l := a.lookupOf(e); l != nil {
+			key, ok := a.locatorOf(l.argument)
+			return !l.complete && (!ok || key.shards != 0)
+		}
+		_, known := a.collectionName(c.Args[0])
+		return !known
+	})
+}
+
+// RulesExclude reports whether no row of a collection in a region can satisfy a caller's row rules; see query.Limited.
+func RulesExclude(reader rows.Reader, c *rows.Collection, regionName string, rules [][]predicate.Part, parameters value.Value) bool {
+	if len(rules) == 0 {
+		return false
+	}
+	a := newAnalysis(&check.Checked{Query: &ast.Query{Body: &ast.Block{}}}, Config{Reader: reader, Bind: parameters})
+	isFalse := func(p predicate.Part) bool {
+		a.rowOf[p.Document] = c
+		return isLiteralWithTruth(conditionFolder{analysis: a, region: regionName, row: p.Document}.fold(p.Expr), false)
+	}
+	return !slices.ContainsFunc(rules, func(conjuncts []predicate.Part) bool { return !slices.ContainsFunc(conjuncts, isFalse) })
+}
+
+// hasRows reports whether a region can hold rows of a collection that the caller may see.
+func (a *analysis) hasRows(c *rows.Collection, regionName string) bool {
+	return c.Placement.Includes(regionName) && (a.Excludes == nil || !a.Excludes(c, regionName))
+}

@@ -1,0 +1,109 @@
+package union
+
+import (
+	"math"
+	"slices"
+
+	"github.com/selvedge-db/selvedge/rows"
+)
+
+// Hide returns a snapshot of a region without the documents of some data subjects, which another region already shows.
+func Hide(s rows.Snapshot, subjects []string) rows.Snapshot {
+	if len(subjects) == 0 {
+		return s
+	}
+	return &hiding{s, subjects}
+}
+
+type hiding struct {
+	rows.Snapshot
+	subjects []string
+}
+
+func (h *hiding) hides(key []byte) bool {
+	return slices.ContainsFunc(h.subjects, func(name string) bool {
+		n := len(name)
+		return len(key) >= n && string(key[:n]) == name && (len(key) == n || key[n] == ':')
+	})
+}
+
+// Estimates returns the statistics for the planner.
+func (h *hiding) Estimates() rows.Statistics { return estimatesOf(h.Snapshot) }
+
+// Get implements rows.Reader.
+func (h *hiding) Get(c *rows.Collection, key string) (rows.Row, bool, error) {
+	if c.Placement != nil && h.hides([]byte(key)) {
+		return rows.Row{}, false, nil
+	}
+	return h.Snapshot.Get(c, key)
+}
+
+// Count implements rows.Statistics.
+func (h *hiding) Count(c *rows.Collection) (int64, error) {
+	total, err := h.Snapshot.Count(c)
+	if err != nil || c.Placement == nil || c.Series != nil || c.Stream {
+		return total, err
+	}
+	for _, name := range h.subjects {
+		for _, keys := range [][2]string{{name, name + "\x00"}, {name + ":", name + ";"}} {
+			cursor, err := h.Snapshot.Documents(c, rows.Bounds{Lower: []byte(keys[0]), Upper: []byte(keys[1])})
+			if err != nil {
+				return 0, err
+			}
+			n, err := countUpTo(cursor, math.MaxInt)
+			if err != nil {
+				return 0, err
+			}
+			total -= int64(n)
+		}
+	}
+	return total, nil
+}
+
+// Documents implements rows.Reader.
+func (h *hiding) Documents(c *rows.Collection, b rows.Bounds) (rows.Cursor, error) {
+	cursor, err := h.Snapshot.Documents(c, b)
+	if err != nil || c.Placement == nil {
+		return cursor, err
+	}
+	return &hidingDocuments{cursor, h}, nil
+}
+
+type hidingDocuments struct {
+	rows.Cursor
+	of *hiding
+}
+
+// Next implements rows.Cursor.
+func (d *hidingDocuments) Next() bool {
+	for d.Cursor.Next() {
+		if !d.of.hides(d.Row().Key) {
+			return true
+		}
+	}
+	return false
+}
+
+// Entries implements rows.Reader.
+func (h *hiding) Entries(c *rows.Collection, x *rows.Index, b rows.Bounds) (rows.EntryCursor, error) {
+	cursor, err := h.Snapshot.Entries(c, x, b)
+	if err != nil || c.Placement == nil {
+		return cursor, err
+	}
+	return &hidingEntries{cursor, h}, nil
+}
+
+type hidingEntries struct {
+	rows.EntryCursor
+	of *hiding
+}
+
+// Next implements rows.EntryCursor.
+func (e *hidingEntries) Next() bool {
+	for e.EntryCursor.Next() {
+		if !e.of.hides(e.Key()) {
+			return true
+		}
+	}
+	return false
+}
