@@ -26,7 +26,7 @@ INSTALLED := node_modules/.package-lock.json
 	cd $* && npm ci --no-audit --no-fund
 
 .PHONY: build install dist packages vet format lint static test test-full test-binary test-stories test-sim race race-units race-node stress ci ci-foreground ci-background
-.PHONY: jsc8 arangojs openapi client-js board console planet-200 console-check quickjs-check console-lint screenshots bench bench-go sim pipeline-kills region-faults fleet differ fuzz clean
+.PHONY: jsc8 arangojs openapi client-js board console planet-200 console-check quickjs-check console-lint screenshots bench bench-go sim pipeline-kills region-faults fleet differ layouts fuzz clean
 .DEFAULT_GOAL := build
 
 build:
@@ -78,7 +78,7 @@ ENGINE     := $(CURDIR)/bin/engine
 SERVERTEST  = SELVEDGE_TEST_ENGINE='$(ENGINE)' $(GOTEST) -p 3 -parallel 4
 stress jsc8 arangojs client-js console: export SELVEDGE_TEST_ENGINE := $(ENGINE)
 
-SERVERS = ./node ./cmd/selvedge ./gateway/http ./dispatch/dispatchtest
+SERVERS = ./node ./cmd/selvedge ./gateway/http ./dispatch/dispatchtest ./apptest/layouts
 # Of these packages `make test` runs only the tests in QUICK. TestReadme is its story with real processes.
 LONG    = ./apptest ./docs ./sim
 QUICK   = ^Test(Readme|Links|Map|EveryBlockIsTested|Released.*Client|OneSeedIsOneRun|Sessions.*)$$
@@ -214,6 +214,11 @@ fleet:
 # Random queries through the planner and through the evaluator without one; counts what they reached.
 differ:
 	$(GO) test -count=1 -timeout 2h -v -run 'RandomQueries$$' ./query/querytest/planned -queries $(QUERIES)
+
+# Random programs on a plain fabric, and on shards, regions and machines; counts answers and refusals.
+layouts: SEEDS = 500
+layouts:
+	GOGC=400 $(GO) test -count=1 -timeout 2h -v ./apptest/layouts -seeds $(SEEDS)
 
 fuzz:
 	@grep -rhoE --include='*_test.go' '^func Fuzz[A-Za-z0-9_]+' . >/dev/null || { echo 'no fuzz targets found'; exit 1; }
