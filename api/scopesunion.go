@@ -235,7 +235,7 @@ func (q regionQueries) answerRows(ctx context.Context, r *regionquery.RowsReques
 		}
 		reply = regionquery.RowsReply{Location: s.Scopes.location, Moves: scope.Moves, Session: scope.Session}
 		if err = ctx.Err(); err == nil {
-			reply.Lease, err = s.cursors.Put(owner, &cursor{scope: scope}, min(regionquery.MinTTL, s.limits.Cursors.TTLMost), false)
+			reply.Lease, err = s.cursors.Put(owner, &cursor{scope: scope}, regionquery.LeaseTTL, false)
 		}
 		if err != nil {
 			_ = scope.Close() // nothing was read

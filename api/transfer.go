@@ -17,6 +17,7 @@ type Listing struct {
 	view       *fabric.View   // nil in a transaction
 	rights     *policy.Rights // for view
 	joined     *joined
+	regions    *unionListing // in place of view, for a placed collection
 	collection string
 	page       Page
 }
@@ -67,10 +68,16 @@ func (l *Listing) Close() {
 	if l.view != nil {
 		shut(l.view)
 	}
+	if l.regions != nil {
+		_ = l.regions.Close() // it was only read
+	}
 }
 
 // walk visits all documents in the order of the page.
 func (l *Listing) walk(visit func(Document) bool) error {
+	if l.regions != nil {
+		return l.regions.walk(l.page, visit)
+	}
 	if l.joined != nil {
 		return l.joined.walk(l.collection, l.page.Descending, func(d Document) bool { return l.page.beginsAfter(d.Key) || visit(d) })
 	}
@@ -82,6 +89,9 @@ func (l *Listing) walk(visit func(Document) bool) error {
 func (l *Listing) Each(ctx context.Context, visit func(*Document) error) error {
 	if l.page.Limit == 0 {
 		return nil
+	}
+	if l.regions != nil {
+		l.regions.reader.Use(ctx)
 	}
 	skip, left := l.page.Offset, l.page.Limit
 	var failed error

@@ -54,9 +54,8 @@ func regionsQueries(t *testing.T, p *regionPlanet) {
 	f.expectRows("fra", `RETURN DOCUMENT('orders/us:bob:1').n`, `[4]`)
 	f.expectRows("nyc", `FOR o IN orders SORT o.n DESC LIMIT 2 RETURN o.n`, `[4,2]`)
 
-	f.expectError(400, `FOR o IN orders FILTER o.customer == 'us:bob' RETURN DOCUMENT(o.product, 'k')`, "unknown there")
-	f.expectError(400, `FOR p IN products RETURN DOCUMENT(p.last)`, region.Header)
-	f.expectError(400, `FOR o IN orders RETURN CALL('COLLECTION_COUNT', 'orders')`, region.Header)
+	f.expectError(400, `FOR o IN orders RETURN DOCUMENT(o.product, 'k')`, "unknown there", region.Header, "us")
+	f.expectRows("fra", `FOR o IN orders RETURN CALL('COLLECTION_COUNT', 'orders')`, `[3,3,3]`)
 	f.expectError(400, `INSERT {} INTO products OPTIONS {ignoreErrors: true}`, "wrong-scope", region.Header, "eu")
 	f.expectError(400, `FOR o IN orders RETURN 1`, "strong", "Selvedge-Consistency", "strong")
 	f.expectError(404, `INSERT {customer: 'mars:x'} INTO orders`, "mars")

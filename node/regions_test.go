@@ -50,6 +50,8 @@ func TestRegions(t *testing.T) {
 	run("definitions", regionsDefinitions)
 	run("unplaced", regionsUnplaced)
 	run("queries", regionsQueries)
+	run("joins", regionsJoins)
+	run("rules choose regions", regionsRulesChooseRegions)
 	run("query policies", regionsQueryPolicies)
 	run("members", regionsMembers)
 	run("departing subscription", regionsDepartingSubscription)

@@ -8,7 +8,6 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/selvedge-db/selvedge/errcode"
 	"github.com/selvedge-db/selvedge/internal/testsize"
 	"github.com/selvedge-db/selvedge/region"
 )
@@ -130,24 +129,22 @@ func (g *generator) block(depth int) string {
 }
 
 // Random queries over rows that are partitioned among regions must return what a naive evaluator returns over all rows
-// together. The coordinator may refuse a query that it cannot split, but must accept two thirds of them. No region may be sent
+// together. The coordinator must split two thirds of them. No region may be sent
 // the keys of another.
 func TestRandomQueriesEqualNaiveOverTheUnion(t *testing.T) {
 	t.Parallel()
 	p := newFakeRegions(t, region.Refuse).joinAll()
-	seeds, accepted := testsize.Of(250, 3000), 0
+	seeds := testsize.Of(250, 3000)
 	for seed := 0; seed < seeds && !t.Failed(); seed++ {
 		g := &generator{Rand: rand.New(rand.NewPCG(uint64(seed), 0)), nameCount: new(int)}
 		text := g.block(0)
-		if err := p.compareWithNaive(text, g.ordered, seed%2 == 0); err == nil {
-			accepted++
-		} else if errcode.From(err).Code != errcode.WrongScope {
+		if err := p.compareWithNaive(text, g.ordered, seed%2 == 0); err != nil {
 			t.Errorf("seed %d: %s: %v\nsent %q", seed, text, err, p.received)
 		}
 		p.checkIsolation(text)
 	}
-	if t.Logf("%d of %d queries were accepted", accepted, seeds); accepted < seeds*2/3 {
-		t.Error("too many were refused")
+	if p.unsplit > seeds/3 {
+		t.Errorf("%d of %d queries were not split", p.unsplit, seeds)
 	}
 }
 
@@ -206,7 +203,9 @@ us | FOR c IN customers FILTER c._key > "us:bob" SORT c._key LIMIT 2 RETURN c._k
 			if asked := strings.Join(slices.Sorted(maps.Keys(p.received)), " "); want != "*" && asked != want {
 				t.Errorf("%s asked %q, want %q", text, asked, want)
 			}
-			p.checkIsolation(text)
+			if p.checkIsolation(text); p.unsplit > 0 {
+				t.Fatalf("%s was not split", text)
+			}
 		}
 	}
 }

@@ -23,8 +23,8 @@ const (
 	// The pages of one query together have about pageBudget bytes.
 	pageBudget                 = 16 << 20
 	minPageBytes, maxPageBytes = 4 << 10, 1 << 20
-	// MinTTL lets the cursor of a region wait while the client reads the rows of others.
-	MinTTL       = 10 * time.Minute
+	// minTTL lets the cursor of a region wait while the client reads the rows of others.
+	minTTL       = 10 * time.Minute
 	closeTimeout = 2 * time.Second
 )
 
@@ -59,7 +59,7 @@ type regionStream struct {
 func (c *Coordinator) Open(ctx context.Context, plan *distribute.Plan, r *query.Request) (*Gather, error) {
 	g := &Gather{Coordinator: c, regions: plan.Regions(), options: r.Options}
 	g.mayMove = len(g.regions) > 1 && slices.ContainsFunc(plan.Parts, func(p *distribute.Part) bool { return slices.ContainsFunc(p.Drivers, mayMove) })
-	request := Request{Caller: c.Caller(), Worker: r.Worker, Options: r.Options, NowMs: c.Clock.WallMs(), TTL: max(c.TTL, MinTTL)}
+	request := Request{Caller: c.Caller(), Worker: r.Worker, Options: r.Options, NowMs: c.Clock.WallMs(), TTL: max(c.TTL, minTTL)}
 	request.Options.Profile, request.Options.Count = 0, false
 	for i, part := range plan.Parts {
 		g.merges = append(g.merges, merge{Part: part})

@@ -35,6 +35,7 @@ type fakeRegions struct {
 	union                                     *memory.Data
 	pageRows                                  int
 	selectedRegion, downRegion, hangingRegion string
+	unsplit                                   int // queries that ran over a Union
 	latency                                   time.Duration
 	enforced                                  region.Policy // if set, the policy that members enforce in place of the coordinator's outdated one
 
@@ -144,7 +145,10 @@ func (p *fakeRegions) Call(ctx context.Context, ref regional.Ref, method string,
 	return p.CallAt(ctx, "", ref, method, body)
 }
 
-func (p *fakeRegions) CallAt(ctx context.Context, _ string, ref regional.Ref, _ string, body []byte) ([]byte, error) {
+func (p *fakeRegions) CallAt(ctx context.Context, _ string, ref regional.Ref, method string, body []byte) ([]byte, error) {
+	if method == regionquery.RowsMethod {
+		return p.serveRows(ctx, ref.Region, body)
+	}
 	request, bind, err := regionquery.DecodeRequest(body)
 	if err != nil {
 		return nil, err
@@ -215,21 +219,31 @@ func (p *fakeRegions) request(text string, o query.Options) (*regionquery.Coordi
 		query.Request{Text: text, Bind: bind, Options: o, Store: p.data[""]}
 }
 
-// start runs a query as package api does: either split over the regions, or whole in one region (route.Home).
+// start runs a query as package api does: split over the regions, whole in one region (route.Home), or over their union.
 func (p *fakeRegions) start(ctx context.Context, text string, o query.Options, preferSplit bool) (*query.Execution, error) {
 	c, r := p.request(text, o)
 	route, err := c.Route(ctx, &r, preferSplit)
 	switch {
-	case route == nil:
-	case route.Plan != nil:
-		_, err = c.Open(ctx, route.Plan, &r)
-	default:
-		r.Store, r.Region, p.received[route.Home] = p.data[route.Home], route.Home, text+r.Bind.String()
-	}
-	if err != nil {
+	case err != nil:
 		return nil, err
+	case route == nil:
+		route = &regionquery.Route{}
+	case route.Home != "":
+		r.Store, r.Region, p.received[route.Home] = p.data[route.Home], route.Home, text+r.Bind.String()
+		return p.engine.Start(ctx, r)
+	case route.Plan != nil:
+		var run *query.Execution
+		final := r
+		if _, err = c.Open(ctx, route.Plan, &final); err == nil {
+			run, err = p.engine.Start(ctx, final)
+		}
+		if err == nil || route.Scanned == nil || errcode.From(err).Code != errcode.WrongScope {
+			return run, err
+		}
 	}
-	return p.engine.Start(ctx, r)
+	p.unsplit++
+	u := &regionquery.Union{Coordinator: c, Machine: fakeMachine{fakeRegions: p}, Scanned: route.Scanned}
+	return u.Start(ctx, r, func(r query.Request) (*query.Execution, error) { return p.engine.Start(ctx, r) })
 }
 
 func (p *fakeRegions) run(text string, o query.Options) *query.Execution {

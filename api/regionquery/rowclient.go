@@ -7,14 +7,20 @@ import (
 	"math"
 	"slices"
 	"sync"
+	"time"
 
 	"github.com/selvedge-db/selvedge/errcode"
+	"github.com/selvedge-db/selvedge/internal/env"
 	"github.com/selvedge-db/selvedge/query/union"
 	"github.com/selvedge-db/selvedge/rows"
 	"github.com/selvedge-db/selvedge/value"
 )
 
 const (
+	// LeaseTTL is how long a member keeps the snapshot of a reader that has gone silent.
+	LeaseTTL      = time.Minute
+	renewInterval = LeaseTTL / 6
+
 	firstPageBytes = 32 << 10
 	scanPageBytes  = 512 << 10
 	// readsBeforeCopy is how many searches of a collection or index go to the member before the reader begins to copy it.
@@ -28,6 +34,7 @@ type remoteSnapshot struct {
 	rows.Snapshot           // the reader's own, for definitions
 	set                     *scopeSet
 	region, location, lease string
+	end                     context.CancelFunc
 	mu                      sync.Mutex // guards copies
 	copies                  map[[2]string]*rowCopy
 }
@@ -68,14 +75,21 @@ func (r *remoteSnapshot) call(request RowsRequest) (RowsReply, error) {
 	return reply, nil
 }
 
+// keepLease renews the lease until open ends, because a long scan may reach this region late. Then it frees the snapshot.
+func (r *remoteSnapshot) keepLease(open context.Context) {
+	for op := opRenew; op == opRenew; {
+		if env.Sleep(open, r.set.Clock, renewInterval) != nil {
+			op = OpClose
+		}
+		ctx, cancel := context.WithTimeout(context.Background(), closeTimeout)
+		_, _ = r.set.callRows(ctx, r.location, r.region, RowsRequest{Op: op, Caller: r.set.Caller(), Lease: r.lease}) // otherwise the lease expires
+		cancel()
+	}
+}
+
 // Close implements rows.Snapshot. It does not wait for the member.
 func (r *remoteSnapshot) Close() error {
-	request := RowsRequest{Op: OpClose, Caller: r.set.Caller(), Lease: r.lease}
-	go func() {
-		ctx, cancel := context.WithTimeout(context.Background(), closeTimeout)
-		defer cancel()
-		_, _ = r.set.callRows(ctx, r.location, r.region, request) // otherwise the lease expires
-	}()
+	r.end()
 	return nil
 }
 
@@ -90,7 +104,7 @@ func (r *remoteSnapshot) Count(c *rows.Collection) (int64, error) {
 
 // Get implements rows.Reader.
 func (r *remoteSnapshot) Get(c *rows.Collection, key string) (rows.Row, bool, error) {
-	cursor := r.scan(c, nil, rows.Bounds{Lower: []byte(key), Upper: []byte(key + "\x00")})
+	cursor := r.scan(c, nil, rows.Bounds{Lower: []byte(key), Upper: []byte(key + "\x00")}, true)
 	if !cursor.Next() {
 		return rows.Row{}, false, cursor.err
 	}
@@ -99,18 +113,18 @@ func (r *remoteSnapshot) Get(c *rows.Collection, key string) (rows.Row, bool, er
 
 // Documents implements rows.Reader.
 func (r *remoteSnapshot) Documents(c *rows.Collection, b rows.Bounds) (rows.Cursor, error) {
-	return r.scan(c, nil, b), nil
+	return r.scan(c, nil, b, false), nil
 }
 
 // Entries implements rows.Reader.
 func (r *remoteSnapshot) Entries(c *rows.Collection, x *rows.Index, b rows.Bounds) (rows.EntryCursor, error) {
-	return r.scan(c, x, b), nil
+	return r.scan(c, x, b, false), nil
 }
 
-func (r *remoteSnapshot) scan(c *rows.Collection, x *rows.Index, b rows.Bounds) *remoteCursor {
+func (r *remoteSnapshot) scan(c *rows.Collection, x *rows.Index, b rows.Bounds, byKey bool) *remoteCursor {
 	cursor := &remoteCursor{from: r, collection: c, request: RowsRequest{Op: opScan, Collection: c.Name, Index: x, Bounds: b, PageBytes: firstPageBytes}}
 	secret := ""
-	if b.Lower != nil || b.Upper != nil {
+	if byKey || x != nil && (b.Lower != nil || b.Upper != nil) { // a range of documents comes from the client, not from rows
 		secret = r.set.secretFrom(r.location)
 	}
 	known, err := r.copyFor(cursor.request, secret != "")

@@ -26,6 +26,7 @@ const (
 	OpOpen   RowsOp = "open"  // take a snapshot, and keep it
 	OpProbe  RowsOp = "probe" // return only a Mark
 	OpClose  RowsOp = "close"
+	opRenew  RowsOp = "renew" // keep the snapshot longer
 	opCount  RowsOp = "count"
 	opScan   RowsOp = "scan"
 	opSeries RowsOp = "series"
@@ -136,6 +137,9 @@ func (s *Scope) closePoints() {
 
 // Read answers a request for a count or a page.
 func (s *Scope) Read(r *RowsRequest) (reply RowsReply, err error) {
+	if r.Op == opRenew {
+		return reply, nil
+	}
 	c, ok := s.Collection(r.Collection)
 	if !ok || c.Placement == nil {
 		return reply, errcode.Fail(errcode.CollectionNotFound, "%q", r.Collection)

@@ -20,24 +20,12 @@ const (
 	allKeys = `FOR o IN orders SORT o._key RETURN o._key`
 )
 
-// Queries that join or write across regions (geo-partitions of a fabric) are refused. The last argument of newFakeRegions is
+// Queries that write across regions (geo-partitions of a fabric) are refused. The last argument of newFakeRegions is
 // the data residency policy; see TestMembersEnforceThePolicy.
-func TestCrossRegionJoinsAndWritesAreRefused(t *testing.T) {
+func TestCrossRegionWritesAreRefused(t *testing.T) {
 	t.Parallel()
 	p := newFakeRegions(t, region.Refuse).joinAll() // the location that coordinates the query stores every region
 	for text, words := range map[string]string{
-		`FOR a IN customers FOR b IN customers FILTER b._key == a.friend RETURN 1`:                                  "join customers",
-		`FOR a IN clicks FOR b IN customers FILTER b._key == a.user RETURN 1`:                                       "join customers",
-		`FOR a IN customers FOR o IN orders LIMIT 3 FILTER o.customer == a._key RETURN 1`:                           "join orders",
-		`FOR a IN customers FOR o IN orders FILTER o.customer == DOCUMENT(customers, o.customer)._key RETURN 1`:     "join orders",
-		`FOR p IN products RETURN (FOR o IN orders FILTER o.product == p._key RETURN 1)`:                            "join orders",
-		`FOR c IN customers FOR v IN INBOUND c knows RETURN v`:                                                      "join knows",
-		`FOR v IN OUTBOUND SHORTEST_PATH "customers/us:joe" TO "customers/us:bob" knows RETURN v`:                   "join knows",
-		`FOR c IN customers RETURN DOCUMENT(customers, c.friend)`:                                                   "follows a reference",
-		`FOR v IN OUTBOUND "customers/eu:ana" knows RETURN v`:                                                       "follows a reference",
-		`FOR v, e IN 2 OUTBOUND "customers/eu:ana" knows RETURN e`:                                                  "follows a reference",
-		`FOR c IN customers FILTER c.friend == @key RETURN 1`:                                                       "a key of region eu",
-		`FOR i IN 1..2 RETURN NEAR(customers, 0, 0, i)`:                                                             "constant limit",
 		`FOR o IN orders REMOVE o IN orders`:                                                                        "exactly one region",
 		`FOR k IN @keys REMOVE k IN customers OPTIONS {ignoreErrors: true}`:                                         "eu, us",
 		`UPSERT {bio: "x"} INSERT {region: "eu"} UPDATE {} IN customers`:                                            "exactly one region",
@@ -52,7 +40,7 @@ func TestCrossRegionJoinsAndWritesAreRefused(t *testing.T) {
 func TestLocalCollectionsAreReadAtCoordinator(t *testing.T) {
 	t.Parallel()
 	p := newFakeRegions(t, region.Forward)
-	p.wantRefused(`FOR o IN orders RETURN DOCUMENT(CONCAT(o.product, "/k"))`, query.Options{}, errcode.WrongScope, "unknown there")
+	p.must(p.compareWithNaive(`FOR o IN orders RETURN DOCUMENT(CONCAT(o.n ? "cache/" : "none/", o.product))._key`, false, false))
 	if p.run(`FOR o IN orders RETURN COLLECTIONS()`, query.Options{}); strings.Contains(p.received["eu"], "COLLECTIONS") {
 		t.Errorf("sent %s", p.received["eu"])
 	}
@@ -291,7 +279,9 @@ func TestLoopDoesNotOvertakeARandomValue(t *testing.T) {
 		}
 	}
 	const join = ` FOR c IN customers FILTER c._key == o.customer RETURN [t, c._key]`
-	p.wantRefused(`FOR o IN orders LET t = [UUID(), DOCUMENT(cache, o._key)]`+join, query.Options{}, errcode.WrongScope, "join customers")
+	if p.run(`FOR o IN orders LET t = [UUID(), DOCUMENT(cache, o._key)]`+join, query.Options{}); p.unsplit != 1 {
+		t.Error("the join has overtaken the random value")
+	}
 	p.run(`FOR o IN orders LET id = UUID() LET t = [id, DOCUMENT(cache, o._key)]`+join, query.Options{})
 	p.must(p.compareWithNaive(`FOR o IN orders LET t = NOOPT(DOCUMENT(cache, o._key))`+join, false, false))
 }

@@ -248,7 +248,9 @@ func (s *scopeSet) openOne(ctx context.Context, name string, collections []strin
 	if err != nil {
 		return nil, err
 	}
-	remote := &remoteSnapshot{Snapshot: s.own, set: s, region: name, location: reply.Location, lease: reply.Lease, copies: map[[2]string]*rowCopy{}}
+	open, end := context.WithCancel(context.Background())
+	remote := &remoteSnapshot{Snapshot: s.own, set: s, end: end, region: name, location: reply.Location, lease: reply.Lease, copies: map[[2]string]*rowCopy{}}
+	go remote.keepLease(open)
 	restricted, err := s.Machine.Restrict(ctx, remote)
 	if err != nil {
 		return nil, cmp.Or(err, remote.Close())

@@ -76,8 +76,8 @@ func (n Count) Coordinate(ctx context.Context, rows *api.PlacedRows, run Runner[
 	for i := range parts {
 		total.add(&parts[i].Result)
 	}
-	if n.KeyValue || n.Group != "" {
-		return total, nil
+	if total.Count, err = rows.ConfirmCount(ctx, total.Count, n.Group); err != nil || n.KeyValue || n.Group != "" {
+		return total, err
 	}
 	info, err := rows.Describe(ctx)
 	total.Properties = PropertiesOf(&info)

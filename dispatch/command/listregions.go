@@ -20,6 +20,7 @@ type RegionListing struct {
 	regions   []string                // in the order of the range
 	snapshots map[string]*api.Listing // of the regions that this machine runs; the others are fetched in pages
 	run       Runner[List, Page]
+	whole     *api.Listing // in place of the regions, if rows can move between them
 }
 
 // OpenRegions is Open for a placed collection.
@@ -32,6 +33,12 @@ func (l List) OpenRegions(ctx context.Context, rows *api.PlacedRows, run Runner[
 		return nil, err
 	}
 	r := &RegionListing{list: l, keyless: rows.Keyless, regions: inKeyOrder(names, l.Descending), snapshots: map[string]*api.Listing{}, run: run}
+	if r.whole, err = rows.ListAll(ctx, r.regions, l.Range); err != nil {
+		return nil, err
+	} else if r.whole != nil {
+		r.regions = nil
+		return r, nil
+	}
 	for _, name := range names {
 		snapshot, err := rows.List(ctx, name, l.firstRows(-1).Range)
 		if err != nil {
@@ -83,6 +90,9 @@ func inKeyOrder(regions []string, descending bool) []string {
 
 // Close releases the snapshots.
 func (r *RegionListing) Close() {
+	if r.whole != nil {
+		r.whole.Close()
+	}
 	for _, snapshot := range r.snapshots {
 		snapshot.Close()
 	}
@@ -117,6 +127,9 @@ var errLimitReached = errors.New("the listing has reached its limit")
 
 // Each is like api.Listing.Each.
 func (r *RegionListing) Each(ctx context.Context, visit func(*api.Document) error) (err error) {
+	if r.whole != nil {
+		return r.whole.Each(ctx, visit)
+	}
 	skip, left := r.list.Offset, r.list.Limit
 	inRange := func(d *api.Document) error {
 		if skip > 0 {

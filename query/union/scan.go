@@ -68,6 +68,19 @@ func (s *Snapshot) Documents(c *rows.Collection, b rows.Bounds) (rows.Cursor, er
 	if err != nil {
 		return nil, err
 	}
+	return documentsOf(parts, b), nil
+}
+
+// DocumentsIn is Documents for one scope of a placed collection. It opens no other.
+func (s *Snapshot) DocumentsIn(scope string, c *rows.Collection, b rows.Bounds) (rows.Cursor, error) {
+	parts, err := s.open(s.table(c), []string{scope})
+	if err != nil {
+		return nil, err
+	}
+	return documentsOf(parts, b), nil
+}
+
+func documentsOf(parts []*part, b rows.Bounds) rows.Cursor {
 	parts = slices.DeleteFunc(slices.Clone(parts), func(p *part) bool {
 		return string(b.Lower) > p.prefix && p.ownBound(b.Lower) == nil || b.Upper != nil && string(b.Upper) <= p.prefix
 	})
@@ -76,7 +89,7 @@ func (s *Snapshot) Documents(c *rows.Collection, b rows.Bounds) (rows.Cursor, er
 	}
 	return &documents{chain[rows.Cursor]{parts: parts, open: func(p *part) (rows.Cursor, error) {
 		return p.Documents(p.collection, rows.Bounds{Lower: p.ownBound(b.Lower), Upper: p.ownBound(b.Upper), Reverse: b.Reverse})
-	}}}, nil
+	}}}
 }
 
 // ownBound returns nil for a key of another scope, which this one must not learn.

@@ -1,0 +1,143 @@
+package api
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"strconv"
+
+	"github.com/selvedge-db/selvedge/access/guard"
+	"github.com/selvedge-db/selvedge/api/regionquery"
+	"github.com/selvedge-db/selvedge/internal/feature"
+	"github.com/selvedge-db/selvedge/query/union"
+	"github.com/selvedge-db/selvedge/rows"
+	"github.com/selvedge-db/selvedge/value"
+)
+
+// Lists and counts ask each region by itself. Where a data subject can move in between, they read as queries do, which see it once.
+
+// movingRegions returns the regions of the collection if its rows can move between them, and their members can tell.
+func (p *PlacedRows) movingRegions() []string {
+	names, _ := p.Regions() // the caller has reported the error
+	if len(names) < 2 || p.Keyless || p.Placement.ShardBy != "" || p.call.Fabric.FeatureLevel() < feature.Layouts {
+		return nil
+	}
+	return names
+}
+
+// ConfirmCount returns sum, the total of the regions' counts, or a new count if subjects have ever moved between those. With a
+// group it counts the key-values of that group.
+func (p *PlacedRows) ConfirmCount(ctx context.Context, sum int64, group string) (int64, error) {
+	s, c, names, moved := p.scopes.service, p.call, p.movingRegions(), false
+	if names == nil {
+		return sum, nil
+	}
+	coordinator, err := regionQueries{s, c}.coordinator(0)
+	if c.work.Wait(ctx, func() { moved = coordinator.Probe(ctx, names) }); err != nil || !moved {
+		return sum, err
+	}
+	r := &QueryRequest{Text: "RETURN LENGTH(@@rows)", Bind: value.Object().With("@rows", value.String(p.Name)), export: true}
+	if group != "" {
+		r.Text = "FOR d IN @@rows FILTER TO_STRING(d." + groupField + ") == @group COLLECT WITH COUNT INTO n RETURN n"
+		r.Bind = r.Bind.With("group", value.String(group))
+	}
+	b, err := s.Query(ctx, c, r)
+	if err != nil {
+		return 0, err
+	}
+	return strconv.ParseInt(string(b.Rows), 10, 64)
+}
+
+const (
+	listingAttempts = 8
+	// A listing of up to shortListingRows reads only the regions that it reaches, and keeps up to shortListingBytes of rows.
+	shortListingRows  = 2000
+	shortListingBytes = 8 << 20
+)
+
+// unionListing is the source of a Listing over several regions.
+type unionListing struct {
+	*union.Snapshot
+	reader     *regionquery.Union
+	collection *rows.Collection
+	regions    []string   // in the order of the page
+	kept       []Document // the whole page, unless nil
+}
+
+// ListAll reads a page from snapshots of all regions, which are given in the order of the page. It returns nil if no subject can move.
+func (p *PlacedRows) ListAll(ctx context.Context, regions []string, page Page) (*Listing, error) {
+	if p.movingRegions() == nil {
+		return nil, nil
+	}
+	s, c := p.scopes.service, p.call
+	if err := c.reach(p.Name, false); err != nil {
+		return nil, err
+	}
+	for attempt := 1; ; attempt++ {
+		reader := regionQueries{s, c}.union()
+		snapshot, err := reader.Extend(ctx, func() (rows.Snapshot, error) { return guard.Store(s.states.of(c).store, c.Rights).Snapshot(ctx) })
+		if err != nil {
+			return nil, AsError(err)
+		}
+		all := &unionListing{Snapshot: snapshot, reader: reader, regions: regions}
+		l := &Listing{regions: all, collection: p.Name, page: page}
+		if err = cmp.Or(all.open(ctx, l), all.Settle(ctx)); err == nil {
+			return l, nil
+		}
+		if l.Close(); AsError(err).Code != SubjectMoving || attempt == listingAttempts {
+			return nil, AsError(err)
+		}
+	}
+}
+
+// open takes all snapshots that the page needs, because no error can be sent once the reply has begun.
+func (u *unionListing) open(ctx context.Context, l *Listing) error {
+	var exists bool
+	if u.collection, exists = u.Collection(l.collection); !exists {
+		return Fail(CollectionNotFound, "%s", quote(l.collection))
+	}
+	if l.page.Limit < 0 || l.page.Limit > shortListingRows {
+		all, err := u.Documents(u.collection, rows.Bounds{})
+		if err != nil {
+			return err
+		}
+		return all.Close()
+	}
+	kept, size := []Document{}, 0
+	err := l.Each(ctx, func(d *Document) error {
+		if size += len(d.Text); size <= shortListingBytes {
+			d.Text = bytes.Clone(d.Text)
+			kept = append(kept, *d)
+		}
+		return nil
+	})
+	if size <= shortListingBytes {
+		u.kept, l.page.Offset = kept, 0
+	}
+	return err
+}
+
+func (u *unionListing) walk(page Page, visit func(Document) bool) error {
+	more, b := true, rows.Bounds{Reverse: page.Descending}
+	for _, d := range u.kept {
+		more = more && visit(d)
+	}
+	if page.After != "" && page.Descending {
+		b.Upper = []byte(page.After)
+	} else if page.After != "" {
+		b.Lower = []byte(page.After + "\x00")
+	}
+	for i := 0; more && u.kept == nil && i < len(u.regions); i++ {
+		cursor, err := u.DocumentsIn(u.regions[i], u.collection, b)
+		if err != nil {
+			return err
+		}
+		for more && cursor.Next() {
+			more = visit(documentOf(u.collection.Name, cursor.Row()))
+		}
+		if err := cmp.Or(cursor.Err(), cursor.Close()); err != nil {
+			return err
+		}
+	}
+	return nil
+}
