@@ -82,7 +82,7 @@ func (s *spreadSession) checkImportAndExport() {
 	s.expect(`lon GET /export/people?format=csv&columns=_key`, 200, "eu:a*eu:f*us:b*us:d", "Selvedge-Consistency", "stable")
 	s.expect(`nyc GET /export/people?order=desc&offset=2&limit=1`, 200, `[{"_key":"eu:f","region":"eu"}]`)
 	s.expect(`fra GET /export/people?format=parquet`, 400, "disk")
-	s.expect(`fra GET /export/people?format=csv`, 400, "columns")
+	s.expect(`fra GET /export/people?format=csv`, 200, "_key,n,region*eu:a*us:d")
 	s.expect(`fra PUT /collection/people/truncate`, 200, "", region.Header, "eu")
 	s.awaitReplication()
 	s.expect(`fra GET /collection/people/count`, 200, `"count":2`)
