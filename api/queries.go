@@ -37,6 +37,7 @@ type QueryRequest struct {
 	ownBind value.Value         // of a query worker: Bind without its defaults
 	member  *regionquery.Member // set for a regional part
 	export  bool
+	scanned map[string][]string // in a transaction: see regionquery.Route
 }
 
 // QueryOptions are the options of a query.
@@ -84,7 +85,7 @@ func (s *Service) asked(c *Call, r *QueryRequest, access func(collection string,
 		out.Scripts = called
 	}
 	if c.joined != nil {
-		out.Transaction = guard.Region(c.Fabric.Scope.Region).Transaction(&writing{Transaction: c.joined.state}, c.Rights)
+		out.Transaction = guard.Region(c.Fabric.Scope.Region).Transaction(&writing{Transaction: c.joined.state, joined: c.joined}, c.Rights)
 	}
 	return out
 }
@@ -92,13 +93,15 @@ func (s *Service) asked(c *Call, r *QueryRequest, access func(collection string,
 // writing is a transaction as a query in it sees it: it knows whether the query has written.
 type writing struct {
 	*rowset.Transaction
-	wrote bool
+	wrote  bool
+	joined *joined
 }
 
 // Write implements rows.Transaction.
 func (w *writing) Write(one rows.Write) (rows.Written, error) {
 	done, err := w.Transaction.Write(one)
 	w.wrote = w.wrote || err == nil
+	w.joined.noteQueryWrite(err)
 	return done, err
 }
 

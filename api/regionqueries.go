@@ -154,7 +154,9 @@ func (q regionQueries) startRouted(ctx context.Context, r *QueryRequest, request
 		return q.service.startQuery(ctx, q.call, request)
 	case route == nil:
 		request.Options.Partial = request.Options.Partial && !r.export
-		return q.startOver(ctx, q.union(), request)
+		u := q.union()
+		u.Scanned = r.scanned
+		return q.startOver(ctx, u, request)
 	case route.Home != "":
 		e := Fail(WrongScope, "the query belongs to region %s: name it in the header %s", route.Home, region.Header)
 		e.Region = route.Home

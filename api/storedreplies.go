@@ -38,6 +38,15 @@ type ReplyKey struct {
 	local   bool // the result must stay at this location
 }
 
+// MarshalText encodes the key of a function's call for another scope.
+func (k ReplyKey) MarshalText() ([]byte, error) { return []byte(k.ID + " " + k.request), nil }
+
+// UnmarshalText reverses MarshalText.
+func (k *ReplyKey) UnmarshalText(text []byte) error {
+	k.ID, k.request, _ = strings.Cut(string(text), " ")
+	return nil
+}
+
 func shortHash(text string) string {
 	sum := sha256.Sum256([]byte(text))
 	return hex.EncodeToString(sum[:16])

@@ -3,6 +3,7 @@ package api
 import (
 	"context"
 	"errors"
+	"io"
 	"sync"
 	"time"
 
@@ -48,6 +49,8 @@ type transaction struct {
 	cursors       []string
 	permit        ratelimit.Permit
 	replies       txReplies
+
+	continuation io.Closer // set instead of all other fields by Continuations.Keep
 }
 
 // joined is a call's part in a transaction.
@@ -59,6 +62,10 @@ type joined struct {
 	limited rows.Transaction // see view
 	scope   fabric.Scope
 	wanted  string // see noteRegion
+
+	// For TxScopes.QueryWrites:
+	queryWrote    bool
+	refusedRegion string
 }
 
 // finished remembers how the last transactions ended, for those who ask or commit again.
@@ -339,6 +346,10 @@ func (s *Service) dropCursors(t *transaction) {
 
 // endTransaction lets go of a transaction's state. One that was not committed is rolled back by that.
 func (s *Service) endTransaction(t *transaction) {
+	if t.continuation != nil {
+		_ = t.continuation.Close() // it only frees
+		return
+	}
 	t.permit.Release()
 	s.dropCursors(t)
 	_ = t.state.Close() // it only frees

@@ -27,6 +27,7 @@ func (f *Deployment) addOptions(ctx context.Context, c *Client, body map[string]
 	add("strict", f.Strict, true)
 	add("action", f.Action, true)
 	add("runAs", f.RunAs != "", f.RunAs)
+	add("scheduleIn", f.ScheduleIn != "", f.ScheduleIn)
 	add("tickets", len(f.Tickets) > 0, f.Tickets)
 	add("limits", f.Limits != FunctionLimits{}, f.Limits)
 	add("sourceMap", f.SourceMap != "", f.SourceMap)

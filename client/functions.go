@@ -30,6 +30,8 @@ type Deployment struct {
 	Tickets []string       `json:"tickets,omitempty"` // the roles for which it may issue a short-lived bearer token (Ticket)
 	Limits  FunctionLimits `json:"limits,omitzero"`   // of a public function
 
+	ScheduleIn string `json:"scheduleIn,omitempty"` // "once", or "regions" for a run in each region and shard; empty for once if possible
+
 	// Only Client.Deployment sets SourceMap, Code and Versions.
 	SourceMap string       `json:"sourceMap,omitempty"` // of bundled Code, in version 3 of that format
 	Code      string       `json:"code,omitempty"`

@@ -2,6 +2,7 @@ package compute
 
 import (
 	"context"
+	"errors"
 	"log/slog"
 	"time"
 
@@ -30,7 +31,7 @@ type Database interface {
 	// Transact runs do in a transaction that is charged to the tenant. It runs do again after a write conflict.
 	Transact(ctx context.Context, options TxOptions, do func(context.Context, Tx) error) error
 	// CallAction calls options.As, which is an action: a function that runs its own transactions. It acknowledges options.Acks
-	// after the call has succeeded.
+	// after the call has succeeded. It also calls a function for which Transact has returned ErrOtherScope, exactly once for each message.
 	CallAction(ctx context.Context, options TxOptions, call Invocation) error
 	// Publish publishes messages in a transaction of their own.
 	Publish(ctx context.Context, stream string, messages []consumer.Message) error
@@ -48,6 +49,9 @@ type Database interface {
 	// that the caller has already charged through cpuSlot.
 	AcquireCPU(ctx context.Context) (cpuSlot rows.Turn, end func(charged time.Duration))
 }
+
+// ErrOtherScope is the error of a transaction whose function must commit in another scope than its message. Nothing was written or logged.
+var ErrOtherScope = errors.New("the function needs another scope")
 
 // TxOptions configure a transaction.
 type TxOptions struct {

@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 
 	"github.com/selvedge-db/selvedge/api"
+	"github.com/selvedge-db/selvedge/api/functions"
 )
 
 // Backend is an api.Service with the requests that run in it. A machine replaces its backend when it gains or loses the ownership of its
@@ -42,6 +43,7 @@ func NewBackend(service *api.Service, d *Dispatcher, log *slog.Logger) *Backend 
 	b.readHints = newReadHints(b.Dispatcher.clock)
 	if service.Regions != nil {
 		service.Regions.Handle(regionMethod, b.receiveForRegion)
+		functions.Of(b.Service).ServeScopes()
 	}
 	return b
 }

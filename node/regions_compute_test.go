@@ -132,8 +132,8 @@ func regionsFunctions(t *testing.T, p *regionPlanet) {
 		{"eu", `"query"`, `"FOR o IN orders FOR p IN products FILTER p._key == o.item RETURN p.price",{}`, `[3]`},
 		{"eu", `"insert"`, `"products",{}`, `wrong-scope`},
 		{"eu", `"get"`, `"orders","us:bob:1"`, `wrong-scope`},
-		{"", `"get"`, `"orders","eu:ana:1"`, region.Header},
-		{"", `"query"`, `"FOR o IN orders RETURN o",{}`, region.Header},
+		{"", `"get"`, `"orders","eu:ana:1"`, `"item":"tea"`},
+		{"", `"query"`, `"FOR o IN orders RETURN o",{}`, `"eu:eve:1"`},
 	} {
 		event := `{"path":[` + c.path + `],"args":[` + c.args + `]}`
 		expectContains(t, f.send("fra", "POST", "/functions/sell/call", event, region.Header, c.region).body, c.want)

@@ -44,6 +44,8 @@ func TestRegions(t *testing.T) {
 	run("compute totals", regionsTotals)
 	run("compute rows", regionsDerivedRows)
 	run("compute functions", regionsFunctions)
+	run("functions in shards", regionsFunctionsInShards)
+	run("functions under policies", regionsFunctionsUnderPolicies)
 	run("compute subjects", regionsRunnersAndSubjects)
 	run("openapi", regionsOpenAPI)
 	run("calls", regionsCalls)

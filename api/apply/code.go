@@ -28,7 +28,7 @@ const runAsCaller = "caller"
 func functionOf(fn *functions.Deployment, code, sourceMap string) definition.Function {
 	const defaultAttempts = 5
 	out := definition.Function{Code: code, SourceMap: sourceMap, Language: fn.Language, Stream: fn.Stream, Schedule: fn.Schedule, Attempts: omitDefault(fn.Attempts, defaultAttempts),
-		Roles: fn.Roles, Tickets: fn.Tickets, Hosts: fn.Hosts, Secrets: fn.Secrets, Public: fn.Public, Limits: definition.Limits(fn.Limits), Action: fn.Action, Strict: fn.Strict}
+		ScheduleIn: fn.ScheduleIn, Roles: fn.Roles, Tickets: fn.Tickets, Hosts: fn.Hosts, Secrets: fn.Secrets, Public: fn.Public, Limits: definition.Limits(fn.Limits), Action: fn.Action, Strict: fn.Strict}
 	if fn.Schedule != "" {
 		out.Stream = ""
 	}
@@ -41,7 +41,7 @@ func functionOf(fn *functions.Deployment, code, sourceMap string) definition.Fun
 func deployRequest(name string, f definition.Function) functions.DeployRequest {
 	return functions.DeployRequest{Name: name, Source: f.Code, SourceMap: f.SourceMap, Language: f.Language, Stream: f.Stream, Schedule: f.Schedule, Attempts: f.Attempts,
 		Roles: f.Roles, RunAsCaller: f.RunAs == runAsCaller, Tickets: f.Tickets, Hosts: f.Hosts, Secrets: f.Secrets, Public: f.Public,
-		Limits: function.Limits(f.Limits), Action: f.Action, Strict: f.Strict}
+		Limits: function.Limits(f.Limits), ScheduleIn: f.ScheduleIn, Action: f.Action, Strict: f.Strict}
 }
 
 // planFunctions plans the server-side functions. Removing one, or changing the stream that triggers it, discards its unhandled

@@ -175,6 +175,8 @@ type Function struct {
 	Limits    Limits   `json:"limits,omitzero" doc:"The limits of a public function at each location."`
 	Action    bool     `json:"action,omitempty" doc:"It is not one transaction, and may await fetch."`
 	Strict    bool     `json:"strict,omitempty" doc:"Fail on unhandled rejections and unsupported locale options."`
+
+	ScheduleIn string `json:"scheduleIn,omitempty" enum:"once regions" doc:"Whether the schedule runs once, or in each region and shard. By default it runs once if it can."`
 }
 
 // Limits bound the use of a location. Zero means no limit.

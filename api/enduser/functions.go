@@ -16,7 +16,7 @@ import (
 type FunctionCall struct {
 	Tenant, FabricName string
 	Fabric             *fabric.Fabric
-	Tx                 *fabric.Tx
+	View               *fabric.View     // of Fabric, with the revocations of the call
 	Roles              []string         // the roles for which the function may issue tickets
 	Caller             *access.Identity // nil for none
 	RevokedCaller      bool             // the call itself has revoked the subject of its caller
@@ -43,7 +43,7 @@ func (r *Registry) Issue(c FunctionCall, options value.Value) (value.Value, erro
 		o, err = r.inherit(c.Caller)
 	}
 	if _, inherited := o.After[subject]; err == nil && (!inherited || c.RevokedCaller) {
-		o.After[subject], err = revokedAt(c.Tx.View(), subject)
+		o.After[subject], err = revokedAt(c.View, subject)
 	}
 	if err != nil {
 		return value.Null(), err

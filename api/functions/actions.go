@@ -2,7 +2,9 @@ package functions
 
 import (
 	"cmp"
+	"context"
 	"fmt"
+	"slices"
 
 	"github.com/selvedge-db/selvedge/api"
 	"github.com/selvedge-db/selvedge/compute/action"
@@ -11,7 +13,6 @@ import (
 	"github.com/selvedge-db/selvedge/compute/quickjs"
 	"github.com/selvedge-db/selvedge/compute/reply"
 	"github.com/selvedge-db/selvedge/compute/trigger"
-	"github.com/selvedge-db/selvedge/internal/tracing"
 	"github.com/selvedge-db/selvedge/stream"
 )
 
@@ -31,7 +32,7 @@ func (h *functionHost) id() string {
 		random := h.service.Compute.Rand
 		h.idempotencyKey = fmt.Sprint(random.Uint64(), random.Uint64())
 	}
-	return action.ID(h.call.Tenant+"/"+h.call.FabricName, h.function.Name, h.idempotencyKey)
+	return action.ID(h.call.Tenant+"/"+cmp.Or(h.origin, h.call.FabricName), h.function.Name, h.idempotencyKey)
 }
 
 // beginAction prepares h, which serves the calls that sandboxed code makes to the database, to run an action. h has no
@@ -44,8 +45,25 @@ func (h *functionHost) beginAction(transact action.Transact, recordFetch func([]
 	return err
 }
 
-// runAction runs an action and logs the call, unless an earlier call with the same key has finished.
-func (h *functionHost) runAction(event []byte, idempotent idempotentCall) (result []byte, err error) {
+// attemptAction runs an action and logs the call, unless an earlier call with the same key has finished.
+func (f Verbs) attemptAction(ctx context.Context, c *api.Call, j *job) (out outcome, err error) {
+	h := &functionHost{ctx: ctx, service: f.service, call: c, function: j.Function, scopes: &actionScopes{job: j}}
+	j.bind(h)
+	out.Result, err = h.runAction(j)
+	switch a := h.scopes; {
+	case a.restart != nil:
+		return outcome{Restart: a.restart}, nil
+	case err == nil:
+		return out, nil
+	case j.Marker == "":
+		return out, j.actionError(err)
+	case a.foreignRows || j.isInOtherRegion(c) || slices.ContainsFunc(a.regions, func(name string) bool { return name != c.Fabric.Scope.Region }):
+		return out, withoutDetails(err, j.Function.Name)
+	}
+	return out, err
+}
+
+func (h *functionHost) runAction(j *job) (result []byte, err error) {
 	// In a region (a child fabric), create the collections and streams that the deployment made in the parent.
 	if err := trigger.Provision(h.ctx, h.service.Compute.Clock, h.call.Fabric, h.function); err != nil {
 		return nil, api.AsError(err)
@@ -59,48 +77,90 @@ func (h *functionHost) runAction(event []byte, idempotent idempotentCall) (resul
 	if err != nil {
 		return nil, err
 	}
-	if result, err := idempotent.storedResult(h.ctx, c); err != nil || result != nil {
+	if result, err := j.idempotentIn(c).storedResult(h.ctx, c); err != nil || result != nil {
 		return result, err
 	}
-	r, err := Of(s).invoke(h.action.Context(), c, fn, event, h)
+	if handled, err := isHandled(h.ctx, c, j); handled || err != nil {
+		return nil, err
+	}
+	r, err := Of(s).invoke(h.action.Context(), c, fn, j.Event, h)
+	if h.scopes.restart != nil {
+		return nil, nil
+	}
+	end := &report{Result: r}
 	if err != nil {
 		e := api.AsError(reply.Translate(err, fn.Name))
 		e.Message = redactor.MaskText(e.Message)
 		e.InDoubt = e.Undecided() // for example after a timeout; clients must not repeat the call without an idempotency key
-		err = e
-	} else if storeErr := h.storeResult(idempotent, r.Value); storeErr != nil {
-		r.Logs = append(r.Logs, quickjs.Line{Level: "warn", Text: "the result was not stored, so a repeat with its Idempotency-Key runs the action again: " + storeErr.Error()})
+		err, end.Failure = e, trigger.ErrorText(e)
 	}
-	s.Compute.Log(c.Tenant, c.FabricName).Record(fn, s.Now(), &r, err)
+	h.reportAction(j, end)
 	return r.Value, err
 }
 
-// storeResult records that an action has finished, with its result unless that is too large.
-func (h *functionHost) storeResult(idempotent idempotentCall, result []byte) error {
-	if idempotent.ID == "" {
-		return nil
-	}
-	_, err := h.service.RunTx(h.ctx, h.call, stream.Acks{}, func() error {
-		if stored, err := idempotent.storedResult(h.ctx, h.call); err != nil || stored != nil { // a repeat at another location has finished first
-			return err
-		}
-		return idempotent.store(h.call, result, h.service.Now())
-	})
-	return err
+// report is what remains of an action that has ended.
+type report struct {
+	Result      quickjs.Result
+	Failure     string // the line for the log; empty after a success
+	ForeignRows bool   // it may show rows of a region other than the one that gets the report
 }
 
-// actionTransaction is the action.Transact of a real call.
-func (h *functionHost) actionTransaction(do func(action.Tx) error) (func([]byte) []byte, error) {
-	return Of(h.service).transact(h.ctx, h.call, h.function, stream.Acks{}, func(inner *functionHost) error {
-		inner.invocation, inner.depth, inner.idempotencyKey, inner.secretSnapshot = h.invocation, h.depth, h.idempotencyKey, h.secrets()
-		tx := h.call.Tx()
-		if h.depth > 0 { // depth is the length of the chain of triggered calls, or 0 for a call by a client
-			tx.CausedBy(h.depth, tracing.FromContext(h.ctx))
+// reportAction finishes an action in the first region that it has used, whose rows its log and its result may show.
+func (h *functionHost) reportAction(j *job, end *report) {
+	f, a, here := Of(h.service), h.scopes, h.call.Fabric.Scope.Region
+	home := here
+	if here == "" && len(a.regions) > 0 {
+		home = a.regions[0]
+	}
+	end.ForeignRows = a.foreignRows || slices.ContainsFunc(a.regions, func(name string) bool { return name != home })
+	if j.Key.ID == "" {
+		end.Result.Value = nil
+	} else if end.ForeignRows {
+		end.Result.Value = withoutRows(end.Result.Value)
+	}
+	if home != here {
+		sent := *j
+		sent.Event = nil
+		_, err := f.sendForClient(h.ctx, h.call, home, &request{Kind: kindReport, Job: &sent, Report: end})
+		if err == nil {
+			return
 		}
-		err := do(action.Tx{HostCall: inner.Ask, HasPlaceholder: tx.Pending}) // a placeholder stands for a revision that the commit will assign
-		h.subject = inner.subject                                             // the person whose data the call handles
-		return cmp.Or(inner.conflict, err)
+		lost := "the log and the result of the call could not be sent to region " + home + ": " + string(api.AsError(err).Code)
+		end.Result.Value, end.Result.Logs = withoutRows(end.Result.Value), []quickjs.Line{{Level: "warn", Text: lost}}
+		if end.Failure != "" {
+			end.Failure = "the action has failed"
+		}
+	}
+	f.finishAction(h.ctx, h.call, j, end)
+}
+
+// finishAction logs an action, and stores the result of one that has succeeded.
+func (f Verbs) finishAction(ctx context.Context, c *api.Call, j *job, end *report) {
+	var failure error
+	if end.Failure != "" {
+		failure = &api.Error{Code: api.FunctionFailed, Message: end.Failure}
+	} else if err := f.storeActionResult(ctx, c, j, end.Result.Value); err != nil {
+		end.Result.Logs = append(end.Result.Logs, quickjs.Line{Level: "warn", Text: "the result was not stored, so a repeat with its Idempotency-Key runs the action again: " + err.Error()})
+	}
+	f.record(c, j.Function, &end.Result, failure, end.ForeignRows)
+}
+
+// storeActionResult records that an action has finished, with its result unless that is too large.
+func (f Verbs) storeActionResult(ctx context.Context, c *api.Call, j *job, result []byte) error {
+	idempotent, perRegion := j.idempotentIn(c), j.Routing != nil && j.Routing.Confined
+	if idempotent.ID == "" && !perRegion {
+		return nil
+	}
+	_, err := f.service.RunTx(ctx, c, stream.Acks{}, func() error {
+		if perRegion { // a failure in another region must not repeat this run
+			return f.markHandled(c, j)
+		}
+		if stored, err := idempotent.storedResult(ctx, c); err != nil || stored != nil { // a repeat at another location has finished first
+			return err
+		}
+		return idempotent.store(c, result, f.service.Now())
 	})
+	return err
 }
 
 // runTrial runs code in the transaction of a trial: a dry run that commits nothing.
@@ -110,13 +170,13 @@ func (h *functionHost) runTrial(code *program.Program, event []byte) (quickjs.Re
 		return f.run(h.ctx, h.call, code, event, h)
 	}
 	outer := *h
-	outer.secretSnapshot = h.secrets()
+	outer.secretSnapshot, outer.router = h.secrets(), nil
 	if err := outer.beginAction(h.trialTransaction, func(arguments []byte) error { return h.recordWrite("fetch", arguments) }); err != nil {
 		return quickjs.Result{}, err
 	}
 	defer outer.action.Close()
 	r, err := f.run(outer.action.Context(), h.call, code, event, &outer)
-	return r, cmp.Or(h.conflict, err)
+	return r, cmp.Or(h.conflict, h.router.stopped(), err)
 }
 
 // trialTransaction is the action.Transact of a trial. It uses a savepoint, so that later transactions see the writes although nothing is committed.
@@ -135,21 +195,20 @@ func (h *functionHost) trialTransaction(do func(action.Tx) error) (func([]byte) 
 	return func(text []byte) []byte { return text }, err
 }
 
-// callAction is runAction for a client, which gets only the errors that it may read.
-func (h *functionHost) callAction(event []byte, idempotent idempotentCall) ([]byte, error) {
-	result, err := h.runAction(event, idempotent)
-	if err == nil || api.AsError(err).Code == api.IdempotencyReused {
-		return result, err
+// actionError returns the error of an action as far as its caller may read it.
+func (j *job) actionError(err error) error {
+	if hasCode(err, api.IdempotencyReused) {
+		return err
 	}
-	e := api.AsError(reply.Redact(err, h.function.Name, h.call.MayReadWorker(h.function.Name)))
+	e := api.AsError(reply.Redact(err, j.Function.Name, j.MayRead))
 	if e.Code == api.FunctionFailed {
-		return nil, e.WithHelp("The transactions and requests that the action had finished are not undone. GET /functions/NAME/logs shows what it has logged.")
+		return e.WithHelp("The transactions and requests that the action had finished are not undone. GET /functions/NAME/logs shows what it has logged.")
 	}
-	if e.InDoubt && idempotent.ID == "" {
-		return nil, e.WithHelp("What the action had finished is not undone.")
+	if e.InDoubt && j.Key.ID == "" {
+		return e.WithHelp("What the action had finished is not undone.")
 	}
 	if e.InDoubt {
-		return nil, e.WithHelp("What the action had finished is not undone.").WithAdvice(true, "Repeat the call with the same `Idempotency-Key`, so that it runs with the same id.")
+		return e.WithHelp("What the action had finished is not undone.").WithAdvice(true, "Repeat the call with the same `Idempotency-Key`, so that it runs with the same id.")
 	}
-	return nil, e
+	return e
 }

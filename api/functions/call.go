@@ -39,33 +39,12 @@ func (f Verbs) call(ctx context.Context, c *api.Call, fn *Deployment, invokedBy 
 		return nil, api.Fail(api.BodyTooLarge, "the event of a function has at most %d bytes, not %d", program.MaxEventBytes, len(event)).
 			WithTitle("event too large").WithHelp("Store the data as documents, and pass their keys to the function.")
 	}
-	idempotent := idempotentCallOf(c, fn, event)
-	if fn.Action {
-		// Ignore the client's disconnection, which must not stop an action between, say, making a payment and recording it.
-		if c.Detach != nil {
-			ctx = c.Detach()
-		}
-		host := &functionHost{ctx: ctx, service: f.service, call: c, function: fn, invocation: invokedBy, idempotencyKey: idempotent.ID}
-		return host.callAction(event, idempotent)
+	// Ignore the client's disconnection, which must not stop an action between, say, making a payment and recording it.
+	if fn.Action && c.Detach != nil {
+		ctx = c.Detach()
 	}
-	var r quickjs.Result
-	revise, err := f.transact(ctx, c, fn, stream.Acks{}, func(host *functionHost) error {
-		stored, err := idempotent.storedResult(ctx, c)
-		if err != nil || stored != nil {
-			r = quickjs.Result{Value: stored}
-			return err
-		}
-		host.invocation, host.idempotencyKey = invokedBy, idempotent.ID
-		if r, err = f.invoke(ctx, c, fn, event, host); err != nil {
-			return err
-		}
-		return idempotent.storeResult(c, r.Value, f.service.Now())
-	})
-	f.service.Compute.Log(c.Tenant, c.FabricName).Record(fn, f.service.Now(), &r, err)
-	if err != nil {
-		return nil, reply.Redact(err, fn.Name, c.MayReadWorker(fn.Name))
-	}
-	return revise(r.Value), nil // fills in the revisions that the commit assigned
+	out, err := f.follow(ctx, c, f.newJob(c, fn, invokedBy, event))
+	return out.Result, err
 }
 
 // invoke loads a deployed function and runs it once under a trace span, in the call's open transaction.
@@ -73,7 +52,7 @@ func (f Verbs) invoke(ctx context.Context, c *api.Call, fn *Deployment, event []
 	code := program.New(c.Tenant, c.FabricName, fn, func(ctx context.Context) (function.Code, error) { return fn.Code(ctx, c.Fabric) })
 	span := tracing.FromContext(ctx).Child(tracing.Internal, "function", fn.Name)
 	r, err := f.run(ctx, c, &code, event, host)
-	if span != nil && err != nil {
+	if span != nil && err != nil && host.router.next() == nil {
 		errcode.EndSpan(span, reply.Translate(err, fn.Name))
 	} else {
 		span.End("")
@@ -105,7 +84,7 @@ func (f Verbs) run(ctx context.Context, c *api.Call, code *program.Program, even
 	if host.conflict != nil { // the function may have caught it
 		return r, host.conflict
 	}
-	return r, err
+	return r, host.router.finish(err)
 }
 
 // transact runs do in a transaction, with the permissions of a function. A written document gets its revision (_rev) only at the commit,

@@ -1,10 +1,12 @@
 package functions
 
 import (
+	"cmp"
 	"context"
 
 	"github.com/selvedge-db/selvedge/api"
 	"github.com/selvedge-db/selvedge/compute"
+	"github.com/selvedge-db/selvedge/compute/function"
 	"github.com/selvedge-db/selvedge/compute/pipeline"
 	"github.com/selvedge-db/selvedge/compute/reply"
 	"github.com/selvedge-db/selvedge/fabric"
@@ -51,19 +53,17 @@ func (d *database) Transact(ctx context.Context, options compute.TxOptions, do f
 			tx.host = host
 			return do(ctx, tx)
 		})
+		if tx.leavesScope {
+			return compute.ErrOtherScope
+		}
 		return err
 	})
 }
 
-// CallAction runs an action, a function that commits its own transactions, and then acknowledges its message.
+// CallAction runs a function that commits its own transactions, in whichever scope, and then acknowledges its message.
 func (d *database) CallAction(ctx context.Context, options compute.TxOptions, call compute.Invocation) error {
 	return d.Admit(ctx, options, func(ctx context.Context, c *api.Call, acks stream.Acks) error {
-		host := &functionHost{ctx: ctx, service: d.service, call: c, function: options.As, invocation: invocation{trigger: call.Trigger, subject: call.Subject}, depth: call.Depth, idempotencyKey: call.Message}
-		_, err := host.runAction(call.Event, idempotentCall{})
-		if err == nil && acks.Len() > 0 {
-			_, err = d.service.RunTx(ctx, c, acks, func() error { return nil })
-		}
-		return err
+		return (&delivery{Of(d.service), c, jobOfMessage(c, options.As, call), acks}).run(ctx)
 	})
 }
 
@@ -83,6 +83,8 @@ type runnerTx struct {
 	call    *api.Call
 	host    *functionHost // serves the function's database calls; nil without TxOptions.As
 	batched bool          // the transaction acknowledges several messages
+
+	leavesScope bool // a message needs a delivery of its own
 }
 
 func (t *runnerTx) Storage() *fabric.Tx { return t.call.Tx() }
@@ -102,11 +104,22 @@ func (t *runnerTx) RunSinkQuery(ctx context.Context, name string, bind value.Val
 func (t *runnerTx) CallFunction(ctx context.Context, call compute.Invocation) error {
 	fn := t.host.function
 	t.host.depth, t.host.invocation, t.host.idempotencyKey = call.Depth, invocation{trigger: call.Trigger, subject: call.Subject}, call.Message
+	t.host.route(routingOfMessage(t.call, fn, call))
+	routed := t.host.router
+	if routed != nil {
+		_, begun, err := readPointer(ctx, t.call.Fabric, function.Replies, markerOf(t.call, fn, call))
+		if t.leavesScope = begun || runsInEachRegion(fn, call.Trigger); t.leavesScope || err != nil {
+			return cmp.Or(err, compute.ErrOtherScope)
+		}
+	}
 	r, err := Of(t.service).invoke(ctx, t.call, fn, call.Event, t.host)
+	if t.leavesScope = routed.next() != nil || routed.hasForeignRows() && (err != nil || routed.restricted != ""); t.leavesScope {
+		return compute.ErrOtherScope
+	}
 	if err == nil {
-		t.service.Compute.Log(t.call.Tenant, t.call.FabricName).Record(fn, t.service.Now(), &r, nil)
+		Of(t.service).record(t.call, fn, &r, nil, routed.hasForeignRows())
 	} else if !t.batched {
-		t.service.Compute.Log(t.call.Tenant, t.call.FabricName).Record(fn, t.service.Now(), &r, reply.Translate(err, fn.Name))
+		Of(t.service).record(t.call, fn, &r, reply.Translate(err, fn.Name), false)
 	}
 	return err
 }

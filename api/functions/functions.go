@@ -50,6 +50,7 @@ type DeployRequest struct {
 	Stream       string   // the stream that triggers it; empty for none
 	Attempts     int      // attempts per message; 0 for the default
 	Schedule     string   // in the syntax of package schedule; empty for none
+	ScheduleIn   string   // see function.Function
 	Hosts        []string // the hosts to which it may send requests
 	Secrets      []string // the secrets that it may read
 	Public       bool     // it answers requests without credentials
@@ -64,7 +65,7 @@ type DeployRequest struct {
 // version builds the Deployment of a validated request, with user as its deployer.
 func (d *DeployRequest) version(user string) Deployment {
 	fn := Deployment{Name: d.Name, User: user, Roles: d.Roles, Stream: d.Stream, Schedule: d.Schedule, Hosts: d.Hosts, Secrets: d.Secrets, Language: d.Language, Public: d.Public,
-		Strict: d.Strict, Action: d.Action, RunAsCaller: d.RunAsCaller, Tickets: d.Tickets, Limits: d.Limits, MapDigest: function.DigestMap(d.SourceMap)}
+		ScheduleIn: d.ScheduleIn, Strict: d.Strict, Action: d.Action, RunAsCaller: d.RunAsCaller, Tickets: d.Tickets, Limits: d.Limits, MapDigest: function.DigestMap(d.SourceMap)}
 	if d.Stream != "" {
 		fn.Attempts = d.Attempts
 	}
@@ -84,6 +85,9 @@ func (f Verbs) Deploy(ctx context.Context, c *api.Call, d DeployRequest) (Deploy
 		return Deployment{}, err
 	}
 	if err := f.check(ctx, c, &d); err != nil {
+		return Deployment{}, err
+	}
+	if err := f.checkScopes(c, &d); err != nil {
 		return Deployment{}, err
 	}
 	fn := d.version(c.Identity.User)
@@ -123,6 +127,11 @@ func (f Verbs) subscribe(ctx context.Context, c *api.Call, fn *Deployment) error
 func prepareFunction(ctx context.Context, c *api.Call, d *DeployRequest) error {
 	if schedule.IsExtended(d.Schedule) {
 		if err := c.Fabric.Require(ctx, feature.TimeZones); err != nil {
+			return api.AsError(err)
+		}
+	}
+	if d.ScheduleIn != "" {
+		if err := c.Fabric.Require(ctx, feature.Layouts); err != nil {
 			return api.AsError(err)
 		}
 	}

@@ -13,6 +13,7 @@ import (
 	"github.com/selvedge-db/selvedge/compute/quickjs"
 	"github.com/selvedge-db/selvedge/compute/scope"
 	"github.com/selvedge-db/selvedge/errcode"
+	"github.com/selvedge-db/selvedge/internal/tracing"
 	"github.com/selvedge-db/selvedge/stream/consumer"
 	"github.com/selvedge-db/selvedge/value"
 )
@@ -40,6 +41,17 @@ type functionHost struct {
 	idempotencyKey string       // idempotency key, equal for retries of a call; empty if they cannot be recognized
 	secretSnapshot *function.SecretSnapshot
 	exports        *export.Queue // the transactional outbox; nil until a call in a region publishes to a stream of the parent fabric
+
+	origin string        // the fabric or region in which the call began; empty for that of call
+	router *router       // nil if the transaction stays in the scope of call
+	scopes *actionScopes // of the action that the host serves; nil for others
+}
+
+// noteCause passes the length of a chain of triggered calls on to the events of the transaction.
+func (h *functionHost) noteCause() {
+	if h.depth > 0 {
+		h.call.Tx().CausedBy(h.depth, tracing.FromContext(h.ctx))
+	}
 }
 
 // Alive implements quickjs.Host.
@@ -55,7 +67,10 @@ func (h *functionHost) Ask(method string, arguments []byte) []byte {
 	start := h.call.Work().Now()
 	defer func() { h.hostTime += h.call.Work().Now() - start }()
 	if h.action != nil {
-		return h.action.Ask(method, arguments)
+		return h.askInAction(method, arguments)
+	}
+	if err := h.router.stopped(); err != nil {
+		return failureOf(err)
 	}
 	list, err := value.Parse(arguments, value.Limits{Bytes: len(arguments)})
 	if err == nil {
@@ -76,6 +91,22 @@ func (h *functionHost) Ask(method string, arguments []byte) []byte {
 	if e.Code == api.WriteConflict {
 		h.conflict = e
 	}
+	return failureOf(e)
+}
+
+func (h *functionHost) askInAction(method string, arguments []byte) []byte {
+	if a := h.scopes; a != nil {
+		if a.restart != nil { // the code may have caught the error, and must not have an effect now
+			return failureOf(errRestart())
+		}
+		a.hasEffects = a.hasEffects || method == quickjs.AskFetch
+	}
+	return h.action.Ask(method, arguments)
+}
+
+// failureOf returns the answer that makes a host call throw.
+func failureOf(err error) []byte {
+	e := api.AsError(err)
 	return (&quickjs.Failure{Message: e.Message, Code: string(e.Code), Num: e.Num, MovedTo: e.MovedTo}).Answer()
 }
 
@@ -94,6 +125,11 @@ func (h *functionHost) dispatch(method string, args []value.Value) ([]byte, erro
 	for i, p := range m.Params {
 		if k := args[i].Kind(); p.Kind != value.KindNull && k != p.Kind {
 			return nil, api.Fail(api.BadParameter, "%s: %s is %s, want %s", m.QualifiedName(), p.Name, k, p.Kind)
+		}
+	}
+	if h.router != nil {
+		if answer, err := h.router.before(m, args); answer != nil || err != nil {
+			return answer, err
 		}
 	}
 	if err := h.checkScope(method, args); err != nil { // a transaction writes either one region or the parent fabric
@@ -175,7 +211,7 @@ func (h *functionHost) get(collection, key string) ([]byte, error) {
 }
 
 func (h *functionHost) query(text string, bind value.Value) ([]byte, error) {
-	b, err := h.atomicQuery(&api.QueryRequest{Text: text, Bind: bind, BatchSize: maxFunctionRows})
+	b, err := h.routedQuery(&api.QueryRequest{Text: text, Bind: bind, BatchSize: maxFunctionRows})
 	if err != nil {
 		return nil, err
 	}

@@ -29,10 +29,13 @@ func invocationBy(c *api.Call) invocation {
 	return invocation{trigger: trigger.Description("call"), caller: &caller, revokedCaller: new(bool)}
 }
 
-// property returns the JSON of the property "trigger" or "caller", as the function's code sees it.
+// property returns the JSON of the property "trigger", "region" or "caller", as the function's code sees it.
 func (h *functionHost) property(name string) ([]byte, error) {
 	if name == binding.Trigger {
 		return value.AppendJSON(nil, h.trigger), nil
+	}
+	if name == binding.Region {
+		return h.regionProperty(), nil
 	}
 	if h.caller == nil {
 		return []byte("null"), nil

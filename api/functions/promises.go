@@ -45,7 +45,8 @@ func (h *functionHost) atomicQuery(r *api.QueryRequest) (api.Batch, error) {
 	savepoint := h.call.Savepoint()
 	defer savepoint.Release()
 	b, err := h.service.Query(h.ctx, h.call, r)
-	if err != nil && isConstraintViolation(api.AsError(err).Code) {
+	mayRunAgain := h.router != nil && (hasCode(err, api.WrongScope) || hasCode(err, api.OutsideRegion))
+	if mayRunAgain || err != nil && isConstraintViolation(api.AsError(err).Code) {
 		savepoint.Rollback()
 	}
 	return b, err

@@ -13,7 +13,7 @@ import (
 // databases, so each call of a user-defined function runs in one scope: a region, or the parent.
 
 // checkScope keeps a function's database call within the function's scope. A function in a region may read global collections and
-// publish to global streams. It may not write global documents, nor issue or revoke tickets (credentials of end users). checkScope
+// publish to global streams. It may not write global documents, nor revoke tickets (credentials of end users). checkScope
 // also passes the key to recordSubject.
 func (h *functionHost) checkScope(method string, args []value.Value) error {
 	f := h.call.Fabric
@@ -31,9 +31,9 @@ func (h *functionHost) checkScope(method string, args []value.Value) error {
 	case "publish":
 		messageKey, _ := args[2].Get("key")
 		writes, key = false, messageKey.Str() // allowed for a global stream too; see export
-	case "tickets.issue", "tickets.revoke":
+	case "tickets.revoke":
 		if f.Scope.Region != "" {
-			return api.Fail(api.WrongScope, "tickets are global, so a function cannot issue or revoke them in region %s", f.Scope.Region)
+			return api.Fail(api.WrongScope, "tickets are global, so a function cannot revoke them in region %s", f.Scope.Region)
 		}
 		return nil
 	default:
@@ -48,7 +48,7 @@ func (h *functionHost) checkScope(method string, args []value.Value) error {
 	}
 	global, err := scope.IsInParent(f, name)
 	if global && writes {
-		return api.Fail(api.WrongScope, "%s is global, and the function runs in region %s: publish to a global stream, whose function writes it", errcode.Quote(name), f.Scope.Region)
+		return api.Fail(api.WrongScope, "%s is global, and this call of the function writes only region %s", errcode.Quote(name), f.Scope.Region)
 	}
 	h.recordSubject(key)
 	return err
@@ -96,4 +96,16 @@ func (h *functionHost) export(stream string, m api.StreamMessage) error {
 		_, err = c.Tx().Write(w)
 	}
 	return err
+}
+
+// regionProperty returns the JSON of the property "region".
+func (h *functionHost) regionProperty() []byte {
+	name := h.call.Fabric.Scope.Region
+	if name == "" && h.scopes != nil {
+		name = h.scopes.last
+	}
+	if name == "" {
+		return []byte("null")
+	}
+	return value.AppendQuoted(nil, name)
 }

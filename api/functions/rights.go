@@ -44,9 +44,14 @@ func (h *functionHost) serveTickets(method string, args []value.Value) ([]byte, 
 	if len(h.function.Tickets) == 0 {
 		return nil, api.Fail(api.Forbidden, "the function may not issue or revoke tickets: deploy it with their roles in `tickets`")
 	}
-	c, tx := h.call, h.call.Tx()
+	c, tx := h.service.Scopes.Parent(h.call), h.call.Tx()
 	if method == "tickets.issue" {
-		issued, err := h.service.EndUserRegistry().Issue(enduser.FunctionCall{Tenant: c.Tenant, FabricName: c.FabricName, Fabric: c.Fabric, Tx: tx, Roles: h.function.Tickets,
+		revocations := tx.View()
+		if c != h.call { // they are global
+			revocations = c.Fabric.View()
+			defer func() { _ = revocations.Close() }() // it was only read
+		}
+		issued, err := h.service.EndUserRegistry().Issue(enduser.FunctionCall{Tenant: c.Tenant, FabricName: c.FabricName, Fabric: c.Fabric, View: revocations, Roles: h.function.Tickets,
 			Caller: h.caller, RevokedCaller: h.caller != nil && *h.revokedCaller}, args[0])
 		return value.AppendJSON(nil, issued), err
 	}

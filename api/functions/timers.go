@@ -61,6 +61,9 @@ func (h *functionHost) serveTimers(method string, args []value.Value) ([]byte, e
 		due += now
 	}
 	t := function.Timer{Due: max(due, 1), Value: args[1], Subject: h.subject} // an event time of 0 would mean none
+	if r := h.router; r != nil && !r.Confined && !(r.RegionalQueries && r.here == r.EventRegion) {
+		t.Region = r.here
+	}
 	set := h.function.SetTimer(&t, now, h.service.Compute.Rand.Uint64())
 	if _, exists := h.call.Fabric.Collection(function.Timers); exists || h.trial == nil { // a dry run may precede the first deployment, which creates the collection
 		if _, err := tx.Write(set); err != nil {

@@ -7,6 +7,7 @@ import (
 
 	"github.com/selvedge-db/selvedge/api"
 	"github.com/selvedge-db/selvedge/compute/binding"
+	"github.com/selvedge-db/selvedge/compute/function"
 	"github.com/selvedge-db/selvedge/compute/program"
 	"github.com/selvedge-db/selvedge/compute/quickjs"
 	"github.com/selvedge-db/selvedge/errcode"
@@ -64,24 +65,38 @@ func (f Verbs) Try(ctx context.Context, c *api.Call, d DeployRequest, event []by
 		return Trial{}, err
 	}
 	fn := d.version(c.Identity.User)
-	_, code, err := f.load(ctx, c, &fn, &d)
+	code, _, err := f.load(ctx, c, &fn, &d)
 	if err != nil {
 		return Trial{}, err
 	}
 	if event == nil {
 		return Trial{}, nil
 	}
+	j := f.newJob(c, &fn, invocationBy(c), event)
+	j.Trial, j.Key = &code, api.ReplyKey{}
+	out, err := f.follow(ctx, c, j)
+	if err != nil {
+		return Trial{}, err
+	}
+	return *out.Trial, nil
+}
+
+func (f Verbs) attemptTrial(ctx context.Context, c *api.Call, j *job) (_ outcome, err error) {
+	code := program.New(c.Tenant, c.FabricName, j.Function, func(context.Context) (function.Code, error) { return *j.Trial, nil })
 	var t Trial
+	var routed *router
 	// If the writes violate a constraint, the code runs again with immediate checks, so that the offending write throws.
 	var refusals fabric.Refusals
-	invoked, succeeded := invocationBy(c), false
+	succeeded := false
 	for repeat := true; repeat; {
 		repeat = false
-		_, err = f.transact(ctx, c, &fn, stream.Acks{}, func(host *functionHost) error {
-			t, host.trial, host.invocation = Trial{}, &t, invoked
+		_, err = f.transact(ctx, c, j.Function, stream.Acks{}, func(host *functionHost) error {
+			j.bind(host)
+			host.route(j.Routing)
+			t, host.trial, routed = Trial{}, &t, host.router
 			tx := c.Tx()
 			refusals.EnableChecks(tx)
-			r, err := host.runTrial(&code, event)
+			r, err := host.runTrial(&code, j.Event)
 			t.Result, t.Took = r.Value, r.Time
 			for _, line := range r.Logs {
 				t.Logs = append(t.Logs, LogLine{Level: line.Level, Text: line.Text})
@@ -96,18 +111,21 @@ func (f Verbs) Try(ctx context.Context, c *api.Call, d DeployRequest, event []by
 			return err
 		})
 	}
+	if next := routed.next(); next != nil {
+		return outcome{Restart: next}, nil
+	}
 	if succeeded {
-		return t, nil
+		return outcome{Trial: &t}, nil
 	}
 	e := api.AsError(err)
 	if e.Code != api.FunctionFailed && e.Code != errcode.FunctionError && e.Code != api.WrongScope {
-		return t, e
+		return outcome{}, e
 	}
 	t.Failure = e.Message
 	if thrown := (*quickjs.Error)(nil); errors.As(e.Unwrap(), &thrown) {
 		t.Failure = thrown.Error()
 	}
-	return t, nil
+	return outcome{Trial: &t}, nil
 }
 
 // errTrialRollback rolls back the transaction of a successful trial.

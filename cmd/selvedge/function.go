@@ -87,7 +87,7 @@ type functionFlags struct {
 	attempts               int
 	public, dropBacklog    bool
 	strict, action         bool // an action is a function that may wait for HTTP calls and run several transactions
-	runAs                  string
+	runAs, scheduleIn      string
 	ticketRoles            []string              // the roles for which the function may issue tickets (short-lived tokens)
 	limits                 client.FunctionLimits // its field Streams limits the concurrent calls
 }
@@ -97,6 +97,7 @@ func (o *functionFlags) bind(c *cobra.Command) *cobra.Command {
 	f.StringVar(&o.name, "name", "", "name of the function (default: the file's name)")
 	f.StringVar(&o.stream, "stream", "", "call the function for each message of this stream")
 	f.StringVar(&o.schedule, "schedule", "", "call the function on a schedule: 'every 10m', '@daily', or five fields as in cron; in UTC unless 'CRON_TZ=ZONE' comes first")
+	f.StringVar(&o.scheduleIn, "schedule-in", "", "'once', or 'regions' to run the schedule in each region and shard (default: once if it can)")
 	f.IntVar(&o.attempts, "attempts", 0, "with --stream or --schedule, the number of attempts per call before its event goes to the stream FUNCTION-faults; 0 for 5")
 	f.StringArrayVar(&o.hosts, "host", nil, "let the function send requests to this host, as in api.example.org or localhost:8080; can be repeated")
 	f.BoolVar(&o.public, "public", false, "let the function answer requests without credentials, as browsers and webhooks send them")
@@ -123,7 +124,7 @@ func (o *functionFlags) buildDeployment(file string) (f client.Deployment, input
 	}
 	name := cmp.Or(o.name, strings.TrimSuffix(filepath.Base(file), filepath.Ext(file)))
 	return client.Deployment{Name: name, Code: code.Code, Language: code.Language, SourceMap: code.SourceMap, Stream: o.stream, Schedule: o.schedule, Hosts: o.hosts, Secrets: o.secrets,
-		Roles: o.roles, Public: o.public, Attempts: o.attempts, Strict: o.strict, Action: o.action, RunAs: o.runAs, Tickets: o.ticketRoles, Limits: o.limits}, code.Inputs, nil
+		Roles: o.roles, Public: o.public, Attempts: o.attempts, Strict: o.strict, Action: o.action, RunAs: o.runAs, ScheduleIn: o.scheduleIn, Tickets: o.ticketRoles, Limits: o.limits}, code.Inputs, nil
 }
 
 func (a *app) functionDeployCommand() *cobra.Command {

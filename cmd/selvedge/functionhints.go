@@ -116,6 +116,7 @@ func removedOptions(current, next *client.Deployment) (out []string) {
 			out = append(out, fmt.Sprintf(format, args...))
 		}
 	}
+	note(current.ScheduleIn != "" && next.ScheduleIn == "", "no longer states where its schedule runs (--schedule-in %s)", current.ScheduleIn)
 	note(current.RunAs != "" && next.RunAs == "", "no longer runs with the rights of its caller, but with its own (--run-as %s)", current.RunAs)
 	note(current.Action && !next.Action, "is no longer an action (--action)")
 	note(current.Strict && !next.Strict, "is no longer strict (--strict)")

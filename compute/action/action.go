@@ -51,9 +51,9 @@ type Call struct {
 	ctx           context.Context
 	cancel        context.CancelCauseFunc
 	done          chan struct{}
-	reservedBytes int          // guarded by registry.mu
-	instanceBytes int          // the JavaScript instance's share of reservedBytes
-	tx            *transaction // nil between transactions
+	reservedBytes int // guarded by registry.mu
+	instanceBytes int // the JavaScript instance's share of reservedBytes
+	transactions  Transactions
 
 	fetchCount      int // requests so far, for MaxFetches
 	pending         map[int]pendingFetch
@@ -68,14 +68,14 @@ func (c *Call) Context() context.Context { return c.ctx }
 // Close rolls back an open transaction, cancels pending requests, and removes the call from its Registry.
 func (c *Call) Close() {
 	c.cancel(nil)
-	c.rollback()
+	c.transactions.Rollback()
 	c.senders.Wait()
 	c.registry.remove(c)
 }
 
 // Finish rolls back any open transaction. It returns err, the error of the JavaScript code, or the reason if the action was stopped.
 func (c *Call) Finish(err error) error {
-	c.rollback()
+	c.transactions.Rollback()
 	cause := context.Cause(c.ctx)
 	switch {
 	case errors.Is(cause, errMemory):
@@ -113,11 +113,9 @@ func (c *Call) dispatch(method string, arguments []byte) ([]byte, error) {
 		return nil, err
 	}
 	switch method {
-	case quickjs.AskCommit, quickjs.AskRollback:
-		return c.endTransaction(method == quickjs.AskCommit)
 	case quickjs.AskMemory, quickjs.AskAbort, quickjs.AskFetch, quickjs.AskWait:
 	default:
-		return c.callDatabase(method, arguments)
+		return c.transactions.Ask(method, arguments)
 	}
 	var list [1]hostCallArgs
 	if json.Unmarshal(arguments, &list) != nil {
@@ -131,7 +129,7 @@ func (c *Call) dispatch(method string, arguments []byte) ([]byte, error) {
 	case method == quickjs.AskAbort:
 		c.cancelFetch(p.ID)
 		return nil, nil
-	case c.tx != nil:
+	case c.transactions.IsOpen():
 		return nil, errcode.Fail(errcode.BadParameter, "an action cannot send or wait inside a transaction")
 	case method == quickjs.AskWait:
 		return c.wait(p.Milliseconds)

@@ -34,6 +34,7 @@ type usage struct{ calls, bytes int }
 // queueing it, because the running actions may be waiting for this one. The caller must close the Call.
 func (r *Registry) Begin(ctx context.Context, config Config) (*Call, error) {
 	c := &Call{config: config, registry: r, done: make(chan struct{}), pending: map[int]pendingFetch{}, connectionSlots: make(chan struct{}, MaxConnections), fetchResults: make(chan fetchResult)}
+	c.transactions.Transact = config.Transact
 	for {
 		earlier, err := r.add(c)
 		if err != nil {

@@ -5,6 +5,7 @@ import (
 	"iter"
 	"sort"
 
+	"github.com/selvedge-db/selvedge/compute/quickjs"
 	"github.com/selvedge-db/selvedge/errcode"
 	"github.com/selvedge-db/selvedge/rows"
 )
@@ -32,10 +33,35 @@ type transaction struct {
 	err         error
 }
 
-// callDatabase answers a host call in the open transaction, and begins one if necessary.
-func (c *Call) callDatabase(method string, arguments []byte) ([]byte, error) {
+// Transactions runs the transactions of an action one after another.
+type Transactions struct {
+	Transact Transact
+	tx       *transaction // nil between transactions
+}
+
+// Ask answers a host call that uses the database, or ends a transaction.
+func (c *Transactions) Ask(method string, arguments []byte) ([]byte, error) {
+	if method == quickjs.AskCommit || method == quickjs.AskRollback {
+		return c.endTransaction(method == quickjs.AskCommit)
+	}
+	return c.callDatabase(method, arguments)
+}
+
+// IsOpen reports whether a transaction has begun and not ended.
+func (c *Transactions) IsOpen() bool { return c.tx != nil }
+
+// Placeholder returns the text that stands for the commit in the answers of the open transaction, if one has shown it.
+func (c *Transactions) Placeholder() string {
 	if c.tx == nil {
-		c.tx = beginTransaction(c.config.Transact)
+		return ""
+	}
+	return c.tx.placeholder
+}
+
+// callDatabase answers a host call in the open transaction, and begins one if necessary.
+func (c *Transactions) callDatabase(method string, arguments []byte) ([]byte, error) {
+	if c.tx == nil {
+		c.tx = beginTransaction(c.Transact)
 	}
 	t := c.tx
 	if t.err != nil { // the transaction could not begin
@@ -64,7 +90,7 @@ func beginTransaction(transact Transact) *transaction {
 }
 
 // endTransaction ends an attempt. The answer tells the action whether to run its callback again, and how revisions have changed.
-func (c *Call) endTransaction(commit bool) ([]byte, error) {
+func (c *Transactions) endTransaction(commit bool) ([]byte, error) {
 	t := c.tx
 	if t == nil { // the callback has not used the database
 		return []byte("{}"), nil
@@ -84,8 +110,8 @@ func (c *Call) endTransaction(commit bool) ([]byte, error) {
 	return json.Marshal(map[string]string{"placeholder": t.placeholder, "stamp": string(t.revise([]byte(t.placeholder)))})
 }
 
-// rollback aborts the open transaction, if there is one, after the JavaScript code has ended.
-func (c *Call) rollback() {
+// Rollback aborts the open transaction, if there is one, after the JavaScript code has ended.
+func (c *Transactions) Rollback() {
 	if c.tx != nil {
 		c.tx.stop()
 		c.tx = nil

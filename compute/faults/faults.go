@@ -172,9 +172,12 @@ func (r *retrier) retry(ctx context.Context, fault *delivery.Message) error {
 // call calls the function with the message of a fault, and moves the cursor if it succeeds.
 func (r *retrier) call(ctx context.Context, fault *delivery.Message, source string, m *stream.LeasedMessage) error {
 	if !r.owner.Function.Action {
-		return r.commit(ctx, fault, r.owner.Function, func(ctx context.Context, tx compute.Tx) error { return r.owner.Call(ctx, tx, source, m) })
+		err := r.commit(ctx, fault, r.owner.Function, func(ctx context.Context, tx compute.Tx) error { return r.owner.Call(ctx, tx, source, m) })
+		if !errors.Is(err, compute.ErrOtherScope) {
+			return err
+		}
 	}
-	// An action cannot share a transaction with the cursor. So check the cursor, call the action, and then advance the cursor.
+	// An action, or a function in another scope, cannot share a transaction with the cursor. So check the cursor, call the action, and then advance the cursor.
 	var retried bool
 	err := r.env.DB.Transact(ctx, compute.TxOptions{}, func(_ context.Context, tx compute.Tx) error {
 		stored, _, err := readCursor(tx.Storage().View(), &r.owner)

@@ -80,6 +80,8 @@ type Function struct {
 	Limits      Limits   // apply to requests without credentials
 	MapDigest   string   // the hash of Code.SourceMap; empty unless the code is bundled
 
+	ScheduleIn string // Once, InRegions, or empty to let each run decide; behind feature.Layouts
+
 	// Since is the time from which the function handles the stream's messages, in Unix
 	// milliseconds. A new version with the same stream keeps it. Created is when the name was
 	// first deployed. Both are set only on the active version.

@@ -56,6 +56,7 @@ func (f *Function) mapKey() string { return f.Key() + ":map" }
 //   - runAs: the function has its caller's permissions.
 //   - tickets: the roles for which it may issue short-lived access tokens.
 //   - limits: see Limits.
+//   - scheduleIn, which also needs feature.Layouts.
 func (f *Function) ApplicationOptions() (out []value.Member) {
 	if f.Strict {
 		out = append(out, value.Member{Name: "strict", Value: value.Bool(true)})
@@ -65,6 +66,9 @@ func (f *Function) ApplicationOptions() (out []value.Member) {
 	}
 	if f.RunAsCaller {
 		out = append(out, value.Member{Name: "runAs", Value: value.String("caller")})
+	}
+	if f.ScheduleIn != "" {
+		out = append(out, value.Member{Name: "scheduleIn", Value: value.String(f.ScheduleIn)})
 	}
 	if len(f.Tickets) > 0 {
 		out = append(out, value.Member{Name: "tickets", Value: stringArray(f.Tickets)})
@@ -92,6 +96,8 @@ func (f *Function) decodeOptions(doc value.Value) {
 			f.Action = m.Value.Bool()
 		case "runAs":
 			f.RunAsCaller = m.Value.Str() == "caller"
+		case "scheduleIn":
+			f.ScheduleIn = m.Value.Str()
 		case "tickets":
 			for _, role := range m.Value.Items() {
 				f.Tickets = append(f.Tickets, role.Str())

@@ -36,6 +36,7 @@ type Timer struct {
 	Due     int64 // Unix milliseconds
 	Value   value.Value
 	Subject string // the person whom the timer is about, if any; erasing that person's data also removes the timer
+	Region  string // for SetTimer: the region that the call has found. The id then names it, so that any call can cancel the timer
 }
 
 // TimerPrefix returns the key prefix of a function's timers.
@@ -46,6 +47,9 @@ func TimerPrefix(name string, created int64) string {
 // SetTimer assigns t.ID and returns the write that stores the timer. Its retention starts at the due time, or at nowMs if that is later.
 func (f *Function) SetTimer(t *Timer, nowMs int64, random uint64) fabric.Write {
 	t.ID = fmt.Sprintf("%014d-%016x", t.Due, random)
+	if t.Region != "" {
+		t.ID += "-" + t.Region
+	}
 	doc := value.Object(value.Member{Name: "value", Value: t.Value}, value.Member{Name: "expireAt", Value: value.Int(max(t.Due, nowMs)/1000 + timerRetentionSeconds)})
 	if t.Subject != "" {
 		doc = doc.With("subject", value.String(t.Subject))
@@ -55,6 +59,13 @@ func (f *Function) SetTimer(t *Timer, nowMs int64, random uint64) fabric.Write {
 
 // IsTimerID reports whether id can belong to a timer with this due time.
 func IsTimerID(id string, due int64) bool { return strings.HasPrefix(id, fmt.Sprintf("%014d-", due)) }
+
+// TimerRegion returns the Region with which a timer was set.
+func TimerRegion(id string) string {
+	_, rest, _ := strings.Cut(id, "-")
+	_, name, _ := strings.Cut(rest, "-")
+	return name
+}
 
 // DropTimer returns the write that removes a timer. The write fails if the timer does not exist.
 func DropTimer(prefix, id string) fabric.Write {

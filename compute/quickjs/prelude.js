@@ -154,7 +154,7 @@
   for (const name of properties) {
     const get = () => {
       hasContext = true
-      if (!context.has(name)) context.set(name, invoke(name))
+      if (!context.has(name) || name === 'region') context.set(name, invoke(name)) // each transaction of an action has its own region
       return context.get(name)
     }
     Object.defineProperty(others, name, { enumerable: true, get })

@@ -67,13 +67,27 @@ type Log struct {
 
 // Record counts a call, and appends its lines and its error.
 func (l *Log) Record(fn *function.Function, now int64, r *quickjs.Result, err error) {
+	l.record(fn, now, r, err, fn.Stream == stream.LogStream || fn.Stream == stream.MetricStream)
+}
+
+// RecordUnpublished is Record for lines that no stream may store.
+func (l *Log) RecordUnpublished(fn *function.Function, now int64, r *quickjs.Result, err error) {
+	l.record(fn, now, r, err, true)
+}
+
+// ErrorText returns the line for the error that has ended a call.
+func ErrorText(err error) string {
+	text := errcode.From(err).Message
+	if thrown := (*quickjs.Error)(nil); errors.As(err, &thrown) && thrown.Stack != "" {
+		text += "\n" + thrown.Stack
+	}
+	return text
+}
+
+func (l *Log) record(fn *function.Function, now int64, r *quickjs.Result, err error, skipPublish bool) {
 	lines := r.Logs
 	if err != nil {
-		text := errcode.From(err).Message
-		if thrown := (*quickjs.Error)(nil); errors.As(err, &thrown) && thrown.Stack != "" {
-			text += "\n" + thrown.Stack
-		}
-		lines = append(slices.Clone(lines), quickjs.Line{Level: "error", Text: text})
+		lines = append(slices.Clone(lines), quickjs.Line{Level: "error", Text: ErrorText(err)})
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -83,7 +97,7 @@ func (l *Log) Record(fn *function.Function, now int64, r *quickjs.Result, err er
 	for _, line := range lines {
 		l.lastNumber++
 		entry := LogLine{Number: l.lastNumber, At: now, Function: fn.Name, Version: fn.Version, Level: line.Level, Text: line.Text,
-			skipPublish: fn.Stream == stream.LogStream || fn.Stream == stream.MetricStream}
+			skipPublish: skipPublish}
 		l.lines, l.bytes = append(l.lines, entry), l.bytes+entry.size()
 	}
 	evicted := 0

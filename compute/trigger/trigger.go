@@ -5,7 +5,8 @@
 //
 // # Guarantees
 //
-//   - A function handles each message exactly once across all locations: its transaction acknowledges the message.
+//   - A function handles each message exactly once across all locations: its transaction acknowledges the message,
+//     or marks it as handled in another scope.
 //   - An action (a function that is not one transaction) handles each message at least once, and always with the same id.
 //   - After its last failed attempt a message goes to the function's stream of faults (dead letters).
 //   - Each time of a schedule and each timer is published once across all locations.
@@ -145,9 +146,7 @@ func (h handler) Handle(ctx context.Context, messages []stream.LeasedMessage) er
 		return errSplit
 	}
 	spans := h.startSpans(messages)
-	if fn.Action {
-		err = h.callAction(tracing.NewContext(ctx, spans[0]), fn, &messages[0], messages)
-	} else {
+	if !fn.Action {
 		err = h.env.DB.Transact(ctx, compute.TxOptions{As: fn, Acks: messages}, func(ctx context.Context, tx compute.Tx) error {
 			for i := range messages {
 				if err := h.call(ctx, tx, fn, &messages[i], spans[i]); err != nil {
@@ -156,6 +155,9 @@ func (h handler) Handle(ctx context.Context, messages []stream.LeasedMessage) er
 			}
 			return nil
 		})
+	}
+	if fn.Action || len(messages) == 1 && errors.Is(err, compute.ErrOtherScope) {
+		err = h.callAction(tracing.NewContext(ctx, spans[0]), fn, &messages[0], messages)
 	}
 	for _, span := range spans {
 		errcode.EndSpan(span, err)

@@ -9,7 +9,7 @@ import (
 // functionOptions lists the JSON fields of a function deployment that older servers ignore, so that clients can check for
 // support before they rely on one.
 func functionOptions() []string {
-	return []string{"strict", "action", "runAs", "tickets", "limits", "sourceMap"}
+	return []string{"strict", "action", "runAs", "tickets", "limits", "sourceMap", "scheduleIn"}
 }
 
 // readFunctionOptions decodes the JSON fields that functionOptions lists into d. It records errors in f.

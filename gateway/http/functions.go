@@ -96,7 +96,7 @@ func (q *request) deployFunction() error {
 		return err
 	}
 	f := object(body)
-	d := functions.DeployRequest{Name: q.path.at(1), Source: f.want("code"), Language: f.text("language"), Stream: f.text("stream"), Schedule: f.text("schedule"), Attempts: int(f.integer("attempts", 0, 0, 1000)),
+	d := functions.DeployRequest{Name: q.path.at(1), Source: f.want("code"), Language: f.text("language"), Stream: f.text("stream"), Schedule: f.text("schedule"), ScheduleIn: f.text("scheduleIn"), Attempts: int(f.integer("attempts", 0, 0, 1000)),
 		Roles: readNames(f, "roles"), Hosts: readNames(f, "hosts"), Secrets: readNames(f, "secrets"), Public: f.flag("public", false)}
 	readFunctionOptions(f, &d)
 	if f.err != nil {

@@ -2,8 +2,10 @@ package http
 
 import (
 	"net/http"
+	"strings"
 
 	"github.com/selvedge-db/selvedge/api"
+	"github.com/selvedge-db/selvedge/api/functions"
 )
 
 // publicPrefix begins the paths of public functions: /_fabric/FABRIC/_api/web/FUNCTION/...
@@ -24,6 +26,9 @@ func (q *request) callPublicFunction() error {
 		Idempotency: q.header("Idempotency-Key")}
 	q.call.Detach = q.detach // lets an action (a function that runs its own transactions) continue after the client disconnects
 	reply, err := q.functions().CallPublic(q.ctx, &q.api, q.path.at(1), q.publicEvent)
+	if err != nil && region == "" {
+		return q.redirectToMember(err)
+	}
 	if err != nil {
 		return err
 	}
@@ -42,4 +47,15 @@ func (q *request) callPublicFunction() error {
 		_, _ = q.w.Write(reply.Body) // a write fails only if the client has left
 	}
 	return nil
+}
+
+// redirectToMember turns the refusal of an outsider into a redirect, because the sender of a webhook knows nothing of regions.
+func (q *request) redirectToMember(err error) error {
+	e := *api.AsError(err)
+	if e.Code != api.OutsideRegion || len(e.URLs) == 0 || !functions.NeedsMember(err) {
+		return err
+	}
+	e.Status = http.StatusTemporaryRedirect
+	q.headers().Set("Location", strings.TrimSuffix(e.URLs[0], "/")+q.hr.URL.RequestURI())
+	return &e
 }

@@ -78,12 +78,12 @@ func TestPublicFunctionInARegion(t *testing.T) {
 		}
 	}
 	call(`"eu:`, euRegionHeader...)
-	call(`"error":true`)
+	call(`"eu:`)
 	w.server = w.outsider
 	call(`"eu:`, euRegionHeader...)
 	w.policies.Store("eu", region.Aggregates)
 	call("outside-region", euRegionHeader...)
-	w.expectReply(`"count":2`, "GET /collection/visits/count")
+	w.expectReply(`"count":3`, "GET /collection/visits/count")
 }
 
 // fastClock gains an hour whenever it is read.

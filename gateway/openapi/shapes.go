@@ -119,7 +119,7 @@ var shapes = map[string]string{
 		slices: [{name: string, home: string, backlog: integer, waits: string, events: integer, rows: integer, faults: integer, bytes: integer, watermark: integer,
 		stateLost: boolean, heldBy?: {stream: string, location: string}}], bytes: integer, watermark: integer, stateLost: boolean, heldBy?: {stream: string, location: string}}`,
 	"WorkerConnection": `{use: string, kind: string, name: string, count: integer, backlog: integer}`,
-	"Deployment": `{name: string, version: string, deployed: string, user: string, roles?: [string], stream?: string, attempts?: integer, schedule?: string, hosts?: [string], secrets?: [string], public?: boolean, path?: string, language?: string, ...FunctionOptions,
+	"Deployment": `{name: string, version: string, deployed: string, user: string, roles?: [string], stream?: string, attempts?: integer, schedule?: string, scheduleIn?: string, hosts?: [string], secrets?: [string], public?: boolean, path?: string, language?: string, ...FunctionOptions,
 		figures?: {calls: integer, failed: integer, failing: boolean, waits?: string, faultMessages: integer, ms: number, backlog: integer, connections: [WorkerConnection], slices: [{name: string, home: string, backlog: integer, waits?: string}]}}`,
 
 	"FunctionOptions": `{strict?: boolean, action?: boolean, runAs?: string, tickets?: [string], limits?: {requestsPerSecond?: integer, queryMillisPerSecond?: integer, streams?: integer}}`,

@@ -9,7 +9,7 @@ func skipsAuthorisation(name string) bool {
 	switch name {
 	case "Begin", "Access", "Planet", "EndUserRegistry", "LoadRights", "RunAs", "RunTx", "Tx", "ForRunners", "RunnerEnv", "CallEnv",
 		"PublishUnchecked", "DescribeGlobal", "RemoveGlobal", "ForgetTenant", "SinkQuery", "RunSinkQuery", "SignUpMailer", "LimitsOf", "CheckGrowth",
-		"Synchronize", "CheckSecrets":
+		"Synchronize", "CheckSecrets", "ContinuationsOf":
 		return true
 	}
 	return false

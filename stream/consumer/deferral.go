@@ -101,8 +101,8 @@ func (r *deferralRound) Handle(ctx context.Context, messages []stream.LeasedMess
 	}
 	e := errcode.From(err)
 	// These codes mean that a write has to wait for another location: the owner (home) of a document or unique value, one that holds
-	// a share of a bounded counter, or those between which a person's data is moving.
-	if e.Code != errcode.HomeUnreachable && e.Code != errcode.RightsUnreachable && e.Code != errcode.SubjectMoving {
+	// a share of a bounded counter, a member of a region, or those between which a person's data is moving.
+	if e.Code != errcode.HomeUnreachable && e.Code != errcode.RightsUnreachable && e.Code != errcode.SubjectMoving && e.Code != errcode.RegionUnreachable {
 		return err
 	}
 	if r.blockedTime += r.consumer.Clock.Monotonic() - start; r.cause == nil {

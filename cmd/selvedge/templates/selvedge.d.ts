@@ -79,6 +79,8 @@ export interface Context {
   readonly caller: Caller | null
   /** A UUID that is the same in all repeats of the call: for the same message, or the same `Idempotency-Key` and caller. Otherwise it is random. */
   readonly id: string
+  /** The region or shard in which the call runs, or null outside them. A call that names none begins again with it at its first regional key. An action has that of its latest transaction in one. */
+  readonly region: string | null
 }
 // End of what is written.
 

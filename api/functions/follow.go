@@ -1,0 +1,117 @@
+package functions
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"github.com/selvedge-db/selvedge/api"
+	"github.com/selvedge-db/selvedge/api/regional"
+	"github.com/selvedge-db/selvedge/compute/function"
+	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/fabric/reserved"
+	"github.com/selvedge-db/selvedge/region"
+)
+
+// The result of a call with an idempotency key is stored in the scope where it commits. A repeat could choose another, because the
+// first call has changed the data. So it first looks for the result in the regions of this location. For other regions, the location
+// keeps a pointer.
+
+// hasResidency reports whether a scope is a region and not a shard.
+func hasResidency(scope string) bool {
+	rest, isShard := region.CutShard(scope)
+	return scope != "" && !(isShard && rest == "")
+}
+
+// follow runs the job of a client, and takes it from scope to scope until it has ended.
+func (f Verbs) follow(ctx context.Context, c *api.Call, j *job) (out outcome, err error) {
+	if j.Routing == nil {
+		return f.attempt(ctx, c, j)
+	}
+	scope := ""
+	if j.Key.ID != "" {
+		unlock, err := f.service.Compute.DeployLocks.Lock(ctx, c.Work(), c.Fabric, "call", j.Key.ID)
+		if err != nil {
+			return out, api.AsError(err)
+		}
+		defer unlock()
+		if scope, err = f.scopeOfKey(ctx, c, j.Key.ID); err != nil {
+			return out, api.AsError(err)
+		}
+		if scope != "" {
+			j.Routing.Moves++
+		}
+	}
+	for needsOthers := false; ; {
+		if scope == "" {
+			out, err = f.attempt(ctx, c, j)
+		} else {
+			out, err = f.sendForClient(ctx, c, scope, &request{Kind: kindRun, Job: j})
+		}
+		if err != nil || out.Restart == nil {
+			if scope != "" {
+				api.ContinuationsOf(f.service).DelegateWaits(c)
+			}
+			return out, err
+		}
+		if err := f.move(c, j.Routing); err != nil {
+			return out, err
+		}
+		if info, err := f.service.Scopes.Find(c, scope); out.Restart.ForScan || err == nil && info.Outside != region.Forward {
+			needsOthers = true
+		}
+		scope = out.Restart.Scope
+		if err := api.ContinuationsOf(f.service).CheckPolicy(c, scope); err != nil && !needsOthers {
+			return out, api.AsError(err).WithCause(errNeedsMember)
+		}
+	}
+}
+
+var errNeedsMember = errors.New("the region of the call is at other locations")
+
+// NeedsMember reports whether a call was refused for the only restricted region that it is known to need. Otherwise a redirect could loop.
+func NeedsMember(err error) bool { return errors.Is(err, errNeedsMember) }
+
+// sendForClient sends a request that may store the result of a call in a region.
+func (f Verbs) sendForClient(ctx context.Context, c *api.Call, scope string, r *request) (outcome, error) {
+	if err := api.ContinuationsOf(f.service).CheckPolicy(c, scope); err != nil {
+		return outcome{}, err
+	}
+	if id := r.Job.Key.ID; id != "" && f.localCopy(ctx, c, scope) == nil {
+		if err := f.writePointer(ctx, c, reserved.LocalReplies, id, pointer{Scope: scope}, 2*fabric.IdempotencyWindowMs); err != nil {
+			return outcome{}, err
+		}
+	}
+	answer, err := f.send(ctx, c, scope, "", r)
+	return answer.Outcome, err
+}
+
+// scopeOfKey returns the scope in which an earlier call with the same key may have committed.
+func (f Verbs) scopeOfKey(ctx context.Context, c *api.Call, id string) (string, error) {
+	if _, found, err := readRecord(ctx, c.Fabric, function.Replies, id); found || err != nil {
+		return "", err
+	}
+	for _, info := range f.service.Scopes.Resolver(c).Regions {
+		if local := f.localCopy(ctx, c, info.Name); local != nil {
+			if _, found, err := readRecord(ctx, local, function.Replies, id+movedKeySuffix); found || err != nil {
+				return info.Name, err
+			}
+		}
+	}
+	p, _, err := readPointer(ctx, c.Fabric, reserved.LocalReplies, id)
+	return p.Scope, err
+}
+
+// openTimeout limits how long a region that is still being copied delays calls that may not concern it.
+const openTimeout = time.Second
+
+// localCopy returns this machine's copy of a region, or nil.
+func (f Verbs) localCopy(ctx context.Context, c *api.Call, name string) *fabric.Fabric {
+	if info, err := f.service.Scopes.Find(c, name); err != nil || !info.Member {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, openTimeout)
+	defer cancel()
+	local, _ := f.service.Regions.Open(ctx, regional.Ref{Tenant: c.Tenant, Fabric: c.FabricName, Region: name})
+	return local
+}

@@ -1,0 +1,186 @@
+package functions
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+
+	"github.com/selvedge-db/selvedge/access"
+	"github.com/selvedge-db/selvedge/api"
+	"github.com/selvedge-db/selvedge/compute/function"
+	"github.com/selvedge-db/selvedge/compute/quickjs"
+	"github.com/selvedge-db/selvedge/compute/reply"
+	"github.com/selvedge-db/selvedge/stream"
+	"github.com/selvedge-db/selvedge/value"
+)
+
+// job is one call of a function, in a form that can travel to another scope.
+type job struct {
+	Function *Deployment
+	Event    json.RawMessage  `json:",omitempty"`
+	Trigger  json.RawMessage  `json:",omitempty"`
+	Caller   *access.Identity `json:",omitempty"`
+	Subject  string           `json:",omitempty"`
+	Depth    int              `json:",omitempty"`
+	Routing  *Routing         // nil if it stays in its scope
+
+	Origin  string         // the fabric or region in which it began
+	ID      string         // with Origin, the source of the property id
+	Key     api.ReplyKey   // of a call with an idempotency key
+	Public  bool           // see idempotentCall
+	MayRead bool           // the caller may read the function, and so its errors
+	Marker  string         `json:",omitempty"` // for a message: the key of the document which says that it is handled
+	Trial   *function.Code `json:",omitempty"` // for a dry run
+
+	acks stream.Acks // for an attempt in the origin
+}
+
+// outcome is the result of an attempt that has not failed.
+type outcome struct {
+	Restart *restart        `json:",omitempty"`
+	Result  json.RawMessage `json:",omitempty"`
+	Trial   *Trial          `json:",omitempty"`
+}
+
+// newJob describes the call of a client.
+func (f Verbs) newJob(c *api.Call, fn *Deployment, by invocation, event []byte) *job {
+	key := idempotentCallOf(c, fn, event)
+	j := &job{Function: fn, Event: event, Trigger: value.AppendJSON(nil, by.trigger), Caller: by.caller, Origin: c.FabricName, ID: key.ID,
+		Key: key.ReplyKey, Public: key.public, MayRead: c.MayReadWorker(fn.Name)}
+	if c.Fabric.Scope.Region == "" && findsScope(c.Fabric) {
+		if j.Routing = new(Routing); j.ID == "" {
+			j.ID = fmt.Sprint(f.service.Compute.Rand.Uint64(), f.service.Compute.Rand.Uint64())
+		}
+	}
+	return j
+}
+
+// movedKeySuffix keeps the results of calls that have found a region apart from those that name it: keys apply per scope.
+const movedKeySuffix = "-moved"
+
+func (j *job) idempotentIn(c *api.Call) idempotentCall {
+	key := idempotentCall{j.Key, j.Public}
+	if key.ID != "" && c.FabricName != j.Origin {
+		key.ID += movedKeySuffix
+	}
+	return key
+}
+
+// bind makes h serve the job.
+func (j *job) bind(h *functionHost) {
+	h.invocation = invocation{trigger: value.Lazy(j.Trigger), subject: j.Subject, caller: j.Caller, revokedCaller: new(bool)}
+	h.origin, h.idempotencyKey, h.depth = j.Origin, j.ID, j.Depth
+}
+
+// move counts a restart. A function that writes a random key names another shard in each attempt, so the limit grows with their number.
+func (f Verbs) move(c *api.Call, r *Routing) error {
+	if r.Moves++; r.Moves > 20*(1+len(f.service.Scopes.Resolver(c).Regions)) {
+		return api.Fail(api.WrongScope, "the function writes another scope each time that it begins again").WithHelp("Derive its keys from its event or its `id`.")
+	}
+	return nil
+}
+
+// maxRedraws limits the attempts of a job in one visit to a scope.
+const maxRedraws = 64
+
+// attempt runs a job in the scope of c.
+func (f Verbs) attempt(ctx context.Context, c *api.Call, j *job) (outcome, error) {
+	switch {
+	case j.Trial != nil:
+		return f.attemptTrial(ctx, c, j)
+	case j.Function.Action:
+		return f.attemptAction(ctx, c, j)
+	}
+	// While the function names ever new shards, its keys are random. Drawing again here is cheaper than following them.
+	for draws, last := 1, (restart{}); ; draws++ {
+		out, err := f.attemptFunction(ctx, c, j)
+		if out.Restart == nil || j.Routing.Moves < 2 || *out.Restart == last || draws == maxRedraws {
+			return out, err
+		}
+		last = *out.Restart
+	}
+}
+
+func (f Verbs) attemptFunction(ctx context.Context, c *api.Call, j *job) (outcome, error) {
+	var r quickjs.Result
+	var routed *router
+	handled, key := false, j.idempotentIn(c)
+	revise, err := f.transact(ctx, c, j.Function, j.acks, func(host *functionHost) (err error) {
+		r, routed = quickjs.Result{}, nil
+		if handled, err = isHandled(ctx, c, j); handled || err != nil {
+			return err
+		}
+		if r.Value, err = key.storedResult(ctx, c); err != nil || r.Value != nil {
+			return err
+		}
+		j.bind(host)
+		host.route(j.Routing)
+		host.noteCause()
+		routed = host.router
+		if r, err = f.invoke(ctx, c, j.Function, j.Event, host); err != nil {
+			return err
+		}
+		switch {
+		case j.Marker != "":
+			return f.markHandled(c, j)
+		case !routed.hasForeignRows():
+			return key.storeResult(c, r.Value, f.service.Now())
+		case c.Tx().HasWrites():
+			return key.store(c, withoutRows(r.Value), f.service.Now())
+		}
+		return nil
+	})
+	if next := routed.next(); next != nil {
+		return outcome{Restart: next}, nil
+	}
+	if !handled {
+		f.record(c, j.Function, &r, err, routed.hasForeignRows())
+	}
+	if err != nil {
+		return outcome{}, j.redact(c, err, routed)
+	}
+	return outcome{Result: revise(r.Value)}, nil // fills in the revisions that the commit assigned
+}
+
+// withoutRows returns a result if it cannot show a row, and otherwise nil.
+func withoutRows(result []byte) []byte {
+	if text := string(result); text == "null" || text == "true" || text == "false" {
+		return result
+	}
+	return nil
+}
+
+// record logs a call. Lines that may show rows of regions stay in memory.
+func (f Verbs) record(c *api.Call, fn *Deployment, r *quickjs.Result, err error, foreignRows bool) {
+	if log := f.service.Compute.Log(c.Tenant, c.FabricName); foreignRows {
+		log.RecordUnpublished(fn, f.service.Now(), r, err)
+	} else {
+		log.Record(fn, f.service.Now(), r, err)
+	}
+}
+
+// redact returns the error of an attempt as its caller, or the fault of its message, may have it.
+func (j *job) redact(c *api.Call, err error, routed *router) error {
+	refused := routed != nil && routed.refusal != nil // such an error names no row
+	switch {
+	case refused && (j.MayRead || hasCode(err, api.OutsideRegion)):
+		return err
+	case refused:
+		return api.Fail(api.WrongScope, "%s: the function writes two scopes, or one that a policy forbids", j.Function.Name).WithHelp("The log of the function has the cause.")
+	case j.Marker != "" && (routed.hasForeignRows() || j.isInOtherRegion(c)):
+		return withoutDetails(err, j.Function.Name)
+	}
+	return reply.Redact(err, j.Function.Name, j.MayRead)
+}
+
+func (j *job) isInOtherRegion(c *api.Call) bool {
+	return c.FabricName != j.Origin && hasResidency(c.Fabric.Scope.Region)
+}
+
+// withoutDetails keeps the rows of a region out of a fault that another scope stores.
+func withoutDetails(err error, name string) error {
+	e := api.AsError(err)
+	out := api.Fail(e.Code, "%s: it has used rows of a region, so only its log has the cause", name)
+	out.RetryAfter, out.InDoubt = e.RetryAfter, e.InDoubt
+	return out
+}

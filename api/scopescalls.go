@@ -1,0 +1,164 @@
+package api
+
+import (
+	"cmp"
+	"context"
+	"io"
+	"strconv"
+	"strings"
+	"sync/atomic"
+	"time"
+
+	"github.com/selvedge-db/selvedge/access"
+	"github.com/selvedge-db/selvedge/access/policy"
+	"github.com/selvedge-db/selvedge/api/lease"
+	"github.com/selvedge-db/selvedge/api/locationroute"
+	"github.com/selvedge-db/selvedge/api/regional"
+	"github.com/selvedge-db/selvedge/region"
+)
+
+// Continuations carries an admitted call on in another scope. The call is counted, limited and audited only where it began.
+type Continuations struct{ service *Service }
+
+// ContinuationsOf returns the continuations of a service.
+func ContinuationsOf(s *Service) Continuations { return Continuations{s} }
+
+// Continuation is what another scope needs to know of a call.
+type Continuation struct {
+	Identity             access.Identity
+	Session, Consistency string
+	Copies               int
+	// ReplyVia is the location through which the reply passes. It is empty if the reply has no rows, so that no policy applies.
+	ReplyVia string
+}
+
+// ContinuationReceipt is what a continuation adds to its call.
+type ContinuationReceipt struct {
+	Session, Lost string
+	Time          time.Duration // processor time
+}
+
+// Of describes a call for Resume.
+func (k Continuations) Of(c *Call) Continuation {
+	s := k.service
+	return Continuation{Identity: c.Identity, Session: string(s.AppendSession(nil, c)), Consistency: c.consistency, Copies: c.copies,
+		ReplyVia: cmp.Or(c.via, s.Scopes.location)}
+}
+
+// CheckPolicy refuses a scope whose rows may not reach the caller.
+func (k Continuations) CheckPolicy(c *Call, scope string) error {
+	if scope == "" {
+		return nil
+	}
+	s := &k.service.Scopes
+	info, err := s.Find(c, scope)
+	if err == nil && info.Outside != region.Forward && s.leavesRegion(c, info) {
+		return s.OutsideError(c, info)
+	}
+	return err
+}
+
+// Send calls a method in a scope: at a location, or else at the member that has had the key before, or else at the nearest one.
+func (k Continuations) Send(ctx context.Context, c *Call, scope, location, key, method string, body []byte) (reply []byte, err error) {
+	s := &k.service.Scopes
+	if scope == "" {
+		location = s.location
+	}
+	to := locationroute.Destination{Ref: s.ref(c, scope), Location: location, Key: key}
+	c.work.Wait(ctx, func() { reply, err = s.members.Call(ctx, to, method, body) })
+	return reply, orNil(err)
+}
+
+// Resume returns the call in the scope that has received it. It has no rights yet.
+func (k Continuations) Resume(ctx context.Context, in regional.Inbound, from *Continuation) (*Call, error) {
+	s := k.service
+	c := &Call{Identity: from.Identity, Rights: new(policy.Rights), Tenant: in.Tenant, FabricName: in.Ref.FabricName(), Fabric: in.Fabric,
+		forwarded: in.From != s.Scopes.location, readsParent: true}
+	if from.ReplyVia != "" {
+		for _, via := range []string{in.From, from.ReplyVia} {
+			if via != s.Scopes.location {
+				c.via, c.forwarded = via, true
+			}
+			if err := k.CheckPolicy(c, in.Region); err != nil {
+				return nil, err
+			}
+		}
+	}
+	e := &Envelope{Session: from.Session, Consistency: from.Consistency}
+	if from.Copies > 1 {
+		e.Durability = strconv.Itoa(from.Copies)
+	}
+	if err := s.Scopes.bindParent(c); err != nil {
+		return nil, err
+	}
+	if err := s.Scopes.awaitParent(ctx, s.Scopes.Parent(c), e); err != nil {
+		return nil, err
+	}
+	return c, s.await(ctx, c, e)
+}
+
+// Run charges the tenant for work of a resumed call, and counts no request. If the work has finished the call, Run waits for the
+// durability that the caller has asked for.
+func (k Continuations) Run(ctx context.Context, c *Call, work func() (finished bool, err error)) (ContinuationReceipt, error) {
+	s := k.service
+	var used timeUsed
+	s.tenants.BeginBackground(ctx, &c.work, c.Tenant)
+	defer s.tenants.End(&c.work)
+	c.work.Budget = &used
+	finished, err := work()
+	if err == nil && finished && c.needsOtherLocations() {
+		err = s.awaitDurability(ctx, c, true)
+	}
+	s.tenants.End(&c.work)
+	return ContinuationReceipt{string(s.AppendSession(nil, c)), strings.Join(c.lost, ", "), time.Duration(used.Load())}, err
+}
+
+// timeUsed is a budget that only counts.
+type timeUsed struct{ atomic.Int64 }
+
+// Charge implements metering.Budget.
+func (t *timeUsed) Charge(work time.Duration) time.Duration {
+	t.Add(int64(work))
+	return 0
+}
+
+// Merge extends the session of a call by a continuation, and charges its time to the limit of the end user or public function.
+func (k Continuations) Merge(c *Call, r ContinuationReceipt) {
+	k.service.Scopes.MergeSession(c, r.Session, r.Lost)
+	c.saw(c.Fabric.Seen())
+	c.token = string(k.service.AppendSession(nil, c)) // the later reads of an action see its writes
+	if c.work.Budget != nil {
+		c.work.Budget.Charge(r.Time)
+	}
+}
+
+// DelegateWaits notes that a continuation has met the call's consistency level and durability.
+func (Continuations) DelegateWaits(c *Call) { c.stable, c.copies = false, 0 }
+
+// continuationOwner names no user, so no client can use the lease.
+func continuationOwner(ref regional.Ref) lease.Owner {
+	return lease.Owner{Tenant: ref.Tenant, Fabric: ref.FabricName()}
+}
+
+// Keep holds the open transaction of a continuation like a client's: it is closed when it idles, or its fabric moves or is dropped.
+func (k Continuations) Keep(ref regional.Ref, open io.Closer) (id string, err error) {
+	s := k.service
+	if id, err = s.transactions.Put(continuationOwner(ref), &transaction{continuation: open}, s.limits.Transactions.Idle, true); err != nil {
+		return "", Wrap(ShuttingDown, err)
+	}
+	return id, nil
+}
+
+// Use passes what Keep holds to use, and closes it if that reports its end.
+func (k Continuations) Use(ctx context.Context, ref regional.Ref, id string, use func(io.Closer) (ended bool)) error {
+	held, err := k.service.transactions.Take(ctx, continuationOwner(ref), id, true)
+	if err != nil {
+		return Fail(RegionUnreachable, "the transaction was rolled back, because its machine has stopped or handed the region over")
+	}
+	if use(held.Item.continuation) {
+		held.Drop()
+	} else {
+		held.Return()
+	}
+	return nil
+}
