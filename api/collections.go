@@ -44,6 +44,7 @@ type CollectionRequest struct {
 	// Placement is nil unless the rows are stored in regions.
 	Placement     *region.Placement
 	RestoreSchema bool // see fabric.SchemaDeclaration
+	AcrossRegions bool // a materialized query has one result for all regions
 }
 
 // CollectionInfo describes a collection.
@@ -55,6 +56,8 @@ type CollectionInfo struct {
 	Promised PromisesInfo
 	IsStream bool    // it has messages, not documents: see Streams
 	Upkeep   *Upkeep // of a materialized query
+	// PerRegion says that each region computes a materialized query over its own documents.
+	PerRegion bool
 }
 
 const (
@@ -220,6 +223,9 @@ func (s *Service) CreateCollection(ctx context.Context, c *Call, r CollectionReq
 	}
 	if r.Materialized != "" {
 		return createView(ctx, s, c, &r)
+	}
+	if r.AcrossRegions {
+		return CollectionInfo{}, Fail(BadParameter, "acrossRegions needs materialized; for unique keys, put it into invariants")
 	}
 	spec, err := r.spec()
 	if err != nil {
@@ -398,6 +404,7 @@ type PropertiesChange struct {
 	Promises                        PromisesRequest
 	CRDT                            value.Value
 	Materialized                    *string // the query of a materialized one
+	AcrossRegions                   *bool
 	// What cannot change may be repeated as it is.
 	TimeSeries, KeyOptions value.Value
 	Type                   *int64
@@ -444,7 +451,7 @@ func (s *Service) SetProperties(ctx context.Context, c *Call, name string, p Pro
 	if !ok {
 		return CollectionInfo{}, Fail(CollectionNotFound, "%s", quote(name))
 	}
-	if got.Derived || p.Materialized != nil {
+	if got.Derived || p.Materialized != nil || p.AcrossRegions != nil {
 		return redefineView(ctx, s, c, got, &p)
 	}
 	if err := p.same(got); err != nil {

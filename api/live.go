@@ -10,7 +10,6 @@ import (
 	"github.com/selvedge-db/selvedge/api/metering"
 	"github.com/selvedge-db/selvedge/compute/circuitrunner"
 	"github.com/selvedge-db/selvedge/compute/livequery"
-	"github.com/selvedge-db/selvedge/compute/scope"
 	"github.com/selvedge-db/selvedge/query"
 	"github.com/selvedge-db/selvedge/rows"
 	"github.com/selvedge-db/selvedge/value"
@@ -29,6 +28,9 @@ func OpenLiveQuery(ctx context.Context, s *Service, c *Call, r *QueryRequest, ev
 	}
 	r.Options.Stream, r.Options.Count = true, false
 	caller := &liveCaller{service: s, call: c, callerCtx: ctx, rights: c.Rights, request: *r, usesIdentity: query.MayReadIdentity(r.Text)}
+	if err := caller.awaitRegions(ctx); err != nil {
+		return nil, err
+	}
 	return s.live.Open(ctx, s.clock, caller, livequery.Request{Text: r.Text, Bind: r.Bind, Options: r.Options, RefreshInterval: every}), nil
 }
 
@@ -40,12 +42,17 @@ type liveCaller struct {
 	rights       *policy.Rights  // as of the last Refresh; they can depend on stored data, such as the caller's teams
 	request      QueryRequest
 	usesIdentity bool // the query may call a function such as CURRENT_USER
+	regions      liveRegions
 }
 
 func (l *liveCaller) Scope() livequery.Scope {
 	c := l.call
 	scope := livequery.Scope{Fabric: c.Fabric, Tenant: c.Tenant, Rights: l.rights.Fingerprint(), Strong: c.level.strong}
-	if l.usesIdentity {
+	if l.spansRegions() {
+		scope.Layout = l.layout()
+	}
+	// A region looks up the rights of the client that leads, which may have grown since the fingerprint.
+	if l.usesIdentity || scope.Layout != "" && l.seesPart() {
 		scope.User = c.Identity.Name() + " " + c.Identity.Bearer()
 	}
 	return scope
@@ -70,12 +77,15 @@ func (l *liveCaller) Run(ctx context.Context, onRead func(collection string), on
 	s, call, request := l.service, *l.call, l.request
 	defer l.call.work.BeginPart(ctx, &call.work)()
 	call.Rights = l.rights.WithSource(nil)
-	run, err := s.start(ctx, &call, s.asked(&call, &request, func(collection string, write bool) error {
+	if call.level.bounded || call.level.stable { // as without regions, these levels apply only when the query is opened
+		call.consistency = "session"
+	}
+	run, err := regionQueries{s, &call}.startHere(ctx, &request, s.asked(&call, &request, func(collection string, write bool) error {
 		if write {
 			return Fail(BadParameter, "a live query only reads, this one writes to %s", quote(collection))
 		}
 		onRead(collection)
-		return cmp.Or(call.reach(collection, false), l.checkSameLog(collection)) // reach checks the caller's access
+		return call.reach(collection, false) // checks the caller's access
 	}))
 	if err != nil {
 		return 0, err
@@ -90,23 +100,17 @@ func (l *liveCaller) Run(ctx context.Context, onRead func(collection string), on
 			err = onRow(text)
 		}
 		if err != nil || n == 0 || !more {
+			if l.spansRegions() { // the regions have not used the frozen rights
+				err = cmp.Or(err, s.CheckRightsUnchanged(l.call))
+			}
 			stats := run.Stats()
 			return stats.ScannedFull + stats.ScannedIndex, err
 		}
 	}
 }
 
-// checkSameLog refuses a fabric-wide collection if the query runs in a region (rows that only some locations store): their change logs differ.
-func (l *liveCaller) checkSameLog(collection string) error {
-	global, err := scope.IsInParent(l.call.Fabric, collection)
-	if global {
-		return Fail(WrongScope, "%s is global, and a live query follows one scope: open another one without a region", quote(collection))
-	}
-	return err
-}
-
 // CircuitEnv returns the permissions and the CPU accounting for evaluating the query incrementally. It returns false if the caller may not read one
-// of the collections, if the changes of one are in another log, or if its reads have a staleness bound and so may wait for other locations.
+// of the collections, if they are in several regions, or if its reads have a staleness bound and so may wait for other locations.
 func (l *liveCaller) CircuitEnv(collections []string) (circuitrunner.Env, bool) {
 	s, rights, tenant, callerCtx, budget := l.service, l.rights, l.call.Tenant, l.callerCtx, l.call.work.Budget
 	env := circuitrunner.Env{Engine: s.queries, FabricKey: l.call.area(),
@@ -121,8 +125,9 @@ func (l *liveCaller) CircuitEnv(collections []string) (circuitrunner.Env, bool) 
 				s.tenants.End(w)
 			}
 		}}
-	return env, !slices.ContainsFunc(collections, func(name string) bool {
-		coll, exists := l.call.Fabric.Collection(name)
-		return l.call.reach(name, false) != nil || l.checkSameLog(name) != nil || exists && defaultLevel(coll, false).bounded
+	reachable := l.addCircuitInputs(&env, collections)
+	return env, reachable && !slices.ContainsFunc(collections, func(name string) bool {
+		coll, exists := circuitrunner.Collection(l.call.Fabric, name)
+		return l.call.reach(name, false) != nil || exists && defaultLevel(coll, false).bounded
 	})
 }

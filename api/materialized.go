@@ -69,7 +69,7 @@ func createView(ctx context.Context, s *Service, c *Call, r *CollectionRequest) 
 	if err := checkCountLimit(s, c, "collections", func() int64 { return collectionsOf(c.Fabric) }); err != nil {
 		return CollectionInfo{}, err
 	}
-	return defineView(ctx, s, c, r.Name, r.Materialized, matview.Define)
+	return defineView(ctx, s, c, r.Name, matview.Definition{Query: r.Materialized, AcrossRegions: r.AcrossRegions}, matview.Define)
 }
 
 // checkViewOptions refuses the options that only apply to collections of documents.
@@ -88,20 +88,20 @@ func (r *CollectionRequest) checkViewOptions() error {
 }
 
 // defineView checks a query, stores it with define, and waits up to viewBuildTimeout for its rows.
-func defineView(ctx context.Context, s *Service, c *Call, name, text string,
+func defineView(ctx context.Context, s *Service, c *Call, name string, d matview.Definition,
 	define func(context.Context, *fabric.Fabric, string, matview.Definition) error) (CollectionInfo, error) {
 	views := viewsOf(s, c)
 	if views == nil {
 		return CollectionInfo{}, Fail(NotAvailable, "materialized queries at this location")
 	}
-	if err := checkViewQuery(ctx, s, c, name, text); err != nil {
+	if err := checkViewQuery(ctx, s, c, name, d.Query); err != nil {
 		return CollectionInfo{}, err
 	}
-	placement, err := matview.PlacementOf(c.Fabric, text) // nil unless the sources are geo-partitioned
-	if err != nil {
-		return CollectionInfo{}, Fail(BadParameter, "materialized: %v", err)
+	if err := placeView(ctx, s, c, &d); err != nil {
+		return CollectionInfo{}, err
 	}
-	if err := define(ctx, c.Fabric, name, matview.Definition{Query: text, User: c.Identity.User, Placement: placement}); err != nil {
+	d.User = c.Identity.User
+	if err := define(ctx, c.Fabric, name, d); err != nil {
 		return CollectionInfo{}, AsError(err)
 	}
 	views.Notify()
@@ -218,15 +218,24 @@ func dropView(ctx context.Context, s *Service, c *Call, name string) error {
 	return waitBriefly(ctx, c, func(ctx context.Context) error { return views.AwaitDropped(ctx, name) })
 }
 
-// redefineView changes the query, which is the only property that can change.
+// redefineView changes the query and acrossRegions, which are the only properties that can change.
 func redefineView(ctx context.Context, s *Service, c *Call, coll *fabric.Collection, p *PropertiesChange) (CollectionInfo, error) {
 	if !coll.Derived {
 		return CollectionInfo{}, Fail(BadParameter, "materialized: %s holds documents of its own; create a collection with a different name", quote(coll.Name))
 	}
-	if p.Materialized == nil {
+	if p.Materialized == nil && p.AcrossRegions == nil {
 		return CollectionInfo{}, Fail(BadParameter, "%s is a materialized query, of which only the query can change: send materialized", quote(coll.Name))
 	}
-	return defineView(ctx, s, c, coll.Name, *p.Materialized, matview.Redefine)
+	d := matview.Definition{Query: matview.QueryOf(coll), AcrossRegions: matview.Definitions(c.Fabric)[coll.Name].AcrossRegions}
+	if p.Materialized != nil {
+		d.Query = *p.Materialized
+	} else if !canReadViewSources(c, d.Query) { // an error would quote the query
+		return CollectionInfo{}, Fail(BadParameter, "acrossRegions: send the query too, as materialized")
+	}
+	if p.AcrossRegions != nil {
+		d.AcrossRegions = *p.AcrossRegions
+	}
+	return defineView(ctx, s, c, coll.Name, d, matview.Redefine)
 }
 
 // addViewState fills in info.Upkeep if info describes a view. If the query is redacted, it redacts the diagnostic messages too.
@@ -238,6 +247,11 @@ func addViewState(s *Service, c *Call, info *CollectionInfo) {
 		if state, known := views.State(info.Name); known {
 			info.Upkeep = &state
 		}
+	}
+	d := matview.Definitions(parentOf(c.Fabric))[info.Name]
+	if info.AcrossRegions = d.AcrossRegions; d.Placement != nil {
+		layout, _ := matview.LayoutOf(parentOf(c.Fabric), &d) // Upkeep has the error
+		info.PerRegion = layout.PerRegion
 	}
 	if info.Materialized != redactedViewText {
 		return
@@ -259,8 +273,12 @@ func awaitViews(ctx context.Context, s *Service, c *Call, names []string) (err e
 	if len(names) == 0 || views == nil {
 		return nil
 	}
+	seenElsewhere, err := awaitViewSources(ctx, s, c, views, names)
+	if err != nil {
+		return err
+	}
 	waitCtx, cancel := ctx, func() {}
-	if len(c.seen) == 0 {
+	if len(c.seen) == 0 && !seenElsewhere {
 		waitCtx, cancel = context.WithTimeout(ctx, viewCatchUpTimeout)
 	}
 	defer cancel()

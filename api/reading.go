@@ -414,6 +414,11 @@ func (s *Service) startQuery(ctx context.Context, c *Call, r query.Request) (*qu
 		planned        bool       // once set, a read is of a collection that the plan did not name
 		noPlannedReads bool       // the plan names no collection
 	}{queryReads: newQueryReads(s, c)}
+	if len(q.staleViews) > 0 && streamed {
+		if err := q.awaitSpanningViews(ctx, r.Text, r.Bind); err != nil {
+			return nil, err
+		}
+	}
 	r.Reads = func(names []string) error {
 		q.planned, q.noPlannedReads = true, len(names) == 0
 		return q.checkReads(names)

@@ -213,6 +213,10 @@ func (s scopeRouter) applyPolicy() error {
 	}
 	r.scope.region, r.scope.global = info.Name, false
 	alreadyForwarded, replyLeaves := e.Routing.RegionChosen, e.Routing.Outsider || s.leavesRegion(c, info)
+	if replyLeaves && r.Operation.Regional == operation.ByLiveQuery && (info.Outside == region.Forward || info.Outside == region.Aggregates) {
+		c.onlyRegion, e.Region = info.Name, ""
+		return nil
+	}
 	if replyLeaves && !mayLeaveRegion(info.Outside, r.Operation) {
 		isNewQuery := r.Operation.Regional == operation.ByQuery && !alreadyForwarded && r.Target.Lease == "" && r.Envelope.Routing.Redirect == ""
 		if info.Outside != region.Aggregates || !isNewQuery {

@@ -260,6 +260,7 @@ func New(cfg Config) *Service {
 	if s.Regions != nil {
 		s.Regions.Handle(regionquery.Method, regionQueries{service: s}.answer)
 		s.Regions.Handle(regionquery.RowsMethod, regionQueries{service: s}.serveRows)
+		handleScopeLogs(s)
 	}
 	if s.signUp = openSignUp(s, cfg.SignUp); s.signUp != nil {
 		s.plan = cfg.SignUp.Plan

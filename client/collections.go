@@ -60,8 +60,10 @@ type CollectionSpec struct {
 	// Strong gives each document a home, where alone it is written and read.
 	Strong     Home        `json:"strong,omitempty"`
 	Invariants *Invariants `json:"invariants,omitempty"`
-	// Materialized is a query whose rows the collection holds, kept up to date by each location. Nothing else but a name goes with it.
+	// Materialized is a query whose rows the collection holds, kept up to date by each location. Only a name and AcrossRegions go with it.
 	Materialized string `json:"materialized,omitempty"`
+	// AcrossRegions gives a materialized query one result over all regions, instead of one in each.
+	AcrossRegions bool `json:"acrossRegions,omitempty"`
 	// Placement is nil unless the rows are stored in regions.
 	Placement *Placement `json:"placement,omitempty"`
 }
@@ -90,6 +92,9 @@ type Collection struct {
 	// Materialized is the query whose rows the collection holds, empty for a collection with documents of its own.
 	Materialized string  `json:"materialized,omitempty"`
 	Upkeep       *Upkeep `json:"upkeep,omitempty"` // of a materialized query, at the location that answered
+	// AcrossRegions is as in CollectionSpec. PerRegion says that groups, limits and joins end at the border of each region.
+	AcrossRegions bool `json:"acrossRegions,omitempty"`
+	PerRegion     bool `json:"perRegion,omitempty"`
 	// Warnings come with the reply of SetProperties: one for each promise that the change has withdrawn, and for each misspelt property.
 	Warnings []string `json:"warnings,omitempty"`
 	// Placement is nil unless the rows are stored in regions.

@@ -30,7 +30,7 @@ type KeyValueOptions struct {
 // DefinitionProperties lists the names that Definition.Properties can have.
 func DefinitionProperties() []string {
 	return []string{"type", "isLocal", "isSystem", "waitForSync", "allowAsync", "hasStream", "events", "keyOptions", "crdt", "timeseries",
-		"schema", "consistency", "strong", "invariants", "materialized", "placement"}
+		"schema", "consistency", "strong", "invariants", "materialized", "acrossRegions", "placement"}
 }
 
 // Definition reads the definition of a collection. The server refuses a caller who may see only a part of the collection.

@@ -3,6 +3,7 @@ package client
 import (
 	"bufio"
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -29,6 +30,8 @@ type events struct {
 	failedOver bool          // the last attempt caused a failover to a location not yet tried
 	inOutage   bool          // Config.Outage was notified, and no connection has succeeded since
 
+	region string // that a location has named in a 421, for a client without one
+
 	body   io.ReadCloser // nil while not connected
 	lines  *bufio.Reader
 	cancel context.CancelFunc
@@ -50,7 +53,8 @@ func (e *events) retry(ctx context.Context, try func() error) error {
 		connected := e.body != nil
 		e.disconnect()
 		var refusal *Error
-		if errors.As(err, &refusal) && refusal.Status != http.StatusServiceUnavailable && !isBadGateway(refusal) {
+		moved := connected && StatusOf(err) == http.StatusMisdirectedRequest // the next connection goes to a member, or is refused
+		if errors.As(err, &refusal) && !moved && refusal.Status != http.StatusServiceUnavailable && !isBadGateway(refusal) {
 			return refusal
 		}
 		var broken *brokenMessageError
@@ -122,13 +126,21 @@ func (e *events) request(ctx context.Context, k *call, body []byte) (*http.Respo
 	c := e.client
 	route := routedCall{k, c}
 	connect := func(table *regionTable) (*http.Response, error) {
-		target := route.clientForRegion(table, c.region)
+		target := route.clientForRegion(table, cmp.Or(c.region, e.region))
 		response, err := target.once(ctx, k, body) // one attempt, without retries
 		e.failedOver = err != nil && target.failed(k, err) && e.failovers < len(target.locations.list)-1
 		return response, err
 	}
-	if c.region == "" || route.isPinned() { // a pinned call must go to the client's own location
+	if route.isPinned() { // a pinned call must go to the client's own location
 		return connect(nil)
+	}
+	if c.region == "" && e.region == "" {
+		response, err := connect(nil)
+		var refusal *Error
+		if !errors.As(err, &refusal) || refusal.Status != http.StatusMisdirectedRequest || refusal.Region == "" {
+			return response, err
+		}
+		e.region = refusal.Region
 	}
 	table, err := c.regions.table(ctx, c)
 	// If the table is forbidden or missing, go on without it: the client's own location may store the region.

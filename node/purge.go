@@ -43,6 +43,9 @@ type regionPurger struct {
 	location string
 	views    func() *matview.Views // the materialized views; nil while they do not run
 	files    filePurger
+
+	// inParent waits for the parent's queries over the region, and returns the parent's ranges in which they keep state. It may be nil.
+	inParent func(ctx context.Context) ([]pebble.Range, error)
 }
 
 // purge removes erased or moved data subjects from all files of the location, and returns those that it has finished. It runs on
@@ -60,12 +63,20 @@ func (p regionPurger) purge(ctx context.Context, e fabric.Erasure) (done []strin
 	if waitsFor, err = p.removeDerived(ctx, e); waitsFor != "" || err != nil {
 		return nil, waitsFor, err
 	}
+	ranges := rangesOf(p.id, p.number)
+	if p.inParent != nil {
+		derived, behind := p.inParent(ctx)
+		if behind != nil {
+			return nil, "materialized queries: " + behind.Error(), nil
+		}
+		ranges = append(ranges, derived...)
+	}
 	// Purge the fabric's log and tombstones. Then rewrite the files that may still hold the subjects for which that has finished.
 	pass := e.Purge()
 	if err := pass.Run(ctx, p.fabric); err != nil || len(pass.Done) == 0 {
 		return nil, pass.WaitsFor, err
 	}
-	request := machine.PurgeRequest{Ranges: rangesOf(p.id, p.number), FabricID: p.id, Region: p.fabric.Scope.Region, Subjects: pass.Done}
+	request := machine.PurgeRequest{Ranges: ranges, FabricID: p.id, Region: p.fabric.Scope.Region, Subjects: pass.Done}
 	if _, err := p.files.run(ctx, request); err != nil {
 		if ctx.Err() == nil {
 			p.files.log.Warn("erased data is still in the files of the location; the purge will be repeated", "fabric", p.id, "error", err)

@@ -89,7 +89,6 @@ func regionsDerivedRows(t *testing.T, p *regionPlanet) {
 		CREATE TABLE latest (_key STRING); INSERT INTO latest SELECT item AS _key FROM orders;
 		INSERT INTO copies SELECT o._key AS _key, p.price AS price FROM orders AS o JOIN products AS p ON p._key == o.item;`, ""))
 	f.expectStatus(400, "fra", "PUT", "/pipelines/outside", bodyWithText("text", tables+`CREATE STREAM s (_key STRING, price LONG); INSERT INTO copies SELECT * FROM s;`, ""))
-	f.expectStatus(400, "fra", "POST", "/collection", `{"name":"mixed","materialized":"FOR o IN orders FOR p IN products RETURN 1"}`)
 	sendAtFra(f, "POST", "/collection", `{"name":"counts","materialized":"FOR o IN orders COLLECT item = o.item WITH COUNT INTO n RETURN {item, n}"}`)
 	sendAtFra(f, "POST", "/regions", `{"name":"us","locations":["nyc"],"outside":"forward"}`)
 	f.awaitReplication()
@@ -148,8 +147,6 @@ func regionsFunctions(t *testing.T, p *regionPlanet) {
 	}
 	sendAtFra(f, "PUT", "/functions/act", bodyWithText("code", `export default async (e, db) => db.get("copies", "eu:ana:1")`, `,"action":true`))
 	expectContains(t, sendAtFra(f, "POST", "/functions/act/call", "{}", region.Header, "eu", "Idempotency-Key", "1"), `"price":3`)
-	expectContains(t, f.send("fra", "POST", "/live", `{"query":"FOR o IN orders RETURN o"}`).body, region.Header)
-	expectContains(t, f.send("fra", "POST", "/live", `{"query":"FOR p IN products RETURN p"}`, eu...).body, "follows one scope")
 }
 
 // regionsRunnersAndSubjects runs a function and a pipeline that write rows of a data subject (a person), first while the

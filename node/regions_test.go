@@ -41,6 +41,8 @@ func TestRegions(t *testing.T) {
 	run("repeats", regionsRepeats)
 	run("spread", regionsSpread)
 	run("spread refused", regionsSpreadRefused)
+	run("live shards", regionsLiveShards)
+	run("live policies", regionsLivePolicies)
 	run("compute totals", regionsTotals)
 	run("compute rows", regionsDerivedRows)
 	run("compute functions", regionsFunctions)

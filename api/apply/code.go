@@ -124,11 +124,15 @@ func (p *plan) planMaterialized() {
 		have, exists := p.have.Materialized[name]
 		if !exists {
 			p.add(definition.Create, o, path, nil).setRun(phaseMaterialized, "createCollection", func(ctx context.Context, t *target) error {
-				return errorOf(t.service.CreateCollection(ctx, t.call, api.CollectionRequest{Name: name, Materialized: want.Query}))
+				return errorOf(t.service.CreateCollection(ctx, t.call, api.CollectionRequest{Name: name, Materialized: want.Query, AcrossRegions: want.AcrossRegions}))
 			})
-		} else if have.Query != want.Query {
-			p.add(definition.Update, o, path, []string{"query changes"}).setRun(phaseMaterialized, "setCollectionProperties", func(ctx context.Context, t *target) error {
-				return errorOf(t.service.SetProperties(ctx, t.call, name, api.PropertiesChange{Materialized: &want.Query}))
+		} else if have.Query != want.Query || have.AcrossRegions != want.AcrossRegions {
+			change := "query changes"
+			if have.Query == want.Query {
+				change = "acrossRegions changes"
+			}
+			p.add(definition.Update, o, path, []string{change}).setRun(phaseMaterialized, "setCollectionProperties", func(ctx context.Context, t *target) error {
+				return errorOf(t.service.SetProperties(ctx, t.call, name, api.PropertiesChange{Materialized: &want.Query, AcrossRegions: &want.AcrossRegions}))
 			})
 		}
 		p.planIndexes("materialized", name, have.Indexes, want.Indexes, phaseMaterializedIndexes)

@@ -153,7 +153,7 @@ func (t *target) readStream(ctx context.Context, coll *fabric.Collection) (defin
 func (t *target) readQueries(ctx context.Context, c *contents) error {
 	c.Queries, c.Materialized = map[string]definition.Query{}, map[string]definition.Materialized{}
 	for name, d := range matview.Definitions(t.call.Fabric) {
-		c.Materialized[name] = definition.Materialized{Query: d.Query, Indexes: indexesOf(d.Indexes)}
+		c.Materialized[name] = definition.Materialized{Query: d.Query, AcrossRegions: d.AcrossRegions, Indexes: indexesOf(d.Indexes)}
 	}
 	list, err := t.service.SavedQueries(ctx, t.call)
 	for _, w := range list {

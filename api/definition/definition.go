@@ -156,6 +156,8 @@ type Query struct {
 type Materialized struct {
 	Query   string  `json:"query" doc:"The text in C8QL."`
 	Indexes []Index `json:"indexes,omitempty" doc:"Indexes of its rows."`
+
+	AcrossRegions bool `json:"acrossRegions,omitempty" doc:"One result over all regions, instead of one in each. Their policies must allow it."`
 }
 
 // Function declares server-side code. The tickets that it may issue are short-lived signed credentials for browsers and devices.

@@ -14,7 +14,7 @@ func (l *limit) sharded(name string) []*rows.Collection {
 		}
 	}
 	isSharded := func(c *fabric.Collection) bool {
-		return c.Placement != nil && c.Placement.ShardBy != "" && c.HoldsDocuments() && !c.Derived
+		return c.Placement != nil && c.Placement.ShardBy != "" && c.HoldsDocuments()
 	}
 	own, ok := find(l.fabric, name)
 	if !ok || !isSharded(own) && (own.Type != fabric.EdgeCollection || !f.Schema().HasPlaced()) {

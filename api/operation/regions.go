@@ -36,6 +36,8 @@ const (
 	ByQuery
 	// ByParts is for a request that wraps other requests. It passes the header on to them.
 	ByParts
+	// ByLiveQuery is like ByHeader, but its connection stays where it arrives, so an outsider asks the region from the parent.
+	ByLiveQuery
 )
 
 // TakesRegion reports whether a request may name a region.

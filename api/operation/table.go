@@ -214,9 +214,9 @@ var groups = []group{
 	}},
 	// Queries
 	{fabricData, []Spec{
-		{ID: "followQuery", Retry: Safe, Right: Authenticated, Scope: OfContent, Class: Streams, FineGrainedAccess: true, FeedTicket: TicketOfFabric, Regional: ByHeader},
-		{ID: "followLongQuery", Retry: Safe, Right: Authenticated, Scope: OfContent, Class: Streams, FineGrainedAccess: true, FeedTicket: TicketOfFabric, Regional: ByHeader},
-		{ID: "followQueryBySocket", Retry: Safe, Right: Authenticated, Scope: OfContent, Class: Streams, FineGrainedAccess: true, FeedTicket: TicketOfFabric, Regional: ByHeader},
+		{ID: "followQuery", Retry: Safe, Right: Authenticated, Scope: OfContent, Class: Streams, FineGrainedAccess: true, FeedTicket: TicketOfFabric, Regional: ByLiveQuery},
+		{ID: "followLongQuery", Retry: Safe, Right: Authenticated, Scope: OfContent, Class: Streams, FineGrainedAccess: true, FeedTicket: TicketOfFabric, Regional: ByLiveQuery},
+		{ID: "followQueryBySocket", Retry: Safe, Right: Authenticated, Scope: OfContent, Class: Streams, FineGrainedAccess: true, FeedTicket: TicketOfFabric, Regional: ByLiveQuery},
 		{ID: "runQuery", Retry: Keyed, Right: Authenticated, Scope: OfContent, Class: Queries, FineGrainedAccess: true, Transaction: TxJoined, Command: true, KeyedLater: true, Machine: OnAnyMachineIfShort, Regional: ByQuery},
 		{ID: "nextBatch", Retry: Unsafe, Right: Authenticated, Scope: OfOwn, Class: Queries, FineGrainedAccess: true, Transaction: TxJoined, Command: true, Regional: ByHeader},
 		{ID: "nextBatchByPost", Retry: Unsafe, Right: Authenticated, Scope: OfOwn, Class: Queries, FineGrainedAccess: true, Transaction: TxJoined, Command: true, Regional: ByHeader},

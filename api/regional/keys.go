@@ -39,7 +39,7 @@ type Keys struct {
 // KeysOf returns the Keys of a collection. Each region runs as a Fabric of its own; for any other f the result changes no key.
 func KeysOf(f *fabric.Fabric, collection string) Keys {
 	if f.Scope.Region != "" {
-		if coll, ok := f.Collection(collection); ok && !coll.Derived && coll.Series == nil && coll.Stream == nil {
+		if coll, ok := f.Collection(collection); ok && coll.Series == nil && coll.Stream == nil {
 			return Keys{coll.Placement, f.Scope.Region}
 		}
 	}

@@ -106,7 +106,7 @@ func splitDefinition(d client.Definition) (early, late client.Definition) {
 }
 
 // fixedAtCreation are the properties that can be set only when a collection is created.
-var fixedAtCreation = []string{"type", "isLocal", "isSystem", "keyOptions", "timeseries", "materialized", "keyValue", "placement"}
+var fixedAtCreation = []string{"type", "isLocal", "isSystem", "keyOptions", "timeseries", "materialized", "acrossRegions", "keyValue", "placement"}
 
 // checkExisting accepts a collection that already matches the definition, or an empty one that can be extended to match. It
 // never changes a collection with documents, because a declaration could remove them or make existing programs fail.

@@ -5,8 +5,10 @@ import (
 	"strings"
 
 	"github.com/selvedge-db/selvedge/query/ast"
+	"github.com/selvedge-db/selvedge/query/check"
 	"github.com/selvedge-db/selvedge/query/exec/closure"
 	"github.com/selvedge-db/selvedge/query/fn"
+	"github.com/selvedge-db/selvedge/rows"
 	"github.com/selvedge-db/selvedge/value"
 )
 
@@ -32,8 +34,8 @@ type operator interface {
 	connect(c *Circuit, next receiver) receiver
 }
 
-// CompileText is Compile for the text of a query and an object with its parameters.
-func CompileText(text string, bind value.Value) (plan *Plan, reason string) {
+// CompileText is Compile for the text of a query and an object with its parameters. See check.AlignKeys for the collections.
+func CompileText(text string, bind value.Value, collections ...*rows.Collection) (plan *Plan, reason string) {
 	parameters := map[string]value.Value{}
 	for _, m := range bind.Members() {
 		parameters[m.Name] = m.Value
@@ -42,6 +44,7 @@ func CompileText(text string, bind value.Value) (plan *Plan, reason string) {
 	if err != nil {
 		return nil, "it cannot be compiled: " + err.Error()
 	}
+	check.AlignKeys(checked, collections)
 	return Compile(ast.RewriteBlock(checked.Query.Body, func(e ast.Expr) ast.Expr {
 		if p, ok := e.(*ast.Param); ok {
 			return &ast.Literal{Value: parameters[p.Name]}

@@ -186,9 +186,28 @@ func (s *joinSides) absorb(o ast.Operation) bool {
 			return true
 		}
 		equality, ok := o.Cond.(*ast.Binary)
+		if ok && equality.Op == ast.OpIn {
+			s.addBareKeys(equality.L, equality.R)
+		}
 		return ok && equality.Op == ast.OpEqual && (s.addKey(equality.L, equality.R) || s.addKey(equality.R, equality.L))
 	}
 	return false
+}
+
+// addBareKeys handles the equality of two keys that check.AlignKeys has turned into a test for one of several forms. Their bare forms
+// are then equal, which gives a join key. The test itself must still run.
+func (s *joinSides) addBareKeys(key, forms ast.Expr) {
+	bare := func(e ast.Expr) ast.Expr { return &ast.Call{Name: fn.BareKey, Args: []ast.Expr{e}} }
+	converted := false
+	for call, ok := forms.(*ast.Call); ok && (call.Name == fn.ShardKeys || call.Name == fn.KeyForms); call, ok = forms.(*ast.Call) {
+		forms, converted = call.Args[0], true
+	}
+	list, ok := forms.(*ast.Array)
+	if ok && (converted && len(list.Items) == 1 || len(list.Items) == 2 && ast.Same(list.Items[1], bare(list.Items[0]))) {
+		if a, b := bare(key), bare(list.Items[0]); !s.addKey(a, b) {
+			s.addKey(b, a)
+		}
+	}
 }
 
 func (s *joinSides) pushDown(o ast.Operation, e ast.Expr) bool {

@@ -18,6 +18,7 @@ import (
 	"time"
 
 	"github.com/selvedge-db/selvedge/compute/circuit"
+	"github.com/selvedge-db/selvedge/compute/scopelog"
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/query"
 	"github.com/selvedge-db/selvedge/rows"
@@ -54,6 +55,10 @@ type Env struct {
 	// Engine runs subqueries over arrays. FabricKey identifies the fabric to the engine.
 	Engine    *query.Engine
 	FabricKey string
+	// Inputs has the collections whose rows are in other scopes than the circuit's table.
+	Inputs []scopelog.Input
+	// Home, unless nil, is the fabric that must store the table, because the rows may not leave it.
+	Home *fabric.Fabric
 }
 
 // Sink keeps the result of a circuit.
@@ -73,6 +78,8 @@ type Progress struct {
 	LastKey            string `json:"after"`    // the last scanned key of the current collection
 	DocumentsScanned   int64  `json:"read"`     // how many documents the build has scanned
 	Exact              bool   `json:"exact"`    // the result is consistent; see the package comment
+
+	Inputs []InputProgress `json:"inputs,omitempty"`
 }
 
 // Runner runs one circuit. It belongs to one goroutine at a time, and must not be used after an error.
@@ -89,6 +96,11 @@ type Runner struct {
 	progress Progress
 	// exactAt is the log sequence number that Feed.LastOrder must reach to cover all earlier read-ahead.
 	exactAt uint64
+	wanted  uint64 // the newest such number at the last Mark
+
+	own     []string           // the collections that Feed follows
+	readers []*scopelog.Reader // one for each of Env.Inputs
+	inputs  []input            // likewise
 
 	// The current step.
 	documents, bytes int
@@ -99,10 +111,10 @@ type Runner struct {
 func New(env Env, plan *circuit.Plan, table *Table, sink Sink, from Progress) (*Runner, error) {
 	r := &Runner{env: env, fabric: table.stored.fabric, plan: plan, table: table, sink: sink, progress: from}
 	token, err := fabric.ParseToken(from.Position)
-	if err != nil {
+	if err != nil || r.openInputs() != nil {
 		return nil, ErrRebuild
 	}
-	r.Feed, err = table.stored.core.ChangesOnly(token, func(name string) bool { return slices.Contains(plan.Collections, name) })
+	r.Feed, err = table.stored.core.ChangesOnly(token, func(name string) bool { return slices.Contains(r.own, name) })
 	// The state is unusable if the log no longer has its position, or the position belongs to another copy of the fabric.
 	if fabric.CodeOf(err) == fabric.HistoryGone || err == nil && !r.Feed.Continues() {
 		return nil, ErrRebuild
@@ -121,15 +133,23 @@ func New(env Env, plan *circuit.Plan, table *Table, sink Sink, from Progress) (*
 // CheckSources returns why the changes of a plan's collections cannot be followed, or "". A missing collection counts as empty.
 func CheckSources(f *fabric.Fabric, plan *circuit.Plan) (reason string) {
 	for _, name := range plan.Collections {
-		if coll, exists := f.Collection(name); exists && !coll.HoldsDocuments() {
+		if coll, exists := Collection(f, name); exists && !coll.HoldsDocuments() {
 			return name + " holds no documents"
 		}
 	}
 	return ""
 }
 
-// SourceSize estimates how many documents the build of a plan reads.
-func SourceSize(f *fabric.Fabric, plan *circuit.Plan) (documents int64) {
+// SourceSize estimates how many documents the build of a plan reads at this location.
+func SourceSize(ctx context.Context, f *fabric.Fabric, plan *circuit.Plan, inputs []scopelog.Input) (documents int64) {
+	for _, in := range inputs {
+		if in.Open == nil {
+			continue
+		}
+		if other, err := in.Open(ctx); err == nil {
+			documents += SourceSize(ctx, other, plan, nil)
+		}
+	}
 	view := f.View()
 	defer func() { _ = view.Close() }() // it was only read
 	for _, name := range plan.Collections {
@@ -148,8 +168,12 @@ func (r *Runner) IsExact() bool { return r.progress.Exact }
 func (r *Runner) Step(ctx context.Context) (idle bool, err error) {
 	defer r.table.Release()
 	r.documents, r.bytes, r.readAhead, r.progress.Exact = 0, 0, false, false
+	pages, err := r.readInputs(ctx)
+	if err != nil {
+		return false, err
+	}
 	r.host.acquireCPU(ctx)
-	drained, err := r.compute()
+	drained, err := r.compute(pages)
 	r.host.releaseCPU()
 	switch {
 	case r.table.Err() != nil: // other errors may follow from this one
@@ -159,7 +183,7 @@ func (r *Runner) Step(ctx context.Context) (idle bool, err error) {
 	case err != nil:
 		return false, err
 	}
-	r.progress.Exact = !r.readAhead && r.Feed.LastOrder() >= r.exactAt
+	r.progress.Exact = !r.readAhead && r.Feed.LastOrder() >= r.exactAt && r.areInputsExact()
 	if err := r.sink.Commit(ctx, r.progress); err != nil {
 		return false, err
 	}
@@ -169,7 +193,7 @@ func (r *Runner) Step(ctx context.Context) (idle bool, err error) {
 	return drained && r.progress.Exact, nil
 }
 
-func (r *Runner) compute() (drained bool, err error) {
+func (r *Runner) compute(pages []scopelog.Page) (drained bool, err error) {
 	defer func() { // as in the query engine, a bug in an expression fails the query instead of crashing the server
 		if p := recover(); p != nil {
 			err = fmt.Errorf("internal error: %v", p)
@@ -181,8 +205,14 @@ func (r *Runner) compute() (drained bool, err error) {
 	if drained, err = r.applyFeed(); err != nil {
 		return false, err
 	}
-	if r.progress.CollectionsScanned < len(r.plan.Collections) {
-		if err := r.scan(r.plan.Collections[r.progress.CollectionsScanned]); err != nil {
+	for i := range pages {
+		if err := r.applyPage(i, &pages[i]); err != nil {
+			return false, err
+		}
+		drained = drained && pages[i].Order >= pages[i].Newest
+	}
+	if r.progress.CollectionsScanned < len(r.own) {
+		if err := r.scan(r.own[r.progress.CollectionsScanned]); err != nil {
 			return false, err
 		}
 	}

@@ -5,7 +5,9 @@ import (
 
 	"github.com/selvedge-db/selvedge/query/ast"
 	"github.com/selvedge-db/selvedge/query/check"
+	"github.com/selvedge-db/selvedge/query/fn"
 	"github.com/selvedge-db/selvedge/query/parse"
+	"github.com/selvedge-db/selvedge/region"
 	"github.com/selvedge-db/selvedge/value"
 )
 
@@ -20,19 +22,46 @@ func (c *Condition) isPoint() bool { return c.High != nil && bytes.Equal(c.Low, 
 
 // ConditionsOf is Conditions for a query text and its parameters, an object or null. An invalid query has no conditions.
 func ConditionsOf(text string, bind value.Value) map[string][]Condition {
-	q, err := parse.Query(text, parse.Limits{})
+	checked, parameters, err := checkText(text, bind)
 	if err != nil {
 		return nil
+	}
+	return Conditions(checked, parameters)
+}
+
+// CollectionsOf returns the collections that a query names, and whether it may read others too.
+func CollectionsOf(text string, bind value.Value) (named []string, readsAny bool) {
+	checked, _, err := checkText(text, bind)
+	if err != nil { // it may call a function that only the fabric knows
+		return nil, true
+	}
+	ast.WalkBlock(checked.Query.Body, func(o ast.Operation) bool {
+		switch o.(type) {
+		case *ast.Traversal, *ast.PathSearch:
+			readsAny = true
+		}
+		return true
+	}, func(e ast.Expr) bool {
+		if call, ok := e.(*ast.Call); ok {
+			f, known := fn.Lookup(call.Name)
+			readsAny = readsAny || known && (f.Reads || f.Name == "CALL" || f.Name == "APPLY")
+		}
+		return true
+	})
+	return checked.Collections, readsAny
+}
+
+func checkText(text string, bind value.Value) (*check.Checked, map[string]value.Value, error) {
+	q, err := parse.Query(text, parse.Limits{})
+	if err != nil {
+		return nil, nil, err
 	}
 	parameters := map[string]value.Value{}
 	for _, m := range bind.Members() {
 		parameters[m.Name] = m.Value
 	}
 	checked, err := check.Query(q, check.Env{Bind: parameters})
-	if err != nil {
-		return nil
-	}
-	return Conditions(checked, parameters)
+	return checked, parameters, err
 }
 
 // Conditions returns which documents can affect the result of a query. For a collection in the map, only documents that
@@ -140,7 +169,7 @@ func (s *conditionFinder) conditions(v *ast.Variable, e ast.Expr) []Condition {
 	key := value.AppendKey(nil, constant)
 	switch op {
 	case ast.OpEqual:
-		return []Condition{{path, key, key}}
+		return []Condition{equalTo(path, constant)}
 	case ast.OpLess, ast.OpLessEqual:
 		return []Condition{{path, nil, key}}
 	case ast.OpGreater, ast.OpGreaterEqual:
@@ -149,14 +178,26 @@ func (s *conditionFinder) conditions(v *ast.Variable, e ast.Expr) []Condition {
 	return nil
 }
 
+// equalTo leaves the shard out of a key, because a query finds a row under both forms.
+func equalTo(path []string, v value.Value) Condition {
+	if holdsKey(path) && v.Kind() == value.KindString {
+		v = value.String(region.BareKey(v.Str()))
+	}
+	key := value.AppendKey(nil, v)
+	return Condition{path, key, key}
+}
+
+func holdsKey(path []string) bool {
+	return len(path) == 1 && (path[0] == "_key" || path[0] == "_id" || path[0] == "_from" || path[0] == "_to")
+}
+
 func inList(path []string, list value.Value) []Condition {
 	if list.Kind() != value.KindArray || list.Len() > maxConditions {
 		return nil
 	}
 	out := make([]Condition, 0, list.Len())
 	for _, v := range list.Items() {
-		key := value.AppendKey(nil, v)
-		out = append(out, Condition{path, key, key})
+		out = append(out, equalTo(path, v))
 	}
 	return out
 }

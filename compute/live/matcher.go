@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"slices"
 
+	"github.com/selvedge-db/selvedge/region"
 	"github.com/selvedge-db/selvedge/value"
 )
 
@@ -173,6 +174,10 @@ func (m *Matcher[T]) Match(c *Change, hit func(T)) {
 		if exists && (!existed || !bytes.Equal(before, after)) {
 			f.match(after, hit)
 		}
+		if holdsKey(f.path) {
+			f.matchBare(c, c.Before, hit)
+			f.matchBare(c, c.After, hit)
+		}
 	}
 }
 
@@ -181,6 +186,21 @@ func (f *fieldIndex[T]) key(dst []byte, c *Change, document []byte) ([]byte, boo
 	if len(document) == 0 {
 		return dst, false
 	}
+	return value.AppendKey(dst, f.valueIn(c, document)), true
+}
+
+// matchBare matches a key without its shard, as conditions have it; see equalTo.
+func (f *fieldIndex[T]) matchBare(c *Change, document []byte, hit func(T)) {
+	if len(document) == 0 {
+		return
+	}
+	stored := f.valueIn(c, document).Str()
+	if bare := region.BareKey(stored); bare != stored {
+		f.match(value.AppendKey(nil, value.String(bare)), hit)
+	}
+}
+
+func (f *fieldIndex[T]) valueIn(c *Change, document []byte) value.Value {
 	v := value.Lazy(document)
 	for i, name := range f.path {
 		switch {
@@ -192,7 +212,7 @@ func (f *fieldIndex[T]) key(dst []byte, c *Change, document []byte) ([]byte, boo
 			v, _ = v.Get(name)
 		}
 	}
-	return value.AppendKey(dst, v), true
+	return v
 }
 
 func (f *fieldIndex[T]) match(key []byte, hit func(T)) {

@@ -14,7 +14,7 @@
 //
 // # Guarantees
 //
-//   - Each result is that of one snapshot. Several commits may lead to one message.
+//   - Each result is that of one snapshot of each scope (scopes.go). Several commits may lead to one message.
 //   - The first result includes all that was durable before the first call of Next.
 //   - A client gets a result only if its permissions (Scope) still match the execution's after the run. Otherwise it moves to
 //     another execution.

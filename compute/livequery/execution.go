@@ -2,10 +2,12 @@ package livequery
 
 import (
 	"context"
+	"errors"
 	"sync"
 	"time"
 
 	"github.com/selvedge-db/selvedge/compute/live"
+	"github.com/selvedge-db/selvedge/compute/scopelog"
 	"github.com/selvedge-db/selvedge/errcode"
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/internal/env"
@@ -30,9 +32,10 @@ type execution struct {
 	refs         int             // guarded by Registry.mu
 	ctx          context.Context // ends with the last reference
 	stop         context.CancelFunc
-	watch        *Watch        // signals commits that may affect the result
-	leader       chan struct{} // holds an element while there is a leader
-	runRequested chan struct{} // holds an element while a query waits for its first result
+	watch        *Watch          // signals commits that may affect the result
+	otherScopes  *scopelog.Watch // signals on the same channel
+	leader       chan struct{}   // holds an element while there is a leader
+	runRequested chan struct{}   // holds an element while a query waits for its first result
 
 	mu               sync.Mutex
 	runs             uint64 // the number of runs that have begun
@@ -89,7 +92,9 @@ func (e *execution) runAsLeader(ctx context.Context, q *Query) error {
 	if newest, _ := e.latest(); newest.number > q.lastSeenRun {
 		return nil
 	}
-	if err := e.waitUntilDue(ctx, q.clock); err != nil {
+	if err := e.waitUntilDue(ctx, q); errors.Is(err, errScopeChanged) {
+		return nil
+	} else if err != nil {
 		return err
 	}
 	select {
@@ -124,6 +129,7 @@ func (e *execution) runAsLeader(ctx context.Context, q *Query) error {
 		e.refreshAt = ended + e.key.refreshInterval
 	}
 	e.narrowWatch(q, read)
+	e.watchOtherScopes(q, read)
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	e.result = result{number: number, rows: rows, previous: e.result.number, changes: live.Diff(e.result.rows, rows)}
@@ -133,9 +139,12 @@ func (e *execution) runAsLeader(ctx context.Context, q *Query) error {
 }
 
 // waitUntilDue returns when the result is stale and the cooldown is over, or when a run is requested.
-func (e *execution) waitUntilDue(ctx context.Context, clock env.Clock) error {
+func (e *execution) waitUntilDue(ctx context.Context, q *Query) error {
 	for {
-		now := clock.Monotonic()
+		if e.key.Layout != "" && q.caller.Scope() != e.key.Scope {
+			return errScopeChanged
+		}
+		now := q.clock.Monotonic()
 		e.stale = e.stale || e.refreshAt != 0 && now >= e.refreshAt
 		until := e.refreshAt
 		if e.stale {
@@ -143,7 +152,10 @@ func (e *execution) waitUntilDue(ctx context.Context, clock env.Clock) error {
 				return nil
 			}
 		}
-		if requested, err := e.waitForSignal(ctx, clock, until-now); requested || err != nil {
+		if e.key.Layout != "" && (until == 0 || until > now+layoutInterval) {
+			until = now + layoutInterval
+		}
+		if requested, err := e.waitForSignal(ctx, q.clock, until-now); requested || err != nil {
 			return err
 		}
 	}

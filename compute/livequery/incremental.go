@@ -1,6 +1,7 @@
 package livequery
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"slices"
@@ -24,12 +25,14 @@ const (
 	buildThreshold = 1000
 	// buildFactor delays a build, which scans all sources, until the runs so far have read 1/buildFactor as many documents.
 	buildFactor = 10
+	// maxSteps bounds the work of a circuit for one result, and while it holds a build slot.
+	maxSteps = 8
 )
 
 // Choose returns the plan of a circuit that maintains a live query, or else the reason why the query must be rerun after each
 // change. strong means that the client asks for linearizable reads.
 func Choose(f *fabric.Fabric, r Request, strong bool) (plan *circuit.Plan, reason string) {
-	switch plan, reason = circuit.CompileText(r.Text, r.Bind); {
+	switch plan, reason = circuit.CompileText(r.Text, r.Bind, circuitrunner.KeyedCollections(f)...); {
 	case plan == nil:
 	case strong:
 		reason = "it asks for strong reads"
@@ -79,7 +82,12 @@ func (e *execution) usesCircuit(q *Query, first bool) bool {
 	if c == nil || q.caller.Scope() != e.key.Scope || first && c.readsMaterialized() { // the Scope changes with the caller's permissions
 		return false
 	}
-	_, readable := q.caller.CircuitEnv(c.plan.Collections) // their properties may have changed since the build
+	env, readable := q.caller.CircuitEnv(c.plan.Collections) // their properties may have changed since the build
+	if cmp.Or(env.Home, e.key.Fabric) != c.fabric {          // the region has moved between machines
+		c.stop()
+		e.strategy.circuit = nil
+		return false
+	}
 	return readable
 }
 
@@ -94,16 +102,20 @@ func (s *strategy) dropCircuit(q *Query, cause error) {
 func (e *execution) build(q *Query) {
 	s, f := &e.strategy, e.key.Fabric
 	plan, _ := Choose(f, q.request, e.key.Strong)
-	if plan == nil || circuitrunner.SourceSize(f, plan) > buildFactor*s.scanned {
+	if plan == nil {
 		return
 	}
 	env, readable := q.caller.CircuitEnv(plan.Collections)
-	if !readable || q.caller.Scope() != e.key.Scope || !q.registry.quota.admit(e.key.Tenant) {
+	if f = cmp.Or(env.Home, f); !readable || circuitrunner.SourceSize(e.ctx, f, plan, env.Inputs) > buildFactor*s.scanned {
 		return
 	}
-	s.scanned, s.circuit = 0, &liveCircuit{fabric: f, plan: plan, quota: &q.registry.quota, tenant: e.key.Tenant,
-		requests: make(chan chan<- circuitReply), done: make(chan struct{})}
-	go s.circuit.run(e.ctx, env)
+	if q.caller.Scope() != e.key.Scope || !q.registry.quota.admit(e.key.Tenant) {
+		return
+	}
+	ctx, stop := context.WithCancel(e.ctx)
+	s.scanned, s.circuit = 0, &liveCircuit{stop: stop, fabric: f, plan: plan, quota: &q.registry.quota, tenant: e.key.Tenant,
+		requests: make(chan chan<- circuitReply), done: make(chan struct{}), buildSteps: max(2, maxSteps/(1+len(env.Inputs)))}
+	go s.circuit.run(ctx, env)
 }
 
 // liveCircuit is the circuit of an execution. Its goroutine builds it, and then brings it up to date whenever the leader asks.
@@ -113,8 +125,11 @@ type liveCircuit struct {
 	quota    *quota
 	tenant   string
 	requests chan chan<- circuitReply // has a receiver while the circuit is built and has no backlog
+	stop     context.CancelFunc
 	done     chan struct{}
 	err      error // why it has ended
+
+	buildSteps int // fewer than maxSteps if each step scans several scopes
 }
 
 // circuitReply has the current rows if ready is set. Otherwise the leader has to run the query.
@@ -127,7 +142,7 @@ type circuitReply struct {
 // readsMaterialized reports whether a source is a materialized query. A run waits until such a source has a new client's writes; a circuit does not.
 func (c *liveCircuit) readsMaterialized() bool {
 	return slices.ContainsFunc(c.plan.Collections, func(name string) bool {
-		coll, exists := c.fabric.Collection(name)
+		coll, exists := circuitrunner.Collection(c.fabric, name)
 		return exists && coll.Derived
 	})
 }
@@ -148,6 +163,7 @@ func (c *liveCircuit) rows() (rows []string, ready bool, err error) {
 
 func (c *liveCircuit) run(ctx context.Context, env circuitrunner.Env) {
 	defer close(c.done)
+	defer c.stop()
 	// The sink keeps the result in memory. The circuit's state spills to a temporary table.
 	s := &scratchSink{quota: c.quota, tenant: c.tenant, id: c.fabric.Streams().Tables().NewScratch(), fabric: c.fabric}
 	defer s.close(ctx)
@@ -167,7 +183,7 @@ func (c *liveCircuit) catchUp(ctx context.Context, runner *circuitrunner.Runner)
 	for current := false; !current && err == nil; {
 		select {
 		case c.quota.buildSlots <- struct{}{}:
-			current, err = c.advance(ctx, runner)
+			current, err = c.advance(ctx, runner, c.buildSteps)
 			<-c.quota.buildSlots
 		case <-ctx.Done():
 			return ctx.Err()
@@ -181,7 +197,7 @@ func (c *liveCircuit) serve(ctx context.Context, runner *circuitrunner.Runner, s
 	for {
 		select {
 		case reply := <-c.requests:
-			current, err := c.advance(ctx, runner)
+			current, err := c.advance(ctx, runner, maxSteps)
 			if !current || len(s.rows) > maxRows || s.bytes > maxBytes {
 				reply <- circuitReply{err: err}
 				return err
@@ -194,14 +210,13 @@ func (c *liveCircuit) serve(ctx context.Context, runner *circuitrunner.Runner, s
 }
 
 // advance runs a bounded number of steps, and reports whether the result then includes all commits that were durable before the call.
-func (c *liveCircuit) advance(ctx context.Context, runner *circuitrunner.Runner) (current bool, err error) {
-	const maxSteps = 8
+func (c *liveCircuit) advance(ctx context.Context, runner *circuitrunner.Runner, steps int) (current bool, err error) {
 	ctx, cancel := context.WithTimeout(ctx, runTimeout)
 	defer cancel()
-	wanted := c.fabric.NewestOrder() // the sequence number of the latest group commit
-	for i := 0; i < maxSteps && !current && err == nil; i++ {
+	runner.Mark()
+	for i := 0; i < steps && !current && err == nil; i++ {
 		_, err = runner.Step(ctx)
-		current = err == nil && runner.IsExact() && runner.Feed.LastOrder() >= wanted // an exact result matches one point in the log
+		current = err == nil && runner.HasReachedMark()
 	}
 	return current, err
 }

@@ -61,6 +61,7 @@ type Scope struct {
 	Rights string // a fingerprint of the client's permissions
 	User   string // empty unless the query depends on the user
 	Strong bool   // the query reads with strong consistency
+	Layout string // a fingerprint of the regions that the query may read; empty if it reads only Fabric
 }
 
 // Query is the live query of one client. It belongs to one goroutine. Of the queries that share an execution and wait in Next, one at

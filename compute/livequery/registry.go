@@ -6,6 +6,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/selvedge-db/selvedge/compute/scopelog"
 	"github.com/selvedge-db/selvedge/errcode"
 	"github.com/selvedge-db/selvedge/query"
 )
@@ -14,7 +15,8 @@ import (
 // the same dashboard, each has a Query, but those with equal Scopes (fabric and permissions) share one execution. The execution
 // watches for changes and recomputes the result in numbered runs. The zero value is ready for concurrent use.
 type Registry struct {
-	dispatchers Dispatchers // read each fabric's change feed for the watches
+	dispatchers Dispatchers        // read each fabric's change feed for the watches
+	followers   scopelog.Followers // do the same for other scopes
 	quota       quota
 
 	mu         sync.Mutex
@@ -48,6 +50,7 @@ func (r *Registry) attach(q *Query, scope Scope) error {
 			return errcode.From(err)
 		}
 		e = newExecution(key, watch)
+		e.otherScopes = r.followers.NewWatch(watch.changed)
 		if r.executions == nil {
 			r.executions = map[executionKey]*execution{}
 		}
@@ -82,6 +85,7 @@ func (r *Registry) release(e *execution) {
 	}
 	e.stop()
 	e.watch.Close()
+	e.otherScopes.Close()
 	if r.executions[e.key] == e {
 		delete(r.executions, e.key)
 	}

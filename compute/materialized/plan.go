@@ -20,13 +20,16 @@ import (
 	"github.com/selvedge-db/selvedge/query/check"
 	"github.com/selvedge-db/selvedge/query/fn"
 	"github.com/selvedge-db/selvedge/query/parse"
+	"github.com/selvedge-db/selvedge/rows"
 )
 
 // Plan describes how the result of a query is maintained.
 type Plan struct {
 	Circuit       *circuit.Plan // nil if the query needs full refreshes
 	RefreshReason string        // why it needs them
+	Variant       string        // differs between circuits of one text that compare sharded keys differently
 	keys          keySource
+	body          *ast.Block
 
 	Reads              []string // the collections that the text names
 	ReadsAnyCollection bool     // a function such as DOCUMENT can read any collection
@@ -41,8 +44,9 @@ func (p *Plan) HasSourceKeys() bool { return p.keys != fromResult }
 // maxQueryBytes limits the text of a materialized query.
 const maxQueryBytes = 64 << 10
 
-// Analyse makes the plan of a query. It fails for queries that cannot be materialized at all.
-func Analyse(text string) (*Plan, error) {
+// Analyse makes the plan of a query. It fails for queries that cannot be materialized at all. A plan that is to run needs the
+// collections for check.AlignKeys.
+func Analyse(text string, collections ...*rows.Collection) (*Plan, error) {
 	parsed, err := parse.Query(text, parse.Limits{Bytes: maxQueryBytes})
 	if err != nil {
 		return nil, err
@@ -54,9 +58,14 @@ func Analyse(text string) (*Plan, error) {
 	if len(checked.Params) > 0 {
 		return nil, fmt.Errorf("parameter @%s: a materialized query has no parameters; write the value into its text", checked.Params[0])
 	}
-	p := &Plan{Reads: checked.Collections}
+	p := &Plan{Reads: checked.Collections, body: checked.Query.Body}
 	if err := p.inspect(checked.Query.Body); err != nil {
 		return nil, err
+	}
+	if check.AlignKeys(checked, collections); collections != nil {
+		if aligned := checked.Query.String(); aligned != (&ast.Query{With: checked.Query.With, Body: p.body}).String() {
+			p.Variant = hashKey(aligned)
+		}
 	}
 	body, keys := withKeys(checked.Query.Body)
 	if p.Circuit, p.RefreshReason = circuit.Compile(body); p.Circuit != nil {

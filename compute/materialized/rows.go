@@ -54,11 +54,7 @@ func (r *Rows) Change(c circuit.Change) error {
 	case fromDocumentAndOrdinal:
 		key = NumberedKey(key, c.Ordinal)
 	case fromGroup:
-		var values []value.Value
-		for _, v := range pair[0].Items() {
-			values = append(values, circuit.Normalize(v))
-		}
-		key = GroupKey(values)
+		key, _ = SplitGroup(c.Value)
 	}
 	r.Write(strings.Clone(key), documentText(pair[1], c.Weight))
 	return nil

@@ -29,6 +29,20 @@ func (v *Views) AwaitAll(ctx context.Context) error {
 	return nil
 }
 
+// AwaitGlobal is AwaitAll for the queries of GlobalOver, and for what their regions have at this location.
+func (v *Views) AwaitGlobal(ctx context.Context, regionName string) error {
+	for _, name := range GlobalOver(v.cfg.Fabric, regionName) {
+		w := v.find(name)
+		if w == nil || !w.spans() || w.awaitRound(ctx) != nil || w.ctx.Err() != nil {
+			return fmt.Errorf("the materialized query %s is not up to date yet", name)
+		}
+		if w.status.get().Fault != "" {
+			return fmt.Errorf("the materialized query %s has failed: repair or drop it", name)
+		}
+	}
+	return nil
+}
+
 // isCaughtUp reports whether a query has been dropped, or its rows include all group commits up to the sequence number order.
 // That number is valid only for core, the fabric's state machine, which is replaced when a snapshot is installed.
 func (v *Views) isCaughtUp(name string, core *fabric.Core, order uint64) bool {

@@ -28,16 +28,22 @@ const (
 type Definition struct {
 	Query string `json:"query"`
 	User  string `json:"user,omitempty"` // the user who defined it
-	// Placement decides which locations may store each result row. It is nil unless the query reads collections with such a
-	// data residency rule.
-	Placement *region.Placement  `json:"placement,omitempty"`
-	Indexes   []fabric.IndexSpec `json:"-"`
+	// Placement decides which locations may store each result row. It is nil if the rows are global; see LayoutOf.
+	Placement *region.Placement `json:"placement,omitempty"`
+	// AcrossRegions asks for one result over all regions, instead of one in each.
+	AcrossRegions bool               `json:"acrossRegions,omitempty"`
+	Indexes       []fabric.IndexSpec `json:"-"`
 }
 
 // fingerprint returns the text that is stored with a query's collection, to distinguish it from the collection of an earlier definition.
 func (d *Definition) fingerprint() string {
 	// Raising the version drops the rows of all materialized queries. Their incremental state is versioned separately, in its checkpoint.
 	return string(value.AppendJSON(nil, value.Object(value.Member{Name: "query", Value: value.String(d.Query)}, value.Member{Name: "version", Value: value.Int(1)})))
+}
+
+// hasSameRows reports whether two definitions differ at most in their authors and indexes.
+func (d *Definition) hasSameRows(other *Definition) bool {
+	return d.Query == other.Query && d.AcrossRegions == other.AcrossRegions && d.placement() == other.placement()
 }
 
 // owns reports whether a collection was created for this definition.

@@ -9,6 +9,7 @@ import (
 	"github.com/selvedge-db/selvedge/compute/circuitrunner"
 	"github.com/selvedge-db/selvedge/compute/livequery"
 	"github.com/selvedge-db/selvedge/compute/materialized"
+	"github.com/selvedge-db/selvedge/compute/scopelog"
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/internal/backoff"
 )
@@ -48,34 +49,21 @@ func (v *view) runIncremental(ctx context.Context) error {
 
 // runCircuit runs the circuit until it fails.
 func (v *view) runCircuit(ctx context.Context, id fabric.TableID) error {
+	if v.spans() {
+		return v.runSpanningCircuit(ctx, id)
+	}
 	watch, err := v.openWatch()
 	if err != nil {
 		return err
 	}
 	defer watch.Close()
-	w, err := openWriter(v, id)
-	if err != nil {
-		return err
-	}
-	cfg := &v.views.cfg
-	env := circuitrunner.Env{AcquireCPU: cfg.Turn, Engine: cfg.Queries, FabricKey: cfg.Area}
-	runner, err := circuitrunner.New(env, v.plan.Circuit, w.table, w, w.checkpoint.Progress)
+	w, runner, err := v.openCircuit(id, nil)
 	if err != nil {
 		return err
 	}
 	v.status.update(func(s *State) { s.Fault, s.Complete = "", w.checkpoint.isComplete() })
-	for {
-		idle, err := runner.Step(ctx)
-		if err == nil && runner.IsExact() && w.checkpoint.Staging { // a rebuild has reached a consistent result
-			err = w.swap(ctx) // replaces the old rows with the rebuilt ones
-		}
-		if err == nil && runner.IsExact() {
-			if len(v.skipped) == 1 && v.skipped[unlistedLabel] != "" {
-				return circuitrunner.ErrRebuild // only a build finds out whether the unlisted ones are corrected too
-			}
-			v.fallback.count = 0
-			v.status.markCaughtUp(w.table.Core(), runner.Feed.LastOrder())
-		}
+	for !v.spans() { // a source may be created again with a placement
+		idle, err := v.step(ctx, w, runner)
 		if err == nil && idle {
 			err = v.waitForChanges(ctx, watch, runner.Feed)
 		}
@@ -83,6 +71,38 @@ func (v *view) runCircuit(ctx context.Context, id fabric.TableID) error {
 			return err
 		}
 	}
+	return circuitrunner.ErrRebuild
+}
+
+// openCircuit continues from the stored checkpoint.
+func (v *view) openCircuit(id fabric.TableID, inputs []scopelog.Input) (*writer, *circuitrunner.Runner, error) {
+	w, err := openWriter(v, id)
+	if err != nil {
+		return nil, nil, err
+	}
+	w.inputs = inputs
+	cfg := &v.views.cfg
+	env := circuitrunner.Env{AcquireCPU: cfg.Turn, Engine: cfg.Queries, FabricKey: cfg.Area, Inputs: inputs}
+	runner, err := circuitrunner.New(env, v.plan.Circuit, w.table, w, w.checkpoint.Progress)
+	return w, runner, err
+}
+
+// step applies the next changes, and tells the readers if the result is then consistent.
+func (v *view) step(ctx context.Context, w *writer, runner *circuitrunner.Runner) (idle bool, err error) {
+	if idle, err = runner.Step(ctx); err != nil || !runner.IsExact() {
+		return idle, err
+	}
+	if w.checkpoint.Staging { // a rebuild has reached a consistent result, which replaces the old rows
+		if err := w.swap(ctx); err != nil {
+			return false, err
+		}
+	}
+	if len(v.skipped) == 1 && v.skipped[unlistedLabel] != "" {
+		return false, circuitrunner.ErrRebuild // only a build finds out whether the unlisted ones are corrected too
+	}
+	v.fallback.count = 0
+	v.status.markCaughtUp(w.table.Core(), runner.Feed.LastOrder())
+	return idle, nil
 }
 
 // openWatch watches the sources. It must precede opening the feed, or a change between the two would not wake the view.

@@ -2,6 +2,7 @@ package matview
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"fmt"
 	"maps"
@@ -65,7 +66,9 @@ func (v *view) runRefreshes(ctx context.Context) error {
 		began, core, order := clock.Monotonic(), v.fabric.Core(), v.fabric.NewestOrder()
 		v.clearSkipped(unlistedLabel) // the refresh tries all rows again
 		read, err := v.refresh(ctx)
-		<-v.views.cfg.RefreshSlots
+		if <-v.views.cfg.RefreshSlots; v.spans() {
+			return nil
+		}
 		if err != nil && ctx.Err() == nil && fabric.CodeOf(err) != fabric.HistoryGone { // it will probably fail until the data change
 			v.recordFailure(err)
 			err = v.waitUntilDue(ctx, watch, max(failedCooldown, cooldownFactor*(clock.Monotonic()-began)), retryInterval)
@@ -150,6 +153,11 @@ func (v *view) refresh(ctx context.Context) (read map[string]bool, err error) {
 	if err != nil {
 		return nil, err
 	}
+	return read, v.replaceRows(ctx, result)
+}
+
+// replaceRows writes the differences between the stored rows and a result, which it changes.
+func (v *view) replaceRows(ctx context.Context, result map[string]value.Value) (err error) {
 	var writes []fabric.Write
 	growth := 0 // in bytes
 	snapshot := v.fabric.View()
@@ -167,7 +175,7 @@ func (v *view) refresh(ctx context.Context) (read map[string]bool, err error) {
 	})
 	_ = snapshot.Close() // it was only read
 	if err != nil {
-		return nil, err
+		return err
 	}
 	for _, key := range slices.Sorted(maps.Keys(result)) {
 		writes = append(writes, fabric.NewWrite(fabric.Upsert, v.name, key, result[key]))
@@ -175,7 +183,7 @@ func (v *view) refresh(ctx context.Context) (read map[string]bool, err error) {
 	}
 	if check := v.views.cfg.CheckGrowth; check != nil && growth > 0 {
 		if err := check(); err != nil {
-			return nil, err
+			return err
 		}
 	}
 	for part := range slices.Chunk(writes, maxCommitRows) { // usually there is one part
@@ -187,10 +195,10 @@ func (v *view) refresh(ctx context.Context) (read map[string]bool, err error) {
 			v.status.markIncomplete() // between these commits, the rows are a mix of two results
 		}
 		if err := v.commitRows(part, commit); err != nil {
-			return nil, err
+			return err
 		}
 	}
-	return read, nil
+	return nil
 }
 
 // runQuery runs the query, and returns its rows by key and the collections that it read.
@@ -200,13 +208,21 @@ func (v *view) runQuery(ctx context.Context) (map[string]value.Value, map[string
 	var mu sync.Mutex // a query reads on several goroutines
 	read := map[string]bool{}
 	c := &v.views.cfg
-	run, end, err := v.startQuery(ctx, query.Request{Text: v.definition.Query, Fabric: c.Area, Store: v.views.visibleStore, Options: query.Options{Stream: true},
+	grouped := ""
+	if v.isAwaitedInRounds() { // over plain collections, a circuit would assign the keys
+		grouped = materialized.GroupedQuery(v.definition.Query)
+	}
+	run, end, err := v.startQuery(ctx, query.Request{Text: cmp.Or(grouped, v.definition.Query), Region: v.fabric.Scope.Region,
+		Fabric: c.Area, Store: v.views.visibleStore, Options: query.Options{Stream: true},
 		Access: func(collection string, write bool) error {
 			if write {
 				return fmt.Errorf("a materialized query only reads, this one writes to %s", collection)
 			}
 			if v.isUnreadable(collection) {
 				return fmt.Errorf("a materialized query cannot read %s", collection)
+			}
+			if v.isElsewhere(collection) {
+				v.readElsewhere.Store(true)
 			}
 			mu.Lock()
 			defer mu.Unlock()
@@ -225,8 +241,13 @@ func (v *view) runQuery(ctx context.Context) (map[string]value.Value, map[string
 			return nil, nil, err
 		}
 		for _, row := range list {
-			key := materialized.RegionKey(v.fabric.Scope.Region, keys.Next(row))
-			row = materialized.Row(row)
+			var key string
+			if grouped != "" {
+				key, row = materialized.SplitGroup(row)
+			} else {
+				key = keys.Next(row)
+			}
+			key, row = materialized.RegionKey(v.fabric.Scope.Region, key), materialized.Row(row)
 			if bytes += len(key) + row.Memory(); len(out) == maxResultRows || bytes > maxResultBytes {
 				return nil, nil, fmt.Errorf("the result has more than %d rows or %d MiB, the limit for a query that needs full refreshes: add FILTER or LIMIT",
 					maxResultRows, maxResultBytes>>20)
@@ -243,7 +264,11 @@ func (v *view) runQuery(ctx context.Context) (map[string]value.Value, map[string
 func (v *view) startQuery(ctx context.Context, r query.Request) (run *query.Execution, end func(), err error) {
 	cpuSlot, release := v.views.cfg.Turn(ctx)
 	r.Turn = cpuSlot
-	if run, err = v.views.cfg.Queries.Start(ctx, r); err != nil {
+	start := v.views.cfg.Queries.Start
+	if v.spans() && v.fabric.Scope.Region == "" {
+		start = v.views.cfg.Scopes().Start
+	}
+	if run, err = start(ctx, r); err != nil {
 		release(0)
 		return nil, nil, err
 	}

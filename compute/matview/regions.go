@@ -16,33 +16,99 @@ import (
 // Europe. They live in a region, a child fabric at the permitted locations, and the collection's placement is the rule that assigns
 // rows to regions. A view of those orders must stay there too, so each region maintains it over its own rows. The main ("parent") fabric
 // has only the view's definition, and an empty collection whose placement routes reads to the regions.
+//
+// A view that combines the documents of different shards, or with AcrossRegions those of different regions, is global instead (spanning.go).
 
-// PlacementOf returns the placement of a query's rows, which is nil if it reads no placed collection.
-func PlacementOf(f *fabric.Fabric, text string) (*region.Placement, error) {
+// sourceField stands for the sharding field of a view whose rows lie in the shards of their documents, but not by their own keys.
+const sourceField = "_source"
+
+// Layout says where the rows of a view are.
+type Layout struct {
+	Placement    *region.Placement // nil if they are global
+	PerRegion    bool              // groups, limits and joins end at the border of each region
+	NeedsLayouts bool              // locations below feature.Layouts would compute other rows, or none
+}
+
+// LayoutOf returns the layout that a definition has with the collections of a parent fabric.
+func LayoutOf(f *fabric.Fabric, d *Definition) (Layout, error) {
 	if !f.Schema().HasPlaced() {
-		return nil, nil
+		return Layout{}, nil
 	}
-	plan, err := materialized.Analyse(text)
+	plan, err := materialized.Analyse(d.Query)
 	if err != nil {
-		return nil, err
+		return Layout{}, err
 	}
-	i := slices.IndexFunc(plan.Reads, func(name string) bool { return scope.Placement(f, name) != nil })
-	if i < 0 {
-		return nil, nil
-	}
-	source, first := plan.Reads[i], scope.Placement(f, plan.Reads[i])
-	if plan.ReadsAnyCollection || plan.Traverses {
-		return nil, fmt.Errorf("%s is stored in regions, where a materialized query names each collection in a FOR: leave out traversals and functions such as DOCUMENT", source)
-	}
+	var placed []*fabric.Collection
 	for _, name := range plan.Reads {
-		if p := scope.Placement(f, name); p == nil || !scope.Covers(p, first) || !scope.Covers(first, p) {
-			return nil, fmt.Errorf("%s is not stored in the same regions as %s: leave it out, and join it when you read the rows", name, source)
+		if coll, exists := f.Collection(name); exists && coll.Placement != nil {
+			placed = append(placed, coll)
 		}
 	}
-	if first.By != "" { // a field chooses the region of a source row; result keys begin with their region
-		return &region.Placement{By: region.KeyField}, nil
+	if len(placed) == 0 {
+		return Layout{NeedsLayouts: d.AcrossRegions}, nil
 	}
-	return &region.Placement{Here: scope.Regions(first)}, nil // rows stay in the region in which they are written
+	first, locality := placed[0].Placement, materialized.Combined
+	if len(placed) == 1 {
+		if locality = plan.LocalityOf(placed[0].Name); !placed[0].HoldsDocuments() {
+			locality = min(locality, materialized.PerDocument)
+		}
+	}
+	if !slices.ContainsFunc(placed, func(coll *fabric.Collection) bool { return coll.Placement.ShardBy == "" }) {
+		return Layout{Placement: shardsOfRows(first, locality), NeedsLayouts: true}, nil
+	}
+	if d.AcrossRegions && locality == materialized.Combined {
+		return Layout{NeedsLayouts: true}, nil
+	}
+	for _, coll := range placed {
+		if !scope.Covers(coll.Placement, first) || !scope.Covers(first, coll.Placement) {
+			return Layout{}, fmt.Errorf("%s is not stored in the same regions as %s, so without acrossRegions no region can join them", coll.Name, placed[0].Name)
+		}
+	}
+	layout := Layout{Placement: &region.Placement{Here: scope.Regions(first)}, PerRegion: locality == materialized.Combined,
+		NeedsLayouts: len(placed) < len(plan.Reads) || plan.ReadsAnyCollection || plan.Traverses}
+	if first.By != "" { // a field chooses the region of a source row; result keys begin with their region
+		layout.Placement = &region.Placement{By: region.KeyField}
+	}
+	return layout, nil
+}
+
+// shardsOfRows keeps rows in the shards of their documents if they have their keys, so that both forms of a key find them.
+func shardsOfRows(source *region.Placement, locality materialized.Locality) *region.Placement {
+	switch {
+	case locality == materialized.OneToOne && source.ShardBy == region.KeyField:
+		return &region.Placement{ShardBy: region.KeyField, Shards: source.Shards}
+	case locality >= materialized.DocumentKeys:
+		return &region.Placement{ShardBy: sourceField, Shards: source.Shards}
+	}
+	return nil
+}
+
+// correctedDefinitions is Definitions, but replaces the list of shards with which earlier versions computed a result in each shard.
+func correctedDefinitions(parent *fabric.Fabric) map[string]Definition {
+	all := Definitions(parent)
+	for name, d := range all {
+		if d.Placement == nil || d.Placement.Here == nil {
+			continue
+		}
+		if layout, err := LayoutOf(parent, &d); err == nil && layout.NeedsLayouts {
+			d.Placement = layout.Placement
+			all[name] = d
+		}
+	}
+	return all
+}
+
+// GlobalOver lists the global materialized queries of a parent fabric that name a collection with rows in a region.
+func GlobalOver(parent *fabric.Fabric, regionName string) (names []string) {
+	for name, d := range correctedDefinitions(parent) {
+		if plan, err := materialized.Analyse(d.Query); err == nil && d.Placement == nil && slices.ContainsFunc(plan.Reads, func(source string) bool {
+			p := scope.Placement(parent, source)
+			return p != nil && p.Includes(regionName)
+		}) {
+			names = append(names, name)
+		}
+	}
+	return names
 }
 
 func (d *Definition) placement() string {
@@ -58,7 +124,7 @@ func (v *Views) definitions() (map[string]Definition, error) {
 	if err != nil {
 		return nil, err
 	}
-	all := Definitions(parent)
+	all := correctedDefinitions(parent)
 	if regionName := v.cfg.Fabric.Scope.Region; regionName != "" {
 		maps.DeleteFunc(all, func(_ string, d Definition) bool { return d.Placement == nil || !d.Placement.Includes(regionName) })
 	}
@@ -98,7 +164,7 @@ func (v *Views) Unbuilt() (names []string) {
 	}
 	defined, err := v.definitions()
 	for name, d := range defined {
-		if w := v.find(name); w == nil || w.definition.Query != d.Query || !w.status.get().Complete {
+		if w := v.find(name); w == nil || !w.definition.hasSameRows(&d) || !w.status.get().Complete {
 			names = append(names, name)
 		}
 	}
@@ -122,7 +188,7 @@ func (v *view) runInParent(ctx context.Context) error {
 // checkSourcesInRegion fails until the definitions of the query's source collections have been copied from the parent to the region.
 func (v *view) checkSourcesInRegion() error {
 	for _, name := range v.plan.Reads {
-		if v.definition.Placement != nil && scope.Placement(v.fabric, name) == nil {
+		if v.definition.Placement != nil && scope.Placement(v.fabric, name) == nil && !v.isElsewhere(name) {
 			return fmt.Errorf("the region does not have the collection %s yet", name)
 		}
 	}

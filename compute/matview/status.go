@@ -31,6 +31,10 @@ type status struct {
 	rebuilding bool             // the rows were complete and are being rebuilt or changed in several commits; readers wait for the end
 	watch      *livequery.Watch // signals the changes that can affect the view; nil at first
 	changed    chan struct{}    // closed when state or order changes
+
+	// For a spanning view:
+	requested, finished uint64 // the newest round that a reader has asked for, and the newest that has ended
+	unreachable         bool   // the fault is that another scope does not answer
 }
 
 func newStatus(f *fabric.Fabric) *status {

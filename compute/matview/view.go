@@ -7,6 +7,7 @@ import (
 	"maps"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/selvedge-db/selvedge/compute"
@@ -39,6 +40,8 @@ type view struct {
 	status     *status
 	wake       chan struct{} // holds an element when an idle view has to read the log
 
+	readElsewhere atomic.Bool // a refresh has computed the name of a collection in another scope
+
 	// Only the goroutine of the view uses these.
 	skipped  map[string]string // the reason for each skipped document or row
 	fallback fallback
@@ -51,6 +54,12 @@ type view struct {
 func (v *Views) startView(name string, d Definition) *view {
 	w := &view{views: v, name: name, definition: d, fabric: v.cfg.Fabric, status: newStatus(v.cfg.Fabric), wake: make(chan struct{}, 1), indexes: d.Indexes}
 	w.ctx, w.stop = context.WithCancel(v.ctx)
+	var err error
+	if w.plan, err = materialized.Analyse(d.Query, circuitrunner.KeyedCollections(w.fabric)...); err != nil {
+		w.status.state.Fault = "the query cannot be materialized by this location: " + err.Error()
+		close(w.status.done)
+		return w
+	}
 	v.work.Go(func() {
 		defer close(w.status.done)
 		w.run()
@@ -59,14 +68,12 @@ func (v *Views) startView(name string, d Definition) *view {
 }
 
 func (v *view) run() {
-	var err error
-	if v.plan, err = materialized.Analyse(v.definition.Query); err != nil {
-		v.status.update(func(s *State) { s.Fault = "the query cannot be materialized by this location: " + err.Error() })
-		return
-	}
 	maintain := func(ctx context.Context) (err error) {
 		if v.definition.Placement != nil && v.fabric.Scope.Region == "" {
 			return v.runInParent(ctx) // creates only an empty collection that routes reads to the regions
+		}
+		if v.views.cfg.Scopes == nil && slices.ContainsFunc(v.plan.Reads, v.isElsewhere) { // the dry run of an apply
+			return v.runInParent(ctx)
 		}
 		err = v.checkSourcesInRegion()
 		// The view starts over when a state transfer has replaced the fabric's data, or when its mode has changed.
@@ -75,6 +82,8 @@ func (v *view) run() {
 			v.status.update(func(s *State) { s.Incremental, s.Because = incremental, reason })
 			if incremental {
 				err = v.runIncremental(ctx)
+			} else if v.spans() {
+				err = v.runSpanningRefreshes(ctx)
 			} else {
 				err = v.runRefreshes(ctx)
 			}
@@ -86,7 +95,10 @@ func (v *view) run() {
 
 // recordFailure records why the rows are not up to date.
 func (v *view) recordFailure(err error) {
-	v.status.update(func(s *State) { s.Fault = err.Error() })
+	v.status.update(func(s *State) { s.Fault, v.status.unreachable = err.Error(), isUnreachable(err) })
+	if v.definition.AcrossRegions && v.fabric.Scope.Region == "" { // the text may quote a region's values
+		err = errors.New("see upkeep.error in its description")
+	}
 	v.views.cfg.Log.Warn("a materialized query is not up to date", "fabric", v.fabric.Name(), "query", v.name, "error", err)
 }
 
@@ -102,15 +114,18 @@ func (v *view) mode() (incremental bool, reason string) {
 	if i := slices.IndexFunc(v.plan.Circuit.Collections, v.isUnreadable); i >= 0 {
 		return false, "it cannot read " + v.plan.Circuit.Collections[i]
 	}
+	if i := slices.IndexFunc(v.plan.Reads, v.isResident); i >= 0 {
+		return false, "the documents of " + v.plan.Reads[i] + " stay in their regions"
+	}
 	reason = circuitrunner.CheckSources(v.fabric, v.plan.Circuit)
 	return reason == "", reason
 }
 
 // isUnreadable reports whether materialized queries must not read a collection: it is hidden, holds the rows of a materialized
-// query (Derived), or has its rows in regions while this fabric is their parent.
+// query (Derived), or has its rows in regions that the definition has not asked to combine.
 func (v *view) isUnreadable(collection string) bool {
-	coll, exists := v.fabric.Collection(collection)
-	return v.views.cfg.Hidden(collection) || exists && (coll.Derived || coll.Placement != nil && v.fabric.Scope.Region == "")
+	coll, exists := circuitrunner.Collection(v.fabric, collection)
+	return v.views.cfg.Hidden(collection) || exists && coll.Derived || v.isResident(collection) && !v.definition.AcrossRegions
 }
 
 // maxSkipped is how many skipped documents and rows a view records.

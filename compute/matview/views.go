@@ -38,6 +38,7 @@ import (
 
 	"github.com/selvedge-db/selvedge/compute/livequery"
 	"github.com/selvedge-db/selvedge/compute/scope"
+	"github.com/selvedge-db/selvedge/compute/scopelog"
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/fabric/rowset"
 	"github.com/selvedge-db/selvedge/fabric/schema"
@@ -60,6 +61,7 @@ type Config struct {
 	Turn         func(ctx context.Context) (cpuSlot rows.Turn, end func(charged time.Duration))
 	CheckGrowth  func() error  // fails while the tenant stores so much that views must not grow; nil for no limit
 	RefreshSlots chan struct{} // limits the full refreshes of the location; nil allows MaxRefreshes for this fabric
+	Scopes       func() Scopes // nil if no other scope has rows
 	Clock        env.Clock
 	Log          *slog.Logger // nil for none
 }
@@ -69,6 +71,7 @@ type Views struct {
 	cfg            Config
 	visibleStore   rows.Store                        // without the hidden collections; created with the first definition
 	watches        livequery.Dispatchers             // wake views when their inputs change
+	followers      scopelog.Followers                // do the same for spanning views
 	schema         atomic.Pointer[schema.Schema]     // as of the last Notify
 	catalogue      atomic.Pointer[fabric.Collection] // holds the definitions; as of the last Notify
 	builtCatalogue atomic.Pointer[fabric.Collection] // the last catalogue whose queries had all finished their first build
@@ -193,7 +196,7 @@ func (v *Views) reconcile() (done bool) {
 	v.mu.Lock()
 	var ended []*view
 	for name, w := range v.running {
-		if d, ok := defined[name]; !ok || d.Query != w.definition.Query || d.placement() != w.definition.placement() {
+		if d, ok := defined[name]; !ok || !d.hasSameRows(&w.definition) {
 			w.stop()
 			ended = append(ended, w)
 			delete(v.running, name)
@@ -268,7 +271,7 @@ func (v *Views) State(name string) (State, bool) {
 // IsBehind reports whether Await would wait for a materialized query.
 func (v *Views) IsBehind(name string) bool {
 	w := v.find(name)
-	lagsBehindLog := w != nil && w.status.isBehind(v.cfg.Fabric.NewestOrder())
+	lagsBehindLog := w != nil && (w.isAwaitedInRounds() || w.status.isBehind(v.cfg.Fabric.NewestOrder()))
 	return lagsBehindLog || slices.Contains(v.Unbuilt(), name)
 }
 
@@ -279,7 +282,7 @@ func (v *Views) ListBehind() (names []string) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	for name, w := range v.running {
-		if w.status.isBehind(lastCommit) {
+		if w.isAwaitedInRounds() || w.status.isBehind(lastCommit) {
 			names = append(names, name)
 		}
 	}
@@ -288,7 +291,7 @@ func (v *Views) ListBehind() (names []string) {
 
 // Await returns when the rows of the named queries include all that was durable here at the time of the call. It does not wait
 // for a query that needs full refreshes or has failed. It waits for a first build only in a region, because the creation of a query
-// waits only for the build in the parent fabric.
+// waits only for the build in the parent fabric. For spanning views, see awaitRound.
 func (v *Views) Await(ctx context.Context, names []string) error {
 	// lastCommit is a local sequence number, valid only for this core. Installing a snapshot from another location replaces the core
 	// and restarts the numbers.
@@ -300,7 +303,11 @@ func (v *Views) Await(ctx context.Context, names []string) error {
 				return err
 			}
 		}
-		if w := v.find(name); w != nil {
+		if w := v.find(name); w != nil && w.isAwaitedInRounds() {
+			if err := w.awaitRound(ctx); err != nil {
+				return err
+			}
+		} else if w != nil {
 			if err := w.status.awaitOrder(ctx, core, lastCommit); err != nil {
 				return err
 			}
@@ -318,7 +325,7 @@ func (v *Views) AwaitBuilt(ctx context.Context, name string) error {
 		if !defined {
 			return err
 		}
-		if w != nil && w.definition.Query == d.Query {
+		if w != nil && w.definition.hasSameRows(&d) {
 			return w.status.awaitBuilt(ctx)
 		}
 		select {

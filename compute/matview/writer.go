@@ -12,6 +12,7 @@ import (
 	"github.com/selvedge-db/selvedge/compute/circuit"
 	"github.com/selvedge-db/selvedge/compute/circuitrunner"
 	"github.com/selvedge-db/selvedge/compute/materialized"
+	"github.com/selvedge-db/selvedge/compute/scopelog"
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/value"
 )
@@ -35,8 +36,9 @@ var errRowFailed = errors.New("a row cannot be computed incrementally")
 // checkpoint says what the cells and rows of a view include. It is committed with them.
 type checkpoint struct {
 	circuitrunner.Progress
-	Version int               `json:"version"` // circuit.Version
-	Staging bool              `json:"staging"` // the collection has old rows, and the new ones wait in cells
+	Version int               `json:"version"`           // circuit.Version
+	Variant string            `json:"variant,omitempty"` // of the plan
+	Staging bool              `json:"staging"`           // the collection has old rows, and the new ones wait in cells
 	Skipped map[string]string `json:"skipped"`
 }
 
@@ -48,6 +50,7 @@ type writer struct {
 	materialized.Rows
 	view         *view
 	table        *circuitrunner.Table
+	inputs       []scopelog.Input // of a spanning view
 	checkpoint   checkpoint
 	storedAt     uint64            // the newest commit group when the checkpoint was stored
 	pending      map[string][]byte // the rows of the next commit by key; nil removes one
@@ -69,8 +72,9 @@ func openWriter(v *view, id fabric.TableID) (*writer, error) {
 		if err != nil {
 			return nil, err
 		}
-		w.checkpoint = checkpoint{Version: circuit.Version, Staging: len(old) > 0}
-	} else if json.Unmarshal(cell, &w.checkpoint) != nil || w.checkpoint.Version != circuit.Version || w.checkpoint.Position == "" {
+		w.checkpoint = checkpoint{Version: circuit.Version, Variant: v.plan.Variant, Staging: len(old) > 0}
+	} else if json.Unmarshal(cell, &w.checkpoint) != nil || w.checkpoint.Version != circuit.Version ||
+		w.checkpoint.Variant != v.plan.Variant || w.checkpoint.Position == "" {
 		return nil, circuitrunner.ErrRebuild
 	}
 	v.skipped = w.checkpoint.Skipped
@@ -123,7 +127,7 @@ func (w *writer) Commit(ctx context.Context, p circuitrunner.Progress) error {
 		return nil
 	}
 	if w.checkpoint.Progress = p; !p.Exact {
-		percent := min(99, 100*float64(p.DocumentsScanned)/float64(max(1, circuitrunner.SourceSize(v.fabric, v.plan.Circuit))))
+		percent := min(99, 100*float64(p.DocumentsScanned)/float64(max(1, circuitrunner.SourceSize(ctx, v.fabric, v.plan.Circuit, w.inputs))))
 		v.status.markIncomplete()
 		v.status.update(func(s *State) { s.Progress = percent })
 	}

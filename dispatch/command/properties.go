@@ -37,6 +37,12 @@ func PropertiesOf(c *api.CollectionInfo) Properties {
 	if c.Upkeep != nil {
 		out = append(out, str("materialized", c.Materialized), member("upkeep", upkeepValue(c.Upkeep)))
 	}
+	if c.AcrossRegions {
+		out = append(out, member("acrossRegions", value.Bool(true)))
+	}
+	if c.PerRegion {
+		out = append(out, member("perRegion", value.Bool(true)))
+	}
 	return out
 }
 

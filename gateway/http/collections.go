@@ -114,6 +114,7 @@ func decodeCollection(body value.Value) (api.CollectionRequest, error) {
 		Stream: f.flag("stream", false) || f.flag("hasStream", false), Events: f.flag("events", false), KeyOptions: f.sub("keyOptions"), CRDT: f.sub("crdt"), TimeSeries: f.sub("timeseries")}
 	r.Schema, _ = body.Get("schema")
 	r.RestoreSchema = f.flag("restoreSchema", false)
+	r.AcrossRegions = f.flag("acrossRegions", false)
 	r.Consistency, r.Materialized, r.Placement = f.text("consistency"), f.text("materialized"), f.placement()
 	for _, m := range body.Members() { // what changes how documents are kept is not passed over for a capital letter
 		for _, name := range []string{"timeseries", "crdt", "schema", "strong", "invariants", "materialized"} {
@@ -169,6 +170,9 @@ func decodeProperties(body value.Value) (api.PropertiesChange, error) {
 		text := f.want("materialized")
 		p.Materialized = &text
 	}
+	if _, ok := body.Get("acrossRegions"); ok {
+		p.AcrossRegions = new(f.flag("acrossRegions", false))
+	}
 	if _, ok := f.find("type", value.KindNumber); ok {
 		kind := f.integer("type", 0, 0, 255)
 		p.Type = &kind
@@ -190,7 +194,7 @@ func (q *request) setCollectionProperties() error {
 	if err != nil {
 		return err
 	}
-	if p.Materialized != nil {
+	if p.Materialized != nil || p.AcrossRegions != nil {
 		if err := q.refuseViewProperties(body); err != nil {
 			return err
 		}

@@ -11,7 +11,8 @@ import (
 
 // collectionProperties are the JSON members that have an effect when a collection is created or changed.
 var collectionProperties = []string{"name", "type", "isLocal", "isSystem", "waitForSync", "allowAsync", "stream", "hasStream", "events", "keyOptions",
-	"crdt", "timeseries", "schema", "restoreSchema", "consistency", "materialized", "strong", "strongConsistency", "isSpot", "invariants", "baseInvariants", "placement"}
+	"crdt", "timeseries", "schema", "restoreSchema", "consistency", "materialized", "strong", "strongConsistency", "isSpot", "invariants", "baseInvariants", "placement",
+	"acrossRegions"}
 
 // misspeltProperties returns a warning for each member that was probably meant to have an effect. Drivers of other databases send members
 // of their own, so unknown members are accepted, with a warning only if they resemble a property.
@@ -46,7 +47,8 @@ func (q *request) refuseViewProperties(body value.Value) error {
 	properties := value.Object(command.PropertiesOf(&c)...)
 	for _, m := range body.Members() {
 		current, shown := properties.Get(m.Name)
-		if shown && !m.Value.IsNull() && m.Name != "materialized" && m.Name != "waitForSync" && slices.Contains(collectionProperties, m.Name) && !value.Equal(m.Value, current) {
+		mayChange := m.Name == "materialized" || m.Name == "acrossRegions" || m.Name == "waitForSync"
+		if shown && !m.Value.IsNull() && !mayChange && slices.Contains(collectionProperties, m.Name) && !value.Equal(m.Value, current) {
 			return api.Fail(api.BadParameter, "only the query of a materialized query can change: leave out %q", m.Name)
 		}
 	}

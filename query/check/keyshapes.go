@@ -40,9 +40,9 @@ func (l Listed) Collection(name string) (*rows.Collection, bool) {
 // Collections implements Catalog.
 func (l Listed) Collections() []*rows.Collection { return l }
 
-// HasBareKeys reports whether a collection's keys have two forms. A materialized query, which is local, makes its own keys.
+// HasBareKeys reports whether a collection's keys have two forms.
 func HasBareKeys(c *rows.Collection) bool {
-	return c.Placement != nil && c.Placement.ShardBy != "" && c.Series == nil && !c.Stream && !c.Local
+	return c.Placement != nil && c.Placement.ShardBy != "" && c.Series == nil && !c.Stream
 }
 
 // Shardings returns an object with the fn.Sharding of each collection that has bare keys.

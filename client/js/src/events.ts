@@ -1,5 +1,5 @@
 import { type Call, type Core, encode, type Query } from './core.js'
-import { SelvedgeError, transient } from './errors.js'
+import { outsideRegion, SelvedgeError, transient } from './errors.js'
 import type { Connected } from './follower.js'
 import { backoff, pause } from './locations.js'
 
@@ -78,6 +78,8 @@ export async function* follow(core: Core, call: () => Call, signal: AbortSignal,
 async function* reconnect(core: Core, call: () => Call, signal: AbortSignal, state: ConnectionState, source?: Source): AsyncGenerator<Event, void, undefined> {
   let socket = true
   let renewed = false
+  let region: string | undefined // that a location has named in a 421
+  let detoured = false
   let limited = 0 // consecutive refusals by a limit of the end user, which a closing connection or a burst of calls can cause
   for (let failures = 0, moves = 0; !signal.aborted; failures++) {
     const connection = new Connection()
@@ -90,16 +92,24 @@ async function* reconnect(core: Core, call: () => Call, signal: AbortSignal, sta
     let member = core
     try {
       socket &&= core.settings.webSocket && JSON.stringify(asked.body ?? '').length < maxQueryLength
-      member = await core.route(asked)
+      member = await core.route(asked, region)
       for await (const event of (source ?? (socket ? overSocket : overFetch))(member, asked, connection)) {
         got = true
         state.report(true)
         moves = limited = 0
+        detoured = false
         yield event
       }
     } catch (error) {
       if (signal.aborted) return
       if (!(error instanceof SelvedgeError)) throw error
+      if (outsideRegion(error) && error.region && !detoured && !core.settings.bound) {
+        await core.loadRegions(signal).catch(() => undefined) // the next refusal is final
+        region = error.region
+        detoured = socket = true
+        continue
+      }
+      detoured = false
       if (got && Date.now() - began > steady) renewed = false
       renew = error.status === 401 && !renewed && core.authorization.expired(asked.as)
       if (error.code === 'caller-limit' && limited++ < core.settings.retries) after = error.after

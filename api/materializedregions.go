@@ -1,0 +1,158 @@
+package api
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"strings"
+
+	"github.com/selvedge-db/selvedge/api/regional"
+	"github.com/selvedge-db/selvedge/api/regionquery"
+	"github.com/selvedge-db/selvedge/compute/live"
+	"github.com/selvedge-db/selvedge/compute/materialized"
+	"github.com/selvedge-db/selvedge/compute/matview"
+	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/internal/feature"
+	"github.com/selvedge-db/selvedge/query"
+	"github.com/selvedge-db/selvedge/region"
+	"github.com/selvedge-db/selvedge/value"
+)
+
+// A materialized query that combines the rows of several shards or regions is a global collection, which every location computes.
+
+// ViewScopes lets the materialized queries of a fabric or region read its other scopes.
+func ViewScopes(s *Service, tenant, name string, f *fabric.Fabric) matview.Scopes {
+	// Members give a function without roles all rights. The definition has checked those of its author.
+	return scopeLogs{s, &Call{Tenant: tenant, FabricName: name, Fabric: f, InFunction: true, level: level{explicit: true}, consistency: "eventual"}}
+}
+
+// Start implements matview.Scopes.
+func (l scopeLogs) Start(ctx context.Context, r query.Request) (*query.Execution, error) {
+	call, request := *l.call, &QueryRequest{Text: r.Text, Options: r.Options}
+	asked := l.service.asked(&call, request, r.Access)
+	asked.Turn = r.Turn
+	return regionQueries{l.service, &call}.startHere(ctx, request, asked)
+}
+
+// placeView sets the placement of a new definition, and refuses one that a policy or an older location would not allow.
+func placeView(ctx context.Context, s *Service, c *Call, d *matview.Definition) error {
+	layout, err := matview.LayoutOf(c.Fabric, d)
+	if err != nil {
+		return Fail(BadParameter, "materialized: %v", err)
+	}
+	if d.Placement = layout.Placement; layout.NeedsLayouts {
+		if err := c.Fabric.Require(ctx, feature.Layouts); err != nil {
+			return AsError(err)
+		}
+	}
+	if d.Placement != nil || !layout.NeedsLayouts {
+		return nil
+	}
+	return checkViewPolicies(ctx, s, c, cmp.Or(materialized.GroupedQuery(d.Query), d.Query))
+}
+
+// checkViewPolicies refuses a query that some location of the fabric may not run.
+func checkViewPolicies(ctx context.Context, s *Service, c *Call, text string) error {
+	q := regionQueries{s, c}
+	coordinator, err := q.coordinator(0)
+	if err != nil {
+		return AsError(err)
+	}
+	mesh, err := s.planet.MeshState(c.Tenant, c.FabricName)
+	if err != nil {
+		return AsError(err)
+	}
+	locations := slices.Clone(mesh.Joining)
+	for _, l := range mesh.Locations {
+		locations = append(locations, l.Name)
+	}
+	coordinator.Regions = slices.Clone(coordinator.Regions)
+	for i, info := range coordinator.Regions {
+		coordinator.Regions[i].Member = !slices.ContainsFunc(locations, func(name string) bool { return !slices.Contains(info.Locations, name) })
+	}
+	request := s.asked(c, &QueryRequest{Text: text}, nil)
+	route, err := coordinator.Route(ctx, &request, true)
+	named, _ := live.CollectionsOf(text, value.Null())
+	for _, info := range coordinator.Regions {
+		placed := scopeLogs{s, c}.placedIn(info.Name, named)
+		if err == nil && route != nil && !info.Member && info.Outside != region.Forward && routeAsks(route, info.Name, placed) {
+			err = checkOutsiderParts(ctx, route, info, request)
+		}
+	}
+	if err != nil && AsError(err).Code == OutsideRegion {
+		return Fail(BadParameter, "materialized: with acrossRegions every location stores the rows, which a policy forbids (%s)", AsError(err).Message).
+			WithHelp("Leave out `acrossRegions`, so that each region keeps rows of its own.")
+	}
+	return orNil(err)
+}
+
+// checkOutsiderParts makes the checks of a member that gets its parts of a query from an outsider.
+func checkOutsiderParts(ctx context.Context, route *regionquery.Route, info regional.Info, request query.Request) error {
+	member := regionquery.Member{Request: &regionquery.Request{}, Region: info.Region, Outsider: true}
+	if route.Plan == nil {
+		return member.Admit()
+	}
+	for _, part := range route.Plan.Parts {
+		for _, to := range part.Requests {
+			if to.Region != info.Name {
+				continue
+			}
+			member.Aggregates, request.Text, request.Bind, request.Part = part.Aggregates, to.Text, to.Bind, nil
+			if err := cmp.Or(member.Admit(), member.Prepare(ctx, &request)); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+// awaitViewSources waits for the caller's session in the regions that global views read, and reports whether it has used any of them.
+func awaitViewSources(ctx context.Context, s *Service, c *Call, views *matview.Views, names []string) (bool, error) {
+	var sources []string
+	for _, name := range names {
+		sources = append(sources, views.SpanningSources(name)...)
+	}
+	if sources == nil || c.Fabric.Scope.Region != "" { // a request in a region has waited for the parent
+		return sources != nil && c.token != "", nil
+	}
+	regions, err := scopeLogs{s, c}.regionsOf(sources)
+	if err != nil {
+		return false, AsError(err)
+	}
+	return scopeLogs{s, c}.awaitSession(ctx, regions)
+}
+
+// awaitSpanningViews prepares a streamed query, which may be unable to restart. A view over other scopes is never known to be current,
+// so the query waits in advance for those that it mentions.
+func (q *queryReads) awaitSpanningViews(ctx context.Context, text string, bind value.Value) error {
+	var mentioned []string
+	views, text := viewsOf(q.service, q.call), string(value.AppendJSON([]byte(text), bind))
+	q.staleViews = slices.DeleteFunc(q.staleViews, func(name string) bool {
+		spans := views != nil && views.SpanningSources(name) != nil
+		if spans && strings.Contains(text, name) {
+			mentioned = append(mentioned, name)
+		}
+		return spans
+	})
+	return awaitViews(ctx, q.service, q.call, mentioned)
+}
+
+// awaitGlobalViewsMethod is the RPC from a region to the machine of its parent, at one location. The body is the region's name.
+const awaitGlobalViewsMethod = "await-global-views"
+
+// AwaitGlobalViews returns when the global materialized queries of this location have applied all that a region has here.
+func AwaitGlobalViews(ctx context.Context, s *Service, of regional.Ref) error {
+	_, err := s.Regions.CallAt(ctx, s.Scopes.location, regional.Ref{Tenant: of.Tenant, Fabric: of.Fabric}, awaitGlobalViewsMethod, []byte(of.Region))
+	return err
+}
+
+func serveAwaitGlobalViews(ctx context.Context, s *Service, in regional.Inbound) ([]byte, error) {
+	views := viewsOf(s, &Call{Tenant: in.Tenant, FabricName: in.Ref.Fabric})
+	if views == nil {
+		return nil, Fail(ReadOnly, "the materialized queries of the fabric have not started yet")
+	}
+	if err := views.AwaitGlobal(ctx, string(in.Body)); err != nil {
+		return nil, Wrap(DeadlineExceeded, err)
+	}
+	return nil, nil
+}

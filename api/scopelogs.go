@@ -1,0 +1,140 @@
+package api
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"sync"
+
+	"github.com/selvedge-db/selvedge/api/regional"
+	"github.com/selvedge-db/selvedge/api/session"
+	"github.com/selvedge-db/selvedge/compute/scope"
+	"github.com/selvedge-db/selvedge/compute/scopelog"
+	"github.com/selvedge-db/selvedge/fabric"
+)
+
+// awaitSessionMethod is the RPC that returns when a member has what a session has seen of its region. Its body is from EncodeCaller.
+const awaitSessionMethod = "await-session"
+
+// scopeLogs finds the change logs that a live or materialized query follows besides that of its own scope.
+type scopeLogs struct {
+	service *Service
+	call    *Call
+}
+
+func handleScopeLogs(s *Service) {
+	s.Regions.Handle(scopelog.Method, func(ctx context.Context, in regional.Inbound) ([]byte, error) {
+		info, err := s.Scopes.Find(&Call{Tenant: in.Tenant, FabricName: in.Ref.Fabric}, in.Region)
+		if err != nil {
+			return nil, err
+		}
+		return scopelog.Serve(ctx, in.Fabric, info.Region, in.Outsider, in.Body)
+	})
+	s.Regions.Handle(awaitSessionMethod, func(ctx context.Context, in regional.Inbound) ([]byte, error) {
+		_, err := s.Scopes.Resume(ctx, in, in.Body)
+		return nil, err
+	})
+	s.Regions.Handle(awaitGlobalViewsMethod, func(ctx context.Context, in regional.Inbound) ([]byte, error) {
+		return serveAwaitGlobalViews(ctx, s, in)
+	})
+}
+
+// regionsOf returns the regions that may have rows of some collections, and whose changes this location may learn. Nil means all collections.
+func (l scopeLogs) regionsOf(collections []string) ([]regional.Info, error) {
+	regions, err := l.service.Scopes.list(l.call.Tenant, l.call.FabricName)
+	return slices.DeleteFunc(slices.Clone(regions), func(info regional.Info) bool {
+		return !info.Member && !scopelog.TellsOutsiders(info.Region) || collections != nil && l.placedIn(info.Name, collections) == nil
+	}), err
+}
+
+func (l scopeLogs) placedIn(regionName string, collections []string) (placed []string) {
+	for _, name := range collections {
+		if p := scope.Placement(l.call.Fabric, name); p != nil && p.Includes(regionName) {
+			placed = append(placed, name)
+		}
+	}
+	return placed
+}
+
+// inRegions returns the inputs for a result of regionsOf.
+func (l scopeLogs) inRegions(regions []regional.Info, collections []string) (inputs []scopelog.Input) {
+	directory := l.service.Regions
+	for _, info := range regions {
+		ref := l.service.Scopes.ref(l.call, info.Name)
+		in := scopelog.Input{ID: ref.Tenant + "/" + ref.FabricName(), Collections: l.placedIn(info.Name, collections)}
+		in.Call = func(ctx context.Context, body []byte) ([]byte, error) {
+			return directory.Call(ctx, ref, scopelog.Method, body)
+		}
+		if info.Member {
+			in.Open = func(ctx context.Context) (*fabric.Fabric, error) { return directory.Open(ctx, ref) }
+		}
+		inputs = append(inputs, in)
+	}
+	return inputs
+}
+
+// inParent returns the input from which a region reads global collections, if there are any among collections.
+func (l scopeLogs) inParent(f *fabric.Fabric, collections []string) []scopelog.Input {
+	global := slices.DeleteFunc(slices.Clone(collections), func(name string) bool {
+		isGlobal, _ := scope.IsInParent(f, name) // the query reports the error
+		return !isGlobal
+	})
+	if collections != nil && len(global) == 0 {
+		return nil
+	}
+	planet, tenant, name := l.service.planet, l.call.Tenant, parentName(l.call.FabricName)
+	return []scopelog.Input{{ID: tenant + "/" + name, Collections: global, Open: func(context.Context) (*fabric.Fabric, error) {
+		parent, err := planet.Fabric(tenant, name) // by name, because other regions share the input
+		if err == nil && !parent.Here() {
+			return nil, StillCopying(name, "a query in one of its regions reads global collections")
+		}
+		return parent, err
+	}}}
+}
+
+// Inputs implements matview.Scopes.
+func (l scopeLogs) Inputs(collections []string) ([]scopelog.Input, error) {
+	if l.call.Fabric.Scope.Region != "" {
+		return l.inParent(l.call.Fabric, collections), nil
+	}
+	regions, err := l.regionsOf(collections)
+	return l.inRegions(regions, collections), err
+}
+
+// awaitSession returns when the logs of some regions have all that the caller's session and consistency level require. It reports
+// whether they require anything.
+func (l scopeLogs) awaitSession(ctx context.Context, regions []regional.Info) (required bool, err error) {
+	s, c := l.service, l.call
+	if !c.level.bounded && (c.token == "" || !c.level.session) {
+		return false, nil
+	}
+	var lagging []regional.Ref
+	for _, info := range regions {
+		ref := s.Scopes.ref(c, info.Name)
+		seen, others, _ := session.Parse(c.token, c.Tenant, ref.FabricName()) // the request has parsed it before
+		if len(seen) == 0 && others.Floor() == 0 && !c.level.bounded {
+			continue
+		}
+		if required = true; info.Member && !c.level.bounded {
+			if f, err := s.Regions.Open(ctx, ref); err == nil && f.Seen().Dominates(seen) && others.Floor() <= f.Watermark() {
+				continue
+			}
+		}
+		lagging = append(lagging, ref)
+	}
+	if len(lagging) == 0 {
+		return required, nil
+	}
+	caller, errs := s.Scopes.EncodeCaller(c), make([]error, len(lagging))
+	var calls sync.WaitGroup
+	for i, ref := range lagging {
+		calls.Go(func() { _, errs[i] = s.Regions.Call(ctx, ref, awaitSessionMethod, caller) })
+	}
+	c.work.Wait(ctx, calls.Wait)
+	if err := cmp.Or(cmp.Or(errs...), s.Routes.Sync(ctx)); err != nil { // this machine may have only a read replica
+		e := *AsError(err)
+		e.InDoubt = false // nothing was written
+		return true, &e
+	}
+	return true, nil
+}
