@@ -250,7 +250,7 @@ func (s *Service) CreateCollection(ctx context.Context, c *Call, r CollectionReq
 	if err := r.addPromises(ctx, c, &spec); err != nil {
 		return CollectionInfo{}, err
 	}
-	if _, err := c.Fabric.CreateCollection(ctx, spec, declared); err != nil {
+	if err := commitCreation(ctx, s, c, spec, declared); err != nil {
 		return CollectionInfo{}, AsError(err)
 	}
 	s.Declarations.awaitActive(ctx, c, r.Name)

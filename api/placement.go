@@ -2,13 +2,17 @@ package api
 
 import (
 	"context"
+	"errors"
 	"slices"
 
 	"github.com/selvedge-db/selvedge/api/regional"
 	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/fabric/reserved"
 	"github.com/selvedge-db/selvedge/fabric/schema"
 	"github.com/selvedge-db/selvedge/internal/feature"
 	"github.com/selvedge-db/selvedge/region"
+	"github.com/selvedge-db/selvedge/replication"
+	"github.com/selvedge-db/selvedge/value"
 )
 
 // place makes a new collection or stream partitioned, unless p is nil. p assigns each row to a region: a partition stored at chosen locations.
@@ -42,4 +46,54 @@ func place(ctx context.Context, spec *fabric.CollectionSpec, p *region.Placement
 		return Fail(RegionNotFound, "fabric %s has no regions; create one before a placed collection", quote(c.FabricName))
 	}
 	return nil
+}
+
+// commitCreation creates a collection or stream. A placed one first reserves its name at all locations; see fabric.NameReservation.
+func commitCreation(ctx context.Context, s *Service, c *Call, spec fabric.CollectionSpec, declared map[string]value.Value) error {
+	f := c.Fabric
+	if !fabric.NeedsReservation(&spec) || !reservesNames(s, f) {
+		_, err := f.CreateCollection(ctx, spec, declared)
+		return err
+	}
+	if err := reserved.Ensure(ctx, f, fabric.ReservationsCollection); err != nil {
+		return err
+	}
+	r := fabric.NewNameReservation(f.Schema(), &spec, s.rand.Uint64())
+	err := f.SchemaUpdate(ctx, r.Reserve)
+	if err == nil {
+		err = awaitReservation(ctx, s, c, spec.Name)
+	}
+	if err == nil {
+		_, err = f.CreateCollectionBy(ctx, spec, r.Redeem(fabric.CreateCollection(spec, declared)))
+	}
+	if err != nil {
+		_ = f.SchemaUpdate(context.WithoutCancel(ctx), r.Release) // otherwise a repeat of the request removes it
+	}
+	return err
+}
+
+// reservesNames is false if an older location would ignore a reservation, or if there has never been a location to race with.
+func reservesNames(s *Service, f *fabric.Fabric) bool {
+	_, hasReserved := f.Collection(fabric.ReservationsCollection)
+	return hasReserved || len(s.planet.AllLocations()) > 1 && !feature.Lacks(f.FeatureLevel(), feature.Layouts)
+}
+
+// awaitReservation waits until all locations have the reservation, and the members of new regions are ready for the collection's rows.
+func awaitReservation(ctx context.Context, s *Service, c *Call, name string) error {
+	reachable, stop := c.Fabric.Promises().WithHomesReachable(ctx, nil) // nil watches all locations
+	defer stop()
+	err := awaitLocations(reachable, s, c, replication.Want{Held: c.Fabric.Seen(), Copies: replication.Everywhere})
+	if unmet, ok := errors.AsType[*replication.Unmet](err); ok {
+		return Fail(RegionUnreachable, "%s was not created: a placement needs every location of the fabric, and the request waited for %s", quote(name), locationNames(unmet)).
+			WithHelp("Repeat the request when that location is back, or evict it.")
+	}
+	directory, ok := s.Regions.(NewRegions)
+	if err != nil || !ok {
+		return err
+	}
+	regions, err := Regions{s, c}.List()
+	for i := range regions {
+		directory.AwaitJoins(ctx, s.Scopes.ref(c, regions[i].Name))
+	}
+	return err
 }

@@ -85,7 +85,9 @@ func (r Regions) Create(ctx context.Context, name string, settings regional.Chan
 	if err != nil {
 		return err
 	}
-	return orNil(admin.Create(ctx, r.ref(name), settings))
+	err = admin.Create(ctx, r.ref(name), settings)
+	r.Call.others = r.Service.Scopes.withCreation(r.Call, r.Call.others, name)
+	return orNil(err)
 }
 
 // check validates settings, and checks that the limits leave room for new regions; added is their number.

@@ -194,6 +194,9 @@ func (s *Scopes) awaitParent(ctx context.Context, parent *Call, e *Envelope) err
 		return err
 	}
 	own, others, err := session.Parse(e.Session, parent.Tenant, parent.FabricName)
+	if err == nil {
+		err = s.awaitCreations(ctx, parent, others)
+	}
 	if err != nil {
 		return err
 	}

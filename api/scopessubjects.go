@@ -43,6 +43,7 @@ func (s scopeRouter) runHandler(verb Verb) error {
 			r.Call.work.Wait(r.context(), func() { again = s.sleepBeforeRetry(r.context()) }) // frees the request's CPU slot meanwhile
 		}
 		if !again {
+			r.Call.sawSubject(err)
 			return err
 		}
 		if err := r.Recheck(); err != nil {

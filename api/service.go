@@ -1,6 +1,7 @@
 package api
 
 import (
+	"cmp"
 	"context"
 	"log/slog"
 	"net/netip"
@@ -522,7 +523,7 @@ func (s *Service) recall(ctx context.Context, c *Call, e *Envelope, wait bool) e
 		return Fail(ReadOnly, "only the machine that runs the fabric can wait for the session")
 	}
 	if c.others = others; wait {
-		if err := awaitFloor(ctx, s, c); err != nil {
+		if err := cmp.Or(awaitFloor(ctx, s, c), s.Scopes.awaitCreations(ctx, c, others)); err != nil {
 			return err
 		}
 	}

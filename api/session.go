@@ -28,6 +28,9 @@ func (s *Service) AppendSession(dst []byte, c *Call) []byte {
 		global := session.Reply{Tenant: c.Tenant, Name: parentName(c.FabricName), Fabric: c.parent, Seen: c.parent.Seen()}
 		reply.Others = c.others.With(string(session.Append(nil, global, readsPacked)), c.Tenant, c.FabricName)
 	}
+	if name := c.Fabric.Scope.Region; name != "" {
+		reply.Others = s.Scopes.withCreation(c, reply.Others, name)
+	}
 	return session.Append(dst, reply, readsPacked)
 }
 

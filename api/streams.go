@@ -185,7 +185,7 @@ func (s Streams) Create(ctx context.Context, c *Call, r StreamInfo) (StreamInfo,
 	if err := place(ctx, &spec, r.Placement, s.service, c); err != nil { // adds the rule that assigns messages to regions
 		return r, err
 	}
-	if _, err := c.Fabric.CreateCollection(ctx, spec, nil); err != nil || implied {
+	if err := commitCreation(ctx, s.service, c, spec, nil); err != nil || implied {
 		return r, orNil(err)
 	}
 	return s.Get(ctx, c, r.Name)

@@ -4,6 +4,8 @@ import (
 	"context"
 
 	"github.com/selvedge-db/selvedge/access/policy"
+	"github.com/selvedge-db/selvedge/api/session"
+	"github.com/selvedge-db/selvedge/clock"
 	"github.com/selvedge-db/selvedge/fabric/reserved"
 	"github.com/selvedge-db/selvedge/region"
 	"github.com/selvedge-db/selvedge/value"
@@ -45,7 +47,11 @@ func (s Subjects) Erase(ctx context.Context, subject string, now bool) (value.Va
 	if err != nil {
 		return value.Null(), err
 	}
-	return s.call(ctx, "subject.erase", value.Object().With("subject", value.String(subject)).With("now", value.Bool(now)))
+	receipt, err := s.call(ctx, "subject.erase", value.Object().With("subject", value.String(subject)).With("now", value.Bool(now)))
+	if err != nil {
+		return receipt, err
+	}
+	return s.extendSession(receipt), nil
 }
 
 // Erasures returns the region's records of subjects that were erased or moved away.
@@ -94,4 +100,35 @@ func (s Subjects) call(ctx context.Context, method string, request value.Value) 
 		return value.Null(), AsError(err)
 	}
 	return value.Parse(reply, value.DefaultLimits)
+}
+
+// sawSubject extends the session if err tells the caller of an erasure or a move, so that no other member shows it the old rows.
+func (c *Call) sawSubject(err error) {
+	if err != nil && c.Fabric != nil && (AsError(err).Code == SubjectErased || AsError(err).Code == SubjectMoved) {
+		c.saw(c.Fabric.Core().VisibleVector())
+	}
+}
+
+// sawSubjects is sawSubject for the items of a bulk write.
+func (c *Call) sawSubjects(items []Item) {
+	for i := range items {
+		if items[i].Err != nil {
+			c.sawSubject(items[i].Err)
+		}
+	}
+}
+
+// extendSession moves the version vectors of a receipt into the session. A subject that has moved is erased in another region.
+func (s Subjects) extendSession(receipt value.Value) value.Value {
+	c := s.Regions.Call
+	seen, _ := receipt.Get("seen")
+	for _, m := range seen.Members() {
+		vector, _ := clock.ParseVector(m.Value.Str()) // a member has written it
+		if name := s.Regions.ref(m.Name).FabricName(); name == c.FabricName {
+			c.saw(vector)
+		} else {
+			s.Regions.Service.Scopes.MergeSession(c, session.Token(c.Tenant, name, vector), "")
+		}
+	}
+	return receipt.Without("seen")
 }

@@ -81,6 +81,11 @@ func (f *Fabric) SchemaUpdate(ctx context.Context, change SchemaChange) error {
 
 // CreateCollection creates a collection with CRDT declarations by path.
 func (f *Fabric) CreateCollection(ctx context.Context, spec CollectionSpec, declarations map[string]value.Value) (*Collection, error) {
+	return f.CreateCollectionBy(ctx, spec, CreateCollection(spec, declarations))
+}
+
+// CreateCollectionBy is like CreateCollection, but commits the given change, which must create the collection.
+func (f *Fabric) CreateCollectionBy(ctx context.Context, spec CollectionSpec, create SchemaChange) (*Collection, error) {
 	if spec.Stream != nil && !spec.Local {
 		level := uint32(feature.Streams)
 		if spec.Stream.Compact != 0 {
@@ -95,7 +100,7 @@ func (f *Fabric) CreateCollection(ctx context.Context, spec CollectionSpec, decl
 			return nil, err
 		}
 	}
-	if err := f.SchemaUpdate(ctx, CreateCollection(spec, declarations)); err != nil {
+	if err := f.SchemaUpdate(ctx, create); err != nil {
 		return nil, err
 	}
 	learnStrippable(f) // the first messages are to be strippable, too

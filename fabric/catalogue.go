@@ -137,6 +137,9 @@ func CreateCollection(spec CollectionSpec, declarations map[string]value.Value) 
 		if _, ok := s.Collection(spec.Name); ok {
 			return nil, failure(CollectionExists, "collection %q exists already", spec.Name).in(spec.Name, "")
 		}
+		if err := checkNotReserved(s, spec.Name); err != nil && !spec.Local && !NeedsReservation(&spec) {
+			return nil, err
+		}
 		if spec.Model == "" {
 			spec.Model = "DOC"
 		}

@@ -23,6 +23,7 @@ type Report struct {
 	Arrivals        []Arrival        // counts of the log entries from each location
 	Filled          map[uint32]int64 // documents that each index build has processed, by index number
 	AwaitsWatermark bool             // expired messages cannot be deleted until Watermark advances, so the fabric is not idle
+	Confirmed       bool             // it may act as the home of strong documents; see restart.go
 	Refusal         string           // why writes are refused; empty if they are not
 	// Other locations should apply a commit only after the changes that it saw in the system fabric, which holds users and roles. A log
 	// entry there, a mark, records this dependency. Unmarked says why marks cannot be written; it is empty if they can.
@@ -42,6 +43,7 @@ func ReportOf(f *Fabric) (r Report) {
 			r.Filled[number] = at.documents
 		}
 	})
+	r.Confirmed = !f.Core().promises.owners.unconfirmed.Load() && f.pipeline.checkNotRejected() == nil
 	r.Counters.Unmarked, r.Arrivals = f.marks.missed.Load(), f.Arrivals()
 	if err := f.pipeline.gate.admits(); err != nil { // the gate holds the reasons for which writes are refused
 		r.Refusal = err.Error()

@@ -37,6 +37,8 @@ type Config struct {
 	// before, it names those that it waits for. nil: nobody else writes.
 	Fresh      func(ctx context.Context) (behind []string, err error)
 	QueueLimit int // transactions waiting to be sequenced; beyond it callers wait, and Admission.Check fails
+	// Confirmed says that the fabric comes from another machine of a running location, which had no doubt of its membership.
+	Confirmed bool
 	// CheckGrowth fails while the tenant stores so much that state tables must not grow. It is nil for no limit.
 	CheckGrowth func() error
 	// OnDurable is called, on a goroutine of the fabric, when something became durable.
@@ -90,7 +92,7 @@ func Open(cfg Config) (*Fabric, error) {
 	f.Admission = f.pipeline.admission
 	go f.pipeline.sequence()
 	go f.pipeline.persist()
-	if cfg.Fresh != nil && core.promises.mayBeEvicted() {
+	if cfg.Fresh != nil && !cfg.Confirmed && core.promises.mayBeEvicted() {
 		core.promises.owners.unconfirmed.Store(true)
 		f.upkeep.Go(func() { confirmMembership(ctx, f, core) })
 	}

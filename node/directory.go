@@ -287,7 +287,7 @@ func (h *hosted) found(l listing.Listing, stable clock.Vector) bool {
 			return true
 		}
 	}
-	if !reg.Joining && stable.Covers(h.founding.since) {
+	if !reg.Joining && (l.HasSoleFounder() || stable.Covers(h.founding.since)) {
 		reg.Founding = false
 		if err := n.registry.set(reg); err != nil {
 			n.storeFailed(err)

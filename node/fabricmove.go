@@ -110,6 +110,7 @@ func (d *delegator) suspend(h *hosted, force bool) error {
 	// While this location first copied the fabric, it forwarded requests to other locations. Drop what is left of that forwarder.
 	n.copied.Delete(fabricName{f.Tenant, f.Name})
 	h.Demote() // stops the background services
+	n.memories.forFabric(h.reg.ID).confirmed.Store(fabric.ReportOf(h.fabric).Confirmed)
 	return d.restartOnError(h.fabric.Close())
 }
 
@@ -154,6 +155,7 @@ func (d *delegator) delegate(closed *hosted, to *followerLink) error {
 		Registration: reg,
 		Token:        remote.grant.Token(),
 		Generation:   n.memories.forFabric(reg.ID).reserveGeneration(),
+		Confirmed:    n.memories.isConfirmed(reg.ID),
 		WallMs:       n.guard.trusted.WallMs(),
 		Carryover:    n.web.service.TakeCarryover(h.reg.route()),
 	}

@@ -66,6 +66,7 @@ type adoptRequest struct {
 	Registration registration
 	Token        replicated.Token // the fencing token for the follower's writes
 	Generation   uint32           // numbers the restarts of the fabric's replication; see streamMemory.reserveGeneration
+	Confirmed    bool             // see fabric.Config
 	WallMs       int64            // the owner's clock; the follower refuses if its own differs too much
 	Carryover    *api.Carryover   // the in-memory state that moves with the fabric
 }

@@ -201,6 +201,7 @@ func (f *followerFabrics) adopt(ctx context.Context, r adoptRequest) (any, error
 		// Continue where the leader stopped: take over the counter that tells restarts of replication apart, and the state that is
 		// only in memory, such as the outcomes of recent transactions.
 		n.memories.forFabric(reg.ID).generation.Store(r.Generation)
+		n.memories.forFabric(reg.ID).confirmed.Store(r.Confirmed)
 		r.Carryover.Restore(n.web.service)
 		// Open the fabric for writes, on a store that commits each batch through the leader under the fencing token.
 		db := f.replica.Delegate(f.owner.Context(), r.Token, f.commitFunc(reg.Number))

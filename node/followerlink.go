@@ -179,6 +179,7 @@ func (l *followerLink) poll() {
 // mirrorInto copies the reported state into h, the owner's read-only instance of the fabric.
 func (r *fabricReport) mirrorInto(h *hosted) {
 	fabric.Mirror(h.fabric, r.Fabric)
+	h.node.memories.forFabric(h.reg.ID).confirmed.Store(r.Fabric.Confirmed && r.Rejection == nil)
 	h.remote.status.Store(&r.Replication)
 	h.rejection.CompareAndSwap(nil, r.Rejection) // non-nil if the other locations no longer accept this replica
 	// The follower's replication chooses the locations that it needs links to (Neighbours), but only the owner can dial them.

@@ -102,7 +102,7 @@ func (n *Node) host(reg registration, joining bool, known []string, first ...fun
 		Options: fabric.Options{Number: reg.Number, Limits: n.cfg.Limits.ofFabric(), ReadOnly: n.db.ReadOnly() != nil, Compile: compileCheck, TailBytes: n.shared.tailBytes,
 			RecentKeys: n.shared.recentKeys, StateCache: n.shared.stateCache,
 			OnUpkeepError: func(err error) { n.log.Warn("upkeep failed and will be retried", "fabric", reg.Name, "error", err) }},
-		CheckGrowth: n.web.growthCheck(reg.Tenant), OnDurable: h.durable, OnFailure: n.storeFailed})
+		Confirmed: n.memories.isConfirmed(reg.ID), CheckGrowth: n.web.growthCheck(reg.Tenant), OnDurable: h.durable, OnFailure: n.storeFailed})
 	if err != nil {
 		return nil, fmt.Errorf("fabric %s: %w", reg.ID, err)
 	}
@@ -178,7 +178,7 @@ func (h *hosted) drive() {
 	config := replication.RunnerConfig{
 		Machine: replication.Config{Fabric: reg.ID, Location: n.cfg.Location.Name, Self: reg.Self, Start: n.streams.Start(), Generation: n.memories.nextGeneration(reg.ID),
 			Join: clock.Stamp(reg.Join), Feature: n.level, MaxAhead: n.cfg.Limits.ClockOffset.Milliseconds(),
-			Plans: n.shared.plans, OneProcess: n.shared.exchange != nil, Decoded: n.shared.decoded},
+			Plans: n.shared.plans, OneProcess: n.shared.exchange != nil, Decoded: n.shared.decoded, PromptSnapshot: true},
 		Fabric: h.fabric, Clock: &n.guard.trusted, Log: n.log, Send: n.streams.Send, Load: n.shared.load,
 		OnRejected: h.rejected, OnClock: n.guard.heard, OnInstalled: h.installed, OnAlarm: h.alarmed, OnDial: h.dial, Lead: n.guard.lead}
 	config.Machine.SuspendIdle = reg.ID != systemID // the heartbeats of that fabric compare the clocks

@@ -1,6 +1,7 @@
 package node
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"maps"
@@ -13,8 +14,10 @@ import (
 	"github.com/selvedge-db/selvedge/clock"
 	"github.com/selvedge-db/selvedge/cluster/listing"
 	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/fabric/member"
 	"github.com/selvedge-db/selvedge/internal/env"
 	"github.com/selvedge-db/selvedge/internal/feature"
+	"github.com/selvedge-db/selvedge/mesh"
 	"github.com/selvedge-db/selvedge/node/regioncall"
 	"github.com/selvedge-db/selvedge/value"
 )
@@ -31,12 +34,13 @@ import (
 //  2. claim refuses concurrent creations of the name. It runs at the parent's anchor, the one location that decides on its membership.
 //  3. createAsFounder writes the listing and creates the first copy, at one of the region's locations.
 
-// These RPC methods run on the Raft leader of a location's machines. Each takes a regional.Change, and replies with the version
+// These RPC methods run on the Raft leader of a location's machines. Each takes a regionChange, and replies with the version
 // vector of the system fabric. A location may decline a call, and the caller then tries the next one.
 const (
 	methodCreateRegion = "admin.create" // at the location that received the client's request
 	methodClaimRegion  = "admin.claim"  // at the parent's anchor
 	methodFoundRegion  = "admin.found"  // at the location that creates the first copy
+	methodFenceFounder = "admin.fence"  // at a location that an earlier request has asked to do so
 	methodProbeRegion  = "admin.probe"  // a member declines unless it has a complete copy
 	methodShrinkRegion = "admin.shrink" // at a member that stays
 
@@ -46,6 +50,8 @@ const (
 // regionChange is the creation or change of one region.
 type regionChange struct {
 	regional.Change
+	Token string `json:"token,omitempty"` // of the anchor's claim; see regionclaims.go
+
 	ref  regional.Ref
 	node *Node
 }
@@ -61,6 +67,8 @@ func (c regionCall) adminHandler() regionAdminHandler {
 		return regionChange.claim
 	case methodFoundRegion:
 		return regionChange.createAsFounder
+	case methodFenceFounder:
+		return regionChange.fence
 	case methodProbeRegion:
 		return regionChange.probe
 	case methodShrinkRegion:
@@ -75,7 +83,7 @@ func (c regionCall) adminHandler() regionAdminHandler {
 // the change.
 func (c regionCall) administer(ctx context.Context, do regionAdminHandler) ([]byte, error) {
 	change := regionChange{ref: c.ref(), node: c.node}
-	if err := json.Unmarshal(c.Body, &change.Change); err != nil {
+	if err := json.Unmarshal(c.Body, &change); err != nil {
 		return nil, err
 	}
 	if err := do(change, ctx); err != nil {
@@ -87,7 +95,7 @@ func (c regionCall) administer(ctx context.Context, do regionAdminHandler) ([]by
 // callNearest runs a method at the nearest of some locations that does not decline, and waits until the directory here shows the result.
 func (c regionChange) callNearest(ctx context.Context, method string, locations ...string) error {
 	n, system := c.node, c.node.regions.system.Load().fabric
-	body, err := json.Marshal(c.Change)
+	body, err := json.Marshal(c)
 	if err != nil {
 		return err
 	}
@@ -154,6 +162,8 @@ func (c regionChange) checkedParent() (listing.Listing, error) {
 // Regions also serve as the shards of a collection. A request without locations creates such a shard, at all locations of the parent.
 // It skips the anchor, and does not wait for the other locations to join, so that the next shard can be created meanwhile.
 func (c regionChange) create(ctx context.Context) error {
+	grace, cancel := context.WithTimeout(ctx, creationGrace)
+	defer cancel()
 	parent, err := c.checkedParent()
 	if err != nil {
 		return err
@@ -172,20 +182,9 @@ func (c regionChange) create(ctx context.Context) error {
 	if err := c.callNearest(ctx, methodClaimRegion, anchorOf(h.fabric.Status().Members)); err != nil {
 		return err
 	}
-	c.awaitJoins(ctx, c.Locations)
+	c.startJoins()
+	c.node.regions.joining.await(grace, c.ref)
 	return nil
-}
-
-// claim admits only one of several concurrent creations of a region. Otherwise their listings would merge, and rows would reach
-// the locations of both.
-func (c regionChange) claim(ctx context.Context) error {
-	creating := &c.node.regions.creating
-	if _, taken := creating.LoadOrStore(c.ref, true); taken {
-		return regional.AlreadyExistsError(c.ref)
-	}
-	defer creating.Delete(c.ref)
-	// The receiver first catches up with this location's directory, so it sees an earlier creation that succeeded here.
-	return c.callNearest(ctx, methodFoundRegion, c.Locations...)
 }
 
 // awaitJoins gives new members a moment to copy the region. Slower ones do so in the background.
@@ -202,8 +201,13 @@ func (c regionChange) awaitJoins(ctx context.Context, locations []string) {
 // createAsFounder creates the region, with this location as its first member.
 func (c regionChange) createAsFounder(ctx context.Context) error {
 	n := c.node
-	parent, err := c.checkedParent()
+	unlock, err := n.regions.founding.lock(ctx, c.ref)
 	if err != nil {
+		return err
+	}
+	defer unlock()
+	parent, err := c.checkedParent()
+	if err := cmp.Or(err, c.checkClaim(ctx)); err != nil {
 		return err
 	}
 	// The commit that writes the listing also stores what locations outside the region may read. BindTo makes a drop of the parent
@@ -212,8 +216,14 @@ func (c regionChange) createAsFounder(ctx context.Context) error {
 	err = n.placement().create(ctx, l, func(self clock.Origin, old listing.Listing) value.Value {
 		defaultAccess := listing.Listing{}.Exposure()
 		accessPatch := old.ExposurePatch(c.applyTo(defaultAccess), n.env.Rand.Uint64())
+		if c.Token != "" {
+			accessPatch = listing.Claim(accessPatch, self)
+		}
 		return listing.BindTo(accessPatch, self, parent)
 	})
+	if err == nil && c.Token != "" {
+		c.startJoins()
+	}
 	if err != nil && api.AsError(err).Code == api.FabricExists {
 		return regional.AlreadyExistsError(c.ref)
 	}
@@ -242,7 +252,8 @@ func (c regionChange) probe(ctx context.Context) error {
 
 // Update implements regional.Admin. It adds the new locations first, and removes the others only when one that stays has a complete copy.
 func (d *regionDirectory) Update(ctx context.Context, ref regional.Ref, change regional.Change) error {
-	n, c := d.node, regionChange{change, ref, d.node}
+	n, c := d.node, regionChange{Change: change, ref: ref, node: d.node}
+	d.AwaitJoins(ctx, ref)
 	r, err := d.find(ref)
 	if err == nil {
 		_, err = c.checkedParent()
@@ -291,7 +302,17 @@ func (c regionChange) shrink(ctx context.Context) error {
 			return err
 		}
 	}
-	return n.SetFabricLocations(ctx, h.reg.Tenant, h.reg.Name, c.Locations, c.Force)
+	departs := slices.ContainsFunc(h.fabric.Status().Members.Remaining(), func(m member.Member) bool { return !slices.Contains(c.Locations, m.Name) })
+	if err := n.SetFabricLocations(ctx, h.reg.Tenant, h.reg.Name, c.Locations, c.Force); err != nil || !departs {
+		return err
+	}
+	// The move has succeeded even if this fails. The next batch of output then takes the cursor over.
+	ctx, cancel := context.WithTimeout(ctx, min(departTimeout, mesh.TimeLeft(ctx, realClock())/2))
+	defer cancel()
+	if err := n.web.service.Exports.TakeOver(ctx, c.ref, h.reg.ID); err != nil {
+		n.log.Info("global output of a region may wait for another location", "fabric", h.reg.ID, "error", err)
+	}
+	return nil
 }
 
 // Drop implements regional.Admin.

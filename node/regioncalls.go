@@ -128,7 +128,7 @@ func (c regionCall) tryEach(ctx context.Context, locations []string) ([]byte, er
 	// methodClaimRegion is part of creating a region. It goes only to the parent's membership coordinator (its anchor).
 	if c.Method == methodClaimRegion {
 		return nil, api.Fail(api.RegionUnreachable, "creating region %q needs the anchor of fabric %q: %s", c.Region, c.Fabric, strings.Join(reasons, "; ")).
-			WithHelp("Repeat the request when it is back, or choose another with `selvedge location anchor`.")
+			WithHelp("Repeat the request when it is back, or choose another with `selvedge location anchor` and evict the old one.")
 	}
 	return nil, locationroute.Unreachable(c.Region, reasons)
 }

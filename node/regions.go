@@ -38,10 +38,12 @@ type regionDirectory struct {
 	system    atomic.Pointer[hosted] // the open local replica of the system fabric
 	version   atomic.Uint64          // grows with each change of the directory's collections
 	cached    atomic.Pointer[regionCatalog]
-	rebuildMu sync.Mutex // held while the catalog is rebuilt
-	handlers  sync.Map   // method to regional.Handler
-	addresses sync.Map   // name of a location to cachedAddress
-	creating  sync.Map   // the regional.Refs whose creation this location is coordinating
+	rebuildMu sync.Mutex  // held while the catalog is rebuilt
+	handlers  sync.Map    // method to regional.Handler
+	addresses sync.Map    // name of a location to cachedAddress
+	claiming  regionLocks // held by the parent's anchor during a creation
+	founding  regionLocks // held while this location creates the first copy
+	joining   regionLocks // held while the members of a new region get a moment to copy it
 	// absent returns an empty stand-in for a parent that this machine does not have yet.
 	absent func() *fabric.Fabric
 	// routers choose the members for the calls of all machines. Only those of the leader are used.
@@ -51,6 +53,7 @@ type regionDirectory struct {
 // regionCatalog is an immutable snapshot of the regions in the directory.
 type regionCatalog struct {
 	version  uint64
+	seen     clock.Vector // commits of the system fabric that the catalog includes
 	planet   member.Table // all locations of the installation
 	byParent map[fabricName][]regional.Info
 	dropped  map[fabricName][]string // by parent: the names of its dropped regions, which may be in use again
@@ -71,7 +74,8 @@ type listedRegion struct {
 	parent         listing.Listing
 	founders       []clock.Origin // without those whose creation was dropped
 	parentFounders []clock.Origin
-	nearest, urls  []string // names and client URLs of the members, the nearest first
+	created        clock.Stamp // the creation in the system fabric, or a later change
+	nearest, urls  []string    // names and client URLs of the members, the nearest first
 }
 
 // refOf splits a fabric's name into parent and region. Ref.Region is empty if the fabric is not a region.
@@ -138,6 +142,7 @@ func (d *regionDirectory) catalog() *regionCatalog {
 		return &regionCatalog{err: errNoDirectory}
 	}
 	c := &regionCatalog{version: d.version.Load(), byParent: map[fabricName][]regional.Info{}, regions: map[regional.Ref]*listedRegion{}}
+	c.seen = d.system.Load().fabric.Seen()
 	_, c.planet = d.system.Load().fabric.Known()
 	latest, err := d.node.latest() // by name: the fabric that exists, or else the last one dropped
 	if !d.hasSystemData() {        // a rejoin has emptied the system fabric during the read
@@ -199,6 +204,7 @@ func (d *regionDirectory) fillCatalog(c *regionCatalog, latest map[fabricName]li
 		}
 		r := &listedRegion{Listing: l, parent: d.parentIn(latest, ref), nearest: d.byDistance(c.planet, l.Locations)}
 		r.founders, r.parentFounders = l.LiveFounders(), r.parent.LiveFounders()
+		r.created = d.firstStamp(ref, r)
 		for _, name := range r.nearest {
 			url := places()[name].URL
 			if local := n.inProcess(name); local != nil {
@@ -274,6 +280,7 @@ const regionJoinTimeout = 3 * time.Second
 
 // Open implements regional.Directory.
 func (d *regionDirectory) Open(ctx context.Context, ref regional.Ref) (*fabric.Fabric, error) {
+	d.AwaitJoins(ctx, ref)
 	h, err := d.awaitCopy(ctx, ref)
 	if err == nil {
 		err = h.parent.copier.Sync(ctx) // the region needs the parent's current schema

@@ -24,9 +24,6 @@ func startOutsider(t *testing.T, members ...string) routedFabric {
 	f.expect(200, "", `lon POST /collection {"name":"people","placement":{"by":"region"}}`)
 	f.expect(202, "", `lon POST /streams/clicks {"placement":{"by":"_key"}}`)
 	f.awaitReplication()
-	for _, member := range members { // no eviction ends while another location may have created the region too
-		eventually(t, "the creation is stable", func() bool { return len(f.open(member, "eu").Status().Stable) > 0 })
-	}
 	eventually(t, "nyc hears the others", func() bool {
 		return !slices.ContainsFunc(f.planet.Node("nyc").AllLocations(), func(l api.Location) bool { return l.State != "up" })
 	})

@@ -33,6 +33,10 @@ func TestRegionChangesDuringPartition(t *testing.T) {
 	fra, cut := p.Node("fra"), "cut"
 	f.must(fra.SetAnchor(within(t), "demo", "doomed", "lon", false))
 	doomed.awaitReplication()
+	eventually(t, "all locations know the new anchor", func() bool {
+		status := at(t, p.Dev, "lon", "doomed").Status()
+		return status.Stable.Covers(status.Members.Anchored())
+	})
 	for _, other := range []string{"fra", "nyc"} {
 		f.must(fra.SetLink(within(t), "lon", other, api.LinkChange{State: &cut}))
 		f.must(fra.SetLink(within(t), other, "lon", api.LinkChange{State: &cut}))

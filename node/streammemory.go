@@ -21,6 +21,7 @@ type streamMemories struct{ byID sync.Map }
 // streamMemory is the connection state of one fabric.
 type streamMemory struct {
 	generation atomic.Uint32             // the last replication.Config.Generation given out
+	confirmed  atomic.Bool               // fabric.Report.Confirmed of the machine that ran the fabric last
 	presence   presence.Mirror           // which clients of the peers are online in which channels (rooms)
 	refusal    atomic.Pointer[meshEvent] // a peer's last fatal refusal to replicate, as when this location was removed from the fabric
 }
@@ -39,6 +40,13 @@ func (m *streamMemories) nextGeneration(id string) uint32 {
 		return 0
 	}
 	return m.forFabric(id).generation.Add(1)
+}
+
+// isConfirmed reports whether a fabric that is opened by a move need not ask other locations if this one was evicted. The location
+// has stayed connected to them, so it would have heard.
+func (m *streamMemories) isConfirmed(id string) bool {
+	entry, ok := m.byID.Load(id)
+	return ok && entry.(*streamMemory).confirmed.Load() && entry.(*streamMemory).refusal.Load() == nil
 }
 
 // reserveGeneration returns the value at which another machine starts its counter when it takes the fabric. It also skips the

@@ -93,18 +93,20 @@ type SnapshotSource interface {
 
 // Config is how a machine is set up. Zero numbers mean the default.
 type Config struct {
-	Fabric     string
-	Location   string
-	Self       clock.Origin
-	Start      uint64      // random, new at each start of the process
-	Join       clock.Stamp // of the entry by which Self joined; zero for the first member
-	Feature    uint32
-	GateSystem bool   // hold an entry until Progress.System of its origin covers Entry.System
-	MaxAhead   int64  // milliseconds that a stamp may be ahead of the wall clock: 2,000
-	Window     int    // bytes in flight to one peer: 4 MiB
-	BatchBytes int    // bytes of one batch: 256 KiB
-	InboxBytes int    // memory of waiting entries from all peers, in bytes: 64 MiB
-	Plans      *Plans // links and trees of fabrics with many members; nil for a full mesh, whatever their number
+	Fabric   string
+	Location string
+	Self     clock.Origin
+	Start    uint64      // random, new at each start of the process
+	Join     clock.Stamp // of the entry by which Self joined; zero for the first member
+	Feature  uint32
+	// PromptSnapshot makes a newcomer ask for its snapshot as soon as a peer has greeted it, instead of at its next retry.
+	PromptSnapshot bool
+	GateSystem     bool   // hold an entry until Progress.System of its origin covers Entry.System
+	MaxAhead       int64  // milliseconds that a stamp may be ahead of the wall clock: 2,000
+	Window         int    // bytes in flight to one peer: 4 MiB
+	BatchBytes     int    // bytes of one batch: 256 KiB
+	InboxBytes     int    // memory of waiting entries from all peers, in bytes: 64 MiB
+	Plans          *Plans // links and trees of fabrics with many members; nil for a full mesh, whatever their number
 	// OneProcess says that very many locations share this process. Their links lose nothing and break rather than fall silent, and what is
 	// late is so for want of processor time. So beats and claims are rarer, and repair is more patient.
 	OneProcess bool

@@ -162,6 +162,9 @@ func (m *Machine) onHello(p *peer, h Hello) {
 	if fresh {
 		p.beatAt, p.beatVer = m.now.Mono-beatIdle, 0
 		p.reportsDue = 0
+		if m.cfg.PromptSnapshot && m.sink.active && m.sink.attempts == 0 {
+			m.sink.deadline, m.sleep = m.now.Mono, 0
+		}
 		if inherited && h.End > m.handed.At(h.Origin) {
 			p.requestRewind()
 		}

@@ -55,6 +55,7 @@ func RegionMutants() []Mutant {
 		{"token-drops-sections", "a full token forgets its oldest sections", session},
 		// A collection's settings and constraints (promises) are copied between the parent fabric and its regions.
 		{"schema-last-writer", "copies of a setting merge by the stamp of the copy, not of the change", []check.Property{check.Definitions}},
+		{"schema-create-before-stable", "a placed collection is created before all locations have its reservation", []check.Property{check.Residency}},
 		{"schema-one-way", "settings are copied from the parent only, which may lose one by an eviction", []check.Property{check.Convergence}},
 		{"schema-active-at-once", "a promise is active in a region as soon as it is copied", []check.Property{check.Invariants}},
 	}

@@ -28,6 +28,7 @@ type planet struct {
 	pendingEvictions int      // evictions that are planned or under way
 	count            Regional
 	definitions      *schemaDriver           // the workload that changes the schemas of collections
+	creations        creationDriver          // the workload that creates one collection at several locations
 	people           *population             // the workload that moves and erases the data of persons (subjects)
 	members          map[*site]*regionMember // each region replica's background work for those moves and erasures
 }
@@ -47,6 +48,7 @@ const (
 func runRegions(cfg Config) (Result, error) {
 	p := &planet{schedule: &schedule{}, cfg: cfg, rng: random{cfg.Seed}, members: map[*site]*regionMember{}}
 	p.definitions, p.people = newSchemaDriver(p), newPopulation(p)
+	p.creations.p = p
 	// The regions overlap, and every location is outside one of them.
 	if err := cmp.Or(p.addScope("", 0, 1, 2, 3, 4), p.addScope("eu", 0, 1, 2), p.addScope("us", 3, 4, 2), p.addScope("ap", 0, 4)); err != nil {
 		return Result{}, fmt.Errorf("sim: seed %d: setting up: %w", cfg.Seed, err)
@@ -54,6 +56,7 @@ func runRegions(cfg Config) (Result, error) {
 	p.planFaults()
 	if cfg.only != subjectWorkload {
 		p.definitions.plan()
+		p.creations.plan()
 	}
 	if cfg.only != definitionWorkload {
 		p.people.plan()
@@ -214,6 +217,7 @@ func (p *planet) finish() {
 	}
 	p.people.checkFinal()
 	p.definitions.checkFinal()
+	p.creations.checkFinal()
 	for _, w := range p.scopes {
 		w.checkLeft() // checks the commits of locations that left or were evicted
 		for _, s := range w.live() {

@@ -24,7 +24,10 @@ import (
 	"github.com/selvedge-db/selvedge/region"
 )
 
-const exportMethod = "export"
+const (
+	exportMethod   = "export"
+	takeOverMethod = "export.takeover" // the body is the id of the region
+)
 
 // AwaitCopy waits until commits of a fabric are durable at a second location, if it has one.
 type AwaitCopy func(ctx context.Context, tenant, name string, f *fabric.Fabric, commits clock.Vector) error
@@ -42,6 +45,7 @@ func New(directory regional.Directory, location string, awaitCopy AwaitCopy) *Ex
 	e := &Exporter{directory: directory, location: location, awaitCopy: awaitCopy}
 	if directory != nil {
 		directory.Handle(exportMethod, e.handle)
+		directory.Handle(takeOverMethod, e.handleTakeOver)
 	}
 	return e
 }
@@ -123,6 +127,20 @@ func (e *Exporter) handle(ctx context.Context, in regional.Inbound) ([]byte, err
 		return nil, err
 	}
 	return json.Marshal(p)
+}
+
+// TakeOver lets this location send the rows of a region without the members that have left it.
+func (e *Exporter) TakeOver(ctx context.Context, ref regional.Ref, id string) error {
+	ref.Region = ""
+	_, err := e.directory.CallAt(ctx, e.location, ref, takeOverMethod, []byte(id))
+	return err
+}
+
+func (e *Exporter) handleTakeOver(ctx context.Context, in regional.Inbound) ([]byte, error) {
+	if in.Region != "" || in.From != e.location {
+		return nil, errcode.Fail(errcode.Forbidden, "only a region at this location may take its cursor over")
+	}
+	return nil, export.TakeOver(ctx, in.Fabric, string(in.Body), e.location)
 }
 
 // BlockedReason returns the reason why the rows of a function or pipeline are stuck in the outbox of a region, or "".

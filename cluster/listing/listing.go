@@ -58,6 +58,7 @@ type Listing struct {
 
 	// Set only if the fabric is a geo-partition of another: which one, and what data may leave the partition. See region.go.
 	parents, policies value.Value
+	claimed           clock.Origin
 }
 
 // Key returns the document key, which is also the id, of one generation of a fabric.
@@ -140,6 +141,7 @@ func Of(key string, doc value.Value) Listing {
 	everywhere, _ := doc.Get("everywhere")
 	l.Everywhere = everywhere.Bool()
 	l.Metadata, _ = doc.Get("metadata")
+	l.claimed, _ = parseOrigin(text("claimed"))
 	l.parents, _ = doc.Get("parents")
 	l.policies, _ = doc.Get("policies")
 	return l

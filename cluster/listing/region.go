@@ -15,11 +15,12 @@ import (
 // and records what data may leave it.
 //
 // Catalog writes need no consensus, so several locations can create the same fabric concurrently. Each is a founder, identified by its
-// replica id (ORIGIN), and the fabric exists until all those creations are dropped. A region's listing has two extra JSON fields,
+// replica id (ORIGIN), and the fabric exists until all those creations are dropped. A region's listing has three extra JSON fields,
 // in which TOKEN is the random id of one write:
 //
 //	parents:  {FOUNDER: "ID ORIGIN ORIGIN ...", ...}   the id and the founders of the parent, as each founder of the region knew them
 //	policies: {TOKEN: {v: 1, outside, public}, ...}     a multi-value register: a change removes the values that it has seen
+//	claimed:  FOUNDER                                   a founder that had the exclusive right to create the region
 const policyVersion = 1
 
 // Exposure says what locations outside a region may read of its rows. It is stored under "policies" in the region's listing.
@@ -87,6 +88,16 @@ func BindTo(patch value.Value, founder clock.Origin, parent Listing) value.Value
 		words = append(words, o.String())
 	}
 	return patch.With("parents", value.Object().With(founder.String(), value.String(strings.Join(words, " "))))
+}
+
+// Claim extends a patch to a region's listing by the statement that no other location can be creating the region.
+func Claim(patch value.Value, founder clock.Origin) value.Value {
+	return patch.With("claimed", value.String(founder.String()))
+}
+
+// HasSoleFounder reports whether a concurrent creation is ruled out.
+func (l Listing) HasSoleFounder() bool {
+	return slices.Equal(l.LiveFounders(), []clock.Origin{l.claimed})
 }
 
 // Recreated reports whether a region was created more than once. The bindings of dropped creations stay in its listing.

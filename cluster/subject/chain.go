@@ -91,16 +91,18 @@ func (m *Member) searchRegions(ctx context.Context, lost Link) (all neighbours, 
 type chainErasure struct {
 	*Member
 	now       bool
-	before    map[Link]Link // for each name that the subject has left, the one before it, if that is known
-	beyondGap map[Link]bool // the names to which no region passes the erasure on
-	first     Link          // the subject's first name, if that is known
-	doubt     *Part         // set if the subject may have a name that was not found
+	before    map[Link]Link     // for each name that the subject has left, the one before it, if that is known
+	beyondGap map[Link]bool     // the names to which no region passes the erasure on
+	seen      map[string]string // see Receipt.Seen
+	first     Link              // the subject's first name, if that is known
+	doubt     *Part             // set if the subject may have a name that was not found
 }
 
 // closeLatest follows the subject's moves, closes the last name that it finds, and returns that.
 func (c *chainErasure) closeLatest(ctx context.Context, name string) (Link, error) {
 	e := Erasure{Link: LinkTo(name), Name: name, Now: c.now}
 	p, err := c.handleClose(ctx, e)
+	c.seen[e.Region] = p.Seen
 	if unknown := p.Documents == 0 && p.Next == (Link{}) && len(p.Links) == 0; err == nil && unknown && slices.Contains(c.Dropped(), e.Region) {
 		p.Next, _ = c.laterName(ctx, e.Link) // the subject may have left the dropped region of this name
 	}
@@ -118,7 +120,9 @@ func (c *chainErasure) closeLatest(ctx context.Context, name string) (Link, erro
 			next = Erasure{Link: later, Now: c.now}
 			p, err = call[Part](ctx, c.Member, next.Region, closeMethod, next)
 		}
-		e = next
+		if e = next; p.Seen != "" { // older versions send none
+			c.seen[e.Region] = p.Seen
+		}
 	}
 	return e.Link, err
 }
@@ -154,8 +158,9 @@ func (c *chainErasure) receipt(ctx context.Context, latest Link) Receipt {
 	for i := range receipt.Regions {
 		p := &receipt.Regions[i]
 		p.Links, p.Earlier, p.Next, p.NextName, p.Absent = nil, nil, Link{}, "", false // these are for regions, not for clients
-		p.Repeat, p.AwaitsHistory, p.FromFirst = false, false, false
+		p.Repeat, p.AwaitsHistory, p.FromFirst, p.Seen = false, false, false, ""
 	}
+	receipt.Seen = c.seen
 	return receipt
 }
 

@@ -152,7 +152,7 @@ type EraseRequest struct {
 
 // Erase follows a subject's moves to its latest name, closes that name to writes unless it is closed already, and returns the receipt so far.
 func (m *Member) Erase(ctx context.Context, q EraseRequest) (Receipt, error) {
-	c := chainErasure{Member: m, now: q.Now, before: map[Link]Link{}, beyondGap: map[Link]bool{}}
+	c := chainErasure{Member: m, now: q.Now, before: map[Link]Link{}, beyondGap: map[Link]bool{}, seen: map[string]string{}}
 	latest, err := c.closeLatest(ctx, q.Subject)
 	if err != nil {
 		return Receipt{}, err
@@ -181,7 +181,9 @@ func (m *Member) handleClose(ctx context.Context, e Erasure) (Part, error) {
 	if err != nil {
 		return Part{}, err
 	}
-	return m.receiptPart(ctx, e.Link)
+	p, err := m.receiptPart(ctx, e.Link)
+	p.Seen = m.Fabric.Seen().String()
+	return p, err
 }
 
 func (m *Member) receiptPart(ctx context.Context, l Link) (Part, error) {

@@ -42,12 +42,15 @@ type Part struct {
 	Repeat        bool           `json:"repeat,omitempty"`        // see State.mustRepeat
 	AwaitsHistory bool           `json:"awaitsHistory,omitempty"` // it is purging without Erasure.Now
 	FromFirst     bool           `json:"fromFirst,omitempty"`     // Earlier begins with the subject's first name
+	Seen          string         `json:"seen,omitempty"`          // a version vector of the region that includes the closing
 }
 
 // Receipt is the state of an erasure in all regions that stored the subject, or were sent its documents and refused the move.
 type Receipt struct {
 	Complete bool   `json:"complete"`
 	Regions  []Part `json:"regions"`
+	// Seen has Part.Seen by region, for the session of the caller.
+	Seen map[string]string `json:"seen,omitempty"`
 }
 
 // Part returns this region's progress for the name with the given hash.

@@ -44,6 +44,8 @@ type Batch struct {
 	Region, ID string // the region's name, and its id, which is the key of its cursor
 	Position          // the new cursor, and the revision that it replaces
 	Rows       []Row
+	// SoleMember says that the region would be lost with this location, so the batch need not wait for a second one.
+	SoleMember bool
 }
 
 // readPosition returns a region's cursor from the parent, and the commit that wrote it.
@@ -67,10 +69,18 @@ func Receive(ctx context.Context, parent *fabric.Fabric, b *Batch, awaitCopy fun
 		}
 	}
 	p, commit, err := readPosition(ctx, parent, b.ID)
-	if err == nil && commit != nil {
+	if err == nil && commit != nil && !b.SoleMember {
 		err = awaitCopy(ctx, commit)
 	}
 	return p, err
+}
+
+// TakeOver makes a location the home of a region's cursor, so that the next batch needs no former member.
+func TakeOver(ctx context.Context, parent *fabric.Fabric, id, location string) error {
+	if err := reserved.Ensure(ctx, parent, reserved.ExportCursors); err != nil {
+		return err
+	}
+	return parent.Promises().MoveHome(fabric.FailFast(ctx), reserved.ExportCursors, id, location)
 }
 
 func (b *Batch) commit(ctx context.Context, parent *fabric.Fabric) error {

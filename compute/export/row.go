@@ -8,7 +8,7 @@
 // # Guarantees
 //
 //   - Each row takes effect once, because each batch updates the cursor with a linearizable compare-and-swap.
-//   - Losing one location for good loses and repeats no row. Where a fabric has a second location, rows are replicated there
+//   - Losing one location for good loses and repeats no row. Where a region has a second location, rows are replicated there
 //     before they are sent, and so is the parent's commit before they leave the outbox.
 //   - The rows of one job (Owner) arrive in causal order.
 //   - The region's policy on what may leave it applies at the time of sending. A row that it forbids waits with the later rows

@@ -144,7 +144,8 @@ func (s *Sender) Step(ctx context.Context) (more bool, err error) {
 	if due, err := s.shouldSend(ctx, head); !due {
 		return false, err
 	}
-	b := &Batch{Region: s.Fabric.Scope.Region, ID: s.ID}
+	_, members := s.Fabric.Membership()
+	b := &Batch{Region: s.Fabric.Scope.Region, ID: s.ID, SoleMember: len(members.Remaining()) == 1}
 	core := s.Fabric.Core()
 	previous, err := s.Send(ctx, b) // an empty batch only fetches the cursor
 	if err == nil {
@@ -236,10 +237,12 @@ func (s *Sender) shouldSend(ctx context.Context, head *fabric.Document) (bool, e
 	if s.takeoverAt == 0 || s.observedRev != p.Rev {
 		s.observedRev, s.takeoverAt = p.Rev, now+takeoverDelay
 	}
-	self, _ := s.Fabric.Membership()
+	self, members := s.Fabric.Membership()
+	_, senderIsMember := members.ByName(p.Cursor.Sender)
+	succeedsSender := p.Rev != "" && !senderIsMember && members.Anchor() == self
 	sentLastBatch := p.Cursor.Sender == s.Location
 	wroteFirstRow := p.Rev == "" && head.Stamp.Origin == self // there is no cursor before the first batch
-	return sentLastBatch || wroteFirstRow || now >= s.takeoverAt, nil
+	return sentLastBatch || succeedsSender || wroteFirstRow || now >= s.takeoverAt, nil
 }
 
 // fillBatch adds the next rows of an owner to a batch, and returns the version vector at which it has read them.
@@ -267,7 +270,8 @@ func (s *Sender) sendBatch(ctx context.Context, b *Batch) error {
 	s.halvings = max(0, s.halvings-1)
 	for {
 		policy, err := s.Region() // it may have changed during the wait for a second member
-		if err != nil {
+		// A member that is leaving must not take the cursor back.
+		if err := cmp.Or(err, s.Fabric.WritesRefused()); err != nil {
 			return err
 		}
 		for i := range b.Rows {

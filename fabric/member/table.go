@@ -84,6 +84,9 @@ func (t Table) Created() clock.Stamp { return t.created }
 // Anchor is the member that decides on membership.
 func (t Table) Anchor() clock.Origin { return t.anchor }
 
+// Anchored is the entry that named the anchor.
+func (t Table) Anchored() clock.Stamp { return t.anchored }
+
 // Epoch grows whenever the anchor changes.
 func (t Table) Epoch() uint16 { return t.epoch }
 

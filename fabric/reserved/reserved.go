@@ -29,6 +29,8 @@ const (
 
 	// TenantNames has a single-writer document for each name. Only the location that may write it may create that tenant.
 	TenantNames = "_system.tenantnames"
+	// RegionClaims names the location that may create a region, while it does so.
+	RegionClaims = "_system.regionclaims"
 )
 
 // The system collections that any fabric can have. Package fabric cannot import this one, so it repeats the names that it needs.
@@ -86,6 +88,8 @@ var table = []collection{
 	{name: Fabrics, noModel: true},
 	{name: Tenants},
 	{name: TenantNames, strong: true, level: feature.Promises},
+	{name: RegionClaims},
+	{name: fabric.ReservationsCollection},
 	{name: Users},
 	{name: APIKeys},
 	{name: Roles},

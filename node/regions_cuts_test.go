@@ -1,0 +1,217 @@
+package node_test
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/selvedge-db/selvedge/api"
+	"github.com/selvedge-db/selvedge/client"
+	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/fabric/regionschema"
+	"github.com/selvedge-db/selvedge/node"
+	"github.com/selvedge-db/selvedge/region"
+)
+
+// TestRegionsDuringCuts runs its subtests one after another in one planet. Each has its own fabric, whose anchor is fra.
+func TestRegionsDuringCuts(t *testing.T) {
+	t.Parallel()
+	p := startRegionPlanet(t)
+	for name, test := range map[string]func(cutFabric){
+		"session":    cutFabric.sessionWaitsForANewRegion,
+		"erasure":    cutFabric.erasureExtendsTheSession,
+		"output":     cutFabric.outputFollowsAMove,
+		"eviction":   cutFabric.evictionEndsInANewRegion,
+		"collection": cutFabric.collectionIsPlacedOrPlain,
+		"shard":      cutFabric.shardIsCreatedOnce,
+		"doubt":      cutFabric.creationInDoubtHoldsItsName,
+		"takeover":   cutFabric.twoAnchorsCreateOneRegion,
+	} {
+		t.Run(name, func(t *testing.T) {
+			f := cutFabric{routedFabric{p.createFabric(t, name, euAndUS("forward")...)}}
+			f.expect(200, "", `fra POST /collection {"name":"people","placement":{"by":"_key"}}`)
+			f.awaitReplication()
+			defer f.heal()
+			test(f)
+		})
+	}
+}
+
+type cutFabric struct{ routedFabric }
+
+func (f cutFabric) isolate(location string) {
+	for _, other := range []string{"fra", "lon", "nyc"} {
+		if other != location {
+			f.must(f.planet.Links().Cut(location, other, false))
+		}
+	}
+}
+
+func (f cutFabric) heal() {
+	f.planet.Links().HealAll()
+	f.awaitReplication()
+	eventually(f.t, "all locations hear each other", func() bool {
+		return !slices.ContainsFunc([]string{"fra", "lon", "nyc"}, func(name string) bool {
+			return slices.ContainsFunc(f.planet.Node(name).AllLocations(), func(l api.Location) bool { return l.State != "up" })
+		})
+	})
+}
+
+// impatient returns the headers of a request that continues the session of a reply, and is expected to time out.
+func (r regionReply) impatient() []string {
+	return []string{"Selvedge-Session", r.header.Get("Selvedge-Session"), "Selvedge-Deadline", "200ms"}
+}
+
+func (f cutFabric) sessionWaitsForANewRegion() {
+	f.expect(200, "", "fra DELETE /regions/eu")
+	f.awaitReplication()
+	f.isolate("nyc")
+	created := f.expect(201, "", `fra POST /regions {"name":"de","locations":["fra"],"outside":"forward"}`)
+	inserted := f.expect(202, "", `lon POST /document/people {"_key":"de:ana"}`, created.impatient()[:2]...)
+	const query = `nyc POST /cursor {"query":"FOR p IN people RETURN p._key"}`
+	f.expect(201, `"result":[]`, query)
+	for _, reply := range []regionReply{inserted, f.expect(200, "", "fra GET /document/people/de:ana")} {
+		for _, read := range []string{query, "nyc GET /document/people/de:ana", "nyc GET /collection/people/count", "nyc GET /regions"} {
+			f.expect(504, "", read, reply.impatient()...)
+		}
+	}
+	f.heal()
+	f.expect(201, "de:ana", query, inserted.impatient()[:2]...)
+}
+
+func (f cutFabric) erasureExtendsTheSession() {
+	f.expect(202, "", `fra POST /document/people [{"_key":"eu:ana"},{"_key":"us:bob"}]`)
+	var moved string
+	eventually(f.t, "bob moves", func() bool {
+		moved = f.send("nyc", "POST", "/regions/us/moves", `{"subject":"us:bob","to":"eu"}`).field("result.movedTo").Str()
+		return moved != ""
+	})
+	f.awaitReplication()
+	f.isolate("lon")
+	for i, reply := range []regionReply{
+		f.expect(202, "", `fra POST /regions/eu/erasures {"subject":"eu:ana"}`),
+		f.expect(202, "", `nyc POST /regions/eu/erasures {"subject":"eu:ana"}`),
+		f.expect(410, "", "fra GET /document/people/eu:ana"),
+		f.expect(410, "", "nyc GET /document/people/eu:ana"),
+		f.expect(410, "", `fra PATCH /document/people/eu:ana {}`),
+		f.send("fra", "POST", "/document/people", `[{"_key":"eu:ana"}]`),
+		f.send("fra", "PUT", "/document/people?onlyget=true", `["eu:ana"]`),
+	} {
+		if got := f.send("lon", "GET", "/document/people/eu:ana", "", reply.impatient()...); got.status != 504 {
+			f.t.Errorf("after reply %d, %s: %d %s", i, reply.body, got.status, got.body)
+		}
+	}
+	erased := f.expect(202, "", `nyc POST /regions/us/erasures {"subject":"us:bob"}`)
+	f.expect(504, "", "lon GET /document/people/"+moved, erased.impatient()...)
+	if strings.Contains(erased.body, `"seen"`) {
+		f.t.Errorf("the receipt has version vectors: %s", erased.body)
+	}
+}
+
+func (f cutFabric) outputFollowsAMove() {
+	f.expect(202, "", "fra POST /streams/sales?global=true")
+	f.expect(200, "", `fra PUT /functions/sell {"code":"export default (e, db) => db.publish('sales', e)"}`)
+	f.awaitReplication()
+	sell := func(location, item string) {
+		f.expect(200, "", location+` POST /functions/sell/call "`+item+`"`, region.Header, "us")
+		awaitRead(f.regionFabric, "lon", "/streams/sales/messages?after=earliest", item)
+	}
+	sell("nyc", "apple")
+	f.expect(200, "", `fra PATCH /regions/us {"locations":["lon"]}`)
+	f.isolate("nyc")
+	sell("lon", "banana")
+	f.isolate("lon")
+	sell("lon", "cherry")
+	sell("lon", "damson")
+	if sales := f.expect(200, "", "lon GET /streams/sales/messages?after=earliest"); sales.field("result").Len() != 4 {
+		f.t.Errorf("want each sale once: %s", sales.body)
+	}
+}
+
+func (f cutFabric) evictionEndsInANewRegion() {
+	f.isolate("nyc") // it never learns of the region
+	f.expect(201, "", `fra POST /regions {"name":"de","locations":["fra","lon"]}`)
+	f.open("lon", "de")
+	f.isolate("lon")
+	f.expect(200, "", `fra PATCH /regions/de {"locations":["fra"],"force":true}`)
+	eventually(f.t, "the eviction ends", func() bool { return len(f.open("fra", "de").Status().Members.Counted()) == 1 })
+}
+
+func (f cutFabric) collectionIsPlacedOrPlain() {
+	const placed = `fra POST /collection {"name":"%s","placement":{"by":"_key"}}`
+	f.isolate("nyc")
+	f.expect(200, "", `nyc POST /collection {"name":"orders"}`)
+	f.expect(202, "", `nyc POST /document/orders {"_key":"eu:ana"}`)
+	f.expect(503, "nyc", fmt.Sprintf(placed, "orders"), "Selvedge-Deadline", "")
+	f.expect(503, "nyc", `fra POST /streams/clicks {"placement":{"by":"_key"}}`, "Selvedge-Deadline", "")
+	f.expect(202, "", "fra POST /streams/clicks?global=true") // the failed creation has freed the name
+	f.heal()
+	f.expect(409, "", fmt.Sprintf(placed, "orders"))
+	f.expect(200, "", "fra GET /document/orders/eu:ana")
+	if regionschema.HasUnplaced(at(f.t, f.planet.Dev, "fra", f.name)) {
+		f.t.Error("rows of a placed collection are outside its regions")
+	}
+
+	leftByCrash := fabric.Properties{Extra: map[string]string{"v1 visits 00000001 ffffffffffffffff": `{"here":["us"]}`}}
+	f.must(at(f.t, f.planet.Dev, "fra", f.name).SchemaUpdate(within(f.t), fabric.SetProperties(fabric.ReservationsCollection, leftByCrash)))
+	f.expect(409, "with a placement", `fra POST /collection {"name":"visits"}`)
+	f.expect(409, "with a placement", `fra POST /collection {"name":"visits","placement":{"shardBy":"_key","shards":2}}`)
+	f.expect(200, "", fmt.Sprintf(placed, "visits"))
+	f.expect(200, "", "fra DELETE /collection/visits")
+	f.expect(200, "", `fra POST /collection {"name":"visits"}`)
+}
+
+func (f cutFabric) shardIsCreatedOnce() {
+	const create = `fra POST /regions {"name":"s1of2","locations":["fra"]}`
+	f.isolate("nyc")
+	f.expect(200, "", `nyc POST /collection {"name":"pages","placement":{"shardBy":"_key","shards":2}}`)
+	f.expect(503, "nyc", create)
+	f.heal()
+	f.expect(409, "", create)
+	f.expect(201, `"locations":["lon"]`, `fra POST /regions {"name":"s1of3","locations":["lon"]}`)
+}
+
+func (f cutFabric) creationInDoubtHoldsItsName() {
+	f.must(f.planet.Node("fra").LeaveCreationInDoubt(within(f.t), f.ref("de"), "nyc"))
+	f.isolate("nyc")
+	const create = `lon POST /regions {"name":"de","locations":["lon"]}`
+	f.expect(503, "nyc", create)
+	f.heal()
+	f.expect(201, "", create)
+}
+
+func (f cutFabric) twoAnchorsCreateOneRegion() {
+	f.isolate("nyc")
+	f.must(f.planet.Node("nyc").SetAnchor(within(f.t), "demo", f.name, "nyc", true))
+	f.expect(201, "", `fra POST /regions {"name":"de","locations":["fra"]}`)
+	f.expect(503, "anchor", `nyc POST /regions {"name":"de","locations":["nyc"]}`, "Selvedge-Deadline", "4s")
+	f.heal()
+	f.expect(200, `"locations":["fra"]`, "nyc GET /regions/de")
+	f.expect(201, "", `nyc POST /regions {"name":"ca","locations":["nyc"]}`)
+}
+
+func TestStrongWritesOutliveAFollowerWhileAlone(t *testing.T) {
+	t.Parallel()
+	s := newServed(t, 1, "syd")
+	g := newMachineGroup(t, func(c *node.Config) { c.Mesh.Create, c.Mesh.Join = false, []string{s.config("syd").Mesh.Listen} })
+	g.start(0, 1, 2)
+	g.createFabric("shop")
+	s.at("syd", "shop")
+	owner := g.awaitOwner(0, 1, 2)
+	shop, follower := g.client(owner).InFabric("shop"), (owner+1)%3
+	_, err := shop.CreateCollection(within(t), client.CollectionSpec{Name: "lamps", Strong: client.HomeDocument})
+	g.must(err)
+	write := func() bool {
+		_, err := shop.Insert(within(t), "lamps", struct{}{}, client.WriteOptions{})
+		return err == nil
+	}
+	g.moveFabric("shop", follower)
+	eventually(t, "a strong write succeeds", write)
+	s.stop("syd")
+	g.stop(follower)
+	eventually(t, "the owner takes strong writes", write)
+	g.start(follower)
+	g.moveFabric("shop", follower)
+	eventually(t, "the restarted follower takes strong writes", write)
+}
