@@ -71,8 +71,8 @@ func (q regionQueries) start(ctx context.Context, r *QueryRequest, request query
 		return q.service.start(ctx, q.call, request)
 	}
 	s := q.service
-	run, err := q.tryLookup(ctx, request)
-	if errors.Is(err, regionquery.ErrNotALookup) {
+	run, err := q.tryUnrouted(ctx, request)
+	if errors.Is(err, regionquery.ErrNeedsRouting) {
 		run, err = q.startRouted(ctx, r, request)
 	}
 	if err != nil && q.call.joined == nil {
@@ -92,29 +92,33 @@ func (c *Call) readsAllScopes() bool {
 	return c.spansScopes || c.Fabric.Scope.Region == "" && c.onlyRegion == ""
 }
 
-// tryLookup runs a query that reads only global rows and single shards on this machine. That needs no analysis, and its plan is
-// cached. Other queries fail with regionquery.ErrNotALookup.
-func (q regionQueries) tryLookup(ctx context.Context, request query.Request) (*query.Execution, error) {
+// tryUnrouted runs a query that reads only global rows and shards on this machine. That needs no analysis, and its plan is
+// cached. Other queries fail with regionquery.ErrNeedsRouting.
+func (q regionQueries) tryUnrouted(ctx context.Context, request query.Request) (*query.Execution, error) {
 	c, access := q.call, request.Access
-	if q.service.Regions == nil || c.Fabric.Scope.Region != "" || c.onlyRegion != "" || c.joined != nil || c.level.strong || request.Options.Stream {
-		return nil, regionquery.ErrNotALookup
+	if q.service.Regions == nil || c.Fabric.Scope.Region != "" || c.onlyRegion != "" || c.joined != nil || c.level.strong ||
+		request.Options.Stream || request.Options.Partial {
+		return nil, regionquery.ErrNeedsRouting
 	}
 	memo := q.service.states.of(c).memo()
-	if !memo.MayBeLookup(request.Text) {
-		return nil, regionquery.ErrNotALookup
+	if !memo.MaySkipRouting(request.Text) {
+		return nil, regionquery.ErrNeedsRouting
 	}
 	u := q.union()
-	if u.LookupsOnly = true; !u.StoresAll() {
-		return nil, regionquery.ErrNotALookup
+	if u.LocalShards = true; !u.StoresAll() {
+		return nil, regionquery.ErrNeedsRouting
 	}
 	request.Access = func(collection string, write bool) error {
 		if write {
-			return regionquery.ErrNotALookup
+			return regionquery.ErrNeedsRouting
 		}
 		return access(collection, false)
 	}
 	run, err := q.startOver(ctx, u, request)
-	if errors.Is(err, regionquery.ErrNotALookup) {
+	if e, ok := errors.AsType[*query.Error](err); ok && e.Number == query.NumberResource { // each part of a split query has its own limits
+		err = regionquery.ErrNeedsRouting
+	}
+	if errors.Is(err, regionquery.ErrNeedsRouting) {
 		memo.NoteRouted(request.Text)
 	}
 	return run, err

@@ -157,7 +157,7 @@ func (f routedFabric) checkTransactions() {
 	f.expect(200, `"us:cy"`, script(`return db.people.insert({_key: 'cy', region: 'us'})._key`))
 	f.expect(400, "wrong-scope", script(`db.people.remove('us:cy'); db.people.remove('eu:ana')`))
 	f.expect(400, "wrong-scope", script(`db.products.remove('pen'); db.people.remove('us:cy')`))
-	f.expect(400, "wrong-scope", script(`return db.people.count()`))
+	f.expect(200, `"result":`, script(`return db.people.count()`))
 	f.expect(200, "", `nyc GET /document/people/us:cy`)
 }
 

@@ -54,6 +54,7 @@ func TestRegions(t *testing.T) {
 	run("definitions", regionsDefinitions)
 	run("unplaced", regionsUnplaced)
 	run("queries", regionsQueries)
+	run("shard joins", regionsShardJoins)
 	run("joins", regionsJoins)
 	run("rules choose regions", regionsRulesChooseRegions)
 	run("query policies", regionsQueryPolicies)

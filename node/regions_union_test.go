@@ -39,6 +39,23 @@ func regionsJoins(t *testing.T, p *regionPlanet) {
 	f.expectRows("fra", doubles, `[2]`, f.ticket(`{"roles":["small"]}`)...)
 }
 
+// regionsShardJoins reads shards that the receiving machine runs.
+func regionsShardJoins(t *testing.T, p *regionPlanet) {
+	f := queryShop{p.createFabric(t, "shard-joins")}
+	f.expectStatus(200, "fra", "POST", "/collection", `{"name":"items","placement":{"shardBy":"_key","shards":2}}`)
+	var items []string
+	for i := range 200 {
+		items = append(items, fmt.Sprintf(`{"_key":"k%d","n":%d}`, i, i))
+	}
+	f.expectStatus(201, "fra", "POST", "/document/items?waitForSync=true", "["+strings.Join(items, ",")+"]")
+	f.expectStatus(201, "fra", "POST", "/index?collection=items", `{"type":"persistent","fields":["n"]}`)
+	const successors = `FOR a IN items FOR b IN items FILTER b.n == a.n + 1 COLLECT AGGREGATE s = SUM(b.n) RETURN s`
+	f.expectRows("fra", successors, `[19900]`)
+	f.expectRows("fra", `FOR a IN items FILTER a.n > 3 SORT a.n DESC LIMIT 3 RETURN DOCUMENT(items, CONCAT('k', a.n - 9)).n`, `[190,189,188]`)
+	f.expectStatus(200, "fra", "PUT", "/role/low", `{"collections":{"items":["read"]},"rows":{"items":"d.n < 4"}}`)
+	f.expectRows("fra", successors, `[6]`, f.ticket(`{"roles":["low"]}`)...)
+}
+
 func (f queryShop) ticket(request string) []string {
 	f.t.Helper()
 	ticket := f.expectStatus(201, "fra", "POST", "/ticket", request).field("ticket").Str()

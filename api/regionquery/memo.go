@@ -9,12 +9,12 @@ import (
 // Memo is what a machine remembers of the queries of one fabric. Forgetting it costs only time.
 type Memo struct {
 	Moves Moves
-	// routed has hashes of query texts that have ended with ErrNotALookup.
+	// routed has hashes of query texts that have ended with ErrNeedsRouting.
 	routed [256]atomic.Uint64
 }
 
-// MayBeLookup reports whether a query is worth trying with Union.LookupsOnly.
-func (m *Memo) MayBeLookup(text string) bool {
+// MaySkipRouting reports whether a query is worth trying with Union.LocalShards.
+func (m *Memo) MaySkipRouting(text string) bool {
 	sum := xxhash.Sum64String(text)
 	return m.routed[uint8(sum)].Load() != sum
 }

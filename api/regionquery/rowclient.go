@@ -124,7 +124,8 @@ func (r *remoteSnapshot) Entries(c *rows.Collection, x *rows.Index, b rows.Bound
 func (r *remoteSnapshot) scan(c *rows.Collection, x *rows.Index, b rows.Bounds, byKey bool) *remoteCursor {
 	cursor := &remoteCursor{from: r, collection: c, request: RowsRequest{Op: opScan, Collection: c.Name, Index: x, Bounds: b, PageBytes: firstPageBytes}}
 	secret := ""
-	if byKey || x != nil && (b.Lower != nil || b.Upper != nil) { // a range of documents comes from the client, not from rows
+	isListing := !byKey && x == nil && r.set.text == "" // its range comes from the client, not from rows
+	if !isListing && (b.Lower != nil || b.Upper != nil) {
 		secret = r.set.secretFrom(r.location)
 	}
 	known, err := r.copyFor(cursor.request, secret != "")

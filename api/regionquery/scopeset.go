@@ -70,8 +70,8 @@ func (s *scopeSet) find(name string) *openScope {
 
 // Open implements union.Source.
 func (s *scopeSet) Open(c *rows.Collection, names []string) ([]rows.Snapshot, error) {
-	if s.LookupsOnly && (len(names) > 1 || c.Placement.ShardBy == "" || c.Local) {
-		return nil, ErrNotALookup
+	if s.LocalShards && s.gainsFromRouting(c, names) {
+		return nil, ErrNeedsRouting
 	}
 	if err := cmp.Or(s.ListErr, s.ownErr); err != nil {
 		return nil, err
@@ -104,6 +104,12 @@ func (s *scopeSet) Open(c *rows.Collection, names []string) ([]rows.Snapshot, er
 		snapshots[slices.Index(names, name)] = o.Snapshot
 	}
 	return snapshots, nil
+}
+
+// gainsFromRouting reports whether a read is left to a routed query. A filter on the sharding field may spare that one most shards.
+func (s *scopeSet) gainsFromRouting(c *rows.Collection, names []string) bool {
+	field := c.Placement.ShardBy
+	return field == "" || c.Local || len(names) > 1 && (c.Series != nil || field != region.KeyField && strings.Contains(s.text, field))
 }
 
 // openConsistent opens the regions that are not open yet, such that all show each data subject once.
@@ -208,7 +214,7 @@ func (s *scopeSet) openAll(names, needed, collections []string) ([]*openScope, e
 	for i, o := range added {
 		switch open := func() { o.Scope, failures[i] = s.openOne(ctx, o.name, collections) }; {
 		case failures[i] != nil:
-		case i == len(added)-1:
+		case i == len(added)-1 || s.LocalShards:
 			open()
 		default:
 			all.Go(open)
@@ -218,7 +224,7 @@ func (s *scopeSet) openAll(names, needed, collections []string) ([]*openScope, e
 	for i, err := range failures {
 		switch {
 		case err == nil:
-		case s.LookupsOnly:
+		case s.LocalShards:
 			return added, err
 		case !mayOmit(&s.options, err):
 			return added, s.clientError(names[i], s.withOpened(needed), err)
@@ -241,8 +247,8 @@ func (s *scopeSet) openOne(ctx context.Context, name string, collections []strin
 	if scope, err := s.Machine.Open(ctx, name, collections, s.forecast.hint); scope != nil || err != nil {
 		return scope, err
 	}
-	if s.LookupsOnly {
-		return nil, ErrNotALookup
+	if s.LocalShards {
+		return nil, ErrNeedsRouting
 	}
 	reply, err := s.callRows(ctx, "", name, RowsRequest{Op: OpOpen, Caller: s.Caller(), Collections: collections, Moves: s.forecast.hint})
 	if err != nil {

@@ -26,8 +26,8 @@ type Machine interface {
 	Restrict(ctx context.Context, remote rows.Snapshot) (rows.Snapshot, error)
 }
 
-// ErrNotALookup ends a query that needs more than Union.LookupsOnly allows.
-var ErrNotALookup = errors.New("the query needs more than lookups on this machine")
+// ErrNeedsRouting ends a query that cannot run with Union.LocalShards.
+var ErrNeedsRouting = errors.New("the query needs more than the shards of this machine")
 
 // Union lets one reader see placed collections whole, by bringing their rows to it. It serves the queries that cannot be split
 // into parts, and transactions. It implements query.Scopes.
@@ -36,7 +36,7 @@ type Union struct {
 	Machine     Machine
 	Own         string              // the region in which the reader runs, or ""
 	Scanned     map[string][]string // see Route
-	LookupsOnly bool                // refuse scans of several regions, and calls to other machines
+	LocalShards bool                // read only shards that this machine runs
 	Turn        rows.Turn
 	OnConfirm   func() // runs on the reader's goroutine before a result is shown or committed; may be nil
 

@@ -248,6 +248,7 @@ func (a *analysis) leakedKeyRegion(here string, ops ...ast.Operation) (owner str
 	var search func(v value.Value) bool
 	// The key of a regional row has the form REGION:KEY, and its _id has COLLECTION/ before that.
 	isKey := func(text string) bool {
+		text = region.BareKey(text) // a comparison with a sharded key has added a shard
 		prefix, rest, _ := strings.Cut(text, ":")
 		name := prefix[strings.LastIndexByte(prefix, '/')+1:]
 		if policy, known := a.policies[name]; known && prefix != text && !strings.HasPrefix(rest, " ") && name != here && policy != region.Forward {

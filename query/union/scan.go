@@ -64,11 +64,19 @@ func (s *Snapshot) Documents(c *rows.Collection, b rows.Bounds) (rows.Cursor, er
 	if c.Placement == nil {
 		return s.Snapshot.Documents(c, b)
 	}
-	parts, err := s.allParts(s.table(c))
+	parts, err := s.rangeParts(s.table(c), b)
 	if err != nil {
 		return nil, err
 	}
 	return documentsOf(parts, b), nil
+}
+
+// rangeParts opens only one scope for a range that lies within it.
+func (s *Snapshot) rangeParts(t *table, b rows.Bounds) ([]*part, error) {
+	if colon := bytes.IndexByte(b.Lower, ':'); colon > 0 && bytes.HasPrefix(b.Upper, b.Lower[:colon+1]) {
+		return s.partsIn(t, string(b.Lower[:colon]))
+	}
+	return s.allParts(t)
 }
 
 // DocumentsIn is Documents for one scope of a placed collection. It opens no other.
@@ -153,6 +161,11 @@ func placingField(c *rows.Collection) string {
 // partsWithValue returns the part whose rows can have v in their placing field, if there is one.
 func (s *Snapshot) partsWithValue(t *table, v value.Value) ([]*part, error) {
 	scope, _ := t.Placement.RegionOfValue(v) // no row has a value without a region
+	return s.partsIn(t, scope)
+}
+
+// partsIn returns the part in a scope, if a scan covers it.
+func (s *Snapshot) partsIn(t *table, scope string) ([]*part, error) {
 	if scopes, err := t.scopes(); err != nil || !slices.Contains(scopes, scope) {
 		return nil, err
 	}
