@@ -120,6 +120,8 @@ func regionsFunctionsUnderPolicies(t *testing.T, p *regionPlanet) {
 	s.eval("fra f", `db.publish("jobs", db.query("FOR o IN orders RETURN o"))`, 400, "policy forbids")
 	s.eval("fra f", `db.update("orders", "us:bob", {n: db.get("orders", "eu:ana").n})`, 421, "outside-region")
 	s.eval("fra f", `db.get("orders", "us:bob")`, 400, "wrong-scope", "Selvedge-Region", "eu")
+	s.eval("fra f", `db.get("orders", "us:bob"); throw new FunctionError("sold out", {status: 409, code: "none", data: [7]})`, 409, `sold out*[7]`)
+	s.checkRowRules()
 	s.eval("fra action", `console.log("from the action", db.get("orders", "eu:ana").n)`, 200, "")
 	s.expect("fra GET /functions/action/logs", 200, "from the action 3", "Selvedge-Region", "eu")
 
@@ -143,4 +145,25 @@ func regionsFunctionsUnderPolicies(t *testing.T, p *regionPlanet) {
 	s.deploy("tick", strings.Replace(tickFunction, "(e, db) => {", `(e, db, c) => { if (c.region == "us" && e.attempt == 1) throw new Error("later");`, 1), `,"schedule":"every 1s"`)
 	awaitRead(s.regionFabric, "fra", ticksAreUnique, `[[true]]`)
 	s.expect("fra DELETE /functions/tick", 200, "")
+}
+
+// checkRowRules checks that the roles of a function, or of its caller, apply in every scope. They allow eu:ana and not us:bob.
+func (s *spreadSession) checkRowRules() {
+	s.expect(`fra PUT /role/some {"collections":{"orders":["read","write"]},"rows":{"orders":"d.secret == 'hidden'"},"workers":{"own":["run"],"owntx":["run"]}}`, 200, "")
+	s.deploy("limited", evalFunction, `,"roles":["some"]`)
+	s.deploy("own", evalFunction, `,"runAs":"caller"`)
+	s.deploy("owntx", evalFunction, `,"runAs":"caller","action":true`)
+	s.deploy("login", evalFunction, `,"tickets":["some"]`)
+	s.awaitReplication()
+	ticket := s.eval("fra login", `db.get("orders", "us:bob"); c.tickets.issue({subject: "guest:2"})`, 200, "").field("ticket").Str()
+	for name, credential := range map[string]string{"limited": "apikey " + key, "own": "Bearer " + ticket, "owntx": "Bearer " + ticket} {
+		for code, want := range map[string]string{
+			`[db.get("orders", "us:bob")]`:                               `[null]`,
+			`[db.get("orders", "eu:ana").n, db.get("orders", "us:bob")]`: `[3,null]`,
+			`db.query("FOR o IN orders RETURN o._key")`:                  `["eu:ana"]`,
+		} {
+			s.eval("fra "+name, code, 200, want, "Authorization", credential)
+		}
+		s.eval("fra "+name, `db.remove("orders", "us:bob")`, 422, "", "Authorization", credential)
+	}
 }

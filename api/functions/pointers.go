@@ -88,5 +88,6 @@ func (f Verbs) markHandled(c *api.Call, j *job) error {
 	if fabric.CodeOf(err) == fabric.KeyExists {
 		return api.Fail(api.WriteConflict, "another attempt has just handled the message")
 	}
+	c.Tx().Once("message " + j.Marker) // a salvage then skips an attempt that was repeated at another member
 	return err
 }

@@ -8,6 +8,8 @@ import (
 
 	"github.com/selvedge-db/selvedge/api"
 	"github.com/selvedge-db/selvedge/api/regional"
+	"github.com/selvedge-db/selvedge/errcode"
+	"github.com/selvedge-db/selvedge/value"
 )
 
 // scopeMethod is the call of regional.Directory that carries a request. Its name has the version of the format.
@@ -36,6 +38,27 @@ type response struct {
 	Receipt  api.ContinuationReceipt
 	Outcome  outcome
 	Step     stepResult `json:",omitzero"`
+	Failure  *failure   `json:",omitempty"`
+}
+
+// failure is an error of the function's code. Unlike other errors it travels with a receipt, so that its time counts against the
+// caller's limit. The names of its fields are those of an error in JSON.
+type failure struct {
+	ErrorCode                        api.Code
+	ErrorMessage, ErrorHelp, MovedTo string
+	Code                             int    // the status
+	Thrown                           string // api.Error.Function
+}
+
+func newFailure(e *api.Error) (*failure, error) {
+	f := &failure{Thrown: e.Function.String()}
+	return f, json.Unmarshal(e.AppendJSON(nil), f)
+}
+
+func (f *failure) err() error {
+	e := api.Fail(f.ErrorCode, "").WithHelp(f.ErrorHelp)
+	e.Status, e.Message, e.MovedTo, e.Function = f.Code, f.ErrorMessage, f.MovedTo, value.Lazy([]byte(f.Thrown))
+	return e
 }
 
 // ServeScopes lets the functions of other scopes, machines and locations continue here.
@@ -46,6 +69,9 @@ func (f Verbs) ServeScopes() {
 			return nil, api.Fail(api.BadParameter, "the forwarded call of a function is malformed")
 		}
 		answer, err := f.serve(ctx, in, &r)
+		if hasCode(err, api.FunctionFailed) || hasCode(err, errcode.FunctionError) {
+			answer.Failure, err = newFailure(api.AsError(err))
+		}
 		if err != nil {
 			return nil, api.AsError(err)
 		}
@@ -94,6 +120,9 @@ func (f Verbs) send(ctx context.Context, c *api.Call, scope, location string, r 
 	}
 	if err == nil && r.Kind != kindLocate {
 		continuations.Merge(c, answer.Receipt)
+	}
+	if answer.Failure != nil {
+		return response{}, answer.Failure.err()
 	}
 	return answer, err
 }
