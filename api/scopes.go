@@ -24,6 +24,7 @@ type Scopes struct {
 	service  *Service
 	location string                 // the name of this location
 	members  *locationroute.Regions // sends requests to the members of regions
+	handlers *regionHandlers
 }
 
 // parentName returns the name by which clients address a fabric or a region of it.

@@ -20,6 +20,7 @@ import (
 	"github.com/selvedge-db/selvedge/api/ratelimit"
 	"github.com/selvedge-db/selvedge/api/regional"
 	"github.com/selvedge-db/selvedge/api/regionexport"
+	"github.com/selvedge-db/selvedge/api/regionfeed"
 	"github.com/selvedge-db/selvedge/api/regionquery"
 	"github.com/selvedge-db/selvedge/api/replicaquery"
 	"github.com/selvedge-db/selvedge/api/session"
@@ -241,7 +242,7 @@ func New(cfg Config) *Service {
 	})
 	s.Regions, s.machineLevel = cfg.Regions, cfg.MachineLevel
 	here := cfg.Planet.Local().Name
-	s.Scopes = Scopes{s, here, locationroute.NewRegions(cfg.Regions, here)}
+	s.Scopes = Scopes{s, here, locationroute.NewRegions(cfg.Regions, here), new(regionHandlers)}
 	s.cursors.Location, s.transactions.Location = here, here
 	s.Declarations = openDeclarations(&cfg)
 	s.Exports = regionexport.New(cfg.Regions, here, s.awaitSecondCopy)
@@ -259,6 +260,7 @@ func New(cfg Config) *Service {
 	s.SubjectLimits = SubjectLimits{ratelimit.New(s.clock.Monotonic), s.planet}
 	s.audit = s.openAudit(&cfg)
 	if s.Regions != nil {
+		s.Scopes.handlers.hub = regionfeed.NewHub(cfg.Env, s.Regions, here, s.Scopes.handlers.openProducer)
 		s.Regions.Handle(regionquery.Method, regionQueries{service: s}.answer)
 		s.Regions.Handle(regionquery.RowsMethod, regionQueries{service: s}.serveRows)
 		handleScopeLogs(s)
@@ -275,6 +277,7 @@ func (s *Service) Close() {
 		s.signUp.Close()
 	}
 	s.commits.Wait()
+	s.Scopes.handlers.hub.Close()
 	s.endUsers.Close()
 	s.Compute.close()
 	s.Compute.Sender.Close()

@@ -135,6 +135,14 @@ func (v *Visit) Enclosing(ctx context.Context) context.Context {
 	return context.WithValue(ctx, enclosingKey{}, v)
 }
 
+// UntilMove is MarkLongLived for the enclosing visit, if there is one.
+func UntilMove(ctx context.Context) context.Context {
+	if v, ok := ctx.Value(enclosingKey{}).(*Visit); ok {
+		return v.MarkLongLived()
+	}
+	return context.Background()
+}
+
 // AwaitMove waits for the end of a fabric's move, if one is under way. It first ends an enclosing visit of that fabric, which the move waits for.
 func (t *Table) AwaitMove(ctx context.Context, f Fabric) error {
 	var moving chan struct{}

@@ -44,7 +44,7 @@ type Directory interface {
 	Open(context.Context, Ref) (*fabric.Fabric, error)
 	// Call runs a handler at the nearest reachable member, which may be this location. A call whose outcome is unknown is not repeated.
 	Call(ctx context.Context, ref Ref, method string, body []byte) ([]byte, error)
-	// CallAt runs a handler at one member.
+	// CallAt runs a handler at one member. It is Call if the location is empty.
 	CallAt(ctx context.Context, location string, ref Ref, method string, body []byte) ([]byte, error)
 	// Handle registers the handler of a method.
 	Handle(method string, h Handler)

@@ -1,0 +1,356 @@
+package api
+
+import (
+	"cmp"
+	"context"
+	"encoding/gob"
+	"io"
+	"slices"
+	"strings"
+	"sync"
+
+	"github.com/selvedge-db/selvedge/api/machineroute"
+	"github.com/selvedge-db/selvedge/api/regional"
+	"github.com/selvedge-db/selvedge/api/regionfeed"
+	"github.com/selvedge-db/selvedge/region"
+)
+
+// A request that covers several regions runs a handler in each, as the same caller, on the machine that runs the region. A RegionCall
+// has one answer, and a RegionFeed a stream of items. Both travel as gob, unless the region runs on this machine.
+
+// regionHandlers has the handlers of a service.
+type regionHandlers struct {
+	hub       *regionfeed.Hub
+	local     sync.Map // the typed handlers, by name
+	producers sync.Map // a producerFunc for each RegionFeed
+}
+
+type producerFunc = func(context.Context, regional.Inbound) (regionfeed.Producer, error)
+
+func (h *regionHandlers) openProducer(ctx context.Context, in regional.Inbound) (regionfeed.Producer, error) {
+	var head struct{ Name string }
+	if err := regionfeed.Decode(in.Body, &head); err != nil {
+		return nil, err
+	}
+	open, known := h.producers.Load(head.Name)
+	if !known {
+		return nil, Fail(RegionUnreachable, "a member of region %s runs an older version", in.Region)
+	}
+	return open.(producerFunc)(ctx, in)
+}
+
+type regionRequest[R any] struct {
+	Name    string
+	Caller  regionalCaller
+	Copies  int
+	Request R
+}
+
+type regionReply[T any] struct {
+	Session, Lost string
+	Result        T
+}
+
+// RegionCaller is the caller of a request in a parent fabric, for use in its regions. It is safe for concurrent use.
+type RegionCaller struct {
+	scopes *Scopes
+	call   *Call // only names the fabric and the forwarding location
+	caller regionalCaller
+	copies int
+	// pinned makes an outsider always ask the same member, for state that members do not share.
+	pinned bool
+	// observe, unless nil, gets the session token of each reply.
+	observe func(token, lost string)
+}
+
+// Caller returns the caller of c.
+func (s *Scopes) Caller(c *Call) *RegionCaller {
+	rc := &RegionCaller{scopes: s, call: &Call{Tenant: c.Tenant, FabricName: parentName(c.FabricName), via: c.via}, caller: s.callerOf(c), copies: c.copies}
+	rc.caller.Idempotency = "" // the key belongs to the whole request
+	return rc
+}
+
+// Regions lists the regions of a placement, or all for nil. The policies of the hidden ones keep their rows from this location.
+func (rc *RegionCaller) Regions(p *region.Placement) (readable, hidden []string, err error) {
+	all, err := rc.scopes.list(rc.call.Tenant, rc.call.FabricName)
+	for _, info := range all {
+		switch {
+		case p != nil && !p.Includes(info.Name):
+		case rc.mayRead(info):
+			readable = append(readable, info.Name)
+		default:
+			hidden = append(hidden, info.Name)
+		}
+	}
+	return readable, hidden, err
+}
+
+func (rc *RegionCaller) mayRead(info regional.Info) bool {
+	return info.Outside == region.Forward || !rc.scopes.leavesRegion(rc.call, info)
+}
+
+// Refusal returns the error for a hidden region.
+func (rc *RegionCaller) Refusal(name string) error {
+	info, err := rc.scopes.Find(rc.call, name)
+	if err != nil {
+		return err
+	}
+	return rc.scopes.OutsideError(rc.call, info)
+}
+
+// locate returns a visit if this machine runs the region, and else the member to ask, which is empty for any.
+func (rc *RegionCaller) locate(ctx context.Context, name string) (_ *regionVisit, member string, _ error) {
+	s := rc.scopes
+	info, err := s.Find(rc.call, name)
+	switch {
+	case err != nil:
+		return nil, "", err
+	case !rc.mayRead(info):
+		return nil, "", s.OutsideError(rc.call, info)
+	case rc.pinned && info.Member:
+		member = s.location
+	case rc.pinned && len(info.Locations) > 0:
+		member = slices.Min(info.Locations)
+	}
+	if !info.Member {
+		return nil, member, nil
+	}
+	v, err := s.visit(ctx, regional.Inbound{Ref: s.ref(rc.call, name), From: s.location}, rc.caller)
+	if regionfeed.Interrupted(err) && ctx.Err() == nil {
+		err = nil
+	}
+	return v, member, err
+}
+
+// regionVisit is a call in a region that this machine runs. A move of the region waits for it to leave.
+type regionVisit struct {
+	machineroute.Visit
+	scopes *Scopes
+	call   *Call
+	region string
+	from   string // the location of the request
+}
+
+func (s *Scopes) visit(ctx context.Context, in regional.Inbound, caller regionalCaller) (_ *regionVisit, err error) {
+	v := &regionVisit{scopes: s, region: in.Region, from: in.From}
+	defer func() {
+		if err != nil {
+			v.Leave()
+		}
+	}()
+	if routes := s.service.Routes; routes != nil {
+		if routes.Enter(&v.Visit, machineroute.Fabric{Tenant: in.Tenant, Name: in.Ref.FabricName()}, machineroute.NeedWritable) != nil || routes.Sync(ctx) != nil {
+			return nil, regionfeed.Interruption(in.Region)
+		}
+	}
+	if in.Fabric, err = s.service.Regions.Open(ctx, in.Ref); err != nil {
+		return nil, err
+	}
+	if v.call, err = s.resume(ctx, in, caller); err == nil {
+		err = v.checkPolicy()
+	}
+	if err != nil {
+		return nil, err
+	}
+	return v, nil
+}
+
+// checkPolicy applies the member's own copy of the policy.
+func (v *regionVisit) checkPolicy() error {
+	info, err := v.scopes.Find(v.call, v.region)
+	switch {
+	case err != nil:
+		return err
+	case !info.Member:
+		return regionfeed.Interruption(v.region)
+	case info.Outside != region.Forward && (v.scopes.leavesRegion(v.call, info) || !slices.Contains(info.Locations, v.from)):
+		return v.scopes.OutsideError(v.call, info)
+	}
+	return nil
+}
+
+// RegionCall names a request of type R to a region, with an answer of type T.
+type RegionCall[R, T any] string
+
+// Handle registers the handler, which gets the call in the region. It must check the rights to what it uses.
+func (q RegionCall[R, T]) Handle(s *Service, handler func(context.Context, *Call, R) (T, error)) {
+	if s.Regions == nil {
+		return
+	}
+	s.Scopes.handlers.local.Store(q, handler)
+	s.Regions.Handle(string(q), func(ctx context.Context, in regional.Inbound) ([]byte, error) {
+		var r regionRequest[R]
+		if err := regionfeed.Decode(in.Body, &r); err != nil {
+			return nil, err
+		}
+		v := &regionVisit{scopes: &s.Scopes, region: in.Region, from: in.From} // the directory holds the region on this machine
+		var err error
+		if v.call, err = s.Scopes.resume(ctx, in, r.Caller); err != nil {
+			return nil, err
+		}
+		if err := v.checkPolicy(); err != nil {
+			return nil, err
+		}
+		out, err := q.run(ctx, v, &r)
+		if err != nil {
+			return nil, err
+		}
+		return regionfeed.Encode(out)
+	})
+}
+
+func (q RegionCall[R, T]) run(ctx context.Context, v *regionVisit, r *regionRequest[R]) (out regionReply[T], err error) {
+	defer v.Finish(machineroute.RequestWork)
+	s, c := v.scopes.service, v.call
+	handler, _ := v.scopes.handlers.local.Load(q)
+	c.copies = r.Copies
+	if out.Result, err = handler.(func(context.Context, *Call, R) (T, error))(ctx, c, r.Request); err == nil && c.needsOtherLocations() {
+		err = s.awaitDurability(ctx, c, r.Copies > 1)
+	}
+	out.Session, out.Lost = string(s.AppendSession(nil, c)), strings.Join(c.lost, ", ")
+	return out, err
+}
+
+// Call runs the handler in a region.
+func (q RegionCall[R, T]) Call(ctx context.Context, rc *RegionCaller, name string, request R) (T, error) {
+	r := regionRequest[R]{Caller: rc.caller, Copies: rc.copies, Request: request}
+	var out regionReply[T]
+	v, member, err := rc.locate(ctx, name)
+	if v != nil {
+		out, err = q.run(ctx, v, &r)
+	} else if err == nil {
+		out, err = q.send(ctx, rc, name, member, &r)
+	}
+	if err == nil && rc.observe != nil {
+		rc.observe(out.Session, out.Lost)
+	}
+	return out.Result, withRegion(err, name)
+}
+
+func (q RegionCall[R, T]) send(ctx context.Context, rc *RegionCaller, name, member string, r *regionRequest[R]) (out regionReply[T], err error) {
+	body, err := regionfeed.Encode(r)
+	if err == nil {
+		body, err = rc.scopes.service.Regions.CallAt(ctx, member, rc.scopes.ref(rc.call, name), string(q), body)
+	}
+	if err == nil {
+		err = regionfeed.Decode(body, &out)
+	}
+	return out, err
+}
+
+// Each is Call for several regions at once.
+func (q RegionCall[R, T]) Each(ctx context.Context, rc *RegionCaller, regions []string, request func(region string) R) ([]T, []error) {
+	return regionfeed.Each(regions, func(name string) (T, error) { return q.Call(ctx, rc, name, request(name)) })
+}
+
+// withRegion names the region in the error of one that does not answer.
+func withRegion(err error, name string) error {
+	if !regionfeed.Interrupted(err) {
+		return err
+	}
+	named := *AsError(err)
+	named.Region = cmp.Or(named.Region, name)
+	return &named
+}
+
+// RegionFeed names a stream of items of type T from a region, which a request of type R opens.
+type RegionFeed[R, T any] string
+
+// Handle registers the function that opens a source, with the call in the region. Its context covers only the opening.
+func (f RegionFeed[R, T]) Handle(s *Service, open func(context.Context, *Call, R) (regionfeed.Source[T], error)) {
+	s.Scopes.handlers.local.Store(f, open)
+	s.Scopes.handlers.producers.Store(string(f), func(ctx context.Context, in regional.Inbound) (regionfeed.Producer, error) {
+		var r regionRequest[R]
+		if err := regionfeed.Decode(in.Body, &r); err != nil {
+			return nil, err
+		}
+		v, err := s.Scopes.visit(ctx, in, r.Caller)
+		if err != nil {
+			return nil, err
+		}
+		return f.start(ctx, v, r.Request)
+	})
+}
+
+// Open opens a source in a region. It is a regionfeed.Receiver, which passes messages to the handler's source if that is one.
+func (f RegionFeed[R, T]) Open(ctx context.Context, rc *RegionCaller, name string, request R) (regionfeed.Source[T], error) {
+	v, member, err := rc.locate(ctx, name)
+	if err != nil {
+		return nil, withRegion(err, name)
+	}
+	if v != nil {
+		source, err := f.start(ctx, v, request)
+		if err != nil {
+			return nil, err
+		}
+		return source, nil
+	}
+	body, err := regionfeed.Encode(regionRequest[R]{Name: string(f), Caller: rc.caller, Request: request})
+	if err != nil {
+		return nil, err
+	}
+	source, err := regionfeed.Dial[T](ctx, rc.scopes.handlers.hub, rc.scopes.ref(rc.call, name), member, body)
+	return source, withRegion(err, name)
+}
+
+func (f RegionFeed[R, T]) start(ctx context.Context, v *regionVisit, request R) (*guardedSource[T], error) {
+	open, _ := v.scopes.handlers.local.Load(f)
+	source, err := open.(func(context.Context, *Call, R) (regionfeed.Source[T], error))(ctx, v.call, request)
+	if err != nil {
+		v.Leave()
+		return nil, err
+	}
+	g := &guardedSource[T]{source: source, visit: v}
+	g.ctx, g.cancel = context.WithCancel(v.MarkLongLived())
+	return g, nil
+}
+
+// guardedSource ends a source when its region moves, or when the policy or the caller's rights no longer allow it.
+type guardedSource[T any] struct {
+	source regionfeed.Source[T]
+	visit  *regionVisit
+	ctx    context.Context
+	cancel context.CancelFunc
+}
+
+func (g *guardedSource[T]) Next(ctx context.Context) (none T, _ error) {
+	defer context.AfterFunc(ctx, g.cancel)()
+	v := g.visit
+	item, err := g.source.Next(g.ctx)
+	if g.ctx.Err() != nil {
+		v.Leave()
+		return none, cmp.Or(ctx.Err(), regionfeed.Interruption(v.region))
+	}
+	if err = cmp.Or(v.checkPolicy(), err); err == nil {
+		err = v.scopes.service.CheckRightsUnchanged(v.call)
+	}
+	if err != nil {
+		return none, err
+	}
+	return item, nil
+}
+
+func (g *guardedSource[T]) Close() {
+	g.cancel()
+	g.source.Close()
+	g.visit.Leave()
+}
+
+func (g *guardedSource[T]) Receive(message []byte) {
+	if r, ok := g.source.(regionfeed.Receiver); ok {
+		r.Receive(message)
+	}
+}
+
+func (g *guardedSource[T]) Produce(ctx context.Context, w io.Writer) error {
+	defer g.Close()
+	for encoder := gob.NewEncoder(w); ; {
+		item, err := g.Next(ctx)
+		if err == nil {
+			err = encoder.Encode(&item)
+		}
+		if err != nil {
+			return err
+		}
+	}
+}
