@@ -17,25 +17,24 @@ type RequestDelivery = requests.Delivery
 
 // Worker is one function or pipeline, as one caller sees it. It has the operations that both kinds share.
 type Worker struct {
-	call *Call
-	env  compute.Env
-	find FindWorker
+	service *Service
+	kind    WorkerKind
+	name    string
+	call    *Call
+	env     compute.Env
+	find    FindWorker
 }
 
 // FindWorker reads the definition of a function or pipeline.
 type FindWorker func(context.Context) (faults.Owner, []RequestDelivery, error)
 
 // NewWorker returns the Worker for the function or pipeline that find reads.
-func NewWorker(env compute.Env, c *Call, find FindWorker) Worker { return Worker{c, env, find} }
-
-// Deliveries returns the latest attempts of this location to send the worker's requests, the newest first.
-func (w Worker) Deliveries(ctx context.Context) ([]RequestDelivery, error) {
-	_, list, err := w.find(ctx)
-	return list, err
+func NewWorker(s *Service, kind WorkerKind, name string, env compute.Env, c *Call, find FindWorker) Worker {
+	return Worker{s, kind, name, c, env, find}
 }
 
-// RetryFaults runs faults.Retry. It needs the right admin, because the retries run with the worker's rights and secrets.
-func (w Worker) RetryFaults(ctx context.Context, bounds FaultRange) (faults.Result, error) {
+// retryInScope runs faults.Retry. It needs the right admin, because the retries run with the worker's rights and secrets.
+func (w Worker) retryInScope(ctx context.Context, bounds FaultRange) (faults.Result, error) {
 	if err := w.call.RequireAdmin(); err != nil {
 		return faults.Result{}, err
 	}

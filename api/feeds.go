@@ -177,6 +177,7 @@ func (s *Service) Provenance(ctx context.Context, c *Call, collection, key strin
 // Feed is a change feed under way. It belongs to one goroutine.
 type Feed struct {
 	follower
+	span        *spanningFeed       // nil for a feed of one scope
 	part        *feedfilter.Filter  // what the caller sees of it
 	inserts     *feedfilter.Inserts // nil unless ReportInserts was called
 	memberships feedfilter.Memberships
@@ -190,6 +191,7 @@ type Feed struct {
 type Message struct {
 	Token       string
 	Transaction string
+	Region      string // of the transaction, in a feed over several scopes
 	Changes     []Change
 	WaitingFor  []string // locations that hold the feed up; then there are no changes
 }
@@ -213,13 +215,13 @@ type PointSpan struct {
 }
 
 // Changes follows a fabric, or one collection of it. Since is "start", "now"
-// (also when empty) or a token of an earlier message.
-func (s *Service) Changes(_ context.Context, c *Call, collection, since string) (*Feed, error) {
+// (also when empty) or a token of an earlier message. The caller must close a feed that it has read.
+func (s *Service) Changes(ctx context.Context, c *Call, collection, since string) (*Feed, error) {
 	out := &Feed{names: map[clock.Origin]string{}, audit: collection == audit.Collection}
 	if err := c.follows(collection); err != nil {
 		return nil, err
 	}
-	if err := out.open(c, collection, since); err != nil {
+	if err := s.Scopes.openFeed(ctx, c, out, collection, since); err != nil {
 		return nil, err
 	}
 	if state, err := s.planet.MeshState(c.Tenant, c.FabricName); err == nil {
@@ -319,10 +321,19 @@ func refuseFeedTicket(feeds string) error {
 }
 
 // Token is the place at which the feed began, before its first message.
-func (f *Feed) Token() string { return f.memberships.Mark(f.opened) }
+func (f *Feed) Token() string {
+	if f.span != nil && f.span.active {
+		return f.span.Position.String()
+	}
+	return f.memberships.Mark(f.opened)
+}
 
 // ReportInserts makes Next set Change.Effect and Change.At, and skip writes whose document comes with a later change.
 func (f *Feed) ReportInserts(c *Call, collection string) {
+	if f.span != nil {
+		f.span.inserts = true
+		return
+	}
 	in, found := c.Fabric.Collection(collection)
 	if f.inserts = feedfilter.NewInserts(f.part, found && in.Model == ModelKV); f.ordered != nil {
 		f.ordered.IncludeStates()
@@ -339,9 +350,8 @@ func (f *Feed) filter(ch *fabric.FeedChange) (visible bool, effect feedfilter.Ef
 	return visible, effect, stamp.Time.Millis()
 }
 
-// Next waits for the next transaction. One that has nothing for this reader
-// comes without changes, so that its token is not lost.
-func (f *Feed) Next(ctx context.Context) (Message, error) {
+// nextInScope is Next without the regions.
+func (f *Feed) nextInScope(ctx context.Context) (Message, error) {
 	m, err := f.memberships.Next(ctx, f.follower.Next)
 	if err != nil {
 		return Message{}, AsError(err)
@@ -376,6 +386,9 @@ func (f *Feed) Next(ctx context.Context) (Message, error) {
 func (m *Message) AppendJSON(dst []byte) []byte {
 	dst = AppendText(append(dst, `{"transaction":`...), m.Transaction)
 	dst = AppendText(append(dst, `,"token":`...), m.Token)
+	if m.Region != "" {
+		dst = AppendText(append(dst, `,"region":`...), m.Region)
+	}
 	dst = append(dst, `,"changes":[`...)
 	for i := range m.Changes {
 		c := &m.Changes[i]

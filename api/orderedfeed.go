@@ -18,8 +18,11 @@ type follower interface {
 // silenceThresholdMs is how long a location must be silent to be reported as delaying ordered feeds.
 const silenceThresholdMs = replication.MaxIdleAgeMs
 
-// HeldUpBy lists the silent locations for which an ordered feed is waiting.
+// HeldUpBy lists the silent locations for which an ordered feed, or one over regions, is waiting.
 func (s *Service) HeldUpBy(ctx context.Context, c *Call, f *Feed) []string {
+	if f.span != nil {
+		return f.span.silentMembers()
+	}
 	if f.ordered == nil {
 		return nil
 	}
@@ -32,8 +35,11 @@ func (s *Service) HeldUpBy(ctx context.Context, c *Call, f *Feed) []string {
 	return nil
 }
 
-// Position returns a token that resumes an ordered feed after the last log entry that it has sent or skipped. It is "" for other feeds.
+// Position returns a token that resumes an ordered feed after the last log entry that it has sent or skipped. It is "" for other feeds of one scope.
 func (f *Feed) Position() string {
+	if f.span != nil && f.span.active {
+		return f.Token()
+	}
 	if f.ordered == nil {
 		return ""
 	}

@@ -58,7 +58,8 @@ type RegionCaller struct {
 	caller regionalCaller
 	copies int
 	// pinned makes an outsider always ask the same member, for state that members do not share.
-	pinned bool
+	pinned  bool
+	members map[string]string // by region, where that state is at another member; it must not change during a call
 	// observe, unless nil, gets the session token of each reply.
 	observe func(token, lost string)
 }
@@ -107,6 +108,8 @@ func (rc *RegionCaller) locate(ctx context.Context, name string) (_ *regionVisit
 		return nil, "", err
 	case !rc.mayRead(info):
 		return nil, "", s.OutsideError(rc.call, info)
+	case rc.members[name] != "" && rc.members[name] != s.location:
+		return nil, rc.members[name], nil
 	case rc.pinned && info.Member:
 		member = s.location
 	case rc.pinned && len(info.Locations) > 0:

@@ -280,6 +280,7 @@ func (r *Request) preflight() error {
 	if err := r.admit(r.context()); err != nil {
 		return err
 	}
+	r.Call.SpansRegions = op.Spans
 	r.Call.namesTx = r.Transaction != ""
 	if r.Transaction != "" && op.Transaction == operation.TxJoined {
 		return r.service.joinTransaction(r.context(), r.Call, r.Transaction)

@@ -187,7 +187,11 @@ func (s scopeRouter) resolveRows(resolver regional.Resolver) (string, error) {
 	if r.Operation.ListsEdges { // the local region would return only some of the edges
 		return "", regional.NeedsRegionError(t.Collection)
 	}
-	return resolver.OfCollection(t.Collection, p)
+	name, err := resolver.OfCollection(t.Collection, p)
+	if r.Operation.Spans && hasCode(err, WrongScope) {
+		return "", nil
+	}
+	return name, err
 }
 
 // readObject returns the body, or null if it is not a JSON object.

@@ -1,9 +1,11 @@
 package api
 
 import (
+	"cmp"
 	"slices"
 
 	"github.com/selvedge-db/selvedge/api/regional"
+	"github.com/selvedge-db/selvedge/api/regionfeed"
 	"github.com/selvedge-db/selvedge/value"
 )
 
@@ -24,6 +26,12 @@ func (s scopeRouter) resolveBatch(resolver regional.Resolver) (string, error) {
 	for _, op := range list.Items() {
 		steps = append(steps, stepOfJSON(op))
 	}
+	for i := range steps {
+		if name, _ := regionfeed.Unqualify(steps[i].Lease); name != "" && steps[i].Kind == "ack" { // the batch must run where the messages are held
+			resolver.RequestedRegion = cmp.Or(resolver.RequestedRegion, name)
+			s.request.scope.location = cmp.Or(s.request.scope.location, s.memberOfLease(s.request.Call, steps[i].Lease))
+		}
+	}
 	return resolver.OfBatch(steps)
 }
 
@@ -32,7 +40,7 @@ func (p *Operation) step() regional.Step {
 	case "publish":
 		return regional.Step{Kind: p.Kind, Collection: p.Collection, Key: p.Message.Key}
 	case "ack":
-		return regional.Step{Kind: p.Kind, Collection: p.Handled.Stream}
+		return regional.Step{Kind: p.Kind, Collection: p.Handled.Stream, Lease: p.Handled.Lease}
 	}
 	return regional.Step{Kind: p.Kind, Collection: p.Collection, Key: p.Key, Document: p.Document}
 }
@@ -45,7 +53,7 @@ func stepOfJSON(op value.Value) regional.Step {
 	key := get("key")
 	step := regional.Step{Kind: get("op").Str(), Collection: get("collection").Str(), Key: key.Str(), Document: get("document")}
 	if step.Kind == "publish" || step.Kind == "ack" {
-		step.Collection = get("stream").Str()
+		step.Collection, step.Lease = get("stream").Str(), get("lease").Str()
 	}
 	if step.Kind == "publish" && !key.IsNull() && key.Kind() != value.KindString { // the message has the JSON text as its key
 		step.Key = string(value.AppendJSON(nil, key))

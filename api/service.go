@@ -261,6 +261,7 @@ func New(cfg Config) *Service {
 	s.audit = s.openAudit(&cfg)
 	if s.Regions != nil {
 		s.Scopes.handlers.hub = regionfeed.NewHub(cfg.Env, s.Regions, here, s.Scopes.handlers.openProducer)
+		handleSpans(s)
 		s.Regions.Handle(regionquery.Method, regionQueries{service: s}.answer)
 		s.Regions.Handle(regionquery.RowsMethod, regionQueries{service: s}.serveRows)
 		handleScopeLogs(s)
@@ -363,6 +364,11 @@ type Call struct {
 	spansScopes        bool           // it runs in a region that the caller has not named, so its queries read the others too
 	onlyRegion         string         // the only region that a query in the parent may ask
 	token, consistency string         // as in the Envelope
+
+	// SpansRegions makes the verbs of feeds, streams and status cover the regions of the fabric. They name the others in Omitted.
+	SpansRegions bool
+	Omitted      *Omitted
+	subscriber   string // the creator of a subscription that the call copies to another region
 
 	// OwnSubscription names the subscription of the function or pipeline that makes the call. The call may do everything
 	// with it. It is never taken from a request.

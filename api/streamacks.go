@@ -24,6 +24,13 @@ func (s Consumers) Acknowledge(ctx context.Context, c *Call, streamName, name, l
 	if c.joined != nil { // inside an interactive transaction
 		return s.acknowledgeOnCommit(c, &PulledAcks{Stream: streamName, Subscription: name, Lease: lease}, list)
 	}
+	if sent, err := s.sendToLease(ctx, c, subscriptionRequest{Verb: verbAcknowledge, Stream: streamName, Name: name, Lease: lease, Acks: list}); sent {
+		return err
+	}
+	name, lease, err := localLease(c, streamName, name, lease)
+	if err != nil {
+		return err
+	}
 	ref, err := StreamsOf(s.service).resolve(c, streamName, name, authorizeConsume)
 	switch {
 	case err != nil:
@@ -48,23 +55,27 @@ func (s Consumers) acknowledgeOnCommit(c *Call, pulled *PulledAcks, list []Ackno
 
 // addAcks adds pulled messages to the acknowledgements of a transaction. Its commit checks whether the lease still holds them.
 func (s Consumers) addAcks(c *Call, acks *stream.Acks, pulled *PulledAcks) error {
-	ref, err := StreamsOf(s.service).resolve(c, pulled.Stream, pulled.Subscription, authorizeConsume)
+	name, lease, err := localLease(c, pulled.Stream, pulled.Subscription, pulled.Lease)
 	if err != nil {
 		return err
 	}
-	validLease := pulled.Lease != ""
+	ref, err := StreamsOf(s.service).resolve(c, pulled.Stream, name, authorizeConsume)
+	if err != nil {
+		return err
+	}
+	validLease := lease != ""
 	if ref.global == nil {
 		if err := ref.LoadExisting(); err != nil {
 			return stream.Translate(err)
 		}
-		_, err := strconv.ParseUint(pulled.Lease, 10, 64)
+		_, err := strconv.ParseUint(lease, 10, 64)
 		validLease = err == nil
 	}
 	if !validLease || len(pulled.IDs) == 0 {
 		return Fail(BadParameter, "an acknowledgement needs the lease of a pull and the ids of its messages")
 	}
 	for _, id := range pulled.IDs {
-		receipt, err := ref.receipt(pulled.Lease, id)
+		receipt, err := ref.receipt(lease, id)
 		if err == nil {
 			err = acks.Add(receipt, s.service.limits.Streams.Window)
 		}

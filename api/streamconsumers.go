@@ -34,11 +34,19 @@ type ConsumerRequest struct {
 
 const defaultConsumerWindow = 1000
 
-// Consume adds a consumer to a local subscription.
-func (s Consumers) Consume(ctx context.Context, c *Call, r ConsumerRequest) (*StreamConsumer, error) {
+func (s Consumers) windowOf(r *ConsumerRequest) (int, error) {
 	window, maxWindow := cmp.Or(r.Window, defaultConsumerWindow), s.service.limits.Streams.Window
 	if window < 1 || window > maxWindow {
-		return nil, Fail(BadParameter, "a consumer's window must be from 1 to %d messages, not %d", maxWindow, window)
+		return 0, Fail(BadParameter, "a consumer's window must be from 1 to %d messages, not %d", maxWindow, window)
+	}
+	return window, nil
+}
+
+// Consume adds a consumer to a local subscription.
+func (s Consumers) Consume(ctx context.Context, c *Call, r ConsumerRequest) (*StreamConsumer, error) {
+	window, err := s.windowOf(&r)
+	if err != nil {
+		return nil, err
 	}
 	ref, err := StreamsOf(s.service).locate(c, r.Stream, r.Subscription)
 	if err != nil {
@@ -50,7 +58,7 @@ func (s Consumers) Consume(ctx context.Context, c *Call, r ConsumerRequest) (*St
 	}
 	k, err := ref.coordinator.Subscriptions().Join(ctx, ref.Key(), window, spec.Mode(), func() (delivery.Start, error) {
 		err := s.loadToConsume(ctx, c, &r, ref)
-		return ref.Start(maxWindow), err
+		return ref.Start(s.service.limits.Streams.Window), err
 	})
 	if err != nil {
 		return nil, stream.Translate(err)

@@ -26,6 +26,8 @@ type PullResult struct {
 	Type     string // the subscription's type
 	// Leased has the same messages as they are stored, with their receipts.
 	Leased []stream.LeasedMessage
+
+	release func() // replaces the receipts in a pull over regions
 }
 
 func checkLease(name string, d time.Duration) error {
@@ -44,6 +46,11 @@ func (s Consumers) Pull(ctx context.Context, c *Call, r PullRequest) (PullResult
 	}
 	if err := checkLease("lease", r.Lease); err != nil {
 		return PullResult{}, err
+	}
+	if span, err := StreamsOf(s.service).span(ctx, c, r.Stream); err != nil {
+		return PullResult{}, err
+	} else if span != nil {
+		return span.pull(ctx, r)
 	}
 	ref, err := StreamsOf(s.service).resolve(c, r.Stream, r.Subscription, authorizeConsume)
 	if err != nil {
@@ -79,8 +86,15 @@ func leasedMessages(list []stream.LeasedMessage) (out []StreamMessage) {
 }
 
 // Extend renews the lease of a pull so that it expires d from now.
-func (s Consumers) Extend(c *Call, streamName, name, lease string, d time.Duration) error {
+func (s Consumers) Extend(ctx context.Context, c *Call, streamName, name, lease string, d time.Duration) error {
 	if err := checkLease("seconds", d); err != nil {
+		return err
+	}
+	if sent, err := s.sendToLease(ctx, c, subscriptionRequest{Verb: verbExtend, Stream: streamName, Name: name, Lease: lease, Pull: PullRequest{Lease: d}}); sent {
+		return err
+	}
+	name, lease, err := localLease(c, streamName, name, lease)
+	if err != nil {
 		return err
 	}
 	ref, err := StreamsOf(s.service).resolve(c, streamName, name, authorizeConsume)
@@ -116,6 +130,9 @@ func (ref *subscriptionRef) holders(lease string) (out []stream.Holder, err erro
 
 // Release returns the messages of a pull that never reached its caller. That does not count as a failed attempt.
 func (p *PullResult) Release() {
+	if p.release != nil {
+		p.release()
+	}
 	for i := range p.Messages {
 		p.Messages[i].receipt.Release()
 	}

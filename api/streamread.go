@@ -21,6 +21,7 @@ type StreamReader struct {
 	reader   *stream.Reader
 	position string
 	filter   delivery.Filter
+	span     *spanningReader // replaces the other fields in a reader of several scopes
 }
 
 // MayRead returns the error that Read would return for any position in the stream.
@@ -33,8 +34,8 @@ func (s Streams) MayRead(c *Call, name string) error {
 	return err
 }
 
-// Read begins to read at a position in a stream; stream.Seek lists the accepted forms.
-func (s Streams) Read(ctx context.Context, c *Call, name, from string) (*StreamReader, error) {
+// readInScope is Read without the regions.
+func (s Streams) readInScope(ctx context.Context, c *Call, name, from string) (*StreamReader, error) {
 	v, coll, err := openMessages(c, name, policy.Read)
 	if err != nil {
 		return nil, err
@@ -51,14 +52,25 @@ func (s Streams) Read(ctx context.Context, c *Call, name, from string) (*StreamR
 	if err != nil {
 		return nil, err
 	}
-	return &StreamReader{reader, start, part.Filter}, c.settle(ctx, v) // waits until the snapshot is durable
+	return &StreamReader{reader: reader, position: start, filter: part.Filter}, c.settle(ctx, v) // waits until the snapshot is durable
 }
 
 // Position returns the position from which another reader can continue.
-func (r *StreamReader) Position() string { return r.position }
+func (r *StreamReader) Position() string {
+	if r.span != nil {
+		return r.span.position.String()
+	}
+	return r.position
+}
+
+// Close ends the reader in its regions.
+func (r *StreamReader) Close() { r.span.close() }
 
 // Next waits for a message.
 func (r *StreamReader) Next(ctx context.Context) (out StreamMessage, err error) {
+	if r.span != nil {
+		return r.span.next(ctx)
+	}
 	for visible := false; !visible && err == nil; {
 		var m *delivery.Message
 		if m, err = r.reader.Next(ctx); err == nil {
@@ -68,7 +80,7 @@ func (r *StreamReader) Next(ctx context.Context) (out StreamMessage, err error) 
 	return out, err
 }
 
-// TryNext returns the next message if there is one.
+// TryNext returns the next message if there is one. It is for a reader of one scope.
 func (r *StreamReader) TryNext() (out StreamMessage, ok bool, err error) {
 	return r.tryNext(context.Background())
 }
@@ -105,6 +117,9 @@ func (r *StreamReader) advance(ctx context.Context, m *delivery.Message, out *St
 
 // Page returns up to limit messages, and stops once their payloads reach l.CallBytes. If none is available, it blocks for at most wait.
 func (r *StreamReader) Page(ctx context.Context, l *StreamLimits, limit int, wait time.Duration) ([]StreamMessage, error) {
+	if r.span != nil {
+		return r.span.page(ctx, l, limit, wait)
+	}
 	var out []StreamMessage
 	for bytes := 0; len(out) < limit && bytes < l.CallBytes; {
 		m, ok, err := r.tryNext(ctx)

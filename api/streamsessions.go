@@ -31,6 +31,9 @@ func (d *SessionDirectory) Register(sessions MQTTSessions) { d.gateway.Store(&se
 
 // CountUnlisted counts the sessions of a stream that Streams.Subscriptions leaves out.
 func (d *SessionDirectory) CountUnlisted(c *Call, streamName string) (int, error) {
+	if c.Omitted != nil { // the listing has come from regions
+		return 0, nil
+	}
 	v, _, err := openMessages(c, streamName, policy.Read)
 	if err != nil {
 		return 0, err

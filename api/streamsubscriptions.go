@@ -38,6 +38,11 @@ func (s Streams) Subscribe(ctx context.Context, c *Call, streamName, name, from 
 // default FromLatest. An existing one keeps its position, which Seek moves, and
 // accepts the change only while it has no consumers.
 func (s Streams) Declare(ctx context.Context, c *Call, streamName, name, from string, change SubscriptionChange) (SubscriptionInfo, error) {
+	if span, err := s.span(ctx, c, streamName); err != nil {
+		return SubscriptionInfo{}, err
+	} else if span != nil {
+		return span.declare(ctx, name, from, change)
+	}
 	ref, err := s.locate(c, streamName, name)
 	if err != nil {
 		return SubscriptionInfo{}, err
@@ -168,6 +173,11 @@ func (s Streams) Subscription(ctx context.Context, c *Call, streamName, name str
 
 // subscriptions describes all subscriptions of a stream or, if the argument only is set, the one of that name.
 func (s Streams) subscriptions(ctx context.Context, c *Call, streamName, only string, maxSessions int) (out []SubscriptionInfo, err error) {
+	if span, err := s.span(ctx, c, streamName); err != nil {
+		return nil, err
+	} else if span != nil {
+		return span.subscriptions(ctx, only, maxSessions)
+	}
 	v, coll, err := openMessages(c, streamName, policy.Read)
 	if err != nil {
 		return nil, err
@@ -220,6 +230,11 @@ func (s Streams) subscriptions(ctx context.Context, c *Call, streamName, only st
 
 // Unsubscribe removes a subscription that has no consumers, and reports whether it existed.
 func (s Streams) Unsubscribe(ctx context.Context, c *Call, streamName, name string) (found bool, err error) {
+	if span, err := s.span(ctx, c, streamName); err != nil {
+		return false, err
+	} else if span != nil {
+		return span.unsubscribe(ctx, name)
+	}
 	ref, err := s.resolve(c, streamName, name, authorizeManage)
 	if err != nil {
 		return false, err
@@ -247,6 +262,12 @@ func (s Streams) Unsubscribe(ctx context.Context, c *Call, streamName, name stri
 // SkipBacklog moves a subscription that has no consumers to a position;
 // FromLatest acknowledges all of its messages.
 func (s Streams) SkipBacklog(ctx context.Context, c *Call, streamName, name, to string) error {
+	if span, err := s.span(ctx, c, streamName); err != nil {
+		return err
+	} else if span != nil {
+		_, err = span.move(ctx, verbSkip, SeekRequest{Subscription: name, After: to})
+		return err
+	}
 	ref, err := s.resolve(c, streamName, name, authorizeManage)
 	if err != nil {
 		return err
@@ -271,7 +292,7 @@ func (s Streams) ForEachSubscription(ctx context.Context, c *Call, name string, 
 	streams, err := s.List(ctx, c)
 	for i := range streams {
 		list, listErr := s.subscriptions(ctx, c, streams[i].Name, name, math.MaxInt)
-		if err == nil && listErr != nil && AsError(listErr).Code != Forbidden {
+		if err == nil && listErr != nil && !hasCode(listErr, Forbidden) && !hasCode(listErr, OutsideRegion) {
 			err = listErr
 		}
 		for k := range list {

@@ -1,6 +1,7 @@
 package api
 
 import (
+	"cmp"
 	"strings"
 
 	"github.com/selvedge-db/selvedge/access/policy"
@@ -14,13 +15,14 @@ const deadLetterSuffix = "-DLQ"
 
 // DefaultDeadLetter names the dead-letter stream of a subscription that declares none.
 func DefaultDeadLetter(streamName, subscription string) string {
+	subscription, _, _ = strings.Cut(subscription, outsiderMark)
 	return strings.ReplaceAll(streamName, ":", "-") + "-" + subscription + deadLetterSuffix
 }
 
 // applySpecChange returns the declaration after a change, if it is valid and the caller may make it. Every consumer may repeat the stored declaration.
 // stored is nil for a subscription that does not exist.
 func applySpecChange(c *Call, cursor *stream.Cursor, stored *SubscriptionSpec, change SubscriptionChange) (SubscriptionSpec, error) {
-	before := SubscriptionSpec{Creator: creatorOf(c)}
+	before := SubscriptionSpec{Creator: cmp.Or(c.subscriber, creatorOf(c))}
 	if stored != nil {
 		before = *stored
 	} else if c.RestrictsReading(cursor.Name) {

@@ -142,7 +142,7 @@ func regionsFunctions(t *testing.T, p *regionPlanet) {
 	awaitRead(f, "fra", "/streams/sell-faults/messages?after=earliest", `"key":"eu:eve:1"`, eu...)
 	expectContains(t, sendAtFra(f, "POST", "/functions/sell/faults/retry", "{}", eu...), `"failed":1`)
 	expectContains(t, sendAtFra(f, "GET", "/functions/sell/logs", "", eu...), "TypeError")
-	if logs := sendAtFra(f, "GET", "/functions/sell/logs", ""); strings.Contains(logs, "TypeError") {
+	if logs := f.expectStatus(200, "nyc", "GET", "/functions/sell/logs", "").body; strings.Contains(logs, "TypeError") {
 		t.Errorf("the parent has the log of the region: %s", logs)
 	}
 	sendAtFra(f, "PUT", "/functions/act", bodyWithText("code", `export default async (e, db) => db.get("copies", "eu:ana:1")`, `,"action":true`))

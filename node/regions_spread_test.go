@@ -71,7 +71,7 @@ func (s *spreadSession) checkDocuments() {
 	s.expect(`nyc DELETE /document/people?transaction=all ["eu:a","eu:x"]`, 404, `"index":1`)
 	s.expect(`nyc DELETE /document/people ["eu:c","us:b"]`, 202, `"eu:c"*Durability`, "Selvedge-Durability", "2")
 	s.expect(`fra GET /streams/people:events/messages?after=earliest`, 200, `eu:a`, region.Header, "eu")
-	s.expect(`fra GET /changes?collection=people`, 400, region.Header)
+	s.expect(`fra GET /changes?collection=people`, 400, region.Header, "Selvedge-Consistency", "stable")
 }
 
 func (s *spreadSession) checkImportAndExport() {
@@ -115,7 +115,6 @@ func (s *spreadSession) checkTimeSeries() {
 
 func (s *spreadSession) checkStreams() {
 	eu := []string{region.Header, "eu"}
-	s.expect(`fra PUT /streams/clicks/subscriptions/s {}`, 400, region.Header)
 	s.expect(`fra PUT /streams/clicks/subscriptions/s {"attempts":1,"deadLetter":"news"}`, 400, "wrong-scope", eu...)
 	s.expect(`fra PUT /streams/clicks/subscriptions/s {"attempts":1}`, 200, "", eu...)
 	ids := s.expect(`nyc POST /streams/clicks/messages [{"key":"us:b","value":1},{"key":"eu:a","value":2}]`, 202, "").field("result").Items()

@@ -37,6 +37,9 @@ func TestRegions(t *testing.T) {
 	// This one runs alone too: its calls to the anchor (the membership coordinator) could time out under the load of the other subtests.
 	t.Run("apply", func(t *testing.T) { regionsApply(t, p) })
 	run("settings", regionsSettings)
+	run("feeds", regionsFeeds)
+	run("subscriptions", regionsSubscriptions)
+	run("status", regionsStatus)
 	run("routing", regionsRouting)
 	run("repeats", regionsRepeats)
 	run("spread", regionsSpread)

@@ -14,6 +14,9 @@ import (
 // ScopeGlobal is the Spec.Scope of a subscription that all locations share.
 const ScopeGlobal = "global"
 
+// OutsiderMark precedes the name of a location in the names of the local subscriptions that it keeps at a member of a region.
+const OutsiderMark = "@@"
+
 // Spec declares a subscription: a named, durable position in a stream, from which consumers receive and acknowledge messages.
 // The types are those of Apache Pulsar. A Spec is stored as JSON.
 type Spec struct {
@@ -64,6 +67,9 @@ func (s *Spec) Validate(name string) error {
 	limit := maxNameBytes
 	if strings.HasPrefix(name, fabric.PipelineSubscriptionPrefix) {
 		limit += 32 // for the id that follows the name of the pipeline
+	}
+	if own, _, marked := strings.Cut(name, OutsiderMark); marked && len(own) <= limit {
+		limit += len(OutsiderMark) + maxNameBytes
 	}
 	if name == "" || len(name) > limit || strings.ContainsAny(name, "\x00/") {
 		return errcode.Fail(errcode.BadName, "a subscription has a name of 1 to %d bytes without slashes", limit).

@@ -16,14 +16,14 @@ import (
 // (deliveries).
 func Worker(s *api.Service, c *api.Call, name string) api.Worker {
 	env := CallEnv(s, c)
-	return api.NewWorker(env, c, func(ctx context.Context) (faults.Owner, []api.RequestDelivery, error) {
+	return api.NewWorker(s, workerCall, name, env, c, func(ctx context.Context) (faults.Owner, []api.RequestDelivery, error) {
 		fn, err := function.Find(ctx, c.Fabric, name)
 		if err != nil {
 			return faults.Owner{}, nil, reply.Translate(err, name)
 		}
 		// The dead-letter stream may be missing because the input is geo-partitioned, and the call names no partition that stores it. IsInParent
 		// is called only for its error, which tells the client so.
-		if _, hasFaultStream := c.Fabric.Collection(fn.Name + trigger.FaultsSuffix); !hasFaultStream && fn.Stream != "" {
+		if _, hasFaultStream := c.Fabric.Collection(fn.Name + trigger.FaultsSuffix); !hasFaultStream && fn.Stream != "" && c.Fabric.Scope.Region != "" {
 			if _, err := scope.IsInParent(c.Fabric, fn.Stream); err != nil {
 				return faults.Owner{}, nil, err
 			}

@@ -28,6 +28,9 @@ func (f Verbs) Logs(ctx context.Context, c *api.Call, name string, after uint64,
 	if _, err := function.Find(ctx, c.Fabric, name); err != nil {
 		return nil, reply.Translate(err, name)
 	}
+	if f.service.Scopes.Spans(c) {
+		return f.logsWithRegions(ctx, c, name, after, limit, wait)
+	}
 	timeout := f.service.Compute.Clock.Timer(wait)
 	defer timeout.Stop()
 	for {
@@ -98,9 +101,11 @@ func (f Verbs) Backlog(ctx context.Context, c *api.Call, name string) Backlog {
 	if err != nil {
 		return Backlog{}
 	}
-	stats, err := f.Stats(ctx, c, &fn, true)
+	defer func(spans bool) { c.SpansRegions = spans }(c.SpansRegions)
+	c.SpansRegions = scope.Placement(c.Fabric, fn.Stream) != nil
+	stats, err := f.StatsWithRegions(ctx, c, []Deployment{fn}, true)
 	if err != nil {
 		return Backlog{}
 	}
-	return Backlog{fn.Stream, stats.Backlog}
+	return Backlog{fn.Stream, stats[0].Backlog}
 }

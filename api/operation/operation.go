@@ -29,6 +29,8 @@ type Spec struct {
 	LongRunning bool
 	// Splits says that the operation covers all regions of a placed collection, unless the request names or implies one.
 	Splits bool
+	// Spans is like Splits, but the verb covers only the regions that the location may read, and names the others.
+	Spans bool
 	// Command says that the operation is one call of a command of package dispatch/command.
 	Command bool
 

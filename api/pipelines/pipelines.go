@@ -20,7 +20,6 @@ import (
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/fabric/member"
 	"github.com/selvedge-db/selvedge/mesh"
-	"github.com/selvedge-db/selvedge/region"
 	"github.com/selvedge-db/selvedge/stream"
 	"github.com/selvedge-db/selvedge/stream/delivery"
 	"github.com/selvedge-db/selvedge/stream/partition"
@@ -52,7 +51,7 @@ type Info struct {
 	Reads            string // its input streams, separated by commas
 	Writes           []string
 	Placement        string // a pipeline.Placement: how its work is divided among locations
-	Regional         bool   // it runs in the regions of its input, and only they know its progress
+	Regional         bool   // it runs in the regions of its input
 	Faults           string // its dead-letter stream, for messages that it cannot process
 	FaultMessages    int64  // the messages in that stream, including refused requests and failed queries of sinks
 	Counts           flow.Counts
@@ -106,7 +105,7 @@ func findPipeline(c *api.Call, name string) (*pipelinerunner.Definition, error) 
 }
 
 // List returns the pipelines of the fabric that the caller may read, sorted by name.
-func (p Verbs) List(_ context.Context, c *api.Call) ([]Info, error) {
+func (p Verbs) List(ctx context.Context, c *api.Call) ([]Info, error) {
 	all, err := pipelinerunner.ListInherited(c.Fabric)
 	if err != nil {
 		return nil, api.AsError(err)
@@ -119,17 +118,19 @@ func (p Verbs) List(_ context.Context, c *api.Call) ([]Info, error) {
 	}
 	// Add this replica's version vector to the caller's session token, for monotonic reads.
 	c.Observe(c.Fabric.Seen())
-	return out, nil
+	return out, p.addRegions(ctx, c, out)
 }
 
 // Get describes a pipeline.
-func (p Verbs) Get(_ context.Context, c *api.Call, name string) (Info, error) {
+func (p Verbs) Get(ctx context.Context, c *api.Call, name string) (Info, error) {
 	d, err := findPipeline(c, name)
 	if err != nil {
 		return Info{}, err
 	}
 	c.Observe(c.Fabric.Seen())
-	return p.describe(c, d), nil
+	list := []Info{p.describe(c, d)}
+	err = p.addRegions(ctx, c, list)
+	return list[0], err
 }
 
 // describe reports the state of a pipeline, as far as this location knows it.
@@ -307,13 +308,10 @@ func (p Verbs) unsubscribe(ctx context.Context, c *api.Call, name, subscribed st
 // Worker returns the operations on a pipeline's dead letters (faults) and outgoing HTTP requests.
 func Worker(s *api.Service, c *api.Call, name string) api.Worker {
 	env := functions.CallEnv(s, c)
-	return api.NewWorker(env, c, func(context.Context) (faults.Owner, []api.RequestDelivery, error) {
+	return api.NewWorker(s, workerCall, name, env, c, func(context.Context) (faults.Owner, []api.RequestDelivery, error) {
 		d, err := findPipeline(c, name)
 		if err != nil {
 			return faults.Owner{}, nil, err
-		}
-		if d.Scope.Regional() && c.Fabric.Scope.Region == "" {
-			return faults.Owner{}, nil, api.Fail(api.WrongScope, "the pipeline %s runs in regions: name one in the header %s", errcode.Quote(name), region.Header)
 		}
 		return d.FaultOwner(), d.Deliveries(env), nil
 	})

@@ -86,7 +86,7 @@ func (r Resolver) checkOrDefault(p *region.Placement, name string, err error) (s
 		return local[0], nil
 	}
 	return "", errcode.Fail(errcode.WrongScope, "the collection keeps rows where they are written, and location %s is in none of its regions (%s)",
-		r.Location, strings.Join(p.Here, ", ")).WithHelp("Write at a member of one of these regions, or name one in the header `Selvedge-Region`.")
+		r.Location, strings.Join(p.Here, ", ")).WithHelp("Write at a member of one of these regions, or name one with the policy `forward` in the header `Selvedge-Region`.")
 }
 
 func (r Resolver) check(name string) error {
@@ -125,7 +125,8 @@ func (r Resolver) OfCollection(collection string, p *region.Placement) (string, 
 // NeedsRegionError is the error for a request that runs in the parent but needs the rows of a placed collection.
 func NeedsRegionError(collection string) *errcode.Error {
 	return errcode.Fail(errcode.WrongScope, "the rows of %s are stored in regions: name one in the header %s (for a transaction, send the header when it begins)",
-		errcode.Quote(collection), region.Header).WithHelp("Commands take `--region`, the Go client `InRegion`, and the JavaScript client `inRegion`.")
+		errcode.Quote(collection), region.Header).WithHelp("Send the request to a member of that region, unless its policy is `forward`. " +
+		"Commands find a member with `--region`, the Go client with `InRegion`, and the JavaScript client with `inRegion`.")
 }
 
 // NotInRegionError is the error for a request in a region about a collection that is stored elsewhere.
@@ -158,6 +159,7 @@ func (r Resolver) OfTransaction(written, read []string) (string, error) {
 // Step is what decides the region of one operation of an atomic batch. Collection and Key may be those of a stream and a message.
 type Step struct {
 	Kind, Collection, Key string
+	Lease                 string // of an ack
 	Document              value.Value
 }
 

@@ -3,6 +3,9 @@ package regionfeed
 import (
 	"context"
 	"sync"
+	"time"
+
+	"github.com/selvedge-db/selvedge/errcode"
 )
 
 // Source is a stream of items. Every error of Next is final, also that of its context. Close is called once, and not during Next.
@@ -18,6 +21,7 @@ type Merge[T any] struct {
 	cancel  context.CancelFunc
 	results chan result[T]
 	readers sync.WaitGroup
+	err     error
 }
 
 type result[T any] struct {
@@ -48,13 +52,23 @@ func (m *Merge[T]) Add(region string, source Source[T]) {
 	})
 }
 
-// Next waits for an item or the error of a source. It can be called again after any error, and loses nothing when ctx ends.
-func (m *Merge[T]) Next(ctx context.Context) (region string, item T, err error) {
+// NextWithin waits for an item or the error of a source, or until the time limit is due. It loses nothing when ctx ends: an error
+// other than that of a dropped region is returned again, because a caller may take it for the end of its own context.
+func (m *Merge[T]) NextWithin(ctx context.Context, limit time.Duration) (region string, item T, due bool, err error) {
+	if m.err != nil {
+		return "", item, false, m.err
+	}
+	waiting, cancel := context.WithTimeout(ctx, limit)
+	defer cancel()
 	select {
 	case r := <-m.results:
-		return r.region, r.item, r.err
-	case <-ctx.Done():
-		return "", item, ctx.Err()
+		if r.err != nil && errcode.From(r.err).Code != errcode.RegionNotFound {
+			m.err = r.err
+		}
+		return r.region, r.item, false, r.err
+	case <-waiting.Done():
+		err = ctx.Err()
+		return "", item, err == nil, err
 	}
 }
 

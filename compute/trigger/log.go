@@ -28,6 +28,7 @@ type LogLine struct {
 	Version  string
 	Level    string // debug, info, warn or error
 	Text     string
+	Region   string // set in a MergedLog
 	// skipPublish marks a line of a function that consumes logs or metrics. Publishing it would trigger that function again.
 	skipPublish bool
 }
@@ -39,6 +40,7 @@ type Counts struct {
 	Calls, Failed uint64
 	Failing       bool          // the last call failed
 	Time          time.Duration // the total compute time of the calls
+	LastCall      int64         // Unix milliseconds
 }
 
 // maxLogBytes bounds a Log. The oldest lines go first.
@@ -59,6 +61,8 @@ type Log struct {
 	lastNumber uint64            // the number of the newest line
 	counts     map[string]Counts // by function
 	appended   chan struct{}     // closed by the next line; nil without a waiting reader
+	epoch      int64             // the time of the first line
+	merged     *MergedLog
 
 	// These record what has been published. They are kept here so that the publishing task continues from them if it is restarted.
 	publishedLine   uint64
@@ -91,15 +95,24 @@ func (l *Log) record(fn *function.Function, now int64, r *quickjs.Result, err er
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.count(fn.Name, r.Time, err != nil); len(lines) == 0 {
+	if l.count(fn.Name, now, r.Time, err != nil); len(lines) == 0 {
 		return
 	}
 	for _, line := range lines {
-		l.lastNumber++
-		entry := LogLine{Number: l.lastNumber, At: now, Function: fn.Name, Version: fn.Version, Level: line.Level, Text: line.Text,
-			skipPublish: skipPublish}
-		l.lines, l.bytes = append(l.lines, entry), l.bytes+entry.size()
+		l.add(LogLine{At: now, Function: fn.Name, Version: fn.Version, Level: line.Level, Text: line.Text,
+			skipPublish: skipPublish})
 	}
+	l.trim()
+}
+
+func (l *Log) add(line LogLine) {
+	l.lastNumber++
+	line.Number, l.epoch = l.lastNumber, cmp.Or(l.epoch, line.At)
+	l.lines, l.bytes = append(l.lines, line), l.bytes+line.size()
+}
+
+// trim evicts the oldest lines, and wakes the readers of the new ones.
+func (l *Log) trim() {
 	evicted := 0
 	for ; l.bytes > maxLogBytes; evicted++ {
 		l.bytes -= l.lines[evicted].size()
@@ -111,7 +124,7 @@ func (l *Log) record(fn *function.Function, now int64, r *quickjs.Result, err er
 	}
 }
 
-func (l *Log) count(name string, took time.Duration, failed bool) {
+func (l *Log) count(name string, now int64, took time.Duration, failed bool) {
 	n, known := l.counts[name]
 	if !known && (l.counts == nil || len(l.counts) > 2*function.MaxFunctions) { // with this many entries, most belong to dropped functions
 		l.counts, l.publishedCounts = map[string]Counts{}, map[string]Counts{}
@@ -120,6 +133,7 @@ func (l *Log) count(name string, took time.Duration, failed bool) {
 		n.Failed++
 	}
 	n.Calls++
+	n.LastCall = now
 	n.Time += took
 	l.counts[name] = n
 }

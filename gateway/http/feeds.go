@@ -74,7 +74,7 @@ func (q *request) follow() (*api.Feed, *follower[api.Message], context.CancelFun
 		return nil, nil, nil, err
 	}
 	f, end := watch(q, feed)
-	return feed, f, end, nil
+	return feed, f, func() { end(); feed.Close() }, nil
 }
 
 // followChanges answers GET /changes with server-sent events.

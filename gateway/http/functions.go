@@ -64,14 +64,15 @@ func (q *request) listDeployments() error {
 	out := make([]value.Value, len(list))
 	for i := range list {
 		out[i] = deploymentValue(&list[i])
-		if !withMetrics {
-			continue
-		}
-		stats, err := q.functions().Stats(q.ctx, &q.call, &list[i], backlog)
+	}
+	if withMetrics {
+		stats, err := q.functions().StatsWithRegions(q.ctx, &q.call, list, backlog)
 		if err != nil {
 			return err
 		}
-		out[i] = out[i].With("figures", functionMetricsValue(&stats))
+		for i := range out {
+			out[i] = out[i].With("figures", functionMetricsValue(&stats[i]))
+		}
 	}
 	if withOptions {
 		return q.ok(http.StatusOK, member("result", value.Array(out...)), member("options", textArray(functionOptions())))
@@ -210,7 +211,11 @@ func (q *request) listFunctionLogs() error {
 		return err
 	}
 	return q.result(http.StatusOK, each(lines, func(l *functions.LogLine) value.Value {
-		return value.Object(member("number", value.Int(int64(l.Number))), str("at", isoTime(l.At)), str("version", l.Version), str("level", l.Level), str("text", l.Text))
+		out := value.Object(member("number", value.Int(int64(l.Number))), str("at", isoTime(l.At)), str("version", l.Version), str("level", l.Level), str("text", l.Text))
+		if l.Region != "" {
+			out = out.With("region", value.String(l.Region))
+		}
+		return out
 	}))
 }
 

@@ -113,7 +113,7 @@ func (r regionRelay) checkDiskAllowed(q *request) error {
 		return err
 	}
 	return api.Fail(api.WrongScope, "this file needs a temporary copy on disk, and this location is outside a region of the collection").
-		WithHelp("Use JSON Lines, or the commands `selvedge import` and `selvedge export`, or name one region in the header `Selvedge-Region`.")
+		WithHelp("Use JSON Lines, or the commands `selvedge import` and `selvedge export`, or send a request with the header `Selvedge-Region` to a member of each region.")
 }
 
 // redacted replaces, in logs, the path and the client address of a request that may concern regional rows.

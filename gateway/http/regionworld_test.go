@@ -128,6 +128,9 @@ func (d worldDirectory) Call(ctx context.Context, ref regional.Ref, method strin
 }
 
 func (d worldDirectory) CallAt(ctx context.Context, location string, ref regional.Ref, method string, body []byte) ([]byte, error) {
+	if location == "" {
+		location = "fra"
+	}
 	f, err := worldDirectory{world: d.world, location: location}.Open(ctx, ref)
 	if err != nil {
 		return nil, err

@@ -34,8 +34,8 @@ const (
 		"selvedge-consistency, selvedge-deadline, selvedge-durability, selvedge-region, selvedge-session, traceparent, tracestate, " +
 		"x-arango-allow-dirty-read, x-arango-async, x-arango-driver, x-arango-queue-time-seconds, x-arango-trx-id, x-arango-version, " +
 		"x-c8-async, x-c8-version, x-gdn-trxid"
-	exposedHeaders = "allow, etag, location, retry-after, selvedge-feed-token, selvedge-retry, selvedge-session, selvedge-session-lost, " +
-		"www-authenticate, x-arango-async-id, x-arango-queue-time-seconds, x-c8-async-id, x-c8-error-codes, x-c8-errors, " +
+	exposedHeaders = "allow, etag, location, retry-after, selvedge-feed-token, selvedge-hidden-regions, selvedge-retry, selvedge-session, selvedge-session-lost, " +
+		"selvedge-unreachable-regions, www-authenticate, x-arango-async-id, x-arango-queue-time-seconds, x-c8-async-id, x-c8-error-codes, x-c8-errors, " +
 		"x-gdn-region, x-gdn-requestid, x-gdn-responsetime"
 )
 
@@ -80,6 +80,13 @@ func (q *request) headers() http.Header {
 	}
 	if vals[2] != "" {
 		h["Selvedge-Session"] = vals[2:3:3]
+	}
+	if omitted := q.call.Omitted; omitted != nil {
+		for name, regions := range map[string][]string{"Selvedge-Hidden-Regions": omitted.Hidden, "Selvedge-Unreachable-Regions": omitted.Unreachable} {
+			if len(regions) > 0 {
+				h.Set(name, strings.Join(regions, ", "))
+			}
+		}
 	}
 	if lost != "" {
 		h[sessionLostHeader] = []string{lost}

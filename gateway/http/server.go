@@ -17,6 +17,8 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/selvedge-db/selvedge/api"
+	"github.com/selvedge-db/selvedge/api/functions"
+	"github.com/selvedge-db/selvedge/api/pipelines"
 	"github.com/selvedge-db/selvedge/dispatch"
 	"github.com/selvedge-db/selvedge/gateway/http/peer"
 	"github.com/selvedge-db/selvedge/gateway/listen"
@@ -154,6 +156,8 @@ func New(cfg Config) (*Server, error) {
 	s.backend.Register(peer.Protocol, s)
 	s.regions = regionRelay{s, &cfg.Service.Scopes}
 	cfg.Service.Scopes.Serve(s.regions.serve)
+	functions.ServeStatus(cfg.Service)
+	pipelines.ServeStatus(cfg.Service)
 	return s, nil
 }
 

@@ -75,6 +75,7 @@ func (q *request) changesBySocket(collection, from string, err error) error {
 	if err != nil {
 		return err
 	}
+	defer feed.Close()
 	feed.ReportInserts(&q.call, collection)
 	f, stop := watch(q, &changeMessageSource{feed: feed}) // f reads the changes, and rechecks the caller's access while it does
 	defer stop()

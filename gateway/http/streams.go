@@ -341,6 +341,7 @@ func (q *request) readMessages() error {
 	if err != nil {
 		return err
 	}
+	defer r.Close()
 	streams := q.server.service.Limits().Streams
 	var list []api.StreamMessage
 	err = q.longPoll(func(ctx context.Context, wait time.Duration) (err error) {
@@ -581,7 +582,7 @@ func (q *request) extendLease() error {
 	if f.err != nil {
 		return f.err
 	}
-	if err := api.ConsumersOf(q.server.service).Extend(&q.call, q.path.at(1), q.path.at(3), lease, time.Duration(seconds)*time.Second); err != nil {
+	if err := api.ConsumersOf(q.server.service).Extend(q.ctx, &q.call, q.path.at(1), q.path.at(3), lease, time.Duration(seconds)*time.Second); err != nil {
 		return err
 	}
 	return q.result(http.StatusOK, value.Bool(true))

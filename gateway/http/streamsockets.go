@@ -146,7 +146,7 @@ func (q *request) consumeBySocket() error {
 	if err != nil {
 		return err
 	}
-	consumer, err := api.ConsumersOf(q.server.service).Consume(q.ctx, &q.call, req)
+	consumer, err := api.ConsumersOf(q.server.service).Connect(q.ctx, &q.call, req)
 	if err != nil {
 		return q.changesBySocket(req.Stream, req.From, err)
 	}
@@ -172,7 +172,7 @@ func (q *request) consumeBySocket() error {
 }
 
 // acknowledge handles a frame of a consumer. An acknowledgement that does not apply is ignored, because the message is simply delivered again.
-func acknowledge(consumer *api.StreamConsumer, text []byte) error {
+func acknowledge(consumer api.ConnectedConsumer, text []byte) error {
 	frame, err := value.Parse(text, value.DefaultLimits)
 	if err != nil {
 		return api.AsError(err)
@@ -238,6 +238,7 @@ func (q *request) readBySocket() error {
 	if err != nil {
 		return q.changesBySocket(q.path.at(7), from, err)
 	}
+	defer reader.Close()
 	f, stop := watch(q, reader)
 	defer stop()
 	return q.messagesBySocket(f)

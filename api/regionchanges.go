@@ -1,0 +1,207 @@
+package api
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"strings"
+
+	"github.com/selvedge-db/selvedge/api/feedfilter"
+	"github.com/selvedge-db/selvedge/api/regional"
+	"github.com/selvedge-db/selvedge/api/regionfeed"
+	"github.com/selvedge-db/selvedge/internal/feature"
+	"github.com/selvedge-db/selvedge/region"
+)
+
+// A change feed over several scopes merges a feed of each. Each region applies the reader's roles itself.
+
+const (
+	changesStartCall RegionCall[changesRequest, string]                          = "changes-start/1"
+	changesFeed      RegionFeed[changesRequest, regionfeed.Entry[regionChanges]] = "changes/1"
+)
+
+const sinceStart = "start"
+
+type changesRequest struct {
+	Collection, Since string
+	Inserts           bool // see Feed.ReportInserts
+}
+
+// regionChanges is the wire form of a Message.
+type regionChanges struct {
+	Transaction string
+	Changes     []regionChange
+}
+
+type regionChange struct {
+	Type, Collection, Key, Rev, Origin string
+	Document                           []byte
+	Points                             *PointSpan
+	Effect                             feedfilter.Effect
+	At                                 int64
+}
+
+// changeSource is the feed of one scope.
+type changeSource struct {
+	feed     *Feed
+	inRegion bool
+}
+
+func (s changeSource) Next(ctx context.Context) (regionfeed.Entry[regionChanges], error) {
+	m, err := s.feed.nextInScope(ctx)
+	out := regionChanges{Transaction: m.Transaction}
+	for _, c := range m.Changes {
+		if !s.inRegion || !strings.HasPrefix(c.Collection, "_") { // the system collections of a region are not those of the fabric
+			out.Changes = append(out.Changes, regionChange{c.Type, c.Collection, c.Key, c.Rev, c.Origin, c.Document, c.Points, c.Effect, c.At})
+		}
+	}
+	return regionfeed.Entry[regionChanges]{Position: m.Token, Item: out}, err
+}
+
+func (changeSource) Close() {}
+
+func (s *Scopes) serveChanges(ctx context.Context, c *Call, r changesRequest) (regionfeed.Source[regionfeed.Entry[regionChanges]], error) {
+	feed, err := s.service.Changes(ctx, c, r.Collection, r.Since)
+	if err == nil && r.Inserts {
+		feed.ReportInserts(c, r.Collection)
+	}
+	return changeSource{feed, true}, err
+}
+
+// serveChangesStart checks where a feed begins, and turns "now" into a token. It keeps "start", from which a reader with row rules
+// needs no earlier states of documents.
+func (s *Scopes) serveChangesStart(ctx context.Context, c *Call, r changesRequest) (string, error) {
+	feed, err := s.service.Changes(ctx, c, r.Collection, r.Since)
+	if err != nil || r.Since == sinceStart {
+		return sinceStart, err
+	}
+	return feed.Token(), nil
+}
+
+// spanningFeed is the part of a Feed that follows regions.
+type spanningFeed struct {
+	regionfeed.Follower[regionChanges]
+	caller  *RegionCaller
+	call    *Call
+	inserts bool
+	active  bool // false while a feed of all collections has no regions to follow
+}
+
+// openFeed opens f in the scopes that the call covers.
+func (s *Scopes) openFeed(ctx context.Context, c *Call, f *Feed, collection, since string) error {
+	var placement *region.Placement
+	if placed := s.Placed(c, collection); placed != nil {
+		placement = placed.Placement
+	}
+	switch {
+	case !c.SpansRegions || c.Fabric.Scope.Region != "" || collection != "" && placement == nil || c.level.strong, c.level.stable && placement == nil:
+		return f.open(c, collection, since)
+	case c.level.stable:
+		e := regional.NeedsRegionError(collection)
+		e.Message += "; only the changes of one region have a stable order"
+		return e
+	}
+	from := regionfeed.ParsePosition(since)
+	if from == nil && since != "" && since != "now" && since != sinceStart {
+		from = regionfeed.Position{"": since} // from before the fabric had regions
+	}
+	if from != nil && (from[""] == "") == (placement == nil) {
+		return Fail(BadParameter, "since %s: want start, now or the token of a message of this feed", quote(since))
+	}
+	span := s.newSpanningFeed(c, collection, placement)
+	if f.span = span; placement == nil {
+		if err := f.open(c, "", cmp.Or(from[""], since)); err != nil {
+			return err
+		}
+		span.Parent, span.Position[""] = changeSource{feed: f}, f.Token()
+	}
+	if span.active = placement != nil || len(from) > 1; !span.activate() {
+		return nil
+	}
+	if from != nil {
+		since = sinceStart
+	}
+	return span.begin(ctx, placement, from, changesRequest{Collection: collection, Since: since})
+}
+
+func (s *Scopes) newSpanningFeed(c *Call, collection string, p *region.Placement) *spanningFeed {
+	f := &spanningFeed{caller: s.Caller(c), call: c}
+	f.Clock, f.Position, f.Oldest = s.service.realClock, regionfeed.Position{}, sinceStart
+	f.Regions = func(context.Context) ([]string, error) { return f.caller.cover(c, p, f.Position) }
+	f.Open = func(ctx context.Context, name, after string) (regionfeed.Source[regionfeed.Entry[regionChanges]], error) {
+		return changesFeed.Open(ctx, f.caller, name, changesRequest{collection, after, f.inserts})
+	}
+	return f
+}
+
+// activate reports whether the feed follows regions. One of all collections does once every location can resume its tokens.
+func (f *spanningFeed) activate() bool {
+	f.active = f.active || f.call.Fabric.Schema().HasPlaced() && f.caller.scopes.service.LocationsHave(feature.Layouts)
+	return f.active
+}
+
+// begin finds the first position in each region. Only "now" in a collection needs an answer of all: a feed of all collections must
+// deliver the global ones during a cut, and begins a silent region with its oldest change.
+func (f *spanningFeed) begin(ctx context.Context, p *region.Placement, from regionfeed.Position, r changesRequest) error {
+	regions, err := f.caller.cover(f.call, p, from)
+	if err != nil {
+		return err
+	}
+	needsAll := p != nil && r.Since != sinceStart
+	if !needsAll {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(ctx, surveyTimeout)
+		defer cancel()
+	}
+	tokens, errs := changesStartCall.Each(ctx, f.caller, regions, func(name string) changesRequest {
+		return changesRequest{Collection: r.Collection, Since: cmp.Or(from[name], r.Since)}
+	})
+	for i, name := range regions {
+		if regionfeed.Interrupted(errs[i]) && !needsAll {
+			tokens[i] = cmp.Or(from[name], sinceStart)
+			f.call.omit(Omitted{Unreachable: []string{name}})
+		} else if errs[i] != nil {
+			return errs[i]
+		}
+		f.Position[name] = tokens[i]
+	}
+	return nil
+}
+
+// Next waits for the next transaction. One that has nothing for this reader comes without changes, so that its token is not lost.
+func (f *Feed) Next(ctx context.Context) (Message, error) {
+	if f.span == nil || !f.span.activate() {
+		m, err := f.nextInScope(ctx)
+		if f.span != nil && err == nil {
+			f.span.Position[""] = m.Token
+		}
+		return m, err
+	}
+	name, item, err := f.span.Next(ctx)
+	if err != nil {
+		return Message{}, AsError(err)
+	}
+	out := Message{Token: f.span.Position.String(), Transaction: item.Transaction, Region: name}
+	for _, c := range item.Changes {
+		out.Changes = append(out.Changes, Change{Type: c.Type, Collection: c.Collection, Key: c.Key, Rev: c.Rev, Origin: c.Origin,
+			Document: c.Document, Points: c.Points, Effect: c.Effect, At: c.At})
+	}
+	return out, nil
+}
+
+// Close ends the feed in its regions.
+func (f *Feed) Close() {
+	if f.span != nil {
+		f.span.Close()
+	}
+}
+
+// silentMembers lists the locations of the regions that do not answer.
+func (f *spanningFeed) silentMembers() (locations []string) {
+	for _, name := range f.Unreachable() {
+		info, _ := f.caller.scopes.Find(f.call, name) // a dropped region has none
+		locations = append(locations, info.Locations...)
+	}
+	slices.Sort(locations)
+	return slices.Compact(locations)
+}

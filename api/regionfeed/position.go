@@ -1,0 +1,56 @@
+package regionfeed
+
+import (
+	"maps"
+	"slices"
+	"strings"
+)
+
+// positionPrefix is the version of the text of a Position. No token, message id or lease of a single scope begins with it.
+const positionPrefix = "1,"
+
+// Position has a token, a message id or the like for each scope, by the name of its region. The parent fabric has the empty name.
+type Position map[string]string
+
+// ParsePosition reads the result of Position.String. It returns nil for any other text.
+func ParsePosition(text string) Position {
+	text, ok := strings.CutPrefix(text, positionPrefix)
+	if !ok {
+		return nil
+	}
+	p := Position{}
+	if text == "" {
+		return p
+	}
+	for part := range strings.SplitSeq(text, ",") {
+		name, own, _ := strings.Cut(part, ":")
+		if own == "" {
+			return nil
+		}
+		p[name] = own
+	}
+	return p
+}
+
+// String returns a text such as "1,eu:A,us:B".
+func (p Position) String() string {
+	text := []byte(positionPrefix)
+	for i, name := range slices.Sorted(maps.Keys(p)) {
+		if i > 0 {
+			text = append(text, ',')
+		}
+		text = append(append(append(text, name...), ':'), p[name]...)
+	}
+	return string(text)
+}
+
+// Qualify adds the name of its region to a lease or a message id.
+func Qualify(region, id string) string { return region + "/" + id }
+
+// Unqualify is the inverse of Qualify. The region is empty for any other id.
+func Unqualify(text string) (region, id string) {
+	if region, id, ok := strings.Cut(text, "/"); ok {
+		return region, id
+	}
+	return "", text
+}

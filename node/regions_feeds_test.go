@@ -1,0 +1,206 @@
+package node_test
+
+import (
+	"encoding/json"
+	"fmt"
+	"net/http"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/coder/websocket"
+
+	"github.com/selvedge-db/selvedge/value"
+)
+
+// feedSocket is a WebSocket of a feed, a reader or a consumer.
+type feedSocket struct {
+	t *testing.T
+	*websocket.Conn
+	header http.Header
+}
+
+type feedFrame struct {
+	Token, MessageID, Key string
+	Payload               []byte
+	Changes               []struct{ Key string }
+}
+
+func dialFeed(t *testing.T, address string) feedSocket {
+	t.Helper()
+	conn, response, err := websocket.Dial(within(t), address, &websocket.DialOptions{HTTPHeader: http.Header{"Authorization": {"apikey " + key}}})
+	if err != nil {
+		t.Fatal(address, err)
+	}
+	t.Cleanup(func() { _ = conn.CloseNow() })
+	conn.SetReadLimit(-1)
+	return feedSocket{t, conn, response.Header}
+}
+
+func (f regionFabric) changes(location, query string) feedSocket {
+	return dialFeed(f.t, f.planet.Node(location).URL()+"/_fabric/"+f.name+"/_api/_ws/changes?"+query)
+}
+
+func (f regionFabric) topic(location, role, rest string) feedSocket {
+	return dialFeed(f.t, f.planet.Node(location).URL()+"/_ws/ws/v2/"+role+"/persistent/demo/"+f.name+"/"+rest)
+}
+
+// expect reads the keys in want, which is sorted by region, and returns the last frame. The keys of a region must keep their order.
+func (s feedSocket) expect(want string) (last feedFrame) {
+	s.t.Helper()
+	var keys []string
+	for len(keys) < len(strings.Fields(want)) {
+		last = feedFrame{}
+		_, text, err := s.Read(within(s.t))
+		if err != nil || json.Unmarshal(text, &last) != nil {
+			s.t.Fatalf("after %v, want %s: %v", keys, want, err)
+		}
+		keys = append(keys, strings.Fields(last.Key)...)
+		for _, change := range last.Changes {
+			keys = append(keys, change.Key)
+		}
+	}
+	slices.SortStableFunc(keys, func(a, b string) int { return strings.Compare(a[:2], b[:2]) })
+	if got := strings.Join(keys, " "); got != want {
+		s.t.Fatalf("got %s, want %s", got, want)
+	}
+	return last
+}
+
+func regionsFeeds(t *testing.T, p *regionPlanet) {
+	s := &spreadSession{regionFabric: p.createFabric(t, "feeds", euAndUS("forward")...)}
+	s.expect(`fra POST /collection {"name":"people","placement":{"by":"_key"},"events":true}`, 200, "")
+	s.expect(`fra POST /collection {"name":"products"}`, 200, "")
+	s.expect(`fra POST /document/people {"_key":"us:old"}`, 202, "")
+	s.awaitReplication()
+	one, all, events := s.changes("fra", "collection=people"), s.changes("nyc", ""), s.topic("fra", "reader", "people:events")
+	asTopic := s.topic("fra", "consumer", "people/any")
+	large := strings.Repeat("x", 300<<10) // more than a pipe buffers
+	s.expect(`fra POST /document/people [{"_key":"eu:a"},{"_key":"us:a","text":"`+large+`"},{"_key":"us:b"}]`, 202, "")
+	s.expect(`fra POST /document/products {"_key":"tea"}`, 202, "")
+	token, id := one.expect("eu:a us:a us:b").Token, events.expect("eu:a us:a us:b").MessageID
+	all.expect("eu:a tea us:a us:b")
+	asTopic.expect("eu:a us:a us:b")
+
+	s.expect(`fra POST /regions {"name":"ap","locations":["lon"],"outside":"forward"}`, 201, "")
+	s.expect(`fra PATCH /regions/us {"locations":["lon"]}`, 200, "")
+	s.awaitReplication()
+	s.expect(`fra POST /document/people [{"_key":"ap:c"},{"_key":"eu:c"},{"_key":"us:c"}]`, 202, "")
+	events.expect("ap:c eu:c us:c")
+	one.expect("ap:c eu:c us:c")
+	s.changes("lon", "collection=people&since="+token).expect("ap:c eu:c us:c")
+	s.topic("lon", "reader", "people:events?messageId="+id).expect("ap:c eu:c us:c")
+
+	s.expect(`fra PATCH /regions/us {"outside":"refuse"}`, 200, "")
+	s.awaitReplication()
+	rest := s.changes("fra", "collection=people")
+	expectContains(t, rest.header.Get("Selvedge-Hidden-Regions"), "us")
+	s.expect(`lon POST /document/people {"_key":"us:secret"}`, 202, "")
+	if _, text, err := one.Read(within(t)); websocket.CloseStatus(err) < 0 {
+		t.Errorf("a feed has outlived the policy that allowed it: %s, %v", text, err)
+	}
+	s.expect(`fra POST /document/people {"_key":"eu:d"}`, 202, "")
+	rest.expect("eu:d")
+	s.expect(`fra GET /changes?collection=people&since=`+token, 421, `"region":"us"`)
+	s.expect(`fra GET /changes?collection=people&since=1,eu:x`, 400, "since")
+}
+
+// drain pulls and acknowledges messages, and compares their sorted values.
+func (s *spreadSession) drain(location, subscription, want string) {
+	s.t.Helper()
+	var got []string
+	path := location + " POST /streams/jobs/subscriptions/" + subscription
+	for len(got) < len(strings.Fields(want)) && !s.t.Failed() {
+		pulled := s.expect(path+"/pull?wait=60", 200, `"id"`)
+		var ids []value.Value
+		for _, m := range pulled.field("result").Items() {
+			id, _ := m.Get("id")
+			v, _ := m.Get("value")
+			ids, got = append(ids, id), append(got, v.String())
+		}
+		s.expect(fmt.Sprintf(`%s/extend {"lease":%s}`, path, pulled.field("lease")), 200, "")
+		s.expect(fmt.Sprintf(`%s/ack {"lease":%s,"ids":%s}`, path, pulled.field("lease"), value.Array(ids...)), 200, "")
+	}
+	if slices.Sort(got); strings.Join(got, " ") != want {
+		s.t.Fatalf("%s got %v, want %s", path, got, want)
+	}
+	s.expect(path+"/pull", 200, `"result":[]`)
+}
+
+func regionsSubscriptions(t *testing.T, p *regionPlanet) {
+	s := &spreadSession{regionFabric: p.createFabric(t, "subscribed", euAndUS("forward")...)}
+	s.expect(`fra POST /streams/jobs {"placement":{"by":"_key"}}`, 202, "")
+	s.expect(`fra PUT /streams/jobs/subscriptions/own {"attempts":1}`, 200, "jobs-own-DLQ")
+	s.expect(`nyc PUT /streams/jobs/subscriptions/own {}`, 200, `"attempts":0`)
+	s.expect(`fra PUT /streams/jobs/subscriptions/all {"scope":"global"}`, 200, "")
+	socket := s.topic("fra", "consumer", "jobs/socket")
+	s.expect(`fra POST /streams/jobs/messages [{"key":"eu:a","value":1},{"key":"us:a","value":2},{"key":"us:b","value":3}]`, 202, "")
+	first := s.expect(`fra GET /streams/jobs/messages?limit=2`, 200, "")
+	second := s.expect(`lon GET /streams/jobs/messages?after=`+first.field("next").Str(), 200, "").field("result")
+	if first.field("result").Len() != 2 || second.Len() != 1 {
+		t.Errorf("pages %s and %s", first.body, second)
+	}
+	s.expect(`nyc GET /streams/jobs/messages?after=latest-1`, 200, second.String())
+	s.expect(`nyc GET /streams/jobs/subscriptions`, 200, `["all","own"]`)
+	s.drain("fra", "own", "1 2 3")
+	s.drain("nyc", "own", "1 2 3")
+	s.drain("nyc", "all", "1 2 3")
+	s.drain("fra", "all", "")
+
+	s.expect(`fra DELETE /streams/jobs/subscriptions/socket`, 409, "consumers")
+	last := socket.expect("eu:a us:a us:b").MessageID
+	s.must(socket.Write(within(t), websocket.MessageText, []byte(`{"type":"cumulative","messageId":"`+last+`"}`)))
+	s.must(socket.Close(websocket.StatusNormalClosure, ""))
+	eventually(t, "the consumer has left", func() bool { return s.send("fra", "POST", "/streams/jobs/subscriptions/socket/pull", "").status == 200 })
+	s.drain("fra", "socket", "")
+	s.expect(`fra DELETE /streams/jobs/subscriptions/socket`, 200, `"result":true`)
+	s.expect(`fra POST /streams/jobs/subscriptions/socket/pull`, 404, "")
+	s.checkLeases()
+
+	s.expect(`fra POST /regions {"name":"ap","locations":["lon"],"outside":"forward"}`, 201, "")
+	s.expect(`fra PATCH /regions/us {"locations":["lon","nyc"]}`, 200, "")
+	s.awaitReplication()
+	due := p.Node("fra").Service().Now() + 500
+	s.expect(fmt.Sprintf(`fra POST /streams/jobs/messages [{"key":"ap:a","value":6},{"key":"us:a","value":7,"due":%d}]`, due), 202, "")
+	s.drain("fra", "own", "6 7")
+	s.expect(`fra POST /streams/jobs/subscriptions/own/seek {"after":"earliest"}`, 200, `"backlog":7`)
+}
+
+func (s *spreadSession) checkLeases() {
+	pull := func(n string) (lease, id value.Value) {
+		s.expect(`fra POST /streams/jobs/messages [{"key":"us:a","value":`+n+`}]`, 202, "")
+		pulled := s.expect(`fra POST /streams/jobs/subscriptions/own/pull?wait=60`, 200, `"value":`+n)
+		id, _ = pulled.field("result").Items()[0].Get("id")
+		return pulled.field("lease"), id
+	}
+	lease, id := pull("4")
+	s.expect(`fra POST /streams/jobs/subscriptions/own/pull`, 409, "")
+	s.expect(fmt.Sprintf(`fra POST /streams/jobs/subscriptions/own/ack {"lease":%s,"failed":[%s]}`, lease, id), 200, "")
+	s.expect(`fra GET /streams/jobs-own-DLQ/messages?wait=60`, 200, `"value":4`)
+	lease, id = pull("5")
+	s.expect(fmt.Sprintf(`fra POST /atomic {"operations":[{"op":"ack","stream":"jobs","subscription":"own","lease":%s,"ids":[%s]}]}`, lease, id), 200, "")
+}
+
+func regionsStatus(t *testing.T, p *regionPlanet) {
+	s := &spreadSession{regionFabric: p.createFabric(t, "status", euAndUS("forward")...)}
+	s.expect(`fra POST /streams/notes {"placement":{"by":"_key"}}`, 202, "")
+	s.expect(`fra PUT /pipelines/copy `+bodyWithText("text", `CREATE STREAM notes (n LONG); INSERT INTO copies SELECT n FROM notes;`, ""), 200, "")
+	sendAtFra(s.regionFabric, "PUT", "/functions/note", bodyWithText("code", `export default () => { throw new Error('no ink') }`, `,"stream":"notes","attempts":1`))
+	s.awaitReplication()
+	s.expect(`nyc POST /streams/notes/messages [{"key":"eu:a","value":{"n":1}},{"key":"us:a","value":{"n":2}},{"key":"us:b","value":{"n":3}}]`, 202, "")
+	awaitRead(s.regionFabric, "nyc", "/pipelines/copy", `"events":3`)
+	awaitRead(s.regionFabric, "nyc", "/functions?figures=true", `"faultMessages":3`)
+	s.expect(`nyc GET /functions?figures=true`, 200, `"failing":true`)
+	lines := s.expect(`nyc GET /functions/note/logs`, 200, `"region":"us"*no ink`).field("result").Items()
+	number, _ := lines[len(lines)-1].Get("number")
+	s.expect(`nyc GET /functions/note/logs?after=`+number.String(), 200, `"result":[]`)
+	s.expect(`nyc GET /streams/note-faults/messages`, 200, "eu:a")
+	s.expect(`nyc POST /functions/note/faults/retry {}`, 200, `"failed":3`)
+	s.expect(`nyc GET /pipelines/copy/deliveries`, 200, `"result":[]`)
+	s.expect(`fra PATCH /regions/eu {"outside":"refuse"}`, 200, "")
+	s.awaitReplication()
+	s.expect(`nyc GET /pipelines/copy`, 200, `"events":2*leave out region eu`)
+	if faults := s.expect(`nyc GET /streams/note-faults/messages`, 200, "us:a"); strings.Contains(faults.body, "eu:a") || faults.header.Get("Selvedge-Hidden-Regions") != "eu" {
+		t.Errorf("faults at an outsider: %v %s", faults.header, faults.body)
+	}
+}
