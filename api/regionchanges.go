@@ -5,10 +5,12 @@ import (
 	"context"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/selvedge-db/selvedge/api/feedfilter"
 	"github.com/selvedge-db/selvedge/api/regional"
 	"github.com/selvedge-db/selvedge/api/regionfeed"
+	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/internal/feature"
 	"github.com/selvedge-db/selvedge/region"
 )
@@ -43,29 +45,67 @@ type regionChange struct {
 
 // changeSource is the feed of one scope.
 type changeSource struct {
-	feed     *Feed
-	inRegion bool
+	feed *Feed
+	call *Call // nil in the parent
+	// A region advances the token of an idle feed. Otherwise one quiet shard would make the position of all too old to resume, and a
+	// new member, whose history begins with its copy, could not take over.
+	idleChecks, members int // since, and at, the last advance
 }
 
-func (s changeSource) Next(ctx context.Context) (regionfeed.Entry[regionChanges], error) {
-	m, err := s.feed.nextInScope(ctx)
+const (
+	idleCheckInterval    = time.Second
+	idleChecksPerAdvance = 30
+)
+
+// next is Feed.nextInScope, with messages that only advance the token.
+func (s *changeSource) next(ctx context.Context) (Message, error) {
+	for s.call != nil {
+		waiting, cancel := context.WithTimeout(ctx, idleCheckInterval)
+		m, err := s.feed.nextInScope(waiting)
+		if cancel(); !hasCode(err, DeadlineExceeded) || ctx.Err() != nil {
+			return m, err
+		}
+		_, members := s.call.Fabric.Membership()
+		if s.idleChecks++; s.idleChecks < idleChecksPerAdvance && s.members == len(members.Counted()) {
+			continue
+		}
+		var now Feed
+		if err := now.open(s.call, "", "now"); err != nil {
+			return m, err
+		}
+		if m, err = s.feed.nextInScope(waiting); !hasCode(err, DeadlineExceeded) { // it has ended, so this only takes what came before now
+			return m, err
+		}
+		select {
+		case <-s.feed.follower.(*fabric.Feed).Done(): // now may be in the history of a new copy
+			continue
+		default:
+		}
+		s.idleChecks, s.members = 0, len(members.Counted())
+		return Message{Token: s.feed.memberships.Mark(now.opened)}, nil
+	}
+	return s.feed.nextInScope(ctx)
+}
+
+func (s *changeSource) Next(ctx context.Context) (regionfeed.Entry[regionChanges], error) {
+	m, err := s.next(ctx)
 	out := regionChanges{Transaction: m.Transaction}
 	for _, c := range m.Changes {
-		if !s.inRegion || !strings.HasPrefix(c.Collection, "_") { // the system collections of a region are not those of the fabric
+		if s.call == nil || !strings.HasPrefix(c.Collection, "_") { // the system collections of a region are not those of the fabric
 			out.Changes = append(out.Changes, regionChange{c.Type, c.Collection, c.Key, c.Rev, c.Origin, c.Document, c.Points, c.Effect, c.At})
 		}
 	}
 	return regionfeed.Entry[regionChanges]{Position: m.Token, Item: out}, err
 }
 
-func (changeSource) Close() {}
+func (*changeSource) Close() {}
 
 func (s *Scopes) serveChanges(ctx context.Context, c *Call, r changesRequest) (regionfeed.Source[regionfeed.Entry[regionChanges]], error) {
 	feed, err := s.service.Changes(ctx, c, r.Collection, r.Since)
 	if err == nil && r.Inserts {
 		feed.ReportInserts(c, r.Collection)
 	}
-	return changeSource{feed, true}, err
+	return &changeSource{feed: feed, call: c}, err
 }
 
 // serveChangesStart checks where a feed begins, and turns "now" into a token. It keeps "start", from which a reader with row rules
@@ -113,7 +153,7 @@ func (s *Scopes) openFeed(ctx context.Context, c *Call, f *Feed, collection, sin
 		if err := f.open(c, "", cmp.Or(from[""], since)); err != nil {
 			return err
 		}
-		span.Parent, span.Position[""] = changeSource{feed: f}, f.Token()
+		span.Parent, span.Position[""] = &changeSource{feed: f}, f.Token()
 	}
 	if span.active = placement != nil || len(from) > 1; !span.activate() {
 		return nil

@@ -47,6 +47,7 @@ type FunctionLog struct {
 	Version string `json:"version"`
 	Level   string `json:"level"` // debug, info, warn or error
 	Text    string `json:"text"`
+	Region  string `json:"region,omitempty"` // in which the call ran, unless the client has selected it
 }
 
 func functionPath(name string, rest string) string {

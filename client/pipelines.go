@@ -30,7 +30,7 @@ type Pipeline struct {
 	Created   []string            `json:"created"`     // streams and collections that the deployment has made
 
 	// Regional reports that its input is geo-partitioned, and that it runs separately in each partition (region).
-	// Only a client that has selected one of them with InRegion gets its progress.
+	// Its counts are those of all regions that the location may read, and Warnings names the others.
 	Regional bool `json:"regional,omitempty"`
 
 	// FaultMessages counts the messages in the stream FaultsTo, including failed requests and queries of sinks. It is 0 for a caller who may not read them.

@@ -7,9 +7,11 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/coder/websocket"
 
+	"github.com/selvedge-db/selvedge/client"
 	"github.com/selvedge-db/selvedge/value"
 )
 
@@ -75,6 +77,8 @@ func regionsFeeds(t *testing.T, p *regionPlanet) {
 	s.awaitReplication()
 	one, all, events := s.changes("fra", "collection=people"), s.changes("nyc", ""), s.topic("fra", "reader", "people:events")
 	asTopic := s.topic("fra", "consumer", "people/any")
+	s.expect(`fra PATCH /regions/us {"locations":["lon","nyc"]}`, 200, "")
+	s.awaitReplication()
 	large := strings.Repeat("x", 300<<10) // more than a pipe buffers
 	s.expect(`fra POST /document/people [{"_key":"eu:a"},{"_key":"us:a","text":"`+large+`"},{"_key":"us:b"}]`, 202, "")
 	s.expect(`fra POST /document/products {"_key":"tea"}`, 202, "")
@@ -129,10 +133,12 @@ func (s *spreadSession) drain(location, subscription, want string) {
 
 func regionsSubscriptions(t *testing.T, p *regionPlanet) {
 	s := &spreadSession{regionFabric: p.createFabric(t, "subscribed", euAndUS("forward")...)}
-	s.expect(`fra POST /streams/jobs {"placement":{"by":"_key"}}`, 202, "")
+	definition := []byte(`{"streams":{"jobs":{"placement":{"by":"_key"},"subscriptions":{"all":{"scope":"global"}}}}}`)
+	_, err := client.Application{Client: s.client("fra")}.Apply(within(t), client.ApplyRequest{Definition: definition})
+	s.must(err)
+	s.awaitReplication()
 	s.expect(`fra PUT /streams/jobs/subscriptions/own {"attempts":1}`, 200, "jobs-own-DLQ")
 	s.expect(`nyc PUT /streams/jobs/subscriptions/own {}`, 200, `"attempts":0`)
-	s.expect(`fra PUT /streams/jobs/subscriptions/all {"scope":"global"}`, 200, "")
 	socket := s.topic("fra", "consumer", "jobs/socket")
 	s.expect(`fra POST /streams/jobs/messages [{"key":"eu:a","value":1},{"key":"us:a","value":2},{"key":"us:b","value":3}]`, 202, "")
 	first := s.expect(`fra GET /streams/jobs/messages?limit=2`, 200, "")
@@ -147,7 +153,7 @@ func regionsSubscriptions(t *testing.T, p *regionPlanet) {
 	s.drain("nyc", "all", "1 2 3")
 	s.drain("fra", "all", "")
 
-	s.expect(`fra DELETE /streams/jobs/subscriptions/socket`, 409, "consumers")
+	s.expect(`fra DELETE /streams/jobs/subscriptions/socket`, 412, "consumers")
 	last := socket.expect("eu:a us:a us:b").MessageID
 	s.must(socket.Write(within(t), websocket.MessageText, []byte(`{"type":"cumulative","messageId":"`+last+`"}`)))
 	s.must(socket.Close(websocket.StatusNormalClosure, ""))
@@ -174,11 +180,11 @@ func (s *spreadSession) checkLeases() {
 		return pulled.field("lease"), id
 	}
 	lease, id := pull("4")
-	s.expect(`fra POST /streams/jobs/subscriptions/own/pull`, 409, "")
+	s.expect(`fra POST /streams/jobs/subscriptions/own/pull`, 412, "")
 	s.expect(fmt.Sprintf(`fra POST /streams/jobs/subscriptions/own/ack {"lease":%s,"failed":[%s]}`, lease, id), 200, "")
 	s.expect(`fra GET /streams/jobs-own-DLQ/messages?wait=60`, 200, `"value":4`)
 	lease, id = pull("5")
-	s.expect(fmt.Sprintf(`fra POST /atomic {"operations":[{"op":"ack","stream":"jobs","subscription":"own","lease":%s,"ids":[%s]}]}`, lease, id), 200, "")
+	s.expect(fmt.Sprintf(`fra POST /batch/atomic {"operations":[{"op":"ack","stream":"jobs","subscription":"own","lease":%s,"ids":[%s]}]}`, lease, id), 202, "")
 }
 
 func regionsStatus(t *testing.T, p *regionPlanet) {
@@ -202,5 +208,30 @@ func regionsStatus(t *testing.T, p *regionPlanet) {
 	s.expect(`nyc GET /pipelines/copy`, 200, `"events":2*leave out region eu`)
 	if faults := s.expect(`nyc GET /streams/note-faults/messages`, 200, "us:a"); strings.Contains(faults.body, "eu:a") || faults.header.Get("Selvedge-Hidden-Regions") != "eu" {
 		t.Errorf("faults at an outsider: %v %s", faults.header, faults.body)
+	}
+}
+
+func TestFeedsFollowShardsBetweenMachines(t *testing.T) {
+	t.Parallel()
+	g, _ := withOtherLocation(t, 0, 1)
+	owner := g.awaitOwner(0, 1)
+	shop := g.client(owner).InFabric("shop")
+	_, err := shop.CreateCollection(within(t), client.CollectionSpec{Name: "pages", Events: true, Placement: &client.Placement{ShardBy: "_key", Shards: 2}})
+	g.must(err)
+	events := shop.Stream("pages:events")
+	g.must(events.Subscribe(within(t), client.SubscriptionInfo{Name: "index"}, ""))
+	feed := dialFeed(t, shop.URL()+"/_fabric/shop/_api/_ws/changes?collection=pages")
+	for round, to := range []int{1 - owner, owner} {
+		g.moveFabric("shop.s1of2", to)
+		for i := range 4 {
+			meta, err := shop.Insert(within(t), "pages", map[string]string{"_key": fmt.Sprint("p", round, "-", i)}, client.WriteOptions{})
+			g.must(err)
+			feed.expect(meta.Key)
+			pulled, err := events.Pull(within(t), "index", 10, time.Minute, time.Minute)
+			if err != nil || len(pulled.Messages) != 1 || pulled.Messages[0].Key != meta.Key {
+				t.Fatalf("pulled %+v, %v, want %s", pulled, err, meta.Key)
+			}
+			g.must(events.Acknowledge(within(t), "index", pulled.Lease, []string{pulled.Messages[0].ID}, nil))
+		}
 	}
 }

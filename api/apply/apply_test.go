@@ -82,7 +82,6 @@ func TestRefusedBeforeAnyChange(t *testing.T) {
 		{``, placedInEU + "," + duplicateSeed, `seed data is global`},
 		{``, placedInEU + migrationOf(`FOR d IN a RETURN d`), `migrations.0: "a" is stored in regions`},
 		{``, placedInEU + migrationOf(`INSERT {} INTO a`), `only global data`},
-		{``, placedInEU + `,"streams":{"a:events":{"subscriptions":{"x":{}}}}`, `its own subscriptions`},
 		{placedInEU, regionEU + `,"collections":{"a":{}}`, `a.placement: placement cannot be altered`},
 		{`"streams":{"s":{}}`, regionEU + `,"streams":{"s":{"placement":{"by":"_key"}}}`, `s.placement: placement cannot be altered`},
 		{`"regions":{"eu":{"locations":["fra"],"outside":"forward"}},"streams":{"s":{"placement":{"by":"_key"}}},` + copying,

@@ -32,6 +32,8 @@ type target struct {
 	copying  bool // set while the real fabric's objects are being copied for the dry run
 	// runOperation runs an API call under an operation id, so that role denials, limits and the audit log apply to it.
 	runOperation func(id, resource string, do func() error) error
+
+	simulated map[[2]string]api.SubscriptionSpec // in a dry run, the subscriptions of placed streams, by stream and name
 }
 
 func (t *target) migrations() functions.Migrations {
@@ -136,10 +138,7 @@ func (t *target) readStream(ctx context.Context, coll *fabric.Collection) (defin
 	if !isEventStream(coll.Name) {
 		out.Placement = placementOf(coll.Placement)
 	}
-	if coll.Placement != nil { // a geo-partitioned stream keeps its subscriptions in its partitions
-		return out, nil
-	}
-	list, err := t.streams().Subscriptions(ctx, t.call, coll.Name)
+	list, err := t.subscriptions(ctx, coll.Name)
 	for _, s := range list {
 		// Leave out the subscriptions of functions, pipelines and MQTT sessions, and those that a topic filter or a role restricts.
 		if !s.Worker && s.Filter == "" && s.RestrictedTo == "" && !api.IsSessionSubscription(s.Name) {

@@ -70,10 +70,6 @@ func (p *plan) planStreams() {
 		} else if !collections[collection].Events {
 			p.problems.addf([]string{"streams", name}, "this stream needs the collection %q with events: true", collection)
 		}
-		// A stream with a placement is divided among regions, each of which stores its share of the messages at certain locations only.
-		if len(want.Subscriptions) > 0 && (p.want.isPlaced(name) || p.have.isPlaced(name)) {
-			p.problems.addf([]string{"streams", name, "subscriptions"}, "each region has its own subscriptions of a placed stream: create them in the regions after the apply, or read the stream with a function or a pipeline")
-		}
 		p.planSubscriptions(name, have.Subscriptions, want.Subscriptions)
 		if events || hasKey(p.have.Streams, name) {
 			p.alterStream(name, have, want)
@@ -110,13 +106,15 @@ func (p *plan) planSubscriptions(parent string, have, want map[string]definition
 		old, next := have[name], want[name]
 		old.After = next.After // the start position matters only at creation
 		declare := func(ctx context.Context, t *target) error {
-			return errorOf(t.streams().Subscribe(ctx, t.call, parent, name, next.After, api.SubscriptionSpec{Type: next.Type, Scope: next.Scope,
-				AckTimeout: next.AckTimeout, RetryDelay: next.RetryDelay, Attempts: next.Attempts, DeadLetter: next.DeadLetter, Private: next.Private}))
+			return t.subscribe(ctx, parent, name, next.After, api.SubscriptionSpec{Type: next.Type, Scope: next.Scope,
+				AckTimeout: next.AckTimeout, RetryDelay: next.RetryDelay, Attempts: next.Attempts, DeadLetter: next.DeadLetter, Private: next.Private})
 		}
 		checkIdle := func(ctx context.Context) error {
-			info, err := p.target.streams().Subscription(ctx, p.target.call, parent, name)
-			if info.Consumers > 0 {
-				return api.Fail(api.SubscriptionInUse, "stop its %d consumers before it is changed or removed", info.Consumers)
+			list, err := p.target.subscriptions(ctx, parent)
+			for _, info := range list {
+				if info.Name == name && info.Consumers > 0 {
+					return api.Fail(api.SubscriptionInUse, "stop its %d consumers before it is changed or removed", info.Consumers)
+				}
 			}
 			return err
 		}
@@ -137,7 +135,7 @@ func (p *plan) planSubscriptions(parent string, have, want map[string]definition
 			s := p.add(definition.Remove, o, path, nil)
 			s.Destructive, s.check = "its position and backlog are lost", checkIdle
 			s.setRun(phaseRemoveDerived, "removeSubscription", func(ctx context.Context, t *target) error {
-				return errorOf(t.streams().Unsubscribe(ctx, t.call, parent, name))
+				return t.unsubscribe(ctx, parent, name)
 			})
 		}
 	}

@@ -48,3 +48,17 @@ test('a regional document is written, located and queried, and its key reaches n
   assert.ok(withKey.length > 0, 'the member was asked')
   assert.deepEqual(withKey.filter((request) => request.startsWith(url)), [])
 })
+
+test('the pages cover all shards, and name a region that its policy hides', async ({ page, open }) => {
+  await api('POST', '/collection', { name: 'visits', events: true, placement: { shardBy: '_key', shards: 2 } })
+  await api('PUT', '/functions/greet', { code: 'export default () => { console.log("welcome") }', stream: 'visits:events' })
+  await open('data/visits')
+  await page.getByTestId('region-note').getByText('2 shards').waitFor()
+  await api('POST', '/document/visits', { _key: 'first' })
+  await page.getByText(':first').first().waitFor()
+  await open('data/visits:events')
+  await page.getByText(':first').first().waitFor()
+  await open('compute/functions/greet?tab=log')
+  await page.getByTestId('compute-log').getByText('welcome').waitFor()
+  await page.getByText('leave out eu (at fra)').waitFor()
+})

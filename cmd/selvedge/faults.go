@@ -63,6 +63,7 @@ func (f faultCommands) retry(ctx context.Context, noun, name, since string) erro
 	if err != nil {
 		return fmt.Errorf("%s %s: %w", noun, name, err)
 	}
+	f.app.noteOmittedRegions(ctx, c, "", false)
 	if n.Unmarked > 0 { // faults without the tag that proves that the server wrote them
 		fmt.Fprintf(f.app.err, "note: %d of the skipped faults come from a client or an earlier version, and are never retried: handle them by hand from the stream %s-faults\n", n.Unmarked, name)
 	}

@@ -82,6 +82,7 @@ func (a *app) follow(ctx context.Context, c *client.Client, cfg client.FeedConfi
 			return err
 		}
 	}
+	a.noteOmittedRegions(ctx, c, cfg.Collection, false)
 	feed := c.Changes(cfg)
 	defer func() { _ = feed.Close() }()
 	for n := 0; limit == 0 || n < limit; n++ {

@@ -228,6 +228,7 @@ func (a *app) functionLogsCommand() *cobra.Command {
 			if a.flags.output == outputTable {
 				fmt.Fprintf(a.err, "note: this is the log at %s only; --url chooses another location\n", c.URL())
 			}
+			a.noteOmittedRegions(cmd.Context(), c, "", true)
 			return a.tailFunctionLogs(cmd.Context(), c, args[0], limit, follow, 0)
 		},
 	})

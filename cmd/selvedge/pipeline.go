@@ -148,7 +148,7 @@ func showPipeline(w io.Writer, p *client.Pipeline) {
 	}
 	printPipelineWarnings(w, p)
 	if p.Regional { // the input is geo-partitioned, and each part (region) is processed separately
-		fmt.Fprintln(w, "It runs in each region of its input. Only --region shows the counts, for that region.")
+		fmt.Fprintln(w, "It runs in each region of its input.")
 	} else {
 		fmt.Fprintf(w, "It runs at %s.\n", locationsText(p.Locations))
 	}

@@ -1,7 +1,9 @@
 package main
 
 import (
+	"context"
 	"errors"
+	"fmt"
 	"slices"
 	"strings"
 
@@ -35,4 +37,22 @@ func (f *globalFlags) addRegion(c *cobra.Command) {
 func regionUnavailable(err error) bool {
 	var serverErr *client.Error
 	return errors.As(err, &serverErr) && (serverErr.Code == "outside-region" || serverErr.Code == "region-unreachable")
+}
+
+// noteOmittedRegions names the regions that a command without --region leaves out: those of a collection or stream, or of all if the
+// name is empty. With local, the command shows only what this location keeps.
+func (a *app) noteOmittedRegions(ctx context.Context, c *client.Client, name string, local bool) {
+	if a.flags.region != "" {
+		return
+	}
+	regions, _ := c.Regions().List(ctx) // the command itself reports a location that does not answer
+	regions = slices.DeleteFunc(regions, func(r client.RegionInfo) bool { return r.Member || !local && r.Outside == "forward" })
+	if len(regions) > 0 && name != "" {
+		if coll, err := c.Collection(ctx, name); err == nil && (coll.Placement == nil || coll.Placement.Shards > 0) {
+			return
+		}
+	}
+	for _, r := range regions {
+		fmt.Fprintf(a.err, "note: this location leaves out region %s; use --region %s at %s\n", r.Name, r.Name, strings.Join(r.Locations, " or "))
+	}
 }

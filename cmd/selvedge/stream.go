@@ -266,6 +266,7 @@ func (a *app) streamReadCommand() *cobra.Command {
 			if err != nil {
 				return err
 			}
+			a.noteOmittedRegions(cmd.Context(), c, args[0], false)
 			if err := a.readStream(cmd.Context(), c.Stream(args[0]), after, limit); err != nil {
 				return fmt.Errorf("stream %s: %w", args[0], err)
 			}

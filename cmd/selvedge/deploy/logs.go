@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"path"
 	"strings"
 	"sync"
 	"time"
@@ -78,7 +79,7 @@ func (f *logFollowers) tail(ctx context.Context, c *client.Client, location Loca
 			fmt.Fprintf(f.out, "warning: %s logs faster at %s than its log is read; lines may be missing\n", function, location.Name)
 		}
 		for _, line := range lines {
-			fmt.Fprintf(f.out, "%s %s %s %s: %s\n", timeOfDay(), location.Name, function, line.Level, strings.ReplaceAll(line.Text, "\n", "\n    "))
+			fmt.Fprintf(f.out, "%s %s %s %s: %s\n", timeOfDay(), path.Join(location.Name, line.Region), function, line.Level, strings.ReplaceAll(line.Text, "\n", "\n    "))
 			f.lastPrinted.Store(key, line.Number)
 		}
 	}

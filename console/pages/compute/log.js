@@ -34,7 +34,7 @@ function functionLog(panel, context, name, signal) {
     const down = list.scrollTop + list.clientHeight >= list.scrollHeight - 8
     nothing.hidden = true
     for (const line of lines) {
-      const node = h('li', { data: { level: line.level, at: line.at } }, h('time', { datetime: line.at }, clock(new Date(line.at))), h('span', { class: 'compute-line-place' }, visible(place)), h('span', {}, visible(short(line.text, 4000), { lines: true })))
+      const node = h('li', { data: { level: line.level, at: line.at } }, h('time', { datetime: line.at }, clock(new Date(line.at))), h('span', { class: 'compute-line-place' }, visible(line.region ? `${place}/${line.region}` : place)), h('span', {}, visible(short(line.text, 4000), { lines: true })))
       const after = [...list.children].findLast((one) => one.dataset.at <= line.at)
       if (after) after.after(node)
       else list.prepend(node)

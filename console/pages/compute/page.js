@@ -7,7 +7,7 @@
 //   /console/compute/pipelines/NAME     likewise
 
 import { h, replace } from '../../app/dom.js'
-import { listRegions } from '../../app/regions.js'
+import { firstOf, listRegions } from '../../app/regions.js'
 import { application } from './application.js'
 import { detail } from './detail.js'
 import { flow } from './flow.js'
@@ -25,8 +25,9 @@ export function mount(root, context) {
   let note = null
 
   listRegions(context).then((regions) => {
-    if (regions.length === 0) return
-    note = h('p', { class: 'muted' }, 'Figures, logs and faults on this page leave out the work in regions. For those, use the commands with --region at a member.')
+    const hidden = regions.filter((one) => !one.member && one.outside !== 'forward').map((one) => `${one.name} (at ${firstOf(one.locations, 3)})`)
+    if (hidden.length === 0) return
+    note = h('p', { class: 'muted' }, `By policy, backlogs, faults and pipeline counts at this location leave out ${hidden.join(', ')}. Open the console there to see them.`)
     root.prepend(note)
   }, () => {}) // the views report an unreachable location
 

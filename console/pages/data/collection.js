@@ -39,8 +39,6 @@ const tabOf = (route, kind) => TABS.find(t => t.id === route.query.get('tab') &&
 /** The feed of a stream: its messages are asked for by themselves. */
 const noFeed = { state: 'open', subscribe: () => () => {}, close() {} }
 
-/** A feed covers one region, so the view of all regions has none. */
-const noRegionFeed = { ...noFeed, state: 'none', opened: new Promise(() => {}) }
 
 /** {node, changed(route), close()}. onPlaced(route) takes over if a collection that was not listed yet turns out to be placed. */
 export function collectionView(store, name, route, onPlaced = null) {
@@ -83,7 +81,7 @@ export function collectionView(store, name, route, onPlaced = null) {
     if (host.info.placement && onPlaced) return life.signal.aborted || onPlaced(host.route)
     host.kind = kindOf(host.info)
     host.feed?.close()
-    host.feed = host.kind === 'stream' ? noFeed : host.info.placement && !store.context.region ? noRegionFeed : follow(store.api, name, {
+    host.feed = host.kind === 'stream' ? noFeed : follow(store.api, name, {
       signal: life.signal,
       onState(state, error) { if (state === 'over' && error?.code === 'collection-not-found') gone(); else host.kept.feedState?.(state, error) },
     })

@@ -212,7 +212,6 @@ class DocumentList {
     replace(this.news,
       this.live.box.checked && state === 'lost' ? h('span', { class: 'muted' }, 'Connecting to the change feed') : null,
       this.live.box.checked && state === 'over' ? h('span', { class: 'badge warn' }, 'The change feed has ended. Refresh the page to follow again.') : null,
-      this.live.box.checked && state === 'none' ? h('span', { class: 'muted' }, 'Choose one region to see changes live.') : null,
       n > 0 ? h('span', { class: 'badge', role: 'status', data: { testid: 'data-news' } }, `${count(n)} new since the list was loaded`) : null,
       n > 0 ? button('data-news-show', 'Show', () => this.reload()) : null)
   }

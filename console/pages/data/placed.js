@@ -53,7 +53,8 @@ export class PlacedView {
       const region = this.select(regions.filter((one) => includes(this.info.placement, one.name)))
       const context = region ? await enter(this.store.context, region) : this.store.context
       const inner = await this.load(context, signal)
-      const route = region ? routeWords(context) : `Requests go through ${context.location}, under the policy of each region.`
+      const hidden = regions.filter((one) => includes(this.info.placement, one.name) && !one.member && one.outside !== 'forward').map((one) => one.name)
+      const route = region ? routeWords(context) : `Requests go through ${context.location}.${hidden.length > 0 ? ` A policy hides ${hidden.join(', ')} from it.` : ''}`
       this.bar.say(visible(`${this.name}: ${placementWords(this.info.placement)}. ${route}`))
       this.show(inner)
     } catch (error) {
@@ -63,12 +64,12 @@ export class PlacedView {
 
   /** Returns the region to show, or undefined for all. @param {Region[]} regions */
   select(regions) {
-    const { isStream, placement } = this.info
-    const together = placement.shards && !isStream // users do not choose the shard of a row
+    const { placement } = this.info
+    const together = Boolean(placement.shards) // users do not choose the shard of a row
     const named = regions.filter((one) => Boolean(placement.shards) === shardOf(one.name).of > 0)
     if (!this.store.regions.has(this.name)) this.store.regions.set(this.name, together ? '' : (named.find((one) => one.member) ?? named[0])?.name ?? '')
     this.shown = this.wanted
-    this.bar.offer(regions, this.shown, isStream ? '' : 'all regions')
+    this.bar.offer(regions, this.shown, 'all regions')
     const region = regions.find((one) => one.name === this.shown)
     if (this.shown && !region) throw Object.assign(new Error(`${this.name} has no region ${this.shown}.`), { next: 'A key begins with its region. Check the key, or choose a region above.' })
     if (!together) this.store.regions.set(this.name, this.shown)

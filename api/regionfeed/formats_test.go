@@ -1,0 +1,33 @@
+package regionfeed
+
+import (
+	"maps"
+	"testing"
+)
+
+func TestPositionOfVersion1(t *testing.T) {
+	const sample = "1,:AQID~9f,eu:start,s1of2:01a2cf567ed50000-00000003-0"
+	want := Position{"": "AQID~9f", "eu": "start", "s1of2": "01a2cf567ed50000-00000003-0"}
+	if got := ParsePosition(sample); !maps.Equal(got, want) || want.String() != sample {
+		t.Errorf("read %v, wrote %s", got, want)
+	}
+	for _, text := range []string{"", "now", "AQID", "1,eu", "1,eu:a,", "2,eu:a"} {
+		if p := ParsePosition(text); p != nil {
+			t.Errorf("%q is read as %v", text, p)
+		}
+	}
+}
+
+// Gob matches fields by name, so the sample has the names and numbers of version 1.
+func TestRequestOfVersion1(t *testing.T) {
+	sample, err := Encode(struct {
+		Step     uint8
+		Session  string
+		Pipe     uint64
+		Messages [][]byte
+	}{5, "17", 2, [][]byte{[]byte("ack"), nil}})
+	var r request
+	if err != nil || Decode(sample, &r) != nil || r.Step != stepSend || r.Session != "17" || r.Pipe != 2 || len(r.Messages) != 2 {
+		t.Errorf("%+v, %v", r, err)
+	}
+}
