@@ -1,6 +1,7 @@
 package api
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"strconv"
@@ -85,7 +86,7 @@ func (b *batch) add(s *Service, c *Call, p *Operation, place int) error {
 			i = len(b.streams)
 			b.streams = append(b.streams, published{stream: p.Collection})
 		}
-		if err := checkContent(c, p.Collection, &p.Message, false); err != nil {
+		if err := cmp.Or(checkContent(c, p.Collection, &p.Message, false), c.joined.checkMessageRegion(p.Collection, p.Message.Key)); err != nil {
 			return err
 		}
 		to := &b.streams[i]

@@ -287,7 +287,7 @@ func (s *Service) Read(ctx context.Context, c *Call, collection, key string) (Do
 	if err := c.open(collection); err != nil {
 		return Document{}, err
 	}
-	key = regional.KeysOf(c.Fabric, collection).Stored(key)
+	key = c.keysOf(collection).Stored(key)
 	if err := s.awaitReadable(ctx, c, collection, key); err != nil {
 		return Document{}, err
 	}
@@ -375,7 +375,7 @@ func (s *Service) ReadMany(ctx context.Context, c *Call, collection string, keys
 	if len(keys) > s.limits.Items {
 		return nil, nil, Fail(BadParameter, "%d keys: at most %d", len(keys), s.limits.Items)
 	}
-	if keys = regional.KeysOf(c.Fabric, collection).AllStored(keys); len(keys) > 0 {
+	if keys = c.keysOf(collection).AllStored(keys); len(keys) > 0 {
 		if err := s.awaitReadable(ctx, c, collection, keys...); err != nil {
 			return nil, nil, err
 		}

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/selvedge-db/selvedge/api/regional"
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/rows"
 	"github.com/selvedge-db/selvedge/value"
@@ -112,6 +113,10 @@ func (s *Service) GraphWrite(ctx context.Context, c *Call, op Op, graph, collect
 	}
 	reply, err := s.writeOnce(ctx, c, &w, rows.CommitOptions{Async: o.Sync == SyncFalse}, func(j *joined) (reply WriteReply, err error) {
 		if op != OpRemove {
+			if c.joined == nil && s.Regions != nil {
+				j.others = &otherScopes{scopes: &s.Scopes, ctx: ctx, call: c}
+				defer j.releaseScopes()
+			}
 			if err := j.checkEnds(g.definition(collection), doc, op == OpUpdate); err != nil {
 				return reply, err
 			}
@@ -127,7 +132,9 @@ func (s *Service) GraphWrite(ctx context.Context, c *Call, op Op, graph, collect
 			all, err = s.Graphs(ctx, parent)
 		}
 		if err == nil {
-			err = j.isolate(all, collection, key)
+			err = j.isolate(all, collection, vertexForms(c.Fabric, collection+"/"+reply.Key), func(edges string, ids []string) error {
+				return s.Scopes.checkNoEdgesElsewhere(ctx, c, edges, ids)
+			})
 		}
 		if err != nil && c.joined != nil {
 			j.doom("a vertex was removed, but not all of its edges")
@@ -161,10 +168,11 @@ func (j *joined) checkEnds(d *EdgeDefinition, doc value.Value, partly bool) erro
 		if !ok {
 			return Fail(CollectionNotFound, "%s", quote(collection))
 		}
-		if err := checkReadKey(j.scope, j.rights, j.state.Tx().View(), collection, key); err != nil {
-			return err
+		_, found, err := j.row(in, regional.StoredKey(in.Placement, key))
+		if err != nil && AsError(err).Code == OutsideRegion && j.scope.Region != "" { // the members of that region could not write the edge
+			return Fail(WrongScope, "%s is in region %s, whose policy forbids reading it here", end.name, AsError(err).Region).
+				WithHelp("Write the edge with the document routes, which do not check its ends.")
 		}
-		_, found, err := j.view().Get(in, key)
 		if err != nil {
 			return AsError(err)
 		}
@@ -176,8 +184,8 @@ func (j *joined) checkEnds(d *EdgeDefinition, doc value.Value, partly bool) erro
 	return nil
 }
 
-// isolate removes the edges of all graphs that begin or end at a vertex.
-func (j *joined) isolate(all []Graph, collection, key string) error {
+// isolate removes the edges of all graphs that begin or end at a vertex, which has one of some ids.
+func (j *joined) isolate(all []Graph, collection string, ids []string, checkOtherScopes func(edges string, ids []string) error) error {
 	var from []string
 	for i := range all {
 		for _, d := range all[i].Edges {
@@ -188,20 +196,23 @@ func (j *joined) isolate(all []Graph, collection, key string) error {
 	}
 	slices.Sort(from)
 	for _, name := range slices.Compact(from) {
-		if j.checkScope(name, true) != nil {
-			return Fail(WrongScope, "edges of this vertex may be stored in another scope, so one transaction cannot remove both").
-				WithHelp("Remove the edges first, and then the vertex with `DELETE /document`.")
-		}
 		in, ok := j.state.Collection(name)
 		if !ok {
 			continue
 		}
+		isOwn := j.checkScope(name, true) == nil
+		if !isOwn || in.Placement != nil && in.Placement.Shards > 0 {
+			if err := checkOtherScopes(name, ids); err != nil {
+				return err
+			}
+		}
 		var keys []string
-		for _, side := range []string{"out", "in"} {
-			if err := adjacent(j.state, in, collection+"/"+key, side, func(r *rows.Row) (bool, error) {
-				keys = append(keys, string(r.Key))
-				return true, nil
-			}); err != nil {
+		collect := func(r *rows.Row) (bool, error) {
+			keys = append(keys, string(r.Key))
+			return true, nil
+		}
+		for i := 0; i < len(ids) && isOwn; i++ {
+			if err := cmp.Or(adjacent(j.state, in, ids[i], "out", collect), adjacent(j.state, in, ids[i], "in", collect)); err != nil {
 				return err
 			}
 		}
@@ -209,7 +220,7 @@ func (j *joined) isolate(all []Graph, collection, key string) error {
 		for _, k := range slices.Compact(keys) {
 			if _, err := j.write(&fabric.Write{Op: fabric.Remove, Collection: name, Key: k}); err != nil {
 				if code := AsError(err).Code; j.rights != nil && (code == CollectionNotFound || code == DocumentNotFound || code == Forbidden) {
-					return Fail(Forbidden, "edges lead to %s that you may not remove", quote(collection+"/"+key))
+					return Fail(Forbidden, "edges lead to %s that you may not remove", quote(ids[0]))
 				}
 				return err
 			}

@@ -172,11 +172,17 @@ func commitKey(bearer, id string) string { return "commit " + bearer + "\n" + id
 // findEnding tells how a transaction has ended that is not open.
 func (s *Service) findEnding(ctx context.Context, c *Call, id string) (end ending, found bool, err error) {
 	if end, found = s.finished.find(c.owner(), id); found {
+		if c.successor = end.successor; c.successor != "" {
+			return end, false, errHasSuccessor()
+		}
 		return end, true, nil
 	}
-	if slices.Contains(s.transactions.List(c.owner()), id) { // its commit is still running
+	if slices.Contains(s.transactions.List(c.owner()), successors{s}.localID(c, id)) { // its commit is still running
 		return end, false, nil
 	}
 	found, err = c.findCommit(ctx, commitKey(c.Identity.Bearer(), id))
+	if !found && err == nil {
+		err = successors{s}.search(ctx, c, id)
+	}
 	return ending{how: TransactionDone}, found, err
 }

@@ -78,7 +78,7 @@ func (p *PlacedRows) Describe(ctx context.Context) (CollectionInfo, error) {
 
 // RegionOfKey returns the region of a stored row.
 func (p *PlacedRows) RegionOfKey(key string) (string, error) {
-	return p.resolver.OfExistingRow(p.Placement, key)
+	return p.resolver.OfKey(p.Name, p.Placement, key)
 }
 
 // RegionOfMessage returns the region of a new message.

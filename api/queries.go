@@ -124,7 +124,7 @@ func (c *Call) reach(collection string, write bool) error {
 	}
 	if c.joined != nil {
 		_, err := c.joined.any(collection, write)
-		if err != nil && !write && c.readsAllScopes() && AsError(err).Code == WrongScope {
+		if err != nil && (!write && c.readsAllScopes() || c.checksScopeByRow(collection)) && AsError(err).Code == WrongScope {
 			return nil
 		}
 		return err

@@ -36,6 +36,7 @@ func (q regionQueries) route(ctx context.Context, r query.Request, preferSplit b
 	if err != nil {
 		return nil, err
 	}
+	r.ExactKeys = feature.Lacks(q.call.Fabric.FeatureLevel(), feature.Layouts) // older members lack the functions that convert keys
 	return coordinator.Route(ctx, &r, preferSplit)
 }
 
@@ -140,6 +141,9 @@ func (q regionQueries) withinScope(access func(string, bool) error) func(string,
 		if selected != "" {
 			return regional.NotInRegionError(collection, selected)
 		}
+		if q.call.checksScopeByRow(collection) {
+			return nil
+		}
 		return rowset.CheckScope(f, collection)
 	}
 }
@@ -150,7 +154,13 @@ func (q regionQueries) startRouted(ctx context.Context, r *QueryRequest, request
 	if r.member != nil {
 		return q.startPart(ctx, r.member, request)
 	}
+	if q.call.findsScope() {
+		request.CheckWrite = q.checkWrite
+	}
 	route, err := q.route(ctx, request, r.export)
+	if route != nil && route.Plan == nil && route.Home == "" {
+		route.Home = q.service.found.get(q.call, q.call.Idempotency)
+	}
 	switch {
 	case err != nil:
 		return nil, err

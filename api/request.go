@@ -98,6 +98,9 @@ func (r *Request) execute(handler Verb) error {
 	if err != nil && r.router().prepareRedirect(err) { // a query or script turned out to need a region
 		err = r.attempt(handler)
 	}
+	if err != nil {
+		err = r.router().followTransaction(err, handler)
+	}
 	if err == nil {
 		return nil
 	}
@@ -156,10 +159,7 @@ func (r *Request) Close(err error) {
 	if c.advanced != "" && errors.Is(r.ctx.Err(), context.Canceled) { // the caller has gone
 		_ = r.service.cursors.Drop(c.owner(), c.advanced) // it may have expired
 	}
-	if c.joined != nil {
-		c.joined.held.Return() // releases the client's open transaction for its next request
-		c.joined = nil
-	}
+	c.leaveTransaction()
 	if to := ElsewhereOf(err); to != nil && r.routed {
 		c.billed = nil
 		r.deferAudit(to)
@@ -281,7 +281,7 @@ func (r *Request) preflight() error {
 		return err
 	}
 	r.Call.SpansRegions = op.Spans
-	r.Call.namesTx = r.Transaction != ""
+	r.Call.namesTx, r.Call.continuesCursor = r.Transaction != "", r.continuesCursor()
 	if r.Transaction != "" && op.Transaction == operation.TxJoined {
 		return r.service.joinTransaction(r.context(), r.Call, r.Transaction)
 	}
@@ -405,6 +405,12 @@ func (r *Request) admitTenant(ctx context.Context) error {
 // Confirm waits until the reply may be sent. If the caller asked for it, other locations must first have the data that the request read or wrote.
 func (r *Request) Confirm(ctx context.Context, wrote bool) error {
 	c := r.Call
+	if c.needsSuccessor() { // an item of a bulk write has failed for that reason
+		return errHasSuccessor()
+	}
+	if err := c.joined.settleScopes(); err != nil {
+		return err
+	}
 	if c.speculative {
 		return r.acceptSpeculative() // its consistency level needs no wait for other locations
 	}

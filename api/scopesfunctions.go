@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 
-	"github.com/selvedge-db/selvedge/api/regional"
 	"github.com/selvedge-db/selvedge/rows"
 )
 
@@ -87,7 +86,7 @@ func (t TxScopes) Get(ctx context.Context, collection, key string) (Document, bo
 	if !ok {
 		return Document{}, false, Fail(CollectionNotFound, "%s", quote(collection))
 	}
-	row, found, err := all.Get(in, regional.StoredKey(in.Placement, key))
+	row, found, err := findRow(all, in, key)
 	if err = cmp.Or(err, all.Settle(ctx)); err != nil || !found {
 		return Document{}, false, orNil(err)
 	}

@@ -85,11 +85,11 @@ func (s scopeRouter) choose() error {
 	}
 	r.scope.chosen = true
 	resolver, err := s.openParent(r.context())
-	r.Call.Fabric = nil // the caller opens the chosen scope
-	if err != nil {
-		return err
+	if err == nil {
+		e.Region, err = s.resolve(resolver)
 	}
-	if e.Region, err = s.resolve(resolver); err != nil || e.Region == "" {
+	r.Call.Fabric = nil // the caller opens the chosen scope
+	if err != nil || e.Region == "" {
 		return err
 	}
 	return s.applyPolicy()
@@ -131,8 +131,11 @@ func (s scopeRouter) resolve(resolver regional.Resolver) (string, error) {
 		return s.resolveRows(resolver)
 	}
 	leaseRegion, location := lease.ParseID(r.Target.Lease)
-	if parentCursor := leaseRegion == "" && r.Operation.Scope == operation.OfOwn && r.Operation.Transaction == operation.TxJoined; parentCursor {
+	if leaseRegion == "" && r.continuesCursor() {
 		return "", nil // even if the request names a region: a query for that region's aggregates runs in the parent (see applyPolicy)
+	}
+	if redirect := r.Envelope.Routing.Redirect; leaseRegion == "" && resolver.RequestedRegion == redirect && r.Call.findsScope() {
+		return redirect, nil // see followTransaction
 	}
 	if resolver.RequestedRegion != "" && resolver.RequestedRegion != leaseRegion {
 		return "", Fail(WrongScope, "the cursor or transaction was not opened in region %s", quote(resolver.RequestedRegion))
@@ -153,11 +156,14 @@ func (s scopeRouter) resolveRows(resolver regional.Resolver) (string, error) {
 	class, t := r.Operation.Regional, &r.Target // class says which part of the request determines its region
 	p, exists := resolver.Placement(t.Collection)
 	switch {
-	case exists && p == nil && class == operation.ByKey && r.Operation.ReadOnly() && t.Lease == "" && resolver.RequestedRegion != "":
+	case exists && p == nil && r.Operation.Right == operation.Read && t.Lease == "" && resolver.RequestedRegion != "" &&
+		(class == operation.ByKey || !mayHaveRegionalTwin(r.Call.Fabric, t.Collection)):
 		_, err := resolver.Find(resolver.RequestedRegion) // every region sees the global documents
 		return "", err
 	case class == operation.ByBatch:
-		return s.resolveBatch(resolver)
+		searching := resolver
+		defer s.searchShards(r, &searching)()
+		return s.resolveBatch(searching)
 	case class == operation.ByDeclaration:
 		return s.resolveDeclaration(resolver)
 	case p == nil, class == operation.ByHeaderMetadata: // no placed collection, or only its definition, which the parent has too
@@ -165,9 +171,9 @@ func (s scopeRouter) resolveRows(resolver regional.Resolver) (string, error) {
 	case class == operation.Unclassified:
 		return "", Fail(WrongScope, "%s is not available for placed collections", r.Operation.ID)
 	case class == operation.ByKey:
-		t.Key = regional.StoredKey(p, t.Key) // adds the shard's prefix if the collection is sharded by _key
-		return resolver.OfExistingRow(p, t.Key)
-	case t.From != "" && p.Field() == "_from": // edges are stored in the region of their source vertex
+		return s.resolveKey(resolver, p)
+	case t.From != "" && p.Field() == "_from" && (resolver.RequestedRegion != "" || len(vertexForms(r.Call.Fabric, t.From)) == 1):
+		// edges are stored in the region of their source vertex
 		return resolver.OfValue(p, value.String(t.From))
 	case resolver.RequestedRegion != "": // the region refuses rows of another one
 		return resolver.RequestedRegion, nil
@@ -184,8 +190,8 @@ func (s scopeRouter) resolveRows(resolver regional.Resolver) (string, error) {
 		r.scope.split = true
 		return "", nil
 	}
-	if r.Operation.ListsEdges { // the local region would return only some of the edges
-		return "", regional.NeedsRegionError(t.Collection)
+	if r.Operation.ListsEdges { // the parent reads them from all regions
+		return "", nil
 	}
 	name, err := resolver.OfCollection(t.Collection, p)
 	if r.Operation.Spans && hasCode(err, WrongScope) {
@@ -276,7 +282,7 @@ func (s scopeRouter) checkCollection() error {
 	switch {
 	case !ok || c.open(name) != nil: // missing, or hidden from the caller; the handler must not create it in the region
 		return Fail(CollectionNotFound, "%s", quote(name))
-	case coll.Placement == nil && r.Target.Lease != "" && r.Operation.ReadOnly():
+	case (coll.Placement == nil || c.spansScopes) && r.Target.Lease != "" && r.Operation.ReadOnly():
 		return nil
 	}
 	return regional.NotInRegionError(name, c.Fabric.Scope.Region)

@@ -183,7 +183,7 @@ func (j *joined) checkScope(collection string, write bool) error {
 func (j *joined) noteRegion(collection, key string, w *fabric.Write) {
 	coll, ok := j.state.Tx().View().Collection(collection)
 	switch {
-	case !ok || coll.Placement == nil || j.scope.Region != "" || j.wanted != "":
+	case !ok || coll.Placement == nil || j.scope.Region != "" || j.wanted != "" || j.spans(collection):
 	case w != nil:
 		j.wanted, _ = coll.Placement.Target(key, w.Document) // a malformed row names no region
 	default:

@@ -63,15 +63,19 @@ func stepOfJSON(op value.Value) regional.Step {
 
 func (s scopeRouter) resolveDeclaration(resolver regional.Resolver) (string, error) {
 	if d := s.request.Target.Declared; d != nil {
-		return resolver.OfTransaction(slices.Concat(d.Write, d.Exclusive), d.Read)
+		return s.regionOfDeclaration(resolver, slices.Concat(d.Write, d.Exclusive), d.Read)
 	}
 	body, err := s.readObject()
 	if err != nil {
 		return "", err
 	}
-	name, err := resolver.OfTransaction(declaredInJSON(body, "write", "exclusive"), declaredInJSON(body, "read"))
-	if err != nil && resolver.RequestedRegion == "" && s.request.Operation.FindsRegion {
-		return "", nil // see prepareRedirect
+	return s.regionOfDeclaration(resolver, declaredInJSON(body, "write", "exclusive"), declaredInJSON(body, "read"))
+}
+
+func (s scopeRouter) regionOfDeclaration(resolver regional.Resolver, written, read []string) (string, error) {
+	name, err := resolver.OfTransaction(written, read)
+	if err != nil && resolver.RequestedRegion == "" && (s.request.Operation.FindsRegion || s.request.Call.findsScope()) {
+		return "", nil // see prepareRedirect and followTransaction
 	}
 	return name, err
 }

@@ -41,6 +41,9 @@ func (q regionQueries) union() *regionquery.Union {
 		return caller.encode()
 	})
 	u := &regionquery.Union{Coordinator: coordinator, Machine: localRegions(q), Own: c.Fabric.Scope.Region, Turn: c.work.Turn(false)}
+	if c.joined != nil {
+		c.joined.configure(u)
+	}
 	u.OnConfirm = func() { c.addSessions(u.TakeSessions()) }
 	return u
 }

@@ -193,6 +193,7 @@ type Service struct {
 	jobs         *lease.Book[*Job]
 	jobMemory    lease.Memory
 	finished     finished
+	found        foundRegions
 	states       states
 	accounts     *Accounts
 	endUsers     *enduser.Registry
@@ -262,6 +263,7 @@ func New(cfg Config) *Service {
 	if s.Regions != nil {
 		s.Scopes.handlers.hub = regionfeed.NewHub(cfg.Env, s.Regions, here, s.Scopes.handlers.openProducer)
 		handleSpans(s)
+		s.Regions.Handle(successorMethod, successors{s}.serve)
 		s.Regions.Handle(regionquery.Method, regionQueries{service: s}.answer)
 		s.Regions.Handle(regionquery.RowsMethod, regionQueries{service: s}.serveRows)
 		handleScopeLogs(s)
@@ -357,13 +359,15 @@ type Call struct {
 	billed      *metering.Tenant // pays for a reply that is sent after the work has ended
 
 	// For regions:
-	parent             *fabric.Fabric // of the region that a request runs in
-	via                string         // the location that has forwarded it
-	outsider           bool           // its reply passes through a location outside its region
-	readsParent        bool           // it may show global collections, so the session covers the parent too
-	spansScopes        bool           // it runs in a region that the caller has not named, so its queries read the others too
-	onlyRegion         string         // the only region that a query in the parent may ask
-	token, consistency string         // as in the Envelope
+	parent                  *fabric.Fabric // of the region that a request runs in
+	via                     string         // the location that has forwarded it
+	outsider                bool           // its reply passes through a location outside its region
+	readsParent             bool           // it may show global collections, so the session covers the parent too
+	spansScopes             bool           // it runs in a region that the caller has not named, so its queries read the others too
+	successor               string         // the id of the transaction in a region that continues the one that it names
+	continuesCursor, endsTx bool           // see successors.follow
+	onlyRegion              string         // the only region that a query in the parent may ask
+	token, consistency      string         // as in the Envelope
 
 	// SpansRegions makes the verbs of feeds, streams and status cover the regions of the fabric. They name the others in Omitted.
 	SpansRegions bool

@@ -339,7 +339,7 @@ func (s Streams) Publish(ctx context.Context, c *Call, stream string, messages [
 		return nil, err
 	}
 	for i := range messages {
-		if err := checkContent(c, stream, &messages[i], false); err != nil {
+		if err := cmp.Or(checkContent(c, stream, &messages[i], false), c.joined.checkMessageRegion(stream, messages[i].Key)); err != nil {
 			return nil, atIndex(i, AsError(err))
 		}
 	}

@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"github.com/selvedge-db/selvedge/access/policy"
+	"github.com/selvedge-db/selvedge/api/applylock"
 	"github.com/selvedge-db/selvedge/api/session"
 	"github.com/selvedge-db/selvedge/clock"
 	"github.com/selvedge-db/selvedge/fabric/reserved"
@@ -28,6 +29,9 @@ func (s Subjects) Move(ctx context.Context, subject, to, id string) (value.Value
 	}
 	if err == nil {
 		_, err = s.Regions.Get(to)
+	}
+	if err == nil && id == "" {
+		err = applylock.RefuseMoves(parentOf(s.Regions.Call.Fabric))
 	}
 	if err == nil && to == s.Region {
 		err = Fail(BadParameter, "the data subject is in region %s already: name another region", to)

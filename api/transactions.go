@@ -1,9 +1,11 @@
 package api
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"io"
+	"slices"
 	"sync"
 	"time"
 
@@ -49,6 +51,8 @@ type transaction struct {
 	cursors       []string
 	permit        ratelimit.Permit
 	replies       txReplies
+	succession    *succession // nil unless it finds its region, or has found it
+	hasStaleReads bool        // what it read before that has changed
 
 	continuation io.Closer // set instead of all other fields by Continuations.Keep
 }
@@ -61,7 +65,12 @@ type joined struct {
 	rights  *policy.Rights
 	limited rows.Transaction // see view
 	scope   fabric.Scope
-	wanted  string // see noteRegion
+	wanted  string       // see noteRegion
+	others  *otherScopes // nil if only its queries read other scopes
+
+	// See TxScopes.Confine.
+	confined     []string
+	confinesKeys bool
 
 	// For TxScopes.QueryWrites:
 	queryWrote    bool
@@ -76,9 +85,10 @@ type finished struct {
 }
 
 type ending struct {
-	id, how string
-	owner   lease.Owner
-	copies  int // as in transaction
+	id, how   string
+	owner     lease.Owner
+	copies    int    // as in transaction
+	successor string // set instead of how: the transaction in a region that knows the end
 }
 
 const finishedKept = 1024
@@ -108,7 +118,16 @@ func (s *Service) BeginTransaction(ctx context.Context, c *Call, r *TransactionR
 		return "", Fail(TransactionOperation, "transactions do not nest").
 			WithHelp("Begin the transaction without the ID of another one.")
 	}
-	t := &transaction{owner: c.owner(), strict: r.Strict, copies: c.copies, wait: r.LockTimeout, until: s.Monotonic() + s.limits.Transactions.Time}
+	t := &transaction{copies: c.copies, until: s.Monotonic() + s.limits.Transactions.Time}
+	if c.findsScope() {
+		t.succession = &succession{declared: *r}
+	}
+	return s.beginTransaction(ctx, c, r, t, func() error { return nil })
+}
+
+// beginTransaction opens t, and calls prepare before any request can use it.
+func (s *Service) beginTransaction(ctx context.Context, c *Call, r *TransactionRequest, t *transaction, prepare func() error) (string, error) {
+	t.owner, t.strict, t.wait = c.owner(), r.Strict, r.LockTimeout
 	most := s.limits.Transactions.Size
 	if r.MaxSize > 0 {
 		most = min(most, r.MaxSize)
@@ -120,11 +139,11 @@ func (s *Service) BeginTransaction(ctx context.Context, c *Call, r *TransactionR
 	if err != nil {
 		return "", err
 	}
-	if err := state.Settle(ctx); err != nil { // then all that is read in it may be told
+	t.state = state
+	if err := cmp.Or(state.Settle(ctx), prepare()); err != nil { // then all that is read in it may be told
 		_ = state.Close() // nothing was written
 		return "", AsError(err)
 	}
-	t.state = state
 	if t.permit, err = s.SubjectLimits.admit(ctx, c, ratelimit.Stream); err != nil {
 		s.endTransaction(t)
 		return "", err
@@ -184,17 +203,23 @@ func (s *Service) joinTransaction(ctx context.Context, c *Call, id string) error
 		return err
 	}
 	c.joined = &joined{transaction: h.Item, id: id, held: h, rights: c.Rights, scope: c.Fabric.Scope}
+	if h.Item.succession != nil {
+		c.spansScopes, c.joined.others = true, &otherScopes{scopes: &s.Scopes, ctx: ctx, call: c}
+	}
 	return nil
 }
 
 func (s *Service) takeTransaction(ctx context.Context, c *Call, id string) (*lease.Held[*transaction], error) {
-	owner := c.owner()
-	if t, ok := s.transactions.Peek(owner, id); ok && t.wait > 0 {
+	owner, localID := c.owner(), successors{s}.localID(c, id)
+	if t, ok := s.transactions.Peek(owner, localID); ok && t.wait > 0 {
 		wait, cancel := context.WithTimeout(ctx, t.wait)
 		defer cancel()
 		ctx = wait
 	}
-	h, err := s.transactions.Take(ctx, owner, id, true)
+	h, err := s.transactions.Take(ctx, owner, localID, true)
+	if err == nil && (successors{s}).follow(c, h) {
+		return nil, errHasSuccessor()
+	}
 	if err == nil && h.Item.until <= s.Monotonic() {
 		s.undo(h)
 		return nil, Fail(TransactionAborted, "it was open for longer than %s", s.limits.Transactions.Time).
@@ -206,6 +231,9 @@ func (s *Service) takeTransaction(ctx context.Context, c *Call, id string) (*lea
 	}
 	e := leaseError(err, TransactionNotFound, TransactionBusy, "transactions", 0)
 	if end, ok := s.finished.find(owner, id); ok && e.Code == TransactionNotFound {
+		if c.successor = end.successor; c.successor != "" {
+			return nil, errHasSuccessor()
+		}
 		if end.how == TransactionUndone {
 			return nil, Fail(TransactionAborted, "%s was aborted", quote(id)).
 				WithHelp("Begin a new transaction.")
@@ -218,7 +246,7 @@ func (s *Service) takeTransaction(ctx context.Context, c *Call, id string) (*lea
 // CommitTransaction makes what was written in a transaction happen. After a failure it is rolled back; but when the
 // caller's time is over it goes on, and who asks again is told how it ended.
 func (s *Service) CommitTransaction(ctx context.Context, c *Call, id string) (string, error) {
-	c.commits = true
+	c.commits, c.endsTx = true, true
 	h, err := s.takeTransaction(ctx, c, id)
 	if err != nil {
 		end, ok, failed := s.findEnding(ctx, c, id)
@@ -237,6 +265,10 @@ func (s *Service) CommitTransaction(ctx context.Context, c *Call, id string) (st
 	if why := h.Item.doomed; why != "" {
 		h.Return()
 		return "", Fail(TransactionAborted, "%s", why)
+	}
+	if h.Item.hasStaleReads {
+		s.undo(h)
+		return "", failedCommit(Fail(WriteConflict, "what the transaction has read was changed"))
 	}
 	ended := make(chan error, 1)
 	s.commits.Go(func() { ended <- s.conclude(context.WithoutCancel(ctx), h) })
@@ -257,7 +289,7 @@ func (s *Service) CommitTransaction(ctx context.Context, c *Call, id string) (st
 // conclude commits a transaction and notes how that ended. It stays in the hand until that is known, whoever may have
 // gone away meanwhile.
 func (s *Service) conclude(ctx context.Context, h *lease.Held[*transaction]) error {
-	h.Item.state.Tx().Once(commitKey(h.Item.owner.User, h.ID))
+	h.Item.state.Tx().Once(commitKey(h.Item.owner.User, h.Item.idForClient(h.ID)))
 	err := h.Item.acks.Commit(ctx, func(positions []fabric.PositionWrite) error {
 		for _, p := range positions {
 			h.Item.state.Tx().Position(p)
@@ -268,7 +300,7 @@ func (s *Service) conclude(ctx context.Context, h *lease.Held[*transaction]) err
 	if err != nil {
 		how = TransactionUndone
 	}
-	s.finished.add(ending{id: h.ID, how: how, owner: h.Item.owner, copies: h.Item.copies})
+	s.finished.add(ending{id: h.Item.idForClient(h.ID), how: how, owner: h.Item.owner, copies: h.Item.copies})
 	h.Drop()
 	return err
 }
@@ -285,6 +317,7 @@ func failedCommit(err error) *Error {
 
 // AbortTransaction rolls a transaction back.
 func (s *Service) AbortTransaction(ctx context.Context, c *Call, id string) (string, error) {
+	c.endsTx = true
 	h, err := s.takeTransaction(ctx, c, id)
 	if err != nil {
 		end, ok, failed := s.findEnding(ctx, c, id)
@@ -305,16 +338,14 @@ func (s *Service) AbortTransaction(ctx context.Context, c *Call, id string) (str
 
 // undo rolls a transaction back.
 func (s *Service) undo(h *lease.Held[*transaction]) {
-	s.finished.add(ending{id: h.ID, how: TransactionUndone, owner: h.Item.owner})
+	s.finished.add(ending{id: h.Item.idForClient(h.ID), how: TransactionUndone, owner: h.Item.owner})
 	h.Drop()
 }
 
 // TransactionStatus tells how a transaction stands.
 func (s *Service) TransactionStatus(ctx context.Context, c *Call, id string) (string, error) {
-	for _, open := range s.transactions.List(c.owner()) {
-		if open == id {
-			return TransactionRunning, nil
-		}
+	if slices.Contains(s.transactions.List(c.owner()), successors{s}.localID(c, id)) {
+		return TransactionRunning, nil
 	}
 	end, ok, err := s.findEnding(ctx, c, id)
 	if err != nil {
@@ -372,7 +403,7 @@ func (j *joined) any(name string, write bool) (*rows.Collection, error) {
 	if err := j.allows(name, write); err != nil {
 		return nil, err
 	}
-	if err := j.checkScope(name, write); err != nil && (j.rights == nil || j.rights.Collection(name).Right() != 0) {
+	if err := j.checkScope(name, write); err != nil && (write || !j.spans(name)) && (j.rights == nil || j.rights.Collection(name).Right() != 0) {
 		return nil, err
 	}
 	in, ok := j.view().Collection(name)
@@ -389,14 +420,11 @@ func (j *joined) any(name string, write bool) (*rows.Collection, error) {
 // get reads one document in the transaction.
 func (j *joined) get(collection, key string) (Document, bool, error) {
 	in, err := j.find(collection, false)
-	if err == nil && in.Placement != nil {
-		err = checkReadKey(j.scope, j.rights, j.state.Tx().View(), collection, key)
-	}
 	if err != nil {
 		j.noteRegion(collection, key, nil)
 		return Document{}, false, err
 	}
-	row, found, err := j.view().Get(in, key)
+	row, found, err := j.row(in, key)
 	if err != nil || !found {
 		return Document{}, false, orNil(err)
 	}
@@ -410,6 +438,9 @@ func documentOf(collection string, r *rows.Row) Document {
 
 // write does one write in the transaction. Revisions in the reply are placeholders until the commit.
 func (j *joined) write(w *fabric.Write) (WriteReply, error) {
+	if err := j.checkRegionOf(w); err != nil {
+		return WriteReply{}, err
+	}
 	if _, err := j.find(w.Collection, true); err != nil {
 		j.noteRegion(w.Collection, w.Key, w)
 		return WriteReply{}, err
@@ -475,7 +506,7 @@ func (s *Service) countJoined(ctx context.Context, c *Call, name string) (Collec
 	if err != nil {
 		return CollectionInfo{}, 0, err
 	}
-	n, err := c.joined.view().Count(in)
+	n, err := c.joined.rowsOf(name).Count(in)
 	if err != nil {
 		return CollectionInfo{}, 0, AsError(err)
 	}
@@ -489,7 +520,7 @@ func (j *joined) walk(collection string, descending bool, visit func(Document) b
 	if err != nil {
 		return err
 	}
-	cursor, err := j.view().Documents(in, rows.Bounds{Reverse: descending})
+	cursor, err := j.rowsOf(collection).Documents(in, rows.Bounds{Reverse: descending})
 	if err != nil {
 		return AsError(err)
 	}
@@ -507,6 +538,9 @@ func (j *joined) walk(collection string, descending bool, visit func(Document) b
 
 // truncate removes all documents of a collection in the transaction.
 func (j *joined) truncate(name string) error {
+	if j.spans(name) {
+		return Fail(WrongScope, "a transaction writes one region, and emptying %s writes all of them", quote(name)).WithHelp("Empty it outside the transaction.")
+	}
 	if _, err := j.find(name, true); err != nil {
 		return err
 	}
@@ -518,27 +552,10 @@ func (j *joined) truncate(name string) error {
 }
 
 // edges gives the edges of a vertex as the transaction sees them, an edge from a vertex to itself once.
-func (j *joined) edges(collection, vertex, direction string, limit int) ([]Document, error) {
+func (j *joined) edges(collection string, ids []string, direction string, limit int) ([]Document, error) {
 	in, err := j.find(collection, false)
 	if err != nil {
 		return nil, err
 	}
-	var out []Document
-	seen := map[string]bool{}
-	for _, side := range []string{"out", "in"} {
-		if direction != side && direction != "any" {
-			continue
-		}
-		err := adjacent(j.view(), in, vertex, side, func(r *rows.Row) (bool, error) {
-			if !seen[string(r.Key)] {
-				seen[string(r.Key)] = true
-				out = append(out, documentOf(collection, r))
-			}
-			return len(out) < limit, nil
-		})
-		if err != nil {
-			return nil, err
-		}
-	}
-	return out, nil
+	return edgesIn(j.rowsOf(collection), in, ids, direction, limit)
 }

@@ -2,10 +2,12 @@ package api
 
 import (
 	"context"
+	"slices"
 	"strconv"
 	"strings"
 
 	"github.com/selvedge-db/selvedge/access/policy"
+	"github.com/selvedge-db/selvedge/api/regional"
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/value"
 )
@@ -37,6 +39,9 @@ func (s *Service) List(ctx context.Context, c *Call, collection string, p Page) 
 	}
 	if in, ok := c.Fabric.Collection(collection); ok && p.After != "" && (in.Stream != nil || in.Series != nil) {
 		return nil, Fail(BadParameter, "after takes a key, and points and messages have none: use offset")
+	}
+	if in, ok := c.Fabric.Collection(collection); ok && p.After != "" {
+		p.After = regional.KeysOf(c.Fabric, collection).Stored(regional.StoredKey(in.Placement, p.After))
 	}
 	if p.Offset < 0 {
 		return nil, Fail(BadParameter, "offset %d: want zero or more", p.Offset)
@@ -137,11 +142,16 @@ func (s *Service) Edges(ctx context.Context, c *Call, collection, vertex, direct
 	default:
 		return nil, Fail(BadParameter, "direction %s: want in, out or any", quote(direction))
 	}
+	ids := vertexForms(c.Fabric, vertex)
+	if rows := s.Scopes.Placed(c, collection); rows != nil && c.joined == nil {
+		rows.DelegateWaitsToRegions()
+		return s.Scopes.spreadEdges(ctx, c, collection, ids, direction)
+	}
 	if err := s.awaitReadable(ctx, c, collection); err != nil {
 		return nil, err
 	}
 	if c.joined != nil {
-		return c.joined.edges(collection, vertex, direction, s.limits.Items)
+		return c.joined.edges(collection, ids, direction, s.limits.Items)
 	}
 	v, rights, err := openView(c.Fabric, c.Rights)
 	if err != nil {
@@ -155,9 +165,18 @@ func (s *Service) Edges(ctx context.Context, c *Call, collection, vertex, direct
 	if got.Type != fabric.EdgeCollection {
 		return nil, Fail(CollectionType, "%s is not an edge collection", quote(collection))
 	}
-	docs, err := v.Edges(collection, vertex, direction, s.limits.Items)
-	if err != nil {
-		return nil, AsError(err)
+	var docs []Document
+	for _, id := range ids {
+		more, err := v.Edges(collection, id, direction, s.limits.Items)
+		if err != nil {
+			return nil, AsError(err)
+		}
+		docs = append(docs, more...)
+	}
+	if len(ids) > 1 { // a loop can have both forms
+		slices.SortFunc(docs, func(a, b Document) int { return strings.Compare(a.Key, b.Key) })
+		docs = slices.CompactFunc(docs, func(a, b Document) bool { return a.Key == b.Key })
+		docs = docs[:min(len(docs), s.limits.Items)]
 	}
 	seen := docs[:0]
 	for i := range docs {

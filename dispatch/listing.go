@@ -32,6 +32,7 @@ func OpenListing(ctx context.Context, b *Backend, r *api.Request, list command.L
 
 func openRegions(ctx context.Context, b *Backend, r *api.Request, list command.List, rows *api.PlacedRows) (Listing, error) {
 	rows.DelegateWaitsToRegions()
+	defer rows.SearchShards(r)()
 	listing, err := list.OpenRegions(ctx, rows, runnerOf[command.List](b, r))
 	if err != nil {
 		return nil, err

@@ -34,6 +34,7 @@ func split[C command.Command[C, R], R any](ctx context.Context, b *Backend, r *a
 		return none, err
 	}
 	rows.DelegateWaitsToRegions()
+	defer rows.SearchShards(r)()
 	if coordinates {
 		return coordinator.Coordinate(ctx, rows, runnerOf[C](b, r))
 	}

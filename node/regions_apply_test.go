@@ -12,30 +12,69 @@ import (
 func regionsApply(t *testing.T, p *regionPlanet) {
 	f := p.createFabric(t, "declared")
 	outsider := client.Application{Client: f.client("nyc")}
-	definition := func(location, more string) client.ApplyRequest {
-		return client.ApplyRequest{Definition: fmt.Appendf(nil, `{"regions":{"eu":{"locations":[%q]}},"collections":{"people":{"placement":{"by":"region"}}}%s}`, location, more)}
+	definition := func(location string) client.ApplyRequest {
+		return client.ApplyRequest{Definition: fmt.Appendf(nil, `{"regions":{"eu":{"locations":[%q]}},"collections":{"people":{"placement":{"by":"region"}}}}`, location)}
 	}
 	apply := func(r client.ApplyRequest) error {
 		_, err := outsider.Apply(within(t), r)
 		return err
 	}
-	if diff, err := outsider.Diff(within(t), definition("fra", "")); err != nil || len(diff.Problems)+len(f.listed("nyc")) > 0 {
+	if diff, err := outsider.Diff(within(t), definition("fra")); err != nil || len(diff.Problems)+len(f.listed("nyc")) > 0 {
 		t.Fatalf("the dry run failed or created a region: %+v, %v", diff, err)
 	}
-	f.must(apply(definition("fra", "")))
+	f.must(apply(definition("fra")))
 	f.awaitReplication()
 	f.expectStatus(201, "fra", "POST", "/document/people?waitForSync=true", `{"_key":"ana","region":"eu"}`)
 
-	const catching = `,"migrations":[{"name":"m","language":"js","code":"export default (_, db) => { try { db.get('people', 'eu:ana') } catch {} }"}]`
-	if err := apply(definition("fra", catching)); !strings.Contains(fmt.Sprint(err), "only global data") {
-		t.Errorf("a migration that catches the refusal: %v", err)
-	}
-
-	f.must(apply(definition("lon", "")))
+	f.must(apply(definition("lon")))
 	f.awaitReplication()
 	f.expectStatus(200, "lon", "GET", "/document/people/eu:ana", "")
 	f.expectStatus(421, "fra", "GET", "/document/people/eu:ana", "")
 
 	f.must(apply(client.ApplyRequest{Definition: []byte("{}"), AllowDestructive: true}))
 	f.expectStatus(404, "nyc", "GET", "/regions/eu", "")
+}
+
+// regionsMigrations applies seeds and migrations at nyc, which eu refuses.
+func regionsMigrations(t *testing.T, p *regionPlanet) {
+	s := &spreadSession{regionFabric: p.createFabric(t, "migrated")}
+	var done []string
+	apply := func(location, language, code string) error {
+		list := done
+		if code != "" {
+			list = append(list, fmt.Sprintf(`{"name":"m%d","language":%q,"code":%q}`, len(done), language, code))
+		}
+		_, err := client.Application{Client: s.client(location)}.Apply(within(t), client.ApplyRequest{Definition: []byte(`{
+			"regions":{"eu":{"locations":["fra"]},"us":{"locations":["nyc"],"outside":"forward"}},
+			"collections":{"people":{"placement":{"by":"region"}},"pages":{"placement":{"shardBy":"_key","shards":2}},"totals":{}},
+			"seed":{"people":[{"_key":"ana","region":"eu","n":1},{"_key":"eva","region":"eu","n":1},{"_key":"bob","region":"us","n":1}],
+				"pages":[{"_key":"a","n":1},{"_key":"b","n":1},{"_key":"c","n":1},{"_key":"d","n":1},{"_key":"e","n":1}]},
+			"migrations":[` + strings.Join(list, ",") + `]}`)})
+		if s.awaitReplication(); err == nil {
+			done = list
+		}
+		return err
+	}
+	const paged = `FOR d IN C FILTER d._key > @after SORT d._key LIMIT @limit UPDATE d WITH {n: d.n + 1} IN C RETURN d._key`
+	s.must(apply("nyc", "", ""))
+	s.expect("fra DELETE /document/pages/e", 202, "")
+	s.must(apply("nyc", "c8ql", strings.ReplaceAll(paged, " C ", " people ")))
+	s.must(apply("nyc", "c8ql", strings.ReplaceAll(paged, " C ", " pages ")))
+	s.must(apply("nyc", "js", `export default (_, db) => { try { db.update('people', 'eu:ana', {n: db.get('people', 'eu:ana').n + 1}) } catch {} }`))
+	s.must(apply("nyc", "c8ql", `INSERT {_key: 'pages', n: SUM(FOR d IN pages RETURN d.n)} INTO totals`))
+	s.expect("fra GET /document/totals/pages", 200, `"n":8`)
+
+	const script = `export default (after, db) => {
+		const [d] = db.query('FOR d IN people FILTER d._key > @after SORT d._key LIMIT 1 RETURN d', {after: after ?? ''})
+		if (d?._key == 'eu:eva' && !d.ready) throw new Error('not ready: ' + d._key)
+		if (d) return db.update('people', d._key, {n: d.n * 10})._key }`
+	if err := apply("nyc", "js", script); err == nil || strings.Contains(err.Error(), "eva") {
+		t.Errorf("the failure at an outsider: %v", err)
+	}
+	s.wantError(apply("fra", "js", script), "not ready: eu:eva")
+	s.expect(`fra POST /regions/eu/moves {"subject":"eu:ana","to":"us"}`, 409, "migration")
+	s.expect(`fra PATCH /document/people/eu:eva {"ready":true}`, 202, "")
+	s.must(apply("nyc", "js", script))
+	s.ask("fra", `FOR d IN people SORT d._key RETURN d.n`, `[30,20,20]`)
+	s.wantError(apply("nyc", "c8ql", `FOR d IN people INSERT d INTO totals`), "nothing was changed")
 }

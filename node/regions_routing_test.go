@@ -121,8 +121,9 @@ func (f routedFabric) checkGraphs() {
 	edge := f.expect(202, "eu:eve:", `fra POST /graph/g/edge/likes {"_from":"people/eu:eve","_to":"products/pen"}`).field("edge._key").Str()
 	f.expect(400, "region us", `fra POST /graph/g/edge/likes {"_from":"people/eu:eve","_to":"people/us:bob"}`)
 	f.expect(200, edge, `fra GET /edges/likes?vertex=people/eu:eve&direction=out`)
-	f.expect(400, "wrong-scope", `fra GET /edges/likes?vertex=products/pen`)
-	f.expect(400, "wrong-scope", `fra DELETE /graph/g/vertex/products/pen`)
+	f.expect(421, "region us", `fra GET /edges/likes?vertex=products/pen`)
+	f.expect(200, "", `nyc GET /edges/likes?vertex=products/pen`)
+	f.expect(421, "region us", `fra DELETE /graph/g/vertex/products/pen`)
 	f.expect(202, "", `fra DELETE /graph/g/vertex/people/eu:eve`)
 	f.expect(404, "", `fra GET /graph/g/edge/likes/`+edge)
 }
@@ -135,7 +136,6 @@ func (f routedFabric) checkTransactions() {
 	f.awaitReplication()
 
 	const begin = `nyc POST /transaction/begin {"collections":{"write":"people","read":["products"]}}`
-	f.expect(400, region.Header, begin)
 	f.expect(201, ".us.nyc", `nyc POST /transaction/begin {"collections":{"write":["visits"]}}`)
 	txHeader := []string{"X-Gdn-Trxid", f.expect(201, "", begin, region.Header, "eu").field("result.id").Str()}
 	f.expect(202, "", `nyc PATCH /document/people/eu:ana {"n":2}`, txHeader...)
@@ -147,7 +147,7 @@ func (f routedFabric) checkTransactions() {
 	f.expect(400, "region us", `nyc GET /document/people/us:bob`, txHeader...)
 	f.expect(200, "committed", `nyc PUT /transaction/`+txHeader[1])
 	txHeader[1] = f.expect(201, "", `fra POST /transaction/begin`).field("result.id").Str()
-	f.expect(400, "when it begins", `fra GET /document/people/eu:ana`, txHeader...)
+	f.expect(200, "eu:ana", `fra GET /document/people/eu:ana`, txHeader...)
 	f.awaitReplication()
 
 	script := func(code string) string {

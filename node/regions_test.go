@@ -36,6 +36,9 @@ func TestRegions(t *testing.T) {
 	t.Run("waiting copies", func(t *testing.T) { regionsWaitingCopies(t, p) })
 	// This one runs alone too: its calls to the anchor (the membership coordinator) could time out under the load of the other subtests.
 	t.Run("apply", func(t *testing.T) { regionsApply(t, p) })
+	t.Run("migrations", func(t *testing.T) { regionsMigrations(t, p) })
+	run("key forms", regionsKeyForms)
+	run("writes find their scope", regionsWritesFindScope)
 	run("settings", regionsSettings)
 	run("feeds", regionsFeeds)
 	run("subscriptions", regionsSubscriptions)

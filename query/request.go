@@ -27,6 +27,9 @@ type Request struct {
 	Part        *Part  // nil unless the request is a part of a query over regions
 	Scopes      Scopes // nil unless Store and Transaction also show the rows of other regions
 
+	// CheckWrite, unless nil, may refuse the write of a placed row. ignoreErrors does not hide a fatal refusal.
+	CheckWrite func(*rows.Write) (fatal bool, err error)
+
 	// Access says whether the caller may read or write a collection, nil for everything. Its error is passed on.
 	Access func(collection string, write bool) error
 	// Reads is told, before anything is read, which collections the query is known to read; nil for not at all. Its error

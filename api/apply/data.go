@@ -1,6 +1,7 @@
 package apply
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -18,8 +19,7 @@ import (
 
 // `selvedge apply` changes a fabric from what it has (p.have) to what an application's definition declares (p.want). It plans a list of
 // steps, tries them on an empty in-memory copy (the dry run), and then runs them on the real fabric. This file has the steps that write
-// documents: migrations, and the seed data, which is the definition's initial documents. Neither may use geo-partitioned ("placed")
-// collections, whose rows are stored apart from the rest of the fabric.
+// documents: migrations, and the seed data, which is the definition's initial documents.
 
 // planData plans the pending migrations and then the seed data, which is written for the migrated schema. Both run in batches, and
 // continue in the next request if this one runs out of time.
@@ -36,7 +36,6 @@ func (p *plan) planData(ctx context.Context) error {
 	p.hasMigrations = len(pending) > 0
 	for _, m := range pending {
 		s := p.add(definition.Run, object(kindMigration, m.Name), []string{"migrations", strconv.Itoa(positions[m.Name])}, nil)
-		s.warnAboutPlacedNames(m, p.have, p.want)
 		// The step is authorised as the API operation runQuery.
 		s.setRun(phaseData, "runQuery", func(ctx context.Context, t *target) error { return p.migrate(ctx, t, m) })
 	}
@@ -61,7 +60,7 @@ func (p *plan) migrate(ctx context.Context, t *target, m migration.Migration) er
 		if m.Language != "c8ql" {
 			return nil
 		}
-		if err := refusePlacedQuery(ctx, t, m.Code); err != nil {
+		if err := t.migrations().CheckScopes(ctx, m.Code); err != nil {
 			return err
 		}
 		err := checkQueryNames(ctx, t, definition.Query{Query: m.Code})
@@ -95,8 +94,6 @@ func (p *plan) planSeed() error {
 	for _, name := range sortedKeys(seed) {
 		if c, ok := collections[name]; !ok || c.Local || c.Type == definition.TimeSeries {
 			p.problems.addf([]string{"seed", name}, "seed data needs a declared collection %q that is neither local nor a time series", name)
-		} else if c.Placement != nil {
-			p.problems.addf([]string{"seed", name}, "%q is stored in regions, and seed data is global: load its documents with `selvedge import` after the apply", name)
 		} else if counts[name] > 0 {
 			details = append(details, fmt.Sprintf("%s: %d", name, counts[name]))
 		}
@@ -140,8 +137,16 @@ func (r *dryRun) checkSeed(ctx context.Context) error {
 		if _, err := t.service.SetProperties(ctx, t.call, name, detach); err != nil {
 			return err
 		}
+		into := name
+		if coll.Placement != nil {
+			var err error
+			if into, err = globalTwin(ctx, t, coll); err != nil {
+				return err
+			}
+		}
 		for i, doc := range p.want.Seed[name] {
-			_, err := t.service.Write(ctx, t.call, api.OpInsert, name, "", doc, &options)
+			_, err := t.service.Write(ctx, t.call, api.OpInsert, into, "", doc, &options)
+			err = cmp.Or(checkPlacedSeed(t, coll.Placement, doc), err)
 			if _, hasValue := doc.Get("value"); coll.Model == api.ModelKV && !hasValue {
 				err = errors.New("an entry of a key-value collection needs the member value")
 			}
@@ -161,7 +166,7 @@ func (r *dryRun) checkSeed(ctx context.Context) error {
 func (p *plan) checkSeedReferences(ctx context.Context, coll *fabric.Collection, doc value.Value, seeded map[string]bool) error {
 	for _, reference := range coll.References {
 		key, refers := reference.Target(doc)
-		if id := reference.To.Name + "/" + key; refers && !seeded[id] {
+		if id := reference.To.Name + "/" + key; refers && !seeded[id] && !p.want.isPlaced(reference.To.Name) { // only its region knows a placed row
 			if _, found, _ := p.target.call.Fabric.Get(ctx, reference.To.Name, key); !found {
 				return fmt.Errorf("%s refers to %s, which is neither in the seed data nor in the fabric", reference.Field, id)
 			}

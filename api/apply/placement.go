@@ -2,14 +2,15 @@ package apply
 
 import (
 	"context"
-	"regexp"
-	"slices"
 
 	"github.com/selvedge-db/selvedge/api"
 	"github.com/selvedge-db/selvedge/api/definition"
 	"github.com/selvedge-db/selvedge/api/migration"
+	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/fabric/schema"
 	"github.com/selvedge-db/selvedge/region"
 	"github.com/selvedge-db/selvedge/rows"
+	"github.com/selvedge-db/selvedge/value"
 )
 
 // Some rows may be stored only at certain locations, such as those of EU customers in Europe. A region is such a group of locations with its
@@ -93,30 +94,23 @@ func shardsOf(placements map[string]*definition.Placement) map[string]bool {
 	return shards
 }
 
-// refusePlacedQuery refuses a data migration in C8QL, the query language, that names a placed collection. Migrations cannot reach rows in
-// regions.
-func refusePlacedQuery(ctx context.Context, t *target, text string) error {
-	parsed, err := t.service.ParseQuery(ctx, t.call, text)
-	if err != nil {
-		return err
+// checkPlacedSeed refuses a seed document that names no region of the dry run.
+func checkPlacedSeed(t *target, p *region.Placement, doc value.Value) error {
+	if p == nil {
+		return nil
 	}
-	for _, name := range parsed.Collections {
-		if coll, ok := t.call.Fabric.Collection(name); ok && coll.Placement != nil {
-			return api.Fail(api.BadParameter, "%q is stored in regions, and %s", name, migration.GlobalOnlyHint)
-		}
+	key, err := migration.SeedKey(p, doc)
+	if err == nil {
+		name, _ := region.OfKey(key)
+		_, err = t.service.Scopes.Find(t.call, name)
 	}
-	return nil
+	return err
 }
 
-var collectionName = regexp.MustCompile(`[\w-]+`)
-
-// warnAboutPlacedNames warns about a migration in JavaScript or TypeScript. Only running it shows which collections it uses.
-func (s *step) warnAboutPlacedNames(m migration.Migration, have, want *contents) {
-	if m.Language == migration.C8QL || !want.usesRegions() && !have.usesRegions() {
-		return
-	}
-	placed := slices.DeleteFunc(collectionName.FindAllString(m.Code, -1), func(word string) bool { return !want.isPlaced(word) && !have.isPlaced(word) })
-	for _, name := range sortedSet(placed) {
-		s.warnf("it stops the apply if it uses the placed %q, because %s", name, migration.GlobalOnlyHint)
-	}
+// globalTwin creates a global collection with the schema of a placed one, because the regions of a dry run store nothing.
+func globalTwin(ctx context.Context, t *target, coll *fabric.Collection) (string, error) {
+	rules, _ := value.Parse([]byte(coll.Extra[schema.ExtraSchema]), value.DefaultLimits) // null without a schema
+	name := "seed-" + digest([]byte(coll.Name))[:12]
+	_, err := t.service.CreateCollection(ctx, t.call, api.CollectionRequest{Name: name, Type: uint8(coll.Type), Schema: rules})
+	return name, err
 }

@@ -12,6 +12,7 @@
 // # Stored documents
 //
 //	_system.application/lock             {format, json}  a record: the holder, its lease and the last applied version
+//	_system.application/migration:NAME   {format, json}  in a region: its own Checkpoint
 //	_system.applieddata/migration:NAME   {format, json}  a Checkpoint: the progress of a data migration
 //	_system.applieddata/data:NAME:N      {format, json}  part N of the bytes of Lock.Store, in base64
 //	_system.applieddata/seed:HASH        {collection}    marks a key of the seed data; written by package migration

@@ -49,6 +49,18 @@ type Checkpoint struct {
 	Rows    int64  `json:"rows"`              // documents written
 	Cursor  string `json:"cursor,omitempty"`  // JSON
 	Earlier string `json:"earlier,omitempty"` // an earlier cursor, for finding cycles
+
+	// A migration that writes placed rows continues in Regions; see migration.Relocation. Batches and Rows include theirs.
+	Over    string           `json:"over,omitempty"`
+	Regions []RegionProgress `json:"regions,omitempty"`
+}
+
+// RegionProgress is what a region has last reported of a migration.
+type RegionProgress struct {
+	Name    string `json:"name"`
+	Done    bool   `json:"done"`
+	Batches int64  `json:"batches"`
+	Rows    int64  `json:"rows"`
 }
 
 // Status describes the applies of a fabric.
@@ -99,6 +111,29 @@ func CheckpointIn(v *fabric.View, name string) (Checkpoint, error) {
 // SaveCheckpoint adds a checkpoint to the transaction of its batch. It calls Fence, so the transaction commits only while l is held.
 func (l *Lock) SaveCheckpoint(tx *fabric.Tx, c *Checkpoint) error {
 	return cmp.Or(l.Fence(tx), put(tx, reserved.AppliedData, checkpointPrefix+c.Name, c))
+}
+
+// RegionCheckpoint returns the checkpoint of a migration in a region. Before the first batch it is zero.
+func RegionCheckpoint(tx *fabric.Tx, name string) (c Checkpoint, err error) {
+	tx.Target(reserved.Application, checkpointPrefix+name)
+	_, err = get(tx.View(), reserved.Application, checkpointPrefix+name, &c)
+	return c, err
+}
+
+// SaveRegionCheckpoint adds a checkpoint to the transaction that has read the previous one.
+func SaveRegionCheckpoint(tx *fabric.Tx, c *Checkpoint) error {
+	return put(tx, reserved.Application, checkpointPrefix+c.Name, c)
+}
+
+// RefuseMoves fails while a migration is under way in several regions. It would skip a data subject that moves, or change it twice.
+func RefuseMoves(fab *fabric.Fabric) error {
+	status, err := Read(fab, 0)
+	for _, c := range status.Migrations {
+		if !c.Done && len(c.Regions) > 1 {
+			return errcode.Fail(errcode.ApplicationLocked, "the migration %s has not finished in all regions: finish the apply, and then move the data subject", c.Name)
+		}
+	}
+	return err
 }
 
 func partKey(name string, n int) string { return fmt.Sprintf("data:%s:%d", name, n) }

@@ -56,10 +56,8 @@ func (m Migrations) Pending(ctx context.Context, list []migration.Migration) ([]
 // Migrate runs batches of a pending migration; see migration.Runner.Migrate.
 func (m Migrations) Migrate(ctx context.Context, lock *applylock.Lock, one migration.Migration, budget time.Duration) (progress migration.Progress, err error) {
 	db := &migrationDatabase{Migrations: m}
-	if one.Language != migration.C8QL { // C8QL is the query language, which needs no script loaded
-		if db.program, err = m.load(ctx, &one); err != nil {
-			return progress, err
-		}
+	if err := db.loadScript(ctx, &one); err != nil {
+		return progress, err
 	}
 	return db.runner(lock).Migrate(ctx, &one, budget)
 }
@@ -87,6 +85,15 @@ func (m Migrations) load(ctx context.Context, one *migration.Migration) (program
 type migrationDatabase struct {
 	Migrations
 	program program.Program // set for a migration in JavaScript or TypeScript
+	over    string          // in a region: see migration.Relocation
+}
+
+// loadScript loads a migration, unless it is nil or a query.
+func (d *migrationDatabase) loadScript(ctx context.Context, one *migration.Migration) (err error) {
+	if one != nil && one.Language != migration.C8QL {
+		d.program, err = d.load(ctx, one)
+	}
+	return err
 }
 
 func (d *migrationDatabase) runner(lock *applylock.Lock) *migration.Runner {
@@ -96,10 +103,25 @@ func (d *migrationDatabase) runner(lock *applylock.Lock) *migration.Runner {
 // Transact runs do with all rights in the fabric, so that row-level security hides no documents from a migration.
 func (d *migrationDatabase) Transact(ctx context.Context, do func(migration.Tx) error) error {
 	var tx migrationTx
+	var relocation *migration.Relocation
 	_, err := Of(d.Service).transact(ctx, d.Call, &Deployment{Name: "(migration)"}, stream.Acks{}, func(host *functionHost) error {
-		tx = migrationTx{functionHost: host, code: &d.program}
-		return do(&tx)
+		tx = migrationTx{functionHost: host, code: &d.program, batch: batchScopes{over: d.over}}
+		if findsScope(d.Call.Fabric) {
+			host.route(&Routing{Moves: 1}) // only a write decides its scope
+		}
+		err := do(&tx)
+		var listErr error
+		if relocation, listErr = tx.relocation(); listErr != nil {
+			relocation = nil
+			return listErr
+		} else if relocation != nil {
+			return errRestart()
+		}
+		return err
 	})
+	if relocation != nil {
+		return relocation
+	}
 	var thrown *quickjs.Error
 	if !errors.As(err, &thrown) || thrown.Reason == quickjs.Canceled || api.AsError(err).RetryAfter > 0 {
 		return err
@@ -129,10 +151,10 @@ func (m Migrations) Synchronize(ctx context.Context) error {
 // migrationTx implements migration.Tx. It also answers the database calls (host calls) that a migration's script makes from its sandbox.
 type migrationTx struct {
 	*functionHost
-	code       *program.Program
-	written    int64
-	logs       []quickjs.Line
-	wrongScope error // set if the script tried to use a geo-partitioned collection; see Ask
+	code    *program.Program
+	written int64
+	logs    []quickjs.Line
+	batch   batchScopes
 }
 
 func (t *migrationTx) Storage() *fabric.Tx { return t.call.Tx() }
@@ -140,7 +162,7 @@ func (t *migrationTx) Storage() *fabric.Tx { return t.call.Tx() }
 func (t *migrationTx) Written() int64 { return t.written }
 
 func (t *migrationTx) Query(text string, bind value.Value) ([]value.Value, error) {
-	b, err := t.atomicQuery(&api.QueryRequest{Text: text, Bind: bind, BatchSize: maxFunctionRows})
+	b, err := t.queryScopes(&api.QueryRequest{Text: text, Bind: bind, BatchSize: maxFunctionRows})
 	t.written += b.Stats.WritesExecuted
 	switch {
 	case err != nil:
@@ -164,17 +186,16 @@ func (t *migrationTx) Insert(collection, key string, document value.Value) error
 func (t *migrationTx) Call(cursor string) (string, error) {
 	r, err := t.code.Run(t.ctx, t.service.Compute.Runner, []byte(cursor), t)
 	t.logs = r.Logs
-	return string(r.Value), cmp.Or(t.conflict, t.wrongScope, err) // the code may have caught them
+	return string(r.Value), cmp.Or(t.conflict, t.batch.refusal, err) // the code may have caught them
 }
 
-// Ask answers a host call. The rows of a geo-partitioned collection are stored outside this transaction's reach, so using one fails with
-// WrongScope. Ask remembers that error: otherwise a script could catch it, skip those rows and count as done.
+// Ask answers a host call, and remembers a refusal of its scope.
 func (t *migrationTx) Ask(method string, arguments []byte) []byte {
 	answer := t.handleHostCall(method, arguments)
 	if text, failed := bytes.CutPrefix(answer, []byte("!")); failed { // "!" precedes an encoded error
 		var failure quickjs.Failure
-		if json.Unmarshal(text, &failure) == nil && api.Code(failure.Code) == api.WrongScope {
-			t.wrongScope = api.Fail(api.WrongScope, "")
+		if json.Unmarshal(text, &failure) == nil && isScopeRefusal(api.Code(failure.Code)) {
+			t.batch.refusal = cmp.Or[error](t.batch.refusal, api.Fail(api.Code(failure.Code), "%s", failure.Message))
 		}
 	}
 	return answer

@@ -62,6 +62,7 @@ func (f Verbs) RunScript(ctx context.Context, c *api.Call, s *Script) ([]byte, e
 			return err
 		}
 		c.ObserveWrites(s.OnWrite)
+		defer f.service.Scopes.OfTx(c).SpanShards(ctx)()
 		if s.Declared != nil {
 			if err := f.service.DeclareCollections(c, s.Declared); err != nil {
 				return err

@@ -30,6 +30,8 @@ type Request struct {
 
 	// Region is the geo-partition in which the request must run, such as the rows that only EU locations store. If empty, the receiver chooses.
 	Region string
+	// Redirect is Region if the client has not named it, so that the request may read other regions.
+	Redirect string
 	// The receiver sets these from the authenticated identity of its peer.
 	From     string // the sending location
 	Outsider bool   // that location does not store the region

@@ -3,6 +3,7 @@ package migration
 import (
 	"cmp"
 	"context"
+	"errors"
 	"math/bits"
 	"strings"
 	"time"
@@ -21,10 +22,12 @@ import (
 
 // Database runs batches with the checks and limits of a request. Package api/functions implements it.
 type Database interface {
-	// Transact runs do in a transaction, and again after a conflict.
+	// Transact runs do in a transaction, and again after a conflict. In the fabric it may fail with a *Relocation.
 	Transact(ctx context.Context, do func(Tx) error) error
 	// Synchronize waits until every location has this location's commits, and then until this location has theirs.
 	Synchronize(ctx context.Context) error
+	// RunIn calls Runner.Serve at a member of a region.
+	RunIn(ctx context.Context, region string, t *Task) (Progress, error)
 }
 
 // Tx is the transaction of one batch.
@@ -43,7 +46,7 @@ type Tx interface {
 type Runner struct {
 	Fabric *fabric.Fabric
 	DB     Database
-	Lock   *applylock.Lock
+	Lock   *applylock.Lock // nil in a region
 	Clock  env.Clock
 }
 
@@ -67,28 +70,49 @@ func (r *Runner) Migrate(ctx context.Context, m *Migration, budget time.Duration
 	if err = cmp.Or(err, v.Close(), r.Lock.Check(ctx)); err == nil && c.Batches == 0 {
 		err = r.DB.Synchronize(ctx)
 	}
-	c.Digest = m.digest()
-	for limit := batchRows; err == nil && !c.Done; {
+	if c.Digest != m.digest() {
+		c.Digest = m.digest()
+		forgetRegions(&c)
+	}
+	if err == nil && c.Regions == nil {
+		err = r.runBatches(ctx, m, &c, deadline)
+	}
+	if to, ok := errors.AsType[*Relocation](err); ok {
+		err = r.relocate(ctx, &c, to)
+	}
+	if err == nil {
+		err = r.runInRegions(ctx, m, &c, deadline)
+	}
+	return progressOf(&c), err
+}
+
+// runBatches advances c in the scope r.Fabric.
+func (r *Runner) runBatches(ctx context.Context, m *Migration, c *applylock.Checkpoint, deadline time.Duration) error {
+	for limit := batchRows; !c.Done; {
 		var next applylock.Checkpoint
-		err = r.transact(ctx, func(tx Tx) error {
-			next = c
+		err := r.transact(ctx, func(tx Tx) error {
+			if next = *c; r.Lock == nil {
+				return m.runRegionalBatch(tx, &next, limit)
+			}
 			if err := m.runBatch(tx, &next, limit); err != nil {
 				return err
 			}
 			return r.Lock.SaveCheckpoint(tx.Storage(), &next)
 		})
-		switch {
+		switch _, relocates := errors.AsType[*Relocation](err); {
 		case err == nil:
-			if c = next; r.Clock.Monotonic() >= deadline {
-				return progressOf(&c), nil
+			if *c = next; r.Clock.Monotonic() >= deadline {
+				return nil
 			}
+		case relocates:
+			return err
 		case limit > 1 && m.canShrink(err):
-			limit, err = limit/10, nil
+			limit /= 10
 		default:
-			err = batchError(&c, err)
+			return batchError(c, err)
 		}
 	}
-	return progressOf(&c), err
+	return nil
 }
 
 func progressOf(c *applylock.Checkpoint) Progress { return Progress{c.Name, c.Batches, c.Rows, c.Done} }
@@ -97,6 +121,9 @@ func progressOf(c *applylock.Checkpoint) Progress { return Progress{c.Name, c.Ba
 func (r *Runner) transact(ctx context.Context, do func(Tx) error) error {
 	if ctx.Err() != nil {
 		return context.Cause(ctx)
+	}
+	if r.Lock == nil {
+		return r.DB.Transact(ctx, do)
 	}
 	return r.Lock.WithoutRenewals(func() error { return r.DB.Transact(ctx, do) })
 }
@@ -111,9 +138,8 @@ func (m *Migration) canShrink(err error) bool {
 	return paged
 }
 
-// GlobalOnlyHint is the end of the error message for a migration that uses a collection or stream that is "placed":
-// partitioned into regions, which only certain locations may store.
-const GlobalOnlyHint = "a migration reaches only global data: after the apply, run a query or a function in each region instead"
+// OneScopeHint is the end of the error message for a batch that would write several scopes.
+const OneScopeHint = "a batch is one transaction, which writes one region or shard, or only global collections: split the migration"
 
 // batchError names the migration and the batch in an error. A transient error keeps its code.
 func batchError(c *applylock.Checkpoint, err error) error {
@@ -126,7 +152,7 @@ func batchError(c *applylock.Checkpoint, err error) error {
 	case errcode.CollectionNotFound:
 		hint = "; if the application no longer has that collection, delete the migration"
 	case errcode.WrongScope: // its own message recommends a header, which does not help here
-		return errcode.Fail(errcode.MigrationFailed, "%s, batch %d: it uses a placed collection or stream, and %s", c.Name, c.Batches+1, GlobalOnlyHint)
+		return errcode.Fail(errcode.MigrationFailed, "%s, batch %d: it needs two scopes, and %s", c.Name, c.Batches+1, OneScopeHint)
 	case errcode.TransactionTooLarge:
 		hint = "; work in smaller batches"
 	}

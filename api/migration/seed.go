@@ -30,6 +30,9 @@ type seedDocument struct {
 	collection, key string
 	content         value.Value
 	bytes           int
+	storedKey       string // with its region, if it has one
+	region          string
+	round           int // see batchesByScope
 }
 
 func (d *seedDocument) id() string { return d.collection + "/" + d.key }
@@ -60,13 +63,15 @@ func findUnseeded(fab *fabric.Fabric, seed map[string][]json.RawMessage) (pendin
 		for i, text := range seed[collection] {
 			content, err := value.Parse(text, value.Limits{Bytes: limits.DocumentBytes})
 			key, _ := content.Get("_key")
-			d := &seedDocument{collection, key.Str(), content, len(text)}
+			d := &seedDocument{collection: collection, key: key.Str(), content: content, bytes: len(text), storedKey: key.Str()}
 			switch {
 			case err != nil:
 			case !keyPattern.MatchString(d.key) || len(d.key) > limits.KeyBytes:
 				err = fmt.Errorf("want an object whose _key is a string of 1 to %d letters, digits and _-:.@()+,=;$!*'%%", limits.KeyBytes)
 			case keys[d.key]:
 				err = fmt.Errorf("an earlier document has the _key %q too", d.key)
+			default:
+				err = d.place(fab)
 			}
 			if keys[d.key] = true; err != nil {
 				problems = append(problems, Problem{[]string{"seed", collection, strconv.Itoa(i)}, fmt.Sprintf("seed of %s, document %d: %v", collection, i+1, err)})
@@ -116,12 +121,15 @@ func (r *Runner) Seed(ctx context.Context, seed map[string][]json.RawMessage, bu
 		return nil, false, err
 	}
 	seeded = map[string]int{}
-	batches, deadline := seedBatches(r.Fabric, pending), r.Clock.Monotonic()+budget
+	batches, deadline := batchesByScope(r.Fabric, pending), r.Clock.Monotonic()+budget
 	for i, batch := range batches {
 		if i > 0 && r.Clock.Monotonic() >= deadline {
 			return seeded, false, nil
 		}
-		if err := r.transact(ctx, func(tx Tx) error { return r.seedBatch(tx, batch) }); err != nil {
+		if err = r.sendSeed(ctx, batch); err == nil {
+			err = r.transact(ctx, func(tx Tx) error { return r.seedBatch(tx, batch) })
+		}
+		if err != nil {
 			return seeded, false, prefixError("seed data", err)
 		}
 		for _, d := range batch {
@@ -133,10 +141,7 @@ func (r *Runner) Seed(ctx context.Context, seed map[string][]json.RawMessage, bu
 
 func (r *Runner) seedBatch(tx Tx, batch []*seedDocument) error {
 	for _, d := range batch {
-		_, exists, err := tx.Storage().View().Get(d.collection, d.key)
-		if err == nil && !exists {
-			err = tx.Insert(d.collection, d.key, d.content)
-		}
+		err := d.insert(tx, r.Fabric.Scope)
 		if err == nil {
 			marker := value.Object(value.Member{Name: "collection", Value: value.String(collectionID(r.Fabric, d.collection))})
 			_, err = tx.Storage().Write(fabric.NewWrite(fabric.Upsert, reserved.AppliedData, d.markerKey(), marker))
@@ -145,20 +150,21 @@ func (r *Runner) seedBatch(tx Tx, batch []*seedDocument) error {
 			return prefixError(d.id(), err)
 		}
 	}
+	if r.Lock == nil {
+		return nil
+	}
 	return r.Lock.Fence(tx.Storage()) // lets the transaction commit only while this request holds the deployment lock
 }
 
 // seedBatches divides documents so that none refers to one in a later batch.
 func seedBatches(fab *fabric.Fabric, pending []*seedDocument) (batches [][]*seedDocument) {
-	remaining := map[string]*seedDocument{}
-	for _, d := range pending {
-		remaining[d.id()] = d
-	}
+	remaining := indexSeed(pending)
 	var batch []*seedDocument
 	bytes := 0
 	add := func(id string) {
 		if d := remaining[id]; d != nil {
-			delete(remaining, id)
+			delete(remaining, d.id())
+			delete(remaining, d.collection+"/"+d.storedKey)
 			batch, bytes = append(batch, d), bytes+d.bytes
 		}
 	}

@@ -46,8 +46,13 @@ func KeysOf(f *fabric.Fabric, collection string) Keys {
 	return Keys{}
 }
 
-// Stored returns the key under which the collection stores a row; see StoredKey.
-func (k Keys) Stored(key string) string { return StoredKey(k.placement, key) }
+// Stored returns the key under which the collection stores a row; see StoredKey. Where a field chooses the shard, a bare key means this one.
+func (k Keys) Stored(key string) string {
+	if k.placement.IsBare(key) && k.placement.ShardBy != region.KeyField {
+		return k.region + ":" + key
+	}
+	return StoredKey(k.placement, key)
+}
 
 // AllStored is Stored for a list, which it does not change.
 func (k Keys) AllStored(keys []string) []string {
@@ -62,10 +67,16 @@ func (k Keys) AllStored(keys []string) []string {
 }
 
 // Written adds the region prefix to the key of a write and to the _key of its document, so that all later steps name the same
-// row. Unless the collection is sharded by _key, it does so only if the write can create the row (creates).
+// row. Unless the collection is sharded, it does so only if the write can create the row (creates).
 func (k Keys) Written(key string, doc value.Value, creates bool) (string, value.Value) {
-	if k.placement == nil || !creates && k.placement.ShardBy != region.KeyField {
+	if k.placement == nil || !creates && k.placement.ShardBy == "" {
 		return key, doc
+	}
+	if !creates {
+		if docKey, _ := doc.Get(region.KeyField); k.placement.IsBare(docKey.Str()) {
+			doc = doc.With(region.KeyField, value.String(k.Stored(docKey.Str())))
+		}
+		return k.Stored(key), doc
 	}
 	if docKey, _ := doc.Get(region.KeyField); docKey.Kind() == value.KindString {
 		if stored := completeKey(k.placement, k.region, docKey.Str(), doc); stored != docKey.Str() {

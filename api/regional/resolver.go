@@ -22,6 +22,10 @@ type Resolver struct {
 	RequestedRegion string // the region that the request names, or ""
 	// Placement returns the placement of a collection, which is nil for a global one. ok is false if the caller has no such collection.
 	Placement func(collection string) (p *region.Placement, ok bool)
+	// Search, unless nil, returns the shard that has a row with a bare key, or "".
+	Search func(collection, key string) (string, error)
+
+	fallback string // the region of the earlier steps of a batch, which may have inserted the row
 }
 
 // Find returns a region of the fabric.
@@ -42,6 +46,17 @@ func (r Resolver) OfExistingRow(p *region.Placement, key string) (string, error)
 		return "", errcode.Wrap(errcode.BadKey, err)
 	}
 	return name, r.check(name)
+}
+
+// OfKey is OfExistingRow that also takes a bare key where a field chooses the shard. If no shard has the row, the first one says so.
+func (r Resolver) OfKey(collection string, p *region.Placement, key string) (name string, err error) {
+	if p.ShardBy == region.KeyField || !p.IsBare(key) || r.Search == nil {
+		return r.OfExistingRow(p, key)
+	}
+	if name = r.RequestedRegion; name == "" {
+		name, err = r.Search(collection, key)
+	}
+	return cmp.Or(name, r.fallback, region.ShardName(1, p.Shards)), err
 }
 
 // OfNewRow returns the region of a new document. The key may be empty.
@@ -173,6 +188,7 @@ func (r Resolver) OfBatch(steps []Step) (string, error) {
 		if step.Kind == "ack" && p != nil {
 			acked = collection
 		} else if ok {
+			r.fallback = scope.region
 			name, err := r.ofStep(p, step)
 			if err = cmp.Or(err, scope.add(r.RequestedRegion, name, collection)); err != nil {
 				e := errcode.From(err)
@@ -202,7 +218,7 @@ func (r Resolver) ofStep(p *region.Placement, s Step) (string, error) {
 		return r.OfNewRow(p, s.Key, s.Document)
 	}
 	key, _ := s.Document.Get(region.KeyField)
-	return r.OfExistingRow(p, cmp.Or(s.Key, key.Str()))
+	return r.OfKey(s.Collection, p, cmp.Or(s.Key, key.Str()))
 }
 
 // writeScope is the one region that a transaction writes ("" for the parent), with the first collection that has decided it.

@@ -94,6 +94,9 @@ func (c *Coordinator) Route(ctx context.Context, r *query.Request, preferSplit b
 			return route, err
 		}
 	}
+	if q.SingleRegion == "" {
+		return &Route{Scanned: q.Scanned()}, nil
+	}
 	if onlyAggregates {
 		return nil, c.OutsideRegionError(home)
 	}

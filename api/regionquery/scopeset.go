@@ -38,7 +38,7 @@ type openScope struct {
 }
 
 func (s *scopeSet) mayHaveRows(c *rows.Collection, name string) bool {
-	return c.Placement.Includes(name) && !rulesExclude(s.own, c, name)
+	return c.Placement.Includes(name) && (name == s.Own || !slices.Contains(s.OwnOnly, c.Name)) && !rulesExclude(s.own, c, name)
 }
 
 // Scopes implements union.Source.
@@ -271,6 +271,9 @@ func (s *scopeSet) keep(added []*openScope) {
 		if s.opened = append(s.opened, o); o.Scope == nil {
 			s.omitted = append(s.omitted, omission(o.name, errcode.From(o.failure)))
 			continue
+		}
+		if s.Observe != nil {
+			o.Snapshot = s.Observe(o.name, o.Snapshot)
 		}
 		if s.noteSecret(o.name); o.Session != (Session{}) {
 			s.sessions = append(s.sessions, o.Session)

@@ -40,6 +40,10 @@ type Union struct {
 	Turn        rows.Turn
 	OnConfirm   func() // runs on the reader's goroutine before a result is shown or committed; may be nil
 
+	OwnOnly []string // collections of which the reader sees only the rows of Own
+	// Observe, unless nil, wraps the snapshots of the other regions.
+	Observe func(region string, s rows.Snapshot) rows.Snapshot
+
 	options  query.Options
 	text     string
 	bind     value.Value

@@ -31,11 +31,16 @@ func (t Tables) Find(table, field string, want value.Value, visit func(doc value
 	case flow.KeysAfter:
 		return true, t.View.Each(table, want.Str(), false, visitDocument)
 	case "_key":
-		d, found, err := t.View.Get(table, want.Str())
-		if found && err == nil {
-			visitDocument(d)
+		keys := []string{want.Str()}
+		if c, ok := t.View.Collection(table); ok {
+			keys = c.Placement.WholeKeys(want.Str())
 		}
-		return true, err
+		for _, key := range keys {
+			if d, found, err := t.View.Get(table, key); err != nil || found && !visitDocument(d) {
+				return true, err
+			}
+		}
+		return true, nil
 	}
 	c, _ := t.View.Collection(table)
 	for i := 0; c != nil && i < len(c.Indexes); i++ {

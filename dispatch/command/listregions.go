@@ -29,6 +29,9 @@ func (l List) OpenRegions(ctx context.Context, rows *api.PlacedRows, run Runner[
 		return nil, err
 	}
 	names, err := rows.Regions()
+	if err == nil {
+		l.After, err = rows.WholeKey(l.After)
+	}
 	if err != nil {
 		return nil, err
 	}

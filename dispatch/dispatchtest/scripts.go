@@ -155,7 +155,6 @@ func refusals() []step {
 func scopeErrors() []step {
 	return []step{
 		refuse(admin, Get, docs, `"$b1"`, errcode.WrongScope).regional(),
-		refuse(admin, Begin, "", `["$docs"]`, errcode.WrongScope),
 		refuse(admin, Atomic, "", `[{"op":"remove","collection":"$docs","key":"$a1"},{"op":"remove","collection":"$docs","key":"$b1"}]`, errcode.WrongScope+"@1"),
 		do(Count, docs, "", "3").regional(),
 	}

@@ -138,7 +138,7 @@ func (o *opaque) answer(q *request) error {
 			return err
 		}
 		o.whole = &peer.Request{Method: q.hr.Method, Target: q.hr.URL.RequestURI(), Host: q.hr.Host, Remote: q.hr.RemoteAddr, Header: q.hr.Header,
-			Body: bytes.Clone(q.body), ReadOnly: q.operation.Retry == operation.Safe && (q.isReadMethod() || q.operation.ReadOnly())}
+			Redirect: to.Redirect, Body: bytes.Clone(q.body), ReadOnly: q.operation.Retry == operation.Safe && (q.isReadMethod() || q.operation.ReadOnly())}
 	}
 	o.hr = q.replay(o.hr)
 	if q.redeemed != "" && q.path.at(0) == "_ws" && q.query.get("otp") != "" {

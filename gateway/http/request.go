@@ -1,6 +1,7 @@
 package http
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"io"
@@ -258,7 +259,7 @@ func (q *request) fill() {
 	e.Idempotency, e.Deadline = q.header("Idempotency-Key"), q.header(deadlineHeader)
 	redirect := e.Routing.Redirect
 	e.Routing = q.routing()
-	e.Routing.Redirect = redirect
+	e.Routing.Redirect = cmp.Or(redirect, e.Routing.Redirect)
 }
 
 // local tells whether the peer is on this machine and is no page of another

@@ -21,7 +21,6 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
-	"strings"
 
 	"github.com/selvedge-db/selvedge/query/ast"
 	"github.com/selvedge-db/selvedge/query/check"
@@ -59,7 +58,7 @@ const regionHeaderHint = "name one region in the header " + region.Header
 type Query struct {
 	// SingleRegion is the one region whose rows the query concerns, so that it can run there unchanged. It is empty if there is none.
 	SingleRegion string
-	Writes       bool // a query that writes always has a SingleRegion
+	Writes       bool // without a SingleRegion, its first write tells its scope
 	// ReadsLocal means that the query reads rows that each location keeps for itself: an unreplicated collection, or a materialized view
 	// that is not placed. Such a view can lag behind its source, and only a final part waits for it to catch up.
 	ReadsLocal bool
@@ -87,17 +86,13 @@ func Analyze(checked *check.Checked, cfg Config) (*Query, error) {
 		a.cutErr = err
 		return q, nil
 	}
-	for _, c := range checked.Writes {
-		if c.Placement == nil {
-			return nil, refuse("a query that uses a placed collection cannot write the global collection %s: write it with a second query", c.Name)
-		}
-	}
+	global := slices.IndexFunc(checked.Writes, func(c *rows.Collection) bool { return c.Placement == nil })
 	switch {
-	case len(touched) == 1 && (q.Writes || q.mayRunIn(touched[0])):
+	case global >= 0 && (cfg.Confined || slices.ContainsFunc(checked.Writes, func(c *rows.Collection) bool { return c.Placement != nil })):
+		return nil, refuse("a transaction writes one region, or only global collections, so this query cannot write the global collection %s: "+
+			"write it with a second query", checked.Writes[global].Name)
+	case global < 0 && len(touched) == 1 && (q.Writes || q.mayRunIn(touched[0])):
 		q.SingleRegion = touched[0]
-	case q.Writes:
-		return nil, refuse("a query that writes runs in exactly one region, and this one may concern %s: "+
-			"give the key or the placing field as a constant or a parameter, or %s", cmp.Or(strings.Join(touched, ", "), "none"), regionHeaderHint)
 	}
 	return q, nil
 }

@@ -33,6 +33,11 @@ func (q *Query) Scanned() map[string][]string {
 		}
 		scanned[name] = slices.AppendSeq(scanned[name], maps.Keys(f.regions))
 	})
+	eachOperation(q.body.Ops, func(o ast.Operation, _ []ast.Operation) {
+		if upsert, ok := o.(*ast.Upsert); ok {
+			delete(scanned, upsert.Into.Name)
+		}
+	})
 	return scanned
 }
 

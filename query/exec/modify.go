@@ -254,7 +254,7 @@ func (m *modifying) insert(w rows.Write, doc value.Value) (rows.Written, error) 
 			return rows.Written{}, err
 		}
 	}
-	return m.t.Transaction.Write(w)
+	return m.t.write(w)
 }
 
 // keyOf reads which document a modification means: a key, or an object that has it.
@@ -359,5 +359,5 @@ func (u *upserting) write(row []value.Value) (rows.Written, error) {
 	if w.Op != rows.Insert {
 		return u.t.change(w)
 	}
-	return u.t.Transaction.Write(w)
+	return u.t.write(w)
 }

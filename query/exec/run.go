@@ -89,6 +89,8 @@ type Config struct {
 	// Forwarded means that another location has received the query, so that its local collections are missing here.
 	Forwarded bool
 	ExactKeys bool // no collection is sharded
+	// CheckWrite, unless nil, runs before each write of a placed row. A fatal error ends the query.
+	CheckWrite func(*rows.Write) (fatal bool, err error)
 
 	Memory        int64         // bytes, 0 for no limit
 	Deadline      time.Duration // on Clock, 0 for none

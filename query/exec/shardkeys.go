@@ -73,7 +73,7 @@ func (t *task) bareID(edges *rows.Collection, field, id string) string {
 // change updates, replaces or removes the row that either form of a key means.
 func (t *task) change(w rows.Write) (_ rows.Written, err error) {
 	if !check.HasBareKeys(w.Collection) {
-		return t.Transaction.Write(w)
+		return t.write(w)
 	}
 	if w.Key, err = t.wholeKey(w.Collection, w.Key); err != nil {
 		t.fail(err) // also with ignoreErrors
@@ -84,6 +84,18 @@ func (t *task) change(w rows.Write) (_ rows.Written, err error) {
 	}
 	if named, _ := w.Document.Get(region.KeyField); named.Str() == region.BareKey(w.Key) {
 		w.Document = w.Document.With(region.KeyField, value.String(w.Key))
+	}
+	return t.write(w)
+}
+
+func (t *task) write(w rows.Write) (rows.Written, error) {
+	if t.CheckWrite != nil && w.Collection.Placement != nil {
+		if fatal, err := t.CheckWrite(new(w)); err != nil {
+			if fatal {
+				t.fail(err)
+			}
+			return rows.Written{}, err
+		}
 	}
 	return t.Transaction.Write(w)
 }

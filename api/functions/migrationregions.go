@@ -1,0 +1,181 @@
+package functions
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+
+	"github.com/selvedge-db/selvedge/api"
+	"github.com/selvedge-db/selvedge/api/migration"
+	"github.com/selvedge-db/selvedge/api/regional"
+	"github.com/selvedge-db/selvedge/compute/scope"
+	"github.com/selvedge-db/selvedge/errcode"
+	"github.com/selvedge-db/selvedge/region"
+	"github.com/selvedge-db/selvedge/value"
+)
+
+// migrateMethod is the RPC from RunIn to serveMigration. Its name has the version of its format.
+const migrateMethod = "migrate.1"
+
+type migrateRequest struct {
+	Caller []byte          `json:"caller"`
+	Task   *migration.Task `json:"task"`
+}
+
+// RunIn implements migration.Database.
+func (d *migrationDatabase) RunIn(ctx context.Context, name string, t *migration.Task) (migration.Progress, error) {
+	var reply migrateReply
+	k := api.ContinuationsOf(d.Service)
+	body, err := json.Marshal(migrateRequest{d.Service.Scopes.EncodeCaller(d.Call), t})
+	if err == nil {
+		body, err = k.Send(ctx, d.Call, name, "", "", migrateMethod, body)
+	}
+	if err == nil {
+		err = json.Unmarshal(body, &reply)
+		k.Merge(d.Call, reply.Receipt)
+	}
+	return reply.Progress, err
+}
+
+type migrateReply struct {
+	Progress migration.Progress
+	Receipt  api.ContinuationReceipt
+}
+
+// serveMigration runs a task under every policy, because its reply has no rows.
+func (f Verbs) serveMigration(ctx context.Context, in regional.Inbound) ([]byte, error) {
+	var r migrateRequest
+	if json.Unmarshal(in.Body, &r) != nil || r.Task == nil {
+		return nil, api.Fail(api.BadParameter, "the forwarded migration is malformed")
+	}
+	c, err := f.service.Scopes.Resume(ctx, in, r.Caller)
+	if err != nil {
+		return nil, err
+	}
+	info, err := f.service.Scopes.Find(c, in.Region)
+	if err = cmp.Or(err, c.RequireAdmin()); err != nil {
+		return nil, err
+	}
+	c.Idempotency = "" // the checkpoint recognises a repeat
+	d := &migrationDatabase{Migrations: Migrations{f.service, c}, over: r.Task.Over}
+	var reply migrateReply
+	reply.Receipt, err = api.ContinuationsOf(f.service).Run(ctx, c, func() (_ bool, err error) {
+		if err = d.loadScript(ctx, r.Task.Migration); err == nil {
+			reply.Progress, err = d.runner(nil).Serve(ctx, r.Task)
+		}
+		return false, err
+	})
+	if err != nil && in.Outsider && info.Outside != region.Forward {
+		return nil, api.Fail(api.AsError(err).Code, "the details may show rows, which the region's policy forbids here: apply at %s to see them", f.service.Local().Name)
+	}
+	if err != nil {
+		return nil, api.AsError(err)
+	}
+	if in.Outsider && cmp.Or(info.Outside, region.Refuse) == region.Refuse {
+		reply.Progress.Rows = 0
+	}
+	return json.Marshal(reply)
+}
+
+// CheckScopes refuses a query that no scope can run as a migration.
+func (m Migrations) CheckScopes(ctx context.Context, text string) error {
+	f := migration.FootprintOf(m.Call.Fabric, text, value.Null())
+	if f.WritesGlobal == "" {
+		return nil
+	}
+	if f.WritesPlaced {
+		return api.Fail(api.BadParameter, "it writes placed rows and the global %q, and %s", f.WritesGlobal, migration.OneScopeHint)
+	}
+	plan, _, _ := m.Service.Explain(ctx, m.Call, &api.QueryRequest{Text: text, Bind: migration.FirstParameters(text)}, false)
+	if plan == nil { // the run reports why
+		return nil
+	}
+	for _, name := range plan.Regions {
+		if info, err := m.Service.Scopes.Find(m.Call, name); err == nil && info.Outside != region.Forward {
+			return api.Fail(api.BadParameter, "it reads region %s, whose policy forbids it to write the global %q", name, f.WritesGlobal)
+		}
+	}
+	return nil
+}
+
+// batchScopes is what a batch has done with placed collections.
+type batchScopes struct {
+	over     string // see migration.Relocation
+	hasShare bool   // a query has returned the region's share of the rows, so later queries are lookups for them
+	needs    string // the region of a row that the batch could not use from the fabric
+	refusal  error  // fails the batch even if a script catches it, which would skip rows and count as done
+}
+
+func (t *migrationTx) placement(collection string) *region.Placement {
+	return scope.Placement(t.service.Scopes.Parent(t.call).Fabric, collection)
+}
+
+// queryScopes runs a query. It sees other regions as an outsider would, because the batch may store what it reads.
+func (t *migrationTx) queryScopes(q *api.QueryRequest) (b api.Batch, err error) {
+	parent, scopes := t.service.Scopes.Parent(t.call), t.service.Scopes.OfTx(t.call)
+	if !parent.Fabric.Schema().HasPlaced() {
+		return t.atomicQuery(q)
+	}
+	f := migration.FootprintOf(parent.Fabric, q.Text, q.Bind)
+	if p := t.placement(f.Over); p != nil && p.Shards > 0 && (f.NeedsAllOfOver || f.HasLimit && q.Bind.IsNull()) { // only a migration that is one unpaged query has no parameters
+		f.Over = ""
+	}
+	var own []string
+	if parent != t.call {
+		own = t.ownRows(&f)
+	} else if t.batch.over = cmp.Or(t.batch.over, f.Over); f.WritesPlaced && t.batch.over != "" {
+		t.batch.refusal = errRestart()
+		return b, t.batch.refusal
+	}
+	defer scopes.Confine(own, !f.FollowsIDs)()
+	err = scopes.Spanning(true, func() (err error) {
+		b, err = t.atomicQuery(q)
+		return err
+	})
+	if err != nil && isScopeRefusal(api.AsError(err).Code) {
+		t.batch.refusal, t.batch.needs = err, cmp.Or(t.batch.needs, api.AsError(err).Region)
+	}
+	t.batch.hasShare = t.batch.hasShare || len(own) > 0 && len(b.Rows) > 0
+	return b, err
+}
+
+// ownRows returns the collections of which a query in a region sees only that region's rows.
+func (t *migrationTx) ownRows(f *migration.Footprint) (names []string) {
+	over := t.placement(t.batch.over)
+	if over == nil {
+		return nil
+	}
+	for _, name := range f.Placed {
+		if p := t.placement(name); p != nil && scope.Covers(over, p) && (p.Shards == 0 || name == f.Over && !t.batch.hasShare) {
+			names = append(names, name)
+		}
+	}
+	return names
+}
+
+// relocation returns the regions in which a batch that has run in the fabric belongs, or nil.
+func (t *migrationTx) relocation() (*migration.Relocation, error) {
+	if t.call.Fabric.Scope.Region != "" {
+		return nil, nil
+	}
+	needs := cmp.Or(t.batch.needs, t.call.RequiredRegion())
+	if next := t.router.next(); next != nil {
+		needs = next.Scope
+	} else if t.router != nil {
+		needs = cmp.Or(needs, t.router.restricted)
+	}
+	rows := t.service.Scopes.Placed(t.call, t.batch.over)
+	switch {
+	case rows == nil && needs != "":
+		return &migration.Relocation{Regions: []string{needs}}, nil
+	case rows == nil:
+	case needs != "", t.batch.refusal != nil, rows.Placement.Shards == 0 && t.written == 0: // the fabric must not store a regional key as the cursor
+		names, err := rows.Regions()
+		return &migration.Relocation{Regions: names, Over: t.batch.over}, err
+	}
+	return nil, nil
+}
+
+func isScopeRefusal(code errcode.Code) bool {
+	return code == api.WrongScope || code == api.OutsideRegion
+}

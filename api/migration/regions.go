@@ -1,0 +1,212 @@
+package migration
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"slices"
+	"time"
+
+	"github.com/selvedge-db/selvedge/api/applylock"
+	"github.com/selvedge-db/selvedge/errcode"
+	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/fabric/reserved"
+	"github.com/selvedge-db/selvedge/internal/feature"
+	"github.com/selvedge-db/selvedge/query/ast"
+	"github.com/selvedge-db/selvedge/query/check"
+	"github.com/selvedge-db/selvedge/query/parse"
+	"github.com/selvedge-db/selvedge/value"
+)
+
+// A migration begins in the fabric. When a batch needs to write placed rows, the migration continues in their regions, one after another.
+// Each region commits its own checkpoint with its batches, so cursors stay there. That checkpoint is a strong document, which orders
+// the batches of two applies without their lock.
+
+// Relocation is the error of a batch in the fabric that belongs in regions.
+type Relocation struct {
+	Regions []string
+	// Over is the collection that the migration loops over, of which each region handles its own rows. Without one, there is one region.
+	Over string
+}
+
+// Error implements error.
+func (*Relocation) Error() string { return "the migration continues in regions" }
+
+// Task is what an apply asks of a region: batches of a migration, or one batch of seed data.
+type Task struct {
+	Migration *Migration                   `json:"migration,omitempty"`
+	Over      string                       `json:"over,omitempty"`
+	Cursor    string                       `json:"cursor,omitempty"` // for the region's first batch
+	Budget    time.Duration                `json:"budget,omitempty"`
+	Seed      map[string][]json.RawMessage `json:"seed,omitempty"`
+}
+
+// relocate records the regions of a migration. Once every location has that record, no data subject begins to move between them.
+func (r *Runner) relocate(ctx context.Context, c *applylock.Checkpoint, to *Relocation) error {
+	if err := r.Fabric.Require(ctx, feature.Layouts); err != nil {
+		return errcode.From(err)
+	}
+	if c.Rows == 0 { // a cursor that counts rows would not fit a region
+		c.Cursor, c.Earlier = "", ""
+	}
+	c.Over, c.Done = to.Over, len(to.Regions) == 0
+	for _, name := range to.Regions {
+		c.Regions = append(c.Regions, applylock.RegionProgress{Name: name})
+	}
+	if err := r.save(ctx, c); err != nil {
+		return err
+	}
+	return r.DB.Synchronize(ctx)
+}
+
+func (r *Runner) save(ctx context.Context, c *applylock.Checkpoint) error {
+	return r.transact(ctx, func(tx Tx) error { return r.Lock.SaveCheckpoint(tx.Storage(), c) })
+}
+
+// forgetRegions lets an edited migration find its regions anew. They keep their own checkpoints.
+func forgetRegions(c *applylock.Checkpoint) {
+	for _, p := range c.Regions {
+		c.Batches, c.Rows = c.Batches-p.Batches, c.Rows-p.Rows
+	}
+	c.Over, c.Regions = "", nil
+}
+
+func (r *Runner) runInRegions(ctx context.Context, m *Migration, c *applylock.Checkpoint, deadline time.Duration) error {
+	for i, before := range c.Regions {
+		if before.Done {
+			continue
+		}
+		now, err := r.DB.RunIn(ctx, before.Name, &Task{Migration: m, Over: c.Over, Cursor: c.Cursor, Budget: deadline - r.Clock.Monotonic()})
+		if err != nil && c.Over != "" && errcode.From(err).Code == errcode.RegionNotFound { // it was dropped with its rows
+			now, err = Progress{Batches: before.Batches, Done: true}, nil
+		}
+		if err != nil {
+			return prefixError("region "+before.Name, err)
+		}
+		now.Rows = max(now.Rows, before.Rows) // a region may withhold its count
+		c.Regions[i] = applylock.RegionProgress{Name: before.Name, Batches: now.Batches, Rows: now.Rows, Done: now.Done}
+		c.Batches, c.Rows, c.Done = c.Batches+now.Batches-before.Batches, c.Rows+now.Rows-before.Rows, now.Done && i == len(c.Regions)-1
+		if err := r.save(ctx, c); err != nil || !now.Done || r.Clock.Monotonic() >= deadline {
+			return err
+		}
+	}
+	return nil
+}
+
+// Serve runs a task in the region r.Fabric, where r has no Lock. It reports the end only when all members have the writes,
+// because the fabric does not ask again, even after an eviction.
+func (r *Runner) Serve(ctx context.Context, t *Task) (p Progress, err error) {
+	err = cmp.Or(reserved.Ensure(ctx, r.Fabric, reserved.Application), reserved.Ensure(ctx, r.Fabric, reserved.AppliedData))
+	if err = cmp.Or(err, r.DB.Synchronize(ctx)); err != nil {
+		return p, err
+	}
+	if m := t.Migration; m != nil {
+		c := applylock.Checkpoint{Name: m.Name, Digest: m.digest(), Cursor: t.Cursor}
+		err = r.runBatches(ctx, m, &c, r.Clock.Monotonic()+t.Budget)
+		p = progressOf(&c)
+	} else {
+		p.Done, err = true, r.seedRegion(ctx, t.Seed)
+	}
+	if err == nil && p.Done {
+		err = r.DB.Synchronize(ctx)
+	}
+	return p, err
+}
+
+// runRegionalBatch runs the batch after the region's stored checkpoint. An edited migration that has written nothing begins again.
+func (m *Migration) runRegionalBatch(tx Tx, c *applylock.Checkpoint, limit int) error {
+	stored, err := applylock.RegionCheckpoint(tx.Storage(), m.Name)
+	if err != nil {
+		return err
+	}
+	if stored.Rows > 0 || stored.Digest == c.Digest {
+		stored.Digest = c.Digest
+		*c = stored
+	}
+	if c.Done {
+		return nil
+	}
+	if err := m.runBatch(tx, c, limit); err != nil {
+		return err
+	}
+	return applylock.SaveRegionCheckpoint(tx.Storage(), c)
+}
+
+// FirstParameters returns the parameters of a query's first batch, which are null unless it is paged.
+func FirstParameters(text string) value.Value {
+	if paged, _ := isPaged(text); paged {
+		return value.Object(value.Member{Name: "after", Value: value.String("")}, value.Member{Name: "limit", Value: value.Int(batchRows)})
+	}
+	return value.Null()
+}
+
+// Footprint is how a query uses collections.
+type Footprint struct {
+	Over           string   // the first placed collection that it loops over, preferably outside subqueries
+	Placed         []string // all placed collections that it names
+	WritesPlaced   bool
+	WritesGlobal   string // a global collection that it writes
+	HasLimit       bool   // it limits the rows of Over
+	FollowsIDs     bool   // it calls DOCUMENT or walks a graph
+	NeedsAllOfOver bool   // it names Over again, or groups its rows, so that the result of a part differs from its share of the whole
+}
+
+// FootprintOf analyses a query. It leaves the errors of the text to its execution.
+func FootprintOf(fab *fabric.Fabric, text string, bind value.Value) (f Footprint) {
+	env := check.Env{Bind: map[string]value.Value{}}
+	for _, m := range bind.Members() {
+		env.Bind[m.Name] = m.Value
+	}
+	q, err := parse.Query(text, parse.Limits{})
+	if err != nil {
+		return f
+	}
+	checked, err := check.Query(q, env)
+	if err != nil {
+		return f
+	}
+	f.Placed = slices.DeleteFunc(checked.Collections, func(name string) bool {
+		coll, ok := fab.Collection(name)
+		return !ok || coll.Placement == nil
+	})
+	body, uses := checked.Query.Body, map[string]int{}
+	for _, o := range body.Ops {
+		_, groups := o.(*ast.Collect)
+		f.NeedsAllOfOver = f.NeedsAllOfOver || groups && f.Over != ""
+		_, limits := o.(*ast.Limit)
+		f.HasLimit = f.HasLimit || limits && f.Over != ""
+		f.add(o)
+	}
+	ast.WalkBlock(body, f.add, func(e ast.Expr) bool {
+		if c, ok := e.(*ast.CollectionRef); ok {
+			uses[c.Collection.Name]++
+		} else if call, ok := e.(*ast.Call); ok && call.Name == "DOCUMENT" {
+			f.FollowsIDs = true
+		}
+		return true
+	})
+	f.NeedsAllOfOver = f.NeedsAllOfOver || uses[f.Over] > 1
+	return f
+}
+
+func (f *Footprint) add(o ast.Operation) bool {
+	written := ""
+	switch o := o.(type) {
+	case *ast.For:
+		if c, ok := o.In.(*ast.CollectionRef); ok && slices.Contains(f.Placed, c.Collection.Name) {
+			f.Over = cmp.Or(f.Over, c.Collection.Name)
+		}
+	case *ast.Traversal, *ast.PathSearch:
+		f.FollowsIDs = true
+	case *ast.Modify:
+		written = o.Into.Name
+	case *ast.Upsert:
+		written = o.Into.Name
+	}
+	if slices.Contains(f.Placed, written) {
+		f.WritesPlaced = true
+	} else {
+		f.WritesGlobal = cmp.Or(f.WritesGlobal, written)
+	}
+	return true
+}

@@ -1,0 +1,138 @@
+package api
+
+import (
+	"cmp"
+	"crypto/sha256"
+	"sync"
+
+	"github.com/selvedge-db/selvedge/api/regionquery"
+	"github.com/selvedge-db/selvedge/internal/feature"
+	"github.com/selvedge-db/selvedge/region"
+	"github.com/selvedge-db/selvedge/rows"
+	"github.com/selvedge-db/selvedge/value"
+)
+
+// A query whose text does not tell the region of its writes begins in the parent, and begins again in the region of its first placed write.
+
+// findsScope reports whether the call has named no region, and all locations can continue its writes in one.
+func (c *Call) findsScope() bool {
+	if !c.readsAllScopes() || c.Fabric.Scope.Region == "" && !c.Fabric.Schema().HasPlaced() {
+		return false
+	}
+	return !feature.Lacks(c.Fabric.FeatureLevel(), feature.Layouts)
+}
+
+// checksScopeByRow reports whether checkWrite decides about a query's writes to a collection.
+func (c *Call) checksScopeByRow(collection string) bool {
+	parent := parentOf(c.Fabric)
+	if parent == nil || !c.findsScope() {
+		return false
+	}
+	coll, ok := parent.Collection(collection)
+	return ok && coll.Placement != nil
+}
+
+// checkWrite implements query.Request.CheckWrite. The refusal of a row of another scope names its region.
+func (q regionQueries) checkWrite(w *rows.Write) (fatal bool, err error) {
+	c, p := q.call, w.Collection.Placement
+	here := c.Fabric.Scope.Region
+	if w.Op == rows.Insert && w.Collection.Stream {
+		w = &rows.Write{Op: rows.Insert, Collection: w.Collection, Document: value.Object(value.Member{Name: region.KeyField, Value: value.String(w.Key)})}
+	}
+	if name, err := p.Target(w.Key, w.Document); here != "" && p.Includes(here) && (err != nil || cmp.Or(name, here) == here) {
+		return false, nil // the region reports a malformed row
+	}
+	target, err := q.service.Scopes.regionOfWrite(c, w)
+	if err != nil || target == here {
+		return false, err
+	}
+	e := Fail(WrongScope, "a transaction writes one region, or only global collections, but this one writes %s and region %s", describeScope(here), target).
+		WithHelp("Write each region with a query of its own, for example with a FILTER on the placing field, or use a migration.")
+	if e.Region = target; c.joined != nil {
+		c.joined.noteQueryWrite(e)
+		if here == "" {
+			c.joined.wanted = cmp.Or(c.joined.wanted, target)
+		}
+	} else if here == "" {
+		q.service.found.put(c, c.Idempotency, target)
+	}
+	return true, e
+}
+
+func describeScope(name string) string {
+	if name == "" {
+		return "global collections"
+	}
+	return "region " + name
+}
+
+func (s *Scopes) regionOfWrite(c *Call, w *rows.Write) (string, error) {
+	resolver, p := s.Resolver(s.Parent(c)), w.Collection.Placement
+	switch {
+	case w.Collection.Series != nil || w.Collection.Stream:
+		placing, _ := w.Document.Get(p.Field())
+		return resolver.OfValue(p, placing)
+	case w.Op == rows.Update, w.Op == rows.Replace, w.Op == rows.Remove:
+		return resolver.OfExistingRow(p, w.Key)
+	}
+	return resolver.OfNewRow(p, w.Key, w.Document)
+}
+
+// Confine makes the scans of the transaction's queries see only its own region of some collections, until restore is called.
+// With byKey that also holds for reads by key.
+func (t TxScopes) Confine(collections []string, byKey bool) (restore func()) {
+	j := t.call.joined
+	j.confined, j.confinesKeys = collections, byKey
+	return func() { j.confined = nil }
+}
+
+// configure adapts the union through which the transaction reads other scopes.
+func (j *joined) configure(u *regionquery.Union) {
+	if j.succession != nil && j.scope.Region == "" {
+		u.Observe = j.succession.reads.Observe
+	}
+	if j.confinesKeys || j.confined == nil {
+		u.OwnOnly = j.confined
+		return
+	}
+	u.Scanned = map[string][]string{}
+	for _, name := range j.confined {
+		u.Scanned[name] = []string{u.Own}
+	}
+}
+
+// foundRegions remembers where requests with an idempotency key have found their rows. A repeat must go there for its recorded reply,
+// although the first request may have changed the rows that led there.
+type foundRegions struct {
+	mu           sync.Mutex
+	newer, older map[[sha256.Size]byte]string
+}
+
+const foundRegionsKept = 1 << 17
+
+func foundKey(c *Call, idempotency string) [sha256.Size]byte {
+	return sha256.Sum256([]byte(c.Tenant + "\x00" + parentName(c.FabricName) + "\x00" + c.Identity.Bearer() + "\x00" + idempotency))
+}
+
+func (f *foundRegions) get(c *Call, idempotency string) string {
+	if idempotency == "" {
+		return ""
+	}
+	key := foundKey(c, idempotency)
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return cmp.Or(f.newer[key], f.older[key])
+}
+
+func (f *foundRegions) put(c *Call, idempotency, name string) {
+	if idempotency == "" {
+		return
+	}
+	key := foundKey(c, idempotency)
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if f.newer == nil || len(f.newer) == foundRegionsKept {
+		f.newer, f.older = map[[sha256.Size]byte]string{}, f.newer
+	}
+	f.newer[key] = name
+}
