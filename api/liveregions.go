@@ -12,6 +12,7 @@ import (
 	"github.com/selvedge-db/selvedge/compute/scope"
 	"github.com/selvedge-db/selvedge/compute/scopelog"
 	"github.com/selvedge-db/selvedge/query"
+	"github.com/selvedge-db/selvedge/region"
 )
 
 // A live query stays at the location of its connection. Each run asks the regions as a plain query does, and the query follows their
@@ -151,6 +152,17 @@ func (l *liveCaller) addCircuitInputs(env *circuitrunner.Env, collections []stri
 	}
 	env.Home, env.Inputs = home, logs.inParent(home, collections)
 	return true
+}
+
+// regionalRerunReason tells Explain why addCircuitInputs would refuse a query that asks some regions, or returns "".
+func regionalRerunReason(s *Service, c *Call, asked []string) string {
+	for _, name := range asked {
+		info, _ := s.Scopes.Find(c, name) // an unknown region has no member
+		if _, isShard := region.CutShard(name); !isShard && (len(asked) > 1 || s.Scopes.leavesRegion(c, info)) {
+			return "the documents of region " + name + " stay in that region"
+		}
+	}
+	return ""
 }
 
 // routeAsks reports whether a query may read some collections in a region.

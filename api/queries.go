@@ -166,6 +166,9 @@ func (s *Service) Explain(ctx context.Context, c *Call, r *QueryRequest, all boo
 	}
 	costs, err := s.explainCosts(ctx, c, written)
 	_, because := livequery.Choose(c.Fabric, livequery.Request{Text: r.Text, Bind: r.Bind, Options: r.Options}, c.level.strong)
+	if because == "" {
+		because = regionalRerunReason(s, c, regions)
+	}
 	return &Explanation{e, because, regions}, costs, err
 }
 

@@ -163,3 +163,45 @@ func TestStandingQueriesFollowShardsBetweenMachines(t *testing.T) {
 		}
 	}
 }
+
+func TestLiveJoinsOverScopesStopRerunning(t *testing.T) {
+	t.Parallel()
+	p := &regionPlanet{startDev(t, "fra", t.TempDir())}
+	t.Cleanup(func() { closeDev(t, p.Dev) })
+	f := regionFabric{t, p, "_system"}
+	sendAtFra(f, "POST", "/regions", `{"name":"eu","locations":["fra"]}`)
+	sendAtFra(f, "POST", "/collection", `{"name":"products"}`)
+	sendAtFra(f, "POST", "/document/products", `{"_key":"tea"}`)
+	for name, placement := range map[string]string{"sharded": `{"shardBy":"n","shards":2}`, "placed": `{"by":"region"}`} {
+		sendAtFra(f, "POST", "/collection", `{"name":"`+name+`","placement":`+placement+`}`)
+		count, price := 0, 0
+		insert := func(n int) {
+			var orders []string
+			for range n {
+				count++
+				orders = append(orders, fmt.Sprintf(`{"region":"eu","item":"tea","n":%d}`, count))
+			}
+			sendAtFra(f, "POST", "/document/"+name+"?silent=true", "["+strings.Join(orders, ",")+"]")
+		}
+		insert(1100)
+		total := followLive(t, f.client("fra"), strings.Replace(revenue, "orders", name+` FILTER o.region == "eu"`, 1))
+		eventually(t, "the result over "+name+" changes without a run", func() bool {
+			runs := p.Node("fra").Service().Figures().Started
+			price++
+			insert(4)
+			sendAtFra(f, "PATCH", "/document/products/tea", fmt.Sprintf(`{"price":%d}`, price))
+			total(fmt.Sprintf(`[{"_key":"all","sum":%d}]`, count*price))
+			return p.Node("fra").Service().Figures().Started == runs
+		})
+	}
+	checkErasureReachesGlobalViews(t, f)
+}
+
+func checkErasureReachesGlobalViews(t *testing.T, f regionFabric) {
+	sendAtFra(f, "POST", "/collection", `{"name":"copies","materialized":"FOR o IN placed FILTER o.mail RETURN DISTINCT {mail: o.mail}","acrossRegions":true}`)
+	sendAtFra(f, "POST", "/document/placed", `{"_key":"ana","region":"eu","mail":"ana@example.com"}`)
+	awaitRead(f, "fra", "/collection/copies/count", `"count":1`)
+	_, err := client.Subjects{Client: f.client("fra")}.AwaitErasure(within(t), "eu:ana", true)
+	f.must(err)
+	expectContains(t, sendAtFra(f, "GET", "/collection/copies/count", "", "Selvedge-Consistency", "eventual"), `"count":0`)
+}

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"slices"
 
 	"github.com/selvedge-db/selvedge/compute/scope"
@@ -15,6 +16,9 @@ import (
 // A circuit keeps its state in one fabric, but may read other scopes too: the shards of a collection, or the global collections that a
 // region joins. The keys of different scopes differ, so the circuit sees one collection. An exact result has each scope as of one of
 // its transactions.
+
+// ErrInput wraps the error of one of Env.Inputs.
+var ErrInput = errors.New("another scope cannot be read")
 
 // InputProgress is Progress for one of Env.Inputs.
 type InputProgress struct {
@@ -112,6 +116,8 @@ func (r *Runner) readInputs(ctx context.Context) ([]scopelog.Page, error) {
 	err := cmp.Or(errs...)
 	if errors.Is(err, scopelog.ErrGap) {
 		err = ErrRebuild
+	} else if err != nil {
+		err = fmt.Errorf("%w: %w", ErrInput, err)
 	}
 	return pages, err
 }

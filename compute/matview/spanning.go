@@ -217,6 +217,9 @@ func isUnreachable(err error) bool {
 		return false
 	}
 	code := errcode.From(err).Code
+	if errors.Is(err, circuitrunner.ErrInput) {
+		return code != errcode.OutsideRegion
+	}
 	return code == errcode.RegionUnreachable || code == errcode.DeadlineExceeded || code == errcode.ShuttingDown || code == errcode.ReadOnly
 }
 

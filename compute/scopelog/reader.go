@@ -18,7 +18,6 @@ import (
 	"slices"
 	"strings"
 	"sync"
-	"time"
 
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/value"
@@ -29,9 +28,6 @@ const (
 	pageDocuments = 1000
 	pageBytes     = 512 << 10
 )
-
-// maxWait is shorter than the time for which a move between machines waits for a running call.
-const maxWait = time.Second
 
 // ErrGap means that a position is no longer in the log, or belongs to another copy of the scope.
 var ErrGap = errors.New("the changes of a scope cannot be followed from this position")
@@ -57,7 +53,7 @@ func (in Input) includes(collection string) bool {
 
 // Request says what the next page should have.
 type Request struct {
-	Wait        bool   // for a change, but not for long
+	Wait        bool   // for a change; a member gives up after maxWait
 	Documents   bool   // a change has the document, or nil if that is gone. Otherwise it is only good for live.Matcher
 	Scan, After string // the page also has the documents of this collection after this key
 }
@@ -85,8 +81,9 @@ type Reader struct {
 	Input
 	Position string // empty to begin with the next change
 
-	core *fabric.Core // that feed reads
-	feed *fabric.Feed
+	served bool         // it answers a call
+	core   *fabric.Core // that feed reads
+	feed   *fabric.Feed
 }
 
 // Read returns the next page. After an error, the position is unchanged.
@@ -178,7 +175,10 @@ func (r *Reader) poll(page *Page) error {
 }
 
 func (r *Reader) wait(ctx context.Context, page *Page) (err error) {
-	waiting, cancel := context.WithTimeout(ctx, maxWait)
+	waiting, cancel := ctx, func() {}
+	if r.served {
+		waiting, cancel = context.WithTimeout(ctx, maxWait)
+	}
 	defer cancel()
 	for err == nil && len(page.Changes) == 0 {
 		if err = r.feed.Wait(waiting); waiting.Err() != nil {

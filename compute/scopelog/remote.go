@@ -17,6 +17,8 @@ const Method = "scopelog.1"
 
 const (
 	callTimeout = 10 * time.Second
+	// maxWait is shorter than the time for which a move between machines waits for a running call.
+	maxWait = time.Second
 	// maxReplyBytes keeps a reply within what the mesh carries. A reader scans again instead of getting a larger transaction.
 	maxReplyBytes = 24 << 20
 )
@@ -53,7 +55,7 @@ func Serve(ctx context.Context, f *fabric.Fabric, of region.Region, outsider boo
 		return nil, errcode.Fail(errcode.OutsideRegion, "the changes of region %s stay at its locations", of.Name)
 	}
 	open := func(context.Context) (*fabric.Fabric, error) { return f, nil }
-	r := Reader{Input: Input{Collections: c.Collections, Open: open}, Position: c.Position}
+	r := Reader{Input: Input{Collections: c.Collections, Open: open}, Position: c.Position, served: true}
 	page, err := r.Read(ctx, c.Request)
 	switch {
 	case errors.Is(err, ErrGap):

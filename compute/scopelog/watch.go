@@ -10,7 +10,7 @@ import (
 	"github.com/selvedge-db/selvedge/internal/env"
 )
 
-// batchInterval is the pause after a page. It is far below the cooldown of a live query, and saves a wake-up for each commit of each shard.
+// batchInterval is the pause between the pages of a busy scope. It is far below the cooldown of a live query, and saves a wake-up per commit.
 const batchInterval = 10 * time.Millisecond
 
 // Followers lets all watches of one collection in one scope share a Reader. The zero value is ready for concurrent use.
@@ -112,7 +112,7 @@ func (w *Watch) signal() {
 func (f *follower) run(ctx context.Context, clock env.Clock, in Input) {
 	reader := &Reader{Input: in}
 	for failures := 0; ctx.Err() == nil; {
-		begins := reader.Position == ""
+		begins, askedAt := reader.Position == "", clock.Monotonic()
 		page, err := reader.Read(ctx, Request{Wait: !begins})
 		f.dispatch(page.Changes, begins || err != nil)
 		pause := batchInterval
@@ -122,7 +122,7 @@ func (f *follower) run(ctx context.Context, clock env.Clock, in Input) {
 		} else if !begins {
 			failures = 0
 		}
-		if err != nil || len(page.Changes) > 0 && page.Order >= page.Newest {
+		if err != nil || len(page.Changes) > 0 && page.Order >= page.Newest && clock.Monotonic()-askedAt < batchInterval {
 			_ = env.Sleep(ctx, clock, pause) // the loop checks the context
 		}
 	}

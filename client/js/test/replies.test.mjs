@@ -75,6 +75,23 @@ for (const regional of [false, true]) {
   })
 }
 
+test('a live query follows one 421 to a member', async (t) => {
+  const location = (own) => async (request, response) => {
+    const body = (await request.toArray()).join('')
+    if (request.url.endsWith('/regions')) return response.end(JSON.stringify({ result: [{ name: 'eu', outside: 'refuse', urls: [eu] }] }))
+    if (own === 'eu' && body.includes('RETURN 1')) return response.writeHead(200, { 'Content-Type': 'text/event-stream' }).write('data: {"result":[1]}\n\n')
+    return response.writeHead(421).end(JSON.stringify({ error: true, errorNum: 30153, errorCode: 'outside-region', region: 'eu' }))
+  }
+  const eu = await serve(t, location('eu'))
+  const db = connect(await serve(t, location('us')))
+  const first = async (query) => {
+    for await (const rows of db.live(query, {}, { signal: AbortSignal.timeout(20_000) })) return rows
+    return undefined
+  }
+  assert.deepEqual(await first('RETURN 1'), [1])
+  await assert.rejects(first('RETURN 2'), { code: 'outside-region' })
+})
+
 test('a query has catch and finally, which share one reading of its rows', async (t) => {
   const batches = [{ result: [1], hasMore: true, id: '1' }, { result: [2], hasMore: false }]
   const db = connect(await serve(t, (request, response) => {
