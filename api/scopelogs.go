@@ -4,9 +4,9 @@ import (
 	"cmp"
 	"context"
 	"slices"
-	"sync"
 
 	"github.com/selvedge-db/selvedge/api/regional"
+	"github.com/selvedge-db/selvedge/api/regionquery"
 	"github.com/selvedge-db/selvedge/api/session"
 	"github.com/selvedge-db/selvedge/compute/scope"
 	"github.com/selvedge-db/selvedge/compute/scopelog"
@@ -125,13 +125,10 @@ func (l scopeLogs) awaitSession(ctx context.Context, regions []regional.Info) (r
 	if len(lagging) == 0 {
 		return required, nil
 	}
-	caller, errs := s.Scopes.EncodeCaller(c), make([]error, len(lagging))
-	var calls sync.WaitGroup
-	for i, ref := range lagging {
-		calls.Go(func() { _, errs[i] = s.Regions.Call(ctx, ref, awaitSessionMethod, caller) })
-	}
-	c.work.Wait(ctx, calls.Wait)
-	if err := cmp.Or(cmp.Or(errs...), s.Routes.Sync(ctx)); err != nil { // this machine may have only a read replica
+	c.work.Wait(ctx, func() {
+		err = regionquery.Broadcast(ctx, s.Regions, lagging, awaitSessionMethod, s.Scopes.EncodeCaller(c))
+	})
+	if err := cmp.Or(err, s.Routes.Sync(ctx)); err != nil { // this machine may have only a read replica
 		e := *AsError(err)
 		e.InDoubt = false // nothing was written
 		return true, &e

@@ -284,6 +284,8 @@ func (s scopeRouter) checkCollection() error {
 		return Fail(CollectionNotFound, "%s", quote(name))
 	case (coll.Placement == nil || c.spansScopes) && r.Target.Lease != "" && r.Operation.ReadOnly():
 		return nil
+	case coll.Derived && coll.Placement != nil && coll.Placement.Includes(c.Fabric.Scope.Region) && r.Operation.ReadOnly():
+		return nil // the read waits until the region has built the materialized query
 	}
 	return regional.NotInRegionError(name, c.Fabric.Scope.Region)
 }

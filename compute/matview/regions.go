@@ -20,7 +20,7 @@ import (
 // A view that combines the documents of different shards, or with AcrossRegions those of different regions, is global instead (spanning.go).
 
 // sourceField stands for the sharding field of a view whose rows lie in the shards of their documents, but not by their own keys.
-const sourceField = "_source"
+const sourceField = "(source)"
 
 // Layout says where the rows of a view are.
 type Layout struct {

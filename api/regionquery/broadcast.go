@@ -1,0 +1,20 @@
+package regionquery
+
+import (
+	"cmp"
+	"context"
+	"sync"
+
+	"github.com/selvedge-db/selvedge/api/regional"
+)
+
+// Broadcast makes one call in several regions at once, and returns the first of their errors.
+func Broadcast(ctx context.Context, directory regional.Directory, regions []regional.Ref, method string, body []byte) error {
+	errs := make([]error, len(regions))
+	var calls sync.WaitGroup
+	for i, ref := range regions {
+		calls.Go(func() { _, errs[i] = directory.Call(ctx, ref, method, body) })
+	}
+	calls.Wait()
+	return cmp.Or(errs...)
+}
