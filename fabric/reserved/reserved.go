@@ -69,6 +69,7 @@ const (
 	Confirmations = "_system.confirmations" // which locations have purged an erased person from their logs and files
 	Exports       = "_system.exports"       // a region's outbox of rows to be written to its parent
 	ExportCursors = "_system.exportcursors" // in a parent: the last batch of rows from each region
+	ReservedNames = "_system.reservednames" // in a parent: the placed collections that are being created
 )
 
 // collection is one row of the table.
@@ -89,7 +90,7 @@ var table = []collection{
 	{name: Tenants},
 	{name: TenantNames, strong: true, level: feature.Promises},
 	{name: RegionClaims},
-	{name: fabric.ReservationsCollection},
+	{name: ReservedNames},
 	{name: Users},
 	{name: APIKeys},
 	{name: Roles},
