@@ -85,9 +85,21 @@ func (p *PlacedRows) ListAll(ctx context.Context, regions []string, page Page) (
 			return l, nil
 		}
 		if l.Close(); AsError(err).Code != SubjectMoving || attempt == listingAttempts {
-			return nil, AsError(err)
+			return nil, listingError(ctx, page, AsError(err))
 		}
 	}
+}
+
+func (p Page) isShort() bool { return p.Limit >= 0 && p.Limit <= shortListingRows }
+
+// listingError reports a silent region as a timeout. Clients repeat a short read after 503, and would wait for the whole deadline each time.
+func listingError(ctx context.Context, page Page, e *Error) *Error {
+	if e.Region == "" || e.Code != DeadlineExceeded && (e.Code != RegionUnreachable || ctx.Err() == nil || !page.isShort()) {
+		return e
+	}
+	timeout := Fail(DeadlineExceeded, "the request was waiting for region %q", e.Region)
+	timeout.Region = e.Region
+	return timeout
 }
 
 // open takes all snapshots that the page needs, because no error can be sent once the reply has begun.
@@ -96,7 +108,7 @@ func (u *unionListing) open(ctx context.Context, l *Listing) error {
 	if u.collection, exists = u.Collection(l.collection); !exists {
 		return Fail(CollectionNotFound, "%s", quote(l.collection))
 	}
-	if l.page.Limit < 0 || l.page.Limit > shortListingRows {
+	if !l.page.isShort() {
 		all, err := u.Documents(u.collection, rows.Bounds{})
 		if err != nil {
 			return err

@@ -63,7 +63,9 @@ func (r *remoteSnapshot) call(request RowsRequest) (RowsReply, error) {
 	u := r.set.Union
 	defer u.idle()()
 	request.Caller, request.Lease = u.Caller(), r.lease
-	reply, err := u.callRows(u.context(), r.location, r.region, request)
+	ctx, cancel := context.WithTimeout(u.context(), LeaseTTL) // an export has no deadline
+	defer cancel()
+	reply, err := u.callRows(ctx, r.location, r.region, request)
 	switch {
 	case err != nil:
 		return reply, u.clientError(r.region, nil, err)
