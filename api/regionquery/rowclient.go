@@ -50,7 +50,12 @@ type rowCopy struct {
 // callRows sends a request to a region, at any member if location is empty.
 func (c *Coordinator) callRows(ctx context.Context, location, name string, r RowsRequest) (reply RowsReply, err error) {
 	body, _ := json.Marshal(r) // strings and integers always encode
-	if body, err = c.Directory.CallAt(ctx, location, c.ref(name), RowsMethod, body); err != nil {
+	if location == "" {
+		body, err = c.Directory.Call(ctx, c.ref(name), RowsMethod, body)
+	} else {
+		body, err = c.Directory.CallAt(ctx, location, c.ref(name), RowsMethod, body)
+	}
+	if err != nil {
 		return reply, err
 	}
 	if json.Unmarshal(body, &reply) != nil {
