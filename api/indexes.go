@@ -6,6 +6,7 @@ import (
 
 	"github.com/selvedge-db/selvedge/compute/matview"
 	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/fabric/schema"
 	"github.com/selvedge-db/selvedge/rows"
 )
 
@@ -37,6 +38,9 @@ func indexesOf(c *fabric.Collection) []IndexInfo {
 	out := make([]IndexInfo, 0, len(c.Indexes)+1)
 	out = append(out, IndexInfo{ID: c.Name + "/0", IndexRequest: IndexRequest{Name: "primary", Type: "primary", Fields: []string{"_key"}, Unique: true}})
 	for i := range c.Indexes {
+		if c.Indexes[i].Type == schema.Tokens {
+			continue
+		}
 		x := indexInfo(c.Name, &c.Indexes[i])
 		x.Building = x.Building || c.DefinitionOnly()
 		out = append(out, x)

@@ -2,6 +2,7 @@ package api
 
 import (
 	"context"
+	"slices"
 
 	"github.com/selvedge-db/selvedge/api/regionschema"
 	"github.com/selvedge-db/selvedge/fabric"
@@ -22,7 +23,7 @@ func (Declarations) parent(c *Call) regionschema.Parent {
 // Check refuses new constraints that existing documents violate and, in a placed collection, new bounded counters on fields in use.
 func (d Declarations) Check(ctx context.Context, c *Call, name string, change fabric.Properties) error {
 	if coll, ok := c.Fabric.Collection(name); ok && coll.DefinitionOnly() {
-		return d.regions.Check(ctx, d.parent(c), coll, change)
+		return d.regions.Check(ctx, c.Fabric, d.parent(c), coll, change)
 	}
 	if change.Declaration == nil {
 		return nil
@@ -33,6 +34,7 @@ func (d Declarations) Check(ctx context.Context, c *Call, name string, change fa
 func (d Declarations) awaitActive(ctx context.Context, c *Call, name string) {
 	if coll, ok := c.Fabric.Collection(name); ok && coll.DefinitionOnly() {
 		d.regions.AwaitActive(ctx, d.parent(c), coll)
+		d.regions.AwaitSpanning(ctx, c.Fabric, coll)
 		return
 	}
 	c.Fabric.Promises().AwaitActive(ctx, name)
@@ -47,6 +49,45 @@ func (d Declarations) awaitIndex(ctx context.Context, c *Call, name string, x *I
 
 // describe fills in the states that regions report. Without it, a placed collection appears to have pending constraints and unbuilt indexes.
 func (d Declarations) describe(ctx context.Context, c *Call, v *fabric.View, infos []CollectionInfo) {
+	d.describeRegions(ctx, c, v, infos)
+	describeSpanningKeys(ctx, c, v, infos)
+}
+
+// describeSpanningKeys shows a unique key as pending if it holds in each shard or region, but is not known to hold across them.
+func describeSpanningKeys(ctx context.Context, c *Call, v *fabric.View, infos []CollectionInfo) {
+	var spanning []*fabric.Collection
+	for i := range infos {
+		if coll, ok := v.Collection(infos[i].Name); ok && coll.Promises.Spanning(coll.Placement) != nil {
+			spanning = append(spanning, coll)
+		}
+	}
+	if spanning == nil {
+		return
+	}
+	reports := regionschema.DescribeSpanning(ctx, c.Fabric, spanning)
+	for i := range infos {
+		promised := &infos[i].Promised
+		for k := range promised.States {
+			s := &promised.States[k]
+			report, spans := reports[[2]string{infos[i].Name, s.Name}]
+			if !spans || report.Active {
+				continue
+			}
+			if s.Active, s.Since = false, 0; c.Rights != nil && !c.Rights.Collection(infos[i].Name).SeesAll() {
+				continue
+			}
+			s.Broken.Count, s.Broken.Keys = s.Broken.Count+report.Duplicates, slices.Concat(s.Broken.Keys, report.Keys)
+			if p, ok := promised.Regions[s.Name]; ok {
+				withBroken := func(regions []string) []string {
+					return slices.Compact(slices.Sorted(slices.Values(slices.Concat(regions, report.BrokenIn))))
+				}
+				promised.Regions[s.Name] = regionschema.Promise{PendingIn: withBroken(p.PendingIn), BrokenIn: withBroken(p.BrokenIn)}
+			}
+		}
+	}
+}
+
+func (d Declarations) describeRegions(ctx context.Context, c *Call, v *fabric.View, infos []CollectionInfo) {
 	var placedCollections []*fabric.Collection
 	for i := range infos {
 		if coll, ok := v.Collection(infos[i].Name); ok && coll.DefinitionOnly() && len(infos[i].Promised.States)+len(coll.Indexes) > 0 {

@@ -42,6 +42,9 @@ func (r *PromisesRequest) declare(ctx context.Context, c *Call, collection strin
 	if err := checkReferenceRights(c, &d, collection); err != nil {
 		return nil, err
 	}
+	if err := checkAcrossRegions(ctx, c, &d, collection); err != nil {
+		return nil, err
+	}
 	// Unless it only drops constraints, all locations must support them. Those that merge definitions do.
 	if requested := new(schema.Promises).WithDeclaration(d); !requested.Empty() && !c.Fabric.MergesDefinitions() {
 		if err := c.Fabric.Require(ctx, feature.Promises); err != nil {
@@ -49,6 +52,21 @@ func (r *PromisesRequest) declare(ctx context.Context, c *Call, collection strin
 		}
 	}
 	return &d, nil
+}
+
+// checkAcrossRegions refuses to turn that option on without a unique key, or while some location would misread it.
+func checkAcrossRegions(ctx context.Context, c *Call, d *fabric.Declaration, collection string) error {
+	var current schema.Promises
+	if coll, ok := c.Fabric.Collection(collection); ok {
+		current = coll.Promises
+	}
+	switch {
+	case d.Invariants == nil || !d.Invariants.AcrossRegions || current.AcrossRegions:
+		return nil
+	case len(current.WithDeclaration(*d).Unique) == 0:
+		return Fail(BadParameter, "invariants.%v", schema.ErrNoUniqueKeys)
+	}
+	return orNil(c.Fabric.Require(ctx, feature.Layouts))
 }
 
 // checkReferenceRights refuses foreign keys to collections that the caller may not read. Writing a referring document would reveal

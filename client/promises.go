@@ -46,6 +46,8 @@ type Invariants struct {
 	Reference map[string]Reference `json:"reference,omitempty"`
 	// Increasing has fields that only grow, until Client.Seal freezes them.
 	Increasing []string `json:"increasing,omitempty"`
+	// AcrossRegions makes the unique keys of a placed collection hold across its regions, and not within each.
+	AcrossRegions bool `json:"acrossRegions,omitempty"`
 }
 
 // Reference says what a field refers to.
@@ -71,6 +73,8 @@ type Promise struct {
 	Name  string `json:"name"`  // as in check(end > start)
 	State string `json:"state"` // pending, or active when it holds at every location
 	Since int64  `json:"since"` // when it became active, Unix milliseconds
+	// PerRegion marks a unique key of which each region can have the same value; see Invariants.AcrossRegions.
+	PerRegion bool `json:"perRegion,omitempty"`
 	// BrokenBy lists the documents that keep it pending.
 	BrokenBy *BrokenBy `json:"brokenBy,omitempty"`
 	// ConflictsWith names a concurrently declared setting that keeps it pending until one of the two is withdrawn.

@@ -8,6 +8,7 @@ import (
 	"github.com/selvedge-db/selvedge/clock"
 	"github.com/selvedge-db/selvedge/fabric/schema"
 	"github.com/selvedge-db/selvedge/fabric/sequencer"
+	"github.com/selvedge-db/selvedge/fabric/unique"
 	"github.com/selvedge-db/selvedge/internal/feature"
 	"github.com/selvedge-db/selvedge/rows"
 	"github.com/selvedge-db/selvedge/value"
@@ -99,16 +100,17 @@ func (f *Fabric) CommitChunk(ctx context.Context, chunk *Chunk) (ChunkReceipt, e
 	perItem := chunk.Idempotency != "" && f.FeatureLevel() < feature.ChunkRecords // older versions know only one record per write
 	var s *sharedCommit
 	spans := startCommitSpans(ctx, nil)
-	options := commitOptions{async: chunk.Async, turn: chunk.Turn, divisible: true}
+	options := commitOptions{async: chunk.Async, turn: chunk.Turn, divisible: true, writer: new(unique.Writer)}
 	receipt, err := f.pipeline.commit(ctx, options, func(core *Core, wall int64, inOrder bool) (*Prepared, error) {
 		// The first attempt runs concurrently with other commits. If it fails validation, the pipeline calls again under the
 		// sequencer's lock (inOrder), and only the writes that are still valid are committed.
 		if inOrder {
 			s.deferStale(core, wall)
+			s.all.reservations.covered = true // or the chunk would not have been queued
 			return s.join()
 		}
 		for {
-			s = &sharedCommit{core: core, chunk: chunk, base: *core.begin(wall, false), recordPerItem: perItem}
+			s = &sharedCommit{core: core, chunk: chunk, base: *core.begin(wall, false), recordPerItem: perItem, writer: options.writer}
 			s.base.spans = spans
 			if err := s.prepare(); err != nil {
 				return nil, err
@@ -136,6 +138,7 @@ func (f *Fabric) CommitChunk(ctx context.Context, chunk *Chunk) (ChunkReceipt, e
 type sharedCommit struct {
 	core          *Core
 	chunk         *Chunk
+	writer        *unique.Writer
 	base          Prepared // the state that all writes are prepared against
 	current       Prepared // the write in preparation; its slices are reused
 	all           Prepared // all parts combined
@@ -227,6 +230,9 @@ func (s *sharedCommit) prepareOne(coll *schema.Collection, i int) error {
 		return err
 	}
 	err := s.core.prepareDocuments(p, &t)
+	if err == nil {
+		_, err = p.Unreserved(s.writer)
+	}
 	code := CodeOf(err)
 	if err != nil && (code == "" || code == Failed) {
 		return err
@@ -305,6 +311,7 @@ func (s *sharedCommit) add(p *Prepared, i int) {
 		all.reserveFor(p, len(s.chunk.Writes)-i)
 	}
 	all.appendExtent(p, extent{}, extentOf(p))
+	all.reservations.values, all.reservations.docs = append(all.reservations.values, p.reservations.values...), append(all.reservations.docs, p.reservations.docs...)
 	all.ExpiredSince = max(all.ExpiredSince, p.ExpiredSince)
 	// If any part involves foreign keys, publishes change events or spends this location's share of a bounded counter, the whole commit does.
 	all.linked, all.events, all.needs.spendsEscrow = all.linked || p.linked, all.events || p.events, all.needs.spendsEscrow || p.needs.spendsEscrow

@@ -33,7 +33,7 @@ func (c *Core) prepareSchema(change SchemaChange, wallMs int64, inOrder bool) (*
 	if err != nil {
 		return nil, err
 	}
-	needsOwners := false
+	needsOwners, needsReservations := false, false
 	for i := range writes {
 		w := schemaWrite{core: c, p: p, write: &writes[i]}
 		if err := w.prepare(); err != nil {
@@ -47,9 +47,13 @@ func (c *Core) prepareSchema(change SchemaChange, wallMs int64, inOrder bool) (*
 			writes[i].Document = schema.WithOption(writes[i].Document, schema.ExtraExpelled, "true")
 		}
 		writes, needsOwners = append(writes, expelled...), needsOwners || w.needsOwners
+		needsReservations = needsReservations || w.needsReservations
 	}
 	if needsOwners {
-		writes = append(writes, createOwners(p.schema)...)
+		writes = append(writes, createInternal(p.schema, OwnersCollection)...)
+	}
+	if needsReservations {
+		writes = append(writes, createInternal(p.schema, ReservationsCollection)...)
 	}
 	return p, c.prepareInto(p, Transaction{Writes: writes})
 }

@@ -8,6 +8,7 @@ import (
 	"github.com/selvedge-db/selvedge/clock"
 	"github.com/selvedge-db/selvedge/fabric/lockqueue"
 	"github.com/selvedge-db/selvedge/fabric/sequencer"
+	"github.com/selvedge-db/selvedge/fabric/unique"
 	"github.com/selvedge-db/selvedge/rows"
 	"github.com/selvedge-db/selvedge/store/kv"
 )
@@ -44,6 +45,9 @@ type commitOptions struct {
 	// divisible is set for the independent writes of a bulk request. Preparing them again under the sequencer's lock is cheap,
 	// because it only leaves out those that conflict.
 	divisible bool
+
+	writer              *unique.Writer // has the reservations of unique values that span scopes; nil until one is needed
+	reservationDeadline time.Duration  // monotonic; 0 before the first reservation
 }
 
 // waitWithoutTurn gives up the caller's CPU slot while wait runs.
@@ -85,14 +89,13 @@ func (p *commitPipeline) commit(ctx context.Context, c commitOptions, prepare pr
 			}
 			continue
 		}
-		// Apply the backpressure of time series, except to a lock holder: that would stall the writers of other collections.
-		if conflicts == 0 && c.lock == nil {
-			if err := p.admission.admitPoints(ctx, t, c.turn); err != nil {
-				return Receipt{}, err
-			}
+		if covered, err := p.reserveValues(ctx, t, &c); err != nil {
+			return Receipt{}, err
+		} else if !covered {
+			continue
 		}
-		if conflicts == 0 { // order the commit causally after the metadata changes seen here, such as revoked permissions
-			if err := p.commitDependencies(ctx); err != nil {
+		if conflicts == 0 {
+			if err := p.admitFirstAttempt(ctx, t, &c); err != nil {
 				return Receipt{}, err
 			}
 		}
@@ -126,6 +129,16 @@ func (p *commitPipeline) commit(ctx context.Context, c commitOptions, prepare pr
 			}
 		}
 	}
+}
+
+func (p *commitPipeline) admitFirstAttempt(ctx context.Context, t *Prepared, c *commitOptions) error {
+	// Apply the backpressure of time series, except to a lock holder: that would stall the writers of other collections.
+	if c.lock == nil {
+		if err := p.admission.admitPoints(ctx, t, c.turn); err != nil {
+			return err
+		}
+	}
+	return p.commitDependencies(ctx) // order the commit causally after the metadata changes seen here, such as revoked permissions
 }
 
 // submit waits for room in the sequencer's queue, adds a request and waits for its reply. It releases the caller's CPU slot meanwhile.

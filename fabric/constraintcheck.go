@@ -157,6 +157,11 @@ func (c constraintCheck) reserveUniqueValues() error {
 			if err := c.reserveUniqueValue(d, fields, encoded); err != nil {
 				return err
 			}
+			if k := d.collection.SpanningKey(fields); k != nil {
+				if err := c.needReservation(d, k, encoded, keepsValue); err != nil {
+					return err
+				}
+			}
 		}
 	}
 	return nil
@@ -276,6 +281,11 @@ func (c constraintCheck) enforce() error {
 	}
 	if err := c.reserveUniqueValues(); err != nil || c.p.Lacks() {
 		return err
+	}
+	if c.p.subjects.ignored {
+		if err := c.fenceMovedValues(); err != nil {
+			return err
+		}
 	}
 	return c.releaseResources()
 }

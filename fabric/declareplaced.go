@@ -2,10 +2,12 @@ package fabric
 
 import (
 	"cmp"
+	"fmt"
 	"slices"
 
 	"github.com/selvedge-db/selvedge/clock"
 	"github.com/selvedge-db/selvedge/fabric/schema"
+	"github.com/selvedge-db/selvedge/region"
 	"github.com/selvedge-db/selvedge/value"
 )
 
@@ -40,7 +42,8 @@ type schemaWrite struct {
 	expels *schema.Collection
 	// needsOwners is set if the write declares constraints or bounded counters. These need OwnersCollection, through which
 	// locations coordinate, for example on which of them may use a unique value.
-	needsOwners bool
+	needsOwners       bool
+	needsReservations bool // likewise for ReservationsCollection
 }
 
 // prepare validates and completes the write, and sets expels and needsOwners for the caller.
@@ -108,9 +111,14 @@ func (s *schemaWrite) preparePlaced(current *schema.Definition) {
 	closedTimestamp := clock.Time(s.core.vouched.Load())
 	now := max(p.seen.now, closedTimestamp)
 	if !schema.IsCopy(patch) {
-		patch = current.VersionedPatch(patch, clock.Stamp{Time: max(now.Next(), clock.TimeOf(p.wallMs)), Origin: p.seen.self})
+		stamp := clock.Stamp{Time: max(now.Next(), clock.TimeOf(p.wallMs)), Origin: p.seen.self}
+		patch = current.VersionedPatch(patch, stamp)
+		if next, _ := current.Apply(patch); s.core.region == "" && next.NeedsSecret() && s.core.promises.canReserve() {
+			patch = current.VersionedPatch(schema.WithOption(s.write.Document, schema.ExtraUniqueSecret, s.core.promises.NewSecret()), stamp)
+		}
 	}
 	next, patch := current.Apply(patch)
+	s.needsReservations = next.HasSecret()
 	if s.core.region != "" && !next.Dropped {
 		// Record what differs from region to region: when each new foreign key takes effect, and which location initially owns
 		// all unique values and single-writer documents. That is the region's membership coordinator, unless one is recorded already.
@@ -132,7 +140,7 @@ func (s *schemaWrite) preparePlaced(current *schema.Definition) {
 
 // checkReferenceRegions refuses a foreign key that could not be checked within one fabric. Either neither collection is placed, or
 // every region that stores the referring collection must also store the one referred to.
-func checkReferenceRegions(from, to *Collection, field string) error {
+func checkReferenceRegions(from, to *Collection, field string, isNew bool) error {
 	source, target := schema.PlacementOf(from.Extra), schema.PlacementOf(to.Extra)
 	var colocated bool
 	switch {
@@ -142,12 +150,33 @@ func checkReferenceRegions(from, to *Collection, field string) error {
 		colocated = !slices.ContainsFunc(source.Here, func(name string) bool { return !target.Includes(name) })
 	default: // a field of each row names its region, or is hashed to a shard
 		colocated = len(target.Here) == 0 && source.Shards == target.Shards
+		colocated = colocated && !(isNew && source.ShardBy == region.KeyField) // the hash of its own key takes a row away from its parent
 	}
 	if colocated {
 		return nil
 	}
+	if target != nil && target.ShardBy != "" {
+		advice := shardingAdvice(target, field)
+		if from == to {
+			advice = "shard the collection by a field that related documents have in common"
+		}
+		return failure(WrongScope, "invariants.reference: %s refers to %s, whose documents can be in another shard, and a reference holds within one: %s, or leave out the reference",
+			field, to.Name, advice).in(from.Name, "")
+	}
+	if source != nil && source.ShardBy != "" {
+		return failure(WrongScope, "invariants.reference: %s refers to %s, which is not sharded, and a reference holds within one shard: "+
+			"shard %s by _key and %s by %s, into equally many shards, or leave out the reference", field, to.Name, to.Name, from.Name, field).in(from.Name, "")
+	}
 	return failure(WrongScope, "invariants.reference: %s refers to %s, whose documents are not stored in the same regions, and a reference holds within one region: "+
 		"place both collections alike, or leave out the reference", field, to.Name).in(from.Name, "")
+}
+
+// shardingAdvice says how documents that refer by a field get into the shards of their parents.
+func shardingAdvice(parents *region.Placement, field string) string {
+	if parents.ShardBy == region.KeyField {
+		return fmt.Sprintf("shard the referring collection by %s into %d shards, and store the key there without its collection and shard", field, parents.Shards)
+	}
+	return fmt.Sprintf("shard both collections by %s into %d shards, and give related documents the same value there", parents.ShardBy, parents.Shards)
 }
 
 // recreatePlaced replays the lost creation of a placed collection, or of its copy in a region. A commit is lost if its location is

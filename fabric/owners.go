@@ -330,12 +330,12 @@ func isJoined(members member.Table, o clock.Origin) bool {
 	return members.StateOf(o) == member.Joined
 }
 
-// createOwners creates _owners together with the first constraint.
-func createOwners(s *schema.Schema) []Write {
-	if _, exists := s.Collection(OwnersCollection); exists {
+// createInternal creates a system collection together with the first constraint that needs it.
+func createInternal(s *schema.Schema, name string) []Write {
+	if _, exists := s.Collection(name); exists {
 		return nil
 	}
-	spec := CollectionSpec{Name: OwnersCollection, Type: DocumentCollection, Model: "DOC", System: true}
-	generation := s.Newest(OwnersCollection) + 1
-	return []Write{NewWrite(Insert, schema.Replicated, schema.Key(OwnersCollection, generation), schema.DocumentOf(spec, generation, nil))}
+	spec := CollectionSpec{Name: name, Type: DocumentCollection, Model: "DOC", System: true}
+	generation := s.Newest(name) + 1
+	return []Write{NewWrite(Insert, schema.Replicated, schema.Key(name, generation), schema.DocumentOf(spec, generation, nil))}
 }

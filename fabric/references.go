@@ -10,6 +10,7 @@ import (
 	"github.com/selvedge-db/selvedge/fabric/layout"
 	"github.com/selvedge-db/selvedge/fabric/schema"
 	"github.com/selvedge-db/selvedge/fabric/sequencer"
+	"github.com/selvedge-db/selvedge/region"
 	"github.com/selvedge-db/selvedge/value"
 )
 
@@ -106,12 +107,34 @@ func (v *visibility) checkParents(n *visibilityNode) error {
 			return err
 		}
 		if !parent.shown {
-			return failure(ReferenceMissing, "%s refers to %s/%s, which does not exist: insert that document first, or in the same transaction",
-				fk.Name(), fk.To.Name, key).
-				in(n.collection.Name, n.key)
+			return missingParentError(fk, key, v.core.region).in(n.collection.Name, n.key)
+		}
+		if !v.core.promises.allResolve(fk, n.value) {
+			return failure(UpgradeNeeded, "%s needs the key with its shard, %s, until all locations are upgraded", fk.Name(), key).in(n.collection.Name, n.key)
 		}
 	}
 	return nil
+}
+
+// allResolve reports whether every location finds the parent of a document. Older versions need the shard in its key.
+func (ps *Promises) allResolve(fk *schema.ForeignKey, doc value.Value) bool {
+	return !fk.OmitsShard(doc) || fk.From.Definition != nil && fk.From.Definition.HasSecret() || ps.canReserve()
+}
+
+// missingParentError says that a parent does not exist only if this scope can know that.
+func missingParentError(fk *schema.ForeignKey, key, scope string) *Error {
+	refers, placement := fk.Name()+" refers to "+fk.To.Name+"/"+key, fk.To.Placement
+	if placement != nil {
+		switch home, err := placement.RegionOfKey(key); {
+		case placement.ShardBy != "" && home != scope:
+			return failure(WrongScope, "%s, which is not stored in shard %s, and a reference holds within one shard: %s", refers, scope, shardingAdvice(placement, fk.Field))
+		case placement.ShardBy != "" && placement.ShardBy != region.KeyField:
+			return failure(ReferenceMissing, "%s, which does not exist in this shard: insert that document first, with this document's value of %s", refers, placement.ShardBy)
+		case err == nil && home != scope:
+			return failure(ReferenceMissing, "%s, which belongs to region %s, and a reference holds within one region: store both documents in one, or withdraw the reference", refers, home)
+		}
+	}
+	return failure(ReferenceMissing, "%s, which does not exist: insert that document first, or in the same transaction", refers)
 }
 
 // checkUnreferenced refuses the removal of a document that others refer to.
@@ -330,7 +353,7 @@ func (ps *Promises) inspectReferences(coll *schema.Collection, constraints map[s
 				return false, nil
 			}
 			key, ok := fk.Target(doc)
-			if !ok {
+			if !ok || !ps.allResolve(fk, doc) {
 				return true, nil
 			}
 			parent, found, err := ps.core.db.Get(ps.core.keys.Document(nil, fk.To.Number, key))

@@ -19,6 +19,7 @@ type Config struct {
 	Env     env.Env
 	Options Options
 	Scope   Scope
+	Peers   Peers // nil if the fabric can reach no regions
 	// ApplyWaits says that DB.Apply returns only when its batch is durable.
 	ApplyWaits bool
 	// Trust is asked on the sequencing side, before anything is stamped or vouched for, why the clock in Env must not be

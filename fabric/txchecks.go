@@ -24,6 +24,7 @@ type txChecks struct {
 	only      *Refusals // selects the writes that fail at once; nil for all
 	// outOfBounds is the first change of a replicated bounded counter that was refused by its local value, which may be stale.
 	outOfBounds *escrowShortage
+	probeFailed bool // another scope has not said whether it has a unique value
 }
 
 // CheckEachWrite makes the following writes of a transaction fail at once when they break a constraint, as if
@@ -111,6 +112,9 @@ func checkUnique(t *Tx, d *writing) error {
 		}
 		if holder != "" {
 			return uniqueViolated(d, x.Name, holder)
+		}
+		if err := probeOtherScopes(t, d, fields, encoded); err != nil {
+			return err
 		}
 	}
 	return nil

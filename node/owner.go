@@ -32,7 +32,7 @@ func ownerServices() []ownerService {
 	startSubjects := func(h *hosted) (stop func()) {
 		return h.startRunner(subjectService{h.node.regions, h.node.env}.runner(h.reg.Name, h.purger))
 	}
-	return []ownerService{startReplication, startDelivery, startViews, startTriggers, startPipelines, startPresence, startSubjects}
+	return []ownerService{startReplication, startDelivery, startViews, startTriggers, startPipelines, startPresence, startSubjects, startReservations}
 }
 
 // Promote makes this process the owner of the fabric: it starts the owner services in their order, unless they are running.

@@ -92,7 +92,7 @@ func (c regionCall) ref() regional.Ref {
 
 // route runs on the leader, and tries the members in turn.
 func (c regionCall) route(ctx context.Context) ([]byte, error) {
-	if c.At == c.From { // the region may not exist yet, or the call may be for the parent
+	if c.At == c.From || c.Region == "" && c.At != "" { // the region may not exist yet, or the call may be for the parent
 		return c.tryEach(ctx, []string{c.At})
 	}
 	r, err := c.node.regions.find(c.ref())

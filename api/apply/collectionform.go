@@ -41,7 +41,7 @@ func collectionOf(coll *fabric.Collection) (definition.Collection, error) {
 	}
 	var specs []fabric.IndexSpec
 	for _, x := range coll.Indexes {
-		if x.Type != schema.Edge && !x.Reference && x.Name != schema.UniqueName(x.Fields) {
+		if x.Type != schema.Edge && x.Type != schema.Tokens && !x.Reference && x.Name != schema.UniqueName(x.Fields) {
 			specs = append(specs, x.IndexSpec)
 		}
 	}
@@ -143,6 +143,9 @@ func promisesOf(c definition.Collection) (schema.Promises, error) {
 			}
 		}
 	}
+	if promises.AcrossRegions && len(promises.Unique) == 0 {
+		return promises, withPath(schema.ErrNoUniqueKeys, "invariants", schema.AcrossRegions)
+	}
 	// Validate the constraints as written, because normalizing could hide a mistake.
 	if _, err := schema.Declare(nil, new(valueOf(c.Invariants))); err != nil {
 		return promises, withPath(err, "invariants")
@@ -164,6 +167,7 @@ func setPromises(c *definition.Collection, p schema.Promises) {
 		c.Strong = p.StrongValue()
 	}
 	c.Invariants = definition.Invariants{Unique: slices.SortedFunc(slices.Values(p.Unique), slices.Compare), Check: sortedSet(p.Check), Increasing: sortedSet(p.Increasing)}
+	c.Invariants.AcrossRegions = p.AcrossRegions && len(p.Unique) > 0
 	if references, ok := p.Invariants().Get(schema.ReferenceKind); ok {
 		c.Invariants.Reference = membersOf(references)
 	}
@@ -171,7 +175,7 @@ func setPromises(c *definition.Collection, p schema.Promises) {
 
 // promisesRequest returns a request that replaces all constraints. It lists every kind, because omitted kinds would stay unchanged.
 func promisesRequest(c definition.Collection) api.PromisesRequest {
-	kinds := map[string]value.Value{schema.Unique: {}, schema.Check: {}, schema.ReferenceKind: {}, schema.Increasing: {}}
+	kinds := map[string]value.Value{schema.Unique: {}, schema.Check: {}, schema.ReferenceKind: {}, schema.Increasing: {}, schema.AcrossRegions: {}}
 	maps.Copy(kinds, membersOf(valueOf(c.Invariants)))
 	return api.PromisesRequest{Strong: &c.Strong, Invariants: new(objectOf(kinds))}
 }

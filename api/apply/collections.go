@@ -134,6 +134,7 @@ func (p *plan) keptConstraints(name string, have, want schema.Promises) schema.P
 	}
 	declared := setOf(want.Names())
 	have.Unique = slices.DeleteFunc(have.Unique, func(fields []string) bool { return !declared[schema.NameOf(schema.Unique, fields...)] })
+	have.AcrossRegions = have.AcrossRegions && want.AcrossRegions
 	have.Check = slices.DeleteFunc(have.Check, func(text string) bool { return !declared[schema.NameOf(schema.Check, text)] })
 	have.Reference = slices.DeleteFunc(have.Reference, func(r schema.Reference) bool { return !declared[schema.NameOf(schema.ReferenceKind, r.Field)] })
 	for _, r := range have.Reference {

@@ -77,6 +77,8 @@ type Invariants struct {
 	Check      []string               `json:"check,omitempty" doc:"Conditions that each document meets."`
 	Reference  map[string]value.Value `json:"reference,omitempty" doc:"By field: the collection that it refers to, or {collection, onConflict}."`
 	Increasing []string               `json:"increasing,omitempty" doc:"Fields that only grow until they are sealed."`
+
+	AcrossRegions bool `json:"acrossRegions,omitempty" doc:"Makes the unique keys hold across regions, and not within each."`
 }
 
 // KeyOptions select the key generator of a collection.

@@ -27,21 +27,25 @@ type checkRequest struct {
 	Collection  string
 	Declaration *fabric.Declaration // the change of the constraints, or nil
 	Counters    map[string]string   // the declarations of new bounded counters (with a min or max) as JSON, by field
+	Sample      sampleRequest
 }
 
 // refusal says why the rows of a region violate a new constraint. The zero value means that they do not.
 type refusal struct {
 	Code    fabric.Code
 	Message string
+	Samples [][]byte `json:",omitempty"` // the answer to checkRequest.Sample; older versions give none
 }
 
 // Check refuses new constraints and bounded counters that the documents of a region violate. It also fails if a region does not answer.
-func (d *Definitions) Check(ctx context.Context, parent Parent, coll *fabric.Collection, change fabric.Properties) error {
+func (d *Definitions) Check(ctx context.Context, f *fabric.Fabric, parent Parent, coll *fabric.Collection, change fabric.Properties) error {
 	request := checkRequest{Collection: coll.Name, Declaration: change.Declaration, Counters: addedBoundedCounters(coll, change.CRDT)}
 	if len(request.Counters)+len(addedConstraints(coll, change.Declaration)) == 0 {
 		return nil
 	}
 	defer deadline.Suspend(ctx)()
+	request.Sample = d.newSampleRequest(f, parent, coll, change.Declaration)
+	seen := map[string]string{}
 	for _, r := range d.callRegions(ctx, parent, []*fabric.Collection{coll}, methodCheck, request) {
 		var refused refusal
 		if r.err == nil {
@@ -49,6 +53,9 @@ func (d *Definitions) Check(ctx context.Context, parent Parent, coll *fabric.Col
 		}
 		if r.err != nil {
 			return errcode.Fail(errcode.RegionUnreachable, "nothing was declared, because region %s did not check its documents: %v", r.region, r.err)
+		}
+		if refused.Code == "" {
+			refused = request.Sample.compare(seen, r.region, refused.Samples)
 		}
 		if refused.Code != "" {
 			return &fabric.Error{Code: refused.Code, Index: -1, Collection: coll.Name, Message: refused.Message}
@@ -89,6 +96,9 @@ func (d *Definitions) handleCheck(ctx context.Context, in regional.Inbound) ([]b
 	if err == nil && refused.Code == "" {
 		refused, err = request.checkCounters(in, d.clock.WallMs())
 	}
+	if err == nil && refused.Code == "" {
+		refused.Samples, err = request.Sample.answer(ctx, in, request.Collection)
+	}
 	if err != nil { // its text may name a key
 		return nil, errcode.Fail(errcode.RegionUnreachable, "its documents could not be read: see the health of its members")
 	}
@@ -106,7 +116,7 @@ func (r *checkRequest) checkConstraints(ctx context.Context, in regional.Inbound
 		return refusal{}, err
 	}
 	names := slices.DeleteFunc(addedConstraints(coll, r.Declaration), func(name string) bool { return !strings.HasPrefix(broken.Message, name) })
-	return refusal{broken.Code, fmt.Sprintf("documents in region %s break %s, and nothing was declared: find them with a query in that region, and correct or remove them",
+	return refusal{Code: broken.Code, Message: fmt.Sprintf("documents in region %s break %s, and nothing was declared: find them with a query in that region, and correct or remove them",
 		in.Region, strings.Join(names, ", "))}, nil
 }
 
@@ -125,7 +135,7 @@ func (r *checkRequest) checkCounters(in regional.Inbound, wallMs int64) (refusal
 		case !errors.As(err, &refused) || refused.Code == fabric.Failed:
 			return refusal{}, err
 		case refused.Key != "": // other refusals are about the definition, and the parent gives them too
-			return refusal{refused.Code, fmt.Sprintf("crdt declaration of %q: documents in region %s have this field already, and a counter with min or max must begin "+
+			return refusal{Code: refused.Code, Message: fmt.Sprintf("crdt declaration of %q: documents in region %s have this field already, and a counter with min or max must begin "+
 				"with its declaration: declare a new field, and copy the values", field, in.Region)}, nil
 		}
 	}

@@ -3,7 +3,7 @@
 // When a user adds a constraint or an index, the parent therefore has to ask the regions whether existing documents violate the
 // constraint, whether it is active yet, and whether the index is built.
 //
-// Replies name only collections, constraints and indexes: no key, value or count leaves a region.
+// Replies name only collections, constraints and indexes: no key or value leaves a region. Unique keys that span regions add keyed hashes.
 package regionschema
 
 import (

@@ -70,6 +70,9 @@ func promiseMembers(p *api.PromisesInfo) []value.Member {
 		if s.Since > 0 {
 			members = append(members, member("since", value.Int(s.Since)))
 		}
+		if s.PerRegion {
+			members = append(members, member("perRegion", value.Bool(true)))
+		}
 		if s.ConflictsWith != "" {
 			members = append(members, str("conflictsWith", s.ConflictsWith))
 		}

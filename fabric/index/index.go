@@ -89,6 +89,13 @@ func Entries(x *schema.Index, doc value.Value, key string) [][]byte {
 		return places(x, doc, key)
 	case schema.Fulltext:
 		return words(x, doc, key)
+	case schema.Tokens:
+		entries := valuesOf(x, doc, "", value.AppendKey)
+		for i, encoded := range entries {
+			token := schema.Token(x.Secret, encoded)
+			entries[i] = append(append(encoded[:0], token[:]...), key...)
+		}
+		return entries
 	}
 	return valuesOf(x, doc, key, value.AppendKey)
 }
@@ -200,6 +207,8 @@ func Key(x *schema.Index, entry []byte) (string, error) {
 			return "", fmt.Errorf("%w: %d bytes where a cell has %d", value.ErrKey, len(entry), cellBytes)
 		}
 		return string(entry[cellBytes:]), nil
+	case schema.Tokens:
+		return string(entry[min(schema.TokenBytes, len(entry)):]), nil
 	case schema.Fulltext:
 		_, rest, err := value.DecodeKeyString(entry)
 		return string(rest), err

@@ -127,7 +127,7 @@ func convertCollection(from *schema.Collection) *rows.Collection {
 	for i := range from.Indexes {
 		// Two locations that make one name at once may leave a time series with indexes of documents.
 		switch x := &from.Indexes[i]; {
-		case c.Series != nil:
+		case c.Series != nil, x.Type == schema.Tokens:
 		case x.Ready:
 			c.Indexes = append(c.Indexes, convertIndex(x))
 		default:

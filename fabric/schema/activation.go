@@ -38,13 +38,14 @@ type State struct {
 	Broken Violations // why it is not active yet; zero if it only waits for other locations to learn of it
 	// ConflictsWith is the result of Collection.Incompatibility. The promise is not active while there is one.
 	ConflictsWith string
+	PerRegion     bool // it is a unique key of which each region can have the same value
 }
 
 // States returns the state of each promise, in the order of Promises.Names.
 func (c *Collection) States() []State {
 	var out []State
 	for _, name := range c.Promises.Names() {
-		s := State{Name: name, ConflictsWith: c.Incompatibility(name)}
+		s := State{Name: name, ConflictsWith: c.Incompatibility(name), PerRegion: c.perRegion(name)}
 		s.Active = c.Active(name) && !c.Building(name) && s.ConflictsWith == ""
 		if s.Active {
 			s.Since = c.Activation.Since[name]

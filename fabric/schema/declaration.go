@@ -36,6 +36,9 @@ func (d *Declaration) rebased(current *Promises) *Promises {
 	read, present, listed := d.Base.Names(), current.Names(), d.Invariants.Names()
 	out := d.Invariants.only(func(name string) bool { return slices.Contains(present, name) || !slices.Contains(read, name) })
 	out.add(current.only(func(name string) bool { return !slices.Contains(read, name) && !slices.Contains(listed, name) }))
+	if out.AcrossRegions = d.Invariants.AcrossRegions; out.AcrossRegions == d.Base.AcrossRegions {
+		out.AcrossRegions = current.AcrossRegions
+	}
 	return &out
 }
 
@@ -43,11 +46,12 @@ func (d *Declaration) rebased(current *Promises) *Promises {
 const (
 	Unique        = "unique"
 	Check         = "check"
-	ReferenceKind = "reference"  // foreign keys
-	Increasing    = "increasing" // fields that may only grow
+	ReferenceKind = "reference"     // foreign keys
+	Increasing    = "increasing"    // fields that may only grow
+	AcrossRegions = "acrossRegions" // an option of the unique keys
 )
 
-var kinds = [...]string{Unique, Check, ReferenceKind, Increasing}
+var kinds = [...]string{Unique, Check, ReferenceKind, Increasing, AcrossRegions}
 
 // Declare parses the fields "strong" and "invariants" of a request. A nil argument changes nothing, and JSON null drops all
 // constraints of that field. The caller sets By and Number.
@@ -126,8 +130,11 @@ func (p *Promises) WithDeclaration(d Declaration) Promises {
 			next.Reference = d.Invariants.Reference
 		case Increasing:
 			next.Increasing = d.Invariants.Increasing
+		case AcrossRegions:
+			next.AcrossRegions = d.Invariants.AcrossRegions
 		}
 	}
+	next.AcrossRegions = next.AcrossRegions && len(next.Unique) > 0
 	if next.Empty() {
 		return Promises{}
 	}
@@ -137,7 +144,8 @@ func (p *Promises) WithDeclaration(d Declaration) Promises {
 	}
 	next.Numbers = map[string]uint64{}
 	for _, name := range next.Names() {
-		if next.Numbers[name] = p.Numbers[name]; next.Numbers[name] == 0 {
+		widens := next.AcrossRegions && !p.AcrossRegions && strings.HasPrefix(name, Unique+"(")
+		if next.Numbers[name] = p.Numbers[name]; next.Numbers[name] == 0 || widens {
 			next.Numbers[name] = d.Number
 		}
 	}

@@ -176,6 +176,7 @@ func Read(doc value.Value, numbers Numbers) (c *Collection, dropped bool, err er
 	c.readEvents(numbers)
 	c.readIndexes(doc, numbers)
 	c.addUniqueIndexes(numbers)
+	c.addSpanningKeys(numbers)
 	return c, false, c.readDeclarations(doc)
 }
 

@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"github.com/selvedge-db/selvedge/clock"
+	"github.com/selvedge-db/selvedge/region"
 	"github.com/selvedge-db/selvedge/value"
 )
 
@@ -45,6 +46,29 @@ func (r Reference) Same(other Reference) bool {
 
 // Target returns the key of the document that a document of From refers to. ok is false when it refers to none.
 func (f *ForeignKey) Target(doc value.Value) (key string, ok bool) {
+	if key, ok = f.written(doc); !ok || !f.To.Placement.IsBare(key) {
+		return key, ok
+	}
+	if f.To.Placement.ShardBy == region.KeyField {
+		return f.To.Placement.WholeKeys(key)[0], true
+	}
+	// The key does not tell the shard, so it is that of the referring document.
+	if from := f.From.Placement; from != nil && from.ShardBy != region.KeyField {
+		placing, _ := doc.Get(from.ShardBy)
+		if shard, err := from.RegionOfValue(placing); err == nil {
+			return shard + ":" + key, true
+		}
+	}
+	return key, true
+}
+
+// OmitsShard reports whether a document refers to a sharded one by a key without its shard.
+func (f *ForeignKey) OmitsShard(doc value.Value) bool {
+	key, ok := f.written(doc)
+	return ok && f.To.Placement.IsBare(key)
+}
+
+func (f *ForeignKey) written(doc value.Value) (key string, ok bool) {
 	v, _ := doc.At(f.path)
 	if v.Kind() != value.KindString {
 		return "", false
@@ -61,9 +85,13 @@ func (f *ForeignKey) Value(doc value.Value) value.Value {
 	return v
 }
 
-// ReferenceValues returns the two ways to refer to a document: by its key and by its id, COLLECTION/KEY.
-func (f *ForeignKey) ReferenceValues(key string) [2]value.Value {
-	return [2]value.Value{value.String(key), value.String(f.To.Name + "/" + key)}
+// ReferenceValues returns the ways to refer to a document: by its key and by its id, COLLECTION/KEY, and then both without a shard.
+func (f *ForeignKey) ReferenceValues(key string) []value.Value {
+	forms := []value.Value{value.String(key), value.String(f.To.Name + "/" + key)}
+	if bare := region.BareKey(key); bare != key && f.To.Placement.IsBare(bare) {
+		forms = append(forms, value.String(bare), value.String(f.To.Name+"/"+bare))
+	}
+	return forms
 }
 
 // Name returns the collection and the field, as in orders.customer.

@@ -41,6 +41,7 @@ func (p *Promises) only(keep func(name string) bool) Promises {
 		out.Home = p.Home
 	}
 	out.Unique = slices.DeleteFunc(slices.Clone(p.Unique), func(fields []string) bool { return !keep(NameOf(Unique, fields...)) })
+	out.AcrossRegions = p.AcrossRegions && len(out.Unique) > 0
 	out.Check = slices.DeleteFunc(slices.Clone(p.Check), func(text string) bool { return !keep(NameOf(Check, text)) })
 	out.Reference = slices.DeleteFunc(slices.Clone(p.Reference), func(r Reference) bool { return !keep(NameOf(ReferenceKind, r.Field)) })
 	out.Increasing = slices.DeleteFunc(slices.Clone(p.Increasing), func(field string) bool { return !keep(NameOf(Increasing, field)) })
@@ -63,6 +64,7 @@ func (p *Promises) add(more Promises) {
 		p.Home = more.Home
 	}
 	p.Unique = append(p.Unique, more.Unique...)
+	p.AcrossRegions = p.AcrossRegions || more.AcrossRegions
 	p.Check = append(p.Check, more.Check...)
 	p.Increasing = append(p.Increasing, more.Increasing...)
 	p.Reference = append(p.Reference, more.Reference...)

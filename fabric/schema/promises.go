@@ -36,6 +36,8 @@ type Promises struct {
 	Check      []string    // predicates over one document
 	Reference  []Reference // foreign keys, sorted by field
 	Increasing []string    // fields that only grow, and can be frozen, like the top bid of an auction
+	// AcrossRegions makes the unique keys hold across regions, and not within each.
+	AcrossRegions bool `json:",omitempty"`
 	// Numbers maps the name of each constraint to the unique id of the schema change (Declaration) that added it. A constraint that
 	// is dropped and declared again gets a new id, so the existing documents have to be verified again.
 	Numbers map[string]uint64
@@ -102,6 +104,10 @@ func ParseInvariants(v value.Value) (Promises, error) {
 		switch m.Name {
 		case "unique":
 			p.Unique, err = parseUnique(m.Value)
+		case AcrossRegions:
+			if p.AcrossRegions = m.Value.Bool(); m.Value.Kind() != value.KindBool {
+				err = errors.New("want true or false")
+			}
 		case "check":
 			p.Check, err = parseStrings(m.Value)
 		case "increasing":
@@ -221,6 +227,9 @@ func (p *Promises) Invariants() value.Value {
 			keys[i] = stringArray(fields)
 		}
 		add("unique", value.Array(keys...))
+	}
+	if p.AcrossRegions {
+		add(AcrossRegions, value.Bool(true))
 	}
 	if len(p.Check) > 0 {
 		add("check", stringArray(p.Check))

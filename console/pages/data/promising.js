@@ -28,7 +28,10 @@ export function promisesOf({ strong = false, invariants, promises, crdt }) {
   if (strong) add('strong', 'strong', homeWords(strong), { strong: false })
   const without = (kind, one) => ({ invariants: { [kind]: invariants[kind].filter((other) => other !== one) } })
   for (const fields of invariants.unique ?? []) {
-    add('unique', `unique(${fields.join(',')})`, fields.length === 1 ? `No two documents have the same ${fields[0]}.` : `No two documents have the same combination of ${list(fields)}.`, without('unique', fields))
+    const name = `unique(${fields.join(',')})`
+    const same = fields.length === 1 ? fields[0] : `combination of ${list(fields)}`
+    const within = states.get(name)?.perRegion ? ' of one region' : ''
+    add('unique', name, `No two documents${within} have the same ${same}${invariants.acrossRegions ? ', across all regions' : ''}.`, without('unique', fields))
   }
   for (const text of invariants.check ?? []) add('check', `check(${text})`, `Every document fulfils ${text}.`, without('check', text))
   for (const [from, to] of Object.entries(invariants.reference ?? {})) {

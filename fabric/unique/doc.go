@@ -1,0 +1,18 @@
+// Package unique makes a unique key hold across the shards or regions (scopes) of a collection. It has the messages and the step
+// machines, and does no I/O. Package fabric answers the messages.
+//
+// Each scope keeps a value unique among its own rows, so it remains to give each value to one scope. Scopes exchange only a keyed
+// hash of the value, its token. One location, the token's registrar, stores a reservation that lists the scopes which may have the
+// value. The registrar is a member of the shard that the token selects or, for regions, of their parent fabric.
+//
+// The invariant is that a scope is listed while it has the value, or while one of its transactions can still commit it.
+//
+//  1. A Writer reads the token's fence in its own scope, reserves the token, and commits only if the fence is unchanged.
+//  2. Nothing is freed when a row changes or a writer crashes. The next Writer finds another scope listed, and asks it to Release the
+//     token. That scope changes the fence, waits until all its members have the change, and then looks for a row with the value.
+//  3. Without such a row the registrar removes the scope, unless the reservation has been renewed since the Writer read it.
+//
+// The eviction of a registrar can lose reservations, and stored rows have none when a key is declared. So each registrar has a Term,
+// which begins with an Audit: all scopes adopt the term, which fences the reservations of earlier ones, and list their tokens.
+// Later audits remove unused reservations. Clocks decide only when something is tried.
+package unique

@@ -1,0 +1,92 @@
+package unique
+
+// Method names the call that carries a Request and its Reply as JSON. It ends with the version of both.
+const Method = "unique.1"
+
+// Op is the kind of a Request.
+type Op uint8
+
+// The requests to a registrar. Any other member of its scope answers with Reply.Redirect.
+const (
+	Reserve Op = iota + 1 // list Request.Scope for the items, unless other scopes are listed
+	Read                  // return the reservations of the items
+	Begin                 // return the term, once all members have it
+	Advance               // store Request.Progress
+	Fill                  // list Request.Scope for the items, beside any others
+	Page                  // return the reservations from Request.From on
+	Drop                  // remove scopes from unchanged reservations
+)
+
+// The requests that any member of a scope answers.
+const (
+	Status  Op = iota + 16 // return the term of the scope's registrar
+	Look                   // report which tokens have rows
+	Release                // like Look, but fence the writers of the tokens that have none
+	Adopt                  // refuse the reservations that the registrar Request.Scope has made before Request.Term
+	List                   // return the tokens of rows from Request.From to Request.To
+)
+
+// PageSize bounds the items of a message.
+const PageSize = 2048
+
+// Request is a message about one unique key.
+type Request struct {
+	Op         Op        `json:"op"`
+	Collection string    `json:"collection"` // the key of its schema document
+	ID         string    `json:"id"`         // schema.SpanningKey.ID
+	Scope      string    `json:"scope,omitempty"`
+	Term       int64     `json:"term,omitempty"` // the highest that the sender knows
+	Items      []Item    `json:"items,omitempty"`
+	From       string    `json:"from,omitempty"`
+	To         string    `json:"to,omitempty"` // exclusive; empty for no limit
+	Progress   *Progress `json:"progress,omitempty"`
+}
+
+// Item is a token in a request or a reply. The items of a reply correspond to those of its request.
+type Item struct {
+	Token string `json:"token,omitempty"`
+	// Scopes is what a reservation lists. In a request, these are to be removed if the reservation still has the Version. The reply to
+	// Reserve has none if the token was granted, and that to Drop has no Version if the reservation had changed.
+	Scopes  []string `json:"scopes,omitempty"`
+	Version string   `json:"version,omitempty"`
+	Shared  bool     `json:"shared,omitempty"` // as in Need
+
+	Held    bool   `json:"held,omitempty"`    // a row has the value
+	Leaving bool   `json:"leaving,omitempty"` // that row's data subject is being moved or erased
+	Key     string `json:"key,omitempty"`     // that row's key; only shards tell it
+}
+
+// Reply answers a Request.
+type Reply struct {
+	Err      error    `json:"-"`                  // the call has failed, and may have taken effect
+	Redirect string   `json:"redirect,omitempty"` // the registrar's location
+	Busy     string   `json:"busy,omitempty"`     // why the request has to be repeated later
+	Term     Term     `json:"term,omitzero"`
+	Scopes   []string `json:"scopes,omitempty"` // all scopes of the collection, if the caller needs them
+	Items    []Item   `json:"items,omitempty"`
+	Next     string   `json:"next,omitempty"` // Request.From of the next page, if there is one
+}
+
+// Term is the period in which one location is the registrar of a scope.
+type Term struct {
+	Number int64 `json:"number"`
+	Progress
+}
+
+// Progress is what the audits of a term have found.
+type Progress struct {
+	Phase      Phase    `json:"phase"`
+	Duplicates int64    `json:"duplicates,omitempty"` // the rows that have the value of a row in another scope
+	Tokens     []string `json:"tokens,omitempty"`     // of the first few
+}
+
+// Phase is a stage of a term.
+type Phase uint8
+
+// The phases in their order. The first term of a key begins with Filling.
+const (
+	Fencing  Phase = iota // scopes may still accept the reservations of an earlier term, so nothing is reserved
+	Filling               // stored rows may lack reservations, so writers look into all scopes
+	Checking              // no new duplicate can arise, but stored ones may exist
+	Active
+)

@@ -1,0 +1,239 @@
+package fabric
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/selvedge-db/selvedge/fabric/schema"
+	"github.com/selvedge-db/selvedge/fabric/unique"
+	"github.com/selvedge-db/selvedge/internal/env"
+	"github.com/selvedge-db/selvedge/internal/feature"
+)
+
+// Peers reaches the scopes of one database: a parent fabric and its regions.
+type Peers interface {
+	// Regions returns a new list of the regions' names.
+	Regions() ([]string, error)
+	// Call has Reservations.Serve answer a request in the scope that the call names.
+	Call(context.Context, *unique.Call) unique.Reply
+}
+
+const (
+	maxUniqueCalls     = 16 // that one machine has in flight
+	stablePollInterval = 5 * time.Millisecond
+	auditInterval      = time.Second // between attempts to activate a key
+	sweepInterval      = time.Hour
+)
+
+// drive runs a step machine of package unique to its end.
+func (p *commitPipeline) drive(ctx context.Context, step unique.Step) error {
+	if p.cfg.Peers == nil {
+		return errors.New("this copy of the fabric is not connected to its regions")
+	}
+	for step.Then != nil {
+		if step.Pause > 0 {
+			if err := env.Sleep(ctx, p.cfg.Env.Clock, time.Duration(env.Below(p.cfg.Env.Rand, uint64(step.Pause)))); err != nil {
+				return err
+			}
+		}
+		step = step.Then(p.callPeers(ctx, step.Calls))
+	}
+	return step.Err
+}
+
+func (p *commitPipeline) callPeers(ctx context.Context, calls []unique.Call) []unique.Reply {
+	ctx, cancel := context.WithTimeout(ctx, ownershipTimeout)
+	defer cancel()
+	replies := make([]unique.Reply, len(calls))
+	lane := func(first int) {
+		for i := first; i < len(calls); i += maxUniqueCalls {
+			replies[i] = p.cfg.Peers.Call(ctx, &calls[i])
+		}
+	}
+	var lanes sync.WaitGroup
+	for i := 1; i < min(len(calls), maxUniqueCalls); i++ {
+		lanes.Go(func() { lane(i) })
+	}
+	lane(0)
+	lanes.Wait()
+	return replies
+}
+
+// Reservations runs the step machines of package unique on a fabric.
+type Reservations struct{ Fabric *Fabric }
+
+// Serve answers a request of another scope. Its errors name no key or value.
+func (r Reservations) Serve(ctx context.Context, request *unique.Request) (unique.Reply, error) {
+	p := r.Fabric.pipeline
+	if p.follower != nil {
+		return unique.Reply{Busy: "the fabric is moving to another machine"}, nil
+	}
+	call := UniqueCall{Core: r.Fabric.Core(), Request: request, Regions: p.cfg.Peers.Regions}
+	for {
+		if _, err := p.commit(ctx, commitOptions{}, call.prepare); err != nil {
+			return unique.Reply{}, err
+		}
+		call.Committed()
+		if err := r.awaitStable(ctx, &call); err != nil || call.Done() {
+			return call.Reply, err
+		}
+	}
+}
+
+func (r Reservations) awaitStable(ctx context.Context, call *UniqueCall) error {
+	p := r.Fabric.pipeline
+	for waited := time.Duration(0); !call.Stable(); {
+		p.markActive()
+		pause := min(stablePollInterval+waited/4, outagePollInterval)
+		silent, unreachable := "a member", p.outage().Unreachable
+		if len(unreachable) > 0 {
+			silent = nameOf(call.Core.state.Load().members, unreachable[0])
+		}
+		if len(unreachable) > 0 && waited > outageGrace || env.Sleep(ctx, p.cfg.Env.Clock, pause) != nil {
+			return failure(HomeUnreachable, "all members of %s must confirm that a value is free, and %s does not answer", p.cfg.Name, silent)
+		}
+		waited += pause
+	}
+	return nil
+}
+
+// Report asks the registrars whether a unique key holds across the scopes of a collection. One that does not answer makes it inactive.
+func (r Reservations) Report(ctx context.Context, coll *Collection, fields []string) (report unique.Report, err error) {
+	k := coll.SpanningKey(fields)
+	if k == nil {
+		return report, failure(UpgradeNeeded, "some location cannot reserve unique values yet")
+	}
+	err = r.Fabric.pipeline.drive(ctx, report.Collect(k))
+	return report, err
+}
+
+// Run does the background work of the fabric's spanning keys until ctx ends. It retries what fails; the keys stay pending meanwhile.
+func (r Reservations) Run(ctx context.Context) {
+	clock, changed := r.Fabric.cfg.Env.Clock, make(chan struct{}, 1)
+	defer r.Fabric.Observers().Watch(schema.Replicated, changed)()
+	var sweeps sync.WaitGroup // a long sweep must not delay a new term
+	defer sweeps.Wait()
+	startSweeps := sync.OnceFunc(func() { sweeps.Go(func() { r.sweep(ctx) }) })
+	var nextRecount time.Duration
+	for retry := stablePollInterval; ctx.Err() == nil; retry = min(2*retry, auditInterval) {
+		pause := sweepInterval
+		if r.addSecrets(ctx) {
+			pause = auditInterval
+		}
+		if _, used := r.Fabric.Collection(ReservationsCollection); used {
+			startSweeps()
+			if pause = retry; r.activate(ctx, &nextRecount) == nil {
+				pause = auditInterval
+			}
+		}
+		timer := clock.Timer(pause)
+		select {
+		case <-changed:
+			retry = stablePollInterval
+		case <-timer.C():
+		case <-ctx.Done():
+		}
+		timer.Stop()
+	}
+}
+
+// activate audits the pending keys. Stored duplicates are counted until they are gone, which takes at most a tenth of the time.
+func (r Reservations) activate(ctx context.Context, nextRecount *time.Duration) error {
+	now := r.Fabric.cfg.Env.Clock.Monotonic
+	audits, err := r.Fabric.Promises().Audits(false)
+	due := now() >= *nextRecount
+	for _, a := range audits {
+		if began := now(); !a.Recount || due {
+			failed := r.Fabric.pipeline.drive(ctx, a.Start())
+			if err = errors.Join(err, failed); a.Recount && failed == nil {
+				*nextRecount = max(*nextRecount, began) + 10*(now()-began)
+			}
+		}
+	}
+	return err
+}
+
+// sweep calls Sweep for at most a fiftieth of the time.
+func (r Reservations) sweep(ctx context.Context) {
+	clock := r.Fabric.cfg.Env.Clock
+	for pause := sweepInterval; env.Sleep(ctx, clock, pause) == nil; {
+		began := clock.Monotonic()
+		_ = r.Sweep(ctx) // it only saves space, and the next one tries again
+		pause = max(sweepInterval, 50*(clock.Monotonic()-began))
+	}
+}
+
+// Sweep removes the reservations of values that no row has, and all records of keys that are no longer declared.
+func (r Reservations) Sweep(ctx context.Context) error {
+	for after := ""; r.isAnchor(); {
+		writes, next, err := r.obsoleteRecords(after)
+		if err == nil && len(writes) > 0 {
+			_, err = r.Fabric.Commit(ctx, Transaction{Writes: writes})
+		}
+		if err != nil {
+			return err
+		}
+		if after = next; next == "" {
+			break
+		}
+	}
+	audits, err := r.Fabric.Promises().Audits(true)
+	for _, a := range audits {
+		err = errors.Join(err, r.Fabric.pipeline.drive(ctx, a.Start()))
+	}
+	return err
+}
+
+func (r Reservations) isAnchor() bool {
+	self, members := r.Fabric.Membership()
+	return self != 0 && members.Anchor() == self
+}
+
+func (r Reservations) obsoleteRecords(after string) (removals []Write, next string, err error) {
+	v := r.Fabric.View()
+	defer func() { _ = v.Close() }()
+	var declared []string
+	for _, coll := range v.state.schema.WithUpkeep() {
+		for _, k := range coll.Spanning {
+			declared = append(declared, termKey(k.ID))
+		}
+	}
+	err = v.Each(ReservationsCollection, after, false, func(d Document) bool {
+		if prefix := d.Key[:strings.IndexByte(d.Key, ':')+1]; slices.Contains(declared, prefix) {
+			next = prefix + "~" // skips the key's records
+			return false
+		}
+		next = strings.Clone(d.Key)
+		removals = append(removals, Write{Op: Remove, Collection: ReservationsCollection, Key: next, IgnoreAbsent: true})
+		return len(removals) < unique.PageSize
+	})
+	return removals, next, err
+}
+
+// addSecrets turns on the reservations of keys that were declared while some location could not make them. It reports whether there were any.
+func (r Reservations) addSecrets(ctx context.Context) (found bool) {
+	f := r.Fabric
+	for _, coll := range f.Schema().WithUpkeep() {
+		if !coll.DefinitionOnly() || !coll.Definition.NeedsSecret() {
+			continue
+		}
+		if found = true; r.isAnchor() && f.Promises().canReserve() {
+			_ = f.SchemaUpdate(ctx, setOptionIfUnchanged(coll, schema.ExtraUniqueSecret, f.Promises().NewSecret())) // Run tries again
+		}
+	}
+	return found
+}
+
+func (ps *Promises) canReserve() bool {
+	return ps.fabric == nil || ps.fabric.FeatureLevel() >= feature.Layouts
+}
+
+// NewSecret returns a random key for the hashes of unique values, as a JSON string.
+func (ps *Promises) NewSecret() string {
+	return fmt.Sprintf(`"%016x%016x"`, ps.core.random(), ps.core.random())
+}
