@@ -28,6 +28,7 @@ func TestRegions(t *testing.T) {
 	// These run alone, because a purge waits for the readers of all fabrics and delays their writes.
 	t.Run("purge", func(t *testing.T) { regionsPurge(t, p) })
 	t.Run("subjects", func(t *testing.T) { regionsSubjects(t, p) })
+	t.Run("unique across", func(t *testing.T) { regionsUniqueAcross(t, p) })
 	t.Run("refused move", func(t *testing.T) { regionsRefusedMove(t, p) })
 	t.Run("dropped link", func(t *testing.T) { regionsDroppedLink(t, p) })
 	t.Run("derived messages", func(t *testing.T) { regionsDerivedMessages(t, p) })
@@ -58,6 +59,7 @@ func TestRegions(t *testing.T) {
 	run("openapi", regionsOpenAPI)
 	run("calls", regionsCalls)
 	run("definitions", regionsDefinitions)
+	run("shard promises", regionsShardPromises)
 	run("unplaced", regionsUnplaced)
 	run("queries", regionsQueries)
 	run("shard joins", regionsShardJoins)

@@ -7,6 +7,7 @@ import (
 	"github.com/selvedge-db/selvedge/codec"
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/fabric/sequencer"
+	"github.com/selvedge-db/selvedge/fabric/unique"
 	"github.com/selvedge-db/selvedge/sim/check"
 )
 
@@ -25,6 +26,7 @@ type commit struct {
 	done        func(ok bool, stamp clock.Stamp)
 	judge       func(e *check.Entry) // of what it has read, nil for nothing
 	acquisition *fabric.Acquisition  // for what other locations own
+	writer      unique.Writer        // for unique values that span scopes
 }
 
 // maxAttempts is how often a transaction is prepared before it gives up.
@@ -57,6 +59,7 @@ func (c *commit) try() {
 		c.refused(p.BoundsError())
 	case p.Lacks():
 		c.acquire(p)
+	case c.reserve(p):
 	case p.Empty():
 		c.done(true, clock.Stamp{})
 	case s.rng.chance(20):

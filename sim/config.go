@@ -48,6 +48,7 @@ type Config struct {
 const (
 	definitionWorkload = "definitions"
 	subjectWorkload    = "subjects"
+	uniqueWorkload     = "unique" // includes that of subjects
 )
 
 // Memory is about how many bytes a run with all faults takes at its peak: each location keeps something of each other one.

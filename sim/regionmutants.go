@@ -32,6 +32,7 @@ import (
 func RegionMutants() []Mutant {
 	moves := []check.Property{check.Relocation, check.Session, check.Erasure, check.Convergence}
 	erasure, session := []check.Property{check.Erasure}, []check.Property{check.Session}
+	invariants := []check.Property{check.Invariants}
 	return []Mutant{
 		{"export-before-stable", "a move reads the documents before its fence is stable", moves},
 		{"no-report-rule", "a report counts before its author's log is applied", moves},
@@ -57,7 +58,13 @@ func RegionMutants() []Mutant {
 		{"schema-last-writer", "copies of a setting merge by the stamp of the copy, not of the change", []check.Property{check.Definitions}},
 		{"schema-create-before-stable", "a placed collection is created before all locations have its reservation", []check.Property{check.Residency}},
 		{"schema-one-way", "settings are copied from the parent only, which may lose one by an eviction", []check.Property{check.Convergence}},
-		{"schema-active-at-once", "a promise is active in a region as soon as it is copied", []check.Property{check.Invariants}},
+		{"schema-active-at-once", "a promise is active in a region as soon as it is copied", invariants},
+		// A unique value is reserved for one shard or region; see package unique.
+		{"unique-no-fence", "a reservation is taken from a writer that can still commit", invariants},
+		{"unique-early-release", "a value is released before all members have the fence", invariants},
+		{"unique-any-version", "a reservation is taken although it was renewed", invariants},
+		{"unique-unlisted-rows", "stored rows get no reservations", invariants},
+		{"unique-no-refill", "reservations that an eviction has lost are not made again", invariants},
 	}
 }
 

@@ -16,7 +16,7 @@ import (
 // stored in a region ("eu", "us" or "ap"), a child fabric that only some of the five hold. While faults are injected, one workload
 // changes schemas, and another moves persons' rows between regions or erases them. Then the faults stop, and the replicas must converge.
 //
-// The simulator's type world models one fabric, and a site is one replica in it. So a planet has four worlds, its scopes, which share
+// The simulator's type world models one fabric, and a site is one replica in it. So a planet has a world for each scope; they share
 // the virtual clock, the trace and the report of violations. A location consists of the sites that have its name.
 type planet struct {
 	*schedule
@@ -30,6 +30,7 @@ type planet struct {
 	definitions      *schemaDriver           // the workload that changes the schemas of collections
 	creations        creationDriver          // the workload that creates one collection at several locations
 	people           *population             // the workload that moves and erases the data of persons (subjects)
+	uniques          *uniqueDriver           // the workload of unique keys across scopes; nil if the run has none
 	members          map[*site]*regionMember // each region replica's background work for those moves and erasures
 }
 
@@ -49,12 +50,20 @@ func runRegions(cfg Config) (Result, error) {
 	p := &planet{schedule: &schedule{}, cfg: cfg, rng: random{cfg.Seed}, members: map[*site]*regionMember{}}
 	p.definitions, p.people = newSchemaDriver(p), newPopulation(p)
 	p.creations.p = p
+	if cfg.only == "" || cfg.only == uniqueWorkload {
+		p.uniques = newUniqueDriver(p)
+	}
 	// The regions overlap, and every location is outside one of them.
-	if err := cmp.Or(p.addScope("", 0, 1, 2, 3, 4), p.addScope("eu", 0, 1, 2), p.addScope("us", 3, 4, 2), p.addScope("ap", 0, 4)); err != nil {
+	err := cmp.Or(p.addScope("", 0, 1, 2, 3, 4), p.addScope("eu", 0, 1, 2), p.addScope("us", 3, 4, 2), p.addScope("ap", 0, 4))
+	if err == nil && p.uniques != nil {
+		err = cmp.Or(p.addScope("s1of2", 1, 0, 3), p.addScope("s2of2", 4, 3))
+		p.uniques.plan()
+	}
+	if err != nil {
 		return Result{}, fmt.Errorf("sim: seed %d: setting up: %w", cfg.Seed, err)
 	}
 	p.planFaults()
-	if cfg.only != subjectWorkload {
+	if cfg.only == "" || cfg.only == definitionWorkload {
 		p.definitions.plan()
 		p.creations.plan()
 	}
@@ -114,6 +123,9 @@ func (p *planet) addScope(region string, locations ...int) error {
 // erased, and Confirmations which replicas have purged an erased person.
 func (p *planet) initialSchema(w *world, defaultWriter clock.Origin) (changes []fabric.SchemaChange) {
 	specs := []fabric.CollectionSpec{placedSpec(personsName, placementByKey), placedSpec(accountsName, placementByKey), placedSpec(paymentsName, placementByKey)}
+	if p.uniques != nil {
+		specs = append(specs, placedSpec(shardedLogins, loginShards().String()), placedSpec(placedLogins, placementByKey))
+	}
 	if w != p.parent {
 		records := fabric.PartitionsSpec(defaultWriter) // borrows the spec of another system collection with single-writer documents
 		records.Name = reserved.Subjects
@@ -244,5 +256,8 @@ func (p *planet) pendingWork() string {
 			}
 		}
 	}
-	return p.people.pendingWork()
+	if why := p.people.pendingWork(); why != "" || p.uniques == nil {
+		return why
+	}
+	return p.uniques.pendingWork()
 }

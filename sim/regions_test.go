@@ -27,12 +27,15 @@ func TestRegions(t *testing.T) {
 
 // regionSeeds maps each mutant (a deliberately injected bug) to a seed that catches it. The default is 1.
 var regionSeeds = map[string]uint64{"no-report-rule": 7, "import-without-record": 7, "receipt-ignores-refusals": 7, "keep-name": 3, "remove-before-stable": 3,
-	"import-anywhere": 3, "schema-last-writer": 4, "schema-one-way": 4, "schema-active-at-once": 4}
+	"import-anywhere": 3, "schema-last-writer": 4, "schema-one-way": 4, "schema-active-at-once": 4, "unique-early-release": 4, "unique-any-version": 2, "unique-unlisted-rows": 2}
 
 func regionProfile(mutant string) Config {
 	cfg := Config{Regions: true, Mutant: mutant, Duration: 10 * time.Second, failFast: true, only: subjectWorkload}
 	if strings.HasPrefix(mutant, "schema-") {
 		cfg.only = definitionWorkload
+	}
+	if strings.HasPrefix(mutant, "unique-") {
+		cfg.only, cfg.Duration, cfg.Faults = uniqueWorkload, 15*time.Second, "evict,slow"
 	}
 	return cfg
 }

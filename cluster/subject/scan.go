@@ -115,8 +115,11 @@ func eachIndexed(v *fabric.View, x *fabric.Index, visit func(key string) error, 
 
 // eachReferrer visits the keys of the documents that refer to key through the foreign key f.
 func eachReferrer(v *fabric.View, f *schema.ForeignKey, key string, visit func(key string) error) error {
-	forms := f.ReferenceValues(key)
-	return eachIndexed(v, f.Index, visit, value.AppendKey(nil, forms[0]), value.AppendKey(nil, forms[1]))
+	var prefixes [][]byte
+	for _, form := range f.ReferenceValues(key) {
+		prefixes = append(prefixes, value.AppendKey(nil, form))
+	}
+	return eachIndexed(v, f.Index, visit, prefixes...)
 }
 
 // eachForeignEdge visits the graph edges of other subjects that begin or end at a key of this one.

@@ -52,7 +52,7 @@ func (a *Audit) adopt(scopes []string) Step {
 			}
 		}
 		from, to := a.Key.Range(a.Registrar)
-		return a.advance(Filling, func() Step { return a.fill(callEach(a.Key, scopes, Request{Op: List, From: from, To: to})) })
+		return a.advance(Refilling, func() Step { return a.fill(callEach(a.Key, scopes, Request{Op: List, From: from, To: to})) })
 	})
 }
 

@@ -83,10 +83,11 @@ type Progress struct {
 // Phase is a stage of a term.
 type Phase uint8
 
-// The phases in their order. The first term of a key begins with Filling.
+// The phases in their order. The first term of a key begins with Filling, and later ones skip it.
 const (
-	Fencing  Phase = iota // scopes may still accept the reservations of an earlier term, so nothing is reserved
-	Filling               // stored rows may lack reservations, so writers look into all scopes
-	Checking              // no new duplicate can arise, but stored ones may exist
+	Fencing   Phase = iota // scopes may still accept the reservations of an earlier term, so nothing is reserved
+	Refilling              // like Filling, but the key has held before, so writers have all scopes release their tokens
+	Filling                // stored rows may lack reservations, so writers look into all scopes
+	Checking               // no new duplicate can arise, but stored ones may exist
 	Active
 )

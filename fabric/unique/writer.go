@@ -70,10 +70,11 @@ type round struct {
 	writer *Writer
 	scope  string
 	open   []outcome
+	check  Op // how to ask the unchecked scopes
 }
 
 func (w *Writer) newRound(scope string, needs []Need) *round {
-	r := &round{w, scope, make([]outcome, 0, len(needs))}
+	r := &round{w, scope, make([]outcome, 0, len(needs)), Look}
 	for i := range needs {
 		if !w.Covers(&needs[i]) {
 			r.open = append(r.open, outcome{Need: needs[i]})
@@ -97,6 +98,9 @@ func (r *round) askRegistrars(op Op, then func() Step) Step {
 		if reply.Term.Phase < Checking && !o.Shared {
 			o.unchecked = reply.Scopes
 		}
+		if reply.Term.Phase == Refilling && op == Reserve {
+			r.check = Release
+		}
 	}, then)
 }
 
@@ -106,7 +110,7 @@ func (r *round) askRivals(op Op, then func() Step) Step {
 
 // verify looks for rows that have no reservation yet. The outcomes count only after that.
 func (r *round) verify() Step {
-	return r.askScopes(Look, func(o *outcome) []string { return o.unchecked }, func() Step {
+	return r.askScopes(r.check, func(o *outcome) []string { return o.unchecked }, func() Step {
 		if r.writer.outcomes == nil {
 			r.writer.outcomes = make(map[string]*outcome, len(r.open))
 		}

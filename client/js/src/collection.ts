@@ -77,6 +77,8 @@ export interface CollectionOptions {
   schema?: object
   /** The regions in which its documents are stored. */
   placement?: Placement
+  /** Its constraints. With `acrossRegions`, the unique keys hold across regions, and not within each. */
+  invariants?: { unique?: string[][], acrossRegions?: boolean } | object | null
   [property: string]: unknown
 }
 
