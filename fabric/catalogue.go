@@ -53,7 +53,7 @@ func (c *Core) prepareSchema(change SchemaChange, wallMs int64, inOrder bool) (*
 		writes = append(writes, createInternal(p.schema, OwnersCollection)...)
 	}
 	if needsReservations {
-		writes = append(writes, createInternal(p.schema, ReservationsCollection)...)
+		writes = append(writes, createInternal(p.schema, UniqueValuesCollection)...)
 	}
 	return p, c.prepareInto(p, Transaction{Writes: writes})
 }

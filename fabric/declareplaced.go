@@ -43,7 +43,7 @@ type schemaWrite struct {
 	// needsOwners is set if the write declares constraints or bounded counters. These need OwnersCollection, through which
 	// locations coordinate, for example on which of them may use a unique value.
 	needsOwners       bool
-	needsReservations bool // likewise for ReservationsCollection
+	needsReservations bool // likewise for UniqueValuesCollection
 }
 
 // prepare validates and completes the write, and sets expels and needsOwners for the caller.

@@ -14,7 +14,7 @@ import (
 
 // This file is the writer's side of unique keys that span shards or regions. Package unique describes the protocol.
 
-// ReservationsCollection has these documents for each such key. ID is that of the key, and the 1 is the version of the format.
+// UniqueValuesCollection has these documents for each such key. ID is that of the key, and the 1 is the version of the format.
 //
 //	1ID:           {"term": [NUMBER, ORIGIN, PHASE, DUPLICATES, [TOKEN, ...]]}  the term of this scope's registrar
 //	1ID:aSCOPE     {ORIGIN: NUMBER}  the highest number is the term that this scope has adopted from a registrar
@@ -22,7 +22,7 @@ import (
 //	1ID:rTOKEN     {"in": [SCOPE, ...], "n": RENEWALS}  a reservation
 //
 // Each location writes a field of its own in adoptions and fences, so that no merge hides a change.
-const ReservationsCollection = "_system.reservations"
+const UniqueValuesCollection = "_system.uniquevalues"
 
 func termKey(id string) string                { return "1" + id + ":" }
 func adoptionKey(id, registrar string) string { return "1" + id + ":a" + registrar }
@@ -70,7 +70,7 @@ func takenError(w *unique.Writer, n *unique.Need, d *writing) error {
 	return failure(UniqueViolated, "unique index %s: a document in another region has the same value", schema.UniqueName(n.Key.Fields)).in(d.collection.Name, d.key)
 }
 
-// reservationRecords reads and writes ReservationsCollection in a transaction.
+// reservationRecords reads and writes UniqueValuesCollection in a transaction.
 type reservationRecords struct {
 	core *Core
 	p    *Prepared
@@ -78,9 +78,9 @@ type reservationRecords struct {
 }
 
 func openReservations(c *Core, p *Prepared) (reservationRecords, error) {
-	coll, ok := p.schema.Collection(ReservationsCollection)
+	coll, ok := p.schema.Collection(UniqueValuesCollection)
 	if !ok {
-		return reservationRecords{}, failure(Failed, "the collection %s is missing", ReservationsCollection)
+		return reservationRecords{}, failure(Failed, "the collection %s is missing", UniqueValuesCollection)
 	}
 	return reservationRecords{c, p, coll}, nil
 }

@@ -125,7 +125,7 @@ func (r Reservations) Run(ctx context.Context) {
 		if r.addSecrets(ctx) {
 			pause = auditInterval
 		}
-		if _, used := r.Fabric.Collection(ReservationsCollection); used {
+		if _, used := r.Fabric.Collection(UniqueValuesCollection); used {
 			startSweeps()
 			if pause = retry; r.activate(ctx, &nextRecount) == nil {
 				pause = auditInterval
@@ -203,13 +203,13 @@ func (r Reservations) obsoleteRecords(after string) (removals []Write, next stri
 			declared = append(declared, termKey(k.ID))
 		}
 	}
-	err = v.Each(ReservationsCollection, after, false, func(d Document) bool {
+	err = v.Each(UniqueValuesCollection, after, false, func(d Document) bool {
 		if prefix := d.Key[:strings.IndexByte(d.Key, ':')+1]; slices.Contains(declared, prefix) {
 			next = prefix + "~" // skips the key's records
 			return false
 		}
 		next = strings.Clone(d.Key)
-		removals = append(removals, Write{Op: Remove, Collection: ReservationsCollection, Key: next, IgnoreAbsent: true})
+		removals = append(removals, Write{Op: Remove, Collection: UniqueValuesCollection, Key: next, IgnoreAbsent: true})
 		return len(removals) < unique.PageSize
 	})
 	return removals, next, err

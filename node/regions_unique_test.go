@@ -115,7 +115,7 @@ func reservationRecords(f regionFabric, scope *fabric.Fabric) (records string) {
 	f.awaitReplication()
 	v := scope.View()
 	defer func() { _ = v.Close() }()
-	f.must(v.Each(fabric.ReservationsCollection, "", false, func(d fabric.Document) bool {
+	f.must(v.Each(fabric.UniqueValuesCollection, "", false, func(d fabric.Document) bool {
 		records += d.Key + string(d.Text) + "\n"
 		return true
 	}))

@@ -183,7 +183,6 @@ func upkeepState(u *client.Upkeep) string {
 func (a *app) collectionCreateCommand() *cobra.Command {
 	var edges, local, events bool
 	var materialized string
-	var acrossRegions bool
 	var crdt []string
 	var points client.Timeseries
 	var promises promiseFlags
@@ -217,8 +216,7 @@ func (a *app) collectionCreateCommand() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			spec := client.CollectionSpec{Name: args[0], Type: client.DocumentCollection, Local: local, Events: events, CRDT: declared, Materialized: materialized,
-				AcrossRegions: acrossRegions, Placement: placement}
+			spec := client.CollectionSpec{Name: args[0], Type: client.DocumentCollection, Local: local, Events: events, CRDT: declared, Materialized: materialized, Placement: placement}
 			if edges {
 				spec.Type = client.EdgeCollection
 			}
@@ -246,7 +244,6 @@ func (a *app) collectionCreateCommand() *cobra.Command {
 	c.Flags().StringVar(&points.Retention, "retention", "", "how long a point is kept, counted from its timestamp, such as 30d (default: forever)")
 	c.Flags().StringVar(&points.TimeFormat, "time-format", "", "how times are shown: ms (the default) or iso")
 	c.Flags().StringVar(&materialized, "materialized", "", "a query whose rows the collection is to hold")
-	c.Flags().BoolVar(&acrossRegions, "across-regions", false, "with --materialized: one result over all regions, instead of one in each")
 	promises.add(c)
 	c.Flags().StringSliceVar(&crdt, "crdt", nil, "how fields merge: PATH=TYPE[:DIGITS][:min=N][:max=N],...")
 	return c

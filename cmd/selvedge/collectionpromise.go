@@ -113,7 +113,7 @@ func withPromises(coll *client.Collection, added *client.CollectionSpec) map[str
 	if extra == nil {
 		return change
 	}
-	var all client.Invariants
+	all := client.Invariants{AcrossRegions: extra.AcrossRegions}
 	if len(extra.Unique) > 0 {
 		all.Unique = union(coll.Invariants.Unique, extra.Unique, slices.Equal)
 	}

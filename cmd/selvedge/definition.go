@@ -119,6 +119,9 @@ func declarationsOf(d *client.Definition) map[string]string {
 	for _, fields := range invariants.Unique {
 		all["unique("+strings.Join(fields, ",")+")"] = ""
 	}
+	if invariants.AcrossRegions {
+		all["invariants.acrossRegions"] = ""
+	}
 	for _, text := range invariants.Check {
 		all["check("+text+")"] = ""
 	}

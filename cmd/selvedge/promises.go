@@ -15,7 +15,7 @@ const promisesHelp = "\nDocuments of a --strong collection are written and read 
 // promiseFlags declare the constraints of a collection, which the API calls promises or invariants. In a strong (linearizable)
 // collection, each document has one owning location at a time, its home.
 type promiseFlags struct {
-	strong                               bool
+	strong, acrossRegions                bool
 	home                                 string
 	unique, check, reference, increasing []string
 	consistency                          string
@@ -32,6 +32,7 @@ func (p *promiseFlags) bindPromises(c *cobra.Command) {
 	f.BoolVar(&p.strong, "strong", false, "give each document a home, which follows the requests")
 	f.StringVar(&p.home, "home", "", "strong, with this home: document, collection, or a field that names a location")
 	f.StringArrayVar(&p.unique, "unique", nil, "field whose values are unique; comma-separated fields form a composite key; a.b is a nested field, so a name with a dot needs backticks around it; may be repeated")
+	f.BoolVar(&p.acrossRegions, "across-regions", false, "make the unique keys, or a materialized query, span all regions instead of each one")
 	f.StringArrayVar(&p.check, "check", nil, "C8QL condition that every document fulfils, as 'end > start'; may be repeated")
 	f.StringSliceVar(&p.reference, "reference", nil, "fields with keys of other documents: FIELD=COLLECTION[:child],...; with child, a concurrent removal of the target removes them too")
 	f.StringSliceVar(&p.increasing, "increasing", nil, "fields that only grow, until they are sealed")
@@ -43,10 +44,12 @@ func (p *promiseFlags) put(spec *client.CollectionSpec) error {
 	if p.strong && p.home == "" {
 		spec.Strong = client.HomeDocument
 	}
-	if len(p.unique)+len(p.check)+len(p.reference)+len(p.increasing) == 0 {
+	spec.AcrossRegions = p.acrossRegions && spec.Materialized != ""
+	uniqueAcross := p.acrossRegions && !spec.AcrossRegions
+	if !uniqueAcross && len(p.unique)+len(p.check)+len(p.reference)+len(p.increasing) == 0 {
 		return nil
 	}
-	invariants := &client.Invariants{Check: p.check, Increasing: p.increasing, Reference: map[string]client.Reference{}}
+	invariants := &client.Invariants{Check: p.check, Increasing: p.increasing, Reference: map[string]client.Reference{}, AcrossRegions: uniqueAcross}
 	for _, key := range p.unique {
 		invariants.Unique = append(invariants.Unique, strings.Split(key, ","))
 	}
@@ -68,11 +71,14 @@ func promiseState(p *client.Promise) string {
 	if p.ConflictsWith != "" {
 		return "pending: it conflicts with " + p.ConflictsWith
 	}
-	if p.BrokenBy != nil {
+	if p.BrokenBy != nil && len(p.BrokenBy.Keys) > 0 {
 		return fmt.Sprintf("pending: %d documents break it, such as %s", p.BrokenBy.Count, strings.Join(p.BrokenBy.Keys, ", "))
 	}
-	if isBroken(p) {
+	if p.Regions != nil && isBroken(p) {
 		return fmt.Sprintf("pending: documents in %s break it", strings.Join(p.Regions.Broken, ", "))
+	}
+	if p.PerRegion {
+		return p.State + ", per region"
 	}
 	return p.State
 }

@@ -99,7 +99,7 @@ var table = []collection{
 	{name: Schema, createdElsewhere: true},
 	{name: LocalSchema, createdElsewhere: true},
 	{name: Owners, createdElsewhere: true},
-	{name: fabric.ReservationsCollection, createdElsewhere: true},
+	{name: fabric.UniqueValuesCollection, createdElsewhere: true},
 	{name: Partitions, strong: true, level: feature.GlobalSubscriptions},
 	{name: Materialized, level: feature.Materialized},
 	{name: Pipelines},
