@@ -119,7 +119,7 @@ func invoke(ctx context.Context, t *Transport, conn *grpc.ClientConn, name, meth
 
 // travel is the emulated way of a call in one direction.
 func (t *Transport) travel(ctx context.Context, from, to string) error {
-	if from == "" || to == "" {
+	if from == "" || to == "" || !t.links.emulated.Load() {
 		return nil
 	}
 	if delay := t.links.Get(from, to).OneWay; delay > 0 {

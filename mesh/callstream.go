@@ -11,6 +11,7 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/mem"
 
+	"github.com/selvedge-db/selvedge/internal/env"
 	"github.com/selvedge-db/selvedge/internal/rpc"
 )
 
@@ -80,6 +81,7 @@ func (*byteStream) Close() error { return nil }
 func (t *Transport) newCallConn(ctx context.Context, s *byteStream) *rpc.Conn {
 	calls := rpc.New(ctx, s, t.cfg.Env.Clock, callSilenceTimeout)
 	calls.Limit(maxMessage)
+	calls.Linger(env.RealClock())
 	return calls
 }
 

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"sort"
 	"sync"
+	"sync/atomic"
 	"time"
 )
 
@@ -80,6 +81,7 @@ type Links struct {
 	links    map[linkName]*guarded
 	watchers map[int]func(Link)
 	nextID   int
+	emulated atomic.Bool // some link has had settings
 }
 
 type guarded struct {
@@ -147,6 +149,7 @@ func (l *Links) change(from, to string, edit func(*LinkSettings)) (LinkSettings,
 	}
 	link := &l.link(from, to).Link
 	link.LinkSettings = s
+	l.emulated.Store(true)
 	changed, watchers := *link, l.copyWatchers()
 	l.mu.Unlock()
 	for _, w := range watchers {

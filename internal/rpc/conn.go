@@ -41,12 +41,16 @@ type Conn struct {
 	handlers    map[string]func(context.Context, []byte) ([]byte, error)
 	listeners   map[string]func([]byte)
 	out         outbox
+	linger      env.Timer   // nil without Linger
+	recentCalls int         // a decaying maximum of the calls in flight, which only the writer uses
 	received    atomic.Bool // a byte has arrived since the last tick
 	wrote       atomic.Bool // a byte has left since the last tick
 	work        sync.WaitGroup
 	maxChunks   int               // of a received message
 	nextCall    chan incomingCall // to a worker that is idle
 	idleWorkers atomic.Int32
+
+	spareChannels sync.Pool // for pendingCalls
 
 	mu              sync.Mutex
 	lastID          uint64
@@ -68,6 +72,7 @@ func New(ctx context.Context, network io.ReadWriteCloser, clock env.Clock, idleT
 	}
 	c.ctx, c.cancel = context.WithCancelCause(ctx)
 	context.AfterFunc(c.ctx, func() {
+		c.failPendingCalls()
 		if socket, ok := network.(net.Conn); ok {
 			_ = socket.SetDeadline(time.Unix(1, 0)) // frees the reader at once; closing TLS can wait for the peer
 		}
@@ -103,7 +108,10 @@ func (c *Conn) Call(ctx context.Context, method string, body []byte) ([]byte, er
 	if err := ctx.Err(); err != nil {
 		return nil, fmt.Errorf("%w: %w", ErrUnsent, err)
 	}
-	replies := make(chan message, 1)
+	replies, reused := c.spareChannels.Get().(chan message)
+	if !reused {
+		replies = make(chan message, 1)
+	}
 	c.mu.Lock()
 	c.lastID++
 	id := c.lastID
@@ -116,18 +124,37 @@ func (c *Conn) Call(ctx context.Context, method string, body []byte) ([]byte, er
 	}
 	select {
 	case reply := <-replies:
-		return reply.result()
+		c.spareChannels.Put(replies)
+		return c.result(reply)
 	case <-ctx.Done():
-		err = ctx.Err()
-	case <-c.ctx.Done():
-		err = c.err()
 	}
 	if c.takePendingCall(id) == nil { // the reply arrived at the same time
-		return (<-replies).result()
+		return c.result(<-replies)
 	}
 	c.out.cancelTransfer(header{callFrame, id})
 	_ = c.send(header{cancelFrame, id}, "", nil) // the end of the connection cancels too
-	return nil, err
+	return nil, ctx.Err()
+}
+
+func (c *Conn) result(reply message) ([]byte, error) {
+	switch reply.kind {
+	case replyFrame:
+		return reply.body(), nil
+	case errorFrame:
+		return nil, RemoteError(reply.body())
+	}
+	c.out.cancelTransfer(reply.header) // the caller may reuse the body
+	return nil, c.err()
+}
+
+// failPendingCalls hands each call its own header back when the connection has ended. Later calls fail to send.
+func (c *Conn) failPendingCalls() {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for id, replies := range c.pendingCalls {
+		replies <- message{header: header{callFrame, id}}
+	}
+	clear(c.pendingCalls)
 }
 
 func (c *Conn) takePendingCall(id uint64) chan message {

@@ -68,13 +68,6 @@ func (m message) body() []byte {
 	return body
 }
 
-func (m message) result() ([]byte, error) {
-	if m.kind == errorFrame {
-		return nil, RemoteError(m.body())
-	}
-	return m.body(), nil
-}
-
 // frameReader assembles messages. It allocates as chunks arrive, so a wrong length costs no memory.
 type frameReader struct {
 	from      *bufio.Reader

@@ -2,7 +2,6 @@ package rpc
 
 import (
 	"fmt"
-	"runtime"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -33,6 +32,9 @@ type outbox struct {
 	full      [][]byte   // buffers of frames, oldest first
 	open      []byte     // the frames after those
 	transfers []transfer // served round-robin
+	messages  int        // added since the last write
+	lastBatch int        // the messages of the last write
+	wanted    int        // while the writer lingers, the messages that wake it
 }
 
 func (o *outbox) add(h header, name string, body []byte) error {
@@ -45,7 +47,12 @@ func (o *outbox) add(h header, name string, body []byte) error {
 		rest = o.queueFrame(h, name, rest)
 	}
 	o.queueTransfer(transfer{h, name, rest})
+	o.messages++
+	lingering := o.messages < o.wanted && len(o.open) < chunkBytes
 	o.mu.Unlock()
+	if lingering {
+		return nil
+	}
 	select {
 	case o.ready <- struct{}{}:
 	default:
@@ -93,6 +100,10 @@ func (o *outbox) cancelTransfer(h header) {
 func (o *outbox) take(spare []byte) (frames []byte) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
+	if o.messages > 0 {
+		o.lastBatch = o.messages
+	}
+	o.messages, o.wanted = 0, 0
 	if len(o.transfers) > 0 {
 		t := o.removeTransfer(0)
 		t.rest = o.queueFrame(t.header, t.name, t.rest)
@@ -110,14 +121,15 @@ func (o *outbox) take(spare []byte) (frames []byte) {
 func (c *Conn) write() error {
 	var frames []byte
 	for c.ctx.Err() == nil {
-		if frames = c.out.take(frames); len(frames) == 0 {
+		if c.Queued() == 0 {
 			select {
 			case <-c.out.ready:
 			case <-c.ctx.Done():
 			}
-			if c.hasConcurrentCalls() {
-				runtime.Gosched() // lets goroutines that are ready to run add their frames to this write
-			}
+			continue
+		}
+		c.awaitBatch()
+		if frames = c.out.take(frames); len(frames) == 0 {
 			continue
 		}
 		if _, err := c.netConn.Write(frames); err != nil {
@@ -127,10 +139,4 @@ func (c *Conn) write() error {
 		c.wrote.Store(true)
 	}
 	return nil
-}
-
-func (c *Conn) hasConcurrentCalls() bool {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	return len(c.pendingCalls)+len(c.runningHandlers) > 1
 }
