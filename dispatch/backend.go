@@ -8,6 +8,7 @@ import (
 
 	"github.com/selvedge-db/selvedge/api"
 	"github.com/selvedge-db/selvedge/api/functions"
+	"github.com/selvedge-db/selvedge/internal/timeout"
 )
 
 // Backend is an api.Service with the requests that run in it. A machine replaces its backend when it gains or loses the ownership of its
@@ -27,6 +28,7 @@ type Backend struct {
 	stop      context.CancelFunc
 	lifetime  context.Context
 	abort     context.CancelFunc
+	timeouts  *timeout.Poller // for requests to other locations
 
 	keepFence sync.Once
 	fence     Fence // for parts, which may begin when the Transport has given the backend up
@@ -40,6 +42,7 @@ func NewBackend(service *api.Service, d *Dispatcher, log *slog.Logger) *Backend 
 	if d == nil {
 		b.Dispatcher = New(alone{b}, log)
 	}
+	b.timeouts = timeout.NewPoller(b.lifetime, b.Dispatcher.clock)
 	b.readHints = newReadHints(b.Dispatcher.clock)
 	if service.Regions != nil {
 		service.Regions.Handle(regionMethod, b.receiveForRegion)

@@ -195,9 +195,12 @@ func (d *Dispatcher) tryLocation(ctx context.Context, t *Trip, b *Backend, to *a
 	if t.Deadline == "" && t.Operation.LongRunning {
 		limit = b.Service.Limits().DeadlineMax
 	}
-	ctx, cancel := context.WithTimeout(ctx, limit+t.grace())
+	withTimeout := b.timeouts.Exact
+	if t.timeout == 0 {
+		withTimeout = b.timeouts.Coarse
+	}
+	ctx, cancel := withTimeout(ctx, limit+t.grace())
 	defer cancel()
-	defer context.AfterFunc(b.lifetime, cancel)()
 	err = forward(ctx, Destination{Location: to, service: b.Service})
 	e, ok := errors.AsType[*api.Error](err)
 	if !ok {

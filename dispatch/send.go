@@ -30,13 +30,12 @@ func send[C command.Command[C, R], R any](ctx context.Context, s *Session, to De
 	if err := s.checkLevel(to); err != nil {
 		return result, err
 	}
-	head := s.headFor(to, cmd.Name())
+	traceparent := ""
 	if span := tracing.FromContext(ctx).Child(tracing.Client, "forward", ""); span != nil {
-		head.traceparent = span.Context().Traceparent()
+		traceparent = span.Context().Traceparent()
 		defer func() { errcode.EndSpan(span, err) }()
 	}
-	encoder := command.NewEncoder(make([]byte, 0, headBytes+s.BodyBytes))
-	head.code(encoder)
+	encoder := s.encodeHead(to, cmd.Name(), traceparent)
 	cmd.Code(encoder)
 	message, err := s.call(ctx, to, encoder.Message())
 	if err != nil {
@@ -80,14 +79,16 @@ func (s *Session) checkLevel(to Destination) error {
 	return nil
 }
 
-func (s *Session) headFor(to Destination, name string) requestHead {
+func (s *Session) encodeHead(to Destination, name, traceparent string) *command.Coder {
 	s.dispatcher.shortenDeadline(&s.trip)
 	h := requestHead{command: name, operation: s.trip.Operation.ID, envelope: s.Envelope, client: s.Client, transaction: s.Transaction,
-		regionHint: s.RegionHint, bodyBytes: s.BodyBytes, passage: s.passage}
+		regionHint: s.RegionHint, bodyBytes: s.BodyBytes, passage: s.passage, traceparent: traceparent}
 	h.envelope.Deadline = s.trip.Deadline
 	h.device = s.Device.Proof()
 	h.hops, h.viaOwner = s.hops+1, s.viaOwner || to.ViaOwner
-	return h
+	encoder := command.NewEncoder(make([]byte, 0, headBytes+s.BodyBytes))
+	h.code(encoder)
+	return encoder
 }
 
 func (s *Session) call(ctx context.Context, to Destination, message []byte) ([]byte, error) {
@@ -96,6 +97,10 @@ func (s *Session) call(ctx context.Context, to Destination, message []byte) ([]b
 		defer cancel()
 		return to.Peer.Call(ctx, message)
 	}
+	if to.Location.Place == api.InRegion {
+		reply, err := callMember(ctx, to.Location, message)
+		return reply, auditFailure(to.Location, err)
+	}
 	reply, err := SendToLocation(ctx, to.Location, &locationroute.Request{Command: message, ReadOnly: s.trip.Repeatable})
 	if err != nil {
 		return nil, err
@@ -103,14 +108,25 @@ func (s *Session) call(ctx context.Context, to Destination, message []byte) ([]b
 	return reply.Body, nil
 }
 
-// SendToLocation lets a member or a holder answer a command or an opaque request.
+func callMember(ctx context.Context, to *api.Elsewhere, message []byte) ([]byte, error) {
+	if err := to.CheckSize(len(message)); err != nil {
+		return nil, err
+	}
+	return to.Members.Call(ctx, to.Member, regionMethod, message)
+}
+
+// SendToLocation lets a member or a holder answer an opaque request. A holder also takes a command.
 func SendToLocation(ctx context.Context, to *api.Elsewhere, r *locationroute.Request) (*locationroute.Reply, error) {
 	reply, err := exchange(ctx, to, r)
+	return reply, auditFailure(to, err)
+}
+
+func auditFailure(to *api.Elsewhere, err error) error {
 	if err == nil || errors.Is(err, ErrDeclined) {
-		return reply, err
+		return err
 	}
 	to.AuditFailure(err)
-	return nil, errcode.From(err)
+	return errcode.From(err)
 }
 
 func exchange(ctx context.Context, to *api.Elsewhere, r *locationroute.Request) (*locationroute.Reply, error) {
@@ -120,11 +136,7 @@ func exchange(ctx context.Context, to *api.Elsewhere, r *locationroute.Request) 
 	if to.Place == api.AtHolder {
 		return sendToHolder(ctx, to, r)
 	}
-	if r.Command == nil {
-		return to.Members.Send(ctx, to.Member, r)
-	}
-	body, err := to.Members.Call(ctx, to.Member, regionMethod, r.Command)
-	return &locationroute.Reply{Body: body}, err
+	return to.Members.Send(ctx, to.Member, r)
 }
 
 // sendToHolder sends a request to a location that has the fabric which this one is copying.
