@@ -54,6 +54,7 @@ type Port struct {
 	reading     context.Context // ends with Drain
 	stopReading context.CancelFunc
 	serving     sync.WaitGroup // the connections that Drain waits for; it grows only under mu
+	probeTimer  probeTimer
 
 	mu     sync.Mutex
 	unused map[*conn]struct{} // connections that MarkUsed has not seen
@@ -140,7 +141,7 @@ func (l *listener) Accept() (net.Conn, error) {
 	if !l.port.cfg.NoStallTimeout {
 		raw = &stallConn{Conn: newLazyConn(rawsocket.Wrap(raw)), clock: l.port.cfg.Clock}
 	}
-	c := &conn{Conn: raw, port: l.port}
+	c := &conn{Conn: raw, port: l.port, deadlineSet: make(chan struct{}, 1)}
 	l.port.register(c)
 	return c, nil
 }
@@ -155,6 +156,9 @@ type conn struct {
 	closeOnce  sync.Once
 	used       atomic.Bool // lets MarkUsed skip the port's lock after the first request
 	reset      atomic.Bool // Close must not announce an orderly end of TLS
+
+	mayProbe, probing atomic.Bool // see probe.go
+	deadlineSet       chan struct{}
 }
 
 const tlsHandshakeRecord = 0x16
@@ -165,6 +169,9 @@ var errTLSRequired = errors.New("plain HTTP is not served here, use https")
 func (c *conn) Read(b []byte) (int, error) {
 	if len(b) == 0 {
 		return 0, nil
+	}
+	if len(b) == 1 {
+		c.delayProbe()
 	}
 	n := 0
 	c.detectOnce.Do(func() { n, c.detectErr = c.detect(b) })
