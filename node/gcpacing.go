@@ -5,34 +5,49 @@ import (
 	"runtime"
 	"runtime/debug"
 	"runtime/metrics"
+	"time"
 )
 
 const (
 	minHeapGrowth = 96 << 20
 	minGCPercent  = 25
+	// busyGCInterval is the time between two cycles below which a small heap may grow beyond Go's default.
+	busyGCInterval = 2 * time.Second
+	busyGCPercent  = 400
 )
 
 // PaceGC sets how far the heap may grow after each GC cycle, unless GOGC is set. Go's default lets it double. But most of a location's heap is
 // caches and memtables, which hold no pointers, so more frequent cycles cost little and save about the size of those caches. A process calls it once.
 func PaceGC() {
 	if os.Getenv("GOGC") == "" {
-		setGCPercent(100)
+		setGCPercent(gcCycle{percent: 100, at: -busyGCInterval})
 	}
+}
+
+// gcCycle is what setGCPercent keeps from one cycle to the next.
+type gcCycle struct {
+	percent int
+	at      time.Duration // monotonic
 }
 
 // setGCPercent adjusts the collector, and runs again after the next GC cycle.
-func setGCPercent(previous int) {
+func setGCPercent(previous gcCycle) {
 	heap := []metrics.Sample{{Name: "/gc/heap/live:bytes"}, {Name: "/gc/scan/total:bytes"}}
 	metrics.Read(heap)
-	percent := gcPercent(heap[0].Value.Uint64(), heap[1].Value.Uint64())
-	if percent != previous { // the call stops the world
+	now, limit := realClock().Monotonic(), uint64(100)
+	if now-previous.at < busyGCInterval {
+		limit = busyGCPercent
+	}
+	percent := gcPercent(heap[0].Value.Uint64(), heap[1].Value.Uint64(), limit)
+	if percent != previous.percent { // the call stops the world
 		debug.SetGCPercent(percent)
 	}
-	runtime.AddCleanup(new(*byte), setGCPercent, percent)
+	runtime.AddCleanup(new(*byte), setGCPercent, gcCycle{percent, now})
 }
 
-// gcPercent lets the heap grow by twice the bytes that a GC cycle has to scan, and never by more than Go's default.
-func gcPercent(live, scanned uint64) int {
-	growth := max(minHeapGrowth, 2*scanned)
-	return int(min(100, max(minGCPercent, 100*growth/max(live, 1))))
+// gcPercent lets the heap grow by twice the bytes that a GC cycle has to scan, but at most double. A small heap may grow by
+// minHeapGrowth, up to limit percent.
+func gcPercent(live, scanned, limit uint64) int {
+	growth := max(minHeapGrowth, min(live, 2*scanned))
+	return int(min(limit, max(minGCPercent, 100*growth/max(live, 1))))
 }

@@ -50,9 +50,12 @@ func TestSmallMachineLowersOnlyDefaults(t *testing.T) {
 // The GC percentage rises with the share of the live heap that the garbage collector has to scan.
 func TestGCPercentFollowsScannedHeap(t *testing.T) {
 	t.Parallel()
-	for _, c := range []struct{ liveMiB, scannedMiB, percent uint64 }{{0, 0, 100}, {30, 10, 100}, {192, 10, 50}, {4000, 50, 25}, {1000, 300, 60}, {1000, 900, 100}} {
-		if got := gcPercent(c.liveMiB<<20, c.scannedMiB<<20); got != int(c.percent) {
-			t.Errorf("%+v: %d", c, got)
+	for _, c := range []struct{ liveMiB, scannedMiB, percent, busy uint64 }{
+		{0, 0, 100, 400}, {30, 10, 100, 320}, {192, 10, 50, 50}, {4000, 50, 25, 25}, {1000, 300, 60, 60}, {1000, 900, 100, 100},
+	} {
+		live, scanned := c.liveMiB<<20, c.scannedMiB<<20
+		if got, busy := gcPercent(live, scanned, 100), gcPercent(live, scanned, busyGCPercent); got != int(c.percent) || busy != int(c.busy) {
+			t.Errorf("%+v: %d, and %d when busy", c, got, busy)
 		}
 	}
 }
