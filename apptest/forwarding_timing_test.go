@@ -223,20 +223,21 @@ func (s *measuredServers) fill(collection object) {
 	}
 }
 
+const measuredPath, measuredHead = " /_fabric/shop/_api/document/", " HTTP/1.1\r\nHost: localhost\r\nAuthorization: apikey " + apiKey + "\r\n"
+
 // requests returns a function that appends a random request of a kind.
 func (s *measuredServers) requests(kind string) func([]byte) []byte {
-	const path, head = " /_fabric/shop/_api/document/", " HTTP/1.1\r\nHost: localhost\r\nAuthorization: apikey " + apiKey + "\r\n"
 	if kind == "insert" {
 		return func(to []byte) []byte {
-			return appendMeasuredDocument(append(to, "POST"+path+"inserted"+head+"Content-Length: 600\r\n\r\n"...), "id", rand.IntN(1_000_000))
+			return appendMeasuredDocument(append(to, "POST"+measuredPath+"inserted"+measuredHead+"Content-Length: 600\r\n\r\n"...), "id", rand.IntN(1_000_000))
 		}
 	}
-	start, keys := "GET"+path+"stored/"+s.keyPrefix, int64(*forwardingDocuments)
+	start, keys := "GET"+measuredPath+"stored/"+s.keyPrefix, int64(*forwardingDocuments)
 	if kind == "cached" {
 		keys = cachedDocuments
 	}
 	return func(to []byte) []byte {
-		return append(strconv.AppendInt(append(to, start...), rand.Int64N(keys), 10), head+"\r\n"...)
+		return append(strconv.AppendInt(append(to, start...), rand.Int64N(keys), 10), measuredHead+"\r\n"...)
 	}
 }
 

@@ -4,7 +4,7 @@ short_warmup=$((warmup < 2 ? warmup : 2))
 events=${BENCH_EVENTS:-3000000} documents=${BENCH_DOCUMENTS:-1000000}
 compared="$rounds × $seconds s after $warmup s" brief="$short s after $short_warmup s"
 
-sections=(comparisons core import streams mqtt compute applications streaming promises roles machines forwarding planet regions)
+sections=(comparisons core import streams mqtt compute applications streaming promises roles machines forwarding planet regions sharding)
 declare -A parts_of=(
 	[comparisons]='insert set queries ycsb jetstream visibility catch-up apply'
 	[core]='insert set queries reads replicate bootstrap series footprint console'
@@ -20,6 +20,7 @@ declare -A parts_of=(
 	[forwarding]=forwarding
 	[planet]='many-locations born simulator trees'
 	[regions]=regions
+	[sharding]=sharding
 )
 
 # What is built or installed for a part. ./PACKAGE stands for its test binary.
@@ -42,6 +43,7 @@ declare -A needs=(
 	[idle-fabrics]=./node
 	[three-machines]=./apptest
 	[forwarding]=./apptest
+	[sharding]=./apptest
 	[shipping]=./node
 )
 
@@ -258,6 +260,12 @@ part_forwarding() {
 	lengths "$rounds × $short s after a third of that, $documents documents"
 	go_test ./apptest -test.timeout 2h -test.v -test.run '^$' -test.bench 'Forwarding$' -test.benchtime 1x -forwarding.baseline "${BASELINE:-}" \
 		-forwarding.rounds "$rounds" -forwarding.round "${short}s" -forwarding.documents "$documents" | grep '^{' | record
+}
+
+part_sharding() {
+	lengths "$rounds × $short s after a third of that, $((2 * documents)) orders"
+	go_test ./apptest -test.timeout 2h -test.v -test.run '^$' -test.bench 'Sharding$' -test.benchtime 1x \
+		-sharding.rounds "$rounds" -sharding.round "${short}s" -sharding.rows "$((2 * documents))" | grep '^{' | record
 }
 
 part_shipping() {

@@ -34,6 +34,7 @@ func partOf(name string) (part, error) {
 		"":             {"<!-- end of figures -->", coreTables()},
 		"comparisons":  {"<!-- end of figures of comparisons -->", comparisonTables()},
 		"forwarding":   {"<!-- end of figures of forwarding -->", forwardingTables()},
+		"sharding":     {"<!-- end of figures of sharding -->", shardingTables()},
 		"promises":     {"<!-- end of figures of promises -->", promiseTables()},
 		"applications": single("applications", applicationRows()),
 		"compute":      single("functions and pipelines", computeRows()),
