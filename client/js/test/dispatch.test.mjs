@@ -1,0 +1,125 @@
+// The template `dispatch` behaves alike with plain, sharded and placed collections.
+
+import assert from 'node:assert/strict'
+import { execFileSync } from 'node:child_process'
+import { createHmac } from 'node:crypto'
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { start, test, until } from '../../../apptest/console/harness.mjs'
+import { connect } from '../dist/index.js'
+import { binary } from './surroundings.mjs'
+
+const placed = '    placement: {by: region}\n'
+const layouts = {
+  plain: { placement: '', key: /^[^:]+$/ },
+  sharded: { placement: '    placement: {shardBy: team, shards: 4}\n', key: /^s\dof4:/ },
+  placed: { placement: placed, key: /^(eu|us):/ },
+}
+const [fra, nyc] = [0, 1]
+const webhookKey = 'a key that the test knows'
+
+const folder = mkdtempSync(join(tmpdir(), 'selvedge-dispatch-'))
+process.on('exit', () => rmSync(folder, { recursive: true, force: true }))
+const { planet } = await start({ locations: 'fra,nyc' })
+const selvedge = (...args) => execFileSync(binary, args, { cwd: folder, env: { ...process.env, SELVEDGE_URL: planet.url(fra), SELVEDGE_API_KEY: planet.key } })
+const order = (page, ...texts) => texts.reduce((rows, hasText) => rows.filter({ hasText }), page.locator('#orders tr'))
+
+function editManifest(fabric, from, to) {
+  const file = join(folder, fabric, 'selvedge.yaml')
+  const text = readFileSync(file, 'utf8')
+  assert.ok(text.includes(from), from)
+  writeFileSync(file, text.replaceAll(from, to))
+}
+
+async function joinTeam(page, site, { name, city = 'Berlin', invitation = '' }) {
+  await until(async () => (await fetch(site)).ok, 'the page')
+  await page.goto(site)
+  await page.getByLabel('Your name').fill(name)
+  await page.getByLabel('City').selectOption(city)
+  await page.getByLabel('Or an invitation').fill(invitation)
+  await page.getByRole('button', { name: 'Start' }).click()
+  return page.locator('#invitation:not(:empty)').textContent()
+}
+
+async function placeOrder(page, product, address) {
+  await page.getByLabel('Product').selectOption(product)
+  await page.getByLabel('Quantity').fill('2')
+  await page.getByLabel('Address').fill(address)
+  await page.getByRole('button', { name: 'Order' }).click()
+  await order(page, address, /(?<!un)paid/).waitFor()
+}
+
+// confirmPayment calls the webhook as a payment service does: with none of Selvedge's headers.
+function confirmPayment(fabric, at, key, secret = webhookKey) {
+  const body = JSON.stringify({ order: key })
+  const headers = { 'X-Signature': createHmac('sha256', secret).update(body).digest('hex') }
+  return fetch(`${planet.url(at)}/_tenant/demo/_fabric/${fabric}/_api/web/paymentWebhook`, { method: 'POST', body, headers })
+}
+
+for (const [fabric, layout] of Object.entries(layouts)) {
+  test(`deliveries with ${fabric} collections`, async ({ page: kim, context, expect, axe, shot }) => {
+    const api = (method, path, body, at = fra) => planet.api(method, path, body, { fabric, at })
+    const site = (at) => `${planet.url(at)}/_site/demo/${fabric}/`
+    selvedge('init', fabric, '--template', 'dispatch')
+    editManifest(fabric, placed, layout.placement)
+    editManifest(fabric, 'webhook-key: {generate: true}', `webhook-key: {default: ${webhookKey}}`)
+    const migrationFile = join(folder, fabric, 'migrations/001-quantity.c8ql')
+    const migration = readFileSync(migrationFile)
+    rmSync(migrationFile) // it comes with the second apply, when there are orders
+    selvedge('apply', fabric)
+
+    // Lee and Max use a location outside their team's region.
+    const [lee, max] = [await context.newPage(), await context.newPage()]
+    await Promise.all([expect.page(lee), expect.page(max)])
+    const invitation = await joinTeam(kim, site(fra), { name: 'Kim' })
+    await until(async () => (await api('GET', '/collection/teams/count', undefined, nyc)).count === 1, 'the team at nyc')
+    await joinTeam(lee, site(nyc), { name: 'Lee', invitation })
+    const bostonInvitation = await joinTeam(max, site(fra), { name: 'Max', city: 'Boston' })
+
+    await placeOrder(lee, 'Tulips', 'Torstraße 1')
+    await placeOrder(max, 'Tulips', '<b>Elm Street</b> 5')
+    await api('PATCH', '/document/products/flowers', { title: 'Red tulips' })
+    for (const page of [kim, lee, max]) await order(page, '2 × Red tulips').waitFor()
+
+    await kim.locator('#map').click({ position: { x: 90, y: 120 } })
+    await max.locator('#map').press('ArrowUp')
+    for (const left of [60, 70]) {
+      await lee.locator('#map').press('ArrowRight')
+      await kim.locator(`#map span[style*="left: ${left}%"]`, { hasText: 'Lee' }).waitFor()
+    }
+    await lee.locator('#map span', { hasText: 'Kim' }).waitFor()
+    await max.locator('#map span', { hasText: 'Max' }).waitFor()
+
+    const { result: [berlin, boston] } = await api('POST', '/cursor', { query: 'FOR t IN teams SORT t.city RETURN t._key' })
+    const keys = {}
+    for (const [region, team, outsider] of [['eu', berlin, nyc], ['us', boston, fra]]) {
+      const { _key } = await api('POST', '/document/orders', { region, team, product: 'soup', cents: 780, address: 'Market 3', state: 'unpaid', at: 1 })
+      assert.match(keys[region] = _key, layout.key)
+      assert.equal((await confirmPayment(fabric, outsider, _key, 'a guess')).status, 401)
+      const reply = await until(() => confirmPayment(fabric, outsider, _key).then((one) => one.status !== 503 && one), 'the order')
+      assert.deepEqual([reply.status, reply.redirected], [204, fabric === 'placed' && region === 'eu'])
+    }
+    for (const page of [lee, max]) {
+      await order(page, '? × Lentil soup', /(?<!un)paid/).waitFor()
+      await order(page, 'Red tulips').getByRole('button').click()
+      await order(page, 'Red tulips', 'delivered').waitFor()
+    }
+
+    writeFileSync(migrationFile, migration)
+    editManifest(fabric, '0 3 * * *', '@every 1s')
+    selvedge('apply', fabric)
+    for (const [page, couriers] of [[kim, 2], [lee, 2], [max, 1]]) {
+      await order(page, '1 × Lentil soup', 'Market 3').waitFor()
+      await order(page, '2 × Red tulips', 'forgotten').waitFor()
+      assert.deepEqual([await order(page).count(), await page.locator('#map span').count(), await page.getByRole('status').textContent()], [2, couriers, ''])
+    }
+    await axe(kim)
+    await shot(kim, 'dispatch')
+
+    const { ticket } = await connect(planet.url(fra), { fabric }).callPublic('joinTeam', { name: 'Max', invitation: bostonInvitation })
+    const inBoston = connect(planet.url(nyc), { fabric, token: ticket })
+    assert.deepEqual(await inBoston.query`FOR o IN orders SORT o.at RETURN o.product`, ['soup', 'flowers'])
+    await assert.rejects(inBoston.call('deliver', { order: keys.eu }), { code: 'no-order' })
+  })
+}

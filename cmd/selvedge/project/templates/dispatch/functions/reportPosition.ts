@@ -1,0 +1,12 @@
+import { memberOf } from '../lib/member'
+import type { Context, Database } from '../selvedge'
+
+const isWithin = (degrees: unknown, limit: number) => typeof degrees === 'number' && Math.abs(degrees) <= limit
+
+export default function (input: { longitude: number; latitude: number }, db: Database, context: Context) {
+  if (!isWithin(input?.longitude, 180) || !isWithin(input.latitude, 90)) throw new FunctionError('Give a longitude and a latitude.', { code: 'bad-input' })
+  db.query(`
+    UPSERT { region: @region, team: @team, name: @name }
+    INSERT { region: @region, team: @team, name: @name, position: @position }
+    UPDATE { position: @position } IN couriers`, { ...memberOf(context), position: [input.longitude, input.latitude] })
+}
