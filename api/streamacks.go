@@ -4,6 +4,7 @@ import (
 	"context"
 	"strconv"
 
+	"github.com/selvedge-db/selvedge/api/regionfeed"
 	"github.com/selvedge-db/selvedge/stream"
 )
 
@@ -55,6 +56,10 @@ func (s Consumers) acknowledgeOnCommit(c *Call, pulled *PulledAcks, list []Ackno
 
 // addAcks adds pulled messages to the acknowledgements of a transaction. Its commit checks whether the lease still holds them.
 func (s Consumers) addAcks(c *Call, acks *stream.Acks, pulled *PulledAcks) error {
+	if held, _ := regionfeed.Unqualify(pulled.Lease); held != "" && c.joined != nil && c.joined.succession != nil && c.Fabric.Scope.Region == "" {
+		c.joined.wanted = held // an acknowledgement writes the region of its messages
+		return errHasSuccessor()
+	}
 	name, lease, err := localLease(c, pulled.Stream, pulled.Subscription, pulled.Lease)
 	if err != nil {
 		return err
