@@ -67,6 +67,7 @@ const (
 
 	Subjects      = "_system.subjects"      // persons whose rows were erased, or are moving or have moved to another region
 	Confirmations = "_system.confirmations" // which locations have purged an erased person from their logs and files
+	UniqueValues  = "_system.uniquevalues"  // which shard or region may have a unique value
 	Exports       = "_system.exports"       // a region's outbox of rows to be written to its parent
 	ExportCursors = "_system.exportcursors" // in a parent: the last batch of rows from each region
 	ReservedNames = "_system.reservednames" // in a parent: the placed collections that are being created
@@ -99,7 +100,7 @@ var table = []collection{
 	{name: Schema, createdElsewhere: true},
 	{name: LocalSchema, createdElsewhere: true},
 	{name: Owners, createdElsewhere: true},
-	{name: fabric.UniqueValuesCollection, createdElsewhere: true},
+	{name: UniqueValues, createdElsewhere: true},
 	{name: Partitions, strong: true, level: feature.GlobalSubscriptions},
 	{name: Materialized, level: feature.Materialized},
 	{name: Pipelines},
