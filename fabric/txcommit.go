@@ -51,9 +51,6 @@ func (t *Tx) Commit(ctx context.Context, o TxCommit) (Receipt, error) {
 	if err == nil && receipt.Replayed && t.key.once != "" {
 		err = failure(Conflict, "another attempt of the request has committed first")
 	}
-	if CodeOf(err) == UniqueViolated && t.core.region != "" && t.checks.immediate && t.checks.only == nil {
-		err = failure(Conflict, "a transaction of another scope came between: %v", err) // each write has passed its own check
-	}
 	t.ending.request.spans.end(err)
 	if t.receipt = receipt; CodeOf(err) != Conflict {
 		t.release()
