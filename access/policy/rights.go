@@ -5,7 +5,6 @@ import (
 	"encoding/hex"
 	"slices"
 	"strings"
-	"sync"
 
 	"github.com/selvedge-db/selvedge/query/predicate"
 	"github.com/selvedge-db/selvedge/rows"
@@ -262,9 +261,7 @@ func combine(roles []Role, name string, attributes value.Value, memberships map[
 				continue
 			}
 			g.condition, g.filters = bound, roles[i].filtersOf(condition)
-			if condition.ReadsKeys() {
-				g.aligned = new(sync.Map)
-			}
+			g.readsKeys = condition.ReadsKeys()
 		}
 		if f.hidesAll { // a malformed path could mean any field, so the role shows no document
 			continue
@@ -293,5 +290,5 @@ type grant struct {
 	hide      []value.Path     // the paths that the role hides
 	writable  []value.Path     // nil allows every field
 	inStreams bool             // see Role.opensStream
-	aligned   *sync.Map        // the results of alignGrants, by layout; nil unless the condition reads keys
+	readsKeys bool             // see Limit.alignKeys
 }

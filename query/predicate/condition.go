@@ -142,6 +142,7 @@ type Bound struct {
 	condition  *Condition
 	attributes value.Value
 	pool       sync.Pool // of *evaluation
+	aligned    sync.Map  // of alignment, by layoutOf
 }
 
 // evaluation holds the buffers of one evaluation.

@@ -2,6 +2,8 @@ package predicate
 
 import (
 	"slices"
+	"strconv"
+	"strings"
 
 	"github.com/selvedge-db/selvedge/query/ast"
 	"github.com/selvedge-db/selvedge/query/check"
@@ -17,9 +19,12 @@ func (c *Condition) ReadsKeys() bool {
 }
 
 // AlignKeys returns the condition and its filters for the documents of collections[0], so that they accept both forms of the keys of
-// the sharded collections.
+// the sharded collections. It caches the result, so filters must be the same in each call.
 func (b *Bound) AlignKeys(filters []Part, collections []*rows.Collection) (*Bound, []Part, error) {
-	c := b.condition
+	c, layout := b.condition, layoutOf(collections)
+	if cached, ok := b.aligned.Load(layout); ok {
+		return cached.(alignment).bound, cached.(alignment).filters, nil
+	}
 	document := c.parts[0].Document
 	align := func(e ast.Expr) ast.Expr {
 		return check.AlignCondition(e, document, collections[0], check.Listed(collections), true)
@@ -32,5 +37,25 @@ func (b *Bound) AlignKeys(filters []Part, collections []*rows.Collection) (*Boun
 	for i := range filters {
 		filters[i].Expr = align(filters[i].Expr)
 	}
-	return &Bound{condition: aligned, attributes: b.attributes}, filters, aligned.compile(document, aligned.strict)
+	if err := aligned.compile(document, aligned.strict); err != nil {
+		return nil, nil, err
+	}
+	bound := &Bound{condition: aligned, attributes: b.attributes}
+	b.aligned.Store(layout, alignment{bound, filters})
+	return bound, filters, nil
+}
+
+type alignment struct {
+	bound   *Bound
+	filters []Part
+}
+
+func layoutOf(collections []*rows.Collection) string {
+	var parts []string
+	for _, c := range collections {
+		if parts = append(parts, c.Name, strconv.Itoa(int(c.Type))); c.Placement != nil {
+			parts = append(parts, c.Placement.Field(), strconv.Itoa(c.Placement.Shards))
+		}
+	}
+	return strings.Join(parts, "/")
 }
