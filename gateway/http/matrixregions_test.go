@@ -58,7 +58,7 @@ func (m *readMatrix) provision(f *fabric.Fabric) {
 const (
 	readsDefinitions = `saved quer|^(get|list)(Worker|Deployment|Pipeline|StreamApp)`
 	needsMember      = `^follow|BySocket|^MQTT|^pullMessages|^readMessages`
-	needsHeader      = needsMember + `|^listEdges|^runScript|^callFunction|^runQuery (transaction|-retained)|` + joinsRegions
+	needsHeader      = needsMember + `|^listEdges|^runScript|^runQuery (transaction|-retained)|` + joinsRegions
 	joinsRegions     = `^(next|repeat)Batch` // their query has the collection in a subquery
 	takesNoHeader    = `^takeJob`
 )
