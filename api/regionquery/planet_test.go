@@ -241,7 +241,9 @@ func (p *fakeRegions) start(ctx context.Context, text string, o query.Options, p
 			return run, err
 		}
 	}
-	p.unsplit++
+	if route.Scanned != nil { // otherwise the query names only global collections
+		p.unsplit++
+	}
 	u := &regionquery.Union{Coordinator: c, Machine: fakeMachine{fakeRegions: p}, Scanned: route.Scanned}
 	return u.Start(ctx, r, func(r query.Request) (*query.Execution, error) { return p.engine.Start(ctx, r) })
 }
