@@ -52,13 +52,18 @@ test('a regional document is written, located and queried, and its key reaches n
 test('the pages cover all shards, and name a region that its policy hides', async ({ page, open }) => {
   await api('POST', '/collection', { name: 'visits', events: true, placement: { shardBy: '_key', shards: 2 } })
   await api('PUT', '/functions/greet', { code: 'export default () => { console.log("welcome") }', stream: 'visits:events' })
+  await api('POST', '/document/visits', { _key: 'first', note: 'early' })
   await open('data/visits')
   await page.getByTestId('region-note').getByText('2 shards').waitFor()
-  await api('POST', '/document/visits', { _key: 'first' })
   await page.getByText(':first').first().waitFor()
+  let round = 0
+  await until(async () => {
+    await api('PATCH', '/document/visits/first', { note: `later ${round++}` })
+    return await page.getByText(/later \d/).count() > 0
+  }, 'the feed is open and shows a change')
   await open('data/visits:events')
   await page.getByText(':first').first().waitFor()
   await open('compute/functions/greet?tab=log')
-  await page.getByTestId('compute-log').getByText('welcome').waitFor()
+  await page.getByTestId('compute-log').getByText('welcome').first().waitFor()
   await page.getByText('leave out eu (at fra)').waitFor()
 })
