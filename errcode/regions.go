@@ -19,7 +19,7 @@ func regionRows() []Row {
 	return []Row{
 		{RegionNotFound, 404, 30150, "region not found", "Check the name; `selvedge region list` shows the regions of the fabric.", 0},
 		{RegionExists, 409, 30151, "region already exists", "Choose another name, or change the region with `selvedge region update`.", 0},
-		{WrongScope, 400, 30152, "wrong scope", "Send one request for each region, named in the header `Selvedge-Region`, and another for writes to global collections.", 0},
+		{WrongScope, 400, 30152, "wrong scope", "Send one request to a member of each region, with the header `Selvedge-Region`, and another for writes to global collections.", 0},
 		{OutsideRegion, 421, 30153, "this location is outside the region", "Send the request to a member of the region; `urls` lists them.", 0},
 		{RegionUnreachable, 503, 30154, "region unreachable", "Repeat the request when a member is up. A query with `partial: true` returns the other regions.", 1},
 		{SubjectMoving, 503, 30155, "the data subject is moving", "Repeat the request. A move ends when all members of both regions can be reached.", 1},

@@ -140,7 +140,7 @@ func (r Resolver) OfCollection(collection string, p *region.Placement) (string, 
 // NeedsRegionError is the error for a request that runs in the parent but needs the rows of a placed collection.
 func NeedsRegionError(collection string) *errcode.Error {
 	return errcode.Fail(errcode.WrongScope, "the rows of %s are stored in regions: name one in the header %s (for a transaction, send the header when it begins)",
-		errcode.Quote(collection), region.Header).WithHelp("Send the request to a member of that region, unless its policy is `forward`. " +
+		errcode.Quote(collection), region.Header).WithHelp("Send the request to a member of that region. " +
 		"Commands find a member with `--region`, the Go client with `InRegion`, and the JavaScript client with `inRegion`.")
 }
 
