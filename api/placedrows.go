@@ -46,9 +46,13 @@ func (p *PlacedRows) Regions() (names []string, err error) {
 	return names, p.resolver.ListErr
 }
 
-// MayStore reports whether this location replicates all of the collection's regions, so that any row may touch its disk.
+// MayStore reports whether any row may touch this location's disk: it replicates all of the collection's regions, or those are shards.
 func (p *PlacedRows) MayStore() bool {
-	return p.resolver.ListErr == nil && !slices.ContainsFunc(p.resolver.Regions, func(info regional.Info) bool { return !info.Member && p.Placement.Includes(info.Name) })
+	return p.resolver.ListErr == nil && !slices.ContainsFunc(p.resolver.Regions, func(info regional.Info) bool {
+		rest, isShard := region.CutShard(info.Name)
+		isShard = isShard && rest == "" && p.Placement.ShardBy != "" && info.Outside == region.Forward
+		return !info.Member && !isShard && p.Placement.Includes(info.Name)
+	})
 }
 
 // Admit enforces data residency: rows of the named region may pass through a location outside it only if its policy is region.Forward.

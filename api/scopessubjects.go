@@ -184,6 +184,8 @@ func (j *joined) noteRegion(collection, key string, w *fabric.Write) {
 	coll, ok := j.state.Tx().View().Collection(collection)
 	switch {
 	case !ok || coll.Placement == nil || j.scope.Region != "" || j.wanted != "" || j.spans(collection):
+	case w != nil && regional.FitsAnyShard(coll.Placement, key, w.Document):
+		j.wanted = regional.ShardOfContent(coll.Placement, w.Document)
 	case w != nil:
 		j.wanted, _ = coll.Placement.Target(key, w.Document) // a malformed row names no region
 	default:

@@ -10,10 +10,27 @@ import (
 	"github.com/selvedge-db/selvedge/fabric/layout"
 	"github.com/selvedge-db/selvedge/fabric/schema"
 	"github.com/selvedge-db/selvedge/fabric/sequencer"
+	"github.com/selvedge-db/selvedge/region"
+	"github.com/selvedge-db/selvedge/value"
 )
 
-// freshKey generates the _key for a document that has none, of the kind that the collection declares. NumberedKeys is autoincrement.
+// freshKey generates the _key for a document that has none. In a shard of a collection that is sharded by key, it generates keys until
+// one hashes to that shard.
 func freshKey(c *Core, collection *schema.Collection, wallMs int64) (string, *Error) {
+	p := collection.Placement
+	if p == nil || p.ShardBy != region.KeyField || !(&region.Placement{ShardBy: p.ShardBy, Shards: p.Shards}).Includes(c.region) {
+		return keyOfKind(c, collection, wallMs)
+	}
+	for {
+		key, err := keyOfKind(c, collection, wallMs)
+		if shard, _ := p.RegionOfValue(value.String(key)); err != nil || shard == c.region {
+			return key, err
+		}
+	}
+}
+
+// keyOfKind generates a key of the kind that the collection declares. NumberedKeys is autoincrement.
+func keyOfKind(c *Core, collection *schema.Collection, wallMs int64) (string, *Error) {
 	switch collection.Keys.Type {
 	case schema.UUIDKeys:
 		return uuid(c.random), nil

@@ -18,6 +18,23 @@ func StoredKey(p *region.Placement, key string) string {
 	return completeKey(p, "", key, value.Null())
 }
 
+// FitsAnyShard reports whether a new document has no key, in a collection that is sharded by key. The shard that gets it generates one
+// of its own keys. p may be nil.
+func FitsAnyShard(p *region.Placement, key string, doc value.Value) bool {
+	if p == nil || p.ShardBy != region.KeyField || key != "" {
+		return false
+	}
+	_, hasKey := doc.Get(region.KeyField)
+	return !hasKey
+}
+
+// ShardOfContent chooses the shard of a document that fits any. A repeated request must reach the shard that knows its idempotency key,
+// so the choice is not random.
+func ShardOfContent(p *region.Placement, doc value.Value) string {
+	shard, _ := p.RegionOfValue(value.String(string(value.AppendKey(nil, doc)))) // every string has a shard
+	return shard
+}
+
 // completeKey adds the region prefix to a key. If that fails it returns the key unchanged, and the fabric refuses it later.
 func completeKey(p *region.Placement, localRegion, key string, doc value.Value) string {
 	if key == "" {

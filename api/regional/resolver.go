@@ -61,6 +61,10 @@ func (r Resolver) OfKey(collection string, p *region.Placement, key string) (nam
 
 // OfNewRow returns the region of a new document. The key may be empty.
 func (r Resolver) OfNewRow(p *region.Placement, key string, doc value.Value) (string, error) {
+	if FitsAnyShard(p, key, doc) {
+		name := cmp.Or(r.RequestedRegion, ShardOfContent(p, doc))
+		return name, r.check(name)
+	}
 	name, err := p.Target(key, doc)
 	if _, present := doc.Get(p.Field()); err != nil && !present && (key == "" || p.Field() != region.KeyField) {
 		return "", missingField(p.Field(), doc)
@@ -182,9 +186,13 @@ type Step struct {
 func (r Resolver) OfBatch(steps []Step) (string, error) {
 	var scope writeScope
 	acked := "" // a placed stream with an ack; an ack has no key, so the other operations choose its region
-	for i, step := range steps {
+	for _, i := range r.decisiveFirst(steps) {
+		step := steps[i]
 		collection := step.Collection
 		p, ok := r.Placement(collection)
+		if step.fitsAnyShard(p) && p.Includes(scope.region) {
+			continue
+		}
 		if step.Kind == "ack" && p != nil {
 			acked = collection
 		} else if ok {
@@ -205,6 +213,23 @@ func (r Resolver) OfBatch(steps []Step) (string, error) {
 		return r.OfCollection(acked, p)
 	}
 	return cmp.Or(scope.region, r.RequestedRegion), nil
+}
+
+func (s Step) fitsAnyShard(p *region.Placement) bool {
+	return (s.Kind == "insert" || s.Kind == "upsert") && FitsAnyShard(p, s.Key, s.Document)
+}
+
+// decisiveFirst returns the positions of the steps, with those at the end that can follow the others into any shard.
+func (r Resolver) decisiveFirst(steps []Step) []int {
+	var decisive, following []int
+	for i, step := range steps {
+		if p, _ := r.Placement(step.Collection); step.fitsAnyShard(p) {
+			following = append(following, i)
+		} else {
+			decisive = append(decisive, i)
+		}
+	}
+	return append(decisive, following...)
 }
 
 func (r Resolver) ofStep(p *region.Placement, s Step) (string, error) {

@@ -22,6 +22,7 @@ type step struct {
 
 	scans      bool // it reads all regions, not only those of its keys
 	aggregates bool // it needs only what the policy "aggregates" lets leave
+	spools     bool // it needs a temporary file of the rows, which no policy allows an outsider
 	bulk       bool // its items fail one by one, so it is sent where none is refused
 	readOnly   bool // the program can go on after a difference
 	auxiliary  bool // it prepares other steps, so its success says nothing about the area
@@ -114,7 +115,7 @@ func (u *user) check() error {
 	a := u.perform()
 	if u.isForbidden() {
 		switch {
-		case isPolicyRefusal(a):
+		case isPolicyRefusal(a), st.spools && isScopeRefusal(a):
 			counts.policyRefusals++
 		case a.ok(), u.compare(a) != nil && !(u.writesTwoScopes() && isScopeRefusal(a)): // it may fail before it gets to the other region
 			return fmt.Errorf("the policy forbids this request, but the answer is %.1500s", u.canonical(a))
@@ -157,7 +158,7 @@ func (u *user) compare(a answer) error {
 // isForbidden predicts whether the step needs something that a region does not give to the location at which it is sent.
 func (u *user) isForbidden() bool {
 	st := u.current
-	if !u.isRestricted() || st.aggregates && u.outside == region.Aggregates {
+	if !u.hasRegions() || u.outside == region.Forward && !st.spools || st.aggregates && u.outside == region.Aggregates {
 		return false
 	}
 	_, location := u.entrance(u.at)

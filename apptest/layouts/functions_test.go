@@ -57,7 +57,7 @@ func schedulesArea() area {
 	// A row notes the first two runs. They have the same time if a scheduled time has reached it twice.
 	const job = `(event, db) => { db.query('FOR j IN jobs FILTER LENGTH(j.runs) < 2 UPDATE j WITH {runs: PUSH(j.runs, @at)} IN jobs', {at: event.value.scheduledAt}) }`
 	return area{
-		name: "schedules", period: 40, turns: 1,
+		name: "schedules", period: 40, turns: 1, scratch: []string{"jobs"},
 		definitions: []string{`POST /collection {"name":"jobs","placement":PLACED(customer)}`},
 		next: func(p *program) {
 			keys, name := p.most(p.keys('j', everybody)), fmt.Sprint("job", p.seed)
@@ -65,7 +65,6 @@ func schedulesArea() area {
 			p.add("deploy", step{request: deploy(name, `"schedule":"every 1s",`, job), pick: "error", auxiliary: true})
 			p.read("runs", step{request: cursor(`FOR j IN jobs FILTER COUNT_DISTINCT(j.runs) == 2 RETURN j._key`), scans: true, unordered: true, oracle: constant(keys)})
 			p.add("drop", step{request: "DELETE /functions/" + name, pick: "error", auxiliary: true})
-			p.add("truncate", step{request: "PUT /collection/jobs/truncate", pick: "name", scans: true, auxiliary: true})
 		},
 	}
 }

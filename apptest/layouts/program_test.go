@@ -15,7 +15,8 @@ type area struct {
 	period      int             // it is a part of one in so many seeds; costly areas are rare
 	definitions []string        // requests that are sent once for all seeds
 	forbiddenBy []region.Policy // must refuse the definitions, whose output leaves the regions
-	collections []string        // to be emptied after a seed
+	collections []string        // are compared and emptied after a seed
+	scratch     []string        // are only emptied, because they have generated keys or times
 	begin, end  func(*program)  // optional
 	next        func(*program)  // adds some steps
 	turns       int             // how often next is called
@@ -23,7 +24,7 @@ type area struct {
 
 func allAreas() []area {
 	return []area{
-		documentsArea(), keyValuesArea(), queriesArea(), transactionsArea(), graphsArea(), seriesArea(), promisesArea(), referencesArea(),
+		documentsArea(), generatedKeysArea(), keyValuesArea(), queriesArea(), transactionsArea(), graphsArea(), seriesArea(), promisesArea(), referencesArea(),
 		sessionsArea(), endUsersArea(), feedsArea(), streamsArea(), liveArea(), materializedRowsArea(), materializedTotalsArea(),
 		materializedJoinsArea(), functionsArea(), triggersArea(),
 		schedulesArea(), pipelinesArea(), migrationsArea(), transferArea(), subjectMovesArea(), regionMovesArea(),
@@ -95,7 +96,7 @@ func generate(seed int, areas []area) *program {
 	}
 	p.cleanup = len(p.steps)
 	for _, a := range areas {
-		for _, name := range a.collections {
+		for _, name := range slices.Concat(a.scratch, a.collections) {
 			p.area = a.name
 			p.add("truncate "+name, step{request: "PUT /collection/" + name + "/truncate", pick: "name", scans: true, auxiliary: true})
 		}

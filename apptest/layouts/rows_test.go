@@ -10,7 +10,7 @@ import (
 
 func documentsArea() area {
 	return area{name: "documents", period: 4, turns: 8, next: func(p *program) {
-		switch k, keys := p.key('o'), p.few('o'); p.IntN(13) {
+		switch k, keys := p.key('o'), p.few('o'); p.IntN(12) {
 		case 0:
 			p.send("get", `GET /document/orders/~%s`, k)
 		case 1, 2:
@@ -35,8 +35,6 @@ func documentsArea() area {
 			p.read("count", step{request: "GET /collection/orders/count", pick: "count", scans: true, aggregates: true})
 		case 11:
 			p.send("precondition", `GET /document/orders/~%s`, k).updateTwice(k)
-		case 12:
-			p.send("generated key", `POST /document/orders {%s}`, p.orderFields(k)).run = insertAndRemove
 		}
 	}}
 }
@@ -55,13 +53,52 @@ func (st *step) updateTwice(k key) {
 	}
 }
 
-func insertAndRemove(u *user) answer {
-	a := u.send(u.current.request)
-	if !a.ok() {
-		return a
+// A document without a key can go to any shard of a collection that is sharded by key, so none of these writes two scopes. Each is sent
+// twice with one idempotency key.
+func generatedKeysArea() area {
+	return area{
+		name: "generated-keys", period: 12, turns: 3,
+		definitions: []string{
+			`POST /collection {"name":"notes","placement":PLACED(customer)}`,
+			deploy("note", "", `(notes, db) => { for (const note of notes) db.insert('notes', {...note, at: Math.random()}) }`),
+		},
+		next: func(p *program) {
+			k := p.key('o')
+			first, second := "{"+p.orderFields(k)+"}", "{"+p.orderFields(k)+"}"
+			both := "[" + first + "," + second + "]"
+			st := oneOf(p,
+				step{name: "insert", request: "POST /document/notes " + first},
+				step{name: "array", request: "POST /document/notes" + oneOf(p, " ", "?transaction=all ") + both},
+				step{name: "import", request: "POST /import?collection=notes " + both},
+				step{name: "query", request: cursor("FOR n IN %s INSERT MERGE(n, {at: RAND()}) INTO notes", both)},
+				step{name: "function", request: "POST /functions/note/call " + both},
+				step{name: "batch", request: fmt.Sprintf(`POST /batch/atomic {"operations":[{"op":"insert","collection":"notes","document":%s},
+					{"op":"insert","collection":"orders","document":%s,"options":{"overwrite":true}}]}`, first, p.order(k))})
+			repeat := p.sendTwice()
+			p.add(st.name, st).run = func(u *user) answer {
+				a := repeat(u)
+				if a.ok() {
+					a.body = nil // the keys differ
+				}
+				return a
+			}
+		},
+		end: func(p *program) {
+			p.read("find by key", step{request: cursor(`FOR n IN notes RETURN KEEP(DOCUMENT(n._id), 'name', 'total')`), scans: true, unordered: true})
+		},
+		scratch: []string{"notes"},
 	}
-	a = u.send(fmt.Sprintf("DELETE /document/%s?returnOld=true", member(a.body, "_id")))
-	return answer{a.status, member(a.body, "old", "name")}
+}
+
+// sendTwice returns a step's function that repeats its request with an idempotency key.
+func (p *program) sendTwice() func(*user) answer {
+	id := fmt.Sprint(p.seed, "-", len(p.steps))
+	return func(u *user) answer {
+		if a := u.fetch(u.current.request, "Idempotency-Key", id); !a.ok() {
+			return a
+		}
+		return u.fetch(u.current.request, "Idempotency-Key", id)
+	}
 }
 
 func (p *program) entry(k key) string {
@@ -154,7 +191,8 @@ func transferArea() area {
 		case 4:
 			p.read("export CSV", step{request: "GET /export/customers?format=csv" + oneOf(p, "", "&columns=_key,city"), scans: true, unordered: true, run: exportLines})
 		case 5:
-			p.add("export and import", step{request: "GET /export/orders?format=" + oneOf(p, "jsonl", "parquet"), scans: true, run: reimport})
+			format := oneOf(p, "jsonl", "parquet")
+			p.add("export and import", step{request: "GET /export/orders?format=" + format, spools: format == "parquet", scans: true, run: reimport})
 		}
 	}}
 }
@@ -180,7 +218,8 @@ func reimport(u *user) answer {
 	if !isText {
 		file = encode(a.body)
 	}
-	return u.sendOnce("POST /import?collection=orders&overwrite=true "+file, nil)
+	a = u.sendOnce("POST /import?collection=orders&overwrite=true "+file, nil)
+	return answer{a.status, member(a.body, "created")}
 }
 
 func seriesArea() area {
@@ -218,13 +257,7 @@ func sessionsArea() area {
 		k := p.key('o')
 		write := p.send("write", `POST /document/orders?overwriteMode=replace %s`, p.order(k))
 		if p.chance(2) {
-			id := fmt.Sprint(p.seed, "-", len(p.steps))
-			write = p.add("repeat", step{request: oneOf(p, raiseOne(k), `DELETE /document/orders/~`+string(k)), run: func(u *user) answer {
-				if a := u.fetch(u.current.request, "Idempotency-Key", id); !a.ok() {
-					return a
-				}
-				return u.fetch(u.current.request, "Idempotency-Key", id)
-			}})
+			write = p.add("repeat", step{request: oneOf(p, raiseOne(k), `DELETE /document/orders/~`+string(k)), run: p.sendTwice()})
 		}
 		p.read("read elsewhere", oneOf(p, step{request: `GET /document/orders/~` + string(k)}, sumOfOrders())).at = write.at + 1
 	}}

@@ -146,7 +146,7 @@ func pipelinesArea() area {
 		CREATE TABLE running (name STRING, customer STRING, team STRING, total LONG);
 		INSERT INTO running SELECT name, customer, team, sum(serial) AS total FROM readings GROUP BY name;`
 	return area{
-		name: "pipelines", period: 12, turns: 2,
+		name: "pipelines", period: 12, turns: 2, scratch: []string{"running"},
 		definitions: []string{
 			placedStream("readings"),
 			`POST /collection {"name":"running","placement":PLACED(customer)}`,
@@ -156,7 +156,6 @@ func pipelinesArea() area {
 		end: func(p *program) {
 			p.add("totals by key", step{request: cursor(`FOR r IN running COLLECT name = r.name AGGREGATE total = MAX(r.total) RETURN [name, total]`),
 				scans: true, unordered: true, oracle: constant(p.totals("readings", clickKey))})
-			p.add("truncate", step{request: "PUT /collection/running/truncate", pick: "name", scans: true, auxiliary: true})
 		},
 	}
 }

@@ -3,8 +3,10 @@ package command
 import (
 	"context"
 	"slices"
+	"sync"
 
 	"github.com/selvedge-db/selvedge/api"
+	"github.com/selvedge-db/selvedge/api/regional"
 	"github.com/selvedge-db/selvedge/errcode"
 	"github.com/selvedge-db/selvedge/value"
 )
@@ -46,7 +48,7 @@ func (w WriteMany) Split(rows *api.PlacedRows) ([]Part[WriteMany, []Item], error
 	if err := checkItemCount(len(w.Items), rows.Limits().Items); err != nil {
 		return nil, err
 	}
-	parts := byRegion[WriteMany, []Item](w.Items, itemLocator(rows, w.Op), func(items []value.Value) WriteMany {
+	parts := byRegion[WriteMany, []Item](w.Items, w.locator(rows), func(items []value.Value) WriteMany {
 		part := w
 		part.Items = items
 		return part
@@ -63,6 +65,25 @@ func (w WriteMany) Split(rows *api.PlacedRows) ([]Part[WriteMany, []Item], error
 		return nil, e.WithHelp("Send one request for each region, or leave out `transaction=all` or `complete=true`.")
 	}
 	return parts, nil
+}
+
+// locator keeps the documents of a transaction that fit any shard with its other documents.
+func (w WriteMany) locator(rows *api.PlacedRows) func(value.Value) (string, error) {
+	locate := itemLocator(rows, w.Op)
+	if !w.Atomic || w.Op != Insert {
+		return locate
+	}
+	isDecisive := func(item value.Value) bool { return !regional.FitsAnyShard(rows.Placement, "", item) }
+	leader := max(0, slices.IndexFunc(w.Items, isDecisive))
+	shardOfLeader := sync.OnceValues(func() (string, error) { return locate(w.Items[leader]) })
+	return func(item value.Value) (string, error) {
+		if !isDecisive(item) {
+			if shard, err := shardOfLeader(); err == nil {
+				return shard, nil
+			}
+		}
+		return locate(item)
+	}
 }
 
 func itemLocator(rows *api.PlacedRows, op Op) func(value.Value) (string, error) {
