@@ -5,6 +5,7 @@ import (
 	"errors"
 	"io"
 	"net/http"
+	"slices"
 
 	"github.com/selvedge-db/selvedge/api"
 	"github.com/selvedge-db/selvedge/dispatch"
@@ -129,12 +130,9 @@ func (e *fileExport) writeLines(ctx context.Context, out io.Writer) error {
 }
 
 func (e *fileExport) writeCSV(ctx context.Context, out io.Writer) error {
+	var survey rowfile.Survey
+	mayGainColumns := len(e.csv.Columns) == 0 && e.rows.FirstWithoutSnapshot() != ""
 	if len(e.csv.Columns) == 0 {
-		if name := e.rows.FirstWithoutSnapshot(); name != "" { // a field that is added after the survey would be dropped
-			return api.Fail(api.WrongScope, "format=csv needs a snapshot to find the columns, and this machine has none of region %s", name).
-				WithHelp("Add `columns`, use `selvedge export`, or name one region in the header `Selvedge-Region`.")
-		}
-		var survey rowfile.Survey
 		err := e.forEachDocument(ctx, func(document []byte) error {
 			if err := survey.Add(document); err != nil {
 				return api.Fail(api.BadParameter, "format=csv: %s", rowfile.Respell(err.Error(), queryParameterName))
@@ -152,7 +150,13 @@ func (e *fileExport) writeCSV(ctx context.Context, out io.Writer) error {
 	if err != nil {
 		return api.Fail(api.BadParameter, "format=csv: %v", err)
 	}
-	if err := e.forEachDocument(ctx, w.Write); err != nil {
+	err = e.forEachDocument(ctx, func(document []byte) error {
+		if mayGainColumns && (survey.Add(document) != nil || !slices.Equal(survey.Names(), e.csv.Columns)) {
+			return api.Fail(api.WriteConflict, "format=csv: a document got a new member during the export").WithHelp("Repeat the export, or add `columns`.")
+		}
+		return w.Write(document)
+	})
+	if err != nil {
 		return err
 	}
 	return w.Close()
