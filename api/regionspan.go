@@ -185,6 +185,7 @@ func handleSpans(s *Service) {
 	messagesFeed.Handle(s, streams.serveMessages)
 	subscriptionCall.Handle(s, streams.serveSubscription)
 	consumerFeed.Handle(s, ConsumersOf(s).serveConsumer)
+	exportFeed.Handle(s, s.Scopes.serveExport)
 	changesFeed.Handle(s, s.Scopes.serveChanges)
 	changesStartCall.Handle(s, s.Scopes.serveChangesStart)
 }

@@ -110,7 +110,7 @@ func (s *spreadSession) checkTimeSeries() {
 	s.expect(`nyc POST /document/points [{"site":"eu","at":5,"v":4},{"at":5,"v":4}]`, 202, `_rev*bad-document`)
 	s.expect(`lon GET /collection/points/figures`, 200, `"points":4`)
 	s.expect(`lon GET /export/points`, 200, `eu:ana*"us"`)
-	s.expect(`lon GET /export/points?limit=0`, 400, region.Header)
+	s.expect(`lon GET /export/points?limit=0`, 200, `eu:ana*"us"`)
 }
 
 func (s *spreadSession) checkStreams() {

@@ -41,7 +41,7 @@ type step struct {
 
 type part struct {
 	key     key
-	request string
+	request string // RESULT stands for the only row of the answer
 }
 
 // difference is a step at which a layout does not behave as the plain fabric.
@@ -127,6 +127,10 @@ func (u *user) check() error {
 		counts.scopeRefusals++
 		return u.writeApart()
 	}
+	if u.copiesBetweenRegions() && isPolicyRefusal(a) {
+		counts.policyRefusals++
+		return u.writeApart()
+	}
 	err := u.compare(a)
 	if err != nil && st.oracle != nil && a.ok() {
 		err = poll(u.patience, func() error { return u.compare(u.perform()) })
@@ -181,21 +185,26 @@ func (u *user) writesTwoScopes() bool {
 	return slices.ContainsFunc(writes, func(p part) bool { return u.scopeOf(p.key) != u.scopeOf(writes[0].key) })
 }
 
+// copiesBetweenRegions predicts whether a transaction reads a region that lets no rows leave, and writes another one.
+func (u *user) copiesBetweenRegions() bool {
+	st, writes := u.current, u.current.writes()
+	isElsewhere := func(marked string) bool { return u.regionOf(key(marked[1:])) != u.regionOf(writes[0].key) }
+	return u.isRestricted() && len(writes) > 0 && (st.scans || slices.ContainsFunc(markedKey.FindAllString(st.request, -1), isElsewhere))
+}
+
 // writeApart gives the layout the effects that a refused transaction had on the plain fabric.
 func (u *user) writeApart() (err error) {
 	if strings.HasPrefix(u.current.want, "2") {
 		for _, p := range u.current.writes() {
-			err = errors.Join(err, u.require(p.request))
+			err = errors.Join(err, u.require(strings.Replace(p.request, "RESULT", strings.Trim(u.current.want[len("200 "):], "[]"), 1)))
 		}
 	}
 	return err
 }
 
 func isPolicyRefusal(a answer) bool {
-	return a.status == http.StatusTemporaryRedirect || a.status == http.StatusMisdirectedRequest && member(a.body, "errorCode") == "outside-region"
+	return isScopeRefusal(a) && strings.Contains(fmt.Sprint(member(a.body, "errorMessage")), "policy forbids") ||
+		a.status == http.StatusTemporaryRedirect || a.status == http.StatusMisdirectedRequest && member(a.body, "errorCode") == "outside-region"
 }
 
-// isScopeRefusal also knows the refusal as the function "raise" reports it.
-func isScopeRefusal(a answer) bool {
-	return member(a.body, "errorCode") == "wrong-scope" || member(a.body, "errorCode") == "function-failed" && strings.Contains(encode(a.body), "wrong-scope")
-}
+func isScopeRefusal(a answer) bool { return member(a.body, "errorCode") == "wrong-scope" }

@@ -18,9 +18,7 @@ func functionsArea() area {
 	return area{
 		name: "functions", period: 6, turns: 4,
 		definitions: []string{
-			deploy("raise", "", `(keys, db) => {
-				try { return keys.map(`+raiseKey+`) } catch (e) { throw e.code === 'wrong-scope' ? new Error(e.code) : e }
-			}`),
+			deploy("raise", "", `(keys, db) => keys.map(`+raiseKey+`)`),
 			deploy("raise-each", `"action":true,`, `async (keys, db) => keys.map(key => db.transaction(() => (`+raiseKey+`)(key)))`),
 			deploy("hook", `"public":true,`, `({value}, db) => ({raised: value.map(`+raiseKey+`)})`),
 			deploy("ask", "", `(text, db) => db.query(text)`),

@@ -26,6 +26,7 @@ var (
 )
 
 func TestSameAnswers(t *testing.T) {
+	t.Parallel()
 	layouts, areas := selectLayouts(t, *layoutNames), selectAreas(t, *areaNames)
 	plain, sites := startSites(t, node.NewFixture(), layouts, areas)
 	for _, s := range append(sites, plain) {
@@ -66,6 +67,8 @@ func checkDefinitions(t *testing.T, s *site, areas []area) {
 			t.Errorf("layout %s accepts the definitions of %s, which its policy forbids", s.name, a.name)
 		case forbidden && (strings.Contains(err.Error(), "outside-region") || strings.Contains(err.Error(), "policy")):
 			s.tallies[a.name].policyRefusals++
+		case a.linksRows && s.shardBy == "_key" && err != nil && strings.Contains(err.Error(), "wrong-scope"):
+			s.tallies[a.name].scopeRefusals++
 		case err != nil:
 			t.Errorf("a definition of %s is refused: %v", a.name, err)
 		}
@@ -98,7 +101,7 @@ func checkTallies(t *testing.T, sites []*site, areas []area) {
 		for _, s := range sites {
 			n := s.tallies[a.name]
 			fmt.Fprintf(table, "\t%d/%d/%d/%d", n.successes, n.errors, n.policyRefusals, n.scopeRefusals)
-			if n.successes == 0 && !slices.Contains(a.forbiddenBy, s.outside) {
+			if n.successes == 0 && s.undefined[a.name] == nil { // checkDefinitions has judged a refusal
 				t.Errorf("layout %s has no success in %s", s.name, a.name)
 			}
 		}

@@ -62,6 +62,7 @@ func (s *seams) WrapCalls(_ string, handler mesh.CallHandler) mesh.CallHandler {
 }
 
 func TestMutantsAreCaught(t *testing.T) {
+	t.Parallel()
 	const maxSeeds = 40
 	fixture, seams := node.NewFixture(), new(seams)
 	fixture.Seams = seams

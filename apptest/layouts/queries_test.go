@@ -103,7 +103,8 @@ func graphsArea() area {
 				everywhere.pick = "edges"
 				p.read("edges", everywhere).request = fmt.Sprintf(`GET /edges/knows?vertex=customers/~%s%s`, start, oneOf(p, "", "&direction=in", "&direction=out"))
 			case 4:
-				p.send("insert an edge", `POST /graph/friends/edge/knows %s`, p.edge(e))
+				edge := p.edge(e)
+				p.send("insert an edge", `POST /graph/friends/edge/knows %s`, edge).parts = []part{{e, "POST /document/knows " + edge}}
 			case 5:
 				p.send("remove an edge", `DELETE /graph/friends/edge/knows/~%s`, e)
 			}

@@ -235,7 +235,9 @@ func seriesArea() area {
 		name: "series", period: 12, turns: 4, collections: []string{"power"}, begin: write,
 		definitions: []string{`POST /collection {"name":"power","timeseries":{"series":["meter"],"time":"at","values":["watts"],"rollups":["1h"]},"placement":PLACED(meter)}`},
 		next: func(p *program) {
-			switch p.IntN(5) {
+			switch p.IntN(6) {
+			case 5:
+				p.read("export", step{request: "GET /export/power?format=csv", scans: true, unordered: true, run: exportLines})
 			case 0:
 				write(p)
 			case 1:

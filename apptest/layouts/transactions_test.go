@@ -41,8 +41,8 @@ func transactionsArea() area {
 		case 5:
 			p.add("INSERT", step{request: cursor(`FOR o IN %s INSERT o INTO orders OPTIONS {overwriteMode: 'replace'} RETURN NEW`, list), parts: inserts})
 		case 6:
-			p.add("UPDATE from a scan", step{scans: true,
-				request: cursor(`LET most = MAX(FOR o IN orders RETURN o.total) UPDATE '~%s' WITH {total: most} IN orders RETURN NEW`, k)})
+			p.add("UPDATE from a scan", step{scans: true, parts: []part{{k, fmt.Sprintf(`PATCH /document/orders/~%s {"total":RESULT}`, k)}},
+				request: cursor(`LET most = MAX(FOR o IN orders RETURN o.total) UPDATE '~%s' WITH {total: most} IN orders RETURN NEW.total`, k)})
 		case 7:
 			p.send("array", `POST /document/orders?transaction=all&overwriteMode=%s %s`, oneOf(p, "conflict", "replace"), list).parts = inserts
 		case 8:
@@ -117,7 +117,7 @@ func (p *program) email() string {
 
 func referencesArea() area {
 	return area{
-		name: "references", period: 12, turns: 6, collections: []string{"parcels", "addresses"},
+		name: "references", linksRows: true, period: 12, turns: 6, collections: []string{"parcels", "addresses"},
 		definitions: []string{
 			`POST /collection {"name":"addresses","placement":PLACED(customer)}`,
 			`POST /collection {"name":"parcels","invariants":{"reference":{"address":"addresses"}},"placement":PLACED(customer)}`,

@@ -20,7 +20,8 @@ type RegionListing struct {
 	regions   []string                // in the order of the range
 	snapshots map[string]*api.Listing // of the regions that this machine runs; the others are fetched in pages
 	run       Runner[List, Page]
-	whole     *api.Listing // in place of the regions, if rows can move between them
+	streamed  *api.PlacedRows // set if the other regions stream their rows instead
+	whole     *api.Listing    // in place of the regions, if rows can move between them
 }
 
 // OpenRegions is Open for a placed collection.
@@ -54,6 +55,10 @@ func (l List) OpenRegions(ctx context.Context, rows *api.PlacedRows, run Runner[
 	}
 	// A second page, found by its offset, could repeat or miss a row.
 	if name := r.FirstWithoutSnapshot(); name != "" && r.keyless && (l.Limit < 0 || l.Limit > maxPageRows-l.Offset) {
+		if rows.CanStream() {
+			r.streamed = rows
+			return r, nil
+		}
 		r.Close()
 		return nil, api.Fail(api.WrongScope, "only the first %d points or messages can be fetched from region %s", maxPageRows, name).
 			WithHelp("Export each region at one of its members, with the header `Selvedge-Region` or the flag `--region`.")
@@ -151,6 +156,8 @@ func (r *RegionListing) Each(ctx context.Context, visit func(*api.Document) erro
 		}
 		if snapshot := r.snapshots[name]; snapshot != nil {
 			err = snapshot.Each(ctx, inRange)
+		} else if r.streamed != nil {
+			err = r.streamed.Stream(ctx, name, r.list.firstRows(-1).Range, inRange)
 		} else if left > 0 && (r.keyless || left < fetchRows-skip) {
 			err = r.fetch(ctx, name, skip+left, inRange)
 		} else {
