@@ -128,7 +128,7 @@ func (p Verbs) Deploy(ctx context.Context, c *api.Call, r DeployRequest) (Info, 
 		return Info{}, err
 	}
 	info, err := p.Get(ctx, c, r.Name)
-	info.Created, info.Warnings = created, slices.Concat(warnings, advice, localInputWarnings(c.Fabric, &d))
+	info.Created, info.Warnings = created, slices.Concat(warnings, advice, localInputWarnings(c.Fabric, &d), d.Scope.ShardWarnings(c.Fabric, plan))
 	return info, err
 }
 
@@ -330,7 +330,7 @@ func setStartPositions(ctx context.Context, c *api.Call, d, previous *pipelineru
 func (p Verbs) provision(ctx context.Context, c *api.Call, d, previous *pipelinerunner.Definition, plan *flow.Plan) error {
 	// Each check fails if the program uses a feature that the release at some location lacks.
 	for _, require := range []func(context.Context, *fabric.Fabric, *pipeline.Program) error{
-		pipelinerunner.RequireSchedules, pipelinerunner.RequireStateTables, pipelinerunner.RequireTopics, pipelinerunner.RequireWebhooks} {
+		pipelinerunner.RequireSchedules, pipelinerunner.RequireStateTables, pipelinerunner.RequireTopics, pipelinerunner.RequireWebhooks, d.Scope.RequireShardJoins} {
 		if err := require(ctx, c.Fabric, plan.Program); err != nil {
 			return api.AsError(err)
 		}

@@ -70,7 +70,7 @@ type Info struct {
 func (p Verbs) Run(ctx context.Context, env compute.Env) {
 	// The runner has no client request to act for, so it makes API calls of its own.
 	internal := p.service.ForRunners(env.Tenant, env.Name, env.Fabric)
-	runner := pipelinerunner.New(pipelinerunner.Config{Env: env, RoundTrip: roundTrip,
+	runner := pipelinerunner.New(pipelinerunner.Config{Env: env, RoundTrip: roundTrip, OpenShards: internal.OpenUnion,
 		Subscribe: func(ctx context.Context, d *pipelinerunner.Definition, plan *flow.Plan, from string) error {
 			_, err := api.StreamsOf(p.service).Subscribe(ctx, internal.Call(""), d.SubscribedStream(plan), d.Scope.Subscription(d.Name),
 				from, subscriptionSpec(d, plan))
@@ -150,7 +150,7 @@ func (p Verbs) describe(c *api.Call, d *pipelinerunner.Definition) Info {
 	progress, err := p.progress(c, d, plan, &out)
 	out.Counts, out.State = progress.Counts, progress.Status
 	out.Backlog += progress.Backlog
-	out.Warnings = append(plan.StatusWarnings(out.Counts), pipelinerunner.TargetMismatches(c.Fabric, plan.Program)...)
+	out.Warnings = slices.Concat(plan.StatusWarnings(out.Counts), pipelinerunner.TargetMismatches(c.Fabric, plan.Program), d.Scope.ShardWarnings(c.Fabric, plan))
 	if err == nil {
 		out.Missed, err = d.Missed(c.Fabric, plan)
 	}

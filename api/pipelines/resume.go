@@ -56,7 +56,7 @@ func (p Verbs) Resume(ctx context.Context, c *api.Call, name string) (Info, erro
 		}
 		if failure == nil {
 			info, err := p.Get(ctx, c, name)
-			info.Created, info.Warnings = created, slices.Concat(warnings, advice, localInputWarnings(c.Fabric, d))
+			info.Created, info.Warnings = created, slices.Concat(warnings, advice, localInputWarnings(c.Fabric, d), d.Scope.ShardWarnings(c.Fabric, plan))
 			return info, err
 		}
 		if _, current, err := pipelinerunner.FindRevision(c.Fabric, name); err != nil || current == rev { // retry only if the definition has changed

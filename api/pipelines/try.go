@@ -3,6 +3,7 @@ package pipelines
 import (
 	"cmp"
 	"context"
+	"slices"
 	"time"
 
 	"github.com/selvedge-db/selvedge/api"
@@ -47,12 +48,16 @@ func (p Verbs) Try(ctx context.Context, c *api.Call, text string, messages []api
 	if err != nil {
 		return Trial{}, api.Fail(api.PipelineInvalid, "%v", err)
 	}
+	var sharded []string
+	if c.Fabric.Scope.Region == "" {
+		sharded = pipelinerunner.Scope{}.JoinedAcrossShards(c.Fabric, plan.Program)
+	}
 	for _, s := range pipelinerunner.Targets("", plan.Program) {
 		if name := cmp.Or(s.ChangesOf, s.Target); reserved.Hidden(name) { // ChangesOf is the collection behind a change stream
 			return Trial{}, api.Fail(api.BadParameter, "%s is a system collection", errcode.Quote(name))
 		}
 		// Refuse to join a table whose rows are stored only in regions that this request does not run in.
-		if _, err := scope.IsInParent(c.Fabric, s.Target); err != nil && len(s.LookupFields()) > 0 && len(messages) > 0 {
+		if _, err := scope.IsInParent(c.Fabric, s.Target); err != nil && len(s.LookupFields()) > 0 && len(messages) > 0 && !slices.Contains(sharded, s.Target) {
 			return Trial{}, err
 		}
 	}
@@ -76,6 +81,7 @@ func (p Verbs) Try(ctx context.Context, c *api.Call, text string, messages []api
 		inputs[i] = pipelinerunner.TrialMessage{Stream: name.Str(), Key: messages[i].Key, EventTime: messages[i].EventTime, Due: messages[i].Due, Payload: messages[i].Payload}
 	}
 	if err := out.Run(ctx, plan, pipelinerunner.TrialInput{Messages: inputs, Documents: documents, View: snapshot, Parent: parentSnapshot,
+		ShardedTables: sharded, OpenShards: p.service.ForRunners(c.Tenant, c.FabricName, c.Fabric).OpenUnion, CPUSlot: c.Work().Turn(false),
 		Now: p.service.Now(), Random: p.service.Compute.Rand.Uint64, Env: env}); err != nil {
 		return Trial{}, err
 	}

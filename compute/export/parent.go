@@ -125,7 +125,7 @@ func (b *Batch) qualifyKey(key string) string {
 
 func (b *Batch) write(r *Row) fabric.Write {
 	doc := value.Lazy([]byte(r.Value))
-	if key, _ := doc.Get("_key"); key.Kind() == value.KindString {
+	if key, _ := doc.Get("_key"); key.Kind() == value.KindString && !r.Plain {
 		doc = doc.With("_key", value.String(b.qualifyKey(key.Str())))
 	}
 	w := fabric.NewWrite(fabric.Upsert, r.Target, "", doc)
@@ -135,7 +135,7 @@ func (b *Batch) write(r *Row) fabric.Write {
 
 func (b *Batch) message(parent *fabric.Fabric, r *Row) codec.Message {
 	key := r.Key
-	if coll, ok := parent.Collection(r.Target); ok && coll.Stream != nil && coll.Stream.Compact != 0 {
+	if coll, ok := parent.Collection(r.Target); ok && coll.Stream != nil && coll.Stream.Compact != 0 && !r.Plain {
 		key = b.qualifyKey(key)
 	}
 	properties := value.Lazy([]byte(cmp.Or(r.Properties, "{}"))).With(RegionProperty, value.String(b.Region))

@@ -61,6 +61,7 @@ func ownerOf(key string) (o Owner) {
 type Content struct {
 	AggregatesOnly bool     `json:"totals,omitempty"` // the rows hold only counts, sums and averages
 	GroupBy        []string `json:"groups,omitempty"` // the grouping fields, each as "collection.field"
+	Plain          bool     `json:"plain,omitempty"`  // the rows mean the same whichever shard sends them, so their keys get no prefix
 }
 
 // Check returns an error if the region's policy, r.Outside, forbids exporting such rows to target. Forward allows all rows,

@@ -12,6 +12,7 @@ import (
 	"github.com/selvedge-db/selvedge/compute/scope"
 	"github.com/selvedge-db/selvedge/errcode"
 	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/internal/feature"
 	"github.com/selvedge-db/selvedge/region"
 )
 
@@ -27,6 +28,7 @@ import (
 type Scope struct {
 	input           string // the placed stream
 	firstDeployedAt string // the first deployment, in Unix milliseconds
+	shards          string // hiddenShards or empty
 }
 
 // Regional reports whether the pipeline runs in regions.
@@ -59,6 +61,9 @@ func ChooseScope(f *fabric.Fabric, regions []region.Region, d, previous *Definit
 		sc = previous.Scope
 	} else if input != "" {
 		sc = Scope{input: input, firstDeployedAt: strconv.FormatInt(d.DeployedAt, 10)}
+		if placement.ShardBy != "" && f.FeatureLevel() >= feature.Layouts {
+			sc.shards = hiddenShards
+		}
 	}
 	switch {
 	case sc.input != input:
@@ -100,24 +105,28 @@ func IsOwnStream(pipelineName, target string) bool {
 // globalTargets checks a program against the placements of the parent fabric. For a regional pipeline it returns the tables and
 // outputs that live in the parent, each with a description of its rows for the regions' policies.
 func (sc Scope) globalTargets(parent *fabric.Fabric, pipelineName string, plan *flow.Plan) (map[*pipeline.Stream]export.Content, error) {
+	joined := sc.JoinedAcrossShards(parent, plan.Program)
 	if !sc.Regional() {
-		return nil, checkNoPlacedTargets(parent, pipelineName, plan)
+		return nil, checkNoPlacedTargets(parent, pipelineName, plan, joined)
 	}
 	_, input := placedInput(parent, plan)
 	if input == nil {
 		return nil, errcode.Fail(errcode.CollectionNotFound, "the placed stream %s, which the pipeline reads, does not exist", errcode.Quote(sc.input))
 	}
 	if reason := unsupportedInRegions(plan); reason != "" {
+		if input.ShardBy != "" {
+			reason += "; to run the program once, copy each sharded input into a global stream with another pipeline, and read that stream"
+		}
 		return nil, sc.refuse("cannot have %s", reason)
 	}
-	global := map[*pipeline.Stream]export.Content{}
+	global, partial := map[*pipeline.Stream]export.Content{}, perShardStreams(plan.Program)
 	for _, s := range Targets(pipelineName, plan.Program) {
 		name := cmp.Or(s.ChangesOf, s.Target)
 		coll, exists := parent.Collection(name)
 		switch placement, quoted := scope.Placement(parent, name), errcode.Quote(name); {
 		case IsOwnStream(pipelineName, name) && (placement != nil || s.Table):
 			return nil, sc.refuse("needs the name %s for a stream of its own: choose another name for the pipeline", quoted)
-		case IsOwnStream(pipelineName, name):
+		case IsOwnStream(pipelineName, name), s.Table && slices.Contains(joined, name):
 		case placement != nil && !scope.Covers(placement, input):
 			return nil, sc.refuse("cannot use %s, which is not placed in all of them: %s", quoted, coveringAdvice(input))
 		// With `here`, the location that receives a row determines its region, not the row's content.
@@ -132,7 +141,7 @@ func (sc Scope) globalTargets(parent *fabric.Fabric, pipelineName string, plan *
 			return nil, sc.refuse("can either join the global %s or insert into it, and cannot update it: insert into a global stream, and read that with another pipeline", quoted)
 		default:
 			groups, totals := plan.Program.OnlyAggregates(s)
-			global[s] = export.Content{AggregatesOnly: totals, GroupBy: groups}
+			global[s] = export.Content{AggregatesOnly: totals, GroupBy: groups, Plain: sc.shards == hiddenShards && input.ShardBy != "" && !partial[s]}
 		}
 	}
 	return global, nil
@@ -150,10 +159,14 @@ func (sc Scope) refuse(format string, args ...any) error {
 	return errcode.Fail(errcode.PipelineInvalid, "the pipeline runs in the regions of %s, so it %s", errcode.Quote(sc.input), fmt.Sprintf(format, args...))
 }
 
-// checkNoPlacedTargets refuses a non-regional pipeline that uses a stream or collection stored in regions.
-func checkNoPlacedTargets(f *fabric.Fabric, pipelineName string, plan *flow.Plan) error {
+// checkNoPlacedTargets refuses a non-regional pipeline that uses a stream or collection stored in regions, other than the joined tables.
+func checkNoPlacedTargets(f *fabric.Fabric, pipelineName string, plan *flow.Plan, joined []string) error {
 	for _, s := range Targets(pipelineName, plan.Program) {
-		if name := cmp.Or(s.ChangesOf, s.Target); scope.Placement(f, name) != nil {
+		switch name := cmp.Or(s.ChangesOf, s.Target); {
+		case s.Table && slices.Contains(joined, name):
+		case s.Output && isSharded(f, name):
+			return errcode.Fail(errcode.PipelineInvalid, "%s is sharded, and a pipeline with a global input cannot write it: insert into a global stream, and let a function on that stream write the rows", errcode.Quote(name))
+		case scope.Placement(f, name) != nil:
 			return errcode.Fail(errcode.PipelineInvalid, "%s is stored in regions, and only a pipeline that is deployed with a placed input runs there", errcode.Quote(name))
 		}
 	}

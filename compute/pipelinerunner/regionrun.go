@@ -122,6 +122,7 @@ func (r *pipelineRun) beginRegionStep() (*regionStep, error) {
 	d := &r.program.def
 	// Neither the pipeline nor any collection is partitioned by region.
 	if !d.Scope.Regional() && !r.Fabric.Schema().HasPlaced() {
+		r.shardedTables = nil
 		return nil, nil
 	}
 	parent, err := scope.DefiningFabric(r.Fabric)
@@ -132,14 +133,14 @@ func (r *pipelineRun) beginRegionStep() (*regionStep, error) {
 		if r.globalTargets, err = d.Scope.globalTargets(parent, d.Name, r.program.plan); err != nil {
 			return nil, err
 		}
-		r.checkedSchema = current
+		r.checkedSchema, r.shardedTables = current, d.Scope.JoinedAcrossShards(parent, r.program.plan.Program)
 	}
 	if !d.Scope.Regional() {
 		return nil, nil
 	}
 	for _, s := range r.program.plan.Program.Streams {
 		f := r.Fabric
-		if _, global := r.globalTargets[s]; global {
+		if _, global := r.globalTargets[s]; global || slices.Contains(r.shardedTables, s.Target) {
 			f = parent
 		}
 		// An output with an empty Sink.Kind is a stream or collection, not an external sink.
@@ -244,7 +245,7 @@ func (o *Output) export(row *flow.Row) error {
 		o.owners = nil // totals keep the share of an erased subject
 	}
 	doc := value.Lazy(row.Text)
-	if _, selected := doc.Get("region"); !selected {
+	if _, selected := doc.Get("region"); !selected && !o.region.globalTargets[row.Into].Plain {
 		doc = doc.With("region", value.String(o.region.scope.Region))
 	}
 	w, err := o.region.queue.Add(export.Row{Content: o.region.globalTargets[row.Into], Target: row.Into.Target, ToCollection: row.Into.Table, Value: string(value.AppendJSON(nil, doc)),

@@ -32,6 +32,7 @@ type pipelineRun struct {
 	// holds the tables and outputs of such a pipeline that lie outside that restriction.
 	checkedSchema *schema.Schema                      // the schema for which globalTargets was computed
 	globalTargets map[*pipeline.Stream]export.Content // each with a description of its rows, for the residency policy
+	shardedTables []string                            // Scope.JoinedAcrossShards for that schema
 
 	erasures erasureWatch
 }

@@ -32,6 +32,8 @@ type Config struct {
 	EnsureTarget func(ctx context.Context, target *pipeline.Stream) error
 	// Subscribe creates the subscription of a pipeline's input in a region.
 	Subscribe func(ctx context.Context, d *Definition, plan *flow.Plan, from string) error
+	// OpenShards serves the joins with sharded tables.
+	OpenShards OpenShards
 	// RoundTrip estimates the delay between two locations. It has to give the same result at all locations.
 	RoundTrip func(a, b *member.Member) time.Duration
 

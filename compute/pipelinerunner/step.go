@@ -166,11 +166,12 @@ func (r *partitionRun) attempt(ctx context.Context, cpuSlot rows.Turn, limit int
 		writer.attach(&step)
 	}
 	r.processor.region.attach(v, &step)
+	shards := attachShards(ctx, r.OpenShards, cpuSlot, r.shardedTables, &step)
 	scripts := attachScripts(ctx, &r.Env, r.program.def.Name, r.program.plan.Program, &step)
 	stateSizeBefore := r.processor.cells.size()
 	out, more, err := r.processor.Run(v, step, limit, r.Clock.Monotonic())
 	closeView(v)
-	if err := cmp.Or(r.processor.region.end(), scripts.err); err != nil {
+	if err := cmp.Or(r.processor.region.end(), shards.end(), scripts.err); err != nil {
 		return false, err
 	}
 	if out == nil {

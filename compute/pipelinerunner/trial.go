@@ -11,6 +11,8 @@ import (
 	"github.com/selvedge-db/selvedge/compute/pipeline/flow"
 	"github.com/selvedge-db/selvedge/errcode"
 	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/region"
+	"github.com/selvedge-db/selvedge/rows"
 	"github.com/selvedge-db/selvedge/stream"
 	"github.com/selvedge-db/selvedge/value"
 )
@@ -52,6 +54,11 @@ type TrialInput struct {
 	Now       int64        // Unix milliseconds
 	Random    func() uint64
 	Env       compute.Env // for the functions of the program
+
+	// ShardedTables are read through OpenShards instead of View.
+	ShardedTables []string
+	OpenShards    OpenShards
+	CPUSlot       rows.Turn
 }
 
 // TrialMessage is a message of a trial.
@@ -72,9 +79,16 @@ const (
 const trialHorizon = 10 * 365 * 24 * int64(time.Hour/time.Millisecond)
 
 // Run passes messages through a program, and adds the rows and faults to the trial. It then advances the time until the windows of the program close.
-func (t *Trial) Run(ctx context.Context, plan *flow.Plan, in TrialInput) error {
+func (t *Trial) Run(ctx context.Context, plan *flow.Plan, in TrialInput) (err error) {
 	messages, run, now := in.Messages, plan.NewTrial(), in.Now
-	step := flow.Step{Now: now, Upto: now, Random: in.Random, Find: trialTables{Tables{View: in.View}, in.Documents, in.Parent}.find}
+	step := flow.Step{Now: now, Upto: now, Random: in.Random, Find: in.findStored}
+	shards := attachShards(ctx, in.OpenShards, in.CPUSlot, in.ShardedTables, &step)
+	defer func() {
+		if failed := shards.end(); failed != nil {
+			err = errcode.From(failed)
+		}
+	}()
+	step.Find = trialTables{step.Find, in.Documents}.find
 	var events []flow.Event
 	for i := range messages {
 		m := &messages[i]
@@ -188,11 +202,19 @@ func (t *Trial) add(r flow.Result, events []flow.Event) {
 	}
 }
 
+// findStored implements flow.Step.Find for the stored documents.
+func (in *TrialInput) findStored(table, field string, want value.Value, visit func(doc value.Value) bool) (indexed bool, err error) {
+	v := in.View
+	if _, exists := v.Collection(table); !exists && in.Parent != nil {
+		v = in.Parent
+	}
+	return Tables{View: v}.Find(table, field, want, visit)
+}
+
 // trialTables finds the documents that a trial joins. A table that does not exist is empty.
 type trialTables struct {
-	stored        Tables
-	testDocuments value.Value  // documents by table, which take the place of stored ones with the same key
-	parent        *fabric.View // TrialInput.Parent
+	findStored    func(table, field string, want value.Value, visit func(value.Value) bool) (bool, error)
+	testDocuments value.Value // documents by table, which take the place of stored ones with the same key
 }
 
 // find implements flow.Step.Find.
@@ -206,11 +228,8 @@ func (t trialTables) find(table, field string, want value.Value, visit func(doc 
 			return true, nil
 		}
 	}
-	if _, exists := t.stored.View.Collection(table); !exists && t.parent != nil {
-		t.stored.View = t.parent
-	}
-	keyOf := func(doc value.Value) string { key, _ := doc.Get("_key"); return key.Str() }
-	indexed, err = t.stored.Find(table, field, want, func(stored value.Value) bool {
+	keyOf := func(doc value.Value) string { key, _ := doc.Get("_key"); return region.BareKey(key.Str()) }
+	indexed, err = t.findStored(table, field, want, func(stored value.Value) bool {
 		key := keyOf(stored)
 		return slices.ContainsFunc(testDocuments.Items(), func(doc value.Value) bool { return keyOf(doc) == key }) || visit(stored)
 	})
