@@ -44,6 +44,7 @@ func TestPipelinesOverShards(t *testing.T) {
 			p.tryJoin()
 		})
 	}
+	t.Run("cut", func(t *testing.T) { pipelineUser{sites[1].newUser(false), t}.joinWaitsForAShard() })
 }
 
 type pipelineUser struct {
@@ -84,6 +85,28 @@ func (p pipelineUser) tryJoin() {
 	if got := encode(a.body); !strings.Contains(got, `{"price":70}`) || !strings.Contains(got, `{"price":2}`) || strings.Contains(got, `{"price":1}`) {
 		p.t.Errorf("trial: %s", got)
 	}
+}
+
+func (p pipelineUser) joinWaitsForAShard() {
+	const links = "/_fabric/_system/_api/mesh/links"
+	p.must(fmt.Sprintf(`PUT /pipelines/prices {"text":%q}`, priceProgram), `POST /streams/asked/messages [{"value":{"part":"p1"}}]`)
+	p.await(`FOR r IN prices RETURN r.price`, `[1]`)
+	for _, link := range []string{"fra/tok", "tok/fra", "syd/tok", "tok/syd"} {
+		p.must("PUT " + links + "/" + link + ` {"state":"cut"}`)
+	}
+	for n := 1; n <= 6; n++ {
+		p.must(fmt.Sprintf(`POST /streams/asked/messages [{"value":{"part":"p%d"}}]`, n))
+	}
+	err := poll(setupPatience, func() error {
+		if status := encode(p.send("GET /pipelines/prices").body); !strings.Contains(status, "s2of2") {
+			return fmt.Errorf("the status does not name the shard: %s", status)
+		}
+		return nil
+	})
+	if p.must("DELETE " + links); err != nil {
+		p.t.Fatal(err)
+	}
+	p.await(`FOR r IN prices SORT r.price RETURN r.price`, `[1,1,2,3,4,5,6]`)
 }
 
 func (p pipelineUser) must(requests ...string) {
