@@ -57,7 +57,7 @@ func (*scratchRegions) URLs(regional.Ref) []string { return nil }
 
 // Open implements regional.Directory.
 func (*scratchRegions) Open(_ context.Context, ref regional.Ref) (*fabric.Fabric, error) {
-	return nil, api.Fail(api.WrongScope, "an apply does not reach the rows of region %s", ref.Region)
+	return nil, api.Fail(api.RegionUnreachable, "a dry run does not reach the rows of region %s", ref.Region)
 }
 
 // Call implements regional.Directory. An apply only asks regions to check or describe definitions, and the empty reply means
