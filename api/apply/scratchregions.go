@@ -60,9 +60,13 @@ func (*scratchRegions) Open(_ context.Context, ref regional.Ref) (*fabric.Fabric
 	return nil, api.Fail(api.RegionUnreachable, "a dry run does not reach the rows of region %s", ref.Region)
 }
 
-// Call implements regional.Directory. An apply only asks regions to check or describe definitions, and the empty reply means
-// that they found no problem.
-func (*scratchRegions) Call(context.Context, regional.Ref, string, []byte) ([]byte, error) {
+// Call implements regional.Directory. The empty reply to a check of definitions means that the region has found no problem. An
+// api.RegionCall, whose name ends in a slash and a version, needs the region's data.
+func (d *scratchRegions) Call(ctx context.Context, ref regional.Ref, method string, _ []byte) ([]byte, error) {
+	if strings.Contains(method, "/") {
+		_, err := d.Open(ctx, ref)
+		return nil, err
+	}
 	return []byte("{}"), nil
 }
 
