@@ -118,6 +118,7 @@ func (s uniqueStage) readTokens() error {
 	if s.Request.Op == unique.List {
 		return s.list(space)
 	}
+	s.Reply.Pending = !s.rows.Active(s.key.Name)
 	s.Reply.Items = make([]unique.Item, len(s.Request.Items))
 	copy(s.Reply.Items, s.before) // a token that had a row was not fenced, so it stays held
 	for i, item := range s.Request.Items {

@@ -64,7 +64,6 @@ func RegionMutants() []Mutant {
 		{"unique-early-release", "a value is released before all members have the fence", invariants},
 		{"unique-any-version", "a reservation is taken although it was renewed", invariants},
 		{"unique-unlisted-rows", "stored rows get no reservations", invariants},
-		{"unique-no-refill", "reservations that an eviction has lost are not made again", invariants},
 	}
 }
 

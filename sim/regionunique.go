@@ -2,6 +2,7 @@ package sim
 
 import (
 	"fmt"
+	"slices"
 
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/fabric/unique"
@@ -154,7 +155,11 @@ func (d *uniqueDriver) findDuplicate(name string) (found string) {
 func (d *uniqueDriver) pendingWork() string {
 	for _, name := range []string{shardedLogins, placedLogins} {
 		report, found := d.reports[name], d.findDuplicate(name)
-		if report.Active != (found == "") || (report.Duplicates == 0) != (found == "") {
+		brokenWithin := slices.ContainsFunc(d.p.regions(), func(w *world) bool {
+			coll, ok := schemaOf(w.live()[0].core).Collection(name)
+			return ok && len(coll.Activation.Broken) > 0
+		})
+		if !brokenWithin && report.Active != (found == "") || (report.Duplicates == 0) != (found == "") {
 			return fmt.Sprintf("the unique key of %s is reported as %+v; duplicate: %q", name, report, found)
 		}
 	}

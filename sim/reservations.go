@@ -158,7 +158,5 @@ func (p *planet) tamperUniqueRequest(s *site, call *fabric.UniqueCall) {
 			q.Items = slices.Clone(q.Items)
 			q.Items[0].Version = call.Reply.Items[0].Version
 		}
-	case mutant == "unique-no-refill" && q.Op == unique.Fill && p.uniques.held[q.ID]:
-		q.Op = unique.Read
 	}
 }

@@ -17,15 +17,16 @@ type Audit struct {
 	Sweep     bool   // also compare what needs no check, and remove the reservations without a row
 
 	term      Term
+	scopes    []string
 	found     Progress
-	undecided bool // some value is in several scopes, which a move may explain
+	undecided bool // a duplicate cannot be ruled out yet
 }
 
 // Start returns the first step.
 func (a *Audit) Start() Step {
 	return a.askRegistrar(Request{Op: Begin}, func(r *Reply) Step {
-		if a.term = r.Term; a.term.Phase >= Checking && !a.Sweep {
-			return a.check("")
+		if a.term, a.scopes = r.Term, r.Scopes; a.term.Phase >= Checking && !a.Sweep {
+			return a.beginCheck()
 		}
 		return a.adopt(r.Scopes)
 	})
@@ -59,7 +60,7 @@ func (a *Audit) adopt(scopes []string) Step {
 // fill reserves the tokens of stored rows, one page of each scope at a time.
 func (a *Audit) fill(lists []Call) Step {
 	if len(lists) == 0 {
-		return a.advance(Checking, func() Step { return a.check("") })
+		return a.advance(Checking, a.beginCheck)
 	}
 	return ask(lists, func(pages []Reply) Step {
 		var fills, rest []Call
@@ -72,6 +73,17 @@ func (a *Audit) fill(lists []Call) Step {
 			}
 		}
 		return ask(fills, func([]Reply) Step { return a.fill(rest) })
+	})
+}
+
+// beginCheck first asks whether the key holds within each region, because a move can turn a duplicate there into one across regions.
+func (a *Audit) beginCheck() Step {
+	if a.Key.Shards != nil { // their rows do not move
+		return a.check("")
+	}
+	return ask(callEach(a.Key, a.scopes, Request{Op: Look}), func(replies []Reply) Step {
+		a.undecided = slices.ContainsFunc(replies, func(r Reply) bool { return r.Pending })
+		return a.check("")
 	})
 }
 

@@ -61,6 +61,7 @@ type Reply struct {
 	Err      error    `json:"-"`                  // the call has failed, and may have taken effect
 	Redirect string   `json:"redirect,omitempty"` // the registrar's location
 	Busy     string   `json:"busy,omitempty"`     // why the request has to be repeated later
+	Pending  bool     `json:"pending,omitempty"`  // to Look: the key is not active within the scope
 	Term     Term     `json:"term,omitzero"`
 	Scopes   []string `json:"scopes,omitempty"` // all scopes of the collection, if the caller needs them
 	Items    []Item   `json:"items,omitempty"`
