@@ -39,6 +39,7 @@ type ComputeRuntime struct {
 	close func()
 
 	DeployLocks compute.DeployLocks
+	Results     RecentResults
 }
 
 func newComputeRuntime(cfg *Config) *ComputeRuntime {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"slices"
+	"time"
 
 	"github.com/selvedge-db/selvedge/api/regional"
 	"github.com/selvedge-db/selvedge/fabric"
@@ -51,7 +52,7 @@ func place(ctx context.Context, spec *fabric.CollectionSpec, p *region.Placement
 // commitCreation creates a collection or stream. A placed one first reserves its name at all locations; see fabric.NameReservation.
 func commitCreation(ctx context.Context, s *Service, c *Call, spec fabric.CollectionSpec, declared map[string]value.Value) error {
 	f := c.Fabric
-	if !fabric.NeedsReservation(&spec) || !reservesNames(s, f) {
+	if spec.Extra[schema.ExtraPlacement] == "" || !reservesNames(s, f) {
 		_, err := f.CreateCollection(ctx, spec, declared)
 		return err
 	}
@@ -60,8 +61,10 @@ func commitCreation(ctx context.Context, s *Service, c *Call, spec fabric.Collec
 	}
 	r := fabric.NewNameReservation(f.Schema(), &spec, s.rand.Uint64())
 	err := f.SchemaUpdate(ctx, r.Reserve)
-	if err == nil {
+	if err == nil && fabric.NeedsReservation(&spec) {
 		err = awaitReservation(ctx, s, c, spec.Name)
+	} else if err == nil {
+		offerReservation(ctx, s, c)
 	}
 	if err == nil {
 		_, err = f.CreateCollectionBy(ctx, spec, r.Redeem(fabric.CreateCollection(spec, declared)))
@@ -96,4 +99,20 @@ func awaitReservation(ctx context.Context, s *Service, c *Call, name string) err
 		directory.AwaitJoins(ctx, s.Scopes.ref(c, regions[i].Name))
 	}
 	return err
+}
+
+const shardReservationTimeout = 2 * time.Second
+
+// offerReservation gives all locations a moment to get the reservation of a sharded collection, whose creation must not need them.
+func offerReservation(ctx context.Context, s *Service, c *Call) {
+	timeout := shardReservationTimeout
+	if deadline, ok := ctx.Deadline(); ok {
+		timeout = min(timeout, deadline.Sub(time.UnixMilli(s.Now()))/4)
+	}
+	limited, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	reachable, stop := c.Fabric.Promises().WithHomesReachable(fabric.FailFast(limited), nil)
+	defer stop()
+	want := replication.Want{Held: c.Fabric.Seen(), Copies: replication.Everywhere}
+	c.work.Wait(ctx, func() { _ = s.planet.Await(reachable, c.Tenant, c.FabricName, want) }) // the creation goes on without them
 }

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"io"
+	"slices"
 	"strconv"
 	"strings"
 	"sync/atomic"
@@ -111,6 +112,35 @@ func (k Continuations) Run(ctx context.Context, c *Call, work func() (finished b
 	}
 	s.tenants.End(&c.work)
 	return ContinuationReceipt{string(s.AppendSession(nil, c)), strings.Join(c.lost, ", "), time.Duration(used.Load())}, err
+}
+
+// How long AwaitSecondCopy waits while another member is up, and while none is.
+const (
+	secondCopyTimeout = 5 * time.Second
+	loneCopyTimeout   = 5 * time.Millisecond
+)
+
+// AwaitSecondCopy waits until the commits of the call's scope would outlive this location, if the scope has another.
+func (k Continuations) AwaitSecondCopy(ctx context.Context, c *Call) (err error) {
+	s, timeout := k.service, loneCopyTimeout
+	_, members := c.Fabric.Membership()
+	if len(members.Remaining()) < 2 {
+		return nil
+	}
+	if slices.ContainsFunc(s.planet.AllLocations(), func(l Location) bool {
+		_, isMember := members.ByName(l.Name)
+		return isMember && l.Name != s.Scopes.location && l.State == "up"
+	}) {
+		timeout = secondCopyTimeout
+	}
+	limited, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	c.work.Wait(ctx, func() { err = s.awaitSecondCopy(limited, c.Tenant, c.FabricName, c.Fabric, c.Fabric.Seen()) })
+	if err != nil {
+		return Fail(RegionUnreachable, "the function has committed at %s, and its message waits until a second location of %s has the writes", s.Scopes.location, quote(c.FabricName)).
+			WithHelp("Bring another location back, or evict it.")
+	}
+	return nil
 }
 
 // timeUsed is a budget that only counts.

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 
+	"github.com/selvedge-db/selvedge/query/ast"
 	"github.com/selvedge-db/selvedge/rows"
 )
 
@@ -20,6 +21,7 @@ func (s *Scopes) OfTx(c *Call) TxScopes { return TxScopes{s.service, c} }
 type QueryFootprint struct {
 	Reads, Writes []*rows.Collection
 	Home          string // the only region that it concerns, if that is known
+	Body          *ast.Block
 }
 
 // Footprint analyses a query, and notes in r which regions it need not scan. The result is empty for a faulty one, which reports its error when it runs.
@@ -36,7 +38,7 @@ func (t TxScopes) Footprint(ctx context.Context, r *QueryRequest) (f QueryFootpr
 	if err != nil {
 		return f
 	}
-	f.Reads, f.Writes = checked.Reads, checked.Writes
+	f.Reads, f.Writes, f.Body = checked.Reads, checked.Writes, checked.Query.Body
 	if route, err := (regionQueries{t.service, &parent}).route(ctx, request, false); route != nil {
 		if f.Home, r.scanned = route.Home, route.Scanned; f.Home != "" && len(f.Writes) == 0 && len(f.Reads) == 1 {
 			r.scanned = map[string][]string{f.Reads[0].Name: {f.Home}}

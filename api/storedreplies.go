@@ -121,7 +121,7 @@ func (k ReplyKey) resultOf(c *Call, doc *Document) ([]byte, error) {
 	c.recordCommit(&fabric.Receipt{Replayed: true, Stamp: doc.Stamp, Vector: c.Fabric.Seen()})
 	result, kept := content.Get("result")
 	if !kept {
-		return nil, resultNotKept("it was too large or showed local collections, or was deleted when personal data was erased")
+		return nil, resultNotKept("it was too large or showed local collections or another region, or was deleted when personal data was erased")
 	}
 	if rights, _ := content.Get("rights"); k.rights != "" && rights.Str() != k.rights {
 		return nil, resultNotKept("the roles of the caller have changed since")

@@ -141,7 +141,7 @@ func CreateCollection(spec CollectionSpec, declarations map[string]value.Value) 
 		if _, ok := s.Collection(spec.Name); ok {
 			return nil, failure(CollectionExists, "collection %q exists already", spec.Name).in(spec.Name, "")
 		}
-		if err := checkNotReserved(s, spec.Name); err != nil && !spec.Local && !NeedsReservation(&spec) {
+		if err := checkNotReserved(s, spec.Name, spec.Extra[schema.ExtraPlacement]); err != nil && !spec.Local && !NeedsReservation(&spec) {
 			return nil, err
 		}
 		if spec.Model == "" {

@@ -26,7 +26,7 @@ const ReservationsCollection = "_system.reservednames"
 // NameReservation is one attempt to create a placed collection.
 type NameReservation struct{ name, option, placement string }
 
-// NeedsReservation reports whether a collection restricts where its rows are stored. A sharded one is created like a plain one.
+// NeedsReservation reports whether a collection restricts where its rows are stored. A sharded one may skip step 2 during a partition.
 func NeedsReservation(spec *CollectionSpec) bool {
 	p := schema.PlacementOf(spec.Extra)
 	return p != nil && p.Shards == 0
@@ -100,9 +100,9 @@ func writeReservations(s *schema.Schema, v value.Value, list ...NameReservation)
 	return []Write{w}, nil
 }
 
-// checkNotReserved refuses the plain creation of a reserved name.
-func checkNotReserved(s *schema.Schema, name string) error {
-	if len(reservationsOf(s, name)) == 0 {
+// checkNotReserved refuses a name that is reserved for another placement. That of a plain collection is empty.
+func checkNotReserved(s *schema.Schema, name, placement string) error {
+	if !slices.ContainsFunc(reservationsOf(s, name), func(r NameReservation) bool { return r.placement != placement }) {
 		return nil
 	}
 	return failure(CollectionExists, "collection %q is being created with a placement: if that request was interrupted, repeat it", name).in(name, "")

@@ -85,7 +85,7 @@ func recreateCollection(key string, doc value.Value) SchemaChange {
 		if key != schema.Key(name, s.Newest(name)+1) {
 			return nil, failure(CollectionNotFound, "the collection was dropped since").in(name, "")
 		}
-		if err := checkNotReserved(s, name); err != nil {
+		if err := checkNotReserved(s, name, ""); err != nil {
 			return nil, err
 		}
 		extra, _ := doc.Get("extra")

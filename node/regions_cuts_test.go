@@ -22,6 +22,7 @@ func TestRegionsDuringCuts(t *testing.T) {
 		"session":    cutFabric.sessionWaitsForANewRegion,
 		"erasure":    cutFabric.erasureExtendsTheSession,
 		"output":     cutFabric.outputFollowsAMove,
+		"trigger":    cutFabric.messageWaitsForASecondCopy,
 		"eviction":   cutFabric.evictionEndsInANewRegion,
 		"collection": cutFabric.collectionIsPlacedOrPlain,
 		"shard":      cutFabric.shardIsCreatedOnce,
@@ -127,6 +128,20 @@ func (f cutFabric) outputFollowsAMove() {
 	if sales := f.expect(200, "", "lon GET /streams/sales/messages?after=earliest"); sales.field("result").Len() != 4 {
 		f.t.Errorf("want each sale once: %s", sales.body)
 	}
+}
+
+func (f cutFabric) messageWaitsForASecondCopy() {
+	f.expect(201, "", `fra POST /regions {"name":"de","locations":["fra","lon"],"outside":"forward"}`)
+	f.open("lon", "de")
+	f.expect(202, "", "fra POST /streams/jobs?global=true")
+	f.expect(200, "", `fra PUT /functions/add {"code":"export default (e, db) => db.insert('people', e.value)","stream":"jobs"}`)
+	f.awaitReplication()
+	f.isolate("lon")
+	f.expect(202, "", `fra POST /streams/jobs/messages [{"key":"a","value":{"_key":"de:ana"}},{"key":"a","value":{"_key":"de:bob"}},{"key":"b","value":{"_key":"de:eve"}}]`)
+	awaitRead(f.regionFabric, "fra", "/document/people/de:eve", `"_rev"`)
+	f.expect(404, "", "fra GET /document/people/de:bob") // it follows a message that is not acknowledged
+	f.heal()
+	awaitRead(f.regionFabric, "lon", "FOR p IN people SORT p._key RETURN p._key", `["de:ana","de:bob","de:eve"]`)
 }
 
 func (f cutFabric) evictionEndsInANewRegion() {

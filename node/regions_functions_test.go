@@ -91,6 +91,25 @@ func regionsFunctionsInShards(t *testing.T, p *regionPlanet) {
 		s.expect("fra DELETE /functions/"+name, 200, "")
 	}
 	s.expect("fra PUT /functions/both "+bodyWithText("code", `export default (e, db) => { db.insert("orders", e); db.insert("reports", e) }`, ""), 400, "wrong-scope")
+	s.expect("fra PUT /functions/both "+bodyWithText("code", `export default (e, db) => { if (e.both) { db.insert("orders", e); db.insert("reports", e) } }`, ""), 200, "both may fail")
+	s.checkSplitsKeepAnswers()
+}
+
+// checkSplitsKeepAnswers deploys schedules that write both shards, and would remove other rows if each shard ran them alone.
+func (s *spreadSession) checkSplitsKeepAnswers() {
+	jobs := map[string]string{
+		"ranks":  `db.query("FOR o IN orders SORT o.n LIMIT 6 REMOVE o IN orders")`,
+		"totals": `db.query("LET n = MAX(FOR p IN orders RETURN p.n) FOR o IN orders FILTER o.n <= n REMOVE o IN orders")`,
+		"joins":  `for (const o of db.query("FOR o IN orders RETURN o")) if (!db.query("FOR p IN orders FILTER p.parent == @k RETURN 1", {k: o._key}).length) db.remove("orders", o._key)`,
+	}
+	for name, code := range jobs {
+		s.deploy(name, `export default (e, db) => { try { `+code+` } catch {} }`, `,"schedule":"every 1s","attempts":1`)
+	}
+	for name := range jobs {
+		awaitRead(s.regionFabric, "fra", "/streams/"+name+"-faults/messages?after=earliest", "set scheduleIn")
+		s.expect("fra DELETE /functions/"+name, 200, "")
+	}
+	s.expect("fra GET /collection/orders/count", 200, `"count":6`)
 }
 
 func regionsFunctionsUnderPolicies(t *testing.T, p *regionPlanet) {
@@ -121,6 +140,10 @@ func regionsFunctionsUnderPolicies(t *testing.T, p *regionPlanet) {
 	s.eval("fra f", `db.update("orders", "us:bob", {n: db.get("orders", "eu:ana").n})`, 421, "outside-region")
 	s.eval("fra f", `db.get("orders", "us:bob")`, 400, "wrong-scope", "Selvedge-Region", "eu")
 	s.eval("fra f", `db.get("orders", "us:bob"); throw new FunctionError("sold out", {status: 409, code: "none", data: [7]})`, 409, `sold out*[7]`)
+	for range 2 {
+		const count = `const calls = (db.get("orders", "eu:ana").calls ?? 0) + 1; db.update("orders", "eu:ana", {calls}); [calls, db.get("orders", "us:bob").n]`
+		s.eval("fra f", count, 200, "[1,3]", "Idempotency-Key", "foreign")
+	}
 	s.checkRowRules()
 	s.eval("fra action", `console.log("from the action", db.get("orders", "eu:ana").n)`, 200, "")
 	s.expect("fra GET /functions/action/logs", 200, "from the action 3", "Selvedge-Region", "eu")
@@ -139,7 +162,8 @@ func regionsFunctionsUnderPolicies(t *testing.T, p *regionPlanet) {
 	s.publishCode("nyc", "notes", "us:bob", `db.insert("reports", {_key: "us"})`)
 	awaitRead(s.regionFabric, "fra", "/streams/regional-faults/messages?after=earliest", "policy forbids", "Selvedge-Region", "eu")
 	awaitRead(s.regionFabric, "fra", "/document/reports/us", `"_rev"`)
-	s.expect("fra PUT /functions/leak "+bodyWithText("code", `export default (e, db) => db.insert("reports", e)`, `,"stream":"notes"`), 400, "policy forbids")
+	s.expect("fra PUT /functions/leak "+bodyWithText("code", `export default (e, db) => db.insert("reports", e)`, `,"stream":"notes"`), 200, "warnings*policy forbids")
+	s.expect("fra DELETE /functions/leak", 200, "")
 
 	// Each time is delivered twice, because us fails after eu has committed.
 	s.deploy("tick", strings.Replace(tickFunction, "(e, db) => {", `(e, db, c) => { if (c.region == "us" && e.attempt == 1) throw new Error("later");`, 1), `,"schedule":"every 1s"`)

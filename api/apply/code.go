@@ -66,6 +66,9 @@ func (p *plan) planFunctions(ctx context.Context) {
 		}
 		s.Destructive = droppedBacklog(s.Name)
 		s.setRun(phaseFunctions, "deployFunction", func(ctx context.Context, t *target) error {
+			for _, warning := range t.functions().ScopeWarnings(t.call, deployRequest(s.Name, want)) { // the collections exist only now
+				s.warnf("%s", warning)
+			}
 			return errorOf(t.functions().Deploy(ctx, t.call, deployRequest(s.Name, want)))
 		})
 		// The function consumes a dead-letter stream.

@@ -147,12 +147,12 @@ func (f Verbs) finishAction(ctx context.Context, c *api.Call, j *job, end *repor
 
 // storeActionResult records that an action has finished, with its result unless that is too large.
 func (f Verbs) storeActionResult(ctx context.Context, c *api.Call, j *job, result []byte) error {
-	idempotent, perRegion := j.idempotentIn(c), j.Routing != nil && j.Routing.Confined
-	if idempotent.ID == "" && !perRegion {
+	idempotent, marks := j.idempotentIn(c), j.Marker != "" && j.Routing != nil && (j.Routing.Confined || j.Routing.Moves > 0)
+	if idempotent.ID == "" && !marks {
 		return nil
 	}
 	_, err := f.service.RunTx(ctx, c, stream.Acks{}, func() error {
-		if perRegion { // a failure in another region must not repeat this run
+		if marks { // a failure in another region, or the wait for a second copy, must not repeat this run
 			return f.markHandled(c, j)
 		}
 		if stored, err := idempotent.storedResult(ctx, c); err != nil || stored != nil { // a repeat at another location has finished first

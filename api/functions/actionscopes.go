@@ -26,6 +26,7 @@ type actionScopes struct {
 	last        string   // the region of its latest transaction in one
 	regions     []string // in which its transactions ran, apart from shards
 	foreignRows bool     // a transaction has read a region other than its own
+	rowQuery    string   // see checkSplit
 }
 
 // txResult describes how a transaction of an action has ended in one scope.
@@ -177,6 +178,8 @@ type servedTx struct {
 	call   *api.Call
 	cancel context.CancelFunc
 	result txResult
+
+	forMessage bool
 }
 
 // Close rolls the transaction back unless it has ended.
@@ -192,7 +195,7 @@ func (f Verbs) beginServedTx(ctx context.Context, in regional.Inbound, r *reques
 		return "", err
 	}
 	c.InFunction = true
-	t, h := &servedTx{call: c}, &functionHost{service: f.service, call: c, function: r.Job.Function}
+	t, h := &servedTx{call: c, forMessage: r.Job.Marker != ""}, &functionHost{service: f.service, call: c, function: r.Job.Function}
 	h.ctx, t.cancel = context.WithTimeout(context.Background(), f.service.Limits().Transactions.Time) // it outlives this step
 	r.Job.bind(h)
 	t.Transact = func(do func(action.Tx) error) (func([]byte) []byte, error) {
@@ -223,6 +226,9 @@ func (f Verbs) serveStep(ctx context.Context, in regional.Inbound, r *request) (
 			}
 			if answer.Step.End = t.result; t.result.Restart != nil {
 				return false, nil
+			}
+			if err == nil && t.forMessage && t.result.Wrote {
+				_ = continuations.AwaitSecondCopy(ctx, t.call) // an error would repeat the action for as long as the outage lasts
 			}
 			return true, err
 		})

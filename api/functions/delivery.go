@@ -19,7 +19,7 @@ import (
 //
 //  1. The message's scope stores a pointer to a scope and one of its members.
 //  2. That member commits the effects with a marker, unless it has the marker. If it names another scope instead, step 1 follows.
-//  3. The message is acknowledged.
+//  3. The message is acknowledged when a second member has them.
 //
 // After a crash or a lost reply, the next delivery continues with step 2.
 type delivery struct {

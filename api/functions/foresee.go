@@ -2,6 +2,8 @@ package functions
 
 import (
 	"regexp"
+	"slices"
+	"strings"
 
 	"github.com/selvedge-db/selvedge/api"
 	"github.com/selvedge-db/selvedge/compute/function"
@@ -60,32 +62,82 @@ func literalWrites(source string) (groups [][]string) {
 	return groups
 }
 
-var readsTrigger = regexp.MustCompile(`\b(trigger|stream)\b`)
+var (
+	readsTrigger = regexp.MustCompile(`\b(trigger|stream)\b`)
+	handlerHead  = regexp.MustCompile(`^\s*export default\s*(function\s*\w*\s*)?\(\w+,\s*db\b[^)]*\)\s*(=>\s*)?\{`)
+)
 
-// checkScopes refuses code with a write that would be refused whenever it is reached.
-func (f Verbs) checkScopes(c *api.Call, d *DeployRequest) error {
-	if !c.Fabric.Schema().HasPlaced() || d.Language == function.WebAssembly {
+// isStraightLine reports whether code is one handler without branches or inner functions, so that each call reaches all its writes.
+func isStraightLine(source string) bool {
+	head, previous := handlerHead.FindString(source), ""
+	for _, t := range codeToken.FindAllString(source[len(head):], -1) {
+		if branchToken.MatchString(t) || t == "break" || t == "class" || previous == ")" && t == "{" {
+			return false
+		}
+		previous = t
+	}
+	return head != ""
+}
+
+// checkScopes refuses code of which no call can succeed.
+func checkScopes(c *api.Call, d *DeployRequest) error {
+	if !c.Fabric.Schema().HasPlaced() || d.Action || !isStraightLine(d.Source) {
 		return nil
 	}
 	for _, group := range literalWrites(d.Source) {
-		var global, placed string
-		for _, name := range group {
-			if coll, ok := c.Fabric.Collection(name); ok && coll.Placement != nil {
-				placed = name
-			} else if ok {
-				global = name
-			}
-		}
-		if global != "" && placed != "" && !d.Action {
-			return twoScopesError(describeWrite(global, ""), "the placed "+errcode.Quote(placed))
-		}
-		if global != "" && !readsTrigger.MatchString(d.Source) { // otherwise the write may be meant for calls only
-			if err := f.checkGlobalWrite(c, d, global); err != nil {
-				return err
-			}
+		if _, err := checkOneScope(c, group); err != nil {
+			return err
 		}
 	}
 	return nil
+}
+
+// checkOneScope refuses a group of global and placed collections. It returns a global one, if there is any.
+func checkOneScope(c *api.Call, group []string) (global string, err error) {
+	placed := ""
+	for _, name := range group {
+		if coll, ok := c.Fabric.Collection(name); ok && coll.Placement != nil {
+			placed = name
+		} else if ok {
+			global = name
+		}
+	}
+	if global != "" && placed != "" {
+		err = twoScopesError(describeWrite(global, ""), "the placed "+errcode.Quote(placed))
+	}
+	return global, err
+}
+
+// ScopeWarnings names what shards and regions are likely to refuse or change in a function. The text alone cannot tell whether a call gets there.
+func (f Verbs) ScopeWarnings(c *api.Call, d DeployRequest) (warnings []string) {
+	if !c.Fabric.Schema().HasPlaced() || d.Language == function.WebAssembly {
+		return nil
+	}
+	if d.Schedule != "" && d.ScheduleIn == "" && limitsPlacedRows(c, d.Source) {
+		warnings = append(warnings, d.Name+" runs in each region or shard if it writes several, and LIMIT then applies to each: set scheduleIn to regions or once")
+	}
+	for _, group := range literalWrites(d.Source) {
+		global, err := checkOneScope(c, group)
+		if d.Action {
+			err = nil
+		}
+		if err == nil && global != "" && !readsTrigger.MatchString(d.Source) { // otherwise the write may be meant for calls only
+			err = f.checkGlobalWrite(c, &d, global)
+		}
+		if err != nil {
+			return append(warnings, d.Name+" may fail: "+api.AsError(err).Message)
+		}
+	}
+	return warnings
+}
+
+var queryLoop = regexp.MustCompile(`(?is)\bFOR\s+\w+\s+IN\s+(\w+)`)
+
+func limitsPlacedRows(c *api.Call, source string) bool {
+	return strings.Contains(strings.ToUpper(source), "LIMIT ") && slices.ContainsFunc(queryLoop.FindAllStringSubmatch(source, -1), func(match []string) bool {
+		coll, ok := c.Fabric.Collection(match[1])
+		return ok && coll.Placement != nil
+	})
 }
 
 // checkGlobalWrite refuses a function whose trigger keeps it from writing a global collection.

@@ -87,7 +87,7 @@ func (f Verbs) Deploy(ctx context.Context, c *api.Call, d DeployRequest) (Deploy
 	if err := f.check(ctx, c, &d); err != nil {
 		return Deployment{}, err
 	}
-	if err := f.checkScopes(c, &d); err != nil {
+	if err := checkScopes(c, &d); err != nil {
 		return Deployment{}, err
 	}
 	fn := d.version(c.Identity.User)

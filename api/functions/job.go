@@ -104,13 +104,16 @@ func (f Verbs) attempt(ctx context.Context, c *api.Call, j *job) (outcome, error
 func (f Verbs) attemptFunction(ctx context.Context, c *api.Call, j *job) (outcome, error) {
 	var r quickjs.Result
 	var routed *router
-	handled, key := false, j.idempotentIn(c)
+	handled, unstored, key := false, false, j.idempotentIn(c)
 	revise, err := f.transact(ctx, c, j.Function, j.acks, func(host *functionHost) (err error) {
-		r, routed = quickjs.Result{}, nil
+		r, routed, unstored = quickjs.Result{}, nil, false
 		if handled, err = isHandled(ctx, c, j); handled || err != nil {
 			return err
 		}
-		if r.Value, err = key.storedResult(ctx, c); err != nil || r.Value != nil {
+		if r.Value, err = key.storedResult(ctx, c); err != nil {
+			r.Value, err = f.service.Compute.Results.Recover(c, key.ReplyKey, err, f.service.Now())
+		}
+		if err != nil || r.Value != nil {
 			return err
 		}
 		j.bind(host)
@@ -126,6 +129,7 @@ func (f Verbs) attemptFunction(ctx context.Context, c *api.Call, j *job) (outcom
 		case !routed.hasForeignRows():
 			return key.storeResult(c, r.Value, f.service.Now())
 		case c.Tx().HasWrites():
+			unstored = key.ID != "" && withoutRows(r.Value) == nil
 			return key.store(c, withoutRows(r.Value), f.service.Now())
 		}
 		return nil
@@ -139,7 +143,11 @@ func (f Verbs) attemptFunction(ctx context.Context, c *api.Call, j *job) (outcom
 	if err != nil {
 		return outcome{}, j.redact(c, err, routed)
 	}
-	return outcome{Result: revise(r.Value)}, nil // fills in the revisions that the commit assigned
+	result := revise(r.Value) // fills in the revisions that the commit assigned
+	if unstored {
+		f.service.Compute.Results.Put(c, key.ReplyKey, result, f.service.Now())
+	}
+	return outcome{Result: result}, nil
 }
 
 // withoutRows returns a result if it cannot show a row, and otherwise nil.

@@ -172,7 +172,10 @@ func (f Verbs) serveRun(ctx context.Context, c *api.Call, j *job) (outcome, erro
 	}
 	out, err := f.attempt(ctx, c, j)
 	if j.Marker != "" {
-		out.Result = nil // nobody reads it, and the sender may be an outsider
+		out.Result = nil                      // nobody reads it, and the sender may be an outsider
+		if err == nil && out.Restart == nil { // the acknowledgement must not outlive the effects
+			err = api.ContinuationsOf(f.service).AwaitSecondCopy(ctx, c)
+		}
 	}
 	return out, err
 }

@@ -90,6 +90,9 @@ func (h *functionHost) routedQuery(q *api.QueryRequest) (b api.Batch, err error)
 		return api.Batch{}, err
 	}
 	if r.Confined {
+		if err := r.checkSplit(q.Text, f); err != nil {
+			return api.Batch{}, err
+		}
 		return h.atomicQuery(q)
 	}
 	b, err = r.runQuery(q, f)

@@ -50,6 +50,7 @@ type router struct {
 	queryTarget  *rows.Collection   // a placed collection that a query may write, whether or not it has found rows
 	scanned      []*rows.Collection // placed collections that queries have read in all regions
 	usedPlaced   bool
+	rowQuery     string // see checkSplit
 	readsRegions bool   // it may have read rows of a region other than its own, apart from shards
 	restricted   string // such a region whose rows may not be stored here
 }

@@ -79,6 +79,7 @@ functions:
     strict: true
     roles: [dispatcher]
     schedule: "0 3 * * *"
+    scheduleIn: regions
   # It stands in for a payment service, and charges nobody.
   testPayments:
     strict: true
