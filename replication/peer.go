@@ -205,6 +205,9 @@ func (m *Machine) identify(p *peer, h Hello) bool {
 		p.starts = append(p.starts[max(0, len(p.starts)-most+1):], p.start)
 	} else if p.origin != h.Origin {
 		p.starts = nil
+		if p.origin != 0 { // a new incarnation counts its generations from the start, even if the link has stayed up
+			p.in = incoming{session: p.in.session + 1}
+		}
 	}
 	p.origin, p.start, p.hellos.taken = h.Origin, h.Start, h.Count
 	if p.refused == Evicted && h.Count >= successorCounters {

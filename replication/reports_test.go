@@ -93,6 +93,21 @@ func TestLateArrivingEvictionCompletes(t *testing.T) {
 	}
 }
 
+// A location that rejoins on the same connection counts the generations of its stream from the start.
+func TestNewIncarnationIsHeardAtItsFirstGeneration(t *testing.T) {
+	t.Parallel()
+	s := &canned{progress: replication.Progress{Self: 1, Vector: clock.Vector{{Origin: 1, Time: 3}}, OwnEnd: 3, Members: twoMembers(t)}}
+	m := machineWithPeer(1, 2, "a", "b", s, nil)
+	now := replication.Instant{Mono: 10, Wall: wallStart + 1010}
+	m.Receive(now, "b", replication.Entries{Generation: 50})
+	m.Receive(now, "b", replication.Entries{Generation: 1})
+	m.Receive(now, "b", replication.Hello{Protocol: replication.Protocol, Location: "b", Fabric: "f", Origin: 3, Start: 2, Echo: 1, Count: 2})
+	m.Receive(now, "b", replication.Entries{Generation: 1})
+	if dropped := m.Status().Counters.Dropped; dropped != 1 {
+		t.Errorf("%d batches were dropped as outdated, want only that of the first incarnation", dropped)
+	}
+}
+
 // A location that rejoined under a new origin, on the same connection, is also notified of its second eviction.
 func TestSecondEvictionIsAnnouncedInSameSession(t *testing.T) {
 	t.Parallel()
