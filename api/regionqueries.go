@@ -169,7 +169,9 @@ func (q regionQueries) startRouted(ctx context.Context, r *QueryRequest, request
 	case route == nil:
 		request.Options.Partial = request.Options.Partial && !r.export
 		u := q.union()
-		u.Scanned = r.scanned
+		if u.Scanned = r.scanned; r.scanned == nil && (q.call.Fabric.Scope.Region != "" || q.call.joined != nil) {
+			u.Pruned = q.prune(ctx, r)
+		}
 		return q.startOver(ctx, u, request)
 	case route.Home != "":
 		e := Fail(WrongScope, "the query belongs to region %s: name it in the header %s", route.Home, region.Header)
@@ -186,6 +188,18 @@ func (q regionQueries) startRouted(ctx context.Context, r *QueryRequest, request
 	u := q.union()
 	u.Scanned = route.Scanned
 	return q.startOver(ctx, u, request)
+}
+
+// prune returns the regions to scan for a query that runs in a region or a transaction, where route does not analyse it.
+func (q regionQueries) prune(ctx context.Context, r *QueryRequest) map[string][]string {
+	parent := *q.service.Scopes.Parent(q.call)
+	parent.joined = nil
+	coordinator, err := regionQueries{q.service, &parent}.coordinator(0)
+	if err != nil {
+		return nil // a scan reports it
+	}
+	request := q.service.asked(&parent, r, parent.reach)
+	return coordinator.Prune(ctx, &request)
 }
 
 func (q regionQueries) startPart(ctx context.Context, m *regionquery.Member, request query.Request) (*query.Execution, error) {

@@ -238,7 +238,7 @@ func (s scopeRouter) applyPolicy() error {
 	c.outsider, c.spansScopes = replyLeaves, e.Routing.Redirect != ""
 	c.readsParent = r.Operation.Class == operation.Queries || r.Target.Lease != ""
 	// Only a command takes its redirect to the region's machine, which would send any other request back to the parent's.
-	mustForward := e.Routing.Redirect != "" && r.amongMachines() && r.Codec != nil
+	mustForward := e.Routing.Redirect != "" && r.amongMachines() && r.Codec != nil && !alreadyForwarded
 	switch {
 	case info.Member && !mustForward && (r.scope.location == "" || r.scope.location == s.location || alreadyForwarded):
 		return nil

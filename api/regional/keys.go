@@ -92,6 +92,8 @@ func (k Keys) Written(key string, doc value.Value, creates bool) (string, value.
 	if !creates {
 		if docKey, _ := doc.Get(region.KeyField); k.placement.IsBare(docKey.Str()) {
 			doc = doc.With(region.KeyField, value.String(k.Stored(docKey.Str())))
+		} else if k.placement.ShardBy != region.KeyField && key != "" && region.BareKey(docKey.Str()) == region.BareKey(key) {
+			doc = doc.With(region.KeyField, value.String(k.Stored(key))) // the request for a missing row reaches any shard
 		}
 		return k.Stored(key), doc
 	}

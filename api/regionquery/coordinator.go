@@ -103,6 +103,23 @@ func (c *Coordinator) Route(ctx context.Context, r *query.Request, preferSplit b
 	return &Route{Home: q.SingleRegion}, nil
 }
 
+// Prune returns only Route.Scanned. That is nil for a faulty query, which reports its error when it runs.
+func (c *Coordinator) Prune(ctx context.Context, r *query.Request) map[string][]string {
+	definitions, err := r.Store.Snapshot(ctx)
+	if err != nil {
+		return nil
+	}
+	defer func() { _ = definitions.Close() }() // it was only read
+	checked, err := r.Check(ctx, definitions)
+	if err != nil {
+		return nil
+	}
+	if q, _ := distribute.Analyze(checked, c.config(r, definitions)); q != nil {
+		return q.Scanned()
+	}
+	return nil
+}
+
 // routeRead returns nil for a query that is to run unchanged in its single region.
 func (c *Coordinator) routeRead(q *distribute.Query, r *query.Request, trySplit bool) (*Route, error) {
 	route, mayLeave := &Route{}, c.SelectedRegion == "" && q.MayLeaveRegion()

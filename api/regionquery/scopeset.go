@@ -44,6 +44,9 @@ func (s *scopeSet) mayHaveRows(c *rows.Collection, name string) bool {
 // Scopes implements union.Source.
 func (s *scopeSet) Scopes(c *rows.Collection) ([]string, error) {
 	scanned, pruned := s.Scanned[c.Name]
+	if !pruned {
+		scanned, pruned = s.Pruned[c.Name]
+	}
 	names := make([]string, 0, len(s.Regions))
 	for i := range s.Regions {
 		if name := s.Regions[i].Name; (!pruned || slices.Contains(scanned, name)) && s.mayHaveRows(c, name) {

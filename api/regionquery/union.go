@@ -36,6 +36,7 @@ type Union struct {
 	Machine     Machine
 	Own         string              // the region in which the reader runs, or ""
 	Scanned     map[string][]string // see Route
+	Pruned      map[string][]string // the same for a query without a Route; Scanned overrides it
 	LocalShards bool                // read only shards that this machine runs
 	Turn        rows.Turn
 	OnConfirm   func() // runs on the reader's goroutine before a result is shown or committed; may be nil

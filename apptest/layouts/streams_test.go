@@ -54,7 +54,8 @@ func streamsArea() area {
 				}
 				return a
 			})
-			p.consume("pull", func(u *user) answer { return u.pull(limit) }).bulk = true
+			pull := p.consume("pull", func(u *user) answer { return u.pull(limit) })
+			pull.bulk, pull.at = true, 1 // a subscription takes seconds to follow its consumer to another location
 		},
 	}
 }
