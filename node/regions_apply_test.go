@@ -63,6 +63,10 @@ func regionsMigrations(t *testing.T, p *regionPlanet) {
 	s.must(apply("nyc", "js", `export default (_, db) => { try { db.update('people', 'eu:ana', {n: db.get('people', 'eu:ana').n + 1}) } catch {} }`))
 	s.must(apply("nyc", "c8ql", `INSERT {_key: 'pages', n: SUM(FOR d IN pages RETURN d.n)} INTO totals`))
 	s.expect("fra GET /document/totals/pages", 200, `"n":8`)
+	s.must(apply("nyc", "c8ql", `UPDATE 'a' WITH {total: SUM(FOR d IN pages RETURN d.n)} IN pages`))
+	s.expect("fra GET /document/pages/a", 200, `"total":8`)
+	s.must(apply("nyc", "c8ql", `LET found = (FOR d IN pages RETURN d) FOR e IN found UPDATE e WITH {n: e.n + 1} IN pages`))
+	s.ask("fra", `FOR d IN pages RETURN d.n`, `[3,3,3,3]`)
 
 	const script = `export default (after, db) => {
 		const [d] = db.query('FOR d IN people FILTER d._key > @after SORT d._key LIMIT 1 RETURN d', {after: after ?? ''})

@@ -148,7 +148,7 @@ type Footprint struct {
 	WritesGlobal   string // a global collection that it writes
 	HasLimit       bool   // it limits the rows of Over
 	FollowsIDs     bool   // it calls DOCUMENT or walks a graph
-	NeedsAllOfOver bool   // it names Over again, or groups its rows, so that the result of a part differs from its share of the whole
+	NeedsAllOfOver bool   // it names Over again, groups its rows or computes a value of them, so that the result of a part differs from its share of the whole
 }
 
 // FootprintOf analyses a query. It leaves the errors of the text to its execution.
@@ -170,13 +170,14 @@ func FootprintOf(fab *fabric.Fabric, text string, bind value.Value) (f Footprint
 		return !ok || coll.Placement == nil
 	})
 	body, uses := checked.Query.Body, map[string]int{}
-	for _, o := range body.Ops {
+	for _, o := range mainLoop(body, map[*ast.Variable]ast.Expr{}) {
 		_, groups := o.(*ast.Collect)
 		f.NeedsAllOfOver = f.NeedsAllOfOver || groups && f.Over != ""
 		_, limits := o.(*ast.Limit)
 		f.HasLimit = f.HasLimit || limits && f.Over != ""
 		f.add(o)
 	}
+	isLoop := f.Over != ""
 	ast.WalkBlock(body, f.add, func(e ast.Expr) bool {
 		if c, ok := e.(*ast.CollectionRef); ok {
 			uses[c.Collection.Name]++
@@ -185,8 +186,43 @@ func FootprintOf(fab *fabric.Fabric, text string, bind value.Value) (f Footprint
 		}
 		return true
 	})
-	f.NeedsAllOfOver = f.NeedsAllOfOver || uses[f.Over] > 1
+	f.NeedsAllOfOver = f.NeedsAllOfOver || uses[f.Over] > 1 || f.Over != "" && !isLoop
 	return f
+}
+
+// mainLoop returns the operations of a block, with those of the subqueries that it loops over or that write. Other subqueries
+// compute values, such as sums, which need all rows.
+func mainLoop(b *ast.Block, lets map[*ast.Variable]ast.Expr) (ops []ast.Operation) {
+	for _, o := range b.Ops {
+		var inlined ast.Expr
+		switch o := o.(type) {
+		case *ast.Let:
+			if sub, ok := o.Expr.(*ast.Subquery); ok && slices.ContainsFunc(sub.Body.Ops, isWrite) {
+				inlined = sub
+			} else {
+				lets[o.Var] = o.Expr
+			}
+		case *ast.For:
+			inlined = o.In
+			if ref, ok := o.In.(*ast.Ref); ok {
+				inlined = lets[ref.Var]
+				delete(lets, ref.Var)
+			}
+		}
+		if sub, ok := inlined.(*ast.Subquery); ok {
+			ops = append(ops, mainLoop(sub.Body, lets)...)
+		}
+		ops = append(ops, o)
+	}
+	return ops
+}
+
+func isWrite(o ast.Operation) bool {
+	switch o.(type) {
+	case *ast.Modify, *ast.Upsert:
+		return true
+	}
+	return false
 }
 
 func (f *Footprint) add(o ast.Operation) bool {
