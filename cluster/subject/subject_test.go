@@ -3,6 +3,7 @@ package subject
 import (
 	"errors"
 	"fmt"
+	"regexp"
 	"strings"
 	"testing"
 	"time"
@@ -74,6 +75,13 @@ func TestMoveAndErasureOfEveryKindOfDocument(t *testing.T) {
 		w.check(err)
 		w.us.wantDocuments(strings.NewReplacer("eu:ana", name, `"eu"`, `"us"`, `"eu1"`, `"us1"`).Replace(before))
 		w.eu.wantDocuments(ana2)
+		// Queries of other versions read this record.
+		lastMove := regexp.MustCompile(`confirmations m:\d+ \{"move":"` + region.RecordKey(name) + `","version":1\}`)
+		for _, s := range []*testRegion{w.eu, w.us} {
+			if stored := s.dump(true); !lastMove.MatchString(stored) {
+				w.Errorf("%s lacks its last move:\n%s", s.name, stored)
+			}
+		}
 		w.wantCode(w.eu.write(ana), fabric.SubjectMoved)
 		w.wantCode(w.us.write("types "+name+` {"bid":9}`), fabric.Sealed)
 		w.wantCode(w.us.write("types "+name+` {"credit":-1}`), fabric.OutOfBounds)
