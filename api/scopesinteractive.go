@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
+	"slices"
 	"time"
 
 	"github.com/selvedge-db/selvedge/access/guard"
@@ -12,6 +13,7 @@ import (
 	"github.com/selvedge-db/selvedge/api/ratelimit"
 	"github.com/selvedge-db/selvedge/api/readlog"
 	"github.com/selvedge-db/selvedge/api/regional"
+	"github.com/selvedge-db/selvedge/region"
 )
 
 // An interactive transaction that names no region begins in the parent, and reads the regions from there. At its first write of a
@@ -67,6 +69,9 @@ func (k successors) begin(ctx context.Context, c *Call) error {
 		return Fail(TransactionTooLarge, "it has read too much before its first write to region %s", j.wanted).
 			WithHelp("Write earlier, or begin the transaction with the header `Selvedge-Region`.")
 	}
+	if err := k.checkResidency(c, reads); err != nil {
+		return err
+	}
 	caller := s.Scopes.callerOf(c)
 	if j.newest {
 		caller.Consistency = "strong"
@@ -78,6 +83,24 @@ func (k successors) begin(ctx context.Context, c *Call) error {
 	}
 	j.succession.successor, c.successor = id, id
 	return errHasSuccessor()
+}
+
+// checkResidency refuses to send searches of an index to another location if a join may have filled them with values that must not go there.
+func (k successors) checkResidency(c *Call, reads []*readlog.Read) error {
+	scopes, j := &k.service.Scopes, c.joined
+	target, err := scopes.Find(c, j.wanted)
+	if err != nil || target.Member || !slices.ContainsFunc(reads, func(r *readlog.Read) bool { return r.Kind == readlog.Entries }) {
+		return err
+	}
+	regions, err := scopes.list(c.Tenant, c.FabricName)
+	for _, info := range regions {
+		isOutside := func(location string) bool { return !slices.Contains(info.Locations, location) }
+		if read, _ := j.succession.reads.Of(info.Name); len(read) > 0 && info.Outside != region.Forward && slices.ContainsFunc(target.Locations, isOutside) {
+			return Fail(WrongScope, "the transaction has read region %s, whose policy forbids it to continue in region %s", info.Name, j.wanted).
+				WithHelp("Use one transaction for each.")
+		}
+	}
+	return err
 }
 
 func (k successors) call(ctx context.Context, c *Call, name string, r *successorRequest) (string, error) {
