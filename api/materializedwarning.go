@@ -27,7 +27,7 @@ func watchIncompleteViews(s *Service, c *Call, r *query.Request) *incompleteView
 		if err := access(collection, write); err != nil {
 			return err
 		}
-		if state, _ := views.State(collection); state.LeftOut == "" && state.Fault == "" {
+		if !isIncomplete(views, collection) {
 			return nil
 		}
 		e := Fail(errcode.IncompleteRows, "%s", quote(collection))
@@ -38,6 +38,11 @@ func watchIncompleteViews(s *Service, c *Call, r *query.Request) *incompleteView
 		return nil
 	}
 	return found
+}
+
+func isIncomplete(views *matview.Views, name string) bool {
+	state, _ := views.State(name)
+	return state.LeftOut != "" || state.Fault != ""
 }
 
 // appendWarning adds the warning, if there is one. v may be nil.

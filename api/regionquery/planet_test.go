@@ -27,6 +27,8 @@ import (
 // fakeRegions is an in-memory regional.Directory. A region is a geo-partition of a fabric, and its members are the locations
 // that store it. The union of all rows serves as the reference for scatter-gather queries.
 type fakeRegions struct {
+	incomplete string // REGION/COLLECTION, which counts as a failed materialized query
+
 	regional.Directory                        // the methods that no test calls
 	t                                         testing.TB
 	engine                                    *query.Engine

@@ -78,6 +78,10 @@ func (r *remoteSnapshot) call(request RowsRequest) (RowsReply, error) {
 		return reply, &union.IndexError{Collection: request.Collection, Index: request.Index.Name}
 	case reply.Stale:
 		return reply, u.staleError(request.Collection)
+	case reply.Incomplete:
+		if err := u.warnIncomplete(request.Collection); err != nil {
+			return RowsReply{}, err
+		}
 	}
 	return reply, nil
 }

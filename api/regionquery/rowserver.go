@@ -38,6 +38,7 @@ type RowsRequest struct {
 	Caller      []byte
 	Lease       string       `json:",omitempty"` // the snapshot
 	Collections []string     `json:",omitempty"` // those that may be read, for OpOpen
+	HasOwnRoles bool         `json:",omitempty"` // for OpOpen; see Union
 	Moves       Hint         `json:",omitzero"`
 	Collection  string       `json:",omitempty"`
 	Index       *rows.Index  `json:",omitempty"` // nil for a scan of documents
@@ -65,6 +66,8 @@ type RowsReply struct {
 	More     bool    `json:",omitempty"`
 	NoIndex  bool    `json:",omitempty"` // the index is not ready in the region
 	Stale    bool    `json:",omitempty"` // the snapshot is too old for the collection
+
+	Incomplete bool `json:",omitempty"` // see Scope.Check
 }
 
 // Session is what a read of a region adds to the caller's session.
@@ -117,6 +120,9 @@ type Scope struct {
 	Session Session
 	// IsFresh reports whether the snapshot meets the consistency level of a collection. It may be nil.
 	IsFresh func(collection string) (bool, error)
+	// Check refuses a collection that the caller may not read in this region, and reports whether it is a materialized query that
+	// has failed here or left something out. It may be nil.
+	Check func(collection string) (incomplete bool, err error)
 
 	points     rows.PointCursor // kept between pages, because a series cannot be searched for a block
 	nextPoints RowsRequest      // the request that continues it
@@ -140,6 +146,18 @@ func (s *Scope) Read(r *RowsRequest) (reply RowsReply, err error) {
 	if r.Op == opRenew {
 		return reply, nil
 	}
+	incomplete := false
+	if s.Check != nil {
+		if incomplete, err = s.Check(r.Collection); err != nil {
+			return reply, err
+		}
+	}
+	reply, err = s.readRows(r)
+	reply.Incomplete = incomplete
+	return reply, err
+}
+
+func (s *Scope) readRows(r *RowsRequest) (reply RowsReply, err error) {
 	c, ok := s.Collection(r.Collection)
 	if !ok || c.Placement == nil {
 		return reply, errcode.Fail(errcode.CollectionNotFound, "%q", r.Collection)

@@ -97,16 +97,31 @@ func (s *scopeSet) Open(c *rows.Collection, names []string) ([]rows.Snapshot, er
 		if o.Scope == nil {
 			continue
 		}
-		if o.IsFresh != nil {
-			if fresh, err := o.IsFresh(c.Name); err != nil {
-				return nil, err
-			} else if !fresh {
-				return nil, s.staleError(c.Name)
-			}
+		if err := s.checkRead(o.Scope, c.Name); err != nil {
+			return nil, err
 		}
 		snapshots[slices.Index(names, name)] = o.Snapshot
 	}
 	return snapshots, nil
+}
+
+// checkRead is for the regions of this machine. Other members check each page.
+func (s *scopeSet) checkRead(scope *Scope, collection string) error {
+	if scope.IsFresh != nil {
+		if fresh, err := scope.IsFresh(collection); err != nil {
+			return err
+		} else if !fresh {
+			return s.staleError(collection)
+		}
+	}
+	if scope.Check == nil {
+		return nil
+	}
+	incomplete, err := scope.Check(collection)
+	if incomplete {
+		return s.warnIncomplete(collection)
+	}
+	return err
 }
 
 // gainsFromRouting reports whether a read is left to a routed query. A filter on the sharding field may spare that one most shards.
@@ -136,10 +151,22 @@ func (s *scopeSet) openConsistent(c *rows.Collection, names []string) error {
 		if err := pauseForMoves(s.context(), s.Clock, attempt); err != nil {
 			return err
 		}
+		if attempt >= promptMoveAttempts { // otherwise each move during the pause would cost another attempt
+			s.Probe(s.context(), openedNames(added))
+		}
 		if err := s.renewForecast(); err != nil {
 			return err
 		}
 	}
+}
+
+func openedNames(scopes []*openScope) (names []string) {
+	for _, o := range scopes {
+		if o.Scope != nil {
+			names = append(names, o.name)
+		}
+	}
+	return names
 }
 
 // compareMarks checks the forecast for the named regions, together with those that were compared before.
@@ -253,7 +280,7 @@ func (s *scopeSet) openOne(ctx context.Context, name string, collections []strin
 	if s.LocalShards {
 		return nil, ErrNeedsRouting
 	}
-	reply, err := s.callRows(ctx, "", name, RowsRequest{Op: OpOpen, Caller: s.Caller(), Collections: collections, Moves: s.forecast.hint})
+	reply, err := s.callRows(ctx, "", name, RowsRequest{Op: OpOpen, Caller: s.Caller(), Collections: collections, HasOwnRoles: s.HasOwnRoles, Moves: s.forecast.hint})
 	if err != nil {
 		return nil, err
 	}

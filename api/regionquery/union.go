@@ -38,6 +38,7 @@ type Union struct {
 	Scanned     map[string][]string // see Route
 	Pruned      map[string][]string // the same for a query without a Route; Scanned overrides it
 	LocalShards bool                // read only shards that this machine runs
+	HasOwnRoles bool                // the reader is a function with roles, which members cannot look up
 	Turn        rows.Turn
 	OnConfirm   func() // runs on the reader's goroutine before a result is shown or committed; may be nil
 
@@ -153,6 +154,19 @@ func (u *Union) expect(collection string) []string {
 func (u *Union) staleError(collection string) error {
 	u.outdated.Store(true)
 	return errcode.Fail(errcode.RegionUnreachable, "the snapshot of a region is too old for %s: repeat the request without streaming its result", collection)
+}
+
+func (u *Union) warnIncomplete(view string) error {
+	e := errcode.Fail(errcode.IncompleteRows, "%q", view)
+	if u.options.FailOnWarning {
+		return e
+	}
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	if w := (query.Warning{Number: errcode.Lookup(e.Code).Num, Message: e.Message}); !slices.Contains(u.omitted, w) {
+		u.omitted = append(u.omitted, w)
+	}
+	return nil
 }
 
 // TakeSessions returns what the reads since the last call add to the caller's session.

@@ -31,7 +31,7 @@ func (m fakeMachine) Sample(ctx context.Context, name string) rows.Snapshot {
 
 func (m fakeMachine) Open(ctx context.Context, name string, _ []string, _ regionquery.Hint) (*regionquery.Scope, error) {
 	if snapshot := m.Sample(ctx, name); snapshot != nil {
-		return &regionquery.Scope{Snapshot: snapshot}, nil
+		return &regionquery.Scope{Snapshot: snapshot, Check: m.checkIn(name)}, nil
 	}
 	return nil, nil
 }
@@ -53,7 +53,7 @@ func (p *fakeRegions) serveRows(ctx context.Context, name string, body []byte) (
 	if err != nil {
 		return nil, err
 	}
-	scope := regionquery.Scope{Snapshot: snapshot}
+	scope := regionquery.Scope{Snapshot: snapshot, Check: p.checkIn(name)}
 	defer func() { _ = scope.Close() }()
 	r.PageBytes = 100
 	reply, err := scope.Read(r)
@@ -102,6 +102,23 @@ func TestUnionObeysThePolicies(t *testing.T) {
 		t.Errorf("sent %v", p.received)
 	}
 	p.must(p.compareWithNaive(fmt.Sprintf(join, `&& a.region == "eu" && b.region == "us"`), false, false))
+}
+
+func (p *fakeRegions) checkIn(name string) func(string) (bool, error) {
+	return func(collection string) (bool, error) { return name+"/"+collection == p.incomplete, nil }
+}
+
+func TestUnionWarnsOfIncompleteViews(t *testing.T) {
+	t.Parallel()
+	const join = `FOR a IN customers FOR b IN customers FILTER a.lat < b.lat RETURN 1`
+	for _, view := range []string{"eu/customers", "us/customers"} { // on this machine, and on another
+		p := newFakeRegions(t, region.Forward).joinAll()
+		p.incomplete = view
+		if w := p.run(join, query.Options{}).Warnings(); len(w) != 1 || w[0].Number != errcode.Lookup(errcode.IncompleteRows).Num {
+			t.Errorf("%s: %v", view, w)
+		}
+		p.wantRefused(join, query.Options{FailOnWarning: true}, errcode.IncompleteRows, "customers")
+	}
 }
 
 func TestRoundTripsOfAJoinDoNotGrowWithItsRows(t *testing.T) {
