@@ -67,6 +67,7 @@ func compareWithOlderMembers(t *testing.T) {
 	readAll("at a member")
 	w.server = w.outsider
 	readAll("at an outsider")
+	synctest.Wait() // the listings close their snapshots in the background, through the handlers
 	w.level.Store(feature.KeyValueGroups - 1)
 	serveCommand := w.handlers["command"]
 	delete(w.handlers, "command")

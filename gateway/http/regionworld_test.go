@@ -9,6 +9,7 @@ import (
 
 	"github.com/selvedge-db/selvedge/api"
 	"github.com/selvedge-db/selvedge/api/regional"
+	"github.com/selvedge-db/selvedge/api/regionquery"
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/fabric/regionschema"
 	"github.com/selvedge-db/selvedge/region"
@@ -22,6 +23,10 @@ type regionWorld struct {
 	handlers         map[string]regional.Handler // the member's handlers, by method
 	copiers          map[string]*regionschema.Copier
 	policies         sync.Map // region name to region.Policy; the default is Forward
+
+	// Readers close remote snapshots in the background, which must not reach a closed store.
+	rowCalls sync.RWMutex
+	stopped  bool
 }
 
 var worldRegions = []string{"eu", "s1of2", "s2of2", "us"}
@@ -45,7 +50,11 @@ func (w *regionWorld) startServer(location string) *Server {
 		w.t.Fatal(err)
 	}
 	w.t.Cleanup(func() {
+		w.rowCalls.Lock()
+		w.stopped = true
+		w.rowCalls.Unlock()
 		server.cut()
+		server.backend.Abort()
 		w.stopDelivery()
 		service.Close()
 	})
@@ -128,6 +137,13 @@ func (d worldDirectory) Call(ctx context.Context, ref regional.Ref, method strin
 }
 
 func (d worldDirectory) CallAt(ctx context.Context, location string, ref regional.Ref, method string, body []byte) ([]byte, error) {
+	if method == regionquery.RowsMethod {
+		d.world.rowCalls.RLock()
+		defer d.world.rowCalls.RUnlock()
+		if d.world.stopped {
+			return nil, api.Fail(api.ShuttingDown, "")
+		}
+	}
 	if location == "" {
 		location = "fra"
 	}
