@@ -140,7 +140,7 @@ func (s *schemaWrite) preparePlaced(current *schema.Definition) {
 
 // checkReferenceRegions refuses a foreign key that could not be checked within one fabric. Either neither collection is placed, or
 // every region that stores the referring collection must also store the one referred to.
-func checkReferenceRegions(from, to *Collection, field string, isNew bool) error {
+func checkReferenceRegions(from, to *Collection, field string) error {
 	source, target := schema.PlacementOf(from.Extra), schema.PlacementOf(to.Extra)
 	var colocated bool
 	switch {
@@ -150,18 +150,13 @@ func checkReferenceRegions(from, to *Collection, field string, isNew bool) error
 		colocated = !slices.ContainsFunc(source.Here, func(name string) bool { return !target.Includes(name) })
 	default: // a field of each row names its region, or is hashed to a shard
 		colocated = len(target.Here) == 0 && source.Shards == target.Shards
-		colocated = colocated && !(isNew && source.ShardBy == region.KeyField) // the hash of its own key takes a row away from its parent
 	}
 	if colocated {
 		return nil
 	}
 	if target != nil && target.ShardBy != "" {
-		advice := shardingAdvice(target, field)
-		if from == to {
-			advice = "shard the collection by a field that related documents have in common"
-		}
 		return failure(WrongScope, "invariants.reference: %s refers to %s, whose documents can be in another shard, and a reference holds within one: %s, or leave out the reference",
-			field, to.Name, advice).in(from.Name, "")
+			field, to.Name, shardingAdvice(target, field)).in(from.Name, "")
 	}
 	if source != nil && source.ShardBy != "" {
 		return failure(WrongScope, "invariants.reference: %s refers to %s, which is not sharded, and a reference holds within one shard: "+

@@ -126,8 +126,14 @@ func missingParentError(fk *schema.ForeignKey, key, scope string) *Error {
 	refers, placement := fk.Name()+" refers to "+fk.To.Name+"/"+key, fk.To.Placement
 	if placement != nil {
 		switch home, err := placement.RegionOfKey(key); {
+		case placement.IsBare(key):
+			return failure(ReferenceMissing, "%s, whose shard is unknown: use the key that its insert returned", refers)
 		case placement.ShardBy != "" && home != scope:
-			return failure(WrongScope, "%s, which is not stored in shard %s, and a reference holds within one shard: %s", refers, scope, shardingAdvice(placement, fk.Field))
+			advice := shardingAdvice(placement, fk.Field)
+			if fk.From.Name == fk.To.Name {
+				advice = "shard the collection by a field that related documents have in common"
+			}
+			return failure(ReferenceMissing, "%s, which is not stored in shard %s, and a reference holds within one shard: %s", refers, scope, advice)
 		case placement.ShardBy != "" && placement.ShardBy != region.KeyField:
 			return failure(ReferenceMissing, "%s, which does not exist in this shard: insert that document first, with this document's value of %s", refers, placement.ShardBy)
 		case err == nil && home != scope:

@@ -152,14 +152,22 @@ func checkStoredDuplicates(f regionFabric) {
 
 func checkShardReferences(f regionFabric) {
 	const references = `,"invariants":{"reference":{"buyer":"users","seller":"users"}}}`
-	expectContains(f.t, f.send("fra", "POST", "/collection", `{"name":"orders",`+twoShards+references).body, "shard the referring collection by buyer")
 	sendAtFra(f, "POST", "/collection", `{"name":"orders","placement":{"shardBy":"buyer","shards":2}`+references)
 	sendAtFra(f, "POST", "/document/users", userInShard(1, "ana", ""))
 	ana, twin := region.BareKey(keyInShard(1, "ana")), region.BareKey(keyInShard(2, "twin"))
 	sendAtFra(f, "POST", "/document/orders", `{"buyer":"`+ana+`"}`)
 	f.expectStatus(409, "fra", "DELETE", "/document/users/"+keyInShard(1, "ana"), "")
 	f.expectStatus(409, "fra", "POST", "/document/orders", `{"buyer":"nobody"}`)
-	expectContains(f.t, f.send("fra", "POST", "/document/orders", `{"buyer":"`+ana+`","seller":"`+twin+`"}`).body, "wrong-scope")
+	expectContains(f.t, f.expectStatus(409, "fra", "POST", "/document/orders", `{"buyer":"`+ana+`","seller":"`+twin+`"}`).body, "holds within one shard")
+
+	// Equal keys share a shard.
+	sendAtFra(f, "POST", "/collection", `{"name":"carts",`+twoShards+references)
+	cart := `{"_key":%q,"buyer":%q}`
+	sendAtFra(f, "POST", "/document/carts", fmt.Sprintf(cart, twin, keyInShard(2, "twin")))
+	f.expectStatus(409, "fra", "DELETE", "/document/users/"+keyInShard(2, "twin"), "")
+	refusal := f.expectStatus(409, "fra", "POST", "/document/carts", fmt.Sprintf(cart, ana, keyInShard(2, "twin"))).body
+	expectContains(f.t, refusal, "reference-missing")
+	expectContains(f.t, refusal, "shard the referring collection by buyer")
 }
 
 func regionsUniqueAcross(t *testing.T, p *regionPlanet) {

@@ -15,7 +15,7 @@ type area struct {
 	period      int             // it is a part of one in so many seeds; costly areas are rare
 	definitions []string        // requests that are sent once for all seeds
 	forbiddenBy []region.Policy // must refuse the definitions, whose output leaves the regions
-	linksRows   bool            // a promise ties two rows together, so it is refused where their keys put them into two shards
+	linksRows   bool            // a promise ties two rows together, so the area is left out where their keys put them into two shards
 	collections []string        // are compared and emptied after a seed
 	scratch     []string        // are only emptied, because they have generated keys or times
 	begin, end  func(*program)  // optional
