@@ -9,8 +9,6 @@ import (
 	"sync"
 
 	"github.com/selvedge-db/selvedge/access/guard"
-	"github.com/selvedge-db/selvedge/access/policy"
-	"github.com/selvedge-db/selvedge/api/derived"
 	"github.com/selvedge-db/selvedge/api/regional"
 	"github.com/selvedge-db/selvedge/api/regionquery"
 	"github.com/selvedge-db/selvedge/api/session"
@@ -18,7 +16,6 @@ import (
 	"github.com/selvedge-db/selvedge/query/union"
 	"github.com/selvedge-db/selvedge/region"
 	"github.com/selvedge-db/selvedge/rows"
-	"github.com/selvedge-db/selvedge/stream"
 )
 
 // Union extends own, a call's guarded snapshot or transaction, by the rows of the other scopes that the policies let it read.
@@ -44,7 +41,7 @@ func (q regionQueries) union() *regionquery.Union {
 		return caller.encode()
 	})
 	u := &regionquery.Union{Coordinator: coordinator, Machine: localRegions(q), Own: c.Fabric.Scope.Region, Turn: c.work.Turn(false)}
-	if u.HasOwnRoles = c.InFunction && !c.Rights.Fabric().Has(policy.Admin); c.joined != nil {
+	if c.joined != nil {
 		c.joined.configure(u)
 	}
 	u.OnConfirm = func() { c.addSessions(u.TakeSessions()) }
@@ -186,7 +183,7 @@ func (q regionQueries) openScope(ctx context.Context, collections []string, hint
 		}
 	}
 	wasStable := c.stable
-	scope.Check = func(collection string) (bool, error) { return q.checkInRegion(collection, false) }
+	scope.Check = q.checkInRegion
 	scope.Session, scope.IsFresh = q.session(), func(collection string) (bool, error) {
 		if slices.Contains(collections, collection) {
 			return true, nil
@@ -200,23 +197,13 @@ func (q regionQueries) openScope(ctx context.Context, collections []string, hint
 	return scope, nil
 }
 
-// checkInRegion implements regionquery.Scope.Check. A region records sources of a stream that the reader's scope does not know,
-// for example when the stream gets dead letters there.
-func (q regionQueries) checkInRegion(collection string, rolesUnknown bool) (incomplete bool, err error) {
-	c := q.call
-	coll, ok := c.Fabric.Collection(collection)
-	switch {
-	case !ok:
-	case coll.Stream != nil && len(stream.Sources(coll)) > 0:
-		if rolesUnknown {
-			return false, Fail(Forbidden, "%s has copies of other data, so a function with roles reads it only on the machine of its region", quote(collection))
-		}
-		return false, (&Call{Rights: derived.Restrict(c.Fabric, c.Rights)}).may(collection, policy.Read)
-	case coll.Local: // as are all materialized queries
-		views := viewsOf(q.service, c)
-		return views != nil && isIncomplete(views, collection), nil
+// checkInRegion implements regionquery.Scope.Check.
+func (q regionQueries) checkInRegion(collection string) (incomplete bool, err error) {
+	if coll, ok := q.call.Fabric.Collection(collection); !ok || !coll.Local { // all materialized queries are local
+		return false, nil
 	}
-	return false, nil
+	views := viewsOf(q.service, q.call)
+	return views != nil && isIncomplete(views, collection), nil
 }
 
 // serveRows answers the RPC regionquery.RowsMethod. A snapshot is kept among the cursors, under an owner that no client has.
@@ -259,7 +246,6 @@ func (q regionQueries) answerRows(ctx context.Context, r *regionquery.RowsReques
 		if err != nil {
 			return reply, err
 		}
-		scope.Check = func(collection string) (bool, error) { return q.checkInRegion(collection, r.HasOwnRoles) }
 		reply = regionquery.RowsReply{Location: s.Scopes.location, Moves: scope.Moves, Session: scope.Session}
 		if err = ctx.Err(); err == nil {
 			reply.Lease, err = s.cursors.Put(owner, &cursor{scope: scope}, regionquery.LeaseTTL, false)

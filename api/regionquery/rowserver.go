@@ -38,7 +38,6 @@ type RowsRequest struct {
 	Caller      []byte
 	Lease       string       `json:",omitempty"` // the snapshot
 	Collections []string     `json:",omitempty"` // those that may be read, for OpOpen
-	HasOwnRoles bool         `json:",omitempty"` // for OpOpen; see Union
 	Moves       Hint         `json:",omitzero"`
 	Collection  string       `json:",omitempty"`
 	Index       *rows.Index  `json:",omitempty"` // nil for a scan of documents
@@ -120,8 +119,7 @@ type Scope struct {
 	Session Session
 	// IsFresh reports whether the snapshot meets the consistency level of a collection. It may be nil.
 	IsFresh func(collection string) (bool, error)
-	// Check refuses a collection that the caller may not read in this region, and reports whether it is a materialized query that
-	// has failed here or left something out. It may be nil.
+	// Check reports whether a collection is a materialized query that has failed here or left something out. It may be nil.
 	Check func(collection string) (incomplete bool, err error)
 
 	points     rows.PointCursor // kept between pages, because a series cannot be searched for a block

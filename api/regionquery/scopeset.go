@@ -280,7 +280,7 @@ func (s *scopeSet) openOne(ctx context.Context, name string, collections []strin
 	if s.LocalShards {
 		return nil, ErrNeedsRouting
 	}
-	reply, err := s.callRows(ctx, "", name, RowsRequest{Op: OpOpen, Caller: s.Caller(), Collections: collections, HasOwnRoles: s.HasOwnRoles, Moves: s.forecast.hint})
+	reply, err := s.callRows(ctx, "", name, RowsRequest{Op: OpOpen, Caller: s.Caller(), Collections: collections, Moves: s.forecast.hint})
 	if err != nil {
 		return nil, err
 	}

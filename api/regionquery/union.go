@@ -38,7 +38,6 @@ type Union struct {
 	Scanned     map[string][]string // see Route
 	Pruned      map[string][]string // the same for a query without a Route; Scanned overrides it
 	LocalShards bool                // read only shards that this machine runs
-	HasOwnRoles bool                // the reader is a function with roles, which members cannot look up
 	Turn        rows.Turn
 	OnConfirm   func() // runs on the reader's goroutine before a result is shown or committed; may be nil
 
