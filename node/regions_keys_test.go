@@ -75,6 +75,9 @@ func regionsKeyForms(t *testing.T, p *regionPlanet) {
 		}
 		do("GET /document/pages/x", 404, "")
 		for j, rule := range [][2]string{{"d._key == @user", "[1]"}, {"d._key NOT IN ['b', @user]", "[3,4]"}} {
+			if j == 0 && layout[0] == fmt.Sprintf(sharded, "n") { // another user's row could have the same bare key
+				rule[1] = "[]"
+			}
 			role := fmt.Sprint("site", j)
 			do(`PUT /role/`+role+` {"collections":{"pages":["read"]},"rows":{"pages":"`+rule[0]+`"}}`, 200, "")
 			ticket := do(`POST /ticket {"roles":["`+role+`"],"attributes":{"user":"a"}}`, 201, "").member("ticket")

@@ -7,6 +7,7 @@ import (
 
 	"github.com/selvedge-db/selvedge/query/ast"
 	"github.com/selvedge-db/selvedge/query/check"
+	"github.com/selvedge-db/selvedge/region"
 	"github.com/selvedge-db/selvedge/rows"
 	"github.com/selvedge-db/selvedge/value"
 )
@@ -30,6 +31,9 @@ func (b *Bound) AlignKeys(filters []Part, collections []*rows.Collection) (*Boun
 		return check.AlignCondition(e, document, collections[0], check.Listed(collections), true)
 	}
 	aligned := &Condition{strict: align(c.strict), text: c.text, attributes: c.attributes, parts: c.parts}
+	if slices.ContainsFunc(collections, hasAmbiguousKeys) { // a bare key may then withhold a row, but must not grant one
+		aligned.strict = &ast.Binary{Pos: c.strict.At(), Op: ast.OpAnd, L: c.strict, R: aligned.strict}
+	}
 	if c.ofKey != nil {
 		aligned.ofKey = align(c.ofKey)
 	}
@@ -43,6 +47,11 @@ func (b *Bound) AlignKeys(filters []Part, collections []*rows.Collection) (*Boun
 	bound := &Bound{condition: aligned, attributes: b.attributes}
 	b.aligned.Store(layout, alignment{bound, filters})
 	return bound, filters, nil
+}
+
+// hasAmbiguousKeys reports whether two shards can hold the same bare key.
+func hasAmbiguousKeys(c *rows.Collection) bool {
+	return check.HasBareKeys(c) && c.Placement.ShardBy != region.KeyField
 }
 
 type alignment struct {
