@@ -322,7 +322,7 @@ func refuseFeedTicket(feeds string) error {
 
 // Token is the place at which the feed began, before its first message.
 func (f *Feed) Token() string {
-	if f.span != nil && f.span.active {
+	if f.span != nil {
 		return f.span.Position.String()
 	}
 	return f.memberships.Mark(f.opened)

@@ -37,7 +37,7 @@ func (s *Service) HeldUpBy(ctx context.Context, c *Call, f *Feed) []string {
 
 // Position returns a token that resumes an ordered feed after the last log entry that it has sent or skipped. It is "" for other feeds of one scope.
 func (f *Feed) Position() string {
-	if f.span != nil && f.span.active {
+	if f.span != nil {
 		return f.Token()
 	}
 	if f.ordered == nil {

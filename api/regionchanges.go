@@ -11,7 +11,6 @@ import (
 	"github.com/selvedge-db/selvedge/api/regional"
 	"github.com/selvedge-db/selvedge/api/regionfeed"
 	"github.com/selvedge-db/selvedge/fabric"
-	"github.com/selvedge-db/selvedge/internal/feature"
 	"github.com/selvedge-db/selvedge/region"
 )
 
@@ -124,7 +123,6 @@ type spanningFeed struct {
 	caller  *RegionCaller
 	call    *Call
 	inserts bool
-	active  bool // false while a feed of all collections has no regions to follow
 }
 
 // openFeed opens f in the scopes that the call covers.
@@ -134,31 +132,29 @@ func (s *Scopes) openFeed(ctx context.Context, c *Call, f *Feed, collection, sin
 		placement = placed.Placement
 	}
 	switch {
-	case !c.SpansRegions || c.Fabric.Scope.Region != "" || collection != "" && placement == nil || c.level.strong, c.level.stable && placement == nil:
+	case !c.SpansRegions || c.Fabric.Scope.Region != "" || collection != "" && placement == nil || c.level.strong:
 		return f.open(c, collection, since)
+	case c.level.stable && placement == nil:
+		return Fail(BadParameter, "only the changes of one scope have a stable order: leave out acrossRegions")
 	case c.level.stable:
 		e := regional.NeedsRegionError(collection)
 		e.Message += "; only the changes of one region have a stable order"
 		return e
 	}
 	from := regionfeed.ParsePosition(since)
-	if from == nil && since != "" && since != "now" && since != sinceStart {
-		from = regionfeed.Position{"": since} // from before the fabric had regions
-	}
-	if from != nil && (from[""] == "") == (placement == nil) {
+	// The token of one scope has no place in the regions, so the feed would replay or skip their changes.
+	ofOneScope := from == nil && since != "" && since != "now" && since != sinceStart
+	if ofOneScope || from != nil && (from[""] == "") == (placement == nil) {
 		return Fail(BadParameter, "since %s: want start, now or the token of a message of this feed", quote(since))
 	}
 	span := s.newSpanningFeed(c, collection, placement)
-	if f.span = span; placement == nil {
+	if placement == nil {
 		if err := f.open(c, "", cmp.Or(from[""], since)); err != nil {
 			return err
 		}
 		span.Parent, span.Position[""] = &changeSource{feed: f}, f.Token()
 	}
-	if span.active = placement != nil || len(from) > 1; !span.activate() {
-		return nil
-	}
-	if from != nil {
+	if f.span = span; from != nil {
 		since = sinceStart
 	}
 	return span.begin(ctx, placement, from, changesRequest{Collection: collection, Since: since})
@@ -174,20 +170,13 @@ func (s *Scopes) newSpanningFeed(c *Call, collection string, p *region.Placement
 	return f
 }
 
-// activate reports whether the feed follows regions. One of all collections does once every location can resume its tokens.
-func (f *spanningFeed) activate() bool {
-	f.active = f.active || f.call.Fabric.Schema().HasPlaced() && f.caller.scopes.service.LocationsHave(feature.Layouts)
-	return f.active
-}
-
-// begin finds the first position in each region. Only "now" in a collection needs an answer of all: a feed of all collections must
-// deliver the global ones during a cut, and begins a silent region with its oldest change.
+// begin finds the first position in each region. Only "now" needs an answer of all.
 func (f *spanningFeed) begin(ctx context.Context, p *region.Placement, from regionfeed.Position, r changesRequest) error {
 	regions, err := f.caller.cover(f.call, p, from)
 	if err != nil {
 		return err
 	}
-	needsAll := p != nil && r.Since != sinceStart
+	needsAll := r.Since != sinceStart
 	if !needsAll {
 		var cancel context.CancelFunc
 		ctx, cancel = context.WithTimeout(ctx, surveyTimeout)
@@ -210,12 +199,8 @@ func (f *spanningFeed) begin(ctx context.Context, p *region.Placement, from regi
 
 // Next waits for the next transaction. One that has nothing for this reader comes without changes, so that its token is not lost.
 func (f *Feed) Next(ctx context.Context) (Message, error) {
-	if f.span == nil || !f.span.activate() {
-		m, err := f.nextInScope(ctx)
-		if f.span != nil && err == nil {
-			f.span.Position[""] = m.Token
-		}
-		return m, err
+	if f.span == nil {
+		return f.nextInScope(ctx)
 	}
 	name, item, err := f.span.Next(ctx)
 	if err != nil {

@@ -6,6 +6,7 @@ import (
 	"maps"
 	"strconv"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"github.com/selvedge-db/selvedge/api/regionfeed"
@@ -110,8 +111,8 @@ type spanningReader struct {
 // Read begins to read at a position in a stream; stream.Seek lists the accepted forms. The caller must close the reader.
 func (s Streams) Read(ctx context.Context, c *Call, name, from string) (*StreamReader, error) {
 	span, err := s.span(ctx, c, name)
-	// A function leaves its faults in each scope in which it runs.
-	withParent := span == nil && err == nil && strings.HasSuffix(name, trigger.FaultsSuffix) && s.service.Scopes.Spans(c) && s.Exists(c, name)
+	// A function leaves its faults in each scope in which it runs. A position in the parent alone continues there.
+	withParent := span == nil && err == nil && strings.HasSuffix(name, trigger.FaultsSuffix) && !isMessageID(from) && s.service.Scopes.Spans(c) && s.Exists(c, name)
 	if withParent {
 		span, err = s.newSpan(ctx, c, name, nil)
 	}
@@ -124,6 +125,11 @@ func (s Streams) Read(ctx context.Context, c *Call, name, from string) (*StreamR
 	span.caller.pinned = span.placement == nil // only one member has the dead letters of a local subscription
 	r := &spanningReader{streamSpan: span, withParent: withParent}
 	return &StreamReader{span: r}, r.seek(ctx, from)
+}
+
+func isMessageID(text string) bool {
+	_, _, err := stream.ParseMessageID(text)
+	return err == nil
 }
 
 // pages reads from each scope. Those that r.position lacks begin at request.After.
@@ -148,10 +154,7 @@ func (r *spanningReader) seek(ctx context.Context, from string) error {
 		return err
 	}
 	r.position = regionfeed.Position{}
-	if _, _, err := stream.ParseMessageID(from); err == nil {
-		if r.position[""] = from; r.withParent {
-			return nil
-		}
+	if _, id := regionfeed.Unqualify(from); isMessageID(id) {
 		return Fail(BadParameter, "%s is the id of a message in one shard or region, and no position in all of %s: use the member next of a read, or a time", quote(from), quote(r.stream))
 	}
 	last := 0
@@ -194,6 +197,9 @@ func (r *spanningReader) page(ctx context.Context, l *StreamLimits, limit int, w
 	}
 	for i, bytes := oldestPage(pages), 0; i >= 0 && len(out) < limit && bytes < l.CallBytes; i = oldestPage(pages) {
 		p := &pages[i]
+		if scopes[i] != "" { // the clocks of two scopes can give the same id
+			p.Messages[0].ID = regionfeed.Qualify(scopes[i], p.IDs[0])
+		}
 		out, bytes = append(out, p.Messages[0].message()), bytes+len(p.Messages[0].Payload)
 		r.position[scopes[i]], p.IDs, p.Messages = p.IDs[0], p.IDs[1:], p.Messages[1:]
 	}
@@ -237,11 +243,17 @@ func (r *spanningReader) next(ctx context.Context) (StreamMessage, error) {
 }
 
 func (r *spanningReader) follow(ctx context.Context) (err error) {
-	f := &regionfeed.Follower[wireMessage]{Clock: r.service.realClock, Position: r.position, Oldest: FromEarliest, Regions: r.refresh}
-	caller := r.service.Scopes.Caller(r.call)
-	caller.pinned = r.caller.pinned
+	f := &regionfeed.Follower[wireMessage]{Clock: r.service.realClock, Position: r.position, Oldest: FromEarliest}
+	var caller atomic.Pointer[RegionCaller] // a copy, because Open runs while refresh finds members
+	f.Regions = func(ctx context.Context) ([]string, error) {
+		regions, err := r.refresh(ctx)
+		rc := *r.caller
+		rc.members, rc.observe = maps.Clone(rc.members), nil
+		caller.Store(&rc)
+		return regions, err
+	}
 	f.Open = func(ctx context.Context, name, after string) (regionfeed.Source[regionfeed.Entry[wireMessage]], error) {
-		return messagesFeed.Open(ctx, caller, name, readRequest{Stream: r.stream, After: after})
+		return messagesFeed.Open(ctx, caller.Load(), name, readRequest{Stream: r.stream, After: after})
 	}
 	if c := r.call; r.withParent {
 		own := &Call{Identity: c.Identity, Rights: c.Rights, Tenant: c.Tenant, FabricName: c.FabricName, Fabric: c.Fabric} // for another goroutine

@@ -67,6 +67,14 @@ func localLease(c *Call, streamName, name, lease string) (_, _ string, _ error) 
 	return name, lease, nil
 }
 
+// localID returns the id of a message as the scope of the call knows it. That of another region stays invalid.
+func localID(c *Call, id string) string {
+	if name, own := regionfeed.Unqualify(id); name != "" && name == c.Fabric.Scope.Region {
+		return own
+	}
+	return id
+}
+
 // memberOfLease returns the member that holds the lease of an outsider, or "".
 func (s *Scopes) memberOfLease(c *Call, lease string) string {
 	name, lease := regionfeed.Unqualify(lease)
@@ -185,6 +193,7 @@ func (p *spanningPull) take(ctx context.Context) error {
 		}
 		r.Verb, r.Lease, p.result.Lease = verbAcknowledge, reply.Lease, reply.Lease
 		for i := range reply.Messages {
+			reply.Messages[i].ID = regionfeed.Qualify(name, reply.Messages[i].ID)
 			p.result.Messages = append(p.result.Messages, reply.Messages[i].message())
 			r.Acks = append(r.Acks, Acknowledgement{ID: reply.Messages[i].ID, Released: true})
 		}

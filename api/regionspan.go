@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/selvedge-db/selvedge/api/regionfeed"
+	"github.com/selvedge-db/selvedge/compute/trigger"
 	"github.com/selvedge-db/selvedge/region"
 )
 
@@ -169,9 +170,28 @@ func (p *streamSpan) refresh(ctx context.Context) (_ []string, err error) {
 	}
 	answers, err := hasStreamCall.Survey(ctx, p.service, p.call, pinnedRegions, func(string) string { return p.stream })
 	p.regions = nil
+	var lacking []string
 	for _, a := range answers {
-		if a.Value {
+		if a.Value || p.caller.members[a.Region] != "" {
 			p.regions = append(p.regions, a.Region)
+		} else if !a.Local && !strings.HasSuffix(p.stream, trigger.FaultsSuffix) {
+			lacking = append(lacking, a.Region)
+		}
+	}
+	// The dead letters of an outsider stay at the member that has its subscription.
+	ctx, cancel := context.WithTimeout(ctx, surveyTimeout/2)
+	defer cancel()
+	holders, _ := regionfeed.Each(lacking, func(name string) (string, error) {
+		for _, rc := range p.formerMembers(name) {
+			if has, err := hasStreamCall.Call(ctx, rc, name, p.stream); err == nil && has {
+				return rc.members[name], nil
+			}
+		}
+		return "", nil
+	})
+	for i, name := range lacking {
+		if holders[i] != "" {
+			p.regions, p.caller.members[name] = append(p.regions, name), holders[i]
 		}
 	}
 	return p.regions, err

@@ -31,6 +31,7 @@ const (
 	verbPull
 	verbAcknowledge
 	verbExtend
+	verbComplete // verbDeclare on behalf of a consumer
 )
 
 type subscriptionRequest struct {
@@ -85,12 +86,19 @@ func (s Streams) serveSubscription(ctx context.Context, c *Call, r subscriptionR
 		out.List, err = s.subscriptions(ctx, c, r.Stream, name, r.Limit)
 	case verbPeek:
 		out, err = consumers.servePeek(ctx, c, r.Stream, name)
+	case verbComplete:
+		if err := checkNotRemoved(ctx, c, &r); err != nil {
+			return out, err
+		}
+		fallthrough
 	case verbDeclare:
 		c.subscriber = r.Spec.Creator
 		info, err = s.Declare(ctx, c, r.Stream, name, r.After, func(p *SubscriptionSpec) { *p = r.Spec })
 		out.List = append(out.List, info)
 	case verbRemove:
-		_, err = s.Unsubscribe(ctx, c, r.Stream, name)
+		if err = s.markRemoved(ctx, c, r.Stream, name); err == nil {
+			_, err = s.Unsubscribe(ctx, c, r.Stream, name)
+		}
 	case verbSeek:
 		info, err = s.Seek(ctx, c, SeekRequest{r.Stream, name, r.After, r.DryRun})
 		out.List = append(out.List, info)
@@ -131,8 +139,28 @@ func (p *streamSpan) ask(ctx context.Context, regions []string, r subscriptionRe
 // maxFormerMembers is how many other members of a region are asked for a subscription. An outsider uses the first by name.
 const maxFormerMembers = 3
 
-// find is ask for a request that describes one subscription. Where a region lacks it, find asks the members that this location may have
-// used before the region got more, and directs later requests to the one that has it.
+// formerMembers returns a caller for each member that this location may have used before a region got more.
+func (p *streamSpan) formerMembers(name string) (callers []*RegionCaller) {
+	info, err := p.service.Scopes.Find(p.caller.call, name)
+	if err != nil || len(info.Locations) < 2 {
+		return nil
+	}
+	current := slices.Min(info.Locations)
+	if info.Member {
+		current = p.service.Scopes.location
+	}
+	for _, member := range slices.Sorted(slices.Values(info.Locations)) {
+		if member != current && len(callers) < maxFormerMembers {
+			rc := *p.caller
+			rc.members, rc.observe, rc.caller.Session = map[string]string{name: member}, nil, ""
+			callers = append(callers, &rc)
+		}
+	}
+	return callers
+}
+
+// find is ask for a request that describes subscriptions, and adds those at former members. If the request names one, later requests
+// go to the member that has it.
 func (p *streamSpan) find(ctx context.Context, r subscriptionRequest) ([]subscriptionReply, []error) {
 	replies, errs := p.ask(ctx, p.regions, r, nil)
 	r.Stream, r.Location = p.stream, p.service.Scopes.location
@@ -140,18 +168,19 @@ func (p *streamSpan) find(ctx context.Context, r subscriptionRequest) ([]subscri
 	defer cancel()
 	holders, _ := regionfeed.Each(p.regions, func(name string) (string, error) {
 		i := slices.Index(p.regions, name)
-		info, err := p.service.Scopes.Find(p.caller.call, name)
-		if err != nil || errs[i] != nil || len(replies[i].List) > 0 || r.Name == "" || len(info.Locations) < 2 {
+		if errs[i] != nil || r.Name != "" && len(replies[i].List) > 0 {
 			return "", nil
 		}
-		others := slices.DeleteFunc(slices.Sorted(slices.Values(info.Locations)), func(member string) bool { return member == r.Location })
-		for _, member := range others[:min(len(others), maxFormerMembers)] {
-			rc := *p.caller
-			rc.members, rc.observe, rc.caller.Session = map[string]string{name: member}, nil, ""
-			if reply, err := subscriptionCall.Call(ctx, &rc, name, r); err == nil && len(reply.List) > 0 && reply.List[0].Scope != ScopeGlobal {
+		for _, rc := range p.formerMembers(name) {
+			reply, _ := subscriptionCall.Call(ctx, rc, name, r) // a silent member must not stop those who never used it
+			reply.List = slices.DeleteFunc(reply.List, func(info SubscriptionInfo) bool {
+				return info.Scope == ScopeGlobal || slices.ContainsFunc(replies[i].List, func(known SubscriptionInfo) bool { return known.Name == info.Name })
+			})
+			if r.Name != "" && len(reply.List) > 0 {
 				replies[i] = reply
-				return member, nil
+				return rc.members[name], nil
 			}
+			replies[i].List = append(replies[i].List, reply.List...)
 		}
 		return "", nil
 	})
@@ -274,7 +303,7 @@ func (s *spannedSubscription) complete(ctx context.Context) error {
 	if err := s.authorize(authorizeConsume); err != nil {
 		return err
 	}
-	_, err := s.run(ctx, s.missing, subscriptionRequest{Verb: verbDeclare, Spec: s.stored.SubscriptionSpec}, FromEarliest)
+	_, err := s.run(ctx, s.missing, subscriptionRequest{Verb: verbComplete, Spec: s.stored.SubscriptionSpec}, FromEarliest)
 	s.missing = nil
 	return err
 }

@@ -32,6 +32,9 @@ func (s Consumers) Acknowledge(ctx context.Context, c *Call, streamName, name, l
 	if err != nil {
 		return err
 	}
+	for i := range list {
+		list[i].ID = localID(c, list[i].ID)
+	}
 	ref, err := StreamsOf(s.service).resolve(c, streamName, name, authorizeConsume)
 	switch {
 	case err != nil:
@@ -80,7 +83,7 @@ func (s Consumers) addAcks(c *Call, acks *stream.Acks, pulled *PulledAcks) error
 		return Fail(BadParameter, "an acknowledgement needs the lease of a pull and the ids of its messages")
 	}
 	for _, id := range pulled.IDs {
-		receipt, err := ref.receipt(lease, id)
+		receipt, err := ref.receipt(lease, localID(c, id))
 		if err == nil {
 			err = acks.Add(receipt, s.service.limits.Streams.Window)
 		}

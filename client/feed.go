@@ -32,6 +32,8 @@ type FeedConfig struct {
 	// given up and made anew; zero means 45 s. The server sends a sign of
 	// life more often than that.
 	Silence time.Duration
+	// AcrossRegions adds the sharded and placed collections to a feed of all.
+	AcrossRegions bool
 }
 
 // Message tells one transaction.
@@ -165,6 +167,9 @@ func (f *Feed) connect(ctx context.Context) error {
 	q := url.Values{"since": {f.token}}
 	if f.cfg.Collection != "" {
 		q.Set("collection", f.cfg.Collection)
+	}
+	if f.cfg.AcrossRegions {
+		q.Set("acrossRegions", "true")
 	}
 	header, err := f.open(ctx, &call{method: http.MethodGet, path: "/changes", query: q, repeat: repeatUnsent})
 	if began := header.Get("Selvedge-Feed-Token"); began != "" {

@@ -12,6 +12,7 @@ import (
 	"github.com/coder/websocket"
 
 	"github.com/selvedge-db/selvedge/client"
+	"github.com/selvedge-db/selvedge/region"
 	"github.com/selvedge-db/selvedge/value"
 )
 
@@ -75,8 +76,8 @@ func regionsFeeds(t *testing.T, p *regionPlanet) {
 	s.expect(`fra POST /collection {"name":"products"}`, 200, "")
 	s.expect(`fra POST /document/people {"_key":"us:old"}`, 202, "")
 	s.awaitReplication()
-	one, all, events := s.changes("fra", "collection=people"), s.changes("nyc", ""), s.topic("fra", "reader", "people:events")
-	asTopic := s.topic("fra", "consumer", "people/any")
+	one, all, events := s.changes("fra", "collection=people"), s.changes("nyc", "acrossRegions=true"), s.topic("fra", "reader", "people:events")
+	asTopic, global := s.topic("fra", "consumer", "people/any"), s.changes("nyc", "")
 	s.expect(`fra PATCH /regions/us {"locations":["lon","nyc"]}`, 200, "")
 	s.awaitReplication()
 	large := strings.Repeat("x", 300<<10) // more than a pipe buffers
@@ -84,6 +85,7 @@ func regionsFeeds(t *testing.T, p *regionPlanet) {
 	s.expect(`fra POST /document/products {"_key":"tea"}`, 202, "")
 	token, id := one.expect("eu:a us:a us:b").Token, events.expect("eu:a us:a us:b").MessageID
 	all.expect("eu:a tea us:a us:b")
+	global.expect("tea")
 	asTopic.expect("eu:a us:a us:b")
 
 	s.expect(`fra POST /regions {"name":"ap","locations":["lon"],"outside":"forward"}`, 201, "")
@@ -168,8 +170,28 @@ func regionsSubscriptions(t *testing.T, p *regionPlanet) {
 	s.awaitReplication()
 	due := p.Node("fra").Service().Now() + 500
 	s.expect(fmt.Sprintf(`fra POST /streams/jobs/messages [{"key":"ap:a","value":6},{"key":"us:a","value":7,"due":%d}]`, due), 202, "")
+	s.expect(`fra GET /streams/jobs-own-DLQ/messages`, 200, `"id":"us/*"value":4`)
 	s.drain("fra", "own", "6 7")
 	s.expect(`fra POST /streams/jobs/subscriptions/own/seek {"after":"earliest"}`, 200, `"backlog":7`)
+	s.expect(`fra GET /streams/jobs/stats`, 200, `"own"*acklog":7`)
+
+	s.expect(`lon POST /streams/jobs/subscriptions/all/seek {"after":"latest"}`, 200, "")
+	s.expect(`lon GET /streams/jobs/subscriptions`, 200, `"all"`, region.Header, "ap")
+	s.checkRemovalLasts("jobs", "ap")
+	s.expect(`lon POST /streams/tasks {"placement":{"shardBy":"_key","shards":2}}`, 202, "")
+	s.expect(`lon PUT /streams/tasks/subscriptions/all {"scope":"global"}`, 200, "")
+	s.checkRemovalLasts("tasks", "s1of2")
+	s.connectDevice("lon", s.name, true).subscribe("tasks/#", false)
+}
+
+// checkRemovalLasts pulls from a global subscription whose removal seems not to have arrived from one region.
+func (s *spreadSession) checkRemovalLasts(stream, lagging string) {
+	path := "/streams/" + stream + "/subscriptions/all"
+	s.expect(`lon DELETE `+path, 200, "true")
+	s.expect(`lon PUT `+path+` {"scope":"global"}`, 200, "", region.Header, lagging)
+	s.expect(`lon POST `+path+`/pull`, 404, "although others have")
+	s.expect(`lon PUT `+path+` {"scope":"global"}`, 200, "")
+	s.expect(`lon POST `+path+`/pull`, 200, "")
 }
 
 func (s *spreadSession) checkLeases() {

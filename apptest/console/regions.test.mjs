@@ -51,7 +51,7 @@ test('a regional document is written, located and queried, and its key reaches n
 
 test('the pages cover all shards, and name a region that its policy hides', async ({ page, open }) => {
   await api('POST', '/collection', { name: 'visits', events: true, placement: { shardBy: '_key', shards: 2 } })
-  await api('PUT', '/functions/greet', { code: 'export default () => { console.log("welcome") }', stream: 'visits:events' })
+  await api('PUT', '/functions/greet', { code: 'export default () => { console.log("welcome"); throw new Error("no ink") }', attempts: 1, stream: 'visits:events' })
   await api('POST', '/document/visits', { _key: 'first', note: 'early' })
   await open('data/visits')
   await page.getByTestId('region-note').getByText('2 shards').waitFor()
@@ -66,4 +66,6 @@ test('the pages cover all shards, and name a region that its policy hides', asyn
   await open('compute/functions/greet?tab=log')
   await page.getByTestId('compute-log').getByText('welcome').first().waitFor()
   await page.getByText('leave out eu (at fra)').waitFor()
+  await open('data/greet-faults')
+  await page.getByTestId('data-messages').getByText(':first').first().waitFor()
 })

@@ -55,6 +55,9 @@ func (q *request) getProvenance() error {
 // createFeedTicket answers POST /changes/ticket: what a browser puts into the address of a feed in place of the header that it
 // cannot send.
 func (q *request) createFeedTicket() error {
+	if err := q.chooseFeedScopes(); err != nil {
+		return err
+	}
 	t, err := q.server.service.FeedTicket(q.ctx, &q.call, &q.envelope, q.query.get("collection"), q.query.get("since"))
 	if err != nil {
 		return err
@@ -63,11 +66,25 @@ func (q *request) createFeedTicket() error {
 	return q.ok(http.StatusCreated, str("ticket", t.Text), str("since", t.Since))
 }
 
+// chooseFeedScopes keeps a feed of all collections to the global ones, unless it asks for the regions: its reader may copy what it gets
+// to places that must have no regional rows.
+func (q *request) chooseFeedScopes() error {
+	across, err := q.query.flag("acrossRegions", false)
+	if name := q.call.Fabric.Scope.Region; across && name != "" {
+		return api.Fail(api.BadParameter, "this feed is for region %s: leave out acrossRegions", name)
+	}
+	q.call.SpansRegions = across || q.query.get("collection") != ""
+	return err
+}
+
 // follow starts a feed. The function ends it.
 func (q *request) follow() (*api.Feed, *follower[api.Message], context.CancelFunc, error) {
 	since := q.query.get("since")
 	if last := q.header("Last-Event-Id"); last != "" {
 		since = last
+	}
+	if err := q.chooseFeedScopes(); err != nil {
+		return nil, nil, nil, err
 	}
 	feed, err := q.server.service.Changes(q.ctx, &q.call, q.query.get("collection"), since)
 	if err != nil {

@@ -57,9 +57,8 @@ func (m *readMatrix) provision(f *fabric.Fabric) {
 // Patterns for the names of read cases.
 const (
 	readsDefinitions = `saved quer|^(get|list)(Worker|Deployment|Pipeline|StreamApp)`
-	needsMember      = `^follow|BySocket|^MQTT|^pullMessages|^readMessages`
-	needsHeader      = needsMember + `|^listEdges|^runScript|^runQuery (transaction|-retained)|` + joinsRegions
-	joinsRegions     = `^(next|repeat)Batch` // their query has the collection in a subquery
+	needsMember      = `^followChanges|^(read|consume)BySocket|^MQTT|^pullMessages|^readMessages`
+	needsHeader      = `^followChanges(BySocket)?$|^MQTT|^runQuery -retained`
 	takesNoHeader    = `^takeJob`
 )
 
@@ -71,9 +70,13 @@ func TestReadMatrixInRegions(t *testing.T) {
 	paths := slices.DeleteFunc(readPaths(), func(p readPath) bool {
 		return regexp.MustCompile(readsDefinitions).MatchString(p.operation + " " + p.variant)
 	})
+	paths = append(paths, readPath{operation: "followChanges", variant: "a collection", filtersRows: true,
+		read: viaEventStream("GET", "/changes?collection=orders&since=start", "", "the last change")}) // which viaCollectionStream has written
 	// check expects that the cases whose names match refused fail even for root, and runs the matrix on the others.
 	check := func(situation, refused string, header ...string) {
 		t.Log(situation)
+		m.allCallers[0].name += "x" // for subscriptions that have not been consumed
+
 		m.allCallers[0].header = slices.Concat(m.allCallers[0].header[:2], header) // root's credentials, then the given header
 		isRefused, refusal := regexp.MustCompile(refused), regexp.MustCompile(`wrong-scope|outside-region|^refused with|not-found`)
 		checkReadCases(t, m, slices.DeleteFunc(m.readCases(paths), func(c readCase) bool {

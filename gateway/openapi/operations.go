@@ -87,9 +87,9 @@ var groups = []group{
 		{Method: "PUT", Path: "/home/{collection}/{key}", ID: "moveHome", Summary: "Gives the home of a strong document to a location.", Body: `{location: string}`, Replies: `200 {...Ok, _id: string, home?: string}`},
 		{Method: "GET", Path: "/rights/{collection}/{key}", ID: "getRights", Summary: "Tells how far each location can change the counters with bounds without asking others.", Replies: `200 {...Ok, _id: string, counters: <{value: number, min?: number, max?: number, locations: <{down?: number, up?: number}>}>}`},
 		{Method: "GET", Path: "/conflicts", ID: "listConflicts", Summary: "Lists writes of fields that lost to concurrent ones.", Query: `collection?: string, since?: string, limit?: integer`, Replies: `200 {...Ok, result: [Conflict], next: string}`},
-		{Method: "GET", Path: "/changes", ID: "followChanges", Alone: true, Summary: "Follows what happens, as server-sent events; with consistency=stable in the same order at every location.", Query: `collection?: string, since?: string, ticket?: string`, Media: "text/event-stream", Replies: `200`},
+		{Method: "GET", Path: "/changes", ID: "followChanges", Alone: true, Summary: "Follows what happens, as server-sent events; with consistency=stable in the same order at every location.", Query: `collection?: string, since?: string, acrossRegions?: boolean, ticket?: string`, Media: "text/event-stream", Replies: `200`},
 		{Method: "GET", Path: "/_ws/changes", ID: "followChangesBySocket", Alone: true, Hidden: true, Summary: "Follows what happens, over a WebSocket."},
-		{Method: "POST", Path: "/changes/ticket", ID: "createFeedTicket", Alone: true, Summary: "Gives a ticket that opens change feeds in a browser, for a minute.", Query: `collection?: string, since?: string`, Replies: `201 {...Ok, ticket: string, since: string}`},
+		{Method: "POST", Path: "/changes/ticket", ID: "createFeedTicket", Alone: true, Summary: "Gives a ticket that opens change feeds in a browser, for a minute.", Query: `collection?: string, since?: string, acrossRegions?: boolean`, Replies: `201 {...Ok, ticket: string, since: string}`},
 	}},
 	{"key-values", "Values under keys, which may expire.", []Operation{
 		{Method: "GET", Path: "/kv", ID: "listKeyValueCollections", Summary: "Lists key-value collections.", Replies: `200 {...Ok, result: [{name: string, expiration: boolean}]}`},

@@ -41,7 +41,7 @@ var parameterTexts = map[string]string{
 	"attribute": "Name of the attribute; truncate stands for all.", "number": "The id that was given.", "global": "false: a local stream; true: a replicated one. A prefix of the name takes precedence.", "full": "Lists what is out of reach as well, and collections.",
 	"field": "Name of the field; the only one that is declared when absent.", "wait": "Of a seal, true: answers when the value is final. Of messages, for how many seconds to wait until one comes.",
 	"after": "earliest, latest, a time, or the id of a message. For documents and key-values, the key before the page.", "subscription": "Name of the subscription.", "room": "Name of the room.", "data": "What others see of the guest, as JSON.", "retention": "How long messages are kept, as 12h or 7d.", "force": "Drops it even if it is in use. For a stream, that is the default.", "lease": "Seconds, 30 when absent.", "seconds": "How long messages are kept, in seconds.",
-	"all": "Of all fabrics of the tenant.", "ticket": "In place of the Authorization header, from createFeedTicket or createTicket.",
+	"all": "Of all fabrics of the tenant.", "acrossRegions": "Adds the sharded and placed collections to a feed of all.", "ticket": "In place of the Authorization header, from createFeedTicket or createTicket.",
 }
 
 // writeReplies are the options of all writes of documents.

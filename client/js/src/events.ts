@@ -203,7 +203,7 @@ export async function* texts(socket: WebSocket, connection: Connection): AsyncGe
 /** address returns the URL of a WebSocket, with a ticket. */
 async function address(core: Core, call: Call): Promise<string> {
   const { collection, since, ...rest } = call.query ?? {}
-  const given = await ticket(core, call, { collection, since })
+  const given = await ticket(core, call, { collection, since, acrossRegions: call.query?.acrossRegions })
   const { query, bindVars } = (call.body ?? {}) as { query?: string, bindVars?: object }
   const { consistency, region } = core.settings
   const parameters = since === undefined ? { ...rest, query, bindVars: bindVars && encode({}, bindVars)! } : { ...rest, collection, since: given.since, opening: true }

@@ -156,6 +156,8 @@ export function live<T>(core: Core, statement: Statement, { every, signal }: Liv
 export interface ChangesOptions {
   /** One collection; all when it is left out. */
   collection?: string
+  /** Adds the sharded and placed collections to a feed of all. */
+  acrossRegions?: boolean
   /** `start`, `now` (the default) or the token of a message. */
   since?: string
   /** Called with the token of the feed's starting position. The feed reports every write after it. */
@@ -183,11 +185,11 @@ export interface Change<T = unknown> {
 }
 
 /** changes yields every transaction after a position. The last one may be repeated after an interruption. */
-export function changes<T>(core: Core, { collection, since = 'now', opened, signal }: ChangesOptions): Follower<Changes<T>> {
+export function changes<T>(core: Core, { collection, acrossRegions, since = 'now', opened, signal }: ChangesOptions): Follower<Changes<T>> {
   return new Follower(async function* (until, connected) {
     let place = since
     let begun = false
-    for await (const { id, data } of follow(core, () => ({ method: 'GET', path: '/changes', query: { collection, since: place } }), until, connected)) {
+    for await (const { id, data } of follow(core, () => ({ method: 'GET', path: '/changes', query: { collection, acrossRegions, since: place } }), until, connected)) {
       if (id) place = id
       if (!begun) opened?.(place)
       begun = true

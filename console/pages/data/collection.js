@@ -1,5 +1,6 @@
 // One collection: its head, its tabs, and the document that is open.
 import { h, replace } from '../../app/dom.js'
+import { segment } from '../../app/api.js'
 import { showTab } from '../../app/tabs.js'
 import { count } from '../../app/text.js'
 import { aborted, button, formDialog, problem, scope } from './parts.js'
@@ -39,7 +40,6 @@ const tabOf = (route, kind) => TABS.find(t => t.id === route.query.get('tab') &&
 /** The feed of a stream: its messages are asked for by themselves. */
 const noFeed = { state: 'open', subscribe: () => () => {}, close() {} }
 
-
 /** {node, changed(route), close()}. onPlaced(route) takes over if a collection that was not listed yet turns out to be placed. */
 export function collectionView(store, name, route, onPlaced = null) {
   const life = scope(store.context.signal)
@@ -71,11 +71,13 @@ export function collectionView(store, name, route, onPlaced = null) {
   }
   host.showHead = () => { if (host.info) showHead(host, head) }
 
-  function begin() {
-    host.info = store.collections.get(name)
+  /** @param {object} [unlisted] */
+  function begin(unlisted) {
+    host.info = store.collections.get(name) ?? unlisted
     if (!host.info && !host.looked) {
       host.looked = true // it may be younger than the list
-      return store.load().then(() => { if (!host.info) begin() }, error => { if (!aborted(error)) replace(body, problem(error, begin)) })
+      return store.load().then(() => regionalStream(store, name, life.signal))
+        .then(found => { if (!host.info) begin(found) }, error => { if (!aborted(error)) replace(body, problem(error, () => begin())) })
     }
     if (!host.info) return gone()
     if (host.info.placement && onPlaced) return life.signal.aborted || onPlaced(host.route)
@@ -102,6 +104,16 @@ export function collectionView(store, name, route, onPlaced = null) {
     changed(next) { host.route = next; if (host.info) { showHead(host, head); children.show(next) } },
     close() { stop(); children.close(); host.feed?.close(); life.close() },
   }
+}
+
+/**
+ * Describes a stream that the fabric does not list because only regions have it, such as one of faults.
+ * @param {any} store @param {string} name @param {AbortSignal} signal
+ */
+async function regionalStream(store, name, signal) {
+  if (!store.hasPlaced || store.collections.has(name)) return undefined
+  return store.api.call('GET', `/streams/${segment(name)}/messages`, { query: { after: 'latest' }, signal })
+    .then(() => ({ name, isStream: true, inRegions: true }), error => { if (aborted(error) || error.status >= 500) throw error })
 }
 
 /** Shows the tab or document of an address. The list of documents stays behind an open document. */
@@ -149,8 +161,8 @@ function showHead(host, head) {
       h('span', { class: 'badge', data: { testid: 'data-kind' } }, KINDS[kind].title),
       info.isLocal ? h('span', { class: 'badge', title: 'Never sent to other locations' }, 'local') : null,
       h('span', { class: 'muted', data: { testid: 'data-count' } }, info.count === undefined ? '' : `${count(info.count)} ${info.count === 1 ? KINDS[kind].one : KINDS[kind].word}`),
-      kind === 'derived' ? null : button('data-truncate', 'Truncate', () => truncate(host), { kind: 'quiet', title: `Remove everything from ${name}` }),
-      button('data-drop', 'Drop', () => dropCollection(host), { kind: 'quiet danger', title: `Remove ${name} itself` })),
+      kind === 'derived' || info.inRegions ? null : button('data-truncate', 'Truncate', () => truncate(host), { kind: 'quiet', title: `Remove everything from ${name}` }),
+      info.inRegions ? null : button('data-drop', 'Drop', () => dropCollection(host), { kind: 'quiet danger', title: `Remove ${name} itself` })),
     tabs)
   const shown = tabs.querySelector('[aria-current]')
   if (shown) showTab(tabs, shown)

@@ -37,7 +37,7 @@ class Messages {
     this.grid = table({
       label: `Messages of ${host.name}`, testid: 'data-messages', rowId: m => m.id, onOpen: openMessage,
       empty: h('div', { class: 'empty', data: { testid: 'data-messages-empty' } }, this.hollow = h('p', { class: 'empty-title' }),
-        button('data-publish-first', 'Publish a message', publish, { kind: 'primary' })),
+        host.info.inRegions ? null : button('data-publish-first', 'Publish a message', publish, { kind: 'primary' })),
       columns: [
         { name: 'at', title: 'Published', width: 'minmax(5.5rem, max-content)', cell: m => time(m.publishedAt) },
         { name: 'key', title: 'Key', width: 'minmax(4rem, 0.3fr)', wide: true, cell: m => m.key ?? '' },
@@ -47,7 +47,7 @@ class Messages {
     this.notes = h('div', { class: 'col' })
     this.foot = h('div', { class: 'row data-foot muted', role: 'status', data: { testid: 'data-messages-foot' } })
     this.node = h('div', { class: 'col data-fill' },
-      h('div', { class: 'toolbar row' }, button('data-publish', 'Publish', publish, { kind: 'primary' }), this.from, this.at, h('span', { class: 'grow' }), this.live.node,
+      h('div', { class: 'toolbar row' }, host.info.inRegions ? null : button('data-publish', 'Publish', publish, { kind: 'primary' }), this.from, this.at, h('span', { class: 'grow' }), this.live.node,
         button('data-messages-reload', 'Refresh', () => this.begin())),
       this.notes, h('div', { class: 'data-table' }, this.grid.node), this.foot)
     this.begin()
@@ -136,7 +136,7 @@ class Messages {
     const first = this.grid.rows.length - rows.length
     for (const [n, node] of this.grid.table.shown) if (n >= first) light(node, this.host.context, this.host.context.location)
     this.showFoot()
-    this.host.store.count(this.host.name).catch(() => {})
+    if (!this.host.info?.inRegions) this.host.store.count(this.host.name).catch(() => {})
   }
 
   toEnd() {
