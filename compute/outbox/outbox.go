@@ -17,6 +17,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"path"
 	"slices"
 
 	"github.com/selvedge-db/selvedge/compute"
@@ -123,7 +124,7 @@ func (s *Sender) send(ctx context.Context, grant *Grant, m *stream.LeasedMessage
 	id, attempt := RequestID(&m.Message), attemptOf(m)
 	key, hasOwnKey := r.Header(requests.KeyHeader)
 	if !hasOwnKey {
-		key = s.Name + "/" + id
+		key = path.Join(s.Name, s.Env.Fabric.Scope.Region, id) // the clocks of two scopes can give the same id
 	}
 	if err := s.sign(ctx, grant, &r, key); err != nil {
 		return nil, err
