@@ -98,9 +98,10 @@ func TestReadMatrixInRegions(t *testing.T) {
 	w.server, m.service = w.outsider, w.outsider.service
 	m.address = m.listen()
 	check("at an outsider, with the header", needsMember+`|^askStreamApp|`+takesNoHeader, euRegionHeader...)
-	check("at an outsider, without the header", needsHeader+`|CSV`)
+	check("at an outsider, without the header", needsHeader)
 	w.policies.Store("eu", region.Refuse) // the region now refuses requests through outsiders
 	check("at a refused outsider, with the header", `.`, euRegionHeader...)
+	w.policies.Store("us", region.Refuse) // otherwise readers of streams would wait for messages of us
 	check("at a refused outsider, without the header", `.`)
 }
 
