@@ -173,7 +173,7 @@ func regionsSubscriptions(t *testing.T, p *regionPlanet) {
 	s.expect(`fra GET /streams/jobs-own-DLQ/messages`, 200, `"id":"us/*"value":4`)
 	s.drain("fra", "own", "6 7")
 	s.expect(`fra POST /streams/jobs/subscriptions/own/seek {"after":"earliest"}`, 200, `"backlog":7`)
-	s.expect(`fra GET /streams/jobs/stats`, 200, `"own"*acklog":7`)
+	s.expect(`fra GET /streams/jobs/stats`, 200, `"backlog":7*"name":"own"`)
 
 	s.expect(`lon POST /streams/jobs/subscriptions/all/seek {"after":"latest"}`, 200, "")
 	s.expect(`lon GET /streams/jobs/subscriptions`, 200, `"all"`, region.Header, "ap")
