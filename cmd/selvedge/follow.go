@@ -18,6 +18,7 @@ import (
 func (a *app) changesCommand() *cobra.Command {
 	var since, consistency string
 	var limit int
+	var across bool
 	c := a.withClientFlags(&cobra.Command{
 		Use:   "changes [COLLECTION]",
 		Short: "Follow what changes in a fabric",
@@ -42,7 +43,8 @@ func (a *app) changesCommand() *cobra.Command {
 					return fmt.Errorf("changes of %s: %w", collection, err)
 				}
 			}
-			if err := a.follow(cmd.Context(), c, client.FeedConfig{Collection: collection, Since: since, Consistency: consistency, Waiting: a.waitsFor}, limit); err != nil {
+			cfg := client.FeedConfig{Collection: collection, Since: since, Consistency: consistency, Waiting: a.waitsFor, AcrossRegions: across}
+			if err := a.follow(cmd.Context(), c, cfg, limit); err != nil {
 				return fmt.Errorf("changes: %w", err)
 			}
 			return nil
@@ -50,6 +52,7 @@ func (a *app) changesCommand() *cobra.Command {
 	})
 	c.Flags().StringVar(&since, "since", client.FromNow, "where to begin: start, now, or the token of a transaction")
 	c.Flags().StringVar(&consistency, "consistency", "", "session (the default) for this location's order, or stable for the order that all locations share")
+	c.Flags().BoolVar(&across, "across-regions", false, "without COLLECTION, also follow the sharded and placed collections")
 	c.Flags().IntVar(&limit, "limit", 0, "stop after this many transactions; 0 for no limit")
 	return c
 }
@@ -82,7 +85,9 @@ func (a *app) follow(ctx context.Context, c *client.Client, cfg client.FeedConfi
 			return err
 		}
 	}
-	a.noteOmittedRegions(ctx, c, cfg.Collection, false)
+	if cfg.Collection != "" || cfg.AcrossRegions {
+		a.noteOmittedRegions(ctx, c, cfg.Collection, false)
+	}
 	feed := c.Changes(cfg)
 	defer func() { _ = feed.Close() }()
 	for n := 0; limit == 0 || n < limit; n++ {
