@@ -226,7 +226,8 @@ func redefineView(ctx context.Context, s *Service, c *Call, coll *fabric.Collect
 	if p.Materialized == nil && p.AcrossRegions == nil {
 		return CollectionInfo{}, Fail(BadParameter, "%s is a materialized query, of which only the query can change: send materialized", quote(coll.Name))
 	}
-	d := matview.Definition{Query: matview.QueryOf(coll), AcrossRegions: matview.Definitions(c.Fabric)[coll.Name].AcrossRegions}
+	stored := matview.Definitions(c.Fabric)[coll.Name]
+	d := matview.Definition{Query: matview.QueryOf(coll), AcrossRegions: stored.AcrossRegions, Placement: stored.Placement}
 	if p.Materialized != nil {
 		d.Query = *p.Materialized
 	} else if !canReadViewSources(c, d.Query) { // an error would quote the query

@@ -41,8 +41,10 @@ func placeView(ctx context.Context, s *Service, c *Call, d *matview.Definition) 
 		return Fail(BadParameter, "materialized: %v", err)
 	}
 	if d.Placement = layout.Placement; layout.NeedsLayouts {
-		if err := c.Fabric.Require(ctx, feature.Layouts); err != nil {
+		if err := c.Fabric.Require(ctx, feature.Layouts); err != nil && layout.PerShard == nil {
 			return AsError(err)
+		} else if err != nil {
+			d.Placement = layout.PerShard
 		}
 	}
 	if d.Placement != nil || !layout.NeedsLayouts {
@@ -123,36 +125,24 @@ func awaitViewSources(ctx context.Context, s *Service, c *Call, views *matview.V
 }
 
 // awaitSpanningViews prepares a streamed query, which may be unable to restart. A view over other scopes is never known to be current,
-// so the query waits in advance for those that it mentions.
-func (q *queryReads) awaitSpanningViews(ctx context.Context, text string, bind value.Value) error {
+// so the query waits in advance for those that it mentions. It reports whether the query may find the name of another one in its data.
+func (q *queryReads) awaitSpanningViews(ctx context.Context, text string, bind value.Value) (mayFindOthers bool, err error) {
 	var mentioned []string
-	views, text := viewsOf(q.service, q.call), string(value.AppendJSON([]byte(text), bind))
-	q.staleViews = slices.DeleteFunc(q.staleViews, func(name string) bool {
-		spans := views != nil && views.SpanningSources(name) != nil
-		if spans && strings.Contains(text, name) {
+	views, request := viewsOf(q.service, q.call), string(value.AppendJSON([]byte(text), bind))
+	for _, name := range q.staleViews {
+		switch {
+		case views == nil || views.SpanningSources(name) == nil:
+		case strings.Contains(request, name):
 			mentioned = append(mentioned, name)
+		default:
+			mayFindOthers = true
 		}
-		return spans
-	})
-	return awaitViews(ctx, q.service, q.call, mentioned)
-}
-
-// awaitGlobalViewsMethod is the RPC from a region to the machine of its parent, at one location. The body is the region's name.
-const awaitGlobalViewsMethod = "await-global-views"
-
-// AwaitGlobalViews returns when the global materialized queries of this location have applied all that a region has here.
-func AwaitGlobalViews(ctx context.Context, s *Service, of regional.Ref) error {
-	_, err := s.Regions.CallAt(ctx, s.Scopes.location, regional.Ref{Tenant: of.Tenant, Fabric: of.Fabric}, awaitGlobalViewsMethod, []byte(of.Region))
-	return err
-}
-
-func serveAwaitGlobalViews(ctx context.Context, s *Service, in regional.Inbound) ([]byte, error) {
-	views := viewsOf(s, &Call{Tenant: in.Tenant, FabricName: in.Ref.Fabric})
-	if views == nil {
-		return nil, Fail(ReadOnly, "the materialized queries of the fabric have not started yet")
 	}
-	if err := views.AwaitGlobal(ctx, string(in.Body)); err != nil {
-		return nil, Wrap(DeadlineExceeded, err)
+	if mayFindOthers {
+		_, mayFindOthers = live.CollectionsOf(text, bind)
 	}
-	return nil, nil
+	if mentioned != nil {
+		err = q.await(ctx, &staleSnapshotError{views: mentioned})
+	}
+	return mayFindOthers, err
 }

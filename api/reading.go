@@ -414,8 +414,10 @@ func (s *Service) startQuery(ctx context.Context, c *Call, r query.Request) (*qu
 		planned        bool       // once set, a read is of a collection that the plan did not name
 		noPlannedReads bool       // the plan names no collection
 	}{queryReads: newQueryReads(s, c)}
+	mayFindViews := false
 	if len(q.staleViews) > 0 && streamed {
-		if err := q.awaitSpanningViews(ctx, r.Text, r.Bind); err != nil {
+		var err error
+		if mayFindViews, err = q.awaitSpanningViews(ctx, r.Text, r.Bind); err != nil {
 			return nil, err
 		}
 	}
@@ -440,7 +442,7 @@ func (s *Service) startQuery(ctx context.Context, c *Call, r query.Request) (*qu
 	for {
 		q.planned = false
 		run, err := s.queries.Start(ctx, r)
-		if err == nil && q.noPlannedReads && streamed && callsReadingFunction(r.Text) {
+		if err == nil && (mayFindViews || q.noPlannedReads && streamed && callsReadingFunction(r.Text)) {
 			if err = run.Prefetch(ctx, QueryBatch); err != nil { // until a row is sent, the query can start again
 				_ = run.Close() // Close only frees resources
 			}

@@ -11,6 +11,7 @@ import (
 	"github.com/selvedge-db/selvedge/compute/scope"
 	"github.com/selvedge-db/selvedge/compute/scopelog"
 	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/region"
 )
 
 // awaitSessionMethod is the RPC that returns when a member has what a session has seen of its region. Its body is from EncodeCaller.
@@ -34,17 +35,16 @@ func handleScopeLogs(s *Service) {
 		_, err := s.Scopes.Resume(ctx, in, in.Body)
 		return nil, err
 	})
-	s.Regions.Handle(awaitGlobalViewsMethod, func(ctx context.Context, in regional.Inbound) ([]byte, error) {
-		return serveAwaitGlobalViews(ctx, s, in)
-	})
 }
 
 // regionsOf returns the regions that may have rows of some collections, and whose changes this location may learn. Nil means all collections.
 func (l scopeLogs) regionsOf(collections []string) ([]regional.Info, error) {
 	regions, err := l.service.Scopes.list(l.call.Tenant, l.call.FabricName)
-	return slices.DeleteFunc(slices.Clone(regions), func(info regional.Info) bool {
-		return !info.Member && !scopelog.TellsOutsiders(info.Region) || collections != nil && l.placedIn(info.Name, collections) == nil
-	}), err
+	return slices.DeleteFunc(slices.Clone(regions), func(info regional.Info) bool { return !l.follows(info, collections) }), err
+}
+
+func (l scopeLogs) follows(info regional.Info, collections []string) bool {
+	return (info.Member || scopelog.TellsOutsiders(info.Region)) && (collections == nil || l.placedIn(info.Name, collections) != nil)
 }
 
 func (l scopeLogs) placedIn(regionName string, collections []string) (placed []string) {
@@ -97,7 +97,11 @@ func (l scopeLogs) Inputs(collections []string) ([]scopelog.Input, error) {
 	if l.call.Fabric.Scope.Region != "" {
 		return l.inParent(l.call.Fabric, collections), nil
 	}
-	regions, err := l.regionsOf(collections)
+	regions, err := l.service.Scopes.list(l.call.Tenant, l.call.FabricName)
+	regions = slices.DeleteFunc(slices.Clone(regions), func(info regional.Info) bool {
+		_, isShard := region.CutShard(info.Name) // a circuit must get the refusal of a shard, or it would count only the others
+		return !l.follows(info, collections) && (!isShard || l.placedIn(info.Name, collections) == nil)
+	})
 	return l.inRegions(regions, collections), err
 }
 

@@ -117,11 +117,7 @@ func (s *sweep) scans(erasers []RecordEraser) (list []*sweepScan, err error) {
 		}))
 	}
 	if s.final {
-		// The keys of a materialized view's deleted rows name no subject. Ordinary garbage collection of CRDT metadata (foldOne) drops
-		// those rows, so run it on everything in its queue (layout.Folding).
-		collectGarbage := func(key, _ []byte) error { return c.foldOne(bytes.Clone(key)) }
-		list = append(list, s.newRecordScan(c.keys.Space(nil, layout.Idempotency), s.maskIdempotencyRecord))
-		list = append(list, s.newRecordScan(c.keys.Space(nil, layout.Folding), collectGarbage))
+		list = append(list, s.newRecordScan(c.keys.Space(nil, layout.Idempotency), s.maskIdempotencyRecord), s.foldingScan())
 	}
 	return list, err
 }

@@ -30,6 +30,7 @@ type Purge struct {
 	sweep   sweep
 	due     []string // the subjects whose data this pass deletes
 	scans   []*sweepScan
+	ofViews bool // see PurgeViews
 }
 
 // Sweep returns a preliminary pass, which needs no mark: it deletes stream messages, change events, time-series points and conflict
@@ -86,13 +87,16 @@ func (p *Purge) Step(c *Core, wallMs int64) (more bool, err error) {
 func (p *Purge) begin(wallMs int64) (err error) {
 	s := &p.sweep
 	records := subjectRecords{core: s.core, reader: s.reader, schema: s.core.schema}
+	if p.ofViews {
+		return p.beginViews(&records, wallMs)
+	}
 	for _, subject := range p.erasure.Subjects {
 		state := records.state(subject)
 		due := state == SubjectErased
 		if !isErasedOrMoved(state) {
 			p.WaitsFor = "the record that closes the data subject"
 		} else if s.final { // the pass comes from Purge, not from Sweep
-			if due, err = p.advanceMark(&records, subject, wallMs); err != nil {
+			if due, err = p.advanceMark(records.purgeMark, subject, wallMs); err != nil {
 				return err
 			}
 		}
@@ -108,9 +112,9 @@ func (p *Purge) begin(wallMs int64) (err error) {
 }
 
 // advanceMark updates a subject's purgeMark, and reports whether the log can be truncated there now.
-func (p *Purge) advanceMark(records *subjectRecords, subject string, wallMs int64) (due bool, err error) {
+func (p *Purge) advanceMark(read func(string, clock.Origin) (purgeMark, bool, error), subject string, wallMs int64) (due bool, err error) {
 	c := p.sweep.core
-	mark, found, err := records.purgeMark(subject, c.pub.self)
+	mark, found, err := read(subject, c.pub.self)
 	if err != nil {
 		return false, err
 	}

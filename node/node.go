@@ -220,6 +220,7 @@ func newNode(cfg Config, s shared) *Node {
 	n.regions = &regionDirectory{node: n, absent: sync.OnceValue(func() *fabric.Fabric { return emptyFabric(s.env) })}
 	n.regions.routers = locationroute.NewRouters(cfg.Location.Name, s.env.Clock)
 	subjectService{n.regions, s.env}.register()
+	n.regions.Handle(purgeViewsMethod, n.regions.serveViewPurge)
 	n.regions.Handle(unique.Method, serveReservations)
 	n.since = n.env.Clock.Monotonic()
 	n.guard = newGuard(n.env.Clock, cfg.Limits.ClockOffset, n.all)

@@ -43,9 +43,7 @@ type regionPurger struct {
 	location string
 	views    func() *matview.Views // the materialized views; nil while they do not run
 	files    filePurger
-
-	// inParent waits for the parent's queries over the region, and returns the parent's ranges in which they keep state. It may be nil.
-	inParent func(ctx context.Context) ([]pebble.Range, error)
+	parent   parentPurger
 }
 
 // purge removes erased or moved data subjects from all files of the location, and returns those that it has finished. It runs on
@@ -63,19 +61,23 @@ func (p regionPurger) purge(ctx context.Context, e fabric.Erasure) (done []strin
 	if waitsFor, err = p.removeDerived(ctx, e); waitsFor != "" || err != nil {
 		return nil, waitsFor, err
 	}
-	ranges := rangesOf(p.id, p.number)
-	if p.inParent != nil {
-		derived, behind := p.inParent(ctx)
-		if behind != nil {
-			return nil, "materialized queries: " + behind.Error(), nil
-		}
-		ranges = append(ranges, derived...)
+	ready, behind := p.parent.purge(ctx, e, false) // comes first, so that the histories of parent and region pass together
+	if behind != nil {
+		return nil, "global materialized queries: " + behind.Error(), nil
 	}
 	// Purge the fabric's log and tombstones. Then rewrite the files that may still hold the subjects for which that has finished.
 	pass := e.Purge()
 	if err := pass.Run(ctx, p.fabric); err != nil || len(pass.Done) == 0 {
 		return nil, pass.WaitsFor, err
 	}
+	ready = slices.Sorted(slices.Values(ready))
+	e.Subjects = slices.DeleteFunc(pass.Done, func(s string) bool { _, found := slices.BinarySearch(ready, s); return !found })
+	if pass.Done, behind = p.parent.purge(ctx, e, true); behind != nil {
+		return nil, "global materialized queries: " + behind.Error(), nil
+	} else if len(pass.Done) == 0 {
+		return nil, "the history of global materialized queries to pass, and to reach all locations", nil
+	}
+	ranges := append(rangesOf(p.id, p.number), p.parent.liveRanges()...)
 	request := machine.PurgeRequest{Ranges: ranges, FabricID: p.id, Region: p.fabric.Scope.Region, Subjects: pass.Done}
 	if _, err := p.files.run(ctx, request); err != nil {
 		if ctx.Err() == nil {

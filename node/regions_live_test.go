@@ -6,9 +6,11 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/selvedge-db/selvedge/api/regional"
 	"github.com/selvedge-db/selvedge/client"
 	"github.com/selvedge-db/selvedge/compute/matview"
 	"github.com/selvedge-db/selvedge/region"
+	"github.com/selvedge-db/selvedge/value"
 )
 
 const (
@@ -85,6 +87,19 @@ func regionsLiveShards(t *testing.T, p *regionPlanet) {
 	s.expect(`nyc GET /document/noted/all`, 200, `"c":3`)
 	joined(`[{"_key":"all","c":3}]`)
 	one(`["a"]`)
+
+	const texts = `FOR n IN notes COLLECT text = n.text WITH COUNT INTO c RETURN {text, c}`
+	s.materialize("texts", texts, "", 200, `"placement"`)
+	s.materialize("plain", texts, `,"acrossRegions":true`, 200, "")
+	shard, _ := (&region.Placement{ShardBy: "text", Shards: 2}).RegionOfValue(value.String("a"))
+	s.expect(`nyc GET /document/texts/`+shard+`:@a`, 200, `"c":2`)
+	s.expect(`nyc GET /document/plain/a`, 200, `"c":2`)
+
+	s.expect(`fra PATCH /document/products/tea {"price":2,"see":"revenue/all"}`, 202, "")
+	s.expect(`nyc POST /cursor {"query":"FOR p IN products RETURN DOCUMENT(p.see).sum","options":{"stream":true}}`, 201, `[2390]`)
+
+	s.expect(`fra PATCH /regions/s1of2 {"outside":"refuse"}`, 200, "")
+	awaitRead(s.regionFabric, "nyc", "/collection/cities/count", `"count":0`)
 }
 
 func regionsLivePolicies(t *testing.T, p *regionPlanet) {
@@ -194,14 +209,33 @@ func TestLiveJoinsOverScopesStopRerunning(t *testing.T) {
 			return p.Node("fra").Service().Figures().Started == runs
 		})
 	}
-	checkErasureReachesGlobalViews(t, f)
 }
 
-func checkErasureReachesGlobalViews(t *testing.T, f regionFabric) {
-	sendAtFra(f, "POST", "/collection", `{"name":"copies","materialized":"FOR o IN placed FILTER o.mail RETURN DISTINCT {mail: o.mail}","acrossRegions":true}`)
-	sendAtFra(f, "POST", "/document/placed", `{"_key":"ana","region":"eu","mail":"ana@example.com"}`)
-	awaitRead(f, "fra", "/collection/copies/count", `"count":1`)
+func TestErasurePurgesGlobalViewsAtOutsiders(t *testing.T) {
+	t.Parallel()
+	const mail = "canary-in-a-view"
+	folder := t.TempDir()
+	p := &regionPlanet{startDev(t, "fra,nyc", folder)}
+	t.Cleanup(func() { closeDev(t, p.Dev) })
+	f := regionFabric{t, p, "_system"}
+	sendAtFra(f, "POST", "/regions", `{"name":"eu","locations":["fra"],"outside":"forward"}`)
+	sendAtFra(f, "POST", "/collection", `{"name":"people","placement":{"by":"region"}}`)
+	sendAtFra(f, "POST", "/collection", `{"name":"mails","materialized":"FOR p IN people RETURN DISTINCT p.mail","acrossRegions":true}`)
+	sendAtFra(f, "POST", "/document/people", `{"_key":"ana","region":"eu","mail":"`+mail+`"}`)
+	for _, location := range []string{"fra", "nyc"} {
+		awaitRead(f, location, "/collection/mails/count", `"count":1`)
+	}
+	if len(f.filesWith(folder, mail)) == 0 {
+		t.Fatal("the search does not find the value before its erasure")
+	}
 	_, err := client.Subjects{Client: f.client("fra")}.AwaitErasure(within(t), "eu:ana", true)
 	f.must(err)
-	expectContains(t, sendAtFra(f, "GET", "/collection/copies/count", "", "Selvedge-Consistency", "eventual"), `"count":0`)
+	if found := f.filesWith(folder, mail); len(found) > 0 {
+		t.Errorf("after the receipt, the data folders have %v", found)
+	}
+	sample := `{"region":"eu","marks":["eu/fra/1"],"now":true,"files":false}`
+	eventually(t, "a call of version 1 finishes its mark", func() bool {
+		reply, _ := p.Node("fra").Service().Regions.CallAt(within(t), "nyc", regional.Ref{Tenant: "demo", Fabric: f.name}, "purge-global-views.1", []byte(sample))
+		return string(reply) == `["eu/fra/1"]`
+	})
 }

@@ -127,7 +127,7 @@ func (d *regionDirectory) serveRelayedCall(ctx context.Context, message []byte) 
 // serveLocationCall serves the call of another location.
 func (d *regionDirectory) serveLocationCall(ctx context.Context, from string, message []byte) ([]byte, error) {
 	request, err := regioncall.Decode(message)
-	if err != nil || request.Region == "" && request.Method != unique.Method {
+	if err != nil || request.Region == "" && request.Method != unique.Method && request.Method != purgeViewsMethod {
 		return nil, &mesh.CallError{Code: codeMalformedCall, Message: "the call names no region"}
 	}
 	c := regionCall{request, d.node}

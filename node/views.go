@@ -2,18 +2,14 @@ package node
 
 import (
 	"context"
-	"errors"
 	"math"
 	"time"
 
 	"github.com/selvedge-db/selvedge/api"
 	"github.com/selvedge-db/selvedge/compute/matview"
-	"github.com/selvedge-db/selvedge/fabric/layout"
 	"github.com/selvedge-db/selvedge/fabric/reserved"
 	"github.com/selvedge-db/selvedge/query"
-	"github.com/selvedge-db/selvedge/region"
 	"github.com/selvedge-db/selvedge/rows"
-	"github.com/selvedge-db/selvedge/store/kv/pebble"
 )
 
 // upkeepEngine creates the query engine that computes the rows of materialized views.
@@ -59,22 +55,4 @@ func (h *hosted) notifyViews() {
 	if views := h.views.Load(); views != nil && h.node.db.ReadOnly() == nil {
 		views.Notify()
 	}
-}
-
-// derivedInParent is regionPurger.inParent. The parent has the rows and state of global views, and the state of live queries over shards.
-func (h *hosted) derivedInParent(ctx context.Context) ([]pebble.Range, error) {
-	parent, ref := h.parent.resolve(), h.reg.ref()
-	if parent == nil {
-		return nil, errors.New("the global collections are not at this location yet")
-	}
-	prefix := layout.Prefix(parent.reg.Number)
-	if len(matview.GlobalOver(parent.fabric, ref.Region)) > 0 {
-		ctx, cancel := context.WithTimeout(ctx, viewsTimeout)
-		defer cancel()
-		return []pebble.Range{prefixRange(prefix)}, api.AwaitGlobalViews(ctx, h.node.web.service, ref)
-	}
-	if _, isShard := region.CutShard(ref.Region); isShard {
-		return []pebble.Range{prefixRange(append(prefix, layout.Cells))}, nil
-	}
-	return nil, nil
 }

@@ -33,7 +33,7 @@ func (v *Views) AwaitAll(ctx context.Context) error {
 func (v *Views) AwaitGlobal(ctx context.Context, regionName string) error {
 	for _, name := range GlobalOver(v.cfg.Fabric, regionName) {
 		w := v.find(name)
-		if w == nil || !w.spans() || w.awaitRound(ctx) != nil || w.ctx.Err() != nil {
+		if w == nil || w.status.awaitBuilt(ctx) != nil || w.awaitRound(ctx) != nil || w.ctx.Err() != nil {
 			return fmt.Errorf("the materialized query %s is not up to date yet", name)
 		}
 		if w.status.get().Fault != "" {

@@ -35,7 +35,8 @@ func (v *view) runIncremental(ctx context.Context) error {
 		return circuitrunner.DropTable(ctx, v.fabric, id) // without its stored state, the circuit builds the rows again
 	case errors.Is(err, circuit.ErrDamaged):
 		return errors.Join(err, circuitrunner.DropTable(ctx, v.fabric, id))
-	case errors.Is(err, materialized.ErrKeyCollision), errors.Is(err, errRowFailed), errors.Is(err, circuitrunner.ErrStateTooLarge) && !v.plan.HasSourceKeys():
+	case errors.Is(err, materialized.ErrKeyCollision), errors.Is(err, errRowFailed), errors.Is(err, circuitrunner.ErrStateTooLarge) && !v.plan.HasSourceKeys(),
+		errors.Is(err, circuitrunner.ErrInput) && !isUnreachable(err): // the policy of a shard keeps its documents from this location
 		// Fall back to full refreshes for a while. A view whose rows take the keys of their source documents or groups does not do so
 		// for its size alone, because a full refresh would assign different keys.
 		count := v.fallback.count + 1

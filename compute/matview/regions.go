@@ -27,6 +27,7 @@ type Layout struct {
 	Placement    *region.Placement // nil if they are global
 	PerRegion    bool              // groups, limits and joins end at the border of each region
 	NeedsLayouts bool              // locations below feature.Layouts would compute other rows, or none
+	PerShard     *region.Placement // with this placement they compute the right rows; nil if there is none
 }
 
 // LayoutOf returns the layout that a definition has with the collections of a parent fabric.
@@ -54,7 +55,7 @@ func LayoutOf(f *fabric.Fabric, d *Definition) (Layout, error) {
 		}
 	}
 	if !slices.ContainsFunc(placed, func(coll *fabric.Collection) bool { return coll.Placement.ShardBy == "" }) {
-		return Layout{Placement: shardsOfRows(first, locality), NeedsLayouts: true}, nil
+		return layoutOverShards(d, plan, placed, locality), nil
 	}
 	if d.AcrossRegions && locality == materialized.Combined {
 		return Layout{NeedsLayouts: true}, nil
@@ -70,6 +71,27 @@ func LayoutOf(f *fabric.Fabric, d *Definition) (Layout, error) {
 		layout.Placement = &region.Placement{By: region.KeyField}
 	}
 	return layout, nil
+}
+
+// layoutOverShards leaves rows in their shards, with keys such as s1of3:@Oslo, where programs may rely on that and the result is right:
+// for groups by the sharding field, and for stored definitions.
+func layoutOverShards(d *Definition, plan *materialized.Plan, sources []*fabric.Collection, locality materialized.Locality) Layout {
+	first, fields := sources[0].Placement, map[string]string{}
+	for _, coll := range sources {
+		if coll.Placement.Shards == first.Shards && len(coll.Placement.Concurrent) == 0 {
+			fields[coll.Name] = coll.Placement.ShardBy
+		}
+	}
+	layout := Layout{Placement: shardsOfRows(first, locality), NeedsLayouts: true}
+	splits, groups := plan.SplitsByShard(fields)
+	if !splits || d.AcrossRegions {
+		return layout
+	}
+	layout.PerShard = &region.Placement{Here: scope.Regions(first)}
+	if isStored := d.Placement != nil && d.Placement.Here != nil; layout.Placement == nil && (groups || isStored) {
+		layout.Placement, layout.NeedsLayouts = layout.PerShard, false
+	}
+	return layout
 }
 
 // shardsOfRows keeps rows in the shards of their documents if they have their keys, so that both forms of a key find them.
@@ -98,10 +120,15 @@ func correctedDefinitions(parent *fabric.Fabric) map[string]Definition {
 	return all
 }
 
-// GlobalOver lists the global materialized queries of a parent fabric that name a collection with rows in a region.
+// GlobalOver lists the global materialized queries of a parent fabric that may read the rows of a region.
 func GlobalOver(parent *fabric.Fabric, regionName string) (names []string) {
 	for name, d := range correctedDefinitions(parent) {
-		if plan, err := materialized.Analyse(d.Query); err == nil && d.Placement == nil && slices.ContainsFunc(plan.Reads, func(source string) bool {
+		plan, err := materialized.Analyse(d.Query)
+		if err != nil || d.Placement != nil {
+			continue
+		}
+		_, isShard := region.CutShard(regionName)
+		if (plan.ReadsAnyCollection || plan.Traverses) && (isShard || d.AcrossRegions) || slices.ContainsFunc(plan.Reads, func(source string) bool {
 			p := scope.Placement(parent, source)
 			return p != nil && p.Includes(regionName)
 		}) {

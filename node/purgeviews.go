@@ -1,0 +1,136 @@
+package node
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/selvedge-db/selvedge/api"
+	"github.com/selvedge-db/selvedge/api/regional"
+	"github.com/selvedge-db/selvedge/compute/matview"
+	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/fabric/layout"
+	"github.com/selvedge-db/selvedge/node/machine"
+	"github.com/selvedge-db/selvedge/region"
+	"github.com/selvedge-db/selvedge/store/kv/pebble"
+)
+
+// A global materialized query copies values of a region into the parent, at every location. So before a member confirms a purge, it
+// has the parent purged at its own location and at all outsiders.
+
+// purgeViewsMethod is the RPC to the parent at one location. It takes a viewPurge, and returns the marks that are done, both as JSON.
+const purgeViewsMethod = "purge-global-views.1"
+
+type viewPurge struct {
+	Region string   `json:"region"`
+	Marks  []string `json:"marks"`
+	Now    bool     `json:"now"`
+	Files  bool     `json:"files"` // also rewrite the files
+}
+
+// parentPurger purges what the parent has derived from a region. The zero value does nothing.
+type parentPurger struct{ region *hosted }
+
+// liveRanges returns where live queries over a shard keep their state.
+func (p parentPurger) liveRanges() []pebble.Range {
+	if p.region == nil {
+		return nil
+	}
+	parent := p.region.parent.resolve()
+	if _, isShard := region.CutShard(p.region.reg.ref().Region); !isShard || parent == nil {
+		return nil
+	}
+	return []pebble.Range{prefixRange(append(layout.Prefix(parent.reg.Number), layout.Cells))}
+}
+
+// locations returns those for whose global views this member answers.
+func (p parentPurger) locations() ([]string, error) {
+	if p.region == nil {
+		return nil, nil
+	}
+	n, parent, ref := p.region.node, p.region.parent.resolve(), p.region.reg.ref()
+	if parent == nil {
+		return nil, errors.New("the global collections are not at this location yet")
+	}
+	if len(matview.GlobalOver(parent.fabric, ref.Region)) == 0 {
+		return nil, nil
+	}
+	here, members := n.cfg.Location.Name, p.region.fabric.Status().Members
+	names := []string{here}
+	for _, m := range parent.fabric.Status().Members.Remaining() {
+		if _, isMember := members.ByName(m.Name); m.Name != here && !isMember {
+			names = append(names, m.Name)
+		}
+	}
+	return names, nil
+}
+
+// purge returns the subjects that no global view has in its history any more and, with files, in no file either.
+func (p parentPurger) purge(ctx context.Context, e fabric.Erasure, files bool) (done []string, err error) {
+	locations, err := p.locations()
+	if err != nil {
+		return nil, err
+	}
+	if len(locations) == 0 || len(e.Subjects) == 0 {
+		return e.Subjects, nil
+	}
+	marks, err := inView(p.region.fabric, e.Revisions)
+	if err != nil {
+		return nil, err
+	}
+	n, ref := p.region.node, p.region.reg.ref()
+	for subject, revision := range marks { // each member has its own, because it deletes points at its own time
+		marks[subject] = ref.Region + "/" + n.cfg.Location.Name + "/" + revision
+	}
+	body, _ := json.Marshal(viewPurge{ref.Region, slices.Compact(slices.Sorted(maps.Values(marks))), e.Now, files}) // it always encodes
+	timeout := time.Minute
+	if files {
+		timeout = time.Hour // a compaction of the whole parent
+	}
+	ctx, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	for _, location := range locations {
+		var finished []string // sorted, as in the request
+		reply, err := n.regions.CallAt(ctx, location, regional.Ref{Tenant: ref.Tenant, Fabric: ref.Fabric}, purgeViewsMethod, body)
+		if err == nil {
+			err = json.Unmarshal(reply, &finished)
+		}
+		if err != nil {
+			return nil, fmt.Errorf("at %s: %w", location, err)
+		}
+		maps.DeleteFunc(marks, func(_, mark string) bool { _, found := slices.BinarySearch(finished, mark); return !found })
+	}
+	return slices.Collect(maps.Keys(marks)), nil
+}
+
+func (d *regionDirectory) serveViewPurge(ctx context.Context, in regional.Inbound) ([]byte, error) {
+	var r viewPurge
+	if json.Unmarshal(in.Body, &r) != nil {
+		return nil, api.Fail(api.BadParameter, "the request to purge materialized queries is malformed")
+	}
+	h, err := d.node.find(in.Tenant, in.Ref.Fabric)
+	if err != nil {
+		return nil, err
+	}
+	views := h.views.Load()
+	if views == nil {
+		return nil, api.Fail(api.ReadOnly, "the materialized queries of the fabric have not started yet")
+	}
+	waiting, cancel := context.WithTimeout(ctx, viewsTimeout)
+	defer cancel()
+	if err := views.AwaitGlobal(waiting, r.Region); err != nil {
+		return nil, api.Wrap(api.DeadlineExceeded, err)
+	}
+	pass := fabric.PurgeViews(r.Marks, r.Now)
+	if err = pass.Run(ctx, h.fabric); err == nil && r.Files && len(pass.Done) > 0 {
+		_, err = h.purger.files.run(ctx, machine.PurgeRequest{Ranges: rangesOf(h.reg.ID, h.reg.Number)})
+	}
+	if err != nil {
+		return nil, err
+	}
+	return json.Marshal(pass.Done)
+}
