@@ -56,7 +56,13 @@ type Keys struct {
 // KeysOf returns the Keys of a collection. Each region runs as a Fabric of its own; for any other f the result changes no key.
 func KeysOf(f *fabric.Fabric, collection string) Keys {
 	if f.Scope.Region != "" {
-		if coll, ok := f.Collection(collection); ok && coll.Series == nil && coll.Stream == nil {
+		coll, ok := f.Collection(collection)
+		if !ok && f.Scope.Parent != nil { // a read waits for a materialized query that the region has yet to create
+			if parent := f.Scope.Parent(); parent != nil {
+				coll, ok = parent.Collection(collection)
+			}
+		}
+		if ok && coll.Series == nil && coll.Stream == nil {
 			return Keys{coll.Placement, f.Scope.Region}
 		}
 	}
