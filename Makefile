@@ -78,9 +78,9 @@ ENGINE     := $(CURDIR)/bin/engine
 SERVERTEST  = SELVEDGE_TEST_ENGINE='$(ENGINE)' $(GOTEST) -p 3 -parallel 4
 stress jsc8 arangojs client-js console: export SELVEDGE_TEST_ENGINE := $(ENGINE)
 
-SERVERS = ./node ./cmd/selvedge ./gateway/http ./dispatch/dispatchtest ./apptest/layouts
+SERVERS = ./node ./cmd/selvedge ./gateway/http ./dispatch/dispatchtest
 # Of these packages `make test` runs only the tests in QUICK. TestReadme is its story with real processes.
-LONG    = ./apptest ./docs ./sim
+LONG    = ./apptest ./apptest/layouts ./docs ./sim
 QUICK   = ^Test(Readme|Links|Map|EveryBlockIsTested|Released.*Client|OneSeedIsOneRun|Sessions.*)$$
 
 # The suite to run before a commit.
@@ -90,7 +90,7 @@ test: test-binary
 	$(SERVERTEST) -run '$(QUICK)' $(LONG)
 
 test-stories: test-binary
-	$(SERVERTEST) -skip '$(QUICK)' ./apptest ./docs
+	$(SERVERTEST) -skip '$(QUICK)' ./apptest ./apptest/layouts ./docs
 
 test-sim:
 	$(GOTEST) -skip '$(QUICK)' ./sim

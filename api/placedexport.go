@@ -13,7 +13,7 @@ import (
 // Points and messages have no key after which a second page could begin. So a region streams a long export from one snapshot.
 
 const (
-	exportFeed RegionFeed[exportRequest, exportChunk] = "export-rows"
+	exportFeed RegionFeed[exportRequest, exportChunk] = "export-rows/1"
 
 	exportChunkBytes = 256 << 10
 )
