@@ -6,6 +6,7 @@ import (
 )
 
 func TestPositionOfVersion1(t *testing.T) {
+	t.Parallel()
 	const sample = "1,:AQID~9f,eu:start,s1of2:01a2cf567ed50000-00000003-0"
 	want := Position{"": "AQID~9f", "eu": "start", "s1of2": "01a2cf567ed50000-00000003-0"}
 	if got := ParsePosition(sample); !maps.Equal(got, want) || want.String() != sample {
@@ -20,6 +21,7 @@ func TestPositionOfVersion1(t *testing.T) {
 
 // Gob matches fields by name, so the sample has the names and numbers of version 1.
 func TestRequestOfVersion1(t *testing.T) {
+	t.Parallel()
 	sample, err := Encode(struct {
 		Step     uint8
 		Session  string

@@ -12,6 +12,7 @@ import (
 
 // Other versions read these messages and compute the same tokens.
 func TestFormats(t *testing.T) {
+	t.Parallel()
 	for sample, message := range map[string]any{
 		`{"op":1,"collection":"users/1","id":"0a","scope":"eu","term":7,"items":[{"token":"ff","scopes":["us"],"version":"v","shared":true}]}`: Request{
 			Op: Reserve, Collection: "users/1", ID: "0a", Scope: "eu", Term: 7, Items: []Item{{Token: "ff", Scopes: []string{"us"}, Version: "v", Shared: true}}},
@@ -29,6 +30,7 @@ func TestFormats(t *testing.T) {
 }
 
 func TestRegistrarsListTheirOwnTokens(t *testing.T) {
+	t.Parallel()
 	for _, n := range []int{0, 3, 7, region.MaxShards} {
 		var k schema.SpanningKey
 		for i := range n {
