@@ -76,13 +76,12 @@ func TestContinuedApplyKnowsItsPlacedCollectionsAreEmpty(t *testing.T) {
 	}
 }
 
-// A migration that computes the name of a placed collection at run time must fail. It would otherwise read the parent fabric,
-// which has none of the rows.
-func TestMigrationCannotReadPlacedCollection(t *testing.T) {
+// The regions of the fixture answer without running a batch, which must neither finish the migration nor repeat forever.
+func TestMigrationFailsIfItsRegionRunsNothing(t *testing.T) {
 	t.Parallel()
 	w := newFixture(t)
 	_, err := w.apply(w.declare("{" + placedInEU + migrationOf(`RETURN DOCUMENT(CONCAT('a/eu:', RAND()))`) + "}"))
-	if err == nil || slices.ContainsFunc(w.status().Migrations, func(m MigrationStatus) bool { return m.Done }) {
+	if !strings.Contains(fmt.Sprint(err), "has run no batch") || slices.ContainsFunc(w.status().Migrations, func(m MigrationStatus) bool { return m.Done }) {
 		t.Errorf("%v, with %v", err, w.status().Migrations)
 	}
 }

@@ -80,6 +80,9 @@ func (r *Runner) runInRegions(ctx context.Context, m *Migration, c *applylock.Ch
 		if err != nil && c.Over != "" && errcode.From(err).Code == errcode.RegionNotFound { // it was dropped with its rows
 			now, err = Progress{Batches: before.Batches, Done: true}, nil
 		}
+		if err == nil && !now.Done && now.Batches == 0 { // the apply would ask forever
+			err = errcode.Fail(errcode.MigrationFailed, "its member has run no batch")
+		}
 		if err != nil {
 			return prefixError("region "+before.Name, err)
 		}
