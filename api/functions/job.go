@@ -32,7 +32,8 @@ type job struct {
 	Marker  string         `json:",omitempty"` // for a message: the key of the document which says that it is handled
 	Trial   *function.Code `json:",omitempty"` // for a dry run
 
-	acks stream.Acks // for an attempt in the origin
+	acks          stream.Acks // for an attempt in the origin
+	triggerBuffer [24]byte    // holds the Trigger of a client's call, to save allocations
 }
 
 // outcome is the result of an attempt that has not failed.
@@ -45,8 +46,9 @@ type outcome struct {
 // newJob describes the call of a client.
 func (f Verbs) newJob(c *api.Call, fn *Deployment, by invocation, event []byte) *job {
 	key := idempotentCallOf(c, fn, event)
-	j := &job{Function: fn, Event: event, Trigger: value.AppendJSON(nil, by.trigger), Caller: by.caller, Origin: c.FabricName, ID: key.ID,
+	j := &job{Function: fn, Event: event, Caller: by.caller, Origin: c.FabricName, ID: key.ID,
 		Key: key.ReplyKey, Public: key.public, MayRead: c.MayReadWorker(fn.Name)}
+	j.Trigger = value.AppendJSON(j.triggerBuffer[:0], by.trigger)
 	if c.Fabric.Scope.Region == "" && findsScope(c.Fabric) {
 		if j.Routing = new(Routing); j.ID == "" {
 			j.ID = fmt.Sprint(f.service.Compute.Rand.Uint64(), f.service.Compute.Rand.Uint64())
