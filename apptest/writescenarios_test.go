@@ -86,6 +86,14 @@ var strongScenarios = []writeScenario{
 	{name: "removes what the rival removed", seed: 1, rival: &rivalWrite{}, action: removeDocument, informed: onlyResult(missing, nil)},
 }
 
+var uniqueScenarios = []writeScenario{
+	{name: "creates a free value", action: createDocument, value: uniqueValue(1), informed: onlyResult(accepted, uniqueValue(1))},
+	{name: "creates the rival's value", rival: &rivalWrite{"other", uniqueValue(1)}, action: createDocument, value: uniqueValue(1), informed: onlyResult(violation, nil)},
+	{name: "sets the rival's value", seed: uniqueValue(2), rival: &rivalWrite{"other", uniqueValue(1)}, action: setValue, value: uniqueValue(1),
+		informed: onlyResult(violation, uniqueValue(2))},
+	localScenario("removes", uniqueValue(1), removeDocument, nil, accepted, nil),
+}
+
 var matrixPromises = []matrixPromise{
 	{name: "none", properties: object{}, scenarios: []writeScenario{
 		localScenario("creates", nil, createDocument, 1, accepted, 1),
@@ -95,13 +103,8 @@ var matrixPromises = []matrixPromise{
 	{name: "strong", declares: "Home", properties: object{"strong": true}, scenarios: strongScenarios},
 	{name: "onehome", declares: "Home", properties: object{"strong": object{"home": "collection"}}, exclusive: true,
 		scenarios: []writeScenario{strongScenarios[0], strongScenarios[3], strongScenarios[5]}},
-	{name: "unique", declares: "Unique", properties: object{"invariants": object{"unique": [][]string{{"value"}}}}, scenarios: []writeScenario{
-		{name: "creates a free value", action: createDocument, value: uniqueValue(1), informed: onlyResult(accepted, uniqueValue(1))},
-		{name: "creates the rival's value", rival: &rivalWrite{"other", uniqueValue(1)}, action: createDocument, value: uniqueValue(1), informed: onlyResult(violation, nil)},
-		{name: "sets the rival's value", seed: uniqueValue(2), rival: &rivalWrite{"other", uniqueValue(1)}, action: setValue, value: uniqueValue(1),
-			informed: onlyResult(violation, uniqueValue(2))},
-		localScenario("removes", uniqueValue(1), removeDocument, nil, accepted, nil),
-	}},
+	{name: "unique", declares: "Unique", properties: object{"invariants": object{"unique": [][]string{{"value"}}}}, scenarios: uniqueScenarios},
+	{name: "across", declares: "AcrossRegions", properties: object{"invariants": object{"unique": [][]string{{"value"}}, "acrossRegions": true}}, scenarios: uniqueScenarios},
 	{name: "bounded", declares: "Counter", properties: object{"crdt": object{"value": object{"type": "counter", "min": 0}}}, scenarios: []writeScenario{
 		{name: "creates below the bound", action: createDocument, value: -1, informed: onlyResult(violation, nil), needsAllLocations: true},
 		{name: "goes below the bound", seed: 2, action: setValue, value: -1, informed: onlyResult(violation, 2), needsAllLocations: true},
