@@ -4,6 +4,7 @@ import assert from 'node:assert/strict'
 import { once } from 'node:events'
 import http from 'node:http'
 import { test } from 'node:test'
+import { until } from '../../../apptest/console/harness.mjs'
 import { connectNearest } from '../dist/index.js'
 import { apiKey, mesh } from './surroundings.mjs'
 
@@ -27,7 +28,8 @@ test('a position with other names is refused, not ignored', async () => {
 test('the nearest location, and the next one when it fails', async () => {
   const { places: [fra, syd], close } = await mesh()
   try {
-    const list = await (await connectNearest(fra.url, { apiKey })).nearest({ latitude: 50, longitude: 9 })
+    const atFra = await connectNearest(fra.url, { apiKey })
+    const list = await until(() => atFra.nearest({ latitude: 50, longitude: 9 }).then((all) => all.length > 1 && all), 'fra has heard that syd is ready')
     assert.deepEqual(list.map(({ name, url }) => [name, url]), [['fra', fra.url], ['syd', syd.url]])
     const db = await connectNearest(fra.url, { apiKey }, { latitude: -37.8, longitude: 145 })
     assert.equal(db.url, syd.url)
