@@ -178,7 +178,7 @@ func (h *hosted) drive() {
 	config := replication.RunnerConfig{
 		Machine: replication.Config{Fabric: reg.ID, Location: n.cfg.Location.Name, Self: reg.Self, Start: n.streams.Start(), Generation: n.memories.nextGeneration(reg.ID),
 			Join: clock.Stamp(reg.Join), Feature: n.level, MaxAhead: n.cfg.Limits.ClockOffset.Milliseconds(),
-			Plans: n.shared.plans, OneProcess: n.shared.exchange != nil, Decoded: n.shared.decoded, PromptSnapshot: true},
+			Plans: n.shared.plans, OneProcess: n.shared.exchange != nil, Decoded: n.shared.decoded, PromptSnapshot: h.fabric.Scope.Region != ""},
 		Fabric: h.fabric, Clock: &n.guard.trusted, Log: n.log, Send: n.streams.Send, Load: n.shared.load,
 		OnRejected: h.rejected, OnClock: n.guard.heard, OnInstalled: h.installed, OnAlarm: h.alarmed, OnDial: h.dial, Lead: n.guard.lead}
 	config.Machine.SuspendIdle = reg.ID != systemID // the heartbeats of that fabric compare the clocks
