@@ -119,10 +119,12 @@ UNRACED    = CrashWhileRotating|Damage|OpenRemovesPartialFlushOnFullDisk|EveryFa
 	|IncrementalSchemaMatchesRebuiltSchema|EachChangeIsPublishedOnce|AHalfSnapshotIsNothing|ChosenKeys|ManyReadsBecomeCoarse|PartsAreEven|DocumentsMoveBetweenManyGroups \
 	|CrashWhileOpening|VerifyFindsDamageAnywhereInATable|CatchUpAfterMonthOffline|ClaimsBypassFeederLoop|BatchesAndJobsAreLimited|PagesForBrowsers \
 	|RandomFaults|CheckersCatchMutants|AlertRules|MemoryIsLimited|MemoryOfPlaces|MemoryIsGivenBack|PeakIsWithinTheLimit|TopRowsAreThoseOfASort
+# So are these subtests, whose many shards stay on a shared planet and together fill both cores under the detector.
+UNRACED_REGIONS = unique_across|migrations|key_forms|writes_find_their_scope|feeds|subscriptions|status|live_shards|live_policies|functions_in_shards|functions_under_policies|shard_promises|shard_joins|joins|rules_choose_regions
 # The detector leaves out wazero's code generator, which works on one goroutine and is slow with it. It still sees wazero's runtime.
 RACEFLAGS  = -race $(foreach p,ssa frontend backend/...,'-gcflags=github.com/tetratelabs/wazero/internal/engine/wazevo/$p=-dwarf=false -race=false')
 # By default the detector makes every process sleep for a second before it exits, and maps the shadow of each large allocation again.
-RACETEST   = GORACE='atexit_sleep_ms=50 clear_shadow_mmap_threshold=67108864' CGO_ENABLED=1 $(GOTEST) $(RACEFLAGS) -skip '^Test($(subst $() ,,$(UNRACED)))$$'
+RACETEST   = GORACE='atexit_sleep_ms=50 clear_shadow_mmap_threshold=67108864' CGO_ENABLED=1 $(GOTEST) $(RACEFLAGS) -skip '^Test($(subst $() ,,$(UNRACED)))$$|^TestRegions$$/^($(UNRACED_REGIONS))$$'
 race: race-units race-node
 
 race-units: test-binary
