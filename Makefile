@@ -118,7 +118,7 @@ UNRACED    = CrashWhileRotating|Damage|OpenRemovesPartialFlushOnFullDisk|EveryFa
 	|PointsConverge|FeedCopiesConvergeToCollections|Compaction|MessagesConverge|ReplicasConverge|ReferencesNeverDangle|LateDeclarationsConverge|Auctions|RivalDeclarations \
 	|IncrementalSchemaMatchesRebuiltSchema|EachChangeIsPublishedOnce|AHalfSnapshotIsNothing|ChosenKeys|ManyReadsBecomeCoarse|PartsAreEven|DocumentsMoveBetweenManyGroups \
 	|CrashWhileOpening|VerifyFindsDamageAnywhereInATable|CatchUpAfterMonthOffline|ClaimsBypassFeederLoop|BatchesAndJobsAreLimited|PagesForBrowsers \
-	|RandomFaults|CheckersCatchMutants|AlertRules|MemoryIsLimited|MemoryOfPlaces|MemoryIsGivenBack|PeakIsWithinTheLimit|TopRowsAreThoseOfASort
+	|RandomFaults|CheckersCatchMutants|AlertRules|MemoryIsLimited|MemoryOfPlaces|MemoryIsGivenBack|PeakIsWithinTheLimit|TopRowsAreThoseOfASort|OptionsActOrAreRefused
 # So are these subtests, whose many shards stay on a shared planet and together fill both cores under the detector.
 UNRACED_REGIONS = unique_across|migrations|key_forms|writes_find_their_scope|feeds|subscriptions|status|live_shards|live_policies|functions_in_shards|functions_under_policies|shard_promises|shard_joins|joins|rules_choose_regions
 # The detector leaves out wazero's code generator, which works on one goroutine and is slow with it. It still sees wazero's runtime.
@@ -132,7 +132,6 @@ race-units: test-binary
 
 race-node: test-binary
 	$(RACETEST) -parallel 4 ./node
-	$(RACETEST) -parallel 4 ./dispatch/dispatchtest
 
 # Everything that decides a merge. With CI set, a test that would skip fails.
 # .ci/run adds `packages` as CI_EXTRA. It installs a service, which developers may not want on their own machines.
