@@ -2,6 +2,7 @@ package api
 
 import (
 	"errors"
+	"fmt"
 
 	"github.com/selvedge-db/selvedge/api/locationroute"
 	"github.com/selvedge-db/selvedge/api/machineroute"
@@ -35,7 +36,7 @@ type Elsewhere struct {
 	Holders  *locationroute.Forwarder // for AtHolder
 	Affinity locationroute.Affinity
 
-	tooLarge func() error     // nil if the request does not leave this location
+	outsider *Scopes          // set if this location is no member of the region
 	audit    func(status int) // nil unless the operation is always audited
 }
 
@@ -48,10 +49,20 @@ func (e *Elsewhere) IsLocation() bool { return e.Place == InRegion || e.Place ==
 
 // CheckSize refuses a request that is too large to travel between locations.
 func (e *Elsewhere) CheckSize(bytes int) error {
-	if bytes > locationroute.MaxRequest && e.tooLarge != nil {
-		return e.tooLarge()
+	switch {
+	case bytes <= locationroute.MaxRequest:
+		return nil
+	case e.Place == AtHolder:
+		return StillCopying(e.Fabric.Name, fmt.Sprintf("a request of more than %d bytes cannot be forwarded", locationroute.MaxRequest))
+	case e.outsider == nil: // the request does not leave this location
+		return nil
 	}
-	return nil
+	c := &Call{Tenant: e.Member.Tenant, FabricName: e.Member.Fabric}
+	info, err := e.outsider.Find(c, e.Member.Region)
+	if err != nil {
+		return err
+	}
+	return e.outsider.OutsideError(c, info)
 }
 
 // AuditFailure records that no member or holder has answered the request, so that none may have audited it.

@@ -2,7 +2,6 @@ package api
 
 import (
 	"context"
-	"fmt"
 
 	"github.com/selvedge-db/selvedge/access/policy"
 	"github.com/selvedge-db/selvedge/api/derived"
@@ -69,9 +68,6 @@ func route(ctx context.Context, s *Service, c *Call, e *Envelope) error {
 
 func atHolder(c *Call, f *locationroute.Forwarder, a locationroute.Affinity) error {
 	to := &Elsewhere{Place: AtHolder, Fabric: machineroute.Fabric{Tenant: c.Tenant, Name: c.FabricName}, Holders: f, Affinity: a}
-	to.tooLarge = func() error {
-		return StillCopying(to.Fabric.Name, fmt.Sprintf("a request of more than %d bytes cannot be forwarded", locationroute.MaxRequest))
-	}
 	return StillCopying(c.FabricName, "this request cannot be forwarded").WithCause(to)
 }
 
@@ -95,11 +91,10 @@ func effectiveRights(c *Call, rights *policy.Rights) *policy.Rights {
 	if !c.forwarded || c.Fabric == nil {
 		return rights
 	}
-	v := global.View()
-	defer shut(v)
+	current := global.Schema()
 	var local []string
-	for _, coll := range v.Collections() {
-		if isLocalOnly(&coll) && !reserved.Hidden(coll.Name) {
+	for _, coll := range current.Local() {
+		if named, _ := current.Collection(coll.Name); named == coll && isLocalOnly(coll) && !reserved.Hidden(coll.Name) {
 			local = append(local, coll.Name)
 		}
 	}

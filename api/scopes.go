@@ -256,10 +256,9 @@ func (s *Scopes) Locate(r *Request, name, key string) (to *Elsewhere, member boo
 	if s.leavesRegion(c, info) && !mayLeaveRegion(info.Outside, r.Operation) {
 		return nil, false, s.OutsideError(c, info)
 	}
-	ref := s.ref(c, name)
-	to = &Elsewhere{Place: InRegion, Members: s.members, Member: locationroute.Destination{Ref: ref, Location: r.scope.location}}
+	to = &Elsewhere{Place: InRegion, Members: s.members, Member: locationroute.Destination{Ref: s.ref(c, name), Location: r.scope.location}}
 	if !info.Member {
-		to.tooLarge = func() error { return s.OutsideError(&Call{Tenant: ref.Tenant, FabricName: ref.Fabric}, info) }
+		to.outsider = s
 	}
 	if key != "" {
 		to.Member.Key = c.Identity.Bearer() + "/" + key // retries must reach the same member

@@ -132,6 +132,10 @@ func describeSchema(s *schema.Schema) (out []string) {
 	for _, c := range s.WithUpkeep() {
 		out = append(out, "upkeep of "+c.Name)
 	}
+	for _, c := range s.Local() {
+		current, _ := s.Numbered(c.Number)
+		out = append(out, fmt.Sprint("local ", c.Number, c == current))
+	}
 	for _, name := range []string{"a", "b", "c", "d", "e", "f"} {
 		for _, c := range s.Referring(name) {
 			out = append(out, fmt.Sprint(name, " is referred to by ", c.Number))

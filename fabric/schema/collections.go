@@ -27,6 +27,8 @@ type Schema struct {
 	upkeep *btreemap.BTreeMap[uint32, *Collection]
 	// streams has the streams of byNumber.
 	streams *btreemap.BTreeMap[uint32, *Collection]
+	// local has the collections of byNumber that are not replicated.
+	local *btreemap.BTreeMap[uint32, *Collection]
 	// references has an entry for each declared foreign key, whether or not its target collection exists.
 	references *btreemap.BTreeMap[reference, *Collection]
 	// definitions has the schema document of each geo-partitioned collection, live or dropped, by its key.
@@ -120,6 +122,9 @@ func (s *Schema) All() []*Collection { return userCollections(s.byNumber) }
 // some locations may not know yet (PendingEscrow).
 func (s *Schema) WithUpkeep() []*Collection { return userCollections(s.upkeep) }
 
+// Local lists, in order of number, the collections of users that are not replicated.
+func (s *Schema) Local() []*Collection { return userCollections(s.local) }
+
 // Streams lists up to limit streams in order of number, starting at from.
 func (s *Schema) Streams(from uint32, limit int) []*Collection {
 	var out []*Collection
@@ -177,6 +182,7 @@ func NewBuilder() *Builder {
 		byNumber:    btreemap.New[uint32, *Collection](treeDegree, cmp.Compare[uint32]),
 		upkeep:      btreemap.New[uint32, *Collection](treeDegree, cmp.Compare[uint32]),
 		streams:     btreemap.New[uint32, *Collection](treeDegree, cmp.Compare[uint32]),
+		local:       btreemap.New[uint32, *Collection](treeDegree, cmp.Compare[uint32]),
 		references: btreemap.New[reference, *Collection](treeDegree, func(a, b reference) int {
 			return cmp.Or(strings.Compare(a.to, b.to), cmp.Compare(a.from, b.from))
 		})}}
@@ -188,7 +194,7 @@ func NewBuilder() *Builder {
 // Edit starts a new schema as a copy of s. One goroutine at a time may call it, while others read s.
 func (s *Schema) Edit() *Builder {
 	return &Builder{own: map[*Collection]bool{}, schema: &Schema{byName: s.byName.Clone(), byNumber: s.byNumber.Clone(), definitions: s.definitions.Clone(),
-		upkeep: s.upkeep.Clone(), streams: s.streams.Clone(), references: s.references.Clone(), placed: s.placed}}
+		upkeep: s.upkeep.Clone(), streams: s.streams.Clone(), local: s.local.Clone(), references: s.references.Clone(), placed: s.placed}}
 }
 
 // Reserved finds one of the two collections that hold schema documents: Replicated, or Private for those of local collections.
@@ -259,6 +265,7 @@ func (b *Builder) Remove(id Identity) {
 	b.schema.byNumber.Delete(c.Number)
 	b.schema.upkeep.Delete(c.Number)
 	b.schema.streams.Delete(c.Number)
+	b.schema.local.Delete(c.Number)
 	for _, r := range c.Promises.Reference {
 		b.schema.references.Delete(reference{r.Collection, c.Number})
 		b.relink = append(b.relink, r.Collection)
@@ -286,6 +293,9 @@ func (b *Builder) Schema() (*Schema, []*Collection) {
 		}
 		if c.Stream != nil {
 			b.schema.streams.ReplaceOrInsert(c.Number, c)
+		}
+		if c.Number >= FirstNumber && c.Local {
+			b.schema.local.ReplaceOrInsert(c.Number, c)
 		}
 	}
 	slices.SortFunc(changed, byNumber)
