@@ -195,7 +195,7 @@ func (t *Transport) answer(ctx context.Context, request []byte) (*outgoing, erro
 	if err != nil {
 		return nil, refusal(err)
 	}
-	_, leaf, err := remote(ctx)
+	_, leaf, err := peerOf(ctx)
 	if err != nil {
 		return nil, refusal(err)
 	}

@@ -129,12 +129,15 @@ func (t *Transport) answerStreamed(ctx context.Context, call []byte) ([]byte, er
 }
 
 // invokeStreamed is invoke for a stream of calls.
-func (p *pooledConn) invokeStreamed(ctx context.Context, t *Transport, name, method string, body []byte) ([]byte, error) {
+func (p *pooledConn) invokeStreamed(ctx context.Context, t *Transport, name, method string, body [][]byte) ([]byte, error) {
 	buffer := p.buffers.Get().(*[pooledCallBytes]byte)
 	defer p.buffers.Put(buffer)
 	call := binary.AppendUvarint(buffer[:0], uint64(TimeLeft(ctx, p.realClock)))
 	call = appendRequestHead(call, t.cfg.Name, method)
-	reply, err := p.stream.Call(ctx, streamedCall, append(call, body...))
+	for _, part := range body {
+		call = append(call, part...)
+	}
+	reply, err := p.stream.Call(ctx, streamedCall, call)
 	if errors.Is(err, rpc.ErrUnsent) {
 		return nil, fmt.Errorf("%w: %w", ErrUnsent, err)
 	}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"sync"
 	"time"
 
@@ -53,9 +54,13 @@ type pooledConn struct {
 }
 
 // CallPooled is like Call, but shares a connection and its writes with other calls. The context of the handler ends with ctx, or
-// after TimeLeft.
-func (t *Transport) CallPooled(ctx context.Context, to Peer, method string, body []byte) ([]byte, error) {
-	if len(method) > maxMethod || len(body) > MaxCall {
+// after TimeLeft. The handler gets the parts of body as one.
+func (t *Transport) CallPooled(ctx context.Context, to Peer, method string, body ...[]byte) ([]byte, error) {
+	size := 0
+	for _, part := range body {
+		size += len(part)
+	}
+	if len(method) > maxMethod || size > MaxCall {
 		return nil, fmt.Errorf("%w: %w", ErrUnsent, ErrTooLarge)
 	}
 	if err := t.travel(ctx, t.cfg.Name, to.Name); err != nil { // emulates the network link to the peer
@@ -81,7 +86,7 @@ func TimeLeft(ctx context.Context, clock env.Clock) time.Duration {
 	return pooledCallTimeout
 }
 
-func (p *pooledConn) call(ctx context.Context, t *Transport, name, method string, body []byte) ([]byte, error) {
+func (p *pooledConn) call(ctx context.Context, t *Transport, name, method string, body [][]byte) ([]byte, error) {
 	if err := p.takeSlot(ctx); err != nil {
 		return nil, fmt.Errorf("%w: %w", ErrUnsent, err)
 	}
@@ -91,7 +96,7 @@ func (p *pooledConn) call(ctx context.Context, t *Transport, name, method string
 	}
 	ctx, cancel := context.WithTimeout(ctx, TimeLeft(ctx, p.realClock))
 	defer cancel()
-	return invoke(ctx, t, p.conn, name, method, body)
+	return invoke(ctx, t, p.conn, name, method, slices.Concat(body...))
 }
 
 // takeSlot waits until the connection can send another call. It tries each step without ctx first, which is much cheaper.

@@ -166,15 +166,24 @@ func (t *Transport) connect(address string) (*grpc.ClientConn, error) {
 
 // remote tells where the other end is and what it proved to be.
 func remote(ctx context.Context) (address string, leaf *x509.Certificate, err error) {
+	at, leaf, err := peerOf(ctx)
+	if err != nil {
+		return "", nil, err
+	}
+	return at.String(), leaf, nil
+}
+
+// peerOf is remote for callers that need no text of the address.
+func peerOf(ctx context.Context) (net.Addr, *x509.Certificate, error) {
 	p, ok := peer.FromContext(ctx)
 	if !ok {
-		return "", nil, errors.New("mesh: connection without a peer")
+		return nil, nil, errors.New("mesh: connection without a peer")
 	}
 	info, ok := p.AuthInfo.(credentials.TLSInfo)
 	if !ok || len(info.State.PeerCertificates) == 0 {
-		return "", nil, errors.New("mesh: connection without a certificate")
+		return nil, nil, errors.New("mesh: connection without a certificate")
 	}
-	return p.Addr.String(), info.State.PeerCertificates[0], nil
+	return p.Addr, info.State.PeerCertificates[0], nil
 }
 
 // refusal is what an end tells the other when it does not take a stream or call.

@@ -197,7 +197,7 @@ func (h *hosted) drive() {
 // feature is what every member of the fabric knows, 0 while one was not heard.
 func (h *hosted) feature() uint32 {
 	if r := h.runner(); r != nil {
-		return r.Status().Feature
+		return r.FeatureLevel()
 	}
 	return 0
 }

@@ -34,6 +34,7 @@ type meshStreams interface {
 // replicator is the location's interface to the replication of a fabric, which may run on another machine.
 type replicator interface {
 	Status() replication.Status
+	FeatureLevel() uint32
 	Await(context.Context, replication.Want) error
 	Durable() // signals that more entries have become durable
 	PeerUp(peer string)
@@ -130,6 +131,14 @@ type remoteRunner struct {
 // Status implements replicator with the last report.
 func (r *remoteRunner) Status() replication.Status {
 	return *cmp.Or(r.status.Load(), new(replication.Status))
+}
+
+// FeatureLevel implements replicator.
+func (r *remoteRunner) FeatureLevel() uint32 {
+	if status := r.status.Load(); status != nil {
+		return status.Feature
+	}
+	return 0
 }
 
 // Await implements replicator.

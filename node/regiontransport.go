@@ -23,7 +23,7 @@ import (
 var realClock = sync.OnceValue(env.RealClock)
 
 // send calls another location. Its errors omit internal network addresses, because clients read them.
-func (c regionCall) send(ctx context.Context, location string) (body []byte, seen clock.Vector, err error) {
+func (c *regionCall) send(ctx context.Context, location string) (body []byte, seen clock.Vector, err error) {
 	n := c.node
 	systemVector, allLocations := n.regions.system.Load().fabric.Known()
 	m, joined := allLocations.ByName(location)
@@ -50,7 +50,7 @@ func (c regionCall) send(ctx context.Context, location string) (body []byte, see
 }
 
 // callerVectors returns the version vectors that the receiver must catch up with.
-func (c regionCall) callerVectors() (system, parent clock.Vector, err error) {
+func (c *regionCall) callerVectors() (system, parent clock.Vector, err error) {
 	h, err := c.node.find(c.Tenant, c.Fabric)
 	if err != nil {
 		return nil, nil, err
@@ -59,11 +59,12 @@ func (c regionCall) callerVectors() (system, parent clock.Vector, err error) {
 }
 
 // callLocation sends the call in a form that the peer reads.
-func (c regionCall) callLocation(ctx context.Context, to mesh.Peer) ([]byte, error) {
+func (c *regionCall) callLocation(ctx context.Context, to mesh.Peer) ([]byte, error) {
 	n := c.node
 	if n.regions.system.Load().fabric.FeatureLevel() >= feature.Commands {
 		// The level lags when a peer restarts with an older version. That one refuses the head, before it runs anything.
-		if reply, err := n.transport.CallPooled(ctx, to, methodRegion, c.Encode()); err == nil || !hasCode(err, codeMalformedCall) {
+		var room [regioncall.HeadBytes]byte
+		if reply, err := n.transport.CallPooled(ctx, to, methodRegion, c.AppendHead(room[:0]), c.Body); err == nil || !hasCode(err, codeMalformedCall) {
 			return reply, err
 		}
 	}
@@ -155,20 +156,29 @@ func (c regionCall) admit(ctx context.Context) error {
 	if !n.started.Load() {
 		return regioncall.Declined("is starting")
 	}
+	if n.regions.system.Load().fabric.Seen().Dominates(c.System) { // the usual case needs no timer
+		if parent, _ := n.find(c.Tenant, c.Fabric); parent != nil && parent.fabric.Here() && parent.fabric.Seen().Dominates(c.Parent) {
+			return c.checkSender(parent)
+		}
+	}
 	// The refusal must arrive before the deadline, or the call would be in doubt.
 	ctx, cancel := context.WithTimeout(ctx, min(regionCatchUpTimeout, mesh.TimeLeft(ctx, realClock())/2))
 	defer cancel()
 	for n.regions.system.Load().fabric.Await(ctx, c.System) == nil {
 		if parent, _ := n.find(c.Tenant, c.Fabric); parent != nil && parent.fabric.Here() && parent.fabric.Await(ctx, c.Parent) == nil {
-			_, members := parent.fabric.Known()
-			if _, joined := members.ByName(c.From); !joined {
-				return regioncall.Declined(fmt.Sprintf("does not know %s as a member of the fabric", c.From))
-			}
-			return nil
+			return c.checkSender(parent)
 		}
 		if env.Sleep(ctx, n.env.Clock, copyPollInterval) != nil { // the parent is new, or moves to another machine
 			break
 		}
 	}
 	return locationroute.Lagging(c.From)
+}
+
+func (c *regionCall) checkSender(parent *hosted) error {
+	_, members := parent.fabric.Known()
+	if _, joined := members.ByName(c.From); !joined {
+		return regioncall.Declined(fmt.Sprintf("does not know %s as a member of the fabric", c.From))
+	}
+	return nil
 }

@@ -69,7 +69,8 @@ type Runner struct {
 	load    load
 	encoded []byte // the last small message
 	// relinked says that a stream has begun or ended since the status was shown.
-	relinked bool
+	relinked     bool
+	featureLevel atomic.Uint32 // of the status that is shown
 }
 
 // input is one event for the machine.
@@ -142,6 +143,9 @@ func (r *Runner) Status() Status {
 	return r.shown.status
 }
 
+// FeatureLevel is Status().Feature without the lock and the copy, for the path of requests.
+func (r *Runner) FeatureLevel() uint32 { return r.featureLevel.Load() }
+
 func (r *Runner) now() Instant {
 	return Instant{Mono: r.cfg.Clock.Monotonic().Milliseconds(), Wall: r.cfg.Clock.WallMs()}
 }
@@ -198,6 +202,7 @@ func (r *Runner) show() {
 	r.cfg.Fabric.SetOutage(status.Outage)
 	r.shown.Lock()
 	r.shown.status = status
+	r.featureLevel.Store(status.Feature)
 	r.shown.Unlock()
 	if r.cfg.OnClock != nil {
 		for i := range status.Peers {

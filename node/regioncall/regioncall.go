@@ -61,18 +61,25 @@ const (
 	successHead = "{}\n" // of a reply
 )
 
+// HeadBytes is room for the usual binary head.
+const HeadBytes = 256
+
 // Encode returns the message of a request, with a binary head.
 func (r Request) Encode() []byte {
-	var room [256]byte
-	head := append(room[:0], binaryHead)
+	var room [HeadBytes]byte
+	return slices.Concat(r.AppendHead(room[:0]), r.Body)
+}
+
+// AppendHead appends the binary head, which the body must follow.
+func (r *Request) AppendHead(head []byte) []byte {
+	head = append(head, binaryHead)
 	for _, name := range [...]string{r.Tenant, r.Fabric, r.Region, r.Method, r.From, r.At, r.Key} {
 		head = codec.AppendBytes(head, name)
 	}
 	head = codec.AppendVector(head, r.System)
 	head = codec.AppendVector(head, r.Parent)
 	head = codec.AppendVector(head, r.Seen)
-	head = codec.AppendVarint(head, int64(r.Timeout))
-	return slices.Concat(head, r.Body)
+	return codec.AppendVarint(head, int64(r.Timeout))
 }
 
 // EncodeJSON returns the message of a request in the form that every version reads.
