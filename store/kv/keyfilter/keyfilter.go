@@ -23,8 +23,8 @@ const (
 	minMisses = 1024
 	// bytesPerMiss is how many stored bytes a scan may read for each failed lookup.
 	bytesPerMiss = 256
-	// numMissCounters is the number of spaces whose failed lookups are counted at a time.
-	numMissCounters = 64
+	// maxCountedSpaces is the number of spaces whose failed lookups are counted at a time. Each shard of a collection is one.
+	maxCountedSpaces = 1024
 )
 
 // Source is the store whose keys are filtered.
@@ -44,7 +44,7 @@ type Set struct {
 	writes   sync.RWMutex    // read-locked during each write, so that build can wait for writes that began before its filter existed
 
 	mu     sync.Mutex
-	misses [numMissCounters]missCount
+	misses map[Space]int64
 }
 
 // generation is an immutable list of filters. Its copies share bytes, the memory that was requested since the last dropAll.
@@ -53,14 +53,9 @@ type generation struct {
 	bytes   *atomic.Int64
 }
 
-type missCount struct {
-	space Space
-	count int64
-}
-
 // New returns a set whose filters take about budget bytes at most.
 func New(source Source, budget int64) *Set {
-	s := &Set{source: source, budget: budget, tooLarge: map[Space]int64{}}
+	s := &Set{source: source, budget: budget, tooLarge: map[Space]int64{}, misses: map[Space]int64{}}
 	s.dropAll()
 	return s
 }
@@ -140,17 +135,27 @@ func (s *Set) Missed(key []byte) {
 	}()
 }
 
-// addMisses changes the number of failed lookups of a space, and returns it. Of the spaces that share a counter, the most frequent keeps it.
+// addMisses changes the number of failed lookups of a space, and returns it. With too many spaces, the most frequent keep their
+// counters (Misra and Gries).
 func (s *Set) addMisses(space Space, delta int64) int64 {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	c := &s.misses[hashOf(space[:])%numMissCounters]
-	if c.space != space && c.count > 0 {
-		c.count--
+	if _, counted := s.misses[space]; counted || len(s.misses) < maxCountedSpaces {
+		return s.setMisses(space, s.misses[space]+delta)
+	}
+	for other, count := range s.misses {
+		s.setMisses(other, count-1)
+	}
+	return 0
+}
+
+func (s *Set) setMisses(space Space, count int64) int64 {
+	if count <= 0 {
+		delete(s.misses, space)
 		return 0
 	}
-	c.space, c.count = space, max(c.count+delta, 0)
-	return c.count
+	s.misses[space] = count
+	return count
 }
 
 func (s *Set) build(space Space) {

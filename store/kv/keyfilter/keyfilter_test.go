@@ -170,3 +170,29 @@ func TestSpaceThatOverflowsBeforeItHasASizeIsScannedAgain(t *testing.T) {
 		s.checkFilter(t, set, true)
 	})
 }
+
+// Inserts into a sharded collection miss in all its shards equally often, beside rare misses in many other spaces.
+func TestEveryShardGetsItsFilter(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		const shards = 64
+		keyIn := func(space int) []byte { return fmt.Appendf(nil, "%010d key", space) }
+		set := New(&fakeStore{}, 1<<20)
+		for round := range 4 * minMisses {
+			set.Missed(keyIn(shards + round))
+			for shard := range shards {
+				if set.Missed(keyIn(shard)); set.misses[Space(keyIn(shard))] == minMisses {
+					synctest.Wait() // for the scan
+				}
+			}
+		}
+		for shard := range shards {
+			if !set.Absent(keyIn(shard)) {
+				t.Errorf("shard %d has no filter", shard)
+			}
+		}
+		if len(set.misses) > maxCountedSpaces {
+			t.Errorf("%d spaces are counted", len(set.misses))
+		}
+	})
+}
