@@ -27,8 +27,23 @@ func (f *Fabric) Commit(ctx context.Context, t Transaction) (Receipt, error) {
 		}
 		return p, err
 	})
+	if err != nil && t.Idempotency != "" && CodeOf(err) == ReadOnly && f.pipeline.follower == nil {
+		receipt, err = f.replayRefused(ctx, t, err)
+	}
 	t.spans.end(err)
 	return receipt, err
+}
+
+// replayRefused answers a repeat from its idempotency record while the fabric takes no writes. The refusal would tell the caller that
+// nothing was written, and to try another location.
+func (f *Fabric) replayRefused(ctx context.Context, t Transaction, refusal error) (Receipt, error) {
+	core := f.Core()
+	t.Repeated = true
+	p := core.begin(f.pipeline.wall(), false)
+	if core.prepareInto(p, t) != nil {
+		return Receipt{}, refusal
+	}
+	return f.pipeline.emptyReceipt(ctx, core, p)
 }
 
 // Settle waits until the commit with a number is durable: what a reader saw may be told then.
