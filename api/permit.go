@@ -7,6 +7,7 @@ import (
 
 	"github.com/selvedge-db/selvedge/access/guard"
 	"github.com/selvedge-db/selvedge/access/policy"
+	"github.com/selvedge-db/selvedge/api/membership"
 	"github.com/selvedge-db/selvedge/api/operation"
 	"github.com/selvedge-db/selvedge/compute/queryworker"
 	"github.com/selvedge-db/selvedge/fabric"
@@ -154,8 +155,17 @@ func errRightsChanged() error {
 
 // bindMemberships loads the data that roles look up in collections, such as the caller's teams. Until then, rules that use it allow nothing.
 func (s *states) bindMemberships(c *Call) (err error) {
-	if f := parentOf(c.Fabric); c.Rights.Memberships() != nil && f != nil { // a call has no fabric yet while it is routed
-		c.Rights, err = s.of(&Call{Tenant: c.Tenant, FabricName: parentName(c.FabricName), Fabric: f}).memberships.Bind(c.Rights)
+	if c.Rights.Memberships() == nil || c.Fabric == nil { // a call has no fabric yet while it is routed
+		return nil
+	}
+	tenant, name, f := c.Tenant, parentName(c.FabricName), c.Fabric
+	latest := func() *membership.Resolver {
+		return s.of(&Call{Tenant: tenant, FabricName: name, Fabric: parentOf(f)}).memberships
+	}
+	if f.Scope.Region == "" {
+		c.Rights, err = latest().Bind(c.Rights)
+	} else { // a move between machines reopens the parent without waiting for the requests of its regions
+		c.Rights, err = membership.BindLatest(c.Rights, latest)
 	}
 	return orNil(err)
 }
@@ -169,6 +179,11 @@ func openView(f *fabric.Fabric, rights *policy.Rights) (*fabric.View, *policy.Ri
 // Reauthenticate repeats the checks of a long call, such as a change feed. It fails if the credential in e has become invalid or another user's,
 // or if the rights have changed.
 func Reauthenticate(ctx context.Context, s *Service, c *Call, e Envelope) error {
+	return reauthenticate(ctx, s, c, e, true)
+}
+
+// reauthenticate also serves requests that end by themselves. Unlike a feed, they do not watch their memberships in one instance of the parent.
+func reauthenticate(ctx context.Context, s *Service, c *Call, e Envelope, watches bool) error {
 	var call Call
 	e.Session, e.Consistency, e.Durability = "", "", "" // a feed continues while another location is unreachable
 	e.Address = ""                                      // wrong passwords from the same address must not end it
@@ -182,7 +197,7 @@ func Reauthenticate(ctx context.Context, s *Service, c *Call, e Envelope) error 
 	if call.Rights.RolesFingerprint() != c.Rights.RolesFingerprint() || e.MQTT && !c.Rights.SameTopics(call.Rights) {
 		return errRightsChanged()
 	}
-	reopened := call.Fabric != c.Fabric || call.parent != c.parent
+	reopened := call.Fabric != c.Fabric || watches && call.parent != c.parent
 	if reopened && c.Rights.Memberships() != nil && !e.MQTT { // the roles would look up data in the old instance; MQTT has its own error
 		return Fail(ShuttingDown, "the fabric was opened again: repeat the request")
 	}

@@ -3,9 +3,14 @@ package node_test
 import (
 	"context"
 	"encoding/json"
+	"errors"
+	"io"
+	"net/http"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	"github.com/selvedge-db/selvedge/client"
 )
@@ -57,6 +62,39 @@ func TestRegionsServeDuringMoves(t *testing.T) {
 	if count, err := shop(owner).Count(within(t), "people"); err != nil || count != written.Load() {
 		t.Errorf("%d rows after %d inserts: %v", count, written.Load(), err)
 	}
+	checkLongReadOutlivesItsParent(g, (owner+1)%3, owner)
+}
+
+// checkLongReadOutlivesItsParent moves the parent away while an end user's read of the region waits for the rest of its body.
+func checkLongReadOutlivesItsParent(g *machineGroup, from, to int) {
+	_, err := g.client(from).InFabric("shop").Insert(within(g.t), "people", map[string]string{"_key": "ann", "region": "eu"}, client.WriteOptions{})
+	g.must(err)
+	g.moveFabric("shop.eu", from)
+	g.moveFabric("shop", from)
+	body, upload := io.Pipe()
+	defer upload.Close()
+	hr, err := http.NewRequestWithContext(within(g.t), "PUT", "http://"+g.configs[from].HTTP.Listen+"/_fabric/shop/_api/document/people?onlyget=true", body)
+	g.must(err)
+	hr.Header = http.Header{"Authorization": {"bearer " + endUserToken(g, from)}, "Selvedge-Region": {"eu"}, "Expect": {"100-continue"}}
+	answer := make(chan string, 1)
+	go func() {
+		reply, err := (&http.Transport{ExpectContinueTimeout: time.Minute, DisableKeepAlives: true}).RoundTrip(hr)
+		if err != nil {
+			answer <- err.Error()
+			return
+		}
+		defer reply.Body.Close()
+		text, _ := io.ReadAll(reply.Body)
+		answer <- string(text)
+	}()
+	_, err = io.WriteString(upload, `["eu:ann"`) // returns when the request has been authorised
+	g.must(err)
+	g.moveFabric("shop", to)
+	_, err = io.WriteString(upload, `]`)
+	g.must(errors.Join(err, upload.Close()))
+	if got := <-answer; !strings.Contains(got, `"_key":"eu:ann"`) {
+		g.t.Errorf("the read got %s", got)
+	}
 }
 
 // regionalInserts returns ways to insert one row into the region eu.
@@ -86,6 +124,13 @@ func regionalInserts(ctx context.Context, c *client.Client) map[string]func() er
 
 // endUserOf returns a client whose ticket and row rule make each request read the parent.
 func endUserOf(g *machineGroup, machine int) *client.Client {
+	c, err := client.New(client.Config{URL: "http://" + g.configs[machine].HTTP.Listen, Token: endUserToken(g, machine), Fabric: "shop", Retries: -1})
+	g.must(err)
+	g.t.Cleanup(c.CloseIdle)
+	return c
+}
+
+func endUserToken(g *machineGroup, machine int) string {
 	var role client.Role
 	g.must(json.Unmarshal([]byte(`{"name":"local","collections":{"c":["read","write"],"carts":["read","write"],"people":["read","write"]},
 		"rows":{"people":"d.region IN @regions"},"memberships":{"regions":{"collection":"c","where":{"_key":"@user"},"select":"region"}}}`), &role))
@@ -94,8 +139,5 @@ func endUserOf(g *machineGroup, machine int) *client.Client {
 	g.must(err)
 	ticket, err := admin.Ticket(within(g.t), client.TicketRequest{Roles: []string{"local"}, Attributes: map[string]any{"user": "pen"}})
 	g.must(err)
-	c, err := client.New(client.Config{URL: "http://" + g.configs[machine].HTTP.Listen, Token: ticket.Token, Fabric: "shop", Retries: -1})
-	g.must(err)
-	g.t.Cleanup(c.CloseIdle)
-	return c
+	return ticket.Token
 }

@@ -36,8 +36,34 @@ func (r *Resolver) Bind(rights *policy.Rights) (*policy.Rights, error) {
 	if rights.Memberships() == nil {
 		return rights, nil
 	}
+	return rights.WithSource(r.sourceOf(rights, rights.RolesFingerprint())).Current()
+}
+
+func (r *Resolver) sourceOf(rights *policy.Rights, key string) *source {
 	r.observeOnce.Do(func() { r.fabric.Observers().Add(r.table.observe) })
-	return rights.WithSource(&source{Resolver: r, rights: rights, key: rights.RolesFingerprint()}).Current()
+	return &source{Resolver: r, rights: rights, key: key}
+}
+
+// BindLatest is Bind for a caller that may outlive the open instance of the fabric. latest returns the resolver of the present one.
+func BindLatest(rights *policy.Rights, latest func() *Resolver) (*policy.Rights, error) {
+	return rights.WithSource(&latestSource{latest, rights, rights.RolesFingerprint()}).Current()
+}
+
+// latestSource is the policy.Source of BindLatest.
+type latestSource struct {
+	latest func() *Resolver
+	rights *policy.Rights
+	key    string
+}
+
+// Current implements policy.Source.
+func (s *latestSource) Current() (*policy.Resolved, error) {
+	return s.latest().sourceOf(s.rights, s.key).Current()
+}
+
+// Watch implements policy.Source.
+func (s *latestSource) Watch(ctx context.Context) (context.Context, context.CancelFunc) {
+	return s.latest().sourceOf(s.rights, s.key).Watch(ctx)
 }
 
 // isBehind reports whether a view may show a commit that the table has not observed. The store shows a commit just before observers run.
