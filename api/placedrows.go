@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/selvedge-db/selvedge/api/locationroute"
 	"github.com/selvedge-db/selvedge/api/regional"
 	"github.com/selvedge-db/selvedge/region"
 	"github.com/selvedge-db/selvedge/value"
@@ -152,7 +153,8 @@ func (p *PlacedRows) Publish(ctx context.Context, regionName string, list []Stre
 	if err := gob.NewEncoder(&body).Encode(messages); err != nil {
 		return nil, err
 	}
-	reply, err := p.scopes.service.Regions.Call(ctx, p.scopes.ref(p.call, regionName), publishMethod, body.Bytes())
+	to := locationroute.Destination{Ref: p.scopes.ref(p.call, regionName), Publishes: true}
+	reply, err := p.scopes.members.Call(ctx, to, publishMethod, body.Bytes())
 	return strings.Fields(string(reply)), orNil(err)
 }
 

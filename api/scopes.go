@@ -260,6 +260,7 @@ func (s *Scopes) Locate(r *Request, name, key string) (to *Elsewhere, member boo
 	if !info.Member {
 		to.outsider = s
 	}
+	to.Member.Publishes = (r.Operation.PublishOnly || r.scope.publishes) && r.Envelope.Consistency != "eventual"
 	if key != "" {
 		to.Member.Key = c.Identity.Bearer() + "/" + key // retries must reach the same member
 	}

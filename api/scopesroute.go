@@ -44,6 +44,8 @@ type scopeChoice struct {
 	location string // the location that holds the cursor or transaction
 	split    bool   // the request covers all regions of its collection
 	global   bool   // the request is about one global collection
+
+	publishes bool // it is an atomic batch with a message
 }
 
 // Splits reports whether the handler must split the request over the regions of Target.Collection.

@@ -27,6 +27,7 @@ func (s scopeRouter) resolveBatch(resolver regional.Resolver) (string, error) {
 		steps = append(steps, stepOfJSON(op))
 	}
 	for i := range steps {
+		s.request.scope.publishes = s.request.scope.publishes || steps[i].Kind == "publish"
 		if name, _ := regionfeed.Unqualify(steps[i].Lease); name != "" && steps[i].Kind == "ack" { // the batch must run where the messages are held
 			resolver.RequestedRegion = cmp.Or(resolver.RequestedRegion, name)
 			s.request.scope.location = cmp.Or(s.request.scope.location, s.memberOfLease(s.request.Call, steps[i].Lease))

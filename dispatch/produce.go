@@ -250,6 +250,7 @@ func (p *production) commitInRegion(ctx context.Context, at regionalStream, posi
 	if err != nil {
 		return nil, err
 	}
+	to.Member.Publishes = true
 	s, address := b.Dispatcher.newSession(), cmd.Address()
 	s.Envelope, s.Client = *p.request.Envelope, p.request.Peer
 	s.Region, s.Deadline = at.region, ""

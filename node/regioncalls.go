@@ -105,6 +105,9 @@ func (c regionCall) route(ctx context.Context) ([]byte, error) {
 	if c.At != "" {
 		return router.CallAt(ctx, c, c.At)
 	}
+	if c.Key != "" && r.mayHaveCopy {
+		c.Seen = c.copyVector(r)
+	}
 	return router.Call(ctx, c, r.nearest, c.Key)
 }
 

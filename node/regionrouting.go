@@ -30,10 +30,12 @@ func (c regionCall) IsUp(location string) bool {
 
 // RunAt implements locationroute.MemberCall.
 func (c regionCall) RunAt(ctx context.Context, location string, after clock.Vector) ([]byte, clock.Vector, error) {
-	c.Key, c.Seen = "", after
+	c.Key = ""
 	if location != c.From {
+		c.Seen = after.Max(c.Seen)
 		return c.send(ctx, location)
 	}
+	c.Seen = after
 	if err := c.awaitRegion(ctx); err != nil {
 		return nil, nil, err
 	}
@@ -44,7 +46,7 @@ func (c regionCall) RunAt(ctx context.Context, location string, after clock.Vect
 // Succeeds implements locationroute.MemberCall.
 func (c regionCall) Succeeds(ctx context.Context, location, former string) bool {
 	c.Method = methodSucceedMember
-	c.System = nil                                                         // the departure may be newer than the call
+	c.System, c.Seen = nil, nil                                            // the departure may be newer than the call
 	c.Body, _ = json.Marshal(regional.Change{Locations: []string{former}}) // strings always encode
 	_, _, err := c.RunAt(ctx, location, nil)
 	return err == nil
@@ -78,6 +80,15 @@ func (c regionCall) regionVector() clock.Vector {
 		return nil
 	}
 	return h.fabric.Core().VisibleVector()
+}
+
+// copyVector returns the version vector of the copy that this location has, also while it leaves the region, or nil. Requests that ran
+// in that copy have not passed the router, so a member without its writes would repeat or overtake them.
+func (c regionCall) copyVector(r *listedRegion) clock.Vector {
+	if h := c.node.fabricByID(r.ID); h != nil && h.fabric.Here() && foundedBy(r.founders, h.fabric) {
+		return h.fabric.Core().VisibleVector()
+	}
+	return nil
 }
 
 // succeed declines unless the named locations have left the region, and this one has all that remains of their writes.

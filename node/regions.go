@@ -76,6 +76,7 @@ type listedRegion struct {
 	parentFounders []clock.Origin
 	created        clock.Stamp // the creation in the system fabric, or a later change
 	nearest, urls  []string    // names and client URLs of the members, the nearest first
+	mayHaveCopy    bool        // this location is a member, or has not finished leaving
 }
 
 // refOf splits a fabric's name into parent and region. Ref.Region is empty if the fabric is not a region.
@@ -205,6 +206,7 @@ func (d *regionDirectory) fillCatalog(c *regionCatalog, latest map[fabricName]li
 		r := &listedRegion{Listing: l, parent: d.parentIn(latest, ref), nearest: d.byDistance(c.planet, l.Locations)}
 		r.founders, r.parentFounders = l.LiveFounders(), r.parent.LiveFounders()
 		r.created = d.firstStamp(ref, r)
+		r.mayHaveCopy = l.Locations[n.cfg.Location.Name] || n.fabricByID(l.ID) != nil
 		for _, name := range r.nearest {
 			url := places()[name].URL
 			if local := n.inProcess(name); local != nil {

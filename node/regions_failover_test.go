@@ -118,12 +118,22 @@ func (f routedFabric) clicksAt(location string) (keys []string) {
 	return keys
 }
 
-// producers returns a function for each protocol that publishes at nyc without a session token.
-func (f routedFabric) producers() []func(key string) {
+// dialProducer opens a WebSocket at nyc. publish returns the answer, or why the connection has ended.
+func (f routedFabric) dialProducer() (publish func(key string) string) {
 	address := f.planet.Node("nyc").URL() + "/_ws/ws/v2/producer/persistent/demo/shop/clicks"
 	conn, _, err := websocket.Dial(within(f.t), address, &websocket.DialOptions{HTTPHeader: http.Header{"Authorization": {"apikey " + key}}})
 	f.must(err)
 	f.t.Cleanup(func() { _ = conn.CloseNow() })
+	return func(key string) string {
+		f.must(conn.Write(within(f.t), websocket.MessageText, []byte(`{"payload":"MQ==","key":"`+key+`"}`)))
+		_, answer, err := conn.Read(within(f.t))
+		return fmt.Sprint(string(answer), err)
+	}
+}
+
+// producers returns a function for each protocol that publishes at nyc without a session token.
+func (f routedFabric) producers() []func(key string) {
+	socket := f.dialProducer()
 	device := f.connectDevice("nyc", "shop", true)
 	post := func(key string, header ...string) {
 		f.expect(202, "", `nyc POST /streams/clicks/messages [{"key":"`+key+`","value":1}]`, header...)
@@ -132,12 +142,7 @@ func (f routedFabric) producers() []func(key string) {
 		func(key string) { post(key) },
 		func(key string) { post(key, "Idempotency-Key", key) },
 		func(key string) { device.publishRetained("clicks/"+key, 1, true) },
-		func(key string) {
-			f.must(conn.Write(within(f.t), websocket.MessageText, []byte(`{"payload":"MQ==","key":"`+key+`"}`)))
-			_, answer, err := conn.Read(within(f.t))
-			f.must(err)
-			expectContains(f.t, string(answer), "messageId")
-		},
+		func(key string) { expectContains(f.t, socket(key), "messageId") },
 	}
 }
 
@@ -180,11 +185,22 @@ func TestRegionOutlivesAMemberWithUnreplicatedWrites(t *testing.T) {
 	f.cutFrankfurtFrom("lon")
 	f.expect(202, "", insert, "Idempotency-Key", "repeated")
 	f.expect(202, "", `nyc POST /document/people {"_key":"last","region":"eu"}`)
+	const publish = `nyc POST /streams/clicks/messages [{"key":"eu:a","value":1}]`
+	f.expect(202, "", publish)
 	f.cutFrankfurtFrom("nyc")
 	f.awaitReach(false)
 	f.expect(202, "", insert, "Idempotency-Key", "new")
 	f.expect(503, `"inDoubt":true`, insert, "Idempotency-Key", "repeated")
+	f.expect(503, "would overtake", publish)
+	f.expect(503, "would overtake", `nyc POST /batch/atomic {"operations":[{"op":"publish","stream":"clicks","key":"eu:a","value":1}]}`)
+	if answer := f.dialProducer()("eu:a"); strings.Contains(answer, "messageId") || len(f.clicksAt("lon")) > 0 {
+		t.Errorf("the message of a WebSocket has overtaken an earlier one: %s", answer)
+	}
+	f.expect(202, "", publish, "Selvedge-Consistency", "eventual")
 	f.expect(200, "", `nyc PATCH /regions/eu {"locations":["lon"],"force":true}`)
+	eventually(t, "messages go on", func() bool {
+		return f.send("nyc", "POST", "/streams/clicks/messages", `[{"key":"eu:a","value":1}]`).status == 202
+	})
 	f.expect(202, "", insert, "Idempotency-Key", "repeated")
 	f.planet.Links().HealAll()
 	f.expect(200, "", `nyc PATCH /regions/eu {"locations":["lon","fra"]}`)
@@ -192,17 +208,46 @@ func TestRegionOutlivesAMemberWithUnreplicatedWrites(t *testing.T) {
 	f.expect(200, `"count":3`, "lon GET /collection/people/count")
 }
 
-func TestMemberWithoutWritesLeavesRepeatsInDoubt(t *testing.T) {
+func TestMemberWithoutWritesAnswersRepeats(t *testing.T) {
 	t.Parallel()
 	f := startOutsider(t, "fra")
 	f.expect(200, "", `nyc PUT /functions/enrol {"code":"export default (_, db) => db.insert('people', {region: 'eu'})"}`)
 	first := f.sendKeyedWrites("nyc")
 	f.open("fra", "eu").RefuseWrites("test", "it is leaving")
-	for i, result := range f.sendKeyedWrites("nyc") {
-		if result != first[i] {
-			expectContains(t, result, `"inDoubt":true`)
+	for _, location := range []string{"nyc", "fra"} {
+		if repeated := f.sendKeyedWrites(location); !slices.Equal(repeated, first) {
+			t.Errorf("at %s:\n%q\nwant\n%q", location, repeated, first)
 		}
 	}
+	f.expect(503, "read-only", `fra POST /document/people {"region":"eu"}`, "Idempotency-Key", "new")
+}
+
+// The requests that a location has run as a member are unknown to its router.
+func TestFormerMemberForwardsOnlyBehindItsOwnWrites(t *testing.T) {
+	t.Parallel()
+	f := startOutsider(t, "lon", "fra")
+	insert := func(header ...string) regionReply {
+		return f.send("fra", "POST", "/document/people", `{"region":"eu"}`, append(header, "Idempotency-Key", "once")...)
+	}
+	publish := func(header ...string) regionReply {
+		return f.send("fra", "POST", "/streams/clicks/messages", `[{"key":"eu:a","value":1}]`, header...)
+	}
+	lon := f.planet.Node("lon")
+	lon.Deafen("demo", "shop.eu", true)
+	first := insert()
+	if message := publish(); first.status != 202 || message.status != 202 {
+		t.Fatal(first.body, message.body)
+	}
+	f.must(f.planet.Node("fra").Delist(within(t), "demo", "shop.eu", "fra"))
+	eventually(t, "fra is an outsider", func() bool { return !f.listed("fra")[0].Member })
+	for _, send := range []func(...string) regionReply{insert, publish} {
+		if reply := send("Selvedge-Deadline", "500ms"); reply.status < 500 {
+			t.Fatalf("lon has answered without the writes of fra: %s", reply.body)
+		}
+	}
+	lon.Deafen("demo", "shop.eu", false)
+	eventually(t, "the repeat gets the first reply", func() bool { return insert().body == first.body })
+	f.expect(200, `"count":1`, "lon GET /collection/people/count")
 }
 
 func TestReadsOfASilentRegionAreNotInDoubt(t *testing.T) {

@@ -26,7 +26,7 @@ type Regions struct {
 
 // KeyedDirectory is implemented by a directory whose regions can have several members.
 type KeyedDirectory interface {
-	// CallKeyed is like Call, but passes an idempotency key to the region's Router.
+	// CallKeyed is like Call, but passes a key to the region's Router: the idempotency key, marked if the call publishes.
 	CallKeyed(ctx context.Context, key string, ref regional.Ref, method string, body []byte) ([]byte, error)
 }
 
@@ -61,7 +61,12 @@ type Destination struct {
 	regional.Ref
 	Location string // the member that holds the request's cursor or transaction; empty for the nearest member
 	Key      string // the idempotency key, qualified by its caller
+	// Publishes says that the request must not overtake the messages that this location has sent to the region before.
+	Publishes bool
 }
+
+// publishMark precedes the key, which may be empty, of a call that publishes. No caller's name begins with it.
+const publishMark = "\x00"
 
 // Send runs a request in a region.
 func (r *Regions) Send(ctx context.Context, to Destination, request *Request) (_ *Reply, err error) {
@@ -83,8 +88,12 @@ func (r *Regions) Call(ctx context.Context, to Destination, method string, body 
 	if to.Location != "" {
 		return r.directory.CallAt(ctx, to.Location, to.Ref, method, body)
 	}
-	if keyed, ok := r.directory.(KeyedDirectory); ok && to.Key != "" {
-		return keyed.CallKeyed(ctx, to.Key, to.Ref, method, body)
+	key := to.Key
+	if to.Publishes {
+		key = publishMark + key
+	}
+	if keyed, ok := r.directory.(KeyedDirectory); ok && key != "" {
+		return keyed.CallKeyed(ctx, key, to.Ref, method, body)
 	}
 	return r.directory.Call(ctx, to.Ref, method, body)
 }

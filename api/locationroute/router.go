@@ -22,7 +22,7 @@ const (
 	// returnInterval is how long calls stay with a member before a nearer one is tried again.
 	returnInterval = time.Minute
 	// maxCatchUp is how long calls wait for writes that no reachable member has. Without a limit, the crash of one member would stop
-	// the region for this location until an operator evicts that member.
+	// the region for this location until an operator evicts that member. Calls that publish are refused after it, to keep their order.
 	maxCatchUp   = 5 * time.Second
 	catchUpPause = 20 * time.Millisecond
 	// minRetryTime is what must remain of a deadline to ask a lagging member again. A call that ran out of time would be in doubt.
@@ -36,6 +36,9 @@ func (d Declined) Error() string { return string(d) }
 
 // ErrBehind is how a member declines a call until it has caught up. Its text travels between locations.
 const ErrBehind = Declined("lacks writes that another member has shown")
+
+// errLacksMessages replaces ErrBehind for a call that publishes, once the wait for a failed member has ended.
+const errLacksMessages = Declined("lacks earlier messages")
 
 // Lagging is how a member declines a call until it has the definitions and rights that the calling location has seen. Its text travels
 // between locations, and earlier versions send it too.
@@ -106,34 +109,53 @@ type Router struct {
 	returnAt  time.Duration // monotonic; when a call tries the nearest member again
 	seen      clock.Vector  // what the replies of other locations have shown
 	giveUpAt  time.Duration // when calls stop waiting for seen; zero while none waits
+	published clock.Vector  // seen as of the last call that has published
+	stranded  bool          // calls have stopped waiting for seen, and no member is known to have published
 	forwarder *Forwarder    // of the latest copy of the region to this location, or nil
 }
 
-// Call runs a call at one of members, which are sorted by distance. key is its idempotency key, qualified by its caller, or empty.
+// routedCall is a call with what decides about its member.
+type routedCall struct {
+	MemberCall
+	key       string // the idempotency key, qualified by its caller, or empty
+	publishes bool
+}
+
+// Call runs a call at one of members, which are sorted by distance. key is what Regions has passed to KeyedDirectory, or empty.
 func (r *Router) Call(ctx context.Context, call MemberCall, members []string, key string) ([]byte, error) {
+	key, publishes := strings.CutPrefix(key, publishMark)
+	return r.call(ctx, routedCall{call, key, publishes}, members)
+}
+
+func (r *Router) call(ctx context.Context, call routedCall, members []string) ([]byte, error) {
 	for {
 		var reasons []string
-		behind, lagging := false, false
-		for member := range r.candidates(call, members) {
-			if r.isBound(key) {
+		behind, lagging, stranded := false, false, false
+		for member := range r.candidates(call.MemberCall, members) {
+			if r.isBound(call.key) {
 				break
 			}
-			reply, err := r.try(ctx, call, member, key)
+			reply, err := r.try(ctx, call, member)
 			if !isDeclined(err) {
 				return reply, err
 			}
 			reasons = append(reasons, member+" "+err.Error())
 			behind = behind || errors.Is(err, ErrBehind)
 			lagging = lagging || errors.Is(err, Lagging(r.location))
-			if behind && member == r.location { // no other member would wait for the calls that have run here
+			stranded = stranded || errors.Is(err, errLacksMessages)
+			if (behind || stranded) && member == r.location { // no other member would wait for the calls that have run here
 				break
 			}
 		}
-		if r.isBound(key) {
-			return r.repeat(ctx, call, members, key)
+		if r.isBound(call.key) {
+			return r.repeat(ctx, call, members)
 		}
 		if behind && r.pauseForCatchUp(ctx) || lagging && r.pauseForLag(ctx) {
 			continue
+		}
+		if stranded {
+			return nil, errcode.Fail(errcode.RegionUnreachable, "the messages would overtake earlier ones in region %q: %s", r.region, strings.Join(reasons, "; ")).
+				WithHelp("Nothing was published. Repeat the request when the failed member is back or evicted, or give up the order with `Selvedge-Consistency: eventual`.")
 		}
 		return nil, Unreachable(r.region, reasons)
 	}
@@ -146,9 +168,9 @@ func Unreachable(region string, reasons []string) error {
 
 // CallAt runs a call at the member that has its cursor or transaction.
 func (r *Router) CallAt(ctx context.Context, call MemberCall, member string) ([]byte, error) {
-	reply, _, err := r.run(ctx, call, member, nil)
+	reply, _, err := r.run(ctx, routedCall{MemberCall: call}, member, nil)
 	for err != nil && errors.Is(err, Lagging(r.location)) && r.pauseForLag(ctx) {
-		reply, _, err = r.run(ctx, call, member, nil)
+		reply, _, err = r.run(ctx, routedCall{MemberCall: call}, member, nil)
 	}
 	if isDeclined(err) {
 		return nil, Unreachable(r.region, []string{member + " " + err.Error()})
@@ -207,14 +229,20 @@ func (r *Router) preferred() string {
 }
 
 // try offers a call whose key is not bound to one member, and stays with that member if it answers.
-func (r *Router) try(ctx context.Context, call MemberCall, member, key string) (reply []byte, err error) {
+func (r *Router) try(ctx context.Context, call routedCall, member string) (reply []byte, err error) {
 	r.mu.Lock()
-	previous, after := r.current, r.seen
+	previous, after, stranded := r.current, r.seen, call.publishes && r.stranded
+	if stranded {
+		after = r.published
+	}
 	r.mu.Unlock()
-	if key == "" || member == r.location {
+	if call.key == "" || member == r.location {
 		reply, _, err = r.run(ctx, call, member, after)
 	} else {
-		reply, err = r.runKeyed(ctx, call, mesh.Peer{Name: member}, key, after)
+		reply, err = r.runKeyed(ctx, call, mesh.Peer{Name: member}, after)
+	}
+	if stranded && errors.Is(err, ErrBehind) {
+		return nil, errLacksMessages
 	}
 	if err != nil {
 		return nil, err
@@ -228,22 +256,25 @@ func (r *Router) try(ctx context.Context, call MemberCall, member, key string) (
 	if member == r.location && after.Dominates(r.seen) {
 		r.seen = nil
 	}
+	if member == r.location && after.Dominates(r.published) {
+		r.published, r.stranded = nil, false
+	}
 	return reply, nil
 }
 
 // runKeyed runs a call at the member of its key, which is wanted unless a concurrent repeat has bound the key first.
-func (r *Router) runKeyed(ctx context.Context, call MemberCall, wanted mesh.Peer, key string, after clock.Vector) ([]byte, error) {
-	peer, err := r.bindings.acquire(key, wanted)
+func (r *Router) runKeyed(ctx context.Context, call routedCall, wanted mesh.Peer, after clock.Vector) ([]byte, error) {
+	peer, err := r.bindings.acquire(call.key, wanted)
 	if err != nil {
 		return nil, Declined("was not asked, because " + err.Error())
 	}
 	reply, how, err := r.run(ctx, call, peer.Name, after)
-	r.bindings.release(key, peer, how)
+	r.bindings.release(call.key, peer, how)
 	return reply, err
 }
 
 // run makes one attempt, and records what its reply has shown before the client gets it.
-func (r *Router) run(ctx context.Context, call MemberCall, member string, after clock.Vector) ([]byte, outcome, error) {
+func (r *Router) run(ctx context.Context, call routedCall, member string, after clock.Vector) ([]byte, outcome, error) {
 	serving := r.servingForwarder()
 	reply, seen, err := call.RunAt(ctx, member, after)
 	if isDeclined(err) {
@@ -255,6 +286,9 @@ func (r *Router) run(ctx context.Context, call MemberCall, member string, after 
 			r.giveUpAt = 0
 		}
 		r.seen = r.seen.Max(seen)
+		if call.publishes {
+			r.recordMessages(after)
+		}
 		forwarder := r.forwarder
 		r.mu.Unlock()
 		if forwarder != serving { // this location has become a member, and its copy takes over
@@ -265,6 +299,15 @@ func (r *Router) run(ctx context.Context, call MemberCall, member string, after 
 		return nil, mayHaveRun, err
 	}
 	return reply, answered, nil
+}
+
+// recordMessages follows the reply of a member that had after before it published. The caller holds the lock.
+func (r *Router) recordMessages(after clock.Vector) {
+	if r.stranded && !after.Dominates(r.published) { // the call began before the wait ended
+		r.published = r.published.Max(r.seen)
+		return
+	}
+	r.published, r.stranded = r.seen, false
 }
 
 // servingForwarder returns the forwarder if requests have switched to the local copy.
@@ -283,36 +326,36 @@ func (r *Router) attach(f *Forwarder) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.forwarder = f
-	f.recordVector(r.seen)
+	f.recordVector(r.seen.Max(r.published))
 }
 
 // repeat runs a call at the member that may have run it before, or at the successor of that member.
-func (r *Router) repeat(ctx context.Context, call MemberCall, members []string, key string) ([]byte, error) {
-	peer, bound := r.bindings.find(keyHash(key))
+func (r *Router) repeat(ctx context.Context, call routedCall, members []string) ([]byte, error) {
+	peer, bound := r.bindings.find(keyHash(call.key))
 	if !bound {
-		return r.Call(ctx, call, members, key)
+		return r.call(ctx, call, members)
 	}
 	var err error = Declined("is leaving the region")
 	if slices.Contains(members, peer.Name) {
 		var reply []byte
-		reply, err = r.resend(ctx, call, peer, key)
+		reply, err = r.resend(ctx, call, peer)
 		for errors.Is(err, Lagging(r.location)) && r.pauseForLag(ctx) {
-			reply, err = r.resend(ctx, call, peer, key)
+			reply, err = r.resend(ctx, call, peer)
 		}
 		if !isDeclined(err) {
 			return reply, err
 		}
 	}
-	for member := range r.candidates(call, members) {
+	for member := range r.candidates(call.MemberCall, members) {
 		if member == peer.Name || !call.Succeeds(ctx, member, peer.Name) {
 			continue
 		}
 		if member != r.location {
-			r.bindings.handOver(key, peer, mesh.Peer{Name: member})
-			return r.Call(ctx, call, []string{member}, key)
+			r.bindings.handOver(call.key, peer, mesh.Peer{Name: member})
+			return r.call(ctx, call, []string{member})
 		}
-		r.bindings.handOver(key, peer, mesh.Peer{})
-		reply, err := r.Call(ctx, call, []string{member}, key)
+		r.bindings.handOver(call.key, peer, mesh.Peer{})
+		reply, err := r.call(ctx, call, []string{member})
 		if err == nil || errcode.From(err).Code != errcode.RegionUnreachable {
 			return reply, err
 		}
@@ -324,17 +367,21 @@ func (r *Router) repeat(ctx context.Context, call MemberCall, members []string, 
 }
 
 // resend sends a repeat to the member of its key. The first request may never have arrived there, so the repeat must keep the order too.
-func (r *Router) resend(ctx context.Context, call MemberCall, peer mesh.Peer, key string) ([]byte, error) {
+func (r *Router) resend(ctx context.Context, call routedCall, peer mesh.Peer) ([]byte, error) {
+	var atLeast clock.Vector
 	r.mu.Lock()
-	after := r.seen
+	if call.publishes {
+		atLeast = r.published
+	}
+	after := r.seen.Max(atLeast)
 	r.mu.Unlock()
 	for giveUpAt := r.clock.Monotonic() + maxCatchUp; r.clock.Monotonic() < giveUpAt; {
-		reply, err := r.runKeyed(ctx, call, peer, key, after)
+		reply, err := r.runKeyed(ctx, call, peer, after)
 		if !errors.Is(err, ErrBehind) || env.Sleep(ctx, r.clock, catchUpPause) != nil {
 			return reply, err
 		}
 	}
-	return r.runKeyed(ctx, call, peer, key, nil)
+	return r.runKeyed(ctx, call, peer, atLeast)
 }
 
 // pauseForCatchUp is called when the members that answer lack what earlier replies have shown. It reports whether to try them again.
@@ -344,7 +391,7 @@ func (r *Router) pauseForCatchUp(ctx context.Context) bool {
 	if r.giveUpAt == 0 {
 		r.giveUpAt = now + maxCatchUp
 	} else if now >= r.giveUpAt {
-		r.seen, r.giveUpAt = nil, 0
+		r.seen, r.giveUpAt, r.stranded = nil, 0, len(r.published) > 0
 	}
 	r.mu.Unlock()
 	return env.Sleep(ctx, r.clock, catchUpPause) == nil

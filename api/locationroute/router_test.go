@@ -158,6 +158,42 @@ func TestUnreplicatedWritesDoNotStopARegion(t *testing.T) {
 	})
 }
 
+func TestMessagesDoNotOvertakeThoseOfAFailedMember(t *testing.T) {
+	t.Parallel()
+	inScriptedRegion(t, func(s *scriptedRegion) {
+		s.cutOff = "fra"
+		s.expect(publishMark+"early", "lon")
+		s.cutOff = "lon"
+		s.expect(publishMark, "fra")
+		s.cutOff, s.lag = "fra", never
+		for range 2 {
+			s.expect(publishMark, "") // refused, and not in doubt
+			s.expect(publishMark+"k", "")
+			s.expect(publishMark+"early", "in doubt")
+			s.expect("", "lon")
+		}
+		s.lag = 0
+		s.expect(publishMark+"k", "lon")
+		if !s.vectors["lon"].Dominates(s.vectors["fra"]) {
+			s.t.Error("lon has published before it had the message of fra")
+		}
+	})
+}
+
+func TestMessagesGoOnWithoutOtherWrites(t *testing.T) {
+	t.Parallel()
+	inScriptedRegion(t, func(s *scriptedRegion) {
+		s.expect(publishMark, "fra")
+		for _, member := range [][2]string{{"fra", "lon"}, {"lon", "fra"}} {
+			failing, next := member[0], member[1]
+			s.vectors[next] = s.vectors[next].Max(s.vectors[failing])
+			s.expect("", failing)
+			s.cutOff, s.lag = failing, never
+			s.expect(publishMark, next)
+		}
+	})
+}
+
 func TestNewMemberInheritsKeysAndReplies(t *testing.T) {
 	t.Parallel()
 	r := newRig(t)
