@@ -59,8 +59,9 @@ func (r *Request) audit(err error) {
 	}
 }
 
-// deferAudit prepares the entry for Elsewhere.AuditFailure, because the request is reused before its outcome is known.
-func (r *Request) deferAudit(to *Elsewhere) {
+// DeferAudit prepares the entry for Elsewhere.AuditFailure, because the request is reused before its outcome is known. Close calls it. A
+// gateway that reads the body only afterwards calls it again, because the body may have the name of the entry.
+func (r *Request) DeferAudit(to *Elsewhere) {
 	if !to.IsLocation() || r.Operation.Audit != operation.AuditAlways {
 		return
 	}

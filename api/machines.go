@@ -73,8 +73,8 @@ func (s scopeRouter) chooseOnMachine(ctx context.Context, identify bool) (err er
 	if err == nil || to != nil && to.Place != AtHolder || e.Routing.RegionChosen || r.context().Err() != nil {
 		return err
 	}
-	if code := AsError(err).Code; to == nil && IsViaOwner(r.ctx) && (code == FabricNotFound || code == ReadOnly) {
-		return Fail(ReadOnly, "this machine is still opening fabric %q: repeat the request", c.FabricName)
+	if code := AsError(err).Code; to == nil && s.service.Routes.Follower() && IsViaOwner(r.ctx) && (code == FabricNotFound || code == ReadOnly) {
+		return &Elsewhere{Machine: machineroute.Owner} // this machine has not opened the fabric yet; if the owner sends the request back, it waits
 	}
 	return cmp.Or(r.enterRoute(machineroute.NeedWritable), err) // the parent's machine can fetch a token issuer's keys, and knows whether the parent is moving
 }

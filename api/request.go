@@ -162,7 +162,7 @@ func (r *Request) Close(err error) {
 	c.leaveTransaction()
 	if to := ElsewhereOf(err); to != nil && r.routed {
 		c.billed = nil
-		r.deferAudit(to)
+		r.DeferAudit(to)
 		return
 	}
 	r.audit(err)
@@ -455,5 +455,5 @@ func (r *Request) Recheck() error {
 	}
 	ctx, cancel := context.WithTimeout(r.ctx, recheckTimeout)
 	defer cancel()
-	return Reauthenticate(ctx, r.service, r.Call, *r.Envelope)
+	return reauthenticate(ctx, r.service, r.Call, *r.Envelope, r.Operation.Class == operation.Streams)
 }

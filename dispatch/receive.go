@@ -145,6 +145,9 @@ func (d *Dispatcher) answer(ctx context.Context, head *requestHead, decoder *com
 	if err != nil {
 		reply.err = api.AsError(err)
 	}
+	if reply.olderPeer { // the gateway continues in the region that the command has turned out to need
+		reply.err.Region = s.Routing.Redirect
+	}
 	message, payload := reply.encode(codeResult)
 	if !s.part {
 		s.Sent(payload)

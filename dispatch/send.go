@@ -43,7 +43,8 @@ func send[C command.Command[C, R], R any](ctx context.Context, s *Session, to De
 	}
 	decoder, reply := command.NewDecoder(message), new(replyHead)
 	reply.code(decoder)
-	if reply.olderPeer {
+	if reply.olderPeer && reply.err != nil {
+		s.Routing.Redirect = reply.err.Region
 		return result, ErrOlderPeer
 	}
 	if reply.err == nil {

@@ -49,7 +49,7 @@ func (s *Server) serveCommand(w http.ResponseWriter, hr *http.Request) (opaque *
 	// A malformed request fails again as an opaque one, but only after the checks whose errors come first.
 	if q.rerouted = !q.dispatched || errors.Is(err, dispatch.ErrOlderPeer); q.rerouted {
 		clear(w.Header())
-		return q.replay(hr)
+		return peer.WithRedirect(q.replay(hr), q.session.Routing.Redirect)
 	}
 	if err != nil {
 		q.WriteError(err)

@@ -12,11 +12,16 @@ import (
 
 	"github.com/selvedge-db/selvedge/api"
 	"github.com/selvedge-db/selvedge/api/credential"
+	"github.com/selvedge-db/selvedge/api/locationroute"
 	"github.com/selvedge-db/selvedge/api/machineroute"
+	"github.com/selvedge-db/selvedge/api/operation"
 	"github.com/selvedge-db/selvedge/api/regional"
+	"github.com/selvedge-db/selvedge/dispatch"
 	"github.com/selvedge-db/selvedge/dispatch/command"
 	"github.com/selvedge-db/selvedge/gateway/http/peer"
+	"github.com/selvedge-db/selvedge/internal/env"
 	"github.com/selvedge-db/selvedge/internal/feature"
+	"github.com/selvedge-db/selvedge/mesh"
 	"github.com/selvedge-db/selvedge/region"
 )
 
@@ -55,6 +60,30 @@ func TestFailedForwardingIsAudited(t *testing.T) {
 	}
 }
 
+func TestAuditOfFailedForwardingHasTheNameFromTheBody(t *testing.T) {
+	t.Parallel()
+	w := newRegionWorld(t)
+	copying := locationroute.New(locationroute.Config{Clock: &fastClock{Clock: env.RealClock()}, Holders: func() []mesh.Peer { return nil }})
+	w.config.Forwarders = func(_, _ string) *locationroute.Forwarder { return copying }
+	w.server = w.startServer("tok")
+	w.expectReply("no other location", `POST /collection {"name":"orders"}`)
+	if got := w.auditEntries("operation=createCollection"); len(got) != 1 || !strings.HasSuffix(got[0], " orders") {
+		t.Errorf("want one entry with the name: %q", got)
+	}
+}
+
+func TestFollowerLeavesAFabricThatItLacksToTheOwner(t *testing.T) {
+	t.Parallel()
+	w := newMachinesWorld(t)
+	s := w.server.backend.Dispatcher.NewSession("")
+	defer s.Close()
+	s.Authorization, s.Fabric, s.Region = "apikey "+rootKey, "unopened", "eu"
+	_, err := dispatch.Run(api.ViaOwner(t.Context()), s, command.Get{Collection: "c", Key: "eu:a"})
+	if err == nil || api.AsError(err).Code != api.FabricNotFound || w.lastHop.Load() != w.machines[machineroute.Owner] {
+		t.Errorf("want the answer of the owner: %v", err)
+	}
+}
+
 func TestPartsRunWhileTheirBackendDrains(t *testing.T) {
 	t.Parallel()
 	w := newRowsWorld(t, feature.Commands)
@@ -71,15 +100,38 @@ func TestPartsRunWhileTheirBackendDrains(t *testing.T) {
 func TestOpaqueRequestToAFrozenOwnerMeetsItsDeadline(t *testing.T) {
 	t.Parallel()
 	w := newMachinesWorld(t)
-	near, far := net.Pipe()
-	w.machines[machineroute.Owner].proxy = peer.NewProxy(func(context.Context) (net.Conn, error) { return near, nil })
-	rescue := time.AfterFunc(30*time.Second, func() { _ = far.Close() })
-	got := w.sendUnchecked("POST", base+"/collection", `{"name":"c"}`, deadlineHeader, "700ms")
-	if !rescue.Stop() {
-		t.Error("the request has waited for the end of the connection")
+	frozen, thaw := context.WithTimeout(t.Context(), 30*time.Second)
+	defer thaw()
+	w.machines[machineroute.Owner].proxy = peer.NewProxy(func(context.Context) (net.Conn, error) {
+		near, far := net.Pipe()
+		context.AfterFunc(frozen, func() { _ = far.Close() })
+		return near, nil
+	})
+	for _, request := range []string{`POST /collection {"name":"c"}`, `POST /import?collection=c&type=list [{}]`, `POST /batch -`, `GET /changes `} {
+		words := strings.SplitN(request, " ", 3)
+		got := w.sendUnchecked(words[0], base+words[1], words[2], deadlineHeader, "100ms")
+		if frozen.Err() != nil {
+			t.Fatalf("%s has waited for the end of the connection", request)
+		}
+		if unsent := strings.Contains(got.Body.String(), "Nothing was written"); !unsent && !strings.Contains(got.Body.String(), `"inDoubt":true`) {
+			t.Errorf("%s: %d %s", request, got.Code, got.Body)
+		}
 	}
-	if unsent := strings.Contains(got.Body.String(), "Nothing was written"); !unsent && !strings.Contains(got.Body.String(), `"inDoubt":true`) {
-		t.Errorf("%d %s", got.Code, got.Body)
+}
+
+func TestRedirectedQueryCountsTheSameBesideAnOlderPeer(t *testing.T) {
+	t.Parallel()
+	var counted []uint64
+	for _, level := range []uint32{feature.Commands, feature.Commands - 1} {
+		w, queries := newRowsWorld(t, level), uint64(0)
+		w.expectReply(`"result":[1]`, `POST /cursor {"query":"INSERT {r: 'eu'} INTO c RETURN 1"}`)
+		for _, s := range []*Server{w.member, w.outsider} {
+			s.service.EachTenant(func(_ string, used api.UsageCounters) { queries += used.Requests[operation.Queries] })
+		}
+		counted = append(counted, queries)
+	}
+	if counted[0] != counted[1] {
+		t.Errorf("%d queries were counted, and %d beside an older peer", counted[0], counted[1])
 	}
 }
 

@@ -8,7 +8,6 @@ import (
 	"slices"
 	"strings"
 	"sync"
-	"time"
 
 	"github.com/selvedge-db/selvedge/api"
 	"github.com/selvedge-db/selvedge/api/operation"
@@ -126,6 +125,7 @@ func (o *opaque) answerFenced(b *dispatch.Backend, fence dispatch.Fence) error {
 // answer serves the request here, or prepares it for the place that it returns.
 func (o *opaque) answer(q *request) error {
 	defer q.end()
+	q.envelope.Routing.Redirect = peer.RedirectOf(o.hr.Context())
 	o.server.answer(q)
 	to := q.elsewhere
 	if to == nil {
@@ -137,6 +137,7 @@ func (o *opaque) answer(q *request) error {
 		if _, err := q.read(); err != nil {
 			return err
 		}
+		q.api.DeferAudit(to)
 		o.whole = &peer.Request{Method: q.hr.Method, Target: q.hr.URL.RequestURI(), Host: q.hr.Host, Remote: q.hr.RemoteAddr, Header: q.hr.Header,
 			Redirect: to.Redirect, Body: bytes.Clone(q.body), ReadOnly: q.operation.Retry == operation.Safe && (q.isReadMethod() || q.operation.ReadOnly())}
 	}
@@ -181,7 +182,6 @@ func (o *opaque) forward(ctx context.Context, to dispatch.Destination) (err erro
 		return o.toLocation(ctx, to.Location)
 	}
 	o.updateDeadline()
-	to.Timeout = o.replyTimeout(to.Timeout)
 	switch w := o.w.(type) {
 	case *relay:
 		if to.ViaOwner { // otherwise there is no reply, and the sending location routes the request again
@@ -192,18 +192,18 @@ func (o *opaque) forward(ctx context.Context, to dispatch.Destination) (err erro
 	case *recorder:
 		return o.forwardRecorded(w, to)
 	}
-	return peer.ToMachine(o.w, o.hr, to, o.trip.Hops)
+	return peer.ToMachine(o.w, o.hr, to, o.trip.Hops, o.patience(to))
 }
 
-// replyTimeout adapts the Timeout of a Destination to the requests whose reply may begin after their deadline. That of an import counts
-// for each of its batches.
-func (o *opaque) replyTimeout(byDeadline time.Duration) time.Duration {
+// patience returns how long a machine may take to begin its reply. The deadline of an import or a batch counts for each of its parts, and a
+// feed may wait for events, so these go on while the machine is alive.
+func (o *opaque) patience(to dispatch.Destination) peer.Patience {
 	op := o.trip.Operation
-	if byDeadline == 0 || op.Class == operation.Streams || op.Regional == operation.ByParts || op.LongRunning && op.Class == operation.Writes {
-		return 0
+	if to.Timeout == 0 || op.Class == operation.Streams || op.Regional == operation.ByParts || op.LongRunning && op.Class == operation.Writes {
+		return peer.Patience{Timeout: to.Timeout, WhileAlive: true}
 	}
 	wait, _ := query(o.hr.URL.RawQuery).pollTime() // the peer refuses a malformed one
-	return byDeadline + wait
+	return peer.Patience{Timeout: to.Timeout + wait}
 }
 
 // checkGroup keeps a request about one group of key-values from a peer that would apply it to all entries.
@@ -253,7 +253,7 @@ func (o *opaque) forwardRecorded(w *recorder, to dispatch.Destination) error {
 	}
 	hr.Header.Del("Expect")
 	hr.Header.Del("Upgrade")
-	return peer.ToMachine(w, hr, to, o.trip.Hops)
+	return peer.ToMachine(w, hr, to, o.trip.Hops, o.patience(to))
 }
 
 // isInvalidHeader reports whether a header has characters that HTTP forbids. The parts of a batch request can have such headers.

@@ -1,6 +1,7 @@
 package peer
 
 import (
+	"context"
 	"net/http"
 	"strconv"
 
@@ -16,11 +17,34 @@ const (
 	clientHeader   = "Selvedge-Machine-Client"
 	hopsHeader     = "Selvedge-Machine-Hops"
 	viaOwnerHeader = "Selvedge-Machine-Via-Owner"
+	redirectHeader = "Selvedge-Machine-Redirect"
 )
 
+type redirectKey struct{}
+
+// WithRedirect marks a request whose attempt as a command has found the region that it needs, so that no machine runs and counts that
+// attempt again. The region may be empty.
+func WithRedirect(hr *http.Request, region string) *http.Request {
+	if region == "" {
+		return hr
+	}
+	return hr.WithContext(context.WithValue(hr.Context(), redirectKey{}, region))
+}
+
+// RedirectOf returns the region of WithRedirect, or "".
+func RedirectOf(ctx context.Context) string {
+	region, _ := ctx.Value(redirectKey{}).(string)
+	return region
+}
+
 // ToMachine lets another machine answer a request. After an error no reply has been written.
-func ToMachine(w http.ResponseWriter, hr *http.Request, to dispatch.Destination, hops int) error {
-	return proxyOf(to.Peer).Forward(w, hr, machineHeaders(hr.RemoteAddr, to, hops), to.Timeout)
+func ToMachine(w http.ResponseWriter, hr *http.Request, to dispatch.Destination, hops int, patience Patience) error {
+	headers := machineHeaders(hr.RemoteAddr, to, hops)
+	headers[redirectHeader] = nil // a client must not set it
+	if region := RedirectOf(hr.Context()); region != "" {
+		headers.Set(redirectHeader, region)
+	}
+	return proxyOf(to.Peer).Forward(w, hr, headers, patience)
 }
 
 func proxyOf(p dispatch.Peer) *Proxy {
@@ -38,7 +62,8 @@ func FromMachine(hr *http.Request) (_ *http.Request, hops int) {
 	if hr.Header.Get(viaOwnerHeader) == "true" {
 		hr = hr.WithContext(api.ViaOwner(hr.Context()))
 	}
-	for _, name := range []string{hopsHeader, clientHeader, viaOwnerHeader} {
+	hr = WithRedirect(hr, hr.Header.Get(redirectHeader))
+	for _, name := range []string{hopsHeader, clientHeader, viaOwnerHeader, redirectHeader} {
 		hr.Header.Del(name)
 	}
 	return hr, hops

@@ -11,6 +11,7 @@ import (
 	"net/http"
 	"net/http/httptrace"
 	"net/http/httputil"
+	"net/url"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -75,21 +76,26 @@ func (t *rotatingTransport) rotate() {
 	pool.CloseIdleConnections()
 }
 
+// Patience bounds the wait for a reply to begin. It restarts with each read of the request's body.
+type Patience struct {
+	Timeout    time.Duration // 0 for no limit
+	WhileAlive bool          // it also restarts whenever the peer answers a probe
+}
+
 // Forward sends a request with additional headers, and copies the reply. After an error no reply has been written.
-// Errors are those of a dispatch.Forward. A timeout above 0 bounds the wait for the reply to begin; it restarts with each read of the body.
-func (p *Proxy) Forward(w http.ResponseWriter, hr *http.Request, additional http.Header, timeout time.Duration) (err error) {
+// Errors are those of a dispatch.Forward.
+func (p *Proxy) Forward(w http.ResponseWriter, hr *http.Request, additional http.Header, patience Patience) (err error) {
 	var connected atomic.Bool
 	var unframed net.Conn // set for an HTTP/1.0 reply without a length, where only a TCP reset can signal truncation
 	control := http.NewResponseController(w)
 	body := &proxiedBody{body: hr.Body, control: control, clock: p.clock}
 	defer body.end()
 	ctx, replyBegun := hr.Context(), func() {}
-	if timeout > 0 {
+	if patience.Timeout > 0 {
 		var cancel context.CancelFunc
 		ctx, cancel = context.WithCancel(ctx)
 		defer cancel()
-		body.replyTimer, body.replyTimeout = p.clock.Timer(timeout), timeout
-		replyBegun = onTimer(body.replyTimer, cancel)
+		replyBegun = p.watch(ctx, body, patience, cancel)
 		defer replyBegun()
 	}
 	proxy := httputil.ReverseProxy{Transport: p.transport, BufferPool: &p.buffers, ErrorLog: slog.NewLogLogger(slog.DiscardHandler, slog.LevelDebug),
@@ -130,18 +136,44 @@ func (p *Proxy) Forward(w http.ResponseWriter, hr *http.Request, additional http
 	return outcomeOf(err, connected.Load())
 }
 
-// onTimer calls f when the timer fires, unless stop was called. stop may be called more than once.
-func onTimer(timer env.Timer, f func()) (stop func()) {
-	stopped := make(chan struct{})
+// watch calls giveUp when the patience has ended, unless stop was called.
+func (p *Proxy) watch(ctx context.Context, body *proxiedBody, patience Patience, giveUp func()) (stop func()) {
+	ctx, stop = context.WithCancel(ctx)
+	body.replyTimeout = patience.Timeout
+	if patience.WhileAlive {
+		body.replyTimeout /= 4 // the probe gets the rest
+	}
+	body.replyTimer = p.clock.Timer(body.replyTimeout)
 	go func() {
-		defer timer.Stop()
-		select {
-		case <-timer.C():
-			f()
-		case <-stopped:
+		defer body.replyTimer.Stop()
+		for {
+			select {
+			case <-body.replyTimer.C():
+			case <-ctx.Done():
+				return
+			}
+			if !patience.WhileAlive || p.isFrozen(ctx, patience.Timeout-body.replyTimeout) {
+				giveUp()
+				return
+			}
+			body.replyTimer.Reset(body.replyTimeout)
 		}
 	}()
-	return sync.OnceFunc(func() { close(stopped) })
+	return stop
+}
+
+// isFrozen reports whether the peer leaves a probe unanswered. The HTTP server of every version answers "OPTIONS *" by itself. A refused
+// connection counts as an answer: a stopping peer finishes its requests, and a dead one has broken their connections.
+func (p *Proxy) isFrozen(ctx context.Context, timeout time.Duration) bool {
+	ctx, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	probe := &http.Request{Method: http.MethodOptions, URL: &url.URL{Scheme: "http", Host: "localhost", Opaque: "*"}, Header: http.Header{}}
+	reply, err := p.transport.RoundTrip(probe.WithContext(ctx))
+	if err != nil {
+		return errors.Is(ctx.Err(), context.DeadlineExceeded)
+	}
+	_ = reply.Body.Close() // it is empty
+	return false
 }
 
 // withConnected returns a context whose HTTP request sets connected before it sends anything.

@@ -27,10 +27,10 @@ func proxyTo(t *testing.T, owner http.HandlerFunc) *httptest.Server {
 	down := NewProxy(func(context.Context) (net.Conn, error) { return nil, net.ErrClosed })
 	up := NewProxy(func(context.Context) (net.Conn, error) { return net.Dial("tcp", backend.Listener.Addr().String()) })
 	front := httptest.NewUnstartedServer(http.HandlerFunc(func(w http.ResponseWriter, hr *http.Request) {
-		if err := down.Forward(w, hr, nil, 0); !errors.Is(err, dispatch.ErrDeclined) {
+		if err := down.Forward(w, hr, nil, Patience{}); !errors.Is(err, dispatch.ErrDeclined) {
 			t.Errorf("without a connection: %v", err)
 		}
-		if err := up.Forward(w, hr, http.Header{"Added": {"by the proxy"}}, 0); err != nil {
+		if err := up.Forward(w, hr, http.Header{"Added": {"by the proxy"}}, Patience{}); err != nil {
 			fmt.Fprintf(w, "in doubt %v, bad body %v", errors.Is(err, dispatch.ErrInDoubt), errcode.From(err).Code == errcode.BadParameter)
 		}
 	}))
@@ -78,7 +78,7 @@ func TestRetiredProxyConnectionsOnlyFinishTheirReplies(t *testing.T) {
 		}
 		return net.Dial("tcp", backend.Listener.Addr().String())
 	})
-	front := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, hr *http.Request) { _ = proxy.Forward(w, hr, nil, 0) }))
+	front := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, hr *http.Request) { _ = proxy.Forward(w, hr, nil, Patience{}) }))
 	defer front.Close()
 	feed, err := front.Client().Get(front.URL + "/feed")
 	if err != nil {
@@ -86,7 +86,7 @@ func TestRetiredProxyConnectionsOnlyFinishTheirReplies(t *testing.T) {
 	}
 	defer feed.Body.Close()
 	write := func() error {
-		return proxy.Forward(httptest.NewRecorder(), httptest.NewRequest("POST", "/", nil), nil, 0)
+		return proxy.Forward(httptest.NewRecorder(), httptest.NewRequest("POST", "/", nil), nil, Patience{})
 	}
 	if err := write(); err != nil {
 		t.Error(err)
@@ -172,9 +172,36 @@ func TestProxyTimeoutLeavesOutTheTransfers(t *testing.T) {
 			}
 		}()
 		w, proxy := httptest.NewRecorder(), NewProxy(func(context.Context) (net.Conn, error) { return near, nil })
-		err := proxy.Forward(w, httptest.NewRequest("POST", "/", slowReader{strings.NewReader("body")}), nil, time.Second)
+		err := proxy.Forward(w, httptest.NewRequest("POST", "/", slowReader{strings.NewReader("body")}), nil, Patience{Timeout: time.Second})
 		if err != nil || w.Body.String() != "reply" {
 			t.Errorf("%q, %v", w.Body, err)
 		}
 	})
+}
+
+func TestProxyWaitsWhileThePeerIsAlive(t *testing.T) {
+	t.Parallel()
+	for _, freezes := range []bool{false, true} {
+		synctest.Test(t, func(t *testing.T) {
+			const work = time.Minute
+			began := time.Now()
+			proxy := NewProxy(func(context.Context) (net.Conn, error) {
+				near, far := net.Pipe()
+				go func() {
+					defer far.Close()
+					hr, err := http.ReadRequest(bufio.NewReader(far))
+					if isProbe := err == nil && hr.RequestURI == "*"; !isProbe || freezes && time.Since(began) > work/2 {
+						<-time.After(work)
+					}
+					fmt.Fprint(far, "HTTP/1.1 200 OK\r\nContent-Length: 0\r\nConnection: close\r\n\r\n")
+				}()
+				return near, nil
+			})
+			err := proxy.Forward(httptest.NewRecorder(), httptest.NewRequest("POST", "/", nil), nil, Patience{time.Second, true})
+			if took := time.Since(began); freezes != errors.Is(err, dispatch.ErrInDoubt) || freezes && (took < work/2 || took > work/2+time.Second) {
+				t.Errorf("freezes %t: %v after %s", freezes, err, took)
+			}
+			<-time.After(work) // the connections end
+		})
+	}
 }
