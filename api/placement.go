@@ -25,6 +25,9 @@ func place(ctx context.Context, spec *fabric.CollectionSpec, p *region.Placement
 		spec.Extra = map[string]string{}
 	}
 	spec.Extra[schema.ExtraPlacement] = p.String()
+	if p.ShardBy != "" && !feature.Lacks(c.Fabric.FeatureLevel(), feature.Layouts) {
+		spec.Extra[schema.ExtraBareKeys] = "true"
+	}
 	if _, err := fabric.CreateCollection(*spec, nil)(c.Fabric.Schema()); err != nil {
 		return AsError(err) // a dry run, so that an invalid spec leaves no shards behind
 	}

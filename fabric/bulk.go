@@ -100,7 +100,7 @@ func (f *Fabric) CommitChunk(ctx context.Context, chunk *Chunk) (ChunkReceipt, e
 	perItem := chunk.Idempotency != "" && f.FeatureLevel() < feature.ChunkRecords // older versions know only one record per write
 	var s *sharedCommit
 	spans := startCommitSpans(ctx, nil)
-	options := commitOptions{async: chunk.Async, turn: chunk.Turn, divisible: true, writer: new(unique.Writer)}
+	options := commitOptions{async: chunk.Async, turn: chunk.Turn, divisible: true, writer: new(unique.Writer), claims: new(keyClaims)}
 	receipt, err := f.pipeline.commit(ctx, options, func(core *Core, wall int64, inOrder bool) (*Prepared, error) {
 		// The first attempt runs concurrently with other commits. If it fails validation, the pipeline calls again under the
 		// sequencer's lock (inOrder), and only the writes that are still valid are committed.
@@ -110,7 +110,7 @@ func (f *Fabric) CommitChunk(ctx context.Context, chunk *Chunk) (ChunkReceipt, e
 			return s.join()
 		}
 		for {
-			s = &sharedCommit{core: core, chunk: chunk, base: *core.begin(wall, false), recordPerItem: perItem, writer: options.writer}
+			s = &sharedCommit{core: core, chunk: chunk, base: *core.begin(wall, false), recordPerItem: perItem, writer: options.writer, claims: options.claims}
 			s.base.spans = spans
 			if err := s.prepare(); err != nil {
 				return nil, err
@@ -139,6 +139,7 @@ type sharedCommit struct {
 	core          *Core
 	chunk         *Chunk
 	writer        *unique.Writer
+	claims        *keyClaims
 	base          Prepared // the state that all writes are prepared against
 	current       Prepared // the write in preparation; its slices are reused
 	all           Prepared // all parts combined
@@ -230,6 +231,9 @@ func (s *sharedCommit) prepareOne(coll *schema.Collection, i int) error {
 		return err
 	}
 	err := s.core.prepareDocuments(p, &t)
+	if err == nil {
+		err = s.claims.refusal(p)
+	}
 	if err == nil {
 		_, err = p.Unreserved(s.writer)
 	}

@@ -47,6 +47,7 @@ type commitOptions struct {
 	divisible bool
 
 	writer              *unique.Writer // has the reservations of unique values that span scopes; nil until one is needed
+	claims              *keyClaims     // of the bare keys that it creates in a shard; nil until one is needed
 	reservationDeadline time.Duration  // monotonic; 0 before the first reservation
 }
 
@@ -66,6 +67,7 @@ func (p *commitPipeline) commit(ctx context.Context, c commitOptions, prepare pr
 		return Receipt{}, p.follower.refusal()
 	}
 	defer func() { p.withdraw(c.acquisition) }()
+	defer func() { c.claims.release(&p.claims) }()
 	withdrawsAcquisition := false
 	for conflicts := 0; ; {
 		if err := p.gate.check(); err != nil { // fails if the fabric refuses writes
@@ -89,7 +91,7 @@ func (p *commitPipeline) commit(ctx context.Context, c commitOptions, prepare pr
 			}
 			continue
 		}
-		if covered, err := p.reserveValues(ctx, t, &c); err != nil {
+		if covered, err := p.reserveAcrossScopes(ctx, t, &c); err != nil {
 			return Receipt{}, err
 		} else if !covered {
 			continue

@@ -43,6 +43,7 @@ type commitPipeline struct {
 	commitDependencies func(context.Context) error
 	// follower is set if another machine of the location runs the fabric. This machine then only reads, and opens no groups.
 	follower *follower
+	claims   claimTable // of bare keys, in a shard
 
 	core       atomic.Pointer[Core]
 	sequencing sequencingLock // held while a group is open; guards the core's sequencing methods, closed and clockErr

@@ -68,7 +68,7 @@ func (documentKind) prepare(c *Core, p *Prepared, collection *schema.Collection,
 	if err := precondition(d, &w); err != nil {
 		return err.in(w.Collection, key)
 	}
-	d.last = position
+	d.last, d.generated = position, d.generated || generated || w.generated
 	d.depth = max(d.depth, w.Depth) // the length of the chain of triggers that led to the change
 	d.cause = max(d.cause, w.cause) // its tracing span
 	switch w.Op {

@@ -298,6 +298,11 @@ func (t *Tx) write(d *writing, w *Write) (out TxWritten, err error) {
 			now.visible = now.expiry > t.view.wallMs
 		}
 	}
+	if !was.visible {
+		if err := probeBareKey(t, d); err != nil {
+			return out, err
+		}
+	}
 	if err := checkWrite(t, d, was); err != nil && !t.checks.only.defers(err, d, w.Fresh != "") {
 		return out, err
 	}

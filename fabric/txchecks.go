@@ -24,7 +24,7 @@ type txChecks struct {
 	only      *Refusals // selects the writes that fail at once; nil for all
 	// outOfBounds is the first change of a replicated bounded counter that was refused by its local value, which may be stale.
 	outOfBounds *escrowShortage
-	probeFailed bool // another scope has not said whether it has a unique value
+	probeFailed bool // another scope has not said whether it has a unique value or a key
 }
 
 // CheckEachWrite makes the following writes of a transaction fail at once when they break a constraint, as if
@@ -47,7 +47,9 @@ func (t *Tx) ConfirmRefusals(ctx context.Context) error {
 }
 
 // Constrained reports whether a collection can refuse a write because of other documents, earlier values or other locations.
-func Constrained(c *Collection) bool { return !c.Promises.Empty() || c.Linked() || !c.CRDT.Empty() }
+func Constrained(c *Collection) bool {
+	return !c.Promises.Empty() || c.Linked() || !c.CRDT.Empty() || c.SharesBareKeys()
+}
 
 // checkWrite refuses a write that violates a constraint. d is the document after the write; before is its earlier state.
 func checkWrite(t *Tx, d *writing, before *inTx) error {

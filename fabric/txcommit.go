@@ -51,6 +51,9 @@ func (t *Tx) Commit(ctx context.Context, o TxCommit) (Receipt, error) {
 	if err == nil && receipt.Replayed && t.key.once != "" {
 		err = failure(Conflict, "another attempt of the request has committed first")
 	}
+	if CodeOf(err) == KeyExists { // the write has found the key free in the other shards
+		err = failure(Conflict, "another transaction came between: %v", err)
+	}
 	t.ending.request.spans.end(err)
 	if t.receipt = receipt; CodeOf(err) != Conflict {
 		t.release()
@@ -138,7 +141,7 @@ func (t *Tx) net() []Write {
 	var out []Write
 	upsert := func(d *writing) Write {
 		w := NewWrite(Upsert, d.collection.Name, d.key, d.value)
-		w.admitted, w.Depth, w.cause = true, d.depth, d.cause
+		w.admitted, w.generated, w.Depth, w.cause = true, d.generated, d.depth, d.cause
 		return w
 	}
 	for _, d := range t.state.docs {

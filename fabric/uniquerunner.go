@@ -73,6 +73,9 @@ func (r Reservations) Serve(ctx context.Context, request *unique.Request) (uniqu
 	if p.follower != nil {
 		return unique.Reply{Busy: "the fabric is moving to another machine"}, nil
 	}
+	if request.Op == unique.Keys {
+		return r.answerKeys(request)
+	}
 	call := UniqueCall{Core: r.Fabric.Core(), Request: request, Regions: p.cfg.Peers.Regions}
 	for {
 		if _, err := p.commit(ctx, commitOptions{}, call.prepare); err != nil {

@@ -65,6 +65,8 @@ type Collection struct {
 	Schema   string  // what documents must look like, as JSON; "" for anything
 	// Placement is nil unless the rows are stored in regions.
 	Placement *region.Placement
+	// ChosenKeys is set if the rows of a sharded collection are known by bare keys that are unique.
+	ChosenKeys bool
 }
 
 // Index is one index that can be used now.

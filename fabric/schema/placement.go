@@ -25,3 +25,17 @@ func readPlacement(text string) *region.Placement {
 
 // HasPlaced reports whether any collection, other than a dropped one, has a placement.
 func (s *Schema) HasPlaced() bool { return s.placed > 0 }
+
+// ExtraBareKeys names the option of a sharded collection whose rows are identified by their bare keys. A collection that an older version
+// has created lacks it: its programs know whole keys only, and may use one bare key in several shards.
+const ExtraBareKeys = "bareKeys"
+
+// HasChosenKeys reports whether a program can know the rows of a sharded collection by the bare keys that it has given them.
+func (c *Collection) HasChosenKeys() bool {
+	return c.Placement != nil && c.Placement.ShardBy != "" && !c.GeneratesKeys && c.Extra[ExtraBareKeys] != ""
+}
+
+// SharesBareKeys reports whether a new row needs a key that no other shard has.
+func (c *Collection) SharesBareKeys() bool {
+	return c.HasChosenKeys() && c.Placement.ShardBy != region.KeyField && c.HoldsDocuments()
+}

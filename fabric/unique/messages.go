@@ -24,6 +24,7 @@ const (
 	Release                // like Look, but fence the writers of the tokens that have none
 	Adopt                  // refuse the reservations that the registrar Request.Scope has made before Request.Term
 	List                   // return the tokens of rows from Request.From to Request.To
+	Keys                   // report which bare keys have rows or claims; Request.Collection is a name
 )
 
 // PageSize bounds the items of a message.
@@ -54,6 +55,7 @@ type Item struct {
 	Held    bool   `json:"held,omitempty"`    // a row has the value
 	Leaving bool   `json:"leaving,omitempty"` // that row's data subject is being moved or erased
 	Key     string `json:"key,omitempty"`     // that row's key; only shards tell it
+	Claimed bool   `json:"claimed,omitempty"` // to Keys: a writer may be about to store the key
 }
 
 // Reply answers a Request.
