@@ -33,11 +33,21 @@ func (q *Query) Scanned() map[string][]string {
 		}
 		scanned[name] = slices.AppendSeq(scanned[name], maps.Keys(f.regions))
 	})
+	var unbounded []string
 	eachOperation(q.body.Ops, func(o ast.Operation, _ []ast.Operation) {
-		if upsert, ok := o.(*ast.Upsert); ok {
-			delete(scanned, upsert.Into.Name)
+		upsert, ok := o.(*ast.Upsert)
+		if !ok {
+			return
+		}
+		if c := a.placedCollection(upsert.Into.Name); c != nil && check.HasBareKeys(c) && c.Type == rows.Edges {
+			unbounded = append(unbounded, c.Name) // the two forms of an end have different hashes
+		} else if c != nil {
+			scanned[c.Name] = append(scanned[c.Name], q.touched...)
 		}
 	})
+	for _, name := range unbounded {
+		delete(scanned, name)
+	}
 	return scanned
 }
 
