@@ -35,6 +35,8 @@ func codeOf(number int) string {
 		return "query-function"
 	case 1579:
 		return "query-access-after-write"
+	case 1221:
+		return "query-bad-key"
 	case 1924:
 		return "graph-not-found"
 	}

@@ -20,13 +20,16 @@ func (l *limit) sharded(name string) []*rows.Collection {
 	if !ok || !isSharded(own) && (own.Type != fabric.EdgeCollection || !f.Schema().HasPlaced()) {
 		return nil
 	}
-	list := []*rows.Collection{{Name: name, Type: uint8(own.Type), Placement: own.Placement}}
+	list := []*rows.Collection{{Name: name, Type: uint8(own.Type), Placement: own.Placement, ChosenKeys: own.HasChosenKeys()}}
 	if own.Type == fabric.EdgeCollection {
 		for _, c := range f.Schema().All() {
 			if c.Name != name && isSharded(c) {
-				list = append(list, &rows.Collection{Name: c.Name, Placement: c.Placement})
+				list = append(list, &rows.Collection{Name: c.Name, Placement: c.Placement, ChosenKeys: c.HasChosenKeys()})
 			}
 		}
+	}
+	if !isSharded(own) && len(list) == 1 {
+		return nil
 	}
 	return list
 }

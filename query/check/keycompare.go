@@ -212,6 +212,10 @@ func (a *keyAligner) ordered(l ast.Expr, op ast.Op, bound ast.Expr) ast.Expr {
 	if converted == nil || !key.mayBeWhole() {
 		return nil
 	}
+	if descending, sorted := a.pagedBy[rowOf(key.expr)]; sorted && key.isStoredKey() && isParameter(bound) &&
+		(op == ast.OpGreater && !descending || op == ast.OpLess && descending) {
+		converted = callOf(fn.KeyInPage, key.expr, bound, literalAt(bound, value.Bool(descending)))
+	}
 	out := binaryOf(converted, op, bound)
 	if !key.isStoredKey() || a.isRule || !isRepeatable(bound) {
 		return out
@@ -287,6 +291,11 @@ func isRepeatable(e ast.Expr) bool {
 		}
 		return ok
 	})
+	return ok
+}
+
+func isParameter(e ast.Expr) bool {
+	_, ok := e.(*ast.Param)
 	return ok
 }
 

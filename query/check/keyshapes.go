@@ -87,10 +87,11 @@ type keyAligner struct {
 	shapes    checker     // only for its inference of shapes
 	shardings value.Value // null until hasShards needs it
 	isRule    bool
+	pagedBy   map[int]bool // the variables by whose keys a block sorts before a LIMIT, and whether it descends
 }
 
 func newKeyAligner(catalog Catalog) *keyAligner {
-	a := &keyAligner{catalog: catalog}
+	a := &keyAligner{catalog: catalog, pagedBy: map[int]bool{}}
 	a.shapes = checker{series: true, keys: a}
 	return a
 }
@@ -137,11 +138,29 @@ func (a *keyAligner) attributeShape(name string) value.Value {
 
 func (a *keyAligner) block(b *ast.Block) *ast.Block {
 	out := &ast.Block{Pos: b.Pos, Ops: make([]ast.Operation, len(b.Ops))}
+	a.notePaging(b)
 	for i, o := range b.Ops {
 		out.Ops[i] = ast.MapExpressions(o, a.expr)
 		a.declare(out.Ops[i])
 	}
 	return out
+}
+
+func (a *keyAligner) notePaging(b *ast.Block) {
+	var sort *ast.Sort
+	for _, o := range b.Ops {
+		switch o := o.(type) {
+		case *ast.Sort:
+			sort = o
+		case *ast.Limit:
+			if sort == nil {
+				continue
+			}
+			if field, ok := sort.Keys[0].Expr.(*ast.Attribute); ok && field.Name == "_key" {
+				a.pagedBy[rowOf(field)] = sort.Keys[0].Desc
+			}
+		}
+	}
 }
 
 func (a *keyAligner) declare(o ast.Operation) {

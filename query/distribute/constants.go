@@ -113,8 +113,8 @@ func (k *constants) computeKey(x *ast.Call) ast.Expr {
 // convertKeys constant-folds a conversion between the forms of sharded keys. Such a call may come from the query's text, so its result
 // counts as work.
 func (k *constants) convertKeys(x *ast.Call) ast.Expr {
-	if x.Name == fn.KeyAs {
-		if bound, _ := k.constant(x.Args[1]); fn.NamesShard(bound) && isLiteralWithTruth(x.Args[2], false) {
+	if x.Name == fn.KeyAs || x.Name == fn.KeyInPage {
+		if bound, _ := k.constant(x.Args[1]); fn.NamesShard(bound) && (x.Name == fn.KeyInPage || isLiteralWithTruth(x.Args[2], false)) {
 			return k.resolve(x.Args[0])
 		}
 		return x

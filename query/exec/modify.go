@@ -246,7 +246,7 @@ func (m *modifying) insert(w rows.Write, doc value.Value) (rows.Written, error) 
 			if err != nil {
 				break // the write reports it
 			}
-			key = value.String(whole)
+			key = value.String(m.t.keyOfNamesake(m.collection, whole))
 		}
 		m.t.Transaction.Target(m.collection, key.Str())
 		if _, found, err := m.t.Transaction.Get(m.collection, key.Str()); err != nil || found {

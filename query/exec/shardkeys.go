@@ -40,6 +40,18 @@ func (t *task) wholeKey(c *rows.Collection, key string) (string, error) {
 	return whole, nil
 }
 
+// keyOfNamesake returns the stored key of the row that has the bare key of a new one, in any shard, or else the key of the new one.
+func (t *task) keyOfNamesake(c *rows.Collection, whole string) string {
+	if !c.ChosenKeys {
+		return whole
+	}
+	stored, err := t.wholeKey(c, region.BareKey(whole))
+	if err != nil || c.Placement.IsBare(stored) { // the write checks the shards that the query cannot read
+		return whole
+	}
+	return stored
+}
+
 // shardedRow splits an _id. The collection is nil unless it is sharded.
 func (t *task) shardedRow(id string) (*rows.Collection, string) {
 	if t.ExactKeys {

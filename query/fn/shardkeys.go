@@ -18,6 +18,7 @@ const (
 	VertexIDs = "VERTEX_IDS"
 	KeyAs     = "KEY_AS"
 	KeyBound  = "KEY_BOUND"
+	KeyInPage = "KEY_IN_PAGE"
 )
 
 var shardKeyFunctions = []Function{
@@ -28,6 +29,7 @@ var shardKeyFunctions = []Function{
 	keyFunction(VertexIDs, "Adds their other forms to the ids of sharded rows.", vertexIDs, "ids", "shardings"),
 	keyFunction(KeyAs, "Gives a key in the form of a bound or pattern. If strict, a shard alone is a bare key.", keyAs, "key", "bound", "strict"),
 	keyFunction(KeyBound, "Gives a bound if it applies to whole keys, and otherwise the fallback.", keyBound, "bound", "fallback"),
+	keyFunction(KeyInPage, "Gives a key in the form of the bound of a page. It fails if a bare bound excludes the key.", keyInPage, "key", "bound", "descending"),
 }
 
 func keyFunction(name, doc string, eval func(*Context, []value.Value) value.Value, params ...string) Function {
@@ -148,4 +150,18 @@ func keyBound(_ *Context, a []value.Value) value.Value {
 		return a[0]
 	}
 	return a[1]
+}
+
+const errorBadKey = 1221
+
+// keyInPage refuses a page that begins after a bare key. The bound would apply to bare keys and the order to whole ones, so pages would
+// skip rows. A bound that excludes no row is harmless: it begins the first page.
+func keyInPage(c *Context, a []value.Value) value.Value {
+	key := keyAs(c, []value.Value{a[0], a[1], value.Bool(false)})
+	order := strings.Compare(key.Str(), a[1].Str())
+	if a[1].Str() != "" && !NamesShard(a[1]) && (order == 0 || order > 0 == ToBool(a[2])) {
+		return c.fail(&Error{Number: errorBadKey, Text: "a sharded collection sorts by whole keys, so a page cannot begin after a bare one: " +
+			"pass the _key of the last row as it was returned, or sort by a field"})
+	}
+	return key
 }

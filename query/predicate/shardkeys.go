@@ -34,6 +34,9 @@ func (b *Bound) AlignKeys(filters []Part, collections []*rows.Collection) (*Boun
 	if slices.ContainsFunc(collections, hasAmbiguousKeys) { // a bare key may then withhold a row, but must not grant one
 		aligned.strict = &ast.Binary{Pos: c.strict.At(), Op: ast.OpAnd, L: c.strict, R: aligned.strict}
 	}
+	if named := check.NameOneForm(c.strict, c.namesBareKeys(collections), align); named != nil {
+		aligned.strict = &ast.Binary{Pos: c.strict.At(), Op: ast.OpAnd, L: aligned.strict, R: named}
+	}
 	if c.ofKey != nil {
 		aligned.ofKey = align(c.ofKey)
 	}
@@ -51,7 +54,21 @@ func (b *Bound) AlignKeys(filters []Part, collections []*rows.Collection) (*Boun
 
 // hasAmbiguousKeys reports whether two shards can hold the same bare key.
 func hasAmbiguousKeys(c *rows.Collection) bool {
-	return check.HasBareKeys(c) && c.Placement.ShardBy != region.KeyField
+	return check.HasBareKeys(c) && c.Placement.ShardBy != region.KeyField && !c.ChosenKeys
+}
+
+// namesBareKeys reports whether callers are named by bare keys. The sharded collections whose ids the condition builds decide, or
+// else the collection of the documents, or else all that its edges can name.
+func (c *Condition) namesBareKeys(collections []*rows.Collection) bool {
+	deciding := slices.DeleteFunc(slices.Clone(collections), func(in *rows.Collection) bool {
+		return !check.HasBareKeys(in) || !strings.Contains(c.text, "'"+in.Name+"/") && !strings.Contains(c.text, `"`+in.Name+"/")
+	})
+	if len(deciding) == 0 && check.HasBareKeys(collections[0]) {
+		deciding = collections[:1]
+	} else if len(deciding) == 0 {
+		deciding = collections
+	}
+	return !slices.ContainsFunc(deciding, func(in *rows.Collection) bool { return check.HasBareKeys(in) && !in.ChosenKeys })
 }
 
 type alignment struct {
@@ -63,7 +80,7 @@ func layoutOf(collections []*rows.Collection) string {
 	var parts []string
 	for _, c := range collections {
 		if parts = append(parts, c.Name, strconv.Itoa(int(c.Type))); c.Placement != nil {
-			parts = append(parts, c.Placement.Field(), strconv.Itoa(c.Placement.Shards))
+			parts = append(parts, c.Placement.Field(), strconv.Itoa(c.Placement.Shards), strconv.FormatBool(c.ChosenKeys))
 		}
 	}
 	return strings.Join(parts, "/")
