@@ -238,7 +238,7 @@ func (s *Service) answerWrite(ctx context.Context, c *Call, w *fabric.Write, o *
 
 // present is the error of an insert that met a document.
 func (s *Service) present(ctx context.Context, c *Call, w *fabric.Write) *Error {
-	doc, err := s.Read(ctx, c, w.Collection, w.Key)
+	doc, err := s.Scopes.readTaken(ctx, c, w)
 	if err != nil {
 		return AsError(err)
 	}
@@ -265,7 +265,7 @@ func replyOf(collection string, r *fabric.Result) WriteReply {
 
 // existing answers an insert that leaves what is there.
 func (s *Service) existing(ctx context.Context, c *Call, w fabric.Write, o *WriteOptions) (WriteReply, error) {
-	doc, err := s.Read(ctx, c, w.Collection, w.Key)
+	doc, err := s.Scopes.readTaken(ctx, c, &w)
 	if err != nil {
 		return WriteReply{}, err
 	}

@@ -201,7 +201,7 @@ func (j *joined) isolate(all []Graph, collection string, ids []string, checkOthe
 			continue
 		}
 		isOwn := j.checkScope(name, true) == nil
-		if !isOwn || in.Placement != nil && in.Placement.Shards > 0 {
+		if !isOwn || in.Placement != nil {
 			if err := checkOtherScopes(name, ids); err != nil {
 				return err
 			}

@@ -44,6 +44,9 @@ func findReply[T any](ctx context.Context, c *Call, key ReplyKey) (reply *T, err
 	return reply, orNil(err)
 }
 
+// queryReplies is the namespace of the keys of queries.
+const queryReplies = "query"
+
 // keyedQuery runs a query that has an idempotency key. If the query writes, its result commits with its writes.
 type keyedQuery struct {
 	service *Service
@@ -61,7 +64,7 @@ func (s *Service) startOnce(ctx context.Context, c *Call, r *QueryRequest, reque
 	if err != nil {
 		return nil, AsError(err)
 	}
-	q := &keyedQuery{service: s, call: c, key: NewReplyKey(c, "query", r.identity())}
+	q := &keyedQuery{service: s, call: c, key: NewReplyKey(c, queryReplies, r.identity())}
 	q.key.rights = rights.RolesFingerprint()
 	// The lookup precedes all checks: a refusal, say at the storage limit, would tell the client that nothing was written.
 	run, reused := q.replay(ctx)

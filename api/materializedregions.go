@@ -8,6 +8,7 @@ import (
 
 	"github.com/selvedge-db/selvedge/api/regional"
 	"github.com/selvedge-db/selvedge/api/regionquery"
+	"github.com/selvedge-db/selvedge/api/session"
 	"github.com/selvedge-db/selvedge/compute/live"
 	"github.com/selvedge-db/selvedge/compute/materialized"
 	"github.com/selvedge-db/selvedge/compute/matview"
@@ -122,6 +123,54 @@ func awaitViewSources(ctx context.Context, s *Service, c *Call, views *matview.V
 		return false, AsError(err)
 	}
 	return scopeLogs{s, c}.awaitSession(ctx, regions)
+}
+
+// sessionInParent returns the parent's call for a query in a region, with the same session and level.
+func sessionInParent(s *Service, c *Call) *Call {
+	parent := s.Scopes.Parent(c)
+	parent.level, parent.token, parent.consistency = c.level, c.token, c.consistency
+	return parent
+}
+
+// isGlobalView reports whether a call in a region reads a materialized query from the parent.
+func isGlobalView(c *Call, name string) bool {
+	if c.parent == nil {
+		return false
+	}
+	coll, ok := c.parent.Collection(name)
+	return ok && coll.Derived && coll.Placement == nil
+}
+
+// staleGlobalViews is staleViews for the global materialized queries that a query in a region can read.
+func staleGlobalViews(s *Service, c *Call) []string {
+	if c.parent == nil || !c.readsParent || !waitsForViews(c) {
+		return nil
+	}
+	if _, hasDefinitions := c.parent.Collection(matview.Catalogue); !hasDefinitions {
+		return nil
+	}
+	return slices.DeleteFunc(staleViews(s, sessionInParent(s, c)), func(name string) bool { return !isGlobalView(c, name) })
+}
+
+// awaitViewsOfQuery is awaitViews for a query, which in a region also reads those of the parent.
+func awaitViewsOfQuery(ctx context.Context, s *Service, c *Call, names []string) (err error) {
+	var own, global []string
+	for _, name := range names {
+		if isGlobalView(c, name) {
+			global = append(global, name)
+		} else {
+			own = append(own, name)
+		}
+	}
+	if global != nil {
+		parent := sessionInParent(s, c)
+		parent.seen, _, _ = session.Parse(c.token, c.Tenant, parent.FabricName) // the request has parsed it before
+		c.work.Wait(ctx, func() { err = awaitViews(ctx, s, parent, global) })
+	}
+	if err != nil {
+		return err
+	}
+	return awaitViews(ctx, s, c, own)
 }
 
 // awaitSpanningViews prepares a streamed query, which may be unable to restart. A view over other scopes is never known to be current,

@@ -241,7 +241,7 @@ type queryReads struct {
 
 // newQueryReads must be called before the first snapshot: a materialized view that catches up later is still stale in that snapshot.
 func newQueryReads(s *Service, c *Call) queryReads {
-	return queryReads{service: s, call: c, staleViews: staleViews(s, c)}
+	return queryReads{service: s, call: c, staleViews: append(staleViews(s, c), staleGlobalViews(s, c)...)}
 }
 
 // staleSnapshotError aborts a query whose snapshot is too old for a collection that it reads. The query restarts after a
@@ -351,7 +351,7 @@ func callsReadingFunction(text string) bool {
 func (q *queryReads) await(ctx context.Context, stale *staleSnapshotError) error {
 	if len(stale.views) > 0 {
 		q.staleViews = slices.DeleteFunc(q.staleViews, func(name string) bool { return slices.Contains(stale.views, name) })
-		return awaitViews(ctx, q.service, q.call, stale.views)
+		return awaitViewsOfQuery(ctx, q.service, q.call, stale.views)
 	}
 	if stale.lateCollection != "" {
 		q.awaited = append(q.awaited, stale.lateCollection)

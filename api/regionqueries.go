@@ -77,7 +77,7 @@ func (q regionQueries) start(ctx context.Context, r *QueryRequest, request query
 		run, err = q.startRouted(ctx, r, request)
 	}
 	if err != nil && q.call.joined == nil {
-		if e := AsError(err); e.Code == WrongScope && e.Region != "" { // the query restarts in that region, and is counted there
+		if e := AsError(err); (e.Code == WrongScope || e.Code == WriteConflict) && e.Region != "" { // the query restarts in that region, and is counted there
 			return nil, e
 		}
 	}
@@ -157,9 +157,14 @@ func (q regionQueries) startRouted(ctx context.Context, r *QueryRequest, request
 	if q.call.findsScope() {
 		request.CheckWrite = q.checkWrite
 	}
+	if q.call.Fabric.Scope.Region != "" && q.call.token != "" && QueryMayWrite(request.Text) {
+		if err := q.service.Scopes.awaitOtherShards(ctx, q.call, ""); err != nil {
+			return nil, err
+		}
+	}
 	route, err := q.route(ctx, request, r.export)
 	if route != nil && route.Plan == nil && route.Home == "" {
-		route.Home = q.service.found.get(q.call, q.call.Idempotency)
+		route.Home = cmp.Or(q.findFirstAttempt(ctx, route.Written), q.service.found.get(q.call, q.call.Idempotency))
 	}
 	switch {
 	case err != nil:
@@ -171,6 +176,9 @@ func (q regionQueries) startRouted(ctx context.Context, r *QueryRequest, request
 		u := q.union()
 		if u.Scanned = r.scanned; r.scanned == nil && (q.call.Fabric.Scope.Region != "" || q.call.joined != nil) {
 			u.Pruned = q.prune(ctx, r)
+		}
+		if q.call.spansScopes && q.call.joined == nil && request.CheckWrite != nil {
+			return q.startRedirected(ctx, u, request)
 		}
 		return q.startOver(ctx, u, request)
 	case route.Home != "":

@@ -201,6 +201,7 @@ func (p *streamSpan) refresh(ctx context.Context) (_ []string, err error) {
 func handleSpans(s *Service) {
 	streams := StreamsOf(s)
 	hasStreamCall.Handle(s, func(_ context.Context, c *Call, name string) (bool, error) { return streams.Exists(c, name), nil })
+	hasReplyCall.Handle(s, serveHasReply)
 	readCall.Handle(s, streams.servePage)
 	messagesFeed.Handle(s, streams.serveMessages)
 	subscriptionCall.Handle(s, streams.serveSubscription)

@@ -95,7 +95,7 @@ func (s *Service) Try(ctx context.Context, r *Request, handler Verb) error {
 
 func (r *Request) execute(handler Verb) error {
 	err := r.attempt(handler)
-	if err != nil && r.router().prepareRedirect(err) { // a query or script turned out to need a region
+	for n := 0; err != nil && n < maxRedirects && r.router().prepareRedirect(err); n++ { // a query or script turned out to need a region
 		err = r.attempt(handler)
 	}
 	if err != nil {

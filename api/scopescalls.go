@@ -95,7 +95,10 @@ func (k Continuations) Resume(ctx context.Context, in regional.Inbound, from *Co
 	if err := s.Scopes.awaitParent(ctx, s.Scopes.Parent(c), e); err != nil {
 		return nil, err
 	}
-	return c, s.await(ctx, c, e)
+	if err := s.await(ctx, c, e); err != nil {
+		return c, err
+	}
+	return c, s.Scopes.awaitOtherShards(ctx, c, "")
 }
 
 // Run charges the tenant for work of a resumed call, and counts no request. If the work has finished the call, Run waits for the

@@ -297,14 +297,19 @@ func holdsRegionalRows(coll *fabric.Collection) bool {
 	return coll.Placement != nil || !strings.HasPrefix(coll.Name, "_")
 }
 
+// maxRedirects bounds how often one place begins a request again in another region.
+const maxRedirects = 8
+
 // prepareRedirect resets the request and returns true if a query or script failed without effect because it must run in a region.
 func (s scopeRouter) prepareRedirect(err error) bool {
 	r, class := s.request, s.request.Operation.Regional
-	if class != operation.ByQuery && class != operation.ByDeclaration || !r.routed || r.Envelope.Region != "" || r.Target.Lease != "" {
+	if class != operation.ByQuery && class != operation.ByDeclaration || !r.routed || r.Target.Lease != "" || r.replyHasBegun() {
 		return false
 	}
-	e := AsError(err)
-	if e.Code != WrongScope || e.Region == "" || r.replyHasBegun() {
+	e, routing := AsError(err), &r.Envelope.Routing
+	if routing.Redirect != "" && !routing.RegionChosen && NextRedirect(e) != "" {
+		r.Envelope.Region = ""
+	} else if r.Envelope.Region != "" || e.Code != WrongScope || e.Region == "" {
 		return false
 	}
 	s.service.tenants.End(&r.Call.work) // charges the tenant for the first attempt

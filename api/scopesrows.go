@@ -19,7 +19,11 @@ import (
 
 // readUnion passes a snapshot of all scopes to read, with the rights of the call.
 func (s *Scopes) readUnion(ctx context.Context, c *Call, collection string, read func(rows.Snapshot, *rows.Collection) error) error {
-	all, err := s.UnionStore(c, guard.Store(s.service.states.of(c).store, c.Rights)).Snapshot(ctx)
+	return readStore(ctx, s.UnionStore(c, guard.Store(s.service.states.of(c).store, c.Rights)), collection, read)
+}
+
+func readStore(ctx context.Context, store rows.Store, collection string, read func(rows.Snapshot, *rows.Collection) error) error {
+	all, err := store.Snapshot(ctx)
 	if err != nil {
 		return AsError(err)
 	}
@@ -45,6 +49,23 @@ func findRow(all rows.Reader, in *rows.Collection, key string) (row rows.Row, fo
 		}
 	}
 	return row, found, nil
+}
+
+// readTaken reads the document whose key an insert has found taken. That may be in another shard.
+func (s *Scopes) readTaken(ctx context.Context, c *Call, w *fabric.Write) (Document, error) {
+	doc, missing := s.service.Read(ctx, c, w.Collection, w.Key)
+	if coll, ok := c.Fabric.Collection(w.Collection); !ok || !coll.SharesBareKeys() || !hasCode(missing, DocumentNotFound) {
+		return doc, missing
+	}
+	err := s.readUnion(ctx, c, w.Collection, func(all rows.Snapshot, in *rows.Collection) error {
+		row, found, err := findRow(all, in, region.BareKey(w.Key))
+		if !found {
+			return cmp.Or(err, missing)
+		}
+		doc = documentOf(in.Name, &row)
+		return nil
+	})
+	return doc, err
 }
 
 // shardSearch finds the shards of bare keys for one request in the parent, where a field chooses the shard. It must be closed.
@@ -277,10 +298,25 @@ func (s *Scopes) spreadEdges(ctx context.Context, c *Call, collection string, id
 	return edges, err
 }
 
-// checkNoEdgesElsewhere refuses to remove a vertex that has edges, visible or not, outside the scope of the call.
+// checkNoEdgesElsewhere refuses to remove a vertex that has edges, visible or not, outside the scope of the call. It asks only
+// the regions that the policies let it.
 func (s *Scopes) checkNoEdgesElsewhere(ctx context.Context, c *Call, collection string, ids []string) error {
 	unrestricted := &Call{Identity: c.Identity, Tenant: c.Tenant, FabricName: c.FabricName, Fabric: c.Fabric, InFunction: true, via: c.via, token: c.token}
-	return s.readUnion(ctx, unrestricted, collection, func(all rows.Snapshot, in *rows.Collection) error {
+	u := regionQueries{s.service, unrestricted}.union()
+	if name := c.Fabric.Scope.Region; name != "" {
+		own, err := s.Find(c, name)
+		if err != nil {
+			return err
+		}
+		u.Scanned = map[string][]string{collection: nil}
+		for _, info := range u.Regions {
+			if info.Member || info.Outside == region.Forward && own.Outside == region.Forward {
+				u.Scanned[collection] = append(u.Scanned[collection], info.Name)
+			}
+		}
+	}
+	store := union.Store{Own: s.service.states.of(c).store, Extend: u.Extend}
+	return readStore(ctx, store, collection, func(all rows.Snapshot, in *rows.Collection) error {
 		own := c.Fabric.Scope.Region + ":"
 		refuse := func(r *rows.Row) (bool, error) {
 			if in.Placement != nil && strings.HasPrefix(string(r.Key), own) {

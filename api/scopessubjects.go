@@ -36,6 +36,11 @@ func (s scopeRouter) runHandler(verb Verb) error {
 	if r.Call.parent == nil { // the request does not run in a region
 		return verb(r.context(), r)
 	}
+	if op := r.Operation; !op.ReadOnly() && op.Class != operation.Queries && op.Regional != operation.ByKey { // it may insert
+		if err := s.awaitOtherShards(r.context(), r.Call, r.Target.Collection); err != nil {
+			return err
+		}
+	}
 	for end := s.service.Monotonic() + subjectMoveTimeout; ; {
 		err := s.runWithSubjectCheck(verb)
 		again := err != nil && AsError(err).Code == SubjectMoving && s.canRetry() && s.service.Monotonic() < end

@@ -2,11 +2,17 @@ package api
 
 import (
 	"cmp"
+	"context"
 	"crypto/sha256"
+	"slices"
 	"sync"
+	"time"
 
+	"github.com/selvedge-db/selvedge/api/regional"
 	"github.com/selvedge-db/selvedge/api/regionquery"
+	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/internal/feature"
+	"github.com/selvedge-db/selvedge/query"
 	"github.com/selvedge-db/selvedge/region"
 	"github.com/selvedge-db/selvedge/rows"
 	"github.com/selvedge-db/selvedge/value"
@@ -57,6 +63,93 @@ func (q regionQueries) checkWrite(w *rows.Write) (fatal bool, err error) {
 		q.service.found.put(c, c.Idempotency, target)
 	}
 	return true, e
+}
+
+// startRedirected runs a query in the region of its first write. Its commit does not validate what it has read in other regions, so it
+// looks for two signs of a concurrent writer there, after which a query on a plain collection would run again.
+func (q regionQueries) startRedirected(ctx context.Context, u *regionquery.Union, request query.Request) (*query.Execution, error) {
+	request.CheckWrite = func(w *rows.Write) (fatal bool, err error) {
+		fatal, err = q.checkWrite(w)
+		u.Writes = u.Writes || err == nil
+		return fatal, err
+	}
+	run, err := q.startOver(ctx, u, request)
+	if (hasCode(err, UniqueViolated) || hasCode(err, DuplicateKey)) && u.Crossed() { // an UPSERT now finds the row that has the value
+		run, err = q.startOver(ctx, u, request)
+	}
+	if hasCode(err, WrongScope) && AsError(err).Region != "" && !u.Writes {
+		e := Fail(WriteConflict, "nothing was written, because the first row that the query writes is now in region %s", AsError(err).Region)
+		e.Region = AsError(err).Region
+		return nil, e.WithHelp("Repeat the request.")
+	}
+	return run, err
+}
+
+// NextRedirect returns the region in which a redirected request has to begin again after an error, or "".
+func NextRedirect(e *Error) string {
+	if e.Code != WriteConflict {
+		return ""
+	}
+	return e.Region
+}
+
+// hasReplyCall asks whether a region has committed a request, by the key of its record.
+const hasReplyCall RegionCall[string, bool] = "has-reply.1"
+
+func serveHasReply(_ context.Context, c *Call, key string) (bool, error) {
+	_, found, err := c.Fabric.Repeated(key)
+	return found, orNil(err)
+}
+
+// replySearchTimeout is how long a keyed query waits for a region that it may not need.
+const replySearchTimeout = 2 * time.Second
+
+// findFirstAttempt returns the region that has committed the query under its idempotency key, or "". The rows cannot tell, because that
+// attempt has changed them. A region that does not answer fails the query only if that goes on to read or write it.
+func (q regionQueries) findFirstAttempt(ctx context.Context, written []*rows.Collection) string {
+	c := q.call
+	if c.Idempotency == "" || !c.findsScope() {
+		return ""
+	}
+	caller, key := q.service.Scopes.Caller(c), NewReplyKey(c, queryReplies, "").recordKey()
+	caller.caller.Consistency, caller.copies = "", 0 // the query meets them where it runs
+	names, _, _ := caller.Regions(nil)               // the query reports the error
+	names = slices.DeleteFunc(names, func(name string) bool {
+		return !slices.ContainsFunc(written, func(in *rows.Collection) bool { return in.Placement != nil && in.Placement.Includes(name) })
+	})
+	limited, cancel := context.WithTimeout(ctx, replySearchTimeout)
+	defer cancel()
+	var found []bool
+	c.work.Wait(ctx, func() { found, _ = hasReplyCall.Each(limited, caller, names, func(string) string { return key }) })
+	if i := slices.Index(found, true); i >= 0 {
+		return names[i]
+	}
+	return ""
+}
+
+// awaitOtherShards makes a call in a shard wait for its session in the shards that a new key is checked against. An empty collection
+// stands for any.
+func (s *Scopes) awaitOtherShards(ctx context.Context, c *Call, collection string) error {
+	if _, isShard := region.CutShard(c.Fabric.Scope.Region); !isShard || c.token == "" {
+		return nil
+	}
+	var candidates []*fabric.Collection
+	if coll, ok := c.Fabric.Collection(collection); ok {
+		candidates = append(candidates, coll)
+	} else {
+		candidates = c.Fabric.Schema().All()
+	}
+	i := slices.IndexFunc(candidates, (*fabric.Collection).SharesBareKeys)
+	if i < 0 {
+		return nil
+	}
+	all, err := s.list(c.Tenant, c.FabricName)
+	if err == nil {
+		_, err = scopeLogs{s.service, c}.awaitSession(ctx, slices.DeleteFunc(slices.Clone(all), func(info regional.Info) bool {
+			return info.Name == c.Fabric.Scope.Region || !candidates[i].Placement.Includes(info.Name)
+		}))
+	}
+	return err
 }
 
 func describeScope(name string) string {

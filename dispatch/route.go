@@ -57,9 +57,10 @@ type Trip struct {
 	Deadline             string // the client's, or empty; Route subtracts the time that the request has waited
 	Hops                 int    // how often machines have passed it on
 
-	query   string // its text, if the request is a query
-	began   time.Duration
-	timeout time.Duration // the first Deadline, or 0
+	redirects int    // how often a member has named another region for it
+	query     string // its text, if the request is a query
+	began     time.Duration
+	timeout   time.Duration // the first Deadline, or 0
 }
 
 // Destination is where a request goes next: a Peer, or else another Location.

@@ -55,6 +55,10 @@ func send[C command.Command[C, R], R any](ctx context.Context, s *Session, to De
 		e.InDoubt = !s.trip.Repeatable
 		return result, e
 	}
+	if reply.err != nil && s.Routing.Redirect != "" && to.Location != nil && api.NextRedirect(reply.err) != "" && s.trip.redirects < maxHops {
+		s.Routing.Redirect, s.trip.redirects = api.NextRedirect(reply.err), s.trip.redirects+1 // a member sends no request on to another region
+		return result, ErrDeclined
+	}
 	s.remote = &reply.Remote
 	if reply.err != nil {
 		return result, reply.err

@@ -63,6 +63,7 @@ type Route struct {
 	// Scanned is not nil if the query can run over a Union, which it does without a Home and a Plan, or when a part follows a reference
 	// into another region. It has the regions to scan, for the collections whose filters rule out others.
 	Scanned map[string][]string
+	Written []*rows.Collection // set without a Home and a Plan
 }
 
 // Route decides how a query runs. It returns nil for a query that names no placed collection. With preferSplit, it chooses a
@@ -95,7 +96,7 @@ func (c *Coordinator) Route(ctx context.Context, r *query.Request, preferSplit b
 		}
 	}
 	if q.SingleRegion == "" {
-		return &Route{Scanned: q.Scanned()}, nil
+		return &Route{Scanned: q.Scanned(), Written: checked.Writes}, nil
 	}
 	if onlyAggregates {
 		return nil, c.OutsideRegionError(home)

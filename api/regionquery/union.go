@@ -41,6 +41,7 @@ type Union struct {
 	Turn        rows.Turn
 	OnConfirm   func() // runs on the reader's goroutine before a result is shown or committed; may be nil
 
+	Writes  bool     // set by a query that has tried to write Own, and cleared when it begins again
 	OwnOnly []string // collections of which the reader sees only the rows of Own
 	// Observe, unless nil, wraps the snapshots of the other regions.
 	Observe func(region string, s rows.Snapshot) rows.Snapshot
@@ -79,7 +80,7 @@ func (u *Union) Extend(ctx context.Context, open func() (rows.Snapshot, error)) 
 		set.opened = []*openScope{{name: u.Own, Scope: &Scope{Snapshot: union.Hide(set.own, hidden), Moves: mark}}}
 		set.noteSecret(u.Own)
 	}
-	u.latest, u.omitted = set, nil
+	u.latest, u.omitted, u.Writes = set, nil, false
 	s := union.New(set.own, set)
 	s.Unready = u.unready
 	return s, nil
@@ -125,6 +126,9 @@ func (u *Union) Start(ctx context.Context, r query.Request, start func(query.Req
 		}
 	}
 }
+
+// Crossed reports whether the reader has asked for a region other than Own.
+func (u *Union) Crossed() bool { return u.crossed.Load() }
 
 // Use implements query.Scopes.
 func (u *Union) Use(ctx context.Context) { u.ctx.Store(&ctx) }
