@@ -74,15 +74,25 @@ func regionsKeyForms(t *testing.T, p *regionPlanet) {
 			t.Errorf("layout %d: after depends on the form of the key", i)
 		}
 		do("GET /document/pages/x", 404, "")
-		for j, rule := range [][2]string{{"d._key == @user", "[1]"}, {"d._key NOT IN ['b', @user]", "[3,4]"}} {
-			if j == 0 && layout[0] == fmt.Sprintf(sharded, "n") { // another user's row could have the same bare key
-				rule[1] = "[]"
+		for walk, first := range map[string]string{"> @last SORT p._key": "0", "< @last SORT p._key DESC": "z"} {
+			page := `POST /cursor {"query":"FOR p IN pages FILTER p._key ` + walk + ` LIMIT 9 RETURN 1","bindVars":{"last":"`
+			if do(page+first+`"}}`, 201, "[1,1,1,1]"); i > 0 {
+				do(page+`b"}}`, 400, "cannot begin after a bare one")
 			}
+		}
+		for j, rule := range [][2]string{{"d._key == @user", "[1]"}, {"d._key NOT IN ['b', @user]", "[3,4]"}} {
 			role := fmt.Sprint("site", j)
 			do(`PUT /role/`+role+` {"collections":{"pages":["read"]},"rows":{"pages":"`+rule[0]+`"}}`, 200, "")
 			ticket := do(`POST /ticket {"roles":["`+role+`"],"attributes":{"user":"a"}}`, 201, "").member("ticket")
 			s.ask("fra", named(`FOR p IN pages SORT p.n RETURN p.n`), rule[1], "Authorization", "bearer "+ticket)
 			do("GET /document/pages/b", 404, "", "Authorization", "bearer "+ticket)
+		}
+		do(`PUT /role/site {"collections":{"pages":["read"],"links":["read"]},"rows":{"pages":"STARTS_WITH(d._key, @user) OR d._key == @page",`+
+			`"links":"d._from == CONCAT('pages/', @user)"}}`, 200, "")
+		for attributes, want := range map[string]string{`"user":"a"`: "[[2,2]]", `"user":"s1of2:a"`: "[[1,0]]", `"user":"s2of2:a"`: "[[1,0]]"} {
+			page := do("GET /document/pages/d", 200, "").member("_key")
+			ticket := do(`POST /ticket {"roles":["site"],"attributes":{"page":"`+page+`",`+attributes+`}}`, 201, "").member("ticket")
+			s.ask("fra", named(`RETURN [LENGTH(FOR p IN pages RETURN p.n), LENGTH(FOR e IN links RETURN e._to)]`), want, "Authorization", "bearer "+ticket)
 		}
 		do(`POST /document/pages {"_key":"lone","n":5}`, 202, "")
 		do("DELETE /graph/site/vertex/pages/lone", 202, "")
