@@ -36,6 +36,10 @@ func TestCallsToRegionsOfVersion1(t *testing.T) {
 		Copies  int
 		Request export
 	}
+	type replySearch struct {
+		Caller  caller
+		Request string
+	}
 	type stamp struct{ Time, Origin uint64 }
 	type row struct {
 		Collection, Key string
@@ -57,6 +61,7 @@ func TestCallsToRegionsOfVersion1(t *testing.T) {
 		sample, want   any
 	}{
 		{awaitSessionMethod, "await-session", sent, read},
+		{string(hasReplyCall), "has-reply.1", replySearch{sent, "reply 0a"}, regionRequest[string]{Caller: read, Request: "reply 0a"}},
 		{
 			string(exportFeed), "export-rows/1", request{"export-rows/1", sent, 2, export{"points", page{1, 2, true, "a", "g"}}},
 			regionRequest[exportRequest]{"export-rows/1", read, 2, exportRequest{"points", Page{Offset: 1, Limit: 2, Descending: true, After: "a", Group: "g"}}},

@@ -16,7 +16,9 @@ func TestFormats(t *testing.T) {
 	for sample, message := range map[string]any{
 		`{"op":1,"collection":"users/1","id":"0a","scope":"eu","term":7,"items":[{"token":"ff","scopes":["us"],"version":"v","shared":true}]}`: Request{
 			Op: Reserve, Collection: "users/1", ID: "0a", Scope: "eu", Term: 7, Items: []Item{{Token: "ff", Scopes: []string{"us"}, Version: "v", Shared: true}}},
-		`{"op":20,"collection":"","id":"","from":"0000","to":"8000"}`: Request{Op: List, From: "0000", To: "8000"},
+		`{"op":21,"collection":"users","id":"","items":[{"key":"ana"}]}`: Request{Op: Keys, Collection: "users", Items: []Item{{Key: "ana"}}},
+		`{"items":[{"held":true,"claimed":true}]}`:                       Reply{Items: []Item{{Held: true, Claimed: true}}},
+		`{"op":20,"collection":"","id":"","from":"0000","to":"8000"}`:    Request{Op: List, From: "0000", To: "8000"},
 		`{"term":{"number":7,"phase":3,"duplicates":1,"tokens":["ff"]},"items":[{"held":true,"leaving":true,"key":"k"}]}`: Reply{
 			Term: Term{7, Progress{Checking, 1, []string{"ff"}}}, Items: []Item{{Held: true, Leaving: true, Key: "k"}}},
 	} {
