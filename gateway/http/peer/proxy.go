@@ -168,12 +168,17 @@ func (p *Proxy) isFrozen(ctx context.Context, timeout time.Duration) bool {
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	probe := &http.Request{Method: http.MethodOptions, URL: &url.URL{Scheme: "http", Host: "localhost", Opaque: "*"}, Header: http.Header{}}
-	reply, err := p.transport.RoundTrip(probe.WithContext(ctx))
-	if err != nil {
-		return errors.Is(ctx.Err(), context.DeadlineExceeded)
+	for ctx.Err() == nil {
+		reply, err := p.transport.RoundTrip(probe.WithContext(ctx))
+		if err == nil {
+			_ = reply.Body.Close() // it is empty
+			return false
+		}
+		if failure, ok := errors.AsType[net.Error](err); !ok || !failure.Timeout() { // a dial can time out before the probe does
+			break
+		}
 	}
-	_ = reply.Body.Close() // it is empty
-	return false
+	return errors.Is(ctx.Err(), context.DeadlineExceeded)
 }
 
 // withConnected returns a context whose HTTP request sets connected before it sends anything.

@@ -205,3 +205,32 @@ func TestProxyWaitsWhileThePeerIsAlive(t *testing.T) {
 		})
 	}
 }
+
+// A new connection to a frozen machine fails by its own timeout, which is shorter than a long deadline.
+func TestProxyTakesNoFailedDialForAnAnswer(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		const deadline = 20 * time.Second
+		near, far := net.Pipe()
+		defer far.Close()
+		go func() { _, _ = io.Copy(io.Discard, far) }()
+		connections := make(chan net.Conn, 1)
+		connections <- near
+		proxy := NewProxy(func(context.Context) (net.Conn, error) {
+			select {
+			case conn := <-connections:
+				return conn, nil
+			case <-time.After(3 * time.Second):
+				return nil, fmt.Errorf("machine: %w", context.DeadlineExceeded)
+			}
+		})
+		ctx, cancel := context.WithTimeout(t.Context(), time.Hour)
+		defer cancel()
+		began := time.Now()
+		err := proxy.Forward(httptest.NewRecorder(), httptest.NewRequestWithContext(ctx, "POST", "/", nil), nil, Patience{deadline, true})
+		if took := time.Since(began); !errors.Is(err, dispatch.ErrInDoubt) || took != deadline {
+			t.Errorf("%v after %s", err, took)
+		}
+		<-time.After(deadline) // the last dial ends
+	})
+}
