@@ -40,7 +40,11 @@ func (f *Fabric) replayRefused(ctx context.Context, t Transaction, refusal error
 	core := f.Core()
 	t.Repeated = true
 	p := core.begin(f.pipeline.wall(), false)
-	if core.prepareInto(p, t) != nil {
+	err := core.prepareInto(p, t)
+	if CodeOf(err) == IdempotencyReused {
+		return Receipt{}, err
+	}
+	if err != nil {
 		return Receipt{}, refusal
 	}
 	return f.pipeline.emptyReceipt(ctx, core, p)
