@@ -260,7 +260,8 @@ func (s *Scopes) Locate(r *Request, name, key string) (to *Elsewhere, member boo
 	if !info.Member {
 		to.outsider = s
 	}
-	to.Member.Publishes = (r.Operation.PublishOnly || r.scope.publishes) && r.Envelope.Consistency != "eventual"
+	// A broadcast to a room, which is LocalState, stores nothing that a later message could overtake.
+	to.Member.Publishes = (r.Operation.PublishOnly && !r.Operation.LocalState || r.scope.publishes) && r.Envelope.Consistency != "eventual"
 	if key != "" {
 		to.Member.Key = c.Identity.Bearer() + "/" + key // retries must reach the same member
 	}

@@ -27,6 +27,8 @@ const (
 	catchUpPause = 20 * time.Millisecond
 	// minRetryTime is what must remain of a deadline to ask a lagging member again. A call that ran out of time would be in doubt.
 	minRetryTime = 800 * time.Millisecond
+	// minCatchUpTime is the same for a member that is behind in the region, which declines sooner.
+	minCatchUpTime = 500 * time.Millisecond
 )
 
 // Declined is the error of a call that has certainly not run, so another member may be asked.
@@ -128,7 +130,8 @@ func (r *Router) Call(ctx context.Context, call MemberCall, members []string, ke
 }
 
 func (r *Router) call(ctx context.Context, call routedCall, members []string) ([]byte, error) {
-	for {
+	var behindSince time.Duration
+	for attempt := 0; ; attempt++ {
 		var reasons []string
 		behind, lagging, stranded := false, false, false
 		for member := range r.candidates(call.MemberCall, members) {
@@ -150,12 +153,15 @@ func (r *Router) call(ctx context.Context, call routedCall, members []string) ([
 		if r.isBound(call.key) {
 			return r.repeat(ctx, call, members)
 		}
-		if behind && r.pauseForCatchUp(ctx) || lagging && r.pauseForLag(ctx) {
+		if attempt == 0 {
+			behindSince = r.clock.Monotonic()
+		}
+		if behind && !stranded && r.pauseForCatchUp(ctx, behindSince) || lagging && r.pauseForLag(ctx) {
 			continue
 		}
 		if stranded {
 			return nil, errcode.Fail(errcode.RegionUnreachable, "the messages would overtake earlier ones in region %q: %s", r.region, strings.Join(reasons, "; ")).
-				WithHelp("Nothing was published. Repeat the request when the failed member is back or evicted, or give up the order with `Selvedge-Consistency: eventual`.")
+				WithHelp("Nothing was published. Repeat the request when the failed member is back or evicted. Over HTTP you can give up the order with `Selvedge-Consistency: eventual`.")
 		}
 		return nil, Unreachable(r.region, reasons)
 	}
@@ -232,8 +238,9 @@ func (r *Router) preferred() string {
 func (r *Router) try(ctx context.Context, call routedCall, member string) (reply []byte, err error) {
 	r.mu.Lock()
 	previous, after, stranded := r.current, r.seen, call.publishes && r.stranded
+	hasSeen := member == previous || len(after) == 0 // so if it is behind, it lacks the messages
 	if stranded {
-		after = r.published
+		after = after.Max(r.published)
 	}
 	r.mu.Unlock()
 	if call.key == "" || member == r.location {
@@ -241,7 +248,7 @@ func (r *Router) try(ctx context.Context, call routedCall, member string) (reply
 	} else {
 		reply, err = r.runKeyed(ctx, call, mesh.Peer{Name: member}, after)
 	}
-	if stranded && errors.Is(err, ErrBehind) {
+	if stranded && hasSeen && errors.Is(err, ErrBehind) {
 		return nil, errLacksMessages
 	}
 	if err != nil {
@@ -385,7 +392,8 @@ func (r *Router) resend(ctx context.Context, call routedCall, peer mesh.Peer) ([
 }
 
 // pauseForCatchUp is called when the members that answer lack what earlier replies have shown. It reports whether to try them again.
-func (r *Router) pauseForCatchUp(ctx context.Context) bool {
+// A former member never stops requiring its own writes, so each call's wait has a limit too.
+func (r *Router) pauseForCatchUp(ctx context.Context, since time.Duration) bool {
 	r.mu.Lock()
 	now := r.clock.Monotonic()
 	if r.giveUpAt == 0 {
@@ -394,7 +402,7 @@ func (r *Router) pauseForCatchUp(ctx context.Context) bool {
 		r.seen, r.giveUpAt, r.stranded = nil, 0, len(r.published) > 0
 	}
 	r.mu.Unlock()
-	return env.Sleep(ctx, r.clock, catchUpPause) == nil
+	return now < since+2*maxCatchUp && mesh.TimeLeft(ctx, env.RealClock()) >= minCatchUpTime && env.Sleep(ctx, r.clock, catchUpPause) == nil
 }
 
 // pauseForLag reports whether a call has the time to ask a Lagging member again. One without a deadline does not wait.

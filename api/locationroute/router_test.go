@@ -180,6 +180,41 @@ func TestMessagesDoNotOvertakeThoseOfAFailedMember(t *testing.T) {
 	})
 }
 
+func TestReturningMemberPublishesOnlyBehindLaterWrites(t *testing.T) {
+	t.Parallel()
+	inScriptedRegion(t, func(s *scriptedRegion) {
+		s.expect(publishMark, "fra")
+		s.cutOff, s.lag = "fra", never
+		s.expect("", "lon")
+		s.cutOff, s.lag = "lon", 3
+		s.expect(publishMark, "fra")
+		if !s.vectors["fra"].Dominates(s.vectors["lon"]) {
+			s.t.Error("fra has published before it had the write of lon")
+		}
+	})
+}
+
+// alwaysBehind is the call of a former member whose writes reach no other.
+type alwaysBehind struct{ *scriptedRegion }
+
+func (alwaysBehind) RunAt(context.Context, string, clock.Vector) ([]byte, clock.Vector, error) {
+	return nil, nil, ErrBehind
+}
+
+func TestWaitForMembersThatStayBehindEnds(t *testing.T) {
+	t.Parallel()
+	for _, timeout := range []time.Duration{time.Second, time.Hour} {
+		inScriptedRegion(t, func(s *scriptedRegion) {
+			ctx, cancel := context.WithTimeout(s.t.Context(), timeout)
+			defer cancel()
+			_, err := s.router.Call(ctx, alwaysBehind{s}, scriptedMembers, "key")
+			if e := errcode.From(err); e.Code != errcode.RegionUnreachable || e.InDoubt || ctx.Err() != nil {
+				s.t.Errorf("timeout %s: %v, and the context has %v", timeout, err, ctx.Err())
+			}
+		})
+	}
+}
+
 func TestMessagesGoOnWithoutOtherWrites(t *testing.T) {
 	t.Parallel()
 	inScriptedRegion(t, func(s *scriptedRegion) {
