@@ -146,6 +146,10 @@ func (r *Router) call(ctx context.Context, call routedCall, members []string) ([
 			behind = behind || errors.Is(err, ErrBehind)
 			lagging = lagging || errors.Is(err, Lagging(r.location))
 			stranded = stranded || errors.Is(err, errLacksMessages)
+			if errors.Is(ctx.Err(), context.DeadlineExceeded) { // the others would be blamed without having been asked
+				r.passOver(member, members)
+				break
+			}
 			if (behind || stranded) && member == r.location { // no other member would wait for the calls that have run here
 				break
 			}
@@ -232,6 +236,16 @@ func (r *Router) preferred() string {
 		return ""
 	}
 	return r.current
+}
+
+// passOver makes calls begin with the member after one that has used up a deadline without taking the call. A frozen location seems up for seconds.
+func (r *Router) passOver(member string, members []string) {
+	next := members[(slices.Index(members, member)+1)%len(members)]
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if member != r.location && next != r.location && cmp.Or(r.current, member) == member {
+		r.current, r.returnAt = next, r.clock.Monotonic()+returnInterval
+	}
 }
 
 // try offers a call whose key is not bound to one member, and stays with that member if it answers.

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -213,6 +214,37 @@ func TestWaitForMembersThatStayBehindEnds(t *testing.T) {
 			}
 		})
 	}
+}
+
+// frozenNearest is a call whose connection to fra never opens.
+type frozenNearest struct{ *scriptedRegion }
+
+func (f frozenNearest) RunAt(ctx context.Context, member string, after clock.Vector) ([]byte, clock.Vector, error) {
+	if member == "fra" {
+		<-ctx.Done()
+	}
+	if ctx.Err() != nil {
+		return nil, nil, Declined("cannot be reached")
+	}
+	return f.scriptedRegion.RunAt(ctx, member, after)
+}
+
+func TestFrozenMemberCostsOneDeadline(t *testing.T) {
+	t.Parallel()
+	inScriptedRegion(t, func(s *scriptedRegion) {
+		s.expect("", "fra")
+		call := func() ([]byte, error) {
+			ctx, cancel := context.WithTimeout(s.t.Context(), time.Second)
+			defer cancel()
+			return s.router.Call(ctx, frozenNearest{s}, scriptedMembers, "")
+		}
+		if _, err := call(); err == nil || !strings.HasSuffix(errcode.From(err).Message, "answers: fra cannot be reached") {
+			s.t.Errorf("the first call: %v", err)
+		}
+		if reply, err := call(); string(reply) != "lon" {
+			s.t.Errorf("the second call: %q, %v", reply, err)
+		}
+	})
 }
 
 func TestMessagesGoOnWithoutOtherWrites(t *testing.T) {
