@@ -38,6 +38,7 @@ type Elsewhere struct {
 
 	outsider *Scopes          // set if this location is no member of the region
 	audit    func(status int) // nil unless the operation is always audited
+	lost     *Error           // set if the location of the request's cursor or transaction is not listed as a member
 }
 
 func (e *Elsewhere) Error() string {
@@ -63,6 +64,24 @@ func (e *Elsewhere) CheckSize(bytes int) error {
 		return err
 	}
 	return e.outsider.OutsideError(c, info)
+}
+
+// Explain returns the error for the client after no member or holder has answered. A former member will never answer, so a repeat is useless.
+func (e *Elsewhere) Explain(err error) *Error {
+	failure := AsError(err)
+	if e.lost != nil && failure.Code == RegionUnreachable && !failure.InDoubt {
+		return e.lost
+	}
+	return failure
+}
+
+// lostLease is the error of a request whose cursor or transaction was at a former member of a region.
+func lostLease(r *Request, regionName string) *Error {
+	if r.continuesCursor() {
+		return Fail(CursorNotFound, "it was at %s, which has left region %s", quote(r.scope.location), regionName)
+	}
+	return Fail(TransactionNotFound, "it was at %s, which has left region %s", quote(r.scope.location), regionName).
+		WithHelp("Begin a new one. If you have sent its commit before, first read whether its writes are there.")
 }
 
 // AuditFailure records that no member or holder has answered the request, so that none may have audited it.

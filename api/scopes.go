@@ -260,6 +260,9 @@ func (s *Scopes) Locate(r *Request, name, key string) (to *Elsewhere, member boo
 	if !info.Member {
 		to.outsider = s
 	}
+	if at := r.scope.location; at != "" && !slices.Contains(info.Locations, at) {
+		to.lost = lostLease(r, name)
+	}
 	// A broadcast to a room, which is LocalState, stores nothing that a later message could overtake.
 	to.Member.Publishes = (r.Operation.PublishOnly && !r.Operation.LocalState || r.scope.publishes) && r.Envelope.Consistency != "eventual"
 	if key != "" {

@@ -130,8 +130,9 @@ func auditFailure(to *api.Elsewhere, err error) error {
 	if err == nil || errors.Is(err, ErrDeclined) {
 		return err
 	}
-	to.AuditFailure(err)
-	return errcode.From(err)
+	failure := to.Explain(err)
+	to.AuditFailure(failure)
+	return failure
 }
 
 func exchange(ctx context.Context, to *api.Elsewhere, r *locationroute.Request) (*locationroute.Reply, error) {

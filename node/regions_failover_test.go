@@ -250,6 +250,18 @@ func TestFormerMemberForwardsOnlyBehindItsOwnWrites(t *testing.T) {
 	f.expect(200, `"count":1`, "lon GET /collection/people/count")
 }
 
+func TestLeasesOfAFormerMemberAreNotFound(t *testing.T) {
+	t.Parallel()
+	f := startOutsider(t, "fra")
+	f.expect(202, "", `nyc POST /document/people [{"region":"eu"},{"region":"eu"}]`)
+	cursor := f.expect(201, "", `nyc POST /cursor?region=eu {"query":"FOR p IN people RETURN p","batchSize":1}`).field("id").Str()
+	transaction, _ := f.expect(201, "", `nyc POST /transaction/begin?region=eu {"collections":{"write":["people"]}}`).field("result").Get("id")
+	f.expect(200, "", `nyc PATCH /regions/eu {"locations":["lon"]}`)
+	f.awaitReplication()
+	f.expect(404, "cursor-not-found", "nyc PUT /cursor/"+cursor)
+	f.expect(404, "transaction-not-found", "nyc PUT /transaction/"+transaction.Str())
+}
+
 func TestReadsOfASilentRegionAreNotInDoubt(t *testing.T) {
 	t.Parallel()
 	f := startOutsider(t, "fra")
