@@ -110,7 +110,11 @@ func (n *Node) sendAll(ctx context.Context, leaving []*hosted) error {
 		}
 	}
 	for _, h := range leaving {
-		h.fabric.RefuseWrites(leavingGate, "this location is leaving the fabric")
+		reason := "this location is leaving the fabric"
+		if h.parent != nil {
+			reason = "this location is leaving the region, and will then pass its writes on or name the new members"
+		}
+		h.fabric.RefuseWrites(leavingGate, reason)
 	}
 	for _, h := range leaving {
 		if err := h.drained(ctx); err != nil {

@@ -86,6 +86,9 @@ func missingField(field string, doc value.Value) error {
 // OfValue returns the region of a message or time-series point, given the value of its partitioning field.
 func (r Resolver) OfValue(p *region.Placement, v value.Value) (string, error) {
 	name, err := p.RegionOfValue(v)
+	if err != nil && p.Field() == region.KeyField {
+		return "", errcode.Wrap(errcode.BadDocument, err).WithHelp("Begin the `key` of the message with its region, as in `eu:ana`.")
+	}
 	return r.checkOrDefault(p, name, err)
 }
 
