@@ -150,11 +150,16 @@ func (p *Prepared) preparePartitions(c *Core, t *Transaction) error {
 // EachStamp visits the message batches of a stream in the order of their commit timestamps (stamps). number is the batch's sequence
 // number at this location. It does not read messages.
 func (v *View) EachStamp(stream *Collection, visit func(stamp clock.Stamp, number uint64) bool) error {
+	return v.EachStampSince(stream, 0, visit)
+}
+
+// EachStampSince is EachStamp for the batches that were committed at a time or later.
+func (v *View) EachStampSince(stream *Collection, since clock.Time, visit func(stamp clock.Stamp, number uint64) bool) error {
 	r, err := v.stream(stream)
 	if err != nil {
 		return err
 	}
-	return r.Stamps(r.Reader, func(s clock.Stamp, number uint64) bool { return s.Less(r.truncated) || visit(s, number) })
+	return r.Stamps(r.Reader, since, func(s clock.Stamp, number uint64) bool { return s.Less(r.truncated) || visit(s, number) })
 }
 
 // advancesPartition reports whether a transaction has handled messages of a global subscription: it writes a partition or a consumer's

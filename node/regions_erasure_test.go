@@ -3,6 +3,7 @@ package node_test
 import (
 	"fmt"
 	"path/filepath"
+	"strings"
 	"testing"
 	"time"
 
@@ -66,4 +67,51 @@ func regionsWaitingCopies(t *testing.T, p *regionPlanet) {
 	awaitRead(f, "fra", "/pipelines/copier", `"events":2`, eu...)
 	eraseAna(f, filepath.Dir(node.DataFolder(p.Node("fra"))), address)
 	expectContains(t, f.send("nyc", "POST", "/cursor", insert, "Idempotency-Key", "k").body, "its result was not kept")
+}
+
+// regionsGatheredCopies erases a subject from the state, log and faults of a pipeline that runs in another region or shard.
+func regionsGatheredCopies(t *testing.T, p *regionPlanet) {
+	f := p.createFabric(t, "gathered", euAndUS("forward")...)
+	ana := "ana"
+	shards := region.Placement{ShardBy: region.KeyField, Shards: 2}
+	for !strings.HasPrefix(shards.WholeKeys(ana)[0], "s2of2:") {
+		ana += "a"
+	}
+	cases := []struct {
+		name, placement, subject, other string
+		parts                           int
+	}{
+		{"sharded", `{"shardBy":"_key","shards":2}`, "s2of2:" + ana, "bob", 3}, // a placement by key includes the shards
+		{"placed", `{"by":"_key"}`, "us:ana", "eu:bob", 2}}
+	for _, c := range cases {
+		sendAtFra(f, "POST", "/streams/"+c.name+"?global=true", `{"placement":`+c.placement+`}`)
+		sendAtFra(f, "PUT", "/pipelines/"+c.name, bodyWithText("text", strings.ReplaceAll(`@App:placement('one') @App:acrossRegions('true')
+			CREATE STREAM INPUT (email STRING, n LONG);
+			CREATE SINK logged WITH (type = 'log') (email STRING);
+			INSERT INTO logged SELECT email FROM INPUT;
+			INSERT INTO INPUTHours SELECT email, count() AS n FROM INPUT WINDOW TUMBLING_TIME(1000 days) GROUP BY email;
+			INSERT INTO INPUTLists SELECT list:collect(email) AS emails FROM INPUT WINDOW TUMBLING_LENGTH(3);`, "INPUT", c.name), ""))
+	}
+	f.awaitReplication()
+	for _, c := range cases {
+		address := c.name + "-gathered-canary"
+		sendAtFra(f, "POST", "/streams/"+c.name+"/messages", fmt.Sprintf(`[{"key":%q,"value":{"email":%q}},{"key":%[1]q,"value":{"email":%[2]q,"n":[]}},
+			{"key":%q,"value":{"email":"kept"}}]`, c.subject, address, c.other))
+		awaitRead(f, "fra", "/pipelines/"+c.name, `"events":3`)
+		awaitRead(f, "fra", "/streams/"+c.name+"-faults/messages?after=earliest", address)
+	}
+	subjects := client.Subjects{Client: f.client("fra")}
+	for _, c := range cases { // together, so that they share the waits of their purges
+		_, err := subjects.Erase(within(t), c.subject, true)
+		f.must(err)
+	}
+	for _, c := range cases {
+		address := c.name + "-gathered-canary"
+		receipt, err := subjects.AwaitErasure(within(t), c.subject, true)
+		if found := f.filesWith(filepath.Dir(node.DataFolder(p.Node("fra"))), address); err != nil || len(receipt.Regions) != c.parts || len(found) > 0 {
+			t.Fatalf("%s: %v: %+v; the files have %v", c.name, err, receipt, found)
+		}
+		sendAtFra(f, "POST", "/streams/"+c.name+"/messages", fmt.Sprintf(`[{"key":%q,"value":{"email":"b"}},{"key":%[1]q,"value":{"email":"c"}}]`, c.other))
+		awaitRead(f, "fra", "/streams/"+c.name+"Lists/messages?after=earliest", `"emails":["kept","b"`)
+	}
 }

@@ -34,6 +34,7 @@ func TestRegions(t *testing.T) {
 	t.Run("derived messages", func(t *testing.T) { regionsDerivedMessages(t, p) })
 	t.Run("pipeline erasure", func(t *testing.T) { regionsPipelineErasure(t, p) })
 	t.Run("erasure after a departure", func(t *testing.T) { regionsErasureAfterDeparture(t, p) })
+	t.Run("gathered copies", func(t *testing.T) { regionsGatheredCopies(t, p) })
 	t.Run("waiting copies", func(t *testing.T) { regionsWaitingCopies(t, p) })
 	// This one runs alone too: its calls to the anchor (the membership coordinator) could time out under the load of the other subtests.
 	t.Run("apply", func(t *testing.T) { regionsApply(t, p) })
@@ -56,6 +57,7 @@ func TestRegions(t *testing.T) {
 	run("live shards", regionsLiveShards)
 	run("live policies", regionsLivePolicies)
 	run("compute totals", regionsTotals)
+	run("compute across regions", regionsGatheredTotals)
 	run("compute rows", regionsDerivedRows)
 	run("compute functions", regionsFunctions)
 	run("functions in shards", regionsFunctionsInShards)

@@ -1,6 +1,7 @@
 package region
 
 import (
+	"strconv"
 	"strings"
 
 	"github.com/selvedge-db/selvedge/value"
@@ -24,6 +25,23 @@ func CutShard(text string) (rest string, found bool) {
 	}
 	return rest, true
 }
+
+// ShardsWith lists all shards of the collections that have the named one, in order. It returns nil for another region.
+func ShardsWith(shard string) (all []string) {
+	if rest, isShard := CutShard(shard); !isShard || rest != "" {
+		return nil
+	}
+	_, number, _ := strings.Cut(shard, "of")
+	count, _ := strconv.Atoi(number) // CutShard has checked the digits
+	for i := range count {
+		all = append(all, ShardName(i+1, count))
+	}
+	return all
+}
+
+// Alias returns the name under which a shard stores what it has derived from a data subject of another shard. It takes the RecordKey
+// of the subject, because an erasure keeps no name.
+func Alias(shard, record string) string { return shard + ":" + record }
 
 // BareKey removes the shard from a key or an _id. It returns other texts unchanged.
 func BareKey(key string) string {

@@ -128,7 +128,8 @@ func (p Verbs) Deploy(ctx context.Context, c *api.Call, r DeployRequest) (Info, 
 		return Info{}, err
 	}
 	info, err := p.Get(ctx, c, r.Name)
-	info.Created, info.Warnings = created, slices.Concat(warnings, advice, localInputWarnings(c.Fabric, &d), d.Scope.ShardWarnings(c.Fabric, plan))
+	info.Created, info.Warnings = created, slices.Concat(warnings, advice, localInputWarnings(c.Fabric, &d), d.Scope.ShardWarnings(c.Fabric, plan),
+		d.Scope.RegionWarnings(c.Fabric, plan))
 	return info, err
 }
 
@@ -371,7 +372,11 @@ func (p Verbs) provision(ctx context.Context, c *api.Call, d, previous *pipeline
 }
 
 func subscriptionSpec(d *pipelinerunner.Definition, plan *flow.Plan) api.SubscriptionSpec {
-	return api.SubscriptionSpec{Type: subscriptionTypeFor[plan.Program.Placement], Scope: stream.ScopeGlobal, Pipeline: d.Name}
+	placement := plan.Program.Placement
+	if d.Scope.Gathers() {
+		placement = pipeline.SingleLocation
+	}
+	return api.SubscriptionSpec{Type: subscriptionTypeFor[placement], Scope: stream.ScopeGlobal, Pipeline: d.Name}
 }
 
 // ensureTarget creates a stream or collection of a program, or checks that the existing one fits.

@@ -20,6 +20,7 @@ import (
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/fabric/member"
 	"github.com/selvedge-db/selvedge/mesh"
+	"github.com/selvedge-db/selvedge/region"
 	"github.com/selvedge-db/selvedge/stream"
 	"github.com/selvedge-db/selvedge/stream/delivery"
 	"github.com/selvedge-db/selvedge/stream/partition"
@@ -75,6 +76,13 @@ func (p Verbs) Run(ctx context.Context, env compute.Env) {
 			_, err := api.StreamsOf(p.service).Subscribe(ctx, internal.Call(""), d.SubscribedStream(plan), d.Scope.Subscription(d.Name),
 				from, subscriptionSpec(d, plan))
 			return err
+		},
+		CallShard: func(ctx context.Context, shard string, request []byte) ([]byte, error) {
+			return p.service.Exports.Gather(ctx, &env, shard, request)
+		},
+		Regions: func() ([]region.Region, error) {
+			parent, _ := region.SplitFabric(env.Name)
+			return p.service.Exports.Regions(env.Tenant, parent)
 		},
 		EnsureTarget: func(ctx context.Context, target *pipeline.Stream) error {
 			return p.ensureTarget(ctx, internal.Call(""), target)
@@ -140,6 +148,11 @@ func (p Verbs) describe(c *api.Call, d *pipelinerunner.Definition) Info {
 	out := Info{Name: d.Name, Text: d.Text, User: d.User, Deployed: d.DeployedAt, Active: !d.Stopped, Faults: d.Name + pipelinerunner.FaultsSuffix,
 		Locations: d.LocationNames(), Regional: d.Scope.Regional(),
 		BlockedReason: cmp.Or(runner.BlockedReason(c.Fabric, d), p.service.Exports.BlockedReason(c.Fabric, export.Owner{Kind: export.Pipeline, Name: d.Name}))}
+	if d.Scope.Gathers() && c.Fabric.Scope.Region == "" {
+		if regions, err := p.service.Exports.Regions(c.Tenant, c.FabricName); err == nil {
+			out.BlockedReason = cmp.Or(d.Scope.MissingGatherer(regions), out.BlockedReason)
+		}
+	}
 	out.FaultMessages = api.CountFaults(c, out.Faults)
 	plan, err := runner.Plan(d)
 	if err != nil {
@@ -186,11 +199,14 @@ func (p Verbs) progress(c *api.Call, d *pipelinerunner.Definition, plan *flow.Pl
 	if err != nil {
 		return empty, err
 	}
-	out.Partitions = info.Partitions
 	// A pipeline without inputs subscribes to its dead-letter stream only to store its state. Those messages are no backlog.
 	if pipelinerunner.Reads(plan, subscribed) {
 		out.Backlog = info.Backlog
 	}
+	if !d.Scope.RunsIn(c.Fabric) && d.Scope.Gathers() { // another shard has the partition and the state
+		return empty, nil
+	}
+	out.Partitions = info.Partitions
 	progress, err := d.Progress(v, plan, subscription)
 	for i, info := range out.Partitions {
 		part := progress.Partitions[info.ID]

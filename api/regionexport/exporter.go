@@ -18,6 +18,7 @@ import (
 	"github.com/selvedge-db/selvedge/compute"
 	"github.com/selvedge-db/selvedge/compute/export"
 	"github.com/selvedge-db/selvedge/compute/function"
+	"github.com/selvedge-db/selvedge/compute/gather"
 	"github.com/selvedge-db/selvedge/compute/pipelinerunner"
 	"github.com/selvedge-db/selvedge/errcode"
 	"github.com/selvedge-db/selvedge/fabric"
@@ -26,6 +27,7 @@ import (
 
 const (
 	exportMethod   = "export"
+	shardMethod    = "export.shard"    // a batch from one shard to another
 	takeOverMethod = "export.takeover" // the body is the id of the region
 )
 
@@ -46,6 +48,8 @@ func New(directory regional.Directory, location string, awaitCopy AwaitCopy) *Ex
 	if directory != nil {
 		directory.Handle(exportMethod, e.handle)
 		directory.Handle(takeOverMethod, e.handleTakeOver)
+		directory.Handle(shardMethod, e.handleForShard)
+		directory.Handle(gather.Method, e.handleGather)
 	}
 	return e
 }
@@ -97,14 +101,18 @@ func ownerExists(ctx context.Context, f *fabric.Fabric, owner export.Owner) (boo
 	return true, err
 }
 
-// send passes a batch to the machine of this location that runs the parent, and returns the parent's delivery cursor.
+// send passes a batch to the machine of this location that runs the parent, or to a member of its shard, and returns the delivery cursor there.
 func (e *Exporter) send(ctx context.Context, env *compute.Env, b *export.Batch) (p export.Position, err error) {
 	body, err := json.Marshal(b)
 	if err != nil {
 		return p, err
 	}
 	parent, _ := region.SplitFabric(env.Name)
-	reply, err := e.directory.CallAt(ctx, env.Location, regional.Ref{Tenant: env.Tenant, Fabric: parent}, exportMethod, body)
+	location, method := env.Location, exportMethod
+	if b.Shard != "" {
+		location, method = "", shardMethod
+	}
+	reply, err := e.directory.CallAt(ctx, location, regional.Ref{Tenant: env.Tenant, Fabric: parent, Region: b.Shard}, method, body)
 	if err == nil {
 		err = json.Unmarshal(reply, &p)
 	}
@@ -116,17 +124,54 @@ func (e *Exporter) handle(ctx context.Context, in regional.Inbound) ([]byte, err
 	if in.Region != "" || in.From != e.location {
 		return nil, errcode.Fail(errcode.Forbidden, "only a region at this location may send rows to its parent")
 	}
+	return e.receive(ctx, in)
+}
+
+// handleForShard is the receiving end of send, at a shard.
+func (e *Exporter) handleForShard(ctx context.Context, in regional.Inbound) ([]byte, error) {
+	if region.ShardsWith(in.Region) == nil {
+		return nil, errcode.Fail(errcode.Forbidden, "only a shard takes rows from other shards")
+	}
+	return e.receive(ctx, in)
+}
+
+func (e *Exporter) receive(ctx context.Context, in regional.Inbound) ([]byte, error) {
 	var b export.Batch
 	if err := json.Unmarshal(in.Body, &b); err != nil {
 		return nil, err
 	}
-	p, err := export.Receive(ctx, in.Fabric, &b, func(ctx context.Context, commits clock.Vector) error {
-		return e.awaitCopy(ctx, in.Tenant, in.Ref.Fabric, in.Fabric, commits)
-	})
+	p, err := export.Receive(ctx, in.Fabric, &b, e.copyWaiter(in))
 	if err != nil {
 		return nil, err
 	}
 	return json.Marshal(p)
+}
+
+func (e *Exporter) copyWaiter(in regional.Inbound) func(context.Context, clock.Vector) error {
+	name := in.Ref.Fabric
+	if in.Region != "" {
+		name = in.Ref.FabricName()
+	}
+	return func(ctx context.Context, commits clock.Vector) error {
+		return e.awaitCopy(ctx, in.Tenant, name, in.Fabric, commits)
+	}
+}
+
+// Gather sends the request of a pipeline that reads all shards or regions to one of them.
+func (e *Exporter) Gather(ctx context.Context, env *compute.Env, shard string, request []byte) ([]byte, error) {
+	parent, _ := region.SplitFabric(env.Name)
+	return e.directory.Call(ctx, regional.Ref{Tenant: env.Tenant, Fabric: parent, Region: shard}, gather.Method, request)
+}
+
+func (e *Exporter) handleGather(ctx context.Context, in regional.Inbound) ([]byte, error) {
+	r, err := e.Region(in.Tenant, in.Ref.FabricName())
+	if err != nil {
+		return nil, err
+	}
+	if r.Outside != region.Forward {
+		return nil, errcode.Fail(errcode.OutsideRegion, "region %s has the policy %s, and sends its messages only under forward", in.Region, r.Outside)
+	}
+	return pipelinerunner.ServeGatherer(ctx, in.Fabric, e.copyWaiter(in), in.Body)
 }
 
 // TakeOver lets this location send the rows of a region without the members that have left it.

@@ -37,10 +37,10 @@ func TestPipelinesOverShards(t *testing.T) {
 				for _, table := range []string{"Indexed", "Scanned"} {
 					p.await(`FOR r IN `+input+table+` SORT r.n, r.price RETURN r.price`, `[2,4,6,1,3,5]`)
 				}
+				p.await(`FOR r IN `+input+`Total RETURN [r._key, r.total, r.region]`, `[["all",21,null]]`)
 			}
-			p.await(`FOR r IN gatheredTotal RETURN [r._key, r.total]`, `[["all",21]]`)
-			// Partial totals must not replace each other.
-			p.await(`FOR r IN scansTotal COLLECT AGGREGATE n = COUNT(r), total = SUM(r.total) RETURN [n, total]`, fmt.Sprintf(`[[%d,21]]`, max(1, s.shards)))
+			p.awaitStatus("scans", `"backlog":0,`)
+			p.replacePrograms()
 			p.tryJoin()
 		})
 	}
@@ -52,7 +52,7 @@ type pipelineUser struct {
 	t *testing.T
 }
 
-// deployAll runs one program on the sharded stream, and on the copy that its warning advises.
+// deployAll runs one program on the sharded stream, and on a global copy of it.
 func (p pipelineUser) deployAll() {
 	const program = `@App:language('2') @App:placement('one')
 		CREATE STREAM INPUT (part STRING, n LONG);
@@ -66,13 +66,82 @@ func (p pipelineUser) deployAll() {
 		INSERT INTO INPUTScanned SELECT s.n AS n, p.price AS price FROM INPUT AS s JOIN parts AS p ON p.scanned == s.n;
 		INSERT INTO INPUTTotal SELECT 'all' AS _key, sum(n) AS total FROM INPUT;`
 	p.must(`PUT /pipelines/gather {"text":"CREATE STREAM scans (part STRING, n LONG); INSERT INTO gathered SELECT part, n FROM scans;"}`)
-	for input, warnings := range map[string]int{"scans": min(p.shards, 1), "gathered": 0} {
-		deployment := fmt.Sprintf(`PUT /pipelines/%s {"text":%q}`, input, strings.ReplaceAll(program, "INPUT", input))
-		for _, request := range []string{deployment, "GET /pipelines/" + input} {
-			if a := p.send(request); !a.ok() || strings.Count(encode(a.body), "are computed per shard") != warnings {
-				p.t.Fatalf("want %d warnings of results per shard: %d %s", warnings, a.status, encode(a.body))
-			}
+	for _, input := range []string{"scans", "gathered"} {
+		if a := p.deploy(input, strings.ReplaceAll(program, "INPUT", input)); !a.ok() || strings.Contains(encode(a.body), "shard") {
+			p.t.Fatalf("%s: %d %s", input, a.status, encode(a.body))
 		}
+	}
+}
+
+func (p pipelineUser) deploy(name, text string) answer {
+	return p.send(fmt.Sprintf(`PUT /pipelines/%s {"text":%q}`, name, text))
+}
+
+// replacePrograms adds a total to a pipeline that runs in each shard, and an update of a sharded table to one that gathers.
+func (p pipelineUser) replacePrograms() {
+	const input = `CREATE STREAM scans (part STRING, n LONG); `
+	const update = `@App:placement('one') ` + input + `CREATE TABLE parts (_key STRING, price LONG);
+		UPDATE parts SET price = total ON parts._key == part SELECT part, sum(n) AS total FROM scans GROUP BY part;`
+	for name, text := range map[string]string{"gather": input + `INSERT INTO sums SELECT sum(n) AS n FROM scans;`, "scans": update} {
+		if a := p.deploy(name, text); a.ok() == (p.shards > 0) || !a.ok() && !strings.Contains(encode(a.body), "drop it first") {
+			p.t.Errorf("%s: %d %s", name, a.status, encode(a.body))
+		}
+	}
+	if a := p.deploy("update", update); strings.Contains(encode(a.body), "are computed per shard") != (p.shards > 0) {
+		p.t.Errorf("update: %d %s", a.status, encode(a.body))
+	}
+}
+
+func (p pipelineUser) awaitStatus(name, want string) {
+	p.t.Helper()
+	err := poll(setupPatience, func() error {
+		if status := encode(p.send("GET /pipelines/" + name).body); !strings.Contains(status, want) {
+			return fmt.Errorf("the status lacks %s: %s", want, status)
+		}
+		return nil
+	})
+	if err != nil {
+		p.t.Error(err)
+	}
+}
+
+// pipelineTotalsArea groups by a field that does not place the events. Their times are long past, so the windows close by the order
+// of the events alone, which one request spreads over the shards. Each seed has an hour, and its last event closes the windows.
+func pipelineTotalsArea() area {
+	const text = `@App:language('2') @App:placement('one') @App:acrossRegions('true') @App:lateness('0 sec')
+		CREATE STREAM charges (seed LONG, status STRING, serial LONG);
+		CREATE TABLE chargeTotals (_key STRING, seed LONG, status STRING, total LONG);
+		CREATE TABLE chargeWindows (seed LONG, status STRING, since LONG, total LONG);
+		INSERT INTO chargeTotals SELECT str:concat(status, convert(seed, 'string')) AS _key, seed, status, sum(serial) AS total FROM charges GROUP BY seed, status;
+		INSERT INTO chargeWindows SELECT seed, status, windowStart() AS since, sum(serial) AS total FROM charges WINDOW TUMBLING_TIME(1 min) GROUP BY seed, status;`
+	return area{
+		name: "pipeline-totals", period: 12, forbiddenBy: []region.Policy{region.Refuse, region.Aggregates},
+		definitions: []string{placedStream("charges"), fmt.Sprintf(`PUT /pipelines/charges {"text":%q}`, text)},
+		end: func(p *program) {
+			const minute = 60_000
+			at, sums := int64(1_600_000_020_000)+int64(p.seed)*60*minute, map[[2]any]int{}
+			keys := append(p.keys('m', "cd"), p.keys('m', "cd")...)
+			keys = p.sample(keys, len(keys))
+			messages := each(keys, func(k key) string {
+				message := p.click("charges", k)
+				c, isLast := p.published["charges"][len(p.published["charges"])-1], len(p.published["charges"]) == len(keys)
+				if at += 1 + p.Int64N(minute/2); isLast {
+					at += 2 * minute
+				} else {
+					sums[[2]any{c.status, at - at%minute}] += c.serial
+				}
+				return fmt.Sprintf(`{"eventTime":%d,%s`, at, message[1:])
+			})
+			var windows [][]any
+			for group, sum := range sums {
+				windows = append(windows, []any{group[0], group[1], sum})
+			}
+			p.add("publish", step{request: "POST /streams/charges/messages [" + strings.Join(messages, ",") + "]", pick: "error", auxiliary: true}).at = 0
+			p.add("totals", step{request: cursor(`FOR r IN chargeTotals FILTER r.seed == %d RETURN [r.status, r.total]`, p.seed),
+				unordered: true, oracle: constant(p.totals("charges", func(c click) string { return c.status }))})
+			p.add("windows", step{request: cursor(`FOR r IN chargeWindows FILTER r.seed == %d && r.since < %d RETURN [r.status, r.since, r.total]`, p.seed, at-at%minute),
+				unordered: true, oracle: constant(windows)})
+		},
 	}
 }
 
@@ -97,15 +166,8 @@ func (p pipelineUser) joinWaitsForAShard() {
 	for n := 1; n <= 6; n++ {
 		p.must(fmt.Sprintf(`POST /streams/asked/messages [{"value":{"part":"p%d"}}]`, n))
 	}
-	err := poll(setupPatience, func() error {
-		if status := encode(p.send("GET /pipelines/prices").body); !strings.Contains(status, "s2of2") {
-			return fmt.Errorf("the status does not name the shard: %s", status)
-		}
-		return nil
-	})
-	if p.must("DELETE " + links); err != nil {
-		p.t.Fatal(err)
-	}
+	p.awaitStatus("prices", "s2of2")
+	p.must("DELETE " + links)
 	p.await(`FOR r IN prices SORT r.price RETURN r.price`, `[1,1,2,3,4,5,6]`)
 }
 

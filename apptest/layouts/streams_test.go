@@ -141,12 +141,12 @@ func triggersArea() area {
 	}
 }
 
-// A pipeline runs in each shard, and writes only that shard. So this one groups by the key of the message, and shards its rows by it too.
+// This pipeline keeps its rows in their regions, so it groups by what lies in one. Its rows belong in other shards than their messages.
 func pipelinesArea() area {
 	const text = `@App:language('2') @App:placement('one')
 		CREATE STREAM readings (name STRING, customer STRING, team STRING, serial LONG);
 		CREATE TABLE running (name STRING, customer STRING, team STRING, total LONG);
-		INSERT INTO running SELECT name, customer, name AS team, sum(serial) AS total FROM readings GROUP BY name;`
+		INSERT INTO running SELECT name, customer, team, sum(serial) AS total FROM readings GROUP BY name;`
 	return area{
 		name: "pipelines", period: 12, turns: 2, scratch: []string{"running"},
 		definitions: []string{

@@ -93,6 +93,7 @@ type chainErasure struct {
 	now       bool
 	before    map[Link]Link     // for each name that the subject has left, the one before it, if that is known
 	beyondGap map[Link]bool     // the names to which no region passes the erasure on
+	aliases   map[Link]bool     // the Part.Copies so far
 	seen      map[string]string // see Receipt.Seen
 	first     Link              // the subject's first name, if that is known
 	doubt     *Part             // set if the subject may have a name that was not found
@@ -158,7 +159,7 @@ func (c *chainErasure) receipt(ctx context.Context, latest Link) Receipt {
 	for i := range receipt.Regions {
 		p := &receipt.Regions[i]
 		p.Links, p.Earlier, p.Next, p.NextName, p.Absent = nil, nil, Link{}, "", false // these are for regions, not for clients
-		p.Repeat, p.AwaitsHistory, p.FromFirst, p.Seen = false, false, false, ""
+		p.Copies, p.Repeat, p.AwaitsHistory, p.FromFirst, p.Seen = nil, false, false, false, ""
 	}
 	receipt.Seen = c.seen
 	return receipt
@@ -170,13 +171,19 @@ func (c *chainErasure) part(ctx context.Context, l Link, isLatest bool) (Part, e
 	again := c.beyondGap[l] || p.Repeat || p.AwaitsHistory && c.now && !isLatest
 	// A region without a record of the name was created again or restored, possibly after it heard of the erasure.
 	if p.Absent && !isLatest || err == nil && again {
-		p, err = call[Part](ctx, c.Member, l.Region, closeMethod, Erasure{Link: l, Now: c.now, Earlier: again})
+		p, err = call[Part](ctx, c.Member, l.Region, closeMethod, Erasure{Link: l, Now: c.now, Earlier: again, IsAlias: c.aliases[l]})
 	}
 	if isRegionDropped(err) {
 		p, err = Part{Link: l, State: Dropped}, nil
 	}
 	if err != nil {
 		return p, err
+	}
+	if c.aliases[l] {
+		p.Copies = nil // a restored record lacks IsAlias
+	}
+	for _, alias := range p.Copies {
+		c.aliases[alias] = true
 	}
 	if p.FromFirst && len(p.Earlier) > 0 {
 		c.first = p.Earlier[0]

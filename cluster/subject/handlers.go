@@ -152,7 +152,7 @@ type EraseRequest struct {
 
 // Erase follows a subject's moves to its latest name, closes that name to writes unless it is closed already, and returns the receipt so far.
 func (m *Member) Erase(ctx context.Context, q EraseRequest) (Receipt, error) {
-	c := chainErasure{Member: m, now: q.Now, before: map[Link]Link{}, beyondGap: map[Link]bool{}, seen: map[string]string{}}
+	c := chainErasure{Member: m, now: q.Now, before: map[Link]Link{}, beyondGap: map[Link]bool{}, aliases: map[Link]bool{}, seen: map[string]string{}}
 	latest, err := c.closeLatest(ctx, q.Subject)
 	if err != nil {
 		return Receipt{}, err

@@ -36,6 +36,7 @@ type Part struct {
 	Problem       string         `json:"problem,omitempty"` // why the last step failed
 	Links         []Link         `json:"links,omitempty"`   // where the subject came from, and the targets of refused moves
 	Earlier       []Link         `json:"earlier,omitempty"` // the names before this one, the oldest first
+	Copies        []Link         `json:"copies,omitempty"`  // see State.copies
 	Next          Link           `json:"next,omitzero"`     // where the subject moved
 	NextName      string         `json:"nextName,omitempty"`
 	Absent        bool           `json:"absent,omitempty"`        // the region has no record of the name
@@ -69,6 +70,9 @@ func (s *State) Part(hash string) (Part, error) {
 	if !r.isErased() || p.Repeat {
 		return p, nil
 	}
+	if p.Copies, err = s.copies(r); err != nil {
+		return p, err
+	}
 	switch {
 	case len(r.Confirmed) > 0:
 		p.State = Purged
@@ -92,13 +96,28 @@ func (s *State) Part(hash string) (Part, error) {
 	return p, err
 }
 
+// copies returns the names under which pipelines in other shards keep what they have read of a subject. The list is final once the
+// closing of the subject is stable, because a shard records a gatherer before it sends anything, and sends nothing of a closed subject.
+func (s *State) copies(r *record) (links []Link, err error) {
+	if _, gathered := s.view.Collection(reserved.Gatherers); !gathered || !r.Removed || r.IsAlias {
+		return nil, nil
+	}
+	err = s.view.Each(reserved.Gatherers, "", false, func(d fabric.Document) bool {
+		if d.Key != s.region {
+			links = append(links, LinkTo(region.Alias(d.Key, r.hash)))
+		}
+		return true
+	})
+	return links, err
+}
+
 // Collect builds a receipt. It starts at the subject's most recent name and follows Part.Links, calling fetch for each name.
 func Collect(last Link, fetch func(Link) Part) Receipt {
 	receipt := Receipt{Complete: true}
 	for queue := []Link{last}; len(queue) > 0; queue = queue[1:] { // names are never reused, so links form a tree
 		p := fetch(queue[0])
 		receipt.Complete = receipt.Complete && (p.State == Purged || p.State == Dropped)
-		receipt.Regions, queue = append(receipt.Regions, p), append(queue, p.Links...)
+		receipt.Regions, queue = append(receipt.Regions, p), slices.Concat(queue, p.Links, p.Copies)
 	}
 	return receipt
 }

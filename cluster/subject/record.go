@@ -65,6 +65,8 @@ type record struct {
 	Earlier   []Link `json:"earlier,omitempty"`   // see earlierNames
 	FromFirst bool   `json:"fromFirst,omitempty"` // see knowsAllNames
 
+	IsAlias bool `json:"alias,omitempty"` // see Erasure.IsAlias
+
 	ClosedMs  int64          `json:"closed,omitempty"`
 	Documents int            `json:"documents,omitempty"` // the number of documents that the name had when it was erased
 	Now       bool           `json:"now,omitempty"`       // the purge does not wait for the log's retention to pass

@@ -1,6 +1,8 @@
 package subject
 
 import (
+	"slices"
+
 	"github.com/selvedge-db/selvedge/errcode"
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/fabric/reserved"
@@ -62,6 +64,10 @@ func (s *State) Step(hash string) (step Step, err error) {
 	if err == nil && r.State == region.Closed && (!r.Removed || r.isErased() && r.hasMoved()) {
 		leftovers, err = fabric.Erasure{Subjects: []string{hash}}.UnplacedRemovals(s.view, maxRemovalWrites)
 	}
+	var copies []Link
+	if err == nil {
+		copies, err = s.copies(r)
+	}
 	switch {
 	case err != nil:
 	case len(leftovers) > 0:
@@ -75,9 +81,9 @@ func (s *State) Step(hash string) (step Step, err error) {
 		}
 	case r.State == region.Closed && !r.Removed:
 		step.Commit, err = s.planRemoval(r, t.Name)
-	case r.isErased() && !r.Notified && len(r.Links) > 0:
-		for _, link := range r.Links {
-			step.Notify = append(step.Notify, Erasure{Link: link, Now: r.Now, Earlier: true})
+	case r.isErased() && !r.Notified && len(r.Links)+len(copies) > 0:
+		for _, link := range slices.Concat(r.Links, copies) {
+			step.Notify = append(step.Notify, Erasure{Link: link, Now: r.Now, Earlier: true, IsAlias: slices.Contains(copies, link)})
 		}
 	default:
 		step.Commit = r.transaction(remove(activePrefix + hash))
@@ -125,6 +131,8 @@ type Erasure struct {
 	// Earlier says that this is a former name of a subject whose erasure under its last name is stable. Without it, Erase ignores a subject
 	// that has moved away, and the caller must follow it to its next region (Part.Next).
 	Earlier bool `json:"earlier,omitempty"`
+	// IsAlias says that the name is a region.Alias. It has no copies of its own, which ends the erasure where two regions gather each other.
+	IsAlias bool `json:"alias,omitempty"`
 }
 
 // Erase returns the transaction that closes a subject and starts its erasure, or nil if there is nothing to do. It is idempotent.
@@ -156,7 +164,7 @@ func (s *State) Erase(e Erasure) (*fabric.Transaction, error) {
 	case !e.Now || r.Now: // already erased, and this request is no more urgent
 		return nil, nil
 	}
-	r.Now, r.Notified = r.Now || e.Now, false
+	r.Now, r.Notified, r.IsAlias = r.Now || e.Now, false, r.IsAlias || e.IsAlias
 	writes := []fabric.Write{put(activePrefix+r.hash, t)}
 	if r.Removed && len(r.Confirmed) == 0 { // the documents are gone, but not all members have purged them
 		writes = append(writes, put(purgePrefix+r.hash, struct{}{}))

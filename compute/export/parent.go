@@ -44,6 +44,7 @@ type Batch struct {
 	Region, ID string // the region's name, and its id, which is the key of its cursor
 	Position          // the new cursor, and the revision that it replaces
 	Rows       []Row
+	Shard      string `json:",omitempty"` // gets the batch instead of the parent
 	// SoleMember says that the region would be lost with this location, so the batch need not wait for a second one.
 	SoleMember bool
 }
@@ -138,7 +139,10 @@ func (b *Batch) message(parent *fabric.Fabric, r *Row) codec.Message {
 	if coll, ok := parent.Collection(r.Target); ok && coll.Stream != nil && coll.Stream.Compact != 0 && !r.Plain {
 		key = b.qualifyKey(key)
 	}
-	properties := value.Lazy([]byte(cmp.Or(r.Properties, "{}"))).With(RegionProperty, value.String(b.Region))
+	properties := value.Lazy([]byte(cmp.Or(r.Properties, "{}")))
+	if b.Shard == "" {
+		properties = properties.With(RegionProperty, value.String(b.Region))
+	}
 	return codec.Message{Key: []byte(key), EventTime: r.EventTime, Due: r.Due, Properties: value.AppendJSON(nil, consumer.WithDepth(properties, r.Depth)), Payload: []byte(r.Value), JSON: true}
 }
 

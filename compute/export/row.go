@@ -5,6 +5,8 @@
 // No transaction spans both fabrics, so the job commits its output rows to an outbox in the region. A Sender commits a batch of
 // them to the parent, together with a cursor document that lists them. It removes them from the outbox before it sends the next batch.
 //
+// A shard sends rows to another shard in the same way. That shard then has a cursor of its own.
+//
 // # Guarantees
 //
 //   - Each row takes effect once, because each batch updates the cursor with a linearizable compare-and-swap.
@@ -20,6 +22,8 @@
 //
 //	region: _system.exports/KIND:NAME:TIME:RANDOM:NUMBER  Row
 //	parent: _system.exportcursors/ID OF THE REGION        Cursor
+//
+// NAME ends in @SHARD if the row is for a shard.
 package export
 
 import (
@@ -42,7 +46,11 @@ const formatVersion = 1
 const RegionProperty = "selvedge-region"
 
 // Owner is the job that has produced a row: a user-defined function, or a pipeline (a streaming SQL program).
-type Owner struct{ Kind, Name string }
+type Owner struct {
+	Kind, Name string
+
+	shard string // the destination of the rows; empty for the parent
+}
 
 // The kinds of owners. Each is also the JSON field of a dead letter that holds the owner's name.
 const (
@@ -50,11 +58,17 @@ const (
 	Pipeline = "pipeline"
 )
 
-func (o Owner) prefix() string { return o.Kind + ":" + o.Name + ":" }
+func (o Owner) prefix() string {
+	if o.shard != "" {
+		return o.Kind + ":" + o.Name + "@" + o.shard + ":"
+	}
+	return o.Kind + ":" + o.Name + ":"
+}
 
 func ownerOf(key string) (o Owner) {
 	o.Kind, key, _ = strings.Cut(key, ":")
-	o.Name, _, _ = strings.Cut(key, ":")
+	key, _, _ = strings.Cut(key, ":")
+	o.Name, o.shard, _ = strings.Cut(key, "@")
 	return o
 }
 
@@ -107,7 +121,8 @@ type Row struct {
 
 // Queue numbers the rows that one transaction adds to the outbox.
 type Queue struct {
-	prefix   string
+	owner    Owner
+	prefix   string // follows that of the owner
 	maxBytes int
 	count    int
 }
@@ -117,23 +132,27 @@ type Queue struct {
 func NewQueue(f *fabric.Fabric, owner Owner, random uint64) *Queue {
 	v := f.View()
 	defer closeView(v)
-	prefix := fmt.Sprintf("%s%016x:%016x:", owner.prefix(), uint64(v.Vector().Newest()), random)
-	return &Queue{prefix: prefix, maxBytes: f.Limits().DocumentBytes - deadLetterMargin}
+	prefix := fmt.Sprintf("%016x:%016x:", uint64(v.Vector().Newest()), random)
+	return &Queue{owner: owner, prefix: prefix, maxBytes: f.Limits().DocumentBytes - deadLetterMargin}
 }
 
 // deadLetterMargin leaves room for the JSON fields that are added if the row becomes a dead letter.
 const deadLetterMargin = 2 << 10
 
-// Add returns the write that stores a row.
-func (q *Queue) Add(r Row) (fabric.Write, error) {
-	r.Version = formatVersion
+// Add returns the write that stores a row for the parent.
+func (q *Queue) Add(r Row) (fabric.Write, error) { return q.AddFor("", r) }
+
+// AddFor is Add for a row that belongs in a shard, or in the parent if shard is empty.
+func (q *Queue) AddFor(shard string, r Row) (fabric.Write, error) {
+	owner := q.owner
+	owner.shard, r.Version = shard, formatVersion
 	doc, size, err := encodeDocument(r)
 	if size > q.maxBytes {
 		err = errcode.Fail(errcode.DocumentTooLarge, "the row for %s takes %d bytes in the outbox, at most %d are allowed", errcode.Quote(r.Target), size, q.maxBytes).
 			WithTitle("row too large").WithHelp("Send fewer or smaller fields out of the region.")
 	}
 	q.count++
-	return fabric.NewWrite(fabric.Insert, reserved.Exports, fmt.Sprintf("%s%08x", q.prefix, q.count), doc), err
+	return fabric.NewWrite(fabric.Insert, reserved.Exports, fmt.Sprintf("%s%s%08x", owner.prefix(), q.prefix, q.count), doc), err
 }
 
 func encodeDocument(content any) (doc value.Value, size int, err error) {

@@ -85,6 +85,14 @@ func (s *Sender) Run(ctx context.Context) {
 
 // BlockedError returns the error that keeps an owner's rows in the outbox, or nil.
 func (s *Sender) BlockedError(owner Owner) error {
+	errs := []error{s.blockedError(owner)}
+	for _, owner.shard = range region.ShardsWith(s.Fabric.Scope.Region) {
+		errs = append(errs, s.blockedError(owner))
+	}
+	return cmp.Or(errs...)
+}
+
+func (s *Sender) blockedError(owner Owner) error {
 	d, found, err := s.firstRowAfter(owner.prefix())
 	if !found || ownerOf(d.Key) != owner {
 		return err
@@ -125,6 +133,12 @@ func (s *Sender) decodeSendable(d *fabric.Document, policy region.Region) (r Row
 	}
 	// The target must be replicated to all locations of the parent, and be of the kind that the row is for: collection or stream.
 	coll, ok := parent.Collection(r.Target)
+	if shard := ownerOf(d.Key).shard; shard != "" {
+		if !ok || coll.Placement == nil || !coll.Placement.Includes(shard) || (coll.Stream == nil) != r.ToCollection {
+			return r, errcode.Fail(errcode.CollectionNotFound, "rows for shard %s wait for %s, which was dropped: create it again", shard, errcode.Quote(r.Target))
+		}
+		return r, r.Check(policy, r.Target)
+	}
 	isGlobal := ok && !coll.Local && coll.Placement == nil
 	if !isGlobal || (coll.Stream == nil) != r.ToCollection {
 		return r, errcode.Fail(errcode.CollectionNotFound, "rows of region %s wait for the global %s, which was dropped: create it again", policy.Name, errcode.Quote(r.Target))
@@ -141,11 +155,13 @@ func (s *Sender) Step(ctx context.Context) (more bool, err error) {
 		s.takeoverAt = 0
 		return false, err
 	}
+	owner := ownerOf(head.Key)
+	s.lastOwner = owner // an owner that has to wait does not keep its turn
 	if due, err := s.shouldSend(ctx, head); !due {
 		return false, err
 	}
 	_, members := s.Fabric.Membership()
-	b := &Batch{Region: s.Fabric.Scope.Region, ID: s.ID, SoleMember: len(members.Remaining()) == 1}
+	b := &Batch{Region: s.Fabric.Scope.Region, ID: s.ID, Shard: owner.shard, SoleMember: len(members.Remaining()) == 1 && owner.shard == ""}
 	core := s.Fabric.Core()
 	previous, err := s.Send(ctx, b) // an empty batch only fetches the cursor
 	if err == nil {
@@ -154,8 +170,8 @@ func (s *Sender) Step(ctx context.Context) (more bool, err error) {
 	if err != nil {
 		return false, err
 	}
-	s.lastOwner, b.Rev = ownerOf(head.Key), previous.Rev
-	readVector, err := s.fillBatch(b, s.lastOwner)
+	b.Rev = previous.Rev
+	readVector, err := s.fillBatch(b, owner)
 	// Start over if another member's snapshot has replaced the local replica (the Core): it may have brought back rows that were
 	// sent.
 	if err != nil || len(b.Rows) == 0 || s.Fabric.Core() != core {
@@ -185,12 +201,21 @@ func (s *Sender) nextHead(ctx context.Context) (head *fabric.Document, err error
 			if err := s.deadLetterOrphans(ctx, owner); err != nil {
 				return nil, err
 			}
+		case owner.shard != "" && !s.sendsToShard(&d):
 		case owner.prefix() > s.lastOwner.prefix():
 			return &d, nil
 		case head == nil:
 			head = &d
 		}
 	}
+}
+
+// sendsToShard is shouldSend for a row whose cursor is in a shard, which this location may not have. So the writer of the row has
+// priority, and then the anchor.
+func (s *Sender) sendsToShard(head *fabric.Document) bool {
+	self, members := s.Fabric.Membership()
+	overdue := s.Clock.WallMs() >= head.Stamp.Time.Millis()+takeoverDelay.Milliseconds()
+	return head.Stamp.Origin == self || overdue && members.Anchor() == self
 }
 
 // deadLetterOrphans moves up to one batch of a dropped owner's rows to its dead-letter stream. A row can replicate before the
@@ -225,6 +250,9 @@ func (s *Sender) deadLetterOrphans(ctx context.Context, owner Owner) error {
 // shouldSend reports whether this member should send. The last sender has priority: only one location at a time may write the
 // cursor, and that right would otherwise move between locations with each batch.
 func (s *Sender) shouldSend(ctx context.Context, head *fabric.Document) (bool, error) {
+	if ownerOf(head.Key).shard != "" { // nextHead has decided
+		return true, nil
+	}
 	parent, err := scope.DefiningFabric(s.Fabric)
 	if err != nil {
 		return false, err
@@ -309,7 +337,7 @@ func (s *Sender) removeSent(ctx context.Context, c *Cursor) error {
 	for _, key := range c.Keys {
 		_, found, err := v.Get(reserved.Exports, key)
 		if found && c.Refused != "" {
-			return s.deadLetter(ctx, v, c.Keys, "the global collection refuses the row: "+string(c.Refused))
+			return s.deadLetter(ctx, v, c.Keys, refusalReason(ownerOf(key), c.Refused))
 		}
 		if err != nil {
 			return err
@@ -322,6 +350,16 @@ func (s *Sender) removeSent(ctx context.Context, c *Cursor) error {
 		_, err = s.Fabric.Commit(ctx, t)
 	}
 	return err
+}
+
+// erasedInShard is the reason of a dead letter that must not keep its row.
+const erasedInShard = "the shard refuses the row: " + string(errcode.SubjectErased)
+
+func refusalReason(owner Owner, code errcode.Code) string {
+	if owner.shard != "" {
+		return "the shard refuses the row: " + string(code)
+	}
+	return "the global collection refuses the row: " + string(code)
 }
 
 func removal(key string) fabric.Write {
@@ -347,7 +385,9 @@ func (s *Sender) deadLetter(ctx context.Context, v *fabric.View, keys []string, 
 		}
 		content := value.Object(value.Member{Name: owner.Kind, Value: value.String(owner.Name)}, value.Member{Name: "collection", Value: value.String(r.Target)},
 			value.Member{Name: "document", Value: value.Lazy([]byte(r.Value))}, value.Member{Name: "error", Value: value.String(reason)})
-		if r.Subjects != "" {
+		if reason == erasedInShard {
+			content, r.Subject = content.Without("document"), ""
+		} else if r.Subjects != "" {
 			content = content.With("subjects", value.String(r.Subjects))
 		}
 		batch = codec.AppendMessage(batch, &codec.Message{Key: []byte(r.Subject), Payload: value.AppendJSON(nil, content), JSON: true})

@@ -141,6 +141,10 @@ func (c *checker) annotate(annotation, option, text string) (hint string) {
 		if c.LocalState, c.usesNewerSyntax = text == "local", true; !c.LocalState && text != "replicated" {
 			return "the state is 'replicated' or 'local'"
 		}
+	case "acrossregions":
+		if c.AcrossRegions, c.usesNewerSyntax = text == "true", true; !c.AcrossRegions {
+			return "write @App:acrossRegions('true'), or leave it out"
+		}
 	case "late": // the stream that receives late events
 		if c.LateStream = text; text == "" {
 			return "write the name of a stream"

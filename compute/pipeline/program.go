@@ -26,6 +26,7 @@ type Program struct {
 	NeedsOptions     bool  // it has a construct that releases without feature.PipelineOptions accept but do not apply
 	ProvisionalDelay int64 // the milliseconds after which a window that waits only for unreachable locations emits early results; 0 for never
 	LocalState       bool  // with the placement ByOrigin, operator state is not replicated
+	AcrossRegions    bool  // windows and totals cover the events of all regions of a placed input
 	Scripts          []Script
 
 	src              string

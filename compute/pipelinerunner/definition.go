@@ -20,7 +20,7 @@ import (
 //
 //	NAME  {"text": PROGRAM, "user": USER, "deployed": MS, "stopped": true, "stream": STREAM, "id": ID, "starts": STARTS, "locations": "NAME,NAME",
 //	      "earlier": [PROGRAM, ...], "sends": "HOST,query/NAME", "states": "named", "unnamed": FINGERPRINT, "created": "MS", "outbox": "MS",
-//	      "placed": STREAM, "placedSince": "MS", "shards": "hidden"}
+//	      "placed": STREAM, "placedSince": "MS", "shards": "hidden" or "gathered", "gatherer": REGION}
 //
 // Empty members are omitted. Definition explains each of them, and merge.go adds those that resolve concurrent changes.
 const Collection = reserved.Pipelines
@@ -82,7 +82,8 @@ func (d *Definition) SubscribedStream(plan *flow.Plan) string {
 // optionalStrings maps the names of the optional string members of the document to their fields.
 func (d *Definition) optionalStrings() map[string]*string {
 	return map[string]*string{"stream": &d.stream, "id": &d.id, "starts": &d.starts, "locations": &d.Locations, "sends": &d.formerSinks, "unnamed": &d.legacyFingerprint,
-		"created": &d.createdAt, "outbox": &d.outboxSince, "placed": &d.Scope.input, "placedSince": &d.Scope.firstDeployedAt, "shards": &d.Scope.shards}
+		"created": &d.createdAt, "outbox": &d.outboxSince, "placed": &d.Scope.input, "placedSince": &d.Scope.firstDeployedAt, "shards": &d.Scope.shards,
+		"gatherer": &d.Scope.gatherer}
 }
 
 // Document returns the stored form of the definition.

@@ -83,8 +83,8 @@ func (p *Processor) nextStepDelay() time.Duration {
 	return min(idleInterval, max(shortest, time.Duration(ms)*time.Millisecond))
 }
 
-// updateHorizon sets p.horizon after a read. It records which origins are closed, and which still have unread messages.
-func (p *Processor) updateHorizon(v *fabric.View, upto int64) error {
+// resetHorizon sets p.horizon to one without unread messages.
+func (p *Processor) resetHorizon(upto int64) {
 	p.horizon = readHorizon{upto: upto, members: p.horizon.members[:0], shared: p.horizon.shared[:0]}
 	for _, m := range p.members.Counted() {
 		p.horizon.members = append(p.horizon.members, m.Origin)
@@ -92,6 +92,11 @@ func (p *Processor) updateHorizon(v *fabric.View, upto int64) error {
 	for _, m := range p.members.Closed() {
 		p.horizon.closed = append(p.horizon.closed, m.Origin)
 	}
+}
+
+// updateHorizon sets p.horizon after a read. It records which origins are closed, and which still have unread messages.
+func (p *Processor) updateHorizon(v *fabric.View, upto int64) error {
+	p.resetHorizon(upto)
 	for _, in := range p.inputs {
 		if in.shared.Published != 0 {
 			p.horizon.shared = append(p.horizon.shared, in.shared)

@@ -20,7 +20,9 @@ import (
 // evicted (member.Closed), another one processes the rest of its partition, starting with an empty state.
 
 // hasFixedPartitions reports whether the pipeline consumes a stream through a subscription and has unreplicated state.
-func (p *Program) hasFixedPartitions() bool { return p.subscribed != "" && p.plan.Program.LocalState }
+func (p *Program) hasFixedPartitions() bool {
+	return p.subscribed != "" && p.plan.Program.LocalState && !p.def.Scope.Gathers()
+}
 
 // localPrefix returns the name prefix of a replica's state tables. A location that rejoins under a new ID must not reuse its old
 // tables, because they can contain the effects of commits that the fabric has discarded.

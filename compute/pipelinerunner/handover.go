@@ -86,6 +86,9 @@ func (s *subscriptionRun) openPartition(owned *partition.Owned) (*partitionRun, 
 	if run.processor, err = NewProcessor(v, s.core.Streams().Tables(), s.program, owned.Partition, cursor, own.State); err == nil && len(inherited) > 0 {
 		err = run.processor.inherit(v, inherited)
 	}
+	if err == nil && s.program.def.Scope.Gathers() {
+		run.processor.gatherer = s.newGatherer(&own, run.processor.stored.positions)
+	}
 	return run, err
 }
 

@@ -20,7 +20,7 @@ func (r *partitionRun) idleFor(delay time.Duration) {
 // idleTimeLeft returns for how long the partition needs no step, or 0. It returns 0 on an error, so that the next step reports the error.
 func (r *partitionRun) idleTimeLeft() time.Duration {
 	left := r.idleUntil - r.Clock.Monotonic()
-	if left <= 0 || r.processor.Pending() > 0 {
+	if left <= 0 || r.processor.Pending() > 0 || r.processor.gatherer != nil {
 		return 0
 	}
 	v, err := r.inputView()

@@ -32,12 +32,11 @@ const maxDoublings = 2
 
 // input reads one stream for one partition.
 type input struct {
-	name        string
-	streamID    string             // fabric.Collection.ID
-	index       int                // in flow.Plan.Inputs; -1 for a subscribed stream that the program does not read
-	readsTopics bool               // the program reads the topics of its messages
-	fromKafka   bool               // its messages can have a lead
-	filter      *partition.Tracker // selects the unprocessed messages of the partition
+	name      string
+	streamID  string             // fabric.Collection.ID
+	index     int                // in flow.Plan.Inputs; -1 for a subscribed stream that the program does not read
+	fromKafka bool               // its messages can have a lead
+	filter    *partition.Tracker // selects the unprocessed messages of the partition
 
 	// The trackers turn positions into checkpoints. They are nil for the subscribed stream, whose partition does that.
 	tracker     *partition.Tracker
@@ -71,7 +70,7 @@ func inputStream(v *fabric.View, name string) (*fabric.Collection, error) {
 func openInputs(v *fabric.View, program *Program, part partition.Partition, cursor *Cursor, positions []fabric.InputPosition) ([]*input, error) {
 	var inputs []*input
 	for i, s := range program.plan.Inputs {
-		inputs = append(inputs, &input{name: s.Target, index: i, readsTopics: s.Topic != nil, fromKafka: s.Kafka() != nil})
+		inputs = append(inputs, &input{name: s.Target, index: i, fromKafka: s.Kafka() != nil})
 	}
 	if cursor != nil && !slices.ContainsFunc(inputs, func(in *input) bool { return in.name == program.subscribed }) {
 		inputs = append(inputs, &input{name: program.subscribed, index: -1})
@@ -114,20 +113,26 @@ func (in *input) read(v *fabric.View, program *Program, durableEnd func(*fabric.
 	if in.doublings = min(in.doublings+1, maxDoublings); !in.hasMore {
 		in.doublings = 0
 	}
-	for i, m := range in.messages {
-		in.events = append(in.events, flow.Event{Input: in.index, Origin: m.Stamp.Origin, At: m.Stamp.Time.Millis(), Count: m.Stamp.Time.Count(), Index: m.ID.Index,
-			Time: m.EventTime, Depth: depthOf(m), Key: m.Key, Payload: m.Payload})
-		if m.Due != 0 && !program.ignoresDue {
-			in.events[i].Due = m.Due
-		}
-		if in.fromKafka && m.Properties != nil {
-			in.events[i].Lead = leadOf(m.Properties)
-		}
-		if in.readsTopics {
-			in.events[i].Topic = stream.TopicOf(in.name, string(m.Key))
-		}
+	for _, m := range in.messages {
+		in.events = append(in.events, program.event(in.index, m))
 	}
 	return in.readSharedClock(v, c, program, end)
+}
+
+// event converts a message of the input with an index in flow.Plan.Inputs.
+func (p *Program) event(index int, m *delivery.Message) flow.Event {
+	e, s := flow.Event{Input: index, Origin: m.Stamp.Origin, At: m.Stamp.Time.Millis(), Count: m.Stamp.Time.Count(), Index: m.ID.Index,
+		Time: m.EventTime, Depth: depthOf(m), Key: m.Key, Payload: m.Payload}, p.plan.Inputs[index]
+	if !p.ignoresDue {
+		e.Due = m.Due
+	}
+	if m.Properties != nil && s.Kafka() != nil {
+		e.Lead = leadOf(m.Properties)
+	}
+	if s.Topic != nil {
+		e.Topic = stream.TopicOf(s.Target, string(m.Key))
+	}
+	return e
 }
 
 // resetSlice empties a buffer for reuse. It clears the old elements, which would keep whole batches in memory.

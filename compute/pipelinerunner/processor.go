@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/selvedge-db/selvedge/clock"
+	"github.com/selvedge-db/selvedge/compute/gather"
 	"github.com/selvedge-db/selvedge/compute/pipeline/flow"
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/fabric/member"
@@ -38,6 +39,8 @@ type Processor struct {
 	cursor  *Cursor
 	tables  StateTables
 	inputs  []*input
+	// gatherer replaces inputs in a pipeline that reads all shards; see gathering.go.
+	gatherer *gather.Reader
 	// region is nil unless this fabric holds one geographic region's part of a parent fabric. It gives the step access to the parent.
 	region *regionStep
 
@@ -82,6 +85,9 @@ func NewProcessor(v *fabric.View, tables StateTables, program *Program, part par
 	// Streams are stored as numbered batches of messages. A state transfer from another location may have renumbered them.
 	program.lastBatchCaches = map[string]*lastBatchCache{}
 	p := &Processor{program: program, part: part, cursor: cursor, tables: tables, stored: r}
+	if program.def.Scope.Gathers() {
+		return p, p.open(v)
+	}
 	if p.inputs, err = openInputs(v, program, part, cursor, r.positions); err != nil {
 		return nil, err
 	}
@@ -199,7 +205,7 @@ func (p *Processor) Run(v *fabric.View, step flow.Step, limit int, now time.Dura
 
 // consume moves the positions past the next n events.
 func (p *Processor) consume(n int) {
-	for i := p.consumed; i < p.consumed+n; i++ {
+	for i := p.consumed; i < p.consumed+n && p.gatherer == nil; i++ {
 		p.inputs[p.events[i].Input].consumed = p.messages[i].ID
 	}
 	if p.consumed += n; p.Pending() == 0 {
@@ -240,6 +246,7 @@ type Checkpoint struct {
 	State    []byte                // the encoded positions in the other inputs, and the state or the name of its table
 	Cells    []fabric.CellsWrite   // the changes to the state table
 	record   record
+	ownShard *fabric.Checkpoint // replaces Position in a gathering pipeline
 }
 
 // Checkpoint returns the positions and the state after Run.
@@ -254,6 +261,9 @@ func (p *Processor) Checkpoint(v *fabric.View) (c Checkpoint, err error) {
 			return c, err
 		}
 		c.record.positions = append(c.record.positions, position)
+	}
+	if p.gatherer != nil {
+		p.addShardPositions(&c)
 	}
 	if p.cells.table == nil {
 		c.record.flow = p.run.State()
@@ -273,6 +283,9 @@ func (p *Processor) Checkpoint(v *fabric.View) (c Checkpoint, err error) {
 func (p *Processor) Committed(c *Checkpoint, now time.Duration) {
 	for _, in := range p.inputs {
 		in.tracker, in.stored = in.nextTracker, in.consumed
+	}
+	if p.gatherer != nil {
+		p.gatherer.Committed(c.record.positions)
 	}
 	p.cells.markCommitted(c.record.table)
 	p.stored, p.committedAt = c.record, now

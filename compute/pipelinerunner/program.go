@@ -48,6 +48,9 @@ func NewProgram(d *Definition, maxMessageBytes int, log *slog.Logger) (*Program,
 	if d.legacyStates { // during a rolling upgrade, locations that run the older release must be able to read the states
 		plan = plan.WithLegacyFingerprint()
 	}
+	if d.Scope.Gathers() {
+		plan = plan.WithMixedOrigins()
+	}
 	return &Program{StepEvents: defaultStepEvents, def: *d, plan: plan, subscribed: d.SubscribedStream(plan), starts: d.startPositions(),
 		maxMessageBytes: maxMessageBytes, log: log}, nil
 }

@@ -28,13 +28,14 @@ import (
 type Scope struct {
 	input           string // the placed stream
 	firstDeployedAt string // the first deployment, in Unix milliseconds
-	shards          string // hiddenShards or empty
+	shards          string // hiddenShards, gatheredShards or empty
+	gatherer        string // the region that runs a program with @App:acrossRegions for all
 }
 
 // Regional reports whether the pipeline runs in regions.
 func (sc Scope) Regional() bool { return sc.input != "" }
 
-// Includes reports whether a fabric or region runs the pipeline.
+// Includes reports whether a fabric or region has the input of the pipeline, and so runs it unless it Gathers.
 func (sc Scope) Includes(f *fabric.Fabric) bool {
 	if f.Scope.Region == "" {
 		return !sc.Regional()
@@ -62,7 +63,12 @@ func ChooseScope(f *fabric.Fabric, regions []region.Region, d, previous *Definit
 	} else if input != "" {
 		sc = Scope{input: input, firstDeployedAt: strconv.FormatInt(d.DeployedAt, 10)}
 		if placement.ShardBy != "" && f.FeatureLevel() >= feature.Layouts {
-			sc.shards = hiddenShards
+			if sc.shards = hiddenShards; needsGathering(f, plan.Program) {
+				sc.shards = gatheredShards
+			}
+		}
+		if placement.ShardBy == "" && plan.Program.AcrossRegions {
+			sc.gatherer = chooseGatherer(regions, placement)
 		}
 	}
 	switch {
@@ -71,8 +77,14 @@ func ChooseScope(f *fabric.Fabric, regions []region.Region, d, previous *Definit
 	case sc.Regional() && len(d.Name) > maxRegionalName:
 		return sc, sc.refuse("needs a name of at most %d bytes", maxRegionalName)
 	}
-	global, err := sc.globalTargets(f, d.Name, plan)
-	if err != nil {
+	if previous != nil && previous.Text != d.Text {
+		err = sc.checkReplacement(f, plan.Program)
+	}
+	if sc.Regional() && err == nil {
+		err = sc.checkAcrossRegions(f, regions, placement, plan.Program)
+	}
+	global, invalid := sc.globalTargets(f, d.Name, plan)
+	if err = cmp.Or(invalid, err); err != nil {
 		return sc, err
 	}
 	for _, s := range plan.Program.Streams {
@@ -119,7 +131,7 @@ func (sc Scope) globalTargets(parent *fabric.Fabric, pipelineName string, plan *
 		}
 		return nil, sc.refuse("cannot have %s", reason)
 	}
-	global, partial := map[*pipeline.Stream]export.Content{}, perShardStreams(plan.Program)
+	global, partial := map[*pipeline.Stream]export.Content{}, sc.perShardStreams(plan.Program)
 	for _, s := range Targets(pipelineName, plan.Program) {
 		name := cmp.Or(s.ChangesOf, s.Target)
 		coll, exists := parent.Collection(name)
@@ -141,7 +153,7 @@ func (sc Scope) globalTargets(parent *fabric.Fabric, pipelineName string, plan *
 			return nil, sc.refuse("can either join the global %s or insert into it, and cannot update it: insert into a global stream, and read that with another pipeline", quoted)
 		default:
 			groups, totals := plan.Program.OnlyAggregates(s)
-			global[s] = export.Content{AggregatesOnly: totals, GroupBy: groups, Plain: sc.shards == hiddenShards && input.ShardBy != "" && !partial[s]}
+			global[s] = export.Content{AggregatesOnly: totals, GroupBy: groups, Plain: sc.Gathers() || sc.shards != "" && input.ShardBy != "" && !partial[s]}
 		}
 	}
 	return global, nil

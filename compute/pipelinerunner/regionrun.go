@@ -17,6 +17,7 @@ import (
 	"github.com/selvedge-db/selvedge/errcode"
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/fabric/reserved"
+	"github.com/selvedge-db/selvedge/fabric/schema"
 	"github.com/selvedge-db/selvedge/region"
 	"github.com/selvedge-db/selvedge/stream"
 	"github.com/selvedge-db/selvedge/stream/consumer"
@@ -42,6 +43,10 @@ func (r *Runner) regionTasks() (tasks []compute.Task, err error) {
 			continue
 		}
 		version.WriteString(d.Scope.Subscription(d.Name) + " ")
+		if !d.Scope.RunsIn(r.cfg.Fabric) {
+			tasks = append(tasks, r.sourcesTask(d), r.provisionTask(d))
+			continue
+		}
 		tasks = append(tasks, r.sourcesTask(d), compute.Task{Name: d.Name, Version: d, Run: func(ctx context.Context, clearFailure func()) error {
 			if err := r.provision(ctx, &d); err != nil {
 				return err
@@ -50,6 +55,15 @@ func (r *Runner) regionTasks() (tasks []compute.Task, err error) {
 		}})
 	}
 	return append(tasks, compute.Task{Name: "obsolete subscriptions", Version: version.String(), Run: r.removeObsoleteInRegion}), err
+}
+
+// provisionTask keeps the subscription of a pipeline that runs in another shard. The input can be created again, so it follows the schema.
+func (r *Runner) provisionTask(d Definition) compute.Task {
+	type version struct {
+		Definition
+		schema *schema.Schema
+	}
+	return compute.Task{Name: d.Name, Version: version{d, r.cfg.Fabric.Schema()}, Run: func(ctx context.Context, _ func()) error { return r.provision(ctx, &d) }}
 }
 
 // provision creates the streams and the subscription of a pipeline in a region, unless they exist.
@@ -111,6 +125,8 @@ type regionStep struct {
 	scope         fabric.Scope // identifies the region and its parent
 	parent        *fabric.View
 	globalTargets map[*pipeline.Stream]export.Content
+	routedOutputs map[*pipeline.Stream]*region.Placement
+	gathered      []string
 	queue         *export.Queue
 	subjects      *regionSubjects
 	failed        error // set if the step must not commit; end returns it
@@ -134,6 +150,7 @@ func (r *pipelineRun) beginRegionStep() (*regionStep, error) {
 			return nil, err
 		}
 		r.checkedSchema, r.shardedTables = current, d.Scope.JoinedAcrossShards(parent, r.program.plan.Program)
+		r.routedOutputs = d.Scope.routedOutputs(parent, r.program.plan.Program)
 	}
 	if !d.Scope.Regional() {
 		return nil, nil
@@ -149,7 +166,8 @@ func (r *pipelineRun) beginRegionStep() (*regionStep, error) {
 		}
 	}
 	queue := export.NewQueue(r.Fabric, export.Owner{Kind: export.Pipeline, Name: d.Name}, r.Rand.Uint64())
-	return &regionStep{scope: r.Fabric.Scope, parent: parent.View(), globalTargets: r.globalTargets, queue: queue}, nil
+	return &regionStep{scope: r.Fabric.Scope, parent: parent.View(), globalTargets: r.globalTargets, routedOutputs: r.routedOutputs,
+		gathered: r.gathered, queue: queue}, nil
 }
 
 // attach makes a step read global tables in the parent, and keeps it from writing them.
@@ -158,7 +176,7 @@ func (s *regionStep) attach(v *fabric.View, step *flow.Step) {
 		return
 	}
 	s.subjects = newRegionSubjects(s.scope, v)
-	step.Subjects = s.subjects
+	s.subjects.gathered, step.Subjects = s.gathered, s.subjects
 	find, write := step.Find, step.Write
 	step.Find = func(table, field string, want value.Value, visit func(value.Value) bool) (bool, error) {
 		if coll, ok := s.parent.Collection(table); ok && coll.Placement == nil {
@@ -213,13 +231,44 @@ func (s *regionStep) end() error {
 	return s.failed
 }
 
-// isExported reports whether a row goes to a stream or table of the parent fabric.
+// isExported reports whether a row goes to a stream or table of the parent fabric, or to another shard.
 func (s *regionStep) isExported(row *flow.Row) bool {
 	if s == nil {
 		return false
 	}
 	_, global := s.globalTargets[row.Into]
-	return global
+	return global || s.otherShard(row) != ""
+}
+
+// otherShard returns the shard in which a row belongs, or "" if that is this one or the row has none.
+func (s *regionStep) otherShard(row *flow.Row) (shard string) {
+	switch placement, doc := s.routedOutputs[row.Into], value.Lazy(row.Text); {
+	case placement == nil:
+	case !row.Into.Table:
+		shard, _ = placement.RegionOfValue(value.String(s.messageKey(row))) // every string has a shard
+	default:
+		if _, keyed := doc.Get(region.KeyField); keyed || placement.ShardBy != region.KeyField {
+			shard, _ = placement.Target("", doc) // this shard refuses a row without one, and says why
+		} else if s.gathered != nil { // the shard that stores it generates the key
+			shard, _ = placement.RegionOfValue(value.String(string(row.Text)))
+		}
+	}
+	if shard == s.scope.Region {
+		return ""
+	}
+	return shard
+}
+
+// messageKey returns the key of a row for a sharded stream. Without one of its own, it gets the data subject that it names.
+func (s *regionStep) messageKey(row *flow.Row) string {
+	if key := rowMessage(row, nil).Key; len(key) > 0 {
+		return string(key)
+	}
+	subject := s.subjects.namedIn(nil, row.Text)
+	if shard, _ := s.routedOutputs[row.Into].RegionOfValue(value.String(subject)); !strings.HasPrefix(subject, shard+":") {
+		return region.BareKey(subject) // it is from a collection that is sharded by a field
+	}
+	return subject
 }
 
 // setSubject sets the data subject of the following dead letters and messages, from a key or else from a row.
@@ -227,12 +276,8 @@ func (o *Output) setSubject(v *fabric.View, key, row []byte) {
 	if o.region == nil {
 		return
 	}
-	name := o.region.scope.Region
 	o.owners = nil
-	if o.subject = scope.Subject(name, string(key)); o.subject == "" {
-		content, _ := value.Parse(row, value.DefaultLimits) // other payloads name no subject
-		o.subject = scope.SubjectIn(name, content)
-	}
+	o.subject = o.region.subjects.localName(o.region.subjects.namedIn(key, row))
 	o.subjectErasedOrMoved = consumer.SubjectErasedOrMoved(o.region.scope, v, o.subject)
 }
 
@@ -241,15 +286,19 @@ func (o *Output) export(row *flow.Row) error {
 	if o.subjectErasedOrMoved {
 		return errors.New(consumer.ErasedOrMovedReason)
 	}
-	if o.region.globalTargets[row.Into].AggregatesOnly {
+	content, shard, key := o.region.globalTargets[row.Into], o.region.otherShard(row), string(rowMessage(row, nil).Key)
+	if shard != "" {
+		content.Plain, key = true, o.region.messageKey(row)
+	}
+	if content.AggregatesOnly {
 		o.owners = nil // totals keep the share of an erased subject
 	}
 	doc := value.Lazy(row.Text)
-	if _, selected := doc.Get("region"); !selected && !o.region.globalTargets[row.Into].Plain {
+	if _, selected := doc.Get("region"); !selected && !content.Plain {
 		doc = doc.With("region", value.String(o.region.scope.Region))
 	}
-	w, err := o.region.queue.Add(export.Row{Content: o.region.globalTargets[row.Into], Target: row.Into.Target, ToCollection: row.Into.Table, Value: string(value.AppendJSON(nil, doc)),
-		Depth: int(row.Depth) + 1, Subject: o.subject, Subjects: o.ownerList(), Key: string(rowMessage(row, nil).Key), EventTime: row.Time})
+	w, err := o.region.queue.AddFor(shard, export.Row{Content: content, Target: row.Into.Target, ToCollection: row.Into.Table, Value: string(value.AppendJSON(nil, doc)),
+		Depth: int(row.Depth) + 1, Subject: o.subject, Subjects: o.ownerList(), Key: key, EventTime: row.Time})
 	if err == nil {
 		o.exports = append(o.exports, w)
 	}
@@ -265,7 +314,9 @@ func (o *Output) setRegionKey(v *fabric.View, row *flow.Row, m *codec.Message) e
 		return errors.New(consumer.ErasedOrMovedReason)
 	}
 	regionName := o.region.scope.Region
-	if len(m.Key) == 0 || row.Into.Sink.Kind != "" {
+	if o.region.routedOutputs[row.Into] != nil {
+		m.Key = []byte(o.region.messageKey(row))
+	} else if len(m.Key) == 0 || row.Into.Sink.Kind != "" {
 		m.Key = []byte(o.subject)
 	}
 	if row.Into.Sink.Kind != "" {

@@ -13,6 +13,7 @@ import (
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/fabric/schema"
 	"github.com/selvedge-db/selvedge/internal/env"
+	"github.com/selvedge-db/selvedge/region"
 	"github.com/selvedge-db/selvedge/stream/delivery"
 )
 
@@ -30,11 +31,14 @@ type pipelineRun struct {
 
 	// A pipeline may run on rows that only some locations may store, such as EU orders, and write totals for all locations. globalTargets
 	// holds the tables and outputs of such a pipeline that lie outside that restriction.
-	checkedSchema *schema.Schema                      // the schema for which globalTargets was computed
-	globalTargets map[*pipeline.Stream]export.Content // each with a description of its rows, for the residency policy
-	shardedTables []string                            // Scope.JoinedAcrossShards for that schema
+	checkedSchema *schema.Schema                         // the schema for which globalTargets was computed
+	globalTargets map[*pipeline.Stream]export.Content    // each with a description of its rows, for the residency policy
+	routedOutputs map[*pipeline.Stream]*region.Placement // the outputs whose rows may belong in other shards
+	shardedTables []string                               // Scope.JoinedAcrossShards for that schema
 
-	erasures erasureWatch
+	erasures   erasureWatch
+	gathered   []string // see listGathered
+	shardWatch shardWatch
 }
 
 // runPipeline implements compute.Task.Run for a stored pipeline. clearFailure removes the previous run's error from the status.
@@ -47,6 +51,9 @@ func runPipeline(ctx context.Context, cfg *Config, d *Definition, clearFailure f
 		return errcode.Fail(errcode.PipelineInvalid, "replace it to process the waiting messages: %v", err)
 	}
 	r := &pipelineRun{Config: cfg, program: program, core: cfg.Fabric.Core(), wake: make(chan struct{}, 1)}
+	if r.gathered, err = r.listGathered(); err != nil {
+		return err
+	}
 	switch err = r.run(ctx, clearFailure); {
 	case errors.Is(err, delivery.ErrClosed):
 		return nil

@@ -17,6 +17,7 @@ import (
 	"github.com/selvedge-db/selvedge/fabric/member"
 	"github.com/selvedge-db/selvedge/fabric/schema"
 	"github.com/selvedge-db/selvedge/internal/backoff"
+	"github.com/selvedge-db/selvedge/region"
 )
 
 // A pipeline is a streaming SQL job. Deploying one stores a Definition, a replicated record with its program (the SQL text). The Runner of
@@ -34,6 +35,10 @@ type Config struct {
 	Subscribe func(ctx context.Context, d *Definition, plan *flow.Plan, from string) error
 	// OpenShards serves the joins with sharded tables.
 	OpenShards OpenShards
+	// CallShard sends a request to ServeGatherer at a member of a shard.
+	CallShard func(ctx context.Context, shard string, request []byte) ([]byte, error)
+	// Regions lists the regions of the parent fabric, sorted by name.
+	Regions func() ([]region.Region, error)
 	// RoundTrip estimates the delay between two locations. It has to give the same result at all locations.
 	RoundTrip func(a, b *member.Member) time.Duration
 

@@ -4,21 +4,90 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/selvedge-db/selvedge/compute/pipeline"
 	"github.com/selvedge-db/selvedge/compute/pipeline/flow"
 	"github.com/selvedge-db/selvedge/compute/scope"
+	"github.com/selvedge-db/selvedge/errcode"
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/internal/feature"
+	"github.com/selvedge-db/selvedge/region"
 )
 
-// A pipeline with a sharded input runs in each shard. This file finds the results that therefore differ from those of a plain input.
+// A pipeline with a sharded input runs in each shard, or gathers them (gathering.go). This file chooses, and finds the results that
+// still differ from those of a plain input.
 
-// hiddenShards is the value of Scope.shards for a pipeline whose joins read all shards, and whose global rows do not name their shard.
-// The first deployment decides, because a later change would store existing rows again under other keys.
-const hiddenShards = "hidden"
+// The values of Scope.shards. The first deployment decides, because a later change would lose the state, or store existing rows again
+// under other keys. A pipeline of an earlier release has neither.
+const (
+	// hiddenShards runs in each shard. Its joins read all shards, and its global rows do not name their shard.
+	hiddenShards = "hidden"
+	// gatheredShards does the same, but runs in the first shard for all.
+	gatheredShards = "gathered"
+)
 
-const gatherAdvice = "copy the input into a global stream with another pipeline, and read that stream with @App:placement('one') and an @App:lateness that covers the delay between shards"
+const renewAdvice = "drop the pipeline and deploy it again once all locations are upgraded; this discards its backlog and window state"
+
+// Gathers reports whether the pipeline processes the messages of all shards or regions in one of them.
+func (sc Scope) Gathers() bool { return sc.shards == gatheredShards || sc.gatherer != "" }
+
+// RunsIn reports whether a fabric or region processes messages of the pipeline.
+func (sc Scope) RunsIn(f *fabric.Fabric) bool {
+	name := f.Scope.Region
+	return sc.Includes(f) && (!sc.Gathers() || name == sc.gatherer || sc.shards == gatheredShards && strings.HasPrefix(name, "s1of"))
+}
+
+func needsGathering(f *fabric.Fabric, program *pipeline.Program) bool {
+	partial := Scope{}.perShardStreams(program)
+	return shardBound(f, program) == "" && slices.ContainsFunc(program.Streams, func(s *pipeline.Stream) bool { return s.Output && partial[s] })
+}
+
+// shardBound names a target that each shard can use only for its own events, or returns "".
+func shardBound(f *fabric.Fabric, program *pipeline.Program) string {
+	if scope.Placement(f, program.LateStream) != nil {
+		return program.LateStream
+	}
+	for _, s := range program.Streams {
+		switch sharded := isSharded(f, s.Target); {
+		case s.Sink.Kind != "" || scope.Placement(f, s.Target) == nil:
+		case s.Output && (!sharded || joinsOrUpdates(program, s.Target)), s.Table && !sharded:
+			return s.Target
+		}
+	}
+	return ""
+}
+
+// combineAdvice says how the totals of a pipeline that runs in each shard can cover all.
+func combineAdvice(f *fabric.Fabric, program *pipeline.Program) string {
+	if bound := shardBound(f, program); bound != "" {
+		return "compute them in a pipeline that does not use " + bound + ", or only inserts into it"
+	}
+	return renewAdvice
+}
+
+// checkReplacement refuses a changed program that would give wrong results where the pipeline runs.
+func (sc Scope) checkReplacement(f *fabric.Fabric, program *pipeline.Program) error {
+	const advice = "drop it first; this discards its backlog and window state"
+	switch bound := shardBound(f, program); {
+	case sc.shards == gatheredShards && bound != "":
+		return errcode.Fail(errcode.BadParameter, "the pipeline runs once for all shards, and the new program can use %s only in each shard: %s", errcode.Quote(bound), advice)
+	case sc.shards == hiddenShards && needsGathering(f, program):
+		return errcode.Fail(errcode.BadParameter, "the pipeline runs in each shard, and the new program combines the events of all: %s", advice)
+	}
+	return nil
+}
+
+// routedOutputs returns the sharded outputs that get rows from all shards.
+func (sc Scope) routedOutputs(parent *fabric.Fabric, program *pipeline.Program) map[*pipeline.Stream]*region.Placement {
+	routed := map[*pipeline.Stream]*region.Placement{}
+	for _, s := range program.Streams {
+		if sc.shards != "" && s.Output && s.Sink.Kind == "" && isSharded(parent, s.Target) && !joinsOrUpdates(program, s.Target) {
+			routed[s] = scope.Placement(parent, s.Target)
+		}
+	}
+	return routed
+}
 
 func isSharded(f *fabric.Fabric, name string) bool {
 	p := scope.Placement(f, name)
@@ -26,8 +95,8 @@ func isSharded(f *fabric.Fabric, name string) bool {
 }
 
 // perShardStreams returns the streams and tables whose rows depend on which events share a shard.
-func perShardStreams(program *pipeline.Program) map[*pipeline.Stream]bool {
-	if program.Placement == pipeline.ByKey { // it combines only the events of one key, and those are in one shard
+func (sc Scope) perShardStreams(program *pipeline.Program) map[*pipeline.Stream]bool {
+	if sc.Gathers() || program.Placement == pipeline.ByKey { // the latter combines only the events of one key, and those are in one shard
 		return nil
 	}
 	partial := map[*pipeline.Stream]bool{}
@@ -46,32 +115,35 @@ func perShardStreams(program *pipeline.Program) map[*pipeline.Stream]bool {
 
 // ShardWarnings says where a pipeline over shards differs from one over a plain input. Only the parent fabric has them.
 func (sc Scope) ShardWarnings(f *fabric.Fabric, plan *flow.Plan) (warnings []string) {
-	if _, input := placedInput(f, plan); f.Scope.Region != "" || !sc.Regional() || input == nil || input.ShardBy == "" {
+	if _, input := placedInput(f, plan); f.Scope.Region != "" || !sc.Regional() || input == nil || input.ShardBy == "" && !sc.Gathers() {
 		return nil
 	}
-	const renew = "drop the pipeline and deploy it again once all locations are upgraded; this discards its backlog and window state"
 	warn := func(format string, args ...any) { warnings = append(warnings, fmt.Sprintf(format, args...)) }
-	partial, whole := perShardStreams(plan.Program), sc.JoinedAcrossShards(f, plan.Program)
-	for _, s := range plan.Program.Streams {
+	program := plan.Program
+	if _, members := f.Membership(); sc.Gathers() && program.Placement == pipeline.ByOrigin && (len(members.Remaining()) > 1 || program.LocalState) {
+		warn("over shards or across regions, windows and totals cover the events of all locations, and their state is replicated: declare @App:placement('one')")
+	}
+	partial, whole, routed := sc.perShardStreams(program), sc.JoinedAcrossShards(f, program), sc.routedOutputs(f, program)
+	for _, s := range program.Streams {
 		if s.Output && partial[s] {
-			warn("the rows of %s are computed per shard: to combine the events of different shards, %s", s.Name, gatherAdvice)
+			warn("the rows of %s are computed per shard: to combine the events of different shards, %s", s.Name, combineAdvice(f, program))
 		}
 		switch sharded := isSharded(f, s.Target); {
-		case s.Sink.Kind != "":
+		case s.Sink.Kind != "" || routed[s] != nil:
 		case sharded && s.Output:
 			warn("each shard reads and writes only its own part of %s, so a row for another shard becomes a fault: shard it by the same value as the input, or use an output without shards", s.Name)
 		case sharded && len(s.LookupFields()) > 0 && !slices.Contains(whole, s.Target):
-			warn("joins with %s see only the shard of the event: to see all, %s", s.Name, renew)
-		case s.Output && !partial[s] && sc.shards != hiddenShards && scope.Placement(f, s.Target) == nil:
-			warn("the rows of %s name their shard in the key and in the member region: to leave it out, %s", s.Name, renew)
+			warn("joins with %s see only the shard of the event: to see all, %s", s.Name, renewAdvice)
+		case s.Output && !partial[s] && sc.shards == "" && scope.Placement(f, s.Target) == nil:
+			warn("the rows of %s name their shard in the key and in the member region: to leave it out, %s", s.Name, renewAdvice)
 		}
 	}
 	return warnings
 }
 
-// RequireShardJoins fails if a program joins across shards, and a location cannot.
+// RequireShardJoins fails if a program joins across shards or has @App:acrossRegions, and a location cannot.
 func (sc Scope) RequireShardJoins(ctx context.Context, f *fabric.Fabric, program *pipeline.Program) error {
-	if len(sc.JoinedAcrossShards(f, program)) == 0 {
+	if len(sc.JoinedAcrossShards(f, program)) == 0 && !program.AcrossRegions {
 		return nil
 	}
 	return f.Require(ctx, feature.Layouts)
@@ -82,6 +154,6 @@ func SpansShards(f *fabric.Fabric) (bool, error) {
 	all, err := List(f)
 	return slices.ContainsFunc(all, func(d Definition) bool {
 		program, err := pipeline.Read(d.Text)
-		return d.Scope.shards != "" || err == nil && len(d.Scope.JoinedAcrossShards(f, program)) > 0
+		return d.Scope.shards != "" || err == nil && (program.AcrossRegions || len(d.Scope.JoinedAcrossShards(f, program)) > 0)
 	}), err
 }

@@ -23,7 +23,7 @@ INSERT INTO o SELECT t.w AS w FROM s JOIN t ON t.w == s.v;`
 		plan, err := pipelinerunner.Compile(text)
 		l.check(err)
 		l.check(reserved.Ensure(l.t.Context(), l.fabric, reserved.Pipelines))
-		for sample, spans := range map[string]bool{`{"placedSince":"1"}`: false, `{"placedSince":"1","shards":"hidden"}`: true} {
+		for sample, spans := range map[string]bool{`{"placedSince":"1"}`: false, `{"placedSince":"1","shards":"hidden"}`: true, `{"placedSince":"1","shards":"gathered"}`: true} {
 			doc := value.Lazy([]byte(sample)).With("text", value.String(text)).With("placed", value.String(plan.Inputs[0].Target))
 			_, err := l.fabric.Commit(l.t.Context(), fabric.Transaction{Writes: []fabric.Write{fabric.NewWrite(fabric.Upsert, reserved.Pipelines, "p", doc)}})
 			l.check(err)
@@ -33,6 +33,9 @@ INSERT INTO o SELECT t.w AS w FROM s JOIN t ON t.w == s.v;`
 			l.check(err)
 			needsLevel, err := pipelinerunner.SpansShards(l.fabric)
 			l.check(err)
+			if scope.Gathers() != strings.Contains(sample, "gathered") {
+				l.t.Errorf("%s: gathers: %t", sample, scope.Gathers())
+			}
 			warnings := strings.Join(scope.ShardWarnings(l.fabric, plan), "\n")
 			if needsLevel != spans || strings.Contains(warnings, "joins with t see only") == spans || strings.Contains(warnings, "rows of o name their shard") == spans {
 				l.t.Errorf("%s: needs the feature level: %t, warnings: %s", sample, needsLevel, warnings)

@@ -21,7 +21,7 @@ type OpenShards func(ctx context.Context, cpuSlot rows.Turn) (rows.Snapshot, err
 // JoinedAcrossShards lists the sharded tables that a program reads whole. A table that it also writes is not among them, because the
 // step would commit rows that depend on unchecked reads of other shards.
 func (sc Scope) JoinedAcrossShards(parent *fabric.Fabric, program *pipeline.Program) (tables []string) {
-	if sc.Regional() && sc.shards != hiddenShards {
+	if sc.Regional() && sc.shards == "" {
 		return nil
 	}
 	for _, s := range program.Streams {

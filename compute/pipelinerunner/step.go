@@ -49,10 +49,10 @@ func (r *partitionRun) step(ctx context.Context) (delay time.Duration, err error
 		return early, nil
 	}
 	if err := r.read(ctx); err != nil || r.processor.Idle() {
-		return idleInterval, err
+		return r.processor.limitDelay(idleInterval), err
 	}
 	// In an idle single-location fabric, only a commit advances the watermark. Force a checkpoint if a window waits for that.
-	forceCommit := r.needsWatermark() && r.Fabric.IdleAlone()
+	forceCommit := r.processor.gatherer == nil && r.needsWatermark() && r.Fabric.IdleAlone()
 	r.processor.needsCheckpoint = r.processor.needsCheckpoint || forceCommit
 	cpuSlot, releaseCPU := r.DB.AcquireCPU(ctx) // wait for the tenant's CPU slot
 	defer releaseCPU(0)
@@ -63,7 +63,7 @@ func (r *partitionRun) step(ctx context.Context) (delay time.Duration, err error
 	if forceCommit {
 		return min(r.processor.nextStepDelay(), time.Second), nil // nextStepDelay was computed from the old watermark
 	}
-	return r.processor.nextStepDelay(), nil
+	return r.processor.limitDelay(r.processor.nextStepDelay()), nil
 }
 
 // needsWatermark reports whether, by the wall clock, a window is due within two idle intervals. To close it, the watermark must
@@ -79,13 +79,16 @@ func (r *partitionRun) read(ctx context.Context) error {
 	_, r.processor.members = r.Fabric.Membership()
 	r.program.ignoresDue = feature.Lacks(r.Fabric.FeatureLevel(), feature.PipelineOptions)
 	watermark := int64(0)
-	if r.processor.needsUpto() {
+	if r.processor.gatherer == nil && r.processor.needsUpto() {
 		watermark = r.publishedUpto() // read first, so that the snapshot v has all messages up to that time
 	}
 	if r.owned != nil {
 		if err := r.owned.Verify(); err != nil {
 			return err
 		}
+	}
+	if r.processor.gatherer != nil {
+		return r.readShards(ctx)
 	}
 	ctx, cancel := context.WithTimeout(ctx, stream.DurableTimeout)
 	defer cancel()
@@ -257,11 +260,13 @@ func (r *partitionRun) addCheckpoint(t *fabric.Transaction, c *Checkpoint) (comm
 		t.Writes = append(t.Writes, r.program.def.localStateWrite(c.State))
 		return func() { r.record = c.State }, nil
 	}
-	positions, advanced, err := r.owned.PositionWrites(&c.Position)
-	if err != nil {
+	var advanced func()
+	if c.ownShard != nil {
+		t.Positions, advanced = r.owned.CheckpointWrites(c.ownShard)
+	} else if t.Positions, advanced, err = r.owned.PositionWrites(&c.Position); err != nil {
 		return nil, err
 	}
-	t.Positions, positions[0].Partition.State = positions, c.State
+	t.Positions[0].Partition.State = c.State
 	return func() {
 		advanced()
 		r.record = c.State

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"hash/fnv"
 	"math"
+	"slices"
 	"strings"
 
 	"github.com/selvedge-db/selvedge/compute/pipeline/flow"
@@ -23,6 +24,8 @@ type regionSubjects struct {
 	view   *fabric.View
 	erased map[string]bool // a cache; nil if the region has never erased or moved a subject
 	err    error           // a failed read, after which the step must not commit
+
+	gathered []string // the pipeline also has the subjects of these shards or regions, under their aliases
 }
 
 const maxCachedSubjects = 1 << 16
@@ -35,7 +38,43 @@ func newRegionSubjects(scope fabric.Scope, v *fabric.View) *regionSubjects {
 	return s
 }
 
-func (s *regionSubjects) Of(key string) string { return scope.Subject(s.scope.Region, key) }
+func (s *regionSubjects) Of(key string) string { return s.localName(s.named(key)) }
+
+// named returns the subject that a key or an _id names, or "" unless the pipeline tracks it.
+func (s *regionSubjects) named(key string) string {
+	if own := scope.Subject(s.scope.Region, key); own != "" || s.gathered == nil {
+		return own
+	}
+	_, keyInID, _ := strings.Cut(key, "/")
+	for _, candidate := range []string{key, keyInID} {
+		if of, ok := region.OfKey(candidate); ok && slices.Contains(s.gathered, of) {
+			return scope.Subject(of, candidate)
+		}
+	}
+	return ""
+}
+
+// namedIn returns the subject in a key, or else the first that a top-level field of a row names.
+func (s *regionSubjects) namedIn(key, row []byte) string {
+	if subject := s.named(string(key)); subject != "" {
+		return subject
+	}
+	content, _ := value.Parse(row, value.DefaultLimits) // other payloads name no subject
+	for _, m := range content.Members() {
+		if subject := s.named(m.Value.Str()); subject != "" {
+			return subject
+		}
+	}
+	return ""
+}
+
+// localName returns the name by which this region knows a result of named.
+func (s *regionSubjects) localName(subject string) string {
+	if of, _ := region.OfKey(subject); subject == "" || of == s.scope.Region {
+		return subject
+	}
+	return region.Alias(s.scope.Region, region.RecordKey(subject))
+}
 
 func (s *regionSubjects) Erased(subject []byte) bool {
 	erased, known := s.erased[string(subject)]
@@ -99,7 +138,8 @@ func (e *inputEvidence) attributor(subjects *regionSubjects, input string) func(
 			err := errors.Join(e.collect(subjects, input, flow.Remove), e.collect(subjects, input, flow.Keep))
 			subjects.err = errors.Join(subjects.err, err)
 		}
-		if verdict, found := e.verdicts[evidenceKey(v)]; found {
+		// A gathering pipeline may have got the same value from another shard.
+		if verdict, found := e.verdicts[evidenceKey(v)]; found && (verdict == flow.Keep || subjects.gathered == nil) {
 			return verdict
 		}
 		return flow.Undecided
@@ -121,10 +161,7 @@ func (e *inputEvidence) collect(subjects *regionSubjects, input string, verdict 
 	return stream.EachBatch(subjects.view, coll, 0, math.MaxUint64, func(_ uint64, messages []delivery.Message) bool {
 		for i := range messages {
 			content, _ := value.Parse(messages[i].Payload, value.DefaultLimits) // other payloads have not reached the state
-			subject := subjects.Of(string(messages[i].Key))
-			if subject == "" {
-				subject = scope.SubjectIn(subjects.scope.Region, content)
-			}
+			subject := subjects.localName(subjects.namedIn(messages[i].Key, messages[i].Payload))
 			if subjects.Erased([]byte(subject)) == (verdict == flow.Remove) {
 				flow.EachScalar(content, record)
 			}

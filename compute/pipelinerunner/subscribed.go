@@ -76,6 +76,7 @@ func (r *pipelineRun) openSubscription(ctx context.Context) (*subscriptionRun, e
 // close lets other locations take the partitions.
 func (s *subscriptionRun) close() {
 	s.closed.Store(true)
+	s.shardWatch.close()
 	s.partitionSet.NotifyIdle()
 }
 
@@ -162,6 +163,7 @@ func (s *subscriptionRun) stepPartition(ctx context.Context, part partition.Part
 	// copy of the stream (IsStale).
 	if !owns || errors.Is(err, delivery.ErrStalePosition) && !s.subscription.Log.IsStale() {
 		delete(s.owned, part.Name)
+		s.shardWatch.close()
 		return idleInterval, nil
 	}
 	return delay, err
@@ -197,11 +199,11 @@ func (s *subscriptionRun) runOf(part partition.Partition) (*partitionRun, error)
 }
 
 // pollInputs claims a partition in the two cases that Set.Poll cannot see:
-//   - It has never had an owner. The pipeline's timers (triggers) need one even if no message arrives.
+//   - It has never had an owner. The pipeline's timers (triggers) and other shards need one even if no message arrives here.
 //   - It has a backlog in an input other than the subscribed one.
 func (s *subscriptionRun) pollInputs() error {
 	now := s.Clock.Monotonic()
-	if inputs := s.program.plan.Inputs; len(inputs) == 1 && len(s.watches) == 0 {
+	if inputs := s.program.plan.Inputs; len(inputs) == 1 && len(s.watches) == 0 && !s.program.def.Scope.Gathers() {
 		return nil
 	}
 	if s.pollSkipped = now < s.nextPoll; s.pollSkipped {

@@ -151,7 +151,7 @@ func (c *Counter) Count(r kv.Reader, from uint64, selections []Selection) ([]int
 // the spans that Selection.After covers without reading their messages.
 func (c *Counter) loadSpanTimes(r kv.Reader, end uint64) error {
 	found := map[span]*summary{}
-	err := c.Log.Stamps(r, func(stamp clock.Stamp, number uint64) bool {
+	err := c.Log.Stamps(r, 0, func(stamp clock.Stamp, number uint64) bool {
 		o := summaryOf(stamp)
 		for size := uint64(fanout * fanout); number-number%size+size <= end; size *= fanout {
 			s := span{number - number%size, size}

@@ -286,10 +286,10 @@ func (l Log) FirstBatchSince(r kv.Reader, wallMs int64) (uint64, error) {
 	return low, nil
 }
 
-// Stamps visits the stamps of all batches in order, with their numbers, until visit returns false.
-func (l Log) Stamps(r kv.Reader, visit func(stamp clock.Stamp, number uint64) bool) error {
+// Stamps visits the stamps of the batches from a time on in order, with their numbers, until visit returns false.
+func (l Log) Stamps(r kv.Reader, since clock.Time, visit func(stamp clock.Stamp, number uint64) bool) error {
 	space := l.key(byStamp)
-	it, err := r.Scan(space, layout.End(space))
+	it, err := r.Scan(codec.AppendTime(l.key(byStamp), since), layout.End(space))
 	if err != nil {
 		return err
 	}

@@ -69,7 +69,8 @@ const (
 	Confirmations = "_system.confirmations" // which locations have purged an erased person from their logs and files
 	UniqueValues  = "_system.uniquevalues"  // which shard or region may have a unique value
 	Exports       = "_system.exports"       // a region's outbox of rows to be written to its parent
-	ExportCursors = "_system.exportcursors" // in a parent: the last batch of rows from each region
+	ExportCursors = "_system.exportcursors" // in a parent or shard: the last batch of rows from each region
+	Gatherers     = "_system.gatherers"     // in a shard or region: the others whose pipelines have read its messages
 	ReservedNames = "_system.reservednames" // in a parent: the placed collections that are being created
 )
 
@@ -122,6 +123,7 @@ var table = []collection{
 	{name: Confirmations},
 	{name: Exports},
 	{name: ExportCursors, strong: true},
+	{name: Gatherers, level: feature.Layouts},
 	{name: QueryWorkers, visible: true},
 	{name: Graphs, visible: true, createdElsewhere: true},
 }

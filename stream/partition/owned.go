@@ -72,6 +72,12 @@ func (o *Owned) PositionWrites(p *subscription.Position) (writes []fabric.Positi
 	return []fabric.PositionWrite{w}, func() { o.current, o.Position, o.checkpoint = next, *p, fabric.CheckpointText(&checkpoint) }, err
 }
 
+// CheckpointWrites is PositionWrites for a consumer that keeps its own checkpoint. It leaves Position unchanged.
+func (o *Owned) CheckpointWrites(c *Checkpoint) (writes []fabric.PositionWrite, committed func()) {
+	w := fabric.PositionWrite{Stream: o.Log.Name, Partition: &fabric.PartitionWrite{Key: o.sub.Key(o.Partition), Term: o.term, Checkpoint: *c}}
+	return []fabric.PositionWrite{w}, func() { o.checkpoint = fabric.CheckpointText(c) }
+}
+
 // CommitWrites implements stream.PositionWriter. It adds to PositionWrites the changes to the table of delayed and failed (parked) messages.
 func (o *Owned) CommitWrites(c *parking.Commit) (writes []fabric.PositionWrite, committed func(), err error) {
 	if writes, committed, err = o.PositionWrites(&c.Position); err == nil {

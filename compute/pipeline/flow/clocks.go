@@ -61,9 +61,16 @@ type sourceClock struct {
 	idle      bool  // it has been silent for clocks.idleAfter
 }
 
+// WithMixedOrigins returns the plan for a run that gets the events of all locations, whatever the placement of its program.
+func (p *Plan) WithMixedOrigins() *Plan {
+	out := *p
+	out.mixesOrigins = true
+	return &out
+}
+
 func newClocks(plan *Plan) clocks {
 	p := plan.Program
-	return clocks{oneOrigin: p.Placement == pipeline.ByOrigin, lateness: p.Lateness, idleAfter: p.IdleTimeout, firstEventWait: p.FirstEventWait(), inputs: newInputClocks(plan.Inputs),
+	return clocks{oneOrigin: p.Placement == pipeline.ByOrigin && !plan.mixesOrigins, lateness: p.Lateness, idleAfter: p.IdleTimeout, firstEventWait: p.FirstEventWait(), inputs: newInputClocks(plan.Inputs),
 		completeUpto: unsetTime, combinedWatermark: unsetTime, floor: unsetTime, triggeredUpto: unsetTime}
 }
 

@@ -47,6 +47,11 @@ func (p *Plan) mergesByEventTime() bool {
 	if slices.ContainsFunc(p.Program.Streams, func(s *pipeline.Stream) bool { return s.Output && len(s.LookupFields()) > 0 }) {
 		return false
 	}
+	return p.UsesEventTime()
+}
+
+// UsesEventTime reports whether a result depends on the watermark.
+func (p *Plan) UsesEventTime() bool {
 	for i := range p.queries {
 		if p.queries[i].usesEventTime() {
 			return true

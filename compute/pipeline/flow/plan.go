@@ -28,6 +28,7 @@ type Plan struct {
 	allInputs    upstream         // all inputs, as the sources of a watermark
 	triggers     []trigger        // streams that produce rows on a schedule
 	queries      []query
+	mixesOrigins bool   // see WithMixedOrigins
 	layout       uint64 // a hash of the layout of the stored state
 	fingerprint  uint64 // a hash of layout and of the input, trigger or query at each position; stored with each state
 }

@@ -1,0 +1,66 @@
+package node_test
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/selvedge-db/selvedge/client"
+)
+
+// regionsGatheredTotals counts the changes of a placed collection by city, while regions come, change their policy and members, and go.
+func regionsGatheredTotals(t *testing.T, p *regionPlanet) {
+	const program = `@App:placement('one') @App:acrossRegions('true')
+		CREATE SOURCE added WITH (type = 'database', collection = 'people') (city STRING);
+		CREATE TABLE cities (_key STRING, n LONG);
+		INSERT INTO cities SELECT city AS _key, count() AS n FROM added GROUP BY city;`
+	f := p.createFabric(t, "cities", euAndUS("forward")...)
+	deploy := func(status int, name, text, want string) {
+		t.Helper()
+		expectContains(t, f.expectStatus(status, "fra", "PUT", "/pipelines/"+name, bodyWithText("text", text, "")).body, want)
+	}
+	add := func(location, key string) {
+		t.Helper()
+		f.expectStatus(202, location, "POST", "/document/people", `{"_key":"`+key+`","city":"Oslo"}`)
+	}
+	change := func(name string, c client.RegionChange) {
+		t.Helper()
+		_, err := f.regions("fra").Update(within(t), name, c)
+		f.must(err)
+	}
+	awaitCount := func(want string) {
+		t.Helper()
+		awaitRead(f, "fra", `FOR c IN cities RETURN [c._key, c.n]`, `[["Oslo",`+want+`]]`)
+	}
+	sendAtFra(f, "POST", "/collection", placedByKey)
+	perRegion := strings.Replace(program, "@App:acrossRegions('true')", "", 1)
+	deploy(200, "parts", strings.ReplaceAll(perRegion, "cities", "parts"), "computed per region")
+	deploy(200, "count", program, "")
+	deploy(400, "count", perRegion, "cannot change")
+	sendAtFra(f, "POST", "/collection", strings.Replace(placedByKey, "people", "towns", 1))
+	deploy(400, "placed", strings.ReplaceAll(program, "cities", "towns"), "cannot use the placed")
+	f.awaitReplication()
+	add("lon", "eu:a")
+	add("nyc", "us:a")
+	awaitCount("2")
+
+	_, err := f.regions("fra").Create(within(t), client.Region{Name: "za", Locations: []string{"lon"}, Outside: "forward"})
+	f.must(err)
+	f.awaitReplication()
+	add("lon", "za:a")
+	add("nyc", "us:b")
+	awaitCount("4")
+
+	change("us", client.RegionChange{Outside: "aggregates"})
+	f.awaitReplication()
+	deploy(400, "other", program, "policy aggregates")
+	add("nyc", "us:c")
+	awaitRead(f, "fra", "/pipelines/count", "only under forward")
+	change("us", client.RegionChange{Outside: "forward"})
+	awaitCount("5")
+
+	change("eu", client.RegionChange{Locations: []string{"nyc"}})
+	add("nyc", "us:d")
+	awaitCount("6")
+	f.must(f.regions("fra").Drop(within(t), "eu", true))
+	awaitRead(f, "fra", "/pipelines/count", "had its state, was dropped")
+}
