@@ -81,4 +81,17 @@ func regionsMigrations(t *testing.T, p *regionPlanet) {
 	s.must(apply("nyc", "js", script))
 	s.ask("fra", `FOR d IN people SORT d._key RETURN d.n`, `[30,20,20]`)
 	s.wantError(apply("nyc", "c8ql", `FOR d IN people INSERT d INTO totals`), "nothing was changed")
+
+	// A join by keys stays in each region. Other joins and sums need all regions, which only us lets others read.
+	s.must(apply("nyc", "c8ql", `FOR d IN people FOR same IN people FILTER same._key == d._key UPDATE d WITH {copy: same.n} IN people`))
+	s.must(apply("nyc", "c8ql", `FOR d IN people COLLECT key = d._key AGGREGATE n = SUM(d.n) UPDATE key WITH {grouped: n} IN people`))
+	s.must(apply("nyc", "js", `export default (_, db) => { for (const d of db.query('FOR d IN people RETURN d', {})) {
+		const [n] = db.query('FOR d IN people FILTER d._key == @key RETURN d.n', {key: d._key})
+		const [peers] = db.query('RETURN COUNT(FOR d IN people FILTER d.region == @region RETURN 1)', {region: d.region})
+		db.update('people', d._key, {found: n + peers}) } }`))
+	s.ask("fra", `FOR d IN people SORT d._key RETURN d.copy + d.grouped + d.found`, `[92,62,61]`)
+	s.must(apply("nyc", "c8ql", `UPDATE 'eu:ana' WITH {total: SUM(FOR d IN people RETURN d.n)} IN people`))
+	s.expect("fra GET /document/people/eu:ana", 200, `"total":70`)
+	s.wantError(apply("fra", "c8ql", `FOR d IN people UPDATE d WITH {total: SUM(FOR e IN people RETURN e.n)} IN people`), "region")
+	s.ask("fra", `FOR d IN people SORT d._key RETURN d.total`, `[70,null,null]`)
 }

@@ -117,7 +117,7 @@ func (t *migrationTx) queryScopes(q *api.QueryRequest) (b api.Batch, err error) 
 		return t.atomicQuery(q)
 	}
 	f := migration.FootprintOf(parent.Fabric, q.Text, q.Bind)
-	if p := t.placement(f.Over); p != nil && p.Shards > 0 && (f.NeedsAllOfOver || f.HasLimit && q.Bind.IsNull()) { // only a migration that is one unpaged query has no parameters
+	if f.NeedsAllOfOver || f.HasLimit && q.Bind.IsNull() { // only a migration that is one unpaged query has no parameters
 		f.Over = ""
 	}
 	var own []string
@@ -140,17 +140,12 @@ func (t *migrationTx) queryScopes(q *api.QueryRequest) (b api.Batch, err error) 
 }
 
 // ownRows returns the collections of which a query in a region sees only that region's rows.
-func (t *migrationTx) ownRows(f *migration.Footprint) (names []string) {
+func (t *migrationTx) ownRows(f *migration.Footprint) []string {
 	over := t.placement(t.batch.over)
-	if over == nil {
+	if p := t.placement(f.Over); over == nil || p == nil || t.batch.hasShare || !scope.Covers(over, p) {
 		return nil
 	}
-	for _, name := range f.Placed {
-		if p := t.placement(name); p != nil && scope.Covers(over, p) && (p.Shards == 0 || name == f.Over && !t.batch.hasShare) {
-			names = append(names, name)
-		}
-	}
-	return names
+	return append(f.Colocated, f.Over)
 }
 
 // relocation returns the regions in which a batch that has run in the fabric belongs, or nil.

@@ -148,10 +148,11 @@ type Footprint struct {
 	Over           string   // the first placed collection that it loops over, preferably outside subqueries
 	Placed         []string // all placed collections that it names
 	WritesPlaced   bool
-	WritesGlobal   string // a global collection that it writes
-	HasLimit       bool   // it limits the rows of Over
-	FollowsIDs     bool   // it calls DOCUMENT or walks a graph
-	NeedsAllOfOver bool   // it names Over again, groups its rows or computes a value of them, so that the result of a part differs from its share of the whole
+	WritesGlobal   string   // a global collection that it writes
+	HasLimit       bool     // it limits the rows of Over
+	Colocated      []string // the collections in regions of which it uses only rows in the region of a row of Over
+	FollowsIDs     bool     // it calls DOCUMENT or walks a graph
+	NeedsAllOfOver bool     // it names Over again, groups its rows or computes a value of them, so that the result of a part differs from its share of the whole
 }
 
 // FootprintOf analyses a query. It leaves the errors of the text to its execution.
@@ -173,12 +174,20 @@ func FootprintOf(fab *fabric.Fabric, text string, bind value.Value) (f Footprint
 		return !ok || coll.Placement == nil
 	})
 	body, uses := checked.Query.Body, map[string]int{}
+	var groupings []*ast.Collect
 	for _, o := range mainLoop(body, map[*ast.Variable]ast.Expr{}) {
-		_, groups := o.(*ast.Collect)
-		f.NeedsAllOfOver = f.NeedsAllOfOver || groups && f.Over != ""
-		_, limits := o.(*ast.Limit)
-		f.HasLimit = f.HasLimit || limits && f.Over != ""
-		f.add(o)
+		if f.Over == "" {
+			f.add(o)
+			continue
+		}
+		switch o := o.(type) {
+		case *ast.Collect:
+			groupings = append(groupings, o)
+		case *ast.Window:
+			f.NeedsAllOfOver = true
+		case *ast.Limit:
+			f.HasLimit = true
+		}
 	}
 	isLoop := f.Over != ""
 	ast.WalkBlock(body, f.add, func(e ast.Expr) bool {
@@ -189,7 +198,13 @@ func FootprintOf(fab *fabric.Fabric, text string, bind value.Value) (f Footprint
 		}
 		return true
 	})
-	f.NeedsAllOfOver = f.NeedsAllOfOver || uses[f.Over] > 1 || f.Over != "" && !isLoop
+	near := colocation{fabric: fab, over: f.Over, loops: map[string]int{}}
+	near.visit(body)
+	f.Colocated = slices.DeleteFunc(slices.Clone(f.Placed), func(name string) bool { return uses[name] == 0 || near.loops[name] < uses[name] })
+	spansRegions := func(o *ast.Collect) bool {
+		return !slices.ContainsFunc(o.Groups, func(g ast.Group) bool { return near.isLocal(g.Expr) })
+	}
+	f.NeedsAllOfOver = f.NeedsAllOfOver || slices.ContainsFunc(groupings, spansRegions) || uses[f.Over] > max(1, near.loops[f.Over]) || f.Over != "" && !isLoop
 	return f
 }
 
