@@ -136,6 +136,14 @@ func regionsFunctionsUnderPolicies(t *testing.T, p *regionPlanet) {
 	s.eval("fra f", `db.update("orders", "eu:ana", {n: db.get("orders", "us:bob").n}); [c.region, c.tickets.issue({subject: "guest:1"})]`, 200, `"eu"*"ticket"`)
 	s.eval("fra f", `db.query("UPSERT {region: 'eu', n: 3} INSERT {region: 'eu'} UPDATE {m: 1} IN orders RETURN NEW._key")`, 200, `eu:ana`)
 	s.eval("fra f", `db.insert("reports", {n: db.get("orders", "eu:ana").n})`, 400, "policy forbids")
+	for _, read := range []string{`db.get("orders", "eu:ana")`, `db.query("FOR o IN orders FILTER o.region == 'eu' RETURN o")[0]`, `db.query("FOR o IN orders RETURN o")[0]`} {
+		for _, write := range []string{`db.insert("reports", {n})`, `db.publish("jobs", {n})`} {
+			s.eval("fra action", `const {n} = `+read+`; `+write, 400, "policy forbids")
+		}
+	}
+	s.eval("fra action", `db.insert("orders", {region: "us", n: db.get("orders", "eu:ana").n})`, 400, "policy forbids")
+	s.eval("fra action", `db.insert("reports", {n: db.get("orders", "us:bob").n})`, 200, "")
+	s.eval("fra action", `for (const o of db.query("FOR o IN orders RETURN o")) db.update("orders", o._key, {n: o.n})`, 200, "")
 	s.eval("fra f", `db.publish("jobs", db.query("FOR o IN orders RETURN o"))`, 400, "policy forbids")
 	s.eval("fra f", `db.update("orders", "us:bob", {n: db.get("orders", "eu:ana").n})`, 421, "outside-region")
 	s.eval("fra f", `db.get("orders", "us:bob")`, 400, "wrong-scope", "Selvedge-Region", "eu")

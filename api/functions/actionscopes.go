@@ -25,6 +25,7 @@ type actionScopes struct {
 	hasEffects  bool     // it may have written, or sent a request
 	last        string   // the region of its latest transaction in one
 	regions     []string // in which its transactions ran, apart from shards
+	read        []string // see Routing.Read
 	foreignRows bool     // a transaction has read a region other than its own
 	rowQuery    string   // see checkSplit
 }
@@ -33,6 +34,7 @@ type actionScopes struct {
 type txResult struct {
 	Restart            *restart `json:",omitempty"`
 	Wrote, ForeignRows bool
+	Read               []string `json:",omitempty"` // see router.regionsRead
 }
 
 // actionTransaction is the action.Transact of a real call.
@@ -42,7 +44,7 @@ func (h *functionHost) actionTransaction(do func(action.Tx) error) (revise func(
 		return h.transactHere(nil, new(txResult), do)
 	}
 	routing := *a.job.Routing
-	routing.MaySplit = routing.MaySplit && !a.hasEffects
+	routing.MaySplit, routing.Read = routing.MaySplit && !a.hasEffects, a.read
 	for scope := here; ; {
 		var result txResult
 		if scope == here {
@@ -57,6 +59,7 @@ func (h *functionHost) actionTransaction(do func(action.Tx) error) (revise func(
 		next := result.Restart
 		if next == nil {
 			a.hasEffects, a.last = a.hasEffects || result.Wrote, cmp.Or(scope, a.last)
+			a.read = slices.Compact(slices.Sorted(slices.Values(slices.Concat(a.read, result.Read))))
 			return revise, err
 		}
 		scope = next.Scope
@@ -84,7 +87,7 @@ func (h *functionHost) transactHere(routing *Routing, result *txResult, do func(
 		err := do(action.Tx{HostCall: inner.Ask, HasPlaceholder: tx.Pending}) // a placeholder stands for a revision that the commit will assign
 		h.subject = inner.subject                                             // the person whose data the call handles
 		err = cmp.Or(inner.conflict, inner.router.finish(err))
-		*result = txResult{inner.router.next(), err == nil && tx.HasWrites(), inner.router.hasForeignRows()}
+		*result = txResult{inner.router.next(), err == nil && tx.HasWrites(), inner.router.hasForeignRows(), inner.router.regionsRead()}
 		return err
 	})
 }

@@ -96,6 +96,7 @@ func (h *functionHost) routedQuery(q *api.QueryRequest) (b api.Batch, err error)
 		return h.atomicQuery(q)
 	}
 	b, err = r.runQuery(q, f)
+	r.readsHere = r.readsHere || len(b.Rows) > 0 && slices.ContainsFunc(slices.Concat(f.Reads, f.Writes), func(c *rows.Collection) bool { return isPlaced(c) && r.stores(c.Placement) })
 	wrote, refused := r.scopes().QueryWrites()
 	if r.stopped() != nil || len(f.Writes) == 0 {
 		return b, err

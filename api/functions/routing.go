@@ -27,6 +27,8 @@ type Routing struct {
 	EventRegion string
 	// RegionalQueries keeps its queries to EventRegion while it runs there.
 	RegionalQueries bool
+	// Read lists the regions whose rows the earlier transactions of an action have handed to its code.
+	Read []string `json:",omitempty"`
 }
 
 // restart is why an attempt was rolled back, whether or not the function has caught the error.
@@ -50,6 +52,7 @@ type router struct {
 	queryTarget  *rows.Collection   // a placed collection that a query may write, whether or not it has found rows
 	scanned      []*rows.Collection // placed collections that queries have read in all regions
 	usedPlaced   bool
+	readsHere    bool   // it may have read rows of its own region
 	rowQuery     string // see checkSplit
 	readsRegions bool   // it may have read rows of a region other than its own, apart from shards
 	restricted   string // such a region whose rows may not be stored here
@@ -154,8 +157,10 @@ func (r *router) beforeRow(m *binding.Method, args []value.Value) ([]byte, error
 		return nil, nil
 	case r.Confined:
 		return nil, r.skipUnlessStored(coll.Placement)
-	case coll.Placement == nil && (m.ReadOnly || m.Name == "publish" && !coll.Local): // a region publishes through its outbox
+	case coll.Placement == nil && m.ReadOnly:
 		return nil, nil
+	case coll.Placement == nil && m.Name == "publish" && !coll.Local: // a region publishes through its outbox
+		return nil, r.checkEarlierReads("")
 	case coll.Placement == nil:
 		return nil, r.write("", name, nil)
 	}
@@ -175,6 +180,7 @@ func (r *router) beforeRow(m *binding.Method, args []value.Value) ([]byte, error
 	case !m.ReadOnly:
 		return nil, r.write(target, name, coll.Placement)
 	case target == r.here:
+		r.readsHere = true
 		return nil, nil
 	case r.isFree():
 		return nil, r.restartWith(restart{Scope: target})
@@ -302,11 +308,49 @@ func (r *router) followsScan(collection string, p *region.Placement) bool {
 func (r *router) checkStorable() error {
 	switch {
 	case r.restricted == "":
-		return nil
+		return r.checkEarlierReads(r.here)
 	case r.MaySplit && len(r.scanned) > 0:
 		return r.restartWith(restart{Split: true})
 	}
 	return r.refuse(policyError(r.restricted, "outside it"))
+}
+
+// checkEarlierReads refuses a write of an action that holds rows which must stay in their region. It may write each region that it
+// has read, so that it can update the rows of several.
+func (r *router) checkEarlierReads(target string) error {
+	if slices.Contains(r.Read, target) {
+		return nil
+	}
+	for _, name := range r.Read {
+		info, err := r.host.service.Scopes.Find(r.host.call, name)
+		if err != nil {
+			return err
+		}
+		if info.Outside != region.Forward {
+			return r.refuse(policyError(name, "outside it"))
+		}
+	}
+	return nil
+}
+
+// regionsRead returns the regions, apart from shards, whose rows the attempt may have handed to the code. It accepts a nil router.
+func (r *router) regionsRead() (names []string) {
+	if r == nil || r.Confined {
+		return nil
+	}
+	if r.readsHere && hasResidency(r.here) {
+		names = append(names, r.here)
+	}
+	if r.restricted == "" {
+		return names
+	}
+	for _, info := range r.host.service.Scopes.Resolver(r.parent()).Regions {
+		scanned := slices.ContainsFunc(r.scanned, func(c *rows.Collection) bool { return c.Placement.Includes(info.Name) })
+		if hasResidency(info.Name) && (scanned || info.Name == r.restricted) {
+			names = append(names, info.Name)
+		}
+	}
+	return names
 }
 
 // skipUnlessStored ends a confined run whose first placed collection has no rows in this region.
