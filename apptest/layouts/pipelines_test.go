@@ -15,7 +15,7 @@ func TestPipelinesOverShards(t *testing.T) {
 	for _, s := range append(sites, plain) {
 		t.Run(s.name, func(t *testing.T) {
 			p := pipelineUser{s.newUser(false), t}
-			p.must(placedStream("scans"), `POST /collection {"name":"parts","placement":PLACED(team)}`,
+			p.must(placedStream("scans"), placedStream("relayed"), `POST /collection {"name":"parts","placement":PLACED(team)}`,
 				`POST /index?collection=parts {"type":"persistent","fields":["indexed"]}`)
 			// Keys that no document can have must not block the events after them.
 			messages := []string{`{"key":"x","value":{"part":"s9of9:/ ","n":0}}`, `{"key":"y","value":{"part":"` + strings.Repeat("k", 2000) + `","n":0}}`}
@@ -31,6 +31,11 @@ func TestPipelinesOverShards(t *testing.T) {
 				}
 			}
 			p.deployAll()
+			// The new keys belong in other shards than the old ones.
+			p.must(fmt.Sprintf(`PUT /pipelines/relay {"text":%q}`, `CREATE STREAM scans (part STRING, n LONG);
+				CREATE STREAM relayed WITH (key = 'part') (part STRING, n LONG); INSERT INTO relayed SELECT part, n FROM scans WHERE n > 0;`),
+				fmt.Sprintf(`PUT /pipelines/relayed {"text":%q}`, `@App:placement('one') CREATE STREAM relayed (n LONG); CREATE TABLE relayedTotal (_key STRING, total LONG);
+				INSERT INTO relayedTotal SELECT 'all' AS _key, sum(n) AS total FROM relayed;`))
 			p.must("POST /streams/scans/messages [" + strings.Join(messages, ",") + "]")
 			for _, input := range []string{"scans", "gathered"} {
 				p.await(`FOR r IN `+input+`Keyed SORT r._key RETURN CONCAT(r._key, '=', r.price, r.region)`, `["p1=1","p2=2","p3=3","p4=4","p5=5","p6=6"]`)
@@ -39,6 +44,7 @@ func TestPipelinesOverShards(t *testing.T) {
 				}
 				p.await(`FOR r IN `+input+`Total RETURN [r._key, r.total, r.region]`, `[["all",21,null]]`)
 			}
+			p.await(`FOR r IN relayedTotal RETURN r.total`, `[21]`)
 			p.awaitStatus("scans", `"backlog":0,`)
 			p.replacePrograms()
 			p.tryJoin()
