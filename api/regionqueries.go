@@ -164,7 +164,8 @@ func (q regionQueries) startRouted(ctx context.Context, r *QueryRequest, request
 	}
 	route, err := q.route(ctx, request, r.export)
 	if route != nil && route.Plan == nil && route.Home == "" {
-		route.Home = cmp.Or(q.findFirstAttempt(ctx, route.Written), q.service.found.get(q.call, q.call.Idempotency))
+		route.Home, err = q.findFirstAttempt(ctx, route)
+		route.Home = cmp.Or(route.Home, q.service.found.get(q.call, q.call.Idempotency)) // that attempt may still be running
 	}
 	switch {
 	case err != nil:

@@ -4,11 +4,13 @@ import (
 	"cmp"
 	"context"
 	"crypto/sha256"
+	"maps"
 	"slices"
 	"sync"
 	"time"
 
 	"github.com/selvedge-db/selvedge/api/regional"
+	"github.com/selvedge-db/selvedge/api/regionfeed"
 	"github.com/selvedge-db/selvedge/api/regionquery"
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/internal/feature"
@@ -105,26 +107,41 @@ func serveHasReply(_ context.Context, c *Call, key string) (bool, error) {
 const replySearchTimeout = 2 * time.Second
 
 // findFirstAttempt returns the region that has committed the query under its idempotency key, or "". The rows cannot tell, because that
-// attempt has changed them. A region that does not answer fails the query only if that goes on to read or write it.
-func (q regionQueries) findFirstAttempt(ctx context.Context, written []*rows.Collection) string {
+// attempt has changed them. The regions that the query scans must answer.
+func (q regionQueries) findFirstAttempt(ctx context.Context, route *regionquery.Route) (string, error) {
 	c := q.call
 	if c.Idempotency == "" || !c.findsScope() {
-		return ""
+		return "", nil
 	}
 	caller, key := q.service.Scopes.Caller(c), NewReplyKey(c, queryReplies, "").recordKey()
 	caller.caller.Consistency, caller.copies = "", 0 // the query meets them where it runs
 	names, _, _ := caller.Regions(nil)               // the query reports the error
 	names = slices.DeleteFunc(names, func(name string) bool {
-		return !slices.ContainsFunc(written, func(in *rows.Collection) bool { return in.Placement != nil && in.Placement.Includes(name) })
+		return !slices.ContainsFunc(route.Written, func(in *rows.Collection) bool { return in.Placement != nil && in.Placement.Includes(name) })
 	})
+	scanned := slices.Concat(slices.Collect(maps.Values(route.Scanned))...)
 	limited, cancel := context.WithTimeout(ctx, replySearchTimeout)
 	defer cancel()
 	var found []bool
-	c.work.Wait(ctx, func() { found, _ = hasReplyCall.Each(limited, caller, names, func(string) string { return key }) })
+	var failures []error
+	c.work.Wait(ctx, func() {
+		found, failures = regionfeed.Each(names, func(name string) (bool, error) {
+			if slices.Contains(scanned, name) {
+				return hasReplyCall.Call(ctx, caller, name, key)
+			}
+			has, _ := hasReplyCall.Call(limited, caller, name, key) // a region that is cut off must not stop the writes of the others
+			return has, nil
+		})
+	})
 	if i := slices.Index(found, true); i >= 0 {
-		return names[i]
+		return names[i], nil
 	}
-	return ""
+	if err := cmp.Or(failures...); err != nil {
+		e := *AsError(err)
+		e.InDoubt = false // this attempt has written nothing
+		return "", &e
+	}
+	return "", nil
 }
 
 // awaitOtherShards makes a call in a shard wait for its session in the shards that a new key is checked against. An empty collection
