@@ -115,7 +115,8 @@ func (p *program) upsertAtOnce(c key) {
 func (p *program) removeVertex(c key) {
 	stop, leg := oneOf(p, p.keys('s', string(c[len(c)-2]))...), oneOf(p, p.keys('g', settled)...)
 	p.send("insert a vertex", `POST /document/stops {"_key":"#%s",%s}`, stop, owned(stop)).auxiliary = true
-	p.send("insert its edge", `POST /document/legs {"_key":"#%s","team":%q,"_from":"customers/$%s","_to":"stops/$%s"}`, leg, leg.team(), leg.customer(), stop).auxiliary = true
+	edge := p.send("insert its edge", `POST /document/legs {"_key":"#%s","team":%q,"_from":"customers/$%s","_to":"stops/$%s"}`, leg, leg.team(), leg.customer(), stop)
+	edge.auxiliary, edge.bulk = true, true // it names a region that it does not need
 	removal := "DELETE /graph/tours/vertex/stops/~" + string(stop)
 	p.add("remove a vertex", step{request: removal, scans: true, bulk: true, parts: []part{{leg, "DELETE /document/legs/~" + string(leg)}, {stop, removal}}})
 }
