@@ -295,7 +295,7 @@ func (s *spannedSubscription) holders() []string {
 	return slices.DeleteFunc(slices.Clone(s.regions), func(name string) bool { return slices.Contains(s.missing, name) })
 }
 
-// complete creates the subscription in the regions that lack it. An MQTT session belongs to one region.
+// complete creates the subscription in the regions that lack it. An MQTT session chooses its regions itself.
 func (s *spannedSubscription) complete(ctx context.Context) error {
 	if s.stored != nil && (len(s.missing) == 0 || IsSessionSubscription(s.name)) {
 		return nil
@@ -361,6 +361,9 @@ func (p *streamSpan) unsubscribe(ctx context.Context, name string) (found bool, 
 			return err
 		}
 		_, err := s.run(ctx, s.holders(), subscriptionRequest{Verb: verbRemove}, "")
+		if err == nil && IsSessionSubscription(name) && !strings.Contains(name[strings.LastIndexByte(name, ':'):], outsiderMark) {
+			err = p.service.Sessions.removeFilters(ctx, p.call, p.stream, PartName(name))
+		}
 		return err
 	})
 	return found && err == nil, err

@@ -110,6 +110,7 @@ type regionalCaller struct {
 	Idempotency              string
 	Via                      string
 	Unrestricted, InFunction bool
+	MQTT                     bool // the topic patterns of its roles apply
 }
 
 func (s *Scopes) callerOf(c *Call) regionalCaller {
@@ -153,7 +154,7 @@ func (s *Scopes) Resume(ctx context.Context, in regional.Inbound, caller []byte)
 
 func (s *Scopes) resume(ctx context.Context, in regional.Inbound, caller regionalCaller) (*Call, error) {
 	c := &Call{Identity: caller.Identity, Tenant: in.Tenant, FabricName: region.FabricName(in.Ref.Fabric, in.Region), Fabric: in.Fabric,
-		Idempotency: caller.Idempotency, InFunction: caller.InFunction, via: caller.Via, forwarded: caller.Via != "" || in.From != s.location}
+		Idempotency: caller.Idempotency, InFunction: caller.InFunction, mqtt: caller.MQTT, via: caller.Via, forwarded: caller.Via != "" || in.From != s.location}
 	info, err := s.Find(c, in.Region)
 	if err != nil {
 		return nil, err

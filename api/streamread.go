@@ -26,10 +26,17 @@ type StreamReader struct {
 
 // MayRead returns the error that Read would return for any position in the stream.
 func (s Streams) MayRead(c *Call, name string) error {
+	if err := s.MayReadInRegions(c, name); err != nil {
+		return err
+	}
+	return refusePlaced(c.Fabric, name) // a geo-partitioned stream must be read in one of its partitions
+}
+
+// MayReadInRegions is MayRead for a caller that reads a placed stream in its regions.
+func (s Streams) MayReadInRegions(c *Call, name string) error {
 	v, _, err := openMessages(c, name, policy.Read)
 	if err == nil {
 		shut(v)
-		err = refusePlaced(c.Fabric, name) // a geo-partitioned stream must be read in one of its partitions
 	}
 	return err
 }

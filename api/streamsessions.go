@@ -62,3 +62,15 @@ func (d *SessionDirectory) manage(ctx context.Context, c *Call, ref *subscriptio
 	}
 	return true, change(*sessions)
 }
+
+// removeFilters removes the filters of a placed stream from a session, which would otherwise restore its parts that were just removed.
+func (d *SessionDirectory) removeFilters(ctx context.Context, c *Call, streamName, name string) error {
+	sessions := d.gateway.Load()
+	if sessions == nil {
+		return nil
+	}
+	if err := (*sessions).Remove(ctx, c, streamName, name); !hasCode(err, SubscriptionNotFound) {
+		return err
+	}
+	return nil
+}

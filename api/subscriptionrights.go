@@ -32,7 +32,7 @@ func SessionSubscription(c *Call, client string) string {
 func IsSessionSubscription(name string) bool {
 	rest, ok := strings.CutPrefix(name, sessionPrefix)
 	colon := strings.LastIndexByte(rest, ':')
-	id := rest[colon+1:]
+	id, _, _ := strings.Cut(rest[colon+1:], outsiderMark)
 	return ok && (colon < 0 && len(id) == 40 || colon > 0 && len(id) == 12) && strings.Trim(id, "0123456789abcdef") == ""
 }
 

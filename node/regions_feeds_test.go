@@ -181,7 +181,7 @@ func regionsSubscriptions(t *testing.T, p *regionPlanet) {
 	s.expect(`lon POST /streams/tasks {"placement":{"shardBy":"_key","shards":2}}`, 202, "")
 	s.expect(`lon PUT /streams/tasks/subscriptions/all {"scope":"global"}`, 200, "")
 	s.checkRemovalLasts("tasks", "s1of2")
-	s.connectDevice("lon", s.name, true).subscribe("tasks/#", false)
+	s.connectDevice("lon", s.name, true).subscribe("tasks/#", true)
 }
 
 // checkRemovalLasts pulls from a global subscription whose removal seems not to have arrived from one region.

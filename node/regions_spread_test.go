@@ -206,12 +206,15 @@ func (d regionDevice) subscribe(filter string, accepted bool) {
 func (s *spreadSession) checkMQTT() {
 	s.connectDevice("fra", "spread.us", false)
 	global, us := s.connectDevice("fra", "spread", true), s.connectDevice("nyc", "spread.us", true)
-	global.subscribe("clicks/#", false)
 	global.publishRetained("clicks/us:lamp", 1, true)
 	global.publishRetained("clicks/us:lamp", 2, false)
 	global.publishRetained("meters/hall", 1, true)
 	s.expect(`fra GET /streams/meters/messages?after=earliest`, 200, "hall")
 	s.expect(`fra GET /collection/clicks-retained`, 404, "")
+	global.subscribe("clicks/#", true)
+	if retained := global.read(); !strings.Contains(retained, "clicks/us:lamp") {
+		s.t.Errorf("the retained message at an outsider is %q", retained)
+	}
 	us.publishRetained("news/today", 1, false)
 	us.publishRetained("clicks/eu:lamp", 1, false)
 	us.publishRetained("meters/roof", 2, true)

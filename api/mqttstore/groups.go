@@ -45,6 +45,7 @@ type GroupRequest struct {
 	Since         int64 // where a new subscription begins, in Unix milliseconds; 0 for the end of the stream
 	// A wildcard filter can span several streams. A new subscription is global if the group's subscription in TemplateStream is.
 	TemplateStream string
+	Suffix         string // of the name of a local subscription that a region keeps for another location
 }
 
 // groupName names the subscription of a group. The name is that of the group, so that consumers over HTTP can join. If the filter covers only a
@@ -118,6 +119,7 @@ func (s *Store) Join(ctx context.Context, c *api.Call, r GroupRequest) (*Group, 
 		}
 	}
 	if global {
+		g.name = strings.TrimSuffix(name, r.Suffix)
 		return g, nil
 	}
 	if g.local, err = consumers.Consume(ctx, c, request); err != nil {
@@ -130,14 +132,15 @@ func (s *Store) Join(ctx context.Context, c *api.Call, r GroupRequest) (*Group, 
 // filters can have the same groupName, but must not share a subscription, because a member acknowledges the messages that its
 // filter rejects. On a collision, the later group gets a name with a hash.
 func (s *Store) findGroup(c *api.Call, streamName string, r *GroupRequest) (string, *api.SubscriptionSpec, error) {
-	consumers, name := api.ConsumersOf(s.service), groupName(streamName, r.Group, r.Filter)
-	spec, err := consumers.MayConsume(c, streamName, name)
+	plain := groupName(streamName, r.Group, r.Filter)
+	name, spec, err := s.findSubscription(c, streamName, plain, r.Suffix)
 	if err != nil || coversStream(r.Filter, streamName) || spec != nil && spec.Filter == r.Filter {
 		return name, spec, err
 	}
 	sum := sha256.Sum256([]byte(r.Group + "/" + r.Filter))
-	distinct := name[:min(len(name), 31)] + "#" + hex.EncodeToString(sum[:16]) // no groupName has text after a #
-	if second, err := consumers.MayConsume(c, streamName, distinct); err != nil || second != nil {
+	distinct := plain[:min(len(plain), 31)] + "#" + hex.EncodeToString(sum[:16]) // no groupName has text after a #
+	distinct, second, err := s.findSubscription(c, streamName, distinct, r.Suffix)
+	if err != nil || second != nil {
 		return distinct, second, err
 	}
 	// Earlier versions and declarations over HTTP store no filter.
@@ -146,6 +149,17 @@ func (s *Store) findGroup(c *api.Call, streamName string, r *GroupRequest) (stri
 		return name, spec, nil
 	}
 	return distinct, nil, nil
+}
+
+// findSubscription returns the global subscription of a name, or else the local one of the client's location.
+func (s *Store) findSubscription(c *api.Call, streamName, name, suffix string) (string, *api.SubscriptionSpec, error) {
+	consumers := api.ConsumersOf(s.service)
+	spec, err := consumers.MayConsume(c, streamName, name)
+	if suffix == "" || err == nil && spec != nil && spec.Scope == api.ScopeGlobal {
+		return name, spec, err
+	}
+	spec, err = consumers.MayConsume(c, streamName, name+suffix)
+	return name + suffix, spec, err
 }
 
 // declareIfGlobal declares a new subscription as global if the group is global in GroupRequest.TemplateStream, and reports
@@ -164,7 +178,7 @@ func (s *Store) declareIfGlobal(ctx context.Context, c *api.Call, r *GroupReques
 	}
 	ctx, cancel := context.WithTimeout(ctx, declareTimeout)
 	defer cancel()
-	_, err = api.StreamsOf(s.service).Declare(ctx, c, request.Stream, request.Subscription, request.From, func(p *api.SubscriptionSpec) {
+	_, err = api.StreamsOf(s.service).Declare(ctx, c, request.Stream, strings.TrimSuffix(request.Subscription, r.Suffix), request.From, func(p *api.SubscriptionSpec) {
 		request.Change(p)
 		p.Scope = api.ScopeGlobal
 	})

@@ -261,15 +261,7 @@ func (p *Progress) dropDeliveries(streamID string) {
 // Move sets the position of a session in a stream. to is a position as for api.Streams.Read.
 func (s *Store) Move(ctx context.Context, streamName, name, to string) error {
 	return s.whileDisconnected(ctx, streamName, name, func(n *Session, source *Stream) error {
-		v, coll, err := source.log.Open()
-		if err != nil {
-			return stream.Translate(err)
-		}
-		defer closeView(v)
-		target := source.log.Cursor(name)
-		if err = source.log.Fabric.Settle(ctx, v.Number()); err == nil { // waits until the view is durable
-			err = target.Seek(v, coll, to)
-		}
+		target, err := source.seek(ctx, name, to)
 		if err != nil {
 			return stream.Translate(err)
 		}
@@ -278,7 +270,7 @@ func (s *Store) Move(ctx context.Context, streamName, name, to string) error {
 		n.Parked.pendingChange(source).drop = true
 		for i := range p.Cursors {
 			if c := &p.Cursors[i]; c.Stream == source.ID {
-				c.Position, c.Starts = Position{after: target.Position.Upto, numbering: source.numbering, seen: target.Done}, nil
+				c.Position, c.Starts = target, nil
 			}
 		}
 		return n.save(&writeBatch{}, nil, p, true)

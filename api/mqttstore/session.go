@@ -32,9 +32,18 @@ type Subscription struct {
 	Identifier        int    `json:"identifier,omitempty"`
 	Stream            string `json:"stream"` // the stream to which the first topic level mapped when the client subscribed
 
-	// These fields are set for shared subscriptions only.
-	Since  int64    `json:"since,omitempty"`  // when the client subscribed, in Unix milliseconds
-	Joined []string `json:"joined,omitempty"` // the IDs of the streams in which the client has joined the group
+	Since  int64    `json:"since,omitempty"`  // when the client subscribed, in Unix milliseconds; earlier versions set it only if it is shared
+	Joined []string `json:"joined,omitempty"` // the IDs of the streams in which the client has joined the group of a shared subscription
+	// Region is set if the filter names a data subject. Only the session's part there stores it, and Filter is its digest.
+	Region string `json:"region,omitempty"`
+}
+
+// Part refers to the session that reads the placed streams of one region for a session of the parent fabric.
+type Part struct {
+	Region string `json:"region"`
+	Member string `json:"member,omitempty"` // the location that stores it
+	Slot   byte   `json:"slot,omitempty"`   // the high byte of its packet ids
+	LeftAt int64  `json:"left,omitempty"`   // when it last delivered, in Unix milliseconds
 }
 
 // head is the part of a session that rarely changes.
@@ -45,6 +54,7 @@ type head struct {
 	StoreStarted   int64          `json:"run,omitempty"`      // Store.started of the last connection
 	Deadline       int64          `json:"deadline,omitempty"` // the time of its expiry record; 0 for none
 	Subscriptions  []Subscription `json:"subscriptions,omitempty"`
+	Parts          []Part         `json:"parts,omitempty"` // a part lists itself, once it has the subscriptions of its session
 }
 
 // Session is the session of a connected client. UnreleasedRecord and SaveUnreleased may run concurrently with its other methods.
@@ -55,6 +65,8 @@ type Session struct {
 	// Open fills in these fields, and the caller may take them over.
 	Progress   Progress          // the state that changes with each delivery
 	Unreleased map[uint16]uint64 // a digest of each incoming QoS 2 message that awaits PUBREL, by packet id
+
+	Discarded []Part // the parts of the session that Open has replaced
 
 	Parked Parked // delayed messages that are not due yet
 
@@ -74,7 +86,11 @@ func ownerOf(c *api.Call) string {
 // Open resumes or creates the session of a client, which must have no other open Session. If clean is set, a stored session is
 // discarded. The caller must call Close unless Open fails.
 func (s *Store) Open(c *api.Call, client string, clean bool, expiry uint32) (*Session, error) {
-	name := api.SessionSubscription(c, client)
+	return s.OpenNamed(c, api.SessionSubscription(c, client), clean, expiry)
+}
+
+// OpenNamed is Open for a session whose name is known, such as a Part.
+func (s *Store) OpenNamed(c *api.Call, name string, clean bool, expiry uint32) (*Session, error) {
 	if err := s.connect(name, !clean || expiry > 0); err != nil {
 		return nil, err
 	}
@@ -124,7 +140,7 @@ func (s *Store) open(c *api.Call, name string, clean bool, expiry uint32) (*Sess
 	var w writeBatch
 	if n.Present && (clean || s.isExpired(&n.head)) {
 		n.remove(&w)
-		n = &Session{store: s, name: name}
+		n = &Session{store: s, name: name, Discarded: n.head.Parts}
 	}
 	if n.Persistent = n.Present || expiry > 0; !n.Persistent {
 		return n, s.commit(&w)
@@ -138,6 +154,11 @@ func (s *Store) open(c *api.Call, name string, clean bool, expiry uint32) (*Sess
 		}
 	}
 	next := n.head
+	for i := range next.Subscriptions { // so that those of earlier versions do not replay placed streams from their beginning
+		if sub := &next.Subscriptions[i]; sub.Since == 0 && !sub.isShared() {
+			sub.Since = s.disconnectTime(&n.head)
+		}
+	}
 	next.Owner, next.Expiry, next.DisconnectedAt, next.StoreStarted = owner, expiry, 0, s.started
 	return n, n.save(&w, &next, nil, false)
 }
@@ -198,6 +219,12 @@ func (s *Store) load(name string) (*Session, error) {
 
 // Subscriptions returns the stored subscriptions.
 func (n *Session) Subscriptions() []Subscription { return n.head.Subscriptions }
+
+// Parts returns the parts of the session.
+func (n *Session) Parts() []Part { return n.head.Parts }
+
+// SetParts replaces the parts. SaveSubscriptions and Close store them.
+func (n *Session) SetParts(parts []Part) { n.head.Parts = parts }
 
 func (n *Session) remove(w *writeBatch) {
 	for _, prefix := range []string{headPrefix, progressPrefix, unreleasedPrefix} {

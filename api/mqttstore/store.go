@@ -2,7 +2,7 @@
 // that it missed when it returns. Messages are stored in streams: append-only logs of a fabric, like Kafka topics. So a session mainly
 // stores its topic filters and how far it has read each stream. The package also serves MQTT's retained messages and shared subscriptions.
 //
-// It starts no goroutine. The gateway checks rights with api.Streams.MayRead before it reads a Stream.
+// It starts no goroutine. The gateway checks rights with api.Streams.MayReadInRegions before it reads a Stream.
 //
 // Read positions refer to batches. A batch is the messages that one transaction publishes to a stream, and its number is like a log offset.
 // But each location numbers the batches itself, and installing a snapshot from another location renumbers them. So a batch number is valid

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"math"
 	"strings"
+	"time"
 
 	"github.com/selvedge-db/selvedge/api"
 	"github.com/selvedge-db/selvedge/clock"
@@ -36,11 +37,13 @@ func translate(err error) error {
 // Stream is a handle on a stream. The messages of one commit form a batch, and each location numbers the batches in its own order of
 // arrival. Installing a snapshot, a full state transfer from another location, renumbers them, after which the handle's methods fail.
 type Stream struct {
-	Name      string
-	ID        string // unique even among streams that reuse a name
-	log       stream.Log
-	local     bool   // the stream is not replicated
-	numbering uint32 // the epoch of the batch numbers, which changes with each snapshot
+	Name        string
+	ID          string // unique even among streams that reuse a name
+	Placed      bool   // the messages are in regions, and not in the store's fabric
+	PlacedByKey bool   // the key of each message names its region
+	log         stream.Log
+	local       bool   // the stream is not replicated
+	numbering   uint32 // the epoch of the batch numbers, which changes with each snapshot
 }
 
 // idSeparator is between the name and the identity in Stream.ID.
@@ -48,8 +51,13 @@ const idSeparator = "\x00"
 
 func (s *Store) newStream(coll *fabric.Collection) Stream {
 	l := stream.NewLog(s.fabric, coll.Name, coll.ID())
-	return Stream{Name: coll.Name, ID: coll.Name + idSeparator + coll.Identity().Text(), log: l, local: coll.Local, numbering: l.Core.Streams().NumberingEpoch(coll)}
+	placed := coll.Placement != nil && s.fabric.Scope.Region == ""
+	return Stream{Name: coll.Name, ID: coll.Name + idSeparator + coll.Identity().Text(), Placed: placed, PlacedByKey: placed && coll.Placement.By != "",
+		log: l, local: coll.Local, numbering: l.Core.Streams().NumberingEpoch(coll)}
 }
+
+// HasPlaced reports whether a stream may be Placed.
+func (s *Store) HasPlaced() bool { return s.fabric.Scope.Region == "" && s.fabric.Schema().HasPlaced() }
 
 // Stream finds a stream by its name.
 func (s *Store) Stream(name string) (Stream, bool) {
@@ -183,6 +191,9 @@ func (m *Message) Clone() Message {
 	return out
 }
 
+// ScanKey returns the argument with which Retained continues after a retained message.
+func (m *Message) ScanKey() string { return retained.DocumentKey(m.key) }
+
 // Position returns the position after a message that Read has visited.
 func (m *Message) Position() Position {
 	return Position{after: m.id, numbering: m.numbering, seen: m.seen, replayEnd: m.replayEnd, inside: m.inside, partial: m.partial}
@@ -212,6 +223,25 @@ func (s *Stream) End(ctx context.Context) (Position, error) {
 		end.seen = v.Vector()
 	}
 	return end, translate(err)
+}
+
+// At returns the position before the messages that have arrived since a time, in Unix milliseconds.
+func (s *Stream) At(ctx context.Context, ms int64) (Position, error) {
+	return s.seek(ctx, "", time.UnixMilli(ms).UTC().Format(time.RFC3339Nano))
+}
+
+// seek returns a position, which is given as for api.Streams.Read.
+func (s *Stream) seek(ctx context.Context, session, to string) (Position, error) {
+	v, coll, err := s.log.Open()
+	if err != nil {
+		return Position{}, translate(err)
+	}
+	defer closeView(v)
+	target := s.log.Cursor(session)
+	if err = s.log.Fabric.Settle(ctx, v.Number()); err == nil { // waits until the view is durable
+		err = target.Seek(v, coll, to)
+	}
+	return Position{after: target.Position.Upto, numbering: s.numbering, seen: target.Done}, translate(err)
 }
 
 // Renumber adapts a stored cursor if a snapshot has renumbered the batches. end is the result of End.

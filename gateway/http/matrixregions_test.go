@@ -58,7 +58,7 @@ func (m *readMatrix) provision(f *fabric.Fabric) {
 const (
 	readsDefinitions = `saved quer|^(get|list)(Worker|Deployment|Pipeline|StreamApp)`
 	needsMember      = `^followChanges|^(read|consume)BySocket|^MQTT|^pullMessages|^readMessages`
-	needsHeader      = `^followChanges(BySocket)?$|^MQTT|^runQuery -retained`
+	needsHeader      = `^followChanges(BySocket)?$|^runQuery -retained`
 	takesNoHeader    = `^takeJob`
 )
 
@@ -75,7 +75,8 @@ func TestReadMatrixInRegions(t *testing.T) {
 	// check expects that the cases whose names match refused fail even for root, and runs the matrix on the others.
 	check := func(situation, refused string, header ...string) {
 		t.Log(situation)
-		m.allCallers[0].name += "x" // for subscriptions that have not been consumed
+		m.sendUnchecked("DELETE", base+"/streams/mqtt", "") // a caller with topics has made it, and it would accept any filter
+		m.allCallers[0].name += "x"                         // for subscriptions that have not been consumed
 
 		m.allCallers[0].header = slices.Concat(m.allCallers[0].header[:2], header) // root's credentials, then the given header
 		isRefused, refusal := regexp.MustCompile(refused), regexp.MustCompile(`wrong-scope|outside-region|^refused with|not-found`)

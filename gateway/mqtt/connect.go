@@ -54,6 +54,7 @@ func (n *session) handleConnect(p *packets.Packet) packets.Code {
 	if n.connectErr = err; err != nil {
 		return codeOf(err)
 	}
+	n.removeParts(stored.Discarded)
 	n.publisher, n.sender = newPublisher(n, stored), newSender(n, stored, window)
 	n.supersedeWills(c.Clean)
 	err = n.write(&packets.Packet{FixedHeader: packets.FixedHeader{Type: packets.Connack}, SessionPresent: stored.Present, Properties: n.connackProperties(assigned)})

@@ -33,7 +33,7 @@ func (d *dispatcher) run() error {
 	for _, f := range d.feeds {
 		f.drained = false
 	}
-	if !d.flights.unsentFitWindow() {
+	if !d.flights.unsentFitWindow() || d.flights.outOfIDs() {
 		return nil
 	}
 	d.dispatchShared()
@@ -43,7 +43,7 @@ func (d *dispatcher) run() error {
 	if err := d.dispatchParked(); err != nil {
 		return err
 	}
-	if i := slices.IndexFunc(d.scans, d.mayScan); i >= 0 {
+	if i := slices.IndexFunc(d.scans, d.mayScan); i >= 0 && !d.flights.outOfIDs() {
 		return d.dispatchRetained(i)
 	}
 	d.rounds++
@@ -59,8 +59,13 @@ func (d *dispatcher) run() error {
 
 // hasPendingWork reports, after the flights are sent, whether the sender should run another step without waiting for a signal.
 func (d *dispatcher) hasPendingWork() bool {
-	if len(d.flights.unsent) > 0 {
+	if len(d.flights.unsent) > 0 || d.flights.outOfIDs() {
 		return false // an acknowledgement will open the window
+	}
+	for _, p := range d.parts {
+		if p.hasMessages() {
+			return true
+		}
 	}
 	at, deferred := d.firstDue(d.flights)
 	return slices.ContainsFunc(d.scans, d.mayScan) || deferred && at <= d.session.server.clock.WallMs() ||
@@ -215,7 +220,10 @@ func (d *dispatcher) dispatchRetained(index int) error {
 		}
 		delivery := &flight{Flight: mqttstore.Flight{Retain: true}, message: m}
 		d.applyOptions(sub, delivery)
-		d.flights.add(delivery)
+		if d.flights.add(delivery); d.flights.outOfIDs() {
+			next = page[i].ScanKey()
+			break
+		}
 	}
 	if scan.After, d.flights.changed = next, true; next == "" {
 		d.scans = slices.Delete(d.scans, index, index+1)

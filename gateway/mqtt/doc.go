@@ -44,7 +44,8 @@
 // # Goroutines
 //
 // Each connection has a read goroutine. Its publisher runs a goroutine while messages wait for their commit, and its sender
-// runs one from the first subscription on. Each membership in a shared group adds another. All end before Serve returns. The
+// runs one from the first subscription on. Each membership in a shared group adds another, and so does each region
+// or shard that the session reads. All end before Serve returns. The
 // connections to a fabric share a hub, with one goroutine that watches for new streams and one tail for each stream with
 // connected subscribers. A delayed will has a goroutine until Server.Close.
 package mqtt

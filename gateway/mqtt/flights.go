@@ -16,12 +16,24 @@ type flight struct {
 	group    *mqttstore.GroupMessage // set while a shared subscription waits for the acknowledgement
 	inWindow bool                    // it counts against the client's Receive Maximum
 	done     bool
+	part     *part // that has the message and stores the delivery; nil in the session's own scope
+	received bool  // its part has been sent PUBREC
+}
+
+// leaveGroupOnceSent acknowledges a shared message that no other member may get once it is sent, even if this session ends.
+func (f *flight) leaveGroupOnceSent() {
+	if f.group != nil && f.QoS != 1 {
+		f.group.Done()
+		f.group = nil
+	}
 }
 
 // flights holds a client's deliveries from the choice of their packet ids to their last acknowledgement.
 type flights struct {
 	window, used int // the client's Receive Maximum, and the flights that count against it
 	lastID       uint16
+	maxID        uint16         // of a part; 0 for no limit
+	parts        map[byte]*part // by slot; their packet ids are theirs to assign
 	byID         map[uint16]*flight
 	list         []*flight // the flights with QoS 1 and 2, in order, including some that are done
 	unsent       []*flight // in order, including those with QoS 0
@@ -70,7 +82,7 @@ func (o *flights) toStore(connected bool) []mqttstore.Flight {
 	out := make([]mqttstore.Flight, 0, len(o.byID))
 	for _, f := range o.list {
 		one := f.Flight
-		if one.Sent = one.Sent || connected; !f.done && (one.Sent || !one.Shared) {
+		if one.Sent = one.Sent || connected; !f.done && f.part == nil && (one.Sent || !one.Shared) {
 			out = append(out, one)
 		}
 	}
@@ -100,14 +112,18 @@ func (o *flights) freeSlots() int { return max(o.window-o.used, 0) }
 func (o *flights) unsentFitWindow() bool { return len(o.unsent) <= o.freeSlots() }
 
 func (o *flights) full() bool {
-	return len(o.unsent) >= o.freeSlots()+maxFlightsBeyondWindow || o.unsentBytes >= maxUnsentBytes
+	return len(o.unsent) >= o.freeSlots()+maxFlightsBeyondWindow || o.unsentBytes >= maxUnsentBytes || o.outOfIDs()
 }
+
+func (o *flights) outOfIDs() bool { return o.maxID != 0 && len(o.byID) >= int(o.maxID) }
 
 // add queues a flight, and gives it a packet id if it needs one.
 func (o *flights) add(f *flight) {
 	if f.Ref = f.message.Ref; f.QoS > 0 {
-		for o.lastID++; o.lastID == 0 || o.byID[o.lastID] != nil; {
-			o.lastID++
+		for o.lastID++; !o.isFree(o.lastID); {
+			if o.lastID++; o.maxID != 0 && o.lastID > o.maxID {
+				o.lastID = 1
+			}
 		}
 		f.PacketID = o.lastID
 		o.track(f)
@@ -115,16 +131,23 @@ func (o *flights) add(f *flight) {
 	o.unsent, o.unsentBytes, o.mustSave = append(o.unsent, f), o.unsentBytes+f.message.size, true
 }
 
+func (o *flights) isFree(id uint16) bool {
+	return id != 0 && (o.maxID == 0 || id <= o.maxID) && o.byID[id] == nil && o.parts[slotOf(id)] == nil
+}
+
 // pop returns the next flight to send, or nil if there is none or the window is full.
 func (o *flights) pop() *flight {
 	for len(o.unsent) > 0 {
 		f := o.unsent[0]
-		wanted := !f.done && !f.Released
+		wanted := !f.done && !f.Released && !f.received
 		if wanted && f.QoS > 0 && o.freeSlots() == 0 {
 			return nil
 		}
 		if o.unsent[0], o.unsent = nil, o.unsent[1:]; f.message != nil {
 			o.unsentBytes -= f.message.size
+		}
+		if f.part != nil {
+			f.part.input.Written++
 		}
 		if !wanted {
 			continue
@@ -142,14 +165,25 @@ func (o *flights) pop() *flight {
 func (o *flights) acknowledge(a ack) {
 	f := o.byID[a.id]
 	switch {
+	case f == nil && o.parts[slotOf(a.id)] != nil: // the part sends its packet again
 	case f == nil && a.kind == packets.Pubrec && !a.refused:
 		o.pubrels = append(o.pubrels, pendingPubrel{a.id, packets.ErrPacketIdentifierNotFound.Code})
 	case f == nil || !f.Sent:
-	case a.kind == packets.Puback && f.QoS == 1, a.kind == packets.Pubcomp && f.Released, a.kind == packets.Pubrec && f.QoS == 2 && a.refused:
+	case a.kind == packets.Puback && f.QoS == 1, a.kind == packets.Pubcomp && f.Released, a.kind == packets.Pubrec && f.QoS == 2 && a.refused && !f.received:
 		o.finish(f)
 	case a.kind == packets.Pubrec && f.QoS == 2:
-		o.mustSave = o.mustSave || !f.Released
+		o.mustSave = o.mustSave || !f.Released && f.part == nil
+		o.release(f)
+	}
+}
+
+// release queues the PUBREL of a flight. That of a part comes from there, once the part has stored the receipt.
+func (o *flights) release(f *flight) {
+	if f.part == nil || f.Released {
 		o.queuePubrel(f)
+	} else if !f.received {
+		f.received = true
+		f.part.acknowledge(packets.Pubrec, f, false)
 	}
 }
 
@@ -161,6 +195,15 @@ func (o *flights) queuePubrel(f *flight) {
 func (o *flights) finish(f *flight) {
 	if f.group != nil {
 		f.group.Done()
+	}
+	switch {
+	case f.part == nil || f.QoS == 0:
+	case f.QoS == 1:
+		f.part.acknowledge(packets.Puback, f, false)
+	case f.Released:
+		f.part.acknowledge(packets.Pubcomp, f, false)
+	default:
+		f.part.acknowledge(packets.Pubrec, f, true)
 	}
 	if f.inWindow {
 		o.used--
@@ -176,7 +219,7 @@ func (o *flights) finish(f *flight) {
 // the next message with that id for a duplicate.
 func (o *flights) discard(f *flight) {
 	if f.message = nil; f.QoS == 2 && f.Sent {
-		o.queuePubrel(f)
+		o.release(f)
 	} else {
 		o.finish(f)
 	}

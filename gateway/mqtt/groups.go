@@ -34,6 +34,9 @@ func (s *sources) join(ctx context.Context, sub *subscription, stream mqttstore.
 	// A group serves one location or all of them. A new one serves all if its counterpart in the stream TemplateStream does.
 	r := mqttstore.GroupRequest{Stream: stream, Group: sub.group, Filter: sub.filter, Window: s.window, TemplateStream: sub.Stream,
 		Create: stream.Name != DefaultStream || sub.primaryStream == DefaultStream}
+	if sess.relay != nil {
+		r.Suffix = sess.relay.suffix
+	}
 	if !isNew && !joined {
 		r.Since = sub.Since // a group that is created late begins at the time of the SUBSCRIBE
 	}

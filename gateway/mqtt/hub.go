@@ -2,10 +2,14 @@ package mqtt
 
 import (
 	"context"
+	"slices"
 	"sync"
+	"sync/atomic"
 
 	"github.com/selvedge-db/selvedge/api"
 	"github.com/selvedge-db/selvedge/api/mqttstore"
+	"github.com/selvedge-db/selvedge/api/regionfeed"
+	"github.com/selvedge-db/selvedge/internal/env"
 )
 
 // hub holds the state that the connections to one fabric share. It stops when the last of them closes.
@@ -16,6 +20,8 @@ type hub struct {
 	ctx        context.Context
 	stop       context.CancelFunc
 	goroutines sync.WaitGroup
+
+	regionChanges atomic.Uint64 // counts the changes of the list of regions
 
 	mu           sync.Mutex
 	tails        map[mqttstore.Stream]*tail
@@ -30,7 +36,8 @@ func (s *Server) acquireHub(c *api.Call) *hub {
 		h = &hub{fabric: c.Fabric, store: mqttstore.New(s.stores, c), tails: map[mqttstore.Stream]*tail{}, commitQueues: map[api.Envelope]*commitQueue{},
 			senders: map[*sender]bool{}}
 		h.ctx, h.stop = context.WithCancel(context.Background())
-		h.goroutines.Go(h.watchStreams)
+		regions := s.service.Scopes.Caller(c)
+		h.goroutines.Go(func() { h.watchStreams(s.clock, regions) })
 		s.hubs[h.fabric] = h
 	}
 	h.refs++
@@ -51,21 +58,41 @@ func (s *Server) releaseHub(h *hub) {
 	}
 }
 
-// watchStreams wakes all senders when a stream may have been created or dropped.
-func (h *hub) watchStreams() {
+// watchStreams wakes all senders when a stream or a region may have been created or dropped.
+func (h *hub) watchStreams(clock env.Clock, regions *api.RegionCaller) {
 	changed := make(chan struct{}, 1)
 	defer h.store.WatchVersion(changed)()
-	for {
-		h.mu.Lock()
-		for s := range h.senders {
-			signal(s.wakeup)
+	var version any
+	var known []string
+	for h.ctx.Err() == nil {
+		current := h.store.Version()
+		wake, placed := current != version, h.store.HasPlaced()
+		version = current
+		if placed {
+			if readable, hidden, err := regions.Regions(nil); err == nil && !slices.Equal(known, slices.Concat(readable, hidden)) {
+				known, wake = slices.Concat(readable, hidden), true
+				h.regionChanges.Add(1)
+			}
 		}
-		h.mu.Unlock()
+		if wake || !placed {
+			h.wakeSenders()
+		}
+		if placed { // regions announce no change
+			waitFor(h.ctx, clock, regionfeed.RefreshInterval, changed)
+			continue
+		}
 		select {
 		case <-changed:
 		case <-h.ctx.Done():
-			return
 		}
+	}
+}
+
+func (h *hub) wakeSenders() {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	for s := range h.senders {
+		signal(s.wakeup)
 	}
 }
 

@@ -13,8 +13,8 @@ import (
 // Some messages may be stored only in certain locations, such as those in the EU. Their stream is "placed": it keeps them in regions,
 // separate fabrics that only the permitted locations hold. The main fabric is the regions' parent.
 //
-// An MQTT client connects either to the parent or, by its user name, to one region. Its session is stored there, and its subscriptions
-// read from there. A connection to the parent can also publish to placed streams.
+// An MQTT client connects either to the parent or, by its user name, to one region. Its session is stored there. A connection
+// to the parent can also publish to placed streams, and subscribes to them through parts of its session in their regions (parts.go).
 
 // namedRegion returns the region in a user name that begins with FABRIC.REGION and a colon.
 func namedRegion(user, fabric string) string {

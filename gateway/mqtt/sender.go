@@ -55,7 +55,9 @@ const (
 func newSender(n *session, stored *mqttstore.Session, window int) *sender {
 	s := &sender{session: n, stored: stored, wakeup: make(chan struct{}, 1), lock: make(chan struct{}, 1), flights: flights{window: window},
 		checkpointAt: n.server.clock.Monotonic() + checkpointInterval}
-	s.sources = sources{session: n, store: n.hub.store, record: stored, wakeup: s.wakeup, window: window}
+	s.sources = sources{session: n, store: n.hub.store, record: stored, wakeup: s.wakeup, window: window, parts: map[byte]*part{},
+		expiry: n.expirySeconds}
+	s.flights.parts = s.sources.parts
 	s.sources.restore(stored)
 	s.flights.restore(&stored.Progress)
 	stored.Progress = mqttstore.Progress{}
@@ -64,7 +66,7 @@ func newSender(n *session, stored *mqttstore.Session, window int) *sender {
 
 // resume continues the subscriptions and deliveries of a stored session.
 func (s *sender) resume() error {
-	if len(s.sources.subscriptions)+len(s.flights.list) == 0 {
+	if len(s.sources.subscriptions)+len(s.flights.list)+len(s.sources.parts) == 0 {
 		return nil
 	}
 	return s.withLock(func(ctx context.Context) error {
@@ -72,8 +74,9 @@ func (s *sender) resume() error {
 		for _, sub := range s.sources.subscriptions {
 			// This writes an audit entry if the client has lost permission for the subscription. The subscription stays stored, but refresh
 			// reads nothing for it.
-			stream, _ := n.resolveStream(sub.filter)
-			_ = n.authorizeSubscribe(stream, sub.Filter, func() error { return nil })
+			if stream, _ := n.resolveStream(sub.filter); sub.Region == "" {
+				_ = n.authorizeSubscribe(stream, sub.Filter, func() error { return nil })
+			}
 		}
 		return s.sources.refresh(ctx)
 	})
@@ -176,7 +179,13 @@ func (s *sender) step() error {
 	}
 	// The dispatcher turns a bounded number of new messages into flights.
 	d := dispatcher{sources: &s.sources, flights: &s.flights, persistent: s.stored.Persistent, now: s.session.server.clock.WallMs()}
+	s.sources.syncParts()
+	s.flights.takeReleased()
+	hasRoom := s.flights.unsentFitWindow()
 	err := d.run()
+	if hasRoom { // each round takes from the session's own streams and from every part, so that none starves
+		s.flights.takeMessages()
+	}
 	if len(d.newSharedQoS2) > 0 {
 		err = errors.Join(err, s.claimShared(d.newSharedQoS2))
 	}
@@ -186,7 +195,7 @@ func (s *sender) step() error {
 	if err == nil {
 		err = s.send()
 	}
-	if err == nil && d.hasPendingWork() {
+	if s.sources.flushParts(); err == nil && d.hasPendingWork() {
 		signal(s.wakeup)
 	}
 	return err
@@ -256,7 +265,7 @@ func (s *sender) nextDue() time.Duration {
 		due = min(due, s.saveAt)
 	}
 	// firstDue returns the due time of the earliest delayed message.
-	if at, found := s.sources.firstDue(&s.flights); found && len(s.flights.unsent) == 0 {
+	if at, found := s.sources.firstDue(&s.flights); found && len(s.flights.unsent) == 0 && !s.flights.outOfIDs() {
 		wait := min(max(at-clock.WallMs(), 1), checkpointInterval.Milliseconds())
 		due = min(due, clock.Monotonic()+time.Duration(wait)*time.Millisecond)
 	}
@@ -266,6 +275,9 @@ func (s *sender) nextDue() time.Duration {
 // send writes the due PUBREL packets, and as many messages as the window allows.
 func (s *sender) send() error {
 	n := s.session
+	if n.relay != nil {
+		return n.relay.send(s)
+	}
 	loader := mqttstore.Loader{Store: n.hub.store}
 	for len(s.flights.pubrels)+len(s.flights.unsent) > 0 {
 		now := n.server.clock.WallMs()
@@ -298,7 +310,7 @@ func (s *sender) nextBatch(loader *mqttstore.Loader, now int64) (batch []*flight
 				return nil, err
 			}
 		}
-		if f.message != nil {
+		if f.message != nil && f.part == nil { // a part has redacted its messages
 			if f.message, err = s.session.redact(f.message); err != nil {
 				return nil, err
 			}
@@ -331,11 +343,8 @@ func (s *sender) encode(to *bytes.Buffer, batch []*flight, now int64) error {
 		if err != nil {
 			return err
 		}
-		// f.group is set for a message of a shared subscription.
-		if f.message, f.Sent = nil, true; f.group != nil && f.QoS != 1 { // no other member may get it, even if this session ends
-			f.group.Done()
-			f.group = nil
-		}
+		f.message, f.Sent = nil, true
+		f.leaveGroupOnceSent()
 	}
 	n.server.metrics.sent.Add(int64(len(batch)))
 	return nil
@@ -348,5 +357,5 @@ func (s *sender) close() error {
 	s.sources.advanceIdleFeeds()
 	progress := s.progress(false)
 	s.sources.close()
-	return s.stored.Close(s.session.expirySeconds, progress)
+	return s.stored.Close(s.sources.closeParts(s.session.expirySeconds), progress)
 }

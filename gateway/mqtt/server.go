@@ -91,6 +91,7 @@ func New(cfg Config) (*Server, error) {
 	s.stores = &mqttstore.Config{Service: s.service, Clock: s.clock, Log: s.log, Started: s.clock.WallMs()}
 	s.buffers.New = func() any { return new(bytes.Buffer) }
 	s.service.Sessions.Register(storedSessions{s})
+	partFeed.Handle(s.service, s.servePart)
 	s.wills = newWillScheduler(s)
 	s.metrics.initDescriptions()
 	return s, cfg.Registry.Register(&s.metrics)

@@ -36,6 +36,7 @@ type session struct {
 	hub           *hub          // the state shared by all connections to the fabric
 	publisher     *publisher    // nil until the session is open, like sender
 	sender        *sender
+	relay         *relay // set in place of conn and publisher if the session is the part of another in a region
 
 	ctx        context.Context // ends with the connection; the cause says why
 	stop       context.CancelCauseFunc
@@ -128,6 +129,11 @@ func (n *session) close() {
 		}
 	}
 	n.releaseWill()
+	n.unregister()
+}
+
+// unregister lets another connection take over the session.
+func (n *session) unregister() {
 	s := n.server
 	s.releaseHub(n.hub)
 	s.mu.Lock()

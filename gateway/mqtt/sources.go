@@ -23,11 +23,15 @@ type subscription struct {
 	group, filter string          // the parts of "$share/group/filter"; group is empty for an unshared subscription
 	primaryStream string          // the stream that the filter's first level names, or else the default stream
 	streams       map[string]bool // by stream ID; false if attach has not tried the stream yet
+	regions       []string        // whose parts read the placed streams that it covers
 }
 
 func newSubscription(stored mqttstore.Subscription) *subscription {
 	s := &subscription{Subscription: stored}
 	s.group, s.filter, _ = splitShared(stored.Filter)
+	if s.Region != "" {
+		s.regions = []string{s.Region}
+	}
 	return s
 }
 
@@ -51,6 +55,11 @@ type sources struct {
 	scans         []mqttstore.Scan
 	deferred      []mqttstore.Deferral // delayed messages that wait for their due time
 
+	parts         map[byte]*part // by slot; shared with the flights
+	expiry        uint32         // of the session, as CONNECT has set it
+	regionChanges uint64         // hub.regionChanges at the last refresh
+	lost          bool           // the session must be discarded; see errSessionLost
+
 	retryScheduled bool        // retryDue is set, or will be
 	retryDue       atomic.Bool // it is time to retry the shared subscriptions that attach has postponed
 }
@@ -59,6 +68,12 @@ type sources struct {
 func (s *sources) restore(stored *mqttstore.Session) {
 	for _, sub := range stored.Subscriptions() {
 		s.subscriptions = append(s.subscriptions, newSubscription(sub))
+	}
+	if s.session.relay == nil {
+		for _, at := range stored.Parts() {
+			s.parts[at.Slot] = newPart(s.session, at)
+			s.parts[at.Slot].established = true
+		}
 	}
 	for _, cursor := range stored.Progress.Cursors {
 		if stream, ok := s.store.StreamByID(cursor.Stream); ok {
@@ -77,10 +92,24 @@ func (s *sources) subscriptionsToStore() []mqttstore.Subscription {
 }
 
 func (s *sources) find(filter string) *subscription {
-	if i := slices.IndexFunc(s.subscriptions, func(sub *subscription) bool { return sub.Filter == filter }); i >= 0 {
-		return s.subscriptions[i]
+	digest := ""
+	for _, sub := range s.subscriptions {
+		if sub.Region != "" && digest == "" {
+			digest = digestOf(filter)
+		}
+		if sub.Filter == filter || sub.Region != "" && sub.Filter == digest {
+			return sub
+		}
 	}
 	return nil
+}
+
+// streamsOf lists the streams that a subscription covers in the session's own scope.
+func (s *sources) streamsOf(sub *subscription) []mqttstore.Stream {
+	if sub.Region != "" {
+		return nil
+	}
+	return slices.DeleteFunc(s.store.StreamsForFilter(sub.filter), func(stream mqttstore.Stream) bool { return stream.Placed })
 }
 
 func (s *sources) feedOf(streamID string) *feed {
@@ -99,7 +128,9 @@ func (s *sources) addFeed(stream mqttstore.Stream, cursor mqttstore.Cursor) *fee
 	return f
 }
 
-func (s *sources) needsRefresh() bool { return s.version != s.store.Version() }
+func (s *sources) needsRefresh() bool {
+	return s.version != s.store.Version() || s.regionChanges != s.session.hub.regionChanges.Load()
+}
 
 // refresh makes the subscriptions read the streams that exist now. A failure is final, and must end the connection.
 func (s *sources) refresh(ctx context.Context) error {
@@ -112,10 +143,14 @@ func (s *sources) refresh(ctx context.Context) error {
 // attachAll attaches every subscription to its streams. Creating a stream redirects topics whose older messages remain in the default stream.
 // To deliver those first, attachAll then sets a barrier at the current end of the default stream.
 func (s *sources) attachAll(ctx context.Context) error {
-	s.version = s.store.Version()
+	s.version, s.regionChanges = s.store.Version(), s.session.hub.regionChanges.Load()
+	s.markPartsStale()
 	before := slices.DeleteFunc(slices.Clone(s.feeds), func(f *feed) bool { return f.tail == nil })
 	for _, sub := range s.subscriptions {
 		if err := s.attach(ctx, sub, false); err != nil {
+			return err
+		}
+		if err := s.attachParts(sub); err != nil {
 			return err
 		}
 	}
@@ -152,7 +187,7 @@ func (f *feed) continuesDefaultStream() bool {
 // attach makes a subscription read the streams that it covers and its client may read. A new subscription gets later messages only, and
 // fails if the client may not read its primary stream.
 func (s *sources) attach(ctx context.Context, sub *subscription, isNew bool) error {
-	n, covered, before := s.session, s.store.StreamsForFilter(sub.filter), sub.streams
+	n, covered, before := s.session, s.streamsOf(sub), sub.streams
 	sub.primaryStream, _ = n.resolveStream(sub.filter)
 	sub.streams = make(map[string]bool, len(covered))
 	for _, stream := range covered {
@@ -197,7 +232,7 @@ func (s *sources) authorize(stream, filter string) error {
 	if !n.call.Rights.AllowsOperation(subscribeOperation.ID) || !n.mayReceive(stream, filter) {
 		return api.Fail(api.Forbidden, "the right to subscribe to %q is missing", filter)
 	}
-	return api.StreamsOf(n.server.service).MayRead(&n.call, stream)
+	return api.StreamsOf(n.server.service).MayReadInRegions(&n.call, stream)
 }
 
 // attachFeed adds a subscription to the feed of a stream. A session has a feed for every stream that it covers, even one that
@@ -242,7 +277,7 @@ func (s *sources) attachFeed(ctx context.Context, sub *subscription, stream mqtt
 func (s *sources) awaitsRefresh(stream mqttstore.Stream) bool {
 	same := func(other mqttstore.Stream) bool { return other.ID == stream.ID }
 	return s.needsRefresh() && slices.ContainsFunc(s.subscriptions, func(sub *subscription) bool {
-		return sub.group == "" && !sub.streams[stream.ID] && slices.ContainsFunc(s.store.StreamsForFilter(sub.filter), same)
+		return sub.group == "" && !sub.streams[stream.ID] && slices.ContainsFunc(s.streamsOf(sub), same)
 	})
 }
 
@@ -281,6 +316,7 @@ func (s *sources) prune() {
 // remove ends a subscription. prune must follow.
 func (s *sources) remove(sub *subscription) {
 	sub.streams, s.changed = nil, true
+	s.markPartsStale()
 	s.subscriptions = slices.DeleteFunc(s.subscriptions, func(other *subscription) bool { return other == sub })
 	s.scans = slices.DeleteFunc(s.scans, func(scan mqttstore.Scan) bool { return scan.Filter == sub.Filter })
 }

@@ -62,28 +62,38 @@ func (n *session) handleUnsubscribe(p *packets.Packet) error {
 
 // commitSubscriptions completes a change of the subscriptions, and sends its acknowledgement.
 func (s *sender) commitSubscriptions(answer *packets.Packet) error {
-	if err := cmp.Or(context.Cause(s.session.ctx), s.sources.failure); err != nil {
+	ctx, cancel := s.session.server.detachedContext()
+	defer cancel()
+	if err := s.sources.failure; err != nil {
 		return err
 	}
-	s.applyAcks()     // a shared subscription would otherwise redeliver messages that the client has acknowledged
-	s.sources.prune() // stops reading the streams that no subscription needs
-	if err := s.saveIfDue(); err != nil {
+	if err := s.sources.settleParts(ctx); err != nil {
+		return err
+	}
+	if err := s.storeSubscriptions(); err != nil {
 		return err
 	}
 	defer s.session.enforceKeepAlive()()
 	return s.session.write(answer)
 }
 
+func (s *sender) storeSubscriptions() error {
+	if err := cmp.Or(context.Cause(s.session.ctx), s.sources.failure); err != nil {
+		return err
+	}
+	s.applyAcks()     // a shared subscription would otherwise redeliver messages that the client has acknowledged
+	s.sources.prune() // stops reading the streams that no subscription needs
+	return s.saveIfDue()
+}
+
 // subscribe adds a subscription, or replaces the options of one with the same filter.
 func (s *sources) subscribe(ctx context.Context, request *packets.Subscription) error {
 	n := s.session
 	_, filter, ok := splitShared(request.Filter)
-	sub := s.find(request.Filter)
-	isNew := sub == nil
 	switch {
 	case !ok || !validFilter(filter):
 		return packets.ErrTopicFilterInvalid
-	case isNew && len(s.subscriptions) >= maxFilters:
+	case len(s.subscriptions) >= maxFilters && s.find(request.Filter) == nil:
 		return packets.ErrQuotaExceeded
 	}
 	primaryStream, _ := n.resolveStream(filter)
@@ -94,31 +104,66 @@ func (s *sources) subscribe(ctx context.Context, request *packets.Subscription) 
 	if err := n.server.ensureDefaultStream(ctx, &n.request, primaryStream); err != nil {
 		return err
 	}
-	err := n.authorizeSubscribe(primaryStream, request.Filter, func() error {
+	stored := mqttstore.Subscription{Filter: request.Filter, Stream: primaryStream, QoS: request.Qos, NoLocal: request.NoLocal,
+		RetainAsPublished: request.RetainAsPublished, Identifier: request.Identifier, Since: n.server.clock.WallMs()}
+	return n.authorizeSubscribe(primaryStream, request.Filter, func() error {
 		if err := s.refresh(ctx); err != nil { // catches up with streams that were created or dropped
 			n.stop(err) // other subscriptions are affected
 			return err
 		}
-		if !isNew {
-			return s.reattach(ctx, sub)
-		}
-		sub = newSubscription(mqttstore.Subscription{Filter: request.Filter, Stream: primaryStream})
-		if sub.group != "" { // a shared subscription, $share/GROUP/FILTER
-			sub.Since = n.server.clock.WallMs()
-		}
-		s.subscriptions = append(s.subscriptions, sub)
-		err := s.attach(ctx, sub, true)
+		err := s.addEverywhere(ctx, stored, request.RetainHandling)
 		if err != nil {
-			s.remove(sub)
-			s.prune()
+			s.markPartsStale() // some may have accepted the subscription
 		}
 		return err
 	})
-	if err != nil {
+}
+
+// addEverywhere adds a subscription to the session, and to its parts in the regions that the filter covers.
+func (s *sources) addEverywhere(ctx context.Context, stored mqttstore.Subscription, retainHandling byte) error {
+	_, filter, _ := splitShared(stored.Filter)
+	regions, onlyRegion, denied, err := s.regionsOf(filter)
+	if err = cmp.Or(err, denied); err != nil {
 		return err
 	}
-	sub.QoS, sub.NoLocal, sub.RetainAsPublished, sub.Identifier, s.changed = request.Qos, request.NoLocal, request.RetainAsPublished, request.Identifier, true
-	if sub.group == "" && (request.RetainHandling == 0 || request.RetainHandling == 1 && isNew) {
+	if len(regions) > 0 {
+		if err := s.subscribeInParts(ctx, regions, stored, retainHandling); err != nil {
+			return err
+		}
+	}
+	if old := s.find(stored.Filter); old != nil && old.Region != "" {
+		s.remove(old)
+	} else if old != nil {
+		onlyRegion = "" // the session has stored the filter before its stream was placed
+	}
+	if onlyRegion != "" {
+		masked := newSubscription(mqttstore.Subscription{Filter: digestOf(stored.Filter), Stream: stored.Stream, Region: onlyRegion})
+		s.subscriptions, s.changed = append(s.subscriptions, masked), true
+		return nil
+	}
+	if err = s.add(ctx, stored, retainHandling); err == nil {
+		s.find(stored.Filter).regions = regions
+	}
+	return err
+}
+
+// add adds a subscription in the session's own scope, or replaces the options of one with the same filter.
+func (s *sources) add(ctx context.Context, stored mqttstore.Subscription, retainHandling byte) error {
+	sub := s.find(stored.Filter)
+	isNew := sub == nil
+	if isNew {
+		sub = newSubscription(stored)
+		s.subscriptions = append(s.subscriptions, sub)
+		if err := s.attach(ctx, sub, true); err != nil {
+			s.remove(sub)
+			s.prune()
+			return err
+		}
+	} else if err := s.reattach(ctx, sub); err != nil {
+		return err
+	}
+	sub.QoS, sub.NoLocal, sub.RetainAsPublished, sub.Identifier, s.changed = stored.QoS, stored.NoLocal, stored.RetainAsPublished, stored.Identifier, true
+	if sub.group == "" && (retainHandling == 0 || retainHandling == 1 && isNew) {
 		return s.scanRetained(ctx, sub, isNew)
 	}
 	return nil

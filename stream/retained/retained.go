@@ -57,7 +57,7 @@ func Ensure(ctx context.Context, f *fabric.Fabric, streamName string) error {
 func Write(f *fabric.Fabric, streamName string, m *Message) fabric.Write {
 	name := streamName + stream.RetainedSuffix
 	if len(m.Payload) == 0 {
-		w := fabric.NewWrite(fabric.Remove, name, documentKey(m.Key), value.Null())
+		w := fabric.NewWrite(fabric.Remove, name, DocumentKey(m.Key), value.Null())
 		w.IgnoreAbsent = true
 		return w
 	}
@@ -69,7 +69,7 @@ func Write(f *fabric.Fabric, streamName string, m *Message) fabric.Write {
 		// Omit the copy: an unreplicated document never merges, and an older version would reveal through it the fields that a role hides.
 		maxBytes = 0
 	}
-	return fabric.NewWrite(fabric.Upsert, name, documentKey(m.Key), encode(m, maxBytes))
+	return fabric.NewWrite(fabric.Upsert, name, DocumentKey(m.Key), encode(m, maxBytes))
 }
 
 // encode returns the document of a message. Concurrent documents merge field by field, which could mix two messages. So the
@@ -116,9 +116,9 @@ func DerivedFields(coll *fabric.Collection) map[string][]string {
 	return map[string][]string{"payload": {"value"}, fabric.RetainedCopy: {"key", "value", "payload", "properties", "tag"}}
 }
 
-// documentKey returns the key of the document for the key of a message. It escapes byte by byte, so that Page can scan by prefix,
+// DocumentKey returns the key of the document for the key of a message. It escapes byte by byte, so that Page can scan by prefix,
 // and shortens a long key with a hash.
-func documentKey(key string) string {
+func DocumentKey(key string) string {
 	const hex, maxBytes = "0123456789ABCDEF", 200
 	var out strings.Builder
 	for _, c := range []byte(key) {
@@ -148,7 +148,7 @@ func Get(v *fabric.View, streamName, key string) (m Message, found bool, err err
 	if coll, _ := v.Collection(name); !isRetainedCollection(coll) {
 		return m, false, nil
 	}
-	d, found, err := v.Get(name, documentKey(key))
+	d, found, err := v.Get(name, DocumentKey(key))
 	if err != nil || !found {
 		return m, false, err
 	}
@@ -181,7 +181,7 @@ func Page(v *fabric.View, streamName, prefix, after string) (out []Message, next
 	}
 	keyPrefix := ""
 	if prefix != "" {
-		keyPrefix, _, _ = strings.Cut(documentKey(prefix), "==")
+		keyPrefix, _, _ = strings.Cut(DocumentKey(prefix), "==")
 	}
 	if after == "" && keyPrefix != "" {
 		d, found, err := v.Get(name, keyPrefix)
