@@ -5,12 +5,15 @@ import (
 	"context"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"github.com/selvedge-db/selvedge/api/feedfilter"
 	"github.com/selvedge-db/selvedge/api/regional"
 	"github.com/selvedge-db/selvedge/api/regionfeed"
+	"github.com/selvedge-db/selvedge/clock"
 	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/fabric/changelog"
 	"github.com/selvedge-db/selvedge/region"
 )
 
@@ -43,36 +46,55 @@ type regionChange struct {
 }
 
 // changeSource is the feed of one scope.
+//
+// A region advances the token of an idle feed. Otherwise one quiet shard would make the position of all too old to resume. It does so
+// promptly after a member has joined: the history of that member begins with its copy, and the old ones may leave right afterwards.
 type changeSource struct {
 	feed *Feed
 	call *Call // nil in the parent
-	// A region advances the token of an idle feed. Otherwise one quiet shard would make the position of all too old to resume, and a
-	// new member, whose history begins with its copy, could not take over.
-	idleChecks, members int // since, and at, the last advance
+
+	service    *Service
+	unobserve  func()
+	committed  atomic.Bool                        // since the last check
+	interrupt  atomic.Pointer[context.CancelFunc] // ends a long wait
+	advancedAt time.Duration                      // monotonic
+	advancedTo clock.Vector
 }
 
 const (
-	idleCheckInterval    = time.Second
-	idleChecksPerAdvance = 30
+	idleCheckInterval   = time.Second
+	commitCheckDelay    = 20 * time.Millisecond
+	idleAdvanceInterval = 30 * time.Second
+	// For the first period after a join the token follows every commit, and for the second it does once a second.
+	justJoined, recentlyJoined = 10 * time.Second, 10 * time.Minute
 )
 
 // next is Feed.nextInScope, with messages that only advance the token.
 func (s *changeSource) next(ctx context.Context) (Message, error) {
+	isIdle := func(err error) bool {
+		return hasCode(err, DeadlineExceeded) || hasCode(err, AsError(context.Canceled).Code)
+	}
 	for s.call != nil {
-		waiting, cancel := context.WithTimeout(ctx, idleCheckInterval)
+		waiting, cancel := s.untilCheck(ctx)
 		m, err := s.feed.nextInScope(waiting)
-		if cancel(); !hasCode(err, DeadlineExceeded) || ctx.Err() != nil {
+		if cancel(); !isIdle(err) || ctx.Err() != nil {
 			return m, err
 		}
-		_, members := s.call.Fabric.Membership()
-		if s.idleChecks++; s.idleChecks < idleChecksPerAdvance && s.members == len(members.Counted()) {
+		v := s.call.Fabric.View()
+		number := v.Number()
+		shut(v)
+		if err := s.call.Fabric.Settle(ctx, number); err != nil { // a commit is observed before it is durable
+			return m, AsError(err)
+		}
+		seen := s.call.Fabric.Seen()
+		if !s.isAdvanceDue(seen) {
 			continue
 		}
 		var now Feed
 		if err := now.open(s.call, "", "now"); err != nil {
 			return m, err
 		}
-		if m, err = s.feed.nextInScope(waiting); !hasCode(err, DeadlineExceeded) { // it has ended, so this only takes what came before now
+		if m, err = s.feed.nextInScope(waiting); !isIdle(err) { // it has ended, so this only takes what came before now
 			return m, err
 		}
 		select {
@@ -80,10 +102,46 @@ func (s *changeSource) next(ctx context.Context) (Message, error) {
 			continue
 		default:
 		}
-		s.idleChecks, s.members = 0, len(members.Counted())
+		s.advancedAt, s.advancedTo = s.service.realClock.Monotonic(), seen
 		return Message{Token: s.feed.memberships.Mark(now.opened)}, nil
 	}
 	return s.feed.nextInScope(ctx)
+}
+
+// untilCheck returns a context that ends when the next check is due: soon after a commit, and otherwise once in a while.
+func (s *changeSource) untilCheck(ctx context.Context) (context.Context, context.CancelFunc) {
+	waiting, cancel := context.WithTimeout(ctx, idleCheckInterval)
+	if s.interrupt.Store(&cancel); !s.committed.Swap(false) {
+		return waiting, cancel
+	}
+	s.interrupt.Store(nil)
+	cancel()
+	return context.WithTimeout(ctx, commitCheckDelay)
+}
+
+func (s *changeSource) observeCommits() {
+	s.advancedAt = s.service.realClock.Monotonic()
+	s.committed.Store(true)
+	s.unobserve = s.call.Fabric.Observers().Add(func(*changelog.Record) {
+		s.committed.Store(true)
+		if cancel := s.interrupt.Swap(nil); cancel != nil {
+			(*cancel)()
+		}
+	})
+}
+
+func (s *changeSource) isAdvanceDue(seen clock.Vector) bool {
+	idle := s.service.realClock.Monotonic() - s.advancedAt
+	if idle >= idleAdvanceInterval || s.advancedTo.Dominates(seen) {
+		return idle >= idleAdvanceInterval
+	}
+	_, members := s.call.Fabric.Membership()
+	var joinedMs int64
+	for _, m := range members.Members() {
+		joinedMs = max(joinedMs, m.Incarnation.Millis())
+	}
+	sinceJoin := time.Duration(s.service.Now()-joinedMs) * time.Millisecond
+	return len(members.Members()) > 1 && (sinceJoin < justJoined || sinceJoin < recentlyJoined && idle >= idleCheckInterval)
 }
 
 func (s *changeSource) Next(ctx context.Context) (regionfeed.Entry[regionChanges], error) {
@@ -97,14 +155,23 @@ func (s *changeSource) Next(ctx context.Context) (regionfeed.Entry[regionChanges
 	return regionfeed.Entry[regionChanges]{Position: m.Token, Item: out}, err
 }
 
-func (*changeSource) Close() {}
+func (s *changeSource) Close() {
+	if s.unobserve != nil {
+		s.unobserve()
+	}
+}
 
 func (s *Scopes) serveChanges(ctx context.Context, c *Call, r changesRequest) (regionfeed.Source[regionfeed.Entry[regionChanges]], error) {
 	feed, err := s.service.Changes(ctx, c, r.Collection, r.Since)
-	if err == nil && r.Inserts {
+	if err != nil {
+		return nil, err
+	}
+	if r.Inserts {
 		feed.ReportInserts(c, r.Collection)
 	}
-	return &changeSource{feed: feed, call: c}, err
+	source := &changeSource{feed: feed, call: c, service: s.service}
+	source.observeCommits()
+	return source, nil
 }
 
 // serveChangesStart checks where a feed begins, and turns "now" into a token. It keeps "start", from which a reader with row rules
