@@ -58,6 +58,25 @@ func (c *Call) messageFilter(name string) delivery.Filter {
 	}
 }
 
+// deliveryFilter is messageFilter for a reader or consumer. The local subscriptions that a member keeps for several locations share
+// their dead-letter streams, so it also leaves out the dead letters of the others.
+func (c *Call) deliveryFilter(name string) delivery.Filter {
+	rules := c.messageFilter(name)
+	if c.Fabric.Scope.Region == "" {
+		return rules
+	}
+	if coll, ok := c.Fabric.Collection(name); !ok || !coll.Local || len(stream.Sources(coll)) == 0 {
+		return rules
+	}
+	outsider := c.calledFrom
+	return func(m *delivery.Message) (bool, error) {
+		if foreign := stream.IsForeignDeadLetter(m, outsider); foreign || rules == nil {
+			return !foreign, nil
+		}
+		return rules(m)
+	}
+}
+
 func (c *Call) visibleMessages(v *fabric.View, coll *fabric.Collection) stream.Visible {
 	return stream.Visible{View: v, Stream: coll, Filter: c.messageFilter(coll.Name)}
 }

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/selvedge-db/selvedge/api/regionfeed"
+	"github.com/selvedge-db/selvedge/stream"
 )
 
 // ConnectedConsumer is the consumer of a connection. Acknowledge may be called while Next waits, but not during or after Leave.
@@ -174,8 +175,8 @@ func (k *spanningConsumer) Next(ctx context.Context) (none StreamMessage, _ erro
 			return none, err
 		}
 		if !due {
-			k.hold(name, m.ID)
-			m.ID = regionfeed.Qualify(name, m.ID)
+			k.hold(name, positionInScope(m.ID))
+			m.ID = stream.IDIn(name, m.ID)
 			return m.message(), nil
 		}
 	}
@@ -194,7 +195,7 @@ func (k *spanningConsumer) hold(regionName, id string) {
 func (k *spanningConsumer) Acknowledge(a Acknowledgement) error {
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	name, id := regionfeed.Unqualify(a.ID)
+	id, name := stream.SplitID(a.ID)
 	own := k.joined[name]
 	if own == nil {
 		return Fail(MessageNotHeld, "the consumer has no message %s", quote(a.ID))

@@ -23,6 +23,8 @@ type regionHandlers struct {
 	hub       *regionfeed.Hub
 	local     sync.Map // the typed handlers, by name
 	producers sync.Map // a producerFunc for each RegionFeed
+
+	silentUntil sync.Map // a monotonic time by regional.Ref; see silenceMemory
 }
 
 type producerFunc = func(context.Context, regional.Inbound) (regionfeed.Producer, error)
@@ -113,7 +115,7 @@ func (rc *RegionCaller) locate(ctx context.Context, name string) (_ *regionVisit
 	case rc.pinned && info.Member:
 		member = s.location
 	case rc.pinned && len(info.Locations) > 0:
-		member = slices.Min(info.Locations)
+		member = s.keeper(rc.call, info)
 	}
 	if !info.Member {
 		return nil, member, nil

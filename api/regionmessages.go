@@ -67,7 +67,7 @@ func (s Streams) servePage(ctx context.Context, c *Call, r readRequest) (out mes
 	if err != nil {
 		return out, err
 	}
-	out.Start = reader.position
+	out.Start = positionInScope(reader.position)
 	for bytes := 0; len(out.IDs) < r.Limit && bytes <= r.Bytes; {
 		m, ok, err := reader.tryNext(ctx)
 		if err != nil {
@@ -76,21 +76,27 @@ func (s Streams) servePage(ctx context.Context, c *Call, r readRequest) (out mes
 		if !ok {
 			break
 		}
-		if out.IDs = append(out.IDs, m.ID); !r.IDsOnly {
+		if out.IDs = append(out.IDs, positionInScope(m.ID)); !r.IDsOnly {
 			w := toWire(&m)
 			out.Messages, bytes = append(out.Messages, w), bytes+len(w.Payload)+len(w.Key)+len(w.Properties)
 		}
 	}
-	out.Next = reader.position
+	out.Next = positionInScope(reader.position)
 	c.saw(c.Fabric.Seen())
 	return out, nil
+}
+
+// positionInScope leaves out the region of an id, which a regionfeed.Position has already.
+func positionInScope(id string) string {
+	own, _ := stream.SplitID(id)
+	return own
 }
 
 type messageSource struct{ reader *StreamReader }
 
 func (s messageSource) Next(ctx context.Context) (regionfeed.Entry[wireMessage], error) {
 	m, err := s.reader.Next(ctx)
-	return regionfeed.Entry[wireMessage]{Position: m.ID, Item: toWire(&m)}, err
+	return regionfeed.Entry[wireMessage]{Position: positionInScope(m.ID), Item: toWire(&m)}, err
 }
 
 func (messageSource) Close() {}
@@ -154,7 +160,7 @@ func (r *spanningReader) seek(ctx context.Context, from string) error {
 		return err
 	}
 	r.position = regionfeed.Position{}
-	if _, id := regionfeed.Unqualify(from); isMessageID(id) {
+	if isMessageID(from) {
 		return Fail(BadParameter, "%s is the id of a message in one shard or region, and no position in all of %s: use the member next of a read, or a time", quote(from), quote(r.stream))
 	}
 	last := 0
@@ -197,8 +203,8 @@ func (r *spanningReader) page(ctx context.Context, l *StreamLimits, limit int, w
 	}
 	for i, bytes := oldestPage(pages), 0; i >= 0 && len(out) < limit && bytes < l.CallBytes; i = oldestPage(pages) {
 		p := &pages[i]
-		if scopes[i] != "" { // the clocks of two scopes can give the same id
-			p.Messages[0].ID = regionfeed.Qualify(scopes[i], p.IDs[0])
+		if scopes[i] != "" {
+			p.Messages[0].ID = stream.IDIn(scopes[i], p.IDs[0])
 		}
 		out, bytes = append(out, p.Messages[0].message()), bytes+len(p.Messages[0].Payload)
 		r.position[scopes[i]], p.IDs, p.Messages = p.IDs[0], p.IDs[1:], p.Messages[1:]

@@ -3,12 +3,14 @@ package api
 import (
 	"cmp"
 	"context"
+	"maps"
 	"slices"
 	"strings"
 	"time"
 
 	"github.com/selvedge-db/selvedge/api/regional"
 	"github.com/selvedge-db/selvedge/api/regionfeed"
+	"github.com/selvedge-db/selvedge/internal/env"
 	"github.com/selvedge-db/selvedge/stream"
 	"github.com/selvedge-db/selvedge/stream/subscription"
 )
@@ -18,6 +20,9 @@ import (
 
 // backlogPollInterval is how often a waiting pull asks for messages that are leased, delayed or owned by another location.
 const backlogPollInterval = 200 * time.Millisecond
+
+// silenceMemory is how long pulls ask a region that was silent only if the others have nothing.
+const silenceMemory = 15 * time.Second
 
 func (s Consumers) servePeek(ctx context.Context, c *Call, streamName, name string) (out subscriptionReply, _ error) {
 	streams := StreamsOf(s.service)
@@ -67,12 +72,13 @@ func localLease(c *Call, streamName, name, lease string) (_, _ string, _ error) 
 	return name, lease, nil
 }
 
-// localID returns the id of a message as the scope of the call knows it. That of another region stays invalid.
+// localID returns the id of a message as the scope of the call knows it. That of another region becomes invalid.
 func localID(c *Call, id string) string {
-	if name, own := regionfeed.Unqualify(id); name != "" && name == c.Fabric.Scope.Region {
-		return own
+	own, name := stream.SplitID(id)
+	if name != "" && name != c.Fabric.Scope.Region {
+		return regionfeed.Qualify(name, own)
 	}
-	return id
+	return own
 }
 
 // memberOfLease returns the member that holds the lease of an outsider, or "".
@@ -85,7 +91,7 @@ func (s *Scopes) memberOfLease(c *Call, lease string) string {
 	if info.Member || len(info.Locations) == 0 {
 		return ""
 	}
-	return slices.Min(info.Locations)
+	return s.keeper(c, info)
 }
 
 // sendToLease runs a request in the region that its lease names, if the call spans regions.
@@ -105,20 +111,21 @@ func (s Consumers) sendToLease(ctx context.Context, c *Call, r subscriptionReque
 // spanningPull is the state of one pull.
 type spanningPull struct {
 	*streamSpan
-	request PullRequest
-	result  PullResult
-	latest  regionfeed.Position // the end of each region
-	pending []string            // the regions with a backlog
-	silent  error               // of a region that does not answer; it fails the pull only if the others have nothing
+	request     PullRequest
+	result      PullResult
+	latest      regionfeed.Position // the end of each region
+	pending     []string            // the regions with a backlog
+	silent      error               // of a region that does not answer; it fails the pull only if the others have nothing
+	unreachable []string            // those regions
 }
 
 func (p *streamSpan) pull(ctx context.Context, r PullRequest) (PullResult, error) {
 	clock, watcher := p.service.realClock, &spanningReader{streamSpan: p}
 	defer watcher.close()
 	for end := clock.Monotonic() + r.Wait; ; {
-		round, err := p.pullOnce(ctx, r, surveyTimeout)
-		if err != nil && round.silent != nil { // the others have nothing, so a slow region gets the time of the request
-			round, err = p.pullOnce(ctx, r, p.service.limits.DeadlineMax)
+		round, err := p.pullOnce(ctx, r, surveyTimeout, p.recentlySilent())
+		if round.silent != nil && regionfeed.Interrupted(err) {
+			round, err = p.awaitSilent(ctx, round)
 		}
 		left := end - clock.Monotonic()
 		if err != nil || round.result.Lease != "" || left <= 0 {
@@ -136,12 +143,63 @@ func (p *streamSpan) pull(ctx context.Context, r PullRequest) (PullResult, error
 	}
 }
 
-func (p *streamSpan) pullOnce(ctx context.Context, r PullRequest, patience time.Duration) (*spanningPull, error) {
-	round := &spanningPull{streamSpan: p, request: r, latest: regionfeed.Position{}}
+// awaitSilent gives slow regions the time of the request, after the others had nothing. Meanwhile it takes what arrives in the others.
+func (p *streamSpan) awaitSilent(ctx context.Context, first *spanningPull) (*spanningPull, error) {
+	slow, caller := *p, *p.caller
+	slow.caller, slow.regions, caller.members, caller.observe = &caller, first.unreachable, maps.Clone(caller.members), nil
+	waiting, finish := regionfeed.Background(ctx, func(ctx context.Context) error {
+		_, errs := slow.find(ctx, subscriptionRequest{Verb: verbPeek, Name: first.request.Subscription})
+		return cmp.Or(errs...)
+	})
+	for env.Sleep(waiting, p.service.realClock, backlogPollInterval) == nil {
+		if round, err := p.pullOnce(ctx, first.request, surveyTimeout, first.unreachable); !regionfeed.Interrupted(err) {
+			_ = finish() // the slow regions are no longer needed
+			return round, err
+		}
+	}
+	if err := finish(); err != nil {
+		return first, err
+	}
+	for _, name := range first.unreachable {
+		p.service.Scopes.handlers.silentUntil.Delete(p.service.Scopes.ref(p.call, name))
+	}
+	return p.pullOnce(ctx, first.request, p.service.limits.DeadlineMax, nil)
+}
+
+// recentlySilent lists the regions for which a pull has waited in vain. Otherwise each batch of the others would wait for them again.
+func (p *streamSpan) recentlySilent() (names []string) {
+	scopes := &p.service.Scopes
+	for _, name := range p.regions {
+		ref := scopes.ref(p.call, name)
+		if until, known := scopes.handlers.silentUntil.Load(ref); known && p.service.realClock.Monotonic() < until.(time.Duration) {
+			names = append(names, name)
+		} else if known {
+			scopes.handlers.silentUntil.Delete(ref)
+		}
+	}
+	return names
+}
+
+func (p *spanningPull) goOnWithout(name string, err error) {
+	p.silent, p.unreachable = err, append(p.unreachable, name)
+}
+
+// pullOnce takes messages from one region, other than those that are left out.
+func (p *streamSpan) pullOnce(ctx context.Context, r PullRequest, patience time.Duration, leftOut []string) (*spanningPull, error) {
+	asked := *p
+	asked.regions = slices.DeleteFunc(slices.Clone(p.regions), func(name string) bool { return slices.Contains(leftOut, name) })
+	round := &spanningPull{streamSpan: &asked, request: r, latest: regionfeed.Position{}}
+	for _, name := range leftOut {
+		round.goOnWithout(name, regionfeed.Interruption(name))
+	}
 	if err := round.peek(ctx, patience); err != nil {
 		return round, err
 	}
-	return round, round.take(ctx)
+	err := round.take(ctx)
+	if err == nil {
+		p.call.omit(Omitted{Unreachable: round.unreachable})
+	}
+	return round, err
 }
 
 // peek finds the regions that have a backlog.
@@ -154,8 +212,9 @@ func (p *spanningPull) peek(ctx context.Context, patience time.Duration) error {
 	for i, reply := range replies {
 		switch p.latest[p.regions[i]] = reply.Latest; {
 		case regionfeed.Interrupted(errs[i]):
-			p.silent = errs[i]
-			p.call.omit(Omitted{Unreachable: p.regions[i : i+1]})
+			if p.goOnWithout(p.regions[i], errs[i]); asking.Err() != nil && ctx.Err() == nil {
+				p.service.Scopes.handlers.silentUntil.Store(p.service.Scopes.ref(p.call, p.regions[i]), p.service.realClock.Monotonic()+silenceMemory)
+			}
 		case errs[i] != nil:
 			return errs[i]
 		case len(reply.List) == 0:
@@ -185,7 +244,9 @@ func (p *spanningPull) take(ctx context.Context) error {
 	first := p.service.rand.Uint64() % uint64(max(len(p.pending), 1))
 	for _, name := range slices.Concat(p.pending[first:], p.pending[:first]) {
 		reply, err := subscriptionCall.Call(ctx, p.caller, name, r)
-		if err != nil {
+		if regionfeed.Interrupted(err) {
+			p.goOnWithout(name, err)
+		} else if err != nil {
 			return err
 		}
 		if len(reply.Messages) == 0 {
@@ -193,7 +254,7 @@ func (p *spanningPull) take(ctx context.Context) error {
 		}
 		r.Verb, r.Lease, p.result.Lease = verbAcknowledge, reply.Lease, reply.Lease
 		for i := range reply.Messages {
-			reply.Messages[i].ID = regionfeed.Qualify(name, reply.Messages[i].ID)
+			reply.Messages[i].ID = stream.IDIn(name, reply.Messages[i].ID)
 			p.result.Messages = append(p.result.Messages, reply.Messages[i].message())
 			r.Acks = append(r.Acks, Acknowledgement{ID: reply.Messages[i].ID, Released: true})
 		}

@@ -174,15 +174,15 @@ func (p *streamSpan) refresh(ctx context.Context) (_ []string, err error) {
 	for _, a := range answers {
 		if a.Value || p.caller.members[a.Region] != "" {
 			p.regions = append(p.regions, a.Region)
-		} else if !a.Local && !strings.HasSuffix(p.stream, trigger.FaultsSuffix) {
+		} else if a.Local && !strings.HasSuffix(p.stream, trigger.FaultsSuffix) {
 			lacking = append(lacking, a.Region)
 		}
 	}
-	// The dead letters of an outsider stay at the member that has its subscription.
+	// The dead letters of a former outsider stay at the member that has its subscription.
 	ctx, cancel := context.WithTimeout(ctx, surveyTimeout/2)
 	defer cancel()
 	holders, _ := regionfeed.Each(lacking, func(name string) (string, error) {
-		for _, rc := range p.formerMembers(name) {
+		if rc := p.formerKeeper(name); rc != nil {
 			if has, err := hasStreamCall.Call(ctx, rc, name, p.stream); err == nil && has {
 				return rc.members[name], nil
 			}

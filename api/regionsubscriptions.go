@@ -6,7 +6,9 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/selvedge-db/selvedge/api/regional"
 	"github.com/selvedge-db/selvedge/api/regionfeed"
+	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/stream"
 )
 
@@ -136,52 +138,86 @@ func (p *streamSpan) ask(ctx context.Context, regions []string, r subscriptionRe
 	})
 }
 
-// maxFormerMembers is how many other members of a region are asked for a subscription. An outsider uses the first by name.
-const maxFormerMembers = 3
+// keeperPrefix and a region make the key of a record in the parent: the member that has this location's subscriptions.
+const keeperPrefix = "keeper/"
 
-// formerMembers returns a caller for each member that this location may have used before a region got more.
-func (p *streamSpan) formerMembers(name string) (callers []*RegionCaller) {
-	info, err := p.service.Scopes.Find(p.caller.call, name)
-	if err != nil || len(info.Locations) < 2 {
-		return nil
+// recordedKeeper returns the member of a region at which this location has left subscriptions as an outsider, or "".
+func (s *Scopes) recordedKeeper(c *Call, info regional.Info) string {
+	f, err := s.service.planet.Fabric(c.Tenant, parentName(c.FabricName))
+	if err != nil || len(info.Locations) == 0 {
+		return ""
 	}
-	current := slices.Min(info.Locations)
-	if info.Member {
-		current = p.service.Scopes.location
+	v := f.View()
+	defer shut(v)
+	member, _, _ := f.Streams().Record(v, keeperPrefix+info.Name) // noteKeepers fails on a store that cannot be read
+	if !slices.Contains(info.Locations, string(member)) {
+		return ""
 	}
-	for _, member := range slices.Sorted(slices.Values(info.Locations)) {
-		if member != current && len(callers) < maxFormerMembers {
-			rc := *p.caller
-			rc.members, rc.observe, rc.caller.Session = map[string]string{name: member}, nil, ""
-			callers = append(callers, &rc)
-		}
-	}
-	return callers
+	return string(member)
 }
 
-// find is ask for a request that describes subscriptions, and adds those at former members. If the request names one, later requests
-// go to the member that has it.
+// keeper returns the member that an outsider uses for its subscriptions. It stays the same when the region gets more members.
+func (s *Scopes) keeper(c *Call, info regional.Info) string {
+	return cmp.Or(s.recordedKeeper(c, info), slices.Min(info.Locations))
+}
+
+// noteKeepers records the keepers of some regions, before they get a subscription. c is a call in the parent.
+func (s *Scopes) noteKeepers(ctx context.Context, c *Call, regions []string) error {
+	var t fabric.Transaction
+	for _, name := range regions {
+		if info, err := s.Find(c, name); err == nil && !info.Member && len(info.Locations) > 0 && s.recordedKeeper(c, info) == "" {
+			t.Records = append(t.Records, fabric.RecordWrite{Key: keeperPrefix + name, Data: []byte(s.keeper(c, info))})
+		}
+	}
+	if len(t.Records) == 0 {
+		return nil
+	}
+	_, err := c.Fabric.Commit(ctx, t)
+	return orNil(err)
+}
+
+// formerKeeper returns a caller for the keeper that this location has used before it became a member, or nil.
+func (p *streamSpan) formerKeeper(name string) *RegionCaller {
+	scopes := &p.service.Scopes
+	info, err := scopes.Find(p.caller.call, name)
+	if err != nil || !info.Member {
+		return nil
+	}
+	member := scopes.recordedKeeper(p.caller.call, info)
+	if member == "" {
+		return nil
+	}
+	rc := *p.caller
+	rc.members, rc.observe, rc.caller.Session = map[string]string{name: member}, nil, ""
+	return &rc
+}
+
+// find is ask for a request that describes subscriptions, and adds those at former keepers. If the request names one, later requests
+// go to the member that has it. A silent keeper fails the request, because the subscription would otherwise be created again.
 func (p *streamSpan) find(ctx context.Context, r subscriptionRequest) ([]subscriptionReply, []error) {
 	replies, errs := p.ask(ctx, p.regions, r, nil)
 	r.Stream, r.Location = p.stream, p.service.Scopes.location
-	ctx, cancel := context.WithTimeout(ctx, surveyTimeout/2)
-	defer cancel()
 	holders, _ := regionfeed.Each(p.regions, func(name string) (string, error) {
 		i := slices.Index(p.regions, name)
 		if errs[i] != nil || r.Name != "" && len(replies[i].List) > 0 {
 			return "", nil
 		}
-		for _, rc := range p.formerMembers(name) {
-			reply, _ := subscriptionCall.Call(ctx, rc, name, r) // a silent member must not stop those who never used it
-			reply.List = slices.DeleteFunc(reply.List, func(info SubscriptionInfo) bool {
-				return info.Scope == ScopeGlobal || slices.ContainsFunc(replies[i].List, func(known SubscriptionInfo) bool { return known.Name == info.Name })
-			})
-			if r.Name != "" && len(reply.List) > 0 {
-				replies[i] = reply
-				return rc.members[name], nil
-			}
-			replies[i].List = append(replies[i].List, reply.List...)
+		rc := p.formerKeeper(name)
+		if rc == nil {
+			return "", nil
 		}
+		reply, err := subscriptionCall.Call(ctx, rc, name, r)
+		if regionfeed.Interrupted(err) {
+			errs[i] = err
+		}
+		reply.List = slices.DeleteFunc(reply.List, func(info SubscriptionInfo) bool {
+			return info.Scope == ScopeGlobal || slices.ContainsFunc(replies[i].List, func(known SubscriptionInfo) bool { return known.Name == info.Name })
+		})
+		if r.Name != "" && len(reply.List) > 0 {
+			replies[i] = reply
+			return rc.members[name], nil
+		}
+		replies[i].List = append(replies[i].List, reply.List...)
 		return "", nil
 	})
 	for i, member := range holders {
@@ -267,6 +303,11 @@ func (s *spannedSubscription) run(ctx context.Context, regions []string, r subsc
 	}
 	if r.Name = s.name; r.Spec.DeadLetter == DefaultDeadLetter(s.stream, s.name) {
 		r.Spec.DeadLetter = "" // naming it would need the right to write it
+	}
+	if (r.Verb == verbDeclare || r.Verb == verbComplete) && r.Spec.Scope != ScopeGlobal {
+		if err := s.service.Scopes.noteKeepers(ctx, s.call, regions); err != nil {
+			return info, err
+		}
 	}
 	replies, errs := s.ask(ctx, regions, r, reader.position)
 	if all := addUp(regions, replies); len(all) > 0 {

@@ -1,6 +1,7 @@
 package api
 
 import (
+	"context"
 	"slices"
 	"strings"
 
@@ -54,7 +55,7 @@ type PartRoute struct {
 }
 
 // RouteToPart keeps a part at its member, unless that is empty or has left the region.
-func (s *Scopes) RouteToPart(c *Call, regionName, member string) (PartRoute, error) {
+func (s *Scopes) RouteToPart(ctx context.Context, c *Call, regionName, member string) (PartRoute, error) {
 	info, err := s.Find(c, regionName)
 	switch {
 	case err != nil:
@@ -65,7 +66,10 @@ func (s *Scopes) RouteToPart(c *Call, regionName, member string) (PartRoute, err
 	case len(info.Locations) == 0:
 		return PartRoute{}, regionfeed.Interruption(regionName)
 	default:
-		member = slices.Min(info.Locations)
+		if err := s.noteKeepers(ctx, c, []string{regionName}); err != nil && c.Fabric.WritesRefused() == nil { // it may get a shared subscription
+			return PartRoute{}, err
+		}
+		member = s.keeper(c, info)
 	}
 	seen := &Call{Tenant: c.Tenant, FabricName: c.FabricName, Fabric: c.Fabric, seen: c.Fabric.Seen()}
 	rc := s.Caller(c)

@@ -159,7 +159,9 @@ func (s *Scopes) resume(ctx context.Context, in regional.Inbound, caller regiona
 	if err != nil {
 		return nil, err
 	}
-	c.outsider = in.Outsider || s.leavesRegion(c, info)
+	if c.outsider = in.Outsider || s.leavesRegion(c, info); in.From != s.location {
+		c.calledFrom = in.From
+	}
 	e := &Envelope{Session: caller.Session, Consistency: caller.Consistency}
 	if err := s.bindParent(c); err != nil {
 		return nil, err

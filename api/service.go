@@ -361,6 +361,7 @@ type Call struct {
 	// For regions:
 	parent                  *fabric.Fabric // of the region that a request runs in
 	via                     string         // the location that has forwarded it
+	calledFrom              string         // the other location whose request spans this region
 	outsider                bool           // its reply passes through a location outside its region
 	readsParent             bool           // it may show global collections, so the session covers the parent too
 	spansScopes             bool           // it runs in a region that the caller has not named, so its queries read the others too

@@ -18,8 +18,9 @@ func ConsumersOf(s *Service) Consumers { return Consumers{s} }
 // may call Next; the other methods are safe for concurrent use.
 type StreamConsumer struct {
 	*delivery.Consumer
-	Holder stream.Holder // names the consumer in acknowledgements that are part of a transaction
-	cursor *stream.Cursor
+	Holder   stream.Holder // names the consumer in acknowledgements that are part of a transaction
+	cursor   *stream.Cursor
+	idSuffix string
 }
 
 // ConsumerRequest is what a consumer asks for.
@@ -63,8 +64,8 @@ func (s Consumers) Consume(ctx context.Context, c *Call, r ConsumerRequest) (*St
 	if err != nil {
 		return nil, stream.Translate(err)
 	}
-	k.Filter = c.messageFilter(r.Stream)
-	return &StreamConsumer{k, stream.Holder{Subscriptions: ref.coordinator.Subscriptions(), Key: ref.Key(), Number: k.Number()}, ref.Cursor}, nil
+	k.Filter = c.deliveryFilter(r.Stream)
+	return &StreamConsumer{k, stream.Holder{Subscriptions: ref.coordinator.Subscriptions(), Key: ref.Key(), Number: k.Number()}, ref.Cursor, stream.IDSuffix(c.Fabric)}, nil
 }
 
 // MayConsume returns the declaration of a subscription that the caller may consume from, or nil if there is no such subscription.
@@ -115,11 +116,11 @@ func (k *StreamConsumer) Next(ctx context.Context) (StreamMessage, error) {
 	if err != nil {
 		return StreamMessage{}, stream.Translate(err)
 	}
-	return deliveredMessage(&d), nil
+	return deliveredMessage(&d, k.idSuffix), nil
 }
 
-func deliveredMessage(d *delivery.Delivery) StreamMessage {
-	m := toStreamMessage(&d.Message)
+func deliveredMessage(d *delivery.Delivery, idSuffix string) StreamMessage {
+	m := toStreamMessage(&d.Message, idSuffix)
 	m.Failed = int(d.Failed)
 	return m
 }

@@ -64,7 +64,8 @@ func (s Consumers) Pull(ctx context.Context, c *Call, r PullRequest) (PullResult
 		result, err = s.pullLocal(ctx, c, ref, request)
 	}
 	s.service.leases.addPull(machineroute.Fabric{Tenant: c.Tenant, Name: c.FabricName}, result.Messages)
-	return PullResult{Lease: result.Lease, Messages: leasedMessages(result.Messages), Global: result.Global, Type: result.Type, Leased: result.Messages}, err
+	return PullResult{Lease: result.Lease, Messages: leasedMessages(result.Messages, stream.IDSuffix(c.Fabric)), Global: result.Global, Type: result.Type,
+		Leased: result.Messages}, err
 }
 
 func (s Consumers) pullLocal(ctx context.Context, c *Call, ref *subscriptionRef, r stream.PullRequest) (out stream.PullResult, err error) {
@@ -72,13 +73,13 @@ func (s Consumers) pullLocal(ctx context.Context, c *Call, ref *subscriptionRef,
 	if ref.Spec, err = consumerSpec(c, &consumer, ref.Cursor); err != nil {
 		return out, err
 	}
-	r.Filter = c.messageFilter(ref.Name)
+	r.Filter = c.deliveryFilter(ref.Name)
 	return ref.Pull(ctx, ref.coordinator.Subscriptions(), r, func() error { return s.loadToConsume(ctx, c, &consumer, ref) })
 }
 
-func leasedMessages(list []stream.LeasedMessage) (out []StreamMessage) {
+func leasedMessages(list []stream.LeasedMessage, idSuffix string) (out []StreamMessage) {
 	for i := range list {
-		m := deliveredMessage(&list[i].Delivery)
+		m := deliveredMessage(&list[i].Delivery, idSuffix)
 		m.receipt = list[i].Receipt
 		out = append(out, m)
 	}

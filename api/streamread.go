@@ -21,6 +21,7 @@ type StreamReader struct {
 	reader   *stream.Reader
 	position string
 	filter   delivery.Filter
+	idSuffix string
 	span     *spanningReader // replaces the other fields in a reader of several scopes
 }
 
@@ -51,7 +52,7 @@ func (s Streams) readInScope(ctx context.Context, c *Call, name, from string) (*
 	if err := refusePlaced(c.Fabric, name); err != nil {
 		return nil, err
 	}
-	part := c.visibleMessages(v, coll)
+	part := stream.Visible{View: v, Stream: coll, Filter: c.deliveryFilter(name)}
 	if from, err = part.Resolve(ctx, from); err != nil {
 		return nil, AsError(err)
 	}
@@ -59,7 +60,11 @@ func (s Streams) readInScope(ctx context.Context, c *Call, name, from string) (*
 	if err != nil {
 		return nil, err
 	}
-	return &StreamReader{reader: reader, position: start, filter: part.Filter}, c.settle(ctx, v) // waits until the snapshot is durable
+	out := &StreamReader{reader: reader, position: start, filter: part.Filter, idSuffix: stream.IDSuffix(c.Fabric)}
+	if start != FromEarliest {
+		out.position += out.idSuffix
+	}
+	return out, c.settle(ctx, v) // waits until the snapshot is durable
 }
 
 // Position returns the position from which another reader can continue.
@@ -113,11 +118,11 @@ func (r *StreamReader) advance(ctx context.Context, m *delivery.Message, out *St
 			return false, err
 		}
 		if !visible {
-			r.position = stream.MessageID(m) // the next request need not read it again
+			r.position = stream.MessageID(m) + r.idSuffix // the next request need not read it again
 			return false, ctx.Err()
 		}
 	}
-	*out = toStreamMessage(m)
+	*out = toStreamMessage(m, r.idSuffix)
 	r.position = out.ID
 	return true, nil
 }

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/selvedge-db/selvedge/access/policy"
+	"github.com/selvedge-db/selvedge/clock"
 	"github.com/selvedge-db/selvedge/codec"
 	"github.com/selvedge-db/selvedge/compute/pipelinerunner"
 	"github.com/selvedge-db/selvedge/compute/presence"
@@ -262,8 +263,8 @@ type StreamMessage struct {
 // MessageTag says how a message was published over MQTT, or that it is a fault: the record of a failed function, pipeline or outgoing request.
 type MessageTag = delivery.Tag
 
-func toStreamMessage(m *delivery.Message) StreamMessage {
-	out := StreamMessage{ID: stream.MessageID(m), Published: m.Stamp.Time.Millis(), Key: string(m.Key), EventTime: m.EventTime, Due: m.Due,
+func toStreamMessage(m *delivery.Message, idSuffix string) StreamMessage {
+	out := StreamMessage{ID: stream.MessageID(m) + idSuffix, Published: m.Stamp.Time.Millis(), Key: string(m.Key), EventTime: m.EventTime, Due: m.Due,
 		Payload: m.Payload, JSON: m.JSON, receipt: stream.Receipt{ID: m.ID}}
 	if m.Properties != nil {
 		out.Properties, _ = value.Parse(m.Properties, value.DefaultLimits) // they were checked when they were published
@@ -354,12 +355,16 @@ func (s Streams) Publish(ctx context.Context, c *Call, stream string, messages [
 	if err != nil {
 		return nil, AsError(err)
 	}
-	ids := make([]string, len(messages))
-	prefix := append(receipt.Stamp.AppendText(make([]byte, 0, 64)), '-')
+	return publishedIDs(c.Fabric, receipt.Stamp, len(messages)), nil
+}
+
+func publishedIDs(f *fabric.Fabric, stamp clock.Stamp, count int) []string {
+	ids, suffix := make([]string, count), stream.IDSuffix(f)
+	prefix := append(stamp.AppendText(make([]byte, 0, 128)), '-')
 	for i := range ids {
-		ids[i] = string(strconv.AppendInt(prefix, int64(i), 10))
+		ids[i] = string(append(strconv.AppendInt(prefix, int64(i), 10), suffix...))
 	}
-	return ids, nil
+	return ids
 }
 
 // CheckMessage checks the caller's rights and the form of a message that is published later.

@@ -27,6 +27,7 @@ func TestRegionsDuringCuts(t *testing.T) {
 		"collection": cutFabric.collectionIsPlacedOrPlain,
 		"shard":      cutFabric.shardIsCreatedOnce,
 		"doubt":      cutFabric.creationInDoubtHoldsItsName,
+		"keeper":     cutFabric.subscriptionStaysAtItsKeeper,
 		"takeover":   cutFabric.twoAnchorsCreateOneRegion,
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -229,4 +230,21 @@ func TestStrongWritesOutliveAFollowerWhileAlone(t *testing.T) {
 	g.start(follower)
 	g.moveFabric("shop", follower)
 	eventually(t, "the restarted follower takes strong writes", write)
+}
+
+// An outsider must not begin its subscription again at a new member, while the one that has it is silent.
+func (f cutFabric) subscriptionStaysAtItsKeeper() {
+	s := &spreadSession{regionFabric: f.regionFabric}
+	s.expect(`fra POST /streams/jobs {"placement":{"by":"_key"}}`, 202, "")
+	s.expect(`fra PUT /streams/jobs/subscriptions/own {}`, 200, "")
+	s.expect(`fra POST /streams/jobs/messages [{"key":"us:a","value":1}]`, 202, "")
+	s.drain("fra", "own", "1")
+	s.expect(`fra PATCH /regions/us {"locations":["lon","nyc"]}`, 200, "")
+	s.awaitReplication()
+	f.isolate("nyc")
+	if pulled := s.send("fra", "POST", "/streams/jobs/subscriptions/own/pull", "", "Selvedge-Deadline", "2500ms"); pulled.status < 500 {
+		f.t.Errorf("a pull gets %d %s", pulled.status, pulled.body)
+	}
+	f.heal()
+	s.drain("fra", "own", "")
 }

@@ -170,7 +170,7 @@ func regionsSubscriptions(t *testing.T, p *regionPlanet) {
 	s.awaitReplication()
 	due := p.Node("fra").Service().Now() + 500
 	s.expect(fmt.Sprintf(`fra POST /streams/jobs/messages [{"key":"ap:a","value":6},{"key":"us:a","value":7,"due":%d}]`, due), 202, "")
-	s.expect(`fra GET /streams/jobs-own-DLQ/messages`, 200, `"id":"us/*"value":4`)
+	s.expect(`fra GET /streams/jobs-own-DLQ/messages`, 200, `"id":"*.us"*"value":4`)
 	s.drain("fra", "own", "6 7")
 	s.expect(`fra POST /streams/jobs/subscriptions/own/seek {"after":"earliest"}`, 200, `"backlog":7`)
 	s.expect(`fra GET /streams/jobs/stats`, 200, `"backlog":7*"name":"own"`)
@@ -222,7 +222,7 @@ func regionsStatus(t *testing.T, p *regionPlanet) {
 	lines := s.expect(`nyc GET /functions/note/logs`, 200, `"region":"us"*no ink`).field("result").Items()
 	number, _ := lines[len(lines)-1].Get("number")
 	s.expect(`nyc GET /functions/note/logs?after=`+number.String(), 200, `"result":[]`)
-	s.expect(`nyc GET /streams/note-faults/messages`, 200, "eu:a")
+	s.expect(`nyc GET /streams/note-faults/messages`, 200, `-0.eu","key":"eu:a","levels"`) // the id in the event
 	s.expect(`nyc POST /functions/note/faults/retry {}`, 200, `"failed":3`)
 	s.expect(`nyc GET /pipelines/copy/deliveries`, 200, `"result":[]`)
 	s.expect(`fra PATCH /regions/eu {"outside":"refuse"}`, 200, "")
@@ -255,5 +255,29 @@ func TestFeedsFollowShardsBetweenMachines(t *testing.T) {
 			}
 			g.must(events.Acknowledge(within(t), "index", pulled.Lease, []string{pulled.Messages[0].ID}, nil))
 		}
+	}
+}
+
+// regionsReplacedMembers moves a region to another location under a feed and an MQTT session at an outsider.
+func regionsReplacedMembers(t *testing.T, p *regionPlanet) {
+	s := &spreadSession{regionFabric: p.createFabric(t, "replaced", euAndUS("forward")...)}
+	s.expect(`fra POST /collection {"name":"people","placement":{"by":"_key"}}`, 200, "")
+	s.expect(`fra POST /streams/clicks {"placement":{"by":"_key"}}`, 202, "")
+	s.awaitReplication()
+	feed, device := s.changes("fra", "collection=people"), s.connectDevice("fra", s.name, true)
+	device.subscribe("clicks/#", true)
+	s.expect(`fra POST /document/people {"_key":"us:a"}`, 202, "")
+	feed.expect("us:a")
+	s.expect(`fra PATCH /regions/us {"locations":["lon"]}`, 200, "")
+	s.awaitReplication()
+	s.expect(`fra POST /document/people {"_key":"us:b"}`, 202, "")
+	feed.expect("us:b")
+
+	if reason := device.read(); reason[0] < 0x80 {
+		t.Errorf("the connection ends with %q", reason)
+	}
+	s.expect(`fra POST /streams/clicks/messages [{"key":"us:a","value":1}]`, 202, "")
+	if message := s.connectSession("fra", s.name, true, "\xc0").read(); !strings.Contains(message, "clicks/us:a") {
+		t.Errorf("the session resumes with %q", message)
 	}
 }

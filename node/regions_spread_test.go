@@ -161,11 +161,17 @@ func mqttString(text string) string { return string([]byte{0, byte(len(text))}) 
 // connectDevice connects over MQTT to scope, which is FABRIC or FABRIC.REGION. accepted is the expected outcome.
 func (f regionFabric) connectDevice(location, scope string, accepted bool) regionDevice {
 	f.t.Helper()
+	return f.connectSession(location, scope, accepted, "\xc2")
+}
+
+// connectSession is connectDevice with the flags of CONNECT, which say whether the session starts clean.
+func (f regionFabric) connectSession(location, scope string, accepted bool, flags string) regionDevice {
+	f.t.Helper()
 	conn, err := env.Real().Net.Dial(within(f.t), "tcp", strings.TrimPrefix(f.planet.Node(location).URL(), "http://"))
 	f.must(err)
 	f.t.Cleanup(func() { _ = conn.Close() })
 	d := regionDevice{f, conn, bufio.NewReader(conn)}
-	d.exchange(0x10, "\x00\x04MQTT\x05\xc2\x00\x00\x05\x11\x00\x00\x01\x00"+mqttString("d")+mqttString(scope+":apikey")+mqttString(key), 1, accepted)
+	d.exchange(0x10, "\x00\x04MQTT\x05"+flags+"\x00\x00\x05\x11\x00\x00\x01\x00"+mqttString("d")+mqttString(scope+":apikey")+mqttString(key), 1, accepted)
 	return d
 }
 

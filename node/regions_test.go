@@ -49,6 +49,7 @@ func TestRegions(t *testing.T) {
 	run("settings", regionsSettings)
 	run("feeds", regionsFeeds)
 	run("subscriptions", regionsSubscriptions)
+	run("replaced members", regionsReplacedMembers)
 	run("status", regionsStatus)
 	run("routing", regionsRouting)
 	run("repeats", regionsRepeats)

@@ -104,6 +104,24 @@ func EnsureDerived(ctx context.Context, f *fabric.Fabric, name string, local boo
 	return AddSources(ctx, f, name, source)
 }
 
+// These properties of a dead letter name its subscription and, if a member keeps that for another location, the location.
+const (
+	subscriptionProperty = "REAL_SUBSCRIPTION"
+	outsiderProperty     = "REAL_LOCATION"
+)
+
+// IsForeignDeadLetter reports whether a message of a region's local stream is a dead letter of another location than the reader's.
+// outsider is empty for a reader at this location.
+func IsForeignDeadLetter(m *delivery.Message, outsider string) bool {
+	if m.Properties == nil {
+		return false
+	}
+	properties := value.Lazy(m.Properties)
+	_, isDead := properties.Get(subscriptionProperty)
+	owner, _ := properties.Get(outsiderProperty)
+	return isDead && owner.Str() != outsider
+}
+
 // DeadLetters returns the write that publishes messages to the dead-letter stream of a subscription, if it has one.
 func (l Log) DeadLetters(ctx context.Context, subscription string, spec *Spec, dead []delivery.Message) ([]fabric.MessagesWrite, error) {
 	if len(dead) == 0 || spec.DeadLetter == "" {
@@ -112,6 +130,10 @@ func (l Log) DeadLetters(ctx context.Context, subscription string, spec *Spec, d
 	if err := EnsureDerived(ctx, l.Fabric, spec.DeadLetter, spec.Scope != ScopeGlobal, l.Name); err != nil { // it may have been dropped
 		return nil, err
 	}
+	name, outsider, suffix := subscription, "", IDSuffix(l.Fabric)
+	if l.Fabric.Scope.Region != "" {
+		name, outsider, _ = strings.Cut(subscription, OutsiderMark)
+	}
 	batch := codec.AppendMessagesHead(nil, codec.Producer{}, len(dead))
 	for i := range dead {
 		d := &dead[i]
@@ -119,8 +141,11 @@ func (l Log) DeadLetters(ctx context.Context, subscription string, spec *Spec, d
 		if d.Properties != nil {
 			properties, _ = value.Parse(d.Properties, value.DefaultLimits) // publishing has validated them
 		}
-		properties = properties.With("REAL_TOPIC", value.String(l.Name)).With("REAL_SUBSCRIPTION", value.String(subscription)).
-			With("ORIGIN_MESSAGE_ID", value.String(MessageID(d)))
+		properties = properties.With("REAL_TOPIC", value.String(l.Name)).With(subscriptionProperty, value.String(name)).
+			With("ORIGIN_MESSAGE_ID", value.String(MessageID(d)+suffix)).Without(outsiderProperty)
+		if outsider != "" {
+			properties = properties.With(outsiderProperty, value.String(outsider))
+		}
 		m := codec.Message{Key: d.Key, EventTime: d.EventTime, Properties: value.AppendJSON(nil, properties), Payload: d.Payload, JSON: d.JSON}
 		batch = codec.AppendMessage(batch, &m)
 	}

@@ -31,6 +31,7 @@ import (
 	"github.com/selvedge-db/selvedge/errcode"
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/fabric/messages"
+	"github.com/selvedge-db/selvedge/internal/feature"
 	"github.com/selvedge-db/selvedge/stream/delivery"
 	"github.com/selvedge-db/selvedge/stream/subscription"
 )
@@ -163,16 +164,40 @@ func decodeBatch(b *fabric.Batch) ([]delivery.Message, error) {
 	return out, r.Err()
 }
 
-// MessageID returns the id that clients see. It is the same at every location.
+// MessageID returns the id of a message in its scope. It is the same at every location. Clients see it with IDSuffix.
 func MessageID(m *delivery.Message) string {
 	return m.Stamp.String() + "-" + strconv.FormatUint(uint64(m.ID.Index), 10)
 }
 
-// ParseMessageID is the inverse of MessageID.
+// regionMark is between the id of a message and its region. It is valid in a key, because programs store ids to find duplicates.
+const regionMark = "."
+
+// IDSuffix returns what the ids of a region end with, because the clocks of two scopes can give the same MessageID.
+func IDSuffix(f *fabric.Fabric) string {
+	if f.Scope.Region == "" || feature.Lacks(f.FeatureLevel(), feature.Layouts) { // an older member would refuse such ids
+		return ""
+	}
+	return regionMark + f.Scope.Region
+}
+
+// SplitID returns an id without its region, and that region, which may be empty.
+func SplitID(id string) (own, region string) {
+	own, region, _ = strings.Cut(id, regionMark)
+	return own, region
+}
+
+// IDIn returns an id with the suffix of a region, whether or not it has it already.
+func IDIn(region, id string) string {
+	own, _ := SplitID(id)
+	return own + regionMark + region
+}
+
+// ParseMessageID is the inverse of MessageID. It ignores the suffix of a region.
 func ParseMessageID(id string) (clock.Stamp, uint32, error) {
-	if at := strings.LastIndexByte(id, '-'); at > 0 {
-		stamp, stampErr := clock.ParseStamp(id[:at])
-		index, indexErr := strconv.ParseUint(id[at+1:], 10, 32)
+	own, _ := SplitID(id)
+	if at := strings.LastIndexByte(own, '-'); at > 0 {
+		stamp, stampErr := clock.ParseStamp(own[:at])
+		index, indexErr := strconv.ParseUint(own[at+1:], 10, 32)
 		if stampErr == nil && indexErr == nil {
 			return stamp, uint32(index), nil
 		}

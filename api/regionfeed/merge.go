@@ -88,3 +88,19 @@ func Each[T any](regions []string, call func(region string) (T, error)) ([]T, []
 	calls.Wait()
 	return results, errs
 }
+
+// Background runs a call while its caller does other work. running ends with the call. finish ends the call, and returns its error.
+func Background(ctx context.Context, call func(context.Context) error) (running context.Context, finish func() error) {
+	running, cancel := context.WithCancel(ctx)
+	var work sync.WaitGroup
+	var err error
+	work.Go(func() {
+		defer cancel()
+		err = call(running)
+	})
+	return running, func() error {
+		cancel()
+		work.Wait()
+		return err
+	}
+}

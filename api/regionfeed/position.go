@@ -44,7 +44,7 @@ func (p Position) String() string {
 	return string(text)
 }
 
-// Qualify adds the name of its region to a lease or a message id.
+// Qualify adds the name of its region to a lease or a partition.
 func Qualify(region, id string) string { return region + "/" + id }
 
 // Unqualify is the inverse of Qualify. The region is empty for any other id.

@@ -23,7 +23,17 @@ func (p *program) click(stream string, k key) string {
 func (p *program) publish(stream string) *step {
 	keys := p.sample(p.keys('m', "cd"), 1+p.IntN(3))
 	request := "POST /streams/" + stream + "/messages " + array(append(keys, keys[0]), func(k key) string { return p.click(stream, k) })
-	return p.add("publish", step{request: request, pick: "error", auxiliary: true})
+	return p.add("publish", step{request: request, auxiliary: true, run: func(u *user) answer {
+		a := u.send(request)
+		if !a.ok() {
+			return a
+		}
+		distinct := map[any]bool{}
+		for _, id := range items(member(a.body, "result")) {
+			distinct[id] = true
+		}
+		return success(len(distinct))
+	}})
 }
 
 func placedStream(name string) string {

@@ -205,8 +205,8 @@ func (h handler) invocation(fn *function.Function, m *stream.LeasedMessage) (com
 		return compute.Invocation{}, errcode.Fail(errcode.FunctionFailed, "%s: the message comes from a chain of more than %d functions and pipelines: end the loop", fn.Name, consumer.MaxDepth)
 	}
 	subject, m := h.cutSubject(fn, m)
-	return compute.Invocation{Message: name + "/" + stream.MessageID(&m.Message), Event: value.AppendJSON(nil, consumer.Event(name, m)), Trigger: describe(fn, name, m), Depth: depth,
-		Subject: subject}, nil
+	return compute.Invocation{Message: name + "/" + stream.MessageID(&m.Message), Event: value.AppendJSON(nil, consumer.Event(h.env.Fabric, name, m)),
+		Trigger: describe(fn, name, m), Depth: depth, Subject: subject}, nil
 }
 
 // Failed schedules a retry of the message, or moves it to the dead-letter stream after the last attempt.

@@ -30,7 +30,7 @@ type subscribeWorld struct {
 
 func newSubscribeWorld(t *testing.T) *subscribeWorld {
 	w := &subscribeWorld{&publishWorld{regionWorld: newRegionWorld(t)}, map[*Server]*mqtt.Server{}}
-	w.level.Store(feature.Commands)
+	w.level.Store(feature.Layouts)
 	w.good(202, "POST", ordersStream, `{"placement":{"by":"_key"}}`)
 	w.good(202, "POST", clicksStream, `{"placement":{"shardBy":"_key","shards":2}}`)
 	w.good(202, "POST", base+"/streams/mqtt", "")
@@ -47,7 +47,6 @@ func newSubscribeWorld(t *testing.T) *subscribeWorld {
 }
 
 func atMemberAndOutsider(t *testing.T, test func(*testing.T, *subscribeWorld)) {
-	t.Parallel()
 	for _, place := range []string{"member", "outsider"} {
 		t.Run(place, func(t *testing.T) {
 			t.Parallel()
@@ -201,6 +200,7 @@ func (w *subscribeWorld) clickAll(values ...int) string {
 }
 
 func TestMQTTSessionResumesInAllShards(t *testing.T) {
+	t.Parallel()
 	atMemberAndOutsider(t, func(t *testing.T, w *subscribeWorld) {
 		w.clickAll(0)
 		d := w.subscriber("d", false, 100)
@@ -252,6 +252,7 @@ func TestMQTTSessionResumesInAllShards(t *testing.T) {
 }
 
 func TestMQTTWildcardsCoverPlacedStreams(t *testing.T) {
+	t.Parallel()
 	atMemberAndOutsider(t, func(t *testing.T, w *subscribeWorld) {
 		const retained = 600 // a shard has more than it has packet ids
 		producer, want := w.subscriber("p", true, 100), []string{}
@@ -282,6 +283,7 @@ func TestMQTTWildcardsCoverPlacedStreams(t *testing.T) {
 }
 
 func TestMQTTSubscriptionFindsALaterStream(t *testing.T) {
+	t.Parallel()
 	atMemberAndOutsider(t, func(t *testing.T, w *subscribeWorld) {
 		w.good(202, "DELETE", clicksStream, "")
 		d := w.subscriber("d", false, 50)
@@ -294,6 +296,7 @@ func TestMQTTSubscriptionFindsALaterStream(t *testing.T) {
 }
 
 func TestMQTTGroupSharesAllShardsWithPulls(t *testing.T) {
+	t.Parallel()
 	atMemberAndOutsider(t, func(t *testing.T, w *subscribeWorld) {
 		d := w.subscriber("d", false, 50)
 		d.subscribe("$share/work/clicks/#", 2, 2)
@@ -342,6 +345,7 @@ func TestMQTTRefusesWhatItCannotServe(t *testing.T) {
 }
 
 func TestRemovingAnMQTTSessionFromAllShards(t *testing.T) {
+	t.Parallel()
 	atMemberAndOutsider(t, func(t *testing.T, w *subscribeWorld) {
 		d := w.subscriber("d", false, 50)
 		d.subscribe("clicks/#", 1, 1)

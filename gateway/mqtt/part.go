@@ -73,12 +73,12 @@ func (p *part) update(change func()) {
 
 // openPart opens a part, and returns the member that has it.
 func (n *session) openPart(ctx context.Context, c *api.Call, at mqttstore.Part, r partRequest) (regionfeed.Source[partOutput], string, error) {
-	route, err := n.server.service.Scopes.RouteToPart(c, at.Region, at.Member)
+	ctx, cancel := context.WithTimeout(ctx, n.server.service.Limits().Deadline)
+	defer cancel()
+	route, err := n.server.service.Scopes.RouteToPart(ctx, c, at.Region, at.Member)
 	if err != nil {
 		return nil, "", err
 	}
-	ctx, cancel := context.WithTimeout(ctx, n.server.service.Limits().Deadline)
-	defer cancel()
 	r.Name, r.Suffix = api.PartName(n.name), route.Suffix
 	source, err := partFeed.Open(ctx, route.Caller, at.Region, r)
 	return source, route.Member, err

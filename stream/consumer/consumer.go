@@ -174,15 +174,15 @@ func (c Consumer) DeadLetter(ctx context.Context, m *stream.LeasedMessage, reaso
 		return c.DB.Forward(ctx, m, c.DeadLetters, []Message{{Key: key, Value: fault, Depth: depth + 1, Fault: true}})
 	}
 	if c.subjectErasedOrMoved(m) { // the fault would bring erased data back
-		return MarkUnavailable(forward("", ErasedOrMovedReason, value.Object(envelope(c.Stream, m)...)))
+		return MarkUnavailable(forward("", ErasedOrMovedReason, value.Object(envelope(c.Fabric, c.Stream, m)...)))
 	}
-	err := forward(string(m.Key), reason, Event(c.Stream, m))
+	err := forward(string(m.Key), reason, Event(c.Fabric, c.Stream, m))
 	if IsTooLarge(err) { // without a fault the message would block its subscription forever
 		subject := ""
 		if c.Fabric.Scope.Region != "" { // the reason can quote personal data, so the fault's key must still name the data subject
 			subject, _ = region.SubjectOf(string(m.Key))
 		}
-		err = forward(fmt.Sprintf("%.254s", subject), fmt.Sprintf("%.300s; the data is too large to be part of this fault", reason), value.Object(envelope(c.Stream, m)...))
+		err = forward(fmt.Sprintf("%.254s", subject), fmt.Sprintf("%.300s; the data is too large to be part of this fault", reason), value.Object(envelope(c.Fabric, c.Stream, m)...))
 	}
 	return MarkUnavailable(err)
 }

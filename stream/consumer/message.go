@@ -6,6 +6,7 @@ import (
 	"strings"
 	"unicode/utf8"
 
+	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/rows"
 	"github.com/selvedge-db/selvedge/stream"
 	"github.com/selvedge-db/selvedge/stream/delivery"
@@ -48,8 +49,8 @@ func WithDepth(properties value.Value, depth int) value.Value {
 }
 
 // envelope returns the JSON fields of an event that identify its message.
-func envelope(streamName string, m *stream.LeasedMessage) []value.Member {
-	return []value.Member{{Name: "id", Value: value.String(stream.MessageID(&m.Message))}, {Name: "stream", Value: value.String(streamName)},
+func envelope(f *fabric.Fabric, streamName string, m *stream.LeasedMessage) []value.Member {
+	return []value.Member{{Name: "id", Value: value.String(stream.MessageID(&m.Message) + stream.IDSuffix(f))}, {Name: "stream", Value: value.String(streamName)},
 		{Name: "publishedAt", Value: value.Int(m.Stamp.Time.Millis())}, {Name: "attempt", Value: value.Int(int64(m.Failed) + 1)}}
 }
 
@@ -60,13 +61,13 @@ const SubjectsProperty = "selvedge-subjects"
 const maxTopicLevels = 1024
 
 // Event returns a message of a stream as the JSON object that functions receive and dead letters contain.
-func Event(streamName string, m *stream.LeasedMessage) value.Value {
+func Event(f *fabric.Fabric, streamName string, m *stream.LeasedMessage) value.Value {
 	topic := stream.TopicOf(streamName, string(m.Key))
 	var levels []value.Value
 	for _, level := range strings.SplitN(topic, "/", maxTopicLevels) {
 		levels = append(levels, value.String(level))
 	}
-	out := append(envelope(streamName, m), value.Member{Name: "topic", Value: value.String(topic)}, value.Member{Name: "levels", Value: value.Array(levels...)})
+	out := append(envelope(f, streamName, m), value.Member{Name: "topic", Value: value.String(topic)}, value.Member{Name: "levels", Value: value.Array(levels...)})
 	if len(m.Key) > 0 {
 		out = append(out, value.Member{Name: "key", Value: value.String(string(m.Key))})
 	}
