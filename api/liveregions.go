@@ -29,6 +29,8 @@ type liveRegions struct {
 
 	route    *regionquery.Route // nil if the query names no placed collection
 	routeFor [2]string          // the layout and the rights that route is valid for
+
+	registered map[string]bool // by shard; see registerIn
 }
 
 // spansRegions reports whether the query runs in a parent, and may read placed collections.
@@ -140,7 +142,7 @@ func (l *liveCaller) addCircuitInputs(env *circuitrunner.Env, collections []stri
 		return p != nil && p.ShardBy == ""
 	}) {
 		env.Inputs = logs.inRegions(regions, collections)
-		return true
+		return l.registerIn(regions)
 	}
 	if len(regions) != 1 || !regions[0].Member {
 		return false

@@ -1,9 +1,13 @@
 package api
 
 import (
+	"cmp"
+	"context"
+	"slices"
 	"sync"
 
 	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/fabric/reserved"
 )
 
 const (
@@ -53,12 +57,46 @@ func (r *RecentResults) Put(c *Call, key ReplyKey, result []byte, nowMs int64) {
 	}
 }
 
-// Recover replaces the error of a repeat whose result was not stored by that result, if it is still here.
-func (r *RecentResults) Recover(c *Call, key ReplyKey, err error, nowMs int64) ([]byte, error) {
+// Recover replaces the error of a repeat whose result was not stored by that result, if it is still here. An erasure with the
+// option now drops the results that its region has stored, so it drops these too.
+func (r *RecentResults) Recover(ctx context.Context, s *Service, c *Call, key ReplyKey, err error) ([]byte, error) {
 	r.mu.Lock()
-	defer r.mu.Unlock()
-	if entry := r.byKey[recentResultKey{c.Tenant, c.FabricName, key}]; entry != nil && nowMs <= entry.expiryMs && AsError(err).Committed {
-		return []byte(entry.text), nil
+	entry := r.byKey[recentResultKey{c.Tenant, c.FabricName, key}]
+	r.mu.Unlock()
+	if entry == nil || s.Now() > entry.expiryMs || !AsError(err).Committed {
+		return nil, err
 	}
-	return nil, err
+	rc := s.Scopes.Caller(c)
+	regions, _, listErr := rc.Regions(nil)
+	ctx, cancel := context.WithTimeout(ctx, surveyTimeout)
+	defer cancel()
+	sinceMs := entry.expiryMs - fabric.IdempotencyWindowMs - erasureMarginMs
+	erased, errs := erasedSinceCall.Each(ctx, rc, regions, func(string) int64 { return sinceMs })
+	if listErr != nil || cmp.Or(errs...) != nil || slices.Contains(erased, true) {
+		return nil, err
+	}
+	return []byte(entry.text), nil
+}
+
+// erasureMarginMs allows for the clocks of two locations, and for the time between a call's reads and its result.
+const erasureMarginMs = 60_000
+
+const erasedSinceCall RegionCall[int64, bool] = "erased-since/1"
+
+// serveErasedSince reports whether an erasure with the option now has taken a step since a time, in Unix milliseconds.
+func serveErasedSince(_ context.Context, c *Call, sinceMs int64) (erased bool, _ error) {
+	v := c.Fabric.View()
+	defer shut(v)
+	if _, exists := v.Collection(reserved.Subjects); !exists {
+		return false, nil
+	}
+	err := v.Each(reserved.Subjects, "", false, func(d fabric.Document) bool {
+		if d.Stamp.Time.Millis() >= sinceMs {
+			record, err := d.Value()
+			now, _ := record.Get("now")
+			erased = err != nil || now.Bool()
+		}
+		return !erased
+	})
+	return erased, orNil(err)
 }

@@ -77,6 +77,9 @@ func (p regionPurger) purge(ctx context.Context, e fabric.Erasure) (done []strin
 	} else if len(pass.Done) == 0 {
 		return nil, "the history of global materialized queries to pass, and to reach all locations", nil
 	}
+	if behind = p.parent.purgeLive(ctx); behind != nil {
+		return nil, "the state of live queries: " + behind.Error(), nil
+	}
 	ranges := append(rangesOf(p.id, p.number), p.parent.liveRanges()...)
 	request := machine.PurgeRequest{Ranges: ranges, FabricID: p.id, Region: p.fabric.Scope.Region, Subjects: pass.Done}
 	if _, err := p.files.run(ctx, request); err != nil {

@@ -14,6 +14,7 @@ import (
 	"github.com/selvedge-db/selvedge/compute/matview"
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/fabric/layout"
+	"github.com/selvedge-db/selvedge/fabric/member"
 	"github.com/selvedge-db/selvedge/node/machine"
 	"github.com/selvedge-db/selvedge/region"
 	"github.com/selvedge-db/selvedge/store/kv/pebble"
@@ -29,7 +30,8 @@ type viewPurge struct {
 	Region string   `json:"region"`
 	Marks  []string `json:"marks"`
 	Now    bool     `json:"now"`
-	Files  bool     `json:"files"` // also rewrite the files
+	Files  bool     `json:"files"`          // also rewrite the files
+	Live   bool     `json:"live,omitempty"` // the request is for the state of live queries instead
 }
 
 // parentPurger purges what the parent has derived from a region. The zero value does nothing.
@@ -44,7 +46,42 @@ func (p parentPurger) liveRanges() []pebble.Range {
 	if _, isShard := region.CutShard(p.region.reg.ref().Region); !isShard || parent == nil {
 		return nil
 	}
-	return []pebble.Range{prefixRange(append(layout.Prefix(parent.reg.Number), layout.Cells))}
+	return cellsOf(parent)
+}
+
+func cellsOf(h *hosted) []pebble.Range {
+	return []pebble.Range{prefixRange(append(layout.Prefix(h.reg.Number), layout.Cells))}
+}
+
+// purgeLive drops the state that live queries have of the region, at this location and at the outsiders that have registered. These
+// also rewrite their files.
+func (p parentPurger) purgeLive(ctx context.Context) error {
+	if p.region == nil {
+		return nil
+	}
+	n, ref, parent := p.region.node, p.region.reg.ref(), p.region.parent.resolve()
+	here := n.cfg.Location.Name
+	if _, err := n.regions.CallAt(ctx, here, ref, api.StopCircuitsMethod, nil); err != nil || parent == nil {
+		return err
+	}
+	readers, err := inView(p.region.fabric, api.LiveReaders)
+	if err != nil {
+		return err
+	}
+	ctx, cancel := context.WithTimeout(ctx, time.Hour) // a compaction
+	defer cancel()
+	members := p.region.fabric.Status().Members.Remaining()
+	for _, m := range parent.fabric.Status().Members.Remaining() {
+		isOtherMember := m.Name != here && slices.ContainsFunc(members, func(other member.Member) bool { return other.Name == m.Name })
+		if isOtherMember || !slices.Contains(readers, m.Name) {
+			continue
+		}
+		body, _ := json.Marshal(viewPurge{Region: ref.Region, Live: true, Files: m.Name != here}) // it always encodes
+		if _, err := n.regions.CallAt(ctx, m.Name, regional.Ref{Tenant: ref.Tenant, Fabric: ref.Fabric}, purgeViewsMethod, body); err != nil {
+			return fmt.Errorf("at %s: %w", m.Name, err)
+		}
+	}
+	return nil
 }
 
 // locations returns those for whose global views this member answers.
@@ -86,7 +123,7 @@ func (p parentPurger) purge(ctx context.Context, e fabric.Erasure, files bool) (
 	for subject, revision := range marks { // each member has its own, because it deletes points at its own time
 		marks[subject] = ref.Region + "/" + n.cfg.Location.Name + "/" + revision
 	}
-	body, _ := json.Marshal(viewPurge{ref.Region, slices.Compact(slices.Sorted(maps.Values(marks))), e.Now, files}) // it always encodes
+	body, _ := json.Marshal(viewPurge{Region: ref.Region, Marks: slices.Compact(slices.Sorted(maps.Values(marks))), Now: e.Now, Files: files}) // it always encodes
 	timeout := time.Minute
 	if files {
 		timeout = time.Hour // a compaction of the whole parent
@@ -114,6 +151,12 @@ func (d *regionDirectory) serveViewPurge(ctx context.Context, in regional.Inboun
 	}
 	h, err := d.node.find(in.Tenant, in.Ref.Fabric)
 	if err != nil {
+		return nil, err
+	}
+	if r.Live {
+		if _, err = d.CallAt(ctx, d.node.cfg.Location.Name, in.Ref, api.StopCircuitsMethod, nil); err == nil && r.Files {
+			_, err = h.purger.files.run(ctx, machine.PurgeRequest{Ranges: cellsOf(h)})
+		}
 		return nil, err
 	}
 	views := h.views.Load()

@@ -5,6 +5,7 @@ import (
 	"math/rand/v2"
 	"path/filepath"
 	"slices"
+	"strings"
 	"testing"
 
 	"github.com/selvedge-db/selvedge/client"
@@ -139,5 +140,50 @@ func BenchmarkErasureReceipt(b *testing.B) {
 				b.Fatalf("the files have %v", found)
 			}
 		})
+	}
+}
+
+// regionsLiveErasure erases a row of a shard that an outsider has in the state of a live query.
+func regionsLiveErasure(t *testing.T, p *regionPlanet) {
+	const erased = "live-canary"
+	shards := []client.Region{{Name: "s1of2", Locations: []string{"fra"}, Outside: "forward"}, {Name: "s2of2", Locations: []string{"fra"}, Outside: "forward"}}
+	s := &spreadSession{regionFabric: p.createFabric(t, "liveerasure", shards...)}
+	s.expect(`fra POST /collection {"name":"people","placement":{"shardBy":"_key","shards":2}}`, 200, "")
+	var people []string
+	for i := range 1200 { // enough for a live query to become incremental
+		people = append(people, fmt.Sprintf(`{"_key":"k%d","mail":"z%04[1]d%0300[1]d"}`, i)) // and for its state to spill
+	}
+	s.expect(`fra POST /document/people?silent=true [`+strings.Join(people, ",")+`]`, 202, "")
+	subject := s.expect(`fra POST /document/people {"_key":"ana","mail":"z`+erased+`"}`, 202, "").field("_key").Str()
+	s.awaitReplication()
+	first := followLive(t, s.client("nyc"), `FOR p IN people SORT p.mail LIMIT 1 RETURN LEFT(p.mail, 5)`)
+	first(`["z0000"]`)
+	nyc := node.DataFolder(p.Node("nyc"))
+	eventually(t, "the outsider stores the state of the query", func() bool { return len(s.filesWith(nyc, erased)) > 0 })
+
+	_, err := client.Subjects{Client: s.client("fra")}.AwaitErasure(within(t), subject, true)
+	s.must(err)
+	if found := s.filesWith(nyc, erased); len(found) > 0 {
+		t.Errorf("after the receipt, the outsider has %v", found)
+	}
+	s.expect(`fra DELETE /document/people/k0`, 202, "")
+	first(`["z0001"]`)
+}
+
+// regionsErasedResult erases a row that an outsider keeps in memory, as the result of a keyed call.
+func regionsErasedResult(t *testing.T, p *regionPlanet) {
+	s := &spreadSession{regionFabric: p.createFabric(t, "erasedresult", client.Region{Name: "eu", Locations: []string{"fra"}, Outside: "forward"})}
+	s.expect(`fra POST /collection {"name":"people","placement":{"by":"_key"}}`, 200, "")
+	s.expect(`fra POST /collection {"name":"visits"}`, 200, "")
+	sendAtFra(s.regionFabric, "PUT", "/functions/visit", bodyWithText("code", `export default (key, db) => { db.insert('visits', {}); return db.get('people', key) }`, ""))
+	s.expect(`fra POST /document/people {"_key":"eu:ana","mail":"secret"}`, 202, "")
+	s.awaitReplication()
+	for range 2 {
+		s.expect(`nyc POST /functions/visit/call "eu:ana"`, 200, "secret", "Idempotency-Key", "once")
+	}
+	_, err := client.Subjects{Client: s.client("fra")}.AwaitErasure(within(t), "eu:ana", true)
+	s.must(err)
+	if repeat := s.send("nyc", "POST", "/functions/visit/call", `"eu:ana"`, "Idempotency-Key", "once"); !strings.Contains(repeat.body, `"committed":true`) {
+		t.Errorf("after the receipt, a repeat gets %s", repeat.body)
 	}
 }

@@ -27,6 +27,8 @@ func TestRegions(t *testing.T) {
 	}
 	// These run alone, because a purge waits for the readers of all fabrics and delays their writes.
 	t.Run("purge", func(t *testing.T) { regionsPurge(t, p) })
+	t.Run("live erasure", func(t *testing.T) { regionsLiveErasure(t, p) })
+	t.Run("erased result", func(t *testing.T) { regionsErasedResult(t, p) })
 	t.Run("subjects", func(t *testing.T) { regionsSubjects(t, p) })
 	t.Run("unique across", func(t *testing.T) { regionsUniqueAcross(t, p) })
 	t.Run("refused move", func(t *testing.T) { regionsRefusedMove(t, p) })

@@ -113,7 +113,7 @@ func (f Verbs) attemptFunction(ctx context.Context, c *api.Call, j *job) (outcom
 			return err
 		}
 		if r.Value, err = key.storedResult(ctx, c); err != nil {
-			r.Value, err = f.service.Compute.Results.Recover(c, key.ReplyKey, err, f.service.Now())
+			r.Value, err = f.service.Compute.Results.Recover(ctx, f.service, c, key.ReplyKey, err)
 		}
 		if err != nil || r.Value != nil {
 			return err

@@ -32,8 +32,9 @@
 //	                        p:HASH         the locations have to purge
 //	                        c:HASH:ORIGIN  the location with the replica ID ORIGIN has purged
 //	                        m:ORIGIN       the last move that this location has imported or closed
+//	                        l:LOCATION     its live queries have stored rows of this shard (package api)
 //
-// Only the progress record and m: outlive the work. Every transaction but the confirmation of a purge is conditional on the record's
+// Only the progress record, m: and l: outlive the work. Every transaction but the confirmation of a purge is conditional on the record's
 // revision, so a plan from a stale state fails.
 //
 // After a move, the old name's record holds the new name. A later erasure clears it there and begins another round of purges.

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"github.com/selvedge-db/selvedge/compute/circuit"
@@ -92,7 +93,8 @@ func (e *execution) usesCircuit(q *Query, first bool) bool {
 }
 
 func (s *strategy) dropCircuit(q *Query, cause error) {
-	if s.circuit = nil; !errors.Is(cause, circuitrunner.ErrRebuild) {
+	purged := s.circuit.purged.Load()
+	if s.circuit = nil; !purged && !errors.Is(cause, circuitrunner.ErrRebuild) {
 		s.failures++
 		s.notBefore = q.clock.Monotonic() + backoff.Policy{Min: time.Minute, Max: time.Hour}.Delay(s.failures)
 	}
@@ -115,7 +117,7 @@ func (e *execution) build(q *Query) {
 	ctx, stop := context.WithCancel(e.ctx)
 	s.scanned, s.circuit = 0, &liveCircuit{stop: stop, fabric: f, plan: plan, quota: &q.registry.quota, tenant: e.key.Tenant,
 		requests: make(chan chan<- circuitReply), done: make(chan struct{}), buildSteps: max(2, maxSteps/(1+len(env.Inputs)))}
-	go s.circuit.run(ctx, env)
+	q.registry.runCircuit(ctx, s.circuit, env)
 }
 
 // liveCircuit is the circuit of an execution. Its goroutine builds it, and then brings it up to date whenever the leader asks.
@@ -127,7 +129,8 @@ type liveCircuit struct {
 	requests chan chan<- circuitReply // has a receiver while the circuit is built and has no backlog
 	stop     context.CancelFunc
 	done     chan struct{}
-	err      error // why it has ended
+	err      error       // why it has ended
+	purged   atomic.Bool // it was stopped for an erasure, which is no failure
 
 	buildSteps int // fewer than maxSteps if each step scans several scopes
 }

@@ -1,13 +1,17 @@
 package livequery
 
 import (
+	"context"
+	"maps"
 	"slices"
 	"strings"
 	"sync"
 	"time"
 
+	"github.com/selvedge-db/selvedge/compute/circuitrunner"
 	"github.com/selvedge-db/selvedge/compute/scopelog"
 	"github.com/selvedge-db/selvedge/errcode"
+	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/query"
 )
 
@@ -21,6 +25,7 @@ type Registry struct {
 
 	mu         sync.Mutex
 	executions map[executionKey]*execution
+	regional   map[*liveCircuit]bool // the running circuits whose state has rows of regions or shards
 
 	once           sync.Once
 	dynamicReaders []string // query functions that read the documents that their arguments name
@@ -89,6 +94,44 @@ func (r *Registry) release(e *execution) {
 	if r.executions[e.key] == e {
 		delete(r.executions, e.key)
 	}
+}
+
+// runCircuit starts a circuit in the background.
+func (r *Registry) runCircuit(ctx context.Context, c *liveCircuit, env circuitrunner.Env) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.regional == nil {
+		r.regional = map[*liveCircuit]bool{}
+	}
+	if c.fabric.Scope.Region != "" || len(env.Inputs) > 0 {
+		r.regional[c] = true
+	}
+	go func() {
+		c.run(ctx, env)
+		r.mu.Lock()
+		defer r.mu.Unlock()
+		delete(r.regional, c)
+	}()
+}
+
+// StopCircuits deletes the state that live queries keep in a fabric of the rows of regions and shards. A circuit stores a removal only
+// with a later spill, so the purge of an erased subject cannot wait for it. The queries run in full until they have new circuits.
+func (r *Registry) StopCircuits(ctx context.Context, f *fabric.Fabric) error {
+	r.mu.Lock()
+	circuits := slices.DeleteFunc(slices.Collect(maps.Keys(r.regional)), func(c *liveCircuit) bool { return c.fabric != f })
+	r.mu.Unlock()
+	for _, c := range circuits {
+		c.purged.Store(true)
+		c.stop()
+	}
+	for _, c := range circuits {
+		select {
+		case <-c.done:
+		case <-ctx.Done():
+			return ctx.Err()
+		}
+	}
+	return nil
 }
 
 // readsDynamically reports whether a query may read collections whose names come from data, as in DOCUMENT(order.customerId).
