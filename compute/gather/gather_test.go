@@ -143,6 +143,37 @@ func TestEachMessageOnceAndInOrderThroughCrashes(t *testing.T) {
 	})
 }
 
+// A member that takes over may not have heard of a new region yet. Its commits must not make that region start again.
+func TestPositionOfAnUnknownShardIsKept(t *testing.T) {
+	t.Parallel()
+	withShards(t, func(s *shards) {
+		s.publish("s3of3", codec.Message{})
+		behind := s.config
+		behind.Shards = behind.Shards[:2]
+		var positions []fabric.InputPosition
+		count := 0
+		for _, config := range []gather.Config{s.config, behind, s.config} {
+			r := gather.NewReader(config, positions)
+			taken, _ := s.take(r, gather.NoClock)
+			count, positions = count+len(taken), r.Positions(len(taken))
+		}
+		if count != 1 {
+			s.Errorf("the message was taken %d times", count)
+		}
+	})
+}
+
+// Erasures find the gatherers of a shard by these keys.
+func TestGathererIsRecordedUnderItsName(t *testing.T) {
+	t.Parallel()
+	withShards(t, func(s *shards) {
+		s.take(gather.NewReader(s.config, nil), gather.NoClock)
+		if _, found, err := s.fabrics["s2of3"].Get(s.Context(), "_system.gatherers", "s1of3"); !found {
+			s.Errorf("the gatherer is not recorded: %v", err)
+		}
+	})
+}
+
 // The parts of one request reach their shards at different times.
 func TestMergeByEventTimeWaitsForTheOtherParts(t *testing.T) {
 	t.Parallel()

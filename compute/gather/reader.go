@@ -47,6 +47,8 @@ type Reader struct {
 	Config
 	shards []*shard
 	taken  []Taken // the result of the last Take
+	// unlisted has the positions in regions that are not in Shards. This location may only not have heard of them yet.
+	unlisted []fabric.InputPosition
 
 	committed   atomic.Pointer[[]fabric.InputPosition]
 	acknowledge chan struct{} // signals a change of committed
@@ -97,6 +99,7 @@ func NewReader(cfg Config, positions []fabric.InputPosition) *Reader {
 		s.changed.Store(true)
 		r.shards = append(r.shards, s)
 	}
+	r.unlisted = slices.DeleteFunc(slices.Clone(positions), func(p fabric.InputPosition) bool { return slices.Contains(cfg.Shards, p.StreamID) })
 	r.Committed(positions)
 	return r
 }
@@ -293,7 +296,7 @@ func (r *Reader) Positions(n int) (positions []fabric.InputPosition) {
 			positions = append(positions, fabric.InputPosition{StreamID: s.name, Checkpoint: c})
 		}
 	}
-	return positions
+	return append(positions, r.unlisted...)
 }
 
 // Committed passes stored positions to Acknowledge.
