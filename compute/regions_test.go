@@ -3,6 +3,9 @@ package compute_test
 import (
 	"cmp"
 	"context"
+	"encoding/json"
+	"reflect"
+	"strings"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -15,6 +18,7 @@ import (
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/fabric/member"
 	"github.com/selvedge-db/selvedge/fabric/reserved"
+	"github.com/selvedge-db/selvedge/fabric/schema"
 	"github.com/selvedge-db/selvedge/internal/env"
 	"github.com/selvedge-db/selvedge/region"
 	"github.com/selvedge-db/selvedge/store/kv/memory"
@@ -167,6 +171,43 @@ func TestExportReadsVersion1(t *testing.T) {
 		o.sender().Run(ctx)
 		o.wantRowCount(o.parent, "totals", 1)
 		o.wantRowCount(o.eu, reserved.Exports, 0)
+	})
+}
+
+// TestExportReadsPlainRowsAndRowsForShards reads stored rows of a shard, and the body of a call export.shard.
+func TestExportReadsPlainRowsAndRowsForShards(t *testing.T) {
+	t.Parallel()
+	withOutbox(t, func(o *outboxTest) {
+		const row = `{"plain":true,"table":true,"target":"TARGET","value":"{\"_key\":\"k\"}","version":1}`
+		sharded := fabric.CollectionSpec{Name: "parts", Type: fabric.DocumentCollection, Extra: map[string]string{schema.ExtraPlacement: `{"shardBy":"_key","shards":2}`}}
+		_, err := o.parent.CreateCollection(o.Context(), sharded, nil)
+		o.must(err)
+		for key, target := range map[string]string{"pipeline:p:1:1:1": "totals", "pipeline:p@s2of2:1:1:2": "parts"} {
+			o.write(o.eu, fabric.NewWrite(fabric.Insert, reserved.Exports, key, value.Lazy([]byte(strings.Replace(row, "TARGET", target, 1)))))
+		}
+		var got export.Batch
+		s := o.sender()
+		toParent := s.Send
+		s.Send = func(ctx context.Context, b *export.Batch) (export.Position, error) {
+			if b.Shard == "" {
+				return toParent(ctx, b)
+			}
+			got = *b
+			got.Cursor.ReadVector = ""
+			return b.Position, nil
+		}
+		for more := true; more; o.must(err) {
+			more, err = s.Step(o.Context())
+		}
+		if _, found, err := o.parent.Get(o.Context(), "totals", "k"); !found {
+			o.Errorf("the plain row has not kept its key: %v", err)
+		}
+		var want export.Batch
+		o.must(json.Unmarshal([]byte(`{"Region":"eu","ID":"eu1","Shard":"s2of2","Cursor":{"version":1,"keys":["pipeline:p@s2of2:1:1:2"],"sender":"fra"},
+			"Rows":[`+strings.Replace(row, "TARGET", "parts", 1)+`]}`), &want))
+		if !reflect.DeepEqual(got, want) {
+			o.Errorf("got %+v, want %+v", got, want)
+		}
 	})
 }
 
