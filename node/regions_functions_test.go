@@ -142,6 +142,13 @@ func regionsFunctionsUnderPolicies(t *testing.T, p *regionPlanet) {
 		}
 	}
 	s.eval("fra action", `db.insert("orders", {region: "us", n: db.get("orders", "eu:ana").n})`, 400, "policy forbids")
+	s.eval("fra action", `for (const key of ["eu:ana", "us:bob"]) db.transaction(() => db.update("orders", key, {n: db.get("orders", key).n}))`, 200, "")
+	// A timer goes to the region whose rows it may hold.
+	s.deploy("reminder", evalFunction+" // timers", `,"action":true`)
+	s.awaitReplication()
+	s.eval("fra reminder", `c.timers.after(0, {code: 'db.update("orders", "eu:ana", {reminded: e.value.n})', n: db.get("orders", "eu:ana").n})`, 200, "")
+	awaitRead(s.regionFabric, "fra", "/document/orders/eu:ana", `"reminded":3`)
+	s.awaitReplication()
 	s.eval("fra action", `db.insert("reports", {n: db.get("orders", "us:bob").n})`, 200, "")
 	s.eval("fra action", `for (const o of db.query("FOR o IN orders RETURN o")) db.update("orders", o._key, {n: o.n})`, 200, "")
 	s.eval("fra f", `db.publish("jobs", db.query("FOR o IN orders RETURN o"))`, 400, "policy forbids")

@@ -141,7 +141,11 @@ func (r *router) before(m *binding.Method, args []value.Value) (answer []byte, e
 	case method == "request":
 		if stream, _ := args[1].Get("reply"); stream.Str() != "" {
 			err = r.write("", stream.Str(), nil)
+		} else {
+			err = r.followEarlierReads()
 		}
+	case method == "timers.after", method == "timers.at":
+		err = r.followEarlierReads()
 	}
 	if err == nil && !m.ReadOnly {
 		err = r.checkStorable()
@@ -318,19 +322,40 @@ func (r *router) checkStorable() error {
 // checkEarlierReads refuses a write of an action that holds rows which must stay in their region. It may write each region that it
 // has read, so that it can update the rows of several.
 func (r *router) checkEarlierReads(target string) error {
-	if slices.Contains(r.Read, target) {
+	if slices.Contains(r.Read, target) || target == r.here && r.readsHere && hasResidency(target) {
 		return nil
 	}
+	name, err := r.restrictedEarlierRead()
+	if name != "" {
+		return r.refuse(policyError(name, "outside it"))
+	}
+	return err
+}
+
+// followEarlierReads takes a timer or a request, which any scope can store, to a region in which an action's rows must stay.
+func (r *router) followEarlierReads() error {
+	if !r.isFree() {
+		return nil
+	}
+	name, err := r.restrictedEarlierRead()
+	if name != "" {
+		return r.restartWith(restart{Scope: name})
+	}
+	return err
+}
+
+// restrictedEarlierRead returns the first region in Read that lets no rows leave, or "".
+func (r *router) restrictedEarlierRead() (string, error) {
 	for _, name := range r.Read {
 		info, err := r.host.service.Scopes.Find(r.host.call, name)
 		if err != nil {
-			return err
+			return "", err
 		}
 		if info.Outside != region.Forward {
-			return r.refuse(policyError(name, "outside it"))
+			return name, nil
 		}
 	}
-	return nil
+	return "", nil
 }
 
 // regionsRead returns the regions, apart from shards, whose rows the attempt may have handed to the code. It accepts a nil router.
