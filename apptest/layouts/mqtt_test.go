@@ -62,6 +62,10 @@ func mqttArea() area {
 	return area{name: "mqtt", period: 8, turns: 1, definitions: []string{placedStream("signals")}, next: func(p *program) {
 		id, filter, qos := fmt.Sprint("seed", p.seed), oneOf(p, "signals/#", "+/+", "#"), byte(1+p.IntN(2))
 		at := p.add("subscribe", step{scans: true, run: func(u *user) answer {
+			filter := filter
+			if u.isRestricted() { // a leading wildcard leaves out what the policy hides, and only a name is refused
+				filter = "signals/#"
+			}
 			return u.withDevice(id, 3600, func(d *device) answer { return d.subscribe(filter, qos) })
 		}}).at
 		keys := slices.Repeat(p.sample(p.keys('m', "cd"), 2+p.IntN(3)), 3)

@@ -316,7 +316,7 @@ func TestMQTTRefusesWhatItCannotServe(t *testing.T) {
 	w.policies.Store("us", region.Refuse)
 	w.server = w.outsider
 	d := w.subscriber("d", false, 50)
-	for _, filter := range []string{"#", "orders/#", "+/+", "orders/us:ana/#", "$share/g/orders/#"} {
+	for _, filter := range []string{"orders/#", "orders/us:ana/#", "$share/g/orders/#"} {
 		d.subscribe(filter, 1, packets.ErrNotAuthorized.Code)
 	}
 	d.subscribe("+/status", 1, 1) // no key of orders can be this
@@ -342,6 +342,20 @@ func TestMQTTRefusesWhatItCannotServe(t *testing.T) {
 	if err != nil || heads != 1 {
 		t.Errorf("%d sessions have parts, %v", heads, err)
 	}
+}
+
+func TestMQTTLeadingWildcardGoesOnWithoutAHiddenRegion(t *testing.T) {
+	t.Parallel()
+	w := newSubscribeWorld(t)
+	w.policies.Store("us", region.Refuse)
+	producer := w.subscriber("p", true, 10)
+	w.server = w.outsider
+	d := w.subscriber("d", false, 50)
+	d.subscribe("#", 1, 1)
+	for i, topic := range []string{"orders/us:a", "orders/eu:a", "plain"} {
+		producer.publish(uint16(i+1), 1, topic)
+	}
+	d.want("orders/eu:a=2 plain=3")
 }
 
 func TestRemovingAnMQTTSessionFromAllShards(t *testing.T) {

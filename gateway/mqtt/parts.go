@@ -169,6 +169,8 @@ func (s *sources) storeParts() {
 }
 
 // subscribeInParts fails unless each region accepts a subscription. It opens all parts first, so that a refusal rarely follows a delivery.
+// A filter that begins with a wildcard also covers global streams, so it goes on without a region that is hidden or silent. That part gets
+// the subscription when it opens.
 func (s *sources) subscribeInParts(ctx context.Context, regions []string, stored mqttstore.Subscription, retainHandling byte) (refusal error) {
 	list, attempts := make([]*part, len(regions)), make([]int, len(regions))
 	for i, name := range regions {
@@ -181,18 +183,25 @@ func (s *sources) subscribeInParts(ctx context.Context, regions []string, stored
 	}
 	opening, cancel := context.WithTimeout(ctx, s.session.server.service.Limits().Deadline/2) // the other filters of the packet need time too
 	defer cancel()
+	_, filter, _ := splitShared(stored.Filter)
+	var open []*part
 	for i, p := range list {
 		state, _ := p.await(opening, func(now partState) bool { return now.source != nil || now.attempts > attempts[i] }) // the state tells
-		if state.source == nil {
+		switch {
+		case state.source != nil:
+			open = append(open, p)
+		case filter[0] == '#' || filter[0] == '+':
+			p.stale = true
+		default:
 			return refusalOf(state.failure)
 		}
 	}
-	for _, p := range list {
+	for _, p := range open {
 		s.syncPart(p)
 		p.input.Subscribe, p.input.RetainHandling = &stored, retainHandling
 		p.flush()
 	}
-	for _, p := range list {
+	for _, p := range open {
 		code, err := p.awaitAnswer(ctx)
 		if code != 0 && err == nil {
 			err = packets.Code{Code: code, Reason: "region " + p.Region + " refuses the subscription"}
