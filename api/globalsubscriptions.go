@@ -76,6 +76,9 @@ func (s Streams) tryDeclareGlobal(ctx context.Context, c *Call, ref *subscriptio
 
 // seekGlobal sets where a global subscription begins, by default FromLatest.
 func (s Streams) seekGlobal(ctx context.Context, c *Call, g *partition.Subscription, from string) error {
+	if err := c.checkPosition(from); err != nil {
+		return err
+	}
 	if err := reserved.Ensure(ctx, c.Fabric, reserved.Partitions); err != nil { // the system collection for the state of partitions
 		return err
 	}

@@ -138,6 +138,14 @@ func isMessageID(text string) bool {
 	return err == nil
 }
 
+// checkPosition refuses the id of a message in another scope, whose stamp would skip or repeat messages here.
+func (c *Call) checkPosition(position string) error {
+	if _, name := stream.SplitID(position); name != "" && name != c.Fabric.Scope.Region && isMessageID(position) {
+		return Fail(BadParameter, "%s is the id of a message in region %s, and no position here: name that region, or use a time", quote(position), quote(name))
+	}
+	return nil
+}
+
 // pages reads from each scope. Those that r.position lacks begin at request.After.
 func (r *spanningReader) pages(ctx context.Context, request readRequest) (scopes []string, _ []messagePage, _ error) {
 	of := func(name string) readRequest {

@@ -52,6 +52,9 @@ func (s Streams) readInScope(ctx context.Context, c *Call, name, from string) (*
 	if err := refusePlaced(c.Fabric, name); err != nil {
 		return nil, err
 	}
+	if err := c.checkPosition(from); err != nil {
+		return nil, err
+	}
 	part := stream.Visible{View: v, Stream: coll, Filter: c.deliveryFilter(name)}
 	if from, err = part.Resolve(ctx, from); err != nil {
 		return nil, AsError(err)

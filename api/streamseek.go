@@ -28,6 +28,9 @@ func (s Streams) Seek(ctx context.Context, c *Call, r SeekRequest) (Subscription
 	if err != nil {
 		return info, err
 	}
+	if err := c.checkPosition(r.After); err != nil {
+		return info, err
+	}
 	ref, err := s.locate(c, r.Stream, r.Subscription)
 	if err != nil {
 		return info, err

@@ -124,6 +124,9 @@ func (s Streams) admitLocal(c *Call, l stream.Log) error {
 // storeLocal stores the declaration of a local subscription that has no
 // consumers, and moves it to a position unless that is empty.
 func (s Streams) storeLocal(ctx context.Context, c *Call, cursor *stream.Cursor, from string, spec SubscriptionSpec) error {
+	if err := c.checkPosition(from); err != nil {
+		return err
+	}
 	if from != "" {
 		v, coll, err := cursor.Open()
 		if err != nil {

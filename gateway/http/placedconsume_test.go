@@ -40,6 +40,10 @@ func TestMessageIDsDifferBetweenShards(t *testing.T) {
 		for _, shard := range []string{"s1of2", "s2of2"} {
 			ids := check(w.good(200, "GET", clicksStream+"/messages", "", region.Header, shard))
 			wantMessageValues(t, w.good(200, "GET", clicksStream+"/messages?after="+ids[len(ids)-1].Str(), "", region.Header, shard), "")
+			other := map[string]string{"s1of2": "s2of2", "s2of2": "s1of2"}[shard]
+			if r := w.call("GET", clicksStream+"/messages?after="+ids[0].Str(), "", region.Header, other); r.status != 400 {
+				t.Errorf("an id of %s is a position in %s: %d", shard, other, r.status)
+			}
 		}
 		if len(seen) != 4 || count != 12 {
 			t.Errorf("%d messages were read, after %s", count, published)
