@@ -81,10 +81,15 @@ func startSites(t *testing.T, fixture *node.Fixture, layouts []layout, areas []a
 	}
 	failures := make([]error, len(sites))
 	var all sync.WaitGroup
-	for i, s := range sites {
-		all.Go(func() { failures[i] = s.create(areas) })
+	// The others fill the processors for seconds, and machines that miss their heartbeats elect another owner.
+	for _, hasMachines := range []bool{false, true} {
+		for i, s := range sites {
+			if hasMachines == (s.machines > 1) {
+				all.Go(func() { failures[i] = s.create(areas) })
+			}
+		}
+		all.Wait()
 	}
-	all.Wait()
 	if err := errors.Join(failures...); err != nil {
 		t.Fatal(err)
 	}
