@@ -223,7 +223,7 @@ func mayOmit(o *query.Options, err error) bool {
 func (c *Coordinator) clientError(name string, needed []string, err error) error {
 	e := *errcode.From(err)
 	if e.Code == errcode.RegionUnreachable && e.InDoubt { // the member has got the part
-		e = *e.WithHelp("The query is slow there, or that location has failed. Raise `Selvedge-Deadline`, or leave the region out with `partial: true`.")
+		e.WithHelp("The query is slow there, or that location has failed. Raise `Selvedge-Deadline`, or leave the region out with `partial: true`.")
 	}
 	e.InDoubt, e.Region, e.URLs = false, "", nil // nothing was written
 	if e.Code == errcode.RegionUnreachable || e.Code == errcode.DeadlineExceeded {
