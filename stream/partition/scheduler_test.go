@@ -14,7 +14,7 @@ import (
 	"github.com/selvedge-db/selvedge/stream"
 )
 
-// flakyStore fails the scans of a stream's index by commit stamp, whose key prefix ends in "s", while failing is set.
+// flakyStore fails the scans of a stream's index by commit stamp, whose key prefix ends in "s" and so is bounded by "t", while failing is set.
 type flakyStore struct {
 	kv.DB
 	failing atomic.Bool
@@ -28,7 +28,7 @@ type flakySnapshot struct {
 func (s *flakyStore) Snapshot() kv.Snapshot { return flakySnapshot{s.DB.Snapshot(), s} }
 
 func (s flakySnapshot) Scan(lower, upper []byte) (kv.Iterator, error) {
-	if s.store.failing.Load() && bytes.HasSuffix(lower, []byte("s")) {
+	if s.store.failing.Load() && bytes.HasSuffix(upper, []byte("t")) {
 		return nil, errors.New("unreadable")
 	}
 	return s.Snapshot.Scan(lower, upper)
