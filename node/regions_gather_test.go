@@ -54,7 +54,9 @@ func regionsGatheredTotals(t *testing.T, p *regionPlanet) {
 	f.awaitReplication()
 	deploy(400, "other", program, "policy aggregates")
 	add("nyc", "us:c")
-	awaitRead(f, "fra", "/pipelines/count", "only under forward")
+	eventually(t, "the member that runs the pipeline reports the policy", func() bool {
+		return strings.Contains(f.send("fra", "GET", "/pipelines/count", "").body+f.send("lon", "GET", "/pipelines/count", "").body, "only under forward")
+	})
 	change("us", client.RegionChange{Outside: "forward"})
 	awaitCount("5")
 
