@@ -181,9 +181,8 @@ func TestEveryShardGetsItsFilter(t *testing.T) {
 		for round := range 4 * minMisses {
 			set.Missed(keyIn(shards + round))
 			for shard := range shards {
-				if set.Missed(keyIn(shard)); set.misses[Space(keyIn(shard))] == minMisses {
-					synctest.Wait() // for the scan
-				}
+				set.Missed(keyIn(shard))
+				synctest.Wait() // for a scan, of which only one runs at a time
 			}
 		}
 		for shard := range shards {
