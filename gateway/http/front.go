@@ -32,7 +32,7 @@ type Front struct {
 // machine, or returns "".
 func NewFront(cfg Config, d *dispatch.Dispatcher, notReady func() string) *Front {
 	port := newPort(&cfg, env.RealClock())
-	handler := withConnDeadlines(func(w http.ResponseWriter, hr *http.Request) {
+	var handler http.Handler = withConnDeadlines(func(w http.ResponseWriter, hr *http.Request) {
 		if live, isProbe := healthProbe(hr); isProbe {
 			if reason := notReady(); reason != "" {
 				writeNotReady(w, live, reason)
@@ -45,11 +45,12 @@ func NewFront(cfg Config, d *dispatch.Dispatcher, notReady func() string) *Front
 		}
 		serveOpaque(d, nil, w, hr, 0)
 	})
-	f := &Front{port: port, http: newHTTPServer(handler, port.MarkUsed, cfg.Log)}
+	f := &Front{port: port}
 	if cfg.Multiplex {
 		f.multiplexer = multiplex.NewServer(handler, env.RealClock(), cfg.Log)
-		f.http.Handler = withMultiplexing(handler, f.multiplexer)
+		handler = withMultiplexing(handler, f.multiplexer)
 	}
+	f.http = newHTTPServer(handler, port.MarkUsed, cfg.Log)
 	return f
 }
 

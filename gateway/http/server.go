@@ -143,10 +143,11 @@ func New(cfg Config) (*Server, error) {
 	s.streams, s.cut = context.WithCancel(context.Background())
 	s.pool.New = func() any { return new(request) }
 	s.under.open, s.under.end = context.WithCancel(context.Background())
-	s.http = newHTTPServer(withConnDeadlines(s.serve), func(c net.Conn) { s.port.MarkUsed(c) }, s.log)
-	if s.parts = multiplex.NewServer(s.http.Handler, s.clock, s.log); cfg.Multiplex {
-		s.http.Handler = withMultiplexing(s.http.Handler, s.parts)
+	var handler http.Handler = withConnDeadlines(s.serve)
+	if s.parts = multiplex.NewServer(handler, s.clock, s.log); cfg.Multiplex {
+		handler = withMultiplexing(handler, s.parts)
 	}
+	s.http = newHTTPServer(handler, func(c net.Conn) { s.port.MarkUsed(c) }, s.log)
 	s.http.BaseContext = func(net.Listener) context.Context { return s.under.open }
 	s.backend, s.bodyBytes = cfg.Backend, cfg.Service.Limits().BodyBytes
 	if s.backend == nil {
@@ -166,8 +167,17 @@ func newHTTPServer(handler http.Handler, markUsed func(net.Conn), log *slog.Logg
 		if state != http.StateNew {
 			markUsed(c)
 		}
+		if state == http.StateHijacked {
+			listen.MarkHijacked(c)
+		}
 	}
-	return &http.Server{Handler: handler, ReadHeaderTimeout: headerTimeout, IdleTimeout: idleTimeout,
+	serve := func(w http.ResponseWriter, hr *http.Request) {
+		if hr.Header["Upgrade"] != nil { // no other request is hijacked
+			defer listen.EndRequest(hr.Context())
+		}
+		handler.ServeHTTP(w, hr)
+	}
+	return &http.Server{Handler: http.HandlerFunc(serve), ReadHeaderTimeout: headerTimeout, IdleTimeout: idleTimeout,
 		Protocols: protocols(), HTTP2: streams(), MaxHeaderBytes: headerBytes, ConnState: connState, ConnContext: listen.WithConn, ErrorLog: slog.NewLogLogger(complaints{log.Handler()}, slog.LevelDebug)}
 }
 

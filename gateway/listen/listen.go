@@ -54,7 +54,7 @@ type Port struct {
 	reading     context.Context // ends with Drain
 	stopReading context.CancelFunc
 	serving     sync.WaitGroup // the connections that Drain waits for; it grows only under mu
-	probeTimer  probeTimer
+	prober      prober
 
 	mu     sync.Mutex
 	unused map[*conn]struct{} // connections that MarkUsed has not seen
@@ -141,7 +141,7 @@ func (l *listener) Accept() (net.Conn, error) {
 	if !l.port.cfg.NoStallTimeout {
 		raw = &stallConn{Conn: newLazyConn(rawsocket.Wrap(raw)), clock: l.port.cfg.Clock}
 	}
-	c := &conn{Conn: raw, port: l.port, deadlineSet: make(chan struct{}, 1)}
+	c := &conn{Conn: raw, port: l.port}
 	l.port.register(c)
 	return c, nil
 }
@@ -156,23 +156,14 @@ type conn struct {
 	closeOnce  sync.Once
 	used       atomic.Bool // lets MarkUsed skip the port's lock after the first request
 	reset      atomic.Bool // Close must not announce an orderly end of TLS
-
-	mayProbe, probing atomic.Bool // see probe.go
-	deadlineSet       chan struct{}
+	probe      probe
 }
 
 const tlsHandshakeRecord = 0x16
 
 var errTLSRequired = errors.New("plain HTTP is not served here, use https")
 
-// Read returns what the client sent, decrypted if necessary.
-func (c *conn) Read(b []byte) (int, error) {
-	if len(b) == 0 {
-		return 0, nil
-	}
-	if len(b) == 1 {
-		c.delayProbe()
-	}
+func (c *conn) readDecrypted(b []byte) (int, error) {
 	n := 0
 	c.detectOnce.Do(func() { n, c.detectErr = c.detect(b) })
 	switch t := c.tls.Load(); {
@@ -224,6 +215,7 @@ func (c *conn) detect(b []byte) (int, error) {
 // Close closes the connection and frees its slot.
 func (c *conn) Close() error {
 	defer c.closeOnce.Do(func() {
+		c.probe.reportDeparture()
 		c.port.MarkUsed(c)
 		<-c.port.slots
 	})

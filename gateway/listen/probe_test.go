@@ -1,6 +1,7 @@
 package listen
 
 import (
+	"context"
 	"errors"
 	"io"
 	"net"
@@ -10,23 +11,109 @@ import (
 	"time"
 )
 
-func TestProbeEndsWithItsHandlerOrItsClient(t *testing.T) {
+// probedConn plays the part of net/http.
+type probedConn struct {
+	*conn
+	ctx    context.Context
+	client net.Conn
+}
+
+func withProbedConn(t *testing.T, test func(*testing.T, probedConn)) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		near, far := net.Pipe()
-		c := &conn{Conn: near, port: New(Config{}), deadlineSet: make(chan struct{}, 1)}
+		c := &conn{Conn: near, port: New(Config{Connections: 1})}
+		c.port.slots <- struct{}{}
 		c.detectOnce.Do(func() {})
-		probe := func(event func(), want error, after time.Duration) {
-			t.Helper()
-			start := time.Now()
-			_ = c.SetReadDeadline(time.Time{})
-			time.AfterFunc(time.Millisecond, event)
-			if _, err := c.Read([]byte{0}); !errors.Is(err, want) || time.Since(start) != after {
-				t.Errorf("ended after %v with %v", time.Since(start), err)
-			}
+		defer awaitProbe()
+		defer c.Close()
+		test(t, probedConn{c, WithConn(context.Background(), c), far})
+	})
+}
+
+func (c probedConn) startHandler(t *testing.T) {
+	t.Helper()
+	_ = c.SetReadDeadline(time.Time{})
+	if n, err := c.Read([]byte{0}); n != 0 || err != nil {
+		t.Fatalf("the probe of net/http got %d bytes and %v", n, err)
+	}
+}
+
+func (c probedConn) expectRequest(t *testing.T, text string) {
+	t.Helper()
+	go func() { _, _ = io.WriteString(c.client, text) }()
+	got := make([]byte, len(text))
+	if _, err := io.ReadFull(c, got); err != nil || string(got) != text || c.ctx.Err() != nil {
+		t.Fatalf("got %q and %v; the context has %v", got, err, c.ctx.Err())
+	}
+}
+
+func awaitProbe() {
+	time.Sleep(2 * probeInterval)
+	synctest.Wait()
+}
+
+func TestProbeNoticesDepartureAfterQuickAndSlowRequests(t *testing.T) {
+	withProbedConn(t, func(t *testing.T, c probedConn) {
+		for quarters := range 12 {
+			c.startHandler(t)
+			time.Sleep(time.Duration(quarters) * probeInterval / 4)
+			c.expectRequest(t, "GET /")
 		}
-		probe(func() { _, _ = far.Write([]byte{1}) }, nil, maxProbeDelay)
-		probe(func() { _ = c.SetReadDeadline(time.Unix(1, 0)) }, os.ErrDeadlineExceeded, time.Millisecond)
-		probe(func() { _ = far.Close() }, io.EOF, maxProbeDelay-time.Millisecond)
+		c.startHandler(t)
+		_ = c.client.Close()
+		if awaitProbe(); c.ctx.Err() == nil {
+			t.Error("the context has outlived the client")
+		}
+	})
+}
+
+func TestProbeKeepsAPipelinedByte(t *testing.T) {
+	withProbedConn(t, func(t *testing.T, c probedConn) {
+		go func() { _, _ = io.WriteString(c.client, "GET") }()
+		for range 2 {
+			c.startHandler(t)
+			awaitProbe()
+		}
+		if got, err := io.ReadAll(io.LimitReader(c, 3)); string(got) != "GET" {
+			t.Errorf("got %q and %v", got, err)
+		}
+	})
+}
+
+func TestReadBehindAProbeKeepsItsDeadline(t *testing.T) {
+	withProbedConn(t, func(t *testing.T, c probedConn) {
+		c.startHandler(t)
+		awaitProbe()
+		_ = c.SetReadDeadline(time.Unix(1, 0))
+		if _, err := c.Read(make([]byte, 8)); !errors.Is(err, os.ErrDeadlineExceeded) {
+			t.Errorf("got %v", err)
+		}
+		_ = c.SetReadDeadline(time.Time{})
+		c.expectRequest(t, "GET /")
+	})
+}
+
+func TestCloseEndsTheContext(t *testing.T) {
+	withProbedConn(t, func(t *testing.T, c probedConn) {
+		if _ = c.Close(); c.ctx.Err() == nil {
+			t.Error("the context has outlived the connection")
+		}
+	})
+}
+
+func TestHijackedConnKeepsItsContextUntilTheRequestEnds(t *testing.T) {
+	withProbedConn(t, func(t *testing.T, c probedConn) {
+		EndRequest(c.ctx) // a refused upgrade
+		c.startHandler(t)
+		awaitProbe()
+		MarkHijacked(c.conn)
+		c.expectRequest(t, "frame")
+		if _ = c.Close(); c.ctx.Err() != nil {
+			t.Error("the context has ended before the handler")
+		}
+		if EndRequest(c.ctx); c.ctx.Err() == nil {
+			t.Error("the context has outlived the handler")
+		}
 	})
 }

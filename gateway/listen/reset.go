@@ -1,9 +1,6 @@
 package listen
 
-import (
-	"context"
-	"net"
-)
+import "net"
 
 // SetResetOnClose decides whether the client of a Port's connection gets a TCP reset instead of the end of the stream when the
 // connection is closed. This also applies when net/http closes it after a failed write, and when the process exits.
@@ -26,17 +23,4 @@ func SetResetOnClose(c net.Conn, reset bool) {
 	if tcp, ok := raw.(interface{ SetLinger(int) error }); ok {
 		_ = tcp.SetLinger(linger) // it fails only on a closed connection
 	}
-}
-
-type connKey struct{}
-
-// WithConn adds a connection to the context of its requests.
-func WithConn(ctx context.Context, c net.Conn) context.Context {
-	return context.WithValue(ctx, connKey{}, c)
-}
-
-// ConnOf returns the connection of a request, or nil.
-func ConnOf(ctx context.Context) net.Conn {
-	c, _ := ctx.Value(connKey{}).(net.Conn)
-	return c
 }
