@@ -43,7 +43,7 @@ func NewBackend(service *api.Service, d *Dispatcher, log *slog.Logger) *Backend 
 		b.Dispatcher = New(alone{b}, log)
 	}
 	b.timeouts = timeout.NewPoller(b.lifetime, b.Dispatcher.clock)
-	b.readHints = newReadHints(b.Dispatcher.clock)
+	b.readHints = newReadHints()
 	if service.Regions != nil {
 		service.Regions.Handle(regionMethod, b.receiveForRegion)
 		functions.Of(b.Service).ServeScopes()

@@ -31,6 +31,7 @@ type Session struct {
 	trip       Trip
 	remote     *Remote
 	member     *api.Elsewhere // of a part whose region this location does not store
+	hint       *readHint      // that the last attempt has followed, or nil
 	leases     []lease
 	passage
 	connection bool
@@ -82,7 +83,7 @@ func Run[C command.Command[C, R], R any](ctx context.Context, s *Session, cmd C)
 	}
 	forward := func(ctx context.Context, to Destination) (err error) {
 		result, err = send(ctx, s, to, cmd)
-		return err
+		return s.checkHint(err)
 	}
 	err := s.dispatcher.Route(ctx, &s.trip, here, forward)
 	s.end(err)
@@ -100,7 +101,7 @@ func (s *Session) begin(a *command.Address) {
 	if op == nil {
 		op = operation.Find(a.Operation)
 	}
-	s.remote = nil
+	s.remote, s.hint = nil, nil
 	s.trip = Trip{Operation: op, Repeatable: op.ReadOnly() && op.Retry == operation.Safe, Keyed: s.Idempotency != "", InTransaction: s.Transaction != "",
 		Deadline: s.Deadline, Hops: s.hops, query: a.Query}
 	s.Routing.Forwardable, s.Routing.RegionForwardable, s.Routing.Lease = s.Routing.From == "", true, cmp.Or(a.Target.Lease, s.Transaction)
@@ -142,14 +143,15 @@ func (s *Session) runHere(ctx context.Context, b *Backend, fence Fence, a *comma
 	if s.member != nil {
 		return s.member
 	}
-	hintKey := readHintKey{s.Authorization, s.Tenant, s.Fabric, a.Target.Collection}
-	if b.Service.Routes.Follower() {
-		if machine, ok := s.hintedMachine(b, hintKey); ok {
-			return &api.Elsewhere{Machine: machine}
+	hintKey, usesHints := s.hintKey(b, &a.Target)
+	if usesHints && s.hint == nil {
+		if s.hint = b.readHints.get(hintKey, s.trip.began); s.hint != nil {
+			return s.hint.to.Reuse(s.request)
 		}
-		if !s.mayRunOnFollower(ctx, b) {
-			return &api.Elsewhere{Machine: machineroute.Owner}
-		}
+	}
+	s.hint = nil
+	if b.Service.Routes.Follower() && !s.mayRunOnFollower(ctx, b) {
+		return &api.Elsewhere{Machine: machineroute.Owner}
 	}
 	r := s.newAttempt(a)
 	if s.viaOwner {
@@ -168,8 +170,8 @@ func (s *Session) runHere(ctx context.Context, b *Backend, fence Fence, a *comma
 	defer cancel()
 	err = b.Service.Try(timed, r, verb)
 	if to := api.ElsewhereOf(err); to != nil {
-		if to.NoReplica {
-			b.readHints.put(hintKey, to.Machine)
+		if usesHints && to.IsReusable(hintKey.region) {
+			b.readHints.put(hintKey, to, s.trip.began)
 		}
 		s.Routing.Redirect = to.Redirect
 		return to
@@ -195,12 +197,4 @@ func (s *Session) mayRunOnFollower(ctx context.Context, b *Backend) bool {
 		return false
 	}
 	return b.Service.FollowerMayRun(s.trip.Operation, s.Fabric, s.Transaction == "") && s.dispatcher.CatchUp(ctx, &s.trip, b)
-}
-
-// hintedMachine ignores the hints after the first hop, so that stale ones form no loop, and for passwords, which go to the owner.
-func (s *Session) hintedMachine(b *Backend, key readHintKey) (machine string, ok bool) {
-	if s.trip.Operation.Machine != operation.OnAnyMachine || s.hops > 0 || s.Address != "" {
-		return "", false
-	}
-	return b.readHints.get(key)
 }
