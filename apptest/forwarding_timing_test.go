@@ -24,7 +24,7 @@ import (
 var (
 	forwardingBaseline  = flag.String("forwarding.baseline", "", "the binary with which BenchmarkForwarding alternates, if any")
 	forwardingRounds    = flag.Int("forwarding.rounds", 3, "the rounds of BenchmarkForwarding")
-	forwardingRound     = flag.Duration("forwarding.round", 10*time.Second, "how long each of its loads lasts in a round, after a third as much of warm-up")
+	forwardingRound     = flag.Duration("forwarding.round", 30*time.Second, "how long its lookups and inserts last in a round, after a third as much of warm-up")
 	forwardingDocuments = flag.Int("forwarding.documents", 1_000_000, "the documents that it looks up, in whole thousands")
 )
 
@@ -243,9 +243,13 @@ func (s *measuredServers) requests(kind string) func([]byte) []byte {
 
 // measure sends requests to the processes with these numbers, and returns the microseconds that each of all processes took for a request.
 func (s *measuredServers) measure(kind string, to ...int) []float64 {
-	s.load(kind, to, *forwardingRound/3)
+	round := *forwardingRound
+	if kind == "cached" { // it waits for no cache to fill, and causes no compaction
+		round /= 6
+	}
+	s.load(kind, to, round/3)
 	before := s.timesAtRest()
-	replies := s.load(kind, to, *forwardingRound)
+	replies := s.load(kind, to, round)
 	var micros []float64
 	for i, after := range s.timesAtRest() {
 		micros = append(micros, float64((after-before[i])/time.Duration(replies))/1000)

@@ -257,9 +257,9 @@ part_three_machines() {
 }
 
 part_forwarding() {
-	lengths "$rounds × $short s after a third of that, $documents documents"
+	lengths "$rounds × $seconds s after a third of that, $documents documents"
 	go_test ./apptest -test.timeout 2h -test.v -test.run '^$' -test.bench 'Forwarding$' -test.benchtime 1x -forwarding.baseline "${BASELINE:-}" \
-		-forwarding.rounds "$rounds" -forwarding.round "${short}s" -forwarding.documents "$documents" | grep '^{' | record
+		-forwarding.rounds "$rounds" -forwarding.round "${seconds}s" -forwarding.documents "$documents" | grep '^{' | record
 }
 
 part_sharding() {
