@@ -119,6 +119,9 @@ type LimitsConfig struct {
 	Transaction TransactionConfig
 	Job         JobConfig
 	Tenant      api.TenantLimits // of each tenant; zero for none
+
+	// Deadline replaces the default for requests that name none, unless it is zero. It is not a key of the file.
+	Deadline time.Duration
 }
 
 // QueryConfig bounds queries, and the cursors over their results. Cursors and their memory are counted by tenant.

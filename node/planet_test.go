@@ -57,7 +57,9 @@ func startConfigured(t testing.TB, locations string, cfg node.DevConfig) *node.D
 		}
 	}
 	cfg.Places, cfg.Port, cfg.APIKey, cfg.Fixture = places, testport.Take(t, len(places)), key, fixture
-	cfg.Limits, cfg.Logger = node.DefaultConfig().Limits, slog.New(slog.NewTextHandler(os.Stderr, nil))
+	limits := node.DefaultConfig().Limits
+	limits.Deadline = cfg.Limits.Deadline
+	cfg.Limits, cfg.Logger = limits, slog.New(slog.NewTextHandler(os.Stderr, nil))
 	d, err := node.StartDev(within(t), cfg)
 	if err != nil {
 		t.Fatal(err)

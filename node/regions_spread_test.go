@@ -180,23 +180,30 @@ func (d regionDevice) exchange(kind byte, body string, codeAt int, accepted bool
 	d.t.Helper()
 	_, err := d.conn.Write(append(binary.AppendUvarint([]byte{kind}, uint64(len(body))), body...))
 	d.must(err)
-	if answer := d.read(); (len(answer) <= codeAt || answer[codeAt] < 0x80) != accepted {
-		d.t.Fatalf("%q is answered with %q", body, answer)
+	const disconnect = 0xe0
+	if kind, answer := d.readPacket(); kind == disconnect || (len(answer) <= codeAt || answer[codeAt] < 0x80) != accepted {
+		d.t.Fatalf("%q is answered with %#x %q", body, kind, answer)
 	}
 }
 
 func (d regionDevice) read() string {
 	d.t.Helper()
+	_, body := d.readPacket()
+	return body
+}
+
+func (d regionDevice) readPacket() (kind byte, _ string) {
+	d.t.Helper()
 	deadline, _ := within(d.t).Deadline()
 	d.must(d.conn.SetReadDeadline(deadline))
-	_, err := d.in.ReadByte()
+	kind, err := d.in.ReadByte()
 	d.must(err)
 	size, err := binary.ReadUvarint(d.in)
 	d.must(err)
 	body := make([]byte, size)
 	_, err = io.ReadFull(d.in, body)
 	d.must(err)
-	return string(body)
+	return kind, string(body)
 }
 
 func (d regionDevice) publishRetained(topic string, qos byte, accepted bool) {

@@ -14,17 +14,23 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// TestRegions tests regions: child fabrics whose rows only some locations of the parent fabric store. The subtests share one
-// cluster. Each has its own fabric, and none partitions the network.
+// TestRegions tests regions: child fabrics whose rows only some locations of the parent fabric store. The subtests share two
+// clusters. Each has its own fabric, and none partitions the network.
 func TestRegions(t *testing.T) {
 	t.Parallel()
-	p := startRegionPlanet(t)
-	run := func(name string, test func(*testing.T, *regionPlanet)) {
-		t.Run(name, func(t *testing.T) {
-			t.Parallel()
-			test(t, p)
-		})
-	}
+	runSerialRegionTests(t)
+	runParallelRegionTests(t)
+}
+
+// startSharedPlanet raises the default deadline, which is too short for many fabrics under the race detector. MQTT cannot name its own.
+func startSharedPlanet(t *testing.T) *regionPlanet {
+	return &regionPlanet{startConfigured(t, "fra,lon,nyc", node.DevConfig{Data: t.TempDir(), Limits: node.LimitsConfig{Deadline: patience}})}
+}
+
+// runSerialRegionTests closes its cluster, so that the idle fabrics do not slow the other subtests.
+func runSerialRegionTests(t *testing.T) {
+	p := startSharedPlanet(t)
+	defer closeDev(t, p.Dev)
 	// These run alone, because a purge waits for the readers of all fabrics and delays their writes.
 	t.Run("purge", func(t *testing.T) { regionsPurge(t, p) })
 	t.Run("live erasure", func(t *testing.T) { regionsLiveErasure(t, p) })
@@ -41,6 +47,17 @@ func TestRegions(t *testing.T) {
 	// This one runs alone too: its calls to the anchor (the membership coordinator) could time out under the load of the other subtests.
 	t.Run("apply", func(t *testing.T) { regionsApply(t, p) })
 	t.Run("migrations", func(t *testing.T) { regionsMigrations(t, p) })
+}
+
+func runParallelRegionTests(t *testing.T) {
+	p := startSharedPlanet(t)
+	t.Cleanup(func() { closeDev(t, p.Dev) })
+	run := func(name string, test func(*testing.T, *regionPlanet)) {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			test(t, p)
+		})
+	}
 	run("key forms", regionsKeyForms)
 	run("bare keys are unique", regionsUniqueBareKeys)
 	run("older keys", regionsOlderKeys)
