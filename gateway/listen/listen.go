@@ -141,7 +141,7 @@ func (l *listener) Accept() (net.Conn, error) {
 	if !l.port.cfg.NoStallTimeout {
 		raw = &stallConn{Conn: newLazyConn(rawsocket.Wrap(raw)), clock: l.port.cfg.Clock}
 	}
-	c := &conn{Conn: raw, port: l.port}
+	c := newConn(raw, l.port)
 	l.port.register(c)
 	return c, nil
 }
@@ -157,6 +157,10 @@ type conn struct {
 	used       atomic.Bool // lets MarkUsed skip the port's lock after the first request
 	reset      atomic.Bool // Close must not announce an orderly end of TLS
 	probe      probe
+}
+
+func newConn(raw net.Conn, port *Port) *conn {
+	return &conn{Conn: raw, port: port, probe: probe{reading: make(chan struct{}, 1)}}
 }
 
 const tlsHandshakeRecord = 0x16

@@ -35,8 +35,8 @@ type probe struct {
 	listed   atomic.Bool // in the port's prober
 	hijacked atomic.Bool
 
-	reading sync.Mutex // held during every read of the connection
-	ahead   []byte     // what a probe has read
+	reading chan struct{} // has an element during every read; unlike a mutex, it lets virtual time pass in tests
+	ahead   []byte        // what a probe has read
 }
 
 type connKey struct{}
@@ -97,8 +97,8 @@ func (c *conn) Read(b []byte) (int, error) {
 		return 0, nil
 	}
 	p.state.Store(probeUnwanted)
-	p.reading.Lock() // a probe in progress ends with the next byte or the deadline
-	defer p.reading.Unlock()
+	p.reading <- struct{}{} // a probe in progress ends with the next byte or the deadline
+	defer func() { <-p.reading }()
 	if n := copy(b, p.ahead); n > 0 {
 		p.ahead = nil
 		return n, nil
@@ -109,10 +109,12 @@ func (c *conn) Read(b []byte) (int, error) {
 // readAhead waits for the next byte of the client, unless another read does.
 func (c *conn) readAhead() {
 	p := &c.probe
-	if !p.reading.TryLock() {
+	select {
+	case p.reading <- struct{}{}:
+	default:
 		return
 	}
-	defer p.reading.Unlock()
+	defer func() { <-p.reading }()
 	if len(p.ahead) > 0 {
 		return
 	}
@@ -138,14 +140,14 @@ func (p *prober) add(c *conn) {
 	defer p.mu.Unlock()
 	p.conns = append(p.conns, c)
 	if len(p.conns) == 1 {
-		go p.run()
+		go p.run(c.port.open)
 	}
 }
 
-func (p *prober) run() {
+func (p *prober) run(open context.Context) {
 	clock := env.RealClock()
 	for running := true; running; {
-		_ = env.Sleep(context.Background(), clock, probeInterval) // that context never ends
+		_ = env.Sleep(open, clock, probeInterval) // during a shutdown the probes start at once
 		p.mu.Lock()
 		p.conns = slices.DeleteFunc(p.conns, (*conn).advanceProbe)
 		running = len(p.conns) > 0

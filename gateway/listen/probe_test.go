@@ -1,14 +1,21 @@
 package listen
 
 import (
+	"bufio"
 	"context"
+	"crypto/tls"
 	"errors"
+	"fmt"
 	"io"
 	"net"
+	"net/http"
+	"net/http/httptest"
 	"os"
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/selvedge-db/selvedge/internal/env"
 )
 
 // probedConn plays the part of net/http.
@@ -22,10 +29,10 @@ func withProbedConn(t *testing.T, test func(*testing.T, probedConn)) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		near, far := net.Pipe()
-		c := &conn{Conn: near, port: New(Config{Connections: 1})}
+		c := newConn(near, New(Config{Connections: 1}))
 		c.port.slots <- struct{}{}
 		c.detectOnce.Do(func() {})
-		defer awaitProbe()
+		defer c.port.CloseUnused()
 		defer c.Close()
 		test(t, probedConn{c, WithConn(context.Background(), c), far})
 	})
@@ -116,4 +123,49 @@ func TestHijackedConnKeepsItsContextUntilTheRequestEnds(t *testing.T) {
 			t.Error("the context has outlived the handler")
 		}
 	})
+}
+
+// The port relies on net/http to accept a probe that reads nothing.
+func TestRealServerNoticesDeparture(t *testing.T) {
+	t.Parallel()
+	certified := httptest.NewTLSServer(nil)
+	certified.Close()
+	for _, secure := range []bool{false, true} {
+		port, departed := New(Config{Connections: 2, TLS: certified.TLS, Clock: env.RealClock()}), make(chan struct{})
+		server := httptest.NewUnstartedServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			if r.URL.Path == "/slow" {
+				_ = env.Sleep(r.Context(), env.RealClock(), 4*probeInterval)
+			}
+			w.Header().Set("Seen", fmt.Sprint(r.Method, r.URL.Path, r.Context().Err()))
+			w.WriteHeader(http.StatusNoContent)
+			_ = http.NewResponseController(w).Flush()
+			if r.URL.Path == "/last" {
+				<-r.Context().Done()
+				close(departed)
+			}
+		}))
+		server.Listener, server.Config.ConnContext = port.Listener(server.Listener), WithConn
+		server.Start()
+		client, err := net.Dial("tcp", server.Listener.Addr().String())
+		if err != nil {
+			t.Fatal(err)
+		}
+		if secure {
+			client = tls.Client(client, &tls.Config{InsecureSkipVerify: true})
+		}
+		in := bufio.NewReader(client)
+		for _, pipelined := range [][]string{{"/slow"}, {"/slow", "/quick", "/slow"}, {"/last"}} {
+			for _, path := range pipelined {
+				_, _ = fmt.Fprintf(client, "GET %s HTTP/1.1\r\nHost: localhost\r\n\r\n", path)
+			}
+			for _, path := range pipelined {
+				if reply, err := http.ReadResponse(in, nil); err != nil || reply.Header.Get("Seen") != "GET"+path+"<nil>" {
+					t.Fatalf("%s: %v, %v", path, reply, err)
+				}
+			}
+		}
+		_ = client.Close()
+		<-departed
+		server.Close()
+	}
 }

@@ -239,7 +239,7 @@ func (b *proxiedBody) Read(into []byte) (int, error) {
 	n, err := b.body.Read(into)
 	b.mu.Lock()
 	if b.err == nil && errors.Is(err, io.EOF) {
-		_ = b.control.SetReadDeadline(time.Time{}) // after a replayed body, the deadline would cancel the request
+		_ = b.control.SetReadDeadline(time.Time{}) // after a replayed body, the deadline would end the probe for a departed client
 	}
 	b.err = cmp.Or(b.err, err)
 	return n, err
