@@ -48,21 +48,6 @@ func (e *Elsewhere) Error() string {
 // IsLocation reports whether the request must go to a member or a holder.
 func (e *Elsewhere) IsLocation() bool { return e.Place == InRegion || e.Place == AtHolder }
 
-// IsReusable reports whether the caller's next reads of the collection belong in the same place. keyRegion is the region that their keys
-// begin with, or empty for any key.
-func (e *Elsewhere) IsReusable(keyRegion string) bool {
-	if keyRegion == "" {
-		return e.NoReplica
-	}
-	return e.outsider != nil && e.Member.Region == keyRegion && e.audit == nil
-}
-
-// Reuse returns e for a request that skips Service.Try. The logs then still omit what must stay in the region.
-func (e *Elsewhere) Reuse(r *Request) *Elsewhere {
-	r.scope.region = e.Member.Region
-	return e
-}
-
 // CheckSize refuses a request that is too large to travel between locations.
 func (e *Elsewhere) CheckSize(bytes int) error {
 	switch {

@@ -25,16 +25,19 @@ type readHintKey struct{ authorization, tenant, fabric, collection, region strin
 
 type readHint struct {
 	hash    uint64
-	to      *api.Elsewhere // requests share it, so none may change it
-	expires time.Duration  // monotonic
+	route   *api.CachedRoute
+	expires time.Duration // monotonic
 	refuted atomic.Bool
 }
 
 func newReadHints() *readHints { return &readHints{seed: maphash.MakeSeed()} }
 
-func (h *readHints) put(key readHintKey, to *api.Elsewhere, now time.Duration) {
+func (h *readHints) put(key readHintKey, route *api.CachedRoute, now time.Duration) {
+	if route == nil {
+		return
+	}
 	hash := maphash.Comparable(h.seed, key)
-	h.slots[uint8(hash)].Store(&readHint{hash: hash, to: to, expires: now + readHintLifetime})
+	h.slots[uint8(hash)].Store(&readHint{hash: hash, route: route, expires: now + readHintLifetime})
 }
 
 // get returns nil if there is no hint.
@@ -66,9 +69,20 @@ func (s *Session) hintKey(b *Backend, t *api.Target) (key readHintKey, ok bool) 
 	return key, s.Region == "" && t.Region == "" && s.Transaction == "" && s.Idempotency == "" && s.Routing.From == "" && s.Routing.Redirect == ""
 }
 
-// checkHint follows the failure of a request to a region. It returns ErrDeclined if the request must be routed again without its hint.
+// followHint returns nil unless a hint says where the command belongs. After a hint has failed, the next attempt follows none.
+func (s *Session) followHint(b *Backend, key readHintKey) *api.Elsewhere {
+	hint := b.readHints.get(key, s.trip.began)
+	if hint == nil || s.hint != nil {
+		return nil
+	}
+	s.hint = hint
+	return hint.route.Follow(s.request)
+}
+
+// checkHint follows a request to another location, which may know newer definitions. It returns ErrDeclined if the request must be routed
+// again without its hint.
 func (s *Session) checkHint(err error) error {
-	if s.hint == nil || err == nil || s.hint.to.Place != api.InRegion {
+	if s.hint == nil || err == nil {
 		return err
 	}
 	code := api.AsError(err).Code

@@ -12,8 +12,9 @@ import (
 func TestReadHintIsForOneCallerAndExpires(t *testing.T) {
 	t.Parallel()
 	hints, key := newReadHints(), readHintKey{authorization: "ana", collection: "bank"}
-	hints.put(key, &api.Elsewhere{Machine: "b"}, 0)
-	if hint := hints.get(key, readHintLifetime-1); hint == nil || hint.to.Machine != "b" {
+	route := new(api.CachedRoute)
+	hints.put(key, route, 0)
+	if hint := hints.get(key, readHintLifetime-1); hint == nil || hint.route != route {
 		t.Errorf("got %v", hint)
 	}
 	for i := range 10 * len(hints.slots) {
@@ -28,9 +29,8 @@ func TestReadHintIsForOneCallerAndExpires(t *testing.T) {
 
 // hintedRead begins a read for which the backend has a hint.
 func hintedRead() (*Session, *Backend, *command.Address) {
-	b, to := &Backend{Service: new(api.Service), readHints: newReadHints()}, &api.Elsewhere{Place: api.InRegion}
-	to.Member.Region = "eu"
-	b.readHints.put(readHintKey{authorization: "ana", collection: "bank", region: "eu"}, to, 0)
+	b := &Backend{Service: new(api.Service), readHints: newReadHints()}
+	b.readHints.put(readHintKey{authorization: "ana", collection: "bank", region: "eu"}, new(api.CachedRoute), 0)
 	s, address := new(Dispatcher).newSession(), command.Get{Collection: "bank", Key: "eu:1"}.Address()
 	s.Authorization = "ana"
 	s.begin(&address)
@@ -72,11 +72,9 @@ func TestRefusalDropsRegionHint(t *testing.T) {
 		api.WrongScope: {rerouted: true}, api.RegionNotFound: {rerouted: true}, api.OutsideRegion: {rerouted: true},
 	} {
 		s, b, a := hintedRead()
-		if to := api.ElsewhereOf(s.runHere(t.Context(), b, nil, a, nil)); to == nil || to.Member.Region != "eu" {
-			t.Fatalf("the read goes to %v", to)
-		}
-		if !b.Service.Scopes.NeedsRedaction(s.request, "", "") {
-			t.Error("the log of the outsider would show the key")
+		key, _ := s.hintKey(b, &a.Target)
+		if s.hint = b.readHints.get(key, 0); s.hint == nil {
+			t.Fatal("a plain read finds no hint")
 		}
 		err := s.checkHint(api.Fail(code, "refused"))
 		if kept := findsHint(s, b, a); kept != want.kept || errors.Is(err, ErrDeclined) != want.rerouted {

@@ -83,7 +83,10 @@ func Run[C command.Command[C, R], R any](ctx context.Context, s *Session, cmd C)
 	}
 	forward := func(ctx context.Context, to Destination) (err error) {
 		result, err = send(ctx, s, to, cmd)
-		return s.checkHint(err)
+		if to.Location != nil {
+			return s.checkHint(err)
+		}
+		return err
 	}
 	err := s.dispatcher.Route(ctx, &s.trip, here, forward)
 	s.end(err)
@@ -144,9 +147,9 @@ func (s *Session) runHere(ctx context.Context, b *Backend, fence Fence, a *comma
 		return s.member
 	}
 	hintKey, usesHints := s.hintKey(b, &a.Target)
-	if usesHints && s.hint == nil {
-		if s.hint = b.readHints.get(hintKey, s.trip.began); s.hint != nil {
-			return s.hint.to.Reuse(s.request)
+	if usesHints {
+		if to := s.followHint(b, hintKey); to != nil {
+			return to
 		}
 	}
 	s.hint = nil
@@ -170,8 +173,8 @@ func (s *Session) runHere(ctx context.Context, b *Backend, fence Fence, a *comma
 	defer cancel()
 	err = b.Service.Try(timed, r, verb)
 	if to := api.ElsewhereOf(err); to != nil {
-		if usesHints && to.IsReusable(hintKey.region) {
-			b.readHints.put(hintKey, to, s.trip.began)
+		if usesHints {
+			b.readHints.put(hintKey, r.CacheRoute(to, hintKey.region), s.trip.began)
 		}
 		s.Routing.Redirect = to.Redirect
 		return to

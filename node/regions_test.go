@@ -24,7 +24,7 @@ func TestRegions(t *testing.T) {
 
 // startSharedPlanet raises the default deadline, which is too short for many fabrics under the race detector. MQTT cannot name its own.
 func startSharedPlanet(t *testing.T) *regionPlanet {
-	return &regionPlanet{startConfigured(t, "fra,lon,nyc", node.DevConfig{Data: t.TempDir(), Limits: node.LimitsConfig{Deadline: patience}})}
+	return &regionPlanet{startConfigured(t, "fra,lon,nyc", node.DevConfig{Data: t.TempDir(), Limits: node.LimitsConfig{Deadline: patience / 2}})}
 }
 
 // runSerialRegionTests closes its cluster, so that the idle fabrics do not slow the other subtests.

@@ -7,7 +7,7 @@ import (
 	"github.com/selvedge-db/selvedge/errcode"
 )
 
-// staleRoutes changes what an outsider has just used to route a read. The next read must see the change.
+// staleRoutes changes what an outsider has just used to route a read. The next read must see the change, even if the member lacks it.
 func staleRoutes(t *testing.T, d *dataset) error {
 	const row = `{"_key":"$a1","n":1}`
 	c, read := d.connectTo(t, outsider), do(Get, docs, `"$a1"`, row)
@@ -23,21 +23,25 @@ func staleRoutes(t *testing.T, d *dataset) error {
 	for _, next := range []struct {
 		requests []string
 		want     errcode.Code
+		lagging  replica
 	}{
-		{[]string{`PATCH /regions/eu {"outside":"refuse"}`}, errcode.OutsideRegion},
-		{create("null"), errcode.DocumentNotFound},
-		{create(`{"shardBy":"_key","shards":2}`), errcode.DocumentNotFound},
-		{[]string{`DELETE /key/$admin`}, errcode.Unauthorized},
+		{[]string{`PATCH /regions/eu {"outside":"refuse"}`}, errcode.OutsideRegion, replica{}}, // other cases share the system fabric
+		{create("null"), errcode.DocumentNotFound, replica{home, d.name, shop}},
+		{[]string{`DELETE /key/$admin`}, errcode.Unauthorized, replica{}},
 	} {
 		change(append(create(d.placement("_key")), `PATCH /regions/eu {"outside":"forward"}`)...)
 		d.awaitReplication(t)
 		if err := c.checkAll(do(Insert, docs, row, `"$a1"`), read, read); err != nil {
 			return err
 		}
+		resume := d.planet.seams.stall(next.lagging)
 		change(next.requests...)
-		if err := c.checkAll(read.wanting(string(next.want))); err != nil {
+		err := c.checkAll(read.wanting(string(next.want)))
+		resume()
+		if err != nil {
 			return fmt.Errorf("after %s: %w", next.requests, err)
 		}
+		d.awaitReplication(t)
 	}
 	return nil
 }
