@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
+	"errors"
 	"maps"
 	"slices"
 	"sync"
@@ -107,7 +108,7 @@ func (r *restartableSource) Snapshot(ctx context.Context) (rows.Snapshot, error)
 func (g *Gather) open(ctx context.Context, turn rows.Turn) error {
 	for _, s := range g.streams {
 		if s.refusal != nil && !mayOmit(&g.options, s.refusal) {
-			return g.clientError(s.ref.Region, g.regions, s.refusal)
+			return g.clientError(ctx, s.ref.Region, g.regions, s.refusal)
 		}
 	}
 	if turn != nil { // a region at this location needs a processor core too, so release this one
@@ -194,7 +195,7 @@ func (g *Gather) fetchFirstPages(ctx context.Context) (failures map[string]*errc
 			if err != nil && mayOmit(&g.options, err) {
 				failures[s.ref.Region] = errcode.From(err)
 			} else if err != nil && fatal == nil {
-				fatal = g.clientError(s.ref.Region, g.regions, err)
+				fatal = g.clientError(ctx, s.ref.Region, g.regions, err)
 				cancel()
 			}
 		})
@@ -220,9 +221,12 @@ func mayOmit(o *query.Options, err error) bool {
 
 // clientError converts the error of one of the regions that a query needs. Clients follow the Region of a 421, so that is set only if
 // its members can answer the whole query.
-func (c *Coordinator) clientError(name string, needed []string, err error) error {
+func (c *Coordinator) clientError(ctx context.Context, name string, needed []string, err error) error {
 	e := *errcode.From(err)
 	if e.Code == errcode.RegionUnreachable && e.InDoubt { // the member has got the part
+		if isOverdue(ctx) { // the member has the same deadline, so its own timeout comes too late
+			e = *errcode.Fail(errcode.DeadlineExceeded, "the query was ended while it waited for a member")
+		}
 		e.WithHelp("The query is slow there, or that location has failed. Raise `Selvedge-Deadline`, or leave the region out with `partial: true`.")
 	}
 	e.InDoubt, e.Region, e.URLs = false, "", nil // nothing was written
@@ -254,6 +258,12 @@ func (c *Coordinator) clientError(name string, needed []string, err error) error
 	return &e
 }
 
+// isOverdue also reads the clock, because the timer of the machine that has relayed a call can fire before that of ctx.
+func isOverdue(ctx context.Context) bool {
+	deadline, limited := ctx.Deadline()
+	return errors.Is(ctx.Err(), context.DeadlineExceeded) || limited && deadline.UnixMilli() <= env.RealClock().WallMs()
+}
+
 func (r *Request) encode() []byte {
 	body, _ := json.Marshal(r) // Bind is valid JSON
 	return body
@@ -273,7 +283,7 @@ func (g *Gather) Next(ctx context.Context, part int) ([]value.Value, error) {
 		for len(s.items) == 0 && s.page.Cursor != "" {
 			request := Request{Caller: s.request.Caller, Cursor: s.page.Cursor, Aggregates: s.request.Aggregates}
 			if err := s.setPage(g.Directory.CallAt(ctx, s.page.Location, s.ref, Method, request.encode())); err != nil {
-				return g.clientError(s.ref.Region, g.regions, err)
+				return g.clientError(ctx, s.ref.Region, g.regions, err)
 			}
 		}
 		return nil

@@ -37,7 +37,8 @@ type fakeRegions struct {
 	union                                     *memory.Data
 	pageRows                                  int
 	selectedRegion, downRegion, hangingRegion string
-	unsplit                                   int // queries that ran over a Union
+	slowRegion                                string // takes calls, and answers none before its connection breaks
+	unsplit                                   int    // queries that ran over a Union
 	latency                                   time.Duration
 	enforced                                  region.Policy // if set, the policy that members enforce in place of the coordinator's outdated one
 
@@ -148,6 +149,12 @@ func (p *fakeRegions) Call(ctx context.Context, ref regional.Ref, method string,
 }
 
 func (p *fakeRegions) CallAt(ctx context.Context, _ string, ref regional.Ref, method string, body []byte) ([]byte, error) {
+	if ref.Region == p.slowRegion {
+		_ = env.Sleep(ctx, env.RealClock(), breakAfter)
+		unanswered := errcode.Fail(errcode.RegionUnreachable, "region %s has not answered", ref.Region)
+		unanswered.InDoubt = true
+		return nil, unanswered
+	}
 	if method == regionquery.RowsMethod {
 		return p.serveRows(ctx, ref.Region, body)
 	}
@@ -201,6 +208,9 @@ func (p *fakeRegions) page(ctx context.Context, m *regionquery.Member, bind valu
 	}
 	return page, err
 }
+
+// breakAfter is how long the connection to the slowRegion lasts.
+const breakAfter = 2 * time.Second
 
 // parameters holds the values of all bind parameters; a query gets those that it uses.
 const parameters = `{"key":"eu:ana","keys":["us:bob","eu:ana","eu:none","us:bob"],"regions":["eu","ap"],"two":2,"ids":{"a":"eu:ana","b":"us:bob"},

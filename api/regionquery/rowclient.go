@@ -73,7 +73,7 @@ func (r *remoteSnapshot) call(request RowsRequest) (RowsReply, error) {
 	reply, err := u.callRows(ctx, r.location, r.region, request)
 	switch {
 	case err != nil:
-		return reply, u.clientError(r.region, nil, err)
+		return reply, u.clientError(u.context(), r.region, nil, err)
 	case reply.NoIndex:
 		return reply, &union.IndexError{Collection: request.Collection, Index: request.Index.Name}
 	case reply.Stale:

@@ -277,3 +277,21 @@ func TestLoopDoesNotOvertakeARandomValue(t *testing.T) {
 	p.run(`FOR o IN orders LET id = UUID() LET t = [id, DOCUMENT(cache, o._key)]`+join, query.Options{})
 	p.must(p.compareWithNaive(`FOR o IN orders LET t = NOOPT(DOCUMENT(cache, o._key))`+join, false, false))
 }
+
+func TestSlowRegionIsATimeout(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		p := newFakeRegions(t, region.Forward)
+		p.slowRegion = "us"
+		for _, text := range []string{allKeys, `FOR a IN customers FOR b IN customers RETURN [a, b]`} { // split, and over the union
+			for timeout, want := range map[time.Duration]errcode.Code{breakAfter / 2: errcode.DeadlineExceeded, 2 * breakAfter: errcode.RegionUnreachable} {
+				ctx, cancel := context.WithTimeout(t.Context(), timeout)
+				_, err := p.start(ctx, text, query.Options{}, false)
+				cancel()
+				if e := errcode.From(err); e.Code != want || e.Region != "us" || e.InDoubt {
+					t.Errorf("%s within %s: got %v, want %s", text, timeout, err, want)
+				}
+			}
+		}
+	})
+}

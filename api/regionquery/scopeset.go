@@ -212,7 +212,7 @@ func (s *scopeSet) renewMark(o *openScope) (err error) {
 		reply, err = s.callRows(s.context(), "", o.name, RowsRequest{Op: OpProbe, Caller: s.Caller(), Moves: s.forecast.hint})
 	}
 	if err != nil {
-		return s.clientError(o.name, nil, err)
+		return s.clientError(s.context(), o.name, nil, err)
 	}
 	if !o.Moves.showsSameSubjects(reply.Moves) {
 		s.Moves.learn([]regionMark{{o.name, reply.Moves}})
@@ -231,7 +231,7 @@ func (s *scopeSet) openAll(names, needed, collections []string) ([]*openScope, e
 		info := s.region(name)
 		added[i], failures[i] = &openScope{name: name}, (&RowsRequest{Op: OpOpen}).Admit(info.Region, !info.Member)
 		if failures[i] != nil && !mayOmit(&s.options, failures[i]) {
-			return nil, s.clientError(name, s.withOpened(needed), failures[i])
+			return nil, s.clientError(s.context(), name, s.withOpened(needed), failures[i])
 		}
 	}
 	ctx := s.context()
@@ -257,7 +257,7 @@ func (s *scopeSet) openAll(names, needed, collections []string) ([]*openScope, e
 		case s.LocalShards:
 			return added, err
 		case !mayOmit(&s.options, err):
-			return added, s.clientError(names[i], s.withOpened(needed), err)
+			return added, s.clientError(ctx, names[i], s.withOpened(needed), err)
 		default:
 			added[i].failure = err
 		}
