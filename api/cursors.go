@@ -81,6 +81,11 @@ func (r *QueryRequest) callFor(original *Call) (c *Call, finish func()) {
 
 // Query runs a query and gives its first rows.
 func (s *Service) Query(ctx context.Context, call *Call, r *QueryRequest) (Batch, error) {
+	if call.movableQuery && QueryMayWrite(r.Text) {
+		if err := s.Scopes.awaitHandover(ctx, call); err != nil {
+			return Batch{}, err
+		}
+	}
 	c, finish := r.callFor(call)
 	defer finish()
 	if r.BatchSize <= 0 {

@@ -77,7 +77,11 @@ func StillCopying(fabricName, why string) *Error {
 }
 
 // Report adds the call's version vector, and the cursor or transaction that it has opened, to the reply to a forwarded request.
-func Report(c *Call, reply *locationroute.Reply) { reply.Seen, reply.Lease = c.seen, c.opened }
+// It also marks a request that another member must run.
+func Report(c *Call, reply *locationroute.Reply) {
+	reply.Seen, reply.Lease = c.seen, c.opened
+	reply.Decline(c.declined)
+}
 
 // effectiveRights applies the restrictions that depend on the contents of the fabric. For a forwarded call it also hides unreplicated (local) collections and the
 // materialized queries over them, because their documents do not exist at the location that the client contacted.

@@ -130,8 +130,8 @@ func (r *Request) attempt(handler Verb) error {
 		return &Elsewhere{Machine: r.visit.Machine}
 	case to != nil && to.Place == AtHolder && !r.router().mayRelay():
 		return StillCopying(r.Call.FabricName, "the request may concern a region that allows no forwarding")
-	case to == nil && r.router().lacksRegion(err):
-		return r.router().toMember()
+	case to == nil:
+		return r.router().tryOtherMember(err)
 	}
 	return err
 }
@@ -229,6 +229,7 @@ func (r *Request) context() context.Context {
 }
 
 func (r *Request) run(handler Verb) error {
+	defer r.Call.leaveHandover()
 	if err := r.preflight(); err != nil {
 		return err
 	}
@@ -245,6 +246,9 @@ func (r *Request) preflight() error {
 		return nil
 	}
 	if err := r.authenticate(); err != nil {
+		return err
+	}
+	if err := r.router().holdWrite(); err != nil {
 		return err
 	}
 	if !op.Fabric { // for operations in a fabric, openFabric has checked revocations

@@ -30,7 +30,7 @@ func (r *Request) advise(err error) error {
 }
 
 // mayRefuseRepeat reports whether a member has refused a forwarded write without looking up its idempotency key. It does so when it
-// takes no writes, as during the handover of its region.
+// takes no writes, as during a handover that outlasts the request.
 func (r *Request) mayRefuseRepeat(e *Error) bool {
 	forwardedWrite := r.Envelope.Routing.Forwarded && r.scope.region != "" && !r.Operation.ReadOnly()
 	return forwardedWrite && r.Envelope.Idempotency != "" && (e.Code == ReadOnly || e.Code == ShuttingDown)

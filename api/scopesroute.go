@@ -320,15 +320,6 @@ func (s scopeRouter) prepareRedirect(err error) bool {
 
 func (r *Request) replyHasBegun() bool { return r.Codec != nil && r.Codec.Status() != 0 }
 
-// lacksRegion reports whether a request has not run because this location, a new member, has no copy of its region yet.
-func (s scopeRouter) lacksRegion(err error) bool {
-	r := s.request
-	if r.scope.region == "" || r.Call.Fabric != nil || !r.Envelope.Routing.RegionForwardable || r.Envelope.Routing.RegionChosen {
-		return false
-	}
-	return AsError(err).Code == RegionUnreachable
-}
-
 // mayRelay reports whether this location may forward the request while it is still copying the fabric. It cannot tell yet which region
 // the rows belong to, so the receiver could be outside that region.
 func (s scopeRouter) mayRelay() bool {

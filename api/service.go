@@ -370,6 +370,11 @@ type Call struct {
 	onlyRegion              string         // the only region that a query in the parent may ask
 	token, consistency      string         // as in the Envelope
 
+	// For changes of a region's members:
+	handover     *locationroute.Handover // counts it as a write in progress
+	movableQuery bool                    // its request is one query, which any member could run
+	declined     locationroute.Declined  // why it has not run at this member
+
 	// SpansRegions makes the verbs of feeds, streams and status cover the regions of the fabric. They name the others in Omitted.
 	SpansRegions bool
 	Omitted      *Omitted

@@ -79,8 +79,8 @@ func (d *Dispatcher) Receive(ctx context.Context, message []byte) []byte {
 
 func (b *Backend) receiveForRegion(ctx context.Context, in regional.Inbound) ([]byte, error) {
 	reply := b.receiveFromLocation(ctx, &locationroute.Request{Command: in.Body, Region: in.Region, From: in.From, Outsider: in.Outsider}, false)
-	if reply == nil {
-		return nil, locationroute.ErrMoving
+	if err := reply.Err(); err != nil {
+		return nil, err
 	}
 	return reply.Body, nil
 }
@@ -111,7 +111,12 @@ func (b *Backend) receiveFromLocation(ctx context.Context, r *locationroute.Requ
 		}
 		message, _ = reply.encode(nil)
 	}
-	return &locationroute.Reply{Body: message, Seen: reply.seen, Lease: reply.lease}
+	out := &locationroute.Reply{Body: message, Seen: reply.seen, Lease: reply.lease}
+	if reply.err != nil && locationroute.IsMemberChange(reply.err) {
+		reason, _ := errors.AsType[locationroute.Declined](reply.err)
+		out.Decline(reason)
+	}
+	return out
 }
 
 // answer runs the command that follows a head, and encodes the reply.

@@ -52,6 +52,8 @@ func (n *Node) Leave(ctx context.Context, tenant, name string, force bool) error
 	if h.reg.ID == systemID {
 		return n.leavePlanet(ctx, h)
 	}
+	release := n.regions.holdWrites(ctx, h)
+	defer release()
 	defer h.fabric.AllowWrites(leavingGate)
 	if err := n.sendAll(ctx, []*hosted{h}); err != nil {
 		return err
@@ -68,6 +70,7 @@ func (n *Node) Leave(ctx context.Context, tenant, name string, force bool) error
 	}
 	// From here there is no way back, so the other gate stays closed. When the anchor cannot be asked now, reconciling asks.
 	h.fabric.RefuseWrites(delistedGate, delistedText)
+	release()
 	if err := h.depart(ctx); err != nil {
 		n.log.Warn("left a fabric, whose anchor has yet to note it", "fabric", h.reg.ID, "error", err)
 	}
@@ -76,11 +79,14 @@ func (n *Node) Leave(ctx context.Context, tenant, name string, force bool) error
 
 func (n *Node) leavePlanet(ctx context.Context, system *hosted) error {
 	leaving := n.all()
+	release := n.regions.holdWrites(ctx, leaving...)
+	defer release()
 	err := n.sendAll(ctx, leaving)
 	if err == nil {
 		err = n.delistAll(ctx, system)
 	}
 	if err == nil {
+		release()
 		for _, h := range leaving {
 			h.departure.sent.Store(true)
 		}

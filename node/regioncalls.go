@@ -95,13 +95,22 @@ func (c regionCall) route(ctx context.Context) ([]byte, error) {
 	if c.At == c.From || c.Region == "" && c.At != "" { // the region may not exist yet, or the call may be for the parent
 		return c.tryEach(ctx, []string{c.At})
 	}
-	r, err := c.node.regions.find(c.ref())
-	if err != nil {
-		return nil, err
+	for {
+		r, err := c.node.regions.find(c.ref())
+		if err != nil {
+			return nil, err
+		}
+		router := c.node.regions.routers.Of(c.ref())
+		if reply, err := c.tryMembers(ctx, router, r); !router.PauseForMembers(ctx, err) {
+			return reply, err
+		}
 	}
+}
+
+// tryMembers offers the call to the members of one listing.
+func (c regionCall) tryMembers(ctx context.Context, router *locationroute.Router, r *listedRegion) ([]byte, error) {
 	// All attempts ask for the same vectors, or a member with a steady lag would never reach them.
 	c.System, c.Parent, _ = c.callerVectors() // send reports the error
-	router := c.node.regions.routers.Of(c.ref())
 	if c.At != "" {
 		return router.CallAt(ctx, c, c.At)
 	}
@@ -205,7 +214,7 @@ func (c regionCall) handle(ctx context.Context) ([]byte, error) {
 	}
 	f, err := d.Open(ctx, c.ref())
 	if err != nil {
-		return nil, regioncall.Declined("cannot serve it: " + api.AsError(err).Message)
+		return nil, declineUnopened(err)
 	}
 	return handler.(regional.Handler)(ctx, regional.Inbound{Ref: c.ref(), Fabric: f, From: c.From, Outsider: !r.Locations[c.From], Body: c.Body})
 }

@@ -3,6 +3,7 @@ package node
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"slices"
 	"time"
 
@@ -59,7 +60,7 @@ func (c regionCall) awaitRegion(ctx context.Context) error {
 	}
 	h, err := c.node.regions.awaitCopy(ctx, c.ref())
 	if err != nil {
-		return regioncall.Declined("cannot serve it: " + api.AsError(err).Message)
+		return declineUnopened(err)
 	}
 	ctx, cancel := context.WithTimeout(ctx, regionBehindTimeout)
 	defer cancel()
@@ -67,6 +68,41 @@ func (c regionCall) awaitRegion(ctx context.Context) error {
 		return locationroute.ErrBehind
 	}
 	return nil
+}
+
+// declineUnopened declines a call whose region has failed to open here.
+func declineUnopened(err error) error {
+	switch e := api.AsError(err); {
+	case e.Code == api.OutsideRegion:
+		return locationroute.ErrNotMember
+	case errors.Is(err, errNoCopyYet):
+		return locationroute.ErrCopying
+	default:
+		return regioncall.Declined("cannot serve it: " + e.Message)
+	}
+}
+
+var _ api.Handovers = (*regionDirectory)(nil)
+
+// Handover implements api.Handovers. A region runs on the leader while the location leaves it.
+func (d *regionDirectory) Handover(ref regional.Ref) *locationroute.Handover {
+	return d.routers.Of(ref).Handover()
+}
+
+// holdWrites makes clients' writes to the regions among leaving wait until release, which may be called twice. By then this location
+// must be off their listings, or take writes again.
+func (d *regionDirectory) holdWrites(ctx context.Context, leaving ...*hosted) (release func()) {
+	var handovers []*locationroute.Handover
+	for _, h := range leaving {
+		if ref := h.reg.ref(); ref.Region != "" {
+			handovers = append(handovers, d.Handover(ref))
+		}
+	}
+	end := locationroute.BeginHandovers(ctx, handovers...)
+	return func() {
+		d.version.Add(1) // the observer that invalidates the catalog may not have run yet
+		end()
+	}
 }
 
 // regionVector returns the version vector of the region here, or nil. It includes the writes that were acknowledged before their sync.

@@ -280,6 +280,9 @@ func (d *regionDirectory) regionsOf(tenant, parent string) (regions []*listedReg
 // regionJoinTimeout is how long requests wait for a new member's copy. After that they fail at once, so that another member can answer.
 const regionJoinTimeout = 3 * time.Second
 
+// errNoCopyYet is the cause of that failure.
+var errNoCopyYet = errors.New("the copy is incomplete")
+
 // Open implements regional.Directory.
 func (d *regionDirectory) Open(ctx context.Context, ref regional.Ref) (*fabric.Fabric, error) {
 	d.AwaitJoins(ctx, ref)
@@ -324,7 +327,7 @@ func (d *regionDirectory) awaitCopy(ctx context.Context, ref regional.Ref) (*hos
 			began = min(began, h.parent.openedAt)
 		}
 		if n.env.Clock.Monotonic() > began+regionJoinTimeout || env.Sleep(ctx, n.env.Clock, min(time.Duration(attempt)*time.Millisecond, copyPollInterval)) != nil {
-			return nil, api.Fail(api.RegionUnreachable, "region %q is still being copied to location %s", ref.Region, here)
+			return nil, api.Fail(api.RegionUnreachable, "region %q is still being copied to location %s", ref.Region, here).WithCause(errNoCopyYet)
 		}
 	}
 }

@@ -17,6 +17,7 @@
 //   - Calls to a region stay with one member. Another runs them only once it has what earlier replies showed, so a producer keeps its order.
 //     While no reachable member has the earlier messages, calls that publish are refused.
 //   - A call that has a key or publishes leaves a location with a copy of the region only for a member that has all of that copy.
+//   - A member that leaves holds new writes (Handover), and declines them once it has left. Calls wait while all members join or have left.
 //
 // # What is not guaranteed
 //

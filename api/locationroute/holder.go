@@ -60,6 +60,9 @@ func (h Holder) Answer(ctx context.Context, from string, body []byte) ([]byte, e
 	if reply == nil {
 		return nil, decline("it is shutting down")
 	}
+	if err := reply.Err(); err != nil {
+		return nil, decline("it %v", err)
+	}
 	reply.Seen = reply.Seen.Max(local.Seen())
 	return encode(reply)
 }

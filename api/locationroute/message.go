@@ -44,6 +44,22 @@ type Reply struct {
 	Body   []byte
 	Seen   clock.Vector // the version vector of what the request has read and written
 	Lease  string       // the id of the cursor or transaction that the request has opened
+
+	declined Declined // travels in place of the reply
+}
+
+// Decline says that the request has not run, so that the sender asks another location. An empty reason means that it has run.
+func (r *Reply) Decline(reason Declined) { r.declined = reason }
+
+// Err returns the reason of Decline, or nil. A nil reply stands for ErrMoving.
+func (r *Reply) Err() error {
+	switch {
+	case r == nil:
+		return ErrMoving
+	case r.declined != "":
+		return r.declined
+	}
+	return nil
 }
 
 // call is what a holder receives.

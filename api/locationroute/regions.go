@@ -46,8 +46,8 @@ func (r *Regions) Serve(serve func(context.Context, *Request) *Reply) {
 		}
 		request.Region, request.From, request.Outsider = in.Region, in.From, in.Outsider
 		reply := serve(ctx, &request)
-		if reply == nil {
-			return nil, ErrMoving
+		if err := reply.Err(); err != nil {
+			return nil, err
 		}
 		return encode(reply)
 	})

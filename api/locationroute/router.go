@@ -39,6 +39,20 @@ func (d Declined) Error() string { return string(d) }
 // ErrBehind is how a member declines a call until it has caught up. Its text travels between locations.
 const ErrBehind = Declined("lacks writes that another member has shown")
 
+// ErrCopying and ErrNotMember are how a location declines a call while the members of the region change. Their texts travel between locations.
+const (
+	ErrCopying   = Declined("is still copying the region")
+	ErrNotMember = Declined("is no longer a member")
+)
+
+// IsMemberChange reports whether err is ErrCopying or ErrNotMember.
+func IsMemberChange(err error) bool {
+	return errors.Is(err, ErrCopying) || errors.Is(err, ErrNotMember)
+}
+
+// errMembersChanging is the cause of a failure that ends by itself, when the change is complete and known here.
+var errMembersChanging = errors.New("the members of the region are changing")
+
 // errLacksMessages replaces ErrBehind for a call that publishes, once the wait for a failed member has ended.
 const errLacksMessages = Declined("lacks earlier messages")
 
@@ -88,7 +102,8 @@ func (s *Routers) Of(ref regional.Ref) *Router {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.byRegion[ref] == nil {
-		s.byRegion[ref] = &Router{location: s.location, region: ref.Region, clock: s.table.clock, bindings: &bindings{table: s.table}}
+		s.byRegion[ref] = &Router{location: s.location, region: ref.Region, clock: s.table.clock, bindings: &bindings{table: s.table},
+			handover: Handover{clock: s.table.clock}}
 	}
 	return s.byRegion[ref]
 }
@@ -105,6 +120,7 @@ type Router struct {
 	location, region string
 	clock            env.Clock
 	bindings         *bindings
+	handover         Handover
 
 	mu        sync.Mutex
 	current   string        // the member that calls stay with
@@ -133,7 +149,7 @@ func (r *Router) call(ctx context.Context, call routedCall, members []string) ([
 	var behindSince time.Duration
 	for attempt := 0; ; attempt++ {
 		var reasons []string
-		behind, lagging, stranded := false, false, false
+		behind, lagging, stranded, changing := false, false, false, len(members) > 0
 		for member := range r.candidates(call.MemberCall, members) {
 			if r.isBound(call.key) {
 				break
@@ -146,6 +162,7 @@ func (r *Router) call(ctx context.Context, call routedCall, members []string) ([
 			behind = behind || errors.Is(err, ErrBehind)
 			lagging = lagging || errors.Is(err, Lagging(r.location))
 			stranded = stranded || errors.Is(err, errLacksMessages)
+			changing = changing && IsMemberChange(err)          // a copy may need the member that is down
 			if errors.Is(ctx.Err(), context.DeadlineExceeded) { // the others would be blamed without having been asked
 				r.passOver(member, members)
 				break
@@ -167,8 +184,20 @@ func (r *Router) call(ctx context.Context, call routedCall, members []string) ([
 			return nil, errcode.Fail(errcode.RegionUnreachable, "the messages would overtake earlier ones in region %q: %s", r.region, strings.Join(reasons, "; ")).
 				WithHelp("Nothing was published. Repeat the request when the failed member is back or evicted. Over HTTP you can give up the order with `Selvedge-Consistency: eventual`.")
 		}
+		if changing {
+			return nil, errcode.From(Unreachable(r.region, reasons)).WithCause(errMembersChanging)
+		}
 		return nil, Unreachable(r.region, reasons)
 	}
+}
+
+// PauseForMembers follows a Call. It reports whether to list the members again and repeat the call, because they are changing.
+func (r *Router) PauseForMembers(ctx context.Context, err error) bool {
+	if !errors.Is(err, errMembersChanging) {
+		return false
+	}
+	_ = errcode.From(err).WithCause(nil) // the handler of an enclosing call may return err, and that call has run
+	return r.pauseForLag(ctx)
 }
 
 // Unreachable returns the error of a call that every member has declined.
@@ -356,7 +385,7 @@ func (r *Router) repeat(ctx context.Context, call routedCall, members []string) 
 	if !bound {
 		return r.call(ctx, call, members)
 	}
-	var err error = Declined("is leaving the region")
+	var err error = ErrNotMember
 	if slices.Contains(members, peer.Name) {
 		var reply []byte
 		reply, err = r.resend(ctx, call, peer)
@@ -367,6 +396,7 @@ func (r *Router) repeat(ctx context.Context, call routedCall, members []string) 
 			return reply, err
 		}
 	}
+	changing := errors.Is(err, ErrNotMember) && call.IsUp(peer.Name) // one that is down cannot complete its departure
 	for member := range r.candidates(call.MemberCall, members) {
 		if member == peer.Name || !call.Succeeds(ctx, member, peer.Name) {
 			continue
@@ -380,10 +410,14 @@ func (r *Router) repeat(ctx context.Context, call routedCall, members []string) 
 		if err == nil || errcode.From(err).Code != errcode.RegionUnreachable {
 			return reply, err
 		}
+		changing = false // the key is no longer bound, so another attempt would lose the doubt
 		break
 	}
 	e := errcode.Fail(errcode.RegionUnreachable, "the first request for region %q with this idempotency key went to %s, which %v", r.region, peer.Name, err)
 	e.InDoubt = true
+	if changing {
+		return nil, e.WithCause(errMembersChanging)
+	}
 	return nil, e
 }
 

@@ -31,6 +31,7 @@ func regionFaults() []fault {
 	return []fault{
 		{name: "repeat-after-region-move", layout: regions("fra", "fra"), check: repeatAfterRegionMove},
 		{name: "stale-routes", layout: regions("fra", "fra"), check: staleRoutes},
+		{name: "writes-during-handover", layout: regions("fra lon", "fra"), check: writesDuringHandover},
 		{name: "silent-region", layout: regions("fra", "lon"), check: silentRegion},
 		{name: "producer-order", layout: regions("fra lon", "fra"), check: producerOrder},
 		{"lost-reply-of-member", regions("fra lon", "fra"), lostReplyOfMember, mutant{"resend-in-doubt", "got 1, want region-unreachable in doubt"}},

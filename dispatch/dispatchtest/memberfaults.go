@@ -1,0 +1,71 @@
+package dispatchtest
+
+import (
+	"context"
+	"errors"
+	"strings"
+	"testing"
+
+	"github.com/selvedge-db/selvedge/internal/env"
+)
+
+// setMembers changes the members of the region eu.
+func (d *dataset) setMembers(members ...string) error {
+	_, err := call(d.planet.operator(home, d.name, shop), `PATCH /regions/eu {"locations":`+jsonList(members)+`}`)
+	return err
+}
+
+// writesDuringHandover writes at a member that is leaving, and at an outsider that uses it. The writes must wait, and then run once
+// at the remaining member.
+func writesDuringHandover(t *testing.T, d *dataset) error {
+	must(t, d.setMembers(home, nearest))
+	d.eu = home + " " + nearest
+	d.awaitReplication(t)
+	leaving, err := d.planet.Node(nearest).Fabric(d.name, "shop.eu")
+	must(t, err)
+	repeat := do(Insert, docs, `{"_key":"$a1"}`, `"$a1"`).keyed("once")
+	must(t, d.connectTo(t, outsider).checkAll(repeat))
+	d.awaitReplication(t)
+
+	resume := d.planet.seams.stall(replica{home, d.name, "shop.eu"})
+	defer resume()
+	must(t, d.connectTo(t, nearest).checkAll(do(Insert, docs, `{"_key":"$a2"}`, `"$a2"`))) // the handover waits for this write
+	left := make(chan error, 1)
+	go func() { left <- d.setMembers(home) }()
+	eventually(t, func() error {
+		if leaving.WritesRefused() == nil {
+			return errors.New("the handover has not begun")
+		}
+		return nil
+	})
+	go func() {
+		_ = env.Sleep(context.Background(), env.RealClock(), shortDeadline) // a write that arrives later must succeed too
+		resume()
+	}()
+	err = concurrently([]string{outsider, nearest}, func(location string) error {
+		return concurrently(append(writesOfEachKind(location), repeat), func(s step) error { return d.connectTo(t, location).checkAll(s) })
+	})
+	must(t, <-left)
+	d.eu = home
+	eventually(t, func() error {
+		if _, err := d.planet.Node(nearest).Fabric(d.name, "shop.eu"); err == nil {
+			return errors.New("the former member still has the region")
+		}
+		return nil
+	})
+	return errors.Join(err, d.connectTo(t, home).checkAll(do(Count, docs, "", "14"), do(Count, news, "", "2")))
+}
+
+// writesOfEachKind add six documents and one message to the region eu.
+func writesOfEachKind(prefix string) []step {
+	named := strings.NewReplacer("KEY", "eu:"+prefix, "LONG", strings.Repeat("x", 5000)).Replace // HTTP sends a long body as an opaque request
+	const oneRow = `{"hasMore":false,"result":[1]}`
+	return []step{
+		do(Insert, docs, named(`{"_key":"KEY1"}`), named(`"KEY1"`)).keyed(prefix),
+		do(Insert, docs, named(`{"_key":"KEY2","text":"LONG"}`), named(`"KEY2"`)),
+		do(Insert, docs, named(`[{"_key":"KEY3"},{"_key":"KEY4"}]`), named(`["KEY3","KEY4"]`)),
+		do(Query, "", named(`{"query":"INSERT {_key: 'KEY5'} INTO $docs RETURN 1"}`), oneRow),
+		do(Query, "", named(`{"query":"INSERT {_key: 'KEY6', text: 'LONG'} INTO $docs RETURN 1"}`), oneRow).regional(),
+		do(Publish, news, `[{"key":"$a1","value":1}]`, "1"),
+	}
+}
