@@ -112,6 +112,21 @@ func (s *spreadSession) checkSplitsKeepAnswers() {
 	s.expect("fra GET /collection/orders/count", 200, `"count":6`)
 }
 
+// checkActionCopiesNothing tries to take a value out of eu, whose policy is refuse, in a variable of an action.
+func (s *spreadSession) checkActionCopiesNothing() {
+	for _, code := range []string{
+		`const {secret} = db.get("orders", "eu:ana"); db.get("orders", "us:bob"); db.update("orders", "us:bob", {secret})`,
+		`const {secret} = db.get("orders", "eu:ana"); db.transaction(() => db.update("orders", db.get("orders", "us:bob")._key, {secret}))`,
+		`db.update("orders", "us:bob", {all: db.query("FOR o IN orders RETURN o.secret")})`,
+		// Only an attempt that is rolled back reads the row.
+		`let secret; db.transaction(() => { secret ??= db.get("orders", "eu:ana").secret; db.insert("reports", {secret}) })`,
+	} {
+		if r := s.send("fra", "POST", "/functions/action/call", bodyWithText("code", code, "")); r.status != 400 || !strings.Contains(r.body, "policy forbids") {
+			s.t.Errorf("%s: %d %s", code, r.status, r.body)
+		}
+	}
+}
+
 func regionsFunctionsUnderPolicies(t *testing.T, p *regionPlanet) {
 	regions := euAndUS("forward")
 	regions[0].Outside = "refuse"
@@ -142,7 +157,8 @@ func regionsFunctionsUnderPolicies(t *testing.T, p *regionPlanet) {
 		}
 	}
 	s.eval("fra action", `db.insert("orders", {region: "us", n: db.get("orders", "eu:ana").n})`, 400, "policy forbids")
-	s.eval("fra action", `for (const key of ["eu:ana", "us:bob"]) db.transaction(() => db.update("orders", key, {n: db.get("orders", key).n}))`, 200, "")
+	s.checkActionCopiesNothing()
+	s.eval("fra action", `for (const key of ["us:bob", "eu:ana"]) db.transaction(() => db.update("orders", key, {n: db.get("orders", key).n}))`, 200, "")
 	// A timer goes to the region whose rows it may hold.
 	s.deploy("reminder", evalFunction+" // timers", `,"action":true`)
 	s.awaitReplication()
@@ -150,7 +166,6 @@ func regionsFunctionsUnderPolicies(t *testing.T, p *regionPlanet) {
 	awaitRead(s.regionFabric, "fra", "/document/orders/eu:ana", `"reminded":3`)
 	s.awaitReplication()
 	s.eval("fra action", `db.insert("reports", {n: db.get("orders", "us:bob").n})`, 200, "")
-	s.eval("fra action", `for (const o of db.query("FOR o IN orders RETURN o")) db.update("orders", o._key, {n: o.n})`, 200, "")
 	s.eval("fra f", `db.publish("jobs", db.query("FOR o IN orders RETURN o"))`, 400, "policy forbids")
 	s.eval("fra f", `db.update("orders", "us:bob", {n: db.get("orders", "eu:ana").n})`, 421, "outside-region")
 	s.eval("fra f", `db.get("orders", "us:bob")`, 400, "wrong-scope", "Selvedge-Region", "eu")
@@ -184,6 +199,12 @@ func regionsFunctionsUnderPolicies(t *testing.T, p *regionPlanet) {
 	s.deploy("tick", strings.Replace(tickFunction, "(e, db) => {", `(e, db, c) => { if (c.region == "us" && e.attempt == 1) throw new Error("later");`, 1), `,"schedule":"every 1s"`)
 	awaitRead(s.regionFabric, "fra", ticksAreUnique, `[[true]]`)
 	s.expect("fra DELETE /functions/tick", 200, "")
+
+	// One run could not write us with the rows of eu in hand.
+	s.deploy("visit", `export default async (e, db) => { for (const key of db.query("FOR o IN orders RETURN o._key")) db.update("orders", key, {visited: true}) }`,
+		`,"schedule":"every 1s","action":true`)
+	awaitRead(s.regionFabric, "fra", `RETURN UNIQUE(FOR o IN orders RETURN o.visited)`, `[[true]]`)
+	s.expect("fra DELETE /functions/visit", 200, "")
 }
 
 // checkRowRules checks that the roles of a function, or of its caller, apply in every scope. They allow eu:ana and not us:bob.

@@ -26,6 +26,7 @@ type actionScopes struct {
 	last        string   // the region of its latest transaction in one
 	regions     []string // in which its transactions ran, apart from shards
 	read        []string // see Routing.Read
+	scanned     bool     // see Routing.Scanned
 	foreignRows bool     // a transaction has read a region other than its own
 	rowQuery    string   // see checkSplit
 }
@@ -35,6 +36,12 @@ type txResult struct {
 	Restart            *restart `json:",omitempty"`
 	Wrote, ForeignRows bool
 	Read               []string `json:",omitempty"` // see router.regionsRead
+	Scanned            bool     `json:",omitempty"` // see Routing.Scanned
+}
+
+// withRegions returns the sorted union of some names.
+func withRegions(names []string, more ...string) []string {
+	return slices.Compact(slices.Sorted(slices.Values(slices.Concat(names, more))))
 }
 
 // actionTransaction is the action.Transact of a real call.
@@ -44,8 +51,9 @@ func (h *functionHost) actionTransaction(do func(action.Tx) error) (revise func(
 		return h.transactHere(nil, new(txResult), do)
 	}
 	routing := *a.job.Routing
-	routing.MaySplit, routing.Read = routing.MaySplit && !a.hasEffects, a.read
+	routing.MaySplit = routing.MaySplit && !a.hasEffects
 	for scope := here; ; {
+		routing.Read, routing.Scanned = a.read, a.scanned
 		var result txResult
 		if scope == here {
 			revise, err = h.transactHere(&routing, &result, do)
@@ -56,10 +64,11 @@ func (h *functionHost) actionTransaction(do func(action.Tx) error) (revise func(
 			a.regions = append(a.regions, scope)
 		}
 		a.foreignRows = a.foreignRows || result.ForeignRows
+		// The variables of an action outlive an attempt that is rolled back.
+		a.read, a.scanned = withRegions(a.read, result.Read...), a.scanned || result.Scanned
 		next := result.Restart
 		if next == nil {
 			a.hasEffects, a.last = a.hasEffects || result.Wrote, cmp.Or(scope, a.last)
-			a.read = slices.Compact(slices.Sorted(slices.Values(slices.Concat(a.read, result.Read))))
 			return revise, err
 		}
 		scope = next.Scope
@@ -87,7 +96,9 @@ func (h *functionHost) transactHere(routing *Routing, result *txResult, do func(
 		err := do(action.Tx{HostCall: inner.Ask, HasPlaceholder: tx.Pending}) // a placeholder stands for a revision that the commit will assign
 		h.subject = inner.subject                                             // the person whose data the call handles
 		err = cmp.Or(inner.conflict, inner.router.finish(err))
-		*result = txResult{inner.router.next(), err == nil && tx.HasWrites(), inner.router.hasForeignRows(), inner.router.regionsRead()}
+		read := withRegions(inner.router.regionsRead())
+		*result = txResult{Restart: inner.router.next(), Wrote: err == nil && tx.HasWrites(), ForeignRows: inner.router.hasForeignRows(),
+			Read: withRegions(result.Read, read...), Scanned: len(read) > 1 && len(inner.router.scanned) > 0}
 		return err
 	})
 }
@@ -157,6 +168,9 @@ func (t *remoteTx) run(do func(action.Tx) error) (func([]byte) []byte, error) {
 			method, t.result.Wrote = quickjs.AskCommit, true // until the reply says otherwise
 		}
 		if err := cmp.Or(t.err, t.send(method, nil)); err != nil {
+			if hasResidency(t.scope) { // no reply says what the code has read
+				t.result.Read = withRegions(t.result.Read, t.scope)
+			}
 			return nil, err
 		}
 		if *t.result = t.last.End; t.result.Restart != nil {

@@ -38,6 +38,7 @@ func (r *router) readAcross(writes bool, read func() error) error {
 		return r.checkStorable()
 	}
 	if err = r.scopes().Spanning(false, read); !hasCode(err, api.OutsideRegion) {
+		r.readAsMember = withRegions(r.readAsMember, r.restricted)
 		return err
 	}
 	switch name := api.AsError(err).Region; {

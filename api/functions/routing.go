@@ -29,6 +29,8 @@ type Routing struct {
 	RegionalQueries bool
 	// Read lists the regions whose rows the earlier transactions of an action have handed to its code.
 	Read []string `json:",omitempty"`
+	// Scanned says that a query over several regions has returned such rows, some of which must stay in their region.
+	Scanned bool `json:",omitempty"`
 }
 
 // restart is why an attempt was rolled back, whether or not the function has caught the error.
@@ -56,6 +58,8 @@ type router struct {
 	rowQuery     string // see checkSplit
 	readsRegions bool   // it may have read rows of a region other than its own, apart from shards
 	restricted   string // such a region whose rows may not be stored here
+
+	readAsMember []string // each value of restricted whose read was not refused
 }
 
 // findsScope reports whether the transactions of functions in f can need another scope, and all locations can take them.
@@ -319,13 +323,12 @@ func (r *router) checkStorable() error {
 	return r.refuse(policyError(r.restricted, "outside it"))
 }
 
-// checkEarlierReads refuses a write of an action that holds rows which must stay in their region. It may write each region that it
-// has read, so that it can update the rows of several.
+// checkEarlierReads refuses a write of an action whose variables may hold rows that must stay in a region other than target.
 func (r *router) checkEarlierReads(target string) error {
-	if slices.Contains(r.Read, target) || target == r.here && r.readsHere && hasResidency(target) {
-		return nil
+	if r.MaySplit && r.Scanned { // after its first write the schedule could no longer run in each region
+		return r.restartWith(restart{Split: true})
 	}
-	name, err := r.restrictedEarlierRead()
+	name, err := r.restrictedEarlierRead(target)
 	if name != "" {
 		return r.refuse(policyError(name, "outside it"))
 	}
@@ -337,21 +340,21 @@ func (r *router) followEarlierReads() error {
 	if !r.isFree() {
 		return nil
 	}
-	name, err := r.restrictedEarlierRead()
+	name, err := r.restrictedEarlierRead("")
 	if name != "" {
 		return r.restartWith(restart{Scope: name})
 	}
 	return err
 }
 
-// restrictedEarlierRead returns the first region in Read that lets no rows leave, or "".
-func (r *router) restrictedEarlierRead() (string, error) {
+// restrictedEarlierRead returns the first region in Read whose rows may not be stored in the scope target, or "".
+func (r *router) restrictedEarlierRead(target string) (string, error) {
 	for _, name := range r.Read {
 		info, err := r.host.service.Scopes.Find(r.host.call, name)
 		if err != nil {
 			return "", err
 		}
-		if info.Outside != region.Forward {
+		if name != target && info.Outside != region.Forward {
 			return name, nil
 		}
 	}
@@ -366,12 +369,13 @@ func (r *router) regionsRead() (names []string) {
 	if r.readsHere && hasResidency(r.here) {
 		names = append(names, r.here)
 	}
-	if r.restricted == "" {
+	if len(r.readAsMember) == 0 {
 		return names
 	}
 	for _, info := range r.host.service.Scopes.Resolver(r.parent()).Regions {
 		scanned := slices.ContainsFunc(r.scanned, func(c *rows.Collection) bool { return c.Placement.Includes(info.Name) })
-		if hasResidency(info.Name) && (scanned || info.Name == r.restricted) {
+		readable := info.Member || info.Outside == region.Forward
+		if hasResidency(info.Name) && (scanned && readable || slices.Contains(r.readAsMember, info.Name)) {
 			names = append(names, info.Name)
 		}
 	}

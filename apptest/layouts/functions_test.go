@@ -2,6 +2,7 @@ package layouts
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 )
 
@@ -34,7 +35,7 @@ func functionsArea() area {
 			case 0:
 				p.add("update", step{request: "POST /functions/raise/call " + array(keys, lookup), parts: partsOf(keys, raiseOne), filtered: true})
 			case 1:
-				p.send("action", "POST /functions/raise-each/call %s", array(keys, lookup)).bulk = true
+				p.add("action", step{request: "POST /functions/raise-each/call " + array(keys, lookup), bulk: true, run: raiseEach(keys)})
 			case 2:
 				p.send("webhook", "POST /web/hook [%s]", lookup(k)).run = func(u *user) answer { return u.send(u.current.request, "Authorization", "") }
 			case 3:
@@ -48,6 +49,24 @@ func functionsArea() area {
 					`function (key) { const {orders} = require('@arangodb').db; return orders.exists(key) && orders.update(key, {status: 'sent'})._key }`)
 			}
 		},
+	}
+}
+
+// raiseEach calls the action once for each key where a policy keeps it from writing one region with rows of another in hand.
+func raiseEach(keys []key) func(*user) answer {
+	return func(u *user) answer {
+		if !u.isRestricted() || !slices.ContainsFunc(keys, func(k key) bool { return u.regionOf(k) != u.regionOf(keys[0]) }) {
+			return u.fetch(u.current.request)
+		}
+		var results []any
+		for _, k := range keys {
+			a := u.fetch("POST /functions/raise-each/call [" + lookup(k) + "]")
+			if !a.ok() {
+				return a
+			}
+			results = append(results, items(a.body)...)
+		}
+		return success(results)
 	}
 }
 
