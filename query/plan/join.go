@@ -266,5 +266,33 @@ func (b *builder) tried(p *Plan, nodes []Node) float64 {
 	b.apply(copied, afterOrders)
 	b.estimate(copied)
 	b.whole, b.fired, b.nextVariable, b.writes = whole, fired, next, writes
-	return last(copied).Cost
+	cost := last(copied).Cost
+	for _, n := range copied.nodes {
+		if j, ok := n.(*HashJoin); ok && tableBytes(j) > maxTableBytes {
+			cost += last(j.Build).Rows * costOversized
+		}
+	}
+	return cost
+}
+
+const (
+	// maxTableBytes is the default memory limit of a query. Runs with different limits share a cached plan.
+	maxTableBytes = 256 << 20
+	// costOversized is added for each row of a larger hash table, so that index lookups or a table of the other side win.
+	costOversized = 20.0
+)
+
+// tableBytes estimates the memory of a join's hash table. The statistics have no sizes, so those of values are guesses.
+func tableBytes(j *HashJoin) float64 {
+	const entryBytes, attributeBytes, documentBytes = 96, 48, 512
+	rowBytes := entryBytes
+	for _, n := range j.Build.nodes {
+		if scan, ok := n.(*EnumerateCollection); ok {
+			rowBytes += attributeBytes * len(scan.Fetch.Projections)
+			if scan.Fetch.Out != nil {
+				rowBytes += documentBytes
+			}
+		}
+	}
+	return last(j.Build).Rows * float64(rowBytes)
 }

@@ -242,3 +242,27 @@ func TestForcedIndexes(t *testing.T) {
 		}
 	}
 }
+
+// A table of the orders would be cheapest, but beyond some size it exceeds the memory of a query.
+func TestJoinAvoidsOversizedHashTable(t *testing.T) {
+	t.Parallel()
+	const byCity = " COLLECT city = x.city AGGREGATE n = SUM(o.items) RETURN n"
+	for _, c := range []struct {
+		query  string
+		orders int64
+		hashed bool
+	}{
+		{"FOR o IN big FOR x IN c FILTER x._key == o.customer" + byCity, 1_000_000, true},
+		{"FOR o IN big FOR x IN c FILTER x._key == o.customer" + byCity, 2_000_000, false},
+		{"FOR x IN c FOR o IN big FILTER x._key == o.customer" + byCity, 2_000_000, false},
+		{"FOR o IN big FOR x IN c FILTER x.name == o.customer" + byCity, 2_000_000, false},
+		{"FOR o IN big FOR x IN c FILTER x._key == o.customer RETURN [x.city, o]", 1_000_000, false},
+	} {
+		p := build(t, c.query, func(config *Config) {
+			config.Statistics.(*catalog).counts = map[string]int64{"big": c.orders, "c": c.orders / 100}
+		})
+		if _, table, _ := strings.Cut(Outline(p), "by hash"); strings.Contains(table, " IN big") != c.hashed {
+			t.Errorf("%s, with %d orders:\n%s", c.query, c.orders, Outline(p))
+		}
+	}
+}
