@@ -8,6 +8,7 @@ import (
 
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/fabric/reserved"
+	"github.com/selvedge-db/selvedge/region"
 )
 
 // The names of a subject form a chain, whose records link to their neighbours. A dropped region leaves a gap in it. The records on both
@@ -39,9 +40,20 @@ type neighbours struct {
 	Untraced string `json:"untraced,omitempty"`
 	// Departed is the answering region, if a subject that is not erased has left it for a dropped region, and so may have got the lost name.
 	Departed string `json:"departed,omitempty"`
+	// Copies has the alias of the lost name in the answering region, if a pipeline there has ever gathered.
+	Copies []Link `json:"copies,omitempty"`
 }
 
 func (s *State) neighbours(q gapSearch) (n neighbours, err error) {
+	if _, ok := s.view.Collection(reserved.Gatherers); ok && s.region != q.Lost.Region {
+		_, gathers, err := s.view.Get(reserved.Gatherers, s.region) // a gatherer reads its own region too
+		if err != nil {
+			return n, err
+		}
+		if gathers {
+			n.Copies = []Link{LinkTo(region.Alias(s.region, q.Lost.Record))}
+		}
+	}
 	if _, ok := s.view.Collection(reserved.Subjects); !ok {
 		return n, nil
 	}
@@ -82,6 +94,7 @@ func (m *Member) searchRegions(ctx context.Context, lost Link) (all neighbours, 
 			err = failure
 		}
 		all.Before, all.After = append(all.Before, n.Before...), append(all.After, n.After...)
+		all.Copies = append(all.Copies, n.Copies...)
 		all.Untraced, all.Departed = max(all.Untraced, n.Untraced), max(all.Departed, n.Departed)
 	}
 	return all, err
@@ -181,6 +194,8 @@ func (c *chainErasure) part(ctx context.Context, l Link, isLatest bool) (Part, e
 	}
 	if c.aliases[l] {
 		p.Copies = nil // a restored record lacks IsAlias
+	} else {
+		c.addLostCopies(ctx, &p, isLatest)
 	}
 	for _, alias := range p.Copies {
 		c.aliases[alias] = true
@@ -213,4 +228,27 @@ func (c *chainErasure) part(ctx context.Context, l Link, isLatest bool) (Part, e
 		c.beyondGap[name] = true
 	}
 	return p, err
+}
+
+// addLostCopies completes p.Copies where a region's list of gatherers was dropped with it. Any gatherer may then have read the subject.
+func (c *chainErasure) addLostCopies(ctx context.Context, p *Part, isLatest bool) {
+	var lost []Link
+	unknown := p.Documents == 0 && p.Next == (Link{}) && len(p.Links) == 0
+	if p.State == Dropped || unknown && slices.Contains(c.Dropped(), p.Region) {
+		lost = append(lost, p.Link)
+	}
+	if isLatest && p.Next != (Link{}) { // the subject's last region is gone
+		lost = append(lost, p.Next)
+	}
+	for _, name := range lost {
+		n, err := c.searchRegions(ctx, name)
+		if err != nil {
+			c.doubt = &Part{Link: name, State: Pending, Problem: redactError(err)}
+		}
+		for _, alias := range n.Copies {
+			if !slices.Contains(p.Copies, alias) {
+				p.Copies = append(p.Copies, alias)
+			}
+		}
+	}
 }

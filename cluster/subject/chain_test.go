@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/fabric/reserved"
 	"github.com/selvedge-db/selvedge/region"
 )
 
@@ -113,4 +114,39 @@ func TestReceiptIsIncompleteWhileAnOlderChainMayBeginEarlier(t *testing.T) {
 			w.Fatal("erasing the first name does not complete the receipts")
 		}
 	})
+}
+
+// A pipeline in ap has gathered from uk, whose list of gatherers was dropped with it.
+func TestErasureFindsGatherersOfDroppedRegion(t *testing.T) {
+	t.Parallel()
+	for _, history := range []string{"moved in", "moved through", "recreated"} {
+		t.Run(history, func(t *testing.T) {
+			withFixture(t, func(w *fixture) {
+				w.others.Store("uk", w.newRegion("uk", 1))
+				asked, inUK := "uk:ana", "uk:ana"
+				if history != "recreated" {
+					stop := w.start()
+					w.check(w.eu.write(ana))
+					var err error
+					asked = "eu:ana"
+					if inUK, err = w.move(asked, "uk"); err == nil && history == "moved through" {
+						_, err = w.move(inUK, "us")
+					}
+					stop()
+					w.check(err)
+					w.others.Clear()
+				}
+				w.dropped = []string{"uk"}
+				ap := w.newRegion("ap", 1)
+				w.others.Store("ap", ap)
+				w.check(reserved.Ensure(w.Context(), ap.Fabric, reserved.Gatherers))
+				w.check(ap.write(reserved.Gatherers + " ap {}"))
+				defer w.start()()
+				if r := w.erase(asked, true); !r.Complete {
+					w.Fatalf("%+v", r)
+				}
+				w.wantCode(ap.write("people "+region.Alias("ap", region.RecordKey(inUK))+` {"region":"ap"}`), fabric.SubjectErased)
+			})
+		})
+	}
 }

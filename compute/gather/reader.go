@@ -104,6 +104,15 @@ func NewReader(cfg Config, positions []fabric.InputPosition) *Reader {
 	return r
 }
 
+// Sources returns Shards, and then the other regions in which the reader has a position, such as dropped ones.
+func (r *Reader) Sources() []string {
+	names := slices.Clip(r.Shards)
+	for _, p := range r.unlisted {
+		names = append(names, p.StreamID)
+	}
+	return names
+}
+
 func (s *shard) start(c *fabric.Checkpoint) {
 	s.started = true
 	for _, row := range c.Done {

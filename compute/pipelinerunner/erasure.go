@@ -196,7 +196,7 @@ func (r *partitionRun) eraseStep(ctx context.Context, pass *flow.Erasure, eviden
 		return false, nil
 	}
 	subjects := newRegionSubjects(r.Fabric.Scope, v)
-	subjects.gathered = r.gathered
+	subjects.gathered = p.gatheredSources()
 	pass.Attribute = evidence.attributor(subjects, r.program.subscribed)
 	result := pass.Step(p.run, subjects)
 	if !result.More {

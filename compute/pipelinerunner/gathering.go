@@ -148,6 +148,14 @@ func (p *Processor) originOf(location string) clock.Origin {
 	return p.members.Anchor()
 }
 
+// gatheredSources returns the shards or regions whose data subjects the state may hold, or nil unless the pipeline gathers.
+func (p *Processor) gatheredSources() []string {
+	if p.gatherer == nil {
+		return nil
+	}
+	return p.gatherer.Sources()
+}
+
 // limitDelay adapts the wait for the next step to a gathering pipeline, whose reader may have work left, and asks all shards for the time.
 func (p *Processor) limitDelay(delay time.Duration) time.Duration {
 	switch {

@@ -134,7 +134,7 @@ type regionStep struct {
 
 // beginRegionStep returns the regionStep for the next step, or nil outside regions. It checks the program again after each change of the schema,
 // because a collection can be recreated in other regions.
-func (r *pipelineRun) beginRegionStep() (*regionStep, error) {
+func (r *pipelineRun) beginRegionStep(gathered []string) (*regionStep, error) {
 	d := &r.program.def
 	// Neither the pipeline nor any collection is partitioned by region.
 	if !d.Scope.Regional() && !r.Fabric.Schema().HasPlaced() {
@@ -167,7 +167,7 @@ func (r *pipelineRun) beginRegionStep() (*regionStep, error) {
 	}
 	queue := export.NewQueue(r.Fabric, export.Owner{Kind: export.Pipeline, Name: d.Name}, r.Rand.Uint64())
 	return &regionStep{scope: r.Fabric.Scope, parent: parent.View(), globalTargets: r.globalTargets, routedOutputs: r.routedOutputs,
-		gathered: r.gathered, queue: queue}, nil
+		gathered: gathered, queue: queue}, nil
 }
 
 // attach makes a step read global tables in the parent, and keeps it from writing them.

@@ -160,7 +160,7 @@ func (r *partitionRun) attempt(ctx context.Context, cpuSlot rows.Turn, limit int
 		return false, err
 	}
 	// region stays nil unless geo-partitioning is in use. Its attach and end methods accept nil.
-	if r.processor.region, err = r.beginRegionStep(); err != nil {
+	if r.processor.region, err = r.beginRegionStep(r.processor.gatheredSources()); err != nil {
 		closeView(v)
 		return false, err
 	}

@@ -4,10 +4,12 @@ import (
 	"testing"
 
 	"github.com/selvedge-db/selvedge/codec"
+	"github.com/selvedge-db/selvedge/compute/gather"
 	"github.com/selvedge-db/selvedge/compute/pipeline/flow"
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/fabric/member"
 	"github.com/selvedge-db/selvedge/internal/env"
+	"github.com/selvedge-db/selvedge/region"
 	"github.com/selvedge-db/selvedge/store/kv/memory"
 	"github.com/selvedge-db/selvedge/stream"
 	"github.com/selvedge-db/selvedge/value"
@@ -41,4 +43,15 @@ func TestUntrackedValuesAreAttributedByTheInput(t *testing.T) {
 		}
 	}
 	check(subjects.err)
+}
+
+func TestGathererKnowsSubjectsOfDroppedRegion(t *testing.T) {
+	t.Parallel()
+	p := Processor{gatherer: gather.NewReader(gather.Config{Shards: []string{"eu"}}, []fabric.InputPosition{{StreamID: "eu"}, {StreamID: "us"}})}
+	subjects := regionSubjects{scope: fabric.Scope{Region: "eu"}, gathered: p.gatheredSources()}
+	for key, want := range map[string]string{"us:ana:1": region.Alias("eu", region.RecordKey("us:ana")), "uk:ana": ""} {
+		if got := subjects.Of(key); got != want {
+			t.Errorf("%s has the subject %q, want %q", key, got, want)
+		}
+	}
 }
