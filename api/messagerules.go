@@ -78,7 +78,7 @@ func (c *Call) deliveryFilter(name string) delivery.Filter {
 }
 
 func (c *Call) visibleMessages(v *fabric.View, coll *fabric.Collection) stream.Visible {
-	return stream.Visible{View: v, Stream: coll, Filter: c.messageFilter(coll.Name)}
+	return stream.Visible{View: v, Stream: coll, Filter: c.deliveryFilter(coll.Name)}
 }
 
 // wantedBy keeps hidden messages out of a restricted subscription's window, parked messages and dead letters. The subscription can
@@ -111,7 +111,7 @@ func refuseSharedSubscription(c *Call, cursor *stream.Cursor, stored *Subscripti
 		quote(cursor.Name), quote(cursor.Subscription))
 }
 
-// hideCounts removes hidden messages from the counts of a restricted subscription that has read up to an offset.
+// hideCounts removes hidden messages from the backlog of a subscription that has read up to an offset.
 func hideCounts(ctx context.Context, part stream.Visible, upTo subscription.ID, info *SubscriptionInfo) error {
 	all, err := stream.CountAfter(part.View, part.Stream, upTo)
 	if err != nil {
@@ -119,7 +119,6 @@ func hideCounts(ctx context.Context, part stream.Visible, upTo subscription.ID, 
 	}
 	visible, err := part.CountAfter(ctx, upTo)
 	info.Backlog += visible - all
-	info.Skipped = min(info.Skipped, 1) // deleted messages cannot be told apart
 	return err
 }
 

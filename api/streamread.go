@@ -55,7 +55,7 @@ func (s Streams) readInScope(ctx context.Context, c *Call, name, from string) (*
 	if err := c.checkPosition(from); err != nil {
 		return nil, err
 	}
-	part := stream.Visible{View: v, Stream: coll, Filter: c.deliveryFilter(name)}
+	part := c.visibleMessages(v, coll)
 	if from, err = part.Resolve(ctx, from); err != nil {
 		return nil, AsError(err)
 	}

@@ -192,7 +192,7 @@ func (s Streams) subscriptions(ctx context.Context, c *Call, streamName, only st
 	}
 	l := stream.NewLog(c.Fabric, streamName, coll.ID())
 	part := c.visibleMessages(v, coll)
-	restricted := part.Filter != nil
+	restricted := c.RestrictsReading(streamName)
 	var visitErr error
 	err = v.Positions(coll, func(p fabric.Position) bool {
 		if only != "" && p.Name != only {
@@ -207,7 +207,10 @@ func (s Streams) subscriptions(ctx context.Context, c *Call, streamName, only st
 		}
 		info := SubscriptionInfo{Name: p.Name, SubscriptionSpec: r.Spec, Consumers: coordinator.Subscriptions().Consumers(l.Cursor(p.Name).Key())}
 		info.Backlog, info.Skipped, visitErr = l.Backlog(v, coll, &p, &r)
-		if restricted && visitErr == nil {
+		if restricted {
+			info.Skipped = min(info.Skipped, 1) // deleted messages cannot be told apart
+		}
+		if part.Filter != nil && visitErr == nil {
 			visitErr = hideCounts(ctx, part, r.Position.Upto, &info)
 		}
 		out = append(out, info)

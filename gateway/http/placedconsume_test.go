@@ -69,7 +69,14 @@ func TestLocationsKeepTheirOwnDeadLetters(t *testing.T) {
 		if wantMessageValues(t, dead, fmt.Sprint(i)); !strings.Contains(dead.String(), `"REAL_SUBSCRIPTION":"work"`) {
 			t.Errorf("the dead letters are %s", dead)
 		}
-		w.good(200, "PUT", clicksStream+"-work-DLQ/subscriptions/again", `{"after":"earliest"}`)
+		for _, counted := range []fmt.Stringer{
+			w.good(200, "PUT", clicksStream+"-work-DLQ/subscriptions/again", `{"after":"earliest"}`),
+			w.good(200, "POST", clicksStream+"-work-DLQ/subscriptions/again/seek", `{"after":"earliest"}`),
+		} {
+			if text := counted.String(); !strings.Contains(text, `"backlog":1,`) {
+				t.Errorf("one dead letter is counted as %s", text)
+			}
+		}
 		wantMessageValues(t, w.good(200, "POST", clicksStream+"-work-DLQ/subscriptions/again/pull?limit=9&wait=60", ""), fmt.Sprint(i))
 	}
 }
