@@ -99,6 +99,8 @@ func regionsGatheredCopies(t *testing.T, p *regionPlanet) {
 			{"key":%q,"value":{"email":"kept"}}]`, c.subject, address, c.other))
 		awaitRead(f, "fra", "/pipelines/"+c.name, `"events":3`)
 		awaitRead(f, "fra", "/streams/"+c.name+"-faults/messages?after=earliest", address)
+		source, _ := region.OfKey(c.subject)
+		awaitRead(f, "fra", "/streams/"+c.name+"-faults/messages?after=earliest", "."+source+`","key"`) // the id of the event
 	}
 	subjects := client.Subjects{Client: f.client("fra")}
 	for _, c := range cases { // together, so that they share the waits of their purges

@@ -63,6 +63,7 @@ type shard struct {
 }
 
 type lane struct {
+	shard    string
 	origin   clock.Origin
 	location string
 	handled  position // before the messages of the last Take
@@ -83,6 +84,7 @@ type queued struct {
 type Taken struct {
 	Message  *delivery.Message
 	Location string // that has published it
+	Shard    string
 
 	lane  *lane
 	after position
@@ -117,7 +119,7 @@ func (s *shard) start(c *fabric.Checkpoint) {
 	s.started = true
 	for _, row := range c.Done {
 		at := positionIn(c, row.Origin)
-		s.lanes = append(s.lanes, &lane{origin: row.Origin, handled: at, end: at})
+		s.lanes = append(s.lanes, &lane{shard: s.name, origin: row.Origin, handled: at, end: at})
 	}
 }
 
@@ -198,7 +200,7 @@ func (r *Reader) enqueue(s *shard, answer *reply) (omitted bool) {
 	for _, p := range answer.Lanes {
 		i := slices.IndexFunc(s.lanes, func(l *lane) bool { return l.origin == p.Origin })
 		if i < 0 {
-			i, s.lanes = len(s.lanes), append(s.lanes, &lane{origin: p.Origin})
+			i, s.lanes = len(s.lanes), append(s.lanes, &lane{shard: s.name, origin: p.Origin})
 		}
 		l := s.lanes[i]
 		l.location, l.end, l.more, omitted = p.Location, p.End, p.More, omitted || p.Omitted
@@ -256,7 +258,7 @@ func (r *Reader) Take() (taken []Taken, more bool) {
 		next := first.queue[0]
 		first.queue[0] = queued{} // releases the message
 		first.queue, first.bytes = first.queue[1:], first.bytes-next.size
-		r.taken = append(r.taken, Taken{Message: next.message, Location: first.location, lane: first, after: next.after})
+		r.taken = append(r.taken, Taken{Message: next.message, Location: first.location, Shard: first.shard, lane: first, after: next.after})
 	}
 }
 

@@ -122,7 +122,9 @@ func (r *partitionRun) readShards(ctx context.Context) error {
 	taken, more := p.gatherer.Take()
 	p.events, p.messages, p.consumed, p.hasMore = resetSlice(p.events), resetSlice(p.messages), 0, more
 	p.needsCheckpoint = p.needsCheckpoint || omitted
+	p.shards = p.shards[:0]
 	for _, t := range taken {
+		p.shards = append(p.shards, t.Shard)
 		e := p.program.event(0, t.Message)
 		e.Origin = p.originOf(t.Location)
 		p.events, p.messages = append(p.events, e), append(p.messages, t.Message)
@@ -154,6 +156,14 @@ func (p *Processor) gatheredSources() []string {
 		return nil
 	}
 	return p.gatherer.Sources()
+}
+
+// shardsOf returns the shards or regions of n events, or nil unless the pipeline gathers.
+func (p *Processor) shardsOf(first, n int) []string {
+	if p.gatherer == nil {
+		return nil
+	}
+	return p.shards[first : first+n]
 }
 
 // limitDelay adapts the wait for the next step to a gathering pipeline, whose reader may have work left, and asks all shards for the time.

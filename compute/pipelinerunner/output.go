@@ -50,7 +50,8 @@ type outputBatch struct {
 }
 
 // buildOutput turns the result of a step into writes and messages. messages holds the step's input, which r.Faults and r.Late index.
-func (p *Processor) buildOutput(v *fabric.View, r *flow.Result, messages []*delivery.Message) *Output {
+// A gathering pipeline also passes the shards of those that it has just read.
+func (p *Processor) buildOutput(v *fabric.View, r *flow.Result, messages []*delivery.Message, shards ...string) *Output {
 	out := &Output{pipeline: p.program.def.Name, maxMessageBytes: p.program.maxMessageBytes, region: p.region}
 	var properties []byte
 	depth := -1
@@ -96,16 +97,28 @@ func (p *Processor) buildOutput(v *fabric.View, r *flow.Result, messages []*deli
 			continue
 		}
 		out.setSubject(v, messages[f.Event].Key, messages[f.Event].Payload)
-		out.addFault(f.Depth, f.Err.Error(), eventMember(messages[f.Event]))
+		out.addFault(f.Depth, f.Err.Error(), eventMember(messages[f.Event], p.messageID(messages, shards, f.Event)))
 	}
 	if lateStream := p.program.plan.Program.LateStream; lateStream != "" {
 		for _, i := range r.Late {
 			if out.setSubject(v, messages[i].Key, nil); !out.subjectErasedOrMoved {
-				out.publishLate(lateStream, messages[i])
+				out.publishLate(lateStream, messages[i], p.messageID(messages, shards, i))
 			}
 		}
 	}
 	return out
+}
+
+// messageID returns the id by which clients know one of a step's messages.
+func (p *Processor) messageID(messages []*delivery.Message, shards []string, i int) string {
+	switch id := stream.MessageID(messages[i]); {
+	case i < len(shards):
+		return stream.IDIn(shards[i], id)
+	case p.region == nil || p.gatherer != nil: // the state does not keep the shard of a delayed message
+		return id
+	default:
+		return id + p.region.idSuffix
+	}
 }
 
 func rowMessage(row *flow.Row, properties []byte) codec.Message {
@@ -159,10 +172,10 @@ func nextDepthProperties(depth uint8) []byte {
 }
 
 // publishLate copies a message to the stream of late events, because it arrived after its window had closed.
-func (o *Output) publishLate(name string, m *delivery.Message) {
+func (o *Output) publishLate(name string, m *delivery.Message, id string) {
 	depth := depthOf(m)
 	if depth >= consumer.MaxDepth {
-		o.addLoopFault(depth, eventMember(m))
+		o.addLoopFault(depth, eventMember(m, id))
 		return
 	}
 	eventTime := m.EventTime
@@ -170,13 +183,13 @@ func (o *Output) publishLate(name string, m *delivery.Message) {
 		eventTime = m.Stamp.Time.Millis() // the commit time
 	}
 	if err := o.publish(name, &codec.Message{Key: m.Key, EventTime: eventTime, Properties: nextDepthProperties(depth), Payload: m.Payload, JSON: m.JSON}); err != nil {
-		o.addFault(depth, err.Error(), eventMember(m))
+		o.addFault(depth, err.Error(), eventMember(m, id))
 	}
 }
 
 // eventMember describes a message in a fault.
-func eventMember(m *delivery.Message) value.Member {
-	members := []value.Member{{Name: "id", Value: value.String(stream.MessageID(m))}}
+func eventMember(m *delivery.Message, id string) value.Member {
+	members := []value.Member{{Name: "id", Value: value.String(id)}}
 	if len(m.Key) > 0 {
 		members = append(members, value.Member{Name: "key", Value: value.String(string(m.Key))})
 	}

@@ -127,6 +127,7 @@ type regionStep struct {
 	globalTargets map[*pipeline.Stream]export.Content
 	routedOutputs map[*pipeline.Stream]*region.Placement
 	gathered      []string
+	idSuffix      string // see stream.IDSuffix
 	queue         *export.Queue
 	subjects      *regionSubjects
 	failed        error // set if the step must not commit; end returns it
@@ -167,7 +168,7 @@ func (r *pipelineRun) beginRegionStep(gathered []string) (*regionStep, error) {
 	}
 	queue := export.NewQueue(r.Fabric, export.Owner{Kind: export.Pipeline, Name: d.Name}, r.Rand.Uint64())
 	return &regionStep{scope: r.Fabric.Scope, parent: parent.View(), globalTargets: r.globalTargets, routedOutputs: r.routedOutputs,
-		gathered: gathered, queue: queue}, nil
+		gathered: gathered, idSuffix: stream.IDSuffix(r.Fabric), queue: queue}, nil
 }
 
 // attach makes a step read global tables in the parent, and keeps it from writing them.
