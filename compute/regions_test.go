@@ -211,6 +211,73 @@ func TestExportReadsPlainRowsAndRowsForShards(t *testing.T) {
 	})
 }
 
+// enqueueForShard queues rows for the collection parts.
+func (o *outboxTest) enqueueForShard(shard string, rows int) {
+	queue := export.NewQueue(o.eu, export.Owner{Kind: export.Pipeline, Name: "p"}, 1)
+	for range rows {
+		w, err := queue.AddFor(shard, export.Row{Target: "parts", ToCollection: true, Value: `{}`})
+		o.must(err)
+		o.write(o.eu, w)
+	}
+}
+
+func (o *outboxTest) createParts(shards string) {
+	_, err := o.parent.CreateCollection(o.Context(), fabric.CollectionSpec{Name: "parts", Type: fabric.DocumentCollection,
+		Extra: map[string]string{schema.ExtraPlacement: `{"shardBy":"_key","shards":` + shards + `}`}}, nil)
+	o.must(err)
+}
+
+func TestExportRefusesRowsForFormerShard(t *testing.T) {
+	t.Parallel()
+	withOutbox(t, func(o *outboxTest) {
+		o.enqueueForShard("s2of2", 3)
+		o.drain()
+		o.wantRowCount(o.eu, reserved.Exports, 3) // the target may return with two shards
+		o.createParts("3")
+		o.drain()
+		o.wantRowCount(o.eu, reserved.Exports, 0)
+		o.wantRowCount(o.eu, "p-faults", 3)
+	})
+}
+
+// The sleeps are in virtual time.
+func TestExportGoesOnWithoutSilentShard(t *testing.T) {
+	t.Parallel()
+	withOutbox(t, func(o *outboxTest) {
+		o.createParts("2")
+		o.enqueueForShard("s2of2", 2)
+		var back atomic.Bool
+		var received atomic.Int64
+		s := o.sender()
+		toParent := s.Send
+		s.Send = func(ctx context.Context, b *export.Batch) (export.Position, error) {
+			switch {
+			case b.Shard == "":
+				return toParent(ctx, b)
+			case back.Load():
+				received.Add(int64(len(b.Rows)))
+				return b.Position, nil
+			}
+			<-ctx.Done()
+			return export.Position{}, ctx.Err()
+		}
+		ctx, cancel := context.WithCancel(o.Context())
+		defer synctest.Wait()
+		defer cancel()
+		go s.Run(ctx)
+		for i := range int64(40) {
+			o.enqueue("p", export.Content{}, `{}`)
+			time.Sleep(2 * time.Second)
+			o.wantRowCount(o.parent, "totals", i+1)
+		}
+		back.Store(true)
+		time.Sleep(time.Minute)
+		if o.wantRowCount(o.eu, reserved.Exports, 0); received.Load() != 2 {
+			o.Errorf("the shard has received %d rows, want 2", received.Load())
+		}
+	})
+}
+
 // A region removes an obsolete subscription only once the drop in the parent is stable, that is, all locations have it.
 func TestSweepWaitsForAllMembers(t *testing.T) {
 	t.Parallel()

@@ -29,7 +29,7 @@ type Cursor struct {
 	Keys    []string `json:"keys"` // the outbox keys of the batch's rows
 	// ReadVector is the region's version vector when the rows were read. It includes the removal of all earlier batches from the outbox.
 	ReadVector string       `json:"read"`
-	Refused    errcode.Code `json:"refused,omitempty"` // why the only row of the batch was not written
+	Refused    errcode.Code `json:"refused,omitempty"` // why the rows were not written; only a shard refuses several at once
 	Sender     string       `json:"sender"`            // the location that sent the batch
 }
 

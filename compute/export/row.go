@@ -117,6 +117,8 @@ type Row struct {
 	Properties string `json:"properties,omitempty"` // JSON
 	EventTime  int64  `json:"eventTime,omitempty"`
 	Due        int64  `json:"due,omitempty"` // the delivery time of a delayed message
+
+	misplaced bool // the target was created again, without the shard for which the row is queued
 }
 
 // Queue numbers the rows that one transaction adds to the outbox.

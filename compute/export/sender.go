@@ -5,6 +5,7 @@ import (
 	"context"
 	"slices"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -26,6 +27,7 @@ const (
 	maxBatchBytes = 1 << 20
 	stepTimeout   = 30 * time.Second
 	pollInterval  = time.Second      // while rows wait, because nothing signals a change of what may leave the region
+	slowBatch     = time.Second      // after this time, other destinations no longer wait for a batch
 	takeoverDelay = 10 * time.Second // how long rows may wait for the last sender before another member sends them
 )
 
@@ -50,11 +52,34 @@ type Sender struct {
 	Send        func(context.Context, *Batch) (Position, error) // has the parent commit a batch; returns its cursor
 	AwaitCopy   func(context.Context, clock.Vector) error       // waits until a second member has these commits
 
-	lastErr     atomic.Pointer[error] // the error of the last Step
-	halvings    int                   // how often the batch size is halved, to isolate a row that the parent refuses
-	lastOwner   Owner                 // the owner of the last batch; owners are served round-robin
+	lastErr     atomic.Pointer[error] // the error of the last search for rows to send
+	lanes       sync.Map              // a *lane by the name of its shard, which is empty for the parent
+	turn        uint64                // counts the turns of all owners
+	lastTurn    map[Owner]uint64      // the owner that has waited longest is next
 	observedRev string                // the cursor's revision when takeoverAt was set
 	takeoverAt  time.Duration         // monotonic time at which this member sends if the cursor has not moved; 0 if it is not waiting
+}
+
+// lane is the state of one destination. Each has its own cursor, so their batches are independent.
+type lane struct {
+	busy     atomic.Bool           // a batch is under way, or has just failed
+	lastErr  atomic.Pointer[error] // of the last batch
+	halvings int                   // how often the batch size is halved, to isolate a row that the destination refuses
+}
+
+func (s *Sender) laneTo(shard string) *lane {
+	l, found := s.lanes.Load(shard)
+	if !found {
+		l, _ = s.lanes.LoadOrStore(shard, new(lane))
+	}
+	return l.(*lane)
+}
+
+func loadError(p *atomic.Pointer[error]) error {
+	if err := p.Load(); err != nil {
+		return *err
+	}
+	return nil
 }
 
 // Run sends rows until the context ends.
@@ -63,12 +88,17 @@ func (s *Sender) Run(ctx context.Context) {
 	defer s.Fabric.Observers().Watch(reserved.Exports, wake)()
 	timer := s.Clock.Timer(pollInterval)
 	defer timer.Stop()
+	var batches sync.WaitGroup
+	defer batches.Wait()
 	for ctx.Err() == nil {
-		sent, err := s.Step(ctx)
+		owner, due, err := s.nextOwner(ctx)
+		if due {
+			s.startBatch(ctx, owner, &batches, wake)
+		}
 		if s.lastErr.Store(&err); err != nil {
 			_ = env.Sleep(ctx, s.Clock, pollInterval) // the loop checks the context
 		}
-		if sent || err != nil {
+		if due || err != nil {
 			continue
 		}
 		timer.Stop()
@@ -80,6 +110,35 @@ func (s *Sender) Run(ctx context.Context) {
 		case <-wake:
 		case <-timer.C():
 		}
+	}
+}
+
+// startBatch sends a batch in the background, and signals wake when its lane is free again. It waits for the batch unless the
+// destination is slow or has failed before, so that normally only one batch is in memory.
+func (s *Sender) startBatch(ctx context.Context, owner Owner, batches *sync.WaitGroup, wake chan<- struct{}) {
+	lane, done := s.laneTo(owner.shard), make(chan struct{})
+	failing := loadError(&lane.lastErr) != nil
+	lane.busy.Store(true)
+	batches.Go(func() {
+		defer close(done)
+		err := s.sendNext(ctx, owner)
+		if lane.lastErr.Store(&err); err != nil {
+			_ = env.Sleep(ctx, s.Clock, pollInterval) // Run checks the context
+		}
+		lane.busy.Store(false)
+		select {
+		case wake <- struct{}{}:
+		default:
+		}
+	})
+	if failing {
+		return
+	}
+	timer := s.Clock.Timer(slowBatch)
+	defer timer.Stop()
+	select {
+	case <-done:
+	case <-timer.C():
 	}
 }
 
@@ -104,10 +163,7 @@ func (s *Sender) blockedError(owner Owner) error {
 	if _, err := s.decodeSendable(&d, policy); err != nil {
 		return err
 	}
-	if failure := s.lastErr.Load(); failure != nil {
-		return *failure
-	}
-	return nil
+	return cmp.Or(loadError(&s.lastErr), loadError(&s.laneTo(owner.shard).lastErr))
 }
 
 // firstRowAfter returns the first row after a key.
@@ -134,9 +190,10 @@ func (s *Sender) decodeSendable(d *fabric.Document, policy region.Region) (r Row
 	// The target must be replicated to all locations of the parent, and be of the kind that the row is for: collection or stream.
 	coll, ok := parent.Collection(r.Target)
 	if shard := ownerOf(d.Key).shard; shard != "" {
-		if !ok || coll.Placement == nil || !coll.Placement.Includes(shard) || (coll.Stream == nil) != r.ToCollection {
+		if !ok || (coll.Stream == nil) != r.ToCollection {
 			return r, errcode.Fail(errcode.CollectionNotFound, "rows for shard %s wait for %s, which was dropped: create it again", shard, errcode.Quote(r.Target))
 		}
+		r.misplaced = coll.Placement == nil || !coll.Placement.Includes(shard)
 		return r, r.Check(policy, r.Target)
 	}
 	isGlobal := ok && !coll.Local && coll.Placement == nil
@@ -148,18 +205,38 @@ func (s *Sender) decodeSendable(d *fabric.Document, policy region.Region) (r Row
 
 // Step sends at most one batch, and reports whether the next step should follow at once.
 func (s *Sender) Step(ctx context.Context) (more bool, err error) {
+	owner, due, err := s.nextOwner(ctx)
+	if due {
+		err = s.sendNext(ctx, owner)
+	}
+	return due && err == nil, err
+}
+
+// nextOwner gives the turn to an owner, and reports whether this member should send its rows now.
+func (s *Sender) nextOwner(ctx context.Context) (owner Owner, due bool, err error) {
 	ctx, cancel := context.WithTimeout(ctx, stepTimeout)
 	defer cancel()
+	sendingToParent := s.laneTo("").busy.Load()
 	head, err := s.nextHead(ctx)
 	if err != nil || head == nil {
-		s.takeoverAt = 0
-		return false, err
+		if !sendingToParent {
+			s.takeoverAt = 0
+		}
+		return owner, false, err
 	}
-	owner := ownerOf(head.Key)
-	s.lastOwner = owner // an owner that has to wait does not keep its turn
-	if due, err := s.shouldSend(ctx, head); !due {
-		return false, err
+	if owner = ownerOf(head.Key); s.lastTurn == nil {
+		s.lastTurn = map[Owner]uint64{}
 	}
+	s.turn++
+	s.lastTurn[owner] = s.turn // an owner that has to wait does not keep its turn
+	due, err = s.shouldSend(ctx, head)
+	return owner, due, err
+}
+
+// sendNext sends at most one batch of an owner's rows.
+func (s *Sender) sendNext(ctx context.Context, owner Owner) error {
+	ctx, cancel := context.WithTimeout(ctx, stepTimeout)
+	defer cancel()
 	_, members := s.Fabric.Membership()
 	b := &Batch{Region: s.Fabric.Scope.Region, ID: s.ID, Shard: owner.shard, SoleMember: len(members.Remaining()) == 1 && owner.shard == ""}
 	core := s.Fabric.Core()
@@ -168,30 +245,36 @@ func (s *Sender) Step(ctx context.Context) (more bool, err error) {
 		err = s.removeSent(ctx, &previous.Cursor)
 	}
 	if err != nil {
-		return false, err
+		return err
 	}
 	b.Rev = previous.Rev
 	readVector, err := s.fillBatch(b, owner)
 	// Start over if another member's snapshot has replaced the local replica (the Core): it may have brought back rows that were
 	// sent.
 	if err != nil || len(b.Rows) == 0 || s.Fabric.Core() != core {
-		return err == nil, err
+		return err
 	}
 	if err := cmp.Or(s.Fabric.Await(ctx, readVector), s.AwaitCopy(ctx, readVector)); err != nil {
-		return false, err
+		return err
 	}
-	return true, s.sendBatch(ctx, b)
+	return s.sendBatch(ctx, b)
 }
 
 // nextHead returns the oldest row of the next owner in round-robin order that is not blocked, or nil if there is none.
 func (s *Sender) nextHead(ctx context.Context) (head *fabric.Document, err error) {
 	for after := ""; ; {
 		d, found, err := s.firstRowAfter(after)
+		if !found && after == "" { // the outbox is empty
+			clear(s.lastTurn)
+		}
 		if err != nil || !found {
 			return head, err
 		}
 		owner := ownerOf(d.Key)
 		after = owner.prefix() + "~" // skips the owner's other rows
+		if s.laneTo(owner.shard).busy.Load() || head != nil && s.lastTurn[owner] >= s.lastTurn[ownerOf(head.Key)] {
+			continue
+		}
 		policy, err := s.Region()
 		if err != nil {
 			return nil, err
@@ -201,10 +284,7 @@ func (s *Sender) nextHead(ctx context.Context) (head *fabric.Document, err error
 			if err := s.deadLetterOrphans(ctx, owner); err != nil {
 				return nil, err
 			}
-		case owner.shard != "" && !s.sendsToShard(&d):
-		case owner.prefix() > s.lastOwner.prefix():
-			return &d, nil
-		case head == nil:
+		case owner.shard == "" || s.sendsToShard(&d):
 			head = &d
 		}
 	}
@@ -279,23 +359,27 @@ func (s *Sender) fillBatch(b *Batch, owner Owner) (clock.Vector, error) {
 	if err != nil {
 		return clock.Vector{}, err
 	}
-	v, size := s.Fabric.View(), 0
+	v, size, maxRows := s.Fabric.View(), 0, maxBatchRows>>s.laneTo(owner.shard).halvings
 	defer closeView(v)
 	b.Cursor = Cursor{Version: formatVersion, ReadVector: v.Vector().String(), Sender: s.Location}
 	return v.Vector(), v.Each(reserved.Exports, owner.prefix(), false, func(d fabric.Document) bool {
 		r, blockedErr := s.decodeSendable(&d, policy)
-		if blockedErr != nil || ownerOf(d.Key) != owner {
+		if blockedErr != nil || ownerOf(d.Key) != owner || len(b.Rows) > 0 && r.misplaced != b.Rows[0].misplaced {
 			return false
 		}
 		b.Rows, b.Cursor.Keys, size = append(b.Rows, r), append(b.Cursor.Keys, strings.Clone(d.Key)), size+len(d.Text)
-		return len(b.Rows) < maxBatchRows>>s.halvings && size < maxBatchBytes
+		return len(b.Rows) < maxRows && size < maxBatchBytes
 	})
 }
 
 // sendBatch has the parent commit a batch. If the parent refuses a row, it retries with the first half of the batch, until that
 // succeeds or only the refused row is left.
 func (s *Sender) sendBatch(ctx context.Context, b *Batch) error {
-	s.halvings = max(0, s.halvings-1)
+	lane := s.laneTo(b.Shard)
+	lane.halvings = max(0, lane.halvings-1)
+	if b.Rows[0].misplaced { // the cursor records the refusal, so that no other member sends them
+		b.Rows, b.Cursor.Refused = nil, errcode.WrongScope
+	}
 	for {
 		policy, err := s.Region() // it may have changed during the wait for a second member
 		// A member that is leaving must not take the cursor back.
@@ -316,7 +400,7 @@ func (s *Sender) sendBatch(ctx context.Context, b *Batch) error {
 		case half == 0: // the refused row is isolated; the cursor records that, and removeSent then dead-letters it
 			b.Rows, b.Cursor.Refused = nil, errcode.From(err).Code
 		default:
-			b.Rows, b.Cursor.Keys, s.halvings = b.Rows[:half], b.Cursor.Keys[:half], s.halvings+1
+			b.Rows, b.Cursor.Keys, lane.halvings = b.Rows[:half], b.Cursor.Keys[:half], lane.halvings+1
 		}
 	}
 }
@@ -334,17 +418,18 @@ func (s *Sender) removeSent(ctx context.Context, c *Cursor) error {
 	v := s.Fabric.View()
 	defer closeView(v)
 	var t fabric.Transaction
+	var left []string
 	for _, key := range c.Keys {
 		_, found, err := v.Get(reserved.Exports, key)
-		if found && c.Refused != "" {
-			return s.deadLetter(ctx, v, c.Keys, refusalReason(ownerOf(key), c.Refused))
-		}
 		if err != nil {
 			return err
 		}
 		if found {
-			t.Writes = append(t.Writes, removal(key))
+			left, t.Writes = append(left, key), append(t.Writes, removal(key))
 		}
+	}
+	if len(left) > 0 && c.Refused != "" {
+		return s.deadLetter(ctx, v, left, refusalReason(ownerOf(left[0]), c.Refused))
 	}
 	if len(t.Writes) > 0 {
 		_, err = s.Fabric.Commit(ctx, t)
