@@ -56,9 +56,9 @@ func (d *regionDirectory) CallAt(ctx context.Context, location string, ref regio
 }
 
 // CallKeyed implements locationroute.KeyedDirectory.
-func (d *regionDirectory) CallKeyed(ctx context.Context, key string, ref regional.Ref, method string, body []byte) ([]byte, error) {
+func (d *regionDirectory) CallKeyed(ctx context.Context, location, key string, ref regional.Ref, method string, body []byte) ([]byte, error) {
 	c := d.newCall(ref, method, body)
-	c.Key = key
+	c.At, c.Key = location, key
 	return c.start(ctx)
 }
 
@@ -112,7 +112,7 @@ func (c regionCall) tryMembers(ctx context.Context, router *locationroute.Router
 	// All attempts ask for the same vectors, or a member with a steady lag would never reach them.
 	c.System, c.Parent, _ = c.callerVectors() // send reports the error
 	if c.At != "" {
-		return router.CallAt(ctx, c, c.At)
+		return router.CallAt(ctx, c, c.At, c.Key)
 	}
 	if c.Key != "" && r.mayHaveCopy {
 		c.Seen = c.copyVector(r)

@@ -15,7 +15,7 @@
 //   - An idempotency key also stays with its member, even if this location becomes a member. It moves on only when its holder or member
 //     has left, and to a location that has all that remains of its log. Until then a repeat that cannot be delivered is in doubt.
 //   - Calls to a region stay with one member. Another runs them only once it has what earlier replies showed, so a producer keeps its order.
-//     While no reachable member has the earlier messages, calls that publish are refused.
+//     While no reachable member has the earlier messages, calls that publish are refused. Every commit of a transaction counts as such messages.
 //   - A call that has a key or publishes leaves a location with a copy of the region only for a member that has all of that copy.
 //   - A member that leaves holds new writes (Handover), and declines them once it has left. Calls wait while all members join or have left.
 //
@@ -25,4 +25,5 @@
 // writes only if it sends the session token from an earlier reply. The repeat of a request is then like one at another location.
 //
 // If no reachable member of a region gets the writes of a failed one within maxCatchUp, calls that do not publish go on without them.
+// So do functions, because no location knows beforehand whether one publishes.
 package locationroute

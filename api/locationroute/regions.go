@@ -26,8 +26,8 @@ type Regions struct {
 
 // KeyedDirectory is implemented by a directory whose regions can have several members.
 type KeyedDirectory interface {
-	// CallKeyed is like Call, but passes a key to the region's Router: the idempotency key, marked if the call publishes.
-	CallKeyed(ctx context.Context, key string, ref regional.Ref, method string, body []byte) ([]byte, error)
+	// CallKeyed is like CallAt, but passes a key to the region's Router: the idempotency key, marked if the call publishes.
+	CallKeyed(ctx context.Context, location, key string, ref regional.Ref, method string, body []byte) ([]byte, error)
 }
 
 // NewRegions returns a Regions for this location, whose name is location.
@@ -63,10 +63,30 @@ type Destination struct {
 	Key      string // the idempotency key, qualified by its caller
 	// Publishes says that the request must not overtake the messages that this location has sent to the region before.
 	Publishes bool
+	// Commits says that the request commits a transaction at Location. That may have messages, which later ones must not overtake.
+	Commits bool
 }
 
 // publishMark precedes the key, which may be empty, of a call that publishes. No caller's name begins with it.
 const publishMark = "\x00"
+
+// commitMark is the key of a call that Commits.
+const commitMark = "\x01"
+
+// routerKey returns what the Router must know of a call.
+func (d *Destination) routerKey() string {
+	switch {
+	case d.Location == "" && d.Publishes:
+		return publishMark + d.Key
+	case d.Location == "":
+		return d.Key
+	case d.Publishes:
+		return publishMark
+	case d.Commits:
+		return commitMark
+	}
+	return ""
+}
 
 // Send runs a request in a region.
 func (r *Regions) Send(ctx context.Context, to Destination, request *Request) (_ *Reply, err error) {
@@ -85,15 +105,12 @@ func (r *Regions) Send(ctx context.Context, to Destination, request *Request) (_
 
 // Call invokes a method of the directory at the member that to chooses.
 func (r *Regions) Call(ctx context.Context, to Destination, method string, body []byte) ([]byte, error) {
+	key := to.routerKey()
+	if keyed, ok := r.directory.(KeyedDirectory); ok && key != "" {
+		return keyed.CallKeyed(ctx, to.Location, key, to.Ref, method, body)
+	}
 	if to.Location != "" {
 		return r.directory.CallAt(ctx, to.Location, to.Ref, method, body)
-	}
-	key := to.Key
-	if to.Publishes {
-		key = publishMark + key
-	}
-	if keyed, ok := r.directory.(KeyedDirectory); ok && key != "" {
-		return keyed.CallKeyed(ctx, key, to.Ref, method, body)
 	}
 	return r.directory.Call(ctx, to.Ref, method, body)
 }

@@ -181,8 +181,7 @@ func (r *Router) call(ctx context.Context, call routedCall, members []string) ([
 			continue
 		}
 		if stranded {
-			return nil, errcode.Fail(errcode.RegionUnreachable, "the messages would overtake earlier ones in region %q: %s", r.region, strings.Join(reasons, "; ")).
-				WithHelp("Nothing was published. Repeat the request when the failed member is back or evicted. Over HTTP you can give up the order with `Selvedge-Consistency: eventual`.")
+			return nil, r.overtakingError(reasons...)
 		}
 		if changing {
 			return nil, errcode.From(Unreachable(r.region, reasons)).WithCause(errMembersChanging)
@@ -205,16 +204,36 @@ func Unreachable(region string, reasons []string) error {
 	return errcode.Fail(errcode.RegionUnreachable, "no member of region %q answers: %s", region, cmp.Or(strings.Join(reasons, "; "), "all have left the planet"))
 }
 
-// CallAt runs a call at the member that has its cursor or transaction.
-func (r *Router) CallAt(ctx context.Context, call MemberCall, member string) ([]byte, error) {
-	reply, _, err := r.run(ctx, routedCall{MemberCall: call}, member, nil)
-	for err != nil && errors.Is(err, Lagging(r.location)) && r.pauseForLag(ctx) {
-		reply, _, err = r.run(ctx, routedCall{MemberCall: call}, member, nil)
+func (r *Router) overtakingError(reasons ...string) error {
+	return errcode.Fail(errcode.RegionUnreachable, "the messages would overtake earlier ones in region %q: %s", r.region, strings.Join(reasons, "; ")).
+		WithHelp("Nothing was published. Repeat the request when the failed member is back or evicted. Over HTTP you can give up the order with `Selvedge-Consistency: eventual`.")
+}
+
+// CallAt runs a call at the member that has its cursor or transaction. key is as for Call. A transaction waits for earlier messages
+// when it adds its own, and not at its commit, which may be the repeat of one that has succeeded.
+func (r *Router) CallAt(ctx context.Context, call MemberCall, member, key string) ([]byte, error) {
+	var after clock.Vector
+	giveUpAt := r.clock.Monotonic()
+	if key == publishMark {
+		r.mu.Lock()
+		if after = r.published; !r.stranded {
+			giveUpAt += maxCatchUp
+		}
+		r.mu.Unlock()
 	}
-	if isDeclined(err) {
-		return nil, Unreachable(r.region, []string{member + " " + err.Error()})
+	for {
+		reply, _, err := r.run(ctx, routedCall{MemberCall: call, publishes: key != ""}, member, after)
+		switch {
+		case !isDeclined(err):
+			return reply, err
+		case errors.Is(err, ErrBehind):
+			if r.clock.Monotonic() >= giveUpAt || !r.pauseForLag(ctx) {
+				return nil, r.overtakingError(member + " " + errLacksMessages.Error())
+			}
+		case !errors.Is(err, Lagging(r.location)) || !r.pauseForLag(ctx):
+			return nil, Unreachable(r.region, []string{member + " " + err.Error()})
+		}
 	}
-	return reply, err
 }
 
 func (r *Router) isBound(key string) bool {

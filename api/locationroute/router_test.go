@@ -332,7 +332,7 @@ func TestCallsWaitForALaggingMemberWhileTheyHaveTime(t *testing.T) {
 			}
 		}
 		s.stale = 4
-		if _, err := s.router.CallAt(ctx, s, "fra"); err != nil {
+		if _, err := s.router.CallAt(ctx, s, "fra", ""); err != nil {
 			s.t.Errorf("a cursor: %v", err)
 		}
 		s.stale = never

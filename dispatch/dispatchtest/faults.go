@@ -34,6 +34,7 @@ func regionFaults() []fault {
 		{name: "writes-during-handover", layout: regions("fra lon", "fra"), check: writesDuringHandover},
 		{name: "silent-region", layout: regions("fra", "lon"), check: silentRegion},
 		{name: "producer-order", layout: regions("fra lon", "fra"), check: producerOrder},
+		{name: "transaction-order", layout: regions("fra lon", "fra"), check: transactionOrder},
 		{"lost-reply-of-member", regions("fra lon", "fra"), lostReplyOfMember, mutant{"resend-in-doubt", "got 1, want region-unreachable in doubt"}},
 		{"policy-change", regions("fra", "fra"), policyChange, mutant{"no-policy-check-at-receiver", `"n":1}, want outside-region`}},
 		{"lagging-member", regions("fra lon", "fra"), laggingMember, mutant{"part-without-session-token", "has not waited"}},

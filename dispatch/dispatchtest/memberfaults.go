@@ -69,3 +69,33 @@ func writesOfEachKind(prefix string) []step {
 		do(Publish, news, `[{"key":"$a1","value":1}]`, "1"),
 	}
 }
+
+// transactionOrder loses the only member that has the message of a transaction. No later message may overtake that one.
+func transactionOrder(t *testing.T, d *dataset) error {
+	useOnly := func(member string) (undo func()) {
+		return d.intercept(func(ctx context.Context, a arrival) ([]byte, error) {
+			if a.Region == "eu" && a.member != member {
+				return a.decline()
+			}
+			return a.answer(ctx)
+		})
+	}
+	defer useOnly(nearest)()
+	resume := d.planet.seams.stall(replica{home, d.name, "shop.eu"})
+	defer resume()
+	c := d.connectTo(t, outsider)
+	begin, commit := do(Begin, "", `["$docs","$news"]`, "").regional(), do(Commit, "", "", "")
+	publish := do(Publish, news, `[{"key":"$a1","value":1}]`, "1")
+	stage := publish.wanting("0") // a message gets its id at the commit
+	must(t, c.checkAll(begin, stage, commit))
+
+	useOnly(home)
+	c = d.connectTo(t, outsider) // without the session token
+	refused := publish.wanting("region-unreachable")
+	if err := errors.Join(c.checkAll(refused), c.checkAll(begin, refused, do(Insert, docs, `{"_key":"$a1"}`, `"$a1"`), commit)); err != nil {
+		return err
+	}
+	resume()
+	d.awaitReplication(t)
+	return c.checkAll(begin, stage, commit, do(Count, news, "", "2"))
+}
