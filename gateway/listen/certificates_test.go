@@ -49,7 +49,7 @@ func TestBrowsersAreNotAskedForCertificates(t *testing.T) {
 			_, err := io.WriteString(client, "!")
 			written <- err
 		}()
-		_, _ = io.ReadAll(&conn{Conn: far, port: port}) // a failure shows at the client
+		_, _ = io.ReadAll(newConn(far, port)) // a failure shows at the client
 		_ = far.Close()
 		if err := <-written; err != nil || asked != c.wantAsked || (presented == 1) != c.wantAsked {
 			t.Errorf("%+v: asked %t, %d certificates, %v", c, asked, presented, err)
