@@ -311,7 +311,7 @@ var groups = []group{
 		{ID: "listTransactions", Retry: Safe, Right: Authenticated, Scope: OfOwn, LocalState: true, Regional: ByHeader},
 		{ID: "runScript", Retry: Keyed, Right: Authenticated, Scope: OfContent, Class: Queries, FineGrainedAccess: true, Transaction: TxIgnored, FindsRegion: true, Regional: ByDeclaration},
 		{ID: "getTransaction", Retry: Safe, Right: Authenticated, Scope: OfOwn, Regional: ByHeader},
-		{ID: "commitTransaction", Retry: Safe, Right: Authenticated, Scope: OfOwn, Class: Queries, FineGrainedAccess: true, Transaction: TxIgnored, Command: true, Regional: ByHeader},
+		{ID: "commitTransaction", Retry: Safe, Right: Authenticated, Scope: OfOwn, Class: Queries, FineGrainedAccess: true, Transaction: TxIgnored, Commits: true, Command: true, Regional: ByHeader},
 		{ID: "abortTransaction", Retry: Safe, Right: Authenticated, Scope: OfOwn, Class: Queries, FineGrainedAccess: true, Transaction: TxIgnored, Command: true, Regional: ByHeader},
 	}},
 	// Graphs
