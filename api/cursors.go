@@ -113,18 +113,7 @@ func (s *Service) Query(ctx context.Context, call *Call, r *QueryRequest) (Batch
 		return c.reach(collection, write)
 	})
 	if c.speculative {
-		if !(regionQueries{s, c}).maySpeculate(ctx, asked) {
-			return Batch{}, Fail(ReadOnly, "a query over regions needs the machine that runs the fabric")
-		}
-		var b Batch
-		cu := &cursor{batch: r.BatchSize, count: r.Options.Count}
-		err := s.Offload.Run(ctx, &replicaquery.Query{Request: asked, Followed: s.states.of(c).store, Rights: c.Rights,
-			Fetch: func(ctx context.Context, run *query.Execution) (more bool, err error) {
-				cu.run = run
-				b, err = s.fetch(ctx, c, cu)
-				return b.More, err
-			}})
-		return b, err
+		return s.queryReplica(ctx, c, r, asked)
 	}
 	views := watchIncompleteViews(s, c, &asked)
 	run, err := s.startOnce(ctx, c, r, asked)
@@ -151,6 +140,22 @@ func (s *Service) Query(ctx context.Context, call *Call, r *QueryRequest) (Batch
 	if failed := run.Close(); err == nil && failed != nil {
 		err = AsError(failed)
 	}
+	return b, err
+}
+
+// queryReplica tries a query on this machine's read replica.
+func (s *Service) queryReplica(ctx context.Context, c *Call, r *QueryRequest, asked query.Request) (Batch, error) {
+	if !(regionQueries{s, c}).maySpeculate(ctx, asked) {
+		return Batch{}, Fail(ReadOnly, "a query over regions needs the machine that runs the fabric")
+	}
+	var b Batch
+	cu := &cursor{batch: r.BatchSize, count: r.Options.Count}
+	err := s.Offload.Run(ctx, &replicaquery.Query{Request: asked, Followed: s.states.of(c).store, Rights: c.Rights,
+		Fetch: func(ctx context.Context, run *query.Execution) (more bool, err error) {
+			cu.run = run
+			b, err = s.fetch(ctx, c, cu)
+			return b.More, err
+		}})
 	return b, err
 }
 
