@@ -194,6 +194,9 @@ func (s *Sender) decodeSendable(d *fabric.Document, policy region.Region) (r Row
 			return r, errcode.Fail(errcode.CollectionNotFound, "rows for shard %s wait for %s, which was dropped: create it again", shard, errcode.Quote(r.Target))
 		}
 		r.misplaced = coll.Placement == nil || !coll.Placement.Includes(shard)
+		if r.misplaced && !s.mayRefuse(d) {
+			return r, errcode.Fail(errcode.WrongScope, "rows for shard %s wait for the location that wrote them, because %s has no such shard here", shard, errcode.Quote(r.Target))
+		}
 		return r, r.Check(policy, r.Target)
 	}
 	isGlobal := ok && !coll.Local && coll.Placement == nil
@@ -203,7 +206,7 @@ func (s *Sender) decodeSendable(d *fabric.Document, policy region.Region) (r Row
 	return r, r.Check(policy, r.Target)
 }
 
-// Step sends at most one batch, and reports whether the next step should follow at once.
+// Step is one turn of Run without its goroutine, for tests that choose the order of events. It reports whether the next should follow at once.
 func (s *Sender) Step(ctx context.Context) (more bool, err error) {
 	owner, due, err := s.nextOwner(ctx)
 	if due {
@@ -266,6 +269,9 @@ func (s *Sender) nextHead(ctx context.Context) (head *fabric.Document, err error
 		d, found, err := s.firstRowAfter(after)
 		if !found && after == "" { // the outbox is empty
 			clear(s.lastTurn)
+			for _, l := range s.lanes.Range {
+				l.(*lane).lastErr.Store(nil)
+			}
 		}
 		if err != nil || !found {
 			return head, err
@@ -298,25 +304,28 @@ func (s *Sender) sendsToShard(head *fabric.Document) bool {
 	return head.Stamp.Origin == self || overdue && members.Anchor() == self
 }
 
-// deadLetterOrphans moves up to one batch of a dropped owner's rows to its dead-letter stream. A row can replicate before the
-// definition of its owner, so a location moves only the rows that it wrote itself, and those of locations that have left or
-// were evicted.
+// mayRefuse reports whether this location may turn a row into a fault for lack of a definition. A row can replicate before the
+// definition, so that is left to its writer, unless the writer has left or was evicted.
+func (s *Sender) mayRefuse(row *fabric.Document) bool {
+	self, members := s.Fabric.Membership()
+	writer, _ := members.ByOrigin(row.Stamp.Origin)
+	return row.Stamp.Origin == self || writer.State == member.Closed
+}
+
+// deadLetterOrphans moves up to one batch of a dropped owner's rows to its dead-letter stream.
 func (s *Sender) deadLetterOrphans(ctx context.Context, owner Owner) error {
 	v := s.Fabric.View()
 	defer closeView(v)
 	if exists, err := s.OwnerExists(owner); exists || err != nil {
 		return err
 	}
-	self, members := s.Fabric.Membership()
 	var keys []string
 	size := 0
 	err := v.Each(reserved.Exports, owner.prefix(), false, func(d fabric.Document) bool {
 		if ownerOf(d.Key) != owner {
 			return false
 		}
-		writer, _ := members.ByOrigin(d.Stamp.Origin)
-		writtenHere, writerGone := d.Stamp.Origin == self, writer.State == member.Closed
-		if writtenHere || writerGone {
+		if s.mayRefuse(&d) {
 			keys, size = append(keys, strings.Clone(d.Key)), size+len(d.Text)
 		}
 		return len(keys) < maxBatchRows && size < maxBatchBytes
@@ -344,6 +353,7 @@ func (s *Sender) shouldSend(ctx context.Context, head *fabric.Document) (bool, e
 	now := s.Clock.Monotonic()
 	if s.takeoverAt == 0 || s.observedRev != p.Rev {
 		s.observedRev, s.takeoverAt = p.Rev, now+takeoverDelay
+		s.laneTo("").lastErr.Store(nil) // some member has sent a batch since
 	}
 	self, members := s.Fabric.Membership()
 	_, senderIsMember := members.ByName(p.Cursor.Sender)
