@@ -233,8 +233,7 @@ func (c *chainErasure) part(ctx context.Context, l Link, isLatest bool) (Part, e
 // addLostCopies completes p.Copies where a region's list of gatherers was dropped with it. Any gatherer may then have read the subject.
 func (c *chainErasure) addLostCopies(ctx context.Context, p *Part, isLatest bool) {
 	var lost []Link
-	unknown := p.Documents == 0 && p.Next == (Link{}) && len(p.Links) == 0
-	if p.State == Dropped || unknown && slices.Contains(c.Dropped(), p.Region) {
+	if p.State == Dropped || slices.Contains(c.Dropped(), p.Region) {
 		lost = append(lost, p.Link)
 	}
 	if isLatest && p.Next != (Link{}) { // the subject's last region is gone

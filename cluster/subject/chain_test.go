@@ -119,12 +119,15 @@ func TestReceiptIsIncompleteWhileAnOlderChainMayBeginEarlier(t *testing.T) {
 // A pipeline in ap has gathered from uk, whose list of gatherers was dropped with it.
 func TestErasureFindsGatherersOfDroppedRegion(t *testing.T) {
 	t.Parallel()
-	for _, history := range []string{"moved in", "moved through", "recreated"} {
+	for _, history := range []string{"moved in", "moved through", "recreated", "recreated with a row"} {
 		t.Run(history, func(t *testing.T) {
 			withFixture(t, func(w *fixture) {
-				w.others.Store("uk", w.newRegion("uk", 1))
+				uk := w.newRegion("uk", 1)
+				w.others.Store("uk", uk)
 				asked, inUK := "uk:ana", "uk:ana"
-				if history != "recreated" {
+				if history == "recreated with a row" {
+					w.check(uk.write(`people uk:ana {"region":"uk"}`))
+				} else if history != "recreated" {
 					stop := w.start()
 					w.check(w.eu.write(ana))
 					var err error
