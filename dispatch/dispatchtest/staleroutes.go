@@ -27,6 +27,7 @@ func staleRoutes(t *testing.T, d *dataset) error {
 	}{
 		{[]string{`PATCH /regions/eu {"outside":"refuse"}`}, errcode.OutsideRegion, replica{}}, // other cases share the system fabric
 		{create("null"), errcode.DocumentNotFound, replica{home, d.name, shop}},
+		{create(`{"shardBy":"_key","shards":2}`), errcode.DocumentNotFound, replica{}},
 		{[]string{`DELETE /key/$admin`}, errcode.Unauthorized, replica{}},
 	} {
 		change(append(create(d.placement("_key")), `PATCH /regions/eu {"outside":"forward"}`)...)

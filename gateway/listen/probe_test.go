@@ -26,7 +26,6 @@ type probedConn struct {
 }
 
 func withProbedConn(t *testing.T, test func(*testing.T, probedConn)) {
-	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		near, far := net.Pipe()
 		c := newConn(near, New(Config{Connections: 1}))
@@ -61,6 +60,7 @@ func awaitProbe() {
 }
 
 func TestProbeNoticesDepartureAfterQuickAndSlowRequests(t *testing.T) {
+	t.Parallel()
 	withProbedConn(t, func(t *testing.T, c probedConn) {
 		for quarters := range 12 {
 			c.startHandler(t)
@@ -76,6 +76,7 @@ func TestProbeNoticesDepartureAfterQuickAndSlowRequests(t *testing.T) {
 }
 
 func TestProbeKeepsAPipelinedByte(t *testing.T) {
+	t.Parallel()
 	withProbedConn(t, func(t *testing.T, c probedConn) {
 		go func() { _, _ = io.WriteString(c.client, "GET") }()
 		for range 2 {
@@ -89,6 +90,7 @@ func TestProbeKeepsAPipelinedByte(t *testing.T) {
 }
 
 func TestReadBehindAProbeKeepsItsDeadline(t *testing.T) {
+	t.Parallel()
 	withProbedConn(t, func(t *testing.T, c probedConn) {
 		c.startHandler(t)
 		awaitProbe()
@@ -102,6 +104,7 @@ func TestReadBehindAProbeKeepsItsDeadline(t *testing.T) {
 }
 
 func TestCloseEndsTheContext(t *testing.T) {
+	t.Parallel()
 	withProbedConn(t, func(t *testing.T, c probedConn) {
 		if _ = c.Close(); c.ctx.Err() == nil {
 			t.Error("the context has outlived the connection")
@@ -110,6 +113,7 @@ func TestCloseEndsTheContext(t *testing.T) {
 }
 
 func TestHijackedConnKeepsItsContextUntilTheRequestEnds(t *testing.T) {
+	t.Parallel()
 	withProbedConn(t, func(t *testing.T, c probedConn) {
 		EndRequest(c.ctx) // a refused upgrade
 		c.startHandler(t)
