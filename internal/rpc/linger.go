@@ -9,10 +9,9 @@ import (
 
 const (
 	maxLinger = time.Millisecond
-	// busyCalls is how many calls must be in flight before the writer lingers.
-	busyCalls = 16
-	// fullBatch is the number of messages beyond which a larger write saves little.
-	fullBatch = 32
+	// fullBatch is how many calls must be in flight before the writer lingers, and how many messages end the wait. A larger batch costs
+	// more than it saves, because the processors go idle while it fills.
+	fullBatch = 16
 )
 
 // Linger lets a busy connection delay a write by about a millisecond, so that more messages share it. Each write wakes several
@@ -31,7 +30,7 @@ func (c *Conn) awaitBatch() {
 	if c.Queued() >= chunkBytes {
 		return
 	}
-	if c.linger == nil || c.recentCalls < busyCalls || !c.out.want(min(c.recentCalls, fullBatch)) {
+	if c.linger == nil || c.recentCalls < fullBatch || !c.out.want(fullBatch) {
 		if calls > 1 {
 			runtime.Gosched()
 		}

@@ -20,7 +20,7 @@ func TestLingerSparesALoneCallerBesideLongPolls(t *testing.T) {
 		server.Handle("poll", func(ctx context.Context, _ []byte) ([]byte, error) { <-ctx.Done(); return nil, nil })
 		var polls sync.WaitGroup
 		defer polls.Wait()
-		for range 2 * fullBatch {
+		for range 4 * fullBatch {
 			polls.Go(func() { _, _ = caller.Call(t.Context(), "poll", nil) })
 		}
 		synctest.Wait()

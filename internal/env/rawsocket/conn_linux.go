@@ -12,8 +12,8 @@ import (
 	"unsafe"
 )
 
-// maxRawBytes keeps a raw call short, because the garbage collector cannot stop the world during it.
-const maxRawBytes = 16 << 10
+// maxRawBytes keeps a raw call short, because the garbage collector cannot stop the world during it. It exceeds the buffers of TLS and gRPC.
+const maxRawBytes = 64 << 10
 
 // Wrap returns a TCP connection with raw reads and writes, and any other connection as it is.
 func Wrap(c net.Conn) net.Conn {
