@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/selvedge-db/selvedge/api"
@@ -26,44 +27,53 @@ const (
 )
 
 // send is the Forward of a command.
-func send[C command.Command[C, R], R any](ctx context.Context, s *Session, to Destination, cmd C) (result R, err error) {
+func send[C command.Command[C, R], R any](ctx context.Context, s *Session, to Destination, cmd C) (none R, err error) {
 	if err := s.checkLevel(to); err != nil {
-		return result, err
+		return none, err
 	}
 	traceparent := ""
 	if span := tracing.FromContext(ctx).Child(tracing.Client, "forward", ""); span != nil {
 		traceparent = span.Context().Traceparent()
 		defer func() { errcode.EndSpan(span, err) }()
 	}
-	encoder := s.encodeHead(to, cmd.Name(), traceparent)
-	cmd.Code(encoder)
-	message, err := s.call(ctx, to, encoder.Message())
+	x := new(struct { // one allocation for all four
+		coder  command.Coder
+		reply  replyHead
+		result R
+		room   [headBytes]byte
+	})
+	x.coder = *command.NewEncoder(slices.Grow(x.room[:0], headBytes+s.BodyBytes))
+	s.encodeHead(&x.coder, to, cmd.Name(), traceparent)
+	cmd.Code(&x.coder)
+	message, err := s.call(ctx, to, x.coder.Message())
 	if err != nil {
-		return result, err
+		return none, err
 	}
-	decoder, reply := command.NewDecoder(message), new(replyHead)
+	x.coder = *command.NewDecoder(message)
+	decoder, reply := &x.coder, &x.reply
 	reply.code(decoder)
 	if reply.olderPeer && reply.err != nil {
 		s.Routing.Redirect = reply.err.Region
-		return result, ErrOlderPeer
+		return none, ErrOlderPeer
 	}
 	if reply.err == nil {
-		cmd.CodeResult(decoder, &result)
+		cmd.CodeResult(decoder, &x.result)
 	}
 	if err := decoder.End(); err != nil {
 		e := api.Wrap(api.Internal, fmt.Errorf("the reply of a peer: %w", err))
 		e.InDoubt = !s.trip.Repeatable
-		return result, e
+		return none, e
 	}
 	if reply.err != nil && s.Routing.Redirect != "" && to.Location != nil && api.NextRedirect(reply.err) != "" && s.trip.redirects < maxHops {
 		s.Routing.Redirect, s.trip.redirects = api.NextRedirect(reply.err), s.trip.redirects+1 // a member sends no request on to another region
-		return result, ErrDeclined
+		return none, ErrDeclined
 	}
 	s.remote = &reply.Remote
+	defer func() { x.coder, x.result = command.Coder{}, *new(R) }() // an idle session must not keep a large reply
 	if reply.err != nil {
-		return result, reply.err
+		return none, reply.err
 	}
-	return result, nil
+	return x.result, nil
 }
 
 // checkLevel keeps commands from older peers. Without a fallback a peer of unknown level is tried, because it declines what it cannot read.
@@ -84,16 +94,14 @@ func (s *Session) checkLevel(to Destination) error {
 	return nil
 }
 
-func (s *Session) encodeHead(to Destination, name, traceparent string) *command.Coder {
+func (s *Session) encodeHead(encoder *command.Coder, to Destination, name, traceparent string) {
 	s.dispatcher.shortenDeadline(&s.trip)
 	h := requestHead{command: name, operation: s.trip.Operation.ID, envelope: s.Envelope, client: s.Client, transaction: s.Transaction,
 		regionHint: s.RegionHint, bodyBytes: s.BodyBytes, passage: s.passage, traceparent: traceparent}
 	h.envelope.Deadline = s.trip.Deadline
 	h.device = s.Device.Proof()
 	h.hops, h.viaOwner = s.hops+1, s.viaOwner || to.ViaOwner
-	encoder := command.NewEncoder(make([]byte, 0, headBytes+s.BodyBytes))
 	h.code(encoder)
-	return encoder
 }
 
 func (s *Session) call(ctx context.Context, to Destination, message []byte) ([]byte, error) {

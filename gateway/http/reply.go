@@ -65,16 +65,16 @@ func (q *request) headers() http.Header {
 	text = appendMilliseconds(text, q.server.service.Monotonic()-q.started)
 	timeEnd := len(text)
 	remote, lost := q.session.Remote(), strings.Join(q.call.LostSeen(), ", ")
-	h["X-Gdn-Region"] = q.server.region[:]
+	location := q.server.region[0]
 	if remote == nil {
 		text = q.server.service.AppendSession(text, &q.call)
 	} else {
 		text, lost = append(text, remote.Token...), remote.Lost
-		h["X-Gdn-Region"] = []string{cmp.Or(remote.Location, q.server.region[0])}
+		location = cmp.Or(remote.Location, location)
 	}
 	all := string(text)
-	vals := &[3]string{all[:idEnd], all[idEnd:timeEnd], all[timeEnd:]}
-	h["X-Gdn-Requestid"], h["X-Gdn-Responsetime"] = vals[0:1:1], vals[1:2:2]
+	vals := &[4]string{all[:idEnd], all[idEnd:timeEnd], all[timeEnd:], location}
+	h["X-Gdn-Requestid"], h["X-Gdn-Responsetime"], h["X-Gdn-Region"] = vals[0:1:1], vals[1:2:2], vals[3:]
 	if q.path.database { // drivers of the AQL family judge by it how busy the server is; here no request waits in a queue
 		h["X-Arango-Queue-Time-Seconds"] = f.queued
 	}
