@@ -31,6 +31,15 @@ func StartOnDisk(ctx context.Context, cfg Config, fs disk.FS) (*Node, error) {
 // Links are the emulated links, to be bent without waiting for the effect.
 func (d *Dev) Links() *mesh.Links { return d.shared.links }
 
+// Restart stops a location of one machine, and starts it from its data.
+func (d *Dev) Restart(ctx context.Context, location string) error {
+	if err := d.Node(location).Close(ctx); err != nil {
+		return err
+	}
+	delete(d.taken, location) // the listener is closed
+	return d.start(ctx, slices.IndexFunc(d.cfg.Places, func(p mesh.Place) bool { return p.ID == location }), nil)
+}
+
 // Streams counts the streams of a location.
 func (n *Node) Streams() (up int) {
 	for _, p := range n.transport.Peers() {

@@ -78,6 +78,7 @@ var (
 	numberKey    = []byte("nn")
 	droppedKeys  = []byte("nd")
 	joinedSpace  = []byte("nj")
+	journalSpace = []byte("ni") // see keyjournal.go
 	unsentSpace  = []byte("ns") // see recommit.go
 	fabricSpace  = []byte("nf")
 	fabricEnd    = []byte("ng")

@@ -25,8 +25,9 @@ var errTableFull = errors.New("too many idempotency keys were forwarded in the l
 // table binds cursors, transactions and idempotency keys to the peer that knows them. Several fabrics can share one, and with it its
 // limit. It is safe for concurrent use.
 type table struct {
-	clock env.Clock
-	limit int
+	clock   env.Clock
+	limit   int
+	journal Journal // of the keys of regions, or nil
 
 	mu      sync.Mutex
 	entries map[bindingID]binding
@@ -92,6 +93,16 @@ func (s *bindings) bindLease(id string, peer mesh.Peer) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.put(bindingID{s, leaseHash(id)}, binding{peer: unique.Make(peer), expires: t.clock.Monotonic() + leaseTTL})
+}
+
+// restore binds an idempotency key whose request may have run, unless it is bound.
+func (s *bindings) restore(key string, peer mesh.Peer, ttl time.Duration) {
+	t, id := s.table, bindingID{s, keyHash(key)}
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if now := t.clock.Monotonic(); !t.entries[id].isLive(now) {
+		t.put(id, binding{peer: unique.Make(peer), expires: now + ttl, outcome: mayHaveRun})
+	}
 }
 
 // acquire returns the peer of an idempotency key, and binds a new key to wanted. That precedes the request, so that a concurrent repeat

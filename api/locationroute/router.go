@@ -103,7 +103,7 @@ func (s *Routers) Of(ref regional.Ref) *Router {
 	defer s.mu.Unlock()
 	if s.byRegion[ref] == nil {
 		s.byRegion[ref] = &Router{location: s.location, region: ref.Region, clock: s.table.clock, bindings: &bindings{table: s.table},
-			handover: Handover{clock: s.table.clock}}
+			handover: Handover{clock: s.table.clock}, journalPrefix: ref.Tenant + "/" + ref.FabricName() + "/"}
 	}
 	return s.byRegion[ref]
 }
@@ -118,6 +118,7 @@ func (s *Routers) Prune(exists func(regional.Ref) bool) {
 // Router chooses the member of one region for each call of this location. It is safe for concurrent use.
 type Router struct {
 	location, region string
+	journalPrefix    string // keeps the keys of regions apart in the Journal
 	clock            env.Clock
 	bindings         *bindings
 	handover         Handover
@@ -135,14 +136,18 @@ type Router struct {
 // routedCall is a call with what decides about its member.
 type routedCall struct {
 	MemberCall
-	key       string // the idempotency key, qualified by its caller, or empty
-	publishes bool
+	key        string // the idempotency key, qualified by its caller, or empty
+	publishes  bool
+	soleMember bool // the region has one member, which a repeat finds without the Journal
 }
 
 // Call runs a call at one of members, which are sorted by distance. key is what Regions has passed to KeyedDirectory, or empty.
 func (r *Router) Call(ctx context.Context, call MemberCall, members []string, key string) ([]byte, error) {
 	key, publishes := strings.CutPrefix(key, publishMark)
-	return r.call(ctx, routedCall{call, key, publishes}, members)
+	if err := r.recallKey(key); err != nil {
+		return nil, err
+	}
+	return r.call(ctx, routedCall{MemberCall: call, key: key, publishes: publishes, soleMember: len(members) == 1}, members)
 }
 
 func (r *Router) call(ctx context.Context, call routedCall, members []string) ([]byte, error) {
@@ -336,6 +341,10 @@ func (r *Router) runKeyed(ctx context.Context, call routedCall, wanted mesh.Peer
 	peer, err := r.bindings.acquire(call.key, wanted)
 	if err != nil {
 		return nil, Declined("was not asked, because " + err.Error())
+	}
+	if err := r.saveKey(ctx, call, peer.Name); err != nil {
+		r.bindings.release(call.key, peer, notRun)
+		return nil, err
 	}
 	reply, how, err := r.run(ctx, call, peer.Name, after)
 	r.bindings.release(call.key, peer, how)
