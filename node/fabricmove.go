@@ -242,8 +242,10 @@ func (d *delegator) reasonToStayOnOwner(h *hosted) string {
 	switch {
 	// A join or rejoin is unfinished: data is still arriving, requests are still forwarded to other locations, or unreplicated writes of
 	// an earlier membership wait to be committed again.
-	case !h.holdsAll() || h.isCopying() || !h.forwarder.Load().Idle() || unsent != nil || err != nil:
+	case !h.holdsAll() || h.isCopying() || unsent != nil || err != nil:
 		return "it is being copied to this location"
+	case !h.forwarder.Load().Dispensable(): // a follower has no forwarder
+		return "writes, cursors or transactions that this location forwarded before it had its copy still need another location"
 	// The membership is about to change, or the directory does not agree with it yet.
 	case !l.Locations[localName], // this location should no longer hold the fabric
 		h.registered.Load().Founding,           // another location may have created the fabric concurrently

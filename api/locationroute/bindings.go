@@ -9,6 +9,7 @@ import (
 
 	"github.com/cespare/xxhash/v2"
 
+	"github.com/selvedge-db/selvedge/clock"
 	"github.com/selvedge-db/selvedge/internal/env"
 	"github.com/selvedge-db/selvedge/mesh"
 )
@@ -54,12 +55,17 @@ type binding struct {
 
 func (b binding) isLive(now time.Duration) bool { return b.inFlight > 0 || now < b.expires }
 
+// isPending reports whether only the peer can continue the binding: it is a lease, or a key without a reply.
+func (b binding) isPending() bool { return b.inFlight > 0 || b.outcome < replied }
+
 // outcome is how a request with an idempotency key has ended.
 type outcome uint8
 
 const (
 	notRun outcome = iota
 	mayHaveRun
+	// replied says that the request has got a reply.
+	replied
 	// answered also says that any other peer waits for the request's writes before it serves, so a full table may drop the binding.
 	answered
 )
@@ -68,12 +74,31 @@ const (
 type bindings struct {
 	table *table
 	count atomic.Int64
+
+	// table.mu guards these.
+	pending     int          // how many bindings are pending
+	replyVector clock.Vector // the version vector of all replies to requests with keys
+	unversioned bool         // such a reply has lacked its vector, as those of earlier versions do
 }
 
 func leaseHash(id string) uint64 { return xxhash.Sum64String("lease " + id) }
 func keyHash(key string) uint64  { return xxhash.Sum64String("key " + key) }
 
 func (s *bindings) isEmpty() bool { return s.count.Load() == 0 }
+
+// recordReply notes the version vector of the reply to a request with a key. It precedes release.
+func (s *bindings) recordReply(seen clock.Vector) {
+	s.table.mu.Lock()
+	defer s.table.mu.Unlock()
+	s.replyVector, s.unversioned = s.replyVector.Max(seen), s.unversioned || len(seen) == 0
+}
+
+// coveringVector returns what a copy must have applied to answer in place of all bound peers. ok is false if no vector is enough.
+func (s *bindings) coveringVector() (v clock.Vector, ok bool) {
+	s.table.mu.Lock()
+	defer s.table.mu.Unlock()
+	return s.replyVector, s.pending == 0 && !s.unversioned
+}
 
 // find returns the peer of a lease or key.
 func (s *bindings) find(hash uint64) (peer mesh.Peer, bound bool) {
@@ -188,13 +213,21 @@ func (t *table) sweep() {
 
 // put adds or replaces a binding. The caller holds the lock.
 func (t *table) put(id bindingID, b binding) {
-	before := len(t.entries)
-	t.entries[id] = b
-	id.fabric.count.Add(int64(len(t.entries) - before))
+	if old, found := t.entries[id]; !found {
+		id.fabric.count.Add(1)
+	} else if old.isPending() {
+		id.fabric.pending--
+	}
+	if t.entries[id] = b; b.isPending() {
+		id.fabric.pending++
+	}
 }
 
 // remove deletes a binding that exists. The caller holds the lock.
 func (t *table) remove(id bindingID) {
+	if t.entries[id].isPending() {
+		id.fabric.pending--
+	}
 	delete(t.entries, id)
 	id.fabric.count.Add(-1)
 }

@@ -106,6 +106,19 @@ func (f *Forwarder) Installed() {
 // Idle reports whether every request runs here without waiting. It is cheap, and true for a nil f.
 func (f *Forwarder) Idle() bool { return f == nil || f.idle.Load() && f.bindings.isEmpty() }
 
+// Dispensable reports whether the local copy alone can answer every request, including the repeats of those that were forwarded.
+// It is true for a nil f.
+func (f *Forwarder) Dispensable() bool {
+	if !f.Local() {
+		return false
+	}
+	if f.Idle() {
+		return true
+	}
+	needed, ok := f.bindings.coveringVector()
+	return ok && f.idle.Load() && f.hasApplied(needed)
+}
+
 // Local reports whether the local copy serves new requests. It is true for a nil f.
 func (f *Forwarder) Local() bool {
 	if f.Idle() {

@@ -295,3 +295,32 @@ func TestRepeatRunsHereOnceItsHolderHasLeft(t *testing.T) {
 		t.Errorf("after the holder has left: %v", err)
 	}
 }
+
+func TestForwarderIsDispensableOnceTheCopyCanAnswerRepeats(t *testing.T) {
+	t.Parallel()
+	r := newRig(t)
+	expect := func(want bool, when string) {
+		t.Helper()
+		if r.Dispensable() != want {
+			t.Errorf("%s: want dispensable %t", when, want)
+		}
+	}
+	r.seen, r.holderErrors["near"] = r.cfg.Fabric.Seen(), errLost
+	if _, err := r.send(Affinity{Key: "k"}, false); !errors.Is(err, ErrInDoubt) {
+		t.Fatal(err)
+	}
+	r.Installed()
+	expect(false, "with a key in doubt")
+	clear(r.holderErrors)
+	if _, err := r.send(Affinity{Key: "k"}, false); err != nil {
+		t.Fatal(err)
+	}
+	expect(true, "after its reply")
+	r.bindings.recordReply(r.seen.With(1, r.seen.At(1)+1<<40))
+	expect(false, "while the copy lacks a write")
+	r.clock.now += keyTTL
+	expect(true, "when the key has expired")
+	r.bindings.replyVector = nil
+	r.bindings.bindLease("1", mesh.Peer{Name: "near"})
+	expect(false, "with a cursor at a holder")
+}

@@ -376,6 +376,9 @@ func (r *Router) run(ctx context.Context, call routedCall, member string, after 
 	if err != nil {
 		return nil, mayHaveRun, err
 	}
+	if call.key != "" && member != r.location {
+		r.bindings.recordReply(seen)
+	}
 	return reply, answered, nil
 }
 

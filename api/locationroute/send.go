@@ -49,6 +49,9 @@ func (f *Forwarder) Forward(ctx context.Context, a Affinity, r *Request) (_ *Rep
 			return nil, err
 		}
 		reply, how, err := f.runAt(ctx, holder, r)
+		if how == replied && a.Key != "" {
+			f.bindings.recordReply(reply.Seen)
+		}
 		staysBound := f.bindings.release(a.Key, holder, how)
 		if how != notRun {
 			return reply, err
@@ -97,7 +100,7 @@ func (f *Forwarder) runAt(ctx context.Context, holder mesh.Peer, r *Request) (*R
 	if reply.Lease != "" {
 		f.bindings.bindLease(reply.Lease, holder)
 	}
-	return reply, mayHaveRun, nil // a repeat with eventual consistency would not wait for the vector, so the key must stay bound
+	return reply, replied, nil // a repeat with eventual consistency would not wait for the vector, so the key must stay bound
 }
 
 // isNotExecuted reports whether the holder has certainly not run the request.

@@ -177,3 +177,19 @@ func noMajority(t *testing.T, d *dataset) error {
 		return nil
 	})
 }
+
+// moveAtNewMember moves a region between the machines of a location that has just sent it a keyed write as an outsider.
+func moveAtNewMember(t *testing.T, d *dataset) error {
+	const joining = "lon"
+	insert := do(Insert, docs, `{"_key":"$a1"}`, `"$a1"`).keyed("once")
+	must(t, d.connectTo(t, joining).checkAll(insert))
+	must(t, d.setMembers(home, joining))
+	d.planet.awaitReplication(t, d.name, "shop.eu", home, joining)
+	_, followers := d.planet.machines(t, joining)
+	if err := poll(patience, func() error { return d.tryMove(joining, "shop.eu", followers[0]) }); err != nil {
+		return err
+	}
+	err := d.connectTo(t, joining).checkAll(insert)
+	must(t, d.setMembers(home))
+	return err
+}

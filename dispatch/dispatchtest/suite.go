@@ -3,6 +3,7 @@ package dispatchtest
 import (
 	"testing"
 
+	"github.com/selvedge-db/selvedge/region"
 	"github.com/selvedge-db/selvedge/value"
 )
 
@@ -28,6 +29,11 @@ func Run(t *testing.T, gateways ...Gateway) {
 			s.runFault(t, s.single, f)
 		})
 	}
+	move := fault{name: "move-at-new-member", layout: layout{locations: "fra lon", eu: home, us: home, outside: region.Forward}, check: moveAtNewMember}
+	t.Run(move.name, func(t *testing.T) {
+		t.Parallel()
+		s.runFault(t, s.paired, move)
+	})
 	for _, f := range machineFaults() {
 		t.Run(f.name, func(t *testing.T) {
 			t.Parallel()
