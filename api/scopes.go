@@ -268,6 +268,7 @@ func (s *Scopes) Locate(r *Request, name, key string) (to *Elsewhere, member boo
 	}
 	// A broadcast to a room, which is LocalState, stores nothing that a later message could overtake.
 	to.Member.Publishes = (r.Operation.PublishOnly && !r.Operation.LocalState || r.scope.publishes) && r.Envelope.Consistency != "eventual"
+	to.Member.MayPublish = r.Operation.RunsCode && r.Envelope.Consistency != "eventual"
 	to.Member.Commits = r.Operation.Commits && r.Envelope.Consistency != "eventual"
 	if key != "" {
 		to.Member.Key = c.Identity.Bearer() + "/" + key // retries must reach the same member

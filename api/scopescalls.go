@@ -59,13 +59,15 @@ func (k Continuations) CheckPolicy(c *Call, scope string) error {
 	return err
 }
 
-// Send calls a method in a scope: at a location, or else at the member that has had the key before, or else at the nearest one.
-func (k Continuations) Send(ctx context.Context, c *Call, scope, location, key, method string, body []byte) (reply []byte, err error) {
+// Send calls a method in a scope: at to.Location, or else at the member that has had to.Key before, or else at the nearest one. It sets to.Ref.
+func (k Continuations) Send(ctx context.Context, c *Call, scope string, to locationroute.Destination, method string, body []byte) (reply []byte, err error) {
 	s := &k.service.Scopes
-	if scope == "" {
-		location = s.location
+	if to.Ref = s.ref(c, scope); scope == "" {
+		to.Location = s.location
 	}
-	to := locationroute.Destination{Ref: s.ref(c, scope), Location: location, Key: key}
+	if c.consistency == "eventual" {
+		to.Publishes, to.MayPublish, to.Commits = false, false, false
+	}
 	c.work.Wait(ctx, func() { reply, err = s.members.Call(ctx, to, method, body) })
 	return reply, orNil(err)
 }

@@ -9,6 +9,7 @@ import (
 
 	"github.com/selvedge-db/selvedge/access/guard"
 	"github.com/selvedge-db/selvedge/api/lease"
+	"github.com/selvedge-db/selvedge/api/locationroute"
 	"github.com/selvedge-db/selvedge/api/operation"
 	"github.com/selvedge-db/selvedge/api/ratelimit"
 	"github.com/selvedge-db/selvedge/api/readlog"
@@ -106,7 +107,7 @@ func (k successors) checkResidency(c *Call, reads []*readlog.Read) error {
 func (k successors) call(ctx context.Context, c *Call, name string, r *successorRequest) (string, error) {
 	body, err := json.Marshal(r)
 	if err == nil {
-		body, err = ContinuationsOf(k.service).Send(ctx, c, name, "", "", successorMethod, body)
+		body, err = ContinuationsOf(k.service).Send(ctx, c, name, locationroute.Destination{}, successorMethod, body)
 	}
 	return string(body), err
 }

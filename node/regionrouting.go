@@ -31,7 +31,9 @@ func (c regionCall) IsUp(location string) bool {
 
 // RunAt implements locationroute.MemberCall.
 func (c regionCall) RunAt(ctx context.Context, location string, after clock.Vector) ([]byte, clock.Vector, error) {
-	c.Key = ""
+	if c.Key != "" {
+		c.Key = locationroute.GuardOf(ctx).Encode()
+	}
 	if location != c.From {
 		c.Seen = after.Max(c.Seen)
 		return c.send(ctx, location)

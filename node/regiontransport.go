@@ -38,7 +38,7 @@ func (c *regionCall) send(ctx context.Context, location string) (body []byte, se
 	reply, err := c.callLocation(ctx, mesh.Peer{Name: location, Address: n.regions.addressOf(m, systemVector)})
 	switch {
 	case err == nil:
-		return regioncall.DecodeReplySeen(reply)
+		return regioncall.DecodeReplySeen(regioncall.CutGuardReport(ctx, reply))
 	case errors.Is(err, mesh.ErrUnsent) && errors.Is(err, mesh.ErrTooLarge):
 		return nil, nil, api.Fail(api.BadParameter, "the request to region %q has more than %d bytes: split it, or send it to a member", c.Region, mesh.MaxCall)
 	case errors.Is(err, mesh.ErrUnsent):
@@ -100,7 +100,7 @@ func (c regionCall) relay(ctx context.Context, to *rpc.Conn) ([]byte, error) {
 	if err != nil {
 		return nil, c.inDoubt("another machine")
 	}
-	return regioncall.DecodeReply(reply)
+	return regioncall.DecodeReply(regioncall.CutGuardReport(ctx, reply))
 }
 
 // inDoubt returns the error for a call that was sent but not answered, and so may have taken effect.
@@ -122,7 +122,8 @@ func (d *regionDirectory) serveRelayedCall(ctx context.Context, message []byte) 
 	if d.node.shared.follower == nil {
 		return regioncall.EncodeReply(c.route(ctx)), nil
 	}
-	return regioncall.EncodeReply(c.run(ctx)), nil
+	ctx, guard := locationroute.WithGuard(ctx, c.Key)
+	return regioncall.WithGuardReport(regioncall.EncodeReply(c.run(ctx)), guard), nil
 }
 
 // serveLocationCall serves the call of another location.
@@ -139,8 +140,9 @@ func (d *regionDirectory) serveLocationCall(ctx context.Context, from string, me
 	if err := c.awaitRegion(ctx); err != nil {
 		return regioncall.EncodeReply(nil, err), nil
 	}
+	ctx, guard := locationroute.WithGuard(ctx, c.Key)
 	body, err := c.run(ctx)
-	reply := c.EncodeReplySeen(body, c.regionVector(), err)
+	reply := regioncall.WithGuardReport(c.EncodeReplySeen(body, c.regionVector(), err), guard)
 	if len(reply) > mesh.MaxCall {
 		tooLarge := api.Fail(api.BadParameter, "the reply of region %q has more than %d bytes: ask for less, or ask a member", c.Region, mesh.MaxCall)
 		tooLarge.InDoubt = true

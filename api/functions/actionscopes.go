@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/selvedge-db/selvedge/api"
+	"github.com/selvedge-db/selvedge/api/locationroute"
 	"github.com/selvedge-db/selvedge/api/regional"
 	"github.com/selvedge-db/selvedge/compute/action"
 	"github.com/selvedge-db/selvedge/compute/quickjs"
@@ -125,6 +126,8 @@ type remoteTx struct {
 	location string
 	last     stepResult
 	err      error // a step may be lost, so the transaction must not commit
+
+	hasMessages bool
 }
 
 func (t *remoteTx) send(method string, arguments []byte) error {
@@ -134,6 +137,10 @@ func (t *remoteTx) send(method string, arguments []byte) error {
 		j := *h.scopes.job
 		j.Event, j.Subject, j.Routing = nil, "", t.routing
 		r.Job = &j
+	}
+	if h.scopes.job.Marker == "" { // a client has called the action
+		r.order = locationroute.Destination{Publishes: method == "publish", Commits: method == quickjs.AskCommit && t.hasMessages}
+		t.hasMessages = t.hasMessages || r.order.Publishes
 	}
 	answer, err := Of(h.service).send(h.ctx, h.call, t.scope, t.location, r)
 	if err == nil {

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/selvedge-db/selvedge/api"
+	"github.com/selvedge-db/selvedge/api/locationroute"
 	"github.com/selvedge-db/selvedge/api/regional"
 	"github.com/selvedge-db/selvedge/compute/function"
 	"github.com/selvedge-db/selvedge/fabric"
@@ -46,7 +47,7 @@ func (f Verbs) follow(ctx context.Context, c *api.Call, j *job) (out outcome, er
 		if scope == "" {
 			out, err = f.attempt(ctx, c, j)
 		} else {
-			out, err = f.sendForClient(ctx, c, scope, &request{Kind: kindRun, Job: j})
+			out, err = f.sendForClient(ctx, c, scope, &request{Kind: kindRun, Job: j, order: locationroute.Destination{MayPublish: j.Trial == nil}})
 		}
 		if err != nil || out.Restart == nil {
 			if scope != "" {

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/selvedge-db/selvedge/api"
+	"github.com/selvedge-db/selvedge/api/locationroute"
 	"github.com/selvedge-db/selvedge/compute/action"
 	"github.com/selvedge-db/selvedge/compute/binding"
 	"github.com/selvedge-db/selvedge/compute/export"
@@ -259,6 +260,9 @@ func (h *functionHost) publish(stream string, content, options value.Value) erro
 		if !valid {
 			return api.Fail(api.BadParameter, "db.publish: the option %s: want key (a string), properties (an object of strings), eventTime or due (Unix milliseconds)", errcode.Quote(o.Name))
 		}
+	}
+	if err := locationroute.GuardOf(h.ctx).Admit(h.call.Fabric.Scope.Region); err != nil {
+		return err
 	}
 	m.Properties = consumer.WithDepth(m.Properties, h.depth)
 	if inParent, _ := scope.IsInParent(h.call.Fabric, stream); inParent { // checkScope has reported the error

@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 
 	"github.com/selvedge-db/selvedge/api"
+	"github.com/selvedge-db/selvedge/api/locationroute"
 	"github.com/selvedge-db/selvedge/api/migration"
 	"github.com/selvedge-db/selvedge/api/regional"
 	"github.com/selvedge-db/selvedge/compute/scope"
@@ -28,7 +29,7 @@ func (d *migrationDatabase) RunIn(ctx context.Context, name string, t *migration
 	k := api.ContinuationsOf(d.Service)
 	body, err := json.Marshal(migrateRequest{d.Service.Scopes.EncodeCaller(d.Call), t})
 	if err == nil {
-		body, err = k.Send(ctx, d.Call, name, "", "", migrateMethod, body)
+		body, err = k.Send(ctx, d.Call, name, locationroute.Destination{}, migrateMethod, body)
 	}
 	if err == nil {
 		err = json.Unmarshal(body, &reply)

@@ -7,6 +7,7 @@ import (
 	"encoding/json"
 
 	"github.com/selvedge-db/selvedge/api"
+	"github.com/selvedge-db/selvedge/api/locationroute"
 	"github.com/selvedge-db/selvedge/api/regional"
 	"github.com/selvedge-db/selvedge/errcode"
 	"github.com/selvedge-db/selvedge/value"
@@ -31,6 +32,8 @@ type request struct {
 	Job    *job              `json:",omitempty"`
 	Step   *step             `json:",omitempty"`
 	Report *report           `json:",omitempty"`
+
+	order locationroute.Destination // only its fields about the order of messages are set
 }
 
 type response struct {
@@ -104,17 +107,18 @@ func encodeMessage(message any) ([]byte, error) {
 
 // send runs a request in a scope, at the given member or else at the nearest.
 func (f Verbs) send(ctx context.Context, c *api.Call, scope, location string, r *request) (answer response, err error) {
-	continuations, key := api.ContinuationsOf(f.service), ""
+	continuations, to := api.ContinuationsOf(f.service), r.order
+	to.Location = location
 	if r.Job != nil {
 		from := continuations.Of(c)
 		if r.Job.Marker != "" && r.Kind != kindStep {
 			from.ReplyVia = ""
 		}
-		r.From, key = &from, r.Job.Key.ID
+		r.From, to.Key = &from, r.Job.Key.ID
 	}
 	body, err := encodeMessage(r)
 	if err == nil {
-		body, err = continuations.Send(ctx, c, scope, location, key, scopeMethod, body)
+		body, err = continuations.Send(ctx, c, scope, to, scopeMethod, body)
 	}
 	if err == nil {
 		err = json.Unmarshal(body, &answer)

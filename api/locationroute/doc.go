@@ -25,5 +25,5 @@
 // its own writes only if it sends the session token from an earlier reply. A repeat that runs in a local copy is then like one at another location.
 //
 // If no reachable member of a region gets the writes of a failed one within maxCatchUp, calls that do not publish go on without them.
-// So do functions, because no location knows beforehand whether one publishes.
+// So do functions, which fail only when they publish (MessageGuard).
 package locationroute

@@ -63,6 +63,8 @@ type Destination struct {
 	Key      string // the idempotency key, qualified by its caller
 	// Publishes says that the request must not overtake the messages that this location has sent to the region before.
 	Publishes bool
+	// MayPublish says that the request runs a user's code, whose messages must keep that order. See MessageGuard.
+	MayPublish bool
 	// Commits says that the request commits a transaction at Location. That may have messages, which later ones must not overtake.
 	Commits bool
 }
@@ -73,11 +75,16 @@ const publishMark = "\x00"
 // commitMark is the key of a call that Commits.
 const commitMark = "\x01"
 
+// mayPublishMark is like publishMark, for a call that MayPublish.
+const mayPublishMark = "\x02"
+
 // routerKey returns what the Router must know of a call.
 func (d *Destination) routerKey() string {
 	switch {
 	case d.Location == "" && d.Publishes:
 		return publishMark + d.Key
+	case d.Location == "" && d.MayPublish:
+		return mayPublishMark + d.Key
 	case d.Location == "":
 		return d.Key
 	case d.Publishes:

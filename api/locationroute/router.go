@@ -139,15 +139,19 @@ type routedCall struct {
 	key        string // the idempotency key, qualified by its caller, or empty
 	publishes  bool
 	soleMember bool // the region has one member, which a repeat finds without the Journal
+
+	mayPublish bool
+	guard      *MessageGuard // of the current attempt, if mayPublish
 }
 
 // Call runs a call at one of members, which are sorted by distance. key is what Regions has passed to KeyedDirectory, or empty.
 func (r *Router) Call(ctx context.Context, call MemberCall, members []string, key string) ([]byte, error) {
 	key, publishes := strings.CutPrefix(key, publishMark)
+	key, mayPublish := strings.CutPrefix(key, mayPublishMark)
 	if err := r.recallKey(key); err != nil {
 		return nil, err
 	}
-	return r.call(ctx, routedCall{MemberCall: call, key: key, publishes: publishes, soleMember: len(members) == 1}, members)
+	return r.call(ctx, routedCall{MemberCall: call, key: key, publishes: publishes, mayPublish: mayPublish, soleMember: len(members) == 1}, members)
 }
 
 func (r *Router) call(ctx context.Context, call routedCall, members []string) ([]byte, error) {
@@ -186,7 +190,7 @@ func (r *Router) call(ctx context.Context, call routedCall, members []string) ([
 			continue
 		}
 		if stranded {
-			return nil, r.overtakingError(reasons...)
+			return nil, overtakingError(r.region, reasons...)
 		}
 		if changing {
 			return nil, errcode.From(Unreachable(r.region, reasons)).WithCause(errMembersChanging)
@@ -209,8 +213,8 @@ func Unreachable(region string, reasons []string) error {
 	return errcode.Fail(errcode.RegionUnreachable, "no member of region %q answers: %s", region, cmp.Or(strings.Join(reasons, "; "), "all have left the planet"))
 }
 
-func (r *Router) overtakingError(reasons ...string) error {
-	return errcode.Fail(errcode.RegionUnreachable, "the messages would overtake earlier ones in region %q: %s", r.region, strings.Join(reasons, "; ")).
+func overtakingError(region string, reasons ...string) error {
+	return errcode.Fail(errcode.RegionUnreachable, "the messages would overtake earlier ones in region %q: %s", region, strings.Join(reasons, "; ")).
 		WithHelp("Nothing was published. Repeat the request when the failed member is back or evicted. Over HTTP you can give up the order with `Selvedge-Consistency: eventual`.")
 }
 
@@ -233,7 +237,7 @@ func (r *Router) CallAt(ctx context.Context, call MemberCall, member, key string
 			return reply, err
 		case errors.Is(err, ErrBehind):
 			if r.clock.Monotonic() >= giveUpAt || !r.pauseForLag(ctx) {
-				return nil, r.overtakingError(member + " " + errLacksMessages.Error())
+				return nil, overtakingError(r.region, member+" "+errLacksMessages.Error())
 			}
 		case !errors.Is(err, Lagging(r.location)) || !r.pauseForLag(ctx):
 			return nil, Unreachable(r.region, []string{member + " " + err.Error()})
@@ -353,6 +357,9 @@ func (r *Router) runKeyed(ctx context.Context, call routedCall, wanted mesh.Peer
 
 // run makes one attempt, and records what its reply has shown before the client gets it.
 func (r *Router) run(ctx context.Context, call routedCall, member string, after clock.Vector) ([]byte, outcome, error) {
+	if call.mayPublish && call.guard == nil {
+		return r.runGuarded(ctx, call, member, after)
+	}
 	serving := r.servingForwarder()
 	reply, seen, err := call.RunAt(ctx, member, after)
 	if isDeclined(err) {
@@ -364,7 +371,7 @@ func (r *Router) run(ctx context.Context, call routedCall, member string, after 
 			r.giveUpAt = 0
 		}
 		r.seen = r.seen.Max(seen)
-		if call.publishes {
+		if call.publishes || call.guard.Published() {
 			r.recordMessages(after)
 		}
 		forwarder := r.forwarder
@@ -461,6 +468,7 @@ func (r *Router) resend(ctx context.Context, call routedCall, peer mesh.Peer) ([
 	}
 	after := r.seen.Max(atLeast)
 	r.mu.Unlock()
+	call.publishes = call.publishes || call.mayPublish // a stored result does not show whether the first call has published
 	for giveUpAt := r.clock.Monotonic() + maxCatchUp; r.clock.Monotonic() < giveUpAt; {
 		reply, err := r.runKeyed(ctx, call, peer, after)
 		if !errors.Is(err, ErrBehind) || env.Sleep(ctx, r.clock, catchUpPause) != nil {

@@ -373,3 +373,35 @@ func TestRepeatStaysInDoubtIfTheLocalSuccessorDeclines(t *testing.T) {
 		}
 	})
 }
+
+// scriptedFunction is a call whose code may publish.
+type scriptedFunction struct {
+	*scriptedRegion
+	publishes bool
+}
+
+func (f scriptedFunction) RunAt(ctx context.Context, member string, after clock.Vector) ([]byte, clock.Vector, error) {
+	reply, seen, err := f.scriptedRegion.RunAt(ctx, member, after)
+	if err == nil && f.publishes {
+		err = GuardOf(ctx).Admit("eu")
+	}
+	return reply, seen, err
+}
+
+func TestOnlyFunctionsThatPublishKeepAnOrder(t *testing.T) {
+	t.Parallel()
+	for _, c := range []struct{ first, second bool }{{true, true}, {true, false}, {false, true}} {
+		inScriptedRegion(t, func(s *scriptedRegion) {
+			if _, err := s.router.Call(s.t.Context(), scriptedFunction{s, c.first}, scriptedMembers, mayPublishMark); err != nil {
+				s.t.Fatal(err)
+			}
+			s.cutOff, s.lag = "fra", never
+			for _, key := range []string{"", "k", "k"} {
+				_, err := s.router.Call(s.t.Context(), scriptedFunction{s, c.second}, scriptedMembers, mayPublishMark+key)
+				if (err != nil) != (c.first && c.second) {
+					s.t.Errorf("%+v, key %q: %v", c, key, err)
+				}
+			}
+		})
+	}
+}

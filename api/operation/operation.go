@@ -36,6 +36,7 @@ type Spec struct {
 
 	LocalState          bool // it uses what each location has of its own, such as subscriptions or logs, so no other can answer it
 	Commits             bool // it commits an interactive transaction, whose messages later ones must not overtake
+	RunsCode            bool // it runs a user's code, which may write and publish
 	ListsEdges          bool // it lists the edges of a vertex, of which only the outgoing ones can share a region
 	FindsRegion         bool // if its declaration fits no region it starts in the parent, and the first regional key that it uses restarts it
 	FiltersByCollection bool // the request may name a collection, which routes it although the Scope is wider

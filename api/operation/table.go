@@ -286,13 +286,13 @@ var groups = []group{
 		{ID: "deployFunction", Retry: Safe, Right: Admin, Scope: OfContent, Class: Queries, Audit: AuditAlways, Regional: InParent},
 		{ID: "getDeployment", Retry: Safe, Right: Read, Scope: OfWorker, Class: Reads, Regional: ByHeader},
 		{ID: "dropFunction", Retry: Safe, Right: Admin, Scope: OfContent, Audit: AuditAlways, Regional: InParent},
-		{ID: "callFunction", Retry: Keyed, Right: Run, Scope: OfWorker, Class: Queries, FineGrainedAccess: true, Regional: ByHeader},
+		{ID: "callFunction", Retry: Keyed, Right: Run, Scope: OfWorker, Class: Queries, FineGrainedAccess: true, RunsCode: true, Regional: ByHeader},
 		{ID: "tryFunction", Retry: Safe, Right: Admin, Scope: OfContent, Class: Queries, Audit: AuditAlways, Regional: ByHeader},
 		{ID: "rollBackFunction", Retry: Keyed, ClaimsKey: true, Right: Admin, Scope: OfContent, Audit: AuditAlways, Regional: InParent},
 		{ID: "listFunctionLogs", Retry: Safe, Right: Read, Scope: OfWorker, Class: Reads, LocalState: true, Spans: true, Regional: ByHeader},
 		{ID: "retryFunctionFaults", Retry: Keyed, ClaimsKey: true, Right: Admin, Scope: OfContent, Audit: AuditAlways, Spans: true, Regional: ByHeader},
 		{ID: "listFunctionDeliveries", Retry: Safe, Right: Read, Scope: OfWorker, Class: Reads, LocalState: true, Spans: true, Regional: ByHeader},
-		{ID: "visitFunction", Retry: Keyed, Right: Public, Scope: OfPlanet, Class: Queries, Audit: AuditNever, KeyedLater: true, Regional: ByHeader}, // calls a public function
+		{ID: "visitFunction", Retry: Keyed, Right: Public, Scope: OfPlanet, Class: Queries, Audit: AuditNever, KeyedLater: true, RunsCode: true, Regional: ByHeader}, // calls a public function
 		{ID: "listSecrets", Retry: Safe, Right: Admin, Scope: OfContent, Class: Reads, Regional: InParent},
 		{ID: "setSecret", Retry: Safe, Right: Admin, Scope: OfContent, Class: Writes, Audit: AuditAlways, Regional: InParent},
 		{ID: "dropSecret", Retry: Safe, Right: Admin, Scope: OfContent, Audit: AuditAlways, Regional: InParent},
@@ -309,7 +309,7 @@ var groups = []group{
 	{fabricData, []Spec{
 		{ID: "beginTransaction", Retry: Safe, Right: Authenticated, Scope: OfContent, Class: Queries, FineGrainedAccess: true, Transaction: TxIgnored, Command: true, Regional: ByDeclaration},
 		{ID: "listTransactions", Retry: Safe, Right: Authenticated, Scope: OfOwn, LocalState: true, Regional: ByHeader},
-		{ID: "runScript", Retry: Keyed, Right: Authenticated, Scope: OfContent, Class: Queries, FineGrainedAccess: true, Transaction: TxIgnored, FindsRegion: true, Regional: ByDeclaration},
+		{ID: "runScript", Retry: Keyed, Right: Authenticated, Scope: OfContent, Class: Queries, FineGrainedAccess: true, Transaction: TxIgnored, FindsRegion: true, RunsCode: true, Regional: ByDeclaration},
 		{ID: "getTransaction", Retry: Safe, Right: Authenticated, Scope: OfOwn, Regional: ByHeader},
 		{ID: "commitTransaction", Retry: Safe, Right: Authenticated, Scope: OfOwn, Class: Queries, FineGrainedAccess: true, Transaction: TxIgnored, Commits: true, Command: true, Regional: ByHeader},
 		{ID: "abortTransaction", Retry: Safe, Right: Authenticated, Scope: OfOwn, Class: Queries, FineGrainedAccess: true, Transaction: TxIgnored, Command: true, Regional: ByHeader},

@@ -7,10 +7,13 @@
 //
 // From feature.Commands on, a request may have a binary head instead: the byte 1, and the fields of Request in their order.
 // The reply to such a request may then report success with the byte 1 and a version vector.
+//
+// If a request has a locationroute.MessageGuard, and its code has published, the byte 2 precedes the reply.
 package regioncall
 
 import (
 	"bytes"
+	"context"
 	"encoding/json"
 	"errors"
 	"slices"
@@ -30,7 +33,7 @@ type Request struct {
 	Method                 string
 	From                   string        // the calling location
 	At                     string        `json:",omitempty"` // the location that must answer; empty for any member
-	Key                    string        `json:",omitempty"` // the idempotency key, which a follower tells its leader
+	Key                    string        `json:",omitempty"` // the idempotency key, which a follower tells its leader; from there on, the message guard
 	System, Parent         clock.Vector  `json:",omitempty"`
 	Seen                   clock.Vector  `json:",omitempty"` // of the region; the receiver must have it first
 	Timeout                time.Duration `json:",omitempty"`
@@ -134,6 +137,25 @@ func encodeJSONReply(body []byte, seen clock.Vector, err error) []byte {
 	_ = json.Unmarshal(e.AppendJSON(nil), &envelope) // the error is still useful without its help text
 	r.Failure = &failure{*e, json.RawMessage(e.Present.String()), json.RawMessage(e.Function.String()), envelope.ErrorHelp}
 	return encode(r, nil)
+}
+
+const publishedMark = 2
+
+// WithGuardReport adds to a reply what the guard of its request, which may be nil, has recorded.
+func WithGuardReport(reply []byte, guard *locationroute.MessageGuard) []byte {
+	if !guard.Published() {
+		return reply
+	}
+	return slices.Concat([]byte{publishedMark}, reply)
+}
+
+// CutGuardReport passes such a report to the guard of ctx, and returns the rest of the reply.
+func CutGuardReport(ctx context.Context, reply []byte) []byte {
+	if len(reply) == 0 || reply[0] != publishedMark {
+		return reply
+	}
+	locationroute.GuardOf(ctx).MarkPublished()
+	return reply[1:]
 }
 
 // DecodeReply returns the result of a call.
