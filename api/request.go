@@ -454,7 +454,7 @@ const (
 // a credential that was revoked or has expired in that time, and rights that have changed.
 func (r *Request) Recheck() error {
 	op := r.Operation
-	if op == nil || op.Right == operation.Public || !op.Fabric || r.Call.Fabric == nil || r.service.Monotonic()-r.started < recheckAfter {
+	if op == nil || op.Right == operation.Public || !op.Fabric || r.Call.Fabric == nil || r.scope.passedOn || r.service.Monotonic()-r.started < recheckAfter {
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(r.ctx, recheckTimeout)

@@ -31,6 +31,9 @@ func (r *Request) OpenPublic(ctx context.Context, name string) (fn function.Func
 	if err := c.parseCopies(e.Durability); err != nil { // how many locations must store a write before the reply
 		return fn, err
 	}
+	if err := r.router().holdWrite(); err != nil {
+		return fn, err
+	}
 	c.Idempotency = e.Idempotency
 	// The function's limits come first, so that a refusal costs the tenant nothing.
 	key := ratelimit.Key{Tenant: c.Tenant, Fabric: parentName(c.FabricName), Name: fn.Name, Function: true}

@@ -20,13 +20,14 @@ type Handovers interface {
 // Service.Query, which knows the text.
 func (s scopeRouter) holdWrite() error {
 	r, op := s.request, s.request.Operation
-	if r.scope.region == "" || r.Call.parent == nil || !r.routed || op.Retry != operation.Keyed || r.scope.location != "" || r.Transaction != "" {
+	if r.scope.region == "" || r.Call.parent == nil || !r.routed || r.scope.location != "" || r.Transaction != "" {
 		return nil
 	}
-	if op.Class == operation.Writes {
+	keyed, beginsTransaction := op.Retry == operation.Keyed, op.Regional == operation.ByDeclaration
+	if keyed && (op.Class == operation.Writes || op.Splits) || op.RunsCode || beginsTransaction { // Splits adds truncations
 		return s.awaitHandover(r.context(), r.Call)
 	}
-	r.Call.movableQuery = op.Regional == operation.ByQuery
+	r.Call.movableQuery = keyed && op.Regional == operation.ByQuery
 	return nil
 }
 
@@ -53,6 +54,21 @@ func (s *Scopes) awaitHandover(ctx context.Context, c *Call) error {
 	return s.OutsideError(c, info)
 }
 
+// AwaitHandover precedes the first effect of a resumed call, and waits while this location leaves the region. If it has left, the error is
+// locationroute.ErrNotMember, which the handler must return so that the sender asks another member. Without an error, the caller must call leave.
+func (k Continuations) AwaitHandover(ctx context.Context, c *Call) (leave func(), err error) {
+	if c.Fabric.Scope.Region != "" {
+		err = k.service.Scopes.awaitHandover(ctx, c)
+	}
+	if err == nil {
+		return c.leaveHandover, nil
+	}
+	if c.leaveHandover(); c.declined != "" {
+		return nil, c.declined
+	}
+	return nil, err
+}
+
 // leaveHandover ends the write that awaitHandover has begun, if any.
 func (c *Call) leaveHandover() {
 	if c.handover != nil {
@@ -77,6 +93,7 @@ func (s scopeRouter) tryOtherMember(err error) error {
 	}
 	c.declined = ""
 	if routing.RegionForwardable {
+		s.request.scope.passedOn = true
 		return s.toMember()
 	}
 	return err

@@ -135,6 +135,11 @@ func (k successors) serve(ctx context.Context, in regional.Inbound) ([]byte, err
 	if err := ContinuationsOf(s).CheckPolicy(c, in.Region); err != nil {
 		return nil, err
 	}
+	leave, err := ContinuationsOf(s).AwaitHandover(ctx, c)
+	if err != nil {
+		return nil, err
+	}
+	defer leave()
 	s.tenants.BeginBackground(ctx, &c.work, c.Tenant) // the parent's location has counted the request
 	defer s.tenants.End(&c.work)
 	t := &transaction{copies: r.Copies, until: s.Monotonic() + r.TimeLeft, succession: &succession{clientID: r.ID}}

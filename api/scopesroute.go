@@ -44,6 +44,7 @@ type scopeChoice struct {
 	location string // the location that holds the cursor or transaction
 	split    bool   // the request covers all regions of its collection
 	global   bool   // the request is about one global collection
+	passedOn bool   // another member runs it and checks its caller, because this location cannot open the region
 
 	publishes bool // it is an atomic batch with a message
 }

@@ -218,6 +218,11 @@ func (f Verbs) beginServedTx(ctx context.Context, in regional.Inbound, r *reques
 	if err != nil {
 		return "", err
 	}
+	leave, err := api.ContinuationsOf(f.service).AwaitHandover(ctx, c)
+	if err != nil {
+		return "", err
+	}
+	defer leave()
 	c.InFunction = true
 	t, h := &servedTx{call: c, forMessage: r.Job.Marker != ""}, &functionHost{service: f.service, call: c, function: r.Job.Function}
 	h.ctx, t.cancel = context.WithTimeout(context.Background(), f.service.Limits().Transactions.Time) // it outlives this step

@@ -5,6 +5,7 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
+	"errors"
 
 	"github.com/selvedge-db/selvedge/api"
 	"github.com/selvedge-db/selvedge/api/locationroute"
@@ -73,6 +74,9 @@ func (f Verbs) ServeScopes() {
 			return nil, api.Fail(api.BadParameter, "the forwarded call of a function is malformed")
 		}
 		answer, err := f.serve(ctx, in, &r)
+		if errors.Is(err, locationroute.ErrNotMember) {
+			return nil, locationroute.ErrNotMember
+		}
 		if hasCode(err, api.FunctionFailed) || hasCode(err, errcode.FunctionError) {
 			answer.Failure, err = newFailure(api.AsError(err))
 		}
@@ -150,6 +154,13 @@ func (f Verbs) serve(ctx context.Context, in regional.Inbound, r *request) (answ
 	c, err := f.resume(ctx, in, r)
 	if err != nil {
 		return answer, err
+	}
+	if r.Kind != kindRunInParent {
+		leave, err := api.ContinuationsOf(f.service).AwaitHandover(ctx, c)
+		if err != nil {
+			return answer, err
+		}
+		defer leave()
 	}
 	answer.Receipt, err = api.ContinuationsOf(f.service).Run(ctx, c, func() (finished bool, err error) {
 		switch r.Kind {

@@ -20,6 +20,7 @@ func (d *dataset) setMembers(members ...string) error {
 func writesDuringHandover(t *testing.T, d *dataset) error {
 	must(t, d.setMembers(home, nearest))
 	d.eu = home + " " + nearest
+	d.deployInserters(t)
 	d.awaitReplication(t)
 	leaving, err := d.planet.Node(nearest).Fabric(d.name, "shop.eu")
 	must(t, err)
@@ -43,7 +44,7 @@ func writesDuringHandover(t *testing.T, d *dataset) error {
 		resume()
 	}()
 	err = concurrently([]string{outsider, nearest}, func(location string) error {
-		return concurrently(append(writesOfEachKind(location), repeat), func(s step) error { return d.connectTo(t, location).checkAll(s) })
+		return d.writeInEachWay(t, location, repeat)
 	})
 	must(t, <-left)
 	d.eu = home
@@ -53,7 +54,47 @@ func writesDuringHandover(t *testing.T, d *dataset) error {
 		}
 		return nil
 	})
-	return errors.Join(err, d.connectTo(t, home).checkAll(do(Count, docs, "", "14"), do(Count, news, "", "2")))
+	return errors.Join(err, d.connectTo(t, home).checkAll(do(Count, docs, "", "32"), do(Count, news, "", "2")))
+}
+
+// deployInserters deploys a public function and an action that insert one document into the region eu.
+func (d *dataset) deployInserters(t *testing.T) {
+	code := d.names.Replace(`{"code":"export default (_, db) => { db.insert('$docs', {_key: 'eu:' + Math.random()}); return {status: 200, body: '{}'} }"`)
+	d.administer(t, shop, "PUT /functions/insert "+code+`,"public":true}`)
+	d.administer(t, shop, "PUT /functions/act "+code+`,"action":true}`)
+}
+
+// writeInEachWay adds fifteen documents and one message to the region eu with concurrent requests, and sends one more step.
+func (d *dataset) writeInEachWay(t *testing.T, location string, more step) error {
+	var writes []func() error
+	send := func(steps ...step) {
+		writes = append(writes, func() error { return d.connectTo(t, location).checkAll(steps...) })
+	}
+	for _, s := range append(writesOfEachKind(location), more, do(TruncateValues, pairs, "", "")) {
+		send(s)
+	}
+	begin := do(Begin, "", `["$docs"]`, "")
+	for suffix, begin := range map[string]step{"7": begin, "8": begin.regional()} {
+		key := `"eu:` + location + suffix + `"`
+		send(begin, do(Insert, docs, `{"_key":`+key+`}`, key), do(Commit, "", "", ""))
+	}
+	script := d.names.Replace(`{"collections":{"write":["$docs"]},"action":"() => require('@arangodb').db.$docs.insert({_key: 'eu:' + Math.random()})"}`)
+	for _, request := range []string{
+		"POST /functions/insert/call {}", "POST /functions/insert/call?region=eu {}", "POST /functions/act/call {}", "POST /functions/act/call?region=eu {}",
+		"POST /transaction " + script, "POST /transaction?region=eu " + script,
+	} {
+		writes = append(writes, func() error {
+			_, err := call(d.planet.operator(location, d.name, shop), request)
+			return err
+		})
+	}
+	writes = append(writes, func() error {
+		c := newHTTPClient(d.planet.operator(location, d.name, shop))
+		defer c.Close()
+		_, err := c.send(within(t), "POST", "/web/insert/x", "{}", map[string]string{"Selvedge-Region": "eu", "Selvedge-Deadline": patience.String()})
+		return err
+	})
+	return concurrently(writes, func(write func() error) error { return write() })
 }
 
 // writesOfEachKind add six documents and one message to the region eu.
