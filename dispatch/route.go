@@ -207,6 +207,11 @@ func (d *Dispatcher) tryLocation(ctx context.Context, t *Trip, b *Backend, to *a
 	if !ok {
 		return err
 	}
+	overdue := d.clock.Monotonic()-t.began >= cmp.Or(t.timeout, limit)
+	if overdue && e.Code == api.RegionUnreachable && e.InDoubt && t.Operation.Regional == operation.ByQuery { // the member's own timeout is late
+		e = api.Fail(api.DeadlineExceeded, "the query was ended while it waited for a member of region %q", to.Member.Region)
+		e.Region, e.InDoubt = to.Member.Region, true
+	}
 	if e.MayHaveWritten() {
 		err = t.advise(e, !b.Service.LocationsHave(feature.KeyedWrites))
 	}

@@ -262,7 +262,7 @@ func TestLeasesOfAFormerMemberAreNotFound(t *testing.T) {
 	f.expect(404, "transaction-not-found", "nyc PUT /transaction/"+transaction.Str())
 }
 
-func TestReadsOfASilentRegionAreNotInDoubt(t *testing.T) {
+func TestErrorsOfASilentRegion(t *testing.T) {
 	t.Parallel()
 	f := startOutsider(t, "fra")
 	f.sendKeyedWrites("nyc")
@@ -276,9 +276,19 @@ func TestReadsOfASilentRegionAreNotInDoubt(t *testing.T) {
 	}
 	lostBatch := f.expect(503, `"region":"eu"`, "nyc PUT /cursor/"+cursor, "Selvedge-Deadline", "700ms")
 	expectContains(t, lostBatch.body, `"inDoubt":true`) // the cursor may have advanced
-	for read, status := range map[string]int{"nyc GET /document/people/eu:a": 503, "nyc GET /export/people": 504, query: 503} {
+	for read, status := range map[string]int{"nyc GET /document/people/eu:a": 503, "nyc GET /export/people": 504, query: 504} {
 		if reply := f.expect(status, `"region":"eu"`, read, "Selvedge-Deadline", "700ms"); strings.Contains(reply.body, `"inDoubt"`) {
 			t.Errorf("%s: %s", read, reply.body)
 		}
 	}
+	const insert = `nyc POST /document/people {"region":"eu"}`
+	for write, status := range map[string]int{insert: 503, `nyc POST /cursor?region=eu {"query":"INSERT {region: 'eu'} INTO people"}`: 504} {
+		expectContains(t, f.expect(status, `"region":"eu"`, write, "Selvedge-Deadline", "700ms").body, `"inDoubt":true`)
+	}
+	f.cutFrankfurtFrom("nyc")
+	f.awaitReach(false)
+	for _, request := range []string{insert, query, `nyc POST /document/people {"region":"eu","text":"` + strings.Repeat("x", 5000) + `"}`} {
+		f.expect(503, `"region":"eu"`, request)
+	}
+	f.expect(503, `"region":"eu"`, insert, "Idempotency-Key", "0")
 }

@@ -105,7 +105,7 @@ func (c regionCall) relay(ctx context.Context, to *rpc.Conn) ([]byte, error) {
 
 // inDoubt returns the error for a call that was sent but not answered, and so may have taken effect.
 func (c regionCall) inDoubt(receiver string) error {
-	err := api.Fail(api.RegionUnreachable, "the request for region %q went to %s, which has not answered", c.Region, receiver)
+	err := locationroute.RegionError(c.Region, "the request for region %q went to %s, which has not answered", c.Region, receiver)
 	err.InDoubt = true
 	return err
 }

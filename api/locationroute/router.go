@@ -208,13 +208,20 @@ func (r *Router) PauseForMembers(ctx context.Context, err error) bool {
 	return r.pauseForLag(ctx)
 }
 
+// RegionError returns a RegionUnreachable error whose details name the region.
+func RegionError(region, format string, args ...any) *errcode.Error {
+	e := errcode.Fail(errcode.RegionUnreachable, format, args...)
+	e.Region = region
+	return e
+}
+
 // Unreachable returns the error of a call that every member has declined.
 func Unreachable(region string, reasons []string) error {
-	return errcode.Fail(errcode.RegionUnreachable, "no member of region %q answers: %s", region, cmp.Or(strings.Join(reasons, "; "), "all have left the planet"))
+	return RegionError(region, "no member of region %q answers: %s", region, cmp.Or(strings.Join(reasons, "; "), "all have left the planet"))
 }
 
 func overtakingError(region string, reasons ...string) error {
-	return errcode.Fail(errcode.RegionUnreachable, "the messages would overtake earlier ones in region %q: %s", region, strings.Join(reasons, "; ")).
+	return RegionError(region, "the messages would overtake earlier ones in region %q: %s", region, strings.Join(reasons, "; ")).
 		WithHelp("Nothing was published. Repeat the request when the failed member is back or evicted. Over HTTP you can give up the order with `Selvedge-Consistency: eventual`.")
 }
 
@@ -451,7 +458,7 @@ func (r *Router) repeat(ctx context.Context, call routedCall, members []string) 
 		changing = false // the key is no longer bound, so another attempt would lose the doubt
 		break
 	}
-	e := errcode.Fail(errcode.RegionUnreachable, "the first request for region %q with this idempotency key went to %s, which %v", r.region, peer.Name, err)
+	e := RegionError(r.region, "the first request for region %q with this idempotency key went to %s, which %v", r.region, peer.Name, err)
 	e.InDoubt = true
 	if changing {
 		return nil, e.WithCause(errMembersChanging)
