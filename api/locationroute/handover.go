@@ -11,7 +11,7 @@ import (
 )
 
 const (
-	// maxWriteDrain is how long a handover waits for the writes in progress. New ones wait meanwhile, so an import cannot take its time.
+	// maxWriteDrain is how long a handover waits for the writes in progress. It is short, because new writes are blocked during that wait.
 	maxWriteDrain = time.Second
 	drainPause    = 2 * time.Millisecond
 )

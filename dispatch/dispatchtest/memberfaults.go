@@ -111,7 +111,7 @@ func writesOfEachKind(prefix string) []step {
 	}
 }
 
-// transactionOrder loses the only member that has the message of a transaction. No later message may overtake that one.
+// transactionOrder cuts off the only member that has a transaction's message, and checks that later messages are refused until it has replicated.
 func transactionOrder(t *testing.T, d *dataset) error {
 	useOnly := func(member string) (undo func()) {
 		return d.intercept(func(ctx context.Context, a arrival) ([]byte, error) {
