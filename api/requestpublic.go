@@ -31,16 +31,16 @@ func (r *Request) OpenPublic(ctx context.Context, name string) (fn function.Func
 	if err := c.parseCopies(e.Durability); err != nil { // how many locations must store a write before the reply
 		return fn, err
 	}
-	if err := r.router().holdWrite(); err != nil {
-		return fn, err
-	}
 	c.Idempotency = e.Idempotency
 	// The function's limits come first, so that a refusal costs the tenant nothing.
 	key := ratelimit.Key{Tenant: c.Tenant, Fabric: parentName(c.FabricName), Name: fn.Name, Function: true}
 	if r.permit, err = s.SubjectLimits.limiter.Admit(key, ratelimit.Limits(fn.Limits), ratelimit.Request|ratelimit.Stream); err != nil {
 		return fn, callerLimitError("function", fn.Name, err)
 	}
-	return fn, r.admitTenant(ctx)
+	if err := r.admitTenant(ctx); err != nil {
+		return fn, err
+	}
+	return fn, r.router().holdWrite() // last, so that the limits bound how many anonymous calls wait
 }
 
 // findPublic begins a call without rights and finds the function. A private function gets the same error as a missing one.
