@@ -207,16 +207,20 @@ func (d *Dispatcher) tryLocation(ctx context.Context, t *Trip, b *Backend, to *a
 	if !ok {
 		return err
 	}
-	overdue := d.clock.Monotonic()-t.began >= cmp.Or(t.timeout, limit)
-	if overdue && e.Code == api.RegionUnreachable && e.InDoubt && t.Operation.Regional == operation.ByQuery { // the member's own timeout is late
-		e = api.Fail(api.DeadlineExceeded, "the query was ended while it waited for a member of region %q", to.Member.Region)
-		e.Region, e.InDoubt = to.Member.Region, true
+	silent := to.Member.Region
+	if to.Place == api.InRegion && e.Code == api.RegionUnreachable {
+		silent = cmp.Or(e.Region, silent) // the member may have waited for another region
+		overdue := d.clock.Monotonic()-t.began >= cmp.Or(t.timeout, limit)
+		if overdue && e.InDoubt && t.Operation.Regional == operation.ByQuery { // the member's own timeout is late
+			e = api.Fail(api.DeadlineExceeded, "the query was ended while it waited for a member of region %q", silent)
+			e.Region, e.InDoubt = silent, true
+		}
 	}
 	if e.MayHaveWritten() {
 		err = t.advise(e, !b.Service.LocationsHave(feature.KeyedWrites))
 	}
 	if to.Place == api.InRegion && (t.Operation.ReadOnly() || t.isReadingQuery()) {
-		return command.NameSilentRegion(err, to.Member.Region)
+		return command.NameSilentRegion(err, silent)
 	}
 	if e.Code == api.RegionUnreachable && t.Operation.Class == operation.Queries {
 		named := *api.AsError(err) // it keeps the doubt: a cursor may have advanced, so a repeat could skip a batch
