@@ -5,6 +5,7 @@ import (
 	"reflect"
 	"testing"
 
+	"github.com/selvedge-db/selvedge/api/locationroute"
 	"github.com/selvedge-db/selvedge/clock"
 )
 
@@ -53,6 +54,21 @@ func TestReplyCarriesVectorInTheFormOfItsRequest(t *testing.T) {
 			if !seen.Equal(want) || (err == nil) != (failure == nil) || err == nil && string(body) != "body" || !binary && message[0] != '{' {
 				t.Errorf("%q: %q, %v, %v", message, body, seen, err)
 			}
+		}
+	}
+}
+
+func TestGuardFormats(t *testing.T) {
+	t.Parallel()
+	for marker, sample := range map[string]string{"allow": "\x02{}\nbody", "refuse": "{}\nbody"} {
+		_, atMember := locationroute.WithGuard(t.Context(), marker)
+		admitted := atMember.Admit("eu") == nil
+		if got := WithGuardReport(EncodeReply([]byte("body"), nil), atMember); string(got) != sample || atMember.Encode() != marker {
+			t.Errorf("%s: the format has changed: %q, %q", marker, atMember.Encode(), got)
+		}
+		ctx, atSender := locationroute.WithGuard(t.Context(), marker)
+		if body, err := DecodeReply(CutGuardReport(ctx, []byte(sample))); string(body) != "body" || err != nil || atSender.Published() != admitted {
+			t.Errorf("%s: %q, %v, published %t", marker, body, err, atSender.Published())
 		}
 	}
 }
