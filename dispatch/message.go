@@ -59,6 +59,7 @@ type Remote struct {
 type replyHead struct {
 	Remote
 	olderPeer bool
+	undecided bool // an item of a keyed bulk write may still commit
 	err       *api.Error
 }
 
@@ -68,8 +69,31 @@ func (h *replyHead) code(c *command.Coder) {
 		command.Int(c, &row.Origin)
 		command.Int(c, &row.Time)
 	})
-	c.Bools(&h.olderPeer)
+	c.Bools(&h.olderPeer, &h.undecided)
 	c.Failure(&h.err)
+}
+
+// status is as for locationroute.MemberCall.StatusOf.
+func (h *replyHead) status() int {
+	switch {
+	case h.undecided:
+		return locationroute.StatusInDoubt
+	case h.err == nil:
+		return 0
+	case h.err.MayHaveWritten():
+		return locationroute.StatusInDoubt
+	}
+	return h.err.Status
+}
+
+// ReplyStatus is locationroute.MemberCall.StatusOf for the reply to a method of regional.Directory.
+func ReplyStatus(method string, message []byte) int {
+	if method != regionMethod {
+		return locationroute.ReplyStatus(method, message)
+	}
+	var head replyHead
+	head.code(command.NewDecoder(message))
+	return head.status()
 }
 
 // answerer describes the machine that has answered the last command, which may be this one. It then leaves the location empty.

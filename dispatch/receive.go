@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"runtime/debug"
+	"slices"
 
 	"github.com/selvedge-db/selvedge/api"
 	"github.com/selvedge-db/selvedge/api/locationroute"
@@ -21,19 +22,26 @@ const regionMethod = "command"
 // receiver runs the commands of one type for a peer.
 type receiver struct {
 	zero interface{ Name() string }
-	run  func(context.Context, *Session, *command.Coder) (codeResult func(*command.Coder), err error)
+	run  func(context.Context, *Session, *command.Coder) (codeResult func(*command.Coder), undecided bool, err error)
 }
 
 func receiverOf[C command.Command[C, R], R any](zero C) receiver {
-	return receiver{zero, func(ctx context.Context, s *Session, decoder *command.Coder) (_ func(*command.Coder), err error) {
+	return receiver{zero, func(ctx context.Context, s *Session, decoder *command.Coder) (_ func(*command.Coder), undecided bool, err error) {
 		defer s.dispatcher.recoverPanic(zero.Name(), &err)
 		cmd := zero.Code(decoder)
 		if decoder.End() != nil || !mayStandFor(s.Operation, operation.Find(cmd.Address().Operation)) {
-			return nil, errMalformed()
+			return nil, false, errMalformed()
 		}
+		keyed := s.Idempotency != ""
 		result, err := Run(ctx, s, cmd)
-		return func(c *command.Coder) { cmd.CodeResult(c, &result) }, err
+		return func(c *command.Coder) { cmd.CodeResult(c, &result) }, keyed && hasUndecidedItem(&result), err
 	}}
+}
+
+// hasUndecidedItem reports whether result points to the items of a bulk write, and a repeat could change the outcome of one.
+func hasUndecidedItem(result any) bool {
+	items, isBulk := result.(*[]command.Item)
+	return isBulk && slices.ContainsFunc(*items, func(i command.Item) bool { return i.Err != nil && (i.Err.InDoubt || i.Err.Undecided()) })
 }
 
 // mayStandFor reports whether a peer may name op for a command whose own operation is own. Rights, the audit log and a region's policy
@@ -111,7 +119,7 @@ func (b *Backend) receiveFromLocation(ctx context.Context, r *locationroute.Requ
 		}
 		message, _ = reply.encode(nil)
 	}
-	out := &locationroute.Reply{Body: message, Seen: reply.seen, Lease: reply.lease}
+	out := &locationroute.Reply{Status: reply.status(), Body: message, Seen: reply.seen, Lease: reply.lease}
 	if reply.err != nil && locationroute.IsMemberChange(reply.err) {
 		reason, _ := errors.AsType[locationroute.Declined](reply.err)
 		out.Decline(reason)
@@ -138,12 +146,12 @@ func (d *Dispatcher) answer(ctx context.Context, head *requestHead, decoder *com
 		span = b.Service.Tracer.Request(ctx, head.traceparent, op.ID)
 		ctx = tracing.NewContext(ctx, span)
 	}
-	codeResult, err := r.run(ctx, s, decoder)
+	codeResult, undecided, err := r.run(ctx, s, decoder)
 	if c := s.request.Call; c.Fabric != nil { // otherwise the names are unchecked input
 		span.SetFabric(c.Tenant, c.FabricName)
 	}
 	errcode.EndSpan(span, err)
-	reply := &replyHead{Remote: *s.answerer(), olderPeer: errors.Is(err, ErrOlderPeer)}
+	reply := &replyHead{Remote: *s.answerer(), olderPeer: errors.Is(err, ErrOlderPeer), undecided: undecided}
 	if b != nil {
 		reply.Location = cmp.Or(reply.Location, b.location)
 	}

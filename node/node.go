@@ -337,14 +337,12 @@ func (n *Node) openStore() error {
 	if found && id.Location != n.cfg.Location.Name {
 		return fmt.Errorf("data folder %s belongs to location %q, not %q", n.cfg.Data, id.Location, n.cfg.Location.Name)
 	}
-	journal, err := openKeyJournal(n.registry, n.env)
-	if err != nil {
-		return err
-	}
-	n.regions.routers.UseJournal(journal)
 	if n.backups, err = openBackups(&n.cfg, n.db, n.fabricEnv(), n.log); err != nil {
 		return err
 	}
+	journal := openKeyJournal(n.registry, n.env, n.log)
+	n.regions.routers.UseJournal(journal)
+	n.go_(journal.run)
 	if err := n.beReadOnly(); err != nil {
 		return err
 	}

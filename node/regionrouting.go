@@ -11,6 +11,7 @@ import (
 	"github.com/selvedge-db/selvedge/api/locationroute"
 	"github.com/selvedge-db/selvedge/api/regional"
 	"github.com/selvedge-db/selvedge/clock"
+	"github.com/selvedge-db/selvedge/dispatch"
 	"github.com/selvedge-db/selvedge/fabric/member"
 	"github.com/selvedge-db/selvedge/internal/env"
 	"github.com/selvedge-db/selvedge/node/regioncall"
@@ -45,6 +46,9 @@ func (c regionCall) RunAt(ctx context.Context, location string, after clock.Vect
 	reply, err := c.run(ctx)
 	return reply, nil, err
 }
+
+// StatusOf implements locationroute.MemberCall.
+func (c regionCall) StatusOf(reply []byte) int { return dispatch.ReplyStatus(c.Method, reply) }
 
 // Succeeds implements locationroute.MemberCall.
 func (c regionCall) Succeeds(ctx context.Context, location, former string) bool {

@@ -31,6 +31,7 @@ func TestFunctionsAtAnOutsiderKeepTheOrderOfMessages(t *testing.T) {
 	f.expect(200, "", `nyc POST /functions/enrol/call {}`) // it publishes nothing
 	f.planet.Node("lon").Deafen("demo", "shop.eu", false)
 	f.must(f.open("lon", "eu").Await(within(t), f.open("fra", "eu").Seen()))
+	f.expect(200, "", `nyc POST /functions/enrol/call {}`) // its reply shows nyc that lon has the messages
 	for _, request := range later {
 		f.expect(200, "", request)
 	}

@@ -46,16 +46,17 @@ type bindingID struct {
 }
 
 type binding struct {
-	peer     unique.Handle[mesh.Peer]
-	expires  time.Duration // monotonic; zero until a request may have run
-	inFlight int32
-	serial   uint32 // table.serial when its last request ended
-	outcome  outcome
+	peer       unique.Handle[mesh.Peer]
+	expires    time.Duration // monotonic; zero until a request may have run
+	savedUntil time.Duration // monotonic; when its record in the Journal expires
+	inFlight   int32
+	serial     uint32 // table.serial when its last request ended
+	outcome    outcome
 }
 
 func (b binding) isLive(now time.Duration) bool { return b.inFlight > 0 || now < b.expires }
 
-// isPending reports whether only the peer can continue the binding: it is a lease, or a key without a reply.
+// isPending reports whether only the peer can continue the binding: it is a lease, or a key whose request is in doubt.
 func (b binding) isPending() bool { return b.inFlight > 0 || b.outcome < replied }
 
 // outcome is how a request with an idempotency key has ended.
@@ -68,7 +69,21 @@ const (
 	replied
 	// answered also says that any other peer waits for the request's writes before it serves, so a full table may drop the binding.
 	answered
+
+	// rejected is a flag on replied or answered. The reply is an error, which says nothing about an earlier request that is in doubt.
+	rejected outcome = 1 << 7
 )
+
+// withStatus corrects replied or answered by the status of the reply.
+func (o outcome) withStatus(status int) outcome {
+	switch {
+	case status == StatusInDoubt:
+		return mayHaveRun
+	case status >= minErrorStatus:
+		return o | rejected
+	}
+	return o
+}
 
 // bindings is the part of a table that belongs to one fabric or region.
 type bindings struct {
@@ -112,6 +127,24 @@ func (s *bindings) find(hash uint64) (peer mesh.Peer, bound bool) {
 	return b.peer.Value(), true
 }
 
+// ofKey returns the binding of an idempotency key, or the zero binding.
+func (s *bindings) ofKey(key string) binding {
+	s.table.mu.Lock()
+	defer s.table.mu.Unlock()
+	return s.table.entries[bindingID{s, keyHash(key)}]
+}
+
+// markSaved records until when the Journal binds a key to peer.
+func (s *bindings) markSaved(key string, peer mesh.Peer, until time.Duration) {
+	t, id := s.table, bindingID{s, keyHash(key)}
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if b, found := t.entries[id]; found && b.peer.Value() == peer {
+		b.savedUntil = until
+		t.entries[id] = b
+	}
+}
+
 // bindLease binds a cursor or transaction, or extends its binding.
 func (s *bindings) bindLease(id string, peer mesh.Peer) {
 	t := s.table
@@ -126,7 +159,7 @@ func (s *bindings) restore(key string, peer mesh.Peer, ttl time.Duration) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if now := t.clock.Monotonic(); !t.entries[id].isLive(now) {
-		t.put(id, binding{peer: unique.Make(peer), expires: now + ttl, outcome: mayHaveRun})
+		t.put(id, binding{peer: unique.Make(peer), expires: now + ttl, savedUntil: now + ttl, outcome: mayHaveRun})
 	}
 }
 
@@ -151,6 +184,11 @@ func (s *bindings) acquire(key string, wanted mesh.Peer) (mesh.Peer, error) {
 
 // release ends a request to peer. It reports whether the key stays bound, because some request with it may have run.
 func (s *bindings) release(key string, peer mesh.Peer, how outcome) (bound bool) {
+	return s.releaseThen(key, peer, how, func() {})
+}
+
+// releaseThen is release. If the key becomes free, it calls freed under the lock, before another request can bind the key.
+func (s *bindings) releaseThen(key string, peer mesh.Peer, how outcome, freed func()) (bound bool) {
 	t, id := s.table, bindingID{s, keyHash(key)}
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -160,12 +198,16 @@ func (s *bindings) release(key string, peer mesh.Peer, how outcome) (bound bool)
 	}
 	now := t.clock.Monotonic()
 	b.inFlight--
+	if how&rejected != 0 && b.outcome == mayHaveRun {
+		how = mayHaveRun
+	}
 	if how != notRun { // the peer's memory of the key starts at the commit
 		t.serial++
-		b.expires, b.serial, b.outcome = now+keyTTL, t.serial, how
+		b.expires, b.serial, b.outcome = now+keyTTL, t.serial, how&^rejected
 	}
 	if !b.isLive(now) {
 		t.remove(id)
+		freed()
 		return false
 	}
 	t.put(id, b)

@@ -21,8 +21,9 @@
 //
 // # What is not guaranteed
 //
-// Only the keys of a Router outlast a restart (Journal). After one, cursors and transactions are not found, and a caller is sure to read
-// its own writes only if it sends the session token from an earlier reply. A repeat that runs in a local copy is then like one at another location.
+// Only the keys of a Router outlast a restart (Journal), and only if the store took writes. After one, cursors and transactions are not found,
+// and a caller is sure to read its own writes only if it sends the session token from an earlier reply.
+// A repeat that runs in a local copy is then like one at another location.
 //
 // If no reachable member of a region gets the writes of a failed one within maxCatchUp, calls that do not publish go on without them.
 // So do functions, which fail only when they publish (MessageGuard).

@@ -324,3 +324,22 @@ func TestForwarderIsDispensableOnceTheCopyCanAnswerRepeats(t *testing.T) {
 	r.bindings.bindLease("1", mesh.Peer{Name: "near"})
 	expect(false, "with a cursor at a holder")
 }
+
+func TestReplyInDoubtKeepsTheForwarder(t *testing.T) {
+	t.Parallel()
+	for _, reply := range []Reply{
+		{Status: 504}, {Status: 503, Body: []byte(`{"inDoubt":true}`)}, {Status: 202, Body: []byte(`[{"errorCode":"deadline-exceeded"}]`)},
+		{Status: 201, Body: []byte(`{"undecided":1}`)},
+	} {
+		r := newRig(t)
+		reply.Seen = r.cfg.Fabric.Seen()
+		message, err := encode(&reply)
+		r.cfg.Call = func(context.Context, mesh.Peer, []byte) ([]byte, error) { return message, err }
+		if _, err := r.send(Affinity{Key: "k"}, false); err != nil {
+			t.Fatal(err)
+		}
+		if r.Installed(); r.Dispensable() || ReplyStatus(requestMethod, message) != StatusInDoubt {
+			t.Errorf("the reply with status %d has settled the key", reply.Status)
+		}
+	}
+}

@@ -5,6 +5,7 @@ import (
 	"encoding/gob"
 
 	"github.com/selvedge-db/selvedge/clock"
+	"github.com/selvedge-db/selvedge/errcode"
 )
 
 // Method is the name of the RPC between locations that carries a forwarded request. Earlier versions refuse it as unknown.
@@ -39,13 +40,42 @@ type Request struct {
 
 // Reply is the answer of the holder that ran the request.
 type Reply struct {
-	Status int
+	Status int // for a command, 0 unless it has failed
 	Header map[string][]string
 	Body   []byte
 	Seen   clock.Vector // the version vector of what the request has read and written
 	Lease  string       // the id of the cursor or transaction that the request has opened
 
 	declined Declined // travels in place of the reply
+}
+
+const (
+	// StatusInDoubt stands for every reply after which the request may still commit, so that the reply's vector may lack its writes.
+	StatusInDoubt  = 504
+	minErrorStatus = 400
+)
+
+// effectiveStatus returns Status or StatusInDoubt. It searches the body, because a bulk write reports the errors of its items in a success.
+// A document that resembles an error only keeps its key pending for longer.
+func (r *Reply) effectiveStatus() int {
+	for _, sign := range [...]string{`"inDoubt":true`, `"` + string(errcode.DeadlineExceeded) + `"`, `"undecided":`} { // the last is an import's
+		if bytes.Contains(r.Body, []byte(sign)) {
+			return StatusInDoubt
+		}
+	}
+	return r.Status
+}
+
+// ReplyStatus is MemberCall.StatusOf for the replies to Regions.Send. It returns 0 for other methods.
+func ReplyStatus(method string, message []byte) int {
+	if method != requestMethod {
+		return 0
+	}
+	var reply Reply
+	if decode(message, &reply) != nil {
+		return StatusInDoubt
+	}
+	return reply.effectiveStatus()
 }
 
 // Decline says that the request has not run, so that the sender asks another location. An empty reason means that it has run.

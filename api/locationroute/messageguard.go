@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"sync/atomic"
+	"time"
 
 	"github.com/selvedge-db/selvedge/clock"
 )
@@ -20,6 +21,9 @@ const (
 	allowingGuard = "allow"
 	refusingGuard = "refuse"
 )
+
+// lackingTTL is how long functions assume that a member still lacks stranded messages. Asking costs a round trip and a wait there.
+const lackingTTL = time.Second
 
 type guardKey struct{}
 
@@ -80,10 +84,20 @@ func (r *Router) runGuarded(ctx context.Context, call routedCall, member string,
 	if r.stranded || len(after) == 0 { // otherwise after includes them
 		withMessages = after.Max(r.published)
 	}
+	lacks := r.stranded && member == r.lacking && r.clock.Monotonic() < r.lackingUntil
 	r.mu.Unlock()
-	reply, how, err := attempt(allowingGuard, withMessages)
-	if errors.Is(err, ErrBehind) && !after.Dominates(withMessages) {
+	if lacks && !after.Dominates(withMessages) {
 		return attempt(refusingGuard, after)
+	}
+	reply, how, err := attempt(allowingGuard, withMessages)
+	if !errors.Is(err, ErrBehind) || after.Dominates(withMessages) {
+		return reply, how, err
+	}
+	until := r.clock.Monotonic() + lackingTTL
+	if reply, how, err = attempt(refusingGuard, after); how != notRun { // so the messages were all that it lacked
+		r.mu.Lock()
+		r.lacking, r.lackingUntil = member, until
+		r.mu.Unlock()
 	}
 	return reply, how, err
 }

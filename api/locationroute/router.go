@@ -72,6 +72,8 @@ type MemberCall interface {
 	// RunAt runs the call at a member, which must first have applied the region up to after. seen is its version vector after the call,
 	// also with an error. It is empty for this location and for earlier versions.
 	RunAt(ctx context.Context, member string, after clock.Vector) (reply []byte, seen clock.Vector, err error)
+	// StatusOf returns the HTTP status of an error inside a reply of RunAt, or StatusInDoubt. It is below 400 for a success.
+	StatusOf(reply []byte) int
 	// Succeeds reports whether former has left the region, and member has all that remains of its writes.
 	Succeeds(ctx context.Context, member, former string) bool
 }
@@ -131,6 +133,9 @@ type Router struct {
 	published clock.Vector  // seen as of the last call that has published
 	stranded  bool          // calls have stopped waiting for seen, and no member is known to have published
 	forwarder *Forwarder    // of the latest copy of the region to this location, or nil
+
+	lacking      string        // a member that was found to lack the stranded messages, or empty
+	lackingUntil time.Duration // when functions ask it for them again
 }
 
 // routedCall is a call with what decides about its member.
@@ -353,12 +358,13 @@ func (r *Router) runKeyed(ctx context.Context, call routedCall, wanted mesh.Peer
 	if err != nil {
 		return nil, Declined("was not asked, because " + err.Error())
 	}
-	if err := r.saveKey(ctx, call, peer.Name); err != nil {
-		r.bindings.release(call.key, peer, notRun)
-		return nil, err
+	if err := r.saveKey(ctx, call, peer); err != nil { // not Declined, because the member is not at fault
+		e := RegionError(r.region, "the request was not sent to region %q, because %s could not store its idempotency key in time", r.region, r.location)
+		e.InDoubt = r.releaseKey(call, peer, notRun)
+		return nil, e.WithHelp("Repeat the request with the same key.")
 	}
 	reply, how, err := r.run(ctx, call, peer.Name, after)
-	r.bindings.release(call.key, peer, how)
+	r.releaseKey(call, peer, how)
 	return reply, err
 }
 
@@ -377,6 +383,9 @@ func (r *Router) run(ctx context.Context, call routedCall, member string, after 
 		if r.giveUpAt != 0 && seen.Dominates(r.seen) { // the wait is over, so the next one gets its whole time
 			r.giveUpAt = 0
 		}
+		if member == r.lacking && seen.Dominates(r.published) {
+			r.lacking = ""
+		}
 		r.seen = r.seen.Max(seen)
 		if call.publishes || call.guard.Published() {
 			r.recordMessages(after)
@@ -392,6 +401,7 @@ func (r *Router) run(ctx context.Context, call routedCall, member string, after 
 	}
 	if call.key != "" && member != r.location {
 		r.bindings.recordReply(seen)
+		return reply, answered.withStatus(call.StatusOf(reply)), nil
 	}
 	return reply, answered, nil
 }
@@ -475,7 +485,9 @@ func (r *Router) resend(ctx context.Context, call routedCall, peer mesh.Peer) ([
 	}
 	after := r.seen.Max(atLeast)
 	r.mu.Unlock()
-	call.publishes = call.publishes || call.mayPublish // a stored result does not show whether the first call has published
+	if call.mayPublish && r.bindings.ofKey(call.key).isPending() { // no reply has shown whether it has published, and a stored result does not
+		call.publishes = true
+	}
 	for giveUpAt := r.clock.Monotonic() + maxCatchUp; r.clock.Monotonic() < giveUpAt; {
 		reply, err := r.runKeyed(ctx, call, peer, after)
 		if !errors.Is(err, ErrBehind) || env.Sleep(ctx, r.clock, catchUpPause) != nil {

@@ -29,6 +29,7 @@ type scriptedRegion struct {
 	lag      int  // how many calls a member declines before it catches up
 	stale    int  // likewise, for the definitions and rights
 	writes   clock.Time
+	status   int // inside each reply
 }
 
 var scriptedMembers = []string{"fra", "lon"}
@@ -44,6 +45,8 @@ func inScriptedRegion(t *testing.T, test func(*scriptedRegion)) {
 }
 
 func (s *scriptedRegion) IsUp(string) bool { return true }
+
+func (s *scriptedRegion) StatusOf([]byte) int { return s.status }
 
 func (s *scriptedRegion) Succeeds(_ context.Context, _, former string) bool {
 	return former == s.departed
@@ -404,4 +407,57 @@ func TestOnlyFunctionsThatPublishKeepAnOrder(t *testing.T) {
 			}
 		})
 	}
+}
+
+func (s *scriptedRegion) callFunction(key string, publishes bool) error {
+	_, err := s.router.Call(s.t.Context(), scriptedFunction{s, publishes}, scriptedMembers, mayPublishMark+key)
+	return err
+}
+
+func TestRepeatOfAFunctionCountsAsPublishingOnlyAfterADoubt(t *testing.T) {
+	t.Parallel()
+	for _, mute := range []string{"", "fra"} {
+		inScriptedRegion(t, func(s *scriptedRegion) {
+			s.mute = mute
+			_ = s.callFunction("k", false)
+			s.mute = ""
+			if err := s.callFunction("k", false); err != nil || (len(s.router.published) > 0) != (mute != "") {
+				s.t.Errorf("mute %q: published %v, %v", mute, s.router.published, err)
+			}
+		})
+	}
+}
+
+func TestFunctionsRememberThatAMemberLacksMessages(t *testing.T) {
+	t.Parallel()
+	inScriptedRegion(t, func(s *scriptedRegion) {
+		s.expect(publishMark, "fra")
+		s.cutOff, s.lag = "fra", never
+		s.expect(mayPublishMark, "lon")
+		before := s.lag
+		if err := s.callFunction("", true); err == nil || s.lag != before {
+			s.t.Errorf("%d declined attempts, %v", before-s.lag, err)
+		}
+		s.lag = 0
+		s.pass(lackingTTL)
+		if err := s.callFunction("", true); err != nil {
+			s.t.Error(err)
+		}
+	})
+}
+
+func TestKeyStaysPendingFromADoubtUntilASuccess(t *testing.T) {
+	t.Parallel()
+	inScriptedRegion(t, func(s *scriptedRegion) {
+		for i, step := range []struct {
+			status  int
+			settled bool
+		}{{409, true}, {StatusInDoubt, false}, {429, false}, {0, true}} {
+			s.status = step.status
+			s.expect("k", "fra")
+			if _, settled := s.router.bindings.coveringVector(); settled != step.settled {
+				s.t.Errorf("step %d: settled is %t", i, settled)
+			}
+		}
+	})
 }

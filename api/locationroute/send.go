@@ -51,6 +51,7 @@ func (f *Forwarder) Forward(ctx context.Context, a Affinity, r *Request) (_ *Rep
 		reply, how, err := f.runAt(ctx, holder, r)
 		if how == replied && a.Key != "" {
 			f.bindings.recordReply(reply.Seen)
+			how = how.withStatus(reply.effectiveStatus())
 		}
 		staysBound := f.bindings.release(a.Key, holder, how)
 		if how != notRun {
