@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/selvedge-db/selvedge/fabric/schema"
-	"github.com/selvedge-db/selvedge/fabric/unique"
+	"github.com/selvedge-db/selvedge/fabric/spanning"
 	"github.com/selvedge-db/selvedge/internal/env"
 	"github.com/selvedge-db/selvedge/region"
 )
@@ -129,13 +129,13 @@ func (p *commitPipeline) claimKeys(ctx context.Context, t *Prepared, c *commitOp
 		return claims.refusal(t) == nil, nil // the next attempt leaves out the refused writes
 	case err == nil:
 		return true, claims.refusal(t)
-	case unique.IsBusy(err) && p.cfg.Env.Clock.Monotonic() < c.reservationDeadline:
+	case spanning.IsBusy(err) && p.cfg.Env.Clock.Monotonic() < c.reservationDeadline:
 		return false, nil
 	}
 	return false, failure(HomeUnreachable, "nothing was written, because the other shards have not confirmed that the key is free: %v", err)
 }
 
-// decideKeys asks the other shards once. If it returns unique.Busy, it has paused.
+// decideKeys asks the other shards once. If it returns spanning.Busy, it has paused.
 func (p *commitPipeline) decideKeys(ctx context.Context, claims *keyClaims, open map[*Collection][]string) (err error) {
 	isFree, yields, own := map[bareKey]bool{}, false, p.cfg.Scope.Region
 	for coll, keys := range open {
@@ -143,7 +143,7 @@ func (p *commitPipeline) decideKeys(ctx context.Context, claims *keyClaims, open
 			isFree[bareKey{coll.Name, key}] = true
 		}
 		contested := false
-		failed := p.drive(ctx, unique.FindKeys(coll.Name, otherShards(coll, own), keys, func(key, shard string, answer *unique.Item) {
+		failed := p.drive(ctx, spanning.FindKeys(coll.Name, otherShards(coll, own), keys, func(key, shard string, answer *spanning.Item) {
 			if answer.Held {
 				isFree[bareKey{coll.Name, key}] = false
 			} else if answer.Claimed {
@@ -151,7 +151,7 @@ func (p *commitPipeline) decideKeys(ctx context.Context, claims *keyClaims, open
 			}
 		}))
 		if err = errors.Join(err, failed); err == nil && contested {
-			err = unique.Busy("another writer is inserting it")
+			err = spanning.Busy("another writer is inserting it")
 		}
 	}
 	if err == nil {
@@ -165,7 +165,7 @@ func (p *commitPipeline) decideKeys(ctx context.Context, claims *keyClaims, open
 	if yields {
 		claims.release(&p.claims)
 	}
-	if claims.rounds++; unique.IsBusy(err) {
+	if claims.rounds++; spanning.IsBusy(err) {
 		pause := env.Below(p.cfg.Env.Rand, uint64(time.Millisecond<<min(claims.rounds, 7)))
 		if ended := env.Sleep(ctx, p.cfg.Env.Clock, time.Duration(pause)); ended != nil {
 			return ended
@@ -187,7 +187,7 @@ func probeBareKey(t *Tx, d *writing) (err error) {
 	if !isNew || t.fabric == nil || t.checks.probeFailed {
 		return nil
 	}
-	step := unique.FindKeys(k.collection, otherShards(d.collection, t.core.region), []string{k.key}, func(_, _ string, answer *unique.Item) {
+	step := spanning.FindKeys(k.collection, otherShards(d.collection, t.core.region), []string{k.key}, func(_, _ string, answer *spanning.Item) {
 		if answer.Held {
 			err = keyInOtherShard(d)
 		}
@@ -196,10 +196,10 @@ func probeBareKey(t *Tx, d *writing) (err error) {
 	return err
 }
 
-// answerKeys serves unique.Keys. It reads the claims first, because a writer gives those up only when its rows are visible.
-func (r Reservations) answerKeys(request *unique.Request) (reply unique.Reply, err error) {
+// answerKeys serves spanning.Keys. It reads the claims first, because a writer gives those up only when its rows are visible.
+func (r Reservations) answerKeys(request *spanning.Request) (reply spanning.Reply, err error) {
 	f := r.Fabric
-	reply.Items = make([]unique.Item, len(request.Items))
+	reply.Items = make([]spanning.Item, len(request.Items))
 	for i, item := range request.Items {
 		reply.Items[i].Claimed = f.pipeline.claims.has(bareKey{request.Collection, item.Key})
 	}

@@ -8,7 +8,7 @@ import (
 	"github.com/selvedge-db/selvedge/clock"
 	"github.com/selvedge-db/selvedge/fabric/schema"
 	"github.com/selvedge-db/selvedge/fabric/sequencer"
-	"github.com/selvedge-db/selvedge/fabric/unique"
+	"github.com/selvedge-db/selvedge/fabric/spanning"
 	"github.com/selvedge-db/selvedge/internal/feature"
 	"github.com/selvedge-db/selvedge/rows"
 	"github.com/selvedge-db/selvedge/value"
@@ -100,7 +100,7 @@ func (f *Fabric) CommitChunk(ctx context.Context, chunk *Chunk) (ChunkReceipt, e
 	perItem := chunk.Idempotency != "" && f.FeatureLevel() < feature.ChunkRecords // older versions know only one record per write
 	var s *sharedCommit
 	spans := startCommitSpans(ctx, nil)
-	options := commitOptions{async: chunk.Async, turn: chunk.Turn, divisible: true, writer: new(unique.Writer), claims: new(keyClaims)}
+	options := commitOptions{async: chunk.Async, turn: chunk.Turn, divisible: true, writer: new(spanning.Writer), claims: new(keyClaims)}
 	receipt, err := f.pipeline.commit(ctx, options, func(core *Core, wall int64, inOrder bool) (*Prepared, error) {
 		// The first attempt runs concurrently with other commits. If it fails validation, the pipeline calls again under the
 		// sequencer's lock (inOrder), and only the writes that are still valid are committed.
@@ -138,7 +138,7 @@ func (f *Fabric) CommitChunk(ctx context.Context, chunk *Chunk) (ChunkReceipt, e
 type sharedCommit struct {
 	core          *Core
 	chunk         *Chunk
-	writer        *unique.Writer
+	writer        *spanning.Writer
 	claims        *keyClaims
 	base          Prepared // the state that all writes are prepared against
 	current       Prepared // the write in preparation; its slices are reused

@@ -8,7 +8,7 @@ import (
 	"github.com/selvedge-db/selvedge/clock"
 	"github.com/selvedge-db/selvedge/fabric/lockqueue"
 	"github.com/selvedge-db/selvedge/fabric/sequencer"
-	"github.com/selvedge-db/selvedge/fabric/unique"
+	"github.com/selvedge-db/selvedge/fabric/spanning"
 	"github.com/selvedge-db/selvedge/rows"
 	"github.com/selvedge-db/selvedge/store/kv"
 )
@@ -46,9 +46,9 @@ type commitOptions struct {
 	// because it only leaves out those that conflict.
 	divisible bool
 
-	writer              *unique.Writer // has the reservations of unique values that span scopes; nil until one is needed
-	claims              *keyClaims     // of the bare keys that it creates in a shard; nil until one is needed
-	reservationDeadline time.Duration  // monotonic; 0 before the first reservation
+	writer              *spanning.Writer // has the reservations of unique values that span scopes; nil until one is needed
+	claims              *keyClaims       // of the bare keys that it creates in a shard; nil until one is needed
+	reservationDeadline time.Duration    // monotonic; 0 before the first reservation
 }
 
 // waitWithoutTurn gives up the caller's CPU slot while wait runs.

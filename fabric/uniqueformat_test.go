@@ -6,7 +6,7 @@ import (
 
 	"github.com/selvedge-db/selvedge/fabric/member"
 	"github.com/selvedge-db/selvedge/fabric/schema"
-	"github.com/selvedge-db/selvedge/fabric/unique"
+	"github.com/selvedge-db/selvedge/fabric/spanning"
 	"github.com/selvedge-db/selvedge/internal/env"
 	"github.com/selvedge-db/selvedge/store/kv/memory"
 	"github.com/selvedge-db/selvedge/value"
@@ -38,13 +38,13 @@ func TestReadsUniqueReservationsOfVersion1(t *testing.T) {
 	records, err := openReservations(core, core.begin(0, false))
 	check(nil, err)
 
-	call := &UniqueCall{Request: &unique.Request{Op: unique.Read, Scope: "s2of2", Items: []unique.Item{{Token: token}}}}
-	r := registrar{uniqueStage: uniqueStage{UniqueCall: call, reservationRecords: records, key: key}}
+	call := &SpanningCall{Request: &spanning.Request{Op: spanning.Read, Scope: "s2of2", Items: []spanning.Item{{Token: token}}}}
+	r := registrar{uniqueStage: uniqueStage{SpanningCall: call, reservationRecords: records, key: key}}
 	check(nil, r.answer())
-	if want := (unique.Term{Number: 7, Progress: unique.Progress{Phase: unique.Checking, Duplicates: 2, Tokens: []string{"ff"}}}); !reflect.DeepEqual(r.term, want) {
+	if want := (spanning.Term{Number: 7, Progress: spanning.Progress{Phase: spanning.Checking, Duplicates: 2, Tokens: []string{"ff"}}}); !reflect.DeepEqual(r.term, want) {
 		t.Errorf("the term is %+v, want %+v", r.term, want)
 	}
-	if !reflect.DeepEqual(call.Reply.Items, []unique.Item{{Scopes: []string{"s1of2"}}}) {
+	if !reflect.DeepEqual(call.Reply.Items, []spanning.Item{{Scopes: []string{"s1of2"}}}) {
 		t.Errorf("the reservation is read as %+v", call.Reply)
 	}
 

@@ -8,11 +8,11 @@ import (
 
 	"github.com/selvedge-db/selvedge/codec"
 	"github.com/selvedge-db/selvedge/fabric/schema"
-	"github.com/selvedge-db/selvedge/fabric/unique"
+	"github.com/selvedge-db/selvedge/fabric/spanning"
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// This file is the writer's side of unique keys that span shards or regions. Package unique describes the protocol.
+// This file is the writer's side of unique keys that span shards or regions. Package spanning describes the protocol.
 
 // UniqueValuesCollection has these documents for each such key. ID is that of the key, and the 1 is the version of the format.
 //
@@ -36,7 +36,7 @@ func tokenOf(k *schema.SpanningKey, encoded []byte) string {
 
 // reservationNeeds lists the values that a transaction must have reserved when it commits.
 type reservationNeeds struct {
-	values  []unique.Need
+	values  []spanning.Need
 	docs    []*writing // the document of each value
 	covered bool
 }
@@ -45,7 +45,7 @@ func (n *reservationNeeds) lacks() bool { return len(n.values) > 0 && !n.covered
 
 // Unreserved returns the values to pass to w.Reserve, or nil if the transaction may be sequenced. It fails if w has found one of
 // them in another scope.
-func (p *Prepared) Unreserved(w *unique.Writer) ([]unique.Need, error) {
+func (p *Prepared) Unreserved(w *spanning.Writer) ([]spanning.Need, error) {
 	n, covered := &p.reservations, true
 	for i := range n.values {
 		if err := takenError(w, &n.values[i], n.docs[i]); err != nil {
@@ -59,7 +59,7 @@ func (p *Prepared) Unreserved(w *unique.Writer) ([]unique.Need, error) {
 	return n.values, nil
 }
 
-func takenError(w *unique.Writer, n *unique.Need, d *writing) error {
+func takenError(w *spanning.Writer, n *spanning.Need, d *writing) error {
 	holder, taken := w.Taken(n)
 	switch {
 	case !taken:
@@ -135,7 +135,7 @@ func (c constraintCheck) needReservation(d *writing, k *schema.SpanningKey, enco
 		return err
 	}
 	// Of the transactions that ignore subjects, only the import of a move writes values.
-	n := unique.Need{Key: k, Token: tokenOf(k, encoded), Shared: keepsValue || c.p.subjects.ignored}
+	n := spanning.Need{Key: k, Token: tokenOf(k, encoded), Shared: keepsValue || c.p.subjects.ignored}
 	fence, err := records.text(fenceKey(k.ID, n.Token))
 	if err != nil {
 		return err
@@ -175,7 +175,7 @@ func (p *commitPipeline) reserveValues(ctx context.Context, t *Prepared, c *comm
 		return true, nil
 	}
 	if c.writer == nil {
-		c.writer = new(unique.Writer)
+		c.writer = new(spanning.Writer)
 	}
 	needs, err := t.Unreserved(c.writer)
 	if needs == nil {
@@ -191,9 +191,9 @@ func (p *commitPipeline) reserveValues(ctx context.Context, t *Prepared, c *comm
 		} else if needs == nil {
 			return err == nil, err
 		}
-		err = unique.Busy("other writers compete for them")
+		err = spanning.Busy("other writers compete for them")
 	}
-	if unique.IsBusy(err) && p.cfg.Env.Clock.Monotonic() < c.reservationDeadline {
+	if spanning.IsBusy(err) && p.cfg.Env.Clock.Monotonic() < c.reservationDeadline {
 		return false, nil
 	}
 	return false, failure(HomeUnreachable, "nothing was written, because the unique values could not be reserved: %v", err).in(t.reservations.docs[0].collection.Name, "")
@@ -205,8 +205,8 @@ func probeOtherScopes(t *Tx, d *writing, fields []string, encoded []byte) error 
 	if k == nil || t.fabric == nil || t.checks.probeFailed {
 		return nil
 	}
-	var w unique.Writer
-	needs := []unique.Need{{Key: k, Token: tokenOf(k, encoded)}}
+	var w spanning.Writer
+	needs := []spanning.Need{{Key: k, Token: tokenOf(k, encoded)}}
 	t.checks.probeFailed = t.fabric.pipeline.drive(context.Background(), w.Probe(t.core.region, needs)) != nil
 	return takenError(&w, &needs[0], d)
 }

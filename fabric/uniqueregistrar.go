@@ -7,7 +7,7 @@ import (
 	"github.com/selvedge-db/selvedge/clock"
 	"github.com/selvedge-db/selvedge/fabric/layout"
 	"github.com/selvedge-db/selvedge/fabric/member"
-	"github.com/selvedge-db/selvedge/fabric/unique"
+	"github.com/selvedge-db/selvedge/fabric/spanning"
 	"github.com/selvedge-db/selvedge/value"
 )
 
@@ -15,12 +15,12 @@ import (
 // anchor when the term began. A term ends when that location's log has ended.
 type registrar struct {
 	uniqueStage
-	term   unique.Term
+	term   spanning.Term
 	scopes []string // those that can have rows
 }
 
 // currentTerm returns a key's term and its registrar. If none is running, the registrar is the anchor, which has to begin one.
-func (r reservationRecords) currentTerm(id string) (t unique.Term, at clock.Origin, running bool, err error) {
+func (r reservationRecords) currentTerm(id string) (t spanning.Term, at clock.Origin, running bool, err error) {
 	text, err := r.text(termKey(id))
 	members := r.p.seen.members
 	if text == nil {
@@ -39,7 +39,7 @@ func (r reservationRecords) currentTerm(id string) (t unique.Term, at clock.Orig
 	if m, known := members.ByOrigin(at); !known || m.State == member.Closed {
 		return t, members.Anchor(), false, nil
 	}
-	t.Progress = unique.Progress{Phase: unique.Phase(number(2)), Duplicates: number(3), Tokens: textsIn(parts[4])}
+	t.Progress = spanning.Progress{Phase: spanning.Phase(number(2)), Duplicates: number(3), Tokens: textsIn(parts[4])}
 	return t, at, true, nil
 }
 
@@ -74,7 +74,7 @@ func (r *registrar) answer() error {
 	switch {
 	case err != nil:
 		return err
-	case r.Request.Op == unique.Status:
+	case r.Request.Op == spanning.Status:
 		r.Reply.Term, r.Reply.Scopes = term, r.scopes
 		return nil
 	case at != r.p.seen.self:
@@ -83,15 +83,15 @@ func (r *registrar) answer() error {
 	case !running || r.Request.Term > term.Number:
 		// The time keeps the number apart from that of a term which was lost before any scope adopted it.
 		earlier := max(term.Number, r.Request.Term)
-		if r.term = (unique.Term{Number: max(earlier+1, r.p.judgedMs)}); earlier == 0 {
-			r.term.Phase = unique.Filling
+		if r.term = (spanning.Term{Number: max(earlier+1, r.p.judgedMs)}); earlier == 0 {
+			r.term.Phase = spanning.Filling
 		}
 		if err := r.storeTerm(); err != nil {
 			return err
 		}
 	}
 	r.Reply.Term.Number, r.Reply.Term.Phase = r.term.Number, r.term.Phase
-	if r.term.Phase < unique.Checking || r.Request.Op == unique.Begin {
+	if r.term.Phase < spanning.Checking || r.Request.Op == spanning.Begin {
 		r.Reply.Scopes = r.scopes
 	}
 	return r.answerInTerm()
@@ -99,21 +99,21 @@ func (r *registrar) answer() error {
 
 func (r *registrar) answerInTerm() error {
 	q := r.Request
-	switch fromWriter := q.Op == unique.Reserve || q.Op == unique.Read; {
-	case q.Op == unique.Begin: // the second stage shows whether a concurrent term has won
+	switch fromWriter := q.Op == spanning.Reserve || q.Op == spanning.Read; {
+	case q.Op == spanning.Begin: // the second stage shows whether a concurrent term has won
 		r.settles = r.stage == 0 || !r.p.Empty()
 		r.again = r.settles
-	case q.Op == unique.Reserve && r.term.Phase == unique.Fencing, !fromWriter && q.Term != r.term.Number:
+	case q.Op == spanning.Reserve && r.term.Phase == spanning.Fencing, !fromWriter && q.Term != r.term.Number:
 		r.Reply.Busy = "a location is taking over the reservations, and needs all members of the shards or regions"
 	case fromWriter && !slices.Contains(r.scopes, q.Scope):
 		r.Reply.Busy = "the region is not known at all locations yet"
-	case q.Op == unique.Advance && q.Progress != nil:
+	case q.Op == spanning.Advance && q.Progress != nil:
 		r.term.Progress = *q.Progress
 		return r.storeTerm()
-	case q.Op == unique.Page:
+	case q.Op == spanning.Page:
 		return r.page()
-	case fromWriter, q.Op == unique.Fill, q.Op == unique.Drop:
-		r.Reply.Items = make([]unique.Item, len(q.Items))
+	case fromWriter, q.Op == spanning.Fill, q.Op == spanning.Drop:
+		r.Reply.Items = make([]spanning.Item, len(q.Items))
 		for i := range q.Items {
 			change := func(d *writing) value.Value { return r.decide(d, &q.Items[i], &r.Reply.Items[i]) }
 			if err := r.update(reservationKey(r.key.ID, q.Items[i].Token), change); err != nil {
@@ -128,7 +128,7 @@ func (r *registrar) answerInTerm() error {
 
 // reservationIn reads a reservation, without the regions that have been dropped. Its version includes the term, because an eviction can
 // undo a renewal.
-func (r *registrar) reservationIn(d *writing) (item unique.Item) {
+func (r *registrar) reservationIn(d *writing) (item spanning.Item) {
 	if d.existed {
 		listed, _ := d.oldValue.Get("in")
 		item.Scopes = slices.DeleteFunc(textsIn(listed), func(scope string) bool { return !slices.Contains(r.scopes, scope) })
@@ -138,16 +138,16 @@ func (r *registrar) reservationIn(d *writing) (item unique.Item) {
 }
 
 // decide answers one item, and returns the reservation's next content.
-func (r *registrar) decide(d *writing, asked, answer *unique.Item) value.Value {
+func (r *registrar) decide(d *writing, asked, answer *spanning.Item) value.Value {
 	op, scope, stored := r.Request.Op, r.Request.Scope, r.reservationIn(d)
 	unchanged := asked.Version == stored.Version
-	if op == unique.Read || op == unique.Fill && slices.Contains(stored.Scopes, scope) {
+	if op == spanning.Read || op == spanning.Fill && slices.Contains(stored.Scopes, scope) {
 		answer.Scopes = stored.Scopes
 		return d.value
 	}
 	listed := slices.DeleteFunc(stored.Scopes, func(other string) bool { return other == scope || unchanged && slices.Contains(asked.Scopes, other) })
 	switch {
-	case op == unique.Drop:
+	case op == spanning.Drop:
 		if answer.Scopes = listed; unchanged {
 			answer.Version = stored.Version
 		}
@@ -155,7 +155,7 @@ func (r *registrar) decide(d *writing, asked, answer *unique.Item) value.Value {
 			return value.Null()
 		}
 		return d.value.With("in", textList(listed))
-	case op == unique.Reserve && len(listed) > 0 && !asked.Shared:
+	case op == spanning.Reserve && len(listed) > 0 && !asked.Shared:
 		answer.Scopes, answer.Version = listed, stored.Version
 		return d.value
 	}
@@ -173,7 +173,7 @@ func (r *registrar) page() error {
 	defer func() { _ = it.Close() }()
 	for it.Next() {
 		token, d := string(it.Key()[len(space):]), writing{collection: r.coll}
-		if len(r.Reply.Items) == unique.PageSize {
+		if len(r.Reply.Items) == spanning.PageSize {
 			r.Reply.Next = token
 			break
 		}
@@ -189,7 +189,7 @@ func (r *registrar) page() error {
 }
 
 // Audits returns an audit for each key of which this location is a registrar. Without sweep, it leaves out the active ones.
-func (ps *Promises) Audits(sweep bool) (audits []*unique.Audit, err error) {
+func (ps *Promises) Audits(sweep bool) (audits []*spanning.Audit, err error) {
 	c := ps.core
 	p := c.begin(0, false)
 	for _, coll := range p.schema.WithUpkeep() {
@@ -205,8 +205,8 @@ func (ps *Promises) Audits(sweep bool) (audits []*unique.Audit, err error) {
 			if err != nil {
 				return nil, err
 			}
-			if at == p.seen.self && (sweep || term.Phase != unique.Active) {
-				audits = append(audits, &unique.Audit{Key: k, Registrar: c.region, Sweep: sweep, Recount: term.Phase >= unique.Checking})
+			if at == p.seen.self && (sweep || term.Phase != spanning.Active) {
+				audits = append(audits, &spanning.Audit{Key: k, Registrar: c.region, Sweep: sweep, Recount: term.Phase >= spanning.Checking})
 			}
 		}
 	}

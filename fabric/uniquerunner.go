@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/selvedge-db/selvedge/fabric/schema"
-	"github.com/selvedge-db/selvedge/fabric/unique"
+	"github.com/selvedge-db/selvedge/fabric/spanning"
 	"github.com/selvedge-db/selvedge/internal/env"
 	"github.com/selvedge-db/selvedge/internal/feature"
 )
@@ -20,7 +20,7 @@ type Peers interface {
 	// Regions returns a new list of the regions' names.
 	Regions() ([]string, error)
 	// Call has Reservations.Serve answer a request in the scope that the call names.
-	Call(context.Context, *unique.Call) unique.Reply
+	Call(context.Context, *spanning.Call) spanning.Reply
 }
 
 const (
@@ -30,8 +30,8 @@ const (
 	sweepInterval      = time.Hour
 )
 
-// drive runs a step machine of package unique to its end.
-func (p *commitPipeline) drive(ctx context.Context, step unique.Step) error {
+// drive runs a step machine of package spanning to its end.
+func (p *commitPipeline) drive(ctx context.Context, step spanning.Step) error {
 	if p.cfg.Peers == nil {
 		return errors.New("this copy of the fabric is not connected to its regions")
 	}
@@ -46,10 +46,10 @@ func (p *commitPipeline) drive(ctx context.Context, step unique.Step) error {
 	return step.Err
 }
 
-func (p *commitPipeline) callPeers(ctx context.Context, calls []unique.Call) []unique.Reply {
+func (p *commitPipeline) callPeers(ctx context.Context, calls []spanning.Call) []spanning.Reply {
 	ctx, cancel := context.WithTimeout(ctx, ownershipTimeout)
 	defer cancel()
-	replies := make([]unique.Reply, len(calls))
+	replies := make([]spanning.Reply, len(calls))
 	lane := func(first int) {
 		for i := first; i < len(calls); i += maxUniqueCalls {
 			replies[i] = p.cfg.Peers.Call(ctx, &calls[i])
@@ -64,22 +64,22 @@ func (p *commitPipeline) callPeers(ctx context.Context, calls []unique.Call) []u
 	return replies
 }
 
-// Reservations runs the step machines of package unique on a fabric.
+// Reservations runs the step machines of package spanning on a fabric.
 type Reservations struct{ Fabric *Fabric }
 
 // Serve answers a request of another scope. Its errors name no key or value.
-func (r Reservations) Serve(ctx context.Context, request *unique.Request) (unique.Reply, error) {
+func (r Reservations) Serve(ctx context.Context, request *spanning.Request) (spanning.Reply, error) {
 	p := r.Fabric.pipeline
 	if p.follower != nil {
-		return unique.Reply{Busy: "the fabric is moving to another machine"}, nil
+		return spanning.Reply{Busy: "the fabric is moving to another machine"}, nil
 	}
-	if request.Op == unique.Keys {
+	if request.Op == spanning.Keys {
 		return r.answerKeys(request)
 	}
-	call := UniqueCall{Core: r.Fabric.Core(), Request: request, Regions: p.cfg.Peers.Regions}
+	call := SpanningCall{Core: r.Fabric.Core(), Request: request, Regions: p.cfg.Peers.Regions}
 	for {
 		if _, err := p.commit(ctx, commitOptions{}, call.prepare); err != nil {
-			return unique.Reply{}, err
+			return spanning.Reply{}, err
 		}
 		call.Committed()
 		if err := r.awaitStable(ctx, &call); err != nil || call.Done() {
@@ -88,7 +88,7 @@ func (r Reservations) Serve(ctx context.Context, request *unique.Request) (uniqu
 	}
 }
 
-func (r Reservations) awaitStable(ctx context.Context, call *UniqueCall) error {
+func (r Reservations) awaitStable(ctx context.Context, call *SpanningCall) error {
 	p := r.Fabric.pipeline
 	for waited := time.Duration(0); !call.Stable(); {
 		p.markActive()
@@ -106,7 +106,7 @@ func (r Reservations) awaitStable(ctx context.Context, call *UniqueCall) error {
 }
 
 // Report asks the registrars whether a unique key holds across the scopes of a collection. One that does not answer makes it inactive.
-func (r Reservations) Report(ctx context.Context, coll *Collection, fields []string) (report unique.Report, err error) {
+func (r Reservations) Report(ctx context.Context, coll *Collection, fields []string) (report spanning.Report, err error) {
 	k := coll.SpanningKey(fields)
 	if k == nil {
 		return report, failure(UpgradeNeeded, "some location cannot reserve unique values yet")
@@ -213,7 +213,7 @@ func (r Reservations) obsoleteRecords(after string) (removals []Write, next stri
 		}
 		next = strings.Clone(d.Key)
 		removals = append(removals, Write{Op: Remove, Collection: UniqueValuesCollection, Key: next, IgnoreAbsent: true})
-		return len(removals) < unique.PageSize
+		return len(removals) < spanning.PageSize
 	})
 	return removals, next, err
 }

@@ -33,8 +33,8 @@ import (
 	"github.com/selvedge-db/selvedge/compute/matview"
 	"github.com/selvedge-db/selvedge/compute/sandbox"
 	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/fabric/spanning"
 	"github.com/selvedge-db/selvedge/fabric/state"
-	"github.com/selvedge-db/selvedge/fabric/unique"
 	"github.com/selvedge-db/selvedge/internal/env"
 	"github.com/selvedge-db/selvedge/internal/env/disk"
 	"github.com/selvedge-db/selvedge/internal/feature"
@@ -221,7 +221,7 @@ func newNode(cfg Config, s shared) *Node {
 	n.regions.routers = locationroute.NewRouters(cfg.Location.Name, s.env.Clock)
 	subjectService{n.regions, s.env}.register()
 	n.regions.Handle(purgeViewsMethod, n.regions.serveViewPurge)
-	n.regions.Handle(unique.Method, serveReservations)
+	n.regions.Handle(spanning.Method, serveReservations)
 	n.since = n.env.Clock.Monotonic()
 	n.guard = newGuard(n.env.Clock, cfg.Limits.ClockOffset, n.all)
 	n.guard.tell = func(level, kind, text string) { n.note(level, kind, "", "%s", text) }

@@ -10,7 +10,7 @@ import (
 	"github.com/selvedge-db/selvedge/client"
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/fabric/schema"
-	"github.com/selvedge-db/selvedge/fabric/unique"
+	"github.com/selvedge-db/selvedge/fabric/spanning"
 	"github.com/selvedge-db/selvedge/region"
 	"github.com/selvedge-db/selvedge/value"
 )
@@ -126,7 +126,7 @@ func checkStoredDuplicates(f regionFabric) {
 	const properties = "/collection/old/properties"
 	sendAtFra(f, "POST", "/collection", `{"name":"old",`+twoShards+`}`)
 	rows := []string{userInShard(1, "ana", "a"), userInShard(2, "twin", "a")}
-	for i := range 2*unique.PageSize + 400 { // each registrar needs two pages of the first shard
+	for i := range 2*spanning.PageSize + 400 { // each registrar needs two pages of the first shard
 		rows = append(rows, userInShard(1, fmt.Sprint(i), fmt.Sprint(i)))
 	}
 	sendAtFra(f, "POST", "/document/old", "["+strings.Join(rows, ",")+"]")

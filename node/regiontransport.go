@@ -10,7 +10,7 @@ import (
 	"github.com/selvedge-db/selvedge/api/locationroute"
 	"github.com/selvedge-db/selvedge/clock"
 	"github.com/selvedge-db/selvedge/fabric/member"
-	"github.com/selvedge-db/selvedge/fabric/unique"
+	"github.com/selvedge-db/selvedge/fabric/spanning"
 	"github.com/selvedge-db/selvedge/internal/env"
 	"github.com/selvedge-db/selvedge/internal/feature"
 	"github.com/selvedge-db/selvedge/internal/rpc"
@@ -129,7 +129,7 @@ func (d *regionDirectory) serveRelayedCall(ctx context.Context, message []byte) 
 // serveLocationCall serves the call of another location.
 func (d *regionDirectory) serveLocationCall(ctx context.Context, from string, message []byte) ([]byte, error) {
 	request, err := regioncall.Decode(message)
-	if err != nil || request.Region == "" && request.Method != unique.Method && request.Method != purgeViewsMethod {
+	if err != nil || request.Region == "" && request.Method != spanning.Method && request.Method != purgeViewsMethod {
 		return nil, &mesh.CallError{Code: codeMalformedCall, Message: "the call names no region"}
 	}
 	c := regionCall{request, d.node}

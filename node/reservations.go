@@ -7,7 +7,7 @@ import (
 	"github.com/selvedge-db/selvedge/api/regional"
 	"github.com/selvedge-db/selvedge/compute"
 	"github.com/selvedge-db/selvedge/fabric"
-	"github.com/selvedge-db/selvedge/fabric/unique"
+	"github.com/selvedge-db/selvedge/fabric/spanning"
 )
 
 // scopePeers implements fabric.Peers: it carries the reservations of unique values between a fabric and its regions.
@@ -26,7 +26,7 @@ func (p scopePeers) Regions() (names []string, err error) {
 }
 
 // Call implements fabric.Peers.
-func (p scopePeers) Call(ctx context.Context, call *unique.Call) (reply unique.Reply) {
+func (p scopePeers) Call(ctx context.Context, call *spanning.Call) (reply spanning.Reply) {
 	n, ref, location := p.directory.node, p.own, call.Location
 	if ref.Region = call.Target; ref.Region == "" && location == "" {
 		location = n.cfg.Location.Name // every location has the parent
@@ -38,7 +38,7 @@ func (p scopePeers) Call(ctx context.Context, call *unique.Call) (reply unique.R
 	}
 	body, err := json.Marshal(&call.Request)
 	if err == nil {
-		body, err = p.directory.CallAt(ctx, location, ref, unique.Method, body)
+		body, err = p.directory.CallAt(ctx, location, ref, spanning.Method, body)
 	}
 	if err == nil {
 		err = json.Unmarshal(body, &reply)
@@ -59,7 +59,7 @@ func (p scopePeers) local(ctx context.Context, ref regional.Ref) *fabric.Fabric 
 }
 
 func serveReservations(ctx context.Context, in regional.Inbound) ([]byte, error) {
-	var request unique.Request
+	var request spanning.Request
 	if err := json.Unmarshal(in.Body, &request); err != nil {
 		return nil, err
 	}

@@ -7,7 +7,7 @@ import (
 	"github.com/selvedge-db/selvedge/codec"
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/fabric/sequencer"
-	"github.com/selvedge-db/selvedge/fabric/unique"
+	"github.com/selvedge-db/selvedge/fabric/spanning"
 	"github.com/selvedge-db/selvedge/sim/check"
 )
 
@@ -26,7 +26,7 @@ type commit struct {
 	done        func(ok bool, stamp clock.Stamp)
 	judge       func(e *check.Entry) // of what it has read, nil for nothing
 	acquisition *fabric.Acquisition  // for what other locations own
-	writer      unique.Writer        // for unique values that span scopes
+	writer      spanning.Writer      // for unique values that span scopes
 }
 
 // maxAttempts is how often a transaction is prepared before it gives up.

@@ -59,7 +59,7 @@ func RegionMutants() []Mutant {
 		{"schema-create-before-stable", "a placed collection is created before all locations have its reservation", []check.Property{check.Residency}},
 		{"schema-one-way", "settings are copied from the parent only, which may lose one by an eviction", []check.Property{check.Convergence}},
 		{"schema-active-at-once", "a promise is active in a region as soon as it is copied", invariants},
-		// A unique value is reserved for one shard or region; see package unique.
+		// A unique value is reserved for one shard or region; see package spanning.
 		{"unique-no-fence", "a reservation is taken from a writer that can still commit", invariants},
 		{"unique-early-release", "a value is released before all members have the fence", invariants},
 		{"unique-any-version", "a reservation is taken although it was renewed", invariants},

@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"github.com/selvedge-db/selvedge/fabric"
-	"github.com/selvedge-db/selvedge/fabric/unique"
+	"github.com/selvedge-db/selvedge/fabric/spanning"
 	"github.com/selvedge-db/selvedge/region"
 	"github.com/selvedge-db/selvedge/sim/check"
 	"github.com/selvedge-db/selvedge/value"
@@ -22,8 +22,8 @@ const (
 
 type uniqueDriver struct {
 	p        *planet
-	held     map[string]bool          // by the ID of a key: it has been reported as active, and must hold from then on
-	reports  map[string]unique.Report // the latest, by collection
+	held     map[string]bool            // by the ID of a key: it has been reported as active, and must hold from then on
+	reports  map[string]spanning.Report // the latest, by collection
 	auditing map[auditor]bool
 }
 
@@ -33,7 +33,7 @@ type auditor struct {
 }
 
 func newUniqueDriver(p *planet) *uniqueDriver {
-	return &uniqueDriver{p, map[string]bool{}, map[string]unique.Report{}, map[auditor]bool{}}
+	return &uniqueDriver{p, map[string]bool{}, map[string]spanning.Report{}, map[auditor]bool{}}
 }
 
 func (d *uniqueDriver) plan() {
@@ -110,7 +110,7 @@ func (d *uniqueDriver) declareOrCheck(s *site, name string) {
 		s.submitSchema(p.definitions.declare(s, name, false, `{"unique":[["email"]],"acrossRegions":true}`))
 		return
 	}
-	k, report := coll.Spanning[0], new(unique.Report)
+	k, report := coll.Spanning[0], new(spanning.Report)
 	if d.held[k.ID] {
 		p.count.SpanningReads++
 		if found := d.findDuplicate(name); found != "" {

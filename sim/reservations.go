@@ -6,10 +6,10 @@ import (
 
 	"github.com/selvedge-db/selvedge/clock"
 	"github.com/selvedge-db/selvedge/fabric"
-	"github.com/selvedge-db/selvedge/fabric/unique"
+	"github.com/selvedge-db/selvedge/fabric/spanning"
 )
 
-// This file drives the step machines of package unique in virtual time. It stands in for fabric.Reservations.
+// This file drives the step machines of package spanning in virtual time. It stands in for fabric.Reservations.
 
 const (
 	uniqueCallTimeout = 4_000_000 // microseconds
@@ -41,15 +41,15 @@ func (c *commit) reserve(prepared *fabric.Prepared) bool {
 }
 
 // drive runs a machine at a site. After a crash of that site, done is never called.
-func (p *planet) drive(s *site, step unique.Step, done func(error)) {
+func (p *planet) drive(s *site, step spanning.Step, done func(error)) {
 	if step.Then == nil {
 		done(step.Err)
 		return
 	}
-	replies, open := make([]unique.Reply, len(step.Calls)), len(step.Calls)
+	replies, open := make([]spanning.Reply, len(step.Calls)), len(step.Calls)
 	s.later(p.rng.between(1, 2+step.Pause.Microseconds()), func() {
 		for i, call := range step.Calls {
-			p.callScope(s, call, func(r unique.Reply) {
+			p.callScope(s, call, func(r spanning.Reply) {
 				replies[i] = r
 				if open--; open == 0 {
 					p.drive(s, step.Then(replies), done)
@@ -59,9 +59,9 @@ func (p *planet) drive(s *site, step unique.Step, done func(error)) {
 	})
 }
 
-func (p *planet) callScope(s *site, call unique.Call, done func(unique.Reply)) {
+func (p *planet) callScope(s *site, call spanning.Call, done func(spanning.Reply)) {
 	life, answered := s.life, false
-	answer := func(r unique.Reply) {
+	answer := func(r spanning.Reply) {
 		if !answered && s.up && s.life == life {
 			answered = true
 			done(r)
@@ -86,19 +86,19 @@ func (p *planet) callScope(s *site, call unique.Call, done func(unique.Reply)) {
 				to = own
 			}
 			transmit(s, to, func() {
-				p.serveUnique(to, call.Request, func(r unique.Reply) { transmit(to, s, func() { answer(r) }) })
+				p.serveUnique(to, call.Request, func(r spanning.Reply) { transmit(to, s, func() { answer(r) }) })
 			})
 		})
 	}
-	s.later(uniqueCallTimeout, func() { answer(unique.Reply{Err: errors.New("no answer")}) })
+	s.later(uniqueCallTimeout, func() { answer(spanning.Reply{Err: errors.New("no answer")}) })
 }
 
 // serveUnique takes a request through its stages, and replies unless the site fails.
-func (p *planet) serveUnique(s *site, request unique.Request, reply func(unique.Reply)) {
+func (p *planet) serveUnique(s *site, request spanning.Request, reply func(spanning.Reply)) {
 	if !s.serves() {
 		return
 	}
-	call, until := &fabric.UniqueCall{Core: s.core, Request: &request, Regions: p.regionNames}, p.now+uniqueCallTimeout
+	call, until := &fabric.SpanningCall{Core: s.core, Request: &request, Regions: p.regionNames}, p.now+uniqueCallTimeout
 	p.tamperUniqueRequest(s, call)
 	var stage func()
 	var await func(func() bool, func())
@@ -116,7 +116,7 @@ func (p *planet) serveUnique(s *site, request unique.Request, reply func(unique.
 			stage()
 			return
 		}
-		if p.cfg.Mutant == "unique-unlisted-rows" && request.Op == unique.List {
+		if p.cfg.Mutant == "unique-unlisted-rows" && request.Op == spanning.List {
 			call.Reply.Items = nil
 		}
 		s.w.trace("%s answers %+v with %+v", s, request.Op, call.Reply)
@@ -133,7 +133,7 @@ func (p *planet) serveUnique(s *site, request unique.Request, reply func(unique.
 			await(func() bool { return ok && (!stamp.IsZero() || p.isIdle(s)) }, func() {
 				call.Committed()
 				await(func() bool {
-					return call.Stable() || p.cfg.Mutant == "unique-early-release" && request.Op == unique.Release
+					return call.Stable() || p.cfg.Mutant == "unique-early-release" && request.Op == spanning.Release
 				}, finish)
 			})
 		}})
@@ -149,11 +149,11 @@ func (p *planet) regionNames() (names []string, _ error) {
 }
 
 // tamperUniqueRequest injects the "unique-" bugs that change a request.
-func (p *planet) tamperUniqueRequest(s *site, call *fabric.UniqueCall) {
+func (p *planet) tamperUniqueRequest(s *site, call *fabric.SpanningCall) {
 	switch q, mutant := call.Request, p.cfg.Mutant; {
-	case mutant == "unique-no-fence" && q.Op == unique.Release:
-		q.Op = unique.Look
-	case mutant == "unique-any-version" && q.Op == unique.Reserve:
+	case mutant == "unique-no-fence" && q.Op == spanning.Release:
+		q.Op = spanning.Look
+	case mutant == "unique-any-version" && q.Op == spanning.Reserve:
 		if _, err := call.Prepare(s.wall()); err == nil && len(call.Reply.Items) == 1 && call.Reply.Items[0].Version != "" {
 			q.Items = slices.Clone(q.Items)
 			q.Items[0].Version = call.Reply.Items[0].Version

@@ -9,7 +9,7 @@ import (
 	"github.com/selvedge-db/selvedge/api/regional"
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/fabric/schema"
-	"github.com/selvedge-db/selvedge/fabric/unique"
+	"github.com/selvedge-db/selvedge/fabric/spanning"
 	"github.com/selvedge-db/selvedge/internal/deadline"
 	"github.com/selvedge-db/selvedge/internal/env"
 )
@@ -66,10 +66,10 @@ func (s *sampleRequest) compare(seen map[string]string, region string, samples [
 }
 
 // DescribeSpanning returns a report for each spanning key of the collections, by the names of both. f is any scope of their fabric.
-func DescribeSpanning(ctx context.Context, f *fabric.Fabric, collections []*fabric.Collection) map[[2]string]unique.Report {
+func DescribeSpanning(ctx context.Context, f *fabric.Fabric, collections []*fabric.Collection) map[[2]string]spanning.Report {
 	ctx, cancel := context.WithTimeout(ctx, describeTimeout)
 	defer cancel()
-	reports := map[[2]string]unique.Report{}
+	reports := map[[2]string]spanning.Report{}
 	for _, coll := range collections {
 		for _, fields := range coll.Promises.Spanning(coll.Placement) {
 			// After an error the key counts as pending.
@@ -87,7 +87,7 @@ func (d *Definitions) AwaitSpanning(ctx context.Context, f *fabric.Fabric, coll 
 	for _, k := range coll.Spanning {
 		for pause := 2 * time.Millisecond; ; pause = min(2*pause, 100*time.Millisecond) {
 			report, err := fabric.Reservations{Fabric: f}.Report(limited, coll, k.Fields)
-			if report.Active || report.Duplicates > 0 || err != nil && !unique.IsBusy(err) || env.Sleep(limited, d.clock, pause) != nil {
+			if report.Active || report.Duplicates > 0 || err != nil && !spanning.IsBusy(err) || env.Sleep(limited, d.clock, pause) != nil {
 				break
 			}
 		}

@@ -25,7 +25,7 @@ const TokenBytes = 16
 // ErrNoUniqueKeys refuses the option AcrossRegions where it would have no effect.
 var ErrNoUniqueKeys = errors.New("acrossRegions is an option of unique keys: declare one, or leave it out")
 
-// SpanningKey is a unique key whose values are reserved, because equal ones could be written in different scopes. See package unique.
+// SpanningKey is a unique key whose values are reserved, because equal ones could be written in different scopes. See package spanning.
 type SpanningKey struct {
 	Name       string // of the promise
 	Fields     []string

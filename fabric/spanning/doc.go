@@ -1,4 +1,4 @@
-// Package unique makes a unique key hold across the shards or regions (scopes) of a collection. It has the messages and the step
+// Package spanning makes a unique key hold across the shards or regions (scopes) of a collection. It has the messages and the step
 // machines, and does no I/O. Package fabric answers the messages.
 //
 // Each scope keeps a value unique among its own rows, so it remains to give each value to one scope. Scopes exchange only a keyed
@@ -15,4 +15,4 @@
 // The eviction of a registrar can lose reservations, and stored rows have none when a key is declared. So each registrar has a Term,
 // which begins with an Audit: all scopes adopt the term, which fences the reservations of earlier ones, and list their tokens.
 // Later audits remove unused reservations. Clocks decide only when something is tried.
-package unique
+package spanning

@@ -8,67 +8,67 @@ import (
 	"github.com/selvedge-db/selvedge/fabric/layout"
 	"github.com/selvedge-db/selvedge/fabric/member"
 	"github.com/selvedge-db/selvedge/fabric/schema"
-	"github.com/selvedge-db/selvedge/fabric/unique"
+	"github.com/selvedge-db/selvedge/fabric/spanning"
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// UniqueCall answers one request of package unique. It is a step machine, driven by the commit pipeline and by the simulator:
+// SpanningCall answers one request of package spanning. It is a step machine, driven by the commit pipeline and by the simulator:
 //
 //	Prepare ──> commit, until durable ──> Committed ──> wait until Stable ──> Done? ──> send Reply
 //	 ^──────────────────────────────────────────────────────────────────────────┘ no
-type UniqueCall struct {
+type SpanningCall struct {
 	Core    *Core
-	Request *unique.Request
+	Request *spanning.Request
 	Regions func() ([]string, error) // lists the regions of the parent fabric
-	Reply   unique.Reply
+	Reply   spanning.Reply
 
 	stage   int          // counts the commits
 	settles bool         // all members must have what this stage has read and written
 	again   bool         // another stage follows
 	awaited clock.Vector // what they must have
-	before  []unique.Item
+	before  []spanning.Item
 }
 
 // Prepare prepares the commit of the current stage, which may be empty.
-func (u *UniqueCall) Prepare(wallMs int64) (*Prepared, error) {
+func (u *SpanningCall) Prepare(wallMs int64) (*Prepared, error) {
 	return u.prepare(u.Core, wallMs, false)
 }
 
 // Committed ends a stage.
-func (u *UniqueCall) Committed() {
+func (u *SpanningCall) Committed() {
 	u.stage++
 	u.awaited, u.before = u.Core.state.Load().vector, u.Reply.Items
 }
 
 // Stable reports whether no eviction can undo the stage, as far as the reply depends on that. This location then also has all that
 // the other members had written before they learned of it.
-func (u *UniqueCall) Stable() bool {
+func (u *SpanningCall) Stable() bool {
 	state := u.Core.state.Load()
 	isPeer := func(m member.Member) bool { return m.Origin != state.self && m.State != member.Closed }
 	return !u.settles || state.stable.Dominates(u.awaited) || !slices.ContainsFunc(state.members.Members(), isPeer)
 }
 
 // Done reports whether Reply is final.
-func (u *UniqueCall) Done() bool { return !u.again }
+func (u *SpanningCall) Done() bool { return !u.again }
 
-// uniqueStage is one attempt at a stage of a UniqueCall.
+// uniqueStage is one attempt at a stage of a SpanningCall.
 type uniqueStage struct {
-	*UniqueCall
+	*SpanningCall
 	reservationRecords
 	rows *Collection
 	key  *schema.SpanningKey
 }
 
-func (u *UniqueCall) prepare(core *Core, wallMs int64, inOrder bool) (p *Prepared, err error) {
+func (u *SpanningCall) prepare(core *Core, wallMs int64, inOrder bool) (p *Prepared, err error) {
 	if core != u.Core {
 		return nil, replacedCore()
 	}
-	if slices.ContainsFunc(u.Request.Items, func(item unique.Item) bool { return len(item.Token) != 2*schema.TokenBytes }) {
+	if slices.ContainsFunc(u.Request.Items, func(item spanning.Item) bool { return len(item.Token) != 2*schema.TokenBytes }) {
 		return nil, failure(BadArgument, "a token has the wrong length")
 	}
 	p = core.begin(wallMs, inOrder)
-	u.Reply, u.settles, u.again = unique.Reply{}, false, false
-	s := uniqueStage{UniqueCall: u}
+	u.Reply, u.settles, u.again = spanning.Reply{}, false, false
+	s := uniqueStage{SpanningCall: u}
 	if rows, ok := p.schema.Described(schema.Replicated, u.Request.Collection); ok {
 		if i := slices.IndexFunc(rows.Spanning, func(k *schema.SpanningKey) bool { return k.ID == u.Request.ID }); i >= 0 {
 			s.rows, s.key = rows, rows.Spanning[i]
@@ -82,9 +82,9 @@ func (u *UniqueCall) prepare(core *Core, wallMs int64, inOrder bool) (p *Prepare
 		return nil, err
 	}
 	switch u.Request.Op {
-	case unique.Adopt:
+	case spanning.Adopt:
 		err = s.adopt()
-	case unique.Look, unique.Release, unique.List:
+	case spanning.Look, spanning.Release, spanning.List:
 		err = s.readTokens()
 	default:
 		err = (&registrar{uniqueStage: s}).answer()
@@ -115,18 +115,18 @@ func (s uniqueStage) readTokens() error {
 		return nil
 	}
 	space := slices.Clip(s.core.keys.IndexSpace(nil, x.Number))
-	if s.Request.Op == unique.List {
+	if s.Request.Op == spanning.List {
 		return s.list(space)
 	}
 	s.Reply.Pending = !s.rows.Active(s.key.Name)
-	s.Reply.Items = make([]unique.Item, len(s.Request.Items))
+	s.Reply.Items = make([]spanning.Item, len(s.Request.Items))
 	copy(s.Reply.Items, s.before) // a token that had a row was not fenced, so it stays held
 	for i, item := range s.Request.Items {
 		answer := &s.Reply.Items[i]
 		if err := s.look(space, item.Token, answer); err != nil {
 			return err
 		}
-		if answer.Held || s.Request.Op == unique.Look {
+		if answer.Held || s.Request.Op == spanning.Look {
 			continue
 		}
 		if s.settles, s.again = true, s.stage == 0; s.again {
@@ -138,7 +138,7 @@ func (s uniqueStage) readTokens() error {
 	return nil
 }
 
-func (s uniqueStage) look(space []byte, token string, answer *unique.Item) error {
+func (s uniqueStage) look(space []byte, token string, answer *spanning.Item) error {
 	lower, err := hex.AppendDecode(space, []byte(token))
 	if err != nil {
 		return err
@@ -165,14 +165,14 @@ func (s uniqueStage) list(space []byte) error {
 	if err != nil {
 		return err
 	}
-	entries, err := s.core.take(lower, upper, unique.PageSize)
+	entries, err := s.core.take(lower, upper, spanning.PageSize)
 	last := ""
 	for _, entry := range entries {
 		if token := hex.EncodeToString(entry[len(space):][:schema.TokenBytes]); token != last {
-			s.Reply.Items, last = append(s.Reply.Items, unique.Item{Token: token}), token
+			s.Reply.Items, last = append(s.Reply.Items, spanning.Item{Token: token}), token
 		}
 	}
-	if len(entries) == unique.PageSize {
+	if len(entries) == spanning.PageSize {
 		s.Reply.Next = last + "ff" // no document key begins with this byte
 	}
 	return err

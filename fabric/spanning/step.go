@@ -1,4 +1,4 @@
-package unique
+package spanning
 
 import (
 	"cmp"

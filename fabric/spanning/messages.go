@@ -1,4 +1,4 @@
-package unique
+package spanning
 
 // Method names the call that carries a Request and its Reply as JSON. It ends with the version of both.
 const Method = "unique.1"
