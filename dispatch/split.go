@@ -2,7 +2,9 @@ package dispatch
 
 import (
 	"context"
+	"crypto/sha256"
 	"errors"
+	"fmt"
 	"sync"
 	"sync/atomic"
 
@@ -63,6 +65,9 @@ func runParts[C command.Command[C, R], R any](ctx context.Context, b *Backend, r
 			if parts[i].Err != nil {
 				continue
 			}
+			if i > 0 && parts[i].Wave != parts[i-1].Wave {
+				running.Wait()
+			}
 			slots <- struct{}{}
 			running.Go(func() {
 				defer func() { <-slots }()
@@ -100,6 +105,9 @@ func runPart[C command.Command[C, R], R any](ctx context.Context, b *Backend, r 
 	s := b.Dispatcher.newSession()
 	s.Envelope, s.Client, s.Operation = *r.Envelope, r.Peer, r.Operation
 	s.Region, s.Address = p.Region, ""
+	if p.Wave > 0 && s.Idempotency != "" { // a region can have a part in each wave
+		s.Idempotency = fmt.Sprintf("%x-wave%d", sha256.Sum256([]byte(s.Idempotency)), p.Wave)
+	}
 	s.passage = passage{part: true, viaOwner: true, hasFallback: b.OlderPeers != nil}
 	to, member, err := b.Service.Scopes.Locate(r, p.Region, s.Idempotency)
 	if err != nil {

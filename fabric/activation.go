@@ -29,14 +29,16 @@ import (
 // activation is the progress of activating one collection's pending promises. It is kept in memory and begins again after a
 // restart.
 type activation struct {
-	pending     map[string]uint64 // by promise name: the id of the schema change that declared it
-	declared    clock.Vector      // step 1 ends when every location has applied this version vector
-	converged   clock.Vector      // the same for step 2; nil during step 1
-	inspections map[string]inspection
-	cursor      string // key of the last scanned document
-	violations  map[string]schema.Violations
-	done        bool  // the scan has ended
-	doneAt      int64 // Unix milliseconds
+	pending       map[string]uint64 // by promise name: the id of the schema change that declared it
+	declared      clock.Vector      // step 1 ends when every location has applied this version vector
+	converged     clock.Vector      // the same for step 2; nil during step 1
+	inspections   map[string]inspection
+	cursor        string // key of the last scanned document
+	violations    map[string]schema.Violations
+	crosses       bool  // a scanned document refers to another scope
+	awaitsParents bool  // the scan has ended, and Crossings.Run checks those references
+	done          bool  // the scan has ended
+	doneAt        int64 // Unix milliseconds
 }
 
 // inspection reports whether a document violates a promise.
@@ -158,11 +160,17 @@ func (a *activation) step(c *Core, coll *Collection) (more bool, err error) {
 	if !appliedEverywhere.Dominates(a.converged) { // step 2
 		return false, nil
 	}
+	if a.awaitsParents {
+		return false, nil
+	}
 	if isBuildingUniqueIndex(coll) {
 		return false, nil // the inspection uses the index, and so does every write of a new value
 	}
 	// After a finished scan, scan again only if one of the violations that it found has been repaired.
 	if a.done {
+		if !a.isRecorded(coll) {
+			return false, nil
+		}
 		if repaired, err := a.anyRepaired(c, coll); err != nil || !repaired {
 			return false, err
 		}
@@ -176,12 +184,36 @@ func (a *activation) step(c *Core, coll *Collection) (more bool, err error) {
 	err = a.scanDocuments(c, coll, a.cursor, func(key string, doc value.Value) error {
 		scanned++
 		a.cursor = key
+		a.noteCrossing(coll, doc, c.region)
 		return a.checkDocument(key, doc)
 	}, func() bool { return scanned < activationBatch })
-	if a.done = err == nil && scanned < activationBatch; a.done {
-		a.cursor, a.doneAt = "", c.pub.vector.Newest().Millis()
+	if err != nil || scanned == activationBatch {
+		return err == nil, err
 	}
-	return err == nil && !a.done, err
+	a.cursor, a.doneAt = "", c.pub.vector.Newest().Millis()
+	a.done, a.awaitsParents, a.crosses = !a.crosses, a.crosses, false
+	return false, nil
+}
+
+func (a *activation) isPending(fk *schema.ForeignKey) bool {
+	_, pending := a.pending[fk.PromiseName()]
+	return pending
+}
+
+func (a *activation) noteCrossing(coll *Collection, doc value.Value, scope string) {
+	a.crosses = a.crosses || slices.ContainsFunc(coll.Crossing, func(fk *schema.ForeignKey) bool {
+		_, remote := fk.RemoteTarget(doc, scope)
+		return remote && a.isPending(fk)
+	})
+}
+
+func (a *activation) addViolation(name, key string) {
+	b := a.violations[name]
+	b.Number = a.pending[name]
+	if b.Count++; len(b.Keys) < maxViolationKeys {
+		b.Keys = append(b.Keys, key)
+	}
+	a.violations[name] = b
 }
 
 // isBuildingUniqueIndex reports whether the index of a unique key is still being filled.
@@ -197,12 +229,7 @@ func (a *activation) checkDocument(key string, doc value.Value) error {
 			return err
 		}
 		if violates {
-			b := a.violations[name]
-			b.Number = a.pending[name]
-			if b.Count++; len(b.Keys) < maxViolationKeys {
-				b.Keys = append(b.Keys, key)
-			}
-			a.violations[name] = b
+			a.addViolation(name, key)
 		}
 	}
 	return nil

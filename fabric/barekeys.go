@@ -93,9 +93,12 @@ func (c *keyClaims) release(table *claimTable) {
 	}
 }
 
-// reserveAcrossScopes reports whether t has the unique values and the keys that other scopes could store too. The values come first,
+// reserveAcrossScopes reports whether other scopes allow the references, unique values and keys of t. The keys come last,
 // so that no claim is held while a registrar is slow.
 func (p *commitPipeline) reserveAcrossScopes(ctx context.Context, t *Prepared, c *commitOptions) (covered bool, err error) {
+	if covered, err = p.secureReferences(ctx, t, c); !covered {
+		return false, err
+	}
 	if covered, err = p.reserveValues(ctx, t, c); !covered || p.cfg.Scope.Region == "" || p.cfg.Peers == nil {
 		return covered, err
 	}

@@ -100,17 +100,17 @@ func (f *Fabric) CommitChunk(ctx context.Context, chunk *Chunk) (ChunkReceipt, e
 	perItem := chunk.Idempotency != "" && f.FeatureLevel() < feature.ChunkRecords // older versions know only one record per write
 	var s *sharedCommit
 	spans := startCommitSpans(ctx, nil)
-	options := commitOptions{async: chunk.Async, turn: chunk.Turn, divisible: true, writer: new(spanning.Writer), claims: new(keyClaims)}
+	options := commitOptions{async: chunk.Async, turn: chunk.Turn, divisible: true, writer: new(spanning.Writer), claims: new(keyClaims), references: new(spanning.ReferenceCheck)}
 	receipt, err := f.pipeline.commit(ctx, options, func(core *Core, wall int64, inOrder bool) (*Prepared, error) {
 		// The first attempt runs concurrently with other commits. If it fails validation, the pipeline calls again under the
 		// sequencer's lock (inOrder), and only the writes that are still valid are committed.
 		if inOrder {
 			s.deferStale(core, wall)
-			s.all.reservations.covered = true // or the chunk would not have been queued
+			s.all.reservations.covered, s.all.crossings = true, nil // or the chunk would not have been queued
 			return s.join()
 		}
 		for {
-			s = &sharedCommit{core: core, chunk: chunk, base: *core.begin(wall, false), recordPerItem: perItem, writer: options.writer, claims: options.claims}
+			s = &sharedCommit{core: core, chunk: chunk, base: *core.begin(wall, false), recordPerItem: perItem, writer: options.writer, claims: options.claims, references: options.references}
 			s.base.spans = spans
 			if err := s.prepare(); err != nil {
 				return nil, err
@@ -140,6 +140,7 @@ type sharedCommit struct {
 	chunk         *Chunk
 	writer        *spanning.Writer
 	claims        *keyClaims
+	references    *spanning.ReferenceCheck
 	base          Prepared // the state that all writes are prepared against
 	current       Prepared // the write in preparation; its slices are reused
 	all           Prepared // all parts combined
@@ -237,6 +238,9 @@ func (s *sharedCommit) prepareOne(coll *schema.Collection, i int) error {
 	if err == nil {
 		_, err = p.Unreserved(s.writer)
 	}
+	if err == nil {
+		err = p.crossings.judge(s.references)
+	}
 	code := CodeOf(err)
 	if err != nil && (code == "" || code == Failed) {
 		return err
@@ -316,6 +320,7 @@ func (s *sharedCommit) add(p *Prepared, i int) {
 	}
 	all.appendExtent(p, extent{}, extentOf(p))
 	all.reservations.values, all.reservations.docs = append(all.reservations.values, p.reservations.values...), append(all.reservations.docs, p.reservations.docs...)
+	all.needCrossings(p.crossings)
 	all.ExpiredSince = max(all.ExpiredSince, p.ExpiredSince)
 	// If any part involves foreign keys, publishes change events or spends this location's share of a bounded counter, the whole commit does.
 	all.linked, all.events, all.needs.spendsEscrow = all.linked || p.linked, all.events || p.events, all.needs.spendsEscrow || p.needs.spendsEscrow

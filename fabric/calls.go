@@ -2,6 +2,7 @@ package fabric
 
 import (
 	"context"
+	"errors"
 	"fmt"
 
 	"github.com/selvedge-db/selvedge/clock"
@@ -91,6 +92,9 @@ func (f *Fabric) SchemaUpdate(ctx context.Context, change SchemaChange) error {
 		_, err := f.pipeline.commit(ctx, commitOptions{}, func(core *Core, wall int64, inOrder bool) (*Prepared, error) {
 			return core.prepareSchema(change, wall, inOrder)
 		})
+		if errors.Is(err, errLevelUnknown) && f.Require(ctx, feature.Layouts) == nil {
+			continue
+		}
 		// The store can be ahead of the schema that the change was given. Then its write is refused, and the change itself knows the better answer.
 		if code := CodeOf(err); code != KeyExists && code != NotFound || f.Schema() == before || ctx.Err() != nil {
 			return err
@@ -222,14 +226,18 @@ func (f *Fabric) Truncate(ctx context.Context, collection string) error {
 	if err := f.markSystem(ctx); err != nil {
 		return err
 	}
+	var referring []string // these scopes must allow each removal
 	err := f.pipeline.exclusive(ctx, func(core *Core, wall int64) error {
-		if err := f.pipeline.admitWrites(); err != nil {
-			return err
+		err := f.pipeline.admitWrites()
+		if in, ok = core.schema.Collection(collection); ok && err == nil {
+			referring, err = referringScopes(core, core.begin(wall, true), in)
 		}
-		_, err := core.Truncate(collection, wall)
+		if err == nil && referring == nil {
+			_, err = core.Truncate(collection, wall)
+		}
 		return err
 	})
-	if ok && CodeOf(err) == TooLarge {
+	if ok && CodeOf(err) == TooLarge || err == nil && referring != nil {
 		return f.pipeline.truncateInBatches(ctx, in)
 	}
 	return err

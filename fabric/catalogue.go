@@ -52,6 +52,9 @@ func (c *Core) prepareSchema(change SchemaChange, wallMs int64, inOrder bool) (*
 	if needsOwners {
 		writes = append(writes, createInternal(p.schema, OwnersCollection)...)
 	}
+	if p.declaresCrossing {
+		writes = append(writes, createInternal(p.schema, ReferencesCollection)...)
+	}
 	if needsReservations {
 		writes = append(writes, createInternal(p.schema, UniqueValuesCollection)...)
 	}

@@ -46,9 +46,10 @@ type commitOptions struct {
 	// because it only leaves out those that conflict.
 	divisible bool
 
-	writer              *spanning.Writer // has the reservations of unique values that span scopes; nil until one is needed
-	claims              *keyClaims       // of the bare keys that it creates in a shard; nil until one is needed
-	reservationDeadline time.Duration    // monotonic; 0 before the first reservation
+	writer              *spanning.Writer         // has the reservations of unique values that span scopes; nil until one is needed
+	claims              *keyClaims               // of the bare keys that it creates in a shard; nil until one is needed
+	references          *spanning.ReferenceCheck // likewise for references that cross scopes
+	reservationDeadline time.Duration            // monotonic; 0 before the first reservation
 }
 
 // waitWithoutTurn gives up the caller's CPU slot while wait runs.
@@ -105,7 +106,7 @@ func (p *commitPipeline) commit(ctx context.Context, c commitOptions, prepare pr
 		r.bulk = c.divisible && len(t.Puts) >= minBulkPuts
 		// Let the sequencer resolve a conflict by preparing the transaction again under its lock, if that is cheap or conflicts persist.
 		if c.divisible || conflicts >= maxOptimisticConflicts && !t.needs.readsIndex { // indexes lack the open group's writes
-			r.prepare = prepare
+			r.prepare = withVerdicts(prepare, c.references)
 		}
 		stamp, err := p.submit(ctx, r, c.turn)
 		// After ErrCeiling the sequencer has raised the ceiling. Resubmit the request as it is: preparing a large one again could take so long

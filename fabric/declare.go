@@ -202,9 +202,6 @@ func checkReferences(s *schema.Schema, c *Collection) error {
 		case to.Local || kindOf(to).checkSupports(&to.CollectionSpec, ofReferrers) != nil:
 			return failure(BadArgument, "invariants.reference: %s refers to collection %q, which is local or a time series or stream: only documents that all locations have can be referred to", r.Field, r.Collection).in(c.Name, "")
 		}
-		if err := checkReferenceRegions(c, to, r.Field); err != nil {
-			return err
-		}
 	}
 	return checkChains(s, c)
 }

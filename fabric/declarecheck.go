@@ -30,14 +30,18 @@ func (ps *Promises) CheckDeclaration(ctx context.Context, collection string, d *
 	}
 	core := f.Core()
 	// Resolve the declared references to foreign keys between the current collections.
-	next.References = nil
+	next.References, next.Crossing = nil, nil
 	for _, r := range next.Promises.Reference {
 		if to, ok := f.Collection(r.Collection); ok {
 			key, err := r.ForeignKey(&next, to)
 			if err != nil {
 				return failure(BadArgument, "invariants.reference: %v", err).from(err)
 			}
-			next.References = append(next.References, key)
+			if next.References = append(next.References, key); key.MayCross() {
+				next.Crossing = append(next.Crossing, key)
+			}
+		} else if key := r.RemoteForeignKey(&next); key != nil {
+			next.Crossing = append(next.Crossing, key)
 		}
 	}
 	// Test every stored document against the new constraints, with one test function (inspection) for each, and collect the violations.
@@ -52,6 +56,7 @@ func (ps *Promises) CheckDeclaration(ctx context.Context, collection string, d *
 	err := v.each(coll, "", false, func(d Document) bool {
 		doc, err := d.Value()
 		if err == nil {
+			a.noteCrossing(&next, doc, core.region)
 			err = a.checkDocument(d.Key, doc)
 		}
 		if ctx.Err() != nil {
@@ -62,6 +67,11 @@ func (ps *Promises) CheckDeclaration(ctx context.Context, collection string, d *
 	})
 	if err != nil || visitErr != nil {
 		return errors.Join(err, visitErr)
+	}
+	if a.crosses {
+		if err := (Crossings{f}).checkStored(ctx, &next, &a, false); err != nil {
+			return failure(HomeUnreachable, "nothing was declared, because the referenced documents in other shards or regions could not be checked: %v", err)
+		}
 	}
 	for _, name := range next.Promises.Names() {
 		if b := a.violations[name]; b.Count > 0 {

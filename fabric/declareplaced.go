@@ -2,7 +2,7 @@ package fabric
 
 import (
 	"cmp"
-	"fmt"
+	"errors"
 	"slices"
 
 	"github.com/selvedge-db/selvedge/clock"
@@ -138,40 +138,44 @@ func (s *schemaWrite) preparePlaced(current *schema.Definition) {
 	s.write.Document, s.write.KeepNull = patch, false
 }
 
-// checkReferenceRegions refuses a foreign key that could not be checked within one fabric. Either neither collection is placed, or
-// every region that stores the referring collection must also store the one referred to.
-func checkReferenceRegions(from, to *Collection, field string) error {
-	source, target := schema.PlacementOf(from.Extra), schema.PlacementOf(to.Extra)
-	var colocated bool
-	switch {
-	case source == nil || target == nil:
-		colocated = source == nil && target == nil
-	case len(source.Here) > 0: // the rows are confined to the regions in this list
-		colocated = !slices.ContainsFunc(source.Here, func(name string) bool { return !target.Includes(name) })
-	default: // a field of each row names its region, or is hashed to a shard
-		colocated = len(target.Here) == 0 && source.Shards == target.Shards
+// errLevelUnknown is the cause of a refusal that may end when all members have been heard.
+var errLevelUnknown = errors.New("the version of some location is unknown")
+
+// checkScopes checks a new foreign key whose parents are not stored in every scope of its children.
+func (d *referenceDeclaration) checkScopes(fk *schema.ForeignKey) error {
+	source := d.coll.Placement
+	if extra, _ := d.write.Document.Get("extra"); d.write.Op == Insert {
+		source = schema.PlacementOf(map[string]string{schema.ExtraPlacement: stringField(extra, schema.ExtraPlacement)})
 	}
-	if colocated {
+	if fk.To == d.coll || fk.To.Local || schema.Colocated(source, fk.To.Placement) { // checkReferences refuses a local one
 		return nil
 	}
-	if target != nil && target.ShardBy != "" {
-		return failure(WrongScope, "invariants.reference: %s refers to %s, whose documents can be in another shard, and a reference holds within one: %s, or leave out the reference",
-			field, to.Name, shardingAdvice(target, field)).in(from.Name, "")
+	refuse := func(code Code, reason string) *Error {
+		return failure(code, "invariants.reference: %s refers to %s, which is placed differently, and %s", fk.Field, fk.To.Name, reason).in(d.coll.Name, "")
 	}
-	if source != nil && source.ShardBy != "" {
-		return failure(WrongScope, "invariants.reference: %s refers to %s, which is not sharded, and a reference holds within one shard: "+
-			"shard %s by _key and %s by %s, into equally many shards, or leave out the reference", field, to.Name, to.Name, from.Name, field).in(from.Name, "")
+	switch ps := &d.core.promises; {
+	case fk.HideChild:
+		return refuse(WrongScope, childRuleHelp)
+	case ps.fabric != nil && keepsAllRows(ps.fabric.cfg.Peers, fk.To.Placement):
+		return refuse(WrongScope, "whose regions' policy forbids references from outside: place both collections alike, or set the policy to forward")
+	case !ps.canReserve():
+		return refuse(UpgradeNeeded, "some location is unreachable or cannot enforce that: upgrade all locations first").from(errLevelUnknown)
 	}
-	return failure(WrongScope, "invariants.reference: %s refers to %s, whose documents are not stored in the same regions, and a reference holds within one region: "+
-		"place both collections alike, or leave out the reference", field, to.Name).in(from.Name, "")
+	d.tx.declaresCrossing = true
+	return nil
 }
 
-// shardingAdvice says how documents that refer by a field get into the shards of their parents.
-func shardingAdvice(parents *region.Placement, field string) string {
-	if parents.ShardBy == region.KeyField {
-		return fmt.Sprintf("shard the referring collection by %s into %d shards, and store the key there without its collection and shard", field, parents.Shards)
+// keepsAllRows reports whether a placement has regions, and none of them lets rows leave.
+func keepsAllRows(peers Peers, p *region.Placement) bool {
+	if peers == nil || p == nil || p.ShardBy != "" {
+		return false
 	}
-	return fmt.Sprintf("shard both collections by %s into %d shards, and give related documents the same value there", parents.ShardBy, parents.Shards)
+	names, _ := peers.Regions() // each write checks the policy too
+	names = slices.DeleteFunc(names, func(name string) bool { return !p.Includes(name) || region.ShardsWith(name) != nil })
+	return len(names) > 0 && !slices.ContainsFunc(names, func(name string) bool {
+		policy, _ := peers.Policy(name)
+		return policy == region.Forward
+	})
 }
 
 // recreatePlaced replays the lost creation of a placed collection, or of its copy in a region. A commit is lost if its location is

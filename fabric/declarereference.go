@@ -126,6 +126,9 @@ func (d *referenceDeclaration) setSince(constraints *schema.Promises) error {
 			continue
 		}
 		fk, err := d.checkParent(r)
+		if err == nil {
+			err = d.checkScopes(fk)
+		}
 		if err != nil {
 			return err
 		}

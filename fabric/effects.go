@@ -42,6 +42,9 @@ func (c *Core) effects(p *sequencer.Prepared, d *writing, stamps []int, wallMs i
 	if d.collection.Expiring() {
 		c.expiryEffects(p, d)
 	}
+	if len(d.collection.Crossing) > 0 && d.stored {
+		c.promises.watches.note(d)
+	}
 	if d.collection.Linked() {
 		return linkEffects(c, p, d)
 	}

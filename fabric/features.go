@@ -49,7 +49,7 @@ func (f *Fabric) JoinLevel() uint32 {
 	streams := f.Core().state.Load().schema.Streams(schema.FirstNumber, math.MaxInt)
 	versionsMayDiffer := f.cfg.Feature != nil // if false, all members count as running this version
 	switch {
-	case has(UniqueValuesCollection), slices.ContainsFunc(f.Schema().WithUpkeep(), func(c *schema.Collection) bool { return c.Promises.AcrossRegions }):
+	case has(UniqueValuesCollection), has(ReferencesCollection), slices.ContainsFunc(f.Schema().WithUpkeep(), func(c *schema.Collection) bool { return c.Promises.AcrossRegions }):
 		return feature.Layouts
 	case slices.ContainsFunc(f.Schema().All(), func(c *schema.Collection) bool { return c.HasParts || c.Extra[schema.ExtraExpelled] != "" }):
 		return feature.MergedDefinitions

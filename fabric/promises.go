@@ -21,6 +21,7 @@ type Promises struct {
 	checks checkCache     // compiled CHECK constraints
 	mixed  bool           // Options.Mixed
 
+	watches  childWatches
 	upgraded atomic.Pointer[[]byte] // the value of layout.StateUpgraded
 
 	// The lock that serializes commits guards the fields below.

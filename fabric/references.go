@@ -10,6 +10,7 @@ import (
 	"github.com/selvedge-db/selvedge/fabric/layout"
 	"github.com/selvedge-db/selvedge/fabric/schema"
 	"github.com/selvedge-db/selvedge/fabric/sequencer"
+	"github.com/selvedge-db/selvedge/fabric/spanning"
 	"github.com/selvedge-db/selvedge/region"
 	"github.com/selvedge-db/selvedge/value"
 )
@@ -90,24 +91,22 @@ func (p *Prepared) enforceReferences(c *Core) error {
 	return nil
 }
 
-// checkParents refuses a new reference to a document that does not exist here.
+// checkParents refuses a new reference to a document that belongs to this scope, and does not exist here.
 func (v *visibility) checkParents(n *visibilityNode) error {
 	for _, fk := range n.collection.References {
-		field := fk.Value(n.value)
-		if field.IsNull() || n.existed && value.Identical(field, fk.Value(n.oldValue)) {
+		if _, remote := fk.RemoteTarget(n.value, v.core.region); remote || !n.setsReference(fk) {
 			continue
 		}
 		key, ok := fk.Target(n.value)
 		if !ok {
-			return failure(ReferenceMissing, "%s is %.100s: want the _key or _id of a document of %s, or null",
-				fk.Name(), field, fk.To.Name).in(n.collection.Name, n.key)
+			return malformedReferenceError(fk, n.writing)
 		}
 		parent, err := v.node(fk.To, key)
 		if err != nil {
 			return err
 		}
 		if !parent.shown {
-			return missingParentError(fk, key, v.core.region).in(n.collection.Name, n.key)
+			return referenceError(fk, key, missingParentReason(fk, n.value, v.core.region)).in(n.collection.Name, n.key)
 		}
 		if !v.core.promises.allResolve(fk, n.value) {
 			return failure(UpgradeNeeded, "%s needs the key with its shard, %s, until all locations are upgraded", fk.Name(), key).in(n.collection.Name, n.key)
@@ -121,26 +120,36 @@ func (ps *Promises) allResolve(fk *schema.ForeignKey, doc value.Value) bool {
 	return !fk.OmitsShard(doc) || fk.From.Definition != nil && fk.From.Definition.HasSecret() || ps.canReserve()
 }
 
-// missingParentError says that a parent does not exist only if this scope can know that.
-func missingParentError(fk *schema.ForeignKey, key, scope string) *Error {
-	refers, placement := fk.Name()+" refers to "+fk.To.Name+"/"+key, fk.To.Placement
-	if placement != nil {
+// setsReference reports whether the transaction gives a foreign key a new value other than null.
+func (d *writing) setsReference(fk *schema.ForeignKey) bool {
+	field := fk.Value(d.value)
+	return !field.IsNull() && !(d.existed && value.Identical(field, fk.Value(d.oldValue)))
+}
+
+func malformedReferenceError(fk *schema.ForeignKey, d *writing) *Error {
+	return failure(ReferenceMissing, "%s is %.100s: want the _key or _id of a document of %s, or null", fk.Name(), fk.Value(d.value), fk.To.Name).in(d.collection.Name, d.key)
+}
+
+func referenceError(fk *schema.ForeignKey, key, reason string) *Error {
+	return failure(ReferenceMissing, "%s refers to %s/%s, %s", fk.Name(), fk.To.Name, key, reason)
+}
+
+const childRuleHelp = "a reference with onConflict child holds within one shard or region: store both documents in one, or leave out onConflict"
+
+// missingParentReason says that a parent does not exist only if this scope can know that.
+func missingParentReason(fk *schema.ForeignKey, child value.Value, scope string) string {
+	if placement := fk.To.Placement; placement != nil {
+		key, _ := fk.Target(child)
 		switch home, err := placement.RegionOfKey(key); {
 		case placement.IsBare(key):
-			return failure(ReferenceMissing, "%s, whose shard is unknown: use the key that its insert returned", refers)
-		case placement.ShardBy != "" && home != scope:
-			advice := shardingAdvice(placement, fk.Field)
-			if fk.From.Name == fk.To.Name {
-				advice = "shard the collection by a field that related documents have in common"
-			}
-			return failure(ReferenceMissing, "%s, which is not stored in shard %s, and a reference holds within one shard: %s", refers, scope, advice)
-		case placement.ShardBy != "" && placement.ShardBy != region.KeyField:
-			return failure(ReferenceMissing, "%s, which does not exist in this shard: insert that document first, with this document's value of %s", refers, placement.ShardBy)
+			return spanning.UnknownShard
 		case err == nil && home != scope:
-			return failure(ReferenceMissing, "%s, which belongs to region %s, and a reference holds within one region: store both documents in one, or withdraw the reference", refers, home)
+			return "which belongs to " + home + ", and " + childRuleHelp
+		case fk.OmitsShard(child) && placement.ShardBy != region.KeyField:
+			return "which does not exist in this shard: insert that document first or, if it has another value of " + placement.ShardBy + ", use the key that its insert returned"
 		}
 	}
-	return failure(ReferenceMissing, "%s, which does not exist: insert that document first, or in the same transaction", refers)
+	return spanning.NoSuchParent + ", or in the same transaction"
 }
 
 // checkUnreferenced refuses the removal of a document that others refer to.
@@ -347,15 +356,15 @@ func hasNoOrphans(c *Core, d *writing) (bool, error) {
 }
 
 // inspectReferences adds to out a check for each of the collection's references whose name is a key of constraints. The check reports
-// whether a document's parent is missing.
+// whether a document's parent is missing from this scope. Crossings.checkStored asks the others.
 func (ps *Promises) inspectReferences(coll *schema.Collection, constraints map[string]uint64, out map[string]inspection) {
-	for _, fk := range coll.References {
-		name := schema.NameOf(schema.ReferenceKind, fk.Field)
+	for _, fk := range coll.ForeignKeys() {
+		name := fk.PromiseName()
 		if _, wanted := constraints[name]; !wanted {
 			continue
 		}
 		out[name] = func(_ string, doc value.Value) (bool, error) {
-			if fk.Value(doc).IsNull() {
+			if _, remote := fk.RemoteTarget(doc, ps.core.region); remote || fk.Value(doc).IsNull() {
 				return false, nil
 			}
 			key, ok := fk.Target(doc)

@@ -27,6 +27,8 @@ type SpanningCall struct {
 	again   bool         // another stage follows
 	awaited clock.Vector // what they must have
 	before  []spanning.Item
+	repeats bool // the commit only prepares for this stage, which runs again
+	search  *childSearch
 }
 
 // Prepare prepares the commit of the current stage, which may be empty.
@@ -36,7 +38,9 @@ func (u *SpanningCall) Prepare(wallMs int64) (*Prepared, error) {
 
 // Committed ends a stage.
 func (u *SpanningCall) Committed() {
-	u.stage++
+	if !u.repeats {
+		u.stage++
+	}
 	u.awaited, u.before = u.Core.state.Load().vector, u.Reply.Items
 }
 
@@ -51,6 +55,13 @@ func (u *SpanningCall) Stable() bool {
 // Done reports whether Reply is final.
 func (u *SpanningCall) Done() bool { return !u.again }
 
+// Close ends the call, whether or not it is done.
+func (u *SpanningCall) Close() {
+	if u.search != nil {
+		u.Core.promises.watches.remove(u.search)
+	}
+}
+
 // uniqueStage is one attempt at a stage of a SpanningCall.
 type uniqueStage struct {
 	*SpanningCall
@@ -63,11 +74,14 @@ func (u *SpanningCall) prepare(core *Core, wallMs int64, inOrder bool) (p *Prepa
 	if core != u.Core {
 		return nil, replacedCore()
 	}
+	p = core.begin(wallMs, inOrder)
+	u.Reply, u.settles, u.again, u.repeats = spanning.Reply{}, false, false, false
+	if u.Request.Op >= spanning.FindParents {
+		return u.prepareCrossing(p)
+	}
 	if slices.ContainsFunc(u.Request.Items, func(item spanning.Item) bool { return len(item.Token) != 2*schema.TokenBytes }) {
 		return nil, failure(BadArgument, "a token has the wrong length")
 	}
-	p = core.begin(wallMs, inOrder)
-	u.Reply, u.settles, u.again = spanning.Reply{}, false, false
 	s := uniqueStage{SpanningCall: u}
 	if rows, ok := p.schema.Described(schema.Replicated, u.Request.Collection); ok {
 		if i := slices.IndexFunc(rows.Spanning, func(k *schema.SpanningKey) bool { return k.ID == u.Request.ID }); i >= 0 {

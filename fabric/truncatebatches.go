@@ -1,11 +1,13 @@
 package fabric
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 
 	"github.com/selvedge-db/selvedge/fabric/schema"
+	"github.com/selvedge-db/selvedge/fabric/spanning"
 	"github.com/selvedge-db/selvedge/value"
 )
 
@@ -26,6 +28,10 @@ type truncation struct {
 func (p *commitPipeline) truncateInBatches(ctx context.Context, coll *Collection) (err error) {
 	if p.betweenGroups(func(core *Core) { err = checkTruncatable(core, coll) }); err != nil {
 		return p.withCode(err)
+	}
+	crossings := Crossings{p.core.Load().promises.fabric}
+	if child, err := crossings.searchRegistered(ctx, crossings.asker(spanning.Selection{SkipSelf: true}).Find, coll); child != "" || err != nil {
+		return cmp.Or(err, truncationRefusal(coll, child))
 	}
 	t := truncation{pipeline: p, name: coll.Name}
 	v := p.core.Load().NewView(p.wall())

@@ -8,6 +8,7 @@ import (
 	"github.com/selvedge-db/selvedge/fabric/index"
 	"github.com/selvedge-db/selvedge/fabric/layout"
 	"github.com/selvedge-db/selvedge/fabric/schema"
+	"github.com/selvedge-db/selvedge/fabric/spanning"
 	"github.com/selvedge-db/selvedge/value"
 )
 
@@ -24,7 +25,8 @@ type txChecks struct {
 	only      *Refusals // selects the writes that fail at once; nil for all
 	// outOfBounds is the first change of a replicated bounded counter that was refused by its local value, which may be stale.
 	outOfBounds *escrowShortage
-	probeFailed bool // another scope has not said whether it has a unique value or a key
+	references  spanning.ReferenceCheck // what other scopes have answered so far
+	probeFailed bool                    // another scope has not said whether it has a unique value or a key
 }
 
 // CheckEachWrite makes the following writes of a transaction fail at once when they break a constraint, as if
@@ -68,7 +70,10 @@ func checkWrite(t *Tx, d *writing, before *inTx) error {
 		}
 	}
 	if !d.exists {
-		return checkUnreferenced(t, d)
+		if err := checkUnreferenced(t, d); err != nil || !d.existed {
+			return err
+		}
+		return probeCrossings(t, d)
 	}
 	change := *d
 	change.oldValue, change.existed = before.value, before.visible
@@ -82,7 +87,10 @@ func checkWrite(t *Tx, d *writing, before *inTx) error {
 	if err := t.core.promises.checks.enforce(d); err != nil {
 		return err
 	}
-	if err := checkUnique(t, &change); err != nil || len(d.collection.References) == 0 {
+	if err := checkUnique(t, &change); err != nil {
+		return err
+	}
+	if err := probeCrossings(t, &change); err != nil || len(d.collection.References) == 0 {
 		return err
 	}
 	// Check that each new or changed foreign key refers to a visible document. v.open[0] is the document that is written.

@@ -70,7 +70,7 @@ func takenError(w *spanning.Writer, n *spanning.Need, d *writing) error {
 	return failure(UniqueViolated, "unique index %s: a document in another region has the same value", schema.UniqueName(n.Key.Fields)).in(d.collection.Name, d.key)
 }
 
-// reservationRecords reads and writes UniqueValuesCollection in a transaction.
+// reservationRecords reads and writes UniqueValuesCollection or ReferencesCollection in a transaction.
 type reservationRecords struct {
 	core *Core
 	p    *Prepared
@@ -124,8 +124,11 @@ func highestField(doc value.Value) (highest int64) {
 }
 
 // fence makes the transactions that have reserved a token reserve it again.
-func (r reservationRecords) fence(id, token string) error {
-	return r.update(fenceKey(id, token), func(d *writing) value.Value { return r.withOwnField(d.value, highestField(d.value)+1) })
+func (r reservationRecords) fence(id, token string) error { return r.advance(fenceKey(id, token)) }
+
+// advance gives a fence a content that it has never had.
+func (r reservationRecords) advance(key string) error {
+	return r.update(key, func(d *writing) value.Value { return r.withOwnField(d.value, highestField(d.value)+1) })
 }
 
 // needReservation records that the transaction writes a value of a spanning key.

@@ -17,6 +17,7 @@ import (
 
 // Peers reaches the scopes of one database: a parent fabric and its regions.
 type Peers interface {
+	spanning.Directory
 	// Regions returns a new list of the regions' names.
 	Regions() ([]string, error)
 	// Call has Reservations.Serve answer a request in the scope that the call names.
@@ -27,32 +28,39 @@ const (
 	maxUniqueCalls     = 16 // that one machine has in flight
 	stablePollInterval = 5 * time.Millisecond
 	auditInterval      = time.Second // between attempts to activate a key
+	catchUpTimeout     = 2 * time.Second
+	scanCallTimeout    = 10 * time.Minute
 	sweepInterval      = time.Hour
 )
+
+var errNoPeers = errors.New("this copy of the fabric is not connected to its regions")
 
 // drive runs a step machine of package spanning to its end.
 func (p *commitPipeline) drive(ctx context.Context, step spanning.Step) error {
 	if p.cfg.Peers == nil {
-		return errors.New("this copy of the fabric is not connected to its regions")
+		return errNoPeers
 	}
-	for step.Then != nil {
+	for ; ; step = step.Then(p.callPeers(ctx, step.Calls)) {
 		if step.Pause > 0 {
 			if err := env.Sleep(ctx, p.cfg.Env.Clock, time.Duration(env.Below(p.cfg.Env.Rand, uint64(step.Pause)))); err != nil {
 				return err
 			}
 		}
-		step = step.Then(p.callPeers(ctx, step.Calls))
+		if step.Then == nil {
+			return step.Err
+		}
 	}
-	return step.Err
 }
 
 func (p *commitPipeline) callPeers(ctx context.Context, calls []spanning.Call) []spanning.Reply {
-	ctx, cancel := context.WithTimeout(ctx, ownershipTimeout)
-	defer cancel()
 	replies := make([]spanning.Reply, len(calls))
 	lane := func(first int) {
 		for i := first; i < len(calls); i += maxUniqueCalls {
-			replies[i] = p.cfg.Peers.Call(ctx, &calls[i])
+			if i != first && replies[i-maxUniqueCalls].Err != nil { // the machine fails anyway
+				replies[i] = replies[i-maxUniqueCalls]
+			} else {
+				replies[i] = p.callPeer(ctx, &calls[i])
+			}
 		}
 	}
 	var lanes sync.WaitGroup
@@ -62,6 +70,35 @@ func (p *commitPipeline) callPeers(ctx context.Context, calls []spanning.Call) [
 	lane(0)
 	lanes.Wait()
 	return replies
+}
+
+func (p *commitPipeline) callPeer(ctx context.Context, call *spanning.Call) spanning.Reply {
+	timeout := ownershipTimeout
+	if call.Scans {
+		timeout = scanCallTimeout
+	}
+	ctx, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	if call.Op != spanning.MarkParents {
+		return p.cfg.Peers.Call(ctx, call)
+	}
+	reply, err := Reservations{p.core.Load().promises.fabric}.Serve(ctx, &call.Request)
+	reply.Err = err
+	return reply
+}
+
+// catchUp waits briefly for what the other members have written.
+func (p *commitPipeline) catchUp(ctx context.Context) {
+	if p.cfg.Fresh == nil {
+		return
+	}
+	timeout := catchUpTimeout
+	if len(p.outage().Unreachable) > 0 {
+		timeout = outageGrace
+	}
+	ctx, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	_, _ = p.cfg.Fresh(ctx) // during a cut the answer rests on what is here, as in a plain collection
 }
 
 // Reservations runs the step machines of package spanning on a fabric.
@@ -77,8 +114,17 @@ func (r Reservations) Serve(ctx context.Context, request *spanning.Request) (spa
 		return r.answerKeys(request)
 	}
 	call := SpanningCall{Core: r.Fabric.Core(), Request: request, Regions: p.cfg.Peers.Regions}
+	defer call.Close()
+	if request.Fresh {
+		p.catchUp(ctx)
+	}
 	for {
-		if _, err := p.commit(ctx, commitOptions{}, call.prepare); err != nil {
+		if ctx.Err() != nil {
+			return spanning.Reply{}, timedOut(ctx, "the request of another shard or region was not answered")
+		}
+		if _, err := p.commit(ctx, commitOptions{}, call.prepare); CodeOf(err) == KeyExists || CodeOf(err) == Conflict {
+			return spanning.Reply{Busy: "a concurrent request has come first"}, nil
+		} else if err != nil {
 			return spanning.Reply{}, err
 		}
 		call.Committed()
@@ -98,7 +144,7 @@ func (r Reservations) awaitStable(ctx context.Context, call *SpanningCall) error
 			silent = nameOf(call.Core.state.Load().members, unreachable[0])
 		}
 		if len(unreachable) > 0 && waited > outageGrace || env.Sleep(ctx, p.cfg.Env.Clock, pause) != nil {
-			return failure(HomeUnreachable, "all members of %s must confirm that a value is free, and %s does not answer", p.cfg.Name, silent)
+			return failure(HomeUnreachable, "all members of %s must confirm it, and %s does not answer", p.cfg.Name, silent)
 		}
 		waited += pause
 	}

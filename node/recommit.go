@@ -190,7 +190,8 @@ func (h *hosted) reportRecommitted(count map[fabric.RecommitOutcome]int, err err
 func skipsRecommit(collection string) bool {
 	switch collection {
 	case locationsCollection, fabricsCollection, reserved.Schema, reserved.LocalSchema,
-		reserved.Owners,                           // which location may write a single-writer document, or use a unique value
+		reserved.Owners,                            // which location may write a single-writer document, or use a unique value
+		reserved.UniqueValues, reserved.References, // a write that is committed again asks the other scopes again
 		reserved.Subjects, reserved.Confirmations: // the progress of erasing or moving a person's data
 		return true
 	// The files of a hosted web site. A deploy is several transactions, and its removals without the final switch to the new files would

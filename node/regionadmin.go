@@ -321,6 +321,11 @@ func (d *regionDirectory) Drop(ctx context.Context, ref regional.Ref) error {
 	if err != nil {
 		return err
 	}
+	if parent, _ := d.node.find(ref.Tenant, ref.Fabric); parent != nil {
+		if err := (fabric.Crossings{Fabric: parent.fabric}).CheckRegionDrop(ctx, ref.Region); err != nil {
+			return api.AsError(err)
+		}
+	}
 	return d.node.placement().drop(ctx, r.Listing)
 }
 

@@ -158,16 +158,8 @@ func checkShardReferences(f regionFabric) {
 	sendAtFra(f, "POST", "/document/orders", `{"buyer":"`+ana+`"}`)
 	f.expectStatus(409, "fra", "DELETE", "/document/users/"+keyInShard(1, "ana"), "")
 	f.expectStatus(409, "fra", "POST", "/document/orders", `{"buyer":"nobody"}`)
-	expectContains(f.t, f.expectStatus(409, "fra", "POST", "/document/orders", `{"buyer":"`+ana+`","seller":"`+twin+`"}`).body, "holds within one shard")
-
-	// Equal keys share a shard.
-	sendAtFra(f, "POST", "/collection", `{"name":"carts",`+twoShards+references)
-	cart := `{"_key":%q,"buyer":%q}`
-	sendAtFra(f, "POST", "/document/carts", fmt.Sprintf(cart, twin, keyInShard(2, "twin")))
-	f.expectStatus(409, "fra", "DELETE", "/document/users/"+keyInShard(2, "twin"), "")
-	refusal := f.expectStatus(409, "fra", "POST", "/document/carts", fmt.Sprintf(cart, ana, keyInShard(2, "twin"))).body
-	expectContains(f.t, refusal, "reference-missing")
-	expectContains(f.t, refusal, "shard the referring collection by buyer")
+	sendAtFra(f, "POST", "/document/orders", `{"buyer":"`+ana+`","seller":"`+twin+`"}`)
+	expectRefusal(f, "orders.seller in s1of2", "fra", "DELETE", "/document/users/"+twin, "")
 }
 
 func regionsUniqueAcross(t *testing.T, p *regionPlanet) {
@@ -202,7 +194,7 @@ func regionsUniqueAcross(t *testing.T, p *regionPlanet) {
 }
 
 // The writers, the registrars and the rows are on different machines and locations.
-func TestUniqueKeysOnMachines(t *testing.T) {
+func TestSpanningPromisesOnMachines(t *testing.T) {
 	t.Parallel()
 	g, other := withOtherLocation(t, 0, 1, 2)
 	owner := g.awaitOwner(0, 1, 2)
@@ -222,10 +214,25 @@ func TestUniqueKeysOnMachines(t *testing.T) {
 			return err == nil && c.Promises[0].State == "active"
 		})
 	}
+	_, err := other.CreateCollection(within(t), client.CollectionSpec{Name: "notes", Invariants: &client.Invariants{Reference: map[string]client.Reference{"by": {Collection: "users"}}}})
+	g.must(err)
 	for i, name := range []string{"shop.s1of2", "shop.s2of2", "shop.eu", "shop"} {
 		g.moveFabric(name, (owner+1+i%2)%3)
 	}
 	for name := range placements {
 		insertOneAddress(t, name, shop(0), shop(1), shop(2), other)
+	}
+	for i, c := range []*client.Client{shop(0), shop(1)} {
+		user := keyInShard(i+1, "author")
+		_, err := c.Insert(within(t), "users", map[string]string{"_key": user}, client.WriteOptions{})
+		g.must(err)
+		_, err = c.Insert(within(t), "notes", map[string]string{"_key": "note", "by": user}, client.WriteOptions{})
+		g.must(err)
+		_, err = c.Remove(within(t), "users", user, client.WriteOptions{})
+		expectContains(t, fmt.Sprint(err), "notes.by")
+		_, err = c.Remove(within(t), "notes", "note", client.WriteOptions{})
+		g.must(err)
+		_, err = c.Remove(within(t), "users", user, client.WriteOptions{})
+		g.must(err)
 	}
 }

@@ -1,16 +1,20 @@
 package node
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
+	"sync"
 
 	"github.com/selvedge-db/selvedge/api/regional"
 	"github.com/selvedge-db/selvedge/compute"
 	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/fabric/schema"
 	"github.com/selvedge-db/selvedge/fabric/spanning"
+	"github.com/selvedge-db/selvedge/region"
 )
 
-// scopePeers implements fabric.Peers: it carries the reservations of unique values between a fabric and its regions.
+// scopePeers implements fabric.Peers: it carries the calls about unique values and references between a fabric and its regions.
 type scopePeers struct {
 	directory *regionDirectory
 	own       regional.Ref
@@ -25,13 +29,33 @@ func (p scopePeers) Regions() (names []string, err error) {
 	return names, err
 }
 
+// Policy implements spanning.Directory.
+func (p scopePeers) Policy(name string) (region.Policy, error) {
+	regions, err := p.directory.List(p.own.Tenant, p.own.Fabric)
+	for i := range regions {
+		if regions[i].Name == name {
+			return cmp.Or(regions[i].Outside, region.Refuse), nil
+		}
+	}
+	return "", err
+}
+
+// Schema implements spanning.Directory.
+func (p scopePeers) Schema() *schema.Schema {
+	parent, _ := p.directory.node.find(p.own.Tenant, p.own.Fabric) // nil after a failure
+	if parent == nil || !parent.fabric.Here() {
+		return nil
+	}
+	return parent.fabric.Schema()
+}
+
 // Call implements fabric.Peers.
 func (p scopePeers) Call(ctx context.Context, call *spanning.Call) (reply spanning.Reply) {
 	n, ref, location := p.directory.node, p.own, call.Location
 	if ref.Region = call.Target; ref.Region == "" && location == "" {
 		location = n.cfg.Location.Name // every location has the parent
 	}
-	if f := p.local(ctx, ref); f != nil && location == "" {
+	if f := p.local(ctx, ref); f != nil && call.Location == "" {
 		reply, err := fabric.Reservations{Fabric: f}.Serve(ctx, &call.Request)
 		reply.Err = err
 		return reply
@@ -47,9 +71,13 @@ func (p scopePeers) Call(ctx context.Context, call *spanning.Call) (reply spanni
 	return reply
 }
 
-// local returns a region that this location holds on its only machine, or nil. A call to it needs no encoding.
+// local returns a scope that this location holds on its only machine, or nil. A call to it needs no encoding.
 func (p scopePeers) local(ctx context.Context, ref regional.Ref) *fabric.Fabric {
 	n := p.directory.node
+	if n.routes == nil && ref.Region == "" {
+		parent, _ := n.Fabric(ref.Tenant, ref.Fabric) // the routed call reports a failure
+		return parent
+	}
 	r := p.directory.catalog().regions[ref]
 	if n.routes != nil || r == nil || !r.Locations[n.cfg.Location.Name] || !isUsableCopy(r.founders, n.fabricByID(r.ID)) {
 		return nil
@@ -71,5 +99,10 @@ func serveReservations(ctx context.Context, in regional.Inbound) ([]byte, error)
 }
 
 func startReservations(h *hosted) (stop func()) {
-	return h.startRunner(func(ctx context.Context, e compute.Env) { fabric.Reservations{Fabric: e.Fabric}.Run(ctx) })
+	return h.startRunner(func(ctx context.Context, e compute.Env) {
+		var crossings sync.WaitGroup
+		defer crossings.Wait()
+		crossings.Go(func() { fabric.Crossings{Fabric: e.Fabric}.Run(ctx) })
+		fabric.Reservations{Fabric: e.Fabric}.Run(ctx)
+	})
 }

@@ -82,7 +82,11 @@ func (e *export) add(c *fabric.Collection, key string) error {
 
 // checkReferences refuses foreign keys and graph edges that would cross regions after the move.
 func (e *export) checkReferences(c *fabric.Collection, key string, doc value.Value) error {
+	source, _ := region.OfKey(e.from)
 	for _, f := range c.References {
+		if _, remote := f.RemoteTarget(doc, source); remote { // the import checks it like any new reference
+			continue
+		}
 		if target, ok := f.Target(doc); ok && !belongsTo(e.from, target) {
 			return obstaclef("it refers to another data subject by %s", f.Name())
 		}

@@ -117,9 +117,8 @@ func (b *removalBatch) removeReference(f *schema.ForeignKey, child string) (plan
 	case b.isFull():
 		return false, errStopScan
 	}
-	path, _, err := schema.FieldPath(f.Field)
-	w := fabric.NewWrite(fabric.Update, f.From.Name, child, patchAt(path, value.Null()))
+	w := fabric.NewWrite(fabric.Update, f.From.Name, child, f.Patch(value.Null()))
 	w.IfRev = d.Rev()
 	b.updates, b.bytes = append(b.updates, w), b.bytes+len(d.Text)
-	return true, err
+	return true, nil
 }

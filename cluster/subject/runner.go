@@ -114,6 +114,9 @@ func (r *Runner) drive(ctx context.Context, hash string, slots chan struct{}) {
 // execute commits a step's transaction, or makes its RPCs and commits their outcome. An empty step means that the caller must
 // wait.
 func (r *Runner) execute(ctx context.Context, hash string, step Step) (progressed bool, err error) {
+	if err := r.askReferringScopes(ctx, hash, step); err != nil {
+		return false, err
+	}
 	ctx, cancel := context.WithTimeout(ctx, stepTimeout)
 	defer cancel()
 	switch {
@@ -139,6 +142,22 @@ func (r *Runner) execute(ctx context.Context, hash string, step Step) (progresse
 		return true, r.commit(ctx, func(s *State) (*fabric.Transaction, error) { return s.MarkNotified(hash, step.Notify[0].Now) })
 	}
 	return false, nil
+}
+
+// askReferringScopes keeps a step from leaving references in other scopes without their parents.
+func (r *Runner) askReferringScopes(ctx context.Context, hash string, step Step) error {
+	crossings := fabric.Crossings{Fabric: r.Fabric}
+	if step.Detach {
+		return crossings.DetachSubject(ctx, hash)
+	}
+	if step.Offer == nil || step.Offer.Refusal != "" {
+		return nil
+	}
+	child, err := crossings.FenceSubject(ctx, hash)
+	if child != "" {
+		step.Offer.Documents, step.Offer.Refusal = nil, child+" refers to it"
+	}
+	return err
 }
 
 // redactError describes an error without its message, which may quote a key.

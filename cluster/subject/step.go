@@ -21,11 +21,12 @@ import (
 //
 // Several steps wait until the previous one is stable: stored at all members.
 
-// Step is the next action in a move or erasure. At most one field is set; none means that the caller must wait.
+// Step is the next action in a move or erasure. At most one field besides Detach is set; none means that the caller must wait.
 type Step struct {
 	Commit *fabric.Transaction
 	Offer  *Offer    // the caller passes it to Import at the target region, and the answer to ApplyAnswer
 	Notify []Erasure // the caller passes each to Erase at its region, and calls MarkNotified once all are stable there
+	Detach bool      // before the Commit, the caller ends the references of other scopes to the subject
 	Done   bool      // the subject is no longer active
 }
 
@@ -86,7 +87,7 @@ func (s *State) Step(hash string) (step Step, err error) {
 			step.Notify = append(step.Notify, Erasure{Link: link, Now: r.Now, Earlier: true, IsAlias: slices.Contains(copies, link)})
 		}
 	default:
-		step.Commit = r.transaction(remove(activePrefix + hash))
+		step.Commit, step.Detach = r.transaction(remove(activePrefix+hash)), r.isErased()
 	}
 	return step, err
 }

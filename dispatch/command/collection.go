@@ -160,7 +160,11 @@ func (t Truncate) Coordinate(ctx context.Context, rows *api.PlacedRows, run Runn
 	if err := checkGroup(ctx, rows, t.Group); err != nil {
 		return nil, err
 	}
-	if err := writeEverywhere(ctx, rows, run, t); err != nil || t.KeyValue || t.Group != "" {
+	truncateAll := func() error { return writeEverywhere(ctx, rows, run, t) }
+	if t.Group != "" || admitAll(rows) != nil {
+		return nil, truncateAll()
+	}
+	if err := rows.Truncate(ctx, truncateAll); err != nil || t.KeyValue {
 		return nil, err
 	}
 	info, err := rows.Describe(ctx)

@@ -55,6 +55,7 @@ type Part[C, R any] struct {
 	Region    string
 	Command   C
 	Positions []int // of its items in the whole command
+	Wave      int   // it runs after the parts of lower waves, which precede it
 	Result    R
 	Err       error // if Split sets it, the part does not run
 }

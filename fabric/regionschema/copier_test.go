@@ -137,15 +137,15 @@ func TestRunFollowsChanges(t *testing.T) {
 	})
 }
 
-// A foreign key is refused if a row's target could not be stored with it, in the parent or in the same region.
-func TestReferencesStayInOneScope(t *testing.T) {
+// A foreign key that removes children is refused if a row's target could not be stored with it, in the parent or in the same region.
+func TestChildRuleStaysInOneScope(t *testing.T) {
 	t.Parallel()
 	parent := open(t, 1, "", nil)
 	for name, placement := range map[string]string{"global": "", "people": byKey, "orders": byKey, "european": `{"here":["eu"]}`, "sharded": `{"shardBy":"a","shards":2}`} {
 		create(t, parent, name, placement)
 	}
 	for _, pair := range [][2]string{{"global", "people"}, {"people", "global"}, {"people", "european"}, {"people", "sharded"}} {
-		if err := declare(t, parent, pair[0], `{"reference":{"to":"`+pair[1]+`"}}`); fabric.CodeOf(err) != fabric.WrongScope {
+		if err := declare(t, parent, pair[0], `{"reference":{"to":{"collection":"`+pair[1]+`","onConflict":"child"}}}`); fabric.CodeOf(err) != fabric.WrongScope {
 			t.Errorf("%v: %v", pair, err)
 		}
 	}

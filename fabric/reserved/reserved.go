@@ -68,6 +68,7 @@ const (
 	Subjects      = "_system.subjects"      // persons whose rows were erased, or are moving or have moved to another region
 	Confirmations = "_system.confirmations" // which locations have purged an erased person from their logs and files
 	UniqueValues  = "_system.uniquevalues"  // which shard or region may have a unique value
+	References    = "_system.references"    // which scopes refer to a collection, and the removals that they must allow
 	Exports       = "_system.exports"       // a region's outbox of rows to be written to its parent
 	ExportCursors = "_system.exportcursors" // in a parent or shard: the last batch of rows from each region
 	Gatherers     = "_system.gatherers"     // in a shard or region: the others whose pipelines have read its messages
@@ -102,6 +103,7 @@ var table = []collection{
 	{name: LocalSchema, createdElsewhere: true},
 	{name: Owners, createdElsewhere: true},
 	{name: UniqueValues, createdElsewhere: true},
+	{name: References, createdElsewhere: true},
 	{name: Partitions, strong: true, level: feature.GlobalSubscriptions},
 	{name: Materialized, level: feature.Materialized},
 	{name: Pipelines},

@@ -333,7 +333,7 @@ func (b *Builder) collectForRelink() (out []*Collection) {
 		if !b.own[c] {
 			clone := *c
 			clone.Indexes = slices.Clone(c.Indexes)
-			clone.References, clone.ReferencedBy = nil, nil
+			clone.References, clone.ReferencedBy, clone.Crossing = nil, nil, nil
 			b.Add(&clone)
 			out[i] = &clone
 		}

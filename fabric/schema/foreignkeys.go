@@ -29,7 +29,10 @@ type ForeignKey struct {
 	// Unindexed means that Index covers another field and cannot find the referring documents. That lasts while a member runs a
 	// version that gives both fields one index, see Collection.referenceIndex.
 	Unindexed bool
-	path      value.Path
+	// Remote means that this scope does not store the parents' collection. To has only its name, and Index is filled in the background.
+	Remote bool
+	ID     string // names the declaration in all scopes; empty unless MayCross
+	path   value.Path
 }
 
 // ForeignKey returns the foreign key that r declares between two collections, without its index.
@@ -82,6 +85,14 @@ func (f *ForeignKey) written(doc value.Value) (key string, ok bool) {
 // Value returns what a document has in the field.
 func (f *ForeignKey) Value(doc value.Value) value.Value {
 	v, _ := doc.At(f.path)
+	return v
+}
+
+// Patch returns the document that has only the field.
+func (f *ForeignKey) Patch(v value.Value) value.Value {
+	for _, name := range slices.Backward(f.path) {
+		v = value.Object(value.Member{Name: name, Value: v})
+	}
 	return v
 }
 
@@ -143,12 +154,8 @@ func (s *Schema) link(collections []*Collection) {
 	var all []*ForeignKey
 	for _, c := range collections {
 		for _, r := range c.Promises.Reference {
-			to := s.findByLocality(r.Collection, c.Local)
-			if to == nil || !c.HoldsDocuments() || !to.HoldsDocuments() {
-				continue
-			}
-			f, err := r.ForeignKey(c, to)
-			if err != nil {
+			f := s.resolve(c, r)
+			if f == nil {
 				continue
 			}
 			for i := range c.Indexes {
@@ -159,7 +166,11 @@ func (s *Schema) link(collections []*Collection) {
 			if f.Index == nil {
 				continue
 			}
-			c.References, to.ReferencedBy = append(c.References, f), append(to.ReferencedBy, f)
+			if f.Remote {
+				c.addCrossing(f)
+				continue
+			}
+			c.References, f.To.ReferencedBy = append(c.References, f), append(f.To.ReferencedBy, f)
 			all = append(all, f)
 		}
 	}
@@ -172,6 +183,22 @@ func (s *Schema) link(collections []*Collection) {
 			}
 		}
 	}
+	for _, f := range all {
+		f.From.addCrossing(f)
+	}
+}
+
+// resolve returns the foreign key of a reference without its index, or nil if it has no effect.
+func (s *Schema) resolve(from *Collection, r Reference) *ForeignKey {
+	to := s.findByLocality(r.Collection, from.Local)
+	if to == nil {
+		return r.RemoteForeignKey(from)
+	}
+	f, err := r.ForeignKey(from, to)
+	if err != nil || !from.HoldsDocuments() || !to.HoldsDocuments() {
+		return nil
+	}
+	return f
 }
 
 func retainsParent(f *ForeignKey) bool { return !f.HideChild }

@@ -44,11 +44,12 @@ func (c *Collection) hasMergeRule(fields []string) bool {
 }
 
 func (c *Collection) referenceIncompatibility(field string) string {
-	at := slices.IndexFunc(c.References, func(f *ForeignKey) bool { return f.Field == field })
+	all := c.ForeignKeys()
+	at := slices.IndexFunc(all, func(f *ForeignKey) bool { return f.Field == field })
 	if at < 0 {
 		return "the drop of the collection that it refers to"
 	}
-	if f := c.References[at]; f.To.Expiring() || !f.HideChild && c.Expiring() {
+	if f := all[at]; f.To.Expiring() || !f.HideChild && c.Expiring() {
 		return "the expiry of documents"
 	}
 	return ""

@@ -1,5 +1,7 @@
 package spanning
 
+import "github.com/selvedge-db/selvedge/region"
+
 // Method names the call that carries a Request and its Reply as JSON. It ends with the version of both.
 const Method = "unique.1"
 
@@ -27,10 +29,28 @@ const (
 	Keys                   // report which bare keys have rows or claims; Request.Collection is a name
 )
 
+// The requests about references. Request.Collection is the name of the parents' collection, and Request.Scope the sender's scope.
+const (
+	FindParents    Op = iota + 32 // report which keys have rows
+	KeepParents                   // like FindParents, but register the sender for the foreign key Request.ID, and cancel the removals of the rows
+	MarkParents                   // at the sender itself: mark the rows, and return the marks once all members have them
+	FindChildren                  // report which rows of the sender are referred to
+	FenceChildren                 // like FindChildren, but fence the writers of new references
+	DetachChildren                // fence those writers, and end the references
+)
+
+// Selection says which references a request about children concerns, if its only item is empty.
+type Selection struct {
+	Subject  string `json:"subject,omitempty"`  // only those to the data subject with this hash
+	AnyScope bool   `json:"anyScope,omitempty"` // also those to other scopes than the sender's
+	OnlySelf bool   `json:"onlySelf,omitempty"` // only those within the collection
+	SkipSelf bool   `json:"skipSelf,omitempty"` // only those of other collections
+}
+
 // PageSize bounds the items of a message.
 const PageSize = 2048
 
-// Request is a message about one unique key.
+// Request is a message about one unique key, or about the references to one collection.
 type Request struct {
 	Op         Op        `json:"op"`
 	Collection string    `json:"collection"` // the key of its schema document
@@ -41,6 +61,10 @@ type Request struct {
 	From       string    `json:"from,omitempty"`
 	To         string    `json:"to,omitempty"` // exclusive; empty for no limit
 	Progress   *Progress `json:"progress,omitempty"`
+
+	Fresh     bool              `json:"fresh,omitempty"`     // first catch up with the members that are reachable
+	Placement *region.Placement `json:"placement,omitempty"` // of the parents
+	Selection Selection         `json:"selection,omitzero"`
 }
 
 // Item is a token in a request or a reply. The items of a reply correspond to those of its request.
@@ -56,12 +80,13 @@ type Item struct {
 	Leaving bool   `json:"leaving,omitempty"` // that row's data subject is being moved or erased
 	Key     string `json:"key,omitempty"`     // that row's key; only shards tell it
 	Claimed bool   `json:"claimed,omitempty"` // to Keys: a writer may be about to store the key
+	Field   string `json:"field,omitempty"`   // by which a child refers to the row, as in orders.customer
 }
 
 // Reply answers a Request.
 type Reply struct {
 	Err      error    `json:"-"`                  // the call has failed, and may have taken effect
-	Redirect string   `json:"redirect,omitempty"` // the registrar's location
+	Redirect string   `json:"redirect,omitempty"` // the location of the registrar, or of a mark
 	Busy     string   `json:"busy,omitempty"`     // why the request has to be repeated later
 	Pending  bool     `json:"pending,omitempty"`  // to Look: the key is not active within the scope
 	Term     Term     `json:"term,omitzero"`

@@ -3,7 +3,6 @@ package spanning
 import (
 	"cmp"
 	"errors"
-	"slices"
 	"time"
 
 	"github.com/selvedge-db/selvedge/fabric/schema"
@@ -13,6 +12,7 @@ import (
 type Call struct {
 	Target   string // a scope; empty for the parent fabric
 	Location string // empty for any member
+	Scans    bool   // the answer reads a whole index, so it may take long
 	Request
 }
 
@@ -32,6 +32,14 @@ func (b Busy) Error() string { return string(b) }
 
 // IsBusy reports whether err is Busy.
 func IsBusy(err error) bool { return err != nil && errors.As(err, new(Busy)) }
+
+// backoff is the pause before a round. Rivals fence each other until one is early enough.
+func backoff(earlierRounds int) time.Duration {
+	if earlierRounds == 0 {
+		return 0
+	}
+	return time.Millisecond << min(earlierRounds+1, 9)
+}
 
 func newCall(k *schema.SpanningKey, target string, r Request) Call {
 	r.Collection, r.ID = k.Collection, k.ID
@@ -57,7 +65,7 @@ func ask(calls []Call, then func([]Reply) Step) Step {
 			case r.Err != nil:
 				return Step{Err: r.Err}
 			case r.Busy != "" || r.Redirect != "" && call.Location != "":
-				return Step{Err: Busy(cmp.Or(r.Busy, "another location is taking over the reservations"))}
+				return Step{Err: Busy(cmp.Or(r.Busy, "another location has to decide"))}
 			case r.Redirect != "":
 				call.Location = r.Redirect
 				redirected = append(redirected, call)
@@ -84,9 +92,17 @@ type batch[T any] struct {
 }
 
 func (b *batch[T]) add(k *schema.SpanningKey, target string, item Item, owner T) *Call {
-	i := slices.IndexFunc(b.calls, func(c Call) bool { return c.Target == target && c.ID == k.ID && len(c.Items) < PageSize })
-	if i < 0 {
-		i, b.calls, b.owners = len(b.calls), append(b.calls, newCall(k, target, b.request)), append(b.owners, nil)
+	return b.addTo(k.Collection, k.ID, target, item, owner)
+}
+
+func (b *batch[T]) addTo(collection, id, target string, item Item, owner T) *Call {
+	i := len(b.calls) - 1
+	for i >= 0 && (b.calls[i].Target != target || b.calls[i].ID != id || b.calls[i].Collection != collection) {
+		i--
+	}
+	if i < 0 || len(b.calls[i].Items) == PageSize {
+		b.request.Collection, b.request.ID = collection, id
+		i, b.calls, b.owners = len(b.calls), append(b.calls, Call{Target: target, Request: b.request}), append(b.owners, nil)
 	}
 	b.calls[i].Items, b.owners[i] = append(b.calls[i].Items, item), append(b.owners[i], owner)
 	return &b.calls[i]

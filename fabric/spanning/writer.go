@@ -1,8 +1,6 @@
 package spanning
 
 import (
-	"time"
-
 	"github.com/selvedge-db/selvedge/fabric/schema"
 )
 
@@ -53,9 +51,7 @@ func (w *Writer) Reserve(scope string, needs []Need) Step {
 	step := r.askRegistrars(Reserve, func() Step {
 		return r.askRivals(Release, func() Step { return r.askRegistrars(Reserve, r.verify) })
 	})
-	if w.rounds > 0 { // rivals fence each other until one is early enough
-		step.Pause = time.Millisecond << min(w.rounds+1, 9)
-	}
+	step.Pause = backoff(w.rounds)
 	w.rounds++
 	return step
 }

@@ -1,0 +1,76 @@
+package api
+
+import (
+	"context"
+	"slices"
+
+	"github.com/selvedge-db/selvedge/access/policy"
+	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/fabric/schema"
+	"github.com/selvedge-db/selvedge/region"
+	"github.com/selvedge-db/selvedge/value"
+)
+
+// The parts of a request run in their regions at the same time. This file orders them where references join their rows.
+
+// selfReferences returns the foreign keys by which a row can refer to a row of the same collection in another region.
+func (p *PlacedRows) selfReferences() []*schema.ForeignKey {
+	coll, ok := p.call.Fabric.Collection(p.Name)
+	if !ok {
+		return nil
+	}
+	return slices.DeleteFunc(slices.Clone(coll.References), func(fk *schema.ForeignKey) bool { return fk.To != fk.From || !fk.MayCross() })
+}
+
+// RefersToItself reports whether the order of a bulk write's items can matter between regions.
+func (p *PlacedRows) RefersToItself() bool { return len(p.selfReferences()) > 0 }
+
+// Waves cuts the items of a bulk write into runs whose regions can write at once, and returns the run of each. It reads no row, so a
+// repeat gets the same runs.
+func (p *PlacedRows) Waves(op Op, items []value.Value, regions []string) []int {
+	waves, references := make([]int, len(items)), p.selfReferences()
+	wave, written, wanted := 0, map[string]bool{}, map[string]bool{}
+	for i, item := range items {
+		var key string
+		var parents []string
+		if given, _ := itemOf(op, p.Name, item); op == OpInsert { // a malformed item fails by itself
+			key, _ = p.Placement.Key(regions[i], given, item)
+			for _, fk := range references {
+				if parent, remote := fk.RemoteTarget(item, regions[i]); remote {
+					parents = append(parents, parent)
+				}
+			}
+		}
+		// A removal does not show what its row refers to. Only hashed keys spread related rows as a rule.
+		follows := op == OpRemove && p.Placement.ShardBy == region.KeyField && i > 0 && regions[i] != regions[i-1]
+		if follows || wanted[key] || slices.ContainsFunc(parents, func(parent string) bool { return written[parent] }) {
+			wave, written, wanted = wave+1, map[string]bool{}, map[string]bool{}
+		}
+		waves[i], written[key] = wave, true
+		for _, parent := range parents {
+			wanted[parent] = true
+		}
+	}
+	return waves
+}
+
+// Truncate calls truncateAll, which empties each region, unless another collection refers to a row.
+func (p *PlacedRows) Truncate(ctx context.Context, truncateAll func() error) error {
+	c, crossings := p.call, fabric.Crossings{Fabric: p.call.Fabric}
+	coll, ok := c.Fabric.Collection(p.Name)
+	if !ok || len(coll.ReferencedBy) == 0 || c.may(p.Name, policy.Admin) != nil || requireUnrestricted(c, p.Name) != nil {
+		return truncateAll() // the regions check the rights
+	}
+	if err := crossings.CheckTruncation(ctx, coll); err != nil {
+		return AsError(c.RedactError(err))
+	}
+	err := truncateAll()
+	if err == nil || AsError(err).Code != StillReferenced || !p.RefersToItself() {
+		return err
+	}
+	regions, failed := p.Regions()
+	if failed != nil || crossings.DetachSelf(ctx, coll, regions) != nil {
+		return err // it says what was removed
+	}
+	return truncateAll()
+}

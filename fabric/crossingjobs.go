@@ -1,0 +1,153 @@
+package fabric
+
+import (
+	"cmp"
+	"context"
+	"slices"
+
+	"github.com/selvedge-db/selvedge/fabric/schema"
+	"github.com/selvedge-db/selvedge/fabric/spanning"
+	"github.com/selvedge-db/selvedge/internal/feature"
+)
+
+// Crossings does the jobs that concern many references between scopes at once.
+type Crossings struct{ Fabric *Fabric }
+
+func (x Crossings) isConnected() bool {
+	return x.Fabric.cfg.Peers != nil && !feature.Lacks(x.Fabric.FeatureLevel(), feature.Layouts)
+}
+
+// search runs a method of spanning.Asker, and describes a child that it has found.
+func (x Crossings) search(ctx context.Context, machine func([]*spanning.Search) spanning.Step, searches ...*spanning.Search) (child string, _ error) {
+	if len(searches) == 0 {
+		return "", nil
+	}
+	if x.Fabric.cfg.Peers == nil {
+		return "", failure(HomeUnreachable, "%v", errNoPeers)
+	}
+	if err := x.Fabric.pipeline.drive(ctx, machine(searches)); spanning.IsBusy(err) {
+		return "", failure(HomeUnreachable, "the references between shards or regions could not be checked: %v", err)
+	} else if err != nil {
+		return "", err
+	}
+	for _, s := range searches {
+		if s.Child != "" {
+			return s.Child, nil
+		}
+	}
+	return "", nil
+}
+
+func (x Crossings) asker(selection spanning.Selection) spanning.Asker {
+	return spanning.Asker{Directory: x.Fabric.cfg.Peers, Scope: x.Fabric.Scope.Region, Selection: selection}
+}
+
+func searchOf(parents *Collection, scopes ...string) *spanning.Search {
+	return &spanning.Search{Removal: spanning.Removal{Collection: parents, Scopes: scopes}}
+}
+
+// searchRegistered is search for the scopes that have referred to this one's rows of some collections.
+func (x Crossings) searchRegistered(ctx context.Context, machine func([]*spanning.Search) spanning.Step, collections ...*Collection) (string, error) {
+	core := x.Fabric.Core()
+	var searches []*spanning.Search
+	for _, parents := range collections {
+		scopes, err := referringScopes(core, core.begin(0, false), parents)
+		if err != nil {
+			return "", err
+		}
+		if len(scopes) > 0 {
+			searches = append(searches, searchOf(parents, scopes...))
+		}
+	}
+	return x.search(ctx, machine, searches...)
+}
+
+// FenceSubject describes a child in another scope of a data subject that all members know to be moving. Without one, none can appear.
+func (x Crossings) FenceSubject(ctx context.Context, hash string) (child string, _ error) {
+	return x.searchRegistered(ctx, x.asker(spanning.Selection{Subject: hash}).Fence, x.Fabric.Schema().All()...)
+}
+
+// DetachSubject ends the references of other scopes to a data subject that all members know to be erased.
+func (x Crossings) DetachSubject(ctx context.Context, hash string) error {
+	_, err := x.searchRegistered(ctx, x.asker(spanning.Selection{Subject: hash}).Detach, x.Fabric.Schema().All()...)
+	return err
+}
+
+// scopesOf lists, in a parent fabric, the scopes that store the referring collections of the foreign keys that are wanted.
+func (x Crossings) scopesOf(keys []*schema.ForeignKey, wanted func(*schema.ForeignKey) bool) []string {
+	if len(keys) == 0 || !x.isConnected() {
+		return nil
+	}
+	names, _ := x.Fabric.cfg.Peers.Regions() // the callers do without scopes that they cannot ask
+	return slices.DeleteFunc(append(names, ""), func(name string) bool {
+		return !slices.ContainsFunc(keys, func(fk *schema.ForeignKey) bool {
+			p := fk.From.Placement
+			return wanted(fk) && (p == nil && name == "" || p != nil && name != "" && p.Includes(name))
+		})
+	})
+}
+
+func truncationRefusal(parents *Collection, child string) error {
+	if child == "" {
+		return nil
+	}
+	return failure(StillReferenced, "%s refers to a document of this collection: empty the referring collection first", child).in(parents.Name, "")
+}
+
+// CheckTruncation refuses, before any scope is emptied, to empty a placed collection that another one refers to. If a scope does not
+// answer, it leaves the decision to the removals.
+func (x Crossings) CheckTruncation(ctx context.Context, parents *Collection) error {
+	ctx, cancel := context.WithTimeout(ctx, ownershipTimeout)
+	defer cancel()
+	child, _ := x.findOtherChild(ctx, parents)
+	return truncationRefusal(parents, child)
+}
+
+func (x Crossings) findOtherChild(ctx context.Context, parents *Collection) (string, error) {
+	scopes := x.scopesOf(parents.ReferencedBy, func(fk *schema.ForeignKey) bool { return fk.From != fk.To })
+	return x.search(ctx, x.asker(spanning.Selection{AnyScope: true, SkipSelf: true}).Find, searchOf(parents, scopes...))
+}
+
+// DetachSelf ends all references between the rows of a placed collection, so that its scopes can be emptied one by one. It refuses if
+// another collection may prevent that.
+func (x Crossings) DetachSelf(ctx context.Context, coll *Collection, scopes []string) error {
+	if !x.isConnected() {
+		return errNoPeers
+	}
+	if child, err := x.findOtherChild(ctx, coll); child != "" || err != nil {
+		return cmp.Or(err, truncationRefusal(coll, child))
+	}
+	_, err := x.search(ctx, x.asker(spanning.Selection{AnyScope: true, OnlySelf: true}).Detach, searchOf(coll, scopes...))
+	return err
+}
+
+// CheckRegionDrop refuses to drop a region that another scope refers to. It ignores scopes that do not answer, because a region must
+// be droppable after a disaster.
+func (x Crossings) CheckRegionDrop(ctx context.Context, name string) error {
+	asker := spanning.Asker{Directory: x.Fabric.cfg.Peers, Scope: name}
+	byScope := map[string][]*spanning.Search{}
+	for _, parents := range x.Fabric.Schema().All() {
+		for _, scope := range x.scopesOf(parents.ReferencedBy, (*schema.ForeignKey).MayCross) {
+			if scope != name && parents.Placement != nil && parents.Placement.Includes(name) {
+				byScope[scope] = append(byScope[scope], searchOf(parents, scope))
+			}
+		}
+	}
+	ctx, cancel := context.WithTimeout(ctx, ownershipTimeout/2)
+	defer cancel()
+	children := make(chan string, len(byScope))
+	for _, searches := range byScope {
+		go func() {
+			child, _ := x.search(ctx, asker.Find, searches...)
+			children <- child
+		}()
+	}
+	found := ""
+	for range byScope {
+		found = max(found, <-children)
+	}
+	if found != "" {
+		return failure(StillReferenced, "%s refers to a document of region %s: remove or change what refers to it first", found, name)
+	}
+	return nil
+}

@@ -1,0 +1,141 @@
+package node_test
+
+import (
+	"fmt"
+	"strings"
+	"sync"
+	"testing"
+
+	"github.com/selvedge-db/selvedge/client"
+	"github.com/selvedge-db/selvedge/region"
+)
+
+func TestReferencesAcrossScopes(t *testing.T) {
+	t.Parallel()
+	p := startRegionPlanet(t)
+	f := p.createFabric(t, "crossing", euAndUS("forward")...)
+	for _, definition := range []string{
+		`"products"`,
+		`"people","placement":{"by":"_key"},"invariants":{"reference":{"boss":"people","likes":"products"}}`,
+		`"nodes",` + twoShards + `,"invariants":{"reference":{"up":"nodes"}}`,
+		`"notes"`,
+	} {
+		sendAtFra(f, "POST", "/collection", `{"name":`+definition+`}`)
+	}
+	f.awaitReplication()
+	for _, check := range []func(regionFabric){checkGlobalParents, checkRacingRemovals, checkShardedTree, checkLateReference, checkReferredSubjects, checkReferencesInACut} {
+		check(f)
+	}
+}
+
+func expectRefusal(f regionFabric, want, location, method, path, body string, header ...string) {
+	f.t.Helper()
+	expectContains(f.t, f.expectStatus(409, location, method, path, body, header...).body, want)
+}
+
+func expectNoFailedItem(f regionFabric, method, path string, items []string, header ...string) {
+	f.t.Helper()
+	if _, failure, failed := strings.Cut(sendAtFra(f, method, path, "["+strings.Join(items, ",")+"]", header...), "errorMessage"); failed {
+		f.t.Fatalf("%s %s: %.300s", method, path, failure)
+	}
+}
+
+func checkGlobalParents(f regionFabric) {
+	sendAtFra(f, "POST", "/document/products", `[{"_key":"tea"},{"_key":"jam"},{"_key":"rye"}]`)
+	f.expectStatus(202, "nyc", "POST", "/document/people", `{"_key":"us:bob","likes":"products/tea"}`)
+	expectRefusal(f, "does not exist", "lon", "POST", "/document/people", `{"_key":"eu:ana","likes":"gin"}`)
+	expectRefusal(f, "want the _key", "lon", "POST", "/document/people", `{"_key":"eu:ana","likes":7}`)
+	expectRefusal(f, "people.likes in us", "fra", "DELETE", "/document/products/tea", "")
+	expectRefusal(f, "people.likes in us", "fra", "PUT", "/collection/products/truncate", "")
+	expectRefusal(f, "people.likes in us", "fra", "POST", "/cursor", bodyWithText("query", "FOR p IN products REMOVE p IN products", ""))
+	if body := sendAtFra(f, "DELETE", "/document/products", `["tea","jam"]`); strings.Count(body, `"errorNum"`) != 1 {
+		f.t.Error(body)
+	}
+	expectRefusal(f, "does not exist", "nyc", "PATCH", "/document/people/us:bob", `{"likes":"jam"}`)
+	const source = `export default (row, db) => { try { row.likes ? db.insert("people", row) : db.remove("products", "tea") } catch (e) { return "caught " + e.code } }`
+	sendAtFra(f, "PUT", "/functions/attempt", bodyWithText("code", source, ""))
+	expectContains(f.t, sendAtFra(f, "POST", "/functions/attempt/call", `{"_key":"eu:ana","likes":"jam"}`), "caught reference-missing")
+	expectContains(f.t, sendAtFra(f, "POST", "/functions/attempt/call", `{}`), "caught still-referenced")
+}
+
+func checkRacingRemovals(f regionFabric) {
+	var races sync.WaitGroup
+	defer races.Wait()
+	for i := range 12 {
+		parent, removal := fmt.Sprint("eu:boss", i), make(chan regionReply, 1)
+		sendAtFra(f, "POST", "/document/people", `{"_key":"`+parent+`"}`)
+		races.Go(func() { removal <- f.send("fra", "DELETE", "/document/people/"+parent, "") })
+		races.Go(func() {
+			inserted := f.send("nyc", "POST", "/document/people", fmt.Sprintf(`{"_key":"us:racer%d","boss":%q}`, i, parent))
+			if removed := <-removal; inserted.status+removed.status != 202+409 {
+				f.t.Errorf("one must succeed and one be refused: %s and %s", inserted.body, removed.body)
+			}
+		})
+	}
+}
+
+func checkShardedTree(f regionFabric) {
+	rows := []string{`{"_key":"n1"}`}
+	for i := 2; i < 300; i++ {
+		rows = append(rows, fmt.Sprintf(`{"_key":"n%d","up":"n%d"}`, i, i/2))
+	}
+	for range 2 {
+		expectNoFailedItem(f, "POST", "/document/nodes", rows, "Idempotency-Key", "the-whole-tree-once")
+	}
+	expectNoFailedItem(f, "DELETE", "/document/nodes", []string{`"n299"`, `"n298"`, `"n149"`, `"n297"`, `"n296"`, `"n148"`, `"n74"`})
+	sendAtFra(f, "PUT", "/collection/nodes/truncate", "")
+	expectContains(f.t, sendAtFra(f, "GET", "/collection/nodes/count", ""), `"count":0`)
+}
+
+func checkLateReference(f regionFabric) {
+	const properties, reference = "/collection/notes/properties", `{"invariants":{"reference":{"on":"nodes"}}}`
+	first, second := keyInShard(1, "a"), keyInShard(2, "b")
+	sendAtFra(f, "POST", "/document/notes", `{"_key":"early","on":"`+region.BareKey(first)+`"}`)
+	expectRefusal(f, "early", "fra", "PUT", properties, reference)
+	sendAtFra(f, "POST", "/document/nodes", `[{"_key":"`+first+`"},{"_key":"`+second+`"}]`)
+	sendAtFra(f, "PUT", properties, reference)
+	awaitRead(f, "fra", properties, activeState)
+	expectRefusal(f, "notes.on in the global data", "fra", "DELETE", "/document/nodes/"+first, "")
+	expectRefusal(f, "notes.on", "fra", "PUT", "/collection/nodes/truncate", "")
+	expectContains(f.t, sendAtFra(f, "GET", "/collection/nodes/count", ""), `"count":2`)
+
+	// The shards build the index of a reference to a global collection in the background.
+	sendAtFra(f, "PATCH", "/document/nodes/"+second, `{"sells":"rye"}`)
+	sendAtFra(f, "PUT", "/collection/nodes/properties", `{"invariants":{"reference":{"sells":"products"}}}`)
+	awaitRead(f, "fra", "/collection/nodes/properties", activeState)
+	expectRefusal(f, "nodes.sells in s2of2", "fra", "DELETE", "/document/products/rye", "")
+}
+
+func checkReferredSubjects(f regionFabric) {
+	subjects := client.Subjects{Client: f.client("fra")}
+	expectNoFailedItem(f, "POST", "/document/people", []string{`{"_key":"eu:ana"}`, `{"_key":"us:cy","boss":"eu:ana"}`, `{"_key":"eu:dan","boss":"us:bob","likes":"tea"}`,
+		`{"_key":"eu:eve"}`, `{"_key":"us:flo","boss":"eu:eve"}`})
+	_, err := subjects.Move(within(f.t), "eu:ana", "us")
+	expectContains(f.t, fmt.Sprint(err), "people.boss in us refers to it")
+	_, err = subjects.Move(within(f.t), "eu:dan", "us")
+	f.must(err)
+	expectRefusal(f, "people.boss in us", "fra", "DELETE", "/regions/eu", "")
+
+	sendAtFra(f, "PATCH", "/regions/eu", `{"outside":"refuse"}`)
+	f.awaitReplication()
+	expectRefusal(f, "policy forbids", "nyc", "POST", "/document/people", `{"_key":"us:gus","boss":"eu:ana"}`)
+	expectRefusal(f, "people.boss in us", "fra", "DELETE", "/document/people/eu:ana", "")
+	_, err = subjects.AwaitErasure(within(f.t), "eu:ana", true)
+	f.must(err)
+	awaitRead(f, "nyc", "/document/people/us:cy", `"boss":null`)
+	expectContains(f.t, f.expectStatus(200, "nyc", "GET", "/document/people/us:flo", "").body, "eu:eve")
+}
+
+func checkReferencesInACut(f regionFabric) {
+	sendAtFra(f, "POST", "/document/products", `[{"_key":"oil"},{"_key":"nut"}]`)
+	f.awaitReplication()
+	for _, other := range []string{"fra", "lon"} {
+		f.must(f.planet.Links().Cut("nyc", other, false))
+	}
+	f.expectStatus(202, "nyc", "PATCH", "/document/people/us:bob", `{"likes":"oil"}`)
+	f.expectStatus(503, "fra", "DELETE", "/document/products/oil", "")
+	for _, collection := range []string{"people", "nodes"} {
+		sendAtFra(f, "PUT", "/collection/"+collection+"/properties", `{"invariants":null}`)
+	}
+	sendAtFra(f, "DELETE", "/document/products/nut", "")
+}
