@@ -27,6 +27,7 @@ type commit struct {
 	judge       func(e *check.Entry) // of what it has read, nil for nothing
 	acquisition *fabric.Acquisition  // for what other locations own
 	writer      spanning.Writer      // for unique values that span scopes
+	references  spanning.ReferenceCheck
 }
 
 // maxAttempts is how often a transaction is prepared before it gives up.
@@ -59,7 +60,7 @@ func (c *commit) try() {
 		c.refused(p.BoundsError())
 	case p.Lacks():
 		c.acquire(p)
-	case c.reserve(p):
+	case c.secureReferences(p), c.reserve(p):
 	case p.Empty():
 		c.done(true, clock.Stamp{})
 	case s.rng.chance(20):

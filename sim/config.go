@@ -48,6 +48,7 @@ type Config struct {
 const (
 	definitionWorkload = "definitions"
 	subjectWorkload    = "subjects"
+	referenceWorkload  = "references"
 	uniqueWorkload     = "unique" // includes that of subjects
 )
 

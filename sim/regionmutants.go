@@ -64,6 +64,11 @@ func RegionMutants() []Mutant {
 		{"unique-early-release", "a value is released before all members have the fence", invariants},
 		{"unique-any-version", "a reservation is taken although it was renewed", invariants},
 		{"unique-unlisted-rows", "stored rows get no reservations", invariants},
+		// A parent is removed only after the scopes that refer to it have agreed.
+		{"reference-no-fence", "a parent is removed while the writer of a child can still commit", invariants},
+		{"reference-no-cancel", "a parent is confirmed to a writer while its removal goes on", invariants},
+		{"reference-early-look", "children are looked for before all members have the fence", invariants},
+		{"reference-early-mark", "a removal goes on before all members have its mark", invariants},
 	}
 }
 

@@ -31,6 +31,7 @@ type planet struct {
 	creations        creationDriver          // the workload that creates one collection at several locations
 	people           *population             // the workload that moves and erases the data of persons (subjects)
 	uniques          *uniqueDriver           // the workload of unique keys across scopes; nil if the run has none
+	references       *referenceDriver        // likewise for references
 	members          map[*site]*regionMember // each region replica's background work for those moves and erasures
 }
 
@@ -53,25 +54,35 @@ func runRegions(cfg Config) (Result, error) {
 	if cfg.only == "" || cfg.only == uniqueWorkload {
 		p.uniques = newUniqueDriver(p)
 	}
+	if cfg.only == referenceWorkload || cfg.only == "" && !p.hasFault("evict") {
+		p.references = &referenceDriver{p: p}
+	}
 	// The regions overlap, and every location is outside one of them.
 	err := cmp.Or(p.addScope("", 0, 1, 2, 3, 4), p.addScope("eu", 0, 1, 2), p.addScope("us", 3, 4, 2), p.addScope("ap", 0, 4))
-	if err == nil && p.uniques != nil {
+	if err == nil && (p.uniques != nil || p.references != nil) {
 		err = cmp.Or(p.addScope("s1of2", 1, 0, 3), p.addScope("s2of2", 4, 3))
-		p.uniques.plan()
 	}
 	if err != nil {
 		return Result{}, fmt.Errorf("sim: seed %d: setting up: %w", cfg.Seed, err)
+	}
+	if p.uniques != nil {
+		p.uniques.plan()
+	}
+	if p.references != nil {
+		p.references.plan()
 	}
 	p.planFaults()
 	if cfg.only == "" || cfg.only == definitionWorkload {
 		p.definitions.plan()
 		p.creations.plan()
 	}
-	if cfg.only != definitionWorkload {
+	if cfg.only != definitionWorkload && cfg.only != referenceWorkload {
 		p.people.plan()
 	}
 	p.until(cfg.Duration.Microseconds(), p.parent.stop)
-	p.finish()
+	if p.finish(); p.references != nil && p.parent.report.Count == 0 {
+		p.references.checkParents()
+	}
 	report := p.parent.report
 	r := Result{Seed: cfg.Seed, Hash: p.parent.hash.Sum64(), Lasted: time.Duration(p.now) * time.Microsecond, Violations: report.Violations, Count: report.Count}
 	r.Counters.Regional = p.count
@@ -125,6 +136,9 @@ func (p *planet) initialSchema(w *world, defaultWriter clock.Origin) (changes []
 	specs := []fabric.CollectionSpec{placedSpec(personsName, placementByKey), placedSpec(accountsName, placementByKey), placedSpec(paymentsName, placementByKey)}
 	if p.uniques != nil {
 		specs = append(specs, placedSpec(shardedLogins, loginShards().String()), placedSpec(placedLogins, placementByKey))
+	}
+	if p.references != nil {
+		specs = append(specs, placedSpec(globalParents, ""), placedSpec(shardedParents, loginShards().String()), placedSpec(shardedChildren, loginShards().String()))
 	}
 	if w != p.parent {
 		records := fabric.PartitionsSpec(defaultWriter) // borrows the spec of another system collection with single-writer documents

@@ -6,6 +6,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/selvedge-db/selvedge/internal/testsize"
 )
 
 // TestRegions checks that the simulation of regions (geo-partitions) finds no violation and is deterministic.
@@ -27,7 +29,7 @@ func TestRegions(t *testing.T) {
 
 // regionSeeds maps each mutant (a deliberately injected bug) to a seed that catches it. The default is 1.
 var regionSeeds = map[string]uint64{"no-report-rule": 7, "import-without-record": 7, "receipt-ignores-refusals": 7, "keep-name": 3, "remove-before-stable": 3,
-	"import-anywhere": 3, "schema-last-writer": 4, "schema-one-way": 4, "schema-active-at-once": 4, "unique-early-release": 4, "unique-any-version": 5, "unique-unlisted-rows": 6}
+	"import-anywhere": 3, "schema-last-writer": 4, "schema-one-way": 4, "schema-active-at-once": 4, "unique-early-release": 4, "unique-any-version": 5, "unique-unlisted-rows": 6, "reference-early-mark": 3}
 
 func regionProfile(mutant string) Config {
 	cfg := Config{Regions: true, Mutant: mutant, Duration: 10 * time.Second, failFast: true, only: subjectWorkload}
@@ -37,7 +39,25 @@ func regionProfile(mutant string) Config {
 	if strings.HasPrefix(mutant, "unique-") {
 		cfg.only, cfg.Duration, cfg.Faults = uniqueWorkload, 15*time.Second, "evict,slow"
 	}
+	if strings.HasPrefix(mutant, "reference-") {
+		cfg.only, cfg.Faults = referenceWorkload, "cut,slow"
+	}
 	return cfg
+}
+
+func TestReferencesHoldAcrossScopes(t *testing.T) {
+	t.Parallel()
+	var children uint64
+	for seed := range uint64(testsize.Of(4, 100)) {
+		r, err := Run(Config{Regions: true, Seed: seed + 1, Duration: 15 * time.Second, Faults: "cut,slow,loss,crash", only: referenceWorkload})
+		if err != nil || r.Count > 0 {
+			t.Fatalf("seed %d: %v %v", r.Seed, r.Violations, err)
+		}
+		children += r.Counters.CheckedChildren
+	}
+	if t.Log(children, "children"); children == 0 {
+		t.Error("no child was stored")
+	}
 }
 
 // TestRegionMutants checks that the simulator catches each mutant, and that the same seed passes without it. It tries further

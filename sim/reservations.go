@@ -27,7 +27,14 @@ func (c *commit) reserve(prepared *fabric.Prepared) bool {
 	if needs == nil {
 		return err != nil
 	}
-	p.drive(s, c.writer.Reserve(s.w.scope.region, needs), func(err error) {
+	c.retryAfter(c.writer.Reserve(s.w.scope.region, needs))
+	return true
+}
+
+// retryAfter runs a machine for a transaction, and then tries that again.
+func (c *commit) retryAfter(machine spanning.Step) {
+	p := c.s.w.scope.planet
+	p.drive(c.s, machine, func(err error) {
 		switch {
 		case err != nil || p.healed && c.attempts > 2:
 			c.done(false, clock.Stamp{})
@@ -37,7 +44,6 @@ func (c *commit) reserve(prepared *fabric.Prepared) bool {
 			c.again(1)
 		}
 	})
-	return true
 }
 
 // drive runs a machine at a site. After a crash of that site, done is never called.
@@ -100,6 +106,7 @@ func (p *planet) serveUnique(s *site, request spanning.Request, reply func(spann
 	}
 	call, until := &fabric.SpanningCall{Core: s.core, Request: &request, Regions: p.regionNames}, p.now+uniqueCallTimeout
 	p.tamperUniqueRequest(s, call)
+	p.tamperReferenceRequest(&request)
 	var stage func()
 	var await func(func() bool, func())
 	await = func(ready func() bool, then func()) {
@@ -120,6 +127,7 @@ func (p *planet) serveUnique(s *site, request spanning.Request, reply func(spann
 			call.Reply.Items = nil
 		}
 		s.w.trace("%s answers %+v with %+v", s, request.Op, call.Reply)
+		call.Close()
 		reply(call.Reply)
 	}
 	stage = func() {
@@ -133,7 +141,8 @@ func (p *planet) serveUnique(s *site, request spanning.Request, reply func(spann
 			await(func() bool { return ok && (!stamp.IsZero() || p.isIdle(s)) }, func() {
 				call.Committed()
 				await(func() bool {
-					return call.Stable() || p.cfg.Mutant == "unique-early-release" && request.Op == spanning.Release
+					return call.Stable() || p.cfg.Mutant == "unique-early-release" && request.Op == spanning.Release ||
+						p.cfg.Mutant == "reference-early-look" && request.Op == spanning.FenceChildren || p.cfg.Mutant == "reference-early-mark" && request.Op == spanning.MarkParents
 				}, finish)
 			})
 		}})

@@ -137,8 +137,9 @@ type Regional struct {
 	Receipts     uint64 `json:"receipts" sim:"regions"`
 	Salvaged     uint64 `json:"salvaged" sim:"rare"` // unsent writes that were committed again or dropped
 
-	SpanningReads uint64 `json:"spanningReads" sim:"rare"` // checks of a unique key that was active across scopes
-	TakenValues   uint64 `json:"takenValues" sim:"rare"`   // writes that were refused for a row of another scope
+	SpanningReads   uint64 `json:"spanningReads" sim:"rare"`   // checks of a unique key that was active across scopes
+	CheckedChildren uint64 `json:"checkedChildren" sim:"rare"` // rows whose parents were looked up at the end
+	TakenValues     uint64 `json:"takenValues" sim:"rare"`     // writes that were refused for a row of another scope
 }
 
 func (c *Counters) add(more Counters) {
