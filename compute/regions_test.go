@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/selvedge-db/selvedge/clock"
+	"github.com/selvedge-db/selvedge/codec"
 	"github.com/selvedge-db/selvedge/compute"
 	"github.com/selvedge-db/selvedge/compute/export"
 	"github.com/selvedge-db/selvedge/errcode"
@@ -39,10 +40,15 @@ func (o *outboxTest) must(err error) {
 	}
 }
 
-func (o *outboxTest) open(in fabric.Scope) *fabric.Fabric {
+func (o *outboxTest) openEmpty(in fabric.Scope) *fabric.Fabric {
 	f, err := fabric.Open(fabric.Config{Name: "shop", DB: memory.New(memory.Options{}), Env: env.Real(), Options: fabric.Options{Number: 1}, Scope: in})
 	o.must(err)
 	o.Cleanup(func() { o.must(f.Close()) })
+	return f
+}
+
+func (o *outboxTest) open(in fabric.Scope) *fabric.Fabric {
+	f := o.openEmpty(in)
 	o.must(f.Create(o.Context(), member.Change{Kind: member.Create, Origin: 1, Fabric: "shop", Name: "fra"}))
 	return f
 }
@@ -82,11 +88,13 @@ func (o *outboxTest) sender() *export.Sender {
 }
 
 // drain runs a new sender, as after a restart, until it has nothing more to send.
-func (o *outboxTest) drain() {
-	var err error
-	for s, more := o.sender(), true; more; o.must(err) {
-		more, err = s.Step(o.Context())
-	}
+func (o *outboxTest) drain() { o.run(o.sender(), 5*time.Second) }
+
+// run runs a sender for a virtual time.
+func (o *outboxTest) run(s *export.Sender, d time.Duration) {
+	ctx, cancel := context.WithTimeout(o.Context(), d)
+	defer cancel()
+	s.Run(ctx)
 }
 
 func (o *outboxTest) wantRowCount(f *fabric.Fabric, collection string, want int64) {
@@ -107,13 +115,17 @@ func TestExportSurvivesLostRepliesAndCompetingSenders(t *testing.T) {
 		for _, fault := range []string{"rival", "request", "reply", "rival"} {
 			o.enqueue("p", export.Content{}, `{}`, `{}`)
 			s := o.sender()
-			send := s.Send
-			s.Send = func(ctx context.Context, b *export.Batch) (export.Position, error) {
-				switch {
-				case len(b.Rows) == 0:
-				case fault == "rival":
+			send, noticed := s.Send, false
+			running, stop := context.WithCancel(o.Context())
+			s.Send = func(ctx context.Context, b *export.Batch) (_ export.Position, err error) {
+				if len(b.Rows) == 0 {
+					return send(ctx, b)
+				}
+				defer func() { noticed = err != nil; stop() }()
+				switch fault {
+				case "rival":
 					o.drain()
-				case fault == "reply":
+				case "reply":
 					_, err := send(ctx, b)
 					return export.Position{}, cmp.Or[error](err, lost)
 				default:
@@ -121,7 +133,7 @@ func TestExportSurvivesLostRepliesAndCompetingSenders(t *testing.T) {
 				}
 				return send(ctx, b)
 			}
-			if _, err := s.Step(o.Context()); err == nil {
+			if s.Run(running); !noticed {
 				o.Fatal(fault, "is not noticed")
 			}
 			o.drain()
@@ -166,9 +178,7 @@ func TestExportReadsVersion1(t *testing.T) {
 		o.must(reserved.Ensure(o.Context(), o.parent, reserved.ExportCursors))
 		cursor := `{"keys":["pipeline:p:1:1:1"],"read":"` + o.eu.Seen().String() + `","sender":"lon","version":1}`
 		o.write(o.parent, fabric.NewWrite(fabric.Insert, reserved.ExportCursors, "eu1", value.Lazy([]byte(cursor))))
-		ctx, cancel := context.WithTimeout(o.Context(), 15*time.Second)
-		defer cancel()
-		o.sender().Run(ctx)
+		o.run(o.sender(), 15*time.Second)
 		o.wantRowCount(o.parent, "totals", 1)
 		o.wantRowCount(o.eu, reserved.Exports, 0)
 	})
@@ -196,9 +206,7 @@ func TestExportReadsPlainRowsAndRowsForShards(t *testing.T) {
 			got.Cursor.ReadVector = ""
 			return b.Position, nil
 		}
-		for more := true; more; o.must(err) {
-			more, err = s.Step(o.Context())
-		}
+		o.run(s, 5*time.Second)
 		if _, found, err := o.parent.Get(o.Context(), "totals", "k"); !found {
 			o.Errorf("the plain row has not kept its key: %v", err)
 		}
@@ -237,6 +245,117 @@ func TestExportRefusesRowsForFormerShard(t *testing.T) {
 		o.drain()
 		o.wantRowCount(o.eu, reserved.Exports, 0)
 		o.wantRowCount(o.eu, "p-faults", 3)
+	})
+}
+
+// A row can replicate before the definitions that it needs, so only its writer may refuse it, as long as that is a member.
+func TestExportLeavesRefusalsToTheWriter(t *testing.T) {
+	t.Parallel()
+	withOutbox(t, func(o *outboxTest) {
+		o.createParts("3")
+		o.must(o.eu.AppendMember(o.Context(), member.Change{Kind: member.Join, Origin: 2, Name: "lon"}))
+		fra, lon := o.eu, o.copyOfRegion(2)
+		o.eu = lon
+		o.enqueueForShard("s2of2", 3)
+		o.eu = fra
+		o.pull(lon, 2)
+		s := o.sender()
+		o.run(s, time.Minute)
+		o.wantRowCount(fra, reserved.Exports, 3)
+		o.must(fra.AppendMember(o.Context(), member.Change{Kind: member.Evict, Origin: 2}))
+		o.must(fra.AppendMember(o.Context(), member.Change{Kind: member.End, Origin: 2, End: fra.Seen().At(2)}))
+		o.run(s, time.Minute)
+		o.wantRowCount(fra, reserved.Exports, 0)
+		o.wantRowCount(fra, "p-faults", 3)
+	})
+}
+
+// copyOfRegion returns the replica of a member that has joined.
+func (o *outboxTest) copyOfRegion(self clock.Origin) *fabric.Fabric {
+	f := o.openEmpty(fabric.Scope{Region: "eu", Parent: func() *fabric.Fabric { return o.parent }})
+	s, err := o.eu.OpenSnapshot(o.Context())
+	o.must(err)
+	for i, last := 0, false; !last; i++ {
+		var data []byte
+		data, last, err = s.Chunk(i)
+		o.must(err)
+		o.must(f.InstallChunk(fabric.SnapshotMark{ID: s.ID(), Next: uint32(i)}, data, last, s.Vector(), self))
+	}
+	o.must(s.Close())
+	return f
+}
+
+// pull merges the commits of another member into the region.
+func (o *outboxTest) pull(from *fabric.Fabric, origin clock.Origin) {
+	at := o.eu.Seen().At(origin)
+	data, _, err := from.ReadLog(origin, at, 1<<20)
+	o.must(err)
+	past, err := o.eu.Past(origin, at)
+	o.must(err)
+	batch, err := codec.DecodeBatch(data, past)
+	o.must(err)
+	_, err = o.eu.ApplyRemote(batch.Entries)
+	o.must(err)
+}
+
+// senderWithoutShards returns a sender whose calls to shards fail.
+func (o *outboxTest) senderWithoutShards(code errcode.Code) *export.Sender {
+	s := o.sender()
+	toParent := s.Send
+	s.Send = func(ctx context.Context, b *export.Batch) (export.Position, error) {
+		if b.Shard == "" {
+			return toParent(ctx, b)
+		}
+		return export.Position{}, errcode.Fail(code, "%s", b.Shard)
+	}
+	return s
+}
+
+func TestExportGivesUpOnDroppedShard(t *testing.T) {
+	t.Parallel()
+	withOutbox(t, func(o *outboxTest) {
+		o.createParts("3")
+		o.enqueueForShard("s2of2", 3)
+		o.enqueueForShard("s2of3", 2)
+		o.run(o.senderWithoutShards(errcode.RegionUnreachable), time.Minute)
+		o.wantRowCount(o.eu, reserved.Exports, 5)
+		s := o.senderWithoutShards(errcode.RegionNotFound)
+		o.run(s, time.Minute)
+		o.wantRowCount(o.eu, reserved.Exports, 2) // their target still needs its shard, which may be created again
+		s.OwnerExists = func(export.Owner) (bool, error) { return false, nil }
+		o.run(s, time.Minute)
+		o.wantRowCount(o.eu, reserved.Exports, 0)
+		o.wantRowCount(o.eu, "p-faults", 5)
+	})
+}
+
+// The error of a destination explains only the rows that wait for it, and only while it lasts.
+func TestExportReportsErrorsByDestination(t *testing.T) {
+	t.Parallel()
+	withOutbox(t, func(o *outboxTest) {
+		o.eu = o.open(fabric.Scope{Region: "s1of2", Parent: func() *fabric.Fabric { return o.parent }})
+		o.must(reserved.Ensure(o.Context(), o.eu, reserved.Exports))
+		o.createParts("2")
+		s := o.senderWithoutShards(errcode.RegionUnreachable)
+		wantBlocked := func(name string, want bool) {
+			o.Helper()
+			if err := s.BlockedError(export.Owner{Kind: export.Pipeline, Name: name}); (err != nil) != want {
+				o.Errorf("the rows of %s wait for: %v", name, err)
+			}
+		}
+		o.enqueueForShard("s2of2", 1)
+		o.enqueue("global", export.Content{}, `{}`)
+		o.run(s, 5500*time.Millisecond) // ends between two attempts
+		o.enqueue("global", export.Content{}, `{}`)
+		wantBlocked("p", true)
+		wantBlocked("global", false)
+
+		other := o.sender()
+		other.Send = func(_ context.Context, b *export.Batch) (export.Position, error) { return b.Position, nil }
+		o.run(other, time.Minute)
+		o.run(s, time.Minute)
+		o.enqueueForShard("s2of2", 1)
+		wantBlocked("p", false)
 	})
 }
 

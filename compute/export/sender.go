@@ -206,15 +206,6 @@ func (s *Sender) decodeSendable(d *fabric.Document, policy region.Region) (r Row
 	return r, r.Check(policy, r.Target)
 }
 
-// Step is one turn of Run without its goroutine, for tests that choose the order of events. It reports whether the next should follow at once.
-func (s *Sender) Step(ctx context.Context) (more bool, err error) {
-	owner, due, err := s.nextOwner(ctx)
-	if due {
-		err = s.sendNext(ctx, owner)
-	}
-	return due && err == nil, err
-}
-
 // nextOwner gives the turn to an owner, and reports whether this member should send its rows now.
 func (s *Sender) nextOwner(ctx context.Context) (owner Owner, due bool, err error) {
 	ctx, cancel := context.WithTimeout(ctx, stepTimeout)
@@ -246,6 +237,8 @@ func (s *Sender) sendNext(ctx context.Context, owner Owner) error {
 	previous, err := s.Send(ctx, b) // an empty batch only fetches the cursor
 	if err == nil {
 		err = s.removeSent(ctx, &previous.Cursor)
+	} else if owner.shard != "" && errcode.From(err).Code == errcode.RegionNotFound {
+		err = cmp.Or(s.deadLetterWithoutShard(ctx, b, owner), err)
 	}
 	if err != nil {
 		return err
@@ -334,6 +327,19 @@ func (s *Sender) deadLetterOrphans(ctx context.Context, owner Owner) error {
 		return err
 	}
 	return s.deadLetter(ctx, v, keys, "the row could not leave the region, and its "+owner.Kind+" was dropped")
+}
+
+// deadLetterWithoutShard handles a batch of rows for a shard that was dropped, and so has no cursor to record a refusal. They wait for
+// it to be created again only while their owner exists and their target has that shard.
+func (s *Sender) deadLetterWithoutShard(ctx context.Context, b *Batch, owner Owner) error {
+	if _, err := s.fillBatch(b, owner); err != nil || len(b.Rows) == 0 {
+		return err
+	}
+	if !b.Rows[0].misplaced {
+		return s.deadLetterOrphans(ctx, owner)
+	}
+	b.Cursor.Refused = errcode.RegionNotFound
+	return s.removeSent(ctx, &b.Cursor)
 }
 
 // shouldSend reports whether this member should send. The last sender has priority: only one location at a time may write the
