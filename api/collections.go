@@ -325,7 +325,7 @@ func (s *Service) Count(ctx context.Context, c *Call, name string) (CollectionIn
 	if !ok {
 		return CollectionInfo{}, 0, Fail(CollectionNotFound, "%s", quote(name))
 	}
-	if c.isRestricted(name) {
+	if c.isRestricted(name) || got.Stream != nil && c.deliveryFilter(name) != nil {
 		n, err := s.countVisible(ctx, c, name)
 		return c.describeCollection(got), n, err
 	}

@@ -69,6 +69,10 @@ func TestLocationsKeepTheirOwnDeadLetters(t *testing.T) {
 		if wantMessageValues(t, dead, fmt.Sprint(i)); !strings.Contains(dead.String(), `"REAL_SUBSCRIPTION":"work"`) {
 			t.Errorf("the dead letters are %s", dead)
 		}
+		shard, _ := (&region.Placement{ShardBy: region.KeyField, Shards: 2}).RegionOfValue(value.String("a"))
+		if counted := w.good(200, "GET", base+"/collection/clicks-work-DLQ/count", "", region.Header, shard); field(t, counted, "count").String() != "1" {
+			t.Errorf("one dead letter is counted as %s", counted)
+		}
 		for _, counted := range []fmt.Stringer{
 			w.good(200, "PUT", clicksStream+"-work-DLQ/subscriptions/again", `{"after":"earliest"}`),
 			w.good(200, "POST", clicksStream+"-work-DLQ/subscriptions/again/seek", `{"after":"earliest"}`),
