@@ -93,7 +93,7 @@ func (p parentPurger) locations() ([]string, error) {
 	if parent == nil {
 		return nil, errors.New("the global collections are not at this location yet")
 	}
-	if len(matview.GlobalOver(parent.fabric, ref.Region)) == 0 {
+	if !matview.MayHaveCopied(parent.fabric, ref.Region) {
 		return nil, nil
 	}
 	here, members := n.cfg.Location.Name, p.region.fabric.Status().Members

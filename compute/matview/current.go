@@ -1,10 +1,12 @@
 package matview
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"time"
 
+	"github.com/selvedge-db/selvedge/compute/circuitrunner"
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/internal/env"
 )
@@ -29,17 +31,63 @@ func (v *Views) AwaitAll(ctx context.Context) error {
 	return nil
 }
 
-// AwaitGlobal is AwaitAll for the queries of GlobalOver, and for what their regions have at this location.
+// AwaitGlobal returns when no global materialized query holds values that a region had removed at the time of the call. A query that
+// has failed cannot apply the removals, so it loses all its rows.
 func (v *Views) AwaitGlobal(ctx context.Context, regionName string) error {
-	for _, name := range GlobalOver(v.cfg.Fabric, regionName) {
+	f := v.cfg.Fabric
+	defined := correctedDefinitions(f)
+	for name, d := range defined {
+		if !d.readsRegion(f, regionName) && !d.hasUnknownSources(f) {
+			continue
+		}
 		w := v.find(name)
-		if w == nil || w.status.awaitBuilt(ctx) != nil || w.awaitRound(ctx) != nil || w.ctx.Err() != nil {
+		if w == nil || !w.definition.hasSameRows(&d) || w.status.awaitBuilt(ctx) != nil || w.awaitRound(ctx) != nil || w.ctx.Err() != nil {
 			return fmt.Errorf("the materialized query %s is not up to date yet", name)
 		}
-		if w.status.get().Fault != "" {
-			return fmt.Errorf("the materialized query %s has failed: repair or drop it", name)
+		if w.status.get().Fault != "" && w.awaitCleared(ctx) != nil {
+			return fmt.Errorf("the materialized query %s has failed, and its rows are not deleted yet", name)
 		}
 	}
+	for _, coll := range f.Schema().All() {
+		d, ok := defined[coll.Name]
+		if coll.Derived && (!ok || !d.owns(coll)) {
+			return fmt.Errorf("the rows of the former materialized query %s are not deleted yet", coll.Name)
+		}
+	}
+	return nil
+}
+
+// awaitCleared has the view's goroutine delete its rows and state before its next attempt.
+func (v *view) awaitCleared(ctx context.Context) error {
+	s := v.status
+	var number uint64
+	s.update(func(*State) {
+		s.requested++
+		number, s.clearUpTo = s.requested, s.requested
+	})
+	v.wakeUp()
+	return cmp.Or(s.await(ctx, func() bool { return max(s.cleared, s.finished) >= number }), v.ctx.Err())
+}
+
+// clearIfAsked serves awaitCleared, unless a round has succeeded since.
+func (v *view) clearIfAsked(ctx context.Context) error {
+	s := v.status
+	s.mu.Lock()
+	number, served := s.clearUpTo, max(s.cleared, s.finished)
+	s.mu.Unlock()
+	if number <= served {
+		return nil
+	}
+	if coll, exists := v.fabric.Collection(v.name); exists && coll.Derived {
+		s.markIncomplete()
+		if err := circuitrunner.DropTable(ctx, v.fabric, TableOf(coll)); err != nil { // first, so that a crash leads to a rebuild
+			return err
+		}
+		if err := v.replaceRows(ctx, nil); err != nil {
+			return err
+		}
+	}
+	s.update(func(*State) { s.cleared = number })
 	return nil
 }
 

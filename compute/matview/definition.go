@@ -22,6 +22,8 @@ const (
 
 	queryOption = "query/" // plus the name; the value is a Definition
 	indexOption = "index/" // plus the name, a slash and the name of the index; the value is an IndexSpec
+	// readOption, plus an element of Definition.regionsRead, has the value 1. It outlives the query, as its rows do in logs and files.
+	readOption = "read/"
 )
 
 // Definition is the replicated part of a materialized query.
@@ -98,7 +100,7 @@ func Define(ctx context.Context, f *fabric.Fabric, name string, d Definition) er
 	if err != nil {
 		return err
 	}
-	return setOptions(ctx, f, map[string]string{queryOption + name: string(text)})
+	return setOptions(ctx, f, changeOptions(f, name, string(text), &d))
 }
 
 // Redefine changes a materialized query. It fails with CollectionNotFound if the query is not defined when the change commits, so
@@ -108,17 +110,18 @@ func Redefine(ctx context.Context, f *fabric.Fabric, name string, d Definition) 
 	if err != nil {
 		return err
 	}
+	options := changeOptions(f, name, string(text), &d)
 	return f.SchemaUpdate(ctx, func(s *schema.Schema) ([]fabric.Write, error) {
 		if catalogue, ok := s.Collection(Catalogue); !ok || catalogue.Extra[queryOption+name] == "" {
 			return nil, &fabric.Error{Code: fabric.CollectionNotFound, Collection: name, Index: -1, Message: "the materialized query was dropped: create it again"}
 		}
-		return fabric.SetProperties(Catalogue, fabric.Properties{Extra: map[string]string{queryOption + name: string(text)}})(s)
+		return fabric.SetProperties(Catalogue, fabric.Properties{Extra: options})(s)
 	})
 }
 
 // Drop drops a materialized query with its indexes.
 func Drop(ctx context.Context, f *fabric.Fabric, name string) error {
-	options := map[string]string{queryOption + name: ""}
+	options := changeOptions(f, name, "", nil)
 	if catalogue, ok := f.Collection(Catalogue); ok {
 		for option, text := range catalogue.Extra {
 			if text != "" && strings.HasPrefix(option, indexOption+name+"/") {

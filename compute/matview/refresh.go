@@ -64,6 +64,7 @@ func (v *view) runRefreshes(ctx context.Context) error {
 		// The refresh will include all commits up to the local sequence number order. core identifies the copy of the fabric that
 		// the number refers to, because a snapshot from another location can replace that copy.
 		began, core, order := clock.Monotonic(), v.fabric.Core(), v.fabric.NewestOrder()
+		round := v.status.requestedRound()
 		v.clearSkipped(unlistedLabel) // the refresh tries all rows again
 		read, err := v.refresh(ctx)
 		if <-v.views.cfg.RefreshSlots; v.spans() {
@@ -71,6 +72,9 @@ func (v *view) runRefreshes(ctx context.Context) error {
 		}
 		if err != nil && ctx.Err() == nil && fabric.CodeOf(err) != fabric.HistoryGone { // it will probably fail until the data change
 			v.recordFailure(err)
+			if err := v.clearIfAsked(ctx); err != nil { // steady changes may leave no time to wait
+				return err
+			}
 			err = v.waitUntilDue(ctx, watch, max(failedCooldown, cooldownFactor*(clock.Monotonic()-began)), retryInterval)
 			if err == nil {
 				continue
@@ -82,7 +86,7 @@ func (v *view) runRefreshes(ctx context.Context) error {
 		if incremental, reason := v.mode(); incremental || reason != v.status.get().Because { // the reason for full refreshes has changed
 			return nil
 		}
-		v.status.update(func(s *State) { s.Fault = "" })
+		v.status.finishRound(round)
 		v.status.markCaughtUp(core, order)
 		// The watch begins with all collections. Narrow it to those that the query has read, and update it when the query reads a new one.
 		wasNarrowed := watched != nil
@@ -137,13 +141,23 @@ func (v *view) waitUntilDue(ctx context.Context, watch *livequery.Watch, cooldow
 		timer.Reset(interval)
 		expired = timer.C()
 	}
-	select {
-	case <-watch.Changed():
-		return watch.Err()
-	case <-expired:
-		return nil
-	case <-ctx.Done():
-		return ctx.Err()
+	var wake <-chan struct{}
+	if interval == retryInterval { // an erasure may need the rows of a failed view deleted
+		wake = v.wake
+	}
+	for {
+		select {
+		case <-watch.Changed():
+			return watch.Err()
+		case <-wake:
+			if err := v.clearIfAsked(ctx); err != nil {
+				return err
+			}
+		case <-expired:
+			return nil
+		case <-ctx.Done():
+			return ctx.Err()
+		}
 	}
 }
 

@@ -5,10 +5,12 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 
 	"github.com/selvedge-db/selvedge/compute/materialized"
 	"github.com/selvedge-db/selvedge/compute/scope"
 	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/internal/feature"
 	"github.com/selvedge-db/selvedge/region"
 )
 
@@ -120,22 +122,92 @@ func correctedDefinitions(parent *fabric.Fabric) map[string]Definition {
 	return all
 }
 
-// GlobalOver lists the global materialized queries of a parent fabric that may read the rows of a region.
-func GlobalOver(parent *fabric.Fabric, regionName string) (names []string) {
-	for name, d := range correctedDefinitions(parent) {
-		plan, err := materialized.Analyse(d.Query)
-		if err != nil || d.Placement != nil {
+// These stand for several regions in the result of regionsRead.
+const (
+	allRegions = "*"
+	allShards  = "*shards"
+)
+
+// regionsRead lists the regions whose rows a definition may copy into the parent.
+func (d *Definition) regionsRead(parent *fabric.Fabric) (names []string) {
+	plan, err := materialized.Analyse(d.Query)
+	if err != nil || d.Placement != nil {
+		return nil
+	}
+	if plan.ReadsAnyCollection || plan.Traverses {
+		if d.AcrossRegions {
+			return []string{allRegions}
+		}
+		names = append(names, allShards)
+	}
+	for _, source := range plan.Reads {
+		first := scope.Placement(parent, source)
+		if first == nil {
 			continue
 		}
-		_, isShard := region.CutShard(regionName)
-		if (plan.ReadsAnyCollection || plan.Traverses) && (isShard || d.AcrossRegions) || slices.ContainsFunc(plan.Reads, func(source string) bool {
-			p := scope.Placement(parent, source)
-			return p != nil && p.Includes(regionName)
-		}) {
-			names = append(names, name)
+		for _, p := range append(slices.Clip(first.Concurrent), first) {
+			if p.By != "" {
+				return []string{allRegions}
+			}
+			names = append(names, scope.Regions(p)...)
 		}
 	}
 	return names
+}
+
+// covers reports whether an element of regionsRead stands for a region.
+func covers(element, regionName string) bool {
+	_, isShard := region.CutShard(regionName)
+	return element == regionName || element == allRegions || element == allShards && isShard
+}
+
+func (d *Definition) readsRegion(parent *fabric.Fabric, regionName string) bool {
+	return slices.ContainsFunc(d.regionsRead(parent), func(element string) bool { return covers(element, regionName) })
+}
+
+// hasUnknownSources reports whether the rows of a global view may come from regions that regionsRead no longer lists, because a source
+// was dropped or AcrossRegions was turned off.
+func (d *Definition) hasUnknownSources(parent *fabric.Fabric) bool {
+	plan, err := materialized.Analyse(d.Query)
+	isDropped := func(source string) bool { _, exists := parent.Collection(source); return !exists }
+	return err == nil && d.Placement == nil && (plan.ReadsAnyCollection || plan.Traverses || slices.ContainsFunc(plan.Reads, isDropped))
+}
+
+// MayHaveCopied reports whether a present or former global materialized query may have stored values of a region in the parent.
+func MayHaveCopied(parent *fabric.Fabric, regionName string) bool {
+	for _, d := range correctedDefinitions(parent) { // first, because a drop replaces a definition by the options below
+		if d.readsRegion(parent, regionName) {
+			return true
+		}
+	}
+	if catalogue, ok := parent.Collection(Catalogue); ok {
+		for option := range catalogue.Extra {
+			if element, ok := strings.CutPrefix(option, readOption); ok && covers(element, regionName) {
+				return true
+			}
+		}
+	}
+	return false
+}
+
+// changeOptions returns the options that replace the definition of a name by text, which encodes next or is empty for a drop. They
+// record the regions that both definitions read.
+func changeOptions(parent *fabric.Fabric, name, text string, next *Definition) map[string]string {
+	options := map[string]string{queryOption + name: text}
+	if !parent.Schema().HasPlaced() || feature.Lacks(parent.FeatureLevel(), feature.Layouts) { // no query reads another scope
+		return options
+	}
+	var read []string
+	if former, ok := correctedDefinitions(parent)[name]; ok {
+		read = former.regionsRead(parent)
+	}
+	if next != nil {
+		read = append(read, next.regionsRead(parent)...)
+	}
+	for _, element := range read {
+		options[readOption+element] = "1"
+	}
+	return options
 }
 
 func (d *Definition) placement() string {

@@ -174,6 +174,8 @@ func (v *view) runSpanningRefreshes(ctx context.Context) error {
 		if !failed {
 			v.status.markCaughtUp(core, order)
 			v.status.finishRound(number)
+		} else if err := v.clearIfAsked(ctx); err != nil {
+			return err
 		}
 		if env.Sleep(ctx, clock, cooldown) == nil && !r.wait(ctx, nil, minCooldown) {
 			r.wait(ctx, r.changed, roundInterval)
@@ -230,11 +232,16 @@ func (v *view) awaitRound(ctx context.Context) error {
 	s.requested++
 	number := s.requested
 	s.mu.Unlock()
+	v.wakeUp()
+	return s.await(ctx, func() bool { return s.finished >= number || s.state.Fault != "" && !s.unreachable || !v.spans() })
+}
+
+// wakeUp makes an idle view read its logs.
+func (v *view) wakeUp() {
 	select {
 	case v.wake <- struct{}{}:
 	default:
 	}
-	return s.await(ctx, func() bool { return s.finished >= number || s.state.Fault != "" && !s.unreachable || !v.spans() })
 }
 
 func (s *status) requestedRound() uint64 {

@@ -34,6 +34,7 @@ type status struct {
 
 	// For a spanning view:
 	requested, finished uint64 // the newest round that a reader has asked for, and the newest that has ended
+	clearUpTo, cleared  uint64 // the same for rounds that an erasure needs from a failed view; see awaitCleared
 	unreachable         bool   // the fault is that another scope does not answer
 }
 

@@ -1,6 +1,7 @@
 package matview
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -75,7 +76,7 @@ func (v *view) run() {
 		if v.views.cfg.Scopes == nil && slices.ContainsFunc(v.plan.Reads, v.isElsewhere) { // the dry run of an apply
 			return v.runInParent(ctx)
 		}
-		err = v.checkSourcesInRegion()
+		err = cmp.Or(v.clearIfAsked(ctx), v.checkSourcesInRegion())
 		// The view starts over when a state transfer has replaced the fabric's data, or when its mode has changed.
 		for ctx.Err() == nil && (err == nil || fabric.CodeOf(err) == fabric.HistoryGone) {
 			incremental, reason := v.mode()

@@ -36,6 +36,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/selvedge-db/selvedge/compute/circuitrunner"
 	"github.com/selvedge-db/selvedge/compute/livequery"
 	"github.com/selvedge-db/selvedge/compute/scope"
 	"github.com/selvedge-db/selvedge/compute/scopelog"
@@ -150,10 +151,7 @@ func (v *Views) wakeIdle() {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	for _, w := range v.running {
-		select {
-		case w.wake <- struct{}{}:
-		default:
-		}
+		w.wakeUp()
 	}
 }
 
@@ -244,7 +242,10 @@ func (v *Views) dropObsolete(defined map[string]Definition) error {
 		if d, ok := defined[coll.Name]; ok && d.owns(coll) {
 			continue
 		}
-		err := v.cfg.Fabric.SchemaUpdate(v.ctx, fabric.DropCollection(coll.Name))
+		err := circuitrunner.DropTable(v.ctx, v.cfg.Fabric, TableOf(coll)) // the fabric would delete it later, maybe after a purge
+		if err == nil {
+			err = v.cfg.Fabric.SchemaUpdate(v.ctx, fabric.DropCollection(coll.Name))
+		}
 		if fabric.CodeOf(err) != fabric.CollectionNotFound {
 			errs = errors.Join(errs, err)
 		}
