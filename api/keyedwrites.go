@@ -31,8 +31,8 @@ func storeReply[T any](key ReplyKey, tx *fabric.Tx, reply *T, nowMs int64) error
 }
 
 // findReply returns what storeReply has stored, or nil.
-func findReply[T any](ctx context.Context, c *Call, key ReplyKey) (reply *T, err error) {
-	stored, err := key.Find(ctx, c)
+func findReply[T any](ctx context.Context, s *Service, c *Call, key ReplyKey) (reply *T, err error) {
+	stored, err := key.Find(ctx, s, c)
 	if stored == nil {
 		return nil, err
 	}
@@ -72,7 +72,8 @@ func (s *Service) startOnce(ctx context.Context, c *Call, r *QueryRequest, reque
 		return run, reused
 	}
 	request.Access, request.BeforeCommit = q.watchAccess(ctx, request.Access, reused), q.store
-	if run, err = (regionQueries{s, c}).start(ctx, r, request); err != nil && c.queryWrites {
+	s.Scopes.TrackReads(c, func() { run, err = regionQueries{s, c}.start(ctx, r, request) }) // for store
+	if err != nil && c.queryWrites {
 		if first, refusal := q.replay(ctx); first != nil || refusal != nil { // a concurrent attempt has caused the failure
 			return first, refusal
 		}
@@ -89,7 +90,7 @@ func (r *QueryRequest) identity() string {
 }
 
 func (q *keyedQuery) replay(ctx context.Context) (*query.Execution, error) {
-	result, err := findReply[query.Result](ctx, q.call, q.key)
+	result, err := findReply[query.Result](ctx, q.service, q.call, q.key)
 	if result == nil || err != nil {
 		return nil, err
 	}
@@ -124,7 +125,11 @@ func (q *keyedQuery) store(t rows.Transaction, run *query.Execution) error {
 		t = guarded.Unwrap()
 	}
 	q.key.local = q.local.Load()
-	return storeReply(q.key, t.(*rowset.Transaction).Tx(), run.Result(MaxStoredReplyBytes), q.service.Now())
+	key, result := q.key, run.Result(MaxStoredReplyBytes)
+	if result != nil && len(result.Rows)+len(result.Warnings) > 0 {
+		key = key.WithSources(q.call, q.call.regionReads.list())
+	}
+	return storeReply(key, t.(*rowset.Transaction).Tx(), result, q.service.Now())
 }
 
 // writeOnce runs a transaction around one document write, unless that has been committed under the call's idempotency key. As for
@@ -141,7 +146,7 @@ func (s *Service) writeOnce(ctx context.Context, c *Call, w *fabric.Write, o row
 	}
 	revise, err := s.atomically(ctx, c, o, func(j *joined) (err error) {
 		if keyed {
-			first, err := findReply[storedWrite](ctx, c, key)
+			first, err := findReply[storedWrite](ctx, s, c, key)
 			if err != nil {
 				return err
 			}

@@ -66,16 +66,35 @@ func (r *RecentResults) Recover(ctx context.Context, s *Service, c *Call, key Re
 	if entry == nil || s.Now() > entry.expiryMs || !AsError(err).Committed {
 		return nil, err
 	}
-	rc := s.Scopes.Caller(c)
-	regions, _, listErr := rc.Regions(nil)
 	ctx, cancel := context.WithTimeout(ctx, surveyTimeout)
 	defer cancel()
-	sinceMs := entry.expiryMs - fabric.IdempotencyWindowMs - erasureMarginMs
-	erased, errs := erasedSinceCall.Each(ctx, rc, regions, func(string) int64 { return sinceMs })
-	if listErr != nil || cmp.Or(errs...) != nil || slices.Contains(erased, true) {
+	if checkNoErasure(ctx, s, c, nil, entry.expiryMs-fabric.IdempotencyWindowMs) != nil {
 		return nil, err
 	}
 	return []byte(entry.text), nil
+}
+
+// checkNoErasure refuses to repeat a result if one of its sources has had an erasure with the option now since it was read, or cannot
+// tell. Nil stands for all regions.
+func checkNoErasure(ctx context.Context, s *Service, c *Call, sources []string, readAtMs int64) error {
+	// The check needs neither the caller's rights nor its consistency level.
+	rc := s.Scopes.Caller(&Call{Tenant: c.Tenant, FabricName: c.FabricName, InFunction: true, via: c.via, token: c.token})
+	regions, _, listErr := rc.Regions(nil)
+	regions = slices.DeleteFunc(regions, func(name string) bool { return sources != nil && !slices.Contains(sources, name) })
+	var erased []bool
+	var errs []error
+	c.work.Wait(ctx, func() {
+		erased, errs = erasedSinceCall.Each(ctx, rc, regions, func(string) int64 { return readAtMs - erasureMarginMs })
+	})
+	if slices.Contains(erased, true) {
+		return resultNotKept("personal data was erased in a region or shard that it has read")
+	}
+	if err := cmp.Or(listErr, cmp.Or(errs...)); err != nil {
+		e := Fail(RegionUnreachable, "the request is committed, but its result needs the regions that it has read: repeat it with the same idempotency key")
+		e.Region, e.InDoubt = AsError(err).Region, true
+		return e
+	}
+	return nil
 }
 
 // erasureMarginMs allows for the clocks of two locations, and for the time between a call's reads and its result.

@@ -49,7 +49,7 @@ func (r *Request) RunOnce(ctx context.Context, content string, handle func(recor
 		return nil, AsError(err)
 	}
 	defer unlock()
-	if first, err := findReply[RecordedReply](ctx, c, key); first != nil || err != nil {
+	if first, err := findReply[RecordedReply](ctx, s, c, key); first != nil || err != nil {
 		return first, err
 	}
 	claim := NewReplyKey(c, "begun "+content, "")

@@ -228,6 +228,11 @@ func (q regionQueries) startFinal(ctx context.Context, route *regionquery.Route,
 	if err != nil {
 		return nil, err
 	}
+	for _, part := range route.Plan.Parts {
+		for _, to := range part.Requests {
+			q.call.regionReads.add(to.Region)
+		}
+	}
 	work := &q.call.work
 	began := work.Now()
 	gather, err := coordinator.Open(ctx, route.Plan, &request)

@@ -44,6 +44,9 @@ func (q regionQueries) union() *regionquery.Union {
 	if c.joined != nil {
 		c.joined.configure(u)
 	}
+	if c.regionReads != nil {
+		u.OnRead = c.regionReads.add
+	}
 	u.OnConfirm = func() { c.addSessions(u.TakeSessions()) }
 	return u
 }

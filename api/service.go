@@ -368,6 +368,7 @@ type Call struct {
 	successor               string         // the id of the transaction in a region that continues the one that it names
 	continuesCursor, endsTx bool           // see successors.follow
 	onlyRegion              string         // the only region that a query in the parent may ask
+	regionReads             *regionReads   // see Scopes.TrackReads
 	token, consistency      string         // as in the Envelope
 
 	// For changes of a region's members:

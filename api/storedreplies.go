@@ -2,16 +2,19 @@ package api
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"encoding/hex"
 	"errors"
+	"slices"
 	"strconv"
 	"strings"
 
 	"github.com/selvedge-db/selvedge/access"
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/fabric/reserved"
+	"github.com/selvedge-db/selvedge/internal/feature"
 	"github.com/selvedge-db/selvedge/rows"
 	"github.com/selvedge-db/selvedge/value"
 )
@@ -23,6 +26,8 @@ import (
 //	result       missing if it was too large, or if an erasure has removed it
 //	placeholder  the text in result that stands for the stamp of the commit
 //	rights       the fingerprint of the roles under which result was computed
+//	sources      the other regions and shards whose rows result may show, separated by spaces
+//	readAt       when an action with sources began, in Unix milliseconds
 //	expireAt     Unix seconds
 //
 // Every released version replicates, hides and erases these documents, so they need no feature level.
@@ -35,7 +40,10 @@ type ReplyKey struct {
 	ID      string // the hash of the key and its caller
 	request string
 	rights  string
+	sources string
 	local   bool // the result must stay at this location
+
+	ReadAtMs int64 // when the request began to read its sources, if that can be long before its commit
 }
 
 // MarshalText encodes the key of a function's call for another scope.
@@ -68,6 +76,14 @@ func NewReplyKey(c *Call, namespace, request string) ReplyKey {
 	return ReplyKey{ID: shortHash(key), request: shortHash(request)}
 }
 
+// WithSources returns the key for storing a result that may show rows of some regions. An erasure in one of them withholds it from repeats.
+func (k ReplyKey) WithSources(c *Call, regions []string) ReplyKey {
+	if len(regions) > 0 && !feature.Lacks(c.Fabric.FeatureLevel(), feature.Layouts) { // older members lack erasedSinceCall
+		k.sources = strings.Join(slices.DeleteFunc(slices.Clone(regions), func(name string) bool { return name == "" || name == c.Fabric.Scope.Region }), " ")
+	}
+	return k
+}
+
 // recordKey names the fabric's record of the request. It replicates even if the result is local, and keeps a salvage from committing
 // a request that was repeated elsewhere.
 func (k ReplyKey) recordKey() string { return "reply " + k.ID }
@@ -75,7 +91,7 @@ func (k ReplyKey) recordKey() string { return "reply " + k.ID }
 var errOtherRequest = errors.New("the first request with this key had other content, or its caller had other roles or attributes")
 
 // Find returns the result of the first request as JSON, or nil if none is committed. The reply to c then waits for that commit's durability.
-func (k ReplyKey) Find(ctx context.Context, c *Call) ([]byte, error) {
+func (k ReplyKey) Find(ctx context.Context, s *Service, c *Call) ([]byte, error) {
 	committed, err := c.findCommit(ctx, k.recordKey())
 	if err != nil {
 		return nil, err
@@ -89,7 +105,7 @@ func (k ReplyKey) Find(ctx context.Context, c *Call) ([]byte, error) {
 			return nil, AsError(err)
 		}
 		if found {
-			return k.resultOf(c, &doc)
+			return k.resultOf(ctx, s, c, &doc)
 		}
 	}
 	if committed {
@@ -110,7 +126,7 @@ func (c *Call) findCommit(ctx context.Context, key string) (bool, error) {
 	return true, c.settle(ctx, v)
 }
 
-func (k ReplyKey) resultOf(c *Call, doc *Document) ([]byte, error) {
+func (k ReplyKey) resultOf(ctx context.Context, s *Service, c *Call, doc *Document) ([]byte, error) {
 	content, err := doc.Value()
 	if err != nil {
 		return nil, AsError(err)
@@ -125,6 +141,13 @@ func (k ReplyKey) resultOf(c *Call, doc *Document) ([]byte, error) {
 	}
 	if rights, _ := content.Get("rights"); k.rights != "" && rights.Str() != k.rights {
 		return nil, resultNotKept("the roles of the caller have changed since")
+	}
+	if sources, ok := content.Get("sources"); ok {
+		readAt, _ := content.Get("readAt")
+		readAtMs, _ := readAt.Int64()
+		if err := checkNoErasure(ctx, s, c, strings.Fields(sources.Str()), cmp.Or(readAtMs, doc.Stamp.Time.Millis())); err != nil {
+			return nil, err
+		}
 	}
 	text := value.AppendJSON(nil, result)
 	if placeholder, ok := content.Get("placeholder"); ok {
@@ -167,6 +190,11 @@ func (k ReplyKey) Store(tx *fabric.Tx, result []byte, nowMs int64) error {
 	}
 	if k.rights != "" {
 		doc = doc.With("rights", value.String(k.rights))
+	}
+	if k.sources != "" {
+		if doc = doc.With("sources", value.String(k.sources)); k.ReadAtMs != 0 {
+			doc = doc.With("readAt", value.Int(k.ReadAtMs))
+		}
 	}
 	content, err := value.Parse(result, value.DefaultLimits)
 	if err != nil {

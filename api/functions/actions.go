@@ -77,17 +77,18 @@ func (h *functionHost) runAction(j *job) (result []byte, err error) {
 	if err != nil {
 		return nil, err
 	}
-	if result, err := j.idempotentIn(c).storedResult(h.ctx, c); err != nil || result != nil {
+	if result, err := j.idempotentIn(c).storedResult(h.ctx, s, c); err != nil || result != nil {
 		return result, err
 	}
 	if handled, err := isHandled(h.ctx, c, j); handled || err != nil {
 		return nil, err
 	}
+	beganMs := s.Now()
 	r, err := Of(s).invoke(h.action.Context(), c, fn, j.Event, h)
 	if h.scopes.restart != nil {
 		return nil, nil
 	}
-	end := &report{Result: r}
+	end := &report{Result: r, Sources: h.scopes.sources, BeganMs: beganMs}
 	if err != nil {
 		e := api.AsError(reply.Translate(err, fn.Name))
 		e.Message = redactor.MaskText(e.Message)
@@ -101,8 +102,10 @@ func (h *functionHost) runAction(j *job) (result []byte, err error) {
 // report is what remains of an action that has ended.
 type report struct {
 	Result      quickjs.Result
-	Failure     string // the line for the log; empty after a success
-	ForeignRows bool   // it may show rows of a region other than the one that gets the report
+	Failure     string   // the line for the log; empty after a success
+	ForeignRows bool     // it may show rows of a region other than the one that gets the report
+	Sources     []string `json:",omitempty"` // see actionScopes
+	BeganMs     int64
 }
 
 // reportAction finishes an action in the first region that it has used, whose rows its log and its result may show.
@@ -139,14 +142,14 @@ func (f Verbs) finishAction(ctx context.Context, c *api.Call, j *job, end *repor
 	var failure error
 	if end.Failure != "" {
 		failure = &api.Error{Code: api.FunctionFailed, Message: end.Failure}
-	} else if err := f.storeActionResult(ctx, c, j, end.Result.Value); err != nil {
+	} else if err := f.storeActionResult(ctx, c, j, end); err != nil {
 		end.Result.Logs = append(end.Result.Logs, quickjs.Line{Level: "warn", Text: "the result was not stored, so a repeat with its Idempotency-Key runs the action again: " + err.Error()})
 	}
 	f.record(c, j.Function, &end.Result, failure, end.ForeignRows)
 }
 
 // storeActionResult records that an action has finished, with its result unless that is too large.
-func (f Verbs) storeActionResult(ctx context.Context, c *api.Call, j *job, result []byte) error {
+func (f Verbs) storeActionResult(ctx context.Context, c *api.Call, j *job, end *report) error {
 	idempotent, marks := j.idempotentIn(c), j.Marker != "" && j.Routing != nil && (j.Routing.Confined || j.Routing.Moves > 0)
 	if idempotent.ID == "" && !marks {
 		return nil
@@ -155,10 +158,11 @@ func (f Verbs) storeActionResult(ctx context.Context, c *api.Call, j *job, resul
 		if marks { // a failure in another region, or the wait for a second copy, must not repeat this run
 			return f.markHandled(c, j)
 		}
-		if stored, err := idempotent.storedResult(ctx, c); err != nil || stored != nil { // a repeat at another location has finished first
+		if stored, err := idempotent.storedResult(ctx, f.service, c); err != nil || stored != nil { // a repeat at another location has finished first
 			return err
 		}
-		return idempotent.store(c, result, f.service.Now())
+		idempotent.ReadAtMs = end.BeganMs
+		return idempotent.store(c, end.Result.Value, end.Sources, f.service.Now())
 	})
 	return err
 }

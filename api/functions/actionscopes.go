@@ -27,6 +27,7 @@ type actionScopes struct {
 	last        string   // the region of its latest transaction in one
 	regions     []string // in which its transactions ran, apart from shards
 	read        []string // see Routing.Read
+	sources     []string // the scopes that its transactions have run in or read
 	scanned     bool     // see Routing.Scanned
 	foreignRows bool     // a transaction has read a region other than its own
 	rowQuery    string   // see checkSplit
@@ -37,6 +38,7 @@ type txResult struct {
 	Restart            *restart `json:",omitempty"`
 	Wrote, ForeignRows bool
 	Read               []string `json:",omitempty"` // see router.regionsRead
+	Sources            []string `json:",omitempty"` // see router.sources
 	Scanned            bool     `json:",omitempty"` // see Routing.Scanned
 }
 
@@ -67,6 +69,7 @@ func (h *functionHost) actionTransaction(do func(action.Tx) error) (revise func(
 		a.foreignRows = a.foreignRows || result.ForeignRows
 		// The variables of an action outlive an attempt that is rolled back.
 		a.read, a.scanned = withRegions(a.read, result.Read...), a.scanned || result.Scanned
+		a.sources = withRegions(append(a.sources, scope), result.Sources...)
 		next := result.Restart
 		if next == nil {
 			a.hasEffects, a.last = a.hasEffects || result.Wrote, cmp.Or(scope, a.last)
@@ -99,7 +102,8 @@ func (h *functionHost) transactHere(routing *Routing, result *txResult, do func(
 		err = cmp.Or(inner.conflict, inner.router.finish(err))
 		read := withRegions(inner.router.regionsRead())
 		*result = txResult{Restart: inner.router.next(), Wrote: err == nil && tx.HasWrites(), ForeignRows: inner.router.hasForeignRows(),
-			Read: withRegions(result.Read, read...), Scanned: len(read) > 1 && len(inner.router.scanned) > 0}
+			Read: withRegions(result.Read, read...), Sources: withRegions(result.Sources, inner.router.sources()...),
+			Scanned: len(read) > 1 && len(inner.router.scanned) > 0}
 		return err
 	})
 }

@@ -44,26 +44,26 @@ func withoutAttemptHeaders(event []byte) string {
 }
 
 // storedResult returns the result of the first call, or nil if this is the first.
-func (r idempotentCall) storedResult(ctx context.Context, c *api.Call) ([]byte, error) {
+func (r idempotentCall) storedResult(ctx context.Context, s *api.Service, c *api.Call) ([]byte, error) {
 	if r.ID == "" {
 		return nil, nil
 	}
-	return r.Find(ctx, c)
+	return r.Find(ctx, s, c)
 }
 
 // storeResult is store, but fails if the result exceeds maxReplyBytes. A public function cannot choose whether it gets a key, so it never fails.
-func (r idempotentCall) storeResult(c *api.Call, result []byte, nowMs int64) error {
+func (r idempotentCall) storeResult(c *api.Call, result []byte, sources []string, nowMs int64) error {
 	if r.public && !c.Tx().HasWrites() { // anonymous readers must not fill the store
 		return nil
 	}
 	if r.ID != "" && !r.public && len(result) > maxReplyBytes {
 		return api.Fail(api.FunctionFailed, "the result has %d bytes: a call with an Idempotency-Key stores its result, which is limited to %d", len(result), maxReplyBytes)
 	}
-	return r.store(c, result, nowMs)
+	return r.store(c, result, sources, nowMs)
 }
 
-// store records the call in the transaction, with its result unless that is too large.
-func (r idempotentCall) store(c *api.Call, result []byte, nowMs int64) error {
+// store records the call in the transaction, with its result unless that is too large. sources are the regions that it has read.
+func (r idempotentCall) store(c *api.Call, result []byte, sources []string, nowMs int64) error {
 	if r.ID == "" {
 		return nil
 	}
@@ -75,5 +75,8 @@ func (r idempotentCall) store(c *api.Call, result []byte, nowMs int64) error {
 	if len(result) > maxReplyBytes {
 		result = nil
 	}
-	return r.Store(c.Tx(), result, nowMs)
+	if withoutRows(result) != nil {
+		sources = nil
+	}
+	return r.WithSources(c, sources).Store(c.Tx(), result, nowMs)
 }

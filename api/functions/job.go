@@ -112,7 +112,7 @@ func (f Verbs) attemptFunction(ctx context.Context, c *api.Call, j *job) (outcom
 		if handled, err = isHandled(ctx, c, j); handled || err != nil {
 			return err
 		}
-		if r.Value, err = key.storedResult(ctx, c); err != nil {
+		if r.Value, err = key.storedResult(ctx, f.service, c); err != nil {
 			r.Value, err = f.service.Compute.Results.Recover(ctx, f.service, c, key.ReplyKey, err)
 		}
 		if err != nil || r.Value != nil {
@@ -129,10 +129,10 @@ func (f Verbs) attemptFunction(ctx context.Context, c *api.Call, j *job) (outcom
 		case j.Marker != "":
 			return f.markHandled(c, j)
 		case !routed.hasForeignRows():
-			return key.storeResult(c, r.Value, f.service.Now())
+			return key.storeResult(c, r.Value, routed.sources(), f.service.Now())
 		case c.Tx().HasWrites():
 			unstored = key.ID != "" && withoutRows(r.Value) == nil
-			return key.store(c, withoutRows(r.Value), f.service.Now())
+			return key.store(c, withoutRows(r.Value), nil, f.service.Now())
 		}
 		return nil
 	})

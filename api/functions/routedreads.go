@@ -2,6 +2,7 @@ package functions
 
 import (
 	"cmp"
+	"net/http"
 	"slices"
 
 	"github.com/selvedge-db/selvedge/api"
@@ -19,7 +20,7 @@ func isPlaced(c *rows.Collection) bool { return c.Placement != nil }
 // readAcross runs a read of other scopes. A transaction may store whatever it reads, so it first reads as an outsider would. A member
 // may read more, but the transaction then cannot write.
 func (r *router) readAcross(writes bool, read func() error) error {
-	err := r.scopes().Spanning(true, read)
+	_, err := r.span(true, read)
 	if !hasCode(err, api.OutsideRegion) {
 		return err
 	}
@@ -37,8 +38,9 @@ func (r *router) readAcross(writes bool, read func() error) error {
 		}
 		return r.checkStorable()
 	}
-	if err = r.scopes().Spanning(false, read); !hasCode(err, api.OutsideRegion) {
-		r.readAsMember = withRegions(r.readAsMember, r.restricted)
+	reached, err := r.span(false, read)
+	if !hasCode(err, api.OutsideRegion) {
+		r.readAsMember = withRegions(r.readAsMember, reached...)
 		return err
 	}
 	switch name := api.AsError(err).Region; {
@@ -48,6 +50,21 @@ func (r *router) readAcross(writes bool, read func() error) error {
 		return r.restartWith(restart{Scope: name, ForScan: true})
 	}
 	return r.refuse(err)
+}
+
+// span runs a read with access to all scopes, and notes the regions that it has reached unless a policy has refused it.
+func (r *router) span(asOutsider bool, read func() error) (reached []string, err error) {
+	reached = r.host.service.Scopes.TrackReads(r.host.call, func() { err = r.scopes().Spanning(asOutsider, read) })
+	if len(reached) > 0 && !hasCode(err, api.OutsideRegion) {
+		r.reached = withRegions(r.reached, reached...)
+		r.readsRegions = r.readsRegions || slices.ContainsFunc(reached, func(name string) bool { return name != r.here && hasResidency(name) })
+	}
+	return reached, err
+}
+
+// mayQuoteRows reports whether a query has failed on its data, which the message can show.
+func mayQuoteRows(err error) bool {
+	return err != nil && api.AsError(err).Status < http.StatusInternalServerError && !isScopeRefusal(api.AsError(err).Code) && !hasCode(err, api.WriteConflict)
 }
 
 // get answers db.get and kv.get for a row of another region.
@@ -96,8 +113,11 @@ func (h *functionHost) routedQuery(q *api.QueryRequest) (b api.Batch, err error)
 		}
 		return h.atomicQuery(q)
 	}
-	b, err = r.runQuery(q, f)
-	r.readsHere = r.readsHere || len(b.Rows) > 0 && slices.ContainsFunc(slices.Concat(f.Reads, f.Writes), func(c *rows.Collection) bool { return isPlaced(c) && r.stores(c.Placement) })
+	reached := h.service.Scopes.TrackReads(h.call, func() { b, err = r.runQuery(q, f) })
+	if len(b.Rows) > 0 || len(f.Writes) == 0 && mayQuoteRows(err) {
+		r.readsHere = r.readsHere || f.Home == r.here || slices.Contains(reached, r.here) ||
+			slices.ContainsFunc(slices.Concat(f.Reads, f.Writes), func(c *rows.Collection) bool { return isPlaced(c) && r.stores(c.Placement) })
+	}
 	wrote, refused := r.scopes().QueryWrites()
 	if r.stopped() != nil || len(f.Writes) == 0 {
 		return b, err

@@ -59,7 +59,8 @@ type router struct {
 	readsRegions bool   // it may have read rows of a region other than its own, apart from shards
 	restricted   string // such a region whose rows may not be stored here
 
-	readAsMember []string // each value of restricted whose read was not refused
+	reached      []string // the regions and shards of its reads across scopes
+	readAsMember []string // those of the reads that an outsider could not have made
 }
 
 // findsScope reports whether the transactions of functions in f can need another scope, and all locations can take them.
@@ -366,20 +367,18 @@ func (r *router) regionsRead() (names []string) {
 	if r == nil || r.Confined {
 		return nil
 	}
-	if r.readsHere && hasResidency(r.here) {
+	if r.readsHere {
 		names = append(names, r.here)
 	}
-	if len(r.readAsMember) == 0 {
-		return names
+	return slices.DeleteFunc(append(names, r.readAsMember...), func(name string) bool { return !hasResidency(name) })
+}
+
+// sources returns the regions and shards that the attempt has read across scopes. It accepts a nil router.
+func (r *router) sources() []string {
+	if r == nil {
+		return nil
 	}
-	for _, info := range r.host.service.Scopes.Resolver(r.parent()).Regions {
-		scanned := slices.ContainsFunc(r.scanned, func(c *rows.Collection) bool { return c.Placement.Includes(info.Name) })
-		readable := info.Member || info.Outside == region.Forward
-		if hasResidency(info.Name) && (scanned && readable || slices.Contains(r.readAsMember, info.Name)) {
-			names = append(names, info.Name)
-		}
-	}
-	return names
+	return r.reached
 }
 
 // skipUnlessStored ends a confined run whose first placed collection has no rows in this region.

@@ -56,7 +56,7 @@ func (f Verbs) RunScript(ctx context.Context, c *api.Call, s *Script) ([]byte, e
 	// fails with WrongScope, and the error names the region in which the script has to run instead.
 	var targetRegion string
 	fillRevisions, err := runFunctionTx(ctx, f.service, c, stream.Acks{}, func() error {
-		stored, err := idempotent.storedResult(ctx, c)
+		stored, err := idempotent.storedResult(ctx, f.service, c)
 		if err != nil || stored != nil {
 			r = quickjs.Result{Value: stored}
 			return err
@@ -68,14 +68,16 @@ func (f Verbs) RunScript(ctx context.Context, c *api.Call, s *Script) ([]byte, e
 				return err
 			}
 		}
-		r, err = f.run(ctx, c, &p, params, &functionHost{ctx: ctx, service: f.service, call: c, function: &fn})
+		sources := f.service.Scopes.TrackReads(c, func() {
+			r, err = f.run(ctx, c, &p, params, &functionHost{ctx: ctx, service: f.service, call: c, function: &fn})
+		})
 		if targetRegion = c.RequiredRegion(); targetRegion != "" { // even if the script has caught the error
 			return api.Fail(api.WrongScope, "")
 		}
 		if err != nil {
 			return err
 		}
-		return idempotent.store(c, r.Value, f.service.Now())
+		return idempotent.store(c, r.Value, sources, f.service.Now())
 	})
 	if targetRegion != "" {
 		e := api.Fail(api.WrongScope, "the script uses rows of region %s", targetRegion)

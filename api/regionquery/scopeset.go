@@ -100,6 +100,9 @@ func (s *scopeSet) Open(c *rows.Collection, names []string) ([]rows.Snapshot, er
 		if err := s.checkRead(o.Scope, c.Name); err != nil {
 			return nil, err
 		}
+		if s.OnRead != nil {
+			s.OnRead(name)
+		}
 		snapshots[slices.Index(names, name)] = o.Snapshot
 	}
 	return snapshots, nil

@@ -1,0 +1,138 @@
+package node_test
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/selvedge-db/selvedge/client"
+	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/fabric/reserved"
+)
+
+// startSystemFabric starts a cluster, and returns its default fabric.
+func startSystemFabric(t *testing.T, locations, folder string) *spreadSession {
+	p := &regionPlanet{startDev(t, locations, folder)}
+	t.Cleanup(func() { closeDev(t, p.Dev) })
+	return &spreadSession{regionFabric: regionFabric{t, p, "_system"}}
+}
+
+func TestActionsCannotCopyRowsReachedByReference(t *testing.T) {
+	t.Parallel()
+	s := startSystemFabric(t, "fra", t.TempDir())
+	for _, name := range []string{"eu", "ch"} {
+		sendAtFra(s.regionFabric, "POST", "/regions", `{"name":"`+name+`","locations":["fra"]}`)
+	}
+	s.expect(`fra POST /collection {"name":"people","placement":{"by":"_key"}}`, 200, "")
+	s.expect(`fra POST /collection {"name":"reports"}`, 200, "")
+	s.expect(`fra POST /collection {"name":"links","type":3}`, 200, "")
+	s.expect(`fra POST /document/people [{"_key":"eu:ana","n":1},{"_key":"ch:urs","n":2}]`, 202, "")
+	s.expect(`fra POST /document/reports {"_key":"a","ids":["people/eu:ana","people/ch:urs"]}`, 202, "")
+	s.expect(`fra POST /document/links [{"_from":"reports/a","_to":"people/eu:ana"},{"_from":"reports/a","_to":"people/ch:urs"}]`, 202, "")
+	s.deploy("action", evalFunction, `,"action":true`)
+	const inEU = `const n = db.transaction(() => { db.update("people", "eu:ana", {}); return db.query("RETURN DOCUMENT(DOCUMENT('reports/a').ids[0]).n") }); `
+	copies := []string{
+		inEU + `db.insert("reports", {n})`,
+		`try { db.query("FOR p IN people FILTER p._key == 'eu:ana' RETURN FAIL(p._key)") } catch (e) { db.insert("reports", {why: e.message}) }`,
+	}
+	for _, both := range []string{"FOR id IN DOCUMENT('reports/a').ids RETURN DOCUMENT(id).n", "FOR p IN OUTBOUND 'reports/a' links RETURN p.n"} {
+		for _, key := range []string{"eu:ana", "ch:urs"} {
+			copies = append(copies, fmt.Sprintf(`db.update("people", %q, {all: db.query(%q)})`, key, both))
+		}
+	}
+	for _, code := range copies {
+		if r := s.send("fra", "POST", "/functions/action/call", bodyWithText("code", code, "")); r.status != 400 || !strings.Contains(r.body, "policy forbids") {
+			t.Errorf("%s: %d %s", code, r.status, r.body)
+		}
+	}
+	s.eval("fra action", inEU+`db.update("people", "eu:ana", {copy: n})`, 200, "")
+	s.eval("fra action", `db.insert("reports", {ids: db.transaction(() => { db.update("people", "eu:ana", {}); return db.query("RETURN DOCUMENT('reports/a').ids") })})`, 200, "")
+}
+
+func TestRepeatsShowNoErasedRowOfAShard(t *testing.T) {
+	t.Parallel()
+	s := startSystemFabric(t, "fra,nyc", t.TempDir())
+	for _, name := range []string{"s1of2", "s2of2"} {
+		sendAtFra(s.regionFabric, "POST", "/regions", `{"name":"`+name+`","locations":["fra"],"outside":"forward"}`)
+	}
+	s.expect(`fra POST /collection {"name":"people","placement":{"shardBy":"_key","shards":2}}`, 200, "")
+	s.expect(`fra POST /collection {"name":"visits"}`, 200, "")
+	subject := s.expect(`fra POST /document/people {"_key":"ana","mail":"secret"}`, 202, "").field("_key").Str()
+	s.deploy("f", evalFunction, `,"public":true,"roles":["admin"]`)
+	s.deploy("action", evalFunction, `,"action":true`)
+	awaitRead(s.regionFabric, "nyc", "/functions/action", "eval")
+	awaitRead(s.regionFabric, "nyc", "RETURN LENGTH(people)", "[1]")
+	visit := func(read string) string { return bodyWithText("code", `db.insert("visits", {}); `+read, "") }
+	requests := [][2]string{
+		{"/functions/f/call", visit(`db.get("people", "ana")`)},
+		{"/functions/f/call", visit(`db.query("FOR p IN people RETURN p.mail")`)},
+		{"/functions/action/call", visit(`db.get("people", "ana")`)},
+		{"/functions/action/call", visit(`db.query("FOR p IN people RETURN p.mail")`)},
+		{"/web/f", visit(`db.get("people", "ana")`)},
+		{"/cursor", `{"query":"FOR p IN people INSERT {} INTO visits RETURN p.mail"}`},
+		{"/transaction", bodyWithText("action", `function () { const {db} = require("@arangodb"); db.visits.insert({}); return db.people.document("ana") }`,
+			`,"collections":{"write":["visits"]}`)},
+	}
+	sendAll := func(want string) {
+		for i, r := range requests {
+			if got := s.send("nyc", "POST", r[0], r[1], "Idempotency-Key", fmt.Sprint(i)).body; !strings.Contains(got, want) {
+				t.Errorf("%s: %s, want %s", r, got, want)
+			}
+		}
+		s.eval("nyc f", `db.insert("visits", {})`, 200, "visits/", "Idempotency-Key", "global")
+	}
+	sendAll("secret")
+	sendAll("secret")
+	_, err := client.Subjects{Client: s.client("fra")}.AwaitErasure(within(t), subject, true)
+	s.must(err)
+	sendAll(`"committed":true`)
+	s.expect("nyc GET /collection/visits/count", 200, fmt.Sprintf(`"count":%d`, len(requests)+1))
+
+	v, stored := at(t, s.planet.Dev, "nyc", s.name).View(), ""
+	defer func() { s.must(v.Close()) }()
+	s.must(v.Each(reserved.FunctionReplies, "", false, func(d fabric.Document) bool { stored += string(d.Text); return true }))
+	if !strings.Contains(stored, `"sources":"s1of2 s2of2"`) || !strings.Contains(stored, `"readAt":`) {
+		t.Errorf("the stored format has changed: %s", stored)
+	}
+}
+
+func TestErasurePurgesFormerAndFailedGlobalViews(t *testing.T) {
+	t.Parallel()
+	folder := t.TempDir()
+	s := startSystemFabric(t, "fra,nyc", folder)
+	for _, name := range []string{"s1of2", "s2of2"} {
+		sendAtFra(s.regionFabric, "POST", "/regions", `{"name":"`+name+`","locations":["fra"],"outside":"forward"}`)
+	}
+	s.expect(`fra POST /collection {"name":"people","placement":{"shardBy":"_key","shards":2}}`, 200, "")
+	awaitBoth := func(path, want string) {
+		awaitRead(s.regionFabric, "fra", path, want)
+		awaitRead(s.regionFabric, "nyc", path, want)
+	}
+	eraseAfter := func(name, query string, change func()) {
+		mail := "canary-" + name
+		subject := s.expect(`fra POST /document/people {"mail":"`+mail+`"}`, 202, "").field("_key").Str()
+		s.expect(`fra POST /collection {"name":"`+name+`","materialized":"`+query+`"}`, 200, "")
+		awaitBoth("FOR row IN "+name+" RETURN row", mail)
+		change()
+		_, err := client.Subjects{Client: s.client("fra")}.AwaitErasure(within(t), subject, true)
+		s.must(err)
+		if found := s.filesWith(folder, mail); len(found) > 0 {
+			t.Errorf("after the receipt, the data folders have %v", found)
+		}
+	}
+	eraseAfter("dropped", "FOR p IN people COLLECT m = p.mail RETURN {m}", func() { s.expect("fra DELETE /collection/dropped", 200, "") })
+	if catalogue, _ := at(t, s.planet.Dev, "nyc", s.name).Collection(reserved.Materialized); catalogue.Extra["read/s1of2"] != "1" {
+		t.Errorf("the stored format has changed: %v", catalogue.Extra)
+	}
+	eraseAfter("failed", "FOR p IN people FOR t IN p.times || [0] FILTER t < DATE_NOW() RETURN DISTINCT p.mail", func() {
+		s.expect(`fra POST /document/people {"_key":"bob","times":5}`, 202, "")
+		awaitBoth("/collection/failed", `"error":"`)
+	})
+	s.expect(`fra PATCH /document/people/bob {"mail":"repaired","times":[1]}`, 202, "")
+	awaitBoth("FOR row IN failed RETURN row", "repaired")
+	s.expect("fra DELETE /collection/failed", 200, "")
+	eraseAfter("orphaned", "FOR p IN people FILTER DATE_NOW() > 0 RETURN DISTINCT p.mail", func() {
+		s.must(at(t, s.planet.Dev, "fra", s.name).SchemaUpdate(within(t), fabric.DropCollection("people"))) // as if concurrent with the definition
+		awaitBoth("/collection/orphaned", `"error":"`)
+	})
+}
