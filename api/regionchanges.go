@@ -232,9 +232,29 @@ func (s *Scopes) newSpanningFeed(c *Call, collection string, p *region.Placement
 	f.Clock, f.Position, f.Oldest = s.service.realClock, regionfeed.Position{}, sinceStart
 	f.Regions = func(context.Context) ([]string, error) { return f.caller.cover(c, p, f.Position) }
 	f.Open = func(ctx context.Context, name, after string) (regionfeed.Source[regionfeed.Entry[regionChanges]], error) {
-		return changesFeed.Open(ctx, f.caller, name, changesRequest{collection, after, f.inserts})
+		return atMemberWithHistory(f.caller, name, func(rc *RegionCaller) (regionfeed.Source[regionfeed.Entry[regionChanges]], error) {
+			return changesFeed.Open(ctx, rc, name, changesRequest{collection, after, f.inserts})
+		})
 	}
 	return f
+}
+
+// atMemberWithHistory resumes a feed at the nearest member of a region, or at another one if that cannot continue from the token. The
+// history of a member begins with its copy, and the reader cannot choose the member.
+func atMemberWithHistory[T any](rc *RegionCaller, name string, resume func(*RegionCaller) (T, error)) (T, error) {
+	result, refusal := resume(rc)
+	if !hasCode(refusal, HistoryGone) || feedfilter.IsMembershipChange(refusal) { // only a member with stale rights would accept that token
+		return result, refusal
+	}
+	info, _ := rc.scopes.Find(rc.call, name) // a dropped region has no members
+	for _, member := range info.Locations {
+		other := *rc
+		other.members = map[string]string{name: member}
+		if result, err := resume(&other); err == nil {
+			return result, nil
+		}
+	}
+	return result, refusal
 }
 
 // begin finds the first position in each region. Only "now" needs an answer of all.
@@ -249,8 +269,10 @@ func (f *spanningFeed) begin(ctx context.Context, p *region.Placement, from regi
 		ctx, cancel = context.WithTimeout(ctx, surveyTimeout)
 		defer cancel()
 	}
-	tokens, errs := changesStartCall.Each(ctx, f.caller, regions, func(name string) changesRequest {
-		return changesRequest{Collection: r.Collection, Since: cmp.Or(from[name], r.Since)}
+	tokens, errs := regionfeed.Each(regions, func(name string) (string, error) {
+		return atMemberWithHistory(f.caller, name, func(rc *RegionCaller) (string, error) {
+			return changesStartCall.Call(ctx, rc, name, changesRequest{Collection: r.Collection, Since: cmp.Or(from[name], r.Since)})
+		})
 	})
 	for i, name := range regions {
 		if regionfeed.Interrupted(errs[i]) && !needsAll {

@@ -57,6 +57,11 @@ func errMembershipsChanged() error {
 		WithTitle("the feed cannot continue from this token")
 }
 
+// IsMembershipChange reports whether an error, which may come from another location, says that the reader's memberships have changed.
+func IsMembershipChange(err error) bool {
+	return errcode.From(err).Message == errcode.From(errMembershipsChanged()).Message
+}
+
 // Mark adds the digest and the location to a token.
 func (m *Memberships) Mark(token string) string {
 	if m.digest != "" {

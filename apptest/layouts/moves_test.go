@@ -119,9 +119,9 @@ func (u *user) moveSubject(k key, to string) (name string, err error) {
 
 func regionMovesArea() area {
 	return area{name: "region-moves", period: 50, turns: 1, next: func(p *program) {
-		which := p.IntN(2)
+		which, hasFeed := p.IntN(2), len(p.watched[feedsArea().name]) > 0
 		p.add("start", step{auxiliary: true, run: func(u *user) answer {
-			return u.startMove(func(operator *user) error { return operator.moveAndReturn(which) })
+			return u.startMove(func(operator *user) error { return operator.moveAndReturn(which, hasFeed) })
 		}})
 		for range 8 {
 			p.add("write during the move", step{request: raiseOne(p.key('o')), run: func(u *user) answer {
@@ -136,7 +136,10 @@ func regionMovesArea() area {
 }
 
 // moveAndReturn takes a region or shard to the locations or the machine of another one, and back.
-func (u *user) moveAndReturn(which int) error {
+//
+// The history of a feed stays with the locations that recorded it. The plain fabric keeps its location, so with keepsHistory the region
+// keeps one too. TestFeedAfterMove compares them when both lose all.
+func (u *user) moveAndReturn(which int, keepsHistory bool) error {
 	if u.machines > 1 {
 		return errors.Join(u.moveShard(which+1, which+1), u.moveShard(which+1, which))
 	}
@@ -144,8 +147,13 @@ func (u *user) moveAndReturn(which int) error {
 	if len(names) == 0 {
 		return nil
 	}
-	to := func(name string) string {
-		return fmt.Sprintf(`PATCH /regions/%s {"locations":%s}`, names[which], encode(u.members[name]))
+	home, away := u.members[names[which]], u.members[names[1-which]]
+	if keepsHistory && !slices.Contains(away, home[0]) {
+		away = slices.Concat(home[:1], away)
 	}
-	return u.require(to(names[1-which]), to(names[which]))
+	return u.require(moveRegion(names[which], away...), moveRegion(names[which], home...))
+}
+
+func moveRegion(name string, locations ...string) string {
+	return fmt.Sprintf(`PATCH /regions/%s {"locations":%s}`, name, encode(locations))
 }

@@ -25,12 +25,10 @@ func (p *program) watch(open step, query string, start func(context.Context, *us
 		if a := u.send(open.request); !a.ok() { // the client would hide a refusal by going to a member
 			return a
 		}
-		url, _ := u.entrance(u.at)
-		c, err := client.New(client.Config{URL: url, APIKey: apiKey, Fabric: u.name, HTTP: u.http, Deadline: u.patience})
+		c, err := u.newClient()
 		if err != nil {
 			return failure(err)
 		}
-		c.SetSession(u.session)
 		ctx, cancel := context.WithTimeout(context.Background(), u.patience)
 		defer cancel()
 		w, err := start(ctx, u, c)
@@ -46,6 +44,16 @@ func (p *program) watch(open step, query string, start func(context.Context, *us
 	p.read("open "+open.name, open)
 	p.watched[p.area] = append(p.watched[p.area], &step{name: "follow " + open.name, unordered: open.unordered, oracle: answerTo(cursor("%s", query)),
 		run: func(u *user) answer { return u.await(u.watchers[id]) }})
+}
+
+// newClient returns a client with the entrance and the session of the user.
+func (u *user) newClient() (*client.Client, error) {
+	url, _ := u.entrance(u.at)
+	c, err := client.New(client.Config{URL: url, APIKey: apiKey, Fabric: u.name, HTTP: u.http, Deadline: u.patience})
+	if err == nil {
+		c.SetSession(u.session)
+	}
+	return c, err
 }
 
 // await reads until the watcher has the rows that the step wants.

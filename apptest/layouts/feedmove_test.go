@@ -1,0 +1,88 @@
+package layouts
+
+import (
+	"context"
+	"net/http"
+	"net/url"
+	"testing"
+
+	"github.com/selvedge-db/selvedge/client"
+	"github.com/selvedge-db/selvedge/node"
+)
+
+// A token is valid while one location that had the rows remains, in a plain fabric as in a shard.
+func TestFeedAfterMove(t *testing.T) {
+	t.Parallel()
+	plain, sites := startSites(t, node.NewFixture(), selectLayouts(t, "spread"), nil)
+	must := func(err error) {
+		t.Helper()
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	expectGone := func(u *user, token string) {
+		t.Helper()
+		if a := u.send("GET /changes?collection=customers&since=" + url.QueryEscape(token)); a.status != http.StatusGone {
+			t.Errorf("layout %s without its old locations: %d %s", u.name, a.status, encode(a.body))
+		}
+	}
+
+	u := sites[0].newUser(false)
+	u.at = 2 // tok
+	token := tokenBeforeCustomers(t, u)
+	must(u.require(moveRegion("s1of2", "syd", "tok")))
+	must(u.awaitReplication("spread.s1of2", []string{"syd", "tok"}))
+	expectCustomers(t, u, token)
+	must(u.require(moveRegion("s1of2", "tok")))
+	expectGone(u, token)
+
+	u = plain.newUser(false)
+	token = tokenBeforeCustomers(t, u)
+	const move = "PUT /_fabric/_system/_api/database/locations/plain "
+	must(u.require(move + `{"locations":["fra","tok"]}`))
+	must(u.awaitReplication(u.name, []string{hub, "tok"}))
+	expectCustomers(t, u, token)
+	plain.locations = []string{"tok"}
+	must(u.require(`POST /mesh/anchor {"location":"tok"}`, move+`{"locations":["tok"]}`))
+	expectGone(u, token)
+}
+
+func openCustomers(ctx context.Context, t *testing.T, u *user, since string) *client.Feed {
+	t.Helper()
+	c, err := u.newClient()
+	if err != nil {
+		t.Fatal(err)
+	}
+	feed := c.Changes(client.FeedConfig{Collection: "customers", Since: since})
+	if err := feed.Open(ctx); err != nil {
+		t.Fatalf("layout %s: %v", u.name, err)
+	}
+	return feed
+}
+
+// tokenBeforeCustomers takes a token, and then inserts customers.
+func tokenBeforeCustomers(t *testing.T, u *user) string {
+	t.Helper()
+	ctx, cancel := context.WithTimeout(t.Context(), u.patience)
+	defer cancel()
+	feed := openCustomers(ctx, t, u, client.FromNow)
+	defer feed.Close()
+	p := generate(1, nil)
+	if err := u.require("POST /document/customers " + array(p.customers(everybody), p.customer)); err != nil {
+		t.Fatal(err)
+	}
+	return feed.Token()
+}
+
+func expectCustomers(t *testing.T, u *user, since string) {
+	t.Helper()
+	ctx, cancel := context.WithTimeout(t.Context(), u.patience)
+	defer cancel()
+	feed := openCustomers(ctx, t, u, since)
+	defer feed.Close()
+	for w := mirror(feed, nil, 2); len(w.rows) < len(everybody); {
+		if err := w.advance(ctx); err != nil {
+			t.Fatalf("layout %s after %d customers: %v", u.name, len(w.rows), err)
+		}
+	}
+}
