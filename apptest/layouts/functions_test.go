@@ -1,9 +1,12 @@
 package layouts
 
 import (
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
+
+	"github.com/selvedge-db/selvedge/region"
 )
 
 // deploy returns the request that deploys a function. Each option ends with a comma.
@@ -37,7 +40,7 @@ func functionsArea() area {
 			case 1:
 				p.add("action", step{request: "POST /functions/raise-each/call " + array(keys, lookup), bulk: true, run: raiseEach(keys)})
 			case 2:
-				p.send("webhook", "POST /web/hook [%s]", lookup(k)).run = func(u *user) answer { return u.send(u.current.request, "Authorization", "") }
+				p.send("webhook", "POST /web/hook [%s]", lookup(k)).run = callWebhook
 			case 3:
 				q := oneOf(p, p.scan, p.join, p.keyedQuery)()
 				q.request = fmt.Sprintf("POST /functions/ask/call %q", q.request)
@@ -50,6 +53,33 @@ func functionsArea() area {
 			}
 		},
 	}
+}
+
+// callWebhook waits for replication before and after the call, because a public function neither takes nor returns a session token.
+func callWebhook(u *user) answer {
+	before := u.awaitScopes()
+	a := u.send(u.current.request, "Authorization", "")
+	if err := errors.Join(before, u.awaitScopes()); err != nil {
+		return failure(err)
+	}
+	return a
+}
+
+// awaitScopes waits until the members of each region or shard have each other's writes.
+func (s *site) awaitScopes() (err error) {
+	scopes := s.members
+	if scopes == nil && len(s.locations) > 1 {
+		scopes = map[string][]string{}
+		for i := range s.shards {
+			scopes[region.ShardName(i+1, s.shards)] = s.locations
+		}
+	}
+	for name, members := range scopes {
+		for i := range members {
+			err = errors.Join(err, s.awaitReplication(region.FabricName(s.name, name), slices.Concat(members[i:], members[:i])))
+		}
+	}
+	return err
 }
 
 // raiseEach calls the action once for each key where a policy keeps it from writing one region with rows of another in hand.
