@@ -6,6 +6,7 @@ import (
 	"net/http"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/selvedge-db/selvedge/region"
 )
@@ -39,6 +40,8 @@ type step struct {
 	want string // the canonical answer of the plain fabric
 }
 
+func (st *step) kind() string { return st.area + ": " + st.name }
+
 type part struct {
 	key     key
 	request string // RESULT stands for the only row of the answer
@@ -64,11 +67,13 @@ func (s *site) play(p *program) (found []difference) {
 			u.stopBackground()
 		}
 		u.current, u.at, u.exchanges = st, st.at, nil
+		began, before := time.Now(), s.timings[st.kind()]
 		if err := u.check(); err != nil {
 			last := u.exchanges[max(0, len(u.exchanges)-3):]
 			found = append(found, difference{s.name, i, st, strings.Join(append(slices.Compact(last), err.Error()), "\n")})
 			diverged = diverged || !st.readOnly
 		}
+		s.timings[st.kind()] = timing{before.steps + 1, before.total + time.Since(began)}
 	}
 	s.session = u.session
 	return found

@@ -6,7 +6,10 @@
 //
 // Two refusals are allowed, and the test predicts them from the keys of a step. A request that a policy forbids must be refused, and is
 // repeated at a member. A transaction that writes two scopes is repeated as one transaction for each row. So the layouts keep the same
-// data, and a refused write that took effect shows as a difference. With -v the test prints its counts of answers and refusals.
+// data, and a refused write that took effect shows as a difference.
+//
+// Each layout plays the seeds at its own pace. With -v the test prints differences and progress as they happen, and at the end its
+// slowest steps and its counts of answers and refusals.
 //
 //	go test ./apptest/layouts -run SameAnswers -v -seed 17 -seeds 1 -layouts forward,machines -areas queries,moves -steps
 //

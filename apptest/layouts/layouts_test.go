@@ -28,11 +28,14 @@ var (
 func TestSameAnswers(t *testing.T) {
 	t.Parallel()
 	layouts, areas := selectLayouts(t, *layoutNames), selectAreas(t, *areaNames)
+	began := time.Now()
 	plain, sites := startSites(t, node.NewFixture(), layouts, areas)
+	t.Logf("setup took %.1f s", time.Since(began).Seconds())
 	for _, s := range append(sites, plain) {
 		checkDefinitions(t, s, areas)
 	}
-	used, reported := map[string]bool{}, map[string]bool{}
+	var runs []*seedRun
+	used := map[string]bool{}
 	for seed := *firstSeed; seed < *firstSeed+*seedCount; seed++ {
 		chosen := areas
 		if *areaNames == "" {
@@ -42,21 +45,14 @@ func TestSameAnswers(t *testing.T) {
 		for _, a := range chosen {
 			names, used[a.name] = append(names, a.name), true
 		}
-		p := generate(seed, chosen)
-		for _, d := range differences(p, plain, sites) {
-			kind := d.step.area + ": " + d.step.name
-			t.Errorf("seed %d, layout %s, step %d (%s) differs", seed, d.layout, d.index, kind)
-			if !reported[d.layout+kind] {
-				t.Logf("%s\nreplay: go test ./apptest/layouts -run SameAnswers -steps -seeds 1 -seed %d -layouts %s -areas '%s'", d.detail, seed, d.layout, strings.Join(names, ","))
-			}
-			reported[d.layout+kind] = true
-		}
-		for i, st := range p.steps {
-			if *showSteps {
-				t.Logf("step %d (%s: %s) at entrance %d: %s\n--> %s", i, st.area, st.name, st.at, st.request, st.want)
-			}
-		}
+		runs = append(runs, &seedRun{program: generate(seed, chosen), areas: names, recorded: make(chan struct{})})
 	}
+	var all sync.WaitGroup
+	for _, s := range append(sites, plain) {
+		all.Go(func() { s.playAll(t, runs) })
+	}
+	all.Wait()
+	logSlowSteps(t, append(sites, plain))
 	checkTallies(t, sites, slices.DeleteFunc(areas, func(a area) bool { return !used[a.name] && (*firstSeed > 1 || *seedCount < shortSeeds) }))
 }
 

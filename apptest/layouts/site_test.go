@@ -30,6 +30,7 @@ type site struct {
 	session   string           // the token at the end of the last program
 	undefined map[string]error // by area: why its definitions were refused
 	tallies   map[string]*tally
+	timings   map[string]timing // by step.kind
 }
 
 // tally counts the steps of an area by their outcome. A refused step counts again when it is repeated at a member.
@@ -72,7 +73,7 @@ func startSites(t *testing.T, fixture *node.Fixture, layouts []layout, areas []a
 		if planets[l.machines] == nil {
 			planets[l.machines] = startPlanet(t, fixture, l.machines)
 		}
-		s := &site{layout: l, planet: planets[l.machines], undefined: map[string]error{}, tallies: map[string]*tally{}, http: &http.Client{
+		s := &site{layout: l, planet: planets[l.machines], undefined: map[string]error{}, tallies: map[string]*tally{}, timings: map[string]timing{}, http: &http.Client{
 			Transport:     &http.Transport{DisableCompression: true},
 			CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
 		}}
