@@ -63,9 +63,6 @@ func checkDefinitions(t *testing.T, s *site, areas []area) {
 			t.Errorf("layout %s accepts the definitions of %s, which its policy forbids", s.name, a.name)
 		case forbidden && (strings.Contains(err.Error(), "outside-region") || strings.Contains(err.Error(), "policy")):
 			s.tallies[a.name].policyRefusals++
-		case a.linksRows && s.shardBy == "_key" && err == nil:
-			s.undefined[a.name] = fmt.Errorf("the keys of %s put linked rows into different shards", a.name)
-			s.tallies[a.name].scopeRefusals++
 		case err != nil:
 			t.Errorf("a definition of %s is refused: %v", a.name, err)
 		}

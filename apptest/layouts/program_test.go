@@ -15,8 +15,8 @@ type area struct {
 	period      int             // it is a part of one in so many seeds; costly areas are rare
 	definitions []string        // requests that are sent once for all seeds
 	forbiddenBy []region.Policy // must refuse the definitions, whose output leaves the regions
-	linksRows   bool            // a promise ties two rows together, so the area is left out where their keys put them into two shards
 	collections []string        // are compared and emptied after a seed
+	global      string          // the one of them that no layout places, if any
 	scratch     []string        // are only emptied, because they have generated keys or times
 	begin, end  func(*program)  // optional
 	next        func(*program)  // adds some steps
@@ -29,7 +29,7 @@ func allAreas() []area {
 		sessionsArea(), endUsersArea(), feedsArea(), streamsArea(), liveArea(), materializedRowsArea(), materializedTotalsArea(),
 		materializedJoinsArea(), functionsArea(), triggersArea(),
 		schedulesArea(), pipelinesArea(), migrationsArea(), transferArea(), subjectMovesArea(), regionMovesArea(),
-		keysArea(), pipelineTotalsArea(), mqttArea(),
+		keysArea(), pipelineTotalsArea(), mqttArea(), foreignReferencesArea(),
 	}
 }
 
@@ -93,14 +93,14 @@ func generate(seed int, areas []area) *program {
 	for _, a := range areas {
 		p.within(a, a.end)
 		for _, name := range a.collections {
-			p.read("contents of "+name, step{request: "GET /export/" + name + "?limit=0", pick: "result", unordered: true, scans: true, auxiliary: true})
+			p.read("contents of "+name, step{request: "GET /export/" + name + "?limit=0", pick: "result", unordered: true, scans: name != a.global, auxiliary: true})
 		}
 	}
 	p.cleanup = len(p.steps)
 	for _, a := range areas {
 		for _, name := range slices.Concat(a.scratch, a.collections) {
 			p.area = a.name
-			p.add("truncate "+name, step{request: "PUT /collection/" + name + "/truncate", pick: "name", scans: true, auxiliary: true})
+			p.add("truncate "+name, step{request: "PUT /collection/" + name + "/truncate", pick: "name", scans: name != a.global, auxiliary: true})
 		}
 	}
 	return p

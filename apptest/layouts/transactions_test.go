@@ -114,26 +114,3 @@ func promisesArea() area {
 func (p *program) email() string {
 	return fmt.Sprintf("%s%d@example.com", oneOf(p, "ana", "ben", "kim"), p.seed)
 }
-
-func referencesArea() area {
-	return area{
-		name: "references", linksRows: true, period: 12, turns: 6, collections: []string{"parcels", "addresses"},
-		definitions: []string{
-			`POST /collection {"name":"addresses","placement":PLACED(customer)}`,
-			`POST /collection {"name":"parcels","invariants":{"reference":{"address":"addresses"}},"placement":PLACED(customer)}`,
-		},
-		begin: func(p *program) {
-			p.load("addresses", p.keys('a', "a")[:2], func(k key) string { return fmt.Sprintf(`{"_key":"#%s",%s}`, k, owned(k)) })
-		},
-		next: func(p *program) {
-			switch parcel, address := oneOf(p, p.keys('p', "a")...), oneOf(p, p.keys('a', "a")...); p.IntN(5) {
-			case 0, 1, 2:
-				p.send("refer", `POST /document/parcels?overwriteMode=replace {"_key":"#%s",%s,"address":"$%s"}`, parcel, owned(parcel), address)
-			case 3:
-				p.send("remove a parent", `DELETE /document/addresses/~%s`, address)
-			case 4:
-				p.send("remove a child", `DELETE /document/parcels/~%s`, parcel)
-			}
-		},
-	}
-}

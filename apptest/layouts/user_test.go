@@ -61,9 +61,10 @@ func (u *user) whole(k key) string {
 //
 //	#  the key of a new row
 //	$  a key that is stored in a field, or compared with one
+//	!  like $, for a parent of another team; where that field chooses the shard, a reference needs the whole key
 //	~  the key of a row that is looked up
 //	^  the region of the row
-var markedKey = regexp.MustCompile(`[#$~^]` + keyPattern)
+var markedKey = regexp.MustCompile(`[#$!~^]` + keyPattern)
 
 func (u *user) render(request string) string {
 	return markedKey.ReplaceAllStringFunc(u.place(request), func(marked string) string {
@@ -73,6 +74,7 @@ func (u *user) render(request string) string {
 			return u.regionOf(k)
 		case marker == '#' && u.names[k] == "" && !(u.hasRegions() && k.placesItself()),
 			marker == '$' && u.storesBare && u.shards > 0,
+			marker == '!' && u.storesBare && u.shardBy == "_key",
 			marker == '~' && u.current.looksUpBare && u.shards > 0:
 			return string(k)
 		}
