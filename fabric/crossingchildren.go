@@ -103,10 +103,34 @@ func (q *childSearch) eachChild(v *View, visit func(fk *schema.ForeignKey, item 
 			if !fk.Index.Ready || fk.Unindexed {
 				return errIndexNotReady
 			}
-			for _, prefix := range q.prefixes() {
-				if err := q.scan(v, fk, prefix, visit); err != nil && !errors.Is(err, errScanEnded) {
-					return err
-				}
+			if err := q.scanAll(v, fk, visit); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+// scanAll skips the prefixes that lie in one gap of the index, because most rows that are removed have no children.
+func (q *childSearch) scanAll(v *View, fk *schema.ForeignKey, visit func(*schema.ForeignKey, int, Document) bool) error {
+	space, prefixes := slices.Clip(v.core.keys.IndexSpace(nil, fk.Index.Number)), q.prefixes()
+	slices.SortFunc(prefixes, bytes.Compare)
+	end := layout.End(append(space, prefixes[len(prefixes)-1]...))
+	var next []byte // the first entry at or after the latest prefix
+	for _, prefix := range prefixes {
+		lower := append(space, prefix...)
+		if bytes.Compare(next, lower) < 0 {
+			err := each(v.reader, lower, end, func(entry, _ []byte) error {
+				next = append(next[:0], entry...)
+				return errScanEnded
+			})
+			if !errors.Is(err, errScanEnded) {
+				return err
+			}
+		}
+		if bytes.HasPrefix(next, lower) {
+			if err := q.scan(v, fk, prefix, visit); err != nil && !errors.Is(err, errScanEnded) {
+				return err
 			}
 		}
 	}

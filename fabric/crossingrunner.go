@@ -13,6 +13,7 @@ import (
 	"github.com/selvedge-db/selvedge/fabric/schema"
 	"github.com/selvedge-db/selvedge/fabric/spanning"
 	"github.com/selvedge-db/selvedge/internal/env"
+	"github.com/selvedge-db/selvedge/region"
 	"github.com/selvedge-db/selvedge/value"
 )
 
@@ -98,6 +99,9 @@ func (x Crossings) upkeep(ctx context.Context, registered map[string]bool) (unfi
 }
 
 func (x Crossings) registerIfGlobal(ctx context.Context, fk *schema.ForeignKey) (done bool) {
+	if fk.From.Placement.By != "" && region.ShardsWith(x.Fabric.Scope.Region) != nil { // such a collection seldom has rows in a shard
+		return true
+	}
 	all := x.Fabric.cfg.Peers.Schema()
 	if all == nil {
 		return false

@@ -195,8 +195,10 @@ type Asker struct {
 	Selection Selection
 }
 
-// Find sets the Child of the searches.
-func (a Asker) Find(searches []*Search) Step { return a.find(searches, finished) }
+// Find sets the Child of the searches, including one that a client has just written at another location.
+func (a Asker) Find(searches []*Search) Step {
+	return a.ask(Request{Op: FindChildren, Fresh: true}, searches, finished)
+}
 
 // Fence is like Find, but no child can appear afterwards if the rows' own scope confirms no new references to them.
 func (a Asker) Fence(searches []*Search) Step {
