@@ -329,7 +329,7 @@ func TestReplyInDoubtKeepsTheForwarder(t *testing.T) {
 	t.Parallel()
 	for _, reply := range []Reply{
 		{Status: 504}, {Status: 503, Body: []byte(`{"inDoubt":true}`)}, {Status: 202, Body: []byte(`[{"errorCode":"deadline-exceeded"}]`)},
-		{Status: 201, Body: []byte(`{"undecided":1}`)},
+		{Status: 201, Body: []byte(`{"created":0,"undecided":1}`)},
 	} {
 		r := newRig(t)
 		reply.Seen = r.cfg.Fabric.Seen()

@@ -58,10 +58,13 @@ const (
 // effectiveStatus returns Status or StatusInDoubt. It searches the body, because a bulk write reports the errors of its items in a success.
 // A document that resembles an error only keeps its key pending for longer.
 func (r *Reply) effectiveStatus() int {
-	for _, sign := range [...]string{`"inDoubt":true`, `"` + string(errcode.DeadlineExceeded) + `"`, `"undecided":`} { // the last is an import's
+	for _, sign := range [...]string{`"inDoubt":true`, `"` + string(errcode.DeadlineExceeded) + `"`} {
 		if bytes.Contains(r.Body, []byte(sign)) {
 			return StatusInDoubt
 		}
+	}
+	if bytes.Contains(r.Body, []byte(`"undecided":`)) && bytes.Contains(r.Body, []byte(`"created":`)) { // the counts of an import
+		return StatusInDoubt
 	}
 	return r.Status
 }
