@@ -7,7 +7,6 @@ import (
 	"github.com/selvedge-db/selvedge/access/policy"
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/fabric/schema"
-	"github.com/selvedge-db/selvedge/region"
 	"github.com/selvedge-db/selvedge/value"
 )
 
@@ -25,25 +24,21 @@ func (p *PlacedRows) selfReferences() []*schema.ForeignKey {
 // RefersToItself reports whether the order of a bulk write's items can matter between regions.
 func (p *PlacedRows) RefersToItself() bool { return len(p.selfReferences()) > 0 }
 
-// Waves cuts the items of a bulk write into runs whose regions can write at once, and returns the run of each. It reads no row, so a
+// Waves cuts the items of a bulk insert into runs whose regions can write at once, and returns the run of each. It reads no row, so a
 // repeat gets the same runs.
-func (p *PlacedRows) Waves(op Op, items []value.Value, regions []string) []int {
+func (p *PlacedRows) Waves(items []value.Value, regions []string) []int {
 	waves, references := make([]int, len(items)), p.selfReferences()
 	wave, written, wanted := 0, map[string]bool{}, map[string]bool{}
 	for i, item := range items {
-		var key string
+		given, _ := itemOf(OpInsert, p.Name, item) // a malformed item fails by itself
+		key, _ := p.Placement.Key(regions[i], given, item)
 		var parents []string
-		if given, _ := itemOf(op, p.Name, item); op == OpInsert { // a malformed item fails by itself
-			key, _ = p.Placement.Key(regions[i], given, item)
-			for _, fk := range references {
-				if parent, remote := fk.RemoteTarget(item, regions[i]); remote {
-					parents = append(parents, parent)
-				}
+		for _, fk := range references {
+			if parent, remote := fk.RemoteTarget(item, regions[i]); remote {
+				parents = append(parents, parent)
 			}
 		}
-		// A removal does not show what its row refers to. Only hashed keys spread related rows as a rule.
-		follows := op == OpRemove && p.Placement.ShardBy == region.KeyField && i > 0 && regions[i] != regions[i-1]
-		if follows || wanted[key] || slices.ContainsFunc(parents, func(parent string) bool { return written[parent] }) {
+		if wanted[key] || slices.ContainsFunc(parents, func(parent string) bool { return written[parent] }) {
 			wave, written, wanted = wave+1, map[string]bool{}, map[string]bool{}
 		}
 		waves[i], written[key] = wave, true

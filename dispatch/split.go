@@ -45,6 +45,9 @@ func split[C command.Command[C, R], R any](ctx context.Context, b *Backend, r *a
 		return none, err
 	}
 	runParts(ctx, b, r, parts)
+	if retrier, retries := any(cmd).(command.Retrier[C, R]); retries {
+		retrier.Retry(ctx, rows, runnerOf[C](b, r), parts, r.Envelope.Idempotency != "")
+	}
 	return splitter.Merge(rows, parts)
 }
 

@@ -83,6 +83,9 @@ func checkShardedTree(f regionFabric) {
 		expectNoFailedItem(f, "POST", "/document/nodes", rows, "Idempotency-Key", "the-whole-tree-once")
 	}
 	expectNoFailedItem(f, "DELETE", "/document/nodes", []string{`"n299"`, `"n298"`, `"n149"`, `"n297"`, `"n296"`, `"n148"`, `"n74"`})
+	for range 2 {
+		expectNoFailedItem(f, "DELETE", "/document/nodes", []string{`"n295"`, `"n294"`, `"n147"`, `"n293"`, `"n292"`, `"n146"`, `"n73"`}, "Idempotency-Key", "one-branch-once")
+	}
 	sendAtFra(f, "PUT", "/collection/nodes/truncate", "")
 	expectContains(f.t, sendAtFra(f, "GET", "/collection/nodes/count", ""), `"count":0`)
 }

@@ -50,6 +50,11 @@ type Sizer[R any] interface {
 	ResultBytes(R) int64
 }
 
+// Retrier is a Splitter whose parts can fail because of each other. Retry runs some again, and updates their outcomes.
+type Retrier[C, R any] interface {
+	Retry(ctx context.Context, rows *api.PlacedRows, run Runner[C, R], parts []Part[C, R], keyed bool)
+}
+
 // Part is the share of one region in a command, and its outcome.
 type Part[C, R any] struct {
 	Region    string

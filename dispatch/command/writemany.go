@@ -67,34 +67,6 @@ func (w WriteMany) Split(rows *api.PlacedRows) ([]Part[WriteMany, []Item], error
 	return parts, nil
 }
 
-// inWaves cuts the parts where an item depends on an earlier one of another region.
-func (w WriteMany) inWaves(rows *api.PlacedRows, parts []Part[WriteMany, []Item]) []Part[WriteMany, []Item] {
-	if len(parts) < 2 || !rows.RefersToItself() {
-		return parts
-	}
-	regions := make([]string, len(w.Items))
-	for i := range parts {
-		for _, position := range parts[i].Positions {
-			regions[position] = parts[i].Region
-		}
-	}
-	parts = slices.DeleteFunc(parts, func(p Part[WriteMany, []Item]) bool { return p.Err == nil })
-	latest := map[string]int{}
-	for i, wave := range rows.Waves(w.Op, w.Items, regions) {
-		if regions[i] == "" {
-			continue
-		}
-		if at, exists := latest[regions[i]]; !exists || parts[at].Wave != wave {
-			part := Part[WriteMany, []Item]{Region: regions[i], Command: w, Wave: wave}
-			part.Command.Items = nil
-			latest[regions[i]], parts = len(parts), append(parts, part)
-		}
-		p := &parts[latest[regions[i]]]
-		p.Positions, p.Command.Items = append(p.Positions, i), append(p.Command.Items, w.Items[i])
-	}
-	return parts
-}
-
 // locator keeps the documents of a transaction that fit any shard with its other documents.
 func (w WriteMany) locator(rows *api.PlacedRows) func(value.Value) (string, error) {
 	locate := itemLocator(rows, w.Op)
