@@ -16,7 +16,7 @@ func TestReferencesAcrossScopes(t *testing.T) {
 	f := p.createFabric(t, "crossing", euAndUS("forward")...)
 	for _, definition := range []string{
 		`"products"`,
-		`"people","placement":{"by":"_key"},"invariants":{"reference":{"boss":"people","likes":"products"}}`,
+		`"people","placement":{"by":"_key"},"invariants":{"reference":{"boss":"people","likes":"products"}},"schema":{"rule":{"anyOf":[{"properties":{"boss":{"type":"string"}}},{"properties":{"junior":{"const":false}}}]}}`,
 		`"nodes",` + twoShards + `,"invariants":{"reference":{"up":"nodes"}}`,
 		`"notes"`,
 	} {
@@ -111,7 +111,7 @@ func checkLateReference(f regionFabric) {
 
 func checkReferredSubjects(f regionFabric) {
 	subjects := client.Subjects{Client: f.client("fra")}
-	expectNoFailedItem(f, "POST", "/document/people", []string{`{"_key":"eu:ana"}`, `{"_key":"us:cy","boss":"eu:ana"}`, `{"_key":"eu:dan","boss":"us:bob","likes":"tea"}`,
+	expectNoFailedItem(f, "POST", "/document/people", []string{`{"_key":"eu:ana"}`, `{"_key":"us:cy","boss":"eu:ana","junior":true}`, `{"_key":"eu:dan","boss":"us:bob","likes":"tea"}`,
 		`{"_key":"eu:eve"}`, `{"_key":"us:flo","boss":"eu:eve"}`})
 	_, err := subjects.Move(within(f.t), "eu:ana", "us")
 	expectContains(f.t, fmt.Sprint(err), "people.boss in us refers to it")
@@ -123,6 +123,14 @@ func checkReferredSubjects(f regionFabric) {
 	f.awaitReplication()
 	expectRefusal(f, "policy forbids", "nyc", "POST", "/document/people", `{"_key":"us:gus","boss":"eu:ana"}`)
 	expectRefusal(f, "people.boss in us", "fra", "DELETE", "/document/people/eu:ana", "")
+	eventually(f.t, "the receipt names the collection whose schema keeps a reference", func() bool {
+		receipt, err := subjects.Erase(within(f.t), "eu:ana", true)
+		if err != nil || receipt.Complete {
+			f.t.Fatalf("while us:cy refers to the subject: %+v, %v", receipt, err)
+		}
+		return len(receipt.Regions[0].Waiting) == 0 && strings.Contains(receipt.Regions[0].Problem, "collection people")
+	})
+	f.expectStatus(202, "nyc", "PATCH", "/document/people/us:cy", `{"junior":false}`)
 	_, err = subjects.AwaitErasure(within(f.t), "eu:ana", true)
 	f.must(err)
 	awaitRead(f, "nyc", "/document/people/us:cy", `"boss":null`)

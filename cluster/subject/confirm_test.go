@@ -83,3 +83,21 @@ func TestErasureOfAnOlderVersionIsRepeatedForPipelines(t *testing.T) {
 		}
 	})
 }
+
+func TestReceiptWaitsForTheLastStep(t *testing.T) {
+	t.Parallel()
+	withFixture(t, func(w *fixture) {
+		stop := w.start()
+		w.erase("eu:ana", true)
+		stop()
+		hash := region.RecordKey("eu:ana")
+		w.check(w.eu.write(reserved.Subjects + " " + hash + ` {"now":false}`))
+		if r := w.erase("eu:ana", true); !r.Complete || !strings.Contains(w.eu.dump(true), `"detached":true`) {
+			w.Fatalf("adding now to a finished erasure: %+v", r)
+		}
+		w.check(w.eu.write(reserved.Confirmations + " " + activePrefix + hash + ` {"detached":false}`))
+		if r := w.erase("eu:ana", true); r.Complete || r.Regions[0].Problem == "" {
+			w.Fatalf("before the references have ended: %+v", r)
+		}
+	})
+}

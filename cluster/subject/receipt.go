@@ -1,6 +1,7 @@
 package subject
 
 import (
+	"cmp"
 	"encoding/json"
 	"errors"
 	"slices"
@@ -21,7 +22,7 @@ const (
 	Pending  = "pending"  // the region does not know of the erasure yet, or cannot be asked
 	Removing = "removing" // writes under the name fail, and its documents are being removed
 	Purging  = "purging"  // the documents are removed; each location of the region has to rewrite its files without them
-	Purged   = "purged"   // all locations of the region have confirmed that rewrite
+	Purged   = "purged"   // all locations of the region have confirmed that rewrite, and no other scope refers to the subject
 	Dropped  = "dropped"  // the region no longer exists
 )
 
@@ -73,7 +74,12 @@ func (s *State) Part(hash string) (Part, error) {
 	if p.Copies, err = s.copies(r); err != nil {
 		return p, err
 	}
+	detached, err := s.isDetached(hash)
 	switch {
+	case err != nil:
+		return p, err
+	case len(r.Confirmed) > 0 && !detached:
+		p.State, p.Problem = Purging, cmp.Or(p.Problem, "waiting for the other scopes that may have the data subject or refer to it")
 	case len(r.Confirmed) > 0:
 		p.State = Purged
 	case r.Removed:
@@ -94,6 +100,13 @@ func (s *State) Part(hash string) (Part, error) {
 		}
 	}
 	return p, err
+}
+
+// isDetached reports whether Step.Detach has succeeded for an erased subject. The purge does not wait for that.
+func (s *State) isDetached(hash string) (bool, error) {
+	var t task
+	d, err := s.read(reserved.Confirmations, activePrefix+hash, &t)
+	return d.Key == "" || t.Detached, err
 }
 
 // copies returns the names under which pipelines in other shards keep what they have read of a subject. The list is final once the

@@ -87,6 +87,8 @@ func (r *record) isErased() bool { return r.State == region.Closed && r.To == ""
 // task is the document under activePrefix. It exists while the subject's move or erasure has steps left.
 type task struct {
 	Name string `json:"name"`
+	// Detached says that the erasure had taken all its steps, and is active again only to pass on Erasure.Now.
+	Detached bool `json:"detached,omitempty"`
 }
 
 // State is a read snapshot of a region at one member, from which the next step is planned. Its methods change nothing: they return the

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"log/slog"
+	"net/http"
 	"slices"
 	"sync"
 	"time"
@@ -148,7 +149,9 @@ func (r *Runner) execute(ctx context.Context, hash string, step Step) (progresse
 func (r *Runner) askReferringScopes(ctx context.Context, hash string, step Step) error {
 	crossings := fabric.Crossings{Fabric: r.Fabric}
 	if step.Detach {
-		return crossings.DetachSubject(ctx, hash)
+		if err := crossings.DetachSubject(ctx, hash); err != nil {
+			return &detachError{errcode.From(err)}
+		}
 	}
 	if step.Offer == nil || step.Offer.Refusal != "" {
 		return nil
@@ -160,12 +163,26 @@ func (r *Runner) askReferringScopes(ctx context.Context, hash string, step Step)
 	return err
 }
 
+// detachError is the failure of Step.Detach.
+type detachError struct{ cause *errcode.Error }
+
+// Error quotes no key. It has the message of a scope's refusal, which names only the referring collection.
+func (e *detachError) Error() string {
+	const step = "references from other scopes: "
+	if e.cause.Status < http.StatusInternalServerError {
+		return step + e.cause.Error()
+	}
+	return step + string(e.cause.Code)
+}
+
 // redactError describes an error without its message, which may quote a key.
 func redactError(err error) string {
 	code := string(errcode.From(err).Code)
 	var remote *callError
 	var local *fabric.Error
 	switch {
+	case errors.As(err, new(*detachError)):
+		return err.Error()
 	case errors.As(err, &remote):
 		return "region " + remote.region + ": " + code
 	case errors.As(err, &local) && local.Collection != "":

@@ -18,6 +18,7 @@ import (
 //  2. The old name accepts no more writes (region.Closed), and its documents are deleted (record.Removed).
 //  3. Each member purges their bytes from its files, and confirms that.
 //  4. Erasures only, without waiting for 3: the regions that had the documents before, or were offered them, are told to erase too.
+//     Then other scopes end their references to the subject.
 //
 // Several steps wait until the previous one is stable: stored at all members.
 
@@ -87,7 +88,7 @@ func (s *State) Step(hash string) (step Step, err error) {
 			step.Notify = append(step.Notify, Erasure{Link: link, Now: r.Now, Earlier: true, IsAlias: slices.Contains(copies, link)})
 		}
 	default:
-		step.Commit, step.Detach = r.transaction(remove(activePrefix+hash)), r.isErased()
+		step.Commit, step.Detach = r.transaction(remove(activePrefix+hash)), r.isErased() && !t.Detached
 	}
 	return step, err
 }
@@ -164,6 +165,10 @@ func (s *State) Erase(e Erasure) (*fabric.Transaction, error) {
 		r.Round, r.Confirmed, r.Now = r.Round+1, nil, false // only this request can ask to cut the history again
 	case !e.Now || r.Now: // already erased, and this request is no more urgent
 		return nil, nil
+	default:
+		if t.Detached, err = s.isDetached(r.hash); err != nil {
+			return nil, err
+		}
 	}
 	r.Now, r.Notified, r.IsAlias = r.Now || e.Now, false, r.IsAlias || e.IsAlias
 	writes := []fabric.Write{put(activePrefix+r.hash, t)}
