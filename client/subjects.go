@@ -50,6 +50,8 @@ type ErasurePart struct {
 	Waiting       []string              `json:"waiting,omitempty"` // members that have not confirmed
 	Evicted       []string              `json:"evicted,omitempty"` // members that were removed by force, and so cannot confirm
 	Problem       string                `json:"problem,omitempty"`
+	// RemovedMachines lists former machines of the confirming locations, as LOCATION/MACHINE. The purge has not reached their disks.
+	RemovedMachines []string `json:"removedMachines,omitempty"`
 }
 
 // ErasureConfirmation is a location's statement that its files no longer hold the subject.

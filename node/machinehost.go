@@ -139,7 +139,7 @@ func (h *machineHost) StartLocation(ctx context.Context, o machine.Ownership) (m
 	}
 	_, auditLog := n.web.service.Accounting()
 	auditLog.Adopt(s.auditBacklog)
-	return leaderNode{n, n.web.backend, n.guard, n.delegator}, nil
+	return leaderNode{n, n.web.backend, n.guard, n.delegator, n.registry}, nil
 }
 
 // StartFollower implements machine.Host.
@@ -183,6 +183,7 @@ type leaderNode struct {
 	backend   *dispatch.Backend
 	guard     *guard     // monitors the clock and the disk
 	delegator *delegator // lets followers run the writes of some fabrics
+	registry  registry
 }
 
 // ServeFollower implements machine.Location.

@@ -281,3 +281,29 @@ func (p filePurger) purgeDeparted(ctx context.Context) {
 		p.log.Warn("a region that has left is still in the files of the location; the purge is repeated", "error", err)
 	}
 }
+
+// removedMachinePrefix begins the keys that list the machines whose removal has ever begun. Each key ends in a Raft member id.
+const removedMachinePrefix = "nr"
+
+// RecordRemoval implements machine.Location.
+func (l leaderNode) RecordRemoval(id string) error {
+	return l.registry.put([]byte(removedMachinePrefix+id), struct{}{})
+}
+
+// removedMachines returns the names of the location's former machines.
+func (p filePurger) removedMachines() ([]string, error) {
+	ids, err := keySuffixes(p.db, removedMachinePrefix)
+	return machine.RemovedNames(p.machine, ids), err
+}
+
+// keySuffixes returns the keys that begin with prefix, without it.
+func keySuffixes(db *store, prefix string) (suffixes []string, err error) {
+	it, err := db.Scan([]byte(prefix), layout.End([]byte(prefix)))
+	if err != nil {
+		return nil, err
+	}
+	for it.Next() {
+		suffixes = append(suffixes, string(it.Key()[len(prefix):]))
+	}
+	return suffixes, it.Close()
+}

@@ -104,6 +104,16 @@ func TestErasureIsConfirmedOnlyAfterAllMachinesPurge(t *testing.T) {
 	if found := files.filesWith(filepath.Dir(g.configs[0].Data), "eu:canary"); len(found) > 0 {
 		t.Errorf("after the receipt, the machines have %v", found)
 	}
+
+	owner := g.awaitOwner(0, 1)
+	c, other := g.client(owner), g.configs[1-owner].Machine.Name
+	g.must(client.Machines{Client: c}.Remove(within(t), other))
+	for subject, want := range map[string][]string{"eu:canary": nil, "eu:later": {"fra/" + other}} {
+		receipt, err := client.Subjects{Client: c}.AwaitErasure(within(t), subject, true)
+		if err != nil || !slices.Equal(receipt.Regions[0].RemovedMachines, want) {
+			t.Errorf("%s: %+v, %v; want the removed machines %v", subject, receipt, err, want)
+		}
+	}
 }
 
 // BenchmarkErasureReceipt measures the erasure of one data subject, without waiting for the log's retention. The region has one

@@ -55,7 +55,8 @@ func (s subjectService) register() {
 func (s subjectService) runner(fabricName string, purger regionPurger) func(context.Context, compute.Env) {
 	return func(ctx context.Context, e compute.Env) {
 		if parent, name := region.SplitFabric(fabricName); name != "" {
-			runner := subject.Runner{Member: s.member(e.Tenant, parent, e.Fabric), Purge: purger.purge, BeforeSweep: purger.awaitPipelines, Log: e.Log}
+			runner := subject.Runner{Member: s.member(e.Tenant, parent, e.Fabric), Purge: purger.purge, BeforeSweep: purger.awaitPipelines,
+				RemovedMachines: purger.files.removedMachines, Log: e.Log}
 			runner.Run(ctx)
 		}
 	}

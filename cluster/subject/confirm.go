@@ -26,6 +26,8 @@ type Purge struct {
 type Confirmation struct {
 	Location string `json:"location"`
 	AtMs     int64  `json:"at"`
+	// RemovedMachines are the location's former machines, which the statement does not cover. A Part lists them separately.
+	RemovedMachines []string `json:"removedMachines,omitempty"`
 }
 
 // roundConfirmation is a member's confirmation document. It counts only while Round equals that of the subject's record.
@@ -35,6 +37,8 @@ type roundConfirmation struct {
 	// StateRound is the round of a purge that has covered the state of pipelines, which those of older versions do not. Where that
 	// matters Round is 0, so that an older version cannot complete the erasure.
 	StateRound int `json:"stateRound,omitempty"`
+
+	RemovedMachines []string `json:"removedMachines,omitempty"`
 }
 
 // needsStateErasure reports whether a round of purges must cover the state of pipelines. Round 0 is that of a move. A member cannot
@@ -67,17 +71,17 @@ func confirmationKey(hash string, by clock.Origin) string {
 	return confirmationPrefix + hash + ":" + by.String()
 }
 
-// confirmedAt returns when a member confirmed the current round, or 0.
-func (s *State) confirmedAt(r *record, by clock.Origin) (int64, error) {
+// confirmationBy returns a member's confirmation of the current round, or the zero value.
+func (s *State) confirmationBy(r *record, by clock.Origin) (roundConfirmation, error) {
 	var c roundConfirmation
 	_, err := s.read(reserved.Confirmations, confirmationKey(r.hash, by), &c)
 	if s.needsStateErasure(r.Round) {
 		c.Round = c.StateRound
 	}
 	if err != nil || c.Round != r.Round {
-		return 0, err
+		return roundConfirmation{}, err
 	}
-	return c.AtMs, nil
+	return c, nil
 }
 
 // confirmations lists the members that have confirmed, and the others. Suppose that B joins and copies unpurged data from A. B cannot be
@@ -87,14 +91,14 @@ func (s *State) confirmations(r *record) (confirmed []Confirmation, missing []st
 		return r.Confirmed, nil, nil
 	}
 	for _, m := range s.members.Counted() { // includes members that are being evicted
-		at, err := s.confirmedAt(r, m.Origin)
+		c, err := s.confirmationBy(r, m.Origin)
 		switch {
 		case err != nil:
 			return nil, nil, err
-		case at == 0:
+		case c.AtMs == 0:
 			missing = append(missing, m.Name)
 		default:
-			confirmed = append(confirmed, Confirmation{Location: m.Name, AtMs: at})
+			confirmed = append(confirmed, Confirmation{Location: m.Name, AtMs: c.AtMs, RemovedMachines: c.RemovedMachines})
 		}
 	}
 	return confirmed, missing, nil
@@ -112,11 +116,11 @@ func (s *State) Purges() (due []Purge, completions []*fabric.Transaction, err er
 		if !deletedEverywhere {
 			continue
 		}
-		at, err := s.confirmedAt(r, s.self)
+		c, err := s.confirmationBy(r, s.self)
 		if err != nil {
 			return nil, nil, err
 		}
-		if at == 0 {
+		if c.AtMs == 0 {
 			due = append(due, Purge{Hash: hash, Round: r.Round, Stamp: r.stamp, Immediate: r.Now})
 		} else if t, err := s.planCompletion(r); err != nil {
 			return nil, nil, err
@@ -151,13 +155,13 @@ func (s *State) planCompletion(r *record) (*fabric.Transaction, error) {
 }
 
 // Confirm returns the transaction that stores this member's confirmations of finished purges, or nil if there are none.
-func (s *State) Confirm(done []Purge) *fabric.Transaction {
+func (s *State) Confirm(done []Purge, removedMachines ...string) *fabric.Transaction {
 	if len(done) == 0 {
 		return nil
 	}
 	t := &fabric.Transaction{}
 	for _, p := range done {
-		c := roundConfirmation{Round: p.Round, StateRound: p.Round, AtMs: max(s.wallMs, 1)}
+		c := roundConfirmation{Round: p.Round, StateRound: p.Round, AtMs: max(s.wallMs, 1), RemovedMachines: removedMachines}
 		if s.needsStateErasure(p.Round) {
 			c.Round = 0
 		}

@@ -45,6 +45,8 @@ type Part struct {
 	AwaitsHistory bool           `json:"awaitsHistory,omitempty"` // it is purging without Erasure.Now
 	FromFirst     bool           `json:"fromFirst,omitempty"`     // Earlier begins with the subject's first name
 	Seen          string         `json:"seen,omitempty"`          // a version vector of the region that includes the closing
+
+	RemovedMachines []string `json:"removedMachines,omitempty"` // those of all Confirmations, as LOCATION/MACHINE
 }
 
 // Receipt is the state of an erasure in all regions that stored the subject, or were sent its documents and refused the move.
@@ -93,6 +95,12 @@ func (s *State) Part(hash string) (Part, error) {
 		p.Problem = "location " + older + " has purged with a version that does not erase from the state of pipelines: it purges again once you have upgraded it"
 	}
 	p.Confirmations, p.Waiting, err = s.confirmations(r)
+	for i, c := range p.Confirmations {
+		for _, name := range c.RemovedMachines {
+			p.RemovedMachines = append(p.RemovedMachines, c.Location+"/"+name)
+		}
+		p.Confirmations[i].RemovedMachines = nil
+	}
 	for _, m := range s.members.Closed() { // locations that have left the region or were removed by force
 		confirmed := slices.ContainsFunc(p.Confirmations, func(c Confirmation) bool { return c.Location == m.Name })
 		if !confirmed && !slices.Contains(p.Waiting, m.Name) && !slices.Contains(p.Evicted, m.Name) {

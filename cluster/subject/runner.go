@@ -42,7 +42,9 @@ type Runner struct {
 	Purge func(context.Context, fabric.Erasure) (done []string, waitsFor string, err error)
 	// BeforeSweep is called before the messages of erased subjects are deleted. It may be nil.
 	BeforeSweep func(ctx context.Context, hashes []string)
-	Log         *slog.Logger
+	// RemovedMachines lists the former machines of the location, which Purge does not reach. It may be nil.
+	RemovedMachines func() ([]string, error)
+	Log             *slog.Logger
 
 	lastWaitReason map[bool]string // avoids repeated log lines; the key is purge's argument now
 }
@@ -280,6 +282,10 @@ func (r *Runner) purge(ctx context.Context, core *fabric.Core, due []Purge, now 
 		return nil
 	}
 	purged, waitsFor, err := r.Purge(ctx, fabric.Erasure{Subjects: hashes, Now: now})
+	var removed []string
+	if err == nil && r.RemovedMachines != nil {
+		removed, err = r.RemovedMachines()
+	}
 	if err != nil {
 		return err
 	}
@@ -296,7 +302,7 @@ func (r *Runner) purge(ctx context.Context, core *fabric.Core, due []Purge, now 
 			if s.core != core {
 				return nil, nil // the replica was replaced by a copy from another location, which the purge has not covered
 			}
-			return s.Confirm(done), nil
+			return s.Confirm(done, removed...), nil
 		}))
 	}
 	return err

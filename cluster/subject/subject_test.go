@@ -264,7 +264,7 @@ func TestVersion1RecordIsReadable(t *testing.T) {
 		w.check(reserved.Ensure(w.Context(), w.eu.Fabric, reserved.Subjects))
 		w.check(w.eu.write(reserved.Subjects + " " + region.RecordKey("eu:ana") +
 			` {"closed":5,"confirmed":[{"at":9,"location":"eu1"}],"removed":true,"round":1,"state":"closed","to":"","version":1,"writes":5}`))
-		if r := w.erase("eu:ana", false); !r.Complete || r.Regions[0].Confirmations[0] != (Confirmation{"eu1", 9}) {
+		if r := w.erase("eu:ana", false); !r.Complete || r.Regions[0].Confirmations[0].Location != "eu1" || r.Regions[0].Confirmations[0].AtMs != 9 {
 			w.Fatalf("%+v", r)
 		}
 	})

@@ -147,6 +147,9 @@ func (s *subjectCommands) printReceipt(w io.Writer, r client.ErasureReceipt) {
 		for _, location := range p.Evicted {
 			t.add(p.Region, p.Record, location, "a former member: check its disks yourself")
 		}
+		for _, name := range p.RemovedMachines {
+			t.add(p.Region, p.Record, name, "a removed machine: check its disks yourself")
+		}
 		if p.Problem != "" || len(p.Confirmations)+len(p.Waiting) == 0 {
 			t.add(p.Region, p.Record, "-", cmp.Or(p.Problem, p.State))
 		}

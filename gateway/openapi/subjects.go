@@ -4,7 +4,7 @@ package openapi
 const (
 	moveReply    = `{...Ok, result: {id: string, complete: boolean, movedTo?: string, problem?: string}}`
 	receiptReply = `{...Ok, result: {complete: boolean, regions: [{region: string, record: string, state: string, documents: integer, ` +
-		`confirmations?: [{location: string, at: integer}], waiting?: [string], evicted?: [string], problem?: string}]}}`
+		`confirmations?: [{location: string, at: integer}], waiting?: [string], evicted?: [string], removedMachines?: [string], problem?: string}]}}`
 )
 
 // subjects are the operations on a person's data (a data subject, in privacy law). A person's rows are stored in one region, a

@@ -137,6 +137,8 @@ type Location interface {
 	Backend() *dispatch.Backend
 	// ClockTrusted reports whether the location's checks of its wall clock find nothing wrong.
 	ClockTrusted() bool
+	// RecordRemoval durably stores the id of a machine that is about to be removed; see RemovedNames.
+	RecordRemoval(id string) error
 	// ServeFollower serves a follower's connection, and returns when it has ended.
 	ServeFollower(*rpc.Conn)
 	Failed() <-chan error

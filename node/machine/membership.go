@@ -155,7 +155,7 @@ func (ms *Membership) admit(ctx context.Context, request joinRequest) error {
 			}
 		}
 		if known && earlier.ID != request.Member.ID {
-			if err := replica.Remove(ctx, earlier); err != nil {
+			if err := ms.recordAndRemove(ctx, replica, earlier); err != nil {
 				return err
 			}
 		}
@@ -269,7 +269,7 @@ func (ms *Membership) Remove(ctx context.Context, name string) error {
 func (ms *Membership) drainAndRemove(ctx context.Context, replica *replicated.Replica, m replicated.Member) error {
 	p, before := ms.peers.get(m.ID), ms.peers.reportOf(m.ID)
 	if p == nil || !before.isReplicating() {
-		return replica.Remove(ctx, m)
+		return ms.recordAndRemove(ctx, replica, m)
 	}
 	draining, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
@@ -280,11 +280,23 @@ func (ms *Membership) drainAndRemove(ctx context.Context, replica *replicated.Re
 	if r == nil || r.RunsServices {
 		ms.cfg.Log.Warn("a machine is removed before its drain has ended; requests for its fabrics may fail", "other", nameOf(m.ID))
 	}
-	err := replica.Remove(ctx, m)
+	err := ms.recordAndRemove(ctx, replica, m)
 	if err != nil && !before.Drained {
 		_, _ = p.call(p.ctx, drainPath, false) // if this fails too, the list of machines shows the drain
 	}
 	return err
+}
+
+// recordAndRemove stores a member's id before it removes the member, so that no crash leaves a copy of the data unaccounted for.
+func (ms *Membership) recordAndRemove(ctx context.Context, replica *replicated.Replica, m replicated.Member) error {
+	location := ms.state.load().location
+	if location == nil {
+		return errNotLeader
+	}
+	if err := location.RecordRemoval(m.ID); err != nil {
+		return err
+	}
+	return replica.Remove(ctx, m)
 }
 
 // changeMember finds a member, and polls the other voters. The report of one that does not answer is nil.

@@ -55,6 +55,21 @@ func (m *Machine) Purge(ctx context.Context, r PurgeRequest) error {
 	return errors.Join(failures...)
 }
 
+// RemovedNames returns the sorted names of those machines among ids that m.Purge does not reach. m is nil in a location of one machine.
+func RemovedNames(m *Machine, ids []string) (names []string) {
+	var members []replicated.Member
+	if m != nil {
+		members = m.state.report().Members
+	}
+	for _, id := range ids {
+		if _, isMember := memberByID(members, id); !isMember {
+			names = append(names, nameOf(id))
+		}
+	}
+	slices.Sort(names)
+	return slices.Compact(names)
+}
+
 var errNoReplica = errors.New("the machine is not currently replicating the shared log")
 
 // awaitIndex waits until a member has an entry, because truncating the log would otherwise make it copy the store.
