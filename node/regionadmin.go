@@ -45,6 +45,9 @@ const (
 	methodShrinkRegion = "admin.shrink" // at a member that stays
 
 	methodSucceedMember = "admin.succeed" // a member declines unless it can answer repeats in place of one that has left
+
+	methodSurveyDrops  = "admin.survey-drops"  // at the location that builds the receipt of an erasure; see purgedropped.go
+	methodConfirmDrops = "admin.confirm-drops" // a location of the parent declines unless it has purged the dropped regions
 )
 
 // regionChange is the creation or change of one region.
@@ -75,6 +78,10 @@ func (c regionCall) adminHandler() regionAdminHandler {
 		return regionChange.shrink
 	case methodSucceedMember:
 		return regionChange.succeed
+	case methodSurveyDrops:
+		return regionChange.surveyDrops
+	case methodConfirmDrops:
+		return regionChange.confirmDrops
 	}
 	return nil
 }

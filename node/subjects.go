@@ -27,6 +27,11 @@ func (s subjectService) member(tenant, parent string, f *fabric.Fabric) subject.
 		return s.directory.Call(ctx, regional.Ref{Tenant: tenant, Fabric: parent, Region: name}, method, body)
 	}}
 	m.Dropped = func() []string { return s.directory.catalog().dropped[fabricName{tenant, parent}] }
+	m.CheckDropped = func(ctx context.Context) error {
+		ref := regional.Ref{Tenant: tenant, Fabric: parent, Region: f.Scope.Region}
+		_, err := s.directory.CallAt(ctx, s.directory.node.cfg.Location.Name, ref, methodSurveyDrops, []byte("{}"))
+		return err
+	}
 	m.Regions = func() (names []string, err error) {
 		regions, err := s.directory.List(tenant, parent)
 		for i := range regions {

@@ -5,7 +5,9 @@ import (
 	"encoding/json"
 	"errors"
 	"slices"
+	"sync"
 
+	"github.com/selvedge-db/selvedge/errcode"
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/fabric/reserved"
 	"github.com/selvedge-db/selvedge/region"
@@ -166,6 +168,7 @@ func (c *chainErasure) receipt(ctx context.Context, latest Link) Receipt {
 		}
 		return p
 	})
+	c.checkDroppedCopies(ctx, &receipt)
 	if c.doubt != nil {
 		receipt.Complete, receipt.Regions = false, append(receipt.Regions, *c.doubt)
 	}
@@ -176,6 +179,26 @@ func (c *chainErasure) receipt(ctx context.Context, latest Link) Receipt {
 	}
 	receipt.Seen = c.seen
 	return receipt
+}
+
+// checkDroppedCopies keeps a receipt incomplete while a location may still store a dropped region in which the subject had a name.
+func (c *chainErasure) checkDroppedCopies(ctx context.Context, receipt *Receipt) {
+	if c.CheckDropped == nil {
+		return
+	}
+	dropped := c.Dropped()
+	check := sync.OnceValue(func() error {
+		ctx, cancel := context.WithTimeout(ctx, replyTimeout)
+		defer cancel()
+		return c.CheckDropped(ctx)
+	})
+	for i := range receipt.Regions {
+		p := &receipt.Regions[i]
+		lastIsLost := i == 0 && p.Next != (Link{}) // the subject's last name has no part
+		if affected := p.State == Dropped || p.State == Purged && (lastIsLost || slices.Contains(dropped, p.Region)); affected && check() != nil {
+			receipt.Complete, p.State, p.Problem = false, Purging, errcode.From(check()).Message
+		}
+	}
 }
 
 // part returns the progress of one name. If its record is lost, Links has the name before it.

@@ -1,6 +1,7 @@
 package subject
 
 import (
+	"context"
 	"strings"
 	"testing"
 
@@ -152,4 +153,19 @@ func TestErasureFindsGatherersOfDroppedRegion(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestReceiptWaitsForThePurgeOfADroppedRegion(t *testing.T) {
+	t.Parallel()
+	withFixture(t, func(w *fixture) {
+		w.moveThrough([]string{"uk"}, false)
+		w.eu.CheckDropped = func(context.Context) error { return context.DeadlineExceeded }
+		defer w.start()()
+		if r := w.erase("eu:ana", true); r.Complete || r.Regions[1].State != Purging || r.Regions[1].Problem == "" {
+			w.Fatalf("%+v", r)
+		}
+		if r := w.erase("eu:bob", true); !r.Complete {
+			w.Fatalf("a subject that has not been there: %+v", r)
+		}
+	})
 }
