@@ -35,6 +35,13 @@ func TestActionsCannotCopyRowsReachedByReference(t *testing.T) {
 		inEU + `db.insert("reports", {n})`,
 		`try { db.query("FOR p IN people FILTER p._key == 'eu:ana' RETURN FAIL(p._key)") } catch (e) { db.insert("reports", {why: e.message}) }`,
 	}
+	for _, write := range []string{
+		"FOR p IN people FILTER p._key == 'eu:ana' UPDATE p WITH {n: FAIL(p._key)} IN people",
+		"UPDATE 'eu:ana' WITH {} IN people RETURN FAIL(OLD._key)",
+		"REMOVE CONCAT('eu:', DOCUMENT('people/eu:ana').n) IN people",
+	} {
+		copies = append(copies, fmt.Sprintf(`try { db.query(%q) } catch (e) { db.insert("reports", {why: e.message}) }`, write))
+	}
 	for _, both := range []string{"FOR id IN DOCUMENT('reports/a').ids RETURN DOCUMENT(id).n", "FOR p IN OUTBOUND 'reports/a' links RETURN p.n"} {
 		for _, key := range []string{"eu:ana", "ch:urs"} {
 			copies = append(copies, fmt.Sprintf(`db.update("people", %q, {all: db.query(%q)})`, key, both))
@@ -45,6 +52,7 @@ func TestActionsCannotCopyRowsReachedByReference(t *testing.T) {
 			t.Errorf("%s: %d %s", code, r.status, r.body)
 		}
 	}
+	s.eval("fra action", `try { db.query("INSERT {_key: 'eu:ana'} INTO people") } catch (e) { db.insert("reports", {why: e.code}) }`, 200, "reports/")
 	s.eval("fra action", inEU+`db.update("people", "eu:ana", {copy: n})`, 200, "")
 	s.eval("fra action", `db.insert("reports", {ids: db.transaction(() => { db.update("people", "eu:ana", {}); return db.query("RETURN DOCUMENT('reports/a').ids") })})`, 200, "")
 }

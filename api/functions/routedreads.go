@@ -8,6 +8,7 @@ import (
 	"github.com/selvedge-db/selvedge/api"
 	"github.com/selvedge-db/selvedge/compute/binding"
 	"github.com/selvedge-db/selvedge/errcode"
+	"github.com/selvedge-db/selvedge/query/ast"
 	"github.com/selvedge-db/selvedge/region"
 	"github.com/selvedge-db/selvedge/rows"
 	"github.com/selvedge-db/selvedge/value"
@@ -67,6 +68,28 @@ func mayQuoteRows(err error) bool {
 	return err != nil && api.AsError(err).Status < http.StatusInternalServerError && !isScopeRefusal(api.AsError(err).Code) && !hasCode(err, api.WriteConflict)
 }
 
+// quotesOwnInput reports whether a query has failed on a key that it cannot have taken from a placed row, as db.insert or db.update can.
+func quotesOwnInput(f api.QueryFootprint, err error) bool {
+	if f.Body == nil || !hasCode(err, api.DuplicateKey) && !hasCode(err, api.DocumentNotFound) {
+		return false
+	}
+	writes, mayRead := 0, countScans(f) > 0
+	ast.WalkBlock(f.Body, func(op ast.Operation) bool {
+		switch op.(type) {
+		case *ast.Modify, *ast.Upsert:
+			writes++
+		case *ast.Traversal, *ast.PathSearch:
+			mayRead = true
+		}
+		return true
+	}, func(e ast.Expr) bool {
+		_, isCall := e.(*ast.Call) // such as DOCUMENT
+		mayRead = mayRead || isCall
+		return true
+	})
+	return writes == 1 && !mayRead
+}
+
 // get answers db.get and kv.get for a row of another region.
 func (r *router) get(p *region.Placement, m *binding.Method, collection, key string) ([]byte, error) {
 	if m.Object == "kv" && !r.parent().IsKeyValue(collection) {
@@ -114,7 +137,7 @@ func (h *functionHost) routedQuery(q *api.QueryRequest) (b api.Batch, err error)
 		return h.atomicQuery(q)
 	}
 	reached := h.service.Scopes.TrackReads(h.call, func() { b, err = r.runQuery(q, f) })
-	if len(b.Rows) > 0 || len(f.Writes) == 0 && mayQuoteRows(err) {
+	if len(b.Rows) > 0 || mayQuoteRows(err) && !quotesOwnInput(f, err) {
 		r.readsHere = r.readsHere || f.Home == r.here || slices.Contains(reached, r.here) ||
 			slices.ContainsFunc(slices.Concat(f.Reads, f.Writes), func(c *rows.Collection) bool { return isPlaced(c) && r.stores(c.Placement) })
 	}
