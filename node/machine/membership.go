@@ -293,8 +293,8 @@ func (ms *Membership) recordAndRemove(ctx context.Context, replica *replicated.R
 	if location == nil {
 		return errNotLeader
 	}
-	if err := location.RecordRemoval(m.ID); err != nil {
-		return err
+	if err := location.RecordRemoval(m.ID); err != nil { // a full disk must not prevent the replacement that cures it
+		ms.cfg.Log.Warn("erasure receipts will not name a removed machine: destroy its data folder", "other", nameOf(m.ID), "error", err)
 	}
 	return replica.Remove(ctx, m)
 }
