@@ -134,9 +134,11 @@ func triggersArea() area {
 			`POST /collection {"name":"tallies","crdt":{"sum":{"type":"counter"}},"placement":PLACED(_key)}`,
 			deploy("visit", "", `(message, db) => { db.publish('visits', message.value, {key: message.key}) }`),
 			deploy("tally", `"stream":"visits",`, `({key, value}, db) => {
-				const old = db.get('tallies', key)
-				old ? db.update('tallies', key, {sum: old.sum + value.serial}) : db.insert('tallies', {_key: key, sum: value.serial})
+				db.update('tallies', key, {sum: db.get('tallies', key).sum + value.serial})
 			}`),
+		},
+		begin: func(p *program) { // in every layout, the first inserts of a counter at two locations would count as one
+			p.load("tallies", p.keys('m', "cd"), func(k key) string { return fmt.Sprintf(`{"_key":"#%s","sum":0}`, k) })
 		},
 		next: func(p *program) {
 			if p.chance(2) {
@@ -146,7 +148,7 @@ func triggersArea() area {
 			}
 		},
 		end: func(p *program) {
-			p.add("effects", step{request: cursor(`FOR t IN tallies RETURN [t._key, t.sum]`), scans: true, unordered: true, oracle: constant(p.totals("visits", clickKey))})
+			p.add("effects", step{request: cursor(`FOR t IN tallies FILTER t.sum > 0 RETURN [t._key, t.sum]`), scans: true, unordered: true, oracle: constant(p.totals("visits", clickKey))})
 		},
 	}
 }
