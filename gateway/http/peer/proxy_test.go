@@ -201,7 +201,7 @@ func TestProxyWaitsWhileThePeerIsAlive(t *testing.T) {
 			if took := time.Since(began); freezes != errors.Is(err, dispatch.ErrInDoubt) || freezes && (took < work/2 || took > work/2+time.Second) {
 				t.Errorf("freezes %t: %v after %s", freezes, err, took)
 			}
-			<-time.After(work) // the connections end
+			<-time.After(2 * work) // the last connection may have only just begun its own wait
 		})
 	}
 }
