@@ -4,10 +4,13 @@ import (
 	"bytes"
 	"cmp"
 	"context"
+	"io"
+	"math"
 	"strconv"
 
 	"github.com/selvedge-db/selvedge/access/guard"
 	"github.com/selvedge-db/selvedge/api/regionquery"
+	"github.com/selvedge-db/selvedge/fabric/points"
 	"github.com/selvedge-db/selvedge/internal/feature"
 	"github.com/selvedge-db/selvedge/query/union"
 	"github.com/selvedge-db/selvedge/rows"
@@ -19,7 +22,7 @@ import (
 // movingRegions returns the regions of the collection if its rows can move between them, and their members can tell.
 func (p *PlacedRows) movingRegions() []string {
 	names, _ := p.Regions() // the caller has reported the error
-	if len(names) < 2 || p.Keyless || p.Placement.ShardBy != "" || p.call.Fabric.FeatureLevel() < feature.Layouts {
+	if len(names) < 2 || p.definition.Stream != nil || p.Placement.ShardBy != "" || p.call.Fabric.FeatureLevel() < feature.Layouts {
 		return nil
 	}
 	return names
@@ -60,8 +63,9 @@ type unionListing struct {
 	*union.Snapshot
 	reader     *regionquery.Union
 	collection *rows.Collection
-	regions    []string   // in the order of the page
-	kept       []Document // the whole page, unless nil
+	points     *points.Text // nil unless it is a time series
+	regions    []string     // in the order of the page
+	kept       []Document   // the whole page, unless nil
 }
 
 // ListAll reads a page from snapshots of all regions, which are given in the order of the page. It returns nil if no subject can move.
@@ -80,6 +84,9 @@ func (p *PlacedRows) ListAll(ctx context.Context, regions []string, page Page) (
 			return nil, AsError(err)
 		}
 		all := &unionListing{Snapshot: snapshot, reader: reader, regions: regions}
+		if p.definition.Series != nil {
+			all.points = points.NewText(p.definition.Series)
+		}
 		l := &Listing{regions: all, collection: p.Name, page: page}
 		if err = cmp.Or(all.open(ctx, l), all.Settle(ctx)); err == nil {
 			return l, nil
@@ -109,7 +116,13 @@ func (u *unionListing) open(ctx context.Context, l *Listing) error {
 		return Fail(CollectionNotFound, "%s", quote(l.collection))
 	}
 	if !l.page.isShort() {
-		all, err := u.Documents(u.collection, rows.Bounds{})
+		var all io.Closer
+		var err error
+		if u.points != nil {
+			all, err = u.Series(u.collection, allPoints())
+		} else {
+			all, err = u.Documents(u.collection, rows.Bounds{})
+		}
 		if err != nil {
 			return err
 		}
@@ -134,6 +147,9 @@ func (u *unionListing) walk(page Page, visit func(Document) bool) error {
 	for _, d := range u.kept {
 		more = more && visit(d)
 	}
+	if u.points != nil && u.kept == nil {
+		return u.walkPoints(visit)
+	}
 	if page.After != "" && page.Descending {
 		b.Upper = []byte(page.After)
 	} else if page.After != "" {
@@ -146,6 +162,28 @@ func (u *unionListing) walk(page Page, visit func(Document) bool) error {
 		}
 		for more && cursor.Next() {
 			more = visit(documentOf(u.collection.Name, cursor.Row()))
+		}
+		if err := cmp.Or(cursor.Err(), cursor.Close()); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func allPoints() rows.SeriesQuery { return rows.SeriesQuery{From: math.MinInt64, To: math.MaxInt64} }
+
+func (u *unionListing) walkPoints(visit func(Document) bool) error {
+	var text []byte
+	for i, more := 0, true; more && i < len(u.regions); i++ {
+		cursor, err := u.SeriesIn(u.regions[i], u.collection, allPoints())
+		if err != nil {
+			return err
+		}
+		for more && cursor.Next() {
+			for point := 0; more && point < len(cursor.Times()); point++ {
+				text = u.points.Append(text[:0], cursor.Keys(), cursor.Times(), cursor.Values(), point)
+				more = visit(Document{Collection: u.collection.Name, Text: text})
+			}
 		}
 		if err := cmp.Or(cursor.Err(), cursor.Close()); err != nil {
 			return err

@@ -9,6 +9,7 @@ import (
 
 	"github.com/selvedge-db/selvedge/api/locationroute"
 	"github.com/selvedge-db/selvedge/api/regional"
+	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/region"
 	"github.com/selvedge-db/selvedge/value"
 )
@@ -18,7 +19,8 @@ import (
 type PlacedRows struct {
 	Name       string
 	Placement  *region.Placement
-	Keyless    bool    // the rows are time-series points or messages
+	Keyless    bool // the rows are time-series points or messages
+	definition *fabric.Collection
 	scopes     *Scopes // passes calls from the parent to its regions
 	call       *Call
 	resolver   regional.Resolver
@@ -34,7 +36,7 @@ func (s *Scopes) Placed(c *Call, name string) *PlacedRows {
 	if !ok || coll.Placement == nil || c.open(name) != nil { // open refuses collections that requests may not access
 		return nil
 	}
-	return &PlacedRows{Name: name, Placement: coll.Placement, Keyless: coll.Series != nil || coll.Stream != nil, scopes: s, call: c, resolver: s.Resolver(c)}
+	return &PlacedRows{Name: name, Placement: coll.Placement, Keyless: coll.Series != nil || coll.Stream != nil, definition: coll, scopes: s, call: c, resolver: s.Resolver(c)}
 }
 
 // Regions lists the regions that can hold rows.

@@ -20,6 +20,17 @@ type Subjects struct {
 
 // Move starts moving a subject to another region, unless that has begun, and returns the progress. id is from an earlier reply, or empty.
 func (s Subjects) Move(ctx context.Context, subject, to, id string) (value.Value, error) {
+	return s.move(ctx, moveMethod, subject, to, id)
+}
+
+// CancelMove asks to give up a move, and returns the progress.
+func (s Subjects) CancelMove(ctx context.Context, subject, to, id string) (value.Value, error) {
+	return s.move(ctx, "subject.cancel", subject, to, id)
+}
+
+const moveMethod = "subject.move"
+
+func (s Subjects) move(ctx context.Context, method, subject, to, id string) (value.Value, error) {
 	source, err := s.Regions.Get(s.Region)
 	if err == nil {
 		err = s.check(subject)
@@ -30,7 +41,7 @@ func (s Subjects) Move(ctx context.Context, subject, to, id string) (value.Value
 	if err == nil {
 		_, err = s.Regions.Get(to)
 	}
-	if err == nil && id == "" {
+	if err == nil && id == "" && method == moveMethod {
 		err = applylock.RefuseMoves(parentOf(s.Regions.Call.Fabric))
 	}
 	if err == nil && to == s.Region {
@@ -39,7 +50,7 @@ func (s Subjects) Move(ctx context.Context, subject, to, id string) (value.Value
 	if err != nil {
 		return value.Null(), err
 	}
-	return s.call(ctx, "subject.move", value.Object().With("subject", value.String(subject)).With("to", value.String(to)).With("id", value.String(id)))
+	return s.call(ctx, method, value.Object().With("subject", value.String(subject)).With("to", value.String(to)).With("id", value.String(id)))
 }
 
 // Erase starts an erasure, unless it has begun, and returns the progress. now truncates the region's change history before it expires.

@@ -31,6 +31,7 @@ type MoveProgress struct {
 	Complete bool   `json:"complete"`
 	MovedTo  string `json:"movedTo,omitempty"` // the new name, once the target has the documents
 	Problem  string `json:"problem,omitempty"` // what delays the move
+	Rows     int    `json:"rows,omitempty"`    // how many the target has so far
 }
 
 // ErasureReceipt is the state of an erasure in each region that had the subject or was the target of a move of it.
@@ -89,12 +90,21 @@ func (s Subjects) post(ctx context.Context, subject, route string, body map[stri
 // Move moves a subject to a region and returns its new name. A move that has begun continues after an error or the end of the
 // context; another call waits for it.
 func (s Subjects) Move(ctx context.Context, subject, to string) (string, error) {
-	for id := ""; ; { // a long poll, so the loop needs no pause
+	return s.awaitMove(ctx, subject, map[string]any{"to": to})
+}
+
+// CancelMove gives up a move. It returns "" if the subject stays, and its new name if the target had imported it already.
+func (s Subjects) CancelMove(ctx context.Context, subject, to string) (string, error) {
+	return s.awaitMove(ctx, subject, map[string]any{"to": to, "cancel": true})
+}
+
+func (s Subjects) awaitMove(ctx context.Context, subject string, body map[string]any) (string, error) {
+	for body["id"] = ""; ; { // a long poll, so the loop needs no pause
 		var p MoveProgress
-		if err := s.post(ctx, subject, "/moves", map[string]any{"to": to, "id": id}, &p); err != nil || p.Complete {
+		if err := s.post(ctx, subject, "/moves", body, &p); err != nil || p.Complete {
 			return p.MovedTo, err
 		}
-		if id = p.ID; s.OnMove != nil {
+		if body["id"] = p.ID; s.OnMove != nil {
 			s.OnMove(p)
 		}
 	}

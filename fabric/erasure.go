@@ -210,7 +210,7 @@ func (e Erasure) removals(v *View, limit int, wanted func(*schema.Collection) bo
 				return nil
 			case coll.Name == exportsCollection && markers.state(subject) != SubjectErased,
 				coll.Name == timersCollection && markers.state(subject) == SubjectMoved:
-				return nil // a move must not lose pending output, or a timer that was set after the move checked for timers
+				return nil // a move must not lose pending output, or a timer that it has not taken along
 			case codec.RecordOrphaned(record): // hidden because the target of its foreign key is missing
 				w.Op = removeOrphanOp
 			case codec.RecordHidden(record): // already removed
@@ -228,7 +228,7 @@ func (e Erasure) removals(v *View, limit int, wanted func(*schema.Collection) bo
 	return writes, errors.Join(err, markers.err)
 }
 
-// HasMessagesOrPoints reports whether a subject has data that cannot be moved to another region: stream messages, time-series
+// HasMessagesOrPoints reports whether a subject has data that older versions cannot move: stream messages, time-series
 // points, retained messages or timers. The change events of collections do not count. It reads all of the region's geo-partitioned
 // streams and time series.
 func (e Erasure) HasMessagesOrPoints(v *View) (bool, error) {

@@ -41,6 +41,9 @@ type sweep struct {
 	blocked    map[string]string  // the subjects that this pass cannot finish, with what each waits for
 	truncateAt purgeMark          // the log position up to which entries may hold the subjects' data; the log will be truncated there
 	work       sequencer.Prepared // the writes of the current round
+
+	onlyPoints    bool
+	keepsMessages map[string]bool // the moved subjects whose messages stay until they expire
 }
 
 // sweepScan is the progress of a sweep through the keys with a prefix.
@@ -99,6 +102,9 @@ func (s *sweep) scans(erasers []RecordEraser) (list []*sweepScan, err error) {
 		}
 		list = append(list, own...)
 	}
+	if s.onlyPoints {
+		return list, nil
+	}
 	tables := c.keys.Space(nil, layout.Tables)
 	err = eachTable(s.reader, tables, layout.End(tables), func(id TableID, _ int64) (bool, error) {
 		if id.parksMessages() { // a subscription keeps copies of delayed or failed messages in this table
@@ -126,7 +132,10 @@ func (s *sweep) scans(erasers []RecordEraser) (list []*sweepScan, err error) {
 // hold messages, time series points and documents at once.
 func (s *sweep) scansOf(coll *schema.Collection) ([]*sweepScan, error) {
 	keys := s.core.keys
-	list := []*sweepScan{newSweepScan(logOf(s.core, coll).BatchSpace(), coll, s.eraseMessages)}
+	var list []*sweepScan
+	if !s.onlyPoints {
+		list = append(list, newSweepScan(logOf(s.core, coll).BatchSpace(), coll, s.eraseMessages))
+	}
 	layouts, err := points.Layouts(s.reader, keys, coll.Number)
 	for _, hash := range layouts {
 		list = append(list, newSweepScan(points.Space(keys, coll.Number, hash), coll, s.erasePoints))
@@ -160,10 +169,11 @@ func (s *sweep) eraseMessages(scan *sweepScan) error {
 		erased, err := round.Erase(&b, func(m *codec.Message) bool {
 			geoPartitioned := coll.Placement != nil
 			subject := s.subjectOfMessage(m, !geoPartitioned)
-			if subject != "" {
-				subjects = append(subjects, subject)
+			if subject == "" || s.keepsMessages[subject] && geoPartitioned && coll.Publisher.Name == "" {
+				return false
 			}
-			return subject != ""
+			subjects = append(subjects, subject)
+			return true
 		})
 		if erased == 0 || err != nil {
 			return err
@@ -259,7 +269,8 @@ func (s *sweep) erasePoints(scan *sweepScan) error {
 
 // eraseRedeliveryCopy deletes a subject's message that a subscription has stored for a later delivery.
 func (s *sweep) eraseRedeliveryCopy(key, data []byte) error {
-	if m := parkedMessage(data); s.subjectOfMessage(&m, true) != "" {
+	m := parkedMessage(data)
+	if subject := s.subjectOfMessage(&m, true); subject != "" && !s.keepsMessages[subject] {
 		s.delete(key)
 	}
 	return nil

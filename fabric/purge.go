@@ -38,6 +38,9 @@ type Purge struct {
 // yet.
 func (e Erasure) Sweep() *Purge { return &Purge{erasure: e} }
 
+// SweepPoints returns a pass that deletes only points, also those of moved subjects.
+func (e Erasure) SweepPoints() *Purge { return &Purge{erasure: e, sweep: sweep{onlyPoints: true}} }
+
 // Purge returns a full pass, which also deletes tombstones and truncates the log. The first one for a subject stores its mark, so the
 // writes that remove its documents (Removals) must already be applied here, also to materialized views. Passes read little while they
 // are in step 2.
@@ -67,7 +70,7 @@ func (p *Purge) Step(c *Core, wallMs int64) (more bool, err error) {
 	s.work = sequencer.Prepared{Quiet: true, Snapshot: c.seq.Number()}
 	switch {
 	case s.core == nil: // the first round
-		s.core, s.reader, s.blocked = c, c.db, map[string]string{}
+		s.core, s.reader, s.blocked, s.keepsMessages = c, c.db, map[string]string{}, map[string]bool{}
 		err = p.begin(wallMs)
 		more = len(p.due) > 0
 	case s.core != c: // a copy from another location (a snapshot) has replaced the local data
@@ -92,7 +95,7 @@ func (p *Purge) begin(wallMs int64) (err error) {
 	}
 	for _, subject := range p.erasure.Subjects {
 		state := records.state(subject)
-		due := state == SubjectErased
+		due := state == SubjectErased || state == SubjectMoved && s.onlyPoints
 		if !isErasedOrMoved(state) {
 			p.WaitsFor = "the record that closes the data subject"
 		} else if s.final { // the pass comes from Purge, not from Sweep
@@ -101,7 +104,7 @@ func (p *Purge) begin(wallMs int64) (err error) {
 			}
 		}
 		if due {
-			p.due = append(p.due, subject)
+			p.due, s.keepsMessages[subject] = append(p.due, subject), records.keepsMessages(subject)
 		}
 	}
 	s.set, s.closedAt = Erasure{Subjects: p.due}.SubjectSet(s.core.region), records.lastChange(p.due)

@@ -27,3 +27,11 @@ func withoutStaleCopy(before, after value.Value) value.Value {
 	}
 	return after
 }
+
+// RetainedSuffix follows the name of a stream in that of the collection with its retained messages.
+const RetainedSuffix = "-retained"
+
+// RetainedSpec declares a collection of retained messages.
+func RetainedSpec(name string, local bool) CollectionSpec {
+	return CollectionSpec{Name: name, Type: DocumentCollection, Model: "DOC", Local: local, Extra: map[string]string{RetainsOption: "true"}}
+}

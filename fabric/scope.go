@@ -74,7 +74,7 @@ func subjectRefusal(record []byte) *Error {
 	to, _ := doc.Get("to")
 	switch {
 	case state.Str() == region.Moving:
-		return failure(SubjectMoving, "the data subject is moving to another region")
+		return movingError()
 	case state.Str() != region.Closed: // neither erased nor moved away
 		return nil
 	case to.Str() == "":
@@ -83,6 +83,10 @@ func subjectRefusal(record []byte) *Error {
 	e := failure(SubjectMoved, "the data subject has moved")
 	e.MovedTo = to.Str()
 	return e
+}
+
+func movingError() *Error {
+	return failure(SubjectMoving, "the data subject is moving to another region")
 }
 
 // checkNewPlacement checks a new collection's placement, the rule that assigns its rows to regions, against its other options.

@@ -49,17 +49,6 @@ func regionsDepartingSubscription(t *testing.T, p *regionPlanet) {
 	f.must(p.Node("fra").SetFabricLocations(within(t), "demo", f.name, []string{"fra", "lon"}, true))
 }
 
-func regionsRefusedMove(t *testing.T, p *regionPlanet) {
-	f := p.createFabric(t, "refusedmove", euAndUS("forward")...)
-	sendAtFra(f, "POST", "/collection", `{"name":"people","placement":{"by":"region"}}`)
-	sendAtFra(f, "POST", "/streams/jobs?global=true", `{"placement":{"by":"_key"}}`)
-	sendAtFra(f, "POST", "/document/people", `{"_key":"ana","region":"eu"}`)
-	sendAtFra(f, "POST", "/streams/jobs/messages", `[{"key":"eu:ana","value":1}]`)
-	f.awaitReplication()
-	_, err := client.Subjects{Client: f.client("fra")}.Move(within(t), "eu:ana", "us")
-	f.wantError(err, "was not moved: it has messages, points or timers, so it cannot move from region eu to us")
-}
-
 // regionsDroppedLink erases subjects that have moved through a region that no longer exists, by their first and by their last name.
 func regionsDroppedLink(t *testing.T, p *regionPlanet) {
 	f := p.createFabric(t, "droppedlink", append(euAndUS("forward"), client.Region{Name: "uk", Locations: []string{"lon"}, Outside: "forward"})...)

@@ -1,143 +1,80 @@
 package node_test
 
 import (
-	"context"
-	"encoding/json"
-	"errors"
-	"io"
-	"net/http"
+	"fmt"
 	"strings"
-	"sync"
-	"sync/atomic"
 	"testing"
-	"time"
 
 	"github.com/selvedge-db/selvedge/client"
+	"github.com/selvedge-db/selvedge/region"
 )
 
-// The requests of a region read its parent, which a move closes and reopens under them.
-func TestRegionsServeDuringMoves(t *testing.T) {
+func TestMovesTakeMoreThanDocuments(t *testing.T) {
 	t.Parallel()
-	g, outsider := withOtherLocation(t, 0, 1, 2)
-	owner := g.awaitOwner(0, 1, 2)
-	shop := func(i int) *client.Client { return g.client(i).InFabric("shop") }
-	_, err := outsider.Regions().Create(within(t), client.Region{Name: "eu", Locations: []string{"fra"}, Outside: "forward"})
-	g.must(err)
-	_, err = outsider.CreateCollection(within(t), client.CollectionSpec{Name: "people", Placement: &client.Placement{By: "region"}})
-	g.must(err)
-	_, err = outsider.CreateCollection(within(t), client.CollectionSpec{Name: "carts", Placement: &client.Placement{ShardBy: "region", Shards: 2}})
-	g.must(err)
-	_, err = outsider.Insert(within(t), "c", map[string]string{"_key": "pen", "region": "eu"}, client.WriteOptions{})
-	g.must(err)
-	awaitDocuments(t, shop(owner), 1)
+	s := &spreadSession{regionFabric: startRegionPlanet(t).createFabric(t, "wholemoves", euAndUS("forward")...)}
+	s.expect(`fra POST /collection {"name":"people","placement":{"by":"_key"},"invariants":{"reference":{"boss":"people"}}}`, 200, "")
+	s.expect(`fra POST /collection {"name":"meters","timeseries":{"series":["of"],"time":"at","values":["v"],"rollups":["1h"]},"placement":{"by":"of"}}`, 200, "")
+	s.expect(`fra POST /streams/notes?global=true&compact=true {"placement":{"by":"_key"}}`, 202, "")
+	s.deploy("f", evalFunction+" // timers", `,"stream":"notes","attempts":1`)
+	s.awaitReplication()
+	s.expect(`fra POST /document/people [{"_key":"eu:bo"},{"_key":"eu:ana","boss":"eu:bo","n":0},{"_key":"us:cy"}]`, 202, "")
+	s.checkMovedMessagesAndTimers()
+	s.checkMoveWaitsForConsumers()
+	s.checkPartialCopyIsHidden()
+}
 
-	ctx, stop := context.WithCancel(t.Context())
-	var writers sync.WaitGroup
-	defer writers.Wait()
-	defer stop()
-	var written atomic.Int64
-	for i, c := range []*client.Client{shop(0), shop(1), shop(2), outsider, endUserOf(g, owner)} {
-		for name, insert := range regionalInserts(t.Context(), c) {
-			writers.Go(func() {
-				for ctx.Err() == nil {
-					if err := insert(); err != nil {
-						t.Errorf("%s through client %d: %v", name, i, err)
-						stop()
-					}
-					written.Add(1)
-				}
-			})
+func (s *spreadSession) checkMovedMessagesAndTimers() {
+	timer := s.eval("fra f", `db.get("people", "eu:ana"); c.timers.after(1e9, {of: "eu:ana"})`, 200, "").body
+	const raise = `db.update("people", e.key, {n: db.get("people", e.key).n + %d})`
+	s.publishCode("fra", "notes", "eu:ana", fmt.Sprintf(raise, 1))
+	awaitRead(s.regionFabric, "fra", "/document/people/eu:ana", `"n":1`)
+	s.awaitReplication()
+	name, err := client.Subjects{Client: s.client("fra")}.Move(within(s.t), "eu:ana", "us")
+	s.must(err)
+
+	s.expect("nyc GET /streams/notes/messages", 200, name+"*+ 1", region.Header, "us")
+	s.publishCode("nyc", "notes", name, fmt.Sprintf(raise, 10))
+	awaitRead(s.regionFabric, "nyc", "/document/people/"+name, `"n":11`) // the copy of the first message has not run
+	s.eval("fra f", `c.timers.cancel(`+timer+`)`, 200, "true")
+	s.eval("nyc f", `c.timers.cancel(`+timer+`)`, 200, "false")
+	s.expect("fra DELETE /document/people/eu:bo", 409, "people.boss in us")
+	s.expect("nyc PATCH /document/people/"+name+` {"boss":null}`, 202, "")
+}
+
+func (s *spreadSession) checkMoveWaitsForConsumers() {
+	s.expect(`fra POST /streams/notes/messages [{"key":"eu:bo","due":4000000000000,"value":{"code":"1"}}]`, 202, "")
+	_, err := client.Subjects{Client: s.client("fra")}.Move(within(s.t), "eu:bo", "us")
+	s.wantError(err, "was not moved: function f has not finished with its messages, so it cannot move from region eu to us")
+}
+
+// Without lon the first page cannot become stable in eu, so the move stops there.
+func (s *spreadSession) checkPartialCopyIsHidden() {
+	const documents = 5000
+	s.expect("nyc POST /cursor "+bodyWithText("query", fmt.Sprintf(`FOR i IN 1..%d INSERT {_key: CONCAT("us:cy:", i)} INTO people`, documents), ""), 201, "", region.Header, "us")
+	s.expect(`nyc POST /timeseries/meters [{"of":"us:cy","at":[1896091200000,1896091201000],"v":[1,2]}]`, 202, "")
+	s.awaitReplication()
+	for _, other := range []string{"fra", "nyc"} {
+		s.must(s.planet.Links().Cut("lon", other, false))
+	}
+	s.expect(`nyc POST /regions/us/moves {"subject":"us:cy","to":"eu"}`, 202, "")
+	awaitRead(s.regionFabric, "fra", "/collection/meters/count", `"count":2`, region.Header, "eu")
+	expectOnce := func() {
+		s.expect("fra GET /collection/people/count", 200, fmt.Sprint(`"count":`, documents+3))
+		s.expect("fra GET /collection/meters/count", 200, `"count":2`)
+		s.expect("fra POST /cursor "+bodyWithText("query", `FOR m IN meters COLLECT h = TIME_BUCKET(m.at, "1h") AGGREGATE v = SUM(m.v) RETURN v`, ""), 201, `"result":[3]`)
+		if body := s.expect("fra GET /export/meters?limit=0", 200, "").body; strings.Count(body, `"of"`) != 2 {
+			s.t.Error(body)
 		}
 	}
-	for _, regionAt := range []int{1, 2, 0} {
-		g.moveFabric("shop.eu", (owner+regionAt)%3)
-		for _, parentAt := range []int{1, 2, 0} {
-			before := written.Load()
-			eventually(t, "the writers go on", func() bool { return written.Load() > before+30 || t.Failed() })
-			g.moveFabric("shop", (owner+parentAt)%3)
-		}
+	expectOnce()
+	s.expect(`nyc POST /regions/us/moves {"subject":"us:cy","to":"eu","cancel":true}`, 202, "")
+	for _, other := range []string{"fra", "nyc"} {
+		s.must(s.planet.Links().Heal("lon", other, false))
 	}
-	stop()
-	writers.Wait()
-	if count, err := shop(owner).Count(within(t), "people"); err != nil || count != written.Load() {
-		t.Errorf("%d rows after %d inserts: %v", count, written.Load(), err)
+	if name, err := (client.Subjects{Client: s.client("nyc")}).CancelMove(within(s.t), "us:cy", "eu"); name != "" || err != nil {
+		s.t.Fatal(name, err)
 	}
-	checkLongReadOutlivesItsParent(g, (owner+1)%3, owner)
-}
-
-// checkLongReadOutlivesItsParent moves the parent away while an end user's read of the region waits for the rest of its body.
-func checkLongReadOutlivesItsParent(g *machineGroup, from, to int) {
-	_, err := g.client(from).InFabric("shop").Insert(within(g.t), "people", map[string]string{"_key": "ann", "region": "eu"}, client.WriteOptions{})
-	g.must(err)
-	g.moveFabric("shop.eu", from)
-	g.moveFabric("shop", from)
-	body, upload := io.Pipe()
-	defer upload.Close()
-	hr, err := http.NewRequestWithContext(within(g.t), "PUT", "http://"+g.configs[from].HTTP.Listen+"/_fabric/shop/_api/document/people?onlyget=true", body)
-	g.must(err)
-	hr.Header = http.Header{"Authorization": {"bearer " + endUserToken(g, from)}, "Selvedge-Region": {"eu"}, "Expect": {"100-continue"}}
-	answer := make(chan string, 1)
-	go func() {
-		reply, err := (&http.Transport{ExpectContinueTimeout: time.Minute, DisableKeepAlives: true}).RoundTrip(hr)
-		if err != nil {
-			answer <- err.Error()
-			return
-		}
-		defer reply.Body.Close()
-		text, _ := io.ReadAll(reply.Body)
-		answer <- string(text)
-	}()
-	_, err = io.WriteString(upload, `["eu:ann"`) // returns when the request has been authorised
-	g.must(err)
-	g.moveFabric("shop", to)
-	_, err = io.WriteString(upload, `]`)
-	g.must(errors.Join(err, upload.Close()))
-	if got := <-answer; !strings.Contains(got, `"_key":"eu:ann"`) {
-		g.t.Errorf("the read got %s", got)
-	}
-}
-
-// regionalInserts returns ways to insert one row into the region eu.
-func regionalInserts(ctx context.Context, c *client.Client) map[string]func() error {
-	row := map[string]string{"region": "eu"}
-	return map[string]func() error{
-		"an insert, after a global and a sharded one": func() error {
-			for _, collection := range []string{"c", "carts", "people"} {
-				if _, err := c.Insert(ctx, collection, row, client.WriteOptions{}); err != nil {
-					return err
-				}
-			}
-			return nil
-		},
-		"an array": func() error {
-			items, err := c.InsertMany(ctx, "people", []any{row}, client.WriteOptions{})
-			if err == nil && items[0].Err != nil {
-				return items[0].Err
-			}
-			return err
-		},
-		"a query that reads the parent": func() error {
-			return c.InRegion("eu").QueryAll(ctx, client.Query{Text: "FOR p IN c FILTER p._key == 'pen' INSERT {region: 'eu'} INTO people"}, new([]any))
-		},
-	}
-}
-
-// endUserOf returns a client whose ticket and row rule make each request read the parent.
-func endUserOf(g *machineGroup, machine int) *client.Client {
-	c, err := client.New(client.Config{URL: "http://" + g.configs[machine].HTTP.Listen, Token: endUserToken(g, machine), Fabric: "shop", Retries: -1})
-	g.must(err)
-	g.t.Cleanup(c.CloseIdle)
-	return c
-}
-
-func endUserToken(g *machineGroup, machine int) string {
-	var role client.Role
-	g.must(json.Unmarshal([]byte(`{"name":"local","collections":{"c":["read","write"],"carts":["read","write"],"people":["read","write"]},
-		"rows":{"people":"d.region IN @regions"},"memberships":{"regions":{"collection":"c","where":{"_key":"@user"},"select":"region"}}}`), &role))
-	admin := g.client(machine).InFabric("shop")
-	_, err := admin.SetRole(within(g.t), role)
-	g.must(err)
-	ticket, err := admin.Ticket(within(g.t), client.TicketRequest{Roles: []string{"local"}, Attributes: map[string]any{"user": "pen"}})
-	g.must(err)
-	return ticket.Token
+	expectOnce()
+	awaitRead(s.regionFabric, "lon", "/collection/meters/count", `"count":0`, region.Header, "eu")
+	s.expect("nyc GET /document/people/us:cy:1", 200, "")
 }

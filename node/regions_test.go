@@ -37,7 +37,6 @@ func runSerialRegionTests(t *testing.T) {
 	t.Run("erased result", func(t *testing.T) { regionsErasedResult(t, p) })
 	t.Run("subjects", func(t *testing.T) { regionsSubjects(t, p) })
 	t.Run("unique across", func(t *testing.T) { regionsUniqueAcross(t, p) })
-	t.Run("refused move", func(t *testing.T) { regionsRefusedMove(t, p) })
 	t.Run("dropped link", func(t *testing.T) { regionsDroppedLink(t, p) })
 	t.Run("derived messages", func(t *testing.T) { regionsDerivedMessages(t, p) })
 	t.Run("pipeline erasure", func(t *testing.T) { regionsPipelineErasure(t, p) })

@@ -39,6 +39,9 @@ func (s subjectService) member(tenant, parent string, f *fabric.Fabric) subject.
 		}
 		return names, err
 	}
+	m.BusyConsumer = func(ctx context.Context, name string, withEvents bool) (string, error) {
+		return busyConsumer(ctx, f, name, withEvents)
+	}
 	m.Holdup = func(hash string) (string, error) {
 		_, waitsFor, err := withoutHeldSubjects(f, []string{hash})
 		return waitsFor, err

@@ -52,7 +52,9 @@ func newRegionMember(p *planet, s *site) *regionMember {
 
 // openState opens a read snapshot of the replica, from which the next steps are planned.
 func (m *regionMember) openState() *subject.State {
-	return subject.Open(m.site.core, m.site.w.scope.region, m.site.wall())
+	state := subject.Open(m.site.core, m.site.w.scope.region, m.site.wall())
+	state.PageRows = int(m.planet.cfg.Seed % 3) // a person has up to three documents
+	return state
 }
 
 // tryBegin reports whether the step with this key may start now. If so, it blocks the key for stepRetryInterval.
@@ -112,7 +114,7 @@ func (m *regionMember) sendOffer(o subject.Offer) {
 			t, err := state.ApplyAnswer(&o, a)
 			if t != nil && a.Imported {
 				p.count.Imports++
-			} else if t != nil {
+			} else if t != nil && !a.More {
 				p.count.RefusedMoves++
 			}
 			return t, err
@@ -137,7 +139,7 @@ func (m *regionMember) receiveOffer(o subject.Offer, polls int, reply func(*subj
 		person.offeredNames = append(person.offeredNames, o.To)
 	}
 	decided := o
-	if p.rng.chance(25) { // pretend that the documents violate a constraint
+	if o.Last == "" && p.rng.chance(25) { // pretend that the documents violate a constraint
 		decided.Refusal = "it violates a promise or a schema"
 	}
 	state := m.openState()

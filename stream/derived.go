@@ -35,7 +35,7 @@ const (
 
 const (
 	// RetainedSuffix is appended to the name of a stream to name the collection that holds its MQTT retained messages.
-	RetainedSuffix = "-retained"
+	RetainedSuffix = fabric.RetainedSuffix
 	// SourceOption precedes a source in CollectionSpec.Extra. Each source is an option of its own, so concurrent additions merge.
 	SourceOption = "source:"
 )

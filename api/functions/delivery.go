@@ -49,7 +49,7 @@ func routingOfMessage(c *api.Call, fn *Deployment, call compute.Invocation) *Rou
 	case "schedule":
 		r.MaySplit = fn.ScheduleIn == ""
 	case "timer": // it sees what the call that set it saw
-		if id, _ := call.Trigger.Get("id"); function.TimerRegion(id.Str()) != here {
+		if id, _ := call.Trigger.Get("id"); function.TimerRegion(id.Str()) == "" && here != "" {
 			r.RegionalQueries = true
 			break
 		}

@@ -264,7 +264,11 @@ func (r *router) anyRegion(p *region.Placement) (string, error) {
 // beforeCancel takes the transaction to the scope that has a timer.
 func (r *router) beforeCancel(id string) error {
 	h := r.host
-	if name := function.TimerRegion(id); name != "" {
+	movedTo, err := function.MovedTimerRegion(h.ctx, h.call.Fabric, function.TimerPrefix(h.function.Name, h.function.Created), id)
+	if err != nil {
+		return err
+	}
+	if name := cmp.Or(movedTo, function.TimerRegion(id)); name != "" {
 		if _, err := h.service.Scopes.Find(h.call, name); err != nil {
 			return errcode.Ignore(err, api.RegionNotFound)
 		}

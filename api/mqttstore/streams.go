@@ -11,6 +11,7 @@ import (
 	"github.com/selvedge-db/selvedge/api"
 	"github.com/selvedge-db/selvedge/clock"
 	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/fabric/messages"
 	"github.com/selvedge-db/selvedge/fabric/reserved"
 	"github.com/selvedge-db/selvedge/stream"
 	"github.com/selvedge-db/selvedge/stream/delivery"
@@ -192,7 +193,7 @@ func (m *Message) Clone() Message {
 }
 
 // ScanKey returns the argument with which Retained continues after a retained message.
-func (m *Message) ScanKey() string { return retained.DocumentKey(m.key) }
+func (m *Message) ScanKey() string { return messages.RetainedKey(m.key) }
 
 // Position returns the position after a message that Read has visited.
 func (m *Message) Position() Position {

@@ -65,8 +65,8 @@ func ReadMark(g fabric.Ground, hint Hint) (m Mark, hidden []string, err error) {
 	each(reserved.Confirmations, "a:", func(hash string, task value.Value) {
 		each(reserved.Subjects, hash, func(_ string, record value.Value) {
 			name, to := field(task, "name").Str(), field(record, "to").Str()
-			hide := !field(record, "next").IsNull()
-			if field(record, "state").Str() == region.Moving {
+			hide := !field(record, "next").IsNull() || !field(record, "partial").IsNull()
+			if field(record, "state").Str() == region.Moving && to != "" {
 				target, _ := region.OfKey(to)
 				hide = slices.Contains(hint.Hide, region.RecordKey(to))
 				m.Leaving = append(m.Leaving, Departure{region.RecordKey(to), target, hide})
@@ -140,7 +140,7 @@ func (m Mark) showsSameSubjects(other Mark) bool {
 
 // mayMove reports whether moves can take rows of a collection to another region.
 func mayMove(c *rows.Collection) bool {
-	return c.Placement != nil && c.Placement.ShardBy == "" && c.Series == nil && !c.Stream
+	return c.Placement != nil && c.Placement.ShardBy == "" && !c.Stream
 }
 
 type regionMark struct {

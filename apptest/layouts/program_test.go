@@ -43,7 +43,7 @@ func shopDefinitions() []string {
 	}
 }
 
-// The customers of a seed. Only the settled ones have what would prevent a move: messages, points and edges.
+// The customers of a seed. Only the settled ones have edges and referrers, which prevent a move, and messages, which keep their keys.
 const (
 	everybody = "abcdef"
 	settled   = "cdef"

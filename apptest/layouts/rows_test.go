@@ -225,7 +225,7 @@ func reimport(u *user) answer {
 func seriesArea() area {
 	const start = 1896091200000
 	write := func(p *program) {
-		p.send("write points", `POST /timeseries/power %s`, array(p.sample(p.customers(settled), 1+p.IntN(4)), func(k key) string {
+		p.send("write points", `POST /timeseries/power %s`, array(p.sample(p.customers(everybody), 1+p.IntN(4)), func(k key) string {
 			p.serial++
 			at := start + int64(p.serial)*600_000
 			return fmt.Sprintf(`{"meter":"$%s","at":[%d,%d],"watts":[%d,%d]}`, k, at, at+1000, p.total(), p.total())
@@ -241,7 +241,7 @@ func seriesArea() area {
 			case 0:
 				write(p)
 			case 1:
-				p.read("one series", step{request: cursor(`FOR r IN power FILTER r.meter == '$%s' SORT r.at RETURN r`, oneOf(p, p.customers(settled)...))})
+				p.read("one series", step{request: cursor(`FOR r IN power FILTER r.meter == '$%s' SORT r.at RETURN r`, oneOf(p, p.customers(everybody)...))})
 			case 2:
 				p.read("buckets", step{request: cursor(`FOR r IN power COLLECT h = TIME_BUCKET(r.at, '1h') AGGREGATE s = SUM(r.watts), m = MAX(r.watts) RETURN [h, s, m]`), scans: true})
 			case 3:

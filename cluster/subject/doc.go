@@ -8,7 +8,7 @@
 // An erasure first closes the name, so that writes to it fail. It deletes documents until the last deletion is stable and none is
 // left. Then each location purges: it rewrites its files, so that the bytes are gone too, and confirms that it has done so.
 //
-// A move stops writes too, and offers the documents to the target region under a new name. If the target imports them, the old name
+// A move stops writes too, and offers the rows to the target region under a new name, in pages. If the target imports them, the old name
 // is closed and cleaned up as in an erasure. If the target refuses, the old name accepts writes again.
 //
 //	open ──Move──> moving ──stable──> Offer ──> the target imports or refuses, once, and answers when that is stable
@@ -31,6 +31,7 @@
 //	reserved.Confirmations  a:HASH         the owner has steps to take; holds the name until the documents are removed
 //	                        p:HASH         the locations have to purge
 //	                        c:HASH:ORIGIN  the location with the replica ID ORIGIN has purged
+//	                        s:HASH:ORIGIN  that location has deleted the points that a move has copied
 //	                        m:ORIGIN       the last move that this location has imported or closed
 //	                        l:LOCATION     its live queries have stored rows of this shard (package api)
 //

@@ -1,6 +1,9 @@
 package subject
 
 import (
+	"cmp"
+	"errors"
+	"slices"
 	"strings"
 
 	"github.com/selvedge-db/selvedge/fabric"
@@ -12,85 +15,186 @@ import (
 // subject, as in the GDPR, and her name here is the prefix that all her keys share, say "eu:ana". Since the prefix includes the region,
 // the move changes every key and every reference to one. This file builds the rewritten copies at the source; it writes nothing.
 
-// These constants limit the size of a subject that can move. All its documents travel in one message, which the target region imports
-// in one transaction.
+// The rows travel in pages, and the target imports each page in one transaction. A page also has the parents of its documents that no
+// earlier page had, so it can outgrow its usual size, up to that of a transaction.
 const (
+	defaultPageRows = 5_000
+	pageBytes       = 8 << 20
+
 	maxOfferBytes     = 32 << 20
-	maxOfferDocuments = 100_000 - 1 // recording the state of the move takes one write too
+	maxOfferDocuments = 100_000 - 3 // recording the state of the move takes writes too
 	documentOverhead  = 64          // bytes of an encoded Document besides its strings
 )
 
-// export collects the rewritten documents of one subject. Errors made by obstaclef say why the subject cannot move.
+// export collects one page of a subject's rewritten rows. Errors made by obstaclef say why the subject cannot move.
+//
+// Each row has a position, a text that is the same at every member and does not contain the old name. Pages follow that order.
 type export struct {
-	view      *fabric.View // a snapshot of the source region
-	from, to  string       // the subject's old and new key prefixes
+	view          *fabric.View // a snapshot of the source region
+	from, to      string       // the subject's old and new key prefixes
+	after         string       // the position at which the previous page has ended
+	pageRows      int          // 0 puts everything into one page
+	onlyDocuments bool
+
 	documents []Document
 	bytes     int
+	last      string // the position at which this page ends
+	more      bool
+	added     map[documentID]bool
+}
+
+// section returns the prefix of the positions of a collection's rows, which a rename does not change. Messages come last, because a
+// refusal cannot take them back from their readers.
+func section(c *fabric.Collection) string {
+	if c.Stream != nil {
+		return "1" + c.Key() + "\n"
+	}
+	return "0" + c.Key() + "\n"
 }
 
 func (e *export) run() error {
-	geoPartitioned := placedCollections(e.view)
-	for _, c := range geoPartitioned {
-		if err := eachDocumentKey(e.view, c, e.from, func(key string) error { return e.add(c, key) }); err != nil {
+	e.added = map[documentID]bool{}
+	placed := placedCollections(e.view)
+	collections := slices.Clone(placed)
+	if !e.onlyDocuments {
+		collections = append(collections, otherCollections(e.view)...)
+	}
+	slices.SortFunc(collections, func(a, b *fabric.Collection) int { return cmp.Compare(section(a), section(b)) })
+	for _, c := range collections {
+		if section(c) < e.after && !strings.HasPrefix(e.after, section(c)) {
+			continue
+		}
+		err := e.addCollection(c)
+		if e.more = errors.Is(err, errStopScan); e.more {
+			break
+		} else if err != nil {
 			return err
 		}
 	}
+	if e.after != "" {
+		return nil
+	}
 	// Another subject's graph edge to or from one of these documents prevents the move.
-	return eachForeignEdge(e.view, geoPartitioned, e.from, e.checkReferrer)
+	return eachForeignEdge(e.view, placed, e.from, e.checkReferrer)
 }
 
-func (e *export) add(c *fabric.Collection, key string) error {
-	stored, found, err := e.view.Get(c.Name, key)
-	if err != nil || !found {
-		return err
+func (e *export) addCollection(c *fabric.Collection) error {
+	switch {
+	case c.Series != nil:
+		return e.addPoints(c)
+	case c.Stream != nil:
+		return e.addLatestMessages(c)
+	case c.Placement == nil:
+		return e.addAttachments(c)
 	}
-	source, _ := region.OfKey(e.from)
+	start, resumes := strings.CutPrefix(e.after, section(c))
+	if !resumes {
+		start = ""
+	}
+	return eachDocumentKeyFrom(e.view, c, e.from, e.from+start, func(key string) error {
+		return e.visit(e.position(c, key), func() error { return e.addWithParents(c, key) })
+	})
+}
+
+func (e *export) position(c *fabric.Collection, key string) string {
+	return section(c) + key[len(e.from):]
+}
+
+// visit calls add unless an earlier page had the position. It returns errStopScan if the position begins the next page.
+func (e *export) visit(position string, add func() error) error {
+	switch {
+	case position <= e.after:
+		return nil
+	case e.pageRows > 0 && (len(e.documents) >= e.pageRows || e.bytes >= pageBytes):
+		return errStopScan
+	}
+	e.last = position
+	return add()
+}
+
+func (e *export) append(c *fabric.Collection, d Document) error {
+	d.Collection, d.Generation = c.Name, c.Generation
+	e.documents = append(e.documents, d)
+	switch e.bytes += len(d.Collection) + len(d.Key) + len(d.Text) + documentOverhead; {
+	case e.bytes <= maxOfferBytes && len(e.documents) <= maxOfferDocuments:
+		return nil
+	case e.pageRows == 0:
+		return obstaclef("it has more than %d MiB or %d documents, %s", maxOfferBytes>>20, maxOfferDocuments, needsUpgrade)
+	}
+	return obstaclef("a chain of its references in %s does not fit into one transaction: withdraw the reference for the move", c.Name)
+}
+
+func (e *export) checkPlacement(c *fabric.Collection) error {
 	target, _ := region.OfKey(e.to)
-	hashSharded := c.Placement.ShardBy != ""
-	if hashSharded || !c.Placement.Includes(target) {
+	if c.Placement.ShardBy != "" || !c.Placement.Includes(target) {
 		return obstaclef("the placement of %s keeps its documents out of region %s", c.Name, target)
 	}
-	doc, err := stored.Value()
-	if err != nil {
-		return obstaclef("a document of %s is too large or too deep", c.Name)
+	return nil
+}
+
+// addWithParents adds a document, and those of the subject without which the target would refuse its references.
+func (e *export) addWithParents(c *fabric.Collection, key string) error {
+	for queue := []documentID{{c.Name, key}}; len(queue) > 0; queue = queue[1:] {
+		id := queue[0]
+		coll, ok := e.view.Collection(id.collection)
+		if !ok || e.added[id] || e.position(coll, id.key) <= e.after {
+			continue
+		}
+		e.added[id] = true
+		doc, err := e.add(coll, id.key)
+		if err != nil {
+			return err
+		}
+		for _, f := range coll.References {
+			if parent, ok := f.Target(doc); ok && belongsTo(e.from, parent) {
+				queue = append(queue, documentID{f.To.Name, strings.Clone(parent)})
+			}
+		}
 	}
-	if err := e.checkReferences(c, key, doc); err != nil {
-		return err
+	return nil
+}
+
+// add adds a document, and returns it with the old name.
+func (e *export) add(c *fabric.Collection, key string) (doc value.Value, _ error) {
+	stored, found, err := e.view.Get(c.Name, key)
+	if err != nil || !found {
+		return doc, err
 	}
-	// Placement.By is the field that selects a document's region. If it names the old region, it must now name the new one.
-	if regionField, _ := doc.Get(c.Placement.By); c.Placement.By != "" && regionField.Str() == source {
-		doc = doc.With(c.Placement.By, value.String(target))
+	if doc, err = stored.Value(); err != nil {
+		return doc, obstaclef("a document of %s is too large or too deep", c.Name)
 	}
-	d := Document{Collection: c.Name, Generation: c.Generation, Key: e.rename(key), Text: value.AppendJSON(nil, e.rewrite(doc))}
+	if err := cmp.Or(e.checkPlacement(c), e.checkReferences(c, key, doc)); err != nil {
+		return doc, err
+	}
+	if placing, ok := doc.Get(c.Placement.By); ok && c.Placement.By != "" {
+		doc = doc.With(c.Placement.By, e.renameRegion(placing))
+	}
+	d := Document{Key: e.rename(key), Text: value.AppendJSON(nil, e.rewrite(doc))}
 	// An increase-only field can be sealed, which forbids further change. The JSON does not show that, so it is sent separately.
 	for _, field := range c.Promises.Increasing {
 		state, err := e.view.IncreasingState(c.Name, key, field)
 		if err != nil {
-			return err
+			return doc, err
 		}
 		if state.Sealed != 0 {
 			d.Sealed = append(d.Sealed, field)
 		}
 	}
-	e.documents = append(e.documents, d)
-	e.bytes += len(d.Collection) + len(d.Key) + len(d.Text) + documentOverhead
-	if e.bytes > maxOfferBytes || len(e.documents) > maxOfferDocuments {
-		return obstaclef("it has more than %d MiB or %d documents", maxOfferBytes>>20, maxOfferDocuments)
-	}
-	return nil
+	return doc, e.append(c, d)
 }
 
-// checkReferences refuses foreign keys and graph edges that would cross regions after the move.
-func (e *export) checkReferences(c *fabric.Collection, key string, doc value.Value) error {
-	source, _ := region.OfKey(e.from)
-	for _, f := range c.References {
-		if _, remote := f.RemoteTarget(doc, source); remote { // the import checks it like any new reference
-			continue
-		}
-		if target, ok := f.Target(doc); ok && !belongsTo(e.from, target) {
-			return obstaclef("it refers to another data subject by %s", f.Name())
-		}
+// renameRegion is for the field that selects a row's region. If it names the old region, it must now name the new one.
+func (e *export) renameRegion(placing value.Value) value.Value {
+	if source, _ := region.OfKey(e.from); placing.Str() != source {
+		return placing
 	}
+	target, _ := region.OfKey(e.to)
+	return value.String(target)
+}
+
+// checkReferences refuses a document that shares an edge with another subject, or that one refers to. The import checks the
+// document's own references like any new ones.
+func (e *export) checkReferences(c *fabric.Collection, key string, doc value.Value) error {
 	for _, end := range []string{"_from", "_to"} {
 		id, _ := doc.Get(end)
 		collection, vertex, _ := strings.Cut(id.Str(), "/")

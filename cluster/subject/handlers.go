@@ -1,14 +1,10 @@
 package subject
 
 import (
-	"cmp"
 	"context"
 	"encoding/json"
-	"fmt"
-	"slices"
 
 	"github.com/selvedge-db/selvedge/fabric"
-	"github.com/selvedge-db/selvedge/region"
 )
 
 // A person (a data subject, as in the GDPR) has rows in one region, a geo-partition that only some locations replicate. The rows
@@ -25,6 +21,7 @@ import (
 // The RPC methods that regions call on each other.
 const (
 	importMethod = "subject.import"
+	pageMethod   = "subject.page.1" // an import that older versions must not attempt
 	closeMethod  = "subject.close"
 	partMethod   = "subject.part"
 	searchMethod = "subject.search"
@@ -33,16 +30,18 @@ const (
 // Handler answers a call with a JSON body at m, this location's replica of a region. Every call can be repeated.
 type Handler func(ctx context.Context, m *Member, body []byte) ([]byte, error)
 
-// Handlers returns the handlers by method. The API's operations call the first three.
+// Handlers returns the handlers by method. The API's operations call the first four.
 func Handlers() map[string]Handler {
 	return map[string]Handler{
-		"subject.move":  handler((*Member).Move),
-		"subject.erase": handler((*Member).Erase),
-		"subject.list":  handler((*Member).listClosed),
-		importMethod:    handler((*Member).handleImport),
-		closeMethod:     handler((*Member).handleClose),
-		partMethod:      handler((*Member).receiptPart),
-		searchMethod:    handler((*Member).handleSearch),
+		"subject.move":   handler((*Member).Move),
+		"subject.cancel": handler((*Member).Cancel),
+		"subject.erase":  handler((*Member).Erase),
+		"subject.list":   handler((*Member).listClosed),
+		importMethod:     handler((*Member).handleImport),
+		pageMethod:       handler((*Member).handleImport),
+		closeMethod:      handler((*Member).handleClose),
+		partMethod:       handler((*Member).receiptPart),
+		searchMethod:     handler((*Member).handleSearch),
 	}
 }
 
@@ -58,90 +57,6 @@ func handler[Request, Reply any](method func(*Member, context.Context, Request) 
 		}
 		return json.Marshal(reply)
 	}
-}
-
-// MoveRequest asks to move a subject of this region.
-type MoveRequest struct {
-	Subject string `json:"subject"`
-	To      string `json:"to"` // the target region
-	// ID is from an earlier reply, if any. If that move was refused, the refusal is reported and no other move begins.
-	ID string `json:"id"`
-}
-
-// MoveProgress is the state of a move.
-type MoveProgress struct {
-	ID       string `json:"id"`
-	Complete bool   `json:"complete"`
-	// MovedTo is the new name. It is withheld until the import, because erasing that name earlier would erase nothing.
-	MovedTo string `json:"movedTo,omitempty"`
-	Problem string `json:"problem,omitempty"`
-}
-
-// Move starts a move unless it is already under way, and waits a few seconds for it to finish.
-func (m *Member) Move(ctx context.Context, q MoveRequest) (p MoveProgress, err error) {
-	hash := region.RecordKey(q.Subject)
-	newName := fmt.Sprintf("%s:%016x%08x", q.To, m.Rand.Uint64(), uint32(m.Rand.Uint64()))
-	err = m.commit(ctx, func(s *State) (*fabric.Transaction, error) {
-		r, err := s.recordUnlessRefused(hash, Link{q.To, q.ID})
-		if err != nil {
-			return nil, err
-		}
-		p.ID = region.RecordKey(cmp.Or(r.To, newName))
-		return s.Move(q.Subject, newName)
-	})
-	if err != nil {
-		return p, err
-	}
-	_, err = m.await(ctx, func(s *State) (bool, error) {
-		r, err := s.recordUnlessRefused(hash, Link{q.To, p.ID})
-		if err != nil {
-			return false, err
-		}
-		p.Problem = r.Problem
-		if imported := r.State == region.Closed && r.To != ""; imported {
-			p.MovedTo, p.Complete = r.To, r.Removed
-		}
-		if p.Problem == "" && !p.Complete && !s.Stable.Covers(r.stamp) { // some replica may still lack the record's last write
-			p.Problem = "waiting for all members of region " + s.region
-		}
-		return p.Complete, nil
-	})
-	return p, err
-}
-
-// recordUnlessRefused returns the stored progress of the subject whose name has the given hash. It fails if the target has
-// refused the move identified by to: the target region and the hash of the new name.
-func (s *State) recordUnlessRefused(hash string, to Link) (*record, error) {
-	r, err := s.record(hash)
-	if err == nil && slices.Contains(r.Links, to) {
-		// The target also records the refusals that the source asks for, so the message blames neither.
-		err = notMovedError(cmp.Or(r.Refusal, "its new name is closed") + ", so it cannot move from region " + s.region + " to " + to.Region)
-	}
-	return r, err
-}
-
-// handleImport imports or refuses an offered subject at the target region, and answers once all its replicas have that decision.
-func (m *Member) handleImport(ctx context.Context, o Offer) (answer *Answer, err error) {
-	decide := func(s *State) (*fabric.Transaction, error) {
-		t, _, err := s.Import(&o)
-		return t, err
-	}
-	err = m.commit(ctx, decide)
-	if reason := RefusalReason(err); reason != "" { // the import failed for good, so commit a refusal instead
-		o.Refusal = reason
-		err = m.commit(ctx, decide)
-	}
-	if err != nil {
-		return nil, err
-	}
-	answered, err := m.await(ctx, func(s *State) (_ bool, err error) {
-		_, answer, err = s.Import(&o) // nil until the decision is fully replicated
-		return answer != nil, err
-	})
-	if err == nil && !answered {
-		err = m.notStableError()
-	}
-	return answer, err
 }
 
 // EraseRequest asks to erase a subject of this region.

@@ -32,6 +32,10 @@ type Member struct {
 	CheckDropped func(context.Context) error
 	// Holdup says which other service keeps this member from purging a subject, or returns "". It may be nil.
 	Holdup func(hash string) (string, error)
+	// BusyConsumer says which trigger or pipeline has not finished with a subject's messages, or returns "". It may be nil.
+	BusyConsumer func(ctx context.Context, name string, withEvents bool) (string, error)
+
+	pageRows int // see State.PageRows
 }
 
 const (
@@ -50,6 +54,7 @@ func inspect[T any](ctx context.Context, m *Member, read func(*State) (T, error)
 	// An erasure is complete when every member has confirmed it. Read the member list after the snapshot, so that it includes
 	// every location that joined before a confirmation in the snapshot.
 	s.self, s.members = m.Fabric.Membership()
+	s.PageRows = m.pageRows
 	hasData := s.self != 0
 	if !hasData || s.core != m.Fabric.Core() { // a different Core means that the replica was reloaded after the snapshot
 		return result, errcode.Fail(errcode.RegionUnreachable, "region %s is being copied to this location", s.region)

@@ -1,6 +1,7 @@
 package subject
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"slices"
@@ -8,9 +9,7 @@ import (
 	"github.com/selvedge-db/selvedge/errcode"
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/fabric/reserved"
-	"github.com/selvedge-db/selvedge/fabric/schema"
 	"github.com/selvedge-db/selvedge/region"
-	"github.com/selvedge-db/selvedge/value"
 )
 
 // This file moves the documents of a person (a data subject) between regions: geo-partitions of a fabric, each stored only by its
@@ -18,14 +17,14 @@ import (
 // subject. No transaction spans two regions, so the move takes these steps:
 //
 //  1. Move: the source marks the old name as moving.
-//  2. buildOffer: the source builds an Offer with the documents, which is sent to the target, repeatedly if needed.
-//  3. Import: the target inserts or refuses the documents. It decides once, and answers when all its members have the decision.
-//  4. ApplyAnswer: the source closes the old name to writes for good, or reopens it after a refusal.
+//  2. buildOffer: the source builds an Offer with a page of the rows, which is sent to the target, repeatedly if needed.
+//  3. Import: the target inserts the page or refuses, and answers when all its members have that. The last page decides.
+//  4. ApplyAnswer: the source goes on with step 2, closes the old name to writes for good, or reopens it after a refusal.
 //
 // A region stores its progress in one record per name. A task document under activePrefix tells the background Runner that the name
 // has steps left. The methods here only read a snapshot (State), and the caller commits the transactions that they return.
 
-// Offer carries a subject's documents to the target region, already rewritten for the new name, To. From has only a hash of the old
+// Offer carries a page of a subject's rows to the target region, already rewritten for the new name, To. From has only a hash of the old
 // name, so the target never sees that name.
 type Offer struct {
 	From      Link       `json:"from"`
@@ -36,10 +35,31 @@ type Offer struct {
 	FromFirst bool   `json:"fromFirst,omitempty"`
 	// Refusal asks the target to refuse. The source cannot give up alone, because an earlier offer may have been accepted.
 	Refusal string `json:"refusal,omitempty"`
+	// After and Last are the positions at which the previous page and this one end. The first page has no After, and the final one no Last.
+	After string `json:"after,omitempty"`
+	Last  string `json:"last,omitempty"`
+
+	name string // the old name, which stays in the source
 }
 
-// Document is one document of an offer.
+// needsPaging reports whether a version before feature.Layouts would misread the offer.
+func (o *Offer) needsPaging() bool {
+	return o.Refusal == "" && (o.After != "" || o.Last != "" || slices.ContainsFunc(o.Documents, func(d Document) bool { return d.Kind != "" }))
+}
+
+const needsUpgrade = "which needs all members of both regions upgraded and running"
+
+// The kinds of rows besides placed documents.
+const (
+	kindPoints   = "points"  // Key is the JSON array that names the series, and Text a block of its points
+	kindMessage  = "message" // Text is an encoded codec.Message
+	kindTimer    = "timer"
+	kindRetained = "retained"
+)
+
+// Document is one row of an offer.
 type Document struct {
+	Kind       string   `json:"kind,omitempty"`
 	Collection string   `json:"collection"`
 	Generation uint32   `json:"generation"` // tells the collection from a dropped one of the same name
 	Key        string   `json:"key"`
@@ -51,6 +71,17 @@ type Document struct {
 type Answer struct {
 	Imported bool   `json:"imported"`
 	Refusal  string `json:"refusal,omitempty"`
+	// More says that nothing is decided yet, and asks for the page that follows the position After.
+	More   bool   `json:"more,omitempty"`
+	After  string `json:"after,omitempty"`
+	Copied Copied `json:"copied,omitzero"`
+}
+
+// Copied describes the pages that the target has imported.
+type Copied struct {
+	Rows          int  `json:"rows,omitempty"`
+	HasPoints     bool `json:"points,omitempty"`
+	NeedsHandover bool `json:"handover,omitempty"` // see planHandover
 }
 
 // obstacle is a reason not to move a subject. It is stored in both regions, so it quotes no key or value.
@@ -70,6 +101,9 @@ func RefusalReason(err error) string {
 	case fabric.Conflict, fabric.Overloaded, fabric.ReadOnly, fabric.Closed, fabric.Failed, fabric.Timeout, fabric.UpgradeNeeded,
 		fabric.HomeUnreachable, fabric.RightsUnreachable, fabric.PromisePending:
 		return ""
+	}
+	if e.Code == fabric.ReferenceMissing {
+		return fmt.Sprintf("a document of %s refers to one that is missing, or that its region's policy keeps from the target (%s)", e.Collection, e.Code)
 	}
 	if e.Collection == "" {
 		return fmt.Sprintf("its documents are refused (%s)", e.Code)
@@ -98,7 +132,8 @@ func (s *State) Move(name, newName string) (*fabric.Transaction, error) {
 	if err := (fabric.Scope{Region: s.region}).CheckSubject(s.view, name); err != nil {
 		return nil, err
 	}
-	offer, err := s.offerDocuments(name, newName)
+	r.State, r.To, r.Paged = region.Moving, newName, !s.hasOlderMembers
+	offer, err := s.offerPage(r, export{from: name, onlyDocuments: true}) // the rest may outlast the request
 	switch {
 	case err != nil:
 		return nil, err
@@ -107,121 +142,73 @@ func (s *State) Move(name, newName string) (*fabric.Transaction, error) {
 	case len(offer.Documents) == 0:
 		return nil, errcode.Fail(errcode.DocumentNotFound, "region %s has no document of this data subject", s.region)
 	}
-	r.State, r.To = region.Moving, newName
 	return r.transaction(put(activePrefix+r.hash, task{Name: name})), nil
 }
 
-// buildOffer is like offerDocuments, but refuses a subject that has stream messages, time series points or timers. It reads all
-// streams and time series of the region, which may take longer than a request's deadline.
-func (s *State) buildOffer(name, newName string) (*Offer, error) {
-	from := LinkTo(name)
-	found, err := fabric.Erasure{Subjects: []string{from.Record}}.HasMessagesOrPoints(s.view)
-	switch {
-	case err != nil:
+// Cancel returns the transaction that has the target refuse a move, unless it has imported the subject by then.
+func (s *State) Cancel(hash string) (*fabric.Transaction, error) {
+	r, err := s.record(hash)
+	if err != nil || r.State != region.Moving || r.Partial || r.Cancelled {
 		return nil, err
-	case found:
-		return &Offer{From: from, To: newName, Refusal: "it has messages, points or timers"}, nil
 	}
-	return s.offerDocuments(name, newName)
+	r.Cancelled = true
+	return r.transaction(), nil
 }
 
-// offerDocuments returns the offer with a subject's documents under the new name, or with the reason why they cannot move.
-func (s *State) offerDocuments(name, newName string) (*Offer, error) {
-	e := export{view: s.view, from: name, to: newName}
-	o, err := &Offer{From: LinkTo(name), To: newName}, e.run()
+// buildOffer returns the next page of a move. It may read all streams and time series of the region.
+func (s *State) buildOffer(r *record, t task) (*Offer, error) {
+	from := LinkTo(t.Name)
+	if r.Cancelled {
+		return &Offer{From: from, To: r.To, Refusal: "the move was cancelled"}, nil
+	}
+	if !r.Paged {
+		if found, err := (fabric.Erasure{Subjects: []string{from.Record}}).HasMessagesOrPoints(s.view); err != nil {
+			return nil, err
+		} else if found {
+			return &Offer{From: from, To: r.To, Refusal: "it has messages, points or timers, " + needsUpgrade}, nil
+		}
+	}
+	return s.offerPage(r, export{from: t.Name, after: t.After, onlyDocuments: !r.Paged})
+}
+
+// offerPage returns the offer with the rows of an export, or with the reason why they cannot move.
+func (s *State) offerPage(r *record, e export) (*Offer, error) {
+	if e.view, e.to = s.view, r.To; r.Paged {
+		e.pageRows = cmp.Or(s.PageRows, defaultPageRows)
+	}
+	o, err := &Offer{From: LinkTo(e.from), To: e.to, After: e.after, name: e.from}, e.run()
 	var reason obstacle
 	switch {
 	case errors.As(err, &reason):
 		o.Refusal = string(reason)
 	case err != nil:
 		return nil, err
+	case e.more:
+		o.Documents, o.Last = e.documents, e.last
 	default:
 		o.Documents = e.documents
 	}
 	return o, nil
 }
 
-// Import returns the transaction that decides on an offer. Later calls return nothing until all members have that decision, and then
-// the answer. If the commit fails and RefusalReason gives a reason, the caller sets o.Refusal and calls Import again.
-func (s *State) Import(o *Offer) (*fabric.Transaction, *Answer, error) {
-	r, err := s.record(region.RecordKey(o.To))
-	if err != nil || !s.Stable.Covers(r.stamp) { // wait until all members have the record's latest write
-		return nil, nil, err
-	}
-	if r.rev != "" { // the record exists, so the offer is already decided
-		return nil, &Answer{Imported: r.Arrived, Refusal: r.Refusal}, nil
-	}
-	if r.Refusal = o.Refusal; r.Refusal == "" {
-		writes, err := s.importWrites(o.Documents)
-		if err == nil {
-			r.Arrived, r.Links = true, []Link{o.From}
-			r.Earlier, r.FromFirst = append(slices.Clip(o.Earlier), o.From), o.FromFirst
-			return r.transaction(append(writes, s.noteMove(o))...), nil, nil
-		}
-		r.Refusal = err.Error()
-	}
-	r.State, r.ClosedMs = region.Closed, s.wallMs // a refused name accepts no writes
-	return r.transaction(put(activePrefix+r.hash, task{Name: o.To})), nil, nil
-}
-
-// importWrites returns the writes of an import, or an obstacle.
-func (s *State) importWrites(documents []Document) (writes []fabric.Write, err error) {
-	for _, d := range documents {
-		c, ok := s.view.Collection(d.Collection)
-		if !ok || c.Generation != d.Generation || c.Placement == nil {
-			return nil, obstaclef("region %s does not have the collection %s", s.region, d.Collection)
-		}
-		doc, err := value.Parse(d.Text, value.DefaultLimits)
-		if err != nil {
-			return nil, obstaclef("a document of %s is too large or too deep", c.Name)
-		}
-		w := fabric.NewWrite(fabric.Insert, c.Name, d.Key, s.withLocalHome(c, doc))
-		if c.GeneratesKeys {
-			w.Key, w.Fresh = "", d.Key // use the moved key as the generated one
-		}
-		writes = append(writes, w)
-		for _, field := range d.Sealed {
-			writes = append(writes, fabric.NewWrite(fabric.SealField, c.Name, d.Key, value.Object().With("field", value.String(field))))
-		}
-	}
-	return writes, nil
-}
-
-// withLocalHome handles collections in which a field of each document names its home, the only location that may write it. If that
-// location is no member of the target region, it sets the field to this location.
-func (s *State) withLocalHome(c *fabric.Collection, doc value.Value) value.Value {
-	homeIsField := !slices.Contains([]string{"", schema.HomeDocument, schema.HomeCollection}, c.Promises.Home)
-	if !homeIsField {
-		return doc
-	}
-	path, _, err := schema.FieldPath(c.Promises.Home)
-	home, _ := doc.At(path)
-	if _, isMember := s.members.ByName(home.Str()); isMember || err != nil {
-		return doc
-	}
-	self, _ := s.members.ByOrigin(s.self)
-	return value.MergePatch(doc, patchAt(path, value.String(self.Name)), true, true)
-}
-
-// patchAt returns the patch that sets one field.
-func patchAt(path value.Path, v value.Value) value.Value {
-	for _, name := range slices.Backward(path) {
-		v = value.Object(value.Member{Name: name, Value: v})
-	}
-	return v
-}
-
-// ApplyAnswer returns the transaction that closes the old name to writes after an import, or reopens it after a refusal. It
+// ApplyAnswer returns the transaction that notes the target's progress, closes the old name after an import, or reopens it after a refusal. It
 // ignores the answer to an earlier offer.
 func (s *State) ApplyAnswer(o *Offer, a *Answer) (*fabric.Transaction, error) {
 	r, err := s.record(o.From.Record)
 	if err != nil || r.State != region.Moving || r.To != o.To {
 		return nil, err
 	}
-	if a.Imported {
+	if r.Sent = a.Copied.Rows; a.More {
+		t, err := s.task(r.hash)
+		t.After = a.After
+		return r.transaction(put(activePrefix+r.hash, t)), err
+	}
+	if r.Cancelled = false; a.Imported {
+		r.NeedsSweep, r.NeedsHandover = a.Copied.HasPoints, a.Copied.NeedsHandover
 		r.State, r.Next, r.ClosedMs, r.Refusal = region.Closed, LinkTo(o.To), s.wallMs, ""
 		return r.transaction(s.noteMove(o)), nil
 	}
+	r.Paged, r.Sent = false, 0
 	// Links remembers the refusing region, so that a later request to erase the person reaches it too.
 	r.State, r.To, r.Refusal, r.Links = "", "", a.Refusal, append(r.Links, LinkTo(o.To))
 	return r.transaction(put(activePrefix+r.hash, task{})), nil
@@ -230,5 +217,9 @@ func (s *State) ApplyAnswer(o *Offer, a *Answer) (*fabric.Transaction, error) {
 // noteMove records that a subject has entered or left the region. A query over several regions compares these documents with
 // those that it knew, to see whether a move fell between its snapshots. Each member has its own, so that they never conflict.
 func (s *State) noteMove(o *Offer) fabric.Write {
-	return put(fmt.Sprintf("%s%d", lastMovePrefix, s.self), map[string]any{"version": 1, "move": region.RecordKey(o.To)})
+	move := region.RecordKey(o.To)
+	if o.Last != "" { // counts must learn of the first page, and queries of the last
+		move += "+"
+	}
+	return put(fmt.Sprintf("%s%d", lastMovePrefix, s.self), map[string]any{"version": 1, "move": move})
 }

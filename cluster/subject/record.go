@@ -31,6 +31,7 @@ const (
 	activePrefix       = "a:" // the move or erasure has steps left
 	purgePrefix        = "p:" // the members have to purge
 	confirmationPrefix = "c:" // one member has purged
+	sweptPrefix        = "s:" // one member has deleted the points
 
 	// lastMovePrefix is followed by a replica ID; see noteMove.
 	lastMovePrefix = "m:"
@@ -65,6 +66,14 @@ type record struct {
 	Earlier   []Link `json:"earlier,omitempty"`   // see earlierNames
 	FromFirst bool   `json:"fromFirst,omitempty"` // see knowsAllNames
 
+	Paged         bool   `json:"paged,omitempty"`     // the move may have several pages, and takes more than documents; package fabric reads this
+	Partial       bool   `json:"partial,omitempty"`   // this new name has only some pages; queries hide it
+	Received      Copied `json:"received,omitzero"`   // by the move that created this name
+	Sent          int    `json:"sent,omitempty"`      // the rows that the target has of the move from this name
+	Cancelled     bool   `json:"cancelled,omitempty"` // the next offer asks for a refusal
+	NeedsHandover bool   `json:"handover,omitempty"`  // see planHandover
+	NeedsSweep    bool   `json:"sweep,omitempty"`     // once it is closed, each member deletes its points before queries stop hiding them
+
 	IsAlias bool `json:"alias,omitempty"` // see Erasure.IsAlias
 
 	ClosedMs  int64          `json:"closed,omitempty"`
@@ -87,6 +96,8 @@ func (r *record) isErased() bool { return r.State == region.Closed && r.To == ""
 // task is the document under activePrefix. It exists while the subject's move or erasure has steps left.
 type task struct {
 	Name string `json:"name"`
+	// After is the position at which the last page of a move has ended. It has a key, so it is overwritten like record.To.
+	After string `json:"after"`
 	// Detached says that the erasure had taken all its steps, and is active again only to pass on Erasure.Now.
 	Detached bool `json:"detached,omitempty"`
 }
@@ -97,6 +108,10 @@ type State struct {
 	// Stable is the version vector of the writes that all members have. It is read before the snapshot is taken, so the snapshot also has every write
 	// that is concurrent with them.
 	Stable clock.Vector
+	// PageRows is the number of rows in a page of a move, or 0 for the default.
+	PageRows int
+
+	hasOlderMembers bool // some member of the region, or location of its parent, may not know moves in pages
 
 	core    *fabric.Core
 	view    *fabric.View
@@ -144,6 +159,11 @@ func (s *State) record(hash string) (*record, error) {
 		return nil, fmt.Errorf("the record of a data subject has version %d: upgrade this location", r.Version)
 	}
 	return r, err
+}
+
+func (s *State) task(hash string) (t task, err error) {
+	_, err = s.read(reserved.Confirmations, activePrefix+hash, &t)
+	return t, err
 }
 
 // keysWithPrefix returns the keys of reserved.Confirmations that begin with prefix, with the prefix removed.

@@ -120,6 +120,16 @@ func (r *Runner) execute(ctx context.Context, hash string, step Step) (progresse
 	if err := r.askReferringScopes(ctx, hash, step); err != nil {
 		return false, err
 	}
+	if o := step.Offer; o != nil && o.Refusal == "" && o.After == "" {
+		if o.Refusal, err = r.awaitConsumers(ctx, o.name, false); err != nil {
+			return false, err
+		} else if o.Refusal != "" {
+			o.Documents = nil
+		}
+	}
+	if step.Sweep {
+		return true, r.sweepPoints(ctx, hash)
+	}
 	ctx, cancel := context.WithTimeout(ctx, stepTimeout)
 	defer cancel()
 	switch {
@@ -127,8 +137,11 @@ func (r *Runner) execute(ctx context.Context, hash string, step Step) (progresse
 		_, err := r.Fabric.Commit(ctx, *step.Commit)
 		return true, err
 	case step.Offer != nil: // send the documents of a moving subject to the target region
-		target := LinkTo(step.Offer.To).Region
-		answer, err := call[Answer](ctx, &r.Member, target, importMethod, step.Offer)
+		target, method := LinkTo(step.Offer.To).Region, importMethod
+		if step.Offer.needsPaging() {
+			method = pageMethod
+		}
+		answer, err := call[Answer](ctx, &r.Member, target, method, step.Offer)
 		if err != nil {
 			return false, err
 		}
@@ -147,6 +160,19 @@ func (r *Runner) execute(ctx context.Context, hash string, step Step) (progresse
 	return false, nil
 }
 
+func (r *Runner) sweepPoints(ctx context.Context, hash string) error {
+	core, pass := r.Fabric.Core(), fabric.Erasure{Subjects: []string{hash}}.SweepPoints()
+	if err := pass.Run(ctx, r.Fabric); err != nil || len(pass.Done) == 0 {
+		return err
+	}
+	return r.commit(ctx, func(s *State) (*fabric.Transaction, error) {
+		if s.core != core { // a copy from another location has replaced the replica
+			return nil, nil
+		}
+		return s.ConfirmSweep(hash), nil
+	})
+}
+
 // askReferringScopes keeps a step from leaving references in other scopes without their parents.
 func (r *Runner) askReferringScopes(ctx context.Context, hash string, step Step) error {
 	crossings := fabric.Crossings{Fabric: r.Fabric}
@@ -155,7 +181,7 @@ func (r *Runner) askReferringScopes(ctx context.Context, hash string, step Step)
 			return &detachError{errcode.From(err)}
 		}
 	}
-	if step.Offer == nil || step.Offer.Refusal != "" {
+	if step.Offer == nil || step.Offer.Refusal != "" || step.Offer.After != "" {
 		return nil
 	}
 	child, err := crossings.FenceSubject(ctx, hash)

@@ -52,6 +52,11 @@ func scan(v *fabric.View, lower, upper []byte, visit func(key, data []byte) erro
 
 // eachDocumentKey visits the keys of a subject's documents that are not removed.
 func eachDocumentKey(v *fabric.View, c *fabric.Collection, name string, visit func(key string) error) error {
+	return eachDocumentKeyFrom(v, c, name, name, visit)
+}
+
+// eachDocumentKeyFrom skips the keys between the subject's name and first.
+func eachDocumentKeyFrom(v *fabric.View, c *fabric.Collection, name, first string, visit func(key string) error) error {
 	storeKey := func(key string) []byte { return v.Ground().Keys.Document(nil, c.Number, key) }
 	start := len(storeKey(""))
 	stored := func(key, record []byte) error {
@@ -63,7 +68,7 @@ func eachDocumentKey(v *fabric.View, c *fabric.Collection, name string, visit fu
 	if err := scan(v, storeKey(name), storeKey(name+"\x00"), stored); err != nil {
 		return err
 	}
-	return scan(v, storeKey(name+":"), layout.End(storeKey(name+":")), stored)
+	return scan(v, storeKey(max(first, name+":")), layout.End(storeKey(name+":")), stored)
 }
 
 // countDocuments returns how many documents a subject has. The name may be empty.

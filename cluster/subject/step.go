@@ -1,8 +1,10 @@
 package subject
 
 import (
+	"cmp"
 	"slices"
 
+	"github.com/selvedge-db/selvedge/clock"
 	"github.com/selvedge-db/selvedge/errcode"
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/fabric/reserved"
@@ -28,6 +30,7 @@ type Step struct {
 	Offer  *Offer    // the caller passes it to Import at the target region, and the answer to ApplyAnswer
 	Notify []Erasure // the caller passes each to Erase at its region, and calls MarkNotified once all are stable there
 	Detach bool      // before the Commit, the caller ends the references of other scopes to the subject
+	Sweep  bool      // the caller deletes the subject's points at this member, and commits ConfirmSweep
 	Done   bool      // the subject is no longer active
 }
 
@@ -56,14 +59,20 @@ func (s *State) Step(hash string) (step Step, err error) {
 	if d, err := s.read(reserved.Confirmations, activePrefix+hash, &t); err != nil || d.Key == "" {
 		return Step{Done: err == nil}, err
 	}
+	r, err := s.record(hash)
+	if err != nil {
+		return step, err
+	}
+	if swept, err := s.hasSwept(r, s.self); err != nil || !swept {
+		return Step{Sweep: err == nil}, err
+	}
 	if owned, err := s.ownsRecord(hash); err != nil || !owned {
 		return step, err
 	}
-	r, err := s.record(hash)
-	// Some of a subject's data is outside the geo-partitioned collections, such as retained messages and timers. A move spares timers and
-	// pending output, so look again if the subject was erased after a move.
+	// Some of a subject's data is outside the geo-partitioned collections, such as retained messages and timers. A move spares
+	// pending output and some timers, so look again if the subject was erased after a move.
 	var leftovers []fabric.Write
-	if err == nil && r.State == region.Closed && (!r.Removed || r.isErased() && r.hasMoved()) {
+	if r.State == region.Closed && (!r.Removed || r.isErased() && r.hasMoved()) {
 		leftovers, err = fabric.Erasure{Subjects: []string{hash}}.UnplacedRemovals(s.view, maxRemovalWrites)
 	}
 	var copies []Link
@@ -74,9 +83,15 @@ func (s *State) Step(hash string) (step Step, err error) {
 	case err != nil:
 	case len(leftovers) > 0:
 		step.Commit = r.transaction(leftovers...)
+	case r.isArriving():
+		if s.wallMs-r.stamp.Time.Millis() > abandonAfter.Milliseconds() {
+			step.Commit = s.refuse(r, t.Name, "the target has received nothing for an hour")
+		}
+	case r.NeedsHandover && !r.isErased():
+		step.Commit, err = s.planHandover(r, t.Name)
 	case r.State == region.Moving:
 		if s.Stable.Covers(r.stamp) { // offer only when all members have stopped writing the subject
-			step.Offer, err = s.buildOffer(t.Name, r.To)
+			step.Offer, err = s.buildOffer(r, t)
 		}
 		if step.Offer != nil {
 			step.Offer.Earlier, step.Offer.FromFirst = r.earlierNames(), r.knowsAllNames()
@@ -119,10 +134,37 @@ func (s *State) planRemoval(r *record, name string) (*fabric.Transaction, error)
 			return r.transaction(put(activePrefix+r.hash, task{Name: name})), nil
 		}
 	}
-	r.Removed = true
+	for _, m := range s.members.Counted() {
+		if swept, err := s.hasSwept(r, m.Origin); err != nil || !swept {
+			return nil, err
+		}
+	}
 	dropName := put(activePrefix+r.hash, task{})
 	requestPurge := put(purgePrefix+r.hash, struct{}{})
-	return r.transaction(dropName, requestPurge), nil
+	writes := []fabric.Write{dropName, requestPurge}
+	if r.NeedsSweep {
+		for _, m := range s.members.Members() {
+			writes = append(writes, remove(sweptKey(r.hash, m.Origin)))
+		}
+	}
+	r.Removed = true
+	return r.transaction(writes...), nil
+}
+
+func sweptKey(hash string, by clock.Origin) string { return sweptPrefix + hash + ":" + by.String() }
+
+// hasSwept reports whether a member has no points of the name left to delete. No commit can remove points, so each member does that itself.
+func (s *State) hasSwept(r *record, by clock.Origin) (bool, error) {
+	if !r.NeedsSweep || r.State != region.Closed || r.Removed {
+		return true, nil
+	}
+	d, err := s.read(reserved.Confirmations, sweptKey(r.hash, by), new(struct{}))
+	return d.Key != "", err
+}
+
+// ConfirmSweep returns the transaction which records that this member has done Step.Sweep.
+func (s *State) ConfirmSweep(hash string) *fabric.Transaction {
+	return &fabric.Transaction{Writes: []fabric.Write{put(sweptKey(hash, s.self), struct{}{})}}
 }
 
 // Erasure asks a region to erase a subject.
@@ -143,18 +185,17 @@ func (s *State) Erase(e Erasure) (*fabric.Transaction, error) {
 	if err != nil {
 		return nil, err
 	}
-	var t task
-	if _, err := s.read(reserved.Confirmations, activePrefix+r.hash, &t); err != nil {
-		return nil, err
-	}
+	t, err := s.task(r.hash)
 	switch {
-	case r.State == region.Moving:
+	case err != nil:
+		return nil, err
+	case r.State == region.Moving && !(r.Partial && e.Name == ""): // a partial copy is found by its hash if its source was dropped
 		return nil, errcode.Fail(errcode.SubjectMoving, "the data subject is moving out of region %s, and can be erased afterwards", s.region)
 	case r.hasMoved() && !e.Earlier:
 		return nil, nil
 	case !r.isErased() || r.Version == 0: // a restore writes records without a version
 		if r.State != region.Closed {
-			t.Name = e.Name
+			t.Name = cmp.Or(e.Name, t.Name)
 			if r.Documents, err = countDocuments(s.view, e.Name); err != nil {
 				return nil, err
 			}

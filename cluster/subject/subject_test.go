@@ -326,7 +326,7 @@ func TestSalvageDropsClosedSubjectsAndAwaitsMovingOnes(t *testing.T) {
 		if kept != messages.TagFormat+tag {
 			w.Errorf("the remaining message has the tag %q", kept)
 		}
-		w.wantNotMoved("eu:ana2", "messages")
+		w.wantNotMoved("eu:ana2", "does not have the collection p")
 		if r := w.erase("eu:ana2", true); fmt.Sprint(r.Regions[0].Evicted) != "[old]" {
 			w.Fatalf("%+v", r)
 		}

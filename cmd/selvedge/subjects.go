@@ -25,6 +25,7 @@ type subjectCommands struct {
 	app            *app
 	subjects       client.Subjects
 	targetRegion   string // for move
+	cancel         bool   // for move
 	purgeNow, wait bool
 	confirm        confirmation
 	lastProgress   string // the line that printProgress printed last
@@ -32,10 +33,11 @@ type subjectCommands struct {
 
 func (s *subjectCommands) commands() []*cobra.Command {
 	move := s.withAction(s.move, &cobra.Command{Use: "move SUBJECT", Short: "Move a data subject to another region", Args: cobra.ExactArgs(1),
-		Long: "Move all documents of a data subject to another region, and print its new name. The move continues if the command is\n" +
+		Long: "Move the rows of a data subject to another region, and print its new name. The move continues if the command is\n" +
 			"interrupted; repeat the command to wait for it.",
 		Example: "  selvedge move eu:ana --to us"})
 	move.Flags().StringVar(&s.targetRegion, "to", "", "the target region")
+	move.Flags().BoolVar(&s.cancel, "cancel", false, "give up a move that is under way")
 	erase := s.withAction(s.erase, &cobra.Command{Use: "erase SUBJECT", Short: "Erase a data subject and print the receipt", Args: cobra.ExactArgs(1),
 		Long: "Remove the documents, messages and points of a data subject, and block its name permanently. The members purge their files\n" +
 			"when the retained history expires. Repeat the command until the receipt is complete, or use --wait.",
@@ -76,7 +78,11 @@ func (s *subjectCommands) printProgress(line string) {
 }
 
 func (s *subjectCommands) reportMove(p client.MoveProgress) {
-	s.printProgress("moving: " + cmp.Or(p.Problem, "waiting for region "+s.targetRegion))
+	line := "moving: " + cmp.Or(p.Problem, "waiting for region "+s.targetRegion)
+	if p.Rows > 0 {
+		line += fmt.Sprintf(" (rows copied: %d)", p.Rows)
+	}
+	s.printProgress(line)
 }
 
 func (s *subjectCommands) move(ctx context.Context, args []string) error {
@@ -86,11 +92,24 @@ func (s *subjectCommands) move(ctx context.Context, args []string) error {
 	if s.targetRegion == "" {
 		return usagef("name the target region with --to")
 	}
+	if s.cancel {
+		return s.cancelMove(ctx, args[0])
+	}
 	name, err := s.subjects.Move(ctx, args[0], s.targetRegion)
 	if err != nil {
 		return fmt.Errorf("moving %s: %w", args[0], err)
 	}
 	return s.app.print(map[string]any{"subject": args[0], "movedTo": name}, func(w io.Writer) { fmt.Fprintln(w, name) })
+}
+
+func (s *subjectCommands) cancelMove(ctx context.Context, subject string) error {
+	switch name, err := s.subjects.CancelMove(ctx, subject, s.targetRegion); {
+	case err != nil:
+		return fmt.Errorf("cancelling the move of %s: %w", subject, err)
+	case name != "":
+		return fmt.Errorf("%s has already moved: to undo that, move %s back", subject, name)
+	}
+	return s.app.print(map[string]any{"subject": subject, "cancelled": true}, func(w io.Writer) { fmt.Fprintln(w, subject, "stays in its region") })
 }
 
 // historyHint explains why an erasure takes long.

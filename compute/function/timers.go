@@ -67,12 +67,28 @@ func TimerRegion(id string) string {
 	return name
 }
 
+// MovedTimerRegion returns the region to which a move has taken a timer, as far as the region f knows, or "".
+func MovedTimerRegion(ctx context.Context, f *fabric.Fabric, prefix, id string) (string, error) {
+	if _, exists := f.Collection(Timers); !exists || f.Scope.Region == "" {
+		return "", nil
+	}
+	if _, arrived, err := f.Get(ctx, Timers, fabric.TimerArrivedPrefix+prefix+id); arrived || err != nil {
+		return f.Scope.Region, err
+	}
+	d, left, err := f.Get(ctx, Timers, fabric.TimerLeftPrefix+prefix+id)
+	if !left {
+		return "", err
+	}
+	to, _ := value.Lazy(d.Text).Get("to")
+	return to.Str(), nil
+}
+
 // DropTimer returns the write that removes a timer. The write fails if the timer does not exist.
 func DropTimer(prefix, id string) fabric.Write {
 	return fabric.NewWrite(fabric.Remove, Timers, prefix+id, value.Null())
 }
 
-// NextTimers returns up to limit timers, earliest first.
+// NextTimers returns up to limit timers, earliest first. It leaves out those that wait for the move of their data subject.
 func NextTimers(v *fabric.View, prefix string, limit int) (out []Timer, err error) {
 	var decodeErr error
 	err = v.Each(Timers, prefix, false, func(d fabric.Document) bool {
@@ -83,6 +99,10 @@ func NextTimers(v *fabric.View, prefix string, limit int) (out []Timer, err erro
 		content, err := d.Value()
 		if decodeErr = err; err != nil {
 			return false
+		}
+		if moving, err := v.IsTimerMoving(content); moving || err != nil {
+			decodeErr = err
+			return err == nil
 		}
 		t := Timer{ID: strings.Clone(id)}
 		due, _, _ := strings.Cut(id, "-")

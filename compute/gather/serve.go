@@ -286,7 +286,7 @@ func (s Server) fill(p *page, v *fabric.View, coll *fabric.Collection, maxBytes 
 			}
 			m := message{codec.Message{Key: stored.Key, EventTime: stored.EventTime, Due: stored.Due, Properties: stored.Properties, Payload: stored.Payload,
 				JSON: stored.JSON}, stored.Stamp.Time, stored.ID.Index, batch[len(batch)-1].ID.Index}
-			if s.Wanted(m.Properties) && !(hasErasures && s.isErased(v, &m)) {
+			if s.Wanted(m.Properties) && !stored.Tag.Moved && !(hasErasures && s.isErased(v, &m)) {
 				p.Messages = append(p.Messages, m)
 			} else {
 				p.Omitted = true

@@ -146,9 +146,13 @@ func (h handler) Handle(ctx context.Context, messages []stream.LeasedMessage) er
 		return errSplit
 	}
 	spans := h.startSpans(messages)
-	if !fn.Action {
+	isAction := fn.Action && !messages[0].Tag.Moved
+	if !isAction {
 		err = h.env.DB.Transact(ctx, compute.TxOptions{As: fn, Acks: messages}, func(ctx context.Context, tx compute.Tx) error {
 			for i := range messages {
+				if messages[i].Tag.Moved {
+					continue
+				}
 				if err := h.call(ctx, tx, fn, &messages[i], spans[i]); err != nil {
 					return err
 				}
@@ -156,7 +160,7 @@ func (h handler) Handle(ctx context.Context, messages []stream.LeasedMessage) er
 			return nil
 		})
 	}
-	if fn.Action || len(messages) == 1 && errors.Is(err, compute.ErrOtherScope) {
+	if isAction || len(messages) == 1 && errors.Is(err, compute.ErrOtherScope) {
 		err = h.callAction(tracing.NewContext(ctx, spans[0]), fn, &messages[0], messages)
 	}
 	for _, span := range spans {

@@ -9,6 +9,15 @@ const (
 	TagBytes  = 9
 )
 
+// TagMoved is the flag, in the first byte of a tag, of a message that the move of a data subject has published.
+const TagMoved = 1 << 6
+
+// MovedTags returns the producer name of a batch of such messages.
+func MovedTags(count int) string {
+	tag := [TagBytes]byte{TagMoved}
+	return TagFormat + strings.Repeat(string(tag[:]), count)
+}
+
 // SliceTags returns the producer name that holds the tags of a part of a batch: the count messages that begin at index.
 func SliceTags(producer string, index, count int) string {
 	tags, ok := strings.CutPrefix(producer, TagFormat)

@@ -100,8 +100,8 @@ func (d *recordingDirectory) Drop(_ context.Context, ref regional.Ref) error {
 }
 
 func (d *recordingDirectory) Call(ctx context.Context, ref regional.Ref, method string, body []byte) ([]byte, error) {
-	if method == "subject.move" || method == "subject.erase" {
-		return []byte("{}"), d.record(string(body))
+	if method == "subject.move" || method == "subject.cancel" || method == "subject.erase" {
+		return []byte("{}"), d.record(method + string(body))
 	}
 	return d.worldDirectory.Call(ctx, ref, method, body)
 }

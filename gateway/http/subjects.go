@@ -49,12 +49,16 @@ func (q subjectRequest) sendProgress(result value.Value, err error) error {
 }
 
 func (q subjectRequest) moveSubject() error {
-	f := q.strictBody("subject", "to", "id")
+	f := q.strictBody("subject", "to", "id", "cancel")
 	subject, to, id := f.want("subject"), f.want("to"), f.text("id")
+	verb := q.subjects.Move
+	if f.flag("cancel", false) {
+		verb = q.subjects.CancelMove
+	}
 	if f.err != nil {
 		return f.err
 	}
-	return q.sendProgress(q.subjects.Move(q.ctx, subject, to, id))
+	return q.sendProgress(verb(q.ctx, subject, to, id))
 }
 
 func (q subjectRequest) eraseSubject() error {

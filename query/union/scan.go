@@ -128,7 +128,20 @@ func (s *Snapshot) Series(c *rows.Collection, q rows.SeriesQuery) (rows.PointCur
 	if err != nil {
 		return nil, err
 	}
-	return &points{chain[rows.PointCursor]{parts: parts, open: func(p *part) (rows.PointCursor, error) { return p.Series(p.collection, q) }}}, nil
+	return pointsOf(parts, q), nil
+}
+
+// SeriesIn is Series for one scope of a placed collection. It opens no other.
+func (s *Snapshot) SeriesIn(scope string, c *rows.Collection, q rows.SeriesQuery) (rows.PointCursor, error) {
+	parts, err := s.open(s.table(c), []string{scope})
+	if err != nil {
+		return nil, err
+	}
+	return pointsOf(parts, q), nil
+}
+
+func pointsOf(parts []*part, q rows.SeriesQuery) rows.PointCursor {
+	return &points{chain[rows.PointCursor]{parts: parts, open: func(p *part) (rows.PointCursor, error) { return p.Series(p.collection, q) }}}
 }
 
 // Rollups implements rows.Points. Over several scopes it makes the caller read the points.

@@ -72,6 +72,7 @@ type Tag struct {
 	Retain   bool
 	Shadowed bool   // it went to the default MQTT stream, because its publisher had no access to the topic's own stream
 	Fault    bool   // the server has published the message to record a failure of a stored function or an outgoing request
+	Moved    bool   // the move of a data subject has published it to a compacted stream, so triggers and pipelines skip it
 	Client   uint64 // a hash of the publisher's credential and client id; 0 if a streaming SQL job published it
 }
 

@@ -22,6 +22,7 @@ const (
 	tagRetain   = 1 << 3
 	tagShadowed = 1 << 4 // the message went to the default MQTT stream, because its publisher had no access to the topic's own stream
 	tagFault    = 1 << 5 // the server published the message to record a failure of a function or an outbox
+	tagMoved    = messages.TagMoved
 )
 
 // Producer encodes the tags of a batch's first messages as its producer.
@@ -47,6 +48,9 @@ func Producer(tags []Tag) codec.Producer {
 		if t.Fault {
 			flags |= tagFault
 		}
+		if t.Moved {
+			flags |= tagMoved
+		}
 		name = binary.BigEndian.AppendUint64(append(name, flags), t.Client)
 	}
 	return codec.Producer{Name: string(name)}
@@ -60,5 +64,5 @@ func TagAt(producer string, index int) Tag {
 	}
 	tag := tags[index*tagBytes:]
 	return Tag{MQTT: tag[0]&tagMQTT != 0, QoS: tag[0] & tagQoS, Retain: tag[0]&tagRetain != 0, Shadowed: tag[0]&tagShadowed != 0,
-		Fault: tag[0]&tagFault != 0, Client: binary.BigEndian.Uint64([]byte(tag[1:tagBytes]))}
+		Fault: tag[0]&tagFault != 0, Moved: tag[0]&tagMoved != 0, Client: binary.BigEndian.Uint64([]byte(tag[1:tagBytes]))}
 }

@@ -6,13 +6,13 @@ package retained
 import (
 	"context"
 	"encoding/base64"
-	"hash/fnv"
 	"strings"
 	"unicode/utf8"
 
 	"github.com/selvedge-db/selvedge/clock"
 	"github.com/selvedge-db/selvedge/errcode"
 	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/fabric/messages"
 	"github.com/selvedge-db/selvedge/internal/feature"
 	"github.com/selvedge-db/selvedge/stream"
 	"github.com/selvedge-db/selvedge/stream/delivery"
@@ -42,8 +42,7 @@ func Ensure(ctx context.Context, f *fabric.Fabric, streamName string) error {
 		if !ok {
 			return errcode.Fail(errcode.CollectionNotFound, "there is no stream %s", errcode.Quote(streamName))
 		}
-		spec := fabric.CollectionSpec{Name: name, Type: fabric.DocumentCollection, Model: "DOC", Local: coll.Local, Extra: map[string]string{fabric.RetainsOption: "true"}}
-		if _, err := f.CreateCollection(ctx, spec, nil); err != nil && errcode.From(err).Code != errcode.CollectionExists {
+		if _, err := f.CreateCollection(ctx, fabric.RetainedSpec(name, coll.Local), nil); err != nil && errcode.From(err).Code != errcode.CollectionExists {
 			return err
 		}
 	}
@@ -57,7 +56,7 @@ func Ensure(ctx context.Context, f *fabric.Fabric, streamName string) error {
 func Write(f *fabric.Fabric, streamName string, m *Message) fabric.Write {
 	name := streamName + stream.RetainedSuffix
 	if len(m.Payload) == 0 {
-		w := fabric.NewWrite(fabric.Remove, name, DocumentKey(m.Key), value.Null())
+		w := fabric.NewWrite(fabric.Remove, name, messages.RetainedKey(m.Key), value.Null())
 		w.IgnoreAbsent = true
 		return w
 	}
@@ -69,7 +68,7 @@ func Write(f *fabric.Fabric, streamName string, m *Message) fabric.Write {
 		// Omit the copy: an unreplicated document never merges, and an older version would reveal through it the fields that a role hides.
 		maxBytes = 0
 	}
-	return fabric.NewWrite(fabric.Upsert, name, DocumentKey(m.Key), encode(m, maxBytes))
+	return fabric.NewWrite(fabric.Upsert, name, messages.RetainedKey(m.Key), encode(m, maxBytes))
 }
 
 // encode returns the document of a message. Concurrent documents merge field by field, which could mix two messages. So the
@@ -116,39 +115,13 @@ func DerivedFields(coll *fabric.Collection) map[string][]string {
 	return map[string][]string{"payload": {"value"}, fabric.RetainedCopy: {"key", "value", "payload", "properties", "tag"}}
 }
 
-// DocumentKey returns the key of the document for the key of a message. It escapes byte by byte, so that Page can scan by prefix,
-// and shortens a long key with a hash.
-func DocumentKey(key string) string {
-	const hex, maxBytes = "0123456789ABCDEF", 200
-	var out strings.Builder
-	for _, c := range []byte(key) {
-		switch {
-		case c == '/':
-			out.WriteByte(':')
-		case c >= 'a' && c <= 'z', c >= 'A' && c <= 'Z', c >= '0' && c <= '9', c == '_', c == '-', c == '.':
-			out.WriteByte(c)
-		default:
-			out.Write([]byte{'=', hex[c>>4], hex[c&15]})
-		}
-	}
-	if out.Len() == 0 {
-		return "=" // a message without a key
-	}
-	if out.Len() <= maxBytes {
-		return out.String()
-	}
-	h := fnv.New128a()
-	_, _ = h.Write([]byte(key))
-	return out.String()[:maxBytes] + "==" + base64.RawURLEncoding.EncodeToString(h.Sum(nil))
-}
-
 // Get returns the retained message of a key.
 func Get(v *fabric.View, streamName, key string) (m Message, found bool, err error) {
 	name := streamName + stream.RetainedSuffix
 	if coll, _ := v.Collection(name); !isRetainedCollection(coll) {
 		return m, false, nil
 	}
-	d, found, err := v.Get(name, DocumentKey(key))
+	d, found, err := v.Get(name, messages.RetainedKey(key))
 	if err != nil || !found {
 		return m, false, err
 	}
@@ -181,7 +154,7 @@ func Page(v *fabric.View, streamName, prefix, after string) (out []Message, next
 	}
 	keyPrefix := ""
 	if prefix != "" {
-		keyPrefix, _, _ = strings.Cut(DocumentKey(prefix), "==")
+		keyPrefix, _, _ = strings.Cut(messages.RetainedKey(prefix), "==")
 	}
 	if after == "" && keyPrefix != "" {
 		d, found, err := v.Get(name, keyPrefix)
