@@ -31,10 +31,17 @@ func (t *target) readRegions(_ context.Context, c *contents) error {
 	return err
 }
 
-// locations names the members of the fabric, and the locations that are joining it.
+// locations names the members of the fabric, and the locations that are joining it. Both come from one MeshState: a location
+// stops joining when its admission is sequenced, but Fabric.Membership has it only after the sync.
 func (t *target) locations(ctx context.Context) []string {
 	state, _ := t.service.MeshState(ctx, t.call) // it fails only for a dropped fabric
-	return sortedSet(slices.Concat(state.Joining, t.otherLocations(), []string{t.service.Local().Name}))
+	names := append([]string{t.service.Local().Name}, state.Joining...)
+	for _, l := range state.Locations {
+		if l.State != "evicting" {
+			names = append(names, l.Name)
+		}
+	}
+	return sortedSet(names)
 }
 
 // regionOf returns the normal form of a region.

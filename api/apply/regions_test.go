@@ -6,7 +6,10 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/selvedge-db/selvedge/api"
 	"github.com/selvedge-db/selvedge/api/definition"
+	"github.com/selvedge-db/selvedge/internal/env"
+	"github.com/selvedge-db/selvedge/query"
 )
 
 // Fragments of application definitions. A region is a subset of a fabric's locations, and a placed collection stores each row in one region.
@@ -104,3 +107,23 @@ func TestRecordWithRegions(t *testing.T) {
 }
 
 func isGeneratedShard(name string, _ definition.Region) bool { return strings.HasSuffix(name, "of2") }
+
+// unsyncedJoin is a location that has admitted nyc to its fabric, and has not synced that yet. It is also evicting lon.
+type unsyncedJoin struct{ *scratchLocation }
+
+func (l unsyncedJoin) MeshState(_, _ string) (api.MeshState, error) {
+	return api.MeshState{Location: l.self.Name, Anchor: l.self.Name,
+		Locations: []api.Location{l.self, {Name: "nyc", State: "down"}, {Name: "lon", State: "evicting"}}}, nil
+}
+
+func TestRegionAtALocationThatHasJustJoined(t *testing.T) {
+	t.Parallel()
+	w, machine := newThreeLocationFixture(t), env.Real()
+	w.service.Close()
+	w.start(unsyncedJoin{w.scratchLocation}, api.Config{Env: machine, Functions: &dryRunRunner{},
+		Queries: query.New(query.Config{Clock: machine.Clock, Random: machine.Rand})})
+	w.must(errorOf(w.apply(w.declare(`{"regions":{"us":{"locations":["nyc"]}},` + shardedCarts + `}`))))
+	if d := w.diff(w.declare(`{"regions":{"us":{"locations":["lon"]}},` + shardedCarts + `}`)); len(d.Problems) == 0 {
+		t.Errorf("a region can move to a location that is being evicted: %s", encode(d))
+	}
+}

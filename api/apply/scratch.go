@@ -53,11 +53,16 @@ func openScratch(ctx context.Context, tenant, name string, self api.Location, cf
 	l.views = matview.New(matview.Config{Fabric: f, Area: tenant + "/" + name, Hidden: reserved.Hidden, Clock: cfg.Env.Clock, Queries: cfg.Queries})
 	l.delivery = partition.Start(partition.Config{Clock: cfg.Env.Clock, Rand: cfg.Env.Rand})
 	l.regions.location = l
-	cfg.Planet, cfg.Access, cfg.Regions = l, l.access, &l.regions
+	l.start(l, cfg)
+	return l, nil
+}
+
+// start creates the service, which sees the cluster through planet.
+func (l *scratchLocation) start(planet api.Planet, cfg api.Config) {
+	cfg.Planet, cfg.Access, cfg.Regions = planet, l.access, &l.regions
 	cfg.Views = func(_, _ string) (*matview.Views, error) { return l.views, nil }
 	cfg.Delivery = func(_, _ string) (*partition.Coordinator, error) { return l.delivery, nil }
 	l.service = api.New(cfg)
-	return l, nil
 }
 
 func compileCheck(text string) (*fabric.Predicate, error) {

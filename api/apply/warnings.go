@@ -22,7 +22,7 @@ func (s *step) warnf(format string, args ...any) {
 // warnAboutLocalSteps warns of steps that change unreplicated objects, and so take effect only here. It does nothing unless the
 // fabric has other locations, counting those that are still joining.
 func (t *target) warnAboutLocalSteps(ctx context.Context, steps []*step, local map[definition.Object]bool) {
-	if state, _ := t.service.MeshState(ctx, t.call); len(state.Joining)+len(t.otherLocations()) == 0 {
+	if len(t.locations(ctx)) == 1 {
 		return
 	}
 	localName, hasLocalCollections := t.service.Local().Name, false

@@ -59,7 +59,7 @@ function confirmPayment(fabric, at, key, secret = webhookKey) {
 
 for (const [fabric, layout] of Object.entries(layouts)) {
   test(`deliveries with ${fabric} collections`, async ({ page: kim, context, expect, axe, shot }) => {
-    const api = (method, path, body, at = fra) => planet.api(method, path, body, { fabric, at })
+    const api = (method, path, body) => planet.api(method, path, body, { fabric, at: fra })
     const site = (at) => `${planet.url(at)}/_site/demo/${fabric}/`
     selvedge('init', fabric, '--template', 'dispatch')
     editManifest(fabric, placed, layout.placement)
@@ -73,7 +73,7 @@ for (const [fabric, layout] of Object.entries(layouts)) {
     const [lee, max] = [await context.newPage(), await context.newPage()]
     await Promise.all([expect.page(lee), expect.page(max)])
     const invitation = await joinTeam(kim, site(fra), { name: 'Kim' })
-    await until(async () => (await api('GET', '/collection/teams/count', undefined, nyc)).count === 1, 'the team at nyc')
+    await until(async () => (await planet.api('GET', '/collection/teams/count', undefined, { fabric, at: nyc, fail: false })).count === 1, 'the team at nyc')
     await joinTeam(lee, site(nyc), { name: 'Lee', invitation })
     const bostonInvitation = await joinTeam(max, site(fra), { name: 'Max', city: 'Boston' })
 
