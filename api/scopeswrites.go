@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"crypto/sha256"
-	"maps"
 	"slices"
 	"sync"
 	"time"
@@ -107,7 +106,7 @@ func serveHasReply(_ context.Context, c *Call, key string) (bool, error) {
 const replySearchTimeout = 2 * time.Second
 
 // findFirstAttempt returns the region that has committed the query under its idempotency key, or "". The rows cannot tell, because that
-// attempt has changed them. The regions that the query scans must answer.
+// attempt has changed them. Each region that it may have written must answer, unless every attempt chooses the same one.
 func (q regionQueries) findFirstAttempt(ctx context.Context, route *regionquery.Route) (string, error) {
 	c := q.call
 	if c.Idempotency == "" || !c.findsScope() {
@@ -119,14 +118,13 @@ func (q regionQueries) findFirstAttempt(ctx context.Context, route *regionquery.
 	names = slices.DeleteFunc(names, func(name string) bool {
 		return !slices.ContainsFunc(route.Written, func(in *rows.Collection) bool { return in.Placement != nil && in.Placement.Includes(name) })
 	})
-	scanned := slices.Concat(slices.Collect(maps.Values(route.Scanned))...)
 	limited, cancel := context.WithTimeout(ctx, replySearchTimeout)
 	defer cancel()
 	var found []bool
 	var failures []error
 	c.work.Wait(ctx, func() {
 		found, failures = regionfeed.Each(names, func(name string) (bool, error) {
-			if slices.Contains(scanned, name) {
+			if slices.Contains(route.OtherTargets, name) {
 				return hasReplyCall.Call(ctx, caller, name, key)
 			}
 			has, _ := hasReplyCall.Call(limited, caller, name, key) // a region that is cut off must not stop the writes of the others

@@ -64,6 +64,8 @@ type Route struct {
 	// into another region. It has the regions to scan, for the collections whose filters rule out others.
 	Scanned map[string][]string
 	Written []*rows.Collection // set without a Home and a Plan
+	// OtherTargets is set with Written. It has the regions that another run of the query may have written instead.
+	OtherTargets []string
 }
 
 // Route decides how a query runs. It returns nil for a query that names no placed collection. With preferSplit, it chooses a
@@ -96,7 +98,7 @@ func (c *Coordinator) Route(ctx context.Context, r *query.Request, preferSplit b
 		}
 	}
 	if q.SingleRegion == "" {
-		return &Route{Scanned: q.Scanned(), Written: checked.Writes}, nil
+		return &Route{Scanned: q.Scanned(), Written: checked.Writes, OtherTargets: q.OtherTargets()}, nil
 	}
 	if onlyAggregates {
 		return nil, c.OutsideRegionError(home)

@@ -89,3 +89,20 @@ func RulesExclude(reader rows.Reader, c *rows.Collection, regionName string, rul
 func (a *analysis) hasRows(c *rows.Collection, regionName string) bool {
 	return c.Placement.Includes(regionName) && (a.Excludes == nil || !a.Excludes(c, regionName))
 }
+
+// OtherTargets returns the regions that another run of a writing query may have chosen for its writes. It is empty if the text and the
+// parameters alone decide that.
+func (q *Query) OtherTargets() []string {
+	varies := len(q.checked.Reads) > 0 || anyExpr(q.body.Ops, func(e ast.Expr) bool {
+		_, f := functionOf(e)
+		return f != nil && (!f.Deterministic || f.Reads)
+	})
+	eachOperation(q.body.Ops, func(o ast.Operation, _ []ast.Operation) {
+		_, searches := o.(*ast.Upsert)
+		varies = varies || searches
+	})
+	if !varies {
+		return nil
+	}
+	return q.touched
+}
