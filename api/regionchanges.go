@@ -240,7 +240,7 @@ func (s *Scopes) newSpanningFeed(c *Call, collection string, p *region.Placement
 }
 
 // atMemberWithHistory resumes a feed at the nearest member of a region, or at another one if that cannot continue from the token. The
-// history of a member begins with its copy, and the reader cannot choose the member.
+// history of a member begins with its copy, and the reader cannot choose the member. The history is gone only if all have answered.
 func atMemberWithHistory[T any](rc *RegionCaller, name string, resume func(*RegionCaller) (T, error)) (T, error) {
 	result, refusal := resume(rc)
 	if !hasCode(refusal, HistoryGone) || feedfilter.IsMembershipChange(refusal) { // only a member with stale rights would accept that token
@@ -250,8 +250,11 @@ func atMemberWithHistory[T any](rc *RegionCaller, name string, resume func(*Regi
 	for _, member := range info.Locations {
 		other := *rc
 		other.members = map[string]string{name: member}
-		if result, err := resume(&other); err == nil {
+		switch result, err := resume(&other); {
+		case err == nil:
 			return result, nil
+		case regionfeed.Interrupted(err):
+			refusal = err
 		}
 	}
 	return result, refusal

@@ -33,6 +33,15 @@ func TestFeedAfterMove(t *testing.T) {
 	must(u.require(moveRegion("s1of2", "syd", "tok")))
 	must(u.awaitReplication("spread.s1of2", []string{"syd", "tok"}))
 	expectCustomers(t, u, token)
+	heal := cutOff(t, u, "syd")
+	if a := u.send("GET /changes?collection=customers&since=" + url.QueryEscape(token)); !a.ok() {
+		t.Errorf("while the member with the history is cut off: %d %s", a.status, encode(a.body))
+	}
+	ctx, cancel := context.WithTimeout(t.Context(), u.patience)
+	defer cancel()
+	waiting := openCustomers(ctx, t, u, token)
+	heal()
+	readCustomers(ctx, t, u, waiting)
 	must(u.require(moveRegion("s1of2", "tok")))
 	expectGone(u, token)
 
@@ -78,7 +87,12 @@ func expectCustomers(t *testing.T, u *user, since string) {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), u.patience)
 	defer cancel()
-	feed := openCustomers(ctx, t, u, since)
+	readCustomers(ctx, t, u, openCustomers(ctx, t, u, since))
+}
+
+// readCustomers waits for all customers, and closes the feed.
+func readCustomers(ctx context.Context, t *testing.T, u *user, feed *client.Feed) {
+	t.Helper()
 	defer feed.Close()
 	for w := mirror(feed, nil, 2); len(w.rows) < len(everybody); {
 		if err := w.advance(ctx); err != nil {
