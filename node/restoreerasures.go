@@ -41,6 +41,7 @@ type RestoredRegion struct {
 	Rejoins       bool // the region will copy data and erasures from its other members
 	ErasuresKnown bool // later erasures are known, from Restorer.Erasures or Restorer.Newest
 	Erased        int  // data subjects that the restore had to erase
+	Detached      Detached
 }
 
 // restoredRegion is a region in an offline store.
@@ -49,6 +50,8 @@ type restoredRegion struct {
 	reg  registration // the store's metadata about this replica
 	db   *pebble.DB
 	core *fabric.Core
+
+	detach []fabric.Write // they end its references to erased subjects of other regions
 }
 
 // regionsIn returns the wanted regions that have data in db.
@@ -64,7 +67,7 @@ func regionsIn(db *pebble.DB, wanted func(registration) bool) (regions []restore
 			return nil, fmt.Errorf("region %s: %w", reg.Name, err)
 		}
 		if len(core.Members().Counted()) > 0 { // a copy without current members has not received its data
-			regions = append(regions, restoredRegion{RegionName{reg.Tenant, parent, name}, reg, db, core})
+			regions = append(regions, restoredRegion{name: RegionName{reg.Tenant, parent, name}, reg: reg, db: db, core: core})
 		}
 	}
 	return regions, err
@@ -103,7 +106,13 @@ func (r Restorer) applyErasures(ctx context.Context, db *pebble.DB, folder strin
 		}
 		report := RestoredRegion{RegionName: g.name, Rejoins: g.rejoins(), ErasuresKnown: listed}
 		if !report.Rejoins {
-			if report.Erased, err = g.erase(ctx, folder, hashes, temporary); err != nil {
+			if !temporary { // see IsolatedCopy.DetachErased
+				g.detach, err = g.detachments(r.Erasures)
+			}
+			if err == nil {
+				report.Erased, err = g.erase(ctx, folder, hashes, temporary, &report.Detached)
+			}
+			if err != nil {
 				return fmt.Errorf("apply the erasures of %s: %w", g.name, err)
 			}
 		}
@@ -159,10 +168,11 @@ func (p fabricPrefixes) filter(first, last []byte) bool {
 }
 
 // erase erases the listed subjects and those whose erasure was in progress, purges the files, and returns the number of subjects.
+// It also commits g.detach.
 //
 // It skips subjects that are purged already. The exception is one purged because it moved to another region: the record of that move
 // still holds the person's new key prefix. A temporary copy makes no such exception, and its files are not purged.
-func (g restoredRegion) erase(ctx context.Context, folder string, listed []string, temporary bool) (int, error) {
+func (g restoredRegion) erase(ctx context.Context, folder string, listed []string, temporary bool, detached *Detached) (int, error) {
 	hashes, err := g.erasedSubjects()
 	hashes = append(hashes, listed...)
 	slices.Sort(hashes)
@@ -172,7 +182,7 @@ func (g restoredRegion) erase(ctx context.Context, folder string, listed []strin
 		err = errors.Join(err, failure)
 		return purged && (temporary || !moved)
 	})
-	if state.Close(); err != nil || len(hashes) == 0 {
+	if state.Close(); err != nil || len(hashes)+len(g.detach) == 0 {
 		return 0, err
 	}
 	f, err := fabric.Open(fabric.Config{Name: g.reg.Name, Scope: fabric.Scope{Region: g.name.Region}, DB: g.db, Env: env.Real(),
@@ -181,9 +191,12 @@ func (g restoredRegion) erase(ctx context.Context, folder string, listed []strin
 		return 0, err
 	}
 	if err = g.becomeSoleMember(ctx, f); err == nil {
+		err = detached.commit(ctx, f, g.detach, detachBatchSize)
+	}
+	if err == nil && len(hashes) > 0 {
 		err = eraseOffline(ctx, f, fabric.Erasure{Subjects: hashes, Now: true, Records: mqttstore.Erasers()})
 	}
-	if err = errors.Join(err, f.Close()); err != nil || temporary {
+	if err = errors.Join(err, f.Close()); err != nil || temporary || len(hashes) == 0 {
 		return len(hashes), err
 	}
 	purge := machine.PurgeRequest{Ranges: rangesOf(g.reg.ID, g.reg.Number), FabricID: g.reg.ID, Region: g.name.Region, Subjects: hashes}

@@ -2,6 +2,7 @@ package main
 
 import (
 	"encoding/json"
+	"os"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -96,6 +97,35 @@ func TestRegionRestoreOmitsErasedAndMovedSubjects(t *testing.T) {
 		t.Errorf("the subjects are not counted: %s", r.err)
 	}
 	l.send(t, `GET /document/copy/eu:kept`)
+}
+
+func TestRestoreEndsReferencesToSubjectsErasedElsewhere(t *testing.T) {
+	t.Parallel()
+	l := startDevLocation(t)
+	const refers, placed = `"invariants":{"reference":{"to.person":"people"}}`, `"placement":{"by":"_key"}`
+	const rows = ` [{"_key":"us:a","to":{"n":1,"person":"people/eu:erased"}},{"_key":"us:b","to":{"person":"eu:kept"}}]`
+	l.send(t, `POST /regions {"name":"eu","locations":["fra"],"outside":"forward"}`, `POST /regions {"name":"us","locations":["fra"]}`,
+		`POST /collection {"name":"people",`+placed+`}`, `POST /document/people [{"_key":"eu:erased"},{"_key":"eu:kept"}]`,
+		`POST /collection {"name":"letters",`+refers+`,`+placed+`}`, `POST /document/letters`+rows,
+		`POST /collection {"name":"notes",`+refers+`}`, `POST /document/notes`+rows,
+		`POST /collection {"name":"bills","invariants":{"reference":{"payer":"people"}},"schema":{"rule":{"properties":{"payer":{"type":"string"}}}},`+placed+`}`,
+		`POST /document/bills {"_key":"us:a","payer":"eu:erased"}`)
+	folder, list := filepath.Join(t.TempDir(), "backup"), filepath.Join(t.TempDir(), "erasures.jsonl")
+	l.command(t, "backup", folder).want(t, exitDone)
+	l.send(t, `DELETE /document/bills/us:a`)
+	l.command(t, "erase", "eu:erased").want(t, exitDone)
+	for name, flags := range map[string][]string{"letters": {"--data-region", "us"}, "notes": nil} {
+		l.command(t, append([]string{"restore", folder, "--collection", name, "--as", name + "2"}, flags...)...).want(t, exitDone, "imported 2, skipped 0")
+		l.command(t, "export", name+"2").want(t, exitDone, `{"n":1,"person":null}`, `"eu:kept"`)
+	}
+
+	if err := os.WriteFile(list, []byte(l.command(t, "erasures").out), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	r := runWith(t, "", nil, "restore", folder, "--data", filepath.Join(t.TempDir(), "data"), "--erasures", list)
+	if r.want(t, exitDone); !strings.Contains(r.err, "were ended: 1") || !strings.Contains(r.err, "set to null: 1") {
+		t.Errorf("the restore of the folder reports %s", r.err)
+	}
 }
 
 func TestRestoreReadsTheCallersTenant(t *testing.T) {

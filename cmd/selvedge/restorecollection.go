@@ -96,7 +96,7 @@ func (o *collectionRestoreFlags) run(ctx context.Context, a *app, r node.Restore
 	defer func() { _ = os.RemoveAll(folder) }()
 	r.Data = filepath.Join(folder, "data")
 	file := filepath.Join(folder, "documents.jsonl")
-	if err := o.extract(ctx, a, r, cluster.FabricName(), file); err != nil {
+	if err := o.extract(ctx, a, r, cluster, file); err != nil {
 		return err
 	}
 	return o.load(ctx, a, cluster, file, exists)
@@ -148,15 +148,25 @@ func (o *collectionRestoreFlags) addLiveErasures(ctx context.Context, cluster *c
 	if _, listed := r.Erasures[name]; !listed && len(r.Erasures) > 0 {
 		return usagef("--erasures has no list for %s", name)
 	}
-	list, err := client.Subjects{Client: cluster}.Erasures(ctx, o.region)
+	hashes, err := liveErasures(ctx, cluster, o.region)
 	if err != nil {
-		return fmt.Errorf("list the erasures of region %s: %w", o.region, err)
+		return err
 	}
-	for _, erasure := range list.Records {
-		r.Erasures[name] = append(r.Erasures[name], erasure.Record)
-	}
+	r.Erasures[name] = append(r.Erasures[name], hashes...)
 	r.OnRegion = func(g node.RestoredRegion) { o.omittedSubjects = g.Erased }
 	return nil
+}
+
+// liveErasures returns the hashes of the subjects that a running region has erased, or that have left it.
+func liveErasures(ctx context.Context, cluster *client.Client, regionName string) (hashes []string, _ error) {
+	list, err := client.Subjects{Client: cluster}.Erasures(ctx, regionName)
+	if err != nil {
+		return nil, fmt.Errorf("list the erasures of region %s: %w", regionName, err)
+	}
+	for _, erasure := range list.Records {
+		hashes = append(hashes, erasure.Record)
+	}
+	return hashes, nil
 }
 
 // callerTenant returns the tenant to which the credentials belong.
@@ -180,7 +190,8 @@ func callerTenant(ctx context.Context, a *app, cluster *client.Client) (string, 
 
 // extract writes the collection of the backup to a file, with its schema in a second file. It starts a temporary server on the
 // backup that has no contact with the cluster (OpenIsolated), and exports from that.
-func (o *collectionRestoreFlags) extract(ctx context.Context, a *app, r node.Restorer, fabric, file string) error {
+func (o *collectionRestoreFlags) extract(ctx context.Context, a *app, r node.Restorer, cluster *client.Client, file string) error {
+	fabric := cluster.FabricName()
 	bar := progress.OfBytes(a.err, "read")
 	r.Progress = bar.Set
 	storedFabric := fabric
@@ -206,6 +217,17 @@ func (o *collectionRestoreFlags) extract(ctx context.Context, a *app, r node.Res
 		source = source.InRegion(o.region)
 		fmt.Fprintf(a.err, "erased or moved data subjects that are left out: %d\n", o.omittedSubjects)
 	}
+	detached, err := isolated.DetachErased(ctx, o.tenant, storedFabric, o.name, func(name string) ([]string, error) {
+		hashes, err := liveErasures(ctx, cluster, name)
+		if refusal, ok := errors.AsType[*client.Error](err); ok && refusal.Code == "region-not-found" {
+			err = nil // the import reports the missing parents
+		}
+		return append(hashes, r.Erasures[node.RegionName{Tenant: o.tenant, Fabric: fabric, Region: name}]...), err
+	})
+	if err != nil {
+		return fmt.Errorf("check the references of %s to other regions: %w", o.name, err)
+	}
+	reportDetached(a.err, o.name, detached)
 	err = a.export(ctx, source, o.name, &exportFlags{out: file, format: rowfile.JSONL, definition: file + definitionSuffix, temporary: true})
 	if client.NumOf(err) == client.NumCollectionNotFound {
 		return advise(fmt.Errorf("the backup has no collection %s in the fabric %s", o.name, fabric), "if it was dropped, use an earlier backup, or a time before the drop with --at")

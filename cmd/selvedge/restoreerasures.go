@@ -75,6 +75,7 @@ func decodeErasures(from io.Reader, erasures map[node.RegionName][]string) error
 func reportErasures(w io.Writer, lists map[node.RegionName][]string, regions []node.RestoredRegion) map[string]int {
 	erased := map[string]int{}
 	for _, g := range regions {
+		reportDetached(w, g.String(), g.Detached)
 		switch {
 		case g.Rejoins && g.ErasuresKnown:
 			fmt.Fprintf(w, "warning: the list for %s is not used, because the region will take the data and erasures of its other members\n", g.RegionName)
@@ -89,8 +90,18 @@ func reportErasures(w io.Writer, lists map[node.RegionName][]string, regions []n
 	}
 	for name := range lists {
 		if !slices.ContainsFunc(regions, func(g node.RestoredRegion) bool { return g.RegionName == name }) {
-			fmt.Fprintf(w, "warning: the list for %s is not used, because the backup does not have that region\n", name)
+			fmt.Fprintf(w, "warning: the list for %s is not used except for references, because the backup does not have that region\n", name)
 		}
 	}
 	return erased
+}
+
+// reportDetached prints what has become of the references of a region or collection to erased subjects of other regions.
+func reportDetached(w io.Writer, name string, d node.Detached) {
+	if d.Ended > 0 {
+		fmt.Fprintf(w, "references of %s to erased subjects of other regions that were ended: %d\n", name, d.Ended)
+	}
+	if d.Refused > 0 {
+		fmt.Fprintf(w, "warning: references of %s to erased subjects of other regions that cannot be set to null: %d; change or remove those rows\n", name, d.Refused)
+	}
 }
