@@ -40,6 +40,7 @@ type ComputeRuntime struct {
 
 	DeployLocks compute.DeployLocks
 	Results     RecentResults
+	secrets     resultSecrets
 }
 
 func newComputeRuntime(cfg *Config) *ComputeRuntime {

@@ -71,7 +71,9 @@ func (s *Service) startOnce(ctx context.Context, c *Call, r *QueryRequest, reque
 	if run != nil || reused != nil && !errors.Is(reused, errOtherRequest) {
 		return run, reused
 	}
-	request.Access, request.BeforeCommit = q.watchAccess(ctx, request.Access, reused), q.store
+	beganMs := s.Now()
+	request.Access = q.watchAccess(ctx, request.Access, reused)
+	request.BeforeCommit = func(t rows.Transaction, run *query.Execution) error { return q.store(ctx, t, run, beganMs) }
 	s.Scopes.TrackReads(c, func() { run, err = regionQueries{s, c}.start(ctx, r, request) }) // for store
 	if err != nil && c.queryWrites {
 		if first, refusal := q.replay(ctx); first != nil || refusal != nil { // a concurrent attempt has caused the failure
@@ -120,14 +122,14 @@ func (q *keyedQuery) watchAccess(ctx context.Context, check func(string, bool) e
 }
 
 // store is the query's BeforeCommit.
-func (q *keyedQuery) store(t rows.Transaction, run *query.Execution) error {
+func (q *keyedQuery) store(ctx context.Context, t rows.Transaction, run *query.Execution, beganMs int64) error {
 	if guarded, ok := t.(interface{ Unwrap() rows.Transaction }); ok {
 		t = guarded.Unwrap()
 	}
 	q.key.local = q.local.Load()
 	key, result := q.key, run.Result(MaxStoredReplyBytes)
 	if result != nil && len(result.Rows)+len(result.Warnings) > 0 {
-		key = key.WithSources(q.call, q.call.regionReads.list())
+		key = key.WithSources(ctx, q.service, q.call, Reads{q.call.regionReads.list(), beganMs})
 	}
 	return storeReply(key, t.(*rowset.Transaction).Tx(), result, q.service.Now())
 }

@@ -1,13 +1,11 @@
 package api
 
 import (
-	"cmp"
 	"context"
 	"slices"
 	"sync"
 
 	"github.com/selvedge-db/selvedge/fabric"
-	"github.com/selvedge-db/selvedge/fabric/reserved"
 )
 
 const (
@@ -33,14 +31,16 @@ type recentResult struct {
 	key      recentResultKey
 	text     string
 	expiryMs int64
+	sources  resultSources
 }
 
 // Put keeps the result of a call that has committed.
-func (r *RecentResults) Put(c *Call, key ReplyKey, result []byte, nowMs int64) {
+func (r *RecentResults) Put(s *Service, c *Call, key ReplyKey, result []byte, read Reads) {
 	if len(result) > MaxStoredReplyBytes {
 		return
 	}
-	entry := &recentResult{recentResultKey{c.Tenant, c.FabricName, key}, string(result), nowMs + fabric.IdempotencyWindowMs}
+	nowMs := s.Now()
+	entry := &recentResult{recentResultKey{c.Tenant, c.FabricName, key}, string(result), nowMs + fabric.IdempotencyWindowMs, newResultSources(s, c, read)}
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if r.byKey == nil {
@@ -68,54 +68,11 @@ func (r *RecentResults) Recover(ctx context.Context, s *Service, c *Call, key Re
 	}
 	ctx, cancel := context.WithTimeout(ctx, surveyTimeout)
 	defer cancel()
-	if checkNoErasure(ctx, s, c, nil, entry.expiryMs-fabric.IdempotencyWindowMs) != nil {
+	sources := entry.sources
+	readable, _, listErr := s.Scopes.Caller(c).Regions(nil) // includes the call's own scope
+	sources.names = slices.Compact(slices.Sorted(slices.Values(slices.Concat(readable, sources.names))))
+	if _, refusal := sources.check(ctx, s, c, nil); refusal != nil || listErr != nil {
 		return nil, err
 	}
 	return []byte(entry.text), nil
-}
-
-// checkNoErasure refuses to repeat a result if one of its sources has had an erasure with the option now since it was read, or cannot
-// tell. Nil stands for all regions.
-func checkNoErasure(ctx context.Context, s *Service, c *Call, sources []string, readAtMs int64) error {
-	// The check needs neither the caller's rights nor its consistency level.
-	rc := s.Scopes.Caller(&Call{Tenant: c.Tenant, FabricName: c.FabricName, InFunction: true, via: c.via, token: c.token})
-	regions, _, listErr := rc.Regions(nil)
-	regions = slices.DeleteFunc(regions, func(name string) bool { return sources != nil && !slices.Contains(sources, name) })
-	var erased []bool
-	var errs []error
-	c.work.Wait(ctx, func() {
-		erased, errs = erasedSinceCall.Each(ctx, rc, regions, func(string) int64 { return readAtMs - erasureMarginMs })
-	})
-	if slices.Contains(erased, true) {
-		return resultNotKept("personal data was erased in a region or shard that it has read")
-	}
-	if err := cmp.Or(listErr, cmp.Or(errs...)); err != nil {
-		e := Fail(RegionUnreachable, "the request is committed, but its result needs the regions that it has read: repeat it with the same idempotency key")
-		e.Region, e.InDoubt = AsError(err).Region, true
-		return e
-	}
-	return nil
-}
-
-// erasureMarginMs allows for the clocks of two locations, and for the time between a call's reads and its result.
-const erasureMarginMs = 60_000
-
-const erasedSinceCall RegionCall[int64, bool] = "erased-since/1"
-
-// serveErasedSince reports whether an erasure with the option now has taken a step since a time, in Unix milliseconds.
-func serveErasedSince(_ context.Context, c *Call, sinceMs int64) (erased bool, _ error) {
-	v := c.Fabric.View()
-	defer shut(v)
-	if _, exists := v.Collection(reserved.Subjects); !exists {
-		return false, nil
-	}
-	err := v.Each(reserved.Subjects, "", false, func(d fabric.Document) bool {
-		if d.Stamp.Time.Millis() >= sinceMs {
-			record, err := d.Value()
-			now, _ := record.Get("now")
-			erased = err != nil || now.Bool()
-		}
-		return !erased
-	})
-	return erased, orNil(err)
 }

@@ -209,6 +209,6 @@ func handleSpans(s *Service) {
 	exportFeed.Handle(s, s.Scopes.serveExport)
 	changesFeed.Handle(s, s.Scopes.serveChanges)
 	changesStartCall.Handle(s, s.Scopes.serveChangesStart)
-	erasedSinceCall.Handle(s, serveErasedSince)
+	sourceCall.Handle(s, sourceMember{s}.serve)
 	handleLiveErasure(s)
 }

@@ -2,12 +2,10 @@ package api
 
 import (
 	"bytes"
-	"cmp"
 	"context"
 	"crypto/sha256"
 	"encoding/hex"
 	"errors"
-	"slices"
 	"strconv"
 	"strings"
 
@@ -27,10 +25,12 @@ import (
 //	placeholder  the text in result that stands for the stamp of the commit
 //	rights       the fingerprint of the roles under which result was computed
 //	sources      the other regions and shards whose rows result may show, separated by spaces
-//	readAt       when an action with sources began, in Unix milliseconds
+//	secrets      the id of a secret of each source; result is then a nonce and a text encrypted with AES-GCM, in base64
+//	aggregated   see resultSources
+//	readAt       when a request with sources began, in Unix milliseconds
 //	expireAt     Unix seconds
 //
-// Every released version replicates, hides and erases these documents, so they need no feature level.
+// Every released version replicates, hides and erases these documents, so only those with sources need a feature level.
 
 // MaxStoredReplyBytes limits a result that is kept for repeats.
 const MaxStoredReplyBytes = 256 << 10
@@ -40,10 +40,8 @@ type ReplyKey struct {
 	ID      string // the hash of the key and its caller
 	request string
 	rights  string
-	sources string
-	local   bool // the result must stay at this location
-
-	ReadAtMs int64 // when the request began to read its sources, if that can be long before its commit
+	seal    *resultSeal // nil if it has no sources
+	local   bool        // the result must stay at this location
 }
 
 // MarshalText encodes the key of a function's call for another scope.
@@ -76,10 +74,13 @@ func NewReplyKey(c *Call, namespace, request string) ReplyKey {
 	return ReplyKey{ID: shortHash(key), request: shortHash(request)}
 }
 
-// WithSources returns the key for storing a result that may show rows of some regions. An erasure in one of them withholds it from repeats.
-func (k ReplyKey) WithSources(c *Call, regions []string) ReplyKey {
-	if len(regions) > 0 && !feature.Lacks(c.Fabric.FeatureLevel(), feature.Layouts) { // older members lack erasedSinceCall
-		k.sources = strings.Join(slices.DeleteFunc(slices.Clone(regions), func(name string) bool { return name == "" || name == c.Fabric.Scope.Region }), " ")
+// WithSources returns the key for storing a result that may show rows of other regions, so that an erasure there reaches it.
+func (k ReplyKey) WithSources(ctx context.Context, s *Service, c *Call, read Reads) ReplyKey {
+	if len(read.Regions) == 0 || feature.Lacks(c.Fabric.FeatureLevel(), feature.Layouts) { // older members cannot decrypt it
+		return k
+	}
+	if sources := newResultSources(s, c, read); len(sources.names) > 0 {
+		k.seal = newResultSeal(ctx, s, c, sources)
 	}
 	return k
 }
@@ -142,14 +143,12 @@ func (k ReplyKey) resultOf(ctx context.Context, s *Service, c *Call, doc *Docume
 	if rights, _ := content.Get("rights"); k.rights != "" && rights.Str() != k.rights {
 		return nil, resultNotKept("the roles of the caller have changed since")
 	}
-	if sources, ok := content.Get("sources"); ok {
-		readAt, _ := content.Get("readAt")
-		readAtMs, _ := readAt.Int64()
-		if err := checkNoErasure(ctx, s, c, strings.Fields(sources.Str()), cmp.Or(readAtMs, doc.Stamp.Time.Millis())); err != nil {
+	text := value.AppendJSON(nil, result)
+	if _, sealed := content.Get("sources"); sealed {
+		if text, err = unsealResult(ctx, s, c, content); err != nil {
 			return nil, err
 		}
 	}
-	text := value.AppendJSON(nil, result)
 	if placeholder, ok := content.Get("placeholder"); ok {
 		text = bytes.ReplaceAll(text, []byte(placeholder.Str()), []byte(doc.Rev()[:rows.StampLen]))
 	}
@@ -191,16 +190,16 @@ func (k ReplyKey) Store(tx *fabric.Tx, result []byte, nowMs int64) error {
 	if k.rights != "" {
 		doc = doc.With("rights", value.String(k.rights))
 	}
-	if k.sources != "" {
-		if doc = doc.With("sources", value.String(k.sources)); k.ReadAtMs != 0 {
-			doc = doc.With("readAt", value.Int(k.ReadAtMs))
-		}
-	}
 	content, err := value.Parse(result, value.DefaultLimits)
 	if err != nil {
 		return nil // it exceeds the limits of a document
 	}
-	if _, err = tx.Write(fabric.NewWrite(fabric.Replace, collection, k.ID, doc.With("result", content))); fabric.CodeOf(err) == fabric.TooLarge {
+	if k.seal != nil {
+		doc = k.seal.addTo(doc, result)
+	} else {
+		doc = doc.With("result", content)
+	}
+	if _, err = tx.Write(fabric.NewWrite(fabric.Replace, collection, k.ID, doc)); fabric.CodeOf(err) == fabric.TooLarge {
 		return nil
 	}
 	return err

@@ -161,8 +161,7 @@ func (f Verbs) storeActionResult(ctx context.Context, c *api.Call, j *job, end *
 		if stored, err := idempotent.storedResult(ctx, f.service, c); err != nil || stored != nil { // a repeat at another location has finished first
 			return err
 		}
-		idempotent.ReadAtMs = end.BeganMs
-		return idempotent.store(c, end.Result.Value, end.Sources, f.service.Now())
+		return idempotent.store(ctx, f.service, c, end.Result.Value, api.Reads{Regions: end.Sources, BeganMs: end.BeganMs})
 	})
 	return err
 }

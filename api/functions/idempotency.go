@@ -52,18 +52,18 @@ func (r idempotentCall) storedResult(ctx context.Context, s *api.Service, c *api
 }
 
 // storeResult is store, but fails if the result exceeds maxReplyBytes. A public function cannot choose whether it gets a key, so it never fails.
-func (r idempotentCall) storeResult(c *api.Call, result []byte, sources []string, nowMs int64) error {
+func (r idempotentCall) storeResult(ctx context.Context, s *api.Service, c *api.Call, result []byte, read api.Reads) error {
 	if r.public && !c.Tx().HasWrites() { // anonymous readers must not fill the store
 		return nil
 	}
 	if r.ID != "" && !r.public && len(result) > maxReplyBytes {
 		return api.Fail(api.FunctionFailed, "the result has %d bytes: a call with an Idempotency-Key stores its result, which is limited to %d", len(result), maxReplyBytes)
 	}
-	return r.store(c, result, sources, nowMs)
+	return r.store(ctx, s, c, result, read)
 }
 
-// store records the call in the transaction, with its result unless that is too large. sources are the regions that it has read.
-func (r idempotentCall) store(c *api.Call, result []byte, sources []string, nowMs int64) error {
+// store records the call in the transaction, with its result unless that is too large.
+func (r idempotentCall) store(ctx context.Context, s *api.Service, c *api.Call, result []byte, read api.Reads) error {
 	if r.ID == "" {
 		return nil
 	}
@@ -75,8 +75,8 @@ func (r idempotentCall) store(c *api.Call, result []byte, sources []string, nowM
 	if len(result) > maxReplyBytes {
 		result = nil
 	}
-	if withoutRows(result) != nil {
-		sources = nil
+	if result == nil || withoutRows(result) != nil {
+		read.Regions = nil
 	}
-	return r.WithSources(c, sources).Store(c.Tx(), result, nowMs)
+	return r.WithSources(ctx, s, c, read).Store(c.Tx(), result, s.Now())
 }

@@ -107,6 +107,7 @@ func (f Verbs) attemptFunction(ctx context.Context, c *api.Call, j *job) (outcom
 	var r quickjs.Result
 	var routed *router
 	handled, unstored, key := false, false, j.idempotentIn(c)
+	read := api.Reads{BeganMs: f.service.Now()}
 	revise, err := f.transact(ctx, c, j.Function, j.acks, func(host *functionHost) (err error) {
 		r, routed, unstored = quickjs.Result{}, nil, false
 		if handled, err = isHandled(ctx, c, j); handled || err != nil {
@@ -125,14 +126,14 @@ func (f Verbs) attemptFunction(ctx context.Context, c *api.Call, j *job) (outcom
 		if r, err = f.invoke(ctx, c, j.Function, j.Event, host); err != nil {
 			return err
 		}
-		switch {
+		switch read.Regions = routed.sources(); {
 		case j.Marker != "":
 			return f.markHandled(c, j)
 		case !routed.hasForeignRows():
-			return key.storeResult(c, r.Value, routed.sources(), f.service.Now())
+			return key.storeResult(ctx, f.service, c, r.Value, read)
 		case c.Tx().HasWrites():
 			unstored = key.ID != "" && withoutRows(r.Value) == nil
-			return key.store(c, withoutRows(r.Value), nil, f.service.Now())
+			return key.store(ctx, f.service, c, withoutRows(r.Value), read)
 		}
 		return nil
 	})
@@ -147,7 +148,7 @@ func (f Verbs) attemptFunction(ctx context.Context, c *api.Call, j *job) (outcom
 	}
 	result := revise(r.Value) // fills in the revisions that the commit assigned
 	if unstored {
-		f.service.Compute.Results.Put(c, key.ReplyKey, result, f.service.Now())
+		f.service.Compute.Results.Put(f.service, c, key.ReplyKey, result, read)
 	}
 	return outcome{Result: result}, nil
 }

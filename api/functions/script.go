@@ -55,6 +55,7 @@ func (f Verbs) RunScript(ctx context.Context, c *api.Call, s *Script) ([]byte, e
 	// Rows that only certain locations may hold are in a separate store, a region. If the script uses a region from outside, the transaction
 	// fails with WrongScope, and the error names the region in which the script has to run instead.
 	var targetRegion string
+	beganMs := f.service.Now()
 	fillRevisions, err := runFunctionTx(ctx, f.service, c, stream.Acks{}, func() error {
 		stored, err := idempotent.storedResult(ctx, f.service, c)
 		if err != nil || stored != nil {
@@ -77,7 +78,7 @@ func (f Verbs) RunScript(ctx context.Context, c *api.Call, s *Script) ([]byte, e
 		if err != nil {
 			return err
 		}
-		return idempotent.store(c, r.Value, sources, f.service.Now())
+		return idempotent.store(ctx, f.service, c, r.Value, api.Reads{Regions: sources, BeganMs: beganMs})
 	})
 	if targetRegion != "" {
 		e := api.Fail(api.WrongScope, "the script uses rows of region %s", targetRegion)
