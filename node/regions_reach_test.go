@@ -1,13 +1,19 @@
 package node_test
 
 import (
+	"crypto/aes"
+	"crypto/cipher"
+	"crypto/sha256"
+	"encoding/base64"
 	"fmt"
+	"regexp"
 	"strings"
 	"testing"
 
 	"github.com/selvedge-db/selvedge/client"
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/fabric/reserved"
+	"github.com/selvedge-db/selvedge/region"
 )
 
 // startSystemFabric starts a cluster, and returns its default fabric.
@@ -59,13 +65,15 @@ func TestActionsCannotCopyRowsReachedByReference(t *testing.T) {
 
 func TestRepeatsShowNoErasedRowOfAShard(t *testing.T) {
 	t.Parallel()
-	s := startSystemFabric(t, "fra,nyc", t.TempDir())
+	const mail = "repeated-canary"
+	folder := t.TempDir()
+	s := startSystemFabric(t, "fra,nyc", folder)
 	for _, name := range []string{"s1of2", "s2of2"} {
 		sendAtFra(s.regionFabric, "POST", "/regions", `{"name":"`+name+`","locations":["fra"],"outside":"forward"}`)
 	}
 	s.expect(`fra POST /collection {"name":"people","placement":{"shardBy":"_key","shards":2}}`, 200, "")
 	s.expect(`fra POST /collection {"name":"visits"}`, 200, "")
-	subject := s.expect(`fra POST /document/people {"_key":"ana","mail":"secret"}`, 202, "").field("_key").Str()
+	subject := s.expect(`fra POST /document/people {"_key":"ana","mail":"`+mail+`"}`, 202, "").field("_key").Str()
 	s.deploy("f", evalFunction, `,"public":true,"roles":["admin"]`)
 	s.deploy("action", evalFunction, `,"action":true`)
 	awaitRead(s.regionFabric, "nyc", "/functions/action", "eval")
@@ -89,19 +97,78 @@ func TestRepeatsShowNoErasedRowOfAShard(t *testing.T) {
 		}
 		s.eval("nyc f", `db.insert("visits", {})`, 200, "visits/", "Idempotency-Key", "global")
 	}
-	sendAll("secret")
-	sendAll("secret")
+	sendAll(mail)
+	sendAll(mail)
+	s.must(at(t, s.planet.Dev, "fra", s.name).Await(within(t), at(t, s.planet.Dev, "nyc", s.name).Seen()))
+	expectContains(t, s.send("fra", "POST", requests[0][0], requests[0][1], "Idempotency-Key", "0").body, mail) // fetches the secret
+	shard, _ := region.OfKey(subject)
+	secret := regexp.MustCompile(`secret-\w+-\d+ \{[^}]*"result":"(\w{64})"`).FindStringSubmatch(storedReplies(s, "fra", s.ref(shard).FabricName()))
+	if secret == nil {
+		t.Error("the shard has no secret")
+		secret = []string{"", mail}
+	}
+	expectContains(t, decryptReplies(storedReplies(s, "nyc", s.name), secret[1]), mail)
 	_, err := client.Subjects{Client: s.client("fra")}.AwaitErasure(within(t), subject, true)
 	s.must(err)
 	sendAll(`"committed":true`)
 	s.expect("nyc GET /collection/visits/count", 200, fmt.Sprintf(`"count":%d`, len(requests)+1))
 
-	v, stored := at(t, s.planet.Dev, "nyc", s.name).View(), ""
-	defer func() { s.must(v.Close()) }()
-	s.must(v.Each(reserved.FunctionReplies, "", false, func(d fabric.Document) bool { stored += string(d.Text); return true }))
-	if !strings.Contains(stored, `"sources":"s1of2 s2of2"`) || !strings.Contains(stored, `"readAt":`) {
-		t.Errorf("the stored format has changed: %s", stored)
+	for _, text := range []string{mail, secret[1]} {
+		if found := s.filesWith(folder, text); len(found) > 0 {
+			t.Errorf("after the receipt, the data folders have %v", found)
+		}
 	}
+	for _, member := range []string{`"sources":"s1of2 s2of2"`, `"readAt":`, `"secrets":"`, `"aggregated":""`} {
+		expectContains(t, storedReplies(s, "nyc", s.name), member)
+	}
+}
+
+// decryptReplies returns the results that have one source, with the given secret. It pins their stored format.
+func decryptReplies(stored, secret string) (results string) {
+	key := sha256.Sum256([]byte(secret))
+	block, _ := aes.NewCipher(key[:])
+	aead, _ := cipher.NewGCMWithRandomNonce(block)
+	for _, match := range regexp.MustCompile(`"result":"([^"]+)"`).FindAllStringSubmatch(stored, -1) {
+		sealed, _ := base64.StdEncoding.DecodeString(match[1])
+		text, _ := aead.Open(nil, nil, sealed, nil)
+		results += string(text)
+	}
+	return results
+}
+
+func storedReplies(s *spreadSession, location, fabricName string) (stored string) {
+	v := at(s.t, s.planet.Dev, location, fabricName).View()
+	defer func() { s.must(v.Close()) }()
+	if _, exists := v.Collection(reserved.FunctionReplies); exists {
+		s.must(v.Each(reserved.FunctionReplies, "", false, func(d fabric.Document) bool { stored += d.Key + " " + string(d.Text); return true }))
+	}
+	return stored
+}
+
+func TestRepeatsRefuseHiddenAndDroppedSources(t *testing.T) {
+	t.Parallel()
+	s := startSystemFabric(t, "fra,nyc", t.TempDir())
+	for _, name := range []string{"s1of2", "s2of2"} {
+		sendAtFra(s.regionFabric, "POST", "/regions", `{"name":"`+name+`","locations":["fra"],"outside":"forward"}`)
+	}
+	s.expect(`fra POST /collection {"name":"people","placement":{"shardBy":"_key","shards":2}}`, 200, "")
+	s.expect(`fra POST /collection {"name":"visits"}`, 200, "")
+	s.expect(`fra POST /document/people {"mail":"ana@"}`, 202, "")
+	awaitRead(s.regionFabric, "nyc", "RETURN LENGTH(people) + LENGTH(visits)", "[1]")
+	_, err := client.Subjects{Client: s.client("fra")}.Erase(within(t), "s2of2:bob", false) // so the shard has no safe secret
+	s.must(err)
+	repeat := func(want string) {
+		t.Helper()
+		expectContains(t, s.send("nyc", "POST", "/cursor", `{"query":"FOR p IN people INSERT {} INTO visits RETURN p.mail"}`, "Idempotency-Key", "k").body, want)
+	}
+	repeat("ana@")
+	repeat("ana@")
+	_, err = s.regions("nyc").Update(within(t), "s1of2", client.RegionChange{Outside: "aggregates"})
+	s.must(err)
+	repeat("the policy of region s1of2")
+	s.must(s.regions("nyc").Drop(within(t), "s1of2", true))
+	repeat("was dropped")
+	expectContains(t, storedReplies(s, "nyc", s.name), ` volatile"`)
 }
 
 func TestErasurePurgesFormerAndFailedGlobalViews(t *testing.T) {
@@ -141,6 +208,38 @@ func TestErasurePurgesFormerAndFailedGlobalViews(t *testing.T) {
 	s.expect("fra DELETE /collection/failed", 200, "")
 	eraseAfter("orphaned", "FOR p IN people FILTER DATE_NOW() > 0 RETURN DISTINCT p.mail", func() {
 		s.must(at(t, s.planet.Dev, "fra", s.name).SchemaUpdate(within(t), fabric.DropCollection("people"))) // as if concurrent with the definition
-		awaitBoth("/collection/orphaned", `"error":"`)
 	})
+}
+
+func TestErasureSparesUnrelatedFailedViews(t *testing.T) {
+	t.Parallel()
+	const mail = "replaced-canary"
+	folder := t.TempDir()
+	s := startSystemFabric(t, "fra", folder)
+	s.expect(`fra POST /collection {"name":"people","placement":{"shardBy":"_key","shards":2}}`, 200, "")
+	s.expect(`fra POST /collection {"name":"goods"}`, 200, "")
+	s.expect(`fra POST /document/goods {"name":"soap"}`, 202, "")
+	subject := s.expect(`fra POST /document/people {"mail":"`+mail+`"}`, 202, "").field("_key").Str()
+	s.expect(`fra POST /collection {"name":"names","materialized":"FOR g IN goods FILTER DATE_NOW() > 0 RETURN DISTINCT g.name"}`, 200, "")
+	s.expect(`fra POST /collection {"name":"mails","materialized":"FOR p IN people COLLECT m = p.mail RETURN {m}"}`, 200, "")
+	s.expect(`fra POST /collection {"name":"refreshed","materialized":"FOR p IN people FILTER DATE_NOW() > 0 RETURN DISTINCT p.mail"}`, 200, "")
+	awaitRead(s.regionFabric, "fra", "FOR row IN mails RETURN row", mail)
+	parent := at(t, s.planet.Dev, "fra", s.name)
+	if rows, _ := parent.Collection("mails"); rows.Extra["read/s1of2"] != "1" {
+		t.Errorf("the stored format has changed: %v", rows.Extra)
+	}
+	s.must(parent.SchemaUpdate(within(t), fabric.DropCollection("goods")))
+	awaitRead(s.regionFabric, "fra", "/collection/names", `"error":"`)
+	s.must(parent.SchemaUpdate(within(t), fabric.DropCollection("people")))
+	s.expect(`fra POST /collection {"name":"people"}`, 200, "")
+	_, err := client.Subjects{Client: s.client("fra")}.AwaitErasure(within(t), subject, true)
+	s.must(err)
+	if found := s.filesWith(folder, mail); len(found) > 0 {
+		t.Errorf("after the receipt, the data folder has %v", found)
+	}
+	v := parent.View()
+	defer func() { s.must(v.Close()) }()
+	if n, err := v.Count("names"); n != 1 {
+		t.Errorf("the unrelated view has %d rows: %v", n, err)
+	}
 }

@@ -11,10 +11,11 @@ import (
 	"github.com/selvedge-db/selvedge/internal/env"
 )
 
+const pollInterval = 10 * time.Millisecond
+
 // AwaitAll returns when the rows and state of every materialized query include all that was durable here at the time of the
 // call. Unlike Await, it waits for builds and full refreshes. The error names a query that has failed or is still behind.
 func (v *Views) AwaitAll(ctx context.Context) error {
-	const pollInterval = 10 * time.Millisecond
 	f := v.cfg.Fabric
 	core, order := f.Core(), f.NewestOrder()
 	v.wakeIdle()
@@ -37,15 +38,13 @@ func (v *Views) AwaitGlobal(ctx context.Context, regionName string) error {
 	f := v.cfg.Fabric
 	defined := correctedDefinitions(f)
 	for name, d := range defined {
-		if !d.readsRegion(f, regionName) && !d.hasUnknownSources(f) {
-			continue
-		}
-		w := v.find(name)
-		if w == nil || !w.definition.hasSameRows(&d) || w.status.awaitBuilt(ctx) != nil || w.awaitRound(ctx) != nil || w.ctx.Err() != nil {
-			return fmt.Errorf("the materialized query %s is not up to date yet", name)
-		}
-		if w.status.get().Fault != "" && w.awaitCleared(ctx) != nil {
-			return fmt.Errorf("the materialized query %s has failed, and its rows are not deleted yet", name)
+		for hasRead(f, name, regionName) {
+			if w := v.find(name); w != nil && w.definition.hasSameRows(&d) && w.applyRemovals(ctx) {
+				break
+			}
+			if env.Sleep(ctx, v.cfg.Clock, pollInterval) != nil {
+				return fmt.Errorf("the materialized query %s is not up to date yet", name)
+			}
 		}
 	}
 	for _, coll := range f.Schema().All() {
@@ -55,6 +54,19 @@ func (v *Views) AwaitGlobal(ctx context.Context, regionName string) error {
 		}
 	}
 	return nil
+}
+
+// applyRemovals reports whether the view has finished a new round or, after a failure, deleted its rows. One whose source was just
+// dropped does neither, until it fails or has other rows.
+func (v *view) applyRemovals(ctx context.Context) bool {
+	s := v.status
+	before := s.requestedRound()
+	if s.awaitBuilt(ctx) != nil || v.awaitRound(ctx) != nil || s.get().Fault != "" && v.awaitCleared(ctx) != nil {
+		return false
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return max(s.finished, s.cleared) > before
 }
 
 // awaitCleared has the view's goroutine delete its rows and state before its next attempt.

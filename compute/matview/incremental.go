@@ -65,6 +65,9 @@ func (v *view) runCircuit(ctx context.Context, id fabric.TableID) error {
 	v.status.update(func(s *State) { s.Fault, s.Complete = "", w.checkpoint.isComplete() })
 	for !v.spans() { // a source may be created again with a placement
 		idle, err := v.step(ctx, w, runner)
+		if err == nil && runner.IsExact() {
+			err = v.forgetRegions(ctx)
+		}
 		if err == nil && idle {
 			err = v.waitForChanges(ctx, watch, runner.Feed)
 		}

@@ -64,11 +64,14 @@ func (v *view) runRefreshes(ctx context.Context) error {
 		// The refresh will include all commits up to the local sequence number order. core identifies the copy of the fabric that
 		// the number refers to, because a snapshot from another location can replace that copy.
 		began, core, order := clock.Monotonic(), v.fabric.Core(), v.fabric.NewestOrder()
-		round := v.status.requestedRound()
+		round, spanned := v.status.requestedRound(), v.spans()
 		v.clearSkipped(unlistedLabel) // the refresh tries all rows again
 		read, err := v.refresh(ctx)
-		if <-v.views.cfg.RefreshSlots; v.spans() {
+		if <-v.views.cfg.RefreshSlots; spanned || v.spans() {
 			return nil
+		}
+		if err == nil {
+			err = v.forgetRegions(ctx)
 		}
 		if err != nil && ctx.Err() == nil && fabric.CodeOf(err) != fabric.HistoryGone { // it will probably fail until the data change
 			v.recordFailure(err)
@@ -276,12 +279,15 @@ func (v *view) runQuery(ctx context.Context) (map[string]value.Value, map[string
 
 // startQuery waits for the tenant's share of the processor and starts a query. Unless it fails, the caller must call end.
 func (v *view) startQuery(ctx context.Context, r query.Request) (run *query.Execution, end func(), err error) {
-	cpuSlot, release := v.views.cfg.Turn(ctx)
-	r.Turn = cpuSlot
 	start := v.views.cfg.Queries.Start
 	if v.spans() && v.fabric.Scope.Region == "" {
+		if err := v.noteRegions(ctx); err != nil {
+			return nil, nil, err
+		}
 		start = v.views.cfg.Scopes().Start
 	}
+	cpuSlot, release := v.views.cfg.Turn(ctx)
+	r.Turn = cpuSlot
 	if run, err = start(ctx, r); err != nil {
 		release(0)
 		return nil, nil, err

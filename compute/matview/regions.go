@@ -129,9 +129,16 @@ const (
 )
 
 // regionsRead lists the regions whose rows a definition may copy into the parent.
-func (d *Definition) regionsRead(parent *fabric.Fabric) (names []string) {
+func (d *Definition) regionsRead(parent *fabric.Fabric) []string {
 	plan, err := materialized.Analyse(d.Query)
-	if err != nil || d.Placement != nil {
+	if err != nil {
+		return nil
+	}
+	return d.regionsOfPlan(parent, plan)
+}
+
+func (d *Definition) regionsOfPlan(parent *fabric.Fabric, plan *materialized.Plan) (names []string) {
+	if d.Placement != nil {
 		return nil
 	}
 	if plan.ReadsAnyCollection || plan.Traverses {
@@ -165,29 +172,64 @@ func (d *Definition) readsRegion(parent *fabric.Fabric, regionName string) bool 
 	return slices.ContainsFunc(d.regionsRead(parent), func(element string) bool { return covers(element, regionName) })
 }
 
-// hasUnknownSources reports whether the rows of a global view may come from regions that regionsRead no longer lists, because a source
-// was dropped or AcrossRegions was turned off.
-func (d *Definition) hasUnknownSources(parent *fabric.Fabric) bool {
-	plan, err := materialized.Analyse(d.Query)
-	isDropped := func(source string) bool { _, exists := parent.Collection(source); return !exists }
-	return err == nil && d.Placement == nil && (plan.ReadsAnyCollection || plan.Traverses || slices.ContainsFunc(plan.Reads, isDropped))
-}
-
-// MayHaveCopied reports whether a present or former global materialized query may have stored values of a region in the parent.
-func MayHaveCopied(parent *fabric.Fabric, regionName string) bool {
-	for _, d := range correctedDefinitions(parent) { // first, because a drop replaces a definition by the options below
-		if d.readsRegion(parent, regionName) {
-			return true
-		}
-	}
-	if catalogue, ok := parent.Collection(Catalogue); ok {
-		for option := range catalogue.Extra {
-			if element, ok := strings.CutPrefix(option, readOption); ok && covers(element, regionName) {
+// hasRead reports whether an option of a collection says that a view has read a region. The catalogue has those of all views for good.
+// The local collection of a view has those of its present rows, which its definition no longer tells once a source is dropped.
+func hasRead(f *fabric.Fabric, collection, regionName string) bool {
+	if coll, ok := f.Collection(collection); ok {
+		for option, text := range coll.Extra {
+			if element, ok := strings.CutPrefix(option, readOption); ok && text != "" && covers(element, regionName) {
 				return true
 			}
 		}
 	}
 	return false
+}
+
+// noteRegions records for hasRead the regions that a spanning view is about to read.
+func (v *view) noteRegions(ctx context.Context) error {
+	options := map[string]string{}
+	if coll, ok := v.fabric.Collection(v.name); ok {
+		for _, element := range v.definition.regionsOfPlan(v.fabric, v.plan) {
+			if coll.Extra[readOption+element] == "" {
+				options[readOption+element] = "1"
+			}
+		}
+	}
+	return v.setOptions(ctx, options)
+}
+
+// forgetRegions undoes noteRegions, once all rows come from the view's own scope.
+func (v *view) forgetRegions(ctx context.Context) error {
+	var options map[string]string
+	if coll, ok := v.fabric.Collection(v.name); ok {
+		for option, text := range coll.Extra {
+			if text == "" || !strings.HasPrefix(option, readOption) {
+				continue
+			}
+			if options == nil {
+				options = map[string]string{}
+			}
+			options[option] = ""
+		}
+	}
+	return v.setOptions(ctx, options)
+}
+
+func (v *view) setOptions(ctx context.Context, options map[string]string) error {
+	if len(options) == 0 {
+		return nil
+	}
+	return v.fabric.SchemaUpdate(ctx, fabric.SetProperties(v.name, fabric.Properties{Extra: options}))
+}
+
+// MayHaveCopied reports whether a present or former global materialized query may have stored values of a region in the parent.
+func MayHaveCopied(parent *fabric.Fabric, regionName string) bool {
+	for name, d := range correctedDefinitions(parent) { // first, because a drop replaces a definition by the options below
+		if d.readsRegion(parent, regionName) || hasRead(parent, name, regionName) {
+			return true
+		}
+	}
+	return hasRead(parent, Catalogue, regionName)
 }
 
 // changeOptions returns the options that replace the definition of a name by text, which encodes next or is empty for a drop. They

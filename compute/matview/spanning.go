@@ -80,6 +80,9 @@ func (v *view) openRounds() (r *rounds, err error) {
 	if r.others, err = v.views.cfg.Scopes().Inputs(r.collections); err != nil {
 		return nil, err
 	}
+	if err := v.noteRegions(v.ctx); err != nil {
+		return nil, err
+	}
 	own := scopelog.Input{Collections: r.collections, Open: func(context.Context) (*fabric.Fabric, error) { return v.fabric, nil }}
 	r.all, r.watch = append(slices.Clip(r.others), own), v.views.followers.NewWatch(r.changed)
 	r.watch.Add(v.views.cfg.Clock, r.all, live.ConditionsOf(v.definition.Query, value.Null()))
@@ -91,7 +94,7 @@ func (v *view) openRounds() (r *rounds, err error) {
 func (r *rounds) begin() (number uint64, ok bool) {
 	number = r.view.status.requestedRound()
 	now, err := r.view.views.cfg.Scopes().Inputs(r.collections)
-	return number, err == nil && slices.EqualFunc(now, r.others, scopelog.Input.Equal)
+	return number, err == nil && r.view.spans() && slices.EqualFunc(now, r.others, scopelog.Input.Equal)
 }
 
 // wait returns when a reader asks for a round, after a change, or after a time.
