@@ -12,6 +12,7 @@ import (
 	"github.com/selvedge-db/selvedge/clock"
 	"github.com/selvedge-db/selvedge/cluster"
 	"github.com/selvedge-db/selvedge/cluster/listing"
+	"github.com/selvedge-db/selvedge/cluster/subject"
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/fabric/member"
 	"github.com/selvedge-db/selvedge/fabric/regionschema"
@@ -106,11 +107,12 @@ func (n *Node) CreateFabric(ctx context.Context, tenant string, spec api.FabricS
 	if !l.Locations[here] {
 		return api.Fail(api.BadParameter, "fabric %q is created at %s, which must be one of its locations", spec.Name, here)
 	}
-	return n.placement().create(ctx, l, nil)
+	return n.placement().create(ctx, l, nil, nil)
 }
 
-// create opens and lists a new fabric. amend, unless nil, returns a patch that is committed together with the listing.
-func (p placement) create(ctx context.Context, l listing.Listing, amend func(self clock.Origin, old listing.Listing) value.Value) error {
+// create opens and lists a new fabric, in which the erased names are closed.
+// amend, unless nil, returns a patch that is committed together with the listing.
+func (p placement) create(ctx context.Context, l listing.Listing, erased subject.ErasedNames, amend func(self clock.Origin, old listing.Listing) value.Value) error {
 	n, tenant, name := p.node, l.Tenant, l.Name
 	key, directory := fabricName{tenant, name}, n.regions.reader()
 	if old, err := directory.byName(key); err == nil && n.delegator != nil && old.Lives() {
@@ -156,6 +158,10 @@ func (p placement) create(ctx context.Context, l listing.Listing, amend func(sel
 		return err
 	}
 	h := n.fabricByID(l.ID)
+	if err := erased.CloseIn(ctx, h.fabric, subject.Confirmation{Location: n.cfg.Location.Name, AtMs: n.env.Clock.WallMs()}); err != nil {
+		h.dropNow()
+		return err
+	}
 	// The caller's deadline does not end this commit: with its outcome unknown the fabric could be listed and gone.
 	if _, err := n.fabricByID(systemID).fabric.Commit(context.WithoutCancel(ctx), fabric.Transaction{Writes: writes}); err != nil {
 		h.dropNow()

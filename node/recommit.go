@@ -38,6 +38,10 @@ func unsentPrefix(id string) []byte {
 	return append(append(append([]byte(nil), unsentSpace...), id...), 0)
 }
 
+func unsentBy(id string, origin clock.Origin) []byte {
+	return binary.BigEndian.AppendUint32(unsentPrefix(id), uint32(origin))
+}
+
 // saveUnsent saves the transactions that this replica committed after the given time. They are also exported for the operator, to the
 // "salvage file", so a failure is only logged and does not stop the rejoin.
 func (h *hosted) saveUnsent(after clock.Time) {
@@ -49,7 +53,7 @@ func (h *hosted) saveUnsent(after clock.Time) {
 	db := h.node.db
 	batch, size := db.NewBatch(), 0
 	err := h.fabric.EachUnsent(after, func(stamp clock.Stamp, record []byte) error {
-		key := binary.BigEndian.AppendUint32(unsentPrefix(h.reg.ID), uint32(stamp.Origin))
+		key := unsentBy(h.reg.ID, stamp.Origin)
 		value := binary.BigEndian.AppendUint64(make([]byte, 0, 8+len(record)), uint64(incarnation.Incarnation))
 		batch.Set(binary.BigEndian.AppendUint64(key, uint64(stamp.Time)), append(value, record...))
 		if size += len(record); size < unsentBatchBytes {

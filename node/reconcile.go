@@ -206,6 +206,9 @@ func (h *hosted) dropNow() {
 	n.log.Info("fabric leaves this location", "fabric", h.reg.ID)
 	title, tenant := h.titled()
 	n.note(api.EventInfo, "fabric", tenant, "%s leaves this location, with its data", title)
+	if err := keepErasures(h); err != nil { // a damaged copy must not block its own drop
+		n.log.Error("the erasures of dropped regions could not be updated", "fabric", h.reg.ID, "error", err)
+	}
 	if err := h.close(); err != nil {
 		n.log.Warn("closing a fabric", "fabric", h.reg.ID, "error", err)
 	}

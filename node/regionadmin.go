@@ -13,6 +13,7 @@ import (
 	"github.com/selvedge-db/selvedge/api/regional"
 	"github.com/selvedge-db/selvedge/clock"
 	"github.com/selvedge-db/selvedge/cluster/listing"
+	"github.com/selvedge-db/selvedge/cluster/subject"
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/fabric/member"
 	"github.com/selvedge-db/selvedge/internal/env"
@@ -46,6 +47,8 @@ const (
 
 	methodSucceedMember = "admin.succeed" // a member declines unless it can answer repeats in place of one that has left
 
+	// These have replies of their own.
+	methodKeptErasures = "admin.kept-erasures" // at a former member of a dropped region; see regionerasures.go
 	methodSurveyDrops  = "admin.survey-drops"  // at the location that builds the receipt of an erasure; see purgedropped.go
 	methodConfirmDrops = "admin.confirm-drops" // a location of the parent declines unless it has purged the dropped regions
 )
@@ -55,8 +58,12 @@ type regionChange struct {
 	regional.Change
 	Token string `json:"token,omitempty"` // of the anchor's claim; see regionclaims.go
 
-	ref  regional.Ref
-	node *Node
+	Erasure  subject.DroppedErasure `json:"erasure,omitzero"`   // for methodSurveyDrops and methodConfirmDrops
+	FromHash string                 `json:"fromHash,omitempty"` // for methodKeptErasures
+
+	ref   regional.Ref
+	node  *Node
+	reply *any // a handler may set it, in place of the version vector
 }
 
 type regionAdminHandler func(regionChange, context.Context) error
@@ -78,6 +85,8 @@ func (c regionCall) adminHandler() regionAdminHandler {
 		return regionChange.shrink
 	case methodSucceedMember:
 		return regionChange.succeed
+	case methodKeptErasures:
+		return regionChange.listKept
 	case methodSurveyDrops:
 		return regionChange.surveyDrops
 	case methodConfirmDrops:
@@ -89,14 +98,29 @@ func (c regionCall) adminHandler() regionAdminHandler {
 // administer decodes the call and runs its handler. It replies with the system fabric's version vector, so that the caller can wait for
 // the change.
 func (c regionCall) administer(ctx context.Context, do regionAdminHandler) ([]byte, error) {
-	change := regionChange{ref: c.ref(), node: c.node}
+	change := regionChange{ref: c.ref(), node: c.node, reply: new(any)}
 	if err := json.Unmarshal(c.Body, &change); err != nil {
 		return nil, err
 	}
 	if err := do(change, ctx); err != nil {
 		return nil, err
 	}
+	if *change.reply != nil {
+		return json.Marshal(*change.reply)
+	}
 	return json.Marshal(c.node.regions.system.Load().fabric.Seen())
+}
+
+// ask runs a method that has a reply of its own at one location.
+func (c regionChange) ask(ctx context.Context, location, method string, reply any) error {
+	body, err := json.Marshal(c)
+	if err == nil {
+		body, err = c.node.regions.newCall(c.ref, method, body).tryEach(ctx, []string{location})
+	}
+	if err != nil {
+		return err
+	}
+	return json.Unmarshal(body, reply)
 }
 
 // callNearest runs a method at the nearest of some locations that does not decline, and waits until the directory here shows the result.
@@ -217,10 +241,14 @@ func (c regionChange) createAsFounder(ctx context.Context) error {
 	if err := cmp.Or(err, c.checkClaim(ctx)); err != nil {
 		return err
 	}
+	erased, err := c.inheritErasures(ctx)
+	if err != nil {
+		return err
+	}
 	// The commit that writes the listing also stores what locations outside the region may read. BindTo makes a drop of the parent
 	// drop the region too.
 	l := listing.Listing{Tenant: c.ref.Tenant, Name: c.ref.FabricName(), Anchor: n.cfg.Location.Name, Locations: locationSet(c.Locations), Metadata: value.Object()}
-	err = n.placement().create(ctx, l, func(self clock.Origin, old listing.Listing) value.Value {
+	err = n.placement().create(ctx, l, erased, func(self clock.Origin, old listing.Listing) value.Value {
 		defaultAccess := listing.Listing{}.Exposure()
 		accessPatch := old.ExposurePatch(c.applyTo(defaultAccess), n.env.Rand.Uint64())
 		if c.Token != "" {

@@ -2,6 +2,7 @@ package node
 
 import (
 	"context"
+	"encoding/json"
 
 	"github.com/selvedge-db/selvedge/api/regional"
 	"github.com/selvedge-db/selvedge/cluster/subject"
@@ -27,10 +28,14 @@ func (s subjectService) member(tenant, parent string, f *fabric.Fabric) subject.
 		return s.directory.Call(ctx, regional.Ref{Tenant: tenant, Fabric: parent, Region: name}, method, body)
 	}}
 	m.Dropped = func() []string { return s.directory.catalog().dropped[fabricName{tenant, parent}] }
-	m.CheckDropped = func(ctx context.Context) error {
+	m.CheckDropped = func(ctx context.Context, e subject.DroppedErasure) (former subject.Unconfirmed, _ error) {
 		ref := regional.Ref{Tenant: tenant, Fabric: parent, Region: f.Scope.Region}
-		_, err := s.directory.CallAt(ctx, s.directory.node.cfg.Location.Name, ref, methodSurveyDrops, []byte("{}"))
-		return err
+		body, _ := json.Marshal(regionChange{Erasure: e}) // it always encodes
+		reply, err := s.directory.CallAt(ctx, s.directory.node.cfg.Location.Name, ref, methodSurveyDrops, body)
+		if err == nil {
+			err = json.Unmarshal(reply, &former)
+		}
+		return former, err
 	}
 	m.Regions = func() (names []string, err error) {
 		regions, err := s.directory.List(tenant, parent)
@@ -51,6 +56,7 @@ func (s subjectService) member(tenant, parent string, f *fabric.Fabric) subject.
 
 // register installs the handlers for the calls that other regions make during a move or an erasure.
 func (s subjectService) register() {
+	s.directory.Handle(originsMethod, s.directory.serveOrigins)
 	for method, handle := range subject.Handlers() {
 		s.directory.Handle(method, func(ctx context.Context, in regional.Inbound) ([]byte, error) {
 			return handle(ctx, new(s.member(in.Tenant, in.Ref.Fabric, in.Fabric)), in.Body)

@@ -103,6 +103,16 @@ func (l Listing) HasSoleFounder() bool {
 // Recreated reports whether a region was created more than once. The bindings of dropped creations stay in its listing.
 func (l Listing) Recreated() bool { return l.Generation() > 1 || len(l.parents.Members()) > 1 }
 
+// DroppedIn returns the founders of those creations of a region that were dropped while the parent has lived on.
+func (l Listing) DroppedIn(parent Listing) (founders []clock.Origin) {
+	for _, m := range l.parents.Members() {
+		if founder, ok := parseOrigin(m.Name); ok && l.Dropped[founder] && parent.matchesBinding(strings.Fields(m.Value.Str())) {
+			founders = append(founders, founder)
+		}
+	}
+	return founders
+}
+
 // Inherit cascades the drop of a parent to its region, in memory. A creation of the region counts as dropped once all creations
 // of the parent that BindTo recorded for it are dropped. This needs no write, so it also ends a region that was created during
 // the drop. parent is the latest listing of the parent's name.

@@ -5,7 +5,6 @@ import (
 	"encoding/json"
 	"errors"
 	"slices"
-	"sync"
 
 	"github.com/selvedge-db/selvedge/errcode"
 	"github.com/selvedge-db/selvedge/fabric"
@@ -181,22 +180,46 @@ func (c *chainErasure) receipt(ctx context.Context, latest Link) Receipt {
 	return receipt
 }
 
-// checkDroppedCopies keeps a receipt incomplete while a location may still store a dropped region in which the subject had a name.
+// DroppedErasure asks the locations of a fabric to purge what dropped regions have left of a subject.
+type DroppedErasure struct {
+	Names []Link `json:"names"`
+	Now   bool   `json:"now,omitempty"`
+}
+
+// Unconfirmed lists the disks that such a purge has not reached.
+type Unconfirmed struct {
+	Locations []string `json:"locations,omitempty"` // see Part.Evicted
+	Machines  []string `json:"machines,omitempty"`  // see Part.RemovedMachines
+}
+
+// checkDroppedCopies keeps a receipt incomplete while a location may still store data of a dropped region in which the subject had a name.
 func (c *chainErasure) checkDroppedCopies(ctx context.Context, receipt *Receipt) {
 	if c.CheckDropped == nil {
 		return
 	}
-	dropped := c.Dropped()
-	check := sync.OnceValue(func() error {
-		ctx, cancel := context.WithTimeout(ctx, replyTimeout)
-		defer cancel()
-		return c.CheckDropped(ctx)
-	})
+	dropped, e := c.Dropped(), DroppedErasure{Now: c.now}
+	var affected []*Part
 	for i := range receipt.Regions {
 		p := &receipt.Regions[i]
-		lastIsLost := i == 0 && p.Next != (Link{}) // the subject's last name has no part
-		if affected := p.State == Dropped || p.State == Purged && (lastIsLost || slices.Contains(dropped, p.Region)); affected && check() != nil {
-			receipt.Complete, p.State, p.Problem = false, Purging, errcode.From(check()).Message
+		lastIsLost := i == 0 && p.Next != (Link{})    // the subject's last name has no part
+		isDue := p.State == Purged || p.AwaitsHistory // the histories of parent and region pass together
+		if p.State == Dropped || isDue && (lastIsLost || slices.Contains(dropped, p.Region)) {
+			if affected, e.Names = append(affected, p), append(e.Names, p.Link); lastIsLost {
+				e.Names = append(e.Names, p.Next)
+			}
+		}
+	}
+	if len(affected) == 0 {
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, replyTimeout)
+	defer cancel()
+	former, err := c.CheckDropped(ctx, e)
+	union := func(a, b []string) []string { return slices.Compact(slices.Sorted(slices.Values(slices.Concat(a, b)))) }
+	for _, p := range affected {
+		p.Evicted, p.RemovedMachines = union(p.Evicted, former.Locations), union(p.RemovedMachines, former.Machines)
+		if err != nil && p.State != Purging {
+			receipt.Complete, p.State, p.Problem = false, Purging, errcode.From(err).Message
 		}
 	}
 }

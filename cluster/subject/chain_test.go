@@ -159,7 +159,9 @@ func TestReceiptWaitsForThePurgeOfADroppedRegion(t *testing.T) {
 	t.Parallel()
 	withFixture(t, func(w *fixture) {
 		w.moveThrough([]string{"uk"}, false)
-		w.eu.CheckDropped = func(context.Context) error { return context.DeadlineExceeded }
+		w.eu.CheckDropped = func(context.Context, DroppedErasure) (Unconfirmed, error) {
+			return Unconfirmed{}, context.DeadlineExceeded
+		}
 		defer w.start()()
 		if r := w.erase("eu:ana", true); r.Complete || r.Regions[1].State != Purging || r.Regions[1].Problem == "" {
 			w.Fatalf("%+v", r)

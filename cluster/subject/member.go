@@ -29,7 +29,7 @@ type Member struct {
 	// Dropped lists the names of the parent's dropped regions, including those that were created again.
 	Dropped func() []string
 	// CheckDropped fails while a location of the parent may have files with data of a dropped region. It may be nil.
-	CheckDropped func(context.Context) error
+	CheckDropped func(context.Context, DroppedErasure) (Unconfirmed, error)
 	// Holdup says which other service keeps this member from purging a subject, or returns "". It may be nil.
 	Holdup func(hash string) (string, error)
 	// BusyConsumer says which trigger or pipeline has not finished with a subject's messages, or returns "". It may be nil.

@@ -1,0 +1,178 @@
+package node
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/selvedge-db/selvedge/api"
+	"github.com/selvedge-db/selvedge/api/regional"
+	"github.com/selvedge-db/selvedge/api/regionfeed"
+	"github.com/selvedge-db/selvedge/clock"
+	"github.com/selvedge-db/selvedge/cluster/listing"
+	"github.com/selvedge-db/selvedge/cluster/subject"
+	"github.com/selvedge-db/selvedge/fabric/layout"
+	"github.com/selvedge-db/selvedge/internal/env"
+	"github.com/selvedge-db/selvedge/internal/feature"
+	"github.com/selvedge-db/selvedge/mesh"
+	"github.com/selvedge-db/selvedge/node/regioncall"
+)
+
+// An erased name must stay closed if its region is dropped and created again. Its hash can confirm a guess, so outsiders must not store
+// it. Each former member therefore keeps the hashes for as long as it holds the parent, and the next founder fetches them:
+//
+//	'n' 'e' TENANT 0 FABRIC 0 REGION 0 'h' HASH   an erased name
+//	                                   'm'        this location had a copy when the region was dropped
+//	                                   'v'        the purge of the parent; see purgedropped.go
+//
+// Each value is a dropNote.
+const (
+	erasedNote = "h"
+	memberNote = "m"
+	viewsNote  = "v"
+)
+
+type dropNote struct {
+	ClosedMs int64  `json:"closed,omitempty"`
+	Purged   string `json:"purged,omitempty"` // the drops that this location's purge has covered
+}
+
+func dropNotesOf(parent regional.Ref) []byte {
+	return []byte("ne" + parent.Tenant + "\x00" + parent.Fabric + "\x00")
+}
+
+func dropNoteKey(ref regional.Ref, note string) []byte {
+	return append(dropNotesOf(ref), ref.Region+"\x00"+note...)
+}
+
+func (r registry) dropNote(key []byte) (note dropNote, found bool, err error) {
+	data, found, err := r.db.Get(key)
+	if err == nil && found {
+		err = json.Unmarshal(data, &note)
+	}
+	return note, found, err
+}
+
+// drops returns the latest listing of a region, and its dropped creations in the present parent.
+func (d *regionDirectory) drops(ref regional.Ref) (listing.Listing, []clock.Origin, error) {
+	name := fabricName{ref.Tenant, ref.FabricName()}
+	latest, err := d.reader().latestOf(name)
+	return latest[name], latest[name].DroppedIn(d.parentIn(latest, ref)), err
+}
+
+// keepErasures runs before a copy is deleted. It saves the erasures of a dropped region, and deletes them with the parent.
+func keepErasures(h *hosted) error {
+	n, ref := h.node, h.reg.ref()
+	if ref.Region == "" {
+		if notes, err := keySuffixes(n.db, string(dropNotesOf(ref))); err != nil || len(notes) == 0 {
+			return err
+		}
+		batch := n.db.NewBatch()
+		batch.DeleteRange(dropNotesOf(ref), layout.End(dropNotesOf(ref)))
+		return n.registry.apply(batch)
+	}
+	_, dropped, err := n.regions.drops(ref)
+	parent, _ := n.find(ref.Tenant, ref.Fabric)
+	if err != nil || parent == nil || len(dropped) == 0 || !h.holdsAll() || !foundedBy(dropped, h.fabric) {
+		return err
+	}
+	names, err := subject.ErasedIn(h.fabric, n.env.Clock.WallMs())
+	if err != nil {
+		return err
+	}
+	for hashes := range slices.Chunk(slices.Collect(maps.Keys(names)), keptPageSize) {
+		batch := n.db.NewBatch()
+		for _, hash := range hashes {
+			data, _ := json.Marshal(dropNote{ClosedMs: names[hash]}) // it always encodes
+			batch.Set(dropNoteKey(ref, erasedNote+hash), data)
+		}
+		if err := n.registry.apply(batch); err != nil {
+			return err
+		}
+	}
+	return n.registry.put(dropNoteKey(ref, memberNote), dropNote{})
+}
+
+const keptPageSize = 10_000
+
+// keptErasures is the reply to methodKeptErasures.
+type keptErasures struct {
+	Names     subject.ErasedNames `json:"names"`
+	WasMember bool                `json:"wasMember"`
+	Next      string              `json:"next,omitempty"` // the first hash of the next page
+}
+
+// listKept replies with a page of the erasures that this location has kept, once it has deleted its copy.
+func (c regionChange) listKept(ctx context.Context) (err error) {
+	n := c.node
+	for c.checkNoDroppedCopy(func(name string) bool { return name == c.ref.Region }) != nil {
+		if n.nudge(); env.Sleep(ctx, n.env.Clock, copyPollInterval) != nil {
+			return regioncall.Declined("still has the dropped region")
+		}
+	}
+	page, prefix := &keptErasures{Names: subject.ErasedNames{}}, dropNoteKey(c.ref, erasedNote)
+	if _, page.WasMember, err = n.registry.dropNote(dropNoteKey(c.ref, memberNote)); err != nil {
+		return err
+	}
+	it, err := n.db.Scan(dropNoteKey(c.ref, erasedNote+c.FromHash), layout.End(prefix))
+	if err != nil {
+		return err
+	}
+	for err == nil && page.Next == "" && it.Next() {
+		var note dropNote
+		if hash := string(it.Key()[len(prefix):]); len(page.Names) == keptPageSize {
+			page.Next = hash
+		} else if err = json.Unmarshal(it.Value(), &note); err == nil {
+			page.Names[hash] = note.ClosedMs
+		}
+	}
+	*c.reply = page
+	return errors.Join(err, it.Close())
+}
+
+// fetchKept returns all pages of one location.
+func (c regionChange) fetchKept(ctx context.Context, location string) (all keptErasures, err error) {
+	for more := true; more; more = err == nil && all.Next != "" {
+		c.FromHash, all.Next = all.Next, ""
+		err = c.ask(ctx, location, methodKeptErasures, &all) // decoding adds to the map
+	}
+	return all, err
+}
+
+// inheritErasures collects the erasures of the dropped regions with this name. One of the last members suffices, because an erasure with
+// a complete receipt has reached all.
+func (c regionChange) inheritErasures(ctx context.Context) (subject.ErasedNames, error) {
+	n := c.node
+	old, dropped, err := n.regions.drops(c.ref)
+	if err != nil || len(dropped) == 0 || old.Lives() {
+		return nil, err
+	}
+	parent, err := n.find(c.ref.Tenant, c.ref.Fabric)
+	if err != nil {
+		return nil, err
+	}
+	wasListed := func(name string) bool { return old.Locations[name] || len(old.Locations) == 0 } // a failed creation empties the list
+	locations := slices.DeleteFunc(namesOfMembers(parent.fabric.Status().Members.Remaining()), func(name string) bool {
+		return !wasListed(name) && name != n.cfg.Location.Name && !(regionCall{node: n}).IsUp(name)
+	})
+	ctx, cancel := context.WithTimeout(ctx, mesh.TimeLeft(ctx, realClock())/3)
+	defer cancel()
+	lists, errs := regionfeed.Each(locations, func(name string) (keptErasures, error) { return c.fetchKept(ctx, name) })
+	names, complete := subject.ErasedNames{}, false
+	var silent []string
+	for i, name := range locations {
+		if maps.Copy(names, lists[i].Names); errs[i] == nil {
+			complete = complete || lists[i].WasMember && wasListed(name)
+		} else if wasListed(name) {
+			silent = append(silent, name)
+		}
+	}
+	if complete || len(silent) == 0 || feature.Lacks(parent.fabric.FeatureLevel(), feature.Layouts) { // older versions keep none
+		return names, nil
+	}
+	return nil, api.Fail(api.RegionUnreachable, "region %q was not created: the erasures of the dropped region are at %s, which does not answer", c.ref.Region, strings.Join(silent, ", ")).
+		WithHelp("Repeat the request when one former member is back or all are evicted, or choose another name.")
+}

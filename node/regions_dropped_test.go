@@ -1,0 +1,131 @@
+package node_test
+
+import (
+	"fmt"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/selvedge-db/selvedge/client"
+	"github.com/selvedge-db/selvedge/node"
+	"github.com/selvedge-db/selvedge/region"
+)
+
+func TestErasuresOutliveTheirRegion(t *testing.T) {
+	t.Parallel()
+	p := startRegionPlanet(t)
+	f, hash := p.createFabric(t, "outlived", client.Region{Name: "eu", Locations: []string{"lon"}}), region.RecordKey("eu:ana")
+	sendAtFra(f, "POST", "/collection", placedByKey)
+	_, err := client.Subjects{Client: f.client("lon")}.Erase(within(t), "eu:ana", false)
+	f.must(err)
+	for _, other := range []string{"fra", "nyc"} {
+		f.must(p.Links().Cut("lon", other, false))
+	}
+	sendAtFra(f, "DELETE", "/regions/eu", "")
+	const again = `{"name":"eu","locations":["fra"]}`
+	expectContains(t, f.send("fra", "POST", "/regions", again).body, "the erasures of the dropped region are at lon")
+	p.Links().HealAll()
+	eventually(t, "the region is created again", func() bool { return f.send("fra", "POST", "/regions", again).status != 503 })
+	f.expectStatus(410, "fra", "POST", "/document/people", `{"_key":"eu:ana"}`)
+	f.expectStatus(202, "fra", "POST", "/document/people", `{"_key":"eu:bob"}`)
+	expectContains(t, f.send("fra", "GET", "/regions/eu/erasures", "").body, hash)
+	eraseAna(f, node.DataFolder(p.Node("nyc")), hash) // an outsider
+	for _, sample := range []string{"nedemo\x00outlived\x00eu\x00h" + hash, `,"purged":"1.1"}`} {
+		if len(f.filesWith(node.DataFolder(p.Node("lon")), sample)) == 0 {
+			t.Errorf("the stored format has changed: no %q", sample)
+		}
+	}
+	page, err := p.Node("lon").Service().Regions.CallAt(within(t), "lon", f.ref("eu"), "admin.kept-erasures", []byte(`{"fromHash":"g"}`))
+	if string(page) != `{"names":{},"wasMember":true}` {
+		t.Errorf("the wire format has changed: %s, %v", page, err)
+	}
+
+	sendAtFra(regionFabric{t, p, "_system"}, "DELETE", "/database/outlived", "")
+	f = p.createFabric(t, "outlived", client.Region{Name: "eu", Locations: []string{"fra"}})
+	sendAtFra(f, "POST", "/collection", placedByKey)
+	sendAtFra(f, "DELETE", "/regions/eu", "")
+	sendAtFra(f, "POST", "/regions", again)
+	f.expectStatus(202, "fra", "POST", "/document/people", `{"_key":"eu:ana"}`) // another fabric
+}
+
+func TestReceiptCoversWhatADroppedRegionHasLeft(t *testing.T) {
+	t.Parallel()
+	const viewed, salvaged, kept = "viewed-canary", "salvaged-canary", "kept-canary"
+	p := startRegionPlanet(t)
+	f := p.createFabric(t, "left", client.Region{Name: "eu", Locations: []string{"fra"}, Outside: "forward"},
+		client.Region{Name: "uk", Locations: []string{"fra", "lon"}, Outside: "forward"})
+	f.must(p.Node("fra").SetFabricLocations(within(t), "demo", f.name, []string{"fra", "lon"}, false))
+	sendAtFra(f, "POST", "/collection", `{"name":"people","placement":{"by":"region"}}`)
+	sendAtFra(f, "POST", "/collection", `{"name":"notes","placement":{"here":["uk"]}}`)
+	sendAtFra(f, "POST", "/document/people", `{"_key":"ana","region":"eu"}`)
+	subjects := client.Subjects{Client: f.client("fra")}
+	ana, err := subjects.Move(within(t), "eu:ana", "uk")
+	f.must(err)
+	sendAtFra(f, "POST", "/document/notes", `{"_key":"`+ana+`","text":"`+viewed+`"}`)
+	sendAtFra(f, "POST", "/collection", `{"name":"texts","acrossRegions":true,"materialized":"FOR n IN notes COLLECT text = n.text RETURN {text}"}`)
+	awaitRead(f, "lon", "FOR row IN texts RETURN row", viewed)
+	for _, other := range []string{"fra", "nyc"} {
+		f.must(p.Links().Cut("lon", other, false))
+	}
+	f.expectStatus(202, "lon", "POST", "/document/people", `[{"_key":"`+ana+`:1","region":"uk","n":"`+salvaged+`"},{"region":"uk","n":"`+kept+`"}]`)
+	_, err = f.regions("fra").Update(within(t), "uk", client.RegionChange{Locations: []string{"fra"}, Force: true})
+	f.must(err)
+	p.Links().HealAll()
+	f.awaitHolders("uk", "fra")
+	f.must(f.regions("fra").Drop(within(t), "uk", true))
+
+	receipt, err := subjects.AwaitErasure(within(t), "eu:ana", true)
+	if err != nil || !slices.Equal(receipt.Regions[0].Evicted, []string{"nyc"}) {
+		t.Errorf("%v: %+v", err, receipt)
+	}
+	for _, text := range []string{viewed, salvaged, kept} {
+		if found := f.filesWith(filepath.Dir(node.DataFolder(p.Node("fra"))), text); len(found) > 0 != (text == kept) {
+			t.Errorf("after the receipt, %s is in %v", text, found)
+		}
+	}
+	sendAtFra(f, "POST", "/regions", `{"name":"uk","locations":["fra"]}`)
+	f.expectStatus(410, "fra", "POST", "/document/notes", `{"_key":"`+ana+`"}`)
+}
+
+func TestReceiptCoversQueriesOverADroppedShard(t *testing.T) {
+	t.Parallel()
+	const mail = "shard-canary"
+	for _, materialized := range []bool{false, true} {
+		folder := t.TempDir()
+		s := startSystemFabric(t, "fra,nyc", folder)
+		create := func(shard string) {
+			sendAtFra(s.regionFabric, "POST", "/regions", `{"name":"`+shard+`","locations":["fra"],"outside":"forward"}`)
+		}
+		create("s1of2")
+		create("s2of2")
+		s.expect(`fra POST /collection {"name":"people","placement":{"shardBy":"_key","shards":2}}`, 200, "")
+		subject := s.expect(`fra POST /document/people {"_key":"ana","mail":"z`+mail+`"}`, 202, "").field("_key").Str()
+		if materialized {
+			s.expect(`fra POST /collection {"name":"mails","materialized":"FOR p IN people COLLECT m = p.mail RETURN {m}"}`, 200, "")
+		} else {
+			var people []string
+			for i := range 1200 { // enough for a live query to become incremental, and for its state to spill
+				people = append(people, fmt.Sprintf(`{"mail":"z%04d%0300[1]d"}`, i))
+			}
+			s.expect(`fra POST /document/people?silent=true [`+strings.Join(people, ",")+`]`, 202, "")
+			awaitRead(s.regionFabric, "nyc", "RETURN LENGTH(people)", "[1201]")
+			followLive(t, s.client("nyc"), `FOR p IN people SORT p.mail LIMIT 1 RETURN LEFT(p.mail, 5)`)(`["z0000"]`)
+		}
+		eventually(t, "the outsider stores the row", func() bool { return len(s.filesWith(node.DataFolder(s.planet.Node("nyc")), mail)) > 0 })
+		shard, _ := region.OfKey(subject)
+		_, err := client.Subjects{Client: s.client("fra")}.Erase(within(t), shard+":bob", false)
+		s.must(err)
+		s.must(s.regions("fra").Drop(within(t), shard, true))
+		if materialized {
+			s.expect(`fra POST /collection {"name":"others","placement":{"shardBy":"_key","shards":2}}`, 200, "") // creates the shard
+		} else {
+			create(shard)
+		}
+		s.expect("fra GET /regions/"+shard+"/erasures", 200, region.RecordKey(shard+":bob"))
+		receipt, err := client.Subjects{Client: s.client("fra")}.AwaitErasure(within(t), subject, true)
+		if found := s.filesWith(folder, mail); err != nil || len(found) > 0 {
+			t.Errorf("materialized %t: %v: %+v; the data folders have %v", materialized, err, receipt, found)
+		}
+	}
+}
