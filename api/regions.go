@@ -10,6 +10,7 @@ import (
 	"github.com/selvedge-db/selvedge/api/regional"
 	"github.com/selvedge-db/selvedge/fabric/reserved"
 	suspendable "github.com/selvedge-db/selvedge/internal/deadline"
+	"github.com/selvedge-db/selvedge/internal/feature"
 	"github.com/selvedge-db/selvedge/region"
 )
 
@@ -82,6 +83,9 @@ func (r Regions) Create(ctx context.Context, name string, settings regional.Chan
 		return regional.AlreadyExistsError(r.ref(name))
 	}
 	admin, err := r.check(settings, 1)
+	if err == nil && settings.KeepErasures {
+		err = orNil(parentOf(r.Call.Fabric).Require(ctx, feature.Layouts))
+	}
 	if err != nil {
 		return err
 	}
@@ -147,6 +151,9 @@ func shardNames(n int) (names []string) {
 
 // Update changes the given settings of a region. As with fabrics, only root changes the locations.
 func (r Regions) Update(ctx context.Context, name string, change regional.Change) error {
+	if change.KeepErasures {
+		return Fail(BadParameter, "keepErasures applies only to the creation of a region")
+	}
 	info, err := r.Get(name)
 	if err != nil {
 		return err

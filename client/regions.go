@@ -15,6 +15,8 @@ type Region struct {
 	// "aggregates", or "forward" them to the region.
 	Outside string   `json:"outside,omitempty"`
 	Public  []string `json:"public,omitempty"` // the COLLECTION.FIELD by which other locations may group aggregates
+	// KeepErasures makes Create keep the names closed that a dropped region of this name has erased.
+	KeepErasures bool `json:"keepErasures,omitempty"`
 }
 
 // RegionInfo is a region as one location sees it.

@@ -16,12 +16,11 @@ import (
 	"github.com/selvedge-db/selvedge/cluster/subject"
 	"github.com/selvedge-db/selvedge/fabric/layout"
 	"github.com/selvedge-db/selvedge/internal/env"
-	"github.com/selvedge-db/selvedge/internal/feature"
 	"github.com/selvedge-db/selvedge/mesh"
 	"github.com/selvedge-db/selvedge/node/regioncall"
 )
 
-// An erased name must stay closed if its region is dropped and created again. Its hash can confirm a guess, so outsiders must not store
+// A region that is dropped and created again can keep its erased names closed. A hash can confirm a guess, so outsiders must not store
 // it. Each former member therefore keeps the hashes for as long as it holds the parent, and the next founder fetches them:
 //
 //	'n' 'e' TENANT 0 FABRIC 0 REGION 0 'h' HASH   an erased name
@@ -145,6 +144,9 @@ func (c regionChange) fetchKept(ctx context.Context, location string) (all keptE
 // inheritErasures collects the erasures of the dropped regions with this name. One of the last members suffices, because an erasure with
 // a complete receipt has reached all.
 func (c regionChange) inheritErasures(ctx context.Context) (subject.ErasedNames, error) {
+	if !c.KeepErasures {
+		return nil, nil
+	}
 	n := c.node
 	old, dropped, err := n.regions.drops(c.ref)
 	if err != nil || len(dropped) == 0 || old.Lives() {
@@ -170,9 +172,12 @@ func (c regionChange) inheritErasures(ctx context.Context) (subject.ErasedNames,
 			silent = append(silent, name)
 		}
 	}
-	if complete || len(silent) == 0 || feature.Lacks(parent.fabric.FeatureLevel(), feature.Layouts) { // older versions keep none
+	if complete {
 		return names, nil
+	} else if len(silent) == 0 {
+		return nil, api.Fail(api.BadParameter, "region %q was not created: no location has kept the erasures of the dropped region", c.ref.Region).
+			WithHelp("Its members have left the fabric, or ran an older version. Leave out keepErasures.")
 	}
 	return nil, api.Fail(api.RegionUnreachable, "region %q was not created: the erasures of the dropped region are at %s, which does not answer", c.ref.Region, strings.Join(silent, ", ")).
-		WithHelp("Repeat the request when one former member is back or all are evicted, or choose another name.")
+		WithHelp("Repeat the request when one former member is back, or leave out keepErasures.")
 }

@@ -23,7 +23,7 @@ func TestErasuresOutliveTheirRegion(t *testing.T) {
 		f.must(p.Links().Cut("lon", other, false))
 	}
 	sendAtFra(f, "DELETE", "/regions/eu", "")
-	const again = `{"name":"eu","locations":["fra"]}`
+	const again = `{"name":"eu","locations":["fra"],"keepErasures":true}`
 	expectContains(t, f.send("fra", "POST", "/regions", again).body, "the erasures of the dropped region are at lon")
 	p.Links().HealAll()
 	eventually(t, "the region is created again", func() bool { return f.send("fra", "POST", "/regions", again).status != 503 })
@@ -85,7 +85,7 @@ func TestReceiptCoversWhatADroppedRegionHasLeft(t *testing.T) {
 		}
 	}
 	sendAtFra(f, "POST", "/regions", `{"name":"uk","locations":["fra"]}`)
-	f.expectStatus(410, "fra", "POST", "/document/notes", `{"_key":"`+ana+`"}`)
+	f.expectStatus(202, "fra", "POST", "/document/notes", `{"_key":"`+ana+`"}`) // without keepErasures
 }
 
 func TestReceiptCoversQueriesOverADroppedShard(t *testing.T) {
@@ -114,15 +114,12 @@ func TestReceiptCoversQueriesOverADroppedShard(t *testing.T) {
 		}
 		eventually(t, "the outsider stores the row", func() bool { return len(s.filesWith(node.DataFolder(s.planet.Node("nyc")), mail)) > 0 })
 		shard, _ := region.OfKey(subject)
-		_, err := client.Subjects{Client: s.client("fra")}.Erase(within(t), shard+":bob", false)
-		s.must(err)
 		s.must(s.regions("fra").Drop(within(t), shard, true))
 		if materialized {
 			s.expect(`fra POST /collection {"name":"others","placement":{"shardBy":"_key","shards":2}}`, 200, "") // creates the shard
 		} else {
 			create(shard)
 		}
-		s.expect("fra GET /regions/"+shard+"/erasures", 200, region.RecordKey(shard+":bob"))
 		receipt, err := client.Subjects{Client: s.client("fra")}.AwaitErasure(within(t), subject, true)
 		if found := s.filesWith(folder, mail); err != nil || len(found) > 0 {
 			t.Errorf("materialized %t: %v: %+v; the data folders have %v", materialized, err, receipt, found)

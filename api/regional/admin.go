@@ -28,6 +28,8 @@ type Change struct {
 	Outside   *region.Policy `json:"outside"` // what outsiders may read
 	Public    []string       `json:"public"`  // the fields, as COLLECTION.FIELD, by which outsiders may group aggregates
 	Force     bool           `json:"force"`   // remove locations that cannot hand over their writes
+	// KeepErasures makes a new region begin with the erasures of the dropped ones of its name.
+	KeepErasures bool `json:"keepErasures,omitempty"`
 }
 
 const (

@@ -19,6 +19,8 @@ type regionCommands struct {
 	regions client.Regions
 	change  client.RegionChange
 	confirm confirmation
+
+	keepErasures bool
 }
 
 // command builds the command group `selvedge region`.
@@ -36,6 +38,7 @@ func (r *regionCommands) command() *cobra.Command {
 		c.Flags().StringVar(&r.change.Outside, "outside", "", "what other locations get: refuse (the default of a new region), aggregates or forward")
 		c.Flags().StringSliceVar(&r.change.Public, "public", nil, "each COLLECTION.FIELD by which other locations may group aggregates")
 	}
+	create.Flags().BoolVar(&r.keepErasures, "keep-erasures", false, "keep the names closed that a dropped region of this name has erased")
 	update.Flags().BoolVar(&r.change.Force, "force", false, "remove locations that cannot hand over; writes that only they have will be missing")
 	drop.Flags().BoolVar(&r.change.Force, "force", false, "drop it although the placement of a collection names it")
 	return holding("region", "Keep rows of a fabric in some of its locations", createExample+"\n  selvedge region list",
@@ -86,7 +89,7 @@ func (r *regionCommands) create(ctx context.Context, name string) error {
 	if len(r.change.Locations) == 0 {
 		return usagef("say where the region stores its rows, as in --locations fra,lon")
 	}
-	info, err := r.regions.Create(ctx, client.Region{Name: name, Locations: r.change.Locations, Outside: r.change.Outside, Public: r.change.Public})
+	info, err := r.regions.Create(ctx, client.Region{Name: name, Locations: r.change.Locations, Outside: r.change.Outside, Public: r.change.Public, KeepErasures: r.keepErasures})
 	if err != nil {
 		return fmt.Errorf("region %s: %w", name, err)
 	}

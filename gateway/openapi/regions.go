@@ -10,7 +10,7 @@ const regionResult = `{name: string, locations: [string], outside: string, publi
 var regions = []Operation{
 	{Method: "GET", Path: "/regions", ID: "listRegions", Summary: "Lists the regions of the fabric, each with the URLs of its members, the nearest first, and the placements of collections.", Replies: `200 {...Ok, result: [` + regionResult + `], placements: <{...}>}`},
 	{Method: "POST", Path: "/regions", ID: "createRegion", Names: "name", Summary: "Creates a region at some of the fabric's locations. outside is refuse (the default), aggregates or forward.",
-		Body: `{name: string, locations: [string], outside?: string, public?: [string]}`, Replies: `201 {...Ok, result: ` + regionResult + `}`},
+		Body: `{name: string, locations: [string], outside?: string, public?: [string], keepErasures?: boolean}`, Replies: `201 {...Ok, result: ` + regionResult + `}`},
 	{Method: "GET", Path: "/regions/{region}", ID: "getRegion", Summary: "Shows a region.", Replies: `200 {...Ok, result: ` + regionResult + `}`},
 	{Method: "PATCH", Path: "/regions/{region}", ID: "updateRegion", Summary: "Changes the given settings of a region. Only root changes its locations.",
 		Body: `{name?: string, locations?: [string], outside?: string, public?: [string], force?: boolean}`, Replies: `200 {...Ok, result: ` + regionResult + `}`},
