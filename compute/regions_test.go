@@ -219,6 +219,26 @@ func TestExportReadsPlainRowsAndRowsForShards(t *testing.T) {
 	})
 }
 
+func TestExportAppliesStoredChanges(t *testing.T) {
+	t.Parallel()
+	withOutbox(t, func(o *outboxTest) {
+		for i, rest := range []string{
+			`"value":"{\"_key\":\"k\",\"a\":1}"`, `"change":"patch","value":"{\"_key\":\"k\",\"b\":2}"`,
+			`"value":"{\"_key\":\"l\"}"`, `"change":"remove","value":"{\"_key\":\"l\"}"`,
+		} {
+			row := `{"plain":true,"table":true,"target":"totals","version":1,` + rest + `}`
+			doc, err := value.Parse([]byte(row), value.DefaultLimits)
+			o.must(err)
+			o.write(o.eu, fabric.NewWrite(fabric.Insert, reserved.Exports, "pipeline:p:1:1:"+string(rune('1'+i)), doc))
+		}
+		o.run(o.sender(), 5*time.Second)
+		o.wantRowCount(o.parent, "totals", 1)
+		if d, _, err := o.parent.Get(o.Context(), "totals", "k"); !strings.Contains(string(d.Text), `"a":1,"b":2`) {
+			o.Errorf("got %s: %v", d.Text, err)
+		}
+	})
+}
+
 // enqueueForShard queues rows for the collection parts.
 func (o *outboxTest) enqueueForShard(shard string, rows int) {
 	queue := export.NewQueue(o.eu, export.Owner{Kind: export.Pipeline, Name: "p"}, 1)

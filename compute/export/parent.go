@@ -110,7 +110,8 @@ func (b *Batch) commit(ctx context.Context, parent *fabric.Fabric) error {
 		t.Messages = append(t.Messages, fabric.MessagesWrite{Stream: name, Batch: data})
 	}
 	_, err = parent.Commit(ctx, t)
-	if code := fabric.CodeOf(err); code == fabric.RevConflict || code == fabric.KeyExists {
+	// The key of a row can exist too, in another shard. If it was the cursor's after all, recording the refusal fails here.
+	if code := fabric.CodeOf(err); code == fabric.RevConflict || code == fabric.KeyExists && (b.Shard == "" || len(b.Rows) == 0) {
 		return errcode.Fail(errcode.WriteConflict, "another member of region %s has sent rows at the same time", b.Region)
 	}
 	return err
@@ -130,6 +131,12 @@ func (b *Batch) write(r *Row) fabric.Write {
 		doc = doc.With("_key", value.String(b.qualifyKey(key.Str())))
 	}
 	w := fabric.NewWrite(fabric.Upsert, r.Target, "", doc)
+	switch key, _ := doc.Get("_key"); r.Change {
+	case Patch:
+		w.Op, w.Key, w.Document, w.MergeObjects = fabric.Update, key.Str(), doc.Without("_key"), false
+	case Remove:
+		w.Op, w.Key, w.Document, w.IgnoreAbsent = fabric.Remove, key.Str(), value.Null(), true
+	}
 	w.Depth = r.Depth // a hop count, which ends loops of jobs that trigger each other
 	return w
 }

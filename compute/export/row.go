@@ -111,6 +111,7 @@ type Row struct {
 	Depth        int    `json:"depth,omitempty"`    // length of the chain of jobs that led to the row; limited, so that loops end
 	Subject      string `json:"subject,omitempty"`  // the person whom the row is about; erasing that person also removes the row
 	Subjects     string `json:"subjects,omitempty"` // like consumer.SubjectsProperty; it counts if Subject is empty
+	Change       Change `json:"change,omitempty"`   // only in a row for a shard
 
 	// Only a message has these.
 	Key        string `json:"key,omitempty"`
@@ -119,6 +120,27 @@ type Row struct {
 	Due        int64  `json:"due,omitempty"` // the delivery time of a delayed message
 
 	misplaced bool // the target was created again, without the shard for which the row is queued
+}
+
+// Change is what a row does to the document with its _key. The zero value inserts or replaces it.
+type Change string
+
+// The other changes.
+const (
+	Patch  Change = "patch" // sets the row's fields
+	Remove Change = "remove"
+)
+
+// HasRowsForShards reports whether the outbox of the shard f has rows of an owner that other shards may not have committed yet.
+func HasRowsForShards(f *fabric.Fabric, owner Owner) (found bool, err error) {
+	v := f.View()
+	defer closeView(v)
+	prefix := owner.Kind + ":" + owner.Name + "@"
+	err = v.Each(reserved.Exports, prefix, false, func(d fabric.Document) bool {
+		found = strings.HasPrefix(d.Key, prefix)
+		return false
+	})
+	return found, err
 }
 
 // Queue numbers the rows that one transaction adds to the outbox.
