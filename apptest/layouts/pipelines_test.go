@@ -48,8 +48,10 @@ func TestPipelinesOverShards(t *testing.T) {
 			p.awaitStatus("scans", `"backlog":0,`)
 			p.replacePrograms()
 			p.tryJoin()
+			p.updateShardedTable()
 		})
 	}
+	t.Run("late", func(t *testing.T) { pipelineUser{sites[0].newUser(false), t}.keepLateEvents() })
 	t.Run("cut", func(t *testing.T) { pipelineUser{sites[1].newUser(false), t}.joinWaitsForAShard() })
 }
 
@@ -83,26 +85,75 @@ func (p pipelineUser) deploy(name, text string) answer {
 	return p.send(fmt.Sprintf(`PUT /pipelines/%s {"text":%q}`, name, text))
 }
 
-// replacePrograms adds a total to a pipeline that runs in each shard, and an update of a sharded table to one that gathers.
+// replacePrograms adds a total to a pipeline that runs in each shard, and an update of a sharded table with a promise to one that gathers.
 func (p pipelineUser) replacePrograms() {
 	const input = `CREATE STREAM scans (part STRING, n LONG); `
-	const update = `@App:placement('one') ` + input + `CREATE TABLE parts (_key STRING, price LONG);
-		UPDATE parts SET price = total ON parts._key == part SELECT part, sum(n) AS total FROM scans GROUP BY part;`
+	p.must(`POST /collection {"name":"checked","placement":PLACED(team),"invariants":{"increasing":["price"]}}`)
+	const update = `@App:placement('one') ` + input + `CREATE TABLE checked (_key STRING, price LONG);
+		UPDATE checked SET price = total ON checked._key == part SELECT part, sum(n) AS total FROM scans GROUP BY part;`
 	for name, text := range map[string]string{"gather": input + `INSERT INTO sums SELECT sum(n) AS n FROM scans;`, "scans": update} {
 		if a := p.deploy(name, text); a.ok() == (p.shards > 0) || !a.ok() && !strings.Contains(encode(a.body), "drop it first") {
 			p.t.Errorf("%s: %d %s", name, a.status, encode(a.body))
 		}
 	}
-	if a := p.deploy("update", update); strings.Contains(encode(a.body), "are computed per shard") != (p.shards > 0) {
+	if a := p.deploy("update", update); a.ok() == (p.shards > 0) || !a.ok() && !strings.Contains(encode(a.body), "a transaction over two") {
 		p.t.Errorf("update: %d %s", a.status, encode(a.body))
 	}
 }
 
+// updateShardedTable changes rows in other shards than those of their events, by key and by a field, within a step and across steps.
+func (p pipelineUser) updateShardedTable() {
+	p.must(placedStream("moves"), `POST /collection {"name":"stock","placement":PLACED(team)}`, fmt.Sprintf(`PUT /pipelines/stock {"text":%q}`, `@App:placement('one')
+		CREATE STREAM moves (part STRING, kind STRING); CREATE TABLE stock (_key STRING, team STRING, total LONG, n LONG);
+		UPDATE OR INSERT INTO stock SET total = total, n = stock.n + 1 ON stock._key == part
+			SELECT part, part AS team, count() AS total, 1 AS n FROM moves WHERE kind == 'add' GROUP BY part;
+		UPDATE stock SET n = stock.n * 2 ON stock.team == part SELECT part FROM moves WHERE kind == 'double';
+		INSERT INTO stock SELECT 'p5' AS _key, part AS team, 9 AS total, 34 AS n FROM moves WHERE kind == 'rehome';
+		DELETE stock ON stock._key == part SELECT part FROM moves WHERE kind == 'drop';`))
+	publish := func(key, parts string, kinds ...string) {
+		var messages []string
+		for _, part := range parts {
+			for _, kind := range kinds {
+				messages = append(messages, fmt.Sprintf(`{"key":%q,"value":{"part":"p%c","kind":%q}}`, key, part, kind))
+			}
+		}
+		p.must("POST /streams/moves/messages [" + strings.Join(messages, ",") + "]")
+	}
+	for n := range 4 {
+		publish(fmt.Sprint("m", n), "123456", "add", "add")
+	}
+	const rows = `FOR r IN stock COLLECT total = r.total, n = r.n WITH COUNT INTO parts RETURN [total, n, parts]`
+	p.await(rows, `[[8,8,6]]`)
+	publish("m", "123456", "double", "add", "double")
+	publish("m", "12347", "drop", "double")
+	p.await(rows, `[[9,34,2]]`)
+	// A row whose key another shard has is a fault, and must not block the outbox.
+	publish("m", "123456", "rehome")
+	publish("m", "6", "drop")
+	p.await(rows, `[[9,34,1]]`)
+	publish("m", "5", "drop")
+	p.await(rows, `[]`)
+}
+
+func (p pipelineUser) keepLateEvents() {
+	p.must(placedStream("ticks"), fmt.Sprintf(`PUT /pipelines/ticks {"text":%q}`, `@App:language('2') @App:placement('one') @App:lateness('0 sec') @App:late('lateTicks')
+		CREATE STREAM ticks (n LONG); CREATE TABLE tickSums (n LONG); INSERT INTO tickSums SELECT sum(n) AS n FROM ticks WINDOW TUMBLING_TIME(1 min);`),
+		`POST /streams/ticks/messages [{"key":"a","eventTime":1600000000000,"value":{"n":1}},{"key":"a","eventTime":1600000900000,"value":{"n":2}}]`)
+	p.await(`FOR r IN tickSums FILTER r.n == 1 RETURN r.n`, `[1]`)
+	p.must(`POST /streams/ticks/messages [{"key":"b","eventTime":1600000000000,"value":{"n":3}}]`)
+	p.awaitText("GET /streams/lateTicks/messages?after=earliest", `{"n":3}`)
+}
+
 func (p pipelineUser) awaitStatus(name, want string) {
 	p.t.Helper()
+	p.awaitText("GET /pipelines/"+name, want)
+}
+
+func (p pipelineUser) awaitText(request, want string) {
+	p.t.Helper()
 	err := poll(setupPatience, func() error {
-		if status := encode(p.send("GET /pipelines/" + name).body); !strings.Contains(status, want) {
-			return fmt.Errorf("the status lacks %s: %s", want, status)
+		if status := encode(p.send(request).body); !strings.Contains(status, want) {
+			return fmt.Errorf("the answer lacks %s: %s", want, status)
 		}
 		return nil
 	})

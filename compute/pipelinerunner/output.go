@@ -182,7 +182,11 @@ func (o *Output) publishLate(name string, m *delivery.Message, id string) {
 	if eventTime == 0 {
 		eventTime = m.Stamp.Time.Millis() // the commit time
 	}
-	if err := o.publish(name, &codec.Message{Key: m.Key, EventTime: eventTime, Properties: nextDepthProperties(depth), Payload: m.Payload, JSON: m.JSON}); err != nil {
+	publish := o.publish
+	if o.region != nil && o.region.gathered != nil { // its stream of late events is global
+		publish = o.exportMessage
+	}
+	if err := publish(name, &codec.Message{Key: m.Key, EventTime: eventTime, Properties: nextDepthProperties(depth), Payload: m.Payload, JSON: m.JSON}); err != nil {
 		o.addFault(depth, err.Error(), eventMember(m, id))
 	}
 }

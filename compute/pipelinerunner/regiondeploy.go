@@ -80,6 +80,11 @@ func ChooseScope(f *fabric.Fabric, regions []region.Region, d, previous *Definit
 	if previous != nil && previous.Text != d.Text {
 		err = sc.checkReplacement(f, plan.Program)
 	}
+	if sc.shards == hiddenShards && err == nil && combinesEvents(plan.Program) {
+		if bound := shardBound(f, plan.Program); bound != "" {
+			err = twoShardsError(bound)
+		}
+	}
 	if sc.Regional() && err == nil {
 		err = sc.checkAcrossRegions(f, regions, placement, plan.Program)
 	}
@@ -138,7 +143,7 @@ func (sc Scope) globalTargets(parent *fabric.Fabric, pipelineName string, plan *
 		switch placement, quoted := scope.Placement(parent, name), errcode.Quote(name); {
 		case IsOwnStream(pipelineName, name) && (placement != nil || s.Table):
 			return nil, sc.refuse("needs the name %s for a stream of its own: choose another name for the pipeline", quoted)
-		case IsOwnStream(pipelineName, name), s.Table && slices.Contains(joined, name):
+		case IsOwnStream(pipelineName, name), s.Table && !s.Output && slices.Contains(joined, name):
 		case placement != nil && !scope.Covers(placement, input):
 			return nil, sc.refuse("cannot use %s, which is not placed in all of them: %s", quoted, coveringAdvice(input))
 		// With `here`, the location that receives a row determines its region, not the row's content.
@@ -147,6 +152,8 @@ func (sc Scope) globalTargets(parent *fabric.Fabric, pipelineName string, plan *
 		case placement != nil:
 		case !exists && s.Local, exists && coll.Local: // a stored program can declare a global output as local; see TargetMismatches
 			return nil, sc.refuse("cannot use the local %s: give that a placement instead", quoted)
+		case name == plan.Program.LateStream && sc.shards == gatheredShards:
+			global[s] = export.Content{Plain: true}
 		case name == plan.Program.LateStream:
 			return nil, sc.refuse("keeps its late events there: create %s with the placement `here`", quoted)
 		case s.Output && joinsOrUpdates(plan.Program, name):

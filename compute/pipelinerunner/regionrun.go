@@ -2,6 +2,7 @@ package pipelinerunner
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"slices"
@@ -149,6 +150,9 @@ func (r *pipelineRun) beginRegionStep(gathered []string) (*regionStep, error) {
 	if current := parent.Schema(); current != r.checkedSchema {
 		if r.globalTargets, err = d.Scope.globalTargets(parent, d.Name, r.program.plan); err != nil {
 			return nil, err
+		}
+		if bound := shardBound(parent, r.program.plan.Program); bound != "" && d.Scope.shards == gatheredShards {
+			return nil, twoShardsError(bound)
 		}
 		r.checkedSchema, r.shardedTables = current, d.Scope.JoinedAcrossShards(parent, r.program.plan.Program)
 		r.routedOutputs = d.Scope.routedOutputs(parent, r.program.plan.Program)
@@ -299,7 +303,20 @@ func (o *Output) export(row *flow.Row) error {
 		doc = doc.With("region", value.String(o.region.scope.Region))
 	}
 	w, err := o.region.queue.AddFor(shard, export.Row{Content: content, Target: row.Into.Target, ToCollection: row.Into.Table, Value: string(value.AppendJSON(nil, doc)),
-		Depth: int(row.Depth) + 1, Subject: o.subject, Subjects: o.ownerList(), Key: key, EventTime: row.Time})
+		Depth: int(row.Depth) + 1, Subject: o.subject, Subjects: o.ownerList(), Key: key, EventTime: row.Time, Change: exportedChange(row)})
+	if err == nil {
+		o.exports = append(o.exports, w)
+	}
+	return err
+}
+
+// exportMessage queues the copy of an event for a global stream.
+func (o *Output) exportMessage(name string, m *codec.Message) error {
+	if !json.Valid(m.Payload) {
+		return fmt.Errorf("the event is late, and only JSON can go from a shard to %s", errcode.Quote(name))
+	}
+	w, err := o.region.queue.Add(export.Row{Content: export.Content{Plain: true}, Target: name, Value: string(m.Payload), Subject: o.subject,
+		Key: string(m.Key), Properties: string(m.Properties), EventTime: m.EventTime})
 	if err == nil {
 		o.exports = append(o.exports, w)
 	}

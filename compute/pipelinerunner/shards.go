@@ -39,8 +39,14 @@ func (sc Scope) RunsIn(f *fabric.Fabric) bool {
 }
 
 func needsGathering(f *fabric.Fabric, program *pipeline.Program) bool {
+	updates := program.Placement != pipeline.ByKey && len(updatedShardedTables(f, program)) > 0
+	return shardBound(f, program) == "" && (updates || combinesEvents(program))
+}
+
+// combinesEvents reports whether an output would depend on which events share a shard.
+func combinesEvents(program *pipeline.Program) bool {
 	partial := Scope{}.perShardStreams(program)
-	return shardBound(f, program) == "" && slices.ContainsFunc(program.Streams, func(s *pipeline.Stream) bool { return s.Output && partial[s] })
+	return slices.ContainsFunc(program.Streams, func(s *pipeline.Stream) bool { return s.Output && partial[s] })
 }
 
 // shardBound names a target that each shard can use only for its own events, or returns "".
@@ -51,11 +57,17 @@ func shardBound(f *fabric.Fabric, program *pipeline.Program) string {
 	for _, s := range program.Streams {
 		switch sharded := isSharded(f, s.Target); {
 		case s.Sink.Kind != "" || scope.Placement(f, s.Target) == nil:
-		case s.Output && (!sharded || joinsOrUpdates(program, s.Target)), s.Table && !sharded:
+		case s.Output && (!sharded || joinsOrUpdates(program, s.Target) && checksWrites(f, s.Target)), s.Table && !sharded:
 			return s.Target
 		}
 	}
 	return ""
+}
+
+func twoShardsError(bound string) error {
+	return errcode.Fail(errcode.PipelineInvalid, "the pipeline needs the events of all shards, and using %s would then take a transaction over two: "+
+		"it is placed without shards, or is updated and has promises, merge rules or a schema", errcode.Quote(bound)).
+		WithHelp("Insert the results into a stream, and let a function on that stream write them. If the key of each message decides its group and the shard of its row, declare `@App:placement('key')`.")
 }
 
 // combineAdvice says how the totals of a pipeline that runs in each shard can cover all.
@@ -73,7 +85,7 @@ func (sc Scope) checkReplacement(f *fabric.Fabric, program *pipeline.Program) er
 	case sc.shards == gatheredShards && bound != "":
 		return errcode.Fail(errcode.BadParameter, "the pipeline runs once for all shards, and the new program can use %s only in each shard: %s", errcode.Quote(bound), advice)
 	case sc.shards == hiddenShards && needsGathering(f, program):
-		return errcode.Fail(errcode.BadParameter, "the pipeline runs in each shard, and the new program combines the events of all: %s", advice)
+		return errcode.Fail(errcode.BadParameter, "the pipeline runs in each shard, and the new program needs the events or rows of all: %s", advice)
 	}
 	return nil
 }
@@ -82,7 +94,7 @@ func (sc Scope) checkReplacement(f *fabric.Fabric, program *pipeline.Program) er
 func (sc Scope) routedOutputs(parent *fabric.Fabric, program *pipeline.Program) map[*pipeline.Stream]*region.Placement {
 	routed := map[*pipeline.Stream]*region.Placement{}
 	for _, s := range program.Streams {
-		if sc.shards != "" && s.Output && s.Sink.Kind == "" && isSharded(parent, s.Target) && !joinsOrUpdates(program, s.Target) {
+		if sc.shards != "" && s.Output && s.Sink.Kind == "" && isSharded(parent, s.Target) && (sc.Gathers() || !joinsOrUpdates(program, s.Target)) {
 			routed[s] = scope.Placement(parent, s.Target)
 		}
 	}

@@ -16,17 +16,18 @@ import (
 )
 
 // OpenShards takes a snapshot that reads all shards. It gives up cpuSlot, which may be nil, while it waits for another machine.
-type OpenShards func(ctx context.Context, cpuSlot rows.Turn) (rows.Snapshot, error)
+// A fresh one has the writes of all their members.
+type OpenShards func(ctx context.Context, cpuSlot rows.Turn, fresh bool) (rows.Snapshot, error)
 
-// JoinedAcrossShards lists the sharded tables that a program reads whole. A table that it also writes is not among them, because the
-// step would commit rows that depend on unchecked reads of other shards.
+// JoinedAcrossShards lists the sharded tables that a program reads whole. A table that it also writes is among them only if it gathers,
+// because the runs in several shards would overwrite each other's results.
 func (sc Scope) JoinedAcrossShards(parent *fabric.Fabric, program *pipeline.Program) (tables []string) {
 	if sc.Regional() && sc.shards == "" {
 		return nil
 	}
 	for _, s := range program.Streams {
 		writes := func(q *pipeline.Query) bool { return q.Into.Target == s.Target }
-		if s.Table && isSharded(parent, s.Target) && !slices.ContainsFunc(program.Queries, writes) {
+		if s.Table && isSharded(parent, s.Target) && (!slices.ContainsFunc(program.Queries, writes) || sc.Gathers() && joinsOrUpdates(program, s.Target)) {
 			tables = append(tables, s.Target)
 		}
 	}
@@ -39,6 +40,7 @@ type shardTables struct {
 	cancel   context.CancelFunc
 	snapshot rows.Snapshot // nil before the first lookup
 	failed   error         // a shard could not be read, so the events must wait instead of becoming faults
+	updates  *shardUpdates // nil unless the program also writes some of the tables
 }
 
 // attachShards makes a step read some tables in all shards. The caller calls end on the result, which may be nil.
@@ -53,7 +55,7 @@ func attachShards(ctx context.Context, open OpenShards, cpuSlot rows.Turn, table
 			return findOther(table, field, want, visit)
 		}
 		if t.snapshot == nil && t.failed == nil {
-			t.snapshot, t.failed = open(t.ctx, cpuSlot)
+			t.snapshot, t.failed = open(t.ctx, cpuSlot, t.updates != nil)
 		}
 		if t.failed != nil {
 			return true, t.failed
@@ -111,6 +113,7 @@ func (t *shardTables) findKey(c *rows.Collection, key value.Value, visit func(va
 		case found && !doc.IsNull():
 			return fmt.Errorf("several shards of %s have the key %s: join by the whole key", errcode.Quote(c.Name), errcode.Quote(key.Str()))
 		case found:
+			t.updates.remember(c.Name, whole)
 			doc = value.Lazy(row.AppendDocument(nil)).With("_key", key)
 		}
 	}

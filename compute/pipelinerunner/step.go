@@ -48,6 +48,9 @@ func (r *partitionRun) step(ctx context.Context) (delay time.Duration, err error
 	if early := r.processor.notBefore - r.Clock.Monotonic(); early > 0 {
 		return early, nil
 	}
+	if waits, err := r.awaitsOwnWrites(); waits || err != nil {
+		return outboxPollInterval, err
+	}
 	if err := r.read(ctx); err != nil || r.processor.Idle() {
 		return r.processor.limitDelay(idleInterval), err
 	}
@@ -170,6 +173,7 @@ func (r *partitionRun) attempt(ctx context.Context, cpuSlot rows.Turn, limit int
 	}
 	r.processor.region.attach(v, &step)
 	shards := attachShards(ctx, r.OpenShards, cpuSlot, r.shardedTables, &step)
+	shards.attachUpdates(r.updatedAcrossShards(), &step)
 	scripts := attachScripts(ctx, &r.Env, r.program.def.Name, r.program.plan.Program, &step)
 	stateSizeBefore := r.processor.cells.size()
 	out, more, err := r.processor.Run(v, step, limit, r.Clock.Monotonic())

@@ -22,7 +22,8 @@ const documentWork = 10
 // joinTables gives stream-table joins access to documents, including those written by the current step (one call of Run.Do, and one transaction).
 type joinTables struct {
 	find       func(table, field string, wanted value.Value, visit func(doc value.Value) bool) (indexed bool, err error)
-	stepWrites map[string]value.Value // documents that the step has written, by table and key; null for removed ones
+	wholeKey   func(table, key string) string // see Step.WholeKey
+	stepWrites map[string]value.Value         // documents that the step has written, by table and key; null for removed ones
 	// writtenKeysByField indexes the keys of stepWrites by table and field, then by the field's value. scanned caches the documents
 	// of tables without an index.
 	writtenKeysByField map[string]map[string]map[string]bool
@@ -174,9 +175,19 @@ func fieldMapKey(doc value.Value, field string) string {
 	return string(value.AppendKey(nil, fieldValue))
 }
 
+func (t *joinTables) storedKey(table, key string) string {
+	if t.wholeKey == nil {
+		return key
+	}
+	return t.wholeKey(table, key)
+}
+
 // document returns a document, including the step's own writes to it, or null if there is none.
 func (r *Run) document(table, key string) value.Value {
-	if doc, written := r.tables.stepWrites[table+"/"+key]; written {
+	if doc, written := r.tables.stepWrites[table+"/"+r.tables.storedKey(table, key)]; written {
+		if r.tables.wholeKey != nil && !doc.IsNull() { // the condition of the join compares this form
+			return doc.With("_key", value.String(key))
+		}
 		return doc
 	}
 	doc := value.Null()
@@ -199,7 +210,7 @@ func recordWrite(r *Run, row *Row) {
 	if !hasKey {
 		return
 	}
-	table, key := row.Into.Target, fn.ToString(keyField)
+	table, key := row.Into.Target, r.tables.storedKey(row.Into.Target, fn.ToString(keyField))
 	switch row.Change {
 	case pipeline.Remove:
 		doc = value.Null()

@@ -54,6 +54,8 @@ type Step struct {
 	Find func(table, field string, wanted value.Value, visit func(doc value.Value) bool) (indexed bool, err error)
 	// Write stores a row for a table as soon as it is produced. If it refuses the row, later rows of the step do not see it. Write may be nil.
 	Write func(row *Row) (refused error)
+	// WholeKey returns the stored form of a key, for tables in which a document has two. It may be nil.
+	WholeKey func(table, key string) string
 	// Script calls a JavaScript function of the program, and returns its result as JSON. An error becomes a Fault. Script may be nil.
 	Script func(name string, args []value.Value) ([]byte, error)
 	// Overdue reports that the step has taken too long, and should leave the rest for the next one. It may be nil.
@@ -256,6 +258,7 @@ func (r *Run) recordOutcome(index int, depth uint8) {
 // beginStep creates the environment of expressions. Each step gets a new one, because expressions cache what is constant within a step.
 func (r *Run) beginStep(s *Step, out *Result) {
 	r.out, r.tables.find, r.write, r.now, r.work = out, s.Find, s.Write, s.Now, 0
+	r.tables.wholeKey = s.WholeKey
 	r.overdue, r.clocks.members, r.clocks.shared = s.Overdue, s.Members, s.Shared
 	if r.version1State == nil {
 		r.subjects = s.Subjects
