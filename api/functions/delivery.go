@@ -99,6 +99,11 @@ func (d *delivery) run(ctx context.Context) error {
 		if err := d.move(c, j.Routing); err != nil {
 			return err
 		}
+		if out.Restart.Split {
+			if err := d.checkScheduleSplit(ctx, c, j); err != nil {
+				return err
+			}
+		}
 		at = pointer{Scope: out.Restart.Scope, Split: out.Restart.Split}
 	}
 	if err := d.runInEachRegion(ctx); err != nil {

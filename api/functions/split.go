@@ -8,6 +8,8 @@ import (
 	"github.com/selvedge-db/selvedge/rows"
 )
 
+const runOnceHelp = "Otherwise deploy it as an action with `scheduleIn: once`, and write each row in a transaction of its own. That needs shards or the policy `forward`."
+
 // checkSplit refuses a query whose answer changes because its schedule runs in each region without having asked for that.
 func (r *router) checkSplit(text string, f api.QueryFootprint) error {
 	if r.host.function.ScheduleIn != "" || f.Body == nil || f.Home == r.here {
@@ -22,7 +24,7 @@ func (r *router) checkSplit(text string, f api.QueryFootprint) error {
 	case scans == 0:
 	case scans > 1 || !isRowByRow(f) || *rowQuery != "" && *rowQuery != text:
 		r.refusal = api.Fail(api.WrongScope, "the schedule must run in each region or shard, but its queries rank, total or join rows of all: set scheduleIn to regions if each may see only its own").
-			WithHelp("Otherwise deploy it as an action with `scheduleIn: once`, and write each row in a transaction of its own. That needs shards or the policy `forward`.")
+			WithHelp(runOnceHelp)
 	case len(f.Writes) == 0:
 		*rowQuery = text
 	}

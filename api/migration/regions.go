@@ -42,12 +42,17 @@ type Task struct {
 }
 
 // relocate records the regions of a migration. Once every location has that record, no data subject begins to move between them.
-func (r *Runner) relocate(ctx context.Context, c *applylock.Checkpoint, to *Relocation) error {
+func (r *Runner) relocate(ctx context.Context, m *Migration, c *applylock.Checkpoint, to *Relocation) error {
 	if err := r.Fabric.Require(ctx, feature.Layouts); err != nil {
 		return errcode.From(err)
 	}
 	if c.Rows == 0 { // a cursor that counts rows would not fit a region
 		c.Cursor, c.Earlier = "", ""
+	}
+	if m.Language != C8QL && len(to.Regions) > 1 {
+		if err := r.DB.CheckSplit(ctx, m, cmp.Or(c.Cursor, "null"), to); err != nil {
+			return prefixError("migration "+c.Name, err)
+		}
 	}
 	c.Over, c.Done = to.Over, len(to.Regions) == 0
 	for _, name := range to.Regions {

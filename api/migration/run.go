@@ -26,6 +26,9 @@ type Database interface {
 	Transact(ctx context.Context, do func(Tx) error) error
 	// Synchronize waits until every location has this location's commits, and then until this location has theirs.
 	Synchronize(ctx context.Context) error
+	// CheckSplit fails if a script that begins at a cursor would write other values in each region than over all. If it writes
+	// only one region, CheckSplit changes to instead.
+	CheckSplit(ctx context.Context, m *Migration, cursor string, to *Relocation) error
 	// RunIn calls Runner.Serve at a member of a region.
 	RunIn(ctx context.Context, region string, t *Task) (Progress, error)
 }
@@ -78,7 +81,7 @@ func (r *Runner) Migrate(ctx context.Context, m *Migration, budget time.Duration
 		err = r.runBatches(ctx, m, &c, deadline)
 	}
 	if to, ok := errors.AsType[*Relocation](err); ok {
-		err = r.relocate(ctx, &c, to)
+		err = r.relocate(ctx, m, &c, to)
 	}
 	if err == nil {
 		err = r.runInRegions(ctx, m, &c, deadline)

@@ -6,6 +6,7 @@ package program
 import (
 	"context"
 	"errors"
+	"fmt"
 	"slices"
 
 	"github.com/selvedge-db/selvedge/compute/function"
@@ -108,3 +109,30 @@ func Compile(ctx context.Context, runner Runner, tenant string, fn *function.Fun
 
 // MaxEventBytes limits the event of a call.
 const MaxEventBytes = 4 << 20
+
+// Frozen returns a JavaScript program with a clock that stands still, and with constant random values. Its instances are shared only
+// by programs with the same id. Seeding would not do for comparing runs, because a row's value would depend on the rows before it.
+func (p *Program) Frozen(id string, nowMs int64) *Program {
+	frozen := *p
+	frozen.Key += "/frozen/" + id
+	frozen.code = func(ctx context.Context) (function.Code, error) {
+		code, err := p.code(ctx)
+		code.Source = fmt.Sprintf(freezeScript, nowMs) + code.Source
+		return code, err
+	}
+	return &frozen
+}
+
+const freezeScript = `{
+  const { Date, Math, Proxy, Reflect, Uint8Array, crypto } = globalThis
+  const now = %d
+  Date.now = () => now
+  globalThis.Date = new Proxy(Date, {
+    apply: () => new Date(now).toString(),
+    construct: (_, list, type) => Reflect.construct(Date, list.length > 0 ? list : [now], type),
+  })
+  Math.random = () => 0.4375
+  crypto.randomUUID = () => '07070707-0707-4707-8707-070707070707'
+  crypto.getRandomValues = array => (new Uint8Array(array.buffer, array.byteOffset, array.byteLength).fill(7), array)
+}
+`
