@@ -25,6 +25,9 @@ func (p *PlacedRows) movingRegions() []string {
 	if len(names) < 2 || p.definition.Stream != nil || p.Placement.ShardBy != "" || p.call.Fabric.FeatureLevel() < feature.Layouts {
 		return nil
 	}
+	if declared := p.definition.Series; declared != nil && p.call.isRestricted(p.Name) && !guard.SelectsWholeSeries(p.call.Rights.Collection(p.Name), declared.Keys) {
+		return nil // only the listings of single regions filter point by point
+	}
 	return names
 }
 
@@ -76,6 +79,9 @@ func (p *PlacedRows) ListAll(ctx context.Context, regions []string, page Page) (
 	s, c := p.scopes.service, p.call
 	if err := c.reach(p.Name, false); err != nil {
 		return nil, err
+	}
+	if p.Keyless && page.After != "" {
+		return nil, keylessAfterError()
 	}
 	for attempt := 1; ; attempt++ {
 		reader := regionQueries{s, c}.union()

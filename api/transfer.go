@@ -38,7 +38,7 @@ func (s *Service) List(ctx context.Context, c *Call, collection string, p Page) 
 		}
 	}
 	if in, ok := c.Fabric.Collection(collection); ok && p.After != "" && (in.Stream != nil || in.Series != nil) {
-		return nil, Fail(BadParameter, "after takes a key, and points and messages have none: use offset")
+		return nil, keylessAfterError()
 	}
 	if in, ok := c.Fabric.Collection(collection); ok && p.After != "" {
 		p.After = regional.KeysOf(c.Fabric, collection).Stored(regional.StoredKey(in.Placement, p.After))
@@ -393,4 +393,8 @@ func prefixed(row value.Value, name, prefix string) value.Value {
 		return row
 	}
 	return row.With(name, value.String(prefix+"/"+v.Str()))
+}
+
+func keylessAfterError() error {
+	return Fail(BadParameter, "after takes a key, and points and messages have none: use offset")
 }

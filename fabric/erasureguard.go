@@ -138,6 +138,11 @@ func (id TableID) parksMessages() bool {
 		id.owner.kind == ownedByCollection && strings.HasPrefix(id.Name, SessionTablePrefix)
 }
 
+// readsStream reports whether a table that parks messages has those of a stream.
+func (id TableID) readsStream(stream *Collection) bool {
+	return id.owner.key == stream.Identity().Text() || strings.HasPrefix(id.owner.key, SubscriptionKey(stream, ""))
+}
+
 // copyPrefix returns the key prefix of the message copies in a table that parks messages.
 func (id TableID) copyPrefix() []byte {
 	if id.owner.kind == ownedByCollection { // an MQTT session

@@ -3,6 +3,7 @@ package fabric
 import (
 	"bytes"
 	"errors"
+	"slices"
 
 	"github.com/selvedge-db/selvedge/clock"
 	"github.com/selvedge-db/selvedge/codec"
@@ -95,7 +96,11 @@ func (s *sweep) delete(key []byte) {
 // scans returns a scan for each key range that can hold a subject's data. It runs while commits are locked out.
 func (s *sweep) scans(erasers []RecordEraser) (list []*sweepScan, err error) {
 	c := s.core
+	var placedStreams []*schema.Collection
 	for _, coll := range c.schema.All() {
+		if isPlacedStream(coll) {
+			placedStreams = append(placedStreams, coll)
+		}
 		own, err := s.scansOf(coll)
 		if err != nil {
 			return nil, err
@@ -108,7 +113,11 @@ func (s *sweep) scans(erasers []RecordEraser) (list []*sweepScan, err error) {
 	tables := c.keys.Space(nil, layout.Tables)
 	err = eachTable(s.reader, tables, layout.End(tables), func(id TableID, _ int64) (bool, error) {
 		if id.parksMessages() { // a subscription keeps copies of delayed or failed messages in this table
-			list = append(list, s.newRecordScan(append(id.cellSpace(c.keys), id.copyPrefix()...), s.eraseRedeliveryCopy))
+			outlivesMoves := slices.ContainsFunc(placedStreams, id.readsStream)
+			list = append(list, s.newRecordScan(append(id.cellSpace(c.keys), id.copyPrefix()...), func(key, data []byte) error {
+				s.eraseRedeliveryCopy(key, data, outlivesMoves)
+				return nil
+			}))
 		}
 		return true, nil
 	})
@@ -126,6 +135,11 @@ func (s *sweep) scans(erasers []RecordEraser) (list []*sweepScan, err error) {
 		list = append(list, s.newRecordScan(c.keys.Space(nil, layout.Idempotency), s.maskIdempotencyRecord), s.foldingScan())
 	}
 	return list, err
+}
+
+// isPlacedStream is false for the events of a placed collection, which repeat its documents.
+func isPlacedStream(coll *schema.Collection) bool {
+	return coll.Stream != nil && coll.Placement != nil && coll.Publisher.Name == ""
 }
 
 // scansOf returns the scans of one collection. They ignore its type: if locations concurrently create it with different types, it can
@@ -169,7 +183,7 @@ func (s *sweep) eraseMessages(scan *sweepScan) error {
 		erased, err := round.Erase(&b, func(m *codec.Message) bool {
 			geoPartitioned := coll.Placement != nil
 			subject := s.subjectOfMessage(m, !geoPartitioned)
-			if subject == "" || s.keepsMessages[subject] && geoPartitioned && coll.Publisher.Name == "" {
+			if subject == "" || s.keepsMessages[subject] && isPlacedStream(coll) {
 				return false
 			}
 			subjects = append(subjects, subject)
@@ -268,12 +282,11 @@ func (s *sweep) erasePoints(scan *sweepScan) error {
 }
 
 // eraseRedeliveryCopy deletes a subject's message that a subscription has stored for a later delivery.
-func (s *sweep) eraseRedeliveryCopy(key, data []byte) error {
+func (s *sweep) eraseRedeliveryCopy(key, data []byte, outlivesMoves bool) {
 	m := parkedMessage(data)
-	if subject := s.subjectOfMessage(&m, true); subject != "" && !s.keepsMessages[subject] {
+	if subject := s.subjectOfMessage(&m, true); subject != "" && !(outlivesMoves && s.keepsMessages[subject]) {
 		s.delete(key)
 	}
-	return nil
 }
 
 // eraseConflict deletes the record of a write conflict if its key or its winning or losing value may hold a subject's data. That is

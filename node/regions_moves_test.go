@@ -20,6 +20,7 @@ func TestMovesTakeMoreThanDocuments(t *testing.T) {
 	s.expect(`fra POST /document/people [{"_key":"eu:bo"},{"_key":"eu:ana","boss":"eu:bo","n":0},{"_key":"us:cy"}]`, 202, "")
 	s.checkMovedMessagesAndTimers()
 	s.checkMoveWaitsForConsumers()
+	s.checkMoveBesidePipelines()
 	s.checkPartialCopyIsHidden()
 }
 
@@ -47,6 +48,32 @@ func (s *spreadSession) checkMoveWaitsForConsumers() {
 	s.wantError(err, "was not moved: function f has not finished with its messages, so it cannot move from region eu to us")
 }
 
+func (s *spreadSession) checkMoveBesidePipelines() {
+	s.expect(`fra POST /collection {"name":"homes","placement":{"by":"_key"}}`, 200, "")
+	s.expect(`fra POST /streams/usage?global=true&compact=true {"placement":{"by":"_key"}}`, 202, "")
+	deploy := func(name, placement, query string) {
+		text := "@App:placement('" + placement + "') CREATE SOURCE usage WITH (subscription.initial.position = 'Earliest') (home STRING, n INT);" +
+			"CREATE TABLE " + name + " (n LONG); INSERT INTO " + name + " " + query + ";"
+		s.expect("fra PUT /pipelines/"+name+" "+bodyWithText("text", text, ""), 200, "")
+	}
+	deploy("copies", "key", "SELECT n FROM usage")
+	deploy("totals", "one", "SELECT sum(n) AS n FROM usage[n > 5] GROUP BY home")
+	s.expect(`fra POST /document/homes [{"_key":"eu:h"},{"_key":"eu:h2"}]`, 202, "")
+	s.expect(`fra POST /streams/usage/messages [{"key":"eu:h","value":{"home":"eu:h","n":1}},{"key":"eu:h2","value":{"home":"eu:h2","n":7}}]`, 202, "")
+	awaitRead(s.regionFabric, "fra", "RETURN [LENGTH(copies), LENGTH(totals)]", "[2,1]")
+	s.awaitReplication()
+	subjects := client.Subjects{Client: s.client("fra")}
+	_, err := subjects.Move(within(s.t), "eu:h2", "us")
+	s.wantError(err, "pipeline totals has not finished")
+	name, err := subjects.Move(within(s.t), "eu:h", "us")
+	s.must(err)
+	s.expect(`nyc POST /streams/usage/messages [{"key":"`+name+`","value":{"n":2}}]`, 202, "")
+	deploy("later", "origin", "SELECT n FROM usage")
+	const inUS = `FOR row IN %s FILTER row.region == "us" SORT row.n RETURN row.n`
+	awaitRead(s.regionFabric, "nyc", fmt.Sprintf(inUS, "copies"), "[2]")
+	awaitRead(s.regionFabric, "nyc", fmt.Sprintf(inUS, "later"), "[1,2]")
+}
+
 // Without lon the first page cannot become stable in eu, so the move stops there.
 func (s *spreadSession) checkPartialCopyIsHidden() {
 	const documents = 5000
@@ -67,6 +94,7 @@ func (s *spreadSession) checkPartialCopyIsHidden() {
 		}
 	}
 	expectOnce()
+	s.expect("fra GET /export/meters?after=eu:x", 400, "use offset")
 	s.expect(`nyc POST /regions/us/moves {"subject":"us:cy","to":"eu","cancel":true}`, 202, "")
 	for _, other := range []string{"fra", "nyc"} {
 		s.must(s.planet.Links().Heal("lon", other, false))

@@ -58,7 +58,7 @@ func serverConsumer(s *partition.Subscription) string {
 		name, _, _ = strings.Cut(name, ":") // the time of its creation follows
 		return "function " + name
 	}
-	if s.Spec.Pipeline != "" && s.Name == fabric.PipelineSubscriptionPrefix+s.Spec.Pipeline { // its other subscriptions feed sinks
+	if s.Spec.Pipeline != "" && strings.HasPrefix(s.Name, fabric.PipelineSubscriptionPrefix+s.Spec.Pipeline+":") { // its other subscriptions feed sinks
 		return "pipeline " + s.Spec.Pipeline
 	}
 	return ""

@@ -18,11 +18,16 @@ func (s *snapshot) seriesPolicy(c *rows.Collection) (*policy.Collection, error) 
 	if p.SeesAll() || c.Series == nil {
 		return nil, nil
 	}
-	usesNonKeyField := slices.ContainsFunc(p.ConditionFields(), func(path value.Path) bool { return len(path) == 0 || !slices.Contains(c.Series.Keys, path[0]) })
-	if usesNonKeyField || p.HidesFields() {
+	if !SelectsWholeSeries(p, c.Series.Keys) {
 		return nil, &policy.DeniedError{Text: "the time series " + c.Name + " cannot be shown in part: conditions on its rows may name only the fields that name a series, and no field can be hidden"}
 	}
 	return p, nil
+}
+
+// SelectsWholeSeries reports whether rules show each series whole or not at all. keys are the fields that name a series.
+func SelectsWholeSeries(p *policy.Collection, keys []string) bool {
+	usesNonKeyField := slices.ContainsFunc(p.ConditionFields(), func(path value.Path) bool { return len(path) == 0 || !slices.Contains(keys, path[0]) })
+	return !usesNonKeyField && !p.HidesFields()
 }
 
 // seriesVisible reports whether the caller sees the series with these keys.

@@ -136,7 +136,11 @@ func (e *export) addAttachment(c *fabric.Collection, key, newKey string) error {
 	}
 	doc := value.Lazy(stored.Text)
 	if c.Name == reserved.Timers {
-		return e.append(c, Document{Kind: kindTimer, Key: newKey, Text: value.AppendJSON(nil, e.rewrite(doc).With("subject", value.String(e.to)))})
+		renamed, source := e.rewrite(doc), fabric.Scope{Region: LinkTo(e.from).Region}
+		if owner, _ := doc.Get("subject"); !isOf(e.from, owner.Str()) && source.SubjectOfAttachment(c, renamed) != "" { // that one's erasure must find it
+			return obstaclef("a timer also belongs to another data subject")
+		}
+		return e.append(c, Document{Kind: kindTimer, Key: newKey, Text: value.AppendJSON(nil, renamed.With("subject", value.String(e.to)))})
 	}
 	if stream, ok := e.view.Collection(strings.TrimSuffix(c.Name, fabric.RetainedSuffix)); ok && stream.Placement != nil {
 		err = e.checkPlacement(stream)
@@ -179,6 +183,11 @@ func (e *export) addLatestMessages(c *fabric.Collection) error {
 		suffix, l := keys[0][len(e.from):], latest[keys[0]]
 		err = e.visit(fmt.Sprintf("%s%x", section(c), suffix), func() error {
 			l.message.Key, l.message.EventTime = []byte(e.to+suffix), cmp.Or(l.message.EventTime, l.stamp.Time.Millis())
+			if l.message.JSON && bytes.Contains(l.message.Payload, []byte(e.from)) {
+				if content, err := value.Parse(l.message.Payload, value.DefaultLimits); err == nil { // otherwise it is too deep to rewrite
+					l.message.Payload = value.AppendJSON(nil, e.rewrite(content))
+				}
+			}
 			return cmp.Or(e.checkPlacement(c), e.append(c, Document{Kind: kindMessage, Text: codec.AppendMessage(nil, &l.message)}))
 		})
 	}

@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 
 	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/internal/feature"
 )
 
 // A person (a data subject, as in the GDPR) has rows in one region, a geo-partition that only some locations replicate. The rows
@@ -40,7 +41,7 @@ func Handlers() map[string]Handler {
 		importMethod:     handler((*Member).handleImport),
 		pageMethod:       handler((*Member).handleImport),
 		closeMethod:      handler((*Member).handleClose),
-		partMethod:       handler((*Member).receiptPart),
+		partMethod:       handler((*Member).handlePart),
 		searchMethod:     handler((*Member).handleSearch),
 	}
 }
@@ -99,6 +100,18 @@ func (m *Member) handleClose(ctx context.Context, e Erasure) (Part, error) {
 	p, err := m.receiptPart(ctx, e.Link)
 	p.Seen = m.Fabric.Seen().String()
 	return p, err
+}
+
+// partReply also tells the source of a move whether this region takes pages. All versions answer partMethod, whereas the failure of
+// an unknown method looks like a cut.
+type partReply struct {
+	Part
+	TakesPages bool `json:"takesPages,omitempty"`
+}
+
+func (m *Member) handlePart(ctx context.Context, l Link) (partReply, error) {
+	p, err := m.receiptPart(ctx, l)
+	return partReply{p, !feature.Lacks(m.Fabric.FeatureLevel(), feature.Layouts)}, err
 }
 
 func (m *Member) receiptPart(ctx context.Context, l Link) (Part, error) {

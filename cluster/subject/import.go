@@ -27,6 +27,9 @@ func (s *State) Import(o *Offer) (*fabric.Transaction, *Answer, error) {
 	if err != nil || !s.Stable.Covers(r.stamp) { // wait until all members have the record's latest write
 		return nil, nil, err
 	}
+	if r.Partial && r.State == region.Closed && !r.Removed { // the unique values of the discarded pages would refuse the next move
+		return nil, nil, nil
+	}
 	if r.rev != "" && !r.isArriving() { // the offer is already decided
 		return nil, &Answer{Imported: r.Arrived, Refusal: r.Refusal, Copied: r.Received}, nil
 	}

@@ -155,6 +155,16 @@ func (s *State) Cancel(hash string) (*fabric.Transaction, error) {
 	return r.transaction(), nil
 }
 
+// stopPaging returns the transaction that makes a move begin again in the way of older versions.
+func (s *State) stopPaging(o *Offer) (*fabric.Transaction, error) {
+	r, err := s.record(o.From.Record)
+	if err != nil || r.State != region.Moving || r.To != o.To || r.Sent > 0 {
+		return nil, err
+	}
+	r.Paged = false
+	return r.transaction(), nil
+}
+
 // buildOffer returns the next page of a move. It may read all streams and time series of the region.
 func (s *State) buildOffer(r *record, t task) (*Offer, error) {
 	from := LinkTo(t.Name)

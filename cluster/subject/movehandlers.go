@@ -65,7 +65,7 @@ func (m *Member) Move(ctx context.Context, q MoveRequest) (p MoveProgress, err e
 		if imported := r.State == region.Closed && r.To != ""; imported {
 			p.MovedTo, p.Complete = r.To, r.Removed
 		}
-		if p.Problem == "" && !p.Complete && !s.Stable.Covers(r.stamp) { // some replica may still lack the record's last write
+		if p.Problem == "" && !p.Complete && !s.Stable.Covers(r.stamp) && s.wallMs-r.stamp.Time.Millis() >= replyTimeout.Milliseconds()*3/4 {
 			p.Problem = "waiting for all members of region " + s.region
 		}
 		return p.Complete, nil

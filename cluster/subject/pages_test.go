@@ -42,7 +42,7 @@ func (w *fixture) fillAna(pageRows int) {
 		_, err := w.eu.Fabric.Commit(w.Context(), fabric.Transaction{Points: []fabric.PointsWrite{{Collection: "meters", Series: []fabric.Columns{columns}}}})
 		w.check(err)
 	}
-	for _, m := range [][3]string{{"log", "eu:ana", "1"}, {"state", "eu:ana:a", "2"}, {"state", "eu:ana:a", "3"}, {"state", "eu:ana:b", "4"}, {"state", "eu:ana:b", "null"}} {
+	for _, m := range [][3]string{{"log", "eu:ana", "1"}, {"state", "eu:ana:a", "2"}, {"state", "eu:ana:a", `"eu:ana:3"`}, {"state", "eu:ana:b", "4"}, {"state", "eu:ana:b", "null"}} {
 		batch := codec.AppendMessage(codec.AppendMessagesHead(nil, codec.Producer{}, 1), &codec.Message{Key: []byte(m[1]), Payload: []byte(m[2]), JSON: true})
 		_, err := w.eu.Fabric.Commit(w.Context(), fabric.Transaction{Messages: []fabric.MessagesWrite{{Stream: m[0], Batch: batch}}})
 		w.check(err)
@@ -102,7 +102,7 @@ func TestPagesWithARestartAtEveryStep(t *testing.T) {
 			}
 			w.eu.wantRows("meters", "", pointsPerSeries)
 			w.us.wantRows("state", "", 1)
-			w.us.wantRows("state", `"payload":3`, 1)
+			w.us.wantRows("state", `"payload":"us:new:3"`, 1)
 			w.eu.wantRows("state", `"payload":null`, 2)
 			w.us.wantRows("log", "", 0)
 			w.us.wantRows(reserved.Timers, `f:1:7{"expireAt":4000000000,"subject":"us:new","value":{"order":"orders/us:new:1"}}`, 1)
@@ -189,8 +189,8 @@ func TestOlderMembersMoveOnlyDocuments(t *testing.T) {
 	t.Parallel()
 	for _, older := range []string{"eu", "us"} {
 		withFixture(t, func(w *fixture) {
-			w.fillAna(0)
-			w.check(w.eu.write(`people eu:bo {"region":"eu"}`))
+			w.fillAna(1)
+			w.check(w.eu.write(`people eu:bo {"region":"eu"}`, `orders eu:bo:1 {"of":"eu:bo"}`, `orders eu:bo:2 {"of":"eu:bo"}`))
 			s := w.regionByName(older)
 			w.check(s.Fabric.Close())
 			s.level = func() uint32 { return feature.Layouts - 1 }
@@ -201,6 +201,20 @@ func TestOlderMembersMoveOnlyDocuments(t *testing.T) {
 			w.check(err)
 		})
 	}
+}
+
+func TestSharedRowsPreventAMove(t *testing.T) {
+	t.Parallel()
+	withFixture(t, func(w *fixture) {
+		w.fillAna(0)
+		defer w.start()()
+		point := fabric.NewWrite(fabric.Insert, "meters", "", w.parse(`{"in":"eu:bo","of":"eu:ana","at":1,"v":1}`))
+		_, err := w.eu.Fabric.Commit(w.Context(), fabric.Transaction{Writes: []fabric.Write{point}})
+		w.check(err)
+		w.wantNotMoved("eu:ana", "a series of meters also belongs")
+		w.check(w.eu.write(`_timers f:1:8 {"expireAt":4000000000,"value":["eu:ana",{"who":"eu:bo"}]}`))
+		w.wantNotMoved("eu:ana", "a timer also belongs")
+	})
 }
 
 func TestVersion1PageIsReadable(t *testing.T) {

@@ -159,8 +159,8 @@ func (s *State) ClosedRecords(after string, limit int) (list []ClosedRecord, err
 	}
 	scanErr := s.view.Each(reserved.Subjects, after, false, func(d fabric.Document) bool {
 		var r record
-		// Skip the records of refused moves into this region: their subjects were never stored under those names.
-		if err = json.Unmarshal(d.Text, &r); r.State == region.Closed && r.Refusal == "" {
+		// Skip the records of refused moves into this region, unless some pages were stored under those names.
+		if err = json.Unmarshal(d.Text, &r); r.State == region.Closed && (r.Refusal == "" || r.Partial) {
 			list = append(list, ClosedRecord{Record: d.Key, ClosedMs: r.ClosedMs, Moved: r.To != "", Purged: len(r.Confirmed) > 0})
 		}
 		return err == nil && len(list) < limit

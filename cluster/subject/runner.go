@@ -137,15 +137,7 @@ func (r *Runner) execute(ctx context.Context, hash string, step Step) (progresse
 		_, err := r.Fabric.Commit(ctx, *step.Commit)
 		return true, err
 	case step.Offer != nil: // send the documents of a moving subject to the target region
-		target, method := LinkTo(step.Offer.To).Region, importMethod
-		if step.Offer.needsPaging() {
-			method = pageMethod
-		}
-		answer, err := call[Answer](ctx, &r.Member, target, method, step.Offer)
-		if err != nil {
-			return false, err
-		}
-		return true, r.commit(ctx, func(s *State) (*fabric.Transaction, error) { return s.ApplyAnswer(step.Offer, &answer) })
+		return true, r.sendOffer(ctx, step.Offer)
 	case len(step.Notify) > 0: // pass an erasure on to other regions
 		for _, e := range step.Notify {
 			if _, failure := call[Part](ctx, &r.Member, e.Region, closeMethod, e); failure != nil && !isRegionDropped(failure) {
@@ -158,6 +150,25 @@ func (r *Runner) execute(ctx context.Context, hash string, step Step) (progresse
 		return true, r.commit(ctx, func(s *State) (*fabric.Transaction, error) { return s.MarkNotified(hash, step.Notify[0].Now) })
 	}
 	return false, nil
+}
+
+func (r *Runner) sendOffer(ctx context.Context, o *Offer) error {
+	target, method := LinkTo(o.To), importMethod
+	if o.needsPaging() {
+		method = pageMethod
+	}
+	if method == pageMethod && o.After == "" {
+		if reply, err := call[partReply](ctx, &r.Member, target.Region, partMethod, target); err != nil {
+			return err
+		} else if reply.Absent && !reply.TakesPages {
+			return r.commit(ctx, func(s *State) (*fabric.Transaction, error) { return s.stopPaging(o) })
+		}
+	}
+	answer, err := call[Answer](ctx, &r.Member, target.Region, method, o)
+	if err != nil {
+		return err
+	}
+	return r.commit(ctx, func(s *State) (*fabric.Transaction, error) { return s.ApplyAnswer(o, &answer) })
 }
 
 func (r *Runner) sweepPoints(ctx context.Context, hash string) error {

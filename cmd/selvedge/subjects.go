@@ -79,7 +79,9 @@ func (s *subjectCommands) printProgress(line string) {
 
 func (s *subjectCommands) reportMove(p client.MoveProgress) {
 	line := "moving: " + cmp.Or(p.Problem, "waiting for region "+s.targetRegion)
-	if p.Rows > 0 {
+	if p.MovedTo != "" && p.Problem == "" {
+		line = "moving: removing the rows from the source"
+	} else if p.Rows > 0 {
 		line += fmt.Sprintf(" (rows copied: %d)", p.Rows)
 	}
 	s.printProgress(line)

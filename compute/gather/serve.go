@@ -48,6 +48,7 @@ const (
 type Source struct {
 	Stream, Subscription string
 	Gatherer             string // the shard that reads
+	SinceMs              int64  // when the pipeline was first deployed
 }
 
 type operation uint8
@@ -256,7 +257,7 @@ func (s Server) read(ctx context.Context, q *request) (r reply, err error) {
 		}
 		publisher, _ := members.ByOrigin(row.Origin)
 		p := page{Origin: row.Origin, Location: publisher.Name, End: positionIn(q.Position, row.Origin)}
-		if err = s.fill(&p, v, coll, q.Bytes); row.Origin == self && len(p.Messages) > 0 {
+		if err = s.fill(&p, v, coll, q.Bytes, q.SinceMs); row.Origin == self && len(p.Messages) > 0 {
 			newestOwn = p.Messages[len(p.Messages)-1].Time
 		}
 		r.Lanes = append(r.Lanes, p)
@@ -272,7 +273,7 @@ func (s Server) read(ctx context.Context, q *request) (r reply, err error) {
 }
 
 // fill reads the messages of a lane that follow p.End.
-func (s Server) fill(p *page, v *fabric.View, coll *fabric.Collection, maxBytes int) (err error) {
+func (s Server) fill(p *page, v *fabric.View, coll *fabric.Collection, maxBytes int, sinceMs int64) (err error) {
 	from, newest, size := p.End, v.Vector().At(p.Origin), 0
 	if newest < from.Time || newest == from.Time && from.Next == 0 {
 		return nil
@@ -286,7 +287,7 @@ func (s Server) fill(p *page, v *fabric.View, coll *fabric.Collection, maxBytes 
 			}
 			m := message{codec.Message{Key: stored.Key, EventTime: stored.EventTime, Due: stored.Due, Properties: stored.Properties, Payload: stored.Payload,
 				JSON: stored.JSON}, stored.Stamp.Time, stored.ID.Index, batch[len(batch)-1].ID.Index}
-			if s.Wanted(m.Properties) && !stored.Tag.Moved && !(hasErasures && s.isErased(v, &m)) {
+			if s.Wanted(m.Properties) && !stored.RepeatsEarlier(sinceMs) && !(hasErasures && s.isErased(v, &m)) {
 				p.Messages = append(p.Messages, m)
 			} else {
 				p.Omitted = true

@@ -50,7 +50,7 @@ func (r *pipelineRun) listGathered() ([]string, error) {
 // newGatherer returns the reader of a partition that continues from the stored record.
 func (s *subscriptionRun) newGatherer(stored *partition.Record, others []fabric.InputPosition) *gather.Reader {
 	own, plan := s.Fabric.Scope.Region, s.program.plan
-	cfg := gather.Config{Source: gather.Source{Stream: s.program.subscribed, Subscription: s.subscription.Name, Gatherer: own},
+	cfg := gather.Config{Source: gather.Source{Stream: s.program.subscribed, Subscription: s.subscription.Name, Gatherer: own, SinceMs: s.program.def.Scope.sinceMs()},
 		Shards: s.gathered, Call: s.CallShard}
 	if plan.UsesEventTime() {
 		cfg.EventTimes = func(messages []*delivery.Message) []int64 {

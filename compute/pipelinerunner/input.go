@@ -165,7 +165,8 @@ func (in *input) scan(v *fabric.View, c *fabric.Collection, program *Program, en
 			}
 			for _, m := range b.group(group) {
 				// isFinal excludes the provisional results of an upstream pipeline's open windows, and their retractions.
-				if in.consumed.Less(m.ID) && (all || in.filter.Wanted(m.Stamp, m.ID.Index, m.Key)) && isFinal(m.Properties) {
+				if in.consumed.Less(m.ID) && (all || in.filter.Wanted(m.Stamp, m.ID.Index, m.Key)) && isFinal(m.Properties) &&
+					!(m.Tag.Moved && m.RepeatsEarlier(program.def.Scope.sinceMs())) {
 					in.messages = append(in.messages, m)
 				}
 			}

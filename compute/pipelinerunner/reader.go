@@ -68,11 +68,9 @@ func routeBatch(stored *fabric.Batch, groups uint32) (*routedBatch, error) {
 	starts := make([]int32, groups+1)
 	var m codec.Message
 	for index := stored.First; r.Next(&m); index++ {
-		if delivery.TagAt(r.Producer.Name, int(index-stored.First)).Moved {
-			continue
-		}
 		decoded = append(decoded, delivery.Message{ID: subscription.ID{Number: stored.Number, Index: index}, Stamp: stored.Stamp, Key: m.Key,
-			EventTime: m.EventTime, Due: m.Due, Properties: m.Properties, Payload: m.Payload, JSON: m.JSON})
+			EventTime: m.EventTime, Due: m.Due, Properties: m.Properties, Payload: m.Payload, JSON: m.JSON,
+			Tag: delivery.Tag{Moved: delivery.TagAt(r.Producer.Name, len(decoded)).Moved}})
 		group := uint32(0)
 		if groups > 1 {
 			group = partition.KeyGroupOf(m.Key, groups)

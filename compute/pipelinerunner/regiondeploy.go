@@ -55,6 +55,11 @@ func (sc Scope) Subscription(pipelineName string) string {
 	return SubscriptionPrefix + pipelineName
 }
 
+func (sc Scope) sinceMs() int64 {
+	ms, _ := strconv.ParseInt(sc.firstDeployedAt, 10, 64) // it is empty outside regions
+	return ms
+}
+
 // ChooseScope returns the scope of a new definition. It refuses a program that regions cannot run, or that their policies forbid.
 func ChooseScope(f *fabric.Fabric, regions []region.Region, d, previous *Definition, plan *flow.Plan) (sc Scope, err error) {
 	input, placement := placedInput(f, plan)

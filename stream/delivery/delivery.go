@@ -76,6 +76,11 @@ type Tag struct {
 	Client   uint64 // a hash of the publisher's credential and client id; 0 if a streaming SQL job published it
 }
 
+// RepeatsEarlier reports whether a consumer that exists since a time, in Unix milliseconds, has had the message in another region.
+func (m *Message) RepeatsEarlier(sinceMs int64) bool {
+	return m.Tag.Moved && m.Stamp.Time.Millis() >= sinceMs
+}
+
 // size estimates the memory of a message in bytes.
 func (m *Message) size() int { return 128 + len(m.Key) + len(m.Properties) + len(m.Payload) }
 

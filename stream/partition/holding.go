@@ -28,8 +28,7 @@ func (s *Subscription) Search(ctx context.Context, v *fabric.View, coll *fabric.
 			}
 			found = true
 			for i, p := range all {
-				// A pipeline may divide its input by another field than the key, so all its partitions must have passed the message.
-				if p.Contains(b.Stamp.Origin, m.Key) || s.Spec.Pipeline != "" && p.includesOrigin(b.Stamp.Origin) {
+				if p.Contains(b.Stamp.Origin, m.Key) {
 					handled, _ := checkpoints[i].IsHandled(b.Stamp, index)
 					unhandled = unhandled || !handled
 				}
