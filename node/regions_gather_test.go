@@ -1,8 +1,10 @@
 package node_test
 
 import (
+	"fmt"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/selvedge-db/selvedge/client"
 )
@@ -65,4 +67,20 @@ func regionsGatheredTotals(t *testing.T, p *regionPlanet) {
 	awaitCount("6")
 	f.must(f.regions("fra").Drop(within(t), "eu", true))
 	awaitRead(f, "fra", "/pipelines/count", "had its state, was dropped")
+}
+
+func TestFaultOfADelayedMessageNamesItsShard(t *testing.T) {
+	t.Parallel()
+	f := startRegionPlanet(t).createFabric(t, "delayedfault")
+	sendAtFra(f, "POST", "/streams/notes", `{`+twoShards+`}`)
+	const program = `@App:placement('one') CREATE STREAM notes (n LONG); INSERT INTO sums SELECT sum(n) AS n FROM notes;`
+	sendAtFra(f, "PUT", "/pipelines/sum", bodyWithText("text", program, ""))
+	f.awaitReplication()
+	publish := func(shard int, due time.Time) {
+		sendAtFra(f, "POST", "/streams/notes/messages", fmt.Sprintf(`[{"key":%q,"value":{"n":"x"},"due":%d}]`, keyInShard(shard, "a"), due.UnixMilli()))
+	}
+	publish(1, time.Now())
+	awaitRead(f, "fra", "/streams/sum-faults/messages", `.s1of2"`) // the pipeline runs
+	publish(2, time.Now().Add(time.Second))
+	awaitRead(f, "fra", "/streams/sum-faults/messages", `.s2of2"`)
 }

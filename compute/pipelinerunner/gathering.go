@@ -122,11 +122,9 @@ func (r *partitionRun) readShards(ctx context.Context) error {
 	taken, more := p.gatherer.Take()
 	p.events, p.messages, p.consumed, p.hasMore = resetSlice(p.events), resetSlice(p.messages), 0, more
 	p.needsCheckpoint = p.needsCheckpoint || omitted
-	p.shards = p.shards[:0]
 	for _, t := range taken {
-		p.shards = append(p.shards, t.Shard)
 		e := p.program.event(0, t.Message)
-		e.Origin = p.originOf(t.Location)
+		e.Origin, e.Shard = p.originOf(t.Location), t.Shard
 		p.events, p.messages = append(p.events, e), append(p.messages, t.Message)
 	}
 	p.resetHorizon(p.gatherer.Upto())
@@ -158,12 +156,15 @@ func (p *Processor) gatheredSources() []string {
 	return p.gatherer.Sources()
 }
 
-// shardsOf returns the shards or regions of n events, or nil unless the pipeline gathers.
-func (p *Processor) shardsOf(first, n int) []string {
-	if p.gatherer == nil {
+// shardsOf returns the shards or regions of the messages of withReleased, or nil unless the pipeline gathers and needs them.
+func (p *Processor) shardsOf(events []flow.Event, r *flow.Result) (shards []string) {
+	if p.gatherer == nil || len(r.Faults)+len(r.Late) == 0 {
 		return nil
 	}
-	return p.shards[first : first+n]
+	for _, e := range slices.Concat(events, r.Released) {
+		shards = append(shards, e.Shard)
+	}
+	return shards
 }
 
 // limitDelay adapts the wait for the next step to a gathering pipeline, whose reader may have work left, and asks all shards for the time.

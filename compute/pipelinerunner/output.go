@@ -50,7 +50,7 @@ type outputBatch struct {
 }
 
 // buildOutput turns the result of a step into writes and messages. messages holds the step's input, which r.Faults and r.Late index.
-// A gathering pipeline also passes the shards of those that it has just read.
+// A gathering pipeline also passes their shards.
 func (p *Processor) buildOutput(v *fabric.View, r *flow.Result, messages []*delivery.Message, shards ...string) *Output {
 	out := &Output{pipeline: p.program.def.Name, maxMessageBytes: p.program.maxMessageBytes, region: p.region}
 	var properties []byte
@@ -114,7 +114,7 @@ func (p *Processor) messageID(messages []*delivery.Message, shards []string, i i
 	switch id := stream.MessageID(messages[i]); {
 	case i < len(shards):
 		return stream.IDIn(shards[i], id)
-	case p.region == nil || p.gatherer != nil: // the state does not keep the shard of a delayed message
+	case p.region == nil:
 		return id
 	default:
 		return id + p.region.idSuffix

@@ -52,7 +52,6 @@ type Processor struct {
 
 	events   []flow.Event        // the messages of the last read, in the form that the program takes
 	messages []*delivery.Message // the message of each event
-	shards   []string            // the shard or region of each event, if the pipeline gathers
 	consumed int                 // how many of the events run has taken
 	hasMore  bool                // the inputs have messages after the events
 	horizon  readHorizon         // how complete the input is, which limits how far watermarks may advance
@@ -198,7 +197,7 @@ func (p *Processor) Run(v *fabric.View, step flow.Step, limit int, now time.Dura
 	p.consume(result.Consumed)
 	changed := result.Consumed+len(result.Rows)+len(result.Faults) > 0 || result.Fired || p.needsCheckpoint || p.cells.dirty()
 	if changed || p.hasUnstoredPosition() && now-p.committedAt >= positionInterval {
-		out = p.buildOutput(v, &result, withReleased(p.messages[first:first+limit], &result), p.shardsOf(first, limit)...)
+		out = p.buildOutput(v, &result, withReleased(p.messages[first:first+limit], &result), p.shardsOf(p.events[first:first+limit], &result)...)
 		out.traffic = stepTraffic{events: p.events[first:p.consumed], rows: result.Rows, late: len(result.Late)}
 	}
 	return out, more || result.More || p.hasMore, nil

@@ -17,7 +17,7 @@ import (
 // A message can have an event time of its own before its due time. Its windows would have closed by then, so the queries that go by
 // event time get it on arrival, and only the others wait.
 //
-//	delayedPrefix: a timer (due, id of the message) -> stream | name of the input | the Event
+//	delayedPrefix: a timer (due, id of the message) -> stream | name of the input | the Event | its Shard, if it has one
 const delayedPrefix = runPrefix + "d"
 
 func (r *Run) delayedEvents() state.Timers { return state.NewTimers(r.table, []byte(delayedPrefix)) }
@@ -94,6 +94,9 @@ func (r *Run) admit(e *Event) bool {
 	cell = appendUints(cell, uint64(e.Origin), uint64(e.Count), uint64(e.Index), uint64(e.Depth))
 	cell = binary.AppendVarint(binary.AppendVarint(cell, e.At), e.Time)
 	cell = appendText(appendText(appendText(cell, e.Topic), e.Key), e.Payload)
+	if e.Shard != "" {
+		cell = appendText(cell, e.Shard)
+	}
 	if r.hasCapacity(len(cell)) {
 		r.delayedEvents().Insert(e.Due, appendOrdered(e.appendID(nil), r.nextSequence()), cell)
 		r.nextDue = min(r.nextDue, e.Due)
@@ -105,8 +108,12 @@ func (r *Run) admit(e *Event) bool {
 func (r *Run) readDelayed(due int64, cell []byte) Event {
 	dec := decoder{bytes.Clone(cell), &r.damaged}
 	input := r.plan.matchInput(&pipeline.Stream{Target: string(dec.text()), Name: string(dec.text())})
-	return Event{Input: input, Due: due, Origin: clock.Origin(dec.uint()), Count: uint16(dec.uint()), Index: uint32(dec.uint()), Depth: uint8(dec.uint()),
+	e := Event{Input: input, Due: due, Origin: clock.Origin(dec.uint()), Count: uint16(dec.uint()), Index: uint32(dec.uint()), Depth: uint8(dec.uint()),
 		At: dec.int(), Time: dec.int(), Topic: string(dec.text()), Key: dec.text(), Payload: dec.text()}
+	if len(dec.remaining) > 0 {
+		e.Shard = string(dec.text())
+	}
+	return e
 }
 
 // releaseDelayed processes the stored events that are due by a time. It returns false if the step must end first.

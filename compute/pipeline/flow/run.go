@@ -31,6 +31,7 @@ type Event struct {
 	Lead    int64        // how far its time is ahead of the slowest partition of its Kafka source, or UnknownLead
 	Depth   uint8        // how many pipelines it has passed through
 	Topic   string       // needed only if the stream has a Topic
+	Shard   string       // the shard or region that a gathering pipeline has read it from
 	Key     []byte       // needed only with Due or Step.Subjects
 	Payload []byte
 }
