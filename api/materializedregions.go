@@ -3,8 +3,10 @@ package api
 import (
 	"cmp"
 	"context"
+	"encoding/json"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/selvedge-db/selvedge/api/regional"
 	"github.com/selvedge-db/selvedge/api/regionquery"
@@ -13,6 +15,7 @@ import (
 	"github.com/selvedge-db/selvedge/compute/materialized"
 	"github.com/selvedge-db/selvedge/compute/matview"
 	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/internal/env"
 	"github.com/selvedge-db/selvedge/internal/feature"
 	"github.com/selvedge-db/selvedge/query"
 	"github.com/selvedge-db/selvedge/region"
@@ -149,7 +152,15 @@ func staleGlobalViews(s *Service, c *Call) []string {
 	if _, hasDefinitions := c.parent.Collection(matview.Catalogue); !hasDefinitions {
 		return nil
 	}
-	return slices.DeleteFunc(staleViews(s, sessionInParent(s, c)), func(name string) bool { return !isGlobalView(c, name) })
+	var names []string
+	if s.Routes.Runs(c.Tenant, parentName(c.FabricName)) {
+		names = staleViews(s, sessionInParent(s, c))
+	} else { // only the parent's machine knows which are behind
+		for _, coll := range c.parent.Schema().Local() {
+			names = append(names, coll.Name)
+		}
+	}
+	return slices.DeleteFunc(names, func(name string) bool { return !isGlobalView(c, name) })
 }
 
 // awaitViewsOfQuery is awaitViews for a query, which in a region also reads those of the parent.
@@ -163,14 +174,70 @@ func awaitViewsOfQuery(ctx context.Context, s *Service, c *Call, names []string)
 		}
 	}
 	if global != nil {
-		parent := sessionInParent(s, c)
-		parent.seen, _, _ = session.Parse(c.token, c.Tenant, parent.FabricName) // the request has parsed it before
-		c.work.Wait(ctx, func() { err = awaitViews(ctx, s, parent, global) })
+		c.work.Wait(ctx, func() { err = awaitGlobalViews(ctx, s, sessionInParent(s, c), global) })
 	}
 	if err != nil {
 		return err
 	}
 	return awaitViews(ctx, s, c, own)
+}
+
+// awaitViewsMethod is the call of a viewWait, from a region's machine to that of its parent in the same location.
+const awaitViewsMethod = "await-views.1"
+
+// viewWaitRetry is the pause before that call is repeated, as while the parent changes its machine.
+const viewWaitRetry = 50 * time.Millisecond
+
+// viewWait names global materialized queries, and what a reader requires of them.
+type viewWait struct {
+	Names                []string
+	Session, Consistency string
+}
+
+// awaitGlobalViews runs awaitViews on the machine that maintains the views of the parent.
+func awaitGlobalViews(ctx context.Context, s *Service, parent *Call, names []string) error {
+	if s.Routes.Runs(parent.Tenant, parent.FabricName) {
+		parent.seen, _, _ = session.Parse(parent.token, parent.Tenant, parent.FabricName) // the request has parsed it before
+		return awaitViews(ctx, s, parent, names)
+	}
+	body, _ := json.Marshal(viewWait{names, parent.token, parent.consistency}) // strings always encode
+	isOptional := parent.token == "" && !parent.level.bounded
+	if isOptional {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(ctx, viewCatchUpTimeout)
+		defer cancel()
+	}
+	for {
+		_, err := s.Regions.CallAt(ctx, s.Scopes.location, s.Scopes.ref(parent, ""), awaitViewsMethod, body)
+		if err == nil {
+			err = s.Routes.Sync(ctx)
+		}
+		if err == nil || isOptional {
+			return nil
+		}
+		e := *AsError(err)
+		e.InDoubt = false // nothing was written
+		if e.Code != RegionUnreachable || e.Region != "" {
+			return &e
+		}
+		if err := env.Sleep(ctx, s.clock, viewWaitRetry); err != nil {
+			return AsError(err)
+		}
+	}
+}
+
+// serveViewWait answers awaitViewsMethod. It needs no rights, because it returns no data.
+func (s *Scopes) serveViewWait(ctx context.Context, in regional.Inbound) (_ []byte, err error) {
+	var r viewWait
+	if json.Unmarshal(in.Body, &r) != nil {
+		return nil, Fail(BadParameter, "the request to wait for materialized queries is malformed")
+	}
+	c := &Call{Tenant: in.Tenant, FabricName: in.Ref.Fabric, Fabric: in.Fabric, InFunction: true, token: r.Session, consistency: r.Consistency}
+	if c.level, err = parseLevel(r.Consistency); err != nil {
+		return nil, err
+	}
+	c.seen, _, _ = session.Parse(c.token, c.Tenant, c.FabricName) // the sender has parsed it before
+	return nil, awaitViews(ctx, s.service, c, r.Names)
 }
 
 // awaitSpanningViews prepares a streamed query, which may be unable to restart. A view over other scopes is never known to be current,

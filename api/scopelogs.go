@@ -31,6 +31,7 @@ func handleScopeLogs(s *Service) {
 		}
 		return scopelog.Serve(ctx, in.Fabric, info.Region, in.Outsider, in.Body)
 	})
+	s.Regions.Handle(awaitViewsMethod, s.Scopes.serveViewWait)
 	s.Regions.Handle(awaitSessionMethod, func(ctx context.Context, in regional.Inbound) ([]byte, error) {
 		_, err := s.Scopes.Resume(ctx, in, in.Body)
 		return nil, err

@@ -155,6 +155,7 @@ func TestStandingQueriesFollowShardsBetweenMachines(t *testing.T) {
 	owner := g.awaitOwner(0, 1)
 	shop := g.client(owner).InFabric("shop")
 	for _, spec := range []client.CollectionSpec{{Name: "visits", Placement: &client.Placement{ShardBy: "n", Shards: 2}},
+		{Name: "reports", Placement: &client.Placement{ShardBy: "_key", Shards: 2}},
 		{Name: "total", Materialized: "FOR v IN visits COLLECT WITH COUNT INTO n RETURN {n}"}} {
 		_, err := shop.CreateCollection(within(t), spec)
 		g.must(err)
@@ -170,7 +171,11 @@ func TestStandingQueriesFollowShardsBetweenMachines(t *testing.T) {
 			inserted++
 			var total []int
 			g.must(shop.QueryAll(within(t), client.Query{Text: fmt.Sprintf("INSERT {n: %d} INTO visits", inserted)}, &total))
-			g.must(shop.QueryAll(within(t), client.Query{Text: "FOR t IN total RETURN t.n"}, &total))
+			read := "FOR t IN total RETURN t.n"
+			if inserted%4 != 0 { // this one runs in the first shard
+				read = fmt.Sprintf("FOR t IN total INSERT {_key: %q} INTO reports RETURN t.n", keyInShard(1, fmt.Sprint("r", inserted, "-")))
+			}
+			g.must(shop.QueryAll(within(t), client.Query{Text: read}, &total))
 			if fmt.Sprint(total) != fmt.Sprint([]int{inserted}) {
 				t.Fatalf("after moving %s: %v, want %d", move.fabric, total, inserted)
 			}
