@@ -229,8 +229,7 @@ func (j *joined) isolate(all []Graph, collection string, ids []string, checkOthe
 	return nil
 }
 
-// adjacent visits the edges of a vertex in one direction, "out" or "in". A row is valid during its visit only.
-func adjacent(state rows.Snapshot, in *rows.Collection, vertex, direction string, visit func(*rows.Row) (bool, error)) error {
+func edgeIndexOf(in *rows.Collection) (*rows.Index, error) {
 	var edges *rows.Index
 	for _, x := range in.Indexes {
 		if x.Type == rows.EdgeIndex {
@@ -238,10 +237,19 @@ func adjacent(state rows.Snapshot, in *rows.Collection, vertex, direction string
 		}
 	}
 	if x := in.Builds(rows.EdgeIndex, ""); edges == nil && x != nil {
-		return Fail(IndexBuilding, "%s of %s", quote(x.Name), quote(in.Name))
+		return nil, Fail(IndexBuilding, "%s of %s", quote(x.Name), quote(in.Name))
 	}
 	if edges == nil {
-		return Fail(CollectionType, "%s is not an edge collection", quote(in.Name))
+		return nil, Fail(CollectionType, "%s is not an edge collection", quote(in.Name))
+	}
+	return edges, nil
+}
+
+// adjacent visits the edges of a vertex in one direction, "out" or "in". A row is valid during its visit only.
+func adjacent(state rows.Snapshot, in *rows.Collection, vertex, direction string, visit func(*rows.Row) (bool, error)) error {
+	edges, err := edgeIndexOf(in)
+	if err != nil {
+		return err
 	}
 	lower := value.AppendKeyString([]byte{direction[0]}, vertex)
 	upper := append([]byte(nil), lower...)

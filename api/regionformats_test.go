@@ -1,6 +1,7 @@
 package api
 
 import (
+	"encoding/json"
 	"reflect"
 	"testing"
 
@@ -78,6 +79,19 @@ func TestCallsToRegionsOfVersion1(t *testing.T) {
 		}
 		if err != nil || c.name != c.wantName || !reflect.DeepEqual(got.Elem().Interface(), c.want) {
 			t.Errorf("%s: read %+v, %v; want %s with %+v", c.name, got.Elem(), err, c.wantName, c.want)
+		}
+	}
+}
+
+func TestJSONCallsOfVersion1(t *testing.T) {
+	t.Parallel()
+	for sample, request := range map[string]any{
+		`{"Collection":"e","IDs":["v/a"],"Session":"s"}`:        edgeProbe{Collection: "e", IDs: []string{"v/a"}, Session: "s"},
+		`{"Collection":"e","Prefix":"v/eu:","Token":"0a"}`:      edgeProbe{Collection: "e", Prefix: "v/eu:", Token: "0a"},
+		`{"Names":["n"],"Session":"s","Consistency":"session"}`: viewWait{[]string{"n"}, "s", "session"},
+	} {
+		if got, err := json.Marshal(request); err != nil || string(got) != sample {
+			t.Errorf("%s, %v; want %s", got, err, sample)
 		}
 	}
 }

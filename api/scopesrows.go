@@ -298,8 +298,7 @@ func (s *Scopes) spreadEdges(ctx context.Context, c *Call, collection string, id
 	return edges, err
 }
 
-// checkNoEdgesElsewhere refuses to remove a vertex that has edges, visible or not, outside the scope of the call. It asks only
-// the regions that the policies let it.
+// checkNoEdgesElsewhere refuses to remove a vertex that has edges, visible or not, outside the scope of the call.
 func (s *Scopes) checkNoEdgesElsewhere(ctx context.Context, c *Call, collection string, ids []string) error {
 	unrestricted := &Call{Identity: c.Identity, Tenant: c.Tenant, FabricName: c.FabricName, Fabric: c.Fabric, InFunction: true, via: c.via, token: c.token}
 	u := regionQueries{s.service, unrestricted}.union()
@@ -309,10 +308,16 @@ func (s *Scopes) checkNoEdgesElsewhere(ctx context.Context, c *Call, collection 
 			return err
 		}
 		u.Scanned = map[string][]string{collection: nil}
+		var unreadable []string
 		for _, info := range u.Regions {
-			if info.Member || info.Outside == region.Forward && own.Outside == region.Forward {
+			if info.Member || u.MembersServeRows && info.Outside == region.Forward && own.Outside == region.Forward {
 				u.Scanned[collection] = append(u.Scanned[collection], info.Name)
+			} else {
+				unreadable = append(unreadable, info.Name)
 			}
+		}
+		if err := s.probeEdges(ctx, c, own, unreadable, edgeProbe{Collection: collection, IDs: ids}); err != nil {
+			return err
 		}
 	}
 	store := union.Store{Own: s.service.states.of(c).store, Extend: u.Extend}
@@ -322,8 +327,7 @@ func (s *Scopes) checkNoEdgesElsewhere(ctx context.Context, c *Call, collection 
 			if in.Placement != nil && strings.HasPrefix(string(r.Key), own) {
 				return true, nil
 			}
-			return false, Fail(WrongScope, "a transaction writes one region, or only global collections, but edges of this vertex are stored in another scope").
-				WithHelp("Remove the edges first.")
+			return false, edgesElsewhereError()
 		}
 		for _, id := range ids {
 			if err := cmp.Or(adjacent(all, in, id, "out", refuse), adjacent(all, in, id, "in", refuse)); err != nil {

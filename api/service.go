@@ -263,6 +263,7 @@ func New(cfg Config) *Service {
 	if s.Regions != nil {
 		s.Scopes.handlers.hub = regionfeed.NewHub(cfg.Env, s.Regions, here, s.Scopes.handlers.openProducer)
 		handleSpans(s)
+		s.Regions.Handle(edgeProbeMethod, s.Scopes.serveEdgeProbe)
 		s.Regions.Handle(successorMethod, successors{s}.serve)
 		s.Regions.Handle(regionquery.Method, regionQueries{service: s}.answer)
 		s.Regions.Handle(regionquery.RowsMethod, regionQueries{service: s}.serveRows)

@@ -114,9 +114,16 @@ func regionsVertexEdges(t *testing.T, p *regionPlanet) {
 	s.expect(`fra POST /graph/g/edge/knows {"_from":"people/eu:ana","_to":"people/us:bob"}`, 202, "")
 	edge := s.expect(`fra POST /graph/g/edge/knows {"_from":"people/us:bob","_to":"people/eu:ana"}`, 202, "").member("_key")
 	s.expect("fra DELETE /graph/g/vertex/people/eu:ana", 400, "edges of this vertex")
-	s.expect("fra DELETE /graph/g/edge/knows/"+edge, 202, "")
+	for _, name := range []string{"us", "eu"} { // first the edge may not leave its region, and then neither may the key
+		s.expect("fra PATCH /regions/"+name+` {"outside":"refuse"}`, 200, "")
+		s.awaitReplication()
+		s.expect("fra DELETE /graph/g/vertex/people/eu:ana", 400, "edges of this vertex")
+		s.expect(`fra POST /document/people {"_key":"eu:an"}`, 202, "")
+		s.expect("fra DELETE /graph/g/vertex/people/eu:an", 202, "")
+	}
+	s.expect("nyc DELETE /graph/g/edge/knows/"+edge, 202, "")
 	s.expect("fra DELETE /graph/g/vertex/people/eu:ana", 202, "")
-	s.expect("fra GET /collection/knows/count", 200, `"count":0`)
+	s.expect("fra GET /collection/knows/count", 200, `"count":0`, region.Header, "eu")
 }
 
 func regionsGlobalViewInShard(t *testing.T, p *regionPlanet) {

@@ -1,0 +1,134 @@
+package api
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"encoding/json"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/selvedge-db/selvedge/api/regional"
+	"github.com/selvedge-db/selvedge/api/regionfeed"
+	"github.com/selvedge-db/selvedge/fabric/spanning"
+	"github.com/selvedge-db/selvedge/internal/feature"
+	"github.com/selvedge-db/selvedge/region"
+	"github.com/selvedge-db/selvedge/rows"
+	"github.com/selvedge-db/selvedge/value"
+)
+
+// The removal of a vertex asks the regions that it may not read only whether they have an edge of it. As with references, a key
+// that may not leave its region travels as a hash.
+
+// edgeProbeMethod is the call of an edgeProbe. Its reply is a boolean, and both are JSON.
+const edgeProbeMethod = "has-edge.1"
+
+// edgeProbeTimeout is how long a removal waits for those regions.
+const edgeProbeTimeout = 5 * time.Second
+
+// edgeProbe asks for an edge with an end among IDs, or with one that has the Prefix and, unless that is empty, the Token.
+type edgeProbe struct {
+	Collection string
+	IDs        []string `json:",omitempty"`
+	Prefix     string   `json:",omitempty"`
+	Token      string   `json:",omitempty"`
+	Session    string   `json:",omitempty"`
+}
+
+func vertexToken(id string) string {
+	collection, key, _ := strings.Cut(id, "/")
+	return spanning.RowToken(collection, key)
+}
+
+func edgesElsewhereError() error {
+	return Fail(WrongScope, "a transaction writes one region, or only global collections, but edges of this vertex are stored in another scope").
+		WithHelp("Remove the edges first.")
+}
+
+// probeEdges refuses if one of the regions reports an edge. It does without those that do not answer, so that a region which shares
+// no rows with the others does not depend on them.
+func (s *Scopes) probeEdges(ctx context.Context, c *Call, own regional.Info, regions []string, probe edgeProbe) error {
+	parent := parentOf(c.Fabric)
+	if len(regions) == 0 || parent == nil || feature.Lacks(parent.FeatureLevel(), feature.Layouts) {
+		return nil
+	}
+	coll, ok := parent.Collection(probe.Collection)
+	if !ok || coll.Placement == nil {
+		return nil
+	}
+	probe.Session = c.token
+	steps := []edgeProbe{probe}
+	if id := probe.IDs[0]; own.Outside != region.Forward { // only a region with edges into this one gets the hash
+		vertices, _, _ := strings.Cut(id, "/")
+		probe.IDs, probe.Prefix = nil, vertices+"/"+own.Name+":"
+		steps = []edgeProbe{probe, probe}
+		steps[1].Token = vertexToken(id)
+	}
+	ctx, cancel := context.WithTimeout(ctx, edgeProbeTimeout)
+	defer cancel()
+	var found []bool
+	c.work.Wait(ctx, func() {
+		found, _ = regionfeed.Each(regions, func(name string) (has bool, err error) {
+			has = coll.Placement.Includes(name)
+			for i := 0; has && i < len(steps); i++ {
+				body, _ := json.Marshal(steps[i]) // strings always encode
+				body, err = s.service.Regions.Call(ctx, s.ref(c, name), edgeProbeMethod, body)
+				has = err == nil && string(body) == "true"
+			}
+			return has, err
+		})
+	})
+	if slices.Contains(found, true) {
+		return edgesElsewhereError()
+	}
+	return nil
+}
+
+// serveEdgeProbe answers edgeProbeMethod under every policy. The sender has checked that its caller may remove the vertex.
+func (s *Scopes) serveEdgeProbe(ctx context.Context, in regional.Inbound) ([]byte, error) {
+	var probe edgeProbe
+	if json.Unmarshal(in.Body, &probe) != nil {
+		return nil, Fail(BadParameter, "the request for the edges of a vertex is malformed")
+	}
+	c, err := s.resume(ctx, in, regionalCaller{Session: probe.Session, Unrestricted: true, InFunction: true})
+	if err != nil {
+		return nil, err
+	}
+	found := false
+	err = readStore(ctx, s.service.states.of(c).store, probe.Collection, func(state rows.Snapshot, coll *rows.Collection) error {
+		edges, err := edgesIn(state, coll, probe.IDs, "any", 1)
+		found = len(edges) > 0
+		for _, direction := range []string{"out", "in"} {
+			if err == nil && !found && probe.Prefix != "" {
+				found, err = probe.scan(ctx, state, coll, direction)
+			}
+		}
+		return err
+	})
+	if err != nil {
+		return nil, err
+	}
+	return json.Marshal(found)
+}
+
+// scan searches the entries of the edge index that have the Prefix.
+func (p *edgeProbe) scan(ctx context.Context, state rows.Snapshot, in *rows.Collection, direction string) (found bool, _ error) {
+	index, err := edgeIndexOf(in)
+	if err != nil {
+		return false, err
+	}
+	terminator := value.AppendKeyString(nil, "")
+	lower := bytes.TrimSuffix(value.AppendKeyString([]byte{direction[0]}, p.Prefix), terminator)
+	entries, err := state.Entries(in, index, rows.Bounds{Lower: lower, Upper: append(slices.Clip(lower), 0xff)})
+	if err != nil {
+		return false, err
+	}
+	for !found && err == nil && ctx.Err() == nil && entries.Next() {
+		id, _, _ := bytes.Cut(entries.Entry()[1:], terminator)
+		if p.Token == "" || p.Token == vertexToken(string(id)) {
+			_, found, err = state.Get(in, string(entries.Key())) // an expired edge keeps its entry
+		}
+	}
+	return found, cmp.Or(err, entries.Err(), entries.Close(), ctx.Err())
+}
