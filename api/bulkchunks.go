@@ -10,6 +10,7 @@ import (
 	"github.com/selvedge-db/selvedge/access/policy"
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/fabric/schema"
+	suspendable "github.com/selvedge-db/selvedge/internal/deadline"
 	"github.com/selvedge-db/selvedge/value"
 )
 
@@ -82,6 +83,13 @@ func (b *bulkWrite) commitBatched(ctx context.Context) (lanes int) {
 		} else if err != nil {
 			break // each item gets its own error
 		}
+		if remaining := len(b.pending.Writes); remaining < before && b.removesAcrossScopes() {
+			suspendable.Suspend(ctx)() // restarts it, because each level of a tree takes a round between the members
+			if remaining > 0 {         // a single commit would take such a round too
+				c.work.GiveWay(ctx)
+				continue
+			}
+		}
 		// Sharing stops once it completes too few items. The rest run in order if they may refer to each other. If that would cost
 		// a round trip for each, only an actual reference counts.
 		if remaining := len(b.pending.Writes); remaining == 0 || remaining == before || (before-remaining)*maxTriesPerDecidedItem < receipt.Tried {
@@ -101,6 +109,16 @@ func (b *bulkWrite) commitBatched(ctx context.Context) (lanes int) {
 		return 1
 	}
 	return lanes
+}
+
+// removesAcrossScopes reports whether the request removes rows that rows of their collection in other scopes may refer to.
+func (b *bulkWrite) removesAcrossScopes() bool {
+	if b.op != OpRemove {
+		return false
+	}
+	_, hasCrossings := b.call.Fabric.Collection(fabric.ReferencesCollection)
+	coll, ok := b.call.Fabric.Collection(b.collection)
+	return hasCrossings && ok && coll.Placement != nil && refersToItself(coll)
 }
 
 func refersToItself(coll *fabric.Collection) bool {
@@ -223,6 +241,9 @@ func (b *bulkWrite) writeLane(ctx context.Context, c *Call, queue []int) {
 			c.work.GiveWay(ctx)
 		}
 		if err == nil {
+			if b.removesAcrossScopes() {
+				suspendable.Suspend(ctx)() // as in commitBatched
+			}
 			continue
 		}
 		if item.Err = AsError(err); item.Err.Undecided() && w.Key != "" {

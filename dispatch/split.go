@@ -44,6 +44,11 @@ func split[C command.Command[C, R], R any](ctx context.Context, b *Backend, r *a
 	if err != nil {
 		return none, err
 	}
+	if op := r.Operation; op.Stepwise && rows.RefersToItself() { // wait for a member as long as it may make progress
+		r.Operation = new(*op)
+		r.Operation.LongRunning = true
+		defer func() { r.Operation = op }()
+	}
 	runParts(ctx, b, r, parts)
 	if retrier, retries := any(cmd).(command.Retrier[C, R]); retries {
 		retrier.Retry(ctx, rows, runnerOf[C](b, r), parts, r.Envelope.Idempotency != "")

@@ -27,6 +27,8 @@ type Spec struct {
 
 	// LongRunning operations scan a whole collection or create shards. That time does not count towards the default deadline.
 	LongRunning bool
+	// Stepwise operations are LongRunning only on a placed collection that refers to itself, where each step restarts the default deadline.
+	Stepwise bool
 	// Splits says that the operation covers all regions of a placed collection, unless the request names or implies one.
 	Splits bool
 	// Spans is like Splits, but the verb covers only the regions that the location may read, and names the others.

@@ -151,7 +151,7 @@ var groups = []group{
 		{ID: "replaceDocuments", Retry: Keyed, Right: Write, Scope: OfCollection, Class: Writes, FineGrainedAccess: true, Transaction: TxJoined, Splits: true, Command: true, Regional: ByBody},
 		{ID: "readDocuments", Retry: Safe, Right: Read, Scope: OfCollection, Class: Reads, FineGrainedAccess: true, Transaction: TxJoined, Splits: true, Command: true, Machine: OnAnyMachine, Regional: ByHeader},
 		{ID: "updateDocuments", Retry: Keyed, Right: Write, Scope: OfCollection, Class: Writes, FineGrainedAccess: true, Transaction: TxJoined, Splits: true, Command: true, Regional: ByBody},
-		{ID: "removeDocuments", Retry: Keyed, Right: Write, Scope: OfCollection, Class: Writes, FineGrainedAccess: true, FreesStorage: true, Transaction: TxJoined, Splits: true, Command: true, Regional: ByHeader},
+		{ID: "removeDocuments", Retry: Keyed, Stepwise: true, Right: Write, Scope: OfCollection, Class: Writes, FineGrainedAccess: true, FreesStorage: true, Transaction: TxJoined, Splits: true, Command: true, Regional: ByHeader},
 		{ID: "getDocument", Retry: Safe, Right: Read, Scope: OfCollection, Class: Reads, FineGrainedAccess: true, Transaction: TxJoined, Command: true, Machine: OnAnyMachine, Regional: ByKey},
 		{ID: "headDocument", Retry: Safe, Right: Read, Scope: OfCollection, Class: Reads, FineGrainedAccess: true, Transaction: TxJoined, Command: true, Machine: OnAnyMachine, Regional: ByKey},
 		{ID: "replaceDocument", Retry: Keyed, Right: Write, Scope: OfCollection, Class: Writes, FineGrainedAccess: true, Transaction: TxJoined, Command: true, Regional: ByKey},
