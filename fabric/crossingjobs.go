@@ -73,6 +73,27 @@ func (x Crossings) DetachSubject(ctx context.Context, hash string) error {
 	return err
 }
 
+// DetachInherited is DetachSubject for an erasure that a dropped region has left unfinished. The list of referring scopes was dropped
+// too, so it asks all that can refer. It reads the parent's schema, which a new region may not have yet.
+func (x Crossings) DetachInherited(ctx context.Context, hash string) error {
+	name, parent := x.Fabric.Scope.Region, x.Fabric.Scope.Parent()
+	if parent == nil || !parent.Here() || !x.isConnected() {
+		return errNoPeers
+	}
+	if _, err := x.Fabric.cfg.Peers.Regions(); err != nil {
+		return err
+	}
+	var searches []*spanning.Search
+	for _, parents := range parent.Schema().All() {
+		scopes := slices.DeleteFunc(x.scopesOf(parents.ReferencedBy, (*schema.ForeignKey).MayCross), func(scope string) bool { return scope == name })
+		if len(scopes) > 0 && parents.Placement != nil && parents.Placement.Includes(name) {
+			searches = append(searches, searchOf(parents, scopes...))
+		}
+	}
+	_, err := x.search(ctx, x.asker(spanning.Selection{Subject: hash}).Detach, searches...)
+	return err
+}
+
 // scopesOf lists, in a parent fabric, the scopes that store the referring collections of the foreign keys that are wanted.
 func (x Crossings) scopesOf(keys []*schema.ForeignKey, wanted func(*schema.ForeignKey) bool) []string {
 	if len(keys) == 0 || !x.isConnected() {

@@ -180,7 +180,8 @@ func (p dropPurger) once(name string, purge func(context.Context) error) bool {
 		n.making.Lock() // no note may outlive the parent
 		defer n.making.Unlock()
 		if h := n.fabricByID(p.parent.reg.ID); err == nil && h != nil && h.reg.Number == p.parent.reg.Number {
-			err = n.registry.put(key, dropNote{ClosedMs: cmp.Or(note.ClosedMs, n.env.Clock.WallMs()), Purged: p.drops})
+			note.ClosedMs, note.Purged = cmp.Or(note.ClosedMs, n.env.Clock.WallMs()), p.drops
+			err = n.registry.put(key, note)
 		}
 		if err != nil && ctx.Err() == nil {
 			n.log.Info("the purge of a dropped region is waiting", "fabric", p.ref.FabricName(), "for", err)

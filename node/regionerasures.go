@@ -24,7 +24,7 @@ import (
 // it. Each former member therefore keeps the hashes for as long as it holds the parent, and the next founder fetches them:
 //
 //	'n' 'e' TENANT 0 FABRIC 0 REGION 0 'h' HASH   an erased name
-//	                                   'm'        this location had a copy when the region was dropped
+//	                                   'm' ID     this location had a copy when that creation of the region was dropped
 //	                                   'v'        the purge of the parent; see purgedropped.go
 //
 // Each value is a dropNote.
@@ -35,8 +35,8 @@ const (
 )
 
 type dropNote struct {
-	ClosedMs int64  `json:"closed,omitempty"`
-	Purged   string `json:"purged,omitempty"` // the drops that this location's purge has covered
+	subject.ErasedName
+	Purged string `json:"purged,omitempty"` // the drops that this location's purge has covered
 }
 
 func dropNotesOf(parent regional.Ref) []byte {
@@ -73,7 +73,7 @@ func keepErasures(h *hosted) error {
 		batch.DeleteRange(dropNotesOf(ref), layout.End(dropNotesOf(ref)))
 		return n.registry.apply(batch)
 	}
-	_, dropped, err := n.regions.drops(ref)
+	old, dropped, err := n.regions.drops(ref)
 	parent, _ := n.find(ref.Tenant, ref.Fabric)
 	if err != nil || parent == nil || len(dropped) == 0 || !h.holdsAll() || !foundedBy(dropped, h.fabric) {
 		return err
@@ -85,23 +85,26 @@ func keepErasures(h *hosted) error {
 	for hashes := range slices.Chunk(slices.Collect(maps.Keys(names)), keptPageSize) {
 		batch := n.db.NewBatch()
 		for _, hash := range hashes {
-			data, _ := json.Marshal(dropNote{ClosedMs: names[hash]}) // it always encodes
+			data, _ := json.Marshal(dropNote{ErasedName: names[hash]}) // it always encodes
 			batch.Set(dropNoteKey(ref, erasedNote+hash), data)
 		}
 		if err := n.registry.apply(batch); err != nil {
 			return err
 		}
 	}
-	return n.registry.put(dropNoteKey(ref, memberNote), dropNote{})
+	for _, id := range old.CreationIDs(slices.DeleteFunc(dropped, func(o clock.Origin) bool { return !foundedBy([]clock.Origin{o}, h.fabric) })) {
+		err = errors.Join(err, n.registry.put(dropNoteKey(ref, memberNote+id), dropNote{}))
+	}
+	return err
 }
 
 const keptPageSize = 10_000
 
 // keptErasures is the reply to methodKeptErasures.
 type keptErasures struct {
-	Names     subject.ErasedNames `json:"names"`
-	WasMember bool                `json:"wasMember"`
-	Next      string              `json:"next,omitempty"` // the first hash of the next page
+	Names    subject.ErasedNames `json:"names"`
+	MemberOf []string            `json:"memberOf"`       // the ids of the creations whose erasures it has
+	Next     string              `json:"next,omitempty"` // the first hash of the next page
 }
 
 // listKept replies with a page of the erasures that this location has kept, once it has deleted its copy.
@@ -113,7 +116,7 @@ func (c regionChange) listKept(ctx context.Context) (err error) {
 		}
 	}
 	page, prefix := &keptErasures{Names: subject.ErasedNames{}}, dropNoteKey(c.ref, erasedNote)
-	if _, page.WasMember, err = n.registry.dropNote(dropNoteKey(c.ref, memberNote)); err != nil {
+	if page.MemberOf, err = keySuffixes(n.db, string(dropNoteKey(c.ref, memberNote))); err != nil {
 		return err
 	}
 	it, err := n.db.Scan(dropNoteKey(c.ref, erasedNote+c.FromHash), layout.End(prefix))
@@ -125,7 +128,7 @@ func (c regionChange) listKept(ctx context.Context) (err error) {
 		if hash := string(it.Key()[len(prefix):]); len(page.Names) == keptPageSize {
 			page.Next = hash
 		} else if err = json.Unmarshal(it.Value(), &note); err == nil {
-			page.Names[hash] = note.ClosedMs
+			page.Names[hash] = note.ErasedName
 		}
 	}
 	*c.reply = page
@@ -163,16 +166,24 @@ func (c regionChange) inheritErasures(ctx context.Context) (subject.ErasedNames,
 	ctx, cancel := context.WithTimeout(ctx, mesh.TimeLeft(ctx, realClock())/3)
 	defer cancel()
 	lists, errs := regionfeed.Each(locations, func(name string) (keptErasures, error) { return c.fetchKept(ctx, name) })
-	names, complete := subject.ErasedNames{}, false
+	last := old.CreationIDs(slices.DeleteFunc(dropped, func(o clock.Origin) bool { return !old.MayBeLastFounder(o) }))
+	names, missing, hasLastMember := subject.ErasedNames{}, slices.Clone(last), false
 	var silent []string
 	for i, name := range locations {
-		if maps.Copy(names, lists[i].Names); errs[i] == nil {
-			complete = complete || lists[i].WasMember && wasListed(name)
+		for hash, erased := range lists[i].Names {
+			if !names[hash].Unfinished { // a list that says otherwise may be from an earlier drop
+				names[hash] = erased
+			}
+		}
+		if errs[i] == nil {
+			wasMember := func(id string) bool { return slices.Contains(lists[i].MemberOf, id) }
+			missing = slices.DeleteFunc(missing, wasMember)
+			hasLastMember = hasLastMember || wasListed(name) && slices.ContainsFunc(last, wasMember)
 		} else if wasListed(name) {
 			silent = append(silent, name)
 		}
 	}
-	if complete {
+	if hasLastMember && len(missing) == 0 {
 		return names, nil
 	} else if len(silent) == 0 {
 		return nil, api.Fail(api.BadParameter, "region %q was not created: no location has kept the erasures of the dropped region", c.ref.Region).

@@ -3,6 +3,7 @@ package node_test
 import (
 	"fmt"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -37,7 +38,7 @@ func TestErasuresOutliveTheirRegion(t *testing.T) {
 		}
 	}
 	page, err := p.Node("lon").Service().Regions.CallAt(within(t), "lon", f.ref("eu"), "admin.kept-erasures", []byte(`{"fromHash":"g"}`))
-	if string(page) != `{"names":{},"wasMember":true}` {
+	if !regexp.MustCompile(`^{"names":{},"memberOf":\["1\.\w{8}"\]}$`).Match(page) {
 		t.Errorf("the wire format has changed: %s, %v", page, err)
 	}
 
@@ -47,6 +48,60 @@ func TestErasuresOutliveTheirRegion(t *testing.T) {
 	sendAtFra(f, "DELETE", "/regions/eu", "")
 	sendAtFra(f, "POST", "/regions", again)
 	f.expectStatus(202, "fra", "POST", "/document/people", `{"_key":"eu:ana"}`) // another fabric
+}
+
+func TestInheritedErasureEndsReferences(t *testing.T) {
+	t.Parallel()
+	p := startRegionPlanet(t)
+	f := p.createFabric(t, "inherited", client.Region{Name: "eu", Locations: []string{"fra"}, Outside: "forward"}, client.Region{Name: "us", Locations: []string{"nyc"}})
+	sendAtFra(f, "POST", "/collection", `{"name":"people","placement":{"by":"_key"},"invariants":{"reference":{"boss":"people"}}}`)
+	sendAtFra(f, "POST", "/document/people", `{"_key":"eu:ana"}`)
+	f.awaitReplication()
+	f.expectStatus(202, "nyc", "POST", "/document/people", `{"_key":"us:cy","boss":"eu:ana"}`)
+	for _, other := range []string{"fra", "lon"} {
+		f.must(p.Links().Cut("nyc", other, false))
+	}
+	subjects := client.Subjects{Client: f.client("fra")}
+	_, err := subjects.Erase(within(t), "eu:ana", false)
+	f.must(err)
+	f.must(f.regions("fra").Drop(within(t), "eu", true))
+	eventually(t, "the region is created again", func() bool {
+		return f.send("fra", "POST", "/regions", `{"name":"eu","locations":["fra"],"keepErasures":true}`).status != 503
+	})
+	for _, sample := range []string{`,"unfinished":true}`, `"inherited":true`} {
+		if len(f.filesWith(node.DataFolder(p.Node("fra")), sample)) == 0 {
+			t.Errorf("the stored format has changed: no %q", sample)
+		}
+	}
+	p.Links().HealAll()
+	_, err = subjects.AwaitErasure(within(t), "eu:ana", true)
+	f.must(err)
+	expectContains(t, f.send("nyc", "GET", "/document/people/us:cy", "").body, `"boss":null`)
+}
+
+// lon is listed in both regions, but never gets a copy of the second.
+func TestErasuresOfAnEarlierDropDoNotSuffice(t *testing.T) {
+	t.Parallel()
+	p := startRegionPlanet(t)
+	f := p.createFabric(t, "twice", client.Region{Name: "eu", Locations: []string{"lon"}})
+	sendAtFra(f, "DELETE", "/regions/eu", "")
+	f.awaitHolders("eu")
+	for _, other := range []string{"fra", "nyc"} {
+		f.must(p.Links().Cut("lon", other, false))
+	}
+	sendAtFra(f, "POST", "/regions", `{"name":"eu","locations":["nyc"]}`)
+	_, err := f.regions("fra").Update(within(t), "eu", client.RegionChange{Locations: []string{"lon", "nyc"}})
+	f.must(err)
+	f.must(p.Links().Cut("nyc", "fra", false))
+	sendAtFra(f, "DELETE", "/regions/eu", "")
+	f.must(p.Links().Heal("lon", "fra", false))
+	eventually(t, "lon answers", func() bool {
+		r := f.send("fra", "POST", "/regions", `{"name":"eu","locations":["fra"],"keepErasures":true}`)
+		if r.status < 500 {
+			t.Fatal(r.body)
+		}
+		return strings.Contains(r.body, "are at nyc, which")
+	})
 }
 
 func TestReceiptCoversWhatADroppedRegionHasLeft(t *testing.T) {

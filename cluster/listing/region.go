@@ -103,6 +103,23 @@ func (l Listing) HasSoleFounder() bool {
 // Recreated reports whether a region was created more than once. The bindings of dropped creations stay in its listing.
 func (l Listing) Recreated() bool { return l.Generation() > 1 || len(l.parents.Members()) > 1 }
 
+// CreationIDs returns an id for each founder's creation, which is unique among the regions with this name.
+func (l Listing) CreationIDs(founders []clock.Origin) (ids []string) {
+	for _, o := range founders {
+		ids = append(ids, fmt.Sprintf("%d.%s", l.Generation(), o))
+	}
+	return ids
+}
+
+// MayBeLastFounder is false for a founder whose creation is known to precede another one.
+func (l Listing) MayBeLastFounder(founder clock.Origin) bool {
+	claimIsLast := l.Founders[l.claimed] == l.Anchor // a creation without a claim leaves the old one in place
+	for o, location := range l.Founders {
+		claimIsLast = claimIsLast && (location != l.Anchor || o <= l.claimed)
+	}
+	return l.Founders[founder] != "" && (!claimIsLast || founder == l.claimed)
+}
+
 // DroppedIn returns the founders of those creations of a region that were dropped while the parent has lived on.
 func (l Listing) DroppedIn(parent Listing) (founders []clock.Origin) {
 	for _, m := range l.parents.Members() {

@@ -11,8 +11,14 @@ import (
 	"github.com/selvedge-db/selvedge/region"
 )
 
-// ErasedNames is what a dropped region passes on to the next one of its name: when each name was erased, in Unix milliseconds, by its hash.
-type ErasedNames map[string]int64
+// ErasedNames is what a dropped region passes on to the next one of its name, by the hash of each name.
+type ErasedNames map[string]ErasedName
+
+// ErasedName is the state of an erasure at the drop of its region.
+type ErasedName struct {
+	ClosedMs   int64 `json:"closed,omitempty"`
+	Unfinished bool  `json:"unfinished,omitempty"` // other scopes may still refer to the subject
+}
 
 // ErasedIn lists the erasures of a region, including unfinished ones.
 func ErasedIn(f *fabric.Fabric, wallMs int64) (ErasedNames, error) {
@@ -22,7 +28,11 @@ func ErasedIn(f *fabric.Fabric, wallMs int64) (ErasedNames, error) {
 	names := ErasedNames{}
 	for _, r := range closed {
 		if !r.Moved {
-			names[r.Record] = r.ClosedMs
+			detached, err := s.isDetached(r.Record)
+			if err != nil {
+				return nil, err
+			}
+			names[r.Record] = ErasedName{r.ClosedMs, !detached}
 		}
 	}
 	return names, err
@@ -32,13 +42,18 @@ func ErasedIn(f *fabric.Fabric, wallMs int64) (ErasedNames, error) {
 func (names ErasedNames) CloseIn(ctx context.Context, f *fabric.Fabric, founder Confirmation) error {
 	const batchSize = 1000
 	for hashes := range slices.Chunk(slices.Sorted(maps.Keys(names)), batchSize) {
-		if err := reserved.Ensure(ctx, f, reserved.Subjects); err != nil {
-			return err
+		for _, name := range []string{reserved.Confirmations, reserved.Subjects} {
+			if err := reserved.Ensure(ctx, f, name); err != nil {
+				return err
+			}
 		}
 		t := fabric.Transaction{IgnoreSubjects: true}
 		for _, hash := range hashes {
-			r := record{hash: hash, State: region.Closed, ClosedMs: names[hash], Removed: true, Notified: true, Round: 1, StateRound: 1, Confirmed: []Confirmation{founder}}
+			r := record{hash: hash, State: region.Closed, ClosedMs: names[hash].ClosedMs, Removed: true, Notified: true, Round: 1, StateRound: 1, Confirmed: []Confirmation{founder}}
 			t.Writes = append(t.Writes, r.write())
+			if names[hash].Unfinished {
+				t.Writes = append(t.Writes, put(activePrefix+hash, task{Inherited: true}))
+			}
 		}
 		if _, err := f.Commit(ctx, t); err != nil {
 			return err

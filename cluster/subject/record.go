@@ -100,6 +100,8 @@ type task struct {
 	After string `json:"after"`
 	// Detached says that the erasure had taken all its steps, and is active again only to pass on Erasure.Now.
 	Detached bool `json:"detached,omitempty"`
+	// Inherited says that the erasure began in a dropped region of this name.
+	Inherited bool `json:"inherited,omitempty"`
 }
 
 // State is a read snapshot of a region at one member, from which the next step is planned. Its methods change nothing: they return the

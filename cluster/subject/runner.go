@@ -188,7 +188,15 @@ func (r *Runner) sweepPoints(ctx context.Context, hash string) error {
 func (r *Runner) askReferringScopes(ctx context.Context, hash string, step Step) error {
 	crossings := fabric.Crossings{Fabric: r.Fabric}
 	if step.Detach {
-		if err := crossings.DetachSubject(ctx, hash); err != nil {
+		t, err := inspect(ctx, &r.Member, func(s *State) (task, error) { return s.task(hash) })
+		if err != nil {
+			return err
+		}
+		detach := crossings.DetachSubject
+		if t.Inherited {
+			detach = crossings.DetachInherited
+		}
+		if err := detach(ctx, hash); err != nil {
 			return &detachError{errcode.From(err)}
 		}
 	}
