@@ -193,7 +193,7 @@ func (q RegionCall[R, T]) Handle(s *Service, handler func(context.Context, *Call
 		if v.call, err = s.Scopes.resume(ctx, in, r.Caller); err != nil {
 			return nil, err
 		}
-		if err := v.checkPolicy(); err != nil && string(q) != string(sourceCall) {
+		if err := v.checkPolicy(); err != nil && (string(q) != string(sourceCall) || !hasCode(err, OutsideRegion)) {
 			return nil, err
 		}
 		out, err := q.run(ctx, v, &r)

@@ -1,6 +1,7 @@
 package api
 
 import (
+	"bytes"
 	"context"
 	"encoding/hex"
 	"fmt"
@@ -28,24 +29,24 @@ const sourceCall RegionCall[sourceRequest, sourceReply] = "result-source/1"
 type sourceRequest struct {
 	Issue    bool   // asks for the member's current secret
 	SecretID string // asks for an earlier one
+	SinceMs  int64  // the reply need not be exact about erasures before this time
 }
 
 type sourceReply struct {
 	SecretID, Secret string // Secret is empty if it is gone
 	// The last steps of any erasure, and of one with the option now, in Unix milliseconds.
 	ErasedMs, ErasedNowMs int64
+	Creations             []string // see regional.Info
 }
 
-func askSources(ctx context.Context, s *Service, c *Call, names []string, request func(string) sourceRequest) (replies []sourceReply, errs []error) {
-	// The call needs neither the caller's rights nor its consistency level.
-	rc := s.Scopes.Caller(&Call{Tenant: c.Tenant, FabricName: c.FabricName, InFunction: true, token: c.token})
-	c.work.Wait(ctx, func() {
-		replies, errs = regionfeed.Each(names, func(name string) (sourceReply, error) {
-			out, err := sourceCall.send(ctx, rc, name, "", &regionRequest[sourceRequest]{Caller: rc.caller, Request: request(name)})
-			return out.Result, withRegion(err, name)
-		})
-	})
-	return replies, errs
+// sourceCaller returns the caller for sourceCall, which needs neither the rights nor the consistency level of c.
+func sourceCaller(s *Service, c *Call) *RegionCaller {
+	return s.Scopes.Caller(&Call{Tenant: c.Tenant, FabricName: c.FabricName, InFunction: true, token: c.token})
+}
+
+func askSource(ctx context.Context, rc *RegionCaller, name string, request sourceRequest) (sourceReply, error) {
+	out, err := sourceCall.send(ctx, rc, name, "", &regionRequest[sourceRequest]{Caller: rc.caller, Request: request})
+	return out.Result, withRegion(err, name)
 }
 
 // Reads says which regions and shards a request has read across scopes.
@@ -59,12 +60,28 @@ type resultSources struct {
 	names      []string
 	aggregated []string // those that were hidden from the first request too, which has therefore got no rows of them
 	readAtMs   int64
+	creations  map[string]string // by name; see regional.Info
 }
+
+// unknownCreation stands for a source that was dropped during the request.
+const unknownCreation = "-"
 
 func newResultSources(s *Service, c *Call, read Reads) resultSources {
 	names := slices.DeleteFunc(slices.Clone(read.Regions), func(name string) bool { return name == "" || name == c.Fabric.Scope.Region })
 	_, hidden, _ := s.Scopes.Caller(c).Regions(nil) // a missing name only makes check stricter
-	return resultSources{names, slices.DeleteFunc(hidden, func(name string) bool { return !slices.Contains(names, name) }), read.BeganMs}
+	creations := map[string]string{}
+	for _, name := range names {
+		creations[name] = unknownCreation
+		if info, _ := s.Scopes.Find(c, name); len(info.Creations) > 0 && info.RecreatedMs <= read.BeganMs {
+			creations[name] = info.Creations[0]
+		}
+	}
+	return resultSources{names, slices.DeleteFunc(hidden, func(name string) bool { return !slices.Contains(names, name) }), read.BeganMs, creations}
+}
+
+// isReplaced reports whether a reply comes from a later region with the name of a source. That one does not know the source's erasures.
+func (r resultSources) isReplaced(name string, reply sourceReply) bool {
+	return r.creations[name] != "" && len(reply.Creations) > 0 && !slices.Contains(reply.Creations, r.creations[name])
 }
 
 // check refuses to repeat a result if a source is dropped or hidden, has had an erasure with the option now since it was read, or cannot
@@ -77,11 +94,18 @@ func (r resultSources) check(ctx context.Context, s *Service, c *Call, secretIDs
 			return nil, resultNotKept("the policy of region " + name + " keeps it from this location")
 		}
 	}
-	replies, errs := askSources(ctx, s, c, r.names, func(name string) sourceRequest { return sourceRequest{SecretID: secretIDs[name]} })
+	var replies []sourceReply
+	var errs []error
+	caller := sourceCaller(s, c)
+	c.work.Wait(ctx, func() {
+		replies, errs = regionfeed.Each(r.names, func(name string) (sourceReply, error) {
+			return askSource(ctx, caller, name, sourceRequest{SecretID: secretIDs[name], SinceMs: r.readAtMs - erasureMarginMs})
+		})
+	})
 	var failure error
 	for i, err := range errs {
 		switch {
-		case hasCode(err, RegionNotFound):
+		case hasCode(err, RegionNotFound), r.isReplaced(r.names[i], replies[i]):
 			return nil, resultNotKept("a region or shard that it has read was dropped")
 		case err != nil:
 			failure = sourceUnreachable(err)
@@ -103,6 +127,11 @@ func sourceUnreachable(cause error) error {
 type sourceMember struct{ service *Service }
 
 func (m sourceMember) serve(ctx context.Context, c *Call, r sourceRequest) (reply sourceReply, err error) {
+	info, err := m.service.Scopes.Find(c, c.Fabric.Scope.Region)
+	if err != nil {
+		return reply, err
+	}
+	reply.Creations = info.Creations
 	if reply.SecretID = r.SecretID; r.Issue {
 		reply.SecretID, err = m.issue(ctx, c.Fabric)
 	}
@@ -110,7 +139,7 @@ func (m sourceMember) serve(ctx context.Context, c *Call, r sourceRequest) (repl
 		reply.Secret, err = readSecret(ctx, c.Fabric, reply.SecretID)
 	}
 	if err == nil {
-		err = m.findErasures(c.Fabric, &reply) // last, so that it finds all that precede the secret
+		err = m.findErasures(c.Fabric, r.SinceMs, &reply) // last, so that it finds all that precede the secret
 	}
 	return reply, orNil(err)
 }
@@ -156,18 +185,22 @@ func readSecret(ctx context.Context, f *fabric.Fabric, id string) (string, error
 	return "", nil
 }
 
-func (m sourceMember) findErasures(f *fabric.Fabric, reply *sourceReply) error {
+func (m sourceMember) findErasures(f *fabric.Fabric, sinceMs int64, reply *sourceReply) error {
 	v := f.View()
 	defer shut(v)
 	if _, exists := v.Collection(reserved.Subjects); !exists {
 		return nil
 	}
 	return v.Each(reserved.Subjects, "", false, func(d fabric.Document) bool {
+		stepMs := d.Stamp.Time.Millis()
+		if stepMs < sinceMs && bytes.Contains(d.Text, []byte(`"removed":true`)) { // most records; it does no harm to count an old move
+			reply.ErasedMs = max(reply.ErasedMs, stepMs)
+			return true
+		}
 		field := func(name string) value.Value { v, _ := value.Lazy(d.Text).Get(name); return v }
 		if field("state").Str() != region.Closed || field("to").Str() != "" {
 			return true
 		}
-		stepMs := d.Stamp.Time.Millis()
 		if field("now").Bool() {
 			reply.ErasedNowMs = max(reply.ErasedNowMs, stepMs)
 		}

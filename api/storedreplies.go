@@ -26,6 +26,7 @@ import (
 //	rights       the fingerprint of the roles under which result was computed
 //	sources      the other regions and shards whose rows result may show, separated by spaces
 //	secrets      the id of a secret of each source; result is then a nonce and a text encrypted with AES-GCM, in base64
+//	creations    the id of a creation of each source
 //	aggregated   see resultSources
 //	readAt       when a request with sources began, in Unix milliseconds
 //	expireAt     Unix seconds

@@ -219,8 +219,12 @@ func (d *regionDirectory) fillCatalog(c *regionCatalog, latest map[fabricName]li
 		}
 		exposure := l.Exposure() // the policy on what may leave the region
 		c.regions[ref] = r
-		c.byParent[parent] = append(c.byParent[parent], regional.Info{Member: l.Locations[n.cfg.Location.Name],
-			Region: region.Region{Name: ref.Region, Locations: slices.Sorted(maps.Keys(l.Locations)), Outside: exposure.Outside, Public: exposure.Public}})
+		info := regional.Info{Member: l.Locations[n.cfg.Location.Name], Creations: l.CreationIDs(r.founders),
+			Region: region.Region{Name: ref.Region, Locations: slices.Sorted(maps.Keys(l.Locations)), Outside: exposure.Outside, Public: exposure.Public}}
+		if len(l.DroppedIn(r.parent)) > 0 {
+			info.RecreatedMs = r.created.Time.Millis()
+		}
+		c.byParent[parent] = append(c.byParent[parent], info)
 	}
 	for _, parent := range slices.Collect(maps.Keys(c.byParent)) {
 		list := c.byParent[parent]

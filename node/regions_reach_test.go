@@ -73,6 +73,7 @@ func TestRepeatsShowNoErasedRowOfAShard(t *testing.T) {
 	}
 	s.expect(`fra POST /collection {"name":"people","placement":{"shardBy":"_key","shards":2}}`, 200, "")
 	s.expect(`fra POST /collection {"name":"visits"}`, 200, "")
+	s.expect(`fra POST /collection {"name":"probes"}`, 200, "")
 	subject := s.expect(`fra POST /document/people {"_key":"ana","mail":"`+mail+`"}`, 202, "").field("_key").Str()
 	s.deploy("f", evalFunction, `,"public":true,"roles":["admin"]`)
 	s.deploy("action", evalFunction, `,"action":true`)
@@ -99,28 +100,42 @@ func TestRepeatsShowNoErasedRowOfAShard(t *testing.T) {
 	}
 	sendAll(mail)
 	sendAll(mail)
-	s.must(at(t, s.planet.Dev, "fra", s.name).Await(within(t), at(t, s.planet.Dev, "nyc", s.name).Seen()))
-	expectContains(t, s.send("fra", "POST", requests[0][0], requests[0][1], "Idempotency-Key", "0").body, mail) // fetches the secret
 	shard, _ := region.OfKey(subject)
-	secret := regexp.MustCompile(`secret-\w+-\d+ \{[^}]*"result":"(\w{64})"`).FindStringSubmatch(storedReplies(s, "fra", s.ref(shard).FabricName()))
-	if secret == nil {
-		t.Error("the shard has no secret")
-		secret = []string{"", mail}
-	}
-	expectContains(t, decryptReplies(storedReplies(s, "nyc", s.name), secret[1]), mail)
+	secret := awaitSharedSecret(s, shard, mail)
 	_, err := client.Subjects{Client: s.client("fra")}.AwaitErasure(within(t), subject, true)
 	s.must(err)
 	sendAll(`"committed":true`)
 	s.expect("nyc GET /collection/visits/count", 200, fmt.Sprintf(`"count":%d`, len(requests)+1))
 
-	for _, text := range []string{mail, secret[1]} {
+	for _, text := range []string{mail, secret} {
 		if found := s.filesWith(folder, text); len(found) > 0 {
 			t.Errorf("after the receipt, the data folders have %v", found)
 		}
 	}
-	for _, member := range []string{`"sources":"s1of2 s2of2"`, `"readAt":`, `"secrets":"`, `"aggregated":""`} {
+	for _, member := range []string{`"sources":"s1of2 s2of2"`, `"readAt":`, `"secrets":"`, `"aggregated":""`, `"creations":"1.0`} {
 		expectContains(t, storedReplies(s, "nyc", s.name), member)
 	}
+}
+
+// awaitSharedSecret stores results at nyc until fra can repeat one, and returns the shard's secret that decrypts it. On a slow machine
+// the first ones have a volatile secret.
+func awaitSharedSecret(s *spreadSession, shard, mail string) string {
+	call, attempt := bodyWithText("code", `db.insert("probes", {}); db.get("people", "ana")`, ""), 0
+	eventually(s.t, "another location repeats a result", func() bool {
+		attempt++
+		key := fmt.Sprint("probe", attempt)
+		first := s.send("nyc", "POST", "/functions/f/call", call, "Idempotency-Key", key)
+		s.must(at(s.t, s.planet.Dev, "fra", s.name).Await(within(s.t), at(s.t, s.planet.Dev, "nyc", s.name).Seen()))
+		return first.status == 200 && strings.Contains(s.send("fra", "POST", "/functions/f/call", call, "Idempotency-Key", key).body, mail)
+	})
+	secrets := storedReplies(s, "fra", s.ref(shard).FabricName())
+	for _, match := range regexp.MustCompile(`secret-\w+-\d+ \{[^}]*"result":"(\w{64})"`).FindAllStringSubmatch(secrets, -1) {
+		if strings.Contains(decryptReplies(storedReplies(s, "nyc", s.name), match[1]), mail) {
+			return match[1]
+		}
+	}
+	s.t.Fatalf("no secret decrypts the result: %s", secrets)
+	return ""
 }
 
 // decryptReplies returns the results that have one source, with the given secret. It pins their stored format.
@@ -167,6 +182,10 @@ func TestRepeatsRefuseHiddenAndDroppedSources(t *testing.T) {
 	s.must(err)
 	repeat("the policy of region s1of2")
 	s.must(s.regions("nyc").Drop(within(t), "s1of2", true))
+	repeat("was dropped")
+	s.must(at(t, s.planet.Dev, "fra", s.name).Await(within(t), at(t, s.planet.Dev, "nyc", s.name).Seen()))
+	sendAtFra(s.regionFabric, "POST", "/regions", `{"name":"s1of2","locations":["fra"],"outside":"forward"}`)
+	awaitRead(s.regionFabric, "nyc", "/collection/people/count", `"count":0`, region.Header, "s1of2")
 	repeat("was dropped")
 	expectContains(t, storedReplies(s, "nyc", s.name), ` volatile"`)
 }
@@ -224,6 +243,8 @@ func TestErasureSparesUnrelatedFailedViews(t *testing.T) {
 	s.expect(`fra POST /collection {"name":"mails","materialized":"FOR p IN people COLLECT m = p.mail RETURN {m}"}`, 200, "")
 	s.expect(`fra POST /collection {"name":"refreshed","materialized":"FOR p IN people FILTER DATE_NOW() > 0 RETURN DISTINCT p.mail"}`, 200, "")
 	awaitRead(s.regionFabric, "fra", "FOR row IN mails RETURN row", mail)
+	awaitRead(s.regionFabric, "fra", "FOR row IN refreshed RETURN row", mail)
+	awaitRead(s.regionFabric, "fra", "FOR row IN names RETURN row", "soap")
 	parent := at(t, s.planet.Dev, "fra", s.name)
 	if rows, _ := parent.Collection("mails"); rows.Extra["read/s1of2"] != "1" {
 		t.Errorf("the stored format has changed: %v", rows.Extra)

@@ -19,6 +19,10 @@ type Ref struct{ Tenant, Fabric, Region string }
 type Info struct {
 	region.Region
 	Member bool // this location holds the region
+	// Creations tells the region from dropped ones of its name. It has several ids after concurrent creations.
+	Creations []string
+	// RecreatedMs is 0, or a time by which the region had replaced a dropped one.
+	RecreatedMs int64
 }
 
 // Inbound is a call that has arrived at a member.
