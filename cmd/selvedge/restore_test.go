@@ -2,10 +2,16 @@ package main
 
 import (
 	"encoding/json"
+	"errors"
+	"net/http"
+	"net/http/httptest"
 	"os"
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/selvedge-db/selvedge/client"
+	"github.com/selvedge-db/selvedge/node"
 )
 
 func TestRestoreOneCollection(t *testing.T) {
@@ -122,9 +128,31 @@ func TestRestoreEndsReferencesToSubjectsErasedElsewhere(t *testing.T) {
 	if err := os.WriteFile(list, []byte(l.command(t, "erasures").out), 0o600); err != nil {
 		t.Fatal(err)
 	}
+	l.command(t, "restore", folder, "--collection", "notes", "--as", "notes3", "--erasures", list).want(t, exitDone, "imported 2")
 	r := runWith(t, "", nil, "restore", folder, "--data", filepath.Join(t.TempDir(), "data"), "--erasures", list)
 	if r.want(t, exitDone); !strings.Contains(r.err, "were ended: 1") || !strings.Contains(r.err, "set to null: 1") {
 		t.Errorf("the restore of the folder reports %s", r.err)
+	}
+}
+
+func TestRestoreUsesTheListOfARegionThatIsDown(t *testing.T) {
+	t.Parallel()
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		http.Error(w, `{"error":true}`, http.StatusInternalServerError)
+	}))
+	defer server.Close()
+	cluster, err := client.New(client.Config{URL: server.URL})
+	if err != nil {
+		t.Fatal(err)
+	}
+	var warnings strings.Builder
+	eu := node.RegionName{Region: "eu"}
+	if _, err := referencedErasures(t.Context(), &warnings, cluster, eu, nil); !errors.As(err, new(*advisedError)) {
+		t.Errorf("without a list: %v", err)
+	}
+	hashes, err := referencedErasures(t.Context(), &warnings, cluster, eu, map[node.RegionName][]string{eu: {"hash"}})
+	if err != nil || len(hashes) != 1 || !strings.Contains(warnings.String(), "region eu does not answer") {
+		t.Errorf("with a list: %v, %v, %q", hashes, err, warnings.String())
 	}
 }
 

@@ -5,6 +5,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
+	"net/http"
 	"os"
 	"path/filepath"
 	"strings"
@@ -54,8 +56,6 @@ func (o *collectionRestoreFlags) check(cmd *cobra.Command) error {
 			"url", "api-key", "user", "password", "ca", "fabric", "context", "data-region")
 	case o.replace && o.region != "":
 		return usagef("--replace would drop the rows of all regions: empty this one with selvedge collection truncate --region, then use --overwrite")
-	case o.region == "" && cmd.Flags().Changed("erasures"):
-		return usagef("with --collection, --erasures needs --data-region")
 	case o.replace && (o.overwrite || o.rowsOnly):
 		return usagef("--replace contradicts --overwrite and --rows-only")
 	case o.onError != "stop" && o.onError != "skip":
@@ -82,6 +82,9 @@ func (o *collectionRestoreFlags) run(ctx context.Context, a *app, r node.Restore
 	exists, err := o.checkTarget(ctx, cluster)
 	if err == nil && exists && o.replace {
 		err = o.confirmDrop(ctx, a, cluster)
+	}
+	if err == nil {
+		err = o.checkErasures(cluster.FabricName(), r.Erasures)
 	}
 	if err == nil && o.region != "" {
 		err = o.addLiveErasures(ctx, cluster, &r)
@@ -141,13 +144,27 @@ func placedRestoreError(name string) error {
 		"restore each with --data-region, from the backup of one of its members")
 }
 
+// checkErasures refuses lists that lack the restored region, or for a global collection the fabric.
+func (o *collectionRestoreFlags) checkErasures(fabric string, lists map[node.RegionName][]string) error {
+	own := node.RegionName{Tenant: o.tenant, Fabric: fabric, Region: o.region}
+	if _, listed := lists[own]; listed || len(lists) == 0 {
+		return nil
+	}
+	if o.region != "" {
+		return usagef("--erasures has no list for %s", own)
+	}
+	for name := range lists {
+		if name.Tenant == o.tenant && name.Fabric == fabric {
+			return nil
+		}
+	}
+	return usagef("--erasures has no list for the fabric %s of the tenant %s", fabric, o.tenant)
+}
+
 // addLiveErasures keeps the restore from bringing back a person (a GDPR data subject) whose rows have since been erased or moved to
 // another region. It fetches the list of such persons from the running cluster, and adds it to those that r omits.
 func (o *collectionRestoreFlags) addLiveErasures(ctx context.Context, cluster *client.Client, r *node.Restorer) error {
 	name := node.RegionName{Tenant: o.tenant, Fabric: cluster.FabricName(), Region: o.region}
-	if _, listed := r.Erasures[name]; !listed && len(r.Erasures) > 0 {
-		return usagef("--erasures has no list for %s", name)
-	}
 	hashes, err := liveErasures(ctx, cluster, o.region)
 	if err != nil {
 		return err
@@ -167,6 +184,23 @@ func liveErasures(ctx context.Context, cluster *client.Client, regionName string
 		hashes = append(hashes, erasure.Record)
 	}
 	return hashes, nil
+}
+
+// referencedErasures is liveErasures for a region that the collection refers to. It adds the region's list, which suffices while it is down.
+func referencedErasures(ctx context.Context, warnings io.Writer, cluster *client.Client, name node.RegionName, lists map[node.RegionName][]string) ([]string, error) {
+	listed, hasList := lists[name]
+	hashes, err := liveErasures(ctx, cluster, name.Region)
+	refusal, isRefusal := errors.AsType[*client.Error](err)
+	switch {
+	case err == nil, isRefusal && refusal.Code == "region-not-found": // the import reports the missing parents
+		return append(hashes, listed...), nil
+	case ctx.Err() != nil, isRefusal && refusal.Status < http.StatusInternalServerError && refusal.Status != http.StatusMisdirectedRequest:
+		return nil, err
+	case !hasList:
+		return nil, advise(err, "repeat the command when region %s answers, or pass a saved list of its erasures with --erasures", name.Region)
+	}
+	fmt.Fprintf(warnings, "warning: region %s does not answer, so only the references to its subjects in --erasures are ended\n", name.Region)
+	return listed, nil
 }
 
 // callerTenant returns the tenant to which the credentials belong.
@@ -218,11 +252,7 @@ func (o *collectionRestoreFlags) extract(ctx context.Context, a *app, r node.Res
 		fmt.Fprintf(a.err, "erased or moved data subjects that are left out: %d\n", o.omittedSubjects)
 	}
 	detached, err := isolated.DetachErased(ctx, o.tenant, storedFabric, o.name, func(name string) ([]string, error) {
-		hashes, err := liveErasures(ctx, cluster, name)
-		if refusal, ok := errors.AsType[*client.Error](err); ok && refusal.Code == "region-not-found" {
-			err = nil // the import reports the missing parents
-		}
-		return append(hashes, r.Erasures[node.RegionName{Tenant: o.tenant, Fabric: fabric, Region: name}]...), err
+		return referencedErasures(ctx, a.err, cluster, node.RegionName{Tenant: o.tenant, Fabric: fabric, Region: name}, r.Erasures)
 	})
 	if err != nil {
 		return fmt.Errorf("check the references of %s to other regions: %w", o.name, err)
