@@ -225,6 +225,10 @@ func TestExportAppliesStoredChanges(t *testing.T) {
 		for i, rest := range []string{
 			`"value":"{\"_key\":\"k\",\"a\":1}"`, `"change":"patch","value":"{\"_key\":\"k\",\"b\":2}"`,
 			`"value":"{\"_key\":\"l\"}"`, `"change":"remove","value":"{\"_key\":\"l\"}"`,
+			// Another writer came before these three.
+			`"change":"patch","before":"{\"a\":0}","value":"{\"_key\":\"k\",\"a\":7}"`, `"before":"null","value":"{\"_key\":\"k\"}"`,
+			`"change":"remove","before":"{\"b\":1}","value":"{\"_key\":\"k\"}"`,
+			`"before":"{\"a\":1,\"b\":2}","value":"{\"_key\":\"k\",\"a\":1,\"b\":2,\"c\":3}"`,
 		} {
 			row := `{"plain":true,"table":true,"target":"totals","version":1,` + rest + `}`
 			doc, err := value.Parse([]byte(row), value.DefaultLimits)
@@ -233,7 +237,7 @@ func TestExportAppliesStoredChanges(t *testing.T) {
 		}
 		o.run(o.sender(), 5*time.Second)
 		o.wantRowCount(o.parent, "totals", 1)
-		if d, _, err := o.parent.Get(o.Context(), "totals", "k"); !strings.Contains(string(d.Text), `"a":1,"b":2`) {
+		if d, _, err := o.parent.Get(o.Context(), "totals", "k"); !strings.Contains(string(d.Text), `"a":1,"b":2,"c":3`) {
 			o.Errorf("got %s: %v", d.Text, err)
 		}
 	})

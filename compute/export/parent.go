@@ -95,9 +95,14 @@ func (b *Batch) commit(ctx context.Context, parent *fabric.Fabric) error {
 	}
 	t := fabric.Transaction{Writes: []fabric.Write{cursor}}
 	messages := map[string][]codec.Message{}
+	written := map[[2]string]value.Value{}
 	for i := range b.Rows {
 		if r := &b.Rows[i]; r.ToCollection {
-			t.Writes = append(t.Writes, b.write(r))
+			w := b.write(r)
+			if err := b.checkBefore(ctx, parent, r, &w, written); err != nil {
+				return err
+			}
+			t.Writes = append(t.Writes, w)
 		} else {
 			messages[r.Target] = append(messages[r.Target], b.message(parent, r))
 		}
@@ -115,6 +120,41 @@ func (b *Batch) commit(ctx context.Context, parent *fabric.Fabric) error {
 		return errcode.Fail(errcode.WriteConflict, "another member of region %s has sent rows at the same time", b.Region)
 	}
 	return err
+}
+
+// checkBefore refuses a row whose document has changed since the pipeline read it, and makes w fail if that happens before the commit.
+// written has the documents after the earlier rows of the batch, by collection and key.
+func (b *Batch) checkBefore(ctx context.Context, f *fabric.Fabric, r *Row, w *fabric.Write, written map[[2]string]value.Value) error {
+	row := value.Lazy([]byte(r.Value))
+	key, _ := row.Get("_key")
+	whole := key.Str()
+	if c, ok := f.Collection(r.Target); ok && c.Placement.IsBare(whole) {
+		whole = b.Shard + ":" + whole
+	}
+	doc, known := written[[2]string{r.Target, whole}]
+	if !known && r.Before != "" {
+		switch d, found, err := f.Get(ctx, r.Target, whole); {
+		case err != nil:
+			return err
+		case found:
+			if doc, w.IfRev = value.Lazy(d.AppendServed(nil)), d.Rev(); w.Op == fabric.Upsert {
+				w.Op, w.Key, w.Document = fabric.Replace, whole, w.Document.Without("_key")
+			}
+		case w.Op == fabric.Upsert:
+			w.Op = fabric.Insert
+		}
+	}
+	if written[[2]string{r.Target, whole}] = r.Change.Apply(doc, row); r.Before == "" {
+		return nil
+	}
+	differs := func(m value.Member) bool {
+		stored, _ := doc.Get(m.Name)
+		return !value.Equal(stored, m.Value)
+	}
+	if absent := r.Before == "null"; absent != doc.IsNull() || !absent && slices.ContainsFunc(value.Lazy([]byte(r.Before)).Members(), differs) {
+		return errcode.Fail(errcode.RevisionConflict, "a document of %s has changed since the pipeline read it", errcode.Quote(r.Target))
+	}
+	return nil
 }
 
 // qualifyKey prefixes a key with the region's name, so that rows of different regions cannot replace each other.

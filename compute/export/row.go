@@ -112,6 +112,8 @@ type Row struct {
 	Subject      string `json:"subject,omitempty"`  // the person whom the row is about; erasing that person also removes the row
 	Subjects     string `json:"subjects,omitempty"` // like consumer.SubjectsProperty; it counts if Subject is empty
 	Change       Change `json:"change,omitempty"`   // only in a row for a shard
+	// Before is null in JSON if the document must not exist, or an object of the values that it must still have. Empty for no condition.
+	Before string `json:"before,omitempty"`
 
 	// Only a message has these.
 	Key        string `json:"key,omitempty"`
@@ -130,6 +132,20 @@ const (
 	Patch  Change = "patch" // sets the row's fields
 	Remove Change = "remove"
 )
+
+// Apply returns a document after the change. Null stands for a missing one.
+func (c Change) Apply(doc, row value.Value) value.Value {
+	switch {
+	case c == "":
+		return row
+	case c == Remove || doc.IsNull():
+		return value.Null()
+	}
+	for _, m := range row.Members() {
+		doc = doc.With(m.Name, m.Value)
+	}
+	return doc
+}
 
 // HasRowsForShards reports whether the outbox of the shard f has rows of an owner that other shards may not have committed yet.
 func HasRowsForShards(f *fabric.Fabric, owner Owner) (found bool, err error) {

@@ -457,6 +457,9 @@ func (s *Sender) removeSent(ctx context.Context, c *Cursor) error {
 const erasedInShard = "the shard refuses the row: " + string(errcode.SubjectErased)
 
 func refusalReason(owner Owner, code errcode.Code) string {
+	if code == errcode.RevisionConflict {
+		return "the document has changed since the pipeline read it, so the row was not written: publish its event again"
+	}
 	if owner.shard != "" {
 		return "the shard refuses the row: " + string(code)
 	}
