@@ -52,6 +52,8 @@ func TestPipelinesOverShards(t *testing.T) {
 		})
 	}
 	t.Run("late", func(t *testing.T) { pipelineUser{sites[0].newUser(false), t}.keepLateEvents() })
+	t.Run("own-shard", func(t *testing.T) { pipelineUser{sites[0].newUser(false), t}.updateOwnShard() })
+	t.Run("concurrent", func(t *testing.T) { pipelineUser{sites[1].newUser(false), t}.keepConcurrentWrites() })
 	t.Run("cut", func(t *testing.T) { pipelineUser{sites[1].newUser(false), t}.joinWaitsForAShard() })
 }
 
@@ -96,14 +98,17 @@ func (p pipelineUser) replacePrograms() {
 			p.t.Errorf("%s: %d %s", name, a.status, encode(a.body))
 		}
 	}
-	if a := p.deploy("update", update); a.ok() == (p.shards > 0) || !a.ok() && !strings.Contains(encode(a.body), "a transaction over two") {
+	if a := p.deploy("update", update); !a.ok() || strings.Contains(encode(a.body), "are computed per shard") != (p.shards > 0) {
+		p.t.Errorf("update in each shard: %d %s", a.status, encode(a.body))
+	}
+	if a := p.deploy("across", `@App:acrossRegions('true') `+update); a.ok() == (p.shards > 0) || !a.ok() && !strings.Contains(encode(a.body), "a transaction over two") {
 		p.t.Errorf("update: %d %s", a.status, encode(a.body))
 	}
 }
 
 // updateShardedTable changes rows in other shards than those of their events, by key and by a field, within a step and across steps.
 func (p pipelineUser) updateShardedTable() {
-	p.must(placedStream("moves"), `POST /collection {"name":"stock","placement":PLACED(team)}`, fmt.Sprintf(`PUT /pipelines/stock {"text":%q}`, `@App:placement('one')
+	p.must(placedStream("moves"), `POST /collection {"name":"stock","placement":PLACED(team)}`, fmt.Sprintf(`PUT /pipelines/stock {"text":%q}`, `@App:placement('one') @App:acrossRegions('true')
 		CREATE STREAM moves (part STRING, kind STRING); CREATE TABLE stock (_key STRING, team STRING, total LONG, n LONG);
 		UPDATE OR INSERT INTO stock SET total = total, n = stock.n + 1 ON stock._key == part
 			SELECT part, part AS team, count() AS total, 1 AS n FROM moves WHERE kind == 'add' GROUP BY part;
@@ -133,6 +138,86 @@ func (p pipelineUser) updateShardedTable() {
 	p.await(rows, `[[9,34,1]]`)
 	publish("m", "5", "drop")
 	p.await(rows, `[]`)
+}
+
+// countVisits deploys a program that updates a table with a promise in each shard, and sends it an event in the shard of each row.
+func (p pipelineUser) countVisits() {
+	p.must(placedStream("visits"), `POST /collection {"name":"rooms","placement":PLACED(team),"invariants":{"increasing":["n"]}}`,
+		`POST /index?collection=rooms {"type":"persistent","fields":["indexed"]}`)
+	text := `@App:placement('one') CREATE STREAM visits (room STRING, way STRING); CREATE TABLE rooms (_key STRING, team STRING, indexed STRING, scanned STRING, n LONG);`
+	for _, field := range []string{"_key", "team", "indexed", "scanned"} {
+		text += fmt.Sprintf(`UPDATE rooms SET n = rooms.n + 1 ON rooms.%s == room SELECT room FROM visits WHERE way == '%[1]s';`, field)
+	}
+	text += `UPDATE OR INSERT INTO rooms SET n = rooms.n + 1 ON rooms.indexed == room SELECT room, 'r0' AS team, 1 AS n FROM visits WHERE way == 'upsert';`
+	p.must(fmt.Sprintf(`PUT /pipelines/visits {"text":%q}`, text))
+	for n := range 6 {
+		room := fmt.Sprint("r", n)
+		p.must(fmt.Sprintf(`POST /document/rooms {"_key":%q,"team":%[1]q,"indexed":%[1]q,"scanned":%[1]q,"n":0}`, room))
+		p.visit(room, room)
+	}
+	p.await(`FOR r IN rooms RETURN r.n`, `[5,5,5,5,5,5]`)
+}
+
+func (p pipelineUser) visit(key, room string) {
+	var messages []string
+	for _, way := range []string{"_key", "team", "indexed", "scanned", "upsert"} {
+		messages = append(messages, fmt.Sprintf(`{"key":%q,"value":{"room":%q,"way":%q}}`, key, room, way))
+	}
+	p.must("POST /streams/visits/messages [" + strings.Join(messages, ",") + "]")
+}
+
+// updateOwnShard sends the events of all rows to one shard. Each must take effect or become a fault.
+func (p pipelineUser) updateOwnShard() {
+	p.countVisits()
+	placement, elsewhere := region.Placement{ShardBy: region.KeyField, Shards: p.shards}, 0
+	own, _ := region.OfKey(placement.WholeKeys("r0")[0])
+	for shard := range p.shards {
+		if err := p.awaitReplication(region.FabricName(p.name, region.ShardName(shard+1, p.shards)), p.locations); err != nil {
+			p.t.Fatal(err)
+		}
+	}
+	for n := range 6 {
+		room := fmt.Sprint("r", n)
+		if p.visit("r0", room); !strings.HasPrefix(placement.WholeKeys(room)[0], own) {
+			elsewhere += 5
+		}
+	}
+	err := poll(setupPatience, func() error {
+		faults := encode(p.send("GET /streams/visits-faults/messages?after=earliest").body)
+		if elsewhere == 0 || strings.Count(faults, "in another shard than its event") != elsewhere {
+			return fmt.Errorf("want %d faults: %s", elsewhere, faults)
+		}
+		return nil
+	})
+	if err != nil {
+		p.t.Error(err)
+	}
+	p.await(`FOR r IN rooms COLLECT AGGREGATE rows = COUNT(r), n = SUM(r.n) RETURN [rows, n]`, fmt.Sprintf(`[[6,%d]]`, 60-elsewhere))
+}
+
+// keepConcurrentWrites adds to rows from a gathering pipeline and from queries. Each addition must count or become a fault.
+func (p pipelineUser) keepConcurrentWrites() {
+	p.must(placedStream("hits"), `POST /collection {"name":"pages","placement":PLACED(team)}`, fmt.Sprintf(`PUT /pipelines/hits {"text":%q}`,
+		`@App:placement('one') @App:acrossRegions('true') CREATE STREAM hits (page STRING); CREATE TABLE pages (_key STRING, n LONG);
+		UPDATE pages SET n = pages.n + 1 ON pages._key == page SELECT page FROM hits;`),
+		`POST /document/pages {"_key":"a","n":0}`, `POST /streams/hits/messages [{"key":"a","value":{"page":"a"}}]`)
+	p.await(`FOR r IN pages RETURN r.n`, `[1]`)
+	const rounds = 20
+	for range rounds {
+		p.must(`POST /streams/hits/messages [{"key":"a","value":{"page":"a"}}]`,
+			`POST /cursor {"query":"FOR r IN pages FILTER r._key == 'a' UPDATE r WITH {n: r.n + 100} IN pages"}`)
+	}
+	err := poll(setupPatience, func() error {
+		faults := strings.Count(encode(p.send("GET /streams/hits-faults/messages?after=earliest").body), "has changed since")
+		if n := encode(member(p.send("GET /document/pages/a").body, "n")); n != fmt.Sprint(1+101*rounds-faults) {
+			return fmt.Errorf("n is %s, with %d faults", n, faults)
+		}
+		p.t.Logf("%d faults", faults)
+		return nil
+	})
+	if err != nil {
+		p.t.Error(err)
+	}
 }
 
 func (p pipelineUser) keepLateEvents() {
@@ -217,15 +302,25 @@ func (p pipelineUser) joinWaitsForAShard() {
 	const links = "/_fabric/_system/_api/mesh/links"
 	p.must(fmt.Sprintf(`PUT /pipelines/prices {"text":%q}`, priceProgram), `POST /streams/asked/messages [{"value":{"part":"p1"}}]`)
 	p.await(`FOR r IN prices RETURN r.price`, `[1]`)
+	p.countVisits()
 	for _, link := range []string{"fra/tok", "tok/fra", "syd/tok", "tok/syd"} {
 		p.must("PUT " + links + "/" + link + ` {"state":"cut"}`)
 	}
 	for n := 1; n <= 6; n++ {
 		p.must(fmt.Sprintf(`POST /streams/asked/messages [{"value":{"part":"p%d"}}]`, n))
 	}
+	// A pipeline that updates its own shard goes on.
+	for n := range 6 {
+		room := fmt.Sprint("r", n)
+		if placement := (region.Placement{ShardBy: region.KeyField, Shards: 2}); placement.WholeKeys(room)[0] == "s1of2:"+room {
+			p.visit(room, room)
+			p.awaitText("GET /document/rooms/"+room, `"n":10`)
+		}
+	}
 	p.awaitStatus("prices", "s2of2")
 	p.must("DELETE " + links)
 	p.await(`FOR r IN prices SORT r.price RETURN r.price`, `[1,1,2,3,4,5,6]`)
+	p.awaitText("GET /streams/visits-faults/messages?after=earliest", "could not be searched")
 }
 
 func (p pipelineUser) must(requests ...string) {

@@ -37,6 +37,12 @@ func (sc Scope) checkAcrossRegions(f *fabric.Fabric, regions []region.Region, in
 	case !program.AcrossRegions && sc.gatherer == "":
 		return nil
 	case input.ShardBy != "" && program.AcrossRegions:
+		if !sc.Gathers() && len(updatedShardedTables(f, program)) > 0 {
+			if bound := shardBound(f, program); bound != "" && program.Placement != pipeline.ByKey {
+				return twoShardsError(bound)
+			}
+			return refuse("cannot be followed, because the pipeline runs in each shard: deploy a new one with @App:placement('one')")
+		}
 		if partial := sc.perShardStreams(program); slices.ContainsFunc(program.Streams, func(s *pipeline.Stream) bool { return s.Output && partial[s] }) {
 			return refuse("cannot be followed, because the pipeline runs in each shard: %s", combineAdvice(f, program))
 		}

@@ -85,11 +85,6 @@ func ChooseScope(f *fabric.Fabric, regions []region.Region, d, previous *Definit
 	if previous != nil && previous.Text != d.Text {
 		err = sc.checkReplacement(f, plan.Program)
 	}
-	if sc.shards == hiddenShards && err == nil && combinesEvents(plan.Program) {
-		if bound := shardBound(f, plan.Program); bound != "" {
-			err = twoShardsError(bound)
-		}
-	}
 	if sc.Regional() && err == nil {
 		err = sc.checkAcrossRegions(f, regions, placement, plan.Program)
 	}

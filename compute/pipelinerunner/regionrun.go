@@ -245,7 +245,8 @@ func (s *regionStep) isExported(row *flow.Row) bool {
 	return global || s.otherShard(row) != ""
 }
 
-// otherShard returns the shard in which a row belongs, or "" if that is this one or the row has none.
+// otherShard returns the shard in which a row belongs, or "" if that is this one or the row has none. All rows of a table
+// that the program also reads take the outbox, whose receiver notices concurrent writes.
 func (s *regionStep) otherShard(row *flow.Row) (shard string) {
 	switch placement, doc := s.routedOutputs[row.Into], value.Lazy(row.Text); {
 	case placement == nil:
@@ -258,7 +259,7 @@ func (s *regionStep) otherShard(row *flow.Row) (shard string) {
 			shard, _ = placement.RegionOfValue(value.String(string(row.Text)))
 		}
 	}
-	if shard == s.scope.Region {
+	if shard == s.scope.Region && len(row.Into.LookupFields()) == 0 {
 		return ""
 	}
 	return shard
@@ -303,7 +304,7 @@ func (o *Output) export(row *flow.Row) error {
 		doc = doc.With("region", value.String(o.region.scope.Region))
 	}
 	w, err := o.region.queue.AddFor(shard, export.Row{Content: content, Target: row.Into.Target, ToCollection: row.Into.Table, Value: string(value.AppendJSON(nil, doc)),
-		Depth: int(row.Depth) + 1, Subject: o.subject, Subjects: o.ownerList(), Key: key, EventTime: row.Time, Change: exportedChange(row)})
+		Depth: int(row.Depth) + 1, Subject: o.subject, Subjects: o.ownerList(), Key: key, EventTime: row.Time, Change: exportedChange(row), Before: row.Before})
 	if err == nil {
 		o.exports = append(o.exports, w)
 	}

@@ -39,7 +39,7 @@ func (sc Scope) RunsIn(f *fabric.Fabric) bool {
 }
 
 func needsGathering(f *fabric.Fabric, program *pipeline.Program) bool {
-	updates := program.Placement != pipeline.ByKey && len(updatedShardedTables(f, program)) > 0
+	updates := len(updatedShardedTables(f, program)) > 0
 	return shardBound(f, program) == "" && (updates || combinesEvents(program))
 }
 
@@ -57,22 +57,30 @@ func shardBound(f *fabric.Fabric, program *pipeline.Program) string {
 	for _, s := range program.Streams {
 		switch sharded := isSharded(f, s.Target); {
 		case s.Sink.Kind != "" || scope.Placement(f, s.Target) == nil:
-		case s.Output && (!sharded || joinsOrUpdates(program, s.Target) && checksWrites(f, s.Target)), s.Table && !sharded:
+		case s.Output && (!sharded || joinsOrUpdates(program, s.Target) && (!asksToGather(program) || checksWrites(f, s.Target))), s.Table && !sharded:
 			return s.Target
 		}
 	}
 	return ""
 }
 
+// asksToGather reports whether a program accepts that its updates of sharded tables commit after their step.
+func asksToGather(program *pipeline.Program) bool {
+	return program.AcrossRegions && program.Placement != pipeline.ByKey
+}
+
 func twoShardsError(bound string) error {
 	return errcode.Fail(errcode.PipelineInvalid, "the pipeline needs the events of all shards, and using %s would then take a transaction over two: "+
 		"it is placed without shards, or is updated and has promises, merge rules or a schema", errcode.Quote(bound)).
-		WithHelp("Insert the results into a stream, and let a function on that stream write them. If the key of each message decides its group and the shard of its row, declare `@App:placement('key')`.")
+		WithHelp("Insert the results into a stream, and let a function on that stream write them. If the key of each message decides its group and the shard of its row, leave out `@App:acrossRegions`.")
 }
 
 // combineAdvice says how the totals of a pipeline that runs in each shard can cover all.
 func combineAdvice(f *fabric.Fabric, program *pipeline.Program) string {
 	if bound := shardBound(f, program); bound != "" {
+		if updatedShardedTables(f, program)[bound] != nil && !checksWrites(f, bound) {
+			return "drop the pipeline and deploy it with @App:acrossRegions('true')"
+		}
 		return "compute them in a pipeline that does not use " + bound + ", or only inserts into it"
 	}
 	return renewAdvice
@@ -142,6 +150,8 @@ func (sc Scope) ShardWarnings(f *fabric.Fabric, plan *flow.Plan) (warnings []str
 		}
 		switch sharded := isSharded(f, s.Target); {
 		case s.Sink.Kind != "" || routed[s] != nil:
+		case sharded && s.Output && sc.shards == hiddenShards:
+			warn("each shard updates only its own part of %s, so an event whose row is in another becomes a fault: %s", s.Name, ownShardAdvice)
 		case sharded && s.Output:
 			warn("each shard reads and writes only its own part of %s, so a row for another shard becomes a fault: shard it by the same value as the input, or use an output without shards", s.Name)
 		case sharded && len(s.LookupFields()) > 0 && !slices.Contains(whole, s.Target):

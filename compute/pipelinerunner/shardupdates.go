@@ -2,6 +2,7 @@ package pipelinerunner
 
 import (
 	"cmp"
+	"slices"
 	"time"
 
 	"github.com/selvedge-db/selvedge/compute/export"
@@ -13,8 +14,9 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// A pipeline that updates a sharded table, or joins and writes one, gathers. It reads the table in all shards, and sends its changes
-// through the outbox. To read its own writes, a step begins only when the outbox has delivered them, and takes a fresh snapshot.
+// With @App:acrossRegions, a pipeline that updates a sharded table, or joins and writes one, gathers. It reads the table in all shards,
+// and sends its changes through the outbox, each with the values that it overwrites. To read its own writes, a step begins only when
+// the outbox has delivered them, and takes a fresh snapshot.
 
 // outboxPollInterval is how often a waiting step looks at the outbox.
 const outboxPollInterval = 20 * time.Millisecond
@@ -56,7 +58,8 @@ func (r *pipelineRun) awaitsOwnWrites() (bool, error) {
 // shardUpdates knows the shards of the documents that one step has read or written.
 type shardUpdates struct {
 	tables    map[string]*region.Placement
-	wholeKeys map[[2]string]string // by table and bare key
+	wholeKeys map[[2]string]string      // by table and bare key
+	documents map[[2]string]value.Value // by table and whole key; null for a missing one
 }
 
 // attachUpdates gives the updates and deletions of a step whole keys, which name their shard.
@@ -64,10 +67,28 @@ func (t *shardTables) attachUpdates(tables map[string]*region.Placement, step *f
 	if t == nil || len(tables) == 0 {
 		return
 	}
-	u, write := &shardUpdates{tables: tables, wholeKeys: map[[2]string]string{}}, step.Write
+	u, write := &shardUpdates{tables: tables, wholeKeys: map[[2]string]string{}, documents: map[[2]string]value.Value{}}, step.Write
 	t.updates, step.WholeKey = u, u.wholeKey
+	find := step.Find
+	step.Find = func(table, field string, want value.Value, visit func(value.Value) bool) (bool, error) {
+		if tables[table] == nil {
+			return find(table, field, want, visit)
+		}
+		indexed, err := find(table, field, want, func(doc value.Value) bool {
+			key, _ := doc.Get(region.KeyField)
+			u.noteRead(table, u.wholeKey(table, key.Str()), doc)
+			return visit(doc)
+		})
+		if field == region.KeyField && err == nil {
+			for _, whole := range tables[table].WholeKeys(want.Str()) {
+				u.noteRead(table, whole, value.Null())
+			}
+		}
+		return indexed, err
+	}
 	step.Write = func(row *flow.Row) error {
-		if u.locate(row); write == nil {
+		u.locate(row)
+		if u.noteWrite(row); write == nil {
 			return nil
 		}
 		return write(row)
@@ -99,6 +120,38 @@ func (u *shardUpdates) locate(row *flow.Row) {
 			u.remember(table, shard+":"+key)
 		}
 	}
+}
+
+func (u *shardUpdates) noteRead(table, wholeKey string, doc value.Value) {
+	if _, known := u.documents[[2]string{table, wholeKey}]; !known {
+		u.documents[[2]string{table, wholeKey}] = doc
+	}
+}
+
+// noteWrite sets row.Before, if the step has read the document. An update overwrites its own fields, and other changes all declared ones.
+func (u *shardUpdates) noteWrite(row *flow.Row) {
+	table, doc := row.Into.Target, value.Lazy(slices.Clone(row.Text))
+	key, _ := doc.Get(region.KeyField)
+	if u.tables[table] == nil || key.IsNull() {
+		return
+	}
+	id := [2]string{table, u.wholeKey(table, plainText(key))}
+	before, known := u.documents[id]
+	u.documents[id] = exportedChange(row).Apply(before, doc)
+	if !known {
+		return
+	}
+	overwritten := value.Object()
+	for _, f := range row.Into.Fields {
+		if _, set := doc.Get(f.Name); (set || row.Change != pipeline.Patch) && !slices.Contains([]string{"_key", "_id", "_rev"}, f.Name) {
+			v, _ := before.Get(f.Name)
+			overwritten = overwritten.With(f.Name, v)
+		}
+	}
+	if before.IsNull() {
+		overwritten = before
+	}
+	row.Before = string(value.AppendJSON(nil, overwritten))
 }
 
 func exportedChange(row *flow.Row) export.Change {

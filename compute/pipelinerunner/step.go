@@ -34,6 +34,7 @@ type partitionRun struct {
 	record       []byte                  // the checkpoint's state as this run last read or wrote it
 	idleUntil    time.Duration           // before this monotonic time, only the partition's own messages cause a step
 	erased       partitionErasure
+	outage       searchOutage
 
 	// A pipeline may have one partition for each replica id that publishes messages. A location that rejoins or is restored gets a new
 	// id, so its old partition must end and pass its state to a successor. The fields below serve that; see handover.go.
@@ -175,9 +176,11 @@ func (r *partitionRun) attempt(ctx context.Context, cpuSlot rows.Turn, limit int
 	shards := attachShards(ctx, r.OpenShards, cpuSlot, r.shardedTables, &step)
 	shards.attachUpdates(r.updatedAcrossShards(), &step)
 	scripts := attachScripts(ctx, &r.Env, r.program.def.Name, r.program.plan.Program, &step)
+	own := r.attachOwnShard(ctx, cpuSlot, &step)
 	stateSizeBefore := r.processor.cells.size()
 	out, more, err := r.processor.Run(v, step, limit, r.Clock.Monotonic())
 	closeView(v)
+	own.end()
 	if err := cmp.Or(r.processor.region.end(), shards.end(), scripts.err); err != nil {
 		return false, err
 	}
@@ -190,7 +193,11 @@ func (r *partitionRun) attempt(ctx context.Context, cpuSlot rows.Turn, limit int
 			return false, err
 		}
 	}
-	return more, r.commit(ctx, cpuSlot, out, writer)
+	r.outage.report(out)
+	if err = r.commit(ctx, cpuSlot, out, writer); err == nil {
+		r.outage.unreported = nil
+	}
+	return more, err
 }
 
 // stateView opens a read snapshot. It fails if the stored checkpoint has changed since the last step, because the cached

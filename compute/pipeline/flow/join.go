@@ -28,6 +28,7 @@ type joinTables struct {
 	// of tables without an index.
 	writtenKeysByField map[string]map[string]map[string]bool
 	scanned            map[string]tableScan
+	checkElsewhere     func(table, field string, wanted value.Value, matches func(doc value.Value) bool) error
 }
 
 // joinTable adds the fields of documents to a row.
@@ -79,9 +80,17 @@ func (r *Run) joinCandidates(q *query, row []value.Value) (out []value.Value) {
 	}
 	if j.Field == "_key" {
 		if doc := r.document(j.Table.Target, fn.ToString(wanted)); !doc.IsNull() {
-			out = append(out, doc)
+			return []value.Value{doc}
 		}
-		return out
+		wanted = value.String(fn.ToString(wanted))
+	}
+	if check := r.tables.checkElsewhere; check != nil && r.rowErr == nil {
+		if r.fail(check(j.Table.Target, j.Field, wanted, func(doc value.Value) bool { return q.matchesDocument(r, row, doc) })); r.rowErr != nil {
+			return nil
+		}
+	}
+	if j.Field == "_key" {
+		return nil
 	}
 	prefix := j.Table.Target + "/"
 	stored := r.storedCandidates(q, row, wanted)

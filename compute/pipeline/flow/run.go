@@ -57,6 +57,8 @@ type Step struct {
 	Write func(row *Row) (refused error)
 	// WholeKey returns the stored form of a key, for tables in which a document has two. It may be nil.
 	WholeKey func(table, key string) string
+	// CheckElsewhere fails if a join matches a document that Find cannot reach. It may be nil.
+	CheckElsewhere func(table, field string, wanted value.Value, matches func(doc value.Value) bool) error
 	// Script calls a JavaScript function of the program, and returns its result as JSON. An error becomes a Fault. Script may be nil.
 	Script func(name string, args []value.Value) ([]byte, error)
 	// Overdue reports that the step has taken too long, and should leave the rest for the next one. It may be nil.
@@ -72,6 +74,7 @@ type Row struct {
 	Text   []byte          // a JSON object
 	eventMeta
 	Refused  error     // the result of Step.Write
+	Before   string    // Step.Write may note here, as JSON, what the row overwrites
 	Revision *Revision // nil unless the row is provisional, or finalizes one that was
 }
 
@@ -259,7 +262,7 @@ func (r *Run) recordOutcome(index int, depth uint8) {
 // beginStep creates the environment of expressions. Each step gets a new one, because expressions cache what is constant within a step.
 func (r *Run) beginStep(s *Step, out *Result) {
 	r.out, r.tables.find, r.write, r.now, r.work = out, s.Find, s.Write, s.Now, 0
-	r.tables.wholeKey = s.WholeKey
+	r.tables.wholeKey, r.tables.checkElsewhere = s.WholeKey, s.CheckElsewhere
 	r.overdue, r.clocks.members, r.clocks.shared = s.Overdue, s.Members, s.Shared
 	if r.version1State == nil {
 		r.subjects = s.Subjects
