@@ -45,25 +45,38 @@ func (e effects) merge(other effects) {
 	}
 }
 
-// contradict reports whether two runs begin with different writes for one row. That holds even if they did not get equally far.
+// withoutKeys merges the writes of all rows. Runs can file one write under different keys, because it may name a row of a later page.
+func (e effects) withoutKeys() effects {
+	merged := effects{}
+	for target, writes := range e {
+		for write, times := range writes.counts {
+			merged.add(effectTarget{what: target.what, bulk: target.bulk}, write, times)
+		}
+	}
+	return merged
+}
+
+// contradict reports whether both runs write a row, and other begins with a write that e lacks. That holds even if they did not get
+// equally far. The order is no evidence, because rows of several regions can name the same row.
 func (e effects) contradict(other effects) bool {
+	all := e.withoutKeys()
 	for target, theirs := range other {
-		if ours := e[target]; ours != nil && target.key != "" && ours.first != theirs.first {
+		if e[target] != nil && target.key != "" && all[effectTarget{what: target.what, bulk: target.bulk}].counts[theirs.first] == 0 {
 			return true
 		}
 	}
 	return false
 }
 
-func (e effects) equal(other effects) bool { return e.includes(other) && other.includes(e) }
+func (e effects) equal(other effects) bool {
+	ours, theirs := e.withoutKeys(), other.withoutKeys()
+	return ours.includes(theirs) && theirs.includes(ours)
+}
 
 // includes ignores a query with a loop that only other has, because its text may list the rows of a batch.
 func (e effects) includes(other effects) bool {
 	for target, theirs := range other {
-		if target.bulk && e[effectTarget{what: target.what, bulk: true}] == nil {
-			continue
-		}
-		if ours := e[target]; ours == nil || !maps.Equal(ours.counts, theirs.counts) {
+		if ours := e[target]; ours == nil && !target.bulk || ours != nil && !maps.Equal(ours.counts, theirs.counts) {
 			return false
 		}
 	}

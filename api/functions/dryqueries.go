@@ -4,6 +4,7 @@ import (
 	"maps"
 	"regexp"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
@@ -146,6 +147,10 @@ func (r *dryRun) scan(s scan) (keys, rows []value.Value, err error) {
 	if err != nil {
 		return nil, nil, err
 	}
+	query := s.text
+	if r.over == "" && !s.limited { // another writer can move a row between the results for two parameters
+		query += strconv.FormatUint(id, 16)
+	}
 	occurrences, sizes := map[string]int{}, map[string]int{}
 	for _, pair := range pairs {
 		key, row := pair.Items()[0], pair.Items()[1]
@@ -157,7 +162,7 @@ func (r *dryRun) scan(s scan) (keys, rows []value.Value, err error) {
 		if !r.scans(name) { // a lookup by key reaches every region
 			continue
 		}
-		if row, ok = r.commonVersion(name, rowID{s.text, key.Str()}, nth, row); ok {
+		if row, ok = r.commonVersion(name, rowID{query, key.Str()}, nth, row); ok {
 			keys, rows = append(keys, key), append(rows, row)
 			sizes[name] += pair.Memory()
 		} else if s.limited { // the page is shorter than the code expects

@@ -77,6 +77,9 @@ func splitCases() []splitCase {
 		{false, 12, `const rows = ALL.slice(+cursor, cursor + 2); for (const d of rows) set(d, d.n); if (rows.length) return cursor + 2`},
 		{false, 12, `const rows = ` + undone + `; for (const d of rows) set(d, d.n); if (rows.length) return cursor + 1`},
 		{false, 12, `const [sum] = db.query('RETURN SUM(FOR d IN items RETURN d.n)'); for (const d of ALL) set(d, d.n / sum)`},
+		{false, 12, `const rows = page(cursor); for (const d of rows) db.upsert('items', {parent: db.get('items', 'i9')._key, _key: d._key, n: d.n, FIELD: 1, ...d})
+			return rows.at(-1)?._key`},
+		{false, 12, `for (const d of ALL) db.query('UPDATE @row WITH {FIELD: @parent} IN items', {parent: db.get('items', 'i9')._key, row: d._key})`},
 		{true, 0, total},
 		{true, 0, `db.transaction(() => { ` + total + ` })`},
 		{true, 0, first},
