@@ -10,6 +10,7 @@ import (
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/fabric/reserved"
 	"github.com/selvedge-db/selvedge/fabric/schema"
+	suspendable "github.com/selvedge-db/selvedge/internal/deadline"
 	"github.com/selvedge-db/selvedge/internal/feature"
 	"github.com/selvedge-db/selvedge/region"
 	"github.com/selvedge-db/selvedge/replication"
@@ -84,11 +85,22 @@ func reservesNames(s *Service, f *fabric.Fabric) bool {
 	return hasReserved || len(s.planet.AllLocations()) > 1 && !feature.Lacks(f.FeatureLevel(), feature.Layouts)
 }
 
+// reservationTimePerLocation is added to the default deadline, because confirmations take several hops in a large fabric.
+const reservationTimePerLocation = 250 * time.Millisecond
+
 // awaitReservation waits until all locations have the reservation, and the members of new regions are ready for the collection's rows.
 func awaitReservation(ctx context.Context, s *Service, c *Call, name string) error {
 	reachable, stop := c.Fabric.Promises().WithHomesReachable(ctx, nil) // nil watches all locations
 	defer stop()
-	err := awaitLocations(reachable, s, c, replication.Want{Held: c.Fabric.Seen(), Copies: replication.Everywhere})
+	want := replication.Want{Held: c.Fabric.Seen(), Copies: replication.Everywhere}
+	_, members := c.Fabric.Membership()
+	allowance, cancel := context.WithTimeout(reachable, time.Duration(len(members.Counted()))*reservationTimePerLocation)
+	defer cancel()
+	resume := suspendable.Suspend(ctx)
+	err := awaitLocations(allowance, s, c, want)
+	if resume(); err != nil && reachable.Err() == nil {
+		err = awaitLocations(reachable, s, c, want)
+	}
 	if unmet, ok := errors.AsType[*replication.Unmet](err); ok {
 		return Fail(RegionUnreachable, "%s was not created: a placement needs every location of the fabric, and the request waited for %s", quote(name), locationNames(unmet)).
 			WithHelp("Repeat the request when that location is back, or evict it.")

@@ -63,11 +63,13 @@ func (r *regionRun) createRegions(ctx context.Context, regions ...client.Region)
 	if err != nil {
 		return nil, err
 	}
+	began := time.Now()
 	for _, spec := range regions {
 		if _, err := c.Regions().Create(ctx, spec); err != nil {
 			return nil, fmt.Errorf("creating region %s: %w", spec.Name, err)
 		}
 	}
+	r.result.set("regions_created_seconds", time.Since(began).Seconds())
 	if err := createOrders(ctx, c, &client.Placement{By: "customer"}); err != nil {
 		return nil, err
 	}
