@@ -48,6 +48,8 @@ import (
 var (
 	// ErrDamaged marks an object that is missing, or is not what was written.
 	ErrDamaged = errors.New("the backup is damaged")
+	// ErrArchived marks an object in a storage class that does not allow downloads.
+	ErrArchived = errors.New("the object is archived")
 	// ErrNotCovered marks a time whose state the backup does not have.
 	ErrNotCovered = errors.New("the backup does not cover")
 )
@@ -56,10 +58,12 @@ var (
 type Bucket interface {
 	// Put does not retain data after it has succeeded.
 	Put(ctx context.Context, name string, data []byte) error
-	// Get marks the error for a missing object with fs.ErrNotExist.
+	// Get marks the error for a missing object with fs.ErrNotExist, and for an archived one with ErrArchived.
 	Get(ctx context.Context, name string) ([]byte, error)
 	List(ctx context.Context, prefix string) ([]Object, error)
 	Delete(ctx context.Context, name string) error
+	// CheckVersioning tells the operator what to do if the bucket keeps deleted objects indefinitely. Otherwise advice is empty.
+	CheckVersioning(ctx context.Context) (advice string, err error)
 }
 
 // Object is an entry of a listing.
@@ -67,6 +71,7 @@ type Object struct {
 	Name     string
 	Size     int64
 	Modified time.Time
+	Archived bool // by its storage class; only a download tells for certain
 }
 
 // Repository holds the backups of one location. The first of its keys encrypts, and all decrypt.
@@ -150,9 +155,9 @@ func (r *Repository) read(ctx context.Context, name string) ([]byte, error) {
 	return content, nil
 }
 
-// isUnreadable distinguishes damage or a missing key of one object from a failure of the object store.
+// isUnreadable distinguishes damage, archiving or a missing key of one object from a failure of the object store.
 func isUnreadable(err error) bool {
-	return errors.Is(err, ErrDamaged) || errors.Is(err, encrypted.ErrKey)
+	return errors.Is(err, ErrDamaged) || errors.Is(err, ErrArchived) || errors.Is(err, encrypted.ErrKey)
 }
 
 // writeVerified stores an object and reads it back.

@@ -147,17 +147,28 @@ func (p Plan) WithoutLog() *Plan {
 
 // Restore writes the state into an empty store. After an error the store holds a part of it, and must be discarded.
 func (p Plan) Restore(ctx context.Context, db kv.DB, filter Filter, progress func(done, total int64)) error {
-	var objects []Object
+	return p.replay(ctx, db, filter, nil, progress)
+}
+
+// objects lists what a restore reads, in order: the chunks that the filter includes, then the log.
+func (p Plan) objects(filter Filter) (objects []Object) {
 	for _, c := range p.manifest.Chunks {
 		if filter.includes(c.First, c.Last) {
 			objects = append(objects, Object{Name: c.Name, Size: c.Size})
 		}
 	}
-	chunks := len(objects)
-	objects = append(objects, p.segments...)
-	index, done, total := 0, int64(0), totalSize(objects)
+	return append(objects, p.segments...)
+}
+
+// replay applies one batch for each object. With a cursor, it skips the objects before it, and stores it in each batch.
+func (p Plan) replay(ctx context.Context, db kv.DB, filter Filter, at *cursor, progress func(done, total int64)) error {
+	objects, index := p.objects(filter), 0
+	if at != nil {
+		index = at.objects
+	}
+	chunks, done, total := len(objects)-len(p.segments), int64(0), totalSize(objects[index:])
 	read := func(ctx context.Context, o Object) ([]byte, error) { return p.repository.read(ctx, o.Name) }
-	return parallelInOrder(ctx, slices.Values(objects), read, func(o Object, content []byte) (err error) {
+	return parallelInOrder(ctx, slices.Values(objects[index:]), read, func(o Object, content []byte) (err error) {
 		batch := db.NewBatch()
 		switch {
 		case index < chunks:
@@ -171,6 +182,10 @@ func (p Plan) Restore(ctx context.Context, db kv.DB, filter Filter, progress fun
 		}
 		if err != nil {
 			return fmt.Errorf("%s: %w", o.Name, err)
+		}
+		if at != nil {
+			at.advance(o)
+			batch.Set([]byte(cursorKey), []byte(at.String()))
 		}
 		pending, err := db.Apply(batch)
 		index, done = index+1, done+o.Size

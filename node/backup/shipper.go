@@ -55,6 +55,10 @@ type Shipper struct {
 	spare        []byte       // memory for the next segment
 	scratch      []byte       // memory for its compression
 
+	failures       atomic.Int64 // see Health
+	archivedChunks atomic.Int64
+	keepsVersions  atomic.Bool
+
 	mu           sync.Mutex
 	queue        []sealedSegment
 	uploadBuffer []byte // memory of an uploaded segment, for the encryption of the next
@@ -96,6 +100,18 @@ func (s *Shipper) Lag() time.Duration {
 
 // Buffered returns the bytes that wait for the object store.
 func (s *Shipper) Buffered() int64 { return s.recorder.buffered.Load() }
+
+// Health reports the problems of a backup that its lag does not show.
+type Health struct {
+	Failures       int64 // consecutive scheduled snapshots that failed, or whose pruning did
+	ArchivedChunks int64 // found archived, and uploaded again, by the last snapshot
+	KeepsVersions  bool  // the bucket keeps what pruning deletes
+}
+
+// Health returns the findings of the latest snapshots.
+func (s *Shipper) Health() Health {
+	return Health{s.failures.Load(), s.archivedChunks.Load(), s.keepsVersions.Load()}
+}
 
 // Run ships until the context ends. It returns at once without a repository.
 func (s *Shipper) Run(ctx context.Context) {
@@ -226,7 +242,10 @@ func (s *Shipper) snapshotLoop(ctx context.Context) {
 			if err := s.snapshot(ctx, s.cfg.Repository, false); err != nil {
 				return err
 			}
-			if err := s.cfg.Repository.prune(ctx, clock.WallMs(), s.cfg.Retention); err != nil && ctx.Err() == nil {
+			if err := s.cfg.Repository.prune(ctx, clock.WallMs(), s.cfg.Retention); err == nil {
+				s.failures.Store(0)
+			} else if ctx.Err() == nil {
+				s.failures.Add(1)
 				s.cfg.Log.Warn("cannot delete expired backups; retrying after the next snapshot", "error", err)
 			}
 			return nil
@@ -235,6 +254,7 @@ func (s *Shipper) snapshotLoop(ctx context.Context) {
 			failures, wait = 0, max(s.cfg.SnapshotInterval-(clock.Monotonic()-began), 0)
 		} else if ctx.Err() == nil {
 			failures++
+			s.failures.Add(1)
 			wait = retry.Delay(failures)
 			s.cfg.Log.Warn("the snapshot for the backup has failed; the location tries again", "error", err)
 		}
@@ -261,6 +281,20 @@ func (s *Shipper) Snapshot(ctx context.Context, to *Repository) error {
 	return s.Exclusive(ctx, func() error { return s.snapshot(ctx, to, true) })
 }
 
+func (s *Shipper) checkVersioning(ctx context.Context) {
+	advice, err := s.cfg.Repository.Bucket.CheckVersioning(ctx)
+	if ctx.Err() != nil {
+		return
+	}
+	if err != nil {
+		s.cfg.Log.Warn("cannot tell whether the backup's bucket is versioned; retrying after the next snapshot", "error", err)
+		return
+	}
+	if s.keepsVersions.Store(advice != ""); advice != "" {
+		s.cfg.Log.Warn("the backup's bucket is versioned, so it keeps what the retention deletes, erased data subjects included", "advice", advice)
+	}
+}
+
 const progressInterval = 30 * time.Second
 
 func (s *Shipper) snapshot(ctx context.Context, to *Repository, rereadAll bool) error {
@@ -285,6 +319,12 @@ func (s *Shipper) snapshot(ctx context.Context, to *Repository, rereadAll bool) 
 		p.generation.snapshotMs.Store(p.timeMs)
 		s.updateCoverage(p.generation)
 		s.cfg.SaveGapStart(0)
+		s.archivedChunks.Store(w.archived.Load())
+		s.checkVersioning(ctx)
+	}
+	if archived := w.archived.Load(); archived > 0 {
+		s.cfg.Log.Warn("chunks of the backup were archived and have been uploaded again; earlier times may not be restorable: "+
+			"let no lifecycle rule archive objects under the backup's path", "chunks", archived)
 	}
 	s.cfg.Log.Info("a snapshot for the backup is complete", "readBytes", scanned, "uploadedBytes", uploaded)
 	s.cfg.OnSnapshot(p.timeMs)

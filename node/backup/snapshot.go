@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"sync/atomic"
 
 	"github.com/cespare/xxhash/v2"
 
@@ -84,18 +85,19 @@ type snapshotWriter struct {
 	rereadAll  bool                  // verify every reused chunk, instead of one in rereadPeriod
 	check      func(kv.Reader) error // runs after the scan; an error discards the snapshot
 	progress   func(scanned, uploaded int64)
-	serial     int64            // the sequence number of this snapshot
-	stored     map[string]int64 // sizes of the chunks in the bucket
-	verified   map[string]int64 // sizes of the chunks of the previous snapshot
+	serial     int64             // the sequence number of this snapshot
+	stored     map[string]Object // the chunks in the bucket
+	verified   map[string]int64  // sizes of the chunks of the previous snapshot
+	archived   atomic.Int64      // the number of chunks that were found archived
 }
 
-func (r *Repository) chunkSizes(ctx context.Context) (map[string]int64, error) {
+func (r *Repository) listChunks(ctx context.Context) (map[string]Object, error) {
 	objects, err := r.Bucket.List(ctx, r.prefix(chunkFolder))
-	sizes := make(map[string]int64, len(objects))
+	byName := make(map[string]Object, len(objects))
 	for _, o := range objects {
-		sizes[o.Name] = o.Size
+		byName[o.Name] = o
 	}
-	return sizes, err
+	return byName, err
 }
 
 // loadExisting reads the previous snapshot's manifest and lists the chunks that the bucket already has.
@@ -115,20 +117,27 @@ func (w *snapshotWriter) loadExisting(ctx context.Context) error {
 			w.verified[c.Name] = c.Size
 		}
 	}
-	w.stored, err = w.repository.chunkSizes(ctx)
+	w.stored, err = w.repository.listChunks(ctx)
 	return err
 }
 
 // storeChunk uploads a chunk unless the bucket has an intact copy.
 func (w *snapshotWriter) storeChunk(ctx context.Context, c *chunkUpload) (uploaded int64, err error) {
 	c.Name = w.repository.chunkName(c.content)
-	if c.Size = w.stored[c.Name]; c.Size > 0 {
-		due := w.rereadAll || xxhash.Sum64String(c.Name)%rereadPeriod == uint64(w.serial)%rereadPeriod
+	stored := w.stored[c.Name]
+	if c.Size = stored.Size; c.Size > 0 {
+		due := w.rereadAll || stored.Archived || xxhash.Sum64String(c.Name)%rereadPeriod == uint64(w.serial)%rereadPeriod
 		if !due && w.verified[c.Name] == c.Size {
 			return 0, nil
 		}
-		if _, err := w.repository.read(ctx, c.Name); !isUnreadable(err) {
+		switch _, err := w.repository.read(ctx, c.Name); {
+		case !isUnreadable(err):
 			return 0, err
+		case errors.Is(err, ErrArchived):
+			if !w.rereadAll && !stored.Archived {
+				return 0, err // write starts again
+			}
+			w.archived.Add(1)
 		}
 	}
 	c.Size, err = w.repository.writeVerified(ctx, c.Name, c.content)
@@ -155,6 +164,11 @@ func (w *snapshotWriter) write(ctx context.Context, p *position, info StoreInfo)
 		w.progress(int64(len(c.content)), uploaded)
 		return nil
 	})
+	if errors.Is(err, ErrArchived) && !w.rereadAll {
+		// The listing does not show what is archived, as with intelligent tiering, so any skipped chunk may be.
+		w.rereadAll = true
+		return w.write(ctx, p, info)
+	}
 	if err = errors.Join(scanErr, err, w.check(p.state)); err != nil {
 		return err
 	}
@@ -162,12 +176,12 @@ func (w *snapshotWriter) write(ctx context.Context, p *position, info StoreInfo)
 }
 
 func (w *snapshotWriter) publish(ctx context.Context, p *position, m *manifest) error {
-	stored, err := w.repository.chunkSizes(ctx)
+	stored, err := w.repository.listChunks(ctx)
 	if err != nil {
 		return err
 	}
 	for _, c := range m.Chunks {
-		if stored[c.Name] == 0 {
+		if stored[c.Name].Size == 0 {
 			return fmt.Errorf("%s was deleted during the snapshot: let nothing else write or expire objects under this path", c.Name)
 		}
 	}

@@ -30,6 +30,10 @@ type fakeBucket struct {
 	mu       sync.Mutex
 	data     map[string][]byte
 	modified map[string]time.Time
+
+	archived map[string]bool // the archived objects, and whether a listing shows them as such
+	advice   string          // of CheckVersioning
+	gets     atomic.Int64
 }
 
 func (b *fakeBucket) call(ctx context.Context, name string, do func()) error {
@@ -43,11 +47,23 @@ func (b *fakeBucket) call(ctx context.Context, name string, do func()) error {
 }
 
 func (b *fakeBucket) Put(ctx context.Context, name string, data []byte) error {
-	return b.call(ctx, name, func() { b.data[name], b.modified[name] = slices.Clone(data), time.Now() })
+	return b.call(ctx, name, func() {
+		b.data[name], b.modified[name] = slices.Clone(data), time.Now()
+		delete(b.archived, name)
+	})
 }
 
 func (b *fakeBucket) Get(ctx context.Context, name string) (data []byte, err error) {
-	if err = b.call(ctx, name, func() { data = slices.Clone(b.data[name]) }); err == nil && data == nil {
+	b.gets.Add(1)
+	var archived bool
+	err = b.call(ctx, name, func() {
+		data = slices.Clone(b.data[name])
+		_, archived = b.archived[name]
+	})
+	if archived {
+		return nil, ErrArchived
+	}
+	if err == nil && data == nil {
 		err = fs.ErrNotExist
 	}
 	return data, err
@@ -57,7 +73,7 @@ func (b *fakeBucket) List(ctx context.Context, prefix string) (objects []Object,
 	err = b.call(ctx, prefix, func() {
 		for _, name := range slices.Sorted(maps.Keys(b.data)) {
 			if strings.HasPrefix(name, prefix) {
-				objects = append(objects, Object{name, int64(len(b.data[name])), b.modified[name]})
+				objects = append(objects, Object{name, int64(len(b.data[name])), b.modified[name], b.archived[name]})
 			}
 		}
 	})
@@ -66,6 +82,11 @@ func (b *fakeBucket) List(ctx context.Context, prefix string) (objects []Object,
 
 func (b *fakeBucket) Delete(ctx context.Context, name string) error {
 	return b.call(ctx, name, func() { delete(b.data, name) })
+}
+
+func (b *fakeBucket) CheckVersioning(ctx context.Context) (advice string, err error) {
+	err = b.call(ctx, "", func() { advice = b.advice })
+	return advice, err
 }
 
 type settableClock struct {

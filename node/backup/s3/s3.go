@@ -15,6 +15,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"github.com/minio/minio-go/v7"
@@ -50,6 +51,8 @@ func Parse(text string) (Address, error) {
 type Config struct {
 	Endpoint, Region     string
 	AccessKey, SecretKey string
+	Addressing           string // auto (or empty), path or virtual
+	DualStack            string // auto (or empty), true or false
 	// Environment holds variables as NAME=VALUE. The AWS_ variables supply defaults for empty fields; the two keys count as a pair.
 	Environment []string
 }
@@ -71,6 +74,10 @@ func (c *Config) variable(name string) string {
 		}
 	}
 	return ""
+}
+
+func (c *Config) region() string {
+	return cmp.Or(c.Region, c.variable("AWS_REGION"), c.variable("AWS_DEFAULT_REGION"))
 }
 
 func (c *Config) endpoint() (*url.URL, error) {
@@ -110,9 +117,12 @@ func (c *Config) credentials() (*credentials.Credentials, error) {
 
 // Bucket implements backup.Bucket.
 type Bucket struct {
-	Address   Address
-	client    minio.Core
-	transport *http.Transport
+	Address    Address
+	client     minio.Core
+	transport  *http.Transport
+	retrier    *retrier    // nil unless RetryReads was called
+	answered   atomic.Bool // the object store has answered a read, so the endpoint is right
+	sawVersion atomic.Bool // the last upload got a version id
 }
 
 const (
@@ -139,12 +149,19 @@ func Open(address string, c Config, network env.Net) (*Bucket, error) {
 	}
 	transport := &http.Transport{DialContext: network.Dial, Proxy: http.ProxyFromEnvironment, DisableCompression: true, MaxIdleConnsPerHost: 8,
 		IdleConnTimeout: time.Minute, TLSHandshakeTimeout: responseTimeout, ResponseHeaderTimeout: responseTimeout}
+	lookup, err := c.bucketLookup(endpoint)
+	if err != nil {
+		return nil, err
+	}
 	client, err := minio.New(endpoint.Host, &minio.Options{Creds: creds, Secure: endpoint.Scheme == "https", Transport: transport, MaxRetries: maxAttempts,
-		Region: cmp.Or(c.Region, c.variable("AWS_REGION"), c.variable("AWS_DEFAULT_REGION"))})
+		Region: c.region(), BucketLookup: lookup})
 	if err != nil {
 		return nil, fmt.Errorf("the endpoint of the object store is invalid: %w", err)
 	}
-	return &Bucket{a, minio.Core{Client: client}, transport}, nil
+	if err := c.setDualStack(client); err != nil {
+		return nil, err
+	}
+	return &Bucket{Address: a, client: minio.Core{Client: client}, transport: transport}, nil
 }
 
 // Close releases the connections.
@@ -154,8 +171,11 @@ func (b *Bucket) wrapError(action, name string, err error) error {
 	if err == nil {
 		return nil
 	}
-	if minio.ToErrorResponse(err).Code == minio.NoSuchKey {
+	switch minio.ToErrorResponse(err).Code {
+	case minio.NoSuchKey:
 		err = fs.ErrNotExist
+	case "InvalidObjectState":
+		err = fmt.Errorf("%w: retrieve it with the tools of the object store, and let no lifecycle rule archive objects under this path", backup.ErrArchived)
 	}
 	return fmt.Errorf("%s %s%s/%s%s: %w", action, scheme, b.Address.bucket, b.Address.prefix, name, err)
 }
@@ -164,13 +184,25 @@ func (b *Bucket) wrapError(action, name string, err error) error {
 func (b *Bucket) Put(ctx context.Context, name string, data []byte) error {
 	ctx, cancel := context.WithTimeout(ctx, callTimeout+time.Duration(len(data)/minBytesPerSecond)*time.Second)
 	defer cancel()
-	_, err := b.client.Client.PutObject(ctx, b.Address.bucket, b.Address.prefix+name, bytes.NewReader(data), int64(len(data)),
+	info, err := b.client.Client.PutObject(ctx, b.Address.bucket, b.Address.prefix+name, bytes.NewReader(data), int64(len(data)),
 		minio.PutObjectOptions{DisableMultipart: true, SendContentMd5: true, DisableContentSha256: true})
+	if err == nil {
+		b.sawVersion.Store(info.VersionID != "" && info.VersionID != "null")
+	}
 	return b.wrapError("upload", name, err)
 }
 
-// Get implements backup.Bucket. It repeats a download that breaks off, which the library does not.
-func (b *Bucket) Get(ctx context.Context, name string) ([]byte, error) {
+// Get implements backup.Bucket.
+func (b *Bucket) Get(ctx context.Context, name string) (data []byte, err error) {
+	err = b.retry(ctx, func() (err error) {
+		data, err = b.download(ctx, name)
+		return err
+	})
+	return data, err
+}
+
+// download repeats a transfer that breaks off, which the library does not.
+func (b *Bucket) download(ctx context.Context, name string) ([]byte, error) {
 	ctx, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
 	for attempt := 1; ; attempt++ {
@@ -178,6 +210,7 @@ func (b *Bucket) Get(ctx context.Context, name string) ([]byte, error) {
 		if err != nil {
 			return nil, b.wrapError("download", name, err)
 		}
+		b.answered.Store(true)
 		data, err := io.ReadAll(body)
 		if err = errors.Join(err, body.Close()); err == nil || attempt == maxAttempts {
 			return data, b.wrapError("download", name, err)
@@ -185,16 +218,37 @@ func (b *Bucket) Get(ctx context.Context, name string) ([]byte, error) {
 	}
 }
 
-// List implements backup.Bucket.
+// List implements backup.Bucket. A listing that breaks off continues after its last object.
 func (b *Bucket) List(ctx context.Context, prefix string) (objects []backup.Object, err error) {
+	for after, complete := "", false; !complete; {
+		err := b.retry(ctx, func() error {
+			more, err := b.listAfter(ctx, prefix, after)
+			if complete = err == nil; len(more) == 0 {
+				return err
+			}
+			objects, after = append(objects, more...), b.Address.prefix+more[len(more)-1].Name
+			return nil // progress restarts the retry period; a lasting error recurs
+		})
+		if err != nil {
+			return nil, err
+		}
+	}
+	b.answered.Store(true)
+	return objects, nil
+}
+
+// listAfter lists the objects whose keys follow after. With an error, it returns those that it has received.
+func (b *Bucket) listAfter(ctx context.Context, prefix, after string) (objects []backup.Object, err error) {
 	ctx, cancel := context.WithTimeout(ctx, time.Hour) // a long retention takes thousands of requests
 	defer cancel()
-	for o := range b.client.ListObjectsIter(ctx, b.Address.bucket, minio.ListObjectsOptions{Prefix: b.Address.prefix + prefix, Recursive: true}) {
+	for o := range b.client.ListObjectsIter(ctx, b.Address.bucket, minio.ListObjectsOptions{Prefix: b.Address.prefix + prefix, Recursive: true, StartAfter: after}) {
 		if o.Err != nil {
-			return nil, b.wrapError("list", prefix, o.Err)
+			return objects, b.wrapError("list", prefix, o.Err)
 		}
-		if rest, found := strings.CutPrefix(o.Key, b.Address.prefix+prefix); found {
-			objects = append(objects, backup.Object{Name: prefix + rest, Size: o.Size, Modified: o.LastModified})
+		b.answered.Store(true)
+		if rest, found := strings.CutPrefix(o.Key, b.Address.prefix+prefix); found && o.Key > after {
+			objects = append(objects, backup.Object{Name: prefix + rest, Size: o.Size, Modified: o.LastModified,
+				Archived: o.StorageClass == "GLACIER" || o.StorageClass == "DEEP_ARCHIVE"})
 		}
 	}
 	return objects, b.wrapError("list", prefix, ctx.Err()) // the library ends a cancelled listing without an error
