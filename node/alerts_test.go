@@ -255,5 +255,5 @@ func (m *monitoredCluster) damageFiles() {
 	useObjectStore(t, &cfg, http.NotFoundHandler())
 	m.startWith(cfg)
 	m.expect("damaged files", allPositive("selvedge_store_damaged_files"), "SelvedgeDamage", "SelvedgeLogDiscarded", "SelvedgeCertificateEnds")
-	m.expect("an object store that refuses", allPositive("selvedge_backup_lag_seconds"), "SelvedgeBackupLag")
+	m.expect("an object store that refuses", allPositive("selvedge_backup_lag_seconds", "selvedge_backup_failures"), "SelvedgeBackupLag", "SelvedgeBackupFailing")
 }

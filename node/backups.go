@@ -149,6 +149,10 @@ func (b *backups) close(ctx context.Context, db *store) error {
 var (
 	metricBackupLag    = prometheus.NewDesc("selvedge_backup_lag_seconds", "Age of the newest state that the continuous backup can restore. After a restart it counts from the first start that no snapshot has followed; 0 without backup.to.", nil, nil)
 	metricBackupBuffer = prometheus.NewDesc("selvedge_backup_buffer_bytes", "Writes that wait in memory for the object store. At backup.buffer the backup gets a gap.", nil, nil)
+
+	metricBackupArchived = prometheus.NewDesc("selvedge_backup_archived_chunks", "Chunks that the last snapshot found archived by the object store, and uploaded again.", nil, nil)
+	metricBackupFailures = prometheus.NewDesc("selvedge_backup_failures", "Consecutive scheduled snapshots that failed, or after which expired backups could not be deleted.", nil, nil)
+	metricBackupVersions = prometheus.NewDesc("selvedge_backup_keeps_versions", "1 if the bucket is versioned, and no lifecycle rule is known to remove what the retention deletes.", nil, nil)
 )
 
 func (b *backups) collect(to chan<- prometheus.Metric) {
@@ -158,4 +162,11 @@ func (b *backups) collect(to chan<- prometheus.Metric) {
 	}
 	to <- prometheus.MustNewConstMetric(metricBackupLag, prometheus.GaugeValue, lag.Seconds())
 	to <- prometheus.MustNewConstMetric(metricBackupBuffer, prometheus.GaugeValue, float64(b.shipper.Buffered()))
+	health, keepsVersions := b.shipper.Health(), 0.0
+	if health.KeepsVersions {
+		keepsVersions = 1
+	}
+	to <- prometheus.MustNewConstMetric(metricBackupArchived, prometheus.GaugeValue, float64(health.ArchivedChunks))
+	to <- prometheus.MustNewConstMetric(metricBackupFailures, prometheus.GaugeValue, float64(health.Failures))
+	to <- prometheus.MustNewConstMetric(metricBackupVersions, prometheus.GaugeValue, keepsVersions)
 }

@@ -55,6 +55,9 @@ func (e EncryptionConfig) keys() (*encrypted.Keys, error) {
 
 // openKeyed opens a store with the location's keys.
 func (e EncryptionConfig) openKeyed(data string, o pebble.Options) (db *pebble.DB, err error) {
+	if err := checkNoUnfinishedRestore(data); err != nil {
+		return nil, err
+	}
 	if o.Keys, err = e.keys(); err != nil {
 		return nil, err
 	}

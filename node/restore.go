@@ -63,10 +63,11 @@ func Restore(ctx context.Context, folder, data string, alone bool, e EncryptionC
 }
 
 // Run copies the backup and verifies the copy. It returns the unreadable ends of log or manifest files that were discarded.
-// If it fails, it removes what it has copied.
+// If it fails, it removes what it has copied, except for an interrupted download, which the next Run resumes.
 func (r Restorer) Run(ctx context.Context) (discarded []Tail, err error) {
 	fs := disk.Real()
-	if names, err := fs.List(r.Data); err == nil && len(withoutLostAndFound(names)) > 0 {
+	present, err := fs.List(r.Data)
+	if present = withoutLostAndFound(present); len(present) > 0 && !r.canResume(present) {
 		return nil, fmt.Errorf("data folder %s is not empty: a restore needs a new one", r.Data)
 	} else if err != nil && !errors.Is(err, iofs.ErrNotExist) {
 		// A failed restore empties the folder, so it must not start on one whose contents are unknown.

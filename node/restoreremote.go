@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/selvedge-db/selvedge/internal/env"
 	"github.com/selvedge-db/selvedge/internal/env/disk"
@@ -16,11 +17,14 @@ import (
 )
 
 // OpenRepository opens the backups at s3://BUCKET/PATH for reading. The location may be empty if only one has backups there.
-func (o ObjectStoreConfig) OpenRepository(ctx context.Context, address, location string, dataKeys EncryptionConfig) (_ *backup.Repository, release func(), err error) {
+// Reads retry transient failures for minutes, and report them to onRetry.
+func (o ObjectStoreConfig) OpenRepository(ctx context.Context, address, location string, dataKeys EncryptionConfig,
+	onRetry func(cause error, left time.Duration)) (_ *backup.Repository, release func(), err error) {
 	r, bucket, err := o.open(address, location, dataKeys, env.Real().Net)
 	if err != nil {
 		return nil, nil, err
 	}
+	bucket.RetryReads(env.RealClock(), onRetry)
 	names, err := backup.Locations(ctx, bucket)
 	switch {
 	case err != nil:
@@ -39,6 +43,20 @@ func (o ObjectStoreConfig) OpenRepository(ctx context.Context, address, location
 // stagingFolder holds the store until it is complete, so that no location can start on the remains of a killed restore.
 const stagingFolder = "unfinished-restore"
 
+// checkNoUnfinishedRestore keeps a location from creating an empty store in a folder whose restore was interrupted.
+func checkNoUnfinishedRestore(data string) error {
+	names, _ := disk.Real().List(data) // opening the store reports an unusable folder
+	if slices.Contains(names, stagingFolder) && !slices.Contains(names, pebble.FormatFile) {
+		return fmt.Errorf("%w: data folder %s holds an unfinished restore: repeat `selvedge restore`, or empty the folder", ErrConfiguration, data)
+	}
+	return nil
+}
+
+// canResume reports whether a data folder with these entries holds only an interrupted download that r may continue.
+func (r Restorer) canResume(names []string) bool {
+	return r.Plan != nil && r.isolated == nil && slices.Equal(names, []string{stagingFolder})
+}
+
 // download builds the data folder from the snapshot and the log segments that r.Plan lists.
 func (r Restorer) download(ctx context.Context) error {
 	if r.Plan.Store.Format > pebble.FormatVersion {
@@ -48,9 +66,14 @@ func (r Restorer) download(ctx context.Context) error {
 		return errors.New("the location was encrypted, and its data would be restored in plain text: give its key, or a new one, as --encryption-key-file")
 	}
 	fs, staging := disk.Real(), filepath.Join(r.Data, stagingFolder)
-	db, err := r.Encryption.openKeyed(staging, pebble.Options{})
-	if err == nil {
-		err = errors.Join(r.Plan.Restore(ctx, db, r.filter, r.Progress), db.Close())
+	keep, err := r.fillStaging(ctx, staging)
+	if errors.Is(err, backup.ErrOtherRestore) {
+		if err = fs.RemoveAll(staging); err == nil {
+			keep, err = r.fillStaging(ctx, staging)
+		}
+	}
+	if keep {
+		return err
 	}
 	if err == nil {
 		err = r.markRestored(ctx, staging) // makes the copy safe to start; see Restorer
@@ -63,6 +86,40 @@ func (r Restorer) download(ctx context.Context) error {
 		_ = emptyFolder(fs, r.Data)
 	}
 	return err
+}
+
+// fillStaging downloads what the staging store lacks. keep is set with an error after which the folder must stay: another attempt can
+// resume it, or another process may be using it.
+func (r Restorer) fillStaging(ctx context.Context, staging string) (keep bool, err error) {
+	keys, err := r.Encryption.keys()
+	if err != nil {
+		return true, err
+	}
+	existed, err := disk.Exists(disk.Real(), staging)
+	if err != nil {
+		return true, err
+	}
+	db, err := r.Encryption.openKeyed(staging, pebble.Options{})
+	switch {
+	case err != nil && existed:
+		return true, fmt.Errorf("cannot resume: %w; to start over, delete %s", err, staging)
+	case err != nil:
+		return false, err
+	case r.isolated != nil: // its key is never saved, so it cannot be resumed
+		return false, errors.Join(r.Plan.Restore(ctx, db, r.filter, r.Progress), db.Close())
+	}
+	var keyName string // a resumed store must have no files in plain text or under another key
+	if keys != nil && !keys.Plain() {
+		keyName = keys.Names()[0]
+	}
+	switch err := errors.Join(r.Plan.Resume(ctx, db, keyName, r.Progress), db.Close()); {
+	case err == nil, errors.Is(err, backup.ErrOtherRestore), errors.Is(err, backup.ErrDamaged):
+		return false, err
+	case errors.Is(err, backup.ErrNotResumable):
+		return true, fmt.Errorf("%w: delete %s, and repeat the command", err, staging)
+	default:
+		return true, fmt.Errorf("%w; repeat the command to resume the download, or delete %s", err, staging)
+	}
 }
 
 // moveStore moves a store's files to another folder. The format file goes last, because a store without it does not open.

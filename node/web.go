@@ -257,7 +257,8 @@ var (
 
 // Describe names the metrics.
 func (c *collector) Describe(to chan<- *prometheus.Desc) {
-	for _, d := range []*prometheus.Desc{metricDamaged, metricDropped, metricStore, metricSyncs, metricSyncing, metricStalls, metricRewrite, metricEnds, metricBackupLag, metricBackupBuffer} {
+	for _, d := range []*prometheus.Desc{metricDamaged, metricDropped, metricStore, metricSyncs, metricSyncing, metricStalls, metricRewrite, metricEnds,
+		metricBackupLag, metricBackupBuffer, metricBackupArchived, metricBackupFailures, metricBackupVersions} {
 		to <- d
 	}
 	describeHealth(to)

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"time"
 
 	"github.com/spf13/cobra"
 
@@ -25,6 +26,8 @@ func (b *bucketFlags) bind(c *cobra.Command) {
 	f := c.Flags()
 	f.StringVar(&b.store.S3.Endpoint, "endpoint", "", "URL of the object store ($AWS_ENDPOINT_URL)")
 	f.StringVar(&b.store.S3.Region, "region", "", "region of the bucket ($AWS_REGION)")
+	f.StringVar(&b.store.S3.Addressing, "addressing", "auto", "where requests name the bucket: path, virtual (in the host) or auto")
+	f.StringVar(&b.store.S3.DualStack, "dual-stack", "auto", "whether to use the hosts of Amazon S3 that also have IPv6: true, false or auto")
 	f.StringVar(&b.store.Keys.KeyFile, "backup-key-file", "", "file with the keys of a backup in an object store (default: that of --encryption-key-file)")
 	f.StringVar(&b.location, "location", "", "location whose backup to read, if the path has backups of several locations")
 }
@@ -32,7 +35,7 @@ func (b *bucketFlags) bind(c *cobra.Command) {
 // checkBackupSource refuses an invalid address, and for a folder the flags that need an object store.
 func checkBackupSource(cmd *cobra.Command, source string, moreFlags ...string) error {
 	if !s3.IsURL(source) {
-		return refuseFlags(cmd, "needs a backup at s3://BUCKET/PATH, not a folder", append(moreFlags, "endpoint", "region", "backup-key-file", "location")...)
+		return refuseFlags(cmd, "needs a backup at s3://BUCKET/PATH, not a folder", append(moreFlags, "endpoint", "region", "addressing", "dual-stack", "backup-key-file", "location")...)
 	}
 	if _, err := s3.Parse(source); err != nil {
 		return usageError{err}
@@ -51,7 +54,13 @@ func refuseFlags(cmd *cobra.Command, reason string, names ...string) error {
 
 func (b *bucketFlags) open(ctx context.Context, a *app, address string, dataKeys node.EncryptionConfig) (_ *backup.Repository, release func(), err error) {
 	b.store.S3.Environment = a.environment
-	return b.store.OpenRepository(ctx, address, b.location, dataKeys)
+	return b.store.OpenRepository(ctx, address, b.location, dataKeys, func(cause error, left time.Duration) {
+		line := fmt.Sprintf("retrying for up to %v: %v", left.Round(time.Second), cause)
+		if progress.IsTerminal(a.err) {
+			line += "\n" // a progress bar overwrites the last line
+		}
+		fmt.Fprintln(a.err, line)
+	})
 }
 
 // verify checks a backup in an object store, or only lists what it covers.

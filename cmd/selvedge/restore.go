@@ -39,6 +39,7 @@ lets it go on from the backup without them. Local collections and subscriptions 
 backup is refused. An encrypted one needs its key.
 
 The backup is a folder or s3://BUCKET/PATH. From the latter, --at restores the state of any time that the backup covers.
+Repeat the command to resume an interrupted download into --data.
 ` + bucketHelp + `
 
 With --collection in place of --data, one collection goes back into the running planet at --url, with its indexes, schema and promises.

@@ -1,0 +1,101 @@
+package node_test
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/selvedge-db/selvedge/node"
+	"github.com/selvedge-db/selvedge/node/backup"
+)
+
+// memoryObjectStore serves the bucket "backups", and counts the downloads of chunks.
+type memoryObjectStore struct {
+	mu         sync.Mutex
+	objects    map[string][]byte
+	chunkReads int
+}
+
+func (m *memoryObjectStore) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	body, err := io.ReadAll(r.Body)
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	switch name := strings.TrimPrefix(r.URL.Path, "/backups/"); {
+	case err != nil, r.URL.Query().Has("versioning"):
+		w.WriteHeader(http.StatusForbidden)
+	case r.Method == http.MethodPut:
+		m.objects[name] = body
+	case name == "":
+		fmt.Fprint(w, "<ListBucketResult>")
+		for name, data := range m.objects {
+			if strings.HasPrefix(name, r.URL.Query().Get("prefix")) {
+				fmt.Fprintf(w, "<Contents><Key>%s</Key><Size>%d</Size></Contents>", name, len(data))
+			}
+		}
+		fmt.Fprint(w, "</ListBucketResult>")
+	default:
+		if strings.HasPrefix(name, "chunks/") {
+			m.chunkReads++
+		}
+		w.Header().Set("Last-Modified", "Sat, 01 Jan 2000 00:00:00 GMT")
+		_, _ = w.Write(m.objects[name])
+	}
+}
+
+func (m *memoryObjectStore) reads() int {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return m.chunkReads
+}
+
+func TestInterruptedDownloadIsResumed(t *testing.T) {
+	t.Parallel()
+	s, store := newShop(t, "fra"), &memoryObjectStore{objects: map[string][]byte{}}
+	fillShop(s, 3)
+	s.stop("fra")
+	m, cfg := newMonitored(s, nil), s.config("fra")
+	useObjectStore(t, &cfg, store)
+	m.startWith(cfg)
+	m.await("a snapshot", allPositive("selvedge_last_backup_timestamp_seconds"))
+	s.stop("fra")
+	repository, release, err := cfg.Backup.ObjectStore.OpenRepository(within(t), cfg.Backup.To, "", node.EncryptionConfig{}, func(error, time.Duration) {})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer release()
+	plan, err := repository.Plan(within(t), backup.Point{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, addedKey := range []string{"", node.NewEncryptionKey()} { // with a key, the download in plain text is discarded
+		ctx, cancel := context.WithCancel(within(t))
+		r := node.Restorer{Plan: plan, Data: t.TempDir(), Alone: true, Progress: func(done, total int64) {
+			if done == total {
+				cancel()
+			}
+		}}
+		_, err := r.Run(ctx)
+		if cancel(); !errors.Is(err, context.Canceled) || !strings.Contains(err.Error(), "resume") {
+			t.Fatalf("the cancelled restore: %v", err)
+		}
+		r.Encryption.Key = addedKey
+		cfg.Data, cfg.Encryption, cfg.Backup.To = r.Data, r.Encryption, ""
+		if _, err := node.Start(within(t), cfg); err == nil || !strings.Contains(err.Error(), "unfinished restore") {
+			t.Fatalf("a start on the unfinished restore: %v", err)
+		}
+		before := store.reads()
+		if _, err := r.Run(within(t)); err != nil || (store.reads() > before) != (addedKey != "") {
+			t.Fatalf("the second attempt read %d chunks: %v", store.reads()-before, err)
+		}
+		m.startWith(cfg)
+		s.at("fra", "shop")
+		s.shopRequest("fra", "GET", "/document/c/k0002", "")
+		s.stop("fra")
+	}
+}
