@@ -25,6 +25,7 @@ func joinLevel(f *fabric.Fabric, offered uint32) (uint32, error) {
 	}{
 		{feature.Layouts, function.HasScheduleIn},
 		{feature.Layouts, pipelinerunner.SpansShards},
+		{feature.Layouts, pipelinerunner.NeedsKafkaRecords},
 		{feature.AssignmentMarkers, access.HasAssignmentMarkers}, // permissions that must not pass to a later fabric of the same name
 		{feature.Withdrawals, access.HasWithdrawals},
 		{feature.MergedDefinitions, pipelinerunner.HasMergedDefinition},

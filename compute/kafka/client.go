@@ -3,7 +3,7 @@
 //
 // # Guarantees
 //
-//   - Every connection goes through Config.Dial, and to a broker that the pipeline's program names, even if the cluster advertises others.
+//   - Every connection goes through Config.Dial, and to a broker or schema registry that the pipeline's program names, even if the cluster advertises others.
 //   - A Source delivers each committed record after its offsets once, in the order of its partition. It reports records that the cluster has lost.
 //   - A Sink commits records together with a mark (the caller's checkpoint). The next Sink with the same id reads it, and fences earlier Sinks.
 //   - Calls end within a time limit. After an error the caller closes the Source or Sink and opens another.
@@ -56,10 +56,16 @@ type Record struct {
 	Topic      string
 	Partition  int32 // a Sink without the option partition.no chooses it by the key
 	Offset     int64
-	Time       int64 // Unix milliseconds
+	Time       int64 // Unix milliseconds; a Sink uses it only with the option event.time
 	Key, Value []byte
-	ID         string // a Sink sends it as the header selvedge-id
+	ID         string   // a Sink sends it as the header selvedge-id
+	Headers    []Header // a Source keeps them only if the program reads them
+
+	registry *registry // that of its Source, or nil
 }
+
+// Header is a header of a record.
+type Header = kgo.RecordHeader
 
 // client is a connection to a cluster.
 type client struct {
@@ -110,15 +116,24 @@ func saslMechanism(cfg *Config) sasl.Mechanism {
 	return plain.Auth{User: auth.User, Pass: auth.Pass}.AsMechanism()
 }
 
+// trust returns TLS settings that trust the certificates in a secret, or without one those of the system.
+func (cfg *Config) trust(secret string) (*tls.Config, error) {
+	out := &tls.Config{MinVersion: tls.VersionTLS12}
+	if secret != "" {
+		if out.RootCAs = x509.NewCertPool(); !out.RootCAs.AppendCertsFromPEM([]byte(cfg.Credentials[secret])) {
+			return nil, fmt.Errorf("the secret %s holds no certificate in PEM", secret)
+		}
+	}
+	return out, nil
+}
+
 func tlsConfig(cfg *Config) (*tls.Config, error) {
 	if !cfg.TLS {
 		return nil, nil
 	}
-	out := &tls.Config{MinVersion: tls.VersionTLS12}
-	if cfg.CASecret != "" {
-		if out.RootCAs = x509.NewCertPool(); !out.RootCAs.AppendCertsFromPEM([]byte(cfg.Credentials[cfg.CASecret])) {
-			return nil, fmt.Errorf("the secret %s holds no certificate in PEM", cfg.CASecret)
-		}
+	out, err := cfg.trust(cfg.CASecret)
+	if err != nil {
+		return nil, err
 	}
 	if cfg.CertificateSecret != "" {
 		pair, err := tls.X509KeyPair([]byte(cfg.Credentials[cfg.CertificateSecret]), []byte(cfg.Credentials[cfg.KeySecret]))

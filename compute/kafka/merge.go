@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"container/heap"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -19,8 +20,9 @@ const (
 
 	maxBufferBytes   = 64 << 20
 	maxQueueBytes    = 4 << 20 // a partition with more in memory is not fetched
-	recordOverhead   = 128     // the memory of a record besides its content
-	refillPartitions = 16      // fetched again together, to save round trips
+	recordOverhead   = 160     // the memory of a record besides its content
+	headerOverhead   = 40
+	refillPartitions = 16 // fetched again together, to save round trips
 )
 
 // entry is a record in a queue.
@@ -31,7 +33,13 @@ type entry struct {
 	placeholder bool  // its content and the later records of the partition were discarded
 }
 
-func (e *entry) size() int { return recordOverhead + len(e.Key) + len(e.Value) }
+func (e *entry) size() int {
+	size := recordOverhead + len(e.Key) + len(e.Value)
+	for _, h := range e.Headers {
+		size += headerOverhead + len(h.Key) + len(h.Value)
+	}
+	return size
+}
 
 // queue holds the records of a partition that are fetched and not yet delivered by Take.
 type queue struct {
@@ -60,6 +68,9 @@ func (q *queue) push(r *kgo.Record) {
 	}
 	e := &entry{epoch: r.LeaderEpoch, control: r.Attrs.IsControl(),
 		Record: Record{Topic: q.id.topic, Partition: q.id.number, Offset: r.Offset, Time: r.Timestamp.UnixMilli(), Key: bytes.Clone(r.Key), Value: bytes.Clone(r.Value)}}
+	for _, h := range r.Headers {
+		e.Headers = append(e.Headers, Header{Key: strings.Clone(h.Key), Value: bytes.Clone(h.Value)})
+	}
 	q.records, q.bytes = append(q.records, e), q.bytes+e.size()
 	q.nextFetch, q.end, q.deadline = Position{r.Offset + 1, r.LeaderEpoch}, max(q.end, r.Offset+1), 0
 }
@@ -98,7 +109,7 @@ func (s *Source) trim() (ids []partitionID) {
 	for _, rest := range remainders {
 		if q, first := s.queues[rest.id], rest.records[0]; !first.placeholder {
 			q.truncate(len(q.records) - len(rest.records))
-			first.Key, first.Value, first.placeholder = nil, nil, true
+			first.Key, first.Value, first.Headers, first.placeholder = nil, nil, nil, true
 			q.records, q.bytes, q.nextFetch = append(q.records, first), q.bytes+first.size(), Position{first.Offset, first.epoch}
 			ids = append(ids, q.id)
 		}
@@ -129,9 +140,14 @@ func (s *Source) readyQueues() (ready queueHeap) {
 }
 
 // Take calls take with the fetched records in timestamp order until it returns false, and advances the offsets past them.
+// It stops before a record whose schema the next Wait has to fetch.
 func (s *Source) Take(take func(*Record) (more bool)) {
 	for ready := s.readyQueues(); len(ready) > 0 && !ready[0].records[0].placeholder; {
 		q, e := ready[0], ready[0].records[0]
+		if _, missing := s.registry.missingSchema(e); missing {
+			return
+		}
+		e.registry = s.registry
 		q.records[0], q.bytes = nil, q.bytes-e.size()
 		ready.advance()
 		s.offsets[q.id.topic].Partitions[q.id.number] = Position{e.Offset + 1, e.epoch}
@@ -199,6 +215,7 @@ func (s *Source) Backlogs(yield func(Backlog) bool) {
 		b := Backlog{Topic: id.topic, Partition: id.number, Unused: q.end == 0, Unread: awaited || len(q.records) > 0}
 		if i := slices.IndexFunc(q.records, func(e *entry) bool { return !e.control }); i >= 0 && !q.records[i].placeholder {
 			b.Next = &q.records[i].Record
+			b.Next.registry = s.registry
 		}
 		if !yield(b) {
 			return

@@ -12,11 +12,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/selvedge-db/selvedge/compute/pipeline"
 	"github.com/selvedge-db/selvedge/internal/env"
 )
-
-// idHeader lets consumers recognise a record that a sink without transactions has repeated.
-const idHeader = "selvedge-id"
 
 // Sink writes records in transactions, each together with the caller's checkpoint, called a mark. Kafka can commit only
 // consumer group offsets atomically with records, so the mark is stored as the metadata of an offset, and that offset counts
@@ -41,7 +39,14 @@ func OpenSink(ctx context.Context, cfg Config, id string) (s *Sink, mark string,
 	if cfg.Partition != "" {
 		options = append(options, kgo.RecordPartitioner(kgo.ManualPartitioner()))
 	}
-	if !cfg.NoTransactions {
+	codecs := map[string]kgo.CompressionCodec{"none": kgo.NoCompression(), "gzip": kgo.GzipCompression(), "snappy": kgo.SnappyCompression(),
+		"lz4": kgo.Lz4Compression(), "zstd": kgo.ZstdCompression()}
+	if codec, ok := codecs[cfg.Compression]; ok {
+		options = append(options, kgo.ProducerBatchCompression(codec))
+	}
+	if cfg.NoTransactions {
+		options = append(options, kgo.ManualFlushing()) // see SendEach
+	} else {
 		options = append(options, kgo.TransactionalID(id))
 	}
 	s = &Sink{id: id}
@@ -71,12 +76,9 @@ func OpenSink(ctx context.Context, cfg Config, id string) (s *Sink, mark string,
 func (s *Sink) Close() { s.client.close() }
 
 // Send commits records, which must not be empty, together with a mark. After an error, the mark from the next OpenSink shows
-// whether they were committed.
+// whether they were committed. Without transactions, call SendEach instead.
 func (s *Sink) Send(ctx context.Context, records []Record, mark string) error {
 	return s.client.call(ctx, func(ctx context.Context) error {
-		if s.client.cfg.NoTransactions {
-			return s.produce(ctx, records)
-		}
 		if err := s.client.BeginTransaction(); err != nil {
 			return err
 		}
@@ -90,11 +92,19 @@ func (s *Sink) Send(ctx context.Context, records []Record, mark string) error {
 	})
 }
 
+func (s *Sink) clientRecord(r *Record) *kgo.Record {
+	out := &kgo.Record{Topic: r.Topic, Partition: r.Partition, Key: r.Key, Value: r.Value,
+		Headers: append([]Header{{Key: pipeline.KafkaIDHeader, Value: []byte(r.ID)}}, r.Headers...)}
+	if s.client.cfg.TimeField != "" {
+		out.Timestamp = time.UnixMilli(r.Time)
+	}
+	return out
+}
+
 func (s *Sink) produce(ctx context.Context, records []Record) error {
 	out := make([]*kgo.Record, len(records))
 	for i := range records {
-		r := &records[i]
-		out[i] = &kgo.Record{Topic: r.Topic, Partition: r.Partition, Key: r.Key, Value: r.Value, Headers: []kgo.RecordHeader{{Key: idHeader, Value: []byte(r.ID)}}}
+		out[i] = s.clientRecord(&records[i])
 	}
 	results, refused := s.client.ProduceSync(ctx, out...), map[*kgo.Record]error{}
 	for _, result := range results {
@@ -107,9 +117,6 @@ func (s *Sink) produce(ctx context.Context, records []Record) error {
 	}
 	if err := results.FirstErr(); err != nil {
 		return fmt.Errorf("writing to the topic %s: %w", s.client.cfg.Topic, err)
-	}
-	if s.client.cfg.NoTransactions {
-		return nil
 	}
 	return s.awaitPartitions(ctx, out)
 }
@@ -131,12 +138,18 @@ func (s *Sink) awaitPartitions(ctx context.Context, written []*kgo.Record) error
 	return nil
 }
 
+// refusesBatch reports whether an error is one with which a single record can fail all others in its batch.
+func (s *Sink) refusesBatch(err error) bool {
+	return errors.Is(err, kerr.MessageTooLarge) || errors.Is(err, kerr.RecordListTooLarge) || errors.Is(err, kerr.InvalidRecord) ||
+		errors.Is(err, kerr.InvalidTimestamp) && s.client.cfg.TimeField != ""
+}
+
 // causedByRecord reports whether other records can succeed after an error. A wrong topic or partition is the record's fault only if
 // it comes from a {{template}}, which the pipeline fills in for each record.
 func (s *Sink) causedByRecord(ctx context.Context, r *kgo.Record, err error) bool {
 	cfg := &s.client.cfg
 	switch {
-	case errors.Is(err, kerr.MessageTooLarge), errors.Is(err, kerr.RecordListTooLarge), errors.Is(err, kerr.InvalidRecord):
+	case s.refusesBatch(err):
 		return true
 	case errors.Is(err, kerr.UnknownTopicOrPartition), errors.Is(err, kerr.InvalidTopicException), errors.Is(err, kerr.TopicAuthorizationFailed):
 		return strings.Contains(cfg.Topic, "{{")

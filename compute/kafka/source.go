@@ -25,6 +25,8 @@ const (
 type Source struct {
 	client         *client
 	decompressor   *decompressor
+	registry       *registry // nil without one
+	keepsHeaders   bool
 	offsets        Offsets // the positions after the records that Take has delivered
 	queues         map[partitionID]*queue
 	losses         []string      // for the next call of TakeLosses
@@ -42,12 +44,17 @@ func OpenSource(ctx context.Context, cfg Config, from Offsets) (*Source, error) 
 	if err != nil {
 		return nil, err
 	}
+	schemas, err := newRegistry(&cfg)
+	if err != nil {
+		return nil, err
+	}
 	c, err := newClient(cfg, kgo.FetchIsolationLevel(kgo.ReadCommitted()), kgo.KeepControlRecords(), kgo.ConsumeResetOffset(kgo.NoResetOffset()),
 		kgo.FetchMaxWait(fetchMaxWait), kgo.WithDecompressor(d))
 	if err != nil {
 		return nil, err
 	}
-	s := &Source{client: c, decompressor: d, offsets: from.clone(), queues: map[partitionID]*queue{}, maxQueuedBytes: maxBufferBytes}
+	s := &Source{client: c, decompressor: d, registry: schemas, keepsHeaders: cfg.ReadsHeaders,
+		offsets: from.clone(), queues: map[partitionID]*queue{}, maxQueuedBytes: maxBufferBytes}
 	if err := s.refreshIfDue(ctx); err != nil {
 		s.Close()
 		return nil, err
@@ -85,8 +92,18 @@ func (s *Source) refreshIfDue(ctx context.Context) error {
 }
 
 // Wait fetches records for Take, unless some are ready. It polls for up to pollTimeout. If a refresh of the partitions is due,
-// that comes first and can take up to callTimeout.
+// that comes first and can take up to callTimeout. So can fetching the schema of the next record.
 func (s *Source) Wait(ctx context.Context) error {
+	if err := s.poll(ctx); err != nil || s.registry == nil {
+		return err
+	}
+	if ready := s.readyQueues(); len(ready) > 0 {
+		return s.registry.load(ctx, ready[0].records[0])
+	}
+	return nil
+}
+
+func (s *Source) poll(ctx context.Context) error {
 	if err := s.refreshIfDue(ctx); err != nil {
 		return err
 	}
@@ -162,6 +179,9 @@ func (s *Source) enqueue(p *kgo.FetchTopicPartition) error {
 		s.filledAt = s.pollTime
 	}
 	for _, r := range p.Records {
+		if !s.keepsHeaders {
+			r.Headers = nil
+		}
 		q.push(r)
 	}
 	q.end = max(q.end, p.LastStableOffset)

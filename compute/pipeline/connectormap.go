@@ -1,6 +1,7 @@
 package pipeline
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
 	"regexp"
@@ -138,7 +139,7 @@ func (m *mapping) resolve(fields []Field) (hint string) {
 // a transport property, such as the Kafka offset, which a program names as "trp:NAME".
 func (s *Stream) Events(payload []byte, property func(name string) value.Value) (events [][]byte, err error) {
 	m := &s.Connector.mapping
-	items, err := m.items(payload)
+	items, err := s.items(payload)
 	if err != nil {
 		return nil, err
 	}
@@ -171,16 +172,27 @@ func (s *Stream) Events(payload []byte, property func(name string) value.Value) 
 }
 
 // items returns the part of a payload for each event.
-func (m *mapping) items(payload []byte) ([]value.Value, error) {
+func (s *Stream) items(payload []byte) ([]value.Value, error) {
+	m := &s.Connector.mapping
 	if m.isText {
 		return []value.Value{value.String(strings.ToValidUTF8(string(payload), "\uFFFD"))}, nil
 	}
 	if len(payload) == 0 && len(m.attributes) > 0 { // properties may be all that the source wants
 		return []value.Value{value.Null()}, nil
 	}
+	if _, body, ok := CutSchemaID(payload); ok && s.Connector.Kafka != nil {
+		if payload = bytes.TrimSpace(body); len(payload) == 0 || payload[0] != '{' && payload[0] != '[' { // short Avro can look like a JSON number
+			return nil, errors.New("the payload is not JSON, and has the header of a schema registry: to read Avro, write schema.registry.url")
+		}
+	}
 	content, err := value.Parse(payload, value.Limits{Bytes: maxMappedBytes})
 	if err != nil {
 		return nil, fmt.Errorf("the payload is not JSON: %w", err)
+	}
+	if s.Connector.Kafka != nil && isConnectEnvelope(content) && s.unwrapsEnvelope() {
+		if content, _ = content.Get("payload"); content.IsNull() { // a tombstone
+			return nil, nil
+		}
 	}
 	if content = valueAtPath(content, m.enclosing); content.Kind() == value.KindArray {
 		return content.Items(), nil
@@ -211,7 +223,9 @@ func (s *Stream) attributeValue(a *attribute, item value.Value, property func(st
 	var v value.Value
 	switch {
 	case a.property != "":
-		v = property(a.property)
+		if v = property(a.property); !wantsText && s.isHeader(a.property) {
+			v = parseIfJSON(v)
+		}
 	case !m.isText:
 		v = valueAtPath(item, a.path)
 	default:
@@ -219,13 +233,20 @@ func (s *Stream) attributeValue(a *attribute, item value.Value, property func(st
 		if found == nil {
 			return v, fmt.Errorf("the text does not match the pattern of the field %s", a.field)
 		}
-		v = value.String(found[a.group])
-		if parsed, err := value.Parse([]byte(v.Str()), value.DefaultLimits); err == nil && !wantsText {
-			v = parsed
+		if v = value.String(found[a.group]); !wantsText {
+			v = parseIfJSON(v)
 		}
 	}
 	if wantsText && !v.IsNull() && v.Kind() != value.KindString {
 		v = value.String(v.String())
 	}
 	return v, nil
+}
+
+// parseIfJSON returns the value that a text spells, or else the text.
+func parseIfJSON(text value.Value) value.Value {
+	if parsed, err := value.Parse([]byte(text.Str()), value.Limits{Bytes: maxMappedBytes}); err == nil {
+		return parsed
+	}
+	return text
 }

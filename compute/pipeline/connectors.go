@@ -147,6 +147,8 @@ func (s *Stream) applyConnectorOption(option, setting string) (hint string, know
 		hint = "leave it out: the pipeline has a stream of its own for these messages"
 	case option == "http.status.code" && k.repliesOf == ToHTTP:
 		hint = k.setStatus(setting)
+	case option == "map.type" && strings.EqualFold(setting, "avro") && k.Kafka != nil && s.form == formSource:
+		hint = "write schema.registry.url instead: Avro is then mapped like 'json'"
 	case strings.HasPrefix(option, "map.") && s.form == formSource:
 		return k.mapping.applyOption(strings.TrimPrefix(option, "map."), setting)
 	case k.Kafka != nil:
@@ -230,7 +232,7 @@ func (c *checker) linkConnector(s *Stream) {
 		properties = c.replyProperties(s)
 	}
 	for _, a := range k.mapping.attributes {
-		if a.property != "" && !slices.Contains(properties, a.property) {
+		if a.property != "" && !s.isHeader(a.property) && !slices.Contains(properties, a.property) {
 			c.fail(s.at, s.Name+" has no property trp:"+abbreviate(a.property), "known are "+shortenedList(properties))
 		}
 	}

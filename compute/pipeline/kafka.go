@@ -19,27 +19,33 @@ type Kafka struct {
 	PasswordSecret, CASecret, CertificateSecret, KeySecret string
 
 	// Source options.
-	Topics     []string
-	Partitions []int32          // nil for all
-	After      map[string]int64 // by topic, the last offset that a new source skips
-	Latest     bool             // a new source skips the records that exist
-	Group      string           // the consumer group whose offsets a new source starts from; empty for none
-	NoCommits  bool             // the source does not report its offsets to that group
-	SkipLost   bool             // offsets that Kafka no longer has are reported as a dead letter instead of stopping the source
+	Topics       []string
+	Partitions   []int32          // nil for all
+	After        map[string]int64 // by topic, the last offset that a new source skips
+	Latest       bool             // a new source skips the records that exist
+	Group        string           // the consumer group whose offsets a new source starts from; empty for none
+	NoCommits    bool             // the source does not report its offsets to that group
+	SkipLost     bool             // offsets that Kafka no longer has are reported as a dead letter instead of stopping the source
+	Registry     SchemaRegistry
+	ReadsHeaders bool // a field comes from the headers of a record
 
 	// Sink options. The strings can contain {{field}} placeholders.
 	Topic, Key, Partition string
 	NoTransactions        bool
 	LocalDurability       bool // rows are sent before a second location has them
+	Headers               []KafkaHeader
+	TimeField             string // the field with the timestamp of a record; empty for the time of sending
+	Compression           string // in lower case; empty for the default
 }
 
 // Secrets lists the secrets that the connection needs.
 func (k *Kafka) Secrets() []string {
-	return slices.DeleteFunc([]string{k.PasswordSecret, k.CASecret, k.CertificateSecret, k.KeySecret}, func(name string) bool { return name == "" })
+	return slices.DeleteFunc([]string{k.PasswordSecret, k.CASecret, k.CertificateSecret, k.KeySecret, k.Registry.PasswordSecret, k.Registry.CASecret},
+		func(name string) bool { return name == "" })
 }
 
 // kafkaProperties are the transport properties of a record, which a source can map to fields as "trp:NAME".
-var kafkaProperties = []string{"topic", "partition", "offset", "key", "event.timestamp"}
+var kafkaProperties = []string{"topic", "partition", "offset", "key", "event.timestamp", HeadersProperty, HeaderPrefix + "NAME"}
 
 // kafkaTuning lists settings of other Kafka clients that change no result.
 var kafkaTuning = []string{
@@ -74,6 +80,9 @@ func commaList(setting string) (items []string) {
 // otherwise says what to write instead.
 func (k *Connector) applyKafkaOption(isSource bool, option, setting string) (hint string, known bool) {
 	switch {
+	case option == "compression.type" && !isSource:
+		k.Kafka.Compression = strings.ToLower(setting) // see checkCompression
+		return "", true
 	case slices.Contains(kafkaTuning, option):
 		k.Ignored = append(k.Ignored, option)
 		return "", true
@@ -181,7 +190,7 @@ func (k *Kafka) applySourceOption(option, setting string) (hint string, known bo
 	case "lost.offsets":
 		k.SkipLost, hint = parseChoice(setting, "skip", "wait")
 	default:
-		return "", false
+		return k.Registry.applyOption(option, setting)
 	}
 	return hint, true
 }
@@ -200,6 +209,12 @@ func (k *Kafka) applySinkOption(option, setting string) (hint string, known bool
 	case "key":
 		if k.Key = setting; strings.Contains(sample, "{{") {
 			hint = "write a field as {{name}}"
+		}
+	case "headers":
+		hint = k.addHeaders(setting)
+	case "event.time":
+		if k.TimeField = setting; setting == "" {
+			hint = "write the name of a field"
 		}
 	case "durability":
 		k.LocalDurability, hint = parseChoice(setting, "local", "2")
@@ -238,10 +253,18 @@ func (k *Kafka) complete(s *Stream) (hint string) {
 	if s.fieldIndex(k.Key) >= 0 { // as in sinks that write to a stream of the fabric, a bare field name selects that field
 		k.Key = "{{" + k.Key + "}}"
 	}
-	for _, found := range placeholderRegexp.FindAllStringSubmatch(k.Topic+" "+k.Key+" "+k.Partition, -1) {
+	if i := s.fieldIndex(k.TimeField); k.TimeField != "" && (i < 0 || s.Fields[i].Type != Long && s.Fields[i].Type != String) {
+		return "name a field of the type LONG or STRING in event.time"
+	}
+	templates := []string{k.Topic, k.Key, k.Partition}
+	for _, h := range k.Headers {
+		templates = append(templates, h.Template)
+	}
+	for _, found := range placeholderRegexp.FindAllStringSubmatch(strings.Join(templates, " "), -1) {
 		if s.fieldIndex(found[1]) < 0 {
 			return abbreviate(found[0]) + " is not a field: it has " + formatFieldNames(s.Fields)
 		}
 	}
-	return ""
+	k.ReadsHeaders = slices.ContainsFunc(s.Connector.mapping.attributes, func(a attribute) bool { return a.property == HeadersProperty || s.isHeader(a.property) })
+	return k.Registry.complete(&s.Connector.mapping)
 }

@@ -41,6 +41,7 @@ func (c *checker) checkOptions() {
 		c.checkDestination(s)
 		c.checkWrittenEventTime(s)
 		c.checkInitialPosition(s)
+		c.checkCompression(s)
 	}
 	for i := range c.hints {
 		c.checkHint(&c.hints[i])

@@ -1,6 +1,7 @@
 package pipelinerunner
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -13,6 +14,7 @@ import (
 	"github.com/selvedge-db/selvedge/clock"
 	"github.com/selvedge-db/selvedge/compute/kafka"
 	"github.com/selvedge-db/selvedge/compute/pipeline"
+	"github.com/selvedge-db/selvedge/compute/pipeline/flow"
 	"github.com/selvedge-db/selvedge/errcode"
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/stream"
@@ -109,7 +111,18 @@ func (l *sinkLink) sendBatch(ctx context.Context) (more bool, err error) {
 	if len(scanned.Messages) > 0 && l.sent.rewindDiscarded(l.Fabric) {
 		out.addFault(0, "an eviction or a restore has discarded rows that Kafka already has; it may get them again, under new ids", l.sinkField())
 	}
-	if records := l.unsentRecords(ctx, out, scanned.Messages); len(records) > 0 {
+	if records, rows := l.unsentRecords(ctx, out, scanned.Messages); len(records) > 0 && l.cluster.NoTransactions {
+		refused, err := l.sink.SendEach(ctx, records)
+		if err != nil {
+			return false, l.recordFailure(ctx, err)
+		}
+		for _, r := range refused {
+			l.addFault(out, rows[r.Index], r)
+		}
+		if len(refused) > 0 {
+			l.disconnect() // the client would keep asking for missing topics
+		}
+	} else if len(records) > 0 {
 		var refused *kafka.RefusedError
 		switch err := l.sink.Send(ctx, records, l.sent.String()); {
 		case err == nil:
@@ -190,19 +203,19 @@ func (l *sinkLink) scan() (delivery.ScanResult, error) {
 	return scanned, err
 }
 
-// unsentRecords returns the records for the rows that Kafka does not have yet, and advances l.sent past them. A row that cannot
+// unsentRecords returns the rows that Kafka does not have yet with their records, and advances l.sent past them. A row that cannot
 // be converted becomes a fault.
-func (l *sinkLink) unsentRecords(ctx context.Context, out *Output, messages []delivery.Message) (records []kafka.Record) {
+func (l *sinkLink) unsentRecords(ctx context.Context, out *Output, messages []delivery.Message) (records []kafka.Record, rows []*delivery.Message) {
 	_, releaseCPU := l.DB.AcquireCPU(ctx) // wait for the tenant's CPU slot
 	defer releaseCPU(0)
 	for i := range messages {
 		if r, err := sinkRecord(l.cluster.Kafka, &messages[i]); err != nil {
 			l.addFault(out, &messages[i], err)
 		} else if l.sent.add(messages[i].Stamp, messages[i].ID.Index) {
-			records = append(records, r)
+			records, rows = append(records, r), append(rows, &messages[i])
 		}
 	}
-	return records
+	return records, rows
 }
 
 func (l *sinkLink) addFault(out *Output, m *delivery.Message, cause error) {
@@ -235,7 +248,20 @@ func sinkRecord(k *pipeline.Kafka, m *delivery.Message) (kafka.Record, error) {
 			return r, fmt.Errorf("%s cannot be the number of a partition", errcode.Quote(fill(k.Partition)))
 		}
 	}
-	return r, nil
+	for _, h := range k.Headers {
+		if text := fill(h.Template); text != "" {
+			r.Headers = append(r.Headers, kafka.Header{Key: h.Name, Value: []byte(text)})
+		}
+	}
+	if k.TimeField == "" {
+		return r, nil
+	}
+	field, _ := value.Lazy(m.Payload).Get(k.TimeField)
+	at, err := flow.EventTime(field, cmp.Or(m.EventTime, m.Stamp.Time.Millis()))
+	if r.Time = at; err == nil && (at < 0 || at > math.MaxInt64/int64(time.Millisecond)) { // the client counts in nanoseconds
+		err = fmt.Errorf("%d cannot be the timestamp of a record: give Unix milliseconds of the years 1970 to 2261", at)
+	}
+	return r, err
 }
 
 // maxMarkOrigins keeps a mark within the 4,096 bytes that brokers allow by default.

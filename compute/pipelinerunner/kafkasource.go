@@ -5,6 +5,7 @@ import (
 	"encoding/base64"
 	"errors"
 	"reflect"
+	"strings"
 	"time"
 	"unicode/utf8"
 
@@ -166,14 +167,45 @@ func recordEvents(source *pipeline.Stream, r *kafka.Record) ([][]byte, error) {
 	if r.Value == nil {
 		return nil, nil
 	}
-	if !utf8.Valid(r.Key) {
-		r.Key = base64.StdEncoding.AppendEncode(nil, r.Key)
+	r.Key = textOrBase64(r.Key)
+	payload, err := r.Payload()
+	if err != nil {
+		return nil, err
 	}
-	events, err := source.Events(r.Value, func(name string) value.Value { v, _ := recordProperties(r).Get(name); return v })
+	headers := recordHeaders(r)
+	events, err := source.Events(payload, func(name string) (v value.Value) {
+		switch header, isHeader := strings.CutPrefix(name, pipeline.HeaderPrefix); {
+		case isHeader:
+			v, _ = headers.Get(header)
+		case name == pipeline.HeadersProperty:
+			v = headers
+		default:
+			v, _ = recordProperties(r).Get(name)
+		}
+		return v
+	})
 	if len(events)*len(r.Key) > maxLinkBytes {
 		return nil, errors.New("the key is too long to be repeated for each event of the record")
 	}
 	return events, err
+}
+
+func textOrBase64(data []byte) []byte {
+	if utf8.Valid(data) {
+		return data
+	}
+	return base64.StdEncoding.AppendEncode(nil, data)
+}
+
+// recordHeaders returns the headers as an object. The last of those with the same name counts.
+func recordHeaders(r *kafka.Record) value.Value {
+	members := make([]value.Member, len(r.Headers))
+	for i, h := range r.Headers {
+		if members[i].Name = string(textOrBase64([]byte(h.Key))); h.Value != nil {
+			members[i].Value = value.String(string(textOrBase64(h.Value)))
+		}
+	}
+	return value.Object(members...)
 }
 
 func (l *sourceLink) addFault(out *Output, r *kafka.Record, cause error) {

@@ -19,6 +19,11 @@ func CheckNewProgram(ctx context.Context, f *fabric.Fabric, program *pipeline.Pr
 	if mismatches := TargetMismatches(f, program); len(mismatches) > 0 {
 		return errcode.Fail(errcode.PipelineInvalid, "%s", mismatches[0])
 	}
+	if program.NeedsKafkaRecords() {
+		if err := f.Require(ctx, feature.Layouts); err != nil {
+			return errcode.OrNil(err)
+		}
+	}
 	if program.NeedsOptions {
 		return errcode.OrNil(f.Require(ctx, feature.PipelineOptions))
 	}
@@ -53,4 +58,15 @@ func NeedsOptions(f *fabric.Fabric) (bool, error) {
 		program, err := pipeline.Read(d.Text)
 		return err == nil && program.NeedsOptions
 	}), err
+}
+
+// NeedsKafkaRecords reports whether a pipeline of the fabric has Kafka options that need feature.Layouts. Earlier programs count, because
+// their sinks may have unsent rows.
+func NeedsKafkaRecords(f *fabric.Fabric) (bool, error) {
+	all, err := List(f)
+	needs := func(text string) bool {
+		program, err := pipeline.Read(text)
+		return err == nil && program.NeedsKafkaRecords()
+	}
+	return slices.ContainsFunc(all, func(d Definition) bool { return needs(d.Text) || slices.ContainsFunc(d.earlierPrograms(), needs) }), err
 }

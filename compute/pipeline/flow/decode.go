@@ -13,7 +13,7 @@ import (
 func (e *Event) decode(input *pipeline.Stream, row []value.Value) (at int64, hasRow bool, err error) {
 	at = cmp.Or(e.Time, e.deliveredAt())                                     // unless the message has an event time
 	if hasRow, err = e.decodeFields(input, row); hasRow && input.Time >= 0 { // input.Time is the index of the timestamp field, if any
-		at, err = eventTime(row[input.Time], at)
+		at, err = EventTime(row[input.Time], at)
 	}
 	if last, ok := row[len(row)-1].Int64(); !ok || last != at { // a number takes an allocation, and many events share their time
 		row[len(row)-1] = value.Int(at)
@@ -21,8 +21,8 @@ func (e *Event) decode(input *pipeline.Stream, row []value.Value) (at int64, has
 	return at, hasRow, err
 }
 
-// eventTime reads a time field, in Unix milliseconds. For null it returns the fallback.
-func eventTime(v value.Value, fallback int64) (int64, error) {
+// EventTime reads a time field, in Unix milliseconds. For null it returns the fallback.
+func EventTime(v value.Value, fallback int64) (int64, error) {
 	if v.IsNull() {
 		return fallback, nil
 	}

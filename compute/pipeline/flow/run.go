@@ -445,7 +445,7 @@ func (r *Run) emit(queryIndex int, row []value.Value, m eventMeta) {
 // setOutputTime applies the option event.time of an output. An unreadable time is a fault, but does not cost the row.
 func (r *Run) setOutputTime(row *Row) {
 	field, _ := value.Lazy(row.Text).Get(row.Into.Fields[row.Into.Time].Name)
-	at, err := eventTime(field, row.Time)
+	at, err := EventTime(field, row.Time)
 	if err != nil {
 		r.out.Faults = append(r.out.Faults, Fault{-1, fmt.Errorf("a row of %s keeps the time of its query: %w", row.Into.Name, err), row.Depth, row.owners})
 		return

@@ -1,0 +1,80 @@
+package kafka
+
+import (
+	"context"
+	"fmt"
+	"net"
+	"net/http"
+	"net/http/httptest"
+	"strings"
+	"sync/atomic"
+	"testing"
+
+	"github.com/selvedge-db/selvedge/compute/pipeline"
+	"github.com/selvedge-db/selvedge/compute/requests"
+	"github.com/selvedge-db/selvedge/internal/env"
+)
+
+// mockRegistry returns a client of a registry that always gives the same reply, and the number of its requests.
+func mockRegistry(t *testing.T, status int, body string) (*registry, *atomic.Int32) {
+	var calls atomic.Int32
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		calls.Add(1)
+		w.Header().Set("Location", "/other")
+		w.WriteHeader(status)
+		_, _ = fmt.Fprint(w, body)
+	}))
+	t.Cleanup(server.Close)
+	r, err := newRegistry(&Config{Kafka: &pipeline.Kafka{Registry: pipeline.SchemaRegistry{URL: server.URL, SkipUnknown: true}}, Clock: stoppedClock{},
+		Dial: func(ctx context.Context, address string) (net.Conn, error) {
+			return env.Real().Net.Dial(ctx, "tcp", address)
+		}})
+	check(t, err)
+	return r, &calls
+}
+
+func entryWithSchema(r *registry, id byte) *entry {
+	return &entry{Record: Record{Value: []byte{0, 0, 0, 0, id, 2}, registry: r}}
+}
+
+func TestOnlyLastingProblemsOfSchemasAreFaults(t *testing.T) {
+	t.Parallel()
+	for _, c := range []struct {
+		status      int
+		body, fault string // without a fault, the record waits
+	}{
+		{503, "", ""}, {401, "", ""}, {307, "", ""}, {404, `{"error_code":404}`, ""}, {200, "<html>", ""}, {200, "{}", ""},
+		{404, `{"error_code":40403}`, "does not have it"},
+		{200, `{"schemaType":"PROTOBUF","schema":"x"}`, "Avro or JSON"},
+		{200, `{"schema":"\"colour\""}`, "not valid Avro"},
+		{200, `{"schema":"` + strings.Repeat(" ", maxSchemaBytes) + `"}`, "smaller"},
+	} {
+		r, calls := mockRegistry(t, c.status, c.body)
+		e := entryWithSchema(r, 1)
+		err := r.load(t.Context(), e)
+		_, waits := r.missingSchema(e)
+		if _, fault := e.Payload(); waits != (c.fault == "") || waits != (err != nil) || !strings.Contains(fmt.Sprint(fault), c.fault) || calls.Load() != 1 {
+			t.Errorf("%d %.40s: the error is %v and the fault %v, after %d requests", c.status, c.body, err, fault, calls.Load())
+		}
+	}
+}
+
+func TestRegistryAddressGuard(t *testing.T) {
+	t.Parallel()
+	r, calls := mockRegistry(t, 200, "")
+	r.cfg.Dial = requests.NewSender(nil, nil, env.RealClock()).Dial
+	if err := r.load(t.Context(), entryWithSchema(r, 1)); !strings.Contains(fmt.Sprint(err), "functions.networks") || calls.Load() > 0 {
+		t.Errorf("got %v after %d requests", err, calls.Load())
+	}
+}
+
+func TestSchemaCacheIsBounded(t *testing.T) {
+	t.Parallel()
+	r, _ := mockRegistry(t, 200, `{"schema":"\"int\"`+strings.Repeat(" ", maxCachedBytes/8)+`"}`)
+	for id := range byte(10) {
+		check(t, r.load(t.Context(), entryWithSchema(r, id)))
+	}
+	if len(r.schemas) != 7 || r.schemas[9] == nil {
+		t.Errorf("the cache has %v, want the last schema and 6 others", r.schemas)
+	}
+}
