@@ -284,7 +284,7 @@ func (r *ranges) next() (key, entry []byte, err error) {
 			if len(r.bounds) == 0 {
 				return nil, nil, nil
 			}
-			if r.cursor, err = r.x.t.entries(r.x.s.collection, r.index, r.bounds[0]); err != nil {
+			if r.cursor, err = r.x.fetcher.openEntries(r.x.s.collection, r.index, r.bounds[0], r.x.row); err != nil {
 				return nil, nil, err
 			}
 			r.documents, _ = r.cursor.(rows.DocumentCursor)

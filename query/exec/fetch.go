@@ -16,6 +16,8 @@ type fetch struct {
 	filter   closure.Test
 	first    taken // what the filter reads
 	rest     taken
+	width    int            // of a row
+	hashStep *rangeHashStep // nil without a join equality
 }
 
 // taken is a set of places within a document.
@@ -33,7 +35,13 @@ type systemField struct {
 }
 
 func (s *scope) fetch(f *plan.Fetch) (*fetch, error) {
-	out := &fetch{out: s.slot(f.Out)}
+	out := &fetch{out: s.slot(f.Out), width: s.width}
+	if f.Hash != nil {
+		var err error
+		if out.hashStep, err = s.rangeHash(f.Hash); err != nil {
+			return nil, err
+		}
+	}
 	asked := ast.Set{}
 	if f.Filter != nil {
 		var err error
@@ -84,15 +92,13 @@ type fetcher struct {
 	whole []byte // a whole document that the filter looks at
 
 	documents *documentBuffer // nil: documents go into the arena
+	rejected  int64           // documents that the filter has rejected
+	hash      *rangeHash      // nil until rejected exceeds the cost of a table
 }
 
 // row fills in a row from a document; false when the filter turns it away. bytes is the text that was copied.
 func (f *fetcher) row(doc *rows.Row, row []value.Value) (pass bool, bytes int) {
-	f.take(&f.first, doc, row)
-	if f.outFirst {
-		f.whole = doc.AppendDocument(f.whole[:0])
-		row[f.out] = value.LazyObject(f.whole)
-	}
+	f.takeFilterInputs(doc, row)
 	if f.filter != nil && !f.filter(&f.t.env, row) {
 		return false, 0
 	}
@@ -108,6 +114,15 @@ func (f *fetcher) row(doc *rows.Row, row []value.Value) (pass bool, bytes int) {
 		bytes += row[f.out].TextLen()
 	}
 	return true, bytes
+}
+
+// takeFilterInputs fills the slots that the filter reads. Their values refer to the stored text.
+func (f *fetcher) takeFilterInputs(doc *rows.Row, row []value.Value) {
+	f.take(&f.first, doc, row)
+	if f.outFirst {
+		f.whole = doc.AppendDocument(f.whole[:0])
+		row[f.out] = value.LazyObject(f.whole)
+	}
 }
 
 // systemBytes is room for the system attributes, besides twice the key and the name of the collection.

@@ -290,6 +290,7 @@ func (x *index) passed(pass bool, bytes int) {
 	if !pass {
 		x.out.drop()
 		x.t.stats.Filtered++
+		x.fetcher.rejected++
 		return
 	}
 	x.out.bytes += bytes

@@ -259,6 +259,7 @@ func (t *task) release() {
 		w.top.close()
 	}
 	t.within = nil
+	t.evict()
 	t.end()
 }
 

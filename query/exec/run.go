@@ -118,6 +118,8 @@ type shared struct {
 	ctx     atomic.Pointer[context.Context] // of the call that waits
 	used    atomic.Int64                    // bytes
 	peak    atomic.Int64
+	// evictable counts the bytes of range tables. They are not in used, so that they never fail the run.
+	evictable atomic.Int64
 
 	mu struct {
 		sync.Mutex
@@ -142,6 +144,10 @@ type task struct {
 	grown  int64         // bytes that functions asked for since it was last set to zero
 	since  time.Duration // when the work began that GiveWay has not been told of; 0 when it is not measured yet
 	given  time.Duration // how much of the task's time GiveWay knows of
+
+	hashes      []*rangeHash // that may hold tables
+	wrote       bool         // the query has changed a document
+	speculative bool         // a warning fails the current evaluation, see rangeHash.sum
 
 	// These point into the Run until a source takes them, so that a lookup allocates no sources.
 	freeSingle *single
@@ -228,7 +234,7 @@ func (t *task) warn(number int, text string) {
 	if len(text) > longestWarning {
 		text = strings.ToValidUTF8(text[:longestWarning], "") + "..."
 	}
-	if t.FailOnWarning {
+	if t.FailOnWarning || t.speculative {
 		t.fail(&Error{Number: number, Code: "query-warning", Text: text})
 		return
 	}
@@ -336,10 +342,20 @@ func (t *task) grow(bytes int64) error {
 		t.fail(ErrMemory)
 		return ErrMemory
 	}
+	if t.mustEvict() {
+		t.evict()
+	}
+	t.notePeak(used)
+	return nil
+}
+
+// notePeak raises the peak to the bytes in use plus those of the range tables.
+func (t *task) notePeak(used int64) {
+	used += t.evictable.Load()
 	for {
 		peak := t.peak.Load()
 		if used <= peak || t.peak.CompareAndSwap(peak, used) {
-			return nil
+			return
 		}
 	}
 }

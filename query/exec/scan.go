@@ -115,6 +115,7 @@ func (s *scan) fill() (bool, error) {
 		if !pass {
 			s.out.drop()
 			s.t.stats.Filtered++
+			s.fetcher.rejected++
 			continue
 		}
 		s.out.bytes += bytes
@@ -151,7 +152,7 @@ func (s *scan) advance() (bool, error) {
 		}
 		s.row = row
 	}
-	cursor, err := s.t.Snapshot.Documents(s.s.collection, bounds)
+	cursor, err := s.fetcher.openDocuments(s.s.collection, bounds, s.row)
 	s.cursor = cursor
 	s.t.stats.CursorsCreated++
 	return err == nil, err

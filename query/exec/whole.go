@@ -81,7 +81,7 @@ func (x *index) documents(b rows.Bounds) (finder, error) {
 	if b.Upper != nil && len(b.Upper) == 0 {
 		return &keys{}, nil
 	}
-	cursor, err := x.t.Snapshot.Documents(x.s.collection, b)
+	cursor, err := x.fetcher.openDocuments(x.s.collection, b, x.row)
 	if err != nil {
 		return nil, err
 	}

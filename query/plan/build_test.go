@@ -87,7 +87,7 @@ func TestInline(t *testing.T) {
 	}
 	for _, sub := range p.Inline {
 		compare(t, "inline", "plan", strings.TrimSpace(Outline(sub)), `
-			FOR y IN c  /* full scan; reads a, b, v; no document; filter y.a == CURRENT.b && y.b == x.b */
+			FOR y IN c  /* full scan; reads a, b, v; no document; filter y.a == CURRENT.b && y.b == x.b; by hash if cheaper: [y.a, y.b] */
 			  RETURN y.v`)
 		if sub.Root == nil {
 			t.Error("the plan within has no root")

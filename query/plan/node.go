@@ -58,7 +58,8 @@ type Projection struct {
 type Fetch struct {
 	Out         *ast.Variable // nil when only projections are used
 	Projections []Projection
-	Filter      ast.Expr // may refer to Out, Projections and everything set below
+	Filter      ast.Expr   // may refer to Out, Projections and everything set below
+	Hash        *RangeHash // nil unless Filter has a join equality
 }
 
 // EnumerateCollection reads a collection from one end to the other.

@@ -19,6 +19,7 @@ const (
 	beforeOrders phase = iota
 	chooseOrders
 	afterOrders
+	final // changes no estimate, so orders of loops are compared without it
 )
 
 // catalogue has the rules in the order in which they are applied, each to every plan, those within it first.
@@ -63,6 +64,7 @@ var catalogue = []Rule{
 	{Name: "reduce-projections", Doc: "Only the attributes that are used are taken out of documents.", apply: reduceProjections, phase: afterOrders},
 	{Name: "index-covering", Doc: "Documents are not read where an index has all that is used.", apply: coverIndexes, phase: afterOrders},
 	{Name: "parallel-scan", Doc: "Large collections are read in parts side by side where order does not matter.", apply: parallelScan, phase: afterOrders},
+	{Name: "hash-join-ranges", Doc: "An inner loop that reads a range and filters it by a join equality switches to a hash table once that is cheaper. It needs hash-join.", apply: hashJoinRanges, phase: final},
 }
 
 // partOf is for rules that others carry out while they choose: use-indexes weighs all ways to find documents at once.
@@ -117,6 +119,7 @@ func (b *builder) optimize(p *Plan) {
 	b.apply(p, beforeOrders)
 	b.apply(p, chooseOrders)
 	b.apply(p, afterOrders)
+	b.apply(p, final)
 }
 
 // trivial tells whether a plan only computes, so that most rules need not look at it.

@@ -65,7 +65,7 @@ var rulePlans = []struct{ rule, query, with, without string }{
 			      FOR y IN small  /* full scan */
 			    RETURN y`, `
 			FOR x IN c  /* full scan; reads a, b; no document */
-			  FOR y IN small  /* full scan; reads b; filter x.a == 1 && y.b == x.b */
+			  FOR y IN small  /* full scan; reads b; filter x.a == 1 && y.b == x.b; by hash if cheaper: [y.b] */
 			    RETURN y`},
 	{"replace-or-with-in", "FOR x IN d FILTER x.a == 1 || x.a == 2 || x.a IN [3, 4] RETURN x", `
 			FOR x IN d  /* index persistent ab: a IN [1,2,3,4] */
@@ -190,7 +190,7 @@ var rulePlans = []struct{ rule, query, with, without string }{
 			  RETURN v`},
 	{"interchange-adjacent-enumerations", "FOR x IN big FOR y IN d FILTER y.u == 1 FILTER x.a == y.a RETURN x", `
 			FOR y IN d  /* index persistent unique: u == 1; reads a; no document */
-			  FOR x IN big  /* full scan; reads a; filter x.a == y.a */
+			  FOR x IN big  /* full scan; reads a; filter x.a == y.a; by hash if cheaper: [x.a] */
 			    RETURN x`, `
 			FOR x IN big  /* full scan */
 			  FOR y IN d  /* index persistent unique: u == 1; reads a; no document; filter x.a == y.a */

@@ -40,6 +40,13 @@ var shortcutPlans = []struct{ rule, query, with, without string }{
 			FOR x IN subquery1
 			  FILTER x == 1
 			  RETURN x`},
+	{"hash-join-ranges", "FOR x IN c FOR y IN c FILTER x.e == y.e && x._key < y._key RETURN 1", `
+			FOR x IN c  /* full scan; reads _key, e; no document */
+			  FOR y IN c  /* index primary: _key > x._key; reads e; no document; filter x.e == y.e; by hash if cheaper: [y.e] */
+			    RETURN 1`, `
+			FOR x IN c  /* full scan; reads _key, e; no document */
+			  FOR y IN c  /* index primary: _key > x._key; reads e; no document; filter x.e == y.e */
+			    RETURN 1`},
 	{"hash-join-lists", "FOR x IN @x FOR y IN @y FILTER y.a == x RETURN y", `
 			FOR x IN @x
 			  FOR y IN @y  /* by hash: y.a == x */

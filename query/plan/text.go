@@ -263,7 +263,7 @@ func describeScan(n *EnumerateCollection) string {
 	}
 	return "FOR " + n.Fetch.name() + " IN " + n.Collection.Name + notes("full scan", flag(n.Reverse, "backwards"),
 		flag(n.Parallel, "in parallel"), n.Fetch.describe(), flag(n.Fetch.Out == nil, "no document"),
-		with("filter", n.Fetch.Filter), with("limit", n.Limit))
+		with("filter", n.Fetch.Filter), n.Fetch.Hash.describe(), with("limit", n.Limit))
 }
 
 func describeIndex(n *Index) string {
@@ -273,7 +273,7 @@ func describeIndex(n *Index) string {
 	}
 	return "FOR " + n.Fetch.name() + " IN " + n.Collection.Name + notes(strings.Join(ways, " or "),
 		flag(n.Reverse, "backwards"), flag(n.Covering, "covering"), n.Fetch.describe(),
-		flag(n.Fetch.Out == nil && !n.Covering, "no document"), with("filter", n.Fetch.Filter), with("limit", n.Limit))
+		flag(n.Fetch.Out == nil && !n.Covering, "no document"), with("filter", n.Fetch.Filter), n.Fetch.Hash.describe(), with("limit", n.Limit))
 }
 
 // describe says how an access finds documents.
