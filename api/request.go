@@ -217,7 +217,7 @@ func (r *Request) doWrite(ctx context.Context, id, resource string, tentative bo
 	span := r.service.Tracer.Request(ctx, "", id)
 	err := r.service.Do(tracing.NewContext(ctx, span), &w.request, handler)
 	span.SetFabric(w.call.Tenant, w.call.FabricName)
-	errcode.EndSpan(span, err)
+	errcode.EndServerSpan(span, err)
 	return err
 }
 

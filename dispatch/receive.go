@@ -150,7 +150,7 @@ func (d *Dispatcher) answer(ctx context.Context, head *requestHead, decoder *com
 	if c := s.request.Call; c.Fabric != nil { // otherwise the names are unchecked input
 		span.SetFabric(c.Tenant, c.FabricName)
 	}
-	errcode.EndSpan(span, err)
+	errcode.EndServerSpan(span, err)
 	reply := &replyHead{Remote: *s.answerer(), olderPeer: errors.Is(err, ErrOlderPeer), undecided: undecided}
 	if b != nil {
 		reply.Location = cmp.Or(reply.Location, b.location)

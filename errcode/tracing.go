@@ -10,3 +10,15 @@ func EndSpan(span *tracing.Span, err error) {
 	}
 	span.End(string(code))
 }
+
+// EndServerSpan ends the span of a request that the location has served. As in the conventions of OpenTelemetry, an error with
+// a status below 500 is the client's, and does not fail the span.
+func EndServerSpan(span *tracing.Span, err error) {
+	if span != nil && err != nil {
+		if e := From(err); e.Status < 500 {
+			span.SetString("selvedge.refusal", string(e.Code))
+			err = nil
+		}
+	}
+	EndSpan(span, err)
+}

@@ -68,6 +68,7 @@ func LoadConfigWithin(r Resources, text []byte, environment []string) (Config, e
 	c := DefaultConfig()
 	c.Limits.fitInto(r, cmp.Or(k.String("data"), c.Data))
 	c.Backup.setDefaults(r, environment)
+	c.Tracing.readVariables(environment, k.Get("tracing.endpoint") != nil, k.Get("tracing.sample-ratio") != nil)
 	wrong := unknownKeys(k)
 	for _, key := range ConfigKeys() {
 		if !k.Exists(key.Path) || k.Get(key.Path) == nil {

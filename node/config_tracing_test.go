@@ -1,9 +1,13 @@
 package node
 
 import (
+	"log/slog"
+	"net/http/httptest"
 	"os"
 	"strings"
 	"testing"
+
+	"github.com/selvedge-db/selvedge/internal/env"
 )
 
 func TestTracingConfig(t *testing.T) {
@@ -23,5 +27,30 @@ func TestTracingConfig(t *testing.T) {
 		if err == nil || !strings.Contains(err.Error(), "tracing.") || strings.Contains(err.Error(), "hush") {
 			t.Errorf("%q gives %v", variable, err)
 		}
+	}
+}
+
+func TestOwnTracingSettingsWinOverVariables(t *testing.T) {
+	t.Parallel()
+	collector := httptest.NewServer(nil)
+	defer collector.Close()
+	for variables, on := range map[string]bool{
+		"":                                  true,
+		"SELVEDGE_TRACING_HEADERS=a=b":      true,
+		"SELVEDGE_TRACING_ENDPOINT=":        false,
+		"SELVEDGE_TRACING_MAX_PER_SECOND=0": false,
+		"OTEL_EXPORTER_OTLP_PROTOCOL=grpc":  false,
+		"OTEL_TRACES_SAMPLER=always_off":    false,
+		"OTEL_TRACES_SAMPLER=always_off SELVEDGE_TRACING_SAMPLE_RATIO=0.01": true,
+	} {
+		c, err := LoadConfig([]byte(smallConfig), append(strings.Fields(variables), "OTEL_EXPORTER_OTLP_ENDPOINT="+collector.URL))
+		if err != nil {
+			t.Fatal(err)
+		}
+		opened, err := c.Tracing.open("fra", env.Real(), slog.New(slog.DiscardHandler))
+		if err != nil || (opened.tracer != nil) != on {
+			t.Errorf("%q gives %+v, %v", variables, opened, err)
+		}
+		opened.close(t.Context())
 	}
 }

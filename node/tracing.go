@@ -16,11 +16,18 @@ type TracingConfig struct {
 	Headers      []string // NAME=VALUE
 	SampleRatio  float64
 	MaxPerSecond int64
+
+	variables             otlp.Variables
+	hasEndpoint, hasRatio bool // the key is set, if only to its default, and so wins over the variables
+}
+
+func (c *TracingConfig) readVariables(environment []string, hasEndpoint, hasRatio bool) {
+	c.variables, c.hasEndpoint, c.hasRatio = otlp.ReadVariables(environment), hasEndpoint, hasRatio
 }
 
 func tracingKeys() []ConfigKey {
 	return []ConfigKey{
-		{"tracing.endpoint", "text", "", "URL of an OTLP/HTTP collector for [traces](../operate/tracing.md); `/v1/traces` is added if it has no path. Without it tracing is off.",
+		{"tracing.endpoint", "text", "", "URL of an OTLP/HTTP collector for [traces](../operate/tracing.md); `/v1/traces` is added if it has no path. Without it or `OTEL_EXPORTER_OTLP_ENDPOINT` tracing is off.",
 			func(c *Config) any { return &c.Tracing.Endpoint }},
 		{"tracing.headers", "list", "", "Headers of the requests to the collector, each as `NAME=VALUE`.",
 			func(c *Config) any { return &c.Tracing.Headers }},
@@ -34,14 +41,14 @@ func tracingKeys() []ConfigKey {
 // validate checks the tracing settings. say records a problem if its first argument is true.
 func (c TracingConfig) validate(say sayer) {
 	say(!(c.SampleRatio >= 0 && c.SampleRatio <= 1), "tracing.sample-ratio: %v: want 0 to 1", c.SampleRatio)
+	_, err := otlp.ParseHeaders(c.Headers)
+	say(err != nil, "tracing.headers: %v", err)
 	if c.Endpoint == "" {
-		say(len(c.Headers) > 0, "tracing.headers: give tracing.endpoint too")
+		say(len(c.Headers) > 0 && !c.variables.HasEndpoint(), "tracing.headers: give tracing.endpoint too")
 		return
 	}
-	_, err := otlp.ParseEndpoint(c.Endpoint)
+	_, err = otlp.ParseEndpoint(c.Endpoint)
 	say(err != nil, "tracing.endpoint: %v", err)
-	_, err = otlp.ParseHeaders(c.Headers)
-	say(err != nil, "tracing.headers: %v", err)
 	say(c.MaxPerSecond <= 0, "tracing.max-per-second: want more than zero")
 }
 
@@ -52,10 +59,18 @@ type traces struct {
 }
 
 func (c TracingConfig) open(location string, e env.Env, log *slog.Logger) (traces, error) {
-	if c.Endpoint == "" {
+	if c.Endpoint == "" && (c.hasEndpoint || c.MaxPerSecond <= 0) {
 		return traces{}, nil
 	}
-	backend, err := otlp.New(otlp.Config{Endpoint: c.Endpoint, Headers: c.Headers, Location: location, Version: Version, Net: e.Net, Log: log})
+	cfg := c.variables.Apply(otlp.Config{Endpoint: c.Endpoint, Headers: c.Headers, Location: location, Version: Version, Net: e.Net, Log: log})
+	off := cfg.Endpoint == ""
+	if !off && !c.hasRatio {
+		c.SampleRatio, off = c.variables.SampleRatio(c.SampleRatio, log)
+	}
+	if off {
+		return traces{}, nil
+	}
+	backend, err := otlp.New(cfg)
 	if err != nil {
 		return traces{}, fmt.Errorf("tracing: %w", err)
 	}

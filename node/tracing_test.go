@@ -156,3 +156,38 @@ func TestOneTraceFromRequestToWebhook(t *testing.T) {
 		t.Error("the webhook did not get the span of its request as traceparent")
 	}
 }
+
+// A 404 fails the span of the client that receives it, but not that of the server that sends it.
+func TestTraceOfAFetchAndOfAMissingDocument(t *testing.T) {
+	t.Parallel()
+	spans := &spanCollector{t: t}
+	collector := httptest.NewServer(spans)
+	t.Cleanup(collector.Close)
+	var received sync.Map
+	receiver := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if received.Store(r.Method, r.Header.Get("Traceparent")); r.Method == http.MethodGet {
+			w.WriteHeader(http.StatusNotFound)
+		}
+	}))
+	t.Cleanup(receiver.Close)
+	_, fra, tok := startTracedPair(t, collector.URL)
+	code := fmt.Sprintf(`export default async () => {
+  await fetch('%[1]s/%[2]s')
+  await fetch('%[1]s', {method: 'PUT', headers: {traceparent: 'own'}})
+}`, receiver.URL, confidential)
+	fra.expect(200, "", "PUT", "functions/ask", fmt.Sprintf(`{"action":true,"hosts":[%q],"code":%q}`, receiver.Listener.Addr(), code))
+	const parent = "00-" + clientTrace + "-" + clientSpan + "-01"
+	fra.expect(200, "", "POST", "functions/ask/call", "{}", "Traceparent", parent)
+	fra.expect(404, "", "GET", "document/orders/"+confidential, "", "Traceparent", parent)
+	tok.expectFrom("fra", 404, "", "GET", "document/orders/"+confidential, "", "Traceparent", parent)
+
+	spans.await("fra getDocument")
+	spans.await("tok getDocument")
+	spans.await("fra callFunction, fra function ask, fra PUT")
+	get := spans.await("fra callFunction, fra function ask, fra GET failed")
+	for method, want := range map[string]string{"GET": "00-" + clientTrace + "-" + get + "-01", "PUT": "own"} {
+		if got, _ := received.Load(method); got != want {
+			t.Errorf("%s has the traceparent %v, want %s", method, got, want)
+		}
+	}
+}

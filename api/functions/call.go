@@ -51,6 +51,9 @@ func (f Verbs) call(ctx context.Context, c *api.Call, fn *Deployment, invokedBy 
 func (f Verbs) invoke(ctx context.Context, c *api.Call, fn *Deployment, event []byte, host *functionHost) (quickjs.Result, error) {
 	code := program.New(c.Tenant, c.FabricName, fn, func(ctx context.Context) (function.Code, error) { return fn.Code(ctx, c.Fabric) })
 	span := tracing.FromContext(ctx).Child(tracing.Internal, "function", fn.Name)
+	if host.action != nil {
+		host.action.SetSpan(span)
+	}
 	r, err := f.run(ctx, c, &code, event, host)
 	if span != nil && err != nil && host.router.next() == nil {
 		errcode.EndSpan(span, reply.Translate(err, fn.Name))

@@ -22,6 +22,7 @@ import (
 	"github.com/selvedge-db/selvedge/compute/requests"
 	"github.com/selvedge-db/selvedge/errcode"
 	"github.com/selvedge-db/selvedge/internal/env"
+	"github.com/selvedge-db/selvedge/internal/tracing"
 )
 
 // ID returns the id of a call: a UUID of version 8 that is a hash of the parts.
@@ -48,6 +49,7 @@ type Config struct {
 type Call struct {
 	config        Config
 	registry      *Registry
+	span          *tracing.Span // nil unless the call is traced
 	ctx           context.Context
 	cancel        context.CancelCauseFunc
 	done          chan struct{}

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/selvedge-db/selvedge/compute/requests"
+	"github.com/selvedge-db/selvedge/internal/tracing"
 )
 
 // An action is a user-defined function that does not run as one transaction, so it can wait for HTTP responses. This file implements its
@@ -48,6 +49,9 @@ type response struct {
 	Redirected bool        `json:"redirected"`
 }
 
+// SetSpan makes a span the parent of the spans of later requests.
+func (c *Call) SetSpan(span *tracing.Span) { c.span = span }
+
 // fetch starts a request of the given size in bytes.
 func (c *Call) fetch(id int, f requests.Fetch, size int) error {
 	if err := f.Check(c.config.Hosts); err != nil {
@@ -63,7 +67,7 @@ func (c *Call) fetch(id int, f requests.Fetch, size int) error {
 	if err := memory.grow(size + fetchOverhead); err != nil {
 		return err
 	}
-	ctx, cancel := context.WithCancel(c.ctx)
+	ctx, cancel := context.WithCancel(tracing.NewContext(c.ctx, c.span))
 	c.pending[id] = pendingFetch{f.Host(), cancel}
 	c.senders.Go(func() {
 		defer memory.free()

@@ -87,7 +87,9 @@ func (s *Sender) fetchOnce(ctx context.Context, f *Fetch, hosts []string) (*http
 			q.Header.Add(h[0], h[1])
 		}
 	}
+	span := startFetchSpan(q, f, hosts)
 	response, err := s.roundTrip(q)
+	endFetchSpan(span, response, err)
 	if err != nil {
 		return nil, explainRefusal(err)
 	}

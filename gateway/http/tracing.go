@@ -27,5 +27,5 @@ func endSpan(span *tracing.Span, c *api.Call, status int, err error) {
 		span.SetFabric(c.Tenant, c.FabricName)
 	}
 	span.SetInt("http.response.status_code", status)
-	errcode.EndSpan(span, err)
+	errcode.EndServerSpan(span, err)
 }

@@ -39,6 +39,18 @@ type Config struct {
 	Version  string
 	Net      env.Net
 	Log      *slog.Logger
+
+	// Variables.Apply sets these.
+	exactPath  bool        // Endpoint gets no default path
+	attributes [][2]string // of the resource; the last one of a key wins
+}
+
+func (c Config) resource() *resource.Resource {
+	list := []attribute.KeyValue{attribute.String("service.name", "selvedge")}
+	for _, pair := range c.attributes {
+		list = append(list, attribute.String(validText(pair[0]), validText(pair[1])))
+	}
+	return resource.NewSchemaless(append(list, attribute.String("service.version", c.Version), attribute.String("selvedge.location", c.Location))...)
 }
 
 // Backend implements tracing.Backend.
@@ -55,6 +67,9 @@ func New(cfg Config) (*Backend, error) {
 	if err != nil {
 		return nil, err
 	}
+	if cfg.exactPath {
+		endpoint = cfg.Endpoint
+	}
 	headers, err := ParseHeaders(cfg.Headers)
 	if err != nil {
 		return nil, err
@@ -62,6 +77,7 @@ func New(cfg Config) (*Backend, error) {
 	e := &exporter{log: cfg.Log, transport: &http.Transport{DialContext: cfg.Net.Dial, TLSHandshakeTimeout: exportTimeout, IdleConnTimeout: time.Minute}}
 	client := &http.Client{Transport: e, CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }}
 	e.SpanExporter, err = otlptracehttp.New(context.Background(), otlptracehttp.WithEndpointURL(endpoint), otlptracehttp.WithHeaders(headers), otlptracehttp.WithHTTPClient(client),
+		otlptracehttp.WithTLSClientConfig(nil), // the SDK would refuse an http endpoint if a variable names a certificate
 		otlptracehttp.WithRetry(otlptracehttp.RetryConfig{Enabled: true, InitialInterval: time.Second, MaxInterval: exportTimeout / 2, MaxElapsedTime: exportTimeout}))
 	if err != nil {
 		return nil, err
@@ -72,8 +88,7 @@ func New(cfg Config) (*Backend, error) {
 		sdk.WithSampler(sdk.AlwaysSample()), // tracing.Tracer has decided
 		sdk.WithoutPanicRecording(),         // the value of a panic may quote data
 		sdk.WithBatcher(e, sdk.WithMaxQueueSize(maxQueuedSpans), sdk.WithBatchTimeout(exportInterval)),
-		sdk.WithResource(resource.NewSchemaless(attribute.String("service.name", "selvedge"), attribute.String("service.version", cfg.Version),
-			attribute.String("selvedge.location", cfg.Location))))
+		sdk.WithResource(cfg.resource()))
 	b.tracer = b.provider.Tracer("selvedge")
 	return b, nil
 }
