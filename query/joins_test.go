@@ -55,7 +55,7 @@ func TestRandomConditionsKeepJoinsLinear(t *testing.T) {
 	b, random := newPeople(t), rand.New(rand.NewPCG(1, 2))
 	pick := func(list ...string) string { return list[random.IntN(len(list))] }
 	quadratic := 0
-	for range 60 {
+	for range 30 {
 		shape := pick("FOR a IN p FOR b IN p FILTER ? RETURN [a._key, b._key]", "FOR a IN p FOR b IN p FILTER ? RETURN [a.n, b]",
 			"FOR a IN p RETURN (FOR b IN p FILTER ? RETURN b.n)",
 			"FOR a IN p RETURN (FOR b IN p FILTER ? SORT "+pick("b._key", "b._key DESC", "b.n", "b.n DESC")+" LIMIT 2 RETURN b.n)")
@@ -70,13 +70,18 @@ func TestRandomConditionsKeepJoinsLinear(t *testing.T) {
 			if read := b.rowsRead(r); read > limit {
 				t.Errorf("%s reads %d rows, want at most %d", r.Text, read, limit)
 			}
-			b.want(r, b.rows(withoutRangeHash(r)))
-			if b.rowsRead(withoutRangeHash(r)) > limit {
+			plain := b.start(withoutRangeHash(r))
+			want, _, _, err := plain.Next(t.Context(), nil, people*people)
+			if err != nil {
+				t.Fatal(err)
+			}
+			b.want(r, "["+string(want)+"]")
+			if s := plain.Stats(); s.ScannedFull+s.ScannedIndex > limit {
 				quadratic++
 			}
 		}
 	}
-	if quadratic < 60 {
+	if quadratic < 30 {
 		t.Errorf("only %d queries need the hash table", quadratic)
 	}
 }

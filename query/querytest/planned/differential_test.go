@@ -88,7 +88,9 @@ func tooRare(cover *querytest.Coverage, wanted int) []string {
 		aggregates = append(aggregates, a.Name)
 	}
 	for _, r := range plan.Rules() {
-		rules = append(rules, r.Name)
+		if r.Name != "hash-join-ranges" { // TestRandomConditionsKeepJoinsLinear generates its queries
+			rules = append(rules, r.Name)
+		}
 	}
 	rare := cover.Rare("operator", wanted, operators...)
 	rare = append(rare, cover.Rare("function", wanted, functions...)...)
