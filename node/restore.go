@@ -68,7 +68,7 @@ func (r Restorer) Run(ctx context.Context) (discarded []Tail, err error) {
 	fs := disk.Real()
 	present, err := fs.List(r.Data)
 	if present = withoutLostAndFound(present); len(present) > 0 && !r.canResume(present) {
-		return nil, fmt.Errorf("data folder %s is not empty: a restore needs a new one", r.Data)
+		return nil, r.notEmptyError(present)
 	} else if err != nil && !errors.Is(err, iofs.ErrNotExist) {
 		// A failed restore empties the folder, so it must not start on one whose contents are unknown.
 		return nil, fmt.Errorf("checking that data folder %s is empty: %w", r.Data, err)

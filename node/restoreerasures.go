@@ -139,7 +139,7 @@ func (r Restorer) laterErasures(ctx context.Context, wanted []restoredRegion) (_
 	if err != nil {
 		return nil, err
 	}
-	folder := filepath.Join(r.Data, stagingFolder+"-newest")
+	folder := filepath.Join(r.Data, newestFolder)
 	defer func() { err = errors.Join(err, disk.Real().RemoveAll(folder)) }()
 	// The key is never saved, so files left by a killed process are unreadable.
 	db, err := EncryptionConfig{Key: NewEncryptionKey()}.openKeyed(folder, pebble.Options{})

@@ -17,8 +17,13 @@ import (
 )
 
 // OpenRepository opens the backups at s3://BUCKET/PATH for reading. The location may be empty if only one has backups there.
-// Reads retry transient failures for minutes, and report them to onRetry.
-func (o ObjectStoreConfig) OpenRepository(ctx context.Context, address, location string, dataKeys EncryptionConfig,
+// Reads retry transient failures for minutes.
+func (o ObjectStoreConfig) OpenRepository(ctx context.Context, address, location string, dataKeys EncryptionConfig) (_ *backup.Repository, release func(), err error) {
+	return o.OpenRepositoryNotify(ctx, address, location, dataKeys, nil)
+}
+
+// OpenRepositoryNotify is like OpenRepository, and reports retried failures to onRetry, which may be nil.
+func (o ObjectStoreConfig) OpenRepositoryNotify(ctx context.Context, address, location string, dataKeys EncryptionConfig,
 	onRetry func(cause error, left time.Duration)) (_ *backup.Repository, release func(), err error) {
 	r, bucket, err := o.open(address, location, dataKeys, env.Real().Net)
 	if err != nil {
@@ -42,6 +47,18 @@ func (o ObjectStoreConfig) OpenRepository(ctx context.Context, address, location
 
 // stagingFolder holds the store until it is complete, so that no location can start on the remains of a killed restore.
 const stagingFolder = "unfinished-restore"
+
+// newestFolder holds a temporary store, from which a restore reads later erasures.
+const newestFolder = stagingFolder + "-newest"
+
+// notEmptyError says what to do about a data folder with these entries.
+func (r Restorer) notEmptyError(names []string) error {
+	if len(names) == 2 && slices.Contains(names, stagingFolder) && slices.Contains(names, newestFolder) {
+		return fmt.Errorf("cannot resume a restore that was applying erasures: delete %s and %s, and repeat the command",
+			filepath.Join(r.Data, stagingFolder), filepath.Join(r.Data, newestFolder))
+	}
+	return fmt.Errorf("data folder %s is not empty: a restore needs a new one", r.Data)
+}
 
 // checkNoUnfinishedRestore keeps a location from creating an empty store in a folder whose restore was interrupted.
 func checkNoUnfinishedRestore(data string) error {

@@ -6,10 +6,11 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"os"
+	"path/filepath"
 	"strings"
 	"sync"
 	"testing"
-	"time"
 
 	"github.com/selvedge-db/selvedge/node"
 	"github.com/selvedge-db/selvedge/node/backup"
@@ -64,7 +65,7 @@ func TestInterruptedDownloadIsResumed(t *testing.T) {
 	m.startWith(cfg)
 	m.await("a snapshot", allPositive("selvedge_last_backup_timestamp_seconds"))
 	s.stop("fra")
-	repository, release, err := cfg.Backup.ObjectStore.OpenRepository(within(t), cfg.Backup.To, "", node.EncryptionConfig{}, func(error, time.Duration) {})
+	repository, release, err := cfg.Backup.ObjectStore.OpenRepository(within(t), cfg.Backup.To, "", node.EncryptionConfig{})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -97,5 +98,17 @@ func TestInterruptedDownloadIsResumed(t *testing.T) {
 		s.at("fra", "shop")
 		s.shopRequest("fra", "GET", "/document/c/k0002", "")
 		s.stop("fra")
+	}
+}
+
+func TestRestoreKilledInErasuresNamesBothFolders(t *testing.T) {
+	t.Parallel()
+	r := node.Restorer{Plan: &backup.Plan{}, Data: t.TempDir()}
+	staging := filepath.Join(r.Data, "unfinished-restore")
+	if err := errors.Join(os.Mkdir(staging, 0o700), os.Mkdir(staging+"-newest", 0o700)); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := r.Run(t.Context()); !strings.Contains(fmt.Sprint(err), "delete "+staging+" and "+staging+"-newest") {
+		t.Errorf("got %v, want both folders", err)
 	}
 }

@@ -54,7 +54,7 @@ func refuseFlags(cmd *cobra.Command, reason string, names ...string) error {
 
 func (b *bucketFlags) open(ctx context.Context, a *app, address string, dataKeys node.EncryptionConfig) (_ *backup.Repository, release func(), err error) {
 	b.store.S3.Environment = a.environment
-	return b.store.OpenRepository(ctx, address, b.location, dataKeys, func(cause error, left time.Duration) {
+	return b.store.OpenRepositoryNotify(ctx, address, b.location, dataKeys, func(cause error, left time.Duration) {
 		line := fmt.Sprintf("retrying for up to %v: %v", left.Round(time.Second), cause)
 		if progress.IsTerminal(a.err) {
 			line += "\n" // a progress bar overwrites the last line

@@ -59,3 +59,16 @@ func TestHealthShowsWhatTheLagHides(t *testing.T) {
 		w.wantHealth(Health{Failures: 1})
 	})
 }
+
+func TestArchivedManifestStopsPruning(t *testing.T) {
+	t.Parallel()
+	withHarness(t, func(w *harness) {
+		w.cfg.Repository.Bucket = struct{ Bucket }{w.bucket} // without the optional interface
+		w.start()
+		name := w.objects(snapshotFolder)[0].Name
+		w.must(w.bucket.call(w.Context(), "", func() { w.bucket.archived = map[string]bool{name: true} }))
+		if err := w.cfg.Repository.prune(w.Context(), 0, time.Hour); !strings.Contains(fmt.Sprint(err), name+" expires, or you retrieve it") {
+			w.Fatalf("got %v, want the manifest and the remedy", err)
+		}
+	})
+}

@@ -62,6 +62,10 @@ type Bucket interface {
 	Get(ctx context.Context, name string) ([]byte, error)
 	List(ctx context.Context, prefix string) ([]Object, error)
 	Delete(ctx context.Context, name string) error
+}
+
+// VersioningChecker is an optional interface of a Bucket.
+type VersioningChecker interface {
 	// CheckVersioning tells the operator what to do if the bucket keeps deleted objects indefinitely. Otherwise advice is empty.
 	CheckVersioning(ctx context.Context) (advice string, err error)
 }

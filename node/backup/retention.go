@@ -3,6 +3,8 @@ package backup
 import (
 	"context"
 	"crypto/sha256"
+	"errors"
+	"fmt"
 	"maps"
 	"slices"
 	"time"
@@ -84,6 +86,9 @@ func (r *Repository) pruneChunks(ctx context.Context, kept []snapshotEntry, befo
 	used := map[string]bool{}
 	for _, s := range kept {
 		m, err := r.manifest(ctx, s)
+		if errors.Is(err, ErrArchived) { // skipping it would delete chunks that only this snapshot needs
+			return fmt.Errorf("no chunk is deleted until the manifest %s expires, or you retrieve it and copy it onto itself in the standard storage class: %w", s.Name, err)
+		}
 		if err != nil {
 			return err
 		}

@@ -282,7 +282,11 @@ func (s *Shipper) Snapshot(ctx context.Context, to *Repository) error {
 }
 
 func (s *Shipper) checkVersioning(ctx context.Context) {
-	advice, err := s.cfg.Repository.Bucket.CheckVersioning(ctx)
+	checker, ok := s.cfg.Repository.Bucket.(VersioningChecker)
+	if !ok {
+		return
+	}
+	advice, err := checker.CheckVersioning(ctx)
 	if ctx.Err() != nil {
 		return
 	}

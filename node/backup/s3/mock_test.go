@@ -182,3 +182,10 @@ func TestAddresses(t *testing.T) {
 		}
 	}
 }
+
+func TestRetriesNeedNoCallback(t *testing.T) {
+	t.Parallel()
+	var b Bucket
+	b.RetryReads(env.RealClock(), nil)
+	b.retrier.report(context.DeadlineExceeded, time.Minute)
+}

@@ -34,7 +34,7 @@ type retrier struct {
 }
 
 // RetryReads makes Get and List retry transient failures for minutes. It is for callers without a retry loop of their own, and must
-// precede the first request. onRetry receives some of the failures, one at a time, with the time left until that read fails.
+// precede the first request. onRetry, if not nil, receives some of the failures, one at a time, with the time left until that read fails.
 func (b *Bucket) RetryReads(clock env.Clock, onRetry func(cause error, left time.Duration)) {
 	b.retrier = &retrier{clock: clock, onRetry: onRetry, nextReport: clock.Monotonic()}
 }
@@ -42,7 +42,7 @@ func (b *Bucket) RetryReads(clock env.Clock, onRetry func(cause error, left time
 func (r *retrier) report(cause error, left time.Duration) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if now := r.clock.Monotonic(); now >= r.nextReport {
+	if now := r.clock.Monotonic(); r.onRetry != nil && now >= r.nextReport {
 		r.nextReport = now + reportInterval
 		r.onRetry(cause, left)
 	}

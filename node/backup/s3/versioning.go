@@ -10,11 +10,15 @@ import (
 
 	"github.com/minio/minio-go/v7"
 	"github.com/minio/minio-go/v7/pkg/lifecycle"
+
+	"github.com/selvedge-db/selvedge/node/backup"
 )
 
 const expiryRule = `{"ID":"selvedge","Status":"Enabled","Filter":{"Prefix":%q},"NoncurrentVersionExpiration":{"NoncurrentDays":1},"Expiration":{"ExpiredObjectDeleteMarker":true}}`
 
-// CheckVersioning implements backup.Bucket. If the bucket's settings are not readable, the reply to the last upload decides.
+var _ backup.VersioningChecker = (*Bucket)(nil)
+
+// CheckVersioning implements backup.VersioningChecker. If the bucket's settings are not readable, the reply to the last upload decides.
 func (b *Bucket) CheckVersioning(ctx context.Context) (advice string, err error) {
 	ctx, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
