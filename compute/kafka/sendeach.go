@@ -1,7 +1,6 @@
 package kafka
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -10,12 +9,16 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
-// SendEach writes records without a transaction, and returns those that the cluster refuses, in order. It repeats no record that the
-// cluster has accepted. After an error, any of the records may have been written.
+// checkpointFlushes is the number of flushes after which SendEach reports its progress.
+const checkpointFlushes = 64
+
+// SendEach writes records without a transaction, and passes those that the cluster refuses to onRefused. It repeats no record that the
+// cluster has accepted. After an error, any of the records may have been written. Isolating refused records takes up to two flushes
+// each, so it periodically calls checkpoint with the number of leading records that are written or refused.
 //
 // A refused batch also fails the records that are buffered behind it. All are buffered before any is sent, so that none overtakes one
 // that must be sent again. The client can do that only for a topic that it knows, so the first record of any other topic goes ahead.
-func (s *Sink) SendEach(ctx context.Context, records []Record) ([]*RefusedError, error) {
+func (s *Sink) SendEach(ctx context.Context, records []Record, onRefused func(*RefusedError), checkpoint func(resolved int) error) error {
 	var ahead, rest []int
 	seen := map[string]bool{}
 	for i := range records {
@@ -29,35 +32,55 @@ func (s *Sink) SendEach(ctx context.Context, records []Record) ([]*RefusedError,
 		}
 		rest = append(rest, i)
 	}
-	refused, err := s.bisect(ctx, records, ahead, rest)
-	slices.SortFunc(refused, func(a, b *RefusedError) int { return cmp.Compare(a.Index, b.Index) })
-	return refused, err
+	b := bisection{sink: s, records: records, onRefused: onRefused, checkpoint: checkpoint, resolved: make([]bool, len(records))}
+	return b.send(ctx, ahead, rest)
 }
 
-// bisect writes groups of records, given by their indexes. It sends the records of refused batches again in halves, down to the ones at fault.
-func (s *Sink) bisect(ctx context.Context, records []Record, groups ...[]int) (refused []*RefusedError, err error) {
+// bisection is the state of one call of SendEach.
+type bisection struct {
+	sink       *Sink
+	records    []Record
+	onRefused  func(*RefusedError)
+	checkpoint func(resolved int) error
+
+	resolved []bool // for each record, whether it is written or refused
+	reported int    // the argument of the last checkpoint
+	flushes  int    // since the last checkpoint
+}
+
+// send writes groups of records, given by their indexes. It sends the records of refused batches again in halves, down to the ones at fault.
+func (b *bisection) send(ctx context.Context, groups ...[]int) error {
 	for _, group := range groups {
 		if len(group) == 0 {
 			continue
 		}
-		failed, err := s.flush(ctx, records, group)
+		if b.flushes >= checkpointFlushes && b.resolved[b.reported] {
+			b.flushes, b.reported = 0, slices.Index(b.resolved, false) // at least this group is unresolved
+			if err := b.checkpoint(b.reported); err != nil {
+				return err
+			}
+		}
+		b.flushes++
+		failed, err := b.sink.flush(ctx, b.records, group)
 		if err != nil {
-			return nil, err
+			return err
+		}
+		for _, i := range group {
+			b.resolved[i] = true
 		}
 		var suspects []int
 		for _, f := range failed {
-			if len(group) > 1 && s.refusesBatch(f.Cause) {
-				suspects = append(suspects, f.Index)
+			if len(group) > 1 && b.sink.refusesBatch(f.Cause) {
+				suspects, b.resolved[f.Index] = append(suspects, f.Index), false
 			} else {
-				refused = append(refused, f)
+				b.onRefused(f)
 			}
 		}
-		if failed, err = s.bisect(ctx, records, suspects[:len(suspects)/2], suspects[len(suspects)/2:]); err != nil {
-			return nil, err
+		if err := b.send(ctx, suspects[:len(suspects)/2], suspects[len(suspects)/2:]); err != nil {
+			return err
 		}
-		refused = append(refused, failed...)
 	}
-	return refused, nil
+	return nil
 }
 
 // flush sends a group of records once, and returns those that were not written.

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net/http"
 	"net/http/httptest"
+	"reflect"
 	"strconv"
 	"strings"
 	"sync/atomic"
@@ -14,6 +15,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kfake"
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/selvedge-db/selvedge/api/functions"
 	"github.com/selvedge-db/selvedge/compute/pipelinerunner"
@@ -125,4 +127,40 @@ func TestKafkaAvroWaitsForItsRegistry(t *testing.T) {
 	l.deploy(b.sourceProgram(options + ", unknown.schemas = 'skip'"))
 	l.awaitMessages("out", "1", "2", "3", "4", "5")
 	l.awaitMessages("p-faults", "does not match its schema", "does not have it")
+}
+
+// The broker holds one request while the sink isolates the refused rows of one batch.
+func TestKafkaRefusedRowsAreCheckpointed(t *testing.T) {
+	t.Parallel()
+	b, l := newBroker(t, kfake.BrokerConfigs(map[string]string{"message.max.bytes": "500"})), newNetworkedLocation(t, loopback)
+	l.deploy(b.sinkProgram(", enable.transactions = 'false', compression.type = 'none', partition.no = '0'"))
+	var requests atomic.Int32
+	reached, resume := make(chan struct{}), make(chan struct{})
+	b.ControlKey(int16(kmsg.Produce), func(kmsg.Request) (kmsg.Response, error, bool) {
+		if requests.Add(1) == 70 {
+			close(reached)
+			select {
+			case <-resume:
+			case <-t.Context().Done():
+			}
+		}
+		return nil, nil, false
+	})
+	before := l.linkRecord("p-k-outbox").Checkpoint
+	var rows, keys, faults []string
+	for i := range 50 {
+		if i%10 == 9 {
+			rows, keys = append(rows, fmt.Sprintf(`{"v":%d}`, i)), append(keys, strconv.Itoa(i))
+		} else {
+			rows, faults = append(rows, fmt.Sprintf(`{"v":%d,"text":"%0600d"}`, i, 0)), append(faults, fmt.Sprintf(`"v":%d`, i))
+		}
+	}
+	l.publish("s", rows...)
+	<-reached
+	if reflect.DeepEqual(before, l.linkRecord("p-k-outbox").Checkpoint) {
+		t.Error("no checkpoint after 70 requests")
+	}
+	close(resume)
+	l.awaitMessages("p-faults", faults...)
+	b.wantKeys(keys...)
 }

@@ -111,20 +111,14 @@ func (l *sinkLink) sendBatch(ctx context.Context) (more bool, err error) {
 	if len(scanned.Messages) > 0 && l.sent.rewindDiscarded(l.Fabric) {
 		out.addFault(0, "an eviction or a restore has discarded rows that Kafka already has; it may get them again, under new ids", l.sinkField())
 	}
-	if records, rows := l.unsentRecords(ctx, out, scanned.Messages); len(records) > 0 && l.cluster.NoTransactions {
-		refused, err := l.sink.SendEach(ctx, records)
-		if err != nil {
-			return false, l.recordFailure(ctx, err)
+	batch := l.unsentRecords(ctx, scanned.Messages)
+	if len(batch.records) > 0 && l.cluster.NoTransactions {
+		if out, err = l.sendEach(ctx, out, batch); err != nil {
+			return false, err
 		}
-		for _, r := range refused {
-			l.addFault(out, rows[r.Index], r)
-		}
-		if len(refused) > 0 {
-			l.disconnect() // the client would keep asking for missing topics
-		}
-	} else if len(records) > 0 {
+	} else if len(batch.records) > 0 {
 		var refused *kafka.RefusedError
-		switch err := l.sink.Send(ctx, records, l.sent.String()); {
+		switch err := l.sink.Send(ctx, batch.records, l.sent.String()); {
 		case err == nil:
 			l.maxRows = min(2*l.maxRows, maxLinkRecords)
 		case !errors.As(err, &refused):
@@ -135,9 +129,10 @@ func (l *sinkLink) sendBatch(ctx context.Context) (more bool, err error) {
 			return true, nil
 		default: // the only row was refused, and becomes a dead letter
 			l.disconnect()
-			l.addFault(out, &scanned.Messages[0], refused)
+			batch.faults[0] = refused
 		}
 	}
+	l.addFaults(out, batch, len(batch.rows))
 	if scanned.End != l.owned.Position.Upto || l.state.Failure != "" {
 		if err := l.commit(ctx, nil, out, scanned.End, linkState{Expired: l.state.Expired}); err != nil {
 			return false, err
@@ -145,6 +140,30 @@ func (l *sinkLink) sendBatch(ctx context.Context) (more bool, err error) {
 	}
 	l.clearFailure()
 	return len(scanned.Messages) > 0, nil
+}
+
+// sendEach sends a batch without a transaction. While it isolates refused rows, it commits the resolved prefix with its faults, so that
+// the next run does not start over. It returns the output for the batch's last commit.
+func (l *sinkLink) sendEach(ctx context.Context, out *Output, b *sinkBatch) (*Output, error) {
+	var anyRefused bool
+	var commitErr error
+	onRefused := func(r *kafka.RefusedError) { b.faults[b.rowOf[r.Index]], anyRefused = r, true }
+	err := l.sink.SendEach(ctx, b.records, onRefused, func(resolved int) error {
+		last := b.rowOf[resolved-1]
+		l.addFaults(out, b, last+1)
+		commitErr = l.commit(ctx, nil, out, b.rows[last].ID, linkState{Expired: l.state.Expired})
+		out = l.newOutput()
+		return commitErr
+	})
+	switch {
+	case commitErr != nil:
+		return nil, commitErr
+	case err != nil:
+		return nil, l.recordFailure(ctx, err)
+	case anyRefused:
+		l.disconnect() // the client would keep asking for missing topics
+	}
+	return out, nil
 }
 
 // reportExpired publishes a fault (dead letter) if retention has deleted more unsent rows. Each location keeps its own count,
@@ -203,19 +222,37 @@ func (l *sinkLink) scan() (delivery.ScanResult, error) {
 	return scanned, err
 }
 
-// unsentRecords returns the rows that Kafka does not have yet with their records, and advances l.sent past them. A row that cannot
-// be converted becomes a fault.
-func (l *sinkLink) unsentRecords(ctx context.Context, out *Output, messages []delivery.Message) (records []kafka.Record, rows []*delivery.Message) {
+// sinkBatch holds the rows of one scan, and their records.
+type sinkBatch struct {
+	rows    []delivery.Message
+	faults  []error // for each row, why it cannot be sent, or nil
+	records []kafka.Record
+	rowOf   []int // for each record, its index in rows
+}
+
+// unsentRecords converts the rows that Kafka does not have yet, and advances l.sent past them. A row that cannot be converted gets a fault.
+func (l *sinkLink) unsentRecords(ctx context.Context, messages []delivery.Message) *sinkBatch {
 	_, releaseCPU := l.DB.AcquireCPU(ctx) // wait for the tenant's CPU slot
 	defer releaseCPU(0)
+	b := &sinkBatch{rows: messages, faults: make([]error, len(messages))}
 	for i := range messages {
 		if r, err := sinkRecord(l.cluster.Kafka, &messages[i]); err != nil {
-			l.addFault(out, &messages[i], err)
+			b.faults[i] = err
 		} else if l.sent.add(messages[i].Stamp, messages[i].ID.Index) {
-			records, rows = append(records, r), append(rows, &messages[i])
+			b.records, b.rowOf = append(b.records, r), append(b.rowOf, i)
 		}
 	}
-	return records, rows
+	return b
+}
+
+// addFaults moves the faults of the first n rows from a batch to out.
+func (l *sinkLink) addFaults(out *Output, b *sinkBatch, n int) {
+	for i, cause := range b.faults[:n] {
+		if cause != nil {
+			l.addFault(out, &b.rows[i], cause)
+		}
+	}
+	clear(b.faults[:n])
 }
 
 func (l *sinkLink) addFault(out *Output, m *delivery.Message, cause error) {
