@@ -21,7 +21,9 @@ const (
 	maxCachedBytes = 4 << 20 // counted like maxSchemaBytes
 	schemaOverhead = 1 << 10
 
-	codeSchemaNotFound = 40403 // a plain 404 may only mean that the address is wrong
+	codeSchemaNotFound  = 40403 // a plain 404 may only mean that the address is wrong
+	codeSubjectNotFound = 40401
+	codeVersionNotFound = 40402
 )
 
 var (
@@ -191,8 +193,10 @@ func (f *schemaFetch) get(ctx context.Context, path string) (reply registryReply
 	if f.bytes += len(body); f.bytes > maxSchemaBytes && status == http.StatusOK && body[0] == '{' {
 		return reply, errLargeSchema
 	}
+	isReference := len(f.seen) > 0
 	switch err := json.Unmarshal(body, &reply); {
-	case err == nil && reply.ErrorCode == codeSchemaNotFound:
+	case err == nil && reply.ErrorCode == codeSchemaNotFound,
+		err == nil && isReference && (reply.ErrorCode == codeSubjectNotFound || reply.ErrorCode == codeVersionNotFound):
 		return reply, errUnknownSchema
 	case err != nil || status != http.StatusOK || reply.Schema == "":
 		return reply, fmt.Errorf("it answers with the status %d and no schema: check schema.registry.url", status)

@@ -78,3 +78,16 @@ func TestSchemaCacheIsBounded(t *testing.T) {
 		t.Errorf("the cache has %v, want the last schema and 6 others", r.schemas)
 	}
 }
+
+func TestMissingReferenceIsAnUnknownSchema(t *testing.T) {
+	t.Parallel()
+	for _, code := range []int{40401, 40402} {
+		// One body serves as the schema, and as the error for its reference.
+		r, calls := mockRegistry(t, 200, fmt.Sprintf(`{"schema":"x","references":[{"subject":"a","version":1}],"error_code":%d}`, code))
+		e := entryWithSchema(r, 1)
+		check(t, r.load(t.Context(), e))
+		if _, fault := e.Payload(); !strings.Contains(fmt.Sprint(fault), "does not have it") || calls.Load() != 2 {
+			t.Errorf("%d: the fault is %v, after %d requests", code, fault, calls.Load())
+		}
+	}
+}

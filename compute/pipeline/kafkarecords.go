@@ -133,14 +133,14 @@ func isConnectEnvelope(v value.Value) bool {
 	return hasSchema && hasPayload && v.Len() == 2 && (schema.IsNull() || schema.Kind() == value.KindObject)
 }
 
-// unwrapsEnvelope reports whether a source wants the content of Kafka Connect's envelope. It does not if a field or a path addresses the
+// unwrapsEnvelope reports whether a source wants the content of Kafka Connect's envelope. It does not if an unmapped field or a path addresses the
 // envelope itself, or if all fields come from transport properties.
 func (s *Stream) unwrapsEnvelope() bool {
-	m, inEnvelope := &s.Connector.mapping, func(name string) bool { return name == "schema" || name == "payload" }
+	m := &s.Connector.mapping
 	if len(m.enclosing) > 0 {
 		return !inEnvelope(m.enclosing[0])
 	}
-	names, properties := fieldNames(s.Fields), 0
+	properties := 0
 	for _, a := range m.attributes {
 		if a.property != "" {
 			properties++
@@ -148,5 +148,26 @@ func (s *Stream) unwrapsEnvelope() bool {
 			return false
 		}
 	}
-	return properties < len(names) && !slices.ContainsFunc(names, inEnvelope)
+	return properties < len(s.Fields) && !slices.ContainsFunc(s.Fields, s.readsEnvelope)
+}
+
+func inEnvelope(name string) bool { return name == "schema" || name == "payload" }
+
+func (s *Stream) isMapped(f Field) bool {
+	return slices.ContainsFunc(s.Connector.mapping.attributes, func(a attribute) bool { return a.field == f.Name })
+}
+
+// readsEnvelope reports whether a field takes a member of the envelope by its name.
+func (s *Stream) readsEnvelope(f Field) bool { return inEnvelope(f.Name) && !s.isMapped(f) }
+
+// checkEnvelope warns of a Kafka source that keeps the envelope for one field, and so leaves others null.
+func (c *checker) checkEnvelope(s *Stream) {
+	if s.form != formSource || s.Connector == nil || s.Connector.Kafka == nil || s.Connector.mapping.isText || len(s.Connector.mapping.enclosing) > 0 {
+		return
+	}
+	i := slices.IndexFunc(s.Fields, s.readsEnvelope)
+	if i >= 0 && slices.ContainsFunc(s.Fields, func(f Field) bool { return !inEnvelope(f.Name) && !s.isMapped(f) }) {
+		c.warn(s.Name + " has the field " + s.Fields[i].Name + ", so it does not unwrap the envelope of Kafka Connect: " +
+			"if the records have one, write map.enclosing.element = '$.payload'")
+	}
 }

@@ -19,6 +19,9 @@ func TestKafkaEnvelopes(t *testing.T) {
 		{"", "v", `{"payload":{},"schema":{},"v":2}`, `{"payload":{},"schema":{},"v":2}`},
 		{"", "payload", envelope, envelope},
 		{"", "schema", envelope, envelope},
+		{"", "v LONG, payload", envelope, envelope},
+		{", map.attributes.payload = '$.v'", "payload", envelope, `{"payload":1,"v":1}`},
+		{", map.attributes.schema = 'trp:offset'", "v LONG, schema", envelope, `{"schema":9,"v":1}`},
 		{", map.enclosing.element = '$.payload'", "v", envelope, `{"v":1}`},
 		{", map.enclosing.element = '$.after'", "v", `{"schema":{},"payload":{"after":{"v":1}}}`, `{"v":1}`},
 		{", map.attributes.v = '$.payload.v'", "v", envelope, envelope[:len(envelope)-1] + `,"v":1}`},
@@ -29,6 +32,9 @@ func TestKafkaEnvelopes(t *testing.T) {
 		p, err := pipeline.Read("@App:name('p') CREATE SOURCE s WITH (" + kafkaSource + c.options + ") (" + c.field + " OBJECT); INSERT INTO out SELECT * FROM s;")
 		if err != nil {
 			t.Fatal(err)
+		}
+		if warns := strings.Contains(strings.Join(p.Warnings(nil), " "), "envelope"); warns != (c.field == "v LONG, payload") {
+			t.Errorf("%q warns: %v", c, warns)
 		}
 		events, err := p.Streams[0].Events([]byte(c.payload), func(string) value.Value { return value.Int(9) })
 		got := string(bytes.Join(events, nil))

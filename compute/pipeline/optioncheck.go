@@ -42,6 +42,7 @@ func (c *checker) checkOptions() {
 		c.checkWrittenEventTime(s)
 		c.checkInitialPosition(s)
 		c.checkCompression(s)
+		c.checkEnvelope(s)
 	}
 	for i := range c.hints {
 		c.checkHint(&c.hints[i])
