@@ -31,13 +31,13 @@ var options = []Option{
 	{"collection.type", "tables", "collection.type = 'doc'", "Documents."},
 	{"replication.type", "all", "replication.type = 'local'", "`global`, or `local` as with `CREATE TABLE LOCAL`."},
 	{"subscription.initial.position", "sources", "subscription.initial.position = 'Earliest'", "`Latest`, or `Earliest` for the messages that the stream has already. The default is the last such option in the program, or else `Latest`."},
-	{"event.time", "streams, sources", "event.time = 'at'", "The field that has the time of the event, in Unix milliseconds or as an ISO 8601 string. The default is the `eventTime` of the message, or its time of publication. On an output it sets the `eventTime` of the messages. A stream that the program both writes and reads cannot change its time."},
+	{"event.time", "streams, sources, sinks of the type kafka", "event.time = 'at'", "The field that has the time of the event, in Unix milliseconds or as an ISO 8601 string. The default is the `eventTime` of the message, or its time of publication. On an output it sets the `eventTime` of the messages. A stream that the program both writes and reads cannot change its time. On a [Kafka sink](../guides/kafka.md#sinks) it sets the timestamp of the records."},
 	{"onerror.action", "all", "OnError.action = 'stream'", "With `stream`, a stream or source has a [fault stream](#fault-streams). `log` and `wait` both select the default: failures go to the pipeline's faults, and sinks retry."},
 	{"key", "streams, sinks", "key = 'machine'", "The field whose value is the key of messages."},
 	{"prefix", "sinks of the type log", "prefix = 'hot'", "The prefix of each line."},
 	{"publisher.url", "sinks of the type http", "publisher.url = 'https://example.org/alarms/{{machine}}'", "Where each row is sent as JSON. The path can contain fields."},
 	{"method", "sinks of the type http", "method = 'PUT'", "The default is `POST`."},
-	{"headers", "sinks of the type http", "headers = 'X-Source: selvedge, X-Kind: alarm'", "Headers of the request."},
+	{"headers", "sinks of the type http or kafka", "headers = 'X-Source: selvedge, X-Kind: alarm'", "Headers of the request or the record."},
 	{"idempotency.key", "sinks of the type http", "idempotency.key = 'order'", "The field whose value is the header `Idempotency-Key`. By default each row gets a new key."},
 	{"sign.secret", "sinks of the type http", "sign.secret = 'shop-key'", "The secret that [signs](outgoing-requests.md#signatures) each request."},
 	{"query.worker.name", "sinks of the type query-worker", "query.worker.name = 'raise'", "The [saved query](../guides/query-workers.md) that runs for each row, in one transaction. The fields of the row are its parameters."},
@@ -83,7 +83,7 @@ func (s *Stream) applySinkOption(option, setting string) (hint string, known boo
 		s.keyName = setting
 	case "event.time":
 		if s.form != formSource && s.form != formStream {
-			return "only streams and sources can have event.time", true
+			return "only streams, sources and Kafka sinks can have event.time", true
 		}
 		s.timeName = setting
 	case "prefix":
