@@ -57,7 +57,7 @@ var annotations = []Annotation{
 	{"idle", "@App:idle('30 sec')", "How long an input without messages holds back the watermark, or `never`. The default is 0."},
 	{"provisional", "@App:provisional('10 sec')", "After how long a window that waits only for unreachable locations emits provisional rows."},
 	{"state", "@App:state('local')", "The state of the placement `origin` is not replicated, and is lost with its location. The default is `replicated`."},
-	{"acrossRegions", "@App:acrossRegions('true')", "Windows and totals cover [all regions](../guides/regional-compute.md#windows-and-totals) of a placed input."},
+	{"acrossRegions", "@App:acrossRegions('true')", "Windows and totals cover [all regions](../guides/regional-compute.md#windows-and-totals) of a placed input, and updates reach [all shards](../guides/regional-compute.md#updating-a-sharded-table) of a table."},
 }
 
 func knownAnnotations() string {
