@@ -1,14 +1,18 @@
 package query_test
 
 import (
+	"context"
 	"fmt"
 	"math/rand/v2"
 	"strings"
 	"testing"
 
 	"github.com/selvedge-db/selvedge/query"
+	"github.com/selvedge-db/selvedge/query/predicate"
 	"github.com/selvedge-db/selvedge/query/querytest/memory"
+	"github.com/selvedge-db/selvedge/region"
 	"github.com/selvedge-db/selvedge/rows"
+	"github.com/selvedge-db/selvedge/value"
 )
 
 const (
@@ -119,11 +123,48 @@ func TestRangeTableAddsNoWarning(t *testing.T) {
 	b.want(r, b.rows(withoutRangeHash(r)))
 }
 
-func TestRemovingDuplicatesIsLinear(t *testing.T) {
+// ruledStore claims to have row rules.
+type ruledStore struct{ rows.Store }
+
+func (s ruledStore) Snapshot(ctx context.Context) (rows.Snapshot, error) {
+	all, err := s.Store.Snapshot(ctx)
+	return ruledSnapshot{all}, err
+}
+
+type ruledSnapshot struct{ rows.Snapshot }
+
+func (ruledSnapshot) SeesAll(*rows.Collection) bool                  { return false }
+func (ruledSnapshot) Shape() string                                  { return "ruled" }
+func (ruledSnapshot) Parameters() value.Value                        { return value.Object() }
+func (ruledSnapshot) Conditions(*rows.Collection) [][]predicate.Part { return nil }
+
+func TestJoinsThatKeepTheirRanges(t *testing.T) {
 	t.Parallel()
 	b := newPeople(t)
-	if read := b.rowsRead(b.request(duplicates + "REMOVE b IN p OPTIONS {ignoreErrors: true}")); read > 5*people {
-		t.Errorf("%d rows were read", read)
+	check := func(name string, r query.Request) {
+		if got, want := b.rowsRead(r), b.rowsRead(withoutRangeHash(r)); got != want {
+			t.Errorf("%s: %d rows were read, want %d", name, got, want)
+		}
 	}
-	b.want(b.request("RETURN LENGTH(p)"), "[80]")
+	check("write", b.request(duplicates+"UPDATE b WITH {seen: true} IN p"))
+
+	b.data.Create(rows.Collection{Name: "placed", Placement: &region.Placement{}})
+	for i := range people {
+		if err := b.data.Put("placed", parsed(t, fmt.Sprintf(`{"_key":"k%03d","email":%d}`, i, i))); err != nil {
+			t.Fatal(err)
+		}
+	}
+	check("across regions", b.request(strings.ReplaceAll(duplicates, "IN p", "IN placed")+"RETURN 1"))
+
+	r := b.request(duplicates + "RETURN 1")
+	r.Store = ruledStore{r.Store}
+	check("row rules", r)
+
+	tx, err := r.Store.Begin(t.Context())
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer func() { _ = tx.Close() }()
+	r.Transaction = tx
+	check("transaction", r)
 }

@@ -142,7 +142,6 @@ func (w *writing) row(row []value.Value) error {
 	}
 	if w.t.stats.WritesIgnored == ignored {
 		w.t.stats.WritesExecuted++
-		w.t.wrote = true
 	}
 	if w.s.quiet {
 		return nil

@@ -79,7 +79,7 @@ func (t *rangeTable) search(hash uint64, bound []byte, upper bool) int {
 
 // openDocuments opens a range of keys for an outer row.
 func (f *fetcher) openDocuments(c *rows.Collection, b rows.Bounds, row []value.Value) (rows.Cursor, error) {
-	if matches := f.matches(c, nil, b, row); matches != nil && matches.beatsScan(c) {
+	if matches := f.matches(c, nil, b, row); matches != nil && matches.beatsScan() {
 		return &matchedDocuments{matchCursor: matches, reader: f.t.Snapshot, collection: c}, nil
 	}
 	return f.t.Snapshot.Documents(c, b)
@@ -93,9 +93,15 @@ func (f *fetcher) openEntries(c *rows.Collection, x *rows.Index, b rows.Bounds, 
 	return f.t.entries(c, x, b)
 }
 
+// mayHash reports whether a table is safe. In a transaction it would add the whole collection to the read set. Across regions it would
+// open those that the ranges avoid, and a region may refuse the lookups by key.
+func (t *task) mayHash(c *rows.Collection) bool {
+	return t.Transaction == nil && (c.Placement == nil || t.Region != "")
+}
+
 // matches returns the part of a range that may match a row, or nil if the caller must read the whole range.
 func (f *fetcher) matches(c *rows.Collection, x *rows.Index, b rows.Bounds, row []value.Value) *matchCursor {
-	if f.hashStep == nil || f.rejected <= f.hashStep.Cost || f.t.failed != nil {
+	if f.hashStep == nil || f.rejected <= f.hashStep.Cost || f.t.failed != nil || !f.t.mayHash(c) {
 		return nil
 	}
 	if f.hash == nil {
@@ -103,7 +109,7 @@ func (f *fetcher) matches(c *rows.Collection, x *rows.Index, b rows.Bounds, row 
 		f.t.hashes = append(f.t.hashes, f.hash)
 	}
 	h := f.hash
-	if f.hashStep.Volatile && f.t.wrote || f.hashStep.Pruned && f.t.Region == "" || f.t.mustEvict() {
+	if f.t.mustEvict() {
 		h.disable()
 	}
 	if !h.disabled && h.tables[x] == nil && f.rejected >= h.buildAt {
@@ -245,15 +251,10 @@ type matchCursor struct {
 	err     error
 }
 
-// beatsScan reports whether to look the matches up by key. A lookup costs as much as many rows of a scan, and a round trip if the
-// document is at another location.
-func (c *matchCursor) beatsScan(of *rows.Collection) bool {
-	const fewMatches, localLookupCost, remoteLookupCost = 4, 16, 256
-	cost := localLookupCost
-	if of.Placement != nil {
-		cost = remoteLookupCost
-	}
-	return len(c.rest) <= max(fewMatches, len(c.table.items)/cost)
+// beatsScan reports whether to look the matches up by key. A lookup costs as much as many rows of a scan.
+func (c *matchCursor) beatsScan() bool {
+	const fewMatches, lookupCost = 4, 16
+	return len(c.rest) <= max(fewMatches, len(c.table.items)/lookupCost)
 }
 
 func (c *matchCursor) Next() bool {

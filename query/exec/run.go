@@ -146,7 +146,6 @@ type task struct {
 	given  time.Duration // how much of the task's time GiveWay knows of
 
 	hashes      []*rangeHash // that may hold tables
-	wrote       bool         // the query has changed a document
 	speculative bool         // a warning fails the current evaluation, see rangeHash.sum
 
 	// These point into the Run until a source takes them, so that a lookup allocates no sources.

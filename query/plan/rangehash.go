@@ -1,7 +1,6 @@
 package plan
 
 import (
-	"cmp"
 	"slices"
 
 	"github.com/selvedge-db/selvedge/query/ast"
@@ -15,42 +14,27 @@ type RangeHash struct {
 	Keys, Probes []ast.Expr // the sides of the equalities: on the document, and on the outer row
 	// Cost is the estimated number of reads that build the table. The loop builds it once its filter has rejected as many documents.
 	Cost int64
-	// Volatile means that the query's writes may change the collection, so that the table is valid only until the first one.
-	Volatile bool
-	// Pruned means that the ranges may avoid some regions or shards, which a table of all of them would have to open.
-	Pruned bool
 }
 
 // hashJoinRanges gives a RangeHash to each repeated scan of a range whose filter has a join equality. It must follow the rules that
 // rewrite expressions, because Keys and Probes are parts of the filter.
 func hashJoinRanges(b *builder, p *Plan) bool {
+	if b.Untold { // the build would walk all hidden documents, with no check for cancellation between them
+		return false
+	}
 	changed := false
 	for i, n := range p.nodes {
 		c, f := rangeCollection(n), fetchOf(n)
-		if c == nil || f == nil || b.growing[c] || b.off["hash-join"] || p == b.whole && p.oneRow(i) {
+		if c == nil || f == nil || b.growing[c] || b.off["hash-join"] || p == b.whole && p.oneRow(i) || b.hasModify() {
 			continue
 		}
 		if f.Hash = joinEqualities(n, f); f.Hash == nil {
 			continue
 		}
-		f.Hash.Cost, f.Hash.Volatile = int64(b.size(c)), b.mayChange(c)
-		if x, ok := n.(*Index); ok && c.Placement != nil {
-			f.Hash.Pruned = slices.ContainsFunc(x.Accesses, mayPrune)
-		}
-		if b.Untold { // the statistics of the run would reveal the number of hidden documents
-			f.Hash.Cost = guessCollection
-		}
+		f.Hash.Cost = int64(b.size(c))
 		changed = true
 	}
 	return changed
-}
-
-// mayPrune reports whether an access may select regions: by an equality, or by keys, unless it has a single bound that moves with the outer row.
-func mayPrune(a Access) bool {
-	if k := a.Keys; k != nil {
-		return (k.Lower == nil) == (k.Upper == nil) || len(uses(cmp.Or(k.Lower, k.Upper).Expr)) == 0
-	}
-	return a.Persistent == nil || len(a.Persistent.Equal) > 0
 }
 
 // rangeCollection returns the collection of which a node reads ranges of keys or of index entries, or nil.
@@ -124,12 +108,12 @@ func stateless(e ast.Expr) bool {
 	return ok
 }
 
-// mayChange reports whether the query writes a collection, or removes documents of any, which may cascade to it.
-func (b *builder) mayChange(c *rows.Collection) (found bool) {
+// hasModify reports whether the query writes. It then runs in a transaction, where no loop switches.
+func (b *builder) hasModify() (found bool) {
 	eachPlan(b.whole, b.inline, func(p *Plan) {
 		for _, n := range p.nodes {
-			m, ok := n.(*Modify)
-			found = found || ok && (m.Collection.Name == c.Name || m.Modification == ast.Remove)
+			_, ok := n.(*Modify)
+			found = found || ok
 		}
 	})
 	return found
