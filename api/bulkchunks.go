@@ -84,8 +84,8 @@ func (b *bulkWrite) commitBatched(ctx context.Context) (lanes int) {
 			break // each item gets its own error
 		}
 		if remaining := len(b.pending.Writes); remaining < before && b.removesAcrossScopes() {
-			suspendable.Suspend(ctx)() // restarts it, because each level of a tree takes a round between the members
-			if remaining > 0 {         // a single commit would take such a round too
+			suspendable.Restart(ctx) // each level of a tree takes a round between the members
+			if remaining > 0 {       // a single commit would take such a round too
 				c.work.GiveWay(ctx)
 				continue
 			}
@@ -242,7 +242,7 @@ func (b *bulkWrite) writeLane(ctx context.Context, c *Call, queue []int) {
 		}
 		if err == nil {
 			if b.removesAcrossScopes() {
-				suspendable.Suspend(ctx)() // as in commitBatched
+				suspendable.Restart(ctx) // as in commitBatched
 			}
 			continue
 		}

@@ -33,9 +33,12 @@ func (s *Service) WithDeadline(parent context.Context, op *operation.Spec, given
 // WithDefaultDeadline returns the context of a request whose caller has set no deadline. The request fails early if it needs a location
 // that is known to be unreachable.
 func (s *Service) WithDefaultDeadline(parent context.Context, op *operation.Spec, d time.Duration) (ctx context.Context, cancel context.CancelFunc) {
-	if op.LongRunning || op.Stepwise {
+	switch {
+	case op.LongRunning:
 		ctx, cancel = suspendable.After(parent, s.realClock, d)
-	} else {
+	case op.Stepwise:
+		ctx, cancel = suspendable.Fixed(parent, s.realClock, d)
+	default:
 		ctx, cancel = timeout.After(parent, s.realClock, d)
 	}
 	return FailFast(ctx), cancel

@@ -45,6 +45,7 @@ func split[C command.Command[C, R], R any](ctx context.Context, b *Backend, r *a
 		return none, err
 	}
 	if op := r.Operation; op.Stepwise && rows.RefersToItself() { // wait for a member as long as it may make progress
+		deadline.Restart(ctx) // lets runParts suspend it
 		r.Operation = new(*op)
 		r.Operation.LongRunning = true
 		defer func() { r.Operation = op }()

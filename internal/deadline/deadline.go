@@ -10,7 +10,7 @@ import (
 	"github.com/selvedge-db/selvedge/internal/env"
 )
 
-// suspendable is a context whose deadline can move, so its method Deadline reports only that of its parent.
+// suspendable is a context whose deadline can move, unless it is still fixed.
 type suspendable struct {
 	context.Context
 	clock   env.Clock
@@ -19,6 +19,7 @@ type suspendable struct {
 
 	mu          sync.Mutex
 	deadline    time.Duration // monotonic
+	fixed       time.Time     // the deadline that Fixed has set; zero once it can move
 	suspensions int
 	err         error
 }
@@ -27,8 +28,17 @@ type key struct{}
 
 // After returns a context that ends after a timeout, like that of context.WithTimeout, unless Suspend stops the time.
 func After(parent context.Context, clock env.Clock, timeout time.Duration) (context.Context, context.CancelFunc) {
+	return start(parent, clock, timeout, time.Time{})
+}
+
+// Fixed returns a context that reports its deadline and ignores Suspend. Restart turns it into one like that of After.
+func Fixed(parent context.Context, clock env.Clock, timeout time.Duration) (context.Context, context.CancelFunc) {
+	return start(parent, clock, timeout, time.UnixMilli(clock.WallMs()).Add(timeout))
+}
+
+func start(parent context.Context, clock env.Clock, timeout time.Duration, fixed time.Time) (context.Context, context.CancelFunc) {
 	parent, cancel := context.WithCancel(parent)
-	s := &suspendable{Context: parent, clock: clock, timeout: timeout, done: make(chan struct{}), deadline: clock.Monotonic() + timeout}
+	s := &suspendable{Context: parent, clock: clock, timeout: timeout, fixed: fixed, done: make(chan struct{}), deadline: clock.Monotonic() + timeout}
 	go func() {
 		for left := timeout; left > 0; {
 			left = s.remaining(env.Sleep(parent, clock, left))
@@ -61,15 +71,40 @@ func Suspend(ctx context.Context) (resume func()) {
 	if !ok {
 		return func() {}
 	}
+	if !s.fixedDeadline().IsZero() {
+		return Suspend(s.Context)
+	}
 	s.adjust(1)
 	return func() { s.adjust(-1) }
+}
+
+// Restart gives a context created by After or Fixed its full timeout again.
+func Restart(ctx context.Context) {
+	if s, ok := ctx.Value(key{}).(*suspendable); ok {
+		s.adjust(0)
+	}
 }
 
 func (s *suspendable) adjust(suspensions int) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.suspensions += suspensions
-	s.deadline = s.clock.Monotonic() + s.timeout
+	s.deadline, s.fixed = s.clock.Monotonic()+s.timeout, time.Time{}
+}
+
+func (s *suspendable) fixedDeadline() time.Time {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.fixed
+}
+
+// Deadline implements context.Context. It does not report a deadline that can move.
+func (s *suspendable) Deadline() (time.Time, bool) {
+	end, ok := s.Context.Deadline()
+	if own := s.fixedDeadline(); !own.IsZero() && (!ok || own.Before(end)) {
+		return own, true
+	}
+	return end, ok
 }
 
 // Done implements context.Context.
