@@ -68,21 +68,42 @@ func (s *Scopes) probeEdges(ctx context.Context, c *Call, own regional.Info, reg
 	ctx, cancel := context.WithTimeout(ctx, edgeProbeTimeout)
 	defer cancel()
 	var found []bool
+	var errs []error
 	c.work.Wait(ctx, func() {
-		found, _ = regionfeed.Each(regions, func(name string) (has bool, err error) {
-			has = coll.Placement.Includes(name)
-			for i := 0; has && i < len(steps); i++ {
-				body, _ := json.Marshal(steps[i]) // strings always encode
-				body, err = s.service.Regions.Call(ctx, s.ref(c, name), edgeProbeMethod, body)
-				has = err == nil && string(body) == "true"
+		found, errs = regionfeed.Each(regions, func(name string) (bool, error) {
+			if !coll.Placement.Includes(name) {
+				return false, nil
 			}
-			return has, err
+			return probeRegion(name, steps, func(body []byte) ([]byte, error) {
+				return s.service.Regions.Call(ctx, s.ref(c, name), edgeProbeMethod, body)
+			})
 		})
 	})
 	if slices.Contains(found, true) {
 		return edgesElsewhereError()
 	}
-	return nil
+	return cmp.Or(errs...)
+}
+
+// probeRegion reports whether a region answers true to all steps. Silence counts as false only at the first.
+func probeRegion(name string, steps []edgeProbe, call func(body []byte) ([]byte, error)) (bool, error) {
+	for i, step := range steps {
+		body, _ := json.Marshal(step) // strings always encode
+		reply, err := call(body)
+		if err != nil {
+			e := *AsError(err)
+			if e.Code == CollectionNotFound || i == 0 && (e.Code == RegionUnreachable || e.Code == DeadlineExceeded) {
+				return false, nil
+			}
+			e.InDoubt, e.Region, e.URLs = false, "", nil // nothing was written, and the removal must not be redirected
+			e.Message += " (the vertex was not removed, because region " + name + " may have edges of it)"
+			return false, &e
+		}
+		if string(reply) != "true" {
+			return false, nil
+		}
+	}
+	return true, nil
 }
 
 // serveEdgeProbe answers edgeProbeMethod under every policy. The sender has checked that its caller may remove the vertex.
