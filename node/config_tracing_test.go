@@ -41,7 +41,8 @@ func TestOwnTracingSettingsWinOverVariables(t *testing.T) {
 		"SELVEDGE_TRACING_MAX_PER_SECOND=0": false,
 		"OTEL_EXPORTER_OTLP_PROTOCOL=grpc":  false,
 		"OTEL_TRACES_SAMPLER=always_off":    false,
-		"OTEL_TRACES_SAMPLER=always_off SELVEDGE_TRACING_SAMPLE_RATIO=0.01": true,
+		"OTEL_TRACES_SAMPLER=always_off SELVEDGE_TRACING_SAMPLE_RATIO=0.01":         true,
+		"OTEL_TRACES_SAMPLER=always_off SELVEDGE_TRACING_ENDPOINT=" + collector.URL: true,
 	} {
 		c, err := LoadConfig([]byte(smallConfig), append(strings.Fields(variables), "OTEL_EXPORTER_OTLP_ENDPOINT="+collector.URL))
 		if err != nil {

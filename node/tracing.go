@@ -65,7 +65,11 @@ func (c TracingConfig) open(location string, e env.Env, log *slog.Logger) (trace
 	cfg := c.variables.Apply(otlp.Config{Endpoint: c.Endpoint, Headers: c.Headers, Location: location, Version: Version, Net: e.Net, Log: log})
 	off := cfg.Endpoint == ""
 	if !off && !c.hasRatio {
-		c.SampleRatio, off = c.variables.SampleRatio(c.SampleRatio, log)
+		if ratio, never := c.variables.SampleRatio(c.SampleRatio, log); never && c.Endpoint != "" {
+			log.Warn("tracing.endpoint overrides OTEL_TRACES_SAMPLER=always_off; remove the endpoint to turn tracing off")
+		} else {
+			c.SampleRatio, off = ratio, never
+		}
 	}
 	if off {
 		return traces{}, nil

@@ -13,6 +13,8 @@ import (
 	"net/http"
 	"time"
 
+	"github.com/go-logr/logr"
+	"go.opentelemetry.io/otel"
 	"go.opentelemetry.io/otel/attribute"
 	"go.opentelemetry.io/otel/codes"
 	"go.opentelemetry.io/otel/exporters/otlp/otlptrace/otlptracehttp"
@@ -74,6 +76,8 @@ func New(cfg Config) (*Backend, error) {
 	if err != nil {
 		return nil, err
 	}
+	// The SDK parses the variables too, and would print a malformed header with its secret. It has only this process-wide logger.
+	otel.SetLogger(logr.Discard())
 	e := &exporter{log: cfg.Log, transport: &http.Transport{DialContext: cfg.Net.Dial, TLSHandshakeTimeout: exportTimeout, IdleConnTimeout: time.Minute}}
 	client := &http.Client{Transport: e, CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }}
 	e.SpanExporter, err = otlptracehttp.New(context.Background(), otlptracehttp.WithEndpointURL(endpoint), otlptracehttp.WithHeaders(headers), otlptracehttp.WithHTTPClient(client),

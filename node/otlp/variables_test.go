@@ -5,6 +5,8 @@ import (
 	"log/slog"
 	"net/http"
 	"net/http/httptest"
+	"os"
+	"os/exec"
 	"strings"
 	"testing"
 
@@ -80,4 +82,25 @@ func TestVariablesReachTheCollector(t *testing.T) {
 	if got := <-exports; !strings.HasPrefix(got, "/ own ") || !strings.Contains(got, "orders") || !strings.Contains(got, "red,blue") || strings.Contains(got, "loser") {
 		t.Errorf("the export is %q", got)
 	}
+}
+
+// The SDK reads the environment of the process and writes to its stderr, so the test runs itself as a child.
+func TestMalformedHeadersAreNotPrinted(t *testing.T) {
+	t.Parallel()
+	const name, malformed = exporterPrefix + "HEADERS", "Authorization: hush"
+	if os.Getenv(name) != malformed {
+		child := exec.CommandContext(t.Context(), os.Args[0], "-test.run=^"+t.Name()+"$")
+		child.Env = append(os.Environ(), name+"="+malformed)
+		if out, err := child.CombinedOutput(); err != nil || strings.Contains(string(out), "hush") {
+			t.Errorf("%v: %s", err, out)
+		}
+		return
+	}
+	collector := httptest.NewServer(nil)
+	defer collector.Close()
+	b, err := New(Config{Endpoint: collector.URL, Net: env.Real().Net, Log: slog.Default()})
+	if err != nil {
+		t.Fatal(err)
+	}
+	b.Close(t.Context())
 }
