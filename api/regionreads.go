@@ -32,7 +32,7 @@ func (r *regionReads) list() []string {
 	return slices.Clone(r.names)
 }
 
-// TrackReads runs read, and returns in order the regions and shards that the call's reads across scopes have reached meanwhile.
+// TrackReads runs read, and returns in order the regions and shards that the call's reads across scopes have reached during it.
 func (s *Scopes) TrackReads(c *Call, read func()) []string {
 	reads := &regionReads{outer: c.regionReads}
 	c.regionReads = reads
