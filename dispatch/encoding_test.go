@@ -25,6 +25,7 @@ var notSent = map[string]string{
 	"StreamMessage.Published":   "only a read sets it",
 	"StreamMessage.Failed":      "only a read sets it",
 	"StreamMessage.receipt":     "only a read sets it",
+	"Tag.Moved":                 "no request can set it",
 	"Routing.Forwardable":       "Run sets it",
 	"Routing.RegionForwardable": "Run sets it",
 	"Routing.Lease":             "Run sets it",

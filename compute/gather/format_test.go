@@ -22,7 +22,7 @@ func TestSampleOfVersion1(t *testing.T) {
 	t.Parallel()
 	at := fabric.Checkpoint{Done: clock.Vector{{Origin: 1, Time: 2}}, Pending: []fabric.MessageRun{{Stamp: clock.Stamp{Time: 2, Origin: 1}, First: 3, Last: 4}}}
 	m := message{codec.Message{Key: []byte("k"), EventTime: 5, Due: 6, Properties: []byte("{}"), Payload: []byte("7"), JSON: true}, 2, 3, 4}
-	want := exchange{request{Source{"in", "p", "s1of2"}, opAcknowledge, &at, []clock.Origin{8}, 9, AdvanceClock, tail{1, 10}},
+	want := exchange{request{Source{"in", "p", "s1of2", 0}, opAcknowledge, &at, []clock.Origin{8}, 9, AdvanceClock, tail{1, 10}},
 		reply{true, at, 11, []page{{1, "fra", []message{m}, position{2, 4, 4}, true, true}}, tail{1, 12}}}
 	var got exchange
 	data, err := base64.StdEncoding.DecodeString(sample)
