@@ -1,7 +1,10 @@
 package layouts
 
 import (
+	"crypto/rand"
 	"fmt"
+	"io"
+	"net/http"
 	"strings"
 	"testing"
 
@@ -84,7 +87,7 @@ func (p pipelineUser) deployAll() {
 }
 
 func (p pipelineUser) deploy(name, text string) answer {
-	return p.send(fmt.Sprintf(`PUT /pipelines/%s {"text":%q}`, name, text))
+	return p.sendAsClient(fmt.Sprintf(`PUT /pipelines/%s {"text":%q}`, name, text))
 }
 
 // replacePrograms adds a total to a pipeline that runs in each shard, and an update of a sharded table with a promise to one that gathers.
@@ -325,9 +328,30 @@ func (p pipelineUser) joinWaitsForAShard() {
 
 func (p pipelineUser) must(requests ...string) {
 	p.t.Helper()
-	if err := p.require(requests...); err != nil {
-		p.t.Fatal(err)
+	for _, request := range requests {
+		if a := p.sendAsClient(request); !a.ok() {
+			p.t.Fatalf("layout %s: %s: %d %s", p.name, p.render(request), a.status, encode(a.body))
+		}
 	}
+}
+
+// sendAsClient repeats a request under one key while the server allows that. Machines that starve for two seconds elect another owner.
+func (p pipelineUser) sendAsClient(request string) (a answer) {
+	if p.machines <= 1 {
+		return p.send(request)
+	}
+	key, inDoubt := rand.Text(), false
+	_ = poll(p.patience, func() error { // the last answer is the result
+		if a = p.send(request, "Idempotency-Key", key); a.status == http.StatusServiceUnavailable && member(a.body, "repeatable") != false {
+			inDoubt = inDoubt || member(a.body, "inDoubt") == true
+			return io.ErrNoProgress
+		}
+		return nil
+	})
+	if inDoubt && a.status == http.StatusConflict { // an earlier attempt has created it
+		return success(nil)
+	}
+	return a
 }
 
 func (p pipelineUser) await(query, want string) {
