@@ -29,15 +29,20 @@ func handleLiveErasure(s *Service) {
 }
 
 func registerLiveReader(ctx context.Context, c *Call, location string) (bool, error) {
-	if err := reserved.Ensure(ctx, c.Fabric, reserved.Confirmations); err != nil {
-		return false, orNil(err)
+	err := registerForPurges(ctx, c.Fabric, liveReaderPrefix+location)
+	return err == nil, err
+}
+
+func registerForPurges(ctx context.Context, f *fabric.Fabric, key string) error {
+	if err := reserved.Ensure(ctx, f, reserved.Confirmations); err != nil {
+		return orNil(err)
 	}
-	_, found, err := c.Fabric.Get(ctx, reserved.Confirmations, liveReaderPrefix+location)
+	_, found, err := f.Get(ctx, reserved.Confirmations, key)
 	if err == nil && !found {
-		w := fabric.NewWrite(fabric.Upsert, reserved.Confirmations, liveReaderPrefix+location, value.Object())
-		_, err = c.Fabric.Commit(ctx, fabric.Transaction{Writes: []fabric.Write{w}})
+		w := fabric.NewWrite(fabric.Upsert, reserved.Confirmations, key, value.Object())
+		_, err = f.Commit(ctx, fabric.Transaction{Writes: []fabric.Write{w}})
 	}
-	return err == nil, orNil(err)
+	return orNil(err)
 }
 
 // registerIn reports whether some shards know that this location stores their rows.
@@ -65,12 +70,14 @@ func (l *liveCaller) registerIn(shards []regional.Info) bool {
 }
 
 // LiveReaders lists the locations that have stored rows of a shard for live queries.
-func LiveReaders(v *fabric.View) (locations []string, _ error) {
+func LiveReaders(v *fabric.View) ([]string, error) { return registeredForPurges(v, liveReaderPrefix) }
+
+func registeredForPurges(v *fabric.View, prefix string) (locations []string, _ error) {
 	if _, exists := v.Collection(reserved.Confirmations); !exists {
 		return nil, nil
 	}
-	err := v.Each(reserved.Confirmations, liveReaderPrefix, false, func(d fabric.Document) bool {
-		name, found := strings.CutPrefix(d.Key, liveReaderPrefix)
+	err := v.Each(reserved.Confirmations, prefix, false, func(d fabric.Document) bool {
+		name, found := strings.CutPrefix(d.Key, prefix)
 		if found {
 			locations = append(locations, strings.Clone(name))
 		}

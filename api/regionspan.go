@@ -211,4 +211,5 @@ func handleSpans(s *Service) {
 	changesStartCall.Handle(s, s.Scopes.serveChangesStart)
 	sourceCall.Handle(s, sourceMember{s}.serve)
 	handleLiveErasure(s)
+	s.Regions.Handle(EraseFiltersMethod, StreamsOf(s).serveFilterErasure)
 }

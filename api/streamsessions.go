@@ -15,6 +15,8 @@ type MQTTSessions interface {
 	Remove(ctx context.Context, c *Call, streamName, name string) error
 	Move(ctx context.Context, c *Call, streamName, name, to string) error
 	Disconnect(ctx context.Context, c *Call, name string)
+	// EraseFilters ends the subscriptions with matching filters, which it passes without $share and the group.
+	EraseFilters(ctx context.Context, c *Call, isErased func(filter string) bool) error
 }
 
 // SessionDirectory exposes the MQTT gateway's sessions to the subscription API. It is empty until the gateway has registered.

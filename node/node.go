@@ -221,6 +221,7 @@ func newNode(cfg Config, s shared) *Node {
 	n.regions.routers = locationroute.NewRouters(cfg.Location.Name, s.env.Clock)
 	subjectService{n.regions, s.env}.register()
 	n.regions.Handle(purgeViewsMethod, n.regions.serveViewPurge)
+	n.regions.Handle(purgeFiltersMethod, n.regions.serveFilterPurge)
 	n.regions.Handle(spanning.Method, serveReservations)
 	n.since = n.env.Clock.Monotonic()
 	n.guard = newGuard(n.env.Clock, cfg.Limits.ClockOffset, n.all)

@@ -80,6 +80,9 @@ func (p regionPurger) purge(ctx context.Context, e fabric.Erasure) (done []strin
 	if behind = p.parent.purgeLive(ctx); behind != nil {
 		return nil, "the state of live queries: " + behind.Error(), nil
 	}
+	if behind = p.parent.purgeFilters(ctx, pass.Done); behind != nil {
+		return nil, "the filters of MQTT sessions: " + behind.Error(), nil
+	}
 	ranges := append(rangesOf(p.id, p.number), p.parent.liveRanges()...)
 	request := machine.PurgeRequest{Ranges: ranges, FabricID: p.id, Region: p.fabric.Scope.Region, Subjects: pass.Done}
 	if _, err := p.files.run(ctx, request); err != nil {

@@ -25,7 +25,7 @@ import (
 )
 
 // A member that is cut off keeps a dropped region, and serves it. So the receipt of a subject that has lived in one needs a confirmation.
-// The region's members and the subject's further moves were dropped with it, so every location of the parent confirms for all drops.
+// The region's list of members was dropped with it, so every location of the parent confirms for all drops.
 
 // surveyDrops fails unless confirmDrops succeeds at all locations of the parent. Each first catches up with the directory here.
 func (c regionChange) surveyDrops(ctx context.Context) error {
@@ -40,9 +40,9 @@ func (c regionChange) surveyDrops(ctx context.Context) error {
 	}
 	ctx, cancel := context.WithTimeout(ctx, mesh.TimeLeft(ctx, realClock())*3/4) // leaves time for the reply
 	defer cancel()
-	machines, errs := regionfeed.Each(locations, func(name string) (removed []string, err error) {
-		err = c.ask(ctx, name, methodConfirmDrops, &removed)
-		return removed, err
+	replies, errs := regionfeed.Each(locations, func(name string) (reply subject.Unconfirmed, err error) {
+		err = c.ask(ctx, name, methodConfirmDrops, &reply)
+		return reply, err
 	})
 	former := subject.Unconfirmed{Locations: slices.DeleteFunc(namesOfMembers(members.Members()), func(name string) bool { return slices.Contains(locations, name) })}
 	var waiting []string
@@ -50,7 +50,8 @@ func (c regionChange) surveyDrops(ctx context.Context) error {
 		if errs[i] != nil {
 			waiting = append(waiting, name)
 		}
-		for _, removed := range machines[i] {
+		former.Moves = append(former.Moves, replies[i].Moves...)
+		for _, removed := range replies[i].Machines {
 			former.Machines = append(former.Machines, name+"/"+removed)
 		}
 	}
@@ -69,7 +70,7 @@ func namesOfMembers(members []member.Member) (names []string) {
 }
 
 // confirmDrops declines until this location has purged what the dropped regions of the parent have left, and starts those purges. It
-// replies with the location's former machines.
+// replies with the location's former machines, and the moves that it has kept.
 func (c regionChange) confirmDrops(context.Context) error {
 	n := c.node
 	if err := c.checkNoDroppedCopy(func(string) bool { return true }); err != nil {
@@ -91,7 +92,11 @@ func (c regionChange) confirmDrops(context.Context) error {
 	if !done {
 		return regioncall.Declined("is purging its files")
 	}
-	*c.reply, err = files.removedMachines()
+	var reply subject.Unconfirmed
+	if reply.Machines, err = files.removedMachines(); err == nil {
+		reply.Moves, err = n.registry.keptMoves(c.ref, c.Erasure.Last)
+	}
+	*c.reply = reply
 	return err
 }
 
@@ -145,7 +150,11 @@ func (p dropPurger) start() (done bool, err error) {
 	generations, err := keySuffixes(n.db, string(droppedKeys)+idPrefix) // those of which this location has had a copy
 	done = p.once(viewsNote, p.purgeParent)
 	for _, name := range p.erasure.Names {
-		if name.Region != p.ref.Region || len(generations) == 0 {
+		if name.Region != p.ref.Region {
+			continue
+		}
+		purged, failure := p.filtersPurged(name.Record)
+		if done, err = done && purged, cmp.Or(err, failure); len(generations) == 0 {
 			continue
 		}
 		done = p.once(erasedNote+name.Record, func(ctx context.Context) (err error) {

@@ -14,7 +14,6 @@ import (
 	"github.com/selvedge-db/selvedge/compute/matview"
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/fabric/layout"
-	"github.com/selvedge-db/selvedge/fabric/member"
 	"github.com/selvedge-db/selvedge/node/machine"
 	"github.com/selvedge-db/selvedge/region"
 	"github.com/selvedge-db/selvedge/store/kv/pebble"
@@ -64,24 +63,32 @@ func (p parentPurger) purgeLive(ctx context.Context) error {
 	if _, err := n.regions.CallAt(ctx, here, ref, api.StopCircuitsMethod, nil); err != nil || parent == nil {
 		return err
 	}
-	readers, err := inView(p.region.fabric, api.LiveReaders)
+	readers, err := p.registered(func(*hosted) ([]string, error) { return inView(p.region.fabric, api.LiveReaders) })
 	if err != nil {
 		return err
 	}
 	ctx, cancel := context.WithTimeout(ctx, time.Hour) // a compaction
 	defer cancel()
-	members := p.region.fabric.Status().Members.Remaining()
-	for _, m := range parent.fabric.Status().Members.Remaining() {
-		isOtherMember := m.Name != here && slices.ContainsFunc(members, func(other member.Member) bool { return other.Name == m.Name })
-		if isOtherMember || !slices.Contains(readers, m.Name) {
-			continue
-		}
-		body, _ := json.Marshal(viewPurge{Region: ref.Region, Live: true, Files: m.Name != here}) // it always encodes
-		if _, err := n.regions.CallAt(ctx, m.Name, regional.Ref{Tenant: ref.Tenant, Fabric: ref.Fabric}, purgeViewsMethod, body); err != nil {
-			return fmt.Errorf("at %s: %w", m.Name, err)
+	for _, location := range readers {
+		body, _ := json.Marshal(viewPurge{Region: ref.Region, Live: true, Files: location != here}) // it always encodes
+		if _, err := n.regions.CallAt(ctx, location, regional.Ref{Tenant: ref.Tenant, Fabric: ref.Fabric}, purgeViewsMethod, body); err != nil {
+			return fmt.Errorf("at %s: %w", location, err)
 		}
 	}
 	return nil
+}
+
+// registered returns the listed locations for which this member answers: its own, and the outsiders that still hold the parent.
+func (p parentPurger) registered(list func(parent *hosted) ([]string, error)) ([]string, error) {
+	parent := p.region.parent.resolve()
+	if parent == nil {
+		return nil, errors.New("the global collections are not at this location yet")
+	}
+	members, holders := namesOfMembers(p.region.fabric.Status().Members.Remaining()), namesOfMembers(parent.fabric.Status().Members.Remaining())
+	names, err := list(parent)
+	return slices.DeleteFunc(names, func(name string) bool {
+		return !slices.Contains(holders, name) || name != p.region.node.cfg.Location.Name && slices.Contains(members, name)
+	}), err
 }
 
 // locations returns those for whose global views this member answers.

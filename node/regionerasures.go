@@ -24,18 +24,21 @@ import (
 // it. Each former member therefore keeps the hashes for as long as it holds the parent, and the next founder fetches them:
 //
 //	'n' 'e' TENANT 0 FABRIC 0 REGION 0 'h' HASH   an erased name
+//	                                   'l' HASH   a name that has moved, with its links
 //	                                   'm' ID     this location had a copy when that creation of the region was dropped
 //	                                   'v'        the purge of the parent; see purgedropped.go
 //
 // Each value is a dropNote.
 const (
 	erasedNote = "h"
+	movesNote  = "l"
 	memberNote = "m"
 	viewsNote  = "v"
 )
 
 type dropNote struct {
 	subject.ErasedName
+	subject.Moves
 	Purged string `json:"purged,omitempty"` // the drops that this location's purge has covered
 }
 
@@ -62,7 +65,7 @@ func (d *regionDirectory) drops(ref regional.Ref) (listing.Listing, []clock.Orig
 	return latest[name], latest[name].DroppedIn(d.parentIn(latest, ref)), err
 }
 
-// keepErasures runs before a copy is deleted. It saves the erasures of a dropped region, and deletes them with the parent.
+// keepErasures runs before a copy is deleted. It saves the erasures and moves of a dropped region, and deletes them with the parent.
 func keepErasures(h *hosted) error {
 	n, ref := h.node, h.reg.ref()
 	if ref.Region == "" {
@@ -82,11 +85,18 @@ func keepErasures(h *hosted) error {
 	if err != nil {
 		return err
 	}
-	for hashes := range slices.Chunk(slices.Collect(maps.Keys(names)), keptPageSize) {
+	notes := map[string]dropNote{}
+	for hash, erased := range names {
+		notes[erasedNote+hash] = dropNote{ErasedName: erased}
+	}
+	if err := subject.EachMoved(h.fabric, n.env.Clock.WallMs(), func(hash string, m subject.Moves) { notes[movesNote+hash] = dropNote{Moves: m} }); err != nil {
+		return err
+	}
+	for page := range slices.Chunk(slices.Collect(maps.Keys(notes)), keptPageSize) {
 		batch := n.db.NewBatch()
-		for _, hash := range hashes {
-			data, _ := json.Marshal(dropNote{ErasedName: names[hash]}) // it always encodes
-			batch.Set(dropNoteKey(ref, erasedNote+hash), data)
+		for _, name := range page {
+			data, _ := json.Marshal(notes[name]) // it always encodes
+			batch.Set(dropNoteKey(ref, name), data)
 		}
 		if err := n.registry.apply(batch); err != nil {
 			return err
@@ -96,6 +106,16 @@ func keepErasures(h *hosted) error {
 		err = errors.Join(err, n.registry.put(dropNoteKey(ref, memberNote+id), dropNote{}))
 	}
 	return err
+}
+
+// keptMoves returns what this location knows of a name from a dropped region of the parent, if anything.
+func (r registry) keptMoves(parent regional.Ref, name subject.Link) ([]subject.Moves, error) {
+	parent.Region = name.Region
+	note, found, err := r.dropNote(dropNoteKey(parent, movesNote+name.Record))
+	if !found {
+		return nil, err
+	}
+	return []subject.Moves{note.Moves}, err
 }
 
 const keptPageSize = 10_000

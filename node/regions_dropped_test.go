@@ -181,3 +181,35 @@ func TestReceiptCoversQueriesOverADroppedShard(t *testing.T) {
 		}
 	}
 }
+
+// Only the former member of uk knows ana's name in ch, which an outsider has in a filter.
+func TestErasureFollowsMovesBetweenDroppedRegions(t *testing.T) {
+	t.Parallel()
+	folder := t.TempDir()
+	s := startSystemFabric(t, "fra,lon,nyc", folder)
+	for _, name := range []string{"eu", "uk", "ch"} {
+		sendAtFra(s.regionFabric, "POST", "/regions", `{"name":"`+name+`","locations":["fra"],"outside":"forward"}`)
+	}
+	s.expect(`fra POST /collection {"name":"people","placement":{"by":"region"}}`, 200, "")
+	sendAtFra(s.regionFabric, "POST", "/streams/chat", `{"placement":{"by":"_key"}}`)
+	s.expect(`fra POST /document/people {"_key":"ana","region":"eu"}`, 202, "")
+	subjects, ana := client.Subjects{Client: s.client("fra")}, "eu:ana"
+	for _, to := range []string{"uk", "ch"} {
+		var err error
+		ana, err = subjects.Move(within(t), ana, to)
+		s.must(err)
+	}
+	s.awaitReplication()
+	s.connectDevice("nyc", s.name, true).subscribe("+/"+ana+"/#", true)
+	for _, name := range []string{"uk", "ch"} {
+		s.must(s.regions("fra").Drop(within(t), name, true))
+	}
+	eraseAna(s.regionFabric, folder, ana)
+	hash := region.RecordKey(ana)
+	if sample := `}],"next":{"region":"ch","record":"` + hash + `"}}`; len(s.filesWith(folder, sample)) == 0 {
+		t.Errorf("the stored format has changed: no %q", sample)
+	}
+	if found := s.filesWith(node.DataFolder(s.planet.Node("nyc")), hash); len(found) > 0 {
+		t.Errorf("the outsider has the hash in %v", found)
+	}
+}

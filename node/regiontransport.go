@@ -129,7 +129,7 @@ func (d *regionDirectory) serveRelayedCall(ctx context.Context, message []byte) 
 // serveLocationCall serves the call of another location.
 func (d *regionDirectory) serveLocationCall(ctx context.Context, from string, message []byte) ([]byte, error) {
 	request, err := regioncall.Decode(message)
-	if err != nil || request.Region == "" && request.Method != spanning.Method && request.Method != purgeViewsMethod {
+	if err != nil || request.Region == "" && request.Method != spanning.Method && request.Method != purgeViewsMethod && request.Method != purgeFiltersMethod {
 		return nil, &mesh.CallError{Code: codeMalformedCall, Message: "the call names no region"}
 	}
 	c := regionCall{request, d.node}

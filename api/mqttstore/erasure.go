@@ -1,12 +1,15 @@
 package mqttstore
 
 import (
+	"cmp"
 	"encoding/json"
+	"maps"
 	"slices"
 	"strings"
 
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/region"
+	"github.com/selvedge-db/selvedge/stream"
 	"github.com/selvedge-db/selvedge/stream/delivery"
 )
 
@@ -69,8 +72,8 @@ func encodeHead(h head, erased erasedKeys) []byte {
 	return data
 }
 
-// matchesFilter reports whether a topic filter, KEY or STREAM/KEY, names an erased subject. A $share filter never matches: it must be
-// kept, because it identifies a group of subscribers.
+// matchesFilter reports whether a topic filter, KEY or STREAM/KEY, names an erased subject. A $share filter never matches:
+// RemoveFilters takes it, once its client has left the group.
 func (erased erasedKeys) matchesFilter(filter string) bool {
 	first, rest, _ := strings.Cut(filter, "/")
 	return erased != nil && first != "$share" && (erased(first) || erased(rest))
@@ -97,4 +100,52 @@ func (r *Ref) storedKey() string {
 	}
 	m, _ := delivery.DecodeCopy([]byte(r.copy)) // Load reports a damaged copy
 	return string(m.Key)
+}
+
+// SessionsWithFilters returns the names of the stored sessions that have a matching filter.
+func (s *Store) SessionsWithFilters(matches func(filter string) bool) (names []string, err error) {
+	v := s.fabric.View()
+	defer closeView(v)
+	scanErr := s.fabric.Streams().EachRecordKey(v, headPrefix, headPrefix+"\xff", func(key string) bool {
+		var data []byte
+		var h head
+		if data, _, err = s.fabric.Streams().Record(v, key); err == nil {
+			err = json.Unmarshal(data, &h)
+		}
+		if slices.ContainsFunc(h.Subscriptions, func(sub Subscription) bool { return matches(sub.Filter) }) {
+			names = append(names, key[len(headPrefix):])
+		}
+		return err == nil
+	})
+	return names, translate(cmp.Or(err, scanErr))
+}
+
+// RemoveFilters removes the matching filters from some sessions. It fails if one that has any is connected, but still changes the others.
+func (s *Store) RemoveFilters(names []string, matches func(filter string) bool) (err error) {
+	s.lock <- struct{}{}
+	defer func() { <-s.lock }()
+	for _, name := range names {
+		err = cmp.Or(s.removeFilters(name, matches), err)
+	}
+	return err
+}
+
+func (s *Store) removeFilters(name string, matches func(filter string) bool) error {
+	n, err := s.load(name)
+	if err != nil {
+		return err
+	}
+	next, p := n.head, &n.Progress
+	next.Subscriptions = slices.DeleteFunc(slices.Clone(next.Subscriptions), func(sub Subscription) bool { return matches(sub.Filter) })
+	switch {
+	case len(next.Subscriptions) == len(n.head.Subscriptions):
+		return nil
+	case s.connected[name]:
+		return stream.Translate(delivery.ErrBusy)
+	}
+	p.dropUnsubscribed(&next)
+	for _, c := range p.Cursors { // a zero byte marks the start of a repeated SUBSCRIBE
+		maps.DeleteFunc(c.Starts, func(key string, _ uint64) bool { return matches(strings.Trim(key, "\x00")) })
+	}
+	return n.save(&writeBatch{}, &next, p, true)
 }

@@ -228,21 +228,26 @@ func (s *Store) Remove(ctx context.Context, streamName, name string) error {
 			n.remove(&w)
 			return s.commit(&w)
 		}
-		for _, c := range slices.Clone(p.Cursors) {
-			if other, _, _ := strings.Cut(c.Stream, idSeparator); !next.readsStream(other) {
-				p.dropDeliveries(c.Stream)
-				p.Cursors = slices.DeleteFunc(p.Cursors, func(kept Cursor) bool { return kept.Stream == c.Stream })
-			}
-		}
-		p.Scans = slices.DeleteFunc(p.Scans, func(scan Scan) bool {
-			return !slices.ContainsFunc(next.Subscriptions, func(sub Subscription) bool { return sub.Filter == scan.Filter })
-		})
+		p.dropUnsubscribed(&next)
 		p.dropDeliveries(source.ID)
 		n.Parked.pendingChange(source).drop = true
 		for i := range p.Cursors {
 			p.Cursors[i].Dormant = p.Cursors[i].Dormant || p.Cursors[i].Stream == source.ID // a dormant cursor has no hold
 		}
 		return n.save(&w, &next, p, true)
+	})
+}
+
+// dropUnsubscribed drops the cursors and scans that no filter of a session needs any more.
+func (p *Progress) dropUnsubscribed(next *head) {
+	for _, c := range slices.Clone(p.Cursors) {
+		if other, _, _ := strings.Cut(c.Stream, idSeparator); !next.readsStream(other) {
+			p.dropDeliveries(c.Stream)
+			p.Cursors = slices.DeleteFunc(p.Cursors, func(kept Cursor) bool { return kept.Stream == c.Stream })
+		}
+	}
+	p.Scans = slices.DeleteFunc(p.Scans, func(scan Scan) bool {
+		return !slices.ContainsFunc(next.Subscriptions, func(sub Subscription) bool { return sub.Filter == scan.Filter })
 	})
 }
 

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"slices"
 
-	"github.com/selvedge-db/selvedge/errcode"
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/fabric/reserved"
 	"github.com/selvedge-db/selvedge/region"
@@ -158,16 +157,8 @@ func (c *chainErasure) laterName(ctx context.Context, lost Link) (later Link, fo
 
 // receipt walks back from the latest name, and asks the region of each name for its progress.
 func (c *chainErasure) receipt(ctx context.Context, latest Link) Receipt {
-	receipt := Collect(latest, func(l Link) Part {
-		ctx, cancel := context.WithTimeout(ctx, replyTimeout)
-		defer cancel()
-		p, err := c.part(ctx, l, l == latest)
-		if err != nil {
-			return Part{Link: l, State: Pending, Problem: redactError(err), Links: p.Links}
-		}
-		return p
-	})
-	c.checkDroppedCopies(ctx, &receipt)
+	receipt := Collect(latest, func(l Link) Part { return c.partOrProblem(ctx, l, l == latest) })
+	c.coverDroppedRegions(ctx, &receipt)
 	if c.doubt != nil {
 		receipt.Complete, receipt.Regions = false, append(receipt.Regions, *c.doubt)
 	}
@@ -180,48 +171,14 @@ func (c *chainErasure) receipt(ctx context.Context, latest Link) Receipt {
 	return receipt
 }
 
-// DroppedErasure asks the locations of a fabric to purge what dropped regions have left of a subject.
-type DroppedErasure struct {
-	Names []Link `json:"names"`
-	Now   bool   `json:"now,omitempty"`
-}
-
-// Unconfirmed lists the disks that such a purge has not reached.
-type Unconfirmed struct {
-	Locations []string `json:"locations,omitempty"` // see Part.Evicted
-	Machines  []string `json:"machines,omitempty"`  // see Part.RemovedMachines
-}
-
-// checkDroppedCopies keeps a receipt incomplete while a location may still store data of a dropped region in which the subject had a name.
-func (c *chainErasure) checkDroppedCopies(ctx context.Context, receipt *Receipt) {
-	if c.CheckDropped == nil {
-		return
-	}
-	dropped, e := c.Dropped(), DroppedErasure{Now: c.now}
-	var affected []*Part
-	for i := range receipt.Regions {
-		p := &receipt.Regions[i]
-		lastIsLost := i == 0 && p.Next != (Link{})    // the subject's last name has no part
-		isDue := p.State == Purged || p.AwaitsHistory // the histories of parent and region pass together
-		if p.State == Dropped || isDue && (lastIsLost || slices.Contains(dropped, p.Region)) {
-			if affected, e.Names = append(affected, p), append(e.Names, p.Link); lastIsLost {
-				e.Names = append(e.Names, p.Next)
-			}
-		}
-	}
-	if len(affected) == 0 {
-		return
-	}
+func (c *chainErasure) partOrProblem(ctx context.Context, l Link, isLatest bool) Part {
 	ctx, cancel := context.WithTimeout(ctx, replyTimeout)
 	defer cancel()
-	former, err := c.CheckDropped(ctx, e)
-	union := func(a, b []string) []string { return slices.Compact(slices.Sorted(slices.Values(slices.Concat(a, b)))) }
-	for _, p := range affected {
-		p.Evicted, p.RemovedMachines = union(p.Evicted, former.Locations), union(p.RemovedMachines, former.Machines)
-		if err != nil && p.State != Purging {
-			receipt.Complete, p.State, p.Problem = false, Purging, errcode.From(err).Message
-		}
+	p, err := c.part(ctx, l, isLatest)
+	if err != nil {
+		return Part{Link: l, State: Pending, Problem: redactError(err), Links: p.Links}
 	}
+	return p
 }
 
 // part returns the progress of one name. If its record is lost, Links has the name before it.

@@ -44,20 +44,28 @@ func (m storedSessions) Move(ctx context.Context, c *api.Call, stream, name, to 
 
 // Disconnect ends the connection of a session, if it has one, and waits until the session is stored.
 func (m storedSessions) Disconnect(ctx context.Context, c *api.Call, name string) {
-	var found *session
-	m.server.mu.Lock()
-	for _, n := range m.server.sessions {
-		if n.name == name && n.hub.fabric == c.Fabric {
-			found = n
+	disconnectAll(ctx, m.server.sessionsWhere(func(n *session) bool { return n.name == name && n.hub.fabric == c.Fabric }))
+}
+
+func (s *Server) sessionsWhere(wanted func(*session) bool) (found []*session) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for _, n := range s.sessions {
+		if wanted(n) {
+			found = append(found, n)
 		}
 	}
-	m.server.mu.Unlock()
-	if found == nil {
-		return
+	return found
+}
+
+func disconnectAll(ctx context.Context, sessions []*session) {
+	for _, n := range sessions {
+		n.stop(packets.ErrAdministrativeAction)
 	}
-	found.stop(packets.ErrAdministrativeAction)
-	select {
-	case <-found.done:
-	case <-ctx.Done():
+	for _, n := range sessions {
+		select {
+		case <-n.done:
+		case <-ctx.Done():
+		}
 	}
 }

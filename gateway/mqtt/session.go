@@ -43,6 +43,8 @@ type session struct {
 	done       chan struct{}  // closed when the session has released everything
 	goroutines sync.WaitGroup // goroutines that end with ctx
 
+	subjectFilters sync.Map // subscription.filter by Filter, for those that may name a data subject; an erasure reads it
+
 	writeMu sync.Mutex
 	protocolState
 }

@@ -187,6 +187,9 @@ func (f *feed) continuesDefaultStream() bool {
 // attach makes a subscription read the streams that it covers and its client may read. A new subscription gets later messages only, and
 // fails if the client may not read its primary stream.
 func (s *sources) attach(ctx context.Context, sub *subscription, isNew bool) error {
+	if err := s.registerFilter(ctx, sub); err != nil {
+		return err
+	}
 	n, covered, before := s.session, s.streamsOf(sub), sub.streams
 	sub.primaryStream, _ = n.resolveStream(sub.filter)
 	sub.streams = make(map[string]bool, len(covered))
@@ -316,6 +319,9 @@ func (s *sources) prune() {
 // remove ends a subscription. prune must follow.
 func (s *sources) remove(sub *subscription) {
 	sub.streams, s.changed = nil, true
+	if len(api.SubjectsOfFilter(sub.filter)) > 0 { // an unused sync.Map takes no memory
+		s.session.subjectFilters.Delete(sub.Filter)
+	}
 	s.markPartsStale()
 	s.subscriptions = slices.DeleteFunc(s.subscriptions, func(other *subscription) bool { return other == sub })
 	s.scans = slices.DeleteFunc(s.scans, func(scan mqttstore.Scan) bool { return scan.Filter == sub.Filter })

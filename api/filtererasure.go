@@ -1,0 +1,134 @@
+package api
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"math"
+	"strings"
+
+	"github.com/selvedge-db/selvedge/api/regional"
+	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/region"
+	"github.com/selvedge-db/selvedge/stream"
+)
+
+// The sweep of a region cannot erase two kinds of MQTT filter. $share/g/chat/eu:ana/# has a subscription that is named after it.
+// +/eu:ana/# also reads global streams, so the parent stores it at the client's location. That location registers in the parent, which
+// needs no member of the region, and an erasure then calls only the registered ones.
+
+// EraseFiltersMethod is the call to a region or its parent that takes a FilterErasure as JSON.
+const EraseFiltersMethod = "erase-filters.1"
+
+// FilterErasure asks a location to end the MQTT subscriptions whose filters name some data subjects.
+type FilterErasure struct {
+	Region   string   `json:"region"`
+	Subjects []string `json:"subjects"` // the hashes of their names
+}
+
+// filterHolderPrefix and a location make a key in the parent's reserved.Confirmations.
+func filterHolderPrefix(regionName string) string { return "f:" + regionName + ":" }
+
+// RegisterFilterHolder records that this location stores a filter that names a data subject of a region.
+func (s Streams) RegisterFilterHolder(ctx context.Context, c *Call, regionName string) error {
+	return registerForPurges(ctx, c.Fabric, filterHolderPrefix(regionName)+s.service.Scopes.location)
+}
+
+// FilterHolders lists the locations that have called RegisterFilterHolder.
+func FilterHolders(parent *fabric.View, regionName string) ([]string, error) {
+	return registeredForPurges(parent, filterHolderPrefix(regionName))
+}
+
+// SubjectsOfFilter returns the data subjects that an unshared filter may name, as KEY or as STREAM/KEY.
+func SubjectsOfFilter(filter string) (subjects []string) {
+	first, rest, _ := strings.Cut(filter, "/")
+	for _, key := range []string{first, rest} {
+		if subject, ok := region.SubjectOf(key); ok {
+			subjects = append(subjects, subject)
+		}
+	}
+	return subjects
+}
+
+func (s Streams) serveFilterErasure(ctx context.Context, in regional.Inbound) ([]byte, error) {
+	var e FilterErasure
+	if json.Unmarshal(in.Body, &e) != nil {
+		return nil, Fail(BadParameter, "the request to erase MQTT filters is malformed")
+	}
+	sessions := s.service.Sessions.gateway.Load()
+	if sessions == nil {
+		return nil, Fail(ReadOnly, "the MQTT gateway has not started yet")
+	}
+	c, erased := &Call{Tenant: in.Tenant, FabricName: in.FabricName(), Fabric: in.Fabric}, fabric.Erasure{Subjects: e.Subjects}.SubjectSet(e.Region)
+	isErased := func(filter string) bool {
+		for _, subject := range SubjectsOfFilter(filter) {
+			if erased.OfKey(subject) != "" {
+				return !readsOneGlobalStream(in.Fabric, filter)
+			}
+		}
+		return false
+	}
+	if err := (*sessions).EraseFilters(ctx, c, isErased); err != nil {
+		return nil, err
+	}
+	return nil, orNil(s.removeGroups(ctx, c, isErased))
+}
+
+// readsOneGlobalStream reports whether a filter has nothing to do with regions, although its key may look like one of theirs.
+func readsOneGlobalStream(f *fabric.Fabric, filter string) bool {
+	if f.Scope.Region != "" || strings.HasPrefix(filter, "+/") {
+		return false
+	}
+	name := TopicsStream
+	if stream.HasOwnStream(f, filter) {
+		name, _, _ = strings.Cut(filter, "/")
+	}
+	coll, exists := f.Collection(name)
+	return exists && coll.Placement == nil
+}
+
+// removeGroups removes the local subscriptions that shared filters have created.
+func (s Streams) removeGroups(ctx context.Context, c *Call, isErased func(filter string) bool) error {
+	groups, err := groupsWithFilters(c.Fabric, isErased)
+	if err != nil || len(groups) == 0 {
+		return err
+	}
+	coordinator, err := s.service.delivery(c.Tenant, c.FabricName)
+	if err != nil {
+		return err
+	}
+	for _, g := range groups {
+		err := coordinator.Subscriptions().WhileIdle(ctx, g.Key(), func() error {
+			_, err := c.Fabric.Commit(ctx, fabric.Transaction{Positions: []fabric.PositionWrite{{Stream: g.Name, Name: g.Subscription}}})
+			return err
+		})
+		if err != nil {
+			return stream.Translate(err)
+		}
+	}
+	// A purge may keep the last entry of a raft log, so that must not be the one with the group's name.
+	const unusedRecord = "mqtt/"
+	_, err = c.Fabric.Commit(ctx, fabric.Transaction{Records: []fabric.RecordWrite{{Key: unusedRecord}}})
+	return err
+}
+
+func groupsWithFilters(f *fabric.Fabric, matches func(filter string) bool) (groups []*stream.Cursor, err error) {
+	v := f.View()
+	defer shut(v)
+	for _, coll := range f.Schema().Streams(0, math.MaxInt) {
+		scanErr := v.Positions(coll, func(p fabric.Position) bool {
+			if !strings.ContainsAny(p.Name, ":#") { // the name of a group includes its filter, or a hash after one of these
+				return true
+			}
+			var r stream.Record
+			if r, err = stream.DecodeRecord(p.Data); r.Spec.Type == "shared" && matches(r.Spec.Filter) {
+				groups = append(groups, stream.NewLog(f, coll.Name, coll.ID()).Cursor(p.Name))
+			}
+			return err == nil
+		})
+		if err = cmp.Or(err, scanErr); err != nil {
+			return nil, err
+		}
+	}
+	return groups, nil
+}
