@@ -4,7 +4,7 @@ short_warmup=$((warmup < 2 ? warmup : 2))
 events=${BENCH_EVENTS:-3000000} documents=${BENCH_DOCUMENTS:-1000000}
 compared="$rounds × $seconds s after $warmup s" brief="$short s after $short_warmup s"
 
-sections=(comparisons core import streams mqtt compute applications streaming promises roles machines forwarding planet regions sharding)
+sections=(comparisons core import streams mqtt compute applications streaming promises roles machines forwarding planet regions sharding jobs)
 declare -A parts_of=(
 	[comparisons]='insert set queries ycsb jetstream visibility catch-up apply'
 	[core]='insert set queries reads replicate bootstrap series footprint console'
@@ -21,6 +21,7 @@ declare -A parts_of=(
 	[planet]='many-locations born simulator trees'
 	[regions]=regions
 	[sharding]=sharding
+	[jobs]='maintenance lifecycle'
 )
 
 # What is built or installed for a part. ./PACKAGE stands for its test binary.
@@ -45,6 +46,8 @@ declare -A needs=(
 	[forwarding]=./apptest
 	[sharding]=./apptest
 	[shipping]=./node
+	[maintenance]=sidewriter
+	[lifecycle]=sidewriter
 )
 
 # record keeps results, and fails if there are none.
@@ -281,3 +284,6 @@ part_many_locations() {
 part_born() { bench born --documents 1790000; }
 part_simulator() { bench simulator --locations 200 --duration 60s; }
 part_trees() { bench trees --locations 300 --duration 1s; }
+
+part_maintenance() { peer jobs "$rounds × $((2 * documents)) documents"; }
+part_lifecycle() { peer lifecycle "$((10 * documents)) documents"; }

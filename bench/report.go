@@ -35,6 +35,7 @@ func partOf(name string) (part, error) {
 		"comparisons":  {"<!-- end of figures of comparisons -->", comparisonTables()},
 		"forwarding":   {"<!-- end of figures of forwarding -->", forwardingTables()},
 		"sharding":     {"<!-- end of figures of sharding -->", shardingTables()},
+		"jobs":         {"<!-- end of figures of large jobs -->", jobTables()},
 		"promises":     {"<!-- end of figures of promises -->", promiseTables()},
 		"applications": single("applications", applicationRows()),
 		"compute":      single("functions and pipelines", computeRows()),
@@ -98,6 +99,12 @@ func one(workload, name string) func(figures) (float64, float64, bool) {
 		}
 		return median(list), list[len(list)-1] - list[0], true
 	}
+}
+
+// text formats the median of a figure.
+func (f figures) text(workload, name string) string {
+	v, _, _ := one(workload, name)(f)
+	return number(v)
 }
 
 // ratio divides one figure by another.

@@ -3,10 +3,7 @@ package bench
 // shardingTables are the figures of BenchmarkSharding in apptest.
 func shardingTables() []table {
 	cost := func(what, workload string, target float64) row {
-		plain := func(all figures) string {
-			micros, _, _ := one(workload, "plain")(all)
-			return " of " + number(micros) + " µs"
-		}
+		plain := func(all figures) string { return " of " + all.text(workload, "plain") + " µs" }
 		return row{what: what, unit: "x", target: target, floor: 2 * target, limit: true, value: ratio(workload, "sharded", workload, "plain"), remark: plain}
 	}
 	return []table{{"Against a plain collection", []row{
