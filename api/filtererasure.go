@@ -5,6 +5,7 @@ import (
 	"context"
 	"encoding/json"
 	"math"
+	"slices"
 	"strings"
 
 	"github.com/selvedge-db/selvedge/api/regional"
@@ -29,9 +30,18 @@ type FilterErasure struct {
 // filterHolderPrefix and a location make a key in the parent's reserved.Confirmations.
 func filterHolderPrefix(regionName string) string { return "f:" + regionName + ":" }
 
-// RegisterFilterHolder records that this location stores a filter that names a data subject of a region.
-func (s Streams) RegisterFilterHolder(ctx context.Context, c *Call, regionName string) error {
-	return registerForPurges(ctx, c.Fabric, filterHolderPrefix(regionName)+s.service.Scopes.location)
+// RegisterFilterHolder records that this location stores a filter in a parent, if that names a data subject of one of its regions.
+func (s Streams) RegisterFilterHolder(ctx context.Context, c *Call, filter string) error {
+	if c.Fabric.Scope.Region != "" || readsOneGlobalStream(c.Fabric, filter) {
+		return nil
+	}
+	readable, hidden, err := s.service.Scopes.Caller(c).Regions(nil)
+	for _, subject := range SubjectsOfFilter(filter) {
+		if name, _ := region.OfKey(subject); err == nil && (slices.Contains(readable, name) || slices.Contains(hidden, name)) {
+			err = registerForPurges(ctx, c.Fabric, filterHolderPrefix(name)+s.service.Scopes.location)
+		}
+	}
+	return err
 }
 
 // FilterHolders lists the locations that have called RegisterFilterHolder.
@@ -98,7 +108,7 @@ func (s Streams) removeGroups(ctx context.Context, c *Call, isErased func(filter
 		return err
 	}
 	for _, g := range groups {
-		err := coordinator.Subscriptions().WhileIdle(ctx, g.Key(), func() error {
+		err := coordinator.Subscriptions().Replace(ctx, g.Key(), func() error {
 			_, err := c.Fabric.Commit(ctx, fabric.Transaction{Positions: []fabric.PositionWrite{{Stream: g.Name, Name: g.Subscription}}})
 			return err
 		})

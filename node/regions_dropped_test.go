@@ -206,7 +206,7 @@ func TestErasureFollowsMovesBetweenDroppedRegions(t *testing.T) {
 	}
 	eraseAna(s.regionFabric, folder, ana)
 	hash := region.RecordKey(ana)
-	if sample := `}],"next":{"region":"ch","record":"` + hash + `"}}`; len(s.filesWith(folder, sample)) == 0 {
+	if sample := `}],"arrived":true,"next":{"region":"ch","record":"` + hash + `"}}`; len(s.filesWith(folder, sample)) == 0 {
 		t.Errorf("the stored format has changed: no %q", sample)
 	}
 	if found := s.filesWith(node.DataFolder(s.planet.Node("nyc")), hash); len(found) > 0 {

@@ -120,17 +120,10 @@ func (s *Store) SessionsWithFilters(matches func(filter string) bool) (names []s
 	return names, translate(cmp.Or(err, scanErr))
 }
 
-// RemoveFilters removes the matching filters from some sessions. It fails if one that has any is connected, but still changes the others.
-func (s *Store) RemoveFilters(names []string, matches func(filter string) bool) (err error) {
+// RemoveFilters removes the matching filters from a session. It fails if there are any, and the client is connected.
+func (s *Store) RemoveFilters(name string, matches func(filter string) bool) error {
 	s.lock <- struct{}{}
 	defer func() { <-s.lock }()
-	for _, name := range names {
-		err = cmp.Or(s.removeFilters(name, matches), err)
-	}
-	return err
-}
-
-func (s *Store) removeFilters(name string, matches func(filter string) bool) error {
 	n, err := s.load(name)
 	if err != nil {
 		return err

@@ -171,3 +171,22 @@ func TestReceiptWaitsForThePurgeOfADroppedRegion(t *testing.T) {
 		}
 	})
 }
+
+// us:x came from eu:ana before both regions were dropped, and eu:ana is another person now.
+func TestKeptMovesSpareAReusedName(t *testing.T) {
+	t.Parallel()
+	withFixture(t, func(w *fixture) {
+		w.dropped = []string{"eu", "us"}
+		w.us.CheckDropped = func(context.Context, DroppedErasure) (Unconfirmed, error) {
+			return Unconfirmed{Moves: []Moves{{Before: []Link{LinkTo("eu:ana"), LinkTo("eu:ana")}, Arrived: true}}}, nil
+		}
+		defer w.start()()
+		if r := w.erase("us:x", true); r.Complete || !strings.Contains(r.Regions[1].Problem, "created again") {
+			w.Fatalf("%+v", r)
+		}
+		w.check(w.eu.write(ana))
+		if !w.erase("eu:ana", true).Complete || !w.erase("us:x", true).Complete {
+			w.Fatal("erasing the first name does not complete the receipt")
+		}
+	})
+}

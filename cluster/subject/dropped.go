@@ -13,8 +13,9 @@ import (
 
 // Moves are the links of a name, which the members of a dropped region keep. If the subject's last name was dropped, no record lists its others.
 type Moves struct {
-	Before []Link `json:"before,omitempty"` // the earlier names, and the targets of refused moves
-	Next   Link   `json:"next,omitzero"`
+	Before  []Link `json:"before,omitempty"`  // the earlier names, the oldest first, and the targets of refused moves
+	Arrived bool   `json:"arrived,omitempty"` // a move has generated the name
+	Next    Link   `json:"next,omitzero"`
 }
 
 // EachMoved visits the names of a region that have links.
@@ -27,7 +28,7 @@ func EachMoved(f *fabric.Fabric, wallMs int64, visit func(hash string, m Moves))
 	scanErr := s.view.Each(reserved.Subjects, "", false, func(d fabric.Document) bool {
 		var r record
 		if err = json.Unmarshal(d.Text, &r); r.hasMoved() || len(r.Links) > 0 && !r.isArriving() {
-			visit(d.Key, Moves{slices.Concat(r.Earlier, r.Links), r.Next})
+			visit(d.Key, Moves{slices.Concat(r.Earlier, r.Links), r.Arrived, r.Next})
 		}
 		return err == nil
 	})
@@ -89,19 +90,39 @@ func (c *chainErasure) coverDroppedRegions(ctx context.Context, receipt *Receipt
 	if p := receipt.Regions[0]; last == (Link{}) && p.Documents == 0 && len(p.Links) == 0 {
 		last = p.Link
 	}
-	for added := true; added; {
-		moves, known := c.checkDroppedCopies(ctx, receipt, last), len(receipt.Regions)
-		last = Link{}
-		for _, m := range moves {
-			for _, name := range append(m.Before, m.Next) {
+	for queue := []Link{last}; len(queue) > 0; queue = queue[1:] {
+		known := len(receipt.Regions)
+		for _, m := range c.checkDroppedCopies(ctx, receipt, queue[0]) {
+			if m.Arrived && len(m.Before) > 0 && c.mayBeReused(ctx, m.Before[0]) {
+				first := m.Before[0]
+				m.Before = slices.DeleteFunc(m.Before, func(l Link) bool { return l == first })
+			}
+			for _, name := range m.Before {
 				c.addLostName(ctx, receipt, name)
 			}
-			if m.Next != (Link{}) {
-				last = m.Next
+			if m.Arrived || queue[0] == last { // another person may have left under an earlier first name
+				c.addLostName(ctx, receipt, m.Next)
 			}
 		}
-		added = len(receipt.Regions) > known
+		for _, p := range receipt.Regions[known:] {
+			queue = append(queue, p.Link)
+		}
 	}
+}
+
+// mayBeReused reports whether a subject's first name is in a region that was created again, and not erased there. Only the caller can
+// know whether another person has it now.
+func (c *chainErasure) mayBeReused(ctx context.Context, first Link) bool {
+	if !slices.Contains(c.Dropped(), first.Region) {
+		return false
+	}
+	p, err := call[Part](ctx, c.Member, first.Region, partMethod, first)
+	if isRegionDropped(err) || err == nil && p.State != Pending {
+		return false
+	}
+	c.doubt = &Part{Link: first, State: Pending,
+		Problem: "the data subject came from region " + first.Region + ", which was created again: erase its name there, unless another person has it now"}
+	return true
 }
 
 func (c *chainErasure) addLostName(ctx context.Context, receipt *Receipt, name Link) {
@@ -111,10 +132,12 @@ func (c *chainErasure) addLostName(ctx context.Context, receipt *Receipt, name L
 	c.beyondGap[name] = true
 	p := c.partOrProblem(ctx, name, false)
 	receipt.Complete, receipt.Regions = receipt.Complete && (p.State == Purged || p.State == Dropped), append(receipt.Regions, p)
-	for _, other := range slices.Concat(p.Links, p.Copies) {
-		c.addLostName(ctx, receipt, other)
+	for _, alias := range p.Copies {
+		c.addLostName(ctx, receipt, alias)
 	}
-	if len(p.Earlier) > 0 { // a move has generated this name, so no other person can have had it
-		c.addLostName(ctx, receipt, p.Next)
+	if len(p.Earlier) > 0 && !p.FromFirst { // an older version has moved it, so only its neighbours know the other names
+		for _, other := range append(p.Links, p.Next) {
+			c.addLostName(ctx, receipt, other)
+		}
 	}
 }

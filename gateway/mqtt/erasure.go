@@ -1,11 +1,10 @@
 package mqtt
 
 import (
+	"cmp"
 	"context"
-	"slices"
 
 	"github.com/selvedge-db/selvedge/api"
-	"github.com/selvedge-db/selvedge/region"
 )
 
 // registerFilter lets the erasure of a data subject find a filter that names it. It must precede the storing of the filter.
@@ -15,17 +14,11 @@ func (s *sources) registerFilter(ctx context.Context, sub *subscription) error {
 	if sub.group == "" && (inRegion || !s.record.Persistent) { // the region's sweep erases it, or nothing stores it
 		return nil
 	}
-	for _, subject := range api.SubjectsOfFilter(sub.filter) {
-		n.subjectFilters.Store(sub.Filter, sub.filter)
-		regions, _, _, err := s.regionsOf(sub.filter)
-		if name, _ := region.OfKey(subject); slices.Contains(regions, name) {
-			err = api.StreamsOf(n.server.service).RegisterFilterHolder(ctx, &n.call, name)
-		}
-		if err != nil {
-			return err
-		}
+	if len(api.SubjectsOfFilter(sub.filter)) == 0 {
+		return nil
 	}
-	return nil
+	n.subjectFilters.Store(sub.Filter, sub.filter)
+	return api.StreamsOf(n.server.service).RegisterFilterHolder(ctx, &n.call, sub.filter)
 }
 
 // EraseFilters disconnects the clients that have such a filter, because they would store it again, and removes it from the stored sessions.
@@ -36,17 +29,17 @@ func (m storedSessions) EraseFilters(ctx context.Context, c *api.Call, isErased 
 		group, filter, _ := splitShared(stored)
 		return (group != "" || c.Fabric.Scope.Region == "") && isErased(filter)
 	}
-	names, err := h.store.SessionsWithFilters(isStored) // first, so that the clients have little time to return
-	if err != nil {
-		return err
+	for _, n := range m.server.sessionsWhere(func(n *session) bool { return n.hub == h }) {
+		if n.hasSubjectFilter(isErased) {
+			n.stopAndWait(ctx)
+			_ = h.store.RemoveFilters(n.name, isStored) // before the client can return; a failure recurs below
+		}
 	}
-	connected := m.server.sessionsWhere(func(n *session) bool { return n.hub == h })
-	connected = slices.DeleteFunc(connected, func(n *session) bool { return !n.hasSubjectFilter(isErased) })
-	disconnectAll(ctx, connected)
-	for _, n := range connected {
-		names = append(names, n.name)
+	names, err := h.store.SessionsWithFilters(isStored)
+	for i := 0; i < len(names) && ctx.Err() == nil; i++ {
+		err = cmp.Or(h.store.RemoveFilters(names[i], isStored), err)
 	}
-	return h.store.RemoveFilters(names, isStored)
+	return cmp.Or(err, ctx.Err())
 }
 
 func (n *session) hasSubjectFilter(matches func(filter string) bool) bool {

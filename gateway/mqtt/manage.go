@@ -44,7 +44,9 @@ func (m storedSessions) Move(ctx context.Context, c *api.Call, stream, name, to 
 
 // Disconnect ends the connection of a session, if it has one, and waits until the session is stored.
 func (m storedSessions) Disconnect(ctx context.Context, c *api.Call, name string) {
-	disconnectAll(ctx, m.server.sessionsWhere(func(n *session) bool { return n.name == name && n.hub.fabric == c.Fabric }))
+	for _, n := range m.server.sessionsWhere(func(n *session) bool { return n.name == name && n.hub.fabric == c.Fabric }) {
+		n.stopAndWait(ctx)
+	}
 }
 
 func (s *Server) sessionsWhere(wanted func(*session) bool) (found []*session) {
@@ -58,14 +60,11 @@ func (s *Server) sessionsWhere(wanted func(*session) bool) (found []*session) {
 	return found
 }
 
-func disconnectAll(ctx context.Context, sessions []*session) {
-	for _, n := range sessions {
-		n.stop(packets.ErrAdministrativeAction)
-	}
-	for _, n := range sessions {
-		select {
-		case <-n.done:
-		case <-ctx.Done():
-		}
+// stopAndWait ends the connection, and waits until the session is stored.
+func (n *session) stopAndWait(ctx context.Context) {
+	n.stop(packets.ErrAdministrativeAction)
+	select {
+	case <-n.done:
+	case <-ctx.Done():
 	}
 }
