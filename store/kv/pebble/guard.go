@@ -53,12 +53,13 @@ type guard struct {
 	syncs  atomic.Int64
 	memory disk.FS // made when the store dies
 	// syncTime is how many nanoseconds the syncs of the log have taken.
-	syncTime atomic.Int64
-	log      atomic.Pointer[file] // the newest one
-	manifest atomic.Pointer[file] // the newest one
-	purges   atomic.Int32         // while there are any, logs are not reused, because they would keep old records
-	load     writeLoad
-	reserved reservations
+	syncTime  atomic.Int64
+	log       atomic.Pointer[file] // the newest one
+	manifest  atomic.Pointer[file] // the newest one
+	purges    atomic.Int32         // while there are any, logs are not reused, because they would keep old records
+	shrinking atomic.Bool          // logs are neither reused nor preallocated, so that their space is freed
+	load      writeLoad
+	reserved  reservations
 	// lastWrite is the monotonic time at which a write or a sync last succeeded.
 	lastWrite atomic.Int64
 	// unnamed are the tables that were made while the store is being opened and that no manifest can name yet: when
@@ -226,7 +227,7 @@ func (g *guard) Create(name string, c vfs.DiskWriteCategory) (vfs.File, error) {
 
 // ReuseForWrite implements vfs.FS.
 func (g *guard) ReuseForWrite(oldname, newname string, c vfs.DiskWriteCategory) (vfs.File, error) {
-	if g.purges.Load() > 0 {
+	if g.purges.Load() > 0 || g.shrinking.Load() {
 		if err := g.judge(oldname, "remove", g.Remove(oldname)); err != nil {
 			return nil, err
 		}
@@ -435,7 +436,7 @@ func (f *file) SyncTo(length int64) (full bool, err error) {
 // Preallocate is a hint: where there is no room for so much, or the file system
 // does not know it, what is written may still fit.
 func (f *file) Preallocate(offset, length int64) error {
-	if f.g.fatal() != nil {
+	if f.g.fatal() != nil || f.g.shrinking.Load() {
 		return nil
 	}
 	err := f.File.Preallocate(offset, length)

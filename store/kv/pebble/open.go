@@ -125,6 +125,7 @@ func newDB(dir string, lock *pebble.Lock, o Options, ring *encrypted.Ring, saved
 		d.encryption.shouldRewrite = func(name string) bool { return IsDataFile(name) || o.Beside != nil && o.Beside(name) }
 	}
 	d.spaces = newBusySpaces(o.MemtableBytes) // tracks hot key prefixes, which get their own sstables
+	d.reclaim = newReclaimer(d, o)
 	d.filters = keyfilter.New(d, o.MemtableBytes/4)
 	d.guard = newGuard(d.Files(), dir, env.RealClock(), o.OnFatal) // wraps the file system to intercept fatal disk errors
 	d.guard.plain = ring == nil
@@ -156,6 +157,7 @@ func openWritable(d *DB, o Options, version int) (*DB, error) {
 	d.db = db
 	// Rewrite in the background the files that do not match the current encryption keys.
 	rewriter{&d.encryption, d.guard, d.disk, d.dir, d.warn}.start()
+	go d.reclaim.run(d.backoff.ctx) // Close ends that context
 	return d, nil
 }
 

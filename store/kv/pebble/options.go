@@ -170,6 +170,7 @@ func (o Options) listener(d *DB) *pebble.EventListener {
 		WALCreated:      func(pebble.WALCreateInfo) { d.rotated.Store(true) },
 		FlushEnd: func(i pebble.FlushInfo) {
 			d.guard.load.flushBacklog.Add(1)
+			d.flushes.Add(1)
 			room(i.Err)
 		},
 		CompactionEnd: func(i pebble.CompactionInfo) {

@@ -95,10 +95,11 @@ type DB struct {
 	// ever, so it must not even be closed.
 	poisoned atomic.Bool
 
-	batches, bytes, stalls atomic.Int64
+	batches, bytes, stalls, flushes atomic.Int64
 
 	spaces  *busySpaces
 	filters *keyfilter.Set
+	reclaim *reclaimer
 	sorters sync.Pool // of *sorter
 
 	// readOnly is why the store takes no batches since it was opened, nil when
@@ -201,6 +202,7 @@ func (d *DB) apply(b kv.Batch, o *pebble.WriteOptions) (*pebble.Batch, error) {
 	d.batches.Add(1)
 	written := d.bytes.Add(int64(own.made().Len()))
 	d.spaces.sample(own.b, written)
+	d.reclaim.note(own.b)
 	if own.b.Empty() {
 		// Without a record there would be no sync to wait for.
 		if err := own.b.LogData(nil, nil); err != nil {

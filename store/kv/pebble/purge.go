@@ -114,11 +114,11 @@ func (p Purge) markAndFlush(ctx context.Context, ranges ...Range) error {
 	if err != nil {
 		return err
 	}
-	return p.flush(ctx)
+	return p.Store.flush(ctx)
 }
 
-func (p Purge) flush(ctx context.Context) error {
-	flushed, err := p.Store.db.AsyncFlush()
+func (d *DB) flush(ctx context.Context) error {
+	flushed, err := d.db.AsyncFlush()
 	if err != nil {
 		return err
 	}
@@ -184,7 +184,7 @@ func (p Purge) replaceLogs(ctx context.Context) error {
 	g := p.Store.guard // the store's wrapper of the file system
 	g.purges.Add(1)
 	defer g.purges.Add(-1)
-	if err := p.flush(ctx); err != nil { // lets Pebble finish recycling a log file, if it has begun to
+	if err := p.Store.flush(ctx); err != nil { // lets Pebble finish recycling a log file, if it has begun to
 		return err
 	}
 	old, err := p.listFiles(func(name string) bool {
@@ -201,7 +201,7 @@ func (p Purge) replaceLogs(ctx context.Context) error {
 		if _, err := p.markForRewrite(p.tinyRange(p.manifestPadding())); err != nil {
 			return false, err
 		}
-		return false, p.flush(ctx)
+		return false, p.Store.flush(ctx)
 	})
 }
 
