@@ -11,16 +11,17 @@ import (
 
 // collectStep groups rows.
 type collectStep struct {
-	below   step
-	width   int
-	method  plan.CollectMethod
-	keys    []closure.Eval
-	outs    []int // slots of the groups' values
-	totals  []total
-	into    int // the slot of what INTO gathers, -1 when nobody reads it
-	gather  closure.Eval
-	made    bool // what gather gives is an object of its own each time
-	counted int  // the slot of the number of rows
+	below    step
+	width    int
+	method   plan.CollectMethod
+	keys     []closure.Eval
+	outs     []int // slots of the groups' values
+	totals   []total
+	into     int // the slot of what INTO gathers, -1 when nobody reads it
+	gather   closure.Eval
+	made     bool // what gather gives is an object of its own each time
+	counted  int  // the slot of the number of rows
+	anyOrder bool // a sort above hides the order of the groups
 }
 
 // total is an aggregate.
@@ -38,6 +39,7 @@ type total struct {
 
 func (s *scope) collect(n *plan.Collect, below step) (step, error) {
 	out := &collectStep{below: below, width: s.width, method: n.Method, into: s.slot(n.Into), counted: s.slot(n.CountInto)}
+	out.anyOrder = sortedByGroups(s.root, n)
 	for _, g := range n.Groups {
 		eval, err := s.expr.Eval(g.Expr)
 		if err != nil {
@@ -244,6 +246,8 @@ type table struct {
 	room   []byte
 	values []value.Value
 	held   int64
+
+	overflow *overflow // nil while the groups fit into memory
 }
 
 // row takes a row.
@@ -260,6 +264,9 @@ func (b *table) row(row []value.Value) error {
 		b.room = value.AppendKey(b.room, v)
 	}
 	at, ok := b.places[string(b.room)]
+	if b.overflows(ok) {
+		return b.spillRow(row)
+	}
 	if !ok {
 		var err error
 		if at, err = b.begin(); err != nil {
@@ -280,6 +287,9 @@ func (b *table) begin() (int32, error) {
 	g.values = make([]value.Value, len(b.values))
 	bytes := int64(groupBytes + len(g.totals)*totalBytes + len(b.room))
 	for i, v := range b.values {
+		if isBuilt(v) && v.Memory() < mostChunk {
+			v = v.Clone() // its elements would keep the chunks of the scan alive
+		}
 		g.values[i] = b.arena.keep(v)
 		bytes += int64(slotBytes + v.Memory())
 	}
@@ -359,6 +369,9 @@ func (b *table) merge(other *table) error {
 	}
 	b.held += other.held
 	other.held = 0
+	if other.overflow != nil {
+		b.adoptOverflow(other.overflow)
+	}
 	return nil
 }
 
@@ -374,6 +387,15 @@ func (b *table) complete() error {
 
 // clear lets go of all groups.
 func (b *table) clear() {
+	b.releaseGroups()
+	if b.overflow != nil {
+		b.overflow.close()
+		b.overflow = nil
+	}
+}
+
+// releaseGroups drops the groups that are in memory.
+func (b *table) releaseGroups() {
 	b.t.shrink(b.held)
 	b.held, b.places, b.groups, b.arena = 0, nil, nil, arena{}
 }
@@ -398,6 +420,12 @@ func (c *collecting) next() (*block, error) {
 		if err := c.table.complete(); err != nil {
 			return nil, err
 		}
+		if err := c.finishOverflow(c.s.anyOrder); err != nil {
+			return nil, err
+		}
+	}
+	if c.table.overflow != nil {
+		return c.nextSpilled()
 	}
 	c.out.begin(c.s.width)
 	for ; c.at < len(c.table.groups) && !c.out.full(); c.at++ {
@@ -408,6 +436,9 @@ func (c *collecting) next() (*block, error) {
 		c.table.t.shrink(g.bytes)
 		c.out.bytes += int(g.bytes)
 		*g = group{}
+	}
+	if c.at == len(c.table.groups) {
+		c.table.releaseGroups()
 	}
 	return c.out.done()
 }

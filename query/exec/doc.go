@@ -9,9 +9,11 @@
 //   - What a run holds (sorted and grouped rows, hash tables, arrays of subqueries, results of functions that grow)
 //     is counted, and a run that would hold more than its limit ends with ErrMemory; what a block or a single value in
 //     the making takes comes on top.
+//   - With Config.Spill, sorts, groups, DISTINCT and hash joins move to disk before that, and give the same rows in the
+//     same order. One row or group must still fit.
 //   - A run looks at least once per block, and every 1024 steps within one, whether it was killed, its time is over or
 //     its caller gone.
-//   - After Close no goroutine, cursor or memory of the run is left.
+//   - After Close no goroutine, cursor, file or memory of the run is left.
 //
 // Not guaranteed: which rows come first from a parallel scan; that figures of a run which was stopped are complete.
 //

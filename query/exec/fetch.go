@@ -99,7 +99,7 @@ type fetcher struct {
 // row fills in a row from a document; false when the filter turns it away. bytes is the text that was copied.
 func (f *fetcher) row(doc *rows.Row, row []value.Value) (pass bool, bytes int) {
 	f.takeFilterInputs(doc, row)
-	if f.filter != nil && !f.filter(&f.t.env, row) {
+	if f.filter != nil && !f.t.passes(f.filter, row) {
 		return false, 0
 	}
 	f.take(&f.rest, doc, row)
@@ -114,6 +114,14 @@ func (f *fetcher) row(doc *rows.Row, row []value.Value) (pass bool, bytes int) {
 		bytes += row[f.out].TextLen()
 	}
 	return true, bytes
+}
+
+// passes evaluates a filter, and releases what its functions were charged, which would add up over a long scan.
+func (t *task) passes(filter closure.Test, row []value.Value) bool {
+	mark := t.grown
+	pass := filter(&t.env, row)
+	t.releaseTransient(mark)
+	return pass
 }
 
 // takeFilterInputs fills the slots that the filter reads. Their values refer to the stored text.

@@ -417,7 +417,7 @@ func (x *index) covered(key, entry []byte, row []value.Value) (covered, pass boo
 	if len(c.key) > 0 || len(c.id) > 0 {
 		x.systemOf(key, row)
 	}
-	return true, x.s.fetch.filter == nil || x.s.fetch.filter(&x.t.env, row)
+	return true, x.s.fetch.filter == nil || x.t.passes(x.s.fetch.filter, row)
 }
 
 // systemOf fills in _key and _id.

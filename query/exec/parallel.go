@@ -237,6 +237,9 @@ func (d *side) draw(t *task, from source) error {
 	if d.s.collect != nil {
 		own := &table{s: d.s.collect, t: t}
 		err := own.all(from)
+		if err == nil && own.overflow != nil {
+			err = own.overflow.rows.Flush()
+		}
 		if err == nil {
 			d.handOver(t, part{table: own})
 		}
@@ -288,7 +291,10 @@ func (d *side) merge() error {
 		}
 	}
 	d.group.ready = true
-	return d.group.table.complete()
+	if err := d.group.table.complete(); err != nil {
+		return err
+	}
+	return d.group.finishOverflow(true) // merged tables have no order
 }
 
 func (d *side) reset() {

@@ -71,6 +71,7 @@ func Compile(p *plan.Plan) (*Program, error) {
 type scope struct {
 	*compiler
 	*layout
+	root  plan.Node
 	expr  *closure.Compiler
 	scans map[*plan.EnumerateCollection]*scanStep
 	// inParallel is set while the bottom of a plan that is done in parts is compiled.
@@ -81,7 +82,7 @@ type scope struct {
 
 // pipeline compiles a plan. Its seed comes from rows of the plan around it, which outer compiles expressions over.
 func (c *compiler) pipeline(p *plan.Plan, outer *closure.Compiler, keep ast.Set) (*pipeline, error) {
-	s := &scope{compiler: c, layout: lay(p, c.inline, keep), scans: map[*plan.EnumerateCollection]*scanStep{}}
+	s := &scope{compiler: c, layout: lay(p, c.inline, keep), root: p.Root, scans: map[*plan.EnumerateCollection]*scanStep{}}
 	s.expr = &closure.Compiler{Shape: c.shape, Slot: s.slot, Subquery: c.within}
 	out := &pipeline{layout: s.layout}
 	for _, v := range s.seed {

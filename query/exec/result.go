@@ -31,7 +31,7 @@ type Run struct {
 // Start begins a run. Close ends it.
 func (p *Program) Start(c Config) *Run {
 	r := c.Pool.take()
-	r.Config, r.program = c, p
+	r.Config, r.program, r.space.Config = c, p, c.Spill
 	if c.Profile {
 		r.profile = make([]NodeFigures, p.plan.Nodes)
 		name(r.profile, p.plan)
@@ -230,7 +230,7 @@ func (r *Run) Stats() Stats {
 	if r.t != nil {
 		out.add(&r.t.stats)
 	}
-	out.PeakMemory = r.peak.Load()
+	out.PeakMemory, out.SpilledBytes = r.peak.Load(), r.Spilled().Total()
 	return out
 }
 
@@ -250,6 +250,7 @@ func (r *Run) release() {
 	if r.t != nil {
 		r.t.release()
 	}
+	r.space.Close()
 	r.block = nil
 }
 

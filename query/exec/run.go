@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/selvedge-db/selvedge/query/exec/closure"
+	"github.com/selvedge-db/selvedge/query/exec/spill"
 	"github.com/selvedge-db/selvedge/query/fn"
 	"github.com/selvedge-db/selvedge/rows"
 	"github.com/selvedge-db/selvedge/value"
@@ -51,7 +52,7 @@ type Stats struct {
 	Filtered                       int64
 	FullCount                      int64
 	HasFullCount                   bool
-	PeakMemory                     int64
+	PeakMemory, SpilledBytes       int64
 }
 
 func (s *Stats) add(o *Stats) {
@@ -92,7 +93,9 @@ type Config struct {
 	// CheckWrite, unless nil, runs before each write of a placed row. A fatal error ends the query.
 	CheckWrite func(*rows.Write) (fatal bool, err error)
 
-	Memory        int64         // bytes, 0 for no limit
+	Memory        int64 // bytes, 0 for no limit
+	WorkMemory    int64 // bytes that operators spill to stay within; 0 for Memory
+	Spill         spill.Config
 	Deadline      time.Duration // on Clock, 0 for none
 	Clock         func() time.Duration
 	NowMs         int64
@@ -120,6 +123,7 @@ type shared struct {
 	peak    atomic.Int64
 	// evictable counts the bytes of range tables. They are not in used, so that they never fail the run.
 	evictable atomic.Int64
+	space     spill.Space
 
 	mu struct {
 		sync.Mutex
@@ -338,8 +342,9 @@ func (t *task) grow(bytes int64) error {
 	used := t.used.Add(take)
 	t.spare += take
 	if t.Memory > 0 && used > t.Memory {
-		t.fail(ErrMemory)
-		return ErrMemory
+		err := cmp.Or(t.space.Refusal(), error(ErrMemory))
+		t.fail(err)
+		return err
 	}
 	if t.mustEvict() {
 		t.evict()

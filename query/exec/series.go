@@ -260,7 +260,7 @@ func (p *points) point() error {
 	if p.s.out >= 0 && p.s.outFirst {
 		to[p.s.out] = p.whole(i)
 	}
-	if p.s.filter != nil && !p.s.filter(&p.t.env, to) {
+	if p.s.filter != nil && !p.t.passes(p.s.filter, to) {
 		p.out.drop()
 		p.t.stats.Filtered++
 		return p.t.step()

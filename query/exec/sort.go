@@ -3,11 +3,10 @@ package exec
 import (
 	"bytes"
 	"cmp"
-	"encoding/binary"
-	"slices"
 	"strings"
 
 	"github.com/selvedge-db/selvedge/query/exec/closure"
+	"github.com/selvedge-db/selvedge/query/exec/spill"
 	"github.com/selvedge-db/selvedge/query/operator"
 	"github.com/selvedge-db/selvedge/query/plan"
 	"github.com/selvedge-db/selvedge/value"
@@ -82,6 +81,7 @@ type sorting struct {
 	ended   bool
 	begun   bool
 	held    int64
+	sorter  *rowSorter // has the rows once they have outgrown the list
 }
 
 func (s *sorting) next() (*block, error) {
@@ -94,6 +94,12 @@ func (s *sorting) next() (*block, error) {
 	}
 	s.out.begin(s.s.width)
 	for !s.out.full() {
+		if s.sorter != nil {
+			if err := s.emitEncoded(); err != nil {
+				return nil, err
+			}
+			continue
+		}
 		if s.at >= 0 && s.at < len(s.list) {
 			s.out.add(s.rows.row(int(s.list[s.at].row)))
 			s.at++
@@ -143,7 +149,10 @@ func (s *sorting) gather() error {
 			return err
 		}
 	}
-	slices.SortFunc(s.list, func(a, b sorted) int { return a.compare(&b) })
+	if s.sorter != nil {
+		return s.sorter.Finish()
+	}
+	s.sortList()
 	if s.limit > 0 {
 		s.list = s.list[:min(len(s.list), s.limit)]
 		s.limit -= len(s.list)
@@ -156,7 +165,7 @@ func (s *sorting) take(row []value.Value) (next bool, err error) {
 	key, size := s.room[:0], 0
 	for i, eval := range s.s.keys {
 		if i == s.s.presorted && i > 0 {
-			if len(s.list) > 0 && !bytes.Equal(key, s.group) {
+			if (len(s.list) > 0 || s.sorter != nil) && !bytes.Equal(key, s.group) {
 				s.room = key
 				return true, nil
 			}
@@ -180,19 +189,29 @@ func (s *sorting) take(row []value.Value) (next bool, err error) {
 	if s.s.presorted > 0 && s.s.presorted == len(s.s.keys) {
 		key = key[:0] // the rows are sorted already
 	}
-	one := sorted{head: headOf(key), key: key, seq: s.seq}
+	one := sorted{head: spill.Head(key), key: key, seq: s.seq}
 	s.seq++
-	if s.limit > 0 && len(s.list) >= s.limit {
-		return false, s.replace(one, row)
-	}
-	return false, s.add(one, row)
+	return false, s.keep(one, row)
 }
 
-// headOf is the first eight bytes of a key as a number that sorts as they do.
-func headOf(key []byte) uint64 {
-	var head [8]byte
-	copy(head[:], key)
-	return binary.BigEndian.Uint64(head[:])
+// keep stores a row, unless the limit rules it out.
+func (s *sorting) keep(one sorted, row []value.Value) error {
+	full := s.limit > 0 && len(s.list) >= s.limit
+	if full && one.compare(&s.list[0]) >= 0 {
+		return nil
+	}
+	if s.sorter == nil && s.outgrowsList(one.key, row) {
+		if err := s.moveToSorter(row); err != nil {
+			return err
+		}
+	}
+	switch {
+	case s.sorter != nil:
+		return s.sorter.add(one.key, nil, row)
+	case full:
+		return s.replace(one, row)
+	}
+	return s.add(one, row)
 }
 
 const sortedBytes = 48
@@ -233,12 +252,9 @@ func (s *sorting) sink(i int) {
 	}
 }
 
-// replace keeps a row in place of the greatest one, if it is less.
+// replace keeps a row in place of the greatest one.
 func (s *sorting) replace(one sorted, row []value.Value) error {
 	top := &s.list[0]
-	if one.compare(top) >= 0 {
-		return nil
-	}
 	one.row = top.row
 	grown := s.rows.growth(int(one.row), row) + int64(len(one.key)-len(top.key))
 	s.held += grown
@@ -260,6 +276,10 @@ func (s *sorting) forget() {
 	s.held = 0
 	s.list, s.keys = s.list[:0], arena{}
 	s.rows.clear()
+	if s.sorter != nil {
+		s.sorter.Close()
+		s.sorter = nil
+	}
 }
 
 func (s *sorting) reset() {
@@ -369,76 +389,3 @@ func (l *limiting) reset() {
 }
 
 func (l *limiting) close() { l.below.close() }
-
-// distinctStep lets the first of equal values through.
-type distinctStep struct {
-	below step
-	eval  closure.Eval
-	out   int
-}
-
-func (s *scope) distinct(n *plan.Distinct, below step) (step, error) {
-	eval, err := s.expr.Eval(n.Expr)
-	return &distinctStep{below: below, eval: eval, out: s.slot(n.Out)}, err
-}
-
-func (s *distinctStep) open(t *task, f *frame) (source, error) {
-	below, err := s.below.open(t, f)
-	return &distinguishing{s: s, t: t, below: below}, err
-}
-
-type distinguishing struct {
-	s     *distinctStep
-	t     *task
-	below source
-	seen  map[string]struct{}
-	room  []byte
-	held  int64
-}
-
-func (d *distinguishing) next() (*block, error) {
-	if d.seen == nil {
-		d.seen = map[string]struct{}{}
-	}
-	for {
-		b, err := d.below.next()
-		if err != nil || b == nil {
-			return nil, err
-		}
-		kept := 0
-		for i := range b.n {
-			row, mark := b.row(i), d.t.grown
-			v := d.s.eval(&d.t.env, row)
-			d.t.releaseTransient(mark)
-			if err := d.t.step(); err != nil {
-				return nil, err
-			}
-			d.room = value.AppendKey(d.room[:0], v)
-			if _, ok := d.seen[string(d.room)]; ok {
-				continue
-			}
-			d.seen[string(d.room)] = struct{}{}
-			bytes := int64(len(d.room) + seenBytes)
-			d.held += bytes
-			if err := d.t.grow(bytes); err != nil {
-				return nil, err
-			}
-			if d.s.out >= 0 {
-				row[d.s.out] = v
-			}
-			b.move(i, kept)
-			kept++
-		}
-		if b.n = kept; kept > 0 {
-			return b, nil
-		}
-	}
-}
-
-func (d *distinguishing) reset() {
-	d.t.shrink(d.held)
-	d.held, d.seen = 0, nil
-	d.below.reset()
-}
-
-func (d *distinguishing) close() { d.below.close() }

@@ -167,6 +167,7 @@ type join struct {
 	at    int32
 	room  []byte
 	held  int64
+	disk  *diskTable // replaces the table in memory; at is then 0 while the row may have more matches
 }
 
 func (j *join) next() (*block, error) {
@@ -179,7 +180,11 @@ func (j *join) next() (*block, error) {
 	j.out.begin(j.s.width)
 	for !j.out.full() {
 		if j.at >= 0 {
-			j.pair()
+			if j.disk == nil {
+				j.pair()
+			} else if err := j.pairFromDisk(); err != nil {
+				return nil, err
+			}
 			continue
 		}
 		row, ok, err := j.in.row()
@@ -193,12 +198,22 @@ func (j *join) next() (*block, error) {
 			return nil, err
 		}
 		j.row = row
-		j.room = value.AppendKey(j.room[:0], j.s.probe(&j.t.env, row))
-		if at, ok := j.first[string(j.room)]; ok {
+		j.encodeKey(j.s.probe, row)
+		if j.disk != nil {
+			j.disk.Find(j.room)
+			j.at = 0
+		} else if at, ok := j.first[string(j.room)]; ok {
 			j.at = at
 		}
 	}
 	return j.out.done()
+}
+
+// encodeKey leaves the join key of a row in room.
+func (j *join) encodeKey(eval closure.Eval, row []value.Value) {
+	mark := j.t.grown
+	j.room = value.AppendKey(j.room[:0], eval(&j.t.env, row))
+	j.t.releaseTransient(mark)
 }
 
 // pair adds the next pair.
@@ -221,6 +236,9 @@ func (j *join) build() error {
 	}
 	for {
 		b, err := j.run.top.next()
+		if err == nil && b == nil && j.disk != nil {
+			return j.disk.Finish()
+		}
 		if err != nil || b == nil {
 			return err
 		}
@@ -236,7 +254,10 @@ func (j *join) build() error {
 const joinBytes = 96
 
 func (j *join) keep(row []value.Value) error {
-	j.room = value.AppendKey(j.room[:0], j.s.key(&j.t.env, row))
+	j.encodeKey(j.s.key, row)
+	if j.disk != nil {
+		return j.disk.add(j.room, row)
+	}
 	at := int32(j.rows.n)
 	bytes := j.rows.add(row) + joinBytes
 	j.after = append(j.after, -1)
@@ -252,14 +273,26 @@ func (j *join) keep(row []value.Value) error {
 	if err := j.t.grow(bytes); err != nil {
 		return err
 	}
+	if j.t.mustSpill(j.held, 0, lateShares) {
+		return j.moveToDisk()
+	}
 	return j.t.step()
+}
+
+func (j *join) dropTable() {
+	j.t.shrink(j.held)
+	j.held, j.first, j.last, j.after = 0, nil, nil, nil
+	j.rows.clear()
+	if j.disk != nil {
+		j.disk.Close()
+		j.disk = nil
+	}
 }
 
 func (j *join) reset() {
 	if len(j.s.build.seeds) > 0 {
-		j.t.shrink(j.held)
-		j.held, j.ready, j.first, j.last, j.after = 0, false, nil, nil, nil
-		j.rows.clear()
+		j.dropTable()
+		j.ready = false
 	}
 	j.at = -1
 	j.out.reset()

@@ -11,6 +11,7 @@ import (
 	"context"
 
 	"github.com/selvedge-db/selvedge/query/exec"
+	"github.com/selvedge-db/selvedge/query/exec/spill"
 	"github.com/selvedge-db/selvedge/query/plan"
 	"github.com/selvedge-db/selvedge/query/querytest"
 	"github.com/selvedge-db/selvedge/rows"
@@ -24,6 +25,10 @@ type Options struct {
 	Parallel bool
 	// Text takes rows as JSON, which other code writes than gives values.
 	Text bool
+	// WorkMemory and Spill are those of exec.Config. Spilled, unless nil, receives what the run wrote to disk.
+	WorkMemory int64
+	Spill      spill.Config
+	Spilled    *spill.Counts
 }
 
 // Run plans a query and carries it out. What it modifies is committed.
@@ -53,6 +58,7 @@ func Run(ctx context.Context, store rows.Store, text string, bind map[string]val
 	config := exec.Config{
 		Bind: value.Object(members...), Snapshot: t, NowMs: querytest.NowMs, User: "tester", MaxWarnings: 100,
 		Random: func() uint64 { return 1 << 40 }, Sleep: func(context.Context, float64) error { return nil }, Memory: 16 * querytest.MostBytes,
+		WorkMemory: o.WorkMemory, Spill: o.Spill,
 	}
 	if o.Parallel {
 		config.Workers = 3
@@ -64,6 +70,9 @@ func Run(ctx context.Context, store rows.Store, text string, bind map[string]val
 	defer run.Close()
 	out := querytest.Outcome{Rules: p.Rules, Plan: plan.Outline(p)}
 	out.Rows, out.Err = take(ctx, run, program, o.Text)
+	if o.Spilled != nil {
+		*o.Spilled = run.Spilled()
+	}
 	for _, w := range run.Warnings() {
 		out.Warnings = append(out.Warnings, w.Number)
 	}

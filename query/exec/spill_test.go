@@ -1,0 +1,68 @@
+package exec_test
+
+import (
+	"slices"
+	"testing"
+
+	"github.com/selvedge-db/selvedge/internal/env/spool"
+	"github.com/selvedge-db/selvedge/query/exec"
+	"github.com/selvedge-db/selvedge/query/exec/spill"
+	"github.com/selvedge-db/selvedge/query/querytest/memory"
+	"github.com/selvedge-db/selvedge/rows"
+	"github.com/selvedge-db/selvedge/value"
+)
+
+// expectSpill compares a run whose memory is too small with one without a limit.
+func expectSpill(t *testing.T, text string, operator spill.Operator, c exec.Config) {
+	t.Helper()
+	p := compiled(t, c.Snapshot, text, c.Workers > 1)
+	want := all(t, p, exec.Config{Snapshot: c.Snapshot})
+	c.Spill = spill.Config{Folder: &spool.Folder{Path: t.TempDir()}, Quota: 1 << 30}
+	r := p.Start(c)
+	defer r.Close()
+	got, _, err := r.Values(t.Context(), 1<<20)
+	if err != nil || !slices.EqualFunc(got, want, func(v value.Value, text string) bool { return v.String() == text }) {
+		t.Errorf("%s: %v; the %d rows differ from the %d in memory", text, err, len(got), len(want))
+	}
+	if r.Spilled()[operator] == 0 {
+		t.Errorf("%s: spilled %v", text, r.Spilled())
+	}
+	if space := (&spill.Space{Config: c.Spill}); !space.Available(c.Spill.Quota) {
+		t.Errorf("%s: files are left", text)
+	}
+}
+
+func TestSpillingKeepsRowsAndOrder(t *testing.T) {
+	t.Parallel()
+	s := snapshot(t, documents(t, 1000, &rows.Index{Name: "byB", Type: rows.Persistent, Fields: memory.Fields("b")}))
+	for operator, texts := range map[spill.Operator][]string{
+		spill.Sort: {
+			"FOR d IN c SORT d.a DESC RETURN d",
+			"FOR d IN c SORT d.a LIMIT 5, 700 RETURN d",
+			"FOR d IN c FILTER d.b > '' SORT d.b, d.a LIMIT 500 RETURN d",
+			"LET list = NOOPT(1..20) FOR d IN c LET x = NOOPT({d, e: [d.t, {}, '', true, false, null]}) SORT d.a RETURN [x, list[d.a]]",
+			"FOR i IN 1..3 RETURN (FOR d IN c SORT d.n % (i + 1) LIMIT 600, 2 RETURN [i, d.n])",
+		},
+		spill.Group: {
+			"FOR d IN c COLLECT k = d.n * 37 % 701 WITH COUNT INTO n FILTER n > 1 RETURN [k, n]",
+			"FOR d IN c COLLECT k = d.n * 37 % 301 AGGREGATE s = SUM(d.n), p = PUSH(d.n), m = MAX(d.b) SORT null RETURN [k, s, p, m]",
+			"FOR d IN c COLLECT k = d.n * 7 % 50 INTO g SORT k % 3 RETURN g",
+			"FOR i IN 1..2 RETURN (FOR d IN c COLLECT k = [-d.n * i] SORT null LIMIT 500, 2 RETURN [i, k])",
+		},
+		spill.Distinct: {"FOR d IN c RETURN DISTINCT d.n < 900 ? [d.n * 37 % 801] : [d.n * 37 % 801, null]"},
+		spill.Join: {
+			"FOR d IN c FOR e IN c FILTER e.n == d.o.p.q RETURN [d, e]",
+			"FOR d IN c LIMIT 15 FOR e IN c FILTER e.a == d.n RETURN [d.n, e]",
+		},
+	} {
+		for _, text := range texts {
+			expectSpill(t, text, operator, exec.Config{Snapshot: s, Memory: 96 << 10, WorkMemory: 32 << 10})
+		}
+	}
+}
+
+func TestParallelGroupsSpill(t *testing.T) {
+	t.Parallel()
+	expectSpill(t, "FOR d IN c COLLECT k = d.n % 1500 AGGREGATE s = SUM(d.n), u = UNIQUE(d.a) RETURN [k, s, u]", spill.Group,
+		exec.Config{Snapshot: snapshot(t, documents(t, 4096)), Memory: 1 << 20, WorkMemory: 256 << 10, Workers: 3})
+}
