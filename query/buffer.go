@@ -2,17 +2,24 @@ package query
 
 import (
 	"context"
+	"slices"
 
 	"github.com/selvedge-db/selvedge/query/exec"
+	"github.com/selvedge-db/selvedge/query/exec/spill"
 	"github.com/selvedge-db/selvedge/value"
 )
 
 // buffer has rows as text, in parts, of which those in front were handed out.
 type buffer struct {
-	parts []exec.Text
-	at    int   // the next row of the first part
-	rows  int64 // that ever were in it
-	given int64
+	parts     []exec.Text
+	at        int   // the next row of the first part
+	rows      int64 // that ever were in it
+	given     int64
+	held      int64        // bytes that are charged to the run
+	taken     int64        // those of them whose rows take has handed out
+	lastBytes int          // the length of the last part, as a guess for the next
+	overflow  *spill.Queue // the rows behind the parts, or nil
+	scratch   exec.Text    // for rows on their way there
 	// room and ends are for the first part, which often is all.
 	room [1]exec.Text
 	ends [4]int
@@ -24,10 +31,23 @@ const partBytes = 256 << 10
 // left is how many rows are in it.
 func (b *buffer) left() int64 { return b.rows - b.given }
 
-// fill adds one part of a run.
-func (b *buffer) fill(ctx context.Context, run *exec.Run) (more bool, err error) {
-	return b.some(ctx, run, partBytes)
+// clear drops all rows.
+func (b *buffer) clear() {
+	if b.overflow != nil {
+		b.overflow.Close()
+	}
+	*b = buffer{}
 }
+
+// refund releases the memory of the parts that take has handed out. The rows of values stay charged, because they refer to their parts.
+func (b *buffer) refund(run *exec.Run) {
+	if b.taken > 0 {
+		_ = run.Hold(-b.taken) // a release does not fail
+		b.held, b.taken = b.held-b.taken, 0
+	}
+}
+
+func partMemory(p *exec.Text) int64 { return int64(cap(p.JSON) + 8*cap(p.Ends)) }
 
 // some adds up to n rows of a run, not too many bytes at a time.
 func (b *buffer) some(ctx context.Context, run *exec.Run, n int) (more bool, err error) {
@@ -38,6 +58,8 @@ func (b *buffer) some(ctx context.Context, run *exec.Run, n int) (more bool, err
 	part := &b.parts[len(b.parts)-1]
 	if b.rows == 0 {
 		part.Ends = b.ends[:0]
+	} else {
+		part.JSON = make([]byte, 0, b.lastBytes+b.lastBytes/32)
 	}
 	more, err = run.Next(ctx, part, n, partBytes)
 	if len(part.Ends) == 0 || err != nil {
@@ -45,7 +67,11 @@ func (b *buffer) some(ctx context.Context, run *exec.Run, n int) (more bool, err
 		return more, err
 	}
 	b.rows += int64(len(part.Ends))
-	return more, run.Hold(int64(cap(part.JSON) + 8*cap(part.Ends)))
+	if len(part.JSON) < b.lastBytes*3/4 {
+		part.JSON = slices.Clone(part.JSON) // a wrong guess must not count towards the limit
+	}
+	b.held, b.lastBytes = b.held+partMemory(part), min(len(part.JSON), partBytes)
+	return more, run.Hold(partMemory(part))
 }
 
 // take appends up to n rows to dst and forgets them.
@@ -54,6 +80,9 @@ func (b *buffer) take(dst []byte, n int) ([]byte, int) {
 	for taken < n && len(b.parts) > 0 {
 		p := &b.parts[0]
 		to := min(b.at+n-taken, len(p.Ends))
+		if to == len(p.Ends) {
+			b.taken += partMemory(p)
+		}
 		if dst == nil && b.at == 0 && to == len(p.Ends) && cap(p.JSON) <= 2*len(p.JSON) {
 			dst = p.JSON[:p.Ends[to-1]:p.Ends[to-1]] // nobody else has it
 			taken = to

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/selvedge-db/selvedge/internal/env"
+	"github.com/selvedge-db/selvedge/internal/env/spool"
 	"github.com/selvedge-db/selvedge/query/exec"
 )
 
@@ -13,6 +14,8 @@ type Config struct {
 	Limits Limits
 	Clock  env.Clock
 	Random env.Rand
+	// SpillFolder takes what does not fit into the memory of a query. Without it such a query fails.
+	SpillFolder *spool.Folder
 }
 
 // Engine runs queries.
@@ -24,6 +27,7 @@ type Engine struct {
 	list   registry
 	host   host
 	runs   exec.Pool
+	spills *spool.Folder
 }
 
 // host is what executions are given of the machine, made once.
@@ -35,7 +39,7 @@ type host struct {
 
 // New makes an engine.
 func New(c Config) *Engine {
-	e := &Engine{limits: c.Limits.orDefault(), clock: c.Clock, random: c.Random}
+	e := &Engine{limits: c.Limits.orDefault(), clock: c.Clock, random: c.Random, spills: c.SpillFolder}
 	e.host = host{now: e.clock.Monotonic, sleep: e.sleep}
 	if e.random != nil {
 		e.host.random = e.random.Uint64

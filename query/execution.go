@@ -35,6 +35,7 @@ type Execution struct {
 	waited time.Duration // in Commit
 
 	figures  exec.Stats // of a run that was recycled
+	spilled  int64      // bytes of the result that went to disk
 	replayed *Result    // see Replay
 }
 
@@ -193,6 +194,7 @@ func (x *Execution) config(in rows.Snapshot, t rows.Transaction) exec.Config {
 	}
 	c.MaxWarnings = min(c.MaxWarnings, mostWarnings)
 	c.Deadline = x.deadline()
+	c.Spill, c.WorkMemory = x.spillConfig(), x.workMemory()
 	return c
 }
 
@@ -371,7 +373,7 @@ func (x *Execution) all(ctx context.Context, run *exec.Run) error {
 	limit := x.e.limits.Rows
 	for more := true; more; {
 		var err error
-		if more, err = x.buffer.fill(ctx, run); err != nil {
+		if more, err = x.fill(ctx, run); err != nil {
 			return err
 		}
 		if limit > 0 && x.buffer.rows > limit {
@@ -403,7 +405,7 @@ func (x *Execution) end(err error) {
 	x.took = x.e.clock.Monotonic() - x.about.begun
 	state, number := "finished", 0
 	if err != nil {
-		x.buffer = buffer{}
+		x.buffer.clear()
 		state, number = "failed", numberOf(err)
 	}
 	if x.about.killed.Load() {
@@ -448,7 +450,7 @@ func (x *Execution) take(ctx context.Context, n int) error {
 		return x.err
 	}
 	if !x.stream {
-		return nil
+		return x.loadSpilled()
 	}
 	x.e.list.resume(x)
 	defer x.e.list.rest(x)
@@ -464,7 +466,10 @@ func (x *Execution) more(ctx context.Context, n int) (err error) {
 		x.r.Scopes.Use(ctx)
 	}
 	run, limit := x.run.Load(), x.e.limits.Rows
-	for x.stream && x.buffer.left() < int64(n) {
+	if x.r.Paged {
+		x.buffer.refund(run)
+	}
+	for x.stream && x.buffer.left() < int64(n) && !x.pageIsFull() {
 		if x.about.killed.Load() {
 			return exec.ErrKilled
 		}
@@ -510,6 +515,7 @@ func (x *Execution) Stats() Stats {
 	out.WritesExecuted, out.WritesIgnored = s.WritesExecuted, s.WritesIgnored
 	out.ScannedFull, out.ScannedIndex, out.Filtered = s.ScannedFull, s.ScannedIndex, s.Filtered
 	out.CursorsCreated, out.CursorsRearmed, out.PeakMemoryUsage = s.CursorsCreated, s.CursorsRearmed, s.PeakMemory
+	out.SpilledBytes = s.SpilledBytes + x.spilled
 	if x.plan.untold {
 		out.CursorsCreated = 0 // one for each goroutine, see limit
 	}
@@ -562,7 +568,7 @@ func (x *Execution) Close() error {
 	if !x.done {
 		x.end(x.fault(exec.ErrClosed))
 	}
-	x.buffer = buffer{}
+	x.buffer.clear()
 	if remote := x.r.remote(); remote != nil {
 		remote.Close()
 	}

@@ -56,7 +56,7 @@ func (x *Execution) fault(err error) error {
 		text := fmt.Sprintf("%s (the limit is %d bytes)", exec.ErrMemory.Text, x.memory())
 		return &Error{Number: exec.ErrMemory.Number, Code: exec.ErrMemory.Code, Message: text}
 	}
-	return fault(x.r.Text, err)
+	return fault(x.r.Text, x.spillFault(err))
 }
 
 func fault(text string, err error) error {

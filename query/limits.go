@@ -5,6 +5,7 @@ import "time"
 // Limits bound what queries take. A field that is zero takes its value from DefaultLimits.
 type Limits struct {
 	Memory   int64         // bytes that one query may hold
+	Spill    int64         // bytes that the queries of one tenant may have in Config.SpillFolder
 	Runtime  time.Duration // from start to end; negative: none
 	Rows     int64         // of one result; negative: none
 	Warnings int           // that are kept of one query
@@ -26,7 +27,7 @@ type Limits struct {
 // DefaultLimits is what zero fields of Limits mean. The runtime of a query is bounded by its caller.
 func DefaultLimits() Limits {
 	return Limits{
-		Memory: 256 << 20, Runtime: -1, Rows: -1, Warnings: 10,
+		Memory: 256 << 20, Spill: 32 << 30, Runtime: -1, Rows: -1, Warnings: 10,
 		Running: 256, Waiting: 1024, Wait: 10 * time.Second,
 		CachedPlans: 1024,
 		SlowAfter:   10 * time.Second, SlowQueries: 64, SlowText: 4096,
@@ -38,6 +39,7 @@ func DefaultLimits() Limits {
 func (l Limits) orDefault() Limits {
 	d := DefaultLimits()
 	fill(&l.Memory, d.Memory)
+	fill(&l.Spill, d.Spill)
 	fill(&l.Runtime, d.Runtime)
 	fill(&l.Rows, d.Rows)
 	fill(&l.Warnings, d.Warnings)

@@ -13,8 +13,9 @@ import (
 // rows only certain locations may store. Package distribute cuts a query over such a collection into parts that run in the regions, and a
 // final part that combines their rows. The plan of a part is not cached.
 type Part struct {
-	Checked *check.Checked // replaces Request.Text
-	NowMs   int64          // the result of DATE_NOW, which is the same in all parts
+	Checked  *check.Checked // replaces Request.Text
+	NowMs    int64          // the result of DATE_NOW, which is the same in all parts
+	Siblings int            // the number of other regional parts, which may all run on this machine
 	// Remote is set for the final part. That part may run outside the regions, and the query's text may contain their data, so query
 	// listings do not show the text.
 	Remote Remote

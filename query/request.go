@@ -42,6 +42,12 @@ type Request struct {
 	// Scripts are the functions in JavaScript that the query may call, nil for none.
 	Scripts Scripts
 
+	// Tenant is charged for what the query spills to disk.
+	Tenant string
+	// Paged says that the caller holds only a page of the result at a time. The result of a query that only reads may then exceed its
+	// memory limit, and Next may return fewer rows than there are.
+	Paged bool
+
 	// Turn is what the caller has of the processor. The goroutines of the query have one each.
 	Turn rows.Turn
 
@@ -93,6 +99,7 @@ type Stats struct {
 	HTTPRequests    int64   `json:"httpRequests"`
 	ExecutionTime   float64 `json:"executionTime"` // seconds
 	PeakMemoryUsage int64   `json:"peakMemoryUsage"`
+	SpilledBytes    int64   `json:"spilledBytes,omitempty"`
 	FullCount       *int64  `json:"fullCount,omitempty"`
 	PlanCached      bool    `json:"-"`
 }
