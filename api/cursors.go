@@ -115,6 +115,7 @@ func (s *Service) Query(ctx context.Context, call *Call, r *QueryRequest) (Batch
 	if c.speculative {
 		return s.queryReplica(ctx, c, r, asked)
 	}
+	asked.Paged = true
 	views := watchIncompleteViews(s, c, &asked)
 	run, err := s.startOnce(ctx, c, r, asked)
 	if err != nil {
@@ -404,6 +405,9 @@ func appendStats(dst []byte, s *query.Stats, p *query.Profile) []byte {
 	count("httpRequests", s.HTTPRequests)
 	dst = appendSeconds(append(dst, `,"executionTime":`...), s.ExecutionTime)
 	count("peakMemoryUsage", s.PeakMemoryUsage)
+	if s.SpilledBytes > 0 {
+		count("spilledBytes", s.SpilledBytes)
+	}
 	if s.FullCount != nil {
 		count("fullCount", *s.FullCount)
 	}

@@ -72,7 +72,7 @@ func (c *Call) area() string { return c.Tenant + "/" + c.FabricName }
 func (s *Service) asked(c *Call, r *QueryRequest, access func(collection string, write bool) error) query.Request {
 	state := s.states.of(c)
 	out := query.Request{Text: r.Text, Bind: r.Bind, Fabric: state.area, Options: r.Options, Unknown: r.Unknown, Store: state.store, Access: access, User: c.Identity.Name(), Bearer: c.Identity.Bearer(),
-		Worker: r.worker, Region: c.Fabric.Scope.Region, Forwarded: c.forwarded, ExactKeys: c.Fabric.Scope.Region == "" && !c.Fabric.Schema().HasPlaced()}
+		Tenant: c.Tenant, Worker: r.worker, Region: c.Fabric.Scope.Region, Forwarded: c.forwarded, ExactKeys: c.Fabric.Scope.Region == "" && !c.Fabric.Schema().HasPlaced()}
 	if c.level.strong {
 		out.Store = strongStore{state.store}
 	}

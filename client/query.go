@@ -91,6 +91,7 @@ type QueryStats struct {
 	Filtered       int64   `json:"filtered"`
 	FullCount      int64   `json:"fullCount"`
 	PeakMemory     int64   `json:"peakMemoryUsage"`
+	SpilledBytes   int64   `json:"spilledBytes,omitempty"`
 	Seconds        float64 `json:"executionTime"`
 }
 

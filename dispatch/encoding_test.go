@@ -31,6 +31,9 @@ var notSent = map[string]string{
 	"Routing.Lease":             "Run sets it",
 }
 
+// addedLater is a field that the released samples lack. TestSpilledBytesTravelInUnusedBits covers it.
+const addedLater = "Stats.SpilledBytes"
+
 // filler gives every field a value of its own. Only the flag with the number onlyFlag is set, or all for 0.
 type filler struct {
 	t                  testing.TB
@@ -63,7 +66,7 @@ func (f *filler) fill(v reflect.Value) {
 		f.fill(v.Index(1))
 	case v.Kind() == reflect.Struct:
 		for i := range v.NumField() {
-			if notSent[v.Type().Name()+"."+v.Type().Field(i).Name] == "" {
+			if name := v.Type().Name() + "." + v.Type().Field(i).Name; notSent[name] == "" && name != addedLater {
 				f.fill(v.Field(i))
 			}
 		}
@@ -125,6 +128,22 @@ func TestEveryFieldSurvivesEncoding(t *testing.T) {
 				break
 			}
 		}
+	}
+}
+
+func TestSpilledBytesTravelInUnusedBits(t *testing.T) {
+	t.Parallel()
+	var sent, got command.QueryBatch
+	sent.More, sent.Stats.SpilledBytes = true, 1<<40
+	c := command.NewEncoder(nil)
+	command.Query{}.CodeResult(c, &sent)
+	const sample = "\x01\x00\x00\x82\x80\x80\x80\x80\x80\x04\x00"
+	if !bytes.HasPrefix(c.Message(), []byte(sample)) {
+		t.Errorf("encoded as %q", c.Message())
+	}
+	command.Query{}.CodeResult(command.NewDecoder(c.Message()), &got)
+	if got.Stats != sent.Stats || !got.More || got.Counted {
+		t.Errorf("decoded as %+v", got)
 	}
 }
 

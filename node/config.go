@@ -127,6 +127,7 @@ type LimitsConfig struct {
 // QueryConfig bounds queries, and the cursors over their results. Cursors and their memory are counted by tenant.
 type QueryConfig struct {
 	Memory       int64 // of one
+	Spill        int64 // of one tenant; 0 for none
 	Time         time.Duration
 	TimeMost     time.Duration
 	Running      int64
@@ -270,6 +271,7 @@ func (c Config) validateLimits(say sayer) {
 	} {
 		say(n.value <= 0, "limits.%s: want more than zero", n.key)
 	}
+	say(l.Query.Spill < 0, "limits.query.spill: want zero to turn it off, or more")
 	for _, one := range metering.All() {
 		say(*one.Of(&l.Tenant) < 0, "limits.tenant.%s: want zero for no limit, or more", one.Name)
 	}

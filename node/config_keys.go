@@ -118,6 +118,7 @@ func durationKey(path, value, text string, place func(*LimitsConfig) *time.Durat
 func queryKeys() []ConfigKey {
 	return []ConfigKey{
 		sizeKey("query.memory", "256MiB", "Memory that one query may hold; one that asks for less gets less.", func(l *LimitsConfig) *int64 { return &l.Query.Memory }),
+		sizeKey("query.spill", "32GiB", "Disk space for the sorts, groups, joins and results of a tenant's queries that do not fit into memory; 0 makes such queries fail.", func(l *LimitsConfig) *int64 { return &l.Query.Spill }),
 		durationKey("query.time", "100s", "How long a query may run whose request has no deadline.", func(l *LimitsConfig) *time.Duration { return &l.Query.Time }),
 		durationKey("query.time-most", "1h", "How long any query may run.", func(l *LimitsConfig) *time.Duration { return &l.Query.TimeMost }),
 		countKey("query.running", "256", "Most queries that run at once; others wait.", func(l *LimitsConfig) *int64 { return &l.Query.Running }),

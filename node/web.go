@@ -174,13 +174,17 @@ func pages() (map[string]http.Handler, error) {
 // engine makes what runs queries.
 func (n *Node) engine() *query.Engine {
 	l := n.cfg.Limits.Query
-	return query.New(query.Config{Clock: n.env.Clock, Random: n.env.Rand, Limits: query.Limits{Memory: l.Memory, Runtime: l.TimeMost,
+	var spills *spool.Folder
+	if l.Spill > 0 {
+		spills = spoolFolder(&n.cfg)
+	}
+	return query.New(query.Config{Clock: n.env.Clock, Random: n.env.Rand, SpillFolder: spills, Limits: query.Limits{Memory: l.Memory, Spill: l.Spill, Runtime: l.TimeMost,
 		Running: int(l.Running), Waiting: int(l.Waiting), CachedPlans: int(l.Plans), SlowAfter: l.Slow}})
 }
 
 const spoolName = "spool"
 
-// spoolFolder holds the temporary files of imports and exports. They leave twice the reserve free, so that they never make the location read-only.
+// spoolFolder holds the temporary files of imports, exports and queries. They leave twice the reserve free, so that they never make the location read-only.
 func spoolFolder(cfg *Config) *spool.Folder {
 	return &spool.Folder{Path: filepath.Join(cfg.Data, spoolName), Reserve: 2 * cfg.Limits.DiskReserve}
 }

@@ -66,6 +66,7 @@ func (c *Coordinator) Open(ctx context.Context, plan *distribute.Plan, r *query.
 		g.merges = append(g.merges, merge{Part: part})
 		// The full count (the rows before LIMIT) must come with the first page, because the final part may ask for no other.
 		request.Aggregates, request.Options.FullCount, request.Options.Stream = part.Aggregates, part.FullCount, !part.FullCount
+		request.Siblings = len(part.Requests) - 1
 		for _, to := range part.Requests {
 			request.Text, request.Bind = to.Text, value.AppendJSON(nil, to.Bind)
 			info := c.region(to.Region)
@@ -299,6 +300,7 @@ func (g *Gather) AddStats(total query.Stats) query.Stats {
 		stats := &s.page.Stats
 		total.ScannedFull += stats.ScannedFull
 		total.ScannedIndex += stats.ScannedIndex
+		total.SpilledBytes += stats.SpilledBytes
 		total.Filtered += stats.Filtered
 		total.PeakMemoryUsage += int64(s.pageBytes)
 		if stats.FullCount != nil && s.request.Options.FullCount {

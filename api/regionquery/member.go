@@ -36,6 +36,7 @@ type Request struct {
 	Worker     string          `json:",omitempty"` // the saved query, if any
 	Options    query.Options   `json:",omitzero"`
 	NowMs      int64           `json:",omitempty"`
+	Siblings   int             `json:",omitempty"` // see query.Part; older members ignore it
 	PageBytes  int             `json:",omitempty"`
 	TTL        time.Duration   `json:",omitempty"`
 	Moves      *Hint           `json:",omitempty"` // set if the query reads rows that can move in several regions
@@ -124,7 +125,7 @@ func (m *Member) Prepare(ctx context.Context, r *query.Request) error {
 			return m.aggregatesOnlyError(err.Error())
 		}
 	}
-	r.Part = &query.Part{Checked: checked, NowMs: m.NowMs}
+	r.Part = &query.Part{Checked: checked, NowMs: m.NowMs, Siblings: m.Siblings}
 	if m.Aggregates || m.isRestricted() {
 		return queryError(distribute.PartialAggregates(checked))
 	}

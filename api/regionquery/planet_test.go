@@ -191,7 +191,7 @@ func (p *fakeRegions) page(ctx context.Context, m *regionquery.Member, bind valu
 	}
 	run := p.cursors[m.Cursor]
 	if run == nil {
-		r := query.Request{Text: m.Text, Bind: bind, Options: m.Options, Store: p.data[m.Region.Name], Region: m.Region.Name, Forwarded: m.Outsider}
+		r := query.Request{Text: m.Text, Bind: bind, Options: m.Options, Store: p.data[m.Region.Name], Region: m.Region.Name, Forwarded: m.Outsider, Paged: true}
 		if err := m.Prepare(ctx, &r); err != nil {
 			return nil, err
 		}

@@ -244,6 +244,9 @@ func (a *app) showRows(ctx context.Context, rows *client.Rows, text string, f *q
 		fmt.Fprintf(a.err, "%d rows in %.1f ms (%.1f ms at the server): %d documents scanned, %d index entries, %d filtered, %d written, %d KiB\n",
 			n, float64(time.Since(began).Microseconds())/1000, stats.Seconds*1000, stats.ScannedFull, stats.ScannedIndex, stats.Filtered,
 			stats.WritesExecuted, stats.PeakMemory>>10)
+		if stats.SpilledBytes > 0 {
+			fmt.Fprintf(a.err, "%d KiB spilled to disk\n", stats.SpilledBytes>>10)
+		}
 	}
 	return nil
 }

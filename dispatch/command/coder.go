@@ -96,8 +96,11 @@ func (c *Coder) next() []byte {
 }
 
 // Bools codes up to 63 flags as one number.
-func (c *Coder) Bools(flags ...*bool) {
-	var bits int64
+func (c *Coder) Bools(flags ...*bool) { c.countAndBools(new(int64), flags...) }
+
+// countAndBools puts a count above the bits of the flags. Versions that call Bools in its place ignore the count, and send 0.
+func (c *Coder) countAndBools(count *int64, flags ...*bool) {
+	bits := *count << len(flags)
 	for i, flag := range flags {
 		if *flag {
 			bits |= 1 << i
@@ -105,6 +108,7 @@ func (c *Coder) Bools(flags ...*bool) {
 	}
 	Int(c, &bits)
 	if c.decoding {
+		*count = bits >> len(flags)
 		for i, flag := range flags {
 			*flag = bits&(1<<i) != 0
 		}

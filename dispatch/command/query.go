@@ -124,7 +124,7 @@ func (Close) CodeResult(*Coder, *struct{}) {}
 func codeQueryBatch(c *Coder, b *QueryBatch) {
 	s := &b.Stats
 	c.Strings(&b.ID, &b.Next)
-	c.Bools(&b.More, &b.Counted, &s.PlanCached)
+	c.countAndBools(&s.SpilledBytes, &b.More, &b.Counted, &s.PlanCached)
 	Int(c, &b.Len)
 	for _, n := range [...]*int64{&b.Count, &s.WritesExecuted, &s.WritesIgnored, &s.ScannedFull, &s.ScannedIndex, &s.CursorsCreated,
 		&s.CursorsRearmed, &s.Filtered, &s.HTTPRequests, &s.PeakMemoryUsage} {

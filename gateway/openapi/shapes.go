@@ -94,7 +94,7 @@ var shapes = map[string]string{
 	"NewIndex": `{type?: string, fields: [string], name?: string, unique?: boolean, sparse?: boolean, deduplicate?: boolean, expireAfter?: number, geoJson?: boolean,
 		minLength?: integer, ...}`,
 	"Stats": `{writesExecuted: integer, writesIgnored: integer, scannedFull: integer, scannedIndex: integer, filtered: integer, httpRequests: integer,
-		executionTime: number, peakMemoryUsage: integer, cursorsCreated: integer, cursorsRearmed: integer, fullCount?: integer, nodes?: [{...}]}`,
+		executionTime: number, peakMemoryUsage: integer, cursorsCreated: integer, cursorsRearmed: integer, spilledBytes?: integer, fullCount?: integer, nodes?: [{...}]}`,
 	"Warning": `{code: integer, message: string}`,
 	"Cursor": `{...Ok, result: [any], hasMore: boolean, id?: string, nextBatchId?: string, count?: integer, cached: boolean,
 		extra: {stats: Stats, warnings: [Warning], profile?: <number>, profileText?: string, plan?: any}}`,
