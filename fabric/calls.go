@@ -220,12 +220,13 @@ func (f *Fabric) Truncate(ctx context.Context, collection string) error {
 	}
 	defer deadline.Suspend(ctx)()
 	in, ok := f.Collection(collection)
-	if ok && !in.DefinitionOnly() && (in.Promises.Strong() || len(in.Promises.Unique) > 0 || in.EventStream != nil) {
+	if ok && !in.DefinitionOnly() && (in.Promises.Strong() || in.EventStream != nil) {
 		return f.pipeline.truncateInBatches(ctx, in)
 	}
 	if err := f.markSystem(ctx); err != nil {
 		return err
 	}
+	mayDefer := f.FeatureLevel() >= feature.Layouts
 	var referring []string // these scopes must allow each removal
 	err := f.pipeline.exclusive(ctx, func(core *Core, wall int64) error {
 		err := f.pipeline.admitWrites()
@@ -233,7 +234,7 @@ func (f *Fabric) Truncate(ctx context.Context, collection string) error {
 			referring, err = referringScopes(core, core.begin(wall, true), in)
 		}
 		if err == nil && referring == nil {
-			_, err = core.Truncate(collection, wall)
+			_, err = core.truncations.commit(collection, wall, mayDefer)
 		}
 		return err
 	})

@@ -101,9 +101,11 @@
 // A record that can still fold has an entry in the folding queue. Who writes records goes through effects.
 //
 // Changing when a collection's documents expire writes all its expiry notes anew in one group: with millions of
-// documents that takes seconds, in which nothing else is sequenced. A truncation writes all records of its collection anew
-// in one group, bounded by Limits.TruncateBytes where it is asked for; elsewhere the collection may hold more. A drop puts
+// documents that takes seconds, in which nothing else is sequenced. A truncation that cannot be deferred (package truncation) rewrites all records
+// in one group, bounded by Limits.TruncateBytes where it is asked for; elsewhere the collection may hold more. A drop or a deferred truncation puts
 // the concurrent writes that it overtakes into one group.
+//
+// Read documents through Core.db or a view: the store below them still has those that a deferred truncation has removed.
 //
 // Declaring a reference fills its index in the group that applies the declaration, at every location, and looks up what each
 // document refers to. The entries of that index decide what is shown: a new version of persistent entries (package index) must be

@@ -4,8 +4,6 @@ import (
 	"context"
 	"strings"
 
-	"github.com/selvedge-db/selvedge/clock"
-	"github.com/selvedge-db/selvedge/crdt"
 	"github.com/selvedge-db/selvedge/fabric/layout"
 	"github.com/selvedge-db/selvedge/fabric/schema"
 	"github.com/selvedge-db/selvedge/fabric/sequencer"
@@ -29,7 +27,11 @@ func (documentKind) upkeep(c *Core, wallMs int64) (bool, error) {
 		return false, err
 	}
 	moreExpired, err := c.expire(wallMs)
-	return moreMetadata || moreExpired, err
+	if err != nil {
+		return false, err
+	}
+	moreTruncated, err := c.truncations.upkeep(wallMs)
+	return moreMetadata || moreExpired || moreTruncated, err
 }
 
 // prepare adds one write to p, a transaction that is not committed yet; position is the write's index in it. It resolves the key,
@@ -201,28 +203,7 @@ func (documentKind) estimate(v *View, c *schema.Collection) (int64, error) {
 	return n, nil
 }
 
-// truncate merges a removal into every document, so that concurrent writes are resolved as for an ordinary removal. stamp is the
-// truncation's commit timestamp, and seen the version vector of the writes that its location had applied.
-func (documentKind) truncate(m *merging, collection *schema.Collection, stamp clock.Stamp, seen clock.Vector, _ *sequencer.Prepared) error {
-	c := m.core
-	return c.eachRecord(collection.Number, func(dkey, record []byte) error {
-		// The document's key follows the prefix, the byte of the key space and the collection's number (4 bytes).
-		d := &writing{collection: collection, key: string(dkey[layout.PrefixLen+5:]), dkey: dkey}
-		if err := d.before(record); err != nil { // loads the stored state into d
-			return err
-		}
-		doc, err := c.decode(record, collection, &c.pub)
-		if err != nil {
-			return corrupt(dkey, err)
-		}
-		losses, err := doc.Merge(stamp, seen, crdt.Op{Kind: crdt.OpUnset}, nil)
-		if err != nil {
-			return err
-		}
-		m.losses(d, doc, losses) // records the losing writes as conflicts
-		return m.store(d, doc)
-	})
-}
+func (documentKind) truncate(t *truncationMerge) error { return t.removeDocuments() }
 
 // drop deletes the records and indexes of a dropped collection, including what the open group commit has written to it.
 func (k documentKind) drop(c *Core, dropped *schema.Collection, work *sequencer.Prepared) {

@@ -49,6 +49,8 @@ func (f *Fabric) JoinLevel() uint32 {
 	streams := f.Core().state.Load().schema.Streams(schema.FirstNumber, math.MaxInt)
 	versionsMayDiffer := f.cfg.Feature != nil // if false, all members count as running this version
 	switch {
+	case f.Core().truncations.store.Unfinished():
+		return feature.Layouts
 	case has(UniqueValuesCollection), has(ReferencesCollection), slices.ContainsFunc(f.Schema().WithUpkeep(), func(c *schema.Collection) bool { return c.Promises.AcrossRegions }):
 		return feature.Layouts
 	case slices.ContainsFunc(f.Schema().All(), func(c *schema.Collection) bool { return c.HasParts || c.Extra[schema.ExtraExpelled] != "" }):

@@ -24,6 +24,8 @@ type Token struct {
 	// expired is in Unix milliseconds: what had expired by then was told. It travels as a row of the vector, which earlier
 	// versions carry along.
 	expired int64
+	// unswept is the time of the oldest truncation of which removals are yet to be delivered, or 0. It travels as a row, too.
+	unswept clock.Time
 }
 
 // expiredRow is the origin of that row. No location has it.
@@ -62,7 +64,8 @@ func ParseToken(text string) (Token, error) {
 		return Token{}, failure(BadArgument, "%q is no feed token: %v", text, err)
 	}
 	t.expired = t.vector.At(expiredRow).Millis()
-	t.vector = t.vector.Without(expiredRow)
+	t.unswept = t.vector.At(unsweptRow)
+	t.vector = t.vector.Without(expiredRow).Without(unsweptRow)
 	return t, nil
 }
 
@@ -77,6 +80,9 @@ func (t Token) String() string {
 	data = codec.AppendUvarint(data, uint64(t.line))
 	data = codec.AppendUvarint(data, t.order)
 	data = codec.AppendUvarint(data, uint64(t.index))
+	if t.unswept != 0 {
+		t.vector = t.vector.With(unsweptRow, t.unswept)
+	}
 	return base64.RawURLEncoding.EncodeToString(codec.AppendVector(data, t.vector.With(expiredRow, clock.TimeOf(t.expired))))
 }
 
@@ -96,7 +102,7 @@ type FeedChange struct {
 // Message is one transaction that a feed delivers.
 type Message struct {
 	Token       Token
-	Transaction string // its stamp; "" for an expiry round
+	Transaction string // its stamp; "" for an expiry round, and for the removals of a deferred truncation
 	Changes     []FeedChange
 }
 
@@ -110,6 +116,7 @@ type Feed struct {
 	elsewhere  *foreignCursor               // what the reader was told at another location, nil when that no longer matters
 	vector     clock.Vector                 // what is read, of this feed alone: tokens take copies
 	expired    int64                        // Unix ms: what had expired by then is read
+	unswept    clock.Time                   // as in Token
 	record     *changelog.Record
 	opened     Token
 	ahead      *aheadOfLocation // nil once this location has all that the reader has seen
@@ -125,7 +132,7 @@ func (c *Core) Changes(since Token, collection string) (*Feed, error) {
 }
 
 // ChangesOnly opens a feed of the collections for which want returns true. Its reader must read a collection again after a
-// drop, which may have uncovered another one of that name.
+// drop, which may have uncovered another one of that name, or may stand for a truncation.
 func (c *Core) ChangesOnly(since Token, want func(collection string) bool) (*Feed, error) {
 	return openFeed(c, &Feed{core: c, only: want, rereads: true}, since)
 }
@@ -158,13 +165,13 @@ func openFeed(c *Core, f *Feed, since Token) (*Feed, error) {
 		if needed <= newest && (oldest == 0 || needed < oldest) || since.order > newest {
 			return nil, historyGone()
 		}
-		f.order, f.vector, f.expired = since.order, since.vector.Clone(), since.expired
+		f.order, f.vector, f.expired, f.unswept = since.order, since.vector.Clone(), since.expired, since.unswept
 		if since.index > 0 {
 			f.order, f.index = since.order-1, since.index
 		}
 	default:
 		// Rows of incarnations that closed meanwhile are in no vector that was taken after that.
-		seen := withClosed(since.vector, c.state.Load().members, false)
+		seen := since.delivered(withClosed(since.vector, c.state.Load().members, false))
 		f.order, f.vector, f.expired = first, c.trimmedVector(), since.expired
 		if !seen.Dominates(f.vector) {
 			return nil, historyGone()
@@ -275,7 +282,7 @@ func (f *Feed) next() (Message, bool, error) {
 	for int(f.index) < len(f.record.Transactions) {
 		t := &f.record.Transactions[f.index]
 		f.pass(t)
-		if !slices.ContainsFunc(t.Changes, func(ch changelog.Change) bool { return f.wants(&ch) }) {
+		if f.rereads && isDeferredRemoval(t) || !slices.ContainsFunc(t.Changes, func(ch changelog.Change) bool { return f.wants(&ch) }) {
 			continue
 		}
 		if f.elsewhere != nil {
@@ -320,7 +327,7 @@ func (f *Feed) token() Token {
 		}
 		f.pass(t)
 	}
-	t := Token{kind: tokenAt, self: f.core.state.Load().self, line: f.core.line, order: f.order, index: f.index, vector: f.vector.Clone(), expired: f.expired}
+	t := Token{kind: tokenAt, self: f.core.state.Load().self, line: f.core.line, order: f.order, index: f.index, vector: f.vector.Clone(), expired: f.expired, unswept: f.unswept}
 	if int(f.index) == len(f.record.Transactions) {
 		t.index = 0
 	}
@@ -330,6 +337,7 @@ func (f *Feed) token() Token {
 // pass counts the next transaction of the record as read.
 func (f *Feed) pass(t *changelog.Transaction) {
 	f.index++
+	f.passMarker(t)
 	switch {
 	case !t.Stamp.IsZero():
 		f.vector.Raise(t.Stamp.Origin, t.Stamp.Time)
@@ -339,6 +347,11 @@ func (f *Feed) pass(t *changelog.Transaction) {
 }
 
 func (f *Feed) wants(ch *changelog.Change) bool {
+	return !isMarker(ch, sweptKey) && (f.rereads || !isMarker(ch, truncatedKey)) && f.follows(ch)
+}
+
+// follows reports whether a change is in one of the feed's collections.
+func (f *Feed) follows(ch *changelog.Change) bool {
 	if ch.Collection < firstUserNumber {
 		return false
 	}
@@ -347,6 +360,11 @@ func (f *Feed) wants(ch *changelog.Change) bool {
 
 func (f *Feed) change(ch *changelog.Change, stamp clock.Stamp) (FeedChange, error) {
 	out := FeedChange{Type: ch.Type.String(), Collection: ch.Name, Key: ch.Key, Origin: stamp.Origin, Before: ch.Before}
+	if isMarker(ch, truncatedKey) {
+		out.Key = ""
+	} else if stamp.IsZero() && ch.Type == changelog.Remove {
+		out.Origin = ch.Stamp.Origin // of the truncation
+	}
 	if ch.Type == changelog.Drop || ch.Type == changelog.Points {
 		out.Points = ch.Points
 		return out, nil

@@ -44,7 +44,7 @@ func (f *Feed) Done() <-chan struct{} { return f.core.retired.done }
 // position in the local changelog (order), which is valid only for this copy of the fabric (self and line), and a version vector
 // for resuming at other locations.
 func (f *Feed) ResumeToken() Token {
-	return Token{kind: tokenAt, self: f.core.state.Load().self, line: f.core.line, order: f.order, vector: f.vector.Clone(), expired: f.expired}
+	return Token{kind: tokenAt, self: f.core.state.Load().self, line: f.core.line, order: f.order, vector: f.vector.Clone(), expired: f.expired, unswept: f.unswept}
 }
 
 // LastOrder returns the local number of the newest group commit that the feed has read completely.

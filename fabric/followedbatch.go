@@ -79,7 +79,7 @@ func (b *followedBatch) add(op kv.Operation) {
 			// The installation of a snapshot has progressed, or this location's replica id was written.
 			b.reload = true
 		case layout.StateHead, layout.StateMembers, layout.StateCollection, layout.StateIndex, layout.StateStable,
-			layout.StateWatermark, layout.StateStrippable, layout.StateCells:
+			layout.StateWatermark, layout.StateStrippable, layout.StateCells, layout.StateTruncate:
 			b.stateOps = append(b.stateOps, cloneOperation(op))
 		}
 	}
@@ -175,6 +175,8 @@ func (b *followedBatch) updateState(name byte, op kv.Operation) error {
 			c.pub.vector, c.pub.now = head.Vector, head.Mark // Mark is the clock's high-water mark
 		}
 		return err
+	case layout.StateTruncate:
+		return c.truncations.load(op.Key, op.Value)
 	case layout.StateMembers:
 		return c.loadMembers()
 	case layout.StateCollection, layout.StateIndex:

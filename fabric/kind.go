@@ -3,7 +3,6 @@ package fabric
 import (
 	"context"
 
-	"github.com/selvedge-db/selvedge/clock"
 	"github.com/selvedge-db/selvedge/fabric/layout"
 	"github.com/selvedge-db/selvedge/fabric/schema"
 	"github.com/selvedge-db/selvedge/fabric/sequencer"
@@ -34,9 +33,8 @@ type collectionKind interface {
 	// Two locations that create one name concurrently may leave a collection with data of several kinds. The following
 	// methods are therefore called for each of allKinds, regardless of the collection's kind.
 
-	// truncate applies a replicated truncation to the data of this kind. stamp is its commit timestamp, and seen is the version vector of the
-	// writes that the truncating location had applied.
-	truncate(m *merging, coll *schema.Collection, stamp clock.Stamp, seen clock.Vector, out *sequencer.Prepared) error
+	// truncate applies a truncation to the data of this kind.
+	truncate(t *truncationMerge) error
 	// drop deletes all data of this kind in a collection that was dropped.
 	drop(c *Core, dropped *schema.Collection, work *sequencer.Prepared)
 	// digest hashes all data of this kind in a collection, as it shows at the time of the view.

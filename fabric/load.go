@@ -148,15 +148,7 @@ func (c *Core) loadCounts(s *sequencer.State) error {
 
 func (c *Core) loadTruncations() error {
 	prefix := c.keys.State(layout.StateTruncate)
-	return each(c.db, prefix, layout.End(prefix), func(key, data []byte) error {
-		_, rest, ok := layout.Tail(key, 1)
-		if !ok || len(rest) != 4 {
-			return fmt.Errorf("truncation record %x: %w", key, kv.ErrCorrupt)
-		}
-		stamp, err := codec.DecodeStamp(data)
-		c.truncated[binary.BigEndian.Uint32(rest)] = stamp
-		return err
-	})
+	return each(c.db, prefix, layout.End(prefix), c.truncations.load)
 }
 
 // loadHeads finds the end of every origin's log: its last records, back to one that holds its dependencies whole.

@@ -194,7 +194,10 @@ func (m *merging) change(ch *codec.Change, number int) error {
 	case codec.Document:
 		return m.document(ch)
 	case codec.Truncate:
-		return m.truncate(ch)
+		if coll, ok := m.core.schema.Identified(schema.Identity{Name: ch.Collection, Generation: ch.Generation}); ok {
+			return m.truncate(coll, ch.Data)
+		}
+		return nil
 	case codec.Member:
 		return m.core.applyMember(ch.Data, m.entry.Stamp)
 	case codec.Idempotency:
@@ -257,6 +260,9 @@ func (m *merging) document(ch *codec.Change) error {
 			return err
 		}
 	}
+	if err := c.truncations.unfinished[collection.Number].ClearFields(doc, m.entry.Stamp); err != nil {
+		return err
+	}
 	log := &logReader{core: c, change: ch}
 	var losses []crdt.Loss
 	for i := range ch.Ops {
@@ -285,7 +291,10 @@ func (c *Core) current(dkey []byte) ([]byte, error) {
 		return record, nil
 	}
 	record, _, err := c.db.Get(dkey)
-	return record, err
+	if err != nil {
+		return nil, err
+	}
+	return c.truncations.unfinished.Apply(dkey, record) // the store masks only for sealed groups
 }
 
 // before notes what the document was in the store, whether expired or not.
@@ -406,47 +415,23 @@ func (m *merging) dropped(ch *codec.Change, stamp clock.Stamp) {
 }
 
 // overtaken records the writes to a collection that the entry, which drops it, had not seen: those that arrive after
-// it are recorded, and so must those that came before it be. They are read from the logs, which hold everything that
-// some location may not have seen.
+// it are recorded, and so must those that came before it be.
 func (m *merging) overtaken(collection *schema.Collection) error {
-	c := m.core
-	late := merging{core: c, wallMs: m.wallMs}
-	saw := m.seen.With(m.entry.Stamp.Origin, m.entry.Stamp.Time)
-	for _, row := range withClosed(c.seq.Vector(), c.members, true).Clone() {
-		if row.Time <= saw.At(row.Origin) {
-			continue
-		}
-		err := c.eachBody(row.Origin, saw.At(row.Origin), row.Time, func(at clock.Time, body []byte) error {
-			changes, err := codec.DecodeChanges(body)
-			if err != nil {
-				return fmt.Errorf("log of origin %s at %s: %w: %w", row.Origin, at, kv.ErrCorrupt, err)
+	return m.eachUnseen(collection, func(ch *codec.Change, stamp clock.Stamp) error {
+		late := merging{core: m.core, wallMs: m.wallMs}
+		switch ch.Kind {
+		case codec.Document:
+			late.dropped(ch, stamp)
+		case codec.Points:
+			if err := late.overtakenPoints(ch, stamp); err != nil {
+				return err
 			}
-			for i := range changes {
-				ch, stamp := &changes[i], clock.Stamp{Time: at, Origin: row.Origin}
-				if ch.Collection != collection.StoredName() || ch.Generation != collection.Generation {
-					continue
-				}
-				switch ch.Kind {
-				case codec.Document:
-					late.dropped(ch, stamp)
-				case codec.Points:
-					if err := late.overtakenPoints(ch, stamp); err != nil {
-						return err
-					}
-				case codec.Messages, codec.Stripped:
-					late.droppedMessages(ch, stamp)
-				}
-			}
-			late.out.Quiet, late.out.Snapshot = true, c.seq.Number()
-			err = c.quietly(&late.out)
-			late.out = sequencer.Prepared{}
-			return err
-		})
-		if err != nil {
-			return err
+		case codec.Messages, codec.Stripped:
+			late.droppedMessages(ch, stamp)
 		}
-	}
-	return nil
+		late.out.Quiet, late.out.Snapshot = true, m.core.seq.Number()
+		return m.core.quietly(&late.out)
+	})
 }
 
 func (m *merging) conflict(r ConflictRecord) {
@@ -457,17 +442,6 @@ func (m *merging) conflict(r ConflictRecord) {
 // place tells the conflicts of one losing write apart.
 func (r *ConflictRecord) place() uint32 {
 	return uint32(guard([]byte(r.Collection + "\x00" + r.Key + "\x00" + r.Path)))
-}
-
-// truncate removes every document of a collection that its transaction could remove: a document with a later
-// stamp stays. Documents that arrive later with an earlier stamp are removed on arrival.
-func (m *merging) truncate(ch *codec.Change) error {
-	c := m.core
-	collection, ok := c.schema.Identified(schema.Identity{Name: ch.Collection, Generation: ch.Generation})
-	if !ok {
-		return nil
-	}
-	return c.truncateDocuments(collection, m.entry.Stamp, m.seen, &m.out, m)
 }
 
 // logReader answers for one change what a running sum has forgotten.
@@ -583,6 +557,10 @@ func (c *Core) eachRecord(collection uint32, visit func(dkey, record []byte) err
 	err := each(c.db, space, layout.End(space), func(key, data []byte) error {
 		if _, ok := ahead[string(key)]; ok {
 			return nil
+		}
+		data, err := c.truncations.unfinished.Apply(key, data)
+		if err != nil {
+			return err
 		}
 		return visit(append([]byte(nil), key...), append([]byte(nil), data...))
 	})

@@ -117,6 +117,10 @@ func (p *Purge) begin(wallMs int64) (err error) {
 // advanceMark updates a subject's purgeMark, and reports whether the log can be truncated there now.
 func (p *Purge) advanceMark(read func(string, clock.Origin) (purgeMark, bool, error), subject string, wallMs int64) (due bool, err error) {
 	c := p.sweep.core
+	if c.truncations.unfinished.Sweeping() { // the sweep adds keys to the changelog, and the mark must follow them
+		p.WaitsFor = "the documents of a truncated collection to be deleted"
+		return false, nil
+	}
 	mark, found, err := read(subject, c.pub.self)
 	if err != nil {
 		return false, err

@@ -7,7 +7,6 @@ import (
 
 	"github.com/cespare/xxhash/v2"
 
-	"github.com/selvedge-db/selvedge/clock"
 	"github.com/selvedge-db/selvedge/fabric/layout"
 	"github.com/selvedge-db/selvedge/fabric/points"
 	"github.com/selvedge-db/selvedge/fabric/schema"
@@ -104,8 +103,8 @@ func (seriesKind) estimate(v *View, coll *schema.Collection) (int64, error) {
 
 // truncate removes the points of a collection, except those committed after stamp, the timestamp of the truncation. It collects
 // key ranges in m.cleared, which are deleted just before out is committed.
-func (seriesKind) truncate(m *merging, collection *schema.Collection, stamp clock.Stamp, _ clock.Vector, out *sequencer.Prepared) error {
-	c := m.core
+func (seriesKind) truncate(m *truncationMerge) error {
+	c, collection, stamp, out := m.core, m.coll, m.entry.Stamp, &m.out
 	if c.upkeep.pointsMoved { // the open group commit has rewritten chunks, which the reads below would miss
 		return failure(Failed, "points of this group were just merged: try again")
 	}

@@ -64,7 +64,8 @@ type keyRange struct{ lower, upper []byte }
 // OpenSnapshot opens a snapshot of what is sequenced and sealed. It belongs to the sequencing side; what it shows
 // may be given away once the commit with its Number is durable. The id names it.
 func (c *Core) OpenSnapshot(id string) (*Snapshot, error) {
-	s := &Snapshot{core: c, id: id, reader: c.db.Snapshot(), vector: c.pub.vector, number: c.pub.number, local: map[uint32]bool{}, cells: c.tables.levelStored}
+	stored := c.truncations.store.DB // the receiver gets the states of truncations, and masks the records itself
+	s := &Snapshot{core: c, id: id, reader: stored.Snapshot(), vector: c.pub.vector, number: c.pub.number, local: map[uint32]bool{}, cells: c.tables.levelStored}
 	s.leave(c.keys.Space(nil, layout.Order))
 	for _, name := range []byte{layout.StateIdentity, layout.StatePartial, layout.StateLine, layout.StateBase} {
 		s.leave(c.keys.State(name))

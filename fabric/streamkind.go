@@ -163,8 +163,8 @@ func (streamKind) estimate(v *View, coll *schema.Collection) (int64, error) {
 }
 
 // truncate deletes nothing at once. The messages become invisible, and upkeep deletes them in batches.
-func (streamKind) truncate(m *merging, coll *schema.Collection, _ clock.Stamp, _ clock.Vector, _ *sequencer.Prepared) error {
-	ss := &m.core.streams
+func (streamKind) truncate(t *truncationMerge) error {
+	ss, coll := &t.core.streams, t.coll
 	ss.pass.startedMs = 0 // the next pass is due at once
 	// An unfinished sweep starts again, because this truncation may remove batches that it has kept.
 	delete(ss.pass.truncationCursors, coll.Number)

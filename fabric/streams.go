@@ -14,6 +14,7 @@ import (
 	"github.com/selvedge-db/selvedge/fabric/messages"
 	"github.com/selvedge-db/selvedge/fabric/schema"
 	"github.com/selvedge-db/selvedge/fabric/sequencer"
+	"github.com/selvedge-db/selvedge/fabric/truncation"
 	"github.com/selvedge-db/selvedge/rows"
 	"github.com/selvedge-db/selvedge/store/kv"
 	"github.com/selvedge-db/selvedge/value"
@@ -350,7 +351,9 @@ func (v *View) stream(coll *Collection) (r streamReader, err error) {
 	}
 	data, found, err := r.Get(layout.Number(v.core.keys.State(layout.StateTruncate), coll.Number))
 	if err == nil && found {
-		r.truncated, err = codec.DecodeStamp(data)
+		var stored truncation.State
+		stored, err = truncation.Decode(data)
+		r.truncated = stored.Stamp
 	}
 	return r, err
 }

@@ -1,17 +1,34 @@
 package fabric
 
 import (
+	"slices"
+	"strings"
+
 	"github.com/selvedge-db/selvedge/clock"
 	"github.com/selvedge-db/selvedge/codec"
 	"github.com/selvedge-db/selvedge/fabric/layout"
 	"github.com/selvedge-db/selvedge/fabric/schema"
 	"github.com/selvedge-db/selvedge/fabric/sequencer"
+	"github.com/selvedge-db/selvedge/fabric/truncation"
+	"github.com/selvedge-db/selvedge/value"
 )
 
-// Truncate empties a collection: one entry, however many documents there are. It works in the open group, which then
-// holds every record anew: what others write at the same time may bring a document back, and brings it back whole. So
-// a collection with more than Limits.TruncateBytes is refused.
+const (
+	// largeCollectionBytes is the size above which a truncation is deferred, however few the records are.
+	largeCollectionBytes = 8 << 20
+	// rewriteOverheadBytes estimates the memory that rewriting a record takes besides its own bytes.
+	rewriteOverheadBytes = 3 << 10
+)
+
+// Truncate empties a collection with one log entry, in the open group. It fails with TooLarge if the documents must be removed in
+// transactions instead. All members must run this version.
 func (c *Core) Truncate(name string, wallMs int64) (clock.Stamp, error) {
+	return c.truncations.commit(name, wallMs, true)
+}
+
+// commit is Core.Truncate. mayDefer says that all members can read a deferred truncation.
+func (ts *truncations) commit(name string, wallMs int64, mayDefer bool) (clock.Stamp, error) {
+	c := ts.core
 	if err := c.usable(); err != nil {
 		return clock.Stamp{}, err
 	}
@@ -22,13 +39,14 @@ func (c *Core) Truncate(name string, wallMs int64) (clock.Stamp, error) {
 	if collection.Derived {
 		return clock.Stamp{}, derivedRows(collection)
 	}
-	if err := c.truncatable(collection); err != nil {
+	data, err := ts.plan(collection, mayDefer)
+	if err != nil {
 		return clock.Stamp{}, err
 	}
 	if err := checkTruncatable(c, collection); err != nil {
 		return clock.Stamp{}, err
 	}
-	change := codec.AppendChange(nil, codec.Change{Kind: codec.Truncate, Collection: collection.StoredName(), Generation: collection.Generation})
+	change := codec.AppendChange(nil, codec.Change{Kind: codec.Truncate, Collection: collection.StoredName(), Generation: collection.Generation, Data: data})
 	p := sequencer.Prepared{Snapshot: c.seq.Number(), Body: change}
 	if collection.Local {
 		p.Body, p.Local = nil, change
@@ -42,7 +60,7 @@ func (c *Core) Truncate(name string, wallMs int64) (clock.Stamp, error) {
 	c.openLog = append(c.openLog, openRecord{stamp, p.Body})
 	m := merging{core: c, entry: &codec.Entry{Stamp: stamp}, seen: seen, wallMs: wallMs}
 	m.out.Quiet, m.out.Snapshot = true, c.seq.Number()
-	if err := c.truncateDocuments(collection, stamp, seen, &m.out, &m); err != nil {
+	if err := m.truncate(collection, data); err != nil {
 		return clock.Stamp{}, c.breaks(err)
 	}
 	if err := m.resolveReferences(); err != nil {
@@ -57,41 +75,67 @@ func (c *Core) Truncate(name string, wallMs int64) (clock.Stamp, error) {
 	return stamp, nil
 }
 
-// truncatable refuses collections that are too large to be emptied at once.
-func (c *Core) truncatable(collection *schema.Collection) error {
-	space := c.keys.DocumentSpace(collection.Number)
-	it, err := c.db.Scan(space, layout.End(space))
-	if err != nil {
-		return err
-	}
-	n := 0
-	for n <= c.limits.TruncateBytes && it.Next() {
-		n += len(it.Value())
-	}
-	if err := it.Close(); err != nil {
-		return err
-	}
-	if n > c.limits.TruncateBytes {
-		return tooLarge(TruncateLimit, "collection %s holds more than the %d bytes that can be emptied at once: drop it and create it anew, or remove documents in parts", collection.Name, c.limits.TruncateBytes).in(collection.Name, "")
-	}
-	return nil
-}
-
-// truncateDocuments merges a removal into every record of the collection and remembers it for records to come.
-func (c *Core) truncateDocuments(collection *schema.Collection, stamp clock.Stamp, seen clock.Vector, out *sequencer.Prepared, m *merging) error {
-	if old := c.truncated[collection.Number]; old.Less(stamp) {
-		m.undone = append(m.undone, func() {
-			if c.truncated[collection.Number] = old; old.IsZero() {
-				delete(c.truncated, collection.Number)
-			}
-		})
-		c.truncated[collection.Number] = stamp
-		out.Puts = append(out.Puts, sequencer.Put{Key: layout.Number(c.keys.State(layout.StateTruncate), collection.Number), Value: codec.AppendStamp(nil, stamp)})
-	}
-	for _, k := range allKinds {
-		if err := k.truncate(m, collection, stamp, seen, out); err != nil {
-			return err
+// plan returns the data of the log entry's change, which is empty if every location rewrites all records at once.
+func (ts *truncations) plan(coll *schema.Collection, mayDefer bool) ([]byte, error) {
+	if fields, ok := uniqueFields(coll); ok && mayDefer && canMask(coll, fields) {
+		if large, err := ts.isLarge(coll); large || err != nil {
+			return truncation.EncodeChange(fields), err
 		}
 	}
-	return nil
+	if len(coll.Promises.Unique) > 0 && !coll.DefinitionOnly() {
+		return nil, tooLarge(TruncateLimit, "collection %s has unique keys: remove its documents in parts", coll.Name).in(coll.Name, "")
+	}
+	limits := &ts.core.limits
+	exceeds, err := ts.exceeds(coll, func(records, size int) bool {
+		return size+max(records-limits.TruncateDocs, 0)*rewriteOverheadBytes > limits.TruncateBytes
+	})
+	if err == nil && exceeds {
+		err = tooLarge(TruncateLimit, "collection %s holds more than the %d bytes that can be emptied at once: drop it and create it anew, or remove documents in parts", coll.Name, limits.TruncateBytes).in(coll.Name, "")
+	}
+	return nil, err
+}
+
+// uniqueFields lists the fields of a collection's unique keys. ok is false if they cannot be cleared without a look at each document:
+// other scopes have reserved the values, or clearing a nested field would create its parent.
+func uniqueFields(coll *schema.Collection) (names []string, ok bool) {
+	for _, field := range slices.Concat(coll.Promises.Unique...) {
+		path, _, err := schema.FieldPath(field)
+		if err != nil || len(path) != 1 {
+			return nil, false
+		}
+		names = append(names, path[0])
+	}
+	slices.Sort(names)
+	return slices.Compact(names), len(coll.Spanning) == 0
+}
+
+// canMask reports whether a removal that clears the fields depends on nothing but its stamp, and affects nothing but its document.
+// References decide what other documents show, and caches follow the system collections key by key.
+func canMask(coll *schema.Collection, fields []string) bool {
+	return coll.HoldsDocuments() && !coll.Linked() && len(coll.Crossing) == 0 && !strings.HasPrefix(coll.Name, "_") &&
+		!slices.ContainsFunc(fields, func(name string) bool { return coll.CRDT.Below(value.Path{name}) })
+}
+
+// isLarge reports whether rewriting all records of a collection would hold up other commits.
+func (ts *truncations) isLarge(coll *schema.Collection) (bool, error) {
+	return ts.exceeds(coll, func(records, size int) bool {
+		return records > ts.core.limits.TruncateDocs || size > largeCollectionBytes
+	})
+}
+
+// exceeds counts the records of a collection, tombstones included, and their bytes until they are too many.
+func (ts *truncations) exceeds(coll *schema.Collection, tooMany func(records, size int) bool) (bool, error) {
+	if coll.HoldsDocuments() && tooMany(int(ts.core.seq.Count(coll.Number)), 0) {
+		return true, nil
+	}
+	space := ts.core.keys.DocumentSpace(coll.Number)
+	it, err := ts.store.DB.Scan(space, layout.End(space))
+	if err != nil {
+		return false, err
+	}
+	records, size := 0, 0
+	for !tooMany(records, size) && it.Next() {
+		records, size = records+1, size+len(it.Value())
+	}
+	return tooMany(records, size), it.Close()
 }

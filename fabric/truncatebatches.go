@@ -14,9 +14,9 @@ import (
 // truncateBatchSize keeps the transactions of a truncation small, so that other writers are not blocked for long.
 const truncateBatchSize = 500
 
-// truncation removes the documents of a collection in many transactions, in key order. It serves collections whose constraints or
+// batchedTruncation removes the documents of a collection in many transactions, in key order. It serves collections whose constraints or
 // events apply to each document, and those that are too large for one transaction.
-type truncation struct {
+type batchedTruncation struct {
 	pipeline *commitPipeline
 	name     string
 	last     string // the highest key at the start: writers that append keys must not keep the truncation running
@@ -33,7 +33,7 @@ func (p *commitPipeline) truncateInBatches(ctx context.Context, coll *Collection
 	if child, err := crossings.searchRegistered(ctx, crossings.asker(spanning.Selection{SkipSelf: true}).Find, coll); child != "" || err != nil {
 		return cmp.Or(err, truncationRefusal(coll, child))
 	}
-	t := truncation{pipeline: p, name: coll.Name}
+	t := batchedTruncation{pipeline: p, name: coll.Name}
 	v := p.core.Load().NewView(p.wall())
 	err = v.Each(t.name, "", true, func(d Document) bool { t.last = d.Key; return false })
 	if err = errors.Join(err, v.Close()); err != nil {
@@ -63,14 +63,14 @@ func (p *commitPipeline) truncateInBatches(ctx context.Context, coll *Collection
 	return &stopped
 }
 
-func (t *truncation) removeAll(ctx context.Context) error {
+func (t *batchedTruncation) removeAll(ctx context.Context) error {
 	n, err := t.writeAll(ctx, Remove, value.Value{})
 	t.removed += n
 	return err
 }
 
 // writeAll applies one operation to every document up to the last key, and counts the documents that it has committed.
-func (t *truncation) writeAll(ctx context.Context, op WriteOp, doc value.Value) (written int, err error) {
+func (t *batchedTruncation) writeAll(ctx context.Context, op WriteOp, doc value.Value) (written int, err error) {
 	for after := ""; ; {
 		if ctx.Err() != nil {
 			return written, timedOut(ctx, "the batch was not started")
@@ -102,7 +102,7 @@ func (t *truncation) writeAll(ctx context.Context, op WriteOp, doc value.Value) 
 	}
 }
 
-func (t *truncation) commit(ctx context.Context, writes []Write) error {
+func (t *batchedTruncation) commit(ctx context.Context, writes []Write) error {
 	_, err := t.pipeline.commit(ctx, commitOptions{}, func(core *Core, wall int64, inOrder bool) (*Prepared, error) {
 		return core.prepare(Transaction{Writes: writes}, wall, inOrder)
 	})

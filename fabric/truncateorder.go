@@ -14,7 +14,7 @@ const maxOrderedReferrers = 1_000_000
 
 // removeReferrersFirst removes the documents that refer to others of their collection, each before those that it refers to, so a
 // failure leaves the rest unchanged. Connected cycles go in one transaction. It fails with TooLarge if they exceed one.
-func (t *truncation) removeReferrersFirst(ctx context.Context, coll *Collection) error {
+func (t *batchedTruncation) removeReferrersFirst(ctx context.Context, coll *Collection) error {
 	targets, largest, err := t.selfReferences(coll)
 	if err != nil {
 		return err
@@ -48,7 +48,7 @@ func (t *truncation) removeReferrersFirst(ctx context.Context, coll *Collection)
 }
 
 // selfReferences maps each document to the other documents of its collection that it refers to. largest is the size of the largest one.
-func (t *truncation) selfReferences(coll *Collection) (targets map[string][]string, largest int, err error) {
+func (t *batchedTruncation) selfReferences(coll *Collection) (targets map[string][]string, largest int, err error) {
 	targets = map[string][]string{}
 	v := t.pipeline.core.Load().NewView(t.pipeline.wall())
 	err = v.Each(t.name, "", false, func(d Document) bool {

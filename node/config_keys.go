@@ -146,7 +146,7 @@ func limitKeys() []ConfigKey {
 		sizeKey("body", "64MiB", "Largest request body, at least 64MiB.", func(l *LimitsConfig) *int64 { return &l.Body }),
 		sizeKey("import", "16GiB", "Most bytes of the files that one tenant uploads to POST /import at a time, and that one of them expands to.", func(l *LimitsConfig) *int64 { return &l.Import }),
 		countKey("batch", "100000", "Most documents in one request, at least 10000.", func(l *LimitsConfig) *int64 { return &l.Batch }),
-		sizeKey("truncate", "256MiB", "Largest collection that is truncated in one step, at most 1GiB; larger ones take many transactions.", func(l *LimitsConfig) *int64 { return &l.Truncate }),
+		sizeKey("truncate", "256MiB", "Largest collection that is truncated in one step if that cannot be deferred, at most 1GiB; larger ones take many transactions.", func(l *LimitsConfig) *int64 { return &l.Truncate }),
 		countKey("connections", "10000", "Most connections of clients at once.", func(l *LimitsConfig) *int64 { return &l.Connections }),
 		countKey("queue", "4096", "Most commits that may wait in one fabric; beyond it clients get 503 and try again.", func(l *LimitsConfig) *int64 { return &l.Queue }),
 		durationKey("history-age", "24h", "How long change feeds can go back.", func(l *LimitsConfig) *time.Duration { return &l.HistoryAge }),

@@ -70,7 +70,7 @@ const (
 	StateCollection = 'k' // + identity: local number of a collection
 	StateIndex      = 'j' // + identity and index name: local number of an index
 	StateLastKey    = 'g' // + collection u32 and number u64: a numbered key; the highest one is always there
-	StateTruncate   = 't' // + collection u32: stamp of the last truncation
+	StateTruncate   = 't' // + collection u32: stamp of the last truncation, and what is left to do (package truncation)
 	StateStable     = 'b' // stable vector, last known
 	StateTrim       = 'r' // where logs were cut
 	StatePartial    = 'p' // an interrupted snapshot: how far it was taken in

@@ -14,7 +14,7 @@ type chunkEntry struct {
 	collection uint32
 	keyOffset  uint32
 	keyLength  uint16 // 0 if the change is to a collection's document count
-	truncated  bool   // only the first wholeKey bytes of the key are stored
+	truncated  bool   // the stored key is a prefix of what was written
 }
 
 // successor returns an empty chunk with room for slightly longer keys than those of k.
@@ -25,7 +25,7 @@ func (k *chunk) successor() chunk {
 // add appends a change. It stores at most wholeKey bytes of the key, and marks a longer key as truncated.
 func (k *chunk) add(c change) {
 	length := min(len(c.key), wholeKey)
-	k.entries = append(k.entries, chunkEntry{c.number, c.collection, uint32(len(k.keys)), uint16(length), length < len(c.key)})
+	k.entries = append(k.entries, chunkEntry{c.number, c.collection, uint32(len(k.keys)), uint16(length), c.cut || length < len(c.key)})
 	k.keys = append(k.keys, c.key[:length]...)
 }
 

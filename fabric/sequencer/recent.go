@@ -23,7 +23,7 @@ func (r *recent) turn(number uint64) {
 	if len(r.young) < r.limit {
 		return
 	}
-	r.floor, r.turned = r.turned, number
+	r.floor, r.turned = max(r.floor, r.turned), number
 	if len(r.old) > 2*r.limit {
 		r.old = make(map[uint64]uint64, r.limit) // a large transaction must not keep its memory
 	}

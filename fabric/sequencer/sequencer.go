@@ -61,6 +61,7 @@ type Prepared struct {
 	Puts         []Put
 	Deletes      []Put
 	Writers      []Writer
+	Emptied      [][]byte // prefixes whose keys all count as written
 	Counts       []Count
 	Changes      []changelog.Change // their Stamp zero: the commit's own
 	Body, Local  []byte
@@ -391,6 +392,9 @@ func (m *Machine) add(p *Prepared, stamp clock.Stamp) {
 	for _, c := range p.Counts {
 		m.counts[c.Collection] += c.Delta
 		m.changed[c.Collection] = true
+	}
+	if len(p.Emptied) > 0 {
+		m.recent.floor = m.number // hashes do not tell which reads had the prefixes
 	}
 	if !p.Unseen {
 		m.recent.written.note(p, m.number)

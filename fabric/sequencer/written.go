@@ -94,6 +94,11 @@ func (w *written) note(p *Prepared, number uint64) {
 			w.add(change{number: number, key: p.Puts[i].Key})
 		}
 	}
+	for _, prefix := range p.Emptied {
+		if Seen(prefix) {
+			w.add(change{number: number, key: prefix, cut: true})
+		}
+	}
 	for _, c := range p.Counts {
 		if c.Delta != 0 {
 			w.add(change{number: number, collection: c.Collection})

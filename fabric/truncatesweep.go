@@ -1,0 +1,208 @@
+package fabric
+
+import (
+	"bytes"
+	"encoding/binary"
+	"errors"
+	"maps"
+	"slices"
+
+	"github.com/selvedge-db/selvedge/clock"
+	"github.com/selvedge-db/selvedge/codec"
+	"github.com/selvedge-db/selvedge/fabric/changelog"
+	"github.com/selvedge-db/selvedge/fabric/layout"
+	"github.com/selvedge-db/selvedge/fabric/schema"
+	"github.com/selvedge-db/selvedge/fabric/sequencer"
+	"github.com/selvedge-db/selvedge/fabric/truncation"
+	"github.com/selvedge-db/selvedge/store/kv"
+)
+
+// A round of the sweep reads at most this much.
+const (
+	sweepRoundRecords = 512
+	sweepRoundBytes   = 1 << 20
+)
+
+// truncations finishes the deferred truncations of a fabric (package truncation). The changelog gets the removal of a masked document
+// when its record is replaced, by the sweep or by any other write.
+type truncations struct {
+	core       *Core
+	store      *truncation.Store // Core.db
+	unfinished truncation.States // as sequenced
+	changed    bool              // readers need new states when the open group is applied
+	// maskedBy overrides the state for records that the open group has written. It keeps a removal from being reported twice.
+	maskedBy map[string]truncation.State
+}
+
+func (ts *truncations) state(collection uint32) truncation.State {
+	s := ts.unfinished[collection]
+	s.Stamp = ts.core.truncated[collection]
+	return s
+}
+
+// set changes the state of a collection in memory.
+func (ts *truncations) set(collection uint32, s truncation.State) {
+	ts.changed = ts.changed || !s.Finished() || !ts.unfinished[collection].Finished()
+	if coll, ok := ts.core.schema.Numbered(collection); ok {
+		s.CRDT = coll.CRDT
+	}
+	if ts.core.truncated[collection] = s.Stamp; s.Stamp.IsZero() {
+		delete(ts.core.truncated, collection)
+	}
+	if ts.unfinished[collection] = s; s.Finished() {
+		delete(ts.unfinished, collection)
+	}
+}
+
+// record returns the write that stores the state of a collection.
+func (ts *truncations) record(collection uint32) sequencer.Put {
+	return sequencer.Put{Key: layout.Number(ts.core.keys.State(layout.StateTruncate), collection), Value: ts.state(collection).Encode()}
+}
+
+// load reads a stored state, and shows it to readers.
+func (ts *truncations) load(key, data []byte) error {
+	_, number, _ := layout.Tail(key, 1)
+	if len(number) != 4 {
+		return corrupt(key, errors.New("the key of a truncation names no collection"))
+	}
+	s, err := truncation.Decode(data)
+	if err != nil {
+		return err
+	}
+	ts.set(binary.BigEndian.Uint32(number), s)
+	ts.store.Publish(ts.unfinished)
+	ts.changed = false
+	return nil
+}
+
+// applyGroup applies the batch of a sealed group, together with the states that it changes.
+func (ts *truncations) applyGroup(batch kv.Batch, apply func(kv.DB, kv.Batch) (kv.Pending, error)) (kv.Pending, error) {
+	if ts.maskedBy = nil; !ts.changed {
+		return apply(ts.store.DB, batch)
+	}
+	ts.changed = false
+	return ts.store.PublishWith(ts.unfinished, func() (kv.Pending, error) { return apply(ts.store.DB, batch) })
+}
+
+// noteMerged records that only the truncations in earlier can still owe the changelog the removal of a stored record.
+func (ts *truncations) noteMerged(dkey []byte, earlier truncation.State) {
+	if ts.maskedBy == nil {
+		ts.maskedBy = map[string]truncation.State{}
+	}
+	if _, noted := ts.maskedBy[string(dkey)]; !noted {
+		ts.maskedBy[string(dkey)] = earlier
+	}
+}
+
+// reportOverwritten does the sweep's work for the masked records that the open group has replaced. Their writers took them for
+// tombstones, whose removal is in the changelog and which are queued for folding.
+func (ts *truncations) reportOverwritten(wallMs int64) error {
+	if !ts.unfinished.Sweeping() {
+		return nil
+	}
+	c := ts.core
+	var removals []changelog.Change
+	for _, key := range sortedKeys(c.overlay) {
+		dkey := []byte(key)
+		ts.noteMerged(dkey, ts.unfinished.Of(dkey))
+		state := ts.maskedBy[key]
+		if !state.Sweeping {
+			continue
+		}
+		ts.maskedBy[key] = truncation.State{}
+		stored, _, err := ts.store.DB.Get(dkey)
+		if err != nil {
+			return err
+		}
+		coll, exists := collectionOf(c.schema, dkey)
+		if !exists || !state.Masks(stored) {
+			continue
+		}
+		removals = appendRemoval(removals, coll, dkey, stored, state.Stamp)
+		if c.overlay[key] != nil {
+			c.seq.Set(c.keys.Fold(clock.TimeOf(wallMs), coll.Number, key[documentKeyOffset:]), nil)
+		}
+	}
+	c.seq.RecordFirst(removals)
+	return nil
+}
+
+// appendRemoval adds the removal of a masked record, unless that is a tombstone. It keeps neither dkey nor record.
+func appendRemoval(changes []changelog.Change, coll *schema.Collection, dkey, record []byte, stamp clock.Stamp) []changelog.Change {
+	if codec.RecordHidden(record) {
+		return changes
+	}
+	_, hash := codec.RecordRev(record)
+	return append(changes, changelog.Change{Type: changelog.Remove, Collection: coll.Number, Name: coll.Name, Key: string(dkey[documentKeyOffset:]),
+		Stamp: stamp, Hash: hash, Before: bytes.Clone(codec.RecordText(record))})
+}
+
+// upkeep does one round for the first truncation that has work left.
+func (ts *truncations) upkeep(wallMs int64) (more bool, err error) {
+	c := ts.core
+	if err := ts.reportOverwritten(wallMs); err != nil { // the round may end the sweep
+		return false, err
+	}
+	for _, number := range slices.Sorted(maps.Keys(ts.unfinished)) {
+		state := ts.unfinished[number]
+		wasSweeping := state.Sweeping
+		work := sequencer.Prepared{Quiet: true, Snapshot: c.seq.Number()}
+		switch coll, exists := c.schema.Numbered(number); {
+		case exists && state.Sweeping:
+			if state.Next, err = ts.sweep(coll, &work, wallMs); err != nil {
+				return false, err
+			}
+			state.Sweeping = state.Next != ""
+		case exists && slices.ContainsFunc(state.Fields, func(f truncation.Field) bool { return !c.pub.foldable(coll).Covers(f.Stamp) }):
+			continue // earlier writes of the fields can still arrive
+		default:
+			state = truncation.State{Stamp: state.Stamp}
+		}
+		if state.Sweeping {
+			ts.unfinished[number] = state // readers need not know the progress
+		} else {
+			ts.set(number, state)
+		}
+		c.seq.RecordFirst(work.Changes)
+		if wasSweeping && !ts.unfinished.Sweeping() {
+			c.seq.Record([]changelog.Change{{Type: changelog.Drop, Collection: number, Key: sweptKey}})
+			c.upkeep.stableFresh = true // folding may have passed the last tombstones
+		}
+		work.Puts = append(work.Puts, ts.record(number))
+		return true, c.quietly(&work)
+	}
+	return false, nil
+}
+
+// sweep replaces the next masked records, and returns the key at which to continue, or "" at the end. It leaves tombstones while a
+// concurrent write or a reference can restore the documents, and where they have metadata, which folding judges.
+func (ts *truncations) sweep(coll *schema.Collection, work *sequencer.Prepared, wallMs int64) (next string, err error) {
+	c, state := ts.core, ts.unfinished[coll.Number]
+	final := c.pub.foldable(coll).Covers(state.Stamp) && len(coll.ReferencedBy) == 0
+	records, size := 0, 0
+	err = each(ts.store.DB, c.keys.Document(nil, coll.Number, state.Next), layout.End(c.keys.DocumentSpace(coll.Number)), func(dkey, record []byte) (err error) {
+		if records == sweepRoundRecords || size >= sweepRoundBytes {
+			next = string(dkey[documentKeyOffset:])
+			return errStopScan
+		}
+		records, size = records+1, size+len(record)
+		if _, written := c.overlay[string(dkey)]; written || !state.Masks(record) {
+			return nil
+		}
+		work.Changes = appendRemoval(work.Changes, coll, dkey, record, state.Stamp)
+		ts.noteMerged(dkey, truncation.State{})
+		put := sequencer.Put{Key: bytes.Clone(dkey), Guard: guard(dkey)}
+		if final && codec.RecordQuiet(record) {
+			work.Deletes = append(work.Deletes, put)
+			c.counters.Purges++
+			return nil
+		}
+		put.Value, err = ts.unfinished.Apply(dkey, record)
+		work.Puts = append(work.Puts, put, sequencer.Put{Key: c.keys.Fold(clock.TimeOf(wallMs), coll.Number, string(dkey[documentKeyOffset:]))})
+		return err
+	})
+	if errors.Is(err, errStopScan) {
+		err = nil
+	}
+	return next, err
+}
