@@ -147,15 +147,16 @@ type remoteBatch struct {
 	clock   env.Clock
 	entries []codec.Entry // not applied yet
 	refused []Refusal
+	locks   remoteWait
 }
 
-// apply merges entries into the open group until it is full or the quantum has expired.
+// apply merges entries into the open group until it is full, the quantum has expired or an entry must wait for a lock.
 func (b *remoteBatch) apply(core *Core, wall int64, quantum priority.Quantum) error {
 	for {
-		step := min(len(b.entries), remoteStep)
+		step := b.locks.admit(core, b.entries[:min(len(b.entries), remoteStep)])
 		rest, refused, err := core.ApplySome(b.entries[:step], b.refused, wall)
 		b.entries, b.refused = b.entries[step-len(rest):], refused
-		if size := core.seq.OpenBytes(); err != nil || len(b.entries) == 0 || size >= remoteBytes || quantum.Expired(b.clock.Monotonic(), size) {
+		if size := core.seq.OpenBytes(); err != nil || len(b.entries) == 0 || b.locks.blocker != nil || size >= remoteBytes || quantum.Expired(b.clock.Monotonic(), size) {
 			return err
 		}
 	}
@@ -167,9 +168,10 @@ func (f *Fabric) ApplyRemote(entries []codec.Entry) ([]Refusal, error) {
 	if err := f.Failure(); err != nil {
 		return nil, err
 	}
-	b, arbiter := remoteBatch{clock: f.cfg.Env.Clock, entries: entries}, f.pipeline.arbiter
+	b, arbiter := remoteBatch{clock: f.cfg.Env.Clock, entries: entries, locks: remoteWait{locks: &f.pipeline.locks}}, f.pipeline.arbiter
 	var err error
 	for first := true; len(b.entries) > 0 && err == nil; first = false {
+		b.locks.wait(b.clock)
 		before, asked := len(b.refused), b.clock.Monotonic()
 		if !first { // only a backlog yields, so that single entries are visible without delay
 			arbiter.Yield(asked)

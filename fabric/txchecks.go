@@ -43,6 +43,7 @@ func (t *Tx) ConfirmRefusals(ctx context.Context) error {
 	if s == nil || t.fabric == nil || t.fabric.pipeline.cfg.Fresh == nil { // Fresh waits for remote commits; nil if no other location writes
 		return nil
 	}
+	t.lock.ReleaseHold()
 	// Treat the refused change as a commit would: for a change beyond the bounds, requireEscrow waits for the other locations.
 	refused := &Prepared{needs: ownershipNeeds{shortages: []escrowShortage{*s}}}
 	return t.fabric.pipeline.requireEscrow(refused, &commitOptions{})(ctx)

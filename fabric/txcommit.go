@@ -11,6 +11,7 @@ import (
 
 	"github.com/selvedge-db/selvedge/fabric/index"
 	"github.com/selvedge-db/selvedge/fabric/layout"
+	"github.com/selvedge-db/selvedge/fabric/lockqueue"
 	"github.com/selvedge-db/selvedge/fabric/schema"
 	"github.com/selvedge-db/selvedge/fabric/sequencer"
 	"github.com/selvedge-db/selvedge/rows"
@@ -55,6 +56,9 @@ func (t *Tx) Commit(ctx context.Context, o TxCommit) (Receipt, error) {
 		err = failure(Conflict, "another transaction came between: %v", err)
 	}
 	t.ending.request.spans.end(err)
+	if o, ok := errors.AsType[*sequencer.Overtaken](err); ok {
+		t.ending.lostOn = o.Key
+	}
 	if t.receipt = receipt; CodeOf(err) != Conflict {
 		t.release()
 	}
@@ -72,8 +76,12 @@ func (t *Tx) Again(ctx context.Context) (*Tx, error) {
 	if t.lock == nil {
 		t.lock = queue.Enter()
 	}
-	if err := queue.Await(ctx, t.lock, t.ending.readRanges()); err != nil {
+	loss := lockqueue.Loss{Reads: t.ending.readRanges(), Key: t.ending.lostOn, Slow: t.fabric.pipeline.wall()-t.state.wallMs > maxLockWait.Milliseconds()}
+	if err := queue.Await(ctx, t.lock, loss); err != nil {
 		return nil, timedOut(ctx, "nothing was written; other transactions work on the same documents, and are served in order")
+	}
+	if t.lock.HasHold() {
+		t.fabric.pipeline.betweenGroups(func(*Core) {}) // the snapshot must include the entries that were admitted before the hold
 	}
 	next, err := t.fabric.Begin(t.options)
 	if err != nil {
@@ -99,6 +107,7 @@ type txEnding struct {
 	request   Transaction
 	scanned   sequencer.Scanned
 	unchanged []target // that the request does not write, and whose homes are needed all the same
+	lostOn    []byte   // the key whose write by another commit made this one fail, if known
 	validates bool     // the reads are compared even if there is nothing to write
 }
 
@@ -179,6 +188,9 @@ func (e *txEnding) prepare(core *Core, wall int64, inOrder, known bool) (*Prepar
 		}
 	}
 	err := e.prepareRequest(constraintCheck{core, p})
+	if !inOrder && p.Lacks() {
+		e.tx.lock.ReleaseHold() // what it lacks arrives in an entry of another location
+	}
 	if CodeOf(err) != "" || len(p.needs.shortages) > 0 {
 		// The writes were computed from the snapshot. A promise that they break proves nothing if the snapshot is out of date.
 		if conflict := e.compare(core, inOrder); conflict != nil {

@@ -127,6 +127,9 @@ func (t *Tx) confirm(ctx context.Context, turn rows.Turn, targets []target, read
 			// All are owned now. Give back those that do not exist, so that no ownership record is left behind for them.
 			err = c.releaseResources()
 		}
+		if !inOrder && c.p.Lacks() {
+			t.lock.ReleaseHold()
+		}
 		c.p.Quiet = c.p.Empty() // make no log entry if nothing is written
 		c.p.Scanned = readSet   // conflict if any of these keys has changed
 		return c.p, err

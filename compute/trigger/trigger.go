@@ -137,6 +137,12 @@ type handler struct{ *trigger }
 // errSplit makes the consumer split a batch before anything has run, because the failure of one action cannot undo the others.
 var errSplit = errors.New("an action handles one message at a time")
 
+// maxBatchAttempts is how often the transaction of a batch runs before the batch is split. Other writers wait only briefly for a
+// transaction that has lost, so a slow batch might lose for ever.
+const maxBatchAttempts = 6
+
+var errContended = errors.New("the batch keeps losing to concurrent writes, and is split")
+
 func (h handler) Handle(ctx context.Context, messages []stream.LeasedMessage) error {
 	fn, err := h.currentFunction(ctx)
 	if err != nil {
@@ -148,7 +154,11 @@ func (h handler) Handle(ctx context.Context, messages []stream.LeasedMessage) er
 	spans := h.startSpans(messages)
 	isAction := fn.Action && !messages[0].Tag.Moved
 	if !isAction {
+		attempts := 0
 		err = h.env.DB.Transact(ctx, compute.TxOptions{As: fn, Acks: messages}, func(ctx context.Context, tx compute.Tx) error {
+			if attempts++; attempts > maxBatchAttempts && len(messages) > 1 {
+				return errContended
+			}
 			for i := range messages {
 				if messages[i].Tag.Moved {
 					continue

@@ -16,12 +16,13 @@ var keys = layout.NewKeys(1)
 
 func document(key string) []byte { return keys.Document(nil, 16, key) }
 
-func readSet(list ...string) []sequencer.Scanned {
+// readSet describes an attempt that has read the keys and lost on the first.
+func readSet(list ...string) lockqueue.Loss {
 	var out sequencer.Scanned
 	for _, key := range list {
 		out.Ranges = append(out.Ranges, sequencer.Point(document(key)))
 	}
-	return []sequencer.Scanned{out}
+	return lockqueue.Loss{Reads: []sequencer.Scanned{out}, Key: document(list[0])}
 }
 
 func preparedWrite(key string) *sequencer.Prepared {
@@ -35,7 +36,7 @@ func TestLocksRunInOrderOfAge(t *testing.T) {
 		var q lockqueue.Queue
 		var order []int
 		list := []*lockqueue.Lock{q.Enter(), q.Enter(), q.Enter(), q.Enter()}
-		reads := [][]sequencer.Scanned{readSet("a", "b"), readSet("b", "c"), readSet("c"), readSet("d")}
+		reads := []lockqueue.Loss{readSet("a", "b"), readSet("b", "c"), readSet("c"), readSet("d")}
 		for i := range list {
 			go func() {
 				if err := q.Await(t.Context(), list[i], reads[i]); err != nil {
@@ -80,13 +81,19 @@ func TestCommitsWaitForOlderLocks(t *testing.T) {
 	if q.Blocking(preparedWrite("b"), 0) != nil {
 		t.Error("a commit waits for a lock on something else")
 	}
-	for range 3 { // reads something else each time
-		if err := q.Await(t.Context(), c, readSet("c")); err != nil {
+	for _, key := range []string{"a", "a", "a", "a", "a", "c", "d", "e"} {
+		if q.Blocking(preparedWrite("b"), 0) != nil {
+			t.Errorf("another key is locked before the loss on %s", key)
+		}
+		if err := q.Await(t.Context(), c, readSet(key)); err != nil {
 			t.Fatal(err)
 		}
 	}
 	if q.Blocking(preparedWrite("b"), 0) != c {
-		t.Error("after four attempts not everything is locked")
+		t.Error("the collection is not locked after losses on four different keys")
+	}
+	if q.Blocking(&sequencer.Prepared{Puts: []sequencer.Put{{Key: keys.Document(nil, 17, "a")}}}, 0) != nil {
+		t.Error("another collection is locked")
 	}
 	q.End(c)
 	if q.Blocking(preparedWrite("a"), 0) != nil {
