@@ -122,6 +122,10 @@ func resolveWriteKey(w *Write, key string, c *Core, p *Prepared, collection *sch
 
 // assign applies the content of a write to d, a transaction's in-memory copy of a document, if its collection accepts the result.
 func (d *writing) assign(w *Write, content value.Value, generated bool) *Error {
+	content, err := d.resolveIncrement(w, content, generated)
+	if err != nil {
+		return err
+	}
 	next := content
 	if d.exists && (w.Op == Update || w.Op == UpsertPatch) {
 		next = value.MergePatch(d.value, content, w.KeepNull, w.MergeObjects)
@@ -162,11 +166,18 @@ func (documentKind) writeTx(t *Tx, _ *schema.Collection, w Write) (TxWritten, er
 	if w.Key != "" { // no other location has a document with a generated key
 		t.Target(w.Collection, w.Key)
 	}
-	before := *d
+	before, onlyBlind := *d, w.isBlind(d.collection) && (t.written[d] == nil || len(d.blindWrites) > 0)
 	out, err := t.write(d, &w)
 	if err != nil {
 		*d = before
+		t.reader.Note(d.dkey) // the refusal of a blind write reveals something about the document
 		return TxWritten{}, t.noted(err)
+	}
+	if onlyBlind {
+		d.blindWrites = append(d.blindWrites, w)
+		t.kept += docBytes + len(value.AppendJSON(nil, w.Document))
+	} else {
+		d.blindWrites = nil
 	}
 	t.targets.accept(d)
 	return out, nil

@@ -38,7 +38,7 @@ func (c placementCheck) document(w *Write, key string) (string, *Error) {
 	switch w.Op {
 	case expel, expect, removeOrphanOp, removeExpiredOp: // internal operations that store no data
 		return key, nil
-	case Insert, Upsert, UpsertPatch:
+	case Insert, Upsert, UpsertPatch, Increment:
 		var err error
 		if key, err = placement.Key(c.core.region, key, w.Document); err != nil {
 			return "", c.fail(BadDocument, err)

@@ -59,7 +59,7 @@ func newSalvageFixture(t *testing.T) *salvageFixture {
 
 func (w *salvageFixture) onBoth(do func(f *fabric.Fabric)) { do(w.evicted); do(w.survivor) }
 
-// parseWrites parses one write per line: "insert KEY JSON", "update KEY JSON", "remove KEY" or "point JSON".
+// parseWrites parses one write per line: "insert KEY JSON", "update KEY JSON", "increment KEY JSON", "remove KEY" or "point JSON".
 func (w *salvageFixture) parseWrites(text string) (out []fabric.Write) {
 	for line := range strings.Lines(text) {
 		op, rest, _ := strings.Cut(strings.TrimSpace(line), " ")
@@ -69,6 +69,8 @@ func (w *salvageFixture) parseWrites(text string) (out []fabric.Write) {
 			out = append(out, fabric.NewWrite(fabric.Insert, "c", key, parse(w.t, doc)))
 		case "update":
 			out = append(out, fabric.NewWrite(fabric.Update, "c", key, parse(w.t, doc)))
+		case "increment":
+			out = append(out, fabric.NewWrite(fabric.Increment, "c", key, parse(w.t, doc)))
 		case "remove":
 			out = append(out, fabric.NewWrite(fabric.Remove, "c", key, value.Value{}))
 		case "point":
@@ -129,6 +131,8 @@ func TestRecommitRefusesOnlyConflictingTransactions(t *testing.T) {
 			want: []fabric.RecommitOutcome{rejected}, texts: map[string]string{"a": `{"x":2}`, "b": ``}, lost: []string{`a  {"x":1}`, `b  {"x":1}`}},
 		{name: "a counter", before: `insert a {"n":1}`, old: []string{`update a {"n":4}`}, since: `update a {"n":3}`,
 			want: []fabric.RecommitOutcome{done}, texts: map[string]string{"a": `{"n":6}`}},
+		{name: "first increments", old: []string{`increment a {"n":4,"of":"x"}`, `increment a {"n":1}`, `increment b {"n":1}`}, since: `increment a {"n":3,"of":"x"}`,
+			want: []fabric.RecommitOutcome{done, done, done}, texts: map[string]string{"a": `{"n":8,"of":"x"}`, "b": `{"n":1}`}},
 		{name: "a removal", before: `insert a {"x":1}`, old: []string{`remove a`}, want: []fabric.RecommitOutcome{done}, texts: map[string]string{"a": ``}},
 		{name: "a removal of what was written", before: `insert a {"x":1}`, old: []string{`remove a`}, since: `update a {"x":2}`,
 			want: []fabric.RecommitOutcome{rejected}, texts: map[string]string{"a": `{"x":2}`}, lost: []string{`a  null`}},

@@ -60,9 +60,12 @@ func replayDocument(v *View, old *unsentDocument) (*documentReplay, error) {
 	if err != nil {
 		return nil, corrupt(storeKey, err)
 	}
+	rebased := *old
+	rebased.ops = crdt.RebaseIncrements(old.ops, d.current)
+	d.unsentDocument = &rebased
 	// Merge the operations as a new write that has seen everything here. crdt.Pending is a placeholder stamp, newer than all others.
-	for i := range old.ops {
-		if _, d.mergeErr = doc.Merge(crdt.Pending, v.state.seen, old.ops[i], nil); d.mergeErr != nil {
+	for i := range d.ops {
+		if _, d.mergeErr = doc.Merge(crdt.Pending, v.state.seen, d.ops[i], nil); d.mergeErr != nil {
 			return d, nil
 		}
 	}
@@ -126,6 +129,11 @@ func (d *documentReplay) valueAt(doc value.Value, exists bool, path value.Path) 
 func (d *documentReplay) write() ([]Write, error) {
 	w := NewWrite(Replace, d.collection.Name, d.key, d.next)
 	w.IfRev = d.rev
+	for _, op := range d.ops {
+		if op.Kind == crdt.OpDelta {
+			w.Incremented = append(w.Incremented, op.Path)
+		}
+	}
 	switch {
 	case d.rev == "" && !d.nextExists:
 		return nil, nil

@@ -251,11 +251,10 @@ func (t *Tx) find(w *Write) (*writing, error) {
 	if w.Key = key; generated {
 		w.Key, w.Fresh = "", key
 	}
-	d, err := t.core.document(&t.state, collection, key, generated)
+	d, err := t.documentFor(w, collection, key, generated)
 	if err != nil {
 		return nil, failure(Failed, "reading %s/%s failed", w.Collection, key).from(err)
 	}
-	t.reader.Note(d.dkey)
 	t.savepoint.save(d)
 	return d, nil
 }
@@ -339,7 +338,7 @@ func (t *Tx) precondition(d *writing, was *inTx, w *Write) error {
 		return nil
 	}
 	if !was.visible {
-		if w.Op == Upsert || w.Op == UpsertPatch {
+		if w.Op == Upsert || w.Op == UpsertPatch || w.Op == Increment {
 			return absentRev(d, w).in(w.Collection, d.key)
 		}
 		w.IfRev = ""

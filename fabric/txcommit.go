@@ -113,6 +113,7 @@ type txEnding struct {
 
 // conclude makes out what the transaction comes to, and says whether that is nothing.
 func (t *Tx) conclude(o TxCommit) (nothing bool) {
+	t.noteIndexedIncrements()
 	writes := append(t.net(), t.points...)
 	t.ending = &txEnding{tx: t, request: Transaction{Writes: writes, Idempotency: cmp.Or(t.key.once, o.Idempotency), key: t.key, IgnoreSubjects: t.options.IgnoreSubjects, interactive: true}, scanned: t.readSet(),
 		unchanged: t.targets.unchanged(writes), validates: len(t.targets.list) > 0 || t.options.ConfirmReads}
@@ -145,17 +146,20 @@ func (t *Tx) Prepare(core *Core, wallMs int64) (*Prepared, error) {
 	return t.ending.prepare(core, wallMs, false, false)
 }
 
-// net is what the transaction comes to: one write for each document that it changed.
+// net is what the transaction comes to: one write for each document that it changed, or the blind writes themselves.
 func (t *Tx) net() []Write {
 	var out []Write
 	upsert := func(d *writing) Write {
 		w := NewWrite(Upsert, d.collection.Name, d.key, d.value)
 		w.admitted, w.generated, w.Depth, w.cause = true, d.generated, d.depth, d.cause
+		w.Incremented = d.incremented
 		return w
 	}
 	for _, d := range t.state.docs {
 		switch {
 		case t.written[d] == nil:
+		case len(d.blindWrites) > 0:
+			out = append(out, d.blindWrites...)
 		case d.exists && d.existed && value.Identical(d.value, d.oldValue):
 		case d.exists:
 			out = append(out, upsert(d))
@@ -176,7 +180,7 @@ func (e *txEnding) prepare(core *Core, wall int64, inOrder, known bool) (*Prepar
 		return nil, replacedCore()
 	}
 	p := core.begin(wall, inOrder)
-	if known {
+	if known && !slices.ContainsFunc(e.tx.state.docs, func(d *writing) bool { return len(d.blindWrites) > 0 }) {
 		p.known, p.Snapshot = &e.tx.state, e.tx.view.state.number
 	}
 	if err := e.standing(p.schema); err != nil {

@@ -84,7 +84,7 @@ func (t *Transaction) Write(w rows.Write) (rows.Written, error) {
 		}
 	}
 	done, err := t.tx.Write(fabric.Write{Op: operation(w.Op), Collection: w.Collection.Name, Key: w.Key, Document: w.Document,
-		IfRev: w.IfRev, KeepNull: w.KeepNull, MergeObjects: w.MergeObjects})
+		IfRev: w.IfRev, KeepNull: w.KeepNull, MergeObjects: w.MergeObjects, Incremented: w.Incremented})
 	if err != nil {
 		return rows.Written{}, err
 	}

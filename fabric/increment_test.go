@@ -1,0 +1,182 @@
+package fabric_test
+
+import (
+	"fmt"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/fabric/schema"
+	"github.com/selvedge-db/selvedge/value"
+)
+
+// countingPair is two locations with counters in the collection totals, in virtual time.
+type countingPair struct {
+	*testing.T
+	fra, syd *fabric.Fabric
+}
+
+func withCountingPair(t *testing.T, test func(countingPair)) {
+	synctest.Test(t, func(t *testing.T) {
+		all := startLocations(t, schema.Promises{}, "fra", "syd")
+		p := countingPair{t, all[0].Fabric, all[1].Fabric}
+		create(t, p.fra, "totals", map[string]value.Value{"n": parse(t, `{"type":"counter"}`), "sum.eur": parse(t, `{"type":"counter","scale":2}`),
+			"left": parse(t, `{"type":"counter","min":0}`)})
+		p.replicate()
+		test(p)
+	})
+}
+
+func (countingPair) replicate() { time.Sleep(2 * oneWayDelay) }
+
+func (p countingPair) increment(key, amounts string) fabric.Write {
+	w := fabric.NewWrite(fabric.Increment, "totals", key, parse(p, amounts))
+	w.Silent = true
+	return w
+}
+
+func (p countingPair) expect(key, want string) {
+	p.Helper()
+	p.replicate()
+	if fra, syd := text(p, p.fra, "totals", key), text(p, p.syd, "totals", key); fra != want || syd != want {
+		p.Errorf("%s is %s and %s, want %s", key, fra, syd, want)
+	}
+}
+
+func (p countingPair) check(_ any, err error) {
+	p.Helper()
+	if err != nil {
+		p.Fatal(err)
+	}
+}
+
+func (p countingPair) begin(writes ...fabric.Write) *fabric.Tx {
+	p.Helper()
+	tx, err := p.fra.Begin(fabric.TxOptions{})
+	p.check(tx, err)
+	for _, w := range writes {
+		p.check(tx.Write(w))
+	}
+	return tx
+}
+
+func TestFirstIncrementsAddUp(t *testing.T) {
+	t.Parallel()
+	withCountingPair(t, func(p countingPair) {
+		commit(p, p.fra, fabric.NewWrite(fabric.Insert, "totals", "empty", value.Object()), p.increment("removed", `{"n":50}`))
+		commit(p, p.fra, fabric.NewWrite(fabric.Remove, "totals", "removed", value.Null()))
+		p.replicate()
+		for _, key := range []string{"absent", "empty", "removed"} {
+			w := p.increment(key, `{"n":1,"sum":{"eur":0.1},"left":1,"of":"x"}`)
+			w.Silent = false
+			p.check(p.begin(w).Commit(p.Context(), fabric.TxCommit{}))
+			commit(p, p.syd, p.increment(key, `{"n":2,"sum":{"eur":0.2},"left":2,"of":"x"}`))
+			p.expect(key, `{"left":3,"n":3,"of":"x","sum":{"eur":0.3}}`)
+		}
+		commit(p, p.fra, fabric.NewWrite(fabric.Insert, "totals", "based", parse(p, `{"n":100}`)))
+		commit(p, p.syd, p.increment("based", `{"n":1}`))
+		p.expect("based", `{"n":101}`)
+		if lost, _, err := p.fra.Conflicts(p.Context(), "", "", 10); err != nil || len(lost) > 0 {
+			p.Errorf("conflicts: %v, %v", lost, err)
+		}
+	})
+}
+
+func TestIncrementConflictsOnlyIfObserved(t *testing.T) {
+	t.Parallel()
+	withCountingPair(t, func(p countingPair) {
+		for key, observe := range map[string]func(*fabric.Tx){
+			"blind": nil,
+			"read":  func(tx *fabric.Tx) { _, _, _ = tx.View().Get("totals", "read") },
+			"scanned": func(tx *fabric.Tx) {
+				_ = tx.View().Each("totals", "", false, func(fabric.Document) bool { return true })
+			},
+			"refused": func(tx *fabric.Tx) { _, _ = tx.Write(p.increment("refused", `{"n":9007199254740992}`)) },
+			"updated": func(tx *fabric.Tx) {
+				p.check(tx.Write(fabric.NewWrite(fabric.Update, "totals", "updated", value.Object())))
+			},
+		} {
+			tx := p.begin(p.increment(key, `{"n":1}`), p.increment(key, `{"n":2}`))
+			undone := tx.Savepoint()
+			p.check(tx.Write(p.increment(key, `{"n":4}`)))
+			undone.Rollback()
+			undone.Release()
+			code, want := fabric.Code(""), `{"n":113}`
+			if observe != nil {
+				observe(tx)
+				code, want = fabric.Conflict, `{"n":110}`
+			}
+			commit(p, p.syd, p.increment(key, `{"n":10}`))
+			commit(p, p.fra, p.increment(key, `{"n":100}`))
+			p.replicate()
+			if _, err := tx.Commit(p.Context(), fabric.TxCommit{}); fabric.CodeOf(err) != code {
+				p.Errorf("%s: %v", key, err)
+			}
+			p.expect(key, want)
+		}
+	})
+}
+
+func TestBlindIncrementKeepsBounds(t *testing.T) {
+	t.Parallel()
+	withCountingPair(t, func(p countingPair) {
+		commit(p, p.syd, p.increment("a", `{"left":2}`))
+		p.replicate()
+		take := p.increment("a", `{"left":-1}`)
+		second, third := p.begin(take), p.begin(take)
+		commit(p, p.syd, take)
+		p.check(second.Commit(p.Context(), fabric.TxCommit{}))
+		if _, err := third.Commit(p.Context(), fabric.TxCommit{}); fabric.CodeOf(err) != fabric.OutOfBounds {
+			p.Errorf("the third of two: %v", err)
+		}
+		p.expect("a", `{"left":0}`)
+	})
+}
+
+// contend reads and rewrites n at fra while syd increments it, and returns the next attempt, or nil after a commit.
+func (p countingPair) contend(tx *fabric.Tx, meanwhile func()) *fabric.Tx {
+	p.Helper()
+	doc, _, err := tx.View().Get("totals", "a")
+	p.check(doc, err)
+	n, _ := parse(p, string(doc.Text)).Get("n")
+	p.check(tx.Write(fabric.NewWrite(fabric.Update, "totals", "a", parse(p, fmt.Sprintf(`{"n":%v}`, n.Float64()+100)))))
+	commit(p, p.syd, p.increment("a", `{"n":1}`))
+	p.replicate()
+	meanwhile()
+	if _, err = tx.Commit(p.Context(), fabric.TxCommit{}); fabric.CodeOf(err) != fabric.Conflict {
+		p.check(nil, err)
+		return nil
+	}
+	next, err := tx.Again(p.Context())
+	p.check(next, err)
+	return next
+}
+
+func TestRemoteIncrementsWaitForThirdAttempt(t *testing.T) {
+	t.Parallel()
+	withCountingPair(t, func(p countingPair) {
+		commit(p, p.fra, p.increment("a", `{"n":0}`))
+		tx := p.contend(p.contend(p.begin(), func() {}), func() {})
+		commit(p, p.syd, p.increment("b", `{"n":1}`))
+		p.expect("b", `{"n":1}`)
+		if p.contend(tx, func() { commit(p, p.fra, p.increment("b", `{"n":1}`)) }) != nil {
+			p.Fatal("the third attempt lost")
+		}
+		p.expect("a", `{"n":103}`)
+	})
+}
+
+func TestRemoteIncrementsPassSlowTransaction(t *testing.T) {
+	t.Parallel()
+	withCountingPair(t, func(p countingPair) {
+		commit(p, p.fra, p.increment("a", `{"n":0}`))
+		tx := p.contend(p.contend(p.begin(), func() {}), func() {})
+		tx = p.contend(tx, func() {
+			time.Sleep(time.Second)
+			p.expect("a", `{"n":3}`)
+		})
+		tx = p.contend(tx, func() { p.expect("a", `{"n":4}`) })
+		p.check(nil, tx.Rollback())
+	})
+}
