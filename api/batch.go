@@ -190,6 +190,9 @@ func (c *Call) step(p *Operation) (fabric.Write, error) {
 	if p.Rev != "" {
 		o.IfRev = p.Rev
 	}
+	if o.Overwrite == OverwriteIncrement && p.Kind != "insert" {
+		return fabric.Write{}, misplacedIncrement()
+	}
 	switch p.Kind {
 	case "insert":
 		return prepare(c.Fabric, fabric.Insert, p.Collection, p.Key, p.Document, &o)

@@ -30,7 +30,8 @@ const (
 	OverwriteConflict Overwrite = iota // fail
 	OverwriteReplace
 	OverwriteUpdate
-	OverwriteIgnore // leave the document as it is
+	OverwriteIgnore    // leave the document as it is
+	OverwriteIncrement // as OverwriteUpdate, but add the numbers to the counters
 )
 
 // WriteOptions are those of every document write.
@@ -162,13 +163,17 @@ func prepare(f *fabric.Fabric, op fabric.WriteOp, collection, key string, doc va
 			op = fabric.Upsert
 		case OverwriteUpdate:
 			op = fabric.UpsertPatch
+		case OverwriteIncrement:
+			op = fabric.Increment
 		}
+	} else if o.Overwrite == OverwriteIncrement {
+		return fabric.Write{}, misplacedIncrement()
 	} else if key == "" {
 		return fabric.Write{}, Fail(BadKey, "_key is missing").
 			WithHelp("Give each item a `_key`.")
 	}
 	w := fabric.Write{Op: op, Collection: collection, Key: key, IfRev: o.IfRev, KeepNull: o.KeepNull, MergeObjects: o.MergeObjects,
-		ReturnOld: o.ReturnOld, ReturnNew: o.ReturnNew}
+		ReturnOld: o.ReturnOld, ReturnNew: o.ReturnNew, Silent: o.Silent}
 	if w.IfRev == "" && !o.IgnoreRevs {
 		w.IfRev = bodyRev(doc)
 	}

@@ -370,9 +370,13 @@ func (j *joined) writeRestricted(w *fabric.Write) (WriteReply, error) {
 	if !ok {
 		return WriteReply{}, Fail(CollectionNotFound, "%s", quote(w.Collection))
 	}
+	if w.Op == fabric.Increment {
+		return j.incrementRestricted(*w)
+	}
 	ops := map[fabric.WriteOp]rows.WriteOp{fabric.Insert: rows.Insert, fabric.Update: rows.Update, fabric.Replace: rows.Replace,
 		fabric.Remove: rows.Remove, fabric.Upsert: rows.Overwrite, fabric.UpsertPatch: rows.Merge}
-	result, err := j.view().Write(rows.Write{Op: ops[w.Op], Collection: coll, Key: w.Key, Document: w.Document, IfRev: w.IfRev, KeepNull: w.KeepNull, MergeObjects: w.MergeObjects})
+	result, err := j.view().Write(rows.Write{Op: ops[w.Op], Collection: coll, Key: w.Key, Document: w.Document, IfRev: w.IfRev, KeepNull: w.KeepNull, MergeObjects: w.MergeObjects,
+		Incremented: w.Incremented})
 	if w.IgnoreExisting && fabric.CodeOf(err) == fabric.KeyExists {
 		if doc, visible, _ := j.get(w.Collection, w.Key); visible { // a document that the caller cannot read stays a conflict
 			shown := value.Lazy(doc.AppendServed(nil))

@@ -17,7 +17,7 @@ var (
 	codeToken = regexp.MustCompile("(?s)//[^\n]*|/\\*.*?\\*/|\"(?:[^\"\\\\]|\\\\.)*\"|'(?:[^'\\\\]|\\\\.)*'|`(?:[^`\\\\]|\\\\.)*`|[\\w$]+|=>|&&|\\|\\||\\S")
 	// A slash may begin a regular expression, in which quotes mean nothing.
 	branchToken = regexp.MustCompile(`^(if|else|for|while|do|case|default|catch|function|return|throw|=>|&&|\|\||\?|/)$`)
-	writeMethod = regexp.MustCompile(`^(db\.(insert|upsert|update|replace|remove)|kv\.(set|remove))\($`)
+	writeMethod = regexp.MustCompile(`^(db\.(insert|upsert|increment|update|replace|remove)|kv\.(set|remove))\($`)
 )
 
 // literalWrites returns the collections that code writes by name, in groups. A call that gets through the first write of a group goes

@@ -149,7 +149,7 @@ func (h *functionHost) dispatch(method string, args []value.Value) ([]byte, erro
 		return nil, h.publish(args[0].Str(), args[1], args[2])
 	case "request":
 		return nil, h.queueRequest(args[0].Str(), args[1])
-	case "insert", "upsert":
+	case "insert", "upsert", "increment":
 		return h.write(api.Operation{Kind: method, Collection: args[0].Str(), Document: args[1]})
 	case "remove":
 		return h.write(api.Operation{Kind: method, Collection: args[0].Str(), Key: args[1].Str()})
@@ -231,6 +231,9 @@ func (h *functionHost) write(o api.Operation) ([]byte, error) {
 		return nil, err
 	}
 	o.Options = api.DefaultWriteOptions()
+	if o.Kind == "increment" {
+		o.Kind, o.Options.Overwrite, o.Options.Silent = "insert", api.OverwriteIncrement, true
+	}
 	results, err := h.service.Batch(h.ctx, h.call, []api.Operation{o}, api.SyncDefault)
 	if err != nil {
 		e := api.AsError(err)

@@ -207,7 +207,7 @@ func (t *migrationTx) handleHostCall(method string, arguments []byte) []byte {
 	switch method {
 	case "request", "secrets.get", "secrets.sign", "timers.after", "timers.at", "timers.cancel":
 		err = api.Fail(api.Forbidden, "a migration has no %s: publish a message, and let a function handle it", method)
-	case "insert", "upsert", "update", "replace", "remove", "kv.set", "kv.remove":
+	case "insert", "upsert", "increment", "update", "replace", "remove", "kv.set", "kv.remove":
 		t.written++
 	case "query":
 		list, _ := value.Parse(arguments, value.Limits{Bytes: len(arguments)}) // functionHost reports bad arguments

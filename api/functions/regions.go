@@ -27,7 +27,7 @@ func (h *functionHost) checkScope(method string, args []value.Value) error {
 		writes, key = false, args[1].Str()
 	case "update", "replace", "remove", "kv.set", "kv.remove":
 		key = args[1].Str()
-	case "insert", "upsert":
+	case "insert", "upsert", "increment":
 	case "publish":
 		messageKey, _ := args[2].Get("key")
 		writes, key = false, messageKey.Str() // allowed for a global stream too; see export

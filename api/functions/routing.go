@@ -208,7 +208,7 @@ func (r *router) regionOfRow(p *region.Placement, m *binding.Method, args []valu
 			return r.here, nil
 		}
 		return resolver.OfValue(p, value.String(messageKey.Str()))
-	case "insert", "upsert":
+	case "insert", "upsert", "increment":
 		given, _ := args[1].Get(region.KeyField)
 		key, doc = given.Str(), args[1]
 	case "set":

@@ -134,11 +134,8 @@ func triggersArea() area {
 			`POST /collection {"name":"tallies","crdt":{"sum":{"type":"counter"}},"placement":PLACED(_key)}`,
 			deploy("visit", "", `(message, db) => { db.publish('visits', message.value, {key: message.key}) }`),
 			deploy("tally", `"stream":"visits",`, `({key, value}, db) => {
-				db.update('tallies', key, {sum: db.get('tallies', key).sum + value.serial})
+				db.increment('tallies', {_key: key, sum: value.serial})
 			}`),
-		},
-		begin: func(p *program) { // in every layout, the first inserts of a counter at two locations would count as one
-			p.load("tallies", p.keys('m', "cd"), func(k key) string { return fmt.Sprintf(`{"_key":"#%s","sum":0}`, k) })
 		},
 		next: func(p *program) {
 			if p.chance(2) {

@@ -14,7 +14,7 @@ import (
 func (l *Log) CountHostCall(fn *function.Function, method string, args []value.Value) {
 	e := compute.Endpoint{Use: compute.Output, Kind: compute.KindCollection}
 	switch method {
-	case "insert", "upsert", "update", "replace", "remove", "kv.set", "kv.remove":
+	case "insert", "upsert", "increment", "update", "replace", "remove", "kv.set", "kv.remove":
 	case "get", "kv.get":
 		e.Use = compute.Lookup
 	case "publish":

@@ -122,10 +122,12 @@ func overwriteMode(mode string, absent api.Overwrite) (api.Overwrite, error) {
 		return api.OverwriteReplace, nil
 	case "update":
 		return api.OverwriteUpdate, nil
+	case "increment":
+		return api.OverwriteIncrement, nil
 	case "ignore":
 		return api.OverwriteIgnore, nil
 	}
-	return absent, api.Fail(api.BadParameter, "overwriteMode=%s: want conflict, replace, update or ignore", quote(mode))
+	return absent, api.Fail(api.BadParameter, "overwriteMode=%s: want conflict, replace, update, increment or ignore", quote(mode))
 }
 
 // mergePatch tells whether the body is a patch of RFC 7396, in which null removes a member.

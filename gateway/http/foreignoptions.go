@@ -37,7 +37,7 @@ func undeclaredWriteWarning(r *api.TransactionRequest, warnings *[]string) func(
 
 // refuseVersionAttribute fails for a write that could overwrite a document with a higher version.
 func refuseVersionAttribute(attribute string, op api.Op, o *api.WriteOptions) error {
-	overwrites := op == api.OpUpdate || op == api.OpReplace || op == api.OpInsert && (o.Overwrite == api.OverwriteReplace || o.Overwrite == api.OverwriteUpdate)
+	overwrites := op == api.OpUpdate || op == api.OpReplace || op == api.OpInsert && o.Overwrite != api.OverwriteConflict && o.Overwrite != api.OverwriteIgnore
 	if attribute == "" || !overwrites {
 		return nil
 	}

@@ -22,6 +22,7 @@ func TestFunctionMethods(t *testing.T) {
 	w.good(202, "POST", base+"/document/seats", `{"_key":"12a","by":"ada"}`)
 	w.good(200, "POST", base+"/kv/sessions?expiration=true", "")
 	w.good(202, "PUT", base+"/kv/sessions/value", `[{"_key":"ada","value":{"seat":"12a"}}]`)
+	w.good(200, "POST", base+"/collection", `{"name":"totals","crdt":{"n":{"type":"counter"}}}`)
 	w.good(202, "POST", base+"/streams/payments", "")
 	w.good(200, "PUT", base+"/secrets/shop-key", `{"value":"hunter2twice"}`)
 	w.deploy("timed", `export default (event, db, { timers }) => timers`) // this deployment creates the collection of timers

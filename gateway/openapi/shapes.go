@@ -31,7 +31,7 @@ var parameterTexts = map[string]string{
 	"returnOld": "The reply has the document as it was.", "returnNew": "The reply has the document as it is.", "silent": "The reply has errors alone.",
 	"waitForSync": "true answers 201 (removals 200) in place of 202; every write is durable when it is answered.", "ignoreRevs": "false makes _rev in the body a precondition.",
 	"keepNull": "false removes members that are null.", "mergeObjects": "false replaces objects in place of merging them.", "overwrite": "Replaces a document that exists.",
-	"overwriteMode": "conflict, replace, update or ignore.", "transaction": "all: the items of an array are one transaction.", "onlyget": "true: reads the keys of the body.",
+	"overwriteMode": "conflict, replace, update, increment or ignore.", "transaction": "all: the items of an array are one transaction.", "onlyget": "true: reads the keys of the body.",
 	"groupID": "Only the entries of this group.", "expiration": "Entries end at their expireAt.", "direction": "in, out, or any.", "vertex": "Handle of the vertex.", "rev": "A precondition.",
 	"since": "What came after this; see the reference.", "until": "What came before this.", "operation": "The id of an operation.", "at": "A hybrid time.", "interval": "Milliseconds between messages.", "details": "More of it.",
 	"onDuplicate": "error, update, replace or ignore.", "complete": "All rows or none.", "primaryKey": "Member that becomes the _key.", "fromPrefix": "Completes _from.",

@@ -134,6 +134,15 @@ export class Collection<T extends object = Record<string, unknown>> {
     return this.core.call(write('POST', this.documents, document, options))
   }
 
+  /**
+   * increment adds numbers to the counters of the document with this `_key`, which it creates if necessary. The result is empty without `returnNew` or
+   * `returnOld`, so that the increment is no read in a transaction.
+   */
+  async increment(document: Partial<Draft<T>> & { _key: string }, options: Omit<WriteOptions, 'overwrite'> = {}): Promise<Partial<WriteResult<T>>> {
+    const all = { ...options, overwriteMode: 'increment', silent: !options.returnNew && !options.returnOld }
+    return this.core.call(write('POST', this.documents, document, all))
+  }
+
   /** update changes the given members of a document. */
   async update(key: string, patch: Partial<Draft<T>>, options?: WriteOptions): Promise<WriteResult<T>> {
     return this.core.call(write('PATCH', this.documents + path(key), patch, options))

@@ -61,6 +61,14 @@ test('concurrent calls share a request', async (t) => {
   await shared.drop()
 })
 
+test('an increment needs no first insert', async () => {
+  const tallies = db.collection('tallies')
+  await tallies.create({ crdt: { n: { type: 'counter' } } })
+  assert.deepEqual(await tallies.increment({ _key: 'a', n: 2 }), {})
+  assert.equal((await tallies.increment({ _key: 'a', n: 3 }, { returnNew: true })).new.n, 5)
+  await tallies.drop()
+})
+
 test('a client reads its own writes at the other location, and so does who has its session', async () => {
   const posts = db.collection('posts')
   await posts.create()

@@ -19,6 +19,8 @@ export interface Database {
   insert(collection: string, document: object): Written
   /** Inserts a document, or replaces the one with its key. */
   upsert(collection: string, document: object): Written
+  /** Adds numbers to the counters of the document with this `_key`, without reading it. It creates a missing document. */
+  increment(collection: string, document: object): Written
   /** Merges changes into a document, as `PATCH` does. */
   update(collection: string, key: string, changes: object): Written
   /** Replaces a document. */

@@ -11,7 +11,8 @@ import { check as read, missing, provide, streamOf } from './deploying.js'
 import { plain } from './faults.js'
 import { streamsIn, tryFunction, tryPipeline } from './trying.js'
 
-const methods = { insert: 'inserts into', upsert: 'writes to', update: 'updates in', replace: 'replaces in', remove: 'removes from', publish: 'publishes to', request: 'sends a request to' }
+const methods = { insert: 'inserts into', upsert: 'writes to', increment: 'increments in',
+  update: 'updates in', replace: 'replaces in', remove: 'removes from', publish: 'publishes to', request: 'sends a request to' }
 
 // The last test events, kept while the tab is open.
 const events = new Map()

@@ -43,7 +43,7 @@ func getMany(ctx context.Context, p *part, g command.GetMany) ([]command.Lookup,
 
 var (
 	writeMethods   = map[api.Op]string{api.OpInsert: http.MethodPost, api.OpUpdate: http.MethodPatch, api.OpReplace: http.MethodPut, api.OpRemove: http.MethodDelete}
-	overwriteModes = map[api.Overwrite]string{api.OverwriteReplace: "replace", api.OverwriteUpdate: "update", api.OverwriteIgnore: "ignore"}
+	overwriteModes = map[api.Overwrite]string{api.OverwriteReplace: "replace", api.OverwriteUpdate: "update", api.OverwriteIgnore: "ignore", api.OverwriteIncrement: "increment"}
 )
 
 // writeMany leaves out the option silent, because merging needs a reply for each item.
