@@ -33,7 +33,7 @@ type activation struct {
 	declared      clock.Vector      // step 1 ends when every location has applied this version vector
 	converged     clock.Vector      // the same for step 2; nil during step 1
 	inspections   map[string]inspection
-	cursor        string // key of the last scanned document
+	scan          *promiseScan // set during step 3
 	violations    map[string]schema.Violations
 	crosses       bool  // a scanned document refers to another scope
 	awaitsParents bool  // the scan has ended, and Crossings.Run checks those references
@@ -44,15 +44,13 @@ type activation struct {
 // inspection reports whether a document violates a promise.
 type inspection func(key string, doc value.Value) (violates bool, err error)
 
-const (
-	activationBatch  = 512 // documents that one step scans
-	maxViolationKeys = 20  // violating documents that are listed for each promise
-)
+const maxViolationKeys = 20 // violating documents that are listed for each promise
 
 // Activate does one step of activation. It runs between group commits. The caller commits the schema change, if there is one, and
 // calls again at once if more is true.
 func (ps *Promises) Activate() (change SchemaChange, more bool, err error) {
 	c := ps.core
+	clear(ps.checked)
 	if c.usable() != nil || c.pub.self == 0 { // this location has no replica id (self) until it has the fabric's data
 		return nil, false, nil
 	}
@@ -148,7 +146,7 @@ func pendingPromises(coll *Collection) map[string]uint64 {
 	return pending
 }
 
-// step advances as far as it can without waiting, and scans at most activationBatch documents.
+// step advances as far as it can without waiting. In a running fabric it leaves the scan to activateRound.
 func (a *activation) step(c *Core, coll *Collection) (more bool, err error) {
 	appliedHere, appliedEverywhere := c.pub.vector, c.pub.stable
 	if !appliedEverywhere.Dominates(a.declared) { // step 1
@@ -163,7 +161,8 @@ func (a *activation) step(c *Core, coll *Collection) (more bool, err error) {
 	if a.awaitsParents {
 		return false, nil
 	}
-	if isBuildingUniqueIndex(coll) {
+	if isBuildingIndex(coll) {
+		a.scan = nil
 		return false, nil // the inspection uses the index, and so does every write of a new value
 	}
 	// After a finished scan, scan again only if one of the violations that it found has been repaired.
@@ -176,22 +175,19 @@ func (a *activation) step(c *Core, coll *Collection) (more bool, err error) {
 		}
 		a.done = false
 	}
-	if a.cursor == "" { // step 3 begins
-		lookup := func(key string) (value.Value, bool, error) { return storedDocument(c, coll, key) }
-		a.inspections, a.violations = c.promises.inspections(coll, a.pending, lookup), map[string]schema.Violations{}
+	if a.scan == nil { // step 3 begins, and includes expired documents, which another location may still show
+		a.scan = c.promises.newScan(coll, a.pending, 0)
 	}
-	scanned := 0
-	err = a.scanDocuments(c, coll, a.cursor, func(key string, doc value.Value) error {
-		scanned++
-		a.cursor = key
-		a.noteCrossing(coll, doc, c.region)
-		return a.checkDocument(key, doc)
-	}, func() bool { return scanned < activationBatch })
-	if err != nil || scanned == activationBatch {
+	if c.promises.fabric == nil {
+		err = a.scan.step()
+	}
+	if !a.scan.finished.Load() {
+		c.promises.checked[coll.Number] = a.scan.scanned.Load() / int64(a.scan.passes)
 		return err == nil, err
 	}
-	a.cursor, a.doneAt = "", c.pub.vector.Newest().Millis()
-	a.done, a.awaitsParents, a.crosses = !a.crosses, a.crosses, false
+	found := &a.scan.found
+	a.inspections, a.violations, a.scan, a.doneAt = found.inspections, found.violations, nil, c.pub.vector.Newest().Millis()
+	a.done, a.awaitsParents = !found.crosses, found.crosses
 	return false, nil
 }
 
@@ -216,57 +212,21 @@ func (a *activation) addViolation(name, key string) {
 	a.violations[name] = b
 }
 
-// isBuildingUniqueIndex reports whether the index of a unique key is still being filled.
-func isBuildingUniqueIndex(coll *Collection) bool {
+// isBuildingIndex reports whether the index of a unique key or reference is still being filled.
+func isBuildingIndex(coll *Collection) bool {
 	return slices.ContainsFunc(coll.Promises.Names(), coll.Building)
-}
-
-// checkDocument records which promises a document violates.
-func (a *activation) checkDocument(key string, doc value.Value) error {
-	for name, inspect := range a.inspections {
-		violates, err := inspect(key, doc)
-		if err != nil {
-			return err
-		}
-		if violates {
-			a.addViolation(name, key)
-		}
-	}
-	return nil
 }
 
 // anyRepaired reports whether a known violation has been repaired, so that another scan is worthwhile.
 func (a *activation) anyRepaired(c *Core, coll *Collection) (bool, error) {
 	for name, b := range a.violations {
 		for _, key := range b.Keys {
-			doc, exists, err := storedDocument(c, coll, key)
-			if err != nil || !exists {
-				return err == nil, err
-			}
-			if violates, err := a.inspections[name](key, doc); err != nil || !violates {
+			if violates, err := stillViolates(c, coll, key, a.inspections[name]); err != nil || !violates {
 				return err == nil, err
 			}
 		}
 	}
 	return false, nil
-}
-
-// scanDocuments visits the documents after a key, including expired ones, which another location may still show.
-func (a *activation) scanDocuments(c *Core, coll *Collection, after string, visit func(key string, doc value.Value) error, more func() bool) error {
-	if len(a.inspections) == 0 {
-		return nil
-	}
-	var visitErr error
-	v := &View{core: c, reader: c.db, state: c.state.Load()}
-	err := v.each(coll, after, false, func(d Document) bool {
-		doc, err := d.Value()
-		if err == nil {
-			err = visit(d.Key, doc)
-		}
-		visitErr = err
-		return err == nil && more()
-	})
-	return errors.Join(err, visitErr)
 }
 
 // encodeOutcome returns the state of the collection's promises as the schema document stores it.
@@ -310,7 +270,16 @@ func activateRound(ctx context.Context, f *Fabric) (more bool) {
 	}
 	var change SchemaChange
 	var err error
-	f.pipeline.betweenGroups(func(core *Core) { change, more, err = core.promises.Activate() })
+	var scans []*promiseScan
+	f.pipeline.betweenGroups(func(core *Core) {
+		change, more, err = core.promises.Activate()
+		for number := range core.promises.checked {
+			scans = append(scans, core.promises.activations[number].scan)
+		}
+	})
+	for _, scan := range scans {
+		err = errors.Join(err, scan.step())
+	}
 	if err == nil && change != nil {
 		err = f.SchemaUpdate(ctx, change)
 	}
@@ -334,8 +303,8 @@ func (ps *Promises) AwaitActive(ctx context.Context, collection string) {
 		if !ok || coll.DefinitionOnly() || len(coll.PendingEscrow) == 0 && !slices.ContainsFunc(coll.States(), undecided) {
 			return
 		}
-		// Build the unique index and run the activation here, without waiting for background maintenance. Progress restarts the timeout.
-		if ctx.Err() == nil && (isBuildingUniqueIndex(coll) && f.upkeepRound(false) || activateRound(ctx, f)) {
+		// Build the index and run the activation here, without waiting for background maintenance. Progress restarts the timeout.
+		if ctx.Err() == nil && (isBuildingIndex(coll) && f.upkeepRound(false) || activateRound(ctx, f)) {
 			until = f.cfg.Env.Clock.Monotonic() + activationTimeout
 			continue
 		}

@@ -219,6 +219,7 @@ func (f *Fabric) Truncate(ctx context.Context, collection string) error {
 		return err
 	}
 	defer deadline.Suspend(ctx)()
+	f.awaitReferencesTo(ctx, collection)
 	in, ok := f.Collection(collection)
 	if ok && !in.DefinitionOnly() && (in.Promises.Strong() || in.EventStream != nil) {
 		return f.pipeline.truncateInBatches(ctx, in)

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"sync"
 
+	"github.com/selvedge-db/selvedge/fabric/index"
 	"github.com/selvedge-db/selvedge/fabric/schema"
 	"github.com/selvedge-db/selvedge/value"
 )
@@ -87,8 +88,8 @@ func (p *checkCache) violation(text string, doc value.Value) (string, error) {
 }
 
 // inspections returns a test for each constraint whose name is a key of promises. The test reports whether a document violates that
-// constraint. stored reads the current state of a document.
-func (ps *Promises) inspections(coll *Collection, promises map[string]uint64, stored func(key string) (value.Value, bool, error)) map[string]inspection {
+// constraint.
+func (ps *Promises) inspections(coll *Collection, promises map[string]uint64) map[string]inspection {
 	out := map[string]inspection{}
 	for _, text := range coll.Promises.Check {
 		out[schema.NameOf(schema.Check, text)] = func(_ string, doc value.Value) (bool, error) {
@@ -101,7 +102,7 @@ func (ps *Promises) inspections(coll *Collection, promises map[string]uint64, st
 		if x, ok := coll.IndexNamed(schema.UniqueName(fields)); ok && x.Ready {
 			out[name] = indexedDuplicates(ps.core, &x, fields)
 		} else {
-			out[name] = findDuplicates(fields, stored)
+			out[name] = findDuplicates(ps.core, coll, fields)
 		}
 	}
 	ps.inspectReferences(coll, promises, out)
@@ -115,13 +116,15 @@ func (ps *Promises) inspections(coll *Collection, promises map[string]uint64, st
 
 // findDuplicates finds documents whose values in the fields equal those of an earlier document. It remembers at most
 // maxRememberedValues values.
-func findDuplicates(fields []string, stored func(key string) (value.Value, bool, error)) inspection {
+func findDuplicates(c *Core, coll *Collection, fields []string) inspection {
+	encoder := index.NewEncoder(&schema.Index{IndexSpec: schema.IndexSpec{Type: schema.Persistent, Fields: fields, Sparse: true}})
 	first := map[uint64]string{} // maps guard(value), a 64-bit hash, to the first document that has it
 	return func(key string, doc value.Value) (bool, error) {
-		encoded, complete := uniqueValue(fields, doc)
-		if !complete {
+		entries := encoder.Entries(doc, nil)
+		if len(entries) == 0 {
 			return false, nil
 		}
+		encoded := entries[0]
 		other, taken := first[guard(encoded)]
 		if !taken || other == key {
 			if len(first) < maxRememberedValues {
@@ -129,7 +132,7 @@ func findDuplicates(fields []string, stored func(key string) (value.Value, bool,
 			}
 			return false, nil
 		}
-		otherDoc, exists, err := stored(other) // the earlier document may have changed since the scan passed it
+		otherDoc, exists, err := storedDocument(c, coll, other) // the earlier document may have changed since the scan passed it
 		if err != nil {
 			return false, err
 		}

@@ -74,8 +74,7 @@ func (p *commitPipeline) commit(ctx context.Context, c commitOptions, prepare pr
 		if err := p.gate.check(); err != nil { // fails if the fabric refuses writes
 			return Receipt{}, err
 		}
-		core := p.core.Load()
-		t, err := prepare(core, p.wall(), false)
+		core, t, err := p.prepareAfterBuilds(ctx, c.turn, prepare)
 		if err != nil {
 			return Receipt{}, p.durableError(ctx, core, err)
 		}

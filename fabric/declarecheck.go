@@ -5,7 +5,8 @@ import (
 	"errors"
 	"strings"
 
-	"github.com/selvedge-db/selvedge/fabric/schema"
+	"github.com/selvedge-db/selvedge/codec"
+	"github.com/selvedge-db/selvedge/fabric/layout"
 	"github.com/selvedge-db/selvedge/internal/deadline"
 	"github.com/selvedge-db/selvedge/value"
 )
@@ -45,31 +46,21 @@ func (ps *Promises) CheckDeclaration(ctx context.Context, collection string, d *
 		}
 	}
 	// Test every stored document against the new constraints, with one test function (inspection) for each, and collect the violations.
-	a := activation{pending: newPromises, violations: map[string]schema.Violations{}}
-	a.inspections = core.promises.inspections(&next, newPromises, func(key string) (value.Value, bool, error) { return storedDocument(core, coll, key) })
-	if len(a.inspections) == 0 {
-		return nil
+	scan := core.promises.newScan(&next, newPromises, f.pipeline.wall())
+	if err := scan.preloadParents(); err != nil {
+		return err
 	}
-	v := f.View()
-	defer func() { _ = v.Close() }()
-	var visitErr error
-	err := v.each(coll, "", false, func(d Document) bool {
-		doc, err := d.Value()
-		if err == nil {
-			a.noteCrossing(&next, doc, core.region)
-			err = a.checkDocument(d.Key, doc)
-		}
+	for !scan.finished.Load() {
 		if ctx.Err() != nil {
-			err = timedOut(ctx, "validation of the existing documents did not finish, and nothing was declared; increase the request timeout")
+			return timedOut(ctx, "validation of the existing documents did not finish, and nothing was declared; increase the request timeout")
 		}
-		visitErr = err
-		return err == nil
-	})
-	if err != nil || visitErr != nil {
-		return errors.Join(err, visitErr)
+		if err := scan.step(); err != nil {
+			return err
+		}
 	}
+	a := &scan.found
 	if a.crosses {
-		if err := (Crossings{f}).checkStored(ctx, &next, &a, false); err != nil {
+		if err := (Crossings{f}).checkStored(ctx, &next, a, false); err != nil {
 			return failure(HomeUnreachable, "nothing was declared, because the referenced documents in other shards or regions could not be checked: %v", err)
 		}
 	}
@@ -77,6 +68,50 @@ func (ps *Promises) CheckDeclaration(ctx context.Context, collection string, d *
 		if b := a.violations[name]; b.Count > 0 {
 			return failure(InvariantBroken, "%s is broken by %d documents, and nothing was declared: correct or remove them first. Their keys: %s", name, b.Count,
 				strings.Join(b.Keys, ", ")).in(collection, "")
+		}
+	}
+	core.promises.passed.Store(coll.Number, d.Number)
+	return nil
+}
+
+const (
+	maxPreloadedParents = 1_500_000 // of all references of a declaration
+	parentsPerLookup    = 4         // a scan reads at least this many for the cost of one lookup
+)
+
+// preloadParents makes the inspections of references a hash join. Only a parent that is not among those loaded needs a lookup.
+func (s *promiseScan) preloadParents() error {
+	v := s.core.NewView(s.wallMs)
+	defer func() { _ = v.Close() }()
+	children, err := v.Estimate(s.coll)
+	if err != nil {
+		return err
+	}
+	room := min(maxPreloadedParents, parentsPerLookup*children)
+	for _, fk := range s.coll.References {
+		lookUp := s.found.inspections[fk.PromiseName()]
+		if lookUp == nil || !isUnplaced(fk) {
+			continue
+		}
+		parents, space := map[uint64]struct{}{}, s.core.keys.DocumentSpace(fk.To.Number)
+		err := each(v.reader, space, layout.End(space), func(dkey, record []byte) error {
+			if room--; room < 0 {
+				return errScanEnded
+			}
+			if !codec.RecordHidden(record) {
+				parents[guard(dkey[len(space):])] = struct{}{}
+			}
+			return nil
+		})
+		if err != nil && !errors.Is(err, errScanEnded) {
+			return err
+		}
+		s.found.inspections[fk.PromiseName()] = func(key string, doc value.Value) (bool, error) {
+			target, ok := fk.Target(doc)
+			if _, found := parents[guard([]byte(target))]; found && ok {
+				return false, nil
+			}
+			return lookUp(key, doc)
 		}
 	}
 	return nil

@@ -6,6 +6,7 @@ import (
 
 	"github.com/selvedge-db/selvedge/clock"
 	"github.com/selvedge-db/selvedge/codec"
+	"github.com/selvedge-db/selvedge/fabric/changelog"
 	"github.com/selvedge-db/selvedge/fabric/index"
 	"github.com/selvedge-db/selvedge/fabric/layout"
 	"github.com/selvedge-db/selvedge/fabric/schema"
@@ -19,7 +20,7 @@ import (
 //
 // The location that makes the change validates it (declareReferences). Each location that applies it then indexes the referring field
 // (fillReferences) and updates the documents (recomputeVisibility). Both steps run in the open group commit: the batch of transactions
-// that are already ordered, but not yet written to the store.
+// that are already ordered, but not yet written to the store. For a large collection, upkeep does both (referencebuild.go).
 
 // documentKeyOffset is where a document's key begins in its store key: after the fabric's prefix, the kind of key and the collection number.
 const documentKeyOffset = layout.PrefixLen + 1 + 4
@@ -147,7 +148,7 @@ func (d *referenceDeclaration) setSince(constraints *schema.Promises) error {
 		d.tx.alone = true
 		closedTimestamp := clock.Time(d.core.vouched.Load())
 		r.Since = max(d.tx.seen.now, closedTimestamp)
-		if r.HideChild {
+		if r.HideChild && !d.wasChecked(constraints.Numbers[fk.PromiseName()]) {
 			hidingKeys = append(hidingKeys, fk)
 		}
 	}
@@ -155,6 +156,16 @@ func (d *referenceDeclaration) setSince(constraints *schema.Promises) error {
 		return nil
 	}
 	return d.checkExisting(hidingKeys)
+}
+
+// wasChecked reports whether checkExisting would hold up other commits to repeat the scan of CheckDeclaration. The writes since that
+// scan then count as concurrent with the declaration, like those of another location.
+func (d *referenceDeclaration) wasChecked(declaration uint64) bool {
+	if passed, _ := d.core.promises.passed.Load(d.coll.Number); passed != declaration {
+		return false
+	}
+	large, err := exceedsOneRound(d.core, d.coll)
+	return large && err == nil
 }
 
 // checkParent resolves r to a foreign key. It refuses a parent collection that is strong or has a TTL, and a child collection with a TTL
@@ -219,6 +230,9 @@ func checkTruncatable(c *Core, coll *schema.Collection) error {
 		if fk.From.Number == coll.Number {
 			continue
 		}
+		if isBuilding(fk) {
+			return referenceBuildingError(fk).in(coll.Name, "")
+		}
 		// Look for one referring document: in the reference's index, and then among the writes of the open group commit, which
 		// the index does not show yet.
 		first := ""
@@ -252,8 +266,7 @@ func checkTruncatable(c *Core, coll *schema.Collection) error {
 	return nil
 }
 
-// fillReferences fills the indexes of newly declared references in the open group commit, because the next commit needs them
-// to decide visibility.
+// fillReferences fills the indexes of newly declared references in the open group commit, unless they are left to upkeep.
 func (ps *Promises) fillReferences(touched []*schema.Collection) error {
 	c := ps.core
 	for _, coll := range touched {
@@ -261,8 +274,13 @@ func (ps *Promises) fillReferences(touched []*schema.Collection) error {
 			if fk.Index.Ready || c.outdated(coll, fk.Index) { // entries in an older format must be deleted first
 				continue
 			}
+			if later, err := ps.buildsInBackground(fk); err != nil {
+				return err
+			} else if later {
+				continue
+			}
 			work := sequencer.Prepared{Quiet: true, Snapshot: c.seq.Number()} // Quiet: local, with no entry in the replication log
-			if err := c.eachRecord(coll.Number, indexBuild{c, fk.Index, &work}.addReferrer); err != nil {
+			if err := c.eachRecord(coll.Number, newIndexBuild(c, coll, fk.Index, &work).add); err != nil {
 				return err
 			}
 			// Mark the index as complete. Its entries can be read only once the group is stored, so list it in links.filled, which
@@ -285,9 +303,13 @@ func (ps *Promises) fillReferences(touched []*schema.Collection) error {
 // lists the collections that the change affects, and old is the schema before it.
 func (ps *Promises) recomputeVisibility(old *schema.Schema, touched []*schema.Collection) error {
 	c := ps.core
-	var v *visibility
+	v := newVisibility(c, c.current, nil, true)
 	for _, after := range touched {
 		before, ok := old.Identified(after.Identity())
+		restartSweeps(c, after)
+		if ok && !before.Linked() && after.Linked() {
+			ps.noneOverruled.Store(after.Number, true)
+		}
 		if !ok || isSubset(before.ReferencedBy, after.ReferencedBy) && isSubset(before.References, after.References) && isSubset(after.References, before.References) {
 			continue // a new incoming reference changes no document by itself
 		}
@@ -296,28 +318,67 @@ func (ps *Promises) recomputeVisibility(old *schema.Schema, touched []*schema.Co
 		if !after.RetainsReferenced() {
 			c.deleteSpace(layout.Number(c.keys.Space(nil, layout.Hidden), after.Number))
 		}
-		if v == nil {
-			v = newVisibility(c, c.current, nil, true)
+		var err error
+		switch _, none := ps.noneOverruled.Load(after.Number); {
+		case gainsBuiltReference(c, before, after):
+			err = v.markAffected(after)
+		case !none && losesOverrulingReference(before, after):
+			err = v.markOverruled(after)
 		}
-		if err := v.markAffected(after); err != nil {
+		if err != nil {
 			return err
 		}
 	}
-	if v == nil || len(v.open) == 0 { // v.open lists the documents whose visibility must be recomputed
-		return nil
+	changes, err := v.store()
+	c.seq.Amend(changes) // adds them to the changelog of the last transaction
+	return err
+}
+
+// gainsBuiltReference reports whether a collection has a new or changed reference for which no sweep will run.
+func gainsBuiltReference(c *Core, before, after *schema.Collection) bool {
+	built := slices.DeleteFunc(slices.Clone(after.References), func(fk *schema.ForeignKey) bool { return isBuilding(fk) && !c.outdated(after, fk.Index) })
+	return !isSubset(built, before.References)
+}
+
+// losesOverrulingReference reports whether a reference that could hide or retain documents of a collection has ended or changed.
+func losesOverrulingReference(before, after *schema.Collection) bool {
+	hides := slices.ContainsFunc(before.References, func(fk *schema.ForeignKey) bool { return fk.HideChild })
+	return hides && !isSubset(before.References, after.References) || before.RetainsReferenced() && !isSubset(before.ReferencedBy, after.ReferencedBy)
+}
+
+// isOverruled reports whether a reference keeps a removed document visible, or hides an existing one.
+func isOverruled(record []byte) bool {
+	return codec.RecordRetained(record) || codec.RecordOrphaned(record)
+}
+
+// markOverruled queues in v.open the documents of a collection that references hide or retain.
+func (v *visibility) markOverruled(coll *schema.Collection) error {
+	return v.core.eachRecord(coll.Number, func(storeKey, record []byte) error {
+		if !isOverruled(record) {
+			return nil
+		}
+		n, err := v.node(coll, string(storeKey[documentKeyOffset:]))
+		if err == nil {
+			v.openNode(n)
+		}
+		return err
+	})
+}
+
+// store decides the visibility of the documents in v.open. It stores that through the code that merges remote writes, but without a log
+// entry, and returns the changes for the changelog.
+func (v *visibility) store() ([]changelog.Change, error) {
+	if len(v.open) == 0 {
+		return nil, nil
 	}
-	// Store the new visibility through the code that merges remote writes, but without a log entry.
+	c := v.core
 	m := merging{core: c, wallMs: c.seq.Clock().Now().Millis(), visibility: v}
 	m.out.Quiet, m.out.Snapshot = true, c.seq.Number()
 	if err := m.resolveReferences(); err != nil {
-		return err
+		return nil, err
 	}
-	changes := m.out.Changes
-	if _, err := c.seq.Sequence(&m.out, 0); err != nil {
-		return err
-	}
-	c.seq.Amend(changes) // adds them to the changelog of the last transaction
-	return nil
+	_, err := c.seq.Sequence(&m.out, 0)
+	return m.out.Changes, err
 }
 
 // isSubset reports whether every foreign key in the first list is also in the second.
@@ -335,7 +396,7 @@ func isSubset(subset, all []*schema.ForeignKey) bool {
 // from the cache v.nodes, to bound memory.
 func (v *visibility) markAffected(coll *schema.Collection) error {
 	return v.core.eachRecord(coll.Number, func(storeKey, record []byte) error {
-		affected := codec.RecordRetained(record) || codec.RecordOrphaned(record) // a reference keeps it visible or hides it
+		affected := isOverruled(record)
 		if !affected && (codec.RecordHidden(record) || len(coll.References) == 0) {
 			return nil
 		}
@@ -355,7 +416,7 @@ func (v *visibility) markAffected(coll *schema.Collection) error {
 			if !parent.shown {
 				affected = true
 				v.openNode(parent)
-			} else if !parent.opened {
+			} else if !parent.opened && parent != n { // a second node of n would count its change twice
 				delete(v.nodes, string(parent.dkey))
 			}
 		}

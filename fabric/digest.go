@@ -20,6 +20,9 @@ import (
 // writes (Digest.Vector) and use the same time at, which decides what counts as expired. Zero selects Fabric.Watermark, the time up to
 // which the writes of all locations are applied here. Digest reads everything, and ends early when ctx does.
 func (f *Fabric) Digest(ctx context.Context, at clock.Time) (Digest, error) {
+	if !f.awaitReferences(ctx) { // until then, locations with the same writes can show different documents
+		return Digest{}, failure(Overloaded, "a new reference is still being built at this location: ask for the digest when it is active")
+	}
 	var v *View
 	// Take a read snapshot (View) between two group commits.
 	f.pipeline.betweenGroups(func(core *Core) {

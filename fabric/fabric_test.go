@@ -18,7 +18,12 @@ import (
 // open starts a fabric of one member on a disk of its own.
 func open(t testing.TB, dir string) *fabric.Fabric {
 	t.Helper()
-	db, err := pebble.Open(dir, pebble.Options{Records: recordcache.New(64<<10, layout.DocumentKeys{})})
+	return openWith(t, dir, pebble.Options{Records: recordcache.New(64<<10, layout.DocumentKeys{})})
+}
+
+func openWith(t testing.TB, dir string, options pebble.Options) *fabric.Fabric {
+	t.Helper()
+	db, err := pebble.Open(dir, options)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -7,7 +7,6 @@ import (
 
 	"github.com/selvedge-db/selvedge/codec"
 	"github.com/selvedge-db/selvedge/fabric/index"
-	"github.com/selvedge-db/selvedge/fabric/layout"
 	"github.com/selvedge-db/selvedge/fabric/schema"
 	"github.com/selvedge-db/selvedge/fabric/sequencer"
 	"github.com/selvedge-db/selvedge/value"
@@ -15,16 +14,23 @@ import (
 
 // The limits of one round of an index build, during which commits wait.
 const (
-	maxBuildRoundDocuments = 1024
-	maxBuildRoundEntries   = 4096
-	maxBuildRoundBytes     = 1 << 20
+	maxBuildRoundEntries = 4096
+	maxBuildRoundBytes   = 1 << 20
 )
 
 // indexBuild adds the index entries of existing documents to a commit.
 type indexBuild struct {
-	core  *Core
-	index *schema.Index
-	work  *sequencer.Prepared
+	core         *Core
+	index        *schema.Index
+	work         *sequencer.Prepared
+	encoder      *index.Encoder
+	space        []byte // the prefix of the index's store keys
+	listsOrphans bool
+}
+
+func newIndexBuild(c *Core, coll *schema.Collection, x *schema.Index, work *sequencer.Prepared) indexBuild {
+	return indexBuild{core: c, index: x, work: work, encoder: index.NewEncoder(x), space: c.keys.IndexSpace(nil, x.Number),
+		listsOrphans: servesReference(coll, x)}
 }
 
 // scan indexes one round of documents, starting at the progress in from, and returns the new progress. The result's next key is
@@ -35,8 +41,7 @@ func (b indexBuild) scan(from filling, end []byte) (filling, error) {
 		return from, err
 	}
 	defer func() { _ = it.Close() }()
-	// Rounds grow with the documents already indexed: only a long build gains enough to justify delaying commits longer.
-	limit := from.documents + min(max(from.documents/16, upkeepChunk), maxBuildRoundDocuments)
+	limit := from.documents + int64(b.core.buildRound)
 	to := filling{documents: from.documents, rebuild: from.rebuild}
 	for size := 0; to.next == nil && it.Next(); {
 		record, changed := b.core.overlay[string(it.Key())] // the writes of the open group commit
@@ -51,48 +56,45 @@ func (b indexBuild) scan(from filling, end []byte) (filling, error) {
 			to.next = append(bytes.Clone(it.Key()), 0)
 		}
 	}
-	// The memtable inserts ascending keys faster.
-	if !b.index.Unique { // of equal unique entries, the last one must stay the last
-		slices.SortFunc(b.work.Puts, func(p, q sequencer.Put) int { return bytes.Compare(p.Key, q.Key) })
-	}
 	return to, it.Err()
 }
 
 // add adds the entries of one document. It keeps neither argument.
-func (b indexBuild) add(dkey, record []byte) (err error) {
-	if record == nil || codec.RecordHidden(record) {
-		return nil
-	}
-	text := codec.RecordText(record)
-	if len(text) == 0 { // a lazy value reports no errors
-		return corrupt(dkey, errors.New("no document text"))
-	}
-	var doc value.Value
-	if b.index.Type != schema.Geo {
-		doc = value.Lazy(text)
-	} else if doc, err = value.Parse(text, storedLimits); err != nil { // a lazy shape would be parsed at each access
-		return corrupt(dkey, err)
-	}
-	const spaceLen = layout.PrefixLen + 5 // plus the byte of the key space and the number of the collection or index
-	key := string(dkey[spaceLen:])
-	for _, entry := range index.Entries(b.index, doc, key) {
-		space := b.core.keys.IndexSpace(make([]byte, 0, spaceLen+len(entry)), b.index.Number)
-		put := sequencer.Put{Key: append(space, entry...)}
+func (b indexBuild) add(dkey, record []byte) error {
+	space, entries, err := b.entries(dkey, record)
+	for _, entry := range entries {
+		put := sequencer.Put{Key: slices.Concat(space, entry)}
 		if b.index.Unique {
-			put.Value, put.Guard = []byte(key), guard(put.Key)
+			put.Value, put.Guard = bytes.Clone(dkey[documentKeyOffset:]), guard(put.Key)
 		}
 		b.work.Puts = append(b.work.Puts, put)
 	}
-	return nil
+	return err
 }
 
-// addReferrer is add for the index of a reference, which also lists the orphans, in a key space of their own.
-func (b indexBuild) addReferrer(dkey, record []byte) error {
-	if !codec.RecordOrphaned(record) {
-		return b.add(dkey, record)
+// entries returns the entries of one document, which are valid until the next call, and the prefix of their store keys. The index of a
+// reference also lists the orphans, in a key space of their own.
+func (b indexBuild) entries(dkey, record []byte) (space []byte, entries [][]byte, err error) {
+	if space = b.space; b.listsOrphans && codec.RecordOrphaned(record) {
+		space = b.core.keys.OrphanSpace(b.index.Number)
+	} else if record == nil || codec.RecordHidden(record) {
+		return nil, nil, nil
 	}
-	for _, entry := range index.Entries(b.index, value.Lazy(codec.RecordText(record)), string(dkey[documentKeyOffset:])) {
-		b.work.Puts = append(b.work.Puts, sequencer.Put{Key: append(b.core.keys.OrphanSpace(b.index.Number), entry...)})
+	text := codec.RecordText(record)
+	if len(text) == 0 { // a lazy value reports no errors
+		return nil, nil, corrupt(dkey, errors.New("no document text"))
 	}
-	return nil
+	if b.index.Type != schema.Geo {
+		return space, b.encoder.EntriesOfText(text, dkey[documentKeyOffset:]), nil
+	}
+	doc, err := value.Parse(text, storedLimits) // a lazy shape would be parsed at each access
+	if err != nil {
+		return nil, nil, corrupt(dkey, err)
+	}
+	return space, b.encoder.Entries(doc, dkey[documentKeyOffset:]), nil
+}
+
+// servesReference reports whether x is the index of a reference whose parents this scope stores.
+func servesReference(coll *schema.Collection, x *schema.Index) bool {
+	return slices.ContainsFunc(coll.References, func(fk *schema.ForeignKey) bool { return fk.Index.Number == x.Number })
 }

@@ -28,7 +28,7 @@ func TestIndexBuildReadsTheOpenGroup(t *testing.T) {
 		t.Fatal(err)
 	}
 	core.overlay = map[string][]byte{string(deleted): nil, string(replaced): record("new")}
-	b := indexBuild{core, &schema.Index{IndexSpec: schema.IndexSpec{Type: "persistent", Fields: []string{"name"}}}, new(sequencer.Prepared)}
+	b := newIndexBuild(core, new(schema.Collection), &schema.Index{IndexSpec: schema.IndexSpec{Type: "persistent", Fields: []string{"name"}}}, new(sequencer.Prepared))
 	if _, err := b.scan(filling{next: deleted}, nil); err != nil || len(b.work.Puts) != 1 || !bytes.Contains(b.work.Puts[0].Key, []byte("new")) {
 		t.Errorf("entries %+v, want one for the new name: %v", b.work.Puts, err)
 	}

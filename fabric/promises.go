@@ -1,6 +1,7 @@
 package fabric
 
 import (
+	"sync"
 	"sync/atomic"
 
 	"github.com/selvedge-db/selvedge/clock"
@@ -23,11 +24,17 @@ type Promises struct {
 
 	watches  childWatches
 	upgraded atomic.Pointer[[]byte] // the value of layout.StateUpgraded
+	// noneOverruled has the numbers of collections in which references are known to hide or retain no document.
+	noneOverruled sync.Map
+	// passed has, by collection number, the number of the last declaration that CheckDeclaration has accepted.
+	passed sync.Map
 
 	// The lock that serializes commits guards the fields below.
 
 	// activations tracks, by collection number, new constraints that still wait for other locations or for a scan of existing documents.
 	activations map[uint32]*activation
+	// checked has, by collection number, how many documents the running scan of an activation has checked.
+	checked map[uint32]int64
 	// orphanCursor is the last index entry that OrphanRemovals has examined in its search for documents with dangling references.
 	orphanCursor []byte
 	// A location may change a bounded counter without coordination only within its share of the allowed range. pendingEscrow lists the new
@@ -45,7 +52,7 @@ func (f *Fabric) Promises() *Promises { return &f.Core().promises }
 // load reads the ownership table. The core has loaded its schema before.
 func (ps *Promises) load(c *Core, o *Options) error {
 	ps.core, ps.checks.compile, ps.mixed = c, o.Compile, o.Mixed
-	ps.activations = map[uint32]*activation{}
+	ps.activations, ps.checked = map[uint32]*activation{}, map[uint32]int64{}
 	ps.owners.wake = make(chan struct{}, 1)
 	upgraded, _, err := c.db.Get(c.keys.State(layout.StateUpgraded))
 	if err != nil {

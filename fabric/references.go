@@ -158,6 +158,9 @@ func (v *visibility) checkUnreferenced(p *Prepared, n *visibilityNode) error {
 		if fk.Unindexed {
 			return unindexedReferenceError(fk).in(n.collection.Name, n.key)
 		}
+		if isBuilding(fk) {
+			return referenceBuildingError(fk).in(n.collection.Name, n.key)
+		}
 		first, count := "", 0
 		if err := v.eachReferrer(fk, n.key, layout.Indexes, func(child *visibilityNode) bool {
 			if removedToo := child.written && !child.exists; removedToo {
@@ -224,6 +227,9 @@ func (n *writing) changelogEntry(nowMs int64) changelog.Change {
 // linkEffects adds to p the reference bookkeeping for a written document. Orphans are indexed in a key space of their own, where a parent
 // that reappears finds them. If a removed document reappears, the version vector that canFoldRemoved has stored for it is deleted.
 func linkEffects(c *Core, p *sequencer.Prepared, d *writing) error {
+	if isOverruled(d.record) {
+		c.promises.noneOverruled.Delete(d.collection.Number)
+	}
 	reappears := d.old != nil && !d.stored && d.exists
 	if d.collection.RetainsReferenced() && reappears {
 		p.Deletes = append(p.Deletes, sequencer.Put{Key: c.keys.Hidden(d.collection.Number, d.key)})
@@ -315,7 +321,7 @@ func (m *merging) merged(dkey []byte) *crdt.Document {
 // may still see the parent and add a child, which would make it visible here again.
 func canFoldRemoved(c *Core, d *writing, doc *crdt.Document) (bool, error) {
 	stable := c.pub.foldable(d.collection) // the version vector of what all locations have applied
-	if !doc.Stable(stable) {
+	if !doc.Stable(stable) || c.upkeep.references.building(c.schema) {
 		return false, nil
 	}
 	if !d.collection.RetainsReferenced() {

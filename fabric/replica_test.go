@@ -31,6 +31,7 @@ type replica struct {
 	limits   fabric.Limits
 	mixed    bool // it does not know that others read what it does
 	region   string
+	round    int // Options.BuildRound
 	flight   []*fabric.Group
 	reports  []report // what it said of itself, by the end of its log
 	promised clock.Vector
@@ -56,7 +57,7 @@ func (r *replica) open() {
 	if r.wrap != nil {
 		db = r.wrap(db)
 	}
-	core, err := fabric.OpenCore(db, fabric.Options{Number: 3, Random: r.random.Uint64, Limits: r.limits, Compile: compileCheck, Mixed: r.mixed, Region: r.region})
+	core, err := fabric.OpenCore(db, fabric.Options{Number: 3, Random: r.random.Uint64, Limits: r.limits, Compile: compileCheck, Mixed: r.mixed, Region: r.region, BuildRound: r.round})
 	if err != nil {
 		r.t.Fatalf("%s: %v", r.name, err)
 	}

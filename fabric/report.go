@@ -2,6 +2,7 @@ package fabric
 
 import (
 	"errors"
+	"maps"
 	"slices"
 
 	"github.com/selvedge-db/selvedge/clock"
@@ -22,6 +23,7 @@ type Report struct {
 	Counters        Counters
 	Arrivals        []Arrival        // counts of the log entries from each location
 	Filled          map[uint32]int64 // documents that each index build has processed, by index number
+	Checked         map[uint32]int64 `json:",omitempty"` // documents that were checked for new promises, by collection number
 	AwaitsWatermark bool             // expired messages cannot be deleted until Watermark advances, so the fabric is not idle
 	Confirmed       bool             // it may act as the home of strong documents; see restart.go
 	Refusal         string           // why writes are refused; empty if they are not
@@ -39,6 +41,9 @@ func ReportOf(f *Fabric) (r Report) {
 	f.pipeline.betweenGroups(func(c *Core) {
 		r = Report{Self: c.pub.self, Line: c.line, Vector: c.pub.vector, Stable: c.pub.stable, Watermark: c.watermark,
 			Counters: c.counters, Filled: map[uint32]int64{}, AwaitsWatermark: c.streams.awaitsWatermark.Load()}
+		if len(c.promises.checked) > 0 {
+			r.Checked = maps.Clone(c.promises.checked)
+		}
 		for number, at := range c.filling {
 			r.Filled[number] = at.documents
 		}
@@ -63,6 +68,8 @@ func Mirror(followed *Fabric, r Report) {
 	p.betweenGroups(func(c *Core) {
 		c.counters = r.Counters
 		c.streams.awaitsWatermark.Store(r.AwaitsWatermark)
+		clear(c.promises.checked)
+		maps.Copy(c.promises.checked, r.Checked)
 		clear(c.filling)
 		for number, documents := range r.Filled {
 			c.filling[number] = filling{documents: documents}

@@ -123,16 +123,22 @@ func (f *Fabric) upkeepRound(renew bool) (more bool) {
 	if f.Failure() != nil {
 		return false
 	}
+	var run *indexRun
 	err := f.pipeline.group(func(core *Core, wall int64) []ack {
 		var err error
+		core.upkeep.contended = f.pipeline.arbiter.Contended(f.cfg.Env.Clock.Monotonic())
 		if more, err = core.Upkeep(wall); err != nil {
 			f.pipeline.fail(err)
 		}
 		if renew && core.Self() != 0 && !core.distrusted {
 			core.Renew()
 		}
+		run = core.upkeep.run
 		return nil
 	})
+	if run != nil {
+		run.load(f.Core())
+	}
 	if more {
 		f.pipeline.arbiter.Yield(f.cfg.Env.Clock.Monotonic())
 	}

@@ -20,10 +20,13 @@ type upkeepState struct {
 	purgeCursor  map[uint32][]byte // collection -> where the look for what can be purged goes on
 	reporting    bool              // expiries were reported, and not yet that these were all
 	stableStored clock.Vector
-	trimmedAt    int64  // wall ms
-	pointsMoved  bool   // points were merged, or the like, in the open group
-	pointsApart  bool   // time series are kept up beside the sequencing side (pointsRound)
-	pointsTurn   uint64 // counts what else than commits and upkeep changes points
+	trimmedAt    int64     // wall ms
+	pointsMoved  bool      // points were merged, or the like, in the open group
+	pointsApart  bool      // time series are kept up beside the sequencing side (pointsRound)
+	pointsTurn   uint64    // counts what else than commits and upkeep changes points
+	run          *indexRun // of the current index build, or nil
+	references   buildStatus
+	contended    bool // there were recent commits, so builds take small rounds
 	draining     map[uint32]bool
 	purgePoints  map[uint32]purgingAt
 	conflicts    struct {

@@ -3,6 +3,7 @@ package subject
 import (
 	"bytes"
 	"errors"
+	"fmt"
 	"strings"
 
 	"github.com/selvedge-db/selvedge/codec"
@@ -120,6 +121,9 @@ func eachIndexed(v *fabric.View, x *fabric.Index, visit func(key string) error, 
 
 // eachReferrer visits the keys of the documents that refer to key through the foreign key f.
 func eachReferrer(v *fabric.View, f *schema.ForeignKey, key string, visit func(key string) error) error {
+	if !f.Index.Ready {
+		return fmt.Errorf("the index of the reference %s is still being built", f.Name())
+	}
 	var prefixes [][]byte
 	for _, form := range f.ReferenceValues(key) {
 		prefixes = append(prefixes, value.AppendKey(nil, form))

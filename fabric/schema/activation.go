@@ -58,12 +58,22 @@ func (c *Collection) States() []State {
 	return out
 }
 
-// Building reports whether a promise is a unique key whose index is not filled yet at this location, so that new values are refused here.
+// Building reports whether the index of a unique key or reference is not ready at this location, so that new unique values, or removals
+// of parents, have to wait here.
 func (c *Collection) Building(name string) bool {
-	return slices.ContainsFunc(c.Promises.Unique, func(fields []string) bool {
-		x, ok := c.IndexNamed(UniqueName(fields))
-		return ok && !x.Ready && NameOf(Unique, fields...) == name
-	})
+	x, ok := c.IndexOf(name)
+	return ok && !x.Ready
+}
+
+// IndexOf returns the index of a unique key, or of a reference whose parents this scope stores.
+func (c *Collection) IndexOf(promise string) (Index, bool) {
+	if i := slices.IndexFunc(c.Promises.Unique, func(fields []string) bool { return NameOf(Unique, fields...) == promise }); i >= 0 {
+		return c.IndexNamed(UniqueName(c.Promises.Unique[i]))
+	}
+	if i := slices.IndexFunc(c.References, func(f *ForeignKey) bool { return f.PromiseName() == promise }); i >= 0 {
+		return *c.References[i].Index, true
+	}
+	return Index{}, false
 }
 
 // Active reports whether a promise holds here: no document breaks it, and no write that breaks it can still arrive.

@@ -24,7 +24,7 @@ type ForeignKey struct {
 	// Since is when the foreign key was declared, or 0 if it was declared with its collection. Documents removed before then
 	// stay removed.
 	Since clock.Time
-	// Index is the index on the referring field. Its entries are complete from the moment when the declaration is applied.
+	// Index is the index on the referring field. On a large collection it is not Ready at first.
 	Index *Index
 	// Unindexed means that Index covers another field and cannot find the referring documents. That lasts while a member runs a
 	// version that gives both fields one index, see Collection.referenceIndex.

@@ -86,7 +86,10 @@ func (m *Machine) OpenBytes() int { return m.batch.Len() }
 func (m *Machine) Set(key, value []byte) { m.batch.Set(key, value) }
 
 // DeleteRange adds a range deletion to the open group.
-func (m *Machine) DeleteRange(lower, upper []byte) { m.batch.DeleteRange(lower, upper) }
+func (m *Machine) DeleteRange(lower, upper []byte) {
+	m.batch.DeleteRange(lower, upper)
+	m.deletions.addRange(lower, upper)
+}
 
 // Newest is the newest stamp sequenced in the open group, zero when there is none.
 func (m *Machine) Newest() clock.Stamp {

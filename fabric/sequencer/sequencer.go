@@ -131,6 +131,8 @@ type Machine struct {
 		vector clock.Vector
 		heads  []*Head
 	}
+
+	deletions *Deletions // nil unless they are tracked
 }
 
 // State is what a machine starts from.
@@ -369,6 +371,7 @@ func (m *Machine) add(p *Prepared, stamp clock.Stamp) {
 	// Deletes first: within one commit a value may go from one document to another.
 	for i := range p.Deletes {
 		m.batch.Delete(p.Deletes[i].Key)
+		m.deletions.addKey(p.Deletes[i].Key)
 		if p.Deletes[i].Guard != 0 {
 			m.recent.wrote(p.Deletes[i].Guard, m.number)
 		}
