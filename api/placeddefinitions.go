@@ -6,6 +6,7 @@ import (
 
 	"github.com/selvedge-db/selvedge/api/regionschema"
 	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/fabric/schema"
 )
 
 // Declarations validates new constraints (Promises), and tracks constraints and indexes until they are ready. A placed collection keeps
@@ -51,6 +52,29 @@ func (d Declarations) awaitIndex(ctx context.Context, c *Call, name string, x *I
 func (d Declarations) describe(ctx context.Context, c *Call, v *fabric.View, infos []CollectionInfo) {
 	d.describeRegions(ctx, c, v, infos)
 	describeSpanningKeys(ctx, c, v, infos)
+	for i := range infos {
+		describeProgress(c, v, &infos[i])
+	}
+}
+
+// describeProgress adds how far this location is with the pending promises. That tells about the number of documents, so a caller who
+// may not read them all does not get it.
+func describeProgress(c *Call, v *fabric.View, info *CollectionInfo) {
+	coll, ok := v.Collection(info.Name)
+	isPending := func(s schema.State) bool { return !s.Active }
+	if !ok || coll.DefinitionOnly() || !slices.ContainsFunc(info.Promised.States, isPending) || c.Rights != nil && !c.Rights.Collection(info.Name).SeesAll() {
+		return
+	}
+	documents, err := v.Estimate(coll)
+	if err != nil {
+		return // the description is complete without it
+	}
+	info.Promised.Progress = map[string]int64{}
+	for _, s := range info.Promised.States {
+		if percent, ok := c.Fabric.Promises().Progress(coll, s.Name, documents); ok && isPending(s) {
+			info.Promised.Progress[s.Name] = percent
+		}
+	}
 }
 
 // describeSpanningKeys shows a unique key as pending if it holds in each shard or region, but is not known to hold across them.

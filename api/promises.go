@@ -93,6 +93,7 @@ type PromisesInfo struct {
 	IsStrong           bool
 	States             []schema.State                  // whether each constraint is active
 	Regions            map[string]regionschema.Promise // only for a geo-partitioned collection; keyed by the names in States
+	Progress           map[string]int64                // in percent, of the pending ones that this location works on; keyed likewise
 }
 
 func promisesOf(c *fabric.Collection) PromisesInfo {

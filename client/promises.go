@@ -73,6 +73,8 @@ type Promise struct {
 	Name  string `json:"name"`  // as in check(end > start)
 	State string `json:"state"` // pending, or active when it holds at every location
 	Since int64  `json:"since"` // when it became active, Unix milliseconds
+	// Progress is how far the location that answers is with the existing documents, in percent, while it works on them.
+	Progress int `json:"progress,omitempty"`
 	// PerRegion marks a unique key of which each region can have the same value; see Invariants.AcrossRegions.
 	PerRegion bool `json:"perRegion,omitempty"`
 	// BrokenBy lists the documents that keep it pending.

@@ -77,6 +77,9 @@ func promiseState(p *client.Promise) string {
 	if p.Regions != nil && isBroken(p) {
 		return fmt.Sprintf("pending: documents in %s break it", strings.Join(p.Regions.Broken, ", "))
 	}
+	if p.Progress > 0 {
+		return fmt.Sprintf("pending: %d%% done", p.Progress)
+	}
 	if p.PerRegion {
 		return p.State + ", per region"
 	}

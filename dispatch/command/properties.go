@@ -70,6 +70,9 @@ func promiseMembers(p *api.PromisesInfo) []value.Member {
 		if s.Since > 0 {
 			members = append(members, member("since", value.Int(s.Since)))
 		}
+		if percent, ok := p.Progress[s.Name]; ok {
+			members = append(members, member("progress", value.Int(percent)))
+		}
 		if s.PerRegion {
 			members = append(members, member("perRegion", value.Bool(true)))
 		}

@@ -82,7 +82,7 @@ var shapes = map[string]string{
 	"Upkeep":          `{incremental: boolean, because?: string, complete: boolean, progress: number, error?: string, leftOut?: string}`,
 	"Strong":          `boolean | {home: string}`,
 	"Invariants":      `{unique?: [[string]], check?: [string], reference?: <string | {collection: string, onConflict?: string}>, increasing?: [string], acrossRegions?: boolean}`,
-	"Promise":         `{name: string, state: string, since?: integer, perRegion?: boolean, conflictsWith?: string, brokenBy?: {count: integer, keys: [string]}, regions?: {pending: [string], broken: [string]}}`,
+	"Promise":         `{name: string, state: string, since?: integer, progress?: integer, perRegion?: boolean, conflictsWith?: string, brokenBy?: {count: integer, keys: [string]}, regions?: {pending: [string], broken: [string]}}`,
 	"Cost":            `{promise: string, cost: string, collection?: string, location?: string, milliseconds?: number, down?: number, up?: number}`,
 	"CollectionReply": `{...Collection, ...Ok, warnings?: [string]}`,
 	"Figures": `{documents?: integer, indexes?: {count: integer}, points?: integer, series?: integer, chunks?: integer, chunkPoints?: integer,
