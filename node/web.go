@@ -177,6 +177,7 @@ func (n *Node) engine() *query.Engine {
 	var spills *spool.Folder
 	if l.Spill > 0 {
 		spills = spoolFolder(&n.cfg)
+		spills.LeaveHalf = true
 	}
 	return query.New(query.Config{Clock: n.env.Clock, Random: n.env.Rand, SpillFolder: spills, Limits: query.Limits{Memory: l.Memory, Spill: l.Spill, Runtime: l.TimeMost,
 		Running: int(l.Running), Waiting: int(l.Waiting), CachedPlans: int(l.Plans), SlowAfter: l.Slow}})

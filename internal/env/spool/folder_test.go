@@ -4,6 +4,7 @@ import (
 	"errors"
 	"os"
 	"path/filepath"
+	"slices"
 	"testing"
 )
 
@@ -36,5 +37,24 @@ func TestClearRemovesOnlyTemporaryFiles(t *testing.T) {
 	err := errors.Join(os.WriteFile(filepath.Join(folder.Path, namePrefix+"1"), nil, 0o600), os.WriteFile(filepath.Join(folder.Path, "notes"), nil, 0o600), folder.Clear())
 	if left, _ := os.ReadDir(folder.Path); err != nil || len(left) != 1 || left[0].Name() != "notes" {
 		t.Errorf("left: %v, %v", left, err)
+	}
+}
+
+func TestManyLeasesLeaveTheReserve(t *testing.T) {
+	t.Parallel()
+	const reserve, above, piece = 512 << 20, 200 << 20, 128 << 10
+	for leaveHalf, want := range map[bool]int64{false: reserve, true: reserve + above/2} {
+		free := int64(reserve + above)
+		folder := &Folder{Reserve: reserve, LeaveHalf: leaveHalf, freeBytes: func() int64 { return free }}
+		leases := slices.Repeat([]Lease{{folder: folder, quota: 1 << 40}}, 256)
+		if err := leases[0].Check(above + 1); !errors.Is(err, ErrNoSpace) {
+			t.Errorf("more than is free: %v", err)
+		}
+		for i := 0; leases[i%len(leases)].Grow(piece) == nil; i++ {
+			free -= piece
+		}
+		if free < want || free > want+2*spaceCheckBytes {
+			t.Errorf("LeaveHalf %v: %d MiB are free, want about %d", leaveHalf, free>>20, want>>20)
+		}
 	}
 }
