@@ -459,6 +459,7 @@ func (s *Service) ExportQuery(ctx context.Context, c *Call, r *QueryRequest) (*E
 		}
 		return c.reach(collection, false)
 	})
+	asked.Paged = true
 	run, err := regionQueries{s, c}.start(ctx, r, asked)
 	if err != nil {
 		return nil, err

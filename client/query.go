@@ -313,6 +313,8 @@ type RunningQuery struct {
 	Started string          `json:"started"`
 	Seconds float64         `json:"runTime"`
 	State   string          `json:"state"`
+	// SpilledBytes is what the query has written to temporary files so far.
+	SpilledBytes int64 `json:"spilledBytes,omitempty"`
 }
 
 // RunningQueries lists what runs at the location now.

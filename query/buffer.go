@@ -16,7 +16,7 @@ type buffer struct {
 	rows      int64 // that ever were in it
 	given     int64
 	held      int64        // bytes that are charged to the run
-	taken     int64        // those of them whose rows take has handed out
+	taken     int64        // those of them whose rows are handed out
 	lastBytes int          // the length of the last part, as a guess for the next
 	overflow  *spill.Queue // the rows behind the parts, or nil
 	scratch   exec.Text    // for rows on their way there
@@ -39,7 +39,7 @@ func (b *buffer) clear() {
 	*b = buffer{}
 }
 
-// refund releases the memory of the parts that take has handed out. The rows of values stay charged, because they refer to their parts.
+// refund releases the memory of the parts that are handed out.
 func (b *buffer) refund(run *exec.Run) {
 	if b.taken > 0 {
 		_ = run.Hold(-b.taken) // a release does not fail
@@ -80,9 +80,6 @@ func (b *buffer) take(dst []byte, n int) ([]byte, int) {
 	for taken < n && len(b.parts) > 0 {
 		p := &b.parts[0]
 		to := min(b.at+n-taken, len(p.Ends))
-		if to == len(p.Ends) {
-			b.taken += partMemory(p)
-		}
 		if dst == nil && b.at == 0 && to == len(p.Ends) && cap(p.JSON) <= 2*len(p.JSON) {
 			dst = p.JSON[:p.Ends[to-1]:p.Ends[to-1]] // nobody else has it
 			taken = to
@@ -112,6 +109,7 @@ func start(p *exec.Text, row int) int {
 func (b *buffer) forget(to int) {
 	b.at = to
 	if b.at == len(b.parts[0].Ends) {
+		b.taken += partMemory(&b.parts[0])
 		b.parts[0] = exec.Text{}
 		b.parts, b.at = b.parts[1:], 0
 	}

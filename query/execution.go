@@ -34,9 +34,9 @@ type Execution struct {
 	since  time.Duration // when the last phase began
 	waited time.Duration // in Commit
 
-	figures  exec.Stats // of a run that was recycled
-	spilled  int64      // bytes of the result that went to disk
-	replayed *Result    // see Replay
+	figures  exec.Stats   // of a run that was recycled
+	spilled  atomic.Int64 // bytes of the result that went to disk
+	replayed *Result      // see Replay
 }
 
 // about is what lists show of a query.
@@ -515,7 +515,7 @@ func (x *Execution) Stats() Stats {
 	out.WritesExecuted, out.WritesIgnored = s.WritesExecuted, s.WritesIgnored
 	out.ScannedFull, out.ScannedIndex, out.Filtered = s.ScannedFull, s.ScannedIndex, s.Filtered
 	out.CursorsCreated, out.CursorsRearmed, out.PeakMemoryUsage = s.CursorsCreated, s.CursorsRearmed, s.PeakMemory
-	out.SpilledBytes = s.SpilledBytes + x.spilled
+	out.SpilledBytes = s.SpilledBytes + x.spilled.Load()
 	if x.plan.untold {
 		out.CursorsCreated = 0 // one for each goroutine, see limit
 	}

@@ -6,6 +6,7 @@ import (
 
 	"github.com/selvedge-db/selvedge/query/check"
 	"github.com/selvedge-db/selvedge/query/exec"
+	"github.com/selvedge-db/selvedge/query/exec/spill"
 	"github.com/selvedge-db/selvedge/rows"
 )
 
@@ -24,6 +25,7 @@ type Part struct {
 // Remote is the final part's interface to the regional parts of a query.
 type Remote interface {
 	exec.Remote
+	spill.Residency
 	// AddStats returns the statistics of the final part plus those of the regions.
 	AddStats(Stats) Stats
 	// Warnings returns the warnings that the regions have sent so far.
@@ -34,6 +36,7 @@ type Remote interface {
 
 // Scopes belongs to a query that reads the union of several regions; see package union.
 type Scopes interface {
+	spill.Residency
 	// Use sets the context of further reads, for each batch of a streamed query.
 	Use(ctx context.Context)
 	// Warnings name the regions that a partial result lacks.

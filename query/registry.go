@@ -215,7 +215,10 @@ func (x *Execution) info(took time.Duration, note *Tracking) QueryInfo {
 	} else if note.BindVars {
 		out.Bind = shortened(x.r.Bind, note.SlowText)
 	}
-	x.withRun(func(run *exec.Run) { out.PeakMemory, out.Warnings = run.Memory(), len(run.Warnings()) })
+	x.withRun(func(run *exec.Run) {
+		out.PeakMemory, out.Warnings = run.Memory(), len(run.Warnings())
+		out.Spilled = run.Spilled().Total() + x.spilled.Load()
+	})
 	if x.about.killed.Load() {
 		out.State = "killed"
 	}

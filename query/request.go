@@ -42,7 +42,7 @@ type Request struct {
 	// Scripts are the functions in JavaScript that the query may call, nil for none.
 	Scripts Scripts
 
-	// Tenant is charged for what the query spills to disk.
+	// Tenant is charged for what the query spills to disk. A query without one does not spill.
 	Tenant string
 	// Paged says that the caller holds only a page of the result at a time. The result of a query that only reads may then exceed its
 	// memory limit, and Next may return fewer rows than there are.
@@ -146,6 +146,7 @@ type QueryInfo struct {
 	StartedMs  int64       `json:"-"`
 	RunTime    float64     `json:"runTime"` // seconds
 	PeakMemory int64       `json:"peakMemoryUsage"`
+	Spilled    int64       `json:"spilledBytes,omitempty"`
 	State      string      `json:"state"` // "executing", "waiting", "finished", "killed", "failed"
 	Stream     bool        `json:"stream"`
 	Modifies   bool        `json:"modificationQuery"`

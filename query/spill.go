@@ -14,10 +14,14 @@ import (
 const minSpillMemory = 2 << 20
 
 func (x *Execution) spillConfig() spill.Config {
-	if x.memory() < minSpillMemory {
+	if x.memory() < minSpillMemory || x.r.Tenant == "" {
 		return spill.Config{}
 	}
-	return spill.Config{Folder: x.e.spills, Owner: x.r.Tenant, Quota: x.e.limits.Spill}
+	c := spill.Config{Folder: x.e.spills, Owner: x.r.Tenant, Quota: x.e.limits.Spill, Residency: x.r.Scopes}
+	if remote := x.r.remote(); remote != nil {
+		c.Residency = remote
+	}
+	return c
 }
 
 // maxMemorySplit keeps the parts of a query over many shards from spilling small sorts and joins.
@@ -39,11 +43,13 @@ func (x *Execution) spillFault(err error) error {
 		cause = fmt.Sprintf("the queries of a tenant may spill %d bytes to disk; close unused cursors, raise limits.query.spill,", x.e.limits.Spill)
 	case errors.Is(err, spool.ErrNoSpace):
 		cause = "the disk has too little free space to spill to; free some,"
+	case errors.Is(err, spill.ErrResidency):
+		cause = "a location outside a region may not spill its rows to disk; send the query to a member of all regions that it reads,"
 	default:
 		return err
 	}
 	return &Error{Number: NumberResource, Code: "query-spill",
-		Message: "resource limit exceeded: the query does not fit into its memory, and " + cause + " or narrow the query with FILTER or LIMIT"}
+		Message: fmt.Sprintf("resource limit exceeded: the query is short of memory (the limit is %d bytes), and %s or narrow the query with FILTER or LIMIT", x.memory(), cause)}
 }
 
 // partRows bounds the offsets of a part, which for short rows take more than their text.
@@ -68,8 +74,9 @@ func (x *Execution) fill(ctx context.Context, run *exec.Run) (more bool, err err
 	b.rows += int64(len(part.Ends))
 	if !more && err == nil {
 		b.scratch = exec.Text{}
-		x.spilled, err = b.overflow.Finish()
+		err = b.overflow.Finish()
 	}
+	x.spilled.Store(b.overflow.Written())
 	return more, err
 }
 

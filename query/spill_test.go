@@ -1,8 +1,12 @@
 package query_test
 
 import (
+	"context"
 	"fmt"
 	"math"
+	"os"
+	"path/filepath"
+	"runtime"
 	"strings"
 	"testing"
 
@@ -18,6 +22,8 @@ const (
 	// largeSort sorts and returns three times spillMemory.
 	largeSort = "FOR d IN c SORT -d.n RETURN d"
 	largeRows = 300
+	// fittingSort spills if it can, but also fits into spillMemory.
+	fittingSort = "FOR d IN c FILTER d.n < 70 SORT -d.n RETURN LENGTH(d)"
 )
 
 func newSpillBed(t *testing.T, quota int64) (*bed, spill.Config) {
@@ -30,12 +36,12 @@ func newSpillBed(t *testing.T, quota int64) (*bed, spill.Config) {
 	}
 	folder := &spool.Folder{Path: t.TempDir()}
 	b.engine = query.New(query.Config{Clock: env.RealClock(), SpillFolder: folder, Limits: query.Limits{Memory: spillMemory, Spill: quota}})
-	return b, spill.Config{Folder: folder, Quota: quota}
+	return b, spill.Config{Folder: folder, Owner: "t", Quota: quota}
 }
 
 func (b *bed) paged(text string, stream bool) query.Request {
 	r := b.request(text)
-	r.Paged, r.Options.Stream = true, stream
+	r.Tenant, r.Paged, r.Options.Stream = "t", true, stream
 	return r
 }
 
@@ -43,7 +49,7 @@ func hasFiles(c spill.Config) bool { return !(&spill.Space{Config: c}).Available
 
 func TestResultLargerThanMemory(t *testing.T) {
 	t.Parallel()
-	b, space := newSpillBed(t, 1<<30)
+	b, space := newSpillBed(t, 32<<20)
 	for _, stream := range []bool{false, true} {
 		x, left := b.start(b.paged(largeSort, stream)), largeRows
 		for more := true; more; {
@@ -61,12 +67,15 @@ func TestResultLargerThanMemory(t *testing.T) {
 			t.Errorf("stream %v: %d rows are missing, files left %v, %+v", stream, left, hasFiles(space), stats)
 		}
 	}
-	b.refused(b.request(largeSort), query.NumberResource) // this caller would hold the whole result
+	whole, unowned := b.paged(largeSort, false), b.paged(largeSort, false)
+	whole.Paged, unowned.Tenant = false, ""
+	b.refused(whole, query.NumberResource)
+	b.refused(unowned, query.NumberResource)
 }
 
 func TestSpilledFilesEndWithTheCursor(t *testing.T) {
 	t.Parallel()
-	b, space := newSpillBed(t, 1<<30)
+	b, space := newSpillBed(t, 32<<20)
 	kill := func(x *query.Execution) error { return b.engine.Kill("f", x.ID()) }
 	for i, end := range []func(*query.Execution) error{(*query.Execution).Close, (*query.Execution).Close, kill} {
 		x := b.start(b.paged(largeSort, i > 0))
@@ -102,12 +111,95 @@ func TestSpillQuota(t *testing.T) {
 	if e := b.refused(r, query.NumberResource); !strings.Contains(e.Message, "free space") {
 		t.Error(e)
 	}
-	b.rows(b.request("FOR d IN c FILTER d.n < 70 SORT -d.n RETURN LENGTH(d)")) // it would spill, but fits
+	b.rows(b.paged(fittingSort, false))
 }
 
 // What a function makes for one row must not count for the rest of the query.
 func TestTransientValuesDoNotAddUp(t *testing.T) {
 	t.Parallel()
-	b, _ := newSpillBed(t, 1<<30)
+	b, _ := newSpillBed(t, 32<<20)
 	b.want(b.request("FOR d IN c FILTER REPEAT(d.text, 2) == 'y' RETURN d.n"), "[]")
+}
+
+func TestQueryThatFitsNeedsNoQuota(t *testing.T) {
+	t.Parallel()
+	b, _ := newSpillBed(t, spillMemory*6/10) // enough for the first run only
+	b.rows(b.paged(fittingSort, false))
+}
+
+func TestSortOfMixedSizesWastesNoMemory(t *testing.T) {
+	t.Parallel()
+	b := newBed(t, query.Limits{Memory: 16 << 20}).fill(1, 132_000)
+	b.want(b.request("FOR d IN c FOR i IN 1..180 LET s = NOOPT(i % 2 ? d.text : '') SORT -i FILTER NOOPT(s) == 'y' RETURN i"), "[]")
+}
+
+// An export reads values.
+func TestStreamOfValuesLargerThanMemory(t *testing.T) {
+	t.Parallel()
+	b, _ := newSpillBed(t, 32<<20)
+	x := b.start(b.paged(largeSort, true))
+	for left := largeRows; left > 0; {
+		rows, _, err := x.Values(t.Context(), 256)
+		if err != nil || len(rows) == 0 {
+			t.Fatalf("%d rows are missing: %v", left, err)
+		}
+		left -= len(rows)
+	}
+}
+
+func TestFailedQueriesLeaveNoFiles(t *testing.T) {
+	t.Parallel()
+	b, space := newSpillBed(t, 32<<20)
+	r := b.paged("FOR d IN c SORT -d.n RETURN d.n > 50 ? d : FAIL('late')", false)
+	if _, err := b.engine.Start(t.Context(), r); err == nil || !strings.Contains(err.Error(), "late") || hasFiles(space) {
+		t.Errorf("while the sort and the result are on disk: %v, files left %v", err, hasFiles(space))
+	}
+	ctx, cancel := context.WithCancel(t.Context())
+	x := b.start(b.paged(largeSort, true))
+	err := x.Prefetch(ctx, 1)
+	cancel()
+	for more := err == nil; more; {
+		_, _, more, err = x.Next(ctx, nil, largeRows)
+	}
+	if err == nil || x.Stats().SpilledBytes == 0 || hasFiles(space) {
+		t.Errorf("cancelled: %v, files left %v", err, hasFiles(space))
+	}
+}
+
+// Files without names vanish in a crash, and their blocks reveal nothing.
+func TestSpilledFilesAreUnnamedAndEncrypted(t *testing.T) {
+	t.Parallel()
+	if runtime.GOOS != "linux" {
+		t.Skip("it finds the open files in /proc")
+	}
+	b, space := newSpillBed(t, 32<<20)
+	b.start(b.paged(largeSort, false)) // keeps a result on disk
+	if err := b.start(b.paged(largeSort, true)).Prefetch(t.Context(), 1); err != nil {
+		t.Fatal(err)
+	}
+	if named, err := os.ReadDir(space.Folder.Path); err != nil || len(named) > 0 {
+		t.Errorf("in the folder: %v, %v", named, err)
+	}
+	open, _ := filepath.Glob("/proc/self/fd/*")
+	files := 0
+	for _, link := range open {
+		if target, _ := os.Readlink(link); strings.Contains(target, t.Name()) {
+			files++
+			if stored, err := os.ReadFile(link); len(stored) < spillMemory || strings.Contains(string(stored), "xxxxxxxx") {
+				t.Errorf("%s has %d bytes: %.40q, %v", target, len(stored), stored, err)
+			}
+		}
+	}
+	if files != 2 {
+		t.Errorf("%d files are open, want one of a result and one of a sort", files)
+	}
+}
+
+func TestListsShowSpilledBytes(t *testing.T) {
+	t.Parallel()
+	b, _ := newSpillBed(t, 32<<20)
+	err := b.start(b.paged(largeSort, true)).Prefetch(t.Context(), 1)
+	if list := b.engine.Running("f"); err != nil || len(list) != 1 || list[0].Spilled < 3*spillMemory {
+		t.Errorf("%+v, %v", list, err)
+	}
 }

@@ -191,7 +191,7 @@ func (p *fakeRegions) page(ctx context.Context, m *regionquery.Member, bind valu
 	}
 	run := p.cursors[m.Cursor]
 	if run == nil {
-		r := query.Request{Text: m.Text, Bind: bind, Options: m.Options, Store: p.data[m.Region.Name], Region: m.Region.Name, Forwarded: m.Outsider, Paged: true}
+		r := query.Request{Text: m.Text, Bind: bind, Options: m.Options, Store: p.data[m.Region.Name], Region: m.Region.Name, Forwarded: m.Outsider, Paged: true, Tenant: "t"}
 		if err := m.Prepare(ctx, &r); err != nil {
 			return nil, err
 		}
@@ -228,7 +228,7 @@ func (p *fakeRegions) request(text string, o query.Options) (*regionquery.Coordi
 	p.received, p.replied, o.NoCache = map[string]string{}, map[string]string{}, true
 	return &regionquery.Coordinator{Directory: p, Moves: &regionquery.Moves{}, Regions: p.regions, SelectedRegion: p.selectedRegion, Clock: env.RealClock(), Caller: func() []byte { return nil },
 			OutsideRegionError: func(info regional.Info) error { return errcode.Fail(errcode.OutsideRegion, "region %s", info.Name) }},
-		query.Request{Text: text, Bind: bind, Options: o, Store: p.data[""]}
+		query.Request{Text: text, Bind: bind, Options: o, Store: p.data[""], Tenant: "t"}
 }
 
 // start runs a query as package api does: split over the regions, whole in one region (route.Home), or over their union.

@@ -231,6 +231,9 @@ func (s *scopeSet) openAll(names, needed, collections []string) ([]*openScope, e
 	added, failures := make([]*openScope, len(names)), make([]error, len(names))
 	for i, name := range names {
 		s.crossed.Store(true)
+		if s.forbidsSpill(name) {
+			s.noSpill.Store(true)
+		}
 		info := s.region(name)
 		added[i], failures[i] = &openScope{name: name}, (&RowsRequest{Op: OpOpen}).Admit(info.Region, !info.Member)
 		if failures[i] != nil && !mayOmit(&s.options, failures[i]) {

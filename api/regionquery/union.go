@@ -52,6 +52,7 @@ type Union struct {
 	bind     value.Value
 	ctx      atomic.Pointer[context.Context]
 	crossed  atomic.Bool // it has asked for a region other than Own
+	noSpill  atomic.Bool // it has asked for a region whose rows must stay off this disk
 	outdated atomic.Bool // a read has failed that new snapshots would allow
 	unready  []union.IndexError
 	latest   *scopeSet

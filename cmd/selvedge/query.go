@@ -279,6 +279,9 @@ func (a *app) manageQueries(ctx context.Context, c *client.Client, f *queryFlags
 	return a.print(list, func(w io.Writer) {
 		t := &table{head: []string{"ID", "STATE", "SECONDS", "QUERY"}}
 		for _, q := range list {
+			if q.SpilledBytes > 0 {
+				q.State += fmt.Sprintf(", %d KiB spilled", q.SpilledBytes>>10)
+			}
 			t.add(q.ID, q.State, fmt.Sprintf("%.3f", q.Seconds), short(oneLine(q.Text), 100))
 		}
 		t.print(w)

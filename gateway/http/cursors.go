@@ -271,10 +271,14 @@ func runningQuery(i *api.QueryInfo) value.Value {
 	if bind.IsNull() {
 		bind = value.Object()
 	}
-	return value.Object(str("id", i.ID), str("database", fabric), str("user", i.User), str("query", i.Text), member("bindVars", bind),
+	out := value.Object(str("id", i.ID), str("database", fabric), str("user", i.User), str("query", i.Text), member("bindVars", bind),
 		str("started", time.UnixMilli(i.StartedMs).UTC().Format("2006-01-02T15:04:05Z")), member("runTime", value.Float(i.RunTime)),
 		member("peakMemoryUsage", value.Int(i.PeakMemory)), str("state", i.State), member("stream", value.Bool(i.Stream)),
 		member("modificationQuery", value.Bool(i.Modifies)))
+	if i.Spilled > 0 {
+		out = out.With("spilledBytes", value.Int(i.Spilled))
+	}
+	return out
 }
 
 // parseQuery answers POST /query: what a text is, without running it.

@@ -105,7 +105,7 @@ var shapes = map[string]string{
 	"Explanation": `{...Ok, plan?: Plan, plans?: [Plan], text: string, warnings: [Warning], stats: {rulesExecuted: integer, rulesSkipped: integer, plansCreated: integer,
 		peakMemoryUsage: integer, executionTime: number}, cacheable?: boolean, regions?: [string], costs?: [Cost], upkeep?: {incremental: boolean, because?: string}}`,
 	"RunningQuery": `{id: string, database: string, user: string, query: string, bindVars: {...}, started: string, runTime: number, state: string, stream: boolean,
-		modificationQuery: boolean, peakMemoryUsage: integer, exitCode?: integer, warnings?: integer}`,
+		modificationQuery: boolean, peakMemoryUsage: integer, spilledBytes?: integer, exitCode?: integer, warnings?: integer}`,
 	"QueryProperties": `{...Ok, enabled: boolean, trackSlowQueries: boolean, trackBindVars: boolean, maxSlowQueries: integer, slowQueryThreshold: number,
 		slowStreamingQueryThreshold: number, maxQueryStringLength: integer}`,
 	"Function":          `{name: string, signature: string, summary: string, kind: string, deterministic: boolean, example: string, doc: string, family: string}`,

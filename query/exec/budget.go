@@ -21,10 +21,11 @@ func (s *shared) share() int64 {
 	return max(1, cmp.Or(s.WorkMemory, s.Memory, math.MaxInt64)/allShares)
 }
 
-// mustSpill reports whether an operator that holds so many bytes must spill instead of taking more.
+// mustSpill reports whether an operator that holds so many bytes must spill instead of taking more. A run that has begun to spill
+// cannot return to memory, so it begins only if the disk can take what memory could, twice over for a merge.
 func (s *shared) mustSpill(held, more, shares int64) bool {
 	share := s.share()
-	return held+more > share && s.used.Load()+more > shares*share && s.space.Available(held+more)
+	return held+more > share && s.used.Load()+more > shares*share && s.space.Available(2*s.Memory)
 }
 
 // MustSpill reports whether a caller that holds so many bytes of the result (see Hold) should put further ones on disk.

@@ -17,7 +17,7 @@ func expectSpill(t *testing.T, text string, operator spill.Operator, c exec.Conf
 	t.Helper()
 	p := compiled(t, c.Snapshot, text, c.Workers > 1)
 	want := all(t, p, exec.Config{Snapshot: c.Snapshot})
-	c.Spill = spill.Config{Folder: &spool.Folder{Path: t.TempDir()}, Quota: 1 << 30}
+	c.Spill = spill.Config{Folder: &spool.Folder{Path: t.TempDir()}, Quota: 16 << 20}
 	r := p.Start(c)
 	defer r.Close()
 	got, _, err := r.Values(t.Context(), 1<<20)

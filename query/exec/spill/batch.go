@@ -38,6 +38,18 @@ func (b *batch) newChunkBytes(size int) int {
 	return b.chunkBytes
 }
 
+// trim frees the unused end of the last chunk, which large records between small ones leave.
+func (b *batch) trim() {
+	if len(b.chunks) == 0 {
+		return
+	}
+	last := &b.chunks[len(b.chunks)-1]
+	if unused := cap(*last) - len(*last); unused > b.chunkBytes/32 {
+		*last = append(make([]byte, 0, len(*last)), *last...)
+		b.bytes -= int64(unused)
+	}
+}
+
 // add appends a record. newChunk is the result of newChunkBytes.
 func (b *batch) add(key, payload []byte, newChunk int) {
 	if last := len(b.free) - 1; newChunk == b.chunkBytes && last >= 0 {

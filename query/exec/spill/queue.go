@@ -21,11 +21,14 @@ func NewQueue(c Config) (q *Queue, err error) {
 // Add appends a row.
 func (q *Queue) Add(row []byte) error { return q.writer.add(nil, row) }
 
-// Finish ends the writing, and returns the size of the file.
-func (q *Queue) Finish() (int64, error) {
+// Written returns the size of the file.
+func (q *Queue) Written() int64 { return q.space.Written().Total() }
+
+// Finish ends the writing.
+func (q *Queue) Finish() error {
 	all, err := q.writer.endRun()
 	q.writer, q.reader = nil, reader{rest: all, buffer: make([]byte, maxBufferBytes)}
-	return all.to, err
+	return err
 }
 
 // Next returns the next row, which is valid until the next call. The caller knows how many there are.

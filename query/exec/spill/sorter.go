@@ -42,6 +42,9 @@ const maxRunBytes = 8 << 20
 // Add copies a record.
 func (s *Sorter) Add(key, payload []byte) error {
 	chunk := s.batch.newChunkBytes(maxHeaderBytes + len(key) + len(payload))
+	if chunk > 0 {
+		s.batch.trim()
+	}
 	more := s.batch.bytes + int64(chunk+entryBytes) - s.held
 	full := more > 0 && (len(s.runs) > 0 && s.held+more > maxRunBytes || s.budget.MustSpill(s.held, more))
 	if full && s.batch.records > 0 {

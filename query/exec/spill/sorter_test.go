@@ -36,7 +36,7 @@ func (b *fixedBudget) Step() error {
 }
 
 func newSpace(t *testing.T) *Space {
-	s := &Space{Config: Config{Folder: &spool.Folder{Path: t.TempDir()}, Quota: 1 << 30}}
+	s := &Space{Config: Config{Folder: &spool.Folder{Path: t.TempDir()}, Quota: 16 << 20}}
 	t.Cleanup(s.Close)
 	return s
 }
@@ -92,5 +92,23 @@ func TestMergeCanBeCancelled(t *testing.T) {
 	}
 	if space.Close(); !space.Available(space.Quota) {
 		t.Error("files are left")
+	}
+}
+
+type residency struct{ allowed bool }
+
+func (r *residency) MaySpill() bool { return r.allowed }
+
+// A query can reach a region through a reference after it has begun to spill.
+func TestResidencyStopsOpenFiles(t *testing.T) {
+	t.Parallel()
+	space, r := newSpace(t), &residency{allowed: true}
+	space.Residency = r
+	s := space.NewSorter(Sort, &fixedBudget{limit: 64 << 10})
+	addRandom(t, s)
+	before := space.Written()
+	r.allowed = false
+	if err := s.Finish(); !errors.Is(err, ErrResidency) || space.Written() != before {
+		t.Errorf("%v; written %v, then %v", err, before, space.Written())
 	}
 }

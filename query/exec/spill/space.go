@@ -15,10 +15,22 @@ import (
 
 // Config says where a query may spill.
 type Config struct {
-	Folder *spool.Folder // nil turns spilling off
-	Owner  string
-	Quota  int64 // bytes of all files of the owner
+	Folder    *spool.Folder // nil turns spilling off
+	Owner     string
+	Quota     int64     // bytes of all files of the owner
+	Residency Residency // nil allows all rows
 }
+
+// Residency keeps rows off a disk that must not store them.
+type Residency interface {
+	// MaySpill is false from before the query reads such a row. Any goroutine may call it.
+	MaySpill() bool
+}
+
+// ErrResidency ends a query that needs a disk which Residency forbids.
+var ErrResidency = errors.New("the rows of the query must not be stored at this location")
+
+func (c *Config) isForbidden() bool { return c.Residency != nil && !c.Residency.MaySpill() }
 
 // Operator is the kind of work that a file belongs to.
 type Operator int
@@ -58,16 +70,20 @@ type Space struct {
 // Available reports whether the query can begin to spill so many bytes. The first answer stands, so that a query that finds the disk
 // full stays in memory, where it may still fit.
 func (s *Space) Available(bytes int64) bool {
-	if s.Folder == nil {
+	if s.Folder == nil || s.Refusal() != nil {
+		return false
+	}
+	if s.isForbidden() {
+		s.refusal.Store(&ErrResidency)
 		return false
 	}
 	s.probe.Do(func() {
 		lease, err := s.Folder.Lease(s.Owner, s.Quota)
 		if err == nil {
-			err = lease.Grow(int(bytes))
-			lease.Release()
+			err = lease.Check(bytes)
 		}
 		if err != nil {
+			err = diskError(err)
 			s.refusal.Store(&err)
 		}
 	})
@@ -108,11 +124,11 @@ type file struct {
 func (s *Space) create(operator Operator) (*file, error) {
 	lease, err := s.Folder.Lease(s.Owner, s.Quota)
 	if err != nil {
-		return nil, err
+		return nil, diskError(err)
 	}
 	f := &file{space: s, lease: lease, operator: operator}
 	if f.File, err = spool.New(s.Folder.Path); err != nil {
-		return nil, err
+		return nil, diskError(err)
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -125,6 +141,9 @@ func (s *Space) create(operator Operator) (*file, error) {
 
 // Write appends in pieces, because the spool keeps a buffer as large as its largest write.
 func (f *file) Write(p []byte) (written int, err error) {
+	if f.space.isForbidden() {
+		return 0, ErrResidency
+	}
 	for written < len(p) && err == nil {
 		n := min(len(p)-written, maxBufferBytes)
 		if err = f.lease.Grow(n); err == nil {
@@ -133,10 +152,15 @@ func (f *file) Write(p []byte) (written int, err error) {
 		}
 	}
 	f.space.written[f.operator].Add(int64(written))
-	if errors.Is(err, syscall.ENOSPC) {
-		err = spool.ErrNoSpace
+	return written, diskError(err)
+}
+
+// diskError keeps a full disk from looking like a failure of the store.
+func diskError(err error) error {
+	if errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT) {
+		return spool.ErrNoSpace
 	}
-	return written, err
+	return err
 }
 
 // remove may be called twice.
