@@ -15,7 +15,7 @@ import (
 
 // A continuous backup is a snapshot plus a log of later writes, which the shipper uploads. At shutdown the shipper leaves a handoff: a
 // record of where it stopped. The next shipper may continue from there only with proof that the store was not written in between.
-// Otherwise the backup has a gap until the next snapshot.
+// Without a handoff it tries the journal (backupjournal.go).
 //
 // The proof cannot rely on writers to invalidate the handoff, because an older version would not do so. A location of one machine
 // therefore compares the store's files, and a location of several machines watches its Raft log.
@@ -117,10 +117,14 @@ func (w *handoffWatch) observe(batch iter.Seq[kv.Operation]) {
 
 // resume continues the history of the previous shipper, if the store has not changed since that shipper stopped.
 func (b *backups) resume(db *store) error {
-	if db.handoff == nil || !b.shipper.Resume(*db.handoff) {
+	if b.repository == nil && db.ReadOnly() == nil {
+		return backup.DiscardJournal(db)
+	}
+	if db.handoff != nil && b.shipper.Resume(*db.handoff) {
+		b.log.Info("the store is unchanged since the last backup; continuing its history")
+	} else if !b.shipper.Recover(db.sessions.previous) {
 		return nil
 	}
-	b.log.Info("the store is unchanged since the last backup; continuing its history")
 	if db.folder != nil { // a location of one machine
 		return nil
 	}
@@ -147,7 +151,7 @@ func (b *backups) closeStore(db *store, h *backup.Handoff) (err error) {
 		}
 	}
 	if handoffErr != nil {
-		b.log.Warn("the backup has a gap from now until the snapshot after the next start", "error", handoffErr)
+		b.log.Warn("the backup may have a gap from now until the snapshot after the next start", "error", handoffErr)
 	}
 	return err
 }

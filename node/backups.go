@@ -41,6 +41,7 @@ func openBackups(cfg *Config, db *store, e env.Env, log *slog.Logger) (_ *backup
 	b.shipper = backup.NewShipper(backup.Config{DB: db.writer, Store: backup.StoreInfo{Format: pebble.FormatVersion, Encrypted: encrypted}, Env: e, Log: log,
 		Repository: b.repository, LogInterval: c.LogInterval, SnapshotInterval: c.SnapshotInterval, Retention: c.Retention, BufferBytes: c.Buffer,
 		CheckSnapshot: func(state kv.Reader) error { return checkSnapshotHasFabrics(state, db) },
+		Session:       db.sessions.current,
 		GapStartMs:    newRegistry(db).timeAt(backupGapKey),
 		SaveGapStart: func(timeMs int64) {
 			if err := newRegistry(db).put(backupGapKey, timeMs); err != nil {

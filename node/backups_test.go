@@ -33,7 +33,9 @@ func TestBackupHasNoGapAfterLeaderHandover(t *testing.T) {
 	var links atomic.Int64
 	var shipping node.Config
 	useObjectStore(t, &shipping, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if _, _ = io.Copy(io.Discard, r.Body); r.Method != http.MethodPut {
+		if _, _ = io.Copy(io.Discard, r.Body); strings.HasPrefix(r.URL.Query().Get("prefix"), "log/") {
+			fmt.Fprint(w, "<ListBucketResult/>")
+		} else if r.Method != http.MethodPut {
 			w.WriteHeader(http.StatusForbidden)
 		} else if strings.Contains(r.URL.Path, "-after-") {
 			links.Add(1)

@@ -324,7 +324,7 @@ func (n *Node) go_(work func(context.Context)) {
 func (n *Node) openStore() error {
 	var err error
 	if owned := n.shared.owned; owned != nil {
-		n.db = &store{DB: owned.Store.DB, writer: owned.Store, handoff: owned.handoff}
+		n.db = &store{DB: owned.Store.DB, writer: owned.Store, handoff: owned.handoff, sessions: owned.sessions()}
 	} else if n.db, err = openOwnStore(n); err != nil {
 		return err
 	} else {

@@ -227,6 +227,11 @@ func (p filePurger) run(ctx context.Context, r machine.PurgeRequest) (departed [
 	if err := it.Close(); err != nil || len(r.Ranges) == 0 {
 		return nil, err
 	}
+	journal, err := eraseJournal(p.db.writable())
+	if err != nil {
+		return nil, err
+	}
+	r.Ranges = append(r.Ranges, journal...)
 	// Several machines must also purge their Raft log, in which only entries before the current index can hold the data. A single
 	// machine purges its folder directly, one purge at a time.
 	position, err := replicated.PositionOf(p.db.DB)

@@ -175,7 +175,7 @@ func (r Restorer) markRestored(ctx context.Context, data string) error {
 	if err != nil {
 		return err
 	}
-	if err = errors.Join(r.markFabrics(newRegistry(db)), replicated.Detach(db)); err == nil {
+	if err = errors.Join(backup.DiscardJournal(db), r.markFabrics(newRegistry(db)), replicated.Detach(db)); err == nil {
 		err = r.applyErasures(ctx, db, data)
 	}
 	return errors.Join(err, db.Close())

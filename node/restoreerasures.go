@@ -199,7 +199,11 @@ func (g restoredRegion) erase(ctx context.Context, folder string, listed []strin
 	if err = errors.Join(err, f.Close()); err != nil || temporary || len(hashes) == 0 {
 		return len(hashes), err
 	}
-	purge := machine.PurgeRequest{Ranges: rangesOf(g.reg.ID, g.reg.Number), FabricID: g.reg.ID, Region: g.name.Region, Subjects: hashes}
+	journal, err := eraseJournal(g.db)
+	if err != nil {
+		return 0, err
+	}
+	purge := machine.PurgeRequest{Ranges: append(rangesOf(g.reg.ID, g.reg.Number), journal...), FabricID: g.reg.ID, Region: g.name.Region, Subjects: hashes}
 	return len(hashes), purgeFolder(ctx, g.db, folder, purge)
 }
 

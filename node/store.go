@@ -22,14 +22,23 @@ type store struct {
 	// delegated maps fabric numbers to the *replicated.Delegate of each fabric that this follower runs on behalf of the leader.
 	delegated sync.Map
 	handoff   *backup.Handoff // where the continuous backup stopped; nil if the store may have changed since
-	purging   chan struct{}   // a semaphore, held while deleted data is purged from the files; nil with several machines
-	folder    *handoffFolder  // keeps handoff across restarts; nil in a location of several machines
+	sessions  storeSessions
+	purging   chan struct{}  // a semaphore, held while deleted data is purged from the files; nil with several machines
+	folder    *handoffFolder // keeps handoff across restarts; nil in a location of several machines
 }
 
 // of returns the store that a fabric writes to.
 func (s *store) of(number uint32) kv.DB {
 	if db, ok := s.delegated.Load(number); ok {
 		return db.(kv.DB)
+	}
+	return s
+}
+
+// writable returns a store that takes writes outside of all fabrics. A follower has one only while it runs a fabric.
+func (s *store) writable() (db kv.DB) {
+	for _, delegate := range s.delegated.Range {
+		return delegate.(kv.DB)
 	}
 	return s
 }
@@ -72,7 +81,7 @@ func (s *store) Close() error { return s.writer.Close() }
 func openOwnStore(n *Node) (*store, error) {
 	folder := &handoffFolder{n.shared.fs, n.cfg.Data}
 	// The backup may resume from the saved handoff only if the store's files have not changed since. Opening changes them, so look first.
-	fingerprintBeforeOpen := folder.fingerprint()
+	fingerprintBeforeOpen, previousSession := folder.fingerprint(), folder.session()
 	db, err := n.cfg.Encryption.openKeyed(n.cfg.Data, pebble.Options{FS: n.shared.fs, Shared: n.shared.cache, MemtableBytes: n.cfg.Limits.Memtable, Memtables: n.shared.memtables,
 		Records: n.shared.records, OnFatal: n.storeFailed, OnDamage: damageWatch{n}.report, OnWarning: func(err error) { n.log.Warn("store", "error", err) }})
 	if errors.Is(err, kv.ErrLocked) {
@@ -85,7 +94,8 @@ func openOwnStore(n *Node) (*store, error) {
 		return nil, errors.Join(fmt.Errorf("%w: machine.name: missing: data folder %s belongs to a location of several machines; "+
 			"to continue without them, use `selvedge restore %[2]s --data NEW`", ErrConfiguration, n.cfg.Data), db.Close())
 	}
-	return &store{DB: db, writer: db, handoff: folder.take(fingerprintBeforeOpen), folder: folder, purging: make(chan struct{}, 1)}, nil
+	return &store{DB: db, writer: db, handoff: folder.take(fingerprintBeforeOpen), folder: folder,
+		sessions: storeSessions{previousSession, folder.session()}, purging: make(chan struct{}, 1)}, nil
 }
 
 // isReplica reports whether a store belongs to a location of several machines. If its raft position is unreadable, the presence of a

@@ -10,7 +10,7 @@ import (
 )
 
 // For point-in-time recovery, a location uploads snapshots of its store to a bucket, and a log of its write batches in numbered segments. An
-// unbroken sequence of segments is a generation, and a restart begins a new one. After a clean restart, a link object says "generation B
+// unbroken sequence of segments is a generation, and a restart begins a new one. Usually a link object says "generation B
 // continues where A ended", so B can be restored before it has its own snapshot. This file works out from the objects' names which
 // times can be restored.
 
@@ -83,6 +83,16 @@ func (r *Repository) catalog(ctx context.Context) (*catalog, error) {
 	if err != nil {
 		return nil, err
 	}
+	c := parseLog(prefix, objects)
+	if c.snapshots, err = r.snapshots(ctx); err == nil && len(c.snapshots) == 0 {
+		err = fmt.Errorf("there is no complete snapshot of the location %s", r.Location)
+	}
+	c.resolveLinks()
+	return c, err
+}
+
+// parseLog returns a catalog of the segments and links among the objects.
+func parseLog(prefix string, objects []Object) *catalog {
 	c := &catalog{segments: map[segmentID]segmentEntry{}}
 	for _, o := range objects {
 		id, s, l := segmentID{}, segmentEntry{Object: o}, link{Object: o}
@@ -92,11 +102,7 @@ func (r *Repository) catalog(ctx context.Context) (*catalog, error) {
 			c.links = append(c.links, l)
 		}
 	}
-	if c.snapshots, err = r.snapshots(ctx); err == nil && len(c.snapshots) == 0 {
-		err = fmt.Errorf("there is no complete snapshot of the location %s", r.Location)
-	}
-	c.resolveLinks()
-	return c, err
+	return c
 }
 
 // segmentsAfter returns the unbroken run of segments after a snapshot, up to the one that covers wantMs, and the time that they reach.

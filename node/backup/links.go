@@ -57,6 +57,7 @@ func (s *Shipper) Resume(from Handoff) (resumed bool) {
 	}
 	s.enqueue(sealedSegment{generation: g, name: name, data: data})
 	s.recorder.open = &openSegment{generation: g, untilMs: max(nowMs, from.UntilMs+1)}
+	s.recorder.startJournal(g, s.recorder.open.untilMs, journalLog{Generation: from.Generation, Base: -from.Segments})
 	signal(s.snapshotDue)
 	return true
 }
@@ -128,6 +129,9 @@ func (spans logSpans) overlap(afterMs, beforeMs int64) bool {
 
 // restoreChain returns the snapshot on which the starting point s is based, and the segments and links that lead from there to wantMs.
 func (c *catalog) restoreChain(s snapshotEntry, wantMs int64) (snapshot snapshotEntry, log []Object) {
+	if s.parent != nil {
+		s.timeMs-- // a recovered batch can have the time at which the parent ends
+	}
 	own, _ := c.segmentsAfter(s, wantMs)
 	if s.parent == nil {
 		return s, own

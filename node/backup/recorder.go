@@ -14,7 +14,7 @@ import (
 // Continuous backup works like WAL archiving: it uploads snapshots of the key-value store, and a log of its write batches, cut into
 // numbered segments. A restore replays the log on top of a snapshot, so the log must have no gaps. If a batch cannot be recorded, for
 // example because uploads lag and the buffer is full, the write still proceeds and the log ends. Each unbroken log is called a
-// generation, and starts from a snapshot of its own or, after a clean restart, from the end of the previous one (links.go).
+// generation, and starts from a snapshot of its own or, after a restart, from the end of the previous one (links.go, recovery.go).
 
 const (
 	// segmentBytes is the size at which a segment is uploaded before its interval ends.
@@ -30,6 +30,11 @@ type generation struct {
 	id         uint64
 	snapshotMs atomic.Int64 // the time of its last complete snapshot, or 0
 	shippedMs  atomic.Int64 // the time up to which its segments are uploaded
+	uploaded   atomic.Int64 // the number of those segments
+
+	journal   *journalHead // nil without one; its content is guarded by recorder.cutting
+	base      int64        // the journal's slot for segment 0
+	usedSlots int64        // later complete slots have no entries; guarded by recorder.cutting
 }
 
 // openSegment collects batches.
@@ -59,7 +64,12 @@ type recorder struct {
 	cutDue      chan struct{} // the open segment should be cut now
 	buffers     sync.Pool     // of *[]byte, for the operations of batches
 
+	session    string // empty without a journal
+	store      StoreInfo
+	repository *Repository
+
 	// The locks are taken in this order. Apply may wait for other machines, so it runs without mu.
+	cutting  sync.Mutex   // keeps the last cut of a generation from writing to the journal of the next
 	applying sync.RWMutex // shared during Apply; exclusive while the store and the segment must agree
 	stripes  stripeLocks
 	mu       sync.Mutex
@@ -76,10 +86,11 @@ type recorder struct {
 
 type recordedBatch struct {
 	kv.Batch
-	recorder   *recorder
-	operations *[]byte // nil while there are none
-	oversized  bool
-	stripes    uint64 // a bit for each stripe that it writes
+	recorder      *recorder
+	operations    *[]byte // nil while there are none
+	oversized     bool
+	stripes       uint64 // a bit for each stripe that it writes
+	erasesJournal bool
 }
 
 func (b *recordedBatch) record(kind byte, key, operand []byte) {
@@ -111,6 +122,7 @@ func (b *recordedBatch) Delete(key []byte) {
 
 func (b *recordedBatch) DeleteRange(lower, upper []byte) {
 	b.Batch.DeleteRange(lower, upper)
+	b.erasesJournal = b.erasesJournal || string(lower) == entryPrefix
 	b.record(opDeleteRange, lower, upper)
 }
 
@@ -126,6 +138,7 @@ func (r *recorder) Apply(batch kv.Batch) (kv.Pending, error) {
 	if b.operations == nil {
 		return r.DB.Apply(b.Batch)
 	}
+	entry := r.encodeEntry(b)
 	r.applying.RLock()
 	defer r.applying.RUnlock()
 	if r.closed {
@@ -135,6 +148,7 @@ func (r *recorder) Apply(batch kv.Batch) (kv.Pending, error) {
 	defer r.stripes.forEach(b.stripes, (*sync.Mutex).Unlock)
 	// The batch is recorded before it is visible, so that it precedes every batch that depends on it.
 	s, index := r.append(b)
+	r.addEntry(b.Batch, entry, s, index)
 	pending, err := r.DB.Apply(b.Batch)
 	if err == nil {
 		r.latest[bits.TrailingZeros64(b.stripes)] = pending
@@ -197,26 +211,29 @@ func (r *recorder) append(b *recordedBatch) (_ *openSegment, index int) {
 	return s, len(s.batches) - 1
 }
 
-// beginGeneration starts a generation unless one is running.
+// beginGeneration starts a generation unless one is running. One goroutine at a time may call it.
 func (r *recorder) beginGeneration() (begun bool) {
 	r.mu.Lock()
-	defer r.mu.Unlock()
-	if r.open != nil {
+	running := r.open != nil
+	r.mu.Unlock()
+	if running {
 		return false
 	}
-	r.open = &openSegment{generation: &generation{id: r.env.Rand.Uint64()}, untilMs: r.env.Clock.WallMs()}
+	r.cutting.Lock()
+	defer r.cutting.Unlock()
+	r.applying.Lock()
+	defer r.applying.Unlock()
+	s := &openSegment{generation: &generation{id: r.env.Rand.Uint64()}, untilMs: r.env.Clock.WallMs()}
+	r.startJournal(s.generation, s.untilMs)
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.open = s
 	return true
 }
 
 // barrier returns nil when all earlier batches are durable and this process is still the store's writer. The store may be replicated
 // over several machines. Without the barrier, a deposed leader would declare the log complete for a time in which its successor wrote.
-func (r *recorder) barrier() error {
-	pending, err := r.DB.Apply(r.DB.NewBatch())
-	if err != nil {
-		return err
-	}
-	return pending.Wait()
-}
+func (r *recorder) barrier() error { return commit(r.DB, r.DB.NewBatch()) }
 
 // isFullWithoutLoss reports whether err means that a full disk refused a batch without losing any earlier one.
 func isFullWithoutLoss(err error) bool {
@@ -238,6 +255,8 @@ func waitForAll(batches []kv.Pending) error {
 // cut returns the durable part of the open segment, or nil between generations. The next segment reuses the memory of spare.
 // One goroutine at a time may call it.
 func (r *recorder) cut(spare []byte) *openSegment {
+	r.cutting.Lock()
+	defer r.cutting.Unlock()
 	r.applying.Lock()
 	r.mu.Lock()
 	s := r.open
@@ -264,7 +283,7 @@ func (r *recorder) cut(spare []byte) *openSegment {
 		durable = b
 	}
 	if err == nil {
-		if err = r.barrier(); isFullWithoutLoss(err) {
+		if err = r.completeSlot(s); isFullWithoutLoss(err) {
 			err = nil
 		}
 	}

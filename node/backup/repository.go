@@ -4,7 +4,7 @@
 // snapshots share what has not changed, whichever files the store keeps it in.
 //
 // The store's write batches are uploaded too, in numbered segments, as in WAL archiving. A generation is a run of batches without a gap.
-// The state at a given time is a snapshot plus the following batches of its generation. After a clean stop, a marker object (a link)
+// The state at a given time is a snapshot plus the following batches of its generation. After a stop or a crash, a marker object (a link)
 // lets the next generation begin with the last state of the one before, until it has its own snapshot.
 //
 // # Guarantees
@@ -140,6 +140,13 @@ func (r *Repository) read(ctx context.Context, name string) ([]byte, error) {
 		return nil, fmt.Errorf("%w: %s is missing", ErrDamaged, name)
 	case err != nil:
 		return nil, err
+	}
+	return r.decode(name, data)
+}
+
+// decode reverses encode.
+func (r *Repository) decode(name string, data []byte) ([]byte, error) {
+	switch {
 	case len(data) < headerBytes:
 		return nil, fmt.Errorf("%w: %s is truncated", ErrDamaged, name)
 	case data[0] != formatVersion:

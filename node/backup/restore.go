@@ -11,7 +11,7 @@ import (
 )
 
 // A backup holds snapshots of a location's store, and a log of its writes in numbered segments. A restore loads a snapshot and replays
-// the log up to the chosen time. An unbroken sequence of segments is a generation, and a restart begins a new one. After a clean restart,
+// the log up to the chosen time. An unbroken sequence of segments is a generation, and a restart begins a new one. Usually
 // a link object says "generation B continues where A ended", so a replay can cross from A to B.
 
 const endOfTime = math.MaxInt64

@@ -32,6 +32,8 @@ type Config struct {
 	// GapStartMs is what an earlier shipper has stored, so that the lag keeps growing across restarts.
 	SaveGapStart func(timeMs int64)
 	GapStartMs   int64
+	// Session identifies this opening of the store to the next shipper's Recover. If it is empty, the shipper keeps no journal.
+	Session string
 
 	// Repository receives the log and the scheduled snapshots. If it is nil, there are only snapshots on request.
 	Repository       *Repository
@@ -54,6 +56,7 @@ type Shipper struct {
 	failing      atomic.Bool  // the last upload of a segment has failed
 	spare        []byte       // memory for the next segment
 	scratch      []byte       // memory for its compression
+	recovery     *recovery    // uploaded before the queue; nil when that is done
 
 	failures       atomic.Int64 // see Health
 	archivedChunks atomic.Int64
@@ -69,15 +72,17 @@ type sealedSegment struct {
 	name       string
 	data       []byte
 	untilMs    int64
+	count      int64 // of the generation's segments up to this one
 }
 
 // size estimates the memory of a segment in the queue.
 func (s sealedSegment) size() int64 { return int64(len(s.data) + len(s.name) + 64) }
 
-// NewShipper returns a shipper that records nothing until Resume or Run is called.
+// NewShipper returns a shipper that records nothing until Resume, Recover or Run is called.
 func NewShipper(cfg Config) *Shipper {
 	s := &Shipper{cfg: cfg, snapshotLock: make(chan struct{}, 1), snapshotDue: make(chan struct{}, 1), queued: make(chan struct{}, 1)}
 	s.recorder = &recorder{DB: cfg.DB, env: cfg.Env, maxBuffered: cfg.BufferBytes, cutDue: make(chan struct{}, 1), bypassed: cfg.Repository == nil}
+	s.recorder.session, s.recorder.store, s.recorder.repository = cfg.Session, cfg.Store, cfg.Repository
 	s.recorder.buffers.New = func() any { return new([]byte) }
 	nowMs := cfg.Env.Clock.WallMs()
 	s.coveredMs.Store(min(cmp.Or(cfg.GapStartMs, nowMs), nowMs))
@@ -171,7 +176,7 @@ func (s *Shipper) seal() {
 	if err != nil {
 		s.recorder.abandonGeneration()
 	} else if open.untilMs > 0 { // otherwise none of it is durable
-		s.enqueue(sealedSegment{open.generation, name, data, open.untilMs})
+		s.enqueue(sealedSegment{open.generation, name, data, open.untilMs, open.number + 1})
 	}
 	if cause := errors.Join(open.endReason, err); cause != nil {
 		s.cfg.Log.Warn("the backup has a gap from now until its next snapshot, which begins as soon as possible", "cause", cause)
@@ -187,6 +192,9 @@ func (s *Shipper) enqueue(sealed sealedSegment) {
 
 // drain uploads the queue in order, so that the log in the bucket never has a hole.
 func (s *Shipper) drain(ctx context.Context) error {
+	if err := s.finishRecovery(ctx); err != nil {
+		return err
+	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for len(s.queue) > 0 {
@@ -204,6 +212,7 @@ func (s *Shipper) drain(ctx context.Context) error {
 		s.failing.Store(false)
 		s.recorder.buffered.Add(-next.size())
 		next.generation.shippedMs.Store(next.untilMs)
+		next.generation.uploaded.Store(next.count)
 		s.updateCoverage(next.generation)
 	}
 	return nil

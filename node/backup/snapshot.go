@@ -61,7 +61,7 @@ type chunkUpload struct {
 
 // scanChunk reads the chunk that begins at a key. Each chunk has its own iterator, because an open one keeps obsolete files on disk.
 func scanChunk(from kv.Reader, lower []byte) (*chunkUpload, error) {
-	it, err := from.Scan(lower, []byte{machinePrefix})
+	it, err := from.Scan(lower, []byte(JournalPrefix))
 	if err != nil {
 		return nil, err
 	}

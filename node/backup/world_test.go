@@ -151,6 +151,8 @@ func (w *harness) resume(from *Handoff) {
 	if from != nil {
 		shipper.Resume(*from)
 		kvtest.Put(w, shipper.DB(), fmt.Sprint("start-", w.random.Uint64()), "written before Run")
+	} else {
+		shipper.Recover(w.cfg.Session)
 	}
 	var running sync.WaitGroup
 	running.Go(func() { shipper.Run(ctx) })
@@ -175,7 +177,7 @@ type stateAtTime struct {
 
 func (w *harness) captureState() stateAtTime {
 	w.advanceTime(time.Millisecond)
-	return stateAtTime{time.UnixMilli(w.clock.WallMs()), kvtest.Dump(w, w.cfg.DB, nil, []byte{machinePrefix})}
+	return stateAtTime{time.UnixMilli(w.clock.WallMs()), kvtest.Dump(w, w.cfg.DB, nil, []byte(JournalPrefix))}
 }
 
 func (w *harness) randomBatch(valueBytes int) kv.Batch {

@@ -1,0 +1,46 @@
+package node
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/selvedge-db/selvedge/internal/feature"
+	"github.com/selvedge-db/selvedge/node/backup"
+	"github.com/selvedge-db/selvedge/store/kv"
+	"github.com/selvedge-db/selvedge/store/kv/pebble"
+)
+
+// After a crash, the continuous backup recovers its last writes from a journal in the store. An older version ignores that journal,
+// so recovery needs proof that none has written in between.
+
+// storeSessions has the backup.Config.Session of this process, and of the last one that had the store open.
+type storeSessions struct{ previous, current string }
+
+// session names Pebble's options file, which gets a new number whenever the store is opened for writing.
+func (f handoffFolder) session() string {
+	names, _ := f.fs.List(f.dir) // without a session there is no recovery
+	names = slices.DeleteFunc(names, func(name string) bool { return !strings.HasPrefix(name, "OPTIONS-") })
+	newest := ""
+	for _, name := range names {
+		if len(name) > len(newest) || len(name) == len(newest) && name > newest {
+			newest = name
+		}
+	}
+	return newest
+}
+
+// sessions gives all owners one session, once the level of the location keeps older versions from becoming the owner.
+func (o *ownership) sessions() storeSessions {
+	if o.level < feature.Layouts {
+		return storeSessions{}
+	}
+	return storeSessions{"machines", "machines"}
+}
+
+// eraseJournal deletes the journal's copies of recent writes, and returns the key ranges to purge for them.
+func eraseJournal(db kv.DB) ([]pebble.Range, error) {
+	if used, err := backup.HasJournal(db); err != nil || !used {
+		return nil, err
+	}
+	return []pebble.Range{prefixRange([]byte(backup.JournalPrefix))}, backup.EraseJournal(db)
+}
