@@ -63,12 +63,12 @@ func Restore(ctx context.Context, folder, data string, alone bool, e EncryptionC
 }
 
 // Run copies the backup and verifies the copy. It returns the unreadable ends of log or manifest files that were discarded.
-// If it fails, it removes what it has copied, except for an interrupted download, which the next Run resumes.
+// If it fails, it removes what it has copied, except for a download, which the next Run resumes.
 func (r Restorer) Run(ctx context.Context) (discarded []Tail, err error) {
 	fs := disk.Real()
 	present, err := fs.List(r.Data)
-	if present = withoutLostAndFound(present); len(present) > 0 && !r.canResume(present) {
-		return nil, r.notEmptyError(present)
+	if present = withoutLostAndFound(present); !isUnfinishedRestore(present) {
+		return nil, fmt.Errorf("data folder %s is not empty: a restore needs a new one", r.Data)
 	} else if err != nil && !errors.Is(err, iofs.ErrNotExist) {
 		// A failed restore empties the folder, so it must not start on one whose contents are unknown.
 		return nil, fmt.Errorf("checking that data folder %s is empty: %w", r.Data, err)
@@ -89,27 +89,39 @@ func (r Restorer) Run(ctx context.Context) (discarded []Tail, err error) {
 	if err := r.Encryption.checkKeys(r.Backup); err != nil {
 		return nil, fmt.Errorf("backup %s: %w", r.Backup, err)
 	}
-	if err := fs.MkdirAll(r.Data, 0o700); err != nil {
+	staging := filepath.Join(r.Data, stagingFolder)
+	if err := resetStaging(fs, staging); err != nil {
 		return nil, err
 	}
 	// Skip what a server keeps beside its store, such as caches, temporary files and the Raft log.
 	names = slices.DeleteFunc(withoutLostAndFound(names), func(name string) bool {
 		return name == engineFolder || name == spoolName || name == handoffFile || name == machine.LogFolder || name == machine.DamagedFolder
 	})
-	size, err := r.copyFiles(ctx, fs, names)
+	size, err := r.copyFiles(ctx, fs, staging, names)
 	if err == nil {
-		discarded, err = r.verifyCopy(ctx, size)
+		discarded, err = r.verifyCopy(ctx, staging, size)
 	}
 	if err == nil {
-		err = r.markRestored(ctx, r.Data)
+		err = r.markRestored(ctx, staging)
+	}
+	if err == nil {
+		err = moveStore(fs, staging, r.Data)
 	}
 	if err != nil {
-		return nil, errors.Join(err, emptyFolder(fs, r.Data))
+		return nil, errors.Join(err, fs.RemoveAll(staging), emptyFolder(fs, r.Data))
 	}
 	return discarded, nil
 }
 
-func (r Restorer) copyFiles(ctx context.Context, fs disk.FS, names []string) (total int64, err error) {
+// resetStaging discards what a killed restore has left, because copying a folder again costs little.
+func resetStaging(fs disk.FS, staging string) error {
+	if err := fs.RemoveAll(staging); err != nil {
+		return err
+	}
+	return fs.MkdirAll(staging, 0o700)
+}
+
+func (r Restorer) copyFiles(ctx context.Context, fs disk.FS, staging string, names []string) (total int64, err error) {
 	sizes := make([]int64, len(names))
 	for i, name := range names {
 		info, err := fs.Stat(filepath.Join(r.Backup, name))
@@ -123,22 +135,22 @@ func (r Restorer) copyFiles(ctx context.Context, fs disk.FS, names []string) (to
 		if err := ctx.Err(); err != nil {
 			return 0, err
 		}
-		if err := copyFile(fs, filepath.Join(r.Backup, name), filepath.Join(r.Data, name)); err != nil {
+		if err := copyFile(fs, filepath.Join(r.Backup, name), filepath.Join(staging, name)); err != nil {
 			return 0, fmt.Errorf("restoring %s: %w", name, err)
 		}
 		done += sizes[i]
 		r.Progress(done, 2*total)
 	}
-	return total, disk.SyncDir(fs, r.Data)
+	return total, disk.SyncDir(fs, staging)
 }
 
-func (r Restorer) verifyCopy(ctx context.Context, size int64) (discarded []Tail, err error) {
+func (r Restorer) verifyCopy(ctx context.Context, staging string, size int64) (discarded []Tail, err error) {
 	keys, err := r.Encryption.keys()
 	if err != nil {
 		return nil, err
 	}
 	if r.DiscardDamagedLog {
-		tail, err := pebble.DiscardDamagedLog(r.Data, pebble.Options{Keys: keys})
+		tail, err := pebble.DiscardDamagedLog(staging, pebble.Options{Keys: keys})
 		if err != nil {
 			return nil, err
 		}
@@ -146,7 +158,7 @@ func (r Restorer) verifyCopy(ctx context.Context, size int64) (discarded []Tail,
 			discarded = append(discarded, tail)
 		}
 	}
-	report, err := pebble.Verify(ctx, r.Data, pebble.Options{Keys: keys}, func(done, _ int64) { r.Progress(size+done, 2*size) })
+	report, err := pebble.Verify(ctx, staging, pebble.Options{Keys: keys}, func(done, _ int64) { r.Progress(size+done, 2*size) })
 	if err != nil {
 		return nil, err
 	}
@@ -169,14 +181,18 @@ func emptyFolder(fs disk.FS, folder string) error {
 }
 
 // markRestored makes the copied store safe to start. It flags every fabric to take a new replica id, removes the position in the
-// Raft log that the store has if its location ran on several machines, and repeats erasures.
+// Raft log that the store has if its location ran on several machines, and repeats erasures. It can be repeated after a kill.
 func (r Restorer) markRestored(ctx context.Context, data string) error {
 	db, err := r.Encryption.openKeyed(data, pebble.Options{})
 	if err != nil {
 		return err
 	}
-	if err = errors.Join(backup.DiscardJournal(db), r.markFabrics(newRegistry(db)), replicated.Detach(db)); err == nil {
+	err = disk.Real().RemoveAll(filepath.Join(r.Data, newestFolder)) // a killed attempt has lost its key
+	if err = errors.Join(err, backup.DiscardJournal(db), r.markFabrics(newRegistry(db)), replicated.Detach(db)); err == nil {
 		err = r.applyErasures(ctx, db, data)
+	}
+	if err == nil {
+		err = backup.FinishRestore(db)
 	}
 	return errors.Join(err, db.Close())
 }

@@ -225,11 +225,11 @@ func eraseOffline(ctx context.Context, f *fabric.Fabric, e fabric.Erasure) error
 		if !coll.Derived { // only materialized views are dropped
 			continue
 		}
-		if err := f.SchemaUpdate(ctx, fabric.DropCollection(coll.Name)); err != nil { // the rows are recomputed at startup
+		drop := fabric.CellsWrite{Table: matview.TableOf(coll), Drop: true} // first, because a repeat finds this state by its view
+		if _, err := f.Commit(ctx, fabric.Transaction{Cells: []fabric.CellsWrite{drop}}); err != nil {
 			return err
 		}
-		drop := fabric.CellsWrite{Table: matview.TableOf(coll), Drop: true} // drops the view's intermediate state
-		if _, err := f.Commit(ctx, fabric.Transaction{Cells: []fabric.CellsWrite{drop}}); err != nil {
+		if err := f.SchemaUpdate(ctx, fabric.DropCollection(coll.Name)); err != nil { // the rows are recomputed at startup
 			return err
 		}
 	}

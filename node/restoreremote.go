@@ -51,15 +51,6 @@ const stagingFolder = "unfinished-restore"
 // newestFolder holds a temporary store, from which a restore reads later erasures.
 const newestFolder = stagingFolder + "-newest"
 
-// notEmptyError says what to do about a data folder with these entries.
-func (r Restorer) notEmptyError(names []string) error {
-	if len(names) == 2 && slices.Contains(names, stagingFolder) && slices.Contains(names, newestFolder) {
-		return fmt.Errorf("cannot resume a restore that was applying erasures: delete %s and %s, and repeat the command",
-			filepath.Join(r.Data, stagingFolder), filepath.Join(r.Data, newestFolder))
-	}
-	return fmt.Errorf("data folder %s is not empty: a restore needs a new one", r.Data)
-}
-
 // checkNoUnfinishedRestore keeps a location from creating an empty store in a folder whose restore was interrupted.
 func checkNoUnfinishedRestore(data string) error {
 	names, _ := disk.Real().List(data) // opening the store reports an unusable folder
@@ -69,9 +60,9 @@ func checkNoUnfinishedRestore(data string) error {
 	return nil
 }
 
-// canResume reports whether a data folder with these entries holds only an interrupted download that r may continue.
-func (r Restorer) canResume(names []string) bool {
-	return r.Plan != nil && r.isolated == nil && slices.Equal(names, []string{stagingFolder})
+// isUnfinishedRestore reports whether a data folder with these entries holds only the remains of a restore.
+func isUnfinishedRestore(names []string) bool {
+	return !slices.ContainsFunc(names, func(name string) bool { return name != stagingFolder && name != newestFolder })
 }
 
 // download builds the data folder from the snapshot and the log segments that r.Plan lists.
@@ -93,7 +84,9 @@ func (r Restorer) download(ctx context.Context) error {
 		return err
 	}
 	if err == nil {
-		err = r.markRestored(ctx, staging) // makes the copy safe to start; see Restorer
+		if err = r.markRestored(ctx, staging); err != nil && r.isolated == nil {
+			return fmt.Errorf("%w; repeat the command to resume the restore, or delete %s", err, staging)
+		}
 	}
 	if err == nil {
 		err = moveStore(fs, staging, r.Data)
@@ -129,7 +122,7 @@ func (r Restorer) fillStaging(ctx context.Context, staging string) (keep bool, e
 	if keys != nil && !keys.Plain() {
 		keyName = keys.Names()[0]
 	}
-	switch err := errors.Join(r.Plan.Resume(ctx, db, keyName, r.Progress), db.Close()); {
+	switch err := errors.Join(r.Plan.Resume(ctx, db, keyName, fmt.Sprint("alone=", r.Alone), r.Progress), db.Close()); {
 	case err == nil, errors.Is(err, backup.ErrOtherRestore), errors.Is(err, backup.ErrDamaged):
 		return false, err
 	case errors.Is(err, backup.ErrNotResumable):

@@ -6,10 +6,9 @@ import (
 	"fmt"
 	"io"
 	"net/http"
-	"os"
-	"path/filepath"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 
 	"github.com/selvedge-db/selvedge/node"
@@ -21,14 +20,16 @@ type memoryObjectStore struct {
 	mu         sync.Mutex
 	objects    map[string][]byte
 	chunkReads int
+	refused    atomic.Pointer[string] // a prefix of paths
 }
 
 func (m *memoryObjectStore) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	body, err := io.ReadAll(r.Body)
 	m.mu.Lock()
 	defer m.mu.Unlock()
+	refused := m.refused.Load()
 	switch name := strings.TrimPrefix(r.URL.Path, "/backups/"); {
-	case err != nil, r.URL.Query().Has("versioning"):
+	case err != nil, r.URL.Query().Has("versioning"), refused != nil && strings.HasPrefix(r.URL.Path, *refused):
 		w.WriteHeader(http.StatusForbidden)
 	case r.Method == http.MethodPut:
 		m.objects[name] = body
@@ -98,17 +99,5 @@ func TestInterruptedDownloadIsResumed(t *testing.T) {
 		s.at("fra", "shop")
 		s.shopRequest("fra", "GET", "/document/c/k0002", "")
 		s.stop("fra")
-	}
-}
-
-func TestRestoreKilledInErasuresNamesBothFolders(t *testing.T) {
-	t.Parallel()
-	r := node.Restorer{Plan: &backup.Plan{}, Data: t.TempDir()}
-	staging := filepath.Join(r.Data, "unfinished-restore")
-	if err := errors.Join(os.Mkdir(staging, 0o700), os.Mkdir(staging+"-newest", 0o700)); err != nil {
-		t.Fatal(err)
-	}
-	if _, err := r.Run(t.Context()); !strings.Contains(fmt.Sprint(err), "delete "+staging+" and "+staging+"-newest") {
-		t.Errorf("got %v, want both folders", err)
 	}
 }

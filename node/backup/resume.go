@@ -29,10 +29,13 @@ func (c *cursor) advance(o Object) {
 // String returns the stored form, which begins with its version.
 func (c *cursor) String() string { return fmt.Sprintf("1 %d %x", c.objects, c.digest) }
 
-// Resume writes the whole state into a store that is empty, or that a failed Resume with the same settings has left. settings stands
+// Resume writes the whole state into a store that is empty, or that an earlier Resume with the same settings has left. settings stands
 // for whatever else must not change between attempts. progress counts only the remaining bytes.
-func (p Plan) Resume(ctx context.Context, db kv.DB, settings string, progress func(done, total int64)) error {
-	at, err := p.findCursor(db, settings)
+//
+// The caller may then change the store in repeatable steps, which edits identifies, and ends with FinishRestore. In between, another
+// attempt needs the same edits and cannot apply a longer log.
+func (p Plan) Resume(ctx context.Context, db kv.DB, settings, edits string, progress func(done, total int64)) error {
+	at, err := p.findCursor(db, settings, edits)
 	if err != nil {
 		return err
 	}
@@ -40,15 +43,21 @@ func (p Plan) Resume(ctx context.Context, db kv.DB, settings string, progress fu
 		return err
 	}
 	batch := db.NewBatch()
-	batch.Delete([]byte(cursorKey))
-	pending, err := db.Apply(batch)
-	if err != nil {
-		return err
-	}
-	return pending.Wait()
+	batch.Set([]byte(cursorKey), []byte(at.complete(edits)))
+	return commit(db, batch)
 }
 
-func (p Plan) findCursor(db kv.Reader, settings string) (*cursor, error) {
+// complete returns the stored form after the last object.
+func (c *cursor) complete(edits string) string { return c.String() + " complete " + edits }
+
+// FinishRestore removes the cursor of Resume, if the store has one.
+func FinishRestore(db kv.DB) error {
+	batch := db.NewBatch()
+	batch.Delete([]byte(cursorKey))
+	return commit(db, batch)
+}
+
+func (p Plan) findCursor(db kv.Reader, settings, edits string) (*cursor, error) {
 	at := &cursor{digest: sha256.Sum256(fmt.Appendf(nil, "%d %d %s", p.beforeMs, p.manifest.Offset, settings))}
 	stored, found, err := db.Get([]byte(cursorKey))
 	if err != nil {
@@ -61,6 +70,9 @@ func (p Plan) findCursor(db kv.Reader, settings string) (*cursor, error) {
 		if at.advance(o); at.String() == string(stored) {
 			return at, nil
 		}
+	}
+	if at.complete(edits) == string(stored) {
+		return at, nil
 	}
 	return nil, ErrOtherRestore
 }

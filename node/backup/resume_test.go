@@ -23,7 +23,7 @@ func TestResumeReadsOnlyTheRemainingObjects(t *testing.T) {
 		for applied, o := range plan(nil).objects(nil) {
 			db := memory.New(memory.Options{})
 			resume := func(p *Plan, settings string) error {
-				return p.Resume(w.Context(), db, settings, func(int64, int64) {})
+				return p.Resume(w.Context(), db, settings, "", func(int64, int64) {})
 			}
 			if w.bucket.down.Store(&o.Name); resume(plan(nil), "") == nil {
 				w.Fatal("the download was not interrupted")
@@ -35,9 +35,14 @@ func TestResumeReadsOnlyTheRemainingObjects(t *testing.T) {
 			want, longer := w.write(1, 8, 5*time.Second)[0].state, plan(nil)
 			w.bucket.gets.Store(0)
 			w.must(resume(longer, ""))
-			if gets := int(w.bucket.gets.Load()); gets != len(longer.objects(nil))-applied || kvtest.Dump(w, db, nil, nil) != want {
+			w.must(resume(longer, "")) // as after a kill during the edits
+			if gets := int(w.bucket.gets.Load()); gets != len(longer.objects(nil))-applied || kvtest.Dump(w, db, nil, []byte(cursorKey)) != want {
 				w.Fatalf("after %d objects: %d downloads, state %q", applied, gets, kvtest.Dump(w, db, nil, nil))
 			}
+			if w.write(1, 8, 5*time.Second); !errors.Is(resume(plan(nil), ""), ErrOtherRestore) {
+				w.Fatal("a longer log was applied after the edits")
+			}
+			w.must(FinishRestore(db))
 			if err := resume(longer, ""); !errors.Is(err, ErrNotResumable) {
 				w.Fatalf("a complete store: %v", err)
 			}
@@ -50,7 +55,14 @@ func TestCursorVersion1(t *testing.T) {
 	db := memory.New(memory.Options{})
 	kvtest.Put(t, db, "\xffrestore", "1 1 652fabc1d340f4bfb5cd73a85d1f376ed76f8edbed1ab8cf7cd75fc376fca10a")
 	p := Plan{beforeMs: 7, segments: []Object{{Name: "a"}, {Name: "b"}}}
-	if at, err := p.findCursor(db, "key"); err != nil || at.objects != 1 {
+	if at, err := p.findCursor(db, "key", ""); err != nil || at.objects != 1 {
 		t.Fatal(at, err)
+	}
+	kvtest.Put(t, db, "\xffrestore", "1 1 652fabc1d340f4bfb5cd73a85d1f376ed76f8edbed1ab8cf7cd75fc376fca10a complete x")
+	p.segments = p.segments[:1]
+	for edits, want := range map[string]error{"x": nil, "y": ErrOtherRestore} {
+		if _, err := p.findCursor(db, "key", edits); !errors.Is(err, want) {
+			t.Errorf("with the edits %s: %v", edits, err)
+		}
 	}
 }
