@@ -50,9 +50,12 @@ func (n *Node) openPlanet(ctx context.Context) error {
 	if err := separateSharedNumbers(n, fabrics); err != nil {
 		return err
 	}
+	if err := n.elections.load(fabrics); err != nil {
+		return err
+	}
 	// The system fabric first: the others look at it.
 	first := slices.IndexFunc(fabrics, func(r registration) bool { return r.ID == systemID })
-	fabrics[0], fabrics[first] = fabrics[first], fabrics[0]
+	fabrics = slices.Concat(fabrics[first:first+1], fabrics[:first], fabrics[first+1:]) // restoreElections needs the rest in order
 	if fabrics[0].Out && n.shared.owned != nil && n.shared.owned.Takeover {
 		return ErrEvicted
 	}
@@ -293,7 +296,7 @@ func (n *Node) letJoin(ctx context.Context, from string, body []byte) ([]byte, e
 	if err != nil {
 		return nil, err
 	}
-	if h.reg.ID == systemID && len(h.fabric.Status().Members.Counted()) <= 1 {
+	if h.reg.ID == systemID && len(h.fabric.Status().Members.Members()) <= 1 {
 		// A copy from before the end of the first start would lack the root user and its key.
 		select {
 		case <-n.serving:

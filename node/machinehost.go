@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/selvedge-db/selvedge/dispatch"
@@ -37,6 +38,8 @@ type machineHost struct {
 	keyDeletionMu sync.Mutex
 	// handoff remembers where a departing leader stopped its continuous backup, so that this machine can resume it.
 	handoff handoffWatch
+	// starting is set during StartLocation.
+	starting atomic.Pointer[Node]
 	// salvageMu is held while salvage files are rewritten. They hold the unreplicated data of fabrics that this location was removed from.
 	salvageMu sync.Mutex
 }
@@ -127,7 +130,8 @@ func (h *machineHost) StartLocation(ctx context.Context, o machine.Ownership) (m
 		return nil, err
 	}
 	s := h.newShared()
-	s.owned = owned
+	s.owned, s.starting = owned, h.starting.Store
+	defer h.starting.Store(nil)
 	h.keyDeletionMu.Lock()
 	onStopped := func() { // also runs if the start fails
 		closeFunctions(s.functions)
@@ -140,6 +144,14 @@ func (h *machineHost) StartLocation(ctx context.Context, o machine.Ownership) (m
 	_, auditLog := n.web.service.Accounting()
 	auditLog.Adopt(s.auditBacklog)
 	return leaderNode{n, n.web.backend, n.guard, n.delegator, n.registry}, nil
+}
+
+// StartDelay implements machine.Host.
+func (h *machineHost) StartDelay() string {
+	if n := h.starting.Load(); n != nil {
+		return n.elections.waitReason()
+	}
+	return ""
 }
 
 // StartFollower implements machine.Host.

@@ -78,7 +78,7 @@ type shared struct {
 	node       func(name string) *Node      // finds a location of this process, nil in serve
 	nodes      func() []*Node
 	listener   net.Listener // for clients, when it was taken before the start
-	starting   func(*Node)  // called when the location's mesh address is known, nil in serve
+	starting   func(*Node)  // called when the location's mesh address is known; may be nil
 	// auditBacklog outlasts the roles of a machine. It is nil in a location of one machine.
 	auditBacklog *audit.Backlog
 	// generatePassword gives a new root user a random password. Only a dev planet sets it, because nothing else shows that password.
@@ -121,6 +121,7 @@ type Node struct {
 	catalog     atomic.Uint64 // grows when a name may stand for another fabric, or for one that is being copied
 	guard       *guard
 	founder     *founderCheck
+	elections   *restoreElections
 	access      *access.Access
 	tenant      string
 	web         *web
@@ -217,6 +218,7 @@ func newNode(cfg Config, s shared) *Node {
 	n.log = n.log.With("location", cfg.Location.Name)
 	n.lifetime.ctx, n.lifetime.stop = context.WithCancel(context.Background())
 	n.failed, n.founder = make(chan error, 1), newFounderCheck(n)
+	n.elections = &restoreElections{node: n}
 	n.regions = &regionDirectory{node: n, absent: sync.OnceValue(func() *fabric.Fabric { return emptyFabric(s.env) })}
 	n.regions.routers = locationroute.NewRouters(cfg.Location.Name, s.env.Clock)
 	subjectService{n.regions, s.env}.register()

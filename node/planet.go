@@ -501,7 +501,9 @@ func (n *Node) Health() api.Health {
 	}
 	if !n.started.Load() {
 		h.Ready = false
-		if n.fabricByID(systemID) == nil {
+		if reason := n.elections.waitReason(); reason != "" {
+			because(reason)
+		} else if n.fabricByID(systemID) == nil {
 			because("this location is starting, or has not joined the planet yet")
 		}
 	}

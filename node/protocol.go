@@ -102,6 +102,8 @@ func (n *Node) answer(ctx context.Context, from, method string, body []byte) ([]
 		return nil, nil
 	case methodSurvey: // asks for this location's view of its peers, to decide on evictions
 		return new(surveyRequest).serve(n, from, body)
+	case methodRestorePoll:
+		return n.elections.serve(from, body)
 	case methodEvictionOrder:
 		return nil, new(evictionOrder).serve(ctx, n, body)
 	case methodStanding: // asks for the membership status of the caller's replicas

@@ -30,6 +30,8 @@ type registration struct {
 	Peers []mesh.Peer `json:"peers,omitempty"`
 	// Restored says that the data came from a backup, so that it needs a new incarnation.
 	Restored bool `json:"restored"`
+	// Erasures is set while a restored region has neither rejoined nor continued.
+	Erasures *deferredErasures `json:"erasures,omitempty"`
 	// Founding says that other locations may have created the fabric, too, whose logs are not here yet.
 	Founding bool `json:"founding,omitempty"`
 	// Founders are the creations of the fabric that stood when this location asked to join: until its data is here, nothing

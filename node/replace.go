@@ -6,6 +6,7 @@ import (
 	"fmt"
 
 	"github.com/selvedge-db/selvedge/cluster"
+	"github.com/selvedge-db/selvedge/cluster/election"
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/fabric/member"
 	"github.com/selvedge-db/selvedge/mesh"
@@ -128,8 +129,8 @@ func (x *replacing) empty() error {
 }
 
 // resumeRestored opens a fabric whose data came from a backup, as a new incarnation. Where others have the fabric it
-// joins them again and takes their data, keeping its own until one has answered and its local data for good; the only member, or one
-// that is told to go on alone, goes on from the backup under a new identity.
+// joins them again and takes their data, keeping its own until one has answered and its local data for good; the only member, one
+// that is told to go on alone, or the winner of restoreElections goes on from the backup under a new identity.
 func (n *Node) resumeRestored(ctx context.Context, reg registration) error {
 	core, err := fabric.OpenCore(n.db, fabric.Options{Number: reg.Number, Random: n.env.Rand.Uint64})
 	if err != nil {
@@ -144,13 +145,20 @@ func (n *Node) resumeRestored(ctx context.Context, reg registration) error {
 			n.addPeers([]mesh.Peer{{Name: m.Name, Address: n.address(m.Name, m.Address)}})
 		}
 	}
+	restored := reg
 	reg.Self, reg.Join, reg.Replaces, reg.Joining, reg.Restored = 0, cluster.Stamp{}, reg.Self, true, false
-	reg.Nonce, reg.KeepLocal = fmt.Sprintf("%016x", n.env.Rand.Uint64()), true
-	n.log.Info("restored from a backup: joining the others again; restore with --alone only if all other locations of the planet are gone for good; "+
-		"if just the members of this fabric are, start with an empty folder and use restore --collection", "fabric", reg.ID)
-	reply, err := n.askToJoin(ctx, reg)
-	if err != nil {
+	reg.Nonce, reg.KeepLocal, reg.Erasures = fmt.Sprintf("%016x", n.env.Rand.Uint64()), true, nil
+	n.log.Info("restored from a backup: joining the others again", "fabric", reg.ID)
+	outcome, reply, err := n.elections.joinOrElect(ctx, reg, members)
+	switch {
+	case err != nil:
 		return err
+	case outcome == election.Continue:
+		n.log.Warn("no location runs the fabric, and this one has its newest backup: continuing from it", "fabric", reg.ID)
+		restored.Founding = false // no concurrent creation is left to wait for
+		return n.reincarnate(ctx, restored)
+	case outcome == election.Lost: // it stays an unfinished join, which does not hold up the start
+		return n.registry.set(reg)
 	}
 	if err := n.registry.set(reg); err != nil {
 		return err
@@ -162,6 +170,10 @@ func (n *Node) resumeRestored(ctx context.Context, reg registration) error {
 }
 
 func (n *Node) reincarnate(ctx context.Context, reg registration) error {
+	if err := reg.Erasures.apply(ctx, n, reg); err != nil {
+		return fmt.Errorf("apply the erasures of %s: %w", reg.ID, err)
+	}
+	reg.Erasures = nil
 	f, err := fabric.Open(fabric.Config{Name: reg.Name, Scope: n.regions.scope(newHosted(reg, nil)), DB: n.db, Env: n.env, Options: fabric.Options{Number: reg.Number}})
 	if err != nil {
 		return err

@@ -20,6 +20,7 @@ import (
 	"github.com/selvedge-db/selvedge/internal/env/disk"
 	"github.com/selvedge-db/selvedge/node/machine"
 	"github.com/selvedge-db/selvedge/region"
+	"github.com/selvedge-db/selvedge/store/kv"
 	"github.com/selvedge-db/selvedge/store/kv/pebble"
 )
 
@@ -48,7 +49,7 @@ type RestoredRegion struct {
 type restoredRegion struct {
 	name RegionName
 	reg  registration // the store's metadata about this replica
-	db   *pebble.DB
+	db   kv.DB
 	core *fabric.Core
 
 	detach []fabric.Write // they end its references to erased subjects of other regions
@@ -84,6 +85,7 @@ func (g restoredRegion) erasedSubjects() ([]string, error) {
 }
 
 // applyErasures removes erased data subjects from the regions that will not rejoin other members, and from the files of the folder.
+// The other regions keep their lists as deferredErasures.
 func (r Restorer) applyErasures(ctx context.Context, db *pebble.DB, folder string) error {
 	// A temporary copy restores only the fabric or region r.isolated, and needs no other regions.
 	temporary := r.isolated != nil
@@ -93,7 +95,7 @@ func (r Restorer) applyErasures(ctx context.Context, db *pebble.DB, folder strin
 	}
 	skipsNewestBackup := func(g restoredRegion) bool {
 		_, listed := r.Erasures[g.name]
-		return listed && !temporary || g.rejoins()
+		return listed && !temporary
 	}
 	later, err := r.laterErasures(ctx, slices.DeleteFunc(slices.Clone(regions), skipsNewestBackup))
 	if err != nil {
@@ -105,16 +107,20 @@ func (r Restorer) applyErasures(ctx context.Context, db *pebble.DB, folder strin
 			hashes, listed = slices.Concat(hashes, newest), true
 		}
 		report := RestoredRegion{RegionName: g.name, Rejoins: g.rejoins(), ErasuresKnown: listed}
-		if !report.Rejoins {
-			if !temporary { // see IsolatedCopy.DetachErased
-				g.detach, err = g.detachments(r.Erasures)
-			}
-			if err == nil {
-				report.Erased, err = g.erase(ctx, folder, hashes, temporary, &report.Detached)
-			}
-			if err != nil {
-				return fmt.Errorf("apply the erasures of %s: %w", g.name, err)
-			}
+		if !temporary { // see IsolatedCopy.DetachErased
+			g.detach, err = g.detachments(r.Erasures)
+		}
+		var erased []string
+		if err == nil && report.Rejoins {
+			err = g.deferErasures(hashes, listed)
+		} else if err == nil {
+			erased, err = g.erase(ctx, hashes, temporary, &report.Detached)
+		}
+		if report.Erased = len(erased); err == nil && len(erased) > 0 && !temporary {
+			err = g.purge(ctx, db, folder, erased)
+		}
+		if err != nil {
+			return fmt.Errorf("apply the erasures of %s: %w", g.name, err)
 		}
 		if r.OnRegion != nil {
 			r.OnRegion(report)
@@ -167,12 +173,12 @@ func (p fabricPrefixes) filter(first, last []byte) bool {
 	return !p[string(prefix)] || !bytes.HasPrefix(last, prefix)
 }
 
-// erase erases the listed subjects and those whose erasure was in progress, purges the files, and returns the number of subjects.
+// erase erases the listed subjects and those whose erasure was in progress, and returns them.
 // It also commits g.detach.
 //
 // It skips subjects that are purged already. The exception is one purged because it moved to another region: the record of that move
-// still holds the person's new key prefix. A temporary copy makes no such exception, and its files are not purged.
-func (g restoredRegion) erase(ctx context.Context, folder string, listed []string, temporary bool, detached *Detached) (int, error) {
+// still holds the person's new key prefix. A temporary copy makes no such exception.
+func (g restoredRegion) erase(ctx context.Context, listed []string, temporary bool, detached *Detached) ([]string, error) {
 	hashes, err := g.erasedSubjects()
 	hashes = append(hashes, listed...)
 	slices.Sort(hashes)
@@ -183,12 +189,12 @@ func (g restoredRegion) erase(ctx context.Context, folder string, listed []strin
 		return purged && (temporary || !moved)
 	})
 	if state.Close(); err != nil || len(hashes)+len(g.detach) == 0 {
-		return 0, err
+		return nil, err
 	}
 	f, err := fabric.Open(fabric.Config{Name: g.reg.Name, Scope: fabric.Scope{Region: g.name.Region}, DB: g.db, Env: env.Real(),
 		Options: fabric.Options{Number: g.reg.Number, Compile: compileCheck}})
 	if err != nil {
-		return 0, err
+		return nil, err
 	}
 	if err = g.becomeSoleMember(ctx, f); err == nil {
 		err = detached.commit(ctx, f, g.detach, detachBatchSize)
@@ -196,15 +202,17 @@ func (g restoredRegion) erase(ctx context.Context, folder string, listed []strin
 	if err == nil && len(hashes) > 0 {
 		err = eraseOffline(ctx, f, fabric.Erasure{Subjects: hashes, Now: true, Records: mqttstore.Erasers()})
 	}
-	if err = errors.Join(err, f.Close()); err != nil || temporary || len(hashes) == 0 {
-		return len(hashes), err
-	}
-	journal, err := eraseJournal(g.db)
+	return hashes, errors.Join(err, f.Close())
+}
+
+// purge removes erased subjects from the files of the region's store.
+func (g restoredRegion) purge(ctx context.Context, db *pebble.DB, folder string, subjects []string) error {
+	journal, err := eraseJournal(db)
 	if err != nil {
-		return 0, err
+		return err
 	}
-	purge := machine.PurgeRequest{Ranges: append(rangesOf(g.reg.ID, g.reg.Number), journal...), FabricID: g.reg.ID, Region: g.name.Region, Subjects: hashes}
-	return len(hashes), purgeFolder(ctx, g.db, folder, purge)
+	ranges := append(rangesOf(g.reg.ID, g.reg.Number), journal...)
+	return purgeFolder(ctx, db, folder, machine.PurgeRequest{Ranges: ranges, FabricID: g.reg.ID, Region: g.name.Region, Subjects: subjects})
 }
 
 // becomeSoleMember evicts all members in the backup, and joins under a new replica id, which can then write every document. The

@@ -34,7 +34,8 @@ type restoreFlags struct {
 
 const restoreHelp = `Make a data folder from a backup, while no location runs on it. The folder must be empty or missing. The location
 that starts on it is always a new incarnation: it catches up from the others, which do not expect it to have the writes that it
-acknowledged after the backup. When the other locations of its planet are gone for good, --alone
+acknowledged after the backup. If all members of a fabric were restored, it continues from the newest of their backups.
+When the other locations of its planet are gone for good, --alone
 lets it go on from the backup without them. Local collections and subscriptions are those of the backup. A damaged
 backup is refused. An encrypted one needs its key.
 
@@ -154,7 +155,7 @@ func (o *restoreFlags) run(ctx context.Context, a *app) error {
 	}
 	// A location that rejoins its peers copies their current data, which undoes a restore to an earlier time.
 	if o.point.Time != nil && !r.Alone {
-		fmt.Fprintln(a.err, "warning: without --alone, the location catches up to the current data of each fabric that has other members")
+		fmt.Fprintln(a.err, "warning: without --alone, the location catches up to the current data of each fabric that still runs elsewhere")
 	}
 	return a.print(result, func(w io.Writer) { fmt.Fprintf(w, "%s is ready to start, as a new incarnation\n", r.Data) })
 }

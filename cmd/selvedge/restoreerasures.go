@@ -78,7 +78,7 @@ func reportErasures(w io.Writer, lists map[node.RegionName][]string, regions []n
 		reportDetached(w, g.String(), g.Detached)
 		switch {
 		case g.Rejoins && g.ErasuresKnown:
-			fmt.Fprintf(w, "warning: the list for %s is not used, because the region will take the data and erasures of its other members\n", g.RegionName)
+			fmt.Fprintf(w, "warning: the list for %s is not used unless this backup is the newest copy of the region, which otherwise takes the data and erasures of another member\n", g.RegionName)
 		case g.Rejoins:
 		case g.ErasuresKnown:
 			erased[g.String()] = g.Erased

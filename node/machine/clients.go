@@ -1,6 +1,7 @@
 package machine
 
 import (
+	"cmp"
 	"context"
 	"net"
 
@@ -39,7 +40,7 @@ func (c *clientPorts) notReadyReason() string {
 	}
 	owner := c.peers.reportOf(v.replica.Leader().ID)
 	if owner == nil || !owner.Serving {
-		return dispatch.NoOwner
+		return cmp.Or(c.state.cfg.Host.StartDelay(), dispatch.NoOwner)
 	}
 	if self, _ := memberByID(v.replica.Members(), v.self.ID); !self.Voter || !upToDate(c.state.report(), owner.Index) {
 		return "this machine is catching up with the others"

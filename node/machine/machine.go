@@ -113,6 +113,8 @@ type Host interface {
 	Maintain(ctx context.Context, store *pebble.DB)
 	// StartLocation starts the database server on the owner, and returns when it accepts requests.
 	StartLocation(context.Context, Ownership) (Location, error)
+	// StartDelay says what StartLocation is waiting for, or returns "".
+	StartDelay() string
 	// StartFollower returns when the follower answers reads.
 	StartFollower(context.Context, FollowerConfig) (Follower, error)
 	// Intercept is called for each write batch that reaches the store, so that the host can observe it. It calls apply to write it.
