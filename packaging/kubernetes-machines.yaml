@@ -96,6 +96,9 @@ spec:
   serviceName: selvedge-machines
   replicas: 3 # each needs its file in the ConfigMap selvedge-machines
   podManagementPolicy: Parallel # after a full stop, no pod is ready until a majority runs
+  # A rolling update ignores the PodDisruptionBudget, and with Parallel it deletes a healthy pod while another is unready.
+  # So a change restarts nothing: evict the pods, as "Upgrade three machines" in docs/operate/install.md shows.
+  updateStrategy: {type: OnDelete, rollingUpdate: null}
   selector:
     matchLabels: {app.kubernetes.io/name: selvedge}
   template:
@@ -104,7 +107,7 @@ spec:
     spec:
       automountServiceAccountToken: false
       enableServiceLinks: false # its variables begin with SELVEDGE_, like the settings
-      terminationGracePeriodSeconds: 15
+      terminationGracePeriodSeconds: 25
       affinity:
         podAntiAffinity: # two machines on one node would fail together
           requiredDuringSchedulingIgnoredDuringExecution:
@@ -137,6 +140,8 @@ spec:
           readinessProbe:
             httpGet: {path: /health/ready, port: http}
             periodSeconds: 5
+          lifecycle: # keep serving until the Services have dropped the pod; SIGTERM then hands its work to the other machines
+            preStop: {sleep: {seconds: 10}}
           resources:
             requests: {cpu: 500m, memory: 1Gi}
             limits: {memory: 4Gi}

@@ -14,13 +14,19 @@ type manifest struct {
 	Kind     string
 	Metadata struct{ Name string }
 	Spec     struct {
-		Selector    json.RawMessage
-		Ports       []struct{ TargetPort string }
-		ServiceName string
-		Template    struct {
+		Selector                 json.RawMessage
+		Ports                    []struct{ TargetPort string }
+		ServiceName              string
+		Replicas, MaxUnavailable int
+		UpdateStrategy           struct{ Type string }
+		Template                 struct {
 			Metadata struct{ Labels map[string]string }
 			Spec     struct {
-				Containers []struct {
+				TerminationGracePeriodSeconds int
+				Containers                    []struct {
+					Lifecycle struct {
+						PreStop struct{ Sleep struct{ Seconds int } }
+					}
 					Ports        []struct{ Name string }
 					VolumeMounts []struct{ Name string }
 					EnvFrom      []struct{ SecretRef, ConfigMapRef struct{ Name string } }
@@ -47,14 +53,29 @@ func TestKubernetes(t *testing.T) {
 	}
 }
 
-func checkReferences(t *testing.T, file string, wantServices int) {
+// Only evictions may restart the machines, because only they respect the disruption budget.
+func TestRolloutKeepsTheMajority(t *testing.T) {
+	t.Parallel()
+	byKind := map[string]manifest{}
+	for _, m := range readManifests(t, "kubernetes-machines.yaml") {
+		byKind[m.Kind] = m
+	}
+	set, budget := byKind["StatefulSet"].Spec, byKind["PodDisruptionBudget"].Spec
+	if set.UpdateStrategy.Type != "OnDelete" || budget.MaxUnavailable != (set.Replicas-1)/2 || string(budget.Selector) != string(set.Selector) {
+		t.Errorf("strategy %q, with a budget of %d for %s", set.UpdateStrategy.Type, budget.MaxUnavailable, budget.Selector)
+	}
+	const shutdownSeconds = 5
+	pod := set.Template.Spec
+	if drain := pod.Containers[0].Lifecycle.PreStop.Sleep.Seconds; drain == 0 || drain+shutdownSeconds >= pod.TerminationGracePeriodSeconds {
+		t.Errorf("a pod drains for %d of %d seconds", drain, pod.TerminationGracePeriodSeconds)
+	}
+}
+
+func readManifests(t *testing.T, file string) (all []manifest) {
 	text, err := os.ReadFile(file)
 	if err != nil {
 		t.Fatal(err)
 	}
-	var set manifest
-	var services []manifest
-	names := map[string]bool{}
 	for part := range strings.SplitSeq(string(text), "\n---\n") {
 		var m manifest
 		fields, err := yaml.Parser().Unmarshal([]byte(part))
@@ -68,6 +89,16 @@ func checkReferences(t *testing.T, file string, wantServices int) {
 		if err := json.Unmarshal(asJSON, &m); err != nil {
 			t.Fatal(err)
 		}
+		all = append(all, m)
+	}
+	return all
+}
+
+func checkReferences(t *testing.T, file string, wantServices int) {
+	var set manifest
+	var services []manifest
+	names := map[string]bool{}
+	for _, m := range readManifests(t, file) {
 		names[m.Kind+" "+m.Metadata.Name] = true
 		switch m.Kind {
 		case "Service":
