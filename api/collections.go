@@ -97,7 +97,7 @@ func (r *CollectionRequest) spec() (fabric.CollectionSpec, error) {
 	}
 	out := fabric.CollectionSpec{Name: r.Name, Type: fabric.CollectionType(r.Type), Model: r.Model, Local: r.Local, System: r.System,
 		WaitForSync: r.WaitForSync, AllowAsync: r.AllowAsync, HasStream: r.Stream, Expires: r.Expires, Events: r.Events}
-	if err := checkName("collection", r.Name, r.System); err != nil {
+	if err := r.checkName(); err != nil {
 		return out, err
 	}
 	if out.Type != fabric.DocumentCollection && out.Type != fabric.EdgeCollection {
@@ -336,6 +336,17 @@ func (s *Service) Count(ctx context.Context, c *Call, name string) (CollectionIn
 	return c.describeCollection(got), n, c.settle(ctx, v)
 }
 
+// checkNoReaders refuses to end a collection that a materialized query or a pipeline reads.
+func checkNoReaders(f *fabric.Fabric, name string) error {
+	if err := checkNoViewReads(f, name); err != nil {
+		return err
+	}
+	if err := pipelinerunner.CheckStreamDrop(f, name); err != nil {
+		return err
+	}
+	return pipelinerunner.CheckStreamDrop(f, rows.EventsOf(name))
+}
+
 // DropCollection removes a collection with everything in it.
 func (s *Service) DropCollection(ctx context.Context, c *Call, name string) (CollectionInfo, error) {
 	info, err := s.Collection(ctx, c, name)
@@ -345,13 +356,8 @@ func (s *Service) DropCollection(ctx context.Context, c *Call, name string) (Col
 	case info.Materialized != "":
 		return info, s.after(c, dropView(ctx, s, c, name))
 	}
-	if err := checkNoViewReads(c.Fabric, name); err != nil {
+	if err := checkNoReaders(c.Fabric, name); err != nil {
 		return info, err
-	}
-	for _, dropped := range []string{name, rows.EventsOf(name)} {
-		if err := pipelinerunner.CheckStreamDrop(c.Fabric, dropped); err != nil {
-			return info, err
-		}
 	}
 	return info, s.after(c, c.Fabric.SchemaUpdate(ctx, fabric.DropCollection(name)))
 }

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/selvedge-db/selvedge/access/policy"
 	"github.com/selvedge-db/selvedge/api/regional"
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/fabric/reserved"
@@ -56,6 +57,9 @@ func place(ctx context.Context, spec *fabric.CollectionSpec, p *region.Placement
 // commitCreation creates a collection or stream. A placed one first reserves its name at all locations; see fabric.NameReservation.
 func commitCreation(ctx context.Context, s *Service, c *Call, spec fabric.CollectionSpec, declared map[string]value.Value) error {
 	f := c.Fabric
+	if target, _, staged := policy.StagedTarget(spec.Name); staged {
+		return fabric.Staging{Fabric: f, Target: target}.Create(ctx, spec, declared)
+	}
 	if spec.Extra[schema.ExtraPlacement] == "" || !reservesNames(s, f) {
 		_, err := f.CreateCollection(ctx, spec, declared)
 		return err

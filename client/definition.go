@@ -142,3 +142,9 @@ func (c *Client) CreateFromDefinition(ctx context.Context, d Definition) error {
 func (c *Client) SetMetadata(ctx context.Context, collection string, metadata json.RawMessage) error {
 	return c.do(ctx, &call{method: http.MethodPut, path: schemaPath(collection) + "/metadata", body: metadata, repeat: repeatSafe}, nil)
 }
+
+// PublishStaged renames a collection that was created as NAME.staged-ID to NAME. With replace, the same commit drops the collection that
+// has that name.
+func (c *Client) PublishStaged(ctx context.Context, staged, name string, replace bool) error {
+	return c.do(ctx, &call{method: http.MethodPut, path: schemaPath(staged) + "/rename", body: map[string]any{"name": name, "replace": replace}}, nil)
+}

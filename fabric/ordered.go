@@ -296,6 +296,11 @@ func (c logMerger) feedChanges(e *orderedEntry, collection string) ([]FeedChange
 	var out []FeedChange
 	for i := range all {
 		ch := &all[i]
+		if staged, err := c.isStaged(ch, e.stamp.Time, collection); err != nil {
+			return nil, err
+		} else if staged {
+			continue
+		}
 		change := FeedChange{Collection: c.state.Load().schema.NameOf(ch.Collection, ch.Generation), Key: ch.Key, Origin: e.stamp.Origin}
 		switch {
 		case ch.Collection == schema.Replicated: // a change of the schema, of which only drops are reported

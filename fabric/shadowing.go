@@ -40,21 +40,35 @@ func (f *Feed) checkListed(t *changelog.Transaction) error {
 	for i := range t.Changes {
 		// wants applies the feed's filter. A reader with rereads set misses nothing, because it reads a collection again after a drop.
 		if ch := &t.Changes[i]; isUnlisted(ch) && !f.rereads && f.wants(ch) {
-			return failure(HistoryGone, "a dropped local collection has uncovered a replicated one of its name, which is too large for a feed: "+
+			return failure(HistoryGone, "a restore or a dropped local collection has uncovered a collection that is too large for a feed: "+
 				"read the collections again, then follow from now")
 		}
 	}
 	return nil
 }
 
-// reportUnshadowed adds the documents of a replicated collection to the changelog when the local one that shadowed it is dropped.
+// uncovered returns the collection whose existing documents the change makes visible, or nil: a staged one that it publishes, or a
+// replicated one whose local namesake it drops.
+func (r redefinition) uncovered(c *Core) *Collection {
+	switch {
+	case r.was == nil:
+	case r.now != nil && r.was.Staged() && !r.now.Staged():
+		if coll, _ := c.schema.Collection(r.now.Name); coll.Number == r.now.Number {
+			return coll
+		}
+	case r.now == nil && r.was.Local:
+		if coll, ok := c.schema.Collection(r.was.Name); ok && !coll.Local && coll.HoldsDocuments() {
+			return coll
+		}
+	}
+	return nil
+}
+
+// reportUnshadowed adds the documents of an uncovered collection to the changelog.
 // For a large collection it adds one change that makes its readers start again.
 func (r redefinition) reportUnshadowed(c *Core) error {
-	if r.now != nil || r.was == nil || !r.was.Local { // not the drop of a local collection
-		return nil
-	}
-	coll, ok := c.schema.Collection(r.was.Name)
-	if !ok || coll.Local || !coll.HoldsDocuments() {
+	coll := r.uncovered(c)
+	if coll == nil {
 		return nil
 	}
 	var changes []changelog.Change
@@ -81,7 +95,7 @@ func (r redefinition) reportUnshadowed(c *Core) error {
 			Stamp: stamp, Hash: hash, Before: []byte{}})
 		return nil
 	})
-	if errors.Is(err, errUncoveredTooLarge) {
+	if errors.Is(err, errUncoveredTooLarge) || !coll.HoldsDocuments() {
 		changes, err = []changelog.Change{{Type: changelog.Drop, Collection: coll.Number, Name: coll.Name, Key: unlistedKey}}, nil
 	}
 	c.seq.Amend(changes) // adds them to the changelog of the transaction that dropped the local collection

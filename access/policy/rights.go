@@ -151,6 +151,9 @@ func (r *Rights) Collection(name string) *Collection {
 
 // withoutTopics returns the rights to a collection without those from topic patterns.
 func (r *Rights) withoutTopics(name string) *Collection {
+	if target, _, ok := StagedTarget(name); ok {
+		return r.staged(target)
+	}
 	isStream := r.isStream != nil && r.isStream(name)
 	if publisher, ok := rows.PublisherOf(name); ok { // name is a change stream, and publisher is its collection
 		if isStream && !r.streams.granted(name).right.Has(Read) {

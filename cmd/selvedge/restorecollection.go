@@ -31,6 +31,7 @@ import (
 type collectionRestoreFlags struct {
 	name, target, tenant, onError string
 	replace, overwrite, rowsOnly  bool
+	atomic                        bool
 	confirmation                  confirmation
 	region                        string // --data-region; empty for an ordinary collection
 	omittedSubjects               int    // the number of persons whose rows are left out; see addLiveErasures
@@ -43,6 +44,7 @@ func (o *collectionRestoreFlags) bind(c *cobra.Command) {
 	f.StringVar(&o.tenant, "tenant", "", "refuse the restore unless the credentials belong to this tenant")
 	f.StringVar(&o.region, "data-region", "", "region of the fabric whose rows of a placed collection to restore")
 	f.BoolVar(&o.replace, "replace", false, "drop the collection first if it exists")
+	f.BoolVar(&o.atomic, "atomic", false, "restore all or nothing: fill a staged collection, and publish it in one commit")
 	f.BoolVar(&o.overwrite, "overwrite", false, "write the documents into the collection if it exists, and keep those with other keys")
 	f.BoolVar(&o.rowsOnly, "rows-only", false, "restore the documents without the definition")
 	f.StringVar(&o.onError, "on-error", "stop", "stop or skip, when the planet refuses a document")
@@ -53,7 +55,9 @@ func (o *collectionRestoreFlags) check(cmd *cobra.Command) error {
 	switch {
 	case o.name == "":
 		return refuseFlags(cmd, "belongs to --collection", "as", "tenant", "replace", "overwrite", "rows-only", "on-error", "yes",
-			"url", "api-key", "user", "password", "ca", "fabric", "context", "data-region")
+			"url", "api-key", "user", "password", "ca", "fabric", "context", "data-region", "atomic")
+	case o.atomic && (o.overwrite || o.rowsOnly || o.region != ""):
+		return usagef("--atomic restores a whole global or local collection: leave out --overwrite, --rows-only and --data-region")
 	case o.replace && o.region != "":
 		return usagef("--replace would drop the rows of all regions: empty this one with selvedge collection truncate --region, then use --overwrite")
 	case o.replace && (o.overwrite || o.rowsOnly):
@@ -272,21 +276,34 @@ func (o *collectionRestoreFlags) extract(ctx context.Context, a *app, r node.Res
 	return nil
 }
 
-// load imports an extracted collection. It passes the file as the standard input, so that the import does not offer to resume from a
-// file that is about to be deleted.
-func (o *collectionRestoreFlags) load(ctx context.Context, a *app, cluster *client.Client, file string, existedAtStart bool) error {
-	definition, err := readDefinitionFile(file + definitionSuffix)
-	if err != nil {
-		return err
-	}
+// importExtracted passes the file as the standard input, so that the import does not offer to resume from a file that is about to be deleted.
+func (o *collectionRestoreFlags) importExtracted(ctx context.Context, a *app, cluster *client.Client, file string, definition *definitionFile) error {
 	documents, err := os.Open(file)
 	if err != nil {
 		return err
 	}
 	defer func() { _ = documents.Close() }()
+	a.in = documents
+	err = a.importFile(ctx, "-", importFlags{to: o.target, onError: o.onError, overwrite: o.overwrite, batch: 1000, edges: isEdgeCollection(&definition.Collection),
+		readOptions: rowfile.Options{Format: rowfile.JSONL}, definition: definitionFlags{name: "the backup", file: definition, rowsOnly: o.rowsOnly, withSeals: true}})
+	if err == nil {
+		err = o.restoreSeals(ctx, a, cluster, file) // freezes the increase-only fields that were frozen in the backup
+	}
+	return err
+}
+
+// load writes an extracted collection into the cluster.
+func (o *collectionRestoreFlags) load(ctx context.Context, a *app, cluster *client.Client, file string, existedAtStart bool) error {
+	definition, err := readDefinitionFile(file + definitionSuffix)
+	if err != nil {
+		return err
+	}
 	exists, err := o.checkTarget(ctx, cluster) // again, because the extraction can take long
 	if err == nil && exists && o.replace && !existedAtStart {
 		err = o.confirmDrop(ctx, a, cluster)
+	}
+	if err == nil && o.atomic {
+		return o.loadAtomically(ctx, a, cluster, file, definition, exists)
 	}
 	if err == nil && exists && o.replace {
 		err = o.dropTarget(ctx, cluster, definition.Collection)
@@ -294,13 +311,7 @@ func (o *collectionRestoreFlags) load(ctx context.Context, a *app, cluster *clie
 	if err != nil {
 		return err
 	}
-	a.in = documents
-	err = a.importFile(ctx, "-", importFlags{to: o.target, onError: o.onError, overwrite: o.overwrite, batch: 1000, edges: isEdgeCollection(&definition.Collection),
-		readOptions: rowfile.Options{Format: rowfile.JSONL}, definition: definitionFlags{name: "the backup", file: definition, rowsOnly: o.rowsOnly, withSeals: true}})
-	if err == nil {
-		err = o.restoreSeals(ctx, a, cluster, file) // freezes the increase-only fields that were frozen in the backup
-	}
-	if err != nil {
+	if err = o.importExtracted(ctx, a, cluster, file, definition); err != nil {
 		retryFlag := "--replace"
 		if _, series := definition.Collection.Properties["timeseries"]; series && (o.rowsOnly || o.region != "") {
 			retryFlag = "--as and a new name, so that the points are not appended again"

@@ -51,7 +51,7 @@ func (c *Collection) eventsEpoch() int64 {
 // identifies the stream in storage keys.
 func (c *Collection) readEvents(numbers Numbers) {
 	epoch, stream := readEventsText(c.Extra[ExtraEvents])
-	if stream == nil || !c.HoldsDocuments() || c.Derived {
+	if stream == nil || !c.HoldsDocuments() || c.Derived || c.Staged() {
 		return
 	}
 	if settingsEpoch, settings := readEventsText(c.Extra[ExtraEventSettings]); settings != nil && settingsEpoch == epoch {

@@ -36,7 +36,7 @@ func (s *Schema) NameOf(stored string, generation uint32) string {
 // ExtraMovedTo resolves a name to its highest generation, and its users must still find the renamed collection.
 func (s *Schema) NextGeneration(name string, local bool) uint32 {
 	n, _ := s.lookupName(name)
-	if !local && slices.ContainsFunc(n.moved, func(c *Collection) bool { return !c.Local }) {
+	if !local && slices.ContainsFunc(n.moved, func(c *Collection) bool { return !c.Local && !c.Staged() }) {
 		return 0
 	}
 	return n.newest + 1

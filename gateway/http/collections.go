@@ -85,7 +85,19 @@ func (q *request) refreshCollection() error {
 }
 
 func (q *request) renameCollection() error {
-	return q.server.service.Rename(q.ctx, &q.call, q.path.at(1))
+	if !api.IsStaged(q.path.at(1)) {
+		return q.server.service.Rename(q.ctx, &q.call, q.path.at(1))
+	}
+	body, err := q.json()
+	if err != nil {
+		return err
+	}
+	f := object(body)
+	to, replace := f.want("name"), f.flag("replace", false)
+	if f.err != nil {
+		return f.err
+	}
+	return q.collection(api.PublishStaged(q.ctx, q.server.service, &q.call, q.path.at(1), to, replace))
 }
 
 // collection answers a collection flat, as the reference does.
