@@ -296,7 +296,7 @@ func (n *Node) letJoin(ctx context.Context, from string, body []byte) ([]byte, e
 	if err != nil {
 		return nil, err
 	}
-	if h.reg.ID == systemID && len(h.fabric.Status().Members.Members()) <= 1 {
+	if h.reg.ID == systemID && len(h.fabric.Status().Members.Members()) == 1 {
 		// A copy from before the end of the first start would lack the root user and its key.
 		select {
 		case <-n.serving:

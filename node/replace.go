@@ -155,6 +155,9 @@ func (n *Node) resumeRestored(ctx context.Context, reg registration) error {
 		return err
 	case outcome == election.Continue:
 		n.log.Warn("no location runs the fabric, and this one has its newest backup: continuing from it", "fabric", reg.ID)
+		if reg.ID == systemID {
+			n.guard.release() // it hears no other clock until it has admitted a location
+		}
 		restored.Founding = false // no concurrent creation is left to wait for
 		return n.reincarnate(ctx, restored)
 	case outcome == election.Lost: // it stays an unfinished join, which does not hold up the start
