@@ -217,7 +217,7 @@ func (q *request) writeMany(cmd command.WriteMany) error {
 	default:
 		return api.Fail(api.BadParameter, "transaction=%s: want all or item", quote(t))
 	}
-	done, err := run(q, cmd)
+	done, err := q.runWriteMany(cmd)
 	if err != nil {
 		return err
 	}

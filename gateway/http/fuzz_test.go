@@ -71,7 +71,7 @@ func FuzzRows(f *testing.F) {
 	f.Add([]byte(` [1,2]`), "")
 	f.Add([]byte(`{}`), "list")
 	f.Fuzz(func(t *testing.T, text []byte, kind string) {
-		source, err := openJSON(&upload{peeked: text, err: io.EOF}, kind, 1<<20)
+		source, err := openJSON(&upload{peeked: text, err: io.EOF}, kind, 1<<20, 0)
 		for rows := 0; source != nil && err == nil; rows++ {
 			var row importRow
 			row, err = source.next()

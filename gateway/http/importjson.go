@@ -9,6 +9,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/selvedge-db/selvedge/api"
+	"github.com/selvedge-db/selvedge/gateway/http/jsonbody"
 	"github.com/selvedge-db/selvedge/internal/textinput"
 	"github.com/selvedge-db/selvedge/rowfile"
 	"github.com/selvedge-db/selvedge/value"
@@ -23,7 +24,7 @@ const sniffBytes = 64 << 10
 //
 // kind is the query parameter "type": "documents" means JSON Lines, "" and "auto" detect the format, and anything else means an array.
 // Only "" detects a table.
-func openJSON(body *upload, kind string, limit int64) (rowSource, error) {
+func openJSON(body *upload, kind string, limit int64, documentLimit int) (rowSource, error) {
 	head, whole, err := body.peek(sniffBytes)
 	if err != nil {
 		return nil, err
@@ -38,7 +39,7 @@ func openJSON(body *upload, kind string, limit int64) (rowSource, error) {
 		if detect && !isJSONLines(text, whole) || kind == "" && (needsConversion(text) || needsDecoding(text)) {
 			return nil, nil
 		}
-		return newJSONLines(body, head, limits), nil
+		return newJSONLines(body, head, limits, documentLimit), nil
 	}
 	sniffed := len(text)
 	if head, whole, err = body.peek(limit); err != nil {
@@ -48,7 +49,7 @@ func openJSON(body *upload, kind string, limit int64) (rowSource, error) {
 	text = bytes.TrimSpace(all)
 	switch {
 	case kind == "" && hasHeaderRow(text, limits):
-		lines := newJSONLines(body, head, limits)
+		lines := newJSONLines(body, head, limits, documentLimit)
 		lines.withHeaderRow = true
 		return lines, nil
 	case detect && (!whole || isBracketedName(text)) || kind == "" && (needsConversion(text[:min(sniffed, len(text))]) || needsDecoding(text)):
@@ -56,14 +57,14 @@ func openJSON(body *upload, kind string, limit int64) (rowSource, error) {
 	case !whole:
 		return nil, api.Fail(api.BodyTooLarge, "an array has at most %d bytes; send JSON Lines, or leave type out", limit)
 	}
-	array, err := value.Parse(all, limits)
+	array, refused, err := jsonbody.Parse(all, documentLimit)
 	if err != nil {
 		return nil, api.AsError(err)
 	}
 	if array.Kind() != value.KindArray {
 		return nil, api.Fail(api.BadParameter, "the body is %s, want an array", array.Kind())
 	}
-	source := &jsonArray{items: array.Items(), text: all, line: 1}
+	source := &jsonArray{items: array.Items(), refused: refused, text: all, line: 1}
 	source.skipToElement()
 	return source, nil
 }
@@ -153,6 +154,7 @@ func hasHeaderRow(text []byte, limits value.Limits) bool {
 type jsonLines struct {
 	in                *bufio.Reader
 	limits            value.Limits
+	documentLimit     int           // see jsonbody.CheckSize
 	withHeaderRow     bool          // the first line has the names of the members
 	names             []value.Value // of a table
 	line              int
@@ -162,11 +164,11 @@ type jsonLines struct {
 	sawObject bool
 }
 
-func newJSONLines(body io.Reader, head []byte, limits value.Limits) *jsonLines {
+func newJSONLines(body io.Reader, head []byte, limits value.Limits, documentLimit int) *jsonLines {
 	if len(head) > 0 && head[0] >= 0xEF { // a byte order mark begins with 0xEF, 0xFE or 0xFF
 		body = textinput.NewReader(body)
 	}
-	return &jsonLines{in: bufio.NewReaderSize(body, min(len(head)+1, 256<<10)), limits: limits}
+	return &jsonLines{in: bufio.NewReaderSize(body, min(len(head)+1, 256<<10)), limits: limits, documentLimit: documentLimit}
 }
 
 func (s *jsonLines) next() (importRow, error) {
@@ -186,7 +188,9 @@ func (s *jsonLines) next() (importRow, error) {
 		}
 		s.sawObject = s.sawObject || text[0] == '{'
 		row.text = text
-		row.document, err = value.Parse(text, s.limits)
+		if err = jsonbody.CheckSize(text, s.documentLimit); err == nil {
+			row.document, err = value.Parse(text, s.limits)
+		}
 		if s.withHeaderRow && s.names == nil {
 			s.names, s.pendingBlankLines = row.document.Items(), 0
 			continue
@@ -241,18 +245,20 @@ func documentOfRow(names []value.Value, line value.Value) (value.Value, error) {
 
 // jsonArray returns the elements of an array that is already parsed.
 type jsonArray struct {
-	items []value.Value
-	text  []byte // from the beginning of the next element
-	depth int    // nesting depth at the start of text
-	line  int
+	items   []value.Value
+	refused []jsonbody.Refusal
+	index   int    // of the next element
+	text    []byte // from the beginning of the next element
+	depth   int    // nesting depth at the start of text
+	line    int
 }
 
 func (s *jsonArray) next() (importRow, error) {
-	if len(s.items) == 0 {
+	if s.index == len(s.items) {
 		return importRow{}, io.EOF
 	}
-	row := importRow{document: s.items[0], line: s.line, size: len(s.text), text: s.text}
-	s.items = s.items[1:]
+	row := importRow{document: s.items[s.index], err: refusalAt(s.refused, s.index), line: s.line, size: len(s.text), text: s.text}
+	s.index++
 	s.skipToElement()
 	row.size -= len(s.text)
 	return row, nil

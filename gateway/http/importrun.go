@@ -79,7 +79,7 @@ func (q *request) importLines() error {
 		kind = "auto"
 	}
 	if options.anyParameter == "" { // the request sets no option of file formats
-		if run.source, err = openJSON(q.bodyStream(), kind, q.server.service.Limits().BodyBytes); err != nil {
+		if run.source, err = openJSON(q.bodyStream(), kind, q.server.service.Limits().BodyBytes, q.documentLimit()); err != nil {
 			return err
 		}
 		if run.source != nil && q.query.get("type") == "" {

@@ -15,6 +15,7 @@ import (
 	"github.com/selvedge-db/selvedge/api"
 	"github.com/selvedge-db/selvedge/api/operation"
 	"github.com/selvedge-db/selvedge/dispatch"
+	"github.com/selvedge-db/selvedge/gateway/http/jsonbody"
 	"github.com/selvedge-db/selvedge/internal/textinput"
 	"github.com/selvedge-db/selvedge/value"
 )
@@ -38,14 +39,15 @@ type request struct {
 	out          []byte          // pooled
 	ctx          context.Context // with the deadline of the request
 	cancel       context.CancelFunc
-	stream       bool           // it lasts as long as its reader wants, which is no latency
-	relay        *relay         // w, when another location has forwarded the request
-	recorded     bool           // w keeps the reply of a job, or of a part of a batch
-	fenced       *fencedReply   // nil for a command, and in a location of one machine
-	whole        bool           // body has all of the body
-	parsed       value.Value    // the body, if Object has parsed it
-	upload       *upload        // the body, when its handler reads it as a stream
-	errorMembers []value.Member // what an error reply says besides the error
+	stream       bool               // it lasts as long as its reader wants, which is no latency
+	relay        *relay             // w, when another location has forwarded the request
+	recorded     bool               // w keeps the reply of a job, or of a part of a batch
+	fenced       *fencedReply       // nil for a command, and in a location of one machine
+	whole        bool               // body has all of the body
+	parsed       value.Value        // the body, if Object has parsed it
+	oversize     []jsonbody.Refusal // see parseLong
+	upload       *upload            // the body, when its handler reads it as a stream
+	errorMembers []value.Member     // what an error reply says besides the error
 
 	record   func(status int, text []byte) error // see handleOnce
 	redeemed string                              // the Authorization that stands in for a ticket
@@ -336,6 +338,9 @@ func (q *request) json() (value.Value, error) {
 	text, err := q.read()
 	if err != nil {
 		return value.Null(), err
+	}
+	if len(text) >= jsonbody.LongBytes && q.operation != nil {
+		return q.parseLong(text)
 	}
 	v, err := value.Parse(text, value.Limits{Bytes: int(q.server.service.Limits().BodyBytes)})
 	if err != nil {
