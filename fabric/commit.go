@@ -45,6 +45,7 @@ type commitOptions struct {
 	// divisible is set for the independent writes of a bulk request. Preparing them again under the sequencer's lock is cheap,
 	// because it only leaves out those that conflict.
 	divisible bool
+	bulk      bool // see Tx.AsBulk
 
 	writer              *spanning.Writer         // has the reservations of unique values that span scopes; nil until one is needed
 	claims              *keyClaims               // of the bare keys that it creates in a shard; nil until one is needed
@@ -102,7 +103,7 @@ func (p *commitPipeline) commit(ctx context.Context, c commitOptions, prepare pr
 			}
 		}
 		r := &request{prepared: t, reply: make(chan ack, 1), ackEarly: c.async && t.allowsAsync(), lock: c.lock}
-		r.bulk = c.divisible && len(t.Puts) >= minBulkPuts
+		r.bulk = c.divisible && len(t.Puts) >= minBulkPuts || c.bulk && c.lock == nil // others wait for the holder of a lock
 		// Let the sequencer resolve a conflict by preparing the transaction again under its lock, if that is cheap or conflicts persist.
 		if c.divisible || conflicts >= maxOptimisticConflicts && !t.needs.readsIndex { // indexes lack the open group's writes
 			r.prepare = withVerdicts(prepare, c.references)

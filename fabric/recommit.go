@@ -1,6 +1,7 @@
 package fabric
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -80,6 +81,7 @@ func (r *Recommit) ReplayEntry(ctx context.Context, stamp clock.Stamp, record []
 // commitOrRefuse commits an old transaction again, or stores it as conflict records if it is refused.
 // A non-empty refusal is the caller's reason to refuse it without an attempt.
 func (r *Recommit) commitOrRefuse(ctx context.Context, old *unsentTransaction, refusal string) (RecommitOutcome, error) {
+	refusal = cmp.Or(refusal, old.refusal)
 	for attempt := 1; refusal == ""; attempt++ {
 		p, err := r.plan(old)
 		if err != nil || p.done {
@@ -125,6 +127,7 @@ type unsentTransaction struct {
 	schema         []*unsentDocument
 	reads          []strongRead // of single-writer documents
 	shared         bool         // its documents were independent writes of a bulk request
+	refusal        string       // why it is never committed again; usually empty
 }
 
 // unsentDocument is the change that an unsentTransaction made to one document.
@@ -163,7 +166,7 @@ func (r *Recommit) decodeEntry(stamp clock.Stamp, record []byte) (*unsentTransac
 	}
 	// Version vectors omit the replicas that have left. Add the final log positions of those whose departure the entry had seen.
 	seen := withClosed(e.Deps, members, false)
-	old := &unsentTransaction{stamp: stamp, idempotencyKey: "salvaged " + stamp.String(), seen: seen}
+	old := &unsentTransaction{stamp: stamp, idempotencyKey: "salvaged " + stamp.String(), seen: seen, refusal: batchRefusal(changes)}
 	for i := range changes {
 		switch ch := &changes[i]; {
 		case isSchemaChange(ch):

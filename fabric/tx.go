@@ -62,6 +62,7 @@ type Tx struct {
 	since   int64 // something that was read counts as expired since then
 	listed  bool  // the list of collections was read
 	over    bool
+	bulk    bool      // see AsBulk
 	ending  *txEnding // once it is being committed
 	receipt Receipt
 	depth   int // Write.Depth of the next writes

@@ -57,7 +57,7 @@ const (
 
 	// For an application, whose collections, functions and files are deployed together from one declaration.
 
-	Application = "_system.application" // the deployment lock, the deployed version and the checkpoints of migrations
+	Application = "_system.application" // the deployment lock, the deployed version and the checkpoints of migrations and batched queries
 	AppliedData = "_system.applieddata" // the deployed declaration and the keys of its seed data; written only under that lock
 	Site        = "_system.site"        // the static files of its website
 	EndUsers    = "_system.endusers"    // the token issuers that its users sign in with, and the limits of those users
