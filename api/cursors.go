@@ -112,6 +112,7 @@ func (s *Service) Query(ctx context.Context, call *Call, r *QueryRequest) (Batch
 		}
 		return c.reach(collection, write)
 	})
+	asked.Part = r.part
 	if c.speculative {
 		return s.queryReplica(ctx, c, r, asked)
 	}

@@ -38,6 +38,7 @@ type QueryRequest struct {
 	member  *regionquery.Member // set for a regional part
 	export  bool
 	scanned map[string][]string // in a transaction: see regionquery.Route
+	part    *query.Part         // set for a batch of a batched query
 }
 
 // QueryOptions are the options of a query.

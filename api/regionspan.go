@@ -212,4 +212,5 @@ func handleSpans(s *Service) {
 	sourceCall.Handle(s, sourceMember{s}.serve)
 	handleLiveErasure(s)
 	s.Regions.Handle(EraseFiltersMethod, StreamsOf(s).serveFilterErasure)
+	handleBatchedQueries(s)
 }

@@ -115,6 +115,8 @@ func (t TxScopes) QueryWrites() (wrote bool, refused string) {
 func (j *joined) noteQueryWrite(err error) {
 	if err == nil {
 		j.queryWrote = true
+	} else if isTransactionTooLarge(err) {
+		j.overflow = err
 	} else if e := AsError(err); e.Code == WrongScope {
 		j.refusedRegion = cmp.Or(j.refusedRegion, e.Region)
 	}

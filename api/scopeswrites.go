@@ -54,7 +54,7 @@ func (q regionQueries) checkWrite(w *rows.Write) (fatal bool, err error) {
 		return false, err
 	}
 	e := Fail(WrongScope, "a transaction writes one region, or only global collections, but this one writes %s and region %s", describeScope(here), target).
-		WithHelp("Write each region with a query of its own, for example with a FILTER on the placing field, or use a migration.")
+		WithHelp("Write each region with a query of its own, for example with a FILTER on the placing field, or use POST /query/batched.")
 	if e.Region = target; c.joined != nil {
 		c.joined.noteQueryWrite(e)
 		if here == "" {

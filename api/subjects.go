@@ -1,10 +1,12 @@
 package api
 
 import (
+	"cmp"
 	"context"
 
 	"github.com/selvedge-db/selvedge/access/policy"
 	"github.com/selvedge-db/selvedge/api/applylock"
+	"github.com/selvedge-db/selvedge/api/batched"
 	"github.com/selvedge-db/selvedge/api/session"
 	"github.com/selvedge-db/selvedge/clock"
 	"github.com/selvedge-db/selvedge/fabric/reserved"
@@ -42,7 +44,8 @@ func (s Subjects) move(ctx context.Context, method, subject, to, id string) (val
 		_, err = s.Regions.Get(to)
 	}
 	if err == nil && id == "" && method == moveMethod {
-		err = applylock.RefuseMoves(parentOf(s.Regions.Call.Fabric))
+		parent := parentOf(s.Regions.Call.Fabric)
+		err = cmp.Or(applylock.RefuseMoves(parent), batched.RefuseMoves(parent))
 	}
 	if err == nil && to == s.Region {
 		err = Fail(BadParameter, "the data subject is in region %s already: name another region", to)

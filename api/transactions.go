@@ -75,6 +75,8 @@ type joined struct {
 	// For TxScopes.QueryWrites:
 	queryWrote    bool
 	refusedRegion string
+
+	overflow error // a write of a query has not fitted into the transaction, which ignoreErrors may have hidden
 }
 
 // finished remembers how the last transactions ended, for those who ask or commit again.

@@ -115,6 +115,7 @@ var notDocumentWrites = map[string]string{
 	"publishMessage":    "streams have no promises",
 	"sayInRoom":         "it stores nothing",
 	"followLongQuery":   "live queries only read",
+	"runBatchedQuery":   "each batch is a query in a transaction",
 	"parseQuery":        "it runs nothing",
 	"explainQuery":      "it runs nothing",
 	"checkStreamApp":    "it runs nothing",

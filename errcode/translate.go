@@ -169,7 +169,8 @@ func explainLimit(e *Error, limit fabric.SizeLimit) *Error {
 	switch limit {
 	case fabric.TransactionLimit:
 		return e.WithTitle("transaction too large").
-			WithHelp("Write in several smaller transactions. For a query, select a part of the documents with FILTER and LIMIT, and run it once for each part.")
+			WithHelp("Write in several smaller transactions. A query over a collection commits in batches with POST /query/batched (`selvedge query --batched ID`). " +
+				"Divide any other query with FILTER and LIMIT.")
 	case fabric.MessageLimit:
 		return e.WithTitle("message too large").WithHelp("Publish a smaller message, or store the data as documents and publish their keys.")
 	case fabric.IndexLimit:

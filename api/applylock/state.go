@@ -89,16 +89,11 @@ func Read(fab *fabric.Fabric, nowMs int64) (Status, error) {
 	case r.AppliedAt != 0:
 		s.State = "applied"
 	}
-	scanErr := v.Each(reserved.AppliedData, checkpointPrefix, false, func(d fabric.Document) bool {
-		if !strings.HasPrefix(d.Key, checkpointPrefix) {
-			return false
-		}
-		var c Checkpoint
-		err = decode(&d, &c)
-		s.Migrations = append(s.Migrations, c)
-		return err == nil
+	err = each(v, reserved.AppliedData, checkpointPrefix, func(c *Checkpoint) error {
+		s.Migrations = append(s.Migrations, *c)
+		return nil
 	})
-	return s, cmp.Or(scanErr, err)
+	return s, err
 }
 
 // CheckpointIn returns the checkpoint of a migration. Before the first batch, only its Name is set.
@@ -115,14 +110,49 @@ func (l *Lock) SaveCheckpoint(tx *fabric.Tx, c *Checkpoint) error {
 
 // RegionCheckpoint returns the checkpoint of a migration in a region. Before the first batch it is zero.
 func RegionCheckpoint(tx *fabric.Tx, name string) (c Checkpoint, err error) {
-	tx.Target(reserved.Application, checkpointPrefix+name)
-	_, err = get(tx.View(), reserved.Application, checkpointPrefix+name, &c)
+	err = LoadStrong(tx, checkpointPrefix+name, &c)
 	return c, err
 }
 
 // SaveRegionCheckpoint adds a checkpoint to the transaction that has read the previous one.
 func SaveRegionCheckpoint(tx *fabric.Tx, c *Checkpoint) error {
-	return put(tx, reserved.Application, checkpointPrefix+c.Name, c)
+	return SaveStrong(tx, checkpointPrefix+c.Name, c)
+}
+
+// LoadStrong decodes a document of reserved.Application, if it exists. The transaction commits only if no location has changed it.
+func LoadStrong(tx *fabric.Tx, key string, target any) error {
+	tx.Target(reserved.Application, key) // so that the transaction detects a stale read even if it writes nothing
+	_, err := get(tx.View(), reserved.Application, key, target)
+	return err
+}
+
+// SaveStrong stores a document for LoadStrong.
+func SaveStrong(tx *fabric.Tx, key string, content any) error {
+	return put(tx, reserved.Application, key, content)
+}
+
+// EachStrong visits the local copies of the documents of SaveStrong under a key prefix, until an error.
+func EachStrong[T any](fab *fabric.Fabric, prefix string, visit func(*T) error) error {
+	v := fab.View()
+	defer func() { _ = v.Close() }()
+	if _, exists := v.Collection(reserved.Application); !exists {
+		return nil
+	}
+	return each(v, reserved.Application, prefix, visit)
+}
+
+func each[T any](v *fabric.View, collection, prefix string, visit func(*T) error) (err error) {
+	scanErr := v.Each(collection, prefix, false, func(d fabric.Document) bool {
+		if !strings.HasPrefix(d.Key, prefix) {
+			return false
+		}
+		var content T
+		if err = decode(&d, &content); err == nil {
+			err = visit(&content)
+		}
+		return err == nil
+	})
+	return cmp.Or(scanErr, err)
 }
 
 // RefuseMoves fails while a migration is under way in several regions. It would skip a data subject that moves, or change it twice.
@@ -176,8 +206,7 @@ func Load(fab *fabric.Fabric, name string) (data []byte, err error) {
 }
 
 func readRecord(tx *fabric.Tx) (r record, err error) {
-	tx.Target(reserved.Application, lockKey) // so that the transaction detects a stale read even if it writes nothing
-	_, err = get(tx.View(), reserved.Application, lockKey, &r)
+	err = LoadStrong(tx, lockKey, &r)
 	return r, err
 }
 

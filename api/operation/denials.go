@@ -9,7 +9,7 @@ import (
 // or protocol, or in bulk.
 var variants = map[string]string{
 	"exportCollection":   "exportQuery",
-	"runQuery":           "exportQuery followQuery",
+	"runQuery":           "exportQuery followQuery runBatchedQuery",
 	"nextBatch":          "nextBatchByPost repeatBatch",
 	"followQuery":        "followLongQuery followQueryBySocket",
 	"followLongQuery":    "followQuery",

@@ -223,6 +223,7 @@ var groups = []group{
 		{ID: "repeatBatch", Retry: Safe, Right: Authenticated, Scope: OfOwn, Class: Queries, FineGrainedAccess: true, Transaction: TxJoined, Command: true, Regional: ByHeader},
 		{ID: "closeCursor", Retry: Safe, Right: Authenticated, Scope: OfOwn, Transaction: TxJoined, Command: true, Regional: ByHeader},
 		{ID: "runSQL", Retry: Safe, Right: Authenticated, Scope: OfContent, Regional: ByHeader},
+		{ID: "runBatchedQuery", Retry: Safe, Right: Authenticated, Scope: OfContent, Class: Queries, FineGrainedAccess: true, Regional: ByHeader},
 		{ID: "parseQuery", Retry: Safe, Right: Authenticated, Scope: OfContent, FineGrainedAccess: true, Transaction: TxIgnored, Regional: ByHeader},
 		{ID: "explainQuery", Retry: Safe, Right: Authenticated, Scope: OfContent, Class: Queries, FineGrainedAccess: true, Transaction: TxJoined, Regional: ByQuery},
 		{ID: "listRunningQueries", Retry: Safe, Right: Admin, Scope: OfOwn, LocalState: true, Regional: ByHeader},

@@ -328,7 +328,7 @@ func (q *request) explainQuery() error {
 	if e.RerunReason != "" {
 		upkeep = value.Object(member("incremental", value.Bool(false)), str("because", e.RerunReason))
 	}
-	members := []value.Member{str("text", e.Text), member("stats", stats), member("warnings", warnings(e)), member("upkeep", upkeep)}
+	members := []value.Member{str("text", e.Text), member("stats", stats), member("warnings", warnings(e.Warnings)), member("upkeep", upkeep)}
 	if e.Regions != nil {
 		members = append(members, member("regions", textArray(e.Regions)))
 	}
@@ -345,9 +345,9 @@ func (q *request) explainQuery() error {
 	return q.ok(http.StatusOK, append(members, member("plan", plan), member("cacheable", value.Bool(e.Cacheable)))...)
 }
 
-func warnings(e *api.Explanation) value.Value {
-	out := make([]value.Value, len(e.Warnings))
-	for i, w := range e.Warnings {
+func warnings(list []api.QueryWarning) value.Value {
+	out := make([]value.Value, len(list))
+	for i, w := range list {
 		out[i] = value.Object(member("code", value.Int(int64(w.Number))), str("message", w.Message))
 	}
 	return value.Array(out...)

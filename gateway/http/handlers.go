@@ -200,6 +200,7 @@ var handlers = map[string]func(*request) error{
 	"closeCursor":        (*request).closeCursor,
 	"runSQL":             (*request).runSQL,
 	"parseQuery":         (*request).parseQuery,
+	"runBatchedQuery":    (*request).runBatchedQuery,
 	"explainQuery":       (*request).explainQuery,
 	"listRunningQueries": (*request).listRunningQueries,
 	"listSlowQueries":    (*request).listSlowQueries,

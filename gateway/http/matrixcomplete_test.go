@@ -18,7 +18,7 @@ import (
 // kind of restriction. The following operations are exempt: they need at most read access, and return no documents, messages or
 // code. TestMatrix covers their replies.
 const operationsWithoutData = `listCollections getCollection getCollectionProperties getCollectionFigures getCollectionMetadata getHomes refreshCollection refuseKey
-	getSeal getCosts getHome getRights listConflicts createFeedTicket listKeyValueCollections countKeyValueGroup listIndexes getIndex closeCursor runSQL parseQuery explainQuery
+	getSeal getCosts getHome getRights listConflicts createFeedTicket listKeyValueCollections countKeyValueGroup listIndexes getIndex closeCursor runSQL parseQuery explainQuery runBatchedQuery
 	getQueryProperties listRules listFunctions listUserFunctions listFunctionLogs listFunctionDeliveries listPipelineDeliveries checkStreamApp listStreamAppSamples
 	beginTransaction listTransactions getTransaction commitTransaction abortTransaction listGraphs getGraph listVertexCollections listEdgeCollections
 	listStreams getStream nameSubscriptions listSubscriptions setSubscription seekSubscription clearBacklog clearBacklogs acknowledgeMessages extendLease

@@ -123,6 +123,7 @@ var samples = map[string]sample{
 	"repeatBatch":              {setup: aCursor},
 	"closeCursor":              {setup: aCursor},
 	"runSQL":                   {body: `{"query":"SELECT 1"}`, fails: true},
+	"runBatchedQuery":          {body: `{"id":"$ME","query":"FOR o IN orders UPDATE o WITH {} IN orders"}`, needs: "write", writeKind: "update"},
 	"parseQuery":               {body: `{"query":"FOR o IN orders RETURN o"}`},
 	"explainQuery":             {body: `{"query":"FOR o IN orders RETURN o"}`, needs: "read"},
 	"listRunningQueries":       {},

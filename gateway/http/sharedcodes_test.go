@@ -13,7 +13,7 @@ func TestSizeErrorsKeepTheirCodeAndExplainTheirCause(t *testing.T) {
 	w.good(202, "POST", base+"/streams/s", "")
 	w.good(200, "POST", base+"/collection", `{"name":"c"}`)
 	for _, c := range []struct{ path, body, title, help string }{
-		{"/cursor", `{"query":"FOR i IN 1..200000 INSERT {} INTO c"}`, "transaction too large: ", "FILTER and LIMIT"},
+		{"/cursor", `{"query":"FOR i IN 1..200000 INSERT {} INTO c"}`, "transaction too large: ", "POST /query/batched"},
 		{"/streams/s/publish", "eleven long", "message too large: ", "smaller message"},
 		{"/document/c", `{"a":"` + strings.Repeat("x", 5<<20) + `"}`, "document too large: ", "Split the document"},
 	} {
