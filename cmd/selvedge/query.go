@@ -24,7 +24,8 @@ type queryFlags struct {
 	bind                              []string
 	live, explain, profile, timing    bool
 	running, slow                     bool
-	kill                              string
+	kill, batched                     string
+	cancel                            bool
 	batch                             int
 	memory                            int64
 	maxRuntime, every                 time.Duration
@@ -67,7 +68,9 @@ func (a *app) queryCommand() *cobra.Command {
 	flags.BoolVar(&f.explain, "explain", false, "show the plan, run nothing")
 	flags.BoolVar(&f.profile, "profile", false, "run, and show the plan with rows, time and memory of each node")
 	flags.BoolVar(&f.timing, "timing", false, "report the run time and what was read")
-	flags.IntVar(&f.batch, "batch", 0, "rows per server response")
+	flags.IntVar(&f.batch, "batch", 0, "rows per server response; with --batched, documents per commit")
+	flags.StringVar(&f.batched, "batched", "", "commit a writing query in batches under this id; the same command resumes it")
+	flags.BoolVar(&f.cancel, "cancel", false, "with --batched, end that query for good")
 	flags.Int64Var(&f.memory, "memory-limit", 0, "bytes that the query may hold")
 	flags.DurationVar(&f.maxRuntime, "max-runtime", 0, "how long the query may run")
 	flags.BoolVar(&f.fullCount, "full-count", false, "report how many rows there would be without the last LIMIT")
@@ -88,7 +91,7 @@ func (a *app) query(ctx context.Context, args []string, f *queryFlags) error {
 	if err != nil {
 		return err
 	}
-	if err := f.checkForm(a.flags.output); err != nil {
+	if err := cmp.Or(f.checkForm(a.flags.output), f.checkBatched(a.flags.output)); err != nil {
 		return err
 	}
 	asked := 0
@@ -112,6 +115,9 @@ func (a *app) query(ctx context.Context, args []string, f *queryFlags) error {
 	if f.running || f.slow || f.kill != "" {
 		return a.manageQueries(ctx, c, f)
 	}
+	if f.cancel {
+		return a.cancelBatched(ctx, c, f.batched)
+	}
 	q := client.Query{BatchSize: f.batch, FullCount: f.fullCount, Stream: f.stream, Profile: f.profile, MemoryLimit: f.memory,
 		MaxRuntime: f.maxRuntime, Rules: f.rules, FailOnWarning: f.failOnWarnings, Partial: f.partial}
 	if q.Bind, err = parseBind(f.bind); err != nil {
@@ -123,6 +129,9 @@ func (a *app) query(ctx context.Context, args []string, f *queryFlags) error {
 	case len(args) == 1:
 		q.Text = args[0]
 	case f.file == "" && isFile && term.IsTerminal(int(in.Fd())):
+		if f.batched != "" {
+			return usagef("--batched needs a query, as an argument or by --file")
+		}
 		return a.queryShell(ctx, c, in, q, f)
 	default:
 		if q.Text, err = a.readQuery(f.file); err != nil {
@@ -186,6 +195,9 @@ func (a *app) runQuery(ctx context.Context, c *client.Client, q client.Query, f 
 			writeCosts(a.out, plan.Costs)
 		}
 		return nil
+	}
+	if f.batched != "" {
+		return a.runBatched(ctx, c, q, f.batched)
 	}
 	if f.live {
 		return a.watchQuery(ctx, c, q, f)

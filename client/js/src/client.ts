@@ -8,7 +8,7 @@ import { KeyValues } from './keyvalue.js'
 import { backoff, byAnswer, Locations, pause, usable } from './locations.js'
 import { Multiplexer } from './multiplex.js'
 import type { Operation } from './operation.js'
-import { type Bind, changes, type Changes, type ChangesOptions, Cursor, live, type LiveOptions, type QueryOptions, type QueryText, type Statement, statementOf } from './query.js'
+import { type BatchedOptions, type BatchedProgress, type Bind, changes, type Changes, type ChangesOptions, Cursor, live, type LiveOptions, type QueryOptions, type QueryText, type Statement, statementOf } from './query.js'
 import type { Region, RegionList } from './regions.js'
 import { Session } from './session.js'
 import { Stream } from './stream.js'
@@ -179,6 +179,24 @@ export class Selvedge {
   query<T = unknown>(text: QueryText, ...rest: unknown[]): Cursor<T> {
     const [statement, options] = statementOf(text, rest)
     return new Cursor<T>(this.core, statement, options as QueryOptions)
+  }
+
+  /**
+   * runBatched runs a writing query over a collection of any size, until it is done or cancelled. It commits in batches, and
+   * the same call resumes it after an error. The fabric remembers the id, so a finished query never runs again.
+   */
+  async runBatched(id: string, text: string | Statement, { onProgress, signal, ...options }: BatchedOptions = {}): Promise<BatchedProgress> {
+    const body = { id, ...statementOf(text, [])[0], ...options }
+    for (;;) {
+      const progress = await this.core.call<BatchedProgress>({ method: 'POST', path: '/query/batched', repeat: 'safe', body, signal })
+      onProgress?.(progress)
+      if (progress.state !== 'running') return progress
+    }
+  }
+
+  /** cancelBatched ends a batched query for good. Its committed batches stay. */
+  cancelBatched(id: string): Promise<BatchedProgress> {
+    return this.core.call({ method: 'POST', path: '/query/batched', repeat: 'safe', body: { id, cancel: true } })
   }
 
   /**

@@ -198,3 +198,25 @@ export function changes<T>(core: Core, { collection, acrossRegions, since = 'now
   }, signal)
 }
 
+
+/** BatchedProgress is what a batched query has committed since it began. */
+export interface BatchedProgress {
+  state: 'running' | 'done' | 'cancelled'
+  scanned: number
+  /** An estimate of `scanned` at the end; 0 if unknown. */
+  total: number
+  writesExecuted: number
+  writesIgnored: number
+  /** Those of the latest request. */
+  warnings: { code: number, message: string }[]
+}
+
+export interface BatchedOptions {
+  /** Documents of the loop that share a commit. */
+  batchSize?: number
+  failOnWarning?: boolean
+  /** Called about once a second. */
+  onProgress?: (progress: BatchedProgress) => void
+  /** Pauses the query. */
+  signal?: AbortSignal
+}

@@ -226,3 +226,15 @@ test('a value that JSON would empty is refused with its field', async (t) => {
   await db.collection('c').insert({ a: [{}, [], Object.create(null), new Date(0)] })
   assert.deepEqual(bodies, ['{"a":[{},[],{},"1970-01-01T00:00:00.000Z"]}'])
 })
+
+test('runBatched repeats its request until the query is done', async (t) => {
+  let scanned = 0
+  const url = await serve(t, (request, response) => {
+    if (request.url?.endsWith('/query/batched')) scanned++
+    response.writeHead(200, { 'Content-Type': 'application/json' }).end(JSON.stringify({ state: scanned < 3 ? 'running' : 'done', scanned }))
+  })
+  /** @type {number[]} */
+  const seen = []
+  const last = await connect(url).runBatched('a', c8ql`FOR d IN c REMOVE d IN c`, { onProgress: (p) => seen.push(p.scanned) })
+  assert.deepEqual([last.state, seen], ['done', [1, 2, 3]])
+})
