@@ -146,7 +146,7 @@ func TestJoinsThatKeepTheirRanges(t *testing.T) {
 			t.Errorf("%s: %d rows were read, want %d", name, got, want)
 		}
 	}
-	check("write", b.request(duplicates+"UPDATE b WITH {seen: true} IN p"))
+	check("write in a subquery", b.request("FOR a IN p RETURN (FOR b IN p FILTER a.email == b.email AND a._key < b._key UPDATE b WITH {seen: true} IN p)"))
 
 	b.data.Create(rows.Collection{Name: "placed", Placement: &region.Placement{}})
 	for i := range people {
@@ -159,6 +159,30 @@ func TestJoinsThatKeepTheirRanges(t *testing.T) {
 	r := b.request(duplicates + "RETURN 1")
 	r.Store = ruledStore{r.Store}
 	check("row rules", r)
+}
+
+func TestJoinsStayLinearInWritesAndShards(t *testing.T) {
+	t.Parallel()
+	b := newPeople(t)
+	check := func(name string, r query.Request) {
+		if got := b.rowsRead(r); got > 10*people {
+			t.Errorf("%s: %d rows were read", name, got)
+		}
+	}
+	b.data.Create(rows.Collection{Name: "sharded", Placement: &region.Placement{ShardBy: "email", Shards: 2}})
+	for i := range people {
+		if err := b.data.Put("sharded", parsed(t, fmt.Sprintf(`{"_key":"s%dof2:k%03d","email":%[2]d}`, i%2+1, i))); err != nil {
+			t.Fatal(err)
+		}
+	}
+	r := b.request(strings.ReplaceAll(duplicates, "IN p", "IN sharded") + "RETURN 1")
+	check("across shards", r)
+	r.ExactKeys = true
+	check("across shards, by whole keys", r)
+
+	check("write", b.request(duplicates+"UPDATE b WITH {email: b._key} IN p"))
+	r = b.request(duplicates + "RETURN 1")
+	b.want(r, "[]")
 
 	tx, err := r.Store.Begin(t.Context())
 	if err != nil {

@@ -93,10 +93,10 @@ func (f *fetcher) openEntries(c *rows.Collection, x *rows.Index, b rows.Bounds, 
 	return f.t.entries(c, x, b)
 }
 
-// mayHash reports whether a table is safe. In a transaction it would add the whole collection to the read set. Across regions it would
-// open those that the ranges avoid, and a region may refuse the lookups by key.
+// mayHash reports whether a table is safe. Across regions it would open those that the ranges avoid, and a region may refuse the lookups
+// by key. Shards have no such policy.
 func (t *task) mayHash(c *rows.Collection) bool {
-	return t.Transaction == nil && (c.Placement == nil || t.Region != "")
+	return c.Placement == nil || c.Placement.Shards > 0 || t.Region != ""
 }
 
 // matches returns the part of a range that may match a row, or nil if the caller must read the whole range.

@@ -25,7 +25,7 @@ func hashJoinRanges(b *builder, p *Plan) bool {
 	changed := false
 	for i, n := range p.nodes {
 		c, f := rangeCollection(n), fetchOf(n)
-		if c == nil || f == nil || b.growing[c] || b.off["hash-join"] || p == b.whole && p.oneRow(i) || b.hasModify() {
+		if c == nil || f == nil || b.growing[c] || b.off["hash-join"] || p == b.whole && p.oneRow(i) || b.modifiesInSubquery(c) {
 			continue
 		}
 		if f.Hash = joinEqualities(n, f); f.Hash == nil {
@@ -108,12 +108,13 @@ func stateless(e ast.Expr) bool {
 	return ok
 }
 
-// hasModify reports whether the query writes. It then runs in a transaction, where no loop switches.
-func (b *builder) hasModify() (found bool) {
+// modifiesInSubquery reports whether a collection can change between two runs of a loop, which would outdate its table. A write in the
+// main plan waits until all rows are read.
+func (b *builder) modifiesInSubquery(c *rows.Collection) (found bool) {
 	eachPlan(b.whole, b.inline, func(p *Plan) {
 		for _, n := range p.nodes {
-			_, ok := n.(*Modify)
-			found = found || ok
+			m, ok := n.(*Modify)
+			found = found || ok && m.Collection.Name == c.Name && (p != b.whole || !m.Eager)
 		}
 	})
 	return found
