@@ -9,7 +9,6 @@ package main
 import (
 	"fmt"
 	"io"
-	"log"
 	"net/http"
 	"os"
 	"slices"
@@ -22,7 +21,8 @@ const interval = 20 * time.Millisecond
 
 func main() {
 	if len(os.Args) != 2 {
-		log.Fatal("usage: COMMAND | sidewriter URL")
+		fmt.Fprintln(os.Stderr, "usage: JOB | sidewriter URL")
+		os.Exit(2)
 	}
 	ended := make(chan struct{})
 	go func() {
@@ -44,7 +44,7 @@ func main() {
 			defer mu.Unlock()
 			if ms = append(ms, time.Since(start).Seconds()*1000); err != nil {
 				failed++
-				log.Print(err)
+				fmt.Fprintln(os.Stderr, err)
 			}
 		})
 		select {
