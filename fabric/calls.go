@@ -87,10 +87,14 @@ func (f *Fabric) Seen() clock.Vector { return f.Core().durable.Load().vector }
 // SchemaUpdate runs a schema change.
 func (f *Fabric) SchemaUpdate(ctx context.Context, change SchemaChange) error {
 	defer deadline.Suspend(ctx)() // a new reference or bound is compared with all documents
+	checks := &orphanChecks{ctx: ctx, fabric: f}
+	defer checks.close()
 	for {
 		before := f.Schema()
 		_, err := f.pipeline.commit(ctx, commitOptions{}, func(core *Core, wall int64, inOrder bool) (*Prepared, error) {
-			return core.prepareSchema(change, wall, inOrder)
+			p := core.begin(wall, inOrder)
+			p.orphanChecks = checks
+			return prepareSchemaInto(core, p, change)
 		})
 		if errors.Is(err, errLevelUnknown) && f.Require(ctx, feature.Layouts) == nil {
 			continue

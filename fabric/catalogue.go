@@ -27,7 +27,10 @@ func (c *Core) PrepareSchema(change SchemaChange, wallMs int64) (*Prepared, erro
 }
 
 func (c *Core) prepareSchema(change SchemaChange, wallMs int64, inOrder bool) (*Prepared, error) {
-	p := c.begin(wallMs, inOrder)
+	return prepareSchemaInto(c, c.begin(wallMs, inOrder), change)
+}
+
+func prepareSchemaInto(c *Core, p *Prepared, change SchemaChange) (*Prepared, error) {
 	p.system = true
 	writes, err := change(p.schema)
 	if err != nil {

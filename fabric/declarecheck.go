@@ -52,7 +52,7 @@ func (ps *Promises) CheckDeclaration(ctx context.Context, collection string, d *
 	}
 	for !scan.finished.Load() {
 		if ctx.Err() != nil {
-			return timedOut(ctx, "validation of the existing documents did not finish, and nothing was declared; increase the request timeout")
+			return validationTimedOut(ctx)
 		}
 		if err := scan.step(); err != nil {
 			return err
@@ -70,8 +70,11 @@ func (ps *Promises) CheckDeclaration(ctx context.Context, collection string, d *
 				strings.Join(b.Keys, ", ")).in(collection, "")
 		}
 	}
-	core.promises.passed.Store(coll.Number, d.Number)
 	return nil
+}
+
+func validationTimedOut(ctx context.Context) error {
+	return timedOut(ctx, "validation of the existing documents did not finish, and nothing was declared; increase the request timeout")
 }
 
 const (

@@ -148,24 +148,16 @@ func (d *referenceDeclaration) setSince(constraints *schema.Promises) error {
 		d.tx.alone = true
 		closedTimestamp := clock.Time(d.core.vouched.Load())
 		r.Since = max(d.tx.seen.now, closedTimestamp)
-		if r.HideChild && !d.wasChecked(constraints.Numbers[fk.PromiseName()]) {
+		if r.HideChild {
 			hidingKeys = append(hidingKeys, fk)
 		}
 	}
-	if len(hidingKeys) == 0 {
-		return nil
+	for _, fk := range hidingKeys {
+		if err := d.checkExisting(fk); err != nil {
+			return err
+		}
 	}
-	return d.checkExisting(hidingKeys)
-}
-
-// wasChecked reports whether checkExisting would hold up other commits to repeat the scan of CheckDeclaration. The writes since that
-// scan then count as concurrent with the declaration, like those of another location.
-func (d *referenceDeclaration) wasChecked(declaration uint64) bool {
-	if passed, _ := d.core.promises.passed.Load(d.coll.Number); passed != declaration {
-		return false
-	}
-	large, err := exceedsOneRound(d.core, d.coll)
-	return large && err == nil
+	return nil
 }
 
 // checkParent resolves r to a foreign key. It refuses a parent collection that is strong or has a TTL, and a child collection with a TTL
@@ -184,35 +176,13 @@ func (d *referenceDeclaration) checkParent(r *schema.Reference) (*schema.Foreign
 	return r.ForeignKey(d.coll, to)
 }
 
-// checkExisting refuses references that would hide existing documents whose parents are missing.
-func (d *referenceDeclaration) checkExisting(hidingKeys []*schema.ForeignKey) error {
-	visit := func(storeKey, record []byte) error {
-		if codec.RecordHidden(record) {
-			return nil
-		}
-		doc, err := value.Parse(codec.RecordText(record), storedLimits)
-		if err != nil {
-			return corrupt(storeKey, err)
-		}
-		for _, fk := range hidingKeys {
-			if fk.Value(doc).IsNull() {
-				continue
-			}
-			var parent []byte
-			key, ok := fk.Target(doc)
-			if ok {
-				if parent, err = d.core.get(d.tx, d.core.keys.Document(nil, fk.To.Number, key)); err != nil {
-					return err
-				}
-			}
-			if parent == nil || codec.RecordHidden(parent) {
-				return failure(ReferenceMissing, "%s is %.100s here, and %s has no such document: change this document first, then declare the reference again",
-					fk.Name(), fk.Value(doc), fk.To.Name).
-					in(d.coll.Name, string(storeKey[documentKeyOffset:]))
-			}
-		}
-		return nil
+// checkExisting refuses a reference that would hide existing documents whose parents are missing.
+func (d *referenceDeclaration) checkExisting(fk *schema.ForeignKey) error {
+	if checks := d.tx.orphanChecks; checks != nil {
+		return checks.run(d.core, fk, d.tx.inOrder)
 	}
+	get := func(dkey []byte) ([]byte, error) { return d.core.get(d.tx, dkey) }
+	visit := func(dkey, record []byte) error { return requireParent(d.core, fk, dkey, record, get) }
 	if d.tx.inOrder { // the transaction holds the lock that orders commits, so scan the open group commit too
 		return d.core.eachRecord(d.coll.Number, visit)
 	}

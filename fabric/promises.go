@@ -26,8 +26,6 @@ type Promises struct {
 	upgraded atomic.Pointer[[]byte] // the value of layout.StateUpgraded
 	// noneOverruled has the numbers of collections in which references are known to hide or retain no document.
 	noneOverruled sync.Map
-	// passed has, by collection number, the number of the last declaration that CheckDeclaration has accepted.
-	passed sync.Map
 
 	// The lock that serializes commits guards the fields below.
 
@@ -35,6 +33,8 @@ type Promises struct {
 	activations map[uint32]*activation
 	// checked has, by collection number, how many documents the running scan of an activation has checked.
 	checked map[uint32]int64
+	// orphanChecks are those of the declarations that have not committed yet.
+	orphanChecks []*orphanCheck
 	// orphanCursor is the last index entry that OrphanRemovals has examined in its search for documents with dangling references.
 	orphanCursor []byte
 	// A location may change a bounded counter without coordination only within its share of the allowed range. pendingEscrow lists the new
