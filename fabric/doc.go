@@ -107,8 +107,8 @@
 //
 // Read documents through Core.db or a view: the store below them still has those that a deferred truncation has removed.
 //
-// Declaring a reference fills its index in the group that applies the declaration, at every location, and looks up what each
-// document refers to. The entries of that index decide what is shown: a new version of persistent entries (package index) must be
+// Declaring a reference fills its index at every location: in the group that applies the declaration or, for a large collection,
+// in upkeep. The entries of that index decide what is shown: a new version of persistent entries (package index) must be
 // convertible in place.
 //
 // What a core keeps in memory for readers must also be updated by followedBatch, or a followed fabric (Followers) shows it stale.

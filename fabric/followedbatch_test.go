@@ -116,6 +116,7 @@ func TestFollowerStateMatchesRunningFabric(t *testing.T) {
 		t.Run(fmt.Sprint("references ", seed), func(t *testing.T) {
 			w := newReferenceWorkload(t, seed, "->")
 			w.allowDangling = true
+			w.all[0].round = int(seed % 2) // 1 leaves the builds to upkeep
 			f := followReplica(w.all[0])
 			for i := range 150 {
 				if w.step(); i%10 == 0 {

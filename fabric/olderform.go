@@ -24,6 +24,11 @@ func (s *Snapshot) ForLevel(level uint32) error {
 	if s.cells && level < feature.Cells {
 		return failure(UpgradeNeeded, "the location that asks for a snapshot runs a version that cannot read state tables: upgrade it")
 	}
+	// JoinLevel does not cover this: the member that admitted the receiver may have finished earlier. The receiver asks again.
+	if s.unfinished && level < feature.Layouts {
+		return failure(UpgradeNeeded, "the location that asks for a snapshot runs a version that cannot complete a new reference or a truncation: "+
+			"wait until this location has, or upgrade that one")
+	}
 	if level >= feature.Forms {
 		return nil
 	}

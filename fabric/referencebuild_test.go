@@ -1,11 +1,15 @@
 package fabric_test
 
 import (
+	"encoding/json"
+	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"testing"
 
 	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/internal/feature"
 	"github.com/selvedge-db/selvedge/internal/testsize"
 	"github.com/selvedge-db/selvedge/store/kv"
 )
@@ -144,7 +148,8 @@ func TestReferenceIsBuiltAtOnceBesideAnOlderVersion(t *testing.T) {
 	all[0].expectRefusal(fabric.StillReferenced, "orders/9", remove("customers", "9"))
 }
 
-// Two replicas build references in rounds, between writes, merges and crashes. They must end like the third, which builds them at once.
+// Two replicas build references in rounds, between writes, merges, deferred truncations, snapshots and crashes. They must end like
+// the third, which does all at once.
 func TestBackgroundBuildsConverge(t *testing.T) {
 	t.Parallel()
 	for seed := range testsize.Of[uint64](4, 10) {
@@ -152,11 +157,24 @@ func TestBackgroundBuildsConverge(t *testing.T) {
 			t.Parallel()
 			w := newReferenceWorkload(t, seed, [...]string{"->", "=>"}[seed%2])
 			w.allowDangling = true
-			w.all[0].buildInRoundsOf(1)
-			w.all[1].buildInRoundsOf(1)
+			for _, r := range w.all[:2] {
+				r.round = 1
+				r.deferTruncations()
+			}
 			for range 150 {
-				if w.step(); w.rng.IntN(10) == 0 {
+				w.step()
+				switch n, r := w.rng.IntN(50), w.all[w.rng.IntN(3)]; {
+				case n < 5:
+					w.declareRandomReferences(r)
+				case n == 5: // only a collection without references defers its truncation
+					for _, name := range []string{"orders", "people"} {
+						r.mustSchema(fabric.SetProperties(name, fabric.Properties{Extra: referenceOptions()}))
+					}
+					r.truncateNow([...]string{"countries", "people", "orders"}[w.rng.IntN(3)])
 					w.declareRandomReferences(w.all[w.rng.IntN(3)])
+				case n == 6:
+					exchange(w.all)
+					w.all[0].take(w.all[1])
 				}
 				if r := w.rng.IntN(4); r < 2 {
 					w.all[r].upkeepOnce()
@@ -220,5 +238,71 @@ func TestDeclarationCountsASelfReferringOrphanOnce(t *testing.T) {
 	all[1].must(put(t, "orders", "x", `{"customer":"nobody","first":"x"}`))
 	if exchange(all); all[1].count("orders") != 1 {
 		t.Errorf("%d orders are counted, want 1", all[1].count("orders"))
+	}
+}
+
+func TestOlderVersionGetsNoSnapshotWithUnfinishedWork(t *testing.T) {
+	t.Parallel()
+	all, _ := newUnlinkedShop(t, 10)
+	r := all[0]
+	r.deferTruncations()
+	for _, begin := range []func(){func() { r.truncateNow("orders") }, func() { r.mustSchema(setReferences("customer->customers")) }} {
+		r.must(shopWrites(t, 10)...)
+		begin()
+		during, err := r.core.OpenSnapshot("during")
+		noError(t, err)
+		r.upkeep()
+		after, err := r.core.OpenSnapshot("after")
+		noError(t, err)
+		if err := during.ForLevel(feature.Layouts - 1); fabric.CodeOf(err) != fabric.UpgradeNeeded {
+			t.Errorf("an older version gets the snapshot: %v", err)
+		}
+		noError(t, errors.Join(during.ForLevel(feature.Layouts), after.ForLevel(feature.Layouts-1), during.Close(), after.Close()))
+	}
+}
+
+// The truncation is deferred where the reference has not arrived yet. A follower is compared after every round.
+func TestBuildMeetsDeferredTruncation(t *testing.T) {
+	t.Parallel()
+	for arrow, want := range map[string]string{"->": "12 12", "=>": "0 0"} {
+		all, _ := newUnlinkedShop(t, 12)
+		a, b := all[0], followReplica(all[1])
+		b.deferTruncations()
+		a.mustSchema(setReferences("customer" + arrow + "customers"))
+		b.wall += 10_000
+		b.renew()
+		b.truncateNow("customers")
+		exchange(all)
+		for i := range 20 {
+			if b.upkeepOnce(); i == 3 {
+				b.crash()
+			}
+			b.compareRunning()
+		}
+		replicateAndMaintain(all)
+		for _, r := range all {
+			if got := fmt.Sprint(r.count("customers"), r.count("orders")); got != want || r.digest(b.wall).Hash != a.digest(b.wall).Hash {
+				t.Errorf("%s at %s: %s customers and orders, want %s and equal digests", arrow, r.name, got, want)
+			}
+		}
+	}
+}
+
+func TestSampleOfReportedProgress(t *testing.T) {
+	t.Parallel()
+	_, running, followed := runAndFollow(t)
+	create(t, running, "orders", nil)
+	orders, _ := running.Collection("orders")
+	for sample, want := range map[string]int64{fmt.Sprintf(`"Filled":{},"Checked":{"%d":50},`, orders.Number): 25, `"Filled":{},`: 0} {
+		sample += `"AwaitsWatermark":false`
+		var r fabric.Report
+		noError(t, json.Unmarshal([]byte("{"+sample+"}"), &r))
+		fabric.Mirror(followed, r)
+		if percent, ok := followed.Promises().Progress(orders, "check", 200); percent != want || ok != (want > 0) {
+			t.Errorf("%s: progress %d, %v", sample, percent, ok)
+		}
+		if data, err := json.Marshal(fabric.ReportOf(followed)); err != nil || !strings.Contains(string(data), sample) {
+			t.Errorf("%s lacks %s: %v", data, sample, err)
+		}
 	}
 }
