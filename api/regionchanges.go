@@ -97,8 +97,12 @@ func (s *changeSource) next(ctx context.Context) (Message, error) {
 		if m, err = s.feed.nextInScope(waiting); !isIdle(err) { // it has ended, so this only takes what came before now
 			return m, err
 		}
+		feed := s.feed.follower.(*fabric.Feed)
+		if feed.AwaitsSweep() {
+			continue
+		}
 		select {
-		case <-s.feed.follower.(*fabric.Feed).Done(): // now may be in the history of a new copy
+		case <-feed.Done(): // now may be in the history of a new copy
 			continue
 		default:
 		}

@@ -24,8 +24,9 @@ type Token struct {
 	// expired is in Unix milliseconds: what had expired by then was told. It travels as a row of the vector, which earlier
 	// versions carry along.
 	expired int64
-	// unswept is the time of the oldest truncation of which removals are yet to be delivered, or 0. It travels as a row, too.
-	unswept clock.Time
+	// parts is 0 unless the next transaction is a truncation that was delivered in part: with the removals in the records up to this
+	// one. It travels as a row, too.
+	parts uint64
 }
 
 // expiredRow is the origin of that row. No location has it.
@@ -64,8 +65,8 @@ func ParseToken(text string) (Token, error) {
 		return Token{}, failure(BadArgument, "%q is no feed token: %v", text, err)
 	}
 	t.expired = t.vector.At(expiredRow).Millis()
-	t.unswept = t.vector.At(unsweptRow)
-	t.vector = t.vector.Without(expiredRow).Without(unsweptRow)
+	t.parts = uint64(t.vector.At(partsRow))
+	t.vector = t.vector.Without(expiredRow).Without(partsRow)
 	return t, nil
 }
 
@@ -80,8 +81,8 @@ func (t Token) String() string {
 	data = codec.AppendUvarint(data, uint64(t.line))
 	data = codec.AppendUvarint(data, t.order)
 	data = codec.AppendUvarint(data, uint64(t.index))
-	if t.unswept != 0 {
-		t.vector = t.vector.With(unsweptRow, t.unswept)
+	if t.parts != 0 {
+		t.vector = t.vector.With(partsRow, clock.Time(t.parts))
 	}
 	return base64.RawURLEncoding.EncodeToString(codec.AppendVector(data, t.vector.With(expiredRow, clock.TimeOf(t.expired))))
 }
@@ -102,7 +103,7 @@ type FeedChange struct {
 // Message is one transaction that a feed delivers.
 type Message struct {
 	Token       Token
-	Transaction string // its stamp; "" for an expiry round, and for the removals of a deferred truncation
+	Transaction string // its stamp; "" for an expiry round, and for a part of a truncation that is not the last
 	Changes     []FeedChange
 }
 
@@ -116,7 +117,8 @@ type Feed struct {
 	elsewhere  *foreignCursor               // what the reader was told at another location, nil when that no longer matters
 	vector     clock.Vector                 // what is read, of this feed alone: tokens take copies
 	expired    int64                        // Unix ms: what had expired by then is read
-	unswept    clock.Time                   // as in Token
+	parts      uint64                       // as in Token
+	removals   *removalReader               // set while the feed stands before a deferred truncation
 	record     *changelog.Record
 	opened     Token
 	ahead      *aheadOfLocation // nil once this location has all that the reader has seen
@@ -165,13 +167,13 @@ func openFeed(c *Core, f *Feed, since Token) (*Feed, error) {
 		if needed <= newest && (oldest == 0 || needed < oldest) || since.order > newest {
 			return nil, historyGone()
 		}
-		f.order, f.vector, f.expired, f.unswept = since.order, since.vector.Clone(), since.expired, since.unswept
+		f.order, f.vector, f.expired, f.parts = since.order, since.vector.Clone(), since.expired, since.parts
 		if since.index > 0 {
 			f.order, f.index = since.order-1, since.index
 		}
 	default:
 		// Rows of incarnations that closed meanwhile are in no vector that was taken after that.
-		seen := since.delivered(withClosed(since.vector, c.state.Load().members, false))
+		seen := withClosed(since.vector, c.state.Load().members, false)
 		f.order, f.vector, f.expired = first, c.trimmedVector(), since.expired
 		if !seen.Dominates(f.vector) {
 			return nil, historyGone()
@@ -255,34 +257,49 @@ func (f *Feed) advance(ctx context.Context) error {
 	}
 }
 
-// take gets the next record if there is one.
+// take gets the next record if there is one. Before a deferred truncation, it only reports whether there is more to read ahead.
 func (f *Feed) take() (found bool, err error) {
-	r, found, newest, _ := f.core.tail.After(f.order)
-	if !found && f.order < newest {
-		data, there, err := f.core.db.Get(f.core.keys.OrderRecord(f.order + 1))
-		if err != nil {
-			return false, err
-		}
-		if !there {
-			return false, historyGone()
-		}
-		if r, err = changelog.DecodeRecord(f.order+1, data); err != nil {
-			return false, err
-		}
-		found = true
+	if f.removals != nil {
+		_, _, newest, _ := f.core.tail.After(f.removals.order)
+		return f.removals.order < newest, nil
 	}
+	r, found, err := recordAfter(f.core, f.order)
 	if found {
 		f.order, f.record = r.Order, &r
 	}
-	return found, nil
+	return found, err
+}
+
+// recordAfter returns the next durable record of the changelog, if there is one.
+func recordAfter(c *Core, order uint64) (changelog.Record, bool, error) {
+	r, found, newest, _ := c.tail.After(order)
+	if found || order >= newest {
+		return r, found, nil
+	}
+	data, found, err := c.db.Get(c.keys.OrderRecord(order + 1))
+	if err != nil {
+		return r, false, err
+	}
+	if !found {
+		return r, false, historyGone()
+	}
+	r, err = changelog.DecodeRecord(order+1, data)
+	return r, err == nil, err
 }
 
 // next returns the next transaction of the present record that concerns the feed.
 func (f *Feed) next() (Message, bool, error) {
 	for int(f.index) < len(f.record.Transactions) {
 		t := &f.record.Transactions[f.index]
+		removals, err := f.takeRemovals(t)
+		if err != nil {
+			return Message{}, false, err
+		}
+		if f.removals != nil {
+			return f.part(removals, t.Stamp)
+		}
 		f.pass(t)
-		if f.rereads && isDeferredRemoval(t) || !slices.ContainsFunc(t.Changes, func(ch changelog.Change) bool { return f.wants(&ch) }) {
+		if !f.wantsAny(t) {
 			continue
 		}
 		if f.elsewhere != nil {
@@ -301,14 +318,13 @@ func (f *Feed) next() (Message, bool, error) {
 		if !t.Stamp.IsZero() {
 			m.Transaction = t.Stamp.String()
 		}
-		for i := range t.Changes {
-			if ch := &t.Changes[i]; f.wants(ch) && !isUnlisted(ch) {
-				change, err := f.change(ch, t.Stamp)
-				if err != nil {
-					return m, false, err
-				}
-				m.Changes = append(m.Changes, change)
+		for _, list := range [...][]changelog.Change{removals, t.Changes} {
+			if m.Changes, err = f.appendChanges(m.Changes, list, t.Stamp); err != nil {
+				return m, false, err
 			}
+		}
+		if len(m.Changes) == 0 && hasMarker(t, truncatedKey) {
+			continue
 		}
 		m.Token = f.token()
 		return m, true, nil
@@ -317,17 +333,31 @@ func (f *Feed) next() (Message, bool, error) {
 	return Message{}, false, nil
 }
 
+// appendChanges appends those changes of a transaction that the reader gets.
+func (f *Feed) appendChanges(out []FeedChange, list []changelog.Change, stamp clock.Stamp) ([]FeedChange, error) {
+	for i := range list {
+		if ch := &list[i]; f.wants(ch) && !isUnlisted(ch) && (f.rereads || !isMarker(ch, truncatedKey)) {
+			change, err := f.change(ch, stamp)
+			if err != nil {
+				return nil, err
+			}
+			out = append(out, change)
+		}
+	}
+	return out, nil
+}
+
 // token names the place behind what was delivered and behind all that follows it in the record and is not wanted. A
 // record that is read needs not be there when the reader comes back.
 func (f *Feed) token() Token {
 	for int(f.index) < len(f.record.Transactions) {
 		t := &f.record.Transactions[f.index]
-		if slices.ContainsFunc(t.Changes, func(ch changelog.Change) bool { return f.wants(&ch) }) {
+		if f.wantsAny(t) {
 			break
 		}
 		f.pass(t)
 	}
-	t := Token{kind: tokenAt, self: f.core.state.Load().self, line: f.core.line, order: f.order, index: f.index, vector: f.vector.Clone(), expired: f.expired, unswept: f.unswept}
+	t := Token{kind: tokenAt, self: f.core.state.Load().self, line: f.core.line, order: f.order, index: f.index, vector: f.vector.Clone(), expired: f.expired}
 	if int(f.index) == len(f.record.Transactions) {
 		t.index = 0
 	}
@@ -337,7 +367,6 @@ func (f *Feed) token() Token {
 // pass counts the next transaction of the record as read.
 func (f *Feed) pass(t *changelog.Transaction) {
 	f.index++
-	f.passMarker(t)
 	switch {
 	case !t.Stamp.IsZero():
 		f.vector.Raise(t.Stamp.Origin, t.Stamp.Time)
@@ -346,12 +375,12 @@ func (f *Feed) pass(t *changelog.Transaction) {
 	}
 }
 
-func (f *Feed) wants(ch *changelog.Change) bool {
-	return !isMarker(ch, sweptKey) && (f.rereads || !isMarker(ch, truncatedKey)) && f.follows(ch)
+// wantsAny reports whether a transaction concerns the feed. What a sweep records counts only as part of its truncation.
+func (f *Feed) wantsAny(t *changelog.Transaction) bool {
+	return !hasMarker(t, removalsKey) && !hasMarker(t, sweptKey) && slices.ContainsFunc(t.Changes, func(ch changelog.Change) bool { return f.wants(&ch) })
 }
 
-// follows reports whether a change is in one of the feed's collections.
-func (f *Feed) follows(ch *changelog.Change) bool {
+func (f *Feed) wants(ch *changelog.Change) bool {
 	if ch.Collection < firstUserNumber {
 		return false
 	}
@@ -362,8 +391,6 @@ func (f *Feed) change(ch *changelog.Change, stamp clock.Stamp) (FeedChange, erro
 	out := FeedChange{Type: ch.Type.String(), Collection: ch.Name, Key: ch.Key, Origin: stamp.Origin, Before: ch.Before}
 	if isMarker(ch, truncatedKey) {
 		out.Key = ""
-	} else if stamp.IsZero() && ch.Type == changelog.Remove {
-		out.Origin = ch.Stamp.Origin // of the truncation
 	}
 	if ch.Type == changelog.Drop || ch.Type == changelog.Points {
 		out.Points = ch.Points
@@ -419,11 +446,11 @@ func (f *Feed) Recalls(part func(collection string) bool) (bool, error) {
 		}
 		for i := int(index); i < len(r.Transactions); i++ {
 			t := &r.Transactions[i]
-			if f.elsewhere != nil && f.elsewhere.canSkip(t, r.At) {
+			if !f.wantsAny(t) || f.elsewhere != nil && f.elsewhere.canSkip(t, r.At) {
 				continue
 			}
 			if slices.ContainsFunc(t.Changes, func(ch changelog.Change) bool {
-				return ch.Type != changelog.Drop && ch.Type != changelog.Points && f.wants(&ch) && part(ch.Name)
+				return (ch.Type != changelog.Drop || isMarker(&ch, truncatedKey)) && ch.Type != changelog.Points && f.wants(&ch) && part(ch.Name)
 			}) {
 				return false, nil
 			}

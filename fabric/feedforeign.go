@@ -44,6 +44,9 @@ func (e *foreignCursor) canSkip(t *changelog.Transaction, recordedAt int64) bool
 		return false
 	}
 	return !slices.ContainsFunc(t.Changes, func(ch changelog.Change) bool {
+		if isMarker(&ch, truncatedKey) {
+			ch.Key = "" // it stands for all documents
+		}
 		_, alreadyDelivered := e.delivered[deliveredKey(ch.Name, ch.Key)]
 		return ch.Type != changelog.Points && (alreadyDelivered || !e.seen.Covers(ch.Stamp))
 	})

@@ -2,7 +2,8 @@ package fabric
 
 import "context"
 
-// Poll is like Next, but does not wait: found is false when the feed has read everything that is durable at this location.
+// Poll is like Next, but does not wait: found is false when the feed has read everything that is durable at this location,
+// or needs more of a truncation's sweep.
 func (f *Feed) Poll() (m Message, found bool, err error) {
 	for {
 		if f.record != nil {
@@ -21,8 +22,12 @@ func (f *Feed) Wait(ctx context.Context) error { return f.wait(ctx, nil) }
 
 // wait is like Wait, but also returns when changed is closed.
 func (f *Feed) wait(ctx context.Context, changed <-chan struct{}) error {
-	_, found, newest, wake := f.core.tail.After(f.order) // tail has the recent changelog records; order is the number of the last one read
-	if found || f.order < newest {
+	order := f.order
+	if f.removals != nil {
+		order = f.removals.order
+	}
+	_, found, newest, wake := f.core.tail.After(order) // tail has the recent changelog records; order is the number of the last one read
+	if found || order < newest {
 		return nil
 	}
 	select {
@@ -44,7 +49,13 @@ func (f *Feed) Done() <-chan struct{} { return f.core.retired.done }
 // position in the local changelog (order), which is valid only for this copy of the fabric (self and line), and a version vector
 // for resuming at other locations.
 func (f *Feed) ResumeToken() Token {
-	return Token{kind: tokenAt, self: f.core.state.Load().self, line: f.core.line, order: f.order, vector: f.vector.Clone(), expired: f.expired, unswept: f.unswept}
+	t := Token{kind: tokenAt, self: f.core.state.Load().self, line: f.core.line, order: f.order, vector: f.vector.Clone(), expired: f.expired, parts: f.parts}
+	if f.removals != nil { // the record is read only up to the truncation
+		if t.index = f.index; t.index == 0 {
+			t.order--
+		}
+	}
+	return t
 }
 
 // LastOrder returns the local number of the newest group commit that the feed has read completely.

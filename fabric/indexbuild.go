@@ -46,7 +46,9 @@ func (b indexBuild) scan(from filling, end []byte) (filling, error) {
 	for size := 0; to.next == nil && it.Next(); {
 		record, changed := b.core.overlay[string(it.Key())] // the writes of the open group commit
 		if !changed {
-			record = it.Value()
+			if record, err = b.core.truncations.unfinished.Apply(it.Key(), it.Value()); err != nil { // the store masks only for sealed groups
+				return from, err
+			}
 		}
 		if err := b.add(it.Key(), record); err != nil {
 			return from, err

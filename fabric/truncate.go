@@ -13,12 +13,8 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-const (
-	// largeCollectionBytes is the size above which a truncation is deferred, however few the records are.
-	largeCollectionBytes = 8 << 20
-	// rewriteOverheadBytes estimates the memory that rewriting a record takes besides its own bytes.
-	rewriteOverheadBytes = 3 << 10
-)
+// largeCollectionBytes is the size above which a truncation is deferred, however few the records are.
+const largeCollectionBytes = 8 << 20
 
 // Truncate empties a collection with one log entry, in the open group. It fails with TooLarge if the documents must be removed in
 // transactions instead. All members must run this version.
@@ -86,9 +82,7 @@ func (ts *truncations) plan(coll *schema.Collection, mayDefer bool) ([]byte, err
 		return nil, tooLarge(TruncateLimit, "collection %s has unique keys: remove its documents in parts", coll.Name).in(coll.Name, "")
 	}
 	limits := &ts.core.limits
-	exceeds, err := ts.exceeds(coll, func(records, size int) bool {
-		return size+max(records-limits.TruncateDocs, 0)*rewriteOverheadBytes > limits.TruncateBytes
-	})
+	exceeds, err := ts.exceeds(coll, func(_, size int) bool { return size > limits.TruncateBytes })
 	if err == nil && exceeds {
 		err = tooLarge(TruncateLimit, "collection %s holds more than the %d bytes that can be emptied at once: drop it and create it anew, or remove documents in parts", coll.Name, limits.TruncateBytes).in(coll.Name, "")
 	}

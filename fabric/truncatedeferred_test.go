@@ -165,7 +165,7 @@ func TestFeedsOfADeferredTruncation(t *testing.T) {
 	a.truncateNow("users")
 	exchange(all)
 	mirror.follow(a, "users")
-	mirror.follow(a, "users")
+	mirror.follow(a, "users") // its token is still before the truncation
 	if mirror.follow(all[2], "users"); len(mirror.keys) > 0 {
 		t.Errorf("a reader that moves during the sweep keeps %v", mirror.keys)
 	}

@@ -96,7 +96,11 @@ func (t *truncationMerge) deferRemovals() {
 	}
 	t.out.Emptied = append(append(t.out.Emptied, c.keys.DocumentSpace(number)), spaces...)
 	t.out.Counts = append(t.out.Counts, sequencer.Count{Collection: number, Delta: -c.seq.Count(number)})
-	t.out.Changes = append(t.out.Changes, changelog.Change{Type: changelog.Drop, Collection: number, Name: t.coll.Name, Key: truncatedKey})
+	marker := changelog.Change{Type: changelog.Drop, Collection: number, Name: t.coll.Name, Key: truncatedKey, Stamp: c.truncated[number]}
+	if len(t.fields) == 0 { // with unique keys, readers expect messages of the size that transactions give them
+		marker.Hash = uint32(c.limits.TruncateBytes)
+	}
+	t.out.Changes = append(t.out.Changes, marker)
 }
 
 // unmaskableKeys returns the store keys of the documents that the open group has written, or entries that the truncation has not seen.

@@ -101,7 +101,7 @@ func (ts *truncations) reportOverwritten(wallMs int64) error {
 		return nil
 	}
 	c := ts.core
-	var removals []changelog.Change
+	var removals removalList
 	for _, key := range sortedKeys(c.overlay) {
 		dkey := []byte(key)
 		ts.noteMerged(dkey, ts.unfinished.Of(dkey))
@@ -118,23 +118,13 @@ func (ts *truncations) reportOverwritten(wallMs int64) error {
 		if !exists || !state.Masks(stored) {
 			continue
 		}
-		removals = appendRemoval(removals, coll, dkey, stored, state.Stamp)
+		removals.add(coll, dkey, stored)
 		if c.overlay[key] != nil {
 			c.seq.Set(c.keys.Fold(clock.TimeOf(wallMs), coll.Number, key[documentKeyOffset:]), nil)
 		}
 	}
-	c.seq.RecordFirst(removals)
+	removals.record(c.seq)
 	return nil
-}
-
-// appendRemoval adds the removal of a masked record, unless that is a tombstone. It keeps neither dkey nor record.
-func appendRemoval(changes []changelog.Change, coll *schema.Collection, dkey, record []byte, stamp clock.Stamp) []changelog.Change {
-	if codec.RecordHidden(record) {
-		return changes
-	}
-	_, hash := codec.RecordRev(record)
-	return append(changes, changelog.Change{Type: changelog.Remove, Collection: coll.Number, Name: coll.Name, Key: string(dkey[documentKeyOffset:]),
-		Stamp: stamp, Hash: hash, Before: bytes.Clone(codec.RecordText(record))})
 }
 
 // upkeep does one round for the first truncation that has work left.
@@ -163,9 +153,8 @@ func (ts *truncations) upkeep(wallMs int64) (more bool, err error) {
 		} else {
 			ts.set(number, state)
 		}
-		c.seq.RecordFirst(work.Changes)
-		if wasSweeping && !ts.unfinished.Sweeping() {
-			c.seq.Record([]changelog.Change{{Type: changelog.Drop, Collection: number, Key: sweptKey}})
+		if wasSweeping && !state.Sweeping {
+			c.seq.Record([]changelog.Change{{Type: changelog.Drop, Collection: number, Key: sweptKey, Stamp: state.Stamp}})
 			c.upkeep.stableFresh = true // folding may have passed the last tombstones
 		}
 		work.Puts = append(work.Puts, ts.record(number))
@@ -180,6 +169,7 @@ func (ts *truncations) sweep(coll *schema.Collection, work *sequencer.Prepared, 
 	c, state := ts.core, ts.unfinished[coll.Number]
 	final := c.pub.foldable(coll).Covers(state.Stamp) && len(coll.ReferencedBy) == 0
 	records, size := 0, 0
+	var removals removalList
 	err = each(ts.store.DB, c.keys.Document(nil, coll.Number, state.Next), layout.End(c.keys.DocumentSpace(coll.Number)), func(dkey, record []byte) (err error) {
 		if records == sweepRoundRecords || size >= sweepRoundBytes {
 			next = string(dkey[documentKeyOffset:])
@@ -189,7 +179,7 @@ func (ts *truncations) sweep(coll *schema.Collection, work *sequencer.Prepared, 
 		if _, written := c.overlay[string(dkey)]; written || !state.Masks(record) {
 			return nil
 		}
-		work.Changes = appendRemoval(work.Changes, coll, dkey, record, state.Stamp)
+		removals.add(coll, dkey, record)
 		ts.noteMerged(dkey, truncation.State{})
 		put := sequencer.Put{Key: bytes.Clone(dkey), Guard: guard(dkey)}
 		if final && codec.RecordQuiet(record) {
@@ -204,5 +194,6 @@ func (ts *truncations) sweep(coll *schema.Collection, work *sequencer.Prepared, 
 	if errors.Is(err, errStopScan) {
 		err = nil
 	}
+	removals.record(c.seq)
 	return next, err
 }

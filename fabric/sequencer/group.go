@@ -53,13 +53,6 @@ func (m *Machine) Record(changes []changelog.Change) {
 	m.record.Transactions = append(m.record.Transactions, changelog.Transaction{Changes: m.withoutShadowed(changes)})
 }
 
-// RecordFirst is like Record, for changes that precede all others of the open group. It adds no empty transaction.
-func (m *Machine) RecordFirst(changes []changelog.Change) {
-	if changes = m.withoutShadowed(changes); len(changes) > 0 {
-		m.record.Transactions = slices.Insert(m.record.Transactions, 0, changelog.Transaction{Changes: changes})
-	}
-}
-
 // withoutShadowed returns the changes that belong in the changelog. It leaves its argument unchanged.
 func (m *Machine) withoutShadowed(changes []changelog.Change) []changelog.Change {
 	if m.shadowed == nil {
