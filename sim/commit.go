@@ -204,11 +204,12 @@ func (s *site) truncate(name string) {
 	if !ok {
 		return
 	}
+	// The real change may have data that allows deferring it. The model lacks that, because the documents must be the same either way.
 	body := codec.AppendChange(nil, codec.Change{Kind: codec.Truncate, Collection: c.Name, Generation: c.Generation})
 	s.core.Begin()
 	stamp, err := s.core.Truncate(name, s.wall())
 	switch {
-	case errors.Is(err, clock.ErrCeiling) || codeOf(err) == fabric.CollectionNotFound:
+	case errors.Is(err, clock.ErrCeiling) || codeOf(err) == fabric.CollectionNotFound || s.w.cfg.truncations && codeOf(err) == fabric.TooLarge:
 		s.renewCeiling()
 		return
 	case err != nil:

@@ -40,6 +40,8 @@ type Config struct {
 	inbox            int                         // bytes that may wait at one location; when zero a share of inboxes
 	// failFast ends the run at its first violation.
 	failFast bool
+	// truncations adds frequent truncations, which most locations defer.
+	truncations bool
 	// only restricts a run with regions to one workload.
 	only string
 }

@@ -60,7 +60,7 @@ func (f *follower) read() {
 		f.w.fail(check.Feeds, f.site, "the token %s is refused: %v", f.token, err)
 		return
 	}
-	feed, err := f.site.core.ChangesOnly(since, f.follows)
+	feed, err := f.open(since)
 	f.visited[f.site.book()] = true
 	ctx, cancel := context.WithCancel(context.Background())
 	cancel() // a feed returns available messages before it checks the context
@@ -80,6 +80,14 @@ func (f *follower) read() {
 	}
 }
 
+// open prefers the feed that clients get where truncations are deferred, because only that lists their removals.
+func (f *follower) open(since fabric.Token) (*fabric.Feed, error) {
+	if f.w.cfg.truncations {
+		return f.site.core.Changes(since, "")
+	}
+	return f.site.core.ChangesOnly(since, f.follows)
+}
+
 // follows reports whether the reader copies a collection. It skips the local one, which differs by location.
 func (f *follower) follows(collection string) bool {
 	return collection != "local" && (f.pinned || !slices.Contains(linkedNames(), collection))
@@ -89,6 +97,9 @@ func (f *follower) apply(m *fabric.Message) {
 	f.w.count.Told++  // counts feed messages
 	f.w.tamperFeed(m) // injects a bug in runs that test the checker itself
 	for _, ch := range m.Changes {
+		if !f.follows(ch.Collection) {
+			continue
+		}
 		id := ch.Collection + "/" + ch.Key
 		if f.w.cfg.Trace != nil {
 			f.log = append(f.log, f.site.name+" "+ch.Type+" "+id+" "+string(ch.Document))

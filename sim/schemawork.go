@@ -23,6 +23,9 @@ func (w *world) schemaWork(rng *random, number int) {
 		w.after(work.between(1_500_000, 6_000_000), again)
 	}
 	w.after(int64(number+1)*1_000_000, again)
+	if number == 0 && w.cfg.truncations {
+		w.truncateOften(work.split())
+	}
 	if number == 0 {
 		w.after(work.between(w.cfg.Duration.Microseconds()/4, w.cfg.Duration.Microseconds()/2), func() { w.declare(&work) })
 	}

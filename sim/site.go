@@ -171,6 +171,7 @@ func (s *site) options() fabric.Options {
 	limits := fabric.DefaultLimits()
 	limits.History = fabric.HistoryLimits{AgeMs: 15_000, Bytes: 1 << 30}
 	limits.Series = seriesLimits()
+	s.limitTruncations(&limits)
 	return fabric.Options{Number: fabricNumber, Region: s.w.scope.region, Limits: limits, Random: s.rng.next, Distort: s.distort(), Compile: s.compileCheck}
 }
 
