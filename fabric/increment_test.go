@@ -1,6 +1,7 @@
 package fabric_test
 
 import (
+	"context"
 	"fmt"
 	"testing"
 	"testing/synctest"
@@ -65,9 +66,10 @@ func TestFirstIncrementsAddUp(t *testing.T) {
 	t.Parallel()
 	withCountingPair(t, func(p countingPair) {
 		commit(p, p.fra, fabric.NewWrite(fabric.Insert, "totals", "empty", value.Object()), p.increment("removed", `{"n":50}`))
-		commit(p, p.fra, fabric.NewWrite(fabric.Remove, "totals", "removed", value.Null()))
+		commit(p, p.fra, fabric.NewWrite(fabric.Remove, "totals", "removed", value.Null()), p.increment("unset", `{"n":50,"sum":{"eur":1}}`))
+		commit(p, p.fra, fabric.NewWrite(fabric.Replace, "totals", "unset", value.Object()))
 		p.replicate()
-		for _, key := range []string{"absent", "empty", "removed"} {
+		for _, key := range []string{"absent", "empty", "removed", "unset"} {
 			w := p.increment(key, `{"n":1,"sum":{"eur":0.1},"left":1,"of":"x"}`)
 			w.Silent = false
 			p.check(p.begin(w).Commit(p.Context(), fabric.TxCommit{}))
@@ -178,5 +180,49 @@ func TestRemoteIncrementsPassSlowTransaction(t *testing.T) {
 		})
 		tx = p.contend(tx, func() { p.expect("a", `{"n":4}`) })
 		p.check(nil, tx.Rollback())
+	})
+}
+
+func TestEndlessRetriesDoNotStallReplication(t *testing.T) {
+	t.Parallel()
+	withCountingPair(t, func(p countingPair) {
+		commit(p, p.fra, p.increment("a", `{"n":0}`))
+		tx := p.contend(p.contend(p.begin(), func() {}), func() {})
+		const attempts, perAttempt = 20, 10
+		current := 0
+		for range attempts {
+			for range perAttempt {
+				_, _, err := tx.View().Get("totals", "a")
+				p.check(nil, err)
+				commit(p, p.syd, p.increment("a", `{"n":1}`))
+				if p.replicate(); text(p, p.fra, "totals", "a") == text(p, p.syd, "totals", "a") {
+					current++
+				}
+			}
+			next, err := tx.Again(p.Context())
+			p.check(next, err)
+			p.check(nil, tx.Rollback())
+			tx = next
+		}
+		p.check(nil, tx.Rollback())
+		if current < attempts*perAttempt/3 {
+			p.Errorf("only %d of %d entries were applied without a wait", current, attempts*perAttempt)
+		}
+	})
+}
+
+// The escrow arrives behind an entry that waits for the attempt.
+func TestAttemptThatNeedsEscrowEndsItsHold(t *testing.T) {
+	t.Parallel()
+	withCountingPair(t, func(p countingPair) {
+		commit(p, p.syd, p.increment("a", `{"n":0}`), p.increment("stock", `{"left":1}`))
+		p.replicate()
+		tx := p.contend(p.contend(p.begin(), func() {}), func() {})
+		commit(p, p.syd, p.increment("a", `{"n":1}`))
+		p.check(tx.Write(p.increment("stock", `{"left":-1}`)))
+		ctx, cancel := context.WithTimeout(p.Context(), 10*oneWayDelay)
+		defer cancel()
+		p.check(tx.Commit(ctx, fabric.TxCommit{}))
+		p.expect("stock", `{"left":0}`)
 	})
 }

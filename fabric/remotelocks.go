@@ -23,9 +23,12 @@ type remoteWait struct {
 }
 
 // admit returns how many of the entries can be applied before one must wait. It runs under the sequencing lock.
-func (w *remoteWait) admit(core *Core, entries []codec.Entry) int {
+func (w *remoteWait) admit(core *Core, entries []codec.Entry, clock env.Clock) int {
 	holds := w.locks.Holds(w.age)
-	for i := 0; i < len(entries) && len(holds) > 0; i++ {
+	if len(holds) == 0 || !w.locks.Pauses.Allows(clock.Monotonic()) {
+		return len(entries)
+	}
+	for i := range entries {
 		changes, _ := codec.DecodeChanges(entries[i].Body) // Core.Apply reports a malformed entry
 		for _, h := range holds {
 			if slices.ContainsFunc(changes, func(ch codec.Change) bool { return isHeld(core, h, &ch) }) {
@@ -67,6 +70,7 @@ func (w *remoteWait) wait(clock env.Clock) {
 		case <-w.blocker.Released():
 		case <-timer.C():
 		}
+		w.locks.Pauses.Spend(now, clock.Monotonic())
 	}
 	w.blocker.Release()
 	w.blocker = nil

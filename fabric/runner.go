@@ -159,7 +159,7 @@ type remoteBatch struct {
 // apply merges entries into the open group until it is full, the quantum has expired or an entry must wait for a lock.
 func (b *remoteBatch) apply(core *Core, wall int64, quantum priority.Quantum) error {
 	for {
-		step := b.locks.admit(core, b.entries[:min(len(b.entries), remoteStep)])
+		step := b.locks.admit(core, b.entries[:min(len(b.entries), remoteStep)], b.clock)
 		rest, refused, err := core.ApplySome(b.entries[:step], b.refused, wall)
 		b.entries, b.refused = b.entries[step-len(rest):], refused
 		if size := core.seq.OpenBytes(); err != nil || len(b.entries) == 0 || b.locks.blocker != nil || size >= remoteBytes || quantum.Expired(b.clock.Monotonic(), size) {

@@ -39,6 +39,8 @@ type Loss struct {
 
 // Queue holds the locks of one fabric. The zero value is ready.
 type Queue struct {
+	Pauses PauseBudget // of the entries that wait for holds
+
 	granted atomic.Int32 // granted locks, which commits must check
 	mu      sync.Mutex
 	age     uint64  // the last age assigned; ages are sequence numbers, so lower is older
