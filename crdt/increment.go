@@ -52,14 +52,41 @@ func withoutPath(object value.Value, path value.Path) value.Value {
 	return object.With(path[0], withoutPath(member, path[1:]))
 }
 
-// RebaseIncrements returns the operations of an entry without the inserts of first increments whose content the document has by now.
-// Repeating such an insert would reset the counters. Only CountFromZero puts a delta below an insert.
-func RebaseIncrements(ops []Op, document value.Value) []Op {
-	return slices.DeleteFunc(slices.Clone(ops), func(insert Op) bool {
-		if insert.Kind != OpInsert || !slices.ContainsFunc(ops, func(op Op) bool { return op.Kind == OpDelta && op.Path.HasPrefix(insert.Path) }) {
-			return false
+// RebaseIncrements rewrites the operations of an entry for a document that others may have created since. Repeating the insert of a first
+// increment would reset the counters, so it gives way to writes of the fields that the document lacks. An insert that contradicts the
+// document stays. absent has an unset for each of these fields. Only CountFromZero puts a delta below an insert.
+func RebaseIncrements(ops []Op, document value.Value) (rebased, absent []Op) {
+	for _, op := range ops {
+		if op.Kind == OpInsert && slices.ContainsFunc(ops, func(o Op) bool { return o.Kind == OpDelta && o.Path.HasPrefix(op.Path) }) {
+			current, _ := document.At(op.Path)
+			if writes, agrees := appendMissing(nil, op.Path, current, op.Value); agrees {
+				for _, w := range writes {
+					rebased, absent = append(rebased, w), append(absent, Op{Kind: OpUnset, Path: w.Path})
+				}
+				continue
+			}
 		}
-		current, _ := document.At(insert.Path)
-		return value.Identical(current, value.MergePatch(current, insert.Value, true, true))
-	})
+		rebased = append(rebased, op)
+	}
+	return rebased, absent
+}
+
+// appendMissing appends a write for each field of wanted that current lacks, and reports whether they agree in all others.
+func appendMissing(writes []Op, path value.Path, current, wanted value.Value) (_ []Op, agrees bool) {
+	if current.Kind() != value.KindObject || wanted.Kind() != value.KindObject {
+		return writes, value.Identical(current, wanted)
+	}
+	for _, m := range wanted.Members() {
+		switch member, found := current.Get(m.Name); {
+		case found:
+			if writes, agrees = appendMissing(writes, path.With(m.Name), member, m.Value); !agrees {
+				return nil, false
+			}
+		case m.Value.Kind() == value.KindObject:
+			writes = append(writes, Op{Kind: OpInsert, Path: path.With(m.Name), Value: m.Value})
+		default:
+			writes = append(writes, Op{Kind: OpAssign, Path: path.With(m.Name), Value: m.Value})
+		}
+	}
+	return writes, true
 }

@@ -61,7 +61,8 @@ func replayDocument(v *View, old *unsentDocument) (*documentReplay, error) {
 		return nil, corrupt(storeKey, err)
 	}
 	rebased := *old
-	rebased.ops = crdt.RebaseIncrements(old.ops, d.current)
+	ops, absent := crdt.RebaseIncrements(old.ops, d.current)
+	rebased.ops, rebased.before = ops, append(absent, old.before...)
 	d.unsentDocument = &rebased
 	// Merge the operations as a new write that has seen everything here. crdt.Pending is a placeholder stamp, newer than all others.
 	for i := range d.ops {
@@ -157,7 +158,7 @@ func (d *documentReplay) write() ([]Write, error) {
 // storeAsConflicts keeps the writes of a transaction that cannot be committed again. It stores them as conflict records at this
 // location, in which Kept is the current value and Lost is the transaction's.
 func (r *Recommit) storeAsConflicts(ctx context.Context, old *unsentTransaction, refusal string) error {
-	records, err := r.conflictRecords(old)
+	records, createdOrRemoved, err := r.conflictRecords(old)
 	if err != nil {
 		return err
 	}
@@ -179,22 +180,22 @@ func (r *Recommit) storeAsConflicts(ctx context.Context, old *unsentTransaction,
 	}
 	// Remember the documents, because later transactions may depend on the refused writes.
 	for _, d := range old.docs {
-		createdOrRemoved := slices.ContainsFunc(d.ops, func(op crdt.Op) bool { return len(op.Path) == 0 })
-		r.refused[d.documentID] = createdOrRemoved || r.refused[d.documentID]
+		r.refused[d.documentID] = createdOrRemoved[d.documentID] || r.refused[d.documentID]
 	}
 	return nil
 }
 
-// conflictRecords returns one record for each path that the transaction wrote.
-func (r *Recommit) conflictRecords(old *unsentTransaction) (out []ConflictRecord, err error) {
+// conflictRecords returns one record for each path that the transaction wrote, and the documents that a replay would create or remove.
+func (r *Recommit) conflictRecords(old *unsentTransaction) (out []ConflictRecord, createdOrRemoved map[documentID]bool, err error) {
 	v := r.Fabric.View()
 	defer func() { _ = v.Close() }()
-	out = old.schemaConflicts()
+	out, createdOrRemoved = old.schemaConflicts(), map[documentID]bool{}
 	for _, t := range old.docs {
 		d, err := replayDocument(v, t)
 		if err != nil {
-			return nil, err
+			return nil, nil, err
 		}
+		createdOrRemoved[t.documentID] = slices.ContainsFunc(d.ops, func(op crdt.Op) bool { return len(op.Path) == 0 })
 		for i := range d.ops {
 			path := d.ops[i].Path
 			if slices.ContainsFunc(d.ops[:i], func(op crdt.Op) bool { return path.HasPrefix(op.Path) }) {
@@ -219,7 +220,7 @@ func (r *Recommit) conflictRecords(old *unsentTransaction) (out []ConflictRecord
 			// Do not bring back personal data that has since been erased, or moved to another geo-partition.
 			filter := subjectFilter{fabric: r.Fabric, view: v}
 			if c.Lost.Value, c.Lost.Present = filter.filterPoints(&old.other[i]), true; filter.err != nil {
-				return nil, filter.err
+				return nil, nil, filter.err
 			}
 		case codec.Messages:
 			payload = AppendMessages(nil, old.other[i].Data)
@@ -227,10 +228,10 @@ func (r *Recommit) conflictRecords(old *unsentTransaction) (out []ConflictRecord
 		if payload != nil {
 			c.Lost.Present = true
 			if c.Lost.Value, err = value.Parse(payload, storedLimits); err != nil {
-				return nil, err
+				return nil, nil, err
 			}
 		}
 		out = append(out, c)
 	}
-	return out, nil
+	return out, createdOrRemoved, nil
 }
