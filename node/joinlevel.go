@@ -24,6 +24,7 @@ func joinLevel(f *fabric.Fabric, offered uint32) (uint32, error) {
 		inUse func(*fabric.Fabric) (bool, error)
 	}{
 		{feature.Layouts, function.HasScheduleIn},
+		{feature.Layouts, function.HasIncrements},
 		{feature.Layouts, pipelinerunner.SpansShards},
 		{feature.Layouts, pipelinerunner.NeedsKafkaRecords},
 		{feature.AssignmentMarkers, access.HasAssignmentMarkers}, // permissions that must not pass to a later fabric of the same name

@@ -135,6 +135,9 @@ func prepareFunction(ctx context.Context, c *api.Call, d *DeployRequest) error {
 			return api.AsError(err)
 		}
 	}
+	if function.UsesIncrement(d.Source) && c.Fabric.Require(ctx, feature.Layouts) != nil {
+		return api.Fail(api.UpgradeNeeded, "a location runs a version without db.increment, or cannot be reached: deploy again when all are upgraded and up")
+	}
 	if len(d.Tickets) > 0 {
 		if err := enduser.PrepareRevocations(ctx, c.Fabric); err != nil {
 			return api.AsError(err)

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"regexp"
+	"strings"
 
 	"github.com/selvedge-db/selvedge/compute/schedule"
 	"github.com/selvedge-db/selvedge/fabric"
@@ -41,20 +42,33 @@ func HasExtendedSchedule(fab *fabric.Fabric) (found bool, err error) {
 // declare that it signs its outgoing HTTP requests, so this searches for the option "sign" in the code of the functions that have
 // secrets and Hosts, the allowlist for such requests.
 func HasSignedRequests(fab *fabric.Fabric) (bool, error) {
+	maySign := func(f *Function) bool { return len(f.Hosts) > 0 && len(f.Secrets) > 0 }
+	return anySource(fab, maySign, regexp.MustCompile(`\bsign["']?\s*:`).MatchString)
+}
+
+// UsesIncrement reports whether code seems to call db.increment, which locations without feature.Layouts lack.
+func UsesIncrement(source string) bool { return strings.Contains(source, "db.increment(") }
+
+// HasIncrements reports whether UsesIncrement holds for an active function of the fabric.
+func HasIncrements(fab *fabric.Fabric) (bool, error) {
+	return anySource(fab, func(*Function) bool { return true }, UsesIncrement)
+}
+
+// anySource reports whether the code of a selected active function matches.
+func anySource(fab *fabric.Fabric, selected func(*Function) bool, matches func(source string) bool) (bool, error) {
 	all, err := All(fab)
 	if err != nil {
 		return false, err
 	}
-	option := regexp.MustCompile(`\bsign["']?\s*:`)
 	for i := range all {
-		if len(all[i].Hosts) == 0 || len(all[i].Secrets) == 0 {
+		if !selected(&all[i]) {
 			continue
 		}
 		code, err := all[i].Code(context.Background(), fab)
 		if err != nil && !errors.Is(err, ErrVersionNotFound) { // the function may have been dropped since
 			return false, err
 		}
-		if option.MatchString(code.Source) {
+		if matches(code.Source) {
 			return true, nil
 		}
 	}

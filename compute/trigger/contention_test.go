@@ -6,12 +6,16 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/selvedge-db/selvedge/api"
 	"github.com/selvedge-db/selvedge/api/functions"
+	"github.com/selvedge-db/selvedge/compute/function"
 	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/internal/feature"
 	"github.com/selvedge-db/selvedge/value"
 )
 
 // Two calls take longer than another writer waits for a lock, so a function that reads the counter needs its batch split.
+// The sleeps pass in the virtual time of inLocation.
 func TestSlowTriggerOnHotCounter(t *testing.T) {
 	t.Parallel()
 	for reads, maxCalls := range map[bool]int32{false: 3, true: 24} {
@@ -43,4 +47,19 @@ func TestSlowTriggerOnHotCounter(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestIncrementIsRefusedBesideAnOlderLocation(t *testing.T) {
+	t.Parallel()
+	inLocation(t, func(l *location) {
+		d := functions.DeployRequest{Name: "count", Source: "db.increment('totals', event)"}
+		l.deploy(d, copyToOut)
+		if found, err := function.HasIncrements(l.fabric); !found {
+			l.Errorf("an older location may join: %v", err)
+		}
+		l.level.Store(feature.Layouts - 1)
+		if _, err := functions.Of(l.service).Deploy(l.Context(), l.rootCall(), d); err == nil || api.AsError(err).Code != api.UpgradeNeeded {
+			l.Errorf("got %v, want a refusal", err)
+		}
+	})
 }
