@@ -76,7 +76,7 @@ type joined struct {
 	queryWrote    bool
 	refusedRegion string
 
-	overflow error // a write of a query has not fitted into the transaction, which ignoreErrors may have hidden
+	overflow error // a write of a query has not fitted into the transaction
 }
 
 // finished remembers how the last transactions ended, for those who ask or commit again.

@@ -13,6 +13,9 @@ const (
 	TruncateLimit                     // the size of a collection that is truncated
 )
 
+// TransactionFull reports whether the transaction has no room for a write, which says nothing against that write itself.
+func (e *Error) TransactionFull() bool { return e.Code == TooLarge && e.Limit == TransactionLimit }
+
 func tooLarge(limit SizeLimit, format string, args ...any) *Error {
 	e := failure(TooLarge, format, args...)
 	e.Limit = limit

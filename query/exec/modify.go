@@ -1,6 +1,8 @@
 package exec
 
 import (
+	"errors"
+
 	"github.com/selvedge-db/selvedge/query/ast"
 	"github.com/selvedge-db/selvedge/query/exec/closure"
 	"github.com/selvedge-db/selvedge/query/plan"
@@ -134,7 +136,7 @@ func (w *writing) row(row []value.Value) error {
 		return w.t.failed
 	}
 	if err != nil {
-		if !w.s.options.IgnoreErrors {
+		if !w.s.options.IgnoreErrors || isTransactionFull(err) {
 			return err
 		}
 		w.t.stats.WritesIgnored++
@@ -155,6 +157,12 @@ func (w *writing) row(row []value.Value) error {
 	bytes := w.kept.add(row)
 	w.held += bytes
 	return w.t.grow(bytes)
+}
+
+// isTransactionFull reports an error that ignoreErrors must not hide, or the query would commit an arbitrary part of its writes.
+func isTransactionFull(err error) bool {
+	var e interface{ TransactionFull() bool }
+	return errors.As(err, &e) && e.TransactionFull()
 }
 
 func (w *writing) reset() {
