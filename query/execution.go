@@ -175,7 +175,7 @@ func (x *Execution) config(in rows.Snapshot, t rows.Transaction) exec.Config {
 		Clock: x.e.host.now, NowMs: x.about.startedMs, Random: x.e.host.random, Sleep: x.e.host.sleep, Turn: x.r.Turn, MaxWarnings: o.MaxWarnings,
 		FailOnWarning: o.FailOnWarning, Workers: l.Workers, Profile: o.Profile > 1, User: x.r.User, Pool: &x.e.runs,
 		UserAttributes: x.r.UserAttributes, KeyAttributes: x.r.KeyAttributes, Region: x.r.Region, Forwarded: x.r.Forwarded,
-		ExactKeys: x.r.ExactKeys, CheckWrite: x.r.CheckWrite,
+		ExactKeys: x.r.ExactKeys, CheckWrite: x.r.CheckWrite, JoinsTransaction: x.r.Transaction != nil,
 	}
 	if p := x.r.Part; p != nil {
 		c.NowMs, c.Remote = p.NowMs, p.Remote

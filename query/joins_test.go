@@ -159,6 +159,20 @@ func TestJoinsThatKeepTheirRanges(t *testing.T) {
 	r := b.request(duplicates + "RETURN 1")
 	r.Store = ruledStore{r.Store}
 	check("row rules", r)
+
+	for _, outer := range []string{"FILTER a._key > 'k100'", "LIMIT 100"} {
+		r = b.request("FOR a IN p " + outer + " FOR b IN p FILTER a.email == b.email AND a._key < b._key RETURN 1")
+		if b.rowsRead(r) == b.rowsRead(withoutRangeHash(r)) {
+			t.Errorf("%s builds no table", r.Text)
+		}
+		tx, err := r.Store.Begin(t.Context())
+		if err != nil {
+			t.Fatal(err)
+		}
+		r.Transaction = tx
+		check("a transaction that reads a part", r)
+		_ = tx.Close()
+	}
 }
 
 func TestJoinsStayLinearInWritesAndShards(t *testing.T) {

@@ -94,14 +94,17 @@ func (f *fetcher) openEntries(c *rows.Collection, x *rows.Index, b rows.Bounds, 
 }
 
 // mayHash reports whether a table is safe. Across regions it would open those that the ranges avoid, and a region may refuse the lookups
-// by key. Shards have no such policy.
-func (t *task) mayHash(c *rows.Collection) bool {
+// by key. Shards have no such policy. The caller's transaction must not conflict with writes outside the ranges.
+func (t *task) mayHash(c *rows.Collection, h *plan.RangeHash) bool {
+	if t.JoinsTransaction && !h.ReadsAll {
+		return false
+	}
 	return c.Placement == nil || c.Placement.Shards > 0 || t.Region != ""
 }
 
 // matches returns the part of a range that may match a row, or nil if the caller must read the whole range.
 func (f *fetcher) matches(c *rows.Collection, x *rows.Index, b rows.Bounds, row []value.Value) *matchCursor {
-	if f.hashStep == nil || f.rejected <= f.hashStep.Cost || f.t.failed != nil || !f.t.mayHash(c) {
+	if f.hashStep == nil || f.rejected <= f.hashStep.Cost || f.t.failed != nil || !f.t.mayHash(c, f.hashStep.RangeHash) {
 		return nil
 	}
 	if f.hash == nil {

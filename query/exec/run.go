@@ -90,6 +90,8 @@ type Config struct {
 	// Forwarded means that another location has received the query, so that its local collections are missing here.
 	Forwarded bool
 	ExactKeys bool // no collection is sharded
+	// JoinsTransaction says that the transaction is the caller's, so the engine cannot repeat it after a conflict.
+	JoinsTransaction bool
 	// CheckWrite, unless nil, runs before each write of a placed row. A fatal error ends the query.
 	CheckWrite func(*rows.Write) (fatal bool, err error)
 

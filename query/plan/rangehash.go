@@ -14,6 +14,8 @@ type RangeHash struct {
 	Keys, Probes []ast.Expr // the sides of the equalities: on the document, and on the outer row
 	// Cost is the estimated number of reads that build the table. The loop builds it once its filter has rejected as many documents.
 	Cost int64
+	// ReadsAll says that the query scans the whole collection anyway, so the table adds nothing to what a commit validates.
+	ReadsAll bool
 }
 
 // hashJoinRanges gives a RangeHash to each repeated scan of a range whose filter has a join equality. It must follow the rules that
@@ -31,10 +33,23 @@ func hashJoinRanges(b *builder, p *Plan) bool {
 		if f.Hash = joinEqualities(n, f); f.Hash == nil {
 			continue
 		}
-		f.Hash.Cost = int64(b.size(c))
+		f.Hash.Cost, f.Hash.ReadsAll = int64(b.size(c)), b.whole.scansAll(c)
 		changed = true
 	}
 	return changed
+}
+
+// scansAll reports whether a plan has a full scan of a collection that no LIMIT ends.
+func (p *Plan) scansAll(c *rows.Collection) (found bool) {
+	for _, n := range p.nodes {
+		switch n := n.(type) {
+		case *EnumerateCollection:
+			found = found || n.Collection.Name == c.Name && n.Limit == nil && !n.Random
+		case *LimitNode:
+			found = false
+		}
+	}
+	return found
 }
 
 // rangeCollection returns the collection of which a node reads ranges of keys or of index entries, or nil.
