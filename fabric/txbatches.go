@@ -1,7 +1,6 @@
 package fabric
 
 import (
-	"slices"
 	"strings"
 
 	"github.com/selvedge-db/selvedge/codec"
@@ -12,6 +11,9 @@ import (
 // BatchCheckpointPrefix begins the keys of those checkpoints.
 const BatchCheckpointPrefix = "batched:checkpoint:"
 
+// MigrationCheckpointPrefix begins the keys of the checkpoints of migrations.
+const MigrationCheckpointPrefix = "migration:"
+
 const applicationCollection = "_system.application"
 
 // AsBulk makes the commit yield to interactive ones, like a chunk of an import. It reports whether those were recent, in which case
@@ -21,13 +23,17 @@ func (t *Tx) AsBulk() (contended bool) {
 	return t.fabric.pipeline.arbiter.Contended(t.fabric.cfg.Env.Clock.Monotonic())
 }
 
-// batchRefusal returns why Recommit refuses a batch, or "" for any other transaction. Recommit leaves out the checkpoint, so the query
-// would apply the batch a second time when it resumes.
+// batchRefusal returns why Recommit refuses a batch, or "" for any other transaction. A location that has repeated the batch has written
+// an equal checkpoint, which is no conflict, so the batch would count twice. Outside regions, the lock of a migration conflicts instead.
 func batchRefusal(changes []codec.Change) string {
-	if slices.ContainsFunc(changes, func(ch codec.Change) bool {
-		return ch.Collection == applicationCollection && strings.HasPrefix(ch.Key, BatchCheckpointPrefix)
-	}) {
-		return "it belongs to a batched query: repeat that query with its id, which writes the batches that are missing"
+	for i := range changes {
+		switch ch := &changes[i]; {
+		case ch.Collection != applicationCollection:
+		case strings.HasPrefix(ch.Key, BatchCheckpointPrefix):
+			return "it belongs to a batched query: repeat that query with its id, which writes the batches that are missing"
+		case strings.HasPrefix(ch.Key, MigrationCheckpointPrefix):
+			return "it belongs to a migration: apply again, which writes the batches that are missing"
+		}
 	}
 	return ""
 }

@@ -17,7 +17,7 @@ import (
 const (
 	format           = 1
 	lockKey          = "lock"
-	checkpointPrefix = "migration:"
+	checkpointPrefix = fabric.MigrationCheckpointPrefix
 	partBytes        = 1 << 20
 )
 
