@@ -13,7 +13,7 @@ func TestBatchedQueriesOfVersion1(t *testing.T) {
 	t.Parallel()
 	for stored, into := range map[string]any{
 		`{"id":"a","owner":"b","digest":"c","source":"d","sourceId":"1","scopes":["eu"],"location":"fra","now":2,"blocksMoves":true,"awaitsMoves":true,"cancelled":true}`: new(batched.Job),
-		`{"state":"running","scanned":1,"total":2,"written":3,"ignored":4,"next":"a","last":"z","fits":5}`:                                                                new(batched.Checkpoint),
+		`{"state":"running","scanned":1,"total":2,"written":3,"ignored":4,"sourceId":"6","next":"a","last":"z","fits":5}`:                                                 new(batched.Checkpoint),
 	} {
 		err := json.Unmarshal([]byte(stored), into)
 		if again, _ := json.Marshal(into); err != nil || string(again) != stored {

@@ -83,13 +83,19 @@ func (b BatchedQueries) Cancel(ctx context.Context, id string) (BatchedReply, er
 		if j.ID == "" || j.Owner != shortHash(b.Call.Identity.Bearer()) && b.Call.RequireAdmin() != nil {
 			return Fail(QueryNotFound, "you have no batched query %s", quote(id)).WithHelp("Use the id, the fabric and the region of its first request.")
 		}
-		j.Cancelled, j.BlocksMoves, j.AwaitsMoves = true, false, false
+		j.Cancelled, j.AwaitsMoves = true, false
 		return nil
 	})
 	if err != nil {
 		return BatchedReply{}, err
 	}
 	reply, err := b.inScopes(ctx, batchedTask{Job: job})
+	if err == nil && job.BlocksMoves { // until now, a request that was under way could commit batches
+		_, err = b.changeJob(ctx, id, func(j *batched.Job) error {
+			j.BlocksMoves = false
+			return nil
+		})
+	}
 	if job.Owner != shortHash(b.Call.Identity.Bearer()) { // the counts may be of documents that an administrator cannot see
 		reply.Progress = batched.Progress{State: reply.State}
 	}

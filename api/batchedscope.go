@@ -99,7 +99,7 @@ func (b BatchedQueries) settleRegion(ctx context.Context) error {
 
 func isTransactionTooLarge(err error) bool {
 	e, ok := errors.AsType[*fabric.Error](err)
-	return ok && e.Code == fabric.TooLarge && e.Limit == fabric.TransactionLimit
+	return ok && e.TransactionFull()
 }
 
 // queryBatch is one attempt at one transaction of a batched query.
@@ -135,6 +135,9 @@ func (b *queryBatch) run(ctx context.Context) (err error) {
 	}
 	if err != nil || b.budget <= 0 || b.task.Time <= 0 {
 		return err
+	}
+	if own, exists := b.call.Fabric.Collection(job.Source); exists {
+		at.SourceID = own.ID()
 	}
 	if at.Fits > 0 { // one large batch must not slow down all later ones
 		at.Fits = min(at.Fits+at.Fits/16+1, batched.MaxSize)

@@ -224,6 +224,10 @@ func (e Erasure) removals(v *View, limit int, wanted func(*schema.Collection) bo
 	}
 	if errors.Is(err, errStopScan) {
 		err = nil
+	} else if err == nil {
+		var narrowed []Write
+		narrowed, err = narrowCheckpoints(v, set, &markers)
+		writes = append(writes, narrowed[:min(len(narrowed), limit-len(writes))]...)
 	}
 	return writes, errors.Join(err, markers.err)
 }

@@ -47,6 +47,7 @@ func (s subjectService) member(tenant, parent string, f *fabric.Fabric) subject.
 	m.BusyConsumer = func(ctx context.Context, name string, withEvents bool) (string, error) {
 		return busyConsumer(ctx, f, name, withEvents)
 	}
+	m.BusyJob = func() (string, error) { return busyJob(f.Scope.Parent()) }
 	m.Holdup = func(hash string) (string, error) {
 		_, waitsFor, err := withoutHeldSubjects(f, []string{hash})
 		return waitsFor, err

@@ -59,10 +59,11 @@ func (p *Progress) Add(scope Progress) {
 	}
 }
 
-// Checkpoint is the state of a query in one scope.
+// Checkpoint is the state of a query in one scope. An erasure rewrites it too; see fabric/erasurecheckpoints.go.
 type Checkpoint struct {
 	Progress
-	Next string `json:"next,omitempty"` // the key at which the next batch begins
+	SourceID string `json:"sourceId,omitempty"` // in this scope
+	Next     string `json:"next,omitempty"`     // the key at which the next batch begins
 	// Last is the highest key at the time of the first batch. Without that bound, a steady writer could keep the query from ending.
 	Last string `json:"last,omitempty"`
 	Fits int    `json:"fits,omitempty"` // if a batch has been too large: a number of documents that was not

@@ -34,6 +34,8 @@ type Member struct {
 	Holdup func(hash string) (string, error)
 	// BusyConsumer says which trigger or pipeline has not finished with a subject's messages, or returns "". It may be nil.
 	BusyConsumer func(ctx context.Context, name string, withEvents bool) (string, error)
+	// BusyJob says which job over several regions would miss a subject that moves, or handle it twice, or returns "". It may be nil.
+	BusyJob func() (string, error)
 
 	pageRows int // see State.PageRows
 }

@@ -121,7 +121,7 @@ func (r *Runner) execute(ctx context.Context, hash string, step Step) (progresse
 		return false, err
 	}
 	if o := step.Offer; o != nil && o.Refusal == "" && o.After == "" {
-		if o.Refusal, err = r.awaitConsumers(ctx, o.name, false); err != nil {
+		if o.Refusal, err = r.reasonToStay(ctx, o.name); err != nil {
 			return false, err
 		} else if o.Refusal != "" {
 			o.Documents = nil
@@ -150,6 +150,16 @@ func (r *Runner) execute(ctx context.Context, hash string, step Step) (progresse
 		return true, r.commit(ctx, func(s *State) (*fabric.Transaction, error) { return s.MarkNotified(hash, step.Notify[0].Now) })
 	}
 	return false, nil
+}
+
+// reasonToStay returns what prevents a move, or "". All members know of the move by now, so a job that begins later will see it.
+func (r *Runner) reasonToStay(ctx context.Context, name string) (string, error) {
+	if r.BusyJob != nil {
+		if reason, err := r.BusyJob(); reason != "" || err != nil {
+			return reason, err
+		}
+	}
+	return r.awaitConsumers(ctx, name, false)
 }
 
 func (r *Runner) sendOffer(ctx context.Context, o *Offer) error {
