@@ -51,7 +51,8 @@ func (e Env) awaitDefinitions(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		if target == nil && parent.Watermark().Millis() >= until { // all earlier writes have arrived here
+		alone := parent.IdleAlone() && e.Clock.WallMs() >= until              // the watermark stands still then, but no write can be missing
+		if target == nil && (alone || parent.Watermark().Millis() >= until) { // all earlier writes have arrived here
 			target = parent.Seen() // the version vector of the writes applied here
 		}
 		stable = target != nil && parent.Core().Stable().Dominates(target) // every location has applied them

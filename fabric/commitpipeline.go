@@ -147,9 +147,13 @@ const idleAfter = 10 * time.Second
 // markActive records that the fabric is in use.
 func (p *commitPipeline) markActive() {
 	now := p.cfg.Env.Clock.Monotonic().Milliseconds()
-	if now-p.lastActive.Swap(now) <= idleAfter.Milliseconds() {
-		return
+	if now-p.lastActive.Swap(now) > idleAfter.Milliseconds() {
+		p.resumeUpkeep()
 	}
+}
+
+// resumeUpkeep ends the idle wait of the upkeep loop.
+func (p *commitPipeline) resumeUpkeep() {
 	select {
 	case p.resumed <- struct{}{}:
 	default:
@@ -356,6 +360,9 @@ func (p *commitPipeline) seal(core *Core, wall int64, acks []ack) {
 	}
 	if g != nil && len(g.brought) > 0 { // the group has log entries
 		p.markActive()
+	}
+	if g != nil && len(g.Record.Transactions) > 0 {
+		p.forgetExpiry(core)
 	}
 	p.delay.unanswered.Add(countUnanswered(acks))
 	p.groups <- inFlightGroup{core, g, acks, queued}

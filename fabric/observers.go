@@ -90,3 +90,7 @@ func (w *collectionWatch) isAffectedBy(r *changelog.Record) bool {
 	}
 	return false
 }
+
+// Changed returns a channel that is closed when the next group commit is durable, a snapshot is installed or the store fails. It may be
+// closed earlier. A reader that calls it before reading misses no change.
+func (f *Fabric) Changed() <-chan struct{} { return f.pipeline.changed.wait() }

@@ -243,7 +243,6 @@ type SeriesLimits struct {
 }
 
 const (
-	purgeEveryMs    = 10_000
 	settledPerRound = 256
 	purgedPerRound  = 1024
 )
@@ -307,14 +306,14 @@ func (c *Core) planSeries(collection *schema.Collection, wallMs int64) (*pointsW
 	draining := c.upkeep.draining[collection.Number]
 	w.merge = waiting > 0 && (draining || waiting >= w.limits.Batches || wallMs-first.Time.Millis() >= w.limits.AgeMs)
 	at := c.upkeep.purgePoints[collection.Number]
-	if collection.Series.Retention > 0 && (at.from != nil || wallMs-at.began >= purgeEveryMs) {
+	if collection.Series.Retention > 0 && (at.from != nil || wallMs-at.checkedAt >= purgeEveryMs) {
 		// As with documents: nobody may ask for the digest of an earlier state then, and who does not know the declaration
 		// yet could still see them.
 		if w.purge, err = c.ruleStable(collection); err != nil {
 			return nil, err
 		}
 		if w.from = at.from; w.from == nil && w.purge {
-			at.began = wallMs
+			at.checkedAt, w.purge = wallMs, at.isDue(w, wallMs)
 			c.upkeep.purgePoints[collection.Number] = at
 		}
 	}
@@ -361,10 +360,8 @@ func (c *Core) applyPoints(list []*pointsWork) (more bool, err error) {
 		} else {
 			delete(c.upkeep.draining, w.collection.Number)
 		}
+		c.upkeep.purgePoints[w.collection.Number] = c.upkeep.purgePoints[w.collection.Number].after(w)
 		if w.purge {
-			at := c.upkeep.purgePoints[w.collection.Number]
-			at.from = w.next
-			c.upkeep.purgePoints[w.collection.Number] = at
 			if w.round.Purged && !w.collection.Local {
 				w.round.Puts = append(w.round.Puts, sequencer.Put{Key: c.keys.State(layout.StateWatermark), Value: layout.Long(nil, uint64(w.watermark))})
 			}
@@ -430,12 +427,6 @@ func (f *Fabric) pointsRound() (more bool) {
 		return nil
 	})
 	return more && err == nil
-}
-
-// purgingAt is where the look for expired points goes on, and when it began.
-type purgingAt struct {
-	from  []byte
-	began int64
 }
 
 // Points opens a time series collection for reading.

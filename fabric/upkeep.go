@@ -28,7 +28,7 @@ type upkeepState struct {
 	references   buildStatus
 	contended    bool // there were recent commits, so builds take small rounds
 	draining     map[uint32]bool
-	purgePoints  map[uint32]purgingAt
+	purgePoints  map[uint32]retentionPass
 	conflicts    struct {
 		cursor []byte                 // where the look for old conflict records goes on, nil between two rounds
 		began  int64                  // wall ms of the last round

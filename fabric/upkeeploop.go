@@ -58,6 +58,7 @@ func (f *Fabric) upkeepLoop(ctx context.Context) {
 			more = orphansRound(ctx, f, failures) || more      // removes documents whose foreign key has lost its target
 			more = expiryEventsRound(ctx, f, failures) || more // removes expired documents
 		}
+		failures.report(ctx, "finding the next expiry", f.pipeline.findExpiry())
 	}
 }
 
@@ -108,7 +109,7 @@ func idleIntervalOf(f *Fabric) time.Duration {
 	switch {
 	case !isIdle(f):
 		return 0
-	case isAlone(f):
+	case isAlone(f) && !f.Core().expiry.isSet(): // a long wait would miss the deadline, or a jump of the wall clock
 		// Wake up often enough to trim old log entries and reports of write conflicts on time.
 		return max(idleInterval, min(idleAloneInterval, retention/conflictRoundsPerHistory))
 	}
@@ -148,7 +149,7 @@ func isIdle(f *Fabric) bool {
 		return false
 	}
 	for _, coll := range state.schema.WithUpkeep() {
-		if coll.Expiring() || coll.Series != nil {
+		if coll.Expiring() && core.expiry.isNear(f.pipeline.wall()) || coll.Series != nil {
 			return false // data expires or is compacted over time
 		}
 		if len(coll.PendingEscrow) > 0 || len(pendingPromises(coll)) > 0 {

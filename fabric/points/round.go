@@ -20,6 +20,10 @@ type Round struct {
 	More          bool  // there is more to do
 	Purged        bool  // points that had expired are gone
 
+	// Purge sets these for the series that it has visited.
+	NextExpiry int64 // when their next chunk expires; math.MaxInt64 if none is left
+	Unexpired  int   // how many had nothing to delete
+
 	table   *Table
 	reader  kv.Reader
 	settled clock.Time // nothing with a stamp up to it can still arrive
@@ -422,13 +426,12 @@ func (r *Round) settle(l *lane, key []byte, start int64, note []byte) error {
 // that everybody has passed, and gives the place to go on from, nil when it has seen all.
 func (t *Table) Purge(reader kv.Reader, passedMs int64, from []byte, most int) (*Round, []byte, error) {
 	r := t.round(reader, 0)
-	if t.Decl.Retention == 0 {
+	if r.NextExpiry = math.MaxInt64; t.Decl.Retention == 0 {
 		return r, nil, nil
 	}
-	since := t.since(passedMs)
-	lanes := []purging{{t.points(), func(last int64) bool { return last < since }}}
+	lanes := []purging{{t.points(), func(last int64) int64 { return last + t.Decl.Retention }}}
 	for _, b := range t.Decl.Rollups {
-		lanes = append(lanes, purging{t.rollup(b), func(last int64) bool { return b.Next(last) <= since }})
+		lanes = append(lanes, purging{t.rollup(b), func(last int64) int64 { return b.Next(last) - 1 + t.Decl.Retention }})
 	}
 	w, err := t.walk(reader, lanes[0].lane, selection{}, nil)
 	if err != nil {
@@ -452,21 +455,25 @@ func (t *Table) Purge(reader kv.Reader, passedMs int64, from []byte, most int) (
 			r, err = r.counting()
 			return r, nil, err
 		}
+		deleted := len(r.Deletes)
 		for i := range lanes {
-			if err := r.purge(&lanes[i], w.key); err != nil {
+			if err := r.purge(&lanes[i], w.key, passedMs); err != nil {
 				return nil, nil, err
 			}
+		}
+		if len(r.Deletes) == deleted {
+			r.Unexpired++
 		}
 	}
 }
 
 type purging struct {
 	lane
-	gone func(last int64) bool
+	expiry func(last int64) int64 // of a chunk, given its last time
 }
 
 // purge takes away the first chunks of a series, as long as all in them is gone.
-func (r *Round) purge(l *purging, key []byte) error {
+func (r *Round) purge(l *purging, key []byte, passedMs int64) error {
 	prefix := l.series(key)
 	it, err := r.reader.Scan(prefix, sortable(bytes.Clone(prefix), math.MaxInt64))
 	if err != nil {
@@ -485,7 +492,8 @@ func (r *Round) purge(l *purging, key []byte) error {
 		if c.was, err = codec.DecodePointChunk(it.Value()); err != nil {
 			return corrupt(it.Key(), err)
 		}
-		if !l.gone(c.was.Last) {
+		if at := l.expiry(c.was.Last); at > passedMs {
+			r.NextExpiry = min(r.NextExpiry, at)
 			break
 		}
 		r.drop(&c)
