@@ -2,6 +2,7 @@ package trigger
 
 import (
 	"context"
+	"math"
 	"time"
 
 	"github.com/selvedge-db/selvedge/compute"
@@ -24,6 +25,8 @@ const (
 	timerPollInterval    = time.Second      // an earlier timer may be set
 	takeoverDelay        = 10 * time.Second // how late the owner may be before another location fires
 	maxTimersPerCommit   = 100
+
+	noTimers = time.Duration(math.MaxInt64) // the wait of a function without timers
 )
 
 // pollingTask returns a task that calls fire in a loop. Between calls it waits for the duration that fire returns, but at most for the interval.
@@ -89,6 +92,27 @@ func (t *trigger) fireSchedule(ctx context.Context) (time.Duration, error) {
 	})
 }
 
+// runTimers fires timers until the context ends. Without timers it sleeps until one may have been set.
+func (t *trigger) runTimers(ctx context.Context, clearFailure func()) error {
+	changed := make(chan struct{}, 1)
+	defer t.env.Fabric.Observers().Watch(function.Timers, changed)()
+	for ctx.Err() == nil {
+		wait, err := t.fireTimers(ctx)
+		if err != nil {
+			return err
+		}
+		clearFailure()
+		_ = env.Sleep(ctx, t.env.Clock, min(wait, timerPollInterval)) // the loop checks the context
+		if wait == noTimers {
+			select {
+			case <-changed:
+			case <-ctx.Done():
+			}
+		}
+	}
+	return ctx.Err()
+}
+
 // fireTimers publishes the timers that are due, and returns how long the caller may sleep.
 func (t *trigger) fireTimers(ctx context.Context) (time.Duration, error) {
 	prefix := function.TimerPrefix(t.function, t.consumer.Since)
@@ -96,7 +120,7 @@ func (t *trigger) fireTimers(ctx context.Context) (time.Duration, error) {
 	next, err := function.NextTimers(v, prefix, 1)
 	_ = v.Close()
 	if err != nil || len(next) == 0 {
-		return timerPollInterval, err
+		return noTimers, err
 	}
 	return t.fireWhenDue(ctx, prefix, next[0].Due, func(ctx context.Context, tx compute.Tx) error { return t.publishTimers(ctx, tx, prefix) })
 }

@@ -113,7 +113,7 @@ func (r *runner) tasksOf(t *trigger) (tasks []compute.Task) {
 		}
 	case kindTimers:
 		add("/timers", t.consume)
-		add("/timers/clock", t.pollingTask(timerPollInterval, t.fireTimers))
+		add("/timers/clock", t.runTimers)
 	case kindRequests:
 		for i := range sendersPerFunction {
 			add("/requests/"+strconv.Itoa(i), func(ctx context.Context, clearFailure func()) error {

@@ -19,6 +19,7 @@ type Status struct {
 	Term       string          // empty if no location has claimed it
 	Checkpoint Checkpoint      // how far the partition has been consumed
 	Overdue    parking.Summary // summary of the delayed and failed messages if one of them is due, else zero
+	parkedDue  int64           // when the first of them is due, if that is in the future, else 0
 }
 
 // OwnedBy reports whether a location owns the partition.

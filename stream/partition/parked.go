@@ -16,6 +16,8 @@ func (s *Status) ReadOverdue(v *fabric.View, coll *fabric.Collection, table stre
 	parked, err := table.Summary(v, coll)
 	if parked.Messages > 0 && parked.Due <= nowMs {
 		s.Overdue = parked
+	} else if parked.Messages > 0 {
+		s.parkedDue = parked.Due
 	}
 	return err
 }

@@ -66,6 +66,7 @@ type puller struct {
 
 	ready     chan struct{} // wakes collect; shared by all consumers
 	consumers []partitionConsumer
+	retryJoin bool // a partition that seemed to be owned has refused its consumer
 	messages  []stream.LeasedMessage
 	bytes     int // the total size of their payloads
 }
@@ -107,6 +108,7 @@ func (p *puller) collect(ctx context.Context) error {
 	timer := p.set.coordinator.cfg.Clock.Timer(PollInterval)
 	defer timer.Stop()
 	for {
+		changed := p.set.sub.Log.Fabric.Changed()
 		if err := p.joinOwnedPartitions(ctx); err != nil {
 			return err
 		}
@@ -125,11 +127,29 @@ func (p *puller) collect(ctx context.Context) error {
 		select {
 		case <-p.ready:
 		case <-timer.C():
+			p.waitWhileIdle(timer, changed, expired)
 		case <-expired:
 		}
 		if ctx.Err() != nil {
 			return errcode.From(ctx.Err())
 		}
+	}
+}
+
+// waitWhileIdle delays the next poll until it can have another outcome. Owners, backlogs and the subscription itself change only with
+// the fabric, and the set knows what is due by time.
+func (p *puller) waitWhileIdle(timer env.Timer, changed, expired <-chan struct{}) {
+	idle := p.set.untilPollNeeded()
+	if idle == 0 || p.retryJoin {
+		return
+	}
+	timer.Reset(idle)
+	select {
+	case <-p.ready:
+	case <-changed:
+	case <-timer.C():
+	case <-expired:
+	case <-p.set.coordinator.ctx.Done():
 	}
 }
 
@@ -156,6 +176,7 @@ func (p *puller) joinOwnedPartitions(ctx context.Context) error {
 	if err := sub.Verify(); err != nil {
 		return stream.Translate(err)
 	}
+	p.retryJoin = false
 	for _, part := range p.partitions() {
 		if slices.ContainsFunc(p.consumers, func(k partitionConsumer) bool { return k.partition.Name == part.Name }) {
 			continue
@@ -171,6 +192,7 @@ func (p *puller) joinOwnedPartitions(ctx context.Context) error {
 			return p.openPartition(part)
 		})
 		if errors.Is(err, delivery.ErrStalePosition) && !sub.Log.IsStale() {
+			p.retryJoin = true
 			continue // another location has taken it
 		}
 		if err != nil {

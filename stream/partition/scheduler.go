@@ -18,7 +18,7 @@ import (
 // claim. Locations are identified by their replica id, a clock.Origin.
 
 const (
-	// PollInterval is how often a location with consumers checks the partitions that it does not own.
+	// PollInterval is how often a location with consumers checks the partitions that it does not own, unless the fabric is idle.
 	PollInterval = 500 * time.Millisecond
 
 	stallTimeout     = 2 * time.Second // how long a partition with a backlog may make no progress before another location claims it

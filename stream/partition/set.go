@@ -3,13 +3,16 @@ package partition
 import (
 	"context"
 	"errors"
+	"math"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"github.com/selvedge-db/selvedge/clock"
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/stream"
 	"github.com/selvedge-db/selvedge/stream/delivery"
+	"github.com/selvedge-db/selvedge/stream/parking"
 )
 
 // Set lets the consumers at one location take their share of a subscription that spans all locations, much like a member of a
@@ -33,6 +36,7 @@ type setState struct {
 
 	mu        sync.Mutex
 	scheduler Scheduler
+	parkedDue int64             // as of the last poll, when a message is due that is parked in a partition of another location, in Unix milliseconds
 	owned     map[string]*Owned // by name; an entry is stale after its term has ended
 }
 
@@ -77,6 +81,7 @@ func (s *Set) Poll(ready chan<- struct{}) error {
 		return err
 	}
 	var statuses []Status
+	s.parkedDue = math.MaxInt64
 	for _, p := range s.sub.Partitions() {
 		status, err := s.sub.Status(v, p)
 		if err == nil && !status.OwnedBy(s.sub.self()) {
@@ -86,6 +91,9 @@ func (s *Set) Poll(ready chan<- struct{}) error {
 		}
 		if err != nil {
 			return err
+		}
+		if status.parkedDue != 0 {
+			s.parkedDue = min(s.parkedDue, status.parkedDue)
 		}
 		statuses = append(statuses, status)
 	}
@@ -127,6 +135,16 @@ func (s *Set) NeedsPoll() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.scheduler.NeedsPoll()
+}
+
+// untilPollNeeded returns for how long Poll would claim nothing, provided that the fabric does not change.
+func (s *Set) untilPollNeeded() time.Duration {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.scheduler.NeedsPoll() {
+		return 0
+	}
+	return parking.Until(s.parkedDue, s.coordinator.cfg.Clock.WallMs())
 }
 
 // Assign sets which locations own the partitions; nil allows all.
