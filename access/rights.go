@@ -53,8 +53,9 @@ type rightsKey struct {
 // cachedRights is an entry of that cache. Nil rights are unrestricted.
 type cachedRights struct{ rights *policy.Rights }
 
-// maxCachedRights bounds the cache, because short-lived tickets keep adding entries.
-const maxCachedRights = 20_000
+// maxCachedRights bounds the cache, because short-lived tickets keep adding entries. It must exceed the number of callers with open
+// live queries and feeds, whose rights are checked at each heartbeat.
+const maxCachedRights = 50_000
 
 // Rights returns what an identity may do in a fabric of its tenant; nil means everything.
 // The result reflects the changes that this location has applied.

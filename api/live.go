@@ -4,11 +4,13 @@ import (
 	"cmp"
 	"context"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/selvedge-db/selvedge/access/policy"
 	"github.com/selvedge-db/selvedge/api/metering"
 	"github.com/selvedge-db/selvedge/compute/circuitrunner"
+	"github.com/selvedge-db/selvedge/compute/live"
 	"github.com/selvedge-db/selvedge/compute/livequery"
 	"github.com/selvedge-db/selvedge/query"
 	"github.com/selvedge-db/selvedge/rows"
@@ -67,8 +69,25 @@ func (l *liveCaller) Watch(ctx context.Context) (context.Context, context.Cancel
 	return l.rights.Watch(ctx)
 }
 
-func (l *liveCaller) CanReadAll(collection string) bool {
-	return l.call.Rights == nil || l.call.Rights.Collection(collection).SeesAll()
+// Restrict implements livequery.Caller. The rights are frozen, because a query whose memberships change moves to another execution.
+func (l *liveCaller) Restrict(reads *live.ReadSet) {
+	rights := l.rights.WithSource(nil)
+	isSystem := func(name string) bool { return strings.HasPrefix(name, "_") } // queries filter catalogues by other rules
+	for name, filter := range reads.Collections {
+		switch rules := rights.Collection(name); {
+		case rules.SeesAll():
+		case isSystem(name):
+			reads.Collections[name] = nil
+		default:
+			reads.Collections[name] = filter.Under(rules, rights.Parameters())
+			reads.Redact = func(name string, doc value.Value) (value.Value, bool) {
+				if isSystem(name) {
+					return doc, true
+				}
+				return rights.Collection(name).Redact(doc)
+			}
+		}
+	}
 }
 
 // Run executes the query once. The long-lived call holds no CPU slot, so each run uses a copy that waits for one. The copy's rights are frozen,

@@ -58,7 +58,7 @@ func (l *liveCaller) layout() string {
 
 // seesPart reports whether rules may hide rows or fields of the query from the caller.
 func (l *liveCaller) seesPart() bool {
-	return l.rights != nil && (l.regions.readsAny || slices.ContainsFunc(l.regions.named, func(name string) bool { return !l.CanReadAll(name) }))
+	return l.rights != nil && (l.regions.readsAny || slices.ContainsFunc(l.regions.named, func(name string) bool { return !l.call.Rights.Collection(name).SeesAll() }))
 }
 
 // findRoute finds out which regions the query asks with the caller's present rights.

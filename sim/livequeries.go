@@ -39,7 +39,7 @@ func (w *world) planLiveQueries() {
 	for _, s := range w.sites[:min(2, len(w.sites))] {
 		q := &liveQueries{w: w, rng: rng.split(), site: s, matcher: live.NewMatcher[int](), conditions: liveConditions(), dirty: map[int]bool{}, staleSince: map[int]int64{}}
 		for i, c := range q.conditions {
-			q.matcher.Add(i, live.ReadSet{Collections: map[string][]live.Condition{liveCollection: {c}}})
+			q.matcher.Add(i, live.ReadSet{Collections: map[string]live.Filter{liveCollection: {{c}}}})
 		}
 		q.results = make([]string, len(q.conditions))
 		w.after(q.rng.between(100_000, 900_000), q.act)

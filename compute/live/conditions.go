@@ -1,8 +1,6 @@
 package live
 
 import (
-	"bytes"
-
 	"github.com/selvedge-db/selvedge/query/ast"
 	"github.com/selvedge-db/selvedge/query/check"
 	"github.com/selvedge-db/selvedge/query/fn"
@@ -11,17 +9,8 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// Condition matches the documents whose field at Path is in a closed range. Live queries use conditions to skip changes that
-// cannot affect their results.
-type Condition struct {
-	Path      []string
-	Low, High []byte // as value.AppendKey encodes them; a nil High means no bound
-}
-
-func (c *Condition) isPoint() bool { return c.High != nil && bytes.Equal(c.Low, c.High) }
-
 // ConditionsOf is Conditions for a query text and its parameters, an object or null. An invalid query has no conditions.
-func ConditionsOf(text string, bind value.Value) map[string][]Condition {
+func ConditionsOf(text string, bind value.Value) map[string]Filter {
 	checked, parameters, err := checkText(text, bind)
 	if err != nil {
 		return nil
@@ -56,20 +45,25 @@ func checkText(text string, bind value.Value) (*check.Checked, map[string]value.
 	if err != nil {
 		return nil, nil, err
 	}
-	parameters := map[string]value.Value{}
-	for _, m := range bind.Members() {
-		parameters[m.Name] = m.Value
-	}
+	parameters := parametersOf(bind)
 	checked, err := check.Query(q, check.Env{Bind: parameters})
 	return checked, parameters, err
 }
 
+func parametersOf(bind value.Value) map[string]value.Value {
+	parameters := map[string]value.Value{}
+	for _, m := range bind.Members() {
+		parameters[m.Name] = m.Value
+	}
+	return parameters
+}
+
 // Conditions returns which documents can affect the result of a query. For a collection in the map, only documents that
-// meet one of its conditions can. For any other collection every document can, even if the query text does not name it.
+// pass its filter can. For any other collection every document can, even if the query text does not name it.
 //
 // Conditions come from the FILTER operations after a loop over a collection.
-func Conditions(q *check.Checked, bind map[string]value.Value) map[string][]Condition {
-	s := conditionFinder{bind: bind, found: map[string][]Condition{}, loops: map[string]int{}, mentions: map[string]int{}}
+func Conditions(q *check.Checked, bind map[string]value.Value) map[string]Filter {
+	s := conditionFinder{bind: bind, found: map[string]Filter{}, loops: map[string]int{}, mentions: map[string]int{}}
 	s.visitBlock(q.Query.Body)
 	if s.unsupported || len(q.Query.With) > 0 {
 		return nil
@@ -82,13 +76,10 @@ func Conditions(q *check.Checked, bind map[string]value.Value) map[string][]Cond
 	return s.found
 }
 
-// maxConditions limits the conditions of one loop. A loop with more matches every document.
-const maxConditions = 1000
-
 // conditionFinder walks a query and collects the conditions for each collection.
 type conditionFinder struct {
 	bind        map[string]value.Value
-	found       map[string][]Condition
+	found       map[string]Filter
 	loops       map[string]int // how many loops over a collection have conditions
 	mentions    map[string]int // how often the text names a collection
 	unsupported bool           // the query reads in a way that this analysis does not cover
@@ -104,7 +95,10 @@ func (s *conditionFinder) visitBlock(b *ast.Block) {
 			if ref, ok := o.In.(*ast.CollectionRef); ok {
 				if found := s.filters(o.Var, b.Ops[i+1:]); found != nil {
 					name := ref.Collection.Name
-					s.found[name] = append(s.found[name], found...)
+					if s.loops[name] > 0 {
+						found = found.or(s.found[name])
+					}
+					s.found[name] = found
 					s.loops[name]++
 				}
 			}
@@ -125,13 +119,13 @@ func (s *conditionFinder) visit(e ast.Expr) bool {
 	return true
 }
 
-// filters returns the conditions of the operations after a loop, or nil if every document may pass.
-func (s *conditionFinder) filters(v *ast.Variable, after []ast.Operation) (out []Condition) {
+// filters returns the filter of the operations after a loop.
+func (s *conditionFinder) filters(v *ast.Variable, after []ast.Operation) (out Filter) {
 	for _, o := range after {
 		switch o := o.(type) {
 		case *ast.For, *ast.Let, *ast.Sort:
 		case *ast.Filter:
-			out = narrower(out, s.conditions(v, o.Cond))
+			out = out.and(s.filter(v, o.Cond))
 		default: // this operation may depend on rows that a later FILTER removes
 			return out
 		}
@@ -139,41 +133,48 @@ func (s *conditionFinder) filters(v *ast.Variable, after []ast.Operation) (out [
 	return out
 }
 
-// conditions returns a disjunction of conditions on v that e implies. Nil matches every document.
-func (s *conditionFinder) conditions(v *ast.Variable, e ast.Expr) []Condition {
+// filter returns a filter on v that e implies.
+func (s *conditionFinder) filter(v *ast.Variable, e ast.Expr) Filter {
 	b, ok := e.(*ast.Binary)
 	if !ok {
 		return nil
 	}
 	switch b.Op {
 	case ast.OpAnd:
-		return narrower(s.conditions(v, b.L), s.conditions(v, b.R))
+		return s.filter(v, b.L).and(s.filter(v, b.R))
 	case ast.OpOr:
-		l, r := s.conditions(v, b.L), s.conditions(v, b.R)
-		if l == nil || r == nil || len(l)+len(r) > maxConditions {
-			return nil
-		}
-		return append(l[:len(l):len(l)], r...)
+		return s.filter(v, b.L).or(s.filter(v, b.R))
 	}
+	if clause := s.comparison(v, b); clause != nil {
+		return Filter{clause}
+	}
+	return nil
+}
+
+// comparison returns the clause for a comparison between a field of v and a constant, or nil if b is something else.
+func (s *conditionFinder) comparison(v *ast.Variable, b *ast.Binary) Clause {
 	op, path, side := b.Op, pathOf(v, b.L), b.R
-	if path == nil && b.Op != ast.OpIn {
+	swapped := path == nil
+	if swapped {
 		op, path, side = swapOperands(b.Op), pathOf(v, b.R), b.L
 	}
 	constant, ok := s.constant(side)
 	if path == nil || !ok {
 		return nil
 	}
-	if op == ast.OpIn {
+	if op == ast.OpIn && !swapped {
 		return inList(path, constant)
 	}
 	key := value.AppendKey(nil, constant)
 	switch op {
+	case ast.OpIn:
+		return Clause{{Path: path, Elements: true, Low: key, High: key}}
 	case ast.OpEqual:
-		return []Condition{equalTo(path, constant)}
+		return Clause{equalTo(path, constant)}
 	case ast.OpLess, ast.OpLessEqual:
-		return []Condition{{path, nil, key}}
+		return Clause{{Path: path, High: key}}
 	case ast.OpGreater, ast.OpGreaterEqual:
-		return []Condition{{path, key, nil}}
+		return Clause{{Path: path, Low: key}}
 	}
 	return nil
 }
@@ -184,18 +185,18 @@ func equalTo(path []string, v value.Value) Condition {
 		v = value.String(region.BareKey(v.Str()))
 	}
 	key := value.AppendKey(nil, v)
-	return Condition{path, key, key}
+	return Condition{Path: path, Low: key, High: key}
 }
 
 func holdsKey(path []string) bool {
 	return len(path) == 1 && (path[0] == "_key" || path[0] == "_id" || path[0] == "_from" || path[0] == "_to")
 }
 
-func inList(path []string, list value.Value) []Condition {
+func inList(path []string, list value.Value) Clause {
 	if list.Kind() != value.KindArray || list.Len() > maxConditions {
 		return nil
 	}
-	out := make([]Condition, 0, list.Len())
+	out := make(Clause, 0, list.Len())
 	for _, v := range list.Items() {
 		out = append(out, equalTo(path, v))
 	}
@@ -254,38 +255,4 @@ func (s *conditionFinder) constant(e ast.Expr) (value.Value, bool) {
 		return value.Array(items...), true
 	}
 	return value.Value{}, false
-}
-
-// narrower returns conditions that match at least the documents that both lists match. Nil matches every document.
-func narrower(a, b []Condition) []Condition {
-	switch {
-	case a == nil:
-		return b
-	case b == nil:
-		return a
-	}
-	if len(a) == 1 && len(b) == 1 && !a[0].isPoint() && !b[0].isPoint() && samePath(a[0].Path, b[0].Path) {
-		both := a[0]
-		if bytes.Compare(b[0].Low, both.Low) > 0 {
-			both.Low = b[0].Low
-		}
-		if both.High == nil || b[0].High != nil && bytes.Compare(b[0].High, both.High) < 0 {
-			both.High = b[0].High
-		}
-		return []Condition{both}
-	}
-	if estimateMatches(b) < estimateMatches(a) {
-		return b
-	}
-	return a
-}
-
-// estimateMatches estimates how many documents the conditions match.
-func estimateMatches(list []Condition) (n int) {
-	for i := range list {
-		if n++; !list[i].isPoint() {
-			n += maxConditions
-		}
-	}
-	return n
 }

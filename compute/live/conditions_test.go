@@ -35,7 +35,7 @@ func (m generator) filter(depth int) string {
 	case n == 5:
 		return "NOT (" + field + " == " + m.constant() + ")"
 	case n == 6:
-		return m.constant() + m.pick(" == ", " < ", " >= ") + field
+		return m.constant() + m.pick(" == ", " < ", " >= ", " IN ") + field
 	case n == 7:
 		return field + m.pick(" < ", " >= ", " != ") + m.constant()
 	}
@@ -115,7 +115,7 @@ func (w *fixture) open(text string) {
 		w.Fatalf("%s: %v", text, err)
 	}
 	found := live.Conditions(checked, w.bind)
-	reads := live.ReadSet{Collections: map[string][]live.Condition{}}
+	reads := live.ReadSet{Collections: map[string]live.Filter{}}
 	for _, name := range []string{"c", "d"} {
 		if strings.Contains(text, "IN "+name+" ") || strings.Contains(text, "("+name+")") || name == "c" {
 			reads.Collections[name] = found[name]

@@ -2,16 +2,19 @@ package live
 
 import (
 	"bytes"
+	"cmp"
 	"slices"
 
-	"github.com/selvedge-db/selvedge/region"
 	"github.com/selvedge-db/selvedge/value"
 )
 
 // ReadSet describes the documents that a live query depends on.
 type ReadSet struct {
 	Everything  bool
-	Collections map[string][]Condition // nil conditions: every document
+	Collections map[string]Filter
+	// Redact, unless nil, returns a document as the caller sees it, or false if it is hidden. A filter must not match what is hidden:
+	// a caller can observe when its query runs, and could test guesses that way.
+	Redact func(collection string, document value.Value) (value.Value, bool)
 }
 
 // Change is what a commit did to a document, or to a whole collection when Key is empty.
@@ -30,17 +33,27 @@ type Matcher[T comparable] struct {
 
 // collectionReaders holds the live queries that read one collection.
 type collectionReaders[T comparable] struct {
+	all           map[T]*reader
 	unconditional map[T]struct{}
 	fields        []*fieldIndex[T]
-	count         int
+	lookups       uint64 // counts the calls of eachCandidate
+}
+
+// reader is what one live query reads of a collection. One clause of its filter is indexed, and the others are tested after a match.
+type reader struct {
+	filter  Filter
+	indexed Clause
+	lookup  uint64 // the last one that has found it
+	redact  func(collection string, document value.Value) (value.Value, bool)
 }
 
 // fieldIndex finds the live queries that have a condition on one field: equalities in a map, and ranges in an interval tree.
 type fieldIndex[T comparable] struct {
-	path   []string
-	points map[string][]T
-	ranges *interval[T]
-	count  int
+	field      Condition // without bounds
+	points     map[string][]T
+	ranges     *interval[T]
+	count      int // of all conditions
+	rangeCount int
 }
 
 // NewMatcher makes a matcher without live queries.
@@ -58,36 +71,67 @@ func (m *Matcher[T]) Add(t T, r ReadSet) {
 	if r.Everything {
 		m.everything[t] = struct{}{}
 	}
-	for name, conditions := range r.Collections {
+	for name, filter := range r.Collections {
 		collReaders := m.readers[name]
 		if collReaders == nil {
-			collReaders = &collectionReaders[T]{unconditional: map[T]struct{}{}}
+			collReaders = &collectionReaders[T]{all: map[T]*reader{}, unconditional: map[T]struct{}{}}
 			m.readers[name] = collReaders
 		}
-		collReaders.count++
-		if conditions == nil {
+		added := &reader{filter: filter, redact: r.Redact}
+		if collReaders.all[t] = added; len(filter) == 0 {
 			collReaders.unconditional[t] = struct{}{}
+			continue
 		}
-		for i := range conditions {
-			collReaders.fieldAt(conditions[i].Path).add(t, &conditions[i])
+		added.indexed = slices.MinFunc(filter, collReaders.compareSharing)
+		for i := range added.indexed {
+			collReaders.fieldAt(&added.indexed[i]).add(t, &added.indexed[i])
 		}
 	}
+}
+
+// compareSharing orders clauses by how many queries are indexed under their conditions. Indexing the least shared clause of each query
+// keeps the lists short: of `done == false AND owner == @user`, nearly all queries are indexed by their owner. The rarest condition
+// counts first, because `public == true OR owner == @user` also tells callers apart.
+func (r *collectionReaders[T]) compareSharing(a, b Clause) int {
+	aLeast, aTotal := r.sharing(a)
+	bLeast, bTotal := r.sharing(b)
+	return cmp.Or(aLeast-bLeast, aTotal-bTotal)
+}
+
+func (r *collectionReaders[T]) sharing(clause Clause) (least, total int) {
+	for i := range clause {
+		n := 0
+		switch c, f := &clause[i], r.findField(&clause[i]); {
+		case f == nil:
+		case c.isPoint():
+			n = len(f.points[string(c.Low)])
+		default:
+			n = f.rangeCount
+		}
+		if total += n; i == 0 || n < least {
+			least = n
+		}
+	}
+	return least, total
 }
 
 // Remove removes a live query that was added with the same reads.
 func (m *Matcher[T]) Remove(t T, r ReadSet) {
 	delete(m.everything, t)
-	for name, conditions := range r.Collections {
+	for name := range r.Collections {
 		collReaders := m.readers[name]
+		if collReaders == nil || collReaders.all[t] == nil {
+			continue
+		}
 		delete(collReaders.unconditional, t)
-		for i := range conditions {
-			f := collReaders.fieldAt(conditions[i].Path)
-			f.remove(t, &conditions[i])
+		for _, c := range collReaders.all[t].indexed {
+			f := collReaders.findField(&c)
+			f.remove(t, &c)
 			if f.count == 0 {
 				collReaders.fields = slices.DeleteFunc(collReaders.fields, func(other *fieldIndex[T]) bool { return other == f })
 			}
 		}
-		if collReaders.count--; collReaders.count == 0 {
+		if delete(collReaders.all, t); len(collReaders.all) == 0 {
 			delete(m.readers, name)
 		}
 	}
@@ -103,17 +147,23 @@ func (m *Matcher[T]) ForEach(hit func(T)) {
 	}
 }
 
-func samePath(a, b []string) bool { return slices.Equal(a, b) }
-
-// fieldAt returns the conditions on a field, and creates the entry if necessary.
-func (r *collectionReaders[T]) fieldAt(path []string) *fieldIndex[T] {
+// findField returns the index for the field of a condition, or nil.
+func (r *collectionReaders[T]) findField(c *Condition) *fieldIndex[T] {
 	for _, f := range r.fields {
-		if samePath(f.path, path) {
+		if f.field.hasSameField(c) {
 			return f
 		}
 	}
-	f := &fieldIndex[T]{path: path, points: map[string][]T{}}
-	r.fields = append(r.fields, f)
+	return nil
+}
+
+// fieldAt is findField, but creates the index if necessary.
+func (r *collectionReaders[T]) fieldAt(c *Condition) *fieldIndex[T] {
+	f := r.findField(c)
+	if f == nil {
+		f = &fieldIndex[T]{field: Condition{Path: c.Path, Elements: c.Elements}, points: map[string][]T{}}
+		r.fields = append(r.fields, f)
+	}
 	return f
 }
 
@@ -123,12 +173,14 @@ func (f *fieldIndex[T]) add(t T, c *Condition) {
 		f.points[string(c.Low)] = append(f.points[string(c.Low)], t)
 		return
 	}
+	f.rangeCount++
 	f.ranges = f.ranges.add(c.Low, c.High, t)
 }
 
 func (f *fieldIndex[T]) remove(t T, c *Condition) {
 	f.count--
 	if !c.isPoint() {
+		f.rangeCount--
 		f.ranges = f.ranges.remove(c.Low, c.High, t)
 		return
 	}
@@ -156,63 +208,47 @@ func (m *Matcher[T]) Match(c *Change, hit func(T)) {
 	if collReaders == nil {
 		return
 	}
-	for t := range collReaders.unconditional {
-		hit(t)
-	}
-	all := c.Key == "" || c.BeforeUnknown
-	var buffer [2][64]byte
-	for _, f := range collReaders.fields {
-		if all {
-			f.forEach(hit)
-			continue
+	if c.Key == "" || c.BeforeUnknown {
+		for t := range collReaders.all {
+			hit(t)
 		}
-		before, existed := f.key(buffer[0][:0], c, c.Before)
-		after, exists := f.key(buffer[1][:0], c, c.After)
-		if existed {
-			f.match(before, hit)
-		}
-		if exists && (!existed || !bytes.Equal(before, after)) {
-			f.match(after, hit)
-		}
-		if holdsKey(f.path) {
-			f.matchBare(c, c.Before, hit)
-			f.matchBare(c, c.After, hit)
-		}
-	}
-}
-
-// key encodes the value of the field in a document. It returns false if there is no document.
-func (f *fieldIndex[T]) key(dst []byte, c *Change, document []byte) ([]byte, bool) {
-	if len(document) == 0 {
-		return dst, false
-	}
-	return value.AppendKey(dst, f.valueIn(c, document)), true
-}
-
-// matchBare matches a key without its shard, as conditions have it; see equalTo.
-func (f *fieldIndex[T]) matchBare(c *Change, document []byte, hit func(T)) {
-	if len(document) == 0 {
 		return
 	}
-	stored := f.valueIn(c, document).Str()
-	if bare := region.BareKey(stored); bare != stored {
-		f.match(value.AppendKey(nil, value.String(bare)), hit)
+	for _, text := range [...][]byte{c.Before, c.After} {
+		if len(text) == 0 {
+			continue
+		}
+		v := version{change: c, content: value.Lazy(text)}
+		collReaders.eachCandidate(&v, func(t T) {
+			if v.affects(collReaders.all[t]) {
+				hit(t)
+			}
+		})
+	}
+	if len(c.Before)+len(c.After) == 0 { // an insert that was changed again, so its content is unknown
+		for t := range collReaders.unconditional {
+			hit(t)
+		}
 	}
 }
 
-func (f *fieldIndex[T]) valueIn(c *Change, document []byte) value.Value {
-	v := value.Lazy(document)
-	for i, name := range f.path {
-		switch {
-		case i == 0 && name == "_key":
-			v = value.String(c.Key)
-		case i == 0 && name == "_id":
-			v = value.String(c.Collection + "/" + c.Key)
-		default:
-			v, _ = v.Get(name)
+// eachCandidate visits the queries without a filter, and those whose indexed clause a version meets, each once. So a long array that
+// matches many times is tested only once.
+func (r *collectionReaders[T]) eachCandidate(v *version, visit func(T)) {
+	for t := range r.unconditional {
+		visit(t)
+	}
+	r.lookups++
+	for _, f := range r.fields {
+		for _, key := range v.keys(&f.field) {
+			f.match(key, func(t T) {
+				if found := r.all[t]; found.lookup != r.lookups {
+					found.lookup = r.lookups
+					visit(t)
+				}
+			})
 		}
 	}
-	return v
 }
 
 func (f *fieldIndex[T]) match(key []byte, hit func(T)) {
@@ -220,15 +256,6 @@ func (f *fieldIndex[T]) match(key []byte, hit func(T)) {
 		hit(t)
 	}
 	f.ranges.match(key, hit)
-}
-
-func (f *fieldIndex[T]) forEach(hit func(T)) {
-	for _, list := range f.points {
-		for _, t := range list {
-			hit(t)
-		}
-	}
-	f.ranges.forEach(hit)
 }
 
 // interval is a node of an interval tree. The tree is a treap: it is ordered by the bounds, and balanced by a hash of them.
@@ -362,15 +389,4 @@ func (n *interval[T]) match(key []byte, hit func(T)) {
 		}
 		n = n.right
 	}
-}
-
-func (n *interval[T]) forEach(hit func(T)) {
-	if n == nil {
-		return
-	}
-	n.left.forEach(hit)
-	for _, t := range n.queries {
-		hit(t)
-	}
-	n.right.forEach(hit)
 }

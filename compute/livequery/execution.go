@@ -190,18 +190,15 @@ func (e *execution) narrowWatch(q *Query, read map[string]bool) {
 		return
 	}
 	e.stale = e.reads.Collections != nil // a collection that is read for the first time was not watched
-	e.reads = live.ReadSet{Collections: map[string][]live.Condition{}, Everything: q.registry.readsDynamically(e.key.text)}
-	var conditions map[string][]live.Condition
+	e.reads = live.ReadSet{Collections: map[string]live.Filter{}, Everything: q.registry.readsDynamically(&q.request)}
+	var filters map[string]live.Filter
 	if !q.request.Options.FailOnWarning { // with that option any document can fail the query
-		conditions = live.ConditionsOf(q.request.Text, q.request.Bind)
+		filters = live.ConditionsOf(q.request.Text, q.request.Bind)
 	}
 	for name := range read {
-		e.reads.Collections[name] = nil
-		// The watch tests the query's filters on stored documents. It must not if permissions hide a field, which the query sees as null.
-		if q.caller.CanReadAll(name) {
-			e.reads.Collections[name] = conditions[name]
-		}
+		e.reads.Collections[name] = filters[name]
 	}
+	q.caller.Restrict(&e.reads)
 	e.watch.Narrow(e.reads)
 }
 

@@ -55,7 +55,7 @@ func (x *fixture) subscribe(text string) *client {
 }
 
 func (c *client) Scope() livequery.Scope { return livequery.Scope{Fabric: c.fabric, Rights: c.hidden} }
-func (c *client) CanReadAll(string) bool { return false }
+func (c *client) Restrict(*live.ReadSet) {}
 
 func (c *client) CircuitEnv([]string) (circuitrunner.Env, bool) {
 	hidden := c.hidden

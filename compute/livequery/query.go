@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/selvedge-db/selvedge/compute/circuitrunner"
+	"github.com/selvedge-db/selvedge/compute/live"
 	"github.com/selvedge-db/selvedge/errcode"
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/internal/env"
@@ -43,8 +44,8 @@ type Caller interface {
 	Refresh() error
 	// Watch returns a context that is also cancelled when those documents may have changed.
 	Watch(ctx context.Context) (context.Context, context.CancelFunc)
-	// CanReadAll reports whether the client sees all documents and fields of a collection.
-	CanReadAll(collection string) bool
+	// Restrict adapts what the query reads to the documents and fields that the client sees.
+	Restrict(reads *live.ReadSet)
 	// Run runs the query once. It calls onRead, possibly from several goroutines, for each collection that the query reads, and
 	// onRow with the JSON text of each row. An error from onRow ends the run. It returns how many documents it has read.
 	Run(ctx context.Context, onRead func(collection string), onRow func(text []byte) error) (scanned int64, err error)

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/selvedge-db/selvedge/compute/circuitrunner"
+	"github.com/selvedge-db/selvedge/compute/live"
 	"github.com/selvedge-db/selvedge/compute/livequery"
 	"github.com/selvedge-db/selvedge/errcode"
 	"github.com/selvedge-db/selvedge/fabric"
@@ -35,7 +36,7 @@ type keyLister struct {
 }
 
 func (k *keyLister) Scope() livequery.Scope { return k.scope }
-func (k *keyLister) CanReadAll(string) bool { return true }
+func (k *keyLister) Restrict(*live.ReadSet) {}
 
 func (k *keyLister) CircuitEnv([]string) (circuitrunner.Env, bool) { return circuitrunner.Env{}, false }
 

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/selvedge-db/selvedge/compute/circuitrunner"
+	"github.com/selvedge-db/selvedge/compute/live"
 	"github.com/selvedge-db/selvedge/compute/scopelog"
 	"github.com/selvedge-db/selvedge/errcode"
 	"github.com/selvedge-db/selvedge/fabric"
@@ -135,7 +136,7 @@ func (r *Registry) StopCircuits(ctx context.Context, f *fabric.Fabric) error {
 }
 
 // readsDynamically reports whether a query may read collections whose names come from data, as in DOCUMENT(order.customerId).
-func (r *Registry) readsDynamically(text string) bool {
+func (r *Registry) readsDynamically(request *Request) bool {
 	r.once.Do(func() {
 		for _, f := range query.Functions() {
 			if f.Reads {
@@ -143,6 +144,10 @@ func (r *Registry) readsDynamically(text string) bool {
 			}
 		}
 	})
-	text = strings.ToUpper(text)
-	return slices.ContainsFunc(r.dynamicReaders, func(name string) bool { return strings.Contains(text, name) })
+	text := strings.ToUpper(request.Text)
+	if !slices.ContainsFunc(r.dynamicReaders, func(name string) bool { return strings.Contains(text, name) }) {
+		return false
+	}
+	_, readsAny := live.CollectionsOf(request.Text, request.Bind) // the word may be part of a name, such as "documents"
+	return readsAny
 }

@@ -26,6 +26,6 @@ type RegionalCaller interface {
 // watchOtherScopes follows the other logs that a run has read.
 func (e *execution) watchOtherScopes(q *Query, read map[string]bool) {
 	if caller, ok := q.caller.(RegionalCaller); ok && read != nil {
-		e.otherScopes.Add(q.clock, caller.Inputs(slices.Collect(maps.Keys(read))), e.reads.Collections)
+		e.otherScopes.Add(q.clock, caller.Inputs(slices.Collect(maps.Keys(read))), e.reads)
 	}
 }

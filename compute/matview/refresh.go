@@ -120,7 +120,7 @@ func (v *view) dropCircuit(ctx context.Context) error {
 
 // readSet returns what to watch for a query that reads these collections.
 func (v *view) readSet(names map[string]bool) live.ReadSet {
-	out := live.ReadSet{Everything: v.plan.ReadsAnyCollection, Collections: map[string][]live.Condition{}}
+	out := live.ReadSet{Everything: v.plan.ReadsAnyCollection, Collections: map[string]live.Filter{}}
 	conditions := live.ConditionsOf(v.definition.Query, value.Null())
 	for name := range names {
 		out.Collections[name] = conditions[name]

@@ -85,7 +85,7 @@ func (v *view) openRounds() (r *rounds, err error) {
 	}
 	own := scopelog.Input{Collections: r.collections, Open: func(context.Context) (*fabric.Fabric, error) { return v.fabric, nil }}
 	r.all, r.watch = append(slices.Clip(r.others), own), v.views.followers.NewWatch(r.changed)
-	r.watch.Add(v.views.cfg.Clock, r.all, live.ConditionsOf(v.definition.Query, value.Null()))
+	r.watch.Add(v.views.cfg.Clock, r.all, live.ReadSet{Collections: live.ConditionsOf(v.definition.Query, value.Null())})
 	v.status.setWatch(nil)
 	return r, nil
 }

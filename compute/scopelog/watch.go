@@ -46,8 +46,8 @@ func (fs *Followers) NewWatch(changed chan<- struct{}) *Watch {
 	return &Watch{followers: fs, changed: changed, reads: map[followerKey]live.ReadSet{}}
 }
 
-// Add follows further inputs. The conditions of a collection must be the same in each call.
-func (w *Watch) Add(clock env.Clock, inputs []Input, conditions map[string][]live.Condition) {
+// Add follows further inputs. reads narrows their collections. The filter of a collection must be the same in each call.
+func (w *Watch) Add(clock env.Clock, inputs []Input, reads live.ReadSet) {
 	w.followers.mu.Lock()
 	defer w.followers.mu.Unlock()
 	for _, in := range inputs {
@@ -56,7 +56,7 @@ func (w *Watch) Add(clock env.Clock, inputs []Input, conditions map[string][]liv
 		}
 		for _, name := range in.Collections {
 			in.Collections = []string{name}
-			w.add(clock, in, name, live.ReadSet{Collections: map[string][]live.Condition{name: conditions[name]}})
+			w.add(clock, in, name, live.ReadSet{Collections: map[string]live.Filter{name: reads.Collections[name]}, Redact: reads.Redact})
 		}
 	}
 }

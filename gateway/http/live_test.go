@@ -278,3 +278,41 @@ func TestLiveQueryIsNotSharedIfItComputesAFunctionName(t *testing.T) {
 		}
 	}
 }
+
+func TestWriteUnderARowRuleRunsOneLiveQuery(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t)
+	address := w.listen()
+	w.good(200, "POST", base+"/collection", `{"name":"documents"}`) // not the function DOCUMENT, which reads everything
+	w.good(200, "POST", base+"/collection", `{"name":"members"}`)
+	var feeds []*bufio.Scanner
+	for i, c := range []struct{ rule, filter string }{
+		{"d.team >= 0", "n.team == 0"},
+		{"d.team == 1", "true"},
+		{"d.team IN @teams", "n.done == false"},
+		{"ABS(d.team) == 3", "n.secret == null"},
+	} {
+		name := fmt.Sprint("k", i)
+		w.good(202, "POST", base+"/document/members", fmt.Sprintf(`{"_key":%q,"teams":[%d]}`, name, i))
+		w.good(200, "PUT", base+"/role/"+name, fmt.Sprintf(`{"collections":{"documents":["read"]},"rows":{"documents":%q},"fields":{"documents":{"hide":["secret"]}},
+			"memberships":{"teams":{"collection":"members","where":{"_key":%q},"select":"teams"}}}`, c.rule, name))
+		key := field(t, w.good(201, "POST", "/_api/key", fmt.Sprintf(`{"keyid":%q,"roles":[%[1]q]}`, name)), "key").Str()
+		feed, _ := openLiveQuery(t, address, key, "query="+url.QueryEscape("FOR n IN documents FILTER "+c.filter+" RETURN n.team"))
+		event(t, feed)
+		feeds = append(feeds, feed)
+	}
+	before := w.server.service.Figures().Started
+	const writesPerQuery = 2
+	for i, feed := range feeds {
+		for range writesPerQuery {
+			w.good(202, "POST", base+"/document/documents", fmt.Sprintf(`{"team":%d,"done":false,"secret":1}`, i))
+			if _, got := event(t, feed); !strings.HasSuffix(got, fmt.Sprintf(`"remove":0,"insert":[%d]}]}`, i)) {
+				t.Errorf("query %d got %s", i, got)
+			}
+		}
+	}
+	// A watch matches everything until its first run has ended, so the setup can cause one more run of each query.
+	if ran := w.server.service.Figures().Started - before; int(ran) > (writesPerQuery+1)*len(feeds) {
+		t.Errorf("%d writes have run %d queries", writesPerQuery*len(feeds), ran)
+	}
+}
