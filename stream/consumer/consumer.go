@@ -48,6 +48,8 @@ type Consumer struct {
 
 const (
 	pullWait = 20 * time.Second // how long a pull waits for messages before the subscription is looked up again
+	// idlePullWait replaces pullWait once an empty pull has reported the consumer as healthy.
+	idlePullWait = time.Minute
 	// pullLease must outlast a batch even if Run splits and retries it. Leases are in memory, so a restart does not wait for them.
 	pullLease    = time.Hour
 	maxPullBytes = 8 << 20
@@ -96,14 +98,14 @@ func (s *session) Receive(ctx context.Context, limit int) ([]stream.LeasedMessag
 	if len(s.held) > 0 {
 		c.reportHealthy()
 	}
-	for checks := 1; ; checks++ {
+	for checks, wait := 1, pullWait; ; checks++ {
 		if c.Fabric.WritesRefused() != nil {
 			if err := env.Sleep(ctx, c.Clock, waitDelay(checks)); err != nil {
 				return nil, err
 			}
 			continue
 		}
-		pulled, err := c.Streams.PullAsWorker(ctx, c.Fabric, c.Stream, c.Subscription, stream.PullRequest{Max: limit, MaxBytes: maxPullBytes, Lease: pullLease, Wait: pullWait})
+		pulled, err := c.Streams.PullAsWorker(ctx, c.Fabric, c.Stream, c.Subscription, stream.PullRequest{Max: limit, MaxBytes: maxPullBytes, Lease: pullLease, Wait: wait})
 		switch {
 		case err == nil && len(pulled.Messages) > 0:
 			if s.held = pulled.Messages; c.Fabric.WritesRefused() == nil {
@@ -112,7 +114,7 @@ func (s *session) Receive(ctx context.Context, limit int) ([]stream.LeasedMessag
 			s.release()
 		case err == nil:
 			c.reportHealthy()
-			err = ctx.Err() // a cancelled pull returns no messages
+			wait, err = idlePullWait, ctx.Err() // a cancelled pull returns no messages
 		case errcode.From(err).Code != errcode.SubscriptionNotFound:
 			return nil, err
 		case c.Clock.WallMs() < c.Since+declareTimeout.Milliseconds() && c.Fabric.Scope.Region == "":
