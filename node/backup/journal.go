@@ -111,10 +111,17 @@ func (r *recorder) addEntry(batch kv.Batch, encoded []byte, s *openSegment, inde
 	batch.Set(entryKey(s.generation.base+s.number, index), entry)
 }
 
+// idle reports whether the segment and the journal are empty, and all earlier segments are uploaded. The head then stays behind, so that
+// an idle store is not written.
+func (s *openSegment) idle() bool {
+	g := s.generation
+	return len(s.batches) == 0 && g.usedSlots <= g.journal.First && len(g.journal.Logs) == 1 && g.uploaded.Load() == s.number
+}
+
 // completeSlot is the barrier after a segment. It also marks the segment's slot as complete, and deletes the uploaded slots.
 func (r *recorder) completeSlot(s *openSegment) error {
 	g := s.generation
-	if g.journal == nil {
+	if g.journal == nil || s.idle() {
 		return r.barrier()
 	}
 	head, batch := *g.journal, r.DB.NewBatch()

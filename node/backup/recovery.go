@@ -29,7 +29,7 @@ func (s *Shipper) Recover(previous string) (recovering bool) {
 		return false
 	}
 	lastSlot, lastMs, err := head.end(db)
-	if err != nil || nowMs <= lastMs-clockToleranceMs {
+	if err != nil || head.skipIdleSlots(db) != nil || nowMs <= lastMs-clockToleranceMs {
 		return false
 	}
 	own := journalLog{Generation: s.cfg.Env.Rand.Uint64(), Base: head.First, Recovered: lastSlot + 1 - head.First}
@@ -41,7 +41,7 @@ func (s *Shipper) Recover(previous string) (recovering bool) {
 		return false
 	}
 	g := &generation{id: own.Generation, base: own.Base, journal: &next, usedSlots: next.Open}
-	s.recovery = &recovery{db: db, repository: s.cfg.Repository, earlier: next.Logs[:len(head.Logs)], own: own}
+	s.recovery = &recovery{db: db, repository: s.cfg.Repository, earlier: next.Logs[:len(head.Logs)], own: own, startMs: next.UntilMs}
 	s.recorder.open = &openSegment{generation: g, number: own.Recovered, untilMs: next.UntilMs}
 	signal(s.snapshotDue)
 	return true
@@ -70,6 +70,21 @@ func (h *journalHead) end(db kv.Reader) (slot, timeMs int64, err error) {
 	return slot, timeMs, it.Close()
 }
 
+// skipIdleSlots advances a head that an idle time has left behind, so that no segments are reserved for that time. When the first
+// entry was written, only the two slots before it can have been waiting for their upload.
+func (h *journalHead) skipIdleSlots(db kv.Reader) error {
+	it, err := db.Scan(entryKey(h.First, 0), []byte(entriesEnd))
+	if err != nil {
+		return err
+	}
+	if it.Next() {
+		if slot := slotOf(it.Key()) - 2; slot > h.Open {
+			h.First, h.Open = slot, slot
+		}
+	}
+	return it.Close()
+}
+
 // finishRecovery uploads the journal that Recover has found, if any. After an error it must be called again.
 func (s *Shipper) finishRecovery(ctx context.Context) error {
 	if s.recovery == nil {
@@ -93,49 +108,68 @@ type recovery struct {
 	repository *Repository
 	earlier    []journalLog
 	own        journalLog
+	startMs    int64  // when the new generation began to record
+	link       string // the name of the link that the last attempt was working towards
+	uploaded   int64  // the segments that are uploaded for that link, which the next attempt skips
 }
 
 // upload writes the link last, because restores ignore the segments without it.
 func (r *recovery) upload(ctx context.Context) error {
-	parent, segments, untilMs, err := r.findParent(ctx)
+	parent, err := r.findParent(ctx)
 	if err != nil {
 		return err
 	}
-	from := parent.Base + segments
-	if from < r.own.Base || from > parent.End {
-		return fmt.Errorf("%w: the log in the object store does not match this store", errUnrecoverable)
+	from := min(parent.Base+parent.segments, parent.End)
+	if from < r.own.Base || parent.ahead || parent.untilMs > r.startMs {
+		return fmt.Errorf("%w: the log in the object store does not match this store or its clock", errUnrecoverable)
+	}
+	if link := fmt.Sprintf(linkPattern, r.own.Generation, parent.Generation, parent.segments); link != r.link {
+		r.link, r.uploaded = link, 0
 	}
 	it, err := r.db.Scan(entryKey(from, 0), []byte(entriesEnd))
 	if err != nil {
 		return fmt.Errorf("%w: %w", errUnrecoverable, err)
 	}
-	err = r.uploadEntries(ctx, it, untilMs)
+	err = r.uploadEntries(ctx, it, parent.untilMs)
 	if readErr := it.Close(); readErr != nil {
 		return fmt.Errorf("%w: %w", errUnrecoverable, readErr)
 	} else if err != nil {
 		return err
 	}
-	return r.put(ctx, fmt.Sprintf(linkPattern, r.own.Generation, parent.Generation, segments), nil)
+	return r.put(ctx, r.link, nil)
 }
 
-// findParent returns the newest generation that has got past its own recovery, with the length and the end of its uploaded log.
-func (r *recovery) findParent(ctx context.Context) (parent journalLog, segments, untilMs int64, err error) {
+// uploadedLog describes what the object store has of a generation.
+type uploadedLog struct {
+	journalLog
+	segments, untilMs int64
+	ahead             bool // it may have batches that this store lacks
+}
+
+// findParent returns the newest generation that has got past its own recovery.
+func (r *recovery) findParent(ctx context.Context) (uploadedLog, error) {
+	empty, err := r.repository.encode(entryName, nil, nil, nil)
+	if err != nil {
+		return uploadedLog{}, err
+	}
 	prefix := r.repository.prefix(logFolder)
 	for _, log := range slices.Backward(r.earlier) {
 		objects, err := r.repository.Bucket.List(ctx, prefix+segmentID{generation: log.Generation}.generationName())
 		if err != nil {
-			return log, 0, 0, err
+			return uploadedLog{}, err
 		}
-		c := parseLog(prefix, objects)
-		segments, untilMs = 0, 0
+		c, u := parseLog(prefix, objects), uploadedLog{journalLog: log}
 		for id, s := range c.segments {
-			segments, untilMs = max(segments, id.number+1), max(untilMs, s.untilMs)
+			u.segments, u.untilMs = max(u.segments, id.number+1), max(u.untilMs, s.untilMs)
 		}
-		if segments > log.Recovered || segments > 0 && len(c.links) > 0 {
-			return log, segments, untilMs, nil
+		for number := log.End - log.Base; number < u.segments && !u.ahead; number++ { // the head does not count idle segments
+			u.ahead = c.segments[segmentID{log.Generation, number}].Size != int64(len(empty))
+		}
+		if u.segments > log.Recovered || u.segments > 0 && len(c.links) > 0 {
+			return u, nil
 		}
 	}
-	return parent, 0, 0, fmt.Errorf("%w: the object store has no earlier log", errUnrecoverable)
+	return uploadedLog{}, fmt.Errorf("%w: the object store has no earlier log", errUnrecoverable)
 }
 
 // uploadEntries fills the reserved segments, one at a time. Those whose slots the parent has uploaded stay empty.
@@ -156,9 +190,13 @@ func (r *recovery) uploadEntries(ctx context.Context, it kv.Iterator, untilMs in
 			untilMs = max(untilMs, int64(binary.BigEndian.Uint64(entry)))
 			segment = appendBatch(segment, untilMs, operations)
 		}
+		if number < r.uploaded {
+			continue
+		}
 		if err := r.put(ctx, fmt.Sprintf(segmentPattern, r.own.Generation, number, untilMs), segment); err != nil {
 			return err
 		}
+		r.uploaded++
 	}
 	for ; more; more = it.Next() { // EraseJournal may have run since the start
 		if len(it.Value()) == 0 {

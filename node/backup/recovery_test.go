@@ -1,7 +1,9 @@
 package backup
 
 import (
+	"context"
 	"encoding/binary"
+	"errors"
 	"testing"
 	"time"
 
@@ -42,6 +44,73 @@ func TestCrashesLeaveNoGap(t *testing.T) {
 	})
 }
 
+func TestIdleJournalIsNotWritten(t *testing.T) {
+	t.Parallel()
+	withHarness(t, func(w *harness) {
+		w.cfg.Session = "a"
+		w.start()
+		noSnapshots := chunkFolder
+		w.bucket.down.Store(&noSnapshots)
+		for lastWrites := range 3 {
+			moments := w.write(1, 8, 20*time.Second)
+			before := kvtest.Dump(w, w.cfg.DB, nil, nil)
+			if w.advanceTime(time.Minute); kvtest.Dump(w, w.cfg.DB, nil, nil) != before {
+				w.Fatal("an idle store was written")
+			}
+			moments = append(append(moments, w.captureState()), w.write(lastWrites, 8, 0)...)
+			w.crash()
+			objects := len(w.objects(logFolder))
+			w.start()
+			if added := len(w.objects(logFolder)) - objects; added > 5 {
+				w.Errorf("the recovery has uploaded %d objects", added)
+			}
+			w.wantRestorable(append(moments, w.write(1, 8, 5*time.Second)...)...)
+		}
+		w.wantDamage(0)
+
+		w.advanceTime(time.Minute)
+		w.crash()
+		w.clock.aheadMs.Store(-20_000)
+		if next := NewShipper(w.cfg); next.Recover("a") && !errors.Is(next.recovery.upload(w.Context()), errUnrecoverable) {
+			w.Error("the log continues although the clock was set back into the idle time")
+		}
+	})
+}
+
+// flakyBucket refuses every third upload.
+type flakyBucket struct {
+	Bucket
+	puts int
+}
+
+func (b *flakyBucket) Put(ctx context.Context, name string, data []byte) error {
+	if b.puts++; b.puts%3 == 0 {
+		return errors.New("slow down")
+	}
+	return b.Bucket.Put(ctx, name, data)
+}
+
+func TestRecoveryContinuesAfterFailedUpload(t *testing.T) {
+	t.Parallel()
+	withHarness(t, func(w *harness) {
+		w.cfg.Session = "a"
+		w.start()
+		w.bucket.down.Store(new(string))
+		w.write(6, 8, 5*time.Second)
+		w.crash()
+		w.bucket.down.Store(nil)
+		w.cfg.Repository.Bucket = &flakyBucket{Bucket: w.bucket}
+		next := NewShipper(w.cfg)
+		next.Recover("a")
+		for attempts := 0; next.finishRecovery(w.Context()) != nil; attempts++ {
+			if attempts == 6 {
+				w.Fatal("each attempt starts over")
+			}
+		}
+		w.wantState(Point{}, w.captureState().state)
+	})
+}
+
 func (w *harness) copyStore() kv.DB {
 	db := memory.New(memory.Options{})
 	it, err := w.cfg.DB.Scan(nil, nil)
@@ -65,6 +134,13 @@ func TestIncompleteJournalIsNotLinked(t *testing.T) {
 			next.Recover("a")
 			w.must(EraseJournal(next.DB()))
 			w.must(next.finishRecovery(w.Context()))
+		},
+		"stale copy of an idle store": func(w *harness) {
+			w.start()
+			w.advanceTime(time.Minute)
+			w.cfg.DB = w.copyStore()
+			w.write(1, 8, time.Minute)
+			w.crash()
 		},
 		"stale copy that crashes again": func(w *harness) {
 			w.cfg.DB = w.copyStore()
