@@ -40,6 +40,9 @@ func PublishStaged(ctx context.Context, s *Service, c *Call, name, to string, re
 	}
 	err := checkNoReaders(c.Fabric, name)
 	if _, exists := c.Fabric.Collection(to); exists && replace {
+		if !c.Rights.AllowsOperation("dropCollection") {
+			return CollectionInfo{}, Fail(Forbidden, "a role of the caller denies the operation dropCollection, which replacing %s needs", quote(to))
+		}
 		err = cmp.Or(err, checkNoReaders(c.Fabric, to))
 	}
 	if err == nil {

@@ -252,3 +252,18 @@ func TestStreamsOfUnreadableFunctionStayProtected(t *testing.T) {
 		w.expectStatus(status, [][3]string{{"POST", path + "/messages", message}}, writer...)
 	}
 }
+
+func TestPublishingDoesNotBypassADeniedDrop(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t)
+	keeper := w.storeRole("keeper", `{"fabric":["admin"],"operations":{"deny":["dropCollection"]}}`)
+	for _, name := range []string{"c", "c.staged-1", "d.staged-1"} {
+		w.good(200, "POST", base+"/collection", `{"name":"`+name+`"}`)
+	}
+	for name, want := range map[string]int{"c": 403, "d": 200} {
+		got := w.sendUnchecked("PUT", base+"/collection/"+name+".staged-1/rename", `{"name":"`+name+`","replace":true}`, keeper...)
+		if got.Code != want {
+			t.Errorf("%s: got %d %s, want %d", name, got.Code, got.Body, want)
+		}
+	}
+}
