@@ -137,7 +137,9 @@ func (n *Node) resumeRestored(ctx context.Context, reg registration) error {
 		return err
 	}
 	members := core.Members().Counted()
-	if len(members) > 0 && (len(members) == 1 || reg.Alone) {
+	if alone, err := n.elections.continuesAlone(ctx, reg, core); err != nil {
+		return err
+	} else if alone {
 		return n.reincarnate(ctx, reg)
 	}
 	for _, m := range members {

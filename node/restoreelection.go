@@ -12,6 +12,7 @@ import (
 	"github.com/selvedge-db/selvedge/cluster/election"
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/fabric/member"
+	"github.com/selvedge-db/selvedge/internal/env"
 	"github.com/selvedge-db/selvedge/mesh"
 )
 
@@ -24,6 +25,7 @@ const (
 // order, so they never wait for each other in a cycle.
 type restoreElections struct {
 	node       *Node
+	planet     []string // the members of the restored system fabric, which may not have rejoined it yet
 	mu         sync.Mutex
 	candidates map[string]*election.Report // by fabric id: the restored copies that have neither continued nor rejoined
 	reason     string                      // why the start waits, for the health page
@@ -40,13 +42,18 @@ func (e *restoreElections) load(regs []registration) error {
 		if err != nil {
 			return err
 		}
+		if reg.ID == systemID {
+			for _, m := range core.Members().Remaining() {
+				e.planet = append(e.planet, m.Name)
+			}
+		}
 		r := e.emptyReport(reg.ID)
 		switch len(core.Members().Counted()) {
 		case 0: // it was being copied
-		case 1: // it continues without an election
+		case 1: // see continuesAlone
 			continue
 		default:
-			r.Newest = core.VisibleVector().Newest()
+			r.Newest, r.Logs = core.VisibleVector().Newest(), core.VisibleVector()
 		}
 		candidates[reg.ID] = &r
 	}
@@ -54,6 +61,32 @@ func (e *restoreElections) load(regs []registration) error {
 	defer e.mu.Unlock()
 	e.candidates = candidates
 	return nil
+}
+
+// continuesAlone reports whether a restored fabric needs no election. A backup of its only member needs one if the directory has
+// since given the fabric to another location. It becomes a candidate only then, so that nobody wins against a copy that continues anyway.
+func (e *restoreElections) continuesAlone(ctx context.Context, reg registration, core *fabric.Core) (bool, error) {
+	n, members := e.node, len(core.Members().Counted())
+	if members != 1 || reg.Alone || reg.ID == systemID {
+		return members == 1 || members > 1 && reg.Alone, nil
+	}
+	for !n.fabricByID(systemID).holdsAll() {
+		if err := env.Sleep(ctx, n.env.Clock, joinRetry); err != nil {
+			return false, err
+		}
+	}
+	l, _, err := n.regions.reader().find(named{ID: reg.ID, Tenant: reg.Tenant, Name: reg.Name})
+	for _, name := range slices.AppendSeq(slices.Clone(e.planet), maps.Keys(everywhere(n))) {
+		if l.Locations[name] && name != n.cfg.Location.Name {
+			r := e.emptyReport(reg.ID)
+			r.Newest, r.Logs = core.VisibleVector().Newest(), core.VisibleVector()
+			e.mu.Lock()
+			e.candidates[reg.ID] = &r
+			e.mu.Unlock()
+			return false, nil
+		}
+	}
+	return true, err
 }
 
 func (e *restoreElections) emptyReport(id string) election.Report {
@@ -123,6 +156,9 @@ func (e *restoreElections) voters(reg registration, members []member.Member) (na
 			names = append(names, name)
 		}
 	}
+	if l.Everywhere { // such a listing follows the planet's members, and the winner of the system fabric has evicted them
+		names = append(names, e.planet...)
+	}
 	return slices.AppendSeq(names, maps.Keys(everywhere(n))), err == nil
 }
 
@@ -137,7 +173,7 @@ func (e *restoreElections) poll(ctx context.Context, reg registration, members [
 	}
 	addresses = slices.AppendSeq(addresses, maps.Values(own.Pollers))
 	e.mu.Unlock()
-	replies := e.ask(ctx, reg.ID, addresses)
+	replies, unanswered := e.ask(ctx, reg.ID, addresses)
 
 	// The decision and the end of the candidacy are one step, so a poller is either considered or told of a member.
 	e.mu.Lock()
@@ -150,6 +186,16 @@ func (e *restoreElections) poll(ctx context.Context, reg registration, members [
 	reason := "the anchor of a fabric to admit it: if the anchor is lost and other members run, let one of them take over"
 	switch outcome {
 	case election.Continue:
+		// A location that has joined since the backups is known only from the configuration.
+		silent = slices.DeleteFunc(unanswered, func(address string) bool { return !slices.Contains(e.node.cfg.Mesh.Join, address) })
+		if reg.ID == systemID && len(silent) > 0 {
+			outcome, reason = election.Undecided, "addresses in mesh.join, which its log names: start those locations, or remove the addresses"
+			break
+		}
+		if others := election.Unmerged(*own, replies); len(others) > 0 {
+			e.node.log.Warn("older backups may have writes that the newest lacks: keep them, and compare with selvedge restore --collection --as",
+				"fabric", reg.ID, "locations", others)
+		}
 		delete(e.candidates, reg.ID)
 		return outcome
 	case election.Undecided:
@@ -164,8 +210,8 @@ func (e *restoreElections) poll(ctx context.Context, reg registration, members [
 	return outcome
 }
 
-// ask returns the reports of the locations that answer. An older version does not.
-func (e *restoreElections) ask(ctx context.Context, id string, addresses []string) (replies []election.Report) {
+// ask returns the reports of the locations that answer, and the other addresses. An older version does not answer.
+func (e *restoreElections) ask(ctx context.Context, id string, addresses []string) (replies []election.Report, unanswered []string) {
 	request := e.emptyReport(id)
 	request.Address = e.node.cfg.Mesh.Advertise
 	body, _ := json.Marshal(request) // these types cannot fail
@@ -181,15 +227,17 @@ func (e *restoreElections) ask(ctx context.Context, id string, addresses []strin
 			reply, err := e.node.transport.Call(ctx, address, methodRestorePoll, body)
 			<-slots
 			var r election.Report
+			mu.Lock()
+			defer mu.Unlock()
 			if err == nil && json.Unmarshal(reply, &r) == nil {
-				mu.Lock()
-				defer mu.Unlock()
 				replies = append(replies, r)
+			} else {
+				unanswered = append(unanswered, address)
 			}
 		})
 	}
 	calls.Wait()
-	return replies
+	return replies, unanswered
 }
 
 // waitReason says why the start waits, or returns "". Anybody may read it, so it names no fabric or location.

@@ -22,6 +22,8 @@ type Report struct {
 	Member bool `json:"member,omitempty"`
 	// Newest is the time of the last commit in its restored backup, or zero without one.
 	Newest clock.Time `json:"newest,string"`
+	// Logs says how far that backup has each origin's log.
+	Logs clock.Vector `json:"logs,omitempty"`
 	// Pollers has the addresses of the locations that have polled it, by name. Backups of different ages can list different members,
 	// and through a common one those candidates find each other.
 	Pollers map[string]string `json:"pollers,omitempty"`
@@ -37,6 +39,17 @@ const (
 	Continue                 // this location has the newest backup
 	Lost                     // no location has a copy
 )
+
+// Unmerged names the locations whose backups may have commits that the winner's lacks.
+func Unmerged(winner Report, replies []Report) (names []string) {
+	for _, r := range replies {
+		if !winner.Logs.Dominates(r.Logs) {
+			names = append(names, r.Location)
+		}
+	}
+	slices.Sort(names)
+	return slices.Compact(names)
+}
 
 // Decide evaluates the replies to a poll. voters names the locations that could hold the fabric, and silent those that must still answer.
 func Decide(own Report, voters []string, replies []Report) (_ Outcome, silent []string) {
