@@ -1,11 +1,13 @@
 package node
 
 import (
+	"cmp"
 	"context"
 	"maps"
 	"slices"
 	"time"
 
+	"github.com/selvedge-db/selvedge/api/applylock"
 	"github.com/selvedge-db/selvedge/compute/pipelinerunner"
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/internal/env"
@@ -28,15 +30,18 @@ func (p regionPurger) awaitPipelines(ctx context.Context, hashes []string) {
 	}
 }
 
-// withoutHeldSubjects returns the subjects that have left the state of all pipelines, and what one of the others waits for.
+// withoutHeldSubjects returns the subjects that have left the state of all pipelines and migrations, and what one of the others waits for.
 func withoutHeldSubjects(f *fabric.Fabric, hashes []string) (free []string, waitsFor string, err error) {
 	holdups, err := pipelinerunner.Holdups(f, hashes)
+	migrations, cursorErr := applylock.MigrationsAt(f, hashes)
 	free = slices.DeleteFunc(slices.Clone(hashes), func(hash string) bool {
 		h, held := holdups[hash]
 		if held {
 			waitsFor = h.String()
+		} else if name := migrations[hash]; name != "" {
+			held, waitsFor = true, "migration "+name+" has stopped with the data subject in its cursor: apply it again"
 		}
 		return held
 	})
-	return free, waitsFor, err
+	return free, waitsFor, cmp.Or(err, cursorErr)
 }

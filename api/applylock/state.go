@@ -119,6 +119,21 @@ func SaveRegionCheckpoint(tx *fabric.Tx, c *Checkpoint) error {
 	return SaveStrong(tx, checkpointPrefix+c.Name, c)
 }
 
+// MigrationsAt returns the unfinished migrations of a region whose cursors name data subjects, by the hash of each subject. Only a
+// migration's code knows what its cursor means, so an erasure must wait for it.
+func MigrationsAt(fab *fabric.Fabric, hashes []string) (map[string]string, error) {
+	names := map[string]string{}
+	err := EachStrong(fab, checkpointPrefix, func(c *Checkpoint) error {
+		for _, hash := range hashes {
+			if !c.Done && (fabric.Erasure{Subjects: []string{hash}}).SubjectSet(fab.Scope.Region).NamedIn([]byte(c.Cursor+" "+c.Earlier)) != "" {
+				names[hash] = c.Name
+			}
+		}
+		return nil
+	})
+	return names, err
+}
+
 // LoadStrong decodes a document of reserved.Application, if it exists. The transaction commits only if no location has changed it.
 func LoadStrong(tx *fabric.Tx, key string, target any) error {
 	tx.Target(reserved.Application, key) // so that the transaction detects a stale read even if it writes nothing
