@@ -54,5 +54,8 @@ func (r *subjectRecords) viewMark(name string, self clock.Origin) (m purgeMark, 
 // foldingScan drops the deleted rows of materialized views, whose keys name no subject. Ordinary garbage collection of CRDT metadata
 // (foldOne) does that, so it runs on everything in its queue.
 func (s *sweep) foldingScan() *sweepScan {
-	return s.newRecordScan(s.core.keys.Space(nil, layout.Folding), func(key, _ []byte) error { return s.core.foldOne(bytes.Clone(key)) })
+	return s.newRecordScan(s.core.keys.Space(nil, layout.Folding), func(key, _ []byte) error {
+		_, err := s.core.foldOne(bytes.Clone(key))
+		return err
+	})
 }

@@ -15,8 +15,8 @@ import (
 
 // upkeepState is where the background work stands.
 type upkeepState struct {
-	foldCursor   []byte            // where the scan for metadata to fold goes on
-	stableFresh  bool              // the stable vector moved since the last full scan
+	folding      foldPass
+	stableFresh  bool              // the stable vector moved since the last pass of folding began
 	purgeCursor  map[uint32][]byte // collection -> where the look for what can be purged goes on
 	reporting    bool              // expiries were reported, and not yet that these were all
 	stableStored clock.Vector
@@ -109,93 +109,6 @@ func (c *Core) Upkeep(wallMs int64) (more bool, err error) {
 		more = more || again
 	}
 	return more, nil
-}
-
-// fold rewrites records whose metadata has become stable and deletes removed ones.
-func (c *Core) fold(int64) (bool, error) {
-	if !c.upkeep.stableFresh && c.upkeep.foldCursor == nil {
-		return false, nil
-	}
-	space := c.keys.Space(nil, layout.Folding)
-	lower := space
-	if c.upkeep.foldCursor != nil {
-		lower = append(c.upkeep.foldCursor, 0)
-	} else {
-		c.upkeep.stableFresh = false
-	}
-	keys, err := c.take(lower, layout.End(space), upkeepChunk)
-	if err != nil {
-		return false, err
-	}
-	for _, key := range keys {
-		if err := c.foldOne(key); err != nil {
-			return false, err
-		}
-	}
-	c.upkeep.foldCursor = nil
-	if len(keys) == upkeepChunk {
-		c.upkeep.foldCursor = keys[len(keys)-1]
-	}
-	return c.upkeep.foldCursor != nil, nil
-}
-
-// take lists the first keys of a range, up to a number of them.
-func (c *Core) take(lower, upper []byte, limit int) ([][]byte, error) {
-	it, err := c.db.Scan(lower, upper)
-	if err != nil {
-		return nil, err
-	}
-	var keys [][]byte
-	for len(keys) < limit && it.Next() {
-		keys = append(keys, append([]byte(nil), it.Key()...))
-	}
-	return keys, it.Close()
-}
-
-func (c *Core) foldOne(qkey []byte) error {
-	fixed, key, ok := layout.Tail(qkey, 12)
-	if !ok {
-		return corrupt(qkey, nil)
-	}
-	work := sequencer.Prepared{Quiet: true, Snapshot: c.seq.Number()}
-	done := sequencer.Put{Key: qkey}
-	collection, ok := c.schema.Numbered(binary.BigEndian.Uint32(fixed[8:]))
-	if !ok {
-		work.Deletes = append(work.Deletes, done)
-		return c.quietly(&work)
-	}
-	d := &writing{collection: collection, key: string(key), dkey: c.keys.Document(nil, collection.Number, string(key))}
-	record, err := c.current(d.dkey)
-	if err != nil {
-		return err
-	}
-	if record == nil || codec.RecordSettled(record) {
-		work.Deletes = append(work.Deletes, done)
-		return c.quietly(&work)
-	}
-	doc, err := codec.DecodeDocument(record)
-	if err != nil {
-		return corrupt(d.dkey, err)
-	}
-	if len(collection.ReferencedBy) > 0 && !doc.Exists() {
-		if ready, err := canFoldRemoved(c, d, doc); !ready || err != nil {
-			return err
-		}
-		work.Deletes = append(work.Deletes, sequencer.Put{Key: c.keys.Hidden(collection.Number, d.key)})
-	}
-	if doc.Fold(c.pub.foldable(collection), collection.CRDT) {
-		work.Deletes = append(work.Deletes, done, sequencer.Put{Key: d.dkey, Guard: guard(d.dkey)})
-		c.counters.Purges++
-		return c.quietly(&work)
-	}
-	folded := codec.AppendDocument(nil, doc, collection.CRDT)
-	if !codec.RecordSettled(folded) {
-		return nil
-	}
-	work.Deletes = append(work.Deletes, done)
-	work.Puts = append(work.Puts, sequencer.Put{Key: d.dkey, Value: folded, Guard: guard(d.dkey)})
-	c.counters.Folds++
-	return c.quietly(&work)
 }
 
 // quietly sequences upkeep that changes nothing that can be seen.
@@ -405,4 +318,17 @@ func (c *Core) forget(wallMs int64) (bool, error) {
 		}
 	}
 	return len(keys) == upkeepChunk, c.quietly(&work)
+}
+
+// take lists the first keys of a range, up to a number of them.
+func (c *Core) take(lower, upper []byte, limit int) ([][]byte, error) {
+	it, err := c.db.Scan(lower, upper)
+	if err != nil {
+		return nil, err
+	}
+	var keys [][]byte
+	for len(keys) < limit && it.Next() {
+		keys = append(keys, append([]byte(nil), it.Key()...))
+	}
+	return keys, it.Close()
 }
