@@ -2,6 +2,7 @@ package pebble
 
 import (
 	"bytes"
+	"slices"
 	"sync"
 
 	"github.com/cockroachdb/pebble/v2"
@@ -14,8 +15,9 @@ const (
 	// sampleBytes is the number of written bytes between two sampled keys.
 	sampleBytes = 64 << 10
 	// A space is busy if it fills at least minBusyBytes and 1/maxBusySpaces of a memtable. Lower limits would make too many small tables.
-	minBusyBytes  = 3 << 20
-	maxBusySpaces = 24
+	minBusyBytes   = 3 << 20
+	maxBusySpaces  = 24
+	maxLargeSpaces = 8
 )
 
 // busySpaces tracks the hot key spaces (keys with a common prefix), which receive most of the writes, so that each gets its own sstables.
@@ -28,6 +30,9 @@ type busySpaces struct {
 	mu      sync.Mutex
 	samples []keyfilter.Space // the oldest first
 	counts  map[keyfilter.Space]int
+	// large has the spaces that were last busy, the oldest first. While another is busy they stay apart too, or the few writes around
+	// them would have them rewritten after each few flushes.
+	large []keyfilter.Space
 }
 
 func newBusySpaces(memtableBytes int64) *busySpaces {
@@ -60,19 +65,33 @@ func (s *busySpaces) add(key []byte) {
 	}
 	oldest := s.samples[0]
 	s.samples = s.samples[1:]
+	if s.counts[oldest] == s.minBusySamples() {
+		s.large = append(slices.DeleteFunc(s.large, func(other keyfilter.Space) bool { return other == oldest }), oldest)
+		s.large = s.large[max(len(s.large)-maxLargeSpaces, 0):]
+	}
 	if s.counts[oldest]--; s.counts[oldest] == 0 {
 		delete(s.counts, oldest)
 	}
 }
 
-// boundary returns the first start or end of a busy space after key, or else limit. A nil limit is past the last key.
+func (s *busySpaces) minBusySamples() int {
+	return max(minBusyBytes/sampleBytes, s.window/maxBusySpaces)
+}
+
+// boundary returns the first start or end of a busy or large space after key, or else limit. A nil limit is past the last key.
 func (s *busySpaces) boundary(key, limit []byte) []byte {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	var apart []keyfilter.Space
 	for name, count := range s.counts {
-		if count < max(minBusyBytes/sampleBytes, s.window/maxBusySpaces) {
-			continue
+		if count >= s.minBusySamples() {
+			apart = append(apart, name)
 		}
+	}
+	if len(apart) == 0 {
+		return limit
+	}
+	for _, name := range append(apart, s.large...) {
 		for _, bound := range [...][]byte{name[:], name.End()} {
 			if bytes.Compare(bound, key) > 0 && (limit == nil || bytes.Compare(bound, limit) < 0) {
 				limit = bound
