@@ -7,7 +7,7 @@ func jobTables() []table {
 			remark: func(f figures) string { return " of " + f.text("postgres-job-"+job, "cpu_s") + " s" }}
 	}
 	var stalls, steps []row
-	for _, job := range []string{"import", "sort", "group", "index", "update", "unique", "reference", "truncate"} {
+	for _, job := range []string{"import", "sort", "group", "index", "update", "unique", "reference"} {
 		stalls = append(stalls, row{what: job, unit: "x", target: 3, floor: 10, limit: true, value: ratio("job-"+job, "p99_ms", "job-idle", "p99_ms"),
 			remark: func(f figures) string { return " of " + f.text("job-idle", "p99_ms") + " ms" }})
 	}

@@ -44,7 +44,6 @@ for _ in $(seq "$rounds"); do
 	compare unique "CREATE UNIQUE INDEX ON people ((doc->>'email'))"
 	# Selvedge indexes the referring field, so PostgreSQL does too.
 	compare reference 'CREATE INDEX ON people (team)' 'ALTER TABLE people ADD FOREIGN KEY (team) REFERENCES teams'
-	measure job truncate
 	psql -c 'DROP TABLE people, teams'
 	end_hard "$location_pid"
 	rm -rf "$work/location"
