@@ -26,7 +26,7 @@ create_collections() {
 	seq -f '{"_key":"t%03g"}' 0 999 | cli import - --format jsonl --to teams --quiet >/dev/null
 }
 
-# tracked ARGUMENT... is cli for a command whose own memory counts.
+# tracked ARGUMENT... runs a command whose own memory counts.
 tracked() { /usr/bin/time -f %M -a -o "$work/peaks" "$program" "$@"; }
 
 job_idle() { sleep "$warmup"; }
@@ -45,10 +45,10 @@ job_drop() { cli collection drop people --yes; }
 
 all_seconds() { for pid in "${servers[@]}"; do tree_seconds "$pid" && echo; done | awk '{ total += $1 } END { print total }'; }
 
-# settle waits for replication and compactions, which belong to the job that has caused them. The side writer alone takes far less.
+# settle waits for replication and compactions, which belong to the job that has caused them. The side writer alone takes less.
 settle() {
 	local before
-	while before=$(all_seconds) && sleep 2 && awk -v a="$before" -v b="$(all_seconds)" 'BEGIN { exit (b - a < 0.4) }'; do :; done
+	while before=$(all_seconds) && sleep 2 && awk -v a="$before" -v b="$(all_seconds)" -v n="${#servers[@]}" 'BEGIN { exit (b - a < 0.35 * n) }'; do :; done
 }
 
 # measure PREFIX JOB runs a job and its aftermath with a writer beside it at the first location.
