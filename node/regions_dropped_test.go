@@ -213,3 +213,24 @@ func TestErasureFollowsMovesBetweenDroppedRegions(t *testing.T) {
 		t.Errorf("the outsider has the hash in %v", found)
 	}
 }
+
+// The list has no line for uk, as after its drop.
+func TestRestoreFollowsTheMoveOfAnErasedSubject(t *testing.T) {
+	t.Parallel()
+	s := startSystemFabric(t, "fra", t.TempDir())
+	for _, name := range []string{"eu", "uk"} {
+		sendAtFra(s.regionFabric, "POST", "/regions", `{"name":"`+name+`","locations":["fra"]}`)
+	}
+	s.expect(`fra POST /collection {"name":"people","placement":{"by":"region"}}`, 200, "")
+	s.expect(`fra POST /document/people [{"_key":"ana","region":"eu","n":"moved-canary"},{"region":"uk","n":"kept-canary"}]`, 202, "")
+	_, err := client.Subjects{Client: s.client("fra")}.Move(within(t), "eu:ana", "uk")
+	s.must(err)
+	r := node.Restorer{Backup: filepath.Join(t.TempDir(), "backup"), Data: t.TempDir(), Alone: true,
+		Erasures: map[node.RegionName][]string{{Tenant: "demo", Fabric: s.name, Region: "eu"}: {region.RecordKey("eu:ana")}}}
+	s.must(s.planet.Node("fra").Backup(within(t), r.Backup))
+	_, err = r.Run(within(t))
+	s.must(err)
+	if moved, kept := s.filesWith(r.Data, "moved-canary"), s.filesWith(r.Data, "kept-canary"); len(moved) > 0 || len(kept) == 0 {
+		t.Errorf("the erased subject is in %v, and the other in %v", moved, kept)
+	}
+}

@@ -101,8 +101,15 @@ func (r Restorer) applyErasures(ctx context.Context, db *pebble.DB, folder strin
 	if err != nil {
 		return fmt.Errorf("read the erasures from the newest state of the backup: %w; give them with --erasures", err)
 	}
+	var moved map[RegionName][]string
+	if !temporary { // the lists of a temporary copy also have subjects that have only moved
+		if moved, err = laterNames(regions, r.Erasures); err != nil {
+			return err
+		}
+	}
 	for _, g := range regions {
 		hashes, listed := r.Erasures[g.name]
+		hashes = slices.Concat(hashes, moved[g.name])
 		if newest, found := later[g.reg.ID]; found {
 			hashes, listed = slices.Concat(hashes, newest), true
 		}
@@ -127,6 +134,27 @@ func (r Restorer) applyErasures(ctx context.Context, db *pebble.DB, folder strin
 		}
 	}
 	return nil
+}
+
+// laterNames follows the moves that the backup has of erased subjects. No list has their names in a region that was dropped since.
+func laterNames(regions []restoredRegion, erased map[RegionName][]string) (map[RegionName][]string, error) {
+	all := map[RegionName][]string{}
+	for len(erased) > 0 {
+		next := map[RegionName][]string{}
+		for _, g := range regions {
+			state := subject.Open(g.core, g.name.Region, env.RealClock().WallMs())
+			links, err := state.MovedTo(erased[g.name])
+			if state.Close(); err != nil {
+				return nil, err
+			}
+			for _, l := range links {
+				name := RegionName{g.name.Tenant, g.name.Fabric, l.Region}
+				next[name], all[name] = append(next[name], l.Record), append(all[name], l.Record)
+			}
+		}
+		erased = next
+	}
+	return all, nil
 }
 
 // laterErasures restores the newest state of some regions into a temporary store, and returns their erased subjects by the ID of the region.

@@ -94,3 +94,17 @@ func (s *State) Purged(hash string) (purged, moved bool, err error) {
 	}
 	return len(r.Confirmed) > 0, !r.isErased(), nil
 }
+
+// MovedTo returns the next names of those subjects that have left the region.
+func (s *State) MovedTo(hashes []string) (links []Link, _ error) {
+	for _, hash := range hashes {
+		r, err := s.record(hash)
+		if err != nil {
+			return nil, err
+		}
+		if r.hasMoved() {
+			links = append(links, r.Next)
+		}
+	}
+	return links, nil
+}

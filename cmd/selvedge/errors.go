@@ -169,6 +169,10 @@ func (a *app) afterRefusal(e *client.Error) string {
 		if a.cmd != nil && takesRegion(a.cmd) && a.flags.region == "" {
 			return "--region NAME runs the command in one region; selvedge region list" + a.inFabric("region") + " lists them"
 		}
+	case "shutting-down":
+		if strings.Contains(e.Message, "outcome of the request is unknown") {
+			return "the command may have taken effect: check that before you repeat it"
+		}
 	case "index-not-found":
 		return "selvedge index list COLLECTION" + a.inFabric("index") + " lists what there is"
 	case "document-not-found":

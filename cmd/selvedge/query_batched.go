@@ -49,7 +49,7 @@ func (a *app) runBatched(ctx context.Context, c *client.Client, q client.Query, 
 		return a.printBatched(id, last)
 	}
 	if last.State == "running" {
-		fmt.Fprintf(a.err, "stopped after %d documents: the same command resumes, and --batched %s --cancel gives up\n", last.Scanned, id)
+		fmt.Fprintf(a.err, "stopped after at least %d documents: the same command resumes, and --batched %s --cancel gives up\n", last.Scanned, id)
 	}
 	return err
 }

@@ -86,6 +86,9 @@ func reportErasures(w io.Writer, lists map[node.RegionName][]string, regions []n
 		default:
 			erased[g.String()] = g.Erased
 			fmt.Fprintf(w, "warning: data subjects that were erased in %s after the backup are back: restore with --erasures, or erase them again\n", g.RegionName)
+			if len(lists) > 0 {
+				fmt.Fprintf(w, "warning: no list covers %s: if it was dropped, add a list from before that, or drop it again\n", g.RegionName)
+			}
 		}
 	}
 	for name := range lists {
