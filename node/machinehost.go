@@ -130,7 +130,12 @@ func (h *machineHost) StartLocation(ctx context.Context, o machine.Ownership) (m
 		return nil, err
 	}
 	s := h.newShared()
-	s.owned, s.starting = owned, h.starting.Store
+	tellDev := s.starting
+	s.owned, s.starting = owned, func(n *Node) {
+		if h.starting.Store(n); tellDev != nil {
+			tellDev(n)
+		}
+	}
 	defer h.starting.Store(nil)
 	h.keyDeletionMu.Lock()
 	onStopped := func() { // also runs if the start fails
