@@ -47,9 +47,11 @@ func startPlanet(t *testing.T, fixture *node.Fixture, machines int) *node.Dev {
 	}
 	ctx, cancel := context.WithTimeout(t.Context(), setupPatience)
 	defer cancel()
+	limits := node.DefaultConfig().Limits
+	limits.Deadline = time.Minute // requests over HTTP ask for as much, which an MQTT client cannot
 	planet, err := node.StartDev(ctx, node.DevConfig{
 		Places: places, Machines: max(machines, 1), Port: testport.Take(t, len(places)*max(machines, 1)), Data: t.TempDir(), APIKey: apiKey,
-		Limits: node.DefaultConfig().Limits, Fixture: fixture,
+		Limits: limits, Fixture: fixture,
 		Logger: slog.New(slog.NewTextHandler(t.Output(), &slog.HandlerOptions{Level: slog.LevelError})),
 	})
 	if err != nil {
