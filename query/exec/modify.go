@@ -43,7 +43,7 @@ func (s *scope) modify(n *plan.Modify, below step) (step, error) {
 	if err != nil {
 		return nil, err
 	}
-	m := &modification{kind: n.Modification, collection: n.Collection, key: evals[0], doc: evals[1], options: n.Options}
+	m := &modification{kind: n.Modification, collection: n.Collection, key: evals[0], doc: evals[1], options: n.Options, untold: s.top == plan.Node(n)}
 	return &writeStep{
 		below: below, width: s.width, alive: s.alive[n], eager: n.Eager, quiet: s.top == plan.Node(n),
 		old: s.slot(n.Old), new: s.slot(n.New), writer: m, options: n.Options,
@@ -181,6 +181,7 @@ type modification struct {
 	collection *rows.Collection
 	key, doc   closure.Eval
 	options    plan.ModifyOptions
+	untold     bool // as in rows.Write
 }
 
 func (m *modification) open(t *task) (rowWriter, error) { return &modifying{m, t}, nil }
@@ -191,7 +192,7 @@ type modifying struct {
 }
 
 func (m *modifying) write(row []value.Value) (rows.Written, error) {
-	w := rows.Write{Collection: m.collection, KeepNull: m.options.KeepNull, MergeObjects: m.options.MergeObjects}
+	w := rows.Write{Collection: m.collection, KeepNull: m.options.KeepNull, MergeObjects: m.options.MergeObjects, Untold: m.untold}
 	var doc value.Value
 	if m.doc != nil {
 		doc = m.doc(&m.t.env, row)
