@@ -78,6 +78,9 @@ func (c *Core) expiryEffects(p *sequencer.Prepared, d *writing) {
 
 // indexEffects takes away the entries that the document no longer makes and adds those that it makes now.
 func (c *Core) indexEffects(p *sequencer.Prepared, d *writing, x *schema.Index) {
+	if d.stored && d.exists && index.Unchanged(x, d.oldValue, d.value) {
+		return
+	}
 	var was, now [][]byte
 	if d.stored {
 		was = index.Entries(x, d.oldValue, d.key)

@@ -4,51 +4,53 @@ import (
 	"encoding/binary"
 	"slices"
 
+	"github.com/selvedge-db/selvedge/clock"
 	"github.com/selvedge-db/selvedge/codec"
 	"github.com/selvedge-db/selvedge/fabric/layout"
 	"github.com/selvedge-db/selvedge/fabric/sequencer"
 )
 
-// fullFoldIntervalMs is how long partial passes may follow a full one.
-const fullFoldIntervalMs = 60_000
+const (
+	fullFoldIntervalMs = 60_000 // how long partial passes may follow a full one
+	requeueAfterMs     = 10_000 // a record that is still being written this long after it was queued goes to the end of the queue
+)
 
 // foldPass is a scan of the queue of records with merge metadata, which is in the order of their writes.
 //
-// During a large job, a full pass would step over the store's tombstones of all earlier entries, and read every record that is not stable
-// yet. So a long pass is followed by a partial one. That begins at the first entry that was left, and ends with a round that folds nothing.
-// It can miss the entries of slow commits, which the next full pass finds.
+// After a large job, the store has millions of tombstones of earlier entries, so a pass begins at the first entry that can exist.
+// During one, a full pass would read every record that is not stable yet. So a long pass is followed by a partial one, which ends with
+// a round that folds nothing.
 type foldPass struct {
 	cursor    []byte // where the next round begins; nil between passes
 	partial   bool
 	visited   int
-	firstLeft []byte // the first entry that is still queued, or else the last that was visited
-	hasLeft   bool
-	fullAt    int64 // when the next full pass is due, in Unix milliseconds
+	firstLeft []byte // no visited entry before it is still queued; nil if none is
+	fullAt    int64  // when the next full pass is due, in Unix milliseconds
 }
 
-// begin starts the next pass, unless none is due.
-func (p *foldPass) begin(space []byte, stableMoved bool, wallMs int64) bool {
-	wasLong := p.visited >= upkeepChunk
-	switch {
-	case wasLong && wallMs < p.fullAt:
-		if stableMoved {
-			*p = foldPass{cursor: p.firstLeft, partial: true, fullAt: p.fullAt}
-		}
-	case stableMoved || p.partial:
-		*p = foldPass{cursor: space, fullAt: wallMs + fullFoldIntervalMs}
+// begin starts the next pass, unless none is due. With an empty queue, that pass has ended at once.
+func (p *foldPass) begin(seq *sequencer.Machine, stableMoved bool, wallMs int64) bool {
+	partial := p.visited >= upkeepChunk && wallMs < p.fullAt
+	if !stableMoved && (partial || !p.partial) {
+		return false
 	}
-	return p.cursor != nil
+	if !partial {
+		p.fullAt = wallMs + fullFoldIntervalMs
+	}
+	*p = foldPass{cursor: seq.FoldQueueStart(p.firstLeft), partial: partial, fullAt: p.fullAt}
+	return true
 }
 
 // fold rewrites records whose metadata has become stable and deletes removed ones.
 func (c *Core) fold(wallMs int64) (bool, error) {
 	p, space := &c.upkeep.folding, c.keys.Space(nil, layout.Folding)
-	if p.cursor == nil {
-		if !p.begin(space, c.upkeep.stableFresh, wallMs) {
-			return false, nil
-		}
+	if p.cursor == nil && p.begin(c.seq, c.upkeep.stableFresh, wallMs) {
 		c.upkeep.stableFresh = false
 	}
+	if p.cursor == nil {
+		return false, nil
+	}
+	defer readAscending(c)()
 	keys, err := c.take(p.cursor, layout.End(space), upkeepChunk)
 	if err != nil {
 		return false, err
@@ -59,8 +61,8 @@ func (c *Core) fold(wallMs int64) (bool, error) {
 		if err != nil {
 			return false, err
 		}
-		if progressed = progressed || done; !p.hasLeft {
-			p.firstLeft, p.hasLeft = key, !done
+		if progressed = progressed || done; !done && p.firstLeft == nil {
+			p.firstLeft = key
 		}
 	}
 	p.cursor, p.visited = nil, p.visited+len(keys)
@@ -92,6 +94,9 @@ func (c *Core) foldOne(qkey []byte) (bool, error) {
 		work.Deletes = append(work.Deletes, done)
 		return true, c.quietly(&work)
 	}
+	if folded := codec.FoldStamps(record, c.pub.foldable(collection)); folded != nil && collection.CRDT.Empty() {
+		return true, storeFolded(c, []sequencer.Put{done}, d.dkey, folded)
+	}
 	doc, err := codec.DecodeDocument(record)
 	if err != nil {
 		return false, corrupt(d.dkey, err)
@@ -109,10 +114,18 @@ func (c *Core) foldOne(qkey []byte) (bool, error) {
 	}
 	folded := codec.AppendDocument(nil, doc, collection.CRDT)
 	if !codec.RecordSettled(folded) {
-		return false, nil
+		// Otherwise each pass would begin at the entry of a document that is never at rest.
+		queued, touched := clock.Time(binary.BigEndian.Uint64(fixed)), doc.Touched().Time
+		if touched.Millis()-queued.Millis() < requeueAfterMs {
+			return false, nil
+		}
+		work.Deletes, work.Puts = []sequencer.Put{done}, []sequencer.Put{{Key: c.keys.Fold(touched, collection.Number, d.key)}}
+		return true, c.quietly(&work)
 	}
-	work.Deletes = append(work.Deletes, done)
-	work.Puts = append(work.Puts, sequencer.Put{Key: d.dkey, Value: folded, Guard: guard(d.dkey)})
+	return true, storeFolded(c, append(work.Deletes, done), d.dkey, folded)
+}
+
+func storeFolded(c *Core, deletes []sequencer.Put, dkey, record []byte) error {
 	c.counters.Folds++
-	return true, c.quietly(&work)
+	return c.quietly(&sequencer.Prepared{Quiet: true, Snapshot: c.seq.Number(), Deletes: deletes, Puts: []sequencer.Put{{Key: dkey, Value: record, Guard: guard(dkey)}}})
 }

@@ -107,6 +107,9 @@ func (w *Write) isBlind(coll *Collection) bool {
 // documentFor loads the document of a write into the transaction, and adds it to the read set unless the write is blind.
 func (t *Tx) documentFor(w *Write, coll *Collection, key string, generated bool) (*writing, error) {
 	t.state.reader = t.reader.Unnoted()
+	if t.bulk != nil {
+		t.state.reader = t.bulk // a document that is not loaded yet has no changes of the transaction
+	}
 	d, err := t.core.document(&t.state, coll, key, generated)
 	t.state.reader = t.reader
 	if err == nil && !w.isBlind(coll) {

@@ -31,6 +31,9 @@ func (c *Core) Apply(e *codec.Entry, wallMs int64) error {
 	if err != nil {
 		return fmt.Errorf("entry %s: %w", e.Stamp, err)
 	}
+	if len(changes) >= minBulkChanges {
+		defer readAscending(c)()
+	}
 	m := merging{core: c, entry: e, seen: c.seenBy(e), wallMs: wallMs}
 	m.out.Remote, m.out.Body, m.out.Snapshot, m.out.Mark = e, e.Body, c.seq.Number(), onlyMarks(changes)
 	m.out.Unseen = onlyEscrowTransfers(changes)
@@ -251,7 +254,7 @@ func (m *merging) document(ch *codec.Change) error {
 	}
 	doc := m.merged(d.dkey)
 	if doc == nil {
-		if doc, err = c.decode(old, collection, &c.pub); err != nil {
+		if doc, err = d.decodeOld(c, &c.pub); err != nil {
 			return corrupt(d.dkey, err)
 		}
 	}
@@ -285,31 +288,17 @@ func (m *merging) document(ch *codec.Change) error {
 	return nil
 }
 
-// current is the stored record of a document, the open group included.
-func (c *Core) current(dkey []byte) ([]byte, error) {
-	if record, ok := c.overlay[string(dkey)]; ok {
-		return record, nil
-	}
-	record, _, err := c.db.Get(dkey)
-	if err != nil {
-		return nil, err
-	}
-	return c.truncations.unfinished.Apply(dkey, record) // the store masks only for sealed groups
-}
-
 // before notes what the document was in the store, whether expired or not.
 func (d *writing) before(old []byte) error {
 	d.old, d.oldExpiry = old, index.Never
 	if old == nil || codec.RecordHidden(old) {
 		return nil
 	}
-	v, err := value.Parse(codec.RecordText(old), storedLimits)
-	if err != nil {
-		return corrupt(d.dkey, err)
+	if err := d.parseOld(); err != nil {
+		return err
 	}
-	d.oldValue, d.stored = v, true
-	if d.collection.Expiring() {
-		d.oldExpiry = index.ExpiresAt(d.collection, v)
+	if d.stored = true; d.collection.Expiring() {
+		d.oldExpiry = index.ExpiresAt(d.collection, d.oldValue)
 	}
 	return nil
 }

@@ -3,6 +3,7 @@ package fabric
 import (
 	"bytes"
 	"errors"
+	"slices"
 	"sync"
 	"sync/atomic"
 
@@ -56,8 +57,8 @@ func (ps *Promises) newScan(coll *Collection, pending map[string]uint64, wallMs 
 		}
 	}
 	for _, fields := range coll.Promises.Unique {
-		if x, ok := coll.IndexNamed(schema.UniqueName(fields)); ok {
-			add(schema.NameOf(schema.Unique, fields...), &x, nil)
+		if x := indexOfFields(coll, fields); x != nil {
+			add(schema.NameOf(schema.Unique, fields...), x, nil)
 		}
 	}
 	for _, fk := range coll.References {
@@ -68,6 +69,19 @@ func (ps *Promises) newScan(coll *Collection, pending map[string]uint64, wallMs 
 	s.passes = min(len(s.indexes)+1, len(s.found.inspections))
 	s.finished.Store(s.passes == 0)
 	return s
+}
+
+// indexOfFields returns the index of a unique key or, before its declaration, another one that lists the same values. It may return nil.
+func indexOfFields(coll *Collection, fields []string) *schema.Index {
+	if x, ok := coll.IndexNamed(schema.UniqueName(fields)); ok {
+		return &x
+	}
+	for i := range coll.Indexes {
+		if x := &coll.Indexes[i]; x.Type == schema.Persistent && slices.Equal(x.Fields, fields) {
+			return x
+		}
+	}
+	return nil
 }
 
 // isUnplaced reports whether the referring field alone names the parent, and this scope stores it.

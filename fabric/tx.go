@@ -17,6 +17,7 @@ import (
 	"github.com/selvedge-db/selvedge/fabric/sequencer"
 	"github.com/selvedge-db/selvedge/internal/tracing"
 	"github.com/selvedge-db/selvedge/rows"
+	"github.com/selvedge-db/selvedge/store/kv"
 	"github.com/selvedge-db/selvedge/value"
 )
 
@@ -62,8 +63,8 @@ type Tx struct {
 	since   int64 // something that was read counts as expired since then
 	listed  bool  // the list of collections was read
 	over    bool
-	bulk    bool      // see AsBulk
-	ending  *txEnding // once it is being committed
+	bulk    *kv.AscendingReader // loads the documents that it writes; nil without AsBulk
+	ending  *txEnding           // once it is being committed
 	receipt Receipt
 	depth   int // Write.Depth of the next writes
 	checks  txChecks
@@ -532,5 +533,8 @@ func (t *Tx) end() error {
 	}
 	t.over = true
 	t.core.watch.remove(t)
+	if t.bulk != nil {
+		t.bulk.Close()
+	}
 	return t.view.Close()
 }

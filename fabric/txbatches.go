@@ -4,6 +4,7 @@ import (
 	"strings"
 
 	"github.com/selvedge-db/selvedge/codec"
+	"github.com/selvedge-db/selvedge/store/kv"
 )
 
 // A batched query (package api/batched) is a long series of transactions, each of which also advances a checkpoint.
@@ -19,7 +20,9 @@ const applicationCollection = "_system.application"
 // AsBulk makes the commit yield to interactive ones, like a chunk of an import. It reports whether those were recent, in which case
 // the caller should keep the transaction small.
 func (t *Tx) AsBulk() (contended bool) {
-	t.bulk = true
+	if t.bulk == nil {
+		t.bulk, t.state.eager = &kv.AscendingReader{Reader: t.reader.Base(), PrefixBytes: documentKeyOffset}, true
+	}
 	return t.fabric.pipeline.arbiter.Contended(t.fabric.cfg.Env.Clock.Monotonic())
 }
 

@@ -40,7 +40,7 @@ func (t *Tx) Commit(ctx context.Context, o TxCommit) (Receipt, error) {
 		return Receipt{Vector: t.core.durable.Load().vector}, nil
 	}
 	again := false
-	how := commitOptions{async: o.Async, turn: o.Turn, lock: t.lock, bulk: t.bulk}
+	how := commitOptions{async: o.Async, turn: o.Turn, lock: t.lock, bulk: t.bulk != nil}
 	if t.lock != nil {
 		how.age = t.lock.Age()
 	}

@@ -108,6 +108,14 @@ func valuesOf(x *schema.Index, doc value.Value, key string, appendKey appendValu
 	const usualValueBytes = 24
 	tuples := [][]byte{make([]byte, 0, usualValueBytes*len(x.Fields)+len(key))}
 	for _, field := range x.Fields {
+		if len(tuples) == 1 && isPlainName(field) { // the usual case needs no path and no product
+			v, _ := doc.Get(field)
+			if x.Sparse && v.IsNull() {
+				return nil
+			}
+			tuples[0] = appendKey(tuples[0], v)
+			continue
+		}
 		values := fieldValues(field, doc, x.Deduplicate)
 		if x.Sparse {
 			values = withoutNull(values)

@@ -45,6 +45,7 @@ func (m *Machine) Seal(wallMs int64, ceiling clock.Time, renew bool) *Group {
 	m.storeHead(g.Ceiling)
 	m.batch, m.fresh = nil, false
 	m.recent.turn(m.number)
+	m.folds.seal()
 	return g
 }
 
@@ -75,8 +76,11 @@ func (m *Machine) LogBytes() uint64 { return m.logBytes }
 // OpenBytes is the size of the open group's batch.
 func (m *Machine) OpenBytes() int { return m.batch.Len() }
 
-// Set adds a state record to the open group.
-func (m *Machine) Set(key, value []byte) { m.batch.Set(key, value) }
+// Set adds a record to the open group.
+func (m *Machine) Set(key, value []byte) {
+	m.batch.Set(key, value)
+	m.folds.note(key)
+}
 
 // DeleteRange adds a range deletion to the open group.
 func (m *Machine) DeleteRange(lower, upper []byte) {

@@ -133,6 +133,7 @@ type Machine struct {
 	}
 
 	deletions *Deletions // nil unless they are tracked
+	folds     foldAdditions
 }
 
 // State is what a machine starts from.
@@ -384,7 +385,7 @@ func (m *Machine) add(p *Prepared, stamp clock.Stamp) {
 		if put.KeyStamp > 0 {
 			codec.PatchStamp(put.Key, put.KeyStamp, stamp)
 		}
-		m.batch.Set(put.Key, put.Value)
+		m.Set(put.Key, put.Value)
 		if put.Guard != 0 {
 			m.recent.wrote(put.Guard, m.number)
 		}
