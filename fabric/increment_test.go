@@ -7,10 +7,27 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/selvedge-db/selvedge/clock"
+	"github.com/selvedge-db/selvedge/codec"
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/fabric/schema"
 	"github.com/selvedge-db/selvedge/value"
 )
+
+// applyAfterHolds passes entries to a RemoteQueue, and returns when it has applied them.
+func applyAfterHolds(f *fabric.Fabric, entries []codec.Entry) ([]fabric.Refusal, error) {
+	for q := (fabric.RemoteQueue{Fabric: f}); ; entries = nil {
+		refused, err := q.Apply(entries)
+		released, timeout := q.Waiting()
+		if released == nil {
+			return refused, err
+		}
+		select {
+		case <-released:
+		case <-time.After(timeout):
+		}
+	}
+}
 
 // countingPair is two locations with counters in the collection totals, in virtual time.
 type countingPair struct {
@@ -136,8 +153,9 @@ func TestBlindIncrementKeepsBounds(t *testing.T) {
 	})
 }
 
-// contend reads and rewrites n at fra while syd increments it, and returns the next attempt, or nil after a commit.
-func (p countingPair) contend(tx *fabric.Tx, meanwhile func()) *fabric.Tx {
+// contend reads and rewrites n at fra while syd increments it, calls beforeCommit, and commits. It returns the next attempt after a
+// conflict, and nil after a success.
+func (p countingPair) contend(tx *fabric.Tx, beforeCommit func()) *fabric.Tx {
 	p.Helper()
 	doc, _, err := tx.View().Get("totals", "a")
 	p.check(doc, err)
@@ -145,7 +163,7 @@ func (p countingPair) contend(tx *fabric.Tx, meanwhile func()) *fabric.Tx {
 	p.check(tx.Write(fabric.NewWrite(fabric.Update, "totals", "a", parse(p, fmt.Sprintf(`{"n":%v}`, n.Float64()+100)))))
 	commit(p, p.syd, p.increment("a", `{"n":1}`))
 	p.replicate()
-	meanwhile()
+	beforeCommit()
 	if _, err = tx.Commit(p.Context(), fabric.TxCommit{}); fabric.CodeOf(err) != fabric.Conflict {
 		p.check(nil, err)
 		return nil
@@ -211,7 +229,7 @@ func TestEndlessRetriesDoNotStallReplication(t *testing.T) {
 	})
 }
 
-// The escrow arrives behind an entry that waits for the attempt.
+// The log of syd grants the escrow after an increment that waits for the transaction, so the transaction must let the increment pass.
 func TestAttemptThatNeedsEscrowEndsItsHold(t *testing.T) {
 	t.Parallel()
 	withCountingPair(t, func(p countingPair) {
@@ -224,5 +242,24 @@ func TestAttemptThatNeedsEscrowEndsItsHold(t *testing.T) {
 		defer cancel()
 		p.check(tx.Commit(ctx, fabric.TxCommit{}))
 		p.expect("stock", `{"left":0}`)
+	})
+}
+
+func TestDeferredEntryIsRefusedWithItsDependency(t *testing.T) {
+	t.Parallel()
+	withCountingPair(t, func(p countingPair) {
+		commit(p, p.fra, p.increment("a", `{"n":0}`))
+		tx := p.contend(p.contend(p.begin(), func() {}), func() {})
+		totals, _ := p.fra.Collection("totals")
+		now := clock.TimeOf(time.Now().UnixMilli())
+		malformed := codec.Entry{Stamp: clock.Stamp{Time: now, Origin: 3}, Body: []byte{0xff}}
+		held := codec.Entry{Stamp: clock.Stamp{Time: now + 1, Origin: 4}, Deps: p.fra.Seen().With(3, now),
+			Body: codec.AppendInsert(nil, "totals", totals.Generation, "a", []byte(`{}`))}
+		q := fabric.RemoteQueue{Fabric: p.fra}
+		refused, err := q.Apply([]codec.Entry{malformed, held})
+		if released, _ := q.Waiting(); err != nil || len(refused) != 2 || released != nil {
+			p.Errorf("refused %v, %v; still deferred: %v", refused, err, released != nil)
+		}
+		p.check(nil, tx.Rollback())
 	})
 }

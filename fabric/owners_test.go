@@ -122,7 +122,7 @@ func replicateLog(ctx context.Context, t *testing.T, from, to *testLocation) {
 				if ctx.Err() != nil {
 					return
 				}
-				if refused, err := to.ApplyRemote(p.entries[i : i+1]); err != nil || len(refused) > 0 {
+				if refused, err := applyAfterHolds(to.Fabric, p.entries[i:i+1]); err != nil || len(refused) > 0 {
 					t.Errorf("%s to %s: %v %v", from.name, to.name, refused, err)
 					return
 				}

@@ -153,31 +153,35 @@ type remoteBatch struct {
 	clock   env.Clock
 	entries []codec.Entry // not applied yet
 	refused []Refusal
-	locks   remoteWait
+	queue   *RemoteQueue // takes the entries that must wait; nil to ignore holds
 }
 
-// apply merges entries into the open group until it is full, the quantum has expired or an entry must wait for a lock.
+// apply merges entries into the open group until it is full or the quantum has expired.
 func (b *remoteBatch) apply(core *Core, wall int64, quantum priority.Quantum) error {
 	for {
-		step := b.locks.admit(core, b.entries[:min(len(b.entries), remoteStep)], b.clock)
+		step := b.queue.admit(core, b.entries[:min(len(b.entries), remoteStep)])
 		rest, refused, err := core.ApplySome(b.entries[:step], b.refused, wall)
-		b.entries, b.refused = b.entries[step-len(rest):], refused
-		if size := core.seq.OpenBytes(); err != nil || len(b.entries) == 0 || b.locks.blocker != nil || size >= remoteBytes || quantum.Expired(b.clock.Monotonic(), size) {
+		b.entries, b.refused = b.entries[max(step, 1)-len(rest):], refused // at step 0 the queue has taken one
+		if size := core.seq.OpenBytes(); err != nil || len(b.entries) == 0 || size >= remoteBytes || quantum.Expired(b.clock.Monotonic(), size) {
 			return err
 		}
 	}
 }
 
 // ApplyRemote merges entries of other locations, in causal order, and returns when they are sequenced; OnDurable
-// tells when they are durable. See Core.ApplySome for what is refused.
+// tells when they are durable. See Core.ApplySome for what is refused. Unlike a RemoteQueue, it ignores the holds of transactions.
 func (f *Fabric) ApplyRemote(entries []codec.Entry) ([]Refusal, error) {
+	return f.applyRemote(remoteBatch{entries: entries})
+}
+
+func (f *Fabric) applyRemote(b remoteBatch) ([]Refusal, error) {
 	if err := f.Failure(); err != nil {
 		return nil, err
 	}
-	b, arbiter := remoteBatch{clock: f.cfg.Env.Clock, entries: entries, locks: remoteWait{locks: &f.pipeline.locks}}, f.pipeline.arbiter
+	b.clock = f.cfg.Env.Clock
+	arbiter := f.pipeline.arbiter
 	var err error
 	for first := true; len(b.entries) > 0 && err == nil; first = false {
-		b.locks.wait(b.clock)
 		before, asked := len(b.refused), b.clock.Monotonic()
 		if !first { // only a backlog yields, so that single entries are visible without delay
 			arbiter.Yield(asked)

@@ -56,6 +56,7 @@ type Runner struct {
 	cfg     RunnerConfig
 	machine *Machine
 	inbox   inputQueue
+	remote  fabric.RemoteQueue
 	durable chan struct{}
 	shown   struct {
 		sync.Mutex
@@ -89,6 +90,7 @@ const inboxLimit = 4096
 // Start makes the machine and begins to drive it.
 func Start(cfg RunnerConfig) *Runner {
 	r := &Runner{cfg: cfg, inbox: inputQueue{wake: make(chan struct{}, 1)}, durable: make(chan struct{}, 1), met: map[uint64]chan struct{}{}}
+	r.remote.Fabric = cfg.Fabric
 	r.ctx, r.stop = context.WithCancel(context.Background())
 	r.machine = New(cfg.Machine, &runnerStore{r}, r.now())
 	r.done.Add(1)
@@ -165,9 +167,11 @@ func (r *Runner) run() {
 	var shown time.Duration
 	done := r.ctx.Done()
 	for {
+		released, _ := r.remote.Waiting()
 		select {
 		case <-done:
 			return
+		case <-released:
 		case <-r.inbox.wake:
 			r.takeWaiting()
 		case <-r.durable:
@@ -176,6 +180,10 @@ func (r *Runner) run() {
 			r.machine.Progressed(r.now(), r.progress()) // which is a tick, too
 		}
 		r.carryOut()
+		if released != nil { // after carryOut, because the machine's pending effects would not know of a refusal
+			r.reportApplied(r.remote.Apply(nil))
+			r.carryOut()
+		}
 		r.pauseUnderLoad()
 		wait := r.untilWake()
 		if now, every := r.cfg.Clock.Monotonic(), untilStatus(&r.shown.status); now-shown >= every || now < shown || r.relinked {
@@ -194,6 +202,9 @@ const longestWait = 10 * time.Minute
 // untilWake is how long the machine can wait.
 func (r *Runner) untilWake() time.Duration {
 	ms := r.machine.NextWake() - r.cfg.Clock.Monotonic().Milliseconds()
+	if released, timeout := r.remote.Waiting(); released != nil {
+		ms = min(ms, timeout.Milliseconds())
+	}
 	return time.Duration(min(max(ms, 1), longestWait.Milliseconds())) * time.Millisecond
 }
 
@@ -282,9 +293,21 @@ func (r *Runner) progress() Progress {
 func (r *Runner) carryOut() {
 	for effects := r.machine.Effects(); len(effects) > 0; effects = r.machine.Effects() {
 		for _, e := range applyOnce(effects) {
+			if endsState(e) {
+				r.reportApplied(r.remote.Flush())
+			}
 			r.effect(e)
 		}
 	}
+}
+
+// endsState reports whether entries that were handed over before an effect must not be applied after it.
+func endsState(e Effect) bool {
+	switch e.(type) {
+	case NeedSnapshot, InstallSnapshot, Rejected:
+		return true
+	}
+	return false
 }
 
 // applyOnce joins the entries that several steps want applied. They are applied together, after they were passed on, and an entry that is refused
@@ -307,8 +330,8 @@ func applyOnce(effects []Effect) []Effect {
 			}
 			all = e
 			continue
-		case NeedSnapshot, InstallSnapshot, Rejected:
-			if all.Entries != nil {
+		default:
+			if all.Entries != nil && endsState(e) {
 				out, all = append(out, all), Apply{}
 			}
 		}
@@ -336,7 +359,7 @@ func (r *Runner) effect(e Effect) {
 			log.Debug("replication message not sent", "peer", e.Peer, "error", err)
 		}
 	case Apply:
-		r.apply(e.Entries)
+		r.reportApplied(r.remote.Apply(e.Entries))
 	case SetStable:
 		r.cfg.Fabric.SetStable(e.Vector)
 	case Met:
@@ -367,8 +390,7 @@ func (r *Runner) effect(e Effect) {
 	}
 }
 
-func (r *Runner) apply(entries []codec.Entry) {
-	refused, err := r.cfg.Fabric.ApplyRemote(entries)
+func (r *Runner) reportApplied(refused []fabric.Refusal, err error) {
 	if err != nil {
 		r.cfg.Log.Error("entries of another location could not be applied", "fabric", r.cfg.Machine.Fabric, "error", err)
 		r.cfg.Fabric.RefuseWrites("replication", "entries of another location could not be applied; the log of this location says why")

@@ -28,6 +28,16 @@ func (h *Hold) LostIn(prefix []byte) bool { return bytes.HasPrefix(h.lostOn, pre
 // Released returns a channel that is closed when the hold ends.
 func (h *Hold) Released() <-chan struct{} { return h.ended }
 
+// IsReleased reports whether the hold has ended.
+func (h *Hold) IsReleased() bool {
+	select {
+	case <-h.ended:
+		return true
+	default:
+		return false
+	}
+}
+
 // Release ends the hold, but not its lock. It is idempotent.
 func (h *Hold) Release() { h.once.Do(func() { close(h.ended) }) }
 
@@ -48,12 +58,8 @@ func (l *Lock) HasHold() bool { return l.hold.Load() != nil }
 // Holds returns the holds of the locks that are older than age, or of all locks for age 0.
 func (q *Queue) Holds(age uint64) (holds []*Hold) {
 	for _, l := range q.grantedBefore(age) {
-		if h := l.hold.Load(); h != nil {
-			select {
-			case <-h.ended:
-			default:
-				holds = append(holds, h)
-			}
+		if h := l.hold.Load(); h != nil && !h.IsReleased() {
+			holds = append(holds, h)
 		}
 	}
 	return holds
