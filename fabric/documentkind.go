@@ -195,6 +195,9 @@ func (documentKind) count(v *View, coll *schema.Collection) (int64, error) {
 			return 0, err
 		}
 	}
+	if buildsExpiry(coll) {
+		return countByScan(v, coll)
+	}
 	return v.Estimate(coll)
 }
 

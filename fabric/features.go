@@ -53,7 +53,7 @@ func (f *Fabric) JoinLevel() uint32 {
 		return feature.Layouts
 	case has(UniqueValuesCollection), has(ReferencesCollection), slices.ContainsFunc(f.Schema().WithUpkeep(), func(c *schema.Collection) bool { return c.Promises.AcrossRegions }):
 		return feature.Layouts
-	case buildsReferences(f.Schema()) && allMaySupport(feature.Layouts):
+	case (buildsReferences(f.Schema()) || buildsReplicatedExpiry(f.Schema())) && allMaySupport(feature.Layouts):
 		return feature.Layouts // an older version would rely on the incomplete index
 	case slices.ContainsFunc(f.Schema().All(), func(c *schema.Collection) bool { return c.HasParts || c.Extra[schema.ExtraExpelled] != "" }):
 		return feature.MergedDefinitions

@@ -21,6 +21,7 @@ const (
 // indexBuild adds the index entries of existing documents to a commit.
 type indexBuild struct {
 	core         *Core
+	collection   *schema.Collection
 	index        *schema.Index
 	work         *sequencer.Prepared
 	encoder      *index.Encoder
@@ -29,7 +30,7 @@ type indexBuild struct {
 }
 
 func newIndexBuild(c *Core, coll *schema.Collection, x *schema.Index, work *sequencer.Prepared) indexBuild {
-	return indexBuild{core: c, index: x, work: work, encoder: index.NewEncoder(x), space: c.keys.IndexSpace(nil, x.Number),
+	return indexBuild{core: c, collection: coll, index: x, work: work, encoder: index.NewEncoder(x), space: c.keys.IndexSpace(nil, x.Number),
 		listsOrphans: servesReference(coll, x)}
 }
 
@@ -70,6 +71,9 @@ func (b indexBuild) add(dkey, record []byte) error {
 			put.Value, put.Guard = bytes.Clone(dkey[documentKeyOffset:]), guard(put.Key)
 		}
 		b.work.Puts = append(b.work.Puts, put)
+	}
+	if err == nil && b.index.Type == schema.TTL {
+		return b.addExpiry(dkey, record)
 	}
 	return err
 }

@@ -48,10 +48,15 @@ func (ps *Promises) buildsInBackground(fk *schema.ForeignKey) (bool, error) {
 		return true, nil // it was left to upkeep before
 	}
 	delete(c.filling, fk.Index.Number) // a build that began before the parents' collection was here has left out the orphans
-	if ps.fabric == nil && ps.mixed || ps.fabric != nil && feature.Lacks(ps.fabric.FeatureLevel(), feature.Layouts) {
+	return defersBuild(c, fk.From)
+}
+
+// defersBuild reports whether a collection is large, and no member is known to run a version that could not complete a build on it.
+func defersBuild(c *Core, coll *schema.Collection) (bool, error) {
+	if ps := &c.promises; ps.fabric == nil && ps.mixed || ps.fabric != nil && feature.Lacks(ps.fabric.FeatureLevel(), feature.Layouts) {
 		return false, nil
 	}
-	return exceedsOneRound(c, fk.From)
+	return exceedsOneRound(c, coll)
 }
 
 // exceedsOneRound reports whether a collection has too many records to scan under the sequencing lock.

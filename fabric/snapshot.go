@@ -57,7 +57,7 @@ type Snapshot struct {
 	older  *olderForm      // nil for a location that reads the forms of now
 	cells  bool            // its chunks have chunkVersionCells
 
-	unfinished bool // it has the build of a reference, or a truncation, that the receiver must complete
+	unfinished bool // it has the build of a reference or ttl index, or a truncation, that the receiver must complete
 }
 
 // keyRange is the keys in [lower, upper).
@@ -68,7 +68,7 @@ type keyRange struct{ lower, upper []byte }
 func (c *Core) OpenSnapshot(id string) (*Snapshot, error) {
 	stored := c.truncations.store.DB // the receiver gets the states of truncations, and masks the records itself
 	s := &Snapshot{core: c, id: id, reader: stored.Snapshot(), vector: c.pub.vector, number: c.pub.number, local: map[uint32]bool{}, cells: c.tables.levelStored}
-	s.unfinished = buildsReferences(c.pub.schema) || c.truncations.store.Unfinished()
+	s.unfinished = buildsReferences(c.pub.schema) || buildsReplicatedExpiry(c.pub.schema) || c.truncations.store.Unfinished()
 	s.leave(c.keys.Space(nil, layout.Order))
 	for _, name := range []byte{layout.StateIdentity, layout.StatePartial, layout.StateLine, layout.StateBase} {
 		s.leave(c.keys.State(name))

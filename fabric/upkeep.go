@@ -121,7 +121,7 @@ func (c *Core) quietly(work *sequencer.Prepared) error {
 
 // expire reports documents that have expired and deletes those that nothing can bring back.
 func (c *Core) expire(wallMs int64) (more bool, err error) {
-	whole := true
+	whole := c.schema == c.pub.schema // else the store may lack the last expiry entries of a build
 	for _, collection := range c.schema.WithUpkeep() {
 		if !collection.Expiring() {
 			continue
@@ -136,7 +136,7 @@ func (c *Core) expire(wallMs int64) (more bool, err error) {
 				return false, err
 			}
 		}
-		whole = whole && !reported
+		whole = whole && !reported && !buildsExpiry(collection)
 		more = more || reported || purged
 	}
 	if whole && c.upkeep.reporting {
@@ -170,7 +170,8 @@ func (c *Core) report(collection *schema.Collection, wallMs int64) (bool, error)
 		if !d.stored || d.oldExpiry != at {
 			continue // the open group has moved it already
 		}
-		work.Puts = append(work.Puts, sequencer.Put{Key: c.keys.Expiry(layout.Expired, collection.Number, at, string(key))})
+		expired := c.keys.Expiry(layout.Expired, collection.Number, at, string(key))
+		work.Puts = append(work.Puts, sequencer.Put{Key: expired, Guard: guard(expired)}) // the guard shows it to addExpiry in this group
 		stamp, hash := codec.RecordRev(record)
 		changes = append(changes, changelog.Change{Type: changelog.Expire, Collection: collection.Number, Name: collection.Name, Key: string(key), Stamp: stamp, Hash: hash, Before: shownBy(record)})
 		c.counters.Expired++
