@@ -89,11 +89,13 @@ func (f *Fabric) SchemaUpdate(ctx context.Context, change SchemaChange) error {
 	defer deadline.Suspend(ctx)() // a new reference or bound is compared with all documents
 	checks := &orphanChecks{ctx: ctx, fabric: f}
 	defer checks.close()
+	fields := &fieldChecks{ctx: ctx, fabric: f}
+	defer fields.close()
 	for {
 		before := f.Schema()
 		_, err := f.pipeline.commit(ctx, commitOptions{}, func(core *Core, wall int64, inOrder bool) (*Prepared, error) {
 			p := core.begin(wall, inOrder)
-			p.orphanChecks = checks
+			p.orphanChecks, p.fieldChecks = checks, fields
 			return prepareSchemaInto(core, p, change)
 		})
 		if errors.Is(err, errLevelUnknown) && f.Require(ctx, feature.Layouts) == nil {

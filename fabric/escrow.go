@@ -2,10 +2,8 @@ package fabric
 
 import (
 	"context"
-	"slices"
 
 	"github.com/selvedge-db/selvedge/clock"
-	"github.com/selvedge-db/selvedge/codec"
 	"github.com/selvedge-db/selvedge/crdt"
 	"github.com/selvedge-db/selvedge/fabric/layout"
 	"github.com/selvedge-db/selvedge/fabric/schema"
@@ -222,22 +220,13 @@ func (c constraintCheck) isSoleMember() bool {
 // checkFieldsUnused refuses fields that documents of the collection already have.
 func (c constraintCheck) checkFieldsUnused(collection *schema.Collection, fields []value.Path) error {
 	c.p.alone = true // conflicts with every concurrent commit
-	check := func(dkey, record []byte) error {
-		if codec.RecordHidden(record) {
-			return nil
-		}
-		doc := value.Lazy(codec.RecordText(record))
-		i := slices.IndexFunc(fields, func(path value.Path) bool { _, exists := doc.At(path); return exists })
-		if i < 0 {
-			return nil
-		}
-		key := string(dkey[layout.PrefixLen+5:])
-		return failure(BadArgument, "crdt declaration of %q: documents have this field already, such as %s, and a counter with min or max must begin with its declaration: declare a new field, and copy the values", fields[i], key).
-			in(collection.Name, key)
-	}
-	if c.p.inOrder {
-		return c.eachRecord(collection.Number, check)
+	check := &fieldCheck{core: c.Core, collection: collection, fields: fields}
+	switch {
+	case c.p.fieldChecks != nil:
+		return c.p.fieldChecks.run(check, c.p.inOrder)
+	case c.p.inOrder:
+		return c.eachRecord(collection.Number, check.inspect)
 	}
 	space := c.keys.DocumentSpace(collection.Number)
-	return each(c.db, space, layout.End(space), check)
+	return each(c.db, space, layout.End(space), check.inspect)
 }

@@ -497,7 +497,7 @@ func deltas(ops []crdt.Op, path value.Path) (sum int64) {
 // showDeclarations writes the views of documents anew where a declaration chose another one for data that is
 // there already.
 func (c *Core) showDeclarations(ch redefinition) error {
-	if ch.was == nil || ch.now == nil || value.Identical(ch.was.CRDT.Value(), ch.now.CRDT.Value()) {
+	if ch.was == nil || ch.now == nil || !changesViews(ch.was, ch.now) {
 		return nil
 	}
 	return c.reviewCollection(ch.now)
@@ -507,6 +507,9 @@ func (c *Core) reviewCollection(collection *schema.Collection) error {
 	m := merging{core: c, wallMs: c.seq.Clock().Now().Millis()}
 	m.out.Quiet, m.out.Snapshot = true, c.seq.Number()
 	err := c.eachRecord(collection.Number, func(dkey, record []byte) error {
+		if codec.RecordQuiet(record) {
+			return nil // it has no CRDT state
+		}
 		d := &writing{collection: collection, key: string(dkey[layout.PrefixLen+5:]), dkey: dkey}
 		if err := d.before(record); err != nil {
 			return err

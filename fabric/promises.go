@@ -35,6 +35,7 @@ type Promises struct {
 	checked map[uint32]int64
 	// orphanChecks are those of the declarations that have not committed yet.
 	orphanChecks []*orphanCheck
+	fieldChecks  []*fieldCheck // likewise
 	// orphanCursor is the last index entry that OrphanRemovals has examined in its search for documents with dangling references.
 	orphanCursor []byte
 	// A location may change a bounded counter without coordination only within its share of the allowed range. pendingEscrow lists the new
