@@ -1,6 +1,7 @@
 package fabric
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -144,12 +145,13 @@ func (f *Fabric) CreateCollectionBy(ctx context.Context, spec CollectionSpec, cr
 func (f *Fabric) CreateIndex(ctx context.Context, collection string, spec IndexSpec) (x Index, created bool, err error) {
 	defer deadline.Suspend(ctx)()
 	var made Index
+	var build *uniqueBuild // can still fail, so a request for an equal index waits for it too
 	if spec.Unique {
-		err = f.createUnique(ctx, collection, spec, &made)
+		build, err = f.createUnique(ctx, collection, spec, &made)
 	} else {
 		err = f.SchemaUpdate(ctx, CreateIndex(collection, spec, &made))
 	}
-	if err != nil || made.ID != "" {
+	if err != nil || made.ID != "" && build == nil {
 		return made, false, err
 	}
 	for {
@@ -160,15 +162,20 @@ func (f *Fabric) CreateIndex(ctx context.Context, collection string, spec IndexS
 		x, ok := c.IndexNamed(made.Name)
 		switch {
 		case !ok || !sameIndex(x, made):
-			return x, false, failure(IndexNotFound, "index %q was dropped meanwhile", made.Name).in(collection, "")
+			return x, false, cmp.Or[error](violationOf(f, build), failure(IndexNotFound, "index %q was dropped meanwhile", made.Name).in(collection, ""))
 		case x.Ready:
-			return x, true, nil
+			return x, made.ID == "", nil
 		}
 		if f.upkeepRound(false); f.Failure() != nil {
 			return x, false, f.Failure()
 		}
 		if err := f.pipeline.gate.closed(); err != nil {
 			return x, false, err
+		}
+		if build != nil {
+			if _, err := resolveUniqueBuilds(ctx, f); err != nil && ctx.Err() == nil {
+				return x, false, err
+			}
 		}
 		if err := env.Sleep(ctx, f.cfg.Env.Clock, 0); err != nil {
 			return x, false, timedOut(ctx, "the index is still being built, which goes on without this request: GET /index/"+collection+"/"+made.Name+" says how far it is")
@@ -183,30 +190,21 @@ func (f *Fabric) Filled(x *Index) int64 {
 	return n
 }
 
-// createUnique makes a unique index where nothing is written meanwhile: checked, declared and filled as one.
-func (f *Fabric) createUnique(ctx context.Context, collection string, spec IndexSpec, made *Index) error {
+// createUnique runs declareUnique in a group of its own.
+func (f *Fabric) createUnique(ctx context.Context, collection string, spec IndexSpec, made *Index) (build *uniqueBuild, err error) {
 	if err := f.pipeline.gate.check(); err != nil {
-		return err
+		return nil, err
 	}
 	if err := f.markSystem(ctx); err != nil {
-		return err
+		return nil, err
 	}
-	return f.pipeline.exclusive(ctx, func(core *Core, wall int64) error {
-		if err := f.pipeline.admitWrites(); err != nil {
-			return err
+	err = f.pipeline.exclusive(ctx, func(core *Core, wall int64) (err error) {
+		if err = f.pipeline.admitWrites(); err == nil {
+			build, err = declareUnique(core, collection, spec, made, wall)
 		}
-		if err := core.CheckUnique(collection, spec, wall); err != nil {
-			return err
-		}
-		p, err := core.prepareSchema(CreateIndex(collection, spec, made), wall, true)
-		if err != nil || p.Empty() {
-			return err
-		}
-		if _, err := core.Sequence(p, wall); err != nil {
-			return err
-		}
-		return core.breaks(core.fillWhole(collection, made.Name))
+		return err
 	})
+	return build, err
 }
 
 // DropIndex drops an index and returns what it was.

@@ -67,7 +67,7 @@ func prepareSchemaInto(c *Core, p *Prepared, change SchemaChange) (*Prepared, er
 // expelled lists the removals of expired documents that go with some changes of indexes. When a ttl index ends, they would
 // come back to life, but only where they have not been deleted yet. When a unique one begins, they would hold values in it.
 func (c *Core) expelled(p *Prepared, collection *schema.Collection) ([]Write, error) {
-	if collection == nil {
+	if collection == nil || p.defersUnique {
 		return nil, nil
 	}
 	p.alone = true
@@ -517,7 +517,7 @@ func (c *Core) CheckUnique(name string, spec IndexSpec, wallMs int64) error {
 		x := Index{IndexSpec: spec}
 		for _, entry := range index.Entries(&x, doc, d.Key) {
 			if holder, taken := holders[string(entry)]; taken {
-				violated = failure(UniqueViolated, "documents %q and %q have the same value", holder, d.Key).in(name, d.Key)
+				violated = duplicateValue(name, holder, d.Key)
 				return false
 			}
 			holders[string(entry)] = d.Key

@@ -99,7 +99,7 @@ func (c *Core) indexEffects(p *sequencer.Prepared, d *writing, x *schema.Index) 
 	for _, entry := range was {
 		if !in(entry) {
 			key := append(c.keys.IndexSpace(nil, x.Number), entry...)
-			p.Deletes = append(p.Deletes, sequencer.Put{Key: key, Guard: entryGuard(x, key)})
+			p.Deletes = append(p.Deletes, entryDeletion(x, key, d.key))
 		}
 	}
 	for i, entry := range now {

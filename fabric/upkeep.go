@@ -287,7 +287,7 @@ func (c *Core) purgeOne(collection *schema.Collection, xkey []byte) error {
 		x := &collection.Indexes[i]
 		for _, entry := range index.Entries(x, d.oldValue, d.key) {
 			ikey := append(c.keys.IndexSpace(nil, x.Number), entry...)
-			work.Deletes = append(work.Deletes, sequencer.Put{Key: ikey, Guard: entryGuard(x, ikey)})
+			work.Deletes = append(work.Deletes, entryDeletion(x, ikey, d.key))
 		}
 	}
 	c.counters.Purges++

@@ -57,6 +57,7 @@ func (f *Fabric) upkeepLoop(ctx context.Context) {
 			more = activateRound(ctx, f) || more               // activates newly declared constraints
 			more = orphansRound(ctx, f, failures) || more      // removes documents whose foreign key has lost its target
 			more = expiryEventsRound(ctx, f, failures) || more // removes expired documents
+			more = uniqueBuildsRound(ctx, f, failures) || more // resolves the duplicates that new unique indexes have met
 		}
 		failures.report(ctx, "finding the next expiry", f.pipeline.findExpiry())
 	}
