@@ -18,10 +18,10 @@ import (
 // changesViews reports whether new merge rules can change what stored documents show.
 //
 // A rule affects only the CRDT state at its path, and the writes of that state causally follow a declaration of the path. So a first
-// declaration finds none. The exception is the state that a withdrawn increasing field has left.
+// declaration finds none. The exception is the state of an increasing field whose declaration has lost to a concurrent change of the promises.
 func changesViews(was, now *schema.Collection) (changes bool) {
 	was.CRDT.Visit(func(path value.Path, d crdt.Declaration) { changes = changes || now.CRDT.At(path) != d })
-	if _, hadPromises := was.Extra[schema.ExtraPromises]; hadPromises {
+	if was.HadPromises() {
 		now.CRDT.Visit(func(path value.Path, d crdt.Declaration) {
 			changes = changes || was.CRDT.At(path) != d && (d.By != "" || d.Type == crdt.Increasing)
 		})

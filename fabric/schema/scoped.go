@@ -64,6 +64,15 @@ func (d *Definition) Promises() Promises {
 	return PromisesOf(options)
 }
 
+// HadPromises reports whether constraints were ever declared. A withdrawal leaves their option behind, but in a region Extra always has it.
+func (c *Collection) HadPromises() bool {
+	_, declared := c.Extra[ExtraPromises]
+	if c.Definition != nil {
+		_, declared = c.Definition.settings[promisesSetting]
+	}
+	return declared
+}
+
 func (d *Definition) scopedOption(option string) string {
 	v, _ := d.doc.At(value.Path{"extra", option})
 	return v.Str()
