@@ -135,6 +135,9 @@ func (s *conditionFinder) filters(v *ast.Variable, after []ast.Operation) (out F
 
 // filter returns a filter on v that e implies.
 func (s *conditionFinder) filter(v *ast.Variable, e ast.Expr) Filter {
+	if q, ok := e.(*ast.Quantified); ok {
+		return s.anyElement(v, q)
+	}
 	b, ok := e.(*ast.Binary)
 	if !ok {
 		return nil
@@ -151,12 +154,39 @@ func (s *conditionFinder) filter(v *ast.Variable, e ast.Expr) Filter {
 	return nil
 }
 
+// anyElement returns the filter for `v.list ANY == constant` and `v.list ANY IN constant`.
+func (s *conditionFinder) anyElement(v *ast.Variable, q *ast.Quantified) Filter {
+	list := q.L
+	if x, ok := list.(*ast.Expansion); ok && x.Levels == 1 && x.Filter == nil && x.Count == nil && x.Return == nil && x.Then == nil {
+		list = x.Of
+	}
+	path := pathOf(v, list)
+	wanted, ok := s.constant(q.R)
+	if !ok || path == nil || holdsKey(path) || q.Quant != ast.QuantAny || q.Op != ast.OpEqual && q.Op != ast.OpIn {
+		return nil
+	}
+	if q.Op == ast.OpEqual {
+		wanted = value.Array(wanted)
+	}
+	clause := inList(path, wanted)
+	if clause == nil {
+		return nil
+	}
+	for i := range clause {
+		clause[i].Elements = true
+	}
+	return Filter{clause}
+}
+
 // comparison returns the clause for a comparison between a field of v and a constant, or nil if b is something else.
 func (s *conditionFinder) comparison(v *ast.Variable, b *ast.Binary) Clause {
 	op, path, side := b.Op, pathOf(v, b.L), b.R
 	swapped := path == nil
 	if swapped {
 		op, path, side = swapOperands(b.Op), pathOf(v, b.R), b.L
+	}
+	if holdsKey(path) && (op == ast.OpEqual || op == ast.OpIn && !swapped) {
+		side = unconverted(side, op)
 	}
 	constant, ok := s.constant(side)
 	if path == nil || !ok {
@@ -165,16 +195,16 @@ func (s *conditionFinder) comparison(v *ast.Variable, b *ast.Binary) Clause {
 	if op == ast.OpIn && !swapped {
 		return inList(path, constant)
 	}
-	key := value.AppendKey(nil, constant)
+	key, wholeKey := value.AppendKey(nil, constant), holdsKey(path) && fn.NamesShard(constant)
 	switch op {
 	case ast.OpIn:
 		return Clause{{Path: path, Elements: true, Low: key, High: key}}
 	case ast.OpEqual:
 		return Clause{equalTo(path, constant)}
 	case ast.OpLess, ast.OpLessEqual:
-		return Clause{{Path: path, High: key}}
+		return Clause{{Path: path, High: key, wholeKey: wholeKey}}
 	case ast.OpGreater, ast.OpGreaterEqual:
-		return Clause{{Path: path, Low: key}}
+		return Clause{{Path: path, Low: key, wholeKey: wholeKey}}
 	}
 	return nil
 }
@@ -186,6 +216,15 @@ func equalTo(path []string, v value.Value) Condition {
 	}
 	key := value.AppendKey(nil, v)
 	return Condition{Path: path, Low: key, High: key}
+}
+
+// unconverted removes the call that gives the other forms of sharded keys in a row rule, because equalTo matches all forms.
+func unconverted(e ast.Expr, op ast.Op) ast.Expr {
+	call, ok := e.(*ast.Call)
+	if ok && (op == ast.OpEqual && call.Name == fn.ShardKey || op == ast.OpIn && (call.Name == fn.ShardKeys || call.Name == fn.VertexIDs)) {
+		return call.Args[0]
+	}
+	return e
 }
 
 func holdsKey(path []string) bool {
@@ -236,13 +275,17 @@ func pathOf(v *ast.Variable, e ast.Expr) []string {
 	return nil
 }
 
-// constant returns the value of a literal, a parameter, or an array of those.
+// constant returns the value of a literal, a parameter, or an array or attribute of those.
 func (s *conditionFinder) constant(e ast.Expr) (value.Value, bool) {
 	switch e := e.(type) {
 	case *ast.Literal:
 		return e.Value, true
 	case *ast.Param:
 		v, ok := s.bind[e.Name]
+		return v, ok
+	case *ast.Attribute:
+		of, ok := s.constant(e.Of)
+		v, _ := of.Get(e.Name)
 		return v, ok
 	case *ast.Array:
 		items := make([]value.Value, len(e.Items))

@@ -20,7 +20,7 @@ type generator struct{ env.Rand }
 func (m generator) pick(list ...string) string { return list[env.Below(m.Rand, uint64(len(list)))] }
 
 func (m generator) constant() string {
-	return m.pick("0", "1", "2", "3", "4", `"k1"`, `"k2"`, `"c/k1"`, "null", "@p", "1.5", "2 - 1", "[1]")
+	return m.pick("0", "1", "2", "3", "4", `"k1"`, `"k2"`, `"c/k1"`, "null", "@p", "1.5", "2 - 1", "@p.a", "[1]")
 }
 
 func (m generator) filter(depth int) string {
@@ -36,6 +36,8 @@ func (m generator) filter(depth int) string {
 		return "NOT (" + field + " == " + m.constant() + ")"
 	case n == 6:
 		return m.constant() + m.pick(" == ", " < ", " >= ", " IN ") + field
+	case n == 8:
+		return m.pick("x.list", "x.list[*]", "x.a") + m.pick(" ANY", " ANY", " ALL") + m.pick(" == "+m.constant(), " IN @list", " == @p.a")
 	case n == 7:
 		return field + m.pick(" < ", " >= ", " != ") + m.constant()
 	}

@@ -20,6 +20,7 @@ type Condition struct {
 	Path      []string
 	Elements  bool   // the field is an array, and one of its elements must be in the range
 	Low, High []byte // as value.AppendKey encodes them; a nil High means no bound
+	wholeKey  bool   // the bounds apply to a key with its shard, and so cannot be joined with bounds of the bare key
 }
 
 // Clauses beyond these limits are left out, which makes a filter select more documents.
@@ -44,7 +45,9 @@ func (c Clause) isRange() bool { return len(c) == 1 && !c[0].isPoint() }
 func (f Filter) and(other Filter) Filter {
 	out := slices.Clone(f)
 	for _, clause := range other {
-		i := slices.IndexFunc(out, func(c Clause) bool { return c.isRange() && clause.isRange() && c[0].hasSameField(&clause[0]) })
+		i := slices.IndexFunc(out, func(c Clause) bool {
+			return c.isRange() && clause.isRange() && c[0].hasSameField(&clause[0]) && c[0].wholeKey == clause[0].wholeKey
+		})
 		if i >= 0 {
 			out[i] = Clause{intersect(out[i][0], clause[0])}
 		} else if len(out) < maxClauses {

@@ -69,9 +69,11 @@ func TestWorkOfAWriteDoesNotGrowWithFollowers(t *testing.T) {
 		query     func(user int) Filter
 		rules     []string
 	}{
-		{3000, shared, []string{"d.owner == @user"}},
+		{30_000, shared, []string{"d.owner == @user"}},
 		{100, own, []string{"d.org == 1"}},
 		{100, shared, []string{"d.org == 1 AND d.team IN @teams"}},
+		{100, shared, []string{"d.readers ANY IN @teams"}},
+		{100, shared, []string{"d.readers[*] ANY == @user"}},
 		{100, shared, []string{"@user IN d.readers"}},
 		{100, shared, []string{"d.public == true", "d.org == 1 AND d.owner == @user"}},
 	} {
@@ -110,6 +112,35 @@ func TestOnlyVisibleContentWakesAQuery(t *testing.T) {
 		m.Add(1, rules.reads(filterOf(c.filter), 1))
 		if got := matches(m, c.before, c.after); len(got) != c.wakes {
 			t.Errorf("%+v: woke %v", c, got)
+		}
+	}
+}
+
+// Each comparison of a sharded key uses the form of its constant.
+func TestBothFormsOfAKeyWakeAQuery(t *testing.T) {
+	t.Parallel()
+	for condition, key := range map[string]string{
+		"n._key > 's1of3:b' AND n._key < 'm'":   "s2of3:a",
+		"n._id >= 'c/x' AND n._id < 'c/s3of3:'": "s2of3:y",
+		"n._key >= 'a' AND n._key < 'b'":        "s2of3:ana",
+		"n._key == 's1of9:a'":                   "s2of3:s1of9:a",
+	} {
+		m, woken := NewMatcher[int](), false
+		m.Add(1, ReadSet{Collections: map[string]Filter{"c": filterOf(condition)}})
+		if m.Match(&Change{Collection: "c", Key: key, After: []byte("{}")}, func(int) { woken = true }); !woken {
+			t.Errorf("%s misses %s", condition, key)
+		}
+	}
+}
+
+// Rules on the keys of a sharded collection are rewritten to call these functions.
+func TestConvertedKeysAreIndexed(t *testing.T) {
+	t.Parallel()
+	for _, condition := range []string{"n._key == SHARD_KEY('ana', 3)", "n._key IN SHARD_KEYS(['ana'], -3)", "n._id IN VERTEX_IDS(['c/ana'], {c: 3})"} {
+		for key, want := range map[string]bool{"s2of3:ana": true, "s2of3:bob": false} {
+			if v := (version{change: &Change{Collection: "c", Key: key}}); v.passes(filterOf(condition)) != want {
+				t.Errorf("%s for %s: want %v", condition, key, want)
+			}
 		}
 	}
 }

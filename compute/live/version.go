@@ -59,8 +59,9 @@ func (v *version) keys(c *Condition) (keys [][]byte) {
 		}
 	}
 	if holdsKey(c.Path) { // see equalTo
-		if bare := region.BareKey(field.Str()); bare != field.Str() {
-			keys = append(keys, value.AppendKey(nil, value.String(bare)))
+		for key := field.Str(); region.BareKey(key) != key; { // a bare key may itself look like a whole one
+			key = region.BareKey(key)
+			keys = append(keys, value.AppendKey(nil, value.String(key)))
 		}
 	}
 	return keys
