@@ -16,24 +16,33 @@ const checkpointFlushes = 64
 // cluster has accepted. After an error, any of the records may have been written. Isolating refused records takes up to two flushes
 // each, so it periodically calls checkpoint with the number of leading records that are written or refused.
 //
-// A refused batch also fails the records that are buffered behind it. All are buffered before any is sent, so that none overtakes one
-// that must be sent again. The client can do that only for a topic that it knows, so the first record of any other topic goes ahead.
+// The records of a partition keep their order: a refused batch also fails those behind it (see bufferBarrier and maxFlushBytes), and
+// all are resolved before later ones are sent.
 func (s *Sink) SendEach(ctx context.Context, records []Record, onRefused func(*RefusedError), checkpoint func(resolved int) error) error {
-	var ahead, rest []int
-	seen := map[string]bool{}
-	for i := range records {
-		topic := records[i].Topic
-		if !seen[topic] {
-			seen[topic] = true
-			if leader, _, _ := s.client.PartitionLeader(topic, 0); leader < 0 {
-				ahead = append(ahead, i)
-				continue
-			}
-		}
-		rest = append(rest, i)
-	}
 	b := bisection{sink: s, records: records, onRefused: onRefused, checkpoint: checkpoint, resolved: make([]bool, len(records))}
-	return b.send(ctx, ahead, rest)
+	return b.send(ctx, splitFlushes(records)...)
+}
+
+// maxFlushBytes is below the client's limit for a batch. The client sends several batches of a partition without waiting, and a broker
+// that has forgotten the producer's sequence numbers accepts the second after it has refused the first.
+const maxFlushBytes = 990_000
+
+// splitFlushes divides the indexes of records into groups that each fit into one batch, or have one record.
+func splitFlushes(records []Record) (groups [][]int) {
+	const recordOverhead, headerOverhead = 64, 10 // upper bounds
+	free := 0
+	for i := range records {
+		r := &records[i]
+		size := recordOverhead + len(r.Key) + len(r.Value) + len(r.ID)
+		for _, h := range r.Headers {
+			size += headerOverhead + len(h.Key) + len(h.Value)
+		}
+		if size > free {
+			groups, free = append(groups, nil), maxFlushBytes
+		}
+		groups[len(groups)-1], free = append(groups[len(groups)-1], i), free-size
+	}
+	return groups
 }
 
 // bisection is the state of one call of SendEach.
@@ -89,11 +98,21 @@ func (s *Sink) flush(ctx context.Context, records []Record, group []int) (failed
 		results := make(kgo.ProduceResults, len(group))
 		var pending sync.WaitGroup
 		pending.Add(len(group))
+		out := make([]*kgo.Record, len(group))
 		for i, index := range group {
-			s.client.Produce(ctx, s.clientRecord(&records[index]), func(r *kgo.Record, err error) {
+			out[i] = s.clientRecord(&records[index])
+		}
+		s.barrier.expect(out)
+		for i := range out {
+			s.client.Produce(ctx, out[i], func(r *kgo.Record, err error) {
+				s.barrier.arrive(r, false)
 				results[i] = kgo.ProduceResult{Record: r, Err: err}
 				pending.Done()
 			})
+		}
+		s.barrier.wait()
+		if err := s.awaitPartitions(ctx, s.barrier.partitions()); err != nil { // Flush sends only what the client lists
+			return err
 		}
 		if err := s.client.Flush(ctx); err != nil {
 			return err

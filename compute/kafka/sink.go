@@ -21,8 +21,9 @@ import (
 // the transactions. A Sink belongs to one goroutine.
 type Sink struct {
 	client  *client
-	id      string // the transactional id, and the name of the group
-	txCount int64  // the number of committed transactions
+	id      string        // the transactional id, and the name of the group
+	txCount int64         // the number of committed transactions
+	barrier bufferBarrier // used only without transactions
 }
 
 // RefusedError reports that the cluster has rejected a record, or the batch that contains it.
@@ -44,12 +45,12 @@ func OpenSink(ctx context.Context, cfg Config, id string) (s *Sink, mark string,
 	if codec, ok := codecs[cfg.Compression]; ok {
 		options = append(options, kgo.ProducerBatchCompression(codec))
 	}
+	s = &Sink{id: id}
 	if cfg.NoTransactions {
-		options = append(options, kgo.ManualFlushing()) // see SendEach
+		options = append(options, kgo.ManualFlushing(), kgo.WithHooks(&s.barrier)) // see SendEach
 	} else {
 		options = append(options, kgo.TransactionalID(id))
 	}
-	s = &Sink{id: id}
 	if s.client, err = newClient(cfg, options...); err != nil {
 		return nil, "", err
 	}
