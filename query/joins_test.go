@@ -2,6 +2,7 @@ package query_test
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"math/rand/v2"
 	"strings"
@@ -80,6 +81,10 @@ func TestRandomConditionsKeepJoinsLinear(t *testing.T) {
 				t.Fatal(err)
 			}
 			b.want(r, "["+string(want)+"]")
+			r.Store = ruledStore{Store: r.Store}
+			if b.want(r, "["+string(want)+"]"); b.rowsRead(r) > limit {
+				t.Errorf("%s reads %d rows under row rules", r.Text, b.rowsRead(r))
+			}
 			if s := plain.Stats(); s.ScannedFull+s.ScannedIndex > limit {
 				quadratic++
 			}
@@ -124,19 +129,43 @@ func TestRangeTableAddsNoWarning(t *testing.T) {
 }
 
 // ruledStore claims to have row rules.
-type ruledStore struct{ rows.Store }
+type ruledStore struct {
+	rows.Store
+	refusedKey string // its lookup fails
+}
 
 func (s ruledStore) Snapshot(ctx context.Context) (rows.Snapshot, error) {
 	all, err := s.Store.Snapshot(ctx)
-	return ruledSnapshot{all}, err
+	return ruledSnapshot{all, s.refusedKey}, err
 }
 
-type ruledSnapshot struct{ rows.Snapshot }
+type ruledSnapshot struct {
+	rows.Snapshot
+	refusedKey string
+}
+
+func (s ruledSnapshot) Get(c *rows.Collection, key string) (rows.Row, bool, error) {
+	if key == s.refusedKey {
+		return rows.Row{}, false, errors.New("refused")
+	}
+	return s.Snapshot.Get(c, key)
+}
 
 func (ruledSnapshot) SeesAll(*rows.Collection) bool                  { return false }
 func (ruledSnapshot) Shape() string                                  { return "ruled" }
 func (ruledSnapshot) Parameters() value.Value                        { return value.Object() }
 func (ruledSnapshot) Conditions(*rows.Collection) [][]predicate.Part { return nil }
+
+func TestJoinScansIfALookupIsRefused(t *testing.T) {
+	t.Parallel()
+	b := newPeople(t)
+	for _, order := range []string{"ASC", "DESC"} {
+		r := b.request("FOR a IN p LIMIT 30 RETURN (FOR b IN p FILTER a.email == b.email AND a._key <= b._key SORT b._key " + order + " RETURN b.n)")
+		want := b.rows(r)
+		r.Store = ruledStore{r.Store, "k100"} // the second of three matches
+		b.want(r, want)
+	}
+}
 
 func TestJoinsThatKeepTheirRanges(t *testing.T) {
 	t.Parallel()
@@ -148,20 +177,8 @@ func TestJoinsThatKeepTheirRanges(t *testing.T) {
 	}
 	check("write in a subquery", b.request("FOR a IN p RETURN (FOR b IN p FILTER a.email == b.email AND a._key < b._key UPDATE b WITH {seen: true} IN p)"))
 
-	b.data.Create(rows.Collection{Name: "placed", Placement: &region.Placement{}})
-	for i := range people {
-		if err := b.data.Put("placed", parsed(t, fmt.Sprintf(`{"_key":"k%03d","email":%d}`, i, i))); err != nil {
-			t.Fatal(err)
-		}
-	}
-	check("across regions", b.request(strings.ReplaceAll(duplicates, "IN p", "IN placed")+"RETURN 1"))
-
-	r := b.request(duplicates + "RETURN 1")
-	r.Store = ruledStore{r.Store}
-	check("row rules", r)
-
 	for _, outer := range []string{"FILTER a._key > 'k100'", "LIMIT 100"} {
-		r = b.request("FOR a IN p " + outer + " FOR b IN p FILTER a.email == b.email AND a._key < b._key RETURN 1")
+		r := b.request("FOR a IN p " + outer + " FOR b IN p FILTER a.email == b.email AND a._key < b._key RETURN 1")
 		if b.rowsRead(r) == b.rowsRead(withoutRangeHash(r)) {
 			t.Errorf("%s builds no table", r.Text)
 		}

@@ -357,6 +357,7 @@ func TestQueryStatsDoNotLeakHiddenRows(t *testing.T) {
 	w.put("plain", "a", `{"owner":"ada","n":1}`)
 	queryStats := func(profile int) (out string) {
 		for _, text := range []string{"FOR d IN orders RETURN d", "FOR d IN orders FILTER d.n > 0 RETURN d.n", "FOR d IN plain FILTER d.n > 0 SORT d.n RETURN d.n", "FOR d IN plain COLLECT AGGREGATE s = SUM(d.n) RETURN s",
+			"FOR i IN 1..400 RETURN (FOR d IN plain FILTER d._key >= 'a' AND d._key < CONCAT('a', i) AND d.n == i RETURN 1)",
 			"RETURN LENGTH(plain)", "FOR d IN orders FILTER d.status == 'open' LIMIT 1 RETURN d"} {
 			x, err := ada.engine.Start(t.Context(), query.Request{Text: text, Fabric: "f", Store: guard.Store(w.store, ada.rights), Options: query.Options{NoCache: true, FullCount: true, Profile: profile}})
 			w.check(err)

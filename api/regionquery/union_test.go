@@ -130,6 +130,25 @@ func TestRoundTripsOfAJoinDoNotGrowWithItsRows(t *testing.T) {
 	}
 }
 
+func TestJoinsAcrossScopesStayLinear(t *testing.T) {
+	t.Parallel()
+	const documents = 200
+	p := newFakeRegions(t, region.Refuse).joinAll()
+	for collection, scopes := range map[string][2]string{"visits": {"eu", "us"}, "clicks": {"s1of2", "s2of2"}} {
+		for i := range documents {
+			p.put(scopes[i%2], collection, fmt.Sprintf(`{"_key":"%s:k%03d","email":%d}`, scopes[i%2], i, i/2))
+		}
+		for _, op := range []string{"<", ">"} {
+			text := fmt.Sprintf("FOR a IN %s FILTER a.email != null FOR b IN %[1]s FILTER a.email == b.email AND a._key %s b._key RETURN [a._key, b._key]", collection, op)
+			run := p.run(text, query.Options{})
+			if pairs, s := len(p.result(run)), run.Stats(); pairs != documents/2 || s.ScannedFull+s.ScannedIndex > 15*documents {
+				t.Errorf("%s: %d pairs, %+v", text, pairs, s)
+			}
+			p.checkIsolation(text)
+		}
+	}
+}
+
 // Locations of other versions send these texts.
 func TestRowsFormat(t *testing.T) {
 	t.Parallel()

@@ -6,8 +6,6 @@ import (
 	"errors"
 	"hash/fnv"
 	"slices"
-	"sort"
-	"unsafe"
 
 	"github.com/selvedge-db/selvedge/query/exec/closure"
 	"github.com/selvedge-db/selvedge/query/plan"
@@ -35,52 +33,17 @@ type rangeHash struct {
 	fetcher    *fetcher
 	collection *rows.Collection
 	tables     map[*rows.Index]*rangeTable // nil is the primary index
-	buildAt    int64                       // the value of fetcher.rejected from which a table is built
+	buildAt    int64                       // the value of fetcher.rejected from which a table may grow
 	held       int64                       // bytes, counted in shared.evictable
 	disabled   bool
 	row        []value.Value // the scratch row on which keys are evaluated
 	encoded    []byte
 }
 
-// rangeTable is a copy of an index, sorted by the hash of the join key and then in the order of the index.
-type rangeTable struct {
-	items []rangeItem
-	text  []byte // the entry and the document key of each item
-}
-
-type rangeItem struct {
-	hash             uint64
-	offset           int
-	entryLen, keyLen int32 // the primary index has no entries
-}
-
-func (t *rangeTable) key(i rangeItem) []byte {
-	return t.text[i.offset+int(i.entryLen):][:i.keyLen:i.keyLen]
-}
-
-// position returns what bounds are compared with: the entry, or the key in the primary index.
-func (t *rangeTable) position(i rangeItem) []byte {
-	return slices.Clip(t.text[i.offset:][:cmp.Or(i.entryLen, i.keyLen)])
-}
-
-func (t *rangeTable) bytes() int64 {
-	return int64(cap(t.text) + cap(t.items)*int(unsafe.Sizeof(rangeItem{})))
-}
-
-// search returns the place of the first item that is not before a hash and a bound. A nil upper bound is behind all items of the hash.
-func (t *rangeTable) search(hash uint64, bound []byte, upper bool) int {
-	return sort.Search(len(t.items), func(i int) bool {
-		if t.items[i].hash != hash {
-			return t.items[i].hash > hash
-		}
-		return (bound != nil || !upper) && bytes.Compare(t.position(t.items[i]), bound) >= 0
-	})
-}
-
 // openDocuments opens a range of keys for an outer row.
 func (f *fetcher) openDocuments(c *rows.Collection, b rows.Bounds, row []value.Value) (rows.Cursor, error) {
 	if matches := f.matches(c, nil, b, row); matches != nil && matches.beatsScan() {
-		return &matchedDocuments{matchCursor: matches, reader: f.t.Snapshot, collection: c}, nil
+		return &matchedDocuments{matches: matches, hash: f.hash, bounds: b}, nil
 	}
 	return f.t.Snapshot.Documents(c, b)
 }
@@ -93,18 +56,21 @@ func (f *fetcher) openEntries(c *rows.Collection, x *rows.Index, b rows.Bounds, 
 	return f.t.entries(c, x, b)
 }
 
-// mayHash reports whether a table is safe. Across regions it would open those that the ranges avoid, and a region may refuse the lookups
-// by key. Shards have no such policy. The caller's transaction must not conflict with writes outside the ranges.
-func (t *task) mayHash(c *rows.Collection, h *plan.RangeHash) bool {
-	if t.JoinsTransaction && !h.ReadsAll {
-		return false
+// tableBounds returns what the table must have before it serves a range. One scan of everything is cheapest, but it would pass hidden
+// documents, and open regions that the ranges avoid. Shards have no policy that could refuse that.
+func (h *rangeHash) tableBounds(b rows.Bounds) rows.Bounds {
+	if p := h.collection.Placement; h.fetcher.hashStep.Restricted || p != nil && p.Shards == 0 && h.fetcher.t.Region == "" {
+		return b
 	}
-	return c.Placement == nil || c.Placement.Shards > 0 || t.Region != ""
+	return rows.Bounds{}
 }
 
 // matches returns the part of a range that may match a row, or nil if the caller must read the whole range.
 func (f *fetcher) matches(c *rows.Collection, x *rows.Index, b rows.Bounds, row []value.Value) *matchCursor {
-	if f.hashStep == nil || f.rejected <= f.hashStep.Cost || f.t.failed != nil || !f.t.mayHash(c, f.hashStep.RangeHash) {
+	if f.hashStep == nil || f.rejected <= f.hashStep.Cost || f.t.failed != nil {
+		return nil
+	}
+	if f.t.JoinsTransaction && !f.hashStep.ReadsAll { // it must not conflict with writes to documents that only the table reads
 		return nil
 	}
 	if f.hash == nil {
@@ -115,10 +81,7 @@ func (f *fetcher) matches(c *rows.Collection, x *rows.Index, b rows.Bounds, row 
 	if f.t.mustEvict() {
 		h.disable()
 	}
-	if !h.disabled && h.tables[x] == nil && f.rejected >= h.buildAt {
-		h.build(x)
-	}
-	table := h.tables[x]
+	table := h.tableFor(x, h.tableBounds(b))
 	if table == nil || f.t.step() != nil {
 		return nil
 	}
@@ -127,8 +90,7 @@ func (f *fetcher) matches(c *rows.Collection, x *rows.Index, b rows.Bounds, row 
 		h.disable()
 		return nil
 	}
-	from := table.search(hash, b.Lower, false)
-	return &matchCursor{table: table, rest: table.items[from:max(from, table.search(hash, b.Upper, true))], reverse: b.Reverse}
+	return table.find(hash, b)
 }
 
 // sum hashes a join key. It reports a warning or an error only as false, because the query itself might never evaluate this key.
@@ -152,20 +114,37 @@ var (
 	errTableUnusable = errors.New("the hash table does not fit, or a join key fails")
 )
 
-// build makes the table of an index. If that takes far more reads than the loop has wasted, it tries again later. Other failures leave the
-// loop to its ranges, where it meets the error itself if that concerns the query.
-func (h *rangeHash) build(x *rows.Index) {
-	f, table := h.fetcher, &rangeTable{}
-	err := h.eachDocument(x, func(entry []byte, doc *rows.Row) error { return h.add(table, entry, doc) })
-	switch {
-	case errors.Is(err, errTableCost):
-		h.charge(-table.bytes())
-		h.buildAt = 4 * f.rejected
-	case err != nil:
-		h.disable()
-	default:
-		slices.SortFunc(table.items, func(a, b rangeItem) int { return cmp.Or(cmp.Compare(a.hash, b.hash), cmp.Compare(a.offset, b.offset)) })
-		h.tables[x] = table
+// tableFor returns the table of an index after adding what it lacks of a range, or nil. If that takes far more reads than the loop has
+// wasted, it tries again later. Other failures leave the loop to its ranges, where it meets the error itself if that concerns the query.
+func (h *rangeHash) tableFor(x *rows.Index, b rows.Bounds) *rangeTable {
+	if h.disabled {
+		return nil
+	}
+	if h.tables[x] == nil {
+		h.tables[x] = &rangeTable{}
+	}
+	f, table := h.fetcher, h.tables[x]
+	for {
+		gap, at, found := table.firstGap(b)
+		if !found {
+			return table
+		}
+		if f.rejected < h.buildAt || len(table.covered) >= maxCoveredRanges {
+			return nil
+		}
+		items, text := len(table.items), len(table.text)
+		switch err := h.eachDocument(x, gap, func(entry []byte, doc *rows.Row) error { return h.add(table, entry, doc) }); {
+		case errors.Is(err, errTableCost):
+			table.items, table.text, h.buildAt = table.items[:items], table.text[:text], 4*f.rejected
+			return nil
+		case err != nil:
+			h.disable()
+			return nil
+		}
+		before := table.bytes()
+		table.addRun(items)
+		table.cover(gap, at)
+		h.charge(table.bytes() - before)
 		f.t.notePeak(f.t.used.Load())
 	}
 }
@@ -190,11 +169,11 @@ func (h *rangeHash) add(table *rangeTable, entry []byte, doc *rows.Row) error {
 	return nil
 }
 
-// eachDocument visits all entries of an index with their documents.
-func (h *rangeHash) eachDocument(x *rows.Index, visit func(entry []byte, doc *rows.Row) error) error {
+// eachDocument visits a range of entries with their documents.
+func (h *rangeHash) eachDocument(x *rows.Index, b rows.Bounds, visit func(entry []byte, doc *rows.Row) error) error {
 	t := h.fetcher.t
 	if x == nil {
-		cursor, err := t.Snapshot.Documents(h.collection, rows.Bounds{})
+		cursor, err := t.Snapshot.Documents(h.collection, b)
 		if err != nil {
 			return err
 		}
@@ -204,7 +183,7 @@ func (h *rangeHash) eachDocument(x *rows.Index, visit func(entry []byte, doc *ro
 		}
 		return cmp.Or(err, cursor.Err(), cursor.Close())
 	}
-	cursor, err := t.entries(h.collection, x, rows.Bounds{})
+	cursor, err := t.entries(h.collection, x, b)
 	if err != nil {
 		return err
 	}
@@ -245,51 +224,51 @@ func (t *task) evict() {
 	t.hashes = nil
 }
 
-// matchCursor reads consecutive items of a table.
-type matchCursor struct {
-	table   *rangeTable
-	rest    []rangeItem
-	current rangeItem
-	reverse bool
+// matchedDocuments reads the documents of a matchCursor. A region can refuse a lookup by key and still allow a scan, so after a failed
+// lookup it scans the range, and skips the keys that it has passed.
+type matchedDocuments struct {
+	matches *matchCursor
+	hash    *rangeHash
+	bounds  rows.Bounds
+	scan    rows.Cursor // nil until a lookup fails
+	doc     rows.Row
 	err     error
 }
 
-// beatsScan reports whether to look the matches up by key. A lookup costs as much as many rows of a scan.
-func (c *matchCursor) beatsScan() bool {
-	const fewMatches, lookupCost = 4, 16
-	return len(c.rest) <= max(fewMatches, len(c.table.items)/lookupCost)
-}
-
-func (c *matchCursor) Next() bool {
-	switch last := len(c.rest) - 1; {
-	case last < 0 || c.err != nil:
-		return false
-	case c.reverse:
-		c.current, c.rest = c.rest[last], c.rest[:last]
-	default:
-		c.current, c.rest = c.rest[0], c.rest[1:]
+func (c *matchedDocuments) Next() bool {
+	t := c.hash.fetcher.t
+	for c.scan == nil && c.err == nil && c.matches.Next() {
+		doc, found, err := t.Snapshot.Get(c.hash.collection, string(c.matches.Key()))
+		if err != nil {
+			c.hash.disable()
+			c.scan, c.err = t.Snapshot.Documents(c.hash.collection, c.bounds)
+		} else if found {
+			c.doc = doc
+			return true
+		}
 	}
-	return true
-}
-
-func (c *matchCursor) Entry() []byte { return c.table.position(c.current) }
-func (c *matchCursor) Key() []byte   { return c.table.key(c.current) }
-func (c *matchCursor) Err() error    { return c.err }
-func (c *matchCursor) Close() error  { return nil }
-
-// matchedDocuments reads the documents of a matchCursor.
-type matchedDocuments struct {
-	*matchCursor
-	reader     rows.Reader
-	collection *rows.Collection
-	doc        rows.Row
-}
-
-func (c *matchedDocuments) Next() (found bool) {
-	for !found && c.matchCursor.Next() {
-		c.doc, found, c.err = c.reader.Get(c.collection, string(c.Key()))
+	for c.err == nil && c.scan != nil && c.scan.Next() {
+		c.doc = *c.scan.Row()
+		if order := bytes.Compare(c.doc.Key, c.matches.Key()); order == 0 || order < 0 == c.bounds.Reverse {
+			return true
+		}
+		c.err = t.step()
 	}
-	return found && c.err == nil
+	return false
 }
 
 func (c *matchedDocuments) Row() *rows.Row { return &c.doc }
+
+func (c *matchedDocuments) Err() error {
+	if c.err != nil || c.scan == nil {
+		return c.err
+	}
+	return c.scan.Err()
+}
+
+func (c *matchedDocuments) Close() error {
+	if c.scan == nil {
+		return nil
+	}
+	return c.scan.Close()
+}

@@ -16,14 +16,16 @@ type RangeHash struct {
 	Cost int64
 	// ReadsAll says that the query scans the whole collection anyway, so the table adds nothing to what a commit validates.
 	ReadsAll bool
+	// Restricted says that row rules apply. The table then reads only the loop's ranges, because the rest may be mostly hidden.
+	Restricted bool
 }
+
+// restrictedCost replaces the size of a collection under row rules, which the number of scanned rows would otherwise reveal.
+const restrictedCost = 256
 
 // hashJoinRanges gives a RangeHash to each repeated scan of a range whose filter has a join equality. It must follow the rules that
 // rewrite expressions, because Keys and Probes are parts of the filter.
 func hashJoinRanges(b *builder, p *Plan) bool {
-	if b.Untold { // the build would walk all hidden documents, with no check for cancellation between them
-		return false
-	}
 	changed := false
 	for i, n := range p.nodes {
 		c, f := rangeCollection(n), fetchOf(n)
@@ -34,6 +36,9 @@ func hashJoinRanges(b *builder, p *Plan) bool {
 			continue
 		}
 		f.Hash.Cost, f.Hash.ReadsAll = int64(b.size(c)), b.whole.scansAll(c)
+		if b.Untold {
+			f.Hash.Cost, f.Hash.Restricted = restrictedCost, true
+		}
 		changed = true
 	}
 	return changed
