@@ -21,7 +21,7 @@ type collectStep struct {
 	gather   closure.Eval
 	made     bool // what gather gives is an object of its own each time
 	counted  int  // the slot of the number of rows
-	anyOrder bool // a sort above hides the order of the groups
+	anyOrder bool // an operator above hides the order of the groups
 }
 
 // total is an aggregate.
@@ -35,11 +35,13 @@ type total struct {
 	grows bool
 	// extreme: it is MIN or MAX, and keeps a copy of one value.
 	extreme bool
+	// counts: it is LENGTH, and ignores the value of arg.
+	counts bool
 }
 
 func (s *scope) collect(n *plan.Collect, below step) (step, error) {
 	out := &collectStep{below: below, width: s.width, method: n.Method, into: s.slot(n.Into), counted: s.slot(n.CountInto)}
-	out.anyOrder = sortedByGroups(s.root, n)
+	out.anyOrder = hidesGroupOrder(s.root, n)
 	for _, g := range n.Groups {
 		eval, err := s.expr.Eval(g.Expr)
 		if err != nil {
@@ -71,7 +73,7 @@ func (s *scope) totals(list []ast.Aggregate) ([]total, error) {
 		if !ok {
 			return nil, &closure.Error{Pos: a.Pos, Text: "unknown aggregate '" + a.Func + "()'"}
 		}
-		t := total{out: s.slot(a.Var), new: f.New}
+		t := total{out: s.slot(a.Var), new: f.New, counts: f.Name == "LENGTH"}
 		switch f.Name {
 		case "LENGTH", "SUM", "AVERAGE", "VARIANCE_POPULATION", "VARIANCE_SAMPLE", "STDDEV_POPULATION", "STDDEV_SAMPLE",
 			"BIT_AND", "BIT_OR", "BIT_XOR":
@@ -263,7 +265,7 @@ func (b *table) row(row []value.Value) error {
 		b.values = append(b.values, v)
 		b.room = value.AppendKey(b.room, v)
 	}
-	at, ok := b.places[string(b.room)]
+	at, ok := b.find()
 	if b.overflows(ok) {
 		return b.spillRow(row)
 	}

@@ -38,6 +38,7 @@ type distinguishing struct {
 
 	// Once seen is full, rows with other values wait in byValue for the end of the input. The first of each value then moves to byPosition.
 	byValue, byPosition *rowSorter
+	repeats             spill.Repeats
 	waiting             int
 	out                 builder
 }
@@ -107,27 +108,39 @@ func (d *distinguishing) postpone(row []value.Value) error {
 	}
 	at := positionOf(d.waiting)
 	d.waiting++
-	return d.byValue.add(d.room, at[:], row)
+	if err := d.byValue.add(d.room, at[:], row); err != nil || !d.repeats.Add(d.byValue.Sorter, spill.Hash(d.room)) {
+		return err
+	}
+	firsts := d.t.newRowSorter(spill.Distinct, d.s.alive)
+	err := d.drainFirsts(firsts.Add)
+	d.byValue = firsts
+	d.repeats.Combined(firsts.Sorter)
+	return err
+}
+
+// drainFirsts visits the first waiting row of each value, and closes byValue.
+func (d *distinguishing) drainFirsts(visit func(key, payload []byte) error) error {
+	defer d.byValue.Close()
+	if err := d.byValue.Finish(); err != nil {
+		return err
+	}
+	d.room = d.room[:0]
+	return d.byValue.Each(func(key, payload []byte) error {
+		if bytes.Equal(key, d.room) {
+			return nil
+		}
+		d.room = append(d.room[:0], key...)
+		return visit(key, payload)
+	})
 }
 
 // sortWaiting drops the duplicates among the waiting rows, and restores the order of the others.
 func (d *distinguishing) sortWaiting() error {
 	d.forgetSeen()
-	if err := d.byValue.Finish(); err != nil {
+	d.byPosition = d.t.newRowSorter(spill.Distinct, d.s.alive)
+	if err := d.drainFirsts(func(_, payload []byte) error { return d.byPosition.Add(cutPosition(payload)) }); err != nil {
 		return err
 	}
-	d.byPosition, d.room = d.t.newRowSorter(spill.Distinct, d.s.alive), d.room[:0]
-	err := d.byValue.Each(func(key, payload []byte) error {
-		if bytes.Equal(key, d.room) {
-			return nil
-		}
-		d.room = append(d.room[:0], key...)
-		return d.byPosition.Add(cutPosition(payload))
-	})
-	if err != nil {
-		return err
-	}
-	d.byValue.Close()
 	return d.byPosition.Finish()
 }
 
@@ -143,7 +156,7 @@ func (d *distinguishing) reset() {
 			sorter.Close()
 		}
 	}
-	d.byValue, d.byPosition, d.waiting = nil, nil, 0
+	d.byValue, d.byPosition, d.waiting, d.repeats = nil, nil, 0, spill.Repeats{}
 	d.out.reset()
 	d.below.reset()
 }

@@ -1,7 +1,9 @@
 package exec_test
 
 import (
+	"cmp"
 	"slices"
+	"strings"
 	"testing"
 
 	"github.com/selvedge-db/selvedge/internal/env/spool"
@@ -17,7 +19,7 @@ func expectSpill(t *testing.T, text string, operator spill.Operator, c exec.Conf
 	t.Helper()
 	p := compiled(t, c.Snapshot, text, c.Workers > 1)
 	want := all(t, p, exec.Config{Snapshot: c.Snapshot})
-	c.Spill = spill.Config{Folder: &spool.Folder{Path: t.TempDir()}, Quota: 16 << 20}
+	c.Spill = spill.Config{Folder: &spool.Folder{Path: t.TempDir()}, Quota: cmp.Or(c.Spill.Quota, 16<<20)}
 	r := p.Start(c)
 	defer r.Close()
 	got, _, err := r.Values(t.Context(), 1<<20)
@@ -65,4 +67,18 @@ func TestParallelGroupsSpill(t *testing.T) {
 	t.Parallel()
 	expectSpill(t, "FOR d IN c COLLECT k = d.n % 1500 AGGREGATE s = SUM(d.n), u = UNIQUE(d.a) RETURN [k, s, u]", spill.Group,
 		exec.Config{Snapshot: snapshot(t, documents(t, 4096)), Memory: 1 << 20, WorkMemory: 256 << 10, Workers: 3})
+}
+
+// The rows exceed the quota, and their groups take a fraction of it.
+func TestSpilledFilesGrowWithGroupsAndNotWithRows(t *testing.T) {
+	t.Parallel()
+	key := "CONCAT(d.n * 37 % 61, '" + strings.Repeat("k", 500) + "')"
+	c := exec.Config{Snapshot: snapshot(t, documents(t, 4096)), Memory: 384 << 10, WorkMemory: 32 << 10, Spill: spill.Config{Quota: 1200 << 10}}
+	expectSpill(t, "FOR d IN c RETURN DISTINCT "+key, spill.Distinct, c)
+	c.WorkMemory = 64 << 10
+	expectSpill(t, "FOR d IN c COLLECT k = "+key+" WITH COUNT INTO n SORT null RETURN [k, n]", spill.Group, c)
+	c.Workers, c.WorkMemory = 2, 128<<10
+	expectSpill(t, "FOR d IN c COLLECT k = "+key+` AGGREGATE n = COUNT(d), s = SUM(d.n / 7), w = SUM(d.n == 50 ? 'x' : 1), a = AVG(d.n), v = VARIANCE(d.n),
+		l = MIN(d.n), h = MAX(d.b), u = UNIQUE(d.n % 3), q = COUNT_DISTINCT(FLOOR(d.n / 1000)), x = BIT_XOR(d.n == 51 ? 'x' : d.n), f = FIRST(d.b, d.n)
+		RETURN [k, n, s, w, a, v, l, h, u, q, x, f]`, spill.Group, c)
 }

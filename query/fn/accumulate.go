@@ -128,19 +128,24 @@ type distinct struct {
 
 func (d *distinct) Add(v value.Value) {
 	d.key = value.AppendKey(d.key[:0], v)
-	if _, found := d.seen[string(d.key)]; found {
-		return
-	}
-	if d.seen == nil {
-		d.seen = map[string]struct{}{}
-	}
-	d.seen[string(d.key)] = struct{}{}
-	d.bytes += len(d.key) + mapEntryBytes
-	if d.keep {
+	if d.addKey(d.key) && d.keep {
 		v = v.Clone()
 		d.values = append(d.values, v)
 		d.bytes += valueBytes + v.Memory()
 	}
+}
+
+// addKey reports whether the key is new.
+func (d *distinct) addKey(key []byte) bool {
+	if _, found := d.seen[string(key)]; found {
+		return false
+	}
+	if d.seen == nil {
+		d.seen = map[string]struct{}{}
+	}
+	d.seen[string(key)] = struct{}{}
+	d.bytes += len(key) + mapEntryBytes
+	return true
 }
 
 // mapEntryBytes is about what an entry of a map of strings takes besides the string.

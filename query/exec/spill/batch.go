@@ -79,6 +79,13 @@ func (b *batch) record(e entry) (key, payload []byte) {
 	return record[k:p], record[p:end]
 }
 
+// encoded returns a record with its header.
+func (b *batch) encoded(e entry) []byte {
+	record := b.chunks[e.chunk][e.offset:]
+	_, _, end := header(record)
+	return record[:end]
+}
+
 // Head returns the first eight bytes of a key as a number that sorts as they do.
 func Head(key []byte) uint64 {
 	if len(key) >= 8 {

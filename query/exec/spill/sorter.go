@@ -23,6 +23,7 @@ type Sorter struct {
 	held     int64 // charged to the budget
 	peak     int64 // of held
 	bytes    int64 // of all keys and payloads
+	records  int64 // that were added
 	maxKey   int
 	batch    batch
 	at       int // the next entry of the batch, if there are no runs
@@ -57,6 +58,7 @@ func (s *Sorter) Add(key, payload []byte) error {
 		return s.Add(key, payload)
 	}
 	s.bytes, s.maxKey = s.bytes+int64(len(key)+len(payload)), max(s.maxKey, len(key))
+	s.records++
 	if full { // the record alone is too large
 		return s.writeRun(func(w *writer) error { return w.add(key, payload) })
 	}
@@ -99,7 +101,7 @@ func (s *Sorter) writeBatch() error {
 	defer s.batch.reset()
 	return s.writeRun(func(w *writer) error {
 		for _, e := range s.batch.entries {
-			if err := w.add(s.batch.record(e)); err != nil {
+			if _, err := w.out.Write(s.batch.encoded(e)); err != nil {
 				return err
 			}
 			if err := s.budget.Step(); err != nil {
