@@ -18,7 +18,7 @@ func TestFeedsIncludeBeforeImages(t *testing.T) {
 	p.all[0].must(write(t, fabric.Insert, "docs", "l", `{"of":"cid"}`))
 	p.all[0].do(func() error { _, err := p.all[0].core.Truncate("docs", p.all[0].wall); return err })
 	exchange(p.all)
-	want := []string{"write: ", `write: {"of":"ann"}`, `remove: {"of":"bob"}`, "write: ", "remove: ", `remove: {"of":"cid"}`}
+	want := []string{"write: ", `write: {"of":"ann"}`, `remove: {"of":"bob"}`, "write: ", `remove: {"of":"cid"}`}
 	for _, r := range p.all {
 		var before []string
 		for _, m := range ready(t, r.feed("start", "docs")) {

@@ -258,12 +258,7 @@ func (m *merging) document(ch *codec.Change) error {
 			return corrupt(d.dkey, err)
 		}
 	}
-	if at, ok := c.truncated[collection.Number]; ok && old == nil {
-		if _, err := doc.Merge(at, nil, crdt.Op{Kind: crdt.OpUnset}, nil); err != nil {
-			return err
-		}
-	}
-	if err := c.truncations.unfinished[collection.Number].ClearFields(doc, m.entry.Stamp); err != nil {
+	if err := m.mergeTruncations(d, doc); err != nil {
 		return err
 	}
 	log := &logReader{core: c, change: ch}

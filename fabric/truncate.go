@@ -71,7 +71,7 @@ func (ts *truncations) commit(name string, wallMs int64, mayDefer bool) (clock.S
 	return stamp, nil
 }
 
-// plan returns the data of the log entry's change, which is empty if every location rewrites all records at once.
+// plan returns the data of the log entry's change, which is empty if every location must rewrite all records at once, as older versions do.
 func (ts *truncations) plan(coll *schema.Collection, mayDefer bool) ([]byte, error) {
 	if fields, ok := uniqueFields(coll); ok && mayDefer && canMask(coll, fields) {
 		if large, err := ts.isLarge(coll); large || err != nil {
@@ -86,7 +86,10 @@ func (ts *truncations) plan(coll *schema.Collection, mayDefer bool) ([]byte, err
 	if err == nil && exceeds {
 		err = tooLarge(TruncateLimit, "collection %s holds more than the %d bytes that can be emptied at once: drop it and create it anew, or remove documents in parts", coll.Name, limits.TruncateBytes).in(coll.Name, "")
 	}
-	return nil, err
+	if err != nil || !mayDefer || !coll.HoldsDocuments() {
+		return nil, err
+	}
+	return truncation.EncodeChange(nil), nil
 }
 
 // uniqueFields lists the fields of a collection's unique keys. ok is false if they cannot be cleared without a look at each document:

@@ -1,6 +1,7 @@
 package fabric
 
 import (
+	"maps"
 	"strings"
 
 	"github.com/selvedge-db/selvedge/clock"
@@ -21,6 +22,9 @@ type truncationMerge struct {
 	fields   []string // of unique keys, which it clears
 	mayDefer bool     // its origin knew that all members can read the state of a deferred truncation
 	deferred bool
+	removal  truncation.Removal
+	unseen   map[string]bool // the store keys of the documents that concurrent entries have written
+	after    truncation.State
 }
 
 // truncate removes every document of a collection that has no later stamp. Documents that arrive later with an earlier stamp are
@@ -31,25 +35,61 @@ func (m *merging) truncate(coll *schema.Collection, data []byte) error {
 		return err
 	}
 	t := truncationMerge{merging: m, coll: coll, fields: fields, mayDefer: len(data) > 0}
+	ts := &m.core.truncations
+	before := ts.state(coll.Number)
+	t.after, t.removal = before.With(m.entry.Stamp, fields), truncation.State{}.With(m.entry.Stamp, fields).Latest()
 	for _, k := range allKinds {
 		if err := k.truncate(&t); err != nil {
 			return err
 		}
 	}
-	ts := &m.core.truncations
-	before := ts.state(coll.Number)
-	after := before.With(m.entry.Stamp, fields)
-	if t.deferred {
-		after.Sweeping, after.Next = true, ""
-	}
 	m.undone = append(m.undone, func() { ts.set(coll.Number, before) })
-	ts.set(coll.Number, after)
+	ts.set(coll.Number, t.after)
 	m.out.Puts = append(m.out.Puts, ts.record(coll.Number))
 	return nil
 }
 
+// mergeTruncations gives a document that the entry writes the truncations that it lacks: it was not stored when they arrived, or they
+// spared its tombstone.
+func (m *merging) mergeTruncations(d *writing, doc *crdt.Document) error {
+	if _, truncated := m.core.truncated[d.collection.Number]; !truncated {
+		return nil
+	}
+	state := m.core.truncations.state(d.collection.Number)
+	var err error
+	if d.old == nil {
+		err = truncation.Removal{Stamp: state.Stamp}.MergeInto(doc)
+	} else if !m.seen.Covers(state.Stamp) {
+		err = state.Latest().MergeInto(doc)
+	}
+	if err != nil {
+		return err
+	}
+	return state.ClearFields(doc, m.entry.Stamp)
+}
+
+// findConcurrent sets t.unseen and the floor of the removal. Beside older versions, which spare no tombstone, the floor stays zero.
+func (t *truncationMerge) findConcurrent() error {
+	if !t.mayDefer {
+		return nil
+	}
+	t.unseen, t.removal.Floor = map[string]bool{}, t.entry.Stamp
+	space := string(t.core.keys.DocumentSpace(t.coll.Number))
+	return t.eachUnseen(t.coll, func(ch *codec.Change, stamp clock.Stamp) error {
+		if ch.Kind == codec.Document {
+			t.unseen[space+ch.Key] = true
+		} else if ch.Kind == codec.Truncate && stamp.Less(t.removal.Floor) {
+			t.removal.Floor = stamp
+		}
+		return nil
+	})
+}
+
 // removeDocuments rewrites all records of a small collection, and of a large one only those of concurrent writes.
 func (t *truncationMerge) removeDocuments() error {
+	if err := t.findConcurrent(); err != nil {
+		return err
+	}
 	c, large := t.core, false
 	if t.mayDefer && canMask(t.coll, t.fields) {
 		var err error
@@ -60,14 +100,12 @@ func (t *truncationMerge) removeDocuments() error {
 	switch state := c.truncations.state(t.coll.Number); {
 	case large && state.Stamp.Less(t.entry.Stamp):
 		t.deferRemovals()
-	case large && state.Supersedes(t.entry.Stamp, t.fields): // only its conflicts are left to record
+	case large && state.Supersedes(t.entry.Stamp, t.fields): // only its conflicts are left, and tombstones that the later one has spared
+		t.after = t.after.Defer(truncation.Removal{Stamp: state.Stamp, Floor: t.removal.Floor, Fields: state.Fields})
 	default:
 		return c.eachRecord(t.coll.Number, t.remove)
 	}
-	keys, err := t.unmaskableKeys()
-	if err != nil {
-		return err
-	}
+	keys := t.unmaskableKeys()
 	for _, dkey := range sortedKeys(keys) {
 		record, err := c.current([]byte(dkey))
 		if err == nil && record != nil {
@@ -83,7 +121,7 @@ func (t *truncationMerge) removeDocuments() error {
 // deferRemovals deletes all that is derived from the documents: index entries, expiry entries and the count.
 func (t *truncationMerge) deferRemovals() {
 	c, number := t.core, t.coll.Number
-	t.deferred = true
+	t.deferred, t.after = true, t.after.Defer(t.removal)
 	var spaces [][]byte
 	if t.coll.Expiring() {
 		spaces = [][]byte{layout.Number(c.keys.Space(nil, layout.Expiring), number), layout.Number(c.keys.Space(nil, layout.Expired), number)}
@@ -104,19 +142,14 @@ func (t *truncationMerge) deferRemovals() {
 }
 
 // unmaskableKeys returns the store keys of the documents that the open group has written, or entries that the truncation has not seen.
-func (t *truncationMerge) unmaskableKeys() (map[string]bool, error) {
-	keys, space := map[string]bool{}, string(t.core.keys.DocumentSpace(t.coll.Number))
+func (t *truncationMerge) unmaskableKeys() map[string]bool {
+	keys, space := maps.Clone(t.unseen), string(t.core.keys.DocumentSpace(t.coll.Number))
 	for dkey := range t.core.overlay {
 		if strings.HasPrefix(dkey, space) {
 			keys[dkey] = true
 		}
 	}
-	return keys, t.eachUnseen(t.coll, func(ch *codec.Change, _ clock.Stamp) error {
-		if ch.Kind == codec.Document {
-			keys[space+ch.Key] = true
-		}
-		return nil
-	})
+	return keys
 }
 
 // remove merges the truncation into one record.
@@ -129,8 +162,12 @@ func (t *truncationMerge) remove(dkey, record []byte) error {
 	if t.deferred {
 		d.stored = false // a document that survives is counted and indexed again
 	}
-	if state := c.truncations.unfinished[t.coll.Number]; t.deferred || state.Sweeping {
+	spared := !t.unseen[string(dkey)] && t.removal.Spares(record)
+	if state := c.truncations.unfinished[t.coll.Number]; t.deferred || state.Sweeping() && !spared {
 		c.truncations.noteMerged(dkey, state)
+	}
+	if spared {
+		return nil
 	}
 	doc, err := c.decode(record, t.coll, &c.pub)
 	if err != nil {
@@ -146,6 +183,9 @@ func (t *truncationMerge) remove(dkey, record []byte) error {
 			return err
 		}
 		t.losses(d, doc, losses)
+	}
+	if err := t.after.Latest().MergeInto(doc); err != nil { // a later truncation may have spared the tombstone
+		return err
 	}
 	return t.store(d, doc)
 }

@@ -106,7 +106,7 @@ func (ts *truncations) reportOverwritten(wallMs int64) error {
 		dkey := []byte(key)
 		ts.noteMerged(dkey, ts.unfinished.Of(dkey))
 		state := ts.maskedBy[key]
-		if !state.Sweeping {
+		if !state.Sweeping() {
 			continue
 		}
 		ts.maskedBy[key] = truncation.State{}
@@ -135,25 +135,27 @@ func (ts *truncations) upkeep(wallMs int64) (more bool, err error) {
 	}
 	for _, number := range slices.Sorted(maps.Keys(ts.unfinished)) {
 		state := ts.unfinished[number]
-		wasSweeping := state.Sweeping
+		wasSweeping := state.Sweeping()
 		work := sequencer.Prepared{Quiet: true, Snapshot: c.seq.Number()}
 		switch coll, exists := c.schema.Numbered(number); {
-		case exists && state.Sweeping:
+		case exists && state.Sweeping():
 			if state.Next, err = ts.sweep(coll, &work, wallMs); err != nil {
 				return false, err
 			}
-			state.Sweeping = state.Next != ""
+			if state.Next == "" {
+				state.Pending = nil
+			}
 		case exists && slices.ContainsFunc(state.Fields, func(f truncation.Field) bool { return !c.pub.foldable(coll).Covers(f.Stamp) }):
 			continue // earlier writes of the fields can still arrive
 		default:
 			state = truncation.State{Stamp: state.Stamp}
 		}
-		if state.Sweeping {
+		if state.Sweeping() {
 			ts.unfinished[number] = state // readers need not know the progress
 		} else {
 			ts.set(number, state)
 		}
-		if wasSweeping && !state.Sweeping {
+		if wasSweeping && !state.Sweeping() {
 			c.seq.Record([]changelog.Change{{Type: changelog.Drop, Collection: number, Key: sweptKey, Stamp: state.Stamp}})
 			c.upkeep.stableFresh = true // folding may have passed the last tombstones
 		}

@@ -1,8 +1,8 @@
 // Package truncation hides the documents of a truncated collection without rewriting them.
 //
-// A truncation is a removal that is merged into every record of a collection. A deferred truncation merges it only when a record is read,
+// A truncation is a removal that is merged into the records of a collection. A deferred truncation merges it only when a record is read,
 // until a sweep in the background has rewritten or deleted them all. Merging raises the newest stamp of a record to that of the truncation,
-// so the records that still lack it are those with an older one. They are called masked.
+// so the records that still lack it have an older one. They are called masked.
 //
 // That holds only if the caller merges the truncation at once into the records of concurrent writes, which may have later stamps.
 package truncation
@@ -20,11 +20,11 @@ const version = 1
 
 // State is what a location remembers of the truncations of one collection.
 type State struct {
-	Stamp    clock.Stamp // of the latest one
-	Fields   []Field
-	Sweeping bool              // masked records may exist
-	Next     string            // the key at which the sweep continues
-	CRDT     crdt.Declarations // of the collection; not stored
+	Stamp   clock.Stamp // of the latest one
+	Fields  []Field
+	Pending []Removal         // what masked records lack, oldest first
+	Next    string            // the key at which the sweep continues
+	CRDT    crdt.Declarations // of the collection; not stored
 }
 
 // Field is a field of a unique key that a truncation has cleared. A concurrent update can restore a document, but not its unique
@@ -34,8 +34,56 @@ type Field struct {
 	Stamp clock.Stamp
 }
 
+// Removal is what one truncation merges into records.
+//
+// It spares the tombstones of removals that it has seen. Some locations may have folded those, and at the others a later stamp would
+// let a reference that was declared in between retain the document.
+type Removal struct {
+	Stamp clock.Stamp
+	// Floor is the earliest stamp of this truncation and those concurrent with it. Only older tombstones are spared, so the order
+	// in which the truncations arrive does not matter.
+	Floor  clock.Stamp
+	Fields []Field
+}
+
+// Spares reports whether the removal leaves a record as it is, provided that it has seen all writes of the document.
+func (r Removal) Spares(record []byte) bool {
+	newest, _ := codec.RecordRev(record)
+	removed := codec.RecordRetained(record) || codec.RecordHidden(record) && !codec.RecordOrphaned(record)
+	return removed && newest.Less(r.Floor)
+}
+
+func (r Removal) masks(record []byte) bool {
+	newest, _ := codec.RecordRev(record)
+	return newest.Less(r.Stamp) && !r.Spares(record)
+}
+
+// MergeInto merges the removal into a document that has only older stamps, and leaves any other unchanged.
+func (r Removal) MergeInto(doc *crdt.Document) error {
+	if !doc.Touched().Less(r.Stamp) {
+		return nil
+	}
+	if err := (State{Fields: r.Fields}).ClearFields(doc, doc.Touched()); err != nil {
+		return err
+	}
+	_, err := doc.Merge(r.Stamp, nil, crdt.Op{Kind: crdt.OpUnset}, nil)
+	return err
+}
+
+// Latest returns the removal that stands for all truncations so far.
+func (s State) Latest() Removal { return Removal{Stamp: s.Stamp, Fields: s.Fields} }
+
+// Defer returns the state with one more pending removal, for which the sweep begins again.
+func (s State) Defer(r Removal) State {
+	s.Pending, s.Next = append(slices.Clip(s.Pending), r), ""
+	return s
+}
+
+// Sweeping reports whether masked records may exist.
+func (s State) Sweeping() bool { return len(s.Pending) > 0 }
+
 // Finished reports whether only the stamp is left to remember.
-func (s State) Finished() bool { return !s.Sweeping && len(s.Fields) == 0 }
+func (s State) Finished() bool { return !s.Sweeping() && len(s.Fields) == 0 }
 
 // With returns the state after another truncation, which clears the given fields.
 func (s State) With(stamp clock.Stamp, fields []string) State {
@@ -58,31 +106,27 @@ func (s State) Supersedes(stamp clock.Stamp, fields []string) bool {
 	return stamp.Less(s.Stamp) && slices.Equal(s.Fields, s.With(stamp, fields).Fields)
 }
 
-// Masks reports whether a stored record still lacks the truncation.
+// Masks reports whether a stored record still lacks a truncation.
 func (s State) Masks(record []byte) bool {
-	if !s.Sweeping || record == nil {
-		return false
-	}
-	newest, _ := codec.RecordRev(record)
-	return newest.Less(s.Stamp)
+	return record != nil && slices.ContainsFunc(s.Pending, func(r Removal) bool { return r.masks(record) })
 }
 
 // Apply returns the tombstone that a masked record stands for, and any other record unchanged.
 func (s State) Apply(record []byte) ([]byte, error) {
-	if !s.Masks(record) {
-		return record, nil
+	for _, r := range s.Pending {
+		if record == nil || !r.masks(record) {
+			continue
+		}
+		doc, err := codec.DecodeDocument(record)
+		if err == nil {
+			err = r.MergeInto(doc)
+		}
+		if err != nil {
+			return nil, err
+		}
+		record = codec.AppendDocument(nil, doc, s.CRDT)
 	}
-	doc, err := codec.DecodeDocument(record)
-	if err != nil {
-		return nil, err
-	}
-	if err := s.ClearFields(doc, doc.Touched()); err != nil {
-		return nil, err
-	}
-	if _, err := doc.Merge(s.Stamp, nil, crdt.Op{Kind: crdt.OpUnset}, nil); err != nil {
-		return nil, err
-	}
-	return codec.AppendDocument(nil, doc, s.CRDT), nil
+	return record, nil
 }
 
 // ClearFields merges into a document the removal of the fields that were cleared after a stamp. Repeating it changes nothing.
@@ -108,20 +152,35 @@ func (f Field) Clear(doc *crdt.Document, seen clock.Vector) ([]crdt.Loss, error)
 }
 
 // Encode returns the stored form: the stamp, and unless the state is finished a version, the fields with their stamps, and during
-// a sweep its next key. Programs that cannot mask records refuse anything after the stamp.
+// a sweep its next key and the pending removals. Programs that cannot mask records refuse anything after the stamp.
 func (s State) Encode() []byte {
 	data := codec.AppendStamp(nil, s.Stamp)
 	if s.Finished() {
 		return data
 	}
-	data = codec.AppendUvarint(append(data, version), uint64(len(s.Fields)))
-	for _, f := range s.Fields {
-		data = codec.AppendStamp(codec.AppendBytes(data, f.Name), f.Stamp)
+	if data = appendFields(append(data, version), s.Fields); !s.Sweeping() {
+		return data
 	}
-	if s.Sweeping {
-		data = codec.AppendBytes(data, s.Next)
+	data = codec.AppendUvarint(codec.AppendBytes(data, s.Next), uint64(len(s.Pending)))
+	for _, r := range s.Pending {
+		data = appendFields(codec.AppendStamp(codec.AppendStamp(data, r.Stamp), r.Floor), r.Fields)
 	}
 	return data
+}
+
+func appendFields(data []byte, fields []Field) []byte {
+	data = codec.AppendUvarint(data, uint64(len(fields)))
+	for _, f := range fields {
+		data = codec.AppendStamp(codec.AppendBytes(data, f.Name), f.Stamp)
+	}
+	return data
+}
+
+func readFields(r *codec.Reader) (fields []Field) {
+	for range r.Count(1 + codec.StampSize) {
+		fields = append(fields, Field{r.String(), r.Stamp()})
+	}
+	return fields
 }
 
 // Decode reads what Encode wrote.
@@ -132,11 +191,11 @@ func Decode(data []byte) (State, error) {
 		return s, r.Done()
 	}
 	readVersion(&r)
-	for range r.Count(1 + codec.StampSize) {
-		s.Fields = append(s.Fields, Field{r.String(), r.Stamp()})
-	}
-	if s.Sweeping = r.Len() > 0; s.Sweeping {
+	if s.Fields = readFields(&r); r.Len() > 0 {
 		s.Next = r.String()
+		for range r.Count(1 + 2*codec.StampSize) {
+			s.Pending = append(s.Pending, Removal{r.Stamp(), r.Stamp(), readFields(&r)})
+		}
 	}
 	return s, r.Done()
 }

@@ -14,11 +14,13 @@ func TestFormats(t *testing.T) {
 	t.Parallel()
 	const stampHex = "000000000000000500000002"
 	stamp := clock.Stamp{Time: 5, Origin: 2}
+	const fieldsHex, floorHex = "010165" + stampHex, "000000000000000400000001"
+	fields := []Field{{"e", stamp}}
+	sweeping := State{Stamp: stamp, Next: "k", Pending: []Removal{{stamp, clock.Stamp{Time: 4, Origin: 1}, fields}}}
 	for want, s := range map[string]State{
-		stampHex:                                  {Stamp: stamp},
-		stampHex + "010000":                       {Stamp: stamp, Sweeping: true},
-		stampHex + "01010165" + stampHex:          {Stamp: stamp, Fields: []Field{{"e", stamp}}},
-		stampHex + "01010165" + stampHex + "016b": {Stamp: stamp, Fields: []Field{{"e", stamp}}, Sweeping: true, Next: "k"},
+		stampHex:                    {Stamp: stamp},
+		stampHex + "01" + fieldsHex: {Stamp: stamp, Fields: fields},
+		stampHex + "0100016b01" + stampHex + floorHex + fieldsHex: sweeping,
 	} {
 		data := s.Encode()
 		if got, err := Decode(data); hex.EncodeToString(data) != want || err != nil || !reflect.DeepEqual(got, s) {

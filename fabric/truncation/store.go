@@ -27,7 +27,7 @@ func (all States) Of(key []byte) State {
 // Sweeping reports whether any collection may have masked records.
 func (all States) Sweeping() bool {
 	for _, s := range all {
-		if s.Sweeping {
+		if s.Sweeping() {
 			return true
 		}
 	}
@@ -125,7 +125,7 @@ func (s *Store) Scan(lower, upper []byte) (kv.Iterator, error) {
 			return nil, err
 		case s.current.Load() != e:
 			_ = it.Close() // it has read nothing
-		case state.Sweeping:
+		case state.Sweeping():
 			return &iterator{Iterator: it, state: state, exact: true}, nil
 		default:
 			return it, nil
@@ -180,7 +180,7 @@ type snapshot struct {
 func (s *snapshot) Get(key []byte) ([]byte, bool, error) { return s.states.get(s.Snapshot, key) }
 
 func (s *snapshot) View(key []byte, read func([]byte) error) (bool, error) {
-	if s.states.Of(key).Sweeping {
+	if s.states.Of(key).Sweeping() {
 		return viewCopy(s, key, read)
 	}
 	return s.Snapshot.View(key, read)
@@ -188,7 +188,7 @@ func (s *snapshot) View(key []byte, read func([]byte) error) (bool, error) {
 
 func (s *snapshot) Scan(lower, upper []byte) (kv.Iterator, error) {
 	it, err := s.Snapshot.Scan(lower, upper)
-	if state := s.states.Of(lower); err == nil && state.Sweeping {
+	if state := s.states.Of(lower); err == nil && state.Sweeping() {
 		return &iterator{Iterator: it, state: state}, nil
 	}
 	return it, err
