@@ -226,7 +226,10 @@ func (k documentKind) drop(c *Core, dropped *schema.Collection, work *sequencer.
 	hasRecords := !c.emptyCollection(dropped.Number)
 	if hasRecords {
 		for _, space := range k.spaces(c.keys, dropped) {
-			c.deleteSpace(space)
+			// The sweep of a truncation owes feeds the removals of the records, and deletes them afterwards.
+			if !c.truncations.unfinished.Of(space).Sweeping() {
+				c.deleteSpace(space)
+			}
 		}
 	}
 	for i := range dropped.Indexes {

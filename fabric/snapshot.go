@@ -73,7 +73,7 @@ func (c *Core) OpenSnapshot(id string) (*Snapshot, error) {
 	for _, name := range []byte{layout.StateIdentity, layout.StatePartial, layout.StateLine, layout.StateBase} {
 		s.leave(c.keys.State(name))
 	}
-	for _, prefix := range localSpaces(c.keys, c.schema) {
+	for _, prefix := range append(localSpaces(c.keys, c.schema), c.truncations.droppedSpaces()...) {
 		s.leave(prefix)
 	}
 	for _, collection := range c.schema.All() {

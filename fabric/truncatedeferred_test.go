@@ -16,6 +16,7 @@ import (
 	"github.com/selvedge-db/selvedge/fabric/sequencer"
 	"github.com/selvedge-db/selvedge/internal/feature"
 	"github.com/selvedge-db/selvedge/internal/testsize"
+	"github.com/selvedge-db/selvedge/store/kv"
 	"github.com/selvedge-db/selvedge/store/kv/memory"
 	"github.com/selvedge-db/selvedge/value"
 )
@@ -264,5 +265,39 @@ func TestDeferredTruncationMeetsFollowersTransactionsAndOlderMembers(t *testing.
 				time.Sleep(time.Minute)
 			}
 		})
+	}
+}
+
+func TestTruncationOfUnfoldedDocumentsTakesBoundedSteps(t *testing.T) {
+	t.Parallel()
+	const documents, perRound = 1000, 512 + 256 // of the sweep, and of folding
+	all, reads := uniqueUsers(t, documents), 0
+	a := all[0]
+	a.mustSchema(fabric.CreateIndex("users", fabric.IndexSpec{Name: "by_n", Type: "persistent", Fields: []string{"n"}}, &fabric.Index{}))
+	var updates []fabric.Write
+	for i := range documents {
+		updates = append(updates, write(t, fabric.Update, "users", fmt.Sprint(i), `{"n":1}`))
+	}
+	a.must(updates...)
+	exchange(all)
+	for _, r := range all[:2] {
+		r.wrap = func(db kv.DB) kv.DB { return readCounter{db, &reads} }
+		r.crash()
+	}
+	reads = 0
+	a.truncateNow("users")
+	if exchange(all); reads > documents/10 {
+		t.Errorf("the truncation and its merge take %d reads", reads)
+	}
+	for _, r := range all[:2] {
+		r.learn(all)
+		if r.upkeepOnce(); r.storedRecords("users") < documents-perRound || r.storedRecords("users") > documents-512 {
+			t.Errorf("one round at %s leaves %d records", r.name, r.storedRecords("users"))
+		}
+	}
+	reads = 0
+	a.mustSchema(fabric.DropCollection("users"))
+	if exchange(all); reads > documents/10 {
+		t.Errorf("the drop and its merge take %d reads", reads)
 	}
 }

@@ -90,7 +90,7 @@ func (r *removalReader) appendNext(list []changelog.Change) (_ []changelog.Chang
 			for _, ch := range t.Changes[1:] {
 				// One sweep can serve several truncations. A document belongs to the first one after its last write.
 				if ch.Collection == marker.Collection && ch.Stamp.Less(stamp) && (marker.Stamp == stamp || marker.Stamp.Less(ch.Stamp)) {
-					ch.Stamp = stamp
+					ch.Stamp, ch.Name = stamp, marker.Name // after a drop, the sweep knows no name
 					list = append(list, ch)
 					r.bytes += int64(t.Changes[0].Hash) / int64(len(t.Changes)-1)
 				}

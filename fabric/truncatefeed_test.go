@@ -217,3 +217,37 @@ func TestTruncateLimitCountsOnlyStoredBytes(t *testing.T) {
 	a.must(put(t, "orders", "0", `{}`), put(t, "orders", "1", `{}`))
 	a.truncateNow("orders")
 }
+
+func TestDropDuringTheSweepKeepsRemovalsInFeeds(t *testing.T) {
+	t.Parallel()
+	all := withItems(t)
+	a := all[0]
+	tokens := []string{"now", "now"}
+	for i := range tokens {
+		pollOnce(all[i], &tokens[i])
+	}
+	v := a.core.NewView(a.wall)
+	items, _ := v.Collection("items")
+	record := v.Ground().Keys.Document(nil, items.Number, "2")
+	noError(t, v.Close())
+	a.truncateNow("items")
+	a.must(put(t, "items", "1", `{}`))
+	a.mustSchema(fabric.DropCollection("items"))
+	a.mustSchema(collectionOf("items"))
+	a.must(put(t, "items", "0", `{}`))
+	exchange(all)
+	all[2].take(a)
+	a.crash()
+	for i := range tokens {
+		all[i].upkeep()
+		got, _ := all[i].changesSince(tokens[i], "items")
+		if want := "remove items/1,remove items/0,remove items/2,write items/1,drop items/,write items/0"; strings.Join(got, ",") != want {
+			t.Errorf("the feed of %s has %q", all[i].name, got)
+		}
+	}
+	for _, r := range all {
+		if _, found, err := r.db.Get(record); found || err != nil || r.count("items") != 1 {
+			t.Errorf("%s has %d new documents, and a dropped one: %v, %v", r.name, r.count("items"), found, err)
+		}
+	}
+}

@@ -114,10 +114,10 @@ func (ts *truncations) reportOverwritten(wallMs int64) error {
 		if err != nil {
 			return err
 		}
-		coll, exists := collectionOf(c.schema, dkey)
-		if !exists || !state.Masks(stored) {
+		if !state.Masks(stored) {
 			continue
 		}
+		coll, _ := ts.collection(binary.BigEndian.Uint32(dkey[layout.PrefixLen+1:]))
 		removals.add(coll, dkey, stored)
 		if c.overlay[key] != nil {
 			c.seq.Set(c.keys.Fold(clock.TimeOf(wallMs), coll.Number, key[documentKeyOffset:]), nil)
@@ -125,6 +125,24 @@ func (ts *truncations) reportOverwritten(wallMs int64) error {
 	}
 	removals.record(c.seq)
 	return nil
+}
+
+// collection returns the collection of a truncation. One that was dropped during the sweep has only its number.
+func (ts *truncations) collection(number uint32) (coll *schema.Collection, exists bool) {
+	if coll, exists = ts.core.schema.Numbered(number); !exists {
+		coll = &schema.Collection{Number: number}
+	}
+	return coll, exists
+}
+
+// droppedSpaces returns the key prefixes of what is left of dropped collections. Only this location's feeds need that.
+func (ts *truncations) droppedSpaces() (spaces [][]byte) {
+	for number := range ts.unfinished {
+		if _, exists := ts.collection(number); !exists {
+			spaces = append(spaces, ts.core.keys.DocumentSpace(number), ts.record(number).Key)
+		}
+	}
+	return spaces
 }
 
 // upkeep does one round for the first truncation that has work left.
@@ -137,13 +155,16 @@ func (ts *truncations) upkeep(wallMs int64) (more bool, err error) {
 		state := ts.unfinished[number]
 		wasSweeping := state.Sweeping()
 		work := sequencer.Prepared{Quiet: true, Snapshot: c.seq.Number()}
-		switch coll, exists := c.schema.Numbered(number); {
-		case exists && state.Sweeping():
-			if state.Next, err = ts.sweep(coll, &work, wallMs); err != nil {
+		switch coll, exists := ts.collection(number); {
+		case state.Sweeping():
+			if state.Next, err = ts.sweep(coll, !exists, &work, wallMs); err != nil {
 				return false, err
 			}
 			if state.Next == "" {
 				state.Pending = nil
+				if !exists {
+					c.deleteSpace(c.keys.DocumentSpace(number))
+				}
 			}
 		case exists && slices.ContainsFunc(state.Fields, func(f truncation.Field) bool { return !c.pub.foldable(coll).Covers(f.Stamp) }):
 			continue // earlier writes of the fields can still arrive
@@ -166,8 +187,9 @@ func (ts *truncations) upkeep(wallMs int64) (more bool, err error) {
 }
 
 // sweep replaces the next masked records, and returns the key at which to continue, or "" at the end. It leaves tombstones while a
-// concurrent write or a reference can restore the documents, and where they have metadata, which folding judges.
-func (ts *truncations) sweep(coll *schema.Collection, work *sequencer.Prepared, wallMs int64) (next string, err error) {
+// concurrent write or a reference can restore the documents, and where CRDT fields may outlive them, which folding judges. Of a
+// dropped collection it only reports the removals.
+func (ts *truncations) sweep(coll *schema.Collection, dropped bool, work *sequencer.Prepared, wallMs int64) (next string, err error) {
 	c, state := ts.core, ts.unfinished[coll.Number]
 	final := c.pub.foldable(coll).Covers(state.Stamp) && len(coll.ReferencedBy) == 0
 	records, size := 0, 0
@@ -182,9 +204,12 @@ func (ts *truncations) sweep(coll *schema.Collection, work *sequencer.Prepared, 
 			return nil
 		}
 		removals.add(coll, dkey, record)
+		if dropped {
+			return nil
+		}
 		ts.noteMerged(dkey, truncation.State{})
 		put := sequencer.Put{Key: bytes.Clone(dkey), Guard: guard(dkey)}
-		if final && codec.RecordQuiet(record) {
+		if final && (codec.RecordQuiet(record) || !codec.RecordHidden(record) && coll.Declared.Empty()) {
 			work.Deletes = append(work.Deletes, put)
 			c.counters.Purges++
 			return nil
