@@ -232,6 +232,11 @@ func (f *Fabric) Truncate(ctx context.Context, collection string) error {
 		return err
 	}
 	mayDefer := f.FeatureLevel() >= feature.Layouts
+	if ok && mayDefer {
+		if err := f.Core().promises.scanForTruncation(ctx, in); err != nil {
+			return f.pipeline.withCode(err)
+		}
+	}
 	var referring []string // these scopes must allow each removal
 	err := f.pipeline.exclusive(ctx, func(core *Core, wall int64) error {
 		err := f.pipeline.admitWrites()

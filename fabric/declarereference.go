@@ -47,7 +47,10 @@ func (ps *Promises) declareReferences(p *Prepared, w *Write) error {
 		return nil
 	}
 	if boolField(w.Document, "dropped") {
-		return d.checkDrop()
+		if err := d.checkDrop(); err != nil || p.inOrder || p.orphanChecks == nil {
+			return err
+		}
+		return ps.scanForDrop(p.orphanChecks.ctx, d.coll)
 	}
 	if err := d.checkExpiry(); err != nil {
 		return err
@@ -277,8 +280,8 @@ func (ps *Promises) recomputeVisibility(old *schema.Schema, touched []*schema.Co
 	for _, after := range touched {
 		before, ok := old.Identified(after.Identity())
 		restartSweeps(c, after)
-		if ok && !before.Linked() && after.Linked() {
-			ps.noneOverruled.Store(after.Number, true)
+		if (!ok || !before.Linked()) && after.Linked() {
+			ps.overruled.markComplete(after.Number)
 		}
 		if !ok || isSubset(before.ReferencedBy, after.ReferencedBy) && isSubset(before.References, after.References) && isSubset(after.References, before.References) {
 			continue // a new incoming reference changes no document by itself
@@ -289,10 +292,10 @@ func (ps *Promises) recomputeVisibility(old *schema.Schema, touched []*schema.Co
 			c.deleteSpace(layout.Number(c.keys.Space(nil, layout.Hidden), after.Number))
 		}
 		var err error
-		switch _, none := ps.noneOverruled.Load(after.Number); {
+		switch {
 		case gainsBuiltReference(c, before, after):
 			err = v.markAffected(after)
-		case !none && losesOverrulingReference(before, after):
+		case losesOverrulingReference(before, after):
 			err = v.markOverruled(after)
 		}
 		if err != nil {
@@ -323,10 +326,7 @@ func isOverruled(record []byte) bool {
 
 // markOverruled queues in v.open the documents of a collection that references hide or retain.
 func (v *visibility) markOverruled(coll *schema.Collection) error {
-	return v.core.eachRecord(coll.Number, func(storeKey, record []byte) error {
-		if !isOverruled(record) {
-			return nil
-		}
+	return v.core.promises.eachOverruled(coll, func(storeKey []byte) error {
 		n, err := v.node(coll, string(storeKey[documentKeyOffset:]))
 		if err == nil {
 			v.openNode(n)

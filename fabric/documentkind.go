@@ -235,6 +235,7 @@ func (k documentKind) drop(c *Core, dropped *schema.Collection, work *sequencer.
 	for i := range dropped.Indexes {
 		c.endIndex(dropped, dropped.Indexes[i].Name, hasRecords, work)
 	}
+	c.promises.overruled.forget(dropped.Number)
 	space := c.keys.DocumentSpace(dropped.Number)
 	for key := range c.overlay { // the writes of the open group commit; nil marks a deletion
 		if strings.HasPrefix(key, string(space)) {

@@ -1,7 +1,6 @@
 package fabric
 
 import (
-	"sync"
 	"sync/atomic"
 
 	"github.com/selvedge-db/selvedge/clock"
@@ -22,10 +21,9 @@ type Promises struct {
 	checks checkCache     // compiled CHECK constraints
 	mixed  bool           // Options.Mixed
 
-	watches  childWatches
-	upgraded atomic.Pointer[[]byte] // the value of layout.StateUpgraded
-	// noneOverruled has the numbers of collections in which references are known to hide or retain no document.
-	noneOverruled sync.Map
+	watches   childWatches
+	upgraded  atomic.Pointer[[]byte] // the value of layout.StateUpgraded
+	overruled overruledKeys
 
 	// The lock that serializes commits guards the fields below.
 

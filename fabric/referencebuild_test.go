@@ -166,7 +166,7 @@ func TestBackgroundBuildsConverge(t *testing.T) {
 				switch n, r := w.rng.IntN(50), w.all[w.rng.IntN(3)]; {
 				case n < 5:
 					w.declareRandomReferences(r)
-				case n == 5: // only a collection without references defers its truncation
+				case n == 5: // a collection that others refer to refuses its truncation
 					for _, name := range []string{"orders", "people"} {
 						r.mustSchema(fabric.SetProperties(name, fabric.Properties{Extra: referenceOptions()}))
 					}
@@ -261,7 +261,7 @@ func TestOlderVersionGetsNoSnapshotWithUnfinishedWork(t *testing.T) {
 	}
 }
 
-// The truncation is deferred where the reference has not arrived yet. A follower is compared after every round.
+// The reference has not arrived where the collection is truncated. A follower is compared after every round.
 func TestBuildMeetsDeferredTruncation(t *testing.T) {
 	t.Parallel()
 	for arrow, want := range map[string]string{"->": "12 12", "=>": "0 0"} {

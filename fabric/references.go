@@ -28,6 +28,7 @@ import (
 type groupLinks struct {
 	referring map[string][]string // maps the store key of a parent to those of its referrers
 	filled    map[uint32]bool     // indexes that were filled in this group
+	truncated []uint32            // collections whose stored index entries a deferred truncation in this group deletes
 }
 
 // add records the references of a written document. A reader rechecks them against the document's current state.
@@ -228,7 +229,7 @@ func (n *writing) changelogEntry(nowMs int64) changelog.Change {
 // that reappears finds them. If a removed document reappears, the version vector that canFoldRemoved has stored for it is deleted.
 func linkEffects(c *Core, p *sequencer.Prepared, d *writing) error {
 	if isOverruled(d.record) {
-		c.promises.noneOverruled.Delete(d.collection.Number)
+		c.promises.overruled.add(d.collection.Number, d.dkey)
 	}
 	reappears := d.old != nil && !d.stored && d.exists
 	if d.collection.RetainsReferenced() && reappears {

@@ -180,6 +180,7 @@ func (f *Fabric) applyRemote(b remoteBatch) ([]Refusal, error) {
 	}
 	b.clock = f.cfg.Env.Clock
 	arbiter := f.pipeline.arbiter
+	f.Core().promises.scanForEntries(b.entries)
 	var err error
 	for first := true; len(b.entries) > 0 && err == nil; first = false {
 		before, asked := len(b.refused), b.clock.Monotonic()

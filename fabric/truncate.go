@@ -81,6 +81,13 @@ func (ts *truncations) plan(coll *schema.Collection, mayDefer bool) ([]byte, err
 	if len(coll.Promises.Unique) > 0 && !coll.DefinitionOnly() {
 		return nil, tooLarge(TruncateLimit, "collection %s has unique keys: remove its documents in parts", coll.Name).in(coll.Name, "")
 	}
+	if len(coll.Crossing) > 0 {
+		if large, err := ts.isLarge(coll); err != nil {
+			return nil, err
+		} else if large {
+			return nil, tooLarge(TruncateLimit, "collection %s refers to other shards or regions: remove its documents in parts", coll.Name).in(coll.Name, "")
+		}
+	}
 	limits := &ts.core.limits
 	exceeds, err := ts.exceeds(coll, func(_, size int) bool { return size > limits.TruncateBytes })
 	if err == nil && exceeds {
@@ -106,18 +113,20 @@ func uniqueFields(coll *schema.Collection) (names []string, ok bool) {
 	return slices.Compact(names), len(coll.Spanning) == 0
 }
 
-// canMask reports whether a removal that clears the fields depends on nothing but its stamp, and affects nothing but its document.
-// References decide what other documents show, and caches follow the system collections key by key.
+// canMask reports whether a removal that clears the fields depends on nothing but its stamp, and need not be seen for each document.
+// References to other scopes are released child by child, and caches follow the system collections key by key.
 func canMask(coll *schema.Collection, fields []string) bool {
-	return coll.HoldsDocuments() && !coll.Linked() && len(coll.Crossing) == 0 && !strings.HasPrefix(coll.Name, "_") &&
+	return coll.HoldsDocuments() && len(coll.Crossing) == 0 && !strings.HasPrefix(coll.Name, "_") &&
 		!slices.ContainsFunc(fields, func(name string) bool { return coll.CRDT.Below(value.Path{name}) })
 }
 
 // isLarge reports whether rewriting all records of a collection would hold up other commits.
 func (ts *truncations) isLarge(coll *schema.Collection) (bool, error) {
-	return ts.exceeds(coll, func(records, size int) bool {
-		return records > ts.core.limits.TruncateDocs || size > largeCollectionBytes
-	})
+	return ts.exceeds(coll, ts.tooManyToRewrite)
+}
+
+func (ts *truncations) tooManyToRewrite(records, size int) bool {
+	return records > ts.core.limits.TruncateDocs || size > largeCollectionBytes
 }
 
 // exceeds counts the records of a collection, tombstones included, and their bytes until they are too many.
@@ -125,6 +134,11 @@ func (ts *truncations) exceeds(coll *schema.Collection, tooMany func(records, si
 	if coll.HoldsDocuments() && tooMany(int(ts.core.seq.Count(coll.Number)), 0) {
 		return true, nil
 	}
+	return ts.storeExceeds(coll, tooMany)
+}
+
+// storeExceeds is exceeds without the open group, so it needs no lock.
+func (ts *truncations) storeExceeds(coll *schema.Collection, tooMany func(records, size int) bool) (bool, error) {
 	space := ts.core.keys.DocumentSpace(coll.Number)
 	it, err := ts.store.DB.Scan(space, layout.End(space))
 	if err != nil {

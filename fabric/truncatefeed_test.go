@@ -11,7 +11,6 @@ import (
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/fabric/changelog"
 	"github.com/selvedge-db/selvedge/fabric/fabrictest"
-	"github.com/selvedge-db/selvedge/fabric/schema"
 	"github.com/selvedge-db/selvedge/store/kv/memory"
 )
 
@@ -212,10 +211,9 @@ func TestTruncateLimitCountsOnlyStoredBytes(t *testing.T) {
 	a := uniqueUsers(t, 1)[0]
 	a.limits.TruncateBytes = 1000
 	a.crash()
-	promises := schema.Promises{Reference: []schema.Reference{{Field: "user", Collection: "users"}}}
-	a.mustSchema(fabric.CreateCollection(fabric.CollectionSpec{Name: "orders", Type: 2, Extra: map[string]string{schema.ExtraPromises: promises.Text()}}, nil))
-	a.must(put(t, "orders", "0", `{}`), put(t, "orders", "1", `{}`))
-	a.truncateNow("orders")
+	a.mustSchema(collectionOf("_orders")) // the truncation of a system collection is never deferred
+	a.must(put(t, "_orders", "0", `{}`), put(t, "_orders", "1", `{}`))
+	a.truncateNow("_orders")
 }
 
 func TestDropDuringTheSweepKeepsRemovalsInFeeds(t *testing.T) {

@@ -46,7 +46,7 @@ func (m *merging) truncate(coll *schema.Collection, data []byte) error {
 	m.undone = append(m.undone, func() { ts.set(coll.Number, before) })
 	ts.set(coll.Number, t.after)
 	m.out.Puts = append(m.out.Puts, ts.record(coll.Number))
-	return nil
+	return t.releaseParents()
 }
 
 // mergeTruncations gives a document that the entry writes the truncations that it lacks: it was not stored when they arrived, or they
@@ -106,6 +106,9 @@ func (t *truncationMerge) removeDocuments() error {
 		return c.eachRecord(t.coll.Number, t.remove)
 	}
 	keys := t.unmaskableKeys()
+	if err := t.addLinkedKeys(keys); err != nil {
+		return err
+	}
 	for _, dkey := range sortedKeys(keys) {
 		record, err := c.current([]byte(dkey))
 		if err == nil && record != nil {
@@ -163,15 +166,20 @@ func (t *truncationMerge) remove(dkey, record []byte) error {
 		d.stored = false // a document that survives is counted and indexed again
 	}
 	spared := !t.unseen[string(dkey)] && t.removal.Spares(record)
-	if state := c.truncations.unfinished[t.coll.Number]; t.deferred || state.Sweeping() && !spared {
+	rewrites := !spared || t.deferred && codec.RecordRetained(record)
+	_, written := c.overlay[string(dkey)]
+	if state := c.truncations.unfinished[t.coll.Number]; (rewrites || written) && (t.deferred || state.Sweeping()) {
 		c.truncations.noteMerged(dkey, state)
 	}
-	if spared {
+	if !rewrites {
 		return nil
 	}
 	doc, err := c.decode(record, t.coll, &c.pub)
 	if err != nil {
 		return corrupt(dkey, err)
+	}
+	if spared {
+		return t.store(d, doc)
 	}
 	losses, err := doc.Merge(t.entry.Stamp, t.seen, crdt.Op{Kind: crdt.OpUnset}, nil)
 	if err != nil {

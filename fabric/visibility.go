@@ -2,6 +2,7 @@ package fabric
 
 import (
 	"bytes"
+	"slices"
 
 	"github.com/selvedge-db/selvedge/clock"
 	"github.com/selvedge-db/selvedge/codec"
@@ -359,6 +360,9 @@ func (v *visibility) eachReferrer(f *schema.ForeignKey, key string, space byte, 
 
 // scan visits the document keys of the index entries that begin with a prefix.
 func (v *visibility) scan(f *schema.ForeignKey, prefix []byte, visit func(key string) (more bool, err error)) error {
+	if v.inOrder && slices.Contains(v.core.links.truncated, f.From.Number) {
+		return nil
+	}
 	it, err := v.core.db.Scan(prefix, layout.End(prefix))
 	if err != nil {
 		return err

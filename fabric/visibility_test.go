@@ -238,13 +238,7 @@ func (w *referenceWorkload) step() {
 		r.upkeep()
 		r.removeOrphans()
 	case n < 97:
-		r.do(func() error {
-			name := [...]string{"countries", "people", "orders"}[w.rng.IntN(3)] // the truncation is refused if the replica sees references to it
-			if _, err := r.core.Truncate(name, r.wall); err != nil && fabric.CodeOf(err) == "" {
-				return err
-			}
-			return nil
-		})
+		r.truncateUnlessRefused([...]string{"countries", "people", "orders"}[w.rng.IntN(3)])
 	default:
 		r.crash()
 	}

@@ -1,0 +1,173 @@
+package fabric
+
+import (
+	"bytes"
+	"context"
+	"sync"
+
+	"github.com/selvedge-db/selvedge/codec"
+	"github.com/selvedge-db/selvedge/fabric/layout"
+	"github.com/selvedge-db/selvedge/fabric/schema"
+)
+
+const (
+	maxOverruledKeys   = 100_000 // of one collection; above it, each use scans the collection
+	overruledScanCheck = 4096    // records between two checks for cancellation
+)
+
+// overruledKeys finds the few documents that references retain or hide, without a scan under the sequencing lock. It notes each one that
+// the core writes, so one scan beside the commits completes the keys of a collection for the life of the core. Some may be out of date.
+type overruledKeys struct {
+	mu   sync.Mutex
+	sets map[uint32]overruledSet // by the number of the collection
+}
+
+type overruledSet struct {
+	keys     map[string]bool
+	complete bool
+}
+
+func (o *overruledKeys) update(collection uint32, change func(*overruledSet)) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	if o.sets == nil {
+		o.sets = map[uint32]overruledSet{}
+	}
+	s := o.sets[collection]
+	change(&s)
+	o.sets[collection] = s
+}
+
+func (o *overruledKeys) add(collection uint32, dkey []byte) {
+	o.update(collection, func(s *overruledSet) {
+		if s.keys == nil {
+			s.keys = map[string]bool{}
+		}
+		if len(s.keys) <= maxOverruledKeys {
+			s.keys[string(dkey)] = true
+		}
+	})
+}
+
+func (o *overruledKeys) markComplete(collection uint32) {
+	o.update(collection, func(s *overruledSet) { s.complete = true })
+}
+
+func (o *overruledKeys) forget(collection uint32) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	delete(o.sets, collection)
+}
+
+func (o *overruledKeys) list(collection uint32) (dkeys []string, complete bool) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	return sortedKeys(o.sets[collection].keys), o.sets[collection].complete
+}
+
+// eachOverruled visits the store keys of the documents that references retain or hide, the open group included.
+func (ps *Promises) eachOverruled(coll *schema.Collection, visit func(dkey []byte) error) error {
+	filter := func(dkey, record []byte) error {
+		if !isOverruled(record) {
+			return nil
+		}
+		return visit(dkey)
+	}
+	dkeys, complete := ps.overruled.list(coll.Number)
+	if !complete || len(dkeys) > maxOverruledKeys {
+		return ps.core.eachRecord(coll.Number, filter)
+	}
+	for _, dkey := range dkeys {
+		record, err := ps.core.current([]byte(dkey))
+		if err == nil {
+			err = filter([]byte(dkey), record)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// scanOverruled completes the keys of a collection. Like the other scans below, it runs without the sequencing lock.
+func (ps *Promises) scanOverruled(ctx context.Context, coll *schema.Collection) error {
+	if _, complete := ps.overruled.list(coll.Number); complete || ps.core.follower != nil {
+		return nil
+	}
+	space, records := ps.core.keys.DocumentSpace(coll.Number), 0
+	err := each(ps.core.truncations.store.DB, space, layout.End(space), func(dkey, record []byte) error {
+		if isOverruled(record) {
+			ps.overruled.add(coll.Number, dkey)
+		}
+		if records++; records%overruledScanCheck != 0 {
+			return nil
+		}
+		if ctx.Err() != nil {
+			return timedOut(ctx, "nothing was removed")
+		}
+		return ps.fabric.pipeline.gate.closed()
+	})
+	if err == nil {
+		ps.overruled.markComplete(coll.Number)
+	}
+	return err
+}
+
+// retainedCollections lists the other collections whose removed documents those of coll can retain.
+func retainedCollections(coll *schema.Collection) (parents []*schema.Collection) {
+	for _, fk := range coll.References {
+		if !fk.HideChild && fk.To.Number != coll.Number {
+			parents = append(parents, fk.To)
+		}
+	}
+	return parents
+}
+
+// scanForDrop completes the keys that the drop of a collection needs.
+func (ps *Promises) scanForDrop(ctx context.Context, coll *schema.Collection) error {
+	for _, parents := range retainedCollections(coll) {
+		if err := ps.scanOverruled(ctx, parents); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// scanForTruncation completes the keys that a truncation needs if it is deferred.
+func (ps *Promises) scanForTruncation(ctx context.Context, coll *schema.Collection) error {
+	if !coll.Linked() || !canMask(coll, nil) {
+		return nil
+	}
+	ts := &ps.core.truncations
+	if large, err := ts.storeExceeds(coll, ts.tooManyToRewrite); !large || err != nil {
+		return err
+	}
+	if err := ps.scanForDrop(ctx, coll); err != nil || !coll.RetainsReferenced() {
+		return err
+	}
+	return ps.scanOverruled(ctx, coll)
+}
+
+// scanForEntries scans for the drops and truncations among the entries of other locations. It ignores errors, because the merge
+// then reads the same data, and reports them.
+func (ps *Promises) scanForEntries(entries []codec.Entry) {
+	ctx, s := context.Background(), ps.core.state.Load().schema
+	for i := range entries {
+		if !mayDropOrTruncate(entries[i].Body) {
+			continue
+		}
+		changes, _ := codec.DecodeChanges(entries[i].Body)
+		for _, ch := range changes {
+			if coll, ok := s.Identified(schema.Identity{Name: ch.Collection, Generation: ch.Generation}); ok && ch.Kind == codec.Truncate {
+				_ = ps.scanForTruncation(ctx, coll)
+			} else if coll, ok := s.Described(ch.Collection, ch.Key); ok && droppedCollection(&ch) != "" {
+				_ = ps.scanForDrop(ctx, coll)
+			}
+		}
+	}
+}
+
+// mayDropOrTruncate spares most entries a second decoding. A change begins with its kind, and the length and name of its collection.
+func mayDropOrTruncate(body []byte) bool {
+	return len(body) > 2 && (codec.ChangeKind(body[0]) == codec.Truncate || bytes.HasPrefix(body[2:], []byte(schema.Replicated)))
+}
