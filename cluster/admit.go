@@ -29,7 +29,7 @@ type Admit struct {
 	Mesh int
 	// Knows is the lowest protocol version among the members, or 0 while that of one is unknown.
 	Knows uint32
-	// Reply is filled in by Next, but for Tenant and Founding. The caller sets Founding if other locations may have created the same
+	// Reply is filled in by Next, but for Tenant, Restore and Founding. The caller sets Founding if other locations may have created the same
 	// fabric concurrently, and so may act as anchors too.
 	Reply JoinReply
 

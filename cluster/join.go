@@ -39,6 +39,15 @@ type JoinReply struct {
 	// Directory is set if a former member rejoins although the installation's metadata (the system fabric) no longer assigns the
 	// fabric to it. It is the anchor's version vector of that metadata.
 	Directory []Stamp `json:"directory,omitempty"`
+	// Restore is set in the system fabric of a planet that was restored as a whole.
+	Restore *PlanetRestore `json:"restore,omitempty"`
+}
+
+// PlanetRestore names the locations that took part in the last restore of a whole planet. The restore evicts them, so until they have
+// rejoined nothing else says that they may have backups of a fabric. It is both sent and stored.
+type PlanetRestore struct {
+	Time      clock.Time        `json:"time,string"` // of the last commit in the backups of the system fabric
+	Addresses map[string]string `json:"addresses"`   // by location
 }
 
 // Stamp is the JSON form of a clock.Stamp: a timestamp and the replica that issued it. It is both sent and stored.

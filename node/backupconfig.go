@@ -19,6 +19,7 @@ type BackupConfig struct {
 	SnapshotInterval time.Duration
 	Retention        time.Duration
 	Buffer           int64 // bytes of writes that may wait in memory for their upload
+	DiscardDiverged  bool  // the restore of a planet continues without the backups that it cannot merge
 }
 
 // ObjectStoreConfig gives access to the backups in an object store.
@@ -55,6 +56,8 @@ func backupKeys() []ConfigKey {
 			func(c *Config) any { return &c.Backup.Retention }},
 		{"backup.buffer", "size", "256MiB", "Memory for writes that wait for the object store; beyond it the backup gets a gap. The default is at most a sixteenth of the memory.",
 			func(c *Config) any { return (*byteSize)(&c.Backup.Buffer) }},
+		{"backup.discard-diverged", "bool", "false", "Lets the [restore of a planet](../operate/backup.md#restore-a-whole-planet) continue without the writes of a backup that cannot be merged.",
+			func(c *Config) any { return &c.Backup.DiscardDiverged }},
 	}
 }
 

@@ -50,9 +50,6 @@ func (n *Node) openPlanet(ctx context.Context) error {
 	if err := separateSharedNumbers(n, fabrics); err != nil {
 		return err
 	}
-	if err := n.elections.load(fabrics); err != nil {
-		return err
-	}
 	// The system fabric first: the others look at it.
 	first := slices.IndexFunc(fabrics, func(r registration) bool { return r.ID == systemID })
 	fabrics = slices.Concat(fabrics[first:first+1], fabrics[:first], fabrics[first+1:]) // restoreElections needs the rest in order
@@ -194,7 +191,7 @@ func (n *Node) joined(reg registration, reply cluster.JoinReply) error {
 // admitted writes down who this location is in a fabric, and returns who else takes part, and is dialled.
 func (n *Node) admitted(reg *registration, reply cluster.JoinReply) (known []string, err error) {
 	reg.Self, reg.Join, reg.Tenant, reg.Joining, reg.Peers = reply.Origin, reply.Join, reply.Tenant, true, nil
-	reg.Founding, reg.Directory, reg.KeepLocal = reply.Founding, reply.Directory, false
+	reg.Founding, reg.Directory, reg.KeepLocal, reg.Planet = reply.Founding, reply.Directory, false, reply.Restore
 	if err := n.registry.set(*reg); err != nil {
 		return nil, err
 	}
@@ -333,7 +330,7 @@ func (h *hosted) letIn(ctx context.Context, request cluster.JoinRequest) ([]byte
 	}
 	a := cluster.Admit{Fabric: fabricView{h}, Request: request, Listed: !lives || l.Locations[request.Name], Needs: needed,
 		Mesh: n.shared.plans.Mesh(), Knows: h.levelOfAll(),
-		Reply: cluster.JoinReply{Tenant: h.reg.Tenant, Founding: h.registered.Load().Founding}}
+		Reply: cluster.JoinReply{Tenant: h.reg.Tenant, Founding: h.registered.Load().Founding, Restore: h.registered.Load().Planet}}
 	if !a.Listed {
 		for _, row := range n.fabricByID(systemID).fabric.Seen() {
 			a.Reply.Directory = append(a.Reply.Directory, cluster.Stamp{Time: row.Time, Origin: row.Origin})

@@ -104,6 +104,8 @@ func (n *Node) answer(ctx context.Context, from, method string, body []byte) ([]
 		return new(surveyRequest).serve(n, from, body)
 	case methodRestorePoll:
 		return n.elections.serve(from, body)
+	case methodRestoreLog, methodRestoreErasures:
+		return n.elections.serveBackup(method, body)
 	case methodEvictionOrder:
 		return nil, new(evictionOrder).serve(ctx, n, body)
 	case methodStanding: // asks for the membership status of the caller's replicas

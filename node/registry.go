@@ -9,6 +9,7 @@ import (
 
 	"github.com/selvedge-db/selvedge/clock"
 	"github.com/selvedge-db/selvedge/cluster"
+	"github.com/selvedge-db/selvedge/cluster/election"
 	"github.com/selvedge-db/selvedge/mesh"
 	"github.com/selvedge-db/selvedge/store/kv"
 )
@@ -32,6 +33,10 @@ type registration struct {
 	Restored bool `json:"restored"`
 	// Erasures is set while a restored region has neither rejoined nor continued.
 	Erasures *deferredErasures `json:"erasures,omitempty"`
+	// Backup describes a restored region with one member as it was before the restore applied erasures, which makes it look new.
+	Backup *election.Copy `json:"backup,omitempty"`
+	// Planet is set in the system fabric after the restore of a whole planet.
+	Planet *cluster.PlanetRestore `json:"planet,omitempty"`
 	// Founding says that other locations may have created the fabric, too, whose logs are not here yet.
 	Founding bool `json:"founding,omitempty"`
 	// Founders are the creations of the fabric that stood when this location asked to join: until its data is here, nothing

@@ -132,26 +132,22 @@ func (x *replacing) empty() error {
 // joins them again and takes their data, keeping its own until one has answered and its local data for good; the only member, one
 // that is told to go on alone, or the winner of restoreElections goes on from the backup under a new identity.
 func (n *Node) resumeRestored(ctx context.Context, reg registration) error {
-	core, err := fabric.OpenCore(n.db, fabric.Options{Number: reg.Number, Random: n.env.Rand.Uint64})
+	c, err := n.elections.newCandidate(ctx, reg)
 	if err != nil {
 		return err
 	}
-	members := core.Members().Counted()
-	if alone, err := n.elections.continuesAlone(ctx, reg, core); err != nil {
-		return err
-	} else if alone {
+	if n.elections.continuesAlone(c) {
 		return n.reincarnate(ctx, reg)
 	}
-	for _, m := range members {
+	for _, m := range c.core.Members().Counted() {
 		if m.Name != n.cfg.Location.Name {
 			n.addPeers([]mesh.Peer{{Name: m.Name, Address: n.address(m.Name, m.Address)}})
 		}
 	}
-	restored := reg
-	reg.Self, reg.Join, reg.Replaces, reg.Joining, reg.Restored = 0, cluster.Stamp{}, reg.Self, true, false
-	reg.Nonce, reg.KeepLocal, reg.Erasures = fmt.Sprintf("%016x", n.env.Rand.Uint64()), true, nil
+	reg.Self, reg.Join, reg.Replaces, reg.Joining, reg.Restored = 0, cluster.Stamp{}, c.origin(), true, false
+	reg.Nonce, reg.KeepLocal, reg.Erasures, reg.Backup = fmt.Sprintf("%016x", n.env.Rand.Uint64()), true, nil, nil
 	n.log.Info("restored from a backup: joining the others again", "fabric", reg.ID)
-	outcome, reply, err := n.elections.joinOrElect(ctx, reg, members)
+	outcome, reply, err := n.elections.joinOrElect(ctx, reg, c)
 	switch {
 	case err != nil:
 		return err
@@ -160,11 +156,15 @@ func (n *Node) resumeRestored(ctx context.Context, reg registration) error {
 		if reg.ID == systemID {
 			n.guard.release() // it hears no other clock until it has admitted a location
 		}
-		restored.Founding = false // no concurrent creation is left to wait for
-		return n.reincarnate(ctx, restored)
+		c.reg.Founding = false // no concurrent creation is left to wait for
+		if err := n.registry.set(c.reg); err != nil {
+			return err
+		}
+		return n.reincarnate(ctx, c.reg)
 	case outcome == election.Lost: // it stays an unfinished join, which does not hold up the start
 		return n.registry.set(reg)
 	}
+	n.elections.checkCovered(ctx, c, reply.Address)
 	if err := n.registry.set(reg); err != nil {
 		return err
 	}
@@ -178,7 +178,7 @@ func (n *Node) reincarnate(ctx context.Context, reg registration) error {
 	if err := reg.Erasures.apply(ctx, n, reg); err != nil {
 		return fmt.Errorf("apply the erasures of %s: %w", reg.ID, err)
 	}
-	reg.Erasures = nil
+	reg.Erasures, reg.Backup = nil, nil
 	f, err := fabric.Open(fabric.Config{Name: reg.Name, Scope: n.regions.scope(newHosted(reg, nil)), DB: n.db, Env: n.env, Options: fabric.Options{Number: reg.Number}})
 	if err != nil {
 		return err

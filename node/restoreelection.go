@@ -3,90 +3,128 @@ package node
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
 	"sync"
 
+	"github.com/selvedge-db/selvedge/clock"
 	"github.com/selvedge-db/selvedge/cluster"
 	"github.com/selvedge-db/selvedge/cluster/election"
+	"github.com/selvedge-db/selvedge/cluster/listing"
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/fabric/member"
 	"github.com/selvedge-db/selvedge/internal/env"
 	"github.com/selvedge-db/selvedge/mesh"
 )
 
-const (
-	methodRestorePoll = "restore-poll"
-	restorePollMs     = 500
-)
+const methodRestorePoll = "restore-poll"
 
 // restoreElections runs package election for the restored fabrics of a starting location. All locations open their fabrics in the same
 // order, so they never wait for each other in a cycle.
 type restoreElections struct {
-	node       *Node
-	planet     []string // the members of the restored system fabric, which may not have rejoined it yet
-	mu         sync.Mutex
-	candidates map[string]*election.Report // by fabric id: the restored copies that have neither continued nor rejoined
-	reason     string                      // why the start waits, for the health page
+	node      *Node
+	mu        sync.Mutex
+	candidate *candidate // the fabric that the start waits for
+	reason    string     // why it waits, for the health page
 }
 
-// load finds the candidates. Until then, the location answers polls as a member, which only delays the others.
-func (e *restoreElections) load(regs []registration) error {
-	n, candidates := e.node, map[string]*election.Report{}
-	for _, reg := range regs {
-		if !reg.Restored || reg.Alone || reg.Self == 0 {
-			continue
-		}
-		core, err := fabric.OpenCore(n.db, fabric.Options{Number: reg.Number, Random: n.env.Rand.Uint64})
-		if err != nil {
-			return err
-		}
-		if reg.ID == systemID {
-			for _, m := range core.Members().Remaining() {
-				e.planet = append(e.planet, m.Name)
+// candidate is a restored copy that has neither continued nor rejoined. The lock of restoreElections guards changes to reg and report.
+type candidate struct {
+	reg     registration
+	core    *fabric.Core
+	listing listing.Listing
+	report  election.Report
+
+	// The last poll of the system fabric has found these.
+	members    map[string]string // see election.Members
+	unanswered []string          // addresses in mesh.join
+}
+
+// newCandidate opens a restored copy. It waits until the directory is here, which says who else may have the fabric.
+func (e *restoreElections) newCandidate(ctx context.Context, reg registration) (*candidate, error) {
+	n := e.node
+	core, err := fabric.OpenCore(n.db, fabric.Options{Number: reg.Number, Region: refOf(reg.Tenant, reg.Name).Region, Random: n.env.Rand.Uint64,
+		Limits: n.cfg.Limits.ofFabric(), Compile: compileCheck, Mixed: true})
+	if err != nil {
+		return nil, err
+	}
+	c := &candidate{reg: reg, core: core, report: e.emptyReport(reg.ID)}
+	if reg.Backup != nil {
+		c.report.Copy = *reg.Backup
+	} else if reg.Self != 0 && len(core.Members().Counted()) > 0 {
+		c.report.Copy = election.CopyOf(core.VisibleVector(), core.Members())
+	}
+	if c.report.Searching = reg.ID == systemID; reg.ID == systemID || reg.Alone {
+		return c, nil
+	}
+	if err := awaitCopy(ctx, n.fabricByID(systemID)); err != nil {
+		return nil, err
+	}
+	l, lives, err := n.regions.reader().find(named{ID: reg.ID, Tenant: reg.Tenant, Name: reg.Name})
+	isMember := func(o clock.Origin) bool { return core.Members().StateOf(o) != 0 }
+	c.listing, c.report.Dropped = l, !lives || len(l.Founders) > 0 && !slices.ContainsFunc(l.LiveFounders(), isMember)
+	return c, err
+}
+
+func awaitCopy(ctx context.Context, h *hosted) (err error) {
+	for err == nil && !h.holdsAll() {
+		err = env.Sleep(ctx, h.node.env.Clock, copyPollInterval)
+	}
+	return err
+}
+
+// origin returns the identity that the other members know. The erasures of a restore take one that the winner may use too.
+func (c *candidate) origin() clock.Origin {
+	if c.reg.Backup != nil {
+		for _, l := range c.reg.Backup.Logs {
+			if !l.Closed {
+				return l.Origin
 			}
 		}
-		r := e.emptyReport(reg.ID)
-		switch len(core.Members().Counted()) {
-		case 0: // it was being copied
-		case 1: // see continuesAlone
-			continue
-		default:
-			r.Newest, r.Logs = core.VisibleVector().Newest(), core.VisibleVector()
-		}
-		candidates[reg.ID] = &r
 	}
-	e.mu.Lock()
-	defer e.mu.Unlock()
-	e.candidates = candidates
-	return nil
+	return c.reg.Self
 }
 
-// continuesAlone reports whether a restored fabric needs no election. A backup of its only member needs one if the directory has
-// since given the fabric to another location. It becomes a candidate only then, so that nobody wins against a copy that continues anyway.
-func (e *restoreElections) continuesAlone(ctx context.Context, reg registration, core *fabric.Core) (bool, error) {
-	n, members := e.node, len(core.Members().Counted())
-	if members != 1 || reg.Alone || reg.ID == systemID {
-		return members == 1 || members > 1 && reg.Alone, nil
+// continuesAlone reports whether a restored fabric needs no election. A backup of its only member needs one if others may have joined since.
+func (e *restoreElections) continuesAlone(c *candidate) bool {
+	n, members := e.node, len(c.core.Members().Counted())
+	switch {
+	case members != 1 || c.reg.Alone:
+		return members > 0 && c.reg.Alone
+	case c.reg.ID == systemID:
+		return !slices.ContainsFunc(n.cfg.Mesh.Join, func(address string) bool { return address != n.cfg.Mesh.Advertise })
 	}
-	for !n.fabricByID(systemID).holdsAll() {
-		if err := env.Sleep(ctx, n.env.Clock, joinRetry); err != nil {
-			return false, err
+	planet, restoring := e.planet()
+	for name := range planet {
+		if name != n.cfg.Location.Name && (restoring || c.listing.Everywhere || c.listing.Locations[name]) {
+			return false
 		}
 	}
-	l, _, err := n.regions.reader().find(named{ID: reg.ID, Tenant: reg.Tenant, Name: reg.Name})
-	for _, name := range slices.AppendSeq(slices.Clone(e.planet), maps.Keys(everywhere(n))) {
-		if l.Locations[name] && name != n.cfg.Location.Name {
-			r := e.emptyReport(reg.ID)
-			r.Newest, r.Logs = core.VisibleVector().Newest(), core.VisibleVector()
-			e.mu.Lock()
-			e.candidates[reg.ID] = &r
-			e.mu.Unlock()
-			return false, nil
+	return true
+}
+
+// planet returns the addresses of all locations by name, with those that have not rejoined since a restore of the whole planet.
+// restoring is true if this location's backup was part of that restore.
+func (e *restoreElections) planet() (addresses map[string]string, restoring bool) {
+	system := e.node.fabricByID(systemID)
+	_, members := system.fabric.Known()
+	addresses = map[string]string{}
+	if restore := system.registered.Load().Planet; restore != nil {
+		maps.Copy(addresses, restore.Addresses)
+		_, restoring = addresses[e.node.cfg.Location.Name]
+		for _, m := range members.Members() {
+			if m.Incarnation > restore.Time {
+				delete(addresses, m.Name)
+				restoring = restoring && (m.Name != e.node.cfg.Location.Name || m.State == member.Joined)
+			}
 		}
 	}
-	return true, err
+	for _, m := range members.Remaining() {
+		addresses[m.Name] = m.Address
+	}
+	return addresses, restoring
 }
 
 func (e *restoreElections) emptyReport(id string) election.Report {
@@ -99,115 +137,162 @@ func (e *restoreElections) serve(from string, body []byte) ([]byte, error) {
 	if err := json.Unmarshal(body, &caller); err != nil {
 		return nil, &mesh.CallError{Code: "malformed", Message: err.Error()}
 	}
+	own := e.emptyReport(caller.Fabric)
+	if h := e.node.fabricByID(caller.Fabric); h != nil {
+		own.Copy = election.CopyOf(h.fabric.Known())
+	}
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	if own := e.candidates[caller.Fabric]; own != nil {
-		own.Pollers[from] = caller.Address
-		return json.Marshal(own)
+	if c := e.candidate; c != nil && c.reg.ID == caller.Fabric {
+		c.report.Pollers[from] = caller.Address
+		return json.Marshal(c.report)
 	}
 	reg, _, err := e.node.registry.fabric(caller.Fabric)
 	if err != nil {
 		return nil, err
 	}
-	own := e.emptyReport(caller.Fabric)
-	own.Member = reg.Self != 0
+	if own.Member, own.Pending = reg.Self != 0 && !reg.Restored, reg.Self != 0 && reg.Restored; !own.Member {
+		own.Copy = election.Copy{}
+	}
 	return json.Marshal(own)
 }
 
-// joinOrElect asks to join, and polls between the attempts. The reply is valid if the outcome is election.Join.
-func (e *restoreElections) joinOrElect(ctx context.Context, reg registration, members []member.Member) (election.Outcome, cluster.JoinReply, error) {
+// joinOrElect asks to join as reg, and polls between the attempts. The reply is valid if the outcome is election.Join.
+func (e *restoreElections) joinOrElect(ctx context.Context, reg registration, c *candidate) (election.Outcome, cluster.JoinReply, error) {
+	e.mu.Lock()
+	e.candidate = c
+	e.mu.Unlock()
 	join, outcome, due := e.node.joinAs(reg), election.Join, int64(0)
+	var replies []election.Report
+	tried := map[string]bool{}
+	join.Targets = func() []string { // a location that a poll has found running the fabric is asked out of turn
+		if i := slices.IndexFunc(replies, func(r election.Report) bool { return r.Member && !tried[r.Address] }); i >= 0 {
+			tried[replies[i].Address] = true
+			return []string{replies[i].Address}
+		}
+		return append(e.node.joinTargets(reg), slices.Sorted(maps.Keys(tried))...)
+	}
 	_, err := e.node.run(ctx, func(now int64, last cluster.Outcome) cluster.Effect {
 		effect := join.Next(now, last)
 		if _, failed := effect.(cluster.Sleep); !failed || now < due {
 			return effect
 		}
+		var voters []string
+		voters, replies = e.poll(ctx, c)
 		// Without any copy of the system fabric the location cannot start.
-		if o := e.poll(ctx, reg, members); o == election.Continue || o == election.Lost && reg.ID != systemID {
+		if o := e.decide(ctx, c, voters, replies); o == election.Continue || o == election.Lost && reg.ID != systemID {
 			outcome = o
 			return cluster.Done{}
 		}
-		due = e.node.env.Clock.Monotonic().Milliseconds() + restorePollMs
+		ended := e.node.env.Clock.Monotonic().Milliseconds()
+		due = ended + (ended - now) // a poll that runs into timeouts leaves as much time for the attempts to join
 		return effect
 	}, nil)
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	delete(e.candidates, reg.ID)
-	e.reason = ""
+	e.candidate, e.reason = nil, ""
 	return outcome, join.Reply, err
 }
 
-// voters names the locations that could hold a fabric. They are unknown while the directory is being copied.
-func (e *restoreElections) voters(reg registration, members []member.Member) (names []string, known bool) {
-	n := e.node
-	if reg.ID == systemID {
-		for _, m := range members {
-			names = append(names, m.Name)
-		}
-		return names, true
+// poll asks all locations that it knows of. voters names those that could hold the fabric.
+func (e *restoreElections) poll(ctx context.Context, c *candidate) (voters []string, replies []election.Report) {
+	known, addresses := c.members, e.node.joinTargets(c.reg)
+	if c.reg.ID != systemID {
+		known, _ = e.planet() // a location that is not listed may be handing the fabric over
 	}
-	if !n.fabricByID(systemID).holdsAll() {
-		return nil, false
-	}
-	// The listing has the locations that have not rejoined the planet yet. The others may be handing the fabric over.
-	l, _, err := n.regions.reader().find(named{ID: reg.ID, Tenant: reg.Tenant, Name: reg.Name})
-	for name, listed := range l.Locations {
-		if listed {
-			names = append(names, name)
-		}
-	}
-	if l.Everywhere { // such a listing follows the planet's members, and the winner of the system fabric has evicted them
-		names = append(names, e.planet...)
-	}
-	return slices.AppendSeq(names, maps.Keys(everywhere(n))), err == nil
-}
-
-func (e *restoreElections) poll(ctx context.Context, reg registration, members []member.Member) election.Outcome {
-	voters, known := e.voters(reg, members)
-	addresses := e.node.joinTargets(reg)
 	e.mu.Lock()
-	own := e.candidates[reg.ID]
-	if own == nil || !known {
-		e.mu.Unlock()
-		return election.Undecided
-	}
-	addresses = slices.AppendSeq(addresses, maps.Values(own.Pollers))
+	addresses = slices.AppendSeq(slices.AppendSeq(addresses, maps.Values(known)), maps.Values(c.report.Pollers))
 	e.mu.Unlock()
-	replies, unanswered := e.ask(ctx, reg.ID, addresses)
+	replies, unanswered := e.ask(ctx, c.reg.ID, slices.DeleteFunc(addresses, func(a string) bool { return a == "" || a == e.node.cfg.Mesh.Advertise }))
 
-	// The decision and the end of the candidacy are one step, so a poller is either considered or told of a member.
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	for _, r := range replies {
-		maps.Copy(own.Pollers, r.Pollers)
+		maps.Copy(c.report.Pollers, r.Pollers)
 	}
-	delete(own.Pollers, own.Location)
-	outcome, silent := election.Decide(*own, voters, replies)
-	reason := "the anchor of a fabric to admit it: if the anchor is lost and other members run, let one of them take over"
-	switch outcome {
-	case election.Continue:
-		// A location that has joined since the backups is known only from the configuration.
-		silent = slices.DeleteFunc(unanswered, func(address string) bool { return !slices.Contains(e.node.cfg.Mesh.Join, address) })
-		if reg.ID == systemID && len(silent) > 0 {
-			outcome, reason = election.Undecided, "addresses in mesh.join, which its log names: start those locations, or remove the addresses"
-			break
+	if c.reg.ID == systemID {
+		c.members = election.Members(append([]election.Report{c.report}, replies...))
+		known = c.members
+		// A location that has joined since all backups is known only from a configuration, perhaps not the winner's.
+		for _, r := range replies {
+			c.report.Pollers[r.Location] = r.Address
 		}
-		if others := election.Unmerged(*own, replies); len(others) > 0 {
-			e.node.log.Warn("older backups may have writes that the newest lacks: keep them, and compare with selvedge restore --collection --as",
-				"fabric", reg.ID, "locations", others)
-		}
-		delete(e.candidates, reg.ID)
-		return outcome
-	case election.Undecided:
-		reason = fmt.Sprintf("%d of the other locations, which its log names: start each from its backup or with an empty folder, and put new addresses into mesh.join", len(silent))
-	case election.Lost:
-		reason = "a complete copy of a fabric: restore another backup"
+		c.unanswered = slices.DeleteFunc(unanswered, func(address string) bool { return !slices.Contains(e.node.cfg.Mesh.Join, address) })
+		c.report.Searching = len(c.unanswered) > 0
 	}
-	if reason = "this location was restored from a backup, and waits for " + reason; reason != e.reason {
-		e.reason = reason
-		e.node.log.Warn(reason, "fabric", reg.ID, "locations", silent)
+	delete(c.report.Pollers, c.report.Location)
+	for name, listed := range c.listing.Locations {
+		if listed {
+			voters = append(voters, name)
+		}
+	}
+	return slices.AppendSeq(voters, maps.Keys(known)), replies
+}
+
+// decide evaluates a poll, and says what the location waits for.
+func (e *restoreElections) decide(ctx context.Context, c *candidate, voters []string, replies []election.Report) election.Outcome {
+	e.mu.Lock()
+	outcome, silent := election.Decide(c.report, voters, replies)
+	e.mu.Unlock()
+	switch {
+	case outcome == election.Undecided:
+		e.waitFor(c, fmt.Sprintf("%d of the other locations, which its log names: start each from its backup or with an empty folder, and put new addresses into mesh.join", len(silent)), "locations", silent)
+	case len(c.unanswered) > 0 && !slices.ContainsFunc(replies, func(r election.Report) bool { return r.Member }):
+		e.waitFor(c, "addresses in mesh.join, which its log names: start those locations, or remove the addresses", "addresses", c.unanswered)
+		return election.Undecided
+	case outcome == election.Lost:
+		e.waitFor(c, "a complete copy of a fabric: restore another backup")
+	case outcome == election.Join:
+		e.waitFor(c, "the anchor of a fabric, or the location with its newest backup, to admit it: if the anchor is lost and other members run, let one of them take over")
+	default:
+		return e.win(ctx, c, voters, replies)
 	}
 	return outcome
+}
+
+// win merges the other backups and ends the candidacy, or returns election.Undecided.
+func (e *restoreElections) win(ctx context.Context, c *candidate, voters []string, replies []election.Report) election.Outcome {
+	if i := slices.IndexFunc(replies, func(r election.Report) bool { return r.Searching }); i >= 0 {
+		e.waitFor(c, "addresses in mesh.join of another location, which its log names", "at", replies[i].Location)
+		return election.Undecided
+	}
+	for _, r := range replies {
+		if err := e.merge(ctx, c, r); errors.Is(err, election.ErrDiverged) {
+			e.waitFor(c, "a decision, because a backup that its log names cannot be merged: restart it with backup.discard-diverged, "+
+				"and read the writes of that backup with selvedge restore --collection --as", "backup", r.Location, "error", err)
+			return election.Undecided
+		} else if err != nil {
+			e.waitFor(c, "the merge of another backup, which has failed and is retried: its log says why", "backup", r.Location, "error", err)
+			return election.Undecided
+		}
+	}
+	// The last decision and the end of the candidacy are one step, so a poller is either considered or waits for this location.
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	outcome, _ := election.Decide(c.report, voters, replies)
+	if outcome != election.Continue {
+		return outcome
+	}
+	if e.candidate = nil; c.reg.ID == systemID {
+		c.report.Pollers[c.report.Location] = e.node.cfg.Mesh.Advertise
+		c.reg.Planet = &cluster.PlanetRestore{Time: c.core.VisibleVector().Newest(), Addresses: c.report.Pollers}
+	}
+	return outcome
+}
+
+// waitFor sets the reason of the wait, and logs a new one with its details.
+func (e *restoreElections) waitFor(c *candidate, what string, details ...any) {
+	if e.setReason(what) {
+		e.node.log.Warn(e.waitReason(), append([]any{"fabric", c.reg.ID}, details...)...)
+	}
+}
+
+func (e *restoreElections) setReason(what string) (changed bool) {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	old := e.reason
+	e.reason = "this location was restored from a backup, and waits for " + what
+	return e.reason != old
 }
 
 // ask returns the reports of the locations that answer, and the other addresses. An older version does not answer.
@@ -229,10 +314,10 @@ func (e *restoreElections) ask(ctx context.Context, id string, addresses []strin
 			var r election.Report
 			mu.Lock()
 			defer mu.Unlock()
-			if err == nil && json.Unmarshal(reply, &r) == nil {
-				replies = append(replies, r)
-			} else {
+			if err != nil || json.Unmarshal(reply, &r) != nil {
 				unanswered = append(unanswered, address)
+			} else if r.Address = address; r.Location != request.Location { // it may have several addresses
+				replies = append(replies, r)
 			}
 		})
 	}

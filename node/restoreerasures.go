@@ -11,6 +11,7 @@ import (
 
 	"github.com/selvedge-db/selvedge/api/mqttstore"
 	"github.com/selvedge-db/selvedge/cluster"
+	"github.com/selvedge-db/selvedge/cluster/election"
 	"github.com/selvedge-db/selvedge/cluster/subject"
 	"github.com/selvedge-db/selvedge/compute/matview"
 	"github.com/selvedge-db/selvedge/fabric"
@@ -114,13 +115,18 @@ func (r Restorer) applyErasures(ctx context.Context, db *pebble.DB, folder strin
 			hashes, listed = slices.Concat(hashes, newest), true
 		}
 		report := RestoredRegion{RegionName: g.name, Rejoins: g.rejoins(), ErasuresKnown: listed}
-		if !temporary { // see IsolatedCopy.DetachErased
-			g.detach, err = g.detachments(r.Erasures)
+		var referenced map[string][]string
+		if !temporary && len(r.Erasures) > 0 { // see IsolatedCopy.DetachErased
+			g.detach, referenced, err = g.detachments(nil, func(name string) []string { return r.Erasures[RegionName{g.name.Tenant, g.name.Fabric, name}] })
+		}
+		if report.Rejoins {
+			g.reg.Erasures = &deferredErasures{hashes, referenced, !listed}
+		} else if g.reg.Backup == nil { // a killed attempt may have changed the region
+			before := election.CopyOf(g.core.VisibleVector(), g.core.Members())
+			g.reg.Backup = &before
 		}
 		var erased []string
-		if err == nil && report.Rejoins {
-			err = g.deferErasures(hashes, listed)
-		} else if err == nil {
+		if err = errors.Join(err, newRegistry(db).set(g.reg)); err == nil && !report.Rejoins {
 			erased, err = g.erase(ctx, hashes, temporary, &report.Detached)
 		}
 		if report.Erased = len(erased); err == nil && len(erased) > 0 && !temporary {

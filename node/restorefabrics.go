@@ -25,7 +25,7 @@ func (r Restorer) markFabrics(restored registry) error {
 		core, err := fabric.OpenCore(restored.db, fabric.Options{Number: reg.Number, Random: env.Real().Rand.Uint64})
 		hasData := err != nil || len(core.Members().Counted()) > 0 // a fabric that does not open is repaired or reported at startup
 		complete[fabricName{reg.Tenant, reg.Name}] = hasData && reg.Self != 0
-		reg.Restored, reg.Alone = true, r.Alone
+		reg.Restored, reg.Alone, reg.Planet = true, r.Alone, nil
 		switch {
 		case reg.ID == systemID && hasData && err == nil:
 			system = core

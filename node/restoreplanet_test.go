@@ -1,15 +1,17 @@
 package node_test
 
 import (
+	"context"
+	"errors"
 	"io"
 	"net/http"
 	"os"
 	"strings"
-	"sync"
 	"testing"
 
 	"github.com/selvedge-db/selvedge/api"
 	"github.com/selvedge-db/selvedge/node"
+	"github.com/selvedge-db/selvedge/region"
 )
 
 // TestRestoreWholePlanet follows "Restore a whole planet" in the manual. The founder has no backup, and lon has an older one than par.
@@ -32,6 +34,7 @@ func TestRestoreWholePlanet(t *testing.T) {
 	// In its backup, lon is still the only member of uk.
 	s.shopRequest("lon", "POST", "/regions", `{"name":"uk","locations":["lon"],"outside":"forward"}`)
 	s.awaitStatus(404, "lon", "GET", "/document/people/uk:tom", "")
+	s.shopRequest("lon", "POST", "/document/people", `{"_key":"uk:eve"}`) // its restore erases her, which is the latest commit of uk
 	backups := map[string]string{"lon": s.backUp("lon")}
 	s.shopRequest("lon", "PATCH", "/regions/uk", `{"locations":["lon","par"]}`)
 	s.shopRequest("lon", "POST", "/document/people", `{"_key":"uk:tom"}`)
@@ -45,6 +48,7 @@ func TestRestoreWholePlanet(t *testing.T) {
 		s.awaitStatus(200, name, "GET", "/document/people/eu:kim", "")
 		s.awaitStatus(200, name, "GET", "/document/people/uk:tom", "")
 		s.awaitStatus(410, name, "GET", "/document/people/eu:ana", "")
+		s.awaitStatus(410, name, "GET", "/document/people/uk:eve", "")
 		s.awaitStatus(200, name, "GET", "/document/pages/home", "")
 		s.awaitMessages(name, "sales", `{"sum":1}`)
 	}
@@ -54,19 +58,97 @@ func TestRestoreWholePlanet(t *testing.T) {
 	s.awaitStatus(200, "par", "GET", "/document/people/eu:new", "")
 }
 
-// The newest backup is at a location that the only other backup does not know, and that starts last.
+// The founder's backup is from before any other location joined. The newest backup starts last.
 func TestRestoreWaitsForConfiguredLocations(t *testing.T) {
 	t.Parallel()
-	s := newServed(t, 2, "fra", "lon", "par")
-	backups := map[string]string{"fra": s.backUp("fra")}
-	if err := s.start("par").CreateFabric(within(t), "demo", api.FabricSpec{Name: "shop", Locations: []string{"par"}}); err != nil {
+	s := newServed(t, 1, "fra", "lon", "par")
+	if err := s.nodes["fra"].CreateFabric(within(t), "demo", api.FabricSpec{Name: "shop", Locations: []string{"fra"}}); err != nil {
 		t.Fatal(err)
 	}
+	backups := map[string]string{"fra": s.backUp("fra")}
+	s.start("par")
+	if err := s.nodes["fra"].SetFabricLocations(within(t), "demo", "shop", []string{"fra", "par"}, false); err != nil {
+		t.Fatal(err)
+	}
+	s.at("par", "shop")
 	s.shopRequest("par", "POST", "/collection", `{"name":"late"}`)
 	backups["par"] = s.backUp("par")
 	s.restoreAll(backups)
 	s.startInOrder("waits for addresses in mesh.join", "fra", "lon", "par")
-	s.awaitStatus(200, "par", "GET", "/collection/late", "")
+	same(t, s.at("fra", "shop"), s.at("par", "shop"))
+	s.awaitStatus(200, "fra", "GET", "/collection/late", "")
+}
+
+// Each location has written without hearing the other. lon has the newer backup.
+func TestRestoreMergesBackups(t *testing.T) {
+	t.Parallel()
+	s := newShop(t, "fra", "lon")
+	for _, name := range []string{"eu", "us"} {
+		s.shopRequest("fra", "POST", "/regions", `{"name":"`+name+`","locations":["fra","lon"],"outside":"forward"}`)
+	}
+	s.shopRequest("fra", "POST", "/collection", `{"name":"people","placement":{"by":"_key"},"invariants":{"reference":{"boss":"people"}}}`)
+	s.shopRequest("fra", "POST", "/streams/sales?global=true", `{}`)
+	s.shopRequest("fra", "POST", "/document/people", `{"_key":"eu:ana"}`)
+	s.shopRequest("fra", "POST", "/document/people", `{"_key":"us:cy","boss":"eu:ana"}`)
+	for _, name := range []string{"shop", "shop.eu", "shop.us"} {
+		same(t, s.at("fra", name), s.at("lon", name))
+		for _, n := range s.nodes {
+			n.Deafen("demo", name, true)
+		}
+	}
+	s.publishSales("fra", 1)
+	s.shopRequest("fra", "POST", "/document/people", `{"_key":"eu:ana:1"}`)
+	backups := map[string]string{}
+	for _, name := range s.names {
+		s.shopRequest(name, "POST", "/collection", `{"name":"`+name+`"}`)
+		s.shopRequest(name, "POST", "/document/"+name, `{"_key":"k"}`)
+		s.shopRequest(name, "POST", "/document/people", `{"_key":"eu:`+name+`"}`)
+		backups[name] = s.backUp(name)
+	}
+	s.restoreAll(backups)
+	s.startInOrder("waits for 1 of the other locations", "fra", "lon")
+	for _, name := range s.names {
+		for _, id := range []string{"fra/k", "lon/k", "people/eu:fra", "people/eu:lon", "people/us:cy"} {
+			s.awaitStatus(200, name, "GET", "/document/"+id, "")
+		}
+		s.awaitStatus(410, name, "GET", "/document/people/eu:ana:1", "")
+		s.awaitMessages(name, "sales", `{"sum":1}`)
+		_, body := sendRequest(t, s.nodes[name], "apikey "+key, "GET", "/_fabric/shop/_api/document/people/us:cy", "")
+		expectContains(t, body, `"boss":null`)
+	}
+}
+
+// fra was once restored alone, so lon's backup is of a history that fra has abandoned.
+func TestRestoreRefusesDivergedBackups(t *testing.T) {
+	t.Parallel()
+	s := newServed(t, 2, "fra", "lon")
+	early := s.backUp("fra")
+	makeCollection(t, s.at("lon", "_system"), "abandoned")
+	backups := map[string]string{"lon": s.backUp("lon")}
+	s.restoreAll(nil)
+	if err := node.Restore(within(t), early, s.config("fra").Data, true, node.EncryptionConfig{}); err != nil {
+		t.Fatal(err)
+	}
+	s.start("fra")
+	makeCollection(t, s.at("fra", "_system"), "kept")
+	backups["fra"] = s.backUp("fra")
+	s.restoreAll(backups)
+
+	ctx, cancel := context.WithCancel(within(t))
+	defer cancel()
+	cfg := s.restoredConfig("fra")
+	lon, refused := s.startInBackground(within(t), s.config("lon")), s.startInBackground(ctx, cfg)
+	s.awaitReason("fra", "restart it with backup.discard-diverged")
+	if cancel(); refused() == nil {
+		t.Fatal("fra has started")
+	}
+	cfg.Backup.DiscardDiverged = true
+	if err := errors.Join(s.startInBackground(within(t), cfg)(), lon()); err != nil {
+		t.Fatal(err)
+	}
+	if _, ok := s.at("lon", "_system").Collection("kept"); !ok {
+		t.Error("the abandoned history has won")
+	}
 }
 
 // restoreAll stops all locations, and leaves each with its backup or an empty folder.
@@ -75,7 +157,11 @@ func (s *served) restoreAll(backups map[string]string) {
 		s.stop(name)
 		err := os.RemoveAll(s.config(name).Data)
 		if err == nil && backups[name] != "" {
-			_, err = node.Restorer{Backup: backups[name], Data: s.config(name).Data, Erasures: erasureOfAna()}.Run(within(s.t))
+			erasures := erasureOfAna()
+			if name == "lon" {
+				erasures[node.RegionName{Tenant: "demo", Fabric: "shop", Region: "uk"}] = []string{region.RecordKey("uk:eve")}
+			}
+			_, err = node.Restorer{Backup: backups[name], Data: s.config(name).Data, Erasures: erasures}.Run(within(s.t))
 		}
 		if err != nil {
 			s.t.Fatal(err)
@@ -83,30 +169,54 @@ func (s *served) restoreAll(backups map[string]string) {
 	}
 }
 
-// startInOrder starts two locations, and the last once the first gives a reason for its wait.
-func (s *served) startInOrder(reason, first, second, last string) {
-	var starts sync.WaitGroup
-	var mu sync.Mutex
-	defer starts.Wait()
-	start := func(name string) {
-		ctx, cfg := within(s.t), s.config(name)
-		if cfg.Mesh.Create {
-			cfg.Mesh.Create, cfg.RootKey, cfg.Mesh.Join = false, "", []string{s.config("lon").Mesh.Listen, s.config("par").Mesh.Listen}
+// restoredConfig has mesh.join in place of mesh.create.
+func (s *served) restoredConfig(name string) node.Config {
+	cfg := s.config(name)
+	if cfg.Mesh.Create {
+		cfg.Mesh.Create, cfg.RootKey = false, ""
+		for _, other := range s.names[1:] {
+			cfg.Mesh.Join = append(cfg.Mesh.Join, s.config(other).Mesh.Listen)
 		}
-		starts.Go(func() {
-			n, err := node.Start(ctx, cfg)
-			if err != nil {
-				s.t.Errorf("starting %s: %v", cfg.Location.Name, err)
-			}
-			mu.Lock()
-			defer mu.Unlock()
-			s.nodes[cfg.Location.Name] = n
-		})
 	}
-	start(first)
-	start(second)
+	return cfg
+}
+
+func (s *served) startInBackground(ctx context.Context, cfg node.Config) (wait func() error) {
+	var n *node.Node
+	done := make(chan error, 1)
+	go func() {
+		var err error
+		n, err = node.Start(ctx, cfg)
+		done <- err
+	}()
+	return func() error {
+		err := <-done
+		s.nodes[cfg.Location.Name] = n
+		return err
+	}
+}
+
+// startInOrder starts the last location once the first gives a reason for its wait.
+func (s *served) startInOrder(reason string, names ...string) {
+	var waits []func() error
+	for i, name := range names {
+		if i == len(names)-1 {
+			s.awaitReason(names[0], reason)
+		}
+		waits = append(waits, s.startInBackground(within(s.t), s.restoredConfig(name)))
+	}
+	var err error
+	for _, wait := range waits {
+		err = errors.Join(err, wait())
+	}
+	if err != nil {
+		s.t.Fatal(err)
+	}
+}
+
+func (s *served) awaitReason(name, reason string) {
 	eventually(s.t, "the reason of the wait", func() bool {
-		reply, err := http.Get("http://" + s.config(first).HTTP.Listen + "/health/ready")
+		reply, err := http.Get("http://" + s.config(name).HTTP.Listen + "/health/ready")
 		if err != nil {
 			return false
 		}
@@ -114,8 +224,4 @@ func (s *served) startInOrder(reason, first, second, last string) {
 		body, _ := io.ReadAll(reply.Body)
 		return reply.StatusCode == http.StatusServiceUnavailable && strings.Contains(string(body), reason)
 	})
-	start(last)
-	if starts.Wait(); s.t.Failed() {
-		s.t.FailNow()
-	}
 }

@@ -20,6 +20,7 @@ type erasedParents struct {
 	definitions *fabric.View                              // of the parent fabric, which has all placements
 	list        func(regionName string) ([]string, error) // returns hashes; called once for each region that a row refers to
 	sorted      map[string][]string                       // its results
+	referenced  map[string][]string                       // if not nil, it collects the hashes that were found, by region
 }
 
 func (e *erasedParents) isErased(fk *schema.ForeignKey, child value.Value) (bool, error) {
@@ -41,7 +42,10 @@ func (e *erasedParents) isErased(fk *schema.ForeignKey, child value.Value) (bool
 		}
 		e.sorted[home] = slices.Sorted(slices.Values(hashes))
 	}
-	_, found := slices.BinarySearch(e.sorted[home], region.RecordKey(subject))
+	i, found := slices.BinarySearch(e.sorted[home], region.RecordKey(subject))
+	if found && e.referenced != nil {
+		e.referenced[home] = append(e.referenced[home], e.sorted[home][i])
+	}
 	return found, nil
 }
 
@@ -98,31 +102,36 @@ func (d *Detached) commit(ctx context.Context, f *fabric.Fabric, writes []fabric
 	return nil
 }
 
-// detachments returns the writes that end the region's references to the listed subjects of other regions.
-func (g restoredRegion) detachments(erasures map[RegionName][]string) (writes []fabric.Write, err error) {
-	regs, err := newRegistry(g.db).fabrics()
-	i := slices.IndexFunc(regs, func(reg registration) bool { return reg.Tenant == g.name.Tenant && reg.Name == g.name.Fabric })
-	if err != nil || i < 0 || len(erasures) == 0 {
-		return nil, err
-	}
-	parent, err := fabric.OpenCore(g.db, fabric.Options{Number: regs[i].Number, Random: env.Real().Rand.Uint64})
-	if err != nil {
-		return nil, err
+// detachments returns the writes that end the region's references to the listed subjects of other regions, and those subjects by region.
+// parent is nil unless the parent fabric is open.
+func (g restoredRegion) detachments(parent *fabric.Core, listed func(regionName string) []string) (writes []fabric.Write, referenced map[string][]string, err error) {
+	if parent == nil {
+		regs, err := newRegistry(g.db).fabrics()
+		i := slices.IndexFunc(regs, func(reg registration) bool { return reg.Tenant == g.name.Tenant && reg.Name == g.name.Fabric })
+		if err != nil || i < 0 {
+			return nil, nil, err
+		}
+		if parent, err = fabric.OpenCore(g.db, fabric.Options{Number: regs[i].Number, Random: env.Real().Rand.Uint64}); err != nil {
+			return nil, nil, err
+		}
 	}
 	now := env.RealClock().WallMs()
 	definitions, v := parent.NewView(now), g.core.NewView(now)
 	defer func() { err = errors.Join(err, definitions.Close(), v.Close()) }()
-	e := erasedParents{scope: g.name.Region, definitions: definitions, sorted: map[string][]string{}, list: func(name string) ([]string, error) {
-		return erasures[RegionName{g.name.Tenant, g.name.Fabric, name}], nil
-	}}
+	e := erasedParents{scope: g.name.Region, definitions: definitions, sorted: map[string][]string{}, referenced: map[string][]string{},
+		list: func(name string) ([]string, error) { return listed(name), nil }}
 	for _, coll := range v.Collections() {
 		more, err := e.detachments(v, coll.Name)
 		if err != nil {
-			return nil, err
+			return nil, nil, err
 		}
 		writes = append(writes, more...)
 	}
-	return writes, nil
+	for name, hashes := range e.referenced {
+		slices.Sort(hashes)
+		e.referenced[name] = slices.Compact(hashes)
+	}
+	return writes, e.referenced, nil
 }
 
 // DetachErased ends the references of one collection to data subjects that other regions have erased. tenant and database are those of

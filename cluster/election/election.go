@@ -1,7 +1,8 @@
 // Package election chooses the backup from which a fabric continues after the loss of all its members.
 //
 // A restored location normally rejoins a running member. While none answers, it polls the other locations. It continues from its own
-// backup once all that could hold the fabric have answered, none runs it, and none has a newer backup. The others then join it.
+// backup once all that could hold the fabric have answered, none runs it, and none has a newer backup. It merges the other backups into
+// its own, and their locations then join it.
 // Silence never counts, because a location that is cut off may still run the fabric.
 package election
 
@@ -9,8 +10,6 @@ import (
 	"cmp"
 	"maps"
 	"slices"
-
-	"github.com/selvedge-db/selvedge/clock"
 )
 
 // Report describes one location's copy of a fabric. The request of a poll has only the first three fields.
@@ -20,10 +19,11 @@ type Report struct {
 	Address  string `json:"address,omitempty"`
 	// Member means that the location runs the fabric, or will when it has started.
 	Member bool `json:"member,omitempty"`
-	// Newest is the time of the last commit in its restored backup, or zero without one.
-	Newest clock.Time `json:"newest,string"`
-	// Logs says how far that backup has each origin's log.
-	Logs clock.Vector `json:"logs,omitempty"`
+	// Pending means that it has a backup of the fabric, and is still starting earlier fabrics. Such a reply counts as silence.
+	Pending bool `json:"pending,omitempty"`
+	// Searching means that an address in its configuration has not answered. That may be a member that no backup knows.
+	Searching bool `json:"searching,omitempty"`
+	Copy
 	// Pollers has the addresses of the locations that have polled it, by name. Backups of different ages can list different members,
 	// and through a common one those candidates find each other.
 	Pollers map[string]string `json:"pollers,omitempty"`
@@ -40,17 +40,6 @@ const (
 	Lost                     // no location has a copy
 )
 
-// Unmerged names the locations whose backups may have commits that the winner's lacks.
-func Unmerged(winner Report, replies []Report) (names []string) {
-	for _, r := range replies {
-		if !winner.Logs.Dominates(r.Logs) {
-			names = append(names, r.Location)
-		}
-	}
-	slices.Sort(names)
-	return slices.Compact(names)
-}
-
 // Decide evaluates the replies to a poll. voters names the locations that could hold the fabric, and silent those that must still answer.
 func Decide(own Report, voters []string, replies []Report) (_ Outcome, silent []string) {
 	silent = slices.AppendSeq(slices.Clone(voters), maps.Keys(own.Pollers))
@@ -59,8 +48,8 @@ func Decide(own Report, voters []string, replies []Report) (_ Outcome, silent []
 		if r.Member {
 			return Join, nil
 		}
-		answered[r.Location], silent = true, slices.AppendSeq(silent, maps.Keys(r.Pollers))
-		superseded = superseded || r.Newest != 0 && cmp.Or(cmp.Compare(r.Newest, own.Newest), cmp.Compare(own.Location, r.Location)) > 0
+		answered[r.Location], silent = !r.Pending, slices.AppendSeq(silent, maps.Keys(r.Pollers))
+		superseded = superseded || len(r.Logs) > 0 && cmp.Or(slices.Compare(r.rank(), own.rank()), cmp.Compare(own.Location, r.Location)) > 0
 	}
 	silent = slices.DeleteFunc(silent, func(name string) bool { return answered[name] })
 	slices.Sort(silent)
@@ -69,7 +58,7 @@ func Decide(own Report, voters []string, replies []Report) (_ Outcome, silent []
 		return Undecided, slices.Compact(silent)
 	case superseded:
 		return Join, nil
-	case own.Newest == 0:
+	case len(own.Logs) == 0:
 		return Lost, nil
 	}
 	return Continue, nil

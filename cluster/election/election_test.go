@@ -8,15 +8,19 @@ import (
 // The replies are samples of the wire format.
 func TestDecide(t *testing.T) {
 	t.Parallel()
-	own, voters := Report{Location: "lon", Newest: 5}, []string{"fra", "lon"}
+	own, voters := Report{Location: "lon", Copy: Copy{Logs: []Log{{Origin: 1, Head: 5}, {Origin: 2, Head: 2}}}}, []string{"fra", "lon"}
 	for text, want := range map[string]Outcome{
 		`[]`: Undecided,
-		`[{"fabric":"f","location":"fra","address":"fra:1","newest":"4"}]`:  Continue,
-		`[{"location":"fra","newest":"0"},{"location":"nyc","newest":"5"}]`: Continue,
-		`[{"location":"fra","newest":"5"}]`:                                 Join,
-		`[{"location":"fra","newest":"4"},{"location":"nyc","newest":"6"}]`: Join,
-		`[{"location":"nyc","member":true}]`:                                Join,
-		`[{"location":"fra","newest":"4","pollers":{"nyc":"nyc:1"}}]`:       Undecided,
+		`[{"fabric":"f","location":"fra","address":"fra:1","searching":true,"logs":[{"origin":1,"head":"4"}]}]`: Continue,
+		`[{"location":"fra"},{"location":"nyc","logs":[{"origin":1,"head":"5"},{"origin":2,"head":"2"}]}]`:      Continue,
+		`[{"location":"fra"},{"location":"nyc","logs":[{"origin":1,"head":"5"},{"origin":2,"head":"3"}]}]`:      Join,
+		`[{"location":"fra","logs":[{"origin":1,"head":"5"},{"origin":2,"head":"2"}]}]`:                         Join,
+		`[{"location":"fra","logs":[{"origin":1,"head":"3","closed":true},{"origin":2,"head":"4"}]}]`:           Join,
+		`[{"location":"fra","epoch":1,"logs":[{"origin":1,"head":"3"}]}]`:                                       Join,
+		`[{"location":"fra","epoch":1,"dropped":true,"logs":[{"origin":1,"head":"9"}]}]`:                        Continue,
+		`[{"location":"nyc","member":true}]`:                                                                    Join,
+		`[{"location":"fra","pending":true}]`:                                                                   Undecided,
+		`[{"location":"fra","pollers":{"nyc":"nyc:1"}}]`:                                                        Undecided,
 	} {
 		var replies []Report
 		if err := json.Unmarshal([]byte(text), &replies); err != nil {
@@ -31,14 +35,14 @@ func TestDecide(t *testing.T) {
 	}
 }
 
-func TestUnmerged(t *testing.T) {
+func TestMembersOfAllBackups(t *testing.T) {
 	t.Parallel()
 	var reports []Report
-	if err := json.Unmarshal([]byte(`[{"location":"fra","logs":[{"Origin":1,"Time":9},{"Origin":2,"Time":4}]},
-		{"location":"lon","logs":[{"Origin":2,"Time":5}]},{"location":"nyc","logs":[{"Origin":2,"Time":4}]},{"location":"par"}]`), &reports); err != nil {
+	if err := json.Unmarshal([]byte(`[{"logs":[{"origin":1,"location":"fra","closed":true}]},
+		{"logs":[{"origin":1,"location":"fra"},{"origin":2,"location":"nyc","address":"nyc:1","joined":"3"}]}]`), &reports); err != nil {
 		t.Fatal(err)
 	}
-	if got := Unmerged(reports[0], reports[1:]); len(got) != 1 || got[0] != "lon" {
-		t.Errorf("got %v, want lon", got)
+	if got := Members(reports); len(got) != 1 || got["nyc"] != "nyc:1" {
+		t.Errorf("got %v, want nyc", got)
 	}
 }

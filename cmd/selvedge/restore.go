@@ -34,7 +34,7 @@ type restoreFlags struct {
 
 const restoreHelp = `Make a data folder from a backup, while no location runs on it. The folder must be empty or missing. The location
 that starts on it is always a new incarnation: it catches up from the others, which do not expect it to have the writes that it
-acknowledged after the backup. If all members of a fabric were restored, it continues from the newest of their backups.
+acknowledged after the backup. If all members of a fabric were restored, it continues from their merged backups.
 When the other locations of its planet are gone for good, --alone
 lets it go on from the backup without them. Local collections and subscriptions are those of the backup. A damaged
 backup is refused. An encrypted one needs its key.

@@ -78,7 +78,7 @@ func reportErasures(w io.Writer, lists map[node.RegionName][]string, regions []n
 		reportDetached(w, g.String(), g.Detached)
 		switch {
 		case g.Rejoins && g.ErasuresKnown:
-			fmt.Fprintf(w, "warning: the list for %s is not used unless this backup is the newest copy of the region, which otherwise takes the data and erasures of another member\n", g.RegionName)
+			fmt.Fprintf(w, "warning: the list for %s is not used unless all members of the region were restored: it otherwise takes the data and erasures of a running one\n", g.RegionName)
 		case g.Rejoins:
 		case g.ErasuresKnown:
 			erased[g.String()] = g.Erased

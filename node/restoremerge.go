@@ -1,0 +1,114 @@
+package node
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/selvedge-db/selvedge/api"
+	"github.com/selvedge-db/selvedge/clock"
+	"github.com/selvedge-db/selvedge/cluster/election"
+	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/mesh"
+)
+
+// The winner of restoreElections reads the other backups with these calls. Each takes a backupRequest.
+const (
+	methodRestoreLog      = "restore-log"      // replies with a batch of log entries
+	methodRestoreErasures = "restore-erasures" // replies with deferredErasures
+
+	restoreBatchBytes  = 1 << 20
+	restoreCallTimeout = time.Minute
+)
+
+type backupRequest struct {
+	Fabric string       `json:"fabric"`
+	Origin clock.Origin `json:"origin,omitempty"`
+	After  clock.Time   `json:"after,string"`
+}
+
+// serveBackup holds the lock while it reads, because the end of the candidacy deletes the copy.
+func (e *restoreElections) serveBackup(method string, body []byte) ([]byte, error) {
+	var request backupRequest
+	if err := json.Unmarshal(body, &request); err != nil {
+		return nil, &mesh.CallError{Code: "malformed", Message: err.Error()}
+	}
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	c := e.candidate
+	if c == nil || c.reg.ID != request.Fabric {
+		return nil, noFabric(request.Fabric)
+	}
+	if method == methodRestoreErasures {
+		applied, err := restoredRegion{core: c.core}.erasedSubjects()
+		if err != nil {
+			return nil, err
+		}
+		return json.Marshal(c.reg.Erasures.with(deferredErasures{Subjects: applied, Unknown: true}))
+	}
+	batch, _, err := c.core.ReadLog(request.Origin, request.After, restoreBatchBytes)
+	if errors.Is(err, fabric.ErrTrimmed) || errors.Is(err, fabric.ErrUnlinked) {
+		return nil, nil
+	}
+	return batch, err
+}
+
+// merge adds the commits and the erasures of another location's backup to the winner's.
+func (e *restoreElections) merge(ctx context.Context, c *candidate, from election.Report) error {
+	n := e.node
+	if len(from.Logs) == 0 || from.Dropped {
+		return nil
+	}
+	call := func(method string, origin clock.Origin, after clock.Time) ([]byte, error) {
+		ctx, cancel := context.WithTimeout(ctx, restoreCallTimeout)
+		defer cancel()
+		body, _ := json.Marshal(backupRequest{c.reg.ID, origin, after}) // these types cannot fail
+		return n.transport.Call(ctx, from.Address, method, body)
+	}
+	copied := 0
+	err := election.Merge{Into: c.core, From: from.Copy, WallMs: n.env.Clock.WallMs, Read: func(origin clock.Origin, after clock.Time) ([]byte, error) {
+		batch, err := call(methodRestoreLog, origin, after)
+		if copied += len(batch); copied > restoreBatchBytes {
+			e.setReason(fmt.Sprintf("the merge of another backup, of which it has read %d MiB", copied>>20))
+		}
+		return batch, err
+	}}.Run()
+	switch {
+	case errors.Is(err, election.ErrDiverged) && n.cfg.Backup.DiscardDiverged:
+		e.reportUnmerged(c.reg, from.Location)
+	case err != nil:
+		return err
+	case copied > 0:
+		n.log.Info("merged the writes that only another backup had", "fabric", c.reg.ID, "from", from.Location, "bytes", copied)
+	}
+	if c.reg.Erasures == nil { // it is no region, or the restore has applied its erasures
+		return nil
+	}
+	var erasures deferredErasures
+	reply, err := call(methodRestoreErasures, 0, 0)
+	if err == nil {
+		err = json.Unmarshal(reply, &erasures)
+	}
+	if err == nil {
+		e.mu.Lock()
+		defer e.mu.Unlock()
+		c.reg.Erasures = c.reg.Erasures.with(erasures)
+	}
+	return err
+}
+
+// checkCovered warns if the anchor that has admitted this location lacks commits of its backup, which a running fabric does not merge.
+func (e *restoreElections) checkCovered(ctx context.Context, c *candidate, anchor string) {
+	replies, _ := e.ask(ctx, c.reg.ID, []string{anchor})
+	if len(replies) > 0 && len(replies[0].Logs) > 0 && !c.report.Dropped && !replies[0].Covers(c.report.Copy) {
+		e.reportUnmerged(c.reg, c.report.Location)
+	}
+}
+
+func (e *restoreElections) reportUnmerged(reg registration, location string) {
+	text := fmt.Sprintf("the backup of %s has writes that fabric %s may lack: keep it, and compare with selvedge restore --collection --as", location, reg.Name)
+	e.node.log.Warn(text, "fabric", reg.ID)
+	e.node.note(api.EventWarn, "salvage", reg.Tenant, "%s", text)
+}
