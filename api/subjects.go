@@ -7,6 +7,7 @@ import (
 	"github.com/selvedge-db/selvedge/access/policy"
 	"github.com/selvedge-db/selvedge/api/applylock"
 	"github.com/selvedge-db/selvedge/api/batched"
+	"github.com/selvedge-db/selvedge/api/regional"
 	"github.com/selvedge-db/selvedge/api/session"
 	"github.com/selvedge-db/selvedge/clock"
 	"github.com/selvedge-db/selvedge/fabric/reserved"
@@ -81,6 +82,18 @@ func (s Subjects) Erasures(ctx context.Context) (list []value.Value, err error) 
 		}
 		list = append(list, page.Items()...)
 	}
+}
+
+// MethodDroppedErasures is the call that the leading machine of this location serves for Regions.DroppedErasures.
+const MethodDroppedErasures = "admin.dropped-erasures"
+
+// DroppedErasures returns a list of erased subjects for each name that a dropped region has had.
+func (r Regions) DroppedErasures(ctx context.Context) (value.Value, error) {
+	if _, ok := r.Service.Regions.(regional.Admin); !ok { // this location cannot have dropped any
+		return value.Array(), nil
+	}
+	reply, err := r.Service.Regions.CallAt(ctx, r.Service.planet.Local().Name, r.ref(""), MethodDroppedErasures, []byte("{}"))
+	return value.Lazy(reply), orNil(err)
 }
 
 // check refuses an invalid subject name, and a caller who may not write all collections and streams that are stored in regions.

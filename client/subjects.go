@@ -139,3 +139,16 @@ func (s Subjects) Erasures(ctx context.Context, regionName string) (list Erasure
 	err = s.Client.InRegion(regionName).do(ctx, &call{method: http.MethodGet, path: regionPath(regionName) + "/erasures", repeat: repeatSafe}, &list)
 	return list, err
 }
+
+// DroppedErasureList lists the subjects that were erased in the dropped regions with one name.
+type DroppedErasureList struct {
+	ErasureList
+	Dropped []string `json:"dropped"`           // identifies those regions, so that a restore spares a later one
+	Problem string   `json:"problem,omitempty"` // why the list may be incomplete
+}
+
+// DroppedErasures collects the lists of all dropped regions from their former members.
+func (s Subjects) DroppedErasures(ctx context.Context) (lists []DroppedErasureList, err error) {
+	err = s.Client.InRegion("").Regions().do(ctx, &call{method: http.MethodGet, path: "/erasures/dropped", repeat: repeatSafe}, &lists)
+	return lists, err
+}

@@ -87,6 +87,8 @@ func (c regionCall) adminHandler() regionAdminHandler {
 		return regionChange.succeed
 	case methodKeptErasures:
 		return regionChange.listKept
+	case api.MethodDroppedErasures:
+		return regionChange.listDropped
 	case methodSurveyDrops:
 		return regionChange.surveyDrops
 	case methodConfirmDrops:

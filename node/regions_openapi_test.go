@@ -29,6 +29,7 @@ func regionsOpenAPI(t *testing.T, p *regionPlanet) {
 	send("POST", "/regions/eu/moves", `{"subject":"eu:ana","to":"us"}`)
 	send("POST", "/regions/eu/erasures", `{"subject":"eu:bob"}`)
 	send("GET", "/regions/eu/erasures", "")
+	send("GET", "/erasures/dropped", "")
 	for _, operation := range checker.Unseen() {
 		if strings.Contains(operation, " /regions") {
 			t.Errorf("never answered: %s", operation)

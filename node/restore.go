@@ -41,6 +41,7 @@ type Restorer struct {
 	OnMissing func(tenant, fabric string)
 	// Erasures lists the erased persons of each region, each by the hash (region.RecordKey) of the key prefix of their documents.
 	Erasures map[RegionName][]string
+	Dropped  []DroppedErasures
 	// Newest, if set, returns a later backup state than Plan. Its erasures apply to the regions that have no entry in Erasures.
 	Newest func(context.Context) (*backup.Plan, error)
 	// OnRegion, if set, receives a report on the erasures in each region of the backup.

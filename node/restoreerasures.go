@@ -102,6 +102,9 @@ func (r Restorer) applyErasures(ctx context.Context, db *pebble.DB, folder strin
 	if err != nil {
 		return fmt.Errorf("read the erasures from the newest state of the backup: %w; give them with --erasures", err)
 	}
+	if r.Erasures, err = r.allErasures(db, regions); err != nil {
+		return fmt.Errorf("find the dropped regions in the backup: %w", err)
+	}
 	var moved map[RegionName][]string
 	if !temporary { // the lists of a temporary copy also have subjects that have only moved
 		if moved, err = laterNames(regions, r.Erasures); err != nil {

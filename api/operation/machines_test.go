@@ -13,7 +13,7 @@ func TestEveryOperationHasItsMachine(t *testing.T) {
 	// the fabric back from another machine.
 	reviewed := strings.Fields(`listRoles showRole setRole removeRole createTicket getUserRoles setUserRoles freeUser getKeyRoles setKeyRoles freeKey
 		listFabrics listFabricsInFull getFabric getFabricMetadata replaceFabricMetadata updateFabricMetadata
-		getMesh followMesh getSelf getTree listEvents getHistory getUsage listAudit listRegions getRegion createRegion updateRegion dropRegion`)
+		getMesh followMesh getSelf getTree listEvents getHistory getUsage listAudit listRegions getRegion createRegion updateRegion dropRegion listDroppedErasures`)
 	counts := map[Machine]int{}
 	for _, s := range All() {
 		counts[s.Machine]++

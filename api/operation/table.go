@@ -114,6 +114,7 @@ var groups = []group{
 		{ID: "createRegion", Retry: Safe, Right: Admin, Scope: OfFabric, WritesSystem: true, Audit: AuditAlways, Regional: InParent},
 		{ID: "updateRegion", Retry: Safe, Right: Admin, Scope: OfFabric, WritesSystem: true, Audit: AuditAlways, Regional: InParent},
 		{ID: "dropRegion", Retry: Safe, Right: Admin, Scope: OfFabric, WritesSystem: true, Audit: AuditAlways, Regional: InParent},
+		{ID: "listDroppedErasures", Retry: Safe, Right: Admin, Scope: OfFabric, Regional: InParent},
 		{ID: "getFabricMetadata", Retry: Safe, Right: Read, Scope: OfFabric, Regional: InParent},
 		{ID: "replaceFabricMetadata", Retry: Safe, Right: Admin, Scope: OfFabric, WritesSystem: true, Audit: AuditAlways, Regional: InParent},
 		{ID: "updateFabricMetadata", Retry: Safe, Right: Admin, Scope: OfFabric, WritesSystem: true, Audit: AuditAlways, Regional: InParent},

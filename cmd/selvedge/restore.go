@@ -56,7 +56,7 @@ func (a *app) restoreCommand() *cobra.Command {
 		Args:    cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			o.restorer.Backup = args[0]
-			if err := o.parse(cmd); err != nil {
+			if err := o.parse(cmd, a.err); err != nil {
 				return err
 			}
 			if err := o.run(cmd.Context(), a); err != nil {
@@ -78,7 +78,7 @@ func (a *app) restoreCommand() *cobra.Command {
 	return c
 }
 
-func (o *restoreFlags) parse(cmd *cobra.Command) error {
+func (o *restoreFlags) parse(cmd *cobra.Command, warnings io.Writer) error {
 	r := &o.restorer
 	if r.Data == "" && o.collection.name == "" {
 		return usagef("--data is missing: the folder to make; or --collection, to restore one into the running planet")
@@ -98,7 +98,7 @@ func (o *restoreFlags) parse(cmd *cobra.Command) error {
 	}
 	err := o.collection.check(cmd)
 	if err == nil {
-		r.Erasures, err = readErasures(o.erasures)
+		err = readErasures(warnings, o.erasures, r)
 	}
 	return err
 }

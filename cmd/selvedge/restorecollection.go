@@ -6,9 +6,11 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"net/http"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -88,10 +90,10 @@ func (o *collectionRestoreFlags) run(ctx context.Context, a *app, r node.Restore
 		err = o.confirmDrop(ctx, a, cluster)
 	}
 	if err == nil {
-		err = o.checkErasures(cluster.FabricName(), r.Erasures)
+		err = o.checkErasures(cluster.FabricName(), r)
 	}
 	if err == nil && o.region != "" {
-		err = o.addLiveErasures(ctx, cluster, &r)
+		err = o.addLiveErasures(ctx, a.err, cluster, &r)
 	}
 	if err != nil {
 		return err
@@ -149,15 +151,19 @@ func placedRestoreError(name string) error {
 }
 
 // checkErasures refuses lists that lack the restored region, or for a global collection the fabric.
-func (o *collectionRestoreFlags) checkErasures(fabric string, lists map[node.RegionName][]string) error {
+func (o *collectionRestoreFlags) checkErasures(fabric string, r node.Restorer) error {
+	lists := slices.Collect(maps.Keys(r.Erasures))
+	for _, list := range r.Dropped {
+		lists = append(lists, list.RegionName)
+	}
 	own := node.RegionName{Tenant: o.tenant, Fabric: fabric, Region: o.region}
-	if _, listed := lists[own]; listed || len(lists) == 0 {
+	if slices.Contains(lists, own) || len(lists) == 0 {
 		return nil
 	}
 	if o.region != "" {
 		return usagef("--erasures has no list for %s", own)
 	}
-	for name := range lists {
+	for _, name := range lists {
 		if name.Tenant == o.tenant && name.Fabric == fabric {
 			return nil
 		}
@@ -167,7 +173,7 @@ func (o *collectionRestoreFlags) checkErasures(fabric string, lists map[node.Reg
 
 // addLiveErasures keeps the restore from bringing back a person (a GDPR data subject) whose rows have since been erased or moved to
 // another region. It fetches the list of such persons from the running cluster, and adds it to those that r omits.
-func (o *collectionRestoreFlags) addLiveErasures(ctx context.Context, cluster *client.Client, r *node.Restorer) error {
+func (o *collectionRestoreFlags) addLiveErasures(ctx context.Context, warnings io.Writer, cluster *client.Client, r *node.Restorer) error {
 	name := node.RegionName{Tenant: o.tenant, Fabric: cluster.FabricName(), Region: o.region}
 	hashes, err := liveErasures(ctx, cluster, o.region)
 	if err != nil {
@@ -175,7 +181,11 @@ func (o *collectionRestoreFlags) addLiveErasures(ctx context.Context, cluster *c
 	}
 	r.Erasures[name] = append(r.Erasures[name], hashes...)
 	r.OnRegion = func(g node.RestoredRegion) { o.omittedSubjects = g.Erased }
-	return nil
+	dropped, err := droppedErasures(ctx, warnings, cluster, []string{o.region})
+	for _, list := range dropped {
+		err = errors.Join(err, addErasures(r, list))
+	}
+	return err
 }
 
 // liveErasures returns the hashes of the subjects that a running region has erased, or that have left it.

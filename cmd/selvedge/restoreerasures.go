@@ -1,49 +1,41 @@
 package main
 
 import (
+	"context"
 	"encoding/hex"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"os"
 	"slices"
 
+	"github.com/selvedge-db/selvedge/client"
 	"github.com/selvedge-db/selvedge/node"
 )
 
 // If a person (a data subject, in GDPR terms) is erased on Tuesday, restoring Monday's backup would bring their rows back. So a restore
 // accepts lists of erasures, and repeats them. Each list covers one region: a partition of a fabric that only certain locations store.
 
-// erasureList holds the fields of the reply to GET /regions/{region}/erasures that a restore needs. Each record is the hashed
-// name of a person whose rows were erased or moved to another region.
-type erasureList struct {
-	Tenant, Fabric, Region string
-	Result                 []struct {
-		Record string
-		Moved  bool
-	}
-}
-
-// readErasures reads files that each have one or more lists. It skips subjects that have moved, because the backup may have their only copy.
-func readErasures(files []string) (map[node.RegionName][]string, error) {
-	erasures := map[node.RegionName][]string{}
+// readErasures gives r the lists in some files.
+func readErasures(warnings io.Writer, files []string, r *node.Restorer) error {
+	r.Erasures = map[node.RegionName][]string{}
 	for _, name := range files {
 		f, err := os.Open(name)
 		if err == nil {
-			err = errors.Join(decodeErasures(f, erasures), f.Close())
+			err = errors.Join(decodeErasures(warnings, f, r), f.Close())
 		}
 		if err != nil {
-			return nil, usagef("--erasures %s: %v; want the output of `selvedge erasures`", name, err)
+			return usagef("--erasures %s: %v; want the output of `selvedge erasures`", name, err)
 		}
 	}
-	return erasures, nil
+	return nil
 }
 
-func decodeErasures(from io.Reader, erasures map[node.RegionName][]string) error {
-	const hashBytes = 16
+func decodeErasures(warnings io.Writer, from io.Reader, r *node.Restorer) error {
 	for in, lists := json.NewDecoder(from), 0; ; lists++ {
-		var list erasureList
+		var list client.DroppedErasureList // the list of a live region lacks the additional fields
 		switch err := in.Decode(&list); {
 		case errors.Is(err, io.EOF) && lists > 0:
 			return nil
@@ -54,19 +46,58 @@ func decodeErasures(from io.Reader, erasures map[node.RegionName][]string) error
 		case list.Tenant == "" || list.Fabric == "" || list.Region == "":
 			return errors.New("a list lacks its tenant, fabric or region")
 		}
-		name := node.RegionName{Tenant: list.Tenant, Fabric: list.Fabric, Region: list.Region}
-		hashes := erasures[name]
-		for i, subject := range list.Result {
-			hash, err := hex.DecodeString(subject.Record)
-			if err != nil || len(hash) != hashBytes {
-				return fmt.Errorf("record %d of %s is not a hash of %d hexadecimal digits", i+1, name, 2*hashBytes)
-			}
-			if !subject.Moved {
-				hashes = append(hashes, hex.EncodeToString(hash))
-			}
+		warnIfIncomplete(warnings, list)
+		if err := addErasures(r, list); err != nil {
+			return err
 		}
-		erasures[name] = hashes
 	}
+}
+
+// addErasures skips subjects that have moved, because the backup may have their only copy.
+func addErasures(r *node.Restorer, list client.DroppedErasureList) error {
+	const hashBytes = 16
+	name, closedMs := node.RegionName{Tenant: list.Tenant, Fabric: list.Fabric, Region: list.Region}, map[string]int64{}
+	for i, subject := range list.Records {
+		hash, err := hex.DecodeString(subject.Record)
+		if err != nil || len(hash) != hashBytes {
+			return fmt.Errorf("record %d of %s is not a hash of %d hexadecimal digits", i+1, name, 2*hashBytes)
+		}
+		if !subject.Moved {
+			closedMs[hex.EncodeToString(hash)] = subject.Closed
+		}
+	}
+	if len(list.Dropped) > 0 {
+		r.Dropped = append(r.Dropped, node.DroppedErasures{RegionName: name, Creations: list.Dropped, ClosedMs: closedMs})
+	} else {
+		r.Erasures[name] = slices.AppendSeq(r.Erasures[name], maps.Keys(closedMs))
+	}
+	return nil
+}
+
+// droppedErasures fetches the lists of the dropped regions with some names, by default all.
+func droppedErasures(ctx context.Context, warnings io.Writer, cluster *client.Client, names []string) ([]client.DroppedErasureList, error) {
+	lists, err := client.Subjects{Client: cluster}.DroppedErasures(ctx)
+	if hasCode(err, "route-not-found") {
+		fmt.Fprintln(warnings, "warning: the version of this location cannot list the erasures of dropped regions: also use a list from before each drop")
+	} else if err != nil {
+		return nil, fmt.Errorf("erasures of dropped regions: %w", err)
+	}
+	lists = slices.DeleteFunc(lists, func(l client.DroppedErasureList) bool { return len(names) > 0 && !slices.Contains(names, l.Region) })
+	for _, list := range lists {
+		warnIfIncomplete(warnings, list)
+	}
+	return lists, nil
+}
+
+func warnIfIncomplete(w io.Writer, list client.DroppedErasureList) {
+	if list.Problem != "" {
+		fmt.Fprintf(w, "warning: the list of the dropped region %s may be incomplete: %s\n", list.Region, list.Problem)
+	}
+}
+
+func hasCode(err error, code string) bool {
+	refusal, ok := errors.AsType[*client.Error](err)
+	return ok && refusal.Code == code
 }
 
 // reportErasures prints for each region whether its erasure list was applied, and returns the number of erased subjects by region.
@@ -87,7 +118,7 @@ func reportErasures(w io.Writer, lists map[node.RegionName][]string, regions []n
 			erased[g.String()] = g.Erased
 			fmt.Fprintf(w, "warning: data subjects that were erased in %s after the backup are back: restore with --erasures, or erase them again\n", g.RegionName)
 			if len(lists) > 0 {
-				fmt.Fprintf(w, "warning: no list covers %s: if it was dropped, add a list from before that, or drop it again\n", g.RegionName)
+				fmt.Fprintf(w, "warning: no list covers %s: add one that selvedge erasures has printed for its fabric\n", g.RegionName)
 			}
 		}
 	}

@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 	"time"
 
@@ -45,7 +46,7 @@ func (s *subjectCommands) commands() []*cobra.Command {
 	erase.Flags().BoolVar(&s.purgeNow, "now", false, "truncate the history of the regions instead of waiting for it to expire")
 	erase.Flags().BoolVar(&s.wait, "wait", false, "wait until the receipt is complete")
 	list := s.withAction(s.printErasures, &cobra.Command{Use: "erasures [REGION...]", Short: "Export the list of erased and moved data subjects", Args: cobra.ArbitraryArgs,
-		Long:    "Print the hashes of the closed names of some or all regions, as one line of JSON for each region. A restore applies this list.",
+		Long:    "Print the hashes of the closed names of some or all regions, as one line of JSON for each region, including dropped ones. A restore applies this list.",
 		Example: "  selvedge erasures --fabric shop > erasures.jsonl"})
 	return []*cobra.Command{move, s.confirm.flag(erase), list}
 }
@@ -190,6 +191,10 @@ func (s *subjectCommands) printReceipt(w io.Writer, r client.ErasureReceipt) {
 // printErasures prints the erasure lists of the named regions, by default all. A restore applies them, so that an old backup does not
 // bring erased data back. If one region fails, nothing is printed, so that a restore cannot get a partial list.
 func (s *subjectCommands) printErasures(ctx context.Context, names []string) error {
+	dropped, err := droppedErasures(ctx, s.app.err, s.subjects.Client, names)
+	if err != nil {
+		return err
+	}
 	if len(names) == 0 {
 		regions, err := s.subjects.Client.Regions().List(ctx)
 		if err != nil {
@@ -199,18 +204,24 @@ func (s *subjectCommands) printErasures(ctx context.Context, names []string) err
 			names = append(names, r.Name)
 		}
 	}
-	if len(names) == 0 {
+	if len(names)+len(dropped) == 0 {
 		return usagef("the fabric has no regions: name another with --fabric")
 	}
 	var lines []byte
 	for _, name := range names {
 		list, err := s.subjects.Erasures(ctx, name)
-		if err != nil {
+		if hasCode(err, "region-not-found") && slices.ContainsFunc(dropped, func(l client.DroppedErasureList) bool { return l.Region == name }) {
+			continue
+		} else if err != nil {
 			return fmt.Errorf("erasures of region %s: %w", name, err)
 		}
 		line, _ := json.Marshal(list) // strings, numbers and booleans always encode
 		lines = append(append(lines, line...), '\n')
 	}
-	_, err := s.app.data().Write(lines)
+	for _, list := range dropped {
+		line, _ := json.Marshal(list)
+		lines = append(append(lines, line...), '\n')
+	}
+	_, err = s.app.data().Write(lines)
 	return err
 }

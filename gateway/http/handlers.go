@@ -103,6 +103,7 @@ var handlers = map[string]func(*request) error{
 	"moveSubject":           forSubjects(subjectRequest.moveSubject), // moves one person's rows to another region
 	"eraseSubject":          forSubjects(subjectRequest.eraseSubject),
 	"listErasures":          forSubjects(subjectRequest.listErasures),
+	"listDroppedErasures":   forRegionAdmin(regionAdminRequest.listDroppedErasures),
 	"setFabricLocations":    (*request).setFabricLocations,
 	"getFabricMetadata":     (*request).getFabric,
 	"replaceFabricMetadata": (*request).setFabricMetadata,

@@ -42,6 +42,7 @@ var samples = map[string]sample{
 	"moveSubject":              {body: `{"subject":"eu:ana","to":"us"}`, fails: true},
 	"eraseSubject":             {body: `{"subject":"eu:ana"}`, fails: true},
 	"listErasures":             {fails: true},
+	"listDroppedErasures":      {},
 	"getFabricMetadata":        {},
 	"replaceFabricMetadata":    {body: `{"metadata":{}}`},
 	"updateFabricMetadata":     {body: `{"metadata":{}}`},

@@ -79,3 +79,11 @@ func (q subjectRequest) listErasures() error {
 	parent, _ := region.SplitFabric(q.call.FabricName)
 	return q.ok(http.StatusOK, str("tenant", q.call.Tenant), str("fabric", parent), str("region", q.subjects.Region), member("result", value.Array(list...)))
 }
+
+func (q regionAdminRequest) listDroppedErasures() error {
+	lists, err := q.regions.DroppedErasures(q.ctx)
+	if err != nil {
+		return err
+	}
+	return q.result(http.StatusOK, lists)
+}

@@ -18,4 +18,7 @@ var subjects = []Operation{
 		Body: `{subject: string, now?: boolean}`, Replies: `200 ` + receiptReply + `; 202 ` + receiptReply},
 	{Method: "GET", Path: "/regions/{region}/erasures", ID: "listErasures", Summary: "Lists the hashes of the names that were erased or moved away, for a restore.",
 		Replies: `200 {...Ok, tenant: string, fabric: string, region: string, result: [{record: string, closed: integer, moved: boolean, purged: boolean}]}`},
+	{Method: "GET", Path: "/erasures/dropped", ID: "listDroppedErasures", Summary: "Lists the hashes of the names that were erased in dropped regions, for a restore.",
+		Replies: `200 {...Ok, result: [{tenant: string, fabric: string, region: string, dropped: [string], problem?: string, ` +
+			`result: [{record: string, closed: integer, moved: boolean, purged: boolean}]}]}`},
 }
