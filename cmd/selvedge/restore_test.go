@@ -95,6 +95,8 @@ func TestRegionRestoreOmitsErasedAndMovedSubjects(t *testing.T) {
 		return l.command(t, append([]string{"restore", folder, "--collection", "people"}, strings.Fields(args)...)...)
 	}
 	restore("--overwrite").want(t, exitFailed, "--data-region")
+	restore("--atomic --replace").want(t, exitFailed, "no commit spans", "leave --atomic out")
+	restore("--atomic --data-region eu").want(t, exitUsage, "no commit spans", "leave --atomic out")
 	restore("--data-region eu --replace").want(t, exitUsage, "all regions")
 	restore("--data-region eu --as global --overwrite --rows-only").want(t, exitFailed, "not a placed collection")
 	restore("--data-region eu --as copy --rows-only").want(t, exitFailed, "not a placed collection")

@@ -12,6 +12,12 @@ import (
 
 const cleanupTimeout = 10 * time.Second
 
+const (
+	atomicPlacedReason = "--atomic cannot restore a collection in regions or shards, because no commit spans them"
+	atomicPlacedAdvice = "leave --atomic out, and restore each region or shard with --data-region; " +
+		"--as NAME leaves the present collection unchanged, and --overwrite adds the next region or completes an interrupted one"
+)
+
 // loadAtomically fills a staged collection, and publishes it in one commit.
 func (o *collectionRestoreFlags) loadAtomically(ctx context.Context, a *app, cluster *client.Client, file string, d *definitionFile, replace bool) error {
 	if _, late := splitDefinition(d.Collection); late.Properties["invariants"] != nil || d.Collection.Properties["materialized"] != nil {

@@ -58,8 +58,10 @@ func (o *collectionRestoreFlags) check(cmd *cobra.Command) error {
 	case o.name == "":
 		return refuseFlags(cmd, "belongs to --collection", "as", "tenant", "replace", "overwrite", "rows-only", "on-error", "yes",
 			"url", "api-key", "user", "password", "ca", "fabric", "context", "data-region", "atomic")
-	case o.atomic && (o.overwrite || o.rowsOnly || o.region != ""):
-		return usagef("--atomic restores a whole global or local collection: leave out --overwrite, --rows-only and --data-region")
+	case o.atomic && o.region != "":
+		return usagef("%s: %s", atomicPlacedReason, atomicPlacedAdvice)
+	case o.atomic && (o.overwrite || o.rowsOnly):
+		return usagef("--atomic publishes a new collection with its definition, so it contradicts --overwrite and --rows-only: use --replace or --as NAME")
 	case o.replace && o.region != "":
 		return usagef("--replace would drop the rows of all regions: empty this one with selvedge collection truncate --region, then use --overwrite")
 	case o.replace && (o.overwrite || o.rowsOnly):
@@ -129,7 +131,7 @@ func (o *collectionRestoreFlags) checkTarget(ctx context.Context, cluster *clien
 	case err == nil && o.region != "" && !o.overwrite:
 		return true, advise(fmt.Errorf("the collection %s exists", o.target), "--as NAME restores beside it, and --overwrite writes the region's documents into it")
 	case err == nil && o.region == "" && existing.Placement != nil && (o.replace || o.target == o.name):
-		return true, placedRestoreError(o.target)
+		return true, o.placedRestoreError(o.target)
 	case err == nil && !o.replace && !o.overwrite:
 		return true, advise(fmt.Errorf("the collection %s exists", o.target),
 			"--as NAME restores beside it, --replace drops it first, and --overwrite writes the documents into it; "+
@@ -145,7 +147,10 @@ func (o *collectionRestoreFlags) checkTarget(ctx context.Context, cluster *clien
 }
 
 // placedRestoreError is the error for a collection that is stored in regions, if --data-region is missing: one backup may lack some regions.
-func placedRestoreError(name string) error {
+func (o *collectionRestoreFlags) placedRestoreError(name string) error {
+	if o.atomic {
+		return advise(fmt.Errorf("%s is placed: %s", name, atomicPlacedReason), atomicPlacedAdvice)
+	}
 	return advise(fmt.Errorf("the rows of %s are stored in regions", name),
 		"restore each with --data-region, from the backup of one of its members")
 }
@@ -258,7 +263,7 @@ func (o *collectionRestoreFlags) extract(ctx context.Context, a *app, r node.Res
 	switch described, err := source.Collection(ctx, o.name); {
 	case err != nil: // the export reports it
 	case described.Placement != nil && o.region == "":
-		return placedRestoreError(o.name)
+		return o.placedRestoreError(o.name)
 	case described.Placement == nil && o.region != "":
 		return usagef("%s is a global collection in the backup: leave --data-region out", o.name)
 	case o.region != "":
