@@ -23,10 +23,11 @@ import (
 
 const (
 	runGrowth         = 8        // a run reads this many times the documents before it, so that a build shows progress early
-	maxRunBytes       = 4 << 20  // of entries
-	maxRunReadBytes   = 64 << 20 // of documents, because other upkeep waits while they are read
+	maxRunBytes       = 24 << 20 // of entries
+	maxRunDocuments   = 1 << 20  // so that a sparse index shows progress too
+	maxRunReadBytes   = 64 << 20 // of documents in one round, because other upkeep waits while they are read
 	runRoundBytes     = 512 << 10
-	contendedRunBytes = 16 << 10 // replaces runRoundBytes while there are commits that would wait for the round
+	contendedRunBytes = 32 << 10 // replaces runRoundBytes while there are commits that would wait for the round
 )
 
 // indexRun holds the index entries of a range of documents.
@@ -35,10 +36,11 @@ type indexRun struct {
 	index      *schema.Index
 	truncated  clock.Stamp         // the collection's last truncation when the run began
 	deleted    sequencer.Deletions // guarded by the sequencing lock
-	once       sync.Once
+	limit      int64               // the run ends when the build has read this many documents
+	loading    sync.Mutex
 	loaded     atomic.Bool // the fields below belong to load until it is set, and then to the sequencing side
 
-	progress filling // of the build: before the run, and once it is loaded, after it
+	progress filling // of the build, after the documents that the run has read
 	keys     []byte
 	entries  []runEntry // those not written yet
 	err      error
@@ -52,11 +54,11 @@ type runEntry struct {
 
 // beginRun starts the next run of a build. Fabric.upkeepRound loads it after it has released the sequencing lock.
 func beginRun(c *Core, coll *schema.Collection, x *schema.Index, at filling) {
-	r := &indexRun{collection: coll, index: x, truncated: c.truncated[coll.Number], progress: at}
+	r := &indexRun{collection: coll, index: x, truncated: c.truncated[coll.Number], progress: at, limit: at.documents + min(at.documents*runGrowth, maxRunDocuments)}
 	r.deleted.Prefixes = [][]byte{c.keys.IndexSpace(nil, x.Number), c.keys.OrphanSpace(x.Number)}
 	c.upkeep.run = r
 	c.seq.TrackDeletions(&r.deleted)
-	if c.promises.fabric == nil {
+	for c.promises.fabric == nil && !r.loaded.Load() {
 		r.load(c)
 	}
 }
@@ -112,13 +114,21 @@ func (w runWriter) Write(batch kv.Batch, _ clock.Stamp) {
 
 func (r *indexRun) key(e runEntry) []byte { return r.keys[e.from:e.to] }
 
-// load reads and sorts the run, or waits for the goroutine that does.
+// load reads some more documents, and sorts the run once it is complete.
 func (r *indexRun) load(c *Core) {
-	r.once.Do(func() {
-		r.err = r.read(c)
+	r.loading.Lock()
+	defer r.loading.Unlock()
+	if r.loaded.Load() {
+		return
+	}
+	if r.err = r.read(c); r.err != nil || r.progress.next == nil || r.isFull() {
 		r.sort()
 		r.loaded.Store(true)
-	})
+	}
+}
+
+func (r *indexRun) isFull() bool {
+	return r.progress.documents >= r.limit || len(r.keys) >= maxRunBytes
 }
 
 func (r *indexRun) read(c *Core) error {
@@ -128,7 +138,7 @@ func (r *indexRun) read(c *Core) error {
 		return err
 	}
 	defer func() { _ = it.Close() }()
-	b, limit := newIndexBuild(c, r.collection, r.index, nil), at.documents*(1+runGrowth)
+	b := newIndexBuild(c, r.collection, r.index, nil)
 	at.next = nil
 	for size := 0; at.next == nil && it.Next(); {
 		space, entries, err := b.entries(it.Key(), it.Value())
@@ -143,7 +153,7 @@ func (r *indexRun) read(c *Core) error {
 		if at.documents++; at.documents%scanYieldInterval == 0 {
 			yieldToCommits(c)
 		}
-		if size += len(it.Value()); at.documents >= limit || size >= maxRunReadBytes || len(r.keys) >= maxRunBytes {
+		if size += len(it.Value()); size >= maxRunReadBytes || r.isFull() {
 			at.next = append(bytes.Clone(it.Key()), 0)
 		}
 	}
