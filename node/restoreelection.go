@@ -94,7 +94,9 @@ func (e *restoreElections) continuesAlone(c *candidate) bool {
 	case members != 1 || c.reg.Alone:
 		return members > 0 && c.reg.Alone
 	case c.reg.ID == systemID:
-		return !slices.ContainsFunc(n.cfg.Mesh.Join, func(address string) bool { return address != n.cfg.Mesh.Advertise })
+		// In a planet that once had other locations, mesh.join may be left over from that time.
+		hadOthers := slices.ContainsFunc(c.report.Logs, func(l election.Log) bool { return l.Location != n.cfg.Location.Name })
+		return hadOthers || n.cfg.Mesh.Create || !slices.ContainsFunc(n.cfg.Mesh.Join, func(address string) bool { return address != n.cfg.Mesh.Advertise })
 	}
 	planet, restoring := e.planet()
 	for name := range planet {

@@ -79,6 +79,16 @@ func TestRestoreWaitsForConfiguredLocations(t *testing.T) {
 	s.awaitStatus(200, "fra", "GET", "/collection/late", "")
 }
 
+// lon has continued alone, and its mesh.join still names fra.
+func TestRestoreOfTheLastLocationIgnoresMeshJoin(t *testing.T) {
+	t.Parallel()
+	s := newShop(t, "fra", "lon")
+	s.stop("fra")
+	s.restoreFrom(s.backUp("lon"), "lon", true)
+	s.restoreFrom(s.backUp("lon"), "lon", false)
+	s.shopRequest("lon", "POST", "/collection", `{"name":"later"}`)
+}
+
 // Each location has written without hearing the other. lon has the newer backup.
 func TestRestoreMergesBackups(t *testing.T) {
 	t.Parallel()
@@ -130,6 +140,7 @@ func TestRestoreRefusesDivergedBackups(t *testing.T) {
 		t.Fatal(err)
 	}
 	s.start("fra")
+	s.start("lon")
 	makeCollection(t, s.at("fra", "_system"), "kept")
 	backups["fra"] = s.backUp("fra")
 	s.restoreAll(backups)
