@@ -105,7 +105,7 @@ func (n *Node) answer(ctx context.Context, from, method string, body []byte) ([]
 	case methodRestorePoll:
 		return n.elections.serve(from, body)
 	case methodRestoreLog, methodRestoreErasures:
-		return n.elections.serveBackup(method, body)
+		return n.elections.serveBackup(from, method, body)
 	case methodEvictionOrder:
 		return nil, new(evictionOrder).serve(ctx, n, body)
 	case methodStanding: // asks for the membership status of the caller's replicas

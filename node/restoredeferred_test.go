@@ -4,6 +4,8 @@ import (
 	"encoding/json"
 	"reflect"
 	"testing"
+
+	"github.com/selvedge-db/selvedge/cluster/election"
 )
 
 func TestFormatOfDeferredErasures(t *testing.T) {
@@ -25,5 +27,21 @@ func TestFormatsOfAPlanetRestore(t *testing.T) {
 	}
 	if request, _ := json.Marshal(backupRequest{"f", 1, 5}); string(request) != `{"fabric":"f","origin":1,"after":"5"}` {
 		t.Errorf("the wire format has changed: %s", request)
+	}
+}
+
+func TestOnlyMembersReadTheBackupOfARegion(t *testing.T) {
+	t.Parallel()
+	c := &candidate{reg: registration{ID: "f", Tenant: "demo", Name: "shop.eu"}}
+	c.listing.Locations = map[string]bool{"par": true}
+	c.report.Logs = []election.Log{{Origin: 1, Location: "fra"}, {Origin: 2, Location: "lon", Closed: true}}
+	for location, want := range map[string]bool{"fra": true, "par": true, "lon": false, "nyc": false} {
+		if c.sharesLogWith(location) != want {
+			t.Errorf("%s: want %t", location, want)
+		}
+	}
+	e := restoreElections{candidate: c}
+	if batch, err := e.serveBackup("nyc", methodRestoreLog, []byte(`{"fabric":"f","origin":1}`)); batch != nil || err != nil {
+		t.Errorf("nyc got %q, %v", batch, err)
 	}
 }

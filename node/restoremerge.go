@@ -1,6 +1,7 @@
 package node
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -29,8 +30,16 @@ type backupRequest struct {
 	After  clock.Time   `json:"after,string"`
 }
 
+func (c *candidate) isRegion() bool { return refOf(c.reg.Tenant, c.reg.Name).Region != "" }
+
+// sharesLogWith keeps a region's rows from a location that is a member neither by the directory nor by the backup.
+func (c *candidate) sharesLogWith(location string) bool {
+	_, wasMember := election.Members([]election.Report{c.report})[location]
+	return !c.isRegion() || wasMember || c.listing.Locations[location] && !c.report.Dropped
+}
+
 // serveBackup holds the lock while it reads, because the end of the candidacy deletes the copy.
-func (e *restoreElections) serveBackup(method string, body []byte) ([]byte, error) {
+func (e *restoreElections) serveBackup(from, method string, body []byte) ([]byte, error) {
 	var request backupRequest
 	if err := json.Unmarshal(body, &request); err != nil {
 		return nil, &mesh.CallError{Code: "malformed", Message: err.Error()}
@@ -47,6 +56,9 @@ func (e *restoreElections) serveBackup(method string, body []byte) ([]byte, erro
 			return nil, err
 		}
 		return json.Marshal(c.reg.Erasures.with(deferredErasures{Subjects: applied, Unknown: true}))
+	}
+	if !c.sharesLogWith(from) {
+		return nil, nil // the caller reports that it cannot merge this backup
 	}
 	batch, _, err := c.core.ReadLog(request.Origin, request.After, restoreBatchBytes)
 	if errors.Is(err, fabric.ErrTrimmed) || errors.Is(err, fabric.ErrUnlinked) {
@@ -83,7 +95,7 @@ func (e *restoreElections) merge(ctx context.Context, c *candidate, from electio
 	case copied > 0:
 		n.log.Info("merged the writes that only another backup had", "fabric", c.reg.ID, "from", from.Location, "bytes", copied)
 	}
-	if c.reg.Erasures == nil { // it is no region, or the restore has applied its erasures
+	if !c.isRegion() {
 		return nil
 	}
 	var erasures deferredErasures
@@ -94,7 +106,8 @@ func (e *restoreElections) merge(ctx context.Context, c *candidate, from electio
 	if err == nil {
 		e.mu.Lock()
 		defer e.mu.Unlock()
-		c.reg.Erasures = c.reg.Erasures.with(erasures)
+		// The restore of an only member has applied its own list already, or has warned that it had none.
+		c.reg.Erasures = cmp.Or(c.reg.Erasures, &deferredErasures{}).with(erasures)
 	}
 	return err
 }

@@ -128,6 +128,24 @@ func TestRestoreMergesBackups(t *testing.T) {
 	}
 }
 
+// fra has become the only member of uk, and only lon's restore has the list for it.
+func TestRestoreAppliesTheListOfAFormerMember(t *testing.T) {
+	t.Parallel()
+	s := newShop(t, "fra", "lon")
+	s.shopRequest("fra", "POST", "/regions", `{"name":"uk","locations":["fra","lon"],"outside":"forward"}`)
+	s.shopRequest("fra", "POST", "/collection", placedByKey)
+	s.shopRequest("fra", "POST", "/document/people", `{"_key":"uk:eve"}`)
+	uk := s.at("fra", "shop.uk")
+	same(t, uk, s.at("lon", "shop.uk"))
+	backups := map[string]string{"lon": s.backUp("lon")}
+	s.shopRequest("fra", "PATCH", "/regions/uk", `{"locations":["fra"]}`)
+	eventually(t, "lon has left uk", func() bool { return len(uk.Status().Members.Counted()) == 1 })
+	backups["fra"] = s.backUp("fra")
+	s.restoreAll(backups)
+	s.startInOrder("waits for 1 of the other locations", "fra", "lon")
+	s.awaitStatus(410, "fra", "GET", "/document/people/uk:eve", "")
+}
+
 // fra was once restored alone, so lon's backup is of a history that fra has abandoned.
 func TestRestoreRefusesDivergedBackups(t *testing.T) {
 	t.Parallel()
