@@ -306,7 +306,7 @@ func (a *app) backupCommand() *cobra.Command {
 			if progress.IsTerminal(a.err) {
 				fmt.Fprintln(a.err, "copying and verifying; this takes as long as it takes to read all of the location's data")
 			}
-			if err := c.Backup(cmd.Context(), folder); err != nil {
+			if err := progress.While(a.err, "copying and verifying", func() error { return c.Backup(cmd.Context(), folder) }); err != nil {
 				return fmt.Errorf("backup: %w", err)
 			}
 			return a.print(map[string]string{"folder": folder}, func(w io.Writer) { fmt.Fprintf(w, "copied to %s\n", folder) })

@@ -204,7 +204,8 @@ func (q *request) backUp() error {
 	if f.err != nil {
 		return f.err
 	}
-	if err := q.server.service.Backup(q.ctx, &q.call, folder); err != nil {
+	// A backup reads all data, so it has no deadline.
+	if err := q.server.service.Backup(q.hr.Context(), &q.call, folder); err != nil {
 		return err
 	}
 	return q.ok(http.StatusOK, str("path", folder))

@@ -195,11 +195,11 @@ func (o *opaque) forward(ctx context.Context, to dispatch.Destination) (err erro
 	return peer.ToMachine(o.w, o.hr, to, o.trip.Hops, o.patience(to))
 }
 
-// patience returns how long a machine may take to begin its reply. The deadline of an import or a batch counts for each of its parts, and a
-// feed may wait for events, so these go on while the machine is alive.
+// patience returns how long a machine may take to begin its reply. The deadline of an import or a batch counts for each of its parts, a
+// backup has none, and a feed may wait for events, so these go on while the machine is alive.
 func (o *opaque) patience(to dispatch.Destination) peer.Patience {
 	op := o.trip.Operation
-	if to.Timeout == 0 || op.Class == operation.Streams || op.Regional == operation.ByParts || op.LongRunning && op.Class == operation.Writes {
+	if to.Timeout == 0 || op.Class == operation.Streams || op.Regional == operation.ByParts || op.LongRunning && op.Class == operation.Writes || op.ID == "backUp" {
 		return peer.Patience{Timeout: to.Timeout, WhileAlive: true}
 	}
 	wait, _ := query(o.hr.URL.RawQuery).pollTime() // the peer refuses a malformed one
