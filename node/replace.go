@@ -151,6 +151,9 @@ func (n *Node) resumeRestored(ctx context.Context, reg registration) error {
 	switch {
 	case err != nil:
 		return err
+	case c.successor != "":
+		n.elections.checkCovered(ctx, c, c.successor)
+		return n.elections.discard(c)
 	case outcome == election.Continue:
 		n.log.Warn("no location runs the fabric, and this one has its newest backup: continuing from it", "fabric", reg.ID)
 		if reg.ID == systemID {

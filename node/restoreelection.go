@@ -8,6 +8,7 @@ import (
 	"maps"
 	"slices"
 	"sync"
+	"sync/atomic"
 
 	"github.com/selvedge-db/selvedge/clock"
 	"github.com/selvedge-db/selvedge/cluster"
@@ -28,6 +29,8 @@ type restoreElections struct {
 	mu        sync.Mutex
 	candidate *candidate // the fabric that the start waits for
 	reason    string     // why it waits, for the health page
+
+	sawOlderVersion atomic.Bool // a location cannot answer polls, so only a join finds its fabrics
 }
 
 // candidate is a restored copy that has neither continued nor rejoined. The lock of restoreElections guards changes to reg and report.
@@ -36,6 +39,8 @@ type candidate struct {
 	core    *fabric.Core
 	listing listing.Listing
 	report  election.Report
+
+	successor string // see findSuccessor
 
 	// The last poll of the system fabric has found these.
 	members    map[string]string // see election.Members
@@ -159,7 +164,7 @@ func (e *restoreElections) serve(from string, body []byte) ([]byte, error) {
 	return json.Marshal(own)
 }
 
-// joinOrElect asks to join as reg, and polls between the attempts. The reply is valid if the outcome is election.Join.
+// joinOrElect asks to join as reg, and polls between the attempts. The reply is valid if the outcome is election.Join and c has no successor.
 func (e *restoreElections) joinOrElect(ctx context.Context, reg registration, c *candidate) (election.Outcome, cluster.JoinReply, error) {
 	e.mu.Lock()
 	e.candidate = c
@@ -175,12 +180,18 @@ func (e *restoreElections) joinOrElect(ctx context.Context, reg registration, c 
 		return append(e.node.joinTargets(reg), slices.Sorted(maps.Keys(tried))...)
 	}
 	_, err := e.node.run(ctx, func(now int64, last cluster.Outcome) cluster.Effect {
-		effect := join.Next(now, last)
+		var effect cluster.Effect = cluster.Sleep{Millis: joinRetry.Milliseconds()}
+		if last.Err != nil || c.mayJoin(replies) || e.sawOlderVersion.Load() {
+			effect = join.Next(now, last)
+		}
 		if _, failed := effect.(cluster.Sleep); !failed || now < due {
 			return effect
 		}
 		var voters []string
 		voters, replies = e.poll(ctx, c)
+		if c.successor = c.findSuccessor(replies); c.successor != "" {
+			return cluster.Done{}
+		}
 		// Without any copy of the system fabric the location cannot start.
 		if o := e.decide(ctx, c, voters, replies); o == election.Continue || o == election.Lost && reg.ID != systemID {
 			outcome = o
@@ -313,6 +324,9 @@ func (e *restoreElections) ask(ctx context.Context, id string, addresses []strin
 			defer cancel()
 			reply, err := e.node.transport.Call(ctx, address, methodRestorePoll, body)
 			<-slots
+			if refusal, ok := errors.AsType[*mesh.CallError](err); ok && refusal.Code == codeUnknownMethod {
+				e.sawOlderVersion.Store(true)
+			}
 			var r election.Report
 			mu.Lock()
 			defer mu.Unlock()

@@ -112,9 +112,9 @@ func (e *restoreElections) merge(ctx context.Context, c *candidate, from electio
 	return err
 }
 
-// checkCovered warns if the anchor that has admitted this location lacks commits of its backup, which a running fabric does not merge.
-func (e *restoreElections) checkCovered(ctx context.Context, c *candidate, anchor string) {
-	replies, _ := e.ask(ctx, c.reg.ID, []string{anchor})
+// checkCovered warns if the member at an address lacks commits of this location's backup, which a running fabric does not merge.
+func (e *restoreElections) checkCovered(ctx context.Context, c *candidate, address string) {
+	replies, _ := e.ask(ctx, c.reg.ID, []string{address})
 	if len(replies) > 0 && len(replies[0].Logs) > 0 && !c.report.Dropped && !replies[0].Covers(c.report.Copy) {
 		e.reportUnmerged(c.reg, c.report.Location)
 	}

@@ -144,6 +144,15 @@ func TestRestoreAppliesTheListOfAFormerMember(t *testing.T) {
 	s.restoreAll(backups)
 	s.startInOrder("waits for 1 of the other locations", "fra", "lon")
 	s.awaitStatus(410, "fra", "GET", "/document/people/uk:eve", "")
+	joins := 0
+	for _, m := range s.at("fra", "shop.uk").Status().Members.Members() {
+		if m.Name == "lon" {
+			joins++
+		}
+	}
+	if joins != 1 {
+		t.Errorf("lon has joined uk %d times, although it had left", joins)
+	}
 }
 
 // fra was once restored alone, so lon's backup is of a history that fra has abandoned.

@@ -1,0 +1,43 @@
+package node
+
+import (
+	"slices"
+
+	"github.com/selvedge-db/selvedge/cluster/election"
+)
+
+// A location may have left a region after its backup. It still offers that backup to the election, but must not join again: an anchor
+// admits any former member, which would copy the region's present rows.
+
+func (c *candidate) isDelisted() bool {
+	return c.isRegion() && !c.report.Dropped && !c.listing.Locations[c.report.Location]
+}
+
+// mayJoin is true for a delisted location only if a running member still counts it. It then has to join in order to leave.
+func (c *candidate) mayJoin(replies []election.Report) bool {
+	return !c.isDelisted() || slices.ContainsFunc(replies, func(r election.Report) bool {
+		_, counted := election.Members([]election.Report{r})[c.report.Location]
+		return r.Member && counted
+	})
+}
+
+// findSuccessor returns the address of a location that runs the region without this one, or "".
+func (c *candidate) findSuccessor(replies []election.Report) string {
+	if i := slices.IndexFunc(replies, func(r election.Report) bool { return r.Member && len(r.Logs) > 0 }); i >= 0 && !c.mayJoin(replies) {
+		return replies[i].Address
+	}
+	return ""
+}
+
+// discard deletes the restored copy of a region that runs without this location.
+func (e *restoreElections) discard(c *candidate) error {
+	n := e.node
+	n.log.Info("this location has left the region since its backup: deleting the restored copy", "fabric", c.reg.ID)
+	if err := n.destroy(c.reg.Number); err != nil {
+		return err
+	}
+	if err := newFilePurger(n.db, n.cfg.Data, &n.shared, n.log).markDeparted(c.reg.Number); err != nil { // the purge follows the start
+		return err
+	}
+	return n.registry.drop(c.reg.ID, c.origin())
+}
