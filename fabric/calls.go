@@ -231,7 +231,7 @@ func (f *Fabric) Truncate(ctx context.Context, collection string) error {
 	if err := f.markSystem(ctx); err != nil {
 		return err
 	}
-	mayDefer := f.FeatureLevel() >= feature.Layouts
+	mayDefer := lastKnownLevel(f) >= feature.Layouts
 	if ok && mayDefer {
 		if err := f.Core().promises.scanForTruncation(ctx, in); err != nil {
 			return f.pipeline.withCode(err)

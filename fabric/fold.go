@@ -107,6 +107,9 @@ func (c *Core) foldOne(qkey []byte) (bool, error) {
 		}
 		work.Deletes = append(work.Deletes, sequencer.Put{Key: c.keys.Hidden(collection.Number, d.key)})
 	}
+	if !doc.Exists() && doc.Stable(c.pub.stable) && c.pub.mayRestamp(collection, doc.Touched()) {
+		return false, nil
+	}
 	if doc.Fold(c.pub.foldable(collection), collection.CRDT) {
 		work.Deletes = append(work.Deletes, done, sequencer.Put{Key: d.dkey, Guard: guard(d.dkey)})
 		c.counters.Purges++

@@ -191,7 +191,7 @@ func (ts *truncations) upkeep(wallMs int64) (more bool, err error) {
 // dropped collection it only reports the removals.
 func (ts *truncations) sweep(coll *schema.Collection, dropped bool, work *sequencer.Prepared, wallMs int64) (next string, err error) {
 	c, state := ts.core, ts.unfinished[coll.Number]
-	final := c.pub.foldable(coll).Covers(state.Stamp) && len(coll.ReferencedBy) == 0
+	final := c.pub.foldable(coll).Covers(state.Stamp) && len(coll.ReferencedBy) == 0 && !c.pub.mayRestamp(coll, state.Stamp)
 	records, size := 0, 0
 	var removals removalList
 	err = each(ts.store.DB, c.keys.Document(nil, coll.Number, state.Next), layout.End(c.keys.DocumentSpace(coll.Number)), func(dkey, record []byte) (err error) {

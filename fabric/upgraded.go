@@ -13,12 +13,18 @@ import (
 )
 
 // Definitions have to merge above all in a partition, but a location that restarts in one cannot ask for the versions of the others.
-// So it stores which members it has known to have feature.MergedDefinitions.
+// So it stores which members it has known to have feature.MergedDefinitions. Truncations need the same for feature.Layouts.
+
+// layoutsMarker follows the stored origins if they also had feature.Layouts. It is no member's origin, so older versions ignore it.
+const layoutsMarker = 0
 
 // MergesDefinitions reports whether all members had feature.MergedDefinitions when they were last heard, even before a restart.
-func (f *Fabric) MergesDefinitions() bool {
+func (f *Fabric) MergesDefinitions() bool { return lastKnownLevel(f) >= feature.MergedDefinitions }
+
+// lastKnownLevel is Fabric.FeatureLevel or, while that is unknown, a level that all members had before the restart. It may be 0.
+func lastKnownLevel(f *Fabric) uint32 {
 	if level := f.FeatureLevel(); level != 0 {
-		return level >= feature.MergedDefinitions
+		return level
 	}
 	core := f.Core()
 	upgraded := map[uint32]bool{}
@@ -26,7 +32,13 @@ func (f *Fabric) MergesDefinitions() bool {
 		upgraded[binary.BigEndian.Uint32(rest)] = true
 	}
 	isUnknown := func(m member.Member) bool { return !upgraded[uint32(m.Origin)] }
-	return len(upgraded) > 0 && !slices.ContainsFunc(core.state.Load().members.Counted(), isUnknown)
+	switch {
+	case len(upgraded) == 0 || slices.ContainsFunc(core.state.Load().members.Counted(), isUnknown):
+		return 0
+	case upgraded[layoutsMarker]:
+		return feature.Layouts
+	}
+	return feature.MergedDefinitions
 }
 
 // mergesDefinitions is MergesDefinitions for a change of coll. If that has parts, a member that was never heard needed the level to join.
@@ -50,6 +62,9 @@ func storeUpgradedMembers(f *Fabric) {
 		for i := range members {
 			origins = binary.BigEndian.AppendUint32(origins, uint32(members[i].Origin))
 		}
+	}
+	if level >= feature.Layouts {
+		origins = binary.BigEndian.AppendUint32(origins, layoutsMarker)
 	}
 	if bytes.Equal(origins, *f.Core().promises.upgraded.Load()) {
 		return

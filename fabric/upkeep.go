@@ -69,6 +69,20 @@ func (p *published) foldable(collection *schema.Collection) clock.Vector {
 	return p.stable
 }
 
+// mayRestamp reports whether a truncation can still arrive that has missed an entry before a removal. It would give the tombstone its
+// own stamp (truncation.Removal), and a reference might then retain the document, so no location may have folded it.
+func (p *published) mayRestamp(collection *schema.Collection, removed clock.Stamp) bool {
+	if collection.Local || collection.Derived {
+		return false
+	}
+	for _, row := range p.vector {
+		if p.stable.At(row.Origin) < min(row.Time, removed.Time) {
+			return true
+		}
+	}
+	return false
+}
+
 // decode reads a stored record, folded to what is stable. Absent records give an empty document.
 func (c *Core) decode(record []byte, collection *schema.Collection, state *published) (*crdt.Document, error) {
 	doc := crdt.New()
@@ -77,7 +91,7 @@ func (c *Core) decode(record []byte, collection *schema.Collection, state *publi
 		if doc, err = codec.DecodeDocument(record); err != nil {
 			return nil, err
 		}
-		if len(collection.ReferencedBy) > 0 && !doc.Exists() {
+		if !doc.Exists() && (len(collection.ReferencedBy) > 0 || state.mayRestamp(collection, doc.Touched())) {
 			return doc, nil // a reference may still show it again, with all that it held
 		}
 		if doc.Fold(state.foldable(collection), collection.CRDT) {
