@@ -58,6 +58,9 @@ func firstExpiry(c *Core) (int64, error) {
 		if !coll.Expiring() {
 			continue
 		}
+		if buildsExpiry(coll) {
+			return 0, nil // the build adds expiry entries without a commit, which would reset the deadline
+		}
 		expired := layout.Number(c.keys.Space(nil, layout.Expired), coll.Number)
 		if keys, err := c.take(expired, layout.End(expired), 1); err != nil || len(keys) > 0 {
 			return 0, err
