@@ -90,13 +90,7 @@ func (c *Core) expelled(p *Prepared, collection *schema.Collection) ([]Write, er
 		}
 		return nil
 	}
-	if p.inOrder {
-		return out, c.eachRecord(collection.Number, visit)
-	}
-	space := c.keys.DocumentSpace(collection.Number)
-	err := each(c.db, space, layout.End(space), func(key, data []byte) error {
-		return visit(append([]byte(nil), key...), append([]byte(nil), data...))
-	})
+	err := expiredRecords{core: c, collection: collection, upToMs: p.judgedMs, unlocked: !p.inOrder}.each(visit)
 	return out, err
 }
 

@@ -38,7 +38,8 @@ func (m *merging) noteEndedExpiry(d *writing, id schema.Identity) error {
 // does not list them. As after any purge, only inserts of them can still arrive. Call it after the entry's own changes.
 func (m *merging) expirePurged() error {
 	for _, rule := range m.endedExpiry {
-		err := m.core.eachRecord(rule.Number, func(dkey, record []byte) error {
+		coll, _ := m.core.schema.Numbered(rule.Number)
+		err := expiredRecords{core: m.core, collection: coll, upToMs: m.entry.Stamp.Time.Millis()}.each(func(dkey, record []byte) error {
 			d := &writing{collection: rule, key: string(dkey[documentKeyOffset:]), dkey: dkey}
 			if err := d.before(record); err != nil || !d.expired(m.entry.Stamp.Time.Millis()) || m.merged(dkey) != nil {
 				return err
@@ -53,7 +54,7 @@ func (m *merging) expirePurged() error {
 			if _, err := doc.Merge(m.entry.Stamp, m.seen, crdt.Op{Kind: crdt.OpExpire}, nil); err != nil {
 				return err
 			}
-			d.collection, _ = m.core.schema.Numbered(rule.Number)
+			d.collection = coll
 			if err := d.before(record); err != nil {
 				return err
 			}

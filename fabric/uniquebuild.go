@@ -188,8 +188,10 @@ func resolveUniqueBuilds(ctx context.Context, f *Fabric) (resolved bool, err err
 
 // dropViolatedIndex also logs the drop, because the request for the index may have ended.
 func dropViolatedIndex(ctx context.Context, f *Fabric, coll *schema.Collection, x *schema.Index) error {
+	exists := false
 	err := f.SchemaUpdate(ctx, func(s *schema.Schema) ([]Write, error) {
-		if now, ok := s.Numbered(coll.Number); !ok || !slices.ContainsFunc(now.Indexes, func(y schema.Index) bool { return y.Number == x.Number }) {
+		now, ok := s.Numbered(coll.Number)
+		if exists = ok && slices.ContainsFunc(now.Indexes, func(y schema.Index) bool { return y.Number == x.Number }); !exists {
 			return nil, nil
 		}
 		return DropIndex(coll.Name, x.Name, new(Index))(s)
@@ -197,12 +199,7 @@ func dropViolatedIndex(ctx context.Context, f *Fabric, coll *schema.Collection, 
 	if err != nil {
 		return err
 	}
-	first := false
-	f.pipeline.betweenGroups(func(c *Core) {
-		_, first = c.filling[x.Number]
-		delete(c.filling, x.Number)
-	})
-	if log := f.cfg.Options.OnUpkeepError; first && log != nil {
+	if log := f.cfg.Options.OnUpkeepError; exists && log != nil {
 		log(fmt.Errorf("the unique index %s of %s was not created, because two documents have the same value: create it again to learn their keys", x.Name, coll.Name))
 	}
 	return nil
