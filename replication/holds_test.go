@@ -146,3 +146,26 @@ func TestHoldDelaysOnlyCausalSuccessors(t *testing.T) {
 		})
 	}
 }
+
+// Heartbeats keep arriving during a hold, and vouch for times after the deferred entry.
+func TestDeferredEntryHoldsBackWatermarkAndStability(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		all := startMembers(t, "a", "b")
+		a, b := all["a"], all["b"]
+		tx := a.hold("hot")
+		b.insert("hot")
+		hot := clock.Stamp{Time: b.Seen().At(2), Origin: 2}
+		for _, applied := range []bool{false, true} {
+			time.Sleep(7 * replicationTime)
+			a.expect(applied, "hot")
+			watermark, stable := fabric.ReportOf(a.Fabric).Watermark, fabric.ReportOf(b.Fabric).Stable
+			if (watermark >= hot.Time) != applied || stable.Covers(hot) != applied {
+				t.Errorf("entry %s, applied %v: the watermark is %s, and stable is %s", hot, applied, watermark, stable)
+			}
+			if !applied {
+				a.check(tx.Rollback())
+			}
+		}
+	})
+}
