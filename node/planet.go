@@ -469,9 +469,8 @@ func (n *Node) refusal(err error) error {
 	return api.Fail(api.Refused, "%v", err)
 }
 
-// Backup writes a consistent copy of the store to a folder or an object store, and verifies it. The end of ctx cancels a copy to a
-// folder, and deletes the folder.
-func (n *Node) Backup(ctx context.Context, folder string) error {
+// Backup writes a consistent copy of the store to a folder or an object store, and verifies it. That may take longer than the deadline of a request.
+func (n *Node) Backup(_ context.Context, folder string) error {
 	if s3.IsURL(folder) {
 		return n.backups.snapshot(n.ctx, folder)
 	}
@@ -479,10 +478,7 @@ func (n *Node) Backup(ctx context.Context, folder string) error {
 		return api.Fail(api.BadParameter, "folder %s exists already, or cannot be reached: a backup needs a new one", folder)
 	}
 	began := n.guard.trusted.WallMs()
-	ctx, cancel := context.WithCancel(ctx)
-	defer cancel()
-	defer context.AfterFunc(n.ctx, cancel)()
-	err := n.db.Backup(ctx, folder)
+	err := n.db.Backup(n.ctx, folder)
 	if err == nil {
 		if err := n.registry.setLastBackup(began); err != nil {
 			n.log.Warn("the backup is complete, but the metrics will not show it", "error", err)

@@ -1,8 +1,6 @@
 package node_test
 
 import (
-	"context"
-	"errors"
 	"fmt"
 	"net/http"
 	"os"
@@ -237,17 +235,4 @@ func TestRestoredSoleSurvivorTakesOverOwnership(t *testing.T) {
 	s.at("syd", "shop")
 	s.publishSales("syd", 2)
 	s.awaitMessages("fra", "totals", runningCounts(2)...)
-}
-
-func TestCancelledBackupLeavesNoFolder(t *testing.T) {
-	t.Parallel()
-	s := newServed(t, 1, "fra")
-	s.stop("fra") // the next start writes a table for the backup to verify
-	ctx, cancel := context.WithCancel(t.Context())
-	cancel()
-	folder := filepath.Join(t.TempDir(), "backup")
-	err := s.start("fra").Backup(ctx, folder)
-	if _, statErr := os.Stat(folder); !errors.Is(err, context.Canceled) || !errors.Is(statErr, os.ErrNotExist) {
-		t.Errorf("the backup: %v; its folder: %v", err, statErr)
-	}
 }

@@ -204,8 +204,7 @@ func (q *request) backUp() error {
 	if f.err != nil {
 		return f.err
 	}
-	// A backup reads all data, so it has no deadline.
-	if err := q.server.service.Backup(q.hr.Context(), &q.call, folder); err != nil {
+	if err := q.server.service.Backup(q.ctx, &q.call, folder); err != nil {
 		return err
 	}
 	return q.ok(http.StatusOK, str("path", folder))

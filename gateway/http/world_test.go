@@ -455,6 +455,12 @@ func (w *world) SetAnchor(_ context.Context, _, _, location string, force bool) 
 	}
 	return nil
 }
+func (w *world) Backup(_ context.Context, folder string) error {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.backups = append(w.backups, folder)
+	return nil
+}
 func (w *world) Health() api.Health { return w.health }
 
 // answer is what a request got.

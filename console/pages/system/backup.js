@@ -16,10 +16,9 @@ export function backupTab(panel, { source, context, signal }) {
     const folder = path.value.trim()
     const begin = performance.now()
     button.disabled = true
-    replace(result, busy('Writing the backup; this may take minutes, and closing the console cancels it'))
+    replace(result, busy('Writing the backup; this may take minutes'))
     try {
-      // The call has no signal, because leaving the tab would otherwise cancel the backup.
-      const reply = await source.api.call('POST', '/backup', { body: { path: folder }, timeout: 0 })
+      const reply = await source.api.call('POST', '/backup', { body: { path: folder }, signal: both, timeout: 0 })
       replace(result, h('p', {}, h('span', { class: 'badge good' }, 'Done'), ` The backup is in ${visible(reply.path ?? folder)}. It took ${ms(performance.now() - begin)}.`))
       context.toast('good', 'The backup is written.')
     } catch (error) {
