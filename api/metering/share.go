@@ -31,6 +31,8 @@ type scheduler struct {
 	queued     atomic.Int64 // requests that wait for one
 	busyTime   atomic.Int64 // work since a core was last idle
 
+	lastDelayedWrite atomic.Int64 // when a write last found all cores busy; 0 for never
+
 	mu          sync.Mutex // guards the fields below and the queues of tenants
 	waiting     []*Tenant  // tenants with queued requests
 	virtualTime int64      // the usage of the tenant that was admitted last
@@ -175,6 +177,15 @@ func (m *Meter) dequeue(t *Tenant, turn chan struct{}) bool {
 	m.queued.Add(-1)
 	m.handoffs++
 	return true
+}
+
+func (m *Meter) isSaturated() bool { return m.running.Load() >= int64(m.Cores) }
+
+// delaysWrites reports whether long work should yield even within its tenant. A commit passes several goroutines, each of which would
+// wait for a preemption while that work has all cores.
+func (m *Meter) delaysWrites(now time.Duration) bool {
+	last := m.lastDelayedWrite.Load()
+	return last != 0 && int64(now)-last < int64(inactiveAfter) && m.isSaturated()
 }
 
 // pollNetwork idles a core for a moment after it has worked without a break. While all cores are busy, the Go runtime polls the network only

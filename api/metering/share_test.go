@@ -85,6 +85,32 @@ func TestSingleTenantNeverWaits(t *testing.T) {
 	})
 }
 
+func TestLongWorkPausesOnlyForWritesWithoutACore(t *testing.T) {
+	t.Parallel()
+	for _, c := range []struct {
+		cores  int
+		class  Class
+		pauses bool
+	}{{2, Writes, true}, {2, Reads, false}, {3, Writes, false}} {
+		synctest.Test(t, func(t *testing.T) {
+			s := &simulation{T: t}
+			s.open(c.cores)
+			var pauses atomic.Int64
+			s.Timer = func(d time.Duration) env.Timer { pauses.Add(1); return env.RealClock().Timer(d) }
+			s.startClients("alone", 2, 100*time.Millisecond, 0)
+			time.Sleep(10 * time.Millisecond)
+			var w Work
+			if err := s.Begin(t.Context(), &w, "alone", c.class); err != nil {
+				t.Error(err)
+			}
+			s.End(&w)
+			if s.close(0); pauses.Load() > 0 != c.pauses {
+				t.Errorf("%+v: %d pauses", c, pauses.Load())
+			}
+		})
+	}
+}
+
 func TestShortRequestsOvertakeLongOnes(t *testing.T) {
 	t.Parallel()
 	for _, cores := range []int{1, 2, 8} {

@@ -2,6 +2,7 @@ package metering
 
 import (
 	"context"
+	"runtime"
 	"time"
 )
 
@@ -91,6 +92,9 @@ func (m *Meter) End(w *Work) {
 
 func (w *Work) takeTurn(ctx context.Context) error {
 	m := w.Tenant.meter
+	if w.class == Writes && m.isSaturated() {
+		m.lastDelayedWrite.Store(int64(w.since))
+	}
 	waited, err := m.acquire(ctx, w.Tenant, w.since)
 	if w.hasTurn = true; waited {
 		w.since = m.Now()
@@ -192,7 +196,12 @@ func (t *Tenant) giveWay(ctx context.Context, b Budget, since time.Duration) (ne
 	}
 	wait = t.charge(b, now-since)
 	if !m.contention.observe(t, now) { // no other tenant was active recently, so keep the turn
-		return now, wait
+		if !m.delaysWrites(now) {
+			return now, wait
+		}
+		_ = m.pollNetwork(ctx) // the caller checks the context
+		runtime.Gosched()
+		return m.Now(), wait
 	}
 	// Idle briefly if necessary, so that the Go runtime notices new requests. Then queue for a turn again.
 	_ = m.pollNetwork(ctx) // the caller checks the context
