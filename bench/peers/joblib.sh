@@ -53,10 +53,11 @@ settle() {
 
 # measure PREFIX JOB runs a job and its aftermath with a writer beside it at the first location.
 measure() {
-	local pid before began=$EPOCHREALTIME side
+	local pid before began side
+	sync -f "$work" # the writes of other programs would delay the writer's syncs
 	for pid in "${servers[@]}"; do echo 5 >"/proc/$pid/clear_refs"; done # resets the peak of its memory
 	: >"$work/peaks"
-	before=$(all_seconds)
+	before=$(all_seconds) began=$EPOCHREALTIME
 	side=$({ "job_$2" && echo "$EPOCHREALTIME" >"$work/answered" && settle; } | "$tools/sidewriter" "$location_url/_api/document/side")
 	for pid in "${servers[@]}"; do awk '/^VmHWM/ { print $2 }' "/proc/$pid/status" >>"$work/peaks"; done
 	say "{\"name\":\"$1-$2\",\"figures\":{\"seconds\":$(difference "$began" "$(<"$work/answered")"),\"cpu_s\":$(difference "$before" "$(all_seconds)"),\"peak_mib\":$(($(sort -n "$work/peaks" | tail -1) / 1024)),$side}}"

@@ -18,11 +18,12 @@ const namePrefix = "selvedge-spool-"
 
 // File is a temporary file. Writes append to it.
 type File struct {
-	file     *os.File
-	block    cipher.Block
-	size     int64
-	unlinked bool
-	buffer   []byte
+	file        *os.File
+	block       cipher.Block
+	size        int64
+	writtenBack int64 // see limitDirty
+	unlinked    bool
+	buffer      []byte
 }
 
 // New makes an empty file in dir, or in the temporary folder of the system if dir is empty.
@@ -48,7 +49,9 @@ func (f *File) Write(p []byte) (int, error) {
 	f.buffer = append(f.buffer[:0], p...)
 	f.crypt(f.buffer, f.size)
 	n, err := f.file.WriteAt(f.buffer, f.size)
-	f.size += int64(n)
+	if f.size += int64(n); err == nil {
+		err = f.limitDirty()
+	}
 	if err != nil {
 		return n, fmt.Errorf("can't write a temporary file: %w", err)
 	}
@@ -75,6 +78,7 @@ func (f *File) crypt(p []byte, offset int64) {
 
 // Close removes the file.
 func (f *File) Close() error {
+	f.shrink()
 	err := f.file.Close()
 	if !f.unlinked {
 		err = errors.Join(err, os.Remove(f.file.Name()))

@@ -34,3 +34,25 @@ func TestFileIsEncryptedAndRemoved(t *testing.T) {
 		t.Errorf("left: %v, %v", left, err)
 	}
 }
+
+func TestLargeFileIsWrittenBackAndFreedInSteps(t *testing.T) {
+	t.Parallel()
+	f, err := New(t.TempDir())
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer f.Close()
+	part, got := bytes.Repeat([]byte("spilled"), 100_000), make([]byte, 700_000)
+	for f.Size() < maxDirtyBytes+shrinkStepBytes {
+		if _, err := f.Write(part); err != nil || f.size-f.writtenBack >= maxDirtyBytes {
+			t.Fatalf("%d of %d bytes are written back: %v", f.writtenBack, f.size, err)
+		}
+	}
+	if _, err := f.ReadAt(got, int64(len(part))); err != nil || !bytes.Equal(got, part) {
+		t.Errorf("a part that was written back differs: %v", err)
+	}
+	f.shrink()
+	if info, err := f.file.Stat(); err != nil || info.Size() > shrinkStepBytes {
+		t.Errorf("closing would free more than a step: %v, %v", info, err)
+	}
+}
