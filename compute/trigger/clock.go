@@ -8,6 +8,7 @@ import (
 	"github.com/selvedge-db/selvedge/compute"
 	"github.com/selvedge-db/selvedge/compute/function"
 	"github.com/selvedge-db/selvedge/compute/schedule"
+	"github.com/selvedge-db/selvedge/fabric/reserved"
 	"github.com/selvedge-db/selvedge/internal/env"
 	"github.com/selvedge-db/selvedge/stream/consumer"
 	"github.com/selvedge-db/selvedge/value"
@@ -96,6 +97,7 @@ func (t *trigger) fireSchedule(ctx context.Context) (time.Duration, error) {
 func (t *trigger) runTimers(ctx context.Context, clearFailure func()) error {
 	changed := make(chan struct{}, 1)
 	defer t.env.Fabric.Observers().Watch(function.Timers, changed)()
+	defer t.env.Fabric.Observers().Watch(reserved.Subjects, changed)() // the end of a subject's move releases its timers without writing them
 	for ctx.Err() == nil {
 		wait, err := t.fireTimers(ctx)
 		if err != nil {
