@@ -225,7 +225,24 @@ func (s *sorting) add(one sorted, row []value.Value) error {
 		s.heap()
 	}
 	s.held += bytes
-	return s.t.grow(bytes)
+	if err := s.t.grow(bytes); err != nil { // before the copy, which expands what the values share
+		return err
+	}
+	if s.limit > 0 && s.rows.n > storeRows {
+		s.detach(s.rows.row(int(one.row)))
+	}
+	return nil
+}
+
+// detach gives a row of a long list its own memory. Otherwise its arrays and objects would keep their documents alive, and its text the
+// replaced rows beside it, neither of which is counted. What it shares with the first row stays shared.
+func (s *sorting) detach(row []value.Value) {
+	first := s.rows.row(0)
+	for _, slot := range s.s.alive {
+		if row[slot].Memory() < mostChunk && !sameContainer(row[slot], first[slot]) {
+			row[slot] = row[slot].Clone()
+		}
+	}
 }
 
 // heap makes the list one with its greatest row on top, once as many rows are kept as are wanted.

@@ -82,3 +82,14 @@ func TestSpilledFilesGrowWithGroupsAndNotWithRows(t *testing.T) {
 		l = MIN(d.n), h = MAX(d.b), u = UNIQUE(d.n % 3), q = COUNT_DISTINCT(FLOOR(d.n / 1000)), x = BIT_XOR(d.n == 51 ? 'x' : d.n), f = FIRST(d.b, d.n)
 		RETURN [k, n, s, w, a, v, l, h, u, q, x, f]`, spill.Group, c)
 }
+
+// These values change if a saved state is rounded or parsed again, or if rows change places.
+func TestCombinedGroupsLoseNothing(t *testing.T) {
+	t.Parallel()
+	expectSpill(t, `FOR d IN c LET x = [1e300, 0.1, -1e300, 9007199254740993, 1e-300, 9223372036854775807, -3][d.n % 7], tie = d.n % 2 ? [1] : [1, null]
+		COLLECT k = CONCAT(d.n * 37 % 61, '`+strings.Repeat("k", 500)+`')
+		AGGREGATE s = SUM(x), b = SUM(d.big), a = AVG(x), v = STDDEV(1e9 + d.n / 3), l = MIN(tie), u = UNIQUE(tie), z = SUM(d.none), o = BIT_AND(d.none),
+			f = FIRST(d.n, '0000-01-01T00:00:00Z'), e = LAST(-d.n, '9999-12-31T23:59:59.999Z')
+		SORT null RETURN [k, s, b, a, v, l, u, z, o, f, e]`, spill.Group,
+		exec.Config{Snapshot: snapshot(t, documents(t, 61*49)), Memory: 384 << 10, WorkMemory: 64 << 10, Spill: spill.Config{Quota: 1200 << 10}})
+}
