@@ -39,9 +39,6 @@ func (b *forgetfulBroker) produce(q *kmsg.ProduceRequest) kmsg.Response {
 
 func TestRefusalKeepsTheOrderOfAKey(t *testing.T) {
 	t.Parallel()
-	dial := func(ctx context.Context, address string) (net.Conn, error) {
-		return env.Real().Net.Dial(ctx, "tcp", address)
-	}
 	for _, c := range []struct{ records, size, badEvery int }{{12, 300_000, 7}, {500, 0, 100}} {
 		cluster, err := kfake.NewCluster(kfake.NumBrokers(1), kfake.SeedTopics(1, "out"))
 		check(t, err)
@@ -51,10 +48,7 @@ func TestRefusalKeepsTheOrderOfAKey(t *testing.T) {
 			cluster.KeepControl()
 			return broker.produce(q.(*kmsg.ProduceRequest)), nil, true
 		})
-		options := &pipeline.Kafka{Servers: cluster.ListenAddrs(), Topic: "out", NoTransactions: true, Compression: "none"}
-		s, _, err := OpenSink(t.Context(), Config{Kafka: options, Clock: env.RealClock(), Dial: dial}, "id")
-		check(t, err)
-		t.Cleanup(s.Close)
+		s := openPlainSink(t, cluster)
 
 		var records []Record
 		var want []string
@@ -74,4 +68,43 @@ func TestRefusalKeepsTheOrderOfAKey(t *testing.T) {
 		}
 		broker.mu.Unlock()
 	}
+}
+
+// The broker answers nothing from some request on. The barrier has no context, so only the client can end its wait.
+func TestCancellationEndsAFlush(t *testing.T) {
+	t.Parallel()
+	for _, silentAt := range []kmsg.Key{kmsg.Metadata, kmsg.Produce} {
+		cluster, err := kfake.NewCluster(kfake.NumBrokers(1), kfake.SeedTopics(1, "out", "other"))
+		check(t, err)
+		t.Cleanup(cluster.Close)
+		s := openPlainSink(t, cluster)
+		send := func(ctx context.Context, records ...Record) error {
+			return s.SendEach(ctx, records, func(e *RefusedError) { t.Error(e) }, func(int) error { return nil })
+		}
+		check(t, send(t.Context(), Record{Topic: "out"}))
+		ctx, cancel := context.WithCancel(t.Context())
+		t.Cleanup(cancel)
+		cluster.ControlKey(int16(silentAt), func(kmsg.Request) (kmsg.Response, error, bool) {
+			cluster.KeepControl()
+			cancel()
+			return nil, nil, true
+		})
+		for range 2 { // the second flush begins after the cancellation
+			if send(ctx, Record{Topic: "out"}, Record{Topic: "other"}) == nil {
+				t.Errorf("a flush has succeeded without an answer to %s", silentAt.Name())
+			}
+		}
+	}
+}
+
+// openPlainSink opens a sink without transactions and compression.
+func openPlainSink(t *testing.T, cluster *kfake.Cluster) *Sink {
+	dial := func(ctx context.Context, address string) (net.Conn, error) {
+		return env.Real().Net.Dial(ctx, "tcp", address)
+	}
+	options := &pipeline.Kafka{Servers: cluster.ListenAddrs(), Topic: "out", NoTransactions: true, Compression: "none"}
+	s, _, err := OpenSink(t.Context(), Config{Kafka: options, Clock: env.RealClock(), Dial: dial}, "id")
+	check(t, err)
+	t.Cleanup(s.Close)
+	return s
 }

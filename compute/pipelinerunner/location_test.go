@@ -39,6 +39,7 @@ type location struct {
 	streams *partition.Coordinator
 	limits  atomic.Pointer[api.TenantLimits]
 	log     *slog.Logger // of the next start; nil for the default
+	clock   env.Clock    // likewise
 	stop    func()       // stops the runner, and waits for it
 }
 
@@ -117,7 +118,7 @@ func (l *location) start() {
 	var runner sync.WaitGroup
 	runner.Go(func() {
 		runnerEnv := functions.RunnerEnv(l.service, "demo", api.SystemFabric, l.fabric, l.streams)
-		runnerEnv.Log = cmp.Or(l.log, runnerEnv.Log)
+		runnerEnv.Log, runnerEnv.Clock = cmp.Or(l.log, runnerEnv.Log), cmp.Or(l.clock, runnerEnv.Clock)
 		pipelines.Of(l.service).Run(ctx, runnerEnv)
 	})
 	l.stop = func() { cancel(); runner.Wait() }

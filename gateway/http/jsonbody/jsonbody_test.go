@@ -52,3 +52,24 @@ func TestOnlyWhatCannotShrinkIsRefused(t *testing.T) {
 		}
 	}
 }
+
+func TestLargeTableFitsTheDefaultLimits(t *testing.T) {
+	t.Parallel()
+	const rows, columns = 95_000, 45
+	if rows*columns <= value.DefaultLimits.Members {
+		t.Fatal("value.Parse takes this table too: enlarge it")
+	}
+	var members []string
+	for _, name := range "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz"[:columns] {
+		members = append(members, `"`+string(name)+`":1`)
+	}
+	row := "{" + strings.Join(members, ",") + "}"
+	text := []byte("[" + strings.Repeat(row+",", rows-1) + row + "]")
+	v, refused, err := Parse(text, 1<<20)
+	if err != nil || len(refused) > 0 || v.Len() != rows {
+		t.Fatalf("%d rows, %d refused: %v", v.Len(), len(refused), err)
+	}
+	if last := v.Items()[rows-1].String(); last != row || v.Memory() > maxTreeBytes+2*len(text) {
+		t.Errorf("the rows take %d bytes, and the last is %s", v.Memory(), last)
+	}
+}
