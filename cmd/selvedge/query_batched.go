@@ -2,8 +2,10 @@ package main
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io"
+	"net/http"
 	"slices"
 
 	"github.com/selvedge-db/selvedge/client"
@@ -50,6 +52,8 @@ func (a *app) runBatched(ctx context.Context, c *client.Client, q client.Query, 
 	}
 	if last.State == "running" {
 		fmt.Fprintf(a.err, "stopped after at least %d documents: the same command resumes, and --batched %s --cancel gives up\n", last.Scanned, id)
+	} else if refusal, answered := errors.AsType[*client.Error](err); !answered || refusal.Status >= http.StatusInternalServerError {
+		fmt.Fprintln(a.err, "some batches may be committed: the same command resumes after them")
 	}
 	return err
 }
