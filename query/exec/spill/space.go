@@ -113,9 +113,9 @@ func (s *Space) Close() {
 	}
 }
 
-// file is a temporary file whose size counts towards the quota.
+// file is a temporary file whose size before compression counts towards the quota.
 type file struct {
-	*spool.File
+	storage
 	space    *Space
 	lease    *spool.Lease
 	operator Operator
@@ -127,8 +127,11 @@ func (s *Space) create(operator Operator) (*file, error) {
 		return nil, diskError(err)
 	}
 	f := &file{space: s, lease: lease, operator: operator}
-	if f.File, err = spool.New(s.Folder.Path); err != nil {
+	if f.storage, err = spool.New(s.Folder.Path); err != nil {
 		return nil, diskError(err)
+	}
+	if operator == Sort {
+		f.storage = newCompressed(f.storage)
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -147,7 +150,7 @@ func (f *file) Write(p []byte) (written int, err error) {
 	for written < len(p) && err == nil {
 		n := min(len(p)-written, maxBufferBytes)
 		if err = f.lease.Grow(n); err == nil {
-			n, err = f.File.Write(p[written : written+n])
+			n, err = f.storage.Write(p[written : written+n])
 			written += n
 		}
 	}
