@@ -223,7 +223,7 @@ func (documentKind) truncate(t *truncationMerge) error { return t.removeDocument
 func (k documentKind) drop(c *Core, dropped *schema.Collection, work *sequencer.Prepared) {
 	// A collection without records has no index entries either. Empty ranges are not deleted, because each range deletion slows
 	// reads until the store is flushed.
-	hasRecords := !c.emptyCollection(dropped.Number)
+	hasRecords := isLargeOnDisk(c, dropped) || !c.emptyCollection(dropped.Number)
 	if hasRecords {
 		for _, space := range k.spaces(c.keys, dropped) {
 			// The sweep of a truncation owes feeds the removals of the records, and deletes them afterwards.
@@ -242,6 +242,14 @@ func (k documentKind) drop(c *Core, dropped *schema.Collection, work *sequencer.
 			c.overlay[key] = nil
 		}
 	}
+}
+
+// isLargeOnDisk is also true of a collection that was just emptied, in which the search for a record would step over all deleted ones.
+func isLargeOnDisk(c *Core, coll *schema.Collection) bool {
+	const minBytes = 256 << 10
+	space := c.keys.DocumentSpace(coll.Number)
+	size, err := c.truncations.store.Size(space, layout.End(space))
+	return err == nil && size >= minBytes
 }
 
 func (documentKind) digest(ctx context.Context, v *View, coll *schema.Collection) (uint64, error) {
