@@ -22,7 +22,11 @@ postgres() {
 	say "{\"name\":\"postgres-job-$1\",\"figures\":{\"cpu_s\":$(difference "$before" "$(tree_seconds "$postgres_pid")")}}"
 }
 
+# rest_disk lets the disk finish what PostgreSQL has written and deleted. That would count as latency of the next job, or of idling.
+rest_disk() { sync -f "$work" && sleep "$warmup"; }
+
 compare() {
+	rest_disk
 	measure job "$1"
 	postgres "$@"
 }
@@ -31,10 +35,12 @@ for _ in $(seq "$rounds"); do
 	start_location "$work/location" "$(free_port "$first_port")"
 	servers=("$location_pid")
 	create_collections
+	rest_disk
 	measure job import
 	psql -c "CREATE TABLE teams AS SELECT 't' || to_char(i, 'FM000') AS key FROM generate_series(0, 999) i" -c 'ALTER TABLE teams ADD PRIMARY KEY (key)' \
 		-c "CREATE TABLE people (key text GENERATED ALWAYS AS (doc->>'_key') STORED PRIMARY KEY, team text GENERATED ALWAYS AS (doc->>'team') STORED, doc jsonb)"
 	people | psql -c 'COPY people (doc) FROM STDIN' -c 'VACUUM ANALYZE people' -c CHECKPOINT
+	rest_disk
 	measure job idle
 	compare sort "SELECT doc FROM (SELECT key, doc FROM people ORDER BY doc->>'team', doc->>'email' OFFSET 0) p WHERE key = 'k000000007'"
 	compare group "SELECT sum(n) FROM (SELECT count(*) AS n FROM people GROUP BY doc->>'team', doc->>'email') g"
