@@ -5,6 +5,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/klauspost/compress/s2"
 )
 
 // Files without names vanish in a crash, and their blocks reveal nothing.
@@ -23,7 +25,8 @@ func TestSpilledFilesAreUnnamedAndEncrypted(t *testing.T) {
 	for _, link := range open {
 		if target, _ := os.Readlink(link); strings.Contains(target, t.Name()) {
 			files++
-			if stored, err := os.ReadFile(link); len(stored) < spillMemory || strings.Contains(string(stored), "xxxxxxxx") {
+			// The rows are so alike that even their compressed blocks repeat, unless they are encrypted.
+			if stored, err := os.ReadFile(link); len(stored) < 10_000 || len(s2.Encode(nil, stored)) < len(stored) {
 				t.Errorf("%s has %d bytes: %.40q, %v", target, len(stored), stored, err)
 			}
 		}
