@@ -103,7 +103,7 @@ func (t *batchedTruncation) writeAll(ctx context.Context, op WriteOp, doc value.
 }
 
 func (t *batchedTruncation) commit(ctx context.Context, writes []Write) error {
-	_, err := t.pipeline.commit(ctx, commitOptions{bulk: true}, func(core *Core, wall int64, inOrder bool) (*Prepared, error) {
+	_, err := t.pipeline.commit(ctx, commitOptions{bulk: len(writes) >= minBulkPuts}, func(core *Core, wall int64, inOrder bool) (*Prepared, error) {
 		return core.prepare(Transaction{Writes: writes}, wall, inOrder)
 	})
 	return err
