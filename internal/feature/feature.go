@@ -97,9 +97,11 @@ const (
 	Layouts = 31
 	// Deploys adds applications that switch code and schemas together, shared modules, and issuers that require claims.
 	Deploys = 32
+	// Sets adds locations that consist of several replica sets, and read-only collections.
+	Sets = 33
 
 	// Current is the level of this program.
-	Current = Deploys
+	Current = Sets
 )
 
 // levelInfo describes a level in error messages.
@@ -146,6 +148,7 @@ var table = [Current + 1]levelInfo{
 	Commands:          {name: "forwarded commands", risk: "would refuse them"},
 	Layouts:           {name: "definitions that span shards or regions", risk: "would apply them to each one alone"},
 	Deploys:           {name: "the newer options of applications", risk: "would ignore them"},
+	Sets:              {name: "replica sets or read-only collections", risk: "would not reach the sets, and would write to the collections"},
 }
 
 // Name returns what a level introduced, for messages. The level is one of the constants.
