@@ -20,6 +20,12 @@ import (
 // Commit runs a transaction: all of it or nothing. It returns when the transaction is durable here; Async asks
 // for earlier. A transaction that changes nothing, or that is refused for what it read, returns when that is durable.
 func (f *Fabric) Commit(ctx context.Context, t Transaction) (Receipt, error) {
+	if f.cfg.Primary != nil && t.onlyWritesSystemDocuments() {
+		if _, err := askFence(ctx); err != nil {
+			return Receipt{}, err
+		}
+		return f.cfg.Primary.Commit(ctx, t.Writes)
+	}
 	t.generateStrongKeys(f)
 	t.spans = startCommitSpans(ctx, nil)
 	receipt, err := f.pipeline.commit(ctx, commitOptions{async: t.Async, turn: t.Turn}, func(core *Core, wall int64, inOrder bool) (*Prepared, error) {

@@ -32,6 +32,8 @@ type Config struct {
 	// Mark is for a followed system fabric. It has the machine that runs the fabric call Mark, and returns when all that this
 	// machine had written by then is applied here.
 	Mark func(context.Context) error
+	// Primary is set for the followed system fabric on the owner of a further replica set.
+	Primary Primary
 	// Feature is the lowest feature level of all members, 0 while one was not heard since the start. nil: all know everything.
 	Feature func() uint32
 	// Fresh returns when everything is applied here that the other members had on disk when it was called. When ctx ends

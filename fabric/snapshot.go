@@ -70,6 +70,7 @@ func (c *Core) OpenSnapshot(id string) (*Snapshot, error) {
 	s := &Snapshot{core: c, id: id, reader: stored.Snapshot(), vector: c.pub.vector, number: c.pub.number, local: map[uint32]bool{}, cells: c.tables.levelStored}
 	s.unfinished = buildsReferences(c.pub.schema) || buildsReplicatedExpiry(c.pub.schema) || c.truncations.store.Unfinished()
 	s.leave(c.keys.Space(nil, layout.Order))
+	s.leave(c.keys.Space(nil, layout.Redo))
 	for _, name := range []byte{layout.StateIdentity, layout.StatePartial, layout.StateLine, layout.StateBase} {
 		s.leave(c.keys.State(name))
 	}

@@ -18,6 +18,11 @@ type Unmet struct {
 	cause     error
 }
 
+// TimedOut returns the error of a wait for locations that ran on another machine.
+func TimedOut(locations []string) *Unmet {
+	return &Unmet{Locations: locations, AgeMs: -1, cause: context.DeadlineExceeded}
+}
+
 func (u *Unmet) Error() string { return "other locations have not answered: " + u.cause.Error() }
 
 // Unwrap returns the error that ended the wait.

@@ -20,6 +20,7 @@
 //	|     |        | t | scope | owner | name                         | size of a state table     |
 //	|     |        | v | scope | hash of the table 12 bytes | key     | cell of a state table     |
 //	|     |        | Q | time u64 | origin u32                        | log record that has cells |
+//	|     |        | P | offset u64                                   | redo log for other sets   |
 //	|     |        | s | letter ...                                   | state                     |
 //	+-----+--------+---+----------------------------------------------+---------------------------+
 //
@@ -53,6 +54,7 @@ const (
 	Tables      = 't'
 	Cells       = 'v'
 	Stripping   = 'Q'
+	Redo        = 'P'
 )
 
 // Scopes divide the spaces Tables and Cells.

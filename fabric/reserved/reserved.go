@@ -160,6 +160,9 @@ func Ensure(ctx context.Context, f *fabric.Fabric, name string) error {
 	}
 	c, ok := lookup(name)
 	invariant.Check(ok && !c.createdElsewhere, "Ensure cannot create %s", name)
+	if primary := f.Primary(); primary != nil {
+		return primary.Ensure(ctx, name)
+	}
 	if c.level > 0 {
 		if err := f.Require(ctx, c.level); err != nil {
 			return err
