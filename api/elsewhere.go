@@ -24,7 +24,7 @@ const (
 type Elsewhere struct {
 	Place    Place
 	Machine  string              // for OnMachine
-	Fabric   machineroute.Fabric // for AfterMove and AtHolder
+	Fabric   machineroute.Fabric // for AfterMove, AtHolder and the owner of another set
 	Redirect string              // the Routing.Redirect of the next attempt
 
 	// NoReplica says that no read of this collection can use a read replica, so that the next ones belong on Machine too.

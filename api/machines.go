@@ -126,7 +126,7 @@ func (r *Request) enterRoute(need machineroute.Need) error {
 func EnterRoute(routes *machineroute.Table, visit *machineroute.Visit, f machineroute.Fabric, need machineroute.Need) error {
 	err := routes.Enter(visit, f, need)
 	if wrong, ok := errors.AsType[*machineroute.WrongMachineError](err); ok {
-		return &Elsewhere{Machine: wrong.Machine}
+		return &Elsewhere{Machine: wrong.Machine, Fabric: f}
 	}
 	if err != nil {
 		return &Elsewhere{Place: AfterMove, Fabric: f}

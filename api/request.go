@@ -242,6 +242,9 @@ func (r *Request) run(handler Verb) error {
 // preflight runs the checks before the handler. Their order decides which error a client gets, so it is part of the public interface.
 func (r *Request) preflight() error {
 	op := r.Operation
+	if r.routed && !op.Fabric && !op.OnAnySet && !r.service.Routes.InFirstSet() {
+		return &Elsewhere{Machine: machineroute.OwnerOf(machineroute.FirstSet)}
+	}
 	if op.Right == operation.Public {
 		return nil
 	}

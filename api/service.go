@@ -471,7 +471,7 @@ func (s *Service) openFabric(ctx context.Context, c *Call, e *Envelope) error {
 		return err
 	}
 	f, err := s.Scopes.open(ctx, c, e.Region)
-	if c.FabricName == SystemFabric && c.Tenant != s.access.Home() && (err != nil || !f.Here()) && !s.Routes.Follower() { // a follower opens it only for a read
+	if c.FabricName == SystemFabric && c.Tenant != s.access.Home() && (err != nil || !f.Here()) && !s.Routes.Follower() && s.Routes.InFirstSet() { // a follower opens it only for a read
 		f, err = awaitSystemFabric(ctx, s, c, e)
 	}
 	if err != nil {

@@ -303,6 +303,14 @@ func (d *Dispatcher) unreached(last *api.Elsewhere) error {
 		reason = "the request has not begun"
 	} else if last != nil && last.Machine != machineroute.Owner {
 		reason = "machine " + last.Machine + ", which runs the fabric, does not answer"
+		if set, isSet := machineroute.SetOf(last.Machine); isSet {
+			reason = SetUnavailable(set, last.Fabric.Name)
+		}
 	}
 	return api.Fail(api.ShuttingDown, "%s", reason).WithHelp("Nothing was written. Repeat the request, or use another location.")
+}
+
+// SetUnavailable says why the requests for a fabric, region or shard fail. The empty name stands for the system fabric.
+func SetUnavailable(set, scope string) string {
+	return "set " + set + ", which serves " + cmp.Or(scope, api.SystemFabric) + ", does not answer: it is starting, or a majority of its machines is down or cut off"
 }

@@ -195,7 +195,8 @@ func newProof(name string, certificatePEM, keyPEM, authorityPEM []byte) (*proof,
 }
 
 func certifies(leaf *x509.Certificate, name string) bool {
-	return leaf.Subject.CommonName == name || slices.Contains(leaf.DNSNames, name)
+	names := func(name string) bool { return leaf.Subject.CommonName == name || slices.Contains(leaf.DNSNames, name) }
+	return names(name) || names(LocationOf(name))
 }
 
 func (p *proof) verify(leaf []*x509.Certificate, chain [][]byte, usage x509.ExtKeyUsage) error {

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"strings"
 )
 
 // SecureSibling runs the TLS handshake between two machines of this location; dialled is true at the client's end. It refuses
@@ -23,4 +24,13 @@ func (id *Identity) SecureSibling(ctx context.Context, conn net.Conn, dialled bo
 		return nil, errors.Join(fmt.Errorf("%w: the other end belongs to location %q, not to %s", ErrRefused, leaf.Subject.CommonName, id.name), conn.Close())
 	}
 	return secured, nil
+}
+
+// Endpoint returns the name under which a further replica set of a location takes part in the mesh. It uses the location's certificate.
+func Endpoint(location, set string) string { return location + "." + set }
+
+// LocationOf returns the location of a peer.
+func LocationOf(endpoint string) string {
+	location, _, _ := strings.Cut(endpoint, ".")
+	return location
 }

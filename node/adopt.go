@@ -85,7 +85,7 @@ func (c comparison) withdrawJoins(ctx context.Context) (done bool) {
 		hasReplicaID := reg.Self != 0
 		assignedHere := l.Locations[n.cfg.Location.Name]
 		// A join is abandoned if it was never confirmed, is no longer wanted, and the fabric is not open here.
-		if reg.ID == systemID || hasReplicaID || assignedHere || n.fabricByID(reg.ID) != nil {
+		if reg.ID == systemID || reg.Passive || hasReplicaID || assignedHere || n.fabricByID(reg.ID) != nil {
 			continue
 		}
 		done = false
@@ -163,10 +163,10 @@ const adoptTimeout = 30 * time.Second
 // registerAndJoin registers a fabric, unless an earlier attempt has done so, and joins it.
 func (n *Node) registerAndJoin(ctx context.Context, l listing.Listing) error {
 	reg, registered, err := n.registry.fabric(l.ID)
-	if err != nil {
+	if err != nil || !n.sets.mayAdopt(l) { // the fabric may have moved to another set since the directory was read
 		return err
 	}
-	last, _, err := n.registry.last(l.ID)
+	last, err := n.lastIdentity(l.ID, l)
 	if err != nil {
 		return err
 	}

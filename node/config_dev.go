@@ -25,6 +25,8 @@ type DevConfig struct {
 	// Machines is how many each location has; zero means as many as in the data folder, or one. The ports of further
 	// machines follow those of the first ones.
 	Machines int
+	// Sets is how many replica sets of that many machines each location has; zero means as many as in the data folder, or one.
+	Sets int
 	// APIKey is that of the user root; empty means: that of the data folder,
 	// or a new one.
 	APIKey string

@@ -2,9 +2,13 @@ package node
 
 import (
 	"cmp"
+	"fmt"
 	"net"
 	"regexp"
+	"strings"
 	"time"
+
+	"github.com/selvedge-db/selvedge/mesh"
 )
 
 // MachineConfig makes the process one of several machines of its location. Without a name it is the only one.
@@ -16,6 +20,8 @@ type MachineConfig struct {
 	Join      []string
 	Timeout   time.Duration
 	Balance   bool
+	Set       string
+	FirstSet  []string
 
 	// Tests set these to simulate an earlier version or a busy machine.
 	level           uint32 // overrides the feature level, the number for what a version supports
@@ -32,8 +38,12 @@ func machineKeys() []ConfigKey {
 			func(c *Config) any { return &c.Machine.Listen }},
 		{"machine.advertise", "text", "", "Address under which the other machines reach this one. Without it the listen address.",
 			func(c *Config) any { return &c.Machine.Advertise }},
-		{"machine.join", "list", "", "Addresses of other machines of the location. Leave it out only for the first start of the first machine.",
+		{"machine.join", "list", "", "Addresses of other machines of the same replica set. Leave it out only for the first start of its first machine.",
 			func(c *Config) any { return &c.Machine.Join }},
+		{"machine.set", "text", "", "The [replica set](../operate/sets.md) of this machine. Without it the first set, whose name is a.",
+			func(c *Config) any { return &c.Machine.Set }},
+		{"machine.first-set", "list", "", "For a further replica set: addresses of machines of the location's first set.",
+			func(c *Config) any { return &c.Machine.FirstSet }},
 		{"machine.timeout", "duration", "400ms", "How long the owner of the location may be silent before another machine takes over. Raise it on machines that pause.",
 			func(c *Config) any { return &c.Machine.Timeout }},
 		{"machine.balance", "bool", "true", "Whether fabrics move away from a busy machine by themselves.",
@@ -43,10 +53,31 @@ func machineKeys() []ConfigKey {
 
 func (m MachineConfig) address() string { return cmp.Or(m.Advertise, m.Listen) }
 
+func (m MachineConfig) setName() string { return cmp.Or(m.Set, firstSet) }
+
+// endpointOf returns the name of a replica set in the mesh, which for the first set is that of the location.
+func endpointOf(location, set string) string {
+	if set == firstSet {
+		return location
+	}
+	return mesh.Endpoint(location, set)
+}
+
+func (c *Config) endpoint() string { return endpointOf(c.Location.Name, c.Machine.setName()) }
+
+// wrongFolder is the error for the data folder of another endpoint.
+func (c *Config) wrongFolder(owner string) error {
+	location, set, _ := strings.Cut(owner, ".")
+	if location != c.Location.Name {
+		return fmt.Errorf("data folder %s belongs to location %q, not %q", c.Data, location, c.Location.Name)
+	}
+	return fmt.Errorf("%w: machine.set: data folder %s belongs to set %s, not %s", ErrConfiguration, c.Data, cmp.Or(set, firstSet), c.Machine.setName())
+}
+
 // validate checks the machine settings. say records a configuration error if its first argument is true.
 func (m MachineConfig) validate(say sayer) {
 	if m.Name == "" {
-		say(m.address() != "" || len(m.Join) > 0, "machine.name: missing: each machine of a location needs its own")
+		say(m.address() != "" || len(m.Join) > 0 || m.Set != "" || len(m.FirstSet) > 0, "machine.name: missing: each machine of a location needs its own")
 		return
 	}
 	say(!regexp.MustCompile(LocationName).MatchString(m.Name), "machine.name: %q: want a letter, then up to 30 letters, digits and hyphens, all in lower case", m.Name)
@@ -54,6 +85,12 @@ func (m MachineConfig) validate(say sayer) {
 	say(!badAddress(m.Listen) && !dialable(m.address()), "machine.advertise: other machines cannot reach %q: want this machine's HOST:PORT", m.address())
 	for _, address := range m.Join {
 		say(!dialable(address), "machine.join: %q: want HOST:PORT of another machine", address)
+	}
+	say(!regexp.MustCompile(LocationName).MatchString(m.setName()), "machine.set: %q: want a letter, then up to 30 letters, digits and hyphens, all in lower case", m.Set)
+	say(m.setName() != firstSet && len(m.FirstSet) == 0, "machine.first-set: missing: set %s needs the addresses of machines of set %s", m.Set, firstSet)
+	say(m.Set == "" && len(m.FirstSet) > 0, "machine.set: missing: machine.first-set is for the machines of a further set")
+	for _, address := range m.FirstSet {
+		say(!dialable(address), "machine.first-set: %q: want HOST:PORT of a machine", address)
 	}
 	say(m.Timeout < 50*time.Millisecond || m.Timeout > time.Minute, "machine.timeout: %v: want 50ms to 1m", m.Timeout)
 }

@@ -43,7 +43,7 @@ func newDelegator(owner *Node) *delegator {
 	d := &delegator{node: owner, followers: map[string]*followerLink{}, delegates: map[machineroute.Fabric]string{}, moving: map[machineroute.Fabric]bool{}, pins: map[machineroute.Fabric]int{}}
 	d.recallSlots, d.moved.L, d.balancer = make(chan struct{}, maxRecalls), &d.mu, &balancer{delegator: d}
 	d.stopping, d.stop = context.WithCancel(context.Background())
-	d.routes = machineroute.NewTable(machineroute.Config{Clock: owner.env.Clock, Readable: func(f machineroute.Fabric) bool {
+	d.routes = machineroute.NewTable(machineroute.Config{Clock: owner.env.Clock, Set: owner.cfg.Machine.setName(), OtherSet: owner.otherSet, Readable: func(f machineroute.Fabric) bool {
 		h, _ := owner.find(f.Tenant, f.Name)
 		return h != nil && h.fabric.Here() // it is open, and its data is at this location
 	}})

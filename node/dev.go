@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"maps"
 	"net"
 	"path/filepath"
 	"slices"
@@ -35,10 +36,11 @@ type Dev struct {
 	watches sync.WaitGroup
 	mu      struct {
 		sync.Mutex
-		nodes     map[string]*Node
-		addresses map[string]string
-		order     []string
-		groups    []stoppable // the machines of each location, if it has several
+		nodes       map[string]*Node
+		addresses   map[string]string
+		order       []string
+		groups      []stoppable                   // the machines of each location, if it has several
+		furtherSets []func(context.Context) error // each starts a replica set
 	}
 }
 
@@ -76,6 +78,9 @@ func StartDev(ctx context.Context, cfg DevConfig) (_ *Dev, err error) {
 	if err := d.awaitContact(ctx); err != nil {
 		return nil, err
 	}
+	if err := d.startFurtherSets(ctx); err != nil {
+		return nil, err
+	}
 	first := d.Node(cfg.Places[0].ID)
 	if d.made = first.made.Password; cfg.RootPassword != nil {
 		d.made = ""
@@ -87,7 +92,7 @@ func StartDev(ctx context.Context, cfg DevConfig) (_ *Dev, err error) {
 func (d *Dev) takePorts(ctx context.Context) error {
 	d.taken = map[string]net.Listener{}
 	network := env.Real().Net
-	if d.cfg.Machines > 1 {
+	if d.cfg.perLocation() > 1 {
 		return d.takeMachinePorts(ctx, network)
 	}
 	for i, p := range d.cfg.Places {
@@ -128,8 +133,8 @@ func (d *Dev) share() error {
 	// A store takes the room of its memtables out of the cache: those that it fills and flushes, and one to be used again.
 	memtables := int64(cmp.Or(d.shared.memtables, pebble.DefaultMemtables) + 1)
 	stores := len(d.cfg.Places)
-	if d.cfg.Machines > 1 {
-		stores *= 2 * d.cfg.Machines // the raft log is a store too
+	if d.cfg.perLocation() > 1 {
+		stores *= 2 * d.cfg.perLocation() // the raft log is a store too
 	}
 	d.shared.cache = pebble.NewShared(devCacheBytes+memtables*int64(stores)*d.memtableBytes(), max(openFiles, devOpenFiles*stores))
 	d.shared.stateCache = state.NewCache(state.DefaultCacheBytes)
@@ -209,8 +214,8 @@ func (d *Dev) start(ctx context.Context, i int, special func(*shared)) error {
 	s.starting = func(n *Node) {
 		d.mu.Lock()
 		defer d.mu.Unlock()
-		d.mu.nodes[cfg.Location.Name] = n
-		d.mu.addresses[cfg.Location.Name] = n.cfg.Mesh.Advertise
+		d.mu.nodes[n.cfg.endpoint()] = n
+		d.mu.addresses[n.cfg.endpoint()] = n.cfg.Mesh.Advertise
 		if len(d.cfg.Places) > s.plans.Mesh() {
 			return // its neighbours dial it when all are let in
 		}
@@ -218,8 +223,8 @@ func (d *Dev) start(ctx context.Context, i int, special func(*shared)) error {
 			other.nudge() // to dial the new address
 		}
 	}
-	if d.cfg.Machines > 1 {
-		return d.startMachines(ctx, i, cfg, s)
+	if d.cfg.perLocation() > 1 {
+		return d.startFirstSet(ctx, i, cfg, s)
 	}
 	n, err := start(ctx, cfg, s)
 	if err != nil {
@@ -245,7 +250,7 @@ func (d *Dev) watch(ctx context.Context, name string, n stoppable) {
 			d.cfg.Logger.Warn("while stopping", "location", name, "error", err)
 		}
 		d.mu.Lock()
-		delete(d.mu.nodes, name)
+		maps.DeleteFunc(d.mu.nodes, func(endpoint string, _ *Node) bool { return mesh.LocationOf(endpoint) == name })
 		left := len(d.mu.nodes)
 		d.mu.Unlock()
 		d.forgetPlace(name, err)
@@ -358,7 +363,7 @@ func (d *Dev) startEach(start func(i int) error) error {
 	return errors.Join(failed...)
 }
 
-// Node finds a location by name.
+// Node finds a location by name, or one of its further replica sets as LOCATION.SET.
 func (d *Dev) Node(name string) *Node {
 	d.mu.Lock()
 	defer d.mu.Unlock()

@@ -18,7 +18,7 @@ import (
 
 // The development server (Dev) runs all locations of an installation (DevConfig.Places) in one process. This file gives each location several
 // machines, so that failover can be tried locally. They form a Raft group, whose leader, the owner, runs the location's server (Node).
-// Throughout, i is the index of a location and k that of a machine in it.
+// Throughout, i is the index of a location, set that of a replica set in it, and k that of a machine in the set.
 
 const (
 	// maxDevMachines bounds the machines of all locations together. Each machine has two stores and sends heartbeats.
@@ -28,31 +28,42 @@ const (
 	readmitInterval   = 250 * time.Millisecond
 )
 
-func devMachineName(k int) string { return string(rune('a' + k)) }
+func devSetName(set int) string { return string(rune('a' + set)) }
+
+// devMachineName returns a, b, c for the first set, and b1, b2, b3 for the second.
+func devMachineName(set, k int) string {
+	if set == 0 {
+		return string(rune('a' + k))
+	}
+	return devSetName(set) + strconv.Itoa(k+1)
+}
 
 // devMachineFolder gives the first machine the location's own folder, so that a location of one machine keeps its data when it gains more.
-func devMachineFolder(data, location string, k int) string {
-	if k == 0 {
+func devMachineFolder(data, location string, set, k int) string {
+	if set == 0 && k == 0 {
 		return filepath.Join(data, location)
 	}
-	return filepath.Join(data, location+"."+devMachineName(k))
+	return filepath.Join(data, location+"."+devMachineName(set, k))
 }
 
 // devMachineAddress is a name that only devPorts resolves. Machines store each other's addresses, so these must not depend on ports.
-func devMachineAddress(location string, k int) string {
-	return devMachineName(k) + "." + location + ".localhost:8600"
+func devMachineAddress(location string, set, k int) string {
+	return devMachineName(set, k) + "." + location + ".localhost:8600"
 }
 
-// clientAddress is where machine k of location i serves clients.
+// perLocation returns the number of machines of all sets of a location.
+func (c *DevConfig) perLocation() int { return max(c.Sets, 1) * c.Machines }
+
+// clientAddress is where a machine of location i serves clients. Here k counts through all sets.
 func (c *DevConfig) clientAddress(i, k int) string {
 	return net.JoinHostPort("127.0.0.1", strconv.Itoa(c.Port+k*len(c.Places)+i))
 }
 
-// storedMachines returns how many machines a location has had in the data folder, and at least 1.
-func (c *DevConfig) storedMachines(location string) int {
+// storedMachines returns how many machines a set has had in the data folder, and at least 1.
+func (c *DevConfig) storedMachines(location string, set int) int {
 	for k := machine.MaxMachines - 1; k > 0 && c.Data != ""; k-- {
 		// An unreadable folder is reported later, when the machine starts.
-		if found, _ := disk.Exists(disk.Real(), devMachineFolder(c.Data, location, k)); found {
+		if found, _ := disk.Exists(disk.Real(), devMachineFolder(c.Data, location, set, k)); found {
 			return k + 1
 		}
 	}
@@ -61,9 +72,12 @@ func (c *DevConfig) storedMachines(location string) int {
 
 // resolveMachines sets the default number of machines, and refuses a number that cannot work.
 func (c *DevConfig) resolveMachines() error {
+	if err := c.resolveSets(); err != nil {
+		return err
+	}
 	stored := 1
 	for _, p := range c.Places {
-		stored = max(stored, c.storedMachines(p.ID))
+		stored = max(stored, c.storedMachines(p.ID, 0))
 	}
 	if c.Machines == 0 {
 		c.Machines = stored
@@ -74,14 +88,14 @@ func (c *DevConfig) resolveMachines() error {
 		problem = fmt.Sprintf("want 1 to %d", machine.MaxMachines)
 	case c.Machines < stored:
 		problem = fmt.Sprintf("the locations in data folder %s have %d: start at least as many, or use another folder", c.Data, stored)
-	case c.Machines == 1:
+	case c.perLocation() == 1:
 		return nil
-	case c.Machines*len(c.Places) > maxDevMachines:
-		problem = fmt.Sprintf("one process runs at most %d machines: start at most %d locations", maxDevMachines, maxDevMachines/c.Machines)
+	case c.perLocation()*len(c.Places) > maxDevMachines:
+		problem = fmt.Sprintf("one process runs at most %d machines: start at most %d locations", maxDevMachines, maxDevMachines/c.perLocation())
 	case len(c.Places) > c.shape().Mesh:
 		problem = "the locations must form a full mesh"
-	case c.Port+c.Machines*len(c.Places)-1 > 65535:
-		problem = fmt.Sprintf("they need %d ports from %d on: choose a lower port", c.Machines*len(c.Places), c.Port)
+	case c.Port+c.perLocation()*len(c.Places)-1 > 65535:
+		problem = fmt.Sprintf("they need %d ports from %d on: choose a lower port", c.perLocation()*len(c.Places), c.Port)
 	default:
 		return nil
 	}
@@ -92,12 +106,12 @@ func (c *DevConfig) resolveMachines() error {
 // for the other machines.
 func (d *Dev) takeMachinePorts(ctx context.Context, network env.Net) error {
 	for i, p := range d.cfg.Places {
-		for k := range d.cfg.Machines {
-			clients := d.cfg.clientAddress(i, k)
-			for name, address := range map[string]string{clients: clients, devMachineAddress(p.ID, k): "127.0.0.1:0"} {
+		for k := range d.cfg.perLocation() {
+			clients, set, k := d.cfg.clientAddress(i, k), k/d.cfg.Machines, k%d.cfg.Machines
+			for name, address := range map[string]string{clients: clients, devMachineAddress(p.ID, set, k): "127.0.0.1:0"} {
 				l, err := network.Listen(ctx, "tcp", address)
 				if err != nil {
-					return fmt.Errorf("location %s, machine %s: %w", p.ID, devMachineName(k), err)
+					return fmt.Errorf("location %s, machine %s: %w", p.ID, devMachineName(set, k), err)
 				}
 				d.taken[name] = l
 			}
@@ -129,34 +143,34 @@ func (p devPorts) Dial(ctx context.Context, network, address string) (net.Conn, 
 }
 
 // machineConfig derives the configuration of machine k from that of location i.
-func (d *Dev) machineConfig(c Config, i, k int) Config {
+func (d *Dev) machineConfig(c Config, i, set, k int) Config {
 	location := c.Location.Name
-	c.Data = devMachineFolder(d.cfg.Data, location, k)
-	c.HTTP.Listen, c.HTTP.FallbackURL = d.cfg.clientAddress(i, k), "http://"+d.cfg.clientAddress(i, 0) // the location keeps its URL after a failover
-	c.Machine = MachineConfig{Name: devMachineName(k), Listen: devMachineAddress(location, k), Timeout: devMachineTimeout}
+	c.Data = devMachineFolder(d.cfg.Data, location, set, k)
+	c.HTTP.Listen, c.HTTP.FallbackURL = d.cfg.clientAddress(i, set*d.cfg.Machines+k), "http://"+d.cfg.clientAddress(i, set*d.cfg.Machines) // the set keeps its URL after a failover
+	c.Machine = MachineConfig{Name: devMachineName(set, k), Listen: devMachineAddress(location, set, k), Timeout: devMachineTimeout}
 	for other := range d.cfg.Machines {
+		if set > 0 {
+			c.Machine.Set, c.Machine.FirstSet = devSetName(set), append(c.Machine.FirstSet, devMachineAddress(location, 0, other))
+		}
 		if other != k {
-			c.Machine.Join = append(c.Machine.Join, devMachineAddress(location, other))
+			c.Machine.Join = append(c.Machine.Join, devMachineAddress(location, set, other))
 		}
 	}
 	return c
 }
 
-// startMachines returns when all machines of location i are ready.
-func (d *Dev) startMachines(ctx context.Context, i int, cfg Config, s shared) error {
-	location, group := cfg.Location.Name, newDevGroup(d.cfg.Machines)
-	d.mu.Lock()
-	d.mu.groups = append(d.mu.groups, group)
-	d.mu.Unlock()
+// startMachines returns when all machines of a set of location i are ready.
+func (d *Dev) startMachines(ctx context.Context, i int, group *devGroup, cfg Config, s shared) error {
+	location, set := cfg.Location.Name, group.set
 	s.env.Net = devPorts{s.env.Net, d.taken}
 	ctx, fail := context.WithCancelCause(ctx)
 	var starts, readmission sync.WaitGroup
 	defer readmission.Wait()
 	defer fail(nil)
-	readmission.Go(func() { d.readmit(ctx, location) })
+	readmission.Go(func() { d.readmit(ctx, location, set) })
 	for k := 0; k < d.cfg.Machines && ctx.Err() == nil; k++ {
-		own := d.machineConfig(cfg, i, k)
-		isFounder := k == 0 && d.cfg.storedMachines(location) == 1
+		own := d.machineConfig(cfg, i, set, k)
+		isFounder := k == 0 && d.cfg.storedMachines(location, set) == 1
 		if isFounder {
 			own.Machine.Join = nil
 		}
@@ -171,21 +185,20 @@ func (d *Dev) startMachines(ctx context.Context, i int, cfg Config, s shared) er
 		}
 	}
 	starts.Wait()
-	d.watches.Go(func() { d.watch(group.ctx, location, group) })
 	return context.Cause(ctx)
 }
 
 // readmit adds back the machines that were removed from the Raft group in an earlier run, which would otherwise never become ready.
-func (d *Dev) readmit(ctx context.Context, location string) {
+func (d *Dev) readmit(ctx context.Context, location string, set int) {
 	for env.Sleep(ctx, d.shared.env.Clock, readmitInterval) == nil {
-		n := d.Node(location)
+		n := d.Node(endpointOf(location, devSetName(set)))
 		if n == nil || !n.started.Load() {
 			continue
 		}
 		members := n.shared.owned.Machine.Members()
 		for k := range d.cfg.Machines {
-			if !slices.ContainsFunc(members.List(), func(s machine.Status) bool { return s.Name == devMachineName(k) }) {
-				_ = members.Add(ctx, devMachineAddress(location, k)) // a new machine is refused, and joins by itself
+			if !slices.ContainsFunc(members.List(), func(s machine.Status) bool { return s.Name == devMachineName(set, k) }) {
+				_ = members.Add(ctx, devMachineAddress(location, set, k)) // a new machine is refused, and joins by itself
 			}
 		}
 	}
@@ -196,27 +209,28 @@ type DevMachine struct{ Location, Name, URL string }
 
 // Machines lists the machines of all locations, or nothing if each has only one.
 func (d *Dev) Machines() (list []DevMachine) {
-	if d.cfg.Machines == 1 {
+	if d.cfg.perLocation() == 1 {
 		return nil
 	}
 	for i, p := range d.cfg.Places {
-		for k := range d.cfg.Machines {
-			list = append(list, DevMachine{p.ID, devMachineName(k), "http://" + d.cfg.clientAddress(i, k)})
+		for k := range d.cfg.perLocation() {
+			list = append(list, DevMachine{p.ID, devMachineName(k/d.cfg.Machines, k%d.cfg.Machines), "http://" + d.cfg.clientAddress(i, k)})
 		}
 	}
 	return list
 }
 
-// devGroup holds the machines of one location, which form a Raft group. They stop together.
+// devGroup holds the machines of one replica set, which form a Raft group. They stop together.
 type devGroup struct {
+	set      int
 	ctx      context.Context // ends with Close
 	stop     context.CancelFunc
 	machines []*Machine // nil for those that have not started
 	failed   chan error
 }
 
-func newDevGroup(size int) *devGroup {
-	g := &devGroup{machines: make([]*Machine, size), failed: make(chan error, size)}
+func newDevGroup(set, size int, failed chan error) *devGroup {
+	g := &devGroup{set: set, machines: make([]*Machine, size), failed: failed}
 	g.ctx, g.stop = context.WithCancel(context.Background())
 	return g
 }
@@ -236,9 +250,6 @@ func (g *devGroup) start(ctx context.Context, k int, cfg Config, s shared) error
 	}()
 	return nil
 }
-
-// Failed gives the first failure of any machine.
-func (g *devGroup) Failed() <-chan error { return g.failed }
 
 // Close stops the leading machine (the owner) first, because its last writes need a majority.
 func (g *devGroup) Close(ctx context.Context) error {
@@ -261,12 +272,14 @@ func (g *devGroup) Close(ctx context.Context) error {
 // drainFollowers keeps the leadership from passing to a machine that is about to stop. It returns the owner's index, or -1.
 func (g *devGroup) drainFollowers(ctx context.Context) int {
 	for k, m := range g.machines {
-		isOwner := func(s machine.Status) bool { return s.Name == devMachineName(k) && s.State == machine.StateOwner }
+		isOwner := func(s machine.Status) bool {
+			return s.Name == devMachineName(g.set, k) && s.State == machine.StateOwner
+		}
 		if m == nil || !slices.ContainsFunc(m.Members().List(), isOwner) {
 			continue
 		}
 		for _, s := range m.Members().List() {
-			if s.Name != devMachineName(k) && s.State != machine.StateDown {
+			if s.Name != devMachineName(g.set, k) && s.State != machine.StateDown {
 				_ = m.Members().Drain(ctx, s.Name) // at worst that machine takes over for a moment
 			}
 		}
@@ -277,7 +290,7 @@ func (g *devGroup) drainFollowers(ctx context.Context) int {
 
 // running lists what Close must stop. In a location of several machines, the leading machine closes the Node.
 func (d *Dev) running() (list []stoppable) {
-	if d.cfg.Machines > 1 {
+	if d.cfg.perLocation() > 1 {
 		d.mu.Lock()
 		defer d.mu.Unlock()
 		return slices.Clone(d.mu.groups)

@@ -46,6 +46,8 @@ func (e moveRefusedError) Error() string { return string(e) }
 func (d *delegator) move(f machineroute.Fabric, to *followerLink, force bool) error {
 	return d.withMoveLock(f, func(h *hosted, pinned bool) error {
 		switch {
+		case h.passive.Load():
+			return moveRefusedError("another set serves it")
 		case to == nil:
 			return d.recall(h, force)
 		case to.isDelegateOf(h):
@@ -61,7 +63,7 @@ func (d *delegator) move(f machineroute.Fabric, to *followerLink, force bool) er
 		if reason := d.reasonToStayOnOwner(h); reason != "" {
 			return moveRefusedError(reason)
 		}
-		if err := d.suspend(h, force); err != nil {
+		if err := d.suspend(h, force, d.reasonToStayOnOwner); err != nil {
 			return err
 		}
 		return d.delegate(h, to)
@@ -70,17 +72,17 @@ func (d *delegator) move(f machineroute.Fabric, to *followerLink, force bool) er
 
 // recall moves a fabric from its delegate back to the owner.
 func (d *delegator) recall(h *hosted, force bool) error {
-	if h.remote == nil {
+	if h.remote == nil || h.passive.Load() {
 		return nil
 	}
-	if err := d.suspend(h, force); err != nil {
+	if err := d.suspend(h, force, d.reasonToStayOnOwner); err != nil {
 		return err
 	}
 	return d.reopen(h)
 }
 
 // suspend pauses the requests of a fabric, and closes it on whichever machine runs it.
-func (d *delegator) suspend(h *hosted, force bool) error {
+func (d *delegator) suspend(h *hosted, force bool, reasonToStay func(*hosted) string) error {
 	n, f := d.node, h.reg.route()
 	if err := drain(d.routes, f, force); err != nil {
 		return err
@@ -98,7 +100,7 @@ func (d *delegator) suspend(h *hosted, force bool) error {
 	// cancelled the fabric's context, so that this location cannot start to rejoin the fabric in between.
 	reason := "another fabric is being created or dropped"
 	if n.making.TryLock() {
-		if reason = d.reasonToStayOnOwner(h); reason == "" {
+		if reason = reasonToStay(h); reason == "" {
 			h.end()
 		}
 		n.making.Unlock()
@@ -225,14 +227,23 @@ const locationsChanging = "it is new, or its locations are changing"
 // A reconciliation loop on the owner joins, leaves and drops fabrics to match. The cases below cover every fabric on which that loop
 // still has work to do.
 func (d *delegator) reasonToStayOnOwner(h *hosted) string {
-	n, status := d.node, h.fabric.Status()
-	localName, system := n.cfg.Location.Name, n.fabricByID(systemID)
 	if h.reg.Name == systemID {
 		return "the owner runs every fabric " + systemID
 	}
-	if err := cmp.Or(system.fabric.WritesRefused(), h.fabric.WritesRefused()); err != nil {
+	if err := cmp.Or(d.node.fabricByID(systemID).fabric.WritesRefused(), h.fabric.WritesRefused()); err != nil {
 		return err.Error()
 	}
+	reason := d.reasonToStay(h)
+	if reason == "" && h.registered.Load().Founding { // another location may have created the fabric concurrently
+		return locationsChanging
+	}
+	return reason
+}
+
+// reasonToStay is the part of reasonToStayOnOwner that also prevents a move to another replica set.
+func (d *delegator) reasonToStay(h *hosted) string {
+	n, status := d.node, h.fabric.Status()
+	localName, system := n.cfg.Location.Name, n.fabricByID(systemID)
 	listings, err := n.directory.get(system, n.listings)
 	if err != nil {
 		return err.Error()
@@ -248,8 +259,7 @@ func (d *delegator) reasonToStayOnOwner(h *hosted) string {
 		return "writes, cursors or transactions that this location forwarded before it had its copy still need another location"
 	// The membership is about to change, or the directory does not agree with it yet.
 	case !l.Locations[localName], // this location should no longer hold the fabric
-		h.registered.Load().Founding,           // another location may have created the fabric concurrently
-		!h.found(l, nil),                       // this copy is left over from a dropped fabric with the same id
+		!foundedBy(l.LiveFounders(), h.fabric), // this copy is left over from a dropped fabric with the same id
 		h.evicted(), h.rejection.Load() != nil, // the other locations no longer accept this replica
 		h.departure.inProgress.Load(), h.departure.sent.Load(), // this location is leaving, or has handed over its data
 		status.Self == status.Members.Anchor() && l.Anchor != localName: // it coordinates the membership, but is not listed as doing so

@@ -1,6 +1,7 @@
 package node
 
 import (
+	"cmp"
 	"context"
 	"net/http"
 	"strconv"
@@ -11,6 +12,7 @@ import (
 	"github.com/selvedge-db/selvedge/compute/quickjs"
 	"github.com/selvedge-db/selvedge/compute/sandbox"
 	"github.com/selvedge-db/selvedge/internal/env"
+	"github.com/selvedge-db/selvedge/internal/env/disk"
 	"github.com/selvedge-db/selvedge/mesh"
 )
 
@@ -22,10 +24,17 @@ import (
 type Fixture struct {
 	// Seams is optional, and must be set before the first location starts.
 	Seams Seams
+	// Hardware, unless nil, gives each machine of StartMachine its clock, network and disk.
+	Hardware func(Config) (env.Env, disk.FS)
+	// OnMoveStep, unless nil, is called at each step of a move between replica sets. If it returns true, the set's owner loses its store,
+	// as in a crash, and starts again.
+	OnMoveStep func(endpoint, step string) (crash bool)
 
 	pages   func() (map[string]http.Handler, error)
 	pool    *sandbox.Pool
 	runners atomic.Int64
+	origin  *Fixture // of a fork
+	owners  sync.Map // the name of a location, or LOCATION.SET, to its last *Node
 
 	mu          sync.Mutex
 	authorities map[string]*mesh.KeyAuthority // by mesh key
@@ -41,6 +50,7 @@ func (f *Fixture) authority(key string) (*mesh.KeyAuthority, error) {
 	if f == nil {
 		return mesh.NewKeyAuthority(key)
 	}
+	f = cmp.Or(f.origin, f)
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if known := f.authorities[key]; known != nil {
@@ -64,7 +74,7 @@ func keyIdentity(cfg *Config) (*mesh.Identity, error) {
 
 // newRunner returns the runner of one location's functions.
 func (f *Fixture) newRunner() api.FunctionRunner {
-	return fixtureRunner{f.pool, strconv.FormatInt(f.runners.Add(1), 10) + "/"}
+	return fixtureRunner{f.pool, strconv.FormatInt(cmp.Or(f.origin, f).runners.Add(1), 10) + "/"}
 }
 
 // fixtureRunner prefixes the keys of functions, so that no location gets an instance with the variables of another.
@@ -78,4 +88,21 @@ func (r fixtureRunner) Run(ctx context.Context, f *sandbox.Function, event []byt
 	prefixed := *f
 	prefixed.Key = r.prefix + f.Key
 	return r.Pool.Run(ctx, &prefixed, event, host)
+}
+
+// Owner returns the Node that has last started on a machine of a location, or of a further set (LOCATION.SET), or nil.
+func (f *Fixture) Owner(endpoint string) *Node {
+	entry, _ := f.owners.Load(endpoint)
+	n, _ := entry.(*Node)
+	return n
+}
+
+// Fork returns a fixture for one installation, which shares the slow parts with f.
+func (f *Fixture) Fork() *Fixture { return &Fixture{pages: f.pages, pool: f.pool, origin: f} }
+
+func (f *Fixture) reachMoveStep(n *Node, step moveStep) {
+	if f != nil && f.OnMoveStep != nil && f.OnMoveStep(n.cfg.endpoint(), string(step)) {
+		_ = n.shared.owned.Store.Close() // it only ends the right to read and write
+		n.fail(ErrReopen)
+	}
 }

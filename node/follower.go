@@ -49,7 +49,7 @@ func newFollower(cfg Config, s shared, following machine.FollowerConfig, url str
 	f.node = n
 	f.fabrics = &followerFabrics{node: n, owner: f.Owner, replica: f.Replica, catchUp: f.readIndex.Do, awaitApplied: f.awaitApplied}
 	n.routes = machineroute.NewTable(machineroute.Config{Self: cfg.Machine.Name, Clock: n.env.Clock, Sync: f.readIndex.Do,
-		Readable: f.fabrics.ensureReadable})
+		Readable: f.fabrics.servesReads, Set: cfg.Machine.setName(), OtherSet: n.otherSet})
 	return f
 }
 

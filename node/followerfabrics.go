@@ -113,6 +113,15 @@ func (r *remoteRunner) follow(n *Node, reg registration, cfg fabric.Config) (_ *
 	return h, nil
 }
 
+// servesReads is ensureReadable for clients, who must not read a passive copy.
+func (f *followerFabrics) servesReads(name machineroute.Fabric) bool {
+	if !f.ensureReadable(name) {
+		return false
+	}
+	h := f.node.named(fabricName{name.Tenant, name.Name})
+	return h != nil && !h.passive.Load()
+}
+
 // ensureReadable reports whether this machine can answer reads of a fabric, and opens the fabric if necessary. A name can be dropped
 // and reused, so it asks the leader again which fabric the name stands for whenever the catalog has changed.
 func (f *followerFabrics) ensureReadable(name machineroute.Fabric) bool {
@@ -123,7 +132,7 @@ func (f *followerFabrics) ensureReadable(name machineroute.Fabric) bool {
 	if at, ok := f.confirmedAt.Load(name); !ok || at.(uint64) < version {
 		ctx := f.owner.Context()
 		reg, err := rpc.CallJSON[*registration](ctx, f.owner, callLookUp, name)
-		if err != nil || reg == nil || f.catchUp(ctx) != nil || f.withLock(func() error { return f.follow(*reg) }) != nil {
+		if err != nil || reg == nil || f.catchUp(ctx) != nil || f.withLock(func() error { return f.follow(*reg, version) }) != nil {
 			return false
 		}
 		f.confirmedAt.Store(name, version)
@@ -134,8 +143,11 @@ func (f *followerFabrics) ensureReadable(name machineroute.Fabric) bool {
 }
 
 // follow opens a fabric for reads unless it is open, and first closes an older fabric of the same name. The caller holds f.mu.
-func (f *followerFabrics) follow(reg registration) error {
+func (f *followerFabrics) follow(reg registration, version uint64) error {
 	if h, _ := f.node.find(reg.Tenant, reg.Name); h != nil {
+		if h.reg.Number == reg.Number && h.remote != nil && (reg.Passive || version == f.catalogVersion.Load()) { // a delayed reply must not undo a handover
+			h.passive.Store(reg.Passive)
+		}
 		if h.reg.Number >= reg.Number { // a newer fabric has a higher number, so a delayed reply replaces nothing
 			return nil
 		}

@@ -57,7 +57,7 @@ func (l *followerLink) registerHandlers() {
 	// A follower may need an entry in this location's log of the system fabric that is causally after all remote entries applied so far.
 	// Only the owner can write that log. Mark appends a no-op entry if necessary.
 	l.conn.Handle(callMark, func(ctx context.Context, _ []byte) ([]byte, error) {
-		return nil, fabric.Mark(ctx, n.fabricByID(systemID).fabric)
+		return nil, n.sets.markSystem(ctx)
 	})
 	l.conn.Handle(callResign, func(context.Context, []byte) ([]byte, error) {
 		l.resigned.Store(true)
@@ -94,7 +94,9 @@ func (l *followerLink) readableFabric(_ context.Context, f machineroute.Fabric) 
 	if h == nil || h.registered.Load().Joining || h.isCopying() {
 		return nil, nil
 	}
-	return h.registered.Load(), nil
+	reg := *h.registered.Load()
+	reg.Passive = h.passive.Load()
+	return &reg, nil
 }
 
 // apply commits a write batch of a delegated fabric, if the follower still holds the grant. The last 4 bytes of body are the fabric's number.

@@ -33,6 +33,8 @@ func (n named) route() machineroute.Fabric {
 	return machineroute.Fabric{Tenant: n.Tenant, Name: n.Name}
 }
 
+func (n named) name() fabricName { return fabricName{n.Tenant, n.Name} }
+
 // hosted is one fabric that lives here: the fabric and what replicates it.
 type hosted struct {
 	node        *Node
@@ -41,6 +43,7 @@ type hosted struct {
 	fabric      *fabric.Fabric
 	driven      atomic.Pointer[replication.Runner]
 	remote      *remoteRunner // set if another machine runs the fabric, and this one follows it
+	passive     atomic.Bool   // another replica set serves the fabric, or is about to
 	mu          sync.Mutex
 	known       map[string]bool          // locations that take part, beyond the members that the log tells
 	sources     []string                 // those that a newcomer takes the data from
@@ -77,6 +80,7 @@ type hosted struct {
 func newHosted(reg registration, known []string) *hosted {
 	h := &hosted{reg: named{reg.ID, reg.Tenant, reg.Name, reg.Number}, known: map[string]bool{}, admitted: map[string]uint32{}, sources: known, told: map[string]bool{}, ready: make(chan struct{})}
 	h.registered.Store(&reg)
+	h.passive.Store(reg.Passive)
 	for _, name := range known {
 		h.known[name] = true
 	}
@@ -370,7 +374,7 @@ func (n *Node) OnFrame(peer string, frame mesh.Frame) {
 	n.mu.Lock()
 	h := n.hosted[id]
 	n.mu.Unlock()
-	if h == nil || h.deaf.Load() || n.cfg.Fixture.dropsFrame(h) {
+	if h == nil || h.passive.Load() || h.deaf.Load() || n.cfg.Fixture.dropsFrame(h) {
 		return // the fabric is not here, or not here yet
 	}
 	if n.delegator != nil && h.reg.Name != systemID {
@@ -397,12 +401,15 @@ func (n *Node) OnDown(peer string, err error) {
 	}
 }
 
+// all lists the open fabrics. On the owner of a replica set it omits the passive copies.
 func (n *Node) all() []*hosted {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	out := make([]*hosted, 0, len(n.hosted))
 	for _, h := range n.hosted {
-		out = append(out, h)
+		if !h.passive.Load() || n.shared.follower != nil {
+			out = append(out, h)
+		}
 	}
 	return out
 }

@@ -28,6 +28,9 @@ const (
 
 // openPlanet opens the fabrics that live here. A new location first creates the planet or joins it.
 func (n *Node) openPlanet(ctx context.Context) error {
+	if n.sets.isFurther() {
+		return n.sets.openScopes(ctx)
+	}
 	fabrics, err := n.registry.fabrics()
 	if err != nil {
 		return err
@@ -66,7 +69,7 @@ func (n *Node) openPlanet(ctx context.Context) error {
 		}
 	}
 	for _, reg := range parentsFirst(fabrics) {
-		if reg.ID != systemID && reg.Self == 0 {
+		if reg.ID != systemID && reg.Self == 0 && !reg.Passive {
 			continue // reconciling joins it, and does not hold up the others
 		}
 		if err := n.resume(ctx, reg); err != nil {
@@ -92,6 +95,9 @@ func (n *Node) register(fabrics []registration, reg registration) ([]registratio
 
 // resume opens a registered fabric, after joining it when that has not happened yet.
 func (n *Node) resume(ctx context.Context, reg registration) error {
+	if n.sets.isPassive(reg) {
+		return n.sets.resumePassive(reg)
+	}
 	if reg.Restored {
 		return n.resumeRestored(ctx, reg)
 	}
@@ -211,6 +217,9 @@ func (n *Node) admitted(reg *registration, reply cluster.JoinReply) (known []str
 
 // destroy deletes what a fabric number holds in the store.
 func (n *Node) destroy(number uint32) error {
+	if n.sets != nil {
+		return n.sets.copies.Copy(number).Remove()
+	}
 	pending, err := fabric.Destroy(n.db, number)
 	if err == nil {
 		err = pending.Wait()

@@ -68,8 +68,8 @@ func (h *machineHost) OpenStore(failed func(error)) (*pebble.DB, error) {
 		return nil, err
 	}
 	id, found, err := newRegistry(db).identity()
-	if found && id.Location != h.cfg.Location.Name {
-		err = fmt.Errorf("data folder %s belongs to location %q, not %q", h.cfg.Data, id.Location, h.cfg.Location.Name)
+	if found && id.Location != h.cfg.endpoint() {
+		err = h.cfg.wrongFolder(id.Location)
 	}
 	// A store cannot upgrade its format under Raft: the upgrade is marked by a file, which is not replicated.
 	if upgrading, _ := db.Upgrading(); upgrading {
@@ -146,6 +146,9 @@ func (h *machineHost) StartLocation(ctx context.Context, o machine.Ownership) (m
 	if err != nil {
 		return nil, err
 	}
+	if f := h.cfg.Fixture; f != nil {
+		f.owners.Store(h.cfg.endpoint(), n)
+	}
 	_, auditLog := n.web.service.Accounting()
 	auditLog.Adopt(s.auditBacklog)
 	return leaderNode{n, n.web.backend, n.guard, n.delegator, n.registry}, nil
@@ -205,6 +208,9 @@ type leaderNode struct {
 
 // ServeFollower implements machine.Location.
 func (l leaderNode) ServeFollower(conn *rpc.Conn) { l.delegator.serve(conn) }
+
+// ServeSet implements machine.Location.
+func (l leaderNode) ServeSet(conn *rpc.Conn) { l.delegator.node.sets.links.serve(conn) }
 
 // Backend implements machine.Location.
 func (l leaderNode) Backend() *dispatch.Backend { return l.backend }

@@ -34,6 +34,10 @@ type Machine struct {
 
 // StartMachine starts one such server. Use it instead of Start if the configuration has a machine name.
 func StartMachine(ctx context.Context, cfg Config) (*Machine, error) {
+	if f := cfg.Fixture; f != nil && f.Hardware != nil {
+		e, fs := f.Hardware(cfg)
+		return startMachineOn(ctx, cfg, e, fs)
+	}
 	return startMachineOn(ctx, cfg, env.Real(), testDisk())
 }
 
@@ -61,7 +65,10 @@ func startMachineOn(ctx context.Context, cfg Config, e env.Env, fs disk.FS) (*Ma
 func startMachine(ctx context.Context, cfg Config, s shared, cleanup func()) (_ *Machine, err error) {
 	cfg.Logger = cmp.Or(cfg.Logger, slog.New(slog.DiscardHandler)).With("machine", cfg.Machine.Name)
 	s.followed = new(fabric.Followers) // the read-only replicas of fabrics that other machines run
-	s.auditBacklog = new(audit.Backlog)
+	s.auditBacklog, s.sets = new(audit.Backlog), new(lastSetCatalog)
+	if set := cfg.Machine.setName(); set != firstSet {
+		cfg.Logger, cfg.Mesh.Create, cfg.RootPassword = cfg.Logger.With("set", set), false, "" // all sets can share the location's configuration
+	}
 	host := &machineHost{cfg: cfg, shared: s, log: cfg.Logger.With("location", cfg.Location.Name)}
 	certificates := renewal.New(renewal.Config{Clock: s.env.Clock, Log: host.log, Read: readPEM, Note: func(string) {}})
 	renewing, stop := context.WithCancel(context.Background())
@@ -119,6 +126,9 @@ func (h *machineHost) machineConfig(ctx context.Context, certificates *renewal.K
 	}
 	h.url = cfg.HTTP.urlOf(c.Listeners.Clients[0])
 	c.About = machine.About{Version: Version, Level: cfg.Machine.featureLevel(), Mesh: meshAddresses(cfg, c.Listeners.Mesh.Addr().String())}
+	if c.SetAddresses = h.setAddresses; own.setName() != firstSet {
+		c.About.Set = own.Set
+	}
 	cfg.Mesh.Advertise = c.About.Mesh[0]
 	return c, nil
 }

@@ -41,6 +41,7 @@ import (
 	"github.com/selvedge-db/selvedge/mesh"
 	"github.com/selvedge-db/selvedge/node/renewal"
 	"github.com/selvedge-db/selvedge/query"
+	"github.com/selvedge-db/selvedge/region"
 	"github.com/selvedge-db/selvedge/replication"
 	"github.com/selvedge-db/selvedge/replication/plan"
 	"github.com/selvedge-db/selvedge/store/kv"
@@ -52,6 +53,11 @@ import (
 const systemID = "_system"
 
 type fabricName struct{ tenant, name string }
+
+// region returns the name of a region of this fabric.
+func (f fabricName) region(name string) fabricName {
+	return fabricName{f.tenant, region.FabricName(f.name, name)}
+}
 
 // shared is what the locations of one process share. In a process with one location it holds only that one's.
 type shared struct {
@@ -99,6 +105,7 @@ type shared struct {
 	follower   *follower         // nil unless another machine owns the location
 	followed   *fabric.Followers // nil in a location of one machine
 
+	sets *lastSetCatalog // likewise
 	// devIssuer serves the OpenID issuer of a dev planet. It is nil in serve.
 	devIssuer func(http.ResponseWriter, *http.Request) bool
 }
@@ -118,6 +125,7 @@ type Node struct {
 	level       uint32              // of features, which all machines of the location have
 	routes      *machineroute.Table // nil in a location of one machine
 	delegator   *delegator          // nil unless shared.owned is set
+	sets        *replicaSet         // likewise
 	directory   listingCache
 	regions     *regionDirectory
 	memories    streamMemories
@@ -288,8 +296,12 @@ func start(ctx context.Context, cfg Config, s shared) (_ *Node, err error) {
 	}
 	n.startUpkeep()
 	n.placement().awaitFabrics(ctx)
+	n.sets.awaitPassives(ctx)
 	n.serveWeb()
 	close(n.serving)
+	if n.sets != nil {
+		n.sets.start()
+	}
 	return n, nil
 }
 
@@ -340,10 +352,13 @@ func (n *Node) openStore() error {
 	if err != nil {
 		return err
 	}
-	if found && id.Location != n.cfg.Location.Name {
-		return fmt.Errorf("data folder %s belongs to location %q, not %q", n.cfg.Data, id.Location, n.cfg.Location.Name)
+	if found && id.Location != n.cfg.endpoint() {
+		return n.cfg.wrongFolder(id.Location)
 	}
 	if n.backups, err = openBackups(&n.cfg, n.db, n.fabricEnv(), n.log); err != nil {
+		return err
+	}
+	if n.sets, err = openReplicaSet(n); err != nil {
 		return err
 	}
 	journal := openKeyJournal(n.registry, n.env, n.log)
@@ -359,7 +374,7 @@ func (n *Node) openStore() error {
 		n.log.Warn("other users of this machine can look into the data folder", "folder", n.cfg.Data, "error", err)
 	}
 	if n.tenant = id.Tenant; !found {
-		id = identityRecord{Location: n.cfg.Location.Name}
+		id = identityRecord{Location: n.cfg.endpoint()}
 		return n.registry.setIdentity(id)
 	}
 	return nil
@@ -400,7 +415,7 @@ func (n *Node) openTransport() error {
 	if owned := n.shared.owned; owned != nil {
 		n.meshNet.Net = owned.Mesh
 	}
-	n.transport, err = mesh.New(mesh.Config{Name: n.cfg.Location.Name, Identity: identity, Env: env.Env{Clock: n.env.Clock, Rand: n.env.Rand, Net: &n.meshNet}, Handler: n,
+	n.transport, err = mesh.New(mesh.Config{Name: n.cfg.endpoint(), Identity: identity, Env: env.Env{Clock: n.env.Clock, Rand: n.env.Rand, Net: &n.meshNet}, Handler: n,
 		OnCall: n.cfg.Fixture.callHandler(n), Planet: n.planetID, Foreign: n.predatesPlanet, Links: n.shared.links, Exchange: n.shared.exchange, Ping: n.shared.ping, Timeout: streamPings * n.shared.ping})
 	if err != nil {
 		return err
@@ -474,6 +489,13 @@ func (n *Node) fabricByID(id string) *hosted {
 	return n.hosted[id]
 }
 
+// named returns the open fabric of a name, or nil.
+func (n *Node) named(name fabricName) *hosted {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	return n.byName[name]
+}
+
 // Failed gives the error after which the location cannot go on.
 func (n *Node) Failed() <-chan error { return n.failed }
 
@@ -502,6 +524,7 @@ func (n *Node) end(ctx context.Context) error {
 	if n.access != nil {
 		n.access.Close()
 	}
+	n.sets.awaitHandlers()
 	n.work.Wait()
 	var handovers sync.WaitGroup
 	for _, h := range n.all() {
@@ -517,6 +540,7 @@ func (n *Node) end(ctx context.Context) error {
 	for _, h := range n.all() {
 		failed = append(failed, h.close())
 	}
+	n.sets.close()
 	if n.db != nil {
 		failed = append(failed, n.backups.close(ctx, n.db))
 	}

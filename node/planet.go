@@ -1,6 +1,7 @@
 package node
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -52,9 +53,7 @@ func (n *Node) Await(ctx context.Context, tenant, name string, w replication.Wan
 }
 
 func (n *Node) find(tenant, name string) (*hosted, error) {
-	n.mu.Lock()
-	h := n.byName[fabricName{tenant, name}]
-	n.mu.Unlock()
+	h := n.named(fabricName{tenant, name})
 	if h == nil {
 		return nil, api.Fail(api.FabricNotFound, "fabric %q is not at this location", name)
 	}
@@ -113,6 +112,14 @@ func (n *Node) CreateFabric(ctx context.Context, tenant string, spec api.FabricS
 // create opens and lists a new fabric, in which the erased names are closed.
 // amend, unless nil, returns a patch that is committed together with the listing.
 func (p placement) create(ctx context.Context, l listing.Listing, erased subject.ErasedNames, amend func(self clock.Origin, old listing.Listing) value.Value) error {
+	err := p.createHere(ctx, l, erased, amend)
+	if err == nil {
+		p.node.sets.placeNew(ctx, fabricName{l.Tenant, l.Name})
+	}
+	return err
+}
+
+func (p placement) createHere(ctx context.Context, l listing.Listing, erased subject.ErasedNames, amend func(clock.Origin, listing.Listing) value.Value) error {
 	n, tenant, name := p.node, l.Tenant, l.Name
 	key, directory := fabricName{tenant, name}, n.regions.reader()
 	if old, err := directory.byName(key); err == nil && n.delegator != nil && old.Lives() {
@@ -128,7 +135,7 @@ func (p placement) create(ctx context.Context, l listing.Listing, erased subject
 	if old.Lives() || name == systemID && tenant == n.fabricByID(systemID).reg.Tenant {
 		return existing(name)
 	}
-	if err := n.awaitAdopted(ctx, old.ID); err != nil {
+	if err := cmp.Or(n.awaitAdopted(ctx, old.ID), n.sets.awaitRemoval(ctx, key)); err != nil {
 		return err
 	}
 	if h := n.fabricByID(old.ID); h != nil {
@@ -147,7 +154,7 @@ func (p placement) create(ctx context.Context, l listing.Listing, erased subject
 	if err != nil {
 		return err
 	}
-	if amend != nil {
+	if writes = append(writes, n.sets.assignNew(l, old, self)...); amend != nil {
 		writes = append(writes, listingPatch(l.Key, amend(self, old)))
 	}
 	regs, err := n.register(nil, registration{ID: l.ID, Tenant: tenant, Name: name, Self: self, Founding: true})

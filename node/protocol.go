@@ -152,7 +152,7 @@ func noFabric(id string) error {
 // requestedFabric finds the fabric that another location names in a call.
 func (n *Node) requestedFabric(id string) (*hosted, error) {
 	h := n.fabricByID(id)
-	if h == nil {
+	if h == nil || h.passive.Load() {
 		return nil, noFabric(id)
 	}
 	return h, nil

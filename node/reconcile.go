@@ -108,6 +108,10 @@ func (c comparison) follow(ctx context.Context) (settled bool) {
 	settled = c.preventDowngrade()
 	for id, l := range c.listings {
 		h := c.hosted[id]
+		mine, assigned := n.sets.reconcile(ctx, l, h)
+		if settled = settled && assigned; !mine {
+			continue
+		}
 		inPlace := false
 		unpin, runsHere := n.delegator.tryPin(h)
 		switch {
@@ -194,7 +198,7 @@ func (h *hosted) salvageAndDrop(ctx context.Context, after clock.Time) {
 func (n *Node) drop(h *hosted) {
 	n.making.Lock()
 	defer n.making.Unlock()
-	if n.fabricByID(h.reg.ID) == h {
+	if n.fabricByID(h.reg.ID) == h && !h.passive.Load() { // a passive copy follows the directory by itself
 		h.dropNow()
 	}
 }

@@ -151,15 +151,15 @@ func (c regionCall) run(ctx context.Context) ([]byte, error) {
 	if n.ctx.Err() != nil {
 		return nil, regioncall.Declined("is stopping")
 	}
-	if administer := c.adminHandler(); administer != nil {
-		return c.administer(ctx, administer)
-	}
 	if n.routes == nil { // the location has a single machine
 		return c.handle(ctx)
 	}
-	name := machineroute.Fabric{Tenant: c.Tenant, Name: c.ref().FabricName()}
+	name := c.scope()
+	if c.adminHandler() != nil && n.routes.OtherSet(name) == "" {
+		return c.handle(ctx)
+	}
 	for n.routes.AwaitMove(ctx, name) == nil {
-		if reply, err := c.runOnMachine(ctx, name); !errors.Is(err, locationroute.ErrMoving) || n.routes.Follower() {
+		if reply, err := c.runOnMachine(ctx, name); !c.retriesMove(ctx, err) {
 			return reply, err
 		}
 		if env.Sleep(ctx, n.env.Clock, copyPollInterval) != nil || n.ctx.Err() != nil {
@@ -172,6 +172,12 @@ func (c regionCall) run(ctx context.Context) ([]byte, error) {
 // runOnMachine handles the call here, or relays it to the machine that runs the region. A move of the region waits for a call that runs here.
 func (c regionCall) runOnMachine(ctx context.Context, name machineroute.Fabric) ([]byte, error) {
 	n := c.node
+	if set := n.routes.OtherSet(name); set != "" {
+		return c.relayToSet(ctx, set)
+	}
+	if c.adminHandler() != nil {
+		return c.handle(ctx)
+	}
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	// Enter counts the call as in flight until Finish.
@@ -193,6 +199,9 @@ func (c regionCall) runOnMachine(ctx context.Context, name machineroute.Fabric) 
 
 // handle calls the registered handler on this machine.
 func (c regionCall) handle(ctx context.Context) ([]byte, error) {
+	if administer := c.adminHandler(); administer != nil {
+		return c.administer(ctx, administer)
+	}
 	d := c.node.regions
 	handler, known := d.handlers.Load(c.Method)
 	if !known {

@@ -61,7 +61,7 @@ func (c regionCall) Succeeds(ctx context.Context, location, former string) bool 
 
 // awaitRegion declines the call unless this location has what the caller has seen of the region.
 func (c regionCall) awaitRegion(ctx context.Context) error {
-	if len(c.Seen) == 0 || c.regionVector().Dominates(c.Seen) {
+	if len(c.Seen) == 0 || c.node.routes.OtherSet(c.scope()) != "" || c.regionVector().Dominates(c.Seen) {
 		return nil
 	}
 	h, err := c.node.regions.awaitCopy(ctx, c.ref())

@@ -123,7 +123,9 @@ func (d *regionDirectory) observe(r *changelog.Record) {
 		changes := r.Transactions[i].Changes
 		for j := range changes {
 			if name := changes[j].Name; name == fabricsCollection || name == locationsCollection {
-				d.version.Add(1)
+				if d.version.Add(1); len(d.node.shared.sets.get().sets) > 0 {
+					d.node.nudge() // another set may have made the change
+				}
 				return
 			}
 		}
@@ -155,6 +157,7 @@ func (d *regionDirectory) catalog() *regionCatalog {
 		d.node.log.Warn("requests for regions fail here until the directory can be read", "error", err)
 		c.err, c.retryAt = err, d.node.env.Clock.Monotonic()+catalogRetryInterval
 	} else {
+		d.updateSetCatalog(latest)
 		d.routers.Prune(func(ref regional.Ref) bool { return c.regions[ref] != nil })
 	}
 	d.cached.Store(c)
@@ -313,8 +316,11 @@ func (d *regionDirectory) awaitCopy(ctx context.Context, ref regional.Ref) (*hos
 		if !r.Locations[here] {
 			return nil, api.Fail(api.OutsideRegion, "location %s is not a member of region %q", here, ref.Region)
 		}
+		if set := n.routes.OtherSet(machineroute.Fabric{Tenant: r.Tenant, Name: r.Name}); set != "" {
+			return nil, api.Fail(api.RegionUnreachable, "set %s serves region %q", set, ref.Region).WithCause(locationroute.ErrMoving)
+		}
 		h := n.fabricByID(r.ID)
-		if isUsableCopy(r.founders, h) && isUsableCopy(r.parentFounders, h.parent.resolve()) {
+		if isUsableCopy(r.founders, h) && !h.passive.Load() && isUsableCopy(r.parentFounders, h.parent.resolve()) {
 			return h, nil
 		}
 		if attempt == 0 {

@@ -50,6 +50,8 @@ type registration struct {
 	Out bool `json:"out,omitempty"`
 	// KeepLocal says that the local collections and subscriptions of a backup outlive the join that is asked for.
 	KeepLocal bool `json:"keepLocal,omitempty"`
+	// Passive says that another replica set of the location serves the fabric. With Joining, the copy must be replaced.
+	Passive bool `json:"passive,omitempty"`
 }
 
 // identityRecord says whose data the store holds, under the key 'n' 'l'.
@@ -59,6 +61,9 @@ type identityRecord struct {
 	Key      string `json:"key,omitempty"` // where earlier versions kept the root API key of a dev planet
 	// KnownTo names a location that has this one as a member of a planet that the store does not hold. See founderCheck.
 	KnownTo string `json:"knownTo,omitempty"`
+	// SetID and Planet are set in a further replica set, whose Location is its mesh.Endpoint. See attachSetRequest.
+	SetID  string `json:"setID,omitempty"`
+	Planet string `json:"planet,omitempty"`
 	// Regions says that a fabric here has had regions. It is stored as regionsMark after Location.
 	Regions bool `json:"-"`
 }

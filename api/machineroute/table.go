@@ -30,6 +30,9 @@ type Config struct {
 	Sync func(context.Context) error
 	// Readable opens this machine's read replica of a fabric if necessary, and reports whether it can answer reads.
 	Readable func(Fabric) bool
+
+	Set      string              // the name of this machine's replica set
+	OtherSet func(Fabric) string // see Table.OtherSet; may be nil
 }
 
 // Table has the routes that one machine knows. It is safe for concurrent use.
@@ -133,6 +136,9 @@ func (t *Table) AnyDelegated(name string) bool {
 func (t *Table) Runs(tenant, name string) bool {
 	if t == nil {
 		return true
+	}
+	if t.OtherSet(Fabric{Tenant: tenant, Name: name}) != "" {
+		return false
 	}
 	t.mu.Lock()
 	defer t.mu.Unlock()

@@ -51,7 +51,15 @@ func (t *Table) Enter(v *Visit, f Fabric, need Need) error {
 	if v.route != nil {
 		return nil
 	}
-	if err := t.register(v, f, need); err != nil {
+	err := t.register(v, f, need)
+	if errors.Is(err, ErrMoving) {
+		return err
+	}
+	if set := t.OtherSet(f); set != "" { // after registering, so that a later handover waits for the request
+		v.Leave()
+		return &WrongMachineError{OwnerOf(set)}
+	}
+	if err != nil {
 		return err
 	}
 	if v.OnReadReplica && need == NeedReadable && (t.cfg.Readable == nil || !t.cfg.Readable(f)) {

@@ -22,6 +22,7 @@ type Spec struct {
 	FreesStorage      bool // it is a write that frees storage, so a tenant at its storage limit may still run it
 	Unmetered         bool // it does not count as the tenant's usage; for a batch or a job, the requests inside do
 	WritesSystem      bool // it writes to the installation's metadata (the system fabric), whichever fabric the request names
+	OnAnySet          bool // it needs no fabric, and yet does not run in the first replica set of the location
 	Metrics           bool // it only reads metrics, so a monitoring key may run it
 	Diagnostic        bool // it shows how the locations are doing, which is hidden from end users who do not administer their fabric
 

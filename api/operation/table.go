@@ -297,7 +297,7 @@ var groups = []group{
 		{ID: "listFunctionLogs", Retry: Safe, Right: Read, Scope: OfWorker, Class: Reads, LocalState: true, Spans: true, Regional: ByHeader},
 		{ID: "retryFunctionFaults", Retry: Keyed, ClaimsKey: true, Right: Admin, Scope: OfContent, Audit: AuditAlways, Spans: true, Regional: ByHeader},
 		{ID: "listFunctionDeliveries", Retry: Safe, Right: Read, Scope: OfWorker, Class: Reads, LocalState: true, Spans: true, Regional: ByHeader},
-		{ID: "visitFunction", Retry: Keyed, Right: Public, Scope: OfPlanet, Class: Queries, Audit: AuditNever, KeyedLater: true, RunsCode: true, Regional: ByHeader}, // calls a public function
+		{ID: "visitFunction", Retry: Keyed, Right: Public, Scope: OfPlanet, Class: Queries, Audit: AuditNever, KeyedLater: true, RunsCode: true, Regional: ByHeader, OnAnySet: true}, // calls a public function
 		{ID: "listSecrets", Retry: Safe, Right: Admin, Scope: OfContent, Class: Reads, Regional: InParent},
 		{ID: "setSecret", Retry: Safe, Right: Admin, Scope: OfContent, Class: Writes, Audit: AuditAlways, Regional: InParent},
 		{ID: "dropSecret", Retry: Safe, Right: Admin, Scope: OfContent, Audit: AuditAlways, Regional: InParent},
@@ -345,7 +345,7 @@ var groups = []group{
 	}},
 	// Batches and asynchronous jobs
 	{noFabric, []Spec{
-		{ID: "runBatch", Retry: Keyed, Right: Authenticated, Scope: OfContent, Class: Queries, FineGrainedAccess: true, Unmetered: true, Transaction: TxIgnored, Regional: ByParts},
+		{ID: "runBatch", Retry: Keyed, Right: Authenticated, Scope: OfContent, Class: Queries, FineGrainedAccess: true, Unmetered: true, Transaction: TxIgnored, Regional: ByParts, OnAnySet: true},
 		{ID: "listDoneJobs", Retry: Safe, Right: Authenticated, Scope: OfOwn, Unmetered: true},
 		{ID: "listPendingJobs", Retry: Safe, Right: Authenticated, Scope: OfOwn, Unmetered: true},
 		{ID: "getJob", Retry: Safe, Right: Authenticated, Scope: OfOwn, Unmetered: true},
@@ -410,15 +410,15 @@ var groups = []group{
 		{ID: "listPlans", Retry: Safe, Right: Planet, Scope: OfPlanet},
 		{ID: "setPlan", Retry: Safe, Right: Planet, Scope: OfPlanet, WritesSystem: true, Audit: AuditAlways},
 		{ID: "removePlan", Retry: Safe, Right: Planet, Scope: OfPlanet, WritesSystem: true, Audit: AuditAlways},
-		{ID: "getVersion", Retry: Safe, Right: Authenticated, Scope: OfPlanet},
+		{ID: "getVersion", Retry: Safe, Right: Authenticated, Scope: OfPlanet, OnAnySet: true},
 		{ID: "getEngine", Retry: Safe, Right: Authenticated, Scope: OfPlanet},
 		{ID: "getStatus", Retry: Safe, Right: Authenticated, Scope: OfPlanet},
-		{ID: "getAvailability", Retry: Safe, Right: Authenticated, Scope: OfPlanet},
+		{ID: "getAvailability", Retry: Safe, Right: Authenticated, Scope: OfPlanet, OnAnySet: true},
 		{ID: "getRole", Retry: Safe, Right: Authenticated, Scope: OfPlanet},
 		{ID: "getTime", Retry: Safe, Right: Authenticated, Scope: OfPlanet},
-		{ID: "getLive", Retry: Safe, Right: Public, Scope: OfPlanet},
-		{ID: "getReady", Retry: Safe, Right: Public, Scope: OfPlanet},
-		{ID: "getMetrics", Retry: Safe, Right: Authenticated, Scope: OfPlanet, Metrics: true, Diagnostic: true},
+		{ID: "getLive", Retry: Safe, Right: Public, Scope: OfPlanet, OnAnySet: true},
+		{ID: "getReady", Retry: Safe, Right: Public, Scope: OfPlanet, OnAnySet: true},
+		{ID: "getMetrics", Retry: Safe, Right: Authenticated, Scope: OfPlanet, Metrics: true, Diagnostic: true, OnAnySet: true},
 		{ID: "listMachines", Retry: Safe, Right: Planet, Scope: OfPlanet},
 		{ID: "addMachine", Retry: Safe, Right: Planet, Scope: OfPlanet, Audit: AuditAlways},
 		{ID: "drainMachine", Retry: Safe, Right: Planet, Scope: OfPlanet, Audit: AuditAlways},
@@ -434,7 +434,7 @@ var groups = []group{
 	{noFabric, []Spec{
 		{ID: "useLaterParts", Retry: Safe, Right: Authenticated, Scope: OfPlanet, Transaction: TxIgnored}, // unimplemented routes
 		{ID: "createStreamPassword", Retry: Safe, Right: Authenticated, Scope: OfPlanet, Transaction: TxIgnored},
-		{ID: "showPage", Retry: Safe, Right: Public, Scope: OfPlanet},
+		{ID: "showPage", Retry: Safe, Right: Public, Scope: OfPlanet, OnAnySet: true},
 		{ID: "visitSite", Retry: Safe, Right: Public, Scope: OfPlanet, Class: Reads, Audit: AuditNever},
 		{ID: "startJob", Retry: Keyed, Right: Authenticated, Scope: OfOwn, Unmetered: true, Transaction: TxIgnored, Regional: ByParts},
 	}},

@@ -56,6 +56,8 @@ type Listing struct {
 	storedLocations map[string]bool       // Locations as stored, before Resolve
 	excluded        map[clock.Origin]bool // exceptions to Everywhere, by replica ID in the system fabric
 
+	sets value.Value // see Assignment
+
 	// Set only if the fabric is a geo-partition of another: which one, and what data may leave the partition. See region.go.
 	parents, policies value.Value
 	claimed           clock.Origin
@@ -142,6 +144,7 @@ func Of(key string, doc value.Value) Listing {
 	l.Everywhere = everywhere.Bool()
 	l.Metadata, _ = doc.Get("metadata")
 	l.claimed, _ = parseOrigin(text("claimed"))
+	l.sets, _ = doc.Get("sets")
 	l.parents, _ = doc.Get("parents")
 	l.policies, _ = doc.Get("policies")
 	return l

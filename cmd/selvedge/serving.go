@@ -49,7 +49,7 @@ type devFlags struct {
 	locations, apiKey, rootPassword, data, wan string
 	demo                                       string
 	log                                        node.LogConfig
-	port, machines                             int
+	port, machines, sets                       int
 	encryption                                 node.EncryptionConfig
 	application                                devApplication
 }
@@ -63,12 +63,16 @@ func (a *app) devCommand() *cobra.Command {
 			"listens on 127.0.0.1, port PORT+i, for HTTP and HTTPS alike. Without --data all data is deleted on exit;\n" +
 			"with it the next start resumes where this one stopped, locations and keys included; DIR/pid holds the process ID.\n\n" +
 			"With --machines each location runs on the machines a, b, c and so on, at most 48 in all. The ports of the machines b\n" +
-			"follow those of the machines a. A later start may have more machines but not fewer, and takes removed ones back.\n\n" +
+			"follow those of the machines a. A later start may have more machines but not fewer, and takes removed ones back.\n" +
+			"With --sets each location has the replica sets a, b and so on. The machines of set b are b1, b2 and so on.\n\n" +
 			"With --app it applies a project folder (see selvedge init) at the start and on every save, and prints the logs of its functions.",
 		Example: "  selvedge dev\n  selvedge dev --locations fra,syd,tok --port 8400 --api-key demo.root.secret\n" +
 			"  selvedge dev --locations 3 --data ./planet --wan none\n  selvedge dev --locations 5 --demo flights\n  selvedge dev --locations 1 --machines 3",
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
+			if cmd.Flags().Changed("sets") && o.sets == 0 {
+				return usagef("sets 0: want at least 1")
+			}
 			if cmd.Flags().Changed("machines") && o.machines == 0 {
 				return usagef("machines 0: want at least 1")
 			}
@@ -91,7 +95,8 @@ func (a *app) devCommand() *cobra.Command {
 	f := c.Flags()
 	f.StringVar(&o.locations, "locations", "", "number of locations, or their city or airport codes, such as fra,lon,nyc; any other name gets an unused city (default: those of the data folder, or 10)")
 	f.IntVar(&o.port, "port", 8400, "port of the first location; the next ones follow")
-	f.IntVar(&o.machines, "machines", 0, "machines of each location, up to 7; without it those of the data folder, or 1")
+	f.IntVar(&o.sets, "sets", 0, "replica sets of each location, up to 26; without it those of the data folder, or 1")
+	f.IntVar(&o.machines, "machines", 0, "machines of each location or set, up to 7; without it those of the data folder, or 1")
 	f.StringVar(&o.apiKey, "api-key", "", "API key of the user root, TENANT.KEYID.SECRET (default: generated)")
 	f.StringVar(&o.rootPassword, "root-password", "", "password of the user root; the empty one lets everybody on this machine in (default: generated)")
 	f.StringVar(&o.data, "data", "", "data folder (default: a temporary one)")
@@ -107,7 +112,7 @@ func (a *app) devCommand() *cobra.Command {
 }
 
 func (o *devFlags) config(withPassword bool) (node.DevConfig, error) {
-	cfg := node.DevConfig{OwnsProcess: true, Machines: o.machines}
+	cfg := node.DevConfig{OwnsProcess: true, Machines: o.machines, Sets: o.sets}
 	var err error
 	if cfg.Places, err = node.DevPlaces(o.locations, o.data); err != nil {
 		return cfg, err

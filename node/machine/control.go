@@ -24,10 +24,11 @@ const (
 
 type joinRequest struct {
 	Member replicated.Member `json:"member"`
-	Group  uint64            `json:"group"` // the Raft group to which the machine's data belongs; 0 for none
+	Group  uint64            `json:"group"`         // the Raft group to which the machine's data belongs; 0 for none
+	Set    string            `json:"set,omitempty"` // as in About
 }
 
-func controlHandler(cfg *Config, s *state, members *Membership, fail func(error)) http.Handler {
+func controlHandler(cfg *Config, s *state, members *Membership, sets *Sets, fail func(error)) http.Handler {
 	mux := http.NewServeMux()
 	mux.Handle(reportPath, controlCall(s, func(context.Context, any) error { return nil }))
 	mux.Handle(joinPath, controlCall(s, members.admit))
@@ -36,7 +37,7 @@ func controlHandler(cfg *Config, s *state, members *Membership, fail func(error)
 		s.update(func(v *view) { v.drained = drained })
 		return nil
 	}))
-	mux.Handle(goAwayPath, controlCall(s, members.peers.handleGoAway))
+	mux.Handle(goAwayPath, controlCall(s, sets.handleGoAway))
 	mux.Handle(stopPath, controlCall(s, func(_ context.Context, text string) error {
 		s.update(func(v *view) { v.stopping = true })
 		for _, final := range cfg.FatalErrors {

@@ -44,7 +44,7 @@ func (l *lifecycle) enrol(s *stores) error {
 		return fmt.Errorf("%w.join: data folder %s has data of its own, which joining the machine at %s would replace: start with an empty folder, "+
 			"or stop the other machines and start this one first, without machine.join", ErrConfiguration, l.cfg.Data, others[0])
 	}
-	leader, err := l.join(s.ctx, others, joinRequest{self, position.Group})
+	leader, err := l.join(s.ctx, others, joinRequest{self, position.Group, l.cfg.About.Set})
 	if errors.As(err, new(Refusal)) {
 		return fmt.Errorf("%w: %w", ErrConfiguration, err)
 	}

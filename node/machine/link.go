@@ -33,6 +33,8 @@ const (
 	meshStream    streamKind = "mesh"    // a connection from another location, proxied to the leader
 	// followStream carries the RPCs between a follower and the Raft leader. A version that changes them must use a new kind.
 	followStream streamKind = "follow/1"
+	// setStream carries the RPCs between the leaders of two replica sets.
+	setStream streamKind = "set/1"
 )
 
 const (

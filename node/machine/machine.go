@@ -23,6 +23,7 @@
 //	transport.go   this machine as package dispatch sees it
 //	commands.go    commands between machines
 //	tunnels.go     clients' connections between machines
+//	sets.go        the machines of the location's other replica sets
 //	goaway.go      telling the others to stop forwarding to this machine
 //	meshnet.go     routing connections of other locations to the owner
 package machine
@@ -56,6 +57,8 @@ type Config struct {
 	Join    []string      // addresses of other machines; without any, a new machine bootstraps the group
 	Timeout time.Duration // how long the owner may be silent before another machine takes over
 	About   About
+	// SetAddresses returns the known addresses of the machines of another replica set.
+	SetAddresses func(set string) []string
 	// MaxClockOffset is how far this machine's clock may be from the owner's.
 	MaxClockOffset time.Duration
 	// FatalErrors lists the errors of the Location after which no other machine should take over: they stop all machines.
@@ -81,8 +84,9 @@ type Config struct {
 // About is what a machine tells the others about itself.
 type About struct {
 	Version string   `json:"version"`
-	Level   uint32   `json:"level"` // which features its software supports; see package feature
-	Mesh    []string `json:"mesh"`  // addresses at which other locations may reach it
+	Level   uint32   `json:"level"`         // which features its software supports; see package feature
+	Mesh    []string `json:"mesh"`          // addresses at which other locations may reach it
+	Set     string   `json:"set,omitempty"` // its replica set; empty for the first
 }
 
 // Listeners are the ports of a machine. The machine closes them when it stops.
@@ -143,6 +147,8 @@ type Location interface {
 	RecordRemoval(id string) error
 	// ServeFollower serves a follower's connection, and returns when it has ended.
 	ServeFollower(*rpc.Conn)
+	// ServeSet does the same for the owner of another replica set.
+	ServeSet(*rpc.Conn)
 	Failed() <-chan error
 	Close(context.Context) error
 }
@@ -156,6 +162,7 @@ type Machine struct {
 	state   *state
 	link    *link
 	peers   *peers
+	sets    *Sets
 	members *Membership
 	clients *clientPorts
 	control *http.Server
@@ -176,6 +183,7 @@ func Start(ctx context.Context, cfg Config) (*Machine, error) {
 	running, m.stop = context.WithCancel(context.Background())
 	m.link = newLink(m.cfg, m.state)
 	m.peers = newPeers(running, m.cfg, m.state, m.link)
+	m.sets = &Sets{own: m.peers, byName: map[string]*peers{}}
 	m.members = &Membership{cfg: m.cfg, state: m.state, peers: m.peers}
 	m.dispatcher = dispatch.New(m.transport(), cfg.Log)
 	protocols, err := cfg.Protocols(m.dispatcher)
@@ -208,7 +216,7 @@ func Start(ctx context.Context, cfg Config) (*Machine, error) {
 func (m *Machine) serve(ctx context.Context) {
 	ports := m.cfg.Listeners
 	calls, forwarded := m.link.listen(controlStream), m.link.listen(httpStream)
-	m.control = &http.Server{Handler: controlHandler(m.cfg, m.state, m.members, m.fail), ErrorLog: slog.NewLogLogger(m.cfg.Log.Handler(), slog.LevelDebug)}
+	m.control = &http.Server{Handler: controlHandler(m.cfg, m.state, m.members, m.sets, m.fail), ErrorLog: slog.NewLogLogger(m.cfg.Log.Handler(), slog.LevelDebug)}
 	m.work.Go(func() { _ = m.control.Serve(calls) }) // it fails only when it is closed
 	m.work.Go(func() { m.fail(m.clients.forwarded.Serve(forwarded)) })
 	for _, port := range ports.Clients {
@@ -221,6 +229,7 @@ func (m *Machine) serve(ctx context.Context) {
 		m.link.listen(meshStream):    locations.deliver,
 		m.link.listen(commandStream): m.serveCommands,
 		m.link.listen(followStream):  m.serveFollower,
+		m.link.listen(setStream):     m.serveSet,
 	} {
 		m.work.Go(func() { acceptAll(ctx, m.cfg.Env.Clock, port, handle) })
 	}
@@ -257,6 +266,7 @@ func (m *Machine) Close(ctx context.Context) error {
 		_ = m.control.Close() // its listener cannot fail to close
 		m.stop()
 		m.work.Wait()
+		m.sets.close()
 		m.peers.close()
 	})
 	return nil

@@ -143,6 +143,9 @@ func (ms *Membership) admit(ctx context.Context, request joinRequest) error {
 		members, name := replica.Members(), nameOf(request.Member.ID)
 		earlier, known := memberByName(members, name)
 		switch {
+		case request.Set != ms.cfg.About.Set:
+			return Refusal(fmt.Sprintf("machine %s is in set %s, and cannot join the machines of set %s: correct machine.set or machine.join", name,
+				setName(request.Set), setName(ms.cfg.About.Set)))
 		case request.Group != 0 && request.Group != ms.state.load().group:
 			return refuse("machine %s has the data of another group of machines: start it with an empty data folder", name)
 		case !known && ms.state.load().location == nil:
@@ -233,7 +236,7 @@ func (ms *Membership) Add(ctx context.Context, machine string) error {
 	if r.Self.ID == "" {
 		return refuse("the machine at %s has not joined yet: list a running machine in its machine.join", target.Address)
 	}
-	return ms.admit(ctx, joinRequest{r.Self, r.Group})
+	return ms.admit(ctx, joinRequest{r.Self, r.Group, r.Set})
 }
 
 // Drain makes a machine give up leadership and report that it is not ready, until its restart or Add.

@@ -104,7 +104,7 @@ func (ps *peers) watch(p *peer) {
 		case r == nil && clock.Monotonic()-answeredAt >= pollTimeout && ps.owner(ps.state.load()) != p:
 			p.disconnect()
 		// Only an owner whose own clock checks pass reports ClockTrusted. A slow answer is ignored, because it looks like an offset.
-		case r != nil && r.ClockTrusted && (answeredAt-sentAt).Milliseconds() < maxClockOffsetMs:
+		case r != nil && r.ClockTrusted && r.Set == ps.cfg.About.Set && (answeredAt-sentAt).Milliseconds() < maxClockOffsetMs:
 			ps.compareClock(r.WallMs)
 		}
 		if wasUp && r == nil && p.ctx.Err() == nil {

@@ -5,6 +5,7 @@ import (
 	"net"
 	"sync"
 
+	"github.com/selvedge-db/selvedge/api/machineroute"
 	"github.com/selvedge-db/selvedge/dispatch"
 )
 
@@ -12,10 +13,11 @@ import (
 type transport struct {
 	state *state
 	peers *peers
+	sets  *Sets
 }
 
 func (m *Machine) transport() dispatch.Transport {
-	t := transport{m.state, m.peers}
+	t := transport{m.state, m.peers, m.sets}
 	if m.cfg.WrapTransport != nil {
 		return m.cfg.WrapTransport(t)
 	}
@@ -33,7 +35,13 @@ func (t transport) Backend() (*dispatch.Backend, dispatch.Fence) {
 }
 
 func (t transport) Peer(machine string) dispatch.Peer {
-	if p := t.peers.nextHop(t.state.load(), machine); p != nil && !p.goingAway.Load() {
+	var p *peer
+	if set, isSet := machineroute.SetOf(machine); isSet {
+		p = t.sets.owner(set)
+	} else {
+		p = t.peers.nextHop(t.state.load(), machine)
+	}
+	if p != nil && !p.goingAway.Load() {
 		return p
 	}
 	return nil

@@ -20,7 +20,7 @@ func tunnelKind(protocol string, viaOwner bool) streamKind {
 
 // CheckProtocols refuses an incomplete protocol, and one whose tunnels could be taken for other streams.
 func CheckProtocols(protocols []listen.Protocol) error {
-	taken := []streamKind{raftStream, controlStream, httpStream, commandStream, meshStream, followStream}
+	taken := []streamKind{raftStream, controlStream, httpStream, commandStream, meshStream, followStream, setStream}
 	for _, p := range protocols {
 		if p.Name == "" || p.Detect == nil || p.ServeConn == nil {
 			return fmt.Errorf("protocol %q needs a Name, Detect and ServeConn", p.Name)

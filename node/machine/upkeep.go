@@ -59,7 +59,7 @@ func (u *maintenance) syncMembers(ctx context.Context) error {
 		}
 	}
 	if isMember && listed.Address != v.self.Address {
-		_, err := u.peers.callAt(ctx, leader.Self, joinPath, joinRequest{v.self, v.group})
+		_, err := u.peers.callAt(ctx, leader.Self, joinPath, joinRequest{v.self, v.group, u.cfg.About.Set})
 		return err
 	}
 	return u.stores.saveMembers(leader.Members)

@@ -1,0 +1,221 @@
+package node
+
+import (
+	"cmp"
+	"context"
+	"maps"
+	"slices"
+	"strings"
+	"sync/atomic"
+
+	"github.com/selvedge-db/selvedge/api/regional"
+	"github.com/selvedge-db/selvedge/clock"
+	"github.com/selvedge-db/selvedge/cluster/listing"
+	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/mesh"
+	"github.com/selvedge-db/selvedge/replication/physical"
+	"github.com/selvedge-db/selvedge/value"
+)
+
+// Once a location has a second replica set, the directory has a record of each:
+//
+//	_locations/LOCATION.SET   {name, url, mesh, machines, id, peers}
+//
+// The listing of a scope names its set (listing.Assignment). Without that, it belongs to the first.
+
+// setRecord is what the directory says of a replica set.
+type setRecord struct {
+	URL, Mesh, Machines string // as in place
+	ID                  string // tells the set from an earlier one of its name
+	Peers               string // the addresses at which other machines reach its machines, separated by spaces
+}
+
+func (r setRecord) document(key string) value.Value {
+	return value.Object().With("name", value.String(key)).With("url", value.String(r.URL)).With("mesh", value.String(r.Mesh)).
+		With("machines", value.String(r.Machines)).With("id", value.String(r.ID)).With("peers", value.String(r.Peers))
+}
+
+func setRecordOf(doc value.Value) setRecord {
+	text := func(name string) string { v, _ := doc.Get(name); return v.Str() }
+	return setRecord{URL: text("url"), Mesh: text("mesh"), Machines: text("machines"), ID: text("id"), Peers: text("peers")}
+}
+
+// readSets returns the replica sets of a location by name. A location that has had only one has none.
+func readSets(system *fabric.Fabric, location string) (sets map[string]setRecord, err error) {
+	v := system.View()
+	defer func() { _ = v.Close() }()
+	sets, prefix := map[string]setRecord{}, mesh.Endpoint(location, "")
+	scanErr := v.Each(locationsCollection, prefix, false, func(d fabric.Document) bool {
+		name, isSet := strings.CutPrefix(d.Key, prefix)
+		if isSet {
+			var doc value.Value
+			doc, err = decodeEntry(d)
+			sets[strings.Clone(name)] = setRecordOf(doc)
+		}
+		return isSet && err == nil
+	})
+	return sets, cmp.Or(scanErr, err)
+}
+
+// setCatalog is an immutable snapshot of what the directory says of this location's replica sets.
+type setCatalog struct {
+	location string
+	sets     map[string]setRecord
+	listings map[fabricName]listing.Listing // of the scopes that exist; nil without sets
+	assigned map[fabricName]physical.Listed
+}
+
+// lastSetCatalog outlasts the roles of a machine, and the times in which the directory cannot be read.
+type lastSetCatalog struct{ atomic.Pointer[setCatalog] }
+
+var noSets setCatalog
+
+func (l *lastSetCatalog) get() *setCatalog {
+	if l == nil {
+		return &noSets
+	}
+	return cmp.Or(l.Load(), &noSets)
+}
+
+// setCatalog returns the current state of the directory, or the last one that could be read.
+func (d *regionDirectory) setCatalog() *setCatalog {
+	if d.node.shared.sets != nil {
+		d.catalog()
+	}
+	return d.node.shared.sets.get()
+}
+
+// updateSetCatalog is part of each rebuild of the regionCatalog.
+func (d *regionDirectory) updateSetCatalog(latest map[fabricName]listing.Listing) {
+	n := d.node
+	if n.shared.sets == nil {
+		return
+	}
+	sets, err := readSets(d.system.Load().fabric, n.cfg.Location.Name)
+	if err != nil {
+		return
+	}
+	c := &setCatalog{location: n.cfg.Location.Name, sets: sets}
+	if len(sets) > 0 {
+		c.listings, c.assigned = map[fabricName]listing.Listing{}, map[fabricName]physical.Listed{}
+		for name, l := range latest {
+			if l.Lives() {
+				c.listings[name], c.assigned[name] = l, c.listedIn(l)
+			}
+		}
+	}
+	n.shared.sets.Store(c)
+	for name := range sets {
+		if owned := n.shared.owned; owned != nil {
+			owned.Machine.Sets().IsUp(name) // begins to poll it
+		}
+	}
+}
+
+func (c *setCatalog) names() []string { return slices.Sorted(maps.Keys(c.sets)) }
+
+// listed returns the set that the directory names for a scope. The first set answers for those that do not exist.
+func (c *setCatalog) listed(name fabricName) physical.Listed {
+	return cmp.Or(c.assigned[name], physical.Listed{Set: firstSet})
+}
+
+// listedIn reads a listing. The scopes of a set that no longer exists return to the first.
+func (c *setCatalog) listedIn(l listing.Listing) physical.Listed {
+	a := l.AssignmentAt(c.location)
+	if _, exists := c.sets[a.Set]; !exists {
+		a.Set = firstSet
+	}
+	return physical.Listed{Set: a.Set, Epoch: a.Epoch}
+}
+
+// setAddresses implements machine.Config.SetAddresses.
+func (h *machineHost) setAddresses(set string) []string {
+	addresses := strings.Fields(h.shared.sets.get().sets[set].Peers)
+	if set == firstSet {
+		addresses = append(addresses, h.cfg.Machine.FirstSet...)
+		slices.Sort(addresses)
+	}
+	return slices.Compact(addresses)
+}
+
+// listsRegionIn reports whether the directory assigns a region of a fabric to a set of this location.
+func (d *regionDirectory) listsRegionIn(parent fabricName, set string) bool {
+	regions, _ := d.List(parent.tenant, parent.name) // the caller asks again
+	catalog := d.setCatalog()
+	return slices.ContainsFunc(regions, func(r regional.Info) bool { return r.Member && catalog.listed(parent.region(r.Name)).Set == set })
+}
+
+// record returns what the directory should say of this set.
+func (s *replicaSet) record() (setRecord, error) {
+	n := s.node
+	var peers []string
+	for _, m := range n.shared.owned.Machine.Members().List() {
+		peers = append(peers, m.Address)
+	}
+	slices.Sort(peers)
+	id, _, err := n.registry.identity()
+	earlier := n.regions.setCatalog().sets[s.name]
+	return setRecord{URL: n.URL(), Mesh: n.cfg.Mesh.Advertise, Machines: n.shared.owned.meshAddresses(earlier.Machines), ID: id.SetID, Peers: strings.Join(peers, " ")}, err
+}
+
+// announce updates the record of this set, if the location has several.
+func (s *replicaSet) announce(ctx context.Context) error {
+	if s == nil {
+		return nil
+	}
+	stored, hasSets := s.node.regions.setCatalog().sets[s.name]
+	if !hasSets && !s.isFurther() {
+		return nil
+	}
+	r, err := s.record()
+	switch {
+	case err != nil || r == stored:
+		return err
+	case s.isFurther():
+		return s.attach(ctx)
+	}
+	return s.writeRecords(ctx, map[string]setRecord{s.name: r})
+}
+
+func (s *replicaSet) writeRecords(ctx context.Context, records map[string]setRecord) error {
+	var writes []fabric.Write
+	for name, r := range records {
+		key := mesh.Endpoint(s.node.cfg.Location.Name, name)
+		writes = append(writes, fabric.NewWrite(fabric.UpsertPatch, locationsCollection, key, r.document(key)))
+	}
+	_, err := s.node.fabricByID(systemID).fabric.Commit(ctx, fabric.Transaction{Writes: writes})
+	return err
+}
+
+// listAsServer tells the directory that this set serves a scope, and under which replica id.
+func (s *replicaSet) listAsServer(ctx context.Context, h *hosted) error {
+	catalog := s.node.regions.setCatalog()
+	l, exists := catalog.listings[h.reg.name()]
+	status := s.copies.Copy(h.reg.Number).Status()
+	if !exists || l.ID != h.reg.ID || h.reg.Name == systemID || !status.Serving || status.IsSuperseded(catalog.listedIn(l)) {
+		return nil
+	}
+	stored := l.AssignmentAt(catalog.location)
+	own := listing.Assignment{Set: s.name, Epoch: max(status.Epoch, stored.Epoch), Self: cmp.Or(h.registered.Load().Self, stored.Self)}
+	if own == stored || stored.Set == "" && own.Epoch == 0 && s.name == firstSet {
+		return nil
+	}
+	return s.assign(ctx, l, own)
+}
+
+// assign fails if the listing has changed since it was read, so that a late write cannot undo a later one.
+func (s *replicaSet) assign(ctx context.Context, l listing.Listing, a listing.Assignment) error {
+	write := listingPatch(l.Key, a.Patch(s.node.cfg.Location.Name))
+	write.IfRev = l.Rev
+	_, err := s.node.fabricByID(systemID).fabric.Commit(ctx, fabric.Transaction{Writes: []fabric.Write{write}})
+	return err
+}
+
+// lastIdentity returns the replica id that this location has last had in a fabric, in any of its sets, or zero.
+func (n *Node) lastIdentity(id string, l listing.Listing) (clock.Origin, error) {
+	last, _, err := n.registry.last(id)
+	if len(n.regions.setCatalog().sets) > 0 {
+		last = max(last, l.AssignmentAt(n.cfg.Location.Name).Self)
+	}
+	return last, err
+}

@@ -1,0 +1,162 @@
+package node
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"time"
+
+	"github.com/selvedge-db/selvedge/api"
+	"github.com/selvedge-db/selvedge/internal/env"
+	"github.com/selvedge-db/selvedge/internal/feature"
+)
+
+// callAttachSet adds a further set to the directory, or updates its record. It goes to the first set.
+const callAttachSet = "attach"
+
+type attachSetRequest struct {
+	Set    string
+	Record setRecord
+	Planet string // to which the set's data belongs; empty if it has none
+}
+
+type attachSetReply struct{ Tenant, Planet string }
+
+// maxSets is the largest number of shards of a collection.
+const maxSets = 64
+
+// admit runs on the first set.
+func (s *replicaSet) admit(ctx context.Context, r attachSetRequest) (attachSetReply, error) {
+	n := s.node
+	s.placing.Lock()
+	defer s.placing.Unlock()
+	system, sets := n.fabricByID(systemID), n.regions.setCatalog().sets
+	if !system.holdsAll() {
+		return attachSetReply{}, api.Fail(api.ReadOnly, "%v", errNoDirectory)
+	}
+	_, members := system.fabric.Membership()
+	reply := attachSetReply{Tenant: n.tenant, Planet: members.Created().String()}
+	stored, known := sets[r.Set]
+	switch {
+	case cmp.Or(r.Planet, reply.Planet) != reply.Planet:
+		return reply, api.Fail(api.Refused, "set %s has the data of another planet than set %s: start both with their own data folders", r.Set, s.name)
+	case known && cmp.Or(stored.ID, r.Record.ID) != r.Record.ID:
+		return reply, api.Fail(api.Refused, "location %s has a set %s with other data: list its machines in machine.join, or if it is lost for good, "+
+			"run `selvedge location replace %[1]s --set %[2]s`", n.cfg.Location.Name, r.Set)
+	case stored == r.Record:
+		return reply, nil
+	case !known && len(sets) >= maxSets:
+		return reply, api.Fail(api.Refused, "a location has at most %d sets", maxSets)
+	case len(sets) == 0:
+		if err := system.fabric.Require(ctx, feature.Sets); err != nil {
+			return reply, err
+		}
+	}
+	own, err := s.record()
+	if err != nil {
+		return reply, err
+	}
+	return reply, s.writeRecords(ctx, map[string]setRecord{s.name: own, r.Set: r.Record})
+}
+
+// attach introduces a further set to the first.
+func (s *replicaSet) attach(ctx context.Context) error {
+	n := s.node
+	id, _, err := n.registry.identity()
+	if err != nil {
+		return err
+	}
+	record, err := s.record()
+	if err != nil {
+		return err
+	}
+	reply, err := callSet[attachSetReply](ctx, s, firstSet, callAttachSet, attachSetRequest{s.name, record, id.Planet})
+	if err != nil {
+		return err
+	}
+	return n.registry.updateIdentity(func(id *identityRecord) { id.Tenant, id.Planet = reply.Tenant, reply.Planet })
+}
+
+// openSystem gives a further set its passive copy of the system fabric. Only a set without a complete one needs the first set to start.
+func (s *replicaSet) openSystem(ctx context.Context) error {
+	n := s.node
+	newID := fmt.Sprintf("%016x", n.env.Rand.Uint64())
+	if err := n.registry.updateIdentity(func(id *identityRecord) { id.SetID = cmp.Or(id.SetID, newID) }); err != nil {
+		return err
+	}
+	reg, found, err := n.registry.fabric(systemID)
+	if found {
+		err = s.resumePassive(reg)
+	}
+	warnAt := n.env.Clock.Monotonic() + setWaitTimeout/2
+	for ; err == nil && n.fabricByID(systemID) == nil; err = env.Sleep(ctx, n.env.Clock, copyPollInterval) {
+		failure := s.beginSystemCopy(ctx)
+		if failure != nil && api.AsError(failure).Code == api.Refused {
+			return fmt.Errorf("%w: machine.set: %w", ErrConfiguration, failure)
+		}
+		if now := n.env.Clock.Monotonic(); now > warnAt {
+			warnAt = now + setWaitTimeout/2
+			n.log.Warn("this set waits for its copy of the system fabric", "from", n.cfg.Machine.FirstSet, "error", failure)
+		}
+	}
+	return err
+}
+
+func (s *replicaSet) beginSystemCopy(ctx context.Context) error {
+	n := s.node
+	if s.passive(fabricName{n.tenant, systemID}) != nil {
+		return nil
+	}
+	if err := s.attach(ctx); err != nil {
+		return err
+	}
+	id, _, err := n.registry.identity()
+	if err != nil {
+		return err
+	}
+	n.tenant = id.Tenant
+	_, err = s.keepPassive(registration{ID: systemID, Tenant: id.Tenant, Name: systemID}, firstSet)
+	return err
+}
+
+// openScopes is openPlanet for a further set.
+func (s *replicaSet) openScopes(ctx context.Context) error {
+	n := s.node
+	n.founder.hasPeers.Store(true) // only the first set can found a planet
+	if err := s.openSystem(ctx); err != nil {
+		return err
+	}
+	s.awaitPassives(ctx) // the directory may have changed while this set was down
+	regs, err := n.registry.fabrics()
+	if err != nil {
+		return err
+	}
+	for _, reg := range parentsFirst(regs) {
+		if reg.ID != systemID && (reg.Self != 0 || reg.Passive) {
+			if err := n.resume(ctx, reg); err != nil {
+				return err
+			}
+		}
+	}
+	n.introducePeers()
+	return nil
+}
+
+// catchUpTimeout is how long a start waits for a passive copy that makes no progress.
+const catchUpTimeout = time.Second
+
+// awaitPassives waits until the passive copies that requests read are current, unless their sources do not answer.
+func (s *replicaSet) awaitPassives(ctx context.Context) {
+	if s == nil {
+		return
+	}
+	clock := s.node.env.Clock
+	for _, entry := range s.passives.Range {
+		p := entry.(*passiveCopy)
+		for p.open.Load() != nil && !p.caughtUp.Load() && clock.Monotonic() < time.Duration(p.heardAt.Load())+catchUpTimeout {
+			if env.Sleep(ctx, clock, copyPollInterval) != nil {
+				return
+			}
+		}
+	}
+}

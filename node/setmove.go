@@ -1,0 +1,248 @@
+package node
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"sync/atomic"
+	"time"
+
+	"github.com/selvedge-db/selvedge/api"
+	"github.com/selvedge-db/selvedge/api/machineroute"
+	"github.com/selvedge-db/selvedge/cluster"
+	"github.com/selvedge-db/selvedge/fabric/layout"
+	"github.com/selvedge-db/selvedge/internal/backoff"
+	"github.com/selvedge-db/selvedge/internal/env"
+	"github.com/selvedge-db/selvedge/replication/physical"
+)
+
+// moveStep is a point of a move between sets, at which tests crash or cut them.
+type moveStep string
+
+const (
+	stepCopying    moveStep = "copying"     // the target has accepted the offer
+	stepClosed     moveStep = "closed"      // the source holds requests, and has closed the scope
+	stepHandedOver moveStep = "handed-over" // it has committed the handover
+	stepApplied    moveStep = "applied"     // the target has applied it
+	stepServing    moveStep = "serving"     // the target serves, and the directory does not say so yet
+)
+
+const (
+	// maxHandoverLag is how much of the redo log the target may lack when the source begins to hold requests.
+	maxHandoverLag = 4 << 20
+	// busyTimeout is how long a move whose target is ready waits for the scope to be free.
+	busyTimeout = 30 * time.Second
+)
+
+// setMove takes a scope from this set to another. The target is stored with the scope's copy, so a move continues after a crash.
+type setMove struct {
+	set   *replicaSet
+	scope named
+	copy  *physical.Copy
+
+	copied  atomic.Int64
+	waitsOn atomic.Pointer[error] // why the last attempt has not ended the move
+	done    chan struct{}
+	err     error // valid once done is closed
+}
+
+// beginMove starts to move a scope that this set serves, or returns the move that is under way. With force it may end requests.
+func (s *replicaSet) beginMove(name fabricName, target string, force bool) (*setMove, error) {
+	h := s.served(name)
+	if h == nil {
+		return nil, api.Fail(api.FabricNotFound, "set %s does not serve %s", s.name, name.name)
+	}
+	c := s.copies.Copy(h.reg.Number)
+	_, exists := s.node.regions.setCatalog().sets[target]
+	switch current := c.Status().Target; {
+	case !exists || target == s.name:
+		return nil, api.Fail(api.BadParameter, "location %s has no other set %q", s.node.cfg.Location.Name, target)
+	case name.name == systemID:
+		return nil, api.Fail(api.Refused, "set %s serves every fabric %s; its regions and shards can move", firstSet, systemID)
+	case current != "" && current != target:
+		return nil, api.Fail(api.Refused, "%s is moving to set %s: wait for that, or cancel it", name.name, current)
+	}
+	if err := c.BeginMove(target, force); err != nil {
+		return nil, err
+	}
+	return s.continueMove(h.reg), nil
+}
+
+// continueMove runs the stored move of a scope, unless it is running.
+func (s *replicaSet) continueMove(scope named) *setMove {
+	m := &setMove{set: s, scope: scope, copy: s.copies.Copy(scope.Number), done: make(chan struct{})}
+	if running, found := s.moves.LoadOrStore(scope.name(), m); found {
+		return running.(*setMove)
+	}
+	s.node.go_(func(ctx context.Context) {
+		m.err = m.run(ctx)
+		s.moves.Delete(scope.name())
+		close(m.done)
+	})
+	return m
+}
+
+// wait returns the outcome of the move, which goes on if ctx ends first.
+func (m *setMove) wait(ctx context.Context) error {
+	select {
+	case <-m.done:
+		return m.err
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+}
+
+func (m *setMove) run(ctx context.Context) error {
+	n := m.set.node
+	var giveUpAt time.Duration
+	for attempt := 0; ; attempt++ {
+		status := m.copy.Status()
+		if status.Target == "" {
+			return api.Fail(api.Refused, "the move of %s was cancelled", m.scope.Name)
+		}
+		began := n.env.Clock.Monotonic()
+		err := m.attempt(ctx, &status)
+		if err == nil {
+			return nil
+		}
+		m.waitsOn.Store(&err)
+		pause := backoff.Policy{Min: 2 * time.Millisecond, Max: 50 * time.Millisecond}.Delay(attempt)
+		if now := n.env.Clock.Monotonic(); errors.Is(err, machineroute.ErrBusy) || errors.As(err, new(moveRefusedError)) {
+			pause += 4 * (now - began) // the attempt may have held requests
+			if giveUpAt = cmp.Or(giveUpAt, now+busyTimeout); now > giveUpAt {
+				return m.cancel(api.Fail(api.Refused, "%s cannot move: %v", m.scope.Name, err).WithHelp("Repeat the move later. With force it ends open requests."))
+			}
+		} else if api.AsError(err).Code == api.Refused {
+			return m.cancel(err)
+		}
+		if env.Sleep(ctx, n.env.Clock, pause) != nil {
+			return api.Fail(api.ShuttingDown, "set %s changes its owner, who continues the move", m.set.name)
+		}
+	}
+}
+
+func (m *setMove) cancel(reason error) error {
+	m.set.node.log.Warn("a move to another set is cancelled", "fabric", m.scope.ID, "because", reason)
+	return cmp.Or(m.copy.BeginMove("", false), reason)
+}
+
+// storedBytes estimates the size of a scope on disk.
+func (s *replicaSet) storedBytes(number uint32) int64 {
+	prefix := layout.Prefix(number)
+	bytes, _ := s.node.db.Size(prefix, layout.End(prefix)) // a failed store stops the set
+	return bytes
+}
+
+// attempt offers the scope, and hands it over if the target is ready.
+func (m *setMove) attempt(ctx context.Context, status *physical.Status) error {
+	s, n := m.set, m.set.node
+	catalog := n.regions.setCatalog()
+	listed := catalog.listed(m.scope.name())
+	if _, exists := catalog.sets[status.Target]; !exists && len(catalog.sets) > 0 {
+		return api.Fail(api.Refused, "set %s no longer exists", status.Target)
+	}
+	if listed.Set != s.name || listed.Epoch < status.Epoch { // a target that loses its copy finds its source in the directory
+		return api.Fail(api.Overloaded, "the directory does not have the last move yet")
+	}
+	offer := moveOffer{Scope: m.scope.scopeID(), Epoch: status.NextEpoch(listed), Bytes: max(0, s.storedBytes(m.scope.Number)-m.copied.Load())}
+	reply, err := s.offer(ctx, status.Target, offer)
+	if err != nil {
+		return err
+	}
+	m.copied.Store(reply.Copied)
+	n.cfg.Fixture.reachMoveStep(n, stepCopying)
+	if lag, complete := m.copy.Lag(status.Target); !reply.Ready || !complete || lag > maxHandoverLag {
+		return physical.ErrNotReady
+	}
+	return n.delegator.withMoveLock(m.scope.route(), func(h *hosted, pinned bool) error {
+		if pinned || h.reg != m.scope {
+			return moveRefusedError(locationsChanging)
+		}
+		if reason := n.delegator.reasonToStay(h); reason != "" {
+			return moveRefusedError(reason)
+		}
+		if err := n.delegator.suspend(h, status.Force, n.delegator.reasonToStay); err != nil {
+			return err
+		}
+		return m.handOver(ctx, h, status.Target, offer)
+	})
+}
+
+// handOver passes a suspended scope to the target, or opens it here again.
+func (m *setMove) handOver(ctx context.Context, closed *hosted, target string, offer moveOffer) error {
+	s, n := m.set, m.set.node
+	reg := *closed.registered.Load()
+	reg.Passive, reg.Founders = true, n.regions.setCatalog().listings[reg.name()].LiveFounders()
+	p := s.addPassive(reg)
+	closed.passive.Store(true)
+	n.catalog.Add(1) // followers stop reading their replicas
+	if closed.isParent() {
+		if err := p.openFabric(); err != nil {
+			return n.delegator.restartOnError(err)
+		}
+	}
+	n.cfg.Fixture.reachMoveStep(n, stepClosed)
+	offer.Memory = &scopeMemory{n.web.service.TakeCarryover(m.scope.route()), n.memories.isConfirmed(reg.ID)}
+	if err := m.commit(ctx, closed, target, offer); err != nil {
+		// If the outcome of the commit is unknown, this machine is deposed, and the store refuses to open the scope.
+		offer.Memory.Carryover.Restore(n.web.service)
+		if replica := p.open.Swap(nil); replica != nil {
+			_ = replica.retireReplica() // it was only read
+		}
+		defer s.passives.CompareAndDelete(reg.name(), p)
+		return cmp.Or(n.delegator.reopen(closed), error(moveRefusedError(err.Error())))
+	}
+	n.cfg.Fixture.reachMoveStep(n, stepHandedOver)
+	if err := errors.Join(n.registry.set(reg), closed.close()); err != nil {
+		return n.delegator.restartOnError(err)
+	}
+	p.removableAt = n.env.Clock.Monotonic() + drainTimeout
+	n.go_(p.run)
+	m.awaitTarget(ctx, target, offer)
+	n.memories.forget(reg.ID)
+	n.delegator.setRoute(m.scope.route(), "") // the waiting requests now find the other set
+	n.routes.Forget(m.scope.route())
+	return nil
+}
+
+// commit writes the handover once the target has everything before it.
+func (m *setMove) commit(ctx context.Context, closed *hosted, target string, offer moveOffer) error {
+	n := m.set.node
+	payload := handoverPayload{Registration: *closed.registered.Load(), Admissions: map[string]cluster.Admission{}}
+	_, members := closed.fabric.Known()
+	for _, other := range members.Remaining() {
+		admission, err := n.registry.admission(m.scope.ID, other.Name)
+		if err != nil {
+			return err
+		}
+		if admission.Nonce != "" && closed.fabric.Seen().At(other.Origin) == 0 { // a member that has written has got its reply
+			payload.Admissions[other.Name] = admission
+		}
+	}
+	data, err := json.Marshal(payload)
+	if err != nil {
+		return err
+	}
+	ctx, cancel := context.WithTimeout(ctx, drainTimeout)
+	defer cancel()
+	if _, err := m.set.offer(ctx, target, offer); err != nil {
+		return err
+	}
+	if m.copy.Await(ctx, func() bool { return m.copy.HasCaughtUp(target) }) != nil {
+		return physical.ErrNotReady
+	}
+	return m.copy.HandOver(target, n.regions.setCatalog().listed(m.scope.name()), data)
+}
+
+// awaitTarget gives the target a moment to open the scope. It would send earlier requests back.
+func (m *setMove) awaitTarget(ctx context.Context, target string, offer moveOffer) {
+	ctx, cancel := context.WithTimeout(ctx, drainTimeout)
+	defer cancel()
+	offer.HandedOver, offer.Memory = true, nil
+	for env.Sleep(ctx, m.set.node.env.Clock, 2*time.Millisecond) == nil {
+		if reply, err := m.set.offer(ctx, target, offer); err != nil || reply.Serving {
+			return
+		}
+	}
+}

@@ -1,0 +1,169 @@
+package node
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"time"
+
+	"github.com/selvedge-db/selvedge/api"
+	"github.com/selvedge-db/selvedge/cluster"
+	"github.com/selvedge-db/selvedge/cluster/listing"
+	"github.com/selvedge-db/selvedge/internal/env"
+)
+
+// callOffer asks the target of a move to copy a scope. The source repeats it until the target serves.
+const callOffer = "offer"
+
+type moveOffer struct {
+	Scope  scopeID
+	Source string
+	Epoch  uint64 // of the handover
+	Bytes  int64  // an estimate of what the target has yet to store
+	Level  uint32 // the source's feature level
+	WallMs int64
+
+	HandedOver bool         // the target can no longer refuse
+	Memory     *scopeMemory // sent once, just before the handover
+}
+
+// scopeMemory is the state that moves with a scope unless a set crashes.
+type scopeMemory struct {
+	Carryover *api.Carryover
+	Confirmed bool // see fabric.Config
+}
+
+// handoverPayload is what the store has of a scope outside its keys. It is part of the handover record.
+type handoverPayload struct {
+	Registration registration                 `json:"registration"`
+	Admissions   map[string]cluster.Admission `json:"admissions,omitempty"` // by location
+}
+
+type offerReply struct {
+	Copied  int64 // bytes
+	Ready   bool  // it has all pages, and can read the scope's parent
+	Serving bool
+}
+
+func (s *replicaSet) offer(ctx context.Context, target string, o moveOffer) (offerReply, error) {
+	ctx, cancel := context.WithTimeout(ctx, moveTimeout)
+	defer cancel()
+	o.Source, o.Level, o.WallMs = s.name, s.node.level, s.node.guard.trusted.WallMs()
+	return callSet[offerReply](ctx, s, target, callOffer, o)
+}
+
+// accept runs on the target. The code Refused ends the move; after any other error the source asks again.
+func (s *replicaSet) accept(_ context.Context, o moveOffer) (reply offerReply, err error) {
+	n, name := s.node, o.Scope.name()
+	if h := n.fabricByID(o.Scope.ID); h != nil && o.HandedOver && !h.passive.Load() {
+		return offerReply{Serving: true}, nil
+	}
+	catalog := n.regions.setCatalog()
+	l := catalog.listings[name]
+	if l.ID != o.Scope.ID || !catalog.listed(name).Accepts(o.Epoch) {
+		return reply, api.Fail(api.Overloaded, "sets %s and %s have different directories", o.Source, s.name)
+	}
+	if !o.HandedOver {
+		if err := s.checkOffer(&o); err != nil {
+			return reply, err
+		}
+	}
+	p, err := s.keepPassive(passiveRegistration(l), o.Source)
+	if err != nil {
+		return reply, err
+	}
+	if !o.HandedOver {
+		p.memory.Store(o.Memory)
+	}
+	hasParent, err := s.keepParent(l)
+	status := p.copy.Status()
+	return offerReply{Copied: status.Copied, Ready: hasParent && !status.Partial}, err
+}
+
+func passiveRegistration(l listing.Listing) registration {
+	return registration{ID: l.ID, Tenant: l.Tenant, Name: l.Name, Founders: l.LiveFounders()}
+}
+
+func (s *replicaSet) checkOffer(o *moveOffer) error {
+	n := s.node
+	if n.level < o.Level {
+		return api.Fail(api.Refused, "set %s runs an older version than set %s: upgrade it", s.name, o.Source)
+	}
+	if offset := time.Duration(n.env.Clock.WallMs()-o.WallMs) * time.Millisecond; offset.Abs() > n.cfg.Limits.ClockOffset+maxTransitTime {
+		return api.Fail(api.Overloaded, "the clocks of sets %s and %s differ", o.Source, s.name)
+	}
+	return s.checkRoom(o.Bytes)
+}
+
+// checkRoom refuses a copy that would bring the disk near the reserve, at which all scopes of the set become read-only.
+func (s *replicaSet) checkRoom(bytes int64) error {
+	c, err := s.capacity()
+	if needed := bytes + s.node.cfg.Limits.DiskReserve*3/2; err == nil && c.FreeBytes < needed {
+		return api.Fail(api.Refused, "set %s has %d MiB of disk free, and would need %d MiB", s.name, c.FreeBytes>>20, needed>>20).
+			WithHelp("Choose another set, or free some room.")
+	}
+	return err
+}
+
+// keepParent gives this set a copy of the parent of a region, and reports whether that is current. Other scopes need none.
+func (s *replicaSet) keepParent(l listing.Listing) (current bool, err error) {
+	n, name := s.node, fabricName{l.Tenant, refOf(l.Tenant, l.Name).Fabric}
+	if !l.IsRegion() || s.served(name) != nil {
+		return true, nil
+	}
+	p, catalog := s.passive(name), n.regions.setCatalog()
+	if p == nil {
+		parent, exists := catalog.listings[name]
+		if !exists || catalog.listed(name).Set == s.name {
+			return false, nil
+		}
+		if p, err = s.keepPassive(passiveRegistration(parent), catalog.listed(name).Set); err != nil {
+			return false, err
+		}
+	}
+	p.renew()
+	h := p.open.Load()
+	return h != nil && p.caughtUp.Load() && h.remote.status.Load() != nil && n.regions.hasParent(l), nil
+}
+
+// activate serves a copy that has applied its handover.
+func (p *passiveCopy) activate(ctx context.Context) error {
+	s, n := p.set, p.set.node
+	var payload handoverPayload
+	if err := json.Unmarshal(p.copy.Status().Payload, &payload); err != nil {
+		return err
+	}
+	n.cfg.Fixture.reachMoveStep(n, stepApplied)
+	reg := payload.Registration
+	reg.Number = p.reg.Number
+	for location, admission := range payload.Admissions {
+		if err := n.registry.setAdmission(reg.ID, location, admission); err != nil {
+			return err
+		}
+	}
+	if err := n.registry.set(reg); err != nil {
+		return err
+	}
+	if old := p.open.Swap(nil); old != nil {
+		_ = old.retireReplica() // it was only read
+	}
+	memory := cmp.Or(p.memory.Load(), new(scopeMemory))
+	memory.Carryover.Restore(n.web.service)
+	n.memories.forFabric(reg.ID).confirmed.Store(memory.Confirmed)
+	h, err := n.host(reg, false, nil, func(h *hosted) error {
+		s.expectReaders(h)
+		return nil
+	})
+	if err != nil {
+		return n.delegator.restartOnError(err)
+	}
+	s.passives.CompareAndDelete(reg.name(), p)
+	n.cfg.Fixture.reachMoveStep(n, stepServing)
+	title, tenant := h.titled()
+	n.log.Info("a fabric has moved to this set", "fabric", reg.ID)
+	n.note(api.EventInfo, "fabric", tenant, "set %s serves %s now", s.name, title)
+	for s.listAsServer(ctx, h) != nil && env.Sleep(h.lasts, n.env.Clock, copyPollInterval) == nil {
+	}
+	n.nudge()
+	return nil
+}

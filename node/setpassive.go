@@ -1,0 +1,368 @@
+package node
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"github.com/selvedge-db/selvedge/api"
+	"github.com/selvedge-db/selvedge/api/regional"
+	"github.com/selvedge-db/selvedge/clock"
+	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/internal/backoff"
+	"github.com/selvedge-db/selvedge/internal/env"
+	"github.com/selvedge-db/selvedge/internal/rpc"
+	"github.com/selvedge-db/selvedge/mesh"
+	"github.com/selvedge-db/selvedge/replication"
+	"github.com/selvedge-db/selvedge/replication/physical"
+)
+
+const (
+	// pullWait is how long a pull waits for a record, and how often an open copy asks for the state of its source.
+	pullWait = time.Second
+	// passiveLease is how long a copy is kept after it was last needed. It covers a change of owner at the source of a move.
+	passiveLease = 10 * time.Second
+)
+
+// passiveCopy keeps this set's copy of a scope equal to the serving one, for as long as the set needs it. It is open for reads if it
+// is the system fabric, or the parent of a region in this set.
+type passiveCopy struct {
+	set  *replicaSet
+	reg  registration
+	copy *physical.Copy
+	wake chan struct{}
+
+	open        atomic.Pointer[hosted]
+	caughtUp    atomic.Bool
+	heardAt     atomic.Int64 // monotonic, like the next
+	neededUntil atomic.Int64
+	memory      atomic.Pointer[scopeMemory] // that comes with a handover
+
+	removableAt time.Duration // monotonic; reads that began before a handover end by then
+}
+
+func (reg *registration) name() fabricName { return fabricName{reg.Tenant, reg.Name} }
+func (reg *registration) scopeID() scopeID { return scopeID{reg.ID, reg.Tenant, reg.Name} }
+
+// keepPassive renews the lease of a passive copy, which it creates if necessary.
+func (s *replicaSet) keepPassive(reg registration, source string) (_ *passiveCopy, err error) {
+	n := s.node
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if p := s.passive(reg.name()); p != nil && p.reg.ID == reg.ID {
+		p.renew()
+		return p, nil
+	}
+	_, registered, err := n.registry.fabric(reg.ID)
+	if err != nil {
+		return nil, err
+	}
+	if registered || s.passive(reg.name()) != nil || n.named(reg.name()) != nil {
+		n.nudge()
+		return nil, api.Fail(api.Overloaded, "set %s has yet to delete an earlier copy of %s", s.name, reg.Name)
+	}
+	if reg.Number, err = n.registry.nextNumber(); err != nil {
+		return nil, err
+	}
+	reg.Passive = true
+	if err := s.copies.Copy(reg.Number).CreatePassive(source); err != nil {
+		return nil, err
+	}
+	if err := n.registry.set(reg); err != nil {
+		return nil, err
+	}
+	p := s.addPassive(reg)
+	p.renew()
+	n.go_(p.run)
+	return p, nil
+}
+
+func (s *replicaSet) addPassive(reg registration) *passiveCopy {
+	p := &passiveCopy{set: s, reg: reg, copy: s.copies.Copy(reg.Number), wake: make(chan struct{}, 1)}
+	p.heardAt.Store(int64(p.now()))
+	s.passives.Store(reg.name(), p)
+	return p
+}
+
+// isPassive reports whether a registered scope must not be opened for writes. A crash can fall between a handover and its registration.
+func (s *replicaSet) isPassive(reg registration) bool {
+	return reg.Passive || s != nil && !s.copies.Copy(reg.Number).Status().Serving
+}
+
+// resumePassive continues a passive copy after a start.
+func (s *replicaSet) resumePassive(reg registration) error {
+	if s == nil {
+		return fmt.Errorf("%w: machine.name: missing: the data folder is that of one replica set of several", ErrConfiguration)
+	}
+	reg.Passive = true
+	if err := s.node.registry.set(reg); err != nil {
+		return err
+	}
+	p := s.addPassive(reg)
+	status := p.copy.Status()
+	if halfRemoved := status.Serving && status.Epoch == 0; halfRemoved || reg.Joining {
+		return p.remove()
+	}
+	if !status.HandedOver {
+		p.renew()
+	}
+	if !status.Partial && (reg.ID == systemID || refOf(reg.Tenant, reg.Name).Region == "" && !status.Serving) {
+		if err := p.openFabric(); err != nil {
+			return err
+		}
+	}
+	s.node.go_(p.run)
+	return nil
+}
+
+func (p *passiveCopy) now() time.Duration { return p.set.node.env.Clock.Monotonic() }
+
+func (p *passiveCopy) renew() {
+	p.neededUntil.Store(int64(p.now() + passiveLease))
+	select {
+	case p.wake <- struct{}{}:
+	default:
+	}
+}
+
+// isRead reports whether requests in this set need the copy.
+func (p *passiveCopy) isRead() bool {
+	s, name := p.set, p.reg.name()
+	if p.reg.ID == systemID {
+		return true
+	}
+	regions, err := s.node.regions.List(name.tenant, name.name)
+	return err != nil && p.open.Load() != nil || s.node.regions.listsRegionIn(name, s.name) || slices.ContainsFunc(regions, func(r regional.Info) bool {
+		return s.passive(name.region(r.Name)) != nil || s.served(name.region(r.Name)) != nil
+	})
+}
+
+func (p *passiveCopy) isNeeded() bool {
+	if p.now() < time.Duration(p.neededUntil.Load()) {
+		return true
+	}
+	if !p.isRead() {
+		return false
+	}
+	p.neededUntil.Store(int64(p.now() + pullWait))
+	return true
+}
+
+// wasDropped reports whether the scope no longer exists, or has been created again.
+func (p *passiveCopy) wasDropped(catalog *setCatalog) bool {
+	if p.reg.ID == systemID || len(catalog.sets) == 0 {
+		return false
+	}
+	l, exists := catalog.listings[p.reg.name()]
+	isLive := func(o clock.Origin) bool { return l.Founders[o] != "" && !l.Dropped[o] }
+	return !exists || l.ID != p.reg.ID || len(p.reg.Founders) > 0 && !slices.ContainsFunc(p.reg.Founders, isLive)
+}
+
+var errIdle = errors.New("the copy has nothing to do")
+
+// run ends when the copy has become the serving one, or was removed.
+func (p *passiveCopy) run(ctx context.Context) {
+	n := p.set.node
+	for failures := 0; ctx.Err() == nil && p.set.passive(p.reg.name()) == p; failures++ {
+		err := p.step(ctx)
+		if err == nil {
+			failures = -1
+			continue
+		}
+		if failures == 0 && !errors.Is(err, errIdle) {
+			n.log.Debug("a passive copy waits", "fabric", p.reg.ID, "error", err)
+		}
+		p.caughtUp.Store(false)
+		timer := n.env.Clock.Timer(backoff.Policy{Min: 2 * time.Millisecond, Max: 100 * time.Millisecond}.Delay(failures))
+		select {
+		case <-timer.C():
+		case <-p.wake:
+		case <-ctx.Done():
+		}
+		timer.Stop()
+	}
+}
+
+func (p *passiveCopy) step(ctx context.Context) error {
+	status, catalog := p.copy.Status(), p.set.node.regions.setCatalog()
+	listed := catalog.listed(p.reg.name())
+	switch reassigned := listed.Set == p.set.name && listed.Epoch > status.Epoch && status.Logs(); {
+	case p.wasDropped(catalog), reassigned, status.Serving && status.IsSuperseded(listed):
+		return p.remove()
+	case status.Serving:
+		return p.activate(ctx)
+	case status.AwaitsTarget(listed):
+		if reply, err := p.set.offer(ctx, status.Set, moveOffer{Scope: p.reg.scopeID(), Epoch: status.Epoch, HandedOver: true}); !reply.Serving {
+			return cmp.Or(err, errIdle)
+		}
+	}
+	if !p.isNeeded() {
+		return p.removeIfUnused(ctx, listed)
+	}
+	if p.open.Load() == nil && !status.Partial && p.isRead() {
+		if err := p.openFabric(); err != nil {
+			return err
+		}
+	}
+	// A former source still has the records up to its handover. A target that has lost its copy takes the pages from there too.
+	err := p.pull(ctx, status.Set)
+	if err != nil && !errors.Is(err, physical.ErrDiverged) && listed.Set != status.Set && (listed.Epoch >= status.Epoch || status.Set == p.set.name) {
+		err = p.pull(ctx, listed.Set)
+	}
+	if errors.Is(err, physical.ErrDiverged) {
+		return p.replace(ctx, listed)
+	}
+	return err
+}
+
+func (p *passiveCopy) pull(ctx context.Context, source string) error {
+	r := pullRequest{Scope: p.reg.scopeID(), Request: p.copy.Request()}
+	if r.Synchronous = p.open.Load() != nil; p.caughtUp.Load() {
+		r.Wait = pullWait
+	}
+	if r.Partial && p.reg.ID != systemID {
+		if err := p.set.checkRoom(0); err != nil {
+			return err
+		}
+	}
+	message, err := p.set.links.call(ctx, source, callPull, r)
+	if err != nil {
+		return err
+	}
+	reply, err := physical.DecodeReply(message)
+	if err == nil {
+		err = p.copy.Ingest(r.Request, reply)
+	}
+	if err != nil {
+		return err
+	}
+	p.heardAt.Store(int64(p.now()))
+	p.caughtUp.Store(!r.Partial && p.copy.Status().Position == reply.End)
+	return nil
+}
+
+// replace discards a copy that the source's log does not continue. The next offer or reconciliation begins another.
+func (p *passiveCopy) replace(ctx context.Context, listed physical.Listed) error {
+	n, status := p.set.node, p.copy.Status()
+	if !status.Partial && !status.MayRemove(listed) {
+		return physical.ErrDiverged
+	}
+	n.log.Info("a passive copy is too far behind, and is copied again", "fabric", p.reg.ID)
+	if p.reg.ID != systemID || p.open.Load() == nil {
+		return p.remove()
+	}
+	if err := p.set.attach(ctx); err != nil { // the directory of another planet would make this set delete its scopes
+		return err
+	}
+	// All services hold the system fabric, so the next start replaces it.
+	reg := p.reg
+	reg.Joining = true
+	err := n.registry.set(reg)
+	n.fail(ErrReopen)
+	n.giveUp(ErrReopen)
+	<-ctx.Done()
+	return err
+}
+
+func (p *passiveCopy) removeIfUnused(ctx context.Context, listed physical.Listed) error {
+	s, status := p.set, p.copy.Status()
+	if !status.MayRemove(listed) || p.now() < p.removableAt {
+		return errIdle
+	}
+	// The source otherwise forgets the reader when its log is full.
+	_, _ = s.links.call(ctx, status.ServingSet(listed), callUnfollow, pullRequest{Scope: p.reg.scopeID(), Request: p.copy.Request()})
+	return p.remove()
+}
+
+// remove deletes the copy. If a move has just asked for it, the next offer begins another.
+func (p *passiveCopy) remove() error {
+	s, n := p.set, p.set.node
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	p.closeFabric()
+	files := newFilePurger(n.db, n.cfg.Data, &n.shared, n.log)
+	if err := p.copy.Remove(); err != nil {
+		return err
+	}
+	if err := files.markDeparted(p.reg.Number); err != nil {
+		return err
+	}
+	if err := n.registry.remove(p.reg.ID); err != nil {
+		return err
+	}
+	s.passives.Delete(p.reg.name())
+	n.go_(files.purgeDeparted)
+	n.forget(p.reg.ID, p.reg.Number)
+	n.nudge()
+	return nil
+}
+
+// openFabric opens the copy for reads, in place of a closed instance.
+func (p *passiveCopy) openFabric() error {
+	n, runner := p.set.node, &remoteRunner{passive: p}
+	cfg := fabric.Config{Feature: runner.FeatureLevel}
+	if p.reg.ID == systemID {
+		cfg.Primary, cfg.Mark = systemPrimary{p}, rpc.NewBatcher(n.ctx, systemPrimary{p}.mark).Do
+		cfg.OnDurable = func() {
+			for _, h := range n.all() {
+				if !h.fabric.IdleAlone() {
+					h.runner().Durable() // its entries may wait for the system fabric
+				}
+			}
+		}
+	}
+	h, err := runner.follow(n, p.reg, cfg)
+	if err != nil {
+		return err
+	}
+	p.caughtUp.Store(false) // until the source makes writes wait for it
+	p.open.Store(h)
+	n.catalog.Add(1)
+	n.go_(func(context.Context) { p.followState(h) })
+	n.nudge()
+	return nil
+}
+
+func (p *passiveCopy) closeFabric() {
+	if h := p.open.Swap(nil); h != nil {
+		_ = h.close() // it was only read
+	}
+}
+
+func (p *passiveCopy) servingSet() string {
+	return p.copy.Status().ServingSet(p.set.node.regions.setCatalog().listed(p.reg.name()))
+}
+
+// followState copies what the source has only in memory.
+func (p *passiveCopy) followState(h *hosted) {
+	for attempt := 0; h.lasts.Err() == nil; attempt++ {
+		if state, err := callSet[scopeState](h.lasts, p.set, p.servingSet(), callCopyState, p.reg.scopeID()); err == nil {
+			state.Replication.Feature = state.Level
+			fabric.Mirror(h.fabric, state.Fabric)
+			h.remote.status.Store(&state.Replication)
+		}
+		_ = env.Sleep(h.lasts, p.set.node.env.Clock, backoff.Policy{Min: copyPollInterval, Max: pullWait / 2}.Delay(attempt))
+	}
+}
+
+// await waits for the replication of the scope with other locations, which the serving set runs.
+func (p *passiveCopy) await(ctx context.Context, w replication.Want) error {
+	timeout := mesh.TimeLeft(ctx, realClock()) * 9 / 10 // the names of the silent locations must arrive in time
+	silent, err := callSet[[]string](ctx, p.set, p.servingSet(), callCopyAwait, setAwaitRequest{p.reg.scopeID(), w, timeout})
+	if len(silent) > 0 {
+		return replication.TimedOut(silent)
+	}
+	return err
+}
+
+// awaitRemoval waits until the passive copy of a dropped scope is gone.
+func (s *replicaSet) awaitRemoval(ctx context.Context, name fabricName) (err error) {
+	for err == nil && s.passive(name) != nil {
+		err = env.Sleep(ctx, s.node.env.Clock, copyPollInterval)
+	}
+	return err
+}

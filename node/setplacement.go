@@ -1,0 +1,157 @@
+package node
+
+import (
+	"context"
+	"sync"
+	"time"
+
+	"github.com/selvedge-db/selvedge/clock"
+	"github.com/selvedge-db/selvedge/cluster/listing"
+	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/node/machine"
+	"github.com/selvedge-db/selvedge/node/machine/balance"
+)
+
+// callCapacity asks a set for its setCapacity.
+const callCapacity = "capacity"
+
+// setCapacity describes the fullest disk of a set.
+type setCapacity struct{ FreeBytes, DiskBytes int64 }
+
+func (s *replicaSet) capacity() (setCapacity, error) {
+	n := s.node
+	usage, err := n.shared.fs.GetDiskUsage(n.cfg.Data)
+	c := setCapacity{int64(usage.AvailBytes), int64(usage.TotalBytes)}
+	for _, m := range n.shared.owned.Machine.Members().List() {
+		if m.State != machine.StateDown {
+			c.FreeBytes = min(c.FreeBytes, m.FreeBytes)
+		}
+	}
+	return c, err
+}
+
+// placeTimeout is how long the creation of a scope waits for other sets. A move that takes longer continues in the background.
+const placeTimeout = 3 * time.Second
+
+// chooseSet returns the set for a new scope, among those that answer. The caller holds s.placing.
+func (s *replicaSet) chooseSet(ctx context.Context, scope fabricName) string {
+	catalog := s.node.regions.setCatalog()
+	ctx, cancel := context.WithTimeout(ctx, placeTimeout)
+	defer cancel()
+	candidates := make([]balance.Candidate, len(catalog.sets))
+	byName := map[string]*balance.Candidate{}
+	var calls sync.WaitGroup
+	for i, name := range catalog.names() {
+		byName[name] = &candidates[i]
+		calls.Go(func() {
+			c, _ := s.capacity() // a set without a figure is not chosen
+			if name != s.name {
+				c, _ = callSet[setCapacity](ctx, s, name, callCapacity, nil)
+			}
+			candidates[i] = balance.Candidate{Name: name, FreeBytes: c.FreeBytes, DiskBytes: c.DiskBytes}
+		})
+	}
+	calls.Wait()
+	parent := refOf(scope.tenant, scope.name).Fabric
+	for name, l := range catalog.listings {
+		if c := byName[s.destinationOf(catalog, name)]; c != nil && name != scope && l.Locations[catalog.location] {
+			c.Scopes++
+			if ref := refOf(name.tenant, name.name); ref.Region != "" && ref.Tenant == scope.tenant && ref.Fabric == parent {
+				c.Siblings++
+			}
+		}
+	}
+	return balance.ChooseSet(candidates, s.name)
+}
+
+// destinationOf returns the set in which a scope is or will be, or "" if it has none yet.
+func (s *replicaSet) destinationOf(catalog *setCatalog, name fabricName) string {
+	if p := s.passive(name); p != nil {
+		return p.servingSet()
+	}
+	if h := s.served(name); h != nil {
+		if target := s.copies.Copy(h.reg.Number).Status().Target; target != "" {
+			return target
+		}
+	} else if !s.isFurther() && catalog.listed(name).Epoch == 0 {
+		return ""
+	}
+	return catalog.listed(name).Set
+}
+
+// hasOthers reports whether this is the owner of a set, in a location that has several.
+func (s *replicaSet) hasOthers() bool { return s != nil && len(s.node.regions.setCatalog().sets) > 1 }
+
+// assignNew returns the write that assigns a scope to the set that creates it. old is the listing of the last scope of its name.
+func (s *replicaSet) assignNew(l, old listing.Listing, self clock.Origin) []fabric.Write {
+	if s == nil || l.Name == systemID {
+		return nil
+	}
+	location := s.node.cfg.Location.Name
+	last := old.AssignmentAt(location)
+	if !s.hasOthers() && last.Set == "" {
+		return nil
+	}
+	return []fabric.Write{listingPatch(l.Key, listing.Assignment{Set: s.name, Epoch: last.Epoch + 1, Self: self}.Patch(location))}
+}
+
+// placeNew moves a scope that this set has just created to the set that has room for it.
+func (s *replicaSet) placeNew(ctx context.Context, name fabricName) {
+	if !s.hasOthers() || name.name == systemID {
+		return
+	}
+	s.placing.Lock()
+	var m *setMove
+	if target := s.chooseSet(ctx, name); target != s.name {
+		m, _ = s.beginMove(name, target, false) // the scope works here too
+	}
+	s.placing.Unlock()
+	if m != nil {
+		ctx, cancel := context.WithTimeout(ctx, placeTimeout)
+		defer cancel()
+		_ = m.wait(ctx)
+	}
+}
+
+// mayAdopt reports whether this set may be the one to join a scope that it does not serve.
+func (s *replicaSet) mayAdopt(l listing.Listing) bool {
+	name := fabricName{l.Tenant, l.Name}
+	return s == nil || s.passive(name) == nil && s.node.regions.setCatalog().listed(name).Set == s.name && s.node.fabricByID(l.ID) == nil
+}
+
+// reconcile does what the directory wants of this set for one scope, before the Node joins or leaves it. h is nil unless the set
+// serves the scope. mine is false if the Node must leave the scope alone, and settled if there is nothing to repeat.
+func (s *replicaSet) reconcile(ctx context.Context, l listing.Listing, h *hosted) (mine, settled bool) {
+	if s == nil || len(s.node.regions.setCatalog().sets) == 0 {
+		return !s.isFurther(), true
+	}
+	if h == nil && (!s.mayAdopt(l) || !l.Locations[s.node.cfg.Location.Name]) {
+		return false, true
+	}
+	if h == nil && !s.isFurther() {
+		if stays, err := s.assignJoin(ctx, l); err != nil || !stays {
+			return false, false
+		}
+	}
+	_, err := s.keepParent(l)
+	if err == nil && h != nil {
+		err = s.listAsServer(ctx, h)
+	}
+	return true, err == nil
+}
+
+// assignJoin chooses the set that joins a scope which another location has created. It runs on the first set.
+func (s *replicaSet) assignJoin(ctx context.Context, l listing.Listing) (stays bool, err error) {
+	n := s.node
+	a := l.AssignmentAt(n.cfg.Location.Name)
+	if _, registered, err := n.registry.fabric(l.ID); err != nil || registered || a.Set == s.name || l.Name == systemID {
+		return true, err
+	}
+	s.placing.Lock()
+	defer s.placing.Unlock()
+	if a.Self, err = n.lastIdentity(l.ID, l); err != nil {
+		return false, err
+	}
+	a.Set, a.Epoch = s.chooseSet(ctx, fabricName{l.Tenant, l.Name}), a.Epoch+1
+	return a.Set == s.name, s.assign(ctx, l, a)
+}

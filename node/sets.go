@@ -1,0 +1,176 @@
+package node
+
+import (
+	"context"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/selvedge-db/selvedge/api/machineroute"
+	"github.com/selvedge-db/selvedge/internal/env"
+	"github.com/selvedge-db/selvedge/replication/physical"
+)
+
+// A location can be several replica sets, each a Raft group of machines with its own store, whose owner runs a Node. One set serves
+// each scope (a fabric, region or shard), and is the location's only member of it. The first set serves the system fabrics.
+//
+// A set has passive copies of what it needs and does not serve: the system fabric, the parents of its regions, and the scope of a move
+// towards it. Package physical keeps them equal to the serving copies.
+//
+//	setdirectory.go   which sets exist, and which one serves a scope
+//	setlinks.go       calls between the owners of sets
+//	setjoin.go        the start of a further set
+//	setsystem.go      its writes to the system fabric
+//	setregions.go     calls to the regions of other sets
+//	setpassive.go     passive copies
+//	setsource.go      the serving side of those
+//	setmove.go        moves, at their source
+//	setoffer.go       moves, at their target
+//	setplacement.go   the set of a new scope
+
+const firstSet = machineroute.FirstSet
+
+// replicaSet is the state that the owner of a set has about the others. It is nil on a follower, and in a location of one machine.
+type replicaSet struct {
+	node   *Node
+	name   string
+	copies *physical.Store
+	links  setLinks
+
+	passives sync.Map   // fabricName to *passiveCopy
+	mu       sync.Mutex // held while a passive copy is added or removed
+
+	moves   sync.Map   // fabricName to the *setMove that takes it away
+	placing sync.Mutex // held from the choice of a set for a new scope until it is recorded
+}
+
+// openReplicaSet routes the writes of the owner's store through package physical.
+func openReplicaSet(n *Node) (s *replicaSet, err error) {
+	if n.shared.owned == nil {
+		return nil, nil
+	}
+	s = &replicaSet{node: n, name: n.cfg.Machine.setName()}
+	s.links.set = s
+	s.copies, err = physical.Open(physical.Config{DB: n.db.writer, Set: s.name, Env: n.env, AckTimeout: 3 * n.cfg.Machine.Timeout})
+	if err != nil {
+		return nil, err
+	}
+	n.db.writer = s.copies
+	return s, nil
+}
+
+// isFurther reports whether this is the owner of a set other than the first.
+func (s *replicaSet) isFurther() bool { return s != nil && s.name != firstSet }
+
+// served returns the open scope if this set serves it, and otherwise nil.
+func (s *replicaSet) served(name fabricName) *hosted {
+	if h := s.node.named(name); h != nil && !h.passive.Load() {
+		return h
+	}
+	return nil
+}
+
+// passive returns this set's passive copy of a scope, or nil.
+func (s *replicaSet) passive(name fabricName) *passiveCopy {
+	if s == nil {
+		return nil
+	}
+	entry, _ := s.passives.Load(name)
+	p, _ := entry.(*passiveCopy)
+	return p
+}
+
+// otherSet implements machineroute.Config.OtherSet. A set's own copy knows better than the directory.
+func (n *Node) otherSet(f machineroute.Fabric) string {
+	name, own := fabricName{f.Tenant, f.Name}, n.cfg.Machine.setName()
+	catalog := n.regions.setCatalog()
+	if len(catalog.sets) == 0 && own == firstSet {
+		return ""
+	}
+	p, h := n.sets.passive(name), n.named(name)
+	if h != nil && !h.passive.Load() && (h.remote == nil || n.sets != nil) {
+		return ""
+	}
+	listed := catalog.listed(name)
+	switch {
+	case p != nil:
+		return p.copy.Status().ServingSet(listed)
+	case listed.Set == own && (h == nil || n.sets == nil):
+		return ""
+	}
+	return listed.Set
+}
+
+// The redo log of a scope may fill 1/redoShare of the disk for a set that is down, up to maxRedoBytes.
+const (
+	redoShare    = 32
+	maxRedoBytes = 4 << 30
+	trimInterval = time.Second
+)
+
+// start runs just before other sets can connect.
+func (s *replicaSet) start() {
+	for _, h := range s.node.all() {
+		s.expectReaders(h)
+	}
+	s.node.go_(s.run)
+}
+
+// run continues interrupted moves, and trims the redo logs.
+func (s *replicaSet) run(ctx context.Context) {
+	n := s.node
+	for ; ctx.Err() == nil; _ = env.Sleep(ctx, n.env.Clock, trimInterval) {
+		for _, h := range n.all() {
+			c := s.copies.Copy(h.reg.Number)
+			if status := c.Status(); status.Target != "" {
+				s.continueMove(h.reg)
+			}
+			if err := s.trim(h, c); err != nil {
+				n.log.Debug("the redo log was not trimmed", "fabric", h.reg.ID, "error", err)
+			}
+		}
+	}
+}
+
+func (s *replicaSet) trim(h *hosted, c *physical.Copy) error {
+	status := c.Status()
+	if !status.Logs() {
+		return nil
+	}
+	sets := s.node.regions.setCatalog().names()
+	for _, reader := range status.Readers {
+		if reader != status.Target && !h.isReadByOtherSets() || len(sets) > 0 && !slices.Contains(sets, reader) {
+			if err := c.RemoveReader(reader); err != nil {
+				return err
+			}
+		}
+	}
+	usage, err := s.node.shared.fs.GetDiskUsage(s.node.cfg.Data)
+	if err != nil {
+		return err
+	}
+	return c.Trim(min(usage.TotalBytes/redoShare, maxRedoBytes))
+}
+
+// isReadByOtherSets reports whether other sets may need a passive copy of the scope for longer than a move.
+func (h *hosted) isReadByOtherSets() bool { return h.reg.ID == systemID || h.isParent() }
+
+// expectReaders makes the first writes to a scope that has just opened wait for the sets that are about to connect.
+func (s *replicaSet) expectReaders(h *hosted) {
+	c := s.copies.Copy(h.reg.Number)
+	for _, reader := range c.Status().Readers {
+		if h.reg.ID == systemID || s.node.regions.listsRegionIn(h.reg.name(), reader) {
+			c.SetSynchronous(reader, true)
+		}
+	}
+}
+
+// close closes the passive copies. The Node's background work has ended.
+func (s *replicaSet) close() {
+	if s == nil {
+		return
+	}
+	for _, p := range s.passives.Range {
+		p.(*passiveCopy).closeFabric()
+	}
+}

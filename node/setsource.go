@@ -1,0 +1,144 @@
+package node
+
+import (
+	"context"
+	"errors"
+	"sync"
+	"time"
+
+	"github.com/selvedge-db/selvedge/api"
+	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/internal/rpc"
+	"github.com/selvedge-db/selvedge/replication"
+	"github.com/selvedge-db/selvedge/replication/physical"
+)
+
+// The calls of a passive copy to its source.
+const (
+	callPull      = "copy.pull"    // pullRequest; an encoded physical.Reply
+	callUnfollow  = "copy.release" // pullRequest; the source need not keep its log any longer
+	callCopyState = "copy.state"   // scopeID; scopeState
+	callCopyAwait = "copy.await"   // setAwaitRequest; the locations that have not answered
+)
+
+// scopeID names a fabric, region or shard between sets.
+type scopeID struct{ ID, Tenant, Name string }
+
+func (id scopeID) name() fabricName { return fabricName{id.Tenant, id.Name} }
+
+func (n named) scopeID() scopeID { return scopeID{n.ID, n.Tenant, n.Name} }
+
+type pullRequest struct {
+	Scope scopeID
+	physical.Request
+	Wait time.Duration // for a record, if the reader has all
+}
+
+// scopeState is what the serving set has only in memory.
+type scopeState struct {
+	Fabric      fabric.Report
+	Replication replication.Status
+	Level       uint32
+}
+
+type setAwaitRequest struct {
+	Scope   scopeID
+	Want    replication.Want
+	Timeout time.Duration
+}
+
+// copySource answers the passive copies of one other set, over one connection.
+type copySource struct {
+	set     *replicaSet
+	readers sync.Map // *physical.Copy to the name of that set
+}
+
+func (c *copySource) handleCalls(conn *rpc.Conn) {
+	s := c.set
+	handleRawSetCall(conn, callPull, c.pull)
+	handleSetCall(conn, callUnfollow, func(_ context.Context, r pullRequest) (any, error) {
+		h, err := s.find(r.Scope)
+		if err != nil {
+			return nil, err
+		}
+		return nil, s.copies.Copy(h.reg.Number).RemoveReader(r.Set)
+	})
+	handleSetCall(conn, callCopyState, func(_ context.Context, id scopeID) (scopeState, error) {
+		h, err := s.find(id)
+		if err != nil {
+			return scopeState{}, err
+		}
+		return scopeState{fabric.ReportOf(h.fabric), h.runner().Status(), h.feature()}, nil
+	})
+	handleSetCall(conn, callCopyAwait, func(ctx context.Context, r setAwaitRequest) ([]string, error) {
+		h, err := s.find(r.Scope)
+		if err != nil {
+			return nil, err
+		}
+		ctx, cancel := context.WithTimeout(ctx, r.Timeout)
+		defer cancel()
+		err = h.runner().Await(ctx, r.Want)
+		if unmet, ok := errors.AsType[*replication.Unmet](err); ok && len(unmet.Locations) > 0 {
+			return unmet.Locations, nil
+		}
+		return nil, err
+	})
+}
+
+// find returns a scope that this set serves.
+func (s *replicaSet) find(id scopeID) (*hosted, error) {
+	if h := s.served(id.name()); h != nil && h.reg.ID == id.ID {
+		return h, nil
+	}
+	return nil, api.Fail(api.FabricNotFound, "set %s does not serve %s", s.name, id.Name)
+}
+
+// copyOf also finds a scope during and after its handover.
+func (s *replicaSet) copyOf(id scopeID) (*physical.Copy, error) {
+	if h := s.node.fabricByID(id.ID); h != nil {
+		return s.copies.Copy(h.reg.Number), nil
+	}
+	if p := s.passive(id.name()); p != nil && p.reg.ID == id.ID {
+		return p.copy, nil
+	}
+	return nil, api.Fail(api.FabricNotFound, "set %s has no copy of %s", s.name, id.Name)
+}
+
+func (c *copySource) pull(ctx context.Context, r pullRequest) ([]byte, error) {
+	source, err := c.set.copyOf(r.Scope)
+	if err != nil {
+		return nil, err
+	}
+	if h := c.set.served(r.Scope.name()); h != nil {
+		if source.Status().Target != r.Set && !h.isReadByOtherSets() {
+			return nil, api.Fail(api.Refused, "%s is not moving to set %s", r.Scope.Name, r.Set)
+		}
+		began, err := source.AddReader(r.Set)
+		if err != nil {
+			return nil, err
+		}
+		if began && h.remote == nil {
+			_ = h.fabric.Flush(ctx) // a batch from before the log would make the reader start again
+		}
+	}
+	c.readers.Store(source, r.Set)
+	reply, err := source.Read(r.Request)
+	if err == nil && reply.IsEmpty() {
+		ctx, cancel := context.WithTimeout(ctx, r.Wait)
+		defer cancel()
+		if source.Await(ctx, func() bool { return source.Status().Position != r.Position }) == nil {
+			reply, err = source.Read(r.Request)
+		}
+	}
+	if err != nil {
+		return nil, err
+	}
+	return reply.Encode(), nil
+}
+
+// close lets writes go on without a set whose connection has ended.
+func (c *copySource) close() {
+	for source, set := range c.readers.Range {
+		source.(*physical.Copy).SetSynchronous(set.(string), false)
+	}
+}

@@ -1,0 +1,116 @@
+package node
+
+import (
+	"context"
+	"errors"
+
+	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/fabric/reserved"
+	"github.com/selvedge-db/selvedge/internal/rpc"
+	"github.com/selvedge-db/selvedge/value"
+)
+
+// A further replica set writes roles and the directory through the first set, which serves the system fabric.
+const (
+	callCommitSystem = "system.commit"
+	callEnsureSystem = "system.ensure"
+	callMarkSystem   = "system.mark"
+)
+
+// systemWrite is a fabric.Write whose document survives JSON.
+type systemWrite struct {
+	fabric.Write
+	Document []byte
+}
+
+type systemReply struct {
+	Receipt fabric.Receipt
+	Refusal *systemRefusal // callers tell the codes of package fabric apart
+	Offset  uint64         // of the redo log, after the call
+}
+
+type systemRefusal struct {
+	Code                          fabric.Code
+	Index                         int
+	Message, Collection, Key, Rev string
+}
+
+func (s *replicaSet) handleSystemCalls(conn *rpc.Conn) {
+	system := s.node.fabricByID(systemID)
+	reply := func(receipt fabric.Receipt, err error) (systemReply, error) {
+		r := systemReply{Receipt: receipt, Offset: s.copies.Copy(system.reg.Number).Status().Position.Offset}
+		if e, ok := errors.AsType[*fabric.Error](err); ok {
+			r.Refusal, err = &systemRefusal{e.Code, e.Index, e.Message, e.Collection, e.Key, e.Rev}, nil
+		}
+		return r, err
+	}
+	handleSetCall(conn, callCommitSystem, func(ctx context.Context, writes []systemWrite) (_ systemReply, err error) {
+		var t fabric.Transaction
+		for _, w := range writes {
+			if w.Write.Document, err = value.Parse(w.Document, value.Limits{Bytes: len(w.Document)}); err != nil {
+				return systemReply{}, err
+			}
+			t.Writes = append(t.Writes, w.Write)
+		}
+		return reply(system.fabric.Commit(ctx, t))
+	})
+	handleSetCall(conn, callEnsureSystem, func(ctx context.Context, collection string) (systemReply, error) {
+		return reply(fabric.Receipt{}, reserved.Ensure(ctx, system.fabric, collection))
+	})
+	handleSetCall(conn, callMarkSystem, func(ctx context.Context, _ any) (systemReply, error) {
+		return reply(fabric.Receipt{}, fabric.Mark(ctx, system.fabric))
+	})
+}
+
+// systemPrimary implements fabric.Primary for the passive copy of the system fabric.
+type systemPrimary struct{ *passiveCopy }
+
+// Commit implements fabric.Primary.
+func (p systemPrimary) Commit(ctx context.Context, writes []fabric.Write) (fabric.Receipt, error) {
+	encoded := make([]systemWrite, len(writes))
+	for i, w := range writes {
+		encoded[i] = systemWrite{w, value.AppendJSON(nil, w.Document)}
+	}
+	if _, err := p.set.links.await(ctx, firstSet, systemID); err != nil {
+		return fabric.Receipt{}, err
+	}
+	return p.call(ctx, callCommitSystem, encoded)
+}
+
+// Ensure implements fabric.Primary.
+func (p systemPrimary) Ensure(ctx context.Context, collection string) error {
+	_, err := p.set.links.await(ctx, firstSet, systemID)
+	if err == nil {
+		_, err = p.call(ctx, callEnsureSystem, collection)
+	}
+	return err
+}
+
+// mark does not wait for a first set that is down, because commits go on without a mark.
+func (p systemPrimary) mark(ctx context.Context) error {
+	_, err := p.call(ctx, callMarkSystem, nil)
+	return err
+}
+
+func (p systemPrimary) call(ctx context.Context, method string, request any) (fabric.Receipt, error) {
+	reply, err := callSet[systemReply](ctx, p.set, firstSet, method, request)
+	if err != nil {
+		return fabric.Receipt{}, err
+	}
+	ctx, cancel := context.WithTimeout(ctx, setWaitTimeout)
+	defer cancel()
+	_ = p.copy.Await(ctx, func() bool { return p.copy.Status().Position.Offset >= reply.Offset }) // the outcome holds even if the copy lags
+	if r := reply.Refusal; r != nil {
+		return fabric.Receipt{}, &fabric.Error{Code: r.Code, Index: r.Index, Message: r.Message, Collection: r.Collection, Key: r.Key, Rev: r.Rev}
+	}
+	return reply.Receipt, nil
+}
+
+// markSystem is fabric.Mark on the owner of any set.
+func (s *replicaSet) markSystem(ctx context.Context) error {
+	system := s.node.fabricByID(systemID)
+	if s.isFurther() {
+		return systemPrimary{system.remote.passive}.mark(ctx)
+	}
+	return fabric.Mark(ctx, system.fabric)
+}
