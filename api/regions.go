@@ -47,6 +47,14 @@ func (r Regions) Get(name string) (regional.Info, error) {
 	return regional.Info{}, cmp.Or[error](err, regional.NotFoundError(r.ref(name)))
 }
 
+// SetURL returns the address at which calls for a region need no hop within this location, or "".
+func (r Regions) SetURL(info *regional.Info) string {
+	if sets, ok := r.Service.Regions.(regional.SetDirectory); ok && info.Member {
+		return sets.SetURL(r.ref(info.Name))
+	}
+	return ""
+}
+
 // URLs returns the addresses of the locations that store an existing region, the nearest first.
 func (r Regions) URLs(name string) []string { return r.Service.Regions.URLs(r.ref(name)) }
 

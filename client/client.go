@@ -74,7 +74,7 @@ type Config struct {
 	Outage func(cause error)
 	// Regional makes the client fetch the fabric's regions before its first call, so that calls for documents, key-values and
 	// messages, and atomic batches, go straight to a member. Otherwise it fetches them when an outsider first refuses a call. Other
-	// calls, such as queries and imports, need InRegion to avoid outsiders.
+	// calls, such as queries and imports, need InRegion to avoid outsiders. In a location of several replica sets, they also go to the serving set.
 	Regional bool
 	// DisableMultiplexing sends each call as an HTTP request of its own. Otherwise concurrent small calls share one connection,
 	// unless HTTP is set.

@@ -45,7 +45,7 @@ func (a attempt) roundTrip(ctx context.Context) (*http.Response, error) {
 	part := multiplex.Request{Body: a.encoded, Timeout: a.answerTimeout(c)}
 	a.fill(&part.Fields)
 	if a.mayMultiplex() {
-		endpoint := c.multiplexed.Enter(a.at, c.cfg.Fabric)
+		endpoint := c.multiplexed.Enter(a.address(), c.cfg.Fabric)
 		defer endpoint.Leave()
 		var reply multiplex.Reply
 		switch err := endpoint.Do(ctx, &part, &reply); {

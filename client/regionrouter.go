@@ -60,6 +60,7 @@ func (r routedCall) send(ctx context.Context, consume func(*http.Response) error
 		return nil, err
 	}
 	name := r.regionIn(table)
+	r.set = r.setIn(table)
 	var previousRefusal error
 	for reroutes := 0; ; reroutes++ {
 		sentPath := r.path // followMove may change r.path during the attempt

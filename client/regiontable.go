@@ -30,6 +30,7 @@ type regionTables struct {
 type regionTable struct {
 	placements map[string]*Placement // by collection or stream: the rule that assigns its rows to regions
 	members    map[string]*locations // the locations of each region that the client's own location does not serve
+	sets       map[string]*setRoute  // by region of the client's own location
 	expires    time.Duration
 }
 
@@ -83,6 +84,7 @@ func (ts *regionTables) load(ctx context.Context, c *Client) (*regionTable, erro
 			Outside region.Policy
 			Member  bool
 			URLs    []string
+			SetURL  string
 		}
 	}
 	// Ask the client's own locations, without its consistency levels, region, transaction or pinned location.
@@ -95,8 +97,13 @@ func (ts *regionTables) load(ctx context.Context, c *Client) (*regionTable, erro
 	if err != nil {
 		return nil, fmt.Errorf("listing the regions: %w", err)
 	}
-	table, before := regionTable{placements: answer.Placements, members: map[string]*locations{}}, ts.cached(c.cfg.Fabric)
+	table, before := regionTable{placements: answer.Placements, members: map[string]*locations{}, sets: map[string]*setRoute{}}, ts.cached(c.cfg.Fabric)
 	for _, r := range answer.Result {
+		if c.cfg.Regional {
+			if route := table.routeTo(c, before, k.at, r.SetURL); route != nil {
+				table.sets[r.Name] = route
+			}
+		}
 		urls := slices.DeleteFunc(r.URLs, func(u string) bool { return !isUsableFrom(k.at, u) })
 		members, err := parseLocations(strings.Join(urls, ","))
 		// A region needs no route if the answering location stores it, or forwards its requests and Config.Regional is off.
@@ -145,6 +152,9 @@ func (t *regionTable) regionsOf(k *call) (regions []string, items []json.RawMess
 	}
 	if key != "" {
 		name, _ := p.RegionOfKey(key)
+		if p.ShardBy == region.KeyField && route != "streams" && route != "edges" {
+			name, _ = p.Target(key, value.Null()) // the key may be bare
+		}
 		return []string{name}, nil
 	}
 	body, _ := encodeBody(k.body) // send reports the error

@@ -52,6 +52,7 @@ type call struct {
 	key       string        // Idempotency-Key of the caller's choice
 	made      bool          // the key was made for this call
 	at        string        // the location of the last try
+	set       *setRoute     // the replica set of that location that serves the call; may be nil
 	held      string        // the location that may have the write, to which all further tries go
 	long      bool          // a read that may take as long as a query
 	refused   []Item        // of the last refusal, where the server lists the items beside it
@@ -142,8 +143,15 @@ func (c *Client) send(ctx context.Context, k *call, consume func(*http.Response)
 		if !k.reads() && mayHaveHappened(err) {
 			doubt = err
 		}
-		moved := c.failed(k, err)
 		again, atLeast := mayRepeat(err, k.repeat)
+		if ctx.Err() == nil && k.leaveSet(err) && again {
+			if doubt != nil {
+				c.hold(k)
+			}
+			try--
+			continue
+		}
+		moved := c.failed(k, err)
 		again = again && (c.cfg.Deadline > 0 || !reportsOutage(err))
 		k.spent = 0 // another location gets the whole deadline
 		overdue := StatusOf(err) == http.StatusGatewayTimeout
@@ -183,6 +191,7 @@ func (k *call) checkPath() error {
 // once is one try.
 func (c *Client) once(ctx context.Context, k *call, body []byte) (*http.Response, error) {
 	k.at = c.target(k)
+	k.chooseAddress()
 	try := attempt{call: k, client: c, encoded: body}
 	var sent []string
 	if !c.cfg.Sessionless && !k.absolute {
@@ -248,7 +257,7 @@ func (a attempt) request(ctx context.Context, fields *multiplex.Fields) (*http.R
 	if !a.absolute {
 		prefix = "/_fabric/" + url.PathEscape(a.client.cfg.Fabric) + "/_api"
 	}
-	request, err := http.NewRequestWithContext(ctx, a.method, a.at+prefix+fields[multiplex.Target], bytes.NewReader(a.encoded))
+	request, err := http.NewRequestWithContext(ctx, a.method, a.address()+prefix+fields[multiplex.Target], bytes.NewReader(a.encoded))
 	if err != nil {
 		return nil, fmt.Errorf("%s %s: %w", a.method, a.path, err)
 	}

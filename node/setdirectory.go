@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"context"
 	"maps"
+	"net"
+	"net/url"
 	"slices"
 	"strings"
 	"sync/atomic"
@@ -143,6 +145,21 @@ func (d *regionDirectory) listsRegionIn(parent fabricName, set string) bool {
 	regions, _ := d.List(parent.tenant, parent.name) // the caller asks again
 	catalog := d.setCatalog()
 	return slices.ContainsFunc(regions, func(r regional.Info) bool { return r.Member && catalog.listed(parent.region(r.Name)).Set == set })
+}
+
+// SetURL implements regional.SetDirectory.
+func (d *regionDirectory) SetURL(ref regional.Ref) string {
+	sets := d.setCatalog().sets
+	address := sets[d.node.ServingSet(ref.Tenant, ref.FabricName())].URL
+	if u, err := url.Parse(address); err != nil || u.Hostname() == "" || net.ParseIP(u.Hostname()).IsUnspecified() {
+		return ""
+	}
+	for _, other := range sets {
+		if other.URL != address {
+			return address
+		}
+	}
+	return ""
 }
 
 // record returns what the directory should say of this set.

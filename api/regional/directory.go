@@ -53,3 +53,9 @@ type Directory interface {
 	// Handle registers the handler of a method.
 	Handle(method string, h Handler)
 }
+
+// SetDirectory is implemented by the Directory of a location that can have several replica sets.
+type SetDirectory interface {
+	// SetURL returns the address of the set that serves a region of this location, or "" if the sets have no addresses of their own.
+	SetURL(Ref) string
+}

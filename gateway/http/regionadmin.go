@@ -29,8 +29,12 @@ func forRegionAdmin(handler func(regionAdminRequest) error) func(*request) error
 // which they may group aggregates of its rows, as in sales per country. "member" says whether this location is in the region.
 func (q regionAdminRequest) regionValue(r *regional.Info) value.Value {
 	text := func(s *string) value.Value { return value.String(*s) }
-	return value.Object(str("name", r.Name), member("locations", each(r.Locations, text)), str("outside", string(r.Outside)),
+	v := value.Object(str("name", r.Name), member("locations", each(r.Locations, text)), str("outside", string(r.Outside)),
 		member("public", each(q.regions.PublicFields(r), text)), member("urls", each(q.regions.URLs(r.Name), text)), member("member", value.Bool(r.Member)))
+	if url := q.regions.SetURL(r); url != "" {
+		return v.With("setUrl", value.String(url))
+	}
+	return v
 }
 
 func (q regionAdminRequest) sendRegion(status int, name string) error {

@@ -1,6 +1,6 @@
 package openapi
 
-const regionResult = `{name: string, locations: [string], outside: string, public: [string], urls: [string], member: boolean}`
+const regionResult = `{name: string, locations: [string], outside: string, public: [string], urls: [string], member: boolean, setUrl?: string}`
 
 // regions are the operations for data residency, such as keeping the rows of EU customers in Paris and Frankfurt. Those two locations
 // are then the members of a region "eu", and they alone store its rows. A collection's placement is the rule that assigns rows to regions.

@@ -6,6 +6,7 @@ import { backoff, Locations, pause, usable } from './locations.js'
 import type { Multiplexer, Outgoing } from './multiplex.js'
 import { type RegionList, RegionTable, RegionTables, tableLifetimeMs } from './regions.js'
 import type { Session } from './session.js'
+import type { SetRoute } from './sets.js'
 
 const answerTime = 10_000
 const maxDetours = 8 // a data subject may have moved several times
@@ -64,6 +65,8 @@ export interface Call {
   /** The location of the last try, and the authorization that it had. */
   at?: string
   as?: string | undefined
+  /** The replica set of that location that serves the call. */
+  set?: SetRoute | undefined
   /** The location that may have applied the write. All further tries go there. */
   held?: string | undefined
   /** Some try may have applied the write. */
@@ -152,6 +155,7 @@ export class Core {
     const table = await this.regionTable(call)
     const regions = [...new Set(table?.regionsOf(call))]
     const members = table?.members.get(this.settings.region ?? (regions.length === 1 ? regions[0] : undefined) ?? otherwise)
+    if (table?.sets.size && !call.verbatim) call.set = table.sets.get(this.settings.region ?? regions[0] ?? await table.hashedShard(call))
     return members ? this.with({}, members) : this
   }
 
@@ -269,6 +273,11 @@ export class Core {
       } catch (error) {
         if (!(error instanceof SelvedgeError) || error instanceof FunctionError || error.code === 'not-encodable') throw error
         call.inDoubt ||= error.inDoubt
+        if (call.set && (error.status === 0 || !servesOn(call, error))) { // the next try goes to the location's own address
+          call.set.up = false
+          if (error.inDoubt) this.hold(call)
+          if (repeatable(call, error)) continue
+        }
         if (error.status === 401 && !call.anonymous && !renewed && this.authorization.expired(call.as)) {
           renewed = true
           continue
@@ -321,7 +330,7 @@ export class Core {
   private onceForText(call: Call): Promise<string> {
     const separate = call.absolute || call.anonymous || (call.signal && call.method !== 'GET')
     return this.attempt<Reply, string>(call, (url, request, begun) => {
-      const endpoint = separate ? undefined : this.settings.multiplexer?.endpoint(this.url(call.at!, { path: '' }), call.method, call.path)
+      const endpoint = separate ? undefined : this.settings.multiplexer?.endpoint(this.url(call.set?.url ?? call.at!, { path: '' }), call.method, call.path)
       return endpoint ? endpoint.fetch(url, request, begun) : fetch(url, request)
     }, (reply) => reply.text())
   }
@@ -330,6 +339,7 @@ export class Core {
     consume: (response: R) => Promise<T>): Promise<T> {
     checkPath(call)
     const at = call.at = this.place(call)
+    if (!call.set?.up || call.set.location !== at) call.set = undefined
     call.as = call.anonymous ? undefined : await this.authorization.header()
     const headers = this.headers(call)
     const sent = call.anonymous ? [] : this.session.tokens
@@ -337,7 +347,7 @@ export class Core {
     const patience = new FailoverTimer(call.signal, reads(call) && !call.long && !this.alone ? answerTime + (this.settings.deadline ?? 0) : 0)
     try {
       const request = { method: call.method, headers, signal: patience.signal ?? null, body: encode(headers, call.body) }
-      const response = await transport(this.url(at, call), request, () => { patience.rest() })
+      const response = await transport(this.url(call.set?.url ?? at, call), request, () => { patience.rest() })
       patience.rest()
       this.answered(call, sent, response)
       if (response.ok) return await consume(response)

@@ -89,7 +89,7 @@ export async function byAnswer(urls: string[]): Promise<string[]> {
 }
 
 /** serves reports whether a location answers and takes writes. One that takes none may lack recent writes of the others. */
-async function serves(at: string): Promise<boolean> {
+export async function serves(at: string): Promise<boolean> {
   try {
     const answer = await fetch(`${at}/health/ready`, { signal: AbortSignal.timeout(checkTime) })
     const health = await answer.json() as { readOnly?: string }

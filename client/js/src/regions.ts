@@ -1,4 +1,5 @@
 import { Locations, usable } from './locations.js'
+import { SetRoute, shardOf } from './sets.js'
 
 /** Placement says in which regions the rows of a collection or stream are stored. */
 export type Placement = { by: string } | { here: string[] } | { shardBy: string, shards: number }
@@ -13,6 +14,8 @@ export interface Region {
   urls: string[]
   /** Whether the location that answered is one of them. */
   member: boolean
+  /** The address of the replica set that serves it at that location. */
+  setUrl?: string
 }
 
 export interface RegionList { result: Region[], placements?: Record<string, Placement> }
@@ -31,17 +34,32 @@ export class RegionTable {
   expires = Date.now() + tableLifetimeMs
   /** The members of each region that the client's own location does not serve. */
   readonly members = new Map<string | undefined, Locations>()
+  /** The replica set of each region at the client's own location. */
+  readonly sets = new Map<string | undefined, SetRoute>()
   private readonly placements: Map<string, Placement>
 
   /** `at` is the location that gave the list. With `direct`, calls also go to the members of regions that allow forwarding. */
   constructor(list: RegionList, at: string, direct: boolean, before?: RegionTable) {
     this.placements = new Map(Object.entries(list.placements ?? {}))
-    for (const { name, outside, member, urls } of list.result) {
+    for (const { name, outside, member, urls, setUrl } of list.result) {
+      if (direct && setUrl && setUrl !== at && usable(at, setUrl)) {
+        this.sets.set(name, [...this.sets.values()].find(({ url }) => url === setUrl) ?? new SetRoute(at, setUrl))
+      }
       const addresses = urls.filter((url) => usable(at, url))
       if (member || addresses.length === 0 || (outside === 'forward' && !direct)) continue
       const known = before?.members.get(name) // it knows which are down, and where writes are in doubt
       this.members.set(name, known && sorted(known.list) === sorted(addresses) ? known : new Locations(addresses))
     }
+  }
+
+  /** hashedShard returns the shard of a call whose first row has no shard in its key. A wrong guess costs a hop. */
+  async hashedShard({ path, body }: { path: string, body?: unknown }): Promise<string | undefined> {
+    const [, route, name = '', ...rest] = path.split('/')
+    const placement = this.placements.get(name)
+    if (!placement || !('shardBy' in placement)) return undefined
+    const key = rest[route === 'document' ? 0 : 1]
+    const row = (key ? { _key: decodeURIComponent(key) } : [body].flat()[0]) as Record<string, unknown> | undefined
+    return shardOf(row?.[route === 'streams' ? 'key' : placement.shardBy], placement.shards)
   }
 
   private regionsOfBatch(batch: Batch): (string | undefined)[] {
