@@ -4,7 +4,7 @@ short_warmup=$((warmup < 2 ? warmup : 2))
 events=${BENCH_EVENTS:-3000000} documents=${BENCH_DOCUMENTS:-1000000}
 compared="$rounds × $seconds s after $warmup s" brief="$short s after $short_warmup s"
 
-sections=(comparisons core import streams mqtt compute applications streaming promises roles machines forwarding planet regions sharding jobs)
+sections=(comparisons core import streams mqtt compute applications streaming promises roles machines forwarding planet regions sharding capacity jobs)
 declare -A parts_of=(
 	[comparisons]='insert set queries ycsb jetstream visibility catch-up apply'
 	[core]='insert set queries reads replicate bootstrap series footprint console'
@@ -21,6 +21,7 @@ declare -A parts_of=(
 	[planet]='many-locations born simulator trees'
 	[regions]=regions
 	[sharding]=sharding
+	[capacity]='capacity set-move'
 	[jobs]='maintenance lifecycle'
 )
 
@@ -46,6 +47,8 @@ declare -A needs=(
 	[three-machines]=./apptest
 	[forwarding]=./apptest
 	[sharding]=./apptest
+	[capacity]=./apptest
+	[set-move]=./apptest
 	[shipping]=./node
 	[maintenance]=sidewriter
 	[lifecycle]=sidewriter
@@ -275,6 +278,17 @@ part_sharding() {
 	lengths "$rounds × $short s after a third of that, $((2 * documents)) orders"
 	go_test ./apptest -test.timeout 2h -test.v -test.run '^$' -test.bench 'Sharding$' -test.benchtime 1x \
 		-sharding.rounds "$rounds" -sharding.round "${short}s" -sharding.rows "$((2 * documents))" | grep '^{' | record
+}
+
+part_capacity() {
+	lengths "$rounds × $((documents / 5)) inserts"
+	go_test ./apptest -test.timeout 2h -test.v -test.run '^$' -test.bench 'Capacity$' -test.benchtime 1x \
+		-capacity.rounds "$rounds" -capacity.rows "$((documents / 5))" -capacity.base "${BASELINE:-}" | grep '^{' | record
+}
+
+part_set_move() {
+	lengths "$rounds moves of 1 GiB"
+	go_test ./apptest -test.timeout 2h -test.v -test.run '^$' -test.bench 'SetMove$' -test.benchtime 1x -capacity.rounds "$rounds" | grep '^{' | record
 }
 
 part_shipping() {

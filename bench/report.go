@@ -35,6 +35,7 @@ func partOf(name string) (part, error) {
 		"comparisons":  {"<!-- end of figures of comparisons -->", comparisonTables()},
 		"forwarding":   {"<!-- end of figures of forwarding -->", forwardingTables()},
 		"sharding":     {"<!-- end of figures of sharding -->", shardingTables()},
+		"capacity":     {"<!-- end of figures of capacity -->", capacityTables()},
 		"jobs":         {"<!-- end of figures of large jobs -->", jobTables()},
 		"promises":     {"<!-- end of figures of promises -->", promiseTables()},
 		"applications": single("applications", applicationRows()),

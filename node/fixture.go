@@ -101,6 +101,7 @@ func (f *Fixture) Owner(endpoint string) *Node {
 func (f *Fixture) Fork() *Fixture { return &Fixture{pages: f.pages, pool: f.pool, origin: f} }
 
 func (f *Fixture) reachMoveStep(n *Node, step moveStep) {
+	pauseIfAsked(n, step)
 	if f != nil && f.OnMoveStep != nil && f.OnMoveStep(n.cfg.endpoint(), string(step)) {
 		_ = n.shared.owned.Store.Close() // it only ends the right to read and write
 		n.fail(ErrReopen)

@@ -18,8 +18,6 @@ import (
 	"log/slog"
 	"net"
 	"net/http"
-	"os"
-	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -549,20 +547,4 @@ func (n *Node) end(ctx context.Context) error {
 		n.last()
 	}
 	return errors.Join(failed...)
-}
-
-// testDisk is the machine's disk, or the one that a durability test asks for with a hidden setting.
-func testDisk() disk.FS {
-	kind, sign, _ := strings.Cut(os.Getenv("SELVEDGE_TEST_DISK"), "=")
-	switch kind {
-	case "full": // while there is a file of that name
-		return disk.NewFull(disk.Real(), sign)
-	case "strict":
-		return disk.NewStrict(disk.Real())
-	case "nosync":
-		return disk.NewDeaf(disk.NewStrict(disk.Real()))
-	case "slack":
-		return disk.NewSlack(disk.NewStrict(disk.Real()), 16)
-	}
-	return disk.Real()
 }

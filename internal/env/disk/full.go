@@ -18,12 +18,16 @@ type Full struct {
 func NewFull(underlying FS, marker string) Full {
 	f := Full{NewFault(underlying), marker}
 	f.Plan(func(_ int64, op Op) error {
-		if (op.Kind == "create" || op.Kind == "write" || op.Kind == "preallocate") && f.isFull() {
+		if op.needsRoom() && f.isFull() {
 			return syscall.ENOSPC
 		}
 		return nil
 	})
 	return f
+}
+
+func (op Op) needsRoom() bool {
+	return op.Kind == "create" || op.Kind == "write" || op.Kind == "preallocate"
 }
 
 func (f Full) isFull() bool {

@@ -1,0 +1,151 @@
+package apptest
+
+import (
+	"errors"
+	"flag"
+	"fmt"
+	"net/http"
+	"os"
+	"regexp"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/selvedge-db/selvedge/client"
+	"github.com/selvedge-db/selvedge/internal/env"
+	"github.com/selvedge-db/selvedge/store/kv/pebble"
+)
+
+var (
+	capacityRounds  = flag.Int("capacity.rounds", 3, "the rounds of BenchmarkCapacity and BenchmarkSetMove")
+	capacityRows    = flag.Int64("capacity.rows", 200_000, "the inserts of each layout in a round")
+	capacityBase    = flag.String("capacity.base", "", "the binary of a version before replica sets")
+	capacityLayouts = flag.String("capacity.layouts", "", "a regular expression that selects layouts")
+)
+
+const connectionsPerSet = 32
+
+// BenchmarkCapacity gives the same inserts to locations of different shapes. docs/benchmarks.md defines the figures.
+func BenchmarkCapacity(b *testing.B) {
+	for range *capacityRounds {
+		for _, layout := range []struct {
+			name, binary   string
+			sets, machines int
+			routed         bool
+		}{
+			{"1x1-base", *capacityBase, 1, 1, true}, {"1x1", built, 1, 1, true}, {"4x1", built, 4, 1, true}, {"4x1-anywhere", built, 4, 1, false},
+			{"1x3", built, 1, 3, true}, {"2x3", built, 2, 3, true},
+		} {
+			if layout.binary == "" || !regexp.MustCompile(*capacityLayouts).MatchString(layout.name) {
+				continue
+			}
+			l := newSetLocation(b, layout.binary, layout.machines, "SELVEDGE_MACHINE_TIMEOUT=2s", "SELVEDGE_MACHINE_BALANCE=false")
+			l.addSets(layout.sets)
+			l.createShop(16)
+			seconds := l.measureInserts(layout.routed)
+			b.Logf("%s: %.2f", layout.name, seconds)
+			fmt.Println(jsonText(object{"name": layout.name, "figures": object{"seconds": slices.Max(seconds), "mib": l.largestStore()}}))
+		}
+	}
+}
+
+// processorTime returns the seconds that each machine uses during some work, and how long that takes.
+func (l *setLocation) processorTime(work func()) (seconds []float64, elapsed float64) {
+	seconds, began := make([]float64, len(l.processes)), time.Now()
+	add := func(sign float64) {
+		for i, p := range l.processes {
+			spent, _ := env.ProcessorTimeOf(p.cmd.Process.Pid)
+			seconds[i] += sign * spent.Seconds()
+		}
+	}
+	add(-1)
+	work()
+	add(1)
+	return seconds, time.Since(began).Seconds()
+}
+
+// measureInserts returns the processor time of each machine, less what it uses while idle. It then checks the count after a kill.
+func (l *setLocation) measureInserts(routed bool) []float64 {
+	var clients []*client.Client
+	for owner := 0; owner < len(l.ports); owner += l.perSet {
+		c := l.client(owner, client.Config{Regional: routed, DisableMultiplexing: true, Sessionless: true, Retries: -1, HTTP: &http.Client{Transport: &http.Transport{MaxIdleConnsPerHost: connectionsPerSet}}})
+		_, err := c.Count(l.t.Context(), "c")
+		must(l.t, err)
+		clients = append(clients, c)
+	}
+	wait(2 * time.Second) // the sets delete the shards that they have passed on
+	idle, idleFor := l.processorTime(func() { wait(2 * time.Second) })
+	seconds, elapsed := l.processorTime(func() {
+		var last atomic.Int64
+		var writers sync.WaitGroup
+		for i := range connectionsPerSet * len(clients) {
+			writers.Go(func() {
+				for number := last.Add(1); number <= *capacityRows; number = last.Add(1) {
+					if _, err := clients[i%len(clients)].Insert(l.t.Context(), "c", randomRow(number, 600), client.WriteOptions{}); err != nil {
+						l.t.Error(err)
+						return
+					}
+				}
+			})
+		}
+		writers.Wait()
+	})
+	for i := range seconds {
+		seconds[i] -= idle[i] * elapsed / idleFor
+	}
+	l.crash(l.all()...)
+	if count, err := l.client(0, client.Config{}).Count(l.t.Context(), "c"); err != nil || count != *capacityRows {
+		l.t.Fatalf("%d rows after a kill: %v", count, err)
+	}
+	return seconds
+}
+
+// largestStore ends the location, and returns the MiB of the largest store after a compaction.
+func (l *setLocation) largestStore() (mib float64) {
+	for _, p := range l.processes {
+		p.kill()
+	}
+	for i := range l.processes {
+		db, err := pebble.Open(l.data(i), pebble.Options{})
+		must(l.t, err)
+		must(l.t, db.Compact([]byte{0}, []byte{0xff}))
+		bytes, err := db.Size([]byte{0}, []byte{0xff})
+		must(l.t, errors.Join(err, db.Close(), os.RemoveAll(l.data(i))))
+		mib = max(mib, float64(bytes)/(1<<20))
+	}
+	return mib
+}
+
+// BenchmarkSetMove moves a fabric of 1 GiB back and forth, while a client of each set writes to it.
+func BenchmarkSetMove(b *testing.B) {
+	l := newSetLocation(b, built, 1, "SELVEDGE_MACHINE_TIMEOUT=2s", "SELVEDGE_LIMITS_HISTORY_SIZE=1MiB")
+	l.addSets(2)
+	l.createShop(0)
+	clients := []*client.Client{l.client(0, client.Config{Retries: -1}), l.client(1, client.Config{Retries: -1})}
+	var rows atomic.Int64
+	at := l.servingSets()["shop"]
+	for rows.Load()*largeRowBytes < 1<<30 {
+		must(b, insertLargeRows(b, clients[at], &rows, 64))
+	}
+	for range *capacityRounds {
+		wait(10 * time.Second) // the last source deletes its copy
+		var longest [2]time.Duration
+		stop := keepDoing(b, l.all(), func(i int) error {
+			began := time.Now()
+			_, err := clients[i].Insert(b.Context(), "c", randomRow(rows.Add(1), 600), client.WriteOptions{})
+			longest[i] = max(longest[i], time.Since(began))
+			return err
+		})
+		began := time.Now()
+		at = 1 - at
+		l.beginMove("shop", at)
+		l.awaitMove("shop", at)
+		stop()
+		if count, err := clients[at].Count(b.Context(), "c"); err != nil || count != rows.Load() {
+			b.Fatalf("%d of %d rows: %v", count, rows.Load(), err)
+		}
+		fmt.Println(jsonText(object{"name": "set-move", "figures": object{"seconds": time.Since(began).Seconds(), "pauseMs": slices.Max(longest[:]).Milliseconds()}}))
+	}
+}
