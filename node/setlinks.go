@@ -18,6 +18,7 @@ import (
 type setLinks struct {
 	set     *replicaSet
 	dialled sync.Map // the name of a set to its *setLink
+	sources sync.Map // the name of a set to the *copySource of its latest pull
 
 	mu       sync.Mutex
 	accepted sync.WaitGroup

@@ -29,8 +29,6 @@ const (
 )
 
 const (
-	// maxHandoverLag is how much of the redo log the target may lack when the source begins to hold requests.
-	maxHandoverLag = 4 << 20
 	// busyTimeout is how long a move whose target is ready waits for the scope to be free.
 	busyTimeout = 30 * time.Second
 )
@@ -142,7 +140,7 @@ func (m *setMove) attempt(ctx context.Context, status *physical.Status) error {
 	if _, exists := catalog.sets[status.Target]; !exists && len(catalog.sets) > 0 {
 		return api.Fail(api.Refused, "set %s no longer exists", status.Target)
 	}
-	if listed.Set != s.name || listed.Epoch < status.Epoch { // a target that loses its copy finds its source in the directory
+	if !status.MayOffer(listed) {
 		return api.Fail(api.Overloaded, "the directory does not have the last move yet")
 	}
 	offer := moveOffer{Scope: m.scope.scopeID(), Epoch: status.NextEpoch(listed), Bytes: max(0, s.storedBytes(m.scope.Number)-m.copied.Load())}
@@ -152,7 +150,7 @@ func (m *setMove) attempt(ctx context.Context, status *physical.Status) error {
 	}
 	m.copied.Store(reply.Copied)
 	n.cfg.Fixture.reachMoveStep(n, stepCopying)
-	if lag, complete := m.copy.Lag(status.Target); !reply.Ready || !complete || lag > maxHandoverLag {
+	if !reply.Ready || !m.copy.MaySuspend(status.Target) {
 		return physical.ErrNotReady
 	}
 	return n.delegator.withMoveLock(m.scope.route(), func(h *hosted, pinned bool) error {

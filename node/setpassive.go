@@ -1,7 +1,6 @@
 package node
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -104,7 +103,7 @@ func (s *replicaSet) resumePassive(reg registration) error {
 	}
 	p := s.addPassive(reg)
 	status := p.copy.Status()
-	if halfRemoved := status.Serving && status.Epoch == 0; halfRemoved || reg.Joining {
+	if status.IsHalfRemoved() || reg.Joining {
 		return p.remove()
 	}
 	if !status.HandedOver {
@@ -190,28 +189,45 @@ func (p *passiveCopy) run(ctx context.Context) {
 func (p *passiveCopy) step(ctx context.Context) error {
 	status, catalog := p.copy.Status(), p.set.node.regions.setCatalog()
 	listed := catalog.listed(p.reg.name())
-	switch reassigned := listed.Set == p.set.name && listed.Epoch > status.Epoch && status.Logs(); {
-	case p.wasDropped(catalog), reassigned, status.Serving && status.IsSuperseded(listed):
+	if p.wasDropped(catalog) {
 		return p.remove()
-	case status.Serving:
-		return p.activate(ctx)
-	case status.AwaitsTarget(listed):
-		if reply, err := p.set.offer(ctx, status.Set, moveOffer{Scope: p.reg.scopeID(), Epoch: status.Epoch, HandedOver: true}); !reply.Serving {
-			return cmp.Or(err, errIdle)
+	}
+	c := physical.Conditions{Set: p.set.name, Listed: listed, Needed: p.isNeeded(), Draining: p.now() < p.removableAt}
+	if status.Next(c) == physical.Offer {
+		reply, err := p.set.offer(ctx, status.Set, moveOffer{Scope: p.reg.scopeID(), Epoch: status.Epoch, HandedOver: true})
+		if err != nil {
+			return err
 		}
+		c.TargetServes = reply.Serving
 	}
-	if !p.isNeeded() {
-		return p.removeIfUnused(ctx, listed)
+	switch status.Next(c) {
+	case physical.Pull:
+		return p.follow(ctx, &status, listed)
+	case physical.Activate:
+		return p.activate(ctx)
+	case physical.DeleteLog:
+		return p.copy.DeleteLog()
+	case physical.Release:
+		// If the call fails, the reader expires at the source.
+		_, _ = p.set.links.call(ctx, status.ServingSet(listed), callUnfollow, pullRequest{Scope: p.reg.scopeID(), Request: p.copy.Request()})
+		return p.remove()
+	case physical.Remove:
+		return p.remove()
 	}
+	return errIdle
+}
+
+// follow opens the copy if requests need it, and pulls once.
+func (p *passiveCopy) follow(ctx context.Context, status *physical.Status, listed physical.Listed) (err error) {
 	if p.open.Load() == nil && !status.Partial && p.isRead() {
 		if err := p.openFabric(); err != nil {
 			return err
 		}
 	}
-	// A former source still has the records up to its handover. A target that has lost its copy takes the pages from there too.
-	err := p.pull(ctx, status.Set)
-	if err != nil && !errors.Is(err, physical.ErrDiverged) && listed.Set != status.Set && (listed.Epoch >= status.Epoch || status.Set == p.set.name) {
-		err = p.pull(ctx, listed.Set)
+	for _, source := range status.Sources(p.set.name, listed) {
+		if err = p.pull(ctx, source); err == nil || errors.Is(err, physical.ErrDiverged) {
+			break
+		}
 	}
 	if errors.Is(err, physical.ErrDiverged) {
 		return p.replace(ctx, listed)
@@ -248,7 +264,7 @@ func (p *passiveCopy) pull(ctx context.Context, source string) error {
 // replace discards a copy that the source's log does not continue. The next offer or reconciliation begins another.
 func (p *passiveCopy) replace(ctx context.Context, listed physical.Listed) error {
 	n, status := p.set.node, p.copy.Status()
-	if !status.Partial && !status.MayRemove(listed) {
+	if !status.MayReplace(listed) {
 		return physical.ErrDiverged
 	}
 	n.log.Info("a passive copy is too far behind, and is copied again", "fabric", p.reg.ID)
@@ -266,16 +282,6 @@ func (p *passiveCopy) replace(ctx context.Context, listed physical.Listed) error
 	n.giveUp(ErrReopen)
 	<-ctx.Done()
 	return err
-}
-
-func (p *passiveCopy) removeIfUnused(ctx context.Context, listed physical.Listed) error {
-	s, status := p.set, p.copy.Status()
-	if !status.MayRemove(listed) || p.now() < p.removableAt {
-		return errIdle
-	}
-	// The source otherwise forgets the reader when its log is full.
-	_, _ = s.links.call(ctx, status.ServingSet(listed), callUnfollow, pullRequest{Scope: p.reg.scopeID(), Request: p.copy.Request()})
-	return p.remove()
 }
 
 // remove deletes the copy. If a move has just asked for it, the next offer begins another.

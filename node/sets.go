@@ -145,6 +145,9 @@ func (s *replicaSet) trim(h *hosted, c *physical.Copy) error {
 			}
 		}
 	}
+	if err := c.ExpireReaders(func(set string) bool { return s.isReadBy(h, set) }); err != nil {
+		return err
+	}
 	usage, err := s.node.shared.fs.GetDiskUsage(s.node.cfg.Data)
 	if err != nil {
 		return err
@@ -155,11 +158,16 @@ func (s *replicaSet) trim(h *hosted, c *physical.Copy) error {
 // isReadByOtherSets reports whether other sets may need a passive copy of the scope for longer than a move.
 func (h *hosted) isReadByOtherSets() bool { return h.reg.ID == systemID || h.isParent() }
 
+// isReadBy reports whether the directory gives another set a reason to keep a passive copy of a scope.
+func (s *replicaSet) isReadBy(h *hosted, set string) bool {
+	return h.reg.ID == systemID || s.node.regions.listsRegionIn(h.reg.name(), set)
+}
+
 // expectReaders makes the first writes to a scope that has just opened wait for the sets that are about to connect.
 func (s *replicaSet) expectReaders(h *hosted) {
 	c := s.copies.Copy(h.reg.Number)
 	for _, reader := range c.Status().Readers {
-		if h.reg.ID == systemID || s.node.regions.listsRegionIn(h.reg.name(), reader) {
+		if s.isReadBy(h, reader) {
 			c.SetSynchronous(reader, true)
 		}
 	}

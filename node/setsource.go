@@ -122,6 +122,7 @@ func (c *copySource) pull(ctx context.Context, r pullRequest) ([]byte, error) {
 		}
 	}
 	c.readers.Store(source, r.Set)
+	c.set.links.sources.Store(r.Set, c)
 	reply, err := source.Read(r.Request)
 	if err == nil && reply.IsEmpty() {
 		ctx, cancel := context.WithTimeout(ctx, r.Wait)
@@ -136,9 +137,11 @@ func (c *copySource) pull(ctx context.Context, r pullRequest) ([]byte, error) {
 	return reply.Encode(), nil
 }
 
-// close lets writes go on without a set whose connection has ended.
+// close lets writes go on without a set whose connection has ended, unless it already pulls over another.
 func (c *copySource) close() {
 	for source, set := range c.readers.Range {
-		source.(*physical.Copy).SetSynchronous(set.(string), false)
+		if latest, _ := c.set.links.sources.Load(set); latest == c {
+			source.(*physical.Copy).SetSynchronous(set.(string), false)
+		}
 	}
 }

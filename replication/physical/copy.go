@@ -34,6 +34,7 @@ type Status struct {
 	Target     string `json:"target,omitempty"`     // the set to which the fabric is moving
 	Force      bool   `json:"force,omitempty"`      // that move may end requests
 	HandedOver bool   `json:"handedOver,omitempty"` // the last record is this copy's own handover
+	KeepsLog   bool   `json:"keepsLog,omitempty"`   // a passive copy has the records that it wrote before its handover
 
 	Serving bool `json:"-"`
 }
@@ -99,6 +100,9 @@ func (c *Copy) update(change func(kv.Batch, *Status) error) error {
 	if err := change(b, &s); err != nil {
 		return err
 	}
+	if s.isRemoved() { // Open would refuse this state
+		return ErrPassive
+	}
 	return c.commitStatus(b, s)
 }
 
@@ -134,7 +138,17 @@ func (c *Copy) restartLog(b kv.Batch, s *Status) {
 
 func (c *Copy) deleteLog(b kv.Batch, s *Status) {
 	b.DeleteRange(c.logSpace(), layout.End(c.logSpace()))
-	s.LogStart = s.Position.Offset
+	s.LogStart, s.KeepsLog = s.Position.Offset, false
+}
+
+// DeleteLog deletes the records that a passive copy has kept since its handover. Later erasures would not reach them.
+func (c *Copy) DeleteLog() error {
+	return c.update(func(b kv.Batch, s *Status) error {
+		if s.KeepsLog {
+			c.deleteLog(b, s)
+		}
+		return nil
+	})
 }
 
 // AddReader keeps the log for another set. It reports whether the log has begun with this call.
@@ -143,7 +157,10 @@ func (c *Copy) AddReader(set string) (began bool, err error) {
 		return false, nil
 	}
 	err = c.update(func(b kv.Batch, s *Status) error {
-		if began = s.Serving && !s.Logs(); began {
+		if !s.Serving {
+			return nil
+		}
+		if began = !s.Logs(); began {
 			c.restartLog(b, s)
 		}
 		s.Readers = append(without(s.Readers, set), set)
@@ -168,6 +185,24 @@ func (c *Copy) RemoveReader(set string) error {
 		}
 		return nil
 	})
+}
+
+// maxIdleRounds is how many calls of ExpireReaders a reader outlasts without a request.
+const maxIdleRounds = 30
+
+// ExpireReaders removes the silent readers that are not expected back. The serving set calls it at intervals, because the last message
+// of a deleted copy can be lost or overtaken.
+func (c *Copy) ExpireReaders(expected func(set string) bool) error {
+	s := c.Status()
+	for _, set := range s.Readers {
+		c.readers.update(set, func(r *reader) { r.idleRounds++ })
+		if s.Serving && set != s.Target && c.readers.of(set).idleRounds > maxIdleRounds && !expected(set) {
+			if err := c.RemoveReader(set); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
 }
 
 func without(sets []string, set string) []string {

@@ -12,7 +12,7 @@
 //	target: CreatePassive ... Request, Ingest ... Request, Ingest: Status.Serving
 //
 // The package starts no goroutine and has no network. Package node and the simulator carry each Request and Reply, which may be lost,
-// repeated or late.
+// repeated or late. Both take their decisions from Status.Next and the other methods of Status.
 //
 // # Formats
 //

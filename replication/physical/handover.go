@@ -21,6 +21,15 @@ func (c *Copy) BeginMove(target string, force bool) error {
 	})
 }
 
+// MayOffer reports whether the directory has the last move of a serving copy. It thus never lags by more than one handover.
+func (s Status) MayOffer(listed Listed) bool { return listed.Set == s.Set && listed.Epoch >= s.Epoch }
+
+// MaySuspend reports whether the target of a move is so close that the source can begin to hold requests.
+func (c *Copy) MaySuspend(target string) bool {
+	lag, complete := c.Lag(target)
+	return complete && lag <= c.store.maxReplyLogBytes()
+}
+
 // HasCaughtUp reports whether a reader has acknowledged all pages and records.
 func (c *Copy) HasCaughtUp(set string) bool {
 	r := c.readers.of(set)
@@ -37,7 +46,7 @@ func (c *Copy) HandOver(target string, listed Listed, payload []byte) error {
 			return ErrNotReady
 		}
 		s.Assignment = Assignment{Set: target, Epoch: s.NextEpoch(listed), Readers: append(without(s.Readers, target), s.Set), Payload: payload}
-		s.Target, s.Force, s.HandedOver = "", false, true
+		s.Target, s.Force, s.HandedOver, s.KeepsLog = "", false, true, true
 		data, err := json.Marshal(s.Assignment)
 		c.appendRecord(b, s, appendOperation(newRecord(), opHandover, nil, data))
 		return err
@@ -72,7 +81,9 @@ func (s Status) ServingSet(listed Listed) string {
 }
 
 // IsSuperseded reports whether the directory knows of a later handover to another set than the copy names.
-func (s Status) IsSuperseded(listed Listed) bool { return listed.Epoch > s.Epoch && listed.Set != s.Set }
+func (s Status) IsSuperseded(listed Listed) bool {
+	return listed.Epoch > s.Epoch && listed.Set != s.Set
+}
 
 // AwaitsTarget reports whether the copy has handed the fabric over, and must offer it until the target is listed.
 func (s Status) AwaitsTarget(listed Listed) bool { return s.HandedOver && listed.Epoch < s.Epoch }

@@ -87,7 +87,10 @@ func (c *Copy) Read(r Request) (*Reply, error) {
 		return &Reply{Diverged: true}, nil
 	}
 	c.readers.update(r.Set, func(state *reader) {
-		*state = reader{acknowledged, !r.Partial, r.Synchronous && (state.synchronous || at == s.Position)}
+		if r.Synchronous && !state.synchronous && reply.Start == nil {
+			reply.End = c.Status().Position // the writes since the snapshot have not waited for this reader
+		}
+		*state = reader{position: acknowledged, complete: !r.Partial, synchronous: r.Synchronous && (state.synchronous || at == s.Position)}
 	})
 	if r.Partial && isSource && at == s.Position {
 		err = c.readPage(snapshot, r.Cursor, reply)
@@ -109,7 +112,7 @@ func (c *Copy) readRecords(from kv.Reader, at Position, reply *Reply) (Position,
 	if at.Offset >= reply.End.Offset {
 		return at, nil
 	}
-	it, err := from.Scan(c.logKey(at.Offset), c.logKey(min(reply.End.Offset, at.Offset+4*uint64(c.store.cfg.PageBytes))))
+	it, err := from.Scan(c.logKey(at.Offset), c.logKey(min(reply.End.Offset, at.Offset+c.store.maxReplyLogBytes())))
 	if err != nil {
 		return at, err
 	}
@@ -148,8 +151,8 @@ func (c *Copy) Ingest(r Request, reply *Reply) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	s := c.Status()
-	switch removed := s.Set == ""; {
-	case removed, s.Serving, reply.IsEmpty(), s.Position != r.Position, s.Partial != r.Partial, !bytes.Equal(s.Cursor, r.Cursor):
+	switch {
+	case s.isRemoved(), s.Serving, reply.IsEmpty(), s.Position != r.Position, s.Partial != r.Partial, !bytes.Equal(s.Cursor, r.Cursor):
 		return nil
 	case reply.Diverged:
 		return ErrDiverged
@@ -173,7 +176,9 @@ func (c *Copy) Ingest(r Request, reply *Reply) error {
 		s.Partial, s.Cursor, s.Copied = reply.Next != nil, reply.Next, s.Copied+int64(len(reply.page))
 	}
 	if s.HandedOver = false; s.Set == c.store.cfg.Set && !s.Partial {
-		c.deleteLog(b, &s) // of an earlier time as the serving copy
+		// Both may be left from an earlier time as the serving copy.
+		c.deleteLog(b, &s)
+		c.readers.reset()
 	}
 	return c.commitStatus(b, s)
 }

@@ -10,6 +10,7 @@ type reader struct {
 	position    Position
 	complete    bool
 	synchronous bool // writes wait for it
+	idleRounds  int  // calls of ExpireReaders since its last request
 }
 
 type readers struct {
@@ -37,6 +38,12 @@ func (r *readers) update(set string, change func(*reader)) {
 }
 
 func (r *readers) remove(set string) { r.update(set, func(state *reader) { *state = reader{} }) }
+
+func (r *readers) reset() {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	clear(r.bySet)
+}
 
 func (r *readers) notify() {
 	r.mu.Lock()

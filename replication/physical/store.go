@@ -92,6 +92,8 @@ func (s *Store) Copy(number uint32) *Copy {
 	return c.(*Copy)
 }
 
+func (s *Store) maxReplyLogBytes() uint64 { return 4 * uint64(s.cfg.PageBytes) }
+
 // batch records its operations if its fabric has a log at the first one.
 type batch struct {
 	kv.Batch
