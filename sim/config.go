@@ -3,6 +3,7 @@ package sim
 import (
 	"cmp"
 	"encoding/binary"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -33,6 +34,7 @@ type Config struct {
 	Cells            bool          // with Global: write state tables at random, in place of functions and pipelines
 	Merging          bool          // write only what merges: no homes, unique values, counters with bounds and auctions
 	Regions          bool          // run a parent fabric and three regions at five locations, in place of all other workloads
+	Sets             bool          // move a fabric between the replica sets of one location, in place of all other workloads
 	Faults           string        // "all" (also when empty), "none", or a list of names: see FaultNames
 	Mutant           string        // a mistake to be made, see Mutants; none when empty
 	Trace            func(line string)
@@ -99,6 +101,11 @@ func (c *Config) check() error {
 	mutants := Mutants()
 	if c.Regions {
 		mutants = RegionMutants()
+	} else if c.Sets {
+		mutants = SetMutants()
+	}
+	if c.Regions && c.Sets {
+		return errors.New("sim: regions and sets are separate runs; choose one")
 	}
 	for _, name := range c.faults() {
 		if !slices.Contains(c.knownFaults(), name) {
@@ -114,6 +121,9 @@ func (c *Config) check() error {
 func (c *Config) knownFaults() []string {
 	if c.Regions {
 		return regionalFaults()
+	}
+	if c.Sets {
+		return setFaults()
 	}
 	return FaultNames()
 }

@@ -150,6 +150,9 @@ func (f *founding) initialSchema() (changes []fabric.SchemaChange) {
 	if w.cfg.Regions {
 		return w.scope.planet.initialSchema(w, f.s.self)
 	}
+	if w.cfg.Sets {
+		return setSchema()
+	}
 	for _, c := range slices.Concat(collections(), w.linkedCollections(), w.globalCollections()) {
 		c.Events = w.cfg.Events && hasExpiry(c.Name)
 		changes = append(changes, fabric.CreateCollection(ownedBy(c, f.s.self), declared(c.Name)))

@@ -149,6 +149,9 @@ func (s *site) distort() func(clock.Time) clock.Time {
 
 // database is the disk as the core sees it.
 func (s *site) database() kv.DB {
+	if s.owner != nil {
+		return servingStore{s.owner.store, s.owner}
+	}
 	switch s.w.mutant {
 	case "import-anywhere":
 		return usurpingDB{s.disk, s}

@@ -32,6 +32,7 @@ type site struct {
 	join    clock.Stamp
 	timing  timing
 	host    host
+	owner   *setOwner // of the serving set; nil unless the location has several
 	state   standing
 	writing
 	pending  pendingWants
@@ -172,7 +173,11 @@ func (s *site) options() fabric.Options {
 	limits.History = fabric.HistoryLimits{AgeMs: 15_000, Bytes: 1 << 30}
 	limits.Series = seriesLimits()
 	s.limitTruncations(&limits)
-	return fabric.Options{Number: fabricNumber, Region: s.w.scope.region, Limits: limits, Random: s.rng.next, Distort: s.distort(), Compile: s.compileCheck}
+	number := uint32(fabricNumber)
+	if s.owner != nil {
+		number = s.owner.reg.Number
+	}
+	return fabric.Options{Number: number, Region: s.w.scope.region, Limits: limits, Random: s.rng.next, Distort: s.distort(), Compile: s.compileCheck}
 }
 
 // inboxes is how much may wait at all locations together, in bytes: they share the memory of one process.

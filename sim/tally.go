@@ -12,6 +12,7 @@ type Counters struct {
 	Trouble
 	Membership
 	Regional
+	Sets
 }
 
 // Work is what was written.
@@ -142,6 +143,21 @@ type Regional struct {
 	TakenValues     uint64 `json:"takenValues" sim:"rare"`     // writes that were refused for a row of another scope
 }
 
+// Sets is what happened in a run with replica sets.
+type Sets struct {
+	Handovers      uint64 `json:"handovers" sim:"sets"`
+	MovesBack      uint64 `json:"movesBack" sim:"rare"` // to a set that had kept its copy since it last served
+	CancelledMoves uint64 `json:"cancelledMoves" sim:"rare"`
+	FullTargets    uint64 `json:"fullTargets" sim:"rare"`
+	LostTargets    uint64 `json:"lostTargets" sim:"rare"` // copies that a target began again after the handover
+	LateOffers     uint64 `json:"lateOffers" sim:"rare"`
+	Overflows      uint64 `json:"logOverflows" sim:"rare"`
+	Diverged       uint64 `json:"divergedCopies" sim:"rare"`
+	Compared       uint64 `json:"comparedCopies" sim:"sets"`
+	Increments     uint64 `json:"increments" sim:"sets"`
+	Scheduled      uint64 `json:"scheduledRuns" sim:"sets"`
+}
+
 func (c *Counters) add(more Counters) {
 	to, from := reflect.ValueOf(c).Elem(), reflect.ValueOf(more)
 	for g := range to.NumField() {
@@ -164,8 +180,8 @@ func (c Counters) missing(cfg *Config) []string {
 	full := len(asked) == len(cfg.knownFaults())+1 && cfg.Duration.Microseconds() >= longRun
 	asked["long"], asked["takeover"], asked["move"] = full, cfg.Takeovers, cfg.Moves
 	asked["large"] = cfg.Large() && cfg.Global && !cfg.Cells
-	if !full || cfg.Regions {
-		asked = map[string]bool{"regions": full}
+	if !full || cfg.Regions || cfg.Sets {
+		asked = map[string]bool{"regions": full && cfg.Regions, "sets": full && cfg.Sets}
 	}
 	var out []string
 	groups := reflect.ValueOf(c)

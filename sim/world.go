@@ -59,6 +59,9 @@ func Run(cfg Config) (Result, error) {
 	if cfg.Regions {
 		return runRegions(cfg)
 	}
+	if cfg.Sets {
+		return runSets(cfg)
+	}
 	w := newWorld(cfg)
 	if err := w.found(); err != nil {
 		return Result{}, fmt.Errorf("sim: seed %d: setting up: %w", cfg.Seed, err)
@@ -88,13 +91,17 @@ func Run(cfg Config) (Result, error) {
 	w.until(cfg.Duration.Microseconds(), w.stop)
 	w.count.Ordered = w.strong.Check(w.report)
 	w.finish()
-	r := Result{Seed: cfg.Seed, Hash: w.hash.Sum64(), Lasted: time.Duration(w.now) * time.Microsecond, Violations: w.report.Violations, Count: w.report.Count}
+	return w.result(), nil
+}
+
+func (w *world) result() Result {
+	r := Result{Seed: w.cfg.Seed, Hash: w.hash.Sum64(), Lasted: time.Duration(w.now) * time.Microsecond, Violations: w.report.Violations, Count: w.report.Count}
 	w.total()
 	r.Counters = w.count
 	if r.Count == 0 {
-		r.Missing = w.count.missing(&cfg)
+		r.Missing = w.count.missing(&w.cfg)
 	}
-	return r, nil
+	return r
 }
 
 func newWorld(cfg Config) *world {

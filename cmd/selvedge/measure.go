@@ -192,8 +192,10 @@ func (a *app) simCommand() *cobra.Command {
 	f.BoolVar(&cfg.Moves, "moves", false, "also move the fabric between the machines of a location")
 	f.BoolVar(&cfg.Global, "workers", false, "run functions and pipelines at all locations; above 32 locations at five of them, and by default")
 	f.BoolVar(&cfg.Regions, "regions", false, "run three regions at five locations: definitions, moves and erasures of data subjects")
+	f.BoolVar(&cfg.Sets, "sets", false, "move a fabric between the replica sets of one location")
 	for _, other := range []string{"locations", "sparse", "events", "commits-per-second", "takeovers", "moves", "workers"} {
 		c.MarkFlagsMutuallyExclusive("regions", other)
+		c.MarkFlagsMutuallyExclusive("sets", other)
 	}
 	return c
 }

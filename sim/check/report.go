@@ -28,12 +28,13 @@ const (
 	Residency
 	Relocation
 	Erasure
+	Handover
 )
 
 // String names the property.
 func (p Property) String() string {
 	names := [...]string{"none", "convergence", "causality", "atomicity", "session", "durability", "delivery", "metadata", "merge", "isolation", "feeds", "staleness", "ownership", "linearizability", "bounds", "invariants", "finality", "references",
-		"definitions", "residency", "relocation", "erasure"}
+		"definitions", "residency", "relocation", "erasure", "handover"}
 	if p < 0 || int(p) >= len(names) {
 		return fmt.Sprintf("property %d", int(p))
 	}
