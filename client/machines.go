@@ -34,6 +34,7 @@ type Machine struct {
 	Voter     bool   `json:"voter"`  // it counts towards a majority
 	Behind    int64  `json:"behind"` // its lag, in entries of the location's raft log
 	FreeBytes int64  `json:"freeBytes"`
+	Set       string `json:"set,omitempty"` // its replica set, if the location has several
 }
 
 // MachinePlacement is a machine with the work that it does.
@@ -56,6 +57,8 @@ type Machines struct {
 	Client *Client
 	// HandoverTimeout is how long Drain and Remove wait for another owner. Zero means 30 seconds.
 	HandoverTimeout time.Duration
+	// Set is the replica set of the machine that Add, Drain, Move or Remove names. It is needed if several sets may have that machine.
+	Set string
 }
 
 const (
@@ -67,7 +70,11 @@ func (m Machines) do(ctx context.Context, method, path string, retryPolicy repea
 	if err := m.Client.single("managing machines"); err != nil {
 		return err
 	}
-	return m.Client.do(ctx, &call{method: method, path: "/_api/machines" + path, absolute: true, body: body, repeat: retryPolicy}, out)
+	c := &call{method: method, path: "/_api/machines" + path, absolute: true, body: body, repeat: retryPolicy}
+	if m.Set != "" && method != http.MethodGet {
+		c.query = url.Values{"set": {m.Set}}
+	}
+	return m.Client.do(ctx, c, out)
 }
 
 // List returns the machines by name. A location without the setting machine.name has none.
@@ -86,6 +93,16 @@ func (m Machines) Placements(ctx context.Context) ([]MachinePlacement, error) {
 	}
 	err := m.do(ctx, http.MethodGet, "", repeatSafe, nil, &reply)
 	return reply.Result, err
+}
+
+// SameSet is Placements for the replica set of one machine.
+func (m Machines) SameSet(ctx context.Context, name string) ([]MachinePlacement, error) {
+	list, err := m.Placements(ctx)
+	set := m.Set
+	if i := slices.IndexFunc(list, func(p MachinePlacement) bool { return p.Name == name }); i >= 0 && set == "" {
+		set = list[i].Set
+	}
+	return slices.DeleteFunc(list, func(p MachinePlacement) bool { return p.Set != "" && p.Set != set }), err
 }
 
 // Move moves a fabric to a machine, and returns when it runs there.
@@ -109,7 +126,7 @@ func (m Machines) Drain(ctx context.Context, name string) (owner string, err err
 	defer cancel()
 	for err == nil {
 		var list []MachinePlacement
-		list, err = m.Placements(ctx)
+		list, err = m.SameSet(ctx, name)
 		next := slices.IndexFunc(list, func(p MachinePlacement) bool { return p.State == MachineOwner && p.Name != name })
 		if next >= 0 && !slices.ContainsFunc(list, func(p MachinePlacement) bool { return p.Name == name && len(p.Fabrics) > 0 }) {
 			return list[next].Name, nil
@@ -123,7 +140,7 @@ func (m Machines) Drain(ctx context.Context, name string) (owner string, err err
 
 // Remove takes a machine out of the location, and drains it first if it is the owner. The machine keeps its data folder.
 func (m Machines) Remove(ctx context.Context, name string) error {
-	owner, err := m.owner(ctx)
+	owner, err := m.owner(ctx, name)
 	if err != nil {
 		return err
 	}
@@ -139,9 +156,9 @@ func (m Machines) Remove(ctx context.Context, name string) error {
 	return err
 }
 
-// owner returns the name of the machine that owns the location, or "" during a handover.
-func (m Machines) owner(ctx context.Context) (string, error) {
-	list, err := m.List(ctx)
+// owner returns the name of the machine that owns the set of a machine, or "" during a handover.
+func (m Machines) owner(ctx context.Context, name string) (string, error) {
+	list, err := m.SameSet(ctx, name)
 	for _, machine := range list {
 		if machine.State == MachineOwner {
 			return machine.Name, err

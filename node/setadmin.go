@@ -3,18 +3,56 @@ package node
 import (
 	"cmp"
 	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
 
 	"github.com/selvedge-db/selvedge/api"
 	"github.com/selvedge-db/selvedge/api/machineroute"
+	web_ "github.com/selvedge-db/selvedge/gateway/http"
 	"github.com/selvedge-db/selvedge/internal/env"
+	"github.com/selvedge-db/selvedge/internal/rpc"
+	"github.com/selvedge-db/selvedge/node/machine"
 )
 
-// callMove asks the set that serves a scope to move it, and returns when it has handed it over.
-const callMove = "move"
+// The calls that take an operator's request to the set that it concerns.
+const (
+	callMove          = "move"           // moveOrder
+	callCancelMove    = "move.cancel"    // http.SetMove
+	callChangeMachine = "machine.change" // http.MachineChange
+)
 
 type moveOrder struct {
-	Tenant, Name, Target string
-	Force                bool
+	web_.SetMove
+	Wait bool // until the handover
+}
+
+// setAdmin implements http.Sets on the owner of any set.
+type setAdmin struct{ set *replicaSet }
+
+// admin returns nil in a location of one machine, and on a follower.
+func (s *replicaSet) admin() web_.Sets {
+	if s == nil {
+		return nil
+	}
+	return setAdmin{s}
+}
+
+func (a setAdmin) handleCalls(conn *rpc.Conn) {
+	handleSetCall(conn, callMove, a.serveMove)
+	handleSetCall(conn, callCancelMove, a.serveCancel)
+	handleSetCall(conn, callChangeMachine, a.serveChange)
+	handleSetCall(conn, callSetReport, a.set.monitor.report)
+}
+
+// runInSet is callSet for a set that may be this one, whose handler is local.
+func runInSet[Request, Reply any](ctx context.Context, s *replicaSet, set, method string, request Request,
+	local func(context.Context, Request) (Reply, error)) (Reply, error) {
+	if set == s.name {
+		return local(ctx, request)
+	}
+	return callSet[Reply](ctx, s, set, method, request)
 }
 
 // ServingSet returns the replica set of this location that gets the requests for a fabric, or for a region or shard such as shop.eu.
@@ -23,28 +61,134 @@ func (n *Node) ServingSet(tenant, name string) string {
 }
 
 // MoveToSet moves a fabric, region or shard, and waits until the directory names its new set. The move goes on if ctx ends.
-func (n *Node) MoveToSet(ctx context.Context, tenant, name, set string, force bool) (err error) {
-	s, order := n.sets, moveOrder{tenant, name, set, force}
-	if !s.hasOthers() {
-		return api.Fail(api.Refused, "location %s has one replica set: start further machines with machine.set", n.cfg.Location.Name)
-	}
-	switch source := n.ServingSet(tenant, name); source {
-	case set:
-	case s.name:
-		_, err = s.serveMove(ctx, order)
-	default:
-		_, err = s.links.call(ctx, source, callMove, order)
-	}
+func (n *Node) MoveToSet(ctx context.Context, tenant, name, set string, force bool) error {
+	err := setAdmin{n.sets}.move(ctx, moveOrder{web_.SetMove{Tenant: tenant, Fabric: name, To: set, Force: force}, true})
 	for err == nil && n.regions.setCatalog().listed(fabricName{tenant, name}).Set != set {
 		err = env.Sleep(ctx, n.env.Clock, copyPollInterval)
 	}
 	return err
 }
 
-func (s *replicaSet) serveMove(ctx context.Context, o moveOrder) (any, error) {
-	m, err := s.beginMove(fabricName{o.Tenant, o.Name}, o.Target, o.Force)
-	if err != nil {
+// Several implements http.Sets.
+func (a setAdmin) Several() bool { return a.set.hasOthers() }
+
+// List implements http.Sets.
+func (a setAdmin) List(ctx context.Context) []web_.Set {
+	return describeSets(a.set.monitor.poll(ctx, true))
+}
+
+// BeginMove implements http.Sets.
+func (a setAdmin) BeginMove(ctx context.Context, m web_.SetMove) error {
+	return a.move(ctx, moveOrder{SetMove: m})
+}
+
+func (a setAdmin) checkName(set string) error {
+	if names := a.set.monitor.names(); !slices.Contains(names, set) {
+		return api.Fail(api.BadParameter, "the location has no set %q: want one of %s", set, strings.Join(names, ", "))
+	}
+	return nil
+}
+
+func (a setAdmin) checkMove(m web_.SetMove) error {
+	if !a.Several() {
+		return api.Fail(api.Refused, "the location has one replica set: start further machines with machine.set")
+	}
+	catalog := a.set.node.regions.setCatalog()
+	if name := (fabricName{m.Tenant, m.Fabric}); !catalog.listings[name].Locations[catalog.location] && a.set.node.named(name) == nil {
+		return api.Fail(api.FabricNotFound, "tenant %s has no fabric, region or shard %q at this location", m.Tenant, m.Fabric).WithHelp("GET /sets lists them.")
+	}
+	return a.checkName(m.To)
+}
+
+// move asks again while the scope is between two sets, or its set between two owners.
+func (a setAdmin) move(ctx context.Context, o moveOrder) error {
+	if err := a.checkMove(o.SetMove); err != nil {
+		return err
+	}
+	n := a.set.node
+	for giveUpAt := n.env.Clock.Monotonic() + moveRetryTimeout; ; {
+		_, err := runInSet(ctx, a.set, n.ServingSet(o.Tenant, o.Fabric), callMove, o, a.serveMove)
+		isTransient := err != nil && (api.AsError(err).Code == api.Overloaded || errors.Is(err, errSetUnreachable))
+		if !isTransient || n.env.Clock.Monotonic() > giveUpAt || env.Sleep(ctx, n.env.Clock, copyPollInterval) != nil {
+			return err
+		}
+	}
+}
+
+func (a setAdmin) serveMove(ctx context.Context, o moveOrder) (any, error) {
+	m, err := a.set.beginMove(fabricName{o.Tenant, o.Fabric}, o.To, o.Force)
+	if m == nil || !o.Wait {
 		return nil, err
 	}
 	return nil, m.wait(ctx)
+}
+
+// CancelMove implements http.Sets.
+func (a setAdmin) CancelMove(ctx context.Context, m web_.SetMove) error {
+	err := a.checkMove(m)
+	if err == nil {
+		_, err = runInSet(ctx, a.set, a.set.node.ServingSet(m.Tenant, m.Fabric), callCancelMove, m, a.serveCancel)
+	}
+	return err
+}
+
+func (a setAdmin) serveCancel(_ context.Context, m web_.SetMove) (any, error) {
+	return nil, a.set.cancelMove(fabricName{m.Tenant, m.Fabric}, m.To)
+}
+
+// ChangeMachine implements http.Sets.
+func (a setAdmin) ChangeMachine(ctx context.Context, c web_.MachineChange) error {
+	set, err := a.setOfMachine(ctx, &c)
+	if err != nil {
+		return err
+	}
+	if c.Fabric != "" && a.Several() {
+		if err := a.checkMove(web_.SetMove{Tenant: c.Tenant, Fabric: c.Fabric, To: set}); err != nil {
+			return err
+		}
+		if serving := a.set.node.ServingSet(c.Tenant, c.Fabric); serving != set {
+			return api.Fail(api.Refused, "set %s serves %s, and machine %s is in set %s: first run `selvedge machine move %[2]s --set %[4]s`", serving, c.Fabric, c.Machine, set)
+		}
+	}
+	_, err = runInSet(ctx, a.set, set, callChangeMachine, c, a.serveChange)
+	return err
+}
+
+func (a setAdmin) setOfMachine(ctx context.Context, c *web_.MachineChange) (string, error) {
+	if c.Set != "" {
+		return c.Set, a.checkName(c.Set)
+	}
+	var found, all []string
+	for _, r := range a.set.monitor.poll(ctx, false) {
+		all = append(all, r.Name)
+		// A set that has never answered may have a machine of any name.
+		if len(r.Machines) == 0 || slices.ContainsFunc(r.Machines, func(m web_.SetMachine) bool { return m.Name == c.Machine || m.Address == c.Machine }) {
+			found = append(found, r.Name)
+		}
+	}
+	if len(found) == 0 && strings.Contains(c.Machine, ":") { // the address of a removed machine
+		found = all
+	}
+	switch len(found) {
+	case 0:
+		return "", membershipError(fmt.Errorf("%w: %s", machine.ErrNotFound, c.Machine))
+	case 1:
+		return found[0], nil
+	}
+	return "", api.Fail(api.BadParameter, "machine %s may be in set %s: name its set with --set, or with the parameter set", c.Machine, strings.Join(found, " or "))
+}
+
+func (a setAdmin) serveChange(ctx context.Context, c web_.MachineChange) (any, error) {
+	n := a.set.node
+	switch machines := n.shared.owned.admin(); c.Operation {
+	case "addMachine":
+		return nil, machines.Add(ctx, c.Machine)
+	case "drainMachine":
+		return nil, machines.Drain(ctx, c.Machine)
+	case "removeMachine":
+		return nil, machines.Remove(ctx, c.Machine)
+	case "moveFabric":
+		return nil, n.delegator.balancer.Move(ctx, c.Tenant, c.Fabric, c.Machine, c.Force)
+	}
+	return nil, api.Fail(api.Refused, "set %s does not know the operation %s: upgrade it", a.set.name, c.Operation)
 }

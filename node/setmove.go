@@ -12,6 +12,7 @@ import (
 	"github.com/selvedge-db/selvedge/api/machineroute"
 	"github.com/selvedge-db/selvedge/cluster"
 	"github.com/selvedge-db/selvedge/fabric/layout"
+	web_ "github.com/selvedge-db/selvedge/gateway/http"
 	"github.com/selvedge-db/selvedge/internal/backoff"
 	"github.com/selvedge-db/selvedge/internal/env"
 	"github.com/selvedge-db/selvedge/replication/physical"
@@ -39,46 +40,146 @@ type setMove struct {
 	scope named
 	copy  *physical.Copy
 
+	target string
+	stop   context.CancelFunc
+
 	copied  atomic.Int64
 	waitsOn atomic.Pointer[error] // why the last attempt has not ended the move
+	failure atomic.Pointer[error] // why the move was cancelled
 	done    chan struct{}
 	err     error // valid once done is closed
 }
 
 // beginMove starts to move a scope that this set serves, or returns the move that is under way. With force it may end requests.
+// The move is nil if this set is the target. After the code Overloaded the caller may ask again.
 func (s *replicaSet) beginMove(name fabricName, target string, force bool) (*setMove, error) {
-	h := s.served(name)
+	s.moving.Lock()
+	defer s.moving.Unlock()
+	h, inTransit := s.served(name), api.Fail(api.Overloaded, "%s is arriving in set %s or leaving it: repeat the request", name.name, s.name)
 	if h == nil {
-		return nil, api.Fail(api.FabricNotFound, "set %s does not serve %s", s.name, name.name)
+		return nil, inTransit
 	}
 	c := s.copies.Copy(h.reg.Number)
-	_, exists := s.node.regions.setCatalog().sets[target]
-	switch current := c.Status().Target; {
-	case !exists || target == s.name:
-		return nil, api.Fail(api.BadParameter, "location %s has no other set %q", s.node.cfg.Location.Name, target)
+	status := c.Status()
+	switch {
+	case !status.Serving, status.Target == "" && s.runningMove(name) != nil:
+		return nil, inTransit
+	case status.Target != "" && status.Target != target:
+		return nil, api.Fail(api.Refused, "%s is moving to set %s: wait for that, or cancel it", name.name, status.Target)
+	case target == s.name:
+		return nil, nil
 	case name.name == systemID:
 		return nil, api.Fail(api.Refused, "set %s serves every fabric %s; its regions and shards can move", firstSet, systemID)
-	case current != "" && current != target:
-		return nil, api.Fail(api.Refused, "%s is moving to set %s: wait for that, or cancel it", name.name, current)
 	}
-	if err := c.BeginMove(target, force); err != nil {
+	if err := s.node.regions.setCatalog().checkTarget(target); err != nil {
+		return nil, err
+	}
+	if err := c.BeginMove(target, force || status.Force); errors.Is(err, physical.ErrPassive) {
+		return nil, inTransit
+	} else if err != nil {
 		return nil, err
 	}
 	return s.continueMove(h.reg), nil
 }
 
-// continueMove runs the stored move of a scope, unless it is running.
-func (s *replicaSet) continueMove(scope named) *setMove {
-	m := &setMove{set: s, scope: scope, copy: s.copies.Copy(scope.Number), done: make(chan struct{})}
-	if running, found := s.moves.LoadOrStore(scope.name(), m); found {
-		return running.(*setMove)
+// checkTarget refuses a set that takes no scopes.
+func (c *setCatalog) checkTarget(set string) error {
+	if _, exists := c.sets[set]; !exists && len(c.sets) > 0 {
+		return api.Fail(api.Refused, "set %s no longer exists", set)
 	}
-	s.node.go_(func(ctx context.Context) {
+	return nil
+}
+
+// runningMove returns nil if the last move of a scope has ended.
+func (s *replicaSet) runningMove(name fabricName) *setMove {
+	entry, found := s.moves.Load(name)
+	if !found {
+		return nil
+	}
+	m := entry.(*setMove)
+	select {
+	case <-m.done:
+		return nil
+	default:
+		return m
+	}
+}
+
+// continueMove runs the stored move of a scope, if there is one and it is not running. The caller holds s.moving.
+func (s *replicaSet) continueMove(scope named) *setMove {
+	c := s.copies.Copy(scope.Number)
+	if running := s.runningMove(scope.name()); running != nil || c.Status().Target == "" {
+		return running
+	}
+	ctx, stop := context.WithCancel(s.node.ctx)
+	m := &setMove{set: s, scope: scope, copy: c, target: c.Status().Target, stop: stop, done: make(chan struct{})}
+	s.moves.Store(scope.name(), m)
+	s.node.go_(func(ownership context.Context) {
+		defer stop()
 		m.err = m.run(ctx)
-		s.moves.Delete(scope.name())
+		if failure := m.failure.Load(); failure != nil && m.err != nil {
+			m.err = *failure
+			_, _ = s.offer(ownership, m.target, moveOffer{Scope: scope.scopeID(), Withdrawn: true}) // the lease of the copy ends in any case
+		}
+		s.moving.Lock()
+		defer s.moving.Unlock()
+		if m.err == nil {
+			s.moves.Delete(scope.name())
+		}
 		close(m.done)
 	})
 	return m
+}
+
+// cancelMove succeeds if the scope is then neither in the target nor on its way there.
+func (s *replicaSet) cancelMove(name fabricName, target string) error {
+	s.moving.Lock()
+	defer s.moving.Unlock()
+	h, m := s.served(name), s.runningMove(name)
+	if h != nil {
+		m = s.continueMove(h.reg) // a new owner may not have come to it yet
+	}
+	tooLate := api.Fail(api.Refused, "the move of %s is past its handover, and cannot be cancelled: move it back", name.name)
+	switch {
+	case m != nil && m.target != target && m.failure.Load() == nil:
+		return api.Fail(api.Refused, "%s is moving to set %s, not to %s: name that set", name.name, m.target, target)
+	case target == s.name, m == nil && h == nil:
+		return tooLate
+	case m == nil:
+		return nil
+	}
+	err := m.abandon(api.Fail(api.Refused, "the move of %s to set %s was cancelled", name.name, target))
+	if errors.Is(err, physical.ErrPassive) {
+		return tooLate
+	}
+	return err
+}
+
+// abandon deletes the stored move, which rules out its handover. The caller holds set.moving.
+func (m *setMove) abandon(reason error) error {
+	if !m.failure.CompareAndSwap(nil, &reason) { // first, so that a report without the move has the reason
+		return nil
+	}
+	if err := m.copy.BeginMove("", false); err != nil {
+		m.failure.Store(nil)
+		return err
+	}
+	m.stop()
+	m.set.node.log.Warn("a move to another set is cancelled", "fabric", m.scope.ID, "because", reason)
+	m.set.node.note(api.EventWarn, "fabric", m.scope.Tenant, "fabric %q stays in set %s: %v", m.scope.Name, m.set.name, reason)
+	return nil
+}
+
+// describe adds the progress or the failure of the move.
+func (m *setMove) describe(scope *web_.SetScope) {
+	if failure := m.failure.Load(); failure != nil {
+		scope.MoveError = (*failure).Error()
+		return
+	}
+	scope.CopiedBytes = min(m.copied.Load(), scope.Bytes)
+	if err := m.waitsOn.Load(); err != nil && !errors.Is(*err, physical.ErrNotReady) {
+		scope.WaitsFor = (*err).Error()
+	}
 }
 
 // wait returns the outcome of the move, which goes on if ctx ends first.
@@ -109,7 +210,7 @@ func (m *setMove) run(ctx context.Context) error {
 		if now := n.env.Clock.Monotonic(); errors.Is(err, machineroute.ErrBusy) || errors.As(err, new(moveRefusedError)) {
 			pause += 4 * (now - began) // the attempt may have held requests
 			if giveUpAt = cmp.Or(giveUpAt, now+busyTimeout); now > giveUpAt {
-				return m.cancel(api.Fail(api.Refused, "%s cannot move: %v", m.scope.Name, err).WithHelp("Repeat the move later. With force it ends open requests."))
+				return m.cancel(api.Fail(api.Refused, "%s cannot move: %v; repeat the move later, or end open requests with force", m.scope.Name, err))
 			}
 		} else if api.AsError(err).Code == api.Refused {
 			return m.cancel(err)
@@ -121,8 +222,9 @@ func (m *setMove) run(ctx context.Context) error {
 }
 
 func (m *setMove) cancel(reason error) error {
-	m.set.node.log.Warn("a move to another set is cancelled", "fabric", m.scope.ID, "because", reason)
-	return cmp.Or(m.copy.BeginMove("", false), reason)
+	m.set.moving.Lock()
+	defer m.set.moving.Unlock()
+	return cmp.Or(m.abandon(reason), reason)
 }
 
 // storedBytes estimates the size of a scope on disk.
@@ -137,13 +239,21 @@ func (m *setMove) attempt(ctx context.Context, status *physical.Status) error {
 	s, n := m.set, m.set.node
 	catalog := n.regions.setCatalog()
 	listed := catalog.listed(m.scope.name())
-	if _, exists := catalog.sets[status.Target]; !exists && len(catalog.sets) > 0 {
-		return api.Fail(api.Refused, "set %s no longer exists", status.Target)
+	if h := n.fabricByID(m.scope.ID); ctx.Err() == nil && (h == nil || h.reg != m.scope) {
+		return api.Fail(api.Refused, "%s was dropped, or has left the location", m.scope.Name)
+	}
+	if err := catalog.checkTarget(status.Target); err != nil {
+		return err
 	}
 	if !status.MayOffer(listed) {
 		return api.Fail(api.Overloaded, "the directory does not have the last move yet")
 	}
-	offer := moveOffer{Scope: m.scope.scopeID(), Epoch: status.NextEpoch(listed), Bytes: max(0, s.storedBytes(m.scope.Number)-m.copied.Load())}
+	offer := moveOffer{Scope: m.scope.scopeID(), Epoch: status.NextEpoch(listed), Bytes: s.storedBytes(m.scope.Number)}
+	if ref := refOf(m.scope.Tenant, m.scope.Name); ref.Region != "" {
+		if parent := n.named(fabricName{ref.Tenant, ref.Fabric}); parent != nil {
+			offer.ParentBytes = s.storedBytes(parent.reg.Number)
+		}
+	}
 	reply, err := s.offer(ctx, status.Target, offer)
 	if err != nil {
 		return err
@@ -154,6 +264,9 @@ func (m *setMove) attempt(ctx context.Context, status *physical.Status) error {
 		return physical.ErrNotReady
 	}
 	return n.delegator.withMoveLock(m.scope.route(), func(h *hosted, pinned bool) error {
+		if err := ctx.Err(); err != nil { // a cancelled move must end no requests
+			return err
+		}
 		if pinned || h.reg != m.scope {
 			return moveRefusedError(locationsChanging)
 		}

@@ -19,12 +19,14 @@ type moveOffer struct {
 	Scope  scopeID
 	Source string
 	Epoch  uint64 // of the handover
-	Bytes  int64  // an estimate of what the target has yet to store
+	Bytes  int64  // of the scope on disk
 	Level  uint32 // the source's feature level
 	WallMs int64
 
-	HandedOver bool         // the target can no longer refuse
-	Memory     *scopeMemory // sent once, just before the handover
+	ParentBytes int64        // of the parent of a region
+	Withdrawn   bool         // the move is cancelled
+	HandedOver  bool         // the target can no longer refuse
+	Memory      *scopeMemory // sent once, just before the handover
 }
 
 // scopeMemory is the state that moves with a scope unless a set crashes.
@@ -40,7 +42,7 @@ type handoverPayload struct {
 }
 
 type offerReply struct {
-	Copied  int64 // bytes
+	Copied  int64 // bytes on disk
 	Ready   bool  // it has all pages, and can read the scope's parent
 	Serving bool
 }
@@ -57,6 +59,13 @@ func (s *replicaSet) accept(_ context.Context, o moveOffer) (reply offerReply, e
 	n, name := s.node, o.Scope.name()
 	if h := n.fabricByID(o.Scope.ID); h != nil && o.HandedOver && !h.passive.Load() {
 		return offerReply{Serving: true}, nil
+	}
+	if o.Withdrawn {
+		if p := s.passive(name); p != nil {
+			p.expectedBytes.Store(0)
+			p.neededUntil.Store(0)
+		}
+		return reply, nil
 	}
 	catalog := n.regions.setCatalog()
 	l := catalog.listings[name]
@@ -77,7 +86,27 @@ func (s *replicaSet) accept(_ context.Context, o moveOffer) (reply offerReply, e
 	}
 	hasParent, err := s.keepParent(l)
 	status := p.copy.Status()
-	return offerReply{Copied: status.Copied, Ready: hasParent && !status.Partial}, err
+	for name, bytes := range o.sizes() {
+		if p := s.passive(name); p != nil {
+			p.expectedBytes.Store(bytes)
+		}
+	}
+	return offerReply{Copied: o.Bytes - p.missingBytes(o.Bytes), Ready: hasParent && !status.Partial}, err
+}
+
+// sizes returns the bytes of each copy that the target needs.
+func (o *moveOffer) sizes() map[fabricName]int64 {
+	sizes := map[fabricName]int64{{o.Scope.Tenant, refOf(o.Scope.Tenant, o.Scope.Name).Fabric}: o.ParentBytes}
+	sizes[o.Scope.name()] = o.Bytes
+	return sizes
+}
+
+// missingBytes estimates how much a copy has yet to store, of a scope of the given size on disk.
+func (p *passiveCopy) missingBytes(total int64) int64 {
+	if !p.copy.Status().Partial {
+		return 0
+	}
+	return max(0, total-p.set.storedBytes(p.reg.Number))
 }
 
 func passiveRegistration(l listing.Listing) registration {
@@ -92,15 +121,27 @@ func (s *replicaSet) checkOffer(o *moveOffer) error {
 	if offset := time.Duration(n.env.Clock.WallMs()-o.WallMs) * time.Millisecond; offset.Abs() > n.cfg.Limits.ClockOffset+maxTransitTime {
 		return api.Fail(api.Overloaded, "the clocks of sets %s and %s differ", o.Source, s.name)
 	}
-	return s.checkRoom(o.Bytes)
+	// All copies on their way here share the disk.
+	var missing int64
+	sizes := o.sizes()
+	for _, entry := range s.passives.Range {
+		p := entry.(*passiveCopy)
+		missing += p.missingBytes(cmp.Or(sizes[p.reg.name()], p.expectedBytes.Load()))
+		delete(sizes, p.reg.name())
+	}
+	for name, bytes := range sizes {
+		if s.served(name) == nil {
+			missing += bytes
+		}
+	}
+	return s.checkRoom(missing)
 }
 
 // checkRoom refuses a copy that would bring the disk near the reserve, at which all scopes of the set become read-only.
 func (s *replicaSet) checkRoom(bytes int64) error {
 	c, err := s.capacity()
 	if needed := bytes + s.node.cfg.Limits.DiskReserve*3/2; err == nil && c.FreeBytes < needed {
-		return api.Fail(api.Refused, "set %s has %d MiB of disk free, and would need %d MiB", s.name, c.FreeBytes>>20, needed>>20).
-			WithHelp("Choose another set, or free some room.")
+		return api.Fail(api.Refused, "set %s has %d MiB of disk free, and would need %d MiB: choose another set, or free some room", s.name, c.FreeBytes>>20, needed>>20)
 	}
 	return err
 }

@@ -41,6 +41,8 @@ type passiveCopy struct {
 	neededUntil atomic.Int64
 	memory      atomic.Pointer[scopeMemory] // that comes with a handover
 
+	expectedBytes atomic.Int64 // on disk, by the last offer
+
 	removableAt time.Duration // monotonic; reads that began before a handover end by then
 }
 

@@ -27,6 +27,8 @@ import (
 //	setmove.go        moves, at their source
 //	setoffer.go       moves, at their target
 //	setplacement.go   the set of a new scope
+//	setadmin.go       the requests of operators
+//	setmonitor.go     the state of all sets
 
 const firstSet = machineroute.FirstSet
 
@@ -40,7 +42,9 @@ type replicaSet struct {
 	passives sync.Map   // fabricName to *passiveCopy
 	mu       sync.Mutex // held while a passive copy is added or removed
 
-	moves   sync.Map   // fabricName to the *setMove that takes it away
+	moves   sync.Map   // fabricName to the *setMove that takes it away, or the last one if that has failed
+	moving  sync.Mutex // held while a move begins, is cancelled or ends
+	monitor setMonitor
 	placing sync.Mutex // held from the choice of a set for a new scope until it is recorded
 }
 
@@ -50,7 +54,7 @@ func openReplicaSet(n *Node) (s *replicaSet, err error) {
 		return nil, nil
 	}
 	s = &replicaSet{node: n, name: n.cfg.Machine.setName()}
-	s.links.set = s
+	s.links.set, s.monitor.set = s, s
 	s.copies, err = physical.Open(physical.Config{DB: n.db.writer, Set: s.name, Env: n.env, AckTimeout: 3 * n.cfg.Machine.Timeout})
 	if err != nil {
 		return nil, err
@@ -123,7 +127,9 @@ func (s *replicaSet) run(ctx context.Context) {
 		for _, h := range n.all() {
 			c := s.copies.Copy(h.reg.Number)
 			if status := c.Status(); status.Target != "" {
+				s.moving.Lock()
 				s.continueMove(h.reg)
+				s.moving.Unlock()
 			}
 			if err := s.trim(h, c); err != nil {
 				n.log.Debug("the redo log was not trimmed", "fabric", h.reg.ID, "error", err)

@@ -134,7 +134,8 @@ func (n *Node) openWeb() error {
 	return n.startServer(web_.Config{Service: service, Backend: n.web.backend, Log: n.log, Registry: registry, TLS: config, AskCertificates: len(authorities) > 0, Spools: spoolFolder(&n.cfg),
 		FabricMetrics: func(c *api.Call, all bool) prometheus.Collector { return fabricCollector{n, c.Identity, all} },
 		Multiplex:     n.cfg.HTTP.Multiplex,
-		PlainRefused:  !n.cfg.HTTP.TLS.Empty(), Hosts: n.cfg.HTTP.servedHosts(), SiteDomain: n.cfg.HTTP.SiteDomain, Connections: int(l.Connections), Pages: pages, Machines: n.shared.owned.admin(), Fabrics: n.delegator.admin()})
+		PlainRefused:  !n.cfg.HTTP.TLS.Empty(), Hosts: n.cfg.HTTP.servedHosts(), SiteDomain: n.cfg.HTTP.SiteDomain, Connections: int(l.Connections), Pages: pages, Machines: n.shared.owned.admin(), Fabrics: n.delegator.admin(),
+		Sets: n.sets.admin()})
 }
 
 // startServer makes the HTTP server, and lets it accept on the ports of a location of one machine.

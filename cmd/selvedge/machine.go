@@ -15,13 +15,17 @@ import (
 )
 
 // machineCommands builds `selvedge machine` and its subcommands. To survive the loss of a server, a location can run on several
-// machines that form a Raft group. The help texts call its leader the owner. Every machine stores all fabrics of the location, but
+// machines that form a Raft group. The help texts call its leader the owner. Every machine stores all fabrics of its replica set, but
 // only one at a time runs a given fabric, that is, executes its writes. Moving a fabric therefore shifts load and copies no data.
 type machineCommands struct {
 	app     *app
 	timeout time.Duration
 	force   bool
+	set     string
+	cancel  bool
 }
+
+const singleMachine = "the location runs on a single machine: its configuration has no machine.name"
 
 func (m *machineCommands) command() *cobra.Command {
 	list := m.withAction(m.list, &cobra.Command{
@@ -58,19 +62,40 @@ func (m *machineCommands) command() *cobra.Command {
 		Args:    cobra.ExactArgs(1),
 	})
 	move := m.withAction(m.move, &cobra.Command{
-		Use:   "move FABRIC MACHINE",
-		Short: "Move a fabric to another machine of the location",
+		Use:   "move FABRIC [MACHINE]",
+		Short: "Move a fabric to another machine or replica set of the location",
 		Long: "Make a machine run a fabric; write TENANT/FABRIC for that of another tenant. No data is copied. Requests wait during the\n" +
-			"move, and feeds, sockets and MQTT clients must reconnect. A fabric with open transactions, cursors, pulls or MQTT wills moves only with --force.",
-		Example: "  selvedge machine move shop c",
-		Args:    cobra.ExactArgs(2),
+			"move, and feeds, sockets and MQTT clients must reconnect. A fabric with open transactions, cursors, pulls or MQTT wills moves only with --force.\n" +
+			"With --set and no machine, copy a fabric, region or shard to that replica set while it serves, and hand it over.\n" +
+			"That move goes on if you interrupt the command; --cancel ends it.",
+		Example: "  selvedge machine move shop c\n  selvedge machine move shop.s3of16 --set b",
+		Args:    m.machineOrSet(2),
 	})
 	move.Flags().BoolVar(&m.force, "force", false, "end the fabric's open transactions, cursors and pulls, and publish its MQTT wills")
+	move.Flags().BoolVar(&m.cancel, "cancel", false, "cancel the move to the set that --set names")
+	for _, c := range []*cobra.Command{add, drain, move, remove} {
+		c.Flags().StringVar(&m.set, "set", "", "the replica set of MACHINE; without MACHINE, the set itself")
+	}
 	for _, c := range []*cobra.Command{drain, remove} {
 		c.Flags().DurationVar(&m.timeout, "timeout", 30*time.Second, "how long to wait for another machine to own the location")
 	}
 	// holding builds a parent command that only groups its subcommands.
-	return holding("machine", "List, drain, remove and add the machines of a location, and move fabrics", list.Example+"\n"+drain.Example, list, add, drain, move, remove)
+	return holding("machine", "List, drain, remove and add the machines of a location, and move fabrics", list.Example+"\n"+drain.Example, list, add, drain, move, remove,
+		setCommands{m}.listCommand())
+}
+
+// machineOrSet wants count arguments, of which --set can replace the last.
+func (m *machineCommands) machineOrSet(count int) cobra.PositionalArgs {
+	return func(cmd *cobra.Command, args []string) error {
+		wholeSet := m.set != "" && len(args) == count-1
+		if m.cancel && (!wholeSet || m.force) {
+			return usagef("--cancel needs FABRIC and --set with the target of the move, and takes neither a machine nor --force")
+		}
+		if wholeSet {
+			return nil
+		}
+		return cobra.ExactArgs(count)(cmd, args)
+	}
 }
 
 // withAction makes c check its arguments, connect to the server and call action.
@@ -86,7 +111,7 @@ func (m *machineCommands) withAction(action func(context.Context, client.Machine
 		if err != nil {
 			return err
 		}
-		if err := action(cmd.Context(), client.Machines{Client: location, HandoverTimeout: m.timeout}, args); err != nil {
+		if err := action(cmd.Context(), client.Machines{Client: location, HandoverTimeout: m.timeout, Set: m.set}, args); err != nil {
 			return fmt.Errorf("machine %s: %w", cmd.Name(), err)
 		}
 		return nil
@@ -101,10 +126,13 @@ func (m *machineCommands) list(ctx context.Context, machines client.Machines, _ 
 	}
 	return m.app.print(list, func(w io.Writer) {
 		if len(list) == 0 {
-			fmt.Fprintln(w, "the location runs on a single machine: its configuration has no machine.name")
+			fmt.Fprintln(w, singleMachine)
 			return
 		}
 		t := &table{head: []string{"MACHINE", "STATE", "ADDRESS", "VERSION", "BEHIND", "FREE DISK", "NOTE", "BUSY", "FABRICS"}}
+		if list[0].Set != "" {
+			t.head = slices.Insert(t.head, 1, "SET")
+		}
 		for _, one := range list {
 			free, busy := binarySize(one.FreeBytes), "-"
 			if one.State == client.MachineDown {
@@ -112,7 +140,11 @@ func (m *machineCommands) list(ctx context.Context, machines client.Machines, _ 
 			} else if one.Fabrics != nil {
 				busy = fmt.Sprintf("%.0f%%", 100*one.Busy)
 			}
-			t.add(one.Name, one.State, one.Address, one.Version, fmt.Sprint(one.Behind), free, one.Detail, busy, summarizeFabrics(one.Fabrics))
+			row := []string{one.Name, one.State, one.Address, one.Version, fmt.Sprint(one.Behind), free, one.Detail, busy, summarizeFabrics(one.Fabrics)}
+			if one.Set != "" {
+				row = slices.Insert(row, 1, one.Set)
+			}
+			t.add(row...)
 		}
 		t.print(w)
 	})
@@ -136,6 +168,9 @@ func (m *machineCommands) move(ctx context.Context, machines client.Machines, ar
 	if len(parts) == 2 {
 		move.Tenant = parts[0]
 	}
+	if len(args) == 1 {
+		return setCommands{m}.moveScope(ctx, setsOf(machines), move, args[0])
+	}
 	if err := machines.Move(ctx, move, args[1]); err != nil {
 		return err
 	}
@@ -155,13 +190,21 @@ func (m *machineCommands) drain(ctx context.Context, machines client.Machines, a
 		return err
 	}
 	result := map[string]any{"drained": args[0], "owner": owner}
-	if list, err := machines.List(ctx); err != nil {
+	members, err := machines.SameSet(ctx, args[0])
+	group := "the location"
+	var list []client.Machine
+	for _, one := range members {
+		if list = append(list, one.Machine); one.Set != "" {
+			group = "set " + one.Set
+		}
+	}
+	if err != nil {
 		fmt.Fprintf(m.app.err, "warning: check selvedge machine list before you stop %s: %v\n", args[0], err)
 	} else if !hasMajorityWithout(list, args[0]) {
 		result["neededForMajority"] = true
-		fmt.Fprintf(m.app.err, "warning: without %s the location has no majority and stops serving: start or add a machine before you stop it\n", args[0])
+		fmt.Fprintf(m.app.err, "warning: without %s %s has no majority and stops serving: start or add a machine before you stop it\n", args[0], group)
 	}
-	return m.app.done(result, "machine %s is drained; %s owns the location", args[0], owner)
+	return m.app.done(result, "machine %s is drained; %s owns %s", args[0], owner, group)
 }
 
 // hasMajorityWithout reports whether most voters are up when the named machine stops.

@@ -392,9 +392,12 @@ var handlers = map[string]func(*request) error{
 
 	// The servers that make up this location, and backups.
 	"listMachines":  machineRoute{status: http.StatusOK}.list,
-	"addMachine":    machineRoute{Machines.Add, http.StatusOK}.apply,
-	"drainMachine":  machineRoute{Machines.Drain, http.StatusAccepted}.apply,
-	"removeMachine": machineRoute{Machines.Remove, http.StatusOK}.apply,
-	"moveFabric":    machineRoute{status: http.StatusOK}.move,
+	"addMachine":    machineRoute{"addMachine", Machines.Add, http.StatusOK}.apply,
+	"drainMachine":  machineRoute{"drainMachine", Machines.Drain, http.StatusAccepted}.apply,
+	"removeMachine": machineRoute{"removeMachine", Machines.Remove, http.StatusOK}.apply,
+	"moveFabric":    machineRoute{operation: "moveFabric", status: http.StatusOK}.move,
+	"listSets":      listSets,
+	"moveToSet":     withSets(moveToSet),
+	"cancelSetMove": withSets(cancelSetMove),
 	"backUp":        (*request).backUp,
 }

@@ -53,8 +53,9 @@ func (m *Machine) placementMembers(fabrics Fabrics) []value.Member {
 
 // machineRoute has the handlers below /machines.
 type machineRoute struct {
-	change func(Machines, context.Context, string) error
-	status int
+	operation string
+	change    func(Machines, context.Context, string) error
+	status    int
 }
 
 // extendSelf adds the machines, if there are several, to the reply of GET /mesh/self, in which a location describes itself.
@@ -73,6 +74,9 @@ func (s *Server) extendSelf(admin bool, self ...value.Member) value.Value {
 }
 
 func (r machineRoute) list(q *request) error {
+	if sets := q.server.sets; sets != nil && sets.Several() {
+		return q.result(r.status, machinesOfSets(sets.List(q.ctx), true, true))
+	}
 	var list []Machine
 	if machines := q.server.machines; machines != nil {
 		machines.Refresh(q.ctx)
@@ -88,6 +92,9 @@ func (r machineRoute) apply(q *request) error {
 	if q.server.machines == nil {
 		return singleMachineError(q.server.service.Local().Name)
 	}
+	if needsSets(q) {
+		return r.changeInSet(q, MachineChange{})
+	}
 	if err := r.change(q.server.machines, q.ctx, q.path.at(1)); err != nil {
 		return err
 	}
@@ -98,20 +105,40 @@ func (r machineRoute) move(q *request) error {
 	if q.server.fabrics == nil {
 		return singleMachineError(q.server.service.Local().Name)
 	}
-	body, err := q.json()
+	m, err := readMove(q)
 	if err != nil {
 		return err
 	}
-	f := object(body)
-	tenant, fabric, force := cmp.Or(f.text("tenant"), q.call.Tenant), f.want("fabric"), f.flag("force", false)
-	if f.err != nil {
-		return f.err
+	if needsSets(q) {
+		return r.changeInSet(q, MachineChange{Tenant: m.Tenant, Fabric: m.Fabric, Force: m.Force})
 	}
-	q.call.Tenant = tenant // so that the audit entry names it
-	if err := q.server.fabrics.Move(q.ctx, tenant, fabric, q.path.at(1), force); err != nil {
+	if err := q.server.fabrics.Move(q.ctx, m.Tenant, m.Fabric, m.To, m.Force); err != nil {
 		return err
 	}
 	return q.result(r.status, value.Bool(true))
+}
+
+func (r machineRoute) changeInSet(q *request, c MachineChange) error {
+	c.Operation, c.Set, c.Machine = r.operation, q.query.get("set"), q.path.at(1)
+	if err := q.server.sets.ChangeMachine(q.ctx, c); err != nil {
+		return err
+	}
+	return q.result(r.status, value.Bool(true))
+}
+
+// readMove parses a move to the machine or set in the path.
+func readMove(q *request) (SetMove, error) {
+	body, err := q.json()
+	if err != nil {
+		return SetMove{}, err
+	}
+	f := object(body)
+	m := SetMove{Tenant: cmp.Or(f.text("tenant"), q.call.Tenant), Fabric: f.want("fabric"), To: q.path.at(1), Force: f.flag("force", false)}
+	if f.err != nil {
+		return m, f.err
+	}
+	q.call.Tenant = m.Tenant // so that the audit entry names it
+	return m, nil
 }
 
 func singleMachineError(location string) error {

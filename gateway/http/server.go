@@ -42,6 +42,8 @@ type Config struct {
 	Machines Machines
 	// Fabrics is nil in a location of one machine.
 	Fabrics Fabrics
+	// Sets is nil in a location of one machine.
+	Sets Sets
 	// TLS, when set, is offered on the same port as plain HTTP.
 	TLS *tls.Config
 	// AskCertificates asks clients of the Protocols over TLS for a certificate.
@@ -85,6 +87,7 @@ type Server struct {
 	scraper   scraper
 	machines  Machines
 	fabrics   Fabrics
+	sets      Sets
 	pages     pages
 	regions   regionRelay
 	sites     siteHandler
@@ -117,7 +120,7 @@ const (
 
 // New makes a server. Serve starts it.
 func New(cfg Config) (*Server, error) {
-	s := &Server{service: cfg.Service, clock: env.RealClock(), log: cfg.Log, pages: pages{handlers: cfg.Pages}, machines: cfg.Machines, fabrics: cfg.Fabrics, devIssuer: cfg.DevIssuer}
+	s := &Server{service: cfg.Service, clock: env.RealClock(), log: cfg.Log, pages: pages{handlers: cfg.Pages}, machines: cfg.Machines, fabrics: cfg.Fabrics, sets: cfg.Sets, devIssuer: cfg.DevIssuer}
 	s.sites, s.subjects = siteHandler{&cfg.Service.Sites, plainHost(cfg.SiteDomain)}, subjectLimitsHandler{cfg.Service.SubjectLimits}
 	s.spools = cmp.Or(cfg.Spools, &spool.Folder{})
 	if s.log == nil {

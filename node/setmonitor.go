@@ -1,0 +1,147 @@
+package node
+
+import (
+	"cmp"
+	"context"
+	"maps"
+	"slices"
+	"sync"
+	"time"
+
+	web_ "github.com/selvedge-db/selvedge/gateway/http"
+	"github.com/selvedge-db/selvedge/node/machine"
+)
+
+// callSetReport asks a set for its setReport. The request says whether the set polls its machines first.
+const callSetReport = "report"
+
+// setReportTimeout is how long a set may take to describe itself before it is shown as down.
+const setReportTimeout = 4 * time.Second
+
+// setReport is what the owner of a set says of it. It is immutable once poll has returned it.
+type setReport struct {
+	web_.Set
+}
+
+// setMonitor collects the reports of all sets of the location.
+type setMonitor struct {
+	set    *replicaSet
+	latest sync.Map // the name of a set to its *setReport
+}
+
+// names includes the only set of a location whose directory lists none.
+func (m *setMonitor) names() []string {
+	if names := m.set.node.regions.setCatalog().names(); len(names) > 0 {
+		return names
+	}
+	return []string{m.set.name}
+}
+
+// poll returns a report of each set, by name.
+func (m *setMonitor) poll(ctx context.Context, refresh bool) []*setReport {
+	asking, cancel := context.WithTimeout(ctx, setReportTimeout)
+	defer cancel()
+	names := m.names()
+	reports := make([]*setReport, len(names))
+	var calls sync.WaitGroup
+	for i, name := range names {
+		calls.Go(func() {
+			r, err := runInSet(asking, m.set, name, callSetReport, refresh, m.report)
+			if err != nil {
+				r = m.reportOfSilent(name)
+			}
+			if reports[i] = r; ctx.Err() == nil { // a caller that gives up says nothing of the set
+				m.latest.Store(name, r)
+			}
+		})
+	}
+	calls.Wait()
+	return reports
+}
+
+func describeSets(reports []*setReport) (list []web_.Set) {
+	for _, r := range reports {
+		list = append(list, r.Set)
+	}
+	return list
+}
+
+// reportOfSilent describes a set by the directory and by its last report.
+func (m *setMonitor) reportOfSilent(set string) *setReport {
+	n := m.set.node
+	catalog, sizes := n.regions.setCatalog(), map[fabricName]int64{}
+	r := &setReport{Set: web_.Set{Name: set, URL: catalog.sets[set].URL}}
+	if entry, known := m.latest.Load(set); known {
+		last := entry.(*setReport)
+		r.FreeBytes, r.DiskBytes = last.FreeBytes, last.DiskBytes
+		for _, one := range last.Machines {
+			one.State, one.Detail = machine.StateDown, "set "+set+" does not answer"
+			r.Machines = append(r.Machines, web_.SetMachine{Machine: one.Machine})
+		}
+		for _, scope := range last.Scopes {
+			sizes[fabricName{scope.Tenant, scope.Fabric}] = scope.Bytes
+		}
+	}
+	scopes := map[fabricName]web_.SetScope{}
+	add := func(name fabricName) {
+		if catalog.listed(name).Set == set {
+			scopes[name] = web_.SetScope{Tenant: name.tenant, Fabric: name.name, Bytes: sizes[name]}
+		}
+	}
+	add(fabricName{n.tenant, systemID})
+	for name, l := range catalog.listings {
+		if l.Locations[catalog.location] {
+			add(name)
+		}
+	}
+	r.Scopes = sortedScopes(scopes)
+	return r
+}
+
+func sortedScopes(scopes map[fabricName]web_.SetScope) []web_.SetScope {
+	return slices.SortedFunc(maps.Values(scopes), func(a, b web_.SetScope) int {
+		return cmp.Or(cmp.Compare(a.Tenant, b.Tenant), cmp.Compare(a.Fabric, b.Fabric))
+	})
+}
+
+// report describes this set.
+func (m *setMonitor) report(ctx context.Context, refresh bool) (*setReport, error) {
+	s, n := m.set, m.set.node
+	machines := n.shared.owned.admin()
+	if refresh {
+		ctx, cancel := context.WithTimeout(ctx, setReportTimeout/2)
+		defer cancel()
+		machines.Refresh(ctx)
+	}
+	room, _ := s.capacity() // a set without a figure gets no scopes
+	r := &setReport{Set: web_.Set{Name: s.name, URL: n.URL(), Up: true, FreeBytes: room.FreeBytes, DiskBytes: room.DiskBytes, Scopes: m.scopes()}}
+	for _, one := range machines.List() {
+		fabrics, busy := n.delegator.balancer.Placement(one.Name)
+		r.Machines, r.Busy = append(r.Machines, web_.SetMachine{Machine: one, Fabrics: fabrics, Busy: busy}), max(r.Busy, busy)
+	}
+	return r, nil
+}
+
+// scopes lists the copies in this set. It takes the passive ones first, so as not to miss one that is about to serve.
+func (m *setMonitor) scopes() []web_.SetScope {
+	s, scopes := m.set, map[fabricName]web_.SetScope{}
+	catalog := s.node.regions.setCatalog()
+	add := func(name fabricName, number uint32, passive bool) {
+		status := s.copies.Copy(number).Status()
+		scope := web_.SetScope{Tenant: name.tenant, Fabric: name.name, Bytes: s.storedBytes(number), MovesTo: status.Target,
+			Passive: status.Target == "" && (passive || !status.Serving)}
+		if status.AwaitsTarget(catalog.listed(name)) {
+			scope.MovesTo, scope.CopiedBytes = status.Set, scope.Bytes
+		} else if entry, found := s.moves.Load(name); found && entry.(*setMove).scope.Number == number {
+			entry.(*setMove).describe(&scope)
+		}
+		scopes[name] = scope
+	}
+	for name, p := range s.passives.Range {
+		add(name.(fabricName), p.(*passiveCopy).reg.Number, true)
+	}
+	for _, h := range s.node.all() {
+		add(h.reg.name(), h.reg.Number, h.passive.Load())
+	}
+	return sortedScopes(scopes)
+}
