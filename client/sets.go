@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"net/http"
 	"net/url"
+	"slices"
 	"time"
 
 	"github.com/selvedge-db/selvedge/internal/backoff"
@@ -83,7 +84,7 @@ func (s Sets) Move(ctx context.Context, move FabricMove, set string, progress fu
 }
 
 func hasMoved(list []ReplicaSet, move FabricMove, target string, progress func(SetScope)) (moved bool, err error) {
-	exists := false
+	var exists, unlisted bool // unlisted: the directory does not have the handover yet
 	for _, set := range list {
 		for _, scope := range set.Scopes {
 			if scope.Tenant != move.Tenant || scope.Fabric != move.Fabric {
@@ -91,8 +92,9 @@ func hasMoved(list []ReplicaSet, move FabricMove, target string, progress func(S
 			}
 			switch exists = true; {
 			case scope.Passive:
+				unlisted = unlisted || scope.Move != nil && scope.Move.To == target
 			case set.Name == target:
-				return true, nil
+				moved = true
 			case set.State == SetUp && (scope.Move == nil || scope.Move.To != target):
 				err = fmt.Errorf("%s stays in set %s: %s", move.Fabric, set.Name, cmp.Or(scope.MoveError, "the move was cancelled; the log of that set says why"))
 			case progress != nil:
@@ -100,6 +102,9 @@ func hasMoved(list []ReplicaSet, move FabricMove, target string, progress func(S
 				progress(scope)
 			}
 		}
+	}
+	if moved {
+		return !unlisted || list[0].State == SetDown, nil // the first set writes the directory
 	}
 	if !exists {
 		return false, fmt.Errorf("%s is no longer at the location", move.Fabric)
@@ -114,6 +119,61 @@ func (s Sets) CancelMove(ctx context.Context, move FabricMove, set string) error
 		c.query = url.Values{"tenant": {move.Tenant}}
 	}
 	return s.do(ctx, c, nil)
+}
+
+// PlannedMove is a move that would balance the sets.
+type PlannedMove struct {
+	FabricMove
+	From   string `json:"from"`
+	To     string `json:"to"`
+	Bytes  int64  `json:"bytes"`
+	Reason string `json:"reason"` // drain, disk, processor, shards or count
+}
+
+// Plan returns the moves that would balance the sets, in order. It starts none.
+func (s Sets) Plan(ctx context.Context) (moves []PlannedMove, err error) {
+	err = s.do(ctx, &call{method: http.MethodGet, path: "/moves/plan", repeat: repeatSafe}, &moves)
+	return moves, err
+}
+
+// DrainProgress says what a draining set has yet to move.
+type DrainProgress struct {
+	Scopes   int
+	Bytes    int64
+	WaitsFor string
+}
+
+// Drain moves all but the fabrics _system off a set, and waits for that. The drain goes on if ctx ends. progress may be nil.
+func (s Sets) Drain(ctx context.Context, set string, progress func(DrainProgress)) error {
+	if err := s.do(ctx, &call{method: http.MethodPost, path: "/" + url.PathEscape(set) + "/drain", repeat: repeatSafe}, nil); err != nil {
+		return err
+	}
+	return s.await(ctx, func(list []ReplicaSet) (bool, error) {
+		i := slices.IndexFunc(list, func(r ReplicaSet) bool { return r.Name == set })
+		if i < 0 || !list[i].Draining {
+			return false, fmt.Errorf("another request has ended the drain of set %s", set)
+		}
+		left := DrainProgress{WaitsFor: list[i].Detail}
+		for _, scope := range list[i].Scopes {
+			if move := cmp.Or(scope.Move, new(ScopeMove)); move.To != "" || !scope.Passive && scope.Fabric != "_system" {
+				left = DrainProgress{left.Scopes + 1, left.Bytes + scope.Bytes - move.CopiedBytes, cmp.Or(left.WaitsFor, move.WaitsFor)}
+			}
+		}
+		if progress != nil {
+			progress(left)
+		}
+		return left.Scopes == 0, nil
+	})
+}
+
+// Undrain takes a set back into service. A move that is under way continues.
+func (s Sets) Undrain(ctx context.Context, set string) error {
+	return s.do(ctx, &call{method: http.MethodPut, path: "/" + url.PathEscape(set), repeat: repeatSafe}, nil)
+}
+
+// Remove takes a drained set out of the location. Its machines stop, and keep their data folders.
+func (s Sets) Remove(ctx context.Context, set string) error {
+	return s.do(ctx, &call{method: http.MethodDelete, path: "/" + url.PathEscape(set), repeat: repeatUnsent}, nil)
 }
 
 // await polls the sets until check is done or fails. It outlasts a change of owner.

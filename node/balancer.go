@@ -57,6 +57,7 @@ type balancer struct {
 	delegator   *delegator
 	previous    map[string]loadSample // by machine; only run uses it
 	utilization sync.Map              // machine name to the share of its cores that it used in the last interval
+	work        sync.Map              // fabric id to its weight in the last interval
 	notBefore   sync.Map              // fabric id to the monotonic time from which it may move again
 }
 
@@ -80,6 +81,7 @@ func (b *balancer) measure() (machines []balance.Machine) {
 	previous := b.previous
 	b.previous = map[string]loadSample{}
 	b.utilization.Clear()
+	b.work.Clear()
 	add := func(name string, cores int, now loadSample) {
 		b.previous[name] = now
 		before, known := previous[name]
@@ -89,6 +91,9 @@ func (b *balancer) measure() (machines []balance.Machine) {
 		m := balance.Machine{Name: name, Cores: float64(cores), Fabrics: b.fabricWeights(before, now)}
 		m.Utilization = min(1, float64(now.Processor-before.Processor)/float64(now.At-before.At)/m.Cores)
 		b.utilization.Store(name, m.Utilization)
+		for _, f := range m.Fabrics {
+			b.work.Store(f.ID, f.Weight)
+		}
 		machines = append(machines, m)
 	}
 	add(n.cfg.Machine.Name, usableCores(), n.cfg.Machine.sampleLoad(n.env.Clock, n.routes, n.all()))

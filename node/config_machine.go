@@ -46,7 +46,7 @@ func machineKeys() []ConfigKey {
 			func(c *Config) any { return &c.Machine.FirstSet }},
 		{"machine.timeout", "duration", "400ms", "How long the owner of the location may be silent before another machine takes over. Raise it on machines that pause.",
 			func(c *Config) any { return &c.Machine.Timeout }},
-		{"machine.balance", "bool", "true", "Whether fabrics move away from a busy machine by themselves.",
+		{"machine.balance", "bool", "true", "Whether fabrics move away from a busy machine by themselves. On the first replica set, also whether they move [between sets](../operate/sets.md#balancing).",
 			func(c *Config) any { return &c.Machine.Balance }},
 	}
 }

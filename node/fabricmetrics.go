@@ -42,7 +42,7 @@ func (c fabricCollector) Collect(to chan<- prometheus.Metric) {
 	byTenant := map[string][]*hosted{}
 	c.node.mu.Lock()
 	for name, h := range c.node.byName {
-		if c.allTenants || name.tenant == c.caller.Tenant {
+		if (c.allTenants || name.tenant == c.caller.Tenant) && !h.passive.Load() {
 			byTenant[name.tenant] = append(byTenant[name.tenant], h)
 		}
 	}

@@ -7,6 +7,7 @@ import (
 	"strconv"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"github.com/selvedge-db/selvedge/api"
 	"github.com/selvedge-db/selvedge/compute/quickjs"
@@ -29,6 +30,8 @@ type Fixture struct {
 	// OnMoveStep, unless nil, is called at each step of a move between replica sets. If it returns true, the set's owner loses its store,
 	// as in a crash, and starts again.
 	OnMoveStep func(endpoint, step string) (crash bool)
+	// ImbalanceDelay, unless zero, is how long replica sets must differ before a scope moves.
+	ImbalanceDelay time.Duration
 
 	pages   func() (map[string]http.Handler, error)
 	pool    *sandbox.Pool

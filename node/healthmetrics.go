@@ -45,7 +45,7 @@ func (s healthSources) collect(to chan<- prometheus.Metric) {
 	}
 	gauge(metricReady, oneIf(s.health.Ready))
 	gauge(metricReadOnly, oneIf(s.health.ReadOnly != ""))
-	if s.system != nil {
+	if s.system != nil && !s.system.passive.Load() { // only the first set has links to all locations
 		up := s.system.heard() // liveness by location name
 		for _, name := range memberNames(s.system.fabric.Status().Members) {
 			if name != s.cfg.Location.Name {

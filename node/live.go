@@ -26,10 +26,14 @@ type notables struct {
 	ring  []api.Event // in order of their numbers
 	next  uint64
 	links map[[2]string]mesh.LinkSettings // as last told
+
+	relayed map[uint64]bool         // the numbers of the events of other replica sets
+	cursors map[string]eventCursors // by set
 }
 
 func newNotables(c env.Clock) *notables {
-	return &notables{clock: c, next: uint64(max(c.WallMs(), 1)), links: map[[2]string]mesh.LinkSettings{}}
+	return &notables{clock: c, next: uint64(max(c.WallMs(), 1)), links: map[[2]string]mesh.LinkSettings{},
+		relayed: map[uint64]bool{}, cursors: map[string]eventCursors{}}
 }
 
 // An alarm that comes again within repeatedWithin, among the last repeatedAmong events, is told once.
@@ -38,7 +42,7 @@ const repeatedWithin, repeatedAmong = 30_000, 16
 func (r *notables) add(e api.Event) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	e.Number, e.At = r.next, r.clock.WallMs()
+	e.At = r.clock.WallMs()
 	if e.Kind == "alarm" {
 		for i := max(len(r.ring)-repeatedAmong, 0); i < len(r.ring); i++ {
 			o := &r.ring[i]
@@ -47,8 +51,15 @@ func (r *notables) add(e api.Event) {
 			}
 		}
 	}
+	r.push(e)
+}
+
+// push numbers an event. The caller holds mu.
+func (r *notables) push(e api.Event) {
+	e.Number = r.next
 	r.next++
 	if len(r.ring) == api.NotableMost {
+		delete(r.relayed, r.ring[0].Number)
 		r.ring = append(r.ring[:0], r.ring[1:]...)
 	}
 	r.ring = append(r.ring, e)
@@ -183,7 +194,7 @@ func (n *Node) LiveState(tenant, name string) (api.MeshState, error) {
 		if other == nil {
 			continue
 		}
-		if oh := other.fabricByID(h.reg.ID); oh != nil {
+		if oh := servingPeer(other, h.reg).fabricByID(h.reg.ID); oh != nil {
 			commits, applied := oh.counted()
 			l.Live.Commits, l.Live.Applied = &commits, &applied
 		}
@@ -273,7 +284,7 @@ func (n *Node) deliveries(h *hosted) []api.Delivery {
 	_, members := h.fabric.Known()
 	listed := map[string]int{} // where in out, by the location that a delivery is from
 	for _, to := range nodes {
-		th := to.fabricByID(h.reg.ID)
+		th := servingPeer(to, h.reg).fabricByID(h.reg.ID)
 		if th == nil {
 			continue
 		}
@@ -337,6 +348,7 @@ func (n *Node) SelfState(tenant, name string) (api.SelfState, error) {
 	}
 	out := api.SelfState{Location: state.Location, Incarnation: state.Incarnation, Health: n.Health(), MemoryBytes: memoryBytes(), Storage: n.storage(),
 		UptimeMs: (n.env.Clock.Monotonic() - n.since).Milliseconds(), Vector: state.Vector, Stable: state.Stable, Watermark: state.Watermark, Names: state.Names}
+	n.sets.addOthers(&out)
 	out.ClockOffsetMs, out.ClockTrusted = n.guard.standing()
 	status := h.runner().Status()
 	for _, w := range status.Waits {

@@ -84,11 +84,14 @@ func describeMachines(to chan<- *prometheus.Desc) {
 }
 
 // collectMachines sends the metrics of each machine. It sends none in a single-machine location.
-func (o *ownership) collectMachines(to chan<- prometheus.Metric, location string) {
+func (o *ownership) collectMachines(to chan<- prometheus.Metric, location, set string) {
 	if o == nil {
 		return
 	}
 	for _, s := range o.Machine.Members().List() {
+		if set != firstSet {
+			s.Name = set + "/" + s.Name // names may repeat between sets
+		}
 		gauge := func(d *prometheus.Desc, v float64) {
 			to <- prometheus.MustNewConstMetric(d, prometheus.GaugeValue, v, location, s.Name)
 		}

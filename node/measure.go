@@ -135,6 +135,9 @@ func (m *meter) read() *counterSample {
 	n := m.node
 	r := &counterSample{at: n.env.Clock.Monotonic(), web: n.web.server.Counters(), queries: n.web.server.Tally().Queries, store: n.db.Metrics(), cpu: env.ProcessorTime()}
 	for _, h := range n.all() {
+		if h.passive.Load() {
+			continue
+		}
 		commits, applied := h.counted() // local commits, and entries applied from other locations
 		r.commits, r.applied = r.commits+commits, r.applied+applied
 		r.conflicts += h.fabric.Status().Counters.Conflicts
@@ -152,14 +155,23 @@ func (n *Node) History(tenant, span string) (api.History, error) {
 	if tenant != "" {
 		return n.usage.read(tenant, span)
 	}
+	h, err := n.meter.history(span)
+	if err == nil && n.sets.hasOthers() {
+		n.sets.addHistories(&h, span)
+	}
+	return h, err
+}
+
+// history covers only this replica set.
+func (m *meter) history(span string) (api.History, error) {
 	for _, s := range figures.Spans {
 		if s.Name != span {
 			continue
 		}
 		out := api.History{StepMs: s.Step().Milliseconds()}
-		out.At, out.Columns = n.meter.recorder.Read(s, n.env.Clock.WallMs())
-		for _, m := range recordedMetrics {
-			out.Names = append(out.Names, m.Name)
+		out.At, out.Columns = m.recorder.Read(s, m.node.env.Clock.WallMs())
+		for _, metric := range recordedMetrics {
+			out.Names = append(out.Names, metric.Name)
 		}
 		return out, nil
 	}

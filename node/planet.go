@@ -435,7 +435,7 @@ func (n *Node) lagsOf(h *hosted) map[[2]string]lag {
 		nodes = n.shared.nodes()
 	}
 	for _, other := range nodes {
-		oh := other.fabricByID(h.reg.ID)
+		oh := servingPeer(other, h.reg).fabricByID(h.reg.ID)
 		if oh == nil {
 			continue
 		}
@@ -521,8 +521,8 @@ func (n *Node) Health() api.Health {
 		h.Ready = false // the fabrics tell why
 	}
 	for _, f := range n.all() {
-		if n.delegator != nil && f.lasts.Err() != nil && n.ctx.Err() == nil {
-			continue // it is moving to another machine, and its requests wait
+		if f.passive.Load() || n.delegator != nil && f.lasts.Err() != nil && n.ctx.Err() == nil {
+			continue // another set serves it, or it is moving to another machine
 		}
 		forwarder := f.forwarder.Load()
 		forwards := !forwarder.Local() && forwarder.Serving()
@@ -561,5 +561,8 @@ func (n *Node) Health() api.Health {
 	}
 	n.guard.mu.Unlock()
 	h.Reasons = append(h.Reasons, n.renewal.Reasons()...)
+	if n.started.Load() {
+		h.Reasons = append(h.Reasons, n.sets.warnings()...)
+	}
 	return h
 }

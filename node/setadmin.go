@@ -29,21 +29,23 @@ type moveOrder struct {
 }
 
 // setAdmin implements http.Sets on the owner of any set.
-type setAdmin struct{ set *replicaSet }
+type setAdmin struct{ node *Node }
 
-// admin returns nil in a location of one machine, and on a follower.
-func (s *replicaSet) admin() web_.Sets {
-	if s == nil {
+// newSetAdmin returns nil in a location of one machine, and on a follower. It runs before the Node has opened its set.
+func newSetAdmin(n *Node) web_.Sets {
+	if n.shared.owned == nil {
 		return nil
 	}
-	return setAdmin{s}
+	return setAdmin{n}
 }
 
 func (a setAdmin) handleCalls(conn *rpc.Conn) {
 	handleSetCall(conn, callMove, a.serveMove)
 	handleSetCall(conn, callCancelMove, a.serveCancel)
 	handleSetCall(conn, callChangeMachine, a.serveChange)
-	handleSetCall(conn, callSetReport, a.set.monitor.report)
+	handleSetCall(conn, callSetReport, a.node.sets.monitor.report)
+	handleSetCall(conn, callSetHistory, a.node.sets.monitor.history)
+	handleSetCall(conn, callAssign, a.node.sets.serveAssign)
 }
 
 // runInSet is callSet for a set that may be this one, whose handler is local.
@@ -62,7 +64,7 @@ func (n *Node) ServingSet(tenant, name string) string {
 
 // MoveToSet moves a fabric, region or shard, and waits until the directory names its new set. The move goes on if ctx ends.
 func (n *Node) MoveToSet(ctx context.Context, tenant, name, set string, force bool) error {
-	err := setAdmin{n.sets}.move(ctx, moveOrder{web_.SetMove{Tenant: tenant, Fabric: name, To: set, Force: force}, true})
+	err := setAdmin{n}.move(ctx, moveOrder{web_.SetMove{Tenant: tenant, Fabric: name, To: set, Force: force}, true})
 	for err == nil && n.regions.setCatalog().listed(fabricName{tenant, name}).Set != set {
 		err = env.Sleep(ctx, n.env.Clock, copyPollInterval)
 	}
@@ -70,12 +72,22 @@ func (n *Node) MoveToSet(ctx context.Context, tenant, name, set string, force bo
 }
 
 // Several implements http.Sets.
-func (a setAdmin) Several() bool { return a.set.hasOthers() }
+func (a setAdmin) Several() bool { return a.node.sets.hasOthers() }
 
 // List implements http.Sets.
 func (a setAdmin) List(ctx context.Context) []web_.Set {
-	return describeSets(a.set.monitor.poll(ctx, true))
+	reports := a.node.sets.monitor.poll(ctx, true)
+	list := describeSets(reports)
+	for i, r := range reports {
+		if r.Draining {
+			list[i].Detail = drainObstacle(r, reports)
+		}
+	}
+	return list
 }
+
+// Known implements http.Sets.
+func (a setAdmin) Known() []web_.Set { return describeSets(a.node.sets.monitor.known()) }
 
 // BeginMove implements http.Sets.
 func (a setAdmin) BeginMove(ctx context.Context, m web_.SetMove) error {
@@ -83,7 +95,7 @@ func (a setAdmin) BeginMove(ctx context.Context, m web_.SetMove) error {
 }
 
 func (a setAdmin) checkName(set string) error {
-	if names := a.set.monitor.names(); !slices.Contains(names, set) {
+	if names := a.node.sets.monitor.names(); !slices.Contains(names, set) {
 		return api.Fail(api.BadParameter, "the location has no set %q: want one of %s", set, strings.Join(names, ", "))
 	}
 	return nil
@@ -93,8 +105,8 @@ func (a setAdmin) checkMove(m web_.SetMove) error {
 	if !a.Several() {
 		return api.Fail(api.Refused, "the location has one replica set: start further machines with machine.set")
 	}
-	catalog := a.set.node.regions.setCatalog()
-	if name := (fabricName{m.Tenant, m.Fabric}); !catalog.listings[name].Locations[catalog.location] && a.set.node.named(name) == nil {
+	catalog := a.node.regions.setCatalog()
+	if name := (fabricName{m.Tenant, m.Fabric}); !catalog.listings[name].Locations[catalog.location] && a.node.named(name) == nil {
 		return api.Fail(api.FabricNotFound, "tenant %s has no fabric, region or shard %q at this location", m.Tenant, m.Fabric).WithHelp("GET /sets lists them.")
 	}
 	return a.checkName(m.To)
@@ -105,9 +117,9 @@ func (a setAdmin) move(ctx context.Context, o moveOrder) error {
 	if err := a.checkMove(o.SetMove); err != nil {
 		return err
 	}
-	n := a.set.node
+	n := a.node
 	for giveUpAt := n.env.Clock.Monotonic() + moveRetryTimeout; ; {
-		_, err := runInSet(ctx, a.set, n.ServingSet(o.Tenant, o.Fabric), callMove, o, a.serveMove)
+		_, err := runInSet(ctx, a.node.sets, n.ServingSet(o.Tenant, o.Fabric), callMove, o, a.serveMove)
 		isTransient := err != nil && (api.AsError(err).Code == api.Overloaded || errors.Is(err, errSetUnreachable))
 		if !isTransient || n.env.Clock.Monotonic() > giveUpAt || env.Sleep(ctx, n.env.Clock, copyPollInterval) != nil {
 			return err
@@ -116,7 +128,7 @@ func (a setAdmin) move(ctx context.Context, o moveOrder) error {
 }
 
 func (a setAdmin) serveMove(ctx context.Context, o moveOrder) (any, error) {
-	m, err := a.set.beginMove(fabricName{o.Tenant, o.Fabric}, o.To, o.Force)
+	m, err := a.node.sets.beginMove(fabricName{o.Tenant, o.Fabric}, o.To, o.Force)
 	if m == nil || !o.Wait {
 		return nil, err
 	}
@@ -127,13 +139,13 @@ func (a setAdmin) serveMove(ctx context.Context, o moveOrder) (any, error) {
 func (a setAdmin) CancelMove(ctx context.Context, m web_.SetMove) error {
 	err := a.checkMove(m)
 	if err == nil {
-		_, err = runInSet(ctx, a.set, a.set.node.ServingSet(m.Tenant, m.Fabric), callCancelMove, m, a.serveCancel)
+		_, err = runInSet(ctx, a.node.sets, a.node.ServingSet(m.Tenant, m.Fabric), callCancelMove, m, a.serveCancel)
 	}
 	return err
 }
 
 func (a setAdmin) serveCancel(_ context.Context, m web_.SetMove) (any, error) {
-	return nil, a.set.cancelMove(fabricName{m.Tenant, m.Fabric}, m.To)
+	return nil, a.node.sets.cancelMove(fabricName{m.Tenant, m.Fabric}, m.To)
 }
 
 // ChangeMachine implements http.Sets.
@@ -146,11 +158,11 @@ func (a setAdmin) ChangeMachine(ctx context.Context, c web_.MachineChange) error
 		if err := a.checkMove(web_.SetMove{Tenant: c.Tenant, Fabric: c.Fabric, To: set}); err != nil {
 			return err
 		}
-		if serving := a.set.node.ServingSet(c.Tenant, c.Fabric); serving != set {
+		if serving := a.node.ServingSet(c.Tenant, c.Fabric); serving != set {
 			return api.Fail(api.Refused, "set %s serves %s, and machine %s is in set %s: first run `selvedge machine move %[2]s --set %[4]s`", serving, c.Fabric, c.Machine, set)
 		}
 	}
-	_, err = runInSet(ctx, a.set, set, callChangeMachine, c, a.serveChange)
+	_, err = runInSet(ctx, a.node.sets, set, callChangeMachine, c, a.serveChange)
 	return err
 }
 
@@ -159,7 +171,7 @@ func (a setAdmin) setOfMachine(ctx context.Context, c *web_.MachineChange) (stri
 		return c.Set, a.checkName(c.Set)
 	}
 	var found, all []string
-	for _, r := range a.set.monitor.poll(ctx, false) {
+	for _, r := range a.node.sets.monitor.poll(ctx, false) {
 		all = append(all, r.Name)
 		// A set that has never answered may have a machine of any name.
 		if len(r.Machines) == 0 || slices.ContainsFunc(r.Machines, func(m web_.SetMachine) bool { return m.Name == c.Machine || m.Address == c.Machine }) {
@@ -179,7 +191,7 @@ func (a setAdmin) setOfMachine(ctx context.Context, c *web_.MachineChange) (stri
 }
 
 func (a setAdmin) serveChange(ctx context.Context, c web_.MachineChange) (any, error) {
-	n := a.set.node
+	n := a.node
 	switch machines := n.shared.owned.admin(); c.Operation {
 	case "addMachine":
 		return nil, machines.Add(ctx, c.Machine)
@@ -190,5 +202,5 @@ func (a setAdmin) serveChange(ctx context.Context, c web_.MachineChange) (any, e
 	case "moveFabric":
 		return nil, n.delegator.balancer.Move(ctx, c.Tenant, c.Fabric, c.Machine, c.Force)
 	}
-	return nil, api.Fail(api.Refused, "set %s does not know the operation %s: upgrade it", a.set.name, c.Operation)
+	return nil, api.Fail(api.Refused, "set %s does not know the operation %s: upgrade it", a.node.sets.name, c.Operation)
 }

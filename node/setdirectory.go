@@ -21,7 +21,7 @@ import (
 
 // Once a location has a second replica set, the directory has a record of each:
 //
-//	_locations/LOCATION.SET   {name, url, mesh, machines, id, peers}
+//	_locations/LOCATION.SET   {name, url, mesh, machines, id, peers, draining}
 //
 // The listing of a scope names its set (listing.Assignment). Without that, it belongs to the first.
 
@@ -30,6 +30,7 @@ type setRecord struct {
 	URL, Mesh, Machines string // as in place
 	ID                  string // tells the set from an earlier one of its name
 	Peers               string // the addresses at which other machines reach its machines, separated by spaces
+	Draining            bool   // only an operator writes it
 }
 
 func (r setRecord) document(key string) value.Value {
@@ -39,7 +40,9 @@ func (r setRecord) document(key string) value.Value {
 
 func setRecordOf(doc value.Value) setRecord {
 	text := func(name string) string { v, _ := doc.Get(name); return v.Str() }
-	return setRecord{URL: text("url"), Mesh: text("mesh"), Machines: text("machines"), ID: text("id"), Peers: text("peers")}
+	draining, _ := doc.Get("draining")
+	return setRecord{URL: text("url"), Mesh: text("mesh"), Machines: text("machines"), ID: text("id"), Peers: text("peers"),
+		Draining: draining.Bool()}
 }
 
 // readSets returns the replica sets of a location by name. A location that has had only one has none.
@@ -172,7 +175,8 @@ func (s *replicaSet) record() (setRecord, error) {
 	slices.Sort(peers)
 	id, _, err := n.registry.identity()
 	earlier := n.regions.setCatalog().sets[s.name]
-	return setRecord{URL: n.URL(), Mesh: n.cfg.Mesh.Advertise, Machines: n.shared.owned.meshAddresses(earlier.Machines), ID: id.SetID, Peers: strings.Join(peers, " ")}, err
+	return setRecord{URL: n.URL(), Mesh: n.cfg.Mesh.Advertise, Machines: n.shared.owned.meshAddresses(earlier.Machines), ID: id.SetID, Peers: strings.Join(peers, " "),
+		Draining: earlier.Draining}, err
 }
 
 // announce updates the record of this set, if the location has several.
@@ -200,8 +204,7 @@ func (s *replicaSet) writeRecords(ctx context.Context, records map[string]setRec
 		key := mesh.Endpoint(s.node.cfg.Location.Name, name)
 		writes = append(writes, fabric.NewWrite(fabric.UpsertPatch, locationsCollection, key, r.document(key)))
 	}
-	_, err := s.node.fabricByID(systemID).fabric.Commit(ctx, fabric.Transaction{Writes: writes})
-	return err
+	return s.commitDirectory(ctx, writes...)
 }
 
 // listAsServer tells the directory that this set serves a scope, and under which replica id.
@@ -225,6 +228,9 @@ func (s *replicaSet) assign(ctx context.Context, l listing.Listing, a listing.As
 	write := listingPatch(l.Key, a.Patch(s.node.cfg.Location.Name))
 	write.IfRev = l.Rev
 	_, err := s.node.fabricByID(systemID).fabric.Commit(ctx, fabric.Transaction{Writes: []fabric.Write{write}})
+	if fabric.CodeOf(err) == fabric.ReadOnly {
+		_, err = runInSet(ctx, s, firstSet, callAssign, assignRequest{l.Key, l.Rev, a}, s.serveAssign)
+	}
 	return err
 }
 

@@ -3,6 +3,7 @@ package node
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"time"
 
@@ -20,7 +21,10 @@ type attachSetRequest struct {
 	Planet string // to which the set's data belongs; empty if it has none
 }
 
-type attachSetReply struct{ Tenant, Planet string }
+type attachSetReply struct {
+	Tenant, Planet string
+	Removed        bool // the set must stop
+}
 
 // maxSets is the largest number of shards of a collection.
 const maxSets = 64
@@ -40,6 +44,8 @@ func (s *replicaSet) admit(ctx context.Context, r attachSetRequest) (attachSetRe
 	switch {
 	case cmp.Or(r.Planet, reply.Planet) != reply.Planet:
 		return reply, api.Fail(api.Refused, "set %s has the data of another planet than set %s: start both with their own data folders", r.Set, s.name)
+	case s.wasRemoved(r.Set, r.Record.ID):
+		return attachSetReply{Removed: true}, nil
 	case known && cmp.Or(stored.ID, r.Record.ID) != r.Record.ID:
 		return reply, api.Fail(api.Refused, "location %s has a set %s with other data: list its machines in machine.join, or if it is lost for good, "+
 			"run `selvedge location replace %[1]s --set %[2]s`", n.cfg.Location.Name, r.Set)
@@ -74,6 +80,9 @@ func (s *replicaSet) attach(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	if reply.Removed {
+		return s.stopRemoved(id.SetID)
+	}
 	return n.registry.updateIdentity(func(id *identityRecord) { id.Tenant, id.Planet = reply.Tenant, reply.Planet })
 }
 
@@ -84,6 +93,9 @@ func (s *replicaSet) openSystem(ctx context.Context) error {
 	if err := n.registry.updateIdentity(func(id *identityRecord) { id.SetID = cmp.Or(id.SetID, newID) }); err != nil {
 		return err
 	}
+	if id, _, err := n.registry.identity(); err != nil || n.registry.timeAt(removedSetKey(id.SetID)) != 0 {
+		return cmp.Or[error](err, setRemovedError{})
+	}
 	reg, found, err := n.registry.fabric(systemID)
 	if found {
 		err = s.resumePassive(reg)
@@ -91,6 +103,9 @@ func (s *replicaSet) openSystem(ctx context.Context) error {
 	warnAt := n.env.Clock.Monotonic() + setWaitTimeout/2
 	for ; err == nil && n.fabricByID(systemID) == nil; err = env.Sleep(ctx, n.env.Clock, copyPollInterval) {
 		failure := s.beginSystemCopy(ctx)
+		if errors.Is(failure, setRemovedError{}) {
+			return failure
+		}
 		if failure != nil && api.AsError(failure).Code == api.Refused {
 			return fmt.Errorf("%w: machine.set: %w", ErrConfiguration, failure)
 		}

@@ -142,7 +142,7 @@ func (l *setLinks) serve(conn *rpc.Conn) {
 	source.handleCalls(conn)
 	s.handleSystemCalls(conn)
 	handleSetCall(conn, callAttachSet, s.admit)
-	setAdmin{s}.handleCalls(conn)
+	setAdmin{s.node}.handleCalls(conn)
 	handleSetCall(conn, callOffer, s.accept)
 	handleSetCall(conn, callCapacity, func(context.Context, any) (setCapacity, error) { return s.capacity() })
 	conn.Handle(methodRegion, s.serveRegionCall)

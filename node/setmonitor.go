@@ -6,27 +6,89 @@ import (
 	"maps"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
+	"github.com/selvedge-db/selvedge/api"
 	web_ "github.com/selvedge-db/selvedge/gateway/http"
+	"github.com/selvedge-db/selvedge/internal/env"
 	"github.com/selvedge-db/selvedge/node/machine"
 )
 
-// callSetReport asks a set for its setReport. The request says whether the set polls its machines first.
+// callSetReport asks a set for its setReport.
 const callSetReport = "report"
 
 // setReportTimeout is how long a set may take to describe itself before it is shown as down.
 const setReportTimeout = 4 * time.Second
 
+// setPollInterval is the time between two polls, unless one is urgent.
+const setPollInterval = 5 * time.Second
+
+type setReportRequest struct {
+	Refresh bool // the set polls its machines first
+	Events  bool
+	After   eventCursors
+}
+
 // setReport is what the owner of a set says of it. It is immutable once poll has returned it.
 type setReport struct {
 	web_.Set
+	Owner string // the machine
+
+	Cores float64
+	Work  map[string]float64 // by scopeKey, like the next
+	InUse map[string]bool
+
+	Reasons     []string // of its health
+	Storage     api.Storage
+	MemoryBytes int64
+	Events      []api.Event
 }
 
 // setMonitor collects the reports of all sets of the location.
 type setMonitor struct {
 	set    *replicaSet
 	latest sync.Map // the name of a set to its *setReport
+
+	cancelledMoves atomic.Uint64
+}
+
+// run keeps the reports current, and on the first set passes them to the balancer.
+func (m *setMonitor) run(ctx context.Context) {
+	s, clock := m.set, m.set.node.env.Clock
+	balancer := newSetBalancer(s)
+	for pollAt := clock.Monotonic(); env.Sleep(ctx, clock, min(time.Second, balancer.delay)) == nil; {
+		if s.isFurther() {
+			_ = s.announce(ctx) // tells a set that it was removed; the reconciliation loop reports errors
+		}
+		if !s.hasOthers() || clock.Monotonic() < pollAt && !m.isUrgent() {
+			continue
+		}
+		pollAt = clock.Monotonic() + min(setPollInterval, balancer.delay)
+		for reports := m.poll(ctx, false); !s.isFurther() && balancer.step(ctx, reports); {
+			reports = m.poll(ctx, false)
+		}
+	}
+}
+
+// isUrgent reports whether a set is new or draining, or has come or gone since the last poll.
+func (m *setMonitor) isUrgent() bool {
+	for name, record := range m.set.node.regions.setCatalog().sets {
+		if entry, known := m.latest.Load(name); !known || entry.(*setReport).Up != m.isUp(name) || record.Draining && !m.set.isFurther() {
+			return true
+		}
+	}
+	return false
+}
+
+// known returns the last report of each set that has been polled.
+func (m *setMonitor) known() (reports []*setReport) {
+	for _, name := range m.names() {
+		if entry, known := m.latest.Load(name); known {
+			reports = append(reports, entry.(*setReport))
+		}
+	}
+	return reports
 }
 
 // names includes the only set of a location whose directory lists none.
@@ -41,15 +103,18 @@ func (m *setMonitor) names() []string {
 func (m *setMonitor) poll(ctx context.Context, refresh bool) []*setReport {
 	asking, cancel := context.WithTimeout(ctx, setReportTimeout)
 	defer cancel()
-	names := m.names()
+	n, names := m.set.node, m.names()
 	reports := make([]*setReport, len(names))
 	var calls sync.WaitGroup
 	for i, name := range names {
 		calls.Go(func() {
-			r, err := runInSet(asking, m.set, name, callSetReport, refresh, m.report)
+			request := setReportRequest{refresh, name != m.set.name && !n.shared.isDev(), n.shared.notables.cursorsOf(name)} // dev has one list of events
+			r, err := runInSet(asking, m.set, name, callSetReport, request, m.report)
 			if err != nil {
 				r = m.reportOfSilent(name)
 			}
+			r.Draining = n.regions.setCatalog().sets[name].Draining
+			n.shared.notables.relay(r)
 			if reports[i] = r; ctx.Err() == nil { // a caller that gives up says nothing of the set
 				m.latest.Store(name, r)
 			}
@@ -105,10 +170,10 @@ func sortedScopes(scopes map[fabricName]web_.SetScope) []web_.SetScope {
 }
 
 // report describes this set.
-func (m *setMonitor) report(ctx context.Context, refresh bool) (*setReport, error) {
+func (m *setMonitor) report(ctx context.Context, request setReportRequest) (*setReport, error) {
 	s, n := m.set, m.set.node
 	machines := n.shared.owned.admin()
-	if refresh {
+	if request.Refresh {
 		ctx, cancel := context.WithTimeout(ctx, setReportTimeout/2)
 		defer cancel()
 		machines.Refresh(ctx)
@@ -118,6 +183,11 @@ func (m *setMonitor) report(ctx context.Context, refresh bool) (*setReport, erro
 	for _, one := range machines.List() {
 		fabrics, busy := n.delegator.balancer.Placement(one.Name)
 		r.Machines, r.Busy = append(r.Machines, web_.SetMachine{Machine: one, Fabrics: fabrics, Busy: busy}), max(r.Busy, busy)
+	}
+	r.addLoad(n)
+	r.Owner, r.Reasons, r.Storage, r.MemoryBytes = n.cfg.Machine.Name, n.Health().Reasons, n.storage(), memoryBytes()
+	if request.Events {
+		r.Events = n.shared.notables.ownAfter(request.After[r.Owner])
 	}
 	return r, nil
 }

@@ -87,6 +87,9 @@ func (c *setCatalog) checkTarget(set string) error {
 	if _, exists := c.sets[set]; !exists && len(c.sets) > 0 {
 		return api.Fail(api.Refused, "set %s no longer exists", set)
 	}
+	if c.sets[set].Draining {
+		return api.Fail(api.Refused, "set %s is draining: choose another, or run `selvedge machine add --set %[1]s`", set)
+	}
 	return nil
 }
 
@@ -165,6 +168,7 @@ func (m *setMove) abandon(reason error) error {
 		return err
 	}
 	m.stop()
+	m.set.monitor.cancelledMoves.Add(1)
 	m.set.node.log.Warn("a move to another set is cancelled", "fabric", m.scope.ID, "because", reason)
 	m.set.node.note(api.EventWarn, "fabric", m.scope.Tenant, "fabric %q stays in set %s: %v", m.scope.Name, m.set.name, reason)
 	return nil

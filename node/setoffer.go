@@ -115,6 +115,9 @@ func passiveRegistration(l listing.Listing) registration {
 
 func (s *replicaSet) checkOffer(o *moveOffer) error {
 	n := s.node
+	if err := n.regions.setCatalog().checkTarget(s.name); err != nil {
+		return err
+	}
 	if n.level < o.Level {
 		return api.Fail(api.Refused, "set %s runs an older version than set %s: upgrade it", s.name, o.Source)
 	}

@@ -42,6 +42,7 @@ type passiveCopy struct {
 	memory      atomic.Pointer[scopeMemory] // that comes with a handover
 
 	expectedBytes atomic.Int64 // on disk, by the last offer
+	currentAt     atomic.Int64 // monotonic; when it had last caught up
 
 	removableAt time.Duration // monotonic; reads that began before a handover end by then
 }
@@ -85,6 +86,7 @@ func (s *replicaSet) keepPassive(reg registration, source string) (_ *passiveCop
 func (s *replicaSet) addPassive(reg registration) *passiveCopy {
 	p := &passiveCopy{set: s, reg: reg, copy: s.copies.Copy(reg.Number), wake: make(chan struct{}, 1)}
 	p.heardAt.Store(int64(p.now()))
+	p.currentAt.Store(int64(p.now()))
 	s.passives.Store(reg.name(), p)
 	return p
 }
@@ -260,6 +262,9 @@ func (p *passiveCopy) pull(ctx context.Context, source string) error {
 	}
 	p.heardAt.Store(int64(p.now()))
 	p.caughtUp.Store(!r.Partial && p.copy.Status().Position == reply.End)
+	if p.caughtUp.Load() {
+		p.currentAt.Store(int64(p.now()))
+	}
 	return nil
 }
 

@@ -42,6 +42,9 @@ func (s *replicaSet) chooseSet(ctx context.Context, scope fabricName) string {
 	byName := map[string]*balance.Candidate{}
 	var calls sync.WaitGroup
 	for i, name := range catalog.names() {
+		if catalog.sets[name].Draining {
+			continue
+		}
 		byName[name] = &candidates[i]
 		calls.Go(func() {
 			c, _ := s.capacity() // a set without a figure is not chosen

@@ -29,6 +29,11 @@ import (
 //	setplacement.go   the set of a new scope
 //	setadmin.go       the requests of operators
 //	setmonitor.go     the state of all sets
+//	setbalancer.go    moves that even out the sets
+//	setdrain.go       emptying and removing a set
+//	setreserve.go     writes to the directory on a nearly full disk
+//	sethealth.go      warnings and metrics
+//	sethistory.go     the events and metric history of all sets
 
 const firstSet = machineroute.FirstSet
 
@@ -118,6 +123,7 @@ func (s *replicaSet) start() {
 		s.expectReaders(h)
 	}
 	s.node.go_(s.run)
+	s.node.go_(s.monitor.run)
 }
 
 // run continues interrupted moves, and trims the redo logs.

@@ -135,7 +135,7 @@ func (n *Node) openWeb() error {
 		FabricMetrics: func(c *api.Call, all bool) prometheus.Collector { return fabricCollector{n, c.Identity, all} },
 		Multiplex:     n.cfg.HTTP.Multiplex,
 		PlainRefused:  !n.cfg.HTTP.TLS.Empty(), Hosts: n.cfg.HTTP.servedHosts(), SiteDomain: n.cfg.HTTP.SiteDomain, Connections: int(l.Connections), Pages: pages, Machines: n.shared.owned.admin(), Fabrics: n.delegator.admin(),
-		Sets: n.sets.admin()})
+		Sets: newSetAdmin(n)})
 }
 
 // startServer makes the HTTP server, and lets it accept on the ports of a location of one machine.
@@ -271,6 +271,7 @@ func (c *collector) Describe(to chan<- *prometheus.Desc) {
 	describeHealth(to)
 	describeRecordCache(to)
 	describeMachines(to)
+	describeSetMetrics(to)
 }
 
 // Collect reads the figures.
@@ -299,6 +300,7 @@ func (c *collector) Collect(to chan<- prometheus.Metric) {
 	n := c.node
 	n.backups.collect(to)
 	collectRecordCache(to, n.shared.records)
-	n.shared.owned.collectMachines(to, n.cfg.Location.Name)
+	n.shared.owned.collectMachines(to, n.cfg.Location.Name, n.cfg.Machine.setName())
+	n.sets.collectMetrics(to)
 	healthSources{n.Health(), n.fabricByID(systemID), &n.cfg, n.shared.fs, n.guard, n.registry}.collect(to)
 }

@@ -36,7 +36,8 @@ func (t *Table) MarkBusy(f Fabric) (release func()) {
 	return sync.OnceFunc(func() { add(-1) })
 }
 
-func (t *Table) isBusy(f Fabric) bool {
+// IsBusy reports whether a Drain without force would fail at once.
+func (t *Table) IsBusy(f Fabric) bool {
 	t.mu.Lock()
 	marked := t.routes[f] != nil && t.routes[f].busy > 0
 	t.mu.Unlock()
@@ -52,7 +53,7 @@ const (
 // (visits), and ends the long-lived ones. If a request outlasts ctx, or there are leases, a forced Drain ends them. An unforced
 // one instead fails with ErrBusy, ends nothing, and unblocks the waiting requests. A fabric must have only one Drain at a time.
 func (t *Table) Drain(ctx context.Context, f Fabric, force bool) error {
-	if !force && t.isBusy(f) {
+	if !force && t.IsBusy(f) {
 		return ErrBusy
 	}
 	t.mu.Lock()
@@ -63,7 +64,7 @@ func (t *Table) Drain(ctx context.Context, f Fabric, force bool) error {
 	endLongLived := r.endLifetime
 	t.mu.Unlock()
 	finished := await(t, r, ctx.Done(), func() bool { return r.shortVisits == 0 })
-	if !force && (!finished || t.isBusy(f)) {
+	if !force && (!finished || t.IsBusy(f)) {
 		t.mu.Lock()
 		defer t.mu.Unlock()
 		t.release(r)

@@ -427,6 +427,10 @@ var groups = []group{
 		{ID: "listSets", Retry: Safe, Right: Planet, Scope: OfPlanet, OnAnySet: true},
 		{ID: "moveToSet", Retry: Safe, Right: Planet, Scope: OfPlanet, Audit: AuditAlways, OnAnySet: true},
 		{ID: "cancelSetMove", Retry: Safe, Right: Planet, Scope: OfPlanet, Audit: AuditAlways, OnAnySet: true},
+		{ID: "planSetMoves", Retry: Safe, Right: Planet, Scope: OfPlanet},
+		{ID: "drainSet", Retry: Safe, Right: Planet, Scope: OfPlanet, Audit: AuditAlways},
+		{ID: "undrainSet", Retry: Safe, Right: Planet, Scope: OfPlanet, Audit: AuditAlways},
+		{ID: "removeSet", Retry: Safe, Right: Planet, Scope: OfPlanet, Audit: AuditAlways},
 		{ID: "backUp", Retry: Safe, Right: Planet, Scope: OfPlanet, Transaction: TxIgnored, Audit: AuditAlways},
 	}},
 	// Audit

@@ -23,6 +23,7 @@ type machineCommands struct {
 	force   bool
 	set     string
 	cancel  bool
+	dryRun  bool
 }
 
 const singleMachine = "the location runs on a single machine: its configuration has no machine.name"
@@ -38,28 +39,31 @@ func (m *machineCommands) command() *cobra.Command {
 		Args:    cobra.NoArgs,
 	})
 	add := m.withAction(m.add, &cobra.Command{
-		Use:   "add MACHINE",
+		Use:   "add [MACHINE]",
 		Short: "Take a drained or removed machine back into service",
 		Long: "Take a running machine back into service: a drained one by its name, a removed one by the HOST:PORT at which the other\n" +
-			"machines reach it. A new machine needs no command: it joins when it starts with machine.join.",
+			"machines reach it. A new machine needs no command: it joins when it starts with machine.join.\n" +
+			"With --set and no machine, end the drain of that replica set.",
 		Example: "  selvedge machine add b",
-		Args:    cobra.ExactArgs(1),
+		Args:    m.machineOrSet(1),
 	})
 	drain := m.withAction(m.drain, &cobra.Command{
-		Use:   "drain MACHINE",
+		Use:   "drain [MACHINE]",
 		Short: "Move the location and its clients off a machine",
 		Long: "Prepare a machine for maintenance, and wait until another one owns the location. A drained machine still keeps its copy,\n" +
-			"votes and forwards client traffic, but tells load balancers that it is not ready. A restart or selvedge machine add ends that.",
+			"votes and forwards client traffic, but tells load balancers that it is not ready. A restart or selvedge machine add ends that.\n" +
+			"With --set and no machine, move all fabrics, regions and shards off that replica set. That goes on if you interrupt the command.",
 		Example: "  selvedge machine drain b",
-		Args:    cobra.ExactArgs(1),
+		Args:    m.machineOrSet(1),
 	})
 	remove := m.withAction(m.remove, &cobra.Command{
-		Use:   "remove MACHINE",
+		Use:   "remove [MACHINE]",
 		Short: "Take a machine out of the location",
 		Long: "Take a machine out of the location; it is drained first. A majority of the remaining machines must be up.\n" +
-			"The machine keeps its data folder, and forwards client traffic until you stop it.",
+			"The machine keeps its data folder, and forwards client traffic until you stop it.\n" +
+			"With --set and no machine, remove that drained replica set. Its machines stop.",
 		Example: "  selvedge machine remove c",
-		Args:    cobra.ExactArgs(1),
+		Args:    m.machineOrSet(1),
 	})
 	move := m.withAction(m.move, &cobra.Command{
 		Use:   "move FABRIC [MACHINE]",
@@ -81,7 +85,7 @@ func (m *machineCommands) command() *cobra.Command {
 	}
 	// holding builds a parent command that only groups its subcommands.
 	return holding("machine", "List, drain, remove and add the machines of a location, and move fabrics", list.Example+"\n"+drain.Example, list, add, drain, move, remove,
-		setCommands{m}.listCommand())
+		setCommands{m}.listCommand(), setCommands{m}.rebalanceCommand())
 }
 
 // machineOrSet wants count arguments, of which --set can replace the last.
@@ -178,6 +182,9 @@ func (m *machineCommands) move(ctx context.Context, machines client.Machines, ar
 }
 
 func (m *machineCommands) add(ctx context.Context, machines client.Machines, args []string) error {
+	if len(args) == 0 {
+		return setCommands{m}.addSet(ctx, setsOf(machines))
+	}
 	if err := machines.Add(ctx, args[0]); err != nil {
 		return err
 	}
@@ -185,6 +192,9 @@ func (m *machineCommands) add(ctx context.Context, machines client.Machines, arg
 }
 
 func (m *machineCommands) drain(ctx context.Context, machines client.Machines, args []string) error {
+	if len(args) == 0 {
+		return setCommands{m}.drainSet(ctx, setsOf(machines))
+	}
 	owner, err := machines.Drain(ctx, args[0])
 	if err != nil {
 		return err
@@ -223,6 +233,9 @@ func hasMajorityWithout(list []client.Machine, name string) bool {
 }
 
 func (m *machineCommands) remove(ctx context.Context, machines client.Machines, args []string) error {
+	if len(args) == 0 {
+		return setCommands{m}.removeSet(ctx, setsOf(machines))
+	}
 	if err := machines.Remove(ctx, args[0]); err != nil {
 		return err
 	}

@@ -91,6 +91,69 @@ func (s setCommands) moveWithProgress(ctx context.Context, sets client.Sets, mov
 	return sets.Move(ctx, move, set, func(scope client.SetScope) { bar.show(scope.Move.CopiedBytes, scope.Bytes, scope.Move.WaitsFor) })
 }
 
+func (s setCommands) rebalanceCommand() *cobra.Command {
+	c := s.withAction(s.rebalance, &cobra.Command{
+		Use:   "rebalance",
+		Short: "Even out the replica sets of the location now",
+		Long: "Move fabrics, regions and shards between the replica sets, one at a time, as the location would after ten minutes.\n" +
+			"If you interrupt the command, only the current move goes on.",
+		Example: "  selvedge machine rebalance --dry-run",
+		Args:    cobra.NoArgs,
+	})
+	c.Flags().BoolVar(&s.dryRun, "dry-run", false, "list the moves, and start none")
+	return c
+}
+
+func (s setCommands) rebalance(ctx context.Context, machines client.Machines, _ []string) error {
+	sets := setsOf(machines)
+	moves, err := sets.Plan(ctx)
+	for i := 0; err == nil && !s.dryRun && i < len(moves); i++ {
+		m := moves[i]
+		fmt.Fprintf(s.app.err, "%d of %d: moving %s/%s to set %s\n", i+1, len(moves), m.Tenant, m.Fabric, m.To)
+		err = s.moveWithProgress(ctx, sets, m.FabricMove, m.To)
+	}
+	if err != nil {
+		return err
+	}
+	return s.app.print(moves, func(w io.Writer) {
+		if len(moves) == 0 {
+			fmt.Fprintln(w, "nothing to move: the sets are even, or their fabrics are in use or fit nowhere else")
+			return
+		}
+		t := &table{head: []string{"FABRIC", "FROM", "TO", "SIZE", "REASON"}}
+		for _, m := range moves {
+			t.add(m.Tenant+"/"+m.Fabric, m.From, m.To, binarySize(m.Bytes), m.Reason)
+		}
+		t.print(w)
+	})
+}
+
+func (s setCommands) drainSet(ctx context.Context, sets client.Sets) error {
+	bar, total := &moveProgress{out: s.app.err}, int64(0)
+	err := sets.Drain(ctx, s.set, func(left client.DrainProgress) {
+		total = max(total, left.Bytes)
+		bar.show(total-left.Bytes, total, left.WaitsFor)
+	})
+	if bar.close(); err != nil {
+		return err
+	}
+	return s.app.done(map[string]any{"set": s.set, "draining": true}, "set %s is drained, and gets no new fabrics", s.set)
+}
+
+func (s setCommands) addSet(ctx context.Context, sets client.Sets) error {
+	if err := sets.Undrain(ctx, s.set); err != nil {
+		return err
+	}
+	return s.app.done(map[string]any{"set": s.set, "draining": false}, "set %s is in service; selvedge machine rebalance gives it its share now", s.set)
+}
+
+func (s setCommands) removeSet(ctx context.Context, sets client.Sets) error {
+	if err := sets.Remove(ctx, s.set); err != nil {
+		return err
+	}
+	return s.app.done(map[string]any{"removedSet": s.set}, "set %s is removed, and its machines stop: delete their data folders", s.set)
+}
+
 // moveProgress shows a bar, and each new reason for a wait on a line of its own.
 type moveProgress struct {
 	out      io.Writer

@@ -399,5 +399,9 @@ var handlers = map[string]func(*request) error{
 	"listSets":      listSets,
 	"moveToSet":     withSets(moveToSet),
 	"cancelSetMove": withSets(cancelSetMove),
+	"planSetMoves":  withSets(planSetMoves),
+	"drainSet":      withSets(drainSet),
+	"undrainSet":    withSets(undrainSet),
+	"removeSet":     withSets(removeSet),
 	"backUp":        (*request).backUp,
 }

@@ -63,6 +63,9 @@ func (s *Server) extendSelf(admin bool, self ...value.Member) value.Value {
 	if s.machines == nil {
 		return value.Object(self...)
 	}
+	if s.sets != nil && s.sets.Several() {
+		return value.Object(append(self, member("machines", machinesOfSets(s.sets.Known(), admin, false)))...)
+	}
 	machines := each(s.machines.List(), func(m *Machine) value.Value {
 		members := m.healthMembers()
 		if admin {
@@ -95,10 +98,7 @@ func (r machineRoute) apply(q *request) error {
 	if needsSets(q) {
 		return r.changeInSet(q, MachineChange{})
 	}
-	if err := r.change(q.server.machines, q.ctx, q.path.at(1)); err != nil {
-		return err
-	}
-	return q.result(r.status, value.Bool(true))
+	return replyDone(q, r.status, r.change(q.server.machines, q.ctx, q.path.at(1)))
 }
 
 func (r machineRoute) move(q *request) error {
@@ -112,18 +112,12 @@ func (r machineRoute) move(q *request) error {
 	if needsSets(q) {
 		return r.changeInSet(q, MachineChange{Tenant: m.Tenant, Fabric: m.Fabric, Force: m.Force})
 	}
-	if err := q.server.fabrics.Move(q.ctx, m.Tenant, m.Fabric, m.To, m.Force); err != nil {
-		return err
-	}
-	return q.result(r.status, value.Bool(true))
+	return replyDone(q, r.status, q.server.fabrics.Move(q.ctx, m.Tenant, m.Fabric, m.To, m.Force))
 }
 
 func (r machineRoute) changeInSet(q *request, c MachineChange) error {
 	c.Operation, c.Set, c.Machine = r.operation, q.query.get("set"), q.path.at(1)
-	if err := q.server.sets.ChangeMachine(q.ctx, c); err != nil {
-		return err
-	}
-	return q.result(r.status, value.Bool(true))
+	return replyDone(q, r.status, q.server.sets.ChangeMachine(q.ctx, c))
 }
 
 // readMove parses a move to the machine or set in the path.

@@ -14,11 +14,17 @@ type Sets interface {
 	Several() bool
 	// List polls all sets.
 	List(context.Context) []Set
+	// Known returns the result of the last poll.
+	Known() []Set
 	// BeginMove returns when the move is stored.
 	BeginMove(context.Context, SetMove) error
 	CancelMove(context.Context, SetMove) error
 	// ChangeMachine runs a change in the set of its machine.
 	ChangeMachine(context.Context, MachineChange) error
+	// Plan returns the moves that would balance the sets.
+	Plan(context.Context) ([]PlannedMove, error)
+	SetDraining(ctx context.Context, set string, draining bool) error
+	Remove(ctx context.Context, set string) error
 }
 
 // Set describes a replica set. Of one that is down it has the last known figures.
@@ -54,6 +60,13 @@ type SetScope struct {
 type SetMove struct {
 	Tenant, Fabric, To string
 	Force              bool
+}
+
+// PlannedMove is a move that has not begun.
+type PlannedMove struct {
+	SetMove
+	From, Reason string
+	Bytes        int64
 }
 
 // MachineChange is a request below /machines.
@@ -132,10 +145,36 @@ func moveToSet(q *request) error {
 
 func cancelSetMove(q *request) error {
 	q.call.Tenant = cmp.Or(q.query.get("tenant"), q.call.Tenant) // so that the audit entry names it
-	if err := q.server.sets.CancelMove(q.ctx, SetMove{Tenant: q.call.Tenant, Fabric: q.path.at(3), To: q.path.at(1)}); err != nil {
+	return replyDone(q, http.StatusOK, q.server.sets.CancelMove(q.ctx, SetMove{Tenant: q.call.Tenant, Fabric: q.path.at(3), To: q.path.at(1)}))
+}
+
+func drainSet(q *request) error {
+	return replyDone(q, http.StatusAccepted, q.server.sets.SetDraining(q.ctx, q.path.at(1), true))
+}
+
+func undrainSet(q *request) error {
+	return replyDone(q, http.StatusOK, q.server.sets.SetDraining(q.ctx, q.path.at(1), false))
+}
+
+func removeSet(q *request) error {
+	return replyDone(q, http.StatusOK, q.server.sets.Remove(q.ctx, q.path.at(1)))
+}
+
+func replyDone(q *request, status int, err error) error {
+	if err != nil {
 		return err
 	}
-	return q.result(http.StatusOK, value.Bool(true))
+	return q.result(status, value.Bool(true))
+}
+
+func planSetMoves(q *request) error {
+	moves, err := q.server.sets.Plan(q.ctx)
+	if err != nil {
+		return err
+	}
+	return q.result(http.StatusOK, each(moves, func(m *PlannedMove) value.Value {
+		return value.Object(str("tenant", m.Tenant), str("fabric", m.Fabric), str("from", m.From), str("to", m.To), member("bytes", value.Int(m.Bytes)), str("reason", m.Reason))
+	}))
 }
 
 // needsSets reports whether a request below /machines may concern another set.

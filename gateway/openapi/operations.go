@@ -264,5 +264,9 @@ var placeOperations = []Operation{
 	{Method: "GET", Path: "/sets", ID: "listSets", Summary: "Lists the replica sets of this location, with their machines, fabrics, regions and shards.", Replies: `200 {...Ok, result: [ReplicaSet]}`},
 	{Method: "POST", Path: "/sets/{name}/fabrics", ID: "moveToSet", Names: "fabric", Summary: "Starts to move a fabric, region or shard to a replica set. force ends its open transactions, cursors and pulls.", Body: `{tenant?: string, fabric: string, force?: boolean}`, Replies: `202 {...Ok, result: {tenant: string, fabric: string}}`},
 	{Method: "DELETE", Path: "/sets/{name}/moves/{id}", ID: "cancelSetMove", Summary: "Cancels the move of the fabric, region or shard id to a replica set.", Query: `tenant?: string`, Replies: `200 Done`},
+	{Method: "GET", Path: "/sets/moves/plan", ID: "planSetMoves", Summary: "Lists the moves that would balance the replica sets of this location, and starts none.", Replies: `200 {...Ok, result: [{tenant: string, fabric: string, from: string, to: string, bytes: integer, reason: string}]}`},
+	{Method: "POST", Path: "/sets/{name}/drain", ID: "drainSet", Summary: "Starts to move all fabrics, regions and shards off a replica set, which gets no new ones.", Replies: `202 Done`},
+	{Method: "PUT", Path: "/sets/{name}", ID: "undrainSet", Summary: "Ends the drain of a replica set.", Replies: `200 Done`},
+	{Method: "DELETE", Path: "/sets/{name}", ID: "removeSet", Summary: "Takes a drained replica set out of this location, and stops its machines.", Replies: `200 Done`},
 	{Method: "POST", Path: "/backup", ID: "backUp", Names: "path", Summary: "Writes a copy of everything into a new folder on the location's machine, or to s3://BUCKET/PATH.", Body: `{path: string}`, Replies: `200 {...Ok, path: string}`},
 }

@@ -1,0 +1,111 @@
+package node
+
+import (
+	"context"
+	"maps"
+	"math"
+	"slices"
+	"strings"
+	"sync"
+
+	"github.com/selvedge-db/selvedge/api"
+)
+
+// Each set records its own metric history and events, and shows those of the whole location.
+
+// callSetHistory asks a set for the setHistory of a span.
+const callSetHistory = "history"
+
+// setHistory has the known values of each metric by time.
+type setHistory map[string]map[int64]float64
+
+func (m *setMonitor) history(_ context.Context, span string) (setHistory, error) {
+	h, err := m.set.node.meter.history(span)
+	known := setHistory{}
+	for i, name := range h.Names {
+		known[name] = map[int64]float64{}
+		for k, v := range h.Columns[i] {
+			if !math.IsNaN(v) {
+				known[name][h.At[k]] = v
+			}
+		}
+	}
+	return known, err
+}
+
+// addHistories adds the figures of the other sets that answer. Of durations, and of what the sets of dev share, it takes the highest.
+func (s *replicaSet) addHistories(h *api.History, span string) {
+	ctx, cancel := context.WithTimeout(s.node.ctx, setReportTimeout)
+	defer cancel()
+	names := s.monitor.names()
+	others := make([]setHistory, len(names))
+	var calls sync.WaitGroup
+	for i, set := range names {
+		if set != s.name {
+			calls.Go(func() { others[i], _ = callSet[setHistory](ctx, s, set, callSetHistory, span) }) // health names a silent set
+		}
+	}
+	calls.Wait()
+	for i, name := range h.Names {
+		highest := strings.HasSuffix(name, "Ms") || s.node.shared.isDev() && slices.Contains([]string{"cores", "memoryBytes", "cacheBytes"}, name)
+		for k, at := range h.At {
+			for _, other := range others {
+				v, known := other[name][at]
+				switch sum := &h.Columns[i][k]; {
+				case !known:
+				case math.IsNaN(*sum), highest && v > *sum:
+					*sum = v
+				case !highest:
+					*sum += v
+				}
+			}
+		}
+	}
+}
+
+// eventCursors has the number of the last event that was taken from each machine of a set.
+type eventCursors map[string]uint64
+
+func (r *notables) cursorsOf(set string) eventCursors {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return maps.Clone(r.cursors[set])
+}
+
+// ownAfter leaves out the events that came from other sets.
+func (r *notables) ownAfter(since uint64) (events []api.Event) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	for _, e := range r.ring {
+		if e.Number > since && !r.relayed[e.Number] {
+			events = append(events, e)
+		}
+	}
+	return events
+}
+
+// relay adds the events in the report of another set, each once.
+func (r *notables) relay(from *setReport) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.cursors[from.Name] == nil {
+		r.cursors[from.Name] = eventCursors{}
+	}
+	for _, e := range from.Events {
+		if cursors := r.cursors[from.Name]; e.Number > cursors[from.Owner] {
+			cursors[from.Owner], r.relayed[r.next] = e.Number, true
+			e.Text = "set " + from.Name + ": " + e.Text
+			r.push(e)
+		}
+	}
+}
+
+// servingPeer returns the Node of this process that serves a scope at the location of n.
+func servingPeer(n *Node, scope named) *Node {
+	if n.shared.node != nil && n.started.Load() && n.sets.hasOthers() {
+		if serving := n.shared.node(endpointOf(n.cfg.Location.Name, n.ServingSet(scope.Tenant, scope.Name))); serving != nil {
+			return serving
+		}
+	}
+	return n
+}
