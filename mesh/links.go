@@ -224,10 +224,20 @@ func (l *Links) HealAll() {
 }
 
 // Get gives the settings of a directed link; the zero value when nothing was ever set.
-func (l *Links) Get(from, to string) LinkSettings { return l.Link(from, to).LinkSettings }
+func (l *Links) Get(from, to string) LinkSettings {
+	return l.stored(LocationOf(from), LocationOf(to)).LinkSettings
+}
 
-// Link gives all that is known of one directed link.
+// Link gives all that is known of one directed link. Each pair of endpoints is measured apart, and has the settings of its locations.
 func (l *Links) Link(from, to string) Link {
+	link := l.stored(from, to)
+	if from != LocationOf(from) || to != LocationOf(to) {
+		link.LinkSettings = l.Get(from, to)
+	}
+	return link
+}
+
+func (l *Links) stored(from, to string) Link {
 	l.mu.RLock()
 	defer l.mu.RUnlock()
 	if link := l.links[linkName{from, to}]; link != nil {

@@ -317,21 +317,28 @@ func (t *Transport) broadcast() {
 // linkChanged follows Links: a cut ends the stream at once, a heal wakes the dialler.
 func (t *Transport) linkChanged(l Link) {
 	peer := l.To
-	switch t.cfg.Name {
+	switch LocationOf(t.cfg.Name) {
 	case l.From:
 	case l.To:
 		peer = l.From
 	default:
 		return
 	}
+	var sessions []*session
 	t.mu.Lock()
-	s, d := t.sessions[peer], t.peers[peer]
-	t.mu.Unlock()
-	if s != nil {
-		s.refresh()
+	for name, s := range t.sessions {
+		if LocationOf(name) == peer {
+			sessions = append(sessions, s)
+		}
 	}
-	if d != nil {
-		d.wake(true)
+	for name, d := range t.peers {
+		if LocationOf(name) == peer {
+			d.wake(true)
+		}
+	}
+	t.mu.Unlock()
+	for _, s := range sessions {
+		s.refresh()
 	}
 }
 

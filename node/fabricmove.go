@@ -156,6 +156,7 @@ func (d *delegator) delegate(closed *hosted, to *followerLink) error {
 	request := adoptRequest{
 		Registration: reg,
 		Token:        remote.grant.Token(),
+		Tenure:       h.tenure.number,
 		Generation:   n.memories.forFabric(reg.ID).reserveGeneration(),
 		Confirmed:    n.memories.isConfirmed(reg.ID),
 		WallMs:       n.guard.trusted.WallMs(),

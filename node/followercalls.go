@@ -65,6 +65,7 @@ type routeChange struct {
 type adoptRequest struct {
 	Registration registration
 	Token        replicated.Token // the fencing token for the follower's writes
+	Tenure       uint64           `json:",omitempty"` // see tenure.number
 	Generation   uint32           // numbers the restarts of the fabric's replication; see streamMemory.reserveGeneration
 	Confirmed    bool             // see fabric.Config
 	WallMs       int64            // the owner's clock; the follower refuses if its own differs too much

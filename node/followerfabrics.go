@@ -96,6 +96,7 @@ func (f *followerFabrics) followSystem(reg registration) error {
 func (r *remoteRunner) follow(n *Node, reg registration, cfg fabric.Config) (_ *hosted, err error) {
 	h := newHosted(reg, nil)
 	h.node, h.remote, r.fabric = n, r, reg.ID
+	h.beginTenure()
 	cfg.Name, cfg.DB, cfg.Env, cfg.OnFailure = reg.Name, n.db, n.fabricEnv(), n.storeFailed
 	// A fabric can be a geo-partition (region) of a parent fabric. n.regions keeps track of those relations.
 	cfg.Scope, cfg.Peers = n.regions.scope(h), scopePeers{n.regions, h.reg.ref()}
@@ -213,6 +214,7 @@ func (f *followerFabrics) adopt(ctx context.Context, r adoptRequest) (any, error
 		// Continue where the leader stopped: take over the counter that tells restarts of replication apart, and the state that is
 		// only in memory, such as the outcomes of recent transactions.
 		n.memories.forFabric(reg.ID).generation.Store(r.Generation)
+		n.memories.forFabric(reg.ID).tenure.Store(r.Tenure)
 		n.memories.forFabric(reg.ID).confirmed.Store(r.Confirmed)
 		r.Carryover.Restore(n.web.service)
 		// Open the fabric for writes, on a store that commits each batch through the leader under the fencing token.

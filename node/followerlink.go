@@ -117,10 +117,11 @@ func (l *followerLink) apply(_ context.Context, body []byte) ([]byte, error) {
 // already queued for that location.
 func (l *followerLink) send(body []byte, maxWaiting int) error {
 	e := decodeMeshEvent(body)
-	if !l.isDelegateOf(l.node.fabricByID(e.fabric)) || l.conn.Context().Err() != nil {
+	h := l.node.fabricByID(e.fabric)
+	if !l.isDelegateOf(h) || l.conn.Context().Err() != nil {
 		return errNotDelegated
 	}
-	return l.node.transport.SendBehind(e.peer, e.frame(), maxWaiting)
+	return h.sendBehind(e.peer, e.frame(), maxWaiting)
 }
 
 // isDelegateOf reports whether this follower runs h, an open fabric or nil.

@@ -46,7 +46,7 @@ func (h *hosted) startForwarding() {
 				}
 				to.Address = n.addressOf(m)
 			}
-			return n.transport.CallPooled(ctx, to, locationroute.Method, body)
+			return n.transport.CallPooled(ctx, n.regions.servingPeer(h.reg.name(), to), locationroute.Method, body)
 		},
 		Go: func(work func(context.Context)) {
 			if n.ctx.Err() == nil {

@@ -1,7 +1,6 @@
 package node
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -44,6 +43,7 @@ type hosted struct {
 	driven      atomic.Pointer[replication.Runner]
 	remote      *remoteRunner // set if another machine runs the fabric, and this one follows it
 	passive     atomic.Bool   // another replica set serves the fabric, or is about to
+	tenure      *tenure
 	mu          sync.Mutex
 	known       map[string]bool          // locations that take part, beyond the members that the log tells
 	sources     []string                 // those that a newcomer takes the data from
@@ -101,6 +101,7 @@ func (l *LimitsConfig) ofFabric() fabric.Limits {
 func (n *Node) host(reg registration, joining bool, known []string, first ...func(*hosted) error) (*hosted, error) {
 	h := newHosted(reg, known)
 	h.node = n
+	h.beginTenure()
 	var err error
 	h.fabric, err = fabric.Open(fabric.Config{Name: reg.Name, Scope: n.regions.scope(h), Peers: scopePeers{n.regions, h.reg.ref()}, DB: n.db.of(reg.Number), ApplyWaits: n.shared.followed != nil, Env: n.fabricEnv(), Trust: n.guard.trust, System: n.systemFor(reg.ID), Feature: h.feature, Fresh: h.fresh, QueueLimit: int(n.cfg.Limits.Queue),
 		Options: fabric.Options{Number: reg.Number, Limits: n.cfg.Limits.ofFabric(), ReadOnly: n.db.ReadOnly() != nil, Compile: compileCheck, TailBytes: n.shared.tailBytes,
@@ -180,10 +181,10 @@ func (h *hosted) drive() {
 	n, reg := h.node, h.registered.Load()
 	h.wanted.Store(nil)
 	config := replication.RunnerConfig{
-		Machine: replication.Config{Fabric: reg.ID, Location: n.cfg.Location.Name, Self: reg.Self, Start: n.streams.Start(), Generation: n.memories.nextGeneration(reg.ID),
+		Machine: replication.Config{Fabric: reg.ID, Location: n.cfg.Location.Name, Self: reg.Self, Start: h.tenure.start(n.streams.Start()), Generation: n.memories.nextGeneration(reg.ID),
 			Join: clock.Stamp(reg.Join), Feature: n.level, MaxAhead: n.cfg.Limits.ClockOffset.Milliseconds(),
 			Plans: n.shared.plans, OneProcess: n.shared.exchange != nil, Decoded: n.shared.decoded, PromptSnapshot: h.fabric.Scope.Region != ""},
-		Fabric: h.fabric, Clock: &n.guard.trusted, Log: n.log, Send: n.streams.Send, Load: n.shared.load,
+		Fabric: h.fabric, Clock: &n.guard.trusted, Log: n.log, Send: h.send, Load: n.shared.load,
 		OnRejected: h.rejected, OnClock: n.guard.heard, OnInstalled: h.installed, OnAlarm: h.alarmed, OnDial: h.dial, Lead: n.guard.lead}
 	config.Machine.SuspendIdle = reg.ID != systemID // the heartbeats of that fabric compare the clocks
 	config.ReadOnly = n.db.ReadOnly() != nil
@@ -271,10 +272,9 @@ func (h *hosted) takesPart(name string) bool {
 
 // introduce tells the runner of peers that are up and take part.
 func (h *hosted) introduce() {
+	endpoints := h.node.regions.endpointsOf(h.reg.name())
 	for _, p := range h.node.streams.Peers() {
-		if p.State == "up" {
-			h.up(p.Name, false)
-		}
+		h.notePeer(&endpoints, p.Name, p.State == "up")
 	}
 }
 
@@ -358,7 +358,8 @@ func (h *hosted) awaitReady(ctx context.Context) error {
 // OnUp tells that a stream to a peer is up.
 func (n *Node) OnUp(peer mesh.PeerInfo) {
 	for _, h := range n.all() {
-		h.up(peer.Name, false)
+		endpoints := n.regions.endpointsOf(h.reg.name())
+		h.notePeer(&endpoints, peer.Name, true)
 	}
 	if n.shared.links == nil { // where links are emulated their changes are told
 		n.note(api.EventInfo, "heal", "", "the stream to %s is up", peer.Name)
@@ -367,34 +368,24 @@ func (n *Node) OnUp(peer mesh.PeerInfo) {
 
 // OnFrame takes a frame of a peer.
 func (n *Node) OnFrame(peer string, frame mesh.Frame) {
-	if !n.founder.contact(peer) {
+	if !n.founder.contact(mesh.LocationOf(peer)) {
 		return
 	}
-	id, ofRooms := strings.CutPrefix(frame.Fabric, roomsPrefix)
+	id, tag := mesh.CutTag(strings.TrimPrefix(frame.Fabric, roomsPrefix))
 	n.mu.Lock()
 	h := n.hosted[id]
 	n.mu.Unlock()
 	if h == nil || h.passive.Load() || h.deaf.Load() || n.cfg.Fixture.dropsFrame(h) {
 		return // the fabric is not here, or not here yet
 	}
-	if n.delegator != nil && h.reg.Name != systemID {
-		n.memories.record(h, peer, frame)
-		h = cmp.Or(n.fabricByID(id), h) // a move may have replayed the memory just before
-	}
-	if ofRooms {
-		h.heardOfRooms(peer, frame.Payload)
-		return
-	}
-	h.up(peer, true)
-	h.runner().Frame(peer, frame.Payload)
+	h.receive(peer, tag, frame)
 }
 
 // OnDown tells that the stream to a peer is gone.
 func (n *Node) OnDown(peer string, err error) {
 	n.founder.wake()
-	n.memories.down(peer)
 	for _, h := range n.all() {
-		h.down(peer)
+		h.lose(peer)
 	}
 	if n.shared.links == nil && n.ctx.Err() == nil {
 		n.note(api.EventWarn, "cut", "", "the stream to %s is gone: %v", peer, err)

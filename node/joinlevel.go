@@ -25,6 +25,7 @@ func joinLevel(f *fabric.Fabric, offered uint32) (uint32, error) {
 		level uint32
 		inUse func(*fabric.Fabric) (bool, error)
 	}{
+		{feature.Sets, hasSets},
 		{feature.Deploys, enduser.HasExtendedIssuers},
 		{feature.Deploys, function.HasModules},
 		{feature.Layouts, function.HasScheduleIn},

@@ -129,18 +129,18 @@ func sourcesOf(n *Node, members []mesh.Peer) []mesh.Peer {
 	return out
 }
 
-// wantedLinks returns the locations to keep a link to, or nil for all known ones. A new
+// wantedLinks returns the endpoints to keep a link to, or nil for all known locations. A new
 // location is dialled until it appears in the directory.
 func wantedLinks(n *Node) map[string]bool {
 	system := n.fabricByID(systemID)
 	// Link to all until the system fabric is open, and while the installation fits a full mesh and replication has requested no
 	// particular links.
-	if system == nil || system.wanted.Load() == nil && len(system.fabric.Status().Members.Remaining()) <= n.shared.plans.Mesh() {
+	if system == nil || !system.passive.Load() && system.wanted.Load() == nil && len(system.fabric.Status().Members.Remaining()) <= n.shared.plans.Mesh() {
 		return nil
 	}
 	out := map[string]bool{}
 	for _, h := range n.all() {
-		for _, name := range h.neighbours() {
+		for _, name := range h.wantedEndpoints() {
 			out[name] = true
 		}
 	}
@@ -210,6 +210,7 @@ func updateTransportPeers(n *Node) {
 			}
 		}
 	}
+	addWantedSets(n, known)
 	peers := make([]mesh.Peer, 0, len(known))
 	for name, address := range known {
 		if address = n.address(name, address); address != "" && (linked == nil || linked[name]) {
@@ -240,7 +241,9 @@ func peerNames(n *Node) map[string]bool {
 func (h *hosted) heard() map[string]bool {
 	out := map[string]bool{}
 	for _, p := range h.node.streams.Peers() {
-		out[p.Name] = p.State == "up"
+		if location := mesh.LocationOf(p.Name); h.passive.Load() || h.endpointAt(location) == p.Name {
+			out[location] = out[location] || p.State == "up"
+		}
 	}
 	for _, m := range h.runner().Status().Members {
 		out[m.Name] = out[m.Name] || m.Silent >= 0 && m.Silent < livenessTimeoutMs // Silent is the age of its last report, or -1

@@ -80,8 +80,20 @@ func (h *hosted) appendMember(ctx context.Context, e cluster.Append) error {
 	return err
 }
 
-// answer dispatches an RPC from the location named from.
-func (n *Node) answer(ctx context.Context, from, method string, body []byte) ([]byte, error) {
+// answer serves an RPC from a location, or from one of its replica sets.
+func (n *Node) answer(ctx context.Context, endpoint, method string, body []byte) ([]byte, error) {
+	from := mesh.LocationOf(endpoint)
+	switch {
+	case method == methodStanding: // asks for the membership status of the caller's replicas
+		return n.answerStanding(ctx, endpoint, body)
+	case n.sets != nil && n.regions.hasSystemData() && len(n.regions.setCatalog().sets) > 0:
+		return n.sets.answer(ctx, relayedCall{From: from, Method: method, body: body})
+	}
+	return n.answerHere(ctx, from, method, body)
+}
+
+// answerHere dispatches an RPC from the location named from.
+func (n *Node) answerHere(ctx context.Context, from, method string, body []byte) ([]byte, error) {
 	switch method {
 	case cluster.MethodJoin:
 		return n.letJoin(ctx, from, body)
@@ -108,8 +120,6 @@ func (n *Node) answer(ctx context.Context, from, method string, body []byte) ([]
 		return n.elections.serveBackup(from, method, body)
 	case methodEvictionOrder:
 		return nil, new(evictionOrder).serve(ctx, n, body)
-	case methodStanding: // asks for the membership status of the caller's replicas
-		return n.answerStanding(from, body)
 	case methodLeaveCheck:
 		return nil, n.checkLeave(ctx, string(body))
 	case methodLeave, methodLeaveForced:

@@ -115,7 +115,10 @@ func (c regionCall) tryMembers(ctx context.Context, router *locationroute.Router
 		return router.CallAt(ctx, c, c.At, c.Key)
 	}
 	if c.Key != "" && r.mayHaveCopy {
-		c.Seen = c.copyVector(r)
+		var err error
+		if c.Seen, err = c.servingVector(ctx, c.ownCopyVector); err != nil {
+			return nil, err
+		}
 	}
 	return router.Call(ctx, c, r.nearest, c.Key)
 }

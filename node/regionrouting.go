@@ -14,6 +14,7 @@ import (
 	"github.com/selvedge-db/selvedge/dispatch"
 	"github.com/selvedge-db/selvedge/fabric/member"
 	"github.com/selvedge-db/selvedge/internal/env"
+	"github.com/selvedge-db/selvedge/mesh"
 	"github.com/selvedge-db/selvedge/node/regioncall"
 )
 
@@ -27,7 +28,7 @@ var _ locationroute.KeyedDirectory = (*regionDirectory)(nil)
 
 // IsUp implements locationroute.MemberCall. Every location replicates the system fabric, so its replication knows which ones are alive.
 func (c regionCall) IsUp(location string) bool {
-	return c.node.transport.StartOf(location) != 0 || c.node.regions.system.Load().heard()[location]
+	return c.node.transport.StartOf(c.servingPeer(mesh.Peer{Name: location}).Name) != 0 || c.node.regions.system.Load().heard()[location]
 }
 
 // RunAt implements locationroute.MemberCall.
@@ -124,9 +125,13 @@ func (c regionCall) regionVector() clock.Vector {
 	return h.fabric.Core().VisibleVector()
 }
 
-// copyVector returns the version vector of the copy that this location has, also while it leaves the region, or nil. Requests that ran
+// ownCopyVector returns the version vector of the copy that this set has, also while it leaves the region, or nil. Requests that ran
 // in that copy have not passed the router, so a member without its writes would repeat or overtake them.
-func (c regionCall) copyVector(r *listedRegion) clock.Vector {
+func (c regionCall) ownCopyVector() clock.Vector {
+	r := c.node.regions.catalog().regions[c.ref()]
+	if r == nil {
+		return nil
+	}
 	if h := c.node.fabricByID(r.ID); h != nil && h.fabric.Here() && foundedBy(r.founders, h.fabric) {
 		return h.fabric.Core().VisibleVector()
 	}

@@ -45,6 +45,7 @@ type regionDirectory struct {
 	founding  regionLocks // held while this location creates the first copy
 	joining   regionLocks // held while the members of a new region get a moment to copy it
 	purging   sync.Map    // the running purges of dropped regions, and those of filters that are done
+	peerSets  peerSets
 	// absent returns an empty stand-in for a parent that this machine does not have yet.
 	absent func() *fabric.Fabric
 	// routers choose the members for the calls of all machines. Only those of the leader are used.
@@ -54,8 +55,9 @@ type regionDirectory struct {
 // regionCatalog is an immutable snapshot of the regions in the directory.
 type regionCatalog struct {
 	version  uint64
-	seen     clock.Vector // commits of the system fabric that the catalog includes
-	planet   member.Table // all locations of the installation
+	seen     clock.Vector                   // commits of the system fabric that the catalog includes
+	planet   member.Table                   // all locations of the installation
+	latest   map[fabricName]listing.Listing // nil on a planet without replica sets
 	byParent map[fabricName][]regional.Info
 	dropped  map[fabricName][]string // by parent: the names of its dropped regions, which may be in use again
 	regions  map[regional.Ref]*listedRegion
@@ -116,19 +118,26 @@ func (d *regionDirectory) opened(h *hosted) {
 // observe invalidates the cached catalog when a commit changes the directory. A nil record means that anything may have changed.
 func (d *regionDirectory) observe(r *changelog.Record) {
 	if r == nil {
+		d.peerSets.version.Add(1)
 		d.version.Add(1)
 		return
 	}
+	changed := false
 	for i := range r.Transactions {
 		changes := r.Transactions[i].Changes
 		for j := range changes {
-			if name := changes[j].Name; name == fabricsCollection || name == locationsCollection {
-				if d.version.Add(1); len(d.node.shared.sets.get().sets) > 0 {
-					d.node.nudge() // another set may have made the change
-				}
-				return
+			name := changes[j].Name
+			if name == locationsCollection {
+				d.peerSets.version.Add(1)
 			}
+			changed = changed || name == fabricsCollection || name == locationsCollection
 		}
+	}
+	if !changed {
+		return
+	}
+	if d.version.Add(1); d.peerSets.exist() {
+		d.node.nudge() // another set may have made the change, or a scope may have moved
 	}
 }
 
@@ -153,6 +162,9 @@ func (d *regionDirectory) catalog() *regionCatalog {
 		return &regionCatalog{err: errNoDirectory}
 	}
 	d.fillCatalog(c, latest)
+	if len(d.endpointAddresses()) > 0 {
+		c.latest = latest
+	}
 	if err != nil {
 		d.node.log.Warn("requests for regions fail here until the directory can be read", "error", err)
 		c.err, c.retryAt = err, d.node.env.Clock.Monotonic()+catalogRetryInterval

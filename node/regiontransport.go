@@ -35,7 +35,7 @@ func (c *regionCall) send(ctx context.Context, location string) (body []byte, se
 			return nil, nil, err
 		}
 	}
-	reply, err := c.callLocation(ctx, mesh.Peer{Name: location, Address: n.regions.addressOf(m, systemVector)})
+	reply, err := c.callLocation(ctx, c.servingPeer(mesh.Peer{Name: location, Address: n.regions.addressOf(m, systemVector)}))
 	switch {
 	case err == nil:
 		return regioncall.DecodeReplySeen(regioncall.CutGuardReport(ctx, reply))
@@ -47,6 +47,14 @@ func (c *regionCall) send(ctx context.Context, location string) (body []byte, se
 		return nil, nil, regioncall.Declined("runs an older version")
 	}
 	return nil, nil, c.inDoubt("location " + location)
+}
+
+// servingPeer replaces a location by the replica set that runs the call there.
+func (c *regionCall) servingPeer(location mesh.Peer) mesh.Peer {
+	if len(c.node.regions.endpointAddresses()) == 0 {
+		return location
+	}
+	return c.node.regions.servingPeer(fabricName{c.Tenant, c.scope().Name}, location)
 }
 
 // callerVectors returns the version vectors that the receiver must catch up with.
@@ -142,7 +150,11 @@ func (d *regionDirectory) serveLocationCall(ctx context.Context, from string, me
 	}
 	ctx, guard := locationroute.WithGuard(ctx, c.Key)
 	body, err := c.run(ctx)
-	reply := regioncall.WithGuardReport(c.EncodeReplySeen(body, c.regionVector(), err), guard)
+	seen, unknown := c.servingVector(ctx, c.regionVector)
+	if unknown != nil && !isDeclined(err) {
+		err = c.inDoubt("another set")
+	}
+	reply := regioncall.WithGuardReport(c.EncodeReplySeen(body, seen, err), guard)
 	if len(reply) > mesh.MaxCall {
 		tooLarge := api.Fail(api.BadParameter, "the reply of region %q has more than %d bytes: ask for less, or ask a member", c.Region, mesh.MaxCall)
 		tooLarge.InDoubt = true

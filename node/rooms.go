@@ -24,7 +24,7 @@ func roomsOf(n *Node) func(tenant, name string) (*presence.Rooms, error) {
 }
 
 func (h *hosted) sendRoomFrame(to string, frame []byte) error {
-	return h.node.streams.SendBehind(to, mesh.Frame{Fabric: roomsPrefix + h.reg.ID, Class: mesh.Control, Payload: frame}, maxQueuedControlBytes)
+	return h.sendBehind(to, mesh.Frame{Fabric: roomsPrefix + h.reg.ID, Class: mesh.Control, Payload: frame}, maxQueuedControlBytes)
 }
 
 // heardOfRooms delivers a peer's presence frame to the fabric's rooms, on whichever machine runs the fabric.

@@ -140,6 +140,7 @@ func (l *setLinks) serve(conn *rpc.Conn) {
 	source := &copySource{set: s}
 	defer source.close()
 	source.handleCalls(conn)
+	s.handleMeshCalls(conn)
 	s.handleSystemCalls(conn)
 	handleSetCall(conn, callAttachSet, s.admit)
 	setAdmin{s.node}.handleCalls(conn)

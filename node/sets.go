@@ -4,6 +4,7 @@ import (
 	"context"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/selvedge-db/selvedge/api/machineroute"
@@ -22,6 +23,9 @@ import (
 //	setjoin.go        the start of a further set
 //	setsystem.go      its writes to the system fabric
 //	setregions.go     calls to the regions of other sets
+//	setrelay.go       calls of other locations
+//	peersets.go       the sets of other locations
+//	tenure.go         frames to and from those
 //	setpassive.go     passive copies
 //	setsource.go      the serving side of those
 //	setmove.go        moves, at their source
@@ -43,6 +47,8 @@ type replicaSet struct {
 	name   string
 	copies *physical.Store
 	links  setLinks
+
+	tenures atomic.Uint64 // the number of the last tenure
 
 	passives sync.Map   // fabricName to *passiveCopy
 	mu       sync.Mutex // held while a passive copy is added or removed

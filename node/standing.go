@@ -72,7 +72,7 @@ func (n *Node) watchStanding(ctx context.Context) {
 		asking.Wait()
 		for name, rounds := range rivals {
 			if rounds == rivalRounds {
-				n.rivalled(name)
+				n.rivalled(mesh.LocationOf(name))
 			}
 		}
 		if n.linkGrace.due(n.env.Clock.Monotonic()) {
@@ -120,8 +120,9 @@ func (n *Node) askStanding(ctx context.Context, peer string) (reply standingRepl
 	if err != nil {
 		return reply, err
 	}
+	peer = mesh.LocationOf(peer)
 	for _, id := range reply.Evicted {
-		if h := n.fabricByID(id); h != nil && h.fabric.Status().Self == request.Origins[id] {
+		if h := n.fabricByID(id); h != nil && !h.passive.Load() && h.fabric.Status().Self == request.Origins[id] {
 			h.mustEnd(replication.Rejected{Reason: replication.Evicted, Peer: peer,
 				Text: peer + " says: this incarnation was evicted; come back as a new one"})
 		}
@@ -147,23 +148,31 @@ func (h *hosted) mustEnd(r replication.Rejected) {
 }
 
 // answerStanding tells a location how its incarnations stand.
-func (n *Node) answerStanding(from string, body []byte) ([]byte, error) {
+func (n *Node) answerStanding(ctx context.Context, from string, body []byte) ([]byte, error) {
 	var request standingRequest
 	if err := json.Unmarshal(body, &request); err != nil {
 		return nil, &mesh.CallError{Code: "malformed", Message: err.Error()}
 	}
-	var reply standingReply
-	for id, origin := range request.Origins {
-		h := n.fabricByID(id)
-		if h == nil || h.fabric.Status().Members.StateOf(origin) < member.Evicting {
-			continue
-		}
-		reply.Evicted = append(reply.Evicted, id)
-		n.log.Warn("an evicted incarnation is alive and was told so", "fabric", id, "location", from, "origin", origin.String())
+	reply := standingReply{Evicted: evictedAmong(n, request.Origins)}
+	if n.sets != nil {
+		reply.Evicted = append(reply.Evicted, n.sets.evictedElsewhere(ctx, request.Origins)...)
+	}
+	for _, id := range reply.Evicted {
+		n.log.Warn("an evicted incarnation is alive and was told so", "fabric", id, "location", from, "origin", request.Origins[id].String())
 	}
 	if start := n.transport.StartOf(from); start != 0 && start != request.Start {
 		reply.Rival = true
 		n.log.Warn("two processes are one location", "location", from, "connected", fmt.Sprintf("%016x", start), "other", fmt.Sprintf("%016x", request.Start))
 	}
 	return json.Marshal(reply)
+}
+
+// evictedAmong returns the ids of the open fabrics from which the given incarnations were evicted.
+func evictedAmong(n *Node, origins map[string]clock.Origin) (ids []string) {
+	for id, origin := range origins {
+		if h := n.fabricByID(id); h != nil && h.fabric.Status().Members.StateOf(origin) >= member.Evicting {
+			ids = append(ids, id)
+		}
+	}
+	return ids
 }

@@ -21,6 +21,7 @@ type streamMemories struct{ byID sync.Map }
 // streamMemory is the connection state of one fabric.
 type streamMemory struct {
 	generation atomic.Uint32             // the last replication.Config.Generation given out
+	tenure     atomic.Uint64             // on a delegate: the number of the owner's tenure
 	confirmed  atomic.Bool               // fabric.Report.Confirmed of the machine that ran the fabric last
 	presence   presence.Mirror           // which clients of the peers are online in which channels (rooms)
 	refusal    atomic.Pointer[meshEvent] // a peer's last fatal refusal to replicate, as when this location was removed from the fabric
@@ -67,8 +68,8 @@ func (m *streamMemories) forget(id string) {
 }
 
 // down forgets the presence of a peer whose connection has ended.
-func (m *streamMemories) down(peer string) {
-	for _, entry := range m.byID.Range {
+func (m *streamMemories) down(id, peer string) {
+	if entry, ok := m.byID.Load(id); ok {
 		entry.(*streamMemory).presence.Down(peer)
 	}
 }

@@ -70,3 +70,13 @@ func (h Holder) Answer(ctx context.Context, from string, body []byte) ([]byte, e
 func decline(format string, args ...any) error {
 	return &mesh.CallError{Code: codeDeclined, Message: fmt.Sprintf(format, args...)}
 }
+
+// FabricOfCall returns the id of the fabric that a forwarding RPC names, or "" if it is malformed.
+func FabricOfCall(body []byte) string {
+	var c struct{ Fabric string }
+	_ = decode(body, &c) // Answer reports the error
+	return c.Fabric
+}
+
+// DeclineCall returns the error of a forwarding RPC that has not run, so that the caller asks another holder.
+func DeclineCall(reason string) error { return decline("%s", reason) }
