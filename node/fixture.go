@@ -25,6 +25,8 @@ import (
 type Fixture struct {
 	// Seams is optional, and must be set before the first location starts.
 	Seams Seams
+	// FullMesh, unless zero, is the largest fabric that the machines of StartMachine replicate without relays.
+	FullMesh int
 	// Hardware, unless nil, gives each machine of StartMachine its clock, network and disk.
 	Hardware func(Config) (env.Env, disk.FS)
 	// OnMoveStep, unless nil, is called at each step of a move between replica sets. If it returns true, the set's owner loses its store,

@@ -1,10 +1,13 @@
 package node
 
 import (
+	"context"
+
 	"github.com/selvedge-db/selvedge/dispatch"
 	"github.com/selvedge-db/selvedge/internal/env"
 	"github.com/selvedge-db/selvedge/mesh"
 	"github.com/selvedge-db/selvedge/node/machine"
+	"github.com/selvedge-db/selvedge/replication/plan"
 )
 
 // Seams lets a test in another package inject faults between the parts of an installation.
@@ -37,4 +40,23 @@ func (f *Fixture) wrapMachine(c machine.Config) machine.Config {
 		c.Env.Net, c.WrapTransport = f.Seams.WrapNet(c.Address, c.Env.Net), f.Seams.WrapTransport
 	}
 	return c
+}
+
+// SetFeatureLevel makes a machine report the level of an older version.
+func (*Fixture) SetFeatureLevel(c *Config, level uint32) { c.Machine.level = level }
+
+// Transport returns the transport of the owner of a location, or of a further set.
+func (f *Fixture) Transport(endpoint string) *mesh.Transport { return f.Owner(endpoint).transport }
+
+func (f *Fixture) linkShape() plan.Shape {
+	shape := plan.Default()
+	if f != nil && f.FullMesh > 0 {
+		shape.Mesh = f.FullMesh
+	}
+	return shape
+}
+
+// RunOn moves a scope to a machine of the set that serves it.
+func (f *Fixture) RunOn(ctx context.Context, endpoint, tenant, scope, machine string) error {
+	return f.Owner(endpoint).delegator.balancer.Move(ctx, tenant, scope, machine, true)
 }

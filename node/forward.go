@@ -128,7 +128,7 @@ func copiesUnderWay(n *Node) string {
 // markCopying flags the locations in list that are up but have no complete copy of a fabric. A location in this process is inspected
 // directly. For another, the replication link to it decides, because the directory lags by seconds. Without a link, its announcement in
 // the directory (in places) decides.
-func markCopying(n *Node, id string, places map[string]place, list []api.Location) []api.Location {
+func markCopying(n *Node, id string, endpointAt func(location string) string, places map[string]place, list []api.Location) []api.Location {
 	linked := map[string]bool{}
 	if h := n.fabricByID(id); h != nil {
 		for _, p := range h.runner().Status().Peers {
@@ -140,11 +140,12 @@ func markCopying(n *Node, id string, places map[string]place, list []api.Locatio
 	for i := range list {
 		l := &list[i]
 		copying, known := linked[l.Name]
-		if local := n.inProcess(l.Name); local != nil {
+		endpoint := endpointAt(l.Name)
+		if local := n.ownerInProcess(endpoint); local != nil {
 			replica := local.fabricByID(id)
 			copying = replica == nil || replica.isCopying()
 		} else if !known {
-			copying = slices.Contains(strings.Fields(places[l.Name].Copying), id)
+			copying = slices.Contains(strings.Fields(places[endpoint].Copying), id)
 		}
 		l.Copying = copying && l.State == "up"
 	}
@@ -153,5 +154,16 @@ func markCopying(n *Node, id string, places map[string]place, list []api.Locatio
 
 // listedLocations returns a fabric's locations from its directory entry l. It is for fabrics whose own membership list is not stored here.
 func listedLocations(n *Node, l listing.Listing) []api.Location {
-	return markCopying(n, l.ID, n.places(), slices.DeleteFunc(n.AllLocations(), func(at api.Location) bool { return !l.Locations[at.Name] }))
+	list := slices.DeleteFunc(n.AllLocations(), func(at api.Location) bool { return !l.Locations[at.Name] })
+	endpoints := n.regions.endpointsOf(fabricName{l.Tenant, l.Name})
+	endpointAt := func(location string) string { return endpoints.at(location).name }
+	if endpoints.addresses != nil {
+		peers := n.streams.Peers()
+		for i := range list {
+			if at := &list[i]; at.State != "evicting" {
+				at.State = cmp.Or(streamState(peers, endpointAt(at.Name)), at.State)
+			}
+		}
+	}
+	return markCopying(n, l.ID, endpointAt, n.places(), list)
 }

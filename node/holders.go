@@ -1,6 +1,8 @@
 package node
 
 import (
+	"cmp"
+
 	"github.com/selvedge-db/selvedge/api"
 	"github.com/selvedge-db/selvedge/mesh"
 )
@@ -26,13 +28,15 @@ func holders(n *Node, tenant, name string) ([]api.Near, error) {
 		list = listedLocations(n, l)
 	}
 	here := mesh.Place{ID: n.cfg.Location.Name, Latitude: n.cfg.Location.Latitude, Longitude: n.cfg.Location.Longitude}
+	endpoints := n.regions.endpointsOf(fabricName{tenant, name})
 	out := make([]api.Near, len(list))
 	for i, l := range list {
 		out[i].Location = l
 		if l.Local {
 			continue
 		}
-		trip := n.transport.Links().Link(here.ID, l.Name).RoundTrip
+		links := n.transport.Links()
+		trip := cmp.Or(links.Link(n.cfg.endpoint(), endpoints.at(l.Name).name).RoundTrip, links.Link(here.ID, l.Name).RoundTrip)
 		if trip == 0 { // not measured yet
 			trip = mesh.RoundTrip(here, mesh.Place{ID: l.Name, Latitude: l.Latitude, Longitude: l.Longitude})
 		}

@@ -362,7 +362,7 @@ func (n *Node) OnUp(peer mesh.PeerInfo) {
 		h.notePeer(&endpoints, peer.Name, true)
 	}
 	if n.shared.links == nil { // where links are emulated their changes are told
-		n.note(api.EventInfo, "heal", "", "the stream to %s is up", peer.Name)
+		n.note(api.EventInfo, "heal", "", "the stream to %s is up", describePeer(peer.Name))
 	}
 }
 
@@ -384,11 +384,12 @@ func (n *Node) OnFrame(peer string, frame mesh.Frame) {
 // OnDown tells that the stream to a peer is gone.
 func (n *Node) OnDown(peer string, err error) {
 	n.founder.wake()
+	needed := peer == mesh.LocationOf(peer) && !n.sets.isFurther() // other streams end when their last scope has moved
 	for _, h := range n.all() {
-		h.lose(peer)
+		needed = h.lose(peer) || needed
 	}
-	if n.shared.links == nil && n.ctx.Err() == nil {
-		n.note(api.EventWarn, "cut", "", "the stream to %s is gone: %v", peer, err)
+	if needed && n.shared.links == nil && n.ctx.Err() == nil {
+		n.note(api.EventWarn, "cut", "", "the stream to %s is gone: %v", describePeer(peer), err)
 	}
 }
 

@@ -190,11 +190,7 @@ func (n *Node) LiveState(tenant, name string) (api.MeshState, error) {
 	out.Locations, out.Links = slices.Clone(out.Locations), slices.Clone(out.Links)
 	for i := range out.Locations {
 		l := &out.Locations[i]
-		other := n.inProcess(l.Name)
-		if other == nil {
-			continue
-		}
-		if oh := servingPeer(other, h.reg).fabricByID(h.reg.ID); oh != nil {
+		if oh := h.inProcessAt(l.Name); oh != nil {
 			commits, applied := oh.counted()
 			l.Live.Commits, l.Live.Applied = &commits, &applied
 		}
@@ -205,7 +201,7 @@ func (n *Node) LiveState(tenant, name string) (api.MeshState, error) {
 	}
 	for i := range out.Links {
 		l := &out.Links[i]
-		l.State = n.transport.Links().Link(l.From, l.To).State()
+		l.State = h.linkBetween(l.From, l.To).State()
 		entries, known := delivered[[2]string{l.From, l.To}]
 		if known || n.inProcess(l.To) != nil {
 			l.Live.Delivered = &entries
@@ -276,18 +272,11 @@ func (n *Node) Delivered(tenant, name string) ([]api.Delivery, error) {
 }
 
 func (n *Node) deliveries(h *hosted) []api.Delivery {
-	nodes := []*Node{n}
-	if n.shared.nodes != nil {
-		nodes = n.shared.nodes()
-	}
 	var out []api.Delivery
 	_, members := h.fabric.Known()
 	listed := map[string]int{} // where in out, by the location that a delivery is from
-	for _, to := range nodes {
-		th := servingPeer(to, h.reg).fabricByID(h.reg.ID)
-		if th == nil {
-			continue
-		}
+	for _, th := range h.allInProcess() {
+		to := th.node
 		self := th.registered.Load().Self
 		clear(listed)
 		for _, a := range th.fabric.Arrivals() {

@@ -20,7 +20,6 @@ import (
 	"github.com/selvedge-db/selvedge/node/machine"
 	"github.com/selvedge-db/selvedge/node/renewal"
 	"github.com/selvedge-db/selvedge/replication"
-	"github.com/selvedge-db/selvedge/replication/plan"
 	"github.com/selvedge-db/selvedge/store/kv/pebble"
 )
 
@@ -47,7 +46,7 @@ func startMachineOn(ctx context.Context, cfg Config, e env.Env, fs disk.FS) (*Ma
 		return nil, fmt.Errorf("%w: %s", ErrConfiguration, problems[0])
 	}
 	// These resources outlive changes of leader. notables holds recent events for operators, and pages serves the web console and documentation.
-	s := shared{env: e, fs: fs, notables: newNotables(e.Clock), plans: replication.NewPlans(plan.Default()), pages: sync.OnceValues(pages)}
+	s := shared{env: e, fs: fs, notables: newNotables(e.Clock), plans: replication.NewPlans(cfg.Fixture.linkShape()), pages: sync.OnceValues(pages)}
 	var err error
 	// The mesh is the network between locations. Its certificate authority is derived from the key only once, because that takes longer than a
 	// change of leader.

@@ -245,7 +245,16 @@ func (h *hosted) heard() map[string]bool {
 			out[location] = out[location] || p.State == "up"
 		}
 	}
-	for _, m := range h.runner().Status().Members {
+	if h.isStale() {
+		return out
+	}
+	status := h.runner().Status()
+	if h.passive.Load() { // the serving set has the streams
+		for _, p := range status.Peers {
+			out[p.Name] = out[p.Name] || p.Connected
+		}
+	}
+	for _, m := range status.Members {
 		out[m.Name] = out[m.Name] || m.Silent >= 0 && m.Silent < livenessTimeoutMs // Silent is the age of its last report, or -1
 	}
 	return out

@@ -344,7 +344,7 @@ func (n *Node) locationsOf(h *hosted) []api.Location {
 		}
 		out = append(out, l)
 	}
-	return markCopying(n, h.reg.ID, places, out)
+	return markCopying(n, h.reg.ID, h.endpointAt, places, out)
 }
 
 // inProcess finds a location of this process.
@@ -392,7 +392,7 @@ func (n *Node) MeshState(tenant, name string) (api.MeshState, error) {
 // linksOf lists the links between a fabric's members, those that are not up among them: in a process with several
 // locations all of them, else those that begin here: what others have not sent yet only they know.
 func (n *Node) linksOf(h *hosted) []api.Link {
-	self, links, lags := n.cfg.Location.Name, n.transport.Links(), n.lagsOf(h)
+	self, lags := n.cfg.Location.Name, n.lagsOf(h)
 	var names []string
 	for _, m := range h.fabric.Status().Members.Counted() {
 		names = append(names, m.Name)
@@ -402,12 +402,12 @@ func (n *Node) linksOf(h *hosted) []api.Link {
 	var out []api.Link
 	few := wantedLinks(n) != nil
 	for _, from := range names {
-		dialled := peerNames(n.inProcess(from))
+		dialled := peerNames(n.ownerInProcess(h.endpointAt(from)))
 		for _, to := range names {
-			if from == to || n.shared.nodes == nil && from != self || few && !dialled[to] {
+			if from == to || n.shared.nodes == nil && from != self || few && !dialled[h.endpointAt(to)] {
 				continue
 			}
-			l, lag := links.Link(from, to), lags[[2]string{from, to}]
+			l, lag := h.linkBetween(from, to), lags[[2]string{from, to}]
 			link := api.Link{From: from, To: to, State: l.State(), OneWayMs: ms(l.OneWay), RTTMs: ms(l.RoundTrip),
 				LagEntries: lag.entries, LagBytes: lag.bytes, LagMs: lag.ms}
 			if l.OneWay == 0 {
@@ -430,19 +430,11 @@ type lag struct {
 // lagsOf measures the lag of each link that ends or begins at a location of this process.
 func (n *Node) lagsOf(h *hosted) map[[2]string]lag {
 	out := map[[2]string]lag{}
-	nodes := []*Node{n}
-	if n.shared.nodes != nil {
-		nodes = n.shared.nodes()
-	}
-	for _, other := range nodes {
-		oh := servingPeer(other, h.reg).fabricByID(h.reg.ID)
-		if oh == nil {
-			continue
-		}
+	for _, oh := range h.allInProcess() {
 		status := oh.runner().Status()
 		for _, p := range status.Peers {
 			entries, bytes := oh.fabric.Behind(p.Applied)
-			out[[2]string{other.cfg.Location.Name, p.Name}] = lag{entries: entries, bytes: bytes, ms: oh.age(p.Applied)}
+			out[[2]string{oh.node.cfg.Location.Name, p.Name}] = lag{entries: entries, bytes: bytes, ms: oh.age(p.Applied)}
 		}
 	}
 	return out

@@ -21,7 +21,7 @@ import (
 
 // Once a location has a second replica set, the directory has a record of each:
 //
-//	_locations/LOCATION.SET   {name, url, mesh, machines, id, peers, draining}
+//	_locations/LOCATION.SET   {name, url, mesh, machines, id, peers, copying, draining}
 //
 // The listing of a scope names its set (listing.Assignment). Without that, it belongs to the first.
 
@@ -31,18 +31,19 @@ type setRecord struct {
 	ID                  string // tells the set from an earlier one of its name
 	Peers               string // the addresses at which other machines reach its machines, separated by spaces
 	Draining            bool   // only an operator writes it
+	Copying             string // as in place; empty for the first set
 }
 
 func (r setRecord) document(key string) value.Value {
 	return value.Object().With("name", value.String(key)).With("url", value.String(r.URL)).With("mesh", value.String(r.Mesh)).
-		With("machines", value.String(r.Machines)).With("id", value.String(r.ID)).With("peers", value.String(r.Peers))
+		With("machines", value.String(r.Machines)).With("id", value.String(r.ID)).With("peers", value.String(r.Peers)).With("copying", value.String(r.Copying))
 }
 
 func setRecordOf(doc value.Value) setRecord {
 	text := func(name string) string { v, _ := doc.Get(name); return v.Str() }
 	draining, _ := doc.Get("draining")
 	return setRecord{URL: text("url"), Mesh: text("mesh"), Machines: text("machines"), ID: text("id"), Peers: text("peers"),
-		Draining: draining.Bool()}
+		Copying: text("copying"), Draining: draining.Bool()}
 }
 
 // readSets returns the replica sets of a location by name. A location that has had only one has none.
@@ -175,8 +176,12 @@ func (s *replicaSet) record() (setRecord, error) {
 	slices.Sort(peers)
 	id, _, err := n.registry.identity()
 	earlier := n.regions.setCatalog().sets[s.name]
-	return setRecord{URL: n.URL(), Mesh: n.cfg.Mesh.Advertise, Machines: n.shared.owned.meshAddresses(earlier.Machines), ID: id.SetID, Peers: strings.Join(peers, " "),
-		Draining: earlier.Draining}, err
+	r := setRecord{URL: n.URL(), Mesh: n.cfg.Mesh.Advertise, Machines: n.shared.owned.meshAddresses(earlier.Machines), ID: id.SetID, Peers: strings.Join(peers, " "),
+		Draining: earlier.Draining}
+	if s.isFurther() {
+		r.Copying = copiesUnderWay(n)
+	}
+	return r, err
 }
 
 // announce updates the record of this set, if the location has several.

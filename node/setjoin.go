@@ -53,6 +53,8 @@ func (s *replicaSet) admit(ctx context.Context, r attachSetRequest) (attachSetRe
 		return reply, nil
 	case !known && len(sets) >= maxSets:
 		return reply, api.Fail(api.Refused, "a location has at most %d sets", maxSets)
+	case len(sets) == 0 && feature.Lacks(system.fabric.FeatureLevel(), feature.Sets):
+		return reply, api.Fail(api.Refused, "a location runs a version without replica sets: upgrade all locations, then start set %s again", r.Set)
 	case len(sets) == 0:
 		if err := system.fabric.Require(ctx, feature.Sets); err != nil {
 			return reply, err
@@ -154,6 +156,7 @@ func (s *replicaSet) openScopes(ctx context.Context) error {
 		}
 	}
 	n.introducePeers()
+	n.go_(s.followClocks)
 	return nil
 }
 

@@ -202,6 +202,7 @@ func (p *passiveCopy) activate(ctx context.Context) error {
 		return n.delegator.restartOnError(err)
 	}
 	s.passives.CompareAndDelete(reg.name(), p)
+	n.introducePeers() // replication does not wait for the directory
 	n.cfg.Fixture.reachMoveStep(n, stepServing)
 	title, tenant := h.titled()
 	n.log.Info("a fabric has moved to this set", "fabric", reg.ID)

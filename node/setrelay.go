@@ -54,6 +54,7 @@ func cutHead(message []byte, head any) (body []byte, err error) {
 
 func (s *replicaSet) handleMeshCalls(conn *rpc.Conn) {
 	conn.Handle(callRelay, s.serveRelayed)
+	handleSetCall(conn, callClocks, s.peerClocks)
 	handleSetCall(conn, callEvicted, func(_ context.Context, origins map[string]clock.Origin) ([]string, error) {
 		return evictedAmong(s.node, origins), nil
 	})
@@ -87,7 +88,13 @@ func (s *replicaSet) answer(ctx context.Context, c relayedCall) ([]byte, error) 
 	for ; ; c.Hops++ {
 		scope, set := s.setFor(ctx, &c)
 		if set == "" {
-			return n.answerHere(ctx, c.From, c.Method, c.body)
+			reply, err := n.answerHere(ctx, c.From, c.Method, c.body)
+			if scope.Name == "" || !c.mayHaveMissedScope(err) {
+				return reply, err
+			}
+			if set = n.routes.OtherSet(scope); set == "" {
+				return reply, err
+			}
 		}
 		if c.Hops >= maxRelayHops || c.Hops > 1 && env.Sleep(ctx, n.env.Clock, copyPollInterval) != nil {
 			return c.decline(scope.Name + " is moving to another set: repeat the request")
@@ -110,6 +117,11 @@ func (s *replicaSet) answer(ctx context.Context, c relayedCall) ([]byte, error) 
 		}
 		return reply, err
 	}
+}
+
+// mayHaveMissedScope reports whether the outcome could be that of a scope which has just moved away. A leave succeeds without its scope.
+func (c *relayedCall) mayHaveMissedScope(err error) bool {
+	return hasCode(err, cluster.CodeNoFabric) || c.Method == methodLeaveCheck || c.Method == methodLeave || c.Method == methodLeaveForced
 }
 
 // decline tells the caller that the call has not run.

@@ -24,6 +24,7 @@ import (
 //	setsystem.go      its writes to the system fabric
 //	setregions.go     calls to the regions of other sets
 //	setrelay.go       calls of other locations
+//	setclocks.go      their clocks
 //	peersets.go       the sets of other locations
 //	tenure.go         frames to and from those
 //	setpassive.go     passive copies

@@ -100,8 +100,14 @@ func (s *peerSession) reset(h *hosted, endpoint string, number uint64) {
 	s.setTarget(h, endpoint, number)
 }
 
-// endpointAt returns the set that serves the scope at another location, as far as this one knows.
+// endpointAt returns the set that serves the scope at a location, as far as this one knows.
 func (h *hosted) endpointAt(location string) string {
+	if h.reg.Name == systemID {
+		return location
+	}
+	if location == h.node.cfg.Location.Name && !h.passive.Load() {
+		return h.node.cfg.endpoint()
+	}
 	if s := h.tenure.find(location); s != nil {
 		return s.target.Load().endpoint
 	}
@@ -112,7 +118,7 @@ func (h *hosted) endpointAt(location string) string {
 // notePeer follows the directory for the location of a peer, and begins a session if the peer is up and serves the scope.
 func (h *hosted) notePeer(endpoints *scopeEndpoints, peer string, isUp bool) {
 	location := mesh.LocationOf(peer)
-	if endpoints.addresses == nil && h.tenure.find(location) == nil {
+	if !endpoints.listing.Locations[location] && h.tenure.find(location) == nil {
 		if isUp && peer == location {
 			h.up(location, false)
 		}
@@ -138,14 +144,20 @@ func (h *hosted) notePeer(endpoints *scopeEndpoints, peer string, isUp bool) {
 	}
 }
 
-// lose ends the session that used the stream to a peer.
-func (h *hosted) lose(peer string) {
-	s := h.session(mesh.LocationOf(peer))
+// lose ends the session that used the stream to a peer, and reports whether there was one.
+func (h *hosted) lose(peer string) bool {
+	s := h.tenure.find(mesh.LocationOf(peer))
+	if s == nil {
+		h.down(peer)
+		return false
+	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.target.Load().endpoint == peer {
-		s.reset(h, peer, 0)
+	if s.target.Load().endpoint != peer {
+		return false
 	}
+	s.reset(h, peer, 0)
+	return true
 }
 
 // receive delivers a frame, unless it belongs to an earlier tenure of either end. A frame of a later one resets the session.

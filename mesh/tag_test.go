@@ -1,0 +1,16 @@
+package mesh
+
+import "testing"
+
+func TestTagFormat(t *testing.T) {
+	t.Parallel()
+	const id = "demo:shop:g1"
+	for sample, tag := range map[string]Tag{id: {}, id + "\x00\x03\xac\x02\x00": {Epoch: 3, From: 300}, id + "\x00\x00\x00\x07": {To: 7}} {
+		if gotID, got := CutTag(sample); tag.AppendTo(id) != sample || gotID != id || got != tag {
+			t.Errorf("%q: read as %q %+v, written as %q", sample, gotID, got, tag.AppendTo(id))
+		}
+	}
+	if got, _ := CutTag(id + "\x00\x03"); got == id {
+		t.Error("a frame with half a tag reaches its fabric")
+	}
+}
