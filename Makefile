@@ -208,6 +208,7 @@ bench-go: bench/peers/testdata/zod/$(INSTALLED)
 
 sim: build
 	$(BIN) sim --seeds $(SEEDS) --locations $(LOCATIONS)
+	$(BIN) sim --sets --seeds $(SEEDS) --duration 10s
 
 # Kills locations while pipelines run, 20 times.
 pipeline-kills:

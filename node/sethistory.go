@@ -99,13 +99,3 @@ func (r *notables) relay(from *setReport) {
 		}
 	}
 }
-
-// servingPeer returns the Node of this process that serves a scope at the location of n.
-func servingPeer(n *Node, scope named) *Node {
-	if n.shared.node != nil && n.started.Load() && n.sets.hasOthers() {
-		if serving := n.shared.node(endpointOf(n.cfg.Location.Name, n.ServingSet(scope.Tenant, scope.Name))); serving != nil {
-			return serving
-		}
-	}
-	return n
-}
