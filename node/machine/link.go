@@ -44,8 +44,9 @@ const (
 
 type hello struct {
 	Kind streamKind `json:"kind"`
-	To   string     `json:"to,omitempty"` // the expected member's ID; empty accepts any machine
-	From string     `json:"from"`         // the address of the caller
+	To   string     `json:"to,omitempty"`  // the expected member's ID; empty accepts any machine
+	From string     `json:"from"`          // the address of the caller
+	Set  string     `json:"set,omitempty"` // the caller's, as in About
 	// Client and Certificates describe the client connection that the stream proxies.
 	Client       string   `json:"client,omitempty"`
 	Certificates [][]byte `json:"certificates,omitempty"`
@@ -135,7 +136,7 @@ func (l *link) dial(ctx context.Context, to replicated.Member, h hello) (*tls.Co
 	}
 	inTime := context.AfterFunc(ctx, func() { _ = raw.Close() })
 	var refusal string
-	h.To, h.From = to.ID, l.cfg.Address
+	h.To, h.From, h.Set = to.ID, l.cfg.Address, l.cfg.About.Set
 	if err = writeMessage(conn, h); err == nil {
 		err = readMessage(conn, &refusal)
 	}
@@ -192,7 +193,7 @@ func (l *link) handshake(ctx context.Context, raw net.Conn) (net.Conn, *connQueu
 }
 
 func (l *link) noteCaller(h *hello) {
-	if nameOf(h.To) != l.cfg.Name {
+	if nameOf(h.To) != l.cfg.Name || h.Set != l.cfg.About.Set { // other sets poll this machine too, but have no Raft group for it
 		return
 	}
 	select {
