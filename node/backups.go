@@ -33,7 +33,7 @@ type backups struct {
 func openBackups(cfg *Config, db *store, e env.Env, log *slog.Logger) (_ *backups, err error) {
 	b, c := &backups{cfg: cfg, net: e.Net, log: log, unrecorded: db.writer}, cfg.Backup
 	if c.To != "" {
-		if b.repository, b.bucket, err = c.ObjectStore.open(c.To, cfg.Location.Name, cfg.Encryption, e.Net); err != nil {
+		if b.repository, b.bucket, err = c.ObjectStore.open(c.To, cfg.endpoint(), cfg.Encryption, e.Net); err != nil {
 			return nil, fmt.Errorf("%w: backup: %w", ErrConfiguration, err)
 		}
 	}
@@ -109,7 +109,7 @@ func (b *backups) snapshot(ctx context.Context, address string) error {
 	to := b.repository
 	if to == nil || a != b.bucket.Address {
 		var bucket *s3.Bucket
-		if to, bucket, err = b.cfg.Backup.ObjectStore.open(address, b.cfg.Location.Name, b.cfg.Encryption, b.net); err != nil {
+		if to, bucket, err = b.cfg.Backup.ObjectStore.open(address, b.cfg.endpoint(), b.cfg.Encryption, b.net); err != nil {
 			return api.Fail(api.Refused, "the location is not set up for an object store: %v", err).
 				WithHelp("The location uploads the backup itself. Add the setting to the configuration of `selvedge serve`, and restart it.")
 		}

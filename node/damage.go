@@ -79,6 +79,11 @@ type (
 // Verify checks every file of a backup, or of the data folder of a stopped location. It
 // changes nothing. progress, if set, receives the bytes checked so far.
 func Verify(ctx context.Context, folder string, e EncryptionConfig, progress func(done, total int64)) (Verification, error) {
+	if sets, err := setsOfFolder(folder); err != nil {
+		return Verification{}, err
+	} else if sets != nil {
+		return verifySets(ctx, folder, sets, e, progress)
+	}
 	exists, err := disk.Exists(disk.Real(), filepath.Join(folder, pebble.FormatFile))
 	if err == nil && !exists {
 		err = fmt.Errorf("%s is neither a backup nor a data folder of a location: it holds no %s", folder, pebble.FormatFile)

@@ -2,10 +2,12 @@ package node
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"net/http"
+	"slices"
 
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/fabric/layout"
@@ -36,6 +38,11 @@ type IsolatedCopy struct {
 // later backup r.Newest.
 func (r Restorer) OpenIsolated(ctx context.Context, tenant, database string) (_ *IsolatedCopy, err error) {
 	name := fabricName{tenant, database}
+	if several, err := r.resolveSet(ctx); err != nil {
+		return nil, err
+	} else if several {
+		return r.isolateFromSets(ctx, name)
+	}
 	// Alone keeps the restored location from resuming replication with the others. r.Plan, if set, says which snapshot and log to download.
 	if r.Alone, r.isolated = true, &name; r.Plan != nil {
 		r.Encryption = EncryptionConfig{Key: NewEncryptionKey()} // a throwaway key: files left by a killed process are unreadable
@@ -53,7 +60,7 @@ func (r Restorer) OpenIsolated(ctx context.Context, tenant, database string) (_ 
 	if err != nil {
 		return nil, err
 	}
-	cfg.Location.Name, err = newRegistry(db).keepOnly(name)
+	cfg.Location.Name, err = newRegistry(db).keepOnly(name, r.leastRole)
 	if err = errors.Join(err, db.Close()); err != nil {
 		return nil, err
 	}
@@ -100,10 +107,17 @@ func prefixesOf(ctx context.Context, p *backup.Plan, selects func(registration) 
 }
 
 // keepOnly unregisters the fabrics that the named one does not need, and returns the name of the location.
-func (r registry) keepOnly(name fabricName) (location string, err error) {
+func (r registry) keepOnly(name fabricName, least copyRole) (location string, err error) {
 	regs, err := r.fabrics()
 	if err != nil {
 		return "", err
+	}
+	qualifies := func(reg registration) bool { return reg.name() == name && cmp.Or(reg.Role, roleServing) >= least }
+	if least != roleNone && !slices.ContainsFunc(regs, qualifies) {
+		return "", errOtherSet
+	}
+	if !slices.ContainsFunc(regs, func(reg registration) bool { return reg.ID == systemID }) {
+		return "", errors.New("the fabric _system was being copied at the time of the backup: use another time or location")
 	}
 	found, batch := false, r.db.NewBatch()
 	for _, reg := range regs {

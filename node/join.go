@@ -72,7 +72,7 @@ func (n *Node) openPlanet(ctx context.Context) error {
 		if reg.ID != systemID && reg.Self == 0 && !reg.Passive {
 			continue // reconciling joins it, and does not hold up the others
 		}
-		if err := n.resume(ctx, reg); err != nil {
+		if err := n.resumeAtStart(ctx, reg); err != nil {
 			return err
 		}
 	}

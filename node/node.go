@@ -359,6 +359,9 @@ func (n *Node) openStore() error {
 	if n.sets, err = openReplicaSet(n); err != nil {
 		return err
 	}
+	if err := n.sets.beginRecovery(id, n.cfg.Data); err != nil {
+		return err
+	}
 	journal := openKeyJournal(n.registry, n.env, n.log)
 	n.regions.routers.UseJournal(journal)
 	n.go_(journal.run)

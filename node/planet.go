@@ -470,11 +470,25 @@ func (n *Node) refusal(err error) error {
 
 // Backup writes a consistent copy of the store to a folder or an object store, and verifies it. That may take longer than the deadline of a request.
 func (n *Node) Backup(_ context.Context, folder string) error {
+	if n.sets.hasOthers() {
+		return n.sets.backUpAll(n.ctx, folder)
+	}
+	return n.backUpStore(folder)
+}
+
+func (n *Node) checkNewFolder(folder string) error {
+	if there, err := disk.Exists(n.shared.fs, folder); err != nil || there {
+		return api.Fail(api.BadParameter, "folder %s exists already, or cannot be reached: a backup needs a new one", folder)
+	}
+	return nil
+}
+
+func (n *Node) backUpStore(folder string) error {
 	if s3.IsURL(folder) {
 		return n.backups.snapshot(n.ctx, folder)
 	}
-	if there, err := disk.Exists(n.shared.fs, folder); err != nil || there {
-		return api.Fail(api.BadParameter, "folder %s exists already, or cannot be reached: a backup needs a new one", folder)
+	if err := n.checkNewFolder(folder); err != nil {
+		return err
 	}
 	began := n.guard.trusted.WallMs()
 	err := n.db.Backup(n.ctx, folder)
@@ -497,6 +511,10 @@ func (n *Node) Health() api.Health {
 		if !slices.Contains(h.Reasons, reason) {
 			h.Reasons = append(h.Reasons, reason)
 		}
+	}
+	if reason := n.sets.recoveryReason(); reason != "" {
+		h.Ready = false
+		because(cmp.Or(n.elections.waitReason(), reason))
 	}
 	if !n.started.Load() {
 		h.Ready = false

@@ -31,6 +31,8 @@ type registration struct {
 	Peers []mesh.Peer `json:"peers,omitempty"`
 	// Restored says that the data came from a backup, so that it needs a new incarnation.
 	Restored bool `json:"restored"`
+	// Role is valid while Restored is set, in a location of several replica sets.
+	Role copyRole `json:"role,omitempty"`
 	// Erasures is set while a restored region has neither rejoined nor continued.
 	Erasures *deferredErasures `json:"erasures,omitempty"`
 	// Backup describes a restored region with one member as it was before the restore applied erasures, which makes it look new.
@@ -64,6 +66,8 @@ type identityRecord struct {
 	// SetID and Planet are set in a further replica set, whose Location is its mesh.Endpoint. See attachSetRequest.
 	SetID  string `json:"setID,omitempty"`
 	Planet string `json:"planet,omitempty"`
+	// RestoredSet says that the store is from the backup of one replica set of several, and has scopes to open. See setRecovery.
+	RestoredSet bool `json:"restoredSet,omitempty"`
 	// Regions says that a fabric here has had regions. It is stored as regionsMark after Location.
 	Regions bool `json:"-"`
 }

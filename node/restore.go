@@ -46,6 +46,16 @@ type Restorer struct {
 	Newest func(context.Context) (*backup.Plan, error)
 	// OnRegion, if set, receives a report on the erasures in each region of the backup.
 	OnRegion func(RestoredRegion)
+	// Set selects one replica set of a location that has several. Without it, each set gets the data folder Data/NAME.
+	Set string
+	// OnSet, if set, receives each of those folders when it is complete. plan is nil if Backup is a folder.
+	OnSet func(set, data string, plan *backup.Plan)
+
+	histories   map[string]*backup.Repository // by set; see UseRepository
+	point       backup.Point
+	onOtherSets func([]string) error // see checkSets
+	complete    map[fabricName]bool  // the fabrics of all sets so far; nil for a single store
+	leastRole   copyRole             // that the fabric of an IsolatedCopy must have
 
 	filter backup.Filter // selects the keys of Plan to restore
 	// isolated is set for a temporary restore of one fabric or region (IsolatedCopy). The filter may have left out parts of the others.
@@ -66,6 +76,11 @@ func Restore(ctx context.Context, folder, data string, alone bool, e EncryptionC
 // Run copies the backup and verifies the copy. It returns the unreadable ends of log or manifest files that were discarded.
 // If it fails, it removes what it has copied, except for a download, which the next Run resumes.
 func (r Restorer) Run(ctx context.Context) (discarded []Tail, err error) {
+	if several, err := r.resolveSet(ctx); err != nil {
+		return nil, err
+	} else if several {
+		return r.runSets(ctx)
+	}
 	fs := disk.Real()
 	present, err := fs.List(r.Data)
 	if present = withoutLostAndFound(present); !isUnfinishedRestore(present) {
@@ -187,6 +202,9 @@ func (r Restorer) markRestored(ctx context.Context, data string) error {
 	db, err := r.Encryption.openKeyed(data, pebble.Options{})
 	if err != nil {
 		return err
+	}
+	if err := r.detachCopies(newRegistry(db)); err != nil {
+		return errors.Join(err, db.Close())
 	}
 	err = disk.Real().RemoveAll(filepath.Join(r.Data, newestFolder)) // a killed attempt has lost its key
 	if err = errors.Join(err, backup.DiscardJournal(db), r.markFabrics(newRegistry(db)), replicated.Detach(db)); err == nil {

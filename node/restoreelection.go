@@ -145,6 +145,9 @@ func (e *restoreElections) serve(from string, body []byte) ([]byte, error) {
 		return nil, &mesh.CallError{Code: "malformed", Message: err.Error()}
 	}
 	own := e.emptyReport(caller.Fabric)
+	if own.Pending = caller.Fabric != systemID && e.node.sets.isUndecided(); own.Pending { // any set may have the backup
+		return json.Marshal(own)
+	}
 	if h := e.node.fabricByID(caller.Fabric); h != nil {
 		own.Copy = election.CopyOf(h.fabric.Known())
 	}

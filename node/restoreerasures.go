@@ -98,7 +98,7 @@ func (r Restorer) applyErasures(ctx context.Context, db *pebble.DB, folder strin
 		_, listed := r.Erasures[g.name]
 		return listed && !temporary
 	}
-	later, err := r.laterErasures(ctx, slices.DeleteFunc(slices.Clone(regions), skipsNewestBackup))
+	later, err := r.laterErasuresOfSets(ctx, slices.DeleteFunc(slices.Clone(regions), skipsNewestBackup))
 	if err != nil {
 		return fmt.Errorf("read the erasures from the newest state of the backup: %w; give them with --erasures", err)
 	}

@@ -8,6 +8,7 @@ import (
 	"github.com/selvedge-db/selvedge/cluster/listing"
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/internal/env"
+	"github.com/selvedge-db/selvedge/mesh"
 )
 
 // markFabrics flags each fabric of a restored store, so that the location takes a new replica id in it at startup. A
@@ -20,11 +21,20 @@ func (r Restorer) markFabrics(restored registry) error {
 		return err
 	}
 	var system *fabric.Core
-	complete := map[fabricName]bool{}
+	complete := r.complete
+	if complete == nil {
+		complete = map[fabricName]bool{}
+	}
 	for _, reg := range regs {
 		core, err := fabric.OpenCore(restored.db, fabric.Options{Number: reg.Number, Random: env.Real().Rand.Uint64})
+		if reg.Passive { // the system fabric of a further set, which the start replaces
+			if err == nil && len(core.Members().Counted()) > 0 {
+				system = core
+			}
+			continue
+		}
 		hasData := err != nil || len(core.Members().Counted()) > 0 // a fabric that does not open is repaired or reported at startup
-		complete[fabricName{reg.Tenant, reg.Name}] = hasData && reg.Self != 0
+		complete[reg.name()] = complete[reg.name()] || hasData && reg.Self != 0
 		reg.Restored, reg.Alone, reg.Planet = true, r.Alone, nil
 		switch {
 		case reg.ID == systemID && hasData && err == nil:
@@ -45,12 +55,13 @@ func (r Restorer) markFabrics(restored registry) error {
 	if err != nil || system == nil || r.OnMissing == nil {
 		return err
 	}
-	return r.reportMissing(system, id.Location, complete)
+	return r.reportMissing(system, id, complete)
 }
 
 // reportMissing calls OnMissing for each expected fabric without a complete copy. It reads the system fabric's list of all
 // fabrics, because a location that has just joined has not registered its fabrics yet.
-func (r Restorer) reportMissing(system *fabric.Core, location string, complete map[fabricName]bool) error {
+func (r Restorer) reportMissing(system *fabric.Core, id identityRecord, complete map[fabricName]bool) error {
+	location := mesh.LocationOf(id.Location)
 	view := system.NewView(env.RealClock().WallMs())
 	var decodeErr error
 	err := view.Each(fabricsCollection, "", false, func(d fabric.Document) bool {
@@ -63,7 +74,8 @@ func (r Restorer) reportMissing(system *fabric.Core, location string, complete m
 		// document with the system fabric's own metadata lists no fabric.
 		onlyMetadata := l.Name == systemID && l.Generation() == 0
 		expected := r.Alone || l.Locations[location] || l.Everywhere || l.Name == systemID
-		if l.Lives() && expected && !onlyMetadata && !complete[fabricName{l.Tenant, l.Name}] {
+		inOtherSet := id.RestoredSet && cmp.Or(l.AssignmentAt(location).Set, firstSet) != setOfEndpoint(id.Location)
+		if l.Lives() && expected && !inOtherSet && !onlyMetadata && !complete[fabricName{l.Tenant, l.Name}] {
 			r.OnMissing(l.Tenant, l.Name)
 		}
 		return true

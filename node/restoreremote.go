@@ -12,6 +12,7 @@ import (
 
 	"github.com/selvedge-db/selvedge/internal/env"
 	"github.com/selvedge-db/selvedge/internal/env/disk"
+	"github.com/selvedge-db/selvedge/mesh"
 	"github.com/selvedge-db/selvedge/node/backup"
 	"github.com/selvedge-db/selvedge/store/kv/pebble"
 )
@@ -31,7 +32,11 @@ func (o ObjectStoreConfig) OpenRepositoryNotify(ctx context.Context, address, lo
 	}
 	bucket.RetryReads(env.RealClock(), onRetry)
 	names, err := backup.Locations(ctx, bucket)
-	switch {
+	for i, endpoint := range names {
+		names[i] = mesh.LocationOf(endpoint)
+	}
+	slices.Sort(names)
+	switch names = slices.Compact(names); {
 	case err != nil:
 	case len(names) == 0:
 		err = fmt.Errorf("%s holds no complete backup: check the path", address)

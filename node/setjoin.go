@@ -100,6 +100,9 @@ func (s *replicaSet) openSystem(ctx context.Context) error {
 	}
 	reg, found, err := n.registry.fabric(systemID)
 	if found {
+		err = s.saveListings(reg)
+	}
+	if found && err == nil {
 		err = s.resumePassive(reg)
 	}
 	warnAt := n.env.Clock.Monotonic() + setWaitTimeout/2
@@ -144,13 +147,16 @@ func (s *replicaSet) openScopes(ctx context.Context) error {
 		return err
 	}
 	s.awaitPassives(ctx) // the directory may have changed while this set was down
+	if err := s.relistSaved(ctx); err != nil {
+		return err
+	}
 	regs, err := n.registry.fabrics()
 	if err != nil {
 		return err
 	}
 	for _, reg := range parentsFirst(regs) {
 		if reg.ID != systemID && (reg.Self != 0 || reg.Passive) {
-			if err := n.resume(ctx, reg); err != nil {
+			if err := n.resumeAtStart(ctx, reg); err != nil {
 				return err
 			}
 		}

@@ -141,6 +141,7 @@ func (l *setLinks) serve(conn *rpc.Conn) {
 	defer source.close()
 	source.handleCalls(conn)
 	s.handleMeshCalls(conn)
+	s.handleBackupCalls(conn)
 	s.handleSystemCalls(conn)
 	handleSetCall(conn, callAttachSet, s.admit)
 	setAdmin{s.node}.handleCalls(conn)

@@ -267,6 +267,11 @@ func (m *setMove) attempt(ctx context.Context, status *physical.Status) error {
 	if !reply.Ready || !m.copy.MaySuspend(status.Target) {
 		return physical.ErrNotReady
 	}
+	s.holds.handovers.RLock()
+	defer s.holds.handovers.RUnlock()
+	if s.holds.isHeld(n.env.Clock.Monotonic()) {
+		return api.Fail(api.Overloaded, "a backup of the location is running")
+	}
 	return n.delegator.withMoveLock(m.scope.route(), func(h *hosted, pinned bool) error {
 		if err := ctx.Err(); err != nil { // a cancelled move must end no requests
 			return err

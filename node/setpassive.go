@@ -374,7 +374,7 @@ func (p *passiveCopy) await(ctx context.Context, w replication.Want) error {
 
 // awaitRemoval waits until the passive copy of a dropped scope is gone.
 func (s *replicaSet) awaitRemoval(ctx context.Context, name fabricName) (err error) {
-	for err == nil && s.passive(name) != nil {
+	for err == nil && (s.passive(name) != nil || s.withholds(name)) {
 		err = env.Sleep(ctx, s.node.env.Clock, copyPollInterval)
 	}
 	return err

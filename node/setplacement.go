@@ -109,7 +109,7 @@ func (s *replicaSet) placeNew(ctx context.Context, name fabricName) {
 		m, _ = s.beginMove(name, target, false) // the scope works here too
 	}
 	s.placing.Unlock()
-	if m != nil {
+	if m != nil && !s.holds.isHeld(s.node.env.Clock.Monotonic()) {
 		ctx, cancel := context.WithTimeout(ctx, placeTimeout)
 		defer cancel()
 		_ = m.wait(ctx)
@@ -119,7 +119,7 @@ func (s *replicaSet) placeNew(ctx context.Context, name fabricName) {
 // mayAdopt reports whether this set may be the one to join a scope that it does not serve.
 func (s *replicaSet) mayAdopt(l listing.Listing) bool {
 	name := fabricName{l.Tenant, l.Name}
-	return s == nil || s.passive(name) == nil && s.node.regions.setCatalog().listed(name).Set == s.name && s.node.fabricByID(l.ID) == nil
+	return s == nil || s.passive(name) == nil && !s.withholds(name) && s.node.regions.setCatalog().listed(name).Set == s.name && s.node.fabricByID(l.ID) == nil
 }
 
 // reconcile does what the directory wants of this set for one scope, before the Node joins or leaves it. h is nil unless the set
@@ -127,6 +127,9 @@ func (s *replicaSet) mayAdopt(l listing.Listing) bool {
 func (s *replicaSet) reconcile(ctx context.Context, l listing.Listing, h *hosted) (mine, settled bool) {
 	if s == nil || len(s.node.regions.setCatalog().sets) == 0 {
 		return !s.isFurther(), true
+	}
+	if s.dropIfSuperseded(ctx, l, h) {
+		return false, false
 	}
 	if h == nil && (!s.mayAdopt(l) || !l.Locations[s.node.cfg.Location.Name]) {
 		return false, true

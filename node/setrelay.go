@@ -141,7 +141,7 @@ func (s *replicaSet) setFor(ctx context.Context, c *relayedCall) (scope machiner
 	switch c.Method {
 	case methodRegion:
 		return s.setForRegion(ctx, c)
-	case cluster.MethodJoin, cluster.MethodEvict, cluster.MethodAnchor:
+	case cluster.MethodJoin, cluster.MethodEvict, cluster.MethodAnchor, methodRestorePoll, methodRestoreLog, methodRestoreErasures:
 		_ = json.Unmarshal(c.body, &request)
 	case methodLeave, methodLeaveForced, methodLeaveCheck:
 		request.Fabric = string(c.body)
@@ -151,7 +151,7 @@ func (s *replicaSet) setFor(ctx context.Context, c *relayedCall) (scope machiner
 		return scope, ""
 	}
 	scope, known := s.scopeByID(request.Fabric)
-	if !known {
+	if !known || s.restored(fabricName{scope.Tenant, scope.Name}) != nil {
 		return scope, ""
 	}
 	_ = s.node.routes.AwaitMove(ctx, scope) // the handler reports the end of ctx

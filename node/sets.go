@@ -21,7 +21,11 @@ import (
 //	setdirectory.go   which sets exist, and which one serves a scope
 //	setlinks.go       calls between the owners of sets
 //	setjoin.go        the start of a further set
-//	setsystem.go      its writes to the system fabric
+//	setbackup.go      a backup of all sets
+//	setclaims.go      the start of a set whose store is older than the others
+//	setrecovery.go    the start of a restored set
+//	setrelist.go      scopes that a restored directory lacks
+//	setsystem.go      writes of a further set to the system fabric
 //	setregions.go     calls to the regions of other sets
 //	setrelay.go       calls of other locations
 //	setclocks.go      their clocks
@@ -50,6 +54,9 @@ type replicaSet struct {
 	links  setLinks
 
 	tenures atomic.Uint64 // the number of the last tenure
+
+	holds    handoverHolds
+	recovery setRecovery
 
 	passives sync.Map   // fabricName to *passiveCopy
 	mu       sync.Mutex // held while a passive copy is added or removed
@@ -111,6 +118,7 @@ func (n *Node) otherSet(f machineroute.Fabric) string {
 	switch {
 	case p != nil:
 		return p.copy.Status().ServingSet(listed)
+	case h == nil && n.sets.withholds(name): // the request waits
 	case listed.Set == own && (h == nil || n.sets == nil):
 		return ""
 	}
@@ -129,6 +137,7 @@ func (s *replicaSet) start() {
 	for _, h := range s.node.all() {
 		s.expectReaders(h)
 	}
+	s.node.go_(s.recoverScopes)
 	s.node.go_(s.run)
 	s.node.go_(s.monitor.run)
 }

@@ -4,6 +4,8 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"maps"
+	"slices"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -63,6 +65,33 @@ func (b *bucketFlags) open(ctx context.Context, a *app, address string, dataKeys
 	})
 }
 
+// verifyHistories returns one report for all replica sets of a location.
+func verifyHistories(ctx context.Context, a *app, location *backup.Repository, listOnly bool) (all backup.Report, err error) {
+	histories, err := node.SetRepositories(ctx, location)
+	if err != nil {
+		return all, err
+	}
+	for _, set := range slices.Sorted(maps.Keys(histories)) {
+		var one backup.Report
+		if listOnly {
+			one.Ranges, err = histories[set].Ranges(ctx)
+		} else {
+			bar := progress.OfBytes(a.err, "verified")
+			one, err = histories[set].Verify(ctx, bar.Set)
+			bar.Close()
+		}
+		if err != nil || len(histories) == 1 {
+			return one, err
+		}
+		for _, r := range one.Ranges {
+			r.Set = set
+			all.Ranges = append(all.Ranges, r)
+		}
+		all.Objects, all.Bytes, all.Damage = all.Objects+one.Objects, all.Bytes+one.Bytes, append(one.Damage, all.Damage...)
+	}
+	return all, nil
+}
+
 // verify checks a backup in an object store, or only lists what it covers.
 func (b *bucketFlags) verify(ctx context.Context, a *app, address string, dataKeys node.EncryptionConfig, listOnly bool) error {
 	repository, release, err := b.open(ctx, a, address, dataKeys)
@@ -70,19 +99,15 @@ func (b *bucketFlags) verify(ctx context.Context, a *app, address string, dataKe
 		return fmt.Errorf("verify: %w", err)
 	}
 	defer release()
-	var report backup.Report
-	if listOnly {
-		report.Ranges, err = repository.Ranges(ctx)
-	} else {
-		bar := progress.OfBytes(a.err, "verified")
-		report, err = repository.Verify(ctx, bar.Set)
-		bar.Close()
-	}
+	report, err := verifyHistories(ctx, a, repository, listOnly)
 	if err != nil {
 		return fmt.Errorf("verify: %w", err)
 	}
 	err = a.print(report, func(w io.Writer) {
 		for _, r := range report.Ranges {
+			if r.Set != "" {
+				fmt.Fprintf(w, "set %s ", r.Set)
+			}
 			fmt.Fprintln(w, "covers", r)
 		}
 		for _, damage := range report.Damage {

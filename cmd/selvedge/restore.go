@@ -67,6 +67,7 @@ func (a *app) restoreCommand() *cobra.Command {
 	})
 	f, r := c.Flags(), &o.restorer
 	f.StringVar(&r.Data, "data", "", "folder to make (required, except with --collection)")
+	f.StringVar(&r.Set, "set", "", "the only replica set to restore (default: all, each into DIR/NAME if there are several)")
 	keyFileFlag(c, &r.Encryption)
 	f.BoolVar(&r.DiscardDamagedLog, "discard-damaged-log", false, "accept the loss of all writes from the first damaged record of the write-ahead log on")
 	f.BoolVar(&r.Alone, "alone", false, "the planet's other locations are gone for good")
@@ -113,20 +114,12 @@ func (o *restoreFlags) run(ctx context.Context, a *app) error {
 			return err
 		}
 		defer release()
-		if r.Plan, err = repository.Plan(ctx, o.point); err != nil {
+		if err := r.UseRepository(ctx, repository, o.point); err != nil {
 			return err
-		}
-		// Persons who were erased after the requested time must stay erased. The newest state in the bucket says who they are.
-		if o.point != (backup.Point{}) {
-			r.Newest = func(ctx context.Context) (*backup.Plan, error) { return repository.Plan(ctx, backup.Point{}) }
 		}
 		result["location"], result["at"] = repository.Location, r.Plan.Time
 		fmt.Fprintf(a.err, "restoring from %s as of %s\n", repository.Location, backup.FormatTime(r.Plan.Time))
-		if unusedLogEnd := r.Plan.LaterLog; !unusedLogEnd.IsZero() {
-			result["laterLog"] = unusedLogEnd
-			fmt.Fprintf(a.err, "warning: later writes are not restored: the backup also has a log dated up to %s, which lacks a complete snapshot "+
-				"or comes from a wrong clock; if the location still runs, repeat the restore after its next snapshot\n", backup.FormatTime(unusedLogEnd))
-		}
+		warnOfLaterLog(a.err, r.Plan, result)
 	}
 	if o.collection.name != "" {
 		return o.collection.run(ctx, a, r)
@@ -138,6 +131,8 @@ func (o *restoreFlags) run(ctx context.Context, a *app) error {
 	// Erasures are reported for each region, a geo-partition of a fabric.
 	var regions []node.RestoredRegion
 	r.OnRegion = func(g node.RestoredRegion) { regions = append(regions, g) }
+	var sets []restoredSet
+	r.OnSet = func(set, data string, plan *backup.Plan) { sets = append(sets, restoredSet{set, data, plan}) }
 	discarded, err := r.Run(ctx)
 	if bar.Close(); err != nil {
 		return err
@@ -157,5 +152,39 @@ func (o *restoreFlags) run(ctx context.Context, a *app) error {
 	if o.point.Time != nil && !r.Alone {
 		fmt.Fprintln(a.err, "warning: without --alone, the location catches up to the current data of each fabric that still runs elsewhere")
 	}
+	if len(sets) > 0 {
+		return a.printRestoredSets(result, sets)
+	}
 	return a.print(result, func(w io.Writer) { fmt.Fprintf(w, "%s is ready to start, as a new incarnation\n", r.Data) })
+}
+
+func warnOfLaterLog(w io.Writer, plan *backup.Plan, result map[string]any) {
+	if !plan.LaterLog.IsZero() {
+		result["laterLog"] = plan.LaterLog
+		fmt.Fprintf(w, "warning: later writes are not restored: the backup also has a log dated up to %s, which lacks a complete snapshot "+
+			"or comes from a wrong clock; if the location still runs, repeat the restore after its next snapshot\n", backup.FormatTime(plan.LaterLog))
+	}
+}
+
+type restoredSet struct {
+	name, data string
+	plan       *backup.Plan // nil for a folder
+}
+
+func (a *app) printRestoredSets(result map[string]any, sets []restoredSet) error {
+	byName := map[string]any{}
+	for _, set := range sets {
+		entry := map[string]any{"data": set.data}
+		if byName[set.name] = entry; set.plan != nil {
+			entry["at"] = set.plan.Time
+			fmt.Fprintf(a.err, "set %s is restored as of %s\n", set.name, backup.FormatTime(set.plan.Time))
+			warnOfLaterLog(a.err, set.plan, entry)
+		}
+	}
+	result["sets"] = byName
+	return a.print(result, func(w io.Writer) {
+		for _, set := range sets {
+			fmt.Fprintf(w, "%s is ready to start, on one machine of set %s\n", set.data, set.name)
+		}
+	})
 }

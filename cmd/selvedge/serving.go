@@ -290,7 +290,8 @@ func (a *app) backupCommand() *cobra.Command {
 		Short: "Copy a location's data while it runs",
 		Long: "Copy all data of the location at --url, consistently and while it runs, to a folder on the location's own machine.\n" +
 			"The folder must not exist; a relative path starts at the current folder, and works only if the location is on this machine.\n" +
-			"selvedge restore turns the copy into a data folder. The location verifies the copy, and deletes it if it is damaged.\n\n" +
+			"selvedge restore turns the copy into a data folder. The location verifies the copy, and deletes it if it is damaged.\n" +
+			"Each of several replica sets writes FOLDER/SET on its owner's machine. The backup fails if a set does not answer.\n\n" +
 			"With --to s3://BUCKET/PATH the location uploads an encrypted snapshot, without the parts that are there already, and reads it back.\n" +
 			"It takes the endpoint, the credentials and the key from its own configuration. Its setting backup.to makes backups continuous.",
 		Example: "  selvedge backup ./fra-2026-01-31\n  selvedge backup ./syd-2026-01-31 --url http://127.0.0.1:8401",

@@ -50,7 +50,7 @@ type catalog struct {
 	starts    []snapshotEntry // the snapshots, and each usable link after its parent
 }
 
-// Locations lists the locations that have a snapshot in a bucket.
+// Locations lists the locations that have a snapshot in a bucket, and their further replica sets as LOCATION.SET.
 func Locations(ctx context.Context, b Bucket) (names []string, err error) {
 	objects, err := b.List(ctx, snapshotFolder)
 	for _, o := range objects {
@@ -123,6 +123,7 @@ type Range struct {
 	From       time.Time `json:"from"`
 	To         time.Time `json:"to"`
 	Generation string    `json:"generation"`
+	Set        string    `json:"set,omitempty"` // filled in by a caller that lists several replica sets
 }
 
 // FormatTime formats a time in the form that a restore accepts.
@@ -140,7 +141,7 @@ func (c *catalog) ranges() (all []Range) {
 		}
 		segments, endMs := c.segmentsAfter(s, endOfTime)
 		reached[s.next.generation] = s.next.number + int64(len(segments))
-		all = append(all, Range{time.UnixMilli(s.timeMs).UTC(), time.UnixMilli(endMs).UTC(), s.next.generationName()})
+		all = append(all, Range{time.UnixMilli(s.timeMs).UTC(), time.UnixMilli(endMs).UTC(), s.next.generationName(), ""})
 	}
 	return all
 }

@@ -1,0 +1,182 @@
+package node
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"maps"
+	"path/filepath"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/selvedge-db/selvedge/api"
+	"github.com/selvedge-db/selvedge/internal/env"
+	"github.com/selvedge-db/selvedge/internal/env/disk"
+	"github.com/selvedge-db/selvedge/internal/rpc"
+	"github.com/selvedge-db/selvedge/node/backup/s3"
+)
+
+// Each replica set backs up its own store: to FOLDER/SET on its owner's machine, or under its mesh.Endpoint in an object store. No set
+// hands a scope over until all are done, because the scope could be in none of the snapshots.
+
+// callBackup runs one backupStep on a set.
+const callBackup = "backup"
+
+type backupStep string
+
+const (
+	backupHold    backupStep = "hold"    // begins the lease
+	backupRenew   backupStep = "renew"   // fails if the lease has ended
+	backupWrite   backupStep = "write"   // takes the snapshot
+	backupCommit  backupStep = "commit"  // writes setsFile
+	backupAbort   backupStep = "abort"   // deletes the set's folder
+	backupRelease backupStep = "release" // ends the lease
+)
+
+type backupOrder struct {
+	ID   uint64
+	Step backupStep
+	To   string
+	Sets []string
+}
+
+// backupLease is how long handovers wait for a backup whose coordinator has failed.
+const backupLease = 30 * time.Second
+
+// handoverHolds has the leases of the running backups. A change of owner ends them, and so fails those backups.
+type handoverHolds struct {
+	handovers sync.RWMutex // read-locked during each handover
+
+	mu      sync.Mutex
+	until   map[uint64]time.Duration // monotonic, by backupOrder.ID
+	folders sync.Map                 // the IDs of the backups whose folder this set has written
+}
+
+func (h *handoverHolds) isHeld(now time.Duration) bool {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	maps.DeleteFunc(h.until, func(_ uint64, until time.Duration) bool { return until < now })
+	return len(h.until) > 0
+}
+
+// extend sets the end of a lease. Unless the lease is new, it is false if a handover may have passed.
+func (h *handoverHolds) extend(id uint64, until time.Duration, isNew bool) bool {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	if _, held := h.until[id]; !held && !isNew {
+		return false
+	}
+	if h.until == nil {
+		h.until = map[uint64]time.Duration{}
+	}
+	h.until[id] = until
+	return true
+}
+
+func (s *replicaSet) handleBackupCalls(conn *rpc.Conn) {
+	handleSetCall(conn, callBackup, func(_ context.Context, o backupOrder) (any, error) { return nil, s.runBackupStep(o) })
+	handleSetCall(conn, callClaims, func(context.Context, any) (setClaims, error) { return s.claims() })
+}
+
+// backUpAll coordinates the backup of all sets.
+func (s *replicaSet) backUpAll(ctx context.Context, to string) error {
+	n := s.node
+	id, sets := n.env.Rand.Uint64(), n.regions.setCatalog().names()
+	run := func(step backupStep, on ...string) error {
+		return s.orderBackup(ctx, backupOrder{id, step, to, sets}, on)
+	}
+	defer func() { _ = run(backupRelease, sets...) }() // the leases also end by themselves
+	if err := run(backupHold, sets...); err != nil {
+		return err
+	}
+	writing, stop := context.WithCancel(ctx)
+	var renewals sync.WaitGroup
+	renewals.Go(func() {
+		for env.Sleep(writing, n.env.Clock, backupLease/6) == nil {
+			_ = run(backupRenew, sets...) // the last renewal decides
+		}
+	})
+	err := run(backupWrite, sets...)
+	stop()
+	renewals.Wait()
+	if err = cmp.Or(err, run(backupRenew, sets...)); err == nil && !slices.Equal(sets, n.regions.setCatalog().names()) {
+		err = api.Fail(api.Refused, "a set was added or removed during the backup: repeat it")
+	}
+	for i := 0; err == nil && i < len(sets); i++ { // in turn, because sets can share a file system
+		err = run(backupCommit, sets[i])
+	}
+	if err != nil {
+		_ = run(backupAbort, sets...) // a restore refuses what is left
+	}
+	return err
+}
+
+// orderBackup runs a step on several sets at once, and returns the first failure.
+func (s *replicaSet) orderBackup(ctx context.Context, o backupOrder, sets []string) error {
+	failures := make([]error, len(sets))
+	var calls sync.WaitGroup
+	for i, set := range sets {
+		calls.Go(func() {
+			var err error
+			if set == s.name {
+				err = s.runBackupStep(o)
+			} else {
+				if o.Step == backupHold {
+					s.awaitContact(ctx, set)
+				}
+				_, err = s.links.call(ctx, set, callBackup, o)
+			}
+			if err != nil {
+				failures[i] = api.Fail(api.Refused, "set %s cannot be backed up: %s", set, api.AsError(err).Message).WithCause(err).
+					WithHelp("A backup needs every set of the location. Correct the cause, and repeat it.")
+			}
+		})
+	}
+	calls.Wait()
+	return cmp.Or(failures...)
+}
+
+// awaitContact gives this owner a moment to find that of another set.
+func (s *replicaSet) awaitContact(ctx context.Context, set string) {
+	ctx, cancel := context.WithTimeout(ctx, catchUpTimeout)
+	defer cancel()
+	_, _ = s.links.await(ctx, set, "") // the next call reports the failure
+}
+
+func (s *replicaSet) runBackupStep(o backupOrder) error {
+	n, fs, holds := s.node, s.node.shared.fs, &s.holds
+	isFolder, own := !s3.IsURL(o.To), filepath.Join(o.To, s.name)
+	_, written := holds.folders.Load(o.ID)
+	switch {
+	case o.Step == backupHold:
+		holds.handovers.Lock()
+		defer holds.handovers.Unlock()
+		if holds.extend(o.ID, n.env.Clock.Monotonic()+backupLease, true); isFolder {
+			return n.checkNewFolder(o.To)
+		}
+	case o.Step == backupRenew && !holds.extend(o.ID, n.env.Clock.Monotonic()+backupLease, false):
+		return api.Fail(api.Refused, "it has changed its owner, or was cut off")
+	case o.Step == backupWrite && !isFolder:
+		return n.backUpStore(o.To)
+	case o.Step == backupWrite:
+		if err := fs.MkdirAll(o.To, 0o700); err != nil {
+			return api.Fail(api.Refused, "%v", err)
+		}
+		if err := n.backUpStore(own); err != nil {
+			_ = fs.Remove(o.To) // fails while it has the folder of another set
+			return err
+		}
+		holds.folders.Store(o.ID, nil)
+	case o.Step == backupCommit && isFolder:
+		data, _ := json.Marshal(setsManifest{setsVersion, o.Sets}) // numbers and strings always encode
+		return disk.WriteAtomic(fs, filepath.Join(o.To, setsFile), data)
+	case o.Step == backupAbort && written:
+		return errors.Join(fs.RemoveAll(own), fs.RemoveAll(filepath.Join(o.To, setsFile)), fs.Remove(o.To))
+	case o.Step == backupRelease:
+		holds.extend(o.ID, 0, false)
+		holds.folders.Delete(o.ID)
+	}
+	return nil
+}

@@ -1,0 +1,176 @@
+package node
+
+import (
+	"cmp"
+	"context"
+	"sync"
+
+	"github.com/selvedge-db/selvedge/cluster"
+	"github.com/selvedge-db/selvedge/cluster/listing"
+	"github.com/selvedge-db/selvedge/fabric/layout"
+)
+
+// A set that starts from a backup, or from an old copy of its disk, may have scopes that have moved on. The directory can be as old,
+// so the set also asks the others what they have.
+
+// callClaims asks a set for its setClaims.
+const callClaims = "claims"
+
+// copyRole is what a complete copy was at the time of a backup. Within an epoch, a higher role has the later writes. The numbers are stored.
+type copyRole int
+
+const (
+	roleNone copyRole = iota // the copy cannot serve
+	rolePassive
+	roleHandedOver
+	roleServing
+	roleRunning // it serves now
+)
+
+// scopeClaim describes one set's copy of a scope.
+type scopeClaim struct {
+	Set   string
+	Epoch uint64
+	Role  copyRole
+}
+
+// compareClaims orders copies by their right to serve. A backup never replaces a running copy.
+func compareClaims(a, b scopeClaim) int {
+	if a.Role != b.Role && (min(a.Role, b.Role) == roleNone || max(a.Role, b.Role) == roleRunning) {
+		return cmp.Compare(a.Role, b.Role)
+	}
+	return cmp.Or(cmp.Compare(a.Epoch, b.Epoch), cmp.Compare(a.Role, b.Role), cmp.Compare(b.Set, a.Set))
+}
+
+type setClaims struct {
+	Scopes map[string]scopeClaim  // by ID
+	Planet *cluster.PlanetRestore // from the first set; see registration
+}
+
+func (s *replicaSet) claims() (setClaims, error) {
+	regs, err := s.node.registry.fabrics()
+	all := setClaims{Scopes: map[string]scopeClaim{}}
+	for _, reg := range regs {
+		if reg.ID == systemID {
+			all.Planet = reg.Planet
+		} else {
+			all.Scopes[reg.ID] = s.claimOf(reg)
+		}
+	}
+	return all, err
+}
+
+func (s *replicaSet) claimOf(reg registration) scopeClaim {
+	status, catalog := s.copies.Copy(reg.Number).Status(), s.node.regions.setCatalog()
+	claim, listed := scopeClaim{Set: s.name, Epoch: status.Epoch}, catalog.listed(reg.name())
+	switch waiting := s.restored(reg.name()); {
+	case waiting != nil:
+		if waiting.isListedIn(catalog, reg.name()) && (reg.Name != systemID || !s.isFurther()) {
+			claim.Role = reg.Role
+		}
+	case status.AwaitsTarget(listed):
+		claim.Role = roleHandedOver
+	case status.Serving && !status.IsSuperseded(listed) && (reg.Self != 0 || reg.Passive):
+		if claim.Role = roleRunning; listed.Set == s.name {
+			claim.Epoch = max(claim.Epoch, listed.Epoch) // a creation or a join writes its epoch only to the directory
+		}
+	}
+	return claim
+}
+
+// claimSurvey has the answers of the other sets.
+type claimSurvey struct {
+	best   map[string]scopeClaim // by ID
+	epochs map[string]uint64     // the highest of any copy
+	planet *cluster.PlanetRestore
+	silent []string
+}
+
+func (s *replicaSet) surveyClaims(ctx context.Context) *claimSurvey {
+	sets := s.node.regions.setCatalog().names()
+	replies, failures := make([]setClaims, len(sets)), make([]error, len(sets))
+	var calls sync.WaitGroup
+	for i, set := range sets {
+		if set != s.name {
+			calls.Go(func() {
+				s.awaitContact(ctx, set)
+				replies[i], failures[i] = callSet[setClaims](ctx, s, set, callClaims, nil)
+			})
+		}
+	}
+	calls.Wait()
+	survey := &claimSurvey{best: map[string]scopeClaim{}, epochs: map[string]uint64{}}
+	for i, reply := range replies {
+		if survey.planet = cmp.Or(survey.planet, reply.Planet); failures[i] != nil {
+			survey.silent = append(survey.silent, sets[i])
+		}
+		for id, claim := range reply.Scopes {
+			if survey.epochs[id] = max(survey.epochs[id], claim.Epoch); compareClaims(claim, survey.best[id]) > 0 {
+				survey.best[id] = claim
+			}
+		}
+	}
+	return survey
+}
+
+// resumeAtStart is Node.resume for a set whose store may be older than those of the others.
+func (n *Node) resumeAtStart(ctx context.Context, reg registration) error {
+	s := n.sets
+	if s == nil || reg.ID == systemID || s.isPassive(reg) {
+		return n.resume(ctx, reg)
+	}
+	if reg.Restored && s.recovery.undecided.Load() {
+		return s.postpone(reg)
+	}
+	if s.hasOthers() && !n.shared.owned.Takeover && s.recovery.atStart == nil {
+		s.recovery.atStart = s.surveyClaims(ctx)
+	}
+	rival := cmp.Or(s.recovery.atStart, new(claimSurvey)).best[reg.ID]
+	if s.isSuperseded(reg) {
+		return s.deleteCopy(reg)
+	}
+	if rival.Role == roleRunning && rival.Epoch > s.claimOf(reg).Epoch {
+		s.recovery.movedOn.Store(reg.name(), rival)
+		return s.deleteCopy(reg)
+	}
+	return n.resume(ctx, reg)
+}
+
+// isSuperseded reports whether a copy takes itself for the serving one, although the directory has a later handover.
+func (s *replicaSet) isSuperseded(reg registration) bool {
+	if !s.hasOthers() {
+		return false
+	}
+	catalog, status := s.node.regions.setCatalog(), s.copies.Copy(reg.Number).Status()
+	return status.Serving && catalog.listings[reg.name()].ID == reg.ID && status.IsSuperseded(catalog.listed(reg.name()))
+}
+
+// deleteCopy deletes a scope that is not open.
+func (s *replicaSet) deleteCopy(reg registration) error {
+	s.node.log.Info("deleting an outdated copy of a fabric that this set does not serve", "fabric", reg.ID)
+	reg.Passive, reg.Joining = true, true // a start after a crash finishes the removal
+	if err := s.node.registry.set(reg); err != nil {
+		return err
+	}
+	return s.addPassive(reg).remove()
+}
+
+// dropIfSuperseded closes a scope that was opened while no set could say that it has moved on. h may be nil.
+func (s *replicaSet) dropIfSuperseded(ctx context.Context, l listing.Listing, h *hosted) bool {
+	if h == nil || !s.isSuperseded(*h.registered.Load()) {
+		return false
+	}
+	n := s.node
+	defer n.delegator.pinID(l.ID)()
+	if h = s.served(h.reg.name()); h == nil || !s.isSuperseded(*h.registered.Load()) {
+		return true
+	}
+	n.log.Error("this set has served an outdated copy of a fabric that another set serves", "fabric", l.ID)
+	h.salvageAndDrop(ctx, 0)
+	batch := n.db.NewBatch()
+	batch.DeleteRange(unsentPrefix(l.ID), layout.End(unsentPrefix(l.ID))) // the serving copy has most of these commits
+	if err := n.registry.apply(batch); err != nil {
+		n.storeFailed(err)
+	}
+	return true
+}

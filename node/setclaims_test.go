@@ -1,0 +1,37 @@
+package node
+
+import (
+	"encoding/json"
+	"errors"
+	"testing"
+	"time"
+)
+
+func TestClaimsAreOrdered(t *testing.T) {
+	t.Parallel()
+	var ascending []scopeClaim
+	var reg registration
+	var id identityRecord
+	err := errors.Join(json.Unmarshal([]byte(`{"role":2}`), &reg), json.Unmarshal([]byte(`{"restoredSet":true}`), &id),
+		json.Unmarshal([]byte(`[{"Epoch":9,"Role":0}, {"Epoch":1,"Role":3}, {"Set":"c","Epoch":2,"Role":1}, {"Set":"b","Epoch":2,"Role":1},
+			{"Epoch":2,"Role":2}, {"Epoch":2,"Role":3}, {"Epoch":0,"Role":4}, {"Epoch":1,"Role":4}]`), &ascending))
+	if err != nil || reg.Role != roleHandedOver || !id.RestoredSet {
+		t.Fatal(reg, id, err)
+	}
+	for i, lower := range ascending {
+		for _, higher := range ascending[i+1:] {
+			if compareClaims(lower, higher) >= 0 || compareClaims(higher, lower) <= 0 {
+				t.Errorf("%v does not lose to %v", lower, higher)
+			}
+		}
+	}
+}
+
+func TestExpiredBackupLeaseIsNotRenewed(t *testing.T) {
+	t.Parallel()
+	var holds handoverHolds
+	holds.extend(1, time.Second, true)
+	if !holds.isHeld(0) || holds.isHeld(time.Minute) || holds.extend(1, time.Hour, false) {
+		t.Error("the lease must hold handovers until its end, and then fail its backup")
+	}
+}

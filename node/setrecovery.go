@@ -1,0 +1,240 @@
+package node
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+
+	"github.com/selvedge-db/selvedge/api"
+	"github.com/selvedge-db/selvedge/clock"
+	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/internal/env"
+)
+
+// The backups of a location's sets end at different times, so several can have a copy of one scope. A restored set starts with its scopes
+// closed, compares its claims with those of all other sets, and opens the copies that win. It does so after its start, because only then
+// does it answer other sets, for which the restoreElections of other locations may wait.
+
+// setRecovery is the state of a set whose store may be older than those of the others.
+type setRecovery struct {
+	undecided atomic.Bool            // the set was restored, and does not know yet which scopes it serves
+	reason    atomic.Pointer[string] // why it is not ready; nil when all of those are open
+	waiting   sync.Map               // fabricName to *restoredScope
+	movedOn   sync.Map               // fabricName to the scopeClaim of another set, which the directory lacked at the start
+	atStart   *claimSurvey
+}
+
+// restoredScope is a copy from a backup that is not open yet.
+type restoredScope struct {
+	id        string
+	hadMember func(clock.Origin) bool
+}
+
+// isListedIn is false if the scope was dropped, even if it has been created again.
+func (r *restoredScope) isListedIn(catalog *setCatalog, name fabricName) bool {
+	l := catalog.listings[name]
+	return l.ID == r.id && (len(l.Founders) == 0 || slices.ContainsFunc(l.LiveFounders(), r.hadMember))
+}
+
+// beginRecovery follows the opening of a store.
+func (s *replicaSet) beginRecovery(id identityRecord, data string) error {
+	switch {
+	case !id.RestoredSet:
+	case s == nil:
+		return fmt.Errorf("%w: machine.name: missing: data folder %s is that of one replica set of several", ErrConfiguration, data)
+	default:
+		s.recovery.undecided.Store(true)
+		s.recovery.waitFor("the other sets")
+	}
+	return nil
+}
+
+func (r *setRecovery) waitFor(what string) (changed bool) {
+	reason := "this set was restored from a backup, and waits for " + what
+	old := r.reason.Swap(&reason)
+	return old == nil || *old != reason
+}
+
+// recoveryReason says why a restored set is not ready, or returns "".
+func (s *replicaSet) recoveryReason() string {
+	if s == nil {
+		return ""
+	}
+	if reason := s.recovery.reason.Load(); reason != nil {
+		return *reason
+	}
+	return ""
+}
+
+func (s *replicaSet) isUndecided() bool { return s != nil && s.recovery.undecided.Load() }
+
+func (s *replicaSet) restored(name fabricName) *restoredScope {
+	if s == nil {
+		return nil
+	}
+	entry, _ := s.recovery.waiting.Load(name)
+	r, _ := entry.(*restoredScope)
+	return r
+}
+
+// withholds reports whether this set must neither join a scope that it does not have open, nor say that the scope is missing.
+func (s *replicaSet) withholds(name fabricName) bool {
+	if s == nil {
+		return false
+	}
+	if rival, found := s.recovery.movedOn.Load(name); found {
+		listed, exists := s.node.regions.setCatalog().assigned[name]
+		return exists && listed.Epoch < rival.(scopeClaim).Epoch
+	}
+	return s.isUndecided() || s.restored(name) != nil
+}
+
+// postpone leaves a restored scope to recoverScopes.
+func (s *replicaSet) postpone(reg registration) error {
+	core, err := fabric.OpenCore(s.node.db, fabric.Options{Number: reg.Number, Random: s.node.env.Rand.Uint64, Mixed: true})
+	if err != nil {
+		return err
+	}
+	members := core.Members()
+	s.recovery.waiting.Store(reg.name(), &restoredScope{reg.ID, func(o clock.Origin) bool { return members.IsZero() || members.StateOf(o) != 0 }})
+	return nil
+}
+
+// recoverScopes opens the scopes of a restored set.
+func (s *replicaSet) recoverScopes(ctx context.Context) {
+	n := s.node
+	if !s.isUndecided() {
+		return
+	}
+	survey, err := s.decideClaims(ctx)
+	for ; err != nil; survey, err = s.decideClaims(ctx) {
+		if n.log.Debug("the restored scopes are not assigned yet", "error", err); env.Sleep(ctx, n.env.Clock, joinRetry) != nil {
+			return
+		}
+	}
+	if system := n.fabricByID(systemID); s.isFurther() {
+		reg := *system.registered.Load()
+		reg.Planet = survey.planet
+		system.registered.Store(&reg)
+	}
+	s.recovery.undecided.Store(false)
+	s.recovery.waitFor("its fabrics to open")
+	n.nudge()
+	if err := s.openRestored(ctx, survey); err == nil {
+		s.recovery.reason.Store(nil)
+	} else if ctx.Err() == nil {
+		_ = n.delegator.restartOnError(err)
+	}
+}
+
+// decideClaims deletes the copies that lose, and lists those that win. It succeeds once the directory assigns this set no scope that
+// another set has won.
+func (s *replicaSet) decideClaims(ctx context.Context) (*claimSurvey, error) {
+	n := s.node
+	catalog := n.regions.setCatalog() // from before the survey, so that a move during it fails the assignment
+	survey := s.surveyClaims(ctx)
+	if len(survey.silent) > 0 {
+		if s.recovery.waitFor("set " + strings.Join(survey.silent, ", set ") + ": start each, or replace one that is lost for good") {
+			n.log.Warn(s.recoveryReason())
+		}
+		return nil, errSetUnreachable
+	}
+	regs, err := n.registry.fabrics()
+	kept := map[string]bool{}
+	for _, reg := range regs {
+		var failure error
+		kept[reg.ID], failure = s.decideClaim(ctx, reg, catalog, survey)
+		err = errors.Join(err, failure)
+	}
+	var missing []fabricName
+	for name, l := range catalog.listings {
+		switch rival := survey.best[l.ID]; {
+		case kept[l.ID] || catalog.listed(name).Set != s.name || !l.Locations[catalog.location]:
+		case rival.Role != roleNone:
+			return nil, fmt.Errorf("set %s has yet to list %s", rival.Set, l.ID)
+		default:
+			missing = append(missing, name)
+		}
+	}
+	if err != nil {
+		return nil, err
+	}
+	for _, name := range missing {
+		n.log.Warn("no set has a copy of a fabric: it is lost, unless another location has it", "fabric", catalog.listings[name].ID)
+		n.note(api.EventWarn, "fabric", name.tenant, "the backup of set %s lacks %s, which is lost unless another location has it", s.name, name.name)
+	}
+	return survey, nil
+}
+
+func (s *replicaSet) decideClaim(ctx context.Context, reg registration, catalog *setCatalog, survey *claimSurvey) (kept bool, err error) {
+	own, listed := s.claimOf(reg), catalog.listed(reg.name())
+	isUncontested := listed.Set == s.name && survey.best[reg.ID].Role == roleNone
+	if reg.Self == 0 && !reg.Passive && s.node.fabricByID(reg.ID) == nil { // an unfinished join, which reconciliation continues without an election
+		if reg.Restored = false; isUncontested {
+			return false, s.node.registry.set(reg)
+		}
+		return false, s.deleteCopy(reg)
+	}
+	if s.restored(reg.name()) == nil {
+		return !reg.Passive, nil
+	}
+	l, exists := catalog.listings[reg.name()]
+	switch {
+	case !exists && own.Role != roleNone:
+		return false, fmt.Errorf("%s has just been listed", reg.ID)
+	case !exists && reg.Role == roleServing, reg.Role == roleNone && isUncontested, reg.Name == systemID && !s.isFurther():
+		return true, nil // it continues as in a location of one set
+	case own.Role == roleNone || compareClaims(own, survey.best[reg.ID]) < 0:
+		defer s.recovery.waiting.Delete(reg.name())
+		return false, s.deleteCopy(reg)
+	}
+	a := l.AssignmentAt(catalog.location)
+	if highest := max(own.Epoch, survey.epochs[reg.ID]); listed.Set != s.name || listed.Epoch < highest {
+		a.Set, a.Epoch = s.name, max(highest, listed.Epoch)+1
+		if err := s.assign(ctx, l, a); err != nil {
+			return false, err
+		}
+	}
+	reg.Role = roleServing
+	return true, errors.Join(s.copies.Copy(reg.Number).Restore(a.Epoch), s.node.registry.set(reg))
+}
+
+// openRestored keeps the order that restoreElections needs.
+func (s *replicaSet) openRestored(ctx context.Context, survey *claimSurvey) error {
+	n := s.node
+	regs, err := n.registry.fabrics()
+	if err != nil {
+		return err
+	}
+	for _, reg := range parentsFirst(regs) {
+		if s.restored(reg.name()) == nil {
+			continue
+		}
+		for s.awaitsParent(reg, survey) {
+			if err := env.Sleep(ctx, n.env.Clock, copyPollInterval); err != nil {
+				return err
+			}
+		}
+		if err := n.resumeRestored(ctx, reg); err != nil {
+			return err
+		}
+		s.recovery.waiting.Delete(reg.name())
+		n.nudge()
+	}
+	return n.registry.updateIdentity(func(id *identityRecord) { id.RestoredSet = false })
+}
+
+// awaitsParent reports whether the parent of a region is on its way from another set. The region's erasures need its definitions.
+func (s *replicaSet) awaitsParent(reg registration, survey *claimSurvey) bool {
+	catalog := s.node.regions.setCatalog()
+	l, parent := catalog.listings[reg.name()], catalog.listings[fabricName{reg.Tenant, refOf(reg.Tenant, reg.Name).Fabric}]
+	if !l.Locations[catalog.location] || !parent.Locations[catalog.location] || survey.best[parent.ID].Role == roleNone {
+		return false
+	}
+	current, _ := s.keepParent(l) // the caller asks again
+	return !current
+}

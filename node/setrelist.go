@@ -1,0 +1,107 @@
+package node
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"slices"
+
+	"github.com/selvedge-db/selvedge/clock"
+	"github.com/selvedge-db/selvedge/cluster/listing"
+	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/internal/env"
+	"github.com/selvedge-db/selvedge/value"
+)
+
+// A restored first set can have a directory that lacks the newer scopes of other sets, which would delete them. So a further set saves
+// the listings of its scopes before it replaces its copy of the system fabric, and writes back those that the new copy has never seen.
+
+// savedListingsKey holds a JSON object with those documents by key.
+var savedListingsKey = []byte("nq")
+
+func (r registry) savedListings() (map[string]json.RawMessage, error) {
+	saved := map[string]json.RawMessage{}
+	data, found, err := r.db.Get(savedListingsKey)
+	if found {
+		err = json.Unmarshal(data, &saved)
+	}
+	return saved, err
+}
+
+// saveListings reads a copy of the system fabric, if that is about to be replaced.
+func (s *replicaSet) saveListings(system registration) error {
+	n := s.node
+	if !system.Joining || s.copies.Copy(system.Number).Status().Partial {
+		return nil
+	}
+	regs, err := n.registry.fabrics()
+	if err != nil {
+		return err
+	}
+	needed := map[fabricName]bool{}
+	for _, reg := range regs {
+		needed[reg.name()], needed[fabricName{reg.Tenant, refOf(reg.Tenant, reg.Name).Fabric}] = true, true
+	}
+	saved, err := n.registry.savedListings()
+	if err != nil {
+		return err
+	}
+	err = n.registry.eachDirectoryEntry(system, fabricsCollection, func(key string, doc value.Value) {
+		if l := listing.Of(key, doc); l.Lives() && needed[fabricName{l.Tenant, l.Name}] && saved[key] == nil {
+			saved[key] = value.AppendJSON(nil, doc)
+		}
+	})
+	if err != nil {
+		return err
+	}
+	return n.registry.put(savedListingsKey, saved)
+}
+
+// relistSaved runs before the scopes open, and waits for the first set if it has something to write.
+func (s *replicaSet) relistSaved(ctx context.Context) error {
+	n := s.node
+	saved, err := n.registry.savedListings()
+	if err != nil || len(saved) == 0 {
+		return err
+	}
+	for {
+		writes, err := s.missingListings(saved)
+		if err == nil && len(writes) == 0 {
+			return n.registry.put(savedListingsKey, struct{}{})
+		}
+		if err == nil {
+			_, err = systemPrimary{n.fabricByID(systemID).remote.passive}.Commit(ctx, writes)
+		}
+		n.log.Warn("the directory of the first set is older than this set, which lists its fabrics again", "fabrics", len(writes), "error", err)
+		if err := env.Sleep(ctx, n.env.Clock, joinRetry); err != nil {
+			return err
+		}
+	}
+}
+
+func (s *replicaSet) missingListings(saved map[string]json.RawMessage) (writes []fabric.Write, err error) {
+	here := s.node.cfg.Location.Name
+	stored, generations := map[string]listing.Listing{}, map[fabricName]uint64{}
+	err = s.node.everyOf(fabricsCollection, func(d fabric.Document, doc value.Value) {
+		l := listing.Of(d.Key, doc)
+		l.Rev = d.Rev()
+		name := fabricName{l.Tenant, l.Name}
+		stored[d.Key], generations[name] = l, max(generations[name], l.Generation())
+	})
+	for key, text := range saved {
+		doc, failure := value.Parse(text, value.Limits{Bytes: len(text)})
+		err = errors.Join(err, failure)
+		old, now := listing.Of(key, doc), stored[key]
+		isKnown := func(o clock.Origin) bool { return now.Founders[o] != "" || now.Dropped[o] }
+		switch a := old.AssignmentAt(here); {
+		case generations[fabricName{old.Tenant, old.Name}] > old.Generation():
+		case old.Generation() > 0 && !slices.ContainsFunc(old.LiveFounders(), isKnown):
+			writes = append(writes, fabric.NewWrite(fabric.UpsertPatch, fabricsCollection, key, doc))
+		case now.Lives() && a.Set == s.name && a.Epoch > now.AssignmentAt(here).Epoch:
+			write := listingPatch(key, a.Patch(here))
+			write.IfRev = now.Rev
+			writes = append(writes, write)
+		}
+	}
+	return writes, err
+}
