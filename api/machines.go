@@ -32,6 +32,9 @@ func (r *Request) authenticateAndRoute(ctx context.Context) error {
 			return err
 		}
 		ctx, needsFabric = r.context(), false // reading the body renews the deadline
+		if router.openPassiveParent() {
+			return r.deferToOwner(nil) // a follower's replica may be that of a dropped fabric
+		}
 	}
 	c.FabricName = e.scopeName() // the fabric itself, or the chosen region
 	need := r.routingNeed()
@@ -70,10 +73,14 @@ func (s scopeRouter) chooseOnMachine(ctx context.Context, identify bool) (err er
 		err = s.choose()
 	}
 	to := ElsewhereOf(err)
+	if s.leavesThroughParent(to) {
+		return cmp.Or(r.enterRoute(machineroute.NeedOwnerCopy), err)
+	}
 	if err == nil || to != nil && to.Place != AtHolder || e.Routing.RegionChosen || r.context().Err() != nil {
 		return err
 	}
-	if code := AsError(err).Code; to == nil && s.service.Routes.Follower() && IsViaOwner(r.ctx) && (code == FabricNotFound || code == ReadOnly) {
+	ownerHasParent := IsViaOwner(r.ctx) || s.otherSet(c, "") != "" // perhaps as a passive copy
+	if code := AsError(err).Code; to == nil && s.service.Routes.Follower() && ownerHasParent && (code == FabricNotFound || code == ReadOnly) {
 		return &Elsewhere{Machine: machineroute.Owner} // this machine has not opened the fabric yet; if the owner sends the request back, it waits
 	}
 	return cmp.Or(r.enterRoute(machineroute.NeedWritable), err) // the parent's machine can fetch a token issuer's keys, and knows whether the parent is moving

@@ -122,7 +122,7 @@ func (s Streams) Read(ctx context.Context, c *Call, name, from string) (*StreamR
 	if withParent {
 		span, err = s.newSpan(ctx, c, name, nil)
 	}
-	if err != nil {
+	if err = cmp.Or(err, s.service.Scopes.checkNoSetOmitted(c)); err != nil {
 		return nil, err
 	}
 	if span == nil {

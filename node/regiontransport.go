@@ -103,10 +103,15 @@ func (d *regionDirectory) addressOf(m member.Member, system clock.Vector) string
 
 // relay passes the call to another machine of this location. Only machines of one level are connected.
 func (c regionCall) relay(ctx context.Context, to *rpc.Conn) ([]byte, error) {
+	return c.relayTo(ctx, to, "another machine")
+}
+
+// relayTo is relay with the name of the receiver for errors.
+func (c regionCall) relayTo(ctx context.Context, to *rpc.Conn, receiver string) ([]byte, error) {
 	c.Timeout = mesh.TimeLeft(ctx, realClock())
 	reply, err := to.Call(ctx, methodRegion, c.Encode())
 	if err != nil {
-		return nil, c.inDoubt("another machine")
+		return nil, c.inDoubt(receiver)
 	}
 	return regioncall.DecodeReply(regioncall.CutGuardReport(ctx, reply))
 }

@@ -7,8 +7,14 @@ import (
 	"github.com/selvedge-db/selvedge/api"
 	"github.com/selvedge-db/selvedge/api/locationroute"
 	"github.com/selvedge-db/selvedge/api/machineroute"
+	"github.com/selvedge-db/selvedge/mesh"
 	"github.com/selvedge-db/selvedge/node/regioncall"
 )
+
+var _ api.SetDirectory = (*regionDirectory)(nil)
+
+// InSeveralSets implements api.SetDirectory.
+func (d *regionDirectory) InSeveralSets() bool { return len(d.setCatalog().sets) > 1 }
 
 // scope returns the fabric or region whose replica set must run the call.
 func (c regionCall) scope() machineroute.Fabric {
@@ -28,11 +34,14 @@ func (c regionCall) relayToSet(ctx context.Context, set string) ([]byte, error) 
 	if s == nil || set == s.name || ctx.Value(fromSetKey{}) == c.scope() { // the sender finds the way again
 		return nil, locationroute.ErrMoving
 	}
-	conn, err := s.links.await(ctx, set, c.scope().Name)
+	// The caller would replace an error that comes at its deadline with a timeout, which names no set.
+	waiting, cancel := context.WithTimeout(ctx, mesh.TimeLeft(ctx, realClock())*3/4)
+	defer cancel()
+	conn, err := s.links.await(waiting, set, c.scope().Name)
 	if err != nil {
 		return nil, locationroute.RegionError(c.Region, "%s", api.AsError(err).Message)
 	}
-	return c.relay(ctx, conn)
+	return c.relayTo(ctx, conn, "set "+set)
 }
 
 // retriesMove reports whether this machine, and not the sender of the call, waits for the end of a move.

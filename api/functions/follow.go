@@ -3,11 +3,13 @@ package functions
 import (
 	"context"
 	"errors"
+	"slices"
 	"time"
 
 	"github.com/selvedge-db/selvedge/api"
 	"github.com/selvedge-db/selvedge/api/locationroute"
 	"github.com/selvedge-db/selvedge/api/regional"
+	"github.com/selvedge-db/selvedge/api/regionfeed"
 	"github.com/selvedge-db/selvedge/compute/function"
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/fabric/reserved"
@@ -16,7 +18,7 @@ import (
 
 // The result of a call with an idempotency key is stored in the scope where it commits. A repeat could choose another, because the
 // first call has changed the data. So it first looks for the result in the regions of this location. For other regions, the location
-// keeps a pointer.
+// keeps a pointer. With several replica sets it keeps one for all, because the set that has the result may not answer.
 
 // hasResidency reports whether a scope is a region and not a shard.
 func hasResidency(scope string) bool {
@@ -78,7 +80,7 @@ func (f Verbs) sendForClient(ctx context.Context, c *api.Call, scope string, r *
 	if err := api.ContinuationsOf(f.service).CheckPolicy(c, scope); err != nil {
 		return outcome{}, err
 	}
-	if id := r.Job.Key.ID; id != "" && f.localCopy(ctx, c, scope) == nil {
+	if id := r.Job.Key.ID; id != "" && (f.service.Scopes.InSeveralSets() || f.localCopy(ctx, c, scope) == nil) {
 		if err := f.writePointer(ctx, c, reserved.LocalReplies, id, pointer{Scope: scope}, 2*fabric.IdempotencyWindowMs); err != nil {
 			return outcome{}, err
 		}
@@ -92,18 +94,57 @@ func (f Verbs) scopeOfKey(ctx context.Context, c *api.Call, id string) (string, 
 	if _, found, err := readRecord(ctx, c.Fabric, function.Replies, id); found || err != nil {
 		return "", err
 	}
+	var inOtherSets []string
 	for _, info := range f.service.Scopes.Resolver(c).Regions {
 		if local := f.localCopy(ctx, c, info.Name); local != nil {
 			if _, found, err := readRecord(ctx, local, function.Replies, id+movedKeySuffix); found || err != nil {
 				return info.Name, err
 			}
+		} else if info.Member && f.service.Scopes.InSeveralSets() {
+			inOtherSets = append(inOtherSets, info.Name)
 		}
+	}
+	if name := f.findResult(ctx, c, inOtherSets, id); name != "" {
+		return name, nil
 	}
 	p, _, err := readPointer(ctx, c.Fabric, reserved.LocalReplies, id)
 	return p.Scope, err
 }
 
-// openTimeout limits how long a region that is still being copied delays calls that may not concern it.
+// hasResultMethod asks a region in another replica set whether it has the result of a call. The body is the key, and so is the
+// reply if it has.
+const hasResultMethod = "function-result.1"
+
+// findResult returns the region that has the result of a call, or "". No pointer exists if another location took the call, or if this
+// one had a single set then.
+func (f Verbs) findResult(ctx context.Context, c *api.Call, regions []string, id string) string {
+	if len(regions) == 0 {
+		return ""
+	}
+	limited, cancel := context.WithTimeout(ctx, openTimeout)
+	defer cancel()
+	var found []bool
+	location := f.service.Local().Name
+	c.Work().Wait(ctx, func() {
+		found, _ = regionfeed.Each(regions, func(name string) (bool, error) { // a set that is down must not stop the calls of the others
+			reply, err := f.service.Regions.CallAt(limited, location, regional.Ref{Tenant: c.Tenant, Fabric: c.FabricName, Region: name}, hasResultMethod, []byte(id))
+			return string(reply) == id, err
+		})
+	})
+	if i := slices.Index(found, true); i >= 0 {
+		return regions[i]
+	}
+	return ""
+}
+
+func serveHasResult(ctx context.Context, in regional.Inbound) ([]byte, error) {
+	if _, found, err := readRecord(ctx, in.Fabric, function.Replies, string(in.Body)+movedKeySuffix); !found || in.Outsider {
+		return nil, err
+	}
+	return in.Body, nil
+}
+
+// openTimeout limits how long a region that is still being copied, or whose set is down, delays calls that may not concern it.
 const openTimeout = time.Second
 
 // localCopy returns this machine's copy of a region, or nil.

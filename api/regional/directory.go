@@ -45,6 +45,7 @@ type Directory interface {
 	// URLs returns the addresses of a region's members, the nearest first.
 	URLs(Ref) []string
 	// Open returns the local copy of a region, with the collection definitions of the parent's local copy. It may be a read replica.
+	// Open fails if another replica set of this location serves the region.
 	Open(context.Context, Ref) (*fabric.Fabric, error)
 	// Call runs a handler at the nearest reachable member, which may be this location. A call whose outcome is unknown is not repeated.
 	Call(ctx context.Context, ref Ref, method string, body []byte) ([]byte, error)

@@ -1,0 +1,87 @@
+package api
+
+import (
+	"slices"
+
+	"github.com/selvedge-db/selvedge/api/locationroute"
+	"github.com/selvedge-db/selvedge/api/machineroute"
+	"github.com/selvedge-db/selvedge/api/operation"
+	"github.com/selvedge-db/selvedge/api/regional"
+	"github.com/selvedge-db/selvedge/region"
+)
+
+// A fabric and its regions may be in different replica sets of a location. Each set that serves a region has a passive copy of the
+// parent, but no set can read the regions of another.
+
+// SetDirectory is a regional.Directory whose location can have several replica sets.
+type SetDirectory interface{ InSeveralSets() bool }
+
+// InSeveralSets reports whether regions can move between replica sets of this location.
+func (s *Scopes) InSeveralSets() bool {
+	d, ok := s.service.Regions.(SetDirectory)
+	return ok && d.InSeveralSets()
+}
+
+// otherSet is machineroute.Table.OtherSet for a region of the call's fabric, or for the parent if the name is empty.
+func (s *Scopes) otherSet(c *Call, name string) string {
+	return s.service.Routes.OtherSet(machineroute.Fabric{Tenant: c.Tenant, Name: s.ref(c, name).FabricName()})
+}
+
+// openPassiveParent opens this set's passive copy of the parent if the request needs only definitions from it. Otherwise the request
+// belongs to the parent's set, which also reports its errors.
+func (s scopeRouter) openPassiveParent() bool {
+	r := s.request
+	c, class := r.Call, r.Operation.Class
+	if !r.scope.split || r.Transaction != "" || class != operation.Reads && class != operation.Writes || s.otherSet(c, "") == "" {
+		return false
+	}
+	// The parent's set counts the split requests of an end user with limits.
+	if s.service.openFabric(r.context(), c, r.Envelope) == nil && s.splitsAlikeInAllSets() && !s.service.SubjectLimits.hasLimits(r.context(), c) {
+		return true
+	}
+	c.Fabric = nil
+	return false
+}
+
+// splitsAlikeInAllSets reports whether each set would make the same parts of the request. That excludes named regions, because a set
+// that is cut off may not know all of them.
+func (s scopeRouter) splitsAlikeInAllSets() bool {
+	r := s.request
+	rows := s.Placed(r.Call, r.Target.Collection)
+	if rows == nil || rows.Placement.ShardBy == "" || len(rows.Placement.Concurrent) > 0 {
+		return false
+	}
+	p, local := rows.Placement, 0
+	if r.Operation.FreesStorage && r.Envelope.Idempotency != "" && p.ShardBy != region.KeyField {
+		return false // a repeat cannot search for removed rows, so it needs the foundRegions of the first attempt
+	}
+	for i := range rows.resolver.Regions {
+		if info := &rows.resolver.Regions[i]; info.Member && p.Includes(info.Name) {
+			local++
+		}
+	}
+	return local == p.Shards // see leavesThroughParent
+}
+
+// leavesThroughParent reports whether a request for a region at other locations must first go to the parent's set. Each set has its own
+// locationroute.Router, and only a single one keeps repeats at their member, messages in order and reads after writes.
+func (s scopeRouter) leavesThroughParent(to *Elsewhere) bool {
+	r := s.request
+	return to != nil && to.outsider != nil && r.Envelope.Routing.Redirect == "" && s.otherSet(r.Call, "") != ""
+}
+
+// checkNoSetOmitted fails a read that has left out a region in another set. A location of one set would have returned its rows.
+func (s *Scopes) checkNoSetOmitted(c *Call) error {
+	if c.Omitted == nil {
+		return nil
+	}
+	regions, err := s.list(c.Tenant, c.FabricName)
+	i := slices.IndexFunc(regions, func(info regional.Info) bool {
+		return info.Member && slices.Contains(c.Omitted.Unreachable, info.Name) && s.otherSet(c, info.Name) != ""
+	})
+	if i < 0 {
+		return err
+	}
+	name := regions[i].Name
+	return locationroute.RegionError(name, "set %s, which serves region %q, does not answer", s.otherSet(c, name), name)
+}
