@@ -5,6 +5,8 @@ import (
 	"context"
 	"slices"
 
+	"github.com/selvedge-db/selvedge/api/locationroute"
+	"github.com/selvedge-db/selvedge/api/machineroute"
 	"github.com/selvedge-db/selvedge/api/regional"
 	"github.com/selvedge-db/selvedge/api/regionquery"
 	"github.com/selvedge-db/selvedge/api/session"
@@ -29,7 +31,16 @@ func handleScopeLogs(s *Service) {
 		if err != nil {
 			return nil, err
 		}
-		return scopelog.Serve(ctx, in.Fabric, info.Region, in.Outsider, in.Body)
+		// A move would otherwise hold the region's requests until this call has stopped waiting for a change.
+		untilMove := machineroute.UntilMove(ctx)
+		ctx, cancel := context.WithCancel(ctx)
+		defer cancel()
+		defer context.AfterFunc(untilMove, cancel)()
+		reply, err := scopelog.Serve(ctx, in.Fabric, info.Region, in.Outsider, in.Body)
+		if err != nil && untilMove.Err() != nil {
+			return nil, locationroute.ErrMoving
+		}
+		return reply, err
 	})
 	s.Regions.Handle(awaitViewsMethod, s.Scopes.serveViewWait)
 	s.Regions.Handle(awaitSessionMethod, func(ctx context.Context, in regional.Inbound) ([]byte, error) {

@@ -142,23 +142,23 @@ func CheckSources(f *fabric.Fabric, plan *circuit.Plan) (reason string) {
 
 // SourceSize estimates how many documents the build of a plan reads at this location.
 func SourceSize(ctx context.Context, f *fabric.Fabric, plan *circuit.Plan, inputs []scopelog.Input) (documents int64) {
+	var remote []*scopelog.Reader // in other replica sets
 	for _, in := range inputs {
 		if in.Open == nil {
 			continue
 		}
 		if other, err := in.Open(ctx); err == nil {
-			documents += SourceSize(ctx, other, plan, nil)
+			documents += scopelog.Size(other, plan.Collections)
+		} else {
+			in.Open = nil
+			remote = append(remote, &scopelog.Reader{Input: in})
 		}
 	}
-	view := f.View()
-	defer func() { _ = view.Close() }() // it was only read
-	for _, name := range plan.Collections {
-		if coll, exists := view.Collection(name); exists {
-			n, _ := view.Estimate(coll) // the build reports an unreadable store
-			documents += n
-		}
+	pages, _ := scopelog.ReadAll(ctx, remote, func(int) scopelog.Request { return scopelog.Request{Estimate: true} }) // the build reports errors
+	for i := range pages {
+		documents += pages[i].Size
 	}
-	return documents
+	return documents + scopelog.Size(f, plan.Collections)
 }
 
 // IsExact reports whether the result was exact after the last step.

@@ -56,6 +56,7 @@ type Request struct {
 	Wait        bool   // for a change; a member gives up after maxWait
 	Documents   bool   // a change has the document, or nil if that is gone. Otherwise it is only good for live.Matcher
 	Scan, After string // the page also has the documents of this collection after this key
+	Estimate    bool   `json:",omitempty"` // fills in Page.Size, except for an outsider
 }
 
 // Change is the part of a fabric.FeedChange that queries need.
@@ -72,8 +73,9 @@ type Page struct {
 	Position  string // after Changes
 	Order     uint64 // all groups up to this one have been read
 	Newest    uint64
-	ReadAhead bool // some documents are newer than Position, but not newer than Newest
-	Gap       bool // stands for ErrGap in a reply
+	ReadAhead bool  // some documents are newer than Position, but not newer than Newest
+	Gap       bool  // stands for ErrGap in a reply
+	Size      int64 `json:",omitempty"` // about how many documents the collections have
 }
 
 // Reader follows one Input. It belongs to one goroutine at a time.
@@ -94,7 +96,7 @@ func (r *Reader) Read(ctx context.Context, q Request) (page Page, err error) {
 	}
 	if f != nil {
 		page, err = r.readCopy(ctx, f, q)
-	} else if r.core = nil; r.Call != nil { // also at a member that is still copying the region
+	} else if r.core = nil; r.Call != nil { // also at a member that is still copying the region, or has it in another replica set
 		page, err = r.ask(ctx, q)
 	}
 	if err == nil {
@@ -150,8 +152,24 @@ func (r *Reader) readCopy(ctx context.Context, f *fabric.Fabric, q Request) (pag
 	if err == nil && q.Documents && (len(page.Changes) > 0 || q.Scan != "") {
 		err = page.addDocuments(ctx, f, q)
 	}
+	if q.Estimate {
+		page.Size = Size(f, r.Collections)
+	}
 	page.Order, page.Newest = r.feed.LastOrder(), f.NewestOrder()
 	return page, err
+}
+
+// Size estimates how many documents some collections have.
+func Size(f *fabric.Fabric, collections []string) (documents int64) {
+	view := f.View()
+	defer func() { _ = view.Close() }() // it was only read
+	for _, name := range collections {
+		if coll, exists := view.Collection(name); exists {
+			n, _ := view.Estimate(coll) // a scan reports an unreadable store
+			documents += n
+		}
+	}
+	return documents
 }
 
 func (r *Reader) poll(page *Page) error {

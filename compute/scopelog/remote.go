@@ -17,7 +17,7 @@ const Method = "scopelog.1"
 
 const (
 	callTimeout = 10 * time.Second
-	// maxWait is shorter than the time for which a move between machines waits for a running call.
+	// maxWait is how long a member waits for a change.
 	maxWait = time.Second
 	// maxReplyBytes keeps a reply within what the mesh carries. A reader scans again instead of getting a larger transaction.
 	maxReplyBytes = 24 << 20
@@ -43,7 +43,7 @@ func (r *Reader) ask(ctx context.Context, q Request) (page Page, err error) {
 	return page, err
 }
 
-// Serve answers a Reader at another location. f is this member's copy of the region.
+// Serve answers a Reader at another location or replica set. f is this member's copy of the region.
 func Serve(ctx context.Context, f *fabric.Fabric, of region.Region, outsider bool, body []byte) ([]byte, error) {
 	var c call
 	if json.Unmarshal(body, &c) != nil {
@@ -54,6 +54,7 @@ func Serve(ctx context.Context, f *fabric.Fabric, of region.Region, outsider boo
 	if !sendsRows && (c.Documents || !TellsOutsiders(of)) {
 		return nil, errcode.Fail(errcode.OutsideRegion, "the changes of region %s stay at its locations", of.Name)
 	}
+	c.Estimate = c.Estimate && !outsider
 	open := func(context.Context) (*fabric.Fabric, error) { return f, nil }
 	r := Reader{Input: Input{Collections: c.Collections, Open: open}, Position: c.Position, served: true}
 	page, err := r.Read(ctx, c.Request)
