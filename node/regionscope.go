@@ -102,6 +102,7 @@ func (p *parentLink) isReadableByFollowers(l listing.Listing) bool {
 func (p *parentLink) start(h *hosted) {
 	n := p.directory.node
 	p.copier = regionschema.New(h.fabric, n.env.Clock)
+	p.copier.SendToParent = p.sendDefinitions
 	p.region.Store(h)
 	n.go_(func(context.Context) {
 		p.copier.Run(h.lasts, func(err error) {

@@ -61,6 +61,9 @@ type schemas struct{ parent, region *schema.Schema }
 
 // Copier keeps the definitions of one region and its parent equal at this location. It is safe for concurrent use.
 type Copier struct {
+	// SendToParent, if set before Run, gets a message for Receive when this machine cannot write the parent.
+	SendToParent func(ctx context.Context, message []byte) error
+
 	region     *fabric.Fabric
 	clock      env.Clock
 	lastSynced atomic.Pointer[schemas] // the last state in which the region lacked nothing
@@ -141,7 +144,7 @@ func (c *Copier) Run(ctx context.Context, report func(error)) {
 		}
 		if parent != nil && now != done {
 			down := update(ctx, c.region, ToRegion(now.parent, now.region, c.region.Scope.Region), report)
-			if up := update(ctx, parent, ToParent(now.parent, now.region), report); errors.Join(down, up) == nil {
+			if up := c.updateParent(ctx, parent, now, report); errors.Join(down, up) == nil {
 				done = now
 			}
 		}
