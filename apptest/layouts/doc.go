@@ -8,6 +8,8 @@
 // repeated at a member. A transaction that writes two scopes is repeated as one transaction for each row. So the layouts keep the same
 // data, and a refused write that took effect shows as a difference.
 //
+// The layouts with several replica sets send no session token, and move their scopes between the steps.
+//
 // Each layout plays the seeds at its own pace. With -v the test prints differences and progress as they happen, and at the end its
 // slowest steps and its counts of answers and refusals.
 //

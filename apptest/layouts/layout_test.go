@@ -16,6 +16,7 @@ type layout struct {
 	name      string
 	locations []string
 	machines  int                 // of each location, if it has several
+	sets      int                 // of each location, if it has several
 	shards    int                 // 0 unless the collections are sharded
 	shardBy   string              // of documents; key-values and messages are always sharded by key
 	outside   region.Policy       // of the regions eu and us; empty unless the collections are placed in them
@@ -35,8 +36,13 @@ func allLayouts() []layout {
 		{name: "aggregates", locations: three, outside: region.Aggregates, members: regions},
 		{name: "forward", locations: three, outside: region.Forward, members: regions},
 		{name: "machines", locations: three[:1], machines: 3, shards: 3, shardBy: "_key"},
+		{name: "sets", locations: three[:1], sets: 3, shards: 4, shardBy: "_key"},
+		{name: "sets-refuse", locations: three[:1], sets: 3, outside: region.Refuse, members: map[string][]string{"eu": {hub}, "us": {hub}}},
 	}
 }
+
+// size returns the number of machines in a location.
+func (l layout) size() int { return max(l.machines, 1) * max(l.sets, 1) }
 
 func (l layout) hasRegions() bool { return l.outside != "" }
 

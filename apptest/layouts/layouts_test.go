@@ -59,6 +59,7 @@ func TestSameAnswers(t *testing.T) {
 func checkDefinitions(t *testing.T, s *site, areas []area) {
 	for _, a := range areas {
 		switch err, forbidden := s.undefined[a.name], slices.Contains(a.forbiddenBy, s.outside); {
+		case err == nil && len(s.locations) == 1: // the fabric's global rows stay at a member
 		case forbidden && err == nil:
 			t.Errorf("layout %s accepts the definitions of %s, which its policy forbids", s.name, a.name)
 		case forbidden && (strings.Contains(err.Error(), "outside-region") || strings.Contains(err.Error(), "policy")):

@@ -11,9 +11,14 @@ import (
 // The programs have few points. These need several chunks from each shard, and the second export stops within one.
 func TestLongExportOfPoints(t *testing.T) {
 	t.Parallel()
+	_, sites := startSites(t, node.NewFixture(), selectLayouts(t, "spread,sets"), selectAreas(t, "series"))
+	for _, s := range sites {
+		t.Run(s.name, func(t *testing.T) { checkLongExport(t, s.newUser(false)) })
+	}
+}
+
+func checkLongExport(t *testing.T, u *user) {
 	const perMeter = 6000
-	_, sites := startSites(t, node.NewFixture(), selectLayouts(t, "spread"), selectAreas(t, "series"))
-	u := sites[0].newUser(false)
 	times := make([]int64, perMeter)
 	for i := range times {
 		times[i] = 1896091200000 + int64(i)

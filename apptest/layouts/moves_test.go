@@ -140,6 +140,9 @@ func regionMovesArea() area {
 // The history of a feed stays with the locations that recorded it. The plain fabric keeps its location, so with keepsHistory the region
 // keeps one too. TestFeedAfterMove compares them when both lose all.
 func (u *user) moveAndReturn(which int, keepsHistory bool) error {
+	if u.sets > 1 {
+		return errors.Join(u.moveToNextSet(u.scopes()[which+1]), u.moveToNextSet(u.name))
+	}
 	if u.machines > 1 {
 		return errors.Join(u.moveShard(which+1, which+1), u.moveShard(which+1, which))
 	}

@@ -14,7 +14,7 @@ import (
 
 func TestPipelinesOverShards(t *testing.T) {
 	t.Parallel()
-	plain, sites := startSites(t, node.NewFixture(), selectLayouts(t, "by-field,spread,machines"), nil)
+	plain, sites := startSites(t, node.NewFixture(), selectLayouts(t, "by-field,spread,machines,sets"), nil)
 	for _, s := range append(sites, plain) {
 		t.Run(s.name, func(t *testing.T) {
 			p := pipelineUser{s.newUser(false), t}
@@ -337,7 +337,7 @@ func (p pipelineUser) must(requests ...string) {
 
 // sendAsClient repeats a request under one key while the server allows that. Machines that starve for two seconds elect another owner.
 func (p pipelineUser) sendAsClient(request string) (a answer) {
-	if p.machines <= 1 {
+	if p.size() == 1 {
 		return p.send(request)
 	}
 	key, inDoubt := rand.Text(), false

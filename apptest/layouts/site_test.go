@@ -31,14 +31,15 @@ type site struct {
 	undefined map[string]error // by area: why its definitions were refused
 	tallies   map[string]*tally
 	timings   map[string]timing // by step.kind
+	moving    sync.Mutex        // held during a move between sets
 }
 
 // tally counts the steps of an area by their outcome. A refused step counts again when it is repeated at a member.
 type tally struct{ successes, errors, policyRefusals, scopeRefusals int }
 
-func startPlanet(t *testing.T, fixture *node.Fixture, machines int) *node.Dev {
+func startPlanet(t *testing.T, fixture *node.Fixture, l layout) *node.Dev {
 	locations := "fra,syd,tok"
-	if machines > 1 {
+	if l.size() > 1 {
 		locations = hub
 	}
 	places, err := node.ParsePlaces(locations)
@@ -50,7 +51,7 @@ func startPlanet(t *testing.T, fixture *node.Fixture, machines int) *node.Dev {
 	limits := node.DefaultConfig().Limits
 	limits.Deadline = time.Minute // requests over HTTP ask for as much, which an MQTT client cannot
 	planet, err := node.StartDev(ctx, node.DevConfig{
-		Places: places, Machines: max(machines, 1), Port: testport.Take(t, len(places)*max(machines, 1)), Data: t.TempDir(), APIKey: apiKey,
+		Places: places, Machines: max(l.machines, 1), Sets: l.sets, Port: testport.Take(t, len(places)*l.size()), Data: t.TempDir(), APIKey: apiKey,
 		Limits: limits, Fixture: fixture,
 		Logger: slog.New(slog.NewTextHandler(t.Output(), &slog.HandlerOptions{Level: slog.LevelError})),
 	})
@@ -69,13 +70,14 @@ func startPlanet(t *testing.T, fixture *node.Fixture, machines int) *node.Dev {
 
 // startSites creates a plain fabric and one for each layout, with the definitions of the areas.
 func startSites(t *testing.T, fixture *node.Fixture, layouts []layout, areas []area) (plain *site, others []*site) {
-	planets := map[int]*node.Dev{}
+	planets := map[[2]int]*node.Dev{}
 	var sites []*site
 	for _, l := range append([]layout{plainLayout()}, layouts...) {
-		if planets[l.machines] == nil {
-			planets[l.machines] = startPlanet(t, fixture, l.machines)
+		shape := [2]int{l.sets, l.machines}
+		if planets[shape] == nil {
+			planets[shape] = startPlanet(t, fixture, l)
 		}
-		s := &site{layout: l, planet: planets[l.machines], undefined: map[string]error{}, tallies: map[string]*tally{}, timings: map[string]timing{}, http: &http.Client{
+		s := &site{layout: l, planet: planets[shape], undefined: map[string]error{}, tallies: map[string]*tally{}, timings: map[string]timing{}, http: &http.Client{
 			Transport:     &http.Transport{DisableCompression: true},
 			CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
 		}}
@@ -87,7 +89,7 @@ func startSites(t *testing.T, fixture *node.Fixture, layouts []layout, areas []a
 	// The others fill the processors for seconds, and machines that miss their heartbeats elect another owner.
 	for _, hasMachines := range []bool{false, true} {
 		for i, s := range sites {
-			if hasMachines == (s.machines > 1) {
+			if hasMachines == (s.size() > 1) {
 				all.Go(func() { failures[i] = s.create(areas) })
 			}
 		}
@@ -123,6 +125,9 @@ func (s *site) create(areas []area) error {
 		s.undefined[a.name] = u.require(a.definitions...)
 	}
 	s.session = u.session
+	if s.sets > 1 {
+		return s.spreadOverSets()
+	}
 	if s.machines > 1 {
 		for i := range s.shards {
 			err = errors.Join(err, s.moveShard(i+1, i))
@@ -143,6 +148,9 @@ func (s *site) administrator() *user {
 
 // awaitReplication waits until the locations know each other as members of a fabric, and have all of its writes.
 func (s *site) awaitReplication(fabric string, locations []string) error {
+	if s.sets > 1 { // its planet has one location
+		return nil
+	}
 	ctx, cancel := context.WithTimeout(context.Background(), setupPatience)
 	defer cancel()
 	return poll(setupPatience, func() error {
@@ -169,8 +177,8 @@ func (s *site) moveShard(shard, machine int) error {
 
 // entrance returns the nth address at which a client can connect, and its location. The first is at the hub.
 func (s *site) entrance(n int) (url, location string) {
-	if s.machines > 1 {
-		m := s.planet.Machines()[n%s.machines]
+	if s.size() > 1 {
+		m := s.planet.Machines()[n%s.size()]
 		return m.URL, m.Location
 	}
 	location = s.locations[n%len(s.locations)]

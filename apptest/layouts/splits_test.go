@@ -11,8 +11,17 @@ import (
 // TestSplitCodeKeepsItsAnswer runs migrations and schedules that scan and write twelve rows in four shards.
 func TestSplitCodeKeepsItsAnswer(t *testing.T) {
 	t.Parallel()
-	_, sites := startSites(t, node.NewFixture(), selectLayouts(t, "by-key"), nil)
-	p := pipelineUser{sites[0].newUser(false), t}
+	_, sites := startSites(t, node.NewFixture(), selectLayouts(t, "by-key,sets"), nil)
+	for _, s := range sites {
+		t.Run(s.name, func(t *testing.T) {
+			t.Parallel()
+			checkSplitCode(t, s)
+		})
+	}
+}
+
+func checkSplitCode(t *testing.T, s *site) {
+	p := pipelineUser{s.newUser(false), t}
 	p.must(`POST /collection {"name":"items","placement":PLACED(team)}`)
 	for n := range 12 {
 		p.must(fmt.Sprintf(`POST /document/items {"_key":"i%d","n":%[1]d}`, n))

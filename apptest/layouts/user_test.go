@@ -161,7 +161,9 @@ func (u *user) sendOnce(request string, headers []string) answer {
 		return failure(err)
 	}
 	defer reply.Body.Close()
-	u.session = cmp.Or(reply.Header.Get("Selvedge-Session"), u.session)
+	if u.sets <= 1 { // a token could hide a stale read in another set
+		u.session = cmp.Or(reply.Header.Get("Selvedge-Session"), u.session)
+	}
 	var text []byte
 	if !strings.HasPrefix(reply.Header.Get("Content-Type"), "text/event-stream") {
 		if text, err = io.ReadAll(reply.Body); err != nil {
