@@ -1,0 +1,155 @@
+package settest
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"strings"
+	"sync"
+	"testing"
+
+	"github.com/selvedge-db/selvedge/compute/scopelog"
+	"github.com/selvedge-db/selvedge/fabric/regionschema"
+	"github.com/selvedge-db/selvedge/region"
+	"github.com/selvedge-db/selvedge/value"
+)
+
+// spreadShop has the fabric shop in set c, and its two shards in sets a and b.
+type spreadShop struct{ *planet }
+
+func TestShardsApartFromTheirParent(t *testing.T) {
+	t.Parallel()
+	s := spreadShop{newPlanet(t, "fra/a1")}
+	s.call("fra/a1", "_system", `POST /database {"name": "shop"}`)
+	const sharded = `"placement": {"shardBy": "_key", "shards": 2}}`
+	for _, request := range []string{
+		`POST /collection {"name": "rows", ` + sharded, `POST /collection {"name": "calls", ` + sharded, `POST /streams/events?global=true {` + sharded,
+		`POST /collection {"name": "settings"}`, `POST /document/settings {"_key": "next", "key": "s2of2:y"}`,
+		`PUT /functions/once {"strict": true, "code": "export default (_, db) => db.insert('calls', {_key: db.get('settings', 'next').key})._key"}`,
+	} {
+		s.call("fra/a1", "shop", request)
+	}
+	s.callOnce()
+	s.call("fra/a1", "shop", `PATCH /document/settings/next {"key": "s1of2:x"}`)
+	s.estimateShard()
+	s.add("fra/b1", "fra/b2", "fra/c1")
+	s.move("shop.s2of2", "fra/b")
+	s.move("shop", "fra/c")
+	s.callOnce()
+	s.restoreDefinition()
+	s.importThroughMoves()
+	s.splitWithoutParent()
+	s.failWithoutShard()
+}
+
+// callOnce must find its first result, although a second run would write the other shard.
+func (s spreadShop) callOnce() {
+	s.Helper()
+	if got := s.call("fra/a1", "shop", "POST /functions/once/call {}", "Idempotency-Key: once").Str(); got != "s2of2:y" {
+		s.Errorf("the call has written %s", got)
+	}
+}
+
+// estimateShard has a sample of the call for the size of a shard in another set.
+func (s spreadShop) estimateShard() {
+	shard, err := s.fixture.Owner("fra").Fabric(tenant, "shop.s2of2")
+	s.must(err)
+	for _, outsider := range []bool{false, true} {
+		page, err := scopelog.Serve(s.ctx(), shard, region.Region{Name: "s2of2", Outside: region.Forward}, outsider, []byte(`{"Estimate": true, "Collections": ["calls"]}`))
+		if err != nil || strings.Contains(string(page), `"Size":`) == outsider {
+			s.Errorf("outsider %t: %s, %v", outsider, page, err)
+		}
+	}
+}
+
+// restoreDefinition gives a shard a definition that the parent lacks, as after an eviction. It is a sample of the format between sets.
+func (s spreadShop) restoreDefinition() {
+	shard, err := s.fixture.Owner("fra").Fabric(tenant, "shop.s1of2")
+	s.must(err)
+	const version = "0000000000000001000000010000000000000000"
+	s.must(regionschema.Receive(s.ctx(), shard, []byte(`[{"name": "kept", "generation": 1, "settings": {
+		"`+version+` placement/{\"shardBy\":\"_key\",\"shards\":2}": "true"}}]`)))
+	s.eventually(func() error {
+		_, err := s.try("fra/c1", "shop", `POST /document/kept {"_key": "s2of2:y"}`)
+		return err
+	})
+}
+
+// importThroughMoves replaces the passive copy from which an import was begun.
+func (s spreadShop) importThroughMoves() {
+	body, upload := io.Pipe()
+	request, err := http.NewRequestWithContext(s.ctx(), http.MethodPost, s.url("fra/a1")+"/_fabric/shop/_api/import?collection=kept", body)
+	s.must(err)
+	request.Header.Set("Authorization", "apikey "+key)
+	var importer sync.WaitGroup
+	defer importer.Wait()
+	defer upload.Close()
+	importer.Go(func() {
+		var text []byte
+		reply, err := s.http.Do(request)
+		if err == nil {
+			text, err = io.ReadAll(reply.Body)
+			err = errors.Join(err, reply.Body.Close())
+		}
+		if err != nil || !strings.Contains(string(text), `"created":600`) {
+			s.Errorf("import: %s, %v", text, err)
+		}
+	})
+	for _, set := range []string{"fra/b", "fra/a", "fra/c"} {
+		_, err := io.WriteString(upload, strings.Repeat(`{"text": "more than a buffer takes"}`+"\n", 200))
+		s.must(err)
+		s.move("shop", set)
+	}
+}
+
+func (s spreadShop) splitWithoutParent() {
+	s.stop("fra/c1")
+	for i, machine := range []string{"fra/a1", "fra/b1", "fra/b2"} {
+		var rows, keys []string
+		for n := range 8 {
+			rows, keys = append(rows, fmt.Sprintf(`{"_key": "k%d-%d", "n": 1}`, i, n)), append(keys, fmt.Sprintf(`"k%d-%d"`, i, n))
+		}
+		s.call(machine, "shop", "POST /document/rows ["+strings.Join(rows[:4], ",")+"]", "Idempotency-Key: "+machine)
+		s.call(machine, "shop", "POST /import?collection=rows "+strings.Join(rows[4:], "\n"))
+		s.call(machine, "shop", `POST /streams/events/messages [{"key": "x", "value": 1}, {"key": "y", "value": 2}]`)
+		read := s.call(machine, "shop", "PUT /document/rows?onlyget=true ["+strings.Join(keys, ",")+"]")
+		count, _ := field(s.call(machine, "shop", "GET /collection/rows/count"), "count").Int64()
+		exported := field(s.call(machine, "shop", "GET /export/rows?limit=0"), "result").Len()
+		if strings.Count(string(value.AppendJSON(nil, read)), `"n":1`) != 8 || int(count) != 8*(i+1) || exported != int(count) {
+			s.Errorf("at %s: count %d, exported %d, read %s", machine, count, exported, read)
+		}
+	}
+	s.wantUnavailable("fra/a1", "set c", `POST /document/settings [{}]`, `POST /cursor {"query": "FOR d IN rows RETURN d"}`)
+	s.start("fra/c1")
+}
+
+func (s spreadShop) failWithoutShard() {
+	s.stop("fra/b")
+	s.wantUnavailable("fra/a1", "set b", "GET /collection/rows/count", "GET /collection/rows/figures", `PUT /document/calls?onlyget=true ["x", "y"]`, "GET /export/rows", "GET /export/rows?format=jsonl",
+		"GET /streams/events/messages?after=earliest", "GET /streams/once-faults/messages?after=earliest",
+		`POST /cursor {"query": "FOR d IN rows RETURN d"}`, `POST /cursor {"query": "RETURN LENGTH(rows)"}`,
+		`POST /cursor {"query": "RETURN DOCUMENT('calls/y')"}`, `POST /cursor {"query": "FOR a IN rows FOR b IN rows FILTER a.n == b.n RETURN 1"}`)
+	s.call("fra/a1", "shop", "POST /functions/once/call {}", "Idempotency-Key: in the other shard")
+}
+
+// wantUnavailable repeats a request whose deadline has passed for another reason. None may succeed.
+func (s spreadShop) wantUnavailable(machine, set string, requests ...string) {
+	var all sync.WaitGroup
+	for _, request := range requests {
+		all.Go(func() {
+			var err error
+			for _, deadline := range []string{"500ms", "2s", "8s"} {
+				if _, err = s.try(machine, "shop", request, "Selvedge-Deadline: "+deadline); err == nil {
+					break
+				}
+				isLateExport := strings.HasPrefix(request, "GET /export") && strings.Contains(err.Error(), " 504 ")
+				if (isLateExport || strings.Contains(err.Error(), " 503 ")) && strings.Contains(err.Error(), set) {
+					return
+				}
+			}
+			s.Errorf("%s without %s: %v", request, set, err)
+		})
+	}
+	all.Wait()
+}
