@@ -462,5 +462,5 @@ func (r *Request) Recheck() error {
 	}
 	ctx, cancel := context.WithTimeout(r.ctx, recheckTimeout)
 	defer cancel()
-	return reauthenticate(ctx, r.service, r.Call, *r.Envelope, r.Operation.Class == operation.Streams)
+	return r.router().explainLostParent(reauthenticate(ctx, r.service, r.Call, *r.Envelope, r.Operation.Class == operation.Streams))
 }

@@ -43,6 +43,14 @@ func (s scopeRouter) openPassiveParent() bool {
 	return false
 }
 
+// explainLostParent replaces the error of a long request whose passive copy has left with this set's last shard.
+func (s scopeRouter) explainLostParent(err error) error {
+	if c := s.request.Call; s.request.scope.split && hasCode(err, FabricNotFound) && s.otherSet(c, "") != "" {
+		return Fail(ShuttingDown, "fabric %s has left this replica set during the request", quote(c.FabricName))
+	}
+	return err
+}
+
 // splitsAlikeInAllSets reports whether each set would make the same parts of the request. That excludes named regions, because a set
 // that is cut off may not know all of them.
 func (s scopeRouter) splitsAlikeInAllSets() bool {
