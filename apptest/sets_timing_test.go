@@ -66,6 +66,24 @@ func (l *setLocation) processorTime(work func()) (seconds []float64, elapsed flo
 	return seconds, time.Since(began).Seconds()
 }
 
+// idleShares returns the share of a core that each idle machine uses. It first waits until the sets have deleted the shards that they have passed on.
+func (l *setLocation) idleShares() (shares []float64) {
+	wait(2 * time.Second)
+	until(l.t, "the machines are idle", func() string {
+		var elapsed float64
+		shares, elapsed = l.processorTime(func() { wait(2 * time.Second) })
+		for i := range shares {
+			shares[i] /= elapsed
+		}
+		if slices.Max(shares) > 0.06 {
+			return fmt.Sprintf("%.3f", shares)
+		}
+		return ""
+	})
+	l.t.Logf("idle: %.3f", shares)
+	return shares
+}
+
 // measureInserts returns the processor time of each machine, less what it uses while idle. It then checks the count after a kill.
 func (l *setLocation) measureInserts(routed bool) []float64 {
 	var clients []*client.Client
@@ -75,8 +93,7 @@ func (l *setLocation) measureInserts(routed bool) []float64 {
 		must(l.t, err)
 		clients = append(clients, c)
 	}
-	wait(2 * time.Second) // the sets delete the shards that they have passed on
-	idle, idleFor := l.processorTime(func() { wait(2 * time.Second) })
+	idle := l.idleShares()
 	seconds, elapsed := l.processorTime(func() {
 		var last atomic.Int64
 		var writers sync.WaitGroup
@@ -93,7 +110,7 @@ func (l *setLocation) measureInserts(routed bool) []float64 {
 		writers.Wait()
 	})
 	for i := range seconds {
-		seconds[i] -= idle[i] * elapsed / idleFor
+		seconds[i] -= idle[i] * elapsed
 	}
 	l.crash(l.all()...)
 	if count, err := l.client(0, client.Config{}).Count(l.t.Context(), "c"); err != nil || count != *capacityRows {
