@@ -8,8 +8,9 @@ import (
 // Eviction asks to remove locations without their cooperation, say after a fire, from the whole installation (the planet).
 type Eviction struct {
 	Locations []string
-	Replace   bool // new locations with the same names will replace them, and copy the same fabrics
-	DryRun    bool // change nothing
+	Replace   bool   // new locations with the same names will replace them, and copy the same fabrics
+	DryRun    bool   // change nothing
+	Set       string // with Replace and one location: only this replica set is lost
 }
 
 // EvictedFabric is the effect of an eviction on one fabric.
@@ -30,6 +31,9 @@ func (s *Service) EvictFromPlanet(ctx context.Context, c *Call, e Eviction) ([]E
 	}
 	if e.Locations = slices.Compact(slices.Sorted(slices.Values(e.Locations))); len(e.Locations) == 0 {
 		return nil, Fail(BadParameter, "locations is empty: name the locations to evict")
+	}
+	if e.Set != "" && (!e.Replace || len(e.Locations) > 1) {
+		return nil, Fail(BadParameter, "set names the lost replica set of one location: give one location, and replace")
 	}
 	fabrics, err := s.planet.EvictFromPlanet(ctx, e)
 	return fabrics, orNil(err)

@@ -144,7 +144,7 @@ func (s *Service) DropFabric(ctx context.Context, c *Call, name string) error {
 	if err := s.planet.DropFabric(ctx, c.Tenant, name); err != nil {
 		return AsError(err)
 	}
-	defer Regions{s, c}.forget(append(scopes, name)...)
+	defer Regions{s, c}.Forget(append(scopes, name)...)
 	if err := s.access.ForgetFabric(ctx, c.Tenant, name); err != nil {
 		return AsError(err).WithHelp("The fabric is dropped, but its roles and grants remain. Creating a fabric of that name removes them.")
 	}

@@ -1,7 +1,9 @@
 package api
 
 import (
+	"context"
 	"log/slog"
+	"time"
 
 	"github.com/selvedge-db/selvedge/access"
 	"github.com/selvedge-db/selvedge/api/metering"
@@ -34,7 +36,7 @@ func limitUsage(s *Service, tenant string) []LimitUsage {
 		spent.StoredBytes = estimateStoredBytes(s.planet, tenant)
 	}
 	used := TenantLimits{StoredBytes: spent.StoredBytes, RequestsPerMinute: spent.Requests, ProcessorPerMinute: spent.ProcessorMs, Streams: spent.Streams,
-		EgressPerDay: spent.Egress, Fabrics: fabricsOf(s.planet, tenant), Collections: maxCollectionCount(s.planet, tenant)}
+		EgressPerDay: spent.Egress, Fabrics: fabricsOf(s.planet, tenant), Collections: maxCollectionCount(s, tenant)}
 	var out []LimitUsage
 	for _, l := range metering.All() {
 		out = append(out, LimitUsage{l.Name, l.Unit, *l.Of(&used), *l.Of(&limit)})
@@ -54,10 +56,12 @@ func fabricsOf(fabrics Fabrics, tenant string) (n int64) {
 }
 
 // maxCollectionCount counts the collections of the tenant's fabric that has the most.
-func maxCollectionCount(fabrics Fabrics, tenant string) (largest int64) {
-	for _, listed := range fabrics.ListFabrics(tenant) {
-		if f, err := fabrics.Fabric(tenant, listed.Name); err == nil { // an error means that it was dropped after the listing
-			largest = max(largest, collectionsOf(f))
+func maxCollectionCount(s *Service, tenant string) (largest int64) {
+	ctx, cancel := context.WithTimeout(context.Background(), 2*time.Second)
+	defer cancel()
+	for _, listed := range s.planet.ListFabrics(tenant) {
+		if o, err := s.Outline(ctx, tenant, listed.Name, ""); err == nil { // it may be dropped by now, or its replica set may be down
+			largest = max(largest, o.Counted)
 		}
 	}
 	return largest

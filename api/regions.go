@@ -198,13 +198,13 @@ func (r Regions) Drop(ctx context.Context, name string, force bool) error {
 		err = admin.Drop(ctx, r.ref(name))
 	}
 	if err == nil {
-		r.forget(r.ref(name).FabricName())
+		r.Forget(r.ref(name).FabricName())
 	}
 	return orNil(err)
 }
 
-// forget frees what the service holds for dropped fabrics and regions.
-func (r Regions) forget(fabrics ...string) {
+// Forget frees what the service holds for dropped fabrics and regions.
+func (r Regions) Forget(fabrics ...string) {
 	s, tenant := r.Service, r.Call.Tenant
 	for _, name := range fabrics {
 		s.states.drop(tenant, name)

@@ -212,5 +212,6 @@ func handleSpans(s *Service) {
 	sourceCall.Handle(s, sourceMember{s}.serve)
 	handleLiveErasure(s)
 	s.Regions.Handle(EraseFiltersMethod, StreamsOf(s).serveFilterErasure)
+	serveOutlines(s)
 	handleBatchedQueries(s)
 }

@@ -2,11 +2,12 @@ package roles
 
 import (
 	"context"
+	"errors"
+	"slices"
 
 	"github.com/selvedge-db/selvedge/access"
 	"github.com/selvedge-db/selvedge/api"
 	"github.com/selvedge-db/selvedge/errcode"
-	"github.com/selvedge-db/selvedge/fabric/reserved"
 	"github.com/selvedge-db/selvedge/value"
 )
 
@@ -76,7 +77,7 @@ func (v Verbs) Levels(ctx context.Context, c *api.Call, h api.Holder, resource S
 	if resource.Kind != access.KindCollection {
 		return out, nil
 	}
-	f, err := v.service.Planet().Fabric(c.Tenant, resource.Fabric)
+	outline, err := v.service.Outline(ctx, c.Tenant, resource.Fabric, "")
 	if err != nil {
 		return nil, api.AsError(err)
 	}
@@ -84,25 +85,23 @@ func (v Verbs) Levels(ctx context.Context, c *api.Call, h api.Holder, resource S
 	if err != nil {
 		return nil, api.AsError(err)
 	}
-	view := f.View()
-	defer func() { _ = view.Close() }()
-	for _, coll := range view.Collections() {
-		if reserved.Hidden(coll.Name) || rights.Collection(coll.Name).Right() == 0 {
+	for _, name := range outline.Collections {
+		if rights.Collection(name).Right() == 0 {
 			continue
 		}
-		l, err := v.service.Access().Level(h, Subject{Fabric: resource.Fabric, Kind: resource.Kind, Name: coll.Name})
+		l, err := v.service.Access().Level(h, Subject{Fabric: resource.Fabric, Kind: resource.Kind, Name: name})
 		if err != nil {
 			return nil, api.AsError(err)
 		}
 		if full || l != access.NoAccess {
-			out = append(out, NamedLevel{Name: coll.Name, Level: l})
+			out = append(out, NamedLevel{Name: name, Level: l})
 		}
 	}
 	return out, nil
 }
 
 // Level returns the access level of a user or API key to a fabric or a resource in it.
-func (v Verbs) Level(_ context.Context, c *api.Call, h api.Holder, resource Subject) (Level, error) {
+func (v Verbs) Level(ctx context.Context, c *api.Call, h api.Holder, resource Subject) (Level, error) {
 	if !v.service.Owns(c, h) { // callers may read their own levels and those of their keys
 		if err := v.requireFabricAdmin(c, resource.Fabric); err != nil {
 			return "", err
@@ -112,16 +111,15 @@ func (v Verbs) Level(_ context.Context, c *api.Call, h api.Holder, resource Subj
 	if err != nil {
 		return "", api.AsError(err)
 	}
-	return l, v.requireResource(c, resource)
+	return l, v.requireResource(ctx, c, resource)
 }
 
 // requireResource refuses fabrics and collections that do not exist for the caller. A stream can get a level before it is created.
-func (v Verbs) requireResource(c *api.Call, resource Subject) error {
+func (v Verbs) requireResource(ctx context.Context, c *api.Call, resource Subject) error {
 	if resource.Fabric == access.Default { // the wildcard "*"
 		return nil
 	}
-	f, err := v.service.Planet().Fabric(c.Tenant, resource.Fabric)
-	if err != nil {
+	if _, err := v.service.Planet().Fabric(c.Tenant, resource.Fabric); err != nil && !errors.Is(err, api.ErrOtherSet) {
 		return api.AsError(err)
 	}
 	rights, err := v.service.Access().Rights(c.Identity, resource.Fabric)
@@ -133,7 +131,11 @@ func (v Verbs) requireResource(c *api.Call, resource Subject) error {
 	case resource.Kind != access.KindCollection || resource.Name == access.Default:
 		return nil
 	}
-	if _, ok := f.Collection(resource.Name); !ok || reserved.Hidden(resource.Name) || rights.Collection(resource.Name).Right() == 0 {
+	outline, err := v.service.Outline(ctx, c.Tenant, resource.Fabric, "")
+	if err != nil {
+		return err
+	}
+	if !slices.Contains(outline.Collections, resource.Name) || rights.Collection(resource.Name).Right() == 0 {
 		return api.Fail(api.CollectionNotFound, "%s", errcode.Quote(resource.Name))
 	}
 	return nil
@@ -153,35 +155,27 @@ func (v Verbs) SetLevel(ctx context.Context, c *api.Call, h api.Holder, resource
 	if err := v.checkRestrictionChange(c, h, l == ""); err != nil {
 		return err
 	}
-	if err := v.requireResource(c, resource); err != nil {
+	if err := v.requireResource(ctx, c, resource); err != nil {
 		return err
 	}
-	if err := v.checkStreamKind(c, h, resource, l); err != nil {
+	if err := v.checkStreamKind(ctx, c, h, resource, l); err != nil {
 		return err
 	}
 	return errcode.OrNil(v.service.Access().SetGrant(ctx, h, resource, l))
 }
 
 // checkStreamKind refuses a level on a local stream that would open the global one of that name, and the reverse.
-func (v Verbs) checkStreamKind(c *api.Call, h api.Holder, resource Subject, l Level) error {
-	name, kind := api.SplitStreamKind(resource.Name)
+func (v Verbs) checkStreamKind(ctx context.Context, c *api.Call, h api.Holder, resource Subject, l Level) error {
+	_, kind := api.SplitStreamKind(resource.Name)
 	if resource.Kind != KindStream || kind == api.AnyStream || resource.Fabric == access.Default || l == "" || l == access.NoAccess {
 		return nil
 	}
-	f, err := v.service.Planet().Fabric(c.Tenant, resource.Fabric)
-	if err != nil {
-		return api.AsError(err)
-	}
-	streams, in := api.StreamsOf(v.service), &api.Call{Identity: c.Identity, Tenant: c.Tenant, FabricName: resource.Fabric, Fabric: f}
-	mismatch := streams.CheckKind(in, name, kind)
+	_, mismatch := v.service.Outline(ctx, c.Tenant, resource.Fabric, resource.Name)
 	if mismatch == nil {
 		return nil
 	}
 	if has, err := v.service.Access().Level(h, resource); has == l || err != nil { // a program may grant on both kinds
 		return errcode.OrNil(err)
-	}
-	if implied, err := streams.KindIsImplied(in, name); implied || err != nil {
-		return err
 	}
 	return mismatch
 }

@@ -27,6 +27,8 @@ type Report struct {
 	Replicas map[string]Replica `json:"replicas"`     // its complete copies, by the id of the fabric
 	Outdated bool               `json:"-"`            // its software is too old to answer the survey
 	Err      error              `json:"-"`            // why it did not answer
+	// Unknown names, by the id of a fabric, the replica set of the location that has not answered for it.
+	Unknown map[string]string `json:"unknown,omitempty"`
 }
 
 // Replica is the membership of a fabric as one location knows it.
@@ -85,6 +87,9 @@ func (s Survey) Objections() (reasons []string) {
 		if r.Err != nil {
 			reasons = append(reasons, fmt.Sprintf("location %q cannot be reached: try again when it can, or name it too if it is gone for good (%v)", name, r.Err))
 		}
+		for _, set := range slices.Compact(slices.Sorted(maps.Values(r.Unknown))) {
+			reasons = append(reasons, fmt.Sprintf("set %s of location %q does not answer: try again when it does, or replace it first", set, name))
+		}
 		if r.Outdated {
 			reasons = append(reasons, fmt.Sprintf("location %q runs an older version, which cannot report its anchors: upgrade it first, or use location evict", name))
 		}
@@ -106,7 +111,7 @@ func (s Survey) Plan(id string, listed map[string]bool) Step {
 		if !isListed {
 			return Step{}
 		}
-		return s.planWithoutHolder(listed)
+		return s.planWithoutHolder(id, listed)
 	}
 	step := Step{Outcome: Evicted, Executor: holders[0]}
 	if s.Replace && isListed {
@@ -157,11 +162,13 @@ func (s Survey) upToDateHolders(id string) (names []string) {
 }
 
 // planWithoutHolder plans for a fabric of which no location has reported a copy. It is lost unless a location that gave no usable answer may have it.
-func (s Survey) planWithoutHolder(listed map[string]bool) Step {
+func (s Survey) planWithoutHolder(id string, listed map[string]bool) Step {
 	var unanswered []string
 	for _, name := range slices.Sorted(maps.Keys(listed)) {
 		if r, asked := s.Reports[name]; s.Planet[name] && !slices.Contains(s.Targets, name) && (!asked || r.Err != nil || r.Outdated) {
 			unanswered = append(unanswered, name)
+		} else if set := r.Unknown[id]; set != "" {
+			unanswered = append(unanswered, "set "+set+" of "+name)
 		}
 	}
 	if len(unanswered) == 0 {
@@ -177,6 +184,8 @@ func (s Survey) unavailableReason(anchor, id string) string {
 	switch {
 	case r.Err != nil:
 		return r.Err.Error()
+	case r.Unknown[id] != "":
+		return "its set " + r.Unknown[id] + " does not answer"
 	case !asked && !s.Planet[anchor]:
 		return "it is not a member of the planet"
 	case asked && !r.Outdated && !holds:
