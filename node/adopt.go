@@ -166,6 +166,9 @@ func (n *Node) registerAndJoin(ctx context.Context, l listing.Listing) error {
 	if err != nil || !n.sets.mayAdopt(l) { // the fabric may have moved to another set since the directory was read
 		return err
 	}
+	if yielded, err := n.sets.yieldToHolder(ctx, l); yielded || err != nil {
+		return err
+	}
 	last, err := n.lastIdentity(l.ID, l)
 	if err != nil {
 		return err

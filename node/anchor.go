@@ -7,8 +7,8 @@ import (
 	"github.com/selvedge-db/selvedge/fabric/member"
 )
 
-// SetAnchor makes a location the anchor of a fabric.
-func (n *Node) SetAnchor(ctx context.Context, tenant, name, location string, force bool) error {
+// setAnchor makes a location the anchor of a fabric.
+func (n *Node) setAnchor(ctx context.Context, tenant, name, location string, force bool) error {
 	if h, err := n.find(tenant, name); err == nil { // a refused request must not recall the fabric from its machine
 		a := cluster.MoveAnchor{Fabric: fabricView{h}, Request: cluster.AnchorRequest{Location: location}, Force: force}
 		if err := a.Check(); err != nil {

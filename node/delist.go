@@ -147,10 +147,10 @@ func (h *hosted) depart(ctx context.Context) error {
 	return err
 }
 
-// SetFabricLocations changes where a fabric lives. Removed locations hand over their data
+// setFabricLocations changes where a fabric lives. Removed locations hand over their data
 // first. One that cannot do so stays, and the error says what would be lost. force removes
 // it anyway.
-func (n *Node) SetFabricLocations(ctx context.Context, tenant, name string, locations []string, force bool) error {
+func (n *Node) setFabricLocations(ctx context.Context, tenant, name string, locations []string, force bool) error {
 	h, err := n.find(tenant, name)
 	if err != nil {
 		return err

@@ -81,6 +81,9 @@ func (n *Node) place() place {
 
 // announce writes this location into the directory when what stands there is not so any more.
 func (n *Node) announce(ctx context.Context) error {
+	if err := n.retirePredecessor(ctx); err != nil {
+		return err
+	}
 	if err := n.sets.announce(ctx); err != nil || n.sets.isFurther() {
 		return err
 	}
@@ -198,7 +201,7 @@ func (n *Node) unlisted(ctx context.Context, old listing.Listing) (listing.Listi
 func (n *Node) toList(l *listing.Listing, old listing.Listing) (self clock.Origin, writes []fabric.Write, err error) {
 	status := n.fabricByID(systemID).fabric.Status()
 	if old.Generation() > 0 {
-		last, err := n.lastIdentity(old.Key, old)
+		last, err := n.lastIdentityOfDropped(old)
 		if err != nil {
 			return 0, nil, err
 		}

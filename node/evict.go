@@ -23,9 +23,9 @@ import (
 // The catalogue is stored in the system fabric, a metadata database that all locations replicate. Each geo-partition (region) of a
 // fabric is a fabric of its own, with its own members.
 
-// Evict removes a location from a fabric and its regions. Evicting from the system fabric is EvictFromPlanet. If Evict refuses, nothing
+// evictLocation removes a location from a fabric and its regions. Evicting from the system fabric is EvictFromPlanet. If it refuses, nothing
 // has changed. After a later failure the outcome is unknown (see inDoubt).
-func (n *Node) Evict(ctx context.Context, tenant, name, location string) error {
+func (n *Node) evictLocation(ctx context.Context, tenant, name, location string) error {
 	h, err := n.find(tenant, cmp.Or(name, systemID))
 	if err != nil {
 		return err
@@ -59,11 +59,14 @@ func (n *Node) EvictFromPlanet(ctx context.Context, request api.Eviction) ([]api
 		if !everJoined(members, location) {
 			return nil, notMember(location, systemID)
 		}
-		if location == n.cfg.Location.Name && (request.Replace || len(request.Locations) > 1) {
+		if location == n.cfg.Location.Name && request.Set == "" && (request.Replace || len(request.Locations) > 1) {
 			return nil, api.Fail(api.Refused, "location %q is running, and has received this request: stop it, and ask another location", location)
 		}
 	}
 	e := evictor{node: n, request: request, tenant: system.reg.Tenant}
+	if request.Set != "" {
+		return e.replaceSet(ctx)
+	}
 	if err := e.plan(ctx); err != nil {
 		return nil, err
 	}
@@ -139,7 +142,7 @@ func (e *evictor) plan(ctx context.Context) error {
 		e.steps = append(e.steps, evictionStep{step, l})
 		outcomes[step.Outcome]++
 		// A blocked fabric stops the eviction only if a replacement would have to join it, it is a region, or this location holds it.
-		refused = refused || step.Outcome == eviction.Blocked && (e.request.Replace || l.IsRegion() || e.node.fabricByID(l.ID) != nil)
+		refused = refused || step.Outcome == eviction.Blocked && (e.request.Replace || l.IsRegion() || e.node.fabricByID(l.ID) != nil || e.node.isInOtherSet(l))
 	}
 	nothingToEvict := outcomes[eviction.Evicted]+outcomes[eviction.Kept] == 0
 	wholeInstallation := e.fabricID == ""

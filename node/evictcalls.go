@@ -37,7 +37,7 @@ const (
 
 // survey collects reports on the membership of the fabrics from the locations that know it.
 func (e *evictor) survey(ctx context.Context, fabrics []listing.Listing) eviction.Survey {
-	n, request := e.node, surveyRequest{Targets: e.request.Locations, Fabric: e.fabricID}
+	n, request := e.node, surveyRequest{Targets: e.request.Locations, Fabric: e.fabricID, Set: e.request.Set}
 	if len(fabrics) > 1 { // as for a fabric with geo-partitions; a survey covers one fabric or all
 		request.Fabric = ""
 	}
@@ -93,7 +93,7 @@ func (e *evictor) fetchReport(ctx context.Context, location string, request surv
 func (e *evictor) sendOrder(ctx context.Context, steps []evictionStep) error {
 	ctx, cancel := context.WithTimeout(ctx, orderTimeout)
 	defer cancel()
-	order := evictionOrder{Targets: e.request.Locations, Replace: e.request.Replace, Fabrics: map[string]bool{}}
+	order := evictionOrder{Targets: e.request.Locations, Set: e.request.Set, Replace: e.request.Replace, Fabrics: map[string]bool{}}
 	for _, s := range steps {
 		order.Fabrics[s.fabric.ID] = s.TakeOver
 	}
@@ -126,6 +126,7 @@ func hasCode(err error, code string) bool {
 type surveyRequest struct {
 	Targets []string `json:"targets"`
 	Fabric  string   `json:"fabric,omitempty"` // an id; empty for all fabrics
+	Set     string   `json:"set,omitempty"`    // see api.Eviction
 }
 
 // serve answers the survey of another location.
@@ -140,11 +141,10 @@ func (r *surveyRequest) serve(n *Node, from string, body []byte) ([]byte, error)
 	return json.Marshal(r.buildReport(n))
 }
 
-// buildReport reports which targets this location sees as up, and the membership of each fabric of which it has a complete copy.
-func (r *surveyRequest) buildReport(n *Node) eviction.Report {
-	isUp := n.fabricByID(systemID).heard()
-	report := eviction.Report{Up: filterUp(r.Targets, isUp), Replicas: map[string]eviction.Replica{}}
-	for _, h := range n.all() {
+// describe reports which targets this location sees as up, and the membership of each fabric of which it has a complete copy.
+func (r *surveyRequest) describe(n *Node, served []*hosted) eviction.Report {
+	report := eviction.Report{Up: n.runningTargets(r.Targets, r.Set), Replicas: map[string]eviction.Replica{}}
+	for _, h := range served {
 		requested := r.Fabric == "" || r.Fabric == h.reg.ID
 		if !requested || !h.holdsAll() || h.evicted() { // skip a partial copy, and a fabric that has evicted this location
 			continue
@@ -170,7 +170,8 @@ type evictionOrder struct {
 	Targets []string `json:"targets"`
 	// Replace means that the targets are down, and that new locations of the same names will take their place.
 	Replace bool            `json:"replace,omitempty"`
-	Fabrics map[string]bool `json:"fabrics"` // by id: whether the receiver first becomes the anchor
+	Fabrics map[string]bool `json:"fabrics"`       // by id: whether the receiver first becomes the anchor
+	Set     string          `json:"set,omitempty"` // see api.Eviction
 }
 
 // serve executes the order of another location.
@@ -182,22 +183,19 @@ func (o *evictionOrder) serve(ctx context.Context, n *Node, body []byte) error {
 }
 
 func (o *evictionOrder) execute(ctx context.Context, n *Node) error {
-	system, err := n.requestedFabric(systemID)
-	if err != nil {
-		return err
+	if n.fabricByID(systemID) == nil {
+		return noFabric(systemID)
 	}
 	// A target may have returned since the survey, and a delayed order must not evict the replacement.
-	if up := filterUp(o.Targets, system.heard()); o.Replace && len(up) > 0 {
+	if up := n.runningTargets(o.Targets, o.Set); o.Replace && len(up) > 0 {
 		return fmt.Errorf("location %q is running", up[0])
 	}
-	for id := range o.Fabrics {
-		// A location may spread its fabrics over several machines, but membership changes run on the leading one. Keep the fabric there.
-		unpin := n.delegator.pinID(id)
-		h, err := n.requestedFabric(id)
-		if err == nil {
-			err = h.orGone(o.evictFrom(ctx, h)) // any failure becomes CodeNoFabric if the fabric was closed here
-		}
-		unpin()
+	scopes := map[string]fabricName{} // empty without further sets
+	for name, l := range n.regions.setCatalog().listings {
+		scopes[l.ID] = name
+	}
+	for id, takeOver := range o.Fabrics {
+		err := scopeOrder{Action: actionEvictionStep, Scope: scopeID{id, scopes[id].tenant, scopes[id].name}, Locations: o.Targets, Force: takeOver}.run(ctx, n)
 		// This location may itself be a target. Once it is off the fabric's list of locations, it may have left voluntarily. The fabric is
 		// then missing here, which counts as success unless the node is shutting down.
 		left := hasCode(err, cluster.CodeNoFabric) && slices.Contains(o.Targets, n.cfg.Location.Name) && n.ctx.Err() == nil
@@ -206,6 +204,16 @@ func (o *evictionOrder) execute(ctx context.Context, n *Node) error {
 		}
 	}
 	return nil
+}
+
+func (o *evictionOrder) executeIn(ctx context.Context, n *Node, id string) error {
+	// A location may spread its fabrics over several machines, but membership changes run on the leading one. Keep the fabric there.
+	defer n.delegator.pinID(id)()
+	h, err := n.requestedFabric(id)
+	if err != nil {
+		return err
+	}
+	return h.orGone(o.evictFrom(ctx, h)) // any failure becomes CodeNoFabric if the fabric was closed here
 }
 
 // evictFrom evicts the targets from one fabric. If the order says so and the anchor is a target, this location first takes over as the anchor.

@@ -46,6 +46,9 @@ func (n *Node) openPlanet(ctx context.Context) error {
 		return n.founder.start()
 	}
 	if fresh {
+		if err := n.ensureSetID(""); err != nil {
+			return err
+		}
 		if fabrics, err = n.register(fabrics, registration{ID: systemID, Name: systemID}); err != nil {
 			return err
 		}
@@ -103,6 +106,9 @@ func (n *Node) resume(ctx context.Context, reg registration) error {
 	}
 	if reg.Self == 0 {
 		// What is here, if anything, belongs to an incarnation that has ended.
+		if err := n.sets.endRedoLog(reg.Number); err != nil {
+			return err
+		}
 		if err := reg.clearForJoin(n.db); err != nil {
 			return err
 		}
@@ -267,6 +273,9 @@ func (n *Node) joinTargets(reg registration) []string {
 	if reg.ID != systemID {
 		if n.fabricByID(systemID).departure.sent.Load() {
 			return nil // this location is leaving the planet, and the fabrics _system of tenants list it until it is out
+		}
+		if !n.sets.mayJoin() {
+			return nil
 		}
 		for _, l := range n.directoryOf(reg) {
 			targets = append(targets, l.Address)

@@ -1,6 +1,7 @@
 package node
 
 import (
+	"cmp"
 	"context"
 	"errors"
 
@@ -15,15 +16,12 @@ var (
 	ErrEvicted = errors.New("this location was evicted from the planet: start it again to let it join as a new one, or leave it stopped")
 )
 
-// Leave takes this location out of a fabric.
+// leaveFabric takes this location out of a fabric.
 //
 // It first lets another member take over what this one decides, stops taking writes and waits until every other member
 // has what it acknowledged; when that cannot be had within the deadline it stays. It stays as well when it has local
 // collections, unless forced.
-func (n *Node) Leave(ctx context.Context, tenant, name string, force bool) error {
-	if name == "" {
-		name = systemID
-	}
+func (n *Node) leaveFabric(ctx context.Context, tenant, name string, force bool) error {
 	defer n.delegator.pin(tenant, name)()
 	h, err := n.find(tenant, name)
 	if err != nil {
@@ -40,7 +38,7 @@ func (n *Node) Leave(ctx context.Context, tenant, name string, force bool) error
 		leaving = n.all()
 	}
 	if !force {
-		if err := checkNoLocalData(ctx, leaving); err != nil {
+		if err := cmp.Or(checkNoLocalData(ctx, leaving), n.sets.checkOtherSets(ctx, h)); err != nil {
 			return err
 		}
 	}
@@ -81,10 +79,14 @@ func (n *Node) leavePlanet(ctx context.Context, system *hosted) error {
 	leaving := n.all()
 	release := n.regions.holdWrites(ctx, leaving...)
 	defer release()
-	err := n.sendAll(ctx, leaving)
+	held, err := n.sets.beginDepartures(ctx, leaving) // first, because the other sets write to the system fabric
 	if err == nil {
-		err = n.delistAll(ctx, system)
+		err = n.sendAll(ctx, leaving)
 	}
+	if err == nil {
+		err = n.delistAll(ctx, system, held)
+	}
+	err = cmp.Or(err, n.sets.endDepartures(ctx, err == nil))
 	if err == nil {
 		release()
 		for _, h := range leaving {
@@ -100,12 +102,17 @@ func (n *Node) leavePlanet(ctx context.Context, system *hosted) error {
 		n.changed.Add(1)
 		return err
 	}
-	for _, h := range leaving { // the location ends, and its folder may be removed
+	n.salvageLocalData(ctx, leaving)
+	return nil
+}
+
+// salvageLocalData runs before the location ends, because its folder may then be removed.
+func (n *Node) salvageLocalData(ctx context.Context, leaving []*hosted) {
+	for _, h := range leaving {
 		if err := n.keepOwn(ctx, h, 0); err != nil && n.fabricByID(h.reg.ID) == h {
 			n.log.Error("local collections were not salvaged", "fabric", h.reg.ID, "error", err)
 		}
 	}
-	return nil
 }
 
 // sendAll hands over what this location decides in some fabrics, stops their writes and waits until the others have all.
@@ -143,7 +150,8 @@ func (n *Node) handOver(ctx context.Context, h *hosted) error {
 }
 
 // delistAll takes this location off the list of every fabric: a write to the system fabric, for which it opens once more.
-func (n *Node) delistAll(ctx context.Context, system *hosted) error {
+// held has the ids of the fabrics that other sets serve.
+func (n *Node) delistAll(ctx context.Context, system *hosted, held map[string]bool) error {
 	listings, err := n.listings()
 	if err != nil {
 		return err
@@ -151,14 +159,14 @@ func (n *Node) delistAll(ctx context.Context, system *hosted) error {
 	system.fabric.AllowWrites(leavingGate)
 	here := n.cfg.Location.Name
 	for _, l := range listings {
-		lost := len(l.Locations) == 1 && n.fabricByID(l.ID) == nil // it stays listed, so that a backup can bring it back
+		lost := len(l.Locations) == 1 && n.fabricByID(l.ID) == nil && !held[l.ID] // it stays listed, so that a backup can bring it back
 		if !l.Locations[here] || lost {
 			continue
 		}
 		if err := n.placement().delist(ctx, l, here); err != nil {
 			return err
 		}
-		if h := n.fabricByID(l.ID); h != nil {
+		if h := n.fabricByID(l.ID); h != nil && !h.passive.Load() {
 			h.fabric.RefuseWrites(delistedGate, delistedText)
 		}
 	}
@@ -176,6 +184,7 @@ func (n *Node) isOut(system *hosted) {
 			n.log.Warn("stop the other machines, or the location may join the planet again", "error", err)
 		}
 	}
+	n.sets.stopOthers(system.departure.sent.Load())
 	if system.departure.sent.Load() {
 		n.fail(ErrLeft)
 		return

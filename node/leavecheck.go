@@ -26,7 +26,7 @@ func (n *Node) checkDepartures(ctx context.Context, l listing.Listing, wanted ma
 		var err error
 		switch _, joined := members.ByName(location); {
 		case location == n.cfg.Location.Name:
-			err = n.checkLeave(ctx, l.ID)
+			err = scopeOrder{Action: actionCheckLeave, Scope: scopeOfListing(l)}.run(ctx, n)
 		case joined || inPlanet[location]:
 			_, err = n.transport.Call(ctx, n.addressAmong(members, location), methodLeaveCheck, []byte(l.ID))
 		}
@@ -48,7 +48,7 @@ func (n *Node) checkLeave(ctx context.Context, id string) error {
 }
 
 func (h *hosted) checkLeave(ctx context.Context) error {
-	if err := checkNoLocalData(ctx, h.withRegions()); err != nil {
+	if err := cmp.Or(checkNoLocalData(ctx, h.withRegions()), h.node.sets.checkOtherSets(ctx, h)); err != nil {
 		return &mesh.CallError{Code: codeLocal, Message: api.AsError(err).Message}
 	}
 	return nil

@@ -31,6 +31,9 @@ import (
 func (n *Node) Fabric(tenant, name string) (*fabric.Fabric, error) {
 	h, err := n.find(tenant, name)
 	if err != nil {
+		if n.isInOtherSet(n.regions.setCatalog().listings[fabricName{tenant, name}]) {
+			err = api.Fail(api.FabricNotFound, "another replica set serves fabric %q", name).WithCause(api.ErrOtherSet)
+		}
 		return nil, err
 	}
 	if name == systemID && h.reg.ID != systemID { // requests wait for it
@@ -66,10 +69,11 @@ func (n *Node) ListFabrics(tenant string) []api.FabricInfo {
 	listings[systemID] = n.systemListing(tenant)
 	var out []api.FabricInfo
 	for _, h := range n.all() {
-		if h.reg.Tenant == tenant && h.parent == nil {
+		if h.reg.Tenant == tenant && h.parent == nil && !n.sets.isObsolete(h) {
 			out = append(out, h.info(listings[h.reg.ID]))
 		}
 	}
+	out = n.addFabricsOfOtherSets(out, tenant)
 	sort.Slice(out, func(i, j int) bool {
 		if (out[i].Name == systemID) != (out[j].Name == systemID) {
 			return out[i].Name == systemID
@@ -85,11 +89,17 @@ func (h *hosted) info(l listing.Listing) api.FabricInfo {
 		info.Locations = append(info.Locations, m.Name)
 	}
 	sort.Strings(info.Locations)
-	regions, _ := h.node.regions.regionsOf(h.reg.Tenant, h.reg.Name) // see ListFabrics
-	for _, r := range regions {
-		info.Regions = append(info.Regions, r.Name)
-	}
+	info.Regions = h.node.regions.fabricNames(h.reg.name())
 	return info
+}
+
+// fabricNames returns the names of a fabric's regions, such as shop.eu.
+func (d *regionDirectory) fabricNames(parent fabricName) (names []string) {
+	regions, _ := d.regionsOf(parent.tenant, parent.name) // see ListFabrics
+	for _, r := range regions {
+		names = append(names, r.Name)
+	}
+	return names
 }
 
 // CreateFabric makes a fabric whose anchor is this location, and lists it so that the others join. Locations that create
@@ -175,6 +185,7 @@ func (p placement) createHere(ctx context.Context, l listing.Listing, erased sub
 		rival, readErr := directory.byName(key)
 		return taken(name, readErr == nil && rival.Lives(), err)
 	}
+	n.regions.version.Add(1) // the observer may not have run yet, and an unlisted fabric counts as dropped
 	h.founding.creating.Store(false)
 	if l.IsRegion() { // the shards of a collection share the next poll
 		n.changed.Add(1)
@@ -218,6 +229,9 @@ func (n *Node) DropFabric(ctx context.Context, tenant, name string) error {
 		return dropAll(ctx, n, tenant)
 	}
 	defer n.delegator.pin(tenant, name)()
+	if l := n.regions.setCatalog().listings[fabricName{tenant, name}]; n.isInOtherSet(l) {
+		return n.placement().drop(ctx, l)
+	}
 	h, err := n.find(tenant, name)
 	if err != nil {
 		if lost, err := n.placement().dropLost(ctx, tenant, name); lost || err != nil {
@@ -248,6 +262,7 @@ func dropAll(ctx context.Context, n *Node, tenant string) error {
 	if err != nil {
 		return err
 	}
+	var dropped []listing.Listing
 	for _, l := range listings {
 		if l.Tenant != tenant {
 			continue
@@ -260,7 +275,9 @@ func dropAll(ctx context.Context, n *Node, tenant string) error {
 			n.drop(h)
 		}
 		unpin()
+		dropped = append(dropped, l)
 	}
+	n.sets.announceDrop(ctx, dropped)
 	return nil
 }
 

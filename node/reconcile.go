@@ -2,6 +2,7 @@ package node
 
 import (
 	"context"
+	"errors"
 	"time"
 
 	"github.com/selvedge-db/selvedge/access"
@@ -85,6 +86,9 @@ func (n *Node) reconcileOnce(ctx context.Context) (settled bool) {
 	}
 	// Refused while writes are: then it is tried again in the next round.
 	announced := n.announce(ctx)
+	if errors.Is(announced, errSetReplaced) {
+		return false
+	}
 	if announced != nil {
 		n.log.Debug("not announced yet", "error", announced)
 	}

@@ -393,6 +393,7 @@ func (p placement) drop(ctx context.Context, l listing.Listing) error {
 	for _, h := range copies {
 		n.drop(h)
 	}
+	n.sets.announceDrop(ctx, append(listings, l))
 	return nil
 }
 

@@ -42,9 +42,10 @@ func (d *regionDirectory) hasParent(l listing.Listing) bool {
 // It is also true if the regions cannot be listed.
 func (d *regionDirectory) holdsRegionOf(parent *hosted) bool {
 	regions, err := d.regionsOf(parent.reg.Tenant, parent.reg.Name)
+	ctx, cancel := context.WithTimeout(parent.lasts, standingTimeout)
+	defer cancel()
 	return err != nil || slices.ContainsFunc(regions, func(r *listedRegion) bool {
-		h := d.node.fabricByID(r.ID)
-		return h != nil && !h.departure.sent.Load()
+		return scopeOrder{Action: actionConfirmLeft, Scope: scopeOfListing(r.Listing)}.run(ctx, d.node) != nil
 	})
 }
 
@@ -95,20 +96,25 @@ func (d *regionDirectory) leaveAll(ctx context.Context, parent named) error {
 		return err
 	}
 	for _, r := range regions {
-		var err error
-		h := n.fabricByID(r.ID)
-		hasFullCopy := h != nil && h.holdsAll()
-		if needsHandover := hasFullCopy && !h.departure.sent.Load() && !h.evicted(); needsHandover {
-			const force = true // leave even if the region has collections that exist only here
-			err = n.Leave(ctx, r.Tenant, r.Name, force)
-		} else if r.Locations[here] {
-			err = n.placement().delist(ctx, r.Listing, here)
-		}
-		if err != nil {
+		if err := (scopeOrder{Action: actionLeaveRegion, Scope: scopeOfListing(r.Listing)}).run(ctx, n); err != nil {
 			return err
 		}
 	}
 	return nil
+}
+
+// leave takes this location out of a region, after a handover if it has a complete copy.
+func (d *regionDirectory) leave(ctx context.Context, region scopeID) error {
+	n, here := d.node, d.node.cfg.Location.Name
+	if h := n.fabricByID(region.ID); h != nil && h.holdsAll() && !h.departure.sent.Load() && !h.evicted() {
+		const force = true // leave even if the region has collections that exist only here
+		return n.leaveFabric(ctx, region.Tenant, region.Name, force)
+	}
+	l, err := d.reader().byName(region.name())
+	if err != nil || !l.Lives() || !l.Locations[here] {
+		return err
+	}
+	return n.placement().delist(ctx, l, here)
 }
 
 // checkJoin refuses to let a location whose software predates regions join a region or its parent. It would store a region's rows

@@ -63,9 +63,11 @@ type identityRecord struct {
 	Key      string `json:"key,omitempty"` // where earlier versions kept the root API key of a dev planet
 	// KnownTo names a location that has this one as a member of a planet that the store does not hold. See founderCheck.
 	KnownTo string `json:"knownTo,omitempty"`
-	// SetID and Planet are set in a further replica set, whose Location is its mesh.Endpoint. See attachSetRequest.
-	SetID  string `json:"setID,omitempty"`
-	Planet string `json:"planet,omitempty"`
+	// SetID tells a replica set from an earlier one of its name. Planet and Replaced are for
+	// a further replica set, whose Location is its mesh.Endpoint. See attachSetRequest.
+	SetID    string `json:"setID,omitempty"`
+	Planet   string `json:"planet,omitempty"`
+	Replaced bool   `json:"replaced,omitempty"`
 	// RestoredSet says that the store is from the backup of one replica set of several, and has scopes to open. See setRecovery.
 	RestoredSet bool `json:"restoredSet,omitempty"`
 	// Regions says that a fabric here has had regions. It is stored as regionsMark after Location.

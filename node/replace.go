@@ -29,7 +29,7 @@ func (n *Node) replaceNow(h *hosted, r replication.Rejected) (err error) {
 	x := replacing{hosted: h, reg: *h.registered.Load()}
 	run := cluster.Replace{Fabric: fabricView{h}, Reason: r.Reason, Planet: h.reg.ID == systemID, Listed: func() bool {
 		listed, err := n.regions.reader().listsLocation(h.reg, n.cfg.Location.Name)
-		return listed || err != nil // an unlisted fabric is deleted here
+		return listed && !n.sets.isObsolete(h) || err != nil // an unlisted fabric is deleted here
 	}, Join: func() *cluster.Join {
 		x.join = n.joinAs(x.reg)
 		return x.join
@@ -125,6 +125,9 @@ func (x *replacing) empty() error {
 	x.rejoining.Store(true)
 	x.fabric.RefuseWrites("joining", "this location joins the fabric again, as a new incarnation")
 	x.runner().Close()
+	if err := x.node.sets.endRedoLog(x.reg.Number); err != nil {
+		return err
+	}
 	return x.fabric.Reset()
 }
 

@@ -101,6 +101,9 @@ func (d *regionDirectory) updateSetCatalog(latest map[fabricName]listing.Listing
 	if err != nil {
 		return
 	}
+	if n.areOfPredecessor(sets) {
+		sets = nil
+	}
 	c := &setCatalog{location: n.cfg.Location.Name, sets: sets}
 	if len(sets) > 0 {
 		c.listings, c.assigned = map[fabricName]listing.Listing{}, map[fabricName]physical.Listed{}
@@ -174,8 +177,11 @@ func (s *replicaSet) record() (setRecord, error) {
 		peers = append(peers, m.Address)
 	}
 	slices.Sort(peers)
-	id, _, err := n.registry.identity()
 	earlier := n.regions.setCatalog().sets[s.name]
+	if err := n.ensureSetID(earlier.ID); err != nil {
+		return setRecord{}, err
+	}
+	id, _, err := n.registry.identity()
 	r := setRecord{URL: n.URL(), Mesh: n.cfg.Mesh.Advertise, Machines: n.shared.owned.meshAddresses(earlier.Machines), ID: id.SetID, Peers: strings.Join(peers, " "),
 		Draining: earlier.Draining}
 	if s.isFurther() {
@@ -217,7 +223,7 @@ func (s *replicaSet) listAsServer(ctx context.Context, h *hosted) error {
 	catalog := s.node.regions.setCatalog()
 	l, exists := catalog.listings[h.reg.name()]
 	status := s.copies.Copy(h.reg.Number).Status()
-	if !exists || l.ID != h.reg.ID || h.reg.Name == systemID || !status.Serving || status.IsSuperseded(catalog.listedIn(l)) {
+	if !exists || l.ID != h.reg.ID || h.reg.Name == systemID || catalog.isDropped(h) || !status.Serving || status.IsSuperseded(catalog.listedIn(l)) {
 		return nil
 	}
 	stored := l.AssignmentAt(catalog.location)
@@ -242,8 +248,5 @@ func (s *replicaSet) assign(ctx context.Context, l listing.Listing, a listing.As
 // lastIdentity returns the replica id that this location has last had in a fabric, in any of its sets, or zero.
 func (n *Node) lastIdentity(id string, l listing.Listing) (clock.Origin, error) {
 	last, _, err := n.registry.last(id)
-	if len(n.regions.setCatalog().sets) > 0 {
-		last = max(last, l.AssignmentAt(n.cfg.Location.Name).Self)
-	}
-	return last, err
+	return n.laterIdentity(last, l.AssignmentAt(n.cfg.Location.Name).Self), err
 }

@@ -22,8 +22,8 @@ type attachSetRequest struct {
 }
 
 type attachSetReply struct {
-	Tenant, Planet string
-	Removed        bool // the set must stop
+	Tenant, Planet    string
+	Removed, Replaced bool // the set must stop for good
 }
 
 // maxSets is the largest number of shards of a collection.
@@ -40,6 +40,13 @@ func (s *replicaSet) admit(ctx context.Context, r attachSetRequest) (attachSetRe
 	}
 	_, members := system.fabric.Membership()
 	reply := attachSetReply{Tenant: n.tenant, Planet: members.Created().String()}
+	err := n.retirePredecessor(ctx)
+	if err == nil {
+		_, reply.Replaced, err = system.fabric.Get(ctx, locationsCollection, replacedSetKey(n.cfg.Location.Name, r.Record.ID))
+	}
+	if err != nil || reply.Replaced {
+		return reply, err
+	}
 	stored, known := sets[r.Set]
 	switch {
 	case cmp.Or(r.Planet, reply.Planet) != reply.Planet:
@@ -64,7 +71,11 @@ func (s *replicaSet) admit(ctx context.Context, r attachSetRequest) (attachSetRe
 	if err != nil {
 		return reply, err
 	}
-	return reply, s.writeRecords(ctx, map[string]setRecord{s.name: own, r.Set: r.Record})
+	if err = s.writeRecords(ctx, map[string]setRecord{s.name: own, r.Set: r.Record}); err == nil && !known {
+		n.regions.version.Add(1) // the observer may not have run yet
+		s.spreadTo(r.Set)
+	}
+	return reply, err
 }
 
 // attach introduces a further set to the first.
@@ -85,14 +96,16 @@ func (s *replicaSet) attach(ctx context.Context) error {
 	if reply.Removed {
 		return s.stopRemoved(id.SetID)
 	}
+	if reply.Replaced {
+		return s.stopReplaced()
+	}
 	return n.registry.updateIdentity(func(id *identityRecord) { id.Tenant, id.Planet = reply.Tenant, reply.Planet })
 }
 
 // openSystem gives a further set its passive copy of the system fabric. Only a set without a complete one needs the first set to start.
 func (s *replicaSet) openSystem(ctx context.Context) error {
 	n := s.node
-	newID := fmt.Sprintf("%016x", n.env.Rand.Uint64())
-	if err := n.registry.updateIdentity(func(id *identityRecord) { id.SetID = cmp.Or(id.SetID, newID) }); err != nil {
+	if err := n.ensureSetID(""); err != nil {
 		return err
 	}
 	if id, _, err := n.registry.identity(); err != nil || n.registry.timeAt(removedSetKey(id.SetID)) != 0 {
@@ -109,6 +122,9 @@ func (s *replicaSet) openSystem(ctx context.Context) error {
 	for ; err == nil && n.fabricByID(systemID) == nil; err = env.Sleep(ctx, n.env.Clock, copyPollInterval) {
 		failure := s.beginSystemCopy(ctx)
 		if errors.Is(failure, setRemovedError{}) {
+			return failure
+		}
+		if errors.Is(failure, errSetReplaced) {
 			return failure
 		}
 		if failure != nil && api.AsError(failure).Code == api.Refused {
@@ -148,6 +164,9 @@ func (s *replicaSet) openScopes(ctx context.Context) error {
 	}
 	s.awaitPassives(ctx) // the directory may have changed while this set was down
 	if err := s.relistSaved(ctx); err != nil {
+		return err
+	}
+	if err := s.checkNotReplaced(ctx); err != nil {
 		return err
 	}
 	regs, err := n.registry.fabrics()

@@ -143,6 +143,7 @@ func (l *setLinks) serve(conn *rpc.Conn) {
 	s.handleMeshCalls(conn)
 	s.handleBackupCalls(conn)
 	s.handleSystemCalls(conn)
+	s.handleMemberCalls(conn)
 	handleSetCall(conn, callAttachSet, s.admit)
 	setAdmin{s.node}.handleCalls(conn)
 	handleSetCall(conn, callOffer, s.accept)

@@ -145,7 +145,8 @@ func (p *passiveCopy) isRead() bool {
 }
 
 func (p *passiveCopy) isNeeded() bool {
-	if p.now() < time.Duration(p.neededUntil.Load()) {
+	catalog := p.set.node.regions.setCatalog()
+	if catalog.listings[p.reg.name()].Locations[catalog.location] && p.now() < time.Duration(p.neededUntil.Load()) {
 		return true
 	}
 	if !p.isRead() {

@@ -132,7 +132,7 @@ func (s *replicaSet) reconcile(ctx context.Context, l listing.Listing, h *hosted
 		return false, false
 	}
 	if h == nil && (!s.mayAdopt(l) || !l.Locations[s.node.cfg.Location.Name]) {
-		return false, true
+		return false, s.reclaim(ctx, l) == nil
 	}
 	if h == nil && !s.isFurther() {
 		if stays, err := s.assignJoin(ctx, l); err != nil || !stays {

@@ -43,6 +43,12 @@ import (
 //	setreserve.go     writes to the directory on a nearly full disk
 //	sethealth.go      warnings and metrics
 //	sethistory.go     the events and metric history of all sets
+//	setspread.go      the shards of a new location
+//	setscopes.go      lists, drops and replica ids across sets
+//	setorders.go      changes of the members of a scope
+//	setsurvey.go      the location's answer to a survey
+//	setleave.go       leaving the planet
+//	setreplace.go     replacing a lost set
 
 const firstSet = machineroute.FirstSet
 
@@ -65,6 +71,8 @@ type replicaSet struct {
 	moving  sync.Mutex // held while a move begins, is cancelled or ends
 	monitor setMonitor
 	placing sync.Mutex // held from the choice of a set for a new scope until it is recorded
+
+	spreading sync.Mutex // held by spreadTo
 }
 
 // openReplicaSet routes the writes of the owner's store through package physical.
@@ -111,12 +119,15 @@ func (n *Node) otherSet(f machineroute.Fabric) string {
 		return ""
 	}
 	p, h := n.sets.passive(name), n.named(name)
+	listed := catalog.listed(name)
 	if h != nil && !h.passive.Load() && (h.remote == nil || n.sets != nil) {
+		if listed.Set != own && n.sets.isObsolete(h) {
+			return listed.Set
+		}
 		return ""
 	}
-	listed := catalog.listed(name)
 	switch {
-	case p != nil:
+	case p != nil && !p.wasDropped(catalog):
 		return p.copy.Status().ServingSet(listed)
 	case h == nil && n.sets.withholds(name): // the request waits
 	case listed.Set == own && (h == nil || n.sets == nil):

@@ -113,6 +113,9 @@ func (c *copySource) pull(ctx context.Context, r pullRequest) ([]byte, error) {
 		if source.Status().Target != r.Set && !h.isReadByOtherSets() {
 			return nil, api.Fail(api.Refused, "%s is not moving to set %s", r.Scope.Name, r.Set)
 		}
+		if !h.holdsAll() {
+			return nil, api.Fail(api.Overloaded, "%s is still being copied to this location", r.Scope.Name)
+		}
 		began, err := source.AddReader(r.Set)
 		if err != nil {
 			return nil, err

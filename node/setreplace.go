@@ -1,0 +1,206 @@
+package node
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/selvedge-db/selvedge/api"
+	"github.com/selvedge-db/selvedge/cluster/eviction"
+	"github.com/selvedge-db/selvedge/cluster/listing"
+	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/mesh"
+	"github.com/selvedge-db/selvedge/node/regioncall"
+	"github.com/selvedge-db/selvedge/value"
+)
+
+// A set that is lost for good is replaced like a location, but only in its own scopes: the location is evicted from them and stays
+// listed, so that it joins them again. The directory remembers a further set, which stops if it returns:
+//
+//	_locations/LOCATION:replaced:ID   {}
+//
+// The record of a replaced first set has no id. The next first set then keeps the further sets, which it otherwise retires.
+
+// methodReplaceSet passes an api.Eviction to the location of the set, which knows best whether it runs and what it has served.
+const methodReplaceSet = "replace-set"
+
+// unassigned is no valid name of a set, so the first set chooses another.
+const unassigned = "-"
+
+var errSetReplaced = errors.New("this set was replaced, and its data is outdated: leave it stopped, or start it with an empty data folder")
+
+func replacedSetKey(location, id string) string { return location + ":replaced:" + id }
+
+// replaceSet is EvictFromPlanet for one set.
+func (e *evictor) replaceSet(ctx context.Context) (fabrics []api.EvictedFabric, err error) {
+	n, location, set := e.node, e.request.Locations[0], e.request.Set
+	isHere, system := location == n.cfg.Location.Name, n.fabricByID(systemID).fabric
+	if !isHere && set != firstSet {
+		return e.askLocation(ctx, location)
+	}
+	catalog := &setCatalog{location: location}
+	if catalog.sets, err = readSets(system, location); err != nil {
+		return nil, err
+	}
+	if _, exists := catalog.sets[set]; !exists {
+		return nil, api.Fail(api.BadParameter, "location %s has no set %.64q, or only one set: correct the name, or leave it out to replace the location", location, set)
+	}
+	if isHere && (set == firstSet || n.sets != nil && n.shared.owned.Machine.Sets().IsUp(set)) {
+		return nil, api.Fail(api.Refused, "set %s of location %s is running: only a set that is lost for good can be replaced", set, location)
+	}
+	if err := e.planSet(ctx, catalog); err != nil || e.request.DryRun {
+		return e.result(), err
+	}
+	if set == firstSet { // before the eviction, which lets its successor join
+		vacate := fabric.NewWrite(fabric.UpsertPatch, locationsCollection, mesh.Endpoint(location, set), value.Object().With("id", value.String("")))
+		if _, err := system.Commit(ctx, fabric.Transaction{Writes: []fabric.Write{vacate}}); err != nil {
+			return nil, err
+		}
+		return e.result(), e.run(ctx)
+	}
+	if err := e.run(ctx); err != nil {
+		return nil, err
+	}
+	return e.result(), n.retireSets(ctx, map[string]setRecord{set: catalog.sets[set]}, func(l listing.Listing) bool {
+		return l.AssignmentAt(location).Set == set && !l.Locations[location] || slices.ContainsFunc(e.steps, func(s evictionStep) bool { return s.fabric.ID == l.ID })
+	})
+}
+
+func (e *evictor) askLocation(ctx context.Context, location string) (fabrics []api.EvictedFabric, err error) {
+	reply, err := e.call(ctx, location, methodReplaceSet, e.request)
+	if err != nil {
+		return nil, api.Fail(api.Refused, "location %s has not confirmed the replacement of its set %s: %v", location, e.request.Set, err).
+			WithHelp("Repeat the request when its first set runs. If that is lost too, replace it first.")
+	}
+	if reply, err = regioncall.DecodeReply(reply); err == nil {
+		err = json.Unmarshal(reply, &fabrics)
+	}
+	return fabrics, err
+}
+
+func (n *Node) answerReplaceSet(ctx context.Context, body []byte) ([]byte, error) {
+	var request api.Eviction
+	if err := json.Unmarshal(body, &request); err != nil || !n.started.Load() || n.sets.isFurther() || !slices.Equal(request.Locations, []string{n.cfg.Location.Name}) {
+		return nil, errors.New("its first set is starting, or has another address")
+	}
+	fabrics, err := n.EvictFromPlanet(ctx, request)
+	reply, _ := json.Marshal(fabrics) // it always encodes
+	return regioncall.EncodeReply(reply, err), nil
+}
+
+// planSet is plan for the scopes of one set.
+func (e *evictor) planSet(ctx context.Context, catalog *setCatalog) error {
+	listings, err := e.node.listings()
+	if err != nil {
+		return err
+	}
+	fabrics := e.fabricsInScope(listings)
+	survey := e.survey(ctx, fabrics)
+	own := survey.Reports[catalog.location]
+	delete(survey.Reports, catalog.location)
+	isAffected := func(l listing.Listing) bool {
+		_, survives := own.Replicas[l.ID]
+		return !survives && cmp.Or(own.Unknown[l.ID], catalog.listedIn(l).Set) == e.request.Set
+	}
+	for _, r := range survey.Reports { // a silent set elsewhere matters only if it shares a scope
+		maps.DeleteFunc(r.Unknown, func(id string, _ string) bool { return !isAffected(listings[id]) })
+	}
+	reasons := survey.Objections()
+	refused := len(reasons) > 0
+	for _, l := range fabrics {
+		if step := survey.Plan(l.ID, l.Locations); step.Outcome != "" && isAffected(l) {
+			e.steps = append(e.steps, evictionStep{step, l})
+			refused = refused || step.Outcome == eviction.Blocked
+		}
+	}
+	if refused {
+		return api.Fail(api.Refused, "%s", strings.Join(append(reasons, e.warnings(e.steps)...), "; "))
+	}
+	return nil
+}
+
+// runningTargets returns the targets of an eviction that this location hears from. If set is not empty, only that set counts.
+func (n *Node) runningTargets(targets []string, set string) []string {
+	if set == "" {
+		return filterUp(targets, n.fabricByID(systemID).heard())
+	}
+	endpoint := endpointOf(targets[0], set)
+	if slices.ContainsFunc(n.transport.Peers(), func(p mesh.PeerStatus) bool { return p.Name == endpoint && p.State == "up" }) {
+		return []string{endpoint}
+	}
+	return nil
+}
+
+// retireSets takes sets of this location out of the directory for good, and lets the remaining ones join their scopes.
+func (n *Node) retireSets(ctx context.Context, sets map[string]setRecord, wasTheirs func(listing.Listing) bool) error {
+	location := n.cfg.Location.Name
+	listings, err := n.listings()
+	if err != nil {
+		return err
+	}
+	var writes []fabric.Write
+	for name, r := range sets {
+		writes = append(writes, fabric.NewWrite(fabric.Remove, locationsCollection, mesh.Endpoint(location, name), value.Null()),
+			fabric.NewWrite(fabric.Upsert, locationsCollection, replacedSetKey(location, r.ID), value.Object()))
+	}
+	for _, l := range listings {
+		if a := l.AssignmentAt(location); wasTheirs(l) {
+			a.Set, a.Epoch = unassigned, a.Epoch+2 // also later than a handover that was never listed
+			writes = append(writes, listingPatch(l.Key, a.Patch(location)))
+		}
+	}
+	_, err = n.fabricByID(systemID).fabric.Commit(ctx, fabric.Transaction{Writes: writes})
+	return err
+}
+
+// areOfPredecessor reports whether the sets in the directory are those of an earlier location with this name.
+func (n *Node) areOfPredecessor(sets map[string]setRecord) bool {
+	if sets[firstSet].ID == "" || n.sets.isFurther() || n.shared.follower != nil {
+		return false
+	}
+	id, _, _ := n.registry.identity() // a store without an id, such as an old backup, keeps the sets
+	return id.SetID != "" && id.SetID != sets[firstSet].ID
+}
+
+// retirePredecessor lets a new location start with other sets than the last one of its name.
+func (n *Node) retirePredecessor(ctx context.Context) error {
+	location := n.cfg.Location.Name
+	sets, err := readSets(n.fabricByID(systemID).fabric, location)
+	if err != nil || !n.areOfPredecessor(sets) {
+		return err
+	}
+	return n.retireSets(ctx, sets, func(l listing.Listing) bool { return l.AssignmentAt(location).Set != "" })
+}
+
+// ensureSetID gives the store an id unless it has one. That is the given one, or else a random one.
+func (n *Node) ensureSetID(given string) error {
+	return n.registry.updateIdentity(func(id *identityRecord) {
+		if id.SetID = cmp.Or(id.SetID, given); id.SetID == "" {
+			id.SetID = fmt.Sprintf("%016x", n.env.Rand.Uint64())
+		}
+	})
+}
+
+// stopReplaced ends a further set for good.
+func (s *replicaSet) stopReplaced() error {
+	err := s.node.registry.updateIdentity(func(id *identityRecord) { id.Replaced = true })
+	s.node.fail(errSetReplaced)
+	return errors.Join(errSetReplaced, err)
+}
+
+// checkNotReplaced runs before a further set opens its scopes. It passes if the first set does not answer.
+func (s *replicaSet) checkNotReplaced(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, placeTimeout)
+	defer cancel()
+	_ = s.attach(ctx)
+	id, _, err := s.node.registry.identity()
+	if id.Replaced {
+		return errSetReplaced
+	}
+	return err
+}
