@@ -13,6 +13,8 @@ type Eviction struct {
 	Replace bool `json:"replace,omitempty"`
 	// DryRun gives the same answer and changes nothing.
 	DryRun bool `json:"dryRun,omitempty"`
+	// Set limits the replacement of one location to the fabrics, regions and shards of one of its replica sets.
+	Set string `json:"set,omitempty"`
 }
 
 // EvictedFabric is the effect of an eviction on one fabric.

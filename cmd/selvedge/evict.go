@@ -23,6 +23,7 @@ import (
 type evictionCommands struct {
 	app     *app
 	dryRun  bool
+	set     string
 	confirm confirmation
 }
 
@@ -84,7 +85,7 @@ func (e *evictionCommands) evict(ctx context.Context, c *client.Client, location
 }
 
 func (e *evictionCommands) replaceCommand() *cobra.Command {
-	return e.confirm.flag(e.withFlags(&cobra.Command{
+	command := e.confirm.flag(e.withFlags(&cobra.Command{
 		Use:   "replace LOCATION...",
 		Short: "Evict a lost location, and keep its fabrics for a new one of the same name",
 		Long: "Evict a lost location from all fabrics of the planet. Other members take over where it was the anchor, and it stays on\n" +
@@ -92,7 +93,7 @@ func (e *evictionCommands) replaceCommand() *cobra.Command {
 			"those fabrics. If the command is interrupted, repeat it.\n\n" +
 			"The location must have stopped, and all others must be reachable; if several are lost, name them all. At a terminal\n" +
 			"the command shows what would be lost and asks first.",
-		Example: "  selvedge location replace tok",
+		Example: "  selvedge location replace tok\n  selvedge location replace tok --set b --dry-run",
 		Args:    cobra.MinimumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			c, err := e.app.connect(true /* sessionless */)
@@ -102,18 +103,29 @@ func (e *evictionCommands) replaceCommand() *cobra.Command {
 			if cmd.Flags().Changed("fabric") && c.FabricName() != client.SystemFabric {
 				return usagef("a location is replaced in all fabrics: leave out --fabric")
 			}
+			if cmd.Flags().Changed("set") && (e.set == "" || len(args) > 1) {
+				return usagef("--set needs the name of a set, and one location")
+			}
 			if err := e.replace(cmd.Context(), c, args); err != nil {
 				return fmt.Errorf("replace %s: %w", strings.Join(args, " "), err)
 			}
 			return nil
 		},
 	}))
+	command.Flags().StringVar(&e.set, "set", "", "replace only this replica set of the location")
+	return command
 }
 
 // replace begins with a dry run, so that the operator sees what would be lost before confirming.
 func (e *evictionCommands) replace(ctx context.Context, c *client.Client, locations []string) error {
 	a, names := e.app, strings.Join(locations, " and ")
-	fabrics, err := c.EvictFromPlanet(ctx, client.Eviction{Locations: locations, Replace: true, DryRun: true})
+	next := "now start %s with an empty data folder and mesh.join, not mesh.create\n"
+	if e.set != "" {
+		if names = "set " + e.set + " of " + names; e.set != "a" {
+			next = "the other sets now copy what %s served; a new set can take its name\n"
+		}
+	}
+	fabrics, err := c.EvictFromPlanet(ctx, client.Eviction{Locations: locations, Set: e.set, Replace: true, DryRun: true})
 	if err != nil {
 		return err
 	}
@@ -125,12 +137,12 @@ func (e *evictionCommands) replace(ctx context.Context, c *client.Client, locati
 		return err
 	}
 	fmt.Fprintf(a.err, "evicting %s; fabrics: %d\n", names, len(fabrics))
-	if fabrics, err = c.EvictFromPlanet(ctx, client.Eviction{Locations: locations, Replace: true}); err != nil {
+	if fabrics, err = c.EvictFromPlanet(ctx, client.Eviction{Locations: locations, Set: e.set, Replace: true}); err != nil {
 		return err
 	}
 	return a.print(map[string]any{"replaced": locations, "fabrics": fabrics}, func(w io.Writer) {
 		evictionTable(fabrics).print(w)
-		fmt.Fprintf(w, "now start %s with an empty data folder and mesh.join, not mesh.create\n", names)
+		fmt.Fprintf(w, next, names)
 	})
 }
 

@@ -22,12 +22,18 @@ func (q *request) evictFromPlanet() error {
 	}
 	f := object(body)
 	e := api.Eviction{Locations: f.texts("locations"), Replace: f.flag("replace", false), DryRun: f.flag("dryRun", false)}
+	if set, given := body.Get("set"); given {
+		if set.Kind() != value.KindString || set.Str() == "" { // an unset variable in a script must not replace the whole location
+			return api.Fail(api.BadParameter, "set: want the name of a replica set")
+		}
+		e.Set = set.Str()
+	}
 	if f.err != nil {
 		return f.err
 	}
 	for _, m := range body.Members() { // a misspelled dryRun must not evict
-		if m.Name != "locations" && m.Name != "replace" && m.Name != "dryRun" {
-			return api.Fail(api.BadParameter, "%.64q is not known: want locations, replace or dryRun", m.Name)
+		if m.Name != "locations" && m.Name != "replace" && m.Name != "dryRun" && m.Name != "set" {
+			return api.Fail(api.BadParameter, "%.64q is not known: want locations, set, replace or dryRun", m.Name)
 		}
 	}
 	fabrics, err := q.server.service.EvictFromPlanet(q.ctx, &q.call, e)
