@@ -153,9 +153,6 @@ func (d *delegator) admin() web_.Fabrics {
 func (b *balancer) Placement(name string) (fabrics []string, busy float64) {
 	n := b.delegator.node
 	for _, h := range n.all() {
-		if h.passive.Load() {
-			continue
-		}
 		if h.remote == nil && name == n.cfg.Machine.Name || h.remote != nil && name == h.remote.delegate.name {
 			fabrics = append(fabrics, h.reg.Tenant+"/"+h.reg.Name)
 		}

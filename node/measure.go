@@ -135,9 +135,6 @@ func (m *meter) read() *counterSample {
 	n := m.node
 	r := &counterSample{at: n.env.Clock.Monotonic(), web: n.web.server.Counters(), queries: n.web.server.Tally().Queries, store: n.db.Metrics(), cpu: env.ProcessorTime()}
 	for _, h := range n.all() {
-		if h.passive.Load() {
-			continue
-		}
 		commits, applied := h.counted() // local commits, and entries applied from other locations
 		r.commits, r.applied = r.commits+commits, r.applied+applied
 		r.conflicts += h.fabric.Status().Counters.Conflicts

@@ -548,8 +548,8 @@ func (n *Node) Health() api.Health {
 		h.Ready = false // the fabrics tell why
 	}
 	for _, f := range n.all() {
-		if f.passive.Load() || n.delegator != nil && f.lasts.Err() != nil && n.ctx.Err() == nil {
-			continue // another set serves it, or it is moving to another machine
+		if n.delegator != nil && f.lasts.Err() != nil && n.ctx.Err() == nil {
+			continue // it is moving to another machine, and its requests wait
 		}
 		forwarder := f.forwarder.Load()
 		forwards := !forwarder.Local() && forwarder.Serving()

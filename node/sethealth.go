@@ -113,9 +113,9 @@ func (s *replicaSet) collectMetrics(to chan<- prometheus.Metric) {
 	for _, set := range m.names() {
 		to <- prometheus.MustNewConstMetric(metricSetUp, prometheus.GaugeValue, oneIf(m.isUp(set)), location, set)
 	}
-	gauges := map[*prometheus.Desc]float64{metricSetLag: m.passiveLag().Seconds(), metricSetLargest: m.largestShare()}
+	gauges := map[*prometheus.Desc]float64{metricSetScopes: 0, metricSetMoves: 0, metricSetLag: m.passiveLag().Seconds(), metricSetLargest: m.largestShare()}
 	for _, h := range s.node.all() {
-		gauges[metricSetScopes] += oneIf(!h.passive.Load())
+		gauges[metricSetScopes]++
 		gauges[metricSetMoves] += oneIf(s.runningMove(h.reg.name()) != nil)
 	}
 	for d, v := range gauges {

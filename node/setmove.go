@@ -170,19 +170,27 @@ func (m *setMove) abandon(reason error) error {
 	m.stop()
 	m.set.monitor.cancelledMoves.Add(1)
 	m.set.node.log.Warn("a move to another set is cancelled", "fabric", m.scope.ID, "because", reason)
-	m.set.node.note(api.EventWarn, "fabric", m.scope.Tenant, "fabric %q stays in set %s: %v", m.scope.Name, m.set.name, reason)
+	m.set.node.note(api.EventWarn, "fabric", m.scope.Tenant, "fabric %q stays in set %s: %s", m.scope.Name, m.set.name, moveErrorText(reason))
 	return nil
+}
+
+// moveErrorText leaves out the code of an error of the catalogue.
+func moveErrorText(err error) string {
+	if e, ok := errors.AsType[*api.Error](err); ok {
+		return e.Message
+	}
+	return err.Error()
 }
 
 // describe adds the progress or the failure of the move.
 func (m *setMove) describe(scope *web_.SetScope) {
 	if failure := m.failure.Load(); failure != nil {
-		scope.MoveError = (*failure).Error()
+		scope.MoveError = moveErrorText(*failure)
 		return
 	}
 	scope.CopiedBytes = min(m.copied.Load(), scope.Bytes)
 	if err := m.waitsOn.Load(); err != nil && !errors.Is(*err, physical.ErrNotReady) {
-		scope.WaitsFor = (*err).Error()
+		scope.WaitsFor = moveErrorText(*err)
 	}
 }
 

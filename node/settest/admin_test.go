@@ -196,7 +196,7 @@ func TestMachineRequestsReachTheirSet(t *testing.T) {
 	p.must(machines.Add(p.ctx(), p.find("fra/b1")[0].config.Machine.Listen))
 
 	p.stop("fra/a1")
-	p.awaitReply("fra/b2", "GET /sets", `"name":"a","state":"down"`, `"name":"b","state":"up"`)
+	p.awaitReply("fra/b2", "GET /sets", `"state":"down","url":"`+p.url("fra/a1"), `"state":"up"`)
 	p.awaitReply("fra/b2", "GET /health/ready", "set a does not answer", "passive copy is cut off")
 }
 
@@ -224,7 +224,7 @@ func TestDrainAndRemoveSet(t *testing.T) {
 	p.stop("")
 	p.usage.Clear()
 	p.start("fra/a1")
-	p.awaitReply("fra/a1", "GET /sets", `"name":"b","state":"down"`, shard)
+	p.awaitReply("fra/a1", "GET /sets", `"state":"down"`, shard)
 	p.wantError(sets.Remove(p.ctx(), "b"), "still has")
 	p.start("fra/b")
 	p.eventually(func() error { return sets.Remove(p.Context(), "b") })
