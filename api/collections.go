@@ -59,6 +59,7 @@ type CollectionInfo struct {
 	Upkeep   *Upkeep // of a materialized query
 	// PerRegion says that each region computes a materialized query over its own documents.
 	PerRegion bool
+	ReadOnly  bool
 }
 
 const (
@@ -176,7 +177,7 @@ func (r *CollectionRequest) checkKeys() error {
 }
 
 func infoOf(c *fabric.Collection) CollectionInfo {
-	out := CollectionInfo{ID: c.ID(), IsStream: c.Stream != nil}
+	out := CollectionInfo{ID: c.ID(), IsStream: c.Stream != nil, ReadOnly: c.ReadOnly}
 	out.CollectionRequest = CollectionRequest{Name: c.Name, Type: uint8(c.Type), Model: c.Model, Local: c.Local, System: c.System,
 		WaitForSync: c.WaitForSync, AllowAsync: c.AllowAsync, Stream: c.HasStream, Expires: c.Expires, CRDT: c.Declared.Value(), TimeSeries: declared(c), Events: c.Events, Placement: c.Placement}
 	if out.Model == "" {
@@ -404,6 +405,7 @@ func (s *Service) after(c *Call, err error) error {
 type PropertiesChange struct {
 	WaitForSync, AllowAsync, Stream *bool
 	Events                          *bool // publish each change to a stream, too
+	ReadOnly                        *bool
 	Metadata                        *value.Value
 	Schema                          *value.Value // null takes it away
 	RestoreSchema                   bool         // see fabric.SchemaDeclaration
@@ -447,6 +449,21 @@ func (p *PropertiesChange) same(c *fabric.Collection) error {
 	return nil
 }
 
+// addReadOnly adds the option readOnly to those that the change stores.
+func (p *PropertiesChange) addReadOnly(ctx context.Context, f *fabric.Fabric, coll *fabric.Collection, options map[string]string) error {
+	switch {
+	case p.ReadOnly == nil || *p.ReadOnly == coll.ReadOnly: // a caller that sends back what it has read must not undo a concurrent change
+		return nil
+	case !*p.ReadOnly:
+		options[schema.ExtraReadOnly] = ""
+		return nil
+	case !coll.HoldsDocuments() || coll.System:
+		return Fail(BadParameter, "readOnly: %s is a stream, a time series or a system collection; restrict its writers with roles", quote(coll.Name))
+	}
+	options[schema.ExtraReadOnly] = "true"
+	return orNil(f.Require(ctx, feature.Sets))
+}
+
 // SetProperties changes a collection.
 func (s *Service) SetProperties(ctx context.Context, c *Call, name string, p PropertiesChange) (CollectionInfo, error) {
 	if err := c.open(name); err != nil {
@@ -474,6 +491,9 @@ func (s *Service) SetProperties(ctx context.Context, c *Call, name string, p Pro
 		if err := pipelinerunner.CheckStreamDrop(c.Fabric, rows.EventsOf(name)); err != nil {
 			return CollectionInfo{}, err
 		}
+	}
+	if err := p.addReadOnly(ctx, c.Fabric, got, change.Extra); err != nil {
+		return CollectionInfo{}, err
 	}
 	if p.Metadata != nil {
 		change.Extra[extraMetadata] = string(value.AppendJSON(nil, *p.Metadata))

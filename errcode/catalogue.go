@@ -151,6 +151,9 @@ const (
 	PromisePending Code = "promise-pending"
 )
 
+// CollectionReadOnly is the code of writes to a collection with the option readOnly.
+const CollectionReadOnly Code = "collection-read-only"
+
 // DerivedRows is the code of writes to the rows of a materialized query.
 const DerivedRows Code = "derived-rows"
 
@@ -336,6 +339,7 @@ func queryRows() []Row {
 // sessionRows are the errors of state that lasts across requests, such as cursors and subscriptions, and of pipelines, functions and tenants.
 func sessionRows() []Row {
 	return []Row{
+		{CollectionReadOnly, 409, 30190, "the collection is read-only", "If the collection was copied, write to the copy. Otherwise run selvedge collection read-only NAME --off.", 0},
 		{CursorNotFound, 404, 1600, "cursor not found", "The cursor was read to its end, has expired, or belongs to another user, fabric or location. Run the query again; `ttl` keeps cursors longer.", 0},
 		{CursorBusy, 409, 1601, "cursor is busy", "Another request is reading the cursor. Try again when that request has finished.", 1},
 		{TooManyOpen, 429, 30013, "too many are open", "Close some of what the message names: read or delete cursors, commit or abort transactions, fetch or delete jobs.", 1},

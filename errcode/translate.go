@@ -103,7 +103,7 @@ func fromFabric(c fabric.Code) Code {
 		return NotRaised
 	case fabric.Sealed:
 		return Sealed
-	case fabric.PromisePending, fabric.DerivedRows, fabric.WrongScope, fabric.SubjectMoving, fabric.SubjectMoved, fabric.SubjectErased:
+	case fabric.PromisePending, fabric.DerivedRows, fabric.CollectionReadOnly, fabric.WrongScope, fabric.SubjectMoving, fabric.SubjectMoved, fabric.SubjectErased:
 		return Code(c) // both packages spell these codes alike
 	}
 	return Internal

@@ -25,7 +25,7 @@ func ParseRev(rev string) (stamp clock.Stamp, hash uint32, ok bool) { return row
 // empty when one must be generated.
 func (c *Core) content(collection *schema.Collection, w *Write) (value.Value, string, *Error) {
 	key := w.Key
-	if w.Op == Remove || w.Op == expel || w.Op == removeOrphanOp || w.Op == removeExpiredOp || w.Op == expect {
+	if w.Op == Remove || w.Op.isInternal() {
 		return value.Value{}, key, c.checkKey(key)
 	}
 	if w.Document.Kind() != value.KindObject {

@@ -13,6 +13,9 @@ const (
 	TruncateLimit                     // the size of a collection that is truncated
 )
 
+// CollectionReadOnly tells a query that no row of the collection can be written.
+func (e *Error) CollectionReadOnly() bool { return e.Code == CollectionReadOnly }
+
 // TransactionFull reports whether the transaction has no room for a write, which says nothing against that write itself.
 func (e *Error) TransactionFull() bool { return e.Code == TooLarge && e.Limit == TransactionLimit }
 

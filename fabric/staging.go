@@ -66,6 +66,8 @@ func (g Staging) Publish(ctx context.Context, name string, replace bool) error {
 			return nil, failure(CollectionExists, "collection %q exists already", g.Target).in(g.Target, "")
 		case exists && (old.Placement != nil || old.Stream != nil || old.Derived || shadowed != nil && shadowed != old):
 			return nil, failure(BadArgument, "%q is placed, a stream or a materialized query, or hides another collection: drop it first", g.Target).in(g.Target, "")
+		case exists && old.ReadOnly:
+			return nil, readOnlyError(old)
 		case exists:
 			writes = append(writes, dropWrite(old))
 		}

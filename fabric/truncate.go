@@ -35,6 +35,9 @@ func (ts *truncations) commit(name string, wallMs int64, mayDefer bool) (clock.S
 	if collection.Derived {
 		return clock.Stamp{}, derivedRows(collection)
 	}
+	if collection.ReadOnly {
+		return clock.Stamp{}, readOnlyError(collection)
+	}
 	data, err := ts.plan(collection, mayDefer)
 	if err != nil {
 		return clock.Stamp{}, err

@@ -2,6 +2,7 @@ package node
 
 import (
 	"fmt"
+	"slices"
 
 	"github.com/selvedge-db/selvedge/access"
 	"github.com/selvedge-db/selvedge/api/enduser"
@@ -26,6 +27,7 @@ func joinLevel(f *fabric.Fabric, offered uint32) (uint32, error) {
 		inUse func(*fabric.Fabric) (bool, error)
 	}{
 		{feature.Sets, hasSets},
+		{feature.Sets, hasReadOnlyCollection},
 		{feature.Deploys, enduser.HasExtendedIssuers},
 		{feature.Deploys, function.HasModules},
 		{feature.Layouts, function.HasScheduleIn},
@@ -67,6 +69,10 @@ func joinLevel(f *fabric.Fabric, offered uint32) (uint32, error) {
 		}
 	}
 	return needed, nil
+}
+
+func hasReadOnlyCollection(f *fabric.Fabric) (bool, error) {
+	return slices.ContainsFunc(f.Schema().All(), func(c *fabric.Collection) bool { return c.ReadOnly && !c.Local }), nil
 }
 
 // hasApplicationCollections reports whether f has an internal collection for hosting an application. reserved.Site holds its static

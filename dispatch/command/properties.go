@@ -24,7 +24,7 @@ func PropertiesOf(c *api.CollectionInfo) Properties {
 		member("waitForSync", value.Bool(c.WaitForSync)), member("allowAsync", value.Bool(c.AllowAsync)),
 		str("globallyUniqueId", c.ID), str("objectId", c.ID), member("searchEnabled", value.Bool(false)),
 		member("cacheEnabled", value.Bool(false)), member("keyOptions", c.KeyOptions), member("crdt", c.CRDT), member("schema", c.Schema),
-		str("consistency", c.Consistency),
+		str("consistency", c.Consistency), member("readOnly", value.Bool(c.ReadOnly)),
 	}
 	if c.Placement != nil {
 		placement, _ := value.Parse([]byte(c.Placement.String()), value.DefaultLimits) // String returns JSON

@@ -12,6 +12,7 @@ import (
 // These are the keys of further options in CollectionSpec.Extra.
 const (
 	ExtraGeneratesKeys = "generatesKeys" // not empty if users may not choose the keys of new documents
+	ExtraReadOnly      = "readOnly"      // not empty while the documents may not be written
 	ExtraSchema        = "schema"        // the JSON Schema definition (package validation); "" disables validation
 	ExtraMaterialized  = "materialized"  // of an unreplicated collection: the query whose result it materializes
 )
@@ -29,6 +30,7 @@ func (c *Collection) readExtra() {
 	c.Validator = c.newValidator(c.Extra[ExtraSchema])
 	c.readTransition()
 	c.GeneratesKeys = c.Extra[ExtraGeneratesKeys] != ""
+	c.ReadOnly = c.Extra[ExtraReadOnly] != ""
 	c.Derived = c.Local && c.Extra[ExtraMaterialized] != ""
 	options, _ := value.Parse([]byte(c.Extra[ExtraKeyOptions]), value.DefaultLimits) // absent options give the defaults
 	c.Keys = ParseKeyOptions(options)

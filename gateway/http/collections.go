@@ -160,14 +160,15 @@ func (q *request) createCollection() error {
 		return err
 	}
 	c, err := q.server.service.CreateCollection(q.ctx, &q.call, r)
-	return q.collection(c, err, warningsMember(propertyWarnings(body))...)
+	return q.collection(c, err, warningsMember(creationWarnings(body))...)
 }
 
 // decodeProperties reads the body of PUT /collection/C/properties.
 func decodeProperties(body value.Value) (api.PropertiesChange, error) {
 	f := object(body)
 	p := api.PropertiesChange{WaitForSync: f.flagOr("waitForSync"), AllowAsync: f.flagOr("allowAsync"), Stream: f.flagOr("hasStream"), Events: f.flagOr("events"), CRDT: f.sub("crdt"),
-		TimeSeries: f.sub("timeseries"), KeyOptions: f.sub("keyOptions"), Local: f.flagOr("isLocal"), System: f.flagOr("isSystem"), Placement: f.placement()}
+		TimeSeries: f.sub("timeseries"), KeyOptions: f.sub("keyOptions"), Local: f.flagOr("isLocal"), System: f.flagOr("isSystem"), Placement: f.placement(),
+		ReadOnly: f.flagOr("readOnly")}
 	if p.Stream == nil {
 		p.Stream = f.flagOr("stream")
 	}

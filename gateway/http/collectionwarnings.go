@@ -12,7 +12,7 @@ import (
 // collectionProperties are the JSON members that have an effect when a collection is created or changed.
 var collectionProperties = []string{"name", "type", "isLocal", "isSystem", "waitForSync", "allowAsync", "stream", "hasStream", "events", "keyOptions",
 	"crdt", "timeseries", "schema", "restoreSchema", "consistency", "materialized", "strong", "strongConsistency", "isSpot", "invariants", "baseInvariants", "placement",
-	"acrossRegions"}
+	"acrossRegions", "readOnly"}
 
 // misspeltProperties returns a warning for each member that was probably meant to have an effect. Drivers of other databases send members
 // of their own, so unknown members are accepted, with a warning only if they resemble a property.
@@ -35,6 +35,15 @@ func misspeltProperties(body value.Value) (warnings []string) {
 // propertyWarnings names the members of a collection's body that have no effect.
 func propertyWarnings(body value.Value) []string {
 	return append(misspeltProperties(body), clusterWarnings(body)...)
+}
+
+// creationWarnings is propertyWarnings for a new collection.
+func creationWarnings(body value.Value) []string {
+	warnings := propertyWarnings(body)
+	if readOnly, _ := body.Get("readOnly"); readOnly.Bool() {
+		warnings = append(warnings, `"readOnly" has no effect on a new collection; fill it, then set the property`)
+	}
+	return warnings
 }
 
 // refuseViewProperties fails if a request would change another property of a materialized view. Such a view is

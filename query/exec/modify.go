@@ -136,7 +136,7 @@ func (w *writing) row(row []value.Value) error {
 		return w.t.failed
 	}
 	if err != nil {
-		if !w.s.options.IgnoreErrors || isTransactionFull(err) {
+		if !w.s.options.IgnoreErrors || isTransactionFull(err) || isReadOnly(err) {
 			return err
 		}
 		w.t.stats.WritesIgnored++
@@ -157,6 +157,12 @@ func (w *writing) row(row []value.Value) error {
 	bytes := w.kept.add(row)
 	w.held += bytes
 	return w.t.grow(bytes)
+}
+
+// isReadOnly reports an error that ignoreErrors must not hide, or an application would lose all its writes without notice.
+func isReadOnly(err error) bool {
+	var e interface{ CollectionReadOnly() bool }
+	return errors.As(err, &e) && e.CollectionReadOnly()
 }
 
 // isTransactionFull reports an error that ignoreErrors must not hide, or the query would commit an arbitrary part of its writes.
