@@ -3,6 +3,7 @@ package client
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"net/http"
 	"net/url"
 	"strconv"
@@ -78,6 +79,7 @@ type Collection struct {
 	Local      bool            `json:"isLocal"`
 	Sync       bool            `json:"waitForSync"`
 	Events     bool            `json:"events"`
+	ReadOnly   bool            `json:"readOnly,omitempty"`
 	Stream     bool            `json:"isStream"` // it holds messages, and no documents
 	Count      int64           `json:"count,omitempty"`
 	CRDT       map[string]CRDT `json:"crdt,omitempty"`
@@ -158,6 +160,15 @@ func (c *Client) Properties(ctx context.Context, name string) (Collection, error
 func (c *Client) SetProperties(ctx context.Context, name string, properties map[string]any) (Collection, error) {
 	return c.collection(ctx, &call{method: http.MethodPut, path: schemaPath(name) + "/properties",
 		body: properties, repeat: repeatSafe})
+}
+
+// SetReadOnly makes a collection refuse writes, or take them again. Other locations follow when the change reaches them.
+func (c *Client) SetReadOnly(ctx context.Context, name string, readOnly bool) error {
+	changed, err := c.SetProperties(ctx, name, map[string]any{"readOnly": readOnly})
+	if err == nil && readOnly && !changed.ReadOnly {
+		return errors.New("the location has ignored readOnly, because its version is too old: upgrade all locations")
+	}
+	return err
 }
 
 func (c *Client) collection(ctx context.Context, k *call) (Collection, error) {

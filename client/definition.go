@@ -53,12 +53,12 @@ func (c *Client) Definition(ctx context.Context, name string) (Definition, error
 			d.Indexes = append(d.Indexes, x)
 		}
 	}
-	var metadata struct{ Result json.RawMessage }
-	if err := c.do(ctx, &call{method: http.MethodGet, path: schemaPath(name) + "/metadata", repeat: repeatSafe}, &metadata); err != nil {
+	metadata, err := c.Metadata(ctx, name)
+	if err != nil {
 		return Definition{}, err
 	}
-	if string(metadata.Result) != "{}" {
-		d.Metadata = metadata.Result
+	if string(metadata) != "{}" {
+		d.Metadata = metadata
 	}
 	if string(properties["collectionModel"]) == `"KV"` {
 		all, err := c.KVCollections(ctx)
@@ -136,6 +136,13 @@ func (c *Client) CreateFromDefinition(ctx context.Context, d Definition) error {
 		body[name] = v
 	}
 	return c.do(ctx, &call{method: http.MethodPost, path: "/collection", body: body}, nil)
+}
+
+// Metadata returns the object that an application keeps with a collection.
+func (c *Client) Metadata(ctx context.Context, collection string) (json.RawMessage, error) {
+	var answer struct{ Result json.RawMessage }
+	err := c.do(ctx, &call{method: http.MethodGet, path: schemaPath(collection) + "/metadata", repeat: repeatSafe}, &answer)
+	return answer.Result, err
 }
 
 // SetMetadata replaces the object that an application keeps with a collection.

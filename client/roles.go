@@ -154,6 +154,23 @@ func (c *Client) FreeKey(ctx context.Context, id string) (HeldRoles, error) {
 	return c.heldRoles(ctx, http.MethodDelete, keyPath(id), nil)
 }
 
+// UserLevel returns a user's access level to a collection: rw, ro or none.
+func (c *Client) UserLevel(ctx context.Context, user, collection string) (string, error) {
+	return c.accessLevel(ctx, userPath(user), collection)
+}
+
+// KeyLevel is UserLevel for an API key.
+func (c *Client) KeyLevel(ctx context.Context, id, collection string) (string, error) {
+	return c.accessLevel(ctx, keyPath(id), collection)
+}
+
+func (c *Client) accessLevel(ctx context.Context, holderPath, collection string) (string, error) {
+	var answer struct{ Result string }
+	path := holderPath + "/database/" + url.PathEscape(c.FabricName()) + schemaPath(collection)
+	err := c.do(ctx, &call{method: http.MethodGet, path: path, repeat: repeatSafe}, &answer)
+	return answer.Result, err
+}
+
 // TicketRequest says what a Ticket, a short-lived bearer token, allows.
 type TicketRequest struct {
 	Roles      []string       // roles of the fabric; nil means all the caller's rights there
