@@ -18,13 +18,13 @@ import (
 func (a *app) collectionCommand() *cobra.Command {
 	c := &cobra.Command{
 		Use:     "collection",
-		Short:   "List, show, create, empty and drop collections",
+		Short:   "List, show, create, copy, empty and drop collections",
 		Example: "  selvedge collection list\n  selvedge collection create articles --crdt views=counter,tags=set\n  selvedge collection drop articles",
 		Args:    cobra.NoArgs,
 		RunE:    help,
 	}
 	c.AddCommand(a.collectionListCommand(), a.collectionShowCommand(), a.collectionCreateCommand(), a.collectionEventsCommand(), a.collectionPromiseCommand(),
-		a.collectionTruncateCommand(), a.collectionDropCommand())
+		collectionCopyCommand(a), collectionReadOnlyCommand(a), a.collectionTruncateCommand(), a.collectionDropCommand())
 	return c
 }
 
@@ -136,6 +136,9 @@ func (s *shownCollection) write(w io.Writer) {
 	}
 	if s.Events {
 		line("events", "in the stream "+s.Name+":events")
+	}
+	if s.ReadOnly {
+		line("read-only", "yes")
 	}
 	line("reads", s.Consistency)
 	if s.Materialized != "" {

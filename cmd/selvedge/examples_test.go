@@ -231,6 +231,7 @@ func preparations() map[string]string {
 		"": "rm -f places.jsonl", "changes": places + strings.Repeat("selvedge put places '{}' >/dev/null\n", 10),
 		"collection": "selvedge collection drop articles" + quiet, "collection create": "selvedge collection drop articles" + quiet,
 		"collection drop": articles, "collection events": articles, "collection list": "selvedge fabric create shop >/dev/null 2>&1 || true", "collection show": articles, "collection truncate": articles,
+		"collection copy": "selvedge collection create carts" + quiet, "collection read-only": articles,
 		"collection promise": articles, "collection promise add": articles, "collection promise drop": "selvedge collection promise add articles --unique slug >/dev/null",
 		"context": noContexts, "context add": noContexts, "context list": home, "context remove": home, "context rename": home, "context show": home,
 		"context use": home, "delete": places + "selvedge put places/p1 '{}' >/dev/null\nselvedge put places/p2 '{}' >/dev/null",

@@ -7,6 +7,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/selvedge-db/selvedge/client"
+	"github.com/selvedge-db/selvedge/cmd/selvedge/reshard"
 )
 
 // addPlacementFlags adds the flags that decide where the rows of a new collection or stream are stored. A region is a named subset of
@@ -18,11 +19,16 @@ func addPlacementFlags(c *cobra.Command, placement **client.Placement) {
 	flags.StringVar(&p.By, "place-by", "", "store each row in the region that this field names, or under its regional key; _key for a stream")
 	flags.StringSliceVar(&p.Here, "place-here", nil, "store each row in the first of these regions that has the receiving location")
 	flags.StringVar(&p.ShardBy, "shard-by", "", "spread the rows over --shards by a hash of this field")
-	flags.IntVar(&p.Shards, "shards", 0, "the number of shards, from 2 to 64; it cannot change")
+	flags.IntVar(&p.Shards, "shards", reshard.DefaultShards, "the number of shards with --shard-by, from 2 to 64")
 	c.MarkFlagsMutuallyExclusive("place-by", "place-here", "shard-by")
-	c.MarkFlagsRequiredTogether("shard-by", "shards")
 	run := c.RunE
 	c.RunE = func(cmd *cobra.Command, args []string) error {
+		if !flags.Changed("shard-by") {
+			if flags.Changed("shards") {
+				return usagef("--shards needs --shard-by")
+			}
+			p.Shards = 0
+		}
 		if flags.Changed("place-by") || flags.Changed("place-here") || flags.Changed("shard-by") {
 			if err := p.Validate(); err != nil {
 				return usagef("%v", err)

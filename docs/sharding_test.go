@@ -1,0 +1,21 @@
+package docs_test
+
+import (
+	"strings"
+	"testing"
+)
+
+func TestShardingPage(t *testing.T) {
+	t.Parallel()
+	s := newStory(t, 1)
+	s.env = append(s.env, "SELVEDGE_API_KEY="+apiKey)
+	for _, b := range blocks(t, "guides/sharding.md") {
+		switch b.kind {
+		case "sh server":
+			s.serve(t, strings.Fields(b.text))
+		case "sh":
+			s.script(t, b)
+		}
+	}
+	s.enough(t, 5, 4)
+}
