@@ -30,5 +30,7 @@ func (k *Backlog) take() Batch {
 func (l *Log) Adopt(k *Backlog) {
 	b := k.take()
 	b.Now = l.cfg.Clock.Monotonic()
-	l.Merge(b)
+	if !l.Merge(b) {
+		k.add(b)
+	}
 }

@@ -104,7 +104,7 @@ func (l *Log) Record(e Entry) {
 	e = e.truncated()
 	e.Coalesce = e.Coalesce || e.refused()
 	if r := l.relay.Load(); r != nil {
-		r.record(e)
+		r.record(e, l.cfg.Clock.Monotonic(), 1)
 		return
 	}
 	l.mu.Lock()

@@ -43,7 +43,7 @@ func (l *Log) StartRelay(backlog *Backlog) *Relay {
 }
 
 // record queues an entry. Like the log, it limits distinct refusals (status 401 or 403), so that a flood of them displaces no other entry.
-func (r *Relay) record(e Entry) {
+func (r *Relay) record(e Entry, happened time.Duration, count int64) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if _, known := r.coalescing[e]; !known && e.refused() {
@@ -53,14 +53,14 @@ func (r *Relay) record(e Entry) {
 	}
 	switch at, known := r.coalescing[e]; {
 	case known:
-		r.batch.Entries[at].Count++
+		r.batch.Entries[at].Count += count
 	case len(r.batch.Entries) >= maxQueued:
-		r.batch.Lost++
+		r.batch.Lost += uint64(count)
 	default:
 		if e.Coalesce {
 			r.coalescing[e] = len(r.batch.Entries)
 		}
-		r.batch.Entries = append(r.batch.Entries, relayedEntry{e, r.log.cfg.Clock.Monotonic(), 1})
+		r.batch.Entries = append(r.batch.Entries, relayedEntry{e, happened, count})
 	}
 	select {
 	case r.ready <- struct{}{}:
@@ -71,14 +71,16 @@ func (r *Relay) record(e Entry) {
 // Ready signals that there are entries to send.
 func (r *Relay) Ready() <-chan struct{} { return r.ready }
 
-// Send passes the queued entries to send, if there are any. If that fails, they go to the backlog.
+// Send passes the backlog and the queued entries to send, if there are any. If that fails, they go to the backlog.
 func (r *Relay) Send(send func(Batch) error) error {
 	r.mu.Lock()
 	b := r.batch
 	r.batch, r.refusals = Batch{}, 0
 	clear(r.coalescing)
 	r.mu.Unlock()
-	if len(b.Entries) == 0 {
+	unsent := r.backlog.take()
+	b.Entries, b.Lost = append(unsent.Entries, b.Entries...), unsent.Lost+b.Lost
+	if len(b.Entries) == 0 && b.Lost == 0 {
 		return nil
 	}
 	b.Now = r.log.cfg.Clock.Monotonic()
@@ -95,14 +97,26 @@ var errOwnerUnreachable = errors.New("the owner of the location cannot be reache
 // Close moves the entries that were not sent to the backlog.
 func (r *Relay) Close() { _ = r.Send(func(Batch) error { return errOwnerUnreachable }) }
 
-// Merge queues the entries of a follower, with the times at which they happened.
-func (l *Log) Merge(b Batch) {
-	l.lost.Add(b.Lost)
+// Merge queues the entries of a follower, with the times at which they happened. It returns false if the log is closed, so that
+// the follower keeps them for the next owner.
+func (l *Log) Merge(b Batch) bool {
+	if r := l.relay.Load(); r != nil { // the owner of a further replica set passes them on
+		r.backlog.add(Batch{Lost: b.Lost})
+		for _, e := range b.Entries {
+			r.record(e.Entry, l.cfg.Clock.Monotonic()-(b.Now-e.At), e.Count)
+		}
+		return true
+	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
+	if l.closed {
+		return false
+	}
+	l.lost.Add(b.Lost)
 	now := l.cfg.Clock.WallMs()
 	l.advanceMinute(now)
 	for _, e := range b.Entries {
 		l.enqueue(e.Entry, now-(b.Now-e.At).Milliseconds(), e.Count)
 	}
+	return true
 }

@@ -96,7 +96,7 @@ func (f *Follower) Close() {
 }
 
 func (f *Follower) setStreams(t *Tenant, open int64) {
-	t.streamsElsewhere.Add(open - f.streams[t])
+	t.followerStreams.Add(open - f.streams[t])
 	if f.streams[t] = open; open == 0 {
 		delete(f.streams, t)
 	}
@@ -162,7 +162,7 @@ func (m *Meter) Report() Report {
 	r := Report{Unix: m.unix(), Tenants: map[string]increment{}}
 	m.Each(func(t *Tenant) {
 		used, before := increment{Counters: t.Used(), Background: t.backgroundTurns.Load()}, t.reported
-		used.Streams, used.Stored = t.streams.Load(), 0
+		used.Streams, used.Stored = t.streams.Load()+t.followerStreams.Load(), 0
 		if used == before {
 			return
 		}
@@ -181,6 +181,16 @@ func (m *Meter) Report() Report {
 		r.Tenants[t.Name] = used
 	})
 	return r
+}
+
+// Reconnect precedes the first Report to a new Follower, which does not know the streams that are open here.
+func (m *Meter) Reconnect() {
+	m.exchangeMu.Lock()
+	defer m.exchangeMu.Unlock()
+	m.Each(func(t *Tenant) {
+		t.reported.Streams = 0
+		t.streamsElsewhere.Store(0)
+	})
 }
 
 // Apply makes a follower check limits against the location's totals plus what it has not reported yet.

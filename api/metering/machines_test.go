@@ -144,3 +144,27 @@ func TestFollowersLearnStorageAndRemoval(t *testing.T) {
 		}
 	}
 }
+
+// Machine 1 is the owner of a further replica set, and machine 3 its follower.
+func TestFurtherSetReportsForItsFollowers(t *testing.T) {
+	t.Parallel()
+	l := newLocation(t, Limits{Streams: 2})
+	l.addMachine()
+	l.followers[2].Close()
+	l.followers[2] = l.machines[1].AddFollower()
+	l.wantAdmitted(true, Streams, 0, 3)
+	for range 2 {
+		l.exchange()
+		l.wantAdmitted(false, Streams, 0, 1, 2, 3)
+		if used := l.machines[0].LimitUsageOf("one"); used.Streams != 2 || used.Requests != 2 {
+			t.Fatalf("%+v", used)
+		}
+		l.followers[0].Close()
+		l.wantAdmitted(false, Streams, 1, 3)
+		l.followers[0] = l.machines[0].AddFollower()
+		l.machines[1].Reconnect()
+	}
+	l.machines[0].Drop("one")
+	l.exchange()
+	l.wantAdmitted(true, Streams, 3, 3)
+}

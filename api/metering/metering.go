@@ -10,6 +10,7 @@
 //
 // A location can run on several machines. The counters of their leader include those of the followers.
 // A follower sends Meter.Report to Follower.Exchange, and passes the answer to Meter.Apply.
+// The leader of a further replica set has both roles, because it reports to that of the first set.
 // Between two exchanges each machine can admit all that is left of a limit.
 //
 // # Limits
@@ -103,7 +104,8 @@ type Tenant struct {
 	tenantState
 	meter *Meter
 
-	streamsElsewhere atomic.Int64 // open at the other machines of the location
+	followerStreams  atomic.Int64 // open at the machines that report to this one
+	streamsElsewhere atomic.Int64 // open in the rest of the location
 	reported         increment    // on a follower, the counters at the last report; guarded by Meter.exchangeMu
 }
 
@@ -130,7 +132,9 @@ func (t *Tenant) Used() (u Counters) {
 	return u
 }
 
-func (t *Tenant) openStreams() int64 { return t.streams.Load() + t.streamsElsewhere.Load() }
+func (t *Tenant) openStreams() int64 {
+	return t.streams.Load() + t.followerStreams.Load() + t.streamsElsewhere.Load()
+}
 
 // AddBytesIn counts bytes of a request.
 func (t *Tenant) AddBytesIn(bytes int) { t.bytesIn.Add(uint64(bytes)) }
@@ -190,7 +194,7 @@ func (m *Meter) EvictIdle(idle time.Duration) {
 		if n := t.totalRequests(); n != t.lastRequestCount {
 			t.lastRequestCount, t.lastActive = n, now
 		}
-		if now-t.lastActive < idle || t.streamsElsewhere.Load() > 0 || !t.inProgress.CompareAndSwap(0, forgotten) {
+		if now-t.lastActive < idle || t.followerStreams.Load() > 0 || !t.inProgress.CompareAndSwap(0, forgotten) {
 			kept[name] = t
 		}
 	}
@@ -201,14 +205,10 @@ func (m *Meter) EvictIdle(idle time.Duration) {
 func (m *Meter) Drop(name string) {
 	m.exchangeMu.Lock()
 	defer m.exchangeMu.Unlock()
-	for f := range m.followers {
-		f.removed[name] = true
-		delete(f.streams, (*m.byName.Load())[name])
-	}
 	m.remove([]string{name}, nil)
 }
 
-// remove forgets the removed tenants, and those idle ones that have nothing open.
+// remove forgets the removed tenants, and those idle ones that have nothing open. The caller holds exchangeMu.
 func (m *Meter) remove(removed, idle []string) {
 	if len(removed)+len(idle) == 0 {
 		return
@@ -217,10 +217,14 @@ func (m *Meter) remove(removed, idle []string) {
 	defer m.byNameMu.Unlock()
 	kept := maps.Clone(*m.byName.Load())
 	for _, name := range removed {
+		for f := range m.followers {
+			f.removed[name] = true
+			delete(f.streams, kept[name])
+		}
 		delete(kept, name)
 	}
 	for _, name := range idle {
-		if t := kept[name]; t != nil && t.inProgress.CompareAndSwap(0, forgotten) {
+		if t := kept[name]; t != nil && t.followerStreams.Load() == 0 && t.inProgress.CompareAndSwap(0, forgotten) {
 			delete(kept, name)
 		}
 	}

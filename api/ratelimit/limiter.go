@@ -29,6 +29,7 @@ const (
 type Key struct {
 	Tenant, Fabric, Name string
 	Function             bool
+	Shared               bool // several replica sets may serve its requests; see Link
 }
 
 // Limiter keeps the accounts of one machine. It is safe for concurrent use.
@@ -38,6 +39,7 @@ type Limiter struct {
 	shards   [shards]shard
 	settings atomic.Pointer[settings]
 	refused  [len(Names)]atomic.Uint64
+	sharing  sharing
 }
 
 type shard struct {
@@ -50,6 +52,7 @@ type shard struct {
 type Account struct {
 	limiter        *Limiter
 	shard          *shard
+	sharedID       uint64 // zero unless its key is Shared
 	limits         Limits
 	requestsFullAt time.Duration // when the request bucket is full again
 	timeFullAt     time.Duration // when the query-time bucket is full again
@@ -74,27 +77,25 @@ type Permit struct {
 }
 
 // New makes a limiter with a monotonic clock.
-func New(now func() time.Duration) *Limiter { return &Limiter{now: now, seed: maphash.MakeSeed()} }
+func New(now func() time.Duration) *Limiter {
+	return &Limiter{now: now, seed: maphash.MakeSeed(), sharing: sharing{links: map[*Link]bool{}, streams: map[uint64]int{}}}
+}
 
 // Admit counts a use until its permit is released. It fails with *metering.LimitError, and then counts nothing.
 func (l *Limiter) Admit(key Key, limits Limits, use Use) (Permit, error) {
 	if limits == (Limits{}) {
 		return Permit{}, nil
 	}
-	hash := maphash.Comparable(l.seed, key)
+	sharedID := key.sharedID()
+	hash := cmp.Or(sharedID, maphash.Comparable(l.seed, key))
 	s := &l.shards[hash%shards]
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	a, now := s.accounts[hash], l.now()
-	if a == nil {
-		if len(s.accounts) >= s.sweepAt {
-			s.sweep(now)
-		}
-		a = &Account{limiter: l, shard: s}
-		s.accounts[hash] = a
-	}
+	now := l.now()
+	a := l.account(hash, now)
+	a.sharedID = sharedID
 	a.setLimits(limits)
-	if use&Stream != 0 && use&Forced == 0 && limits.Streams > 0 && a.streams >= limits.Streams {
+	if use&Stream != 0 && use&Forced == 0 && limits.Streams > 0 && a.openStreams() >= limits.Streams {
 		return Permit{}, a.refuse(streamsLimit, 0)
 	}
 	if use&Request != 0 {
@@ -104,8 +105,23 @@ func (l *Limiter) Admit(key Key, limits Limits, use Use) (Permit, error) {
 	}
 	if a.permits++; use&Stream != 0 {
 		a.streams++
+		a.share(usage{Streams: 1})
 	}
 	return Permit{a, use}, nil
+}
+
+// account finds or adds an account. The caller holds the lock of its shard.
+func (l *Limiter) account(hash uint64, now time.Duration) *Account {
+	s := &l.shards[hash%shards]
+	a := s.accounts[hash]
+	if a == nil {
+		if len(s.accounts) >= s.sweepAt {
+			s.sweep(now)
+		}
+		a = &Account{limiter: l, shard: s}
+		s.accounts[hash] = a
+	}
+	return a
 }
 
 // SetLimits applies the current limits to the uses that are open.
@@ -131,6 +147,7 @@ func (a *Account) takeRequest(now time.Duration) error {
 			return a.refuse(requestsLimit, wait)
 		}
 		a.requestsFullAt = full
+		a.share(usage{Requests: time.Second / time.Duration(rate)})
 	}
 	return nil
 }
@@ -159,6 +176,7 @@ func (p *Permit) Release() {
 	defer a.shard.mu.Unlock()
 	if a.permits--; p.use&Stream != 0 {
 		a.streams--
+		a.share(usage{Streams: -1})
 	}
 	*p = Permit{}
 }
@@ -172,7 +190,9 @@ func (a *Account) Charge(work time.Duration) (wait time.Duration) {
 		return 0
 	}
 	now := a.limiter.now()
-	a.timeFullAt = max(a.timeFullAt, now) + work*1000/time.Duration(millis)
+	cost := work * 1000 / time.Duration(millis)
+	a.timeFullAt = max(a.timeFullAt, now) + cost
+	a.share(usage{Time: cost})
 	return max(a.timeFullAt-now-timeBurst, 0)
 }
 
@@ -191,7 +211,7 @@ func (a *Account) CheckDebt() error {
 func (a *Account) CheckStreams() error {
 	a.shard.mu.Lock()
 	defer a.shard.mu.Unlock()
-	if a.limits.Streams > 0 && a.streams > a.limits.Streams {
+	if a.limits.Streams > 0 && a.openStreams() > a.limits.Streams {
 		return a.refuse(streamsLimit, 0)
 	}
 	return nil

@@ -1,6 +1,7 @@
 package ratelimit
 
 import (
+	"encoding/json"
 	"errors"
 	"strconv"
 	"testing"
@@ -41,7 +42,7 @@ func TestRateAndStreams(t *testing.T) {
 	wantRefused(t, l, limits, Request|Stream, "streams", 0)
 	mustAdmit(t, l, ann, limits, Request)
 	wantRefused(t, l, limits, Request, "requestsPerSecond", time.Second/2)
-	mustAdmit(t, l, Key{"t", "f", "ann", true}, limits, Request|Stream)
+	mustAdmit(t, l, Key{"t", "f", "ann", true, false}, limits, Request|Stream)
 	now += time.Second / 2
 	stream.Release()
 	stream.Release()
@@ -139,4 +140,33 @@ func BenchmarkAdmitNewSubjects(b *testing.B) {
 		p := mustAdmit(b, l, Key{Name: strconv.Itoa(i)}, Limits{RequestsPerSecond: 10}, Request)
 		p.Release()
 	}
+}
+
+func TestLinkedMachinesShareAccounts(t *testing.T) {
+	t.Parallel()
+	now := func() time.Duration { return time.Hour }
+	left, middle, right := New(now), New(now), New(now)
+	key, limits := Key{Name: "ann", Shared: true}, Limits{RequestsPerSecond: 1, Streams: 1}
+	mustAdmit(t, left, key, limits, Stream) // before the link
+	up, fromLeft, toRight, down := left.Link(), middle.Link(), middle.Link(), right.Link()
+	mustAdmit(t, left, key, limits, Request)
+	mustAdmit(t, left, ann, limits, Request|Stream)
+	report := up.Report()
+	const sample = `{"Limits":{"requestsPerSecond":1,"streams":1},"Requests":1000000000,"Streams":1}`
+	if text, _ := json.Marshal(report[key.sharedID()]); len(report) != 1 || string(text) != sample {
+		t.Fatalf("%d accounts, %s", len(report), text)
+	}
+	fromLeft.Apply(report)
+	down.Apply(toRight.Report())
+	for _, use := range []Use{Request, Stream} {
+		if _, err := right.Admit(key, limits, use); err == nil {
+			t.Errorf("use %d was admitted twice", use)
+		}
+	}
+	if echo := fromLeft.Report(); len(echo) > 0 {
+		t.Error(echo)
+	}
+	fromLeft.Close()
+	down.Apply(toRight.Report())
+	mustAdmit(t, right, key, limits, Stream)
 }
