@@ -3,6 +3,7 @@ package api
 import (
 	"github.com/selvedge-db/selvedge/api/lease"
 	"github.com/selvedge-db/selvedge/api/machineroute"
+	"github.com/selvedge-db/selvedge/api/replicaquery"
 	"github.com/selvedge-db/selvedge/compute/trigger"
 )
 
@@ -43,6 +44,9 @@ func (c *Carryover) Restore(s *Service) {
 	}
 	area := (&Call{Tenant: c.Fabric.Tenant, FabricName: c.Fabric.Name}).area()
 	s.queries.SetTracking(area, c.Tracking)
+	if s.Sets.Several() { // the followers of this set have not seen the changes in another
+		s.Offload.Properties.Apply(replicaquery.Change{Fabric: area, Tracking: c.Tracking})
+	}
 	s.Compute.Log(c.Fabric.Tenant, c.Fabric.Name).Restore(c.Log)
 	for _, t := range c.Transactions {
 		owner := lease.Owner{Tenant: c.Fabric.Tenant, Fabric: c.Fabric.Name, User: string(t.User), Rights: string(t.Rights)}

@@ -25,7 +25,7 @@ type EndUsers struct {
 
 func newEndUserRegistry(cfg *Config, s *Service) *enduser.Registry {
 	return enduser.New(enduser.Config{Access: func() *access.Access { return s.access }, Send: s.Compute.Sender.Send, Clock: cfg.Env.Clock, Log: s.Compute.Logger, Dev: cfg.Dev,
-		Fabric: func(tenant, name string) (*fabric.Fabric, error) { return s.planet.Fabric(tenant, name) }})
+		CheckElsewhere: s.Sets.checkRevocation, Fabric: func(tenant, name string) (*fabric.Fabric, error) { return s.planet.Fabric(tenant, name) }})
 }
 
 // Issuers returns the issuers of the fabric by name.
@@ -120,7 +120,7 @@ func (e *Envelope) nativeAuthorization(ctx context.Context, s *Service) (string,
 	if e.providerToken() == "" {
 		return e.Authorization, nil
 	}
-	id, expires, err := s.endUsers.Identify(ctx, e.providerCredential(s, false))
+	id, expires, err := s.Sets.verifyToken(ctx, e, false)
 	if err != nil {
 		return "", AsError(err)
 	}

@@ -57,6 +57,11 @@ func (s *Service) Entitled(c *Call, fabric string) (string, error) {
 	}
 	rights, err := s.access.Rights(c.Identity, fabric)
 	if rights.Memberships() != nil {
+		request := setRequest{Method: methodFingerprint, Tenant: c.Tenant, Fabric: fabric, Identity: c.Identity}
+		if s.Sets.mayAsk(request) {
+			reply, err := s.Sets.askServing(context.Background(), request)
+			return reply.Fingerprint, err
+		}
 		in := Call{Rights: rights, Tenant: c.Tenant, FabricName: fabric}
 		if in.Fabric, err = s.planet.Fabric(c.Tenant, fabric); err == nil {
 			err = s.states.bindMemberships(&in)

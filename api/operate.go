@@ -231,7 +231,7 @@ type Password struct {
 
 // Login trades a password for a token.
 func (s *Service) Login(ctx context.Context, p Password) (token string, id access.Identity, err error) {
-	err = s.logins.Check(throttle.KeyOf(p.Address, s.access.Home(), p.Tenant, p.User, p.Email), s.clock.Monotonic(), func() (err error) {
+	err = s.Sets.checkLogin(throttle.KeyOf(p.Address, s.access.Home(), p.Tenant, p.User, p.Email), func() (err error) {
 		token, id, err = s.access.Login(ctx, p.Tenant, p.User, p.Email, p.Password, p.Local)
 		return err
 	})

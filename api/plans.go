@@ -33,7 +33,7 @@ func limitsByPlan(plans access.Plans, tenant string, log *slog.Logger) *TenantLi
 func limitUsage(s *Service, tenant string) []LimitUsage {
 	spent, limit := s.tenants.LimitUsageOf(tenant), s.tenants.LimitsOf(tenant)
 	if spent.StoredBytes == 0 { // it has not been measured since this process started
-		spent.StoredBytes = estimateStoredBytes(s.planet, tenant)
+		spent.StoredBytes = s.Sets.storedBytes(tenant)
 	}
 	used := TenantLimits{StoredBytes: spent.StoredBytes, RequestsPerMinute: spent.Requests, ProcessorPerMinute: spent.ProcessorMs, Streams: spent.Streams,
 		EgressPerDay: spent.Egress, Fabrics: fabricsOf(s.planet, tenant), Collections: maxCollectionCount(s, tenant)}

@@ -34,6 +34,7 @@ func (r *Request) OpenPublic(ctx context.Context, name string) (fn function.Func
 	c.Idempotency = e.Idempotency
 	// The function's limits come first, so that a refusal costs the tenant nothing.
 	key := ratelimit.Key{Tenant: c.Tenant, Fabric: parentName(c.FabricName), Name: fn.Name, Function: true}
+	key.Shared = s.Sets.maySpread(key.Tenant, key.Fabric)
 	if r.permit, err = s.SubjectLimits.limiter.Admit(key, ratelimit.Limits(fn.Limits), ratelimit.Request|ratelimit.Stream); err != nil {
 		return fn, callerLimitError("function", fn.Name, err)
 	}

@@ -218,6 +218,7 @@ type Service struct {
 	leases       *fabricLeases // nil in a location of one machine
 
 	Scopes        Scopes
+	Sets          Sets
 	Sites         Sites
 	SubjectLimits SubjectLimits
 	Regions       regional.Directory // nil for a service without regions
@@ -252,6 +253,7 @@ func New(cfg Config) *Service {
 	s.Exports = regionexport.New(cfg.Regions, here, s.awaitSecondCopy)
 	s.Compute = newComputeRuntime(&cfg)
 	s.endUsers = newEndUserRegistry(&cfg, s)
+	s.Sets.service = s
 	s.rand, s.delivery, s.Tracer, s.Routes = cfg.Env.Rand, cfg.Delivery, cfg.Tracer, cfg.Routes
 	if s.Routes != nil {
 		s.leases = &fabricLeases{service: s, pulls: map[machineroute.Fabric][]stream.Holder{}}
@@ -261,7 +263,7 @@ func New(cfg Config) *Service {
 		s.Offload = replicaquery.New(cfg.Queries, cfg.Env, readableWhenFollowed)
 	}
 	s.tenants = newMeter(s, &cfg)
-	s.SubjectLimits = SubjectLimits{ratelimit.New(s.clock.Monotonic), s.planet}
+	s.SubjectLimits = SubjectLimits{ratelimit.New(s.clock.Monotonic), s.planet, &s.Sets}
 	s.audit = s.openAudit(&cfg)
 	if s.Regions != nil {
 		s.Scopes.handlers.hub = regionfeed.NewHub(cfg.Env, s.Regions, here, s.Scopes.handlers.openProducer)
@@ -427,13 +429,13 @@ func (s *Service) identify(ctx context.Context, c *Call, e *Envelope) (err error
 	}
 	switch {
 	case e.providerToken() != "":
-		id, _, err = s.endUsers.Identify(ctx, e.providerCredential(s, c.followed))
+		id, _, err = s.Sets.verifyToken(ctx, e, c.followed)
 	case e.Device != nil:
 		id, err = e.Device.Identify(s.access)
 	case e.Address == "":
 		err = authenticate()
 	default:
-		err = s.logins.Check(throttle.KeyOfBasic(e.Address, s.access.Home(), e.Authorization), s.clock.Monotonic(), authenticate)
+		err = s.Sets.checkLogin(throttle.KeyOfBasic(e.Address, s.access.Home(), e.Authorization), authenticate)
 	}
 	if err != nil {
 		return AsError(err)

@@ -38,6 +38,10 @@ func (s Streams) RedeemPassword(text string) (authorization string, err error) {
 		return "", Fail(Unauthorized, "this is not a one-time password for streams: POST /apid/otp gives one").
 			WithHelp("Get a new one-time password for each connection.")
 	}
+	if !s.service.Routes.InFirstSet() {
+		_, err := s.service.Sets.askFirst(setRequest{Method: methodUsePassword, Purpose: purpose}, setTimeout)
+		return authorization, err
+	}
 	return authorization, s.service.passwords.markUsed(purpose, s.service.clock.Monotonic())
 }
 

@@ -18,7 +18,11 @@ import (
 type SubjectLimits struct {
 	limiter *ratelimit.Limiter
 	fabrics Fabrics
+	sets    *Sets
 }
+
+// Link begins to exchange usage with another machine. The caller must close the result.
+func (l SubjectLimits) Link() *ratelimit.Link { return l.limiter.Link() }
 
 // Get returns the limits of the fabric's subjects.
 func (l SubjectLimits) Get(ctx context.Context, c *Call) (ratelimit.Limits, error) {
@@ -50,7 +54,7 @@ func (l SubjectLimits) find(ctx context.Context, c *Call) (key ratelimit.Key, li
 		return key, limits, nil
 	}
 	if limits, err = l.limiter.ReadCached(ctx, f); limits != (ratelimit.Limits{}) {
-		key = ratelimit.Key{Tenant: c.Tenant, Fabric: name, Name: c.Identity.Name()}
+		key = ratelimit.Key{Tenant: c.Tenant, Fabric: name, Name: c.Identity.Name(), Shared: l.sets.maySpread(c.Tenant, name)}
 		if key.Name == c.Identity.User { // a device may be named by other attributes
 			key.Name = cmp.Or(c.Identity.Subject, key.Name)
 		}

@@ -13,6 +13,7 @@ import (
 	"github.com/selvedge-db/selvedge/access"
 	"github.com/selvedge-db/selvedge/api/audit"
 	"github.com/selvedge-db/selvedge/api/lease"
+	"github.com/selvedge-db/selvedge/api/machineroute"
 	"github.com/selvedge-db/selvedge/api/metering"
 	"github.com/selvedge-db/selvedge/api/site"
 	"github.com/selvedge-db/selvedge/compute/livequery"
@@ -78,14 +79,20 @@ func RateLimitDelay(err error) time.Duration {
 
 // MeasureTenants updates the stored bytes of tenants that wrote, and forgets tenants that have been idle for a day.
 func (s *Service) MeasureTenants() {
-	s.tenants.MeasureStorage(func(tenant string) int64 { return estimateStoredBytes(s.planet, tenant) })
+	if !s.Routes.InFirstSet() { // the first set sends the results
+		return
+	}
+	s.tenants.MeasureStorage(s.Sets.storedBytes)
 	s.tenants.EvictIdle(24 * time.Hour)
 }
 
-// estimateStoredBytes estimates what a tenant stores here: its documents as JSON, its static websites and its stream-processing state.
-func estimateStoredBytes(fabrics Fabrics, tenant string) (total int64) {
-	for _, name := range withRegions(fabrics.ListFabrics(tenant)) {
-		f, err := fabrics.Fabric(tenant, name)
+// estimateStoredBytes estimates what a tenant stores in this replica set: its documents as JSON, its static websites and its stream-processing state.
+func estimateStoredBytes(s *Service, tenant string) (total int64) {
+	for _, name := range withRegions(s.planet.ListFabrics(tenant)) {
+		if s.Routes.OtherSet(machineroute.Fabric{Tenant: tenant, Name: name}) != "" {
+			continue // passive copies are free
+		}
+		f, err := s.planet.Fabric(tenant, name)
 		if err != nil {
 			continue // it was dropped after the listing, or is a geo-partition (region) that only other locations store
 		}
@@ -168,9 +175,11 @@ func (s *Service) Accounting() (*metering.Meter, *audit.Log) { return s.tenants,
 // UsageCounters is what a tenant has used at this location, in counters that only grow.
 type UsageCounters = metering.Counters
 
-// EachTenant calls f with the usage of each recently active tenant.
+// EachTenant calls f with the usage of each recently active tenant. Only the first replica set does, because its counters include the others.
 func (s *Service) EachTenant(f func(tenant string, used UsageCounters)) {
-	s.tenants.Each(func(t *metering.Tenant) { f(t.Name, t.Used()) })
+	if s.Routes.InFirstSet() {
+		s.tenants.Each(func(t *metering.Tenant) { f(t.Name, t.Used()) })
+	}
 }
 
 // Usage is what a tenant used at this location.
@@ -195,6 +204,10 @@ func (s *Service) Usage(c *Call, tenant, span string) (u Usage, err error) {
 	}
 	if tenant != c.Tenant && !c.Identity.Admin() {
 		return u, Fail(Forbidden, "the credential does not belong to the tenant %s", quote(tenant))
+	}
+	if !s.Routes.InFirstSet() {
+		reply, err := s.Sets.askFirst(setRequest{Method: methodUsage, Tenant: tenant, Span: span}, setTimeout)
+		return reply.Usage, err
 	}
 	if len(s.planet.ListFabrics(tenant)) == 0 {
 		return u, Fail(BadParameter, "tenant=%s: it has no fabric at this location", quote(tenant))

@@ -10,6 +10,7 @@ import (
 	"github.com/selvedge-db/selvedge/api"
 	"github.com/selvedge-db/selvedge/api/audit"
 	"github.com/selvedge-db/selvedge/api/metering"
+	"github.com/selvedge-db/selvedge/api/ratelimit"
 	web_ "github.com/selvedge-db/selvedge/gateway/http"
 	"github.com/selvedge-db/selvedge/gateway/mqtt"
 	"github.com/selvedge-db/selvedge/internal/env"
@@ -31,8 +32,14 @@ const (
 
 type usageReport struct {
 	Tenants metering.Report
-	HTTP    web_.Tally
-	MQTT    mqtt.Tally
+	HTTP    web_.Tally       `json:",omitzero"`
+	MQTT    mqtt.Tally       `json:",omitzero"`
+	Callers ratelimit.Report `json:",omitempty"`
+}
+
+type usageReply struct {
+	metering.Totals
+	Callers ratelimit.Report `json:",omitempty"`
 }
 
 // followerTally adds the metrics of one follower's HTTP and MQTT servers to those of the owner's servers (web). A Tally is a snapshot of
@@ -73,28 +80,49 @@ func (t *followerTally) set(http web_.Tally, mqttTally mqtt.Tally) {
 
 // collectAccounting takes the reports of a follower until its connection ends. Call it before the connection starts.
 func collectAccounting(n *Node, conn *rpc.Conn) {
-	meter, log := n.web.service.Accounting()
-	tenants, tally := meter.AddFollower(), &followerTally{web: n.web}
-	rpc.HandleJSON(conn, callUsage, func(_ context.Context, r usageReport) (metering.Totals, error) {
-		tally.update(r.HTTP, r.MQTT)
-		return tenants.Exchange(r.Tenants), nil
-	})
-	rpc.HandleJSON(conn, callAudit, func(_ context.Context, b audit.Batch) (any, error) {
-		log.Merge(b)
-		return nil, nil
-	})
-	if totals, err := json.Marshal(tenants.Exchange(metering.Report{})); err != nil || conn.Notify(topicTotals, totals) != nil {
+	c := newAccountCollector(n.web, conn)
+	handleReports(n.web, conn, func() *accountCollector { return c })
+	if totals, err := json.Marshal(c.tenants.Exchange(metering.Report{})); err != nil || conn.Notify(topicTotals, totals) != nil {
 		conn.Close()
 	}
-	n.web.followers.Store(conn, nil)
+}
+
+// accountCollector is what an owner knows of a follower or a further replica set, for as long as its connection lasts.
+type accountCollector struct {
+	tenants *metering.Follower
+	callers *ratelimit.Link
+	tally   followerTally
+}
+
+func newAccountCollector(w *web, conn *rpc.Conn) *accountCollector {
+	meter, _ := w.service.Accounting()
+	c := &accountCollector{meter.AddFollower(), w.service.SubjectLimits.Link(), followerTally{web: w}}
+	w.followers.Store(conn, nil)
 	context.AfterFunc(conn.Context(), func() {
-		n.web.followers.Delete(conn)
-		tenants.Close()
-		tally.close()
+		w.followers.Delete(conn)
+		c.tenants.Close()
+		c.callers.Close()
+		c.tally.close()
+	})
+	return c
+}
+
+func handleReports(w *web, conn *rpc.Conn, collector func() *accountCollector) {
+	rpc.HandleJSON(conn, callUsage, func(_ context.Context, r usageReport) (usageReply, error) {
+		c := collector()
+		c.tally.update(r.HTTP, r.MQTT)
+		c.callers.Apply(r.Callers)
+		return usageReply{c.tenants.Exchange(r.Tenants), c.callers.Report()}, nil
+	})
+	rpc.HandleJSON(conn, callAudit, func(_ context.Context, b audit.Batch) (any, error) {
+		if _, log := w.service.Accounting(); !log.Merge(b) {
+			return nil, errors.New("the owner stops")
+		}
+		return nil, nil
 	})
 }
 
-// flushFollowers returns when each follower has reported and has the new totals, or after accountingTimeout.
+// flushFollowers returns when each follower and further set has reported and has the new totals, or after accountingTimeout.
 func (w *web) flushFollowers() {
 	var calls sync.WaitGroup
 	for key := range w.followers.Range {
@@ -108,7 +136,7 @@ func (w *web) flushFollowers() {
 	calls.Wait()
 }
 
-// accountReporter sends the accounts of a follower. Its calls have no timeout and end only with the connection,
+// accountReporter sends the accounts of a follower or a further set. Its calls have no timeout and end only with the connection,
 // because a report cannot be repeated.
 type accountReporter struct {
 	web          *web
@@ -116,15 +144,27 @@ type accountReporter struct {
 	meter        *metering.Meter
 	relay        *audit.Relay
 	usage, audit *rpc.Batcher
+	callers      *ratelimit.Link
+	forSet       bool // each set shows its own metrics, so it reports none
+}
+
+func newAccountReporter(w *web, conn *rpc.Conn, relay *audit.Relay) *accountReporter {
+	meter, _ := w.service.Accounting()
+	r := &accountReporter{web: w, owner: conn, meter: meter, relay: relay, callers: w.service.SubjectLimits.Link()}
+	context.AfterFunc(conn.Context(), r.callers.Close)
+	r.usage, r.audit = rpc.NewBatcher(conn.Context(), r.sendUsage), rpc.NewBatcher(conn.Context(), r.sendAudit)
+	conn.Handle(callFlushAccounts, func(ctx context.Context, _ []byte) ([]byte, error) {
+		w.flushFollowers()
+		return nil, r.flush(ctx)
+	})
+	return r
 }
 
 // reportAccounting starts the reports of a follower. Call it before the connection starts, and flush after the last request.
 func reportAccounting(n *Node, conn *rpc.Conn) (flush func(context.Context)) {
-	meter, log := n.web.service.Accounting()
-	r := &accountReporter{web: n.web, owner: conn, meter: meter, relay: log.StartRelay(n.shared.auditBacklog)}
-	r.usage, r.audit = rpc.NewBatcher(conn.Context(), r.sendUsage), rpc.NewBatcher(conn.Context(), r.sendAudit)
+	_, log := n.web.service.Accounting()
+	r := newAccountReporter(n.web, conn, log.StartRelay(n.shared.auditBacklog))
 	conn.Listen(topicTotals, r.applyTotals)
-	conn.Handle(callFlushAccounts, func(ctx context.Context, _ []byte) ([]byte, error) { return nil, r.flush(ctx) })
 	rpc.HandleJSON(conn, callScrape, func(ctx context.Context, s scrapeRequest) ([]scrapedSeries, error) { return s.collect(ctx, n) })
 	n.go_(r.relayAudit)
 	n.go_(func(ctx context.Context) {
@@ -134,12 +174,14 @@ func reportAccounting(n *Node, conn *rpc.Conn) (flush func(context.Context)) {
 			}
 		}
 	})
-	return func(ctx context.Context) {
-		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), accountingTimeout) // requests may have used up the caller's time
-		defer cancel()
-		_ = r.flush(ctx) // the relay keeps what is not delivered
-		r.relay.Close()
-	}
+	return r.close
+}
+
+func (r *accountReporter) close(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), accountingTimeout) // requests may have used up the caller's time
+	defer cancel()
+	_ = r.flush(ctx) // the relay keeps what is not delivered
+	r.relay.Close()
 }
 
 func (r *accountReporter) flush(ctx context.Context) error {
@@ -156,12 +198,17 @@ func (r *accountReporter) applyTotals(body []byte) {
 }
 
 func (r *accountReporter) sendUsage(ctx context.Context) error {
-	totals, err := rpc.CallJSON[metering.Totals](ctx, r.owner, callUsage, usageReport{r.meter.Report(), r.web.server.Tally(), r.web.mqtt.Tally()})
+	report := usageReport{Tenants: r.meter.Report(), Callers: r.callers.Report()}
+	if !r.forSet {
+		report.HTTP, report.MQTT = r.web.server.Tally(), r.web.mqtt.Tally()
+	}
+	reply, err := rpc.CallJSON[usageReply](ctx, r.owner, callUsage, report)
 	if err != nil {
 		r.owner.Close() // a follower must not serve without limits
 		return err
 	}
-	r.meter.Apply(totals)
+	r.meter.Apply(reply.Totals)
+	r.callers.Apply(reply.Callers)
 	return nil
 }
 

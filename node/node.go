@@ -522,6 +522,7 @@ func (n *Node) end(ctx context.Context) error {
 		failed = append(failed, n.web.close(ctx))
 	}
 	n.delegator.close()
+	n.sets.endReports(ctx)
 	n.stop()
 	if n.access != nil {
 		n.access.Close()

@@ -100,6 +100,9 @@ func (c regionCall) route(ctx context.Context) ([]byte, error) {
 		if err != nil {
 			return nil, err
 		}
+		if c.needsFirstRouter(r) {
+			return c.routeAtFirstSet(ctx)
+		}
 		router := c.node.regions.routers.Of(c.ref())
 		if reply, err := c.tryMembers(ctx, router, r); !router.PauseForMembers(ctx, err) {
 			return reply, err

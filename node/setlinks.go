@@ -144,6 +144,8 @@ func (l *setLinks) serve(conn *rpc.Conn) {
 	s.handleBackupCalls(conn)
 	s.handleSystemCalls(conn)
 	s.handleMemberCalls(conn)
+	s.handleAccountCalls(conn)
+	conn.Handle(callRouteRegion, s.node.regions.serveRelayedCall)
 	handleSetCall(conn, callAttachSet, s.admit)
 	setAdmin{s.node}.handleCalls(conn)
 	handleSetCall(conn, callOffer, s.accept)

@@ -26,6 +26,8 @@ import (
 //	setrecovery.go    the start of a restored set
 //	setrelist.go      scopes that a restored directory lacks
 //	setsystem.go      writes of a further set to the system fabric
+//	setaccounts.go    its reports of usage and audit entries
+//	setkeyedcalls.go  its keyed calls to other locations
 //	setregions.go     calls to the regions of other sets
 //	setrelay.go       calls of other locations
 //	setclocks.go      their clocks
@@ -64,6 +66,8 @@ type replicaSet struct {
 	holds    handoverHolds
 	recovery setRecovery
 
+	accounts setAccounts
+
 	passives sync.Map   // fabricName to *passiveCopy
 	mu       sync.Mutex // held while a passive copy is added or removed
 
@@ -82,6 +86,7 @@ func openReplicaSet(n *Node) (s *replicaSet, err error) {
 	}
 	s = &replicaSet{node: n, name: n.cfg.Machine.setName()}
 	s.links.set, s.monitor.set = s, s
+	s.divertAudit()
 	s.copies, err = physical.Open(physical.Config{DB: n.db.writer, Set: s.name, Env: n.env, AckTimeout: 3 * n.cfg.Machine.Timeout})
 	if err != nil {
 		return nil, err
@@ -151,6 +156,7 @@ func (s *replicaSet) start() {
 	s.node.go_(s.recoverScopes)
 	s.node.go_(s.run)
 	s.node.go_(s.monitor.run)
+	s.startReports()
 }
 
 // run continues interrupted moves, and trims the redo logs.

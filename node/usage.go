@@ -91,6 +91,7 @@ func (u *usage) forget(n *Node, tenant string) {
 	defer u.mu.Unlock()
 	tenants, _ := n.web.service.Accounting()
 	tenants.Drop(tenant)
+	n.web.service.Sets.ForgetTenant(tenant)
 	delete(u.previous, tenant)
 	if err := figures.Remove(n.db, usageKey(tenant)); err != nil {
 		n.log.Warn("the usage of a removed tenant was not deleted", "tenant", tenant, "error", err)

@@ -121,6 +121,9 @@ func (n *Node) openWeb() error {
 	registry := prometheus.NewRegistry()
 	registry.MustRegister(&collector{n}, collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
 	service.FlushFollowers, service.PinFabric = n.web.flushFollowers, n.delegator.pin
+	if n.routes != nil {
+		service.Sets.Transport = setTransport{n}
+	}
 	shared, err := loadPages()
 	if err != nil {
 		return err

@@ -50,6 +50,9 @@ type Config struct {
 	Clock env.Clock
 	Log   *slog.Logger
 	Dev   bool // the location is part of `selvedge dev`
+
+	// CheckElsewhere, unless nil, is Check for a fabric that this machine lacks, and that another replica set may have.
+	CheckElsewhere func(access.Identity) error
 }
 
 // Registry knows the issuers and revocations of all fabrics of a location. It is safe for concurrent use.

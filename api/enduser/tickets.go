@@ -97,6 +97,9 @@ func (r *Registry) Check(id *access.Identity, name string, f *fabric.Fabric) err
 	if f == nil || name != t.fabricName {
 		f, err = r.cfg.Fabric(id.Tenant, t.fabricName)
 	}
+	if err != nil && r.cfg.CheckElsewhere != nil {
+		return r.cfg.CheckElsewhere(*id)
+	}
 	if err != nil || !f.Here() { // Here is false until this location has copied the fabric
 		return ErrFabricNotLocal
 	}

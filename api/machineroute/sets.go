@@ -18,6 +18,9 @@ func SetOf(machine string) (set string, ok bool) { return strings.CutPrefix(mach
 // InFirstSet reports whether this machine belongs to the first replica set. The table may be nil.
 func (t *Table) InFirstSet() bool { return t == nil || t.cfg.Set == "" || t.cfg.Set == FirstSet }
 
+// InSet reports whether this machine belongs to a replica set.
+func (t *Table) InSet(set string) bool { return t.cfg.Set == set }
+
 // OtherSet returns the replica set that serves a fabric, or "" if that is this one. While the fabric is about to open here, the
 // result is the name of this set. The table may be nil.
 func (t *Table) OtherSet(f Fabric) string {

@@ -1,0 +1,253 @@
+package api
+
+import (
+	"bytes"
+	"context"
+	"encoding/gob"
+	"errors"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/selvedge-db/selvedge/access"
+	"github.com/selvedge-db/selvedge/api/enduser"
+	"github.com/selvedge-db/selvedge/api/machineroute"
+	"github.com/selvedge-db/selvedge/api/throttle"
+	"github.com/selvedge-db/selvedge/errcode"
+	"github.com/selvedge-db/selvedge/internal/env"
+)
+
+// SetTransport reaches the other replica sets of the location.
+type SetTransport interface {
+	Count() int
+	// EachOther calls a function for all other sets concurrently, and waits for the calls.
+	EachOther(func(set string))
+	// Call passes a message from this owner to Sets.Serve on that of another set. It fails with ShuttingDown if there is no answer.
+	Call(ctx context.Context, set string, message []byte) ([]byte, error)
+}
+
+// Sets fetches what a request needs from a replica set in which it does not run. The first set has the state of the whole location,
+// such as wrong passwords. The set that serves a fabric has its token issuers, revocations and memberships.
+type Sets struct {
+	Transport SetTransport // nil in a location of one machine
+
+	service *Service
+	stored  sync.Map // by tenant, a *sync.Map with the last stored bytes of each set
+}
+
+const (
+	methodLogin       = "login"
+	methodUsePassword = "use-password"
+	methodUsage       = "usage"
+	methodStorage     = "storage"
+	methodVerifyToken = "verify-token"
+	methodRevocation  = "revocation"
+	methodFingerprint = "fingerprint"
+
+	setTimeout       = 10 * time.Second
+	loginTimeout     = 2 * time.Second // leaves time for the request if the first set hangs
+	setRetryInterval = 20 * time.Millisecond
+)
+
+// setRequest and setReply travel in gob, because names need not be UTF-8, and a history has NaN.
+type setRequest struct {
+	Method         string
+	Tenant, Fabric string
+	Span, Purpose  string
+	Login          throttle.Key
+	WrongPassword  bool
+	Credential     enduser.Credential
+	Identity       access.Identity
+}
+
+type setReply struct {
+	Usage       Usage
+	StoredBytes int64
+	Identity    access.Identity
+	Expires     time.Time
+	Fingerprint string
+	NoCopy      bool // stands for enduser.ErrFabricNotLocal
+}
+
+func (r *setRequest) route() machineroute.Fabric {
+	return machineroute.Fabric{Tenant: r.Tenant, Name: r.Fabric}
+}
+
+// Several reports whether the location has more than one set.
+func (s *Sets) Several() bool { return s.Transport != nil && s.Transport.Count() > 1 }
+
+// maySpread reports whether the requests for a fabric can run in several sets.
+func (s *Sets) maySpread(tenant, fabric string) bool {
+	return s.Several() && s.service.Scopes.mayHaveRegions(tenant, fabric)
+}
+
+func (s *Sets) ask(ctx context.Context, set string, r setRequest) (reply setReply, err error) {
+	if s.service.Routes.Follower() {
+		return reply, Fail(ShuttingDown, "this machine no longer owns its set")
+	}
+	var message bytes.Buffer
+	if err := gob.NewEncoder(&message).Encode(r); err != nil {
+		return reply, err
+	}
+	body, err := s.Transport.Call(ctx, set, message.Bytes())
+	if hasCode(err, ShuttingDown) { // the request that asks has written nothing, so it is not in doubt
+		e := *AsError(err)
+		e.InDoubt = false
+		return reply, &e
+	}
+	if err == nil {
+		err = gob.NewDecoder(bytes.NewReader(body)).Decode(&reply)
+	}
+	return reply, err
+}
+
+// askFirst takes no context, so that a client's short deadline cannot keep a wrong password from being counted.
+func (s *Sets) askFirst(r setRequest, timeout time.Duration) (setReply, error) {
+	ctx, cancel := context.WithTimeout(context.Background(), timeout)
+	defer cancel()
+	return s.ask(ctx, machineroute.FirstSet, r)
+}
+
+// mayAsk reports whether this is an owner, and another set serves the request's fabric.
+func (s *Sets) mayAsk(r setRequest) bool {
+	return s.Several() && !s.service.Routes.Follower() && s.service.Routes.OtherSet(r.route()) != ""
+}
+
+// askServing follows the request's fabric through a move. It fails at once if the set is down.
+func (s *Sets) askServing(ctx context.Context, r setRequest) (reply setReply, err error) {
+	ctx, cancel := context.WithTimeout(ctx, setTimeout)
+	defer cancel()
+	for routes := s.service.Routes; ; {
+		if set := routes.OtherSet(r.route()); set == "" || routes.InSet(set) {
+			reply, err = s.answerInFabric(ctx, r)
+		} else {
+			reply, err = s.ask(ctx, set, r)
+		}
+		if !hasCode(err, Overloaded) || env.Sleep(ctx, s.service.clock, setRetryInterval) != nil {
+			return reply, err
+		}
+	}
+}
+
+// Serve answers a message of another set.
+func (s *Sets) Serve(ctx context.Context, message []byte) ([]byte, error) {
+	var r setRequest
+	if err := gob.NewDecoder(bytes.NewReader(message)).Decode(&r); err != nil {
+		return nil, err
+	}
+	reply, err := s.answer(ctx, r)
+	if err != nil {
+		return nil, AsError(err)
+	}
+	var body bytes.Buffer
+	err = gob.NewEncoder(&body).Encode(reply)
+	return body.Bytes(), err
+}
+
+func (s *Sets) answer(ctx context.Context, r setRequest) (reply setReply, err error) {
+	switch service := s.service; r.Method {
+	case methodLogin:
+		err = s.checkLogin(r.Login, func() error {
+			if r.WrongPassword {
+				return access.ErrUnauthorized
+			}
+			return nil
+		})
+	case methodUsePassword:
+		err = service.passwords.markUsed(r.Purpose, service.clock.Monotonic())
+	case methodUsage:
+		reply.Usage, err = service.Usage(&Call{Tenant: r.Tenant}, r.Tenant, r.Span)
+	case methodStorage:
+		reply.StoredBytes = estimateStoredBytes(service, r.Tenant)
+	case methodVerifyToken, methodRevocation, methodFingerprint:
+		return s.answerInFabric(ctx, r)
+	default:
+		err = Fail(errcode.UpgradeNeeded, "a set of this location does not know the call %s: upgrade its machines", quote(r.Method))
+	}
+	return reply, err
+}
+
+func (s *Sets) answerInFabric(ctx context.Context, r setRequest) (reply setReply, err error) {
+	service := s.service
+	var visit machineroute.Visit
+	if service.Routes.Enter(&visit, r.route(), machineroute.NeedOwnerCopy) != nil {
+		return reply, Fail(Overloaded, "the fabric is moving to another machine")
+	}
+	defer visit.Leave()
+	switch r.Method {
+	case methodVerifyToken:
+		r.Credential.ReadReplica = false
+		reply.Identity, reply.Expires, err = service.endUsers.Identify(ctx, r.Credential)
+	case methodRevocation:
+		if err = service.endUsers.Check(&r.Identity, "", nil); errors.Is(err, enduser.ErrFabricNotLocal) {
+			return setReply{NoCopy: true}, nil
+		}
+	case methodFingerprint:
+		reply.Fingerprint, err = service.Entitled(&Call{Tenant: r.Tenant, Identity: r.Identity}, r.Fabric)
+	}
+	return reply, err
+}
+
+// checkLogin throttles a password. A further set shows the outcome only after the first has counted it, or cannot be reached.
+func (s *Sets) checkLogin(key throttle.Key, signIn func() error) error {
+	return s.service.logins.Check(key, s.service.clock.Monotonic(), func() error {
+		err := signIn()
+		if s.service.Routes.InFirstSet() || err != nil && !errors.Is(err, access.ErrUnauthorized) {
+			return err
+		}
+		if _, refusal := s.askFirst(setRequest{Method: methodLogin, Login: key, WrongPassword: err != nil}, loginTimeout); hasCode(refusal, errcode.PasswordLimit) {
+			return refusal
+		}
+		return err
+	})
+}
+
+// verifyToken identifies the holder of a provider token. A request on a read replica goes to the fabric's machine by itself if that fails.
+func (s *Sets) verifyToken(ctx context.Context, e *Envelope, onReadReplica bool) (access.Identity, time.Time, error) {
+	c := e.providerCredential(s.service, onReadReplica)
+	r := setRequest{Method: methodVerifyToken, Tenant: c.Tenant, Fabric: c.Fabric, Credential: c}
+	mayAsk := !onReadReplica && s.mayAsk(r)
+	c.ReadReplica = c.ReadReplica || mayAsk // a passive copy cannot store new keys
+	id, expires, err := s.service.endUsers.Identify(ctx, c)
+	if err == nil || !mayAsk {
+		return id, expires, err
+	}
+	reply, err := s.askServing(ctx, r)
+	return reply.Identity, reply.Expires, err
+}
+
+// checkRevocation implements enduser.Config.CheckElsewhere.
+func (s *Sets) checkRevocation(id access.Identity) error {
+	r := setRequest{Method: methodRevocation, Tenant: id.Tenant, Fabric: id.ScopeFabric(), Identity: id}
+	if s.mayAsk(r) {
+		if reply, err := s.askServing(context.Background(), r); !reply.NoCopy {
+			return err
+		}
+	}
+	return enduser.ErrFabricNotLocal
+}
+
+// storedBytes estimates what a tenant stores in all sets. A set that is down counts with its last answer.
+func (s *Sets) storedBytes(tenant string) int64 {
+	total := estimateStoredBytes(s.service, tenant)
+	if !s.Several() {
+		return total
+	}
+	ctx, cancel := context.WithTimeout(context.Background(), setTimeout)
+	defer cancel()
+	entry, _ := s.stored.LoadOrStore(tenant, new(sync.Map))
+	last := entry.(*sync.Map)
+	var elsewhere atomic.Int64
+	s.Transport.EachOther(func(set string) {
+		if reply, err := s.ask(ctx, set, setRequest{Method: methodStorage, Tenant: tenant}); err == nil {
+			last.Store(set, reply.StoredBytes)
+		}
+		if stored, known := last.Load(set); known {
+			elsewhere.Add(stored.(int64))
+		}
+	})
+	return total + elsewhere.Load()
+}
+
+// ForgetTenant follows the removal of a tenant.
+func (s *Sets) ForgetTenant(tenant string) { s.stored.Delete(tenant) }
