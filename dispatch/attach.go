@@ -16,8 +16,8 @@ import (
 // ErrTunnelled means that another machine has served a connection to its end.
 var ErrTunnelled = errors.New("the connection was served by another machine")
 
-// Connection is a client whose state must live on the machine that runs its fabric. It takes at most two tunnels: to the owner, which
-// throttles passwords, and from there to a follower.
+// Connection is a client whose state must live on the machine that runs its fabric. It takes at most three tunnels: to the owner, which
+// throttles passwords, to the owner of another replica set, and from there to a follower.
 type Connection struct {
 	Protocol string // the name under which the gateway has registered with package listen
 	// Conn reads from the client's first byte again, because the gateway at the end of a tunnel starts over. It is untouched unless it
@@ -80,6 +80,12 @@ func (d *Dispatcher) attach(ctx context.Context, c *Connection, deadline string,
 			return &api.Elsewhere{Machine: machineroute.Owner}
 		}
 		attachment, err = try(b, fence)
+		if to := api.ElsewhereOf(err); to != nil && api.IsViaOwner(ctx) {
+			// Tunnels count no hops, so two sets that disagree during a move would pass the client back and forth.
+			if set, isSet := machineroute.SetOf(to.Machine); isSet && !b.Service.Routes.InSet(set) {
+				return errMisrouted()
+			}
+		}
 		return err
 	}
 	forward := func(ctx context.Context, to Destination) error {

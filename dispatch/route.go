@@ -23,9 +23,11 @@ const (
 	locationGrace = 2 * time.Second
 	// roundTripGrace replaces it if the client has set the deadline. It covers a round trip between the farthest locations.
 	roundTripGrace = 400 * time.Millisecond
-	// maxHops breaks a loop between machines that disagree on where a request belongs. From the third hop on they back off.
-	maxHops    = 10
-	hopBackoff = 20 * time.Millisecond
+	// maxHops breaks a loop between machines that disagree on where a request belongs. They back off beyond the longest direct way.
+	maxHops            = 10
+	hopBackoff         = 20 * time.Millisecond
+	directHops         = 2 // to the owner, and to a delegate
+	directHopsWithSets = 4 // between those, to the sets of the parent and of the shard
 )
 
 // NoOwner says why a machine cannot route a request.
@@ -115,9 +117,14 @@ func (d *Dispatcher) begin(ctx context.Context, t *Trip) {
 		given, _ := time.ParseDuration(t.Deadline) // the place that runs the request refuses a malformed one
 		t.timeout = max(given, 0)
 	}
-	if t.Hops > 2 {
+	if t.Hops > directHops && (t.Hops > directHopsWithSets || !d.hasSets()) {
 		_ = env.Sleep(ctx, d.clock, hopBackoff<<(min(t.Hops, maxHops)-3)) // the attempt checks the context
 	}
+}
+
+func (d *Dispatcher) hasSets() bool {
+	b := d.Backend()
+	return b != nil && b.Service.Sets.Several()
 }
 
 func (d *Dispatcher) remaining(t *Trip) time.Duration {

@@ -15,7 +15,7 @@ import (
 // the upload. q.hr is the HTTP request, and q.api its protocol-independent form. Describe is in audit.go.
 
 // noRoute is the operation of a request that matches no route. It requires authentication, so that anonymous callers cannot probe for routes.
-var noRoute = operation.Spec{Right: operation.Authenticated, Scope: operation.OfNothing, Unmetered: true}
+var noRoute = operation.Spec{Right: operation.Authenticated, Scope: operation.OfNothing, Unmetered: true, OnAnySet: true}
 
 // run answers a request with the handler of its route.
 func (q *request) run(r *route) {

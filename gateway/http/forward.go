@@ -99,5 +99,5 @@ func (s *Server) serveRelay(w *relay, hr *http.Request) {
 			w.broken.Store(true)
 		}
 	}()
-	serveOpaque(s.backend.Dispatcher, s, w, hr, 0)
+	serveOpaque(s.backend.Dispatcher, s, w, hr, max(peer.Relays(hr.Context())-1, 0))
 }

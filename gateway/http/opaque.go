@@ -105,7 +105,8 @@ func (o *opaque) attempt(b *dispatch.Backend, fence dispatch.Fence) (err error) 
 	case routes == nil:
 		err = o.answer(o.server.begin(o.w, o.hr))
 	case !relayed && o.hr.Header.Get(peer.RelayHeader) != "":
-		err = peer.ServeRelayed(o.w, o.hr, routes.Follower(), o.server.ServeForwarded)
+		fromSet := o.trip.Hops > 0 && b.Service.Sets.Several() // a part of a batch has no hops
+		err = peer.ServeRelayed(o.w, o.hr, routes.Follower() || fromSet, o.server.ServeForwarded)
 	case routes.Follower() && !(o.server.followerMayAnswer(o.hr) && b.Dispatcher.CatchUp(o.hr.Context(), &o.trip, b)):
 		err = new(api.Elsewhere)
 	default:
@@ -151,7 +152,7 @@ func (o *opaque) answer(q *request) error {
 		o.whole = &peer.Request{Method: q.hr.Method, Target: q.hr.URL.RequestURI(), Host: q.hr.Host, Remote: q.hr.RemoteAddr, Header: q.hr.Header,
 			Redirect: to.Redirect, Body: bytes.Clone(q.body), ReadOnly: q.operation.Retry == operation.Safe && (q.isReadMethod() || q.operation.ReadOnly())}
 	}
-	if o.hr = q.replay(o.hr); q.mount.function != "" {
+	if o.hr = q.replay(o.hr); q.mount.function != "" || to.Place == api.OnMachine && q.operation == o.server.routes.byID["visitSite"] {
 		o.hr = q.withHandler(o.hr)
 	}
 	if q.redeemed != "" && q.path.at(0) == "_ws" && q.query.get("otp") != "" {

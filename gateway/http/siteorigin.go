@@ -70,9 +70,12 @@ func (s *Server) fromSiteToAPI(hr *http.Request) *http.Request {
 	return hr
 }
 
+// unknownHandler is the peer.HandlerHeader of a visit to a site that another replica set has. No function has this name.
+const unknownHandler = "/"
+
 // delegatedHandler returns the value of peer.HandlerHeader if the owner has set it.
 func (s *Server) delegatedHandler(hr *http.Request) string {
-	if routes := s.service.Routes; routes == nil || !routes.Follower() || !api.IsViaOwner(hr.Context()) {
+	if routes := s.service.Routes; routes == nil || !routes.Follower() || !api.IsViaOwner(hr.Context()) || hr.Header.Get(peer.HandlerHeader) == unknownHandler {
 		return ""
 	}
 	return hr.Header.Get(peer.HandlerHeader)
@@ -105,10 +108,10 @@ func (q *request) visitSite(a site.Address) {
 	q.run(s.routes.byID["visitFunction"])
 }
 
-// withHandler returns the request to forward to the machine that runs the mounted function.
+// withHandler returns the request to forward to the machine that has the site, or runs the mounted function.
 func (q *request) withHandler(hr *http.Request) *http.Request {
 	hr = hr.Clone(hr.Context())
-	hr.Header.Set(peer.HandlerHeader, q.mount.function)
+	hr.Header.Set(peer.HandlerHeader, cmp.Or(q.mount.function, unknownHandler))
 	if q.relay != nil {
 		q.relay.request.Header = hr.Header
 	}

@@ -6,6 +6,7 @@ import (
 	"encoding/gob"
 	"io"
 	"net/http"
+	"strconv"
 	"sync/atomic"
 
 	"github.com/selvedge-db/selvedge/api"
@@ -19,7 +20,15 @@ const RelayHeader = "Selvedge-Machine-Relay"
 // HandlerHeader names the function that the owner has found for a path, when the fabric runs on a follower.
 const HandlerHeader = "Selvedge-Machine-Handler"
 
-// Relay lets a follower answer the request of another location.
+type relaysKey struct{}
+
+// Relays returns how often Relay has passed a request on. That is the value of RelayHeader, and bounds a loop between replica sets.
+func Relays(ctx context.Context) int {
+	count, _ := ctx.Value(relaysKey{}).(int)
+	return count
+}
+
+// Relay lets a follower, or the replica set to which the scope has moved, answer the request of another location.
 func Relay(ctx context.Context, to dispatch.Destination, r *Request) (*Reply, error) {
 	var body bytes.Buffer
 	if err := gob.NewEncoder(&body).Encode(r); err != nil {
@@ -31,7 +40,7 @@ func Relay(ctx context.Context, to dispatch.Destination, r *Request) (*Reply, er
 		return nil, err
 	}
 	hr.Header = machineHeaders(r.Remote, to, 0)
-	hr.Header.Set(RelayHeader, "1")
+	hr.Header.Set(RelayHeader, strconv.Itoa(Relays(ctx)+1))
 	answer, err := proxyOf(to.Peer).transport.RoundTrip(hr)
 	if err != nil {
 		return nil, outcomeOf(err, connected.Load())
@@ -53,12 +62,13 @@ func Relay(ctx context.Context, to dispatch.Destination, r *Request) (*Reply, er
 	return reply, nil
 }
 
-// ServeRelayed answers a request with RelayHeader, which only a follower accepts, and only from the owner. After an error nothing has happened.
-func ServeRelayed(w http.ResponseWriter, hr *http.Request, follower bool, serve func(context.Context, *Request) *Reply) error {
+// ServeRelayed answers a request with RelayHeader, if it is expected and comes from an owner. After an error nothing has happened.
+func ServeRelayed(w http.ResponseWriter, hr *http.Request, expected bool, serve func(context.Context, *Request) *Reply) error {
 	var request Request
 	var reply *Reply
-	if follower && api.IsViaOwner(hr.Context()) && gob.NewDecoder(hr.Body).Decode(&request) == nil {
-		reply = serve(hr.Context(), &request)
+	if expected && api.IsViaOwner(hr.Context()) && gob.NewDecoder(hr.Body).Decode(&request) == nil {
+		count, _ := strconv.Atoi(hr.Header.Get(RelayHeader)) // Relay has written it
+		reply = serve(context.WithValue(hr.Context(), relaysKey{}, count), &request)
 	}
 	if reply == nil {
 		return api.Fail(api.Misdirected, "the header %s is reserved for the machines of a location", RelayHeader).
