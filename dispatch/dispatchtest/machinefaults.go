@@ -84,7 +84,11 @@ func insertsDuringMoves(t *testing.T, d *dataset) error {
 // lostReplyOfMachine checks that a follower sends a read again, and reports a write as in doubt.
 func lostReplyOfMachine(t *testing.T, d *dataset) error {
 	_, followers := d.planet.machines(t, home)
-	c, loss := d.connectToEach(t, followers[0])[0], dispatch.ErrInDoubt
+	return d.loseReplies(d.connectToEach(t, followers[0])[0])
+}
+
+func (d *dataset) loseReplies(c connection) error {
+	loss := dispatch.ErrInDoubt
 	if d.mutated {
 		loss = dispatch.ErrDeclined
 	}

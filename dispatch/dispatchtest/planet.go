@@ -32,14 +32,14 @@ type planet struct {
 	seams *seams
 }
 
-func (s *suite) newPlanet(t *testing.T, locations string, machines int) *planet {
+func (s *suite) newPlanet(t *testing.T, locations string, sets, machines int) *planet {
 	places, err := node.ParsePlaces(locations)
 	must(t, err)
 	p := &planet{seams: new(seams)}
 	fixture := node.NewFixture()
 	fixture.Seams = p.seams
 	cfg := node.DevConfig{
-		Places: places, Machines: machines, Port: testport.Take(t, len(places)*machines), Data: t.TempDir(), APIKey: operatorKey,
+		Places: places, Sets: sets, Machines: machines, Port: testport.Take(t, len(places)*sets*machines), Data: t.TempDir(), APIKey: operatorKey,
 		Limits: node.DefaultConfig().Limits, Fixture: fixture,
 		Logger: slog.New(slog.NewTextHandler(t.Output(), &slog.HandlerOptions{Level: slog.LevelError})),
 	}
@@ -121,11 +121,11 @@ func (p *planet) awaitReplication(t *testing.T, tenant, fabric string, locations
 	for _, from := range locations {
 		for _, to := range locations {
 			eventually(t, func() error {
-				source, err := p.Node(from).Fabric(tenant, fabric)
+				source, err := p.serving(from, tenant, fabric).Fabric(tenant, fabric)
 				if err != nil {
 					return err
 				}
-				target, err := p.Node(to).Fabric(tenant, fabric)
+				target, err := p.serving(to, tenant, fabric).Fabric(tenant, fabric)
 				if err != nil {
 					return err
 				}

@@ -11,13 +11,15 @@ type suite struct {
 	gateways []Gateway
 	single   *planet // fra, lon and nyc, with one machine each
 	paired   *planet // fra and lon, with two machines each
+	sets     *planet // fra, with two replica sets of two machines
 }
 
 // Run checks the gateways in parallel subtests, named PLACE/GATEWAY or FAULT/GATEWAY.
 func Run(t *testing.T, gateways ...Gateway) {
 	s := &suite{gateways: gateways}
-	s.single, s.paired = s.newPlanet(t, "fra,lon,nyc", 1), s.newPlanet(t, "fra,lon", 2)
-	for _, p := range s.places() {
+	s.single, s.paired = s.newPlanet(t, "fra,lon,nyc", 1, 1), s.newPlanet(t, "fra,lon", 1, 2)
+	s.sets = s.newPlanet(t, home, 2, 2)
+	for _, p := range append(s.places(), s.setPlaces()...) {
 		t.Run(p.name, func(t *testing.T) {
 			t.Parallel()
 			s.runPlace(t, p)
@@ -37,9 +39,16 @@ func Run(t *testing.T, gateways ...Gateway) {
 	for _, f := range machineFaults() {
 		t.Run(f.name, func(t *testing.T) {
 			t.Parallel()
-			s.runFault(t, s.newPlanet(t, home, 3), f) // these faults affect the whole location
+			s.runFault(t, s.newPlanet(t, home, 1, 3), f) // these faults affect the whole location
 		})
 	}
+	t.Run("sets-faults", func(t *testing.T) {
+		t.Parallel()
+		p := s.newPlanet(t, "fra,lon,nyc", 2, 1)
+		for _, f := range setFaults() {
+			t.Run(f.name, func(t *testing.T) { s.runFault(t, p, f) })
+		}
+	})
 }
 
 // runPlace runs one gateway after the other, because usage is counted by tenant.
