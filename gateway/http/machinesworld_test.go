@@ -67,7 +67,11 @@ func newMachinesWorld(t *testing.T) *machinesWorld {
 
 func (w *machinesWorld) startMachine(name string) *testMachine {
 	m, cfg := &testMachine{Planet: w.world, name: name, location: w}, w.config
-	m.routes = machineroute.NewTable(machineroute.Config{Self: name, Clock: cfg.Env.Clock, Sync: m.sync, Readable: func(f machineroute.Fabric) bool { return f == worldFabric }})
+	routes := machineroute.Config{Self: name, Clock: cfg.Env.Clock, Sync: m.sync, Readable: func(f machineroute.Fabric) bool { return f == worldFabric }}
+	if set, isSet := machineroute.SetOf(name); isSet {
+		routes = machineroute.Config{Clock: cfg.Env.Clock, Set: set, OtherSet: func(machineroute.Fabric) string { return machineroute.FirstSet }}
+	}
+	m.routes = machineroute.NewTable(routes)
 	cfg.Planet, cfg.Routes, cfg.Queries = m, m.routes, engine.New(engine.Config{Clock: cfg.Env.Clock, Random: cfg.Env.Rand, Limits: engine.Limits{SlowAfter: time.Hour}})
 	service := api.New(cfg)
 	service.Offload.Budget = time.Minute // so that a stall does not change which machine answers
@@ -120,6 +124,9 @@ func (m *testMachine) Level() uint32                                            
 func (m *testMachine) Pool(string, func(dispatch.Dialer) dispatch.Pool) dispatch.Pool { return m.proxy }
 
 func (m *testMachine) Peer(name string) dispatch.Peer {
+	if name == machineroute.OwnerOf(machineroute.FirstSet) {
+		name = machineroute.Owner
+	}
 	to := m.location.machines[name]
 	m.location.lastHop.Store(to)
 	return to

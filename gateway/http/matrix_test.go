@@ -2,6 +2,7 @@ package http
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"fmt"
 	"maps"
@@ -215,7 +216,7 @@ func (m *matrix) commitFingerprint() string {
 		f.Promises().AwaitActive(m.t.Context(), reserved.Application)        // and after the first apply
 		all += f.Status().Counters.Commits
 	}
-	return fmt.Sprint(len(fabrics), " ", all-m.server.service.AuditFigures().Commits)
+	return fmt.Sprint(len(fabrics), " ", all-cmp.Or(m.owner, m.server).service.AuditFigures().Commits)
 }
 
 // restore resets the test data if anything was committed.
