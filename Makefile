@@ -78,7 +78,7 @@ ENGINE     := $(CURDIR)/bin/engine
 SERVERTEST  = SELVEDGE_TEST_ENGINE='$(ENGINE)' $(GOTEST) -p 3 -parallel 4
 stress jsc8 arangojs client-js console: export SELVEDGE_TEST_ENGINE := $(ENGINE)
 
-SERVERS = ./node ./cmd/selvedge ./gateway/http ./dispatch/dispatchtest
+SERVERS = ./node ./cmd/selvedge ./gateway/http ./dispatch/dispatchtest ./node/settest ./cmd/selvedge/reshard
 # Of these packages `make test` runs only the tests in QUICK. TestReadme is its story with real processes.
 LONG    = ./apptest ./apptest/layouts ./docs ./sim
 QUICK   = ^Test(Readme|Links|Map|EveryBlockIsTested|Released.*Client|OneSeedIsOneRun|Sessions.*)$$

@@ -582,14 +582,22 @@ func (n *Node) Health() api.Health {
 			because(err.Error())
 		}
 	}
-	n.guard.mu.Lock()
-	if n.guard.alarm != "" {
-		because(n.guard.alarm)
-	}
-	n.guard.mu.Unlock()
-	h.Reasons = append(h.Reasons, n.renewal.Reasons()...)
-	if n.started.Load() {
-		h.Reasons = append(h.Reasons, n.sets.warnings()...)
+	for _, reason := range n.warnings() {
+		because(reason)
 	}
 	return h
+}
+
+// warnings returns the problems that concern no single fabric, and leave the location ready.
+func (n *Node) warnings() (reasons []string) {
+	n.guard.mu.Lock()
+	if n.guard.alarm != "" {
+		reasons = append(reasons, n.guard.alarm)
+	}
+	n.guard.mu.Unlock()
+	reasons = append(reasons, n.renewal.Reasons()...)
+	if n.started.Load() {
+		reasons = append(reasons, n.sets.warnings()...)
+	}
+	return reasons
 }
