@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -112,12 +114,12 @@ func insertLargeRows(t testing.TB, c *client.Client, last *atomic.Int64, count i
 	return err
 }
 
-// The short size is a quarter of the full one, which stores 2 GiB on disks of 1 GiB.
+// The full size stores 2 GiB on disks of 1 GiB. The short one takes the same steps with a sixteenth of the rows.
 func TestLocationOutgrowsItsDisks(t *testing.T) {
 	t.Parallel()
-	diskBytes := testsize.Of[int64](256<<20, 1<<30)
-	l := newSetLocation(t, built, 1, fmt.Sprintf("SELVEDGE_TEST_DISK=limited=%d:DATA", diskBytes), "SELVEDGE_MACHINE_TIMEOUT=2s",
-		fmt.Sprintf("SELVEDGE_LIMITS_DISK_RESERVE=%dKiB", diskBytes/16>>10), fmt.Sprintf("SELVEDGE_LIMITS_MEMTABLE=%dKiB", diskBytes/128>>10), "SELVEDGE_LIMITS_HISTORY_SIZE=1MiB")
+	total := testsize.Of[int64](128<<20, 2<<30)
+	l := newSetLocation(t, built, 1, fmt.Sprintf("SELVEDGE_TEST_DISK=limited=%d:DATA", 1<<30), "SELVEDGE_MACHINE_TIMEOUT=2s",
+		"SELVEDGE_LIMITS_DISK_RESERVE=32MiB", "SELVEDGE_LIMITS_MEMTABLE=4MiB", "SELVEDGE_LIMITS_HISTORY_SIZE=1MiB")
 	l.addSets(1)
 	l.createShop(16)
 	c := l.client(0, client.Config{Retries: -1})
@@ -131,15 +133,24 @@ func TestLocationOutgrowsItsDisks(t *testing.T) {
 		}
 	}
 	for sets := range int64(3) {
-		fillTo((sets + 1) * diskBytes * 2 / 5)
+		fillTo((sets + 1) * total / 6)
 		stop := keepDoing(t, []int{0}, func(int) error { return insertLargeRows(t, c, &rows, 1) })
 		l.addSets(1)
-		if code, output := command(t, l.folder, nil, "machine", "rebalance", "--url", url(l.ports[0]), "--key", apiKey); code != 0 {
+		if code, output := command(t, l.folder, nil, "machine", "rebalance", "--url", url(l.ports[0]), "--api-key", apiKey); code != 0 {
 			t.Fatal(output)
+		} else {
+			t.Log(output)
 		}
 		stop()
 	}
-	fillTo(2 * diskBytes)
+	fillTo(total)
+	var shards [4]int
+	for scope, set := range l.servingSets() {
+		shards[set] += strings.Count(scope, ".")
+	}
+	if t.Log("shards of each set:", shards); slices.Min(shards[:]) == 0 {
+		t.Error("a set has no shard")
+	}
 
 	l.crash(l.all()...)
 	c = l.client(3, client.Config{})
