@@ -60,3 +60,10 @@ func (f *Fixture) linkShape() plan.Shape {
 func (f *Fixture) RunOn(ctx context.Context, endpoint, tenant, scope, machine string) error {
 	return f.Owner(endpoint).delegator.balancer.Move(ctx, tenant, scope, machine, true)
 }
+
+// HasRedoLog reports whether the set that serves a scope keeps a log of it for other sets.
+func (f *Fixture) HasRedoLog(endpoint, tenant, scope string) bool {
+	n := f.Owner(endpoint)
+	h := n.named(fabricName{tenant, scope})
+	return h != nil && n.sets.copies.Copy(h.reg.Number).Status().Logs()
+}

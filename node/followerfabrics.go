@@ -123,6 +123,17 @@ func (f *followerFabrics) servesReads(name machineroute.Fabric) bool {
 	return h != nil && !h.passive.Load()
 }
 
+// mayHaveLeftSet reports whether another replica set may serve the fabric. A follower's directory lags behind a handover, so its
+// replica counts only once ensureReadable has confirmed it.
+func (h *hosted) mayHaveLeftSet() bool {
+	if f := h.node.shared.follower; f != nil && h.remote != nil && len(h.node.regions.setCatalog().sets) > 1 {
+		if at, ok := f.fabrics.confirmedAt.Load(h.reg.route()); !ok || at.(uint64) < f.fabrics.catalogVersion.Load() {
+			return true
+		}
+	}
+	return h.passive.Load()
+}
+
 // ensureReadable reports whether this machine can answer reads of a fabric, and opens the fabric if necessary. A name can be dropped
 // and reused, so it asks the leader again which fabric the name stands for whenever the catalog has changed.
 func (f *followerFabrics) ensureReadable(name machineroute.Fabric) bool {

@@ -357,7 +357,7 @@ func (n *Node) openStore() error {
 	if n.backups, err = openBackups(&n.cfg, n.db, n.fabricEnv(), n.log); err != nil {
 		return err
 	}
-	if n.sets, err = openReplicaSet(n); err != nil {
+	if err := openReplicaSet(n); err != nil {
 		return err
 	}
 	if err := n.sets.beginRecovery(id, n.cfg.Data); err != nil {

@@ -79,6 +79,9 @@ func (h *hosted) commitAgain() {
 	lastError := ""
 	for ctx.Err() == nil {
 		key, value, err := firstUnsent(n.db, h.reg.ID)
+		if owned := n.shared.owned; err != nil && (ctx.Err() != nil || owned != nil && owned.Store.Err() != nil) {
+			return // the next owner can read them
+		}
 		// Nothing more can be committed, so report the results.
 		if err != nil || key == nil {
 			h.reportRecommitted(count, err)

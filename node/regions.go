@@ -332,7 +332,7 @@ func (d *regionDirectory) awaitCopy(ctx context.Context, ref regional.Ref) (*hos
 			return nil, api.Fail(api.RegionUnreachable, "set %s serves region %q", set, ref.Region).WithCause(locationroute.ErrMoving)
 		}
 		h := n.fabricByID(r.ID)
-		if isUsableCopy(r.founders, h) && !h.passive.Load() && isUsableCopy(r.parentFounders, h.parent.resolve()) {
+		if isUsableCopy(r.founders, h) && !h.mayHaveLeftSet() && isUsableCopy(r.parentFounders, h.parent.resolve()) {
 			return h, nil
 		}
 		if attempt == 0 {

@@ -56,7 +56,7 @@ func (s *replicaSet) beginMove(name fabricName, target string, force bool) (*set
 	s.moving.Lock()
 	defer s.moving.Unlock()
 	h, inTransit := s.served(name), api.Fail(api.Overloaded, "%s is arriving in set %s or leaving it: repeat the request", name.name, s.name)
-	if h == nil {
+	if h == nil || s.node.ctx.Err() != nil { // Close may be past its wait for background work
 		return nil, inTransit
 	}
 	c := s.copies.Copy(h.reg.Number)

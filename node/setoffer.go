@@ -178,6 +178,9 @@ func (p *passiveCopy) activate(ctx context.Context) error {
 		return err
 	}
 	n.cfg.Fixture.reachMoveStep(n, stepApplied)
+	if p.wasDropped(n.regions.setCatalog()) { // a later drop waits in awaitDeleted
+		return p.remove()
+	}
 	reg := payload.Registration
 	reg.Number = p.reg.Number
 	for location, admission := range payload.Admissions {
@@ -196,6 +199,9 @@ func (p *passiveCopy) activate(ctx context.Context) error {
 	n.memories.forFabric(reg.ID).confirmed.Store(memory.Confirmed)
 	h, err := n.host(reg, false, nil, func(h *hosted) error {
 		s.expectReaders(h)
+		if readers := p.copy.Status().Readers; len(readers) > 0 && h.isParent() {
+			p.copy.SetSynchronous(readers[len(readers)-1], true) // the source keeps a parent open, even if it serves no region
+		}
 		return nil
 	})
 	if err != nil {

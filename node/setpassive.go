@@ -14,7 +14,6 @@ import (
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/internal/backoff"
 	"github.com/selvedge-db/selvedge/internal/env"
-	"github.com/selvedge-db/selvedge/internal/rpc"
 	"github.com/selvedge-db/selvedge/mesh"
 	"github.com/selvedge-db/selvedge/replication"
 	"github.com/selvedge-db/selvedge/replication/physical"
@@ -25,6 +24,8 @@ const (
 	pullWait = time.Second
 	// passiveLease is how long a copy is kept after it was last needed. It covers a change of owner at the source of a move.
 	passiveLease = 10 * time.Second
+	// slowCopyPause is the least time between two commits that a set with a slow disk delays by a whole timeout.
+	slowCopyPause = time.Minute
 )
 
 // passiveCopy keeps this set's copy of a scope equal to the serving one, for as long as the set needs it. It is open for reads if it
@@ -45,6 +46,7 @@ type passiveCopy struct {
 	currentAt     atomic.Int64 // monotonic; when it had last caught up
 
 	removableAt time.Duration // monotonic; reads that began before a handover end by then
+	slowUntil   time.Duration // monotonic; the source's commits do not wait for a copy whose last write has failed or was late
 }
 
 func (reg *registration) name() fabricName { return fabricName{reg.Tenant, reg.Name} }
@@ -195,9 +197,12 @@ func (p *passiveCopy) step(ctx context.Context) error {
 	status, catalog := p.copy.Status(), p.set.node.regions.setCatalog()
 	listed := catalog.listed(p.reg.name())
 	if p.wasDropped(catalog) {
-		return p.remove()
+		return p.release(ctx, status.Set)
 	}
 	c := physical.Conditions{Set: p.set.name, Listed: listed, Needed: p.isNeeded(), Draining: p.now() < p.removableAt}
+	if p.open.Load() != nil && (c.Draining || !status.MayRemove(listed)) {
+		c.Needed = true // requests find an open copy, so it must stay current until it can go
+	}
 	if status.Next(c) == physical.Offer {
 		reply, err := p.set.offer(ctx, status.Set, moveOffer{Scope: p.reg.scopeID(), Epoch: status.Epoch, HandedOver: true})
 		if err != nil {
@@ -213,9 +218,7 @@ func (p *passiveCopy) step(ctx context.Context) error {
 	case physical.DeleteLog:
 		return p.copy.DeleteLog()
 	case physical.Release:
-		// If the call fails, the reader expires at the source.
-		_, _ = p.set.links.call(ctx, status.ServingSet(listed), callUnfollow, pullRequest{Scope: p.reg.scopeID(), Request: p.copy.Request()})
-		return p.remove()
+		return p.release(ctx, status.ServingSet(listed))
 	case physical.Remove:
 		return p.remove()
 	}
@@ -242,7 +245,7 @@ func (p *passiveCopy) follow(ctx context.Context, status *physical.Status, liste
 
 func (p *passiveCopy) pull(ctx context.Context, source string) error {
 	r := pullRequest{Scope: p.reg.scopeID(), Request: p.copy.Request()}
-	if r.Synchronous = p.open.Load() != nil; p.caughtUp.Load() {
+	if r.Synchronous = p.open.Load() != nil && p.now() >= p.slowUntil; p.caughtUp.Load() {
 		r.Wait = pullWait
 	}
 	if r.Partial && p.reg.ID != systemID {
@@ -255,8 +258,11 @@ func (p *passiveCopy) pull(ctx context.Context, source string) error {
 		return err
 	}
 	reply, err := physical.DecodeReply(message)
-	if err == nil {
-		err = p.copy.Ingest(r.Request, reply)
+	if err == nil && !reply.IsEmpty() {
+		lateAt := p.now() + p.set.ackTimeout()
+		if p.slowUntil, err = 0, p.copy.Ingest(r.Request, reply); err != nil || p.now() > lateAt {
+			p.slowUntil = p.now() + slowCopyPause
+		}
 	}
 	if err != nil {
 		return err
@@ -292,6 +298,15 @@ func (p *passiveCopy) replace(ctx context.Context, listed physical.Listed) error
 	return err
 }
 
+// release removes the copy, and spares its source the wait for it. If the call fails, the reader expires there.
+func (p *passiveCopy) release(ctx context.Context, source string) error {
+	p.closeFabric()
+	ctx, cancel := context.WithTimeout(ctx, p.set.ackTimeout())
+	defer cancel()
+	_, _ = p.set.links.call(ctx, source, callUnfollow, pullRequest{Scope: p.reg.scopeID(), Request: p.copy.Request()})
+	return p.remove()
+}
+
 // remove deletes the copy. If a move has just asked for it, the next offer begins another.
 func (p *passiveCopy) remove() error {
 	s, n := p.set, p.set.node
@@ -320,7 +335,7 @@ func (p *passiveCopy) openFabric() error {
 	n, runner := p.set.node, &remoteRunner{passive: p}
 	cfg := fabric.Config{Feature: runner.FeatureLevel}
 	if p.reg.ID == systemID {
-		cfg.Primary, cfg.Mark = systemPrimary{p}, rpc.NewBatcher(n.ctx, systemPrimary{p}.mark).Do
+		cfg.Primary, cfg.Mark = systemPrimary{p}, p.set.markSystem
 		cfg.OnDurable = func() {
 			for _, h := range n.all() {
 				if !h.fabric.IdleAlone() {

@@ -9,6 +9,7 @@ import (
 
 	"github.com/selvedge-db/selvedge/api/machineroute"
 	"github.com/selvedge-db/selvedge/internal/env"
+	"github.com/selvedge-db/selvedge/internal/rpc"
 	"github.com/selvedge-db/selvedge/replication/physical"
 )
 
@@ -67,6 +68,7 @@ type replicaSet struct {
 	recovery setRecovery
 
 	accounts setAccounts
+	marks    systemMarks
 
 	passives sync.Map   // fabricName to *passiveCopy
 	mu       sync.Mutex // held while a passive copy is added or removed
@@ -80,20 +82,23 @@ type replicaSet struct {
 }
 
 // openReplicaSet routes the writes of the owner's store through package physical.
-func openReplicaSet(n *Node) (s *replicaSet, err error) {
+func openReplicaSet(n *Node) (err error) {
 	if n.shared.owned == nil {
-		return nil, nil
+		return nil // the health page of a single machine already reads n.sets
 	}
-	s = &replicaSet{node: n, name: n.cfg.Machine.setName()}
+	s := &replicaSet{node: n, name: n.cfg.Machine.setName()}
 	s.links.set, s.monitor.set = s, s
+	s.marks.calls = rpc.NewBatcher(n.ctx, s.callMark)
 	s.divertAudit()
-	s.copies, err = physical.Open(physical.Config{DB: n.db.writer, Set: s.name, Env: n.env, AckTimeout: 3 * n.cfg.Machine.Timeout})
-	if err != nil {
-		return nil, err
+	s.copies, err = physical.Open(physical.Config{DB: n.db.writer, Set: s.name, Env: n.env, AckTimeout: s.ackTimeout()})
+	if err == nil {
+		n.sets, n.db.writer = s, s.copies
 	}
-	n.db.writer = s.copies
-	return s, nil
+	return err
 }
+
+// ackTimeout is how long a commit waits for a passive copy.
+func (s *replicaSet) ackTimeout() time.Duration { return 3 * s.node.cfg.Machine.Timeout }
 
 // isFurther reports whether this is the owner of a set other than the first.
 func (s *replicaSet) isFurther() bool { return s != nil && s.name != firstSet }

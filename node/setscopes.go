@@ -105,6 +105,9 @@ func (s *replicaSet) serveDropped(ctx context.Context, r droppedScopes) (any, er
 func (s *replicaSet) awaitDeleted(ctx context.Context, r droppedScopes) {
 	n := s.node
 	remains := func(name string) bool {
+		if p := s.passive(fabricName{r.Tenant, name}); p != nil && p.copy.Status().Serving && p.wasDropped(n.regions.setCatalog()) {
+			return true // it may be opening
+		}
 		h := n.named(fabricName{r.Tenant, name})
 		return h != nil && n.regions.setCatalog().isDropped(h)
 	}

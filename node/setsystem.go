@@ -3,6 +3,8 @@ package node
 import (
 	"context"
 	"errors"
+	"sync/atomic"
+	"time"
 
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/fabric/reserved"
@@ -86,12 +88,6 @@ func (p systemPrimary) Ensure(ctx context.Context, collection string) error {
 	return err
 }
 
-// mark does not wait for a first set that is down, because commits go on without a mark.
-func (p systemPrimary) mark(ctx context.Context) error {
-	_, err := p.call(ctx, callMarkSystem, nil)
-	return err
-}
-
 func (p systemPrimary) call(ctx context.Context, method string, request any) (fabric.Receipt, error) {
 	reply, err := callSet[systemReply](ctx, p.set, firstSet, method, request)
 	if err != nil {
@@ -106,11 +102,32 @@ func (p systemPrimary) call(ctx context.Context, method string, request any) (fa
 	return reply.Receipt, nil
 }
 
-// markSystem is fabric.Mark on the owner of any set.
+// systemMarks lets all commits of a further set share one request for a mark.
+type systemMarks struct {
+	calls     *rpc.Batcher
+	overdueAt atomic.Int64 // monotonic; 0 between calls
+}
+
+// markTimeout allows for a first set that waits for a third one.
+func (s *replicaSet) markTimeout() time.Duration { return 2 * s.ackTimeout() }
+
+func (s *replicaSet) callMark(ctx context.Context) error {
+	s.marks.overdueAt.Store(int64(s.node.env.Clock.Monotonic() + s.markTimeout()))
+	defer s.marks.overdueAt.Store(0)
+	_, err := systemPrimary{s.node.regions.system.Load().remote.passive}.call(ctx, callMarkSystem, nil)
+	return err
+}
+
+// markSystem is fabric.Mark on the owner of any set. Commits go on without a mark, so it fails at once if the first set is down, or
+// is overdue with an earlier one.
 func (s *replicaSet) markSystem(ctx context.Context) error {
-	system := s.node.fabricByID(systemID)
-	if s.isFurther() {
-		return systemPrimary{system.remote.passive}.mark(ctx)
+	if !s.isFurther() {
+		return fabric.Mark(ctx, s.node.fabricByID(systemID).fabric)
 	}
-	return fabric.Mark(ctx, system.fabric)
+	if at := s.marks.overdueAt.Load(); at != 0 && s.node.env.Clock.Monotonic() >= time.Duration(at) {
+		return context.DeadlineExceeded
+	}
+	ctx, cancel := context.WithTimeout(ctx, s.markTimeout())
+	defer cancel()
+	return s.marks.calls.Do(ctx)
 }

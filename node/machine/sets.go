@@ -121,7 +121,12 @@ func (s *Sets) handleGoAway(ctx context.Context, id string) (err error) {
 }
 
 // close waits for the pollers, whose context has ended.
-func (s *Sets) close() { s.trackers.Wait() }
+func (s *Sets) close() {
+	s.mu.Lock() // machinesOf may be starting the last one
+	clear(s.byName)
+	s.mu.Unlock()
+	s.trackers.Wait()
+}
 
 // serveSet hands the connection of another set's owner to the running location. A deposed owner cannot answer on it.
 func (m *Machine) serveSet(_ context.Context, conn net.Conn) {
