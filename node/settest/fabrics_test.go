@@ -85,7 +85,7 @@ func checkRecreationAcrossSets(p *planet) {
 			p.call("fra/a1", "shop", "DELETE /regions/eu")
 		}
 		p.call("fra/a1", "shop", `POST /document/orders {"_key": "once"}`)
-		resume := holdMoveOfShop(p, event)
+		resume := holdMove(p, "shop", event)
 		p.call("fra/a1", "_system", "DELETE /database/shop")
 		resume()
 		p.failsWith("fra/a1", "shop", "GET /document/orders/once", " 404 ")
@@ -103,8 +103,8 @@ func checkRecreationAcrossSets(p *planet) {
 	}
 }
 
-// holdMoveOfShop stops set b, or holds a move to set a at a step.
-func holdMoveOfShop(p *planet, step string) (resume func()) {
+// holdMove stops set b, or holds a move to set a at a step.
+func holdMove(p *planet, scope, step string) (resume func()) {
 	reached, resumed := make(chan struct{}), make(chan struct{})
 	if step == "down" {
 		p.stop("fra/b1")
@@ -122,7 +122,7 @@ func holdMoveOfShop(p *planet, step string) (resume func()) {
 			return false
 		}
 		p.onStep.Store(&hook)
-		go func() { _ = p.fixture.Owner("fra").MoveToSet(ctx, tenant, "shop", "a", true) }()
+		go func() { _ = p.fixture.Owner("fra").MoveToSet(ctx, tenant, scope, "a", true) }()
 		select {
 		case <-reached:
 		case <-ctx.Done():

@@ -2,6 +2,7 @@ package settest
 
 import (
 	"fmt"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -86,7 +87,14 @@ func TestSetWithoutMajorityFailsOnlyItsScopes(t *testing.T) {
 		p.stop(down.machine)
 		p.stop("fra/c1") // it must start without the other set
 		p.start("fra/c1")
-		_, err := p.try("fra/c1", "_system", "GET /document/c/"+keyOf[down.shard], "Selvedge-Deadline: 300ms")
+		var err error
+		p.eventually(func() error { // on a busy host the deadline can end before the request is routed
+			_, err = p.try("fra/c1", "_system", "GET /document/c/"+keyOf[down.shard], "Selvedge-Deadline: 300ms")
+			if strings.Contains(fmt.Sprint(err), "set "+down.set) {
+				return nil
+			}
+			return err
+		})
 		p.wantError(err, " 503 ", "set "+down.set, down.shard)
 		p.call("fra/c1", "_system", "PATCH /document/c/"+keyOf["s3of3"]+` {"n": 1}`)
 		p.call("fra/c1", "_system", "PATCH /document/c/"+keyOf[down.other]+` {"n": 1}`)
