@@ -107,7 +107,10 @@ func (r Restorer) applyErasures(ctx context.Context, db *pebble.DB, folder strin
 	}
 	var moved map[RegionName][]string
 	if !temporary { // the lists of a temporary copy also have subjects that have only moved
-		if moved, err = laterNames(regions, r.Erasures); err != nil {
+		if moved, err = laterNames(regions, r.Erasures); err == nil {
+			err = addArrivals(moved, newRegistry(db), regions, r.Erasures)
+		}
+		if err != nil {
 			return err
 		}
 	}
@@ -164,6 +167,29 @@ func laterNames(regions []restoredRegion, erased map[RegionName][]string) (map[R
 		erased = next
 	}
 	return all, nil
+}
+
+// addArrivals completes laterNames in the store of one replica set, which may lack the regions that the subjects have come through.
+func addArrivals(moved map[RegionName][]string, store registry, regions []restoredRegion, erased map[RegionName][]string) error {
+	if id, _, err := store.identity(); err != nil || !id.RestoredSet || len(erased) == 0 {
+		return err
+	}
+	sorted := map[RegionName][]string{}
+	for name, hashes := range erased {
+		sorted[name] = slices.Sorted(slices.Values(hashes))
+	}
+	for _, g := range regions {
+		state := subject.Open(g.core, g.name.Region, env.RealClock().WallMs())
+		hashes, err := state.ArrivedFrom(func(l subject.Link) bool {
+			_, found := slices.BinarySearch(sorted[RegionName{g.name.Tenant, g.name.Fabric, l.Region}], l.Record)
+			return found
+		})
+		if state.Close(); err != nil {
+			return err
+		}
+		moved[g.name] = append(moved[g.name], hashes...)
+	}
+	return nil
 }
 
 // laterErasures restores the newest state of some regions into a temporary store, and returns their erased subjects by the ID of the region.

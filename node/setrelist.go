@@ -5,10 +5,12 @@ import (
 	"encoding/json"
 	"errors"
 	"slices"
+	"strings"
 
 	"github.com/selvedge-db/selvedge/clock"
 	"github.com/selvedge-db/selvedge/cluster/listing"
 	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/fabric/reserved"
 	"github.com/selvedge-db/selvedge/internal/env"
 	"github.com/selvedge-db/selvedge/value"
 )
@@ -16,11 +18,26 @@ import (
 // A restored first set can have a directory that lacks the newer scopes of other sets, which would delete them. So a further set saves
 // the listings of its scopes before it replaces its copy of the system fabric, and writes back those that the new copy has never seen.
 
-// savedListingsKey holds a JSON object with those documents by key.
+// savedListingsKey holds a JSON object with a savedListing for the key of each.
 var savedListingsKey = []byte("nq")
 
-func (r registry) savedListings() (map[string]json.RawMessage, error) {
-	saved := map[string]json.RawMessage{}
+type savedListing struct {
+	Document json.RawMessage `json:"document"`
+	// TenantCreatedAt tells the tenant from others of its name. It is 0 for the planet's own.
+	TenantCreatedAt int64 `json:"tenantCreatedAt"`
+}
+
+// tenantCreations has the creation time of each tenant.
+type tenantCreations map[string]int64
+
+func (t tenantCreations) add(name string, doc value.Value) {
+	if createdAt, found := doc.Get("createdAt"); found {
+		t[strings.Clone(name)] = int64(createdAt.Float64())
+	}
+}
+
+func (r registry) savedListings() (map[string]savedListing, error) {
+	saved := map[string]savedListing{}
 	data, found, err := r.db.Get(savedListingsKey)
 	if found {
 		err = json.Unmarshal(data, &saved)
@@ -46,9 +63,13 @@ func (s *replicaSet) saveListings(system registration) error {
 	if err != nil {
 		return err
 	}
+	tenants := tenantCreations{}
+	if err := n.registry.eachDirectoryEntry(system, reserved.Tenants, tenants.add); err != nil {
+		return err
+	}
 	err = n.registry.eachDirectoryEntry(system, fabricsCollection, func(key string, doc value.Value) {
-		if l := listing.Of(key, doc); l.Lives() && needed[fabricName{l.Tenant, l.Name}] && saved[key] == nil {
-			saved[key] = value.AppendJSON(nil, doc)
+		if l := listing.Of(key, doc); l.Lives() && needed[fabricName{l.Tenant, l.Name}] && saved[key].Document == nil {
+			saved[key] = savedListing{value.AppendJSON(nil, doc), tenants[l.Tenant]}
 		}
 	})
 	if err != nil {
@@ -79,7 +100,7 @@ func (s *replicaSet) relistSaved(ctx context.Context) error {
 	}
 }
 
-func (s *replicaSet) missingListings(saved map[string]json.RawMessage) (writes []fabric.Write, err error) {
+func (s *replicaSet) missingListings(saved map[string]savedListing) (writes []fabric.Write, err error) {
 	here := s.node.cfg.Location.Name
 	stored, generations := map[string]listing.Listing{}, map[fabricName]uint64{}
 	err = s.node.everyOf(fabricsCollection, func(d fabric.Document, doc value.Value) {
@@ -88,12 +109,15 @@ func (s *replicaSet) missingListings(saved map[string]json.RawMessage) (writes [
 		name := fabricName{l.Tenant, l.Name}
 		stored[d.Key], generations[name] = l, max(generations[name], l.Generation())
 	})
-	for key, text := range saved {
-		doc, failure := value.Parse(text, value.Limits{Bytes: len(text)})
+	tenants := tenantCreations{}
+	err = errors.Join(err, s.node.everyOf(reserved.Tenants, func(d fabric.Document, doc value.Value) { tenants.add(d.Key, doc) }))
+	for key, one := range saved {
+		doc, failure := value.Parse(one.Document, value.Limits{Bytes: len(one.Document)})
 		err = errors.Join(err, failure)
 		old, now := listing.Of(key, doc), stored[key]
 		isKnown := func(o clock.Origin) bool { return now.Founders[o] != "" || now.Dropped[o] }
 		switch a := old.AssignmentAt(here); {
+		case old.Tenant != s.node.tenant && tenants[old.Tenant] != one.TenantCreatedAt: // a later tenant of that name must not get it
 		case generations[fabricName{old.Tenant, old.Name}] > old.Generation():
 		case old.Generation() > 0 && !slices.ContainsFunc(old.LiveFounders(), isKnown):
 			writes = append(writes, fabric.NewWrite(fabric.UpsertPatch, fabricsCollection, key, doc))

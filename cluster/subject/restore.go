@@ -2,8 +2,11 @@ package subject
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"math"
+	"slices"
+	"strings"
 
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/fabric/reserved"
@@ -107,4 +110,19 @@ func (s *State) MovedTo(hashes []string) (links []Link, _ error) {
 		}
 	}
 	return links, nil
+}
+
+// ArrivedFrom returns the hashes of the subjects that had one of the given names before they moved to the region.
+func (s *State) ArrivedFrom(isWanted func(Link) bool) (hashes []string, err error) {
+	if _, exists := s.view.Collection(reserved.Subjects); !exists {
+		return nil, nil
+	}
+	scanErr := s.view.Each(reserved.Subjects, "", false, func(d fabric.Document) bool {
+		var r record
+		if err = json.Unmarshal(d.Text, &r); slices.ContainsFunc(r.earlierNames(), isWanted) {
+			hashes = append(hashes, strings.Clone(d.Key))
+		}
+		return err == nil
+	})
+	return hashes, errors.Join(err, scanErr)
 }

@@ -78,7 +78,9 @@ func verifyHistories(ctx context.Context, a *app, location *backup.Repository, l
 		} else {
 			bar := progress.OfBytes(a.err, "verified")
 			one, err = histories[set].Verify(ctx, bar.Set)
-			bar.Close()
+			if bar.Close(); err == nil && len(one.Damage) == 0 && len(one.Ranges) > 0 && histories[set].Location == location.Location {
+				err = node.CheckSetHistories(ctx, histories)
+			}
 		}
 		if err != nil || len(histories) == 1 {
 			return one, err

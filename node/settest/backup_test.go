@@ -13,12 +13,14 @@ import (
 	"testing"
 	"time"
 
+	"github.com/selvedge-db/selvedge/api"
 	"github.com/selvedge-db/selvedge/client"
 	"github.com/selvedge-db/selvedge/internal/env"
 	"github.com/selvedge-db/selvedge/node"
 	"github.com/selvedge-db/selvedge/node/backup"
 	"github.com/selvedge-db/selvedge/node/backup/s3"
 	"github.com/selvedge-db/selvedge/region"
+	"github.com/selvedge-db/selvedge/value"
 )
 
 // backupBucket is an object store in memory.
@@ -247,6 +249,11 @@ func TestSetsAreRestoredToAnyStepOfAMove(t *testing.T) {
 		p.wantOneServer("shop", 1)
 		p.wantRows("shop", "people", 1) // only the history of set b has the erasure
 	}
+	histories, err := node.SetRepositories(p.ctx(), repository)
+	p.must(err)
+	p.must(node.CheckSetHistories(p.ctx(), histories))
+	delete(histories, "b")
+	p.wantError(node.CheckSetHistories(p.ctx(), histories), "lacks set b")
 	for name := range bucket.objects.Range {
 		if strings.Contains(name.(string), "/fra.b/") {
 			bucket.objects.Delete(name)
@@ -331,4 +338,24 @@ func TestOneSetGoesBackBesideTheOther(t *testing.T) {
 			p.wantRows("shop", "people", 2)
 		})
 	}
+}
+
+func TestRestoreKeepsOutErasedSubjectsAndLaterTenants(t *testing.T) {
+	t.Parallel()
+	p := backupPlanet{newPlanet(t, "fra/a1", "fra/b1")}
+	p.create("shop", "a")
+	p.addPeople("b")
+	p.call("fra/a1", "shop", `POST /regions {"name": "us", "locations": ["fra"]}`)
+	p.move("shop.us", "fra/a")
+	_, err := p.client("fra/a1", "shop").Subjects().Move(p.ctx(), "eu:ana", "us")
+	p.must(err)
+	folder := p.backUp("fra/a1")
+	p.call("fra/a1", "_system", `POST /tenant {"name": "acme", "passwd": "a long password"}`)
+	p.must(p.fixture.Owner("fra").CreateFabric(p.ctx(), "acme", api.FabricSpec{Name: "private", Metadata: value.Object()}))
+	p.eventually(func() error { return p.fixture.Owner("fra").MoveToSet(p.ctx(), "acme", "private", "b", true) })
+
+	p.restore("fra", node.Restorer{Backup: folder, Set: "a", Erasures: map[node.RegionName][]string{{Tenant: tenant, Fabric: "shop", Region: "eu"}: {region.RecordKey("eu:ana")}}})
+	p.start("")
+	p.wantRows("shop", "people", 1)
+	p.awaitNoCopy("acme", "private", "fra.b")
 }
