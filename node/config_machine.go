@@ -23,6 +23,8 @@ type MachineConfig struct {
 	Set       string
 	FirstSet  []string
 
+	InitialSets int64
+
 	// Tests set these to simulate an earlier version or a busy machine.
 	level           uint32 // overrides the feature level, the number for what a version supports
 	balanceInterval time.Duration
@@ -44,6 +46,8 @@ func machineKeys() []ConfigKey {
 			func(c *Config) any { return &c.Machine.Set }},
 		{"machine.first-set", "list", "", "For a further replica set: addresses of machines of the location's first set.",
 			func(c *Config) any { return &c.Machine.FirstSet }},
+		{"machine.initial-sets", "integer", "0", "How many replica sets a new location waits for before it copies fabrics from other locations.",
+			func(c *Config) any { return &c.Machine.InitialSets }},
 		{"machine.timeout", "duration", "400ms", "How long the owner of the location may be silent before another machine takes over. Raise it on machines that pause.",
 			func(c *Config) any { return &c.Machine.Timeout }},
 		{"machine.balance", "bool", "true", "Whether fabrics move away from a busy machine by themselves. On the first replica set, also whether they move [between sets](../operate/sets.md#balancing).",
@@ -77,7 +81,7 @@ func (c *Config) wrongFolder(owner string) error {
 // validate checks the machine settings. say records a configuration error if its first argument is true.
 func (m MachineConfig) validate(say sayer) {
 	if m.Name == "" {
-		say(m.address() != "" || len(m.Join) > 0 || m.Set != "" || len(m.FirstSet) > 0, "machine.name: missing: each machine of a location needs its own")
+		say(m.address() != "" || len(m.Join) > 0 || m.Set != "" || len(m.FirstSet) > 0 || m.InitialSets > 1, "machine.name: missing: each machine of a location needs its own")
 		return
 	}
 	say(!regexp.MustCompile(LocationName).MatchString(m.Name), "machine.name: %q: want a letter, then up to 30 letters, digits and hyphens, all in lower case", m.Name)
@@ -92,6 +96,7 @@ func (m MachineConfig) validate(say sayer) {
 	for _, address := range m.FirstSet {
 		say(!dialable(address), "machine.first-set: %q: want HOST:PORT of a machine", address)
 	}
+	say(m.InitialSets < 0 || m.InitialSets > maxSets, "machine.initial-sets: %d: want 0 to %d", m.InitialSets, maxSets)
 	say(m.Timeout < 50*time.Millisecond || m.Timeout > time.Minute, "machine.timeout: %v: want 50ms to 1m", m.Timeout)
 }
 

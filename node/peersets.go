@@ -149,7 +149,7 @@ func hasSets(f *fabric.Fabric) (found bool, err error) {
 	v := f.View()
 	defer func() { _ = v.Close() }()
 	err = v.Each(locationsCollection, "", false, func(d fabric.Document) bool {
-		found = mesh.LocationOf(d.Key) != d.Key
+		found = mesh.LocationOf(d.Key) != d.Key || d.Key == setsEnabledKey
 		return !found
 	})
 	return found, err

@@ -109,9 +109,13 @@ func (c comparison) follow(ctx context.Context) (settled bool) {
 	n := c.node
 	here := n.cfg.Location.Name
 	c.stopAdopting()
-	settled = c.preventDowngrade()
+	awaitsSets := n.sets.awaitsInitialSets(ctx)
+	settled = c.preventDowngrade() && !awaitsSets
 	for id, l := range c.listings {
 		h := c.hosted[id]
+		if h == nil && awaitsSets && l.Name != systemID {
+			continue
+		}
 		mine, assigned := n.sets.reconcile(ctx, l, h)
 		if settled = settled && assigned; !mine {
 			continue

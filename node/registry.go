@@ -68,6 +68,8 @@ type identityRecord struct {
 	SetID    string `json:"setID,omitempty"`
 	Planet   string `json:"planet,omitempty"`
 	Replaced bool   `json:"replaced,omitempty"`
+	// HadInitialSets says that machine.initial-sets has been reached once.
+	HadInitialSets bool `json:"hadInitialSets,omitempty"`
 	// RestoredSet says that the store is from the backup of one replica set of several, and has scopes to open. See setRecovery.
 	RestoredSet bool `json:"restoredSet,omitempty"`
 	// Regions says that a fabric here has had regions. It is stored as regionsMark after Location.

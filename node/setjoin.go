@@ -8,8 +8,10 @@ import (
 	"time"
 
 	"github.com/selvedge-db/selvedge/api"
+	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/internal/env"
 	"github.com/selvedge-db/selvedge/internal/feature"
+	"github.com/selvedge-db/selvedge/value"
 )
 
 // callAttachSet adds a further set to the directory, or updates its record. It goes to the first set.
@@ -66,6 +68,9 @@ func (s *replicaSet) admit(ctx context.Context, r attachSetRequest) (attachSetRe
 		if err := system.fabric.Require(ctx, feature.Sets); err != nil {
 			return reply, err
 		}
+		if err := n.enableSets(ctx); err != nil {
+			return reply, api.Fail(api.Overloaded, "the anchor of %s has not confirmed that all locations know replica sets: %v", systemID, err)
+		}
 	}
 	own, err := s.record()
 	if err != nil {
@@ -73,9 +78,69 @@ func (s *replicaSet) admit(ctx context.Context, r attachSetRequest) (attachSetRe
 	}
 	if err = s.writeRecords(ctx, map[string]setRecord{s.name: own, r.Set: r.Record}); err == nil && !known {
 		n.regions.version.Add(1) // the observer may not have run yet
-		s.spreadTo(r.Set)
 	}
 	return reply, err
+}
+
+// methodEnableSets asks the anchor of the system fabric to write _locations/sets:enabled, after which it admits no older version.
+const (
+	methodEnableSets = "enable-sets"
+	setsEnabledKey   = "sets:enabled"
+)
+
+// enableSets precedes the first record of a set in the planet, which could reach the anchor after the join of an older version.
+func (n *Node) enableSets(ctx context.Context) error {
+	system := n.fabricByID(systemID).fabric
+	if enabled, err := hasSets(system); enabled || err != nil {
+		return err
+	}
+	if anchor := anchorOf(system.Status().Members); anchor != n.cfg.Location.Name {
+		ctx, cancel := context.WithTimeout(ctx, setWaitTimeout)
+		defer cancel()
+		_, err := (&evictor{node: n}).call(ctx, anchor, methodEnableSets, nil)
+		return err
+	}
+	return n.serveEnableSets(ctx)
+}
+
+func (n *Node) serveEnableSets(ctx context.Context) error {
+	system, err := n.requestedFabric(systemID)
+	if err != nil {
+		return err
+	}
+	system.joins.Lock()
+	defer system.joins.Unlock()
+	if anchorOf(system.fabric.Status().Members) != n.cfg.Location.Name || system.levelOfAll() < feature.Sets {
+		return errors.New("the anchor has changed, or a location has an older or unknown version")
+	}
+	write := fabric.NewWrite(fabric.Upsert, locationsCollection, setsEnabledKey, value.Object())
+	if n.sets != nil {
+		return n.sets.commitDirectory(ctx, write)
+	}
+	_, err = system.fabric.Commit(ctx, fabric.Transaction{Writes: []fabric.Write{write}})
+	return err
+}
+
+// awaitsInitialSets reports whether the first set must not join a scope yet, because it would have to take them all.
+func (s *replicaSet) awaitsInitialSets(ctx context.Context) bool {
+	if s == nil || s.isFurther() || s.node.cfg.Machine.InitialSets < 2 {
+		return false
+	}
+	n, others := s.node, s.otherNames()
+	if id, _, err := n.registry.identity(); err != nil || id.HadInitialSets {
+		return err != nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, placeTimeout)
+	defer cancel()
+	if int64(len(others))+1 >= n.cfg.Machine.InitialSets {
+		if _, errs := callSets[setCapacity](ctx, s, others, callCapacity, nil); cmp.Or(errs...) == nil {
+			return n.registry.updateIdentity(func(id *identityRecord) { id.HadInitialSets = true }) != nil
+		}
+	}
+	s.initialWarning.Do(func() {
+		n.log.Warn("this location copies no fabric until its sets run: start them, or lower machine.initial-sets", "sets", n.cfg.Machine.InitialSets)
+	})
+	return true
 }
 
 // attach introduces a further set to the first.

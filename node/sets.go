@@ -46,7 +46,6 @@ import (
 //	setreserve.go     writes to the directory on a nearly full disk
 //	sethealth.go      warnings and metrics
 //	sethistory.go     the events and metric history of all sets
-//	setspread.go      the shards of a new location
 //	setscopes.go      lists, drops and replica ids across sets
 //	setorders.go      changes of the members of a scope
 //	setsurvey.go      the location's answer to a survey
@@ -78,7 +77,7 @@ type replicaSet struct {
 	monitor setMonitor
 	placing sync.Mutex // held from the choice of a set for a new scope until it is recorded
 
-	spreading sync.Mutex // held by spreadTo
+	initialWarning sync.Once // see awaitsInitialSets
 }
 
 // openReplicaSet routes the writes of the owner's store through package physical.

@@ -5,6 +5,7 @@ import (
 	"context"
 	"maps"
 	"slices"
+	"time"
 
 	"github.com/selvedge-db/selvedge/api"
 	"github.com/selvedge-db/selvedge/clock"
@@ -184,13 +185,16 @@ func (s *replicaSet) yieldToHolder(ctx context.Context, l listing.Listing) (yiel
 	return true, s.assign(ctx, l, a)
 }
 
-// hasJustRejoined reports whether the location has replaced an earlier incarnation in the planet within spreadPeriod.
+// rejoinPeriod is how long the sets of an evicted location have to start again.
+const rejoinPeriod = 10 * time.Minute
+
+// hasJustRejoined reports whether the location has replaced an earlier incarnation in the planet within rejoinPeriod.
 func (s *replicaSet) hasJustRejoined() bool {
 	n := s.node
 	_, members := n.fabricByID(systemID).fabric.Known()
 	self, _ := members.ByName(n.cfg.Location.Name)
 	isEarlier := func(m member.Member) bool { return m.Name == self.Name && m.Origin != self.Origin }
-	return n.env.Clock.WallMs() < self.Incarnation.Millis()+spreadPeriod.Milliseconds() && slices.ContainsFunc(members.Members(), isEarlier)
+	return n.env.Clock.WallMs() < self.Incarnation.Millis()+rejoinPeriod.Milliseconds() && slices.ContainsFunc(members.Members(), isEarlier)
 }
 
 // reclaim restores such an assignment for a scope that this set has yet to join again. The source of the move waits for it.

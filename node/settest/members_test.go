@@ -1,7 +1,6 @@
 package settest
 
 import (
-	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -21,12 +20,7 @@ func newPlanetWithJoiner(t *testing.T) *planet {
 	p.insertEight("syd/a1", "k")
 	p.awaitLength("fra/a1", 8)
 	p.add("fra/b1")
-	p.eventually(func() error {
-		if p.setOf("fra", "shop.s1of2") == p.setOf("fra", "shop.s2of2") {
-			return errors.New("one set has both shards")
-		}
-		return nil
-	})
+	p.move("shop.s1of2", "fra/b")
 	return p
 }
 
@@ -135,9 +129,16 @@ func TestEvictedLocationReturnsWithItsSets(t *testing.T) {
 	p.stop("fra")
 	p.replaceInFra("", false)
 	p.must(os.RemoveAll(filepath.Join(p.folder, "fra.a1")))
+	p.find("fra/a1")[0].config.Machine.InitialSets = 2
 	p.start("fra/a1")
 	p.add("fra/c1")
 	p.awaitLength("fra/c1", 16)
+	p.eventually(func() error {
+		if set := p.setOf("fra", inA); set == p.setOf("fra", inB) {
+			return fmt.Errorf("set %s has both shards", set)
+		}
+		return nil
+	})
 	p.wantReplaced("fra/b1")
 }
 
