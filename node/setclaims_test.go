@@ -5,6 +5,10 @@ import (
 	"errors"
 	"testing"
 	"time"
+
+	"github.com/selvedge-db/selvedge/cluster/listing"
+	"github.com/selvedge-db/selvedge/store/kv/memory"
+	"github.com/selvedge-db/selvedge/value"
 )
 
 func TestClaimsAreOrdered(t *testing.T) {
@@ -33,5 +37,22 @@ func TestExpiredBackupLeaseIsNotRenewed(t *testing.T) {
 	holds.extend(1, time.Second, true)
 	if !holds.isHeld(0) || holds.isHeld(time.Minute) || holds.extend(1, time.Hour, false) {
 		t.Error("the lease must hold handovers until its end, and then fail its backup")
+	}
+}
+
+func TestStoredRecordsOfLostAndRestoredSets(t *testing.T) {
+	t.Parallel()
+	r := newRegistry(memory.New(memory.Options{}))
+	defer r.db.Close()
+	writeErr := errors.Join(r.put([]byte("nq"), json.RawMessage(`{"k":{"document":{"sets":{"fra":"! 3 1"}},"tenantCreatedAt":7}}`)),
+		r.put([]byte("nl"), json.RawMessage(`{"location":"fra.b","setID":"00ff","replaced":true,"hadInitialSets":true}`)))
+	saved, savedErr := r.savedListings()
+	id, _, idErr := r.identity()
+	doc, err := value.Parse(saved["k"].Document, value.Limits{Bytes: 100})
+	if err = errors.Join(err, writeErr, savedErr, idErr); err != nil || saved["k"].TenantCreatedAt != 7 || !isLost(listing.Of("k", doc), "fra") {
+		t.Error(saved, err)
+	}
+	if !id.Replaced || !id.HadInitialSets || replacedSetKey("fra", id.SetID) != "fra:replaced:00ff" || setsEnabledKey != "sets:enabled" {
+		t.Error(id)
 	}
 }

@@ -41,6 +41,7 @@ type passiveCopy struct {
 	heardAt     atomic.Int64 // monotonic, like the next
 	neededUntil atomic.Int64
 	memory      atomic.Pointer[scopeMemory] // that comes with a handover
+	rank        atomic.Pointer[copyRank]    // set while its scope is lost
 
 	expectedBytes atomic.Int64 // on disk, by the last offer
 	currentAt     atomic.Int64 // monotonic; when it had last caught up
@@ -199,6 +200,10 @@ func (p *passiveCopy) step(ctx context.Context) error {
 	if p.wasDropped(catalog) {
 		return p.release(ctx, status.Set)
 	}
+	if !status.Serving && isLost(catalog.listings[p.reg.name()], catalog.location) {
+		return p.promoteIfBest(ctx, listed.Epoch)
+	}
+	p.rank.Store(nil)
 	c := physical.Conditions{Set: p.set.name, Listed: listed, Needed: p.isNeeded(), Draining: p.now() < p.removableAt}
 	if p.open.Load() != nil && (c.Draining || !status.MayRemove(listed)) {
 		c.Needed = true // requests find an open copy, so it must stay current until it can go

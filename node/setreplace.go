@@ -53,12 +53,16 @@ func (e *evictor) replaceSet(ctx context.Context) (fabrics []api.EvictedFabric, 
 	if isHere && (set == firstSet || n.sets != nil && n.shared.owned.Machine.Sets().IsUp(set)) {
 		return nil, api.Fail(api.Refused, "set %s of location %s is running: only a set that is lost for good can be replaced", set, location)
 	}
-	if err := e.planSet(ctx, catalog); err != nil || e.request.DryRun {
+	if err := e.planSet(ctx, catalog); err != nil {
 		return e.result(), err
+	}
+	lost := e.planLost(ctx, location)
+	if e.request.DryRun {
+		return e.result(), nil
 	}
 	if set == firstSet { // before the eviction, which lets its successor join
 		vacate := fabric.NewWrite(fabric.UpsertPatch, locationsCollection, mesh.Endpoint(location, set), value.Object().With("id", value.String("")))
-		if _, err := system.Commit(ctx, fabric.Transaction{Writes: []fabric.Write{vacate}}); err != nil {
+		if _, err := system.Commit(ctx, fabric.Transaction{Writes: append(lost, vacate)}); err != nil {
 			return nil, err
 		}
 		return e.result(), e.run(ctx)
@@ -68,7 +72,25 @@ func (e *evictor) replaceSet(ctx context.Context) (fabrics []api.EvictedFabric, 
 	}
 	return e.result(), n.retireSets(ctx, map[string]setRecord{set: catalog.sets[set]}, func(l listing.Listing) bool {
 		return l.AssignmentAt(location).Set == set && !l.Locations[location] || slices.ContainsFunc(e.steps, func(s evictionStep) bool { return s.fabric.ID == l.ID })
-	})
+	}, lost...)
+}
+
+// planLost returns the writes that assign the scopes which no other location has to lostSet.
+func (e *evictor) planLost(ctx context.Context, location string) (writes []fabric.Write) {
+	for i, step := range e.steps {
+		if step.Outcome != eviction.Lost || step.fabric.Name == systemID {
+			continue
+		}
+		a := step.fabric.AssignmentAt(location)
+		a.Set = lostSet
+		write := listingPatch(step.fabric.Key, a.Patch(location))
+		write.IfRev = step.fabric.Rev
+		writes = append(writes, write)
+		if n := e.node; location == n.cfg.Location.Name && n.sets != nil && n.sets.hasCompleteCopy(ctx, step.fabric.ID) {
+			e.steps[i].Outcome = eviction.Kept
+		}
+	}
+	return writes
 }
 
 func (e *evictor) askLocation(ctx context.Context, location string) (fabrics []api.EvictedFabric, err error) {
@@ -137,19 +159,19 @@ func (n *Node) runningTargets(targets []string, set string) []string {
 }
 
 // retireSets takes sets of this location out of the directory for good, and lets the remaining ones join their scopes.
-func (n *Node) retireSets(ctx context.Context, sets map[string]setRecord, wasTheirs func(listing.Listing) bool) error {
+func (n *Node) retireSets(ctx context.Context, sets map[string]setRecord, wasTheirs func(listing.Listing) bool, lost ...fabric.Write) error {
 	location := n.cfg.Location.Name
 	listings, err := n.listings()
 	if err != nil {
 		return err
 	}
-	var writes []fabric.Write
+	writes := slices.Clone(lost)
 	for name, r := range sets {
 		writes = append(writes, fabric.NewWrite(fabric.Remove, locationsCollection, mesh.Endpoint(location, name), value.Null()),
 			fabric.NewWrite(fabric.Upsert, locationsCollection, replacedSetKey(location, r.ID), value.Object()))
 	}
 	for _, l := range listings {
-		if a := l.AssignmentAt(location); wasTheirs(l) {
+		if a := l.AssignmentAt(location); wasTheirs(l) && !slices.ContainsFunc(lost, func(w fabric.Write) bool { return w.Key == l.Key }) {
 			a.Set, a.Epoch = unassigned, a.Epoch+2 // also later than a handover that was never listed
 			writes = append(writes, listingPatch(l.Key, a.Patch(location)))
 		}

@@ -51,6 +51,7 @@ import (
 //	setsurvey.go      the location's answer to a survey
 //	setleave.go       leaving the planet
 //	setreplace.go     replacing a lost set
+//	setpromote.go     passive copies that outlive it
 
 const firstSet = machineroute.FirstSet
 

@@ -120,11 +120,18 @@ func (s *replicaSet) awaitDeleted(ctx context.Context, r droppedScopes) {
 type scopeTraces struct {
 	Last  clock.Origin // the latest replica id that the set has had or proposed
 	Holds bool         // it serves or rejoins the scope, or has transactions to commit again
+
+	Complete bool // it has a passive copy with all pages
+	Follows  bool // its passive copy can still change, and has no Rank yet
+	Rank     copyRank
 }
 
 func (s *replicaSet) traces(_ context.Context, id string) (t scopeTraces, err error) {
 	n := s.node
 	reg, registered, regErr := n.registry.fabric(id)
+	if t = s.passiveTraces(reg); reg.Passive { // it may have begun to serve since the first read
+		reg, registered, regErr = n.registry.fabric(id)
+	}
 	unsent, _, unsentErr := firstUnsent(n.db, id)
 	t.Last, _, err = n.registry.last(id)
 	if registered = registered && !s.isPassive(reg); registered {
@@ -176,6 +183,9 @@ func (s *replicaSet) yieldToHolder(ctx context.Context, l listing.Listing) (yiel
 	asking, cancel := context.WithTimeout(ctx, placeTimeout)
 	defer cancel()
 	traces, errs := callSets[scopeTraces](asking, s, sets, callTraces, l.ID)
+	if isLost(l, s.node.cfg.Location.Name) { // the set with the best copy lists itself
+		return cmp.Or(errs...) != nil || slices.ContainsFunc(traces, scopeTraces.hasCopy), nil
+	}
 	i := slices.IndexFunc(traces, func(t scopeTraces) bool { return t.Holds })
 	if i < 0 {
 		return cmp.Or(errs...) != nil && s.hasJustRejoined(), nil

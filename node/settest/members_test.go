@@ -1,9 +1,12 @@
 package settest
 
 import (
+	"context"
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
+	"sync"
 	"testing"
 
 	"github.com/selvedge-db/selvedge/client"
@@ -178,4 +181,52 @@ func TestLostSetsAreReplaced(t *testing.T) {
 	p.start("fra/b1")
 	p.insertEight("fra/b1", "o")
 	p.awaitLength("syd/a1", 16)
+}
+
+func TestLastCopiesOutliveAReplacedSet(t *testing.T) {
+	t.Parallel()
+	p := backupPlanet{newPlanet(t, "fra/a1", "fra/b1", "fra/c1")}
+	p.create("shop", "b")
+	p.addPeople("c")
+	p.call("fra/a1", "shop", `POST /regions {"name": "us", "locations": ["fra"]}`)
+	p.move("shop.us", "fra/a")
+	p.create("moving", "a")
+	handedOver := make(chan struct{})
+	cut := sync.OnceFunc(func() {
+		p.cut("fra/a", "fra/b")
+		close(handedOver)
+	})
+	hook := func(_, step string) bool {
+		if step == "applied" {
+			cut()
+		}
+		return false
+	}
+	p.onStep.Store(&hook)
+	ctx, cancel := context.WithCancel(p.ctx())
+	var move sync.WaitGroup
+	move.Go(func() { _ = p.fixture.Owner("fra").MoveToSet(ctx, tenant, "moving", "b", true) })
+	<-handedOver
+	cancel()
+	move.Wait()
+	p.call("fra/b1", "shop", `POST /document/c {}`) // only set c gets it
+	p.stop("fra/b")
+	p.stop("fra/c")
+	p.eventually(func() error {
+		fabrics, err := p.client("fra/a1", "_system").EvictFromPlanet(p.ctx(), client.Eviction{Locations: []string{"fra"}, Set: "b", Replace: true})
+		if err == nil && (len(fabrics) != 2 || fabrics[0].Outcome != "kept" || fabrics[1].Outcome != "kept") {
+			t.Error(fabrics)
+		}
+		return err
+	})
+	p.start("fra/c")
+	p.mu.Lock()
+	p.machines = slices.Delete(p.machines, 1, 2)
+	p.mu.Unlock()
+	p.wantRows("moving", "c", 1)
+	p.wantRows("shop", "c", 2)
+	p.eventually(func() error {
+		return p.replyHas("fra/a1", "shop", `POST /document/people?overwrite=true {"_key": "us:cy", "region": "us"}`)
+	})
+	p.wantRows("shop", "people", 3)
 }
