@@ -347,8 +347,9 @@ func TestRestoreKeepsOutErasedSubjectsAndLaterTenants(t *testing.T) {
 	p.addPeople("b")
 	p.call("fra/a1", "shop", `POST /regions {"name": "us", "locations": ["fra"]}`)
 	p.move("shop.us", "fra/a")
-	_, err := p.client("fra/a1", "shop").Subjects().Move(p.ctx(), "eu:ana", "us")
-	p.must(err)
+	p.eventually(func() error {
+		return p.replyHas("fra/a1", "shop", `POST /regions/eu/moves {"subject": "eu:ana", "to": "us"}`, `"movedTo":"us:`)
+	})
 	folder := p.backUp("fra/a1")
 	p.call("fra/a1", "_system", `POST /tenant {"name": "acme", "passwd": "a long password"}`)
 	p.must(p.fixture.Owner("fra").CreateFabric(p.ctx(), "acme", api.FabricSpec{Name: "private", Metadata: value.Object()}))
