@@ -194,9 +194,10 @@ func newProof(name string, certificatePEM, keyPEM, authorityPEM []byte) (*proof,
 	return p, nil
 }
 
+// certifies needs the name of the location also for an endpoint. Otherwise any certificate for a host fra.example.org would speak for fra.
 func certifies(leaf *x509.Certificate, name string) bool {
-	names := func(name string) bool { return leaf.Subject.CommonName == name || slices.Contains(leaf.DNSNames, name) }
-	return names(name) || names(LocationOf(name))
+	name = LocationOf(name)
+	return leaf.Subject.CommonName == name || slices.Contains(leaf.DNSNames, name)
 }
 
 func (p *proof) verify(leaf []*x509.Certificate, chain [][]byte, usage x509.ExtKeyUsage) error {

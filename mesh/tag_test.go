@@ -1,6 +1,19 @@
 package mesh
 
-import "testing"
+import (
+	"crypto/x509"
+	"testing"
+)
+
+func TestEndpointNeedsTheCertificateOfItsLocation(t *testing.T) {
+	t.Parallel()
+	leaf := &x509.Certificate{DNSNames: []string{"syd", "fra.internal"}}
+	for name, want := range map[string]bool{"syd": true, "syd.b": true, "fra": false, "fra.internal": false} {
+		if certifies(leaf, name) != want {
+			t.Errorf("%s: want %t", name, want)
+		}
+	}
+}
 
 func TestTagFormat(t *testing.T) {
 	t.Parallel()
