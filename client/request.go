@@ -144,7 +144,7 @@ func (c *Client) send(ctx context.Context, k *call, consume func(*http.Response)
 			doubt = err
 		}
 		again, atLeast := mayRepeat(err, k.repeat)
-		if ctx.Err() == nil && k.leaveSet(err) && again {
+		if !errors.Is(ctx.Err(), context.Canceled) && k.leaveSet(err) && again && ctx.Err() == nil && (doubt == nil || c.cfg.Retries > 0) {
 			if doubt != nil {
 				c.hold(k)
 			}

@@ -44,5 +44,6 @@ func TestClientSendsKeyedCallsToTheServingSet(t *testing.T) {
 	p.move(shard, "fra/a")
 	p.must(updateAt("fra/b1")) // the table is stale
 	p.stop("fra/b1")
+	sent.CloseIdleConnections() // a write on a broken connection is in doubt, and needs Retries
 	p.must(updateAt("fra/a1"))
 }

@@ -273,10 +273,9 @@ export class Core {
       } catch (error) {
         if (!(error instanceof SelvedgeError) || error instanceof FunctionError || error.code === 'not-encodable') throw error
         call.inDoubt ||= error.inDoubt
-        if (call.set && (error.status === 0 || !servesOn(call, error))) { // the next try goes to the location's own address
-          call.set.up = false
+        if (call.set?.up === false) { // the next try goes to the location's own address
           if (error.inDoubt) this.hold(call)
-          if (repeatable(call, error)) continue
+          if (repeatable(call, error) && (!error.inDoubt || attempt < this.settings.retries)) continue
         }
         if (error.status === 401 && !call.anonymous && !renewed && this.authorization.expired(call.as)) {
           renewed = true
@@ -357,6 +356,8 @@ export class Core {
     } catch (cause) {
       const error = cause instanceof SelvedgeError ? cause : this.broken(call, cause)
       if (error instanceof SelvedgeError && reads(call)) error.inDoubt = false
+      const gone = error instanceof SelvedgeError ? error.status === 0 || !servesOn(call, error) : error instanceof Error && error.name === 'TimeoutError'
+      if (call.set && gone && !(error instanceof FunctionError)) call.set.up = false
       throw error
     } finally {
       patience.end()

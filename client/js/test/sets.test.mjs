@@ -21,7 +21,7 @@ test('a keyed call goes to its set, and to the location when that is gone', asyn
     urls[name] = `http://127.0.0.1:${server.address().port}`
     return server
   }))
-  const c = connect(urls.location, { regional: true, retries: 0 }).collection('c')
+  const c = connect(urls.location, { regional: true, retries: 1 }).collection('c')
   for (const [key, shard] of Object.entries(shards)) {
     await until(async () => (await c.get(key))._key === shard, 'the set is probed')
     assert.equal((await c.insert({ _key: key }))._key, shard)
