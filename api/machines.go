@@ -73,9 +73,6 @@ func (s scopeRouter) chooseOnMachine(ctx context.Context, identify bool) (err er
 		err = s.choose()
 	}
 	to := ElsewhereOf(err)
-	if s.leavesThroughParent(to) {
-		return cmp.Or(r.enterRoute(machineroute.NeedOwnerCopy), err)
-	}
 	if err == nil || to != nil && to.Place != AtHolder || e.Routing.RegionChosen || r.context().Err() != nil {
 		return err
 	}

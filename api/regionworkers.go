@@ -67,7 +67,7 @@ func (w Worker) RetryFaults(ctx context.Context, bounds FaultRange) (total fault
 		return total, err
 	}
 	span, err := StreamsOf(w.service).newSpan(ctx, w.call, owner.FaultStream, nil)
-	if err == nil && (until == nil || until[""] != "") {
+	if err = cmp.Or(err, w.service.Scopes.checkNoSetOmitted(w.call)); err == nil && (until == nil || until[""] != "") {
 		total, err = w.retryInScope(ctx, FaultRange{Since: bounds.Since, Until: until[""]})
 	}
 	if err != nil || span == nil {

@@ -74,13 +74,14 @@ type shardSearch struct {
 	ctx         context.Context
 	call        *Call
 	idempotency string
+	split       bool          // its repeats run in the same replica set
 	all         rows.Snapshot // nil until it is needed
 }
 
 // newShardSearch searches with the session and the consistency level of the request.
 func (s *Scopes) newShardSearch(ctx context.Context, r *Request) *shardSearch {
 	c, e := r.Call, r.Envelope
-	return &shardSearch{scopes: s, ctx: ctx, idempotency: e.Idempotency, call: &Call{Identity: c.Identity, Rights: c.Rights, Tenant: c.Tenant,
+	return &shardSearch{scopes: s, ctx: ctx, idempotency: e.Idempotency, split: r.scope.split, call: &Call{Identity: c.Identity, Rights: c.Rights, Tenant: c.Tenant,
 		FabricName: c.FabricName, Fabric: c.Fabric, forwarded: c.forwarded, via: c.via, token: e.Session, consistency: e.Consistency}}
 }
 
@@ -106,6 +107,8 @@ func (f *shardSearch) shardOf(collection, key string) (name string, err error) {
 	if found {
 		name, _ = region.OfKey(string(row.Key))
 		s.found.put(c, memo, name)
+	} else if err == nil && memo != "" && !f.split && s.Sets.Several() {
+		name = s.Sets.foundShard(f.ctx, c, memo)
 	}
 	return name, orNil(err)
 }

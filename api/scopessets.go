@@ -13,15 +13,6 @@ import (
 // A fabric and its regions may be in different replica sets of a location. Each set that serves a region has a passive copy of the
 // parent, but no set can read the regions of another.
 
-// SetDirectory is a regional.Directory whose location can have several replica sets.
-type SetDirectory interface{ InSeveralSets() bool }
-
-// InSeveralSets reports whether regions can move between replica sets of this location.
-func (s *Scopes) InSeveralSets() bool {
-	d, ok := s.service.Regions.(SetDirectory)
-	return ok && d.InSeveralSets()
-}
-
 // otherSet is machineroute.Table.OtherSet for a region of the call's fabric, or for the parent if the name is empty.
 func (s *Scopes) otherSet(c *Call, name string) string {
 	return s.service.Routes.OtherSet(machineroute.Fabric{Tenant: c.Tenant, Name: s.ref(c, name).FabricName()})
@@ -68,17 +59,10 @@ func (s scopeRouter) splitsAlikeInAllSets() bool {
 			local++
 		}
 	}
-	return local == p.Shards // see leavesThroughParent
+	return local == p.Shards
 }
 
-// leavesThroughParent reports whether a request for a region at other locations must first go to the parent's set. Each set has its own
-// locationroute.Router, and only a single one keeps repeats at their member, messages in order and reads after writes.
-func (s scopeRouter) leavesThroughParent(to *Elsewhere) bool {
-	r := s.request
-	return to != nil && to.outsider != nil && r.Envelope.Routing.Redirect == "" && s.otherSet(r.Call, "") != ""
-}
-
-// checkNoSetOmitted fails a read that has left out a region in another set. A location of one set would have returned its rows.
+// checkNoSetOmitted fails a request that has left out a region in another set. A location of one set would have covered it.
 func (s *Scopes) checkNoSetOmitted(c *Call) error {
 	if c.Omitted == nil {
 		return nil

@@ -12,6 +12,7 @@ import (
 	"github.com/selvedge-db/selvedge/access"
 	"github.com/selvedge-db/selvedge/api/enduser"
 	"github.com/selvedge-db/selvedge/api/machineroute"
+	"github.com/selvedge-db/selvedge/api/ratelimit"
 	"github.com/selvedge-db/selvedge/api/throttle"
 	"github.com/selvedge-db/selvedge/errcode"
 	"github.com/selvedge-db/selvedge/internal/env"
@@ -43,6 +44,8 @@ const (
 	methodVerifyToken = "verify-token"
 	methodRevocation  = "revocation"
 	methodFingerprint = "fingerprint"
+	methodLimits      = "subject-limits"
+	methodFound       = "found-shard"
 
 	setTimeout       = 10 * time.Second
 	loginTimeout     = 2 * time.Second // leaves time for the request if the first set hangs
@@ -54,6 +57,7 @@ type setRequest struct {
 	Method         string
 	Tenant, Fabric string
 	Span, Purpose  string
+	Memo           string // see foundRegions
 	Login          throttle.Key
 	WrongPassword  bool
 	Credential     enduser.Credential
@@ -66,6 +70,8 @@ type setReply struct {
 	Identity    access.Identity
 	Expires     time.Time
 	Fingerprint string
+	Shard       string
+	Limits      ratelimit.Limits
 	NoCopy      bool // stands for enduser.ErrFabricNotLocal
 }
 
@@ -159,7 +165,9 @@ func (s *Sets) answer(ctx context.Context, r setRequest) (reply setReply, err er
 		reply.Usage, err = service.Usage(&Call{Tenant: r.Tenant}, r.Tenant, r.Span)
 	case methodStorage:
 		reply.StoredBytes = estimateStoredBytes(service, r.Tenant)
-	case methodVerifyToken, methodRevocation, methodFingerprint:
+	case methodFound:
+		reply.Shard = service.found.get(&Call{Tenant: r.Tenant, FabricName: r.Fabric, Identity: r.Identity}, r.Memo)
+	case methodVerifyToken, methodRevocation, methodFingerprint, methodLimits:
 		return s.answerInFabric(ctx, r)
 	default:
 		err = Fail(errcode.UpgradeNeeded, "a set of this location does not know the call %s: upgrade its machines", quote(r.Method))
@@ -182,6 +190,8 @@ func (s *Sets) answerInFabric(ctx context.Context, r setRequest) (reply setReply
 		if err = service.endUsers.Check(&r.Identity, "", nil); errors.Is(err, enduser.ErrFabricNotLocal) {
 			return setReply{NoCopy: true}, nil
 		}
+	case methodLimits:
+		_, reply.Limits, err = service.SubjectLimits.find(ctx, &Call{Tenant: r.Tenant, Identity: r.Identity})
 	case methodFingerprint:
 		reply.Fingerprint, err = service.Entitled(&Call{Tenant: r.Tenant, Identity: r.Identity}, r.Fabric)
 	}
@@ -225,6 +235,18 @@ func (s *Sets) checkRevocation(id access.Identity) error {
 		}
 	}
 	return enduser.ErrFabricNotLocal
+}
+
+// foundShard returns the shard in which another set has found a row for an earlier attempt of the request, or "".
+func (s *Sets) foundShard(ctx context.Context, c *Call, memo string) string {
+	ctx, cancel := context.WithTimeout(ctx, replySearchTimeout)
+	defer cancel()
+	s.Transport.EachOther(func(set string) {
+		if reply, _ := s.ask(ctx, set, setRequest{Method: methodFound, Tenant: c.Tenant, Fabric: c.FabricName, Identity: c.Identity, Memo: memo}); reply.Shard != "" {
+			s.service.found.put(c, memo, reply.Shard)
+		}
+	})
+	return s.service.found.get(c, memo)
 }
 
 // storedBytes estimates what a tenant stores in all sets. A set that is down counts with its last answer.

@@ -50,11 +50,15 @@ func (l SubjectLimits) find(ctx context.Context, c *Call) (key ratelimit.Key, li
 		return key, limits, nil
 	}
 	f, name := l.ticketFabric(c) // a request to any other fabric counts for the tenant too
-	if f == nil {
-		return key, limits, nil
+	if f != nil {
+		limits, err = l.limiter.ReadCached(ctx, f)
+	} else if r := (setRequest{Method: methodLimits, Tenant: c.Tenant, Fabric: name, Identity: c.Identity}); l.sets.mayAsk(r) {
+		var reply setReply
+		reply, err = l.sets.askServing(ctx, r)
+		limits = reply.Limits
 	}
-	if limits, err = l.limiter.ReadCached(ctx, f); limits != (ratelimit.Limits{}) {
-		key = ratelimit.Key{Tenant: c.Tenant, Fabric: name, Name: c.Identity.Name(), Shared: l.sets.maySpread(c.Tenant, name)}
+	if limits != (ratelimit.Limits{}) {
+		key = ratelimit.Key{Tenant: c.Tenant, Fabric: name, Name: c.Identity.Name(), Shared: l.sets.Several()}
 		if key.Name == c.Identity.User { // a device may be named by other attributes
 			key.Name = cmp.Or(c.Identity.Subject, key.Name)
 		}
@@ -116,8 +120,10 @@ func (r *Request) admitSubject(ctx context.Context) (err error) {
 	if r.Call.Identity.Scope == "" || r.Call.speculative { // a speculative call is a query that is tried on a read replica
 		return nil
 	}
-	if f, _ := r.service.SubjectLimits.ticketFabric(r.Call); f == nil && r.Call.Identity.User == access.EndUser { // its limits are not known here
-		return r.checkReserve()
+	if f, _ := r.service.SubjectLimits.ticketFabric(r.Call); f == nil && r.Call.Identity.User == access.EndUser { // its limits may not be known here
+		if err := r.checkReserve(); err != nil {
+			return err
+		}
 	}
 	use := ratelimit.Request
 	if r.Operation.Class == operation.Streams { // a long-lived request, such as a change feed, also counts against the limit on concurrent uses

@@ -100,7 +100,7 @@ func (c regionCall) route(ctx context.Context) ([]byte, error) {
 		if err != nil {
 			return nil, err
 		}
-		if c.needsFirstRouter(r) {
+		if c.needsFirstRouter(ctx, r) {
 			return c.routeAtFirstSet(ctx)
 		}
 		router := c.node.regions.routers.Of(c.ref())

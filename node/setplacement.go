@@ -159,5 +159,8 @@ func (s *replicaSet) assignJoin(ctx context.Context, l listing.Listing) (stays b
 		return false, err
 	}
 	a.Set, a.Epoch = s.chooseSet(ctx, fabricName{l.Tenant, l.Name}), a.Epoch+1
+	if l.IsRegion() && n.regions.routers.Of(refOf(l.Tenant, l.Name)).HasKeys() {
+		a.Set = s.name // only a copy beside that router sends their repeats to the right member
+	}
 	return a.Set == s.name, s.assign(ctx, l, a)
 }

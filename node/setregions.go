@@ -5,16 +5,13 @@ import (
 	"errors"
 
 	"github.com/selvedge-db/selvedge/api"
+	"github.com/selvedge-db/selvedge/api/functions"
 	"github.com/selvedge-db/selvedge/api/locationroute"
 	"github.com/selvedge-db/selvedge/api/machineroute"
+	"github.com/selvedge-db/selvedge/internal/rpc"
 	"github.com/selvedge-db/selvedge/mesh"
 	"github.com/selvedge-db/selvedge/node/regioncall"
 )
-
-var _ api.SetDirectory = (*regionDirectory)(nil)
-
-// InSeveralSets implements api.SetDirectory.
-func (d *regionDirectory) InSeveralSets() bool { return len(d.setCatalog().sets) > 1 }
 
 // scope returns the fabric or region whose replica set must run the call.
 func (c regionCall) scope() machineroute.Fabric {
@@ -34,14 +31,26 @@ func (c regionCall) relayToSet(ctx context.Context, set string) ([]byte, error) 
 	if s == nil || set == s.name || ctx.Value(fromSetKey{}) == c.scope() { // the sender finds the way again
 		return nil, locationroute.ErrMoving
 	}
-	// The caller would replace an error that comes at its deadline with a timeout, which names no set.
-	waiting, cancel := context.WithTimeout(ctx, mesh.TimeLeft(ctx, realClock())*3/4)
+	conn, err := c.awaitSet(ctx, set, c.scope().Name)
+	if err != nil {
+		return nil, err
+	}
+	return c.relayTo(ctx, conn, "set "+set)
+}
+
+// awaitSet gives up early, because the caller would replace an error that comes at its deadline with a timeout, which names no set.
+func (c regionCall) awaitSet(ctx context.Context, set, scope string) (conn *rpc.Conn, err error) {
+	ctx, cancel := context.WithTimeout(ctx, mesh.TimeLeft(ctx, realClock())*3/4)
 	defer cancel()
-	conn, err := s.links.await(waiting, set, c.scope().Name)
+	if c.Method == functions.FindResultMethod { // it precedes calls that do not need the set
+		conn, err = c.node.sets.links.connect(ctx, set)
+	} else {
+		conn, err = c.node.sets.links.await(ctx, set, scope)
+	}
 	if err != nil {
 		return nil, locationroute.RegionError(c.Region, "%s", api.AsError(err).Message)
 	}
-	return c.relayTo(ctx, conn, "set "+set)
+	return conn, nil
 }
 
 // retriesMove reports whether this machine, and not the sender of the call, waits for the end of a move.

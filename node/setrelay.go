@@ -8,7 +8,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/selvedge-db/selvedge/api"
 	"github.com/selvedge-db/selvedge/api/locationroute"
 	"github.com/selvedge-db/selvedge/api/machineroute"
 	"github.com/selvedge-db/selvedge/clock"
@@ -228,8 +227,8 @@ func (c regionCall) servingVector(ctx context.Context, local func() clock.Vector
 				return vector, nil
 			}
 		} else if set != n.sets.name {
-			if _, err := n.sets.links.await(ctx, set, scope.Name); err != nil {
-				return nil, locationroute.RegionError(c.Region, "%s", api.AsError(err).Message)
+			if _, err := c.awaitSet(ctx, set, scope.Name); err != nil {
+				return nil, err
 			}
 			if vector, err := callSet[clock.Vector](ctx, n.sets, set, callVector, c.Request); err == nil {
 				return vector, nil

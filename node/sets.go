@@ -28,7 +28,7 @@ import (
 //	setrelist.go      scopes that a restored directory lacks
 //	setsystem.go      writes of a further set to the system fabric
 //	setaccounts.go    its reports of usage and audit entries
-//	setkeyedcalls.go  its keyed calls to other locations
+//	setrouter.go      its calls to regions at other locations
 //	setregions.go     calls to the regions of other sets
 //	setrelay.go       calls of other locations
 //	setclocks.go      their clocks

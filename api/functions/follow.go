@@ -1,13 +1,17 @@
 package functions
 
 import (
+	"cmp"
 	"context"
 	"errors"
+	"maps"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/selvedge-db/selvedge/api"
 	"github.com/selvedge-db/selvedge/api/locationroute"
+	"github.com/selvedge-db/selvedge/api/machineroute"
 	"github.com/selvedge-db/selvedge/api/regional"
 	"github.com/selvedge-db/selvedge/api/regionfeed"
 	"github.com/selvedge-db/selvedge/compute/function"
@@ -80,7 +84,7 @@ func (f Verbs) sendForClient(ctx context.Context, c *api.Call, scope string, r *
 	if err := api.ContinuationsOf(f.service).CheckPolicy(c, scope); err != nil {
 		return outcome{}, err
 	}
-	if id := r.Job.Key.ID; id != "" && (f.service.Scopes.InSeveralSets() || f.localCopy(ctx, c, scope) == nil) {
+	if id := r.Job.Key.ID; id != "" && (f.service.Sets.Several() || f.localCopy(ctx, c, scope) == nil) {
 		if err := f.writePointer(ctx, c, reserved.LocalReplies, id, pointer{Scope: scope}, 2*fabric.IdempotencyWindowMs); err != nil {
 			return outcome{}, err
 		}
@@ -94,54 +98,63 @@ func (f Verbs) scopeOfKey(ctx context.Context, c *api.Call, id string) (string, 
 	if _, found, err := readRecord(ctx, c.Fabric, function.Replies, id); found || err != nil {
 		return "", err
 	}
-	var inOtherSets []string
+	bySet := map[string][]string{}
 	for _, info := range f.service.Scopes.Resolver(c).Regions {
-		if local := f.localCopy(ctx, c, info.Name); local != nil {
-			if _, found, err := readRecord(ctx, local, function.Replies, id+movedKeySuffix); found || err != nil {
-				return info.Name, err
-			}
-		} else if info.Member && f.service.Scopes.InSeveralSets() {
-			inOtherSets = append(inOtherSets, info.Name)
+		if info.Member {
+			set := f.service.Routes.OtherSet(machineroute.Fabric{Tenant: c.Tenant, Name: region.FabricName(c.FabricName, info.Name)})
+			bySet[set] = append(bySet[set], info.Name)
 		}
 	}
-	if name := f.findResult(ctx, c, inOtherSets, id); name != "" {
-		return name, nil
+	if name, err := f.findResult(ctx, c, bySet[""], id); name != "" {
+		return name, err
+	}
+	if delete(bySet, ""); len(bySet) > 0 {
+		if name := f.findResultInSets(ctx, c, bySet, id); name != "" {
+			return name, nil
+		}
 	}
 	p, _, err := readPointer(ctx, c.Fabric, reserved.LocalReplies, id)
 	return p.Scope, err
 }
 
-// hasResultMethod asks a region in another replica set whether it has the result of a call. The body is the key, and so is the
-// reply if it has.
-const hasResultMethod = "function-result.1"
-
-// findResult returns the region that has the result of a call, or "". No pointer exists if another location took the call, or if this
-// one had a single set then.
-func (f Verbs) findResult(ctx context.Context, c *api.Call, regions []string, id string) string {
-	if len(regions) == 0 {
-		return ""
+// findResult returns the region of this replica set that has the result of a call, or "".
+func (f Verbs) findResult(ctx context.Context, c *api.Call, regions []string, id string) (string, error) {
+	for _, name := range regions {
+		if local := f.localCopy(ctx, c, name); local != nil {
+			if _, found, err := readRecord(ctx, local, function.Replies, id+movedKeySuffix); found || err != nil {
+				return name, err
+			}
+		}
 	}
-	limited, cancel := context.WithTimeout(ctx, openTimeout)
-	defer cancel()
-	var found []bool
-	location := f.service.Local().Name
-	c.Work().Wait(ctx, func() {
-		found, _ = regionfeed.Each(regions, func(name string) (bool, error) { // a set that is down must not stop the calls of the others
-			reply, err := f.service.Regions.CallAt(limited, location, regional.Ref{Tenant: c.Tenant, Fabric: c.FabricName, Region: name}, hasResultMethod, []byte(id))
-			return string(reply) == id, err
-		})
-	})
-	if i := slices.Index(found, true); i >= 0 {
-		return regions[i]
-	}
-	return ""
+	return "", nil
 }
 
-func serveHasResult(ctx context.Context, in regional.Inbound) ([]byte, error) {
-	if _, found, err := readRecord(ctx, in.Fabric, function.Replies, string(in.Body)+movedKeySuffix); !found || in.Outsider {
-		return nil, err
+// FindResultMethod runs findResult in another replica set. The body is a line of regions and the key.
+const FindResultMethod = "function-result.1"
+
+// findResultInSets asks each set once. No pointer exists if another location took the call, or if this one had a single set then.
+func (f Verbs) findResultInSets(ctx context.Context, c *api.Call, bySet map[string][]string, id string) string {
+	limited, cancel := context.WithTimeout(ctx, openTimeout)
+	defer cancel()
+	var found []string
+	location := f.service.Local().Name
+	c.Work().Wait(ctx, func() {
+		found, _ = regionfeed.Each(slices.Collect(maps.Keys(bySet)), func(set string) (string, error) { // a set that is down must not stop the calls of the others
+			ref := regional.Ref{Tenant: c.Tenant, Fabric: c.FabricName, Region: bySet[set][0]}
+			name, err := f.service.Regions.CallAt(limited, location, ref, FindResultMethod, []byte(strings.Join(bySet[set], " ")+"\n"+id))
+			return string(name), err
+		})
+	})
+	return cmp.Or(found...)
+}
+
+func (f Verbs) serveFindResult(ctx context.Context, in regional.Inbound) ([]byte, error) {
+	if in.From != f.service.Local().Name {
+		return nil, nil
 	}
-	return in.Body, nil
+	regions, id, _ := strings.Cut(string(in.Body), "\n")
+	name, err := f.findResult(ctx, &api.Call{Tenant: in.Tenant, FabricName: in.Ref.Fabric}, strings.Fields(regions), id)
+	return []byte(name), err
 }
 
 // openTimeout limits how long a region that is still being copied, or whose set is down, delays calls that may not concern it.

@@ -68,7 +68,7 @@ func (f *failure) err() error {
 // ServeScopes lets the functions of other scopes, machines and locations continue here.
 func (f Verbs) ServeScopes() {
 	f.service.Regions.Handle(migrateMethod, f.serveMigration)
-	f.service.Regions.Handle(hasResultMethod, serveHasResult)
+	f.service.Regions.Handle(FindResultMethod, f.serveFindResult)
 	f.service.Regions.Handle(scopeMethod, func(ctx context.Context, in regional.Inbound) ([]byte, error) {
 		var r request
 		if json.Unmarshal(in.Body, &r) != nil || !r.isComplete() {

@@ -37,6 +37,7 @@ func TestShardsApartFromTheirParent(t *testing.T) {
 	s.move("shop.s2of2", "fra/b")
 	s.move("shop", "fra/c")
 	s.callOnce()
+	s.repeatRemovals()
 	s.restoreDefinition()
 	s.importThroughMoves()
 	s.splitWithoutParent()
@@ -48,6 +49,17 @@ func (s spreadShop) callOnce() {
 	s.Helper()
 	if got := s.call("fra/a1", "shop", "POST /functions/once/call {}", "Idempotency-Key: once").Str(); got != "s2of2:y" {
 		s.Errorf("the call has written %s", got)
+	}
+}
+
+// repeatRemovals sends each repeat to a set that cannot find the row any more.
+func (s spreadShop) repeatRemovals() {
+	s.call("fra/c1", "shop", `POST /collection {"name": "orders", "placement": {"shardBy": "user", "shards": 2}}`)
+	for i := range 8 {
+		s.call("fra/c1", "shop", fmt.Sprintf(`POST /document/orders {"_key": "o%d", "user": "u%d"}`, i, i))
+		for _, machine := range []string{"fra/a1", "fra/b2", "fra/c1", "fra/a1"}[i%2:] {
+			s.call(machine, "shop", fmt.Sprint("DELETE /document/orders/o", i), fmt.Sprint("Idempotency-Key: removal", i))
+		}
 	}
 }
 

@@ -292,6 +292,11 @@ func (p gatewayPlanet) checkShards() {
 		}
 		return nil
 	})
+
+	ticket = "Authorization: bearer " + field(p.call("fra/a1", "shop", `POST /ticket {"attributes": {"user": "kim"}}`), "ticket").Str()
+	p.runJob(ticket)
+	_, err := p.try("fra/a1", "shop", "GET /document/c/one", ticket, "X-C8-Async: store")
+	p.wantError(err, " 429 ")
 }
 
 func (p gatewayPlanet) exchangeAccounts() {

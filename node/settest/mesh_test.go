@@ -93,7 +93,7 @@ func TestScopesReplicateBetweenSets(t *testing.T) {
 	p.call("fra/a1", "_system", `POST /database {"name": "shop", "options": {"dcList": "fra,syd,tok"}}`)
 	p.call("fra/a1", "shop", `POST /collection {"name": "c"}`)
 	p.meshAwaitRows("RETURN LENGTH(c)", "[0]", "syd/a1", "tok")
-	for _, step := range []func(){p.linksAndLists, p.relayedCalls, p.promises, p.outsider, p.movesUnderWrites, p.unnoticedMoves, p.rooms, p.firstSetsDown, p.delegate} {
+	for _, step := range []func(){p.linksAndLists, p.relayedCalls, p.promises, p.outsider, p.outsiderJoins, p.movesUnderWrites, p.unnoticedMoves, p.rooms, p.firstSetsDown, p.delegate} {
 		step()
 	}
 }
@@ -162,6 +162,23 @@ func (p *meshPlanet) outsider() {
 		}
 	}
 	p.meshAwaitRows("RETURN LENGTH(people)", "[2]", "fra/a1", "syd/a1", "tok")
+}
+
+// outsiderJoins writes at a set whose router is not used, and then takes the region to the set that knows the key.
+func (p *meshPlanet) outsiderJoins() {
+	p.call("tok", "shop", `POST /regions {"name": "north", "locations": ["fra", "tok"], "outside": "forward"}`)
+	p.meshAwait("GET /regions", "north", "syd/b1")
+	const insert = `POST /document/people {"_key": "north:x", "region": "north"}`
+	p.call("syd/b1", "shop", insert, "Idempotency-Key: joins")
+	p.call("syd/b1", "shop", "GET /document/people/north:x")
+	p.place("syd/a")
+	p.call("tok", "shop", `PATCH /regions/north {"locations": ["fra", "syd", "tok"]}`)
+	p.eventually(func() error {
+		_, err := p.fixture.Owner("syd").Fabric(tenant, "shop.north")
+		return err
+	})
+	p.place("syd/b")
+	p.call("syd/b1", "shop", insert, "Idempotency-Key: joins")
 }
 
 // movesUnderWrites takes the home of a strong document back and forth, so a lost or repeated entry changes the count.
@@ -233,7 +250,7 @@ func (p *meshPlanet) firstSetsDown() {
 		p.stop(first)
 		p.converge()
 		p.call("fra/b1", "shop", `POST /document/shows {"left": 0}`, "Selvedge-Durability: 3")
-		p.call("syd/b1", "shop", `POST /document/people {"region": "eu"}`)
+		p.call("syd/b1", "shop", `POST /document/people {"region": "eu"}`, "Idempotency-Key: "+first)
 		p.call("tok", "shop", `POST /document/people {"region": "eu"}`)
 	}
 	p.start("fra/a1")
