@@ -21,6 +21,8 @@ type attachSetRequest struct {
 	Set    string
 	Record setRecord
 	Planet string // to which the set's data belongs; empty if it has none
+
+	Encrypted bool
 }
 
 type attachSetReply struct {
@@ -50,6 +52,7 @@ func (s *replicaSet) admit(ctx context.Context, r attachSetRequest) (attachSetRe
 		return reply, err
 	}
 	stored, known := sets[r.Set]
+	encrypted, _ := n.db.Encryption()
 	switch {
 	case cmp.Or(r.Planet, reply.Planet) != reply.Planet:
 		return reply, api.Fail(api.Refused, "set %s has the data of another planet than set %s: start both with their own data folders", r.Set, s.name)
@@ -60,6 +63,8 @@ func (s *replicaSet) admit(ctx context.Context, r attachSetRequest) (attachSetRe
 			"run `selvedge location replace %[1]s --set %[2]s`", n.cfg.Location.Name, r.Set)
 	case stored == r.Record:
 		return reply, nil
+	case !known && encrypted && !r.Encrypted:
+		return reply, plainSetError(r.Set, s.name)
 	case !known && len(sets) >= maxSets:
 		return reply, api.Fail(api.Refused, "a location has at most %d sets", maxSets)
 	case len(sets) == 0 && feature.Lacks(system.fabric.FeatureLevel(), feature.Sets):
@@ -154,7 +159,8 @@ func (s *replicaSet) attach(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	reply, err := callSet[attachSetReply](ctx, s, firstSet, callAttachSet, attachSetRequest{s.name, record, id.Planet})
+	encrypted, _ := s.node.db.Encryption()
+	reply, err := callSet[attachSetReply](ctx, s, firstSet, callAttachSet, attachSetRequest{s.name, record, id.Planet, encrypted})
 	if err != nil {
 		return err
 	}

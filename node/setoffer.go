@@ -23,6 +23,8 @@ type moveOffer struct {
 	Level  uint32 // the source's feature level
 	WallMs int64
 
+	Encrypted bool // the source encrypts its files
+
 	ParentBytes int64        // of the parent of a region
 	Withdrawn   bool         // the move is cancelled
 	HandedOver  bool         // the target can no longer refuse
@@ -51,6 +53,7 @@ func (s *replicaSet) offer(ctx context.Context, target string, o moveOffer) (off
 	ctx, cancel := context.WithTimeout(ctx, moveTimeout)
 	defer cancel()
 	o.Source, o.Level, o.WallMs = s.name, s.node.level, s.node.guard.trusted.WallMs()
+	o.Encrypted, _ = s.node.db.Encryption()
 	return callSet[offerReply](ctx, s, target, callOffer, o)
 }
 
@@ -118,6 +121,9 @@ func (s *replicaSet) checkOffer(o *moveOffer) error {
 	if err := n.regions.setCatalog().checkTarget(s.name); err != nil {
 		return err
 	}
+	if encrypted, _ := n.db.Encryption(); o.Encrypted && !encrypted {
+		return plainSetError(s.name, o.Source)
+	}
 	if n.level < o.Level {
 		return api.Fail(api.Refused, "set %s runs an older version than set %s: upgrade it", s.name, o.Source)
 	}
@@ -138,6 +144,10 @@ func (s *replicaSet) checkOffer(o *moveOffer) error {
 		}
 	}
 	return s.checkRoom(missing)
+}
+
+func plainSetError(set, source string) error {
+	return api.Fail(api.Refused, "set %s would store in plain text what set %s encrypts: give its machines encryption.key-file", set, source)
 }
 
 // checkRoom refuses a copy that would bring the disk near the reserve, at which all scopes of the set become read-only.
