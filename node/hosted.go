@@ -111,7 +111,7 @@ func (n *Node) host(reg registration, joining bool, known []string, first ...fun
 	if err != nil {
 		return nil, fmt.Errorf("fabric %s: %w", reg.ID, err)
 	}
-	h.purger = regionPurger{fabric: h.fabric, id: reg.ID, number: reg.Number, location: n.cfg.Location.Name, views: h.views.Load, files: newFilePurger(n.db, n.cfg.Data, &n.shared, n.log)}
+	h.purger = regionPurger{fabric: h.fabric, id: reg.ID, location: n.cfg.Location.Name, views: h.views.Load, files: newFilePurger(n.db, n.cfg.Data, &n.shared, n.log)}
 	h.purger.parent = parentPurger{h}
 	for _, do := range first {
 		if err := do(h); err != nil {

@@ -6,6 +6,8 @@ import (
 	"errors"
 	"log/slog"
 	"slices"
+	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/selvedge-db/selvedge/api/migration"
@@ -17,6 +19,7 @@ import (
 	"github.com/selvedge-db/selvedge/internal/backoff"
 	"github.com/selvedge-db/selvedge/internal/env"
 	"github.com/selvedge-db/selvedge/node/machine"
+	"github.com/selvedge-db/selvedge/replication/physical"
 	"github.com/selvedge-db/selvedge/store/kv/pebble"
 	"github.com/selvedge-db/selvedge/store/replicated"
 )
@@ -27,6 +30,7 @@ import (
 //  1. It deletes data that accompanies or derives from the documents (removeDerived).
 //  2. It deletes tombstones and old log entries from the store (fabric.Purge).
 //  3. It rewrites the files that held the deleted keys (filePurger), on every machine if the location is a Raft group of several.
+//     Other replica sets purge their copies first (setpurge.go).
 //
 // A subject's data lives in a region: a child fabric that only some locations store. A subject that has moved to another region is
 // purged from the old one in the same way. Step 3 also runs for a whole region once this location has stopped storing it.
@@ -40,7 +44,6 @@ const (
 type regionPurger struct {
 	fabric   *fabric.Fabric
 	id       string
-	number   uint32 // determines the key prefix of the region in the store
 	location string
 	views    func() *matview.Views // the materialized views; nil while they do not run
 	files    filePurger
@@ -54,6 +57,9 @@ func (p regionPurger) purge(ctx context.Context, e fabric.Erasure) (done []strin
 	// A location that rejoins replays the transactions that it had not replicated. They may hold the subjects' data, so wait for that.
 	if key, _, err := firstUnsent(p.files.db, p.id); err != nil || key != nil {
 		return nil, "the transactions of an earlier incarnation to be committed again", err
+	}
+	if behind := p.parent.awaitCurrent(ctx); behind != nil {
+		return nil, "the global collections in another set: " + behind.Error(), nil
 	}
 	if e.Subjects, waitsFor, err = withoutHeldSubjects(p.fabric, e.Subjects); err != nil || len(e.Subjects) == 0 {
 		return nil, waitsFor, err
@@ -87,9 +93,7 @@ func (p regionPurger) purge(ctx context.Context, e fabric.Erasure) (done []strin
 	if behind = p.parent.purgeFilters(ctx, pass.Done); behind != nil {
 		return nil, "the filters of MQTT sessions: " + behind.Error(), nil
 	}
-	ranges := append(rangesOf(p.id, p.number), p.parent.liveRanges()...)
-	request := machine.PurgeRequest{Ranges: ranges, FabricID: p.id, Region: p.fabric.Scope.Region, Subjects: pass.Done}
-	if _, err := p.files.run(ctx, request); err != nil {
+	if err := purgeScope(ctx, p.parent.region, scopePurge{Subjects: pass.Done}, p.parent.liveRanges()...); err != nil {
 		if ctx.Err() == nil {
 			p.files.log.Warn("erased data is still in the files of the location; the purge will be repeated", "fabric", p.id, "error", err)
 		}
@@ -228,14 +232,19 @@ func (p filePurger) run(ctx context.Context, r machine.PurgeRequest) (departed [
 		departed = append(departed, slices.Clone(it.Key()))
 		r.Ranges = append(r.Ranges, prefixRange(layout.Prefix(binary.BigEndian.Uint32(it.Key()[len(departedPrefix):]))))
 	}
-	if err := it.Close(); err != nil || len(r.Ranges) == 0 {
+	if err := it.Close(); err != nil || len(r.Ranges)+len(r.Subjects) == 0 {
 		return nil, err
 	}
-	journal, err := eraseJournal(p.db.writable())
-	if err != nil {
-		return nil, err
+	if len(departed) > 0 && p.machine != nil { // after a move, no later purge of the scope compacts this store
+		r.Ranges = append(r.Ranges, prefixRange(unsentSpace), prefixRange([]byte(physical.StateSpace)))
 	}
-	r.Ranges = append(r.Ranges, journal...)
+	if len(r.Ranges) > 0 {
+		journal, err := eraseJournal(p.db.writable())
+		if err != nil {
+			return nil, err
+		}
+		r.Ranges = append(r.Ranges, journal...)
+	}
 	// Several machines must also purge their Raft log, in which only entries before the current index can hold the data. A single
 	// machine purges its folder directly, one purge at a time.
 	position, err := replicated.PositionOf(p.db.DB)
@@ -276,17 +285,48 @@ func (p filePurger) markDeparted(number uint32) error {
 	return newRegistry(p.db).apply(batch)
 }
 
-// purgeDeparted runs on the location's leader, and retries until no file holds data of a departed region.
+// runAndUnlist is run on the leader, which can also note that the departed regions are purged.
+func (p filePurger) runAndUnlist(ctx context.Context, r machine.PurgeRequest) error {
+	departed, err := p.run(ctx, r)
+	if err != nil || len(departed) == 0 {
+		return err
+	}
+	batch := p.db.NewBatch()
+	for _, key := range departed {
+		batch.Delete(key)
+	}
+	return newRegistry(p.db).apply(batch)
+}
+
+// departedQueue lets one purge of departed regions run, and one wait. Each covers all that are listed when it begins.
+type departedQueue struct {
+	running sync.Mutex
+	waiting atomic.Bool
+	delayed atomic.Bool // a call of purgeDepartedSoon sleeps
+}
+
+// departedDelay lets the shards of a new collection, which leave a set one after another, share a purge.
+const departedDelay = time.Second
+
+// purgeDepartedSoon is purgeDeparted after departedDelay.
+func (p filePurger) purgeDepartedSoon(ctx context.Context) {
+	if p.db.departed.delayed.Swap(true) {
+		return
+	}
+	err := env.Sleep(ctx, p.clock, departedDelay)
+	if p.db.departed.delayed.Store(false); err == nil {
+		p.purgeDeparted(ctx)
+	}
+}
+
+// purgeDeparted runs on the location's leader, and retries until no file holds data of a departed region, or another call takes over.
 func (p filePurger) purgeDeparted(ctx context.Context) {
-	for attempt := 1; ; attempt++ {
-		departed, err := p.run(ctx, machine.PurgeRequest{})
-		if err == nil && len(departed) > 0 {
-			batch := p.db.NewBatch()
-			for _, key := range departed {
-				batch.Delete(key)
-			}
-			err = newRegistry(p.db).apply(batch)
-		}
+	queue := &p.db.departed
+	for attempt := 1; !queue.waiting.Swap(true); attempt++ {
+		queue.running.Lock()
+		queue.waiting.Store(false)
+		err := p.runAndUnlist(ctx, machine.PurgeRequest{})
+		queue.running.Unlock()
 		if err == nil || env.Sleep(ctx, p.clock, purgeRetry().Delay(attempt)) != nil {
 			return
 		}
@@ -300,12 +340,6 @@ const removedMachinePrefix = "nr"
 // RecordRemoval implements machine.Location.
 func (l leaderNode) RecordRemoval(id string) error {
 	return l.registry.put([]byte(removedMachinePrefix+id), struct{}{})
-}
-
-// removedMachines returns the names of the location's former machines.
-func (p filePurger) removedMachines() ([]string, error) {
-	ids, err := keySuffixes(p.db, removedMachinePrefix)
-	return machine.RemovedNames(p.machine, ids), err
 }
 
 // keySuffixes returns the keys that begin with prefix, without it.

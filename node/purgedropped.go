@@ -71,18 +71,20 @@ func namesOfMembers(members []member.Member) (names []string) {
 
 // confirmDrops declines until this location has purged what the dropped regions of the parent have left, and starts those purges. It
 // replies with the location's former machines, and the moves that it has kept.
-func (c regionChange) confirmDrops(context.Context) error {
+func (c regionChange) confirmDrops(ctx context.Context) error {
 	n := c.node
-	if err := c.checkNoDroppedCopy(func(string) bool { return true }); err != nil {
-		return err
-	}
-	departed, err := keySuffixes(n.db, departedPrefix) // second, because a copy is listed as departed before it leaves the registry
+	sets, err := gatherFromSets(ctx, n, callDroppedRemains, c.droppedRequest(), droppedStore{n}.remains)
 	if err != nil {
 		return err
 	}
-	done, files := len(departed) == 0, newFilePurger(n.db, n.cfg.Data, &n.shared, n.log)
+	var reply subject.Unconfirmed
+	var formerIDs []string
+	done := true
+	for _, set := range sets {
+		done, formerIDs, reply.Moves = done && !set.Purging, append(formerIDs, set.FormerIDs...), append(reply.Moves, set.Moves...)
+	}
 	for _, name := range n.regions.catalog().dropped[fabricName{c.ref.Tenant, c.ref.Fabric}] {
-		p := dropPurger{node: n, files: files, ref: regional.Ref{Tenant: c.ref.Tenant, Fabric: c.ref.Fabric, Region: name}, erasure: c.Erasure}
+		p := dropPurger{node: n, formerIDs: formerIDs, ref: regional.Ref{Tenant: c.ref.Tenant, Fabric: c.ref.Fabric, Region: name}, erasure: c.Erasure}
 		purged, err := p.start()
 		if err != nil {
 			return err
@@ -92,26 +94,46 @@ func (c regionChange) confirmDrops(context.Context) error {
 	if !done {
 		return regioncall.Declined("is purging its files")
 	}
-	var reply subject.Unconfirmed
-	if reply.Machines, err = files.removedMachines(); err == nil {
-		reply.Moves, err = n.registry.keptMoves(c.ref, c.Erasure.Last)
-	}
+	reply.Machines, err = setPurger{n}.removedMachines(ctx)
 	*c.reply = reply
 	return err
 }
 
-// checkNoDroppedCopy declines while this location has a copy of a dropped region of the parent with a matching name.
-func (c regionChange) checkNoDroppedCopy(matches func(regionName string) bool) error {
-	n := c.node
-	if err := n.regions.AwaitCreations(n.ctx, c.system().Seen()); err != nil { // updates the catalog
+// droppedRemains is what one set has of the dropped regions of a parent, once their copies are deleted.
+type droppedRemains struct {
+	Purging   bool     // its files may still hold one
+	FormerIDs []string // of the scopes that it has dropped or left
+	Moves     []subject.Moves
+}
+
+func (d droppedStore) remains(ctx context.Context, r droppedRequest) (remains droppedRemains, err error) {
+	n := d.node
+	if err := d.checkNoDroppedCopy(ctx, r, func(string) bool { return true }); err != nil {
+		return remains, err
+	}
+	departed, departedErr := keySuffixes(n.db, departedPrefix) // second, because a copy is listed as departed before it leaves the registry
+	remains.Purging = len(departed) > 0
+	idPrefix := r.Ref.Tenant + ":" + r.Ref.Fabric
+	suffixes, idsErr := keySuffixes(n.db, string(droppedKeys)+idPrefix)
+	for _, suffix := range suffixes {
+		remains.FormerIDs = append(remains.FormerIDs, idPrefix+suffix)
+	}
+	remains.Moves, err = n.registry.keptMoves(r.Ref, r.Last)
+	return remains, cmp.Or(departedErr, idsErr, err)
+}
+
+// checkNoDroppedCopy declines while this set has a copy of a dropped region of the parent with a matching name.
+func (d droppedStore) checkNoDroppedCopy(ctx context.Context, request droppedRequest, matches func(regionName string) bool) error {
+	n := d.node
+	if err := n.regions.AwaitCreations(ctx, request.System); err != nil { // updates the catalog
 		return err
 	}
 	catalog := n.regions.catalog()
 	copies, err := n.registry.fabrics()
-	if err := cmp.Or(catalog.clientError(c.ref.Tenant), err); err != nil {
+	if err := cmp.Or(catalog.clientError(request.Ref.Tenant), err, d.expire()); err != nil {
 		return err
 	}
-	parent := fabricName{c.ref.Tenant, c.ref.Fabric}
+	parent := fabricName{request.Ref.Tenant, request.Ref.Fabric}
 	for _, reg := range copies {
 		ref := refOf(reg.Tenant, reg.Name)
 		if (fabricName{ref.Tenant, ref.Fabric}) != parent || !slices.Contains(catalog.dropped[parent], ref.Region) || !matches(ref.Region) {
@@ -126,10 +148,10 @@ func (c regionChange) checkNoDroppedCopy(matches func(regionName string) bool) e
 
 // dropPurger purges what one dropped region has left at this location besides its copy.
 type dropPurger struct {
-	node    *Node
-	files   filePurger
-	ref     regional.Ref
-	erasure subject.DroppedErasure
+	node      *Node
+	formerIDs []string // see droppedRemains
+	ref       regional.Ref
+	erasure   subject.DroppedErasure
 
 	parent *hosted
 	drops  string // changes with each drop of the region
@@ -147,19 +169,23 @@ func (p dropPurger) start() (done bool, err error) {
 		return false, err
 	}
 	idPrefix := p.ref.Tenant + ":" + p.ref.FabricName() + ":"
-	generations, err := keySuffixes(n.db, string(droppedKeys)+idPrefix) // those of which this location has had a copy
+	ids := slices.DeleteFunc(slices.Clone(p.formerIDs), func(id string) bool { return !strings.HasPrefix(id, idPrefix) })
+	if l.AssignmentAt(n.cfg.Location.Name).Set != "" { // the set that has dropped it may be gone
+		ids = append(ids, l.Key)
+	}
+	ids = slices.Compact(slices.Sorted(slices.Values(ids)))
 	done = p.once(viewsNote, p.purgeParent)
 	for _, name := range p.erasure.Names {
 		if name.Region != p.ref.Region {
 			continue
 		}
 		purged, failure := p.filtersPurged(name.Record)
-		if done, err = done && purged, cmp.Or(err, failure); len(generations) == 0 {
+		if done, err = done && purged, cmp.Or(err, failure); len(ids) == 0 {
 			continue
 		}
 		done = p.once(erasedNote+name.Record, func(ctx context.Context) (err error) {
-			for _, generation := range generations {
-				err = errors.Join(err, p.purgeSalvage(ctx, idPrefix+generation, name.Record))
+			for _, id := range ids {
+				err = errors.Join(err, p.purgeSalvage(ctx, id, name.Record))
 			}
 			return err
 		}) && done
@@ -222,31 +248,45 @@ func (p dropPurger) purgeParent(ctx context.Context) error {
 
 // purgeSalvage removes a subject from the salvage files of the region with an id, and purges the unsent transactions that these duplicate.
 func (p dropPurger) purgeSalvage(ctx context.Context, id, hash string) error {
-	if err := p.deleteUnsent(ctx, id); err != nil {
-		return err
-	}
-	_, err := p.files.run(ctx, machine.PurgeRequest{Ranges: []pebble.Range{prefixRange(unsentPrefix(id))}, FabricID: id, Region: p.ref.Region, Subjects: []string{hash}})
-	return err
-}
-
-// deleteUnsent deletes the transactions that no rejoin will commit. A region that was created again can have the same id, and keeps its own.
-func (p dropPurger) deleteUnsent(ctx context.Context, id string) error {
-	n, prefix := p.node, string(unsentPrefix(id))
-	keys, err := keySuffixes(n.db, prefix)
-	if err != nil || len(keys) == 0 {
-		return err
-	}
-	var present []clock.Origin
-	reply, err := n.regions.Call(ctx, p.ref, originsMethod, []byte(id))
-	if err == nil {
-		err = json.Unmarshal(reply, &present)
+	n, r := p.node, salvagePurge{ID: id, Region: p.ref.Region, Hash: hash}
+	unsent, _, err := firstUnsent(n.db, id)
+	if r.DeleteUnsent = unsent != nil || n.sets.hasOthers(); err == nil && r.DeleteUnsent {
+		var reply []byte
+		reply, err = n.regions.Call(ctx, p.ref, originsMethod, []byte(id))
+		err = cmp.Or(err, json.Unmarshal(reply, &r.Present))
 	}
 	if err != nil && api.AsError(err).Code != api.RegionNotFound {
 		return err
 	}
+	_, err = gatherFromSets(ctx, n, callDroppedSalvage, r, droppedStore{n}.purgeSalvage)
+	return err
+}
+
+type salvagePurge struct {
+	ID, Region, Hash string
+	DeleteUnsent     bool
+	Present          []clock.Origin // the reply to originsMethod
+}
+
+func (d droppedStore) purgeSalvage(ctx context.Context, r salvagePurge) (any, error) {
+	if err := d.deleteUnsent(r); err != nil {
+		return nil, err
+	}
+	request := machine.PurgeRequest{Ranges: []pebble.Range{prefixRange(unsentPrefix(r.ID))}, FabricID: r.ID, Region: r.Region, Subjects: []string{r.Hash}}
+	_, err := setPurger(d).files().run(ctx, request)
+	return nil, err
+}
+
+// deleteUnsent deletes the transactions that no rejoin will commit. A region that was created again can have the same id, and keeps its own.
+func (d droppedStore) deleteUnsent(r salvagePurge) error {
+	n, prefix := d.node, string(unsentPrefix(r.ID))
+	keys, err := keySuffixes(n.db, prefix)
+	if err != nil || len(keys) == 0 || !r.DeleteUnsent {
+		return err
+	}
 	batch := n.db.NewBatch()
 	for _, key := range keys {
-		if !slices.ContainsFunc(present, func(o clock.Origin) bool { return strings.HasPrefix(prefix+key, string(unsentBy(id, o))) }) {
+		if !slices.ContainsFunc(r.Present, func(o clock.Origin) bool { return strings.HasPrefix(prefix+key, string(unsentBy(r.ID, o))) }) {
 			batch.Delete([]byte(prefix + key))
 		}
 	}

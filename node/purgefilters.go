@@ -11,7 +11,6 @@ import (
 	"github.com/selvedge-db/selvedge/api/regional"
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/fabric/layout"
-	"github.com/selvedge-db/selvedge/node/machine"
 )
 
 // purgeFiltersMethod is api.EraseFiltersMethod for a parent, followed by a purge of the files.
@@ -57,12 +56,8 @@ func (d *regionDirectory) serveFilterPurge(ctx context.Context, in regional.Inbo
 	if err != nil {
 		return nil, err
 	}
-	var request machine.PurgeRequest
-	for _, space := range []byte{layout.State, layout.Tables, layout.Cells} { // sessions and groups, and the messages that groups have parked
-		request.Ranges = append(request.Ranges, prefixRange(append(layout.Prefix(h.reg.Number), space)))
-	}
-	_, err = h.purger.files.run(ctx, request)
-	return nil, err
+	// These have the sessions and groups, and the messages that groups have parked.
+	return nil, purgeScope(ctx, h, scopePurge{Spaces: []byte{layout.State, layout.Tables, layout.Cells}})
 }
 
 // filtersPurged reports whether this location has purged the filters that name a subject of the dropped region, and starts that

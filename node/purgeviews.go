@@ -14,7 +14,6 @@ import (
 	"github.com/selvedge-db/selvedge/compute/matview"
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/fabric/layout"
-	"github.com/selvedge-db/selvedge/node/machine"
 	"github.com/selvedge-db/selvedge/region"
 	"github.com/selvedge-db/selvedge/store/kv/pebble"
 )
@@ -45,11 +44,7 @@ func (p parentPurger) liveRanges() []pebble.Range {
 	if _, isShard := region.CutShard(p.region.reg.ref().Region); !isShard || parent == nil {
 		return nil
 	}
-	return cellsOf(parent)
-}
-
-func cellsOf(h *hosted) []pebble.Range {
-	return []pebble.Range{prefixRange(append(layout.Prefix(h.reg.Number), layout.Cells))}
+	return []pebble.Range{prefixRange(append(layout.Prefix(parent.reg.Number), layout.Cells))}
 }
 
 // purgeLive drops the state that live queries have of the region, at this location and at the outsiders that have registered. These
@@ -69,8 +64,9 @@ func (p parentPurger) purgeLive(ctx context.Context) error {
 	}
 	ctx, cancel := context.WithTimeout(ctx, time.Hour) // a compaction
 	defer cancel()
+	hasSets := len(n.regions.setCatalog().sets) > 0 // liveRanges reaches only this set's copy, and not the redo log
 	for _, location := range readers {
-		body, _ := json.Marshal(viewPurge{Region: ref.Region, Live: true, Files: location != here}) // it always encodes
+		body, _ := json.Marshal(viewPurge{Region: ref.Region, Live: true, Files: location != here || hasSets}) // it always encodes
 		if _, err := n.regions.CallAt(ctx, location, regional.Ref{Tenant: ref.Tenant, Fabric: ref.Fabric}, purgeViewsMethod, body); err != nil {
 			return fmt.Errorf("at %s: %w", location, err)
 		}
@@ -162,7 +158,7 @@ func (d *regionDirectory) serveViewPurge(ctx context.Context, in regional.Inboun
 	}
 	if r.Live {
 		if _, err = d.CallAt(ctx, d.node.cfg.Location.Name, in.Ref, api.StopCircuitsMethod, nil); err == nil && r.Files {
-			_, err = h.purger.files.run(ctx, machine.PurgeRequest{Ranges: cellsOf(h)})
+			err = purgeScope(ctx, h, scopePurge{Spaces: []byte{layout.Cells}})
 		}
 		return nil, err
 	}
@@ -177,7 +173,7 @@ func (d *regionDirectory) serveViewPurge(ctx context.Context, in regional.Inboun
 	}
 	pass := fabric.PurgeViews(r.Marks, r.Now)
 	if err = pass.Run(ctx, h.fabric); err == nil && r.Files && len(pass.Done) > 0 {
-		_, err = h.purger.files.run(ctx, machine.PurgeRequest{Ranges: rangesOf(h.reg.ID, h.reg.Number)})
+		err = purgeScope(ctx, h, scopePurge{})
 	}
 	if err != nil {
 		return nil, err

@@ -1,6 +1,7 @@
 package node
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -27,9 +28,13 @@ import (
 //	                                   'l' HASH   a name that has moved, with its links
 //	                                   'm' ID     this location had a copy when that creation of the region was dropped
 //	                                   'v'        the purge of the parent; see purgedropped.go
+//	'n' 'e' TENANT 0 FABRIC 0 0 'p'               the creation of the parent; see setdropnotes.go
 //
 // Each value is a dropNote.
 const (
+	dropNoteSpace = "ne"
+
+	parentNote = "p"
 	erasedNote = "h"
 	movesNote  = "l"
 	memberNote = "m"
@@ -40,10 +45,13 @@ type dropNote struct {
 	subject.ErasedName
 	subject.Moves
 	Purged string `json:"purged,omitempty"` // the drops that this location's purge has covered
+
+	ParentID string         `json:"parentID,omitempty"`
+	Founders []clock.Origin `json:"founders,omitempty"` // of the parent
 }
 
 func dropNotesOf(parent regional.Ref) []byte {
-	return []byte("ne" + parent.Tenant + "\x00" + parent.Fabric + "\x00")
+	return []byte(dropNoteSpace + parent.Tenant + "\x00" + parent.Fabric + "\x00")
 }
 
 func dropNoteKey(ref regional.Ref, note string) []byte {
@@ -56,6 +64,12 @@ func (r registry) dropNote(key []byte) (note dropNote, found bool, err error) {
 		err = json.Unmarshal(data, &note)
 	}
 	return note, found, err
+}
+
+func (r registry) deleteDropNotes(parent regional.Ref) error {
+	batch := r.db.NewBatch()
+	batch.DeleteRange(dropNotesOf(parent), layout.End(dropNotesOf(parent)))
+	return r.apply(batch)
 }
 
 // drops returns the latest listing of a region, and its dropped creations in the present parent.
@@ -72,13 +86,12 @@ func keepErasures(h *hosted) error {
 		if notes, err := keySuffixes(n.db, string(dropNotesOf(ref))); err != nil || len(notes) == 0 {
 			return err
 		}
-		batch := n.db.NewBatch()
-		batch.DeleteRange(dropNotesOf(ref), layout.End(dropNotesOf(ref)))
-		return n.registry.apply(batch)
+		return n.registry.deleteDropNotes(ref)
 	}
 	old, dropped, err := n.regions.drops(ref)
-	parent, _ := n.find(ref.Tenant, ref.Fabric)
-	if err != nil || parent == nil || len(dropped) == 0 || !h.holdsAll() || !foundedBy(dropped, h.fabric) {
+	parent := fabricName{ref.Tenant, ref.Fabric}
+	hasParent := n.named(parent) != nil || n.regions.setCatalog().holds(parent) // a passive copy may go before its last region
+	if err = cmp.Or(err, droppedStore{n}.expire()); err != nil || !hasParent || len(dropped) == 0 || !h.holdsAll() || !foundedBy(dropped, h.fabric) {
 		return err
 	}
 	names, err := subject.ErasedIn(h.fabric, n.env.Clock.WallMs())
@@ -105,7 +118,7 @@ func keepErasures(h *hosted) error {
 	for _, id := range old.CreationIDs(slices.DeleteFunc(dropped, func(o clock.Origin) bool { return !foundedBy([]clock.Origin{o}, h.fabric) })) {
 		err = errors.Join(err, n.registry.put(dropNoteKey(ref, memberNote+id), dropNote{}))
 	}
-	return err
+	return errors.Join(err, droppedStore{n}.expire())
 }
 
 // keptMoves returns what this location knows of a name from a dropped region of the parent, if anything.
@@ -128,20 +141,46 @@ type keptErasures struct {
 }
 
 // listKept replies with a page of the erasures that this location has kept, once it has deleted its copy.
-func (c regionChange) listKept(ctx context.Context) (err error) {
-	n := c.node
-	for c.checkNoDroppedCopy(func(name string) bool { return name == c.ref.Region }) != nil {
-		if n.nudge(); env.Sleep(ctx, n.env.Clock, copyPollInterval) != nil {
-			return regioncall.Declined("still has the dropped region")
+func (c regionChange) listKept(ctx context.Context) error {
+	pages, err := gatherFromSets(ctx, c.node, callDroppedKept, c.droppedRequest(), droppedStore{c.node}.keptPage)
+	*c.reply = mergeKept(pages)
+	return err
+}
+
+// mergeKept returns the first page of the union of pages that begin at the same hash.
+func mergeKept(pages []keptErasures) keptErasures {
+	merged := keptErasures{Names: subject.ErasedNames{}}
+	for _, page := range pages {
+		merged.MemberOf = append(merged.MemberOf, page.MemberOf...)
+		for hash, erased := range page.Names {
+			merged.Names[hash] = mergeErased(merged.Names[hash], erased)
+		}
+		if _, known := merged.Names[page.Next]; !known && page.Next != "" { // it follows a full page, so it is cut off below
+			merged.Names[page.Next] = subject.ErasedName{}
 		}
 	}
-	page, prefix := &keptErasures{Names: subject.ErasedNames{}}, dropNoteKey(c.ref, erasedNote)
-	if page.MemberOf, err = keySuffixes(n.db, string(dropNoteKey(c.ref, memberNote))); err != nil {
-		return err
+	if len(merged.Names) > keptPageSize {
+		merged.Next = slices.Sorted(maps.Keys(merged.Names))[keptPageSize]
+		maps.DeleteFunc(merged.Names, func(hash string, _ subject.ErasedName) bool { return hash >= merged.Next })
 	}
-	it, err := n.db.Scan(dropNoteKey(c.ref, erasedNote+c.FromHash), layout.End(prefix))
+	return merged
+}
+
+// keptPage is listKept for one set.
+func (d droppedStore) keptPage(ctx context.Context, r droppedRequest) (page keptErasures, err error) {
+	n := d.node
+	for d.checkNoDroppedCopy(ctx, r, func(name string) bool { return name == r.Ref.Region }) != nil {
+		if n.nudge(); env.Sleep(ctx, n.env.Clock, copyPollInterval) != nil {
+			return page, regioncall.Declined("still has the dropped region")
+		}
+	}
+	page, prefix := keptErasures{Names: subject.ErasedNames{}}, dropNoteKey(r.Ref, erasedNote)
+	if page.MemberOf, err = keySuffixes(n.db, string(dropNoteKey(r.Ref, memberNote))); err != nil {
+		return page, err
+	}
+	it, err := n.db.Scan(dropNoteKey(r.Ref, erasedNote+r.FromHash), layout.End(prefix))
 	if err != nil {
-		return err
+		return page, err
 	}
 	for err == nil && page.Next == "" && it.Next() {
 		var note dropNote
@@ -151,8 +190,7 @@ func (c regionChange) listKept(ctx context.Context) (err error) {
 			page.Names[hash] = note.ErasedName
 		}
 	}
-	*c.reply = page
-	return errors.Join(err, it.Close())
+	return page, errors.Join(err, it.Close())
 }
 
 // fetchKept returns all pages of one location.

@@ -89,13 +89,14 @@ func (a setAdmin) Remove(ctx context.Context, set string) error {
 	if err := checkEmpty(set, append(reports, listed)); err != nil {
 		return err
 	}
-	if err := (leaderNode{registry: n.registry}).RecordRemoval("set " + set + "/" + record.ID); err != nil { // its folders keep the system fabric
+	if err := (droppedStore{n}).takeOver(ctx, set); err != nil {
 		return err
 	}
 	if err := n.registry.put(removedSetKey(record.ID), n.env.Clock.WallMs()); err != nil {
 		return err
 	}
-	return s.commitDirectory(ctx, fabric.NewWrite(fabric.Remove, locationsCollection, mesh.Endpoint(n.cfg.Location.Name, set), value.Null()))
+	return s.commitDirectory(ctx, recordFormerSet(n.cfg.Location.Name, set),
+		fabric.NewWrite(fabric.Remove, locationsCollection, mesh.Endpoint(n.cfg.Location.Name, set), value.Null()))
 }
 
 // checkEmpty refuses the removal of a set that has, or may get, the only current copy of a scope.

@@ -150,6 +150,7 @@ func (l *setLinks) serve(conn *rpc.Conn) {
 	setAdmin{s.node}.handleCalls(conn)
 	handleSetCall(conn, callOffer, s.accept)
 	handleSetCall(conn, callCapacity, func(context.Context, any) (setCapacity, error) { return s.capacity() })
+	setPurger{s.node}.handleCalls(conn)
 	conn.Handle(methodRegion, s.serveRegionCall)
 	conn.Start()
 	conn.Wait()

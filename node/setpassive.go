@@ -45,6 +45,7 @@ type passiveCopy struct {
 
 	expectedBytes atomic.Int64 // on disk, by the last offer
 	currentAt     atomic.Int64 // monotonic; when it had last caught up
+	verifiedAt    atomic.Int64 // monotonic; the start of the last pull that reached the end of the serving set's log
 
 	removableAt time.Duration // monotonic; reads that began before a handover end by then
 	slowUntil   time.Duration // monotonic; the source's commits do not wait for a copy whose last write has failed or was late
@@ -164,9 +165,13 @@ func (p *passiveCopy) wasDropped(catalog *setCatalog) bool {
 	if p.reg.ID == systemID || len(catalog.sets) == 0 {
 		return false
 	}
-	l, exists := catalog.listings[p.reg.name()]
+	return catalog.hasDropped(p.reg.name(), p.reg.ID, p.reg.Founders)
+}
+
+func (c *setCatalog) hasDropped(name fabricName, id string, founders []clock.Origin) bool {
+	l, exists := c.listings[name]
 	isLive := func(o clock.Origin) bool { return l.Founders[o] != "" && !l.Dropped[o] }
-	return !exists || l.ID != p.reg.ID || len(p.reg.Founders) > 0 && !slices.ContainsFunc(p.reg.Founders, isLive)
+	return !exists || l.ID != id || len(founders) > 0 && !slices.ContainsFunc(founders, isLive)
 }
 
 var errIdle = errors.New("the copy has nothing to do")
@@ -198,6 +203,7 @@ func (p *passiveCopy) step(ctx context.Context) error {
 	status, catalog := p.copy.Status(), p.set.node.regions.setCatalog()
 	listed := catalog.listed(p.reg.name())
 	if p.wasDropped(catalog) {
+		keepErasuresInTransit(p)
 		return p.release(ctx, status.Set)
 	}
 	if !status.Serving && isLost(catalog.listings[p.reg.name()], catalog.location) {
@@ -258,6 +264,7 @@ func (p *passiveCopy) pull(ctx context.Context, source string) error {
 			return err
 		}
 	}
+	began := p.now()
 	message, err := p.set.links.call(ctx, source, callPull, r)
 	if err != nil {
 		return err
@@ -273,6 +280,9 @@ func (p *passiveCopy) pull(ctx context.Context, source string) error {
 		return err
 	}
 	p.heardAt.Store(int64(p.now()))
+	if status := p.copy.Status(); status.Position == reply.End && status.Set == source {
+		p.verifiedAt.Store(int64(began))
+	}
 	p.caughtUp.Store(!r.Partial && p.copy.Status().Position == reply.End)
 	if p.caughtUp.Load() {
 		p.currentAt.Store(int64(p.now()))
@@ -329,7 +339,7 @@ func (p *passiveCopy) remove() error {
 		return err
 	}
 	s.passives.Delete(p.reg.name())
-	n.go_(files.purgeDeparted)
+	n.go_(files.purgeDepartedSoon)
 	n.forget(p.reg.ID, p.reg.Number)
 	n.nudge()
 	return nil

@@ -62,7 +62,7 @@ func (e *evictor) replaceSet(ctx context.Context) (fabrics []api.EvictedFabric, 
 	}
 	if set == firstSet { // before the eviction, which lets its successor join
 		vacate := fabric.NewWrite(fabric.UpsertPatch, locationsCollection, mesh.Endpoint(location, set), value.Object().With("id", value.String("")))
-		if _, err := system.Commit(ctx, fabric.Transaction{Writes: append(lost, vacate)}); err != nil {
+		if _, err := system.Commit(ctx, fabric.Transaction{Writes: append(lost, vacate, recordFormerSet(location, set))}); err != nil {
 			return nil, err
 		}
 		return e.result(), e.run(ctx)
@@ -168,7 +168,7 @@ func (n *Node) retireSets(ctx context.Context, sets map[string]setRecord, wasThe
 	writes := slices.Clone(lost)
 	for name, r := range sets {
 		writes = append(writes, fabric.NewWrite(fabric.Remove, locationsCollection, mesh.Endpoint(location, name), value.Null()),
-			fabric.NewWrite(fabric.Upsert, locationsCollection, replacedSetKey(location, r.ID), value.Object()))
+			fabric.NewWrite(fabric.Upsert, locationsCollection, replacedSetKey(location, r.ID), value.Object()), recordFormerSet(location, name))
 	}
 	for _, l := range listings {
 		if a := l.AssignmentAt(location); wasTheirs(l) && !slices.ContainsFunc(lost, func(w fabric.Write) bool { return w.Key == l.Key }) {

@@ -36,6 +36,8 @@ import (
 //	tenure.go         frames to and from those
 //	setpassive.go     passive copies
 //	setsource.go      the serving side of those
+//	setpurge.go       the purge of erased data in all sets
+//	setdropnotes.go   what dropped regions have left in them
 //	setmove.go        moves, at their source
 //	setoffer.go       moves, at their target
 //	setplacement.go   the set of a new scope
@@ -72,6 +74,7 @@ type replicaSet struct {
 
 	passives sync.Map   // fabricName to *passiveCopy
 	mu       sync.Mutex // held while a passive copy is added or removed
+	expiring sync.Mutex // held by droppedStore.expire
 
 	moves   sync.Map   // fabricName to the *setMove that takes it away, or the last one if that has failed
 	moving  sync.Mutex // held while a move begins, is cancelled or ends
@@ -168,6 +171,9 @@ func (s *replicaSet) start() {
 func (s *replicaSet) run(ctx context.Context) {
 	n := s.node
 	for ; ctx.Err() == nil; _ = env.Sleep(ctx, n.env.Clock, trimInterval) {
+		if err := (droppedStore{n}).expire(); err != nil {
+			n.log.Debug("the notes of dropped fabrics were not deleted", "error", err)
+		}
 		for _, h := range n.all() {
 			c := s.copies.Copy(h.reg.Number)
 			if status := c.Status(); status.Target != "" {

@@ -23,6 +23,7 @@ type store struct {
 	delegated sync.Map
 	handoff   *backup.Handoff // where the continuous backup stopped; nil if the store may have changed since
 	sessions  storeSessions
+	departed  departedQueue
 	purging   chan struct{}  // a semaphore, held while deleted data is purged from the files; nil with several machines
 	folder    *handoffFolder // keeps handoff across restarts; nil in a location of several machines
 }

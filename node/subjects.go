@@ -1,6 +1,7 @@
 package node
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 
@@ -50,13 +51,14 @@ func (s subjectService) member(tenant, parent string, f *fabric.Fabric) subject.
 	m.BusyJob = func() (string, error) { return busyJob(f.Scope.Parent()) }
 	m.Holdup = func(hash string) (string, error) {
 		_, waitsFor, err := withoutHeldSubjects(f, []string{hash})
-		return waitsFor, err
+		return cmp.Or(waitsFor, setPurger{s.directory.node}.silentSet()), err
 	}
 	return m
 }
 
 // register installs the handlers for the calls that other regions make during a move or an erasure.
 func (s subjectService) register() {
+	s.directory.Handle(parentVectorMethod, serveParentVector)
 	s.directory.Handle(originsMethod, s.directory.serveOrigins)
 	for method, handle := range subject.Handlers() {
 		s.directory.Handle(method, func(ctx context.Context, in regional.Inbound) ([]byte, error) {
@@ -70,8 +72,15 @@ func (s subjectService) register() {
 func (s subjectService) runner(fabricName string, purger regionPurger) func(context.Context, compute.Env) {
 	return func(ctx context.Context, e compute.Env) {
 		if parent, name := region.SplitFabric(fabricName); name != "" {
-			runner := subject.Runner{Member: s.member(e.Tenant, parent, e.Fabric), Purge: purger.purge, BeforeSweep: purger.awaitPipelines,
-				RemovedMachines: purger.files.removedMachines, Log: e.Log}
+			var removed []string // other sets are asked only when there is a purge to confirm
+			purge := func(ctx context.Context, erasure fabric.Erasure) (done []string, waitsFor string, err error) {
+				if done, waitsFor, err = purger.purge(ctx, erasure); err == nil && len(done) > 0 {
+					removed, err = setPurger{s.directory.node}.removedMachines(ctx)
+				}
+				return done, waitsFor, err
+			}
+			runner := subject.Runner{Member: s.member(e.Tenant, parent, e.Fabric), Purge: purge, BeforeSweep: purger.awaitPipelines,
+				RemovedMachines: func() ([]string, error) { return removed, nil }, Log: e.Log}
 			runner.Run(ctx)
 		}
 	}

@@ -16,7 +16,7 @@ import (
 // PurgeRequest asks each machine to remove deleted data from its files. The machines of a location replicate a Pebble store through Raft,
 // so a deleted row lingers in their SSTables and logs. That is not acceptable when, for example, a person's data must be erased.
 type PurgeRequest struct {
-	Ranges []pebble.Range `json:"ranges"`
+	Ranges []pebble.Range `json:"ranges"` // if empty, the store and the log stay as they are
 	// Index is a Raft log index. No entry at or after it contains the deleted data.
 	Index uint64 `json:"index"`
 
@@ -118,7 +118,7 @@ func (s *state) purge(ctx context.Context, r PurgeRequest) error {
 	} else if damaged {
 		return fmt.Errorf("its data folder has files that were set aside: delete the folder %q", DamagedFolder)
 	}
-	if err := cfg.Host.PurgeFiles(v.stores.data, r); err != nil {
+	if err := cfg.Host.PurgeFiles(v.stores.data, r); err != nil || len(r.Ranges) == 0 {
 		return err
 	}
 	return v.replica.Purge(ctx, r.Index, r.Ranges...)

@@ -181,6 +181,7 @@ func TestLostSetsAreReplaced(t *testing.T) {
 	p.start("fra/b1")
 	p.insertEight("fra/b1", "o")
 	p.awaitLength("syd/a1", 16)
+	erasureShop{p}.await(`POST /regions/s1of2/erasures {"subject": "s1of2:nobody", "now": true}`, `"complete":true`, `"fra/set a"`, `"fra/set b"`)
 }
 
 func TestLastCopiesOutliveAReplacedSet(t *testing.T) {

@@ -1,0 +1,279 @@
+package node
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/selvedge-db/selvedge/api"
+	"github.com/selvedge-db/selvedge/api/regional"
+	"github.com/selvedge-db/selvedge/api/regionfeed"
+	"github.com/selvedge-db/selvedge/clock"
+	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/fabric/layout"
+	"github.com/selvedge-db/selvedge/internal/env"
+	"github.com/selvedge-db/selvedge/internal/rpc"
+	"github.com/selvedge-db/selvedge/node/machine"
+	"github.com/selvedge-db/selvedge/node/regioncall"
+	"github.com/selvedge-db/selvedge/replication/physical"
+	"github.com/selvedge-db/selvedge/store/kv/pebble"
+	"github.com/selvedge-db/selvedge/value"
+)
+
+// Any replica set may have a passive copy of a scope, a deleted one in its files, or salvage files. So a purge asks all of them.
+
+// A delegate makes these calls to its owner, and the owner to the other sets.
+const (
+	callPurgeCopies     = "purge.copies"           // scopePurge
+	callRemovedMachines = "purge.removed-machines" // nothing; their names
+)
+
+// parentVectorMethod asks a parent for its version vector, within one location.
+const parentVectorMethod = "parent-vector.1"
+
+// scopePurge asks for the purge of what the serving copy of a scope has deleted.
+type scopePurge struct {
+	Scope    scopeID
+	Spaces   []byte   // of package layout; empty for all
+	Subjects []string // to remove from salvage files
+
+	Position physical.Position // of the serving copy, after the deletions
+	Target   string            // of its move
+	Sets     []string          // those that the serving set knows
+}
+
+// request returns the purge of the copy with a number.
+func (r scopePurge) request(number uint32) machine.PurgeRequest {
+	request := r.salvageRequest()
+	if len(r.Spaces) == 0 {
+		request.Ranges = rangesOf(r.Scope.ID, number)
+	}
+	for _, space := range r.Spaces {
+		request.Ranges = append(request.Ranges, prefixRange(append(layout.Prefix(number), space)))
+	}
+	if len(r.Sets) > 0 {
+		request.Ranges = append(request.Ranges, prefixRange(append(layout.Prefix(number), layout.Redo)), prefixRange([]byte(physical.StateSpace)))
+	}
+	return request
+}
+
+func (r scopePurge) salvageRequest() machine.PurgeRequest {
+	return machine.PurgeRequest{FabricID: r.Scope.ID, Region: refOf(r.Scope.Tenant, r.Scope.Name).Region, Subjects: r.Subjects}
+}
+
+// purgeScope purges all copies of a scope that this machine runs, and further ranges of this set's store.
+func purgeScope(ctx context.Context, h *hosted, r scopePurge, further ...pebble.Range) (err error) {
+	r.Scope = h.reg.scopeID()
+	if r.Sets, err = runOnOwner(ctx, h.node, callPurgeCopies, r, setPurger{h.node}.purgeOthers); err != nil {
+		return err
+	}
+	request := r.request(h.reg.Number)
+	request.Ranges = append(request.Ranges, further...)
+	_, err = h.purger.files.run(ctx, request)
+	return err
+}
+
+// runOnOwner calls a handler of setPurger.handleFollowerCalls on the owner of this set.
+func runOnOwner[Request, Reply any](ctx context.Context, n *Node, method string, request Request, handler func(context.Context, Request) (Reply, error)) (reply Reply, err error) {
+	if n.shared.follower == nil {
+		return handler(ctx, request)
+	}
+	body, _ := json.Marshal(request) // it always encodes
+	if body, err = n.shared.follower.Owner.Call(ctx, method, body); err == nil {
+		body, err = regioncall.DecodeReply(body)
+	}
+	if err == nil {
+		err = json.Unmarshal(body, &reply)
+	}
+	return reply, err
+}
+
+// gatherFromSets calls a handler on the owner of each set, or on the only machine. It fails unless all succeed.
+func gatherFromSets[Request, Reply any](ctx context.Context, n *Node, method string, request Request, handler func(context.Context, Request) (Reply, error)) ([]Reply, error) {
+	if !n.sets.hasOthers() {
+		reply, err := handler(ctx, request)
+		return []Reply{reply}, err
+	}
+	replies, errs := regionfeed.Each(n.regions.setCatalog().names(), func(set string) (Reply, error) {
+		if set == n.sets.name {
+			return handler(ctx, request)
+		}
+		return callSet[Reply](ctx, n.sets, set, method, request)
+	})
+	return replies, cmp.Or(errs...)
+}
+
+// setPurger is the part of a purge that concerns other sets.
+type setPurger struct{ node *Node }
+
+func (p setPurger) files() filePurger {
+	return newFilePurger(p.node.db, p.node.cfg.Data, &p.node.shared, p.node.log)
+}
+
+func (p setPurger) handleFollowerCalls(conn *rpc.Conn) {
+	handleSetCall(conn, callPurgeCopies, p.purgeOthers)
+	handleSetCall(conn, callRemovedMachines, p.removedInLocation)
+}
+
+func (p setPurger) handleCalls(conn *rpc.Conn) {
+	handleSetCall(conn, callPurgeCopies, func(ctx context.Context, r scopePurge) (any, error) {
+		if err := p.purgeCopy(ctx, r); err != nil {
+			return nil, api.Fail(api.Overloaded, "set %s: %v", p.node.sets.name, err)
+		}
+		return nil, nil
+	})
+	handleSetCall(conn, callRemovedMachines, p.removedInSet)
+	droppedStore(p).handleCalls(conn)
+}
+
+// silentSet says which set a purge would wait for, or returns "".
+func (p setPurger) silentSet() string {
+	m := p.files().machine
+	for _, set := range p.node.regions.setCatalog().names() {
+		if m != nil && set != p.node.cfg.Machine.setName() && !m.Sets().IsUp(set) {
+			return fmt.Sprintf("set %s of location %s does not answer: start it, or replace it and destroy its data", set, p.node.cfg.Location.Name)
+		}
+	}
+	return ""
+}
+
+// purgeOthers runs on the serving set. It has the others purge their files, deletes the redo log so far, and returns the names of all sets.
+func (p setPurger) purgeOthers(ctx context.Context, r scopePurge) ([]string, error) {
+	s := p.node.sets
+	if r.Sets = p.node.regions.setCatalog().names(); s == nil || len(r.Sets) == 0 && !s.isFurther() {
+		return nil, nil
+	}
+	if reason := p.silentSet(); reason != "" { // the others would compact at each attempt
+		return nil, api.Fail(api.Overloaded, "%s", reason)
+	}
+	h, err := s.find(r.Scope)
+	if err != nil {
+		return nil, err
+	}
+	if !slices.Contains(r.Sets, s.name) {
+		return nil, api.Fail(api.Overloaded, "the directory does not list set %s", s.name)
+	}
+	c := s.copies.Copy(h.reg.Number)
+	status := c.Status()
+	r.Position, r.Target = status.Position, status.Target
+	_, errs := callSets[any](ctx, s, s.otherNames(), callPurgeCopies, r)
+	if err := cmp.Or(errs...); err != nil {
+		return nil, err
+	}
+	return r.Sets, c.TrimBefore(r.Position.Offset)
+}
+
+// purgeCopy runs on a set that does not serve the scope.
+func (p setPurger) purgeCopy(ctx context.Context, r scopePurge) error {
+	n := p.node
+	if sets := n.regions.setCatalog().names(); !slices.Equal(sets, r.Sets) {
+		return fmt.Errorf("its directory has the sets %v, not %v", sets, r.Sets)
+	}
+	if unsent, _, err := firstUnsent(n.db, r.Scope.ID); err != nil || unsent != nil && len(r.Subjects) > 0 {
+		return cmp.Or(err, fmt.Errorf("it has transactions of an earlier incarnation: move %s there, so that they are committed again", r.Scope.Name))
+	}
+	passive, err := p.awaitDeletions(ctx, r)
+	if err != nil {
+		return err
+	}
+	request := r.salvageRequest()
+	if passive != nil {
+		request = r.request(passive.reg.Number)
+		// The last Raft entry is kept, and a pull can have a write together with its deletion. So another entry must follow.
+		batch := n.db.NewBatch()
+		batch.Delete([]byte(departedPrefix))
+		if err := n.registry.apply(batch); err != nil {
+			return err
+		}
+	}
+	return p.files().runAndUnlist(ctx, request)
+}
+
+// awaitDeletions waits until this set has no copy of the scope, or returns one that has applied the deletions.
+func (p setPurger) awaitDeletions(ctx context.Context, r scopePurge) (*passiveCopy, error) {
+	n := p.node
+	ctx, cancel := context.WithTimeout(ctx, 2*passiveLease)
+	defer cancel()
+	if passive := n.sets.passive(r.Scope.name()); passive != nil && r.Target != n.sets.name {
+		passive.neededUntil.Store(0) // the lease of a cancelled move
+	}
+	for began := n.env.Clock.Monotonic(); ; {
+		if _, registered, err := n.registry.fabric(r.Scope.ID); err != nil || !registered { // a deleted copy is listed as departed by then
+			return nil, err
+		}
+		if passive := n.sets.passive(r.Scope.name()); passive != nil && passive.reg.ID == r.Scope.ID &&
+			passive.copy.Status().HasOnlyStateFrom(r.Position, time.Duration(passive.verifiedAt.Load()) > began) {
+			return passive, nil
+		}
+		if env.Sleep(ctx, n.env.Clock, copyPollInterval) != nil {
+			return nil, fmt.Errorf("its copy of %s is neither current nor deleted yet", r.Scope.Name)
+		}
+	}
+}
+
+// formerSetKey is in the directory for each name of a removed or replaced set. No store of a set could keep that, as each can be lost.
+func formerSetKey(location, set string) string { return location + ":former:" + set }
+
+func recordFormerSet(location, set string) fabric.Write {
+	return fabric.NewWrite(fabric.Upsert, locationsCollection, formerSetKey(location, set), value.Object())
+}
+
+// removedInSet returns the former machines of this set, and the former sets in its directory.
+func (p setPurger) removedInSet(context.Context, struct{}) ([]string, error) {
+	n := p.node
+	ids, err := keySuffixes(n.db, removedMachinePrefix)
+	if err != nil {
+		return nil, err
+	}
+	names := machine.RemovedNames(p.files().machine, ids)
+	if n.sets.isFurther() {
+		for i, name := range names {
+			names[i] = n.sets.name + "/" + name
+		}
+	}
+	return inView(n.regions.system.Load().fabric, func(v *fabric.View) ([]string, error) {
+		prefix := formerSetKey(n.cfg.Location.Name, "")
+		err := v.Each(locationsCollection, prefix, false, func(d fabric.Document) bool {
+			set, isFormer := strings.CutPrefix(d.Key, prefix)
+			if isFormer {
+				names = append(names, "set "+set)
+			}
+			return isFormer
+		})
+		return names, err
+	})
+}
+
+func (p setPurger) removedInLocation(ctx context.Context, none struct{}) ([]string, error) {
+	lists, err := gatherFromSets(ctx, p.node, callRemovedMachines, none, p.removedInSet)
+	return slices.Compact(slices.Sorted(slices.Values(slices.Concat(lists...)))), err
+}
+
+// removedMachines returns the names of the location's former machines and sets.
+func (p setPurger) removedMachines(ctx context.Context) ([]string, error) {
+	return runOnOwner(ctx, p.node, callRemovedMachines, struct{}{}, p.removedInLocation)
+}
+
+// awaitCurrent waits for a passive copy of the parent. One that lags could lack a query, pipeline or filter that has read the region.
+func (p parentPurger) awaitCurrent(ctx context.Context) error {
+	n, parent := p.region.node, p.region.parent.resolve()
+	if parent == nil || n.routes.OtherSet(parent.reg.route()) == "" {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, viewsTimeout)
+	defer cancel()
+	var seen clock.Vector
+	reply, err := n.regions.CallAt(ctx, n.cfg.Location.Name, parent.reg.ref(), parentVectorMethod, nil)
+	if err = cmp.Or(err, json.Unmarshal(reply, &seen)); err != nil {
+		return err
+	}
+	return parent.fabric.Await(ctx, seen)
+}
+
+func serveParentVector(_ context.Context, in regional.Inbound) ([]byte, error) {
+	return json.Marshal(in.Fabric.Seen())
+}
