@@ -11,6 +11,7 @@ test('the machines of a location are shown with their states', async ({ page, op
   const table = page.getByTestId('system-machines')
   for (const state of ['drained', 'owner', 'follower']) await table.getByText(state, { exact: true }).waitFor()
   assert.deepEqual(await table.getByRole('rowheader').allTextContents(), ['a', 'b', 'c'])
+  assert.equal(await page.getByRole('region', { name: 'Replica sets' }).count(), 0)
   await axe()
   await open('planet?location=fra')
   await page.getByTestId('planet-machines').getByText('drained').waitFor()

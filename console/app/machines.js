@@ -12,6 +12,16 @@ export function machineSummary(machines) {
   return down === 0 ? 'All machines are up.' : `${down} of ${machines.length} machines ${down === 1 ? 'is' : 'are'} down.`
 }
 
+/**
+ * Returns the terms of a list of machines. Those of several replica sets are counted by state, because they are many and may share names.
+ * @param {{name: string, state: string, set?: string}[]} machines
+ */
+export function machineTerms(machines) {
+  if (!machines[0]?.set) return machines.flatMap((m) => [h('dt', null, visible(m.name)), h('dd', null, machineBadge(m))])
+  return [...new Set(machines.map((m) => m.state))].sort()
+    .flatMap((state) => [h('dt', null, machineBadge({ state })), h('dd', null, count(machines.filter((m) => m.state === state).length))])
+}
+
 const shownFabrics = 3
 
 // fabricSummary keeps the row of a machine short, however many fabrics it runs.

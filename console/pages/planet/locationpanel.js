@@ -3,7 +3,7 @@
 
 import { h } from '../../app/dom.js'
 import { aborted } from '../../app/api.js'
-import { machineBadge } from '../../app/machines.js'
+import { machineTerms } from '../../app/machines.js'
 import { ago, bytes, count, ms, visible } from '../../app/text.js'
 import { around } from './bend.js'
 import { badgeOfLink } from './linkpanel.js'
@@ -264,7 +264,7 @@ export class LocationPanel {
     this.main.put('Memory', bytes(self.memoryBytes))
     const machines = self.machines ?? []
     show(this.machineSection, machines.length > 0)
-    this.machines.replaceChildren(...machines.flatMap((one) => [h('dt', null, visible(one.name)), h('dd', null, machineBadge(one))]))
+    this.machines.replaceChildren(...machineTerms(machines))
     const s = self.storage ?? {}
     this.storage.put('Tables on disk', bytes(s.diskBytes))
     this.storage.put('Free', bytes(s.freeBytes))

@@ -5,11 +5,19 @@ import { h, replace } from '../../app/dom.js'
 import { fabricSummary, machineBadge, machineSummary } from '../../app/machines.js'
 import { busy, failure } from '../../app/states.js'
 import { ago, bytes, count, ms, short, time, visible } from '../../app/text.js'
+import { SetsView } from './sets.js'
 
 const everyMs = 2000
 
 export function healthTab(panel, { source, context, signal }) {
   const state = { timer: 0, stop: new AbortController(), version: null }
+  const [above, below] = [h('div', { class: 'system-part' }), h('div', { class: 'system-part' })]
+  const sets = new SetsView()
+  replace(panel, above, sets.node, below)
+  const fill = (first, ...rest) => {
+    replace(above, first)
+    replace(below, rest)
+  }
   const show = async () => {
     clearTimeout(state.timer)
     const stop = AbortSignal.any([state.stop.signal, signal])
@@ -20,10 +28,14 @@ export function healthTab(panel, { source, context, signal }) {
         state.version ?? api.call('GET', '/version', { signal: stop, timeout: 10_000 }),
       ])
       state.version = version
-      if (!stop.aborted && !inUse(panel)) replace(panel, ...overview(self, version, source, context.fabric))
+      if (stop.aborted) return
+      if (!inUse(above) && !inUse(below)) fill(...overview(self, version, source, context.fabric))
+      if (showsSets(self)) await sets.load(api, stop, true)
+      else sets.hide()
     } catch (error) {
       if (stop.aborted || aborted(error)) return
-      replace(panel, failure(error, show))
+      fill(failure(error, restart))
+      await sets.load(source.api, stop, false) // the set of this fabric may be down
     }
     if (!stop.aborted) state.timer = setTimeout(show, everyMs)
   }
@@ -31,7 +43,8 @@ export function healthTab(panel, { source, context, signal }) {
     state.stop.abort()
     state.stop = new AbortController()
     state.version = null
-    replace(panel, busy('Connecting to the location'))
+    sets.hide()
+    fill(busy('Connecting to the location'))
     show()
   }
   const end = source.on('location', restart)
@@ -42,6 +55,9 @@ export function healthTab(panel, { source, context, signal }) {
     state.stop.abort()
   }
 }
+
+// A machine names its set only if there are several, and its fabrics only to the root of the planet.
+const showsSets = (self) => self.machines?.some((m) => m.set && m.fabrics)
 
 // inUse tells whether somebody selects or scrolls what would be made anew.
 function inUse(panel) {
@@ -63,6 +79,9 @@ const kv = (...pairs) => h('dl', { class: 'kv' }, ...pairs.filter(Boolean).flatM
 // advice says what to do about a reason for which a location takes no requests or no writes.
 export function advice(reason) {
   const words = reason.toLowerCase()
+  if (/^set \S+ does not answer/.test(words)) return 'The other replica sets keep serving their fabrics.'
+  if (/passive copy/.test(words)) return 'Check the network between the machines. The copy then catches up automatically.'
+  if (/cannot span sets/.test(words)) return 'Larger disks help too, but a further replica set does not.'
   if (/certificate/.test(words)) return 'The location takes the new files by itself, without a restart.'
   if (/clock|time/.test(words)) return 'Set the clock of the machine, for example with NTP. Writes then resume automatically.'
   if (/disk|space|storage/.test(words)) return 'Free disk space, or lower limits.disk-reserve. Writes then resume automatically.'
@@ -127,7 +146,11 @@ function machines(self) {
   const head = ['Machine', 'State', 'Version', 'Entries behind', 'Free disk'].map((t, i) => h('th', { scope: 'col', class: i > 2 ? 'right' : null }, t))
   const placed = self.machines.every((m) => m.fabrics) // only the root of the planet gets them
   if (placed) head.push(h('th', { scope: 'col', class: 'right' }, 'Processor'), h('th', { scope: 'col' }, 'Fabrics'))
+  const withSets = showsSets(self)
+  if (withSets) head.unshift(h('th', { scope: 'col' }, 'Set'))
+  const figures = self.machines[0].set ? 'Storage and memory above are the sums of the owners' : 'The figures above are those of the owner'
   const rows = self.machines.map((m) => h('tr', {},
+    withSets ? h('td', {}, visible(m.set)) : null,
     h('th', { scope: 'row' }, visible(m.name)),
     h('td', {}, machineBadge(m), ' ', h('span', { class: 'muted' }, m.state === 'drained' ? '' : visible(m.detail))),
     h('td', {}, visible(m.version || '–')),
@@ -136,7 +159,7 @@ function machines(self) {
     placed ? h('td', { class: 'right' }, m.state === 'down' ? '–' : `${Math.round(100 * m.busy)} %`) : null,
     placed ? h('td', {}, fabricSummary(m.fabrics)) : null))
   return card('Machines',
-    h('p', { class: 'muted' }, machineSummary(self.machines), ' The figures above are those of the owner; the others keep a copy, answer reads and can run fabrics.'),
+    h('p', { class: 'muted' }, machineSummary(self.machines), ` ${figures}; the others keep a copy, answer reads and can run fabrics.`),
     h('div', { class: 'system-scroll', role: 'region', tabindex: 0, aria: { label: 'Table of machines' } },
       h('table', { class: 'system-table', data: { testid: 'system-machines' } }, h('thead', {}, h('tr', {}, ...head)), h('tbody', {}, ...rows))))
 }
