@@ -1,6 +1,7 @@
 # One location on three machines, which keeps serving when one of them fails. Each cluster gets this file with another
 # name, other coordinates and another address for the mesh. Change the lines with CHANGE, then: kubectl apply -f FILE
 # When all three pods are ready, change the line with AFTERWARDS and apply the file again.
+# kubernetes-set.yaml adds further replica sets, and only they need a change of the line with SETS.
 apiVersion: v1
 kind: Secret
 metadata: {name: selvedge}
@@ -24,7 +25,7 @@ data:
   SELVEDGE_DATA: /var/lib/selvedge/data
   SELVEDGE_HTTP_LISTEN: 0.0.0.0:8400
   SELVEDGE_HTTP_FALLBACK_URL: http://selvedge.default.svc:8400 # CHANGE default to the namespace; add SELVEDGE_HTTP_URL for clients outside the cluster
-  SELVEDGE_HTTP_HOSTS: selvedge,selvedge.default,selvedge.default.svc,selvedge.default.svc.cluster.local # CHANGE default to the namespace
+  SELVEDGE_HTTP_HOSTS: selvedge,selvedge.default,selvedge.default.svc,selvedge.default.svc.cluster.local,selvedge-a.default.svc # CHANGE default to the namespace
   SELVEDGE_MESH_LISTEN: 0.0.0.0:8500
   SELVEDGE_MESH_ADVERTISE: fra.example.org:8500 # CHANGE: the address of the service selvedge-mesh, as other clusters reach it
   SELVEDGE_MESH_CREATE: "true" # CHANGE: at all locations but the first, SELVEDGE_MESH_JOIN: fra.example.org:8500 instead
@@ -71,10 +72,18 @@ spec:
   selector:
     matchLabels: {app.kubernetes.io/name: selvedge}
 ---
-# For clients in this cluster.
+# For clients in this cluster. Pods of an earlier version of this file lack the label part-of, so it is not the default selector.
 apiVersion: v1
 kind: Service
 metadata: {name: selvedge}
+spec:
+  selector: {app.kubernetes.io/name: selvedge} # SETS: part-of instead of name, once all pods have that label
+  ports: [{name: http, port: 8400, targetPort: http}]
+---
+# For Prometheus, which needs one address for each replica set.
+apiVersion: v1
+kind: Service
+metadata: {name: selvedge-a}
 spec:
   selector: {app.kubernetes.io/name: selvedge}
   ports: [{name: http, port: 8400, targetPort: http}]
@@ -103,7 +112,7 @@ spec:
     matchLabels: {app.kubernetes.io/name: selvedge}
   template:
     metadata:
-      labels: {app.kubernetes.io/name: selvedge}
+      labels: {app.kubernetes.io/name: selvedge, app.kubernetes.io/part-of: selvedge}
     spec:
       automountServiceAccountToken: false
       enableServiceLinks: false # its variables begin with SELVEDGE_, like the settings

@@ -2,6 +2,7 @@ package main
 
 import (
 	"encoding/json"
+	"maps"
 	"os"
 	"strings"
 	"testing"
@@ -48,7 +49,7 @@ type manifest struct {
 // TestKubernetes checks that the references between the objects of each manifest resolve.
 func TestKubernetes(t *testing.T) {
 	t.Parallel()
-	for file, services := range map[string]int{"kubernetes.yaml": 2, "kubernetes-machines.yaml": 3} {
+	for file, services := range map[string]int{"kubernetes.yaml": 2, "kubernetes-machines.yaml": 4, "kubernetes-set.yaml": 3} {
 		t.Run(file, func(t *testing.T) { checkReferences(t, file, services) })
 	}
 }
@@ -56,8 +57,14 @@ func TestKubernetes(t *testing.T) {
 // Only evictions may restart the machines, because only they respect the disruption budget.
 func TestRolloutKeepsTheMajority(t *testing.T) {
 	t.Parallel()
+	for _, file := range []string{"kubernetes-machines.yaml", "kubernetes-set.yaml"} {
+		t.Run(file, func(t *testing.T) { checkRollout(t, file) })
+	}
+}
+
+func checkRollout(t *testing.T, file string) {
 	byKind := map[string]manifest{}
-	for _, m := range readManifests(t, "kubernetes-machines.yaml") {
+	for _, m := range readManifests(t, file) {
 		byKind[m.Kind] = m
 	}
 	set, budget := byKind["StatefulSet"].Spec, byKind["PodDisruptionBudget"].Spec
@@ -71,12 +78,67 @@ func TestRolloutKeepsTheMajority(t *testing.T) {
 	}
 }
 
-func readManifests(t *testing.T, file string) (all []manifest) {
+// A StatefulSet's selector is immutable, and running pods keep their labels until they are evicted.
+func TestSelectorsAreThoseOfTheRelease(t *testing.T) {
+	t.Parallel()
+	for _, m := range append(readManifests(t, "kubernetes.yaml"), readManifests(t, "kubernetes-machines.yaml")...) {
+		if m.Spec.Selector != nil && !maps.Equal(selectorOf(t, m), map[string]string{"app.kubernetes.io/name": "selvedge"}) {
+			t.Errorf("%s %s selects by %s", m.Kind, m.Metadata.Name, m.Spec.Selector)
+		}
+	}
+}
+
+// A pod under two budgets cannot be evicted, and the mesh and Prometheus must reach the set that they ask for.
+func TestOnlyTheClientServiceSpansSets(t *testing.T) {
+	t.Parallel()
+	sets := map[string][]manifest{
+		"a": readManifests(t, "kubernetes-machines.yaml", "name: selvedge} # SETS", "part-of: selvedge} #"),
+		"b": readManifests(t, "kubernetes-set.yaml"),
+		"c": readManifests(t, "kubernetes-set.yaml", "selvedge-b", "selvedge-c", `"b"`, `"c"`),
+	}
+	seen := map[string]bool{}
+	for set, objects := range sets {
+		for _, m := range objects {
+			name := m.Kind + " " + m.Metadata.Name
+			if seen[name] {
+				t.Errorf("two sets have the %s", name)
+			}
+			seen[name] = true
+			if m.Spec.Selector == nil {
+				continue
+			}
+			for other, theirs := range sets {
+				labels, selects := theirs[len(theirs)-1].Spec.Template.Metadata.Labels, true
+				for key, value := range selectorOf(t, m) {
+					selects = selects && labels[key] == value
+				}
+				if selects != (other == set || name == "Service selvedge") {
+					t.Errorf("%s selects the pods of set %s: %t", name, other, selects)
+				}
+			}
+		}
+	}
+}
+
+func selectorOf(t *testing.T, m manifest) map[string]string {
+	var selector struct{ MatchLabels map[string]string }
+	var target any = &selector
+	if m.Kind == "Service" {
+		target = &selector.MatchLabels
+	}
+	if err := json.Unmarshal(m.Spec.Selector, target); err != nil {
+		t.Fatal(err)
+	}
+	return selector.MatchLabels
+}
+
+// readManifests takes edits as pairs of an old and a new text.
+func readManifests(t *testing.T, file string, edits ...string) (all []manifest) {
 	text, err := os.ReadFile(file)
 	if err != nil {
 		t.Fatal(err)
 	}
-	for part := range strings.SplitSeq(string(text), "\n---\n") {
+	for part := range strings.SplitSeq(strings.NewReplacer(edits...).Replace(string(text)), "\n---\n") {
 		var m manifest
 		fields, err := yaml.Parser().Unmarshal([]byte(part))
 		if err != nil {
@@ -97,7 +159,8 @@ func readManifests(t *testing.T, file string) (all []manifest) {
 func checkReferences(t *testing.T, file string, wantServices int) {
 	var set manifest
 	var services []manifest
-	names := map[string]bool{}
+	shares := file == "kubernetes-set.yaml"
+	names := map[string]bool{"Secret selvedge": shares, "ConfigMap selvedge": shares}
 	for _, m := range readManifests(t, file) {
 		names[m.Kind+" "+m.Metadata.Name] = true
 		switch m.Kind {

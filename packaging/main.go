@@ -81,7 +81,7 @@ func run(ctx context.Context, out, platforms, binary string, debOnly bool) error
 			return fmt.Errorf("%s/%s: %w", t.os, t.arch, err)
 		}
 	}
-	for _, name := range []string{"kubernetes.yaml", "kubernetes-machines.yaml"} {
+	for _, name := range []string{"kubernetes.yaml", "kubernetes-machines.yaml", "kubernetes-set.yaml"} {
 		if err := copyFile(name, filepath.Join(out, "selvedge_"+r.version+"_"+name), 0o644); err != nil {
 			return err
 		}
