@@ -212,7 +212,7 @@ const (
 // Catalogue returns every row, in the order of the documentation. The copy belongs to the caller. In the texts, "planet" means all
 // locations of an installation, and C8QL is the query language, a dialect of ArangoDB's AQL.
 func Catalogue() []Row {
-	out := append(append(dataRows(), queryRows()...), regionRows()...)
+	out := append(append(append(dataRows(), readOnlyRows()...), queryRows()...), regionRows()...)
 	return append(append(append(append(out, sessionRows()...), graphRows()...), tenantRows()...), fileRows()...)
 }
 
@@ -282,9 +282,16 @@ func dataRows() []Row {
 		{UpgradeNeeded, 409, 30021, "a location runs an older version", "Upgrade every location of the fabric and wait until all are up. Then repeat the request.", 0},
 		{NotRaised, 409, 30041, "an increasing field is not raised", "`present` holds the current value. Write a greater value, or leave the field out.", 0},
 		{Sealed, 409, 30042, "the field is sealed", "`present` holds the value currently in effect. GET /document/C/KEY/seal shows whether it is final.", 0},
-		{DerivedRows, 400, 30064, "the rows of a materialized query cannot be written", "Write to the collections that the query reads, and the rows are updated automatically. GET /collection/NAME shows the query.", 0},
 		{PromisePending, 503, 30043, "the declaration is not known everywhere yet", "Repeat the request when every location has been reached.", 1},
 		{Internal, 500, 4, "internal error", "This is a failure in the database itself. The log of the location has the cause under the request id; please report it.", 0},
+	}
+}
+
+// readOnlyRows are the errors of collections that take no writes.
+func readOnlyRows() []Row {
+	return []Row{
+		{DerivedRows, 400, 30064, "the rows of a materialized query cannot be written", "Write to the collections that the query reads, and the rows are updated automatically. GET /collection/NAME shows the query.", 0},
+		{CollectionReadOnly, 409, 30190, "the collection is read-only", "If the collection was copied, write to the copy. Otherwise run selvedge collection read-only NAME --off.", 0},
 	}
 }
 
@@ -339,7 +346,6 @@ func queryRows() []Row {
 // sessionRows are the errors of state that lasts across requests, such as cursors and subscriptions, and of pipelines, functions and tenants.
 func sessionRows() []Row {
 	return []Row{
-		{CollectionReadOnly, 409, 30190, "the collection is read-only", "If the collection was copied, write to the copy. Otherwise run selvedge collection read-only NAME --off.", 0},
 		{CursorNotFound, 404, 1600, "cursor not found", "The cursor was read to its end, has expired, or belongs to another user, fabric or location. Run the query again; `ttl` keeps cursors longer.", 0},
 		{CursorBusy, 409, 1601, "cursor is busy", "Another request is reading the cursor. Try again when that request has finished.", 1},
 		{TooManyOpen, 429, 30013, "too many are open", "Close some of what the message names: read or delete cursors, commit or abort transactions, fetch or delete jobs.", 1},
