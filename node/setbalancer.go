@@ -90,6 +90,9 @@ func balanceInput(reports []*setReport, isPostponed func(*setReport, *web_.SetSc
 		if r.Up {
 			set.FreeBytes, set.DiskBytes, set.Utilization, set.Cores = r.FreeBytes, r.DiskBytes, r.Busy, r.Cores
 		}
+		if r.SharesDisk {
+			set.FreeBytes = set.DiskBytes
+		}
 		for i := range r.Scopes {
 			s := &r.Scopes[i]
 			id := scopeKey(s.Tenant, s.Fabric)
@@ -112,6 +115,7 @@ func balanceInput(reports []*setReport, isPostponed func(*setReport, *web_.SetSc
 // addLoad gives this set's report what the balancer needs.
 func (r *setReport) addLoad(n *Node) {
 	r.Cores, r.Work, r.InUse = float64(usableCores()), map[string]float64{}, map[string]bool{}
+	r.SharesDisk = n.shared.isDev()
 	for _, h := range n.all() {
 		id := scopeKey(h.reg.Tenant, h.reg.Name)
 		if work, measured := n.delegator.balancer.work.Load(h.reg.ID); measured && !n.shared.isDev() { // the sets of dev share their processors

@@ -38,6 +38,8 @@ type setReport struct {
 	Cores float64
 	Work  map[string]float64 // by scopeKey, like the next
 	InUse map[string]bool
+	// SharesDisk says that all sets are on one disk, which a move leaves as full as it was.
+	SharesDisk bool
 
 	Reasons     []string // of its health
 	Storage     api.Storage

@@ -95,6 +95,9 @@ func (m *machineCommands) machineOrSet(count int) cobra.PositionalArgs {
 		if m.cancel && (!wholeSet || m.force) {
 			return usagef("--cancel needs FABRIC and --set with the target of the move, and takes neither a machine nor --force")
 		}
+		if wholeSet && cmd.Flags().Changed("timeout") {
+			return usagef("--timeout is for a machine, not for a whole set: leave it out, and interrupt the command to stop waiting")
+		}
 		if wholeSet {
 			return nil
 		}

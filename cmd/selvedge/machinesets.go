@@ -15,7 +15,7 @@ import (
 type setCommands struct{ *machineCommands }
 
 func setsOf(m client.Machines) client.Sets {
-	return client.Sets{Client: m.Client, HandoverTimeout: m.HandoverTimeout}
+	return client.Sets{Client: m.Client}
 }
 
 func (s setCommands) listCommand() *cobra.Command {
@@ -117,7 +117,7 @@ func (s setCommands) rebalance(ctx context.Context, machines client.Machines, _ 
 	}
 	return s.app.print(moves, func(w io.Writer) {
 		if len(moves) == 0 {
-			fmt.Fprintln(w, "nothing to move: the sets are even, or their fabrics are in use or fit nowhere else")
+			fmt.Fprintln(w, "nothing to move: the sets are even, or their fabrics are in use or would fill another disk beyond 80%")
 			return
 		}
 		t := &table{head: []string{"FABRIC", "FROM", "TO", "SIZE", "REASON"}}

@@ -27,12 +27,13 @@ func TestSetCommands(t *testing.T) {
 	l.command(t, "machine", "list").want(t, exitDone, "SET")
 	l.command(t, "machine", "remove", "--set", "b").want(t, exitFailed, "selvedge dev")
 	l.command(t, "machine", "add", "--set", "b").want(t, exitDone, "in service")
-	l.command(t, "machine", "rebalance", "--dry-run").want(t, exitDone) // the plan depends on how full the host's disk is
+	l.command(t, "machine", "rebalance", "--dry-run").want(t, exitDone, "/shop", "count")
 	l.command(t, "machine", "move", "shop", "--set", "b", "--cancel").want(t, exitDone, "is not moving")
 	l.command(t, "machine", "rebalance").want(t, exitDone)
 	l.command(t, "machine", "rebalance", "--dry-run").want(t, exitDone, "nothing to move")
 	l.command(t, "machine", "move", "shop", "--set", "b").want(t, exitDone, "set b serves shop")
 	l.command(t, "machine", "move", "shop", "--set", "b", "--cancel").want(t, exitFailed, "past its handover")
 	l.command(t, "machine", "move", "shop", "--cancel").want(t, exitUsage, "--set")
+	l.command(t, "machine", "drain", "--set", "b", "--timeout", "1s").want(t, exitUsage, "--timeout")
 	l.command(t, "machine", "drain").want(t, exitUsage)
 }
