@@ -16,7 +16,7 @@ import (
 const DefaultShards = 16
 
 const (
-	checkpointMember = "unfinishedCopy"
+	checkpointMember = "unfinishedCopy" // the server reads it too, and refuses erasures in the shards of the source
 	// checkpointEvery is long because a checkpoint is a change of the schema in every shard.
 	checkpointEvery = 5 * time.Second
 )

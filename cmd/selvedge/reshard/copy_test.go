@@ -21,7 +21,7 @@ func TestOneLocation(t *testing.T) {
 	l.send(`POST /collection {"name":"first","placement":{"shardBy":"_key","shards":2}}`)
 	l.runAll(map[string]func(location){"definition": copiesDefinition, "key-values": copiesKeyValues, "resume": resumes, "expired token": survivesExpiredToken,
 		"other writers": noticesOtherWriters, "rows": refusesRows, "collections": refusesCollections, "rights": checksRights, "interruption": undoesReadOnly,
-		"write paths": refusesAllWrites, "erasure": erasesAndExpires})
+		"write paths": refusesAllWrites, "erasure": erasesAndExpires, "stalled command": survivesStalledCommand})
 }
 
 func copiesDefinition(l location) {
@@ -85,6 +85,18 @@ func resumes(l location) {
 	l.send(`POST /collection {"name":"r2","placement":{"shardBy":"_key","shards":2}}`) // as after a kill before the first checkpoint
 	o := options("r", "_key")
 	l.before("GET /export/r?", func() { l.finish(o) }).refused(o, "taken over")
+}
+
+func survivesStalledCommand(l location) {
+	l.send(`POST /collection {"name":"stall"}`, `POST /document/stall {"_key":"a"}`, `POST /collection {"name":"late"}`, `POST /document/late {"_key":"a"}`)
+	o := options("stall", "_key")
+	l.start(o)
+	l.send(`PATCH /document/stall/a {"n":1}`)
+	l.before("DELETE /document/stall2", func() { l.finish(o) }).refused(o, "taken over")
+	l.expect(`GET /document/stall2/a`, `"n":1`)
+
+	o = options("late", "_key")
+	l.before("POST /document/late2", func() { l.send(`DELETE /document/late/a`); l.finish(o) }).refused(o, "belong in late2: [a]")
 }
 
 func survivesExpiredToken(l location) {

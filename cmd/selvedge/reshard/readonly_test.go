@@ -58,8 +58,10 @@ func erasesAndExpires(l location) {
 	l.expect(`POST /document/people {}`, readOnlyText)
 	l.expect(`PUT /collection/people/truncate`, readOnlyText)
 	shard, _, _ := strings.Cut(row.Key, ":")
-	l.send(fmt.Sprintf(`POST /regions/%s/erasures {"subject":%q}`, shard, row.Key))
+	erase := fmt.Sprintf(`POST /regions/%s/erasures {"subject":%q}`, shard, row.Key)
+	l.expect(erase, "is being copied to people2")
 	l.await(`GET /streams/people:events/messages?after=earliest`, `"type":"expire"`)
-	l.await(`GET /collection/people/count`, `"count":0`)
 	l.finish(o)
+	l.send(erase)
+	l.await(`GET /collection/people/count`, `"count":0`)
 }

@@ -2,8 +2,10 @@ package reshard
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"net/http"
 	"slices"
@@ -22,6 +24,7 @@ const (
 type row struct {
 	key       string // without the shard
 	storedKey string
+	rev       string
 	text      json.RawMessage // with key as its _key, and without _id and _rev
 	placeable bool            // its shard field is a string or a number
 }
@@ -43,7 +46,8 @@ func (c *copier) parse(collection string, document json.RawMessage) (r row, err 
 		return r, err
 	}
 	r.key = c.bareKey(collection, r.storedKey)
-	members["_key"], _ = json.Marshal(r.key) // a string always encodes
+	members["_key"], _ = json.Marshal(r.key)    // a string always encodes
+	_ = json.Unmarshal(members["_rev"], &r.rev) // an export has none
 	delete(members, "_id")
 	delete(members, "_rev")
 	field := members[c.placement.ShardBy]
@@ -128,11 +132,11 @@ func (c *copier) copyKeys(ctx context.Context, keys []string) error {
 
 // replace removes rows and inserts them again, because an update can neither change the shard field nor lower a maximum.
 func (c *copier) replace(ctx context.Context, differences []difference) error {
-	var outdated []string
+	var outdated []client.Meta
 	var current []row
 	for _, d := range differences {
 		if d.target.text != nil {
-			outdated = append(outdated, d.target.storedKey)
+			outdated = append(outdated, client.Meta{Key: d.target.storedKey, Rev: d.target.rev})
 		}
 		if d.source.text != nil {
 			current = append(current, d.source)
@@ -146,17 +150,18 @@ func (c *copier) replace(ctx context.Context, differences []difference) error {
 	})
 }
 
-func (c *copier) remove(ctx context.Context, storedKeys []string) error {
-	if len(storedKeys) == 0 {
+// remove names revisions, so that a request that is delayed past a takeover spares the rows that were written since.
+func (c *copier) remove(ctx context.Context, rows []client.Meta) error {
+	if len(rows) == 0 {
 		return nil
 	}
 	if err := c.checkOwner(ctx); err != nil {
 		return err
 	}
-	items, err := c.client.RemoveMany(ctx, c.Target, storedKeys, client.WriteOptions{})
+	items, err := c.client.RemoveRevisions(ctx, c.Target, rows, client.WriteOptions{})
 	for i, item := range items {
 		if item.Err != nil && item.Err.ErrorNum != client.NumDocumentNotFound {
-			return fmt.Errorf("removing %s/%s: %w", c.Target, storedKeys[i], item.Err)
+			return cmp.Or(c.checkOwner(ctx), fmt.Errorf("removing %s/%s: %w", c.Target, rows[i].Key, item.Err))
 		}
 	}
 	return err
@@ -195,10 +200,17 @@ func (c *copier) insertBatch(ctx context.Context, rows []row, refused func(row, 
 		documents[i] = r.text
 	}
 	items, err := c.client.InsertMany(ctx, c.Target, documents, client.WriteOptions{})
+	var inserted []string
 	for i, item := range items {
-		if item.Err != nil && err == nil {
+		if item.Err == nil {
+			inserted = append(inserted, rows[i].key)
+		} else if err == nil {
 			err = refused(rows[i], item.Err)
 		}
+	}
+	// A late insert cannot be undone, because the other command may have verified the row.
+	if len(inserted) > 0 && errors.Is(c.checkOwner(ctx), errSuperseded) {
+		return fmt.Errorf("%w; if the copy has finished, check that these rows, which this command inserted last, belong in %s: %v", errSuperseded, c.Target, inserted)
 	}
 	return err
 }
