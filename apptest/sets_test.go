@@ -136,11 +136,11 @@ func TestLocationOutgrowsItsDisks(t *testing.T) {
 		fillTo((sets + 1) * total / 6)
 		stop := keepDoing(t, []int{0}, func(int) error { return insertLargeRows(t, c, &rows, 1) })
 		l.addSets(1)
-		if code, output := command(t, l.folder, nil, "machine", "rebalance", "--url", url(l.ports[0]), "--api-key", apiKey); code != 0 {
+		code, output := command(t, l.folder, nil, "machine", "rebalance", "--url", url(l.ports[0]), "--api-key", apiKey)
+		if code != 0 {
 			t.Fatal(output)
-		} else {
-			t.Log(output)
 		}
+		t.Log(output)
 		stop()
 	}
 	fillTo(total)

@@ -60,6 +60,7 @@ func failing() map[string]string {
 	return map[string]string{
 		"selvedge delete places/p2 --rev AZL2w6S1AAcAAQACMZQ-UQ": "revision-conflict", // nobody knows a _rev beforehand
 		"selvedge location replace tok":                          "is running",        // later examples need tok
+		"selvedge location replace tok --set b --dry-run":        "only one set",      // package settest replaces sets
 	}
 }
 

@@ -19,15 +19,15 @@ func addPlacementFlags(c *cobra.Command, placement **client.Placement) {
 	flags.StringVar(&p.By, "place-by", "", "store each row in the region that this field names, or under its regional key; _key for a stream")
 	flags.StringSliceVar(&p.Here, "place-here", nil, "store each row in the first of these regions that has the receiving location")
 	flags.StringVar(&p.ShardBy, "shard-by", "", "spread the rows over --shards by a hash of this field")
-	flags.IntVar(&p.Shards, "shards", reshard.DefaultShards, "the number of shards with --shard-by, from 2 to 64")
+	flags.IntVar(&p.Shards, "shards", 0, "the number of shards, from 2 to 64; without it, --shard-by makes 16")
 	c.MarkFlagsMutuallyExclusive("place-by", "place-here", "shard-by")
 	run := c.RunE
 	c.RunE = func(cmd *cobra.Command, args []string) error {
-		if !flags.Changed("shard-by") {
-			if flags.Changed("shards") {
-				return usagef("--shards needs --shard-by")
-			}
-			p.Shards = 0
+		switch sharded, counted := flags.Changed("shard-by"), flags.Changed("shards"); {
+		case counted && !sharded:
+			return usagef("--shards needs --shard-by")
+		case sharded && !counted:
+			p.Shards = reshard.DefaultShards
 		}
 		if flags.Changed("place-by") || flags.Changed("place-here") || flags.Changed("shard-by") {
 			if err := p.Validate(); err != nil {

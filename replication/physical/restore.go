@@ -2,9 +2,6 @@ package physical
 
 import "github.com/selvedge-db/selvedge/store/kv"
 
-// StateSpace is the prefix of the keys that Open reads.
-const StateSpace = stateSpace
-
 // Restore makes a complete copy from a backup the serving one, without a log, readers or a move. No other copy can continue its old
 // history. The caller must make sure that only one set opens the fabric.
 func (c *Copy) Restore(epoch uint64) error {

@@ -1,0 +1,90 @@
+package node
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/selvedge-db/selvedge/api"
+	"github.com/selvedge-db/selvedge/fabric/regionschema"
+)
+
+// Health says whether the location serves. Anybody may read it: it names no fabric, and nothing of the machine.
+func (n *Node) Health() api.Health {
+	h := api.Health{Live: true, Ready: true}
+	because := func(reason string) {
+		if !slices.Contains(h.Reasons, reason) {
+			h.Reasons = append(h.Reasons, reason)
+		}
+	}
+	if reason := n.sets.recoveryReason(); reason != "" {
+		h.Ready = false
+		because(cmp.Or(n.elections.waitReason(), reason))
+	}
+	if !n.started.Load() {
+		h.Ready = false
+		if reason := n.elections.waitReason(); reason != "" {
+			because(reason)
+		} else if n.fabricByID(systemID) == nil {
+			because("this location is starting, or has not joined the planet yet")
+		}
+	}
+	if n.started.Load() && len(n.db.Damaged()) > 0 {
+		because(damageReason) // it stays ready: all other data can be read, and exported
+	}
+	if n.guard.onHold() != "" {
+		h.Ready = false // the fabrics tell why
+	}
+	for _, f := range n.all() {
+		if n.delegator != nil && f.lasts.Err() != nil && n.ctx.Err() == nil {
+			continue // it is moving to another machine, and its requests wait
+		}
+		forwarder := f.forwarder.Load()
+		forwards := !forwarder.Local() && forwarder.Serving()
+		select {
+		case <-f.ready:
+		default:
+			if !forwards {
+				h.Ready = false
+				because("a fabric is still being copied to this location")
+			}
+		}
+		if forwards {
+			because("a fabric is still being copied to this location; other locations answer the requests for it")
+		}
+		if err := f.fabric.Failure(); err != nil {
+			h.Ready = false
+			because(err.Error())
+		}
+		if regionschema.HasUnplaced(f.fabric) {
+			because("a placed collection has rows outside its regions, because a location created it concurrently without placement: GET /collection/NAME/unplaced lists them")
+		}
+		if err := f.fabric.Unmarked(); err != nil {
+			because("a fabric takes writes that do not say what this location knows of users and permissions, because the system fabric takes no note: " + err.Error())
+		}
+		if f.reg.ID == systemID && f.rejectedFor.Load() != 0 {
+			h.Ready = false // it is out of the planet, and says why below
+		}
+		if err := f.fabric.WritesRefused(); err != nil && h.ReadOnly == "" && !forwards {
+			h.ReadOnly = err.Error()
+			because(err.Error())
+		}
+	}
+	for _, reason := range n.warnings() {
+		because(reason)
+	}
+	return h
+}
+
+// warnings returns the problems that concern no single fabric, and leave the location ready.
+func (n *Node) warnings() (reasons []string) {
+	n.guard.mu.Lock()
+	if n.guard.alarm != "" {
+		reasons = append(reasons, n.guard.alarm)
+	}
+	n.guard.mu.Unlock()
+	reasons = append(reasons, n.renewal.Reasons()...)
+	if n.started.Load() {
+		reasons = append(reasons, n.sets.warnings()...)
+	}
+	return reasons
+}
