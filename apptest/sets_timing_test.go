@@ -75,7 +75,7 @@ func (l *setLocation) idleShares() (shares []float64) {
 		for i := range shares {
 			shares[i] /= elapsed
 		}
-		if slices.Max(shares) > 0.06 {
+		if slices.Max(shares) > 0.08 {
 			return fmt.Sprintf("%.3f", shares)
 		}
 		return ""
