@@ -45,6 +45,7 @@ var tested = map[string]string{
 	"guides/pipelines.md":        "http sql",
 	"operate/mesh.md":            "yaml", // apptest
 	"operate/machines.md":        "yaml", // apptest
+	"operate/sets.md":            "yaml", // apptest
 	"operate/backup.md":          "sh yaml",
 	"operate/s3-backup.md":       "sh yaml", // cmd/selvedge
 	"operate/encryption.md":      "sh yaml",

@@ -37,6 +37,7 @@ type followerFabrics struct {
 	catalogVersion atomic.Uint64                 // the version of the leader's mapping of names to fabrics, as of the last read index
 	confirmedAt    sync.Map                      // machineroute.Fabric to the catalogVersion at which the leader has last confirmed it
 	tokens         sync.Map                      // the id of a delegated fabric to its fencing token (replicated.Token)
+	reopening      atomic.Bool                   // reopenParents is running
 
 	mu           sync.Mutex // held while a fabric is opened or closed
 	closed       bool
@@ -171,14 +172,18 @@ func (f *followerFabrics) follow(reg registration, version uint64) error {
 	return err
 }
 
-// closeDropped frees the followed fabrics that have left the location.
+// closeDropped frees the followed fabrics that have left the location, and starts reopenParents.
 func (f *followerFabrics) closeDropped() error {
 	version := f.catalogVersion.Load()
 	if !f.mu.TryLock() {
 		return nil
 	}
 	defer f.mu.Unlock()
-	if f.closed || version == f.sweptVersion {
+	if f.closed {
+		return nil
+	}
+	f.node.go_(f.reopenParents) // the caller must not wait for the leader
+	if version == f.sweptVersion {
 		return nil
 	}
 	f.sweptVersion = version

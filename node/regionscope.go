@@ -134,6 +134,24 @@ func parentsFirst(regs []registration) []registration {
 	return append(parents, regions...)
 }
 
+// reopenParents gives the regions that run here their parent back after the owner has replaced its passive copy. No request does that,
+// because those regions are open already.
+func (f *followerFabrics) reopenParents(context.Context) {
+	if len(f.node.regions.setCatalog().sets) < 2 || f.reopening.Swap(true) {
+		return
+	}
+	defer f.reopening.Store(false)
+	for _, h := range f.node.all() {
+		if h.parent == nil || h.remote != nil {
+			continue
+		}
+		if parent := h.parent.resolve(); parent != nil && (parent.lasts.Err() != nil || !parent.fabric.Here()) {
+			f.confirmedAt.Delete(parent.reg.route())
+			f.ensureReadable(parent.reg.route())
+		}
+	}
+}
+
 // parentReadable opens the parent of a region on a follower, and reports whether it can be read. It returns true for fabrics that
 // are not regions.
 func (f *followerFabrics) parentReadable(name machineroute.Fabric) bool {

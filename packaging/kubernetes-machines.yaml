@@ -29,6 +29,7 @@ data:
   SELVEDGE_MESH_LISTEN: 0.0.0.0:8500
   SELVEDGE_MESH_ADVERTISE: fra.example.org:8500 # CHANGE: the address of the service selvedge-mesh, as other clusters reach it
   SELVEDGE_MESH_CREATE: "true" # CHANGE: at all locations but the first, SELVEDGE_MESH_JOIN: fra.example.org:8500 instead
+  # With SELVEDGE_MESH_JOIN and further sets, SELVEDGE_MACHINE_INITIAL_SETS is the number of all sets, so that each copies its share.
   SELVEDGE_MESH_CREATE_UNTIL: "2000-01-01" # CHANGE to the day of the first start (UTC). After it, empty volumes are an error and not a new planet
   SELVEDGE_MACHINE_LISTEN: 0.0.0.0:8600
 ---
