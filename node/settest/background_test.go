@@ -3,6 +3,7 @@ package settest
 import (
 	"fmt"
 	"slices"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -39,7 +40,7 @@ func (s *busyShop) send(format string, arguments ...any) (reply value.Value) {
 func (s *busyShop) await(query string, want ...any) {
 	s.Helper()
 	s.eventually(func() error {
-		if got := field(s.send(`POST /cursor {"query": %q}`, query), "result").Items(); fmt.Sprint(got) != fmt.Sprint(want) {
+		if got := field(s.send(`POST /cursor {"query": %q}`, query), "result").Items(); fmt.Sprint(got) != "["+strings.TrimSpace(fmt.Sprintln(want...))+"]" {
 			return fmt.Errorf("%s: %v, want %v", query, got, want)
 		}
 		return nil
