@@ -399,7 +399,7 @@ var handlers = map[string]func(*request) error{
 	"listSets":      listSets,
 	"moveToSet":     withSets(moveToSet),
 	"cancelSetMove": withSets(cancelSetMove),
-	"planSetMoves":  withSets(planSetMoves),
+	"planSetMoves":  planSetMoves,
 	"drainSet":      withSets(drainSet),
 	"undrainSet":    withSets(undrainSet),
 	"removeSet":     withSets(removeSet),

@@ -262,7 +262,7 @@ var samples = map[string]sample{
 	"listSets":                 {},
 	"moveToSet":                {id: "b", body: `{"fabric":"shop"}`, fails: true},
 	"cancelSetMove":            {id: "b", fails: true},
-	"planSetMoves":             {fails: true},
+	"planSetMoves":             {},
 	"drainSet":                 {id: "b", fails: true},
 	"undrainSet":               {id: "b", fails: true},
 	"removeSet":                {id: "b", fails: true},

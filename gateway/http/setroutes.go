@@ -168,6 +168,9 @@ func replyDone(q *request, status int, err error) error {
 }
 
 func planSetMoves(q *request) error {
+	if q.server.sets == nil {
+		return q.result(http.StatusOK, value.Array())
+	}
 	moves, err := q.server.sets.Plan(q.ctx)
 	if err != nil {
 		return err
