@@ -137,7 +137,7 @@ func (u *user) check() error {
 		return u.writeApart()
 	}
 	err := u.compare(a)
-	if err != nil && st.oracle != nil && a.ok() {
+	if err != nil && (st.oracle != nil || u.mayReadStaleView()) && a.ok() {
 		err = poll(u.patience, func() error { return u.compare(u.perform()) })
 	}
 	for err == nil && st.whileMoving && u.move.continues() {

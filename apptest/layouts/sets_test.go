@@ -5,6 +5,7 @@ import (
 	"errors"
 	"maps"
 	"slices"
+	"strings"
 
 	"github.com/selvedge-db/selvedge/internal/testsize"
 	"github.com/selvedge-db/selvedge/region"
@@ -28,6 +29,12 @@ func (s *site) spreadOverSets() (err error) {
 		err = errors.Join(err, s.moveToSet(scope, i+1))
 	}
 	return err
+}
+
+// mayReadStaleView reports whether the step reads a materialized query without a session token. Such a read waits only for a second,
+// and then returns the current rows.
+func (u *user) mayReadStaleView() bool {
+	return u.sets > 1 && u.current.readOnly && strings.HasPrefix(u.current.area, "materialized")
 }
 
 // moveInterval is the number of steps between two moves.
