@@ -152,8 +152,10 @@ func (p *peer) call(ctx context.Context, path string, request any) (*report, err
 }
 
 // poll asks for a report. It returns nil if there is no answer.
-func (p *peer) poll(ctx context.Context) *report {
-	limited, cancel := context.WithTimeout(ctx, pollTimeout)
+func (p *peer) poll(ctx context.Context) *report { return p.pollWithin(ctx, pollTimeout) }
+
+func (p *peer) pollWithin(ctx context.Context, timeout time.Duration) *report {
+	limited, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	r, _ := p.call(limited, reportPath, nil)
 	if r != nil {

@@ -24,6 +24,7 @@ type peers struct {
 	cfg        *Config
 	state      *state // this machine's state; load returns an immutable snapshot, a view
 	link       *link
+	timeout    time.Duration // of the regular polls
 	pollers    sync.WaitGroup
 	open       sync.Map // has each *peer that may have connections as a key, also one that is no longer listed
 	clockCheck atomic.Pointer[clockCheck]
@@ -33,7 +34,7 @@ type peers struct {
 }
 
 func newPeers(ctx context.Context, cfg *Config, s *state, l *link) *peers {
-	return &peers{ctx: ctx, cfg: cfg, state: s, link: l, byID: map[string]*peer{}}
+	return &peers{ctx: ctx, cfg: cfg, state: s, link: l, timeout: pollTimeout, byID: map[string]*peer{}}
 }
 
 // set replaces the members that are polled.
@@ -95,7 +96,7 @@ func (ps *peers) watch(p *peer) {
 	answeredAt := clock.Monotonic()
 	for wasUp := false; p.ctx.Err() == nil && ps.get(p.member.ID) == p; _ = env.Sleep(p.ctx, clock, pollInterval) {
 		sentAt := clock.Monotonic()
-		r := p.poll(p.ctx)
+		r := p.pollWithin(p.ctx, ps.timeout)
 		if r != nil {
 			answeredAt = clock.Monotonic()
 		}

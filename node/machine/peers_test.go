@@ -72,3 +72,33 @@ func TestConnectionsToAPeerEndAfterADelay(t *testing.T) {
 		})
 	}
 }
+
+// pausedNet leaves every connection waiting, as a machine does that has no processor time.
+type pausedNet struct{ env.Net }
+
+func (pausedNet) Dial(ctx context.Context, _, _ string) (net.Conn, error) {
+	<-ctx.Done()
+	return nil, ctx.Err()
+}
+
+func TestAnotherSetMayPauseAsLongAsAnOwner(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		cfg := &Config{Env: env.Env{Clock: env.RealClock(), Net: pausedNet{}}, Log: slog.New(slog.DiscardHandler), Timeout: time.Second,
+			SetAddresses: func(string) []string { return []string{"b1"} }}
+		s := newState(cfg)
+		sets := &Sets{own: newPeers(t.Context(), cfg, s, newLink(cfg, s)), byName: map[string]*peers{}}
+		t.Cleanup(sets.close)
+		owner, machines := replicated.Member{ID: "b1/1", Address: "b1"}, sets.machinesOf("b")
+		machines.add(owner)
+		last := new(report)
+		last.Leader, last.Serving, last.Members = true, true, []replicated.Member{owner}
+		machines.get(owner.ID).current.Store(last)
+		if <-time.After(cfg.silenceTimeout() - pollInterval); !sets.IsUp("b") {
+			t.Error("the set counts as down before the timeout")
+		}
+		if <-time.After(2 * pollInterval); sets.IsUp("b") {
+			t.Error("the set counts as up after the timeout")
+		}
+	})
+}

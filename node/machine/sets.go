@@ -41,6 +41,8 @@ func (s *Sets) machinesOf(set string) *peers {
 	own := s.own
 	if s.byName[set] == nil && own.ctx.Err() == nil && set != setName(own.cfg.About.Set) && len(own.cfg.SetAddresses(set)) > 0 {
 		machines := newPeers(own.ctx, own.cfg, own.state, own.link)
+		// Only the polls say that another set has an owner, so a failed one ends all requests to it.
+		machines.timeout = max(pollTimeout, own.cfg.silenceTimeout())
 		s.byName[set] = machines
 		s.trackers.Go(func() { s.track(set, machines) })
 	}
