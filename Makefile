@@ -89,8 +89,10 @@ test: test-binary
 	$(SERVERTEST) $(SERVERS)
 	$(SERVERTEST) -run '$(QUICK)' $(LONG)
 
+# The layouts are many locations in one process. Beside the many processes of the other stories, they would get too little time to renew their leases.
 test-stories: test-binary
-	$(SERVERTEST) -skip '$(QUICK)' ./apptest ./apptest/layouts ./docs
+	$(SERVERTEST) -skip '$(QUICK)' ./apptest ./docs
+	$(SERVERTEST) -skip '$(QUICK)' ./apptest/layouts
 
 test-sim:
 	$(GOTEST) -skip '$(QUICK)' ./sim

@@ -117,6 +117,7 @@ func (u *user) check() error {
 	if st.bulk && u.isForbidden() || u.isRestricted() && u.move != nil { // during a move it is open who is an outsider
 		u.at = 0
 	}
+	began := time.Now()
 	a := u.perform()
 	if u.isForbidden() {
 		switch {
@@ -137,7 +138,7 @@ func (u *user) check() error {
 		return u.writeApart()
 	}
 	err := u.compare(a)
-	if err != nil && (st.oracle != nil || u.mayReadStaleView()) && a.ok() {
+	if err != nil && (st.oracle != nil || u.mayReadStaleView(time.Since(began))) && a.ok() {
 		err = poll(u.patience, func() error { return u.compare(u.perform()) })
 	}
 	for err == nil && st.whileMoving && u.move.continues() {

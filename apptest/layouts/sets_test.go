@@ -6,6 +6,7 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/selvedge-db/selvedge/internal/testsize"
 	"github.com/selvedge-db/selvedge/region"
@@ -31,10 +32,10 @@ func (s *site) spreadOverSets() (err error) {
 	return err
 }
 
-// mayReadStaleView reports whether the step reads a materialized query without a session token. Such a read waits only for a second,
-// and then returns the current rows.
-func (u *user) mayReadStaleView() bool {
-	return u.sets > 1 && u.current.readOnly && strings.HasPrefix(u.current.area, "materialized")
+// mayReadStaleView reports whether the step has read a materialized query without a session token, and used up the second
+// for which such a read waits.
+func (u *user) mayReadStaleView(waited time.Duration) bool {
+	return waited >= time.Second && u.sets > 1 && u.current.readOnly && strings.HasPrefix(u.current.area, "materialized")
 }
 
 // moveInterval is the number of steps between two moves.
