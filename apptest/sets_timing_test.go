@@ -27,28 +27,45 @@ var (
 
 const connectionsPerSet = 32
 
+type capacityLayout struct {
+	name, binary   string
+	sets, machines int
+	routed         bool
+}
+
 // BenchmarkCapacity gives the same inserts to locations of different shapes. docs/benchmarks.md defines the figures.
 func BenchmarkCapacity(b *testing.B) {
 	for range *capacityRounds {
-		for _, layout := range []struct {
-			name, binary   string
-			sets, machines int
-			routed         bool
-		}{
-			{"1x1-base", *capacityBase, 1, 1, true}, {"1x1", built, 1, 1, true}, {"4x1", built, 4, 1, true}, {"4x1-anywhere", built, 4, 1, false},
-			{"1x3", built, 1, 3, true}, {"2x3", built, 2, 3, true},
+		for _, layouts := range [][]capacityLayout{
+			// The two versions run at the same time, because the speed of a host drifts by more than they may differ.
+			{{"version-before", *capacityBase, 1, 1, true}, {"version-now", built, 1, 1, true}},
+			{{"1x1", built, 1, 1, true}}, {{"4x1", built, 4, 1, true}}, {{"4x1-anywhere", built, 4, 1, false}},
+			{{"1x3", built, 1, 3, true}}, {{"2x3", built, 2, 3, true}},
 		} {
-			if layout.binary == "" || !regexp.MustCompile(*capacityLayouts).MatchString(layout.name) {
-				continue
+			if layouts[0].binary != "" && regexp.MustCompile(*capacityLayouts).MatchString(layouts[0].name) {
+				measureTogether(b, layouts)
 			}
-			l := newSetLocation(b, layout.binary, layout.machines, "SELVEDGE_MACHINE_TIMEOUT=2s", "SELVEDGE_MACHINE_BALANCE=false")
-			l.addSets(layout.sets)
-			l.createShop(16)
-			seconds := l.measureInserts(layout.routed)
-			b.Logf("%s: %.2f", layout.name, seconds)
-			fmt.Println(jsonText(object{"name": layout.name, "figures": object{"seconds": slices.Max(seconds), "mib": l.largestStore()}}))
 		}
 	}
+}
+
+func measureTogether(b *testing.B, layouts []capacityLayout) {
+	var locations []*setLocation
+	for _, layout := range layouts {
+		l := newSetLocation(b, layout.binary, layout.machines, "SELVEDGE_MACHINE_TIMEOUT=2s", "SELVEDGE_MACHINE_BALANCE=false")
+		l.addSets(layout.sets)
+		l.createShop(16)
+		locations = append(locations, l)
+	}
+	var running sync.WaitGroup
+	for i, l := range locations {
+		running.Go(func() {
+			seconds := l.measureInserts(layouts[i].routed)
+			b.Logf("%s: %.2f", layouts[i].name, seconds)
+			fmt.Println(jsonText(object{"name": layouts[i].name, "figures": object{"seconds": slices.Max(seconds), "mib": l.largestStore()}}))
+		})
+	}
+	running.Wait()
 }
 
 // processorTime returns the seconds that each machine uses during some work, and how long that takes.

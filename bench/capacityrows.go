@@ -12,7 +12,7 @@ func capacityTables() []table {
 		share("The same, requests sent anywhere", "4x1-anywhere", "1x1", "seconds", "s", 0.55, 0.70),
 		share("Bytes stored, 2 sets of three", "2x3", "1x3", "mib", "MiB", 0.55, 0.65),
 		share("Processor time, the same, clients route", "2x3", "1x3", "seconds", "s", 0.55, 0.65),
-		share("Processor time of one set, against the version before sets", "1x1", "1x1-base", "seconds", "s", 1.03, 1.03),
+		share("Processor time of one set, against the version before sets", "version-now", "version-before", "seconds", "s", 1.03, 1.03),
 	}}, {"A move of 1 GiB", []row{
 		atMost("Longest wait of a write", "ms", 1000, "set-move", "pauseMs"),
 		untargeted("Duration", "s", "set-move", "seconds"),

@@ -6,7 +6,7 @@
 // byte for byte, including the location's replica id, local collections and subscriptions. Other locations count no additional member.
 //
 // A move ends with a handover: a record of the log that names the next serving set. It is the last write of the source, and the target
-// serves once it has applied it. So at most one copy takes writes, whatever crashes, and no clock decides.
+// serves once it has applied it. So at most one copy takes writes, also after a crash, and no clock decides.
 //
 //	source: BeginMove ... Read ... HandOver ... Read ... Remove
 //	target: CreatePassive ... Request, Ingest ... Request, Ingest: Status.Serving
