@@ -24,6 +24,7 @@ type MachineConfig struct {
 	FirstSet  []string
 
 	InitialSets int64
+	StartAlone  bool
 
 	// Tests set these to simulate an earlier version or a busy machine.
 	level           uint32 // overrides the feature level, the number for what a version supports
@@ -48,6 +49,8 @@ func machineKeys() []ConfigKey {
 			func(c *Config) any { return &c.Machine.FirstSet }},
 		{"machine.initial-sets", "integer", "0", "How many replica sets a new location waits for before it copies fabrics from other locations.",
 			func(c *Config) any { return &c.Machine.InitialSets }},
+		{"machine.start-alone", "bool", "false", "Whether a replica set starts although no other set or location confirms that it was not [replaced](../operate/sets.md#failures).",
+			func(c *Config) any { return &c.Machine.StartAlone }},
 		{"machine.timeout", "duration", "400ms", "How long the owner of the location may be silent before another machine takes over. Raise it on machines that pause.",
 			func(c *Config) any { return &c.Machine.Timeout }},
 		{"machine.balance", "bool", "true", "Whether fabrics move away from a busy machine by themselves. On the first replica set, also whether they move [between sets](../operate/sets.md#balancing).",
@@ -81,7 +84,7 @@ func (c *Config) wrongFolder(owner string) error {
 // validate checks the machine settings. say records a configuration error if its first argument is true.
 func (m MachineConfig) validate(say sayer) {
 	if m.Name == "" {
-		say(m.address() != "" || len(m.Join) > 0 || m.Set != "" || len(m.FirstSet) > 0 || m.InitialSets > 1, "machine.name: missing: each machine of a location needs its own")
+		say(m.address() != "" || len(m.Join) > 0 || m.Set != "" || len(m.FirstSet) > 0 || m.InitialSets > 1 || m.StartAlone, "machine.name: missing: each machine of a location needs its own")
 		return
 	}
 	say(!regexp.MustCompile(LocationName).MatchString(m.Name), "machine.name: %q: want a letter, then up to 30 letters, digits and hyphens, all in lower case", m.Name)

@@ -75,7 +75,11 @@ func (n *Node) openPlanet(ctx context.Context) error {
 		if reg.ID != systemID && reg.Self == 0 && !reg.Passive {
 			continue // reconciling joins it, and does not hold up the others
 		}
-		if err := n.resumeAtStart(ctx, reg); err != nil {
+		err := n.resumeAtStart(ctx, reg)
+		if err == nil && reg.ID == systemID && reg.Self != 0 {
+			err = n.sets.checkNotReplaced(ctx)
+		}
+		if err != nil {
 			return err
 		}
 	}

@@ -120,6 +120,8 @@ func (n *Node) answerHere(ctx context.Context, from, method string, body []byte)
 		return n.elections.serveBackup(from, method, body)
 	case methodEnableSets:
 		return nil, n.serveEnableSets(ctx)
+	case methodIsReplaced:
+		return answerIsReplaced(ctx, n, from, body)
 	case methodReplaceSet:
 		return n.answerReplaceSet(ctx, body)
 	case methodEvictionOrder:

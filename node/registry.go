@@ -63,7 +63,7 @@ type identityRecord struct {
 	Key      string `json:"key,omitempty"` // where earlier versions kept the root API key of a dev planet
 	// KnownTo names a location that has this one as a member of a planet that the store does not hold. See founderCheck.
 	KnownTo string `json:"knownTo,omitempty"`
-	// SetID tells a replica set from an earlier one of its name. Planet and Replaced are for
+	// SetID tells a replica set from an earlier one of its name. Planet is for
 	// a further replica set, whose Location is its mesh.Endpoint. See attachSetRequest.
 	SetID    string `json:"setID,omitempty"`
 	Planet   string `json:"planet,omitempty"`

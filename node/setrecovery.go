@@ -43,6 +43,8 @@ func (r *restoredScope) isListedIn(catalog *setCatalog, name fabricName) bool {
 // beginRecovery follows the opening of a store.
 func (s *replicaSet) beginRecovery(id identityRecord, data string) error {
 	switch {
+	case id.Replaced:
+		return errSetReplaced
 	case !id.RestoredSet:
 	case s == nil:
 		return fmt.Errorf("%w: machine.name: missing: data folder %s is that of one replica set of several", ErrConfiguration, data)

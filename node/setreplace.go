@@ -20,7 +20,7 @@ import (
 )
 
 // A set that is lost for good is replaced like a location, but only in its own scopes: the location is evicted from them and stays
-// listed, so that it joins them again. The directory remembers a further set, which stops if it returns:
+// listed, so that it joins them again. The directory remembers the set, which stops if it returns:
 //
 //	_locations/LOCATION:replaced:ID   {}
 //
@@ -62,7 +62,11 @@ func (e *evictor) replaceSet(ctx context.Context) (fabrics []api.EvictedFabric, 
 	}
 	if set == firstSet { // before the eviction, which lets its successor join
 		vacate := fabric.NewWrite(fabric.UpsertPatch, locationsCollection, mesh.Endpoint(location, set), value.Object().With("id", value.String("")))
-		if _, err := system.Commit(ctx, fabric.Transaction{Writes: append(lost, vacate, recordFormerSet(location, set))}); err != nil {
+		writes := append(lost, vacate, recordFormerSet(location, set))
+		if id := catalog.sets[set].ID; id != "" { // a repeated request finds none
+			writes = append(writes, fabric.NewWrite(fabric.Upsert, locationsCollection, replacedSetKey(location, id), value.Object()))
+		}
+		if _, err := system.Commit(ctx, fabric.Transaction{Writes: writes}); err != nil {
 			return nil, err
 		}
 		return e.result(), e.run(ctx)
@@ -206,23 +210,4 @@ func (n *Node) ensureSetID(given string) error {
 			id.SetID = fmt.Sprintf("%016x", n.env.Rand.Uint64())
 		}
 	})
-}
-
-// stopReplaced ends a further set for good.
-func (s *replicaSet) stopReplaced() error {
-	err := s.node.registry.updateIdentity(func(id *identityRecord) { id.Replaced = true })
-	s.node.fail(errSetReplaced)
-	return errors.Join(errSetReplaced, err)
-}
-
-// checkNotReplaced runs before a further set opens its scopes. It passes if the first set does not answer.
-func (s *replicaSet) checkNotReplaced(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(ctx, placeTimeout)
-	defer cancel()
-	_ = s.attach(ctx)
-	id, _, err := s.node.registry.identity()
-	if id.Replaced {
-		return errSetReplaced
-	}
-	return err
 }

@@ -53,6 +53,7 @@ import (
 //	setsurvey.go      the location's answer to a survey
 //	setleave.go       leaving the planet
 //	setreplace.go     replacing a lost set
+//	setfence.go       keeping it from starting again
 //	setpromote.go     passive copies that outlive it
 
 const firstSet = machineroute.FirstSet

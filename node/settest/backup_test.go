@@ -328,6 +328,7 @@ func TestOneSetGoesBackBesideTheOther(t *testing.T) {
 			}
 			if c.old == "b" { // it starts while no set can tell it what has moved
 				p.stop("fra/a")
+				m.config.Machine.StartAlone = true
 			}
 			p.start(m.name)
 			p.start("")
