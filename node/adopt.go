@@ -107,6 +107,11 @@ func (c comparison) withdrawJoins(ctx context.Context) (done bool) {
 			if n.fabricByID(reg.ID) != nil {
 				return nil
 			}
+			if n.sets != nil && reg.KeepLocal { // see prepareRejoin
+				if err := n.sets.deleteCopy(reg); err != nil {
+					return err
+				}
+			}
 			return n.registry.drop(reg.ID, n.identityIn(reg))
 		})
 	}

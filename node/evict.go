@@ -93,6 +93,8 @@ type evictor struct {
 	tenant   string         // of the caller
 	fabricID string         // empty for the whole planet
 	steps    []evictionStep // the system fabric is last
+
+	silentSets []string // the remaining sets that have not answered, if a set is replaced
 }
 
 type evictionStep struct {
@@ -167,6 +169,9 @@ func (e *evictor) warnings(steps []evictionStep) (texts []string) {
 		case eviction.Lost:
 			at := slices.DeleteFunc(slices.Clone(e.request.Locations), func(name string) bool { return !s.fabric.Locations[name] })
 			loss := fmt.Sprintf("%s lives only at %s, and is lost with its data folder", e.describeFabric(s.fabric), strings.Join(at, " and "))
+			if len(e.silentSets) > 0 {
+				loss += fmt.Sprintf(", unless a set that does not answer (%s) has a copy", strings.Join(e.silentSets, ", "))
+			}
 			if e.request.Replace {
 				loss += " (if a continuous backup has it, give the replacement another backup.to, or its retention will delete that only copy)"
 			}

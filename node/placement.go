@@ -165,6 +165,9 @@ func (p placement) awaitFabrics(ctx context.Context) {
 	defer cancel()
 	listings, _ := n.listings() // the background reconciliation loop reports the error, and joins the fabrics later
 	for id, l := range listings {
+		if isOrphaned(l, n.cfg.Location.Name) { // the set with its copy needs this one to have started
+			continue
+		}
 		for l.Locations[n.cfg.Location.Name] && len(l.Locations) > 1 && n.fabricByID(id) == nil && n.sets.mayAdopt(l) {
 			if env.Sleep(ctx, n.env.Clock, copyPollInterval) != nil {
 				n.log.Warn("the location starts without a fabric that it has not joined yet", "fabric", id)

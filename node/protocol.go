@@ -122,6 +122,8 @@ func (n *Node) answerHere(ctx context.Context, from, method string, body []byte)
 		return nil, n.serveEnableSets(ctx)
 	case methodIsReplaced:
 		return answerIsReplaced(ctx, n, from, body)
+	case methodSurveySet:
+		return answerSurveySet(ctx, n, from)
 	case methodReplaceSet:
 		return n.answerReplaceSet(ctx, body)
 	case methodEvictionOrder:

@@ -168,7 +168,8 @@ func (s *replicaSet) keepParent(l listing.Listing) (current bool, err error) {
 	p, catalog := s.passive(name), n.regions.setCatalog()
 	if p == nil {
 		parent, exists := catalog.listings[name]
-		if !exists || catalog.listed(name).Set == s.name {
+		hasNoSource := catalog.awaitsPromotion(name) || parent.AssignmentAt(catalog.location).Set == unassigned
+		if !exists || hasNoSource || catalog.listed(name).Set == s.name {
 			return false, nil
 		}
 		if p, err = s.keepPassive(passiveRegistration(parent), catalog.listed(name).Set); err != nil {

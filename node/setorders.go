@@ -54,6 +54,7 @@ func (s *replicaSet) handleMemberCalls(conn *rpc.Conn) {
 		return reply, err
 	})
 	handleSetCall(conn, callSurveySet, s.serveSurvey)
+	handleSetCall(conn, callStranded, s.finishReplacement)
 	handleSetCall(conn, callDropped, s.serveDropped)
 	handleSetCall(conn, callTraces, s.traces)
 	handleSetCall(conn, callStop, s.serveStop)

@@ -206,7 +206,7 @@ func (p *passiveCopy) step(ctx context.Context) error {
 		keepErasuresInTransit(p)
 		return p.release(ctx, status.Set)
 	}
-	if !status.Serving && isLost(catalog.listings[p.reg.name()], catalog.location) {
+	if !status.Serving && catalog.awaitsPromotion(p.reg.name()) {
 		return p.promoteIfBest(ctx, listed.Epoch)
 	}
 	p.rank.Store(nil)
@@ -215,6 +215,9 @@ func (p *passiveCopy) step(ctx context.Context) error {
 		c.Needed = true // requests find an open copy, so it must stay current until it can go
 	}
 	if status.Next(c) == physical.Offer {
+		if _, exists := catalog.sets[status.Set]; !exists && len(catalog.sets) > 0 {
+			return p.set.reportStranded(ctx, status.Set)
+		}
 		reply, err := p.set.offer(ctx, status.Set, moveOffer{Scope: p.reg.scopeID(), Epoch: status.Epoch, HandedOver: true})
 		if err != nil {
 			return err

@@ -150,7 +150,7 @@ func (s *replicaSet) reconcile(ctx context.Context, l listing.Listing, h *hosted
 func (s *replicaSet) assignJoin(ctx context.Context, l listing.Listing) (stays bool, err error) {
 	n := s.node
 	a := l.AssignmentAt(n.cfg.Location.Name)
-	if _, registered, err := n.registry.fabric(l.ID); err != nil || registered || a.Set == s.name || a.Set == lostSet || l.Name == systemID {
+	if _, registered, err := n.registry.fabric(l.ID); err != nil || registered || a.Set == s.name || a.Set == lostSet || a.Set == orphanedSet || l.Name == systemID {
 		return true, err
 	}
 	s.placing.Lock()

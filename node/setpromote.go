@@ -3,6 +3,7 @@ package node
 import (
 	"cmp"
 	"context"
+	"fmt"
 	"slices"
 
 	"github.com/selvedge-db/selvedge/api"
@@ -10,24 +11,33 @@ import (
 	"github.com/selvedge-db/selvedge/fabric"
 )
 
-// If no other location has a scope of a replaced set, a passive copy may be the last one: that of a parent, or the source of an unlisted
-// handover. The operator's command assigns the scope to lostSet. Its copies then stop following, and once all sets answer, the most
-// advanced one continues like a backup.
+// A passive copy can outlive a replaced set: that of a parent, or the source of an unlisted handover. The operator's command assigns the
+// set's scopes to lostSet or orphanedSet. Their copies then stop following, and once all sets answer, the most advanced one continues like a backup.
 
-// lostSet is no valid name of a set. Its assignment keeps the epoch, because a set that is down may have got the scope by a later handover.
-const lostSet = "!"
+// These are no valid names of sets. Their assignments keep the epoch, because a set that is down may have got the scope by a later handover.
+const (
+	lostSet     = "!" // no other location has the scope
+	orphanedSet = "?" // the location joins it again, and keeps the local data and unreplicated writes of the copy
+)
 
 func isLost(l listing.Listing, location string) bool { return l.AssignmentAt(location).Set == lostSet }
 
-// copyRank orders the copies of a lost scope by their epoch, latest commit and offset in the redo log. It is zero for an incomplete one.
+func isOrphaned(l listing.Listing, location string) bool {
+	return l.Locations[location] && l.AssignmentAt(location).Set == orphanedSet
+}
+
+func (c *setCatalog) awaitsPromotion(name fabricName) bool {
+	return isLost(c.listings[name], c.location) || isOrphaned(c.listings[name], c.location)
+}
+
+// copyRank orders the copies of a lost scope by their epoch, latest commit and offset in the redo log.
 type copyRank [3]uint64
 
-// promoteIfBest is the step of a passive copy whose scope is lost.
+// promoteIfBest is the step of a passive copy whose set was replaced.
 func (p *passiveCopy) promoteIfBest(ctx context.Context, listedEpoch uint64) error {
 	s, status := p.set, p.copy.Status()
 	if status.Partial {
-		p.rank.Store(new(copyRank))
-		return errIdle
+		return p.remove()
 	}
 	core, err := fabric.OpenCore(s.node.db, fabric.Options{Number: p.reg.Number, Random: s.node.env.Rand.Uint64, Mixed: true})
 	if err != nil {
@@ -37,16 +47,23 @@ func (p *passiveCopy) promoteIfBest(ctx context.Context, listedEpoch uint64) err
 	p.rank.Store(&own)
 	traces, errs := callSets[scopeTraces](ctx, s, others, callTraces, p.reg.ID)
 	for i, t := range traces {
-		if errs[i] != nil || t.Holds || t.Follows || cmp.Or(slices.Compare(t.Rank[:], own[:]), cmp.Compare(s.name, others[i])) > 0 {
+		if errs[i] != nil || t.Member || t.Follows || cmp.Or(slices.Compare(t.Rank[:], own[:]), cmp.Compare(s.name, others[i])) > 0 {
 			return cmp.Or(errs[i], errIdle)
 		}
 	}
 	// A set with an outdated directory may have been replaced, or have missed the promotion of another copy.
-	if catalog := s.node.regions.setCatalog(); !s.mayJoin() || !isLost(catalog.listings[p.reg.name()], catalog.location) {
+	catalog := s.node.regions.setCatalog()
+	if !s.mayJoin() || !catalog.awaitsPromotion(p.reg.name()) {
 		return errIdle
 	}
-	reg := registration{ID: p.reg.ID, Tenant: p.reg.Tenant, Name: p.reg.Name, Number: p.reg.Number, Self: core.Self(), Restored: true, Alone: true, Role: roleServing}
-	if err := p.promote(ctx, reg, max(status.Epoch, listedEpoch)+2); err != nil { // later than a handover that no copy has received
+	reg := registration{ID: p.reg.ID, Tenant: p.reg.Tenant, Name: p.reg.Name, Number: p.reg.Number, Self: core.Self(), Restored: true, Role: roleServing}
+	l, epoch := catalog.listings[reg.name()], max(status.Epoch, listedEpoch)+2 // later than a handover that no copy has received
+	if reg.Alone = isLost(l, catalog.location); reg.Alone {
+		err = p.promote(ctx, reg, epoch)
+	} else {
+		err = p.prepareRejoin(reg, l, epoch)
+	}
+	if err != nil {
 		_ = s.node.delegator.restartOnError(err)
 		<-ctx.Done()
 	}
@@ -75,6 +92,47 @@ func (p *passiveCopy) promote(ctx context.Context, reg registration, epoch uint6
 	return nil
 }
 
+// prepareRejoin turns the copy into an unfinished join that keeps its local data. Reconciliation then lists this set, and joins.
+func (p *passiveCopy) prepareRejoin(reg registration, l listing.Listing, epoch uint64) error {
+	s, n := p.set, p.set.node
+	last, err := n.lastIdentity(reg.ID, l)
+	if err == nil && p.open.Load() == nil {
+		err = p.openFabric()
+	}
+	if err != nil {
+		return err
+	}
+	h := p.open.Load()
+	h.saveUnsent(h.fabric.Status().Stable.At(reg.Self))
+	p.closeFabric()
+	if err := n.registry.set(reg); err != nil { // a start after the next step joins as from a backup
+		return err
+	}
+	if err := p.copy.Restore(epoch); err != nil {
+		return err
+	}
+	reg.Self, reg.Replaces, reg.Nonce = 0, n.laterIdentity(reg.Self, last), fmt.Sprintf("%016x", n.env.Rand.Uint64())
+	reg.Restored, reg.Joining, reg.KeepLocal, reg.Founders = false, true, true, l.LiveFounders()
+	if err := n.registry.set(reg); err != nil {
+		return err
+	}
+	s.passives.CompareAndDelete(reg.name(), p)
+	n.catalog.Add(1) // followers stop reading their replicas
+	n.note(api.EventWarn, "fabric", reg.Tenant, "%s keeps the local data of the copy in set %s, which may lack the last writes of the replaced set", reg.Name, s.name)
+	n.nudge()
+	return nil
+}
+
+// placeOrphan runs on the first set. If no set has a copy that could list itself, it lets assignJoin choose one.
+func (s *replicaSet) placeOrphan(ctx context.Context, l listing.Listing, traces []scopeTraces) error {
+	if slices.ContainsFunc(traces, func(t scopeTraces) bool { return t.Member || t.Complete || t.Follows }) {
+		return nil
+	}
+	a := l.AssignmentAt(s.node.cfg.Location.Name)
+	a.Set, a.Epoch = unassigned, a.Epoch+2
+	return s.assign(ctx, l, a)
+}
+
 // passiveTraces is the part of traces that describes a passive copy.
 func (s *replicaSet) passiveTraces(reg registration) (t scopeTraces) {
 	if p := s.passive(reg.name()); p != nil {
@@ -82,15 +140,6 @@ func (s *replicaSet) passiveTraces(reg registration) (t scopeTraces) {
 		t.Complete, t.Follows, t.Rank = !p.copy.Status().Partial, rank == nil, *cmp.Or(rank, new(copyRank))
 	}
 	return t
-}
-
-// hasCompleteCopy reports whether a set that answers could continue a lost scope.
-func (s *replicaSet) hasCompleteCopy(ctx context.Context, id string) bool {
-	ctx, cancel := context.WithTimeout(ctx, placeTimeout)
-	defer cancel()
-	own, _ := s.traces(ctx, id)
-	traces, _ := callSets[scopeTraces](ctx, s, s.otherNames(), callTraces, id)
-	return slices.ContainsFunc(append(traces, own), scopeTraces.hasCopy)
 }
 
 func (t scopeTraces) hasCopy() bool { return t.Holds || t.Complete }

@@ -53,16 +53,13 @@ func (e *evictor) replaceSet(ctx context.Context) (fabrics []api.EvictedFabric, 
 	if isHere && (set == firstSet || n.sets != nil && n.shared.owned.Machine.Sets().IsUp(set)) {
 		return nil, api.Fail(api.Refused, "set %s of location %s is running: only a set that is lost for good can be replaced", set, location)
 	}
-	if err := e.planSet(ctx, catalog); err != nil {
+	writes, err := e.planSet(ctx, catalog)
+	if err != nil || e.request.DryRun {
 		return e.result(), err
-	}
-	lost := e.planLost(ctx, location)
-	if e.request.DryRun {
-		return e.result(), nil
 	}
 	if set == firstSet { // before the eviction, which lets its successor join
 		vacate := fabric.NewWrite(fabric.UpsertPatch, locationsCollection, mesh.Endpoint(location, set), value.Object().With("id", value.String("")))
-		writes := append(lost, vacate, recordFormerSet(location, set))
+		writes = append(writes, vacate, recordFormerSet(location, set))
 		if id := catalog.sets[set].ID; id != "" { // a repeated request finds none
 			writes = append(writes, fabric.NewWrite(fabric.Upsert, locationsCollection, replacedSetKey(location, id), value.Object()))
 		}
@@ -74,27 +71,20 @@ func (e *evictor) replaceSet(ctx context.Context) (fabrics []api.EvictedFabric, 
 	if err := e.run(ctx); err != nil {
 		return nil, err
 	}
-	return e.result(), n.retireSets(ctx, map[string]setRecord{set: catalog.sets[set]}, func(l listing.Listing) bool {
-		return l.AssignmentAt(location).Set == set && !l.Locations[location] || slices.ContainsFunc(e.steps, func(s evictionStep) bool { return s.fabric.ID == l.ID })
-	}, lost...)
+	return e.result(), n.retireSets(ctx, map[string]setRecord{set: catalog.sets[set]}, writes)
 }
 
-// planLost returns the writes that assign the scopes which no other location has to lostSet.
-func (e *evictor) planLost(ctx context.Context, location string) (writes []fabric.Write) {
-	for i, step := range e.steps {
-		if step.Outcome != eviction.Lost || step.fabric.Name == systemID {
-			continue
-		}
-		a := step.fabric.AssignmentAt(location)
-		a.Set = lostSet
-		write := listingPatch(step.fabric.Key, a.Patch(location))
-		write.IfRev = step.fabric.Rev
-		writes = append(writes, write)
-		if n := e.node; location == n.cfg.Location.Name && n.sets != nil && n.sets.hasCompleteCopy(ctx, step.fabric.ID) {
-			e.steps[i].Outcome = eviction.Kept
-		}
+// reassign returns the write that takes a scope from its set, and gives it to lostSet, orphanedSet or unassigned.
+func reassign(l listing.Listing, location, to string) fabric.Write {
+	a := l.AssignmentAt(location)
+	if a.Set = to; to == unassigned {
+		a.Epoch += 2 // also later than a handover that was never listed
 	}
-	return writes
+	write := listingPatch(l.Key, a.Patch(location))
+	if to == lostSet { // the eviction changes the other listings
+		write.IfRev = l.Rev
+	}
+	return write
 }
 
 func (e *evictor) askLocation(ctx context.Context, location string) (fabrics []api.EvictedFabric, err error) {
@@ -119,19 +109,20 @@ func (n *Node) answerReplaceSet(ctx context.Context, body []byte) ([]byte, error
 	return regioncall.EncodeReply(reply, err), nil
 }
 
-// planSet is plan for the scopes of one set.
-func (e *evictor) planSet(ctx context.Context, catalog *setCatalog) error {
+// planSet is plan for the scopes of one set. It returns the writes that take them from the set.
+func (e *evictor) planSet(ctx context.Context, catalog *setCatalog) (writes []fabric.Write, err error) {
+	remaining := e.surveySurvivors(ctx, catalog) // first, because a source forgets a handover once it is listed
 	listings, err := e.node.listings()
 	if err != nil {
-		return err
+		return nil, err
 	}
 	fabrics := e.fabricsInScope(listings)
 	survey := e.survey(ctx, fabrics)
-	own := survey.Reports[catalog.location]
 	delete(survey.Reports, catalog.location)
+	e.silentSets = remaining.silent
 	isAffected := func(l listing.Listing) bool {
-		_, survives := own.Replicas[l.ID]
-		return !survives && cmp.Or(own.Unknown[l.ID], catalog.listedIn(l).Set) == e.request.Set
+		_, survives := remaining.Report.Replicas[l.ID]
+		return !survives && cmp.Or(remaining.HandedTo[l.ID], catalog.listedIn(l).Set) == e.request.Set
 	}
 	for _, r := range survey.Reports { // a silent set elsewhere matters only if it shares a scope
 		maps.DeleteFunc(r.Unknown, func(id string, _ string) bool { return !isAffected(listings[id]) })
@@ -139,15 +130,30 @@ func (e *evictor) planSet(ctx context.Context, catalog *setCatalog) error {
 	reasons := survey.Objections()
 	refused := len(reasons) > 0
 	for _, l := range fabrics {
-		if step := survey.Plan(l.ID, l.Locations); step.Outcome != "" && isAffected(l) {
+		if !isAffected(l) {
+			continue
+		}
+		step := survey.Plan(l.ID, l.Locations)
+		switch {
+		case l.Name == systemID: // only the first set can serve it
+		case step.Outcome == eviction.Lost:
+			if writes = append(writes, reassign(l, catalog.location, lostSet)); remaining.Copies[l.ID] {
+				step.Outcome = eviction.Kept
+			}
+		case l.Locations[catalog.location]:
+			writes = append(writes, reassign(l, catalog.location, orphanedSet))
+		case e.request.Set != firstSet:
+			writes = append(writes, reassign(l, catalog.location, unassigned))
+		}
+		if step.Outcome != "" {
 			e.steps = append(e.steps, evictionStep{step, l})
 			refused = refused || step.Outcome == eviction.Blocked
 		}
 	}
 	if refused {
-		return api.Fail(api.Refused, "%s", strings.Join(append(reasons, e.warnings(e.steps)...), "; "))
+		return nil, api.Fail(api.Refused, "%s", strings.Join(append(reasons, e.warnings(e.steps)...), "; "))
 	}
-	return nil
+	return writes, nil
 }
 
 // runningTargets returns the targets of an eviction that this location hears from. If set is not empty, only that set counts.
@@ -162,25 +168,14 @@ func (n *Node) runningTargets(targets []string, set string) []string {
 	return nil
 }
 
-// retireSets takes sets of this location out of the directory for good, and lets the remaining ones join their scopes.
-func (n *Node) retireSets(ctx context.Context, sets map[string]setRecord, wasTheirs func(listing.Listing) bool, lost ...fabric.Write) error {
+// retireSets takes sets of this location out of the directory for good, together with the writes that reassign their scopes.
+func (n *Node) retireSets(ctx context.Context, sets map[string]setRecord, writes []fabric.Write) error {
 	location := n.cfg.Location.Name
-	listings, err := n.listings()
-	if err != nil {
-		return err
-	}
-	writes := slices.Clone(lost)
 	for name, r := range sets {
 		writes = append(writes, fabric.NewWrite(fabric.Remove, locationsCollection, mesh.Endpoint(location, name), value.Null()),
 			fabric.NewWrite(fabric.Upsert, locationsCollection, replacedSetKey(location, r.ID), value.Object()), recordFormerSet(location, name))
 	}
-	for _, l := range listings {
-		if a := l.AssignmentAt(location); wasTheirs(l) && !slices.ContainsFunc(lost, func(w fabric.Write) bool { return w.Key == l.Key }) {
-			a.Set, a.Epoch = unassigned, a.Epoch+2 // also later than a handover that was never listed
-			writes = append(writes, listingPatch(l.Key, a.Patch(location)))
-		}
-	}
-	_, err = n.fabricByID(systemID).fabric.Commit(ctx, fabric.Transaction{Writes: writes})
+	_, err := n.fabricByID(systemID).fabric.Commit(ctx, fabric.Transaction{Writes: writes})
 	return err
 }
 
@@ -200,7 +195,17 @@ func (n *Node) retirePredecessor(ctx context.Context) error {
 	if err != nil || !n.areOfPredecessor(sets) {
 		return err
 	}
-	return n.retireSets(ctx, sets, func(l listing.Listing) bool { return l.AssignmentAt(location).Set != "" })
+	listings, err := n.listings()
+	if err != nil {
+		return err
+	}
+	var writes []fabric.Write
+	for _, l := range listings {
+		if l.AssignmentAt(location).Set != "" {
+			writes = append(writes, reassign(l, location, unassigned))
+		}
+	}
+	return n.retireSets(ctx, sets, writes)
 }
 
 // ensureSetID gives the store an id unless it has one. That is the given one, or else a random one.

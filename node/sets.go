@@ -53,6 +53,7 @@ import (
 //	setsurvey.go      the location's answer to a survey
 //	setleave.go       leaving the planet
 //	setreplace.go     replacing a lost set
+//	setsurvivors.go   what the other sets have of its scopes
 //	setfence.go       keeping it from starting again
 //	setpromote.go     passive copies that outlive it
 
@@ -81,6 +82,8 @@ type replicaSet struct {
 	moving  sync.Mutex // held while a move begins, is cancelled or ends
 	monitor setMonitor
 	placing sync.Mutex // held from the choice of a set for a new scope until it is recorded
+
+	stranded sync.Mutex // held by reportStranded
 
 	initialWarning sync.Once // see awaitsInitialSets
 }
@@ -143,7 +146,7 @@ func (n *Node) otherSet(f machineroute.Fabric) string {
 	switch {
 	case p != nil && !p.wasDropped(catalog):
 		return p.copy.Status().ServingSet(listed)
-	case h == nil && n.sets.withholds(name): // the request waits
+	case h == nil && (n.sets.withholds(name) || n.sets != nil && isOrphaned(catalog.listings[name], catalog.location)): // the request waits
 	case listed.Set == own && (h == nil || n.sets == nil):
 		return ""
 	}

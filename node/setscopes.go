@@ -119,8 +119,9 @@ func (s *replicaSet) awaitDeleted(ctx context.Context, r droppedScopes) {
 // scopeTraces is what the store of one set knows of a scope.
 type scopeTraces struct {
 	Last  clock.Origin // the latest replica id that the set has had or proposed
-	Holds bool         // it serves or rejoins the scope, or has transactions to commit again
+	Holds bool         // it is the Member, or has transactions to commit again
 
+	Member   bool // it serves or rejoins the scope
 	Complete bool // it has a passive copy with all pages
 	Follows  bool // its passive copy can still change, and has no Rank yet
 	Rank     copyRank
@@ -137,7 +138,8 @@ func (s *replicaSet) traces(_ context.Context, id string) (t scopeTraces, err er
 	if registered = registered && !s.isPassive(reg); registered {
 		t.Last = n.identityIn(reg)
 	}
-	t.Holds = registered && (reg.Self != 0 || reg.Joining) || unsent != nil
+	t.Member = registered && (reg.Self != 0 || reg.Joining)
+	t.Holds = t.Member || unsent != nil
 	return t, cmp.Or(regErr, unsentErr, err)
 }
 
@@ -173,16 +175,25 @@ func (n *Node) lastIdentityOfDropped(old listing.Listing) (clock.Origin, error) 
 // yieldToHolder assigns a scope to the set that still has it, if there is one. The directory loses the assignments that a location
 // has not replicated before its eviction. After its return, the join therefore also waits for sets that do not answer.
 func (s *replicaSet) yieldToHolder(ctx context.Context, l listing.Listing) (yielded bool, err error) {
-	sets := s.otherNames()
-	if len(sets) == 0 {
+	if s == nil {
 		return false, nil
 	}
-	if own, err := s.traces(ctx, l.ID); err != nil || own.Holds {
+	sets, orphaned := s.otherNames(), isOrphaned(l, s.node.cfg.Location.Name)
+	if len(sets) == 0 && !orphaned {
+		return false, nil
+	}
+	if own, err := s.traces(ctx, l.ID); err != nil || own.Member || own.Holds && !orphaned {
 		return false, err
 	}
 	asking, cancel := context.WithTimeout(ctx, placeTimeout)
 	defer cancel()
 	traces, errs := callSets[scopeTraces](asking, s, sets, callTraces, l.ID)
+	if orphaned {
+		if err := cmp.Or(errs...); err != nil {
+			return true, err
+		}
+		return true, s.placeOrphan(ctx, l, traces)
+	}
 	if isLost(l, s.node.cfg.Location.Name) { // the set with the best copy lists itself
 		return cmp.Or(errs...) != nil || slices.ContainsFunc(traces, scopeTraces.hasCopy), nil
 	}
@@ -214,6 +225,9 @@ func (s *replicaSet) reclaim(ctx context.Context, l listing.Listing) error {
 		return err
 	}
 	a, epoch := l.AssignmentAt(s.node.cfg.Location.Name), s.copies.Copy(reg.Number).Status().Epoch
+	if a.Set == orphanedSet && reg.Joining { // the other sets wait for it
+		epoch = max(epoch, a.Epoch+2)
+	}
 	if epoch <= a.Epoch {
 		return nil
 	}

@@ -21,6 +21,7 @@ type setSurvey struct {
 	Report    eviction.Report
 	Inventory map[string]bool
 	HandedTo  map[string]string // by id, the targets of handovers that the directory does not have
+	Copies    map[string]bool   // the ids of complete passive copies
 }
 
 // inventory returns the ids of the scopes for which this set answers. The value is false for those that it has yet to join.
@@ -49,10 +50,14 @@ func (c *setCatalog) missingFrom(inventory map[string]bool) (missing []listing.L
 
 func (s *replicaSet) serveSurvey(_ context.Context, r surveyRequest) (setSurvey, error) {
 	served, catalog := s.node.all(), s.node.regions.setCatalog()
-	reply := setSurvey{r.describe(s.node, served), s.inventory(served), map[string]string{}}
+	reply := setSurvey{r.describe(s.node, served), s.inventory(served), map[string]string{}, map[string]bool{}}
 	for _, entry := range s.passives.Range {
 		p := entry.(*passiveCopy)
-		if status := p.copy.Status(); status.AwaitsTarget(catalog.listed(p.reg.name())) {
+		status := p.copy.Status()
+		if !status.Partial && !p.wasDropped(catalog) {
+			reply.Copies[p.reg.ID] = true
+		}
+		if status.AwaitsTarget(catalog.listed(p.reg.name())) {
 			reply.HandedTo[p.reg.ID] = status.Set
 		}
 	}
