@@ -217,6 +217,7 @@ func (p dropPurger) once(name string, purge func(context.Context) error) bool {
 		if h := n.fabricByID(p.parent.reg.ID); err == nil && h != nil && h.reg.Number == p.parent.reg.Number {
 			note.ClosedMs, note.Purged = cmp.Or(note.ClosedMs, n.env.Clock.WallMs()), p.drops
 			err = n.registry.put(key, note)
+			droppedStore{n}.notesChanged()
 		}
 		if err != nil && ctx.Err() == nil {
 			n.log.Info("the purge of a dropped region is waiting", "fabric", p.ref.FabricName(), "for", err)

@@ -98,6 +98,7 @@ func keepErasures(h *hosted) error {
 	if err != nil {
 		return err
 	}
+	defer droppedStore{n}.notesChanged()
 	notes := map[string]dropNote{}
 	for hash, erased := range names {
 		notes[erasedNote+hash] = dropNote{ErasedName: erased}

@@ -14,7 +14,7 @@ import (
 	"github.com/selvedge-db/selvedge/internal/rpc"
 )
 
-// The notes of a dropped region (regionerasures.go) stay in the replica set that wrote them, and the parent's set asks all.
+// The notes of a dropped region (regionerasures.go) reach other replica sets with a delay (setnotecopies.go), so the parent's set asks all.
 const (
 	callDroppedRemains = "dropped.remains" // droppedRequest; droppedRemains
 	callDroppedKept    = "dropped.kept"    // droppedRequest; keptErasures
@@ -40,6 +40,7 @@ func (d droppedStore) handleCalls(conn *rpc.Conn) {
 	handleSetCall(conn, callDroppedRemains, d.remains)
 	handleSetCall(conn, callDroppedKept, d.keptPage)
 	handleSetCall(conn, callDroppedSalvage, d.purgeSalvage)
+	handleSetCall(conn, callNotesVersion, func(context.Context, any) (uint64, error) { return d.node.sets.notesVersion.Load(), nil })
 	handleSetCall(conn, callDroppedNotes, func(_ context.Context, from string) (notePage, error) {
 		if err := d.expire(); err != nil {
 			return notePage{}, err
@@ -70,32 +71,6 @@ func (d droppedStore) page(from string, size int) (notePage, error) {
 	return page, errors.Join(err, it.Close())
 }
 
-// takeOver copies the notes of a set that is being removed. If that is down, they are lost like those of an evicted member.
-func (d droppedStore) takeOver(ctx context.Context, set string) error {
-	n := d.node
-	if err := d.expire(); err != nil || !n.shared.owned.Machine.Sets().IsUp(set) {
-		return err
-	}
-	for from := dropNoteSpace; from != ""; {
-		page, err := callSet[notePage](ctx, n.sets, set, callDroppedNotes, from)
-		if err != nil || len(page.Notes) == 0 {
-			return err
-		}
-		batch := n.db.NewBatch()
-		for key, note := range page.Notes {
-			own, _, _ := n.registry.dropNote([]byte(key)) // an unreadable one is replaced
-			note.ErasedName = mergeErased(note.ErasedName, own.ErasedName)
-			data, _ := json.Marshal(note) // it always encodes
-			batch.Set([]byte(key), data)
-		}
-		if err := n.registry.apply(batch); err != nil {
-			return err
-		}
-		from = page.Next
-	}
-	return nil
-}
-
 func mergeErased(a, b subject.ErasedName) subject.ErasedName {
 	return subject.ErasedName{ClosedMs: max(a.ClosedMs, b.ClosedMs), Unfinished: a.Unfinished || b.Unfinished}
 }
@@ -113,14 +88,18 @@ func (d droppedStore) expire() error {
 		if err != nil || page.Next == "" {
 			return err
 		}
-		tenant, rest, _ := strings.Cut(page.Next[len(dropNoteSpace):], "\x00")
-		name, _, _ := strings.Cut(rest, "\x00")
-		parent := regional.Ref{Tenant: tenant, Fabric: name}
+		parent := parentOfNote(page.Next)
 		if err := d.expireOf(parent); err != nil {
 			return err
 		}
 		from = string(layout.End(dropNotesOf(parent)))
 	}
+}
+
+func parentOfNote(key string) regional.Ref {
+	tenant, rest, _ := strings.Cut(strings.TrimPrefix(key, dropNoteSpace), "\x00")
+	name, _, _ := strings.Cut(rest, "\x00")
+	return regional.Ref{Tenant: tenant, Fabric: name}
 }
 
 // expireOf also notes the creation of the parent, because a set that is down can miss both a drop and the next creation.

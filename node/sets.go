@@ -38,6 +38,7 @@ import (
 //	setsource.go      the serving side of those
 //	setpurge.go       the purge of erased data in all sets
 //	setdropnotes.go   what dropped regions have left in them
+//	setnotecopies.go  the copies of that in each set
 //	setmove.go        moves, at their source
 //	setoffer.go       moves, at their target
 //	setplacement.go   the set of a new scope
@@ -67,6 +68,8 @@ type replicaSet struct {
 	links  setLinks
 
 	tenures atomic.Uint64 // the number of the last tenure
+
+	notesVersion atomic.Uint64 // see callNotesVersion
 
 	holds    handoverHolds
 	recovery setRecovery
@@ -167,6 +170,7 @@ func (s *replicaSet) start() {
 	}
 	s.node.go_(s.recoverScopes)
 	s.node.go_(s.run)
+	s.node.go_(droppedStore{s.node}.replicate)
 	s.node.go_(s.monitor.run)
 	s.startReports()
 }

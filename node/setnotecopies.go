@@ -1,0 +1,114 @@
+package node
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+
+	"github.com/selvedge-db/selvedge/api"
+	"github.com/selvedge-db/selvedge/api/regional"
+	"github.com/selvedge-db/selvedge/internal/env"
+)
+
+// Any set can be lost, so all keep the erasures of dropped regions. The first set copies the notes of the others, and they copy its notes.
+
+// callNotesVersion asks a set for a number that changes with its notes.
+const callNotesVersion = "dropped.version"
+
+func (d droppedStore) notesChanged() {
+	if s := d.node.sets; s != nil {
+		s.notesVersion.Store(d.node.env.Rand.Uint64()) // a counter would repeat after a restart
+	}
+}
+
+func (d droppedStore) replicate(ctx context.Context) {
+	n, s, copied := d.node, d.node.sets, map[string]uint64{}
+	for d.notesChanged(); env.Sleep(ctx, n.env.Clock, trimInterval) == nil; {
+		sources := s.otherNames()
+		if s.isFurther() {
+			sources = []string{firstSet}
+		}
+		versions, errs := callSets[uint64](ctx, s, sources, callNotesVersion, nil)
+		for i, set := range sources {
+			if errs[i] != nil || versions[i] == copied[set] {
+				continue
+			}
+			if err := d.copyFrom(ctx, set); err != nil {
+				n.log.Debug("the erasures of dropped regions are not copied yet", "from", set, "error", err)
+				continue
+			}
+			copied[set] = versions[i]
+		}
+	}
+}
+
+// takeOver copies the last notes of a set that is being removed, unless that is down.
+func (d droppedStore) takeOver(ctx context.Context, set string) error {
+	if !d.node.shared.owned.Machine.Sets().IsUp(set) {
+		return nil
+	}
+	return d.copyFrom(ctx, set)
+}
+
+func (d droppedStore) copyFrom(ctx context.Context, set string) error {
+	creations := map[regional.Ref]dropNote{} // the first note of each parent, which may be on an earlier page
+	for from := dropNoteSpace; from != ""; {
+		page, err := callSet[notePage](ctx, d.node.sets, set, callDroppedNotes, from)
+		if err != nil {
+			return err
+		}
+		byParent := map[regional.Ref]map[string]dropNote{}
+		for key, note := range page.Notes {
+			parent := parentOfNote(key)
+			if byParent[parent] == nil {
+				byParent[parent] = map[string]dropNote{}
+			}
+			if byParent[parent][key] = note; note.ParentID != "" {
+				creations[parent] = note
+			}
+		}
+		for parent, notes := range byParent {
+			err = errors.Join(err, d.merge(parent, creations[parent], notes))
+		}
+		if from = page.Next; err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// merge adds notes of one parent. It only ever adds to a note, so that two sets stop copying from each other.
+func (d droppedStore) merge(parent regional.Ref, creation dropNote, notes map[string]dropNote) error {
+	n, name := d.node, fabricName{parent.Tenant, parent.Fabric}
+	n.sets.expiring.Lock()
+	defer n.sets.expiring.Unlock()
+	if err := d.expireOf(parent); err != nil {
+		return err
+	}
+	catalog := n.regions.setCatalog()
+	if name != (fabricName{n.tenant, systemID}) && (!catalog.holds(name) || catalog.hasDropped(name, creation.ParentID, creation.Founders)) {
+		return api.Fail(api.Overloaded, "fabric %s has just been created or dropped: repeat the request", parent.Fabric)
+	}
+	changed := map[string][]byte{}
+	for key, note := range notes {
+		note.Purged = "" // a set that is restored later must not take its files for purged
+		if own, found, err := n.registry.dropNote([]byte(key)); found && err == nil { // an unreadable one is replaced
+			merged := mergeErased(own.ErasedName, note.ErasedName)
+			if merged == own.ErasedName {
+				continue
+			}
+			note = own
+			note.ErasedName = merged
+		}
+		changed[key], _ = json.Marshal(note) // it always encodes
+	}
+	if len(changed) == 0 {
+		return nil
+	}
+	defer d.notesChanged()
+	batch := n.db.NewBatch()
+	for key, data := range changed {
+		batch.Set([]byte(key), data)
+	}
+	return n.registry.apply(batch)
+}
