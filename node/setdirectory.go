@@ -21,7 +21,7 @@ import (
 
 // Once a location has a second replica set, the directory has a record of each:
 //
-//	_locations/LOCATION.SET   {name, url, mesh, machines, id, peers, copying, draining}
+//	_locations/LOCATION.SET   {name, url, mesh, machines, id, peers, copying, draining, rejoined}
 //
 // The listing of a scope names its set (listing.Assignment). Without that, it belongs to the first.
 
@@ -32,18 +32,20 @@ type setRecord struct {
 	Peers               string // the addresses at which other machines reach its machines, separated by spaces
 	Draining            bool   // only an operator writes it
 	Copying             string // as in place; empty for the first set
+	Rejoined            string // replicaSet.rejoinedAs when the set last ran
 }
 
 func (r setRecord) document(key string) value.Value {
 	return value.Object().With("name", value.String(key)).With("url", value.String(r.URL)).With("mesh", value.String(r.Mesh)).
-		With("machines", value.String(r.Machines)).With("id", value.String(r.ID)).With("peers", value.String(r.Peers)).With("copying", value.String(r.Copying))
+		With("machines", value.String(r.Machines)).With("id", value.String(r.ID)).With("peers", value.String(r.Peers)).With("copying", value.String(r.Copying)).
+		With("rejoined", value.String(r.Rejoined))
 }
 
 func setRecordOf(doc value.Value) setRecord {
 	text := func(name string) string { v, _ := doc.Get(name); return v.Str() }
 	draining, _ := doc.Get("draining")
 	return setRecord{URL: text("url"), Mesh: text("mesh"), Machines: text("machines"), ID: text("id"), Peers: text("peers"),
-		Copying: text("copying"), Draining: draining.Bool()}
+		Copying: text("copying"), Draining: draining.Bool(), Rejoined: text("rejoined")}
 }
 
 // readSets returns the replica sets of a location by name. A location that has had only one has none.
@@ -183,7 +185,7 @@ func (s *replicaSet) record() (setRecord, error) {
 	}
 	id, _, err := n.registry.identity()
 	r := setRecord{URL: n.URL(), Mesh: n.cfg.Mesh.Advertise, Machines: n.shared.owned.meshAddresses(earlier.Machines), ID: id.SetID, Peers: strings.Join(peers, " "),
-		Draining: earlier.Draining}
+		Draining: earlier.Draining, Rejoined: s.rejoinedAs()}
 	if s.isFurther() {
 		r.Copying = copiesUnderWay(n)
 	}

@@ -3,9 +3,9 @@ package node
 import (
 	"cmp"
 	"context"
+	"fmt"
 	"maps"
 	"slices"
-	"time"
 
 	"github.com/selvedge-db/selvedge/api"
 	"github.com/selvedge-db/selvedge/clock"
@@ -199,23 +199,37 @@ func (s *replicaSet) yieldToHolder(ctx context.Context, l listing.Listing) (yiel
 	}
 	i := slices.IndexFunc(traces, func(t scopeTraces) bool { return t.Holds })
 	if i < 0 {
-		return cmp.Or(errs...) != nil && s.hasJustRejoined(), nil
+		return false, s.checkReturned(sets, errs)
 	}
 	a := l.AssignmentAt(s.node.cfg.Location.Name)
 	a.Set, a.Epoch = sets[i], a.Epoch+1
 	return true, s.assign(ctx, l, a)
 }
 
-// rejoinPeriod is how long the sets of an evicted location have to start again.
-const rejoinPeriod = 10 * time.Minute
+// checkReturned fails if a set has neither answered, nor run since the location has joined the planet again.
+func (s *replicaSet) checkReturned(sets []string, errs []error) error {
+	catalog, rejoined := s.node.regions.setCatalog(), s.rejoinedAs()
+	for i, set := range sets {
+		if errs[i] != nil && rejoined != "" && catalog.sets[set].Rejoined != rejoined {
+			return fmt.Errorf("set %s may have its unreplicated writes: start it, or if it is lost for good, run `selvedge location replace %s --set %[1]s`", set, catalog.location)
+		}
+	}
+	return nil
+}
 
-// hasJustRejoined reports whether the location has replaced an earlier incarnation in the planet within rejoinPeriod.
-func (s *replicaSet) hasJustRejoined() bool {
+// rejoinedAs returns the location's replica id in the system fabric if it has had an earlier one, and otherwise "".
+func (s *replicaSet) rejoinedAs() string {
 	n := s.node
-	_, members := n.fabricByID(systemID).fabric.Known()
+	system := n.fabricByID(systemID)
+	if system == nil {
+		return ""
+	}
+	_, members := system.fabric.Known()
 	self, _ := members.ByName(n.cfg.Location.Name)
-	isEarlier := func(m member.Member) bool { return m.Name == self.Name && m.Origin != self.Origin }
-	return n.env.Clock.WallMs() < self.Incarnation.Millis()+rejoinPeriod.Milliseconds() && slices.ContainsFunc(members.Members(), isEarlier)
+	if !slices.ContainsFunc(members.Members(), func(m member.Member) bool { return m.Name == self.Name && m.Origin != self.Origin }) {
+		return ""
+	}
+	return fmt.Sprintf("%x", uint32(self.Origin))
 }
 
 // reclaim restores such an assignment for a scope that this set has yet to join again. The source of the move waits for it.
