@@ -138,6 +138,9 @@ func (s *replicaSet) stopOthers(left bool) {
 	}
 	ctx, cancel := context.WithTimeout(s.node.ctx, setWaitTimeout)
 	defer cancel()
+	if !left && errors.Is(s.askIfReplaced(ctx), errSetReplaced) { // the other sets stay in the planet
+		return
+	}
 	id, _, _ := s.node.registry.identity() // without it they go on, and other locations reject them
 	callSets[any](ctx, s, s.otherNames(), callStop, stopOrder{id.SetID, left})
 }
