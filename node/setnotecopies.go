@@ -91,7 +91,7 @@ func (d droppedStore) merge(parent regional.Ref, creation dropNote, notes map[st
 	}
 	changed := map[string][]byte{}
 	for key, note := range notes {
-		note.Purged = "" // a set that is restored later must not take its files for purged
+		note.Purged = ""                                                              // a set that is restored later must not take its files for purged
 		if own, found, err := n.registry.dropNote([]byte(key)); found && err == nil { // an unreadable one is replaced
 			merged := mergeErased(own.ErasedName, note.ErasedName)
 			if merged == own.ErasedName {

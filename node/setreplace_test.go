@@ -1,0 +1,61 @@
+package node
+
+import (
+	"encoding/json"
+	"reflect"
+	"testing"
+
+	"github.com/selvedge-db/selvedge/api"
+	"github.com/selvedge-db/selvedge/cluster/eviction"
+	"github.com/selvedge-db/selvedge/cluster/listing"
+	"github.com/selvedge-db/selvedge/value"
+)
+
+// Sets and locations may run different versions.
+func TestMessagesAboutReplacedSets(t *testing.T) {
+	t.Parallel()
+	for got, want := range map[string]string{methodEnableSets: "enable-sets", methodReplaceSet: "replace-set", methodIsReplaced: "is-set-replaced",
+		methodSurveySet: "survey-set", callTraces: "members.traces", callStranded: "members.stranded", callNotesVersion: "dropped.version"} {
+		if got != want {
+			t.Errorf("the call %s is now named %s", want, got)
+		}
+	}
+	for _, c := range []struct {
+		sample string
+		want   any
+	}{
+		{`{"Locations":["fra"],"Replace":true,"DryRun":true,"Set":"b"}`, api.Eviction{Locations: []string{"fra"}, Replace: true, DryRun: true, Set: "b"}},
+		{`[{"Tenant":"demo","Fabric":"shop","Outcome":"kept","NewAnchor":"syd","Warning":"w"}]`,
+			[]api.EvictedFabric{{Tenant: "demo", Fabric: "shop", Outcome: eviction.Kept, NewAnchor: "syd", Warning: "w"}}},
+		{`{"Last":2,"Holds":true,"Member":true,"Complete":true,"Follows":true,"Rank":[3,9,40]}`,
+			scopeTraces{Last: 2, Holds: true, Member: true, Complete: true, Follows: true, Rank: copyRank{3, 9, 40}}},
+		{`{"Set":"b","ID":"00ff"}`, setIdentity{Set: "b", ID: "00ff"}},
+		{`{"Report":{"replicas":{"x":{"anchor":"fra"}}},"HandedTo":{"y":"a"},"Copies":{"y":true}}`, setSurvey{
+			Report: eviction.Report{Replicas: map[string]eviction.Replica{"x": {Anchor: "fra"}}}, HandedTo: map[string]string{"y": "a"}, Copies: map[string]bool{"y": true}}},
+	} {
+		got := reflect.New(reflect.TypeOf(c.want))
+		if err := json.Unmarshal([]byte(c.sample), got.Interface()); err != nil || !reflect.DeepEqual(got.Elem().Interface(), c.want) {
+			t.Errorf("%s: %+v, %v", c.sample, got, err)
+		}
+	}
+}
+
+func TestStoredRecordsOfReplacedSets(t *testing.T) {
+	t.Parallel()
+	parse := func(sample string) value.Value {
+		doc, err := value.Parse([]byte(sample), value.Limits{Bytes: len(sample)})
+		if err != nil {
+			t.Fatal(err)
+		}
+		return doc
+	}
+	if w := recordFormerSet("fra", "b"); w.Collection != "_locations" || w.Key != "fra:former:b" || w.Document.String() != "{}" {
+		t.Errorf("%+v", w)
+	}
+	if a := listing.Of("k", parse(`{"sets":{"fra":"? 3 1"}}`)).AssignmentAt("fra"); a.Set != orphanedSet {
+		t.Error(a)
+	}
+	if r := setRecordOf(parse(`{"rejoined":"3"}`)); r.Rejoined != "3" || setRecordOf(r.document("fra.b")) != r {
+		t.Error(r)
+	}
+}

@@ -1,0 +1,178 @@
+package settest
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"log/slog"
+	"os"
+	"strings"
+	"sync"
+	"testing"
+)
+
+// replacePlanet has syd, and fra, which loses a set.
+type replacePlanet struct{ *planet }
+
+func (p replacePlanet) await(machine, fabric, request string, texts ...string) {
+	p.Helper()
+	p.eventually(func() error { return p.replyHas(machine, fabric, request, texts...) })
+}
+
+// create makes a fabric with the document c/old, and the same in the local collection own.
+func (p replacePlanet) create(fabric, locations, set string) {
+	p.Helper()
+	p.call("fra/a1", "_system", fmt.Sprintf(`POST /database {"name": %q, "options": {"dcList": %q}}`, fabric, locations))
+	p.move(fabric, "fra/"+set)
+	for _, request := range []string{`POST /collection {"name": "c"}`, `POST /collection {"name": "own", "isLocal": true}`,
+		`POST /document/own {"_key": "old"}`, `POST /document/c {"_key": "old"}`} {
+		p.call("fra/a1", fabric, request)
+	}
+	if locations == "*" {
+		p.await("syd/a1", fabric, "GET /document/c/old")
+	}
+}
+
+func (p replacePlanet) addRegion(fabric, region, set string) {
+	p.Helper()
+	p.await("fra/a1", fabric, `POST /regions {"name": "`+region+`", "locations": ["fra"]}`)
+	p.move(fabric+"."+region, "fra/"+set)
+}
+
+// syncDirectory waits until syd has what fra has written to the system fabric.
+func (p replacePlanet) syncDirectory(marker string) {
+	p.Helper()
+	p.call("fra/a1", "_system", `POST /collection {"name": "`+marker+`"}`)
+	p.await("syd/a1", "_system", "GET /collection/"+marker)
+}
+
+// lose gives one set data of which only another set has a copy, and stops it during a handover from there.
+func (p replacePlanet) lose(set, other string) {
+	p.create("shop", "*", set)
+	p.addRegion("shop", "us", other)
+	p.addRegion("shop", "eu", set)
+	p.call("fra/a1", "shop", `POST /collection {"name": "people", "placement": {"by": "region"}}`)
+	p.call("fra/a1", "shop", "POST /streams/events?global=true")
+	p.call("fra/a1", "shop", `PUT /streams/events/subscriptions/mine {"scope": "local"}`)
+	p.await("fra/a1", "shop", erasureOf("eu:closed"))
+	p.await("fra/a1", "shop", "DELETE /regions/eu?force=true")
+	p.create("moving", "*", other)
+	erasureShop(p).awaitFiles("fra/"+other, "shop\x00eu\x00m", true)
+	p.await("syd/a1", "shop", "GET /streams", "events")
+	p.syncDirectory("before")
+	defer p.cuts.Clear()
+	p.cut("fra/"+set, "syd")
+	p.call("fra/a1", "shop", `POST /document/c {"_key": "unreplicated"}`)
+	erasureShop(p).awaitFiles("fra/"+other, "unreplicated", true)
+
+	ctx, applied := context.WithCancel(p.ctx())
+	defer applied()
+	hook := func(_, step string) bool {
+		if step == "applied" {
+			p.cut("fra/"+set, "fra")
+			applied()
+		}
+		return false
+	}
+	p.onStep.Store(&hook)
+	defer p.onStep.Store(nil)
+	_ = p.fixture.Owner("fra").MoveToSet(ctx, tenant, "moving", set, true)
+	<-ctx.Done()
+	p.stop("fra/" + set)
+}
+
+func (p replacePlanet) wantNothingLost(machine string) {
+	for _, fabric := range []string{"shop", "moving"} {
+		p.await(machine, fabric, "GET /document/own/old")
+		p.await(machine, fabric, `POST /document/c?overwrite=true {"_key": "new"}`)
+		p.await("syd/a1", fabric, "GET /document/c/new")
+	}
+	p.await("syd/a1", "shop", "GET /document/c/unreplicated")
+	p.await(machine, "shop", "GET /streams/events/subscriptions", "mine")
+	p.await(machine, "shop", `POST /document/people {"region": "us"}`)
+	p.await(machine, "shop", `POST /regions {"name": "eu", "locations": ["fra"], "keepErasures": true}`)
+	p.failsWith("fra/a1", "shop", "GET /document/people/eu:closed", " 410 ")
+}
+
+// awaitedWarning is a log that calls seen for each line with the text.
+type awaitedWarning struct {
+	io.Writer
+	text string
+	seen func()
+}
+
+func (w awaitedWarning) Write(line []byte) (int, error) {
+	if strings.Contains(string(line), w.text) {
+		w.seen()
+	}
+	return w.Writer.Write(line)
+}
+
+func (p replacePlanet) onWarning(machine, text string, seen func()) {
+	log := awaitedWarning{p.Output(), text, sync.OnceFunc(seen)}
+	p.find(machine)[0].config.Logger = slog.New(slog.NewTextHandler(log, &slog.HandlerOptions{Level: slog.LevelWarn}))
+}
+
+func TestReplacementOfAFurtherSetKeepsWhatOthersHave(t *testing.T) {
+	t.Parallel()
+	p := replacePlanet{newPlanet(t, "syd/a1", "fra/a1", "fra/b1", "fra/c1")}
+	p.create("solo", "fra", "b")
+	p.lose("b", "c")
+	p.stop("fra/c")
+	if plan := p.replaceInFra("b", false); len(plan) != 2 || !strings.Contains(plan["solo"].Warning, "does not answer (c)") {
+		t.Fatal(plan)
+	}
+	p.start("fra/c")
+	p.wantNothingLost("fra/c1")
+	p.syncDirectory("after")
+
+	// The old set reaches nothing until it waits, and then only syd.
+	p.cut("fra/b", "fra")
+	p.onWarning("fra/b1", "machine.start-alone", p.cut("fra/b", "syd"))
+	p.wantError(p.tryStart("fra/b1"), "was replaced")
+}
+
+func TestReplacementOfTheFirstSetKeepsWhatOthersHave(t *testing.T) {
+	t.Parallel()
+	p := replacePlanet{newPlanet(t, "syd/a1", "fra/a1", "fra/b1")}
+	p.create("solo", "fra", "a")
+	p.addRegion("solo", "eu", "b")
+	p.lose("a", "b")
+	if plan := p.replaceInFra("a", false); len(plan) != 4 || plan["solo"].Outcome != "kept" || plan["moving"].Outcome != "kept" {
+		t.Fatal(plan)
+	}
+	p.onWarning("fra/a1", "machine.start-alone", p.cut("fra/a", ""))
+	p.wantReplaced("fra/a1")
+	p.must(os.RemoveAll(p.find("fra/a1")[0].config.Data))
+	p.start("fra/a1")
+	p.await("fra/a1", "solo", "GET /document/c/old")
+	p.wantNothingLost("fra/a1")
+}
+
+func TestEvictedLocationWaitsForItsLateSet(t *testing.T) {
+	t.Parallel()
+	p := replacePlanet{newPlanet(t, "syd/a1", "fra/a1", "fra/b1")}
+	p.create("shop", "*", "a")
+	p.syncDirectory("before")
+	heal := p.cut("fra", "syd")
+	p.move("shop", "fra/b")
+	p.call("fra/a1", "shop", `POST /document/c {"_key": "unreplicated"}`)
+	(&operated{planet: p.planet}).awaitScopes(0, "shop", 0)
+	p.stop("fra/b")
+	p.replaceInFra("", false)
+	heal()
+	p.awaitEnd("fra/a", "evicted")
+	waits, seen := context.WithCancel(p.ctx())
+	p.onWarning("fra/a1", "set b may have its unreplicated writes", seen)
+	p.start("fra/a")
+	if <-waits.Done(); waits.Err() != context.Canceled {
+		t.Fatal("the first set has not waited")
+	}
+	p.start("fra/b")
+	p.await("syd/a1", "shop", "GET /document/c/unreplicated")
+
+	// A set that has returned holds up no later join.
+	p.stop("fra/b")
+	p.call("syd/a1", "_system", `POST /database {"name": "later", "options": {"dcList": "*"}}`)
+	p.await("fra/a1", "later", "GET /collection")
+}
