@@ -180,6 +180,7 @@ type Feed struct {
 	span        *spanningFeed       // nil for a feed of one scope
 	part        *feedfilter.Filter  // what the caller sees of it
 	inserts     *feedfilter.Inserts // nil unless ReportInserts was called
+	backlog     *feedBacklog        // nil unless the reader waits for Message.CaughtUp
 	memberships feedfilter.Memberships
 	opened      string
 	ordered     *fabric.OrderedFeed // at the level stable
@@ -194,6 +195,7 @@ type Message struct {
 	Region      string // of the transaction, in a feed over several scopes
 	Changes     []Change
 	WaitingFor  []string // locations that hold the feed up; then there are no changes
+	CaughtUp    bool     // see Feed.ReportCaughtUp
 }
 
 // Change is one change of a document; Type is write, remove, expire or drop, or
@@ -352,11 +354,18 @@ func (f *Feed) filter(ch *fabric.FeedChange) (visible bool, effect feedfilter.Ef
 
 // nextInScope is Next without the regions.
 func (f *Feed) nextInScope(ctx context.Context) (Message, error) {
-	m, err := f.memberships.Next(ctx, f.follower.Next)
+	next := f.follower.Next
+	if f.backlog != nil {
+		next = f.backlog.next
+	}
+	m, err := f.memberships.Next(ctx, next)
 	if err != nil {
 		return Message{}, AsError(err)
 	}
 	out := Message{Token: f.Position(), Transaction: m.Transaction}
+	if f.backlog != nil && f.backlog.done {
+		out.CaughtUp, f.backlog = true, nil
+	}
 	if f.ordered == nil {
 		out.Token = f.memberships.Mark(m.Token.String())
 	}
@@ -388,6 +397,9 @@ func (m *Message) AppendJSON(dst []byte) []byte {
 	dst = AppendText(append(dst, `,"token":`...), m.Token)
 	if m.Region != "" {
 		dst = AppendText(append(dst, `,"region":`...), m.Region)
+	}
+	if m.CaughtUp {
+		dst = append(dst, `,"caughtUp":true`...)
 	}
 	dst = append(dst, `,"changes":[`...)
 	for i := range m.Changes {

@@ -29,12 +29,14 @@ const sinceStart = "start"
 type changesRequest struct {
 	Collection, Since string
 	Inserts           bool // see Feed.ReportInserts
+	CaughtUp          bool // see Feed.ReportCaughtUp
 }
 
 // regionChanges is the wire form of a Message.
 type regionChanges struct {
 	Transaction string
 	Changes     []regionChange
+	CaughtUp    bool
 }
 
 type regionChange struct {
@@ -150,7 +152,7 @@ func (s *changeSource) isAdvanceDue(seen clock.Vector) bool {
 
 func (s *changeSource) Next(ctx context.Context) (regionfeed.Entry[regionChanges], error) {
 	m, err := s.next(ctx)
-	out := regionChanges{Transaction: m.Transaction}
+	out := regionChanges{Transaction: m.Transaction, CaughtUp: m.CaughtUp}
 	for _, c := range m.Changes {
 		if s.call == nil || !strings.HasPrefix(c.Collection, "_") { // the system collections of a region are not those of the fabric
 			out.Changes = append(out.Changes, regionChange{c.Type, c.Collection, c.Key, c.Rev, c.Origin, c.Document, c.Points, c.Effect, c.At})
@@ -167,6 +169,9 @@ func (s *changeSource) Close() {
 
 func (s *Scopes) serveChanges(ctx context.Context, c *Call, r changesRequest) (regionfeed.Source[regionfeed.Entry[regionChanges]], error) {
 	feed, err := s.service.Changes(ctx, c, r.Collection, r.Since)
+	if err == nil && r.CaughtUp {
+		err = feed.ReportCaughtUp(ctx, c)
+	}
 	if err != nil {
 		return nil, err
 	}
@@ -194,6 +199,9 @@ type spanningFeed struct {
 	caller  *RegionCaller
 	call    *Call
 	inserts bool
+
+	reportsCaughtUp bool
+	behind          regionfeed.Position // the scopes that have yet to report it
 }
 
 // openFeed opens f in the scopes that the call covers.
@@ -237,7 +245,7 @@ func (s *Scopes) newSpanningFeed(c *Call, collection string, p *region.Placement
 	f.Regions = func(context.Context) ([]string, error) { return f.caller.cover(c, p, f.Position) }
 	f.Open = func(ctx context.Context, name, after string) (regionfeed.Source[regionfeed.Entry[regionChanges]], error) {
 		return atMemberWithHistory(f.caller, name, func(rc *RegionCaller) (regionfeed.Source[regionfeed.Entry[regionChanges]], error) {
-			return changesFeed.Open(ctx, rc, name, changesRequest{collection, after, f.inserts})
+			return changesFeed.Open(ctx, rc, name, changesRequest{collection, after, f.inserts, f.reportsCaughtUp})
 		})
 	}
 	return f
@@ -302,7 +310,7 @@ func (f *Feed) Next(ctx context.Context) (Message, error) {
 	if err != nil {
 		return Message{}, AsError(err)
 	}
-	out := Message{Token: f.span.Position.String(), Transaction: item.Transaction, Region: name}
+	out := Message{Token: f.span.Position.String(), Transaction: item.Transaction, Region: name, CaughtUp: f.span.noteProgress(name, item.CaughtUp)}
 	for _, c := range item.Changes {
 		out.Changes = append(out.Changes, Change{Type: c.Type, Collection: c.Collection, Key: c.Key, Rev: c.Rev, Origin: c.Origin,
 			Document: c.Document, Points: c.Points, Effect: c.Effect, At: c.At})

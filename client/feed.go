@@ -34,6 +34,8 @@ type FeedConfig struct {
 	Silence time.Duration
 	// AcrossRegions adds the sharded and placed collections to a feed of all.
 	AcrossRegions bool
+	// ReportCaughtUp asks for Message.CaughtUp, once for each connection.
+	ReportCaughtUp bool
 }
 
 // Message tells one transaction.
@@ -42,6 +44,8 @@ type Message struct {
 	Token       string       `json:"-"`
 	Transaction Text         `json:"transaction"`
 	Changes     []FeedChange `json:"changes"`
+	// CaughtUp says that the feed has now delivered all changes from before it connected. The message may have none.
+	CaughtUp bool `json:"caughtUp,omitempty"`
 }
 
 // FeedChange is one change of a transaction. Type is write, remove, expire
@@ -170,6 +174,9 @@ func (f *Feed) connect(ctx context.Context) error {
 	}
 	if f.cfg.AcrossRegions {
 		q.Set("acrossRegions", "true")
+	}
+	if f.cfg.ReportCaughtUp {
+		q.Set("reportCaughtUp", "true")
 	}
 	header, err := f.open(ctx, &call{method: http.MethodGet, path: "/changes", query: q, repeat: repeatUnsent})
 	if began := header.Get("Selvedge-Feed-Token"); began != "" {

@@ -86,7 +86,14 @@ func (q *request) follow() (*api.Feed, *follower[api.Message], context.CancelFun
 	if err := q.chooseFeedScopes(); err != nil {
 		return nil, nil, nil, err
 	}
+	report, err := q.query.flag("reportCaughtUp", false)
+	if err != nil {
+		return nil, nil, nil, err
+	}
 	feed, err := q.server.service.Changes(q.ctx, &q.call, q.query.get("collection"), since)
+	if err == nil && report {
+		err = feed.ReportCaughtUp(q.ctx, &q.call)
+	}
 	if err != nil {
 		return nil, nil, nil, err
 	}
@@ -137,7 +144,7 @@ const waitingBeat = ": waiting for "
 // the reader's token on.
 func appendEvent(dst []byte, m *api.Message) []byte {
 	dst = append(append(append(dst, "id: "...), m.Token...), '\n')
-	if len(m.Changes) > 0 {
+	if len(m.Changes) > 0 || m.CaughtUp {
 		dst = append(m.AppendJSON(append(dst, "data: "...)), '\n')
 	}
 	return append(dst, '\n')
@@ -166,7 +173,7 @@ func (q *request) followChangesBySocket() error {
 		if !got {
 			m = &api.Message{Token: feed.Position(), WaitingFor: q.server.service.HeldUpBy(f.ctx, &q.call, feed)}
 		}
-		if len(m.Changes) == 0 && len(m.WaitingFor) == 0 {
+		if len(m.Changes) == 0 && len(m.WaitingFor) == 0 && !m.CaughtUp {
 			return dst
 		}
 		return m.AppendJSON(dst)
