@@ -70,6 +70,9 @@ func (p *commitPipeline) commit(ctx context.Context, c commitOptions, prepare pr
 	}
 	defer func() { p.withdraw(c.acquisition) }()
 	defer func() { c.claims.release(&p.claims) }()
+	if fence, ok := ctx.Value(schemaFenceKey{p}).(SchemaFence); ok {
+		prepare = fence.wrap(prepare)
+	}
 	withdrawsAcquisition := false
 	for conflicts := 0; ; {
 		if err := p.gate.check(); err != nil { // fails if the fabric refuses writes

@@ -1,6 +1,10 @@
 package fabric
 
-import "context"
+import (
+	"context"
+
+	"github.com/selvedge-db/selvedge/fabric/schema"
+)
 
 // A Fence decides whether its caller may still commit, for example because it holds a lease. It returns the time in Unix milliseconds
 // before which the commit must get its stamp, or 0 for any. The sequencer enforces that time, however long the caller is paused.
@@ -42,4 +46,24 @@ func (r *request) fence(ctx context.Context) error {
 		}
 	}
 	return err
+}
+
+// A SchemaFence refuses a commit with an *Error. It needs no lease, because a commit conflicts with any change of the schema.
+type SchemaFence func(*schema.Schema) error
+
+type schemaFenceKey struct{ pipeline *commitPipeline }
+
+// Attach returns a context whose commits in f must pass the fence.
+func (fence SchemaFence) Attach(ctx context.Context, f *Fabric) context.Context {
+	return context.WithValue(ctx, schemaFenceKey{f.pipeline}, fence)
+}
+
+func (fence SchemaFence) wrap(prepare prepareFunc) prepareFunc {
+	return func(core *Core, wallMs int64, inOrder bool) (*Prepared, error) {
+		p, err := prepare(core, wallMs, inOrder)
+		if err == nil {
+			err = fence(p.schema)
+		}
+		return p, err
+	}
 }

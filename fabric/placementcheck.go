@@ -46,6 +46,9 @@ func (c placementCheck) document(w *Write, key string) (string, *Error) {
 		if bad := c.core.checkKey(key); bad != nil {
 			return "", bad.in(c.collection.Name, "")
 		}
+		if bad := c.checkFormerNames(key); bad != nil {
+			return "", bad
+		}
 	}
 	target, err := placement.RegionOfKey(key)
 	if err != nil && c.core.region != "" {
@@ -179,13 +182,33 @@ func (c placementCheck) checkRegion(target string) *Error {
 	return e.in(c.collection.Name, "")
 }
 
-// checkSubject checks the record of a key's data subject. The record counts as read, so a concurrent change of it is a conflict.
+// checkFormerNames refuses a data subject that was erased before the collection got more shards. Such an erasure has kept only the hash
+// of the former name, so this shard has a copy of its record.
+func (c placementCheck) checkFormerNames(key string) *Error {
+	here := c.core.region
+	for _, count := range c.collection.FormerShards {
+		if subject, ok := subjectIn(here, key); ok && !c.prepared.subjects.ignored {
+			if bad := c.checkRecord(schema.FormerShard(here, count) + subject[len(here):]); bad != nil {
+				return bad
+			}
+		}
+	}
+	return nil
+}
+
+// checkSubject checks the record of a key's data subject.
 func (c placementCheck) checkSubject(key string) *Error {
 	p := c.prepared
 	subject, ok := subjectIn(c.core.region, key)
 	if !ok || p.subjects.ignored || subject == p.subjects.lastAccepted {
 		return nil
 	}
+	return c.checkRecord(subject)
+}
+
+// checkRecord counts the record as read, so a concurrent change of it is a conflict.
+func (c placementCheck) checkRecord(subject string) *Error {
+	p := c.prepared
 	records, ok := p.schema.Collection(SubjectsCollection)
 	if !ok {
 		return nil

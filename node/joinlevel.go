@@ -11,6 +11,7 @@ import (
 	"github.com/selvedge-db/selvedge/compute/pipelinerunner"
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/fabric/reserved"
+	"github.com/selvedge-db/selvedge/fabric/schema"
 	"github.com/selvedge-db/selvedge/internal/feature"
 )
 
@@ -27,7 +28,7 @@ func joinLevel(f *fabric.Fabric, offered uint32) (uint32, error) {
 		inUse func(*fabric.Fabric) (bool, error)
 	}{
 		{feature.Sets, hasSets},
-		{feature.Sets, hasReadOnlyCollection},
+		{feature.Sets, hasReadOnlyOrCopy},
 		{feature.Deploys, enduser.HasExtendedIssuers},
 		{feature.Deploys, function.HasModules},
 		{feature.Layouts, function.HasScheduleIn},
@@ -71,8 +72,8 @@ func joinLevel(f *fabric.Fabric, offered uint32) (uint32, error) {
 	return needed, nil
 }
 
-func hasReadOnlyCollection(f *fabric.Fabric) (bool, error) {
-	return slices.ContainsFunc(f.Schema().All(), func(c *fabric.Collection) bool { return c.ReadOnly && !c.Local }), nil
+func hasReadOnlyOrCopy(f *fabric.Fabric) (bool, error) {
+	return slices.ContainsFunc(f.Schema().All(), func(c *fabric.Collection) bool { return c.ReadOnly && !c.Local || c.Extra[schema.ExtraCopyOf] != "" }), nil
 }
 
 // hasApplicationCollections reports whether f has an internal collection for hosting an application. reserved.Site holds its static

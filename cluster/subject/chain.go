@@ -112,6 +112,10 @@ type chainErasure struct {
 	doubt     *Part             // set if the subject may have a name that was not found
 }
 
+func (m *Member) newChainErasure(now bool) *chainErasure {
+	return &chainErasure{Member: m, now: now, before: map[Link]Link{}, beyondGap: map[Link]bool{}, aliases: map[Link]bool{}, seen: map[string]string{}}
+}
+
 // closeLatest follows the subject's moves, closes the last name that it finds, and returns that.
 func (c *chainErasure) closeLatest(ctx context.Context, name string) (Link, error) {
 	e := Erasure{Link: LinkTo(name), Name: name, Now: c.now}

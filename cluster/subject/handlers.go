@@ -31,18 +31,19 @@ const (
 // Handler answers a call with a JSON body at m, this location's replica of a region. Every call can be repeated.
 type Handler func(ctx context.Context, m *Member, body []byte) ([]byte, error)
 
-// Handlers returns the handlers by method. The API's operations call the first four.
+// Handlers returns the handlers by method. The API's operations call the first five.
 func Handlers() map[string]Handler {
 	return map[string]Handler{
-		"subject.move":   handler((*Member).Move),
-		"subject.cancel": handler((*Member).Cancel),
-		"subject.erase":  handler((*Member).Erase),
-		"subject.list":   handler((*Member).listClosed),
-		importMethod:     handler((*Member).handleImport),
-		pageMethod:       handler((*Member).handleImport),
-		closeMethod:      handler((*Member).handleClose),
-		partMethod:       handler((*Member).handlePart),
-		searchMethod:     handler((*Member).handleSearch),
+		"subject.move":    handler((*Member).Move),
+		"subject.cancel":  handler((*Member).Cancel),
+		"subject.erase":   handler((*Member).Erase),
+		"subject.list":    handler((*Member).listClosed),
+		"subject.inherit": handler((*Member).inherit),
+		importMethod:      handler((*Member).handleImport),
+		pageMethod:        handler((*Member).handleImport),
+		closeMethod:       handler((*Member).handleClose),
+		partMethod:        handler((*Member).handlePart),
+		searchMethod:      handler((*Member).handleSearch),
 	}
 }
 
@@ -68,12 +69,14 @@ type EraseRequest struct {
 
 // Erase follows a subject's moves to its latest name, closes that name to writes unless it is closed already, and returns the receipt so far.
 func (m *Member) Erase(ctx context.Context, q EraseRequest) (Receipt, error) {
-	c := chainErasure{Member: m, now: q.Now, before: map[Link]Link{}, beyondGap: map[Link]bool{}, aliases: map[Link]bool{}, seen: map[string]string{}}
+	c := m.newChainErasure(q.Now)
 	latest, err := c.closeLatest(ctx, q.Subject)
 	if err != nil {
 		return Receipt{}, err
 	}
-	return c.receipt(ctx, latest), nil
+	receipt := c.receipt(ctx, latest)
+	err = m.coverCopiedCollections(ctx, q, &receipt) // last, because a copy that begins after the purge finds no rows
+	return receipt, err
 }
 
 // handleClose applies an erasure to one name in this region, and returns that name's part of the receipt.

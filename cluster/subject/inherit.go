@@ -49,8 +49,7 @@ func (names ErasedNames) CloseIn(ctx context.Context, f *fabric.Fabric, founder 
 		}
 		t := fabric.Transaction{IgnoreSubjects: true}
 		for _, hash := range hashes {
-			r := record{hash: hash, State: region.Closed, ClosedMs: names[hash].ClosedMs, Removed: true, Notified: true, Round: 1, StateRound: 1, Confirmed: []Confirmation{founder}}
-			t.Writes = append(t.Writes, r.write())
+			t.Writes = append(t.Writes, purgedRecord(hash, names[hash].ClosedMs, founder).write())
 			if names[hash].Unfinished {
 				t.Writes = append(t.Writes, put(activePrefix+hash, task{Inherited: true}))
 			}
@@ -60,4 +59,8 @@ func (names ErasedNames) CloseIn(ctx context.Context, f *fabric.Fabric, founder 
 		}
 	}
 	return nil
+}
+
+func purgedRecord(hash string, closedMs int64, by Confirmation) *record {
+	return &record{hash: hash, State: region.Closed, ClosedMs: closedMs, Removed: true, Notified: true, Round: 1, StateRound: 1, Confirmed: []Confirmation{by}}
 }

@@ -177,6 +177,9 @@ type Erasure struct {
 	Earlier bool `json:"earlier,omitempty"`
 	// IsAlias says that the name is a region.Alias. It has no copies of its own, which ends the erasure where two regions gather each other.
 	IsAlias bool `json:"alias,omitempty"`
+	// OnlyIn, if set, has keys of collections. A name with documents in others stays open: the caller has not given this name, and
+	// they may be another person's.
+	OnlyIn []string `json:"onlyIn,omitempty"`
 }
 
 // Erase returns the transaction that closes a subject and starts its erasure, or nil if there is nothing to do. It is idempotent.
@@ -195,6 +198,9 @@ func (s *State) Erase(e Erasure) (*fabric.Transaction, error) {
 		return nil, nil
 	case !r.isErased() || r.Version == 0: // a restore writes records without a version
 		if r.State != region.Closed {
+			if exceeds, err := s.exceeds(e); exceeds || err != nil {
+				return nil, err
+			}
 			t.Name = cmp.Or(e.Name, t.Name)
 			if r.Documents, err = countDocuments(s.view, e.Name); err != nil {
 				return nil, err

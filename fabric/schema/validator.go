@@ -31,6 +31,7 @@ func (c *Collection) readExtra() {
 	c.readTransition()
 	c.GeneratesKeys = c.Extra[ExtraGeneratesKeys] != ""
 	c.ReadOnly = c.Extra[ExtraReadOnly] != ""
+	c.FormerShards = ParseFormerShards(c.Extra[ExtraFormerShards])
 	c.Derived = c.Local && c.Extra[ExtraMaterialized] != ""
 	options, _ := value.Parse([]byte(c.Extra[ExtraKeyOptions]), value.DefaultLimits) // absent options give the defaults
 	c.Keys = ParseKeyOptions(options)
