@@ -497,6 +497,9 @@ func (s *Service) SetProperties(ctx context.Context, c *Call, name string, p Pro
 	}
 	if p.Metadata != nil {
 		change.Extra[extraMetadata] = string(value.AppendJSON(nil, *p.Metadata))
+		if err := applyCheckpoint(ctx, Regions{s, c}, got, *p.Metadata, change.Extra); err != nil {
+			return CollectionInfo{}, err
+		}
 	}
 	var err error
 	if p.Schema != nil {
@@ -521,7 +524,7 @@ func (s *Service) SetProperties(ctx context.Context, c *Call, name string, p Pro
 	if err := s.Declarations.Check(ctx, c, name, change); err != nil {
 		return CollectionInfo{}, AsError(err)
 	}
-	if err := changeset.Update(ctx, c.Fabric, fabric.SetProperties(name, change)); err != nil {
+	if err := changeset.Update(fenceCopy(ctx, c), c.Fabric, fabric.SetProperties(name, change)); err != nil {
 		return CollectionInfo{}, AsError(err)
 	}
 	if change.Declaration != nil || len(change.CRDT) > 0 {

@@ -150,7 +150,7 @@ func (s *Service) CreateIndex(ctx context.Context, c *Call, collection string, r
 	if err := checkIndex(&info, &r); err != nil {
 		return IndexInfo{}, err
 	}
-	x, isNew, err := matview.CreateIndex(ctx, c.Fabric, collection, fabric.IndexSpec{Name: r.Name, Type: r.Type, Fields: r.Fields, Unique: r.Unique,
+	x, isNew, err := matview.CreateIndex(fenceCopy(ctx, c), c.Fabric, collection, fabric.IndexSpec{Name: r.Name, Type: r.Type, Fields: r.Fields, Unique: r.Unique,
 		Sparse: r.Sparse, Deduplicate: r.Deduplicate, ExpireAfter: r.ExpireAfter, GeoJSON: r.GeoJSON, MinLength: r.MinLength})
 	if err := s.after(c, err); err != nil {
 		return IndexInfo{}, err
@@ -230,7 +230,7 @@ func (s *Service) DropIndex(ctx context.Context, c *Call, collection, name strin
 			return x, AsError(err)
 		}
 	}
-	if _, err := c.Fabric.DropIndex(ctx, collection, x.Name); err != nil && fabric.CodeOf(err) != fabric.IndexNotFound {
+	if _, err := c.Fabric.DropIndex(fenceCopy(ctx, c), collection, x.Name); err != nil && fabric.CodeOf(err) != fabric.IndexNotFound {
 		return x, AsError(err)
 	}
 	return x, s.after(c, nil)

@@ -324,7 +324,8 @@ type Envelope struct {
 	Durability    string // local (default), or at how many locations a write is on disk when it is acknowledged
 	Deadline      string // a duration as Go writes it
 	Idempotency   string
-	Data          bool // the request is about what the fabric holds
+	CopyRun       string // TARGET/RUN, the fencing token of `selvedge collection copy`
+	Data          bool   // the request is about what the fabric holds
 	Routing       Routing
 	MQTT          bool               // the topic patterns of roles apply, and the gateway checks each topic and filter against them
 	Device        *credential.Device // takes the place of Authorization
@@ -340,6 +341,7 @@ type Call struct {
 	FabricName  string
 	Fabric      *fabric.Fabric
 	Idempotency string
+	copyRun     string         // see Envelope.CopyRun
 	others      session.Others // what the session has seen of other fabrics, kept for the reply
 	joined      *joined        // the transaction that the call takes part in
 	refusal     *Error         // see AuditAs
@@ -490,6 +492,7 @@ func (s *Service) openFabric(ctx context.Context, c *Call, e *Envelope) error {
 	if len(e.Idempotency) > 256 {
 		return Fail(BadParameter, "Idempotency-Key has %d bytes: at most 256", len(e.Idempotency))
 	}
+	c.copyRun = e.CopyRun
 	if e.Idempotency != "" { // nobody is answered with another's reply
 		c.Idempotency = c.Identity.Bearer() + "/" + e.Idempotency
 	}

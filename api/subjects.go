@@ -59,7 +59,7 @@ func (s Subjects) move(ctx context.Context, method, subject, to, id string) (val
 
 // Erase starts an erasure, unless it has begun, and returns the progress. now truncates the region's change history before it expires.
 func (s Subjects) Erase(ctx context.Context, subject string, now bool) (value.Value, error) {
-	err := cmp.Or(s.check(subject), s.checkNoCopy())
+	err := s.check(subject)
 	if err == nil && now {
 		err = s.requireAdmin("the option `now` truncates the change history of the whole region")
 	}
@@ -111,27 +111,6 @@ func (s Subjects) check(name string) error {
 	subject, _ := region.SubjectOf(name)
 	if keyRegion, ok := region.OfKey(name); !ok || keyRegion != s.Region || subject != name || len(name) > maxName {
 		return Fail(BadParameter, "subject: want the first two parts of a key of this region, such as %s:ana", s.Region)
-	}
-	return nil
-}
-
-// checkNoCopy refuses an erasure in a shard that `selvedge collection copy` reads. That command stores the subject under another name,
-// even after the erasure if it has read the rows before, so the receipt would be false.
-func (s Subjects) checkNoCopy() error {
-	all := parentOf(s.Regions.Call.Fabric).Schema().All()
-	for _, target := range all {
-		metadata, _ := value.Parse([]byte(target.Extra[extraMetadata]), value.DefaultLimits) // most collections have none
-		checkpoint, _ := metadata.Get("unfinishedCopy")
-		id, isCopy := checkpoint.Get("sourceId")
-		if !isCopy || target.Placement == nil {
-			continue
-		}
-		for _, source := range all {
-			if source.ID() == id.Str() && source.Placement != nil && source.Placement.Includes(s.Region) {
-				return Fail(Refused, "%s is being copied to %s, where the data subject has another name: finish the copy or drop %[2]s, then erase the subject under both names",
-					source.Name, target.Name)
-			}
-		}
 	}
 	return nil
 }

@@ -95,6 +95,7 @@ type Client struct {
 	// transaction is the id of the one that calls belong to, empty for none.
 	transaction string
 	region      string // see InRegion
+	copyRun     string // see ForCopy
 	regions     *regionTables
 	multiplexed *multiplex.Pool // nil without multiplexing
 	decoder     *fastjson.Decoder

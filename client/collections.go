@@ -162,6 +162,14 @@ func (c *Client) SetProperties(ctx context.Context, name string, properties map[
 		body: properties, repeat: repeatSafe})
 }
 
+// ForCopy returns a client for one run of `selvedge collection copy`. Its bulk writes, and its changes of properties, metadata and
+// indexes, fail once the checkpoint of target no longer names that run.
+func (c *Client) ForCopy(target, run string) *Client {
+	other := *c
+	other.copyRun = target + "/" + run
+	return &other
+}
+
 // SetReadOnly makes a collection refuse writes, or take them again. Other locations follow when the change reaches them.
 func (c *Client) SetReadOnly(ctx context.Context, name string, readOnly bool) error {
 	changed, err := c.SetProperties(ctx, name, map[string]any{"readOnly": readOnly})

@@ -236,8 +236,13 @@ func itemsOf(refusal []byte) []Item {
 func (a attempt) fill(f *multiplex.Fields) {
 	c := a.client
 	f[multiplex.Method], f[multiplex.Target] = a.method, a.path
+	separator := "?"
 	if len(a.query) > 0 {
 		f[multiplex.Target] += "?" + a.query.Encode()
+		separator = "&"
+	}
+	if c.copyRun != "" {
+		f[multiplex.Target] += separator + "copyRun=" + url.QueryEscape(c.copyRun)
 	}
 	f[multiplex.Session], f[multiplex.Consistency], f[multiplex.IfMatch] = a.session, c.cfg.Consistency, a.ifMatch
 	f[multiplex.IdempotencyKey] = a.key

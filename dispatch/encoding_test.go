@@ -31,8 +31,8 @@ var notSent = map[string]string{
 	"Routing.Lease":             "Run sets it",
 }
 
-// addedLater is a field that the released samples lack. TestSpilledBytesTravelInUnusedBits covers it.
-const addedLater = "Stats.SpilledBytes"
+// addedLater has the fields that the released samples lack. Each has a test of its own.
+var addedLater = map[string]bool{"Stats.SpilledBytes": true, "Envelope.CopyRun": true}
 
 // filler gives every field a value of its own. Only the flag with the number onlyFlag is set, or all for 0.
 type filler struct {
@@ -66,7 +66,7 @@ func (f *filler) fill(v reflect.Value) {
 		f.fill(v.Index(1))
 	case v.Kind() == reflect.Struct:
 		for i := range v.NumField() {
-			if name := v.Type().Name() + "." + v.Type().Field(i).Name; notSent[name] == "" && name != addedLater {
+			if name := v.Type().Name() + "." + v.Type().Field(i).Name; notSent[name] == "" && !addedLater[name] {
 				f.fill(v.Field(i))
 			}
 		}
@@ -144,6 +144,18 @@ func TestSpilledBytesTravelInUnusedBits(t *testing.T) {
 	command.Query{}.CodeResult(command.NewDecoder(c.Message()), &got)
 	if got.Stats != sent.Stats || !got.More || got.Counted {
 		t.Errorf("decoded as %+v", got)
+	}
+}
+
+func TestCopyRunTravelsBehindAFlag(t *testing.T) {
+	t.Parallel()
+	var sent, got requestHead
+	sent.envelope.CopyRun = "c/run"
+	c := command.NewEncoder(nil)
+	sent.code(c)
+	got.code(command.NewDecoder(c.Message()))
+	if !bytes.HasSuffix(c.Message(), []byte("\x04\x0ac/run\x00")) || !reflect.DeepEqual(got, sent) {
+		t.Errorf("encoded as %q, decoded as %+v", c.Message(), got)
 	}
 }
 

@@ -39,7 +39,10 @@ func (h *requestHead) code(c *command.Coder) {
 	c.Bools(&e.Local, &e.MQTT, &e.Routing.Forwarded, &e.Routing.RegionChosen, &e.Routing.Outsider, &h.viaOwner, &h.part, &h.hasFallback, &h.forCopy)
 	command.Int(c, &h.bodyBytes)
 	command.Int(c, &h.hops)
-	c.Bools(&h.admitted)
+	fenced := e.CopyRun != "" // a copy needs feature.Sets, so older versions never get this field
+	if c.Bools(&h.admitted, &fenced); fenced {
+		c.String(&e.CopyRun)
+	}
 	command.Pointer(c, &h.device, func(c *command.Coder, p *credential.Proof) {
 		c.Strings(&p.Ticket, &p.Token, &p.Holder.Tenant, &p.Holder.Scope, &p.Holder.Subject)
 	})

@@ -16,8 +16,8 @@ func collectionCopyCommand(a *app) *cobra.Command {
 		Use:   "copy OLD NEW",
 		Short: "Copy a collection into a sharded one while it takes writes",
 		Long: "Shard a collection, or multiply its shards, by copying it into a new one. The command returns when it has caught up with the\n" +
-			"writers. Run it again, on any computer, to resume or to catch up again. --finish also makes OLD read-only, copies the rest, and\n" +
-			"compares counts and hashes. The application then uses NEW, whose keys begin with their shard.",
+			"writers. Run it again, on any computer, to resume or to catch up again. --finish also compares all rows, makes OLD read-only, and\n" +
+			"copies and compares the rest. The application then uses NEW, whose keys begin with their shard.",
 		Example: "  selvedge collection copy carts carts2 --shard-by _key --shards 2",
 		Args:    cobra.ExactArgs(2),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -35,7 +35,7 @@ func collectionCopyCommand(a *app) *cobra.Command {
 			}
 			return a.print(r, func(w io.Writer) {
 				if r.Finished {
-					fmt.Fprintf(w, "verified %d rows with the hash %s: %s is read-only, use %s\n", r.Rows, r.Hash, r.Source, r.Target)
+					fmt.Fprintf(w, "verified %d rows: %s is read-only, use %s\n", r.Rows, r.Source, r.Target)
 				} else {
 					fmt.Fprintf(w, "%s has caught up, with %d rows: add --finish when the application can switch\n", r.Target, r.Rows)
 				}

@@ -260,6 +260,7 @@ func (q *request) fill() {
 		e.Consistency = q.query.get("consistency")
 	}
 	e.Idempotency, e.Deadline = q.header("Idempotency-Key"), q.header(deadlineHeader)
+	e.CopyRun = q.query.get("copyRun")
 	redirect := e.Routing.Redirect
 	e.Routing = q.routing()
 	e.Routing.Redirect = cmp.Or(redirect, e.Routing.Redirect)

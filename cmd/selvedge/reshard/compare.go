@@ -4,8 +4,6 @@ import (
 	"context"
 	"crypto/sha256"
 	"encoding/binary"
-	"errors"
-	"fmt"
 	"hash/crc32"
 	"slices"
 
@@ -36,11 +34,9 @@ func (c *copier) scanAll(ctx context.Context, collection, verb string, visit fun
 	return c.scan(ctx, collection, 0, func(r row) error { bar.Rows(1); return visit(r) })
 }
 
-// compare calls suspect with batches of keys that include all whose rows differ. It returns the digest of the source.
-func (c *copier) compare(ctx context.Context, suspect func(context.Context, []string) error) (total digest, err error) {
-	collections := []string{c.Source, c.Target}
-	var digests [2][]digest
-	for i, name := range collections {
+// hashBuckets returns the digests of the source and the target.
+func (c *copier) hashBuckets(ctx context.Context) (digests [2][]digest, _ error) {
+	for i, name := range []string{c.Source, c.Target} {
 		digests[i] = make([]digest, buckets)
 		err := c.scanAll(ctx, name, "hashed", func(r row) error {
 			sum := sha256.Sum256(r.text)
@@ -48,17 +44,19 @@ func (c *copier) compare(ctx context.Context, suspect func(context.Context, []st
 			return nil
 		})
 		if err != nil {
-			return total, err
+			return digests, err
 		}
 	}
-	for _, d := range digests[0] {
-		total.add(d)
-	}
+	return digests, nil
+}
+
+// eachSuspect calls suspect with batches of the keys whose buckets differ.
+func (c *copier) eachSuspect(ctx context.Context, digests [2][]digest, suspect func(context.Context, []string) error) error {
 	if slices.Equal(digests[0], digests[1]) {
-		return total, nil
+		return nil
 	}
 	var keys []string
-	for _, name := range collections {
+	for _, name := range []string{c.Source, c.Target} {
 		err := c.scanAll(ctx, name, "compared", func(r row) (err error) {
 			if b := bucketOf(r.key); digests[0][b] != digests[1][b] {
 				keys = append(keys, r.key)
@@ -69,45 +67,17 @@ func (c *copier) compare(ctx context.Context, suspect func(context.Context, []st
 			return err
 		})
 		if err != nil {
-			return total, err
-		}
-	}
-	return total, suspect(ctx, keys)
-}
-
-var errMismatch = errors.New("the collections differ")
-
-// verify fails with errMismatch unless both collections have the same rows. Hashes may differ only if rows can expire between the scans.
-func (c *copier) verify(ctx context.Context) (digest, error) {
-	equal := true
-	total, err := c.compare(ctx, func(ctx context.Context, keys []string) error {
-		equal = false
-		return c.requireEqual(ctx, keys)
-	})
-	expires := c.definition.KeyValue != nil && c.definition.KeyValue.Expiration
-	for _, x := range c.definition.Indexes {
-		expires = expires || x.Type == "ttl"
-	}
-	if err == nil && !equal && !expires {
-		err = fmt.Errorf("%w in their counts or hashes", errMismatch)
-	}
-	return total, err
-}
-
-// requireEqual looks twice at a row that differs, because it may have expired between the two lookups.
-func (c *copier) requireEqual(ctx context.Context, keys []string) error {
-	for attempt := 0; len(keys) > 0; attempt++ {
-		if attempt == 2 {
-			return fmt.Errorf("%w in the row %s", errMismatch, keys[0])
-		}
-		differences, err := c.diff(ctx, keys)
-		if err != nil {
 			return err
 		}
-		keys = nil
-		for _, d := range differences {
-			keys = append(keys, d.key)
-		}
 	}
-	return nil
+	return suspect(ctx, keys)
+}
+
+// repair copies all rows that differ.
+func (c *copier) repair(ctx context.Context) error {
+	digests, err := c.hashBuckets(ctx)
+	if err != nil {
+		return err
+	}
+	return c.eachSuspect(ctx, digests, c.copyKeys)
 }

@@ -16,7 +16,7 @@ import (
 const DefaultShards = 16
 
 const (
-	checkpointMember = "unfinishedCopy" // the server reads it too, and refuses erasures in the shards of the source
+	checkpointMember = "unfinishedCopy" // the server reads it too: see api/collectioncopy.go
 	// checkpointEvery is long because a checkpoint is a change of the schema in every shard.
 	checkpointEvery = 5 * time.Second
 )
@@ -32,13 +32,12 @@ type Options struct {
 	Progress       io.Writer
 }
 
-// Result describes the target. Only a finished copy has a hash.
+// Result describes the target.
 type Result struct {
 	Source   string `json:"source"`
 	Target   string `json:"target"`
 	Rows     int64  `json:"rows"`
 	Finished bool   `json:"finished"`
-	Hash     string `json:"hash,omitempty"`
 }
 
 // checkpoint has no keys, because readers who see only a part of the target can read it, and no erasure reaches it.
@@ -50,18 +49,25 @@ type checkpoint struct {
 	Offset   int64    `json:"offset,omitempty"`
 	Marks    []string `json:"marks,omitempty"`
 	Exported bool     `json:"exported,omitempty"`
-	Gap      bool     `json:"gap,omitempty"` // changes before Token are missing
+	Gap      bool     `json:"gap,omitempty"`     // changes before Token are missing
+	Inherit  bool     `json:"inherit,omitempty"` // asks the server to give the target the erasures of the source
 }
 
 type copier struct {
 	Options
 	client     *client.Client
+	writer     *client.Client // fenced by the run
 	source     client.Collection
 	placement  client.Placement  // of the target
 	definition client.Definition // what the target has in the end
 	state      checkpoint
+	owns       bool // it has taken the copy over, and not finished it
 	savedAt    time.Time
+	reportedAt time.Time
 	largestRow int // in bytes, of those seen so far
+
+	verifiedToken string          // the changes of the target after it have yet to be compared
+	suspects      map[string]bool // keys whose rows have differed, and were not copied since
 }
 
 var errSuperseded = errors.New("another command has taken over or finished this copy, or has replaced the metadata of the new collection")
@@ -70,19 +76,25 @@ var errSuperseded = errors.New("another command has taken over or finished this 
 func Copy(ctx context.Context, from *client.Client, o Options) (Result, error) {
 	c := &copier{Options: o, client: from.With(client.Levels{Consistency: "session"})} // a collection's own level would slow each read
 	c.state.Run = rand.Text()
-	for _, step := range []func(context.Context) error{c.checkCaller, c.readSource, c.checkEdges, c.checkRoles, c.openTarget, c.checkLevels, c.export} {
+	c.writer = c.client.ForCopy(o.Target, c.state.Run)
+	result, err := c.run(ctx)
+	if err != nil && c.owns && errors.Is(c.checkOwner(ctx), errSuperseded) { // the error may blame a row instead
+		err = errSuperseded
+	}
+	return result, err
+}
+
+func (c *copier) run(ctx context.Context) (Result, error) {
+	for _, step := range []func(context.Context) error{c.checkCaller, c.readSource, c.checkEdges, c.checkRoles, c.openTarget, c.checkLevels, c.export, c.catchUp, c.save} {
 		if err := step(ctx); err != nil {
 			return Result{}, err
 		}
 	}
-	if err := c.catchUp(ctx, quietPeriod, false); err != nil {
-		return Result{}, err
-	}
-	if o.Finish {
+	if c.Finish {
 		return c.finish(ctx)
 	}
-	rows, err := c.client.Count(ctx, o.Target)
-	return Result{Source: o.Source, Target: o.Target, Rows: rows}, err
+	rows, err := c.client.Count(ctx, c.Target)
+	return Result{Source: c.Source, Target: c.Target, Rows: rows}, err
 }
 
 // checkpointOf returns the zero value if the metadata has none.
@@ -92,24 +104,24 @@ func checkpointOf(metadata json.RawMessage) checkpoint {
 	return members[checkpointMember]
 }
 
-// checkOwner stops a command that would write old rows over those of a later command, or of the application.
-func (c *copier) checkOwner(ctx context.Context) error {
-	metadata, err := c.client.Metadata(ctx, c.Target)
-	if err == nil && checkpointOf(metadata).Run != c.state.Run {
+func (c *copier) checkOwner(ctx context.Context) error { return c.checkRun(ctx, c.client, c.state.Run) }
+
+func (c *copier) checkRun(ctx context.Context, scope *client.Client, run string) error {
+	metadata, err := scope.Metadata(ctx, c.Target)
+	if err == nil && checkpointOf(metadata).Run != run {
 		return errSuperseded
 	}
 	return err
 }
 
+func (s checkpoint) metadata() json.RawMessage {
+	text, _ := json.Marshal(map[string]checkpoint{checkpointMember: s}) // strings and numbers always encode
+	return text
+}
+
 func (c *copier) save(ctx context.Context) error {
-	if !c.savedAt.IsZero() { // the first checkpoint takes the copy over
-		if err := c.checkOwner(ctx); err != nil {
-			return err
-		}
-	}
 	c.savedAt = time.Now()
-	text, _ := json.Marshal(map[string]checkpoint{checkpointMember: c.state}) // strings and numbers always encode
-	return c.client.SetMetadata(ctx, c.Target, text)
+	return c.writer.SetMetadata(ctx, c.Target, c.state.metadata())
 }
 
 func (c *copier) saveIfDue(ctx context.Context) error {

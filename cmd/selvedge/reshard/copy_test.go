@@ -21,7 +21,8 @@ func TestOneLocation(t *testing.T) {
 	l.send(`POST /collection {"name":"first","placement":{"shardBy":"_key","shards":2}}`)
 	l.runAll(map[string]func(location){"definition": copiesDefinition, "key-values": copiesKeyValues, "resume": resumes, "expired token": survivesExpiredToken,
 		"other writers": noticesOtherWriters, "rows": refusesRows, "collections": refusesCollections, "rights": checksRights, "interruption": undoesReadOnly,
-		"write paths": refusesAllWrites, "erasure": erasesAndExpires, "stalled command": survivesStalledCommand})
+		"write paths": refusesAllWrites, "expiry": expiresWhileReadOnly, "stalled command": fencesStalledCommand, "outage": comparesBeforeOutage,
+		"caught up": reportsCaughtUp, "erasure without shards": erasureWaitsForUnshardedSource})
 }
 
 func copiesDefinition(l location) {
@@ -87,18 +88,6 @@ func resumes(l location) {
 	l.before("GET /export/r?", func() { l.finish(o) }).refused(o, "taken over")
 }
 
-func survivesStalledCommand(l location) {
-	l.send(`POST /collection {"name":"stall"}`, `POST /document/stall {"_key":"a"}`, `POST /collection {"name":"late"}`, `POST /document/late {"_key":"a"}`)
-	o := options("stall", "_key")
-	l.start(o)
-	l.send(`PATCH /document/stall/a {"n":1}`)
-	l.before("DELETE /document/stall2", func() { l.finish(o) }).refused(o, "taken over")
-	l.expect(`GET /document/stall2/a`, `"n":1`)
-
-	o = options("late", "_key")
-	l.before("POST /document/late2", func() { l.send(`DELETE /document/late/a`); l.finish(o) }).refused(o, "belong in late2: [a]")
-}
-
 func survivesExpiredToken(l location) {
 	l.send(`POST /collection {"name":"x"}`, `POST /document/x [{"_key":"a"},{"_key":"b"},{"_key":"c"}]`)
 	o := options("x", "_key")
@@ -156,6 +145,7 @@ func refusesCollections(l location) {
 	o := options("first", "")
 	o.Shards = 3
 	l.refused(o, "multiple")
+	l.refused(options("first", "f"), "another field")
 	o.Shards, o.Target = 2, "first"
 	l.refused(o, "first exists")
 	l.send(`POST /document/generated {}`)
@@ -190,7 +180,7 @@ func undoesReadOnly(l location) {
 		l.Fatal("the interrupted copy has finished")
 	}
 	l.send(`POST /document/i {}`)
-	l.before("GET /export/i2", func() { l.send(`PUT /collection/i/properties {"readOnly":false}`) }).refused(o, "made writable")
+	l.before("restoreSchema", func() { l.send(`PUT /collection/i/properties {"readOnly":false}`) }).refused(o, "made writable")
 	l.finish(o)
 }
 
@@ -200,9 +190,14 @@ func TestTwoLocations(t *testing.T) {
 	lon := location{T: t, port: fra.port + 1, key: rootKey}
 	fra.send(`POST /collection {"name":"c","crdt":{"n":{"type":"counter"}}}`, `GET /collection/c?consistency=stable`)
 	copyUnderWriters(options("c", "f"), fra, lon)
+	lon.send(`POST /document/c2 {"_key":"erased","f":1}`)
+	lon.erase(lon.storedKey("c2", "erased"))
 	o := options("c2", "")
 	o.Shards = 4
 	copyUnderWriters(o, fra, lon)
+	lon.expect(`POST /document/c22 {"_key":"erased","f":1}`, subjectErased)
+
+	fencesOtherLocation(fra, lon)
 
 	// Concurrent inserts give two shards one key.
 	fra.check(fra.client().CutLink(t.Context(), "fra", "lon"))
@@ -244,7 +239,7 @@ func copyUnderWriters(o Options, fra, lon location) {
 		fra.check(admin.SetReadOnly(ctx, o.Source, true))
 		lon.send(fmt.Sprintf(`POST /document/%s {"_key":"late-%[1]s","f":1}`, o.Source), `PUT /collection/`+o.Source+`/properties {"readOnly":false,"consistency":"session"}`)
 		writers.Go(func() {
-			time.Sleep(4 * quietPeriod) // a copy that does not wait has finished by then
+			time.Sleep(time.Second) // a copy that does not wait has finished by then
 			if err := admin.HealAll(ctx); err != nil {
 				fra.Error(err)
 			}

@@ -13,98 +13,93 @@ import (
 )
 
 const (
-	// quietPeriod is how long a feed must be silent to count as read to its end. The comparison catches a wrong guess.
-	quietPeriod = 250 * time.Millisecond
+	// feedTimeout ends the wait for a shard that does not answer.
+	feedTimeout = time.Minute
 	// smallLag counts as caught up while the source takes writes.
 	smallLag = time.Second
 	// maxGaps bounds how often one call may fall behind the feed's history.
 	maxGaps = 3
 )
 
-func (c *copier) skipToNow(ctx context.Context) error {
-	feed := c.client.Changes(client.FeedConfig{Collection: c.Source})
+func (c *copier) tokenOfNow(ctx context.Context, collection string) (string, error) {
+	feed := c.client.Changes(client.FeedConfig{Collection: collection})
 	defer func() { _ = feed.Close() }() // it never fails
 	err := feed.Open(ctx)
-	c.state.Token = feed.Token()
-	return err
+	return feed.Token(), err
 }
 
-// catchUp copies changes until the feed is silent for quiet or, without drain, until the lag is small.
-func (c *copier) catchUp(ctx context.Context, quiet time.Duration, drain bool) error {
-	for range maxGaps {
+// catchUp copies all changes from before its call, and goes on until few are left.
+func (c *copier) catchUp(ctx context.Context) error {
+	for gaps := 0; gaps < maxGaps; {
 		if c.state.Gap {
-			if _, err := c.compare(ctx, c.copyKeys); err != nil {
+			if err := c.repair(ctx); err != nil {
 				return err
 			}
 			c.state.Gap = false
 		}
-		err := c.follow(ctx, quiet, drain)
-		if refusal := new(client.Error); !errors.As(err, &refusal) || refusal.Code != "history-gone" {
-			return err
+		short, err := c.readBacklog(ctx, c.Source, "copied", &c.state.Token, c.copyKeys)
+		if hasCode(err, historyGone) {
+			c.report("the change feed no longer has the position of the copy: comparing all rows instead")
+			c.state.Gap, gaps = true, gaps+1
+			c.state.Token, err = c.tokenOfNow(ctx, c.Source)
 		}
-		c.report("the change feed no longer has the position of the copy: comparing all rows instead")
-		c.state.Gap = true
-		if err := c.skipToNow(ctx); err != nil {
+		if short || err != nil {
 			return err
 		}
 	}
 	return fmt.Errorf("the changes of %s expire before they are copied: keep a longer history, or make it read-only first", c.Source)
 }
 
-func (c *copier) follow(ctx context.Context, quiet time.Duration, drain bool) error {
-	feed := c.client.Changes(client.FeedConfig{Collection: c.Source, Since: c.state.Token})
+// readBacklog passes the keys that have changed between a token and now to handle, and advances the token. It reports whether that was quick.
+func (c *copier) readBacklog(ctx context.Context, collection, verb string, token *string, handle func(context.Context, []string) error) (short bool, _ error) {
+	feed := c.client.Changes(client.FeedConfig{Collection: collection, Since: *token, ReportCaughtUp: true})
 	defer func() { _ = feed.Close() }() // it never fails
-	if err := feed.Open(ctx); err != nil {
-		return err
-	}
-	start, copied := time.Now(), 0
-	var reportedAt time.Time
+	start, count := time.Now(), 0
 	for {
-		batch, err := c.readChanges(ctx, feed, quiet)
+		batch, err := c.readChanges(ctx, feed, collection)
 		if err != nil {
-			return err
+			return false, err
 		}
-		if err := c.copyKeys(ctx, batch.keys); err != nil {
-			return err
+		if err := handle(ctx, batch.keys); err != nil {
+			return false, err
 		}
-		c.state.Token, copied = feed.Token(), copied+len(batch.keys)
-		if copied > 0 && time.Since(reportedAt) >= progress.ReportEvery {
-			reportedAt = time.Now()
-			c.report("copied %d changes, %.0f/s, lag %s", copied, float64(copied)/time.Since(start).Seconds(), batch.lag.Round(100*time.Millisecond))
+		*token, count = feed.Token(), count+len(batch.keys)
+		if count > 0 && time.Since(c.reportedAt) >= progress.ReportEvery {
+			c.reportedAt = time.Now()
+			c.report("%s %d changes, %.0f/s, lag %s", verb, count, float64(count)/time.Since(start).Seconds(), batch.lag.Round(100*time.Millisecond))
 		}
-		// The lag depends on this computer's clock, so a batch that does not fill counts too.
-		if batch.silent || !drain && (batch.lag < smallLag || len(batch.keys) < batchRows) {
-			return c.save(ctx)
+		if batch.last {
+			return count < batchRows || time.Since(start) < smallLag, nil
 		}
 		if err := c.saveIfDue(ctx); err != nil {
-			return err
+			return false, err
 		}
 	}
 }
 
 type changeBatch struct {
-	keys   []string
-	lag    time.Duration // the age of its oldest transaction when that was read
-	silent bool          // the feed had no more
+	keys []string
+	lag  time.Duration // the age of its oldest transaction when that was read
+	last bool          // of the backlog
 }
 
-func (c *copier) readChanges(ctx context.Context, feed *client.Feed, quiet time.Duration) (batch changeBatch, err error) {
-	for start := time.Now(); len(batch.keys) < batchRows && time.Since(start) < smallLag; {
-		wait, cancel := context.WithTimeout(ctx, quiet)
+func (c *copier) readChanges(ctx context.Context, feed *client.Feed, collection string) (batch changeBatch, err error) {
+	for len(batch.keys) < batchRows && !batch.last {
+		wait, cancel := context.WithTimeout(ctx, feedTimeout)
 		message, err := feed.Next(wait)
-		batch.silent = errors.Is(err, context.DeadlineExceeded)
-		cancel()
-		if batch.silent {
-			return batch, ctx.Err()
+		if cancel(); errors.Is(err, context.DeadlineExceeded) {
+			return batch, fmt.Errorf("the change feed of %s has stalled: check that all its shards answer, and repeat the command", collection)
 		} else if err != nil {
 			return batch, err
 		}
-		batch.lag = max(batch.lag, ageOf(string(message.Transaction)))
+		if batch.last = message.CaughtUp; len(message.Changes) > 0 {
+			batch.lag = max(batch.lag, ageOf(string(message.Transaction)))
+		}
 		for _, change := range message.Changes {
 			if change.Type == "drop" {
-				return batch, fmt.Errorf("%s was dropped during the copy: drop %s too", c.Source, c.Target)
+				return batch, fmt.Errorf("%s was dropped during the copy: start again without %s", collection, c.Target)
 			}
-			batch.keys, c.largestRow = append(batch.keys, c.bareKey(c.Source, change.Key)), max(c.largestRow, len(change.Document))
+			batch.keys, c.largestRow = append(batch.keys, c.bareKey(collection, change.Key)), max(c.largestRow, len(change.Document))
 		}
 	}
 	return batch, nil

@@ -46,22 +46,15 @@ func refusesAllWrites(l location) {
 	l.expect(`POST /collection {"name":"fresh","readOnly":true}`, "no effect on a new collection")
 }
 
-func erasesAndExpires(l location) {
+func expiresWhileReadOnly(l location) {
 	l.send(`POST /collection {"name":"people","events":true,"placement":{"shardBy":"_key","shards":2}}`,
 		`POST /index?collection=people {"type":"ttl","fields":["until"],"expireAfter":0}`)
-	row, err := l.client().Insert(l.Context(), "people", map[string]any{"_key": "erased"}, client.WriteOptions{})
-	l.check(err)
 	o := options("people", "")
 	o.Shards = 4
 	l.start(o)
 	l.send(fmt.Sprintf(`POST /document/people {"until":%d}`, time.Now().Unix()+3), `PUT /collection/people/properties `+setsReadOnly)
 	l.expect(`POST /document/people {}`, readOnlyText)
 	l.expect(`PUT /collection/people/truncate`, readOnlyText)
-	shard, _, _ := strings.Cut(row.Key, ":")
-	erase := fmt.Sprintf(`POST /regions/%s/erasures {"subject":%q}`, shard, row.Key)
-	l.expect(erase, "is being copied to people2")
 	l.await(`GET /streams/people:events/messages?after=earliest`, `"type":"expire"`)
 	l.finish(o)
-	l.send(erase)
-	l.await(`GET /collection/people/count`, `"count":0`)
 }

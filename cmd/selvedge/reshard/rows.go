@@ -2,7 +2,6 @@ package reshard
 
 import (
 	"bytes"
-	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -117,6 +116,9 @@ func (c *copier) keysPerLookup() int { return min(batchRows, 1+4*batchBytes/(c.l
 
 // copyKeys gives the target the present rows of the source. It reads them again, because the feeds of two shards have no common order.
 func (c *copier) copyKeys(ctx context.Context, keys []string) error {
+	for _, key := range keys {
+		delete(c.suspects, key)
+	}
 	slices.Sort(keys)
 	for part := range slices.Chunk(slices.Compact(keys), c.keysPerLookup()) {
 		differences, err := c.diff(ctx, part)
@@ -146,22 +148,22 @@ func (c *copier) replace(ctx context.Context, differences []difference) error {
 		return err
 	}
 	return c.insert(ctx, current, func(r row, cause error) error {
+		if found := make(map[string]row); hasCode(cause, subjectErased) && c.lookup(ctx, c.Source, []string{r.key}, found) == nil && len(found) == 0 {
+			return nil // it was erased in both collections after it was read
+		}
 		return fmt.Errorf("%s/%s cannot be copied: %w; correct that, and repeat the command", c.Source, r.storedKey, cause)
 	})
 }
 
-// remove names revisions, so that a request that is delayed past a takeover spares the rows that were written since.
+// remove names revisions, so that a request that is delayed past its own repeat spares the rows that were written since.
 func (c *copier) remove(ctx context.Context, rows []client.Meta) error {
 	if len(rows) == 0 {
 		return nil
 	}
-	if err := c.checkOwner(ctx); err != nil {
-		return err
-	}
-	items, err := c.client.RemoveRevisions(ctx, c.Target, rows, client.WriteOptions{})
+	items, err := c.writer.RemoveRevisions(ctx, c.Target, rows, client.WriteOptions{})
 	for i, item := range items {
-		if item.Err != nil && item.Err.ErrorNum != client.NumDocumentNotFound {
-			return cmp.Or(c.checkOwner(ctx), fmt.Errorf("removing %s/%s: %w", c.Target, rows[i].Key, item.Err))
+		if item.Err != nil && item.Err.ErrorNum != client.NumDocumentNotFound && !hasCode(item.Err, subjectErased) {
+			return fmt.Errorf("removing %s/%s: %w", c.Target, rows[i].Key, item.Err)
 		}
 	}
 	return err
@@ -192,25 +194,22 @@ func (c *copier) insert(ctx context.Context, rows []row, refused func(row, error
 }
 
 func (c *copier) insertBatch(ctx context.Context, rows []row, refused func(row, error) error) error {
-	if err := c.checkOwner(ctx); err != nil {
-		return err
-	}
 	documents := make([]json.RawMessage, len(rows))
 	for i, r := range rows {
 		documents[i] = r.text
 	}
-	items, err := c.client.InsertMany(ctx, c.Target, documents, client.WriteOptions{})
-	var inserted []string
+	items, err := c.writer.InsertMany(ctx, c.Target, documents, client.WriteOptions{})
 	for i, item := range items {
-		if item.Err == nil {
-			inserted = append(inserted, rows[i].key)
-		} else if err == nil {
+		if item.Err != nil && err == nil {
 			err = refused(rows[i], item.Err)
 		}
 	}
-	// A late insert cannot be undone, because the other command may have verified the row.
-	if len(inserted) > 0 && errors.Is(c.checkOwner(ctx), errSuperseded) {
-		return fmt.Errorf("%w; if the copy has finished, check that these rows, which this command inserted last, belong in %s: %v", errSuperseded, c.Target, inserted)
-	}
 	return err
+}
+
+const subjectErased, historyGone = "subject-erased", "history-gone"
+
+func hasCode(err error, code string) bool {
+	var refusal *client.Error
+	return errors.As(err, &refusal) && refusal.Code == code
 }

@@ -51,6 +51,8 @@ func (c *copier) choosePlacement(target *client.Placement) error {
 		return errors.New("name the field that chooses the shard with --shard-by; _key suits most collections")
 	case from.Shards > 0 && c.placement.Shards%from.Shards != 0:
 		return fmt.Errorf("%s has %d shards: --shards must be a multiple of that, not %d", c.Source, from.Shards, c.placement.Shards)
+	case from.Shards > 0 && c.placement.ShardBy != from.ShardBy:
+		return fmt.Errorf("%s is sharded by %s, and another field would mix its data subjects: leave out --shard-by, or export and import it", c.Source, from.ShardBy)
 	case target != nil && target.String() != c.placement.String():
 		return fmt.Errorf("%s exists with the placement %s: drop it, or choose another name", c.Target, target)
 	}
@@ -68,39 +70,46 @@ func (c *copier) openTarget(ctx context.Context) error {
 	if err := c.choosePlacement(target.Placement); err != nil {
 		return err
 	}
+	var previous string
 	if missing {
 		// The target begins with the constraints, so that the server refuses now what shards cannot have.
 		initial := c.definition
 		initial.Properties = maps.Clone(initial.Properties)
 		delete(initial.Properties, "events")
 		err = progress.While(c.Progress, "creating the shards", func() error { return c.client.CreateFromDefinition(ctx, initial) })
+		if err == nil {
+			target, err = c.client.Properties(ctx, c.Target)
+		}
 	} else {
-		err = c.resume(ctx)
+		previous, err = c.resume(ctx)
 	}
 	if err == nil && c.state.Token == "" {
 		c.state.SourceID = c.source.ID
-		err = c.skipToNow(ctx)
+		c.state.Token, err = c.tokenOfNow(ctx, c.Source)
 	}
 	if err != nil {
 		return err
 	}
 	c.state.Gap = c.state.Gap || c.Repair
-	if err := c.save(ctx); err != nil {
+	if err := c.takeOver(ctx, cmp.Or(previous, target.ID)); err != nil { // the ID stands for a target that no command has owned
+		return err
+	}
+	if err := c.inheritErasures(ctx); err != nil {
 		return err
 	}
 	return c.prepareTarget(ctx)
 }
 
-// resume reads the checkpoint. It also accepts the empty target that a command leaves if it is killed before the first one.
-func (c *copier) resume(ctx context.Context) error {
+// resume reads the checkpoint, and returns its run. It also accepts the empty target that a command leaves if it is killed before the first one.
+func (c *copier) resume(ctx context.Context) (run string, _ error) {
 	target, err := c.client.Definition(ctx, c.Target)
 	if err != nil {
-		return err
+		return "", err
 	}
 	if saved := checkpointOf(target.Metadata); saved.SourceID == c.source.ID {
-		saved.Run = c.state.Run
+		run, saved.Run, saved.Inherit = saved.Run, c.state.Run, false
 		c.state = saved
-		return nil
+		return run, nil
 	}
 	rows, err := c.client.Count(ctx, c.Target)
 	unused := c.Source != c.Target && rows == 0 && target.Metadata == nil && len(target.Indexes) == 0 && target.Properties["events"] == nil &&
@@ -109,9 +118,9 @@ func (c *copier) resume(ctx context.Context) error {
 		unused = unused && bytes.Equal(text, c.definition.Properties[name])
 	}
 	if err == nil && !unused {
-		return fmt.Errorf("%s exists, and is not an unfinished copy of %s: if that copy has finished, use it; otherwise choose another name", c.Target, c.Source)
+		return "", fmt.Errorf("%s exists, and is not an unfinished copy of %s: if that copy has finished, use it; otherwise choose another name", c.Target, c.Source)
 	}
-	return err
+	return "", err
 }
 
 // prepareTarget gives the target the source's indexes and merge rules, but no constraints: rows arrive in another order than they were
@@ -119,7 +128,7 @@ func (c *copier) resume(ctx context.Context) error {
 func (c *copier) prepareTarget(ctx context.Context) error {
 	properties := c.properties("crdt")
 	maps.Copy(properties, map[string]any{"schema": nil, "strong": false, "consistency": nil, "invariants": map[string]any{"unique": nil, "check": nil}})
-	if _, err := c.client.SetProperties(ctx, c.Target, properties); err != nil {
+	if _, err := c.writer.SetProperties(ctx, c.Target, properties); err != nil {
 		return err
 	}
 	target, err := c.client.Definition(ctx, c.Target)
@@ -129,13 +138,13 @@ func (c *copier) prepareTarget(ctx context.Context) error {
 	for _, x := range target.Indexes {
 		if !slices.ContainsFunc(c.definition.Indexes, func(y client.Index) bool { return reflect.DeepEqual(x, y) }) {
 			c.report("dropping the index %s of %s, because %s lacks it", x.Name, c.Target, c.Source)
-			if err := c.client.DropIndex(ctx, c.Target, x.Name); err != nil {
+			if err := c.writer.DropIndex(ctx, c.Target, x.Name); err != nil {
 				return err
 			}
 		}
 	}
 	for _, x := range c.definition.Indexes {
-		if _, err := c.client.CreateIndex(ctx, c.Target, x); err != nil {
+		if _, err := c.writer.CreateIndex(ctx, c.Target, x); err != nil {
 			return fmt.Errorf("index %s: %w", x.Name, err)
 		}
 	}
@@ -146,7 +155,7 @@ func (c *copier) prepareTarget(ctx context.Context) error {
 func (c *copier) completeTarget(ctx context.Context) error {
 	properties := map[string]any{"restoreSchema": true, "waitForSync": false, "allowAsync": false, "hasStream": false}
 	maps.Copy(properties, c.properties("schema", "strong", "invariants", "consistency", "waitForSync", "allowAsync", "hasStream"))
-	target, err := c.client.SetProperties(ctx, c.Target, properties)
+	target, err := c.writer.SetProperties(ctx, c.Target, properties)
 	for err == nil && slices.ContainsFunc(target.Promises, func(p client.Promise) bool { return p.State != "active" }) {
 		if err := cmp.Or(checkPromises(&target), pause(ctx)); err != nil {
 			return err
@@ -154,7 +163,7 @@ func (c *copier) completeTarget(ctx context.Context) error {
 		target, err = c.client.Properties(ctx, c.Target)
 	}
 	if err == nil && c.source.Events {
-		_, err = c.client.SetProperties(ctx, c.Target, c.properties("events"))
+		_, err = c.writer.SetProperties(ctx, c.Target, c.properties("events"))
 	}
 	return err
 }

@@ -78,7 +78,7 @@ func (p *part) call(ctx context.Context, method, path string, query url.Values, 
 // send returns the member's reply, whatever its status.
 func (p *part) send(ctx context.Context, method, path string, query url.Values, body []byte) (*Reply, error) {
 	s, ref := p.session, p.to.Member.Ref
-	if s.MQTT || s.Device != nil { // HTTP cannot carry the restrictions of these callers
+	if s.MQTT || s.Device != nil || s.CopyRun != "" { // HTTP cannot carry the restrictions of these callers
 		return nil, dispatch.ErrOlderPeer
 	}
 	r := &Request{Method: method, Host: "localhost", Remote: s.Client, Header: headerOf(s), Body: body, ReadOnly: s.Operation.ReadOnly(),

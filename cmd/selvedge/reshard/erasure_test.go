@@ -1,0 +1,81 @@
+package reshard
+
+import (
+	"context"
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/selvedge-db/selvedge/client"
+)
+
+func (l location) storedKey(collection, key string) string {
+	l.Helper()
+	_, rest, found := strings.Cut(l.try("GET /document/"+collection+"/"+key), `"_key":"`)
+	if !found {
+		l.Fatalf("%s/%s is missing", collection, key)
+	}
+	key, _, _ = strings.Cut(rest, `"`)
+	return key
+}
+
+func erasureOf(name string) string {
+	shard, _, _ := strings.Cut(name, ":")
+	return fmt.Sprintf(`POST /regions/%s/erasures {"subject":%q}`, shard, name)
+}
+
+// erase returns when all names are closed.
+func (l location) erase(name string) {
+	l.Helper()
+	for start := time.Now(); strings.Contains(l.try(erasureOf(name)), `"pending"`) && time.Since(start) < time.Minute; {
+		l.check(pause(l.Context()))
+	}
+}
+
+func TestErasuresFollowCopies(t *testing.T) {
+	t.Parallel()
+	l := startSets(t, "fra", 2)
+	l.send(`POST /collection {"name":"p","placement":{"shardBy":"f","shards":2}}`, `POST /collection {"name":"other","placement":{"shardBy":"f","shards":2}}`,
+		`POST /document/other {"_key":"shared","f":1}`)
+	for _, id := range []string{"earlier", "exported", "changed", "old", "new", "shared", "dropped", "kept"} {
+		l.send(fmt.Sprintf(`POST /document/p [{"_key":"%s","f":1},{"_key":"%[1]s:order","f":1}]`, id))
+	}
+	l.erase(l.storedKey("p", "earlier"))
+	o := options("p", "")
+	o.Shards = 4
+	l.before("POST /document/p2", func() { l.erase(l.storedKey("p", "exported")) }).start(o)
+	l.send(`PATCH /document/p/changed {"n":1}`)
+	l.before("DELETE /document/p2", func() { l.erase(l.storedKey("p", "changed")) }).finish(o)
+	l.erase(l.storedKey("p", "old"))
+	l.erase(l.storedKey("p2", "new"))
+	l.await(erasureOf(l.storedKey("p2", "shared")), "a collection that was not copied")
+	l.erase(l.storedKey("other", "shared"))
+	l.await(`GET /collection/p/count`, `"count":4`)
+
+	o.Source, o.Target, o.Shards = "p2", "p3", 8
+	l.finish(o)
+	l.send(`DELETE /collection/p`, `DELETE /collection/p2`)
+	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
+	defer cancel()
+	receipt, err := client.Subjects{Client: l.client()}.AwaitErasure(ctx, l.storedKey("p3", "dropped"), true)
+	if err != nil || len(receipt.Regions) != 1+2+4 {
+		t.Errorf("%+v, %v", receipt, err)
+	}
+	l.await(`GET /collection/p3/count`, `"count":2`)
+	for _, id := range []string{"earlier", "earlier:again", "exported", "changed", "old", "new", "shared", "dropped"} {
+		l.expect(fmt.Sprintf(`POST /document/p3 {"_key":%q,"f":1}`, id), subjectErased)
+	}
+	fencesOtherLocation(l, l) // the fence travels between sets
+}
+
+func erasureWaitsForUnshardedSource(l location) {
+	l.send(`POST /collection {"name":"global"}`, `POST /document/global {"_key":"ana"}`)
+	l.finish(options("global", "_key"))
+	erasure := erasureOf(l.storedKey("global2", "ana"))
+	l.expect(erasure, "global was copied into shards")
+	l.send(`DELETE /collection/global`)
+	if reply := l.try(erasure); strings.Contains(reply, "was copied") {
+		l.Error(reply)
+	}
+}
