@@ -28,7 +28,7 @@ func (f *Fabric) Commit(ctx context.Context, t Transaction) (Receipt, error) {
 	}
 	t.generateStrongKeys(f)
 	t.spans = startCommitSpans(ctx, nil)
-	receipt, err := f.pipeline.commit(ctx, commitOptions{async: t.Async, turn: t.Turn}, func(core *Core, wall int64, inOrder bool) (*Prepared, error) {
+	receipt, err := f.pipeline.commit(ctx, commitOptions{async: t.Async, turn: t.Turn, useReserve: t.UseReserve}, func(core *Core, wall int64, inOrder bool) (*Prepared, error) {
 		p, err := core.prepare(t, wall, inOrder)
 		if err == nil {
 			logReads(p, &t)

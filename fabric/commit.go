@@ -47,6 +47,8 @@ type commitOptions struct {
 	divisible bool
 	bulk      bool // see Tx.AsBulk
 
+	useReserve bool // see Transaction.UseReserve
+
 	writer              *spanning.Writer         // has the reservations of unique values that span scopes; nil until one is needed
 	claims              *keyClaims               // of the bare keys that it creates in a shard; nil until one is needed
 	references          *spanning.ReferenceCheck // likewise for references that cross scopes
@@ -75,7 +77,7 @@ func (p *commitPipeline) commit(ctx context.Context, c commitOptions, prepare pr
 	}
 	withdrawsAcquisition := false
 	for conflicts := 0; ; {
-		if err := p.gate.check(); err != nil { // fails if the fabric refuses writes
+		if err := p.gate.check(); err != nil && !(c.useReserve && p.gate.admitsReserve()) {
 			return Receipt{}, err
 		}
 		core, t, err := p.prepareAfterBuilds(ctx, c.turn, prepare)
@@ -105,7 +107,7 @@ func (p *commitPipeline) commit(ctx context.Context, c commitOptions, prepare pr
 				return Receipt{}, err
 			}
 		}
-		r := &request{prepared: t, reply: make(chan ack, 1), ackEarly: c.async && t.allowsAsync(), lock: c.lock}
+		r := &request{prepared: t, reply: make(chan ack, 1), ackEarly: c.async && t.allowsAsync(), lock: c.lock, useReserve: c.useReserve}
 		r.bulk = c.divisible && len(t.Puts) >= minBulkPuts || c.bulk && c.lock == nil // others wait for the holder of a lock
 		// Let the sequencer resolve a conflict by preparing the transaction again under its lock, if that is cheap or conflicts persist.
 		if c.divisible || conflicts >= maxOptimisticConflicts && !t.needs.readsIndex { // indexes lack the open group's writes

@@ -92,6 +92,8 @@ type request struct {
 	ackEarly bool            // acknowledge when sequenced, before durable
 	bulk     bool            // a large chunk of a bulk request
 	lock     *lockqueue.Lock // released when the transaction is visible; nil for none
+
+	useReserve bool // see Transaction.UseReserve
 }
 
 // prepareFunc prepares a transaction against the visible state. With inOrder it runs under the sequencing lock and also sees the
@@ -299,7 +301,7 @@ func (p *commitPipeline) sequenceRequests(core *Core, wall int64, list []*reques
 	for i, r := range list {
 		p.admission.queueSlots.release()
 		interactive = interactive || !r.bulk
-		if err := p.admitWrites(); err != nil {
+		if err := p.admitWrites(); err != nil && !(r.useReserve && p.clockErr == nil && p.gate.admitsReserve()) {
 			acks[i] = ack{r, clock.Stamp{}, err}
 			continue
 		}

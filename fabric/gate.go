@@ -77,6 +77,16 @@ func (g *gate) admits() error {
 	return nil
 }
 
+// DiskGate is the name to pass to Fabric.RefuseWrites while the disk is at its reserve.
+const DiskGate = "disk"
+
+// admitsReserve reports whether DiskGate is the only reason to refuse writes.
+func (g *gate) admitsReserve() bool {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	return len(g.reasons) == 1 && g.reasons[DiskGate] != nil && g.closed() == nil && g.failure() == nil
+}
+
 // fail latches a failure of the store; true the first time. Its text is for everybody, and tells nothing of the machine:
 // who is told of the failure logs it.
 func (g *gate) fail(err error) bool {

@@ -3,6 +3,8 @@ package node
 import (
 	"errors"
 	"fmt"
+
+	"github.com/selvedge-db/selvedge/fabric"
 )
 
 // A location whose disk is full at startup opens its store read-only. It serves reads and
@@ -39,7 +41,7 @@ func (n *Node) beReadOnly() error {
 	}
 	// Make all fabrics refuse writes, with a message that says how much free space awaitRoom waits for.
 	n.roomWanted = requiredFreeBytes(n.cfg.Limits.DiskReserve, n.db.SpaceNeeded(), available)
-	n.guard.refuse("disk", fmt.Sprintf("the disk is full: free room; it takes writes again by itself when %d MiB are free", (n.roomWanted+1<<20-1)>>20))
+	n.guard.refuse(fabric.DiskGate, fmt.Sprintf("the disk is full: free room; it takes writes again by itself when %d MiB are free", (n.roomWanted+1<<20-1)>>20))
 	return nil
 }
 

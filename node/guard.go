@@ -287,10 +287,10 @@ func (g *guard) checkDisk(fs disk.FS, dir string, reserve int64) {
 		return
 	}
 	if int64(usage.AvailBytes) < reserve {
-		g.refuse("disk", fmt.Sprintf("only %d MiB of disk are free, %d MiB are kept in reserve: free some room", usage.AvailBytes>>20, reserve>>20))
+		g.refuse(fabric.DiskGate, fmt.Sprintf("only %d MiB of disk are free, %d MiB are kept in reserve: free some room", usage.AvailBytes>>20, reserve>>20))
 		return
 	}
-	g.allow("disk")
+	g.allow(fabric.DiskGate)
 }
 
 func (g *guard) refuse(name, text string) {

@@ -24,21 +24,7 @@ func (s *replicaSet) serveAssign(ctx context.Context, r assignRequest) (any, err
 	return nil, s.commitDirectory(ctx, write)
 }
 
-// commitDirectory lifts the refusal for the time of one commit. Concurrent writes to the system fabric may pass too.
 func (s *replicaSet) commitDirectory(ctx context.Context, writes ...fabric.Write) error {
-	g, system := s.node.guard, s.node.fabricByID(systemID).fabric
-	defer func() {
-		g.mu.Lock()
-		defer g.mu.Unlock()
-		if text, refused := g.reasons["disk"]; refused {
-			system.RefuseWrites("disk", text)
-		}
-	}()
-	const attempts = 3 // the guard, or another such commit, may renew the refusal
-	for attempt := 1; ; attempt++ {
-		system.AllowWrites("disk")
-		if _, err := system.Commit(ctx, fabric.Transaction{Writes: writes}); err == nil || fabric.CodeOf(err) != fabric.ReadOnly || attempt == attempts {
-			return err
-		}
-	}
+	_, err := s.node.fabricByID(systemID).fabric.Commit(ctx, fabric.Transaction{Writes: writes, UseReserve: true})
+	return err
 }
