@@ -137,7 +137,7 @@ func (w *web) flushFollowers() {
 }
 
 // accountReporter sends the accounts of a follower or a further set. Its calls have no timeout and end only with the connection,
-// because a report cannot be repeated.
+// because a follower's report cannot be repeated.
 type accountReporter struct {
 	web          *web
 	owner        *rpc.Conn

@@ -45,6 +45,8 @@ func (s *replicaSet) startReports() {
 		return
 	}
 	n := s.node
+	meter, _ := n.web.service.Accounting()
+	meter.RepeatLostReports(n.env.Rand.Uint64() | 1)
 	waiting, proceed := context.WithTimeout(n.ctx, accountingTimeout)
 	defer proceed()
 	n.go_(func(ctx context.Context) {

@@ -37,6 +37,10 @@ func (m *Meter) unix() time.Duration { return m.Now() + time.Duration(m.unixOffs
 type Report struct {
 	Unix    time.Duration
 	Tenants map[string]increment
+
+	// See Meter.RepeatLostReports.
+	Sender, Number uint64   `json:",omitempty"`
+	Unanswered     []Report `json:",omitempty"` // oldest first
 }
 
 // increment is the growth of a tenant's counters. Streams is an exception: it is the current number of open long-lived
@@ -108,6 +112,17 @@ func (f *Follower) Exchange(r Report) Totals {
 	m.exchangeMu.Lock()
 	defer m.exchangeMu.Unlock()
 	out := Totals{Unix: m.unix(), Tenants: map[string]total{}}
+	for _, earlier := range r.Unanswered {
+		if m.markMerged(&earlier) {
+			tenants := m.addAll(maps.Keys(earlier.Tenants))
+			for name, used := range earlier.Tenants {
+				tenants[name].merge(&used, earlier.Unix, out.Unix)
+			}
+		}
+	}
+	if !m.markMerged(&r) { // its repeat has overtaken it
+		r.Tenants = nil
+	}
 	for name := range f.removed {
 		delete(r.Tenants, name)
 		delete(f.sent, name)
@@ -135,6 +150,16 @@ func (f *Follower) Exchange(r Report) Totals {
 		}
 	}
 	return out
+}
+
+// markMerged returns false for a report that has been counted. The caller holds exchangeMu.
+func (m *Meter) markMerged(r *Report) bool {
+	if r.Number == 0 {
+		return true
+	}
+	last := m.lastMerged[r.Sender]
+	m.lastMerged[r.Sender] = max(last, r.Number)
+	return r.Number > last
 }
 
 // merge adds a follower's usage. What it used in a period that has ended does not count against the current one.
@@ -180,7 +205,20 @@ func (m *Meter) Report() Report {
 		}
 		r.Tenants[t.Name] = used
 	})
+	if r.Unanswered = m.unanswered; m.sender != 0 && len(r.Tenants) > 0 {
+		m.lastSent++
+		r.Sender, r.Number = m.sender, m.lastSent
+		m.unanswered = append(m.unanswered, Report{Unix: r.Unix, Tenants: r.Tenants, Sender: r.Sender, Number: r.Number})
+	}
 	return r
+}
+
+// RepeatLostReports makes each Report include those since the last Apply, for a meter that outlives its connections. The owner
+// recognizes repeats by sender, which must be unique and not zero.
+func (m *Meter) RepeatLostReports(sender uint64) {
+	m.exchangeMu.Lock()
+	defer m.exchangeMu.Unlock()
+	m.sender = sender
 }
 
 // Reconnect precedes the first Report to a new Follower, which does not know the streams that are open here.
@@ -197,6 +235,7 @@ func (m *Meter) Reconnect() {
 func (m *Meter) Apply(totals Totals) {
 	m.exchangeMu.Lock()
 	defer m.exchangeMu.Unlock()
+	m.unanswered = nil
 	m.unixOffset.Store(int64(totals.Unix - m.Now()))
 	m.remove(totals.Removed, totals.Idle)
 	tenants := m.addAll(maps.Keys(totals.Tenants))

@@ -168,3 +168,32 @@ func TestFurtherSetReportsForItsFollowers(t *testing.T) {
 	l.exchange()
 	l.wantAdmitted(true, Streams, 3, 3)
 }
+
+func TestUnansweredReportsCountOnce(t *testing.T) {
+	t.Parallel()
+	l := newLocation(t, Limits{RequestsPerMinute: 5})
+	m, owner := l.machines[1], l.followers[0]
+	m.RepeatLostReports(7)
+	report := func() Report {
+		l.wantAdmitted(true, Reads, 1)
+		return throughJSON(t, m.Report())
+	}
+	owner.Exchange(report()) // its answer is lost
+	report()
+	late := report()
+	l.exchange()
+	owner.Exchange(late)
+
+	var sample Report
+	if err := json.Unmarshal([]byte(`{"Unanswered": [{"Sender": 8, "Number": 1}]}`), &sample); err != nil {
+		t.Fatal(err)
+	}
+	sample.Unanswered[0].Unix, sample.Unanswered[0].Tenants = late.Unix, late.Tenants
+	owner.Exchange(sample)
+	owner.Exchange(sample)
+	l.wantAdmitted(true, Reads, 0)
+	l.wantAdmitted(false, Reads, 0)
+	if r := m.Report(); len(r.Unanswered) > 0 {
+		t.Errorf("answered reports are repeated: %+v", r)
+	}
+}

@@ -74,12 +74,16 @@ type Meter struct {
 	byNameMu   sync.Mutex   // serialises the replacements of byName
 
 	exchangeMu sync.Mutex         // keeps tenants from being forgotten during an exchange with another machine; taken before byNameMu
-	followers  map[*Follower]bool // guarded by exchangeMu
+	followers  map[*Follower]bool // guarded by exchangeMu, like the fields below
+	lastMerged map[uint64]uint64  // by Report.Sender, the highest Report.Number
+
+	sender, lastSent uint64 // see RepeatLostReports
+	unanswered       []Report
 }
 
 // New makes a meter.
 func New(c Config) *Meter {
-	m := &Meter{Config: c, followers: map[*Follower]bool{}}
+	m := &Meter{Config: c, followers: map[*Follower]bool{}, lastMerged: map[uint64]uint64{}}
 	m.byName.Store(&map[string]*Tenant{})
 	m.syncWallClock()
 	return m
