@@ -1,6 +1,8 @@
 package api
 
 import (
+	"cmp"
+	"context"
 	"slices"
 
 	"github.com/selvedge-db/selvedge/api/locationroute"
@@ -76,4 +78,16 @@ func (s *Scopes) checkNoSetOmitted(c *Call) error {
 	}
 	name := regions[i].Name
 	return locationroute.RegionError(name, "set %s, which serves region %q, does not answer", s.otherSet(c, name), name)
+}
+
+// spanAllSets is span for the change of a subscription. A silent set may have a part of a stream such as one of dead letters.
+func (s Streams) spanAllSets(ctx context.Context, c *Call, name string) (*streamSpan, error) {
+	span, err := s.span(ctx, c, name)
+	return span, cmp.Or(err, s.service.Scopes.checkNoSetOmitted(c))
+}
+
+// InOtherSet reports whether another replica set of this location serves a region of the call's fabric.
+func (s *Scopes) InOtherSet(c *Call, name string) bool {
+	info, err := s.Find(c, name)
+	return err == nil && info.Member && s.otherSet(c, name) != ""
 }

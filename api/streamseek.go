@@ -19,7 +19,7 @@ func (s Streams) Seek(ctx context.Context, c *Call, r SeekRequest) (Subscription
 	if r.After == "" {
 		return SubscriptionInfo{}, Fail(BadParameter, "after is missing: want earliest, latest, a time as in 2026-01-31T12:00:00Z, or the id of a message")
 	}
-	if span, err := s.span(ctx, c, r.Stream); err != nil {
+	if span, err := s.spanAllSets(ctx, c, r.Stream); err != nil {
 		return SubscriptionInfo{}, err
 	} else if span != nil {
 		return span.move(ctx, verbSeek, r)

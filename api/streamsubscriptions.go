@@ -38,7 +38,7 @@ func (s Streams) Subscribe(ctx context.Context, c *Call, streamName, name, from 
 // default FromLatest. An existing one keeps its position, which Seek moves, and
 // accepts the change only while it has no consumers.
 func (s Streams) Declare(ctx context.Context, c *Call, streamName, name, from string, change SubscriptionChange) (SubscriptionInfo, error) {
-	if span, err := s.span(ctx, c, streamName); err != nil {
+	if span, err := s.spanAllSets(ctx, c, streamName); err != nil {
 		return SubscriptionInfo{}, err
 	} else if span != nil {
 		return span.declare(ctx, name, from, change)
@@ -236,7 +236,7 @@ func (s Streams) subscriptions(ctx context.Context, c *Call, streamName, only st
 
 // Unsubscribe removes a subscription that has no consumers, and reports whether it existed.
 func (s Streams) Unsubscribe(ctx context.Context, c *Call, streamName, name string) (found bool, err error) {
-	if span, err := s.span(ctx, c, streamName); err != nil {
+	if span, err := s.spanAllSets(ctx, c, streamName); err != nil {
 		return false, err
 	} else if span != nil {
 		return span.unsubscribe(ctx, name)
@@ -268,7 +268,7 @@ func (s Streams) Unsubscribe(ctx context.Context, c *Call, streamName, name stri
 // SkipBacklog moves a subscription that has no consumers to a position;
 // FromLatest acknowledges all of its messages.
 func (s Streams) SkipBacklog(ctx context.Context, c *Call, streamName, name, to string) error {
-	if span, err := s.span(ctx, c, streamName); err != nil {
+	if span, err := s.spanAllSets(ctx, c, streamName); err != nil {
 		return err
 	} else if span != nil {
 		_, err = span.move(ctx, verbSkip, SeekRequest{Subscription: name, After: to})

@@ -86,7 +86,7 @@ func (e *fileExport) send(rows dispatch.Listing) error {
 		f.breakOff() // aborts the reply, so that the client cannot take it for a complete one
 		return nil
 	case err != nil && deadline.Err() != nil:
-		return timeoutError(deadline, err)
+		return q.timeoutError(deadline, err)
 	}
 	return err
 }

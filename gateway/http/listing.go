@@ -76,14 +76,17 @@ func (q *request) chunks(deadline context.Context, each func(ctx context.Context
 		f.breakOff()
 		return nil
 	case err != nil && deadline.Err() != nil:
-		return timeoutError(deadline, err)
+		return q.timeoutError(deadline, err)
 	}
 	return err
 }
 
 // timeoutError replaces the error of work that a deadline has cancelled. It keeps what that says about a region that did not answer.
-func timeoutError(deadline context.Context, err error) error {
+func (q *request) timeoutError(deadline context.Context, err error) error {
 	cause, e := api.AsError(err), *api.AsError(deadline.Err())
+	if cause.Status == http.StatusServiceUnavailable && cause.Region != "" && q.server.backend.Service.Scopes.InOtherSet(q.api.Call, cause.Region) {
+		return cause
+	}
 	if cause.Region != "" || cause.Code == api.RegionUnreachable {
 		e.Message, e.Region = cause.Message, cause.Region
 	}
