@@ -14,6 +14,7 @@ type Carryover struct {
 	Tracking     Tracking           // the settings of the lists of running and slow queries
 	Log          trigger.LogState   // the recent output lines and call counts of the fabric's functions
 	Transactions []endedTransaction // recent outcomes, so that a client can retry a commit
+	Found        []foundGeneration  `json:",omitempty"`
 }
 
 type endedTransaction struct {
@@ -27,6 +28,9 @@ func (s *Service) TakeCarryover(f machineroute.Fabric) *Carryover {
 	area := (&Call{Tenant: f.Tenant, FabricName: f.Name}).area() // the fabric's name in the query engine
 	c := &Carryover{Fabric: f, Tracking: s.queries.Tracking(area), Log: s.Compute.Log(f.Tenant, f.Name).State()}
 	s.Compute.dropLog(f.Tenant, f.Name) // if the fabric returned without a carryover, the log's lines would be published again
+	if s.Sets.Several() {
+		c.Found = s.found.export(f)
+	}
 	s.finished.mu.Lock()
 	defer s.finished.mu.Unlock()
 	for i := range finishedKept { // the ring buffer of ended transactions, oldest first
@@ -48,6 +52,7 @@ func (c *Carryover) Restore(s *Service) {
 		s.Offload.Properties.Apply(replicaquery.Change{Fabric: area, Tracking: c.Tracking})
 	}
 	s.Compute.Log(c.Fabric.Tenant, c.Fabric.Name).Restore(c.Log)
+	s.found.restore(c.Found)
 	for _, t := range c.Transactions {
 		owner := lease.Owner{Tenant: c.Fabric.Tenant, Fabric: c.Fabric.Name, User: string(t.User), Rights: string(t.Rights)}
 		if _, known := s.finished.find(owner, t.ID); !known {

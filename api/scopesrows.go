@@ -74,7 +74,7 @@ type shardSearch struct {
 	ctx         context.Context
 	call        *Call
 	idempotency string
-	split       bool          // its repeats run in the same replica set
+	split       bool          // its repeats run in the parent's replica set, which gets foundRegions with the Carryover
 	all         rows.Snapshot // nil until it is needed
 }
 

@@ -3,9 +3,7 @@ package api
 import (
 	"cmp"
 	"context"
-	"crypto/sha256"
 	"slices"
-	"sync"
 	"time"
 
 	"github.com/selvedge-db/selvedge/api/regional"
@@ -207,40 +205,4 @@ func (j *joined) configure(u *regionquery.Union) {
 	for _, name := range j.confined {
 		u.Scanned[name] = []string{u.Own}
 	}
-}
-
-// foundRegions remembers where requests with an idempotency key have found their rows. A repeat must go there for its recorded reply,
-// although the first request may have changed the rows that led there.
-type foundRegions struct {
-	mu           sync.Mutex
-	newer, older map[[sha256.Size]byte]string
-}
-
-const foundRegionsKept = 1 << 17
-
-func foundKey(c *Call, idempotency string) [sha256.Size]byte {
-	return sha256.Sum256([]byte(c.Tenant + "\x00" + parentName(c.FabricName) + "\x00" + c.Identity.Bearer() + "\x00" + idempotency))
-}
-
-func (f *foundRegions) get(c *Call, idempotency string) string {
-	if idempotency == "" {
-		return ""
-	}
-	key := foundKey(c, idempotency)
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	return cmp.Or(f.newer[key], f.older[key])
-}
-
-func (f *foundRegions) put(c *Call, idempotency, name string) {
-	if idempotency == "" {
-		return
-	}
-	key := foundKey(c, idempotency)
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	if f.newer == nil || len(f.newer) == foundRegionsKept {
-		f.newer, f.older = map[[sha256.Size]byte]string{}, f.newer
-	}
-	f.newer[key] = name
 }
