@@ -64,11 +64,23 @@ func (n *Node) ServingSet(tenant, name string) string {
 
 // MoveToSet moves a fabric, region or shard, and waits until the directory names its new set. The move goes on if ctx ends.
 func (n *Node) MoveToSet(ctx context.Context, tenant, name, set string, force bool) error {
+	scope := fabricName{tenant, name}
+	l, wasListed := n.regions.setCatalog().listings[scope]
 	err := setAdmin{n}.move(ctx, moveOrder{web_.SetMove{Tenant: tenant, Fabric: name, To: set, Force: force}, true})
-	for err == nil && n.regions.setCatalog().listed(fabricName{tenant, name}).Set != set {
-		err = env.Sleep(ctx, n.env.Clock, copyPollInterval)
+	for ; err == nil; err = env.Sleep(ctx, n.env.Clock, copyPollInterval) {
+		catalog := n.regions.setCatalog()
+		if wasListed && (catalog.hasDropped(scope, l.ID, l.LiveFounders()) || !catalog.listings[scope].Locations[catalog.location]) {
+			return scopeGoneError(name)
+		}
+		if catalog.listed(scope).Set == set {
+			return nil
+		}
 	}
 	return err
+}
+
+func scopeGoneError(name string) error {
+	return api.Fail(api.Refused, "%s was dropped, or has left the location", name)
 }
 
 // Several implements http.Sets.
@@ -114,11 +126,11 @@ func (a setAdmin) checkMove(m web_.SetMove) error {
 
 // move asks again while the scope is between two sets, or its set between two owners.
 func (a setAdmin) move(ctx context.Context, o moveOrder) error {
-	if err := a.checkMove(o.SetMove); err != nil {
-		return err
-	}
 	n := a.node
 	for giveUpAt := n.env.Clock.Monotonic() + moveRetryTimeout; ; {
+		if err := a.checkMove(o.SetMove); err != nil {
+			return err
+		}
 		_, err := runInSet(ctx, a.node.sets, n.ServingSet(o.Tenant, o.Fabric), callMove, o, a.serveMove)
 		isTransient := err != nil && (api.AsError(err).Code == api.Overloaded || errors.Is(err, errSetUnreachable))
 		if !isTransient || n.env.Clock.Monotonic() > giveUpAt || env.Sleep(ctx, n.env.Clock, copyPollInterval) != nil {

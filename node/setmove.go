@@ -240,9 +240,11 @@ func (m *setMove) cancel(reason error) error {
 }
 
 // storedBytes estimates the size of a scope on disk.
-func (s *replicaSet) storedBytes(number uint32) int64 {
+func (s *replicaSet) storedBytes(number uint32) int64 { return scopeBytes(s.node, number) }
+
+func scopeBytes(n *Node, number uint32) int64 {
 	prefix := layout.Prefix(number)
-	bytes, _ := s.node.db.Size(prefix, layout.End(prefix)) // a failed store stops the set
+	bytes, _ := n.db.Size(prefix, layout.End(prefix)) // a failed store stops the set
 	return bytes
 }
 
@@ -252,7 +254,7 @@ func (m *setMove) attempt(ctx context.Context, status *physical.Status) error {
 	catalog := n.regions.setCatalog()
 	listed := catalog.listed(m.scope.name())
 	if h := n.fabricByID(m.scope.ID); ctx.Err() == nil && (h == nil || h.reg != m.scope) {
-		return api.Fail(api.Refused, "%s was dropped, or has left the location", m.scope.Name)
+		return scopeGoneError(m.scope.Name)
 	}
 	if err := catalog.checkTarget(status.Target); err != nil {
 		return err
