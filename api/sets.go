@@ -21,6 +21,8 @@ import (
 // SetTransport reaches the other replica sets of the location.
 type SetTransport interface {
 	Count() int
+	// SeveralSinceMs returns the Unix time at which the location has last gone from one set to two.
+	SeveralSinceMs(ctx context.Context) (int64, error)
 	// EachOther calls a function for all other sets concurrently, and waits for the calls.
 	EachOther(func(set string))
 	// Call passes a message from this owner to Sets.Serve on that of another set. It fails with ShuttingDown if there is no answer.

@@ -174,6 +174,9 @@ func (n *Node) registerAndJoin(ctx context.Context, l listing.Listing) error {
 	if yielded, err := n.sets.yieldToHolder(ctx, l); yielded || err != nil {
 		return err
 	}
+	if err := n.sets.importRouter(ctx, l); err != nil {
+		return err
+	}
 	last, err := n.lastIdentity(l.ID, l)
 	if err != nil {
 		return err

@@ -118,6 +118,8 @@ func (n *Node) answerHere(ctx context.Context, from, method string, body []byte)
 		return n.elections.serve(from, body)
 	case methodRestoreLog, methodRestoreErasures:
 		return n.elections.serveBackup(from, method, body)
+	case methodScopeSizes:
+		return serveScopeSizes(ctx, n, from, body)
 	case methodEnableSets:
 		return nil, n.serveEnableSets(ctx)
 	case methodIsReplaced:

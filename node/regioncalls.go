@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/selvedge-db/selvedge/api"
+	"github.com/selvedge-db/selvedge/api/functions"
 	"github.com/selvedge-db/selvedge/api/locationroute"
 	"github.com/selvedge-db/selvedge/api/machineroute"
 	"github.com/selvedge-db/selvedge/api/regional"
@@ -100,11 +101,16 @@ func (c regionCall) route(ctx context.Context) ([]byte, error) {
 		if err != nil {
 			return nil, err
 		}
-		if c.needsFirstRouter(ctx, r) {
-			return c.routeAtFirstSet(ctx)
+		if set := c.routerSet(ctx, r); set != "" {
+			if reply, again, err := c.routeAtSet(ctx, set, r); !again {
+				return reply, err
+			}
+			continue
 		}
 		router := c.node.regions.routers.Of(c.ref())
-		if reply, err := c.tryMembers(ctx, router, r); !router.PauseForMembers(ctx, err) {
+		reply, err := c.tryMembers(ctx, router, r)
+		isMisrouted := err != nil && ctx.Err() == nil && !api.AsError(err).InDoubt && c.hasOtherRouter(ctx)
+		if !router.PauseForMembers(ctx, err) && !isMisrouted {
 			return reply, err
 		}
 	}
@@ -118,7 +124,10 @@ func (c regionCall) tryMembers(ctx context.Context, router *locationroute.Router
 		return router.CallAt(ctx, c, c.At, c.Key)
 	}
 	if c.Key != "" && r.mayHaveCopy {
-		var err error
+		err := c.node.sets.importRouter(ctx, r.Listing)
+		if err != nil {
+			return nil, err
+		}
 		if c.Seen, err = c.servingVector(ctx, c.ownCopyVector); err != nil {
 			return nil, err
 		}
@@ -219,6 +228,9 @@ func (c regionCall) handle(ctx context.Context) ([]byte, error) {
 			return nil, err
 		}
 		return handler.(regional.Handler)(ctx, regional.Inbound{Ref: c.ref(), Fabric: parent, From: c.From, Body: c.Body})
+	}
+	if c.Method == functions.FindResultMethod { // its region only names the set, and may still be joining
+		return handler.(regional.Handler)(ctx, regional.Inbound{Ref: c.ref(), From: c.From, Body: c.Body})
 	}
 	r, err := d.find(c.ref())
 	if err != nil && api.AsError(err).Code != api.RegionNotFound {

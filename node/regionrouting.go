@@ -33,6 +33,9 @@ func (c regionCall) IsUp(location string) bool {
 
 // RunAt implements locationroute.MemberCall.
 func (c regionCall) RunAt(ctx context.Context, location string, after clock.Vector) ([]byte, clock.Vector, error) {
+	if location != c.From && c.hasOtherRouter(ctx) {
+		return nil, nil, errOtherRouter
+	}
 	if c.Key != "" {
 		c.Key = locationroute.GuardOf(ctx).Encode()
 	}

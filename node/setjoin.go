@@ -78,6 +78,9 @@ func (s *replicaSet) admit(ctx context.Context, r attachSetRequest) (attachSetRe
 		}
 	}
 	own, err := s.record()
+	if err == nil && len(sets) < 2 {
+		err = s.recordSecondSet(ctx)
+	}
 	if err != nil {
 		return reply, err
 	}
@@ -85,6 +88,25 @@ func (s *replicaSet) admit(ctx context.Context, r attachSetRequest) (attachSetRe
 		n.regions.version.Add(1) // the observer may not have run yet
 	}
 	return reply, err
+}
+
+// secondSetKey names the document {ms} in _locations, which has the time at which a location has got its second set.
+func secondSetKey(location string) string { return location + ":second-set" }
+
+func (s *replicaSet) recordSecondSet(ctx context.Context) error {
+	doc := value.Object().With("ms", value.Int(s.node.env.Clock.WallMs()))
+	return s.commitDirectory(ctx, fabric.NewWrite(fabric.Upsert, locationsCollection, secondSetKey(s.node.cfg.Location.Name), doc))
+}
+
+func (t setTransport) SeveralSinceMs(ctx context.Context) (int64, error) {
+	stored, found, err := t.node.regions.system.Load().fabric.Get(ctx, locationsCollection, secondSetKey(t.node.cfg.Location.Name))
+	if !found {
+		return 0, err
+	}
+	doc, err := decodeEntry(stored)
+	field, _ := doc.Get("ms")
+	ms, _ := field.Int64()
+	return ms, err
 }
 
 // methodEnableSets asks the anchor of the system fabric to write _locations/sets:enabled, after which it admits no older version.

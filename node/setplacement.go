@@ -12,7 +12,7 @@ import (
 	"github.com/selvedge-db/selvedge/node/machine/balance"
 )
 
-// callCapacity asks a set for its setCapacity.
+// callCapacity asks a set for its joinCapacity. The request has the bytes of its joins by id, or is null.
 const callCapacity = "capacity"
 
 // setCapacity describes the fullest disk of a set.
@@ -33,8 +33,8 @@ func (s *replicaSet) capacity() (setCapacity, error) {
 // placeTimeout is how long the creation of a scope waits for other sets. A move that takes longer continues in the background.
 const placeTimeout = 3 * time.Second
 
-// chooseSet returns the set for a new scope, among those that answer. The caller holds s.placing.
-func (s *replicaSet) chooseSet(ctx context.Context, scope fabricName) string {
+// chooseSet returns the set for a new scope, among those that answer, or "" if its bytes fit nowhere. The caller holds s.placing.
+func (s *replicaSet) chooseSet(ctx context.Context, scope fabricName, bytes int64) string {
 	catalog := s.node.regions.setCatalog()
 	ctx, cancel := context.WithTimeout(ctx, placeTimeout)
 	defer cancel()
@@ -47,11 +47,9 @@ func (s *replicaSet) chooseSet(ctx context.Context, scope fabricName) string {
 		}
 		byName[name] = &candidates[i]
 		calls.Go(func() {
-			c, _ := s.capacity() // a set without a figure is not chosen
-			if name != s.name {
-				c, _ = callSet[setCapacity](ctx, s, name, callCapacity, nil)
+			if c := s.capacityAfterJoins(ctx, name); bytes == 0 || c.FreeBytes-bytes >= s.node.cfg.Limits.DiskReserve {
+				candidates[i] = balance.Candidate{Name: name, FreeBytes: c.FreeBytes - bytes, DiskBytes: c.DiskBytes}
 			}
-			candidates[i] = balance.Candidate{Name: name, FreeBytes: c.FreeBytes, DiskBytes: c.DiskBytes}
 		})
 	}
 	calls.Wait()
@@ -63,6 +61,9 @@ func (s *replicaSet) chooseSet(ctx context.Context, scope fabricName) string {
 				c.Siblings++
 			}
 		}
+	}
+	if bytes > 0 {
+		return balance.ChooseSet(candidates, "")
 	}
 	return balance.ChooseSet(candidates, s.name)
 }
@@ -105,7 +106,7 @@ func (s *replicaSet) placeNew(ctx context.Context, name fabricName) {
 	}
 	s.placing.Lock()
 	var m *setMove
-	if target := s.chooseSet(ctx, name); target != s.name {
+	if target := s.chooseSet(ctx, name, 0); target != s.name {
 		m, _ = s.beginMove(name, target, false) // the scope works here too
 	}
 	s.placing.Unlock()
@@ -153,14 +154,19 @@ func (s *replicaSet) assignJoin(ctx context.Context, l listing.Listing) (stays b
 	if _, registered, err := n.registry.fabric(l.ID); err != nil || registered || a.Set == s.name || a.Set == lostSet || a.Set == orphanedSet || l.Name == systemID {
 		return true, err
 	}
+	name, join := fabricName{l.Tenant, l.Name}, s.measureJoin(ctx, l)
 	s.placing.Lock()
 	defer s.placing.Unlock()
 	if a.Self, err = n.lastIdentity(l.ID, l); err != nil {
 		return false, err
 	}
-	a.Set, a.Epoch = s.chooseSet(ctx, fabricName{l.Tenant, l.Name}), a.Epoch+1
-	if l.IsRegion() && n.regions.routers.Of(refOf(l.Tenant, l.Name)).HasKeys() {
-		a.Set = s.name // only a copy beside that router sends their repeats to the right member
+	if a.Set, a.Epoch = s.chooseSet(ctx, name, join.bytes), a.Epoch+1; a.Set == "" {
+		s.warnOfNoRoom(name, join)
+		return false, nil
 	}
-	return a.Set == s.name, s.assign(ctx, l, a)
+	if err = s.assign(ctx, l, a); err == nil {
+		join.set, join.epoch = a.Set, a.Epoch
+		s.joins.Store(name, join)
+	}
+	return a.Set == s.name, err
 }

@@ -42,6 +42,7 @@ import (
 //	setmove.go        moves, at their source
 //	setoffer.go       moves, at their target
 //	setplacement.go   the set of a new scope
+//	setjoinsizes.go   the disk that joins will take
 //	setadmin.go       the requests of operators
 //	setmonitor.go     the state of all sets
 //	setbalancer.go    moves that even out the sets
@@ -85,6 +86,9 @@ type replicaSet struct {
 	moving  sync.Mutex // held while a move begins, is cancelled or ends
 	monitor setMonitor
 	placing sync.Mutex // held from the choice of a set for a new scope until it is recorded
+	joins   sync.Map   // fabricName to pendingJoin, on the first set
+
+	routerImports sync.Map // regional.Ref to *routerImport
 
 	stranded sync.Mutex // held by reportStranded
 

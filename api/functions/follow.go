@@ -17,6 +17,8 @@ import (
 	"github.com/selvedge-db/selvedge/compute/function"
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/fabric/reserved"
+	"github.com/selvedge-db/selvedge/internal/env"
+	"github.com/selvedge-db/selvedge/mesh"
 	"github.com/selvedge-db/selvedge/region"
 )
 
@@ -85,7 +87,7 @@ func (f Verbs) sendForClient(ctx context.Context, c *api.Call, scope string, r *
 		return outcome{}, err
 	}
 	if id := r.Job.Key.ID; id != "" && (f.service.Sets.Several() || f.localCopy(ctx, c, scope) == nil) {
-		if err := f.writePointer(ctx, c, reserved.LocalReplies, id, pointer{Scope: scope}, 2*fabric.IdempotencyWindowMs); err != nil {
+		if err := f.writePointer(ctx, c, reserved.LocalReplies, id, pointer{Scope: scope}, pointerRetentionMs); err != nil {
 			return outcome{}, err
 		}
 	}
@@ -98,32 +100,86 @@ func (f Verbs) scopeOfKey(ctx context.Context, c *api.Call, id string) (string, 
 	if _, found, err := readRecord(ctx, c.Fabric, function.Replies, id); found || err != nil {
 		return "", err
 	}
-	bySet := map[string][]string{}
-	for _, info := range f.service.Scopes.Resolver(c).Regions {
-		if info.Member {
-			set := f.service.Routes.OtherSet(machineroute.Fabric{Tenant: c.Tenant, Name: region.FabricName(c.FabricName, info.Name)})
-			bySet[set] = append(bySet[set], info.Name)
+	name, err := f.searchRegions(ctx, c, id, openTimeout)
+	if errors.Is(err, errNotSearched) {
+		if err = nil; f.mayLackPointer(ctx, c) {
+			name, err = f.awaitSearch(ctx, c, id)
 		}
 	}
-	if name, err := f.findResult(ctx, c, bySet[""], id); name != "" {
+	if name != "" || err != nil {
 		return name, err
-	}
-	if delete(bySet, ""); len(bySet) > 0 {
-		if name := f.findResultInSets(ctx, c, bySet, id); name != "" {
-			return name, nil
-		}
 	}
 	p, _, err := readPointer(ctx, c.Fabric, reserved.LocalReplies, id)
 	return p.Scope, err
 }
 
+// mayLackPointer reports whether another location may have taken the first call, or this one while it had a single set.
+func (f Verbs) mayLackPointer(ctx context.Context, c *api.Call) bool {
+	_, members := c.Fabric.Known()
+	since, err := f.service.Sets.Transport.SeveralSinceMs(ctx)
+	return err != nil || len(members.Members()) > 1 || members.Created().Time.Millis() <= since && f.service.Now() < since+pointerRetentionMs
+}
+
+const (
+	pointerRetentionMs = 2 * fabric.IdempotencyWindowMs
+	searchTimeout      = 10 * time.Second // covers a move or a takeover
+	searchPause        = 50 * time.Millisecond
+)
+
+// awaitSearch repeats searchRegions until that covers all regions. It gives up before the deadline, whose error would name no set.
+func (f Verbs) awaitSearch(ctx context.Context, c *api.Call, id string) (string, error) {
+	clock := env.RealClock()
+	for giveUpAt := clock.Monotonic() + min(searchTimeout, mesh.TimeLeft(ctx, clock)*3/4); ; {
+		name, err := f.searchRegions(ctx, c, id, giveUpAt-clock.Monotonic())
+		if !errors.Is(err, errNotSearched) {
+			return name, err
+		}
+		c.Work().Wait(ctx, func() { _ = env.Sleep(ctx, clock, searchPause) })
+		if ctx.Err() != nil || clock.Monotonic() >= giveUpAt {
+			return "", err
+		}
+	}
+}
+
+var errNotSearched = errors.New("a region is moving, or its set is down")
+
+func notSearchedError(set, name string) error {
+	return locationroute.RegionError(name, "set %s does not answer for region %q, which may have the result of an earlier call with this idempotency key", set, name).
+		WithHelp("Repeat the request with the same key, here or at another location.").WithCause(errNotSearched)
+}
+
+func (f Verbs) otherSet(c *api.Call, name string) string {
+	return f.service.Routes.OtherSet(machineroute.Fabric{Tenant: c.Tenant, Name: region.FabricName(c.FabricName, name)})
+}
+
+// searchRegions returns the region of this location that has the result of a call, or "".
+func (f Verbs) searchRegions(ctx context.Context, c *api.Call, id string, setTimeout time.Duration) (string, error) {
+	bySet := map[string][]string{}
+	for _, info := range f.service.Scopes.Resolver(c).Regions {
+		if info.Member {
+			set := f.otherSet(c, info.Name)
+			bySet[set] = append(bySet[set], info.Name)
+		}
+	}
+	name, err := f.findResult(ctx, c, bySet[""], id)
+	if delete(bySet, ""); name != "" || err != nil || len(bySet) == 0 {
+		return name, err
+	}
+	return f.findResultInSets(ctx, c, bySet, id, setTimeout)
+}
+
 // findResult returns the region of this replica set that has the result of a call, or "".
-func (f Verbs) findResult(ctx context.Context, c *api.Call, regions []string, id string) (string, error) {
+func (f Verbs) findResult(ctx context.Context, c *api.Call, regions []string, id string) (_ string, err error) {
 	for _, name := range regions {
+		found := false
 		if local := f.localCopy(ctx, c, name); local != nil {
-			if _, found, err := readRecord(ctx, local, function.Replies, id+movedKeySuffix); found || err != nil {
-				return name, err
-			}
+			_, found, err = readRecord(ctx, local, function.Replies, id+movedKeySuffix)
+		}
+		if set := f.otherSet(c, name); !found && set != "" { // it has moved during the search
+			return "", notSearchedError(set, name)
+		}
+		if found || err != nil {
+			return name, err
 		}
 	}
 	return "", nil
@@ -132,20 +188,27 @@ func (f Verbs) findResult(ctx context.Context, c *api.Call, regions []string, id
 // FindResultMethod runs findResult in another replica set. The body is a line of regions and the key.
 const FindResultMethod = "function-result.1"
 
-// findResultInSets asks each set once. No pointer exists if another location took the call, or if this one had a single set then.
-func (f Verbs) findResultInSets(ctx context.Context, c *api.Call, bySet map[string][]string, id string) string {
-	limited, cancel := context.WithTimeout(ctx, openTimeout)
+// findResultInSets asks each set once.
+func (f Verbs) findResultInSets(ctx context.Context, c *api.Call, bySet map[string][]string, id string, timeout time.Duration) (string, error) {
+	limited, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	var found []string
+	var errs []error
 	location := f.service.Local().Name
 	c.Work().Wait(ctx, func() {
-		found, _ = regionfeed.Each(slices.Collect(maps.Keys(bySet)), func(set string) (string, error) { // a set that is down must not stop the calls of the others
+		found, errs = regionfeed.Each(slices.Collect(maps.Keys(bySet)), func(set string) (string, error) {
 			ref := regional.Ref{Tenant: c.Tenant, Fabric: c.FabricName, Region: bySet[set][0]}
 			name, err := f.service.Regions.CallAt(limited, location, ref, FindResultMethod, []byte(strings.Join(bySet[set], " ")+"\n"+id))
-			return string(name), err
+			if err != nil {
+				return "", notSearchedError(set, ref.Region)
+			}
+			return string(name), nil
 		})
 	})
-	return cmp.Or(found...)
+	if name := cmp.Or(found...); name != "" {
+		return name, nil
+	}
+	return "", cmp.Or(errs...)
 }
 
 func (f Verbs) serveFindResult(ctx context.Context, in regional.Inbound) ([]byte, error) {

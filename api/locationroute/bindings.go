@@ -155,11 +155,16 @@ func (s *bindings) bindLease(id string, peer mesh.Peer) {
 
 // restore binds an idempotency key whose request may have run, unless it is bound.
 func (s *bindings) restore(key string, peer mesh.Peer, ttl time.Duration) {
-	t, id := s.table, bindingID{s, keyHash(key)}
+	until := s.table.clock.Monotonic() + ttl
+	s.putIfUnbound(keyHash(key), binding{peer: unique.Make(peer), expires: until, savedUntil: until, outcome: mayHaveRun})
+}
+
+func (s *bindings) putIfUnbound(hash uint64, b binding) {
+	t, id := s.table, bindingID{s, hash}
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if now := t.clock.Monotonic(); !t.entries[id].isLive(now) {
-		t.put(id, binding{peer: unique.Make(peer), expires: now + ttl, savedUntil: now + ttl, outcome: mayHaveRun})
+	if b.serial = t.serial; !t.entries[id].isLive(t.clock.Monotonic()) {
+		t.put(id, b)
 	}
 }
 

@@ -257,12 +257,6 @@ func (r *Router) CallAt(ctx context.Context, call MemberCall, member, key string
 	}
 }
 
-// HasKeys reports whether any idempotency key is bound to a member.
-func (r *Router) HasKeys() bool {
-	r.bindings.table.sweep()
-	return !r.bindings.isEmpty()
-}
-
 func (r *Router) isBound(key string) bool {
 	if key == "" || r.bindings.isEmpty() {
 		return false

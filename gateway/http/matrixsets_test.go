@@ -1,6 +1,7 @@
 package http
 
 import (
+	"context"
 	"net/http"
 	"testing"
 
@@ -14,7 +15,9 @@ import (
 // twoSets is enough for requests that need no call between sets.
 type twoSets struct{ api.SetTransport }
 
-func (twoSets) Count() int             { return 2 }
+func (twoSets) Count() int                                    { return 2 }
+func (twoSets) SeveralSinceMs(context.Context) (int64, error) { return 0, nil }
+
 func (twoSets) EachOther(func(string)) {}
 
 // newSetsWorld sends requests to the owner of a replica set that serves nothing.

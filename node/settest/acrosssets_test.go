@@ -142,7 +142,11 @@ func (s spreadShop) failWithoutShard() {
 		"GET /streams/events/messages?after=earliest", "GET /streams/once-faults/messages?after=earliest",
 		`POST /cursor {"query": "FOR d IN rows RETURN d"}`, `POST /cursor {"query": "RETURN LENGTH(rows)"}`,
 		`POST /cursor {"query": "RETURN DOCUMENT('calls/y')"}`, `POST /cursor {"query": "FOR a IN rows FOR b IN rows FILTER a.n == b.n RETURN 1"}`)
-	s.call("fra/a1", "shop", "POST /functions/once/call {}", "Idempotency-Key: in the other shard")
+	const deadLetters = "/streams/events-work-DLQ"
+	s.wantUnavailable("fra/a1", "set b", "POST "+deadLetters+`/subscriptions/audit/seek {"after": "earliest"}`, "POST "+deadLetters+"/clearbacklog/audit",
+		"PUT "+deadLetters+"/subscriptions/audit {}", "DELETE "+deadLetters+"/subscriptions/audit")
+	s.refuseRepeat("fra/a1", "shop", "POST /functions/once/call {}", "once", "set b")
+	s.call("fra/a1", "shop", "POST /functions/once/call {}")
 }
 
 // wantUnavailable repeats a request whose deadline has passed for another reason. None may succeed.
@@ -155,8 +159,7 @@ func (s spreadShop) wantUnavailable(machine, set string, requests ...string) {
 				if _, err = s.try(machine, "shop", request, "Selvedge-Deadline: "+deadline); err == nil {
 					break
 				}
-				isLateExport := strings.HasPrefix(request, "GET /export") && strings.Contains(err.Error(), " 504 ")
-				if (isLateExport || strings.Contains(err.Error(), " 503 ")) && strings.Contains(err.Error(), set) {
+				if strings.Contains(err.Error(), " 503 ") && strings.Contains(err.Error(), set) {
 					return
 				}
 			}

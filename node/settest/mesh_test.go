@@ -164,7 +164,7 @@ func (p *meshPlanet) outsider() {
 	p.meshAwaitRows("RETURN LENGTH(people)", "[2]", "fra/a1", "syd/a1", "tok")
 }
 
-// outsiderJoins writes at a set whose router is not used, and then takes the region to the set that knows the key.
+// outsiderJoins writes at a set whose router is not used, and repeats that once the location has the region.
 func (p *meshPlanet) outsiderJoins() {
 	p.call("tok", "shop", `POST /regions {"name": "north", "locations": ["fra", "tok"], "outside": "forward"}`)
 	p.meshAwait("GET /regions", "north", "syd/b1")
@@ -175,6 +175,9 @@ func (p *meshPlanet) outsiderJoins() {
 	p.call("tok", "shop", `PATCH /regions/north {"locations": ["fra", "syd", "tok"]}`)
 	p.eventually(func() error {
 		_, err := p.fixture.Owner("syd").Fabric(tenant, "shop.north")
+		if err != nil {
+			_, err = p.fixture.Owner("syd.b").Fabric(tenant, "shop.north")
+		}
 		return err
 	})
 	p.place("syd/b")
@@ -250,9 +253,10 @@ func (p *meshPlanet) firstSetsDown() {
 		p.stop(first)
 		p.converge()
 		p.call("fra/b1", "shop", `POST /document/shows {"left": 0}`, "Selvedge-Durability: 3")
-		p.call("syd/b1", "shop", `POST /document/people {"region": "eu"}`, "Idempotency-Key: "+first)
+		p.call("syd/b1", "shop", `POST /document/people {"region": "eu"}`)
 		p.call("tok", "shop", `POST /document/people {"region": "eu"}`)
 	}
+	p.refuseRepeat("syd/b1", "shop", `POST /document/people {"region": "eu"}`, "syd", "set a")
 	p.start("fra/a1")
 	p.start("syd/a1")
 }
