@@ -21,22 +21,22 @@ type DroppedErasures struct {
 	ClosedMs  map[string]int64 // the time of each erasure by its hash, or zero if it is unknown
 }
 
-// allErasures returns r.Erasures, and those of r.Dropped that apply to the backup.
-func (r Restorer) allErasures(db kv.DB, regions []restoredRegion) (_ map[RegionName][]string, err error) {
+// allErasures returns r.Erasures, and those of r.Dropped that apply to the backup. dropped has the regions of the latter.
+func (r Restorer) allErasures(db kv.DB, regions []restoredRegion) (all map[RegionName][]string, dropped map[RegionName]bool, err error) {
 	if len(r.Dropped) == 0 {
-		return r.Erasures, nil
+		return r.Erasures, nil, nil
 	}
 	reg, _, err := newRegistry(db).fabric(systemID)
 	if err != nil {
-		return nil, err
+		return nil, nil, err
 	}
 	system, err := fabric.OpenCore(db, fabric.Options{Number: reg.Number, Random: env.Real().Rand.Uint64})
 	if err != nil {
-		return nil, err
+		return nil, nil, err
 	}
 	directory := system.NewView(env.RealClock().WallMs())
 	defer func() { err = errors.Join(err, directory.Close()) }()
-	all := map[RegionName][]string{}
+	all, dropped = map[RegionName][]string{}, map[RegionName]bool{}
 	maps.Copy(all, r.Erasures)
 	for _, list := range r.Dropped {
 		var live []string
@@ -45,7 +45,7 @@ func (r Restorer) allErasures(db kv.DB, regions []restoredRegion) (_ map[RegionN
 			live = append(live, l.CreationIDs(l.LiveFounders())...)
 		})
 		if err != nil {
-			return nil, err
+			return nil, nil, err
 		}
 		if len(live) > 0 && !slices.ContainsFunc(live, func(id string) bool { return slices.Contains(list.Creations, id) }) {
 			continue
@@ -60,7 +60,7 @@ func (r Restorer) allErasures(db kv.DB, regions []restoredRegion) (_ map[RegionN
 				hashes = append(hashes, hash)
 			}
 		}
-		all[list.RegionName] = hashes
+		all[list.RegionName], dropped[list.RegionName] = hashes, true
 	}
-	return all, nil
+	return all, dropped, nil
 }

@@ -102,28 +102,26 @@ func (r Restorer) applyErasures(ctx context.Context, db *pebble.DB, folder strin
 	if err != nil {
 		return fmt.Errorf("read the erasures from the newest state of the backup: %w; give them with --erasures", err)
 	}
-	if r.Erasures, err = r.allErasures(db, regions); err != nil {
+	all, dropped, err := r.allErasures(db, regions)
+	if err != nil {
 		return fmt.Errorf("find the dropped regions in the backup: %w", err)
 	}
 	var moved map[RegionName][]string
 	if !temporary { // the lists of a temporary copy also have subjects that have only moved
-		if moved, err = laterNames(regions, r.Erasures); err == nil {
-			err = addArrivals(moved, newRegistry(db), regions, r.Erasures)
-		}
-		if err != nil {
+		if moved, err = r.movedErasures(newRegistry(db), regions, all, dropped); err != nil {
 			return err
 		}
 	}
 	for _, g := range regions {
-		hashes, listed := r.Erasures[g.name]
+		hashes, listed := all[g.name]
 		hashes = slices.Concat(hashes, moved[g.name])
 		if newest, found := later[g.reg.ID]; found {
 			hashes, listed = slices.Concat(hashes, newest), true
 		}
 		report := RestoredRegion{RegionName: g.name, Rejoins: g.rejoins(), ErasuresKnown: listed}
 		var referenced map[string][]string
-		if !temporary && len(r.Erasures) > 0 { // see IsolatedCopy.DetachErased
-			g.detach, referenced, err = g.detachments(nil, func(name string) []string { return r.Erasures[RegionName{g.name.Tenant, g.name.Fabric, name}] })
+		if !temporary && len(all) > 0 { // see IsolatedCopy.DetachErased
+			g.detach, referenced, err = g.detachments(nil, func(name string) []string { return all[RegionName{g.name.Tenant, g.name.Fabric, name}] })
 		}
 		if report.Rejoins {
 			g.reg.Erasures = &deferredErasures{hashes, referenced, !listed}
@@ -144,50 +142,6 @@ func (r Restorer) applyErasures(ctx context.Context, db *pebble.DB, folder strin
 		if r.OnRegion != nil {
 			r.OnRegion(report)
 		}
-	}
-	return nil
-}
-
-// laterNames follows the moves that the backup has of erased subjects. No list has their names in a region that was dropped since.
-func laterNames(regions []restoredRegion, erased map[RegionName][]string) (map[RegionName][]string, error) {
-	all := map[RegionName][]string{}
-	for len(erased) > 0 {
-		next := map[RegionName][]string{}
-		for _, g := range regions {
-			state := subject.Open(g.core, g.name.Region, env.RealClock().WallMs())
-			links, err := state.MovedTo(erased[g.name])
-			if state.Close(); err != nil {
-				return nil, err
-			}
-			for _, l := range links {
-				name := RegionName{g.name.Tenant, g.name.Fabric, l.Region}
-				next[name], all[name] = append(next[name], l.Record), append(all[name], l.Record)
-			}
-		}
-		erased = next
-	}
-	return all, nil
-}
-
-// addArrivals completes laterNames in the store of one replica set, which may lack the regions that the subjects have come through.
-func addArrivals(moved map[RegionName][]string, store registry, regions []restoredRegion, erased map[RegionName][]string) error {
-	if id, _, err := store.identity(); err != nil || !id.RestoredSet || len(erased) == 0 {
-		return err
-	}
-	sorted := map[RegionName][]string{}
-	for name, hashes := range erased {
-		sorted[name] = slices.Sorted(slices.Values(hashes))
-	}
-	for _, g := range regions {
-		state := subject.Open(g.core, g.name.Region, env.RealClock().WallMs())
-		hashes, err := state.ArrivedFrom(func(l subject.Link) bool {
-			_, found := slices.BinarySearch(sorted[RegionName{g.name.Tenant, g.name.Fabric, l.Region}], l.Record)
-			return found
-		})
-		if state.Close(); err != nil {
-			return err
-		}
-		moved[g.name] = append(moved[g.name], hashes...)
 	}
 	return nil
 }

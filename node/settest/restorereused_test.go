@@ -1,0 +1,74 @@
+package settest
+
+import (
+	"testing"
+
+	"github.com/selvedge-db/selvedge/client"
+	"github.com/selvedge-db/selvedge/node"
+)
+
+// restorerWithLists exports the erasures of shop, as the command line does.
+func (p backupPlanet) restorerWithLists(regions ...string) node.Restorer {
+	p.Helper()
+	r := node.Restorer{Erasures: map[node.RegionName][]string{}}
+	for _, name := range regions {
+		var hashes []string
+		for _, record := range field(p.call("fra/a1", "shop", "GET /regions/"+name+"/erasures"), "result").Items() {
+			if !field(record, "moved").Bool() {
+				hashes = append(hashes, field(record, "record").Str())
+			}
+		}
+		r.Erasures[node.RegionName{Tenant: tenant, Fabric: "shop", Region: name}] = hashes
+	}
+	lists, err := client.Subjects{Client: p.client("fra/a1", "shop")}.DroppedErasures(p.ctx())
+	p.must(err)
+	for _, l := range lists { // they have no records here
+		r.Dropped = append(r.Dropped, node.DroppedErasures{RegionName: node.RegionName{Tenant: tenant, Fabric: "shop", Region: l.Region}, Creations: l.Dropped})
+	}
+	return r
+}
+
+func TestRestoreSparesAMovedSubjectWhoseNameWasReused(t *testing.T) {
+	t.Parallel()
+	p := backupPlanet{newPlanet(t, "fra/a1", "fra/b1")}
+	await := func(request string, texts ...string) {
+		t.Helper()
+		p.eventually(func() error { return p.replyHas("fra/a1", "shop", request, texts...) })
+	}
+	wantErased := func(r node.Restorer, folder, region string, want int) {
+		t.Helper()
+		got := map[string]int{region: -1}
+		r.Backup, r.Set, r.Data, r.OnRegion = folder, "a", t.TempDir(), func(g node.RestoredRegion) { got[g.Region] = g.Erased }
+		if _, err := r.Run(p.ctx()); err != nil || got[region] != want {
+			t.Errorf("erased %v, want %d in %s: %v", got, want, region, err)
+		}
+	}
+	p.create("shop", "a")
+	p.addPeople("a")
+	await(`POST /document/people {"_key": "eu:cy", "region": "eu"}`)
+	for _, name := range []string{"us", "uk"} {
+		await(`POST /regions {"name": "` + name + `", "locations": ["fra"]}`)
+		p.move("shop."+name, "fra/a")
+	}
+	for subject, to := range map[string]string{"ana": "us", "bob": "us", "cy": "uk"} {
+		await(`POST /regions/eu/moves {"subject": "eu:`+subject+`", "to": "`+to+`"}`, `"movedTo":"`+to)
+	}
+	beforeDrop := p.backUp("fra/a1")
+	await("DELETE /regions/eu?force=true")
+	await(`POST /regions {"name": "eu", "locations": ["fra"]}`)
+	await(`POST /document/people {"_key": "eu:ana", "region": "eu"}`)
+	afterDrop := p.backUp("fra/a1")
+	await("DELETE /regions/uk?force=true")
+	for _, subject := range []string{"ana", "bob", "cy"} {
+		await(`POST /regions/eu/erasures {"subject": "eu:` + subject + `"}`)
+	}
+	p.wantRows("shop", "people", 1) // the first ana
+
+	r := p.restorerWithLists("eu", "us")
+	for _, folder := range []string{beforeDrop, afterDrop} {
+		wantErased(r, folder, "us", 1)
+		wantErased(r, folder, "uk", 1)
+	}
+	r.Dropped = nil
+	wantErased(r, afterDrop, "us", 1)
+}
