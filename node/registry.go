@@ -68,6 +68,8 @@ type identityRecord struct {
 	SetID    string `json:"setID,omitempty"`
 	Planet   string `json:"planet,omitempty"`
 	Replaced bool   `json:"replaced,omitempty"`
+	// Sets has the names of all replica sets in the directory, separated by spaces. The first set keeps it for CheckSetHistories.
+	Sets string `json:"sets,omitempty"`
 	// HadInitialSets says that machine.initial-sets has been reached once.
 	HadInitialSets bool `json:"hadInitialSets,omitempty"`
 	// RestoredSet says that the store is from the backup of one replica set of several, and has scopes to open. See setRecovery.

@@ -13,11 +13,9 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/selvedge-db/selvedge/fabric/layout"
 	"github.com/selvedge-db/selvedge/internal/env/disk"
 	"github.com/selvedge-db/selvedge/mesh"
 	"github.com/selvedge-db/selvedge/node/backup"
-	"github.com/selvedge-db/selvedge/replication/physical"
 	"github.com/selvedge-db/selvedge/store/kv/memory"
 	"github.com/selvedge-db/selvedge/store/kv/pebble"
 )
@@ -94,8 +92,8 @@ func SetRepositories(ctx context.Context, location *backup.Repository) (map[stri
 	return all, err
 }
 
-// CheckSetHistories fails if the newest state of the first set has a further set that the result of SetRepositories lacks. It goes by the
-// readers of the system fabric's redo log, because the directory would need a download of that fabric.
+// CheckSetHistories fails if the newest state of the first set has a further set that the result of SetRepositories lacks. It goes by
+// identityRecord.Sets, because the directory would need a download of the system fabric.
 func CheckSetHistories(ctx context.Context, histories map[string]*backup.Repository) error {
 	plan, err := histories[firstSet].Plan(ctx, backup.Point{})
 	if err != nil {
@@ -104,19 +102,13 @@ func CheckSetHistories(ctx context.Context, histories map[string]*backup.Reposit
 	db := memory.New(memory.Options{})
 	defer func() { _ = db.Close() }()
 	wanted := func(first, last []byte) bool {
-		return slices.ContainsFunc([][]byte{fabricSpace, []byte(physical.StateSpace)}, func(prefix []byte) bool {
-			return bytes.Compare(first, layout.End(prefix)) < 0 && bytes.Compare(last, prefix) >= 0
-		})
+		return bytes.Compare(first, identityKey) <= 0 && bytes.Compare(last, identityKey) >= 0
 	}
 	if err := plan.Restore(ctx, db, wanted, func(int64, int64) {}); err != nil {
 		return err
 	}
-	system, _, err := newRegistry(db).fabric(systemID)
-	copies, openErr := physical.Open(physical.Config{DB: db, Set: firstSet})
-	if err = cmp.Or(err, openErr); err != nil {
-		return err
-	}
-	for _, set := range copies.Copy(system.Number).Status().Readers {
+	id, _, err := newRegistry(db).identity()
+	for set := range strings.FieldsSeq(id.Sets) {
 		if histories[set] == nil {
 			err = errors.Join(err, errNoHistory(set))
 		}

@@ -8,6 +8,7 @@ import (
 	"maps"
 	"path/filepath"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -78,6 +79,15 @@ func (h *handoverHolds) extend(id uint64, until time.Duration, isNew bool) bool 
 func (s *replicaSet) handleBackupCalls(conn *rpc.Conn) {
 	handleSetCall(conn, callBackup, func(_ context.Context, o backupOrder) (any, error) { return nil, s.runBackupStep(o) })
 	handleSetCall(conn, callClaims, func(context.Context, any) (setClaims, error) { return s.claims() })
+}
+
+// saveSetNames updates identityRecord.Sets.
+func (s *replicaSet) saveSetNames() error {
+	if s.isFurther() {
+		return nil
+	}
+	names := strings.Join(s.node.regions.setCatalog().names(), " ")
+	return s.node.registry.updateIdentity(func(id *identityRecord) { id.Sets = names })
 }
 
 // backUpAll coordinates the backup of all sets.
@@ -159,7 +169,7 @@ func (s *replicaSet) runBackupStep(o backupOrder) error {
 	case o.Step == backupRenew && !holds.extend(o.ID, n.env.Clock.Monotonic()+backupLease, false):
 		return api.Fail(api.Refused, "it has changed its owner, or was cut off")
 	case o.Step == backupWrite && !isFolder:
-		return n.backUpStore(o.To)
+		return errors.Join(s.saveSetNames(), n.backUpStore(o.To))
 	case o.Step == backupWrite:
 		if err := fs.MkdirAll(o.To, 0o700); err != nil {
 			return api.Fail(api.Refused, "%v", err)

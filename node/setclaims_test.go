@@ -45,14 +45,14 @@ func TestStoredRecordsOfLostAndRestoredSets(t *testing.T) {
 	r := newRegistry(memory.New(memory.Options{}))
 	defer r.db.Close()
 	writeErr := errors.Join(r.put([]byte("nq"), json.RawMessage(`{"k":{"document":{"sets":{"fra":"! 3 1"}},"tenantCreatedAt":7}}`)),
-		r.put([]byte("nl"), json.RawMessage(`{"location":"fra.b","setID":"00ff","replaced":true,"hadInitialSets":true}`)))
+		r.put([]byte("nl"), json.RawMessage(`{"location":"fra.b","setID":"00ff","sets":"a b","replaced":true,"hadInitialSets":true}`)))
 	saved, savedErr := r.savedListings()
 	id, _, idErr := r.identity()
 	doc, err := value.Parse(saved["k"].Document, value.Limits{Bytes: 100})
 	if err = errors.Join(err, writeErr, savedErr, idErr); err != nil || saved["k"].TenantCreatedAt != 7 || !isLost(listing.Of("k", doc), "fra") {
 		t.Error(saved, err)
 	}
-	if !id.Replaced || !id.HadInitialSets || replacedSetKey("fra", id.SetID) != "fra:replaced:00ff" || setsEnabledKey != "sets:enabled" {
+	if !id.Replaced || id.Sets != "a b" || !id.HadInitialSets || replacedSetKey("fra", id.SetID) != "fra:replaced:00ff" || setsEnabledKey != "sets:enabled" {
 		t.Error(id)
 	}
 }

@@ -202,7 +202,7 @@ func (s *replicaSet) announce(ctx context.Context) error {
 		return nil
 	}
 	r, err := s.record()
-	switch {
+	switch err = cmp.Or(err, s.saveSetNames()); {
 	case err != nil || r == stored:
 		return err
 	case s.isFurther():
