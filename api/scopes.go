@@ -228,7 +228,8 @@ func (s *Scopes) awaitParentFloor(ctx context.Context, parent *Call, others sess
 // open returns the local copy of the call's scope. The name of the region is empty for the parent.
 func (s *Scopes) open(ctx context.Context, c *Call, name string) (*fabric.Fabric, error) {
 	if name == "" {
-		return s.service.planet.Fabric(c.Tenant, c.FabricName)
+		f, err := s.service.planet.Fabric(c.Tenant, c.FabricName)
+		return f, s.explainLost(c, err)
 	}
 	info, err := s.Find(c, name)
 	if err != nil {

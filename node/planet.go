@@ -32,6 +32,8 @@ func (n *Node) Fabric(tenant, name string) (*fabric.Fabric, error) {
 	if err != nil {
 		if n.isInOtherSet(n.regions.setCatalog().listings[fabricName{tenant, name}]) {
 			err = api.Fail(api.FabricNotFound, "another replica set serves fabric %q", name).WithCause(api.ErrOtherSet)
+		} else if n.regions.setCatalog().lost[fabricName{tenant, name}] {
+			err = api.AsError(err).WithCause(api.ErrLost)
 		}
 		return nil, err
 	}

@@ -335,6 +335,9 @@ func (d *regionDirectory) awaitCopy(ctx context.Context, ref regional.Ref) (*hos
 		if isUsableCopy(r.founders, h) && !h.mayHaveLeftSet() && isUsableCopy(r.parentFounders, h.parent.resolve()) {
 			return h, nil
 		}
+		if h == nil && d.setCatalog().lost[fabricName{r.Tenant, r.Name}] {
+			return nil, api.LostError(api.RegionUnreachable, r.Name)
+		}
 		if attempt == 0 {
 			began = n.env.Clock.Monotonic()
 		}

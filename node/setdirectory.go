@@ -71,6 +71,7 @@ type setCatalog struct {
 	sets     map[string]setRecord
 	listings map[fabricName]listing.Listing // of the scopes that exist; nil without sets
 	assigned map[fabricName]physical.Listed
+	lost     map[fabricName]bool // the scopes of this location that are assigned to lostSet
 }
 
 // lastSetCatalog outlasts the roles of a machine, and the times in which the directory cannot be read.
@@ -108,10 +109,13 @@ func (d *regionDirectory) updateSetCatalog(latest map[fabricName]listing.Listing
 	}
 	c := &setCatalog{location: n.cfg.Location.Name, sets: sets}
 	if len(sets) > 0 {
-		c.listings, c.assigned = map[fabricName]listing.Listing{}, map[fabricName]physical.Listed{}
+		c.listings, c.assigned, c.lost = map[fabricName]listing.Listing{}, map[fabricName]physical.Listed{}, map[fabricName]bool{}
 		for name, l := range latest {
 			if l.Lives() {
 				c.listings[name], c.assigned[name] = l, c.listedIn(l)
+				if c.assigned[name].Set == firstSet && l.Locations[c.location] && isLost(l, c.location) {
+					c.lost[name] = true
+				}
 			}
 		}
 	}

@@ -41,8 +41,11 @@ func (m *setMonitor) largestShare() (share float64) {
 
 // warnings leave a machine ready. They name no fabric, because the health page needs no credentials.
 func (s *replicaSet) warnings() (list []string) {
+	if s != nil && len(s.node.regions.setCatalog().lost) > 0 {
+		list = append(list, lostWarning)
+	}
 	if !s.hasOthers() {
-		return nil
+		return list
 	}
 	for _, set := range s.monitor.names() {
 		if !s.monitor.isUp(set) {

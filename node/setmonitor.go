@@ -59,10 +59,13 @@ type setMonitor struct {
 func (m *setMonitor) run(ctx context.Context) {
 	s, clock := m.set, m.set.node.env.Clock
 	balancer := newSetBalancer(s)
+	var lost map[fabricName]bool
 	for pollAt := clock.Monotonic(); env.Sleep(ctx, clock, min(time.Second, balancer.delay)) == nil; {
 		if s.isFurther() {
 			_ = s.announce(ctx) // tells a set that it was removed; the reconciliation loop reports errors
 		}
+		s.markLost(ctx)
+		lost = s.reportLost(ctx, lost)
 		if !s.hasOthers() || clock.Monotonic() < pollAt && !m.isUrgent() {
 			continue
 		}

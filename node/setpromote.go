@@ -86,8 +86,8 @@ func (p *passiveCopy) promote(ctx context.Context, reg registration, epoch uint6
 		return err
 	}
 	s.passives.CompareAndDelete(reg.name(), p)
-	n.log.Warn("a fabric of a replaced set continues from this set's passive copy", "fabric", reg.ID)
-	n.note(api.EventWarn, "fabric", reg.Tenant, "%s continues from the copy in set %s, which may lack the last writes of the replaced set", reg.Name, s.name)
+	n.log.Warn("a fabric of a replaced or restored set continues from this set's passive copy", "fabric", reg.ID)
+	n.note(api.EventWarn, "fabric", reg.Tenant, "%s continues from the copy in set %s, which may lack the last writes of the replaced or restored set", reg.Name, s.name)
 	n.nudge()
 	return nil
 }

@@ -127,6 +127,7 @@ func (s *replicaSet) recoverScopes(ctx context.Context) {
 	s.recovery.waitFor("its fabrics to open")
 	n.nudge()
 	if err := s.openRestored(ctx, survey); err == nil {
+		s.markLost(ctx)
 		s.recovery.reason.Store(nil)
 	} else if ctx.Err() == nil {
 		_ = n.delegator.restartOnError(err)
@@ -166,8 +167,8 @@ func (s *replicaSet) decideClaims(ctx context.Context) (*claimSurvey, error) {
 		return nil, err
 	}
 	for _, name := range missing {
-		n.log.Warn("no set has a copy of a fabric: it is lost, unless another location has it", "fabric", catalog.listings[name].ID)
-		n.note(api.EventWarn, "fabric", name.tenant, "the backup of set %s lacks %s, which is lost unless another location has it", s.name, name.name)
+		n.log.Warn("no set has a copy of a fabric to serve: it is lost, unless a passive copy or another location has it", "fabric", catalog.listings[name].ID)
+		n.note(api.EventWarn, "fabric", name.tenant, "the backup of set %s lacks %s, which is lost unless another set or location has it", s.name, name.name)
 	}
 	return survey, nil
 }

@@ -26,6 +26,7 @@ import (
 //	setclaims.go      the start of a set whose store is older than the others
 //	setrecovery.go    the start of a restored set
 //	setrelist.go      scopes that a restored directory lacks
+//	setlost.go        scopes that no set has after a restore
 //	setsystem.go      writes of a further set to the system fabric
 //	setaccounts.go    its reports of usage and audit entries
 //	setrouter.go      its calls to regions at other locations

@@ -243,7 +243,7 @@ func (s *replicaSet) reclaim(ctx context.Context, l listing.Listing) error {
 		epoch = max(epoch, a.Epoch+2)
 	}
 	if epoch <= a.Epoch {
-		return nil
+		return s.abandonJoin(ctx, l)
 	}
 	a.Set, a.Epoch = s.name, epoch
 	return s.assign(ctx, l, a)

@@ -1,0 +1,105 @@
+package node
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"slices"
+
+	"github.com/selvedge-db/selvedge/api"
+	"github.com/selvedge-db/selvedge/cluster/listing"
+)
+
+// After a restore, the directory can assign a scope to a set that lacks it: the scope has moved to the restored set since the backup, or
+// the directory is from before a move to the first set. If no other location can supply it, that set assigns it to lostSet. A passive
+// copy then continues (setpromote.go). Without one, requests fail until the operator restores a set that had the scope, or drops it.
+
+const lostWarning = "no set has a copy of a fabric, region or shard, which `selvedge events` names: restore a set from a backup that has it, or drop it"
+
+// mayBeElsewhere reports whether a join has another location to ask.
+func (s *replicaSet) mayBeElsewhere(l listing.Listing) bool {
+	planet, _ := s.node.elections.planet()
+	for name := range planet {
+		if name != s.node.cfg.Location.Name && (l.Everywhere || l.Locations[name] || l.Anchor == name) {
+			return true
+		}
+	}
+	return false
+}
+
+// lacks reports whether this set should serve a scope, and neither has it nor can join it.
+func (s *replicaSet) lacks(ctx context.Context, catalog *setCatalog, name fabricName) bool {
+	l := catalog.listings[name]
+	isExpected := catalog.listed(name).Set == s.name && l.Locations[catalog.location] && l.Name != systemID && !catalog.lost[name]
+	if !isExpected || s.served(name) != nil || s.withholds(name) || s.mayBeElsewhere(l) {
+		return false
+	}
+	reg, registered, regErr := s.node.registry.fabric(l.ID)
+	traces, err := s.traces(ctx, l.ID)
+	return cmp.Or(regErr, err) == nil && !traces.Holds && (!registered || s.claimOf(reg).Role == roleNone)
+}
+
+// markLost assigns the scopes that this set lacks to lostSet, once all other sets have said that they have no claim.
+func (s *replicaSet) markLost(ctx context.Context) {
+	catalog := s.node.regions.setCatalog() // from before the survey, so that a move during it fails the assignment
+	if slices.ContainsFunc(catalog.names(), func(set string) bool { return !s.monitor.isUp(set) }) {
+		return
+	}
+	var missing []listing.Listing
+	for name, l := range catalog.listings {
+		if s.lacks(ctx, catalog, name) {
+			missing = append(missing, l)
+		}
+	}
+	if len(missing) == 0 {
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, setReportTimeout)
+	defer cancel()
+	survey := s.surveyClaims(ctx)
+	for _, l := range missing {
+		if len(survey.silent) > 0 || survey.best[l.ID].Role != roleNone {
+			continue
+		}
+		a := l.AssignmentAt(catalog.location)
+		a.Set = lostSet
+		if err := s.assign(ctx, l, a); err != nil {
+			s.node.log.Debug("a fabric is not listed as lost yet", "fabric", l.ID, "error", err)
+		}
+	}
+}
+
+// reportLost adds an event for each lost scope that its last result lacks. Each new owner of the first set thus names all of them.
+func (s *replicaSet) reportLost(ctx context.Context, reported map[fabricName]bool) map[fabricName]bool {
+	catalog := s.node.regions.setCatalog()
+	for name := range catalog.lost {
+		if id := catalog.listings[name].ID; !s.isFurther() && !reported[name] && !s.hasCompleteCopy(ctx, id) {
+			s.node.log.Error("a fabric is lost: restore a set from a backup that has it, or drop it", "fabric", id)
+			s.node.note(api.EventWarn, "fabric", name.tenant, "%s is lost: restore a set from a backup that has it, or drop it", name.name)
+		}
+	}
+	return catalog.lost
+}
+
+var errJoinRuns = errors.New("the join has yet to end")
+
+// abandonJoin ends this set's attempt to join a lost scope that now belongs to another. Its registration would refuse a passive copy.
+func (s *replicaSet) abandonJoin(ctx context.Context, l listing.Listing) error {
+	n, catalog := s.node, s.node.regions.setCatalog()
+	if !l.Locations[catalog.location] || catalog.listedIn(l).Set == s.name || s.withholds(fabricName{l.Tenant, l.Name}) || s.mayBeElsewhere(l) {
+		return nil
+	}
+	n.mu.Lock()
+	cancel := n.adopting[l.ID] // only the caller's goroutine starts joins
+	n.mu.Unlock()
+	n.making.Lock()
+	defer n.making.Unlock()
+	if traces, err := s.traces(ctx, l.ID); err != nil || traces.Holds || s.passive(fabricName{l.Tenant, l.Name}) != nil {
+		return err
+	}
+	if cancel != nil {
+		cancel()
+		return errJoinRuns
+	}
+	return n.registry.remove(l.ID)
+}
