@@ -57,7 +57,9 @@ func (ts *Tables) load(c *Core, o *Options) (err error) {
 	ts.coreID = sync.OnceValue(func() string { return strconv.FormatUint(c.random(), 36) })
 	ts.stripCursor = c.keys.Space(nil, layout.Stripping)
 	_, ts.levelStored, err = c.db.Get(c.keys.State(layout.StateCells))
-	ts.replicates.Store(ts.levelStored || !o.Mixed) // Mixed means that other members may run older versions
+	// Mixed means that other members may run older versions. Those of a region have feature.Regions, which is above feature.Cells.
+	// A region must not wait to hear that, because a pipeline without a table does not record its data subjects.
+	ts.replicates.Store(ts.levelStored || !o.Mixed || o.Region != "")
 	return err
 }
 
@@ -74,7 +76,7 @@ func (ts *Tables) MayGrow(bytes int64) bool {
 }
 
 // Replicates reports whether replicated tables may be written. That needs feature.Cells at every location, and PartitionsCollection,
-// which stores the subscriptions that locations share.
+// which stores the subscriptions that locations share. In a region it is always true.
 // Once true it stays true, even after a restart with the other members unreachable, and locations with older versions cannot join.
 func (ts *Tables) Replicates() bool {
 	if f := ts.core.streams.fabric; !ts.replicates.Load() && f != nil {

@@ -1,6 +1,7 @@
 package pipelinerunner
 
 import (
+	"slices"
 	"testing"
 
 	"github.com/selvedge-db/selvedge/codec"
@@ -53,5 +54,31 @@ func TestGathererKnowsSubjectsOfDroppedRegion(t *testing.T) {
 		if got := subjects.Of(key); got != want {
 			t.Errorf("%s has the subject %q, want %q", key, got, want)
 		}
+	}
+}
+
+// The feature level of a region is unknown for a moment after a member has joined. An erasure could not find a row without its subject.
+func TestRowsHaveSubjectsBeforeAllMembersAreHeard(t *testing.T) {
+	t.Parallel()
+	f, err := fabric.Open(fabric.Config{Name: "shop.eu", DB: memory.New(memory.Options{}), Env: env.Real(), Options: fabric.Options{Number: 1},
+		Scope: fabric.Scope{Region: "eu"}, Feature: func() uint32 { return 0 }})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer func() { _ = f.Close() }()
+	v := f.View()
+	defer closeView(v)
+	d := Definition{Name: "p", Text: `CREATE STREAM visits (email STRING); INSERT INTO mails SELECT email FROM visits;`}
+	p := Processor{program: newProgram(t, &d), cursor: &Cursor{Self: 1}, tables: f.Streams().Tables()}
+	if err := p.open(v); err != nil {
+		t.Fatal(err)
+	}
+	visit := flow.Event{At: 1, Key: []byte("eu:ana"), Payload: []byte(`{"email":"a@x"}`)}
+	result := p.run.Do(&flow.Step{Now: 1, Events: []flow.Event{visit}, Subjects: newRegionSubjects(f.Scope, v)})
+	if len(result.Rows) != 1 {
+		t.Fatalf("the result is %+v", result)
+	}
+	if got := result.Rows[0].Subjects(); !slices.Equal(got, []string{"eu:ana"}) {
+		t.Errorf("the row has the subjects %q", got)
 	}
 }
