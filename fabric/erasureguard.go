@@ -3,6 +3,7 @@ package fabric
 import (
 	"bytes"
 	"cmp"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -13,6 +14,7 @@ import (
 	"github.com/selvedge-db/selvedge/fabric/state"
 	"github.com/selvedge-db/selvedge/region"
 	"github.com/selvedge-db/selvedge/store/kv"
+	"github.com/selvedge-db/selvedge/value"
 )
 
 // Once a person's data has been erased, a late write must not bring it back. The keys of the person's documents and messages share
@@ -66,6 +68,8 @@ func (r *subjectRecords) stateOfKey(key string) Code {
 	return ""
 }
 
+func (r *subjectRecords) isErasedKey(key string) bool { return r.stateOfKey(key) == SubjectErased }
+
 func isErasedOrMoved(state Code) bool { return state == SubjectErased || state == SubjectMoved }
 
 // lastChange returns when the newest of the given records was written.
@@ -90,20 +94,46 @@ func (r *subjectRecords) failure() *Error {
 // stream, or "park" it: store a copy of a delayed or failed message in a key-value table, for later delivery. Refusing that commit
 // would stop the subscription, so the message is left out of the commit instead.
 
+// SubjectsProperty lists, one on each line, the data subjects whose values a derived message holds. An erasure finds the message by it.
+const SubjectsProperty = "selvedge-subjects"
+
+// firedTimerKey matches the id of a timer (function.SetTimer) and its data subject.
+var firedTimerKey = regexp.MustCompile(`^\d{14}-[0-9a-f]{16}\S* (.+)`)
+
+// DerivedSubjects returns the data subjects of a message whose key begins with none, such as a fired timer or a queued request.
+func DerivedSubjects(key, properties []byte) []string {
+	if _, named := region.SubjectOf(string(key)); named {
+		return nil
+	}
+	if match := firedTimerKey.FindSubmatch(key); match != nil {
+		return []string{string(match[1])}
+	}
+	if !bytes.Contains(properties, []byte(SubjectsProperty)) {
+		return nil
+	}
+	list, _ := value.Lazy(properties).Get(SubjectsProperty)
+	return strings.FieldsFunc(list.Str(), func(r rune) bool { return r == '\n' })
+}
+
+// anySubject reports whether the key of a message or one of its DerivedSubjects matches.
+func anySubject(m *codec.Message, matches func(key string) bool) bool {
+	return matches(string(m.Key)) || slices.ContainsFunc(DerivedSubjects(m.Key, m.Properties), matches)
+}
+
 // withoutErased returns a valid batch without the messages of erased subjects, and how many are left.
 func (r *subjectRecords) withoutErased(batch []byte) ([]byte, int, *Error) {
-	batch, kept := withoutMessages(batch, func(key string) bool { return r.stateOfKey(key) == SubjectErased })
+	batch, kept := withoutMessages(batch, r.isErasedKey)
 	return batch, kept, r.failure()
 }
 
-// withoutMessages returns a batch without the messages whose keys match, and how many are left. A batch packs per-message metadata
+// withoutMessages returns a batch without the messages whose subjects match, and how many are left. A batch packs per-message metadata
 // (tags, see messages.TagFormat) into its Producer.Name field, so that field is rebuilt for the remaining messages.
 func withoutMessages(batch []byte, drop func(key string) bool) ([]byte, int) {
 	var body, tags []byte
 	reader, m, kept := codec.ReadMessages(batch), codec.Message{}, 0
 	all := reader.Unread
 	for i := 0; reader.Next(&m); i++ {
-		if !drop(string(m.Key)) {
+		if !anySubject(&m, drop) {
 			body = codec.AppendMessage(body, &m)
 			tags = messages.AppendTags(tags, kept, messages.SliceTags(reader.Producer.Name, i, 1))
 			kept++
@@ -118,7 +148,7 @@ func withoutMessages(batch []byte, drop func(key string) bool) ([]byte, int) {
 // withoutErasedCopies filters a write to a table of parked messages: it drops the cells (key-value pairs) that hold messages of erased subjects.
 func (r *subjectRecords) withoutErasedCopies(w CellsWrite) (*CellsWrite, *Error) {
 	w.Changes.Cells = slices.DeleteFunc(slices.Clone(w.Changes.Cells), func(cell state.Cell) bool {
-		return bytes.HasPrefix(cell.Key, w.Table.copyPrefix()) && r.stateOfKey(string(parkedMessage(cell.Value).Key)) == SubjectErased
+		return bytes.HasPrefix(cell.Key, w.Table.copyPrefix()) && anySubject(new(parkedMessage(cell.Value)), r.isErasedKey)
 	})
 	return &w, r.failure()
 }

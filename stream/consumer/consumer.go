@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/selvedge-db/selvedge/errcode"
@@ -171,17 +172,27 @@ func (c Consumer) DeadLetter(ctx context.Context, m *stream.LeasedMessage, reaso
 	if depth > MaxDepth {      // a loop through dead-letter streams: acknowledge, and publish nothing
 		return MarkUnavailable(c.DB.Forward(ctx, m, c.DeadLetters, nil))
 	}
-	forward := func(key, reason string, event value.Value) error {
+	forward := func(key, reason string, event value.Value, subjects ...string) error {
 		fault := value.Object(handlerFields...).With("error", value.String(reason)).With("event", event)
-		return c.DB.Forward(ctx, m, c.DeadLetters, []Message{{Key: key, Value: fault, Depth: depth + 1, Fault: true}})
+		out := Message{Key: key, Value: fault, Depth: depth + 1, Fault: true}
+		if len(subjects) > 0 { // the commit then leaves the fault out if an erasure has overtaken it
+			out.Properties = value.Object(value.Member{Name: SubjectsProperty, Value: value.String(strings.Join(subjects, "\n"))})
+		}
+		return c.DB.Forward(ctx, m, c.DeadLetters, []Message{out})
 	}
-	if c.subjectErasedOrMoved(m) { // the fault would bring erased data back
+	var derived []string
+	if c.Fabric.Scope.Region != "" {
+		derived = fabric.DerivedSubjects(m.Key, m.Properties)
+	}
+	if c.subjectErasedOrMoved(m, derived) { // the fault would bring erased data back
 		return MarkUnavailable(forward("", ErasedOrMovedReason, value.Object(envelope(c.Fabric, c.Stream, m)...)))
 	}
-	err := forward(string(m.Key), reason, Event(c.Fabric, c.Stream, m))
+	err := forward(string(m.Key), reason, Event(c.Fabric, c.Stream, m), derived...)
 	if IsTooLarge(err) { // without a fault the message would block its subscription forever
 		subject := ""
-		if c.Fabric.Scope.Region != "" { // the reason can quote personal data, so the fault's key must still name the data subject
+		if len(derived) > 0 { // the reason can quote personal data, so the fault's key must still name the data subject
+			subject = derived[0]
+		} else if c.Fabric.Scope.Region != "" {
 			subject, _ = region.SubjectOf(string(m.Key))
 		}
 		err = forward(fmt.Sprintf("%.254s", subject), fmt.Sprintf("%.300s; the data is too large to be part of this fault", reason), value.Object(envelope(c.Fabric, c.Stream, m)...))
@@ -198,19 +209,20 @@ func SubjectErasedOrMoved(scope fabric.Scope, v *fabric.View, key string) bool {
 	return code == fabric.SubjectErased || code == fabric.SubjectMoved
 }
 
-// subjectErasedOrMoved applies SubjectErasedOrMoved to the key of a message. If the key names no data subject, it tries the value of each
-// top-level field of the JSON payload as a key instead.
-func (c Consumer) subjectErasedOrMoved(m *stream.LeasedMessage) bool {
+// subjectErasedOrMoved applies SubjectErasedOrMoved to the key of a message. If the key names no data subject, it tries the derived
+// subjects and the value of each top-level field of the JSON payload instead.
+func (c Consumer) subjectErasedOrMoved(m *stream.LeasedMessage, derived []string) bool {
 	if c.Fabric.Scope.Region == "" {
 		return false
 	}
 	v := c.Fabric.View()
 	defer func() { _ = v.Close() }()
+	isGone := func(key string) bool { return SubjectErasedOrMoved(c.Fabric.Scope, v, key) }
 	if subject, named := region.SubjectOf(string(m.Key)); named {
-		return SubjectErasedOrMoved(c.Fabric.Scope, v, subject)
+		return isGone(subject)
 	}
 	fields := Content(m.Payload, m.JSON).Value.Members()
-	return slices.ContainsFunc(fields, func(field value.Member) bool { return SubjectErasedOrMoved(c.Fabric.Scope, v, field.Value.Str()) })
+	return slices.ContainsFunc(derived, isGone) || slices.ContainsFunc(fields, func(field value.Member) bool { return isGone(field.Value.Str()) })
 }
 
 // IsTooLarge reports whether a transaction failed because of the size of its messages.

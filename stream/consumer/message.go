@@ -55,7 +55,7 @@ func envelope(f *fabric.Fabric, streamName string, m *stream.LeasedMessage) []va
 }
 
 // SubjectsProperty lists, one on each line, the data subjects whose values a derived message holds. An erasure finds the message by it.
-const SubjectsProperty = "selvedge-subjects"
+const SubjectsProperty = fabric.SubjectsProperty
 
 // maxTopicLevels bounds the topic levels of an event, because a key that did not come by MQTT can have any number of slashes.
 const maxTopicLevels = 1024
