@@ -21,8 +21,13 @@ import (
 	"github.com/selvedge-db/selvedge/internal/env/disk"
 )
 
-// Match is an occurrence of a canary in a file.
-type Match struct{ File, Canary string }
+// Match is the occurrence of a canary in a file.
+type Match struct {
+	File, Canary string
+	Records      []string // of a table: the first ones with the canary, each as its key, sequence number and the beginning of its value
+}
+
+const maxRecords = 8
 
 // Search returns the matches in a folder and its subfolders. The store may be running; the search restarts if a file is deleted under it.
 func Search(folder string, canaries ...string) ([]Match, error) {
@@ -47,10 +52,30 @@ type search struct {
 	matches  []Match
 }
 
+// match returns the match of a canary in a file, which it adds if necessary.
+func (s *search) match(file, canary string) *Match {
+	i := slices.IndexFunc(s.matches, func(m Match) bool { return m.File == file && m.Canary == canary })
+	if i < 0 {
+		i, s.matches = len(s.matches), append(s.matches, Match{File: file, Canary: canary})
+	}
+	return &s.matches[i]
+}
+
 func (s *search) scanBytes(file string, data []byte) {
 	for _, canary := range s.canaries {
-		if m := (Match{file, canary}); bytes.Contains(data, []byte(canary)) && !slices.Contains(s.matches, m) {
-			s.matches = append(s.matches, m)
+		if bytes.Contains(data, []byte(canary)) {
+			s.match(file, canary)
+		}
+	}
+}
+
+func (s *search) scanRecord(file string, key sstable.InternalKey, value []byte) {
+	for _, canary := range s.canaries {
+		if !bytes.Contains(key.UserKey, []byte(canary)) && !bytes.Contains(value, []byte(canary)) {
+			continue
+		}
+		if m := s.match(file, canary); len(m.Records) < maxRecords {
+			m.Records = append(m.Records, fmt.Sprintf("%.100q#%d=%.400q", key.UserKey, key.SeqNum(), value))
 		}
 	}
 }
@@ -131,8 +156,7 @@ func (s *search) scanTable(path string, data []byte) (err error) {
 		if err != nil {
 			return err
 		}
-		s.scanBytes(path, pair.K.UserKey)
-		s.scanBytes(path, value)
+		s.scanRecord(path, pair.K, value)
 	}
 	return it.Error()
 }
