@@ -35,6 +35,9 @@ const (
 // parentVectorMethod asks a parent for its version vector, within one location.
 const parentVectorMethod = "parent-vector.1"
 
+// silentSetMethod asks a location of several sets for the text of its silentSet.
+const silentSetMethod = "silent-set.1"
+
 // scopePurge asks for the purge of what the serving copy of a scope has deleted.
 type scopePurge struct {
 	Scope    scopeID
@@ -139,6 +142,26 @@ func (p setPurger) silentSet() string {
 		}
 	}
 	return ""
+}
+
+func (p setPurger) serveSilentSet(context.Context, regional.Inbound) ([]byte, error) {
+	return []byte(p.silentSet()), nil
+}
+
+// silentSetAt is silentSet for this location and some members of a region. It skips those that do not answer.
+func (p setPurger) silentSetAt(ctx context.Context, ref regional.Ref, locations []string) string {
+	if reason := p.silentSet(); reason != "" {
+		return reason
+	}
+	n := p.node
+	reasons, _ := regionfeed.Each(locations, func(location string) (string, error) {
+		if sets, err := readSets(n.regions.system.Load().fabric, location); len(sets) < 2 || location == n.cfg.Location.Name {
+			return "", err
+		}
+		reply, err := n.regions.CallAt(ctx, location, ref, silentSetMethod, nil)
+		return string(reply), err
+	})
+	return cmp.Or(reasons...)
 }
 
 // purgeOthers runs on the serving set. It has the others purge their files, deletes the redo log so far, and returns the names of all sets.

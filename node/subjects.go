@@ -1,7 +1,6 @@
 package node
 
 import (
-	"cmp"
 	"context"
 	"encoding/json"
 
@@ -51,7 +50,10 @@ func (s subjectService) member(tenant, parent string, f *fabric.Fabric) subject.
 	m.BusyJob = func() (string, error) { return busyJob(f.Scope.Parent()) }
 	m.Holdup = func(hash string) (string, error) {
 		_, waitsFor, err := withoutHeldSubjects(f, []string{hash})
-		return cmp.Or(waitsFor, setPurger{s.directory.node}.silentSet()), err
+		return waitsFor, err
+	}
+	m.HoldupAt = func(ctx context.Context, locations []string) string {
+		return setPurger{s.directory.node}.silentSetAt(ctx, regional.Ref{Tenant: tenant, Fabric: parent, Region: f.Scope.Region}, locations)
 	}
 	return m
 }
@@ -59,6 +61,7 @@ func (s subjectService) member(tenant, parent string, f *fabric.Fabric) subject.
 // register installs the handlers for the calls that other regions make during a move or an erasure.
 func (s subjectService) register() {
 	s.directory.Handle(parentVectorMethod, serveParentVector)
+	s.directory.Handle(silentSetMethod, setPurger{s.directory.node}.serveSilentSet)
 	s.directory.Handle(originsMethod, s.directory.serveOrigins)
 	for method, handle := range subject.Handlers() {
 		s.directory.Handle(method, func(ctx context.Context, in regional.Inbound) ([]byte, error) {

@@ -122,6 +122,11 @@ func (m *Member) receiptPart(ctx context.Context, l Link) (Part, error) {
 	if err == nil && p.State == Purging && p.Problem == "" && m.Holdup != nil {
 		p.Problem, err = m.Holdup(l.Record)
 	}
+	if err == nil && p.State == Purging && p.Problem == "" && m.HoldupAt != nil {
+		ctx, cancel := context.WithTimeout(ctx, replyTimeout/4) // the receipt must still arrive if one of them is down
+		defer cancel()
+		p.Problem = m.HoldupAt(ctx, p.Waiting)
+	}
 	return p, err
 }
 

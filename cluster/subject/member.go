@@ -32,6 +32,8 @@ type Member struct {
 	CheckDropped func(context.Context, DroppedErasure) (Unconfirmed, error)
 	// Holdup says which other service keeps this member from purging a subject, or returns "". It may be nil.
 	Holdup func(hash string) (string, error)
+	// HoldupAt says what keeps one of some locations from purging any subject, or returns "". It may be nil.
+	HoldupAt func(ctx context.Context, locations []string) string
 	// BusyConsumer says which trigger or pipeline has not finished with a subject's messages, or returns "". It may be nil.
 	BusyConsumer func(ctx context.Context, name string, withEvents bool) (string, error)
 	// BusyJob says which job over several regions would miss a subject that moves, or handle it twice, or returns "". It may be nil.
