@@ -8,7 +8,7 @@ var ErrLost = errors.New("the fabric is lost")
 // LostError is the error for a fabric, region or shard of which no replica set has a copy.
 func LostError(code Code, name string) *Error {
 	return Fail(code, "%s is lost: no replica set has served it since a set was restored or replaced", name).
-		WithHelp("The operator must restore a set from a backup that has it, or drop it.")
+		WithHelp("The operator must start all sets. If that does not help, restore a set from a backup that has it, or drop it.")
 }
 
 // explainLost tells a caller with rights in a lost fabric why it is missing. Others must not learn that it exists.

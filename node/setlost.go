@@ -14,7 +14,7 @@ import (
 // the directory is from before a move to the first set. If no other location can supply it, that set assigns it to lostSet. A passive
 // copy then continues (setpromote.go). Without one, requests fail until the operator restores a set that had the scope, or drops it.
 
-const lostWarning = "no set has a copy of a fabric, region or shard, which `selvedge events` names: restore a set from a backup that has it, or drop it"
+const lostWarning = "no set has a copy of a fabric, region or shard, which `selvedge events` names: start all sets; if this lasts, restore a set from a backup that has it, or drop it"
 
 // mayBeElsewhere reports whether a join has another location to ask.
 func (s *replicaSet) mayBeElsewhere(l listing.Listing) bool {
@@ -71,14 +71,28 @@ func (s *replicaSet) markLost(ctx context.Context) {
 
 // reportLost adds an event for each lost scope that its last result lacks. Each new owner of the first set thus names all of them.
 func (s *replicaSet) reportLost(ctx context.Context, reported map[fabricName]bool) map[fabricName]bool {
-	catalog := s.node.regions.setCatalog()
+	catalog, next := s.node.regions.setCatalog(), map[fabricName]bool{}
 	for name := range catalog.lost {
-		if id := catalog.listings[name].ID; !s.isFurther() && !reported[name] && !s.hasCompleteCopy(ctx, id) {
+		id := catalog.listings[name].ID
+		if next[name] = reported[name]; !next[name] && !s.isFurther() && !s.mayHaveCopy(ctx, id) {
+			next[name] = true
 			s.node.log.Error("a fabric is lost: restore a set from a backup that has it, or drop it", "fabric", id)
 			s.node.note(api.EventWarn, "fabric", name.tenant, "%s is lost: restore a set from a backup that has it, or drop it", name.name)
 		}
 	}
-	return catalog.lost
+	return next
+}
+
+// mayHaveCopy reports whether a set could continue a lost scope, or does not answer.
+func (s *replicaSet) mayHaveCopy(ctx context.Context, id string) bool {
+	if slices.ContainsFunc(s.otherNames(), func(set string) bool { return !s.monitor.isUp(set) }) {
+		return true
+	}
+	ctx, cancel := context.WithTimeout(ctx, placeTimeout)
+	defer cancel()
+	own, err := s.traces(ctx, id)
+	traces, errs := callSets[scopeTraces](ctx, s, s.otherNames(), callTraces, id)
+	return cmp.Or(err, cmp.Or(errs...)) != nil || slices.ContainsFunc(append(traces, own), scopeTraces.hasCopy)
 }
 
 var errJoinRuns = errors.New("the join has yet to end")
