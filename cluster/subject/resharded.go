@@ -103,7 +103,7 @@ func (m *Member) eraseOtherName(ctx context.Context, e Erasure) Receipt {
 		return pendingReceipt(e.Name, redactError(err))
 	case p.State == Pending:
 		return pendingReceipt(e.Name, cmp.Or(p.Problem,
-			"the name in "+e.Region+" also has documents in a collection that was not copied: erase that name too, or give them other keys"))
+			"the name in "+e.Region+" also has data in a stream, a time series or a collection that was not copied: if it is the same person's, erase that name too"))
 	default:
 		c.seen[e.Region] = p.Seen
 	}
@@ -132,14 +132,39 @@ func firstWithDocuments(v *fabric.View, collections []*fabric.Collection, name s
 	return "", nil
 }
 
-// exceeds reports whether an erasure would remove documents outside Erasure.OnlyIn.
+// exceeds reports whether an erasure would remove documents, messages or points outside Erasure.OnlyIn.
 func (s *State) exceeds(e Erasure) (bool, error) {
 	if len(e.OnlyIn) == 0 {
 		return false, nil
 	}
 	others := slices.DeleteFunc(placedCollections(s.view), func(c *fabric.Collection) bool { return slices.Contains(e.OnlyIn, c.Key()) })
-	name, err := firstWithDocuments(s.view, others, e.Name)
-	return name != "", err
+	if name, err := firstWithDocuments(s.view, others, e.Name); name != "" || err != nil {
+		return true, err
+	}
+	for _, c := range s.view.Ground().Schema.All() {
+		if found, err := hasMessagesOrPoints(s.view, c, e.Name); found || err != nil {
+			return true, err
+		}
+	}
+	return false, nil
+}
+
+// hasMessagesOrPoints leaves out the events of collections, which repeat their documents.
+func hasMessagesOrPoints(v *fabric.View, c *fabric.Collection, name string) (bool, error) {
+	switch {
+	case c.Placement == nil:
+	case c.Stream != nil && c.Publisher.Name == "":
+		latest, err := latestMessages(v, c, name)
+		return len(latest) > 0, err
+	case c.Series != nil:
+		points, err := v.Points(c)
+		if err != nil {
+			return false, err
+		}
+		series, err := points.SelectSeries(func(key string) bool { return isOf(name, key) })
+		return len(series) > 0, err
+	}
+	return false, nil
 }
 
 // inherit stores the erasures of a former shard. This shard has never had those names, so it has nothing to purge.

@@ -177,8 +177,8 @@ type Erasure struct {
 	Earlier bool `json:"earlier,omitempty"`
 	// IsAlias says that the name is a region.Alias. It has no copies of its own, which ends the erasure where two regions gather each other.
 	IsAlias bool `json:"alias,omitempty"`
-	// OnlyIn, if set, has keys of collections. A name with documents in others stays open: the caller has not given this name, and
-	// they may be another person's.
+	// OnlyIn, if set, has keys of collections. A name with data in others stays open: the caller has not given this name, and
+	// it may be another person's.
 	OnlyIn []string `json:"onlyIn,omitempty"`
 }
 

@@ -52,6 +52,7 @@ func TestErasuresFollowCopies(t *testing.T) {
 	l.await(erasureOf(l.storedKey("p2", "shared")), "a collection that was not copied")
 	l.erase(l.storedKey("other", "shared"))
 	l.await(`GET /collection/p/count`, `"count":4`)
+	erasureSparesMessages(l)
 
 	o.Source, o.Target, o.Shards = "p2", "p3", 8
 	l.finish(o)
@@ -67,6 +68,13 @@ func TestErasuresFollowCopies(t *testing.T) {
 		l.expect(fmt.Sprintf(`POST /document/p3 {"_key":%q,"f":1}`, id), subjectErased)
 	}
 	fencesOtherLocation(l, l) // the fence travels between sets
+}
+
+// The message has one of the new names, but is no copy.
+func erasureSparesMessages(l location) {
+	l.send(`POST /streams/calls?global=true {"placement":{"shardBy":"_key","shards":4}}`, `POST /streams/calls/messages [{"key":"s3of4:caller","value":"hello"}]`)
+	l.await(erasureOf("s1of2:caller"), "has data in a stream")
+	l.expect(`GET /streams/calls/messages?after=earliest`, "hello")
 }
 
 func erasureWaitsForUnshardedSource(l location) {
