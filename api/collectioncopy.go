@@ -23,6 +23,18 @@ func checkpointField(metadata value.Value, name string) value.Value {
 	return v
 }
 
+// checkCopyRun refuses Envelope.CopyRun for the operations that do not call fenceCopy.
+func checkCopyRun(c *Call, operation string) error {
+	if c.copyRun == "" {
+		return nil
+	}
+	switch operation {
+	case "insertDocuments", "insertDocument", "removeDocuments", "setCollectionProperties", "setCollectionMetadata", "createIndex", "dropIndex":
+		return nil
+	}
+	return Fail(BadParameter, "copyRun: it has no effect on %s: leave it out", operation)
+}
+
 // fenceCopy returns a context whose commits fail unless Envelope.CopyRun, if there is one, still owns its target.
 func fenceCopy(ctx context.Context, c *Call) context.Context {
 	if c.copyRun == "" {

@@ -218,7 +218,7 @@ func (s *Service) Write(ctx context.Context, c *Call, op Op, collection, key str
 	if err != nil {
 		return WriteReply{}, err
 	}
-	reply, err := s.commit(ctx, c, w, o)
+	reply, err := s.commit(fenceCopy(ctx, c), c, w, o)
 	return s.answerWrite(ctx, c, &w, o, reply, err)
 }
 

@@ -370,8 +370,8 @@ func (r *Request) parseSystemDurability() error {
 
 // admit refuses a write to an overloaded fabric, except in a transaction. It applies the limits of the caller, and then those of its tenant.
 func (r *Request) admit(ctx context.Context) error {
-	if r.Operation.Unmetered {
-		return nil
+	if err := checkCopyRun(r.Call, r.Operation.ID); err != nil || r.Operation.Unmetered {
+		return err
 	}
 	if f := r.Call.Fabric; f != nil && r.Operation.Class == operation.Writes && (r.Transaction == "" || r.Operation.Transaction != operation.TxJoined) {
 		if err := f.Admission.Check(); err != nil {

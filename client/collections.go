@@ -162,8 +162,8 @@ func (c *Client) SetProperties(ctx context.Context, name string, properties map[
 		body: properties, repeat: repeatSafe})
 }
 
-// ForCopy returns a client for one run of `selvedge collection copy`. Its bulk writes, and its changes of properties, metadata and
-// indexes, fail once the checkpoint of target no longer names that run.
+// ForCopy returns a client for one run of `selvedge collection copy`. Its inserts, bulk removals, and changes of properties, metadata
+// and indexes fail once the checkpoint of target no longer names that run. Other calls are refused.
 func (c *Client) ForCopy(target, run string) *Client {
 	other := *c
 	other.copyRun = target + "/" + run

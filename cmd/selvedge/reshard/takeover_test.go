@@ -44,5 +44,7 @@ func fencesOtherLocation(fra, lon location) {
 	lon.send(`POST /collection {"name":"far"}`, `POST /document/far [{"_key":"a"},{"_key":"b"},{"_key":"c"},{"_key":"d"}]`)
 	o := options("far", "_key")
 	lon.before("POST /document/far2", func() { fra.send(`PUT /collection/far/truncate`); fra.finish(o) }).refused(o, "taken over")
+	lon.expect(`POST /document/far2?copyRun=far2/old {"_key":"e"}`, "taken over")
+	lon.expect(`PUT /collection/far2/truncate?copyRun=far2/old`, "no effect")
 	lon.expect(`GET /collection/far2/count`, `"count":0`)
 }
