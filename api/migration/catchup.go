@@ -406,7 +406,7 @@ func (c *catchUp) repeat(tx Tx, collection string, keys []string, known proof) e
 	for _, change := range changes {
 		for _, m := range change.Before.Members() {
 			if after, _ := change.After.Get(m.Name); known != proved && change.Collection == collection && !value.Identical(m.Value, after) {
-				return errRollBack
+				return errRollBack()
 			}
 		}
 	}
@@ -414,5 +414,5 @@ func (c *catchUp) repeat(tx Tx, collection string, keys []string, known proof) e
 	if err := c.run(tx, collection, keys); err != nil || maps.Equal(once, outcomesOf(tx)) {
 		return err
 	}
-	return errRollBack
+	return errRollBack()
 }

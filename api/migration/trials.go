@@ -17,14 +17,17 @@ import (
 // selectionRows is how many rows a trial or a transaction of late rows selects.
 const selectionRows = 100
 
-var errRollBack = errcode.Fail(errcode.MigrationFailed, "the transaction was rolled back")
+// errRollBack returns a new error each time, because the transaction changes its fields.
+func errRollBack() error {
+	return errcode.Fail(errcode.MigrationFailed, "the transaction was rolled back")
+}
 
 // trial runs do and rolls it back. ok is false if do has failed for a reason that a retry would not remove.
 func (r *Runner) trial(ctx context.Context, do func(Tx) error) (ok bool, err error) {
 	err = r.transact(ctx, func(tx Tx) error {
 		err := do(tx)
 		if ok = err == nil; ok {
-			return errRollBack
+			return errRollBack()
 		}
 		return err
 	})
