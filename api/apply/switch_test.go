@@ -189,6 +189,20 @@ func TestClientsMeetOneVersion(t *testing.T) {
 	}
 }
 
+func TestDeployBetweenLookupAndStartOfAnAction(t *testing.T) {
+	t.Parallel()
+	w := newFixtureWith(t, engine())
+	w.must(errorOf(w.apply(w.shopVersion(1, ""))))
+	call := w.rootCall()
+	call.Detach = sync.OnceValue(func() context.Context {
+		w.must(errorOf(w.apply(w.shopVersion(2, declareMigration("m", "FOR d IN orders UPDATE d WITH {v: 2} IN orders")))))
+		return t.Context()
+	})
+	if version, err := functions.Of(w.service).Call(t.Context(), call, "pay", []byte("{}")); string(version) != "2" {
+		t.Errorf("version %q: %v", version, err)
+	}
+}
+
 func TestRemovedTriggerIsStoppedFirst(t *testing.T) {
 	t.Parallel()
 	w := newFixtureWith(t, engine())

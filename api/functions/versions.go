@@ -64,19 +64,26 @@ func (h *functionHost) checkVersion() error {
 	if f.Scope.Region != "" && h.isMidSwitch(tx.View().Ground().Schema) {
 		return h.awaitSwitch()
 	}
-	if changeset.SwitchedAt(f) <= h.function.SwitchedAt {
-		return nil
-	}
-	switch active, err := function.Find(h.ctx, f, h.function.Name); {
-	case err != nil && !errors.Is(err, function.ErrNotFound):
+	if superseded, err := h.isSuperseded(); !superseded {
 		return err
-	case active.Version == h.function.Version:
-	case h.function.Action:
-		tx.WriteAs(schema.OldVersion)
-	default:
+	}
+	if !h.function.Action {
 		return supersededError(h.function)
 	}
+	tx.WriteAs(schema.OldVersion)
 	return nil
+}
+
+// isSuperseded reports whether a switch has replaced or removed the function since its lookup.
+func (h *functionHost) isSuperseded() (bool, error) {
+	if changeset.SwitchedAt(h.call.Fabric) <= h.function.SwitchedAt {
+		return false, nil
+	}
+	active, err := function.Find(h.ctx, h.call.Fabric, h.function.Name)
+	if err != nil && !errors.Is(err, function.ErrNotFound) {
+		return false, err
+	}
+	return active.Version != h.function.Version, nil
 }
 
 // isMidSwitch reports whether the schema of a region, its parent and the function are from different sides of a switch. The three
