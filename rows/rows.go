@@ -29,6 +29,7 @@ import (
 
 	"github.com/selvedge-db/selvedge/clock"
 	"github.com/selvedge-db/selvedge/region"
+	"github.com/selvedge-db/selvedge/search"
 	"github.com/selvedge-db/selvedge/value"
 )
 
@@ -48,6 +49,8 @@ const (
 	TTL        = "ttl"
 	Geo        = "geo"
 	Fulltext   = "fulltext"
+	Inverted   = "inverted"
+	Vector     = "vector"
 )
 
 // Collection is a collection as a query sees it. It is not changed.
@@ -78,6 +81,9 @@ type Index struct {
 	GeoJSON        bool // geo: pairs are [longitude, latitude], and objects are GeoJSON
 	MinLength      int  // fulltext
 	ExpireAfter    int64
+	// One of these is set for the type of its name. Such an index has no entries: a Searcher reads it.
+	Inverted *search.Index
+	Vector   *search.VectorIndex
 }
 
 // First finds the first index by name, whether it can be used or is being built: of a type, and on one field when that is

@@ -140,7 +140,7 @@ func convertCollection(from *schema.Collection) *rows.Collection {
 
 func convertIndex(from *schema.Index) *rows.Index {
 	x := &rows.Index{Name: from.Name, ID: from.ID, Type: from.Type, Number: from.Number, Unique: from.Unique, Sparse: from.Sparse,
-		ExpireAfter: from.ExpireAfter, GeoJSON: from.GeoJSON, MinLength: int(from.MinLength)}
+		ExpireAfter: from.ExpireAfter, GeoJSON: from.GeoJSON, MinLength: int(from.MinLength), Inverted: from.Inverted, Vector: from.Vector}
 	for _, field := range from.Fields {
 		path, expand, err := schema.FieldPath(field)
 		if err != nil {

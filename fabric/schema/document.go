@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/selvedge-db/selvedge/crdt"
+	"github.com/selvedge-db/selvedge/search"
 	"github.com/selvedge-db/selvedge/series"
 	"github.com/selvedge-db/selvedge/value"
 )
@@ -16,7 +17,7 @@ import (
 //	 "waitForSync": false, "allowAsync": false, "stream": false, "expires": false,
 //	 "extra":   {NAME: "canonical JSON as text"},
 //	 "indexes": {NAME: ["persistent", ["a", "b"], unique, sparse, deduplicate, expireAfter]},   null: dropped
-//	             a geo index has geoJson behind that, a fulltext index minLength
+//	             a geo index has geoJson behind that, a fulltext index minLength, an inverted or vector index its definition as text
 //	 "crdt":    {PATH: {"the declaration's canonical JSON as text": true}},   several: declared differently at once
 //	 "series":  "canonical JSON of what declares points, as text",   "" for none
 //	 "dropped": true}   only once it is
@@ -114,6 +115,8 @@ func IndexValue(x IndexSpec) value.Value {
 		parts = append(parts, value.Bool(x.GeoJSON))
 	case Fulltext:
 		parts = append(parts, value.Int(x.MinLength))
+	case Inverted, Vector:
+		parts = append(parts, value.String(x.Search))
 	}
 	return value.Array(parts...)
 }
@@ -200,11 +203,22 @@ func (c *Collection) readIndexes(doc value.Value, numbers Numbers) {
 		if len(parts) > 6 {
 			x.GeoJSON = parts[6].Bool()
 			x.MinLength, _ = parts[6].Int64()
+			x.Search = strings.Clone(parts[6].Str())
 		}
-		if x.IndexSpec = x.Normal(); c.usable(&x.IndexSpec) {
+		if x.IndexSpec = x.Normal(); c.usable(&x.IndexSpec) && x.decodeSearch() == nil {
 			c.addIndex(x, numbers)
 		}
 	}
+}
+
+func (x *Index) decodeSearch() (err error) {
+	switch x.Type {
+	case Inverted:
+		x.Inverted, err = search.DecodeIndex(x.Search)
+	case Vector:
+		x.Vector, err = search.DecodeVectorIndex(x.Search)
+	}
+	return err
 }
 
 // usable says whether an index can be kept up. This version makes no others, but a newer one elsewhere may.
@@ -216,6 +230,9 @@ func (c *Collection) usable(x *IndexSpec) bool {
 	case Geo:
 		most = 2
 	case TTL, Fulltext:
+	case Inverted, Vector:
+		_, taken := c.IndexNamed(x.Name)
+		return !taken
 	default:
 		return false
 	}

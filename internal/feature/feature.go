@@ -99,9 +99,11 @@ const (
 	Deploys = 32
 	// Sets adds locations that consist of several replica sets, and read-only collections.
 	Sets = 33
+	// Search adds inverted and vector indexes, views and analyzers.
+	Search = 34
 
 	// Current is the level of this program.
-	Current = Sets
+	Current = Search
 )
 
 // levelInfo describes a level in error messages.
@@ -149,6 +151,7 @@ var table = [Current + 1]levelInfo{
 	Layouts:           {name: "definitions that span shards or regions", risk: "would apply them to each one alone"},
 	Deploys:           {name: "the newer options of applications", risk: "would ignore them"},
 	Sets:              {name: "replica sets or read-only collections", risk: "would not reach the sets, and would write to the collections"},
+	Search:            {name: "search indexes, views or analyzers", risk: "would not maintain them"},
 }
 
 // Name returns what a level introduced, for messages. The level is one of the constants.
