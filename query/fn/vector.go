@@ -130,7 +130,7 @@ var vectorFunctions = []Function{
 func inner(x, y []float64) float64 {
 	total := 0.0
 	for i := range x {
-		total += x[i] * y[i]
+		total += float64(x[i] * y[i]) // the conversion forbids fused multiply-add, as in search.Metric
 	}
 	return total
 }
@@ -138,7 +138,7 @@ func inner(x, y []float64) float64 {
 func euclidean(x, y []float64) float64 {
 	total := 0.0
 	for i := range x {
-		total += (x[i] - y[i]) * (x[i] - y[i])
+		total += float64((x[i] - y[i]) * (x[i] - y[i]))
 	}
 	return math.Sqrt(total)
 }

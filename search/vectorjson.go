@@ -1,0 +1,95 @@
+package search
+
+import (
+	"bytes"
+	"encoding/binary"
+	"math"
+	"math/bits"
+	"strconv"
+)
+
+// exactDigits is how many decimal digits always fit a uint64.
+const exactDigits = 19
+
+var powersOfTen = [exactDigits + 1]uint64{
+	1, 1e1, 1e2, 1e3, 1e4, 1e5, 1e6, 1e7, 1e8, 1e9, 1e10, 1e11, 1e12, 1e13, 1e14, 1e15, 1e16, 1e17, 1e18, 1e19,
+}
+
+// parseNumbers reports whether canonical JSON begins with an array of len(dst) numbers, and reads them.
+// It rounds as strconv does, which is too slow for the vectors of a whole collection.
+func parseNumbers(dst []float64, text []byte) bool {
+	separator := byte('[')
+	for i := range dst {
+		if len(text) == 0 || text[0] != separator {
+			return false
+		}
+		text, separator = text[1:], ','
+		f, length := parseDecimal(text)
+		if length == 0 {
+			var err error
+			length = max(0, bytes.IndexAny(text, ",]"))
+			if f, err = strconv.ParseFloat(string(text[:length]), 64); err != nil {
+				return false
+			}
+		}
+		dst[i], text = f, text[length:]
+	}
+	return len(text) > 0 && text[0] == ']'
+}
+
+// parseDecimal reads a number of at most exactDigits without an exponent. For anything else, and near the end of the text, length is 0.
+func parseDecimal(text []byte) (f float64, length int) {
+	if len(text) < len("-0.")+exactDigits+8 {
+		return 0, 0
+	}
+	var sign, mantissa uint64
+	if text[0] == '-' {
+		sign = 1
+	}
+	at, digits, decimals := int(sign), 0, 0
+	if text[at] == '0' {
+		at++
+	}
+	for ; text[at]-'0' < 10 && digits < exactDigits; at, digits = at+1, digits+1 {
+		mantissa = mantissa*10 + uint64(text[at]-'0')
+	}
+	if text[at] == '.' {
+		for at++; ; {
+			part, n := leadingDigits(binary.LittleEndian.Uint64(text[at:]))
+			if at, decimals = at+n, decimals+n; digits+decimals > exactDigits {
+				return 0, 0
+			}
+			if mantissa = mantissa*powersOfTen[n] + part; n < 8 {
+				break
+			}
+		}
+	}
+	if text[at] != ',' {
+		return 0, 0
+	}
+	if mantissa < 1<<53 {
+		f = float64(int64(mantissa)) / float64(powersOfTen[decimals])
+	} else {
+		f = roundedQuotient(mantissa, powersOfTen[decimals])
+	}
+	return math.Float64frombits(math.Float64bits(f) | sign<<63), at
+}
+
+// leadingDigits returns the value and count of the digits that begin eight bytes of ASCII, without a branch.
+func leadingDigits(word uint64) (number uint64, n int) {
+	word ^= 0x3030303030303030
+	n = bits.TrailingZeros64((word+0x7676767676767676)&0x8080808080808080) >> 3
+	word <<= uint(64 - 8*n)
+	word = word * (10<<8 + 1) >> 8 & 0x00ff00ff00ff00ff
+	word = word * (100<<16 + 1) >> 16 & 0x0000ffff0000ffff
+	return word * (10000<<32 + 1) >> 32, n
+}
+
+// roundedQuotient returns the double nearest to a/b.
+func roundedQuotient(a, b uint64) float64 {
+	shiftA, shiftB := bits.LeadingZeros64(a), bits.LeadingZeros64(b)
+	a, b = a<<shiftA, b<<shiftB
+	quotient, remainder := bits.Div64(a>>2, a<<62, b)
+	// The lowest bit marks a remainder, so that the conversion sees no false tie.
+	return float64(int64(quotient|min(remainder, 1))) * math.Float64frombits(uint64(1023-62+shiftB-shiftA)<<52)
+}
