@@ -51,6 +51,9 @@ const (
 	QueryWorkers    = "_restql" // saved queries
 	Graphs          = "_graphs"
 
+	Views     = "_system.views"     // search views
+	Analyzers = "_system.analyzers" // custom analyzers
+
 	LocalReplies = "_system.localreplies" // like FunctionReplies, for results that show rows of local collections
 
 	MQTTClients = "_system.mqttclients" // when each client last connected to each location
@@ -131,6 +134,8 @@ var table = []collection{
 	{name: Exports},
 	{name: ExportCursors, strong: true},
 	{name: Gatherers, level: feature.Layouts},
+	{name: Views, level: feature.Search},
+	{name: Analyzers, level: feature.Search},
 	{name: QueryWorkers, visible: true},
 	{name: Graphs, visible: true, createdElsewhere: true},
 }
