@@ -266,5 +266,5 @@ func (q regionQueries) answerRows(ctx context.Context, r *regionquery.RowsReques
 	defer held.Return()
 	s.tenants.BeginBackground(ctx, &c.work, c.Tenant) // the reader's location has counted the request
 	defer s.tenants.End(&c.work)
-	return held.Item.scope.Read(r)
+	return held.Item.scope.Read(ctx, r)
 }

@@ -103,7 +103,7 @@ type entryCursor struct {
 // visibilityPrefix returns how many leading index fields cover all fields of the row
 // conditions, or 0 if the index lacks one.
 func visibilityPrefix(p *policy.Collection, x *rows.Index) int {
-	if x.Type != rows.Persistent && x.Type != rows.Hash && x.Type != rows.SkipList {
+	if !isPersistent(x) {
 		return 0
 	}
 	n := 0

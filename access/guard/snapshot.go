@@ -133,10 +133,8 @@ func (s *snapshot) redact(c *rows.Collection) *rows.Collection {
 	if redacted, ok := s.redacted[c]; ok {
 		return redacted
 	}
-	hidden := func(x *rows.Index) bool { return indexesHiddenField(p, x) }
 	redacted := *c
-	redacted.Indexes = slices.DeleteFunc(slices.Clone(c.Indexes), hidden)
-	redacted.Building = slices.DeleteFunc(slices.Clone(c.Building), hidden)
+	redacted.Indexes, redacted.Building = redactIndexes(p, c.Indexes), redactIndexes(p, c.Building)
 	redacted.Schema = ""
 	if s.redacted == nil {
 		s.redacted = map[*rows.Collection]*rows.Collection{}

@@ -8,6 +8,7 @@ import (
 	"bytes"
 	"cmp"
 	"encoding/binary"
+	"encoding/json"
 	"slices"
 	"strings"
 	"sync"
@@ -26,15 +27,17 @@ const (
 	Count     Kind = "count"
 	Documents Kind = "documents"
 	Entries   Kind = "entries"
+	Search    Kind = "search" // any read of a rows.Searcher
 )
 
 // Read is one read with a digest of its result.
 type Read struct {
 	Kind       Kind
 	Collection string
-	Name       string      `json:",omitempty"` // of the key or index
-	Bounds     rows.Bounds `json:",omitzero"`
-	Steps      int64       `json:",omitempty"` // calls of Next
+	Name       string          `json:",omitempty"` // of the key or index
+	Bounds     rows.Bounds     `json:",omitzero"`
+	Steps      int64           `json:",omitempty"` // calls of Next
+	Call       json.RawMessage `json:",omitempty"` // a searchcall.Request
 	Digest     uint64
 }
 
@@ -54,7 +57,7 @@ type Log struct {
 func (l *Log) add(region string, r *Read) *Read {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.bytes += bytesPerRead + len(r.Collection) + len(r.Name) + len(r.Bounds.Lower) + len(r.Bounds.Upper); l.bytes > maxBytes {
+	if l.bytes += bytesPerRead + len(r.Collection) + len(r.Name) + len(r.Call) + len(r.Bounds.Lower) + len(r.Bounds.Upper); l.bytes > maxBytes {
 		l.reads = nil
 		return r
 	}
@@ -73,7 +76,9 @@ func (l *Log) Of(region string) (reads []*Read, complete bool) {
 }
 
 // Observe returns a region's snapshot that records its reads.
-func (l *Log) Observe(region string, s rows.Snapshot) rows.Snapshot { return &snapshot{s, l, region} }
+func (l *Log) Observe(region string, s rows.Snapshot) rows.Snapshot {
+	return &snapshot{s, rows.Searches(s), l, region}
+}
 
 func (r *Read) mix(parts ...[]byte) {
 	for _, part := range parts {
@@ -88,6 +93,7 @@ func (r *Read) mixRow(row *rows.Row) { r.mix(row.Key, []byte(rows.FormatRev(row.
 
 type snapshot struct {
 	rows.Snapshot
+	rows.Searcher
 	log    *Log
 	region string
 }
@@ -169,6 +175,9 @@ func (r *Read) Repeat(s rows.Snapshot) (same bool, err error) {
 	c, ok := s.Collection(r.Collection)
 	if !ok {
 		return false, nil
+	}
+	if r.Kind == Search {
+		return r.repeatSearch(rows.Searches(s), c)
 	}
 	var log Log
 	var cursor interface {

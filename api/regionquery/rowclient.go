@@ -7,6 +7,7 @@ import (
 	"math"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/selvedge-db/selvedge/errcode"
@@ -32,11 +33,14 @@ const (
 // remoteSnapshot reads a snapshot that another machine keeps.
 type remoteSnapshot struct {
 	rows.Snapshot           // the reader's own, for definitions
+	rows.Searcher           // the same, for views and analyzers
 	set                     *scopeSet
 	region, location, lease string
 	end                     context.CancelFunc
 	mu                      sync.Mutex // guards copies
 	copies                  map[[2]string]*rowCopy
+	hitDocuments            sync.Map     // by collection, the documents of its latest search: a map[string]item
+	scattered               atomic.Int32 // the goroutines of Scatter that read it; they have no processor turn to give up
 }
 
 // rowCopy is the beginning of a collection or index. It grows by a page with each search that it cannot answer, so that a join
@@ -49,7 +53,7 @@ type rowCopy struct {
 
 // callRows sends a request to a region, at any member if location is empty.
 func (c *Coordinator) callRows(ctx context.Context, location, name string, r RowsRequest) (reply RowsReply, err error) {
-	body, _ := json.Marshal(r) // strings and integers always encode
+	body, _ := json.Marshal(r) // strings and finite numbers always encode
 	if location == "" {
 		body, err = c.Directory.Call(ctx, c.ref(name), RowsMethod, body)
 	} else {
@@ -66,7 +70,9 @@ func (c *Coordinator) callRows(ctx context.Context, location, name string, r Row
 
 func (r *remoteSnapshot) call(request RowsRequest) (RowsReply, error) {
 	u := r.set.Union
-	defer u.idle()()
+	if r.scattered.Load() == 0 {
+		defer u.idle()()
+	}
 	request.Caller, request.Lease = u.Caller(), r.lease
 	ctx, cancel := context.WithTimeout(u.context(), LeaseTTL) // an export has no deadline
 	defer cancel()
@@ -74,6 +80,8 @@ func (r *remoteSnapshot) call(request RowsRequest) (RowsReply, error) {
 	switch {
 	case err != nil:
 		return reply, u.clientError(u.context(), r.region, nil, err)
+	case reply.NoIndex && request.Search != nil:
+		return reply, &union.IndexError{Collection: request.Collection, Index: request.Search.Index}
 	case reply.NoIndex:
 		return reply, &union.IndexError{Collection: request.Collection, Index: request.Index.Name}
 	case reply.Stale:
@@ -100,6 +108,7 @@ func (r *remoteSnapshot) keepLease(open context.Context) {
 
 // Close implements rows.Snapshot. It does not wait for the member.
 func (r *remoteSnapshot) Close() error {
+	r.set.remotes.CompareAndDelete(r.region, r)
 	r.end()
 	return nil
 }
@@ -115,6 +124,9 @@ func (r *remoteSnapshot) Count(c *rows.Collection) (int64, error) {
 
 // Get implements rows.Reader.
 func (r *remoteSnapshot) Get(c *rows.Collection, key string) (rows.Row, bool, error) {
+	if row, found := r.hitDocument(c, key); found {
+		return row, true, nil
+	}
 	cursor := r.scan(c, nil, rows.Bounds{Lower: []byte(key), Upper: []byte(key + "\x00")}, true)
 	if !cursor.Next() {
 		return rows.Row{}, false, cursor.err

@@ -3,10 +3,12 @@ package regionquery
 import (
 	"bytes"
 	"cmp"
+	"context"
 	"encoding/json"
 	"math"
 	"reflect"
 
+	"github.com/selvedge-db/selvedge/api/searchcall"
 	"github.com/selvedge-db/selvedge/clock"
 	"github.com/selvedge-db/selvedge/errcode"
 	"github.com/selvedge-db/selvedge/query/union"
@@ -30,20 +32,22 @@ const (
 	opCount  RowsOp = "count"
 	opScan   RowsOp = "scan"
 	opSeries RowsOp = "series"
+	opSearch RowsOp = "search" // no search index exists until all members know this request
 )
 
 // RowsRequest asks a member for stored rows, for a Union on another machine.
 type RowsRequest struct {
 	Op          RowsOp
 	Caller      []byte
-	Lease       string       `json:",omitempty"` // the snapshot
-	Collections []string     `json:",omitempty"` // those that may be read, for OpOpen
-	Moves       Hint         `json:",omitzero"`
-	Collection  string       `json:",omitempty"`
-	Index       *rows.Index  `json:",omitempty"` // nil for a scan of documents
-	Bounds      rows.Bounds  `json:",omitzero"`
-	Series      *seriesRange `json:",omitempty"`
-	PageBytes   int          `json:",omitempty"`
+	Lease       string              `json:",omitempty"` // the snapshot
+	Collections []string            `json:",omitempty"` // those that may be read, for OpOpen
+	Moves       Hint                `json:",omitzero"`
+	Collection  string              `json:",omitempty"`
+	Index       *rows.Index         `json:",omitempty"` // nil for a scan of documents
+	Bounds      rows.Bounds         `json:",omitzero"`
+	Series      *seriesRange        `json:",omitempty"`
+	Search      *searchcall.Request `json:",omitempty"`
+	PageBytes   int                 `json:",omitempty"`
 }
 
 // seriesRange is a rows.SeriesQuery without its first Skip blocks.
@@ -66,7 +70,8 @@ type RowsReply struct {
 	NoIndex  bool    `json:",omitempty"` // the index is not ready in the region
 	Stale    bool    `json:",omitempty"` // the snapshot is too old for the collection
 
-	Incomplete bool `json:",omitempty"` // see Scope.Check
+	Found      searchcall.Reply `json:",omitzero"`
+	Incomplete bool             `json:",omitempty"` // see Scope.Check
 }
 
 // Session is what a read of a region adds to the caller's session.
@@ -85,6 +90,10 @@ type item struct {
 	Hash     uint32 `json:"h,omitempty"`
 }
 
+func itemOf(row *rows.Row) item {
+	return item{bytes.Clone(row.Key), bytes.Clone(row.Text), uint64(row.Stamp.Time), uint32(row.Stamp.Origin), row.Hash}
+}
+
 func (i *item) size() int { return len(i.Position) + len(i.Content) + 64 }
 
 func (i *item) row(c *rows.Collection) rows.Row {
@@ -101,7 +110,7 @@ type block struct {
 // DecodeRowsRequest reads the body of a call of RowsMethod.
 func DecodeRowsRequest(body []byte) (*RowsRequest, error) {
 	r := &RowsRequest{}
-	if json.Unmarshal(body, r) != nil || r.Op == opSeries && r.Series == nil {
+	if json.Unmarshal(body, r) != nil || r.Op == opSeries && r.Series == nil || r.Op == opSearch && r.Search == nil {
 		return nil, errcode.Fail(errcode.BadParameter, "the request for the rows of a region is malformed")
 	}
 	return r, nil
@@ -140,7 +149,7 @@ func (s *Scope) closePoints() {
 }
 
 // Read answers a request for a count or a page.
-func (s *Scope) Read(r *RowsRequest) (reply RowsReply, err error) {
+func (s *Scope) Read(ctx context.Context, r *RowsRequest) (reply RowsReply, err error) {
 	if r.Op == opRenew {
 		return reply, nil
 	}
@@ -150,12 +159,12 @@ func (s *Scope) Read(r *RowsRequest) (reply RowsReply, err error) {
 			return reply, err
 		}
 	}
-	reply, err = s.readRows(r)
+	reply, err = s.readRows(ctx, r)
 	reply.Incomplete = incomplete
 	return reply, err
 }
 
-func (s *Scope) readRows(r *RowsRequest) (reply RowsReply, err error) {
+func (s *Scope) readRows(ctx context.Context, r *RowsRequest) (reply RowsReply, err error) {
 	c, ok := s.Collection(r.Collection)
 	if !ok || c.Placement == nil {
 		return reply, errcode.Fail(errcode.CollectionNotFound, "%q", r.Collection)
@@ -172,6 +181,8 @@ func (s *Scope) readRows(r *RowsRequest) (reply RowsReply, err error) {
 		return reply, err
 	case r.Op == opSeries:
 		return s.readPoints(c, *r.Series, room)
+	case r.Op == opSearch:
+		return s.search(ctx, c, r.Search, room)
 	case r.Op != opScan:
 		return reply, errcode.Fail(errcode.BadParameter, "the request for the rows of a region is of an unknown kind")
 	case r.Index != nil:
@@ -181,10 +192,7 @@ func (s *Scope) readRows(r *RowsRequest) (reply RowsReply, err error) {
 	if err != nil {
 		return reply, err
 	}
-	reply.fill(room, cursor.Next, func() item {
-		row := cursor.Row()
-		return item{bytes.Clone(row.Key), bytes.Clone(row.Text), uint64(row.Stamp.Time), uint32(row.Stamp.Origin), row.Hash}
-	})
+	reply.fill(room, cursor.Next, func() item { return itemOf(cursor.Row()) })
 	return reply, cmp.Or(cursor.Err(), cursor.Close())
 }
 

@@ -19,6 +19,7 @@ type scopeSet struct {
 	*Union
 	own     rows.Snapshot
 	ownErr  error
+	remotes sync.Map                        // the open *remoteSnapshot by region
 	copied  atomic.Int64                    // bytes, see rowCopy
 	secrets atomic.Pointer[[]regional.Info] // the open regions whose values may not leave them
 
@@ -291,7 +292,9 @@ func (s *scopeSet) openOne(ctx context.Context, name string, collections []strin
 		return nil, err
 	}
 	open, end := context.WithCancel(context.Background())
-	remote := &remoteSnapshot{Snapshot: s.own, set: s, end: end, region: name, location: reply.Location, lease: reply.Lease, copies: map[[2]string]*rowCopy{}}
+	remote := &remoteSnapshot{Snapshot: s.own, Searcher: rows.Searches(s.own), set: s, end: end, region: name,
+		location: reply.Location, lease: reply.Lease, copies: map[[2]string]*rowCopy{}}
+	s.remotes.Store(name, remote)
 	go remote.keepLease(open)
 	restricted, err := s.Machine.Restrict(ctx, remote)
 	if err != nil {

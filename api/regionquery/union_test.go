@@ -56,7 +56,7 @@ func (p *fakeRegions) serveRows(ctx context.Context, name string, body []byte) (
 	scope := regionquery.Scope{Snapshot: snapshot, Check: p.checkIn(name)}
 	defer func() { _ = scope.Close() }()
 	r.PageBytes = 100
-	reply, err := scope.Read(r)
+	reply, err := scope.Read(ctx, r)
 	if err != nil {
 		return nil, err
 	}

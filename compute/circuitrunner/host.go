@@ -92,10 +92,13 @@ type emptyStore struct{ rows.Store }
 
 func (s emptyStore) Snapshot(ctx context.Context) (rows.Snapshot, error) {
 	snapshot, err := s.Store.Snapshot(ctx)
-	return emptySnapshot{snapshot}, err
+	return emptySnapshot{snapshot, rows.Searches(snapshot)}, err
 }
 
-type emptySnapshot struct{ rows.Snapshot }
+type emptySnapshot struct {
+	rows.Snapshot
+	rows.Searcher // for analyzers
+}
 
 // Settle skips the wait for durability.
 func (emptySnapshot) Settle(context.Context) error { return nil }

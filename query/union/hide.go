@@ -14,11 +14,12 @@ func Hide(s rows.Snapshot, subjects []string) rows.Snapshot {
 	if len(subjects) == 0 {
 		return s
 	}
-	return &hiding{s, subjects}
+	return &hiding{s, rows.Searches(s), subjects}
 }
 
 type hiding struct {
 	rows.Snapshot
+	rows.Searcher
 	subjects []string
 }
 

@@ -2,7 +2,8 @@
 // planner and executor then run any query over placed collections.
 //
 // Guarantees: those of package rows within each scope. Cursors keep the order of keys and of index entries across scopes. A scope is
-// opened when it is first read. A read by key or by placing field opens only the scope that can have the row.
+// opened when it is first read. A read by key or by placing field opens only the scope that can have the row. A text search has the
+// scores of one collection with the rows of all scopes.
 //
 // Not guaranteed: one snapshot across scopes; the order of the points of a series that several scopes share.
 //
@@ -26,6 +27,10 @@ import (
 type Source interface {
 	// Scopes lists the regions that a scan of a collection covers. The caller may change the list.
 	Scopes(c *rows.Collection) ([]string, error)
+	// StatisticsScopes lists the regions whose terms count for a search. It fails if a policy forbids scores across them.
+	StatisticsScopes(c *rows.Collection, scored bool) ([]string, error)
+	// Scatter calls read for each of some open regions, and waits. concurrent tells read that it runs on a goroutine of its own.
+	Scatter(scopes []string, read func(i int, concurrent bool) error) error
 	// Open returns a snapshot of each region, or nil for one that has no rows for this reader. The Source keeps and closes them.
 	Open(c *rows.Collection, scopes []string) ([]rows.Snapshot, error)
 	// Sample returns a snapshot for estimates, or nil if that would take a network call. The caller closes it.
@@ -62,6 +67,8 @@ type table struct {
 	all     atomic.Pointer[[]*part]          // those of a scan, in key order
 	scopes  func() ([]string, error)         // those of a scan, in key order
 	filters sync.Map                         // *scopeFilter by index
+
+	latestSearch atomic.Pointer[pagedSearch]
 }
 
 // part is a placed collection in one scope, which has its own numbers for collections and indexes.
@@ -224,12 +231,20 @@ func (s *Snapshot) Get(c *rows.Collection, key string) (rows.Row, bool, error) {
 // MatchIndex returns the index of c that has the same entries as x, an index of that collection in another scope.
 func MatchIndex(c *rows.Collection, x *rows.Index) (*rows.Index, error) {
 	for _, own := range c.Indexes {
-		renumbered := *x
-		if renumbered.ID, renumbered.Number = own.ID, own.Number; own.Name == x.Name && reflect.DeepEqual(*own, renumbered) {
+		if own.Name == x.Name && sameDefinition(own, x) {
 			return own, nil
 		}
 	}
 	return nil, &IndexError{c.Name, x.Name}
+}
+
+func sameDefinition(a, b *rows.Index) bool {
+	if definition := a.SearchDefinition(); definition != "" {
+		return definition == b.SearchDefinition()
+	}
+	renumbered := *b
+	renumbered.ID, renumbered.Number = a.ID, a.Number
+	return reflect.DeepEqual(*a, renumbered)
 }
 
 func (p *part) entries(x *rows.Index, b rows.Bounds) (rows.EntryCursor, error) {
