@@ -46,8 +46,8 @@ type Options = *Object
 type For struct {
 	Pos     Pos
 	Var     *Variable
-	In      Expr // a CollectionRef, or anything that gives an array
-	Search  Expr // SEARCH, views only
+	In      Expr // a CollectionRef, a Search, or anything that gives an array
+	Search  Expr // as parsed; the checker moves it into In
 	Options Options
 }
 

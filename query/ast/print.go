@@ -258,6 +258,9 @@ func (p *printer) operand(e Expr) {
 		p.ref(e)
 	case *CollectionRef:
 		p.collection(e.Collection)
+	case *Search:
+		p.collection(e.Source)
+		p.clause(" SEARCH ", WithOperands(e.Cond, e.Operands))
 	case *Array:
 		p.text("[")
 		p.list(e.Items)

@@ -125,6 +125,11 @@ func (c *changes) children(e Expr, block func(*Block) *Block) Expr {
 		return &Range{Pos: e.Pos, From: c.one(e.From), To: c.one(e.To)}
 	case *Call:
 		return &Call{Pos: e.Pos, Name: e.Name, Args: c.list(e.Args)}
+	case *Search:
+		for _, link := range e.Links {
+			c.f(link.Collection)
+		}
+		return &Search{Source: e.Source, Links: e.Links, Cond: e.Cond, Operands: c.list(e.Operands)}
 	case *Subquery:
 		if block == nil {
 			return e

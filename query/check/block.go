@@ -19,6 +19,7 @@ func (c *checker) block(b *ast.Block) *ast.Block {
 		out.Ops = c.operation(out.Ops, o)
 	}
 	c.blocks = c.blocks[:len(c.blocks)-1]
+	c.vectorSearches(out)
 	if scope.crossed && c.err == nil {
 		return c.nest(out, scope)
 	}
@@ -65,8 +66,8 @@ func (c *checker) operation(ops []ast.Operation, o ast.Operation) []ast.Operatio
 
 // loop resolves FOR ... IN. Its variable is not yet visible in what it goes over.
 func (c *checker) loop(o *ast.For) ast.Operation {
-	if o.Search != nil {
-		c.fail(o.Search.At(), NotImplemented, "use FILTER, or FULLTEXT() with a fulltext index", "SEARCH needs a search view, and there are none yet")
+	if to := c.searchLoop(o); to != nil {
+		return to
 	}
 	to := &ast.For{Pos: o.Pos}
 	if r, ok := o.In.(*ast.Ref); ok && c.find(r.Name) == nil {

@@ -9,7 +9,8 @@
 //
 // What is rewritten: PRUNE name = condition becomes PRUNE condition with a LET behind the traversal. What is compared with a
 // time of a time series is put into its form. A block whose
-// variables from before its first loop are used behind a COLLECT becomes two, one within the other.
+// variables from before its first loop are used behind a COLLECT becomes two, one within the other. A view and SEARCH become an
+// ast.Search, and SIMILAR becomes a subquery.
 //
 // Errors: *parse.Error with the numbers of the AQL family, and what a Reader returns.
 package check
@@ -27,7 +28,6 @@ import (
 
 // The numbers of errors.
 const (
-	NotImplemented     = 9
 	UnknownCollection  = 1203
 	CollectionType     = 1218
 	OutOfRange         = 1504
@@ -68,6 +68,10 @@ type Checked struct {
 	// in both.
 	Reads, Writes []*rows.Collection
 	Graphs        []*rows.Graph
+	// Views are those that the text names. Their collections are in Reads and Collections.
+	Views []*rows.View
+	// Searches is set if the query has a text or vector search. Without a reader, a loop over a view needs SEARCH to be noticed.
+	Searches bool
 	// Collections are the names of all collections in the text, in order, each once.
 	Collections []string
 	// Params are the parameters that the text names, in order, each once; those of collections with their leading @.
@@ -91,6 +95,7 @@ func Query(q *ast.Query, env Env) (*Checked, error) {
 		out.With = append(out.With, c.collection(with, false))
 	}
 	out.Body = c.block(q.Body)
+	c.refuseUnsorted()
 	c.unused()
 	if c.err != nil {
 		return nil, c.err
@@ -128,6 +133,9 @@ type checker struct {
 	series  bool                          // a time series was named
 	times   map[*ast.Variable]value.Value // where variables have times of time series
 	keys    *keyAligner                   // if set, shapes say where keys are instead
+
+	scorable []*ast.Variable // the variables of text searches
+	unsorted []*ast.Call     // the calls of APPROX_NEAR that belong to no vector search so far
 }
 
 func newChecker(text string, env Env) *checker {
@@ -254,6 +262,9 @@ func (c *checker) noteCollection(in ast.Collection, write bool) {
 	}
 	found, ok := c.env.Reader.Collection(in.Name)
 	if !ok {
+		if c.view(in.Name) != nil {
+			c.fail(in.Pos, CollectionType, "read it with FOR, or name one of its collections", "'%s' is a view, and a collection is needed", in.Name)
+		}
 		c.fail(in.Pos, UnknownCollection, didYouMean(in.Name, c.collectionNames(), ""), "collection or view not found: '%s'", in.Name)
 		return
 	}
@@ -329,6 +340,9 @@ func (c *checker) function(call *ast.Call) *fn.Function {
 	}
 	if least, most := f.Arity(); len(call.Args) < least || most >= 0 && len(call.Args) > most {
 		c.fail(call.Pos, ArgumentNumber, "", "%s", fn.ArityText(call.Name, f.Params, len(call.Args)))
+	}
+	if f.Role != 0 { // its loop reads the data
+		return f
 	}
 	if !f.Deterministic && !f.Stable && (!f.Reads || callsAnything(f.Name)) {
 		c.out.Deterministic = false

@@ -172,12 +172,18 @@ func (c *checker) call(e *ast.Call) ast.Expr {
 		return c.script(e)
 	}
 	f := c.function(e)
+	if c.err == nil && f.Role == fn.Neighbours {
+		if c.out.Searches = true; c.env.Reader != nil {
+			return c.similar(e)
+		}
+	}
 	out := &ast.Call{Pos: e.Pos, Name: e.Name, Args: make([]ast.Expr, len(e.Args))}
 	for i, a := range e.Args {
 		out.Args[i] = c.argument(f, i, a)
 	}
 	if c.err == nil {
 		c.alignArgumentTimes(out)
+		c.searchCall(f.Role, out)
 	}
 	return out
 }
@@ -233,14 +239,19 @@ func (c *checker) options(o ast.Options) ast.Options {
 		return nil
 	}
 	out := c.object(o)
-	if !constant(out) {
-		c.fail(o.Pos, NotConstant, "write constants or parameters", "OPTIONS are not constant")
+	c.requireConstant(out)
+	return out
+}
+
+// requireConstant checks options, which the planner evaluates.
+func (c *checker) requireConstant(options ast.Expr) {
+	if !constant(options) {
+		c.fail(options.At(), NotConstant, "write constants or parameters", "OPTIONS are not constant")
 	}
-	ast.Walk(out, func(x ast.Expr) bool {
+	ast.Walk(options, func(x ast.Expr) bool {
 		if p, ok := x.(*ast.Param); ok {
 			c.shape(p.Name)
 		}
 		return true
 	})
-	return out
 }

@@ -86,6 +86,10 @@ func (c *checker) shapeOf(e ast.Expr) value.Value {
 	switch e := e.(type) {
 	case *ast.Ref:
 		return c.times[e.Var]
+	case *ast.Search:
+		if len(e.Links) == 1 {
+			return c.shapeOf(e.Links[0].Collection)
+		}
 	case *ast.CollectionRef:
 		if c.keys != nil {
 			return listOf(c.keys.documentShape(e.Collection.Name))

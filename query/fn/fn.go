@@ -75,6 +75,7 @@ type Function struct {
 	Internal bool
 	// InFilters lets queries call an internal function, because the filters that are made from row conditions have it.
 	InFilters bool
+	Role      SearchRole
 	// OnCollection is the function to call instead, with the name as a string, when the first argument is a collection.
 	OnCollection string
 	Eval         func(c *Context, args []value.Value) value.Value

@@ -31,7 +31,9 @@ func (g *generator) calls() string {
 	for range n {
 		names := make([]string, 0, len(fn.All()))
 		for _, f := range fn.All() {
-			names = append(names, f.Name)
+			if f.Role == 0 { // the others need a search index
+				names = append(names, f.Name)
+			}
 		}
 		parts = append(parts, g.call(g.cover.least(g.source, "function", names...), 2))
 	}
@@ -55,7 +57,7 @@ func (g *generator) function(k kind, depth int) string {
 	}
 	var names []string
 	for _, f := range fn.All() {
-		if f.Returns&wanted != 0 {
+		if f.Returns&wanted != 0 && f.Role == 0 {
 			names = append(names, f.Name)
 		}
 	}

@@ -33,6 +33,7 @@ var pages = []page{
 	{"cast", "Conversions", "Operators and functions that want another type convert in the same way."},
 	{"geo", "Places", "Positions in GeoJSON are [longitude, latitude], edges are great circles, distances are metres. The sphere has a radius of 6371 km."},
 	{"fulltext", "Words", ""},
+	{"search", "Search", "[Search](search.md) describes these functions with examples."},
 	{"vector", "Vectors", ""},
 	{"hash", "Hashes", "Values that are no strings are converted as TO_STRING does, but for HASH."},
 	{"control", "Control", ""},
