@@ -1,32 +1,40 @@
 package text
 
 import (
+	"math"
 	"strings"
 	"unicode"
 
 	"github.com/blevesearch/segment"
 	"github.com/blevesearch/snowballstem"
+	"github.com/blevesearch/snowballstem/danish"
 	"github.com/blevesearch/snowballstem/dutch"
 	"github.com/blevesearch/snowballstem/english"
 	"github.com/blevesearch/snowballstem/finnish"
 	"github.com/blevesearch/snowballstem/french"
 	"github.com/blevesearch/snowballstem/german"
+	"github.com/blevesearch/snowballstem/hungarian"
 	"github.com/blevesearch/snowballstem/italian"
 	"github.com/blevesearch/snowballstem/norwegian"
 	"github.com/blevesearch/snowballstem/portuguese"
+	"github.com/blevesearch/snowballstem/romanian"
 	"github.com/blevesearch/snowballstem/russian"
 	"github.com/blevesearch/snowballstem/spanish"
 	"github.com/blevesearch/snowballstem/swedish"
+	"github.com/blevesearch/snowballstem/turkish"
 	"golang.org/x/text/unicode/norm"
 )
 
 // Identity is the analyzer that leaves a text as it is.
 const Identity = "identity"
 
-// Analyzers lists the names of the analyzers.
+// General is the analyzer for words of any language.
+const General = "text"
+
+// Analyzers lists the names of the built-in analyzers.
 func Analyzers() []string {
-	return []string{Identity, "text_de", "text_en", "text_es", "text_fi", "text_fr", "text_it", "text_nl", "text_no",
-		"text_pt", "text_ru", "text_sv"}
+	return []string{Identity, General, "text_de", "text_en", "text_es", "text_fi", "text_fr", "text_it", "text_nl", "text_no",
+		"text_pt", "text_ru", "text_sv", "text_zh"}
 }
 
 // AnalyzerError is an analyzer that is not known.
@@ -37,54 +45,54 @@ func (e *AnalyzerError) Error() string {
 	return "there is no analyzer " + quoted(e.Name) + ": want one of " + strings.Join(Analyzers(), ", ")
 }
 
-// stemmer finds the stemmer of an analyzer; nil for identity.
-func stemmer(analyzer string) (stem func(*snowballstem.Env) bool, known bool) {
-	switch analyzer {
-	case Identity:
-		return nil, true
-	case "text_de":
-		return german.Stem, true
-	case "text_en":
-		return english.Stem, true
-	case "text_es":
-		return spanish.Stem, true
-	case "text_fi":
-		return finnish.Stem, true
-	case "text_fr":
-		return french.Stem, true
-	case "text_it":
-		return italian.Stem, true
-	case "text_nl":
-		return dutch.Stem, true
-	case "text_no":
-		return norwegian.Stem, true
-	case "text_pt":
-		return portuguese.Stem, true
-	case "text_ru":
-		return russian.Stem, true
-	case "text_sv":
-		return swedish.Stem, true
+// stemmer returns the stemmer of a language, or nil.
+func stemmer(language string) func(*snowballstem.Env) bool {
+	switch language {
+	case "da":
+		return danish.Stem
+	case "de":
+		return german.Stem
+	case "en":
+		return english.Stem
+	case "es":
+		return spanish.Stem
+	case "fi":
+		return finnish.Stem
+	case "fr":
+		return french.Stem
+	case "hu":
+		return hungarian.Stem
+	case "it":
+		return italian.Stem
+	case "nl":
+		return dutch.Stem
+	case "no", "nb", "nn":
+		return norwegian.Stem
+	case "pt":
+		return portuguese.Stem
+	case "ro":
+		return romanian.Stem
+	case "ru":
+		return russian.Stem
+	case "sv":
+		return swedish.Stem
+	case "tr":
+		return turkish.Stem
 	}
-	return nil, false
+	return nil
 }
 
-// Tokens parts a text as the analyzer does, in the order of the text, repeated ones included.
+// Tokens returns the terms that a built-in analyzer makes of a text, in order and with repetitions.
 func Tokens(analyzer, s string) ([]string, error) {
-	stem, known := stemmer(analyzer)
+	a, known := Builtin(analyzer)
 	if !known {
 		return nil, &AnalyzerError{analyzer}
 	}
-	if stem == nil {
-		return []string{s}, nil
-	}
 	var out []string
-	env := snowballstem.NewEnv("")
-	eachWord(s, func(word string) {
-		env.SetCurrent(plain(fold(word)))
-		stem(env)
-		if token := env.Current(); token != "" {
-			out = append(out, token)
-		}
+	t := Tokenizer{analyzer: a, stemLimit: math.MaxInt}
+	t.Each(s, func(term []byte, _ int) bool {
+		out = append(out, string(term))
+		return true
 	})
 	return out, nil
 }

@@ -36,7 +36,7 @@ func TestTokens(t *testing.T) {
 			t.Errorf("%s of %q: %q, %v; want %q", c.analyzer, c.text, got, err, c.want)
 		}
 	}
-	if len(Analyzers()) != 12 {
+	if len(Analyzers()) != 14 {
 		t.Error("there are twelve analyzers")
 	}
 	for _, name := range Analyzers() {

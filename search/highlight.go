@@ -1,0 +1,174 @@
+package search
+
+import (
+	"fmt"
+	"html"
+	"math"
+	"slices"
+	"strings"
+	"unicode"
+	"unicode/utf8"
+
+	"github.com/selvedge-db/selvedge/text"
+	"github.com/selvedge-db/selvedge/value"
+)
+
+const maxTagBytes = 100
+
+// Highlighter marks the words of a search in texts. It belongs to one goroutine.
+type Highlighter struct {
+	analyzer      *text.Analyzer
+	terms         map[string]bool // of the input, if an analyzer was given
+	phrases       [][]*Matcher    // otherwise what Typed looks for; a word is a phrase of one
+	before, after string
+	escape        bool
+	length        int // of a snippet in characters; 0 for the whole text
+}
+
+// NewHighlighter reads the options {analyzer, before, after, escape, length}, or null. Without an analyzer the highlighter marks what
+// Typed matches with the general one, and otherwise the terms of the input.
+func NewHighlighter(input string, options value.Value, analyzers Analyzers) (*Highlighter, error) {
+	o := text.ReadOptions(options)
+	h := &Highlighter{before: o.Text("before", "<mark>"), after: o.Text("after", "</mark>"), escape: o.Bool("escape", true),
+		length: o.Int("length", 0, 0, math.MaxInt32)}
+	if max(len(h.before), len(h.after)) > maxTagBytes {
+		o.Fail("before and after must have at most %d bytes", maxTagBytes)
+	}
+	name := o.Text("analyzer", "")
+	_, err := o.Done()
+	if err != nil {
+		return nil, fmt.Errorf("invalid options: %w", err)
+	}
+	if input = boundInput(input); name == "" {
+		h.analyzer, _ = text.Builtin(text.General)
+		h.addPhrases(typedQuery([]typedField{{tokens: h.analyzer.Longest(input)}}))
+		return h, nil
+	}
+	if h.analyzer, err = analyzers(name); err != nil {
+		return nil, err
+	}
+	h.terms = map[string]bool{}
+	for _, token := range h.analyzer.Longest(input) {
+		h.terms[token.Term] = true
+	}
+	return h, nil
+}
+
+func (h *Highlighter) addPhrases(q *Query) {
+	switch q.Op {
+	case None, And, Or:
+		for _, child := range q.Children {
+			h.addPhrases(child)
+		}
+	case Phrase:
+		var phrase []*Matcher
+		for _, child := range q.Children {
+			phrase = append(phrase, NewMatcher(child))
+		}
+		h.phrases = append(h.phrases, phrase)
+	default:
+		h.phrases = append(h.phrases, []*Matcher{NewMatcher(q)})
+	}
+}
+
+// Highlight returns the text, or a snippet around its first match, with tags around the matches.
+func (h *Highlighter) Highlight(s string) string {
+	marks := h.findMarks(s)
+	window := h.snippet(s, marks)
+	var b strings.Builder
+	at := window.start
+	copyTo := func(end int, tag string) {
+		part := s[at:end]
+		if h.escape {
+			part = html.EscapeString(part)
+		}
+		b.WriteString(part)
+		b.WriteString(tag)
+		at = end
+	}
+	if at > 0 {
+		b.WriteString("…")
+	}
+	for _, mark := range marks {
+		if mark.start < window.end {
+			copyTo(mark.start, h.before)
+			copyTo(min(mark.end, window.end), h.after)
+		}
+	}
+	if copyTo(window.end, ""); at < len(s) {
+		b.WriteString("…")
+	}
+	return b.String()
+}
+
+// findMarks returns the matches in order. No two of them touch.
+func (h *Highlighter) findMarks(s string) []span {
+	var marks []span
+	var recent []text.Token // enough for the longest phrase
+	h.analyzer.EachToken(s, func(token text.Token) {
+		mark := span{token.End, token.End}
+		if h.terms[token.Term] {
+			mark.start = token.Start
+		}
+		token.Term = storedTerm(token.Term)
+		recent = append(recent[max(len(recent)-maxTypedBytes, 0):], token)
+		for _, phrase := range h.phrases {
+			if tail := recent[max(len(recent)-len(phrase), 0):]; slices.EqualFunc(phrase, tail, matchesToken) {
+				mark.start = min(mark.start, tail[0].Start)
+			}
+		}
+		if mark.start < mark.end {
+			marks = appendMark(marks, mark, s)
+		}
+	})
+	return marks
+}
+
+func matchesToken(m *Matcher, token text.Token) bool {
+	_, ok := m.Match(token.Term)
+	return ok
+}
+
+// appendMark widens a mark to whole characters, which binary n-grams are not, and unites it with those that it touches.
+func appendMark(marks []span, mark span, s string) []span {
+	for mark.start > 0 && !utf8.RuneStart(s[mark.start]) {
+		mark.start--
+	}
+	for mark.end < len(s) && !utf8.RuneStart(s[mark.end]) {
+		mark.end++
+	}
+	for last := len(marks) - 1; last >= 0 && marks[last].end >= mark.start; last-- {
+		mark, marks = span{min(mark.start, marks[last].start), max(mark.end, marks[last].end)}, marks[:last]
+	}
+	return append(marks, mark)
+}
+
+// snippet chooses at most h.length characters around the first mark, and cuts at spaces where it can.
+func (h *Highlighter) snippet(s string, marks []span) span {
+	if h.length == 0 {
+		return span{0, len(s)}
+	}
+	var first span
+	if len(marks) > 0 {
+		first = marks[0]
+	}
+	w := span{first.start, first.start}
+	for n := 0; n < h.length && w.end-w.start < len(s); n++ {
+		if w.end == len(s) || w.start > 0 && w.end >= first.end && n%3 == 0 { // a third of the context precedes the mark
+			_, size := utf8.DecodeLastRuneInString(s[:w.start])
+			w.start -= size
+		} else {
+			_, size := utf8.DecodeRuneInString(s[w.end:])
+			w.end += size
+		}
+	}
+	if w.start > 0 {
+		w.start += max(strings.IndexAny(s[w.start-1:first.start], " \n"), 0)
+	}
+	if w.end < len(s) && w.end > first.end {
+		if space := strings.LastIndexFunc(s[first.end:w.end+1], unicode.IsSpace); space >= 0 && first.end+space > w.start {
+			w.end = first.end + space
+		}
+	}
+	return w
+}

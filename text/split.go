@@ -1,0 +1,121 @@
+package text
+
+import (
+	"strings"
+	"unicode"
+	"unicode/utf8"
+)
+
+// Unspaced reports whether a term begins in a script that puts no spaces between words.
+func Unspaced(term string) bool {
+	r, _ := utf8.DecodeRuneInString(term)
+	return standsAlone(r)
+}
+
+// standsAlone reports whether a character is a term of its own. A phrase of such terms finds any part of a text without a dictionary.
+func standsAlone(r rune) bool { return isSpaceless(r) || r == 'ｰ' }
+
+// extends reports whether a character belongs to the one before it: a mark, or an invisible character other than a space.
+func extends(r rune) bool {
+	return unicode.In(r, unicode.M, unicode.Cf) && r != '\u200b' || r == 'ﾞ' || r == 'ﾟ'
+}
+
+// emitCharacter emits the character at an offset with its marks, and returns its end.
+func (t *Tokenizer) emitCharacter(s string, start int) int {
+	_, size := utf8.DecodeRuneInString(s[start:])
+	end := len(s) - len(strings.TrimLeftFunc(s[start+size:], extends))
+	t.emitWord(s[start:end], start)
+	return end
+}
+
+// splitStandard emits the words of s[at:].
+func (t *Tokenizer) splitStandard(s string, at int) {
+	eachWord(s[at:], func(word string) {
+		start := at
+		if t.offsets {
+			start += max(strings.Index(s[at:], word), 0)
+			at = min(start+len(word), len(s))
+		}
+		t.emitWord(word, start)
+	})
+}
+
+func (t *Tokenizer) splitSegmented(s string) {
+	for at := 0; t.visit != nil; {
+		length := strings.IndexFunc(s[at:], standsAlone)
+		if length < 0 {
+			t.splitStandard(s, at)
+			return
+		}
+		t.splitStandard(s[:at+length], at)
+		at = t.emitCharacter(s, at+length)
+	}
+}
+
+func (t *Tokenizer) splitGeneral(s string) {
+	for at := 0; at < len(s) && t.visit != nil; {
+		if c := s[at]; c < utf8.RuneSelf && !isAlphanumeric(c) {
+			at++
+			continue
+		} else if c >= utf8.RuneSelf {
+			r, size := utf8.DecodeRuneInString(s[at:])
+			if standsAlone(r) {
+				at = t.emitCharacter(s, at)
+				continue
+			}
+			if !inWord(r) {
+				at += size
+				continue
+			}
+		}
+		end, apostrophe := wordEnd(s, at)
+		if apostrophe {
+			t.emitParts(s[at:end], at)
+		}
+		t.emitWord(s[at:end], at)
+		at = end
+	}
+}
+
+// emitParts emits the parts between a word's apostrophes, so that joe finds Joe's and hotel finds l'hôtel.
+func (t *Tokenizer) emitParts(word string, start int) {
+	const shortest = 3
+	t.start, t.end = start, start+len(word)
+	for part := range strings.FieldsFuncSeq(word, isApostrophe) {
+		if t.convert(part); utf8.RuneCount(t.term) >= shortest {
+			t.emit(t.term)
+		}
+	}
+}
+
+func isAlphanumeric(c byte) bool { return (c|0x20)-'a' < 26 || c-'0' < 10 }
+
+func inWord(r rune) bool { return (unicode.IsLetter(r) || unicode.IsNumber(r)) && !standsAlone(r) }
+
+// wordEnd finds the end of the word that begins at an offset. Inner apostrophes and decimal points belong to it.
+func wordEnd(s string, at int) (end int, apostrophe bool) {
+	for {
+		for at < len(s) && isAlphanumeric(s[at]) {
+			at++
+		}
+		if at == len(s) || s[at] == ' ' {
+			return at, apostrophe
+		}
+		r, size := utf8.DecodeRuneInString(s[at:])
+		next, _ := utf8.DecodeRuneInString(s[at+size:])
+		switch {
+		case r >= utf8.RuneSelf && (inWord(r) || extends(r)):
+		case isApostrophe(r) && inWord(next):
+			apostrophe = true
+		case (r == '.' || r == '．') && unicode.IsDigit(next) && inWord(next) && endsInDigit(s[:at]):
+		default:
+			return at, apostrophe
+		}
+		at += size
+	}
+}
+
+func endsInDigit(s string) bool {
+	r, _ := utf8.DecodeLastRuneInString(s)
+	return unicode.IsDigit(r)
+}
