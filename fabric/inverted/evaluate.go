@@ -1,0 +1,224 @@
+package inverted
+
+import (
+	"cmp"
+	"errors"
+	"slices"
+
+	"github.com/selvedge-db/selvedge/search"
+)
+
+// A query is evaluated a segment and a term at a time. A segment is small enough for a bitmap and an array of scores, so the inner
+// loops decode and add, with no cursor for each term.
+
+// node is a query with its terms and weights resolved.
+type node struct {
+	*search.Query
+	children []*node
+	terms    []weightedTerm
+	matcher  *search.Matcher // set if terms may lack some that match
+	scored   bool
+}
+
+type weightedTerm struct {
+	key     string
+	weight  search.Weight
+	divisor float64
+}
+
+func compile(q *search.Query, scorer *search.Scorer, statistics search.Statistics) *node {
+	if q.Unscored || q.Op == search.Not || q.Op == search.Exists {
+		scorer = nil
+	}
+	n := &node{Query: q, scored: scorer != nil}
+	for _, child := range q.Children {
+		n.children = append(n.children, compile(child, scorer, statistics))
+	}
+	field := cmp.Or(statistics[q.Field], &search.FieldStatistics{})
+	var terms []search.ScoredTerm
+	switch {
+	case q.Op == search.Exists:
+		n.terms = []weightedTerm{{key: fieldKey(q.Field)}}
+	case q.Op == search.Term:
+		terms = []search.ScoredTerm{{Text: q.Text, Documents: field.Terms[q.Text]}}
+	case q.Op == search.Fuzzy, q.IsExpansion() && n.scored:
+		terms = statistics.ScoredTerms(q)
+	}
+	if q.IsExpansion() && q.Op != search.Fuzzy && (!n.scored || len(terms) == q.TermLimit()) {
+		n.matcher = search.NewMatcher(q)
+	}
+	for _, t := range terms {
+		w := weightedTerm{key: termKey(q.Field, t.Text), divisor: float64(1 + t.Distance)}
+		if n.scored {
+			w.weight = scorer.Weight(field, t.Documents)
+		}
+		n.terms = append(n.terms, w)
+	}
+	return n
+}
+
+// matches are documents of a segment. Only their own scores are valid.
+type matches struct {
+	docs   bitmap
+	scores []float64
+}
+
+func (m *matches) add(doc uint32, score float64) {
+	if m.docs.has(doc) {
+		m.scores[doc] += score
+	} else {
+		m.docs.set(doc)
+		m.scores[doc] = score
+	}
+}
+
+// maxDepth bounds the matches that are in use at once, each of half a MiB.
+const maxDepth = 64
+
+// ErrTooDeep refuses a query that would need too much memory.
+var ErrTooDeep = errors.New("the search nests more than 64 levels of conditions: simplify it")
+
+// evaluator finds the matches in one segment after the other.
+type evaluator struct {
+	reader
+	segment    *segment
+	stack      []*matches
+	depth      int
+	candidates []candidate
+}
+
+func (e *evaluator) push() *matches {
+	if e.depth == maxDepth {
+		e.err = cmp.Or(e.err, ErrTooDeep)
+	}
+	if e.depth == len(e.stack) {
+		e.stack = append(e.stack, &matches{})
+	}
+	m, n := e.stack[e.depth], e.segment.documents
+	if e.depth++; len(m.scores) < n {
+		*m = matches{newBitmap(n), make([]float64, n)}
+	}
+	m.docs = m.docs[:(n+63)/64]
+	return m
+}
+
+func (e *evaluator) pop() { e.depth-- }
+
+// evaluate sets out to the matches of a node among some documents.
+func (e *evaluator) evaluate(n *node, within bitmap, out *matches) {
+	if clear(out.docs); !e.step(len(within)) {
+		return
+	}
+	switch n.Op {
+	case search.All, search.Not:
+		if n.Op == search.Not {
+			e.evaluate(n.children[0], within, out)
+		}
+		for i := range within {
+			out.docs[i] = within[i] &^ out.docs[i]
+		}
+		clear(out.scores[:e.segment.documents])
+	case search.And, search.Phrase:
+		if e.intersect(n, within, out); n.Op == search.Phrase && len(n.children) > 1 {
+			e.keepPhrases(n, out.docs)
+		}
+	case search.Or, search.Sequence:
+		if e.unite(n, within, out); n.Op == search.Sequence && n.Min > 1 {
+			e.keepSequences(n, out.docs)
+		}
+	default:
+		e.addTerms(n, within, out)
+	}
+	if n.scored && n.Boost != 0 && n.Boost != 1 {
+		for doc := range out.docs.all {
+			out.scores[doc] *= n.Boost
+		}
+	}
+}
+
+func (e *evaluator) addTerms(n *node, within bitmap, out *matches) {
+	for i := range n.terms {
+		t := &n.terms[i]
+		for _, p := range e.postings(e.lookup(e.segment, t.key)) {
+			if !within.has(p.doc) {
+				continue
+			}
+			score := 0.0
+			if n.scored {
+				if score = t.weight.Score(p.frequency, p.length); t.divisor != 1 {
+					score /= t.divisor
+				}
+			}
+			if n.Blend && out.docs.has(p.doc) {
+				out.scores[p.doc] = max(out.scores[p.doc], score)
+			} else {
+				out.add(p.doc, score)
+			}
+		}
+	}
+	if n.matcher == nil {
+		return
+	}
+	e.expand(e.segment, n.Field, n.matcher, func(_ string, l list) bool {
+		for _, p := range e.postings(l) {
+			if within.has(p.doc) {
+				out.add(p.doc, 0)
+			}
+		}
+		return true
+	})
+}
+
+func (e *evaluator) intersect(n *node, within bitmap, out *matches) {
+	if len(n.children) == 0 {
+		copy(out.docs, within)
+		clear(out.scores)
+		return
+	}
+	e.evaluate(n.children[0], within, out)
+	next := e.push()
+	defer e.pop()
+	for _, child := range n.children[1:] {
+		if !slices.ContainsFunc(out.docs, func(word uint64) bool { return word != 0 }) {
+			return
+		}
+		e.evaluate(child, out.docs, next)
+		copy(out.docs, next.docs)
+		for doc := range next.docs.all {
+			out.scores[doc] += next.scores[doc]
+		}
+	}
+}
+
+func (e *evaluator) unite(n *node, within bitmap, out *matches) {
+	children := n.children
+	var counts []int32
+	if n.Min > 1 {
+		counts = make([]int32, e.segment.documents)
+	} else if len(children) > 0 {
+		e.evaluate(children[0], within, out)
+		children = children[1:]
+	}
+	for _, child := range children {
+		if counts == nil && child.Op == search.Term && child.Boost == 0 && !child.Blend {
+			e.addTerms(child, within, out)
+			continue
+		}
+		next := e.push()
+		e.evaluate(child, within, next)
+		for doc := range next.docs.all {
+			if out.add(doc, next.scores[doc]); counts != nil {
+				counts[doc]++
+			}
+		}
+		e.pop()
+	}
+	if counts == nil {
+		return
+	}
+	for doc := range out.docs.all {
+		if int(counts[doc]) < n.Min {
+			out.docs.unset(doc)
+		}
+	}
+}
