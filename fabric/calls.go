@@ -157,7 +157,7 @@ func (f *Fabric) CreateIndex(ctx context.Context, collection string, spec IndexS
 	} else {
 		err = f.SchemaUpdate(ctx, CreateIndex(collection, spec, &made))
 	}
-	if err != nil || made.ID != "" && build == nil {
+	if err != nil || made.ID != "" && build == nil && !spec.IsSearch() {
 		return made, false, err
 	}
 	for {
@@ -172,7 +172,11 @@ func (f *Fabric) CreateIndex(ctx context.Context, collection string, spec IndexS
 		case x.Ready:
 			return x, made.ID == "", nil
 		}
-		if f.upkeepRound(false); f.Failure() != nil {
+		if x.IsSearch() {
+			if err := f.merger.build(ctx, c, &x); err != nil && ctx.Err() == nil {
+				return x, false, err
+			}
+		} else if f.upkeepRound(false); f.Failure() != nil {
 			return x, false, f.Failure()
 		}
 		if err := f.pipeline.gate.closed(); err != nil {

@@ -404,6 +404,9 @@ type Cells = schema.Cells
 
 func freeIndexName(c *schema.Collection, spec IndexSpec) string {
 	base := spec.Type + "_" + strings.NewReplacer("[*]", "", "`", "", ".", "_").Replace(strings.Join(spec.Fields, "_"))
+	if spec.IsSearch() && (len(spec.Fields) == 0 || checkName("index", base) != nil) {
+		base = spec.Type
+	}
 	if len(base) > maxNameBytes-8 {
 		base = base[:maxNameBytes-8]
 	}
@@ -423,14 +426,17 @@ func checkIndex(c *schema.Collection, spec *IndexSpec) error {
 		return err
 	}
 	switch spec.Type {
-	case schema.Persistent, schema.Hash, schema.SkipList, schema.TTL, schema.Geo, schema.Fulltext:
+	case schema.Persistent, schema.Hash, schema.SkipList, schema.TTL, schema.Geo, schema.Fulltext, schema.Inverted, schema.Vector:
 	default:
-		return failure(BadArgument, "index type %q is not known: persistent, hash, skiplist, ttl, geo and fulltext are", spec.Type)
+		return failure(BadArgument, "index type %q is not known: persistent, hash, skiplist, ttl, geo, fulltext, inverted and vector are", spec.Type)
 	}
 	if spec.Name != "" {
 		if err := checkName("index", spec.Name); err != nil {
 			return err
 		}
+	}
+	if spec.IsSearch() {
+		return checkSearchIndex(spec)
 	}
 	if len(spec.Fields) == 0 || len(spec.Fields) > maxIndexFields {
 		return failure(BadArgument, "an index has 1 to %d fields, this one has %d", maxIndexFields, len(spec.Fields))

@@ -147,8 +147,11 @@ func (p *commitPipeline) submitBelowCeiling(ctx context.Context, r *request, tur
 }
 
 func (p *commitPipeline) admitFirstAttempt(ctx context.Context, t *Prepared, c *commitOptions) error {
-	// Apply the backpressure of time series, except to a lock holder: that would stall the writers of other collections.
+	// Apply the backpressure of time series and search indexes, except to a lock holder: that would stall the writers of other collections.
 	if c.lock == nil {
+		if err := p.admission.admitSearchable(ctx, t, c.turn); err != nil {
+			return err
+		}
 		if err := p.admission.admitPoints(ctx, t, c.turn); err != nil {
 			return err
 		}

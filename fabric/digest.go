@@ -175,6 +175,15 @@ func (d *digester) adjustIndexSum(key, text []byte, visible bool) error {
 
 // hashIndex hashes an index as it is stored, so that a missing or extra entry changes the sum.
 func (d *digester) hashIndex(x *schema.Index) error {
+	if x.IsSearch() { // its blocks differ between locations
+		r, err := d.OpenSearch(d.coll.Number, x.Number, nil, d.ctx.Err)
+		if err != nil {
+			return err
+		}
+		discrepancy, err := r.Discrepancy()
+		d.sum += discrepancy
+		return err
+	}
 	space := d.core.keys.IndexSpace(nil, x.Number)
 	return each(d.reader, space, layout.End(space), func(key, data []byte) error {
 		entry, documentKey := key[len(space):], string(data)

@@ -78,6 +78,10 @@ func (c *Core) expiryEffects(p *sequencer.Prepared, d *writing) {
 
 // indexEffects takes away the entries that the document no longer makes and adds those that it makes now.
 func (c *Core) indexEffects(p *sequencer.Prepared, d *writing, x *schema.Index) {
+	if x.IsSearch() {
+		c.search.addEntry(p, d, x)
+		return
+	}
 	if d.stored && d.exists && index.Unchanged(x, d.oldValue, d.value) {
 		return
 	}
@@ -200,9 +204,13 @@ func uniqueViolated(d *writing, name, holder string) error {
 }
 
 // indexable refuses a document with too many entries in one index.
-func indexable(c *schema.Collection, doc value.Value, size int, key string) error {
+func indexable(c *schema.Collection, before, doc value.Value, size int, key string) error {
 	for i := range c.Indexes {
-		if x := &c.Indexes[i]; index.TooMany(x, doc, size) {
+		if x := &c.Indexes[i]; x.IsSearch() {
+			if err := checkSearchable(x, before, doc, size); err != nil {
+				return err.in(c.Name, key)
+			}
+		} else if index.TooMany(x, doc, size) {
 			return tooLarge(IndexLimit, "the document has more than %d entries in the index %s: shorten the arrays or the text of %s", index.MostEntries, x.Name,
 				strings.Join(x.Fields, ", ")).in(c.Name, key)
 		}

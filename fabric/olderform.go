@@ -29,6 +29,9 @@ func (s *Snapshot) ForLevel(level uint32) error {
 		return failure(UpgradeNeeded, "the location that asks for a snapshot runs a version that cannot complete a new reference, a ttl index or a truncation: "+
 			"wait until this location has, or upgrade that one")
 	}
+	if level < feature.Search && hasReplicatedSearchIndex(s.core.state.Load().schema) {
+		return failure(UpgradeNeeded, "the location that asks for a snapshot runs a version that cannot maintain search indexes: upgrade it")
+	}
 	if level >= feature.Forms {
 		return nil
 	}

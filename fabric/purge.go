@@ -9,6 +9,7 @@ import (
 	"github.com/selvedge-db/selvedge/clock"
 	"github.com/selvedge-db/selvedge/codec"
 	"github.com/selvedge-db/selvedge/fabric/layout"
+	"github.com/selvedge-db/selvedge/fabric/searchindex"
 	"github.com/selvedge-db/selvedge/fabric/sequencer"
 )
 
@@ -26,11 +27,12 @@ type Purge struct {
 	Done     []string // the subjects whose data is completely deleted
 	WaitsFor string   // why one of the remaining subjects is not done
 
-	erasure Erasure
-	sweep   sweep
-	due     []string // the subjects whose data this pass deletes
-	scans   []*sweepScan
-	ofViews bool // see PurgeViews
+	erasure      Erasure
+	sweep        sweep
+	due          []string // the subjects whose data this pass deletes
+	scans        []*sweepScan
+	ofViews      bool // see PurgeViews
+	purgesSearch bool // the search indexes still have to drop their deleted documents
 }
 
 // Sweep returns a preliminary pass, which needs no mark: it deletes stream messages, change events, time-series points and conflict
@@ -53,6 +55,9 @@ func (p *Purge) Run(ctx context.Context, f *Fabric) error {
 			more, err = p.Step(core, wall)
 			return err
 		})
+		if err == nil && p.purgesSearch { // Step would do it while commits wait
+			p.purgesSearch, err = false, f.merger.complete(ctx, true)
+		}
 		if err = cmp.Or(err, ctx.Err()); err != nil {
 			return err
 		}
@@ -73,8 +78,12 @@ func (p *Purge) Step(c *Core, wallMs int64) (more bool, err error) {
 		s.core, s.reader, s.blocked, s.keepsMessages = c, c.db, map[string]string{}, map[string]bool{}
 		err = p.begin(wallMs)
 		more = len(p.due) > 0
+		p.purgesSearch = more && s.final && len(c.search.list(c.schema)) > 0
 	case s.core != c: // a copy from another location (a snapshot) has replaced the local data
 		p.WaitsFor = "another pass, because a snapshot has replaced the region"
+	case p.purgesSearch:
+		p.purgesSearch, err = c.search.mergeInOrder(searchindex.Task{Purge: true})
+		return true, err
 	case len(p.scans) > 0:
 		more, err = true, p.runScanRound()
 	default:

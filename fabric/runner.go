@@ -61,6 +61,7 @@ type Fabric struct {
 	stop     context.CancelFunc // ends upkeep
 	upkeep   sync.WaitGroup     // the goroutine of upkeep
 	marks    markStatus
+	merger   searchMerger
 }
 
 const defaultQueueLimit = 16_384
@@ -93,6 +94,7 @@ func Open(cfg Config) (*Fabric, error) {
 	core.promises.fabric, core.streams.fabric = f, f
 	f.pipeline = newPipeline(cfg, core, f.markSystem)
 	f.Admission = f.pipeline.admission
+	f.merger.fabric, f.merger.turn = f, make(semaphore, 1)
 	go f.pipeline.sequence()
 	go f.pipeline.persist()
 	if cfg.Fresh != nil && !cfg.Confirmed && core.promises.mayBeEvicted() {

@@ -15,12 +15,12 @@ func TestThrottledWritersAreBounded(t *testing.T) {
 			}
 		}
 		admitted := make(chan bool)
-		go func() { admitted <- a.takeTokens(t.Context(), 1, 1, nil) }()
+		go func() { admitted <- a.takeTokens(t.Context(), &a.throttle, 1, 1, nil) }()
 		synctest.Wait()
-		if a.takeTokens(t.Context(), 1, 1, nil) {
+		if a.takeTokens(t.Context(), &a.throttle, 1, 1, nil) {
 			t.Error("a writer beyond the limit was admitted")
 		}
-		if !a.takeTokens(t.Context(), 2, 1, nil) || a.Check() != nil {
+		if !a.takeTokens(t.Context(), &a.throttle, 2, 1, nil) || a.Check() != nil {
 			t.Error("a writer of another collection was refused")
 		}
 		if a.throttle.Release(); !<-admitted {

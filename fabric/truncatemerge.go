@@ -131,6 +131,9 @@ func (t *truncationMerge) deferRemovals() {
 	}
 	for i := range t.coll.Indexes {
 		spaces = append(spaces, c.keys.IndexSpace(nil, t.coll.Indexes[i].Number))
+		if x := &t.coll.Indexes[i]; x.IsSearch() {
+			c.search.invalidate(x.Number)
+		}
 	}
 	for _, space := range spaces {
 		t.cleared = append(t.cleared, [2][]byte{space, layout.End(space)})

@@ -14,6 +14,7 @@ import (
 	"github.com/selvedge-db/selvedge/fabric/lockqueue"
 	"github.com/selvedge-db/selvedge/fabric/overlay"
 	"github.com/selvedge-db/selvedge/fabric/schema"
+	"github.com/selvedge-db/selvedge/fabric/searchindex"
 	"github.com/selvedge-db/selvedge/fabric/sequencer"
 	"github.com/selvedge-db/selvedge/internal/tracing"
 	"github.com/selvedge-db/selvedge/rows"
@@ -71,6 +72,7 @@ type Tx struct {
 	key     txKey
 
 	savepoint *Savepoint // nil for none
+	searches  searchindex.OwnWrites
 
 	cause  cause           // of the next writes
 	causes []*tracing.Span // the spans that were passed to CausedBy
@@ -392,7 +394,7 @@ func (t *Tx) fits(d *writing, now, was *inTx) error {
 	if len(now.text) > t.core.limits.DocumentBytes {
 		return failure(TooLarge, "the document has %d bytes, at most %d are allowed", len(now.text), t.core.limits.DocumentBytes).in(d.collection.Name, d.key)
 	}
-	if err := indexable(d.collection, now.value, len(now.text), d.key); err != nil {
+	if err := indexable(d.collection, d.oldValue, now.value, len(now.text), d.key); err != nil {
 		return err
 	}
 	const unknown = "the %s holds the _rev of a document that this transaction writes: it is not known before the commit, so it cannot be stored"
@@ -440,6 +442,9 @@ func (t *Tx) apply(d *writing, was, now *inTx, record []byte) error {
 	}
 	for i := range work.Puts {
 		if put := &work.Puts[i]; !bytes.Equal(put.Key, d.dkey) && put.Key[layout.PrefixLen] != layout.Folding {
+			if put.Serial {
+				t.searches.Note(put.Key)
+			}
 			t.reader.Set(put.Key, put.Value)
 		}
 	}

@@ -10,6 +10,7 @@ import (
 	"github.com/selvedge-db/selvedge/fabric/index"
 	"github.com/selvedge-db/selvedge/fabric/layout"
 	"github.com/selvedge-db/selvedge/fabric/schema"
+	"github.com/selvedge-db/selvedge/fabric/searchindex"
 	"github.com/selvedge-db/selvedge/fabric/sequencer"
 )
 
@@ -111,7 +112,7 @@ func (c *Core) Upkeep(wallMs int64) (more bool, err error) {
 	if c.partial.ID != "" || c.broken != nil || c.readOnly {
 		return false, c.broken
 	}
-	steps := []func(int64) (bool, error){c.fill, c.tables.upkeep, c.trim, c.trimConflicts, c.forget}
+	steps := []func(int64) (bool, error){c.search.upkeep, c.fill, c.tables.upkeep, c.trim, c.trimConflicts, c.forget}
 	for _, k := range allKinds {
 		steps = append(steps, func(wallMs int64) (bool, error) { return k.upkeep(c, wallMs) })
 	}
@@ -299,6 +300,9 @@ func (c *Core) purgeOne(collection *schema.Collection, xkey []byte) error {
 	work.Counts = []sequencer.Count{{Collection: collection.Number, Delta: -1}}
 	for i := range collection.Indexes {
 		x := &collection.Indexes[i]
+		if x.IsSearch() {
+			work.Puts = append(work.Puts, c.search.index(collection, x).Entry(searchindex.Removed, d.key))
+		}
 		for _, entry := range index.Entries(x, d.oldValue, d.key) {
 			ikey := append(c.keys.IndexSpace(nil, x.Number), entry...)
 			work.Deletes = append(work.Deletes, entryDeletion(x, ikey, d.key))

@@ -52,6 +52,7 @@ func (f *Fabric) upkeepLoop(ctx context.Context) {
 		// frequent (interval is 0). A longer interval means that there are no peers to renew for.
 		renewCeiling := !f.pipeline.idle() || interval == idleInterval || interval == 0 && round%roundsPerIdleRenewal == 0
 		for more := true; more && ctx.Err() == nil; {
+			f.merger.start(ctx)
 			more = f.upkeepRound(renewCeiling)
 			more = f.pointsRound() || more                     // maintains time series
 			more = activateRound(ctx, f) || more               // activates newly declared constraints

@@ -328,7 +328,7 @@ func (v *View) Lookup(collection, indexName string, values []value.Value, limit 
 		return nil, err
 	}
 	x, ok := c.IndexNamed(indexName)
-	if !ok || x.Type == schema.Edge || x.Type == schema.Geo || x.Type == schema.Fulltext || !x.Ready {
+	if !ok || x.Type == schema.Edge || x.Type == schema.Geo || x.Type == schema.Fulltext || x.IsSearch() || !x.Ready {
 		return nil, failure(IndexNotFound, "collection %q has no index %q that can be looked up", collection, indexName).in(collection, "")
 	}
 	return v.entries(c, &x, index.Prefix(values), limit, nil)

@@ -109,6 +109,7 @@ type LimitsConfig struct {
 	AuditAge    time.Duration
 	Cache       int64
 	StateCache  int64
+	SearchCache int64
 	RecordCache int64
 	StateSize   int64
 	Memtable    int64
@@ -262,7 +263,7 @@ func (c Config) validateLimits(say sayer) {
 	}{
 		{"import", l.Import}, {"truncate", l.Truncate}, {"connections", l.Connections}, {"queue", l.Queue}, {"history-age", int64(l.HistoryAge)},
 		{"history-size", l.HistorySize}, {"audit-age", int64(l.AuditAge)}, {"cache", l.Cache}, {"record-cache", l.RecordCache}, {"memtable", l.Memtable},
-		{"state-cache", l.StateCache}, {"state-size", l.StateSize}, {"disk-reserve", l.DiskReserve}, {"clock-offset", int64(l.ClockOffset)},
+		{"state-cache", l.StateCache}, {"search-cache", l.SearchCache}, {"state-size", l.StateSize}, {"disk-reserve", l.DiskReserve}, {"clock-offset", int64(l.ClockOffset)},
 		{"query.memory", l.Query.Memory}, {"query.time", int64(l.Query.Time)}, {"query.time-most", int64(l.Query.TimeMost)},
 		{"query.running", l.Query.Running}, {"query.waiting", l.Query.Waiting}, {"query.plans", l.Query.Plans}, {"query.slow", int64(l.Query.Slow)},
 		{"query.cursors", l.Query.Cursors}, {"query.cursor-memory", l.Query.CursorMemory}, {"query.cursor-time", int64(l.Query.CursorTime)},

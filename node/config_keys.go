@@ -154,6 +154,7 @@ func limitKeys() []ConfigKey {
 		durationKey("audit-age", "2160h", "How long entries of the [audit log](../operate/security.md#the-audit-log) are kept.", func(l *LimitsConfig) *time.Duration { return &l.AuditAge }),
 		sizeKey("cache", "256MiB", "Memory for caching what is on disk. Memtables take up to three quarters of it.", func(l *LimitsConfig) *int64 { return &l.Cache }),
 		sizeKey("state-cache", "64MiB", "Memory for caching the state of pipelines, subscriptions and incremental queries.", func(l *LimitsConfig) *int64 { return &l.StateCache }),
+		sizeKey("search-cache", "256MiB", "Memory for caching inverted and vector indexes.", func(l *LimitsConfig) *int64 { return &l.SearchCache }),
 		sizeKey("record-cache", "128MiB", "Memory for caching documents that were read by key or through an index.", func(l *LimitsConfig) *int64 { return &l.RecordCache }),
 		sizeKey("state-size", "10GiB", "Most state of one slice of a pipeline; beyond it, events that need new state are faults.", func(l *LimitsConfig) *int64 { return &l.StateSize }),
 		sizeKey("memtable", "64MiB", "Memory that collects writes before they go to sorted files.", func(l *LimitsConfig) *int64 { return &l.Memtable }),

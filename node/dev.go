@@ -15,6 +15,7 @@ import (
 
 	"github.com/selvedge-db/selvedge/access/issuer/devissuer"
 	"github.com/selvedge-db/selvedge/api"
+	"github.com/selvedge-db/selvedge/fabric/blockcache"
 	"github.com/selvedge-db/selvedge/fabric/state"
 	"github.com/selvedge-db/selvedge/internal/env"
 	"github.com/selvedge-db/selvedge/internal/env/disk"
@@ -138,6 +139,7 @@ func (d *Dev) share() error {
 	}
 	d.shared.cache = pebble.NewShared(devCacheBytes+memtables*int64(stores)*d.memtableBytes(), max(openFiles, devOpenFiles*stores))
 	d.shared.stateCache = state.NewCache(state.DefaultCacheBytes)
+	d.shared.searchCache = blockcache.New(blockcache.DefaultBytes)
 	d.shared.records = newRecordCache(devCacheBytes)
 	d.shared.functions = functionProcess(d.cfg.FunctionCommand, d.cfg.Data, e.Clock, d.cfg.Logger)
 	if d.shared.tls, err = devCertificates(d.cfg.Data, e.Clock); err != nil {

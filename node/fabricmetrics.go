@@ -23,13 +23,14 @@ type fabricCollector struct {
 }
 
 // fabricMetrics are the descriptions for one value of the label tenant.
-type fabricMetrics struct{ events, replication, lag *prometheus.Desc }
+type fabricMetrics struct{ events, replication, lag, searchBacklog *prometheus.Desc }
 
 func newFabricMetrics(labels prometheus.Labels) fabricMetrics {
 	return fabricMetrics{
-		events:      prometheus.NewDesc("selvedge_fabric_events_total", "What happened in a fabric since the start.", []string{"fabric", "event"}, labels),
-		replication: prometheus.NewDesc("selvedge_replication_events_total", "What replication of a fabric did since the start.", []string{"fabric", "event"}, labels),
-		lag:         prometheus.NewDesc("selvedge_replication_lag_seconds", "Age of the oldest own entry that a location has not made durable.", []string{"fabric", "to"}, labels),
+		events:        prometheus.NewDesc("selvedge_fabric_events_total", "What happened in a fabric since the start.", []string{"fabric", "event"}, labels),
+		replication:   prometheus.NewDesc("selvedge_replication_events_total", "What replication of a fabric did since the start.", []string{"fabric", "event"}, labels),
+		lag:           prometheus.NewDesc("selvedge_replication_lag_seconds", "Age of the oldest own entry that a location has not made durable.", []string{"fabric", "to"}, labels),
+		searchBacklog: prometheus.NewDesc("selvedge_search_pending_entries", "Changes that search indexes have not merged yet.", []string{"fabric"}, labels),
 	}
 }
 
@@ -77,8 +78,8 @@ func (c fabricCollector) labelsOf(tenant string) prometheus.Labels {
 
 // collect sends the commit and replication counters of the open fabric h, and the replication lag of each location that holds it.
 func (m fabricMetrics) collect(to chan<- prometheus.Metric, h *hosted) {
-	send := func(d *prometheus.Desc, kind prometheus.ValueType, v float64, label string) {
-		metric, err := prometheus.NewConstMetric(d, kind, v, h.reg.Name, label)
+	send := func(d *prometheus.Desc, kind prometheus.ValueType, v float64, labels ...string) {
+		metric, err := prometheus.NewConstMetric(d, kind, v, append([]string{h.reg.Name}, labels...)...)
 		if err != nil {
 			metric = prometheus.NewInvalidMetric(d, err)
 		}
@@ -92,6 +93,9 @@ func (m fabricMetrics) collect(to chan<- prometheus.Metric, h *hosted) {
 	for event, v := range map[string]uint64{"commits": s.Commits, "entries_applied": s.Entries, "documents_merged": s.Merged,
 		"conflicts": s.Conflicts, "folds": s.Folds, "purges": s.Purges, "expired": s.Expired, "stale": s.Stale, "unmarked": s.Unmarked} {
 		send(m.events, prometheus.CounterValue, float64(v), event)
+	}
+	if pending, err := h.fabric.SearchBacklog(); err == nil { // a failed store has alerts of its own
+		send(m.searchBacklog, prometheus.GaugeValue, float64(pending))
 	}
 	// The runner replicates the fabric's log. "repeats" are batches of entries that it received more than once.
 	r := h.runner().Status()

@@ -10,6 +10,7 @@ import (
 	"slices"
 
 	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/fabric/blockcache"
 	"github.com/selvedge-db/selvedge/fabric/layout"
 	"github.com/selvedge-db/selvedge/fabric/state"
 	"github.com/selvedge-db/selvedge/internal/env"
@@ -68,7 +69,7 @@ func (r Restorer) OpenIsolated(ctx context.Context, tenant, database string) (_ 
 	e, listener := env.Real(), newPipeListener()
 	e.Net = noNetwork{}
 	n, err := start(ctx, cfg, shared{env: e, fs: disk.Real(), listener: listener, open: true, isolatedTenant: tenant, notables: newNotables(e.Clock),
-		plans: replication.NewPlans(plan.Default()), stateCache: state.NewCache(cfg.Limits.StateCache),
+		plans: replication.NewPlans(plan.Default()), stateCache: state.NewCache(cfg.Limits.StateCache), searchCache: blockcache.New(cfg.Limits.SearchCache),
 		pages: func() (map[string]http.Handler, error) { return map[string]http.Handler{}, nil }})
 	if err != nil {
 		return nil, err

@@ -31,6 +31,7 @@ import (
 	"github.com/selvedge-db/selvedge/compute/matview"
 	"github.com/selvedge-db/selvedge/compute/sandbox"
 	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/fabric/blockcache"
 	"github.com/selvedge-db/selvedge/fabric/spanning"
 	"github.com/selvedge-db/selvedge/fabric/state"
 	"github.com/selvedge-db/selvedge/internal/env"
@@ -59,30 +60,31 @@ func (f fabricName) region(name string) fabricName {
 
 // shared is what the locations of one process share. In a process with one location it holds only that one's.
 type shared struct {
-	env        env.Env
-	fs         disk.FS
-	cache      *pebble.Shared
-	stateCache *state.Cache
-	records    *recordcache.Cache
-	links      *mesh.Links    // emulated, nil in serve
-	exchange   *mesh.Exchange // of very many locations, else nil
-	plans      *replication.Plans
-	ping       time.Duration            // between two pings of a stream, 0 for the usual time
-	decoded    *replication.DecodeCache // nil unless very many locations share the process
-	load       *replication.ProcessLoad // likewise
-	tailBytes  int                      // of the changelog in memory, for each fabric; zero for the default
-	recentKeys int                      // that the sequencer of each fabric remembers; zero for the default
-	memtables  int                      // that a store holds at most; zero for the default
-	compares   time.Duration            // least mean time between comparisons with a directory that changes
-	pages      func() (map[string]http.Handler, error)
-	authority  *mesh.KeyAuthority
-	addresses  func(location string) string // of the mesh, when the process knows them; nil in serve
-	tls        *certificates                // of the development certificate authority, nil in serve
-	open       bool                         // requests without credentials are root's
-	node       func(name string) *Node      // finds a location of this process, nil in serve
-	nodes      func() []*Node
-	listener   net.Listener // for clients, when it was taken before the start
-	starting   func(*Node)  // called when the location's mesh address is known; may be nil
+	env         env.Env
+	fs          disk.FS
+	cache       *pebble.Shared
+	stateCache  *state.Cache
+	searchCache *blockcache.Cache
+	records     *recordcache.Cache
+	links       *mesh.Links    // emulated, nil in serve
+	exchange    *mesh.Exchange // of very many locations, else nil
+	plans       *replication.Plans
+	ping        time.Duration            // between two pings of a stream, 0 for the usual time
+	decoded     *replication.DecodeCache // nil unless very many locations share the process
+	load        *replication.ProcessLoad // likewise
+	tailBytes   int                      // of the changelog in memory, for each fabric; zero for the default
+	recentKeys  int                      // that the sequencer of each fabric remembers; zero for the default
+	memtables   int                      // that a store holds at most; zero for the default
+	compares    time.Duration            // least mean time between comparisons with a directory that changes
+	pages       func() (map[string]http.Handler, error)
+	authority   *mesh.KeyAuthority
+	addresses   func(location string) string // of the mesh, when the process knows them; nil in serve
+	tls         *certificates                // of the development certificate authority, nil in serve
+	open        bool                         // requests without credentials are root's
+	node        func(name string) *Node      // finds a location of this process, nil in serve
+	nodes       func() []*Node
+	listener    net.Listener // for clients, when it was taken before the start
+	starting    func(*Node)  // called when the location's mesh address is known; may be nil
 	// auditBacklog outlasts the roles of a machine. It is nil in a location of one machine.
 	auditBacklog *audit.Backlog
 	// generatePassword gives a new root user a random password. Only a dev planet sets it, because nothing else shows that password.
@@ -191,6 +193,7 @@ func startOn(ctx context.Context, cfg Config, e env.Env, fs disk.FS) (*Node, err
 	}
 	s := shared{env: e, fs: fs, notables: newNotables(e.Clock), plans: replication.NewPlans(plan.Default()), pages: pages}
 	s.cache, s.stateCache = pebble.NewShared(cfg.Limits.Cache, openFiles), state.NewCache(cfg.Limits.StateCache)
+	s.searchCache = blockcache.New(cfg.Limits.SearchCache)
 	s.records = newRecordCache(cfg.Limits.RecordCache)
 	s.functions = functionProcess(cfg.FunctionCommand, cfg.Data, e.Clock, cfg.Logger)
 	return startServing(ctx, cfg, s, func() {

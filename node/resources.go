@@ -39,6 +39,7 @@ func (l *LimitsConfig) fitInto(r Resources, folder string) {
 	if memory := cmp.Or(r.Memory, r.Container); memory > 0 {
 		l.Cache = min(l.Cache, memory/4)
 		l.StateCache = min(l.StateCache, memory/16)
+		l.SearchCache = min(l.SearchCache, memory/8)
 		l.RecordCache = min(l.RecordCache, memory/32)
 		l.Memtable = min(l.Memtable, max(memory/16, minMemtableBytes))
 	}

@@ -83,6 +83,8 @@ func TooMany(x *schema.Index, doc value.Value, size int) bool {
 // is left out of the entries.
 func Entries(x *schema.Index, doc value.Value, key string) [][]byte {
 	switch x.Type {
+	case schema.Inverted, schema.Vector: // see package searchindex
+		return nil
 	case schema.Edge:
 		return adjacency(doc, key)
 	case schema.Geo:

@@ -9,9 +9,11 @@ import (
 // burstRounds is how many consecutive rounds of compaction may leave a backlog before writers are throttled.
 const burstRounds = 16
 
-// Throttle is the back-pressure of time series: a token bucket for each collection whose compaction is behind. Each round of
+// Throttle is the back-pressure of time series and search indexes: a token bucket for each collection whose compaction is behind. Each round of
 // compaction refills it with fewer points than it has merged, so the backlog shrinks. The zero value is ready, and safe for concurrent use.
 type Throttle struct {
+	NoBurst bool // the first round that leaves a backlog throttles
+
 	mu       sync.Mutex
 	buckets  map[uint32]bucket // by the number of the collection
 	refilled chan struct{}     // closed by the next round; nil while no writer waits
@@ -27,7 +29,7 @@ func (t *Throttle) Take(collection uint32, points int) <-chan struct{} {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	b := t.buckets[collection]
-	if b.rounds < burstRounds {
+	if b.rounds == 0 || b.rounds < burstRounds && !t.NoBurst {
 		return nil
 	}
 	if b.tokens > 0 {

@@ -148,7 +148,7 @@ func userCollections(t *btreemap.BTreeMap[uint32, *Collection]) []*Collection {
 // needsUpkeep decides what WithUpkeep lists.
 func (c *Collection) needsUpkeep() bool {
 	return c.Series != nil || c.Expiring() || !c.Promises.Empty() || len(c.PendingEscrow) > 0 ||
-		slices.ContainsFunc(c.Indexes, func(x Index) bool { return !x.Ready })
+		slices.ContainsFunc(c.Indexes, func(x Index) bool { return !x.Ready || x.IsSearch() })
 }
 
 // Referring lists the live collections that declare a foreign key to a name, in order of number.

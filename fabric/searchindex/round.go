@@ -29,7 +29,9 @@ type Round struct {
 }
 
 // Set implements the writers of inverted and vectors.
-func (r *Round) Set(key, value []byte) { r.Puts = append(r.Puts, sequencer.Put{Key: key, Value: value}) }
+func (r *Round) Set(key, value []byte) {
+	r.Puts = append(r.Puts, sequencer.Put{Key: key, Value: value})
+}
 
 // Delete implements the writers of inverted and vectors.
 func (r *Round) Delete(key []byte) { r.Deletes = append(r.Deletes, sequencer.Put{Key: key}) }

@@ -22,6 +22,7 @@ package sequencer
 
 import (
 	"cmp"
+	"encoding/binary"
 	"errors"
 	"slices"
 
@@ -41,6 +42,7 @@ type Put struct {
 	Stamps     []int  // places in Value that take the commit's stamp
 	KeyStamp   int    // place in Key that takes it, 0 for none
 	Guard      uint64 // hash of the key when others' reads must notice the write, else 0
+	Serial     bool   // the last 8 bytes of Key take a number that ascends in the order of commits
 }
 
 // Count is a change of a collection's number of documents.
@@ -134,6 +136,7 @@ type Machine struct {
 
 	deletions *Deletions // nil unless they are tracked
 	folds     foldAdditions
+	serial    uint64 // the last one given to a Put
 }
 
 // State is what a machine starts from.
@@ -367,6 +370,12 @@ func (m *Machine) raise(stamp clock.Stamp) {
 	m.vector = m.vector.With(stamp.Origin, stamp.Time)
 }
 
+// Serial returns the last number that a Put with Serial has taken.
+func (m *Machine) Serial() uint64 { return m.serial }
+
+// RaiseSerial makes later serials higher than one.
+func (m *Machine) RaiseSerial(serial uint64) { m.serial = max(m.serial, serial) }
+
 // add puts the effects into the batch.
 func (m *Machine) add(p *Prepared, stamp clock.Stamp) {
 	// Deletes first: within one commit a value may go from one document to another.
@@ -384,6 +393,10 @@ func (m *Machine) add(p *Prepared, stamp clock.Stamp) {
 		}
 		if put.KeyStamp > 0 {
 			codec.PatchStamp(put.Key, put.KeyStamp, stamp)
+		}
+		if put.Serial {
+			m.serial++
+			binary.BigEndian.PutUint64(put.Key[len(put.Key)-8:], m.serial)
 		}
 		m.Set(put.Key, put.Value)
 		if put.Guard != 0 {
