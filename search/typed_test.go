@@ -1,0 +1,80 @@
+package search
+
+import (
+	"fmt"
+	"html"
+	"strings"
+	"testing"
+	"unicode/utf8"
+)
+
+const shopIndex = `{"analyzer":"text","fields":[{"name":"name","boost":3},{"name":"about","analyzer":"stop"}]}`
+
+func TestTypedFindsWhatPeopleMean(t *testing.T) {
+	t.Parallel()
+	x := succeed(indexOf(shopIndex))
+	d := extractAll(x, `{"name":["Joe's Café Pizza 2024","東京都","大学","กินข้าว"],"about":"The mozzarella ovens"}`)
+	for input, want := range map[string]bool{
+		"cafe": true, "pizza,": true, "piza": true, "ipzza": true, "cafe pi": true, `"joes" -(pizza) 🍕`: true, "joe pizza": true, "JOE’S": true,
+		"mozarela pizza": true, "the oven": true, "pizza,oven": true, "京都": true, "pizza東京": true, "นข": true,
+		"pi cafe": false, "pizza sushi": false, "2025": false, "": false, "%*": false, "東都": false, "都大": false, "\xff": false,
+	} {
+		if got := d.weigh(x.Typed(input)) > 0; got != want {
+			t.Errorf("%q: got %t", input, got)
+		}
+	}
+	if x.CheckTyped() != nil || succeed(indexOf(`{"analyzer":"text","includeAllFields":true}`)).CheckTyped() == nil {
+		t.Error("CheckTyped must refuse exactly the index without named text fields")
+	}
+}
+
+func TestTypedPrefersCloserMatches(t *testing.T) {
+	t.Parallel()
+	x := succeed(indexOf(shopIndex))
+	for input, names := range map[string][]string{
+		"pizza":    {"Pepperoni pizza 30 cm", "Pizza cutter", "Pizzaiolo", "Piazza"},
+		"piza":     {"Pizza with ham", "Cutter for pizza"},
+		"red wine": {"Dry red wine", "Red dry wine"},
+	} {
+		weigh := func(name string) float64 { return extractAll(x, `{"name":"`+name+`"}`).weigh(x.Typed(input)) }
+		for i, name := range names[1:] {
+			if weigh(name) == 0 || weigh(name) >= weigh(names[i]) {
+				t.Errorf("%s: want %s, after %s", input, name, names[i])
+			}
+		}
+	}
+}
+
+func TestHighlight(t *testing.T) {
+	t.Parallel()
+	for _, c := range []struct{ text, input, options, want string }{
+		{"<b>Pizza</b> & Café", "piza caf", `null`, "&lt;b&gt;<mark>Pizza</mark>&lt;/b&gt; &amp; <mark>Café</mark>"},
+		{"Joe's <", "joe", `{"before":"[","after":"]","escape":false}`, "[Joe's] <"},
+		{"red wine, red", "red wine", `null`, "<mark>red wine</mark>, <mark>red</mark>"},
+		{"東京と京都", "京都", `null`, "東京と<mark>京都</mark>"},
+		{"Runs, runway", "running", `{"analyzer":"text_en"}`, "<mark>Runs</mark>, runway"},
+		{"one two three four five six seven eight nine", "five", `{"length":20}`, "…four <mark>five</mark> six seven…"},
+		{"one two three", "", `{"length":9}`, "one two…"},
+	} {
+		if got := succeed(NewHighlighter(c.input, literal(c.options), testAnalyzers)).Highlight(c.text); got != c.want {
+			t.Errorf("%+v: got %s", c, got)
+		}
+	}
+}
+
+func FuzzTypedInput(f *testing.F) {
+	f.Add("Joe's <café> 東京 3.5", "joe 京", uint8(7))
+	f.Add(strings.Repeat("é", 300), "\xff'", uint8(0))
+	x := succeed(indexOf(shopIndex))
+	f.Fuzz(func(t *testing.T, s, input string, length uint8) {
+		x.Typed(input)
+		s = strings.ToValidUTF8(s, "")
+		for _, analyzer := range []string{"", "grams", "text_en"} {
+			options := literal(fmt.Sprintf(`{"analyzer":%q,"length":%d,"before":"","after":""}`, analyzer, length))
+			got := html.UnescapeString(succeed(NewHighlighter(input, options, testAnalyzers)).Highlight(s))
+			if !utf8.ValidString(got) || !strings.Contains(s, strings.Trim(got, "…")) || length == 0 && got != s {
+				t.Fatalf("with %s the text became %q", options, got)
+			}
+		}
+	})
+}
