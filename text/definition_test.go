@@ -1,6 +1,7 @@
 package text
 
 import (
+	"os"
 	"slices"
 	"strings"
 	"testing"
@@ -66,6 +67,26 @@ func TestAnalyzersMakeTheirTerms(t *testing.T) {
 		}
 		if got := strings.Join(termsOf(a.Analyze(c.text)), "|"); got != c.want {
 			t.Errorf("%s of %q: got %s, want %s", c.analyzer, c.text, got, c.want)
+		}
+	}
+}
+
+func TestExamplesOfTheReference(t *testing.T) {
+	t.Parallel()
+	page, err := os.ReadFile("../docs/reference/analyzers.md")
+	if err != nil {
+		t.Fatal(err)
+	}
+	_, table, _ := strings.Cut(string(page), "## Examples\n\n")
+	table, _, _ = strings.Cut(table, "\n\n")
+	for _, row := range strings.Split(table, "\n")[2:] {
+		cells := strings.Split(strings.Trim(row, "| "), " | ")
+		a, err := analyzerOf(strings.Trim(cells[0], "`"))
+		if err != nil {
+			t.Fatal(err)
+		}
+		if got := "`" + strings.Join(termsOf(a.Analyze(cells[1])), "` `") + "`"; got != cells[2] {
+			t.Errorf("%s: got %s", row, got)
 		}
 	}
 }

@@ -170,9 +170,13 @@ func lowerInPlace(word []byte) bool {
 // splitDelimited splits like one record of RFC 4180. An empty delimiter splits into characters.
 func (t *Tokenizer) splitDelimited(s string) {
 	delimiter := t.analyzer.delimiter
+	quoting := delimiter != "" && !strings.Contains(delimiter, `"`)
 	for at := 0; t.visit != nil; at = t.end + len(delimiter) {
 		rest := s[at:]
-		field, length := quotedField(rest)
+		field, length := "", 0
+		if quoting {
+			field, length = quotedField(rest)
+		}
 		if length == 0 || length < len(rest) && !strings.HasPrefix(rest[length:], delimiter) {
 			if field, _, _ = strings.Cut(rest, delimiter); delimiter == "" {
 				field = firstRunes(rest, 1)
