@@ -60,6 +60,8 @@ type CollectionInfo struct {
 	// PerRegion says that each region computes a materialized query over its own documents.
 	PerRegion bool
 	ReadOnly  bool
+	// SearchEnabled says that the collection has the view of searchcatalog.Catalog.SetSearch.
+	SearchEnabled bool
 }
 
 const (
@@ -361,7 +363,10 @@ func (s *Service) DropCollection(ctx context.Context, c *Call, name string) (Col
 	if err := checkNoReaders(c.Fabric, name); err != nil {
 		return info, err
 	}
-	return info, s.after(c, c.Fabric.SchemaUpdate(ctx, fabric.DropCollection(name)))
+	if err = c.Fabric.SchemaUpdate(ctx, fabric.DropCollection(name)); err == nil {
+		_ = SearchCatalog(s, c).Unlink(ctx, name) // readers skip a link that remains, and commitCreation removes it
+	}
+	return info, s.after(c, err)
 }
 
 // Truncate removes all documents of a collection in one entry.

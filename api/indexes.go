@@ -4,10 +4,13 @@ import (
 	"context"
 	"slices"
 
+	"github.com/selvedge-db/selvedge/api/searchcatalog"
 	"github.com/selvedge-db/selvedge/compute/matview"
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/fabric/schema"
 	"github.com/selvedge-db/selvedge/rows"
+	"github.com/selvedge-db/selvedge/search"
+	"github.com/selvedge-db/selvedge/value"
 )
 
 // IndexRequest is what an index is made of. ExpireAfter is in seconds, MinLength in code points.
@@ -18,6 +21,8 @@ type IndexRequest struct {
 	ExpireAfter                 int64 // ttl
 	GeoJSON                     bool  // geo
 	MinLength                   int64 // fulltext; 0 for 2
+	// Options define an inverted or vector index, including its fields; see searchcatalog.ParseIndex.
+	Options value.Value
 }
 
 // IndexInfo describes an index. ID is "collection/number".
@@ -38,7 +43,7 @@ func indexesOf(c *fabric.Collection) []IndexInfo {
 	out := make([]IndexInfo, 0, len(c.Indexes)+1)
 	out = append(out, IndexInfo{ID: c.Name + "/0", IndexRequest: IndexRequest{Name: "primary", Type: "primary", Fields: []string{"_key"}, Unique: true}})
 	for i := range c.Indexes {
-		if c.Indexes[i].Type == schema.Tokens {
+		if c.Indexes[i].Type == schema.Tokens || searchcatalog.IsLink(c.Indexes[i].Name) {
 			continue
 		}
 		x := indexInfo(c.Name, &c.Indexes[i])
@@ -49,8 +54,14 @@ func indexesOf(c *fabric.Collection) []IndexInfo {
 }
 
 func indexInfo(collection string, x *fabric.Index) IndexInfo {
+	var options value.Value
+	if x.Inverted != nil {
+		options = x.Inverted.Properties()
+	} else if x.Vector != nil {
+		options = x.Vector.Properties()
+	}
 	return IndexInfo{ID: collection + "/" + x.ID, Cells: x.Cells(), Building: !x.Ready, IndexRequest: IndexRequest{Name: x.Name, Type: x.Type, Fields: x.Fields,
-		Unique: x.Unique, Sparse: x.Sparse, Deduplicate: x.Deduplicate, ExpireAfter: x.ExpireAfter, GeoJSON: x.GeoJSON, MinLength: x.MinLength}}
+		Unique: x.Unique, Sparse: x.Sparse, Deduplicate: x.Deduplicate, ExpireAfter: x.ExpireAfter, GeoJSON: x.GeoJSON, MinLength: x.MinLength, Options: options}}
 }
 
 // Indexes lists the indexes of a collection.
@@ -108,7 +119,7 @@ func progress(c *Call, collection, name string, documents int64) float64 {
 // orderedIndex finds an index that can be used and that orders values.
 func orderedIndex(of *rows.Collection, name string) *rows.Index {
 	for _, x := range of.Indexes {
-		if x.Name == name && x.Type != rows.Geo && x.Type != rows.Fulltext {
+		if x.Name == name && x.Type != rows.Geo && x.Type != rows.Fulltext && x.Inverted == nil && x.Vector == nil {
 			return x
 		}
 	}
@@ -147,20 +158,35 @@ func (s *Service) CreateIndex(ctx context.Context, c *Call, collection string, r
 	if err != nil {
 		return IndexInfo{}, err
 	}
-	if err := checkIndex(&info, &r); err != nil {
+	spec := fabric.IndexSpec{Name: r.Name, Type: r.Type, Fields: r.Fields, Unique: r.Unique,
+		Sparse: r.Sparse, Deduplicate: r.Deduplicate, ExpireAfter: r.ExpireAfter, GeoJSON: r.GeoJSON, MinLength: r.MinLength}
+	if spec.IsSearch() {
+		spec, err = r.searchSpec(SearchCatalog(s, c).Resolver(ctx))
+	} else {
+		err = checkIndex(&info, &r)
+	}
+	if err != nil {
 		return IndexInfo{}, err
 	}
-	x, isNew, err := matview.CreateIndex(fenceCopy(ctx, c), c.Fabric, collection, fabric.IndexSpec{Name: r.Name, Type: r.Type, Fields: r.Fields, Unique: r.Unique,
-		Sparse: r.Sparse, Deduplicate: r.Deduplicate, ExpireAfter: r.ExpireAfter, GeoJSON: r.GeoJSON, MinLength: r.MinLength})
-	if err := s.after(c, err); err != nil {
+	out, err := buildIndex(ctx, s, c, collection, spec)
+	if err != nil {
 		return IndexInfo{}, err
 	}
-	out := indexInfo(collection, &x)
-	out.IsNew = isNew
-	s.Declarations.awaitIndex(ctx, c, collection, &out)
 	one := []IndexInfo{out}
 	err = s.estimate(ctx, c, collection, one)
 	return one[0], err
+}
+
+// searchSpec checks the request for an inverted or vector index.
+func (r *IndexRequest) searchSpec(analyzers search.Analyzers) (fabric.IndexSpec, error) {
+	if r.Unique {
+		return fabric.IndexSpec{}, Fail(BadParameter, "an inverted or vector index cannot be unique")
+	}
+	spec, err := searchcatalog.ParseIndex(r.Type, r.Options, analyzers)
+	if spec.Name = r.Name; err == nil && r.Name != "" {
+		err = checkName("index", r.Name, false)
+	}
+	return spec, err
 }
 
 // checkIndex refuses what is not built and what cannot be.
@@ -168,9 +194,9 @@ func checkIndex(c *CollectionInfo, r *IndexRequest) error {
 	most := map[string]int{"persistent": 32, "hash": 32, "skiplist": 32, "ttl": 32, "geo": 2, "fulltext": 1}[r.Type]
 	switch {
 	case r.Type == "":
-		return Fail(BadParameter, "type is missing: want persistent, hash, skiplist, ttl, geo or fulltext")
+		return Fail(BadParameter, "type is missing: want persistent, hash, skiplist, ttl, geo, fulltext, inverted or vector")
 	case most == 0:
-		return Fail(BadParameter, "type %s: want persistent, hash, skiplist, ttl, geo or fulltext", quote(r.Type))
+		return Fail(BadParameter, "type %s: want persistent, hash, skiplist, ttl, geo, fulltext, inverted or vector", quote(r.Type))
 	case len(r.Fields) > most && most < 32:
 		return Fail(BadParameter, "a %s index has at most %d fields, this one has %d", r.Type, most, len(r.Fields))
 	}
@@ -225,13 +251,21 @@ func (s *Service) DropIndex(ctx context.Context, c *Call, collection, name strin
 	if x.Type == "primary" || x.Type == "edge" {
 		return x, Fail(Forbidden, "the %s index cannot be removed", x.Type)
 	}
+	drop := func() error { return dropIndex(ctx, c, collection, x.Name) }
+	if x.Type == schema.Inverted {
+		return x, s.after(c, SearchCatalog(s, c).UnlessAliased(ctx, collection, x.Name, drop))
+	}
+	return x, s.after(c, drop())
+}
+
+func dropIndex(ctx context.Context, c *Call, collection, name string) error {
 	if in, ok := c.Fabric.Collection(collection); ok && in.Derived {
-		if err := matview.DropIndex(ctx, c.Fabric, collection, x.Name); err != nil {
-			return x, AsError(err)
+		if err := matview.DropIndex(ctx, c.Fabric, collection, name); err != nil {
+			return err
 		}
 	}
-	if _, err := c.Fabric.DropIndex(fenceCopy(ctx, c), collection, x.Name); err != nil && fabric.CodeOf(err) != fabric.IndexNotFound {
-		return x, AsError(err)
+	if _, err := c.Fabric.DropIndex(fenceCopy(ctx, c), collection, name); fabric.CodeOf(err) != fabric.IndexNotFound {
+		return err
 	}
-	return x, s.after(c, nil)
+	return nil
 }

@@ -63,6 +63,9 @@ func createView(ctx context.Context, s *Service, c *Call, r *CollectionRequest) 
 	if _, exists := c.Fabric.Collection(r.Name); exists || matview.Definitions(c.Fabric)[r.Name].Query != "" { // the collection is created after the definition
 		return CollectionInfo{}, Fail(CollectionExists, "%s", quote(r.Name))
 	}
+	if err := SearchCatalog(s, c).PrepareCollection(ctx, r.Name); err != nil {
+		return CollectionInfo{}, AsError(err)
+	}
 	if len(matview.Definitions(c.Fabric)) >= maxMaterialized {
 		return CollectionInfo{}, Fail(ResourceLimit, "a fabric has at most %d materialized queries: drop one first", maxMaterialized)
 	}

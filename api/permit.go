@@ -98,11 +98,14 @@ func (c *Call) exists(collection string) bool {
 // documents are hidden, and field names if some fields are hidden or the caller cannot read.
 func (c *Call) describeCollection(coll *fabric.Collection) CollectionInfo {
 	if c.Rights == nil {
-		return infoOf(coll)
+		info := infoOf(coll)
+		info.SearchEnabled = searchEnabled(c.Fabric, coll)
+		return info
 	}
 	visible := *coll // its Promises are its declared constraints
 	visible.Promises.Reference = slices.DeleteFunc(slices.Clone(coll.Promises.Reference), func(r schema.Reference) bool { return !c.exists(r.Collection) })
 	info := infoOf(&visible)
+	info.SearchEnabled = searchEnabled(c.Fabric, coll)
 	if coll.Derived && !canReadViewSources(c, info.Materialized) { // a materialized query over data that the caller may not read
 		info.Materialized = redactedViewText
 	}

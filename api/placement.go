@@ -57,6 +57,9 @@ func place(ctx context.Context, spec *fabric.CollectionSpec, p *region.Placement
 // commitCreation creates a collection or stream. A placed one first reserves its name at all locations; see fabric.NameReservation.
 func commitCreation(ctx context.Context, s *Service, c *Call, spec fabric.CollectionSpec, declared map[string]value.Value) error {
 	f := c.Fabric
+	if err := SearchCatalog(s, c).PrepareCollection(ctx, spec.Name); err != nil {
+		return err
+	}
 	if target, _, staged := policy.StagedTarget(spec.Name); staged {
 		return fabric.Staging{Fabric: f, Target: target}.Create(ctx, spec, declared)
 	}

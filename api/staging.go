@@ -38,7 +38,8 @@ func PublishStaged(ctx context.Context, s *Service, c *Call, name, to string, re
 	if target, _, _ := policy.StagedTarget(name); to != target {
 		return CollectionInfo{}, Fail(RenameRefused, "%s can only become %s", quote(name), quote(target))
 	}
-	err := checkNoReaders(c.Fabric, name)
+	catalog := SearchCatalog(s, c)
+	err := cmp.Or(checkNoReaders(c.Fabric, name), catalog.PrepareCollection(ctx, to))
 	if _, exists := c.Fabric.Collection(to); exists && replace {
 		if !c.Rights.AllowsOperation("dropCollection") {
 			return CollectionInfo{}, Fail(Forbidden, "a role of the caller denies the operation dropCollection, which replacing %s needs", quote(to))
@@ -46,7 +47,8 @@ func PublishStaged(ctx context.Context, s *Service, c *Call, name, to string, re
 		err = cmp.Or(err, checkNoReaders(c.Fabric, to))
 	}
 	if err == nil {
-		err = s.after(c, fabric.Staging{Fabric: c.Fabric, Target: to}.Publish(ctx, name, replace))
+		publish := func() error { return fabric.Staging{Fabric: c.Fabric, Target: to}.Publish(ctx, name, replace) }
+		err = s.after(c, catalog.WithLinksCopied(ctx, to, name, publish))
 	}
 	if err != nil {
 		return CollectionInfo{}, err

@@ -207,7 +207,7 @@ func (c *Client) Count(ctx context.Context, name string) (int64, error) {
 }
 
 // Index describes an index, one to be made or one that is there. Type is
-// persistent, hash, skiplist or ttl.
+// persistent, hash, skiplist, ttl, geo, fulltext, inverted or vector.
 type Index struct {
 	ID          string   `json:"id,omitempty"`
 	Name        string   `json:"name,omitempty"`
@@ -227,6 +227,11 @@ type Index struct {
 	// Progress is how many of them are in it, in percent.
 	Building bool    `json:"isBuilding,omitempty"`
 	Progress float64 `json:"progress,omitempty"`
+	// Analyzer belongs to inverted indexes, Params (metric and dimension) to vector ones.
+	Analyzer string         `json:"analyzer,omitempty"`
+	Params   map[string]any `json:"params,omitempty"`
+	// Options has the other members of an inverted index, such as includeAllFields. In a reply it is the full definition.
+	Options map[string]any `json:"options,omitempty"`
 }
 
 // MarshalJSON leaves expireAfter out where it does not belong.

@@ -191,11 +191,17 @@ const (
 
 // The codes of graphs. An orphan is a vertex collection that is in no edge definition.
 const (
-	GraphEdge                 Code = "graph-edge"
-	GraphCollectionReused     Code = "graph-collection-reused"
-	GraphCollectionDiffers    Code = "graph-collection-differs"
-	GraphNameMissing          Code = "graph-name-missing"
-	GraphDefinition           Code = "graph-definition"
+	GraphEdge              Code = "graph-edge"
+	GraphCollectionReused  Code = "graph-collection-reused"
+	GraphCollectionDiffers Code = "graph-collection-differs"
+	GraphNameMissing       Code = "graph-name-missing"
+	GraphDefinition        Code = "graph-definition"
+	ViewNotFound           Code = "view-not-found"
+	ViewExists             Code = "view-exists"
+	AnalyzerNotFound       Code = "analyzer-not-found"
+	AnalyzerExists         Code = "analyzer-exists"
+	SearchDefinitionInUse  Code = "search-definition-in-use"
+
 	GraphNotFound             Code = "graph-not-found"
 	GraphExists               Code = "graph-exists"
 	GraphVertexCollection     Code = "graph-vertex-collection-not-found"
@@ -399,6 +405,11 @@ func graphRows() []Row {
 		{GraphCollectionDiffers, 400, 1921, "edge collection defined differently in another graph", "Use the definition that the other graph has, or another edge collection.", 0},
 		{GraphNameMissing, 400, 1922, "the graph's name is missing or bad", "Give the graph a name that follows the rules for collection names.", 0},
 		{GraphDefinition, 400, 1923, "malformed edge definition", "Send {collection, from: [...], to: [...]} with at least one collection in each list.", 0},
+		{ViewNotFound, 404, 1203, "collection or view not found", "Check the name; GET /view lists the views whose collections you may read.", 0},
+		{ViewExists, 409, 1207, "duplicate name", "Views and collections share their names. Choose another one, or change the view with PUT /view/NAME/properties.", 0},
+		{AnalyzerNotFound, 404, 1202, "analyzer not found", "Check the name; GET /analyzer lists the analyzers, and POST /analyzer creates one.", 0},
+		{AnalyzerExists, 409, 1207, "duplicate name", "An analyzer cannot be changed. Choose another name.", 0},
+		{SearchDefinitionInUse, 409, 30210, "the index or analyzer is in use", "First change or drop the view or index that uses it. An analyzer can also be dropped with `force=true`.", 0},
 		{GraphNotFound, 404, 1924, "graph not found", "Check the name; GET /graph lists the graphs.", 0},
 		{GraphExists, 409, 1925, "graph already exists", "Choose another name, or use the graph that exists.", 0},
 		{GraphVertexCollection, 404, 1926, "not a vertex collection of the graph", "Add the collection to the graph, or use one that GET /graph/NAME/vertex lists.", 0},

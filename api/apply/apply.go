@@ -37,7 +37,8 @@ type Application struct {
 
 // readOperations reveal the same objects as a diff or pull, so a role that denies one of them also denies the operations of this package.
 var readOperations = []string{"listCollections", "getCollectionProperties", "listIndexes", "listGraphs", "listStreams", "listSubscriptions", "listRoles", "showRole",
-	"listWorkers", "getWorker", "listDeployments", "getDeployment", "listPipelines", "getPipeline", "listSecrets", "listIssuers", "getSubjectLimits", "getSite", "listRegions"}
+	"listWorkers", "getWorker", "listDeployments", "getDeployment", "listPipelines", "getPipeline", "listSecrets", "listIssuers", "getSubjectLimits", "getSite", "listRegions",
+	"listViews", "getViewProperties", "listAnalyzers", "getAnalyzer"}
 
 // Of returns the application for a request that is authorised to administer its fabric.
 func Of(s *api.Service, r *api.Request) (*Application, error) {
@@ -121,6 +122,11 @@ func (a *Application) prepare(ctx context.Context, r Request) (*plan, error) {
 			return nil, api.AsError(err)
 		}
 	}
+	if f := a.live.call.Fabric; p.want.usesSearch() && feature.Lacks(f.FeatureLevel(), feature.Search) {
+		if err := f.Require(ctx, feature.Search); err != nil {
+			return nil, api.AsError(err)
+		}
+	}
 	return p, p.checkByDryRun(ctx)
 }
 
@@ -134,7 +140,7 @@ func (a *Application) compare(ctx context.Context, r Request) (*plan, error) {
 	if len(problems) > 0 {
 		return &plan{problems: problems}, nil
 	}
-	want, problems := normalize(a.live.call, declared)
+	want, problems := normalize(a.live.call, declared, a.live.searchCatalog().Resolver(ctx))
 	if len(problems) > 0 {
 		return &plan{problems: problems}, nil
 	}

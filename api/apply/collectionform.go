@@ -10,9 +10,11 @@ import (
 
 	"github.com/selvedge-db/selvedge/api"
 	"github.com/selvedge-db/selvedge/api/definition"
+	"github.com/selvedge-db/selvedge/api/searchcatalog"
 	"github.com/selvedge-db/selvedge/crdt"
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/fabric/schema"
+	"github.com/selvedge-db/selvedge/search"
 	"github.com/selvedge-db/selvedge/value"
 )
 
@@ -41,7 +43,7 @@ func collectionOf(coll *fabric.Collection) (definition.Collection, error) {
 	}
 	var specs []fabric.IndexSpec
 	for _, x := range coll.Indexes {
-		if x.Type != schema.Edge && x.Type != schema.Tokens && !x.Reference && x.Name != schema.UniqueName(x.Fields) {
+		if x.Type != schema.Edge && x.Type != schema.Tokens && !x.Reference && !searchcatalog.IsLink(x.Name) && x.Name != schema.UniqueName(x.Fields) {
 			specs = append(specs, x.IndexSpec)
 		}
 	}
@@ -52,7 +54,7 @@ func collectionOf(coll *fabric.Collection) (definition.Collection, error) {
 	return out, err
 }
 
-func normalizeCollection(_ string, c definition.Collection) (definition.Collection, error) {
+func normalizeCollection(c definition.Collection, analyzers search.Analyzers) (definition.Collection, error) {
 	if !c.TimeSeries.IsNull() || c.Type == definition.TimeSeries {
 		declared, err := fabric.ParseSeries(c.TimeSeries)
 		if err != nil {
@@ -83,7 +85,8 @@ func normalizeCollection(_ string, c definition.Collection) (definition.Collecti
 		c.Consistency = omitDefault(c.Consistency, "strong")
 	}
 	c.CRDT, err = normalizeCRDT(c.CRDT)
-	return c, cmp.Or(err, normalizeIndexes(c.Indexes), checkPlacement(c.Placement))
+	err = cmp.Or(err, normalizeIndexes(c.Indexes, analyzers), expandShorthand(&c, analyzers), checkPlacement(c.Placement))
+	return c, err
 }
 
 func normalizeCRDT(declared map[string]value.Value) (map[string]value.Value, error) {

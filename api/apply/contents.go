@@ -25,6 +25,8 @@ const (
 	kindCollection   = "collection"
 	kindIndex        = "index"
 	kindGraph        = "graph"
+	kindView         = "view"
+	kindAnalyzer     = "analyzer"
 	kindStream       = "stream"
 	kindSubscription = "subscription"
 	kindRole         = "role"
@@ -68,6 +70,7 @@ func (c *contents) objects() map[definition.Object]bool {
 	out := map[definition.Object]bool{}
 	for kind, list := range map[string][]string{kindRegion: sortedKeys(c.Regions), kindCollection: sortedKeys(c.Collections), kindGraph: sortedKeys(c.Graphs), kindStream: sortedKeys(c.Streams),
 		kindRole: sortedKeys(c.Roles), kindQuery: sortedKeys(c.Queries), kindMaterialized: sortedKeys(c.Materialized), kindFunction: sortedKeys(c.Functions),
+		kindView: sortedKeys(c.Views), kindAnalyzer: sortedKeys(c.Analyzers),
 		kindPipeline: sortedKeys(c.Pipelines), kindIssuer: sortedKeys(c.Issuers), kindSecret: c.Secrets, kindLimits: sortedKeys(c.limits()), kindFiles: sortedKeys(c.files())} {
 		for _, name := range list {
 			out[object(kind, name)] = true

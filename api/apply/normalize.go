@@ -14,6 +14,7 @@ import (
 	"github.com/selvedge-db/selvedge/errcode"
 	"github.com/selvedge-db/selvedge/query/parse"
 	"github.com/selvedge-db/selvedge/rows"
+	"github.com/selvedge-db/selvedge/search"
 )
 
 // A user declares the collections, streams, roles and other objects of a fabric in one JSON document, the definition. Applying it changes
@@ -58,10 +59,16 @@ func withPath(err error, path ...string) error {
 
 // normalize brings a declared definition into normal form, in which defaults are omitted, so that it can be compared with what
 // target.read returns for the fabric. It changes the maps of d.
-func normalize(c *api.Call, d *definition.Definition) (*contents, []definition.Problem) {
+func normalize(c *api.Call, d *definition.Definition, existing search.Analyzers) (*contents, []definition.Problem) {
 	var found problems
 	normalizeAll(&found, "regions", d.Regions, normalizeRegion)
-	normalizeAll(&found, "collections", d.Collections, normalizeCollection)
+	analyzers := normalizeAnalyzers(&found, d, existing)
+	normalizeAll(&found, "collections", d.Collections, func(_ string, coll definition.Collection) (definition.Collection, error) {
+		return normalizeCollection(coll, analyzers)
+	})
+	normalizeAll(&found, "views", d.Views, func(name string, v definition.View) (definition.View, error) {
+		return normalizeView(name, v, analyzers)
+	})
 	normalizeAll(&found, "streams", d.Streams, normalizeStream)
 	normalizeAll(&found, "roles", d.Roles, func(_ string, r definition.Role) (definition.Role, error) { return normalizeRole(c, d, r) })
 	normalizeAll(&found, "issuers", d.Issuers, normalizeIssuer)
@@ -72,7 +79,7 @@ func normalize(c *api.Call, d *definition.Definition) (*contents, []definition.P
 		if strings.TrimSpace(m.Query) == "" {
 			return m, errors.New("the query is empty")
 		}
-		return m, normalizeIndexes(m.Indexes)
+		return m, normalizeIndexes(m.Indexes, analyzers)
 	})
 	modules := normalizeModules(&found, c, d)
 	normalizeAll(&found, "functions", d.Functions, func(name string, f definition.Function) (definition.Function, error) {

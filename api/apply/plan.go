@@ -25,7 +25,7 @@ const (
 	phaseLoosen                // relaxes constraints before the migrations
 	phaseCollections
 	phaseStreams
-	phaseStructure // indexes, graphs, subscriptions and secrets
+	phaseStructure // indexes, graphs, views, subscriptions and secrets
 	phaseData      // migrations and seed data
 	phaseTighten   // adds constraints that the migrated documents have to meet
 
@@ -109,6 +109,8 @@ func (p *plan) planObjects(ctx context.Context) {
 	p.planCollections()
 	p.planStreams()
 	p.planGraphs()
+	planAnalyzers(p)
+	planViews(p)
 	p.planSecrets()
 	p.planQueries()
 	p.planMaterialized()

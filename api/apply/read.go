@@ -102,7 +102,7 @@ func (t *target) collections() []fabric.Collection {
 // read describes the fabric's current objects as a definition would declare them, with defaults omitted.
 func (t *target) read(ctx context.Context) (*contents, error) {
 	c := &contents{autoCreated: map[string]bool{stream.TopicsStream: true}, pipelineTargets: map[string]bool{}}
-	for _, part := range []func(context.Context, *contents) error{t.readRegions, t.readCollections, t.readQueries, t.readFunctions, t.readPipelines, t.readRoles, t.readEndUsers} {
+	for _, part := range []func(context.Context, *contents) error{t.readRegions, t.readCollections, t.readAnalyzers, t.readViews, t.readQueries, t.readFunctions, t.readPipelines, t.readRoles, t.readEndUsers} {
 		if err := part(ctx, c); err != nil {
 			return nil, api.AsError(err)
 		}

@@ -97,6 +97,7 @@ func (r *rollback) amend(t *target, have, want *contents, stored *record) {
 	}
 	r.keepRegions()
 	r.keepCollections()
+	r.keepAnalyzers(t)
 	r.keepStreams()
 	for _, name := range wouldRemove(r, kindSecret, setOf(have.Secrets), setOf(want.Secrets)) {
 		want.Secrets = append(want.Secrets, name)

@@ -83,8 +83,9 @@ func (a *Application) Pull(ctx context.Context) (*definition.Definition, error) 
 	maps.DeleteFunc(have.Collections, func(name string, _ definition.Collection) bool {
 		return have.autoCreated[name] && !needed[object(kindCollection, name)]
 	})
-	for _, c := range have.Collections {
+	for name, c := range have.Collections {
 		omitDerivedNames(c.Indexes) // clears the index names that the database has chosen
+		have.Collections[name] = withShorthand(c)
 	}
 	for _, m := range have.Materialized {
 		omitDerivedNames(m.Indexes)
@@ -100,6 +101,7 @@ const (
 	// regionsFormat marks records that use geo-partitioning (regions), so that an older release refuses them instead of dropping those
 	// fields.
 	regionsFormat = 2
+	searchFormat  = 3 // likewise for search indexes, views and analyzers
 )
 
 // record is the stored state of the most recently started apply.
@@ -124,7 +126,7 @@ func loadRecord(f *fabric.Fabric) (record, error) {
 }
 
 func decodeRecord(text []byte) (r record, err error) {
-	if err = json.Unmarshal(text, &r); r.Format > regionsFormat {
+	if err = json.Unmarshal(text, &r); r.Format > searchFormat {
 		return r, api.Fail(api.NotAvailable, "a later version of Selvedge has applied this application: upgrade this location")
 	}
 	return r, err
@@ -136,6 +138,9 @@ func (p *plan) encodeRecord(managed map[definition.Object]bool) []byte {
 		Local: map[string][]definition.Object{}, NewlyPlaced: sortedKeys(p.newlyPlaced)}
 	if p.want.usesRegions() || slices.ContainsFunc(r.Managed, func(o definition.Object) bool { return o.Kind == kindRegion }) {
 		r.Format = regionsFormat
+	}
+	if p.want.usesSearch() {
+		r.Format = searchFormat
 	}
 	maps.Copy(r.Local, p.stored.Local)
 	localName := p.target.service.Local().Name

@@ -13,6 +13,8 @@ type Definition struct {
 	Regions       map[string]Region        `json:"regions,omitempty" doc:"Sets of locations that store the rows of placed collections and streams, by name."`
 	Collections   map[string]Collection    `json:"collections,omitempty" doc:"Collections by name."`
 	Graphs        map[string]Graph         `json:"graphs,omitempty" doc:"Named graphs."`
+	Views         map[string]View          `json:"views,omitempty" doc:"Search views by name."`
+	Analyzers     map[string]Analyzer      `json:"analyzers,omitempty" doc:"Custom analyzers by name. They cannot change."`
 	Streams       map[string]Stream        `json:"streams,omitempty" doc:"Streams by name. COLLECTION:events is the stream of a collection's changes."`
 	Roles         map[string]Role          `json:"roles,omitempty" doc:"Roles by name."`
 	Queries       map[string]Query         `json:"queries,omitempty" doc:"Saved queries by name."`
@@ -77,6 +79,7 @@ type Collection struct {
 	KeyOptions  KeyOptions             `json:"keyOptions,omitzero" doc:"How keys are generated. This cannot change."`
 	TimeSeries  value.Value            `json:"timeseries,omitzero" doc:"{series, time, values, rollups, retention, timeFormat} of a time series. It cannot change."`
 	Indexes     []Index                `json:"indexes,omitempty" doc:"Its indexes."`
+	Search      []string               `json:"search,omitempty" doc:"The fields that collection.search(text) looks in. name^3 gives a field three times the weight."`
 }
 
 // Invariants are the constraints of a collection. Sealing an increasing field, such as the highest bid, closes it to later writes.
@@ -100,7 +103,7 @@ type KeyOptions struct {
 // Index declares an index.
 type Index struct {
 	Name        string   `json:"name,omitempty" doc:"By default it is derived from the type and the fields."`
-	Type        string   `json:"type,omitempty" enum:"persistent hash skiplist ttl geo fulltext" doc:"persistent by default."`
+	Type        string   `json:"type,omitempty" enum:"persistent hash skiplist ttl geo fulltext inverted vector" doc:"persistent by default."`
 	Fields      []string `json:"fields" doc:"The paths of the indexed fields."`
 	Unique      bool     `json:"unique,omitempty" doc:"Only in local collections; others use invariants.unique."`
 	Sparse      bool     `json:"sparse,omitempty" doc:"Leave out documents that lack a field."`
@@ -108,6 +111,31 @@ type Index struct {
 	ExpireAfter int64    `json:"expireAfter,omitempty" doc:"ttl: seconds after the time in the field."`
 	GeoJSON     bool     `json:"geoJson,omitempty" doc:"geo: the field has GeoJSON or [longitude, latitude]."`
 	MinLength   int64    `json:"minLength,omitempty" doc:"fulltext: the shortest indexed word."`
+
+	Analyzer string                 `json:"analyzer,omitempty" doc:"inverted: the analyzer of its fields; identity by default."`
+	Params   map[string]value.Value `json:"params,omitempty" doc:"vector: {metric, dimension}. The metric is cosine, l2 or innerProduct."`
+	Options  map[string]value.Value `json:"options,omitempty" doc:"inverted: other members of POST /index, such as includeAllFields, or fields with options of their own."`
+}
+
+// View declares a search view.
+type View struct {
+	Type    string                 `json:"type,omitempty" enum:"search arangosearch search-alias semantic_search" doc:"search by default."`
+	Links   map[string]value.Value `json:"links,omitempty" doc:"By collection: {fields, analyzers, includeAllFields}, or for semantic_search {field, size, distanceType}."`
+	Indexes []ViewIndex            `json:"indexes,omitempty" doc:"search-alias: one inverted index of each collection."`
+	Options map[string]value.Value `json:"options,omitempty" doc:"Tuning options of other systems, which are stored and have no effect."`
+}
+
+// ViewIndex names an inverted index.
+type ViewIndex struct {
+	Collection string `json:"collection" doc:"The collection."`
+	Index      string `json:"index" doc:"The name of its index."`
+}
+
+// Analyzer declares how texts are split into terms.
+type Analyzer struct {
+	Type       string                 `json:"type" enum:"identity delimiter stem norm ngram text" doc:"What it does with a text."`
+	Properties map[string]value.Value `json:"properties,omitempty" doc:"The options of the type, such as locale."`
+	Features   []string               `json:"features,omitempty" doc:"Any of frequency, norm and position."`
 }
 
 // Graph declares a named graph.

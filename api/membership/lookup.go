@@ -72,7 +72,7 @@ func termOf(m *policy.Membership, field string) *policy.Term {
 // indexPrefix returns the prefix under which index x lists the documents of a membership. It returns nil if the index may omit
 // some of them, or does not distinguish callers.
 func indexPrefix(m *policy.Membership, x *fabric.IndexSpec) (prefix []value.Value) {
-	if x.Type == schema.Edge || x.Type == schema.Geo || x.Type == schema.Fulltext || x.Type == schema.TTL || x.Type == schema.Tokens {
+	if x.Type == schema.Edge || x.Type == schema.Geo || x.Type == schema.Fulltext || x.Type == schema.TTL || x.Type == schema.Tokens || x.IsSearch() {
 		return nil
 	}
 	selective := false

@@ -9,7 +9,7 @@ import (
 // or protocol, or in bulk.
 var variants = map[string]string{
 	"exportCollection":   "exportQuery",
-	"runQuery":           "exportQuery followQuery runBatchedQuery",
+	"runQuery":           "exportQuery followQuery runBatchedQuery queryCollectionView",
 	"nextBatch":          "nextBatchByPost repeatBatch",
 	"followQuery":        "followLongQuery followQueryBySocket",
 	"followLongQuery":    "followQuery",
@@ -33,6 +33,11 @@ var variants = map[string]string{
 	"truncateCollection": "truncateKeyValues",
 	"createIndex":        "createIndexOfType",
 	"createIndexOfType":  "createIndex",
+	"createView":         "setCollectionSearch",
+	"replaceView":        "updateView",
+	"updateView":         "replaceView setCollectionSearch",
+	"dropView":           "setCollectionSearch",
+	"getView":            "getViewProperties",
 	"publishMessage":     "publishMessages",
 	"publishMessages":    "publishBySocket",
 	"readMessages":       "readBySocket",

@@ -194,6 +194,23 @@ var groups = []group{
 		{ID: "listKeyValueGroups", Retry: Safe, Right: Read, Scope: OfCollection, Class: Reads, FineGrainedAccess: true, Transaction: TxJoined, Splits: true, LongRunning: true, Regional: ByHeader},
 		{ID: "groupKeyValues", Retry: Keyed, ClaimsKey: true, Right: Write, Scope: OfCollection, Class: Writes, FineGrainedAccess: true, Transaction: TxJoined, Splits: true, LongRunning: true, Command: true, Regional: ByHeader},
 	}},
+	// Search views and analyzers
+	{fabricData, []Spec{
+		{ID: "listViews", Retry: Safe, Right: Read, Scope: OfContent, FineGrainedAccess: true, Regional: InParent},
+		{ID: "createView", Retry: Safe, Right: Admin, Scope: OfFabric, Audit: AuditAlways, LongRunning: true, Regional: InParent},
+		{ID: "getView", Retry: Safe, Right: Read, Scope: OfContent, FineGrainedAccess: true, Regional: InParent},
+		{ID: "getViewProperties", Retry: Safe, Right: Read, Scope: OfContent, FineGrainedAccess: true, Regional: InParent},
+		{ID: "replaceView", Retry: Safe, Right: Admin, Scope: OfFabric, Audit: AuditAlways, LongRunning: true, Regional: InParent},
+		{ID: "updateView", Retry: Safe, Right: Admin, Scope: OfFabric, Audit: AuditAlways, LongRunning: true, Regional: InParent},
+		{ID: "renameView", Retry: Safe, Right: Admin, Scope: OfFabric, Audit: AuditAlways, Regional: InParent},
+		{ID: "dropView", Retry: Safe, Right: Admin, Scope: OfFabric, Audit: AuditAlways, Regional: InParent},
+		{ID: "setCollectionSearch", Retry: Safe, Right: Admin, Scope: OfFabric, Audit: AuditAlways, LongRunning: true, Regional: InParent},
+		{ID: "queryCollectionView", Retry: Unsafe, Right: Authenticated, Scope: OfContent, Class: Queries, FineGrainedAccess: true, Transaction: TxJoined, Regional: ByQuery},
+		{ID: "listAnalyzers", Retry: Safe, Right: Read, Scope: OfContent, FineGrainedAccess: true, Regional: InParent},
+		{ID: "createAnalyzer", Retry: Safe, Right: Admin, Scope: OfFabric, Audit: AuditAlways, Regional: InParent},
+		{ID: "getAnalyzer", Retry: Safe, Right: Read, Scope: OfContent, FineGrainedAccess: true, Regional: InParent},
+		{ID: "dropAnalyzer", Retry: Safe, Right: Admin, Scope: OfFabric, Audit: AuditAlways, Regional: InParent},
+	}},
 	// Indexes
 	{fabricData, []Spec{
 		{ID: "listIndexes", Retry: Safe, Right: Read, Scope: OfCollection, Regional: ByHeaderMetadata},

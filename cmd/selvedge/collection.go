@@ -3,6 +3,7 @@ package main
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
 	"maps"
@@ -421,7 +422,8 @@ func indexOptions(x client.Index) string {
 		on   bool
 		text string
 	}{{x.Unique, "unique"}, {x.Sparse, "sparse"}, {x.GeoJSON, "geojson"}, {x.MinLength > 0, "words from " + strconv.Itoa(x.MinLength) + " letters"},
-		{x.Type == "ttl", "expires after " + strconv.FormatInt(x.ExpireAfter, 10) + " s"}} {
+		{x.Type == "ttl", "expires after " + strconv.FormatInt(x.ExpireAfter, 10) + " s"}, {x.Analyzer != "", "analyzer " + x.Analyzer},
+		{x.Type == "vector", fmt.Sprintf("%v, %v dimensions", x.Params["metric"], x.Params["dimension"])}} {
 		if o.on {
 			out = append(out, o.text)
 		}
@@ -431,17 +433,28 @@ func indexOptions(x client.Index) string {
 
 func (a *app) indexCreateCommand() *cobra.Command {
 	var x client.Index
+	var metric string
+	var dimension int
 	c := a.withClientFlags(&cobra.Command{
 		Use:   "create COLLECTION FIELD...",
 		Short: "Create an index, and wait until it is filled",
 		Long: "Create an index. A persistent index finds equal values and ranges of its first fields and gives their order; a geo\n" +
 			"index of one field holds GeoJSON or pairs, of two fields latitude and longitude; a ttl index expires documents; a\n" +
-			"fulltext index finds words. [*] after a field indexes each element of an array.",
+			"fulltext index finds words. [*] after a field indexes each element of an array. An inverted index serves ranked\n" +
+			"text search, where FIELD^3 triples the weight of a field; a vector index finds the nearest embeddings.",
 		Example: "  selvedge index create airports country city\n  selvedge index create airports latitude longitude --type geo\n" +
 			"  selvedge index create shops location --type geo --geojson\n  selvedge index create sessions seen --type ttl --expire-after 3600\n" +
-			"  selvedge index create articles 'tags[*]' --name by-tag",
+			"  selvedge index create articles 'tags[*]' --name by-tag\n" +
+			"  selvedge index create products 'name^3' description --type inverted --analyzer text --name search\n" +
+			"  selvedge index create products embedding --type vector --dimension 768",
 		Args: cobra.MinimumNArgs(2),
 		RunE: func(cmd *cobra.Command, args []string) error {
+			if x.Analyzer != "" && x.Type != "inverted" || (dimension != 0 || cmd.Flags().Changed("metric")) && x.Type != "vector" {
+				return errors.New("--analyzer needs --type inverted, and --dimension and --metric need --type vector")
+			}
+			if x.Type == "vector" {
+				x.Params = map[string]any{"metric": metric, "dimension": dimension}
+			}
 			c, err := a.connect(true)
 			if err != nil {
 				return err
@@ -463,7 +476,10 @@ func (a *app) indexCreateCommand() *cobra.Command {
 		},
 	})
 	f := c.Flags()
-	f.StringVar(&x.Type, "type", "persistent", "persistent, geo, ttl or fulltext")
+	f.StringVar(&x.Type, "type", "persistent", "persistent, geo, ttl, fulltext, inverted or vector")
+	f.StringVar(&x.Analyzer, "analyzer", "", "analyzer of an inverted index, such as text or text_en (default: identity)")
+	f.IntVar(&dimension, "dimension", 0, "numbers in each vector of a vector index")
+	f.StringVar(&metric, "metric", "cosine", "how a vector index compares: cosine, l2 or innerProduct")
 	f.StringVar(&x.Name, "name", "", "name (default: generated)")
 	f.BoolVar(&x.Unique, "unique", false, "refuse equal values; local collections only")
 	f.BoolVar(&x.Sparse, "sparse", false, "leave documents out that lack a field")

@@ -145,7 +145,8 @@ func (a *app) flagCompletions() map[string]cobra.CompletionFunc {
 	return map[string]cobra.CompletionFunc{
 		"fabric": a.completingFlag(fabrics), "role": a.completingFlag(roles), "context": a.completeContexts, "to": a.completingFlag(collections),
 		"format": fixed("csv", "json", "jsonl"), "demo": fixed(demoNames()...), "wan": fixed("real", "none"), "on-error": fixed("stop", "skip"),
-		"log-level": fixed("debug", "info", "warn", "error"), "log-format": fixed("text", "json"), "type": fixed("persistent", "geo", "ttl", "fulltext"),
+		"log-level": fixed("debug", "info", "warn", "error"), "log-format": fixed("text", "json"), "type": fixed("persistent", "geo", "ttl", "fulltext", "inverted", "vector"),
+		"metric": fixed("cosine", "l2", "innerProduct"),
 	}
 }
 

@@ -146,7 +146,7 @@ func declarationsOf(d *client.Definition) map[string]string {
 
 func indexLabel(x client.Index) string {
 	label := x.Type + " index(" + strings.Join(x.Fields, ",") + ")"
-	if x.Sparse && x.Type != "ttl" && x.Type != "geo" && x.Type != "fulltext" {
+	if x.Sparse && x.Type != "ttl" && x.Type != "geo" && x.Type != "fulltext" && x.Options == nil {
 		label = "sparse " + label
 	}
 	if x.Unique {

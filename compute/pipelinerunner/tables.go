@@ -18,7 +18,7 @@ type Tables struct{ View *fabric.View }
 
 // supportsJoin reports whether an index, once it is built, finds all documents with a value of a field.
 func supportsJoin(index *fabric.Index, field string) bool {
-	return index.Fields[0] == field && (!index.Sparse || len(index.Fields) == 1) && slices.Contains([]string{rows.Persistent, rows.Hash, rows.SkipList}, index.Type)
+	return !index.IsSearch() && index.Fields[0] == field && (!index.Sparse || len(index.Fields) == 1) && slices.Contains([]string{rows.Persistent, rows.Hash, rows.SkipList}, index.Type)
 }
 
 // Find implements flow.Step.Find. It visits the documents whose field equals want, or all documents if field is empty. indexed

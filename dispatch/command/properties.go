@@ -22,7 +22,7 @@ func PropertiesOf(c *api.CollectionInfo) Properties {
 		member("type", value.Int(int64(c.Type))), str("collectionModel", c.Model), member("isLocal", value.Bool(c.Local)),
 		member("isSystem", value.Bool(c.System)), member("hasStream", value.Bool(c.Stream)), member("isStream", value.Bool(c.IsStream)), member("events", value.Bool(c.Events)),
 		member("waitForSync", value.Bool(c.WaitForSync)), member("allowAsync", value.Bool(c.AllowAsync)),
-		str("globallyUniqueId", c.ID), str("objectId", c.ID), member("searchEnabled", value.Bool(false)),
+		str("globallyUniqueId", c.ID), str("objectId", c.ID), member("searchEnabled", value.Bool(c.SearchEnabled)),
 		member("cacheEnabled", value.Bool(false)), member("keyOptions", c.KeyOptions), member("crdt", c.CRDT), member("schema", c.Schema),
 		str("consistency", c.Consistency), member("readOnly", value.Bool(c.ReadOnly)),
 	}

@@ -71,6 +71,9 @@ func (s *Snapshot) View(name string) (*rows.View, bool, error) {
 		return nil, false, err
 	}
 	v, _ := DecodeView(name, doc)
+	if v.Type == "" { // the document only reserves the indexes of a view that is being built
+		return nil, false, nil
+	}
 	v.Links = slices.DeleteFunc(v.Links, func(l rows.Link) bool {
 		_, exists := s.Collection(l.Collection)
 		return !exists

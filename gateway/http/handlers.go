@@ -330,6 +330,21 @@ var handlers = map[string]func(*request) error{
 	"startJob":         (*request).startJob,
 
 	// Graphs.
+	"listViews":           (*request).listViews,
+	"createView":          (*request).createView,
+	"getView":             (*request).getView,
+	"getViewProperties":   (*request).getViewProperties,
+	"replaceView":         (*request).replaceView,
+	"updateView":          (*request).updateView,
+	"renameView":          (*request).renameView,
+	"dropView":            (*request).dropView,
+	"setCollectionSearch": (*request).setCollectionSearch,
+	"queryCollectionView": (*request).queryCollectionView,
+	"listAnalyzers":       (*request).listAnalyzers,
+	"createAnalyzer":      (*request).createAnalyzer,
+	"getAnalyzer":         (*request).getAnalyzer,
+	"dropAnalyzer":        (*request).dropAnalyzer,
+
 	"listGraphs":             (*request).listGraphs,
 	"createGraph":            (*request).createGraph,
 	"getGraph":               (*request).getGraph,

@@ -56,11 +56,16 @@ func (q *request) dropIndex() error {
 // the path.
 func decodeIndex(body value.Value, typed string) (api.IndexRequest, error) {
 	f := object(body)
-	r := api.IndexRequest{Name: f.text("name"), Type: f.text("type"), Fields: f.texts("fields"), Unique: f.flag("unique", false),
+	r := api.IndexRequest{Name: f.text("name"), Type: f.text("type"), Unique: f.flag("unique", false),
 		Sparse: f.flag("sparse", false), Deduplicate: f.flag("deduplicate", true), ExpireAfter: f.integer("expireAfter", 0, 0, 1<<40),
 		GeoJSON: f.flag("geoJson", false), MinLength: f.integer("minLength", 0, 0, 1<<20)}
 	if typed != "" && typed != "general" {
 		r.Type = typed
+	}
+	if r.Type == "inverted" || r.Type == "vector" {
+		r.Options = withoutMembers(body, "name", "type", "unique", "sparse", "inBackground", "parallelism", "id", "isNewlyCreated")
+	} else {
+		r.Fields = f.texts("fields")
 	}
 	return r, f.err
 }
@@ -84,6 +89,13 @@ func indexMembers(x *api.IndexInfo) []value.Member {
 			member("worstIndexedLevel", value.Int(x.Cells.Worst)), member("maxNumCoverCells", value.Int(x.Cells.Most)))
 	case "fulltext":
 		out = append(out, member("minLength", value.Int(x.MinLength)))
+	case "inverted", "vector":
+		out = append(out, member("options", x.Options))
+		for _, m := range x.Options.Members() {
+			if m.Name == "analyzer" || m.Name == "params" {
+				out = append(out, m)
+			}
+		}
 	}
 	return out
 }

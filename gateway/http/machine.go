@@ -36,7 +36,7 @@ func (q *request) getVersion() error {
 // getEngine, getTime, getStatus, getAvailability and getRole answer the server probes that ArangoDB drivers send.
 func (q *request) getEngine() error {
 	return q.plain(http.StatusOK, value.Object(str("name", "selvedge"), member("supports", value.Object(
-		member("dfdb", value.Bool(false)), member("indexes", textArray([]string{"primary", "edge", "persistent", "hash", "skiplist", "ttl", "geo", "fulltext"}))))))
+		member("dfdb", value.Bool(false)), member("indexes", textArray([]string{"primary", "edge", "persistent", "hash", "skiplist", "ttl", "geo", "fulltext", "inverted", "vector"}))))))
 }
 
 func (q *request) getTime() error {

@@ -1,0 +1,129 @@
+package apply
+
+import (
+	"errors"
+	"slices"
+	"strings"
+
+	"github.com/selvedge-db/selvedge/api"
+	"github.com/selvedge-db/selvedge/api/definition"
+	"github.com/selvedge-db/selvedge/api/searchcatalog"
+	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/fabric/schema"
+	"github.com/selvedge-db/selvedge/search"
+	"github.com/selvedge-db/selvedge/text"
+	"github.com/selvedge-db/selvedge/value"
+)
+
+// This file converts inverted and vector indexes between their stored form and the shortest declaration.
+
+func isSearchIndex(x definition.Index) bool {
+	return x.Type == schema.Inverted || x.Type == schema.Vector
+}
+
+// shorthandIndex returns the index that the member search of a collection stands for.
+func shorthandIndex(fields []string) definition.Index {
+	return definition.Index{Name: "search", Type: schema.Inverted, Analyzer: "text", Fields: fields}
+}
+
+// expandShorthand moves the member search to the indexes.
+func expandShorthand(c *definition.Collection, analyzers search.Analyzers) error {
+	if len(c.Search) == 0 {
+		return nil
+	}
+	x, err := normalizeSearchIndex(shorthandIndex(c.Search), analyzers)
+	if slices.ContainsFunc(c.Indexes, func(other definition.Index) bool { return other.Name == x.Name }) {
+		err = errors.New("this declares the index search, which is also under indexes: keep one of them")
+	}
+	c.Indexes, c.Search = append(c.Indexes, x), nil
+	return withPath(err, "search")
+}
+
+// withShorthand is the inverse of expandShorthand.
+func withShorthand(c definition.Collection) definition.Collection {
+	if i := slices.IndexFunc(c.Indexes, func(x definition.Index) bool { return equalJSON(x, shorthandIndex(x.Fields)) }); i >= 0 {
+		c.Search = c.Indexes[i].Fields
+		c.Indexes = slices.Delete(c.Indexes, i, i+1)
+	}
+	return c
+}
+
+// searchOptions returns the members of a declaration that searchcatalog.ParseIndex reads.
+func searchOptions(x definition.Index) value.Value {
+	return valueOf(definition.Index{Fields: orEmpty(x.Fields), Analyzer: x.Analyzer, Params: x.Params, Options: x.Options})
+}
+
+func indexRequest(x definition.Index) api.IndexRequest {
+	return api.IndexRequest{Name: x.Name, Type: indexSpec(x).Type, Fields: x.Fields, Unique: x.Unique, Sparse: x.Sparse, Deduplicate: trueIfNil(x.Deduplicate),
+		ExpireAfter: x.ExpireAfter, GeoJSON: x.GeoJSON, MinLength: x.MinLength, Options: searchOptions(x)}
+}
+
+func normalizeSearchIndex(x definition.Index, analyzers search.Analyzers) (definition.Index, error) {
+	if x.Unique {
+		return x, errors.New("an inverted or vector index cannot be unique")
+	}
+	spec, err := searchcatalog.ParseIndex(x.Type, searchOptions(x), analyzers)
+	if err != nil {
+		return x, err
+	}
+	spec.Name = x.Name
+	return searchIndexOf(spec), nil
+}
+
+// searchIndexOf is indexOf for an inverted or vector index. One that a later version has defined keeps only its fields.
+func searchIndexOf(spec fabric.IndexSpec) definition.Index {
+	out := definition.Index{Name: spec.Name, Type: spec.Type, Fields: orEmpty(spec.Fields)}
+	if spec.Type == schema.Vector {
+		if x, err := search.DecodeVectorIndex(spec.Search); err == nil {
+			if out.Params = membersOf(membersOf(x.Properties())["params"]); x.Probes == 1 {
+				delete(out.Params, "defaultNProbe")
+			}
+		}
+	} else if x, err := search.DecodeIndex(spec.Search); err == nil {
+		out.Options = membersOf(withoutDefaults(x))
+		out.Analyzer = out.Options["analyzer"].Str()
+		delete(out.Options, "analyzer")
+		if fields, ok := shortFields(out.Options["fields"]); ok {
+			out.Fields = fields
+			delete(out.Options, "fields")
+		}
+	}
+	return out
+}
+
+// withoutDefaults returns the properties of an index without those whose absence means the same.
+func withoutDefaults(x *search.Index) value.Value {
+	analyzers := func(name string) (*text.Analyzer, error) {
+		if i := slices.IndexFunc(x.Analyzers(), func(a *text.Analyzer) bool { return a.Name == name }); i >= 0 {
+			return x.Analyzers()[i], nil
+		}
+		if a, ok := text.Builtin(name); ok {
+			return a, nil
+		}
+		return nil, &text.AnalyzerError{Name: name}
+	}
+	properties := x.Properties()
+	for _, m := range properties.Members() {
+		if shorter, err := search.ParseIndex(properties.Without(m.Name), analyzers); err == nil && shorter.Encode() == x.Encode() {
+			properties = properties.Without(m.Name)
+		}
+	}
+	return properties
+}
+
+// shortFields writes fields as "name" or "name^boost". It fails if one has another option.
+func shortFields(fields value.Value) ([]string, bool) {
+	out := []string{}
+	for _, field := range fields.Items() {
+		name, _ := field.Get("name")
+		if field.Without("name").Without("boost").Len() > 0 || strings.Contains(name.Str(), "^") {
+			return nil, false
+		}
+		short := name.Str()
+		if boost, ok := field.Get("boost"); ok {
+			short += "^" + boost.String()
+		}
+		out = append(out, short)
+	}
+	return out, true
+}
