@@ -12,6 +12,7 @@ import (
 	"github.com/selvedge-db/selvedge/compute/circuitrunner"
 	"github.com/selvedge-db/selvedge/compute/live"
 	"github.com/selvedge-db/selvedge/compute/livequery"
+	"github.com/selvedge-db/selvedge/fabric/reserved"
 	"github.com/selvedge-db/selvedge/query"
 	"github.com/selvedge-db/selvedge/rows"
 	"github.com/selvedge-db/selvedge/value"
@@ -72,6 +73,12 @@ func (l *liveCaller) Watch(ctx context.Context) (context.Context, context.Cancel
 // Restrict implements livequery.Caller. The rights are frozen, because a query whose memberships change moves to another execution.
 func (l *liveCaller) Restrict(reads *live.ReadSet) {
 	rights := l.rights.WithSource(nil)
+	if l.resolveNames() { // the filters of the text do not know that a view reads their collections too
+		for name := range reads.Collections {
+			reads.Collections[name] = nil
+		}
+		reads.Collections[reserved.Views] = nil
+	}
 	isSystem := func(name string) bool { return strings.HasPrefix(name, "_") } // queries filter catalogues by other rules
 	for name, filter := range reads.Collections {
 		switch rules := rights.Collection(name); {

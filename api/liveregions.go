@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/selvedge-db/selvedge/api/regional"
 	"github.com/selvedge-db/selvedge/api/regionquery"
@@ -11,6 +12,7 @@ import (
 	"github.com/selvedge-db/selvedge/compute/live"
 	"github.com/selvedge-db/selvedge/compute/scope"
 	"github.com/selvedge-db/selvedge/compute/scopelog"
+	"github.com/selvedge-db/selvedge/fabric/reserved"
 	"github.com/selvedge-db/selvedge/query"
 	"github.com/selvedge-db/selvedge/region"
 )
@@ -21,16 +23,30 @@ import (
 // liveRegions is what a live query knows about the regions that it reads. Only the goroutine of its client uses it.
 type liveRegions struct {
 	analysed bool
-	named    []string // the collections in the text
+	inText   []string // the collections and search views in the text
+	named    []string // the same with the collections of the views, and with reserved.Views if there are any
 	readsAny bool     // functions or traversals may read others
 
 	listed []regional.Info // the list of which layout is the fingerprint
 	layout string
 
 	route    *regionquery.Route // nil if the query names no placed collection
-	routeFor [2]string          // the layout and the rights that route is valid for
+	routeFor [3]string          // the layout, the rights and the collections that route is valid for
 
 	registered map[string]bool // by shard; see registerIn
+}
+
+// resolveNames renews liveRegions.named, because the links of a view can change.
+func (l *liveCaller) resolveNames() (hasViews bool) {
+	r := &l.regions
+	if !r.analysed {
+		r.inText, r.readsAny = live.CollectionsOf(l.request.Text, l.request.Bind)
+		r.analysed = true
+	}
+	if r.named, hasViews = scope.ResolveViews(l.call.Fabric, r.inText); hasViews {
+		r.named = append(r.named, reserved.Views)
+	}
+	return hasViews
 }
 
 // spansRegions reports whether the query runs in a parent, and may read placed collections.
@@ -39,10 +55,7 @@ func (l *liveCaller) spansRegions() bool {
 	if l.service.Regions == nil || !(regionQueries{l.service, l.call}).involvesRegions() {
 		return false
 	}
-	if !r.analysed {
-		r.named, r.readsAny = live.CollectionsOf(l.request.Text, l.request.Bind)
-		r.analysed = true
-	}
+	l.resolveNames()
 	return f.Scope.Region == "" && (r.readsAny || slices.ContainsFunc(r.named, func(name string) bool { return scope.Placement(f, name) != nil }))
 }
 
@@ -63,7 +76,7 @@ func (l *liveCaller) seesPart() bool {
 
 // findRoute finds out which regions the query asks with the caller's present rights.
 func (l *liveCaller) findRoute(ctx context.Context) (err error) {
-	r, state := &l.regions, [2]string{l.layout(), l.rights.Fingerprint()}
+	r, state := &l.regions, [3]string{l.layout(), l.rights.Fingerprint(), strings.Join(l.regions.named, " ")}
 	if r.routeFor == state {
 		return nil
 	}

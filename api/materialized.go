@@ -146,7 +146,7 @@ func checkViewQuery(ctx context.Context, s *Service, c *Call, name, text string)
 	if _, err := s.queries.Explain(ctx, s.asked(c, &QueryRequest{Text: text}, authorize), false); err != nil {
 		return AsError(err)
 	}
-	plan, err := materialized.Analyse(text)
+	plan, err := matview.Analyse(c.Fabric, text)
 	if err != nil {
 		return Fail(BadParameter, "materialized: %v", err)
 	}
@@ -155,7 +155,7 @@ func checkViewQuery(ctx context.Context, s *Service, c *Call, name, text string)
 
 // checkDynamicReads requires the right to read the whole fabric for a query whose collections are known only at run time.
 func checkDynamicReads(c *Call, plan *materialized.Plan) error {
-	if plan.ReadsAnyCollection || plan.Traverses {
+	if plan.ReadsUnnamed() {
 		return requireFullFabricRead(c)
 	}
 	return nil
@@ -167,7 +167,7 @@ func canReadViewSources(c *Call, text string) bool {
 	if c.Rights == nil { // unrestricted
 		return true
 	}
-	plan, err := materialized.Analyse(text)
+	plan, err := matview.Analyse(c.Fabric, text)
 	if err != nil || checkDynamicReads(c, plan) != nil {
 		return false
 	}
@@ -191,7 +191,7 @@ func viewsNaming(f *fabric.Fabric, collection string) (names []string) {
 func viewsReading(f *fabric.Fabric, collections ...string) (names []string) {
 	listed := func(name string) bool { return slices.Contains(collections, name) }
 	for name, d := range matview.Definitions(f) {
-		if plan, err := materialized.Analyse(d.Query); err != nil || plan.ReadsAnyCollection || plan.Traverses || slices.ContainsFunc(plan.Reads, listed) {
+		if plan, err := matview.Analyse(f, d.Query); err != nil || plan.ReadsUnnamed() || slices.ContainsFunc(plan.Reads, listed) {
 			names = append(names, name)
 		}
 	}

@@ -14,6 +14,7 @@ import (
 	"github.com/selvedge-db/selvedge/compute/live"
 	"github.com/selvedge-db/selvedge/compute/materialized"
 	"github.com/selvedge-db/selvedge/compute/matview"
+	"github.com/selvedge-db/selvedge/compute/scope"
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/internal/env"
 	"github.com/selvedge-db/selvedge/internal/feature"
@@ -79,6 +80,7 @@ func checkViewPolicies(ctx context.Context, s *Service, c *Call, text string) er
 	request := s.asked(c, &QueryRequest{Text: text}, nil)
 	route, err := coordinator.Route(ctx, &request, true)
 	named, _ := live.CollectionsOf(text, value.Null())
+	named, _ = scope.ResolveViews(c.Fabric, named)
 	for _, info := range coordinator.Regions {
 		placed := scopeLogs{s, c}.placedIn(info.Name, named)
 		if err == nil && route != nil && !info.Member && info.Outside != region.Forward && routeAsks(route, info.Name, placed) {

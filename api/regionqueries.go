@@ -218,7 +218,7 @@ func (q regionQueries) startPart(ctx context.Context, m *regionquery.Member, req
 	if m.Moves != nil {
 		request.Store = q.markedStore(*m.Moves, &m.Mark)
 	}
-	q.call.readsParent = strings.Contains(request.Text, "DOCUMENT(") ||
+	q.call.readsParent = strings.Contains(request.Text, "DOCUMENT(") || len(request.Part.Checked.Views) > 0 ||
 		slices.ContainsFunc(request.Part.Checked.Reads, func(c *rows.Collection) bool { return c.Placement == nil || c.Type == rows.Edges })
 	return q.service.startQuery(ctx, q.call, request)
 }

@@ -1,14 +1,12 @@
 package guard
 
 import (
-	"regexp"
 	"slices"
 
 	"github.com/selvedge-db/selvedge/access/policy"
 	"github.com/selvedge-db/selvedge/rows"
 	"github.com/selvedge-db/selvedge/search"
 	"github.com/selvedge-db/selvedge/text"
-	"github.com/selvedge-db/selvedge/value"
 )
 
 var _ rows.Searcher = (*snapshot)(nil)
@@ -45,7 +43,7 @@ func (s *snapshot) Search(c *rows.Collection, x *rows.Index, q rows.TextSearch) 
 
 // Nearest implements rows.Searcher.
 func (s *snapshot) Nearest(c *rows.Collection, x *rows.Index, q rows.VectorSearch) ([]search.Hit, error) {
-	if err := s.checkRead(c); err != nil || s.rightsTo(c.Name).Hides(x.Vector.Path) {
+	if err := s.checkRead(c); err != nil || s.rightsTo(c.Name).HidesWhole(x.Vector.Path) {
 		return nil, err
 	}
 	q.Visible = s.visibility(c, q.Visible, q.Interrupt)
@@ -71,23 +69,11 @@ func withoutHiddenFields(p *policy.Collection, q *search.Query) *search.Query {
 		return &out
 	}
 	hidden := false
-	q.Walk(func(part *search.Query) { hidden = hidden || part.Field.Path != "" && hidesTerms(p, part.Field.Path) })
+	q.Walk(func(part *search.Query) { hidden = hidden || p.HidesWhole(part.Field.DocumentPath()) })
 	if hidden {
 		return &search.Query{Op: search.None}
 	}
 	return q
-}
-
-// listPositions matches the subscripts in the path of a field, as in phones[0].number. A role hides a field in all elements.
-var listPositions = regexp.MustCompile(`\[\d+\]`)
-
-func hidesTerms(p *policy.Collection, field string) bool {
-	literal, err := value.ParsePath(field)
-	if err == nil && p.Hides(literal) {
-		return true
-	}
-	path, err := value.ParsePath(listPositions.ReplaceAllString(field, ""))
-	return err != nil || p.Hides(path)
 }
 
 // redactIndexes leaves out the indexes that have a hidden field. Search indexes stay, because a search treats such a field as absent.

@@ -95,6 +95,15 @@ func (c *Collection) computeEverHidden() {
 // Hides reports whether a field, or a field above or below it, is hidden in some document.
 func (c *Collection) Hides(path value.Path) bool { return c.everHidden.overlaps(path) }
 
+// HidesWhole reports whether a field, or a field above it, is hidden in some document.
+func (c *Collection) HidesWhole(path value.Path) bool {
+	m := c.everHidden
+	for _, name := range path {
+		m = m.child(name)
+	}
+	return m != nil && m.whole
+}
+
 // HidesFields reports whether any field is hidden in some document.
 func (c *Collection) HidesFields() bool { return c.everHidden != nil }
 

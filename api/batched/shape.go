@@ -58,9 +58,11 @@ func Analyze(q *check.Checked, f *fabric.Fabric) (Shape, error) {
 	switch {
 	case len(q.Writes) == 0:
 		return Shape{}, Refuse("it writes nothing")
+	case loop == nil && q.Searches:
+		return Shape{}, Refuse("it must begin with FOR over a collection and without SEARCH, because keys divide it: use FILTER")
 	case loop == nil:
 		return Shape{}, Refuse("it must begin with FOR over a collection, whose keys divide it")
-	case loop.Options != nil || loop.Search != nil:
+	case loop.Options != nil:
 		return Shape{}, Refuse("its first FOR reads in the order of keys, and takes no OPTIONS")
 	}
 	a := analysis{fabric: f, loop: loop, top: ops}
@@ -169,7 +171,7 @@ func (a *analysis) checkExpression(e ast.Expr) bool {
 			a.read(e.Collection.Name)
 		}
 	case *ast.Call:
-		if f, known := fn.Lookup(e.Name); !known || !f.Reads || len(e.Args) == 0 || e.Name == fn.Script {
+		if f, known := fn.Lookup(e.Name); !known || !f.Reads || f.Role != 0 || len(e.Args) == 0 || e.Name == fn.Script {
 			break
 		} else if name := collectionOf(f, e.Args); name != "" {
 			a.read(name)

@@ -15,6 +15,7 @@ import (
 	"github.com/selvedge-db/selvedge/compute/quickjs"
 	"github.com/selvedge-db/selvedge/errcode"
 	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/fabric/reserved"
 	"github.com/selvedge-db/selvedge/fabric/schema"
 	"github.com/selvedge-db/selvedge/stream"
 	"github.com/selvedge-db/selvedge/value"
@@ -180,6 +181,9 @@ func (t *migrationTx) BeginBatch(m *migration.Migration, rows *migration.Selecti
 }
 
 func (t *migrationTx) Query(text string, bind value.Value) ([]value.Value, error) {
+	if _, hasViews := t.service.Scopes.Parent(t.call).Fabric.Collection(reserved.Views); hasViews && migration.FootprintOf(t.call.Fabric, text, bind).ReadsViews {
+		return nil, api.Fail(api.BadParameter, "a migration cannot read a view, because it would miss the rows that arrive late: loop over a collection")
+	}
 	view := t.Storage().View()
 	text, view.Filter = t.rows.Restrict(t.Storage(), text, bind)
 	defer func() { view.Filter = nil }()

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/selvedge-db/selvedge/api/applylock"
+	"github.com/selvedge-db/selvedge/compute/scope"
 	"github.com/selvedge-db/selvedge/errcode"
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/fabric/reserved"
@@ -160,6 +161,7 @@ type Footprint struct {
 	WritesGlobal   string   // a global collection that it writes
 	HasLimit       bool     // it limits the rows of Over
 	Colocated      []string // the collections in regions of which it uses only rows in the region of a row of Over
+	ReadsViews     bool     // it searches a view, so the other fields may miss collections
 	FollowsIDs     bool     // it calls DOCUMENT or walks a graph
 	NeedsAllOfOver bool     // it names Over again, groups its rows or computes a value of them, so that the result of a part differs from its share of the whole
 }
@@ -182,6 +184,7 @@ func FootprintOf(fab *fabric.Fabric, text string, bind value.Value) (f Footprint
 	if err != nil {
 		return f
 	}
+	_, f.ReadsViews = scope.ResolveViews(fab, checked.Collections)
 	f.Placed = slices.DeleteFunc(checked.Collections, func(name string) bool {
 		coll, ok := fab.Collection(name)
 		return !ok || coll.Placement == nil
@@ -208,12 +211,14 @@ func FootprintOf(fab *fabric.Fabric, text string, bind value.Value) (f Footprint
 			uses[c.Collection.Name]++
 		} else if call, ok := e.(*ast.Call); ok && call.Name == "DOCUMENT" {
 			f.FollowsIDs = true
+		} else if ok && (call.Name == "BM25" || call.Name == "TFIDF") {
+			f.NeedsAllOfOver = true
 		}
 		return true
 	})
 	near := colocation{fabric: fab, over: f.Over, loops: map[string]int{}}
 	near.visit(body)
-	f.Colocated = slices.DeleteFunc(slices.Clone(f.Placed), func(name string) bool { return uses[name] == 0 || near.loops[name] < uses[name] })
+	f.Colocated = slices.DeleteFunc(slices.Clone(f.Placed), func(name string) bool { return f.ReadsViews || uses[name] == 0 || near.loops[name] < uses[name] })
 	spansRegions := func(o *ast.Collect) bool {
 		return !slices.ContainsFunc(o.Groups, func(g ast.Group) bool { return near.isLocal(g.Expr) })
 	}
@@ -248,6 +253,17 @@ func mainLoop(b *ast.Block, lets map[*ast.Variable]ast.Expr) (ops []ast.Operatio
 	return ops
 }
 
+// sourceOf returns the collection that a loop scans or searches, or "".
+func sourceOf(loop *ast.For) string {
+	switch in := loop.In.(type) {
+	case *ast.CollectionRef:
+		return in.Collection.Name
+	case *ast.Search:
+		return in.Source.Name
+	}
+	return ""
+}
+
 func isWrite(o ast.Operation) bool {
 	switch o.(type) {
 	case *ast.Modify, *ast.Upsert:
@@ -260,8 +276,8 @@ func (f *Footprint) add(o ast.Operation) bool {
 	written := ""
 	switch o := o.(type) {
 	case *ast.For:
-		if c, ok := o.In.(*ast.CollectionRef); ok && slices.Contains(f.Placed, c.Collection.Name) {
-			f.Over = cmp.Or(f.Over, c.Collection.Name)
+		if name := sourceOf(o); slices.Contains(f.Placed, name) {
+			f.Over = cmp.Or(f.Over, name)
 		}
 	case *ast.Traversal, *ast.PathSearch:
 		f.FollowsIDs = true

@@ -86,16 +86,12 @@ func loopOf(text string, bind value.Value) (l loop) {
 			}
 		}
 	}
-	if first == nil {
-		return l
-	}
-	over, ok := first.In.(*ast.CollectionRef)
-	if !ok {
+	if first == nil || sourceOf(first) == "" {
 		return l
 	}
 	search := func(b *ast.Block) {
 		if i := slices.Index(b.Ops, ast.Operation(first)); i >= 0 && i+1 < len(b.Ops) {
-			l.collection, l.variable, l.body = over.Collection.Name, first.Var.Name, b.Ops[i+1].At().Offset
+			l.collection, l.variable, l.body = sourceOf(first), first.Var.Name, b.Ops[i+1].At().Offset
 		}
 	}
 	search(checked.Query.Body)

@@ -9,8 +9,12 @@ import (
 	"github.com/selvedge-db/selvedge/query/exec/closure"
 	"github.com/selvedge-db/selvedge/query/fn"
 	"github.com/selvedge-db/selvedge/rows"
+	"github.com/selvedge-db/selvedge/text"
 	"github.com/selvedge-db/selvedge/value"
 )
+
+// ReasonSearch is why no query with a text or vector search has a circuit.
+const ReasonSearch = "it searches an index, and any write can change all scores"
 
 // Plan is a query compiled for incremental view maintenance: changes to documents flow through a chain of operators, such as joins and
 // aggregations, which update the result without rerunning the query. A Circuit is a running instance of a plan, and holds the operators'
@@ -111,19 +115,40 @@ func (p *planner) checkIncremental() {
 		return true
 	}, func(e ast.Expr) bool {
 		switch e := e.(type) {
+		case *ast.Search:
+			p.refuse(ReasonSearch)
 		case *ast.CollectionRef:
 			p.refuse("it reads " + e.Collection.Name + " in a subquery or an expression")
 		case *ast.Call:
 			p.checkCall(e.Name)
+			p.checkAnalyzer(e)
 		}
 		return true
 	})
+}
+
+// checkAnalyzer refuses the calls that need a custom analyzer, because a circuit has only the built-in ones.
+func (p *planner) checkAnalyzer(call *ast.Call) {
+	const reason = "it may use a custom analyzer"
+	if call.Name == "HIGHLIGHT" && len(call.Args) > 2 {
+		p.refuse(reason)
+	}
+	if call.Name != "TOKENS" || len(call.Args) < 2 {
+		return
+	}
+	if name, ok := call.Args[1].(*ast.Literal); ok {
+		if _, builtin := text.Builtin(name.Value.Str()); !builtin {
+			p.refuse(reason)
+		}
+	}
 }
 
 func (p *planner) checkCall(name string) {
 	switch f, known := fn.Lookup(name); {
 	case !known || f.Name == fn.Script || f.Name == "CALL" || f.Name == "APPLY":
 		p.refuse("it calls a function in JavaScript, or one that the data selects")
+	case f.Role != 0:
+		p.refuse(ReasonSearch)
 	case f.Reads:
 		p.refuse("it calls a function that reads other documents")
 	case f.Deterministic:

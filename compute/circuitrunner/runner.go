@@ -18,6 +18,7 @@ import (
 	"time"
 
 	"github.com/selvedge-db/selvedge/compute/circuit"
+	"github.com/selvedge-db/selvedge/compute/scope"
 	"github.com/selvedge-db/selvedge/compute/scopelog"
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/query"
@@ -132,6 +133,9 @@ func New(env Env, plan *circuit.Plan, table *Table, sink Sink, from Progress) (*
 
 // CheckSources returns why the changes of a plan's collections cannot be followed, or "". A missing collection counts as empty.
 func CheckSources(f *fabric.Fabric, plan *circuit.Plan) (reason string) {
+	if _, hasViews := scope.ResolveViews(f, plan.Collections); hasViews {
+		return circuit.ReasonSearch
+	}
 	for _, name := range plan.Collections {
 		if coll, exists := Collection(f, name); exists && !coll.HoldsDocuments() {
 			return name + " holds no documents"

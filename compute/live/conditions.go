@@ -18,7 +18,7 @@ func ConditionsOf(text string, bind value.Value) map[string]Filter {
 	return Conditions(checked, parameters)
 }
 
-// CollectionsOf returns the collections that a query names, and whether it may read others too.
+// CollectionsOf returns the collections and views that a query names, and whether it may read others too.
 func CollectionsOf(text string, bind value.Value) (named []string, readsAny bool) {
 	checked, _, err := checkText(text, bind)
 	if err != nil { // it may call a function that only the fabric knows
@@ -33,11 +33,20 @@ func CollectionsOf(text string, bind value.Value) (named []string, readsAny bool
 	}, func(e ast.Expr) bool {
 		if call, ok := e.(*ast.Call); ok {
 			f, known := fn.Lookup(call.Name)
-			readsAny = readsAny || known && (f.Reads || f.Name == "CALL" || f.Name == "APPLY")
+			readsAny = readsAny || known && (f.Reads && !NamesItsSource(call, f) || f.Name == "CALL" || f.Name == "APPLY")
 		}
 		return true
 	})
 	return checked.Collections, readsAny
+}
+
+// NamesItsSource reports whether a call belongs to a search whose view or collection is among the names in the query.
+func NamesItsSource(call *ast.Call, f *fn.Function) bool {
+	if f.Role != fn.Neighbours {
+		return f.Role != 0
+	}
+	_, named := call.Args[0].(*ast.CollectionRef)
+	return named
 }
 
 func checkText(text string, bind value.Value) (*check.Checked, map[string]value.Value, error) {
@@ -65,7 +74,7 @@ func parametersOf(bind value.Value) map[string]value.Value {
 func Conditions(q *check.Checked, bind map[string]value.Value) map[string]Filter {
 	s := conditionFinder{bind: bind, found: map[string]Filter{}, loops: map[string]int{}, mentions: map[string]int{}}
 	s.visitBlock(q.Query.Body)
-	if s.unsupported || len(q.Query.With) > 0 {
+	if s.unsupported || q.Searches || len(q.Query.With) > 0 { // any document can change the scores of a search
 		return nil
 	}
 	for name := range s.found {
@@ -91,7 +100,6 @@ func (s *conditionFinder) visitBlock(b *ast.Block) {
 		case *ast.Traversal, *ast.PathSearch:
 			s.unsupported = true
 		case *ast.For:
-			s.unsupported = s.unsupported || o.Search != nil
 			if ref, ok := o.In.(*ast.CollectionRef); ok {
 				if found := s.filters(o.Var, b.Ops[i+1:]); found != nil {
 					name := ref.Collection.Name

@@ -16,6 +16,7 @@ import (
 	"strings"
 
 	"github.com/selvedge-db/selvedge/compute/circuit"
+	"github.com/selvedge-db/selvedge/compute/live"
 	"github.com/selvedge-db/selvedge/query/ast"
 	"github.com/selvedge-db/selvedge/query/check"
 	"github.com/selvedge-db/selvedge/query/fn"
@@ -35,7 +36,12 @@ type Plan struct {
 	ReadsAnyCollection bool     // a function such as DOCUMENT can read any collection
 	Traverses          bool     // it follows edges, which can lead to any collection
 	TimeDependent      bool     // the result depends on the time
+	Searches           bool     // it has a text or vector search
+	ReadsViews         bool     // it searches a view, whose links can change; Analyse leaves this to a caller that knows the views
 }
+
+// ReadsUnnamed reports whether the query may read collections besides Reads.
+func (p *Plan) ReadsUnnamed() bool { return p.ReadsAnyCollection || p.Traverses || p.ReadsViews }
 
 // HasSourceKeys reports whether each row has the key of its source document or group, as in a simple query (see simpleQuery). A
 // full refresh would assign different keys.
@@ -58,7 +64,7 @@ func Analyse(text string, collections ...*rows.Collection) (*Plan, error) {
 	if len(checked.Params) > 0 {
 		return nil, fmt.Errorf("parameter @%s: a materialized query has no parameters; write the value into its text", checked.Params[0])
 	}
-	p := &Plan{Reads: checked.Collections, body: checked.Query.Body}
+	p := &Plan{Reads: checked.Collections, Searches: checked.Searches, body: checked.Query.Body}
 	if err := p.inspect(checked.Query.Body); err != nil {
 		return nil, err
 	}
@@ -101,7 +107,7 @@ func (p *Plan) inspect(b *ast.Block) error {
 			refuse("%s() selects its function at run time; call that function directly in the query", f.Name)
 		case f != nil && f.Name == fn.Script:
 			refuse("a materialized query cannot call functions in JavaScript: write what %s computes into the query", call.Args[0].(*ast.Literal).Value.Str())
-		case f == nil || f.Deterministic:
+		case f == nil || f.Deterministic || live.NamesItsSource(call, f):
 		case strings.HasPrefix(f.Name, "CURRENT_"):
 			refuse("%s() depends on the caller, and a materialized query has the same rows for everybody", f.Name)
 		case f.Reads:

@@ -44,7 +44,7 @@ func (p *Plan) LocalityOf(collection string) Locality {
 		return OneToOne
 	case p.keys == fromDocumentAndOrdinal:
 		return DocumentKeys
-	case p.ReadsAnyCollection || p.Traverses || countMentions(p.body, collection) != 1:
+	case p.ReadsUnnamed() || countMentions(p.body, collection) != 1:
 		return Combined
 	}
 	var document *ast.Variable

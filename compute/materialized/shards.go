@@ -9,7 +9,7 @@ import (
 // SplitsByShard reports whether the results over each shard add up to the result over all, apart from their keys, and whether the
 // query then groups by the sharding field. fields has that field for each collection. All must have the same number of shards.
 func (p *Plan) SplitsByShard(fields map[string]string) (splits, groups bool) {
-	if p.ReadsAnyCollection || p.Traverses {
+	if p.ReadsUnnamed() {
 		return false, false
 	}
 	s := shardValues{fields: fields}

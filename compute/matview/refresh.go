@@ -15,6 +15,7 @@ import (
 	"github.com/selvedge-db/selvedge/compute/livequery"
 	"github.com/selvedge-db/selvedge/compute/materialized"
 	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/fabric/reserved"
 	"github.com/selvedge-db/selvedge/query"
 	"github.com/selvedge-db/selvedge/value"
 )
@@ -73,7 +74,7 @@ func (v *view) runRefreshes(ctx context.Context) error {
 		if err == nil {
 			err = v.forgetRegions(ctx)
 		}
-		if err != nil && ctx.Err() == nil && fabric.CodeOf(err) != fabric.HistoryGone { // it will probably fail until the data change
+		if err != nil && ctx.Err() == nil && !v.lacksIndex(err) && fabric.CodeOf(err) != fabric.HistoryGone { // it will probably fail until the data change
 			v.recordFailure(err)
 			if err := v.clearIfAsked(ctx); err != nil { // steady changes may leave no time to wait
 				return err
@@ -124,6 +125,9 @@ func (v *view) readSet(names map[string]bool) live.ReadSet {
 	conditions := live.ConditionsOf(v.definition.Query, value.Null())
 	for name := range names {
 		out.Collections[name] = conditions[name]
+	}
+	if v.plan.ReadsViews {
+		out.Collections[reserved.Views] = nil
 	}
 	return out
 }

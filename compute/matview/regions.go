@@ -37,7 +37,7 @@ func LayoutOf(f *fabric.Fabric, d *Definition) (Layout, error) {
 	if !f.Schema().HasPlaced() {
 		return Layout{}, nil
 	}
-	plan, err := materialized.Analyse(d.Query)
+	plan, err := Analyse(f, d.Query)
 	if err != nil {
 		return Layout{}, err
 	}
@@ -68,7 +68,7 @@ func LayoutOf(f *fabric.Fabric, d *Definition) (Layout, error) {
 		}
 	}
 	layout := Layout{Placement: &region.Placement{Here: scope.Regions(first)}, PerRegion: locality == materialized.Combined,
-		NeedsLayouts: len(placed) < len(plan.Reads) || plan.ReadsAnyCollection || plan.Traverses}
+		NeedsLayouts: len(placed) < len(plan.Reads) || plan.ReadsUnnamed()}
 	if first.By != "" { // a field chooses the region of a source row; result keys begin with their region
 		layout.Placement = &region.Placement{By: region.KeyField}
 	}
@@ -130,7 +130,7 @@ const (
 
 // regionsRead lists the regions whose rows a definition may copy into the parent.
 func (d *Definition) regionsRead(parent *fabric.Fabric) []string {
-	plan, err := materialized.Analyse(d.Query)
+	plan, err := Analyse(parent, d.Query)
 	if err != nil {
 		return nil
 	}
@@ -141,7 +141,7 @@ func (d *Definition) regionsOfPlan(parent *fabric.Fabric, plan *materialized.Pla
 	if d.Placement != nil {
 		return nil
 	}
-	if plan.ReadsAnyCollection || plan.Traverses {
+	if plan.ReadsUnnamed() {
 		if d.AcrossRegions {
 			return []string{allRegions}
 		}
@@ -329,6 +329,9 @@ func (v *view) runInParent(ctx context.Context) error {
 // checkSourcesInRegion fails until the definitions of the query's source collections have been copied from the parent to the region.
 func (v *view) checkSourcesInRegion() error {
 	for _, name := range v.plan.Reads {
+		if v.plan.ReadsViews && !isCollection(v.fabric, name) { // a dropped view or link is left to the query
+			continue
+		}
 		if v.definition.Placement != nil && scope.Placement(v.fabric, name) == nil && !v.isElsewhere(name) {
 			return fmt.Errorf("the region does not have the collection %s yet", name)
 		}

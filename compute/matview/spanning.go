@@ -12,6 +12,7 @@ import (
 	"github.com/selvedge-db/selvedge/compute/scopelog"
 	"github.com/selvedge-db/selvedge/errcode"
 	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/fabric/reserved"
 	"github.com/selvedge-db/selvedge/internal/env"
 	"github.com/selvedge-db/selvedge/query"
 	"github.com/selvedge-db/selvedge/value"
@@ -46,7 +47,7 @@ func (v *view) spans() bool {
 	if v.views.cfg.Scopes == nil || v.plan == nil || v.definition.Placement != nil && v.fabric.Scope.Region == "" {
 		return false
 	}
-	return v.readElsewhere.Load() || slices.ContainsFunc(v.plan.Reads, v.isElsewhere)
+	return v.readElsewhere.Load() || v.plan.ReadsViews && v.fabric.Scope.Region != "" || slices.ContainsFunc(v.plan.Reads, v.isElsewhere)
 }
 
 // isAwaitedInRounds reports whether readers wait for a spanning view. They do if it would be incremental over plain collections.
@@ -74,7 +75,7 @@ type rounds struct {
 
 func (v *view) openRounds() (r *rounds, err error) {
 	r = &rounds{view: v, changed: make(chan struct{}, 1)}
-	if !v.plan.ReadsAnyCollection && !v.plan.Traverses {
+	if !v.plan.ReadsUnnamed() {
 		r.collections = v.plan.Reads
 	}
 	if r.others, err = v.views.cfg.Scopes().Inputs(r.collections); err != nil {
@@ -85,6 +86,10 @@ func (v *view) openRounds() (r *rounds, err error) {
 	}
 	own := scopelog.Input{Collections: r.collections, Open: func(context.Context) (*fabric.Fabric, error) { return v.fabric, nil }}
 	r.all, r.watch = append(slices.Clip(r.others), own), v.views.followers.NewWatch(r.changed)
+	if v.plan.ReadsViews {
+		parent := func(context.Context) (*fabric.Fabric, error) { return scope.DefiningFabric(v.fabric) }
+		r.all = append(r.all, scopelog.Input{Collections: []string{reserved.Views}, Open: parent})
+	}
 	r.watch.Add(v.views.cfg.Clock, r.all, live.ReadSet{Collections: live.ConditionsOf(v.definition.Query, value.Null())})
 	v.status.setWatch(nil)
 	return r, nil
@@ -167,7 +172,7 @@ func (v *view) runSpanningRefreshes(ctx context.Context) error {
 		if changed, began := skipChanges(ctx, readers), clock.Monotonic(); changed || (failed || v.plan.TimeDependent) && began >= dueAt {
 			err := v.refreshSpanning(ctx)
 			cooldown, dueAt = cooldownFactor*(clock.Monotonic()-began), began+timeDependentInterval
-			if failed = err != nil; ctx.Err() != nil || isUnreachable(err) || fabric.CodeOf(err) == fabric.HistoryGone {
+			if failed = err != nil; ctx.Err() != nil || isUnreachable(err) || v.lacksIndex(err) || fabric.CodeOf(err) == fabric.HistoryGone {
 				return err
 			} else if failed {
 				v.recordFailure(err)

@@ -56,7 +56,7 @@ func (v *Views) startView(name string, d Definition) *view {
 	w := &view{views: v, name: name, definition: d, fabric: v.cfg.Fabric, status: newStatus(v.cfg.Fabric), wake: make(chan struct{}, 1), indexes: d.Indexes}
 	w.ctx, w.stop = context.WithCancel(v.ctx)
 	var err error
-	if w.plan, err = materialized.Analyse(d.Query, circuitrunner.KeyedCollections(w.fabric)...); err != nil {
+	if w.plan, err = Analyse(w.fabric, d.Query, circuitrunner.KeyedCollections(w.fabric)...); err != nil {
 		w.status.state.Fault = "the query cannot be materialized by this location: " + err.Error()
 		close(w.status.done)
 		return w

@@ -62,6 +62,8 @@ func (a *keyAligner) align(e ast.Expr) ast.Expr {
 		out = a.quantified(x)
 	case *ast.Call:
 		out = a.call(x)
+	case *ast.Search:
+		out = a.search(x)
 	}
 	if out == nil {
 		return e

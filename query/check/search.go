@@ -78,7 +78,9 @@ func (c *checker) searchLoop(o *ast.For) *ast.For {
 	c.restrictLinks(s, c.namesOption(to.Options, "collections"))
 	to.Var = c.declare(o.Pos, o.Var)
 	if o.Search != nil {
-		s.Cond = conditionChecker{c, s, to.Var}.condition(o.Search)
+		conditions := conditionChecker{c, s, to.Var}
+		s.Cond = conditions.condition(o.Search)
+		conditions.refuseShardedKeys()
 	}
 	c.scorable, c.out.Searches = append(c.scorable, to.Var), true
 	return to

@@ -27,6 +27,11 @@ type analysis struct {
 	nextVariableID int
 	err            error // the first reason to reject the query
 	cutErr         error // why the query cannot be split, although it may run unchanged in a single region
+
+	searched         map[*ast.Search]*rows.Collection        // see searchedCollection
+	members          map[*rows.Collection][]*rows.Collection // see membersOf
+	sharesStatistics ast.Set                                 // see findSharedStatistics
+	mixesPlacements  bool                                    // a view links collections that are placed differently
 }
 
 func (a *analysis) fail(err error) { a.err = cmp.Or(a.err, err) }
@@ -35,6 +40,7 @@ func newAnalysis(checked *check.Checked, cfg Config) *analysis {
 	a := &analysis{
 		Config: cfg, nextVariableID: checked.Variables, policies: map[string]region.Policy{}, names: map[string]bool{},
 		rowOf: map[*ast.Variable]*rows.Collection{}, position: map[*ast.Variable]int{},
+		searched: map[*ast.Search]*rows.Collection{}, members: map[*rows.Collection][]*rows.Collection{}, sharesStatistics: ast.Set{},
 		constants: constants{bind: map[string]value.Value{}, defined: map[*ast.Variable]ast.Expr{}, lists: map[*ast.Variable]ast.Expr{}},
 	}
 	for _, m := range cfg.Bind.Members() {
@@ -103,13 +109,16 @@ func (a *analysis) collectionName(e ast.Expr) (name string, known bool) {
 
 // scansCollection reports whether the result of a function depends on all rows of its first argument.
 func scansCollection(f *fn.Function) bool {
-	return f != nil && f.Reads && len(f.Params) > 0 && f.Params[0].Types&fn.Collection != 0 && f.Name != "DOCUMENT" && f.Name != "SCHEMA_GET"
+	return f != nil && f.Reads && f.Role == 0 && len(f.Params) > 0 && f.Params[0].Types&fn.Collection != 0 && f.Name != "DOCUMENT" && f.Name != "SCHEMA_GET"
 }
 
 // scannedCollection returns the placed collection that an expression is, searches or counts.
 func (a *analysis) scannedCollection(e ast.Expr) *rows.Collection {
 	if c, ok := e.(*ast.CollectionRef); ok {
 		return a.placedCollection(c.Collection.Name)
+	}
+	if s, ok := e.(*ast.Search); ok {
+		return a.searchedCollection(s)
 	}
 	if c, f := functionOf(e); scansCollection(f) {
 		name, _ := a.collectionName(c.Args[0])

@@ -22,6 +22,7 @@ type cutter struct {
 	loopInvariant ast.Set    // variables that have one value for the whole query
 	portable      ast.Set    // the loop-invariant variables that each region can compute for itself
 	prelude       []*ast.Let // their definitions, in order
+	vectorLoops   ast.Set    // the variables of vector searches
 }
 
 // cutBlock cuts a block that runs once. With fullCount its last LIMIT counts the rows that it leaves out.

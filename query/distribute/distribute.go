@@ -78,6 +78,9 @@ func Analyze(checked *check.Checked, cfg Config) (*Query, error) {
 	q := &Query{analysis: a, checked: checked, body: normalize(checked.Query.Body, a), Writes: len(checked.Writes) > 0}
 	a.indexVariables(q.body.Ops...)
 	q.ReadsLocal = slices.ContainsFunc(checked.Reads, isUnreplicated)
+	if err := a.findSharedStatistics(q.body.Ops); err != nil {
+		return nil, err
+	}
 	touched := regionsTouched(q.body, a)
 	q.touched = touched
 	if err := cmp.Or(a.checkStepLimit(), a.err); err != nil && q.Writes {
@@ -132,12 +135,16 @@ func (q *Query) Cut() (*Plan, error) {
 	if err := q.analysis.cutErr; err != nil {
 		return nil, err
 	}
-	c := &cutter{analysis: q.analysis, loopInvariant: ast.Set{}, portable: ast.Set{}}
+	if len(q.analysis.sharesStatistics) > 0 {
+		return nil, refuse("the search needs the statistics of all regions")
+	}
+	c := &cutter{analysis: q.analysis, loopInvariant: ast.Set{}, portable: ast.Set{}, vectorLoops: vectorLoops(q.body.Ops)}
 	if i := slices.IndexFunc(c.Regions, func(r region.Region) bool { return r.Name == q.SingleRegion }); i >= 0 {
 		c.Regions, c.Confined = c.Regions[i:i+1], true
 	}
-	makeNamesUnique(q.body, c.analysis)
+	makeNamesUnique(q.body, q.checked.Views, c.analysis)
 	body := c.cutBlock(q.body, q.analysis.FullCount)
+	c.checkSearchesWhole(body.Ops)
 	if name := c.firstPlaced(body.Ops...); name != "" { // the final part would still read a placed collection
 		c.fail(refuse("the query would join %s across regions. Begin with the loop over the placed collection, and join other placed collections "+
 			"by key or placing field, as in FILTER o.customer == c._key; follow edges from the end that places them; or %s", name, regionHeaderHint))

@@ -54,13 +54,14 @@ func (f footprint) addOperation(o ast.Operation, following []ast.Operation) {
 	switch o := o.(type) {
 	case *ast.For:
 		c := f.rowOf[o.Var]
+		needsAll := f.sharesStatistics.Has(o.Var) || f.mixesPlacements
 		// A loop adds nothing if its collection is not partitioned, or if a filter ties its rows to the region of an earlier row.
-		if c == nil || f.colocated(o, following) {
+		if c == nil || !needsAll && f.colocated(o, following) {
 			return
 		}
 		for _, r := range f.Regions {
 			// Prune a region if a filter after the loop is false for all of its rows.
-			if f.hasRows(c, r.Name) && !slices.ContainsFunc(rowwisePrefix(following), conditionFolder{f.analysis, r.Name, o.Var}.rejectsAllRows) {
+			if f.hasRows(c, r.Name) && (needsAll || !slices.ContainsFunc(rowwisePrefix(following), conditionFolder{f.analysis, r.Name, o.Var}.rejectsAllRows)) {
 				f.regions[r.Name] = true
 			}
 		}

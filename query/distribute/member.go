@@ -58,7 +58,7 @@ func CheckPublic(checked *check.Checked, public []string) error {
 			return refuse("the query needs %s()", a.Func)
 		}
 	}
-	fields := publicFields{declared: public, paths: map[*ast.Variable]string{}, derived: ast.Set{}}
+	fields := &publicFields{declared: slices.Clip(public), paths: map[*ast.Variable]string{}, derived: ast.Set{}}
 	ast.WalkBlock(checked.Query.Body, fields.trackVariable, nil)
 	for _, g := range collect.Groups {
 		if !fields.isPublic(g.Expr) {
@@ -75,11 +75,13 @@ type publicFields struct {
 	derived  ast.Set                  // variables that follow from public fields and constants
 }
 
-func (p publicFields) trackVariable(o ast.Operation) bool {
+func (p *publicFields) trackVariable(o ast.Operation) bool {
 	switch o := o.(type) {
 	case *ast.For:
 		if c, ok := o.In.(*ast.CollectionRef); ok {
 			p.paths[o.Var] = c.Collection.Name
+		} else if s, ok := o.In.(*ast.Search); ok {
+			p.trackSearch(o.Var, s)
 		} else if slices.Contains(p.declared, p.pathOf(o.In)) {
 			p.derived.Add(o.Var)
 		}
@@ -91,7 +93,7 @@ func (p publicFields) trackVariable(o ast.Operation) bool {
 	return true
 }
 
-func (p publicFields) pathOf(e ast.Expr) string {
+func (p *publicFields) pathOf(e ast.Expr) string {
 	switch e := e.(type) {
 	case *ast.Ref:
 		return p.paths[e.Var]
@@ -104,7 +106,7 @@ func (p publicFields) pathOf(e ast.Expr) string {
 }
 
 // isPublic reports whether an expression depends on public fields and constants alone.
-func (p publicFields) isPublic(e ast.Expr) bool {
+func (p *publicFields) isPublic(e ast.Expr) bool {
 	covered := true
 	ast.Walk(e, func(x ast.Expr) bool {
 		switch x := x.(type) {

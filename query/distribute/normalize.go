@@ -7,6 +7,7 @@ import (
 	"github.com/selvedge-db/selvedge/query/ast"
 	"github.com/selvedge-db/selvedge/query/fn"
 	"github.com/selvedge-db/selvedge/query/operator"
+	"github.com/selvedge-db/selvedge/rows"
 	"github.com/selvedge-db/selvedge/value"
 )
 
@@ -30,8 +31,11 @@ func normalize(body *ast.Block, a *analysis) *ast.Block {
 }
 
 // makeNamesUnique renames variables, so that those of different blocks do not clash in the query text that is sent to a region.
-func makeNamesUnique(body *ast.Block, a *analysis) {
+func makeNamesUnique(body *ast.Block, views []*rows.View, a *analysis) {
 	clear(a.names)
+	for _, view := range views {
+		a.names[view.Name] = true
+	}
 	eachOperation(body.Ops, func(o ast.Operation, _ []ast.Operation) {
 		for _, v := range ast.Declares(o) {
 			a.reserveName(v)
@@ -50,7 +54,7 @@ func (n normalizer) rewriteExpr(e ast.Expr) ast.Expr {
 		row := n.newVariable("row")
 		return subquery(&ast.For{Var: row, In: e}, returning(ref(row)))
 	}
-	if len(c.Args) == 0 || f.Params[0].Types&fn.Collection == 0 {
+	if len(c.Args) == 0 || f.Role != 0 || f.Params[0].Types&fn.Collection == 0 {
 		return nil
 	}
 	args := slices.Clone(c.Args)

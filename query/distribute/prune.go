@@ -49,7 +49,8 @@ func (a *analysis) locatorOf(e ast.Expr) (l locator, ok bool) {
 	}
 	l.shards = c.Placement.Shards
 	// A field that is hidden from the caller reads as null, so it says nothing about the region.
-	return l, l.field == placingField(c) && (a.Hides == nil || !a.Hides(c.Name, l.field))
+	hides := func(c *rows.Collection) bool { return a.Hides != nil && a.Hides(c.Name, l.field) }
+	return l, l.field == placingField(c) && !slices.ContainsFunc(a.membersOf(c), hides)
 }
 
 // placingField returns the field that determines the region of every row, or "". If the collection was created concurrently

@@ -57,6 +57,7 @@ func cutLoop(ops []ast.Operation, first int, c *cutter, fullCount bool) []ast.Op
 	if len(c.parts) == maxParts {
 		c.fail(refuse("a query has at most %d independent reads of placed collections: combine them, or send several queries", maxParts))
 	}
+	c.checkSearchesWhole(p.ops)
 	p.addRequests() // generates the subquery for each region that can contribute rows
 	c.parts = append(c.parts, &p.part)
 	return append([]ast.Operation{&ast.For{Var: p.row, In: call(fn.Gather, literal(value.Int(int64(len(c.parts)-1))))}}, rest...)
@@ -260,7 +261,8 @@ func (p *pushdown) project(rest []ast.Operation) []ast.Operation {
 		distinct, rest = r.Distinct, []ast.Operation{&ast.Return{Distinct: r.Distinct, Expr: p.column(r.Expr)}}
 	}
 	rest = ast.TransformAll(rest, func(e ast.Expr) ast.Expr {
-		if p.regional.Has(rootOf(e)) || p.readsPlaced(e) && !ast.Uses(e).Within(p.portable) && p.computable(returning(e)) && repeatable(returning(e)) {
+		if p.regional.Has(rootOf(e)) || p.regional.Has(scoredBy(e)) ||
+			p.readsPlaced(e) && !ast.Uses(e).Within(p.portable) && p.computable(returning(e)) && repeatable(returning(e)) {
 			return p.column(e)
 		}
 		return nil

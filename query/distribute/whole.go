@@ -24,14 +24,20 @@ func (q *Query) Scanned() map[string][]string {
 	eachOperation(q.body.Ops, func(o ast.Operation, _ []ast.Operation) { walks = walks || isWalk(o) })
 	eachOperation(q.body.Ops, func(o ast.Operation, following []ast.Operation) {
 		loop, ok := o.(*ast.For)
-		if !ok || a.rowOf[loop.Var] == nil || walks && a.rowOf[loop.Var].Type == rows.Edges {
+		if !ok || a.rowOf[loop.Var] == nil {
 			return
 		}
-		f, name := footprint{a, map[string]bool{}}, a.rowOf[loop.Var].Name
-		if f.addOperation(o, following); a.colocated(loop, following) {
-			scanned[name] = append(scanned[name], q.touched...)
+		f := footprint{a, map[string]bool{}}
+		f.addOperation(o, following)
+		names := slices.Collect(maps.Keys(f.regions))
+		if a.colocated(loop, following) {
+			names = append(names, q.touched...)
 		}
-		scanned[name] = slices.AppendSeq(scanned[name], maps.Keys(f.regions))
+		for _, c := range a.membersOf(a.rowOf[loop.Var]) {
+			if !walks || c.Type != rows.Edges {
+				scanned[c.Name] = append(scanned[c.Name], names...)
+			}
+		}
 	})
 	var unbounded []string
 	eachOperation(q.body.Ops, func(o ast.Operation, _ []ast.Operation) {
@@ -87,7 +93,9 @@ func RulesExclude(reader rows.Reader, c *rows.Collection, regionName string, rul
 
 // hasRows reports whether a region can hold rows of a collection that the caller may see.
 func (a *analysis) hasRows(c *rows.Collection, regionName string) bool {
-	return c.Placement.Includes(regionName) && (a.Excludes == nil || !a.Excludes(c, regionName))
+	return slices.ContainsFunc(a.membersOf(c), func(c *rows.Collection) bool {
+		return c.Placement.Includes(regionName) && (a.Excludes == nil || !a.Excludes(c, regionName))
+	})
 }
 
 // OtherTargets returns the regions that another run of a writing query may have chosen for its writes. It is empty if the text and the

@@ -1,0 +1,40 @@
+package matview
+
+import (
+	"errors"
+	"slices"
+
+	"github.com/selvedge-db/selvedge/compute/circuitrunner"
+	"github.com/selvedge-db/selvedge/compute/materialized"
+	"github.com/selvedge-db/selvedge/compute/scope"
+	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/query"
+	"github.com/selvedge-db/selvedge/query/fn"
+	"github.com/selvedge-db/selvedge/query/plan"
+	"github.com/selvedge-db/selvedge/rows"
+)
+
+// Analyse is materialized.Analyse with the search views of a fabric, whose collections take their place in Plan.Reads.
+func Analyse(f *fabric.Fabric, text string, keyed ...*rows.Collection) (*materialized.Plan, error) {
+	p, err := materialized.Analyse(text, keyed...)
+	if err != nil {
+		return nil, err
+	}
+	linked, hasViews := scope.ResolveViews(f, p.Reads)
+	if hasViews && !p.Searches { // while the view is dropped, the loop would pass for one over an empty collection
+		return nil, errors.New("its loop over a view needs a SEARCH: add SEARCH true to read all documents")
+	}
+	p.Reads, p.ReadsViews = linked, p.Searches && slices.ContainsFunc(p.Reads, func(name string) bool { return !isCollection(f, name) })
+	return p, nil
+}
+
+func isCollection(f *fabric.Fabric, name string) bool {
+	_, exists := circuitrunner.Collection(f, name)
+	return exists
+}
+
+// lacksIndex reports whether a refresh has failed for want of a search index. No change of a document announces that it is there.
+func (v *view) lacksIndex(err error) bool {
+	e, ok := errors.AsType[*query.Error](err)
+	return ok && v.plan.Searches && (e.Number == plan.IndexBuilding || e.Number == fn.ErrorSearch)
+}
