@@ -20,6 +20,7 @@ type prepared struct {
 	reads, writes []*rows.Collection
 	collections   []*rows.Collection // all that the plan depends on
 	graphs        []*rows.Graph
+	views         []*rows.View
 	params        []string
 	shape         []string // parameters whose values the plan depends on
 	counts        []int64  // documents in each of the collections when it was planned
@@ -170,7 +171,7 @@ func (c *cache) put(key cacheKey, bind value.Value, p *prepared, now time.Durati
 	}
 }
 
-// valid tells whether a plan still says what its query means: its collections, indexes and graphs are what they were.
+// valid tells whether a plan still says what its query means: its collections, indexes, graphs and views are what they were.
 func (p *prepared) valid(in rows.Reader) bool {
 	for _, c := range p.collections {
 		now, ok := in.Collection(c.Name)
@@ -181,6 +182,13 @@ func (p *prepared) valid(in rows.Reader) bool {
 	for _, g := range p.graphs {
 		now, ok, err := in.Graph(g.Name)
 		if err != nil || !ok || !sameGraph(now, g) {
+			return false
+		}
+	}
+	for _, v := range p.views {
+		_, hidden := in.Collection(v.Name)
+		now, ok, err := rows.Searches(in).View(v.Name)
+		if hidden || err != nil || !ok || !slices.Equal(now.Links, v.Links) {
 			return false
 		}
 	}

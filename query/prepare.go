@@ -69,7 +69,7 @@ func (e *Engine) prepare(ctx context.Context, x *Execution, in rows.Snapshot) (*
 	x.phase("compiling")
 	out := &prepared{
 		reads: checked.Reads, writes: checked.Writes, graphs: checked.Graphs, params: checked.Params, shape: checked.Shape,
-		keep: r.Part == nil, untold: config.Untold, shardings: checked.Shardings,
+		keep: r.Part == nil, untold: config.Untold, shardings: checked.Shardings, views: checked.Views,
 	}
 	if out.program, err = exec.Compile(p); err != nil {
 		return nil, err

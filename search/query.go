@@ -22,7 +22,7 @@ const (
 	Prefix             // a term that begins with Text
 	Like               // a term that matches the pattern Text, with %, _ and \
 	Fuzzy              // one of the MaxTerms terms nearest to Text, within Distance
-	Phrase             // Children, which are terms or expansions of Field, each at its Offset from a common position
+	Phrase             // Children, which are terms or expansions of Field or an Or of terms, each at its Offset from a common position
 	Sequence           // at least Min of Children, which are terms of Field, in their order and with any gaps
 )
 

@@ -115,7 +115,7 @@ var faults = []struct {
 	{`FOR x IN people LIMIT "5" RETURN x`, ``, 1504, nil},
 	{`FOR x IN people OPTIONS {indexHint: x.a} RETURN x`, ``, 1512, nil},
 	{`LET h = "a" FOR x IN people OPTIONS {indexHint: h} RETURN x`, ``, 1575, []string{"not constant"}},
-	{`FOR x IN people SEARCH x.a == 1 RETURN x`, ``, 9, []string{"view"}},
+	{`FOR x IN people SEARCH x.a == 1 RETURN x`, ``, 1571, []string{"inverted index"}},
 	{`UPSERT @s INSERT {} UPDATE {} IN people`, `{"s":{}}`, 1501, []string{"object"}},
 	{`FOR x IN people WINDOW {preceding: x.a} AGGREGATE n = COUNT() RETURN n`, ``, 1501, []string{"constant"}},
 	{`FOR x IN people WINDOW {before: 1} AGGREGATE n = COUNT() RETURN n`, ``, 1501, []string{"preceding"}},

@@ -203,7 +203,8 @@ func (c *checker) searchIndex(in ast.Collection, hint []string) string {
 	case len(hint) > 0:
 		c.fail(in.Pos, fn.ErrorSearch, "correct or remove indexHint", "collection '%s' has no inverted index called %s", in.Name, strings.Join(hint, " or "))
 	case len(indexes) == 0:
-		c.fail(in.Pos, fn.ErrorSearch, "create one, for example with search: [FIELD] in selvedge.yaml", "collection '%s' has no inverted index to search", in.Name)
+		c.fail(in.Pos, fn.ErrorNoFulltextIndex, "add `search: [name, description]` to the collection in selvedge.yaml, or create an inverted index",
+			"collection '%s' has no inverted index to search", in.Name)
 	case len(indexes) > 1:
 		c.fail(in.Pos, fn.ErrorSearch, "choose one with OPTIONS {indexHint: NAME}", "collection '%s' has several inverted indexes", in.Name)
 	default:

@@ -48,6 +48,8 @@ type source interface {
 // frame is what the sources of one running pipeline have in common.
 type frame struct {
 	seed []value.Value // the row that everything begins with
+	// sortedRows counts the rows that sorts have received, which tells a vector search below them when to stop.
+	sortedRows int
 }
 
 // compiler turns plans into pipelines.
@@ -153,6 +155,8 @@ func (s *scope) node(n plan.Node, below step) (step, error) {
 		return s.scan(n, below)
 	case *plan.Index:
 		return s.index(n, below)
+	case *plan.Search:
+		return s.search(n, below)
 	case *plan.EnumerateList:
 		return s.list(n, below)
 	case *plan.Calculation:

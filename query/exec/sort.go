@@ -191,6 +191,7 @@ func (s *sorting) take(row []value.Value) (next bool, err error) {
 	}
 	one := sorted{head: spill.Head(key), key: key, seq: s.seq}
 	s.seq++
+	s.frame.sortedRows++
 	return false, s.keep(one, row)
 }
 

@@ -116,8 +116,9 @@ type Data interface {
 // Context is what a function knows besides its arguments. It belongs to one execution, and to one goroutine at a time.
 // The zero Context has no data, no randomness and no memory limit, and drops warnings.
 type Context struct {
-	Data  Data
-	NowMs int64 // of the beginning of the query
+	Data      Data
+	Analyzers Analyzers // nil allows only the built-in ones
+	NowMs     int64     // of the beginning of the query
 	// Random gives 64 random bits, Sleep waits, both nil where that is not allowed.
 	Random func() uint64
 	Sleep  func(seconds float64) error
@@ -143,11 +144,14 @@ type Context struct {
 	// ConvertedBytes is the total size of the long texts that conversions have made, and of large copies of objects. They are not
 	// charged to the memory limit, so a caller that keeps a result charges the increase.
 	ConvertedBytes int
+	// MissingAnalyzer is the last error of FindAnalyzer for an unknown name.
+	MissingAnalyzer error
 
 	patterns patterns
 	zones    map[string]*calendar.Zone
 	rule     checkedRule
 	shapes   shapes
+	analysis analysis
 }
 
 // Numbers of warnings and errors of the AQL family.

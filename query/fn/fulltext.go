@@ -9,8 +9,7 @@ var fulltextFunctions = []Function{
 	{
 		Name: "TOKENS", Family: "fulltext", Deterministic: true, Cost: 100, Returns: List | Null,
 		Params: []Param{one("input", Text|List), one("analyzer", Text)},
-		Doc: "Parts a text as an analyzer does: identity leaves it whole, text_de, text_en, text_es, text_fi, text_fr, text_it, text_nl, " +
-			"text_no, text_pt, text_ru and text_sv give its words in small letters, without accents, stemmed for the language. " +
+		Doc: "Gives the terms that a built-in or custom [analyzer](analyzers.md) makes of a text. " +
 			"Of an array it gives an array of the tokens of each element.",
 		Examples: []Example{{`RETURN TOKENS("Lörem ipsüm, DOLOR SIT Ämet.", "text_de")`, `[["lor", "ipsum", "dolor", "sit", "amet"]]`}},
 		Eval: func(c *Context, a []value.Value) value.Value {
@@ -45,8 +44,7 @@ func tokens(c *Context, v value.Value, analyzer string) value.Value {
 	}
 	words, err := text.Tokens(analyzer, v.Str())
 	if err != nil {
-		c.warn(WarnArgumentType, "invalid argument type in call to function 'TOKENS()': %s", err.Error())
-		return value.Null()
+		return customTokens(c, v.Str(), analyzer)
 	}
 	return textArray(words)
 }

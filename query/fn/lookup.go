@@ -10,7 +10,7 @@ import (
 
 // families are the tables of all families, in the order of the reference.
 func families() [][]Function {
-	return [][]Function{arrayFunctions, setFunctions, regexFunctions, numericFunctions, bitFunctions, statisticFunctions, decayFunctions, stringFunctions, addressFunctions, dateFunctions, documentFunctions, typeFunctions, hashFunctions, controlFunctions, databaseFunctions, schemaFunctions, vectorFunctions, geoFunctions, fulltextFunctions, searchFunctions, nearnessFunctions, seriesFunctions, momentFunctions, scriptFunctions, comparableFunctions, shardKeyFunctions, gatherFunctions}
+	return [][]Function{arrayFunctions, setFunctions, regexFunctions, numericFunctions, bitFunctions, statisticFunctions, decayFunctions, stringFunctions, addressFunctions, dateFunctions, documentFunctions, typeFunctions, hashFunctions, controlFunctions, databaseFunctions, schemaFunctions, vectorFunctions, geoFunctions, fulltextFunctions, searchFunctions, nearnessFunctions, rankingFunctions, highlightFunctions, seriesFunctions, momentFunctions, scriptFunctions, comparableFunctions, shardKeyFunctions, gatherFunctions}
 }
 
 // index finds declarations by upper-case name or alias.

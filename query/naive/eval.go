@@ -32,6 +32,9 @@ func (r *runner) eval(e ast.Expr, x row) value.Value {
 	case *ast.Expansion:
 		return r.expansion(e, x)
 	case *ast.Call:
+		if score, ok := r.scores[e]; ok {
+			return x[score]
+		}
 		return r.call(e, x)
 	case *ast.Subquery:
 		return value.Array(r.block(e.Body, x)...)

@@ -13,6 +13,7 @@ package naive
 import (
 	"context"
 	"fmt"
+	"slices"
 
 	"github.com/selvedge-db/selvedge/query/ast"
 	"github.com/selvedge-db/selvedge/query/check"
@@ -33,8 +34,20 @@ func (e *Error) Error() string { return e.Text }
 // Run gives the rows of a query. Queries that modify need data that are a rows.Transaction, which Run does not commit.
 // The context of functions may be the zero one; its Data and Fail are set here.
 func Run(ctx context.Context, q *check.Checked, bind map[string]value.Value, data rows.Snapshot, functions fn.Context) ([]value.Value, error) {
-	r := &runner{ctx: ctx, bind: bind, data: data, functions: functions}
+	return new(Memo).Run(ctx, q, bind, data, functions)
+}
+
+// Memo has what was read since the last write, so that many queries of one state read and analyze it once.
+type Memo struct {
+	read    map[string][]value.Value
+	corpora map[rows.Link]*corpus
+}
+
+// Run is the function Run. All calls must read the same state.
+func (m *Memo) Run(ctx context.Context, q *check.Checked, bind map[string]value.Value, data rows.Snapshot, functions fn.Context) ([]value.Value, error) {
+	r := &runner{Memo: m, ctx: ctx, bind: bind, data: data, functions: functions, scores: scoreVariables(q.Query.Body)}
 	r.functions.Data = &source{r}
+	r.functions.Analyzers, _ = data.(fn.Analyzers)
 	r.functions.Fail = func(err error) { r.stop(err) }
 	result := r.block(q.Query.Body, row{})
 	if r.err != nil {
@@ -59,13 +72,13 @@ func (r row) with(v *ast.Variable, x value.Value) row {
 }
 
 type runner struct {
+	*Memo
 	ctx       context.Context
 	bind      map[string]value.Value
 	data      rows.Snapshot
 	functions fn.Context
 	err       error // the first one: what is computed after it does not matter
-	// read has the collections that were read since the last write.
-	read map[string][]value.Value
+	scores    map[*ast.Call]*ast.Variable
 }
 
 func (r *runner) fail(number int, format string, args ...any) {
@@ -82,7 +95,7 @@ func (r *runner) stop(err error) bool {
 
 // block carries out the operations of a block, for one row of what is around it.
 func (r *runner) block(b *ast.Block, outer row) []value.Value {
-	list := []row{outer}
+	list, vectors := []row{outer}, check.VectorSearches(b)
 	for _, o := range b.Ops {
 		if r.stop(r.ctx.Err()) {
 			return nil
@@ -90,7 +103,11 @@ func (r *runner) block(b *ast.Block, outer row) []value.Value {
 		if last, ok := o.(*ast.Return); ok {
 			return r.give(last, list)
 		}
-		list = r.operation(o, list, outer)
+		if i := slices.IndexFunc(vectors, func(s *check.VectorSearch) bool { return s.Loop == o }); i >= 0 {
+			list = r.vectorLoop(vectors[i], list)
+		} else {
+			list = r.operation(o, list, outer)
+		}
 	}
 	return nil
 }

@@ -37,6 +37,9 @@ func (r *runner) each(o ast.Operation, x row) []row {
 	var out []row
 	switch o := o.(type) {
 	case *ast.For:
+		if s, ok := o.In.(*ast.Search); ok {
+			return r.search(o.Var, s, x)
+		}
 		for _, v := range r.elements(o.In, x) {
 			out = append(out, x.with(o.Var, v))
 		}

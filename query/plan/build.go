@@ -56,7 +56,9 @@ type builder struct {
 	collections map[*rows.Collection]bool
 	order       []*rows.Collection
 	searched    []*rows.Collection // see Plan.Searched
-	inlined     []*ast.Subquery    // the keys of inline, in the order in which they were met
+	searches    []*Search          // the text searches, as they were lowered
+	scores      []Score
+	inlined     []*ast.Subquery // the keys of inline, in the order in which they were met
 	counts      map[*rows.Collection]float64
 	growing     map[*rows.Collection]bool // the query upserts into them, and so outdates their statistics
 	distinct    map[*rows.Index][]float64

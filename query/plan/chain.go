@@ -85,11 +85,15 @@ func readsData(name string) bool {
 }
 
 // mayFail tells whether a node calls functions in JavaScript. One that throws ends the query, so they wait for the conditions that stand before them.
+// So does a search for a variable, whose value it may refuse.
 func mayFail(n Node) (may bool) {
+	if s, ok := n.(*Search); ok && len(uses(s.Operands...)) > 0 {
+		return true
+	}
 	eachExpr(n, func(e ast.Expr) {
 		ast.Walk(e, func(x ast.Expr) bool {
 			call, ok := x.(*ast.Call)
-			may = may || ok && call.Name == fn.Script
+			may = may || ok && (call.Name == fn.Script || call.Name == fn.QueryVector && len(uses(call)) > 0)
 			return !may
 		})
 	})

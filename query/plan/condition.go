@@ -27,7 +27,7 @@ func (b *builder) facts(p *Plan, i int) []fact {
 				out = append(out, fact{cond: c, filter: n})
 			}
 		case *Calculation, *Sort, *EnumerateCollection, *Index, *EnumerateList, *SubqueryNode, *Traversal, *PathSearch,
-			*TimeSeries, *HashJoin:
+			*TimeSeries, *HashJoin, *Search:
 			if !b.steadyNode(n) {
 				return out
 			}

@@ -184,6 +184,8 @@ func (b *builder) step(n Node, in, cost float64) (rows, total float64) {
 		}
 		found := b.atMost(n.guess, n.Limit)
 		return in * b.kept(found, n.Fetch.Filter), cost + in*(costSeek*float64(len(n.Accesses))+found*each)
+	case *Search:
+		return b.searchCost(n, in, cost)
 	case *EnumerateList:
 		found := b.length(n.In)
 		if n.Key != nil {

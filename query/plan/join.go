@@ -159,7 +159,7 @@ func (b *builder) loopRun(p *Plan) (first, end int) {
 		switch n := n.(type) {
 		case *EnumerateCollection:
 			isLoop = true
-			ok = ok && n.Hint == nil
+			ok = ok && n.Hint == nil && n.vector == nil
 		case *EnumerateList:
 			isLoop = true
 		case *Filter, *Calculation:

@@ -238,6 +238,8 @@ func (w *jsonWriter) larger(n Node) value.Value {
 		return fields("shortestPathType", value.String(describePathSearch(n)), "graph", value.String(n.Graph),
 			"edgeCollections", edgeNames(n.Edges), "directions", edgeDirections(n.Edges), "startVertexId", w.expr(n.Start),
 			"targetVertexId", w.expr(n.Target), "options", traversalFlags(&n.Options))
+	case *Search:
+		return w.search(n)
 	case *TimeSeries:
 		return w.fetched(&n.Fetch, n.Collection, fields("condition", value.String(describeSeries(n)), "rollup", value.Bool(n.Rollup != nil)))
 	}

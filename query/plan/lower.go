@@ -4,17 +4,19 @@ import (
 	"fmt"
 
 	"github.com/selvedge-db/selvedge/query/ast"
+	"github.com/selvedge-db/selvedge/query/check"
 	"github.com/selvedge-db/selvedge/rows"
 	"github.com/selvedge-db/selvedge/value"
 )
 
 // lowerBlock appends the nodes of a block to a plan, operation by operation, as it is written.
 func (b *builder) lowerBlock(p *Plan, block *ast.Block) error {
+	vectors := check.VectorSearches(block)
 	for i, op := range block.Ops {
 		if b.over() {
 			return b.stopped
 		}
-		if err := b.lower(p, op); err != nil {
+		if err := b.lower(p, op, vectors); err != nil {
 			return err
 		}
 		if c, ok := op.(*ast.Collect); ok && len(c.Groups) > 0 && (i+1 == len(block.Ops) || !isSort(block.Ops[i+1])) {
@@ -41,8 +43,18 @@ func (p *Plan) sortGroups() {
 
 func (p *Plan) add(n Node) { p.nodes = append(p.nodes, n) }
 
-func (b *builder) lower(p *Plan, op ast.Operation) error {
+func (b *builder) lower(p *Plan, op ast.Operation, vectors []*check.VectorSearch) error {
 	l := lowering{b: b, p: p}
+	for _, s := range vectors {
+		switch op {
+		case s.Loop:
+			l.vectorLoop(s)
+			return l.err
+		case s.Sort:
+			l.vectorSort(s)
+			return l.err
+		}
+	}
 	switch o := op.(type) {
 	case *ast.For:
 		l.loop(o)
@@ -54,11 +66,7 @@ func (b *builder) lower(p *Plan, op ast.Operation) error {
 		cond := l.expr(o.Cond)
 		p.add(&Filter{Cond: cond})
 	case *ast.Sort:
-		n := &Sort{}
-		for _, k := range o.Keys {
-			n.Keys = append(n.Keys, SortKey{Expr: l.expr(k.Expr), Desc: k.Desc})
-		}
-		p.add(n)
+		l.sort(o.Keys)
 	case *ast.Limit:
 		p.add(&LimitNode{Offset: l.expr(o.Offset), Count: l.expr(o.Count)})
 	case *ast.Let:
@@ -121,6 +129,9 @@ func (l *lowering) within(e ast.Expr, own varSet) ast.Expr {
 	case *ast.AttributeParam:
 		return l.attributeParam(x, own)
 	case *ast.Call:
+		if score := l.score(x); score != nil {
+			return ref(score)
+		}
 		return l.call(x, own)
 	case *ast.Expansion:
 		inner := varSet{}
@@ -204,6 +215,10 @@ func (l *lowering) attributeParam(x *ast.AttributeParam, own varSet) ast.Expr {
 }
 
 func (l *lowering) loop(o *ast.For) {
+	if s, ok := o.In.(*ast.Search); ok {
+		l.search(o, s)
+		return
+	}
 	if c, ok := o.In.(*ast.CollectionRef); ok {
 		found := l.collection(c.Collection)
 		if found == nil {
@@ -260,6 +275,14 @@ func (l *lowering) constant(e ast.Expr) (value.Value, bool) {
 		return value.Array(items...), true
 	}
 	return value.Value{}, false
+}
+
+func (l *lowering) sort(keys []ast.SortKey) {
+	n := &Sort{}
+	for _, k := range keys {
+		n.Keys = append(n.Keys, SortKey{Expr: l.expr(k.Expr), Desc: k.Desc})
+	}
+	l.p.add(n)
 }
 
 func (l *lowering) let(o *ast.Let) {

@@ -73,6 +73,8 @@ type EnumerateCollection struct {
 	CountOnly  *ast.Variable // set to the number of documents in one row; nothing is read
 	Random     bool
 	Hint       *Hint // what the query asked for; used up by the planner
+
+	vector *vectorScan // nil unless it is the loop of a vector search
 }
 
 // Hint is what OPTIONS of a loop say about indexes.

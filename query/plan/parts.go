@@ -116,6 +116,13 @@ func (d editor) walks(n Node) {
 		d.paths(n.VertexFilters)
 	case *PathSearch:
 		d.one(&n.Min, &n.Max, &n.Start, &n.Target)
+	case *Search:
+		for i := range n.Operands {
+			d.one(&n.Operands[i])
+		}
+		if d.one(&n.Fetch.Filter, &n.Wanted); n.Nearest != nil {
+			d.one(&n.Nearest.Cutoff)
+		}
 	case *TimeSeries:
 		for i := range n.Keys {
 			d.one(&n.Keys[i])
@@ -186,6 +193,11 @@ func sets(n Node) []*ast.Variable {
 		add(n.Vertex, n.Edge, n.Path)
 	case *PathSearch:
 		add(n.Vertex, n.Edge, n.Path)
+	case *Search:
+		add(n.Fetch.vars()...)
+		for _, score := range n.Scores {
+			add(score.Var)
+		}
 	case *TimeSeries:
 		add(n.Fetch.vars()...)
 		add(n.Rollup.vars()...)
@@ -300,6 +312,13 @@ func cloneLarger(n Node) Node {
 		return &c
 	case *PathSearch:
 		c := *n
+		return &c
+	case *Search:
+		c := *n
+		if c.Operands, c.Fetch.Projections = slices.Clone(n.Operands), slices.Clone(n.Fetch.Projections); n.Nearest != nil {
+			nearest := *n.Nearest
+			c.Nearest = &nearest
+		}
 		return &c
 	case *TimeSeries:
 		c := *n

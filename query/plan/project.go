@@ -17,6 +17,8 @@ func fetchOf(n Node) *Fetch {
 		}
 	case *Index:
 		return &n.Fetch
+	case *Search:
+		return &n.Fetch
 	case *TimeSeries:
 		if n.Rollup == nil {
 			return &n.Fetch

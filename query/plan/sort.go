@@ -179,7 +179,7 @@ func (b *builder) keepsOrder(list []Node) bool {
 	for _, n := range list {
 		switch n.(type) {
 		case *Calculation, *SubqueryNode, *Filter, *LimitNode, *EnumerateCollection, *Index, *EnumerateList, *Traversal,
-			*PathSearch, *HashJoin, *TimeSeries:
+			*PathSearch, *HashJoin, *TimeSeries, *Search:
 		default:
 			return false
 		}

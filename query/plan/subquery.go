@@ -63,7 +63,7 @@ func (b *builder) inlinable(p *Plan, i, j int, sub *Plan) bool {
 	single := p.oneRow(j)
 	for _, n := range sub.nodes[1 : len(sub.nodes)-1] {
 		switch n.(type) {
-		case *EnumerateCollection, *EnumerateList, *Traversal, *PathSearch, *TimeSeries, *Filter, *Calculation, *SubqueryNode:
+		case *EnumerateCollection, *EnumerateList, *Traversal, *PathSearch, *TimeSeries, *Search, *Filter, *Calculation, *SubqueryNode:
 		case *Sort, *LimitNode:
 			if !single && b.Mutant != "inline-limited" {
 				return false

@@ -97,7 +97,7 @@ func isLoop(n Node) bool {
 	switch n := n.(type) {
 	case *EnumerateCollection:
 		return n.CountOnly == nil
-	case *Index, *EnumerateList, *Traversal, *PathSearch, *TimeSeries, *HashJoin:
+	case *Index, *EnumerateList, *Traversal, *PathSearch, *TimeSeries, *HashJoin, *Search:
 		return true
 	}
 	return false
@@ -184,6 +184,8 @@ func describeLarger(n Node) string {
 		return describeTraversal(n)
 	case *PathSearch:
 		return describePathSearch(n)
+	case *Search:
+		return describeSearch(n)
 	case *TimeSeries:
 		return describeSeries(n)
 	}

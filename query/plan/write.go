@@ -8,6 +8,7 @@ import (
 	"github.com/selvedge-db/selvedge/query/ast"
 	"github.com/selvedge-db/selvedge/query/check"
 	"github.com/selvedge-db/selvedge/query/operator"
+	"github.com/selvedge-db/selvedge/query/searchexpr"
 	"github.com/selvedge-db/selvedge/rows"
 	"github.com/selvedge-db/selvedge/value"
 )
@@ -103,6 +104,10 @@ func (p *Plan) readsFrom(c *rows.Collection) bool {
 		switch n := n.(type) {
 		case *EnumerateCollection:
 			return n.Collection == c
+		case *Search:
+			if slices.ContainsFunc(n.Links, func(link searchexpr.Link) bool { return link.Collection.Name == c.Name }) {
+				return true
+			}
 		case *Traversal, *PathSearch:
 			return true
 		case *SubqueryNode:

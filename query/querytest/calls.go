@@ -12,7 +12,8 @@ var special = func() map[string]string {
 		// What differs each time is asked for what does not.
 		"RAND": "(RAND() < 1)", "UUID": "LENGTH(UUID())", "RANDOM_TOKEN": "LENGTH(RANDOM_TOKEN(8))", "SLEEP": "TYPENAME(SLEEP(0))",
 		"ASSERT": `ASSERT(1 < 2, "never")`, "WARN": `WARN(1 < 2, "never")`,
-		"APPLY": `APPLY("MAX", [[1, 3, 2]])`, "CALL": `CALL("CONCAT", "a", "b")`,
+		"HIGHLIGHT": `HIGHLIGHT("an old elm", "elm")`,
+		"APPLY":     `APPLY("MAX", [[1, 3, 2]])`, "CALL": `CALL("CONCAT", "a", "b")`,
 		"COLLECTIONS": "LENGTH(COLLECTIONS())", "COLLECTION_COUNT": "COLLECTION_COUNT(items)", "SCHEMA_GET": "SCHEMA_GET(items)",
 		"DOCUMENT": "DOCUMENT(items, \"i1\").n", "NEAR": "LENGTH(NEAR(places, 1, 1, 3))",
 		"WITHIN": "LENGTH(WITHIN(places, 1, 1, 900000))", "WITHIN_RECTANGLE": "WITHIN_RECTANGLE(places, -10, -10, 5, 15)[*]._key", "FULLTEXT": `LENGTH(FULLTEXT(items, "t", "elm"))`,

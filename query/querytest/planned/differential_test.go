@@ -82,13 +82,15 @@ func tooRare(cover *querytest.Coverage, wanted int) []string {
 	}
 	var functions, aggregates, rules []string
 	for _, f := range fn.All() {
-		functions = append(functions, f.Name)
+		if f.Role == 0 { // TestRandomSearchesEqualNaive calls the others, and reaches their two rules
+			functions = append(functions, f.Name)
+		}
 	}
 	for _, a := range fn.AllAggregates() {
 		aggregates = append(aggregates, a.Name)
 	}
 	for _, r := range plan.Rules() {
-		if r.Name != "hash-join-ranges" { // TestRandomConditionsKeepJoinsLinear generates its queries
+		if r.Name != "hash-join-ranges" && r.Name != "search-top-k" && r.Name != "use-vector-index" { // TestRandomConditionsKeepJoinsLinear reaches the first
 			rules = append(rules, r.Name)
 		}
 	}

@@ -1,0 +1,121 @@
+package fn
+
+import (
+	"errors"
+	"strings"
+
+	"github.com/selvedge-db/selvedge/rows"
+	"github.com/selvedge-db/selvedge/search"
+	"github.com/selvedge-db/selvedge/text"
+	"github.com/selvedge-db/selvedge/value"
+)
+
+// Analyzers finds the custom analyzers of a fabric.
+type Analyzers interface {
+	Analyzer(name string) (*text.Analyzer, error)
+}
+
+// analysis is what a Context keeps between the calls that analyze text.
+type analysis struct {
+	custom      map[string]*text.Analyzer
+	highlighter *search.Highlighter // the last one, made of input and options
+	input       string
+	options     value.Value
+}
+
+// FindAnalyzer returns a built-in or custom analyzer.
+func (c *Context) FindAnalyzer(name string) (_ *text.Analyzer, err error) {
+	name = strings.Clone(name)
+	a, known := text.Builtin(name)
+	if !known {
+		a, known = c.analysis.custom[name]
+	}
+	if known {
+		return a, nil
+	}
+	missing := &text.AnalyzerError{Name: name}
+	if err = missing; c.Analyzers != nil {
+		a, err = c.Analyzers.Analyzer(name)
+	}
+	if errors.As(err, &missing) || errors.Is(err, rows.ErrNoSearch) {
+		c.MissingAnalyzer = &Error{Number: ErrorSearch, Text: missing.Error()}
+		return nil, c.MissingAnalyzer
+	} else if err != nil {
+		return nil, err
+	}
+	if c.analysis.custom == nil {
+		c.analysis.custom = map[string]*text.Analyzer{}
+	}
+	c.analysis.custom[name] = a
+	return a, nil
+}
+
+// customTokens is TOKENS of one text for an analyzer that is not built in.
+func customTokens(c *Context, s, name string) value.Value {
+	a, err := c.FindAnalyzer(name)
+	if err != nil && err == c.MissingAnalyzer {
+		c.warn(WarnArgumentType, "invalid argument type in call to function 'TOKENS()': %s", &text.AnalyzerError{Name: name})
+		return value.Null()
+	} else if err != nil {
+		return c.fail(err)
+	}
+	if !c.items((len(s) + 1) * a.TermsPerByte()) {
+		return value.Null()
+	}
+	var terms []value.Value
+	fits := true
+	a.EachToken(s, func(token text.Token) {
+		if fits = fits && c.grow(len(token.Term)); fits {
+			terms = append(terms, value.String(strings.ToValidUTF8(token.Term, "\uFFFD"))) // a binary n-gram can split a character
+		}
+	})
+	return value.OwnItems(terms)
+}
+
+var highlightFunctions = []Function{{
+	Name: "HIGHLIGHT", Family: "search", Deterministic: true, Cost: 100, Returns: Text | Null,
+	Params: []Param{one("text", Text|Null), one("input", Text), opt("options", Object)},
+	Doc: "Gives a text as HTML, with tags around the words that MATCHES_TEXT finds for the input. The options are before and after (the tags), " +
+		"escape (true), length (the characters of a snippet around the first match) and analyzer (which marks equal terms instead).",
+	Examples: []Example{{`RETURN HIGHLIGHT("Café & pizza", "cafe piz")`, `["<mark>Café</mark> &amp; <mark>pizza</mark>"]`}},
+	Eval:     evalHighlight,
+}}
+
+func evalHighlight(c *Context, a []value.Value) value.Value {
+	options := value.Null()
+	if len(a) > 2 {
+		options = a[2]
+	}
+	if a[0].IsNull() {
+		return a[0]
+	}
+	if a[0].Kind() != value.KindString || a[1].Kind() != value.KindString || !options.IsNull() && options.Kind() != value.KindObject {
+		return c.badType("HIGHLIGHT")
+	}
+	last := &c.analysis
+	if last.highlighter == nil || last.input != a[1].Str() || !value.Identical(last.options, options) {
+		var err, lookupErr error
+		last.input, last.options = strings.Clone(a[1].Str()), options.Clone()
+		last.highlighter, err = search.NewHighlighter(last.input, last.options, func(name string) (found *text.Analyzer, _ error) {
+			found, lookupErr = c.FindAnalyzer(name)
+			return found, lookupErr
+		})
+		if err != nil {
+			return c.fail(&Error{Number: ErrorSearch, Text: "HIGHLIGHT(): " + err.Error(), Cause: lookupErr})
+		}
+	}
+	// At worst, every other byte is a match between two tags, and the rest is escaped.
+	const bytesPerMatch = 32
+	before, _ := options.Get("before")
+	after, _ := options.Get("after")
+	if c.Fits != nil {
+		if err := c.Fits((len(a[0].Str())/2 + 1) * (bytesPerMatch + len(before.Str()) + len(after.Str()))); err != nil {
+			return c.fail(err)
+		}
+	}
+	marked := last.highlighter.Highlight(a[0].Str())
+	if !c.grow(len(marked)) || !c.check() {
+		return value.Null()
+	}
+	return value.String(marked)
+}

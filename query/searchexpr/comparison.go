@@ -1,0 +1,180 @@
+package searchexpr
+
+import (
+	"math"
+	"strings"
+
+	"github.com/selvedge-db/selvedge/query/ast"
+	"github.com/selvedge-db/selvedge/query/check"
+	"github.com/selvedge-db/selvedge/query/fn"
+	"github.com/selvedge-db/selvedge/search"
+	"github.com/selvedge-db/selvedge/value"
+)
+
+// field is a field of the condition in the index of the current link.
+type field struct {
+	search.Target
+	expr     ast.Expr
+	analyzer string
+}
+
+func (b *builder) field(e ast.Expr, analyzer string) field {
+	target, indexed := b.link.Index.Inverted.Target(b.steps(e), analyzer)
+	f := field{Target: target, expr: e, analyzer: analyzer}
+	if !indexed {
+		b.miss(f)
+	}
+	return f
+}
+
+func (b *builder) steps(e ast.Expr) []value.Value {
+	switch e := e.(type) {
+	case *ast.Attribute:
+		return append(b.steps(e.Of), value.String(e.Name))
+	case *ast.Index:
+		step := b.value(e.Index)
+		if step.Kind() != value.KindString {
+			step = value.Int(int64(b.integer(step, 0, math.MaxInt32, "a position in a field")))
+		}
+		return append(b.steps(e.Of), step)
+	}
+	return nil
+}
+
+// hasText reports whether the strings of a field are indexed with its analyzer.
+func (b *builder) hasText(f field) bool {
+	if f.Analyzer == nil {
+		b.miss(f)
+	}
+	return f.Analyzer != nil
+}
+
+// miss notes that the link lacks a field, and warns if all links do.
+func (b *builder) miss(f field) {
+	if b.missed == f.expr {
+		return
+	}
+	if b.missed = f.expr; b.misses == nil {
+		b.misses = map[ast.Expr]int{}
+	}
+	if b.misses[f.expr]++; b.misses[f.expr] < len(b.links) || b.context.Warn == nil {
+		return
+	}
+	var path []string
+	for _, step := range b.steps(f.expr) {
+		path = append(path, fn.ToString(step))
+	}
+	analyzer := "its default analyzer"
+	if f.analyzer != "" {
+		analyzer = "the analyzer '" + f.analyzer + "'"
+	}
+	b.context.Warn(fn.ErrorSearch, "SEARCH: the field '"+strings.Join(path, ".")+"' is not indexed with "+analyzer+
+		", so it matches nothing; index it, or name its analyzer with ANALYZER()")
+}
+
+func (b *builder) comparison(e *ast.Binary) *search.Query {
+	if _, reversed := e.L.(*ast.Operand); reversed {
+		return b.compare(b.field(e.R, b.analyzer), turned(e.Op), b.value(e.L))
+	}
+	f := b.field(e.L, b.analyzer)
+	switch e.Op {
+	case ast.OpIn:
+		return b.in(f, e.R)
+	case ast.OpNotIn:
+		return not(b.in(f, e.R))
+	case ast.OpLike:
+		return b.expansion(f, search.Like, b.value(e.R))
+	case ast.OpNotLike:
+		return not(b.expansion(f, search.Like, b.value(e.R)))
+	}
+	return b.compare(f, e.Op, b.value(e.R))
+}
+
+// turned returns the operator for the field on the left. A field equals each of its elements, so IN is an equality.
+func turned(op ast.Op) ast.Op {
+	switch op {
+	case ast.OpIn, ast.OpEqual:
+		return ast.OpEqual
+	case ast.OpNotIn, ast.OpNotEqual:
+		return ast.OpNotEqual
+	}
+	return op.Turned()
+}
+
+func (b *builder) compare(f field, op ast.Op, v value.Value) *search.Query {
+	switch op {
+	case ast.OpEqual:
+		return b.equal(f, v)
+	case ast.OpNotEqual:
+		return not(b.equal(f, v))
+	case ast.OpLess, ast.OpLessEqual:
+		return b.between(f, nil, &search.Bound{Value: v, Inclusive: op == ast.OpLessEqual})
+	}
+	return b.between(f, &search.Bound{Value: v, Inclusive: op == ast.OpGreaterEqual}, nil)
+}
+
+func (b *builder) equal(f field, v value.Value) *search.Query {
+	isKey := f.Field.Path == "_key" || f.Field.Path == "_id"
+	if v.Kind() != value.KindString || !b.hasText(f) || !isKey || !check.HasBareKeys(b.link.Collection) {
+		return b.clause(f.Equal(v))
+	}
+	var forms []*search.Query // the index has whole keys, which begin with their shard
+	start := strings.IndexByte(v.Str(), '/') + 1
+	for _, whole := range b.link.Collection.Placement.WholeKeys(v.Str()[start:]) {
+		forms = append(forms, b.clause(f.Equal(value.String(v.Str()[:start]+whole))))
+	}
+	return atLeast(1, forms)
+}
+
+func (b *builder) between(f field, low, high *search.Bound) *search.Query {
+	for _, bound := range []*search.Bound{low, high} {
+		if bound != nil && bound.Value.Kind() == value.KindString {
+			b.hasText(f)
+		}
+	}
+	return b.clause(f.Range(low, high))
+}
+
+func (b *builder) in(f field, list ast.Expr) *search.Query {
+	span, ok := list.(*ast.Range)
+	if !ok {
+		return atLeast(1, b.compareEach(f, ast.OpEqual, b.value(list)))
+	}
+	bound := func(e ast.Expr) *search.Bound {
+		return &search.Bound{Value: b.typed(b.value(e), value.KindNumber, "the end of a range"), Inclusive: true}
+	}
+	low, high := bound(span.From), bound(span.To)
+	if value.Compare(low.Value, high.Value) > 0 {
+		low, high = high, low
+	}
+	return b.between(f, low, high)
+}
+
+func (b *builder) compareEach(f field, op ast.Op, list value.Value) []*search.Query {
+	return b.each(b.typed(list, value.KindArray, "the list of a comparison").Items(), func(v value.Value) *search.Query { return b.compare(f, op, v) })
+}
+
+// each builds a query of each value, up to the first error.
+func (b *builder) each(values []value.Value, build func(value.Value) *search.Query) (queries []*search.Query) {
+	for i := 0; i < len(values) && b.err == nil; i++ {
+		queries = append(queries, build(values[i]))
+	}
+	return queries
+}
+
+func (b *builder) quantified(e *ast.Quantified) *search.Query {
+	children := b.compareEach(b.field(e.R, b.analyzer), turned(e.Op), b.value(e.L))
+	switch e.Quant {
+	case ast.QuantAll:
+		return atLeast(len(children), children)
+	case ast.QuantAny:
+		return atLeast(1, children)
+	case ast.QuantNone:
+		return not(atLeast(1, children))
+	}
+	return atLeast(b.matchCount(b.value(e.Least)), children)
+}
+
+func (b *builder) matchCount(v value.Value) int {
+	return b.integer(v, 0, math.MaxInt32, "the number of matches")
+}
