@@ -23,6 +23,7 @@ type step struct {
 
 	scans      bool // it reads all regions, not only those of its keys
 	aggregates bool // it needs only what the policy "aggregates" lets leave
+	scored     bool // it adds up the terms of all regions, which only the policy "forward" allows, also at a member
 	spools     bool // it needs a temporary file of the rows, which no policy allows an outsider
 	bulk       bool // its items fail one by one, so it is sent where none is refused
 	readOnly   bool // the program can go on after a difference
@@ -119,6 +120,10 @@ func (u *user) check() error {
 	}
 	began := time.Now()
 	a := u.perform()
+	if st.scored && u.isRestricted() {
+		counts.policyRefusals++
+		return checkScoresRefused(a)
+	}
 	if u.isForbidden() {
 		switch {
 		case isPolicyRefusal(a), st.spools && isScopeRefusal(a):

@@ -181,7 +181,7 @@ func (c *Circuit) grow(bytes int) error {
 
 // resetEnv discards the cached values of constant expressions, which may be invalid after a failure.
 func (c *Circuit) resetEnv() {
-	c.env = closure.Env{Failed: &c.rowErr, Grow: c.grow, Task: c, Context: &fn.Context{Grow: c.grow, Fail: c.failRow, Check: c.yield}}
+	c.env = closure.Env{Failed: &c.rowErr, Grow: c.grow, Task: c, Context: &fn.Context{Grow: c.grow, Fail: c.failRow, Check: c.yield, Analyzers: computedAnalyzers{c}}}
 	c.plan.shape.Begin(&c.env, value.Null())
 }
 

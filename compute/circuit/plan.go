@@ -9,7 +9,6 @@ import (
 	"github.com/selvedge-db/selvedge/query/exec/closure"
 	"github.com/selvedge-db/selvedge/query/fn"
 	"github.com/selvedge-db/selvedge/rows"
-	"github.com/selvedge-db/selvedge/text"
 	"github.com/selvedge-db/selvedge/value"
 )
 
@@ -125,22 +124,6 @@ func (p *planner) checkIncremental() {
 		}
 		return true
 	})
-}
-
-// checkAnalyzer refuses the calls that need a custom analyzer, because a circuit has only the built-in ones.
-func (p *planner) checkAnalyzer(call *ast.Call) {
-	const reason = "it may use a custom analyzer"
-	if call.Name == "HIGHLIGHT" && len(call.Args) > 2 {
-		p.refuse(reason)
-	}
-	if call.Name != "TOKENS" || len(call.Args) < 2 {
-		return
-	}
-	if name, ok := call.Args[1].(*ast.Literal); ok {
-		if _, builtin := text.Builtin(name.Value.Str()); !builtin {
-			p.refuse(reason)
-		}
-	}
 }
 
 func (p *planner) checkCall(name string) {

@@ -24,7 +24,8 @@ func Analyse(f *fabric.Fabric, text string, keyed ...*rows.Collection) (*materia
 	if hasViews && !p.Searches { // while the view is dropped, the loop would pass for one over an empty collection
 		return nil, errors.New("its loop over a view needs a SEARCH: add SEARCH true to read all documents")
 	}
-	p.Reads, p.ReadsViews = linked, p.Searches && slices.ContainsFunc(p.Reads, func(name string) bool { return !isCollection(f, name) })
+	mayBeView := func(name string) bool { return !isCollection(f, name) }
+	p.Reads, p.ReadsViews = linked, p.Searches && (p.ReadsAnyCollection || slices.ContainsFunc(p.Reads, mayBeView))
 	return p, nil
 }
 

@@ -70,7 +70,7 @@ func TestWhichMachineAnswers(t *testing.T) {
 	w.expectAnsweredBy(machineroute.Owner, 200, "GET", "/document/c/a", "")
 }
 
-func (w *machinesWorld) openTransaction() string {
+func (w *world) openTransaction() string {
 	return field(w.t, w.good(201, "POST", base+"/transaction/begin", `{"collections":{}}`), "result.id").Str()
 }
 

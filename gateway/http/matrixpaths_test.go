@@ -107,6 +107,9 @@ func readPaths() []readPath {
 	for variant, query := range map[string]string{
 		"scan": "FOR o IN orders RETURN o", "index": "FOR o IN orders FILTER o.sum == 1 RETURN o", "covering index": "FOR o IN orders FILTER o.owner > '' RETURN [o._key, o.owner]",
 		"DOCUMENT": "RETURN DOCUMENT(['orders/a1', 'orders/rowsecret1'])", "traversal": "FOR v, e IN 1 ANY 'orders/b1' links RETURN e",
+		"search": "FOR o IN everything SEARCH o.sum == 1 RETURN o", "vectors": "RETURN SIMILAR(orders, [1, 1], 9)",
+		"keys by score":     "FOR o IN everything SEARCH STARTS_WITH(o.text, '') SORT BM25(o) DESC LIMIT 9 RETURN o._key",
+		"search of a field": "LET f = CONCAT('pin', 'secret') FOR o IN everything SEARCH o[f] == f RETURN f",
 	} {
 		paths = append(paths, readPath{operation: "runQuery", variant: variant, filtersRows: true, read: viaRequest("POST", "/cursor", `{"query":`+strconv.Quote(query)+"}")})
 	}

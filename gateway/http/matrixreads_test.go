@@ -117,6 +117,8 @@ func newReadMatrix(t *testing.T, w *world, service *api.Service, regionHeader ..
 	m.address = m.listen()
 	m.good(200, "PUT", base+"/collection/orders/properties", `{"events":true}`)
 	m.good(201, "POST", base+"/index?collection=orders", `{"type":"persistent","fields":["owner"]}`)
+	m.good(201, "POST", base+"/index?collection=orders", `{"type":"vector","fields":["v"],"params":{"metric":"l2","dimension":2}}`)
+	m.good(201, "POST", base+"/view", `{"name":"everything","type":"arangosearch","links":{"orders":{"includeAllFields":true}}}`)
 	m.good(200, "PUT", base+"/streams/orders:events/subscriptions/a", `{"attempts":1}`, regionHeader...)
 	m.good(200, "PUT", base+"/streams/news/subscriptions/b", `{"attempts":1,"deadLetter":"dead"}`, regionHeader...)
 	m.deployPipeline("copy", `@App:late('late') CREATE SOURCE orders WITH (type = 'database') (text STRING);

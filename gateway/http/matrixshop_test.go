@@ -32,7 +32,7 @@ var shopSetupRequests = []struct{ method, path, body string }{
 	{"POST", "/collection", `{"name":"vaultsecretlinks","type":3}`},
 	{"POST", "/index?collection=orders", `{"type":"persistent","fields":["sum"],"name":"bysum"}`},
 	{"POST", "/index?collection=orders", `{"type":"persistent","fields":["pinsecret"],"name":"pinsecretindex"}`},
-	{"POST", "/import?onDuplicate=replace&collection=orders", ownAndForeignRows(`"sum":1,"stock":3`)},
+	{"POST", "/import?onDuplicate=replace&collection=orders", ownAndForeignRows(`"sum":1,"stock":3,"v":[1,2]`)},
 	{"POST", "/import?onDuplicate=replace&collection=links", ownAndForeignRows(`"_from":"orders/b1","_to":"orders/b1"`)},
 	{"POST", "/import?onDuplicate=replace&collection=lots", ownAndForeignRows(`"bid":1`)},
 	{"POST", "/import?onDuplicate=replace&collection=bank", ownAndForeignRows(`"sum":1`)},

@@ -1,0 +1,141 @@
+package http
+
+import (
+	"fmt"
+	"net/url"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/selvedge-db/selvedge/internal/feature"
+	"github.com/selvedge-db/selvedge/region"
+)
+
+const (
+	dishLink   = `{"fields":{"text":{"analyzers":["text_en"]}}}`
+	bestDishes = `FOR d IN dishes SEARCH MATCHES_TEXT(d, "piza") SORT BM25(d) DESC LIMIT 5 RETURN [d.n, BM25(d)]`
+	nearDishes = `FOR d IN dishes SORT APPROX_NEAR_L2(d.v, [0, 0]) LIMIT 2 RETURN d.n`
+	onMenu     = `FOR d IN menu SEARCH PHRASE(d.text, "pizza", "text_en") SORT BM25(d) DESC RETURN {n: d.n}`
+	inShards   = `{"shardBy":"_key","shards":2}`
+)
+
+// createMenu creates dishes and drinks, and the view menu of the dishes.
+func (w *world) createMenu(placement string) {
+	w.t.Helper()
+	for _, name := range []string{"dishes", "drinks"} {
+		w.good(200, "POST", base+"/collection", `{"name":"`+name+`","placement":`+placement+`}`)
+	}
+	w.good(201, "POST", base+"/index?collection=dishes", `{"type":"inverted","fields":["text"],"analyzer":"text"}`)
+	w.good(201, "POST", base+"/index?collection=dishes", `{"type":"vector","fields":["v"],"params":{"metric":"l2","dimension":2}}`)
+	w.good(201, "POST", base+"/view", `{"name":"menu","type":"arangosearch","links":{"dishes":`+dishLink+`}}`)
+	for n, text := range []string{"pizza", "a cold pizza", "pasta", "salad", "soup", "a cutter for a pizza"} {
+		w.good(202, "POST", base+"/document/dishes", fmt.Sprintf(`{"_key":"k%d","n":%[1]d,"v":[%[1]d,1],"text":%q,"in":%q}`, n, text, []string{"eu", "us"}[n%2]))
+	}
+}
+
+func TestFollowerAnswersSearches(t *testing.T) {
+	t.Parallel()
+	w := newMachinesWorld(t)
+	w.createMenu("null")
+	w.expectQueryAt("c", `"result":[[0,`, bestDishes, "")
+	w.expectQueryAt("c", `"result":[0,1]`, nearDishes, "")
+	w.expectQueryAt("c", `"result":[{"n":0},{"n":1},{"n":5}]`, onMenu, "")
+	w.good(202, "DELETE", base+"/document/dishes/k0", "")
+	if err := w.fabrics["demo/_system"].MergeSearch(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	w.expectQueryAt("c", `"result":[1,2]`, nearDishes, "")
+	w.expectQueryAt("c", `"result":[{"n":1},{"n":5}]`, onMenu, "")
+	w.good(200, "PUT", base+"/view/menu/properties", `{"links":{"drinks":`+dishLink+`}}`)
+	w.expectQueryAt("c", `"result":[]`, onMenu, "")
+}
+
+func TestSearchesOfRemoteShardsEqualThoseOfOneCollection(t *testing.T) {
+	t.Parallel()
+	plain, sharded := newWorld(t), newRegionWorld(t)
+	var answers [2][]string
+	for i, w := range []*world{plain, sharded.world} {
+		w.createMenu([]string{"null", inShards}[i])
+		restricted := w.caller("ann", `{"rows":{"dishes":"d.n > 0"}}`)
+		w.good(200, "PUT", base+"/role/few", `{"rows":{"dishes":"d.n > 0"}}`)
+		w.deploy("find", fmt.Sprintf(`export default (_, db) => [db.query(%q), db.query(%q)]`, bestDishes, nearDishes), `,"roles":["few"]`)
+		if w != plain {
+			w.server = sharded.outsider
+		}
+		for _, header := range [][]string{nil, restricted, {transactionHeader, w.openTransaction()}} {
+			answers[i] = append(answers[i], w.rowsOf(bestDishes, header...), w.rowsOf(nearDishes, header...), w.rowsOf(onMenu, header...))
+		}
+		answers[i] = append(answers[i], field(t, w.good(200, "POST", base+"/functions/find/call", `{}`), "result").String())
+	}
+	if got, want := strings.Join(answers[1], "\n"), strings.Join(answers[0], "\n"); got != want || answers[0][0] == answers[0][3] {
+		t.Errorf("got\n%s\nwant\n%s", got, want)
+	}
+}
+
+func TestScoresAcrossRegionsNeedForward(t *testing.T) {
+	t.Parallel()
+	w := newRegionWorld(t)
+	w.createMenu(`{"by":"in"}`)
+	all := w.rowsOf(bestDishes)
+	w.policies.Store("us", region.Refuse)
+	for _, header := range [][]string{nil, {transactionHeader, w.openTransaction()}} {
+		if got := w.call("POST", base+"/cursor", fmt.Sprintf(`{"query":%q}`, bestDishes), header...); !strings.Contains(got.body, "may not leave it: name one region") {
+			t.Errorf("%q: %s", header, got.body)
+		}
+	}
+	if own := w.rowsOf(bestDishes, euRegionHeader...); !strings.HasPrefix(own, "[[0,") || strings.HasPrefix(all, strings.TrimSuffix(own, "]")) {
+		t.Errorf("eu alone has %s, and all regions have %s", own, all)
+	}
+}
+
+// Members of an earlier version know no request for a search, so no index may exist that would cause one.
+func TestOlderLocationPreventsSearchIndexesOfShards(t *testing.T) {
+	t.Parallel()
+	w := newRegionWorld(t)
+	w.level.Store(feature.Search - 1)
+	w.good(200, "POST", base+"/collection", `{"name":"dishes","placement":`+inShards+`}`)
+	for path, body := range map[string]string{
+		"/index?collection=dishes": `{"type":"inverted","fields":["text"]}`,
+		"/view":                    `{"name":"menu","type":"arangosearch","links":{"dishes":` + dishLink + `}}`,
+	} {
+		if got := w.call("POST", base+path, body); !strings.Contains(got.body, "upgrade-needed") {
+			t.Errorf("%s: %s", path, got.body)
+		}
+	}
+}
+
+func TestLiveAndMaterializedSearchesFollowTheirView(t *testing.T) {
+	t.Parallel()
+	for placement, w := range map[string]*world{"null": newWorld(t), inShards: newRegionWorld(t).world} {
+		w.createMenu(placement)
+		w.good(202, "POST", base+"/document/drinks", `{"n":9,"text":"pizza water"}`)
+		const scores = `FOR d IN menu SEARCH PHRASE(d.text, "pizza", "text_en") FILTER d._key == "k1" RETURN {score: BM25(d)}`
+		if placement == "null" { // this world maintains none over shards
+			w.materialize("scores", scores)
+			if because := field(t, w.good(200, "GET", base+"/collection/scores/properties", ""), "upkeep.because").Str(); !strings.Contains(because, "searches") {
+				t.Errorf("because %q", because)
+			}
+		}
+		feed, _ := openLiveQuery(t, w.listen(), rootKey, "query="+url.QueryEscape(scores))
+		rows, before := liveRows{}, ""
+		for _, change := range [][3]string{
+			{"GET", "/view/menu"}, {"DELETE", "/document/dishes/k2"}, {"DELETE", "/document/dishes/k3"}, {"DELETE", "/document/dishes/k4"},
+			{"PATCH", "/view/menu/properties", `{"links":{"drinks":` + dishLink + `}}`}, {"POST", "/document/drinks", `{"text":"tea"}`},
+		} {
+			reply := w.call(change[0], base+change[1], change[2])
+			want := w.rowsOf(scores)
+			if want == before {
+				t.Fatalf("%s has changed no score: %s", change, reply.body)
+			}
+			for before = want; fmt.Sprintf("%s", rows) != want; {
+				_, message := event(t, feed)
+				rows.apply(t, message)
+			}
+			for end := time.Now().Add(time.Minute); placement == "null" && w.rowsOf(`FOR s IN scores RETURN {score: s.score}`) != want; time.Sleep(10 * time.Millisecond) {
+				if time.Now().After(end) {
+					t.Fatalf("the materialized query has missed %s", change)
+				}
+			}
+		}
+	}
+}

@@ -1,0 +1,133 @@
+package http
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"strings"
+	"sync/atomic"
+	"testing"
+
+	"github.com/selvedge-db/selvedge/api/regional"
+	"github.com/selvedge-db/selvedge/api/regionquery"
+	"github.com/selvedge-db/selvedge/fabric/rowset"
+	"github.com/selvedge-db/selvedge/internal/testsize"
+	"github.com/selvedge-db/selvedge/query/querytest"
+	"github.com/selvedge-db/selvedge/rows"
+	"github.com/selvedge-db/selvedge/value"
+)
+
+// newShardedLibrary returns a world with the sharded collections a and b and the view both, and a plain store of the same rows.
+func newShardedLibrary(t *testing.T) (*regionWorld, rows.Store) {
+	plain, sharded, g := newWorld(t), newRegionWorld(t), querytest.NewSearches(1)
+	for placement, w := range map[string]*world{"null": plain, `{"shardBy":"n","shards":2}`: sharded.world} {
+		for _, name := range []string{"a", "b"} {
+			w.good(200, "POST", base+"/collection", `{"name":"`+name+`","placement":`+placement+`}`)
+			w.good(201, "POST", base+"/index?collection="+name, querytest.SearchIndex)
+			w.good(201, "POST", base+"/index?collection="+name, querytest.SearchVectorIndex)
+		}
+		w.good(201, "POST", base+"/view", `{"name":"both","type":"arangosearch","links":{"a":`+querytest.SearchLink+`,"b":`+querytest.SearchLink+`}}`)
+	}
+	for i := range 40 {
+		path, doc := base+"/document/"+[]string{"a", "b"}[i%2], g.Document()
+		key := field(t, sharded.good(202, "POST", path, doc.With("_key", value.String(fmt.Sprint("k", i))).String()), "_key")
+		plain.good(202, "POST", path, doc.With("_key", key).String())
+	}
+	return sharded, rowset.New(plain.fabrics["demo/_system"], rowset.Options{})
+}
+
+// compareSearch returns how the result of a search differs from the naive one over a plain store, or "".
+func (w *world) compareSearch(plain rows.Store, q querytest.SearchCase, options string) string {
+	if start, ok := strings.CutSuffix(q.Text, "RETURN d"); ok {
+		q.Text = start + `RETURN UNSET(d, "_rev")`
+	}
+	bind := value.Object()
+	for name, v := range q.Bind {
+		bind = bind.With(name, v)
+	}
+	reply := w.sendUnchecked("POST", base+"/cursor", fmt.Sprintf(`{"query":%s,"bindVars":%s%s}`, value.String(q.Text), bind, options)).Body
+	parsed, _ := value.Parse(reply.Bytes(), value.DefaultLimits)
+	got, _ := parsed.Get("result")
+	if want := querytest.Naive(w.t.Context(), plain, q.Text, q.Bind); want.Err != nil || !value.Equal(got, value.Array(want.Rows...)) {
+		return fmt.Sprintf("%s %s%s\n got %.600s\nwant %.600s %v", q.Text, bind, options, reply, value.Array(want.Rows...), want.Err)
+	}
+	return ""
+}
+
+func TestRandomSearchesOverShards(t *testing.T) {
+	t.Parallel()
+	w, plain := newShardedLibrary(t)
+	var ownStatistics atomic.Bool // the mutant
+	serve := w.handlers[regionquery.RowsMethod]
+	w.rowCalls.Lock()
+	w.handlers[regionquery.RowsMethod] = func(ctx context.Context, in regional.Inbound) ([]byte, error) {
+		if r, err := regionquery.DecodeRowsRequest(in.Body); err == nil && r.Search != nil && ownStatistics.Load() {
+			r.Search.Statistics = nil
+			in.Body, _ = json.Marshal(r)
+		}
+		return serve(ctx, in)
+	}
+	w.rowCalls.Unlock()
+	g := querytest.NewSearches(2)
+	for i := range testsize.Of(300, 10_000) {
+		q := []querytest.SearchCase{g.Text("both"), g.Text("both"), g.Text("a"), g.Vector("b")}[i%4]
+		w.server = []*Server{w.member, w.member, w.outsider}[i%3]
+		if difference := w.compareSearch(plain, q, []string{"", `,"stream":true`, ""}[i%3]); difference != "" {
+			t.Fatal(difference)
+		}
+	}
+	w.server = w.outsider
+	for _, text := range []string{
+		`FOR d IN both SEARCH d.flag == true FILTER d.n == 3 SORT d._id RETURN [d._id, BM25(d)]`,
+		`FOR d IN both SEARCH d.flag == true OPTIONS {collections: ["b"]} SORT d._id RETURN d._id`,
+		`FOR x IN a FILTER x.n IN [3] FOR d IN both SEARCH d.flag == x.flag SORT x._id, d._id RETURN d._id`,
+		`LET least = MIN(FOR x IN a RETURN x.n) FOR d IN b FILTER d.n >= least SORT APPROX_NEAR_L2(d.v, [1, 1, 1]), d._key LIMIT 99 RETURN d._id`,
+		`RETURN [(FOR both IN [1] RETURN both), LENGTH(FOR d IN both RETURN 1)]`,
+	} {
+		if difference := w.compareSearch(plain, querytest.SearchCase{Text: text}, ""); difference != "" {
+			t.Error(difference)
+		}
+	}
+	ownStatistics.Store(true)
+	for range 50 {
+		if w.compareSearch(plain, g.Text("a"), "") != "" {
+			return
+		}
+	}
+	t.Error("no search notices that a shard uses its own statistics")
+}
+
+func TestSearchAcceptsBareKeys(t *testing.T) {
+	t.Parallel()
+	w := newRegionWorld(t)
+	w.createMenu(inShards)
+	w.good(201, "POST", base+"/view", `{"name":"keyed","type":"arangosearch","links":{"dishes":{"fields":{"_key":{},"_id":{},"with":{}}}}}`)
+	w.good(202, "PATCH", base+"/document/dishes/k3", `{"with":"k1"}`)
+	for _, w.server = range []*Server{w.member, w.outsider} {
+		for _, condition := range []string{`d._key == "k1"`, `"dishes/k2" != d._id`, `d._key NOT IN ["k1", "k4"]`, `["k1"] ANY == d._key`, "d.`with` == x._key"} {
+			const text = `FOR x IN dishes FILTER x.n == 1 FOR d IN %s %s SORT d.n RETURN d.n`
+			if got, want := w.rowsOf(fmt.Sprintf(text, "keyed SEARCH", condition)), w.rowsOf(fmt.Sprintf(text, "dishes FILTER", condition)); got != want || got == "[]" {
+				t.Errorf("%s: got %s, want %s", condition, got, want)
+			}
+		}
+	}
+	expectParts(t, w.call("POST", base+"/cursor", `{"query":"FOR d IN keyed SEARCH STARTS_WITH(d._key, 'k') RETURN d"}`).body, "sharded collection")
+}
+
+// A transaction finds its shard with its first write, and repeats there what it has searched before.
+func TestCommitValidatesEarlierSearchesOfAShard(t *testing.T) {
+	t.Parallel()
+	w := newRegionWorld(t)
+	w.createMenu(inShards)
+	for _, overtaken := range []bool{false, true} {
+		id := field(t, w.good(201, "POST", base+"/transaction/begin", `{"collections":{"write":["drinks"]}}`), "result.id").Str()
+		w.rowsOf(nearDishes, transactionHeader, id)
+		if w.rowsOf(bestDishes, transactionHeader, id); overtaken {
+			w.good(202, "POST", base+"/document/dishes", `{"_key":"new","text":"pizza"}`)
+		}
+		write := w.call("POST", base+"/document/drinks?overwriteMode=replace", `{"_key":"new"}`, transactionHeader, id)
+		if commit := w.call("PUT", base+"/transaction/"+id, ""); overtaken && write.status != 409 && commit.status != 409 || !overtaken && commit.status != 200 {
+			t.Errorf("overtaken %t: %s %s", overtaken, write.body, commit.body)
+		}
+	}
+}
