@@ -156,6 +156,9 @@ func (s *snapshot) loadPage(number int, checksum uint64) (*page, error) {
 			return nil, 0, corrupt(kindPage)
 		}
 		for _, e := range p.entries {
+			if e.Deleted > e.Members || e.Blocks > e.Members {
+				return nil, 0, corrupt(kindPage)
+			}
 			p.live += int(e.Members - e.Deleted)
 			p.centroids = chain(p.centroids, e.Centroid)
 		}
