@@ -174,12 +174,8 @@ func (x *VectorIndex) Validate(vector []float64) error {
 
 // Extract is Vector for the field of a document's canonical JSON. ok is false if the document has no valid vector.
 func (x *VectorIndex) Extract(dst []float64, content []byte) (vector []float64, ok bool) {
-	kind, array, _ := value.FieldText(content, x.Path)
-	if kind != value.KindArray {
-		return dst[:0], false
-	}
 	dst = slices.Grow(dst[:0], x.Dimension)[:x.Dimension]
-	if !parseNumbers(dst, array) || x.Validate(dst) != nil {
+	if !parseNumbers(dst, textFrom(content, x.Path)) || x.Validate(dst) != nil {
 		return dst[:0], false
 	}
 	return dst, true

@@ -58,6 +58,9 @@ func FuzzExtractEqualsVector(f *testing.F) {
 	for _, field := range []string{`[]`, `[1,2]`, `[-0,1e-7]`, `[1,2,3]`, `[1]`, `[1,"2"]`, `[[1],2]`, `[null,2]`, `7`, `[1e300,1]`, `[562949953421312.0625,1]`} {
 		f.Add([]byte(`{"v":`+field+`,"w":"enough text for the fast path to be taken"}`), uint16(1))
 	}
+	for _, doc := range []string{`{}`, `{"a":{"v":[1]},"v":[2]}`, `{"vv":[1]}`, `{"a`} {
+		f.Add([]byte(doc), uint16(0))
+	}
 	f.Add(randomVectorDocument(50000, func(x float64, r *rand.Rand) string {
 		return strconv.FormatFloat(x*math.Pow10(r.IntN(18)-4), "fffe"[r.IntN(4)], r.IntN(23)-1, 64)
 	}), uint16(50000-1))

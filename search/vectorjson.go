@@ -6,6 +6,8 @@ import (
 	"math"
 	"math/bits"
 	"strconv"
+
+	"github.com/selvedge-db/selvedge/value"
 )
 
 // exactDigits is how many decimal digits always fit a uint64.
@@ -13,6 +15,22 @@ const exactDigits = 19
 
 var powersOfTen = [exactDigits + 1]uint64{
 	1, 1e1, 1e2, 1e3, 1e4, 1e5, 1e6, 1e7, 1e8, 1e9, 1e10, 1e11, 1e12, 1e13, 1e14, 1e15, 1e16, 1e17, 1e18, 1e19,
+}
+
+// textFrom returns canonical JSON from the value at a path onwards, or nil. value.FieldText would read the whole vector to find its end.
+func textFrom(text []byte, path value.Path) []byte {
+	var buffer [64]byte
+	for _, name := range path {
+		if len(text) == 0 || text[0] != '{' {
+			return nil
+		}
+		at := min(len(text), value.MemberOffset(text, 1, name))
+		var found bool
+		if text, found = bytes.CutPrefix(text[at:], append(value.AppendQuoted(buffer[:0], name), ':')); !found {
+			return nil
+		}
+	}
+	return text
 }
 
 // parseNumbers reports whether canonical JSON begins with an array of len(dst) numbers, and reads them.

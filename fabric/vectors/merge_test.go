@@ -9,6 +9,7 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/selvedge-db/selvedge/internal/testsize"
 	"github.com/selvedge-db/selvedge/search"
 	"github.com/selvedge-db/selvedge/store/kv"
 )
@@ -63,7 +64,7 @@ func TestSeveralPagesGrowAndVanish(t *testing.T) {
 	if f.merge(next.changes(1, 1), 1); f.written > 100<<10 {
 		t.Errorf("one change wrote %d bytes", f.written)
 	}
-	f.merge(removals(n, 20), n)
+	f.merge(removals(n, testsize.Of(5000, 20)), n)
 	f.purge()
 	f.checkKeys()
 	f.merge(removals(n, 1), f.RoundSize())

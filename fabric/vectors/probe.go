@@ -7,11 +7,11 @@ import (
 	"github.com/selvedge-db/selvedge/search"
 )
 
-// A probe stops once it has gone patience times as deep as the clusters that hold its neighbours, plus extraDepth. So it visits few
+// A probe stops once it has gone patience times as deep as the clusters that hold its neighbours, plus a margin. So it visits few
 // clusters where neighbours lie together, and all where the data has no structure.
 const (
-	patience   = 3
-	extraDepth = 12
+	patience  = 3
+	minMargin = 8
 	// stragglerShare is the inverse of the share of neighbours that may lie deeper.
 	stragglerShare = 25
 	// sameDepth is the relative difference up to which clusters count as one, so that copies of a vector do not use up the patience.
@@ -93,7 +93,12 @@ func (p *probe) wantedDepth() int {
 		depths[i] = int(item.number)
 	}
 	slices.Sort(depths)
-	return patience*depths[len(depths)-1-len(depths)/stragglerShare] + extraDepth
+	// The margin finds members that later splits have left far from their neighbours. A larger index has more places for them.
+	margin := minMargin + int(sqrt(float32(p.stored.slots())))
+	if p.estimator.innerProduct {
+		margin *= 3 // clusters are formed by distance, so they predict inner products less well
+	}
+	return patience*depths[len(depths)-1-len(depths)/stragglerShare] + margin
 }
 
 // nextCluster takes the nearest cluster from the queue. Only centroids that reach its front are compared exactly.
