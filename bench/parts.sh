@@ -4,7 +4,7 @@ short_warmup=$((warmup < 2 ? warmup : 2))
 events=${BENCH_EVENTS:-3000000} documents=${BENCH_DOCUMENTS:-1000000}
 compared="$rounds × $seconds s after $warmup s" brief="$short s after $short_warmup s"
 
-sections=(comparisons core import streams mqtt compute applications streaming promises roles machines forwarding planet regions sharding capacity jobs)
+sections=(comparisons core import streams mqtt compute applications streaming promises roles machines forwarding planet regions sharding capacity vectors jobs)
 declare -A parts_of=(
 	[comparisons]='insert set queries ycsb jetstream visibility catch-up apply'
 	[core]='insert set queries reads replicate bootstrap series footprint console'
@@ -22,6 +22,7 @@ declare -A parts_of=(
 	[regions]=regions
 	[sharding]=sharding
 	[capacity]='capacity set-move'
+	[vectors]='vectors-128 vectors-768'
 	[jobs]='maintenance lifecycle'
 )
 
@@ -49,6 +50,8 @@ declare -A needs=(
 	[sharding]=./apptest
 	[capacity]=./apptest
 	[set-move]=./apptest
+	[vectors-128]=testdata/clients
+	[vectors-768]=testdata/clients
 	[shipping]=./node
 	[maintenance]=sidewriter
 	[lifecycle]=sidewriter
@@ -290,6 +293,11 @@ part_set_move() {
 	lengths "$rounds moves of 1 GiB"
 	go_test ./apptest -test.timeout 2h -test.v -test.run '^$' -test.bench 'SetMove$' -test.benchtime 1x -capacity.rounds "$rounds" | grep '^{' | record
 }
+
+# compare_vectors COUNT DIMENSION
+compare_vectors() { VECTORS=$1 DIMENSION=$2 peer vectors "one build of $1 vectors, $compared"; }
+part_vectors_128() { compare_vectors "${BENCH_VECTORS:-1000000}" 128; }
+part_vectors_768() { compare_vectors $((${BENCH_VECTORS:-1000000} / 5)) 768; }
 
 part_shipping() {
 	lengths "$rounds × 2 runs of each side"

@@ -1,7 +1,7 @@
 // Command clients loads Selvedge, PostgreSQL or MongoDB through its Go client, from concurrent callers in a closed loop, and prints the
 // metrics as a line of JSON. It is a separate module, so that the product does not depend on the other drivers.
 //
-// usage: clients -url URL [flags] point|indexed|ycsb-load|ycsb-a|ycsb-b|ycsb-e|ycsb-count
+// usage: clients -url URL [flags] point|indexed|ycsb-load|ycsb-a|ycsb-b|ycsb-e|ycsb-count|vectors-load|vectors-search
 //
 // The scheme of the URL selects the database: http, postgres or mongodb. SELVEDGE_API_KEY holds the key for Selvedge.
 package main
@@ -22,6 +22,8 @@ type options struct {
 	duration, warmup time.Duration
 	callers          int
 	records          int64
+	dimension        int
+	neighbours       string
 	serverPID        int
 }
 
@@ -36,6 +38,8 @@ func main() {
 	flag.IntVar(&o.callers, "callers", 64, "concurrent callers")
 	flag.Int64Var(&o.records, "records", 1_000_000, "records of the initial load")
 	flag.IntVar(&o.serverPID, "server-pid", 0, "process of the server, for its processor time")
+	flag.IntVar(&o.dimension, "dimension", 128, "dimension of the vectors")
+	flag.StringVar(&o.neighbours, "neighbours", "neighbours.json", "file that keeps the exact neighbours of these vectors between runs")
 	flag.Parse()
 	workload := flag.Arg(0)
 	system, _, _ := strings.Cut(o.url, "://")
@@ -53,11 +57,15 @@ func main() {
 
 func run(ctx context.Context, o *options, system, workload string) (metrics, error) {
 	step, isYCSB := strings.CutPrefix(workload, "ycsb-")
+	isVectors := workload == "vectors-load" || workload == "vectors-search"
 	switch {
 	case system == "selvedge":
 		db, err := openSelvedge(o.url)
 		if err != nil {
 			return nil, err
+		}
+		if isVectors {
+			return vectorWorkload(ctx, o, db, workload)
 		}
 		if isYCSB {
 			return ycsb(ctx, o, db, step)
@@ -69,6 +77,9 @@ func run(ctx context.Context, o *options, system, workload string) (metrics, err
 			return nil, err
 		}
 		defer db.pool.Close()
+		if isVectors {
+			return vectorWorkload(ctx, o, db, workload)
+		}
 		return lookups(ctx, o, db, workload)
 	case system == "mongodb" && isYCSB:
 		db, err := openMongoDB(o.url)
