@@ -6,7 +6,8 @@
 // those of options, and save their Assumptions. What does not give the same each time, or does something besides giving
 // a value (RAND, SLEEP, ASSERT), is neither moved nor left out.
 //
-// Not guaranteed: the order of rows without SORT, that the plan is the best one, and that the same warnings come as
+// Not guaranteed: the order of rows without SORT, that a vector index finds the nearest documents,
+// that the plan is the best one, and that the same warnings come as
 // often.
 //
 // Shapes: nodes bear the names of the AQL family. A node draws rows from the one below it (Below); the row is the set

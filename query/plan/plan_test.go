@@ -84,6 +84,7 @@ func testCatalog() *catalog {
 		{Name: "c", Type: rows.Documents},
 		{Name: "small", Type: rows.Documents},
 		{Name: "big", Type: rows.Documents},
+		{Name: "texts", Type: rows.Documents, Indexes: searchIndexes()},
 		{Name: "d", Type: rows.Documents, Indexes: []*rows.Index{
 			index(rows.Persistent, "ab", "a", "b"), index(rows.Hash, "h", "h.x"), index(rows.SkipList, "s", "s"),
 			sparse, unique, index(rows.Persistent, "tags", "tags[*]"), index(rows.Persistent, "names", "p[*].name", "q"),

@@ -280,7 +280,7 @@ var rulePlans = []struct{ rule, query, with, without string }{
 func TestRules(t *testing.T) {
 	t.Parallel()
 	tested := map[string]bool{"parallel-scan": true} // below
-	for _, c := range slices.Concat(rulePlans, accessPlans, shortcutPlans) {
+	for _, c := range slices.Concat(rulePlans, accessPlans, shortcutPlans, searchPlans) {
 		rule, idle := strings.CutPrefix(c.rule, "-")
 		tested[rule] = true
 		compare(t, c.query, "with "+rule, outline(t, c.query), c.with)

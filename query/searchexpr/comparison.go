@@ -5,7 +5,6 @@ import (
 	"strings"
 
 	"github.com/selvedge-db/selvedge/query/ast"
-	"github.com/selvedge-db/selvedge/query/check"
 	"github.com/selvedge-db/selvedge/query/fn"
 	"github.com/selvedge-db/selvedge/search"
 	"github.com/selvedge-db/selvedge/value"
@@ -41,7 +40,7 @@ func (b *builder) steps(e ast.Expr) []value.Value {
 	return nil
 }
 
-// hasText reports whether the strings of a field are indexed with its analyzer.
+// hasText reports whether the strings of a field are indexed with its analyzer, and notes a miss if they are not.
 func (b *builder) hasText(f field) bool {
 	if f.Analyzer == nil {
 		b.miss(f)
@@ -114,16 +113,10 @@ func (b *builder) compare(f field, op ast.Op, v value.Value) *search.Query {
 }
 
 func (b *builder) equal(f field, v value.Value) *search.Query {
-	isKey := f.Field.Path == "_key" || f.Field.Path == "_id"
-	if v.Kind() != value.KindString || !b.hasText(f) || !isKey || !check.HasBareKeys(b.link.Collection) {
-		return b.clause(f.Equal(v))
+	if v.Kind() == value.KindString {
+		b.hasText(f)
 	}
-	var forms []*search.Query // the index has whole keys, which begin with their shard
-	start := strings.IndexByte(v.Str(), '/') + 1
-	for _, whole := range b.link.Collection.Placement.WholeKeys(v.Str()[start:]) {
-		forms = append(forms, b.clause(f.Equal(value.String(v.Str()[:start]+whole))))
-	}
-	return atLeast(1, forms)
+	return b.clause(f.Equal(v))
 }
 
 func (b *builder) between(f field, low, high *search.Bound) *search.Query {
