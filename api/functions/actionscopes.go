@@ -137,19 +137,22 @@ type remoteTx struct {
 	hasMessages bool
 }
 
-func (t *remoteTx) send(method string, arguments []byte) error {
+func (t *remoteTx) send(ctx context.Context, method string, arguments []byte) error {
 	h := t.host
 	r := &request{Kind: kindStep, Step: &step{t.last.Transaction, method, string(arguments)}}
 	if t.last.Transaction == "" {
 		j := *h.scopes.job
 		j.Event, j.Subject, j.Routing = nil, "", t.routing
 		r.Job = &j
+		var cancel context.CancelFunc
+		ctx, cancel = regional.WithCancelGrace(ctx)
+		defer cancel()
 	}
 	if h.scopes.job.Marker == "" { // a client has called the action
 		r.order = locationroute.Destination{Publishes: method == "publish", Commits: method == quickjs.AskCommit && t.hasMessages}
 		t.hasMessages = t.hasMessages || r.order.Publishes
 	}
-	answer, err := Of(h.service).send(h.ctx, h.call, t.scope, t.location, r)
+	answer, err := Of(h.service).send(ctx, h.call, t.scope, t.location, r)
 	if err == nil {
 		t.location, t.last = answer.Location, answer.Step
 	}
@@ -158,7 +161,7 @@ func (t *remoteTx) send(method string, arguments []byte) error {
 
 func (t *remoteTx) hostCall(method string, arguments []byte) []byte {
 	if t.err == nil {
-		t.err = t.send(method, arguments)
+		t.err = t.send(t.host.ctx, method, arguments)
 	}
 	if t.err != nil {
 		return failureOf(t.err)
@@ -181,7 +184,8 @@ func (t *remoteTx) run(do func(action.Tx) error) (func([]byte) []byte, error) {
 		if err == nil {
 			method, t.result.Wrote = quickjs.AskCommit, true // until the reply says otherwise
 		}
-		if err := cmp.Or(t.err, t.send(method, nil)); err != nil {
+		if err := cmp.Or(t.err, t.send(t.host.ctx, method, nil)); err != nil {
+			t.rollBackIfCancelled()
 			if hasResidency(t.scope) { // no reply says what the code has read
 				t.result.Read = withRegions(t.result.Read, t.scope)
 			}
@@ -201,6 +205,16 @@ func (t *remoteTx) run(do func(action.Tx) error) (func([]byte) []byte, error) {
 			return func(text []byte) []byte { return []byte(strings.ReplaceAll(string(text), end.Placeholder, end.Stamp)) }, err
 		}
 	}
+}
+
+// rollBackIfCancelled ends a transaction whose last step was not sent, because the action's context had ended.
+func (t *remoteTx) rollBackIfCancelled() {
+	if t.host.ctx.Err() == nil {
+		return
+	}
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(t.host.ctx), regional.CancelGrace)
+	defer cancel()
+	_ = t.send(ctx, quickjs.AskRollback, nil) // otherwise it expires
 }
 
 // servedTx is the side of the transaction that has the rows.

@@ -189,7 +189,7 @@ func (g *Gather) fetchFirstPages(ctx context.Context) (failures map[string]*errc
 		all.Go(func() {
 			err := s.refusal
 			if err == nil {
-				err = s.setPage(g.Directory.Call(ctx, s.ref, Method, s.request.encode()))
+				err = g.fetchFirstPage(ctx, s)
 			}
 			mu.Lock()
 			defer mu.Unlock()
@@ -203,6 +203,15 @@ func (g *Gather) fetchFirstPages(ctx context.Context) (failures map[string]*errc
 	}
 	all.Wait()
 	return failures, fatal
+}
+
+func (g *Gather) fetchFirstPage(ctx context.Context, s *regionStream) error {
+	if name := s.ref.Region; g.IsLocal == nil || !g.region(name).Member || !g.IsLocal(name) { // a local reply cannot be lost
+		var cancel context.CancelFunc
+		ctx, cancel = regional.WithCancelGrace(ctx)
+		defer cancel()
+	}
+	return s.setPage(g.Directory.Call(ctx, s.ref, Method, s.request.encode()))
 }
 
 // openingContext returns the context for the first pages. If partial results are allowed, it reserves a fifth of the remaining

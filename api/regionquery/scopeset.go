@@ -287,7 +287,9 @@ func (s *scopeSet) openOne(ctx context.Context, name string, collections []strin
 	if s.LocalShards {
 		return nil, ErrNeedsRouting
 	}
-	reply, err := s.callRows(ctx, "", name, RowsRequest{Op: OpOpen, Caller: s.Caller(), Collections: collections, Moves: s.forecast.hint})
+	opening, cancel := regional.WithCancelGrace(ctx)
+	defer cancel()
+	reply, err := s.callRows(opening, "", name, RowsRequest{Op: OpOpen, Caller: s.Caller(), Collections: collections, Moves: s.forecast.hint})
 	if err != nil {
 		return nil, err
 	}
