@@ -69,7 +69,7 @@ func (s *site) play(p *program) (found []difference) {
 		}
 		u.current, u.at, u.exchanges = st, st.at, nil
 		began, before := time.Now(), s.timings[st.kind()]
-		if err := errors.Join(s.moveBefore(p, i), u.check()); err != nil {
+		if err := withStacksIfHung(func() error { return errors.Join(s.moveBefore(p, i), u.check()) }); err != nil {
 			last := u.exchanges[max(0, len(u.exchanges)-3):]
 			found = append(found, difference{s.name, i, st, strings.Join(append(slices.Compact(last), err.Error()), "\n")})
 			diverged = diverged || !st.readOnly

@@ -3,7 +3,9 @@ package layouts
 import (
 	"context"
 	"errors"
+	"fmt"
 	"maps"
+	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -56,10 +58,22 @@ func (s *site) moveToNextSet(scope string) error {
 	return s.moveToSet(scope, int(s.planet.Node(hub).ServingSet("demo", scope)[0]-'a')+1)
 }
 
+var unfinishedMove = regexp.MustCompile(`"move":\{[^}]*\}`)
+
 func (s *site) moveToSet(scope string, set int) error {
 	ctx, cancel := context.WithTimeout(context.Background(), *patience)
 	defer cancel()
-	return poll(*patience, func() error {
-		return s.planet.Node(hub).MoveToSet(ctx, "demo", scope, string(rune('a'+set%s.sets)), false)
+	var reason error // of the last attempt that the deadline has not cut short
+	err := poll(*patience, func() error {
+		err := s.planet.Node(hub).MoveToSet(ctx, "demo", scope, string(rune('a'+set%s.sets)), false)
+		if ctx.Err() == nil {
+			reason = err
+		}
+		return err
 	})
+	if err != nil {
+		moves := unfinishedMove.FindAllString(encode(s.administrator().send("GET /_fabric/_system/_api/sets").body), -1)
+		return fmt.Errorf("moving %s to another set %s: %w", scope, moves, errors.Join(reason, err))
+	}
+	return nil
 }
