@@ -3,6 +3,7 @@ package mesh
 import (
 	"bytes"
 	"errors"
+	"math/rand/v2"
 	"testing"
 )
 
@@ -17,11 +18,8 @@ func wire(f Frame) [][]byte {
 
 // noise is not compressible.
 func noise(n int) []byte {
-	e := NewEmulator[int](uint64(n))
 	b := make([]byte, n)
-	for i := range b {
-		b[i] = byte(e.next())
-	}
+	_, _ = rand.NewChaCha8([32]byte{byte(n), byte(n >> 8), byte(n >> 16)}).Read(b) // it cannot fail
 	return b
 }
 
