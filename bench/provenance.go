@@ -25,7 +25,7 @@ func (n runNotes) line() string {
 	var facts []string
 	for _, fact := range []struct{ label, key string }{{"commit ", "Selvedge"}, {"", "date"}, {"", "processor"}, {"", "memory"}, {"kernel ", "kernel"},
 		{"", "disk"}, {"", "go"}, {"load average before the run ", "load before"}, {"", "PostgreSQL"}, {"", "pgvector"},
-		{"", "Redis"}, {"", "MongoDB"}, {"", "Mosquitto"}, {"", "wrk"}} {
+		{"", "SQLite"}, {"", "Redis"}, {"", "MongoDB"}, {"", "Mosquitto"}, {"", "wrk"}} {
 		values := n.distinct(fact.key)
 		if len(values) == 0 {
 			continue

@@ -36,6 +36,7 @@ func partOf(name string) (part, error) {
 		"forwarding":   {"<!-- end of figures of forwarding -->", forwardingTables()},
 		"sharding":     {"<!-- end of figures of sharding -->", shardingTables()},
 		"capacity":     {"<!-- end of figures of capacity -->", capacityTables()},
+		"text":         {"<!-- end of figures of text -->", textTables()},
 		"vectors":      {"<!-- end of figures of vectors -->", vectorTables()},
 		"jobs":         {"<!-- end of figures of large jobs -->", jobTables()},
 		"promises":     {"<!-- end of figures of promises -->", promiseTables()},
