@@ -1,4 +1,4 @@
-# Needs Go, git, make, bash and curl only; `make ci` also Node.js, Chromium and a C compiler,
+# Needs Go, git, make, bash and curl only; `make ci` also Node.js, Chromium, qemu-user and a C compiler,
 # which .ci/run installs.
 GO        ?= go
 BIN       := bin/selvedge
@@ -25,7 +25,7 @@ INSTALLED := node_modules/.package-lock.json
 %/$(INSTALLED): %/package.json %/package-lock.json
 	cd $* && npm ci --no-audit --no-fund
 
-.PHONY: build install dist packages vet format lint static test test-full test-binary test-stories test-sim race race-units race-node stress ci ci-foreground ci-background
+.PHONY: build install dist packages vet format lint static test test-full test-binary test-stories test-sim test-arm64 race race-compile race-units race-node stress ci ci-foreground ci-background
 .PHONY: jsc8 arangojs openapi client-js board console planet-200 console-check quickjs-check console-lint screenshots bench bench-go sim pipeline-kills region-faults fleet differ layouts fuzz clean
 .DEFAULT_GOAL := build
 
@@ -53,7 +53,7 @@ packages: build
 	GO='$(GO)' packaging/check.sh
 
 vet:
-	GOGC=400 $(GO) vet ./...
+	GOGC=400 $(GO) vet -tags packages ./...
 
 format:
 	@test -z "$$(GOGC=400 gofmt -l $$(git ls-files '*.go'))" || { echo 'gofmt these files:'; gofmt -l $$(git ls-files '*.go'); exit 1; }
@@ -97,6 +97,10 @@ test-stories: test-binary
 test-sim:
 	$(GOTEST) -skip '$(QUICK)' ./sim
 
+# Compares the vector kernels of arm64 with plain Go, in an emulator.
+test-arm64:
+	GOARCH=arm64 CGO_ENABLED=0 $(GOTEST) -exec qemu-aarch64 ./fabric/vectors/kernel
+
 # All Go tests, with all seeds.
 test-full:
 	$(MAKE) test test-stories test-sim TEST_SIZE=full
@@ -123,7 +127,10 @@ UNRACED    = CrashWhileRotating|Damage|OpenRemovesPartialFlushOnFullDisk|EveryFa
 	|RandomFaults|CheckersCatchMutants|AlertRules|MemoryIsLimited|MemoryOfPlaces|MemoryIsGivenBack|PeakIsWithinTheLimit|TopRowsAreThoseOfASort|OptionsActOrAreRefused \
 	|InheritedErasureEndsReferences|ErasuresOfAnEarlierDropDoNotSuffice|ReceiptCoversQueriesOverADroppedShard|FaultOfADelayedMessageNamesItsShard \
 	|ErasureSparesUnrelatedFailedViews|ReferencesBesideAnOlderLocation|MovesTakeMoreThanDocuments|LargeTableFitsTheDefaultLimits|SortCountsItsHeap \
-	|RemovedTriggerIsStoppedFirst|RowsOfTheOldVersionAreMigrated
+	|RemovedTriggerIsStoppedFirst|RowsOfTheOldVersionAreMigrated|RandomSearches.*|RandomQueriesEqualNaiveOverTheUnion|FollowerStateMatchesRunningFabric \
+	|RandomConditionsKeepJoinsLinear|JoinsStayLinearInWritesAndShards|JoinsThatKeepTheirRanges|RangeTableNeverExhaustsMemory|PlannerDoesNotExpandRepeatedConstants \
+	|ValueAboveTheMemoryLimitIsNotEncoded|CopiesOfNestedObjectsAreCharged|ZeroFilledLogSurvivesTornWrites|AscendingReaderAgreesWithGet|IndexesAreAsIfMadeAnew \
+	|DeferredTruncationsConverge|ChangeInSeveralCommitsSurvivesCrash|IntlMatchesRecordedNodeJSResults|GlobalsMatchRecordedNodeJSResults|StrictFailsWhatIsOtherwiseLogged
 # So are these subtests, whose many shards stay on a shared planet and together fill both cores under the detector.
 UNRACED_REGIONS = unique_across|migrations|key_forms|writes_find_their_scope|feeds|subscriptions|status|live_shards|live_policies|functions_in_shards|functions_under_policies|shard_promises|shard_joins|joins|rules_choose_regions
 # The detector leaves out wazero's code generator, which works on one goroutine and is slow with it. It still sees wazero's runtime.
@@ -137,6 +144,10 @@ race: race-units race-node
 race-units: test-binary
 	$(RACETEST) $(filter-out ./gateway/http,$(RACE))
 
+# Fills the build cache for race-units.
+race-compile:
+	GOGC=400 CGO_ENABLED=1 $(GO) list $(RACEFLAGS) -export -test $(RACE) >/dev/null
+
 race-node: test-binary
 	$(RACETEST) -run '$(RACE_RUN)' -parallel 4 ./node
 	$(RACETEST) -run '$(RACE_RUN)' -parallel 3 ./gateway/http
@@ -145,17 +156,17 @@ race-node: test-binary
 # .ci/run adds `packages` as CI_EXTRA. It installs a service, which developers may not want on their own machines.
 ci: export CI := true
 ci: export SELVEDGE_KILLS ?= 20
-# Under the detector, all tests of node and gateway/http would not fit into the hour, so the last commit to Go code chooses a half.
-ci: export RACE_RUN = ^Test[$(shell git log -1 --format=%H -- '*.go' | grep -q '[0-7]$$' && echo ^)A-M]
+# Under the detector, all tests of node and gateway/http would not fit into the hour, so the last commit to Go code chooses a third.
+ci: export RACE_RUN = ^Test[$(shell git log -1 --format=%H -- '*.go' | awk '{ print /[0-4]$$/ ? "A-F" : /[5-9]$$/ ? "G-Q" : "^A-Q" }')]
 ci: build
 	$(MAKE) -k -j2 ci-foreground ci-background
 
 ci-foreground:
-	$(MAKE) -j1 format test race-node test-stories console-check quickjs-check console-lint jsc8 arangojs openapi client-js $(CI_EXTRA) console race-units
+	$(MAKE) -j1 format test race-node test-stories console-check console-lint jsc8 arangojs openapi client-js $(CI_EXTRA) console race-units
 
 # These checks have no deadlines, so they run while the others wait.
 ci-background:
-	nice -n 19 $(MAKE) -j1 vet static test-sim
+	nice -n 19 $(MAKE) -j1 vet static test-sim race-compile test-arm64 quickjs-check
 
 # Published JavaScript clients, and a public validator of OpenAPI documents, against the real binary.
 jsc8 arangojs openapi: %: build apptest/%/$(INSTALLED)

@@ -22,7 +22,7 @@ git archive "$previous" | tar -x -C "$work/source"
 (cd "$work/source" && CGO_ENABLED=0 $go run -exec cp -trimpath -ldflags "-s -w -X main.version=$previous" ./cmd/selvedge "$work/selvedge")
 $go run -C packaging . -out "$work/old" -deb -binary "$work/selvedge"
 $go run -C packaging . -out "$work/new" -binary "$PWD/bin/selvedge"
-$go test -c -tags packages -o "$work/packages.test" ./apptest
+$go test -c -vet=off -ldflags '-s -w' -tags packages -o "$work/packages.test" ./apptest
 
 sudo=()
 [ "$(id -u)" -eq 0 ] || sudo=(sudo)
