@@ -250,6 +250,10 @@ func (c *Client) QueryAll(ctx context.Context, q Query, slice any) error {
 	if err != nil {
 		return err
 	}
+	return c.decodeRows(ctx, rows, slice)
+}
+
+func (c *Client) decodeRows(ctx context.Context, rows *Rows, slice any) error {
 	all := make([]fastjson.View, 0, len(rows.reply.Result))
 	for rows.Next(ctx) {
 		all = append(all, rows.current)

@@ -66,6 +66,9 @@ const (
 
 // Ask implements quickjs.Host. It runs one host call, and returns the result as JSON or an encoded quickjs.Failure.
 func (h *functionHost) Ask(method string, arguments []byte) []byte {
+	if method == "search" {
+		return askSearch(h.Ask, arguments)
+	}
 	start := h.call.Work().Now()
 	defer func() { h.hostTime += h.call.Work().Now() - start }()
 	if h.dryRun != nil {
@@ -115,14 +118,8 @@ func failureOf(err error) []byte {
 	return (&quickjs.Failure{Message: e.Message, Code: string(e.Code), Num: e.Num, MovedTo: e.MovedTo}).Answer()
 }
 
-// dispatch validates the arguments of a host call and runs its method.
-func (h *functionHost) dispatch(method string, args []value.Value) ([]byte, error) {
-	if method == binding.ID {
-		return value.AppendQuoted(nil, h.id()), nil
-	}
-	if binding.IsProperty(method) {
-		return h.property(method)
-	}
+// checkArguments returns the declaration of a method, if the arguments fit it.
+func checkArguments(method string, args []value.Value) (*binding.Method, error) {
 	m := binding.Find(method)
 	if m == nil || len(args) < len(m.Params) {
 		return nil, api.Fail(api.BadParameter, "functions have no %s with %d arguments", errcode.Quote(method), len(args))
@@ -131,6 +128,21 @@ func (h *functionHost) dispatch(method string, args []value.Value) ([]byte, erro
 		if k := args[i].Kind(); p.Kind != value.KindNull && k != p.Kind {
 			return nil, api.Fail(api.BadParameter, "%s: %s is %s, want %s", m.QualifiedName(), p.Name, k, p.Kind)
 		}
+	}
+	return m, nil
+}
+
+// dispatch validates the arguments of a host call and runs its method.
+func (h *functionHost) dispatch(method string, args []value.Value) ([]byte, error) {
+	if method == binding.ID {
+		return value.AppendQuoted(nil, h.id()), nil
+	}
+	if binding.IsProperty(method) {
+		return h.property(method)
+	}
+	m, err := checkArguments(method, args)
+	if err != nil {
+		return nil, err
 	}
 	if h.router != nil {
 		if answer, err := h.router.before(m, args); answer != nil || err != nil {

@@ -234,6 +234,8 @@ func (t *migrationTx) handleHostCall(method string, arguments []byte) []byte {
 		err = api.Fail(api.Forbidden, "a migration has no %s: publish a message, and let a function handle it", method)
 	case "insert", "upsert", "increment", "update", "replace", "remove", "kv.set", "kv.remove":
 		t.written++
+	case "search":
+		return askSearch(t.handleHostCall, arguments)
 	case "query":
 		list, _ := value.Parse(arguments, value.Limits{Bytes: len(arguments)}) // functionHost reports bad arguments
 		if args := list.Items(); len(args) == 2 && args[0].Kind() == value.KindString && args[1].Kind() == value.KindObject {

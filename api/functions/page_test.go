@@ -41,7 +41,7 @@ This page is written from the declarations that check the calls of [functions](.
 A function gets its event, the database, and an object with the rest: ` + "`export default function (event, db, { kv, secrets, timers, tickets, trigger, caller })`" + `. All methods return at once,
 without promises. What stands in square brackets may be left out. An error is a ` + "`DatabaseError` with `code` and `errorNum`" + `, as in the [list of errors](errors.md).
 
-The examples find the document ` + "`{_key: '12a', by: 'ada'}` in the collection `seats`, the value `{seat: '12a'}` of the key `ada` in the key-value collection `sessions`" + `,
+The examples find the document ` + "`{_key: '12a', by: 'ada'}` in the collection `seats` with `search: [by]`, the value `{seat: '12a'}` of the key `ada` in the key-value collection `sessions`" + `,
 a collection ` + "`totals` with the counter `n`, a stream `payments`" + `, and a secret ` + "`shop-key`" + ` of 12 characters.
 `)
 	for _, o := range binding.Objects() {

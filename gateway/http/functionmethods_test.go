@@ -19,6 +19,7 @@ func TestFunctionMethods(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
 	w.good(200, "POST", base+"/collection", `{"name":"seats"}`)
+	w.good(201, "POST", base+"/index?collection=seats", `{"type":"inverted","analyzer":"text","fields":["by"]}`)
 	w.good(202, "POST", base+"/document/seats", `{"_key":"12a","by":"ada"}`)
 	w.good(200, "POST", base+"/kv/sessions?expiration=true", "")
 	w.good(202, "PUT", base+"/kv/sessions/value", `[{"_key":"ada","value":{"seat":"12a"}}]`)

@@ -1,7 +1,7 @@
 import { type Call, type Core, path, type Query } from './core.js'
 import { SelvedgeError } from './errors.js'
 import type { Follower } from './follower.js'
-import { changes, type Changes, type ChangesOptions, live, type LiveOptions } from './query.js'
+import { type Bind, changes, type Changes, type ChangesOptions, Cursor, live, type LiveOptions } from './query.js'
 import type { Placement } from './regions.js'
 
 /** Meta names a version of a document. */
@@ -47,6 +47,16 @@ export interface ManyOptions extends Omit<WriteOptions, 'ifRev'> {
 
 /** Item is the result for one document of a bulk call: its write result, or its error. */
 export type Item<T> = WriteResult<T> | SelvedgeError
+
+export interface SearchOptions<T = Record<string, unknown>> {
+  /** The maximum number of documents: 10 by default. */
+  limit?: number
+  /** Skip so many of the best documents. */
+  offset?: number
+  /** Values that fields must equal. `'a.b'` names a field within an object. An undefined value sets no condition. */
+  filter?: { [K in keyof T]?: T[K] | null | undefined } & Record<`${string}.${string}`, unknown>
+  signal?: AbortSignal
+}
 
 /** FieldType is the merge rule of a field. */
 export interface FieldType {
@@ -127,6 +137,22 @@ export class Collection<T extends object = Record<string, unknown>> {
   /** get reads a document; undefined if there is none with that key. */
   async get(key: string, { signal }: { signal?: AbortSignal } = {}): Promise<Stored<T> | undefined> {
     return unless(this.core.call<Stored<T>>({ method: 'GET', path: this.documents + path(key), signal }), [1202], undefined)
+  }
+
+  /**
+   * search finds documents by what a person has typed, best first. The text has no syntax. The collection needs an inverted index, such as
+   * `search: [name, description]` in selvedge.yaml.
+   */
+  async search(text: string, { limit = 10, offset = 0, filter, signal, ...others }: SearchOptions<T> = {}): Promise<Stored<T>[]> {
+    for (const name in others) throw new TypeError(`search has no option ${name}: want limit, offset, filter or signal`)
+    const bindVars: Bind = { '@collection': this.collectionName, text, offset, limit }
+    const filters = Object.entries(filter ?? {}).filter(([, value]) => value !== undefined).map(([field, value], i) => {
+      bindVars[`field${i}`] = field.split('.')
+      bindVars[`value${i}`] = value
+      return ` FILTER d.@field${i} == @value${i}`
+    })
+    const query = `FOR d IN @@collection SEARCH MATCHES_TEXT(d, @text)${filters.join('')} SORT BM25(d) DESC LIMIT @offset, @limit RETURN d`
+    return new Cursor<Stored<T>>(this.core, { query, bindVars }, signal && { signal }, 'read')
   }
 
   /** insert adds a document. */

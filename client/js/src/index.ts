@@ -1,5 +1,5 @@
 export { connect, connectNearest, type ConnectOptions, type NearLocation, type Position, Selvedge, signIn, type TransactionOptions } from './client.js'
-export type { Collection, CollectionOptions, Draft, FieldType, Item, ManyOptions, Meta, Stored, WriteOptions, WriteResult } from './collection.js'
+export type { Collection, CollectionOptions, Draft, FieldType, Item, ManyOptions, Meta, SearchOptions, Stored, WriteOptions, WriteResult } from './collection.js'
 export type { ConsumeOptions, Extend, SubscriptionOptions } from './consume.js'
 export type { Levels } from './core.js'
 export type { Credentials } from './credentials.js'

@@ -1,4 +1,4 @@
-import { type Call, type Core, path } from './core.js'
+import { type Call, type Core, path, type Repeat } from './core.js'
 import { follow } from './events.js'
 import { Follower } from './follower.js'
 import { LiveQuery } from './optimistic.js'
@@ -72,9 +72,9 @@ export class Cursor<T> implements PromiseLike<T[]>, AsyncIterable<T> {
   private rows?: Promise<T[]> // shared by all handlers, because the server sends each batch once
 
   /** @internal */
-  constructor(core: Core, statement: Statement, private readonly options: QueryOptions = {}) {
+  constructor(core: Core, statement: Statement, private readonly options: QueryOptions = {}, repeat: Repeat = 'unsent') {
     const { batchSize, memoryLimit, maxRuntime, stream, fullCount, partial, signal, idempotencyKey: key } = options
-    const call: Call = { method: 'POST', path: '/cursor', body: { ...statement, batchSize, memoryLimit, options: { maxRuntime, stream, fullCount, partial } }, signal, key, ownKey: key !== undefined }
+    const call: Call = { method: 'POST', path: '/cursor', body: { ...statement, batchSize, memoryLimit, options: { maxRuntime, stream, fullCount, partial } }, signal, repeat, key, ownKey: key !== undefined }
     this.first = core.call<Batch<T>>(call).then((batch) => [this.took(batch), core.with({ bound: call.at! })])
   }
 

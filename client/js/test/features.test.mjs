@@ -41,6 +41,41 @@ test('documents', async () => {
   assert.deepEqual([await things.drop(), await things.drop()], [true, false])
 })
 
+test('search means the same in the client, a function and an action', async () => {
+  const code = 'export default ({ collection, text, options }, db) => db.search(collection, text, options)'
+  const ways = { client: (collection, text, options) => db.collection(collection).search(text, options) }
+  for (const name of ['searchFunction', 'searchAction']) {
+    await db.request('PUT', `/functions/${name}`, { body: { code, strict: true, action: name === 'searchAction' } })
+    ways[name] = (collection, text, options) => db.call(name, { collection, text, options })
+  }
+  const teas = Array.from({ length: 12 }, (_, i) => ({ id: `tea${i}`, name: `Tea${' x'.repeat(i)}` }))
+  const searches = [
+    ['cafe', 'coffee'], ['piza', 'margherita cutter'], ['pizza', 'margherita cutter'], ['pizza,', 'margherita cutter'], ['pizza marg', 'margherita'],
+    ['"pizza" -cutter*', 'cutter'], ['") RETURN @text //', ''], ['', ''], [' ', ''], ['抹茶', 'matcha'],
+    ['tea', teas.slice(0, 10).map(({ id }) => id).join(' ')],
+    ['tea', 'tea3 tea4', { offset: 3, limit: 2 }],
+    ['tea', '', { limit: 0 }],
+    ['pizza', 'cutter', { limit: 1, filter: { 'maker.country': 'DE', sold: null, name: undefined } }],
+    ['pizza', '', { filter: { 'id` OR true //': 1 } }],
+  ]
+  for (const [collection, properties] of [['goods', {}], ['shardedGoods', { placement: { shardBy: 'id', shards: 2 } }]]) {
+    await db.collection(collection).create(properties)
+    await db.collection(collection).insertMany([
+      { id: 'cutter', name: 'Steel pizza cutter', maker: { country: 'DE' } }, { id: 'margherita', name: 'Pizza Margherita' },
+      { id: 'coffee', name: 'Café crème' }, { id: 'matcha', name: '宇治抹茶' }, ...teas,
+    ])
+    for (const search of Object.values(ways)) await assert.rejects(search(collection, 'pizza'), /search: \[.*selvedge\.yaml/)
+    await db.request('POST', '/index', { query: { collection }, body: { type: 'inverted', analyzer: 'text', fields: ['name'] } })
+    for (const [way, search] of Object.entries(ways)) {
+      for (const [text, want, options] of searches) {
+        assert.equal((await search(collection, text, options)).map(({ id }) => id).join(' '), want, `${way}: ${text} in ${collection}`)
+      }
+      await assert.rejects(search(collection, 'pizza', { where: {} }), /option.*where/)
+      await assert.rejects(search(collection, 'pizza', { limit: -1 }), /limit/i)
+    }
+  }
+})
+
 test('concurrent calls share a request', async (t) => {
   const shared = db.collection('multiplexed')
   await shared.create()

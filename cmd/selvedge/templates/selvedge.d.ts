@@ -8,6 +8,13 @@ export interface Written {
   _id: string
 }
 
+export interface SearchOptions<T = Record<string, any>> {
+  limit?: number
+  offset?: number
+  /** Values that fields must equal. `'a.b'` names a field within an object. An undefined value sets no condition. */
+  filter?: { [K in keyof T]?: T[K] | null | undefined } & Record<`${string}.${string}`, unknown>
+}
+
 // Written from compute/binding.
 /** The second argument of a function. Its methods read and write in the transaction of the call. */
 export interface Database {
@@ -15,6 +22,8 @@ export interface Database {
   get<T = Record<string, any>>(collection: string, key: string): Document<T> | null
   /** Runs a query in C8QL and gives its rows. The query may write. */
   query<T = any>(text: string, parameters?: Record<string, unknown>): T[]
+  /** Finds documents by what a person has typed, best first. The collection needs a search index. `limit` is 10 by default, and `filter` has values that fields must equal. */
+  search<T = Record<string, any>>(collection: string, text: string, options?: SearchOptions): Document<T>[]
   /** Inserts a document. It fails if the key exists. */
   insert(collection: string, document: object): Written
   /** Inserts a document, or replaces the one with its key. */

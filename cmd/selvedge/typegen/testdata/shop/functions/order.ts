@@ -25,6 +25,12 @@ export default async function (event: { total: number }, db: Database) {
   db.insert('links', { weight: 1 })
   // @ts-expect-error both parts of allOf count
   db.insert('links', { _from: 'a/a', _to: 'a/b', weight: '1' })
+  db.search('orders', 'lamp', { limit: 1, filter: { state: 'paid', 'address.zip': '1' } }).map(({ total }) => total.toFixed())
+  db.search<{ n: number }>('undeclared', 'lamp').map(({ n }) => n.toFixed())
+  // @ts-expect-error misspelt collection
+  db.search('order', 'lamp')
+  // @ts-expect-error not in the enumeration
+  db.search('orders', 'lamp', { filter: { state: 'lost' } })
   const order = db.get('orders', _key)!
   db.replace('orders', _key, { ...order, total: 2 })
   // @ts-expect-error concurrent notes show as an array
