@@ -322,7 +322,7 @@ test('indexes are made, of each type, and dropped', async ({ page, open, axe }) 
   await id(page, 'data-index-dialog-do').click()
   const list = id(page, 'data-indexes')
   await list.getByText('byname').waitFor()
-  for (const [type, fields, more] of [['ttl', 'endsAt', ['data-index-after', '60']], ['geo', 'at.lat, at.lon', null], ['fulltext', 'name', ['data-index-least', '3']]]) {
+  for (const [type, fields, more] of [['ttl', 'endsAt', ['data-index-after', '60']], ['geo', 'at.lat, at.lon', null], ['fulltext', 'name', ['data-index-least', '3']], ['vector', 'embedding', ['data-index-dimension', '3']]]) {
     await id(page, 'data-index-create').click()
     await id(page, 'data-index-type').selectOption(type)
     await id(page, 'data-index-fields').fill(fields)
@@ -339,6 +339,41 @@ test('indexes are made, of each type, and dropped', async ({ page, open, axe }) 
   await id(page, 'data-index-drop-byname').click()
   await id(page, 'confirm-action').click()
   await list.getByText('byname').waitFor({ state: 'detached' })
+})
+
+test('the search box offers an index, and ranks', async ({ page, open, axe, shot }) => {
+  await api('POST', '/collection', { name: 'menu' })
+  await api('POST', '/document/menu', [
+    { _key: 'a', name: 'Tiramisu', description: 'With cocoa and café', price: 6 },
+    { _key: 'b', name: 'Café crème', description: hostile, price: 3 },
+    { _key: 'c', name: 'Green tea', description: 'From Uji', price: 4 },
+  ])
+  const search = async (text) => {
+    await id(page, 'data-search').fill(text)
+    await id(page, 'data-search').press('Enter')
+  }
+  const listed = (keys) => until(async () => (await page.locator('.data-key-link').allTextContents()).join() === keys, `the rows ${keys}`)
+  await open('data/menu')
+  await search('cafe')
+  await id(page, 'data-search-index').waitFor()
+  await shot(page, 'data-search-offer')
+  await id(page, 'data-search-index').click()
+  assert.equal(await id(page, 'data-index-fields').inputValue(), 'description, name')
+  await id(page, 'data-index-fields').fill('name^3, description')
+  await shot(page, 'data-search-index')
+  await id(page, 'data-index-dialog-do').click()
+  await id(page, 'data-indexes').getByText('name^3').waitFor()
+  await page.goBack()
+  await listed('b,a')
+  await axe()
+  await shot(page, 'data-search')
+  await search('<img src=x onerror=alert(1)> ") \\')
+  await listed('b')
+  await search('zzz')
+  await id(page, 'data-empty').getByText('match the search').waitFor()
+  await id(page, 'data-search').clear()
+  await listed('a,b,c')
+  await api('DELETE', '/collection/menu')
 })
 
 test('each field names the location that wrote it', async ({ page, open, axe, shot }) => {

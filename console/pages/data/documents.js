@@ -7,6 +7,7 @@ import { KINDS } from './store.js'
 import { Rows } from './cursor.js'
 import { fromQuery, queryText } from './filter.js'
 import { filterForm } from './filterform.js'
+import { NO_INDEX, indexOffer, searchBox } from './searchbox.js'
 import { Columns } from './columns.js'
 import { insertDialog, undoBar } from './insert.js'
 
@@ -25,6 +26,7 @@ class DocumentList {
     this.columns = new Columns(host)
     this.empty = h('div', { class: 'empty', data: { testid: 'data-empty' } })
     this.form = filterForm(host, () => this.reload())
+    this.search = searchBox(host, () => this.reload())
     this.notes = h('div', { class: 'col' })
     this.place = h('div', { class: 'data-table' })
     this.foot = h('div', { class: 'row data-foot muted', role: 'status', data: { testid: 'data-foot' } })
@@ -49,7 +51,7 @@ class DocumentList {
     } }, key, h('button', { type: 'submit', class: 'button', data: { testid: 'data-key-open' } }, 'Open'))
     return h('div', { class: 'toolbar row' },
       this.host.kind === 'derived' ? null : button('data-insert', `New ${KINDS[this.host.kind].one}`, () => insertDialog(this.host, { done: key2 => this.inserted(key2) }), { kind: 'primary' }),
-      this.form.toggle, open, h('span', { class: 'grow' }), this.live.node,
+      this.form.toggle, this.search.node, open, h('span', { class: 'grow' }), this.live.node,
       this.chooser = button('data-columns', 'Columns', () => this.chooseColumns()),
       button('data-reload', 'Refresh', () => this.reload()))
   }
@@ -82,13 +84,16 @@ class DocumentList {
   explain() {
     const filtered = this.applied?.conditions.some(c => c.field.trim() !== '')
     const { word, one } = KINDS[this.host.kind]
-    replace(this.empty, h('p', null, filtered ? `No ${word} match the filter. Change a condition, or clear the filter.`
+    replace(this.empty, h('p', null, this.applied?.search ? `No ${word} match the search${filtered ? ' and the filter' : ''}.`
+      : filtered ? `No ${word} match the filter. Change a condition, or clear the filter.`
       : this.host.kind === 'derived' ? 'No rows: the query has none now.' : `No ${word} yet. Create one with "New ${one}", or import a file on the Import tab.`))
   }
 
   changed(route) {
-    this.form.set(fromQuery(route.query))
-    if (JSON.stringify(fromQuery(route.query)) !== JSON.stringify(this.applied)) this.reload()
+    const filter = fromQuery(route.query)
+    this.form.set(fromQuery(route.query)) // the form edits its own copy
+    this.search.set(filter.search)
+    if (JSON.stringify(filter) !== JSON.stringify(this.applied)) this.reload()
   }
 
   /** What the page forgets of a list that it takes away for a while. */
@@ -156,6 +161,7 @@ class DocumentList {
   }
 
   failed(error, reader) {
+    if (error.num === NO_INDEX) return replace(this.notes, indexOffer(this.host))
     replace(this.notes, problem(error, () => { replace(this.notes); if (reader.read === 0) this.reload(); else this.more() }))
   }
 

@@ -63,16 +63,18 @@ function condition({ field, operator, value }) {
 }
 
 /**
- * The query of a filter {conditions, sort, descending}. Conditions without a
+ * The query of a filter {search, conditions, sort, descending}. Conditions without a
  * field are passed over. Throws when a field is no path.
  */
 export function queryText(collection, filter, { keyed = true } = {}) {
   const lines = [`FOR d IN ${collectionName(collection)}`]
+  if (filter.search) lines.push(`  SEARCH MATCHES_TEXT(d, ${JSON.stringify(filter.search)})`)
   for (const c of filter.conditions) if (c.field.trim() !== '') lines.push('  FILTER ' + condition(c))
   const sort = filter.sort.trim()
   const by = sort ? access(parsePath(sort)) + (filter.descending ? ' DESC' : '') : ''
   if (by && keyed && sort !== '_key') lines.push(`  SORT ${by}, d._key`)
   else if (by) lines.push(`  SORT ${by}`)
+  else if (filter.search && !filter.descending) lines.push('  SORT BM25(d) DESC')
   else if (keyed) lines.push('  SORT d._key' + (filter.descending ? ' DESC' : ''))
   lines.push('  RETURN d')
   return lines.join('\n')
@@ -90,7 +92,7 @@ export function fromQuery(query) {
   const conditions = Array.isArray(read.conditions) ? read.conditions : []
   return {
     conditions: conditions.slice(0, 20).map(c => ({ field: String(c?.field ?? ''), operator: known(c?.operator), value: String(c?.value ?? '') })),
-    sort: String(read.sort ?? ''), descending: read.descending === true,
+    sort: String(read.sort ?? ''), descending: read.descending === true, search: String(read.search ?? ''),
   }
 }
 
@@ -99,9 +101,9 @@ const known = id => (OPERATORS.some(o => o.id === id) ? id : '==')
 export function toQuery(filter) {
   if (isEmpty(filter)) return {}
   const conditions = filter.conditions.filter(c => c.field.trim() !== '')
-  return { filter: JSON.stringify({ conditions, sort: filter.sort, descending: filter.descending }) }
+  return { filter: JSON.stringify({ conditions, sort: filter.sort, descending: filter.descending, search: filter.search || undefined }) }
 }
 
 export function isEmpty(filter) {
-  return !filter.sort && !filter.descending && filter.conditions.every(c => c.field.trim() === '')
+  return !filter.search && !filter.sort && !filter.descending && filter.conditions.every(c => c.field.trim() === '')
 }

@@ -16,7 +16,7 @@ export function filterForm(host, again) {
       button('data-filter-add', 'Add a condition', () => { filter.conditions.push(blank()); showLines(); lines.lastChild.querySelector('input')?.focus() }, { kind: 'quiet' }),
       h('label', { class: 'row' }, h('span', { class: 'muted' }, 'Sort by'), sort),
       h('label', { class: 'check' }, down, ' descending'), h('span', { class: 'grow' }),
-      button('data-filter-clear', 'Clear', () => { filter = { conditions: [blank()], sort: '', descending: false }; showAll(); apply() }, { kind: 'quiet' }),
+      button('data-filter-clear', 'Clear', () => { filter = { ...filter, conditions: [blank()], sort: '', descending: false }; showAll(); apply() }, { kind: 'quiet' }),
       h('button', { type: 'submit', class: 'button primary', data: { testid: 'data-filter-apply' } }, 'Filter')),
     h('details', { class: 'data-query-box', open: !isEmpty(filter) }, h('summary', null, 'As a query'), shown,
       button('data-open-query', 'Open in Query', () => host.context.navigate('query', [], { text: shown.textContent }), { kind: 'quiet' })))
@@ -61,9 +61,12 @@ export function filterForm(host, again) {
     toggle.setAttribute('aria-expanded', String(open))
     toggle.textContent = n > 0 ? `Filter (${n})` : 'Filter'
   }
-  show(!isEmpty(filter))
-  return { toggle, node, set(next) { filter = next; showAll(); show(!node.hidden || !isEmpty(filter)) } }
+  show(usesForm(filter))
+  return { toggle, node, set(next) { filter = next; showAll(); show(!node.hidden || usesForm(filter)) } }
 }
+
+/** @param {object} filter */
+const usesForm = filter => !isEmpty({ ...filter, search: '' })
 
 const blank = () => ({ field: '', operator: '==', value: '' })
 

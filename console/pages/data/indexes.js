@@ -7,7 +7,9 @@ const TYPES = {
   persistent: { title: 'Persistent', text: 'Filters and sorts by one or more fields. One field can index the elements of an array: lines[*].sku.', fields: 'name, or price, name' },
   ttl: { title: 'Expiry (ttl)', text: 'Removes documents some seconds after the time in a field (Unix seconds, or an ISO date).', fields: 'endsAt' },
   geo: { title: 'Geo', text: 'Finds documents by position: one field with [latitude, longitude], or two fields with latitude and longitude.', fields: 'at, or lat, lon' },
-  fulltext: { title: 'Full text', text: 'Finds documents by the words in one field.', fields: 'description' },
+  inverted: { title: 'Search (inverted)', text: 'Finds documents by the words in one or more fields, best first. name^3 gives a field three times the weight.', fields: 'name^3, description' },
+  vector: { title: 'Vector', text: 'Finds the documents whose vectors, such as embeddings, are nearest to a given one.', fields: 'embedding' },
+  fulltext: { title: 'Full text', text: 'Finds documents by the words in one field, without ranking, for FULLTEXT().', fields: 'description' },
 }
 const FILLING = '600s' // how long the location may take to fill an index before it answers
 
@@ -28,14 +30,15 @@ export function indexesView(host) {
   function show(indexes) {
     replace(list, scroller('Indexes', h('table', { class: 'data-plain', data: { testid: 'data-indexes' } },
       h('thead', null, h('tr', null, ['Name', 'Type', 'Fields', 'Options', 'Distinct values', ''].map(t => h('th', { scope: 'col' }, t)))),
-      h('tbody', null, indexes.map(x => h('tr', { data: { index: x.name } }, h('td', { class: 'mono' }, visible(x.name)), h('td', null, x.type), h('td', { class: 'mono' }, visible(x.fields.join(', '))),
+      h('tbody', null, indexes.map(x => h('tr', { data: { index: x.name } }, h('td', { class: 'mono' }, visible(x.name)), h('td', null, x.type), h('td', { class: 'mono' }, visible(fieldList(x))),
         h('td', null, optionWords(x)), h('td', null, x.isBuilding ? `being built: ${Math.floor(x.progress)} %` : x.selectivityEstimate === undefined ? '' : `${Math.round(x.selectivityEstimate * 1000) / 10} % of documents`),
         h('td', null, x.type === 'primary' || x.type === 'edge' ? h('span', { class: 'muted' }, 'built in')
           : button(`data-index-drop-${x.name}`, 'Drop', () => drop(x), { kind: 'quiet danger', aria: { label: `Drop the index ${x.name}` } }))))))))
   }
 
   async function drop(x) {
-    const agreed = await host.context.confirm({ title: `Drop the index ${x.name}`, danger: true, action: 'Drop', body: `Queries that filter or sort by ${x.fields.join(', ')} will read more documents.${x.type === 'ttl' ? ' Documents will no longer expire by it.' : ''} You can create it again.` })
+    const effect = x.type === 'inverted' || x.type === 'vector' ? 'Searches that use it will fail.' : `Queries that filter or sort by ${fieldList(x)} will read more documents.`
+    const agreed = await host.context.confirm({ title: `Drop the index ${x.name}`, danger: true, action: 'Drop', body: `${effect}${x.type === 'ttl' ? ' Documents will no longer expire by it.' : ''} You can create it again.` })
     if (!agreed) return
     try {
       await host.api.call('DELETE', `/index/${encodeURIComponent(host.name)}/${encodeURIComponent(x.name)}`, { signal: life.signal })
@@ -51,7 +54,7 @@ export function indexesView(host) {
     const began = performance.now()
     const took = h('span', { class: 'muted' })
     const line = h('div', { class: 'card row', data: { testid: 'data-index-progress' } }, h('progress', { aria: { label: 'Building the index' } }),
-      h('span', null, `Building an index on ${spec.fields.join(', ')}${host.info.count === undefined ? '' : ` from ${count(host.info.count)} documents`}. Writes continue.`), took)
+      h('span', null, `Building an index on ${fieldList(spec)}${host.info.count === undefined ? '' : ` from ${count(host.info.count)} documents`}. Writes continue.`), took)
     progress.append(line)
     const tick = setInterval(() => { took.textContent = ms(performance.now() - began) }, 250)
     try {
@@ -67,12 +70,26 @@ export function indexesView(host) {
   }
   load()
   const { query } = host.route
-  if (query.has('index')) indexDialog(host, make, { type: query.get('index'), fields: query.get('fields') ?? '', geoJson: query.get('geoJson') === 'true' })
+  if (query.has('index')) indexDialog(host, make, { type: query.get('index'), fields: query.get('fields') ?? '', name: query.get('name'), geoJson: query.get('geoJson') === 'true' })
   return {
     node: h('div', { class: 'col' }, h('div', { class: 'row' }, h('p', { class: 'muted grow' }, 'Each location builds and maintains its own indexes.'),
       button('data-index-create', 'New index', () => indexDialog(host, make), { kind: 'primary' })), progress, list),
     close: life.close,
   }
+}
+
+/** @param {{fields: (string | {name: string, boost?: number})[], includeAllFields?: boolean}} x */
+function fieldList(x) {
+  const named = x.fields.map(f => (typeof f === 'string' ? f : (f.boost ?? 1) === 1 ? f.name : `${f.name}^${f.boost}`))
+  return [...named, ...x.includeAllFields ? ['all fields'] : []].join(', ')
+}
+
+/** Reads a field of an inverted index, such as name^3. @param {string} text */
+function weightedField(text) {
+  if (!text.includes('^')) return text
+  const [, name, boost] = /^([^^]+?)\s*\^\s*(\d*\.?\d+)$/.exec(text) ?? []
+  if (!name) throw new Error(`The weight in ${text} is not a number. Write it as in name^3.`)
+  return { name, boost: Number(boost) }
 }
 
 function optionWords(x) {
@@ -83,13 +100,15 @@ function optionWords(x) {
   if (x.type === 'ttl') out.push(`after ${count(x.expireAfter)} s`)
   if (x.geoJson) out.push('GeoJSON')
   if (x.minLength) out.push(`words of ${x.minLength} letters or more`)
+  if (x.analyzer) out.push(`analyzer ${x.analyzer}`)
+  if (x.params) out.push(x.params.metric, `${count(x.params.dimension)} dimensions`)
   return out.join(', ')
 }
 
 /** A dialog for a new index; `wanted` fills it, as links of a plan do. */
 function indexDialog(host, make, wanted = {}) {
   const type = select('data-index-type', Object.entries(TYPES).map(([id, t]) => [id, t.title]), { onchange: show, value: Object.hasOwn(TYPES, wanted.type) ? wanted.type : 'persistent' })
-  const name = input('data-index-name', { placeholder: 'generated' })
+  const name = input('data-index-name', { placeholder: 'generated', value: wanted.name ?? '' })
   const fields = input('data-index-fields', { required: true, value: words(wanted.fields ?? '').join(', ') })
   const about = h('p', { class: 'muted' })
   const sparse = checkbox('data-index-sparse', 'Leave out documents without the field (sparse)')
@@ -97,6 +116,9 @@ function indexDialog(host, make, wanted = {}) {
   const after = h('input', { type: 'number', min: '0', value: '0', data: { testid: 'data-index-after' } })
   const json = checkbox('data-index-geojson', 'The field holds GeoJSON, or [longitude, latitude]', { checked: wanted.geoJson === true })
   const least = h('input', { type: 'number', min: '1', max: '40', value: '2', data: { testid: 'data-index-least' } })
+  const analyzer = input('data-index-analyzer', { required: true, value: 'text' })
+  const dimension = h('input', { type: 'number', min: '1', max: '4096', required: true, data: { testid: 'data-index-dimension' } })
+  const metric = select('data-index-metric', [['cosine', 'Cosine'], ['l2', 'Euclidean distance (l2)'], ['innerProduct', 'Inner product']])
   const options = h('div', { class: 'col' })
   function show() {
     about.textContent = TYPES[type.value].text
@@ -104,6 +126,8 @@ function indexDialog(host, make, wanted = {}) {
     replace(options, {
       persistent: [sparse.node, unique.node, host.info.isLocal ? null : h('small', { class: 'muted' }, 'Unique indexes need a local collection: two locations could write the same value at the same time.')],
       ttl: [field('Seconds after that time', after)], geo: [json.node], fulltext: [field('Minimum length of a word', least)],
+      inverted: [field('Analyzer', analyzer, 'text suits any language. text_en, text_de and others also reduce words to their stems.')],
+      vector: [field('Dimensions', dimension), field('Metric', metric)],
     }[type.value])
   }
   show()
@@ -117,6 +141,8 @@ function indexDialog(host, make, wanted = {}) {
       if (spec.type === 'ttl') spec.expireAfter = Number(after.value)
       if (spec.type === 'geo') spec.geoJson = json.box.checked
       if (spec.type === 'fulltext') spec.minLength = Number(least.value)
+      if (spec.type === 'inverted') Object.assign(spec, { fields: spec.fields.map(weightedField), analyzer: analyzer.value.trim() })
+      if (spec.type === 'vector') spec.params = { metric: metric.value, dimension: Number(dimension.value) }
       make(spec)
     },
   })

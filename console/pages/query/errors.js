@@ -32,7 +32,7 @@ const byNumber = {
   1552: 'A value was given for a parameter that the text does not have.',
   1553: 'A parameter with @@ takes the name of a collection as text.',
   1570: 'Make a geo index on the collection, on the Data page.',
-  1571: 'Make a fulltext index on the attribute, on the Data page.',
+  1571: 'Create the index on the Data page.',
   1577: 'Take forceIndexHint away, or name an index that fits the conditions.',
   1579: 'Read the collection before the part that changes it, or use two queries.',
   1600: 'The location has let the rest of the rows go: it keeps them for a while after each page. Run the query again.',
