@@ -91,8 +91,14 @@ for (const [fabric, layout] of Object.entries(layouts)) {
       const reply = await until(() => confirmPayment(fabric, outsider, _key).then((one) => one.status !== 503 && one), 'the order')
       assert.deepEqual([reply.status, reply.redirected], [204, fabric === 'placed' && region === 'eu'])
     }
-    for (const page of [lee, max]) {
+    for (const [page, otherTeams] of [[lee, 'elm'], [max, 'Torstraße']]) {
       await order(page, '? × Lentil soup', /(?<!un)paid/).waitFor()
+      await page.getByRole('searchbox').fill(otherTeams)
+      await page.getByText('No order matches.').waitFor()
+      await page.getByRole('searchbox').fill('markte,')
+      await order(page, 'Lentil soup', 'Market 3').waitFor()
+      assert.equal(await order(page).count(), 1)
+      await page.getByRole('searchbox').clear()
       await order(page, 'Red tulips').getByRole('button').click()
       await order(page, 'Red tulips', 'delivered').waitFor()
     }

@@ -59,6 +59,7 @@ collections:
         address: {type: [string, "null"]}
         state: {enum: [unpaid, paid, delivered]}
         at: {type: number}
+    search: [address]
     indexes:
       - fields: [team, at]
   couriers:

@@ -1,9 +1,11 @@
 import { useLiveQuery } from '@selvedge-db/client/react'
+import { useState } from 'react'
 import { cities } from '../lib/cities'
 import type { Collections, Functions } from '../selvedge-client'
 import { BacklogLine } from './BacklogLine'
 import { type Courier, CourierMap } from './CourierMap'
 import { Form } from './Form'
+import { useOrderSearch } from './search'
 import type { Team } from './team'
 
 type Order = Collections['orders'] & { title: string }
@@ -19,7 +21,10 @@ export function Board({ team: { db, city, invitation }, report }: Props) {
       FOR p IN products FILTER p._key == o.product
       SORT o.at DESC LIMIT 20
       RETURN MERGE(o, { title: p.title })`)
-  const error = products.error ?? couriers.error ?? orders.error
+  const [text, setText] = useState('')
+  const found = useOrderSearch(db, text.trim(), orders.data)
+  const shown = found.data?.map((order) => ({ ...order, title: products.data?.find(({ _key }) => _key === order.product)?.title })) ?? orders.data
+  const error = products.error ?? couriers.error ?? orders.error ?? found.error
 
   return (
     <div id="board">
@@ -31,19 +36,21 @@ export function Board({ team: { db, city, invitation }, report }: Props) {
           <label>Quantity <input name="quantity" type="number" min={1} max={99} defaultValue={1} required /></label>
           <label>Address <input name="address" maxLength={200} required /></label>
         </Form>
+        <label id="search">Search by street <input type="search" value={text} maxLength={200} onChange={(event) => setText(event.target.value)} /></label>
         <table>
           <thead><tr><th>Items</th><th>Deliver to</th><th>State</th><td /></tr></thead>
           <tbody id="orders">
-            {orders.data?.map((order) => (
+            {shown?.map((order) => (
               <tr key={order._key}>
                 <td>{order.quantity ?? '?'} × {order.title}</td>
                 <td>{order.address ?? 'forgotten'}</td>
                 <td>{order.state}</td>
-                <td>{order.state === 'paid' && <button onClick={() => report(functions.call('deliver', { order: order._key }))}>Hand over</button>}</td>
+                <td>{order.state === 'paid' && <button onClick={() => report(functions.call('deliver', { order: order._key }).then(found.refresh))}>Hand over</button>}</td>
               </tr>
             ))}
           </tbody>
         </table>
+        {found.data?.length === 0 && <p>No order matches.</p>}
         <BacklogLine />
       </section>
       <section>

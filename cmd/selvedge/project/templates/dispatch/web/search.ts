@@ -1,0 +1,27 @@
+import type { Selvedge, Stored } from '@selvedge-db/client'
+import { useEffect, useReducer, useState } from 'react'
+import type { Collections } from '../selvedge-client'
+
+interface Result { data?: Stored<Collections['orders']>[]; error?: Error }
+
+const typingMillis = 150
+
+/** useOrderSearch finds orders by their address, best first. It searches again when `version` changes. The row rules leave out other teams. */
+export function useOrderSearch(db: Selvedge, text: string, version: unknown) {
+  const [result, setResult] = useState<Result>({})
+  const [refreshes, refresh] = useReducer((n) => n + 1, 0)
+  useEffect(() => {
+    if (!text) return setResult({})
+    const controller = new AbortController()
+    const { signal } = controller
+    const timer = setTimeout(async () => {
+      const found = await db.collection<Collections['orders']>('orders').search(text, { limit: 20, signal }).then((data) => ({ data }), (error) => ({ error }))
+      if (!signal.aborted) setResult(found)
+    }, typingMillis)
+    return () => {
+      clearTimeout(timer)
+      controller.abort()
+    }
+  }, [db, text, version, refreshes])
+  return { ...result, refresh }
+}
