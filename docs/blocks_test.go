@@ -31,6 +31,8 @@ var tested = map[string]string{
 	"guides/test-users.md":       "js yaml",        // apptest/console
 	"guides/fleet.md":            "sh sql go c8ql", // apptest
 	"guides/command-line.md":     "sh",
+	"guides/search.md":           "sh yaml js http c8ql",
+	"guides/embeddings.md":       "sh yaml js c8ql",
 	"guides/exporting.md":        "sh",
 	"guides/devices.md":          "sh sql js ini yaml",
 	"guides/demos.md":            "sh c8ql",

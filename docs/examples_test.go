@@ -86,11 +86,12 @@ func TestConcepts(t *testing.T) {
 
 // reader does what a page says, on a planet of its own.
 type reader struct {
-	urls  map[string]string
-	kept  map[string]string // values that replies gave, by name
-	http  http.Client
-	last  string // the location of the latest request that may have written
-	apart bool   // links are cut
+	urls   map[string]string
+	kept   map[string]string // values that replies gave, by name
+	http   http.Client
+	last   string // the location of the latest request that may have written
+	fabric string // of queries; empty for the default
+	apart  bool   // links are cut
 }
 
 // fixture spares the planets of the pages the costly steps of a start.
