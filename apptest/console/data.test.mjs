@@ -358,7 +358,7 @@ test('the search box offers an index, and ranks', async ({ page, open, axe, shot
   await id(page, 'data-search-index').waitFor()
   await shot(page, 'data-search-offer')
   await id(page, 'data-search-index').click()
-  assert.equal(await id(page, 'data-index-fields').inputValue(), 'description, name')
+  assert.equal(await id(page, 'data-index-fields').inputValue(), 'name, description')
   await id(page, 'data-index-fields').fill('name^3, description')
   await shot(page, 'data-search-index')
   await id(page, 'data-index-dialog-do').click()

@@ -61,7 +61,7 @@ test('search means the same in the client, a function and an action', async () =
   for (const [collection, properties] of [['goods', {}], ['shardedGoods', { placement: { shardBy: 'id', shards: 2 } }]]) {
     await db.collection(collection).create(properties)
     await db.collection(collection).insertMany([
-      { id: 'cutter', name: 'Steel pizza cutter', maker: { country: 'DE' } }, { id: 'margherita', name: 'Pizza Margherita' },
+      { id: 'cutter', name: 'Pizza cutter', maker: { country: 'DE' } }, { id: 'margherita', name: 'Margherita pizza' },
       { id: 'coffee', name: 'Café crème' }, { id: 'matcha', name: '宇治抹茶' }, ...teas,
     ])
     for (const search of Object.values(ways)) await assert.rejects(search(collection, 'pizza'), /search: \[.*selvedge\.yaml/)

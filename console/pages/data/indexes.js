@@ -7,7 +7,7 @@ const TYPES = {
   persistent: { title: 'Persistent', text: 'Filters and sorts by one or more fields. One field can index the elements of an array: lines[*].sku.', fields: 'name, or price, name' },
   ttl: { title: 'Expiry (ttl)', text: 'Removes documents some seconds after the time in a field (Unix seconds, or an ISO date).', fields: 'endsAt' },
   geo: { title: 'Geo', text: 'Finds documents by position: one field with [latitude, longitude], or two fields with latitude and longitude.', fields: 'at, or lat, lon' },
-  inverted: { title: 'Search (inverted)', text: 'Finds documents by the words in one or more fields, best first. name^3 gives a field three times the weight.', fields: 'name^3, description' },
+  inverted: { title: 'Search (inverted)', text: 'Finds documents by the words in one or more fields, best first. Begin with the title; name^3 gives a field three times the weight.', fields: 'name^3, description' },
   vector: { title: 'Vector', text: 'Finds the documents whose vectors, such as embeddings, are nearest to a given one.', fields: 'embedding' },
   fulltext: { title: 'Full text', text: 'Finds documents by the words in one field, without ranking, for FULLTEXT().', fields: 'description' },
 }
@@ -78,18 +78,13 @@ export function indexesView(host) {
   }
 }
 
-/** @param {{fields: (string | {name: string, boost?: number})[], includeAllFields?: boolean}} x */
-function fieldList(x) {
-  const named = x.fields.map(f => (typeof f === 'string' ? f : (f.boost ?? 1) === 1 ? f.name : `${f.name}^${f.boost}`))
-  return [...named, ...x.includeAllFields ? ['all fields'] : []].join(', ')
-}
-
-/** Reads a field of an inverted index, such as name^3. @param {string} text */
-function weightedField(text) {
-  if (!text.includes('^')) return text
-  const [, name, boost] = /^([^^]+?)\s*\^\s*(\d*\.?\d+)$/.exec(text) ?? []
-  if (!name) throw new Error(`The weight in ${text} is not a number. Write it as in name^3.`)
-  return { name, boost: Number(boost) }
+/** @param {{fields: string[], options?: {fields?: {name: string, boost?: number}[], includeAllFields?: boolean}}} x */
+function fieldList({ fields, options }) {
+  const named = fields.map(name => {
+    const boost = options?.fields?.find(f => f.name === name)?.boost ?? 1
+    return boost === 1 ? name : `${name}^${boost}`
+  })
+  return [...named, ...options?.includeAllFields ? ['all fields'] : []].join(', ')
 }
 
 function optionWords(x) {
@@ -141,7 +136,7 @@ function indexDialog(host, make, wanted = {}) {
       if (spec.type === 'ttl') spec.expireAfter = Number(after.value)
       if (spec.type === 'geo') spec.geoJson = json.box.checked
       if (spec.type === 'fulltext') spec.minLength = Number(least.value)
-      if (spec.type === 'inverted') Object.assign(spec, { fields: spec.fields.map(weightedField), analyzer: analyzer.value.trim() })
+      if (spec.type === 'inverted') spec.analyzer = analyzer.value.trim()
       if (spec.type === 'vector') spec.params = { metric: metric.value, dimension: Number(dimension.value) }
       make(spec)
     },

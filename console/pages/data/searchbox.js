@@ -39,12 +39,13 @@ export function indexOffer(host) {
 }
 
 /**
- * The fields that most often hold text in a sample of the documents.
+ * The fields that most often hold text in a sample of the documents. An index treats its first field as the title.
  * @param {any} host
  * @returns {Promise<string[]>}
  */
 async function textFields(host) {
-  const query = 'FOR d IN @@c LIMIT 100 FOR a IN ATTRIBUTES(d, true) FILTER IS_STRING(d[a]) COLLECT name = a WITH COUNT INTO n SORT n DESC, name LIMIT 8 RETURN name'
+  const query = `FOR d IN @@c LIMIT 100 FOR a IN ATTRIBUTES(d, true) FILTER IS_STRING(d[a])
+    COLLECT name = a WITH COUNT INTO n SORT name IN ["name", "title"] DESC, n DESC, name LIMIT 8 RETURN name`
   const { result } = await host.api.call('POST', '/cursor', { body: { query, bindVars: { '@c': host.name } }, signal: host.signal })
   return result.filter(name => /^[\p{L}\p{N}_-]+$/u.test(name))
 }

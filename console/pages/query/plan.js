@@ -40,7 +40,8 @@ export function nested(lines) {
 }
 
 // indexesOf names the indexes that a plan uses.
-export const indexesOf = (plan) => flat(plan?.nodes ?? []).filter((n) => n.type === 'IndexNode').flatMap((n) => (n.indexes ?? []).map((i) => ({ collection: n.collection, ...i })))
+export const indexesOf = (plan) => flat(plan?.nodes ?? []).filter((n) => ['IndexNode', 'EnumerateViewNode', 'EnumerateNearVectorNode'].includes(n.type))
+  .flatMap((n) => (n.indexes ?? []).map((i) => ({ collection: n.collection, ...i })))
 
 const few = 1000
 

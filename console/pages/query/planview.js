@@ -51,7 +51,7 @@ function summary(context, answer) {
   const p = answer.plan ?? {}
   const indexes = indexesOf(p)
   const used = indexes.length === 0 ? h('span', { class: 'muted' }, 'no index is used')
-    : indexes.map((i) => [h('span', { class: 'badge good' }, h('bdi', null, visible(`${i.collection}: ${i.name} (${(i.fields ?? []).join(', ')})`))), ' '])
+    : indexes.map((i) => [h('span', { class: 'badge good' }, h('bdi', null, visible(`${i.collection}: ${i.name} (${i.fields?.join(', ') ?? i.type})`))), ' '])
   return h('div', { class: 'row query-plan-head' },
     h('strong', {}, 'Plan'), h('span', {}, `cost ${estimate(p.estimatedCost)}, ${expected(p.estimatedNrItems)}`), h('span', { data: { testid: 'query-plan-indexes' } }, used),
     p.isModificationQuery ? h('span', { class: 'badge warn' }, 'writes') : null, h('span', { class: 'grow' }),
