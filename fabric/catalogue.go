@@ -9,6 +9,7 @@ import (
 	"github.com/selvedge-db/selvedge/fabric/index"
 	"github.com/selvedge-db/selvedge/fabric/layout"
 	"github.com/selvedge-db/selvedge/fabric/schema"
+	"github.com/selvedge-db/selvedge/rows"
 	"github.com/selvedge-db/selvedge/text"
 	"github.com/selvedge-db/selvedge/validation"
 	"github.com/selvedge-db/selvedge/value"
@@ -377,7 +378,7 @@ func CreateIndex(name string, wanted IndexSpec, found *Index) SchemaChange {
 			return value.Value{}, err
 		}
 		for _, x := range c.Indexes {
-			if sameIndex(x, Index{IndexSpec: spec}) && (spec.Name == "" || x.Name == spec.Name) {
+			if sameIndex(x, Index{IndexSpec: spec}) && (spec.Name == "" && !(x.IsSearch() && strings.HasPrefix(x.Name, rows.LinkPrefix)) || x.Name == spec.Name) {
 				*found = x
 				return value.Object(), nil
 			}

@@ -49,7 +49,7 @@ func (f *Fabric) JoinLevel() uint32 {
 	streams := f.Core().state.Load().schema.Streams(schema.FirstNumber, math.MaxInt)
 	versionsMayDiffer := f.cfg.Feature != nil // if false, all members count as running this version
 	switch {
-	case hasReplicatedSearchIndex(f.Schema()):
+	case hasReplicatedSearchIndex(f.Schema()), has("_system.views"), has("_system.analyzers"): // an older version would show these two
 		return feature.Search
 	case slices.ContainsFunc(f.Schema().All(), func(c *schema.Collection) bool { return !c.Local && c.Transition.Records(schema.ActiveVersion) }):
 		return feature.Deploys

@@ -41,6 +41,9 @@ type View struct {
 	Links []Link // by collection, one for each
 }
 
+// LinkPrefix begins the names of the hidden indexes that views create.
+const LinkPrefix = "_link_"
+
 // Link names one index of a view. The index may be among the collection's Building.
 type Link struct{ Collection, Index string }
 

@@ -7,7 +7,7 @@ import (
 )
 
 const (
-	maxCachedWords = 1 << 15
+	maxCachedWords = 1 << 17
 	maxCachedBytes = 32 // of one word
 	// maxStemmedBytes exempts overlong words from stemming, which can take quadratic time.
 	maxStemmedBytes = 4096

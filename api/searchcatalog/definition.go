@@ -24,7 +24,7 @@ const (
 )
 
 // linkPrefix begins the names of the indexes that belong to views. A user's index cannot begin with an underscore.
-const linkPrefix = "_link_"
+const linkPrefix = rows.LinkPrefix
 
 // IsLink reports whether an index belongs to views, and is hidden from users.
 func IsLink(index string) bool { return strings.HasPrefix(index, linkPrefix) }

@@ -39,10 +39,20 @@ func (c *termCursor) turnTo(number int) bool {
 	return c.reader.err == nil
 }
 
-// seek goes forward to the first term that is not below key.
+// seek goes to the first term that follows the current one and is not below key.
 func (c *termCursor) seek(key string) bool {
 	firsts := c.header.firstTerms
-	if (c.page == nil || c.number+1 < len(firsts) && key >= firsts[c.number+1]) && !c.turnTo(pageOf(firsts, key)) {
+	if c.page != nil && (c.number+1 == len(firsts) || key < firsts[c.number+1]) {
+		for c.at+1 < len(c.page.entries) && c.page.text(c.at+1) < key { // most seeks of a fuzzy match are short
+			c.at++
+		}
+		return c.next()
+	}
+	from := 0
+	if c.page != nil {
+		from = c.number + 1
+	}
+	if !c.turnTo(from + pageOf(firsts[from:], key)) {
 		return false
 	}
 	c.at = c.page.lowerBound(key) - 1
@@ -88,10 +98,8 @@ func (r *reader) expand(s *segment, f search.Field, m *search.Matcher, visit fun
 		}
 		if _, matches := m.Match(term); matches {
 			ok = visit(term, c.list()) && c.next()
-		} else if bound, ok = m.Seek(term); ok && string(bound) > term {
+		} else if bound, ok = m.Seek(term); ok {
 			ok = c.seek(prefix + string(bound))
-		} else {
-			ok = ok && c.next()
 		}
 	}
 }

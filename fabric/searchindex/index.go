@@ -19,6 +19,7 @@ package searchindex
 import (
 	"encoding/binary"
 	"fmt"
+	"sync"
 
 	"github.com/selvedge-db/selvedge/codec"
 	"github.com/selvedge-db/selvedge/fabric/blockcache"
@@ -26,6 +27,7 @@ import (
 	"github.com/selvedge-db/selvedge/fabric/layout"
 	"github.com/selvedge-db/selvedge/fabric/schema"
 	"github.com/selvedge-db/selvedge/fabric/vectors"
+	"github.com/selvedge-db/selvedge/search"
 	"github.com/selvedge-db/selvedge/store/kv"
 )
 
@@ -42,6 +44,7 @@ const (
 const (
 	cachedVersions = 1<<31 + iota
 	cachedRestriction
+	cachedExtractors
 )
 
 // Index is one search index of a fabric.
@@ -67,6 +70,25 @@ func (x Index) segments(r kv.Reader, interrupt func() error) inverted.Store {
 func (x Index) clusters() vectors.Index {
 	prefix := x.space(clusterSpace)
 	return vectors.Index{Definition: x.Vector, Prefix: prefix[:len(prefix):len(prefix)], Cache: x.Cache}
+}
+
+// extractorPool keeps the extractors of a definition, which cache stems.
+type extractorPool struct {
+	sync.Pool
+	definition *search.Index
+}
+
+func (x Index) extractor() (e *search.Extractor, release func()) {
+	key := blockcache.Key{Kind: cachedExtractors}
+	pool, _ := x.Cache.Get(key).(*extractorPool)
+	if pool == nil || pool.definition != x.Inverted {
+		pool = &extractorPool{definition: x.Inverted}
+		x.Cache.Put(key, pool, 0) // the garbage collector empties an idle pool
+	}
+	if e, _ = pool.Get().(*search.Extractor); e == nil {
+		e = x.Inverted.NewExtractor(x.Collection.StoredName()) // a staged collection has a temporary name
+	}
+	return e, func() { pool.Put(e) }
 }
 
 // content returns the JSON of a document, or nil. An expired document stays in the index until it is deleted.

@@ -146,7 +146,9 @@ func (x Index) vectorOf(content []byte) []float64 {
 // applyTexts returns the segments after a batch.
 func (x Index) applyTexts(set inverted.Set, store inverted.Store, b batch) (inverted.Set, error) {
 	var removed []string
-	added := inverted.NewBuilder(x.Inverted.NewExtractor(x.Collection.Name))
+	extractor, release := x.extractor()
+	defer release()
+	added := inverted.NewBuilder(extractor)
 	for _, d := range b.documents {
 		if !d.isNew {
 			removed = append(removed, d.key)

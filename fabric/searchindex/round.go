@@ -85,7 +85,9 @@ func (p *planner) scan() (err error) {
 	var changes []vectors.Change
 	maxChanges := 1
 	if p.Inverted != nil {
-		texts = inverted.NewBuilder(p.Inverted.NewExtractor(p.Collection.Name))
+		extractor, release := p.extractor()
+		defer release()
+		texts = inverted.NewBuilder(extractor)
 	} else {
 		maxChanges = p.clusters().RoundSize()
 	}

@@ -13,7 +13,8 @@ import (
 func (r *Reader) Discrepancy() (sum uint64, err error) {
 	var hash func(key string, content []byte) uint64
 	if r.Inverted != nil {
-		extractor := r.Inverted.NewExtractor(r.Collection.Name)
+		extractor, release := r.extractor()
+		defer release()
 		hash = func(key string, content []byte) uint64 { return inverted.DocumentChecksum(extractor, key, content) }
 		sum, err = r.version.set.Checksum(r.store)
 	} else {

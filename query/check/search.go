@@ -13,7 +13,7 @@ import (
 // The names of the inverted index that a search of a collection prefers, and of those that it never uses.
 const (
 	defaultSearchIndex = "search"
-	linkIndexPrefix    = "_link_"
+	linkIndexPrefix    = rows.LinkPrefix
 )
 
 // source reads an expression as the name of a view or collection.
