@@ -3,13 +3,15 @@
 // The length of a vector is a positive multiple of Lanes. Sums of floats may differ in their last bits between processors.
 package kernel
 
+import "github.com/selvedge-db/selvedge/internal/invariant"
+
 // Lanes is how many elements a kernel takes in one step.
 const Lanes = 32
 
 // checkLengths keeps the assembly within its slices.
 func checkLengths(a, b int) {
 	if a != b || a == 0 || a%Lanes != 0 {
-		panic("kernel: lengths must be equal and a positive multiple of 32")
+		invariant.Check(false, "lengths of vectors must be equal and a positive multiple of 32")
 	}
 }
 
