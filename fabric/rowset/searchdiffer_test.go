@@ -94,8 +94,8 @@ type searchTrial struct {
 	former             rows.Snapshot // the state before the removals of the round
 }
 
-func newSearchTrial(t *testing.T, mutant string) *searchTrial {
-	s := &searchTrial{library: newLibrary(t), generator: querytest.NewSearches(1), random: rand.New(rand.NewPCG(1, 2)), mutant: mutant}
+func newSearchTrial(t *testing.T, seed uint64, mutant string) *searchTrial {
+	s := &searchTrial{library: newLibrary(t), generator: querytest.NewSearches(seed), random: rand.New(rand.NewPCG(seed, 2)), mutant: mutant}
 	indexes := []fabric.IndexSpec{
 		s.searchIndex("search", querytest.SearchIndex), s.searchIndex("_link_1", querytest.SearchLink), s.searchIndex("vectors", querytest.SearchVectorIndex),
 	}
@@ -196,8 +196,18 @@ func dropLimit(q *check.Checked) bool {
 
 func TestRandomSearchesEqualNaive(t *testing.T) {
 	t.Parallel()
-	s := newSearchTrial(t, "")
-	for s.searches < *randomSearches {
+	const seeds = 2
+	for seed := range uint64(seeds) {
+		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
+			t.Parallel()
+			compareSearches(t, seed, *randomSearches/seeds)
+		})
+	}
+}
+
+func compareSearches(t *testing.T, seed uint64, n int) {
+	s := newSearchTrial(t, seed, "")
+	for s.searches < n {
 		if difference := s.round(); difference != "" {
 			t.Fatalf("search %d: %s", s.searches, difference)
 		}
@@ -259,7 +269,7 @@ func TestRandomSearchesCatchMutants(t *testing.T) {
 		harmless, "a removed document still counts", "a link uses its own statistics", "own writes are not found", "a page skips equal scores",
 		"a phrase ignores positions", "the nearest vector is lost",
 	} {
-		s, difference := newSearchTrial(t, mutant), ""
+		s, difference := newSearchTrial(t, 1, mutant), ""
 		for difference == "" && s.searches < 500 {
 			difference = s.round()
 		}
