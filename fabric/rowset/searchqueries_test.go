@@ -172,7 +172,8 @@ func TestCachedSearchFollowsItsView(t *testing.T) {
 	}
 	l.view("shelf", "notes/_link_1")
 	l.gives(text, `["n"]`)
-	l.view("shelf", "notes/lost")
+	l.view("shelf", "books/search", "notes/lost")
+	l.gives(`FOR d IN shelf SEARCH d.n == 1 OPTIONS {collections: "books"} RETURN d._key`, `["a"]`)
 	l.refuses(text, "set the properties of the view again")
 	l.view("shelf")
 	l.gives(text, `[]`)

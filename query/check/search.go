@@ -10,11 +10,8 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// The names of the inverted index that a search of a collection prefers, and of those that it never uses.
-const (
-	defaultSearchIndex = "search"
-	linkIndexPrefix    = rows.LinkPrefix
-)
+// defaultSearchIndex names the inverted index that a search of a collection prefers.
+const defaultSearchIndex = "search"
 
 // source reads an expression as the name of a view or collection.
 func (c *checker) source(e ast.Expr) (_ ast.Collection, ok bool) {
@@ -71,11 +68,15 @@ func (c *checker) searchLoop(o *ast.For) *ast.For {
 			c.fail(o.Pos, fn.ErrorSearch, "leave it out, or search a collection", "indexHint does not apply to the view '%s'", view.Name)
 		}
 		for _, link := range view.Links {
-			c.linkedIndex(source, link, rows.Inverted)
 			s.Links = append(s.Links, ast.Link{Collection: &ast.CollectionRef{Collection: ast.Collection{Pos: source.Pos, Name: link.Collection}}, Index: link.Index})
 		}
 	}
 	c.restrictLinks(s, c.namesOption(to.Options, "collections"))
+	if view != nil {
+		for _, link := range s.Links {
+			c.linkedIndex(source, rows.Link{Collection: link.Collection.Collection.Name, Index: link.Index}, rows.Inverted)
+		}
+	}
 	to.Var = c.declare(o.Pos, o.Var)
 	if o.Search != nil {
 		conditions := conditionChecker{c, s, to.Var}
@@ -181,7 +182,7 @@ func (c *checker) linkedIndex(view ast.Collection, link rows.Link, kind string) 
 func (c *checker) ownIndexes(collection, kind string) []*rows.Index {
 	found, _ := c.env.Reader.Collection(collection)
 	return slices.DeleteFunc(slices.Concat(found.Indexes, found.Building), func(x *rows.Index) bool {
-		return x.Type != kind || strings.HasPrefix(x.Name, linkIndexPrefix)
+		return x.Type != kind || strings.HasPrefix(x.Name, rows.LinkPrefix)
 	})
 }
 

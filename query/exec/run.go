@@ -192,7 +192,7 @@ func (t *task) functions() *fn.Context {
 	}
 	if t.Snapshot != nil {
 		c.Data = &data{t: t}
-		c.Analyzers, _ = t.Snapshot.(fn.Analyzers)
+		c.Analyzers = rows.Searches(t.Snapshot)
 	}
 	if t.Sleep != nil {
 		c.Sleep = t.sleep

@@ -2,6 +2,7 @@ package fn
 
 import (
 	"errors"
+	"fmt"
 	"strings"
 
 	"github.com/selvedge-db/selvedge/rows"
@@ -52,6 +53,9 @@ func (c *Context) FindAnalyzer(name string) (_ *text.Analyzer, err error) {
 
 // customTokens is TOKENS of one text for an analyzer that is not built in.
 func customTokens(c *Context, s, name string) value.Value {
+	if c.Analyzers == nil { // the analyzer may exist, and null could then make a row rule hold
+		return c.fail(&Error{Number: ErrorSearch, Text: fmt.Sprintf("TOKENS(): %.64q is no built-in analyzer, and only queries can use custom ones", name)})
+	}
 	a, err := c.FindAnalyzer(name)
 	if err != nil && err == c.MissingAnalyzer {
 		c.warn(WarnArgumentType, "invalid argument type in call to function 'TOKENS()': %s", &text.AnalyzerError{Name: name})

@@ -262,7 +262,6 @@ var cases = []semantic{
 	{`GEO_POLYGON([])`, `null`, fn.WarnArgumentType},
 	{`TOKENS(["Hello World", "Foxes"], "text_en")`, `[["hello", "world"], ["fox"]]`, 0},
 	{`TOKENS("a B", "identity")`, `["a B"]`, 0},
-	{`TOKENS("a", "klingon")`, `null`, fn.WarnArgumentType},
 	{`HASH([1, 2]) == HASH([1, 2.0])`, `true`, 0},
 	{`HASH("a")`, `1149715311225509`, 0},
 	{`TIME_BUCKET("2024-05-08T10:00:00Z", "1w")`, `"2024-05-06T00:00:00.000Z"`, 0},

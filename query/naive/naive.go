@@ -47,7 +47,7 @@ type Memo struct {
 func (m *Memo) Run(ctx context.Context, q *check.Checked, bind map[string]value.Value, data rows.Snapshot, functions fn.Context) ([]value.Value, error) {
 	r := &runner{Memo: m, ctx: ctx, bind: bind, data: data, functions: functions, scores: scoreVariables(q.Query.Body)}
 	r.functions.Data = &source{r}
-	r.functions.Analyzers, _ = data.(fn.Analyzers)
+	r.functions.Analyzers = rows.Searches(data)
 	r.functions.Fail = func(err error) { r.stop(err) }
 	result := r.block(q.Query.Body, row{})
 	if r.err != nil {
