@@ -103,7 +103,7 @@ var (
 	documentWrites = []string{
 		`POST /document/customers {"_key":"~name","region":"$REGION","email":"~unique","~field":"~overwritten","padding":"$PADDING"}`,
 		`PATCH /document/customers/$KEY {"~field":"~value"}`,
-		`POST /document/orders {"_key":"~order","customer":"$KEY","total":7,"street":"~indexed","note":"~word"}`,
+		`POST /document/orders {"_key":"~order","customer":"$KEY","total":7,"street":"~indexed","note":"~word","taste":[1,2]}`,
 		`POST /document/orders {"_key":"~removed","customer":"$KEY"}`,
 		`DELETE /document/orders/$KEY:~removed`,
 		`PUT /kv/carts/value {"_key":"$KEY","value":"~cart"}`,
@@ -164,6 +164,8 @@ func (s *regionalShop) extend() {
 		selvedge collection create visits --place-by customer --series customer,page --time at --values seconds --rollups 1h
 		selvedge stream create clicks --place-by _key
 		selvedge role set reader '{"collections": {"customers": ["read"]}}'`)
+	s.expect(201, "fra", `POST /index?collection=orders {"type":"inverted","fields":["note"],"analyzer":"text_en"}`)
+	s.expect(201, "fra", `POST /index?collection=orders {"type":"vector","fields":["taste"],"params":{"metric":"l2","dimension":2}}`)
 	s.ticket = strings.TrimSpace(s.commands.shell("selvedge ticket --role reader --attribute user=eu:canaryticket --life 10m 2>/dev/null"))
 	s.commands.shell("selvedge status --wait --timeout 80s")
 }

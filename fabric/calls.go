@@ -10,6 +10,7 @@ import (
 	"github.com/selvedge-db/selvedge/codec"
 	"github.com/selvedge-db/selvedge/fabric/member"
 	"github.com/selvedge-db/selvedge/fabric/schema"
+	"github.com/selvedge-db/selvedge/fabric/searchindex"
 	"github.com/selvedge-db/selvedge/internal/deadline"
 	"github.com/selvedge-db/selvedge/internal/env"
 	"github.com/selvedge-db/selvedge/internal/feature"
@@ -173,7 +174,7 @@ func (f *Fabric) CreateIndex(ctx context.Context, collection string, spec IndexS
 			return x, made.ID == "", nil
 		}
 		if x.IsSearch() {
-			if err := f.merger.build(ctx, c, &x); err != nil && ctx.Err() == nil {
+			if _, err := f.merger.roundInTurn(ctx, searchindex.Index{Index: &x, Collection: c}, searchindex.Task{}); err != nil && ctx.Err() == nil {
 				return x, false, err
 			}
 		} else if f.upkeepRound(false); f.Failure() != nil {

@@ -204,10 +204,11 @@ func uniqueViolated(d *writing, name, holder string) error {
 }
 
 // indexable refuses a document with too many entries in one index.
-func indexable(c *schema.Collection, before, doc value.Value, size int, key string) error {
+func indexable(p *Prepared, d *writing, doc value.Value, size int) error {
+	c, key := d.collection, d.key
 	for i := range c.Indexes {
 		if x := &c.Indexes[i]; x.IsSearch() {
-			if err := checkSearchable(x, before, doc, size); err != nil {
+			if err := checkSearchable(x, d.oldValue, doc, size); err != nil && !p.subjects.ignored { // a move copies documents that are older than the index
 				return err.in(c.Name, key)
 			}
 		} else if index.TooMany(x, doc, size) {

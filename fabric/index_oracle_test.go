@@ -50,6 +50,9 @@ func checkIndex(t testing.TB, v *fabric.View, who string, c *fabric.Collection, 
 	switch {
 	case x.Type == "geo" || x.Type == "fulltext" || !x.Ready: // TestIndexesAreAsIfMadeAnew
 		return
+	case x.IsSearch():
+		checkSearchIndex(t, v, who, c, x)
+		return
 	case x.Type == "edge":
 		checkEdges(t, v, who, c, docs)
 		return

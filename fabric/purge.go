@@ -55,7 +55,7 @@ func (p *Purge) Run(ctx context.Context, f *Fabric) error {
 			more, err = p.Step(core, wall)
 			return err
 		})
-		if err == nil && p.purgesSearch { // Step would do it while commits wait
+		if err == nil && more && p.isSearchDue() { // Step would do it while commits wait
 			p.purgesSearch, err = false, f.merger.complete(ctx, true)
 		}
 		if err = cmp.Or(err, ctx.Err()); err != nil {
@@ -81,11 +81,11 @@ func (p *Purge) Step(c *Core, wallMs int64) (more bool, err error) {
 		p.purgesSearch = more && s.final && len(c.search.list(c.schema)) > 0
 	case s.core != c: // a copy from another location (a snapshot) has replaced the local data
 		p.WaitsFor = "another pass, because a snapshot has replaced the region"
-	case p.purgesSearch:
-		p.purgesSearch, err = c.search.mergeInOrder(searchindex.Task{Purge: true})
-		return true, err
 	case len(p.scans) > 0:
 		more, err = true, p.runScanRound()
+	case p.isSearchDue():
+		p.purgesSearch, err = c.search.mergeInOrder(searchindex.Task{Purge: true})
+		return true, err
 	default:
 		err = p.finish()
 	}
@@ -93,6 +93,11 @@ func (p *Purge) Step(c *Core, wallMs int64) (more bool, err error) {
 		return false, err
 	}
 	return more, c.breaks(c.quietly(&s.work)) // commits without a log entry; a failure stops all further writes
+}
+
+// isSearchDue reports whether the search indexes are next. They follow the scans, which prove that the documents are gone.
+func (p *Purge) isSearchDue() bool {
+	return p.purgesSearch && len(p.scans) == 0 && slices.ContainsFunc(p.due, func(subject string) bool { return p.sweep.blocked[subject] == "" })
 }
 
 // begin selects the subjects that are due, and plans the scans for their data.

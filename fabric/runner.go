@@ -94,7 +94,7 @@ func Open(cfg Config) (*Fabric, error) {
 	core.promises.fabric, core.streams.fabric = f, f
 	f.pipeline = newPipeline(cfg, core, f.markSystem)
 	f.Admission = f.pipeline.admission
-	f.merger.fabric, f.merger.turn = f, make(semaphore, 1)
+	f.merger.fabric, f.merger.turn, f.merger.failures.cfg = f, make(semaphore, 1), &f.cfg
 	go f.pipeline.sequence()
 	go f.pipeline.persist()
 	if cfg.Fresh != nil && !cfg.Confirmed && core.promises.mayBeEvicted() {

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"math"
+	"slices"
 	"sync/atomic"
 	"time"
 
@@ -79,10 +80,12 @@ type searchMerger struct {
 	fabric  *Fabric
 	turn    semaphore // of one; concurrent rounds would only invalidate each other
 	running atomic.Bool
+	purging atomic.Uint32 // the number of an index that passes leave alone, because new deletions would prolong its purge
 
 	// These belong to the goroutine that has set running.
 	mergedAt time.Duration // when all entries were last due
 	clean    searchState   // in which nothing was left to do
+	failures upkeepFailures
 }
 
 // searchState changes whenever a search index may have new work.
@@ -125,18 +128,25 @@ func (m *searchMerger) pass(ctx context.Context, least int) (next int) {
 	var behind []uint32
 	merged, more, backlog := math.MaxInt, false, 0
 	for _, x := range indexes {
-		r, err := m.round(ctx, x, searchindex.Task{MinPending: least})
-		if err != nil {
-			return 0 // the fabric has stopped, or round has reported it
+		if m.purging.Load() == x.Number {
+			backlog = max(backlog, 1)
+			continue
 		}
-		if more, backlog = more || r.More, max(backlog, r.Backlog); r.Backlog == searchindex.MaxBacklog {
+		r, err := m.round(ctx, x, searchindex.Task{MinPending: least})
+		if errors.Is(err, kv.ErrCorrupt) { // the fabric goes on, so that the index can be dropped
+			m.failures.report(ctx, "merging the index "+x.Collection.Name+"/"+x.Name+", which must be dropped and created again", err)
+			continue
+		} else if err != nil {
+			return 0 // the fabric has stopped
+		}
+		if more, backlog = more || r.More, max(backlog, r.Backlog); r.IsBehind() {
 			behind, merged = append(behind, x.Collection.Number), min(merged, r.Merged)
 		}
 		if r.Merged > 0 && r.Backlog > 0 {
 			next = 1
 		}
 	}
-	m.fabric.Admission.searchThrottle.Compacted(behind, merged)
+	m.fabric.Admission.searchThrottle.Compacted(slices.Compact(behind), merged)
 	if more {
 		return cmp.Or(next, 16*minMergeEntries) // chasing each new entry would write tiny segments
 	}
@@ -165,7 +175,9 @@ func (m *searchMerger) round(ctx context.Context, x searchindex.Index, task sear
 	task.ScanLimit = m.fabric.cfg.Options.BuildRound
 	r, err := x.Plan(snapshot, task)
 	if err = errors.Join(err, snapshot.Close()); err != nil {
-		p.fail(err)
+		if !errors.Is(err, kv.ErrCorrupt) {
+			p.fail(err)
+		}
 		return nil, err
 	}
 	if !hasWork(r) {
@@ -182,27 +194,27 @@ func (m *searchMerger) round(ctx context.Context, x searchindex.Index, task sear
 	return r, cmp.Or(err, closed)
 }
 
-// build does one round for an index that a caller waits for.
-func (m *searchMerger) build(ctx context.Context, coll *schema.Collection, x *schema.Index) error {
+// roundInTurn is round for a caller that waits for the result.
+func (m *searchMerger) roundInTurn(ctx context.Context, x searchindex.Index, task searchindex.Task) (more bool, err error) {
 	if !m.turn.acquire(ctx) {
-		return ctx.Err()
+		return false, ctx.Err()
 	}
 	defer m.turn.release()
-	_, err := m.round(ctx, searchindex.Index{Index: x, Collection: coll}, searchindex.Task{})
-	return err
+	r, err := m.round(ctx, x, task)
+	return err == nil && r.More, err
 }
 
-// complete merges the entries that are pending now. It keeps the turn for a whole index, so that no new deletions prolong a purge.
+// complete merges the entries that are pending now.
 func (m *searchMerger) complete(ctx context.Context, purge bool) error {
 	indexes, state, err := m.state()
 	for _, x := range indexes {
-		if err != nil || !m.turn.acquire(ctx) {
-			return cmp.Or(err, ctx.Err())
+		for more := err == nil; more; {
+			if purge {
+				m.purging.Store(x.Number)
+			}
+			more, err = m.roundInTurn(ctx, x, searchindex.Task{Through: state.serial, Purge: purge})
 		}
-		for r := (&searchindex.Round{More: true}); err == nil && r.More; {
-			r, err = m.round(ctx, x, searchindex.Task{Through: state.serial, Purge: purge})
-		}
-		m.turn.release()
+		m.purging.CompareAndSwap(x.Number, 0)
 	}
 	return err
 }
@@ -210,11 +222,11 @@ func (m *searchMerger) complete(ctx context.Context, purge bool) error {
 // MergeSearch merges the pending entries of all search indexes now, as upkeep does within seconds.
 func (f *Fabric) MergeSearch(ctx context.Context) error { return f.merger.complete(ctx, false) }
 
-// SearchBacklog counts the pending entries of all search indexes, up to a million for each.
+// SearchBacklog counts the pending entries of all search indexes, up to 100,000 for each.
 func (f *Fabric) SearchBacklog() (sum int, err error) {
 	c := f.Core()
 	for _, x := range c.search.list(f.Schema()) {
-		n, err := x.Pending(c.db, 1_000_000)
+		n, err := x.Pending(c.db, 100_000)
 		if err != nil {
 			return 0, err
 		}

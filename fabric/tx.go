@@ -394,7 +394,7 @@ func (t *Tx) fits(d *writing, now, was *inTx) error {
 	if len(now.text) > t.core.limits.DocumentBytes {
 		return failure(TooLarge, "the document has %d bytes, at most %d are allowed", len(now.text), t.core.limits.DocumentBytes).in(d.collection.Name, d.key)
 	}
-	if err := indexable(d.collection, d.oldValue, now.value, len(now.text), d.key); err != nil {
+	if err := indexable(&t.state, d, now.value, len(now.text)); err != nil {
 		return err
 	}
 	const unknown = "the %s holds the _rev of a document that this transaction writes: it is not known before the commit, so it cannot be stored"

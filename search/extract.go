@@ -189,7 +189,7 @@ func isPreposition(term []byte) bool {
 }
 
 func (e *Extractor) emit(term []byte, position int) bool {
-	if e.occurrences++; e.occurrences > maxOccurrences {
+	if e.occurrences += 1 + min(len(term), maxTermBytes)/32; e.occurrences > maxOccurrences { // long terms count more, which bounds their bytes
 		return false
 	}
 	if !e.announced {

@@ -85,13 +85,13 @@ func (s Space) Get(key Key) any {
 // Put adds or replaces a block of about this many bytes.
 func (s Space) Put(key Key, block any, bytes int) {
 	c, added := s.cache, &entry{fullKey{key, s.owner, s.index}, block, int64(bytes) + entryOverhead}
-	if added.bytes > c.limit {
-		return
-	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if e := c.entries[added.key]; e != nil {
 		c.remove(e)
+	}
+	if added.bytes > c.limit {
+		return
 	}
 	c.entries[added.key] = c.recent.PushFront(added)
 	for c.bytes += added.bytes; c.bytes > c.limit; {

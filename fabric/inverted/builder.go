@@ -50,8 +50,8 @@ func (b *Builder) Add(key string, content []byte) {
 	}
 }
 
-// IsFull reports whether the documents so far have filled a segment.
-func (b *Builder) IsFull() bool { return len(b.finished) > 0 }
+// Filled returns how many segments the documents so far have filled.
+func (b *Builder) Filled() int { return len(b.finished) }
 
 func (b *Builder) endSegment() {
 	if len(b.open.keys) > 0 {

@@ -86,7 +86,11 @@ func (x Index) extractor() (e *search.Extractor, release func()) {
 		x.Cache.Put(key, pool, 0) // the garbage collector empties an idle pool
 	}
 	if e, _ = pool.Get().(*search.Extractor); e == nil {
-		e = x.Inverted.NewExtractor(x.Collection.StoredName()) // a staged collection has a temporary name
+		name := x.Collection.Name
+		if x.Collection.Staged() {
+			name = x.Collection.StoredName() // which _id will have
+		}
+		e = x.Inverted.NewExtractor(name)
 	}
 	return e, func() { pool.Put(e) }
 }

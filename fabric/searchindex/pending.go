@@ -77,14 +77,16 @@ func (x Index) countEntries(r kv.Reader, after uint64, limit int) (n int, err er
 
 // The limits of a batch.
 const (
-	maxBatchEntries = 1 << 15
-	maxBatchBytes   = 16 << 20 // of the documents of an inverted index
+	maxBatchEntries  = 1 << 15
+	maxBatchBytes    = 16 << 20 // of the documents of an inverted index
+	maxBatchSegments = 3        // n-grams can be far larger than their text
 )
 
 // batch is consecutive entries with their documents.
 type batch struct {
 	serials   []uint64
-	documents []document // by key
+	documents []document        // by key
+	added     *inverted.Builder // has the documents of an inverted index
 }
 
 // document may be newer than the entries of its batch. A later entry then replaces it once more.
@@ -97,18 +99,40 @@ type document struct {
 
 func (b *batch) last() uint64 { return b.serials[len(b.serials)-1] }
 
-// readBatch reads the first entries above a serial.
-func (x Index) readBatch(r kv.Reader, letter byte, after uint64) (b batch, err error) {
+// readBatch reads the first entries above a serial, and analyzes their documents.
+func (x Index) readBatch(r kv.Reader, letter byte, after uint64) (batch, error) {
+	if x.Vector != nil {
+		return x.readEntries(r, letter, after, x.clusters().RoundSize())
+	}
+	extractor, release := x.extractor()
+	defer release()
+	for limit := maxBatchEntries; ; {
+		b, err := x.readEntries(r, letter, after, limit)
+		if err != nil {
+			return b, err
+		}
+		b.added = inverted.NewBuilder(extractor)
+		n := 0
+		for ; n < len(b.documents) && b.added.Filled() < maxBatchSegments; n++ {
+			if d := &b.documents[n]; d.content != nil {
+				b.added.Add(d.key, d.content)
+			}
+		}
+		if n == len(b.documents) {
+			return b, nil
+		}
+		limit = n * 3 / 4
+	}
+}
+
+func (x Index) readEntries(r kv.Reader, letter byte, after uint64, limit int) (b batch, err error) {
 	it, err := x.scanEntries(r, letter, after)
 	if err != nil {
 		return b, err
 	}
 	records := &kv.AscendingReader{Reader: r, PrefixBytes: layout.PrefixLen + 5}
 	defer records.Close()
-	limit, places := maxBatchEntries, map[string]int{}
-	if x.Vector != nil {
-		limit = x.clusters().RoundSize()
-	}
+	places := map[string]int{}
 	for size := 0; err == nil && len(b.serials) < limit && size < maxBatchBytes && it.Next(); {
 		if len(it.Value()) < 2 {
 			err = fmt.Errorf("pending entry %x: %w", it.Key(), kv.ErrCorrupt)
@@ -143,19 +167,13 @@ func (x Index) vectorOf(content []byte) []float64 {
 	return nil
 }
 
-// applyTexts returns the segments after a batch.
-func (x Index) applyTexts(set inverted.Set, store inverted.Store, b batch) (inverted.Set, error) {
+// applyTexts returns the segments after the batch.
+func (b *batch) applyTexts(set inverted.Set, store inverted.Store) (inverted.Set, error) {
 	var removed []string
-	extractor, release := x.extractor()
-	defer release()
-	added := inverted.NewBuilder(extractor)
 	for _, d := range b.documents {
 		if !d.isNew {
 			removed = append(removed, d.key)
 		}
-		if d.content != nil {
-			added.Add(d.key, d.content)
-		}
 	}
-	return set.Apply(store, removed, added)
+	return set.Apply(store, removed, b.added)
 }

@@ -7,8 +7,7 @@ import (
 	"github.com/selvedge-db/selvedge/store/kv"
 )
 
-// MaxBacklog is the number of pending entries above which commits should be slowed down.
-const MaxBacklog = 50_000
+const maxBacklog = 50_000
 
 // Task says what a round is for.
 type Task struct {
@@ -22,11 +21,14 @@ type Task struct {
 type Round struct {
 	Puts, Deletes []sequencer.Put
 	Merged        int   // entries
-	Backlog       int   // the entries that stay pending, counted up to MaxBacklog
+	Backlog       int   // the entries that stay pending, counted up to maxBacklog
 	Documents     int64 // that the build has read
 	Built         bool  // the index is complete with this round
 	More          bool  // another round may have work
 }
+
+// IsBehind reports whether commits should be slowed down. Large documents make small rounds, so fewer of them may be pending.
+func (r *Round) IsBehind() bool { return r.Merged > 0 && r.Backlog >= min(maxBacklog, 2*r.Merged) }
 
 // Set implements the writers of inverted and vectors.
 func (r *Round) Set(key, value []byte) {
@@ -99,7 +101,7 @@ func (p *planner) scan() (err error) {
 		} else if vector := p.vectorOf(content); vector != nil {
 			changes = append(changes, vectors.Change{Key: key, Vector: vector, Fresh: true})
 		}
-		if read, size = read+1, size+len(content); read == p.task.ScanLimit || size >= maxScanBytes || len(changes) == maxChanges || texts != nil && texts.IsFull() {
+		if read, size = read+1, size+len(content); read == p.task.ScanLimit || size >= maxScanBytes || len(changes) == maxChanges || texts != nil && texts.Filled() > 0 {
 			p.state.nextKey = key + "\x00"
 		}
 		return p.state.nextKey == ""
@@ -136,11 +138,11 @@ func (p *planner) mergePending() (err error) {
 	for _, serial := range b.serials {
 		p.round.Delete(p.entryKey(pendingSpace, serial))
 	}
-	if p.round.Backlog, err = p.countEntries(p.reader, b.last(), MaxBacklog); err != nil {
+	if p.round.Backlog, err = p.countEntries(p.reader, b.last(), maxBacklog); err != nil {
 		return err
 	}
 	if p.Inverted != nil {
-		p.set, err = p.applyTexts(p.set, p.store, b)
+		p.set, err = b.applyTexts(p.set, p.store)
 		return err
 	}
 	changes := make([]vectors.Change, len(b.documents))

@@ -24,7 +24,7 @@ type version struct {
 	bytes   int                  // of the pending documents
 }
 
-// maxPendingBytes bounds a version. Commits are throttled long before, but a location that catches up is not.
+// maxPendingBytes bounds a version. Commits are throttled before, but a location that catches up is not.
 const maxPendingBytes = 512 << 20
 
 // ErrBehind refuses a search while too many entries are pending.
@@ -37,6 +37,7 @@ const keptVersions = 8
 type history struct {
 	mu       sync.Mutex
 	versions []*version
+	behind   *version // the base and serial at which ErrBehind was found, so that other searches fail at once
 }
 
 // advance returns the version of a snapshot, and whether it is new. first has no entries, and load completes it when it is needed.
@@ -63,6 +64,9 @@ func (h *history) advance(r *Reader, store kv.Reader, letter byte, first version
 			v = old
 		}
 	}
+	if h.behind != nil && h.behind.base == first.base && h.behind.serial < last {
+		return nil, false, ErrBehind
+	}
 	next := first
 	if v != nil {
 		next = *v
@@ -72,8 +76,15 @@ func (h *history) advance(r *Reader, store kv.Reader, letter byte, first version
 	for next.vectors = maps.Clone(next.vectors); err == nil && next.serial < last; {
 		err = r.addBatch(&next, store, letter)
 	}
+	if errors.Is(err, ErrBehind) && first.serial != 0 { // a truncation would leave the base of a new index as it is
+		h.behind = &version{base: next.base, serial: next.serial}
+	}
 	if err != nil {
 		return nil, false, err
+	}
+	if n := len(h.versions); n > 0 && h.versions[n-1].base != next.base { // two bases are enough, and each has its own pending documents
+		previous := h.versions[n-1].base
+		h.versions = slices.DeleteFunc(h.versions, func(old *version) bool { return old.base != previous && old.base != next.base })
 	}
 	h.versions = append(slices.Delete(h.versions, 0, max(0, len(h.versions)+1-keptVersions)), &next)
 	return &next, true, nil
@@ -101,7 +112,7 @@ func (r *Reader) addBatch(v *version, store kv.Reader, letter byte) error {
 		}
 		return nil
 	}
-	v.set, err = r.applyTexts(v.set, r.store, b)
+	v.set, err = b.applyTexts(v.set, r.store)
 	for merged := true; merged && err == nil; {
 		v.set, merged, err = v.set.Merge(r.store, inverted.InMemory)
 	}
