@@ -19,7 +19,7 @@ const (
 type Request struct {
 	Vector []float64
 	Limit  int
-	Probes int                   // the least number of clusters to visit
+	Probes int                   // the least number of clusters to visit; above 1, it replaces the automatic margin of safety
 	Accept func(key []byte) bool // a cheap filter, which must not change the key; nil accepts all
 	// Exact returns the score of the indexed vector from its document. A key that it does not find is skipped.
 	Exact     func(key string) (score float64, found bool, err error)
@@ -46,7 +46,7 @@ func (x Index) Nearest(r kv.Reader, q Request) ([]search.Hit, error) {
 	if q.Interrupt == nil {
 		q.Interrupt = func() error { return nil }
 	}
-	q.Probes = max(q.Probes, x.Definition.Probes)
+	q.Probes = cmp.Or(q.Probes, x.Definition.Probes)
 	scores := map[string]float64{}
 	for k := max(q.Limit, minNeighbours); ; k *= 4 {
 		p := newProbe(s, q, k, live <= exactVectors)

@@ -89,6 +89,22 @@ func TestLimitIsFilled(t *testing.T) {
 	f.search(next(), 20, nil)
 }
 
+func TestProbesChooseTheEffort(t *testing.T) {
+	t.Parallel()
+	f, next := newFixture(t, search.L2, 2), gaussian(2, 0, 1)
+	f.merge(next.changes(10000, 1), 10000)
+	q := f.request(next(), 10, nil)
+	steps := func(probes int) (n int) {
+		q.Probes, q.Interrupt = probes, func() error { n++; return nil }
+		_, err := f.Nearest(f.db, q)
+		f.must(err)
+		return n
+	}
+	if few, usual, all := steps(2), steps(1), steps(1000); few >= usual || usual >= all {
+		t.Errorf("%d steps for two probes, %d by default, %d for all", few, usual, all)
+	}
+}
+
 func TestErrorsEndASearch(t *testing.T) {
 	t.Parallel()
 	f, next, failure := newFixture(t, search.L2, 3), gaussian(3, 0, 1), errors.New("failure")

@@ -93,12 +93,16 @@ func (p *probe) wantedDepth() int {
 		depths[i] = int(item.number)
 	}
 	slices.Sort(depths)
+	deepest := depths[len(depths)-1-len(depths)/stragglerShare]
+	if p.Probes > 1 {
+		return 2 * deepest // the caller has chosen its own balance of recall and speed
+	}
 	// The margin finds members that later splits have left far from their neighbours. A larger index has more places for them.
 	margin := minMargin + int(sqrt(float32(p.stored.slots())))
 	if p.estimator.innerProduct {
 		margin *= 3 // clusters are formed by distance, so they predict inner products less well
 	}
-	return patience*depths[len(depths)-1-len(depths)/stragglerShare] + margin
+	return patience*deepest + margin
 }
 
 // nextCluster takes the nearest cluster from the queue. Only centroids that reach its front are compared exactly.

@@ -48,7 +48,7 @@ func searchVectors(ctx context.Context, o *options, db vectorStore, model *embed
 	if err != nil {
 		return nil, err
 	}
-	for effort := 1; effort <= maxEffort; effort += 1 + effort/12 {
+	for effort := 2; effort <= maxEffort; effort += 1 + effort/12 { // an nProbe of 1 means automatic
 		nearest, err := db.searcher(ctx, effort)
 		if err != nil {
 			return nil, err
