@@ -164,7 +164,7 @@ func checkSearchable(x *schema.Index, before, after value.Value, size int) *Erro
 			return nil
 		}
 		if err := x.Vector.Check(after); err != nil {
-			return failure(BadDocument, "index %s: %v", x.Name, err)
+			return failure(BadArgument, "index %s: %v", x.Name, err)
 		}
 	} else if err := x.Inverted.Check(after, size); err != nil && !x.Inverted.Unchanged(before, after) {
 		return tooLarge(IndexLimit, "index %s: %v", x.Name, err)
