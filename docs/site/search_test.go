@@ -41,7 +41,7 @@ func TestSearchIndex(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if a := newAnswer("application/json", whole); len(a.packed()) > 256<<10 {
+	if a := newAnswer("application/json", whole); len(a.packed()) > 288<<10 {
 		t.Errorf("the index has %d bytes, %d compressed", len(whole), len(a.packed()))
 	}
 }

@@ -44,7 +44,7 @@ class DocumentList {
 
   toolbar() {
     const key = input('data-key', { placeholder: 'Key', aria: { label: 'Open by key' } })
-    const open = h('form', { class: 'row', data: { testid: 'data-key-form' }, onsubmit: event => {
+    const open = h('form', { class: 'row data-lookup', data: { testid: 'data-key-form' }, onsubmit: event => {
       event.preventDefault()
       const typed = key.value.trim().replace(this.host.name + '/', '')
       if (typed) this.host.store.go([this.host.name, typed])
@@ -170,7 +170,7 @@ class DocumentList {
     const n = this.rows.length
     const beyond = this.beyond()
     const done = this.reader?.done
-    if (n === 0 && done) return replace(this.foot) // the table says so
+    if (n === 0) return replace(this.foot) // the table or a note says why
     replace(this.foot, h('span', null, `${count(n)} ${n === 1 ? one : word} shown`, done ? ', that is all' : ', more as you scroll'),
       n > 0 && beyond > 0 ? h('span', { data: { testid: 'data-beyond' } }, `${plural(beyond, 'more column')} to the right`) : null)
   }

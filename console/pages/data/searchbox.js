@@ -19,7 +19,7 @@ export function searchBox(host, again) {
     if (search === applied().search) again()
     else host.store.go([host.name], toQuery({ ...applied(), search }))
   }
-  const node = h('form', { class: 'row', role: 'search', aria: { label: host.name }, onsubmit: event => { event.preventDefault(); apply() } }, box)
+  const node = h('form', { class: 'row data-lookup', role: 'search', aria: { label: host.name }, onsubmit: event => { event.preventDefault(); apply() } }, box)
   return { node, set(text) { box.value = text } }
 }
 
