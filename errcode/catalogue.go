@@ -334,7 +334,7 @@ func queryRows() []Row {
 		{QueryArrayExpected, 400, 1563, "array expected", "Use an array, or wrap the value in [ ].", 0},
 		{QueryCollectionUsed, 400, 1568, "a collection is used as a value", "Loop over the collection with FOR ... IN to use its documents.", 0},
 		{QueryGeoMissing, 404, 1570, "no geo index", "Create a geo index on the collection; NEAR() and WITHIN() need one.", 0},
-		{QueryFulltextMissing, 404, 1571, "no fulltext index", "Create a fulltext index on the attribute; FULLTEXT() needs one.", 0},
+		{QueryFulltextMissing, 404, 1571, "no fulltext index", "Create an inverted index for SEARCH, or a fulltext index on the attribute for FULLTEXT().", 0},
 		{QueryDate, 400, 1572, "bad date", "Use an ISO 8601 text or Unix milliseconds.", 0},
 		{QueryAggregate, 400, 1574, "bad aggregate", "Use calls of aggregate functions in AGGREGATE, such as SUM(x.n).", 0},
 		{QueryNotConstant, 400, 1575, "not a constant", "Correct or remove what the message names. Options and depths must be constants or bind parameters.", 0},
