@@ -41,7 +41,7 @@ func NewHighlighter(input string, options value.Value, analyzers Analyzers) (*Hi
 	}
 	if input = boundInput(input); name == "" {
 		h.analyzer, _ = text.Builtin(text.General)
-		h.addPhrases(typedQuery([]typedField{{tokens: h.analyzer.Longest(input)}}))
+		h.addPhrases(typedQuery([]typedField{{field: Field{Analyzer: text.General}, tokens: h.analyzer.Longest(input)}}))
 		return h, nil
 	}
 	if h.analyzer, err = analyzers(name); err != nil {
@@ -56,7 +56,7 @@ func NewHighlighter(input string, options value.Value, analyzers Analyzers) (*Hi
 
 func (h *Highlighter) addPhrases(q *Query) {
 	switch q.Op {
-	case None, And, Or:
+	case None, All, And, Or:
 		for _, child := range q.Children {
 			h.addPhrases(child)
 		}

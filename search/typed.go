@@ -27,7 +27,9 @@ const (
 const (
 	adjacentWeight = 0.75
 	prefixWeight   = 0.3
+	spellingWeight = 0.2
 	typoWeight     = 0.06
+	omissionWeight = 0.02
 )
 
 // typedField is a text field, with the input as its analyzer reads it.
@@ -68,7 +70,7 @@ func (x *Index) typedFields(input string) []typedField {
 }
 
 // Typed turns what a person has typed into a query over the text fields that the index names. Each word must be in some field:
-// exactly, with typos, or as a prefix if it is the last.
+// exactly, with typos, in another spelling, or as a prefix if it is the last.
 func (x *Index) Typed(input string) *Query { return typedQuery(x.typedFields(boundInput(input))) }
 
 func boundInput(input string) string {
@@ -82,11 +84,12 @@ func typedQuery(fields []typedField) *Query {
 	for i, word := range words {
 		var ways []*Query
 		stopword := false
-		for _, f := range fields {
-			own := f.matchWord(word, i == len(words)-1)
-			ways, stopword = append(ways, own...), stopword || len(own) == 0
+		for n, f := range fields {
+			respell := len(words) <= maxRespelledWords && n < maxRespelledFields && f.field.Analyzer == text.General
+			own := f.matchWord(word, i == len(words)-1, respell)
+			ways, stopword = append(ways, own...), stopword || len(own) == 0 || own[0].Text == "and"
 		}
-		if stopword { // the document may have it in the field that drops it
+		if stopword { // the document may have it in the field that drops it, or as "&", which is no term
 			optional = append(optional, ways...)
 		} else {
 			required = append(required, combine(Or, ways))
@@ -146,8 +149,8 @@ func mergeSpans(spans []span) []span {
 }
 
 // matchWord returns the ways in which the field can have a word. Those that only improve the rank imply one of the others, so all
-// can share one Or.
-func (f typedField) matchWord(word span, last bool) []*Query {
+// can share one Or. The exact match is the first.
+func (f typedField) matchWord(word span, last, respell bool) []*Query {
 	byStart := func(t text.Token, offset int) int { return t.Start - offset }
 	from, _ := slices.BinarySearchFunc(f.tokens, word.start, byStart)
 	to, _ := slices.BinarySearchFunc(f.tokens, word.end, byStart)
@@ -162,6 +165,9 @@ func (f typedField) matchWord(word span, last bool) []*Query {
 		ways = f.matchTerm(f.field, term, last)
 		if f.title && last {
 			ways = append(ways, f.matchTerm(Field{f.field.Path, headWords}, term, last)...)
+		}
+		if respell {
+			ways = append(ways, f.otherSpellings(from)...)
 		}
 	}
 	if from > 0 {

@@ -28,12 +28,31 @@ func TestTypedFindsWhatPeopleMean(t *testing.T) {
 	}
 }
 
+func TestTypedAndHighlightAgreeOnOtherSpellings(t *testing.T) {
+	t.Parallel()
+	x := succeed(indexOf(shopIndex))
+	options := literal(`{"before":"[","after":"]","escape":false}`)
+	for input, want := range map[string]string{
+		"mac and cheese": "Hot [Mac] & [cheese]", "and": "[Andouille] soup", "stirfry": "[Stir-fry]", "icecream": "[Ice cream] cone",
+		"icecre": "[Ice cream]", "meat balls": "[Meatballs]", "meat ba": "[Meatballs]", "meat balls hot": "[Hot] [meatballs]", "blt": "[B.L.T].",
+		"찌개": "[김치찌개]", "かれー": "[カレー]ライス", "スシ": "[すし]", "كشري": "[الكُشري]", "الكشري": "[كشري]", "choclat": "[Chocolate]",
+		"AND": "Soup", "hotdog": "Dog, hot", "3 4": "Size 34", "12": "1 2", "개": "김치찌개", "choclat bar": "Chocolate",
+	} {
+		name := strings.NewReplacer("[", "", "]", "").Replace(want)
+		found := extractAll(x, `{"name":"`+name+`"}`).weigh(x.Typed(input)) > 0
+		if got := succeed(NewHighlighter(input, options, testAnalyzers)).Highlight(name); got != want || found != (name != want) {
+			t.Errorf("%s: found %t and marked %s, want %s", input, found, got, want)
+		}
+	}
+}
+
 func TestTypedPrefersCloserMatches(t *testing.T) {
 	t.Parallel()
 	x := succeed(indexOf(shopIndex))
 	for input, names := range map[string][]string{
 		"pizza":    {"Pepperoni pizza 30 cm", "Pizza cutter", "Pizzaiolo", "Piazza"},
 		"piza":     {"Pizza with ham", "Cutter for pizza"},
+		"icecream": {"Icecream", "Ice cream"},
 		"red wine": {"Dry red wine", "Red dry wine"},
 	} {
 		weigh := func(name string) float64 { return extractAll(x, `{"name":"`+name+`"}`).weigh(x.Typed(input)) }

@@ -40,9 +40,9 @@ func Analyzers() []string {
 // AnalyzerError is an analyzer that is not known.
 type AnalyzerError struct{ Name string }
 
-// Error names the analyzers there are.
+// Error lists the built-in analyzers.
 func (e *AnalyzerError) Error() string {
-	return "there is no analyzer " + quoted(e.Name) + ": want one of " + strings.Join(Analyzers(), ", ")
+	return "there is no analyzer " + quoted(e.Name) + ": want a custom analyzer of the fabric, or one of the built-in ones: " + strings.Join(Analyzers(), ", ")
 }
 
 // stemmer returns the stemmer of a language, or nil.

@@ -27,5 +27,5 @@
 //
 // Units: lengths of words are counted in code points, offsets in bytes.
 //
-// Errors: *AnalyzerError names the analyzers there are; *QueryError says where a query is wrong.
+// Errors: *AnalyzerError lists the built-in analyzers; *QueryError says where a query is wrong.
 package text

@@ -41,12 +41,14 @@ func removeAccents(s string) string {
 	}, norm.NFD.String(s)))
 }
 
-// simplify folds a word, and removes its accents and apostrophes.
+// simplify folds a word, removes its accents and apostrophes, and turns hiragana into katakana.
 func simplify(s string) string {
 	var b strings.Builder
 	for _, r := range removeAccents(fold(s)) {
 		if spelling := basicLatin(r); spelling != "" {
 			b.WriteString(spelling)
+		} else if r >= 'ぁ' && r <= 'ゖ' {
+			b.WriteRune(r - 'ぁ' + 'ァ')
 		} else if !isApostrophe(r) {
 			b.WriteRune(r)
 		}

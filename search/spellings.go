@@ -1,0 +1,83 @@
+package search
+
+import (
+	"strings"
+	"unicode"
+
+	"github.com/selvedge-db/selvedge/text"
+)
+
+// Other spellings multiply the size of a query, so they are tried only within these limits.
+const (
+	maxRespelledWords  = 4  // of the whole input
+	maxRespelledFields = 8  // the first text fields of the index
+	maxRespelledLength = 12 // in characters, like those below
+	maxAcronymLength   = 4
+	minPartLength      = 3 // of a compound, and before an omitted letter
+	minOmissionLength  = 5
+)
+
+const arabicArticle = "ال"
+
+// otherSpellings returns the ways in which the field can have token i in another spelling.
+func (f typedField) otherSpellings(i int) []*Query {
+	term := f.tokens[i].Term
+	if !canRespell(term) {
+		return nil
+	}
+	letters, last := []rune(term), i == len(f.tokens)-1
+	ways := f.splitSpellings(letters, last)
+	// Both words of a pair accept their compound, because each word must match.
+	for second := max(i, 1); second <= i+1 && second < len(f.tokens); second++ {
+		if a, b := f.tokens[second-1].Term, f.tokens[second].Term; canRespell(a) && canRespell(b) {
+			ways = append(ways, f.spelling(a+b, second == len(f.tokens)-1))
+		}
+	}
+	switch bare, hasArticle := strings.CutPrefix(term, arabicArticle); {
+	case hasArticle && bare != "":
+		ways = append(ways, f.spelling(bare, false))
+	case unicode.Is(unicode.Arabic, letters[0]):
+		ways = append(ways, f.spelling(arabicArticle+term, last))
+	case unicode.Is(unicode.Hangul, letters[0]) && len(letters) > 1: // Korean joins nouns and particles without spaces
+		ways = append(ways, f.pattern("%"+term+"%", spellingWeight))
+	}
+	if last && len(letters) >= minOmissionLength { // Fuzzy compares only whole words
+		for at := minPartLength; at < len(letters); at++ {
+			ways = append(ways, f.pattern(string(letters[:at])+"_"+string(letters[at:])+"%", omissionWeight))
+		}
+	}
+	return ways
+}
+
+// canRespell accepts short words of letters, which also need no escaping in a pattern.
+func canRespell(term string) bool {
+	return term != "" && len([]rune(term)) <= maxRespelledLength && !text.Unspaced(term) && strings.TrimFunc(term, unicode.IsLetter) == ""
+}
+
+// splitSpellings matches a word that is written as two, or letter by letter.
+func (f typedField) splitSpellings(letters []rune, unfinished bool) []*Query {
+	var ways []*Query
+	for at := minPartLength; at <= len(letters)-minPartLength; at++ {
+		ways = append(ways, f.phrase([]text.Token{{Term: string(letters[:at])}, {Term: string(letters[at:])}}, unfinished, spellingWeight))
+	}
+	if len(letters) > 1 && len(letters) <= maxAcronymLength {
+		initials := make([]text.Token, len(letters))
+		for i, letter := range letters {
+			initials[i].Term = string(letter)
+		}
+		ways = append(ways, f.phrase(initials, false, spellingWeight))
+	}
+	return ways
+}
+
+func (f typedField) spelling(term string, unfinished bool) *Query {
+	q := &Query{Op: Term, Field: f.field, Text: term, Boost: f.boost * spellingWeight}
+	if unfinished {
+		q.Op, q.Blend = Prefix, true
+	}
+	return q
+}
+
+func (f typedField) pattern(pattern string, weight float64) *Query {
+	return &Query{Op: Like, Field: f.field, Text: pattern, Blend: true, Boost: f.boost * weight}
+}
