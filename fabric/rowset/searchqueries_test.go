@@ -77,6 +77,7 @@ var searchMeanings = map[string]string{
 // Data table: conditions, and a part of their error.
 var searchRefusals = map[string]string{
 	`LOWER(d.title) == "x"`: "a field of 'd' is expected", `d.n == d.code`: "depends on 'd'", `d.n`: "move the condition to a FILTER",
+	`d.other != 0`: "negated", `NOT (d.n == 1 OR EXISTS(d.other))`: "negated", `d.other NOT IN [0]`: "negated", `[0] NONE == d.other`: "negated",
 	`d.code =~ "a"`: "cannot answer", `d.tags ANY == "x"`: "on the right", `d.tags == ["x"]`: "cannot compare with an array", `d.n IN 1`: "must be of type array",
 	`ANALYZER(d.n == 1, "klingon")`: "klingon", `d.body IN TOKENS("a", "klingon")`: "klingon", `BOOST(BOOST(true, 1e9), 1e9)`: "BOOST",
 	`LEVENSHTEIN_MATCH(d.body, "a", 4)`: "at most 3", `LEVENSHTEIN_MATCH(d.body, "a", 1, true, 65)`: "1 to 64", `LIKE(d.code, "a", true)`: "ignore case",

@@ -2,7 +2,6 @@ package fn
 
 import (
 	"errors"
-	"fmt"
 	"strings"
 
 	"github.com/selvedge-db/selvedge/rows"
@@ -53,9 +52,6 @@ func (c *Context) FindAnalyzer(name string) (_ *text.Analyzer, err error) {
 
 // customTokens is TOKENS of one text for an analyzer that is not built in.
 func customTokens(c *Context, s, name string) value.Value {
-	if c.Analyzers == nil { // the analyzer may exist, and null could then make a row rule hold
-		return c.fail(&Error{Number: ErrorSearch, Text: fmt.Sprintf("TOKENS(): %.64q is no built-in analyzer, and only queries can use custom ones", name)})
-	}
 	a, err := c.FindAnalyzer(name)
 	if err != nil && err == c.MissingAnalyzer {
 		c.warn(WarnArgumentType, "invalid argument type in call to function 'TOKENS()': %s", &text.AnalyzerError{Name: name})
@@ -77,10 +73,11 @@ func customTokens(c *Context, s, name string) value.Value {
 }
 
 var highlightFunctions = []Function{{
-	Name: "HIGHLIGHT", Family: "search", Deterministic: true, Cost: 100, Returns: Text | Null,
-	Params: []Param{one("text", Text|Null), one("input", Text), opt("options", Object)},
+	Name: "HIGHLIGHT", Family: "search", Deterministic: true, Cost: 100, Returns: Text | List | Null,
+	Params: []Param{one("text", Text|List|Null), one("input", Text), opt("options", Object)},
 	Doc: "Gives a text as HTML, with tags around the words that MATCHES_TEXT finds for the input. The options are before and after (the tags), " +
-		"escape (true), length (the characters of a snippet around the first match) and analyzer (which marks equal terms instead).",
+		"escape (true), length (the characters of a snippet around the first match) and analyzer (which marks equal terms instead). " +
+		"An array of texts gives an array.",
 	Examples: []Example{{`RETURN HIGHLIGHT("Café & pizza", "cafe piz")`, `["<mark>Café</mark> &amp; <mark>pizza</mark>"]`}},
 	Eval:     evalHighlight,
 }}
@@ -93,8 +90,11 @@ func evalHighlight(c *Context, a []value.Value) value.Value {
 	if a[0].IsNull() {
 		return a[0]
 	}
-	if a[0].Kind() != value.KindString || a[1].Kind() != value.KindString || !options.IsNull() && options.Kind() != value.KindObject {
-		return c.badType("HIGHLIGHT")
+	if a[1].Kind() != value.KindString {
+		return badHighlightArgument(c, "input must be a string", a[1])
+	}
+	if !options.IsNull() && options.Kind() != value.KindObject {
+		return badHighlightArgument(c, "options must be an object", options)
 	}
 	last := &c.analysis
 	if last.highlighter == nil || last.input != a[1].Str() || !value.Identical(last.options, options) {
@@ -108,16 +108,45 @@ func evalHighlight(c *Context, a []value.Value) value.Value {
 			return c.fail(&Error{Number: ErrorSearch, Text: "HIGHLIGHT(): " + err.Error(), Cause: lookupErr})
 		}
 	}
+	if a[0].Kind() != value.KindArray {
+		return highlightText(c, a[0])
+	}
+	texts := a[0].Items()
+	if !c.items(len(texts)) {
+		return value.Null()
+	}
+	marked := make([]value.Value, len(texts))
+	for i, item := range texts {
+		if marked[i] = highlightText(c, item); marked[i].IsNull() && !item.IsNull() {
+			return value.Null()
+		}
+	}
+	return value.OwnItems(marked)
+}
+
+func badHighlightArgument(c *Context, rule string, got value.Value) value.Value {
+	c.warn(WarnArgumentType, "invalid argument type in call to function 'HIGHLIGHT()': %s, got %s", rule, got.Kind())
+	return value.Null()
+}
+
+// highlightText marks one text with the context's highlighter.
+func highlightText(c *Context, v value.Value) value.Value {
+	if v.IsNull() {
+		return v
+	}
+	if v.Kind() != value.KindString {
+		return badHighlightArgument(c, "text must be a string or an array of strings", v)
+	}
 	// At worst, every other byte is a match between two tags, and the rest is escaped.
 	const bytesPerMatch = 32
-	before, _ := options.Get("before")
-	after, _ := options.Get("after")
+	before, _ := c.analysis.options.Get("before")
+	after, _ := c.analysis.options.Get("after")
 	if c.Fits != nil {
-		if err := c.Fits((len(a[0].Str())/2 + 1) * (bytesPerMatch + len(before.Str()) + len(after.Str()))); err != nil {
+		if err := c.Fits((len(v.Str())/2 + 1) * (bytesPerMatch + len(before.Str()) + len(after.Str()))); err != nil {
 			return c.fail(err)
 		}
 	}
-	marked := last.highlighter.Highlight(a[0].Str())
+	marked := c.analysis.highlighter.Highlight(v.Str())
 	if !c.grow(len(marked)) || !c.check() {
 		return value.Null()
 	}

@@ -159,7 +159,9 @@ func (b *Bound) acquireEvaluation() *evaluation {
 	if t, ok := b.pool.Get().(*evaluation); ok {
 		return t
 	}
-	return &evaluation{env: newEnvironment(&b.condition.shape, b.attributes), row: make([]value.Value, len(b.condition.fields))}
+	env := newEnvironment(&b.condition.shape, b.attributes)
+	env.Context.Analyzers = noCustomAnalyzers{}
+	return &evaluation{env: env, row: make([]value.Value, len(b.condition.fields))}
 }
 
 func (b *Bound) evaluateAndRelease(t *evaluation) bool {

@@ -103,3 +103,18 @@ func BenchmarkCondition(b *testing.B) {
 		}
 	}
 }
+
+func TestUnknownAnalyzerFailsRowRulesButNotChecks(t *testing.T) {
+	t.Parallel()
+	doc := value.Object().With("tags", value.String("a,b"))
+	rule, err := predicate.NewCondition(`LENGTH(TOKENS(d.tags, "csv")) == 0`)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if bound, _ := rule.Bind(value.Object()); bound.Holds(doc) {
+		t.Error("the row rule holds")
+	}
+	if check, err := predicate.Compile(`LENGTH(TOKENS(tags, "csv")) == 0`); err != nil || !check.Holds(doc) {
+		t.Errorf("the check does not hold: %v", err)
+	}
+}

@@ -5,6 +5,7 @@ import (
 
 	"github.com/selvedge-db/selvedge/query/exec/closure"
 	"github.com/selvedge-db/selvedge/query/fn"
+	"github.com/selvedge-db/selvedge/text"
 	"github.com/selvedge-db/selvedge/value"
 )
 
@@ -23,6 +24,13 @@ func newEnvironment(shape *closure.Shape, bind value.Value) *environment {
 	e.Failed, e.Grow, e.Context = new(error), e.allocate, &fn.Context{Grow: e.allocate, Fail: e.fail}
 	shape.Begin(&e.Env, bind)
 	return e
+}
+
+// noCustomAnalyzers fails a row rule that names a custom analyzer. TOKENS would otherwise give null, which could make the rule hold.
+type noCustomAnalyzers struct{}
+
+func (noCustomAnalyzers) Analyzer(name string) (*text.Analyzer, error) {
+	return nil, fmt.Errorf("a row rule can use only built-in analyzers, not %.64q", name)
 }
 
 // passes reports whether a test is true of a row, and ran without an error.

@@ -23,7 +23,38 @@ func (b *builder) field(e ast.Expr, analyzer string) field {
 	if !indexed {
 		b.miss(f)
 	}
+	if b.negated {
+		b.checkNegation(f)
+	}
 	return f
+}
+
+// negate returns the opposite of a condition on a field.
+func (b *builder) negate(f field, q *search.Query) *search.Query {
+	b.checkNegation(f)
+	return not(q)
+}
+
+// checkNegation refuses a field that no link indexes, because d.n != 0 would then find the documents in which n is 0.
+func (b *builder) checkNegation(f field) {
+	if b.link != b.links[0] { // once is enough
+		return
+	}
+	steps := b.steps(f.expr)
+	for _, link := range b.links {
+		if _, indexed := link.Index.Inverted.Target(steps, ""); indexed {
+			return
+		}
+	}
+	b.refuse("the field '%s' is not indexed, so a negated condition on it would match every document; index it, or move the condition to a FILTER", b.path(f))
+}
+
+func (b *builder) path(f field) string {
+	var names []string
+	for _, step := range b.steps(f.expr) {
+		names = append(names, fn.ToString(step))
+	}
+	return strings.Join(names, ".")
 }
 
 func (b *builder) steps(e ast.Expr) []value.Value {
@@ -59,16 +90,12 @@ func (b *builder) miss(f field) {
 	if b.misses[f.expr]++; b.misses[f.expr] < len(b.links) || b.context.Warn == nil {
 		return
 	}
-	var path []string
-	for _, step := range b.steps(f.expr) {
-		path = append(path, fn.ToString(step))
-	}
 	analyzer := "its default analyzer"
 	if f.analyzer != "" {
 		analyzer = "the analyzer '" + f.analyzer + "'"
 	}
-	b.context.Warn(fn.ErrorSearch, "SEARCH: the field '"+strings.Join(path, ".")+"' is not indexed with "+analyzer+
-		", so it matches nothing; index it, or name its analyzer with ANALYZER()")
+	b.context.Warn(fn.ErrorSearch, "SEARCH: the field '"+b.path(f)+"' is not indexed with "+analyzer+
+		", so a condition on it matches nothing, and its negation every document; index it, or name its analyzer with ANALYZER()")
 }
 
 func (b *builder) comparison(e *ast.Binary) *search.Query {
@@ -80,11 +107,11 @@ func (b *builder) comparison(e *ast.Binary) *search.Query {
 	case ast.OpIn:
 		return b.in(f, e.R)
 	case ast.OpNotIn:
-		return not(b.in(f, e.R))
+		return b.negate(f, b.in(f, e.R))
 	case ast.OpLike:
 		return b.expansion(f, search.Like, b.value(e.R))
 	case ast.OpNotLike:
-		return not(b.expansion(f, search.Like, b.value(e.R)))
+		return b.negate(f, b.expansion(f, search.Like, b.value(e.R)))
 	}
 	return b.compare(f, e.Op, b.value(e.R))
 }
@@ -105,7 +132,7 @@ func (b *builder) compare(f field, op ast.Op, v value.Value) *search.Query {
 	case ast.OpEqual:
 		return b.equal(f, v)
 	case ast.OpNotEqual:
-		return not(b.equal(f, v))
+		return b.negate(f, b.equal(f, v))
 	case ast.OpLess, ast.OpLessEqual:
 		return b.between(f, nil, &search.Bound{Value: v, Inclusive: op == ast.OpLessEqual})
 	}
@@ -156,14 +183,15 @@ func (b *builder) each(values []value.Value, build func(value.Value) *search.Que
 }
 
 func (b *builder) quantified(e *ast.Quantified) *search.Query {
-	children := b.compareEach(b.field(e.R, b.analyzer), turned(e.Op), b.value(e.L))
+	f := b.field(e.R, b.analyzer)
+	children := b.compareEach(f, turned(e.Op), b.value(e.L))
 	switch e.Quant {
 	case ast.QuantAll:
 		return atLeast(len(children), children)
 	case ast.QuantAny:
 		return atLeast(1, children)
 	case ast.QuantNone:
-		return not(atLeast(1, children))
+		return b.negate(f, atLeast(1, children))
 	}
 	return atLeast(b.matchCount(b.value(e.Least)), children)
 }

@@ -1,7 +1,7 @@
 // Package searchexpr turns a checked SEARCH condition and the values of its operands into a search.Query for each index. It is pure.
 //
 // Guarantees: a query has at most MaxClauses terms and expansions, and finite scores. A field that no index has matches nothing, and
-// gives a warning.
+// gives a warning; a negated condition on it is refused.
 //
 // Errors: *fn.Error with the number fn.ErrorSearch, and what the lookup of an analyzer returns.
 package searchexpr
@@ -45,6 +45,7 @@ type builder struct {
 	link     Link
 	analyzer string           // of the enclosing ANALYZER, or empty
 	boost    float64          // the product of the enclosing BOOSTs above 1
+	negated  bool             // within a NOT
 	clauses  int              // of the link's query
 	misses   map[ast.Expr]int // how many links lack a field
 	missed   ast.Expr         // the field that was last counted for the link
@@ -137,7 +138,11 @@ func (b *builder) condition(e ast.Expr) *search.Query {
 	case *ast.Operand:
 		return constant(fn.ToBool(b.value(e)))
 	case *ast.Unary:
-		return not(b.condition(e.X))
+		outer := b.negated
+		b.negated = true
+		q := b.condition(e.X)
+		b.negated = outer
+		return not(q)
 	case *ast.Ternary:
 		if fn.ToBool(b.value(e.Cond)) {
 			return b.condition(e.Then)
