@@ -79,6 +79,9 @@ func (l *liveCaller) Restrict(reads *live.ReadSet) {
 		}
 		reads.Collections[reserved.Views] = nil
 	}
+	if live.MayUseAnalyzers(l.request.Text) {
+		reads.Collections[reserved.Analyzers] = nil
+	}
 	isSystem := func(name string) bool { return strings.HasPrefix(name, "_") } // queries filter catalogues by other rules
 	for name, filter := range reads.Collections {
 		switch rules := rights.Collection(name); {

@@ -76,11 +76,11 @@ func withoutHiddenFields(p *policy.Collection, q *search.Query) *search.Query {
 	return q
 }
 
-// redactIndexes leaves out the indexes that have a hidden field. Search indexes stay, because a search treats such a field as absent.
+// redactIndexes leaves out the indexes that have a hidden field. Inverted indexes stay, because a search treats such a field as absent.
 func redactIndexes(p *policy.Collection, indexes []*rows.Index) (out []*rows.Index) {
 	for _, x := range indexes {
 		switch {
-		case !indexesHiddenField(p, x) || x.Type == rows.Vector:
+		case !indexesHiddenField(p, x):
 			out = append(out, x)
 		case x.Type == rows.Inverted:
 			redacted := *x

@@ -89,7 +89,10 @@ func differingSearch(t *testing.T, all *fixture, store rows.Store, r searchRule,
 		if start, ok := strings.CutSuffix(q.Text, "RETURN d"); ok {
 			q.Text = start + `RETURN UNSET(d, "_rev")`
 		}
-		if slices.Contains(r.hidden, "v") && strings.Contains(q.Text, "SIMILAR") { // it is refused, because its plan would name the field
+		if slices.Contains(r.hidden, "v") && i%4 == 3 {
+			if got := p.runQuery(`RETURN SIMILAR(b, [1, 1, 1])`); !strings.Contains(got, "'b' has 0") {
+				return "the index of a hidden vector exists: " + got
+			}
 			continue
 		}
 		request := query.Request{Text: q.Text, Bind: value.Object(), Store: guard.Store(store, p.rights)}

@@ -7,7 +7,7 @@
 //   - An invisible document does not exist either. Visible documents lack their hidden fields, and the hash in their
 //     revisions covers only the visible fields, because the real hash would let a caller test guesses of hidden values.
 //   - An index that has a hidden field does not exist. Other indexes show the entries of visible documents.
-//   - Search indexes are the exception: hits, scores and expansions are those of a collection that has only the visible documents,
+//   - Inverted indexes are the exception: hits, scores and expansions are those of a collection that has only the visible documents,
 //     without any field that is hidden in some document. A view exists only for a caller who may read all its collections.
 //   - Count and Within count visible documents. Estimates are unfiltered: they are for planners alone, and plans made
 //     with them are shown without estimates.

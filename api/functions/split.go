@@ -67,7 +67,7 @@ func isRowByRow(f api.QueryFootprint) bool {
 	for _, op := range f.Body.Ops {
 		switch op := op.(type) {
 		case *ast.For:
-			if namesPlaced(f, op.In) {
+			if s, ok := op.In.(*ast.Search); ok && len(s.Links) == 1 && namesPlaced(f, s.Links[0].Collection) || namesPlaced(f, op.In) {
 				inLoop, sorted, combines = true, false, false
 			}
 		case *ast.Sort:
@@ -80,5 +80,10 @@ func isRowByRow(f api.QueryFootprint) bool {
 			combines = true
 		}
 	}
+	ast.WalkBlock(f.Body, nil, func(e ast.Expr) bool {
+		call, ok := e.(*ast.Call)
+		combines = combines || ok && (call.Name == "BM25" || call.Name == "TFIDF") // a score depends on all rows
+		return !combines
+	})
 	return inLoop && !combines
 }

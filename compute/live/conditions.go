@@ -1,6 +1,8 @@
 package live
 
 import (
+	"strings"
+
 	"github.com/selvedge-db/selvedge/query/ast"
 	"github.com/selvedge-db/selvedge/query/check"
 	"github.com/selvedge-db/selvedge/query/fn"
@@ -47,6 +49,12 @@ func NamesItsSource(call *ast.Call, f *fn.Function) bool {
 	}
 	_, named := call.Args[0].(*ast.CollectionRef)
 	return named
+}
+
+// MayUseAnalyzers reports whether a query may call an analyzer that no index keeps from being replaced.
+func MayUseAnalyzers(text string) bool {
+	text = strings.ToUpper(text)
+	return strings.Contains(text, "TOKENS") || strings.Contains(text, "HIGHLIGHT")
 }
 
 func checkText(text string, bind value.Value) (*check.Checked, map[string]value.Value, error) {

@@ -15,7 +15,6 @@ import (
 	"github.com/selvedge-db/selvedge/compute/livequery"
 	"github.com/selvedge-db/selvedge/compute/materialized"
 	"github.com/selvedge-db/selvedge/fabric"
-	"github.com/selvedge-db/selvedge/fabric/reserved"
 	"github.com/selvedge-db/selvedge/query"
 	"github.com/selvedge-db/selvedge/value"
 )
@@ -126,8 +125,8 @@ func (v *view) readSet(names map[string]bool) live.ReadSet {
 	for name := range names {
 		out.Collections[name] = conditions[name]
 	}
-	if v.plan.ReadsViews {
-		out.Collections[reserved.Views] = nil
+	for _, name := range v.definitionsRead() {
+		out.Collections[name] = nil
 	}
 	return out
 }

@@ -5,9 +5,11 @@ import (
 	"slices"
 
 	"github.com/selvedge-db/selvedge/compute/circuitrunner"
+	"github.com/selvedge-db/selvedge/compute/live"
 	"github.com/selvedge-db/selvedge/compute/materialized"
 	"github.com/selvedge-db/selvedge/compute/scope"
 	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/fabric/reserved"
 	"github.com/selvedge-db/selvedge/query"
 	"github.com/selvedge-db/selvedge/query/fn"
 	"github.com/selvedge-db/selvedge/query/plan"
@@ -34,8 +36,19 @@ func isCollection(f *fabric.Fabric, name string) bool {
 	return exists
 }
 
+// definitionsRead lists the system collections whose views and analyzers can change the result.
+func (v *view) definitionsRead() (names []string) {
+	if v.plan.ReadsViews {
+		names = append(names, reserved.Views)
+	}
+	if live.MayUseAnalyzers(v.definition.Query) {
+		names = append(names, reserved.Analyzers)
+	}
+	return names
+}
+
 // lacksIndex reports whether a refresh has failed for want of a search index. No change of a document announces that it is there.
 func (v *view) lacksIndex(err error) bool {
 	e, ok := errors.AsType[*query.Error](err)
-	return ok && v.plan.Searches && (e.Number == plan.IndexBuilding || e.Number == fn.ErrorSearch)
+	return ok && v.plan.Searches && (e.Number == plan.IndexBuilding || e.Number == fn.ErrorNoFulltextIndex)
 }

@@ -12,7 +12,6 @@ import (
 	"github.com/selvedge-db/selvedge/compute/scopelog"
 	"github.com/selvedge-db/selvedge/errcode"
 	"github.com/selvedge-db/selvedge/fabric"
-	"github.com/selvedge-db/selvedge/fabric/reserved"
 	"github.com/selvedge-db/selvedge/internal/env"
 	"github.com/selvedge-db/selvedge/query"
 	"github.com/selvedge-db/selvedge/value"
@@ -86,9 +85,9 @@ func (v *view) openRounds() (r *rounds, err error) {
 	}
 	own := scopelog.Input{Collections: r.collections, Open: func(context.Context) (*fabric.Fabric, error) { return v.fabric, nil }}
 	r.all, r.watch = append(slices.Clip(r.others), own), v.views.followers.NewWatch(r.changed)
-	if v.plan.ReadsViews {
+	if names := v.definitionsRead(); names != nil && !v.hasCircuit() {
 		parent := func(context.Context) (*fabric.Fabric, error) { return scope.DefiningFabric(v.fabric) }
-		r.all = append(r.all, scopelog.Input{Collections: []string{reserved.Views}, Open: parent})
+		r.all = append(r.all, scopelog.Input{Collections: names, Open: parent})
 	}
 	r.watch.Add(v.views.cfg.Clock, r.all, live.ReadSet{Collections: live.ConditionsOf(v.definition.Query, value.Null())})
 	v.status.setWatch(nil)

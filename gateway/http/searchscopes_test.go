@@ -16,14 +16,14 @@ const (
 	bestDishes = `FOR d IN dishes SEARCH MATCHES_TEXT(d, "piza") SORT BM25(d) DESC LIMIT 5 RETURN [d.n, BM25(d)]`
 	nearDishes = `FOR d IN dishes SORT APPROX_NEAR_L2(d.v, [0, 0]) LIMIT 2 RETURN d.n`
 	onMenu     = `FOR d IN menu SEARCH PHRASE(d.text, "pizza", "text_en") SORT BM25(d) DESC RETURN {n: d.n}`
-	inShards   = `{"shardBy":"_key","shards":2}`
+	inShards   = `,"placement":{"shardBy":"_key","shards":2}`
 )
 
 // createMenu creates dishes and drinks, and the view menu of the dishes.
 func (w *world) createMenu(placement string) {
 	w.t.Helper()
 	for _, name := range []string{"dishes", "drinks"} {
-		w.good(200, "POST", base+"/collection", `{"name":"`+name+`","placement":`+placement+`}`)
+		w.good(200, "POST", base+"/collection", `{"name":"`+name+`"`+placement+`}`)
 	}
 	w.good(201, "POST", base+"/index?collection=dishes", `{"type":"inverted","fields":["text"],"analyzer":"text"}`)
 	w.good(201, "POST", base+"/index?collection=dishes", `{"type":"vector","fields":["v"],"params":{"metric":"l2","dimension":2}}`)
@@ -36,7 +36,7 @@ func (w *world) createMenu(placement string) {
 func TestFollowerAnswersSearches(t *testing.T) {
 	t.Parallel()
 	w := newMachinesWorld(t)
-	w.createMenu("null")
+	w.createMenu("")
 	w.expectQueryAt("c", `"result":[[0,`, bestDishes, "")
 	w.expectQueryAt("c", `"result":[0,1]`, nearDishes, "")
 	w.expectQueryAt("c", `"result":[{"n":0},{"n":1},{"n":5}]`, onMenu, "")
@@ -55,7 +55,7 @@ func TestSearchesOfRemoteShardsEqualThoseOfOneCollection(t *testing.T) {
 	plain, sharded := newWorld(t), newRegionWorld(t)
 	var answers [2][]string
 	for i, w := range []*world{plain, sharded.world} {
-		w.createMenu([]string{"null", inShards}[i])
+		w.createMenu([]string{"", inShards}[i])
 		restricted := w.caller("ann", `{"rows":{"dishes":"d.n > 0"}}`)
 		w.good(200, "PUT", base+"/role/few", `{"rows":{"dishes":"d.n > 0"}}`)
 		w.deploy("find", fmt.Sprintf(`export default (_, db) => [db.query(%q), db.query(%q)]`, bestDishes, nearDishes), `,"roles":["few"]`)
@@ -65,7 +65,7 @@ func TestSearchesOfRemoteShardsEqualThoseOfOneCollection(t *testing.T) {
 		for _, header := range [][]string{nil, restricted, {transactionHeader, w.openTransaction()}} {
 			answers[i] = append(answers[i], w.rowsOf(bestDishes, header...), w.rowsOf(nearDishes, header...), w.rowsOf(onMenu, header...))
 		}
-		answers[i] = append(answers[i], field(t, w.good(200, "POST", base+"/functions/find/call", `{}`), "result").String())
+		answers[i] = append(answers[i], w.good(200, "POST", base+"/functions/find/call", `{}`).String())
 	}
 	if got, want := strings.Join(answers[1], "\n"), strings.Join(answers[0], "\n"); got != want || answers[0][0] == answers[0][3] {
 		t.Errorf("got\n%s\nwant\n%s", got, want)
@@ -75,7 +75,7 @@ func TestSearchesOfRemoteShardsEqualThoseOfOneCollection(t *testing.T) {
 func TestScoresAcrossRegionsNeedForward(t *testing.T) {
 	t.Parallel()
 	w := newRegionWorld(t)
-	w.createMenu(`{"by":"in"}`)
+	w.createMenu(`,"placement":{"by":"in"}`)
 	all := w.rowsOf(bestDishes)
 	w.policies.Store("us", region.Refuse)
 	for _, header := range [][]string{nil, {transactionHeader, w.openTransaction()}} {
@@ -93,7 +93,7 @@ func TestOlderLocationPreventsSearchIndexesOfShards(t *testing.T) {
 	t.Parallel()
 	w := newRegionWorld(t)
 	w.level.Store(feature.Search - 1)
-	w.good(200, "POST", base+"/collection", `{"name":"dishes","placement":`+inShards+`}`)
+	w.good(200, "POST", base+"/collection", `{"name":"dishes"`+inShards+`}`)
 	for path, body := range map[string]string{
 		"/index?collection=dishes": `{"type":"inverted","fields":["text"]}`,
 		"/view":                    `{"name":"menu","type":"arangosearch","links":{"dishes":` + dishLink + `}}`,
@@ -106,11 +106,11 @@ func TestOlderLocationPreventsSearchIndexesOfShards(t *testing.T) {
 
 func TestLiveAndMaterializedSearchesFollowTheirView(t *testing.T) {
 	t.Parallel()
-	for placement, w := range map[string]*world{"null": newWorld(t), inShards: newRegionWorld(t).world} {
+	for placement, w := range map[string]*world{"": newWorld(t), inShards: newRegionWorld(t).world} {
 		w.createMenu(placement)
 		w.good(202, "POST", base+"/document/drinks", `{"n":9,"text":"pizza water"}`)
 		const scores = `FOR d IN menu SEARCH PHRASE(d.text, "pizza", "text_en") FILTER d._key == "k1" RETURN {score: BM25(d)}`
-		if placement == "null" { // this world maintains none over shards
+		if placement == "" { // this world maintains none over shards
 			w.materialize("scores", scores)
 			if because := field(t, w.good(200, "GET", base+"/collection/scores/properties", ""), "upkeep.because").Str(); !strings.Contains(because, "searches") {
 				t.Errorf("because %q", because)
@@ -131,7 +131,7 @@ func TestLiveAndMaterializedSearchesFollowTheirView(t *testing.T) {
 				_, message := event(t, feed)
 				rows.apply(t, message)
 			}
-			for end := time.Now().Add(time.Minute); placement == "null" && w.rowsOf(`FOR s IN scores RETURN {score: s.score}`) != want; time.Sleep(10 * time.Millisecond) {
+			for end := time.Now().Add(time.Minute); placement == "" && w.rowsOf(`FOR s IN scores RETURN {score: s.score}`) != want; time.Sleep(10 * time.Millisecond) {
 				if time.Now().After(end) {
 					t.Fatalf("the materialized query has missed %s", change)
 				}

@@ -20,9 +20,9 @@ import (
 // newShardedLibrary returns a world with the sharded collections a and b and the view both, and a plain store of the same rows.
 func newShardedLibrary(t *testing.T) (*regionWorld, rows.Store) {
 	plain, sharded, g := newWorld(t), newRegionWorld(t), querytest.NewSearches(1)
-	for placement, w := range map[string]*world{"null": plain, `{"shardBy":"n","shards":2}`: sharded.world} {
+	for placement, w := range map[string]*world{"": plain, `,"placement":{"shardBy":"n","shards":2}`: sharded.world} {
 		for _, name := range []string{"a", "b"} {
-			w.good(200, "POST", base+"/collection", `{"name":"`+name+`","placement":`+placement+`}`)
+			w.good(200, "POST", base+"/collection", `{"name":"`+name+`"`+placement+`}`)
 			w.good(201, "POST", base+"/index?collection="+name, querytest.SearchIndex)
 			w.good(201, "POST", base+"/index?collection="+name, querytest.SearchVectorIndex)
 		}

@@ -270,8 +270,11 @@ func (a *analysis) leakedKeyRegion(here string, ops ...ast.Operation) (owner str
 		return a.steps > maxSteps || isKey(v.Str()) || slices.ContainsFunc(v.Items(), search) ||
 			slices.ContainsFunc(v.Members(), func(m value.Member) bool { return isKey(m.Name) || search(m.Value) })
 	}
-	anyExpr(ops, func(e ast.Expr) bool {
+	var hasKey func(ast.Expr) bool
+	hasKey = func(e ast.Expr) bool {
 		switch e := e.(type) {
+		case *ast.Search: // walks leave out its condition
+			return e.Cond != nil && anyExpr([]ast.Operation{returning(e.Cond)}, hasKey)
 		case *ast.Attribute:
 			return isKey(e.Name)
 		case *ast.Object:
@@ -281,6 +284,7 @@ func (a *analysis) leakedKeyRegion(here string, ops ...ast.Operation) (owner str
 			return search(v)
 		}
 		return false
-	})
+	}
+	anyExpr(ops, hasKey)
 	return owner
 }

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/selvedge-db/selvedge/query/ast"
+	"github.com/selvedge-db/selvedge/query/check"
 	"github.com/selvedge-db/selvedge/query/fn"
 	"github.com/selvedge-db/selvedge/value"
 )
@@ -108,6 +109,11 @@ func (p *pushdown) push(o ast.Operation) {
 			}
 		}
 		p.order = append(keys, p.order...)
+		for _, s := range check.VectorSearches(&ast.Block{Ops: append(slices.Clip(p.ops), x)}) {
+			if s.Sort == x { // equal distances are ordered by key, also across regions
+				p.order = append(p.order, ast.SortKey{Expr: attribute(ref(s.Loop.Var), "_key")})
+			}
+		}
 		o = &ast.Sort{Keys: p.order}
 	case *ast.Collect:
 		p.order, p.regional = nil, ast.Set{}

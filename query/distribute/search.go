@@ -11,6 +11,7 @@ import (
 	"github.com/selvedge-db/selvedge/query/fn"
 	"github.com/selvedge-db/selvedge/region"
 	"github.com/selvedge-db/selvedge/rows"
+	"github.com/selvedge-db/selvedge/value"
 )
 
 // CheckSharedStatistics refuses to add up the term statistics of regions unless each lets its data pass through other locations.
@@ -63,7 +64,7 @@ func (a *analysis) findSharedStatistics(ops []ast.Operation) (refusal error) {
 	scored := scoredVariables(ops)
 	eachOperation(ops, func(o ast.Operation, _ []ast.Operation) {
 		loop, s := textSearchOf(o)
-		if s == nil || a.rowOf[loop.Var] == nil || !scored.Has(loop.Var) && !mayExpandTypos(s) {
+		if s == nil || a.rowOf[loop.Var] == nil || !scored.Has(loop.Var) && !a.mayExpandTypos(s) {
 			return
 		}
 		c := a.rowOf[loop.Var]
@@ -85,11 +86,15 @@ func textSearchOf(o ast.Operation) (loop *ast.For, s *ast.Search) {
 	return loop, s
 }
 
-// mayExpandTypos includes PHRASE, whose parts can be fuzzy.
-func mayExpandTypos(s *ast.Search) (found bool) {
+// mayExpandTypos includes a PHRASE with other parts than texts and gaps.
+func (a *analysis) mayExpandTypos(s *ast.Search) (found bool) {
+	mayBeFuzzy := func(part ast.Expr) bool {
+		v, _ := a.constant(ast.WithOperands(part, s.Operands))
+		return v.Kind() != value.KindString && v.Kind() != value.KindNumber
+	}
 	ast.Walk(s.Cond, func(e ast.Expr) bool {
 		c, ok := e.(*ast.Call)
-		found = found || ok && (c.Name == "LEVENSHTEIN_MATCH" || c.Name == "MATCHES_TEXT" || c.Name == "PHRASE")
+		found = found || ok && (c.Name == "LEVENSHTEIN_MATCH" || c.Name == "MATCHES_TEXT" || c.Name == "PHRASE" && slices.ContainsFunc(c.Args[1:], mayBeFuzzy))
 		return !found
 	})
 	return found
