@@ -26,14 +26,6 @@ type Searcher interface {
 // ErrNoSearch is the error of a reader that is no Searcher.
 var ErrNoSearch = errors.New("search indexes cannot be read here: search in an ordinary query")
 
-// SearcherOf returns the reader as a Searcher.
-func SearcherOf(r Reader) (Searcher, error) {
-	if s, ok := r.(Searcher); ok {
-		return s, nil
-	}
-	return nil, ErrNoSearch
-}
-
 // View names indexes that are searched together.
 type View struct {
 	Name  string

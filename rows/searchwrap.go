@@ -7,7 +7,7 @@ import (
 	"github.com/selvedge-db/selvedge/text"
 )
 
-// Searches is SearcherOf for wrappers of a reader. A reader that is no Searcher has no views, and fails the rest with ErrNoSearch.
+// Searches returns a reader as a Searcher. A reader that is no Searcher has no views, and fails the rest with ErrNoSearch.
 func Searches(r Reader) Searcher {
 	if s, ok := r.(Searcher); ok {
 		return s

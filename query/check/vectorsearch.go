@@ -168,9 +168,6 @@ func (c *checker) similar(e *ast.Call) ast.Expr {
 		source = ast.Collection{Pos: pos, Name: c.boundValue(e.Args[0]).Str()}
 	}
 	collection, x := c.similarIndex(source)
-	if c.err == nil && len(x.Fields) == 0 { // the plan would show the name of the field
-		c.fail(pos, fn.ErrorSearch, "ask for the right to read it", "SIMILAR() cannot search '%s', because its vector field is hidden", source.Name)
-	}
 	if c.err != nil {
 		return e
 	}
