@@ -63,6 +63,19 @@ var pyDocuments = []pyCall{
 	{method: "GET", path: "/index?collection=c", status: 200, want: `{"indexes":[{"type":"primary","id":"c/0","selectivityEstimate":1},{"type":"fulltext"},{"type":"geo"},{"type":"hash"},{"type":"skiplist"}]}`},
 }
 
+var pySearch = []pyCall{
+	{method: "POST", path: "/search/collection/c?enable=1&field=n", status: 200, want: `{"result":true}`},
+	{method: "POST", path: "/search", body: `{"collection":"c","search":"SEARCH doc.n == 9 RETURN doc._key","bindVars":null,"ttl":60}`, status: 201, want: `{"result":["d"]}`},
+	{method: "POST", path: "/search/collection/c?enable=0&field=n", status: 200, want: `{"result":true}`},
+	{method: "POST", path: "/search/view", body: `{"name":"shelf","links":{"c":{"fields":{"n":{}}}},"primarySort":[],"type":"search"}`, status: 201,
+		want: `{"id":"*","links":{"c":{"analyzers":["identity"],"includeAllFields":false,"storeValues":"none","trackListPositions":false}}}`},
+	{method: "PUT", path: "/search/view/shelf/rename", body: `{"name":"rack"}`, status: 200, want: `{"result":{"name":"rack"}}`},
+	{method: "GET", path: "/search/view", status: 200, want: `{"result":[{"name":"rack","type":"search"}]}`},
+	{method: "GET", path: "/search/view/rack/properties", status: 200, want: `{"result":{"links":{"c":"*"}}}`},
+	{method: "DELETE", path: "/search/view/rack", status: 200, want: `{"result":true}`},
+	{method: "GET", path: "/search/analyzer/none", status: 404, want: `{"errorNum":1202}`},
+}
+
 var pyQueries = []pyCall{
 	{method: "POST", path: "/document/c?returnNew=0&silent=0", body: `[{"_key":"x","at":[50,8],"text":"foo bar"},{"_key":"y","at":[51,8],"text":"foobar"}]`, status: 202, want: `[{"_key":"x"},{"_key":"y"}]`},
 	{method: "POST", path: "/cursor", body: `{"query":"FOR i IN 1..7 RETURN i","count":true,"batchSize":3,"ttl":10,"options":{"fullCount":true,"optimizer":{"rules":["+all"]},"failOnWarning":false,"profile":true,"maxTransactionSize":1000000,"maxWarningCount":3,"intermediateCommitCount":1,"skipInaccessibleCollections":true,"stream":false},"fullCount":true,"optimizer":{"rules":["+all"]},"failOnWarning":false,"profile":true,"maxTransactionSize":1000000,"maxWarningCount":3,"intermediateCommitCount":1,"skipInaccessibleCollections":true,"stream":false}`,
@@ -150,7 +163,7 @@ func TestPyC8(t *testing.T) {
 	login := pyCall{method: "POST", path: "//_open/auth", body: `{"tenant":"demo","username":"root","password":"known to the test"}`, status: 200, want: `{"tenant":"demo"}`, keep: "jwt=jwt"}
 	c.call(t, &login)
 	c.token = c.kept["jwt"]
-	for _, calls := range [][]pyCall{pyDocuments, pyQueries, pyGraphsAndPairs, pyAccounts} {
+	for _, calls := range [][]pyCall{pyDocuments, pySearch, pyQueries, pyGraphsAndPairs, pyAccounts} {
 		for i := range calls {
 			c.call(t, &calls[i])
 		}

@@ -251,7 +251,7 @@ func TestStoredRecord(t *testing.T) {
 	if r, err := decodeRecord([]byte(sample)); err != nil || string(encode(r)) != sample || !maps.Equal(r.Contents.objects(), setOf(r.Managed)) {
 		t.Errorf("%s: %v", encode(r), err)
 	}
-	if _, err := decodeRecord([]byte(`{"format":3}`)); err == nil {
+	if _, err := decodeRecord([]byte(`{"format":4}`)); err == nil {
 		t.Error("a later format is accepted")
 	}
 }

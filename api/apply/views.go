@@ -10,7 +10,6 @@ import (
 	"github.com/selvedge-db/selvedge/api"
 	"github.com/selvedge-db/selvedge/api/definition"
 	"github.com/selvedge-db/selvedge/api/searchcatalog"
-	"github.com/selvedge-db/selvedge/rows"
 	"github.com/selvedge-db/selvedge/search"
 	"github.com/selvedge-db/selvedge/text"
 	"github.com/selvedge-db/selvedge/value"
@@ -107,13 +106,7 @@ func (t *target) readViews(ctx context.Context, c *contents) error {
 	c.Views = map[string]definition.View{}
 	list, err := t.searchCatalog().Views(ctx)
 	for i := 0; i < len(list) && err == nil; i++ {
-		list[i].RemoveLinks(func(l rows.Link) bool {
-			coll, ok := t.call.Fabric.Collection(l.Collection)
-			if ok {
-				_, ok = coll.IndexNamed(l.Index)
-			}
-			return !ok
-		})
+		list[i].RemoveLinks(t.searchCatalog().LacksIndex)
 		c.Views[list[i].Name], err = viewOf(list[i])
 	}
 	return err

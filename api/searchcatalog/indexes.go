@@ -72,7 +72,7 @@ func invertedSpec(x *search.Index, err error) (fabric.IndexSpec, error) {
 }
 
 func vectorSpec(body value.Value) (fabric.IndexSpec, error) {
-	if err := checkMembers("a vector index", body, "fields", "params"); err != nil {
+	if err := checkMembers("a vector index", body, "fields", "params", "storedValues"); err != nil {
 		return fabric.IndexSpec{}, err
 	}
 	x, err := search.ParseVectorIndex(body)

@@ -107,15 +107,26 @@ func (c *Catalog) checkLinks(v *View) (specs []fabric.IndexSpec, err error) {
 	return specs, nil
 }
 
+// LacksIndex reports whether the index of a link does not exist.
+func (c *Catalog) LacksIndex(l rows.Link) bool {
+	coll, ok := c.cfg.Fabric.Collection(l.Collection)
+	if ok {
+		_, ok = coll.IndexNamed(l.Index)
+	}
+	return !ok
+}
+
 // buildLinks waits until the indexes of a view are built.
 func (c *Catalog) buildLinks(ctx context.Context, v *View) error {
 	specs, err := c.checkLinks(v)
 	if err != nil {
 		return err
 	}
-	reservation := View{View: rows.View{Name: reservationPrefix + c.cfg.Location, Links: v.Links}}
-	if err := c.commit(ctx, reservation.write()); err != nil {
-		return err
+	if slices.ContainsFunc(v.Links, c.LacksIndex) {
+		reservation := View{View: rows.View{Name: reservationPrefix + c.cfg.Location, Links: v.Links}}
+		if err := c.commit(ctx, reservation.write()); err != nil {
+			return err
+		}
 	}
 	for i, l := range v.Links {
 		if err := c.cfg.Build(ctx, l.Collection, specs[i]); err != nil {

@@ -163,6 +163,9 @@ func (c *Catalog) replace(ctx context.Context, old *View, viewType string, prope
 	if err := c.buildLinks(ctx, v); err != nil {
 		return nil, err
 	}
+	if value.Equal(v.write().Document, old.write().Document) { // a write could undo a concurrent change
+		return v, nil
+	}
 	return v, c.commit(ctx, v.write())
 }
 

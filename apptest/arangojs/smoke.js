@@ -7,6 +7,7 @@ const { Database } = require("arangojs");
 
 const { run, check, fails } = require("../planet");
 const graphs = require("./graphs");
+const search = require("./search");
 const queries = require("./queries");
 const transactions = require("./transactions");
 
@@ -219,6 +220,7 @@ run("arangojs", async (planet) => {
   await indexes(db);
   await queries(db);
   await graphs(db);
+  await search(db);
   await transactions(db);
   await users(db, planet);
   await accessLevels(db, planet);

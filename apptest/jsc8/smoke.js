@@ -201,6 +201,26 @@ async function streamApps(client) {
   check((await app.deleteApplication()).error, false, "dropped");
 }
 
+/** @param {import("jsc8").C8Client} client */
+async function search(client) {
+  await client.createCollection("books");
+  await client.insertDocument("books", { _key: "a", title: "Running foxes" });
+  check((await client.setSearch("books", true, "title")).result, true, "search is on");
+  check((await client.getCollection("books")).searchEnabled, true, "the collection says so");
+  check((await client.searchInCollection("books", "SEARCH doc.title == @t RETURN doc._key", { t: "Running foxes" })).result, ["a"], "found");
+  await client.setSearch("books", false, "title");
+  const made = await client.createView("shelf", { books: { fields: { title: {} } } }, [{ field: "title", asc: true }]);
+  check([made.type, made.links.books.analyzers], ["search", ["identity"]], "a view");
+  await client.updateViewProperties("shelf", { type: "search", links: { books: { analyzers: ["text_en"], fields: { title: {} } } } });
+  check((await client.getViewProperties("shelf")).result.links.books.analyzers, ["text_en"], "its properties");
+  check((await client.renameView("shelf", "rack")).result.name, "rack", "renamed");
+  check([(await client.getViewInfo("rack")).result], (await client.getListOfViews()).result, "the views");
+  check(await client.executeQuery("FOR d IN rack SEARCH ANALYZER(d.title == 'fox', 'text_en') RETURN d._key"), ["a"], "a stem");
+  check((await client.deleteView("rack")).result, true, "dropped");
+  check((await client.getListOfAnalyzers()).result[0].name, "identity", "the analyzers");
+  check((await client.getAnalyzerDefinition("text_en")).type, "text", "one analyzer");
+}
+
 // A transaction is a header of all requests.
 async function transactions(client, open) {
   const begun = await client.route("_api/transaction/begin").post({ collections: { write: ["numbers"] } });
@@ -225,6 +245,7 @@ run("jsc8", async ({ port, apiKey, ca }) => {
   await workers(client);
   await streamApps(client);
   await graphs(client);
+  await search(client);
   await places(client);
   await transactions(client, open);
   await accounts(client, open);

@@ -34,6 +34,8 @@ func exportFixtures() map[string][]string {
 			"invariants":{"unique":[["email"],["a","b"]],"check":["b > a"],"reference":{"owner":"$c_owners"},"increasing":["bid"]}}`,
 			`POST /index?collection=$c {"type":"persistent","fields":["a"],"sparse":true,"name":"by_a","deduplicate":false}`,
 			`POST /index?collection=$c {"type":"geo","fields":["at"],"geoJson":true}`, `POST /index?collection=$c {"type":"fulltext","fields":["email"],"minLength":3}`,
+			`POST /index?collection=$c {"type":"inverted","analyzer":"text","fields":["email^2",{"name":"tags[*]","analyzer":"identity"}]}`,
+			`POST /index?collection=$c {"type":"vector","fields":["e"],"params":{"metric":"l2","dimension":2}}`,
 			`PUT /collection/$c/metadata {"team":"shop"}`,
 			`POST /document/$c {"_key":"k","email":"a@x","owner":"o","a":1,"b":2,"bid":3,"stock":5,"sum":1.25,"tags":["y","x",1],"best":{"n":1},"low":4,"state":"new"}`,
 			`PATCH /document/$c/k {"stock":2,"sum":-0.5,"tags":["z","x"],"best":{"n":7},"state":{"a":1}}`},

@@ -64,6 +64,7 @@ func readPaths() []readPath {
 		{operation: "getValues", filtersRows: true, read: viaRequest("POST", "/kv/pairs/values", `["a1","rowsecret1"]`)},
 		{operation: "exportCollection", filtersRows: true, read: viaRequest("GET", "/export/orders", "")},
 		{operation: "exportCollection", variant: "CSV", filtersRows: true, read: viaRequest("GET", "/export/orders?format=csv", "")},
+		{operation: "queryCollectionView", filtersRows: true, read: viaRequest("POST", "/search", `{"collection":"orders","search":"RETURN doc"}`)},
 		{operation: "exportQuery", filtersRows: true, read: viaRequest("POST", "/export", allOrders+"}")},
 		{operation: "runQuery", variant: "series", read: viaRequest("POST", "/cursor", `{"query":"FOR p IN points RETURN p"}`)},
 		{operation: "runQuery", variant: "-retained", read: viaRequest("POST", "/cursor", `{"query":"FOR r IN @@c RETURN r","bindVars":{"@c":"news-retained"}}`)},

@@ -11,7 +11,7 @@ import (
 const vaultQuery = "FOR v IN vaultsecret RETURN v"
 
 // leftovers lists the resources that the operations of the authorization matrix (matrix_test.go) may create or change.
-var leftovers = []string{"/collection/fresh", "/graph/fresh", "/graph/roads", "/graph/vaultsecretgraph", "/restql/fresh", "/restql/report", "/functions/report", "/pipelines/report", "/streams/fresh", "/user/fresh", "/key/fresh", "/database/fresh", "/tenant/fresh"}
+var leftovers = []string{"/view/freshview", "/collection/fresh", "/graph/fresh", "/graph/roads", "/graph/vaultsecretgraph", "/restql/fresh", "/restql/report", "/functions/report", "/pipelines/report", "/streams/fresh", "/user/fresh", "/key/fresh", "/database/fresh", "/tenant/fresh"}
 
 // shopSetupRequests create the matrix's test data, the shop. Words such as rowsecret are canaries that some callers must not
 // see. The requests may be repeated.
@@ -40,6 +40,9 @@ var shopSetupRequests = []struct{ method, path, body string }{
 	{"POST", "/document/points", `[{"owner":"rows","at":1700000000000,"v":1},{"owner":"rowsecret","at":1700000000000,"v":2}]`},
 	{"POST", "/import?onDuplicate=replace&collection=vaultsecret", `{"_key":"a1","text":"vaultsecret"}`},
 	{"POST", "/import?onDuplicate=replace&collection=vaultsecretlinks", `{"_key":"a1","_from":"vaultsecret/a1","_to":"orders/rowsecret1"}`},
+	{"POST", "/search/collection/orders?field=pinsecret", ""},
+	{"POST", "/search/collection/vaultsecret?field=text", ""},
+	{"POST", "/analyzer", `{"name":"spare","type":"identity"}`},
 	{"POST", "/graph", `{"name":"roads","edgeDefinitions":[{"collection":"links","from":["orders"],"to":["orders"]}],"orphanCollections":["vaultsecret","lots"]}`},
 	{"POST", "/graph", `{"name":"vaultsecretgraph","edgeDefinitions":[{"collection":"vaultsecretlinks","from":["vaultsecret"],"to":["orders"]}]}`},
 	{"POST", "/restql", `{"query":{"name":"report","value":"FOR o IN orders RETURN o"}}`},

@@ -84,6 +84,12 @@ func aToken(m *matrix, p *matrixCaller) string {
 	return p.name + "/" + strconv.FormatInt(t.Number, 10)
 }
 
+// anEmptyView creates a view that needs no right to a collection. TestViewsNeedRightsToTheirCollections covers the others.
+func anEmptyView(m *matrix, _ *matrixCaller) string {
+	m.call("POST", base+"/view", `{"name":"spareview","type":"search"}`) // it may exist
+	return "spareview"
+}
+
 // aSecret sets a secret.
 func aSecret(m *matrix, _ *matrixCaller) string {
 	m.good(200, "PUT", base+"/secrets/spare-key", `{"value":"hunter2"}`)
@@ -126,7 +132,7 @@ func (s *sample) request(m *matrix, p *matrixCaller, o *openapi.Operation, own b
 		kind = "collection"
 	}
 	tenant := cmp.Or(s.id, "demo")
-	path = strings.NewReplacer("{collection}", collection, "{key}", "a1", "{graph}", "roads", "{name}", name, "{id}", id, "{user}", user, "{number}", number, "{kind}", kind, "{thing}", collection, "{role}", "spare", "{attribute}", "colour", "{batch}", "2", "{type}", "persistent",
+	path = strings.NewReplacer("{collection}", collection, "{key}", "a1", "{graph}", "roads", "{view}", cmp.Or(id, "c8search_view_orders"), "{analyzer}", "spare", "{name}", name, "{id}", id, "{user}", user, "{number}", number, "{kind}", kind, "{thing}", collection, "{role}", "spare", "{attribute}", "colour", "{batch}", "2", "{type}", "persistent",
 		"{subscription}", cmp.Or(s.id, "mail"), "{namespace}", "c8global._system",
 		"{location}", "syd", "{from}", "fra", "{to}", "syd", "{tenant}", tenant, "{plan}", "free", "{region}", "eu", "{state}", "x", "/...", "/x").Replace(o.Path)
 	fill := strings.NewReplacer("$IN", collection, "$ID", id, "$ME", p.name)

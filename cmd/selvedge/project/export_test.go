@@ -64,6 +64,9 @@ func TestExportKeepsAllKindsOfObjects(t *testing.T) {
 	t.Parallel()
 	for seed := range uint64(20) {
 		random := definitiontest.Random(rand.New(rand.NewPCG(seed, 0)))
+		if seed%4 == 3 {
+			random = definitiontest.RandomSearch(rand.New(rand.NewPCG(seed, 0)))
+		}
 		for name, function := range random.Functions {
 			function.Language = strings.TrimPrefix(function.Language, "js") // Load leaves out the default
 			random.Functions[name] = function
