@@ -94,8 +94,11 @@ func (s *Service) Query(ctx context.Context, call *Call, r *QueryRequest) (Batch
 	if r.TTL <= 0 {
 		r.TTL = QueryTTL
 	}
-	text := r.Text
+	text, readOnly := r.Text, r.ReadOnly
 	asked := s.asked(c, r, func(collection string, write bool) error {
+		if write && readOnly {
+			return Fail(BadParameter, "this request only reads, but its query writes to %s: send it to POST /cursor", quote(collection))
+		}
 		if write && s.overdrawn(c.Tenant) {
 			return Fail(TooManyOpen, "queries of tenant %s write no more until its cursors are read or deleted", quote(c.Tenant))
 		}

@@ -176,11 +176,15 @@ func canReadViewSources(c *Call, text string) bool {
 
 const redactedViewText = "(shown to those who may read all that the query reads)"
 
-// viewsNaming lists the materialized queries that name a collection.
+// viewsNaming lists the materialized queries that name a collection or a search view, or read the collection through one.
 func viewsNaming(f *fabric.Fabric, collection string) (names []string) {
 	for name, d := range matview.Definitions(f) {
 		if plan, err := materialized.Analyse(d.Query); err == nil && slices.Contains(plan.Reads, collection) {
 			names = append(names, name)
+		} else if err == nil && plan.Searches {
+			if plan, err = matview.Analyse(f, d.Query); err == nil && slices.Contains(plan.Reads, collection) {
+				names = append(names, name)
+			}
 		}
 	}
 	slices.Sort(names)

@@ -30,15 +30,16 @@ type QueryRequest struct {
 	BatchSize int
 	TTL       time.Duration
 	// Retry keeps the last batch, so that a caller who did not get it can ask for it again.
-	Retry   bool
-	Options QueryOptions
-	Unknown []string            // options that nothing reads: Explain warns of them
-	worker  string              // the query worker whose text this is
-	ownBind value.Value         // of a query worker: Bind without its defaults
-	member  *regionquery.Member // set for a regional part
-	export  bool
-	scanned map[string][]string // in a transaction: see regionquery.Route
-	part    *query.Part         // set for a batch of a batched query
+	Retry    bool
+	ReadOnly bool // a query that writes is refused
+	Options  QueryOptions
+	Unknown  []string            // options that nothing reads: Explain warns of them
+	worker   string              // the query worker whose text this is
+	ownBind  value.Value         // of a query worker: Bind without its defaults
+	member   *regionquery.Member // set for a regional part
+	export   bool
+	scanned  map[string][]string // in a transaction: see regionquery.Route
+	part     *query.Part         // set for a batch of a batched query
 }
 
 // QueryOptions are the options of a query.

@@ -22,8 +22,10 @@ func SearchCatalog(s *Service, c *Call) *searchcatalog.Catalog {
 			_, err := buildIndex(ctx, s, c, collection, spec)
 			return err
 		},
-		CheckName: func(kind, name string) error { return checkName(kind, name, false) },
-		Observe:   func() { c.saw(c.Fabric.Seen()) },
+		CheckName:   func(kind, name string) error { return checkName(kind, name, false) },
+		CheckUnread: func(view string) error { return checkNoViewReads(c.Fabric, view) },
+		IsLocation:  func(name string) bool { return knownLocations(s.planet, []string{name}) == nil },
+		Observe:     func() { c.saw(c.Fabric.Seen()) },
 	})
 }
 

@@ -117,6 +117,12 @@ func (p *plan) planIndexes(section, collection string, have, want []definition.I
 			if isSearchIndex(x) && s.phase == phaseRemoveConflicts {
 				s.warnf("searches that need this index fail until its successor is built")
 			}
+			if section == "collections" && hasInvertedSuccessor(x, want) {
+				// This shortens the gap, and passes the protection of aliased indexes: an alias finds the successor by its name.
+				s.setRun(createPhase, "dropIndex", func(ctx context.Context, t *target) error {
+					return errorOf(t.call.Fabric.DropIndex(ctx, collection, x.Name))
+				})
+			}
 			if x.Unique {
 				s.Destructive = "it withdraws a unique key"
 			}

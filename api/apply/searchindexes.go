@@ -21,6 +21,10 @@ func isSearchIndex(x definition.Index) bool {
 	return x.Type == schema.Inverted || x.Type == schema.Vector
 }
 
+func hasInvertedSuccessor(x definition.Index, want []definition.Index) bool {
+	return x.Type == schema.Inverted && slices.ContainsFunc(want, func(next definition.Index) bool { return next.Name == x.Name && next.Type == x.Type })
+}
+
 // shorthandIndex returns the index that the member search of a collection stands for.
 func shorthandIndex(fields []string) definition.Index {
 	return definition.Index{Name: "search", Type: schema.Inverted, Analyzer: "text", Fields: fields}

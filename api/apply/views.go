@@ -128,7 +128,7 @@ func planAnalyzers(p *plan) {
 	}
 }
 
-// planViews must follow planCollections, because an alias needs its indexes.
+// planViews must follow planCollections, because an alias needs its indexes, and planMaterialized, because a view goes after its readers.
 func planViews(p *plan) {
 	for _, s := range planUpserts(p, kindView, "views", p.have.Views, p.want.Views) {
 		viewType, properties := viewRequest(p.want.Views[s.Name])

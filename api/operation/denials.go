@@ -31,7 +31,7 @@ var variants = map[string]string{
 	"createCollection":   "createKeyValueCollection",
 	"dropCollection":     "dropKeyValueCollection",
 	"truncateCollection": "truncateKeyValues",
-	"createIndex":        "createIndexOfType",
+	"createIndex":        "createIndexOfType createView replaceView",
 	"createIndexOfType":  "createIndex",
 	"createView":         "setCollectionSearch",
 	"replaceView":        "updateView",

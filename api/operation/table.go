@@ -205,7 +205,7 @@ var groups = []group{
 		{ID: "renameView", Retry: Safe, Right: Admin, Scope: OfFabric, Audit: AuditAlways, Regional: InParent},
 		{ID: "dropView", Retry: Safe, Right: Admin, Scope: OfFabric, Audit: AuditAlways, Regional: InParent},
 		{ID: "setCollectionSearch", Retry: Safe, Right: Admin, Scope: OfFabric, Audit: AuditAlways, LongRunning: true, Regional: InParent},
-		{ID: "queryCollectionView", Retry: Unsafe, Right: Authenticated, Scope: OfContent, Class: Queries, FineGrainedAccess: true, Transaction: TxJoined, Regional: ByQuery},
+		{ID: "queryCollectionView", Retry: Safe, Right: Read, Scope: OfContent, Class: Queries, FineGrainedAccess: true, Transaction: TxJoined, Regional: ByQuery},
 		{ID: "listAnalyzers", Retry: Safe, Right: Read, Scope: OfContent, FineGrainedAccess: true, Regional: InParent},
 		{ID: "createAnalyzer", Retry: Safe, Right: Admin, Scope: OfFabric, Audit: AuditAlways, Regional: InParent},
 		{ID: "getAnalyzer", Retry: Safe, Right: Read, Scope: OfContent, FineGrainedAccess: true, Regional: InParent},

@@ -34,6 +34,9 @@ type Config struct {
 	// Build creates an index unless it exists, and waits for it here and in all reachable regions.
 	Build     func(ctx context.Context, collection string, spec fabric.IndexSpec) error
 	CheckName func(kind, name string) error
+	// CheckUnread fails if a materialized query reads the view.
+	CheckUnread func(view string) error
+	IsLocation  func(name string) bool
 	// Observe adds what the fabric has committed to the caller's session.
 	Observe func()
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/selvedge-db/selvedge/fabric/rowset"
 	"github.com/selvedge-db/selvedge/internal/env"
 	"github.com/selvedge-db/selvedge/internal/feature"
+	"github.com/selvedge-db/selvedge/rows"
 	"github.com/selvedge-db/selvedge/store/kv/memory"
 	"github.com/selvedge-db/selvedge/text"
 	"github.com/selvedge-db/selvedge/value"
@@ -43,6 +44,7 @@ func newFixture(t *testing.T, level uint32) *fixture {
 func fixtureAt(t *testing.T, f *fabric.Fabric, location string) *fixture {
 	w, mu := &fixture{t: t}, new(sync.Mutex)
 	w.Catalog = New(Config{Fabric: f, FabricName: "shop", Location: location, Observe: func() {}, CheckName: func(_, _ string) error { return nil },
+		CheckUnread: func(string) error { return nil }, IsLocation: func(name string) bool { return name != "gone" },
 		Lock: func(context.Context) (func(), error) {
 			mu.Lock()
 			return mu.Unlock, nil
@@ -137,6 +139,7 @@ func TestUnfinishedBuildIsDroppedOnlyByItsLocation(t *testing.T) {
 	v, err := ParseView("v", TypeSearch, linking("x"), w.Resolver(t.Context()))
 	w.must(v, err)
 	w.must(nil, w.buildLinks(t.Context(), v)) // and then the location crashes
+	w.must(nil, w.commit(t.Context(), (&View{View: rows.View{Name: reservationPrefix + "gone", Links: v.Links}}).write()))
 	w.must(nil, fixtureAt(t, w.cfg.Fabric, "nyc").createView("other", "y"))
 	w.wantIndexed("x", "y")
 	tx, err := rowset.New(w.cfg.Fabric, rowset.Options{}).BeginTx(t.Context(), fabric.TxOptions{})

@@ -4,7 +4,6 @@ import (
 	"context"
 
 	"github.com/selvedge-db/selvedge/errcode"
-	"github.com/selvedge-db/selvedge/fabric/reserved"
 	"github.com/selvedge-db/selvedge/value"
 )
 
@@ -38,7 +37,7 @@ func (c *Catalog) SetSearch(ctx context.Context, collection, field string, enabl
 		}
 		link := withField(member(member(old.Properties, "links"), collection), path, enable)
 		if link.IsNull() && len(old.Links) == 1 && old.indexOf(collection) != "" {
-			return c.commit(ctx, removal(reserved.Views, name))
+			return c.drop(ctx, name)
 		}
 		_, err = c.replace(ctx, old, "", old.patched(linking(link)))
 		return err

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/selvedge-db/selvedge/access/policy"
@@ -34,7 +35,7 @@ func (c *Catalog) change(ctx context.Context, do func() error) error {
 	})
 }
 
-// dropUnusedLinks also ends this location's reservation. The caller holds the lock.
+// dropUnusedLinks also ends the reservations of this location and of removed ones. The caller holds the lock.
 func (c *Catalog) dropUnusedLinks(ctx context.Context) error {
 	defer c.cfg.Observe()
 	collections := c.cfg.Fabric.Schema().All() // before the views, which then have the reservations of all these indexes
@@ -44,7 +45,7 @@ func (c *Catalog) dropUnusedLinks(ctx context.Context) error {
 	}
 	used := map[rows.Link]bool{}
 	for _, v := range views {
-		if v.Name != reservationPrefix+c.cfg.Location {
+		if location, ok := strings.CutPrefix(v.Name, reservationPrefix); !ok || location != c.cfg.Location && c.cfg.IsLocation(location) {
 			for _, l := range v.Links {
 				used[l] = true
 			}
@@ -105,6 +106,16 @@ func (c *Catalog) checkLinks(v *View) (specs []fabric.IndexSpec, err error) {
 		specs = append(specs, spec)
 	}
 	return specs, nil
+}
+
+// placementOf describes where the collections of a view are stored.
+func (c *Catalog) placementOf(v *View) string {
+	for _, l := range v.Links {
+		if coll, ok := c.cfg.Fabric.Collection(l.Collection); ok && coll.Placement != nil {
+			return coll.Placement.String()
+		}
+	}
+	return ""
 }
 
 // LacksIndex reports whether the index of a link does not exist.
@@ -185,6 +196,9 @@ func (c *Catalog) WithLinksCopied(ctx context.Context, from, staged string, publ
 		return err
 	} else if len(views) == 0 {
 		return publish()
+	}
+	if coll, ok := c.cfg.Fabric.Collection(staged); ok && coll.Local {
+		return invalid("%s is in a view, so a local collection cannot replace it: remove the link first", from)
 	}
 	return c.change(ctx, func() error {
 		views, err := c.viewsOf(ctx, from)

@@ -157,6 +157,9 @@ func (c *Catalog) UpdateView(ctx context.Context, name, viewType string, patch v
 
 func (c *Catalog) replace(ctx context.Context, old *View, viewType string, properties value.Value) (*View, error) {
 	v, err := ParseView(old.Name, cmp.Or(viewType, old.Type), properties, c.Resolver(ctx))
+	if err == nil && c.placementOf(v) != c.placementOf(old) { // the placement decides where materialized rows are stored
+		err = c.cfg.CheckUnread(v.Name)
+	}
 	if err != nil {
 		return nil, err
 	}
@@ -175,7 +178,7 @@ func (c *Catalog) RenameView(ctx context.Context, name, to string) (*View, error
 		if to == name {
 			return v, nil
 		}
-		if err := c.checkNewName(ctx, to); err != nil {
+		if err := cmp.Or(c.checkNewName(ctx, to), c.cfg.CheckUnread(name)); err != nil {
 			return nil, err
 		}
 		v.Name = to
@@ -185,6 +188,13 @@ func (c *Catalog) RenameView(ctx context.Context, name, to string) (*View, error
 
 // DropView removes a view, and the hidden indexes that no other view uses.
 func (c *Catalog) DropView(ctx context.Context, name string) error {
-	_, err := c.edit(ctx, name, func(*View) (*View, error) { return nil, c.commit(ctx, removal(reserved.Views, name)) })
+	_, err := c.edit(ctx, name, func(*View) (*View, error) { return nil, c.drop(ctx, name) })
 	return err
+}
+
+func (c *Catalog) drop(ctx context.Context, name string) error {
+	if err := c.cfg.CheckUnread(name); err != nil {
+		return err
+	}
+	return c.commit(ctx, removal(reserved.Views, name))
 }

@@ -329,7 +329,7 @@ var handlers = map[string]func(*request) error{
 	"setSubjectLimits": func(q *request) error { return q.server.subjects.put(q) },
 	"startJob":         (*request).startJob,
 
-	// Graphs.
+	// Search views and analyzers.
 	"listViews":           (*request).listViews,
 	"createView":          (*request).createView,
 	"getView":             (*request).getView,
@@ -345,6 +345,7 @@ var handlers = map[string]func(*request) error{
 	"getAnalyzer":         (*request).getAnalyzer,
 	"dropAnalyzer":        (*request).dropAnalyzer,
 
+	// Graphs.
 	"listGraphs":             (*request).listGraphs,
 	"createGraph":            (*request).createGraph,
 	"getGraph":               (*request).getGraph,

@@ -157,6 +157,7 @@ func (q *request) queryCollectionView() error {
 		return err
 	}
 	r.Text = "FOR doc IN `" + searchcatalog.CollectionViewPrefix + collection + "` " + clauses
+	r.ReadOnly = true
 	b, err := q.server.service.Query(q.ctx, &q.call, &r)
 	return q.batchOf(b, err, http.StatusCreated)
 }

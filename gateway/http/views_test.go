@@ -81,12 +81,19 @@ func TestViewsFollowTheirCollections(t *testing.T) {
 		202 POST /document/a.staged-1 {"_key":"3","x":"red"}
 		200 PUT /collection/a.staged-1/rename {"name":"a","replace":true}
 		201 `+searchForRed+` => "result":["2","3"]
+		200 POST /collection {"name":"m","materialized":"FOR d IN v SEARCH d.x == 'red' RETURN {x: d.x}"}
+		409 DELETE /collection/b => materialized
+		409 DELETE /view/v => materialized
+		409 PUT /view/v/rename {"name":"w"} => materialized
+		200 DELETE /collection/m
 		200 DELETE /collection/b
 		200 POST /collection {"name":"b"}
 		202 POST /document/b {"_key":"4","x":"red"}
 		201 `+searchForRed+` => "result":["3"]
 		200 PATCH /view/v/properties {"links":{"a":null,"b":{"includeAllFields":true}}}
 		201 `+searchForRed+` => "result":["4"]
+		200 POST /search/collection/a?field=x
+		400 POST /search {"collection":"a","search":"REMOVE doc IN a"} => only reads
 		200 PUT /view/v/rename {"name":"w"}
 		404 `+searchForRed)
 }

@@ -24,7 +24,9 @@ var (
 
 // parameterTexts describes parameters of paths and those behind the question mark.
 var parameterTexts = map[string]string{
-	"collection": "Name of the collection.", "key": "The _key; of a message, its own key.", "graph": "Name of the graph.", "id": "The id that was given.", "name": "The name.",
+	"collection": "Name of the collection.", "key": "The _key; of a message, its own key.", "view": "The name of a view.",
+	"analyzer": "The name of an analyzer.",
+	"graph":    "Name of the graph.", "id": "The id that was given.", "name": "The name.",
 	"batch": "Number of the batch, from nextBatchId.", "from": "Location where the link begins.", "to": "Location where it ends.", "user": "Name of the user.",
 	"tenant": "Name of the tenant.", "location": "Name of the location.", "region": "Name of the region.",
 	"limit": "At most so many.", "offset": "So many are left out first.", "order": "asc or desc.", "excludeSystem": "Leaves out collections whose names begin with _.",

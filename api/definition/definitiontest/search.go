@@ -13,7 +13,7 @@ func RandomSearch(rng Source) *definition.Definition {
 		put(&g.d.Analyzers, analyzer, definition.Analyzer{Type: "delimiter", Properties: map[string]value.Value{"delimiter": value.String(",")}})
 	}
 	fields := g.pickJSON(`["a"]`, `[{"name":"a[*].b","analyzer":"`+analyzer+`"},"c^2"]`)
-	aliased := definition.Index{Name: "by_" + analyzer, Type: "inverted", Fields: []string{"title"}, Analyzer: analyzer}
+	aliased := definition.Index{Name: "by_" + analyzer, Type: "inverted", Fields: []string{pick(g, "title", "title^2")}, Analyzer: analyzer}
 	put(&g.d.Collections, "books", definition.Collection{Search: g.subset("title^2.5", "author.name", "tags[*]"), Indexes: []definition.Index{aliased,
 		{Name: "mixed", Type: "inverted", Fields: []string{}, Options: map[string]value.Value{"fields": fields, "includeAllFields": value.Bool(g.flip())}},
 		{Type: "vector", Fields: []string{"e"}, Params: map[string]value.Value{"metric": g.pickJSON(`"l2"`, `"cosine"`), "dimension": value.Int(3)}}}})
