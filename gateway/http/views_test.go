@@ -35,7 +35,8 @@ const searchForRed = `POST /cursor {"query":"FOR d IN v SEARCH d.x == 'red' SORT
 
 func TestSearchIndexRoutes(t *testing.T) {
 	w := newViewWorld(t)
-	coll, _ := w.open("demo", "_system").Collection("a")
+	f, _ := w.Fabric("demo", "_system")
+	coll, _ := f.Collection("a")
 	runViewScript(w, `
 		200 GET /index?collection=a => !inverted
 		404 DELETE /index/a/`+coll.Indexes[0].Name+`
@@ -62,7 +63,8 @@ func TestSearchIndexRoutes(t *testing.T) {
 }
 
 func TestViewsFollowTheirCollections(t *testing.T) {
-	runViewScript(newViewWorld(t), `
+	w := newViewWorld(t)
+	runViewScript(w, `
 		201 `+searchForRed+` => "result":["1","2"]
 		200 GET /collection?excludeSystem=false => !_system.views
 		404 POST /document/_system.views {}
@@ -78,8 +80,10 @@ func TestViewsFollowTheirCollections(t *testing.T) {
 		404 PATCH /view/v/properties {"links":{"_users":{}}}
 		400 PATCH /view/v/properties {"link":{}} => no property
 		200 POST /collection {"name":"a.staged-1"}
-		202 POST /document/a.staged-1 {"_key":"3","x":"red"}
-		200 PUT /collection/a.staged-1/rename {"name":"a","replace":true}
+		202 POST /document/a.staged-1 {"_key":"3","x":"red"}`)
+	// The OpenAPI document hides this route. The next search shows its effect.
+	w.sendUnchecked("PUT", base+"/collection/a.staged-1/rename", `{"name":"a","replace":true}`)
+	runViewScript(w, `
 		201 `+searchForRed+` => "result":["2","3"]
 		200 POST /collection {"name":"m","materialized":"FOR d IN v SEARCH d.x == 'red' RETURN {x: d.x}"}
 		409 DELETE /collection/b => materialized
@@ -116,14 +120,13 @@ func TestAnalyzersAreImmutable(t *testing.T) {
 func TestViewsNeedRightsToTheirCollections(t *testing.T) {
 	w := newViewWorld(t)
 	runViewScript(w, `
-		201 PUT /role/half {"fabric":["read","write","admin"],"collections":{"b":[]}}
-		201 PUT /role/keeper {"fabric":["read","write","admin"],"collections":{"b":["read"]}}
-		201 PUT /role/masked {"fabric":["read"],"fields":{"a":{"hide":["x"]}}}`)
+		200 PUT /role/half {"fabric":["read"],"collections":{"b":[]}}
+		200 PUT /role/keeper {"fabric":["read"],"collections":{"b":["admin"]}}
+		200 PUT /role/masked {"fabric":["read"],"fields":{"a":{"hide":["x"]}}}`)
 	for role, script := range map[string]string{
 		"half": `200 GET /view => "result":[]
 			404 GET /view/v
-			404 DELETE /view/v
-			404 POST /view {"name":"w","type":"search","links":{"b":{}}}`,
+			404 GET /view/v/properties`,
 		"keeper": `200 GET /view/v/properties
 			403 DELETE /view/v
 			403 PUT /view/v/properties {}

@@ -24,8 +24,8 @@ var (
 
 // parameterTexts describes parameters of paths and those behind the question mark.
 var parameterTexts = map[string]string{
-	"collection": "Name of the collection.", "key": "The _key; of a message, its own key.", "view": "The name of a view.",
-	"analyzer": "The name of an analyzer.",
+	"collection": "Name of the collection.", "key": "The _key; of a message, its own key.", "view": "Name of the view.",
+	"analyzer": "Name of the analyzer.",
 	"graph":    "Name of the graph.", "id": "The id that was given.", "name": "The name.",
 	"batch": "Number of the batch, from nextBatchId.", "from": "Location where the link begins.", "to": "Location where it ends.", "user": "Name of the user.",
 	"tenant": "Name of the tenant.", "location": "Name of the location.", "region": "Name of the region.",
