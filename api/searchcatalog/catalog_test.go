@@ -26,7 +26,6 @@ type fixture struct {
 }
 
 func newFixture(t *testing.T, level uint32) *fixture {
-	t.Parallel()
 	f, err := fabric.Open(fabric.Config{Name: "shop", DB: memory.New(memory.Options{}), Env: env.Real(), Options: fabric.Options{Number: 1},
 		Feature: func() uint32 { return level }})
 	if err != nil {
@@ -96,6 +95,7 @@ func (w *fixture) wantIndexed(want ...string) {
 }
 
 func TestEqualLinksShareAnIndex(t *testing.T) {
+	t.Parallel()
 	w := newFixture(t, feature.Current)
 	w.must(nil, errors.Join(w.createView("one", "x"), w.createView("two", "x")))
 	w.wantIndexed("x")
@@ -110,6 +110,7 @@ func TestEqualLinksShareAnIndex(t *testing.T) {
 }
 
 func TestOldViewServesUntilTheNewOneIsBuilt(t *testing.T) {
+	t.Parallel()
 	w := newFixture(t, feature.Current)
 	old, err := w.CreateView(t.Context(), "v", TypeSearch, linking("x"))
 	w.must(old, err)
@@ -135,6 +136,7 @@ func TestOldViewServesUntilTheNewOneIsBuilt(t *testing.T) {
 }
 
 func TestUnfinishedBuildIsDroppedOnlyByItsLocation(t *testing.T) {
+	t.Parallel()
 	w := newFixture(t, feature.Current)
 	v, err := ParseView("v", TypeSearch, linking("x"), w.Resolver(t.Context()))
 	w.must(v, err)
@@ -154,6 +156,7 @@ func TestUnfinishedBuildIsDroppedOnlyByItsLocation(t *testing.T) {
 }
 
 func TestRepeatRestoresALostIndex(t *testing.T) {
+	t.Parallel()
 	w := newFixture(t, feature.Current)
 	v, err := w.CreateView(t.Context(), "v", TypeSearch, linking("x"))
 	w.must(v, err)
@@ -166,6 +169,7 @@ func TestRepeatRestoresALostIndex(t *testing.T) {
 }
 
 func TestConcurrentChangesAreAllKept(t *testing.T) {
+	t.Parallel()
 	w := newFixture(t, feature.Current)
 	for _, enable := range []bool{true, false} {
 		var requests sync.WaitGroup
@@ -180,6 +184,7 @@ func TestConcurrentChangesAreAllKept(t *testing.T) {
 }
 
 func TestViewsAndAnalyzersNeedTheFeatureLevel(t *testing.T) {
+	t.Parallel()
 	w := newFixture(t, feature.Search-1)
 	w.wantCode(errcode.UpgradeNeeded, w.createView("v", "x"))
 	_, _, err := w.CreateAnalyzer(t.Context(), value.Lazy([]byte(`{"name":"same","type":"identity"}`)))

@@ -23,11 +23,8 @@ const (
 	typeSemantic = "semantic_search"
 )
 
-// linkPrefix begins the names of the indexes that belong to views. A user's index cannot begin with an underscore.
-const linkPrefix = rows.LinkPrefix
-
 // IsLink reports whether an index belongs to views, and is hidden from users.
-func IsLink(index string) bool { return strings.HasPrefix(index, linkPrefix) }
+func IsLink(index string) bool { return strings.HasPrefix(index, rows.LinkPrefix) }
 
 // tuningOptions change no result in the systems that define them. They are stored and returned.
 var tuningOptions = map[string]value.Kind{
@@ -100,7 +97,7 @@ func (v *View) parseLinks(links value.Value, analyzers search.Analyzers) error {
 			return err
 		}
 		sum := sha256.Sum256([]byte(spec.Search)) // equal links get one name, at every location
-		spec.Name = linkPrefix + hex.EncodeToString(sum[:12])
+		spec.Name = rows.LinkPrefix + hex.EncodeToString(sum[:12])
 		v.indexes[m.Name], normal = spec, normal.With(m.Name, link)
 		v.Links = append(v.Links, rows.Link{Collection: m.Name, Index: spec.Name})
 	}

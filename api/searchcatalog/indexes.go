@@ -1,6 +1,7 @@
 package searchcatalog
 
 import (
+	"cmp"
 	"errors"
 	"slices"
 	"strings"
@@ -33,13 +34,21 @@ func ParseIndex(indexType string, body value.Value, analyzers search.Analyzers) 
 	if indexType == schema.Vector {
 		spec, err = vectorSpec(body)
 	} else {
-		spec, err = invertedSpec(search.ParseIndex(expandBoosts(body), analyzers))
+		if body = expandBoosts(body); slices.ContainsFunc(member(body, "fields").Items(), isWildcard) {
+			return spec, invalid("* is no field: name the fields, or set includeAllFields in the options of an inverted index")
+		}
+		spec, err = invertedSpec(search.ParseIndex(body, analyzers))
 	}
 	isPath := func(v value.Value, path string) bool { return v.Str() == path }
 	if _, twice := options.Get("fields"); err == nil && twice && paths.Len() > 0 && !slices.EqualFunc(paths.Items(), spec.Fields, isPath) {
 		return spec, invalid("fields differs from the paths of options.fields, which are %q: list these, or none", spec.Fields)
 	}
 	return spec, err
+}
+
+func isWildcard(field value.Value) bool {
+	name := cmp.Or(field.Str(), member(field, "name").Str())
+	return name == "*" || strings.HasSuffix(name, ".*")
 }
 
 // expandBoosts replaces each field of the form "name^3" with {name, boost}.
@@ -51,7 +60,7 @@ func expandBoosts(body value.Value) value.Value {
 			if err != nil || boost.Kind() != value.KindNumber {
 				boost = value.String(field.Str()[at+1:]) // the parser of the index says what is wrong
 			}
-			fields[i] = value.Object().With("name", value.String(field.Str()[:at])).With("boost", boost)
+			fields[i] = value.Object().With("name", value.String(strings.TrimSpace(field.Str()[:at]))).With("boost", boost)
 		}
 	}
 	if len(fields) == 0 {

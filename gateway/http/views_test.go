@@ -20,7 +20,6 @@ func runViewScript(w *world, script string, header ...string) {
 }
 
 func newViewWorld(t *testing.T) *world {
-	t.Parallel()
 	w := newWorld(t)
 	runViewScript(w, `
 		200 POST /collection {"name":"a"}
@@ -34,6 +33,7 @@ func newViewWorld(t *testing.T) *world {
 const searchForRed = `POST /cursor {"query":"FOR d IN v SEARCH d.x == 'red' SORT d._key RETURN d._key"}`
 
 func TestSearchIndexRoutes(t *testing.T) {
+	t.Parallel()
 	w := newViewWorld(t)
 	f, _ := w.Fabric("demo", "_system")
 	coll, _ := f.Collection("a")
@@ -43,11 +43,12 @@ func TestSearchIndexRoutes(t *testing.T) {
 		404 GET /index/a/`+coll.Indexes[0].ID+`
 		400 POST /view {"name":"w","type":"search-alias","indexes":[{"collection":"a","index":"`+coll.Indexes[0].Name+`"}]}
 		400 POST /index?collection=a {"type":"inverted","fields":["x"],"name":"_link_1"}
-		201 POST /index?collection=a {"type":"inverted","fields":["x^3","y"],"name":"i"} => "fields":["x","y"]
+		201 POST /index?collection=a {"type":"inverted","fields":["x ^3","y"],"name":"i"} => "fields":["x","y"]
 		200 POST /index/inverted?collection=a {"fields":["x","y"],"options":{"fields":[{"name":"x","boost":3},"y"]}} => "name":"i"
 		400 POST /index/inverted?collection=a {"fields":["z"],"options":{"fields":["x"]}} => differs
 		400 POST /index/inverted?collection=a {"fields":["x"],"analyzer":"text","options":{"analyzer":"text_en"}} => options.analyzer
 		400 POST /index/inverted?collection=a {"fields":["x^much"]} => boost
+		400 POST /index/inverted?collection=a {"fields":["*"]} => includeAllFields
 		404 POST /index/inverted?collection=a {"fields":["x"],"analyzer":"none"} => 1202
 		201 POST /index/inverted?collection=a {"includeAllFields":true} => "fields":[]
 		400 POST /index/vector?collection=a {"fields":["e"],"params":{"metric":"l2","dimension":2},"unique":true}
@@ -63,6 +64,7 @@ func TestSearchIndexRoutes(t *testing.T) {
 }
 
 func TestViewsFollowTheirCollections(t *testing.T) {
+	t.Parallel()
 	w := newViewWorld(t)
 	runViewScript(w, `
 		201 `+searchForRed+` => "result":["1","2"]
@@ -103,6 +105,7 @@ func TestViewsFollowTheirCollections(t *testing.T) {
 }
 
 func TestAnalyzersAreImmutable(t *testing.T) {
+	t.Parallel()
 	const csv = `POST /analyzer {"name":"csv","type":"delimiter","properties":{"delimiter":","}}`
 	runViewScript(newViewWorld(t), `
 		201 `+csv+`
@@ -118,6 +121,7 @@ func TestAnalyzersAreImmutable(t *testing.T) {
 }
 
 func TestViewsNeedRightsToTheirCollections(t *testing.T) {
+	t.Parallel()
 	w := newViewWorld(t)
 	runViewScript(w, `
 		200 PUT /role/half {"fabric":["read"],"collections":{"b":[]}}

@@ -250,6 +250,10 @@ func canonical(path string) []string {
 		segments[0] = "graph"
 	case "aqlfunction":
 		segments[0] = "c8qlfunction"
+	case "search":
+		if len(segments) > 1 && (segments[1] == "view" || segments[1] == "analyzer") {
+			segments = segments[1:]
+		}
 	case "explain":
 		segments = append([]string{"query"}, segments...)
 	}
