@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/selvedge-db/selvedge/internal/env"
 	"github.com/selvedge-db/selvedge/internal/feature"
 	"github.com/selvedge-db/selvedge/region"
 )
@@ -131,8 +132,8 @@ func TestLiveAndMaterializedSearchesFollowTheirView(t *testing.T) {
 				_, message := event(t, feed)
 				rows.apply(t, message)
 			}
-			for end := time.Now().Add(time.Minute); placement == "" && w.rowsOf(`FOR s IN scores RETURN {score: s.score}`) != want; time.Sleep(10 * time.Millisecond) {
-				if time.Now().After(end) {
+			for polls := 0; placement == "" && w.rowsOf(`FOR s IN scores RETURN {score: s.score}`) != want; polls++ {
+				if env.Sleep(t.Context(), env.RealClock(), 10*time.Millisecond) != nil || polls == 6000 {
 					t.Fatalf("the materialized query has missed %s", change)
 				}
 			}
