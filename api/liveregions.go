@@ -129,6 +129,9 @@ func (l *liveCaller) Inputs(read []string) []scopelog.Input {
 	}
 	collections := l.watched(read)
 	if f.Scope.Region != "" {
+		if collections != nil && live.MayUseAnalyzers(l.request.Text) {
+			collections = append(collections, reserved.Analyzers)
+		}
 		return logs.inParent(f, collections)
 	}
 	inputs := logs.inRegions(l.askedRegions(collections), collections)

@@ -13,6 +13,7 @@ import (
 	"github.com/selvedge-db/selvedge/compute/scope"
 	"github.com/selvedge-db/selvedge/compute/scopelog"
 	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/fabric/reserved"
 	"github.com/selvedge-db/selvedge/region"
 )
 
@@ -88,8 +89,8 @@ func (l scopeLogs) inRegions(regions []regional.Info, collections []string) (inp
 // inParent returns the input from which a region reads global collections, if there are any among collections.
 func (l scopeLogs) inParent(f *fabric.Fabric, collections []string) []scopelog.Input {
 	global := slices.DeleteFunc(slices.Clone(collections), func(name string) bool {
-		isGlobal, _ := scope.IsInParent(f, name) // the query reports the error
-		return !isGlobal
+		isGlobal, _ := scope.IsInParent(f, name)       // the query reports the error
+		return !isGlobal && name != reserved.Analyzers // that collection comes with the first analyzer
 	})
 	if collections != nil && len(global) == 0 {
 		return nil

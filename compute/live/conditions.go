@@ -51,6 +51,12 @@ func NamesItsSource(call *ast.Call, f *fn.Function) bool {
 	return named
 }
 
+// MaySearch reports whether a query may read an inverted or vector index.
+func MaySearch(text string, bind value.Value) bool {
+	checked, _, err := checkText(text, bind)
+	return err != nil || checked.Searches // it may call a function that only the fabric knows
+}
+
 // MayUseAnalyzers reports whether a query may call an analyzer that no index keeps from being replaced.
 func MayUseAnalyzers(text string) bool {
 	text = strings.ToUpper(text)

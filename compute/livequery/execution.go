@@ -49,6 +49,10 @@ type execution struct {
 	refreshAt time.Duration // when the periodic refresh (Request.RefreshInterval) is due; 0 for never
 	reads     live.ReadSet
 	strategy  strategy // chooses between a full run and incremental maintenance
+
+	searches  bool
+	indexes   SearchIndexes
+	replaceBy time.Duration // see awaitsReplacement; 0 after a successful run
 }
 
 func newExecution(key executionKey, watch *Watch) *execution {
@@ -106,6 +110,12 @@ func (e *execution) runAsLeader(ctx context.Context, q *Query) error {
 	number, first := e.runs, e.needsFirstResult
 	e.needsFirstResult = false
 	e.mu.Unlock()
+	if number == 1 {
+		e.searches = live.MaySearch(q.request.Text, q.request.Bind)
+	}
+	if e.searches {
+		e.indexes.Changed(e.key.Fabric) // this run includes the change
+	}
 	began := q.clock.Monotonic()
 	rows, read, err := e.evaluate(q, first)
 	if err != nil { // the error may concern this client alone, so the next leader tries at once
@@ -113,7 +123,7 @@ func (e *execution) runAsLeader(ctx context.Context, q *Query) error {
 		e.needsFirstResult = e.needsFirstResult || first
 		e.mu.Unlock()
 		e.stale = true
-		if q.sentFirstResult && errcode.From(err).Code == errcode.QueueFull {
+		if failure := errcode.From(err); q.sentFirstResult && (failure.Code == errcode.QueueFull || e.awaitsReplacement(failure, began)) {
 			e.notBefore = q.clock.Monotonic() + queueRetryInterval
 			return nil
 		}
@@ -124,7 +134,7 @@ func (e *execution) runAsLeader(ctx context.Context, q *Query) error {
 		return err
 	}
 	ended := q.clock.Monotonic()
-	e.stale, e.notBefore = false, ended+max(minCooldown, cooldownFactor*(ended-began))
+	e.stale, e.replaceBy, e.notBefore = false, 0, ended+max(minCooldown, cooldownFactor*(ended-began))
 	if e.key.refreshInterval > 0 {
 		e.refreshAt = ended + e.key.refreshInterval
 	}
@@ -145,15 +155,15 @@ func (e *execution) waitUntilDue(ctx context.Context, q *Query) error {
 			return errScopeChanged
 		}
 		now := q.clock.Monotonic()
-		e.stale = e.stale || e.refreshAt != 0 && now >= e.refreshAt
+		e.stale = e.stale || e.refreshAt != 0 && now >= e.refreshAt || e.searches && e.indexes.Changed(e.key.Fabric)
 		until := e.refreshAt
 		if e.stale {
 			if until = e.notBefore; now >= until {
 				return nil
 			}
 		}
-		if e.key.Layout != "" && (until == 0 || until > now+layoutInterval) {
-			until = now + layoutInterval
+		if (e.key.Layout != "" || e.searches) && (until == 0 || until > now+PollInterval) {
+			until = now + PollInterval
 		}
 		if requested, err := e.waitForSignal(ctx, q.clock, until-now); requested || err != nil {
 			return err

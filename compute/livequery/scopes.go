@@ -4,13 +4,9 @@ import (
 	"errors"
 	"maps"
 	"slices"
-	"time"
 
 	"github.com/selvedge-db/selvedge/compute/scopelog"
 )
-
-// layoutInterval is how soon an idle query notices that the regions of its fabric have changed.
-const layoutInterval = time.Second
 
 // errScopeChanged makes a leader attach to another execution.
 var errScopeChanged = errors.New("the scope of a live query has changed")

@@ -15,6 +15,7 @@ import (
 	"github.com/selvedge-db/selvedge/compute/livequery"
 	"github.com/selvedge-db/selvedge/compute/materialized"
 	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/internal/env"
 	"github.com/selvedge-db/selvedge/query"
 	"github.com/selvedge-db/selvedge/value"
 )
@@ -151,8 +152,20 @@ func (v *view) waitUntilDue(ctx context.Context, watch *livequery.Watch, cooldow
 	if interval == retryInterval { // an erasure may need the rows of a failed view deleted
 		wake = v.wake
 	}
+	var poll env.Timer
+	var pollDue <-chan time.Time
+	if v.plan.Searches {
+		poll = clock.Timer(livequery.PollInterval)
+		defer poll.Stop()
+		pollDue = poll.C()
+	}
 	for {
 		select {
+		case <-pollDue:
+			if v.searchIndexesChanged() {
+				return nil
+			}
+			poll.Reset(livequery.PollInterval)
 		case <-watch.Changed():
 			return watch.Err()
 		case <-wake:
@@ -169,6 +182,7 @@ func (v *view) waitUntilDue(ctx context.Context, watch *livequery.Watch, cooldow
 
 // refresh runs the query and writes the rows that differ from its result. It returns the collections that the query read.
 func (v *view) refresh(ctx context.Context) (read map[string]bool, err error) {
+	v.searchIndexesChanged() // this refresh includes the change
 	result, read, err := v.runQuery(ctx)
 	if err != nil {
 		return nil, err

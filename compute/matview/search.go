@@ -47,6 +47,9 @@ func (v *view) definitionsRead() (names []string) {
 	return names
 }
 
+// searchIndexesChanged reports whether an index that the query may search has changed since the last call.
+func (v *view) searchIndexesChanged() bool { return v.plan.Searches && v.searched.Changed(v.fabric) }
+
 // lacksIndex reports whether a refresh has failed for want of a search index. No change of a document announces that it is there.
 func (v *view) lacksIndex(err error) bool {
 	e, ok := errors.AsType[*query.Error](err)

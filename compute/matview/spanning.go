@@ -168,7 +168,7 @@ func (v *view) runSpanningRefreshes(ctx context.Context) error {
 		}
 		core, order := v.fabric.Core(), v.fabric.NewestOrder()
 		var cooldown time.Duration
-		if changed, began := skipChanges(ctx, readers), clock.Monotonic(); changed || (failed || v.plan.TimeDependent) && began >= dueAt {
+		if changed, began := skipChanges(ctx, readers), clock.Monotonic(); changed || v.searchIndexesChanged() || (failed || v.plan.TimeDependent) && began >= dueAt {
 			err := v.refreshSpanning(ctx)
 			cooldown, dueAt = cooldownFactor*(clock.Monotonic()-began), began+timeDependentInterval
 			if failed = err != nil; ctx.Err() != nil || isUnreachable(err) || v.lacksIndex(err) || fabric.CodeOf(err) == fabric.HistoryGone {

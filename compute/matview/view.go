@@ -13,6 +13,7 @@ import (
 
 	"github.com/selvedge-db/selvedge/compute"
 	"github.com/selvedge-db/selvedge/compute/circuitrunner"
+	"github.com/selvedge-db/selvedge/compute/livequery"
 	"github.com/selvedge-db/selvedge/compute/materialized"
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/fabric/schema"
@@ -46,6 +47,7 @@ type view struct {
 	// Only the goroutine of the view uses these.
 	skipped  map[string]string // the reason for each skipped document or row
 	fallback fallback
+	searched livequery.SearchIndexes
 
 	mu      sync.Mutex
 	indexes []fabric.IndexSpec // as they are defined

@@ -44,7 +44,7 @@ func (l *liveRows) apply(t *testing.T, message string) {
 }
 
 // openLiveQuery sends GET /live with the given URL query string, and returns the event stream and the status.
-func openLiveQuery(t *testing.T, address, key, query string) (*bufio.Scanner, int) {
+func openLiveQuery(t *testing.T, address, key, query string, header ...string) (*bufio.Scanner, int) {
 	t.Helper()
 	ctx, cancel := context.WithCancel(context.Background())
 	t.Cleanup(cancel)
@@ -53,6 +53,9 @@ func openLiveQuery(t *testing.T, address, key, query string) (*bufio.Scanner, in
 		t.Fatal(err)
 	}
 	hr.Header.Set("Authorization", "apikey "+key)
+	for i := 0; i < len(header); i += 2 {
+		hr.Header.Set(header[i], header[i+1])
+	}
 	res, err := http.DefaultTransport.RoundTrip(hr)
 	if err != nil {
 		t.Fatal(err)

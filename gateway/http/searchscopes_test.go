@@ -140,3 +140,63 @@ func TestLiveAndMaterializedSearchesFollowTheirView(t *testing.T) {
 		}
 	}
 }
+
+func TestLiveAndMaterializedSearchesFollowReplacements(t *testing.T) {
+	t.Parallel()
+	const (
+		inRegions = `,"placement":{"by":"in"}`
+		inverted  = `{"name":"own","type":"inverted","fields":["text"],"analyzer":%q}`
+		vector    = `{"name":"own","type":"vector","fields":[%q],"params":{"metric":"l2","dimension":2}}`
+		analyzer  = `{"name":"own","type":"delimiter","properties":{"delimiter":%q}}`
+		matches   = `RETURN {n: LENGTH(FOR d IN dishes SEARCH MATCHES_TEXT(d, "pizza") RETURN 1)}`
+	)
+	for name, c := range map[string]struct{ placement, definition, first, second, query string }{
+		"inverted": {"", inverted, "identity", "text", matches},
+		"shards":   {inShards, inverted, "identity", "text", matches},
+		"vector":   {"", vector, "none", "v", `RETURN {n: LENGTH(SIMILAR("dishes", [0, 0], 5))}`},
+		"analyzer": {inRegions, analyzer, ",", " ", `FOR d IN dishes RETURN {n: LENGTH(TOKENS(d.text, "own"))}`},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			var w *world
+			if c.placement == "" {
+				w = newWorld(t)
+			} else {
+				w = newRegionWorld(t).world
+			}
+			create, drop, header := "/index?collection=dishes", "/index/dishes/own", []string(nil)
+			if c.definition == analyzer {
+				create, drop, header = "/analyzer", "/analyzer/own", euRegionHeader
+			}
+			w.good(200, "POST", base+"/collection", `{"name":"dishes"`+c.placement+`}`)
+			w.good(202, "POST", base+"/document/dishes", `{"text":"a cold pizza","v":[1,1],"in":"eu"}`)
+			w.good(201, "POST", base+create, fmt.Sprintf(c.definition, c.first))
+			if c.placement == "" {
+				w.materialize("found", c.query)
+			}
+			feed, _ := openLiveQuery(t, w.listen(), rootKey, "query="+url.QueryEscape(c.query), header...)
+			rows := liveRows{}
+			await := func() string {
+				want := w.rowsOf(c.query)
+				for fmt.Sprintf("%s", rows) != want {
+					_, message := event(t, feed)
+					rows.apply(t, message)
+				}
+				for polls := 0; c.placement == "" && w.rowsOf(`FOR f IN found RETURN {n: f.n}`) != want; polls++ {
+					if env.Sleep(t.Context(), env.RealClock(), 10*time.Millisecond) != nil || polls == 6000 {
+						t.Fatalf("the materialized query lacks %s", want)
+					}
+				}
+				return want
+			}
+			for _, setting := range []string{c.second, c.first, c.second} { // a query may run again by itself soon after it opens
+				before := await()
+				w.good(200, "DELETE", base+drop, "")
+				w.good(201, "POST", base+create, fmt.Sprintf(c.definition, setting))
+				if await() == before {
+					t.Fatalf("%q has not changed the result %s", setting, before)
+				}
+			}
+		})
+	}
+}
