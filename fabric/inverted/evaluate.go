@@ -30,6 +30,9 @@ func compile(q *search.Query, scorer *search.Scorer, statistics search.Statistic
 	if q.Unscored || q.Op == search.Not || q.Op == search.Exists {
 		scorer = nil
 	}
+	if (q.Op == search.And || q.Op == search.Or) && len(q.Children) == 1 && q.Min <= 1 && q.Boost == 0 && q.Offset == q.Children[0].Offset {
+		return compile(q.Children[0], scorer, statistics)
+	}
 	n := &node{Query: q, scored: scorer != nil}
 	for _, child := range q.Children {
 		n.children = append(n.children, compile(child, scorer, statistics))
@@ -81,10 +84,9 @@ var ErrTooDeep = errors.New("the search nests more than 64 levels of conditions:
 // evaluator finds the matches in one segment after the other.
 type evaluator struct {
 	reader
-	segment    *segment
-	stack      []*matches
-	depth      int
-	candidates []candidate
+	segment *segment
+	stack   []*matches
+	depth   int
 }
 
 func (e *evaluator) push() *matches {
