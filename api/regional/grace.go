@@ -1,7 +1,9 @@
 package regional
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"time"
 
 	"github.com/selvedge-db/selvedge/internal/env"
@@ -17,19 +19,33 @@ func WithCancelGrace(ctx context.Context) (context.Context, context.CancelFunc) 
 	if ctx.Err() != nil { // nothing has been sent
 		return ctx, func() {}
 	}
-	detached, stopTimer := context.WithoutCancel(ctx), func() {}
-	if deadline, ok := ctx.Deadline(); ok {
-		detached, stopTimer = context.WithDeadline(detached, deadline)
-	}
-	delayed, cancel := context.WithCancelCause(detached)
+	delayed, cancel := context.WithCancel(context.Background())
 	stop := context.AfterFunc(ctx, func() {
-		if env.Sleep(delayed, env.RealClock(), CancelGrace) == nil {
-			cancel(context.Cause(ctx))
+		if errors.Is(ctx.Err(), context.DeadlineExceeded) || env.Sleep(delayed, env.RealClock(), CancelGrace) == nil {
+			cancel()
 		}
 	})
-	return delayed, func() {
+	return graceContext{ctx, delayed.Done()}, func() {
 		stop()
-		cancel(nil)
-		stopTimer()
+		cancel()
+	}
+}
+
+// graceContext ends after the caller's context. With a timer of its own it could end first, and a timeout would look like a failure.
+type graceContext struct {
+	context.Context
+	done <-chan struct{}
+}
+
+// Done implements context.Context.
+func (c graceContext) Done() <-chan struct{} { return c.done }
+
+// Err implements context.Context.
+func (c graceContext) Err() error {
+	select {
+	case <-c.done:
+		return cmp.Or(c.Context.Err(), context.Canceled)
+	default:
+		return nil
 	}
 }
