@@ -104,7 +104,7 @@ func TestSearchAcceptsBareKeys(t *testing.T) {
 	w.good(201, "POST", base+"/view", `{"name":"keyed","type":"arangosearch","links":{"dishes":{"fields":{"_key":{},"_id":{},"with":{}}}}}`)
 	w.good(202, "PATCH", base+"/document/dishes/k3", `{"with":"k1"}`)
 	for _, w.server = range []*Server{w.member, w.outsider} {
-		for _, condition := range []string{`d._key == "k1"`, `"dishes/k2" != d._id`, `d._key NOT IN ["k1", "k4"]`, `["k1"] ANY == d._key`, "d.`with` == x._key"} {
+		for _, condition := range []string{`d._key == "k1"`, `"dishes/k2" != d._id`, `d._key NOT IN ["k1", "k4"]`, `["k1"] ANY == d._key`, `d["_key"] == "k1"`, "d.`with` == x._key"} {
 			const text = `FOR x IN dishes FILTER x.n == 1 FOR d IN %s %s SORT d.n RETURN d.n`
 			if got, want := w.rowsOf(fmt.Sprintf(text, "keyed SEARCH", condition)), w.rowsOf(fmt.Sprintf(text, "dishes FILTER", condition)); got != want || got == "[]" {
 				t.Errorf("%s: got %s, want %s", condition, got, want)
@@ -112,6 +112,8 @@ func TestSearchAcceptsBareKeys(t *testing.T) {
 		}
 	}
 	expectParts(t, w.call("POST", base+"/cursor", `{"query":"FOR d IN keyed SEARCH STARTS_WITH(d._key, 'k') RETURN d"}`).body, "sharded collection")
+	expectParts(t, w.call("POST", base+"/cursor", `{"query":"FOR f IN ['_key'] FOR d IN keyed SEARCH d[f] == 'k1' RETURN d"}`).body, "sharded collection")
+	expectParts(t, w.call("POST", base+"/cursor", `{"query":"FOR d IN keyed SEARCH d[@f] == 'k1' RETURN d.n","bindVars":{"f":"_key"}}`).body, `"result":[1]`)
 }
 
 // A transaction finds its shard with its first write, and repeats there what it has searched before.

@@ -138,6 +138,11 @@ func (c conditionChecker) path(e ast.Expr) ast.Expr {
 	case *ast.AttributeParam:
 		return &ast.AttributeParam{Pos: e.Pos, Of: c.path(e.Of), Param: e.Param}
 	case *ast.Index:
+		if p, ok := e.Index.(*ast.Param); ok && c.env.Reader != nil { // it may name a sharded key
+			if name := c.boundValue(p).Str(); name != "" {
+				return &ast.Attribute{Pos: e.Pos, Of: c.path(e.Of), Name: name}
+			}
+		}
 		return &ast.Index{Pos: e.Pos, Of: c.path(e.Of), Index: c.operand(e.Index)}
 	case *ast.Expansion:
 		if e.Filter != nil || e.Count != nil || e.Return != nil {

@@ -92,6 +92,14 @@ func (c conditionChecker) refuseShardedKeys() {
 		return
 	}
 	ast.Walk(c.search.Cond, func(e ast.Expr) bool {
+		if index, ok := e.(*ast.Index); ok {
+			if _, isTopLevel := index.Of.(*ast.Ref); isTopLevel {
+				c.refuse(e, "in a sharded collection, a top-level field is named by a literal or a parameter")
+			}
+		}
+		return true
+	})
+	ast.Walk(c.search.Cond, func(e ast.Expr) bool {
 		if name := topLevelName(e); name == region.KeyField || name == "_id" {
 			c.refuse(e, "the "+name+" of a sharded collection takes only ==, != and IN")
 		}
