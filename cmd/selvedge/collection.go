@@ -445,8 +445,8 @@ func (a *app) indexCreateCommand() *cobra.Command {
 		Example: "  selvedge index create airports country city\n  selvedge index create airports latitude longitude --type geo\n" +
 			"  selvedge index create shops location --type geo --geojson\n  selvedge index create sessions seen --type ttl --expire-after 3600\n" +
 			"  selvedge index create articles 'tags[*]' --name by-tag\n" +
-			"  selvedge index create products 'name^3' description --type inverted --analyzer text --name search\n" +
-			"  selvedge index create products embedding --type vector --dimension 768",
+			"  selvedge index create articles 'title^3' body --type inverted --analyzer text --name search\n" +
+			"  selvedge index create articles embedding --type vector --dimension 768",
 		Args: cobra.MinimumNArgs(2),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if x.Analyzer != "" && x.Type != "inverted" || (dimension != 0 || cmd.Flags().Changed("metric")) && x.Type != "vector" {
