@@ -145,14 +145,14 @@ func TestLiveAndMaterializedSearchesFollowReplacements(t *testing.T) {
 	t.Parallel()
 	const (
 		inRegions = `,"placement":{"by":"in"}`
-		inverted  = `{"name":"own","type":"inverted","fields":["text"],"analyzer":%q}`
+		inverted  = `{"name":"own","type":"inverted","fields":[%q],"analyzer":"text"}`
 		vector    = `{"name":"own","type":"vector","fields":[%q],"params":{"metric":"l2","dimension":2}}`
 		analyzer  = `{"name":"own","type":"delimiter","properties":{"delimiter":%q}}`
 		matches   = `RETURN {n: LENGTH(FOR d IN dishes SEARCH MATCHES_TEXT(d, "pizza") RETURN 1)}`
 	)
 	for name, c := range map[string]struct{ placement, definition, first, second, query string }{
-		"inverted": {"", inverted, "identity", "text", matches},
-		"shards":   {inShards, inverted, "identity", "text", matches},
+		"inverted": {"", inverted, "in", "text", matches},
+		"shards":   {inShards, inverted, "in", "text", matches},
 		"vector":   {"", vector, "none", "v", `RETURN {n: LENGTH(SIMILAR("dishes", [0, 0], 5))}`},
 		"analyzer": {inRegions, analyzer, ",", " ", `FOR d IN dishes RETURN {n: LENGTH(TOKENS(d.text, "own"))}`},
 	} {
