@@ -501,6 +501,23 @@ func DropIndex(name, indexName string, dropped *Index) SchemaChange {
 	})
 }
 
+// ReplaceSearchIndex makes the change that drops the index old, and renames the search index built. An empty newName is generated.
+func ReplaceSearchIndex(collection, old, built, newName string) SchemaChange {
+	return patchCollection(collection, func(c *schema.Collection) (value.Value, error) {
+		x, ok := c.IndexNamed(built)
+		if !ok {
+			return value.Value{}, failure(IndexNotFound, "the successor of index %q was dropped: repeat the change", old).in(collection, "")
+		}
+		if x.Name = newName; newName == "" {
+			x.Name = freeIndexName(c, x.IndexSpec)
+		} else if _, taken := c.IndexNamed(newName); taken && newName != old {
+			return value.Value{}, failure(BadArgument, "collection %q has another index %q", collection, newName).in(collection, "")
+		}
+		indexes := value.Object().With(old, value.Null()).With(built, value.Null()).With(x.Name, schema.IndexValue(x.IndexSpec))
+		return value.Object().With("indexes", indexes), checkIndex(c, &x.IndexSpec)
+	})
+}
+
 // CheckUnique says whether the documents of a local collection allow a unique index. It must run where nothing
 // else is sequenced.
 func (c *Core) CheckUnique(name string, spec IndexSpec, wallMs int64) error {
