@@ -21,20 +21,21 @@ const keysPerSearch = 16384
 var _ rows.Searcher = (*remoteSnapshot)(nil)
 
 // StatisticsScopes implements union.Source.
-func (s *scopeSet) StatisticsScopes(c *rows.Collection, scored bool) (names []string, _ error) {
-	var regions []region.Region
+func (s *scopeSet) StatisticsScopes(c *rows.Collection, scored bool) (names []string, shared bool, err error) {
+	var all, visible []region.Region
 	for _, info := range s.Regions {
-		if s.mayHaveRows(c, info.Name) {
-			names, regions = append(names, info.Name), append(regions, info.Region)
+		if all = append(all, info.Region); s.mayHaveRows(c, info.Name) {
+			names, visible = append(names, info.Name), append(visible, info.Region)
 		}
 	}
-	switch refusal := distribute.CheckSharedStatistics(c, regions); {
-	case refusal == nil:
-		return names, s.ListErr
-	case scored:
-		return nil, queryError(refusal)
+	if !scored && !distribute.SharesTypos(c, all) {
+		names, err = s.Scopes(c)
+		return names, false, err
 	}
-	return s.Scopes(c)
+	if refusal := distribute.CheckSharedStatistics(c, visible); refusal != nil {
+		return nil, false, queryError(refusal)
+	}
+	return names, true, s.ListErr
 }
 
 // Scatter implements union.Source. The regions of this machine take turns on the reader's processor while the others answer.

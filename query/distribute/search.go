@@ -25,6 +25,11 @@ func CheckSharedStatistics(c *rows.Collection, regions []region.Region) error {
 	return nil
 }
 
+// SharesTypos reports whether a search without scores expands its typos over all regions. Otherwise each region expands them by itself.
+func SharesTypos(c *rows.Collection, regions []region.Region) bool {
+	return !slices.ContainsFunc(regions, func(r region.Region) bool { return c.Placement.Includes(r.Name) && r.Outside != region.Forward })
+}
+
 // searchedCollection returns what stands for the placed collections of a text search, or nil. That is a copy of the first, which
 // membersOf resolves.
 func (a *analysis) searchedCollection(s *ast.Search) *rows.Collection {
@@ -64,14 +69,14 @@ func (a *analysis) findSharedStatistics(ops []ast.Operation) (refusal error) {
 	scored := scoredVariables(ops)
 	eachOperation(ops, func(o ast.Operation, _ []ast.Operation) {
 		loop, s := textSearchOf(o)
-		if s == nil || a.rowOf[loop.Var] == nil || !scored.Has(loop.Var) && !a.mayExpandTypos(s) {
+		if s == nil || a.rowOf[loop.Var] == nil || !scored.Has(loop.Var) && !(a.mayExpandTypos(s) && SharesTypos(a.rowOf[loop.Var], a.Regions)) {
 			return
 		}
 		c := a.rowOf[loop.Var]
 		regions := slices.DeleteFunc(slices.Clone(a.Regions), func(r region.Region) bool { return !a.hasRows(c, r.Name) })
-		if err := CheckSharedStatistics(c, regions); err != nil && scored.Has(loop.Var) {
+		if err := CheckSharedStatistics(c, regions); err != nil {
 			refusal = err
-		} else if err == nil && len(regions) > 1 {
+		} else if len(regions) > 1 {
 			a.sharesStatistics.Add(loop.Var)
 		}
 	})

@@ -27,7 +27,7 @@ func (s *Snapshot) TermStatistics(c *rows.Collection, x *rows.Index, q rows.Text
 	if c.Placement == nil {
 		return rows.Searches(s.Snapshot).TermStatistics(c, x, q)
 	}
-	scopes, err := s.source.StatisticsScopes(c, q.Scorer != nil)
+	scopes, shared, err := s.source.StatisticsScopes(c, q.Scorer != nil)
 	if err != nil {
 		return nil, err
 	}
@@ -41,10 +41,35 @@ func (s *Snapshot) TermStatistics(c *rows.Collection, x *rows.Index, q rows.Text
 	}
 	each, err := scatter(s.source, targets, func(t target) (search.Statistics, error) { return t.TermStatistics(t.collection, t.index, t.share(q)) })
 	total := search.Statistics{}
-	for _, statistics := range each {
+	for i, statistics := range each {
+		if !shared {
+			statistics = qualify(statistics, targets[i].scope)
+		}
 		total.Add(statistics)
 	}
 	return total, err
+}
+
+// qualify puts the name of a scope before each field, so that a sum over the links of a view keeps the scopes apart.
+func qualify(own search.Statistics, scope string) search.Statistics {
+	qualified := search.Statistics{}
+	for field, counts := range own {
+		field.Path = scope + ":" + field.Path
+		qualified[field] = counts
+	}
+	return qualified
+}
+
+// unqualify returns the part of qualified statistics that belongs to a scope.
+func unqualify(qualified search.Statistics, scope string) search.Statistics {
+	own := search.Statistics{}
+	for field, counts := range qualified {
+		if path, ok := strings.CutPrefix(field.Path, scope+":"); ok {
+			field.Path = path
+			own[field] = counts
+		}
+	}
+	return own
 }
 
 // Search implements rows.Searcher.
@@ -60,6 +85,15 @@ func (s *Snapshot) Search(c *rows.Collection, x *rows.Index, q rows.TextSearch) 
 	targets, err := s.scanTargets(c, x, q.Visible, q.Interrupt)
 	if err != nil {
 		return nil, err
+	}
+	if q.Statistics != nil && q.Scorer == nil {
+		_, shared, err := s.source.StatisticsScopes(c, false)
+		if err != nil {
+			return nil, err
+		}
+		for i := range targets {
+			targets[i].qualified = !shared
+		}
 	}
 	if !q.Ranked {
 		return searchByKey(targets, q)
@@ -131,10 +165,14 @@ type target struct {
 	index      *rows.Index
 	visible    *rows.Visibility
 	interrupt  func() error
+	qualified  bool // the search has separate statistics for each scope; see qualify
 }
 
 func (t target) share(q rows.TextSearch) rows.TextSearch {
 	q.Visible, q.Interrupt = t.visible, t.interrupt
+	if t.qualified {
+		q.Statistics = unqualify(q.Statistics, t.scope)
+	}
 	return q
 }
 

@@ -28,7 +28,8 @@ type Source interface {
 	// Scopes lists the regions that a scan of a collection covers. The caller may change the list.
 	Scopes(c *rows.Collection) ([]string, error)
 	// StatisticsScopes lists the regions whose terms count for a search. It fails if a policy forbids scores across them.
-	StatisticsScopes(c *rows.Collection, scored bool) ([]string, error)
+	// Unless shared is set, the terms of each region count only for its own documents.
+	StatisticsScopes(c *rows.Collection, scored bool) (names []string, shared bool, err error)
 	// Scatter calls read for each of some open regions, and waits. concurrent tells read that it runs on a goroutine of its own.
 	Scatter(scopes []string, read func(i int, concurrent bool) error) error
 	// Open returns a snapshot of each region, or nil for one that has no rows for this reader. The Source keeps and closes them.
