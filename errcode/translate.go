@@ -197,6 +197,9 @@ func fromQuery(err error) (*Error, bool) {
 		if r.Num == qe.Number {
 			e := Fail(r.Code, "%s", strings.TrimPrefix(text, r.Text+": ")).WithCause(qe)
 			e.RetryAfter = r.Retry
+			if r.Code == QueryFulltextMissing && strings.Contains(qe.Message, "has no inverted index") { // SEARCH shares the number of FULLTEXT()
+				e = e.WithTitle("no search index")
+			}
 			return e, true
 		}
 	}

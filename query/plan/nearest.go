@@ -110,7 +110,7 @@ func useVectorIndex(b *builder, p *Plan) bool {
 	return true
 }
 
-// prefersExact reports whether a hint rules the vector index out, or another index finds few documents. If that one finds k of n,
+// prefersExact reports whether a hint rules the vector index out, or another index finds few documents. If it finds k of n,
 // the vector index must give n / k hits for each row.
 func (b *builder) prefersExact(p *Plan, i int, scan *EnumerateCollection) bool {
 	const costOfHits = 40 // for ten rows, in exact comparisons
