@@ -29,7 +29,7 @@ func (s *Snapshot) ForLevel(level uint32) error {
 		return failure(UpgradeNeeded, "the location that asks for a snapshot runs a version that cannot complete a new reference, a ttl index or a truncation: "+
 			"wait until this location has, or upgrade that one")
 	}
-	if level < feature.Search && hasReplicatedSearchIndex(s.core.state.Load().schema) {
+	if level < feature.Search && s.hasSearchIndex {
 		return failure(UpgradeNeeded, "the location that asks for a snapshot runs a version that cannot maintain search indexes: upgrade it")
 	}
 	if level >= feature.Forms {

@@ -57,7 +57,8 @@ type Snapshot struct {
 	older  *olderForm      // nil for a location that reads the forms of now
 	cells  bool            // its chunks have chunkVersionCells
 
-	unfinished bool // it has the build of a reference or ttl index, or a truncation, that the receiver must complete
+	unfinished     bool // it has the build of a reference or ttl index, or a truncation, that the receiver must complete
+	hasSearchIndex bool // those of local collections stay here
 }
 
 // keyRange is the keys in [lower, upper).
@@ -69,6 +70,7 @@ func (c *Core) OpenSnapshot(id string) (*Snapshot, error) {
 	stored := c.truncations.store.DB // the receiver gets the states of truncations, and masks the records itself
 	s := &Snapshot{core: c, id: id, reader: stored.Snapshot(), vector: c.pub.vector, number: c.pub.number, local: map[uint32]bool{}, cells: c.tables.levelStored}
 	s.unfinished = buildsReferences(c.pub.schema) || buildsReplicatedExpiry(c.pub.schema) || c.truncations.store.Unfinished()
+	s.hasSearchIndex = hasReplicatedSearchIndex(c.pub.schema)
 	s.leave(c.keys.Space(nil, layout.Order))
 	s.leave(c.keys.Space(nil, layout.Redo))
 	for _, name := range []byte{layout.StateIdentity, layout.StatePartial, layout.StateLine, layout.StateBase} {
@@ -232,6 +234,7 @@ func (s *Snapshot) appendPair(dst, key, data []byte) ([]byte, error) {
 		// The ceiling bounds the sender's stamps. The newcomer's begin above the mark; taking the ceiling over
 		// would move its clock ahead, and with every join the fabric's.
 		head.Ceiling = head.Mark
+		head.HasSearchIndex = s.hasSearchIndex
 		return codec.AppendBytes(dst, sequencer.AppendStoredHead(nil, head)), nil
 	}
 	if key[layout.PrefixLen] == layout.State && key[layout.PrefixLen+1] == layout.StateIndex {

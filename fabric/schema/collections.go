@@ -35,6 +35,8 @@ type Schema struct {
 	definitions *btreemap.BTreeMap[string, *Definition]
 	// placed counts the collections of byNumber that are geo-partitioned, that is, have a Placement.
 	placed int
+	// searchable counts those that have an inverted or vector index.
+	searchable int
 }
 
 // nameEntry is what the schema knows of a name.
@@ -117,6 +119,9 @@ func (s *Schema) Names() []string {
 // All lists the live collections of users, every generation of them, in order of number.
 func (s *Schema) All() []*Collection { return userCollections(s.byNumber) }
 
+// HasSearchIndex reports whether any collection has an inverted or vector index.
+func (s *Schema) HasSearchIndex() bool { return s.searchable > 0 }
+
 // WithUpkeep lists, in order of number, the collections that may need background work: those whose documents
 // expire, time series, and those with constraints (Promises), with indexes that are being filled, or with counter bounds that
 // some locations may not know yet (PendingEscrow).
@@ -194,7 +199,8 @@ func NewBuilder() *Builder {
 // Edit starts a new schema as a copy of s. One goroutine at a time may call it, while others read s.
 func (s *Schema) Edit() *Builder {
 	return &Builder{own: map[*Collection]bool{}, schema: &Schema{byName: s.byName.Clone(), byNumber: s.byNumber.Clone(), definitions: s.definitions.Clone(),
-		upkeep: s.upkeep.Clone(), streams: s.streams.Clone(), local: s.local.Clone(), references: s.references.Clone(), placed: s.placed}}
+		upkeep: s.upkeep.Clone(), streams: s.streams.Clone(), local: s.local.Clone(), references: s.references.Clone(), placed: s.placed,
+		searchable: s.searchable}}
 }
 
 // Reserved finds one of the two collections that hold schema documents: Replicated, or Private for those of local collections.
@@ -208,6 +214,9 @@ func (b *Builder) Add(c *Collection) {
 	b.own[c] = true
 	if c.Placement != nil {
 		b.schema.placed++
+	}
+	if c.HasSearchIndex() {
+		b.schema.searchable++
 	}
 	if c.MovedFrom != "" {
 		from, _ := b.schema.lookupName(c.MovedFrom)
@@ -248,6 +257,9 @@ func (b *Builder) Remove(id Identity) {
 	delete(b.own, c)
 	if c.Placement != nil {
 		b.schema.placed--
+	}
+	if c.HasSearchIndex() {
+		b.schema.searchable--
 	}
 	if c.EventStream != nil {
 		b.Remove(c.EventStream.Identity())

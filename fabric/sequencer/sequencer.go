@@ -108,6 +108,8 @@ type Group struct {
 
 // Machine is the sequencer of one fabric.
 type Machine struct {
+	HasSearchIndex bool // for the next StoredHead
+
 	keys     layout.Keys
 	self     clock.Origin
 	clock    *clock.Clock
