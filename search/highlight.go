@@ -20,9 +20,16 @@ type Highlighter struct {
 	analyzer      *text.Analyzer
 	terms         map[string]bool // of the input, if an analyzer was given
 	phrases       [][]*Matcher    // otherwise what Typed looks for; a word is a phrase of one
+	corrections   []correctionMatchers
 	before, after string
 	escape        bool
 	length        int // of a snippet in characters; 0 for the whole text
+}
+
+// correctionMatchers is the Correction of a word in one field.
+type correctionMatchers struct {
+	exact *Matcher
+	typos [][]*Matcher
 }
 
 // NewHighlighter reads the options {analyzer, before, after, escape, length}, or null. Without an analyzer the highlighter marks what
@@ -41,7 +48,7 @@ func NewHighlighter(input string, options value.Value, analyzers Analyzers) (*Hi
 	}
 	if input = boundInput(input); name == "" {
 		h.analyzer, _ = text.Builtin(text.General)
-		h.addPhrases(typedQuery([]typedField{{field: Field{Analyzer: text.General}, tokens: h.analyzer.Longest(input)}}))
+		h.addPhrases(typedQuery(input, []typedField{{field: Field{Analyzer: text.General}, tokens: h.analyzer.Longest(input)}}))
 		return h, nil
 	}
 	if h.analyzer, err = analyzers(name); err != nil {
@@ -55,6 +62,13 @@ func NewHighlighter(input string, options value.Value, analyzers Analyzers) (*Hi
 }
 
 func (h *Highlighter) addPhrases(q *Query) {
+	if c := q.Correction; c != nil {
+		matchers := correctionMatchers{exact: NewMatcher(c.exact[0])}
+		for _, typo := range c.Typos {
+			matchers.typos = append(matchers.typos, []*Matcher{NewMatcher(typo)})
+		}
+		h.corrections = append(h.corrections, matchers)
+	}
 	switch q.Op {
 	case None, All, And, Or:
 		for _, child := range q.Children {
@@ -101,10 +115,25 @@ func (h *Highlighter) Highlight(s string) string {
 	return b.String()
 }
 
+// phrasesFor includes the typos of the words that a text lacks.
+func (h *Highlighter) phrasesFor(s string) [][]*Matcher {
+	phrases, missing := slices.Clip(h.phrases), slices.Clone(h.corrections)
+	if len(missing) > 0 {
+		h.analyzer.EachToken(s, func(token text.Token) {
+			missing = slices.DeleteFunc(missing, func(c correctionMatchers) bool { return matchesToken(c.exact, token) })
+		})
+	}
+	for _, c := range missing {
+		phrases = append(phrases, c.typos...)
+	}
+	return phrases
+}
+
 // findMarks returns the matches in order. No two of them touch.
 func (h *Highlighter) findMarks(s string) []span {
 	var marks []span
 	var recent []text.Token // enough for the longest phrase
+	phrases := h.phrasesFor(s)
 	h.analyzer.EachToken(s, func(token text.Token) {
 		mark := span{token.End, token.End}
 		if h.terms[token.Term] {
@@ -112,7 +141,7 @@ func (h *Highlighter) findMarks(s string) []span {
 		}
 		token.Term = storedTerm(token.Term)
 		recent = append(recent[max(len(recent)-maxTypedBytes, 0):], token)
-		for _, phrase := range h.phrases {
+		for _, phrase := range phrases {
 			if tail := recent[max(len(recent)-len(phrase), 0):]; slices.EqualFunc(phrase, tail, matchesToken) {
 				mark.start = min(mark.start, tail[0].Start)
 			}

@@ -1,6 +1,7 @@
 package search
 
 import (
+	"slices"
 	"strings"
 	"unicode/utf8"
 )
@@ -10,6 +11,7 @@ type Matcher struct {
 	op           Op
 	lower, upper string // all matches lie in [lower, upper); an empty upper is no bound
 	pattern      []rune // of Like, after its literal prefix
+	undecided    bool
 	fuzzy        *levenshtein
 	bound        []byte
 }
@@ -22,7 +24,7 @@ const (
 
 // NewMatcher returns the matcher of an expansion or a Term.
 func NewMatcher(q *Query) *Matcher {
-	m := &Matcher{op: q.Op, lower: q.Text}
+	m := &Matcher{op: q.Op, lower: q.Text, undecided: q.Undecided}
 	switch q.Op {
 	case Term:
 		m.upper = q.Text + "\x00"
@@ -57,15 +59,30 @@ func (m *Matcher) Match(term string) (distance int, ok bool) {
 	}
 	switch m.op {
 	case Like:
-		if isShortened(term) { // it matches only if its unknown end cannot matter
-			open := len(m.lower) <= keptBytes && len(m.pattern) > 0 && m.pattern[len(m.pattern)-1] == anyText
-			return 0, open && matchLike(m.pattern, strings.ToValidUTF8(term[len(m.lower):keptBytes], ""))
+		if isShortened(term) {
+			return 0, m.matchShortened(term)
 		}
-		return 0, matchLike(m.pattern, term[len(m.lower):])
+		return 0, !m.undecided && matchLike(m.pattern, term[len(m.lower):])
 	case Fuzzy:
 		return m.fuzzy.match(term[len(m.lower):])
 	}
 	return 0, true
+}
+
+// matchShortened compares a pattern with what is kept of a long term. It matches only if the unknown end cannot matter.
+func (m *Matcher) matchShortened(term string) bool {
+	if len(m.lower) > keptBytes || len(m.pattern) == 0 {
+		return false
+	}
+	kept := strings.ToValidUTF8(term[len(m.lower):keptBytes], "")
+	if m.pattern[len(m.pattern)-1] == anyText && matchLike(m.pattern, kept) {
+		return !m.undecided
+	}
+	start := m.pattern
+	if i := slices.Index(start, anyText); i >= 0 {
+		start = start[:i+1]
+	}
+	return m.undecided && (len(start) > utf8.RuneCountInString(kept) || matchLike(start, kept))
 }
 
 // Seek returns a lower bound, not below from, of the matching terms that are not below from. ok is false if there can be none.

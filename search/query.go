@@ -47,6 +47,9 @@ type Query struct {
 	Distance       int  // in code points
 	Transpositions bool // swapping two neighbours is one edit
 	FixedPrefix    int  // the bytes of Text that a fuzzy match must begin with
+	Undecided      bool // a Like matches instead the long terms of which too little is kept to compare them
+
+	Correction *Correction `json:"-"` // of the Or of a typed word, until Resolve; indexes ignore it
 }
 
 // IsExpansion reports whether the query stands for several terms of the dictionary.

@@ -19,8 +19,8 @@ const (
 
 const arabicArticle = "ال"
 
-// otherSpellings returns the ways in which the field can have token i in another spelling.
-func (f typedField) otherSpellings(i int) []*Query {
+// otherSpellings returns the ways in which the field can have token i in another spelling. An omitted letter is a typo.
+func (f typedField) otherSpellings(i int, c *Correction) []*Query {
 	term := f.tokens[i].Term
 	if !canRespell(term) {
 		return nil
@@ -43,7 +43,7 @@ func (f typedField) otherSpellings(i int) []*Query {
 	}
 	if last && len(letters) >= minOmissionLength { // Fuzzy compares only whole words
 		for at := minPartLength; at < len(letters); at++ {
-			ways = append(ways, f.pattern(string(letters[:at])+"_"+string(letters[at:])+"%", omissionWeight))
+			c.Typos = append(c.Typos, f.pattern(string(letters[:at])+"_"+string(letters[at:])+"%", omissionWeight))
 		}
 	}
 	return ways

@@ -23,7 +23,7 @@ const (
 	twoTyposLength = 8
 )
 
-// The weights of the ways to match, where the exact term has 1. They add up: an exact match also counts as a prefix and as a typo.
+// The weights of the ways to match, where the exact term has 1. They add up: an exact match also counts as a prefix.
 const (
 	adjacentWeight = 0.75
 	prefixWeight   = 0.3
@@ -70,29 +70,36 @@ func (x *Index) typedFields(input string) []typedField {
 }
 
 // Typed turns what a person has typed into a query over the text fields that the index names. Each word must be in some field:
-// exactly, with typos, in another spelling, or as a prefix if it is the last.
-func (x *Index) Typed(input string) *Query { return typedQuery(x.typedFields(boundInput(input))) }
+// exactly, in another spelling, or as a prefix if it is the last. Query.Resolve adds typos.
+func (x *Index) Typed(input string) *Query {
+	input = boundInput(input)
+	return typedQuery(input, x.typedFields(input))
+}
 
 func boundInput(input string) string {
 	input = strings.TrimSpace(input)
 	return strings.ToValidUTF8(input[:min(len(input), maxTypedBytes)], " ")
 }
 
-func typedQuery(fields []typedField) *Query {
+func typedQuery(input string, fields []typedField) *Query {
 	var required, optional []*Query
 	words := typedWords(fields)
 	for i, word := range words {
 		var ways []*Query
-		stopword := false
+		stopword, correction := false, &Correction{input: input[word.start:]}
 		for n, f := range fields {
 			respell := len(words) <= maxRespelledWords && n < maxRespelledFields && f.field.Analyzer == text.General
-			own := f.matchWord(word, i == len(words)-1, respell)
+			own := f.matchWord(word, i == len(words)-1, respell, correction)
 			ways, stopword = append(ways, own...), stopword || len(own) == 0 || own[0].Text == "and"
 		}
+		q := &Query{Op: Or, Children: ways, Correction: correction}
+		if len(correction.Typos) == 0 {
+			q = combine(Or, ways)
+		}
 		if stopword { // the document may have it in the field that drops it, or as "&", which is no term
-			optional = append(optional, ways...)
+			optional = append(optional, q)
 		} else {
-			required = append(required, combine(Or, ways))
+			required = append(required, q)
 		}
 	}
 	if len(required) == 0 {
@@ -149,8 +156,8 @@ func mergeSpans(spans []span) []span {
 }
 
 // matchWord returns the ways in which the field can have a word. Those that only improve the rank imply one of the others, so all
-// can share one Or. The exact match is the first.
-func (f typedField) matchWord(word span, last, respell bool) []*Query {
+// can share one Or. The exact match is the first. Matches with typos go to the correction.
+func (f typedField) matchWord(word span, last, respell bool, c *Correction) []*Query {
 	byStart := func(t text.Token, offset int) int { return t.Start - offset }
 	from, _ := slices.BinarySearchFunc(f.tokens, word.start, byStart)
 	to, _ := slices.BinarySearchFunc(f.tokens, word.end, byStart)
@@ -162,12 +169,15 @@ func (f typedField) matchWord(word span, last, respell bool) []*Query {
 		ways = []*Query{f.phrase(f.tokens[from:to], last, 1)}
 	} else {
 		term := f.tokens[from].Term
-		ways = f.matchTerm(f.field, term, last)
+		ways = f.matchTerm(f.field, term, last, c)
+		widest := *ways[len(ways)-1]
+		widest.MaxTerms = 1
+		c.exact = append(c.exact, &widest)
 		if f.title && last {
-			ways = append(ways, f.matchTerm(Field{f.field.Path, headWords}, term, last)...)
+			ways = append(ways, f.matchTerm(Field{f.field.Path, headWords}, term, last, c)...)
 		}
 		if respell {
-			ways = append(ways, f.otherSpellings(from)...)
+			ways = append(ways, f.otherSpellings(from, c)...)
 		}
 	}
 	if from > 0 {
@@ -176,7 +186,7 @@ func (f typedField) matchWord(word span, last, respell bool) []*Query {
 	return ways
 }
 
-func (f typedField) matchTerm(field Field, term string, last bool) []*Query {
+func (f typedField) matchTerm(field Field, term string, last bool, c *Correction) []*Query {
 	ways := []*Query{{Op: Term, Field: field, Text: storedTerm(term), Boost: f.boost}}
 	if len(term) > keptBytes {
 		return ways
@@ -185,7 +195,7 @@ func (f typedField) matchTerm(field Field, term string, last bool) []*Query {
 		ways = append(ways, &Query{Op: Prefix, Field: field, Text: term, Blend: true, Boost: f.boost * prefixWeight})
 	}
 	if typos := allowedTypos(term); typos > 0 {
-		ways = append(ways, &Query{Op: Fuzzy, Field: field, Text: term, Distance: typos, Transpositions: true, Blend: true,
+		c.Typos = append(c.Typos, &Query{Op: Fuzzy, Field: field, Text: term, Distance: typos, Transpositions: true, Blend: true,
 			Boost: f.boost * typoWeight})
 	}
 	return ways

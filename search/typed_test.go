@@ -10,6 +10,12 @@ import (
 
 const shopIndex = `{"analyzer":"text","fields":[{"name":"name","boost":3},{"name":"about","analyzer":"stop"}]}`
 
+// withTypos resolves a query as if no document had its words.
+func withTypos(q *Query) *Query {
+	succeed(q.Resolve(nil))
+	return q
+}
+
 func TestTypedFindsWhatPeopleMean(t *testing.T) {
 	t.Parallel()
 	x := succeed(indexOf(shopIndex))
@@ -19,7 +25,7 @@ func TestTypedFindsWhatPeopleMean(t *testing.T) {
 		"mozarela pizza": true, "the oven": true, "pizza,oven": true, "京都": true, "pizza東京": true, "นข": true,
 		"pi cafe": false, "pizza sushi": false, "2025": false, "": false, "%*": false, "東都": false, "都大": false, "\xff": false,
 	} {
-		if got := d.weigh(x.Typed(input)) > 0; got != want {
+		if got := d.weigh(withTypos(x.Typed(input))) > 0; got != want {
 			t.Errorf("%q: got %t", input, got)
 		}
 	}
@@ -39,7 +45,7 @@ func TestTypedAndHighlightAgreeOnOtherSpellings(t *testing.T) {
 		"AND": "Soup", "hotdog": "Dog, hot", "3 4": "Size 34", "12": "1 2", "개": "김치찌개", "choclat bar": "Chocolate",
 	} {
 		name := strings.NewReplacer("[", "", "]", "").Replace(want)
-		found := extractAll(x, `{"name":"`+name+`"}`).weigh(x.Typed(input)) > 0
+		found := extractAll(x, `{"name":"`+name+`"}`).weigh(withTypos(x.Typed(input))) > 0
 		if got := succeed(NewHighlighter(input, options, testAnalyzers)).Highlight(name); got != want || found != (name != want) {
 			t.Errorf("%s: found %t and marked %s, want %s", input, found, got, want)
 		}
@@ -55,7 +61,9 @@ func TestTypedPrefersCloserMatches(t *testing.T) {
 		"icecream": {"Icecream", "Ice cream"},
 		"red wine": {"Dry red wine", "Red dry wine"},
 	} {
-		weigh := func(name string) float64 { return extractAll(x, `{"name":"`+name+`"}`).weigh(x.Typed(input)) }
+		weigh := func(name string) float64 {
+			return extractAll(x, `{"name":"`+name+`"}`).weigh(withTypos(x.Typed(input)))
+		}
 		for i, name := range names[1:] {
 			if weigh(name) == 0 || weigh(name) >= weigh(names[i]) {
 				t.Errorf("%s: want %s, after %s", input, name, names[i])
@@ -69,6 +77,7 @@ func TestHighlight(t *testing.T) {
 	for _, c := range []struct{ text, input, options, want string }{
 		{"<b>Pizza</b> & Café", "piza caf", `null`, "&lt;b&gt;<mark>Pizza</mark>&lt;/b&gt; &amp; <mark>Café</mark>"},
 		{"Joe's <", "joe", `{"before":"[","after":"]","escape":false}`, "[Joe's] <"},
+		{"Beef in beer", "beer", `null`, "Beef in <mark>beer</mark>"},
 		{"red wine, red", "red wine", `null`, "<mark>red wine</mark>, <mark>red</mark>"},
 		{"東京と京都", "京都", `null`, "東京と<mark>京都</mark>"},
 		{"Runs, runway", "running", `{"analyzer":"text_en"}`, "<mark>Runs</mark>, runway"},

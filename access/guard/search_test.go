@@ -183,6 +183,18 @@ func TestHiddenFieldsMatchNothing(t *testing.T) {
 	}
 }
 
+func TestHiddenTermsDecideNoTypoAndNoRefusal(t *testing.T) {
+	t.Parallel()
+	const typed, pattern = `FOR d IN a SEARCH MATCHES_TEXT(d, "beer") RETURN d._key`, `FOR d IN a SEARCH d.code LIKE "%z" RETURN d._key`
+	w := newLibrary(t, querytest.SearchLink)
+	w.put("a", "1", `{"owner":"ann","body":"beer","code":"`+strings.Repeat("z", 300)+`"}`)
+	w.put("a", "2", `{"owner":"bob","title":"beef"}`)
+	w.as("ann", `{"fabric":["read"]}`).expectResults(typed, `"1"`)
+	for _, role := range []string{`{"rows":{"a":"d.owner == @user"}}`, `{"fabric":["read"],"fields":{"a":{"hide":["body","code"]}}}`} {
+		w.as("bob", role).expectResults(typed, `"2"`, pattern, ``)
+	}
+}
+
 func TestViewNeedsAllItsCollections(t *testing.T) {
 	t.Parallel()
 	w := newLibrary(t, querytest.SearchLink)

@@ -140,6 +140,39 @@ func TestSearchesInQueries(t *testing.T) {
 	l.refuses(`RETURN CALL("BM25", {})`, "cannot be evaluated here")
 }
 
+func TestTyposCountOnlyForUnknownWords(t *testing.T) {
+	t.Parallel()
+	l := fables(t)
+	l.put("books", "e", `{"title": "Roast beef"}`)
+	l.put("books", "f", `{"title": "Beetroot"}`)
+	l.put("notes", "g", `{"body": "cold beer"}`)
+	l.view("mixed", "books/search", "notes/_link_1")
+	for search, keys := range map[string]string{
+		`books SEARCH MATCHES_TEXT(d, "beer")`: "e", `shelf SEARCH MATCHES_TEXT(d, "beer")`: "g", `mixed SEARCH MATCHES_TEXT(d, "beer")`: "g",
+		`shelf SEARCH MATCHES_TEXT(d, "beek")`: "eg", `shelf SEARCH MATCHES_TEXT(d, "beet")`: "f", `shelf SEARCH MATCHES_TEXT(d, "beet rost")`: "e",
+		`shelf SEARCH MATCHES_TEXT(d, "roast beer")`: "", `shelf SEARCH NOT MATCHES_TEXT(d, "beer")`: "abcdefn",
+	} {
+		l.gives("RETURN CONCAT(FOR d IN "+search+" RETURN d._key)", `["`+keys+`"]`)
+	}
+}
+
+func TestPatternsNeverMissLongTerms(t *testing.T) {
+	t.Parallel()
+	const like = `RETURN CONCAT(FOR d IN books SEARCH d.code LIKE %q RETURN d._key)`
+	l := fables(t)
+	l.put("books", "e", `{"code": "xy`+strings.Repeat("東", 100)+`d"}`)
+	l.check(l.f.MergeSearch(l.ctx))
+	for pattern, keys := range map[string]string{"x%": "e", "%x%": "be", "a%d": "ab", "_b%d": "ab", "___d": "ab", "xy": ""} {
+		l.gives(fmt.Sprintf(like, pattern), `["`+keys+`"]`)
+	}
+	for _, pattern := range []string{"%d", "%d%", "_y%d", strings.Repeat("_", 103)} {
+		l.refuses(fmt.Sprintf(like, pattern), "use LIKE in a FILTER")
+	}
+	l.refuses(`FOR d IN shelf SEARCH d.code NOT LIKE "%d" RETURN d`, "use LIKE in a FILTER")
+	l.put("books", "e", `{}`)
+	l.gives(fmt.Sprintf(like, "%d"), `["ab"]`)
+}
+
 func TestVectorSearchesInQueries(t *testing.T) {
 	t.Parallel()
 	l := fables(t)

@@ -274,35 +274,60 @@ func (x *textSearch) start() error {
 			x.cursors = append(x.cursors, hitCursor{Link: link, request: request})
 		}
 	}
-	if err := x.t.check(); err != nil || len(x.cursors) < 2 {
+	if err := x.t.check(); err != nil || len(x.cursors) == 0 {
 		return err
 	}
-	return x.sumStatistics()
+	return x.resolve()
 }
 
-// sumStatistics makes the links score as one collection does. Each link counts the terms of all queries, which differ if the indexes do.
-func (x *textSearch) sumStatistics() error {
+// resolve completes the queries by the terms that the caller may see, and makes the links score as one collection does. Each link counts
+// the terms of all queries, which differ if the indexes do. One round of statistics serves both ends, unless a word has a typo.
+func (x *textSearch) resolve() error {
 	request := x.cursors[0].request
-	request.Query = &search.Query{Op: search.Or}
-	for _, c := range x.cursors {
-		if !slices.ContainsFunc(request.Query.Children, func(q *search.Query) bool { return reflect.DeepEqual(q, c.request.Query) }) {
-			request.Query.Children = append(request.Query.Children, c.request.Query)
-		}
-	}
-	if !request.NeedsStatistics() {
+	probes := request.Query.Probes()
+	if len(probes) == 0 && len(x.cursors) == 1 {
 		return nil
 	}
+	queries := []*search.Query{request.Query}
+	for i := 1; i < len(x.cursors); i++ {
+		own := &x.cursors[i].request
+		if at := slices.IndexFunc(queries, func(q *search.Query) bool { return reflect.DeepEqual(q, own.Query) }); at >= 0 {
+			own.Query = queries[at]
+		} else {
+			queries, probes = append(queries, own.Query), append(probes, own.Query.Probes()...)
+		}
+	}
+	statistics, err := x.sumStatistics(request, queries, probes)
+	if err != nil {
+		return err
+	}
+	changed, err := searchexpr.Resolve(queries, statistics)
+	if x.t.fail(err); !changed {
+		return x.t.check()
+	}
+	_, err = x.sumStatistics(request, queries, nil)
+	return err
+}
+
+// sumStatistics counts the probes in all links. If the queries need statistics, it counts those too, and gives them to the cursors.
+func (x *textSearch) sumStatistics(request rows.TextSearch, queries, probes []*search.Query) (search.Statistics, error) {
+	request.Query = &search.Query{Op: search.Or, Children: queries}
+	needed := request.NeedsStatistics()
+	if request.Query.Children = probes; needed {
+		request.Query.Children = slices.Concat(probes, queries)
+	}
 	sum := search.Statistics{}
-	for i := range x.cursors {
+	for i := 0; i < len(x.cursors) && len(request.Query.Children) > 0; i++ {
 		c := &x.cursors[i]
 		part, err := x.searcher.TermStatistics(c.Collection, c.Index, request)
 		if err != nil {
-			return err
+			return nil, err
 		}
-		sum.Add(part)
-		c.request.Statistics = sum
+		if sum.Add(part); needed {
+			c.request.Statistics = sum
+		}
 	}
-	return nil
+	return sum, nil
 }
 
 // nextCursor returns the cursor that has the next hit, or nil.

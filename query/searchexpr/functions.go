@@ -40,7 +40,11 @@ func (b *builder) call(e *ast.Call) *search.Query {
 			return b.refuse("%v", err)
 		}
 		q := x.Typed(input.Str())
-		q.Walk(func(*search.Query) { b.count(1) })
+		q.Walk(func(part *search.Query) {
+			if b.count(1); part.Correction != nil {
+				b.count(len(part.Correction.Typos))
+			}
+		})
 		return q
 	}
 	args := make([]value.Value, last)
