@@ -77,6 +77,9 @@ func checkShopSearches(t *testing.T, c *client.Client) {
 	for _, row := range table {
 		check(row[1], client.SearchOptions{}, strings.TrimSpace(row[2]))
 	}
+	check("pizza", client.SearchOptions{Filter: map[string]any{"tags": "vegan"}}, "flour")
+	check("with", client.SearchOptions{}, "coffee, margherita")
+	check("with", client.SearchOptions{BoostBy: "sold"}, "margherita, coffee")
 	check("", client.SearchOptions{}, "")
 	check("pizza", client.SearchOptions{Offset: 1, Limit: 1}, "cutter")
 	check("pizza", client.SearchOptions{Limit: 1, Filter: map[string]any{"aisle": "pantry", "maker.country": nil}}, "flour")

@@ -28,22 +28,24 @@ func searchAsQuery(arguments []byte) ([]byte, error) {
 	if _, err := checkArguments("search", args); err != nil {
 		return nil, err
 	}
-	var offset, limit int64 = 0, searchquery.DefaultLimit
-	filter := map[string]any{}
+	options := searchquery.Options{Limit: searchquery.DefaultLimit, Filter: map[string]any{}}
 	for _, o := range args[2].Members() {
 		switch n, isInteger := o.Value.Int64(); {
 		case o.Name == "limit" && isInteger && n >= 0:
-			limit = n
+			options.Limit = n
 		case o.Name == "offset" && isInteger && n >= 0:
-			offset = n
+			options.Offset = n
+		case o.Name == "boostBy" && o.Value.Kind() == value.KindString:
+			options.BoostBy = o.Value.Str()
 		case o.Name == "filter" && o.Value.Kind() == value.KindObject:
 			for _, field := range o.Value.Members() {
-				filter[field.Name] = json.RawMessage(value.AppendJSON(nil, field.Value))
+				options.Filter[field.Name] = json.RawMessage(value.AppendJSON(nil, field.Value))
 			}
 		default:
-			return nil, api.Fail(api.BadParameter, "db.search: the option %s: want limit or offset (integers from 0), or filter (an object)", errcode.Quote(o.Name))
+			return nil, api.Fail(api.BadParameter, "db.search: the option %s: want limit or offset (integers from 0), filter (an object) or boostBy (a string)",
+				errcode.Quote(o.Name))
 		}
 	}
-	query, bind := searchquery.Build(args[0].Str(), args[1].Str(), filter, offset, limit)
+	query, bind := searchquery.Build(args[0].Str(), args[1].Str(), options)
 	return json.Marshal([]any{query, bind})
 }

@@ -37,7 +37,7 @@ var methods = []Method{
 		Doc: "Runs a query in C8QL and gives its rows. The query may write.", Example: "db.query('FOR s IN seats FILTER s.by == @by RETURN s._key', {by: 'ada'})", Result: `["12a"]`},
 	{Object: Database, Name: "search", Params: []Parameter{collection, stringParam("text"), optionsParam("options", "SearchOptions")},
 		Generic: "<T = Record<string, any>>", Returns: "Document<T>[]", ReadOnly: true,
-		Doc:     "Finds documents by what a person has typed, best first. The collection needs a search index. `limit` is 10 by default, and `filter` has values that fields must equal.",
+		Doc:     "Finds documents by what a person has typed, best first. The collection needs a search index. `limit` is 10 by default, and `filter` has values that fields must equal or contain.",
 		Example: "db.search('seats', 'Ada!').map(seat => seat._key)", Result: `["12a"]`},
 	{Object: Database, Name: "insert", Params: []Parameter{collection, document}, Returns: "Written",
 		Doc: "Inserts a document. It fails if the key exists.", Example: "db.insert('seats', {_key: '12b', by: 'kim'})", Result: `{"_id": "seats/12b", "_key": "12b"}`},

@@ -53,8 +53,10 @@ export interface SearchOptions<T = Record<string, unknown>> {
   limit?: number
   /** Skip so many of the best documents. */
   offset?: number
-  /** Values that fields must equal. `'a.b'` names a field within an object. An undefined value sets no condition. */
-  filter?: { [K in keyof T]?: T[K] | null | undefined } & Record<`${string}.${string}`, unknown>
+  /** Values that fields must equal, or contain if they are arrays. `'a.b'` names a field within an object. An undefined value sets no condition. */
+  filter?: { [K in keyof T]?: T[K] | Extract<T[K], readonly unknown[]>[number] | null | undefined } & Record<`${string}.${string}`, unknown>
+  /** A numeric field, such as sales. Each score is multiplied by log10(10 + its value), so all matches are read. */
+  boostBy?: string
   signal?: AbortSignal
 }
 
@@ -143,15 +145,17 @@ export class Collection<T extends object = Record<string, unknown>> {
    * search finds documents by what a person has typed, best first. The text has no syntax. The collection needs an inverted index, such as
    * `search: [name, description]` in selvedge.yaml.
    */
-  async search(text: string, { limit = 10, offset = 0, filter, signal, ...others }: SearchOptions<T> = {}): Promise<Stored<T>[]> {
-    for (const name in others) throw new TypeError(`search has no option ${name}: want limit, offset, filter or signal`)
+  async search(text: string, { limit = 10, offset = 0, filter, boostBy, signal, ...others }: SearchOptions<T> = {}): Promise<Stored<T>[]> {
+    for (const name in others) throw new TypeError(`search has no option ${name}: want limit, offset, filter, boostBy or signal`)
     const bindVars: Bind = { '@collection': this.collectionName, text, offset, limit }
     const filters = Object.entries(filter ?? {}).filter(([, value]) => value !== undefined).map(([field, value], i) => {
       bindVars[`field${i}`] = field.split('.')
       bindVars[`value${i}`] = value
-      return ` FILTER d.@field${i} == @value${i}`
+      return ` FILTER d.@field${i} == @value${i} OR @value${i} IN d.@field${i}`
     })
-    const query = `FOR d IN @@collection SEARCH MATCHES_TEXT(d, @text)${filters.join('')} SORT BM25(d) DESC LIMIT @offset, @limit RETURN d`
+    if (boostBy) bindVars['boostBy'] = boostBy.split('.')
+    const order = boostBy ? 'BM25(d) * LOG10(10 + MAX([0, TO_NUMBER(d.@boostBy)])) DESC, d._key' : 'BM25(d) DESC'
+    const query = `FOR d IN @@collection SEARCH MATCHES_TEXT(d, @text)${filters.join('')} SORT ${order} LIMIT @offset, @limit RETURN d`
     return new Cursor<Stored<T>>(this.core, { query, bindVars }, signal && { signal }, 'read')
   }
 

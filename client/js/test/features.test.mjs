@@ -48,7 +48,7 @@ test('search means the same in the client, a function and an action', async () =
     await db.request('PUT', `/functions/${name}`, { body: { code, strict: true, action: name === 'searchAction' } })
     ways[name] = (collection, text, options) => db.call(name, { collection, text, options })
   }
-  const teas = Array.from({ length: 12 }, (_, i) => ({ id: `tea${i}`, name: `Tea${' x'.repeat(i)}` }))
+  const teas = Array.from({ length: 12 }, (_, i) => ({ id: `tea${i}`, name: `Tea${' x'.repeat(i)}`, stats: { sold: [-50, 'none', 90][i] } }))
   const searches = [
     ['cafe', 'coffee'], ['piza', 'margherita cutter'], ['pizza', 'margherita cutter'], ['pizza,', 'margherita cutter'], ['pizza marg', 'margherita'],
     ['"pizza" -cutter*', 'cutter'], ['") RETURN @text //', ''], ['', ''], [' ', ''], ['抹茶', 'matcha'],
@@ -56,12 +56,17 @@ test('search means the same in the client, a function and an action', async () =
     ['tea', 'tea3 tea4', { offset: 3, limit: 2 }],
     ['tea', '', { limit: 0 }],
     ['pizza', 'cutter', { limit: 1, filter: { 'maker.country': 'DE', sold: null, name: undefined } }],
+    ['pizza', 'margherita', { filter: { tags: 'vegan' } }],
+    ['pizza', 'margherita', { filter: { tags: ['hot', 'vegan'], id: 'margherita' } }],
+    ['tea', 'tea2 tea0 tea1', { limit: 3, boostBy: 'stats.sold' }],
+    ['beer', 'beer'], ['beef', 'beef'],
     ['pizza', '', { filter: { 'id` OR true //': 1 } }],
   ]
   for (const [collection, properties] of [['goods', {}], ['shardedGoods', { placement: { shardBy: 'id', shards: 2 } }]]) {
     await db.collection(collection).create(properties)
     await db.collection(collection).insertMany([
-      { id: 'cutter', name: 'Pizza cutter', maker: { country: 'DE' } }, { id: 'margherita', name: 'Margherita pizza' },
+      { id: 'cutter', name: 'Pizza cutter', maker: { country: 'DE' } }, { id: 'margherita', name: 'Margherita pizza', tags: ['hot', 'vegan'] },
+      { id: 'beer', name: 'Beer' }, { id: 'beef', name: 'Beef' },
       { id: 'coffee', name: 'Café crème' }, { id: 'matcha', name: '宇治抹茶' }, ...teas,
     ])
     for (const search of Object.values(ways)) await assert.rejects(search(collection, 'pizza'), /search: \[.*selvedge\.yaml/)

@@ -11,8 +11,10 @@ export interface Written {
 export interface SearchOptions<T = Record<string, any>> {
   limit?: number
   offset?: number
-  /** Values that fields must equal. `'a.b'` names a field within an object. An undefined value sets no condition. */
-  filter?: { [K in keyof T]?: T[K] | null | undefined } & Record<`${string}.${string}`, unknown>
+  /** Values that fields must equal, or contain if they are arrays. `'a.b'` names a field within an object. An undefined value sets no condition. */
+  filter?: { [K in keyof T]?: T[K] | Extract<T[K], readonly unknown[]>[number] | null | undefined } & Record<`${string}.${string}`, unknown>
+  /** A numeric field, such as sales. Each score is multiplied by log10(10 + its value), so all matches are read. */
+  boostBy?: string
 }
 
 // Written from compute/binding.
@@ -22,7 +24,7 @@ export interface Database {
   get<T = Record<string, any>>(collection: string, key: string): Document<T> | null
   /** Runs a query in C8QL and gives its rows. The query may write. */
   query<T = any>(text: string, parameters?: Record<string, unknown>): T[]
-  /** Finds documents by what a person has typed, best first. The collection needs a search index. `limit` is 10 by default, and `filter` has values that fields must equal. */
+  /** Finds documents by what a person has typed, best first. The collection needs a search index. `limit` is 10 by default, and `filter` has values that fields must equal or contain. */
   search<T = Record<string, any>>(collection: string, text: string, options?: SearchOptions): Document<T>[]
   /** Inserts a document. It fails if the key exists. */
   insert(collection: string, document: object): Written
