@@ -19,11 +19,11 @@ const (
 	maxDefinitionBytes = 64 << 10
 )
 
-// splitting is the way in which an analyzer splits a text.
-type splitting uint8
+// splitMode is the way in which an analyzer splits a text.
+type splitMode uint8
 
 const (
-	splitNone splitting = iota
+	splitNone splitMode = iota
 	splitDelimiter
 	splitGrams
 	splitStandard  // Unicode's words
@@ -35,14 +35,15 @@ const (
 type Analyzer struct {
 	Name string
 
-	definition  value.Value // null for a built-in analyzer
-	split       splitting
-	normalize   func(string) string // nil leaves words as they are
-	lowersASCII bool                // normalize equals strings.ToLower on ASCII
-	stopwords   map[string]bool     // normalized
-	stem        func(*snowballstem.Env) bool
-	delimiter   string
-	grams       grams // of the text for splitGrams, and otherwise of the start of each word
+	definition   value.Value // null for a built-in analyzer
+	split        splitMode
+	stemsEnglish bool                // stemEnglish gives the terms of plain words
+	normalize    func(string) string // nil leaves words as they are
+	lowersASCII  bool                // normalize equals strings.ToLower on ASCII
+	stopwords    map[string]bool     // normalized
+	stem         func(*snowballstem.Env) bool
+	delimiter    string
+	grams        grams // of the text for splitGrams, and otherwise of the start of each word
 }
 
 // grams describes n-grams. There are none if max is 0.
@@ -64,7 +65,7 @@ func Builtin(name string) (*Analyzer, bool) {
 		return &Analyzer{Name: name, split: splitSegmented, normalize: simplify, lowersASCII: true}, true
 	case slices.Contains(Analyzers(), name):
 		stem := stemmer(strings.TrimPrefix(name, "text_"))
-		return &Analyzer{Name: name, split: splitStandard, normalize: Plain, lowersASCII: true, stem: stem}, true
+		return &Analyzer{Name: name, split: splitStandard, normalize: Plain, lowersASCII: true, stem: stem, stemsEnglish: name == "text_en"}, true
 	}
 	return nil, false
 }

@@ -108,7 +108,7 @@ func (o *Options) Texts(name string, choices ...string) []string {
 	return texts
 }
 
-// Features reads the member features. Indexes keep frequencies, lengths and positions whatever it lists.
+// Features reads the member features. Indexes always keep frequencies, lengths and positions.
 func (o *Options) Features() { o.Texts("features", "frequency", "norm", "offset", "position") }
 
 // Done returns the recorded members, defaults included. It refuses a member that nothing asked for.

@@ -4,11 +4,13 @@ import (
 	"strings"
 
 	"github.com/blevesearch/snowballstem"
+
+	"github.com/selvedge-db/selvedge/internal/intern"
 )
 
 const (
-	maxCachedWords = 1 << 17
-	maxCachedBytes = 32 // of one word
+	maxCachedWords = 170_000 // just what a table of 4 MiB holds
+	maxCachedBytes = 32      // of one word
 	// maxStemmedBytes exempts overlong words from stemming, which can take quadratic time.
 	maxStemmedBytes = 4096
 )
@@ -53,9 +55,9 @@ func (a *Analyzer) EachToken(s string, visit func(Token)) {
 // Tokenizer applies an analyzer to many texts, and allocates nothing for words that it has seen. It belongs to one goroutine.
 type Tokenizer struct {
 	analyzer  *Analyzer
-	stemLimit int               // the bytes of the longest word that is stemmed
-	offsets   bool              // start and end are wanted
-	cache     map[string]string // terms by word as written; may be nil
+	stemLimit int        // the bytes of the longest word that is stemmed
+	offsets   bool       // start and end are wanted
+	cache     *termCache // may be nil
 	env       snowballstem.Env
 
 	visit      func(term []byte, position int) bool // nil once it has asked to stop
@@ -64,9 +66,15 @@ type Tokenizer struct {
 	start, end int
 }
 
+// termCache has the terms of words as they are written.
+type termCache struct {
+	words intern.Table
+	terms intern.List
+}
+
 // NewTokenizer returns a tokenizer of the analyzer.
 func (a *Analyzer) NewTokenizer() *Tokenizer {
-	return &Tokenizer{analyzer: a, stemLimit: maxStemmedBytes, cache: map[string]string{}}
+	return &Tokenizer{analyzer: a, stemLimit: maxStemmedBytes, cache: &termCache{}}
 }
 
 // Each visits the terms of a text until visit returns false, and returns the number of positions. visit must not keep or change a term.
@@ -122,19 +130,25 @@ func (t *Tokenizer) convert(word string) {
 		if a.normalize == nil || a.lowersASCII && lowerInPlace(t.term) {
 			return
 		}
-	}
-	term, ok := t.cache[word]
-	if !ok {
-		term = t.termOf(word)
-		if t.cache != nil && len(word) <= maxCachedBytes {
-			if len(t.cache) == maxCachedWords {
-				clear(t.cache)
-			}
-			both := string(append(append(t.term[:0], word...), term...)) // a copy, because the caller may reuse the text's bytes
-			t.cache[both[:len(word)]] = both[len(word):]
+	} else if a.stemsEnglish && len(word) <= maxEnglishBytes {
+		if t.term = append(t.term[:0], word...); lowerInPlace(t.term) {
+			t.term = stemEnglish(t.term)
+			return
 		}
 	}
-	t.term = append(t.term[:0], term...)
+	c := t.cache
+	if c == nil || len(word) > maxCachedBytes {
+		t.term = append(t.term[:0], t.termOf(word)...)
+		return
+	}
+	if c.words.Len() == maxCachedWords {
+		*c = termCache{}
+	}
+	number, isNew := c.words.Number([]byte(word))
+	if isNew {
+		c.terms.Append([]byte(t.termOf(word)))
+	}
+	t.term = append(t.term[:0], c.terms.Text(number)...)
 }
 
 func (t *Tokenizer) termOf(word string) string {

@@ -49,8 +49,12 @@ func classOf(c byte) class {
 // eachASCII gives the words of a text of ASCII characters, as the general rules would, faster.
 func eachASCII(s string, visit func(word string)) {
 	for i := 0; i < len(s); {
-		start, named := i, false
-		for i < len(s) {
+		start := i
+		for i < len(s) && (s[i]|0x20)-'a' < 26 {
+			i++
+		}
+		named := i > start
+		for i < len(s) && s[i] != ' ' {
 			c := classOf(s[i])
 			if c == letter || c == digit || c == joiner {
 				named = named || c != joiner
@@ -65,9 +69,7 @@ func eachASCII(s string, visit func(word string)) {
 		if named {
 			visit(s[start:i])
 		}
-		if i == start {
-			i++
-		}
+		i++ // the character that ends a word begins none
 	}
 }
 
