@@ -15,14 +15,14 @@ const DefaultBytes = 256 << 20
 // entryOverhead is about what the map and the list take for an entry.
 const entryOverhead = 200
 
-// Cache evicts the least recently used blocks. Many goroutines may use it at once.
+// Cache evicts blocks that were not used recently, by the CLOCK algorithm. Many goroutines may use it at once.
 type Cache struct {
 	owners atomic.Uint32
 	limit  int64
 
 	mu      sync.Mutex
 	bytes   int64
-	entries map[fullKey]*list.Element
+	entries map[fullKey]*entry
 	recent  list.List // of *entry, the newest first
 }
 
@@ -39,13 +39,39 @@ type fullKey struct {
 }
 
 type entry struct {
-	key   fullKey
 	block any
+	used  atomic.Bool // since the entry was last at the end of the list
+	key   fullKey
 	bytes int64
+
+	place *list.Element
+	ref   *Ref // the only one that may point here
+}
+
+func (e *entry) use() any {
+	if e == nil {
+		return nil
+	}
+	if !e.used.Load() { // a store would take the memory from the caches of other cores
+		e.used.Store(true)
+	}
+	return e.block
+}
+
+// Ref is a shortcut to one block that needs no lock, and does not keep the block from being evicted. The zero value is ready.
+type Ref struct{ entry atomic.Pointer[entry] }
+
+func (e *entry) bind(ref *Ref) {
+	if e.ref != nil {
+		e.ref.entry.CompareAndSwap(e, nil)
+	}
+	if e.ref = ref; ref != nil {
+		ref.entry.Store(e)
+	}
 }
 
 // New returns a cache of about limit bytes.
-func New(limit int64) *Cache { return &Cache{limit: limit, entries: map[fullKey]*list.Element{}} }
+func New(limit int64) *Cache { return &Cache{limit: limit, entries: map[fullKey]*entry{}} }
 
 // Bytes returns how much the cache holds.
 func (c *Cache) Bytes() int64 {
@@ -71,20 +97,28 @@ func (s Space) Index(number uint32) Space {
 
 // Get returns a block, or nil.
 func (s Space) Get(key Key) any {
-	c := s.cache
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	e := c.entries[fullKey{key, s.owner, s.index}]
-	if e == nil {
-		return nil
+	s.cache.mu.Lock()
+	defer s.cache.mu.Unlock()
+	return s.cache.entries[fullKey{key, s.owner, s.index}].use()
+}
+
+// GetVia is Get through a shortcut, which must always be used with the same key.
+func (s Space) GetVia(ref *Ref, key Key) any {
+	if e := ref.entry.Load(); e != nil {
+		return e.use()
 	}
-	c.recent.MoveToFront(e)
-	return e.Value.(*entry).block
+	s.cache.mu.Lock()
+	defer s.cache.mu.Unlock()
+	e := s.cache.entries[fullKey{key, s.owner, s.index}]
+	if e != nil {
+		e.bind(ref)
+	}
+	return e.use()
 }
 
 // Put adds or replaces a block of about this many bytes.
 func (s Space) Put(key Key, block any, bytes int) {
-	c, added := s.cache, &entry{fullKey{key, s.owner, s.index}, block, int64(bytes) + entryOverhead}
+	c, added := s.cache, &entry{key: fullKey{key, s.owner, s.index}, block: block, bytes: int64(bytes) + entryOverhead}
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if e := c.entries[added.key]; e != nil {
@@ -93,14 +127,20 @@ func (s Space) Put(key Key, block any, bytes int) {
 	if added.bytes > c.limit {
 		return
 	}
-	c.entries[added.key] = c.recent.PushFront(added)
-	for c.bytes += added.bytes; c.bytes > c.limit; {
-		c.remove(c.recent.Back())
+	for chances := len(c.entries); c.bytes+added.bytes > c.limit; chances-- {
+		if e := c.recent.Back().Value.(*entry); chances > 0 && e.used.Swap(false) {
+			c.recent.MoveToFront(e.place)
+		} else {
+			c.remove(e)
+		}
 	}
+	c.entries[added.key], added.place = added, c.recent.PushFront(added)
+	c.bytes += added.bytes
 }
 
-func (c *Cache) remove(e *list.Element) {
-	removed := c.recent.Remove(e).(*entry)
-	delete(c.entries, removed.key)
-	c.bytes -= removed.bytes
+func (c *Cache) remove(e *entry) {
+	e.bind(nil)
+	c.recent.Remove(e.place)
+	delete(c.entries, e.key)
+	c.bytes -= e.bytes
 }

@@ -18,3 +18,17 @@ func TestLeastRecentlyUsedBlocksAreEvicted(t *testing.T) {
 		t.Error("spaces share a block")
 	}
 }
+
+func TestShortcutsFollowReplacementAndEviction(t *testing.T) {
+	t.Parallel()
+	s := New(2000).NewSpace()
+	var a, b Ref
+	for _, block := range []string{"old", "new"} {
+		if s.Put(Key{}, block, 1000); s.GetVia(&a, Key{}) != block || s.GetVia(&b, Key{}) != block {
+			t.Errorf("a shortcut misses the %s block", block)
+		}
+	}
+	if s.Put(Key{Number: 1}, "other", 1000); s.GetVia(&a, Key{}) != nil || s.GetVia(&b, Key{}) != nil {
+		t.Error("a shortcut keeps an evicted block")
+	}
+}
