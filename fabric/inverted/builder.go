@@ -1,11 +1,13 @@
 package inverted
 
 import (
+	"bytes"
 	"encoding/binary"
 	"maps"
 	"slices"
 	"strings"
 
+	"github.com/selvedge-db/selvedge/internal/intern"
 	"github.com/selvedge-db/selvedge/search"
 )
 
@@ -18,21 +20,20 @@ type Builder struct {
 
 // openSegment collects occurrences in the order of the documents, and sorts them by term at the end. It is a search.TermSink.
 type openSegment struct {
-	keys        []string
-	fields      map[search.Field]*openField
-	current     *openField
-	occurrences []occurrence
-	counts      []uint32 // of occurrences, by the number of a term
-	bytes       int      // of keys and terms
+	keys    []string
+	fields  map[search.Field]*openField
+	current *openField
+	bytes   int // about what the segment will take
 }
 
 type openField struct {
-	prefix  string
-	terms   map[string]uint32 // their numbers
-	lengths []posting
+	prefix      string
+	terms       intern.Table
+	occurrences []occurrence
+	lengths     []posting // they divide the occurrences among the documents
 }
 
-type occurrence struct{ term, doc, position uint32 }
+type occurrence struct{ term, position uint32 }
 
 // NewBuilder returns an empty builder.
 func NewBuilder(extractor *search.Extractor) *Builder { return &Builder{extractor: extractor} }
@@ -45,15 +46,16 @@ func (b *Builder) Add(key string, content []byte) {
 	}
 	s.keys, s.bytes = append(s.keys, key), s.bytes+len(key)
 	b.extractor.Extract(key, content, s)
-	if len(s.keys) == maxSegmentDocuments || s.bytes+4*len(s.occurrences) >= maxSegmentBytes {
-		b.endSegment()
+	if len(s.keys) == maxSegmentDocuments || s.bytes >= maxSegmentBytes {
+		b.Finish()
 	}
 }
 
 // Filled returns how many segments the documents so far have filled.
 func (b *Builder) Filled() int { return len(b.finished) }
 
-func (b *Builder) endSegment() {
+// Finish encodes the documents so far. Set.Apply does that too, but for one builder after the other.
+func (b *Builder) Finish() {
 	if len(b.open.keys) > 0 {
 		b.finished, b.open = append(b.finished, b.open.encode()), openSegment{}
 	}
@@ -62,7 +64,7 @@ func (b *Builder) endSegment() {
 // Field implements search.TermSink.
 func (s *openSegment) Field(f search.Field) {
 	if s.current = s.fields[f]; s.current == nil {
-		s.current = &openField{prefix: fieldKey(f), terms: map[string]uint32{}}
+		s.current = &openField{prefix: fieldKey(f)}
 		s.fields[search.Field{Path: strings.Clone(f.Path), Analyzer: f.Analyzer}] = s.current
 		s.bytes += len(s.current.prefix) + 64
 	}
@@ -71,16 +73,14 @@ func (s *openSegment) Field(f search.Field) {
 // Term implements search.TermSink.
 func (s *openSegment) Term(term []byte, position uint32) {
 	f, doc := s.current, uint32(len(s.keys)-1)
-	number, known := f.terms[string(term)]
-	if !known {
-		number = uint32(len(s.counts))
-		f.terms[string(term)], s.counts, s.bytes = number, append(s.counts, 0), s.bytes+len(term)+4
+	number, isNew := f.terms.Number(term)
+	if s.bytes += 4; isNew {
+		s.bytes += len(term) + 4
 	}
-	s.counts[number]++
-	if n := len(s.occurrences); n == cap(s.occurrences) {
-		s.occurrences = slices.Grow(s.occurrences, n+64) // append would grow by only a quarter
+	if n := len(f.occurrences); n == cap(f.occurrences) {
+		f.occurrences = slices.Grow(f.occurrences, n+4) // append would grow by only a quarter
 	}
-	s.occurrences = append(s.occurrences, occurrence{number, doc, position})
+	f.occurrences = append(f.occurrences, occurrence{number, position})
 	if n := len(f.lengths); n == 0 || f.lengths[n-1].doc != doc {
 		f.lengths = append(f.lengths, posting{doc: doc, frequency: 1})
 	}
@@ -88,15 +88,6 @@ func (s *openSegment) Term(term []byte, position uint32) {
 }
 
 func (s *openSegment) encode() *part {
-	ends, sum := make([]uint32, len(s.counts)), uint32(0)
-	for term, n := range s.counts {
-		ends[term], sum = sum, sum+n
-	}
-	byTerm := make([]place, len(s.occurrences))
-	for _, o := range s.occurrences {
-		byTerm[ends[o.term]] = newPlace(o.doc, o.position)
-		ends[o.term]++
-	}
 	w, lengths := newSegmentWriter(s.keys), make([]uint32, len(s.keys))
 	for _, f := range slices.SortedFunc(maps.Values(s.fields), func(a, b *openField) int { return strings.Compare(a.prefix, b.prefix) }) {
 		for _, p := range f.lengths {
@@ -104,26 +95,46 @@ func (s *openSegment) encode() *part {
 			w.addPosting(p)
 		}
 		w.endTerm(f.prefix)
+		places, starts := f.invert()
 		for _, t := range f.sortedTerms() {
-			w.addPlaces(byTerm[ends[t.number]-s.counts[t.number]:ends[t.number]], lengths)
-			w.endTerm(f.prefix + termMark + t.text)
+			w.addPlaces(places[starts[t.number]:starts[t.number+1]], lengths)
+			w.endTerm(f.prefix + termMark + string(f.terms.Text(t.number)))
 		}
 	}
 	return w.finish()
 }
 
+// invert sorts the occurrences by the number of their term, and returns where those of each number start.
+func (f *openField) invert() (places []place, starts []uint32) {
+	places, starts = make([]place, len(f.occurrences)), make([]uint32, f.terms.Len()+2)
+	for _, o := range f.occurrences {
+		starts[o.term+2]++
+	}
+	for i := 1; i < len(starts); i++ {
+		starts[i] += starts[i-1]
+	}
+	next, rest := starts[1:], f.occurrences
+	for _, p := range f.lengths {
+		for _, o := range rest[:p.length] {
+			places[next[o.term]] = newPlace(p.doc, o.position)
+			next[o.term]++
+		}
+		rest = rest[p.length:]
+	}
+	return places, starts
+}
+
 type numberedTerm struct {
 	abbreviated uint64 // the first bytes, which decide most comparisons
-	text        string
 	number      uint32
 }
 
 func (f *openField) sortedTerms() []numberedTerm {
-	terms := make([]numberedTerm, 0, len(f.terms))
-	for text, number := range f.terms {
+	terms := make([]numberedTerm, f.terms.Len())
+	for number := range uint32(len(terms)) {
 		var first [8]byte
-		copy(first[:], text)
-		terms = append(terms, numberedTerm{binary.BigEndian.Uint64(first[:]), text, number})
+		copy(first[:], f.terms.Text(number))
+		terms[number] = numberedTerm{binary.BigEndian.Uint64(first[:]), number}
 	}
 	slices.SortFunc(terms, func(a, b numberedTerm) int {
 		switch {
@@ -132,7 +143,7 @@ func (f *openField) sortedTerms() []numberedTerm {
 		case a.abbreviated > b.abbreviated:
 			return 1
 		}
-		return strings.Compare(a.text, b.text)
+		return bytes.Compare(f.terms.Text(a.number), f.terms.Text(b.number))
 	})
 	return terms
 }

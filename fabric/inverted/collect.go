@@ -16,17 +16,19 @@ type Scratch struct{ pool sync.Pool }
 func (s Set) Search(store Store, request rows.TextSearch, scratch *Scratch) ([]search.Hit, error) {
 	e, _ := scratch.pool.Get().(*evaluator)
 	if e == nil {
-		e = &evaluator{}
+		e = &evaluator{reader: reader{resolved: &termLists{first: map[string]int{}}}}
 	}
 	defer func() {
-		e.reader, e.segment = reader{buffer: e.buffer}, nil
+		clear(e.resolved.first)
+		clear(e.resolved.lists)
+		e.reader, e.segment, e.resolved.lists = reader{resolved: e.resolved}, nil, e.resolved.lists[:0]
 		scratch.pool.Put(e)
 	}()
 	if e.Store = store; request.Statistics == nil {
 		request.Statistics = search.Statistics{}
 		s.count(&e.reader, request.Query, request.Scorer != nil, request.Statistics)
 	}
-	root, collect := compile(request.Query, request.Scorer, request.Statistics), e.firstByKey
+	root, collect := e.compile(request.Query, request.Scorer, request.Statistics), e.firstByKey
 	if request.Ranked {
 		collect = e.best
 	}
@@ -49,7 +51,7 @@ func (e *evaluator) firstByKey(parts []*part, root *node, after *search.Hit, lim
 			hits, last = hits[:limit], hits[limit-1].Key
 		}
 	}
-	for _, p := range parts {
+	for i, p := range parts {
 		if h := e.header(p.segment); after != nil && h.lastKey <= after.Key || last != "" && h.firstKeys[0] > last {
 			continue
 		}
@@ -57,6 +59,7 @@ func (e *evaluator) firstByKey(parts []*part, root *node, after *search.Hit, lim
 		if after != nil {
 			first = keys.firstAfter(after.Key)
 		}
+		e.part, e.segment = i, p.segment
 		found := e.matchesIn(p, root)
 		for doc := range found.docs.all {
 			if doc < first {
@@ -76,9 +79,8 @@ func (e *evaluator) firstByKey(parts []*part, root *node, after *search.Hit, lim
 	return hits
 }
 
-// matchesIn evaluates a query in one segment. The result is valid until the next call.
+// matchesIn evaluates a query in the current segment. The result is valid until the next call.
 func (e *evaluator) matchesIn(p *part, root *node) *matches {
-	e.segment = p.segment
 	found := e.push()
 	defer e.pop()
 	e.evaluate(root, p.live, found)

@@ -43,7 +43,7 @@ func (c *termCursor) turnTo(number int) bool {
 func (c *termCursor) seek(key string) bool {
 	firsts := c.header.firstTerms
 	if c.page != nil && (c.number+1 == len(firsts) || key < firsts[c.number+1]) {
-		for c.at+1 < len(c.page.entries) && c.page.text(c.at+1) < key { // most seeks of a fuzzy match are short
+		for c.at+1 < c.page.count() && c.page.text(c.at+1) < key { // most seeks of a fuzzy match are short
 			c.at++
 		}
 		return c.next()
@@ -61,7 +61,7 @@ func (c *termCursor) seek(key string) bool {
 
 func (c *termCursor) next() bool {
 	c.at++
-	return c.reader.step(32) && (c.at < len(c.page.entries) || c.turnTo(c.number+1))
+	return c.reader.step(32) && (c.at < c.page.count() || c.turnTo(c.number+1))
 }
 
 func (c *termCursor) key() string { return c.page.text(c.at) }
@@ -81,10 +81,21 @@ func (c *termCursor) list() list {
 
 // lookup returns the list of a dictionary key, which is empty if the segment lacks it.
 func (r *reader) lookup(s *segment, key string) list {
-	if c := r.terms(s); c.seek(key) && c.key() == key {
-		return c.list()
+	if c := r.terms(s); r.step(32) && c.turnTo(pageOf(c.header.firstTerms, key)) {
+		if c.at = c.page.find(key); c.at >= 0 {
+			return c.list()
+		}
 	}
 	return list{}
+}
+
+// maxResolved bounds the lists that a search keeps, because each holds a page in memory.
+const maxResolved = 1024
+
+// termLists has the lists that were looked up for the statistics of a search, so that the evaluation need not repeat that.
+type termLists struct {
+	first map[string]int // by dictionary key: where its lists begin
+	lists []list         // one for each part
 }
 
 // expand visits the terms of a field that a matcher accepts, in order, until visit returns false. They share the memory of their pages.

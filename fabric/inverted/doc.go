@@ -19,7 +19,8 @@
 //	page       for each entry: bytes shared with the one before, the rest of its text, its payload
 //	term       path, 0, analyzer, 0, then 1 and the term; or nothing, for the list of all documents that have the field
 //	payload    none for a key; for a term: documents, block of the postings or 0, and for 0 the postings and positions
-//	postings   for each document: distance to the one before << 1 | frequency > 1, the frequency if so, length of the field
+//	postings   the documents, u16 little-endian; their impacts, big-endian, in as many bytes as the highest needs; n, one byte
+//	impact     (frequency - 1) << n | length of the field
 //	positions  for each occurrence: distance to the one before in its document. Those of a long list are in the next block
 //
 // The package starts no goroutines. A Set may be searched from many.

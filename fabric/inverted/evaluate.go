@@ -18,25 +18,28 @@ type node struct {
 	terms    []weightedTerm
 	matcher  *search.Matcher // set if terms may lack some that match
 	scored   bool
+	allTerms bool // it has children, and each is one term
 }
 
 type weightedTerm struct {
 	key     string
+	lists   []list // by part; nil if they were not looked up yet
 	weight  search.Weight
 	divisor float64
 }
 
-func compile(q *search.Query, scorer *search.Scorer, statistics search.Statistics) *node {
+func (e *evaluator) compile(q *search.Query, scorer *search.Scorer, statistics search.Statistics) *node {
 	if q.Unscored || q.Op == search.Not || q.Op == search.Exists {
 		scorer = nil
 	}
 	if (q.Op == search.And || q.Op == search.Or) && len(q.Children) == 1 && q.Min <= 1 && q.Boost == 0 && q.Offset == q.Children[0].Offset {
-		return compile(q.Children[0], scorer, statistics)
+		return e.compile(q.Children[0], scorer, statistics)
 	}
 	n := &node{Query: q, scored: scorer != nil}
 	for _, child := range q.Children {
-		n.children = append(n.children, compile(child, scorer, statistics))
+		n.children = append(n.children, e.compile(child, scorer, statistics))
 	}
+	n.allTerms = len(n.children) > 0 && !slices.ContainsFunc(n.children, func(c *node) bool { return c.Op != search.Term })
 	field := cmp.Or(statistics[q.Field], &search.FieldStatistics{})
 	var terms []search.ScoredTerm
 	switch {
@@ -52,6 +55,9 @@ func compile(q *search.Query, scorer *search.Scorer, statistics search.Statistic
 	}
 	for _, t := range terms {
 		w := weightedTerm{key: termKey(q.Field, t.Text), divisor: float64(1 + t.Distance)}
+		if at, ok := e.resolved.first[w.key]; ok {
+			w.lists = e.resolved.lists[at:]
+		}
 		if n.scored {
 			w.weight = scorer.Weight(field, t.Documents)
 		}
@@ -84,9 +90,20 @@ var ErrTooDeep = errors.New("the search nests more than 64 levels of conditions:
 // evaluator finds the matches in one segment after the other.
 type evaluator struct {
 	reader
-	segment *segment
-	stack   []*matches
-	depth   int
+	part       int // the place of the segment in the set
+	segment    *segment
+	stack      []*matches
+	depth      int
+	common     conjunction
+	candidates []candidate // a buffer for rankings
+}
+
+// list returns the list of a term in the current segment.
+func (e *evaluator) list(t *weightedTerm) list {
+	if t.lists != nil {
+		return t.lists[e.part]
+	}
+	return e.lookup(e.segment, t.key)
 }
 
 func (e *evaluator) push() *matches {
@@ -141,20 +158,22 @@ func (e *evaluator) evaluate(n *node, within bitmap, out *matches) {
 func (e *evaluator) addTerms(n *node, within bitmap, out *matches) {
 	for i := range n.terms {
 		t := &n.terms[i]
-		for _, p := range e.postings(e.lookup(e.segment, t.key)) {
-			if !within.has(p.doc) {
+		p := e.postings(e.list(t))
+		for at := range p.count() {
+			doc := p.doc(at)
+			if !within.has(doc) {
 				continue
 			}
 			score := 0.0
 			if n.scored {
-				if score = t.weight.Score(p.frequency, p.length); t.divisor != 1 {
+				if score = t.weight.Score(p.impact(at)); t.divisor != 1 {
 					score /= t.divisor
 				}
 			}
-			if n.Blend && out.docs.has(p.doc) {
-				out.scores[p.doc] = max(out.scores[p.doc], score)
+			if n.Blend && out.docs.has(doc) {
+				out.scores[doc] = max(out.scores[doc], score)
 			} else {
-				out.add(p.doc, score)
+				out.add(doc, score)
 			}
 		}
 	}
@@ -162,9 +181,10 @@ func (e *evaluator) addTerms(n *node, within bitmap, out *matches) {
 		return
 	}
 	e.expand(e.segment, n.Field, n.matcher, func(_ string, l list) bool {
-		for _, p := range e.postings(l) {
-			if within.has(p.doc) {
-				out.add(p.doc, 0)
+		p := e.postings(l)
+		for at := range p.count() {
+			if doc := p.doc(at); within.has(doc) {
+				out.add(doc, 0)
 			}
 		}
 		return true
@@ -175,6 +195,13 @@ func (e *evaluator) intersect(n *node, within bitmap, out *matches) {
 	if len(n.children) == 0 {
 		copy(out.docs, within)
 		clear(out.scores)
+		return
+	}
+	if n.allTerms {
+		docs, scores := e.intersectTerms(n, within)
+		for i, doc := range docs {
+			out.add(doc, scores[i])
+		}
 		return
 	}
 	e.evaluate(n.children[0], within, out)

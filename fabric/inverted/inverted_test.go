@@ -180,6 +180,37 @@ func TestResultsDoNotDependOnSegments(t *testing.T) {
 	}
 }
 
+// Lists of very different lengths and widths take each path of an intersection. MIN_MATCH takes none of them.
+func TestConjunctionsEqualCountedUnions(t *testing.T) {
+	t.Parallel()
+	r, x, texts := rand.New(rand.NewPCG(3, 4)), newIndex(t, 1<<20), map[string]string{}
+	for i := range 5000 {
+		for word := range 9 {
+			if r.IntN(1<<word) == 0 {
+				texts[fmt.Sprint(i)] += strings.Repeat(fmt.Sprint(" w", word), 1+r.IntN(2)+r.IntN(500)/499*300)
+			}
+		}
+	}
+	x.write(texts)
+	x.write(map[string]string{"7": "", "8": "w0 w1 w8"})
+	found := 0
+	for i := range 120 {
+		terms := make([]*search.Query, 2+i%3/2)
+		for j := range terms {
+			terms[j] = leaf(search.Term, fmt.Sprint("w", r.IntN(9)))
+			terms[j].Boost, terms[j].Unscored = float64(r.IntN(3))*0.7, r.IntN(6) == 0
+		}
+		got := x.hits(x.open(), &search.Query{Op: search.And, Children: terms, Boost: 3}, i%2 == 0, 900)
+		want := x.hits(x.open(), &search.Query{Op: search.Or, Min: len(terms), Children: terms, Boost: 3}, i%2 == 0, 900)
+		if found += min(1, len(want)); !slices.Equal(got, want) {
+			t.Fatalf("query %d: %d hits differ from the %d of a union", i, len(got), len(want))
+		}
+	}
+	if found < 70 {
+		t.Errorf("only %d searches have hits", found)
+	}
+}
+
 func TestSegmentsAreBounded(t *testing.T) {
 	t.Parallel()
 	x, texts := newIndex(t, 1<<20), map[string]string{}

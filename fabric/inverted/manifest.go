@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"math/bits"
+	"sync"
 
 	"github.com/cespare/xxhash/v2"
 
@@ -21,10 +22,11 @@ func Open(store Store, manifest Manifest) (Set, error) {
 		return Set{}, nil
 	}
 	r, m := &reader{Store: store}, codec.NewReader("manifest of an inverted index", manifest)
-	set := Set{nextNumber: m.Uvarint()}
+	set := Set{nextNumber: m.Uvarint(), fields: new(sync.Map)}
 	for n := m.Count(1); n > 0 && m.Err() == nil && r.err == nil; n-- {
 		from := m.Offset()
 		s := &segment{number: m.Uvarint(), hash: m.Uint64(), blocks: m.Uvarint32(), bytes: int(m.Uvarint32()), documents: int(m.Uvarint32())}
+		s.headerRef = new(blockcache.Ref)
 		p := &part{segment: s, liveCount: int(m.Uvarint32()), bitmapHash: m.Uint64()}
 		if p.liveCount == 0 || p.liveCount > s.documents || s.documents > maxSegmentDocuments {
 			m.Fail("a segment of impossible size")

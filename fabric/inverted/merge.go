@@ -89,8 +89,10 @@ func (r *reader) merge(parts []*part) *part {
 			}
 			l, at := in.list(), len(positions)
 			run, positions = run[:0], append(positions, r.positions(l)...)
-			for _, p := range r.postings(l) {
-				from := at
+			all := r.postings(l)
+			for i := range all.count() {
+				frequency, length := all.impact(i)
+				p, from := posting{all.doc(i), frequency, length}, at
 				if at = skipNumbers(positions, at, p.frequency); in.live.has(p.doc) {
 					p.doc = in.renumbered[p.doc]
 					run = append(run, movedPosting{p, uint32(from), uint32(at)})

@@ -1,46 +1,65 @@
 package inverted
 
 import (
+	"bytes"
 	"encoding/binary"
+	"slices"
 	"sort"
+
+	"github.com/cespare/xxhash/v2"
 
 	"github.com/selvedge-db/selvedge/codec"
 )
 
 // page is a decoded run of sorted keys or terms.
 type page struct {
-	texts   string
-	data    []byte
-	entries []pageEntry
+	texts    string
+	payloads []byte
+	offsets  []pageOffsets     // of each entry, and of the end
+	tags     [pageEntries]byte // a byte of the hash of each text
 }
 
-type pageEntry struct{ textFrom, textTo, payloadFrom, payloadTo uint32 }
+type pageOffsets struct{ text, payload uint32 }
 
 func decodePage(data []byte) (*page, error) {
-	p, r := &page{data: data, entries: make([]pageEntry, 0, min(pageEntries, len(data)/3))}, codec.NewReader("page of a segment", data)
-	var texts, last []byte
-	for r.Err() == nil && (r.Len() > 0 || len(p.entries) == 0) {
+	p, r := &page{}, codec.NewReader("page of a segment", data)
+	texts, payloads, offsets := make([]byte, 0, pageBytes), make([]byte, 0, 2*pageBytes), make([]pageOffsets, 1, pageEntries+1)
+	var last []byte
+	for r.Err() == nil && (r.Len() > 0 || len(offsets) == 1) {
 		shared, from := r.Uvarint(), len(texts)
-		if shared > uint64(len(last)) || len(p.entries) == pageEntries {
+		if shared > uint64(len(last)) || len(offsets) > pageEntries {
 			r.Fail("an entry that no page can have")
 			break
 		}
 		texts = append(append(texts, last[:shared]...), r.Bytes()...)
-		last = texts[from:]
-		size := len(r.Bytes())
-		p.entries = append(p.entries, pageEntry{uint32(from), uint32(len(texts)), uint32(r.Offset() - size), uint32(r.Offset())})
+		last, payloads = texts[from:], append(payloads, r.Bytes()...)
+		p.tags[len(offsets)-1] = byte(xxhash.Sum64(last))
+		offsets = append(offsets, pageOffsets{uint32(len(texts)), uint32(len(payloads))})
 	}
-	p.texts = string(texts)
+	p.texts, p.payloads, p.offsets = string(texts), bytes.Clone(payloads), slices.Clone(offsets)
 	return p, r.Err()
 }
 
-func (p *page) size() int            { return len(p.texts) + len(p.data) + 16*cap(p.entries) }
-func (p *page) text(i int) string    { return p.texts[p.entries[i].textFrom:p.entries[i].textTo] }
-func (p *page) payload(i int) []byte { return p.data[p.entries[i].payloadFrom:p.entries[i].payloadTo] }
+func (p *page) size() int            { return len(p.texts) + cap(p.payloads) + 8*cap(p.offsets) + 2*len(p.tags) }
+func (p *page) count() int           { return len(p.offsets) - 1 }
+func (p *page) text(i int) string    { return p.texts[p.offsets[i].text:p.offsets[i+1].text] }
+func (p *page) payload(i int) []byte { return p.payloads[p.offsets[i].payload:p.offsets[i+1].payload] }
+
+// find returns the entry of a text, or -1. It reads less memory than a binary search.
+func (p *page) find(text string) int {
+	for at, tag := 0, byte(xxhash.Sum64String(text)); ; at++ {
+		skipped := bytes.IndexByte(p.tags[at:p.count()], tag)
+		if at += skipped; skipped < 0 {
+			return -1
+		} else if p.text(at) == text {
+			return at
+		}
+	}
+}
 
 // lowerBound returns the first entry that is not below text.
 func (p *page) lowerBound(text string) int {
-	return sort.Search(len(p.entries), func(i int) bool { return p.text(i) >= text })
+	return sort.Search(p.count(), func(i int) bool { return p.text(i) >= text })
 }
 
 // pageOf returns the page that can have a text, given the first text of each.

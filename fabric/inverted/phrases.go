@@ -13,8 +13,8 @@ func (e *evaluator) places(dst []place, n *node, within bitmap) []place {
 			return true
 		})
 	} else {
-		for _, t := range n.terms {
-			dst = e.appendPlaces(dst, e.lookup(e.segment, t.key), within)
+		for i := range n.terms {
+			dst = e.appendPlaces(dst, e.list(&n.terms[i]), within)
 		}
 	}
 	for _, child := range n.children { // alternatives at one position

@@ -1,8 +1,9 @@
 package inverted
 
 import (
+	"encoding/binary"
 	"errors"
-	"slices"
+	"math/bits"
 )
 
 // list is the encoded postings of one term in one segment.
@@ -34,33 +35,87 @@ func uvarint(data []byte, at int) (n uint32, next int) {
 	return 0, len(data) + 1
 }
 
-// postings decodes a list. The result is valid until the next call.
-func (r *reader) postings(l list) []posting {
-	data := l.postings
-	if l.block != 0 {
-		data = r.bytes(l.segment, l.block)
+// postings are the encoded postings of a list. All have one width, so they are searched and read in place.
+type postings struct {
+	docs, impacts []byte
+	width         int // of an impact, in bytes
+	lengthBits    uint8
+}
+
+func appendPostings(dst []byte, all []posting) []byte {
+	var frequencies, lengths uint32
+	for _, p := range all {
+		dst = binary.LittleEndian.AppendUint16(dst, uint16(p.doc))
+		frequencies, lengths = frequencies|(p.frequency-1), lengths|p.length
 	}
-	if l.documents == 0 || !r.step(l.documents) {
-		return nil
-	}
-	r.buffer = slices.Grow(r.buffer[:0], l.documents)[:l.documents]
-	out, at, doc := r.buffer, 0, uint64(0)
-	for i := range out {
-		var head uint32
-		p := posting{frequency: 1}
-		if head, at = uvarint(data, at); head&1 != 0 {
-			p.frequency, at = uvarint(data, at)
+	lengthBits := bits.Len32(lengths)
+	width := (bits.Len32(frequencies) + lengthBits + 7) / 8
+	for _, p := range all {
+		impact := uint64(p.frequency-1)<<lengthBits | uint64(p.length)
+		for i := width - 1; i >= 0; i-- {
+			dst = append(dst, byte(impact>>(8*i&63)))
 		}
-		p.length, at = uvarint(data, at)
-		doc += uint64(head >> 1)
-		p.doc = uint32(doc)
-		out[i] = p
 	}
-	if at != len(data) || doc >= uint64(l.segment.documents) {
-		r.corrupt(l.segment, errors.New("malformed postings"))
-		return nil
+	return append(dst, byte(lengthBits))
+}
+
+func (l list) decode(data []byte) (postings, error) {
+	n := l.documents
+	if len(data) <= 2*n || (len(data)-1)%n != 0 {
+		return postings{}, errors.New("postings of the wrong size")
 	}
-	return out
+	p := postings{docs: data[:2*n], impacts: data[2*n : len(data)-1], width: (len(data)-1)/n - 2, lengthBits: data[len(data)-1]}
+	for i, bound := n-1, uint32(l.segment.documents); i >= 0; i-- {
+		if p.doc(i) >= bound {
+			return postings{}, errors.New("postings out of order")
+		}
+		bound = p.doc(i)
+	}
+	return p, nil
+}
+
+func (r *reader) postings(l list) postings {
+	if l.documents == 0 || !r.step(l.documents) {
+		return postings{}
+	}
+	if l.block != 0 {
+		return load(r, l.segment, l.block, func(data []byte) (postings, int, error) {
+			p, err := l.decode(data)
+			return p, cap(data), err
+		})
+	}
+	p, err := l.decode(l.postings)
+	r.corrupt(l.segment, err)
+	return p
+}
+
+func (p *postings) count() int       { return len(p.docs) / 2 }
+func (p *postings) doc(i int) uint32 { return uint32(binary.LittleEndian.Uint16(p.docs[2*i:])) }
+
+// impact returns what the score of a posting depends on.
+func (p *postings) impact(i int) (frequency, length uint32) {
+	var n uint64
+	for _, b := range p.impacts[i*p.width:][:p.width] {
+		n = n<<8 | uint64(b)
+	}
+	return uint32(n>>(p.lengthBits&63)) + 1, uint32(n & (1<<(p.lengthBits&63) - 1))
+}
+
+// seek returns the first posting from i on whose document is not below doc. It gallops, so a near one is cheap.
+func (p *postings) seek(i int, doc uint32) int {
+	step := 4
+	for ; i+step < p.count() && p.doc(i+step) < doc; step *= 4 {
+		i += step
+	}
+	for step /= 2; step > 0; step /= 2 {
+		if i+step < p.count() {
+			i += step & ((int(p.doc(i+step)) - int(doc)) >> 31) // a branch here would be mispredicted half of the time
+		}
+	}
+	if i < p.count() && p.doc(i) < doc {
+		i++
+	}
+	return i
 }
 
 func (r *reader) positions(l list) []byte {
@@ -80,17 +135,18 @@ func skipNumbers(data []byte, at int, n uint32) int {
 
 // appendPlaces appends the occurrences of a term in some documents.
 func (r *reader) appendPlaces(dst []place, l list, within bitmap) []place {
-	data, at := r.positions(l), 0
-	for _, p := range r.postings(l) {
-		if !within.has(p.doc) {
-			at = skipNumbers(data, at, p.frequency)
+	p, data, at := r.postings(l), r.positions(l), 0
+	for i := range p.count() {
+		frequency, _ := p.impact(i)
+		if !within.has(p.doc(i)) {
+			at = skipNumbers(data, at, frequency)
 			continue
 		}
-		for n, position := p.frequency, uint32(0); n > 0 && at < len(data); n-- {
+		for n, position := frequency, uint32(0); n > 0 && at < len(data); n-- {
 			var distance uint32
 			distance, at = uvarint(data, at)
 			position += distance
-			dst = append(dst, newPlace(p.doc, position))
+			dst = append(dst, newPlace(p.doc(i), position))
 		}
 	}
 	return dst

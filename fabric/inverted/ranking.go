@@ -30,8 +30,9 @@ type ranking struct {
 
 // best returns a page of matches by search.CompareRank.
 func (e *evaluator) best(parts []*part, root *node, after *search.Hit, limit int) (hits []search.Hit) {
-	r := ranking{limit: limit, candidates: make([]candidate, 0, 64), worst: math.Inf(-1), ceiling: math.Inf(1)}
+	r := ranking{limit: limit, candidates: e.candidates, worst: math.Inf(-1), ceiling: math.Inf(1)}
 	for i, p := range parts {
+		e.part, e.segment = i, p.segment
 		if r.part, r.floor = uint32(i), r.worst; after != nil {
 			r.ceiling, r.firstAtCeiling = after.Score, e.keys(p.segment).firstAfter(after.Key)
 		}
@@ -46,15 +47,26 @@ func (e *evaluator) best(parts []*part, root *node, after *search.Hit, limit int
 		slices.SortFunc(hits, search.CompareRank)
 		hits, r.candidates, r.kept = hits[:min(len(hits), limit)], r.candidates[:0], 0
 	}
+	e.candidates = r.candidates
 	return hits
 }
 
 func (e *evaluator) rank(p *part, root *node, r *ranking) {
+	boost := cmp.Or(root.Boost, 1)
 	if root.Op == search.Term && root.scored { // one list needs no array of scores
-		term, boost := &root.terms[0], cmp.Or(root.Boost, 1)
-		for _, posting := range e.postings(e.lookup(p.segment, term.key)) {
-			if score := term.weight.Score(posting.frequency, posting.length) * boost; score >= r.floor && p.live.has(posting.doc) {
-				r.add(posting.doc, score)
+		weight, all := &root.terms[0].weight, e.postings(e.list(&root.terms[0]))
+		for i := range all.count() {
+			if score := weight.Score(all.impact(i)) * boost; score >= r.floor && p.live.has(all.doc(i)) {
+				r.add(all.doc(i), score)
+			}
+		}
+		return
+	}
+	if root.Op == search.And && root.allTerms && root.scored {
+		docs, scores := e.intersectTerms(root, p.live)
+		for i, doc := range docs {
+			if score := scores[i] * boost; score >= r.floor {
+				r.add(doc, score)
 			}
 		}
 		return

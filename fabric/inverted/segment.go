@@ -40,6 +40,7 @@ type segment struct {
 	number, hash     uint64
 	blocks           uint32
 	bytes, documents int
+	headerRef        *blockcache.Ref
 
 	// These are set while the segment is only in memory.
 	unstored [][]byte
@@ -51,6 +52,7 @@ type header struct {
 	lastKey               string
 	firstKeys, firstTerms []string
 	termBlocks            []uint32
+	refs                  []blockcache.Ref // by block
 }
 
 func (h *header) encode() []byte {
@@ -65,14 +67,21 @@ func (h *header) encode() []byte {
 	return data
 }
 
-func decodeHeader(data []byte, documents int) (*header, error) {
-	r := codec.NewReader("header of a segment", data)
-	h := &header{lastKey: r.String()}
-	for range (documents + pageEntries - 1) / pageEntries {
-		h.firstKeys = append(h.firstKeys, r.String())
+func decodeHeader(data []byte, s *segment) (*header, error) {
+	r, whole := codec.NewReader("header of a segment", data), string(data)
+	text := func() string { // searches miss the processor's caches less if the texts lie together
+		size := len(r.Bytes())
+		return whole[r.Offset()-size : r.Offset()]
+	}
+	h := &header{lastKey: text()}
+	for range (s.documents + pageEntries - 1) / pageEntries {
+		h.firstKeys = append(h.firstKeys, text())
 	}
 	for range r.Count(2) {
-		h.firstTerms, h.termBlocks = append(h.firstTerms, r.String()), append(h.termBlocks, r.Uvarint32())
+		h.firstTerms, h.termBlocks = append(h.firstTerms, text()), append(h.termBlocks, r.Uvarint32())
+	}
+	if r.Done() == nil {
+		h.refs = make([]blockcache.Ref, s.blocks)
 	}
 	return h, r.Done()
 }
@@ -83,7 +92,7 @@ type reader struct {
 	err      error
 	uncached bool // the blocks are read once, and would only evict others
 	steps    int
-	buffer   []posting
+	resolved *termLists // nil outside a search
 }
 
 func (r *reader) corrupt(s *segment, cause error) {
@@ -110,9 +119,20 @@ func (r *reader) get(s *segment, key []byte) []byte {
 
 // load returns a decoded block, from the cache if it is there.
 func load[T any](r *reader, s *segment, block uint32, decode func(data []byte) (T, int, error)) T {
+	if !r.uncached { // which would read the header for each block
+		if refs := r.header(s).refs; int(block) < len(refs) {
+			return loadVia(r, &refs[block], s, block, decode)
+		}
+	}
+	return loadVia(r, nil, s, block, decode)
+}
+
+func loadVia[T any](r *reader, ref *blockcache.Ref, s *segment, block uint32, decode func(data []byte) (T, int, error)) T {
 	key := blockcache.Key{Version: s.hash, Number: block, Kind: cachedBlock}
-	if cached, ok := r.Cache.Get(key).(T); ok {
-		return cached
+	if ref != nil {
+		if cached, ok := r.Cache.GetVia(ref, key).(T); ok {
+			return cached
+		}
 	}
 	var data []byte
 	if s.unstored != nil {
@@ -131,9 +151,9 @@ func (r *reader) header(s *segment) *header {
 	if s.header != nil {
 		return s.header
 	}
-	return load(r, s, s.blocks-1, func(data []byte) (*header, int, error) {
-		h, err := decodeHeader(data, s.documents)
-		return h, len(data) + 32*(len(h.firstKeys)+len(h.firstTerms)), err
+	return loadVia(r, s.headerRef, s, s.blocks-1, func(data []byte) (*header, int, error) {
+		h, err := decodeHeader(data, s)
+		return h, len(data) + 32*(len(h.firstKeys)+len(h.firstTerms)) + 8*len(h.refs), err
 	})
 }
 
@@ -161,7 +181,7 @@ func (r *reader) keys(s *segment) *keyTable { return &keyTable{reader: r, segmen
 func (t *keyTable) turnTo(block int) bool {
 	if t.page == nil || t.block != block {
 		t.block, t.page = block, t.reader.page(t.segment, uint32(block))
-		if len(t.page.entries) != min(pageEntries, t.segment.documents-block*pageEntries) {
+		if t.page.count() != min(pageEntries, t.segment.documents-block*pageEntries) {
 			t.reader.corrupt(t.segment, errors.New("a page has the wrong number of keys"))
 		}
 	}
@@ -197,10 +217,10 @@ func (t *keyTable) find(keys []string, visit func(doc uint32)) {
 			}
 			at = t.page.lowerBound(key)
 		}
-		for at < len(t.page.entries) && t.page.text(at) < key {
+		for at < t.page.count() && t.page.text(at) < key {
 			at++
 		}
-		if at < len(t.page.entries) && t.page.text(at) == key {
+		if at < t.page.count() && t.page.text(at) == key {
 			visit(uint32(t.block*pageEntries + at))
 		}
 	}

@@ -21,7 +21,17 @@ func newPart(s *segment, live bitmap) *part {
 // Set is one state of an index: segments in the store, and others in memory. It is immutable. A key is live in at most one segment.
 type Set struct {
 	parts      []*part
-	nextNumber uint64 // of a stored segment
+	nextNumber uint64    // of a stored segment
+	fields     *sync.Map // caches the total of each search.Field that the parts have; nil only without parts
+}
+
+// SegmentDocuments estimates how many documents like those of the last segment nearly fill one.
+func (s Set) SegmentDocuments() (documents int, known bool) {
+	if len(s.parts) == 0 {
+		return maxSegmentDocuments, false
+	}
+	last := s.parts[len(s.parts)-1]
+	return min(maxSegmentDocuments, 1+int(0.8*maxSegmentBytes*float64(last.documents)/float64(last.bytes))), true
 }
 
 // MemoryBytes returns the size of the bitmaps, and that of the segments that are not stored.
@@ -36,13 +46,13 @@ func (s Set) MemoryBytes() (bitmaps, segments int) {
 
 // Apply returns the set without the documents of some sorted keys, and with those of a builder.
 func (s Set) Apply(store Store, removed []string, added *Builder) (Set, error) {
-	r, next := &reader{Store: store}, Set{nextNumber: s.nextNumber}
+	r, next := &reader{Store: store}, Set{nextNumber: s.nextNumber, fields: new(sync.Map)}
 	for _, p := range s.parts {
 		if p = r.without(p, removed); p.liveCount > 0 {
 			next.parts = append(next.parts, p)
 		}
 	}
-	added.endSegment()
+	added.Finish()
 	next.parts = append(next.parts, added.finished...)
 	return next, r.err
 }
@@ -96,7 +106,7 @@ func (s Set) Restrict(store Store, keys func(visit func(key []byte) error) error
 	if err == nil {
 		err = flush()
 	}
-	var restricted Set
+	restricted := Set{fields: new(sync.Map)}
 	for i, live := range listed {
 		if live != nil {
 			restricted.parts = append(restricted.parts, newPart(s.parts[i].segment, live))

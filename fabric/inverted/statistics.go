@@ -15,9 +15,10 @@ func (r *reader) total(p *part, l list) (t total) {
 			return cached.(total)
 		}
 	}
-	for _, posting := range r.postings(l) {
-		if p.live.has(posting.doc) {
-			t = total{t.documents + 1, t.length + int64(posting.length)}
+	all := r.postings(l)
+	for i := range all.count() {
+		if _, length := all.impact(i); p.live.has(all.doc(i)) {
+			t = total{t.documents + 1, t.length + int64(length)}
 		}
 	}
 	if l.block != 0 && r.err == nil {
@@ -51,11 +52,8 @@ func (s Set) count(r *reader, q *search.Query, scored bool, into search.Statisti
 	field := into[q.Field]
 	if field == nil {
 		field = into.Field(q.Field)
-		key := fieldKey(q.Field)
-		for _, p := range s.parts {
-			t := r.total(p, r.lookup(p.segment, key))
-			field.Documents, field.Length = field.Documents+t.documents, field.Length+t.length
-		}
+		t := s.fieldTotal(r, q.Field)
+		field.Documents, field.Length = t.documents, t.length
 	}
 	if q.IsExpansion() {
 		for term, n := range s.countExpansion(r, q) {
@@ -63,13 +61,41 @@ func (s Set) count(r *reader, q *search.Query, scored bool, into search.Statisti
 		}
 		return
 	}
-	key, n := termKey(q.Field, q.Text), int64(0)
-	for _, p := range s.parts {
-		n += r.liveDocuments(p, r.lookup(p.segment, key))
-	}
-	if n > 0 {
+	if n := s.countTerm(r, termKey(q.Field, q.Text)); n > 0 {
 		field.Terms[q.Text] = n
 	}
+}
+
+func (s Set) fieldTotal(r *reader, f search.Field) (sum total) {
+	if len(s.parts) == 0 {
+		return sum
+	}
+	if cached, ok := s.fields.Load(f); ok {
+		return cached.(total)
+	}
+	key := fieldKey(f)
+	for _, p := range s.parts {
+		t := r.total(p, r.lookup(p.segment, key))
+		sum = total{sum.documents + t.documents, sum.length + t.length}
+	}
+	if r.err == nil && sum.documents > 0 { // queries can name any number of absent fields
+		s.fields.Store(search.Field{Path: strings.Clone(f.Path), Analyzer: strings.Clone(f.Analyzer)}, sum)
+	}
+	return sum
+}
+
+func (s Set) countTerm(r *reader, key string) (n int64) {
+	keep := r.resolved != nil && len(r.resolved.lists)+len(s.parts) <= maxResolved
+	if keep {
+		r.resolved.first[key] = len(r.resolved.lists)
+	}
+	for _, p := range s.parts {
+		l := r.lookup(p.segment, key)
+		if n += r.liveDocuments(p, l); keep {
+			r.resolved.lists = append(r.resolved.lists, l)
+		}
+	}
+	return n
 }
 
 // countExpansion returns the scored terms of an expansion, with their numbers of documents.

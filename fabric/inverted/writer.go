@@ -9,6 +9,7 @@ import (
 	"github.com/cespare/xxhash/v2"
 
 	"github.com/selvedge-db/selvedge/codec"
+	"github.com/selvedge-db/selvedge/fabric/blockcache"
 )
 
 const (
@@ -25,8 +26,8 @@ type segmentWriter struct {
 	page    pageWriter
 
 	// The list of the current term.
-	postings, positions, payload []byte
-	documents, lastDoc           uint32
+	postings                    []posting
+	encoded, positions, payload []byte
 }
 
 func newSegmentWriter(keys []string) *segmentWriter {
@@ -51,29 +52,21 @@ func (w *segmentWriter) addBlock(data []byte) uint32 {
 }
 
 // addPosting adds a document to the current term. The caller appends its positions.
-func (w *segmentWriter) addPosting(p posting) {
-	if distance := uint64(p.doc-w.lastDoc) << 1; p.frequency > 1 {
-		w.postings = binary.AppendUvarint(binary.AppendUvarint(w.postings, distance|1), uint64(p.frequency))
-	} else {
-		w.postings = binary.AppendUvarint(w.postings, distance)
-	}
-	w.postings = binary.AppendUvarint(w.postings, uint64(p.length))
-	w.documents, w.lastDoc = w.documents+1, p.doc
-}
+func (w *segmentWriter) addPosting(p posting) { w.postings = append(w.postings, p) }
 
 // endTerm writes the current term, unless it has no postings.
 func (w *segmentWriter) endTerm(term string) {
-	if w.documents == 0 {
+	if len(w.postings) == 0 {
 		return
 	}
-	w.payload = binary.AppendUvarint(w.payload[:0], uint64(w.documents))
-	if len(w.postings)+len(w.positions) > maxInlineBytes {
-		w.payload = binary.AppendUvarint(w.payload, uint64(w.addBlock(w.postings)))
+	w.payload, w.encoded = binary.AppendUvarint(w.payload[:0], uint64(len(w.postings))), appendPostings(w.encoded[:0], w.postings)
+	if len(w.encoded)+len(w.positions) > maxInlineBytes {
+		w.payload = binary.AppendUvarint(w.payload, uint64(w.addBlock(w.encoded)))
 		w.addBlock(w.positions)
 	} else {
-		w.payload = append(codec.AppendBytes(append(w.payload, 0), w.postings), w.positions...)
+		w.payload = append(codec.AppendBytes(append(w.payload, 0), w.encoded), w.positions...)
 	}
-	w.postings, w.positions, w.documents, w.lastDoc = w.postings[:0], w.positions[:0], 0, 0
+	w.postings, w.positions = w.postings[:0], w.positions[:0]
 	if w.page.add(term, w.payload); w.page.entries == pageEntries || len(w.page.data) >= pageBytes {
 		w.endTermPage()
 	}
@@ -89,5 +82,6 @@ func (w *segmentWriter) endTermPage() {
 func (w *segmentWriter) finish() *part {
 	w.endTermPage()
 	w.addBlock(w.segment.header.encode())
+	w.segment.header.refs = make([]blockcache.Ref, w.segment.blocks)
 	return newPart(w.segment, fullBitmap(w.segment.documents))
 }

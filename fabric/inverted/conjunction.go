@@ -1,0 +1,76 @@
+package inverted
+
+import (
+	"cmp"
+	"slices"
+)
+
+// conjunction has the buffers of intersectTerms.
+type conjunction struct {
+	postings []postings
+	docs     []uint32
+	scores   []float64
+}
+
+// intersectTerms returns the documents that have all terms of a node, with the sums of their scores. It starts from the rarest term, so
+// its time hardly depends on the others. The result is valid until the next call.
+func (e *evaluator) intersectTerms(n *node, within bitmap) (docs []uint32, scores []float64) {
+	c, rarest := &e.common, 0
+	c.postings = slices.Grow(c.postings[:0], len(n.children))[:len(n.children)]
+	defer clear(c.postings)
+	for i, child := range n.children {
+		if c.postings[i] = e.postings(e.list(&child.terms[0])); c.postings[i].count() == 0 {
+			return nil, nil
+		} else if c.postings[i].count() < c.postings[rarest].count() {
+			rarest = i
+		}
+	}
+	c.docs = slices.Grow(c.docs[:0], c.postings[rarest].count())
+	docs = c.docs[:c.postings[rarest].count()]
+	for i := range docs {
+		docs[i] = c.postings[rarest].doc(i)
+	}
+	for i := range c.postings {
+		if i != rarest {
+			docs = c.postings[i].retain(docs)
+		}
+	}
+	docs = slices.DeleteFunc(docs, func(doc uint32) bool { return !within.has(doc) })
+	c.scores = append(c.scores[:0], make([]float64, len(docs))...)
+	for i, child := range n.children { // sums are equal in all segments only if they are taken in one order
+		if !child.scored {
+			continue
+		}
+		p, weight, boost, at := &c.postings[i], &child.terms[0].weight, cmp.Or(child.Boost, 1), 0
+		for j, doc := range docs {
+			at = p.seek(at, doc)
+			c.scores[j] += float64(weight.Score(p.impact(at)) * boost)
+		}
+	}
+	return docs, c.scores
+}
+
+// retain removes the documents that are not among the postings from a sorted list.
+func (p *postings) retain(docs []uint32) []uint32 {
+	const seekCost = 12 // in postings that a scan reads in the same time
+	kept := docs[:0]
+	if len(docs) < seekCost || seekCost*len(docs) < p.count() {
+		at := 0
+		for _, doc := range docs {
+			if at = p.seek(at, doc); at < p.count() && p.doc(at) == doc {
+				kept = append(kept, doc)
+			}
+		}
+		return kept
+	}
+	var wanted [maxSegmentDocuments / 64]uint64
+	for _, doc := range docs {
+		bitmap(wanted[:]).set(doc)
+	}
+	for i := range p.count() {
+		if doc := p.doc(i); bitmap(wanted[:]).has(doc) {
+			kept = append(kept, doc)
+		}
+	}
+	return kept
+}
