@@ -147,6 +147,8 @@ func (v *View) OpenSearch(collection, index uint32, visible *rows.Visibility, in
 		space := x.Keys.IndexSpace(nil, index)
 		t.reader.NoteRange(space, layout.End(space))
 		snapshot.Committed, snapshot.Current, snapshot.Own = t.reader.Base(), t.reader.Unnoted(), &t.searches
+	} else if v.common != nil {
+		snapshot.Shared = v.common
 	}
 	r, err := x.Open(snapshot, visible, interrupt)
 	if errors.Is(err, searchindex.ErrBehind) {

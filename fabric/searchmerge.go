@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"math"
+	"runtime"
 	"slices"
 	"sync/atomic"
 	"time"
@@ -21,6 +22,7 @@ import (
 const (
 	minMergeEntries  = 512 // pending entries that are merged at the next upkeep
 	maxMergeInterval = time.Second
+	maxBuildWorkers  = 3 // each adds a segment to the batch of a round
 )
 
 // invalidate discards the rounds that were computed from the stored state of an index.
@@ -172,7 +174,7 @@ func (m *searchMerger) round(ctx context.Context, x searchindex.Index, task sear
 	if planned == nil {
 		return &searchindex.Round{}, err
 	}
-	task.ScanLimit = m.fabric.cfg.Options.BuildRound
+	task.ScanLimit, task.Workers = m.fabric.cfg.Options.BuildRound, min(maxBuildWorkers, runtime.NumCPU(), runtime.GOMAXPROCS(0)/2)
 	r, err := x.Plan(snapshot, task)
 	if err = errors.Join(err, snapshot.Close()); err != nil {
 		if !errors.Is(err, kv.ErrCorrupt) {

@@ -21,7 +21,9 @@ type Snapshot struct {
 	Own       *OwnWrites // nil outside a transaction
 	// Documents is equal for snapshots in which the collection has the same documents, or 0 if that is unknown.
 	Documents uint64
-	Scratch   *inverted.Scratch
+	// Shared identifies Committed if other searches may use the very same snapshot, and is nil otherwise.
+	Shared  any
+	Scratch *inverted.Scratch
 }
 
 // Reader answers one search. It belongs to one goroutine.

@@ -14,7 +14,8 @@ type Task struct {
 	MinPending int    // fewer pending entries are left for later
 	Through    uint64 // unless 0, the entries above this serial may stay pending
 	Purge      bool   // when none is pending, remove every trace of deleted documents
-	ScanLimit  int    // unless 0, the documents that a build reads in one round
+	ScanLimit  int    // unless 0, the documents that a worker of a build reads in one round
+	Workers    int    // above 1, the goroutines that build an inverted index
 }
 
 // Round is a bounded piece of upkeep, computed from a snapshot. It is valid until another round or a truncation changes the index.
@@ -76,48 +77,6 @@ func (x Index) Plan(r kv.Reader, task Task) (round *Round, err error) {
 		p.round.Set(x.space(stateSpace), p.state.encode())
 	}
 	return p.round, nil
-}
-
-// maxScanBytes bounds the documents that a build reads in one round, however few terms or vectors they have.
-const maxScanBytes = 256 << 20
-
-// scan indexes the next documents of a build.
-func (p *planner) scan() (err error) {
-	var texts *inverted.Builder
-	var changes []vectors.Change
-	maxChanges := 1
-	if p.Inverted != nil {
-		extractor, release := p.extractor()
-		defer release()
-		texts = inverted.NewBuilder(extractor)
-	} else {
-		maxChanges = p.clusters().RoundSize()
-	}
-	from, read, size := p.state.nextKey, 0, 0
-	p.state.nextKey, p.round.More = "", true
-	err = p.eachDocument(p.reader, from, func(key string, content []byte) bool {
-		if texts != nil {
-			texts.Add(key, content)
-		} else if vector := p.vectorOf(content); vector != nil {
-			changes = append(changes, vectors.Change{Key: key, Vector: vector, Fresh: true})
-		}
-		if read, size = read+1, size+len(content); read == p.task.ScanLimit || size >= maxScanBytes || len(changes) == maxChanges || texts != nil && texts.Filled() > 0 {
-			p.state.nextKey = key + "\x00"
-		}
-		return p.state.nextKey == ""
-	})
-	if p.state.documents += int64(read); err == nil && p.state.nextKey == "" {
-		p.state.scanned = true
-		p.state.overlap, err = p.lastEntry(p.reader, pendingSpace, p.state.merged)
-	}
-	if err != nil {
-		return err
-	}
-	if texts == nil {
-		return p.clusters().Merge(p.reader, changes, p.round)
-	}
-	p.set, err = p.set.Apply(p.store, nil, texts)
-	return err
 }
 
 func (p *planner) mergePending() (err error) {

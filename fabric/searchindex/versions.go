@@ -6,6 +6,7 @@ import (
 	"maps"
 	"slices"
 	"sync"
+	"sync/atomic"
 
 	"github.com/cespare/xxhash/v2"
 
@@ -38,6 +39,13 @@ type history struct {
 	mu       sync.Mutex
 	versions []*version
 	behind   *version // the base and serial at which ErrBehind was found, so that other searches fail at once
+	shared   atomic.Pointer[sharedVersion]
+}
+
+// sharedVersion lets further searches of a snapshot find its version without reading the store.
+type sharedVersion struct {
+	snapshot any
+	*version
 }
 
 // advance returns the version of a snapshot, and whether it is new. first has no entries, and load completes it when it is needed.
@@ -122,20 +130,27 @@ func (r *Reader) addBatch(v *version, store kv.Reader, letter byte) error {
 
 // loadVersion finds the version of the committed state.
 func (r *Reader) loadVersion() error {
-	s, err := r.readState(r.Committed)
-	if err != nil {
-		return err
-	}
 	key := blockcache.Key{Kind: cachedVersions}
 	h, cached := r.Cache.Get(key).(*history)
 	if !cached {
 		h = &history{}
 		r.Cache.Put(key, h, 0) // so that concurrent searches wait for this one
 	}
+	if last := h.shared.Load(); last != nil && r.Shared != nil && last.snapshot == r.Shared {
+		r.version = last.version
+		return nil
+	}
+	s, err := r.readState(r.Committed)
+	if err != nil {
+		return err
+	}
 	v, isNew, err := h.advance(r, r.Committed, pendingSpace, version{base: xxhash.Sum64(s.manifest) ^ s.merged, serial: s.merged}, func(v *version) (err error) {
 		v.set, err = inverted.Open(r.store, s.manifest)
 		return err
 	})
+	if err == nil {
+		h.shared.Store(&sharedVersion{r.Shared, v})
+	}
 	if r.version = v; isNew {
 		r.Cache.Put(key, h, h.size())
 	}
