@@ -51,6 +51,7 @@ declare -A needs=(
 	[sharding]=./apptest
 	[capacity]=./apptest
 	[set-move]=./apptest
+	[text-search]=testdata/clients
 	[vectors-128]=testdata/clients
 	[vectors-768]=testdata/clients
 	[shipping]=./node

@@ -8,9 +8,10 @@ func textTables() []table {
 				return "; " + f.text(above, figure) + " against " + f.text(below, figure) + " " + unit
 			}}
 	}
-	var overWire, inProcess, memory []row
+	var overWire, fromGo, inProcess, memory []row
 	for _, kind := range []struct{ name, what string }{{"one", "One term"}, {"any", "Either of two terms"}, {"all", "Both of two terms"}} {
 		overWire = append(overWire, compare(kind.what, "text-http-"+kind.name, "postgres-text-"+kind.name, "per_second", "/s", 10, 3))
+		fromGo = append(fromGo, compare(kind.what, "selvedge-go-text-"+kind.name, "postgres-go-text-"+kind.name, "per_second", "/s", 10, 3))
 		inProcess = append(inProcess, compare(kind.what, "text-"+kind.name, "sqlite-text-"+kind.name, "per_second", "/s", 10, 3))
 	}
 	for _, step := range []string{"import", "build", "search"} {
@@ -21,7 +22,8 @@ func textTables() []table {
 			}})
 	}
 	return []table{
-		{"Top ten over the wire, against PostgreSQL", overWire},
+		{"Top ten from the Go client, against PostgreSQL from pgx", fromGo},
+		{"Top ten from wrk, against PostgreSQL from pgbench", overWire},
 		{"Top ten in process, against SQLite FTS5", inProcess},
 		{"Indexing texts", []row{
 			compare("Build time of PostgreSQL, against Selvedge", "postgres-text-build", "text-build", "seconds", "s", 5, 2),

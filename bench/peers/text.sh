@@ -5,8 +5,10 @@
 source "$(dirname "$0")/lib.sh"
 # shellcheck source=textlib.sh
 source "$here/textlib.sh"
+build_driver testdata/clients
 postgres_settings='maintenance_work_mem = 1GB
 work_mem = 64MB
+plan_cache_mode = force_generic_plan
 jit = off'
 # shellcheck source=cluster.sh
 source "$here/cluster.sh"
@@ -36,6 +38,11 @@ load_peers() {
 # say_build NAME BEGAN ENDED
 say_build() { say "{\"name\":\"$1-build\",\"figures\":{\"seconds\":$(difference "$2" "$3")}}"; }
 
+# search_from_go KIND URL PID STATEMENT: reads the words from the standard input.
+search_from_go() {
+	seconds=$short warmup=$short_warmup go_client "$2" "$3" -statement "$4" text | sed "s/go-text/&-$1/" | tee -a "$results"
+}
+
 run_selvedge() {
 	local began kind result
 	start_empty
@@ -46,6 +53,9 @@ run_selvedge() {
 	await_merged
 	say_build text "$began" "$merged_at"
 	search_over_http text-http
+	for kind in "${kinds[@]}"; do
+		words_of "$kind" | search_from_go "$kind" "$location_url" "$location_pid" "$(statement_of "$kind")"
+	done
 	end_hard "$location_pid"
 	for kind in "${kinds[@]}"; do
 		result=$("$program" bench query-list --data "$work/selvedge" --writers 1 --duration "${short}s" --warmup "${short_warmup}s" <"$work/$kind.jsonl")
@@ -58,7 +68,7 @@ pgbench_rate() {
 }
 
 run_postgres() {
-	local began kind query rate
+	local began kind query rate operator
 	began=$EPOCHREALTIME
 	psql -c "CREATE TABLE texts AS SELECT id, to_tsvector('english', body) AS terms FROM raw" -c 'CREATE INDEX ON texts USING gin (terms)'
 	say_build postgres-text "$began" "$EPOCHREALTIME"
@@ -69,6 +79,9 @@ run_postgres() {
 		pgbench_rate "$short_warmup" >/dev/null
 		rate=$(pgbench_rate "$short")
 		say "{\"name\":\"postgres-text-$kind\",\"figures\":{\"per_second\":$rate}}"
+		[ "$kind" = all ] && operator='&' || operator='|'
+		words_of "$kind" | tr ' ' "$operator" | search_from_go "$kind" "postgres://bench@127.0.0.1:$pg_port/postgres?sslmode=disable" "$postgres_pid" \
+			"SELECT id FROM texts, to_tsquery('english', \$1) q WHERE terms @@ q ORDER BY ts_rank(terms, q) DESC LIMIT 10"
 	done
 	psql -c 'DROP TABLE texts'
 }

@@ -34,12 +34,22 @@ write_queries() {
 			print usable[first], usable[(first + 1 + below(n - 1)) % n]
 		}' "$work/texts" >"$work/words"
 	query_count=$(wc -l <"$work/words")
-	cut -d' ' -f1 "$work/words" | as_requests "d.body IN TOKENS(@q, 'text_en')" >"$work/one.jsonl"
-	as_requests "d.body IN TOKENS(@q, 'text_en')" <"$work/words" >"$work/any.jsonl"
-	as_requests "TOKENS(@q, 'text_en') ALL == d.body" <"$work/words" >"$work/all.jsonl"
+	local kind
+	for kind in "${kinds[@]}"; do
+		words_of "$kind" | sed "s/.*/{\"query\":\"$(statement_of "$kind")\",\"bindVars\":{\"q\":\"&\"}}/" >"$work/$kind.jsonl"
+	done
 }
 
-as_requests() { sed "s/.*/{\"query\":\"FOR d IN texts SEARCH $1 SORT BM25(d) DESC LIMIT 10 RETURN d._key\",\"bindVars\":{\"q\":\"&\"}}/"; }
+# words_of KIND
+words_of() { if [ "$1" = one ]; then cut -d' ' -f1; else cat; fi <"$work/words"; }
+
+# statement_of KIND
+statement_of() {
+	local condition="d.body IN TOKENS(@q, 'text_en')"
+	[ "$1" != all ] || condition="TOKENS(@q, 'text_en') ALL == d.body"
+	echo "FOR d IN texts SEARCH $condition SORT BM25(d) DESC LIMIT 10 RETURN d._key"
+}
+
 as_documents() { sed 's/.*/{"body":"&"}/' "$work/texts"; }
 
 start_empty() {

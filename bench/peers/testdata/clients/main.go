@@ -1,7 +1,7 @@
 // Command clients loads Selvedge, PostgreSQL or MongoDB through its Go client, from concurrent callers in a closed loop, and prints the
 // metrics as a line of JSON. It is a separate module, so that the product does not depend on the other drivers.
 //
-// usage: clients -url URL [flags] point|indexed|ycsb-load|ycsb-a|ycsb-b|ycsb-e|ycsb-count|vectors-load|vectors-search
+// usage: clients -url URL [flags] point|indexed|ycsb-load|ycsb-a|ycsb-b|ycsb-e|ycsb-count|vectors-load|vectors-search|text
 //
 // The scheme of the URL selects the database: http, postgres or mongodb. SELVEDGE_API_KEY holds the key for Selvedge.
 package main
@@ -24,6 +24,7 @@ type options struct {
 	records          int64
 	dimension        int
 	neighbours       string
+	statement        string
 	serverPID        int
 }
 
@@ -40,6 +41,7 @@ func main() {
 	flag.IntVar(&o.serverPID, "server-pid", 0, "process of the server, for its processor time")
 	flag.IntVar(&o.dimension, "dimension", 128, "dimension of the vectors")
 	flag.StringVar(&o.neighbours, "neighbours", "neighbours.json", "file that keeps the exact neighbours of these vectors between runs")
+	flag.StringVar(&o.statement, "statement", "", "query of the workload text")
 	flag.Parse()
 	workload := flag.Arg(0)
 	system, _, _ := strings.Cut(o.url, "://")
@@ -64,6 +66,9 @@ func run(ctx context.Context, o *options, system, workload string) (metrics, err
 		if err != nil {
 			return nil, err
 		}
+		if workload == "text" {
+			return searchTexts(ctx, o, db)
+		}
 		if isVectors {
 			return vectorWorkload(ctx, o, db, workload)
 		}
@@ -77,6 +82,9 @@ func run(ctx context.Context, o *options, system, workload string) (metrics, err
 			return nil, err
 		}
 		defer db.pool.Close()
+		if workload == "text" {
+			return searchTexts(ctx, o, db)
+		}
 		if isVectors {
 			return vectorWorkload(ctx, o, db, workload)
 		}
