@@ -30,7 +30,8 @@ type openField struct {
 	prefix      string
 	terms       intern.Table
 	occurrences []occurrence
-	lengths     []posting // they divide the occurrences among the documents
+	earlier     [][]occurrence // full buffers, which are cheaper to keep than to copy
+	lengths     []posting      // they divide the occurrences among the documents
 }
 
 type occurrence struct{ term, position uint32 }
@@ -78,7 +79,7 @@ func (s *openSegment) Term(term []byte, position uint32) {
 		s.bytes += len(term) + 4
 	}
 	if n := len(f.occurrences); n == cap(f.occurrences) {
-		f.occurrences = slices.Grow(f.occurrences, n+4) // append would grow by only a quarter
+		f.earlier, f.occurrences = append(f.earlier, f.occurrences), make([]occurrence, 0, min(2*n+2, 1<<15))
 	}
 	f.occurrences = append(f.occurrences, occurrence{number, position})
 	if n := len(f.lengths); n == 0 || f.lengths[n-1].doc != doc {
@@ -106,20 +107,26 @@ func (s *openSegment) encode() *part {
 
 // invert sorts the occurrences by the number of their term, and returns where those of each number start.
 func (f *openField) invert() (places []place, starts []uint32) {
-	places, starts = make([]place, len(f.occurrences)), make([]uint32, f.terms.Len()+2)
-	for _, o := range f.occurrences {
-		starts[o.term+2]++
+	buffers, starts := append(f.earlier, f.occurrences), make([]uint32, f.terms.Len()+2)
+	for _, buffer := range buffers {
+		for _, o := range buffer {
+			starts[o.term+2]++
+		}
 	}
 	for i := 1; i < len(starts); i++ {
 		starts[i] += starts[i-1]
 	}
-	next, rest := starts[1:], f.occurrences
-	for _, p := range f.lengths {
-		for _, o := range rest[:p.length] {
+	places = make([]place, starts[len(starts)-1])
+	next, lengths, p := starts[1:], f.lengths, posting{}
+	for _, buffer := range buffers {
+		for _, o := range buffer {
+			if p.length == 0 {
+				p, lengths = lengths[0], lengths[1:]
+			}
 			places[next[o.term]] = newPlace(p.doc, o.position)
 			next[o.term]++
+			p.length--
 		}
-		rest = rest[p.length:]
 	}
 	return places, starts
 }
