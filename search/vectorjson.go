@@ -36,12 +36,12 @@ func textFrom(text []byte, path value.Path) []byte {
 // parseNumbers reports whether canonical JSON begins with an array of len(dst) numbers, and reads them.
 // It rounds as strconv does, which is too slow for the vectors of a whole collection.
 func parseNumbers(dst []float64, text []byte) bool {
-	separator := byte('[')
-	for i := range dst {
+	for i, separator := 0, byte('['); i < len(dst); i++ {
 		if len(text) == 0 || text[0] != separator {
 			return false
 		}
-		text, separator = text[1:], ','
+		count, read := parseFractions(dst[i:len(dst)-1], text[1:])
+		i, text, separator = i+count, text[1+read:], ','
 		f, length := parseDecimal(text)
 		if length == 0 {
 			var err error
@@ -53,6 +53,24 @@ func parseNumbers(dst []float64, text []byte) bool {
 		dst[i], text = f, text[length:]
 	}
 	return len(text) > 0 && text[0] == ']'
+}
+
+// parseFractions reads numbers and their commas as long as they are below 1 and have 6 to 13 decimals, as nearly all float32 of an
+// embedding do. No branch depends on their signs or lengths.
+func parseFractions(dst []float64, text []byte) (count, read int) {
+	for ; count < len(dst) && read+17 <= len(text); count++ {
+		window := (*[17]byte)(text[read : read+17])
+		sign := (uint64(window[0]^'-') - 1) >> 63
+		head := binary.LittleEndian.Uint64(window[sign:]) ^ 0x3030303030302e30 // "0.000000"
+		tail := binary.LittleEndian.Uint64(window[sign+8:]) ^ 0x3030303030303030
+		end := bits.TrailingZeros64((tail+0x7676767676767676)&0x8080808080808080|1<<63) & 56
+		if (head+0x7676767676767f7f)&0x8080808080808080 != 0 || byte(tail>>end) != ','^'0' {
+			break
+		}
+		f := float64(int64(value.EightDigits(head)*1e8+value.EightDigits(tail&(1<<end-1)))) / 1e14
+		dst[count], read = math.Float64frombits(math.Float64bits(f)|sign<<63), read+int(sign)+9+end>>3
+	}
+	return count, read
 }
 
 // parseDecimal reads a number of at most exactDigits without an exponent. For anything else, and near the end of the text, length is 0.
@@ -97,10 +115,7 @@ func parseDecimal(text []byte) (f float64, length int) {
 func leadingDigits(word uint64) (number uint64, n int) {
 	word ^= 0x3030303030303030
 	n = bits.TrailingZeros64((word+0x7676767676767676)&0x8080808080808080) >> 3
-	word <<= uint(64 - 8*n)
-	word = word * (10<<8 + 1) >> 8 & 0x00ff00ff00ff00ff
-	word = word * (100<<16 + 1) >> 16 & 0x0000ffff0000ffff
-	return word * (10000<<32 + 1) >> 32, n
+	return value.EightDigits(word << uint(64-8*n)), n
 }
 
 // roundedQuotient returns the double nearest to a/b.

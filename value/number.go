@@ -1,7 +1,9 @@
 package value
 
 import (
+	"encoding/binary"
 	"math"
+	"math/bits"
 	"strconv"
 	"strings"
 )
@@ -31,7 +33,7 @@ func scanNumber(text string, at int) (int, string) {
 	}
 	if i < len(text) && text[i] == '.' {
 		fraction := i + 1
-		i = skipDigits(text, fraction)
+		i = skipManyDigits(text, fraction)
 		if i == fraction {
 			return i, "a digit is missing behind the decimal point"
 		}
@@ -65,10 +67,52 @@ func skipDigits(text string, i int) int {
 	return i
 }
 
+// skipManyDigits is skipDigits for eight bytes at a time.
+func skipManyDigits(text string, i int) int {
+	for ; i+8 <= len(text); i += 8 {
+		if others := nonDigits(digitWord(text[i:])); others != 0 {
+			return i + bits.TrailingZeros64(others)/8
+		}
+	}
+	return skipDigits(text, i)
+}
+
+// digitWord returns eight bytes, in which each digit is replaced by its value.
+func digitWord(text string) uint64 {
+	return binary.LittleEndian.Uint64([]byte(text[:8])) ^ 0x3030303030303030
+}
+
+// nonDigits has its lowest bit in the first byte of a digitWord that is no digit.
+func nonDigits(word uint64) uint64 { return (word | (word + 0x7676767676767676)) & 0x8080808080808080 }
+
+// EightDigits returns the number whose digits are the values of eight bytes, the lowest byte first.
+func EightDigits(word uint64) uint64 {
+	word = word * (10<<8 + 1) >> 8 & 0x00ff00ff00ff00ff
+	word = word * (100<<16 + 1) >> 16 & 0x0000ffff0000ffff
+	return word * (10000<<32 + 1) >> 32
+}
+
+// plainFraction reads a number below 1 with 6 to 14 decimals, which is what vectors are made of. Both sides of its division are exact,
+// so it rounds as strconv does.
+func plainFraction(text string) (float64, bool) {
+	sign := ^text[0] >> 4 & 1 // of the bytes that begin a number, only the minus lacks this bit
+	if text = text[sign:]; len(text) < 8 || len(text) > 16 || text[:2] != "0." {
+		return 0, false
+	}
+	head, tail := digitWord(text)&^0xffff, digitWord(text[len(text)-8:])>>uint(8*(16-len(text)))
+	f := float64(int64(EightDigits(head)*1e8+EightDigits(tail))) / 1e14
+	return math.Float64frombits(math.Float64bits(f) | uint64(sign)<<63), nonDigits(head)|nonDigits(tail) == 0
+}
+
 // Float64 returns a number as a double, and 0 for every other kind.
 func (v Value) Float64() float64 {
 	if v.kind != KindNumber {
 		return 0
+	}
+	if len(v.text) >= 8 {
+		if f, ok := plainFraction(v.text); ok {
+			return f
+		}
 	}
 	if len(v.text) <= plainDigits {
 		if n, ok := plainInteger(v.text); ok {

@@ -230,7 +230,11 @@ func (p *parser) array() (Value, bool) {
 		items = append(items, v)
 		switch p.next() {
 		case ',':
-			p.pos++
+			if p.pos++; len(items) == len(room) && v.kind == KindNumber {
+				if all, ok := p.numbers(items); ok {
+					return arrayOf(all), true
+				}
+			}
 		case ']':
 			p.pos++
 			return arrayOf(exact(items)), true
@@ -238,6 +242,32 @@ func (p *parser) array() (Value, bool) {
 			return Value{}, p.fail(p.pos, "a comma or the end of the array is missing here")
 		}
 	}
+}
+
+// numbers reads the rest of an array that has only numbers, such as a vector, into a slice of the final length. For any other text it
+// reads nothing and notes no fault.
+func (p *parser) numbers(first []Value) ([]Value, bool) {
+	start := p.pos
+	rest, _, closed := strings.Cut(p.text[start:], "]")
+	if !closed || strings.Contains(rest, "[") || strings.Contains(rest, `"`) {
+		return nil, false
+	}
+	count := strings.Count(rest, ",") + 1
+	if count > len(rest)/2+1 || count > p.lim.Members-p.count {
+		return nil, false
+	}
+	items := make([]Value, len(first)+count)
+	for i := copy(items, first); i < len(items); i++ {
+		p.next()
+		end, reason := scanNumber(p.text, p.pos)
+		if reason != "" || p.text[end] != ',' && p.text[end] != ']' {
+			p.pos = start
+			return nil, false
+		}
+		items[i].kind, items[i].text, p.pos = KindNumber, p.text[p.pos:end], end+1
+	}
+	p.count += count
+	return items, true
 }
 
 func (p *parser) object() (Value, bool) {
