@@ -37,6 +37,10 @@ func appendMember(dst []byte, v any) ([]byte, error) {
 		return AppendString(dst, v), nil
 	case int:
 		return strconv.AppendInt(dst, int64(v), 10), nil
+	case []float32:
+		if len(v) > 0 {
+			return appendFloats(dst, v)
+		}
 	}
 	text, err := json.Marshal(v)
 	if dst == nil {
