@@ -16,7 +16,7 @@ enable_seqscan = off
 jit = off"
 # shellcheck source=cluster.sh
 source "$here/cluster.sh"
-start_cached "$work/selvedge"
+SELVEDGE_LIMITS_SEARCH_CACHE=512MiB start_cached "$work/selvedge"
 
 # on_both WORKLOAD
 on_both() {

@@ -3,6 +3,8 @@ package vectors
 import (
 	"encoding/binary"
 	"slices"
+
+	"github.com/selvedge-db/selvedge/fabric/blockcache"
 )
 
 // block is a run of a cluster's members that are stored together.
@@ -123,9 +125,39 @@ func (s *snapshot) loadCluster(number int) (*cluster, error) {
 	})
 }
 
-func (s *snapshot) loadVectors(number, block int, checksum uint64) ([]byte, error) {
-	return cached(s.Cache, kindVectors, checksum, func() ([]byte, int, error) {
-		content, err := s.read(kindVectors, checksum, number, block)
-		return content, cap(content), err
-	})
+// vectorBlock is zero until a search needs it.
+type vectorBlock struct {
+	checksum uint64
+	content  []byte
+}
+
+// loadVectors returns the blocks of a cluster, of which at least those of some members are loaded. They share an entry of the cache,
+// because a lookup costs more than comparing a vector. It is named by the centroid, so it outlasts additions to the cluster.
+func (s *snapshot) loadVectors(number int, c *cluster, members []int32) ([]vectorBlock, error) {
+	key := blockcache.Key{Kind: kindVectors, Number: uint32(number), Version: s.entry(number).Centroid}
+	blocks, _ := s.Cache.Get(key).([]vectorBlock)
+	shared := true
+	for _, i := range members {
+		b := int(c.addresses[i].block)
+		checksum := c.blocks[b].checksum
+		if b < len(blocks) && blocks[b].checksum == checksum {
+			continue
+		}
+		if shared {
+			blocks, shared = slices.Concat(blocks, make([]vectorBlock, max(0, len(c.blocks)-len(blocks)))), false
+		}
+		content, err := s.read(kindVectors, checksum, number, b)
+		if err != nil {
+			return nil, err
+		}
+		blocks[b] = vectorBlock{checksum, content}
+	}
+	if !shared {
+		bytes := 0
+		for _, b := range blocks {
+			bytes += 32 + cap(b.content)
+		}
+		s.Cache.Put(key, blocks, bytes)
+	}
+	return blocks, nil
 }

@@ -56,8 +56,9 @@ func (r *round) assign(m *member, best *draft) {
 		least = kernel.SquaredDistance(v, best.centroid)
 	}
 	for p, set := range r.centroids {
-		for i, bound := range r.estimator.lowerBounds(v, set.centre, &set.codes) {
-			if bound >= least {
+		bounds := r.estimator.lowerBounds(v, set.centre, &set.codes)
+		for _, i := range kernel.Select(r.estimator.selected, bounds, least) {
+			if bounds[i] >= least {
 				continue
 			}
 			if distance := kernel.SquaredDistance(v, set.vectors[set.slots[i]]); distance < least {

@@ -1,21 +1,19 @@
 package vectors
 
 import (
-	"encoding/binary"
 	"math"
+	"slices"
 
 	"github.com/selvedge-db/selvedge/fabric/vectors/kernel"
 )
 
 const (
-	// queryLimit bounds the elements of a quantized query, so that the sum of eight fits a byte. It stands for three standard deviations.
-	queryLimit = 15
-	// tableBias makes the sum of four such elements positive.
-	tableBias = 4 * queryLimit
 	// codeError is two standard deviations of an estimated inner product, in units of code.factor times the length of the query.
 	codeError = 2 * 0.6
 	// negligible is a length whose inverse is still far from overflow.
 	negligible = 1e-30
+	// prefetchBytes is how much of an array is requested early. The processor follows by itself from there.
+	prefetchBytes = 512
 )
 
 // code approximates a residual, the difference of a vector from a centre, by one bit per element. This is the estimator of RaBitQ.
@@ -52,9 +50,12 @@ type codeSet struct {
 	squares, factors []float32
 }
 
+func padded(count int) int { return (count + kernel.Lanes - 1) &^ (kernel.Lanes - 1) }
+
 func newCodeSet(capacity, width int) codeSet {
-	padded := (capacity + kernel.Lanes - 1) &^ (kernel.Lanes - 1)
-	return codeSet{signs: make([]byte, padded*width/8), squares: make([]float32, padded), factors: make([]float32, padded)}
+	n := padded(capacity)
+	floats := slices.Repeat([]float32{float32(math.NaN())}, 2*n)
+	return codeSet{signs: make([]byte, n*width/8), squares: floats[:n], factors: floats[n:]}
 }
 
 func (s *codeSet) add(c code) {
@@ -74,6 +75,8 @@ type estimator struct {
 	innerProduct      bool
 	residual, bounds  []float32
 	quantized, tables []byte
+	sums              []uint16
+	selected          []int32 // room for kernel.Select among the bounds
 }
 
 func newEstimator(width int, innerProduct bool) *estimator {
@@ -87,47 +90,34 @@ func (e *estimator) distance(a, b []float32) float32 {
 	return kernel.SquaredDistance(a, b)
 }
 
-// lowerBounds returns for each code a distance that its vector very likely exceeds. The result is valid until the next call.
+// lowerBounds returns for each code a distance that its vector very likely exceeds, and NaN for the unused capacity of the set.
+// The result is valid until the next call.
 func (e *estimator) lowerBounds(query, centre []float32, set *codeSet) []float32 {
-	base, squareWeight, productWeight := e.distance(query, centre), float32(0), float32(1)
-	if !e.innerProduct {
+	n := len(set.squares)
+	if n == 0 {
+		return nil
+	}
+	if len(e.bounds) < n {
+		room := max(n+n/2, maxMembers)
+		e.bounds, e.sums, e.selected = make([]float32, room), make([]uint16, room), make([]int32, room)
+	}
+	kernel.Prefetch(set.signs[:min(len(set.signs), prefetchBytes)])
+	c, productWeight := kernel.Coefficients{Base: e.distance(query, centre), Bias: uint16(kernel.TableBias * len(query) / 4)}, float32(-1)
+	length := sqrt(c.Base)
+	if e.innerProduct {
+		length = sqrt(kernel.Dot(query, query))
+	} else {
 		kernel.AddScaled(e.residual, query, centre, -1)
-		query, squareWeight, productWeight = e.residual, 1, 2
+		query, c.Weight, productWeight = e.residual, 1, -2
 	}
-	length := sqrt(kernel.Dot(query, query))
-	step := max(3*length/sqrt(float32(len(query)))/queryLimit, negligible)
-	kernel.Quantize(e.quantized, query, 1/step, queryLimit)
-	total := fillTables(e.tables, e.quantized)
-
-	// The inner product with the signs is the total less twice the sum over the set bits.
-	slope, offset := productWeight*2*step, productWeight*(step*float32(total)+codeError*length)
-	bias := uint16(tableBias * len(query) / 4)
-	if len(e.bounds) < len(set.squares) {
-		e.bounds = make([]float32, 2*len(set.squares))
-	}
-	var sums [kernel.Lanes]uint16
-	for at := 0; at < set.count; at += kernel.Lanes {
-		kernel.SumLookups(&sums, set.signs[at*len(query)/8:][:len(e.tables)], e.tables)
-		bounds, squares, factors := e.bounds[at:][:kernel.Lanes], set.squares[at:][:kernel.Lanes], set.factors[at:][:kernel.Lanes]
-		for i, sum := range &sums {
-			bounds[i] = base + squareWeight*squares[i] + factors[i]*(slope*float32(int16(sum-bias))-offset)
-		}
-	}
-	return e.bounds[:set.count]
-}
-
-// fillTables writes for every four elements the biased sums of their 16 subsets, eight at a time. It returns the sum of all elements.
-func fillTables(tables, elements []byte) (total int64) {
-	const everyByte = 0x0101010101010101
-	for i := 0; i < len(elements); i += 4 {
-		four, table := (*[4]byte)(elements[i:i+4]), (*[16]byte)(tables[4*i:4*i+16])
-		a, b, c, d := int64(int8(four[0])), int64(int8(four[1])), int64(int8(four[2])), int64(int8(four[3]))
-		sums := tableBias*everyByte + a*0x0100010001000100 + b*0x0101000001010000 + c*0x0101010100000000
-		binary.LittleEndian.PutUint64(table[:], uint64(sums))
-		binary.LittleEndian.PutUint64(table[8:], uint64(sums+d*everyByte))
-		total += a + b + c + d
-	}
-	return total
+	// The greatest element stands for three standard deviations.
+	step := max(3*length/sqrt(float32(len(query)))/kernel.MaxElement, negligible)
+	c.Slope, c.Offset = productWeight*step, productWeight*codeError*length
+	kernel.Quantize(e.quantized, query, 1/step, kernel.MaxElement)
+	kernel.FillTables(e.tables, e.quantized)
+	kernel.SumLookups(e.sums[:n], set.signs, e.tables)
+	kernel.Estimate(e.bounds[:n], e.sums[:n], set.squares, set.factors, &c)
+	return e.bounds[:n]
 }
 
 func sqrt(f float32) float32 { return float32(math.Sqrt(float64(f))) }

@@ -10,12 +10,6 @@ type ranked struct {
 // minHeap has the least priority first. container/heap would cost a search an interface call for each comparison.
 type minHeap []ranked
 
-func (h minHeap) heapify() {
-	for i := len(h)/2 - 1; i >= 0; i-- {
-		h.sink(i, h[i])
-	}
-}
-
 // sink replaces the item at i, whose subtrees are heaps.
 func (h minHeap) sink(i int, item ranked) {
 	for child := 2*i + 1; child < len(h); i, child = child, 2*child+1 {
@@ -28,6 +22,14 @@ func (h minHeap) sink(i int, item ranked) {
 		h[i] = h[child]
 	}
 	h[i] = item
+}
+
+func (h *minHeap) push(item ranked) {
+	items, i := append(*h, item), len(*h)
+	for ; i > 0 && item.priority < items[(i-1)/2].priority; i = (i - 1) / 2 {
+		items[i] = items[(i-1)/2]
+	}
+	items[i], *h = item, items
 }
 
 func (h *minHeap) pop() ranked {
@@ -52,10 +54,9 @@ func (t *topK) full() bool { return len(t.items) == t.k }
 func (t *topK) offer(distance float32, number int) {
 	item := ranked{-distance, int32(number)}
 	if !t.full() {
-		if t.items = append(t.items, item); !t.full() {
+		if t.items.push(item); !t.full() {
 			return
 		}
-		t.items.heapify()
 	} else if distance < t.threshold {
 		t.items.sink(0, item)
 	}

@@ -13,6 +13,8 @@ const (
 	exactVectors = 2000 // up to this many, a search is exact
 	// minNeighbours is the least number that a probe looks for. Fewer would say too little about when to stop.
 	minNeighbours = 10
+	// sumError is well above the relative error of a sum in float32.
+	sumError = 1e-5
 )
 
 // Request is a search for the nearest vectors.
@@ -24,10 +26,11 @@ type Request struct {
 	// Exact returns the score of the indexed vector from its document. A key that it does not find is skipped.
 	Exact     func(key string) (score float64, found bool, err error)
 	Interrupt func() error // its error ends the search; may be nil
+	// OrderOnly allows an estimated score for a hit whose rank is clear without Exact, which must find every key.
+	OrderOnly bool
 }
 
-// Nearest returns about the nearest vectors, with exact scores, ordered by search.CompareRank. It returns fewer than the limit only if
-// there are no more.
+// Nearest returns about the nearest vectors, ordered by search.CompareRank. It returns fewer than the limit only if there are no more.
 func (x Index) Nearest(r kv.Reader, q Request) ([]search.Hit, error) {
 	if err := x.Definition.Validate(q.Vector); err != nil {
 		return nil, err
@@ -67,19 +70,28 @@ func (p *probe) rescore(scores map[string]float64) (hits []search.Hit, missing i
 	slices.SortFunc(p.candidates, func(a, b candidate) int { return cmp.Compare(a.bound, b.bound) })
 	best := newTopK(p.Limit)
 	copies, lastBound := 0, float32(0) // the run of hits with equal bounds and scores, which are taken for copies of one vector
-	for _, c := range p.candidates {
+	reached := float32(math.Inf(-1))   // the greatest possible distance of the candidates so far
+	for i, c := range p.candidates {
 		if c.bound > best.threshold {
 			break
+		}
+		upper := c.bound + 2*c.margin + sumError*abs(c.bound)
+		isolated := c.bound > reached && (i+1 == len(p.candidates) || upper < p.candidates[i+1].bound)
+		if reached = max(reached, upper); p.OrderOnly && isolated && c.quantized {
+			hits, copies = append(hits, search.Hit{Key: string(c.key), Score: scoreOf(p.stored.Definition.Metric, c.bound+c.margin)}), 0
+			best.offer(upper, 0)
+			continue
 		}
 		if !p.exhaustive && copies >= p.best.k && c.bound == lastBound {
 			continue
 		}
-		score, known := scores[c.key]
+		key := string(c.key)
+		score, known := scores[key]
 		if !known {
-			if score, err = p.readScore(c.key); err != nil {
+			if score, err = p.readScore(key); err != nil {
 				return nil, 0, err
 			}
-			scores[c.key] = score
+			scores[key] = score
 		}
 		if math.IsNaN(score) {
 			missing++
@@ -88,7 +100,7 @@ func (p *probe) rescore(scores map[string]float64) (hits []search.Hit, missing i
 		if copies > 0 && (c.bound != lastBound || score != hits[len(hits)-1].Score) {
 			copies = 0
 		}
-		hits, copies, lastBound = append(hits, search.Hit{Key: c.key, Score: score}), copies+1, c.bound
+		hits, copies, lastBound = append(hits, search.Hit{Key: key, Score: score}), copies+1, c.bound
 		best.offer(distanceOf(p.stored.Definition.Metric, score), 0)
 	}
 	slices.SortFunc(hits, search.CompareRank)
@@ -115,4 +127,15 @@ func distanceOf(metric search.Metric, score float64) float32 {
 		return float32(score * score)
 	}
 	return float32(-score)
+}
+
+// scoreOf is the inverse of distanceOf.
+func scoreOf(metric search.Metric, distance float32) float64 {
+	switch metric {
+	case search.Cosine:
+		return 1 - float64(distance)/2
+	case search.L2:
+		return -math.Sqrt(max(0, float64(distance)))
+	}
+	return -float64(distance)
 }

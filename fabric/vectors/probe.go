@@ -1,6 +1,7 @@
 package vectors
 
 import (
+	"math"
 	"slices"
 
 	"github.com/selvedge-db/selvedge/fabric/vectors/kernel"
@@ -21,51 +22,39 @@ const (
 // probe is one pass over the nearest clusters, which collects the candidates for k neighbours.
 type probe struct {
 	Request
-	stored     *snapshot
-	exhaustive bool // no estimate may exclude a neighbour
-	estimator  *estimator
-	query      []float32 // rotated
-	length     float32   // of the query
-	reach      float32   // how much a unit of radius brings a cluster forward
+	clusterQueue
+	exhaustive bool    // no estimate may exclude a neighbour
+	length     float32 // of the query
 	scratch    []float32
-	queue      minHeap // clusters to visit; the number is complemented while the priority is only a lower bound
-	depth      int     // how many clusters of different priority were visited
-	best       topK    // numbered by depth
+	depth      int  // how many clusters of different priority were visited
+	best       topK // numbered by depth
 	candidates []candidate
 }
 
 type candidate struct {
-	key   string
-	bound float32 // its distance is at least this
+	key       []byte
+	bound     float32 // its distance is at least this
+	margin    float32 // half the width of the range of its distance
+	quantized bool
 }
 
 func newProbe(s *snapshot, q Request, k int, exhaustive bool) *probe {
 	p := &probe{
-		Request: q, stored: s, exhaustive: exhaustive, query: s.rotate(q.Vector), best: newTopK(k),
-		estimator: newEstimator(s.width(), s.Definition.Metric == search.InnerProduct),
-		scratch:   make([]float32, s.width()), queue: make(minHeap, 0, s.slots()),
+		Request: q, exhaustive: exhaustive, best: newTopK(k), scratch: make([]float32, s.width()),
+		clusterQueue: clusterQueue{stored: s, query: s.rotate(q.Vector), estimator: newEstimator(s.width(), s.Definition.Metric == search.InnerProduct)},
 	}
 	p.length = max(sqrt(kernel.Dot(p.query, p.query)), minLength)
 	if p.estimator.innerProduct {
 		// The greatest product in a cluster is about three standard deviations above that of its centroid.
 		p.reach = p.length * min(1, 3/sqrt(float32(s.Definition.Dimension)))
 	}
-	for page, set := range s.centroids {
-		for i, bound := range p.estimator.lowerBounds(p.query, set.centre, &set.codes) {
-			number := page*pageSlots + set.slots[i]
-			if p.reach > 0 {
-				bound -= p.reach * s.entry(number).Radius
-			}
-			p.queue = append(p.queue, ranked{bound, ^int32(number)})
-		}
-	}
-	p.queue.heapify()
+	p.estimateCentroids()
 	return p
 }
 
 func (p *probe) run() error {
 	var previous float32
-	for visited, wanted := 0, 0; len(p.queue) > 0; visited++ {
+	for visited, wanted := 0, 0; ; visited++ {
 		if !p.exhaustive && p.best.full() && visited >= p.Probes && p.depth >= wanted {
 			if wanted = p.wantedDepth(); p.depth >= wanted {
 				break
@@ -74,11 +63,14 @@ func (p *probe) run() error {
 		if err := p.Interrupt(); err != nil {
 			return err
 		}
-		next := p.nextCluster()
+		next, ok := p.nextCluster()
+		if !ok {
+			break
+		}
 		if abs(next.priority-previous) > sameDepth*abs(previous) {
 			p.depth, previous = p.depth+1, next.priority
 		}
-		if p.exhaustive || p.mayImprove(int(next.number)) {
+		if p.exhaustive || p.mayImprove(next) {
 			if err := p.visit(int(next.number)); err != nil {
 				return err
 			}
@@ -105,19 +97,10 @@ func (p *probe) wantedDepth() int {
 	return patience*deepest + margin
 }
 
-// nextCluster takes the nearest cluster from the queue. Only centroids that reach its front are compared exactly.
-func (p *probe) nextCluster() ranked {
-	for p.queue[0].number < 0 {
-		number := int(^p.queue[0].number)
-		distance := p.estimator.distance(p.query, p.stored.centroid(number))
-		p.queue.sink(0, ranked{distance - p.reach*p.stored.entry(number).Radius, int32(number)})
-	}
-	return p.queue.pop()
-}
-
 // mayImprove reports whether the sphere around a cluster reaches nearer than the neighbours so far.
-func (p *probe) mayImprove(number int) bool {
-	distance, radius := p.estimator.distance(p.query, p.stored.centroid(number)), p.stored.entry(number).Radius
+func (p *probe) mayImprove(cluster ranked) bool {
+	radius := p.stored.entry(int(cluster.number)).Radius
+	distance := cluster.priority + p.reach*radius
 	if p.estimator.innerProduct {
 		return distance-p.length*radius < p.best.threshold
 	}
@@ -129,23 +112,52 @@ func (p *probe) visit(number int) error {
 	if err != nil {
 		return err
 	}
-	var vectors []byte
-	loaded := -1
-	for i, bound := range p.estimator.lowerBounds(p.query, p.stored.centroid(number), &c.codes) {
-		if bound > p.best.threshold && !p.exhaustive || p.Accept != nil && !p.Accept(c.key(i)) {
+	bounds := p.estimator.lowerBounds(p.query, p.stored.centroid(number), &c.codes)
+	// Members are compared in batches, so that their cache misses overlap.
+	var room [16]int32
+	batch := room[:0]
+	for _, i := range kernel.Select(p.estimator.selected, bounds, p.maxBound()) {
+		if bounds[i] > p.maxBound() || p.Accept != nil && !p.Accept(c.key(int(i))) {
 			continue
 		}
-		a := c.addresses[i]
-		if int(a.block) != loaded {
-			loaded = int(a.block)
-			if vectors, err = p.stored.loadVectors(number, loaded, c.blocks[loaded].checksum); err != nil {
+		kernel.Prefetch(c.addresses[i : i+1])
+		if batch = append(batch, i); len(batch) == len(room) {
+			if err := p.compare(number, c, batch); err != nil {
 				return err
 			}
+			batch = room[:0]
 		}
-		if int(a.offset)+vectorBytes(len(p.query), a.scale) > len(vectors) {
+	}
+	if len(batch) == 0 {
+		return nil
+	}
+	return p.compare(number, c, batch)
+}
+
+// maxBound is the estimate from a code above which a member is skipped.
+func (p *probe) maxBound() float32 {
+	if p.exhaustive {
+		return float32(math.Inf(1))
+	}
+	return p.best.threshold
+}
+
+// compare makes candidates of the members whose stored vectors are near enough.
+func (p *probe) compare(number int, c *cluster, members []int32) error {
+	blocks, err := p.stored.loadVectors(number, c, members)
+	if err != nil {
+		return err
+	}
+	for _, i := range members {
+		a := c.addresses[i]
+		if int(a.offset)+vectorBytes(len(p.query), a.scale) > len(blocks[a.block].content) {
 			return corrupt(kindVectors)
 		}
-		distance, margin := p.measure(decodeVector(p.scratch, vectors[a.offset:], a.scale), a.scale)
+		kernel.Prefetch(blocks[a.block].content[a.offset:][:min(len(p.query), prefetchBytes)])
+	}
+	for _, i := range members {
+		a := c.addresses[i]
+		distance, margin := p.measure(decodeVector(p.scratch, blocks[a.block].content[a.offset:], a.scale), a.scale)
 		if distance-margin > p.best.threshold {
 			continue
 		}
@@ -153,7 +165,7 @@ func (p *probe) visit(number int) error {
 			p.dropDistantCandidates()
 			p.candidates = slices.Grow(p.candidates, len(p.candidates)+minNeighbours)
 		}
-		p.candidates = append(p.candidates, candidate{string(c.key(i)), distance - margin})
+		p.candidates = append(p.candidates, candidate{c.key(int(i)), distance - margin, margin, a.scale != 0})
 		if p.exhaustive {
 			distance += margin
 		}

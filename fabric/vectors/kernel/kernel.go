@@ -65,11 +65,14 @@ func Expand(dst []float32, src []byte, scale float32) {
 
 // SumLookups scans Lanes interleaved codes: codes[j*Lanes+i] is byte j of code i. For each j, tables has 16 entries for the low half
 // of that byte and 16 for the high half, all below 128. sums[i] becomes the sum of the entries of code i, modulo 65,536.
-func SumLookups(sums *[Lanes]uint16, codes, tables []byte) {
-	checkLengths(len(codes), len(tables))
-	if accelerated() {
-		sumLookups(sums, codes, tables)
-	} else {
-		plainSumLookups(sums, codes, tables)
+// Further groups of Lanes codes and sums may follow.
+func SumLookups(sums []uint16, codes, tables []byte) {
+	checkLengths(len(tables), len(tables))
+	for fast := accelerated(); len(sums) > 0; sums, codes = sums[Lanes:], codes[len(tables):] {
+		if fast {
+			sumLookups((*[Lanes]uint16)(sums), codes[:len(tables)], tables)
+		} else {
+			plainSumLookups((*[Lanes]uint16)(sums), codes[:len(tables)], tables)
+		}
 	}
 }

@@ -1,6 +1,7 @@
 package kernel
 
 import (
+	"math"
 	"math/rand"
 	"slices"
 	"testing"
@@ -41,9 +42,29 @@ func TestKernelsEqualPlainGo(t *testing.T) {
 		}
 
 		gotSums, wantSums := [Lanes]uint16{1}, [Lanes]uint16{2}
-		SumLookups(&gotSums, codes, tables)
+		SumLookups(gotSums[:], codes, tables)
 		plainSumLookups(&wantSums, codes, tables)
 		check("SumLookups", gotSums == wantSums)
+
+		gotTables, wantTables, sums := make([]byte, 4*n+1), make([]byte, 4*n+1), make([]uint16, n)
+		Quantize(codes, a, 3.3, MaxElement)
+		FillTables(gotTables[:4*n], codes)
+		plainFillTables(wantTables[:4*n], codes)
+		check("FillTables", slices.Equal(gotTables, wantTables))
+
+		for i := range sums {
+			sums[i] = uint16(random.Int())
+		}
+		c := &Coefficients{Base: 7, Weight: 3, Slope: -2, Offset: 5, Bias: 40000}
+		Estimate(got[:n], sums, a, b, c)
+		plainEstimate(want[:n], sums, a, b, c)
+		check("Estimate", slices.Equal(got, want))
+
+		a[random.Intn(n)] = float32(math.NaN())
+		for _, limit := range []float32{-6, -5, 0, float32(math.Inf(1))} {
+			positions := make([]int32, n)
+			check("Select", slices.Equal(Select(make([]int32, n), a, limit), positions[:plainSelect(positions, a, limit)]))
+		}
 	}
 }
 
