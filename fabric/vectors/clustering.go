@@ -1,7 +1,6 @@
 package vectors
 
 import (
-	"cmp"
 	"math"
 	"slices"
 
@@ -94,7 +93,7 @@ func (r *round) splitRewritten() {
 
 // split divides a cluster until its parts are small enough, and computes their centroids.
 func (r *round) split(d *draft) {
-	for len(d.members) > maxMembers {
+	for len(d.members) > r.stored.clusterSize() {
 		other := r.allocate()
 		d.members, other.members = r.bisect(d.members)
 		r.split(other)
@@ -161,7 +160,7 @@ func (r *round) partition(members []*member, a, b []float32) (left, right []*mem
 	least := len(members) / minSplitShare
 	cut := max(least, min(nearer+tied/2, len(members)-least))
 	if cut != nearer {
-		slices.SortFunc(order, func(x, y ranked) int { return cmp.Compare(x.priority, y.priority) })
+		slices.SortFunc(order, compareRanked)
 	}
 	before := slices.Clone(members)
 	for i, o := range order {

@@ -115,6 +115,8 @@ func (e *estimator) lowerBounds(query, centre []float32, set *codeSet) []float32
 	c.Slope, c.Offset = productWeight*step, productWeight*codeError*length
 	kernel.Quantize(e.quantized, query, 1/step, kernel.MaxElement)
 	kernel.FillTables(e.tables, e.quantized)
+	kernel.Prefetch(set.squares[:kernel.Lanes])
+	kernel.Prefetch(set.factors[:kernel.Lanes])
 	kernel.SumLookups(e.sums[:n], set.signs, e.tables)
 	kernel.Estimate(e.bounds[:n], e.sums[:n], set.squares, set.factors, &c)
 	return e.bounds[:n]

@@ -1,11 +1,16 @@
 package vectors
 
-import "math"
+import (
+	"cmp"
+	"math"
+)
 
 type ranked struct {
 	priority float32
 	number   int32
 }
+
+func compareRanked(a, b ranked) int { return cmp.Compare(a.priority, b.priority) }
 
 // minHeap has the least priority first. container/heap would cost a search an interface call for each comparison.
 type minHeap []ranked
@@ -47,7 +52,9 @@ type topK struct {
 	threshold float32 // the greatest of them; infinite until there are k
 }
 
-func newTopK(k int) topK { return topK{k: k, threshold: float32(math.Inf(1))} }
+func newTopK(k int) topK {
+	return topK{k: k, items: make(minHeap, 0, minNeighbours), threshold: float32(math.Inf(1))}
+}
 
 func (t *topK) full() bool { return len(t.items) == t.k }
 

@@ -25,6 +25,7 @@ const (
 	kindVectors  = 'w'
 	kindDeleted  = 'd'
 	kindLocator  = 'k'
+	kindProbes   = 'q' // only in the cache
 )
 
 // Index names a vector index in a store. Its methods must be given a reader of one unchanging state.

@@ -10,11 +10,11 @@ import (
 )
 
 const (
-	maxMembers  = 512 // a larger cluster is split
+	maxMembers  = 512 // see clusterSize
 	minMembers  = 32  // a cluster that deletions leave smaller is dissolved
 	roundMemory = 64 << 20
-	// rewritesPerChange limits the stored members that a round rewrites. Splits need two on average.
-	rewritesPerChange = 3
+	// rewritesPerChange limits the stored members that a round rewrites. Growth needs about four on average.
+	rewritesPerChange = 5
 )
 
 // Change is the new state of one document.
@@ -34,7 +34,16 @@ type Writer interface {
 // RoundSize returns how many changes one call of Merge should take at most.
 func (x Index) RoundSize() int {
 	// A change is held as float64 and float32, and makes the round read and write a few int8 vectors.
-	return roundMemory / (18*x.width() + 700)
+	return roundMemory / (22*x.width() + 900)
+}
+
+// clusterSize returns the number of members above which a cluster is split. Smaller clusters make a search read fewer codes but more
+// centroids, which pays for long codes.
+func (x Index) clusterSize() int {
+	if x.width() > 256 {
+		return maxMembers / 2
+	}
+	return maxMembers
 }
 
 // Merge writes changes of distinct keys to the index.
@@ -72,7 +81,7 @@ func (x Index) Merge(r kv.Reader, changes []Change, w Writer) error {
 	for i := range added {
 		round.assign(&added[i], round.drafts[0])
 	}
-	_, err = round.finish(rewritesPerChange*len(changes)+maxMembers, (*draft).needsRewrite)
+	_, err = round.finish(rewritesPerChange*len(changes)+maxMembers, round.needsRewrite)
 	return err
 }
 
@@ -110,8 +119,11 @@ type draft struct {
 func (d *draft) deleted() int { return max(int(d.before.Deleted), len(d.positions)/4) }
 func (d *draft) live() int    { return int(d.before.Members) - d.deleted() + len(d.members) }
 
-func (d *draft) needsRewrite() bool {
-	return d.live() > maxMembers || 2*d.deleted() > d.live() || d.centroid == nil && len(d.members) > 0
+func (r *round) needsRewrite(d *draft) bool {
+	// Between two splits, one rewrite moves the centroid and hands members to the clusters that have appeared nearby.
+	size := r.stored.clusterSize()
+	halfway := int(d.before.Members) < size*3/4 && d.live() >= size*3/4
+	return halfway || d.live() > size || 2*d.deleted() > d.live() || d.centroid == nil && len(d.members) > 0
 }
 
 // urgency is greatest for clusters that are far too large or mostly deleted.

@@ -50,9 +50,11 @@ func (x Index) Nearest(r kv.Reader, q Request) ([]search.Hit, error) {
 		q.Interrupt = func() error { return nil }
 	}
 	q.Probes = cmp.Or(q.Probes, x.Definition.Probes)
-	scores := map[string]float64{}
+	scores, pool := map[string]float64{}, x.probes()
+	p := pool.Get().(*probe)
+	defer p.release(pool)
 	for k := max(q.Limit, minNeighbours); ; k *= 4 {
-		p := newProbe(s, q, k, live <= exactVectors)
+		p.start(s, q, k, live <= exactVectors)
 		if err := p.run(); err != nil {
 			return nil, err
 		}
@@ -69,6 +71,7 @@ func (p *probe) rescore(scores map[string]float64) (hits []search.Hit, missing i
 	p.dropDistantCandidates()
 	slices.SortFunc(p.candidates, func(a, b candidate) int { return cmp.Compare(a.bound, b.bound) })
 	best := newTopK(p.Limit)
+	hits = make([]search.Hit, 0, min(len(p.candidates), 2*p.Limit))
 	copies, lastBound := 0, float32(0) // the run of hits with equal bounds and scores, which are taken for copies of one vector
 	reached := float32(math.Inf(-1))   // the greatest possible distance of the candidates so far
 	for i, c := range p.candidates {

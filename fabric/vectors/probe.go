@@ -3,6 +3,7 @@ package vectors
 import (
 	"math"
 	"slices"
+	"sync"
 
 	"github.com/selvedge-db/selvedge/fabric/vectors/kernel"
 	"github.com/selvedge-db/selvedge/search"
@@ -18,6 +19,9 @@ const (
 	// sameDepth is the relative difference up to which clusters count as one, so that copies of a vector do not use up the patience.
 	sameDepth = 1e-5
 )
+
+// interruptClusters is how many clusters lie between two calls of Interrupt, which reads the clock.
+const interruptClusters = 8
 
 // probe is one pass over the nearest clusters, which collects the candidates for k neighbours.
 type probe struct {
@@ -38,18 +42,33 @@ type candidate struct {
 	quantized bool
 }
 
-func newProbe(s *snapshot, q Request, k int, exhaustive bool) *probe {
-	p := &probe{
-		Request: q, exhaustive: exhaustive, best: newTopK(k), scratch: make([]float32, s.width()),
-		clusterQueue: clusterQueue{stored: s, query: s.rotate(q.Vector), estimator: newEstimator(s.width(), s.Definition.Metric == search.InnerProduct)},
-	}
+// probes returns the idle probes of the index, whose buffers are likely to be in the processor's cache.
+func (x Index) probes() *sync.Pool {
+	width, innerProduct := x.width(), x.Definition.Metric == search.InnerProduct
+	pool, _ := cached(x.Cache, kindProbes, uint64(width)<<8|uint64(x.Definition.Metric), func() (*sync.Pool, int, error) {
+		return &sync.Pool{New: func() any {
+			return &probe{clusterQueue: clusterQueue{estimator: newEstimator(width, innerProduct)}, scratch: make([]float32, width)}
+		}}, 0, nil // the garbage collector empties an idle pool
+	})
+	return pool
+}
+
+// release keeps nothing of the caller and its snapshot.
+func (p *probe) release(pool *sync.Pool) {
+	clear(p.candidates)
+	p.Request, p.stored = Request{}, nil
+	pool.Put(p)
+}
+
+func (p *probe) start(s *snapshot, q Request, k int, exhaustive bool) {
+	p.Request, p.stored, p.exhaustive, p.query = q, s, exhaustive, s.rotate(q.Vector)
+	p.depth, p.best, p.candidates = 0, newTopK(k), p.candidates[:0]
 	p.length = max(sqrt(kernel.Dot(p.query, p.query)), minLength)
 	if p.estimator.innerProduct {
 		// The greatest product in a cluster is about three standard deviations above that of its centroid.
 		p.reach = p.length * min(1, 3/sqrt(float32(s.Definition.Dimension)))
 	}
 	p.estimateCentroids()
-	return p
 }
 
 func (p *probe) run() error {
@@ -60,8 +79,10 @@ func (p *probe) run() error {
 				break
 			}
 		}
-		if err := p.Interrupt(); err != nil {
-			return err
+		if visited%interruptClusters == 0 {
+			if err := p.Interrupt(); err != nil {
+				return err
+			}
 		}
 		next, ok := p.nextCluster()
 		if !ok {

@@ -2,6 +2,7 @@ package vectors
 
 import (
 	"math"
+	"slices"
 
 	"github.com/selvedge-db/selvedge/fabric/vectors/kernel"
 )
@@ -16,10 +17,11 @@ type clusterQueue struct {
 	bounds    []float32 // by page and code; NaN for padding, and once the centroid is compared
 	selected  []int32
 	compared  minHeap
+	covered   float32 // no bound up to this is left
 }
 
 func (q *clusterQueue) estimateCentroids() {
-	q.bounds = make([]float32, 0, padded(q.stored.slots()))
+	q.bounds = q.bounds[:0]
 	for page, set := range q.stored.centroids {
 		q.bounds = append(q.bounds, q.estimator.lowerBounds(q.query, set.centre, &set.codes)...)
 		if q.reach > 0 {
@@ -28,7 +30,7 @@ func (q *clusterQueue) estimateCentroids() {
 			}
 		}
 	}
-	q.selected, q.compared = make([]int32, len(q.bounds)), make(minHeap, 0, min(len(q.bounds), pageSlots))
+	q.selected, q.compared = slices.Grow(q.selected, len(q.bounds)), q.compared[:0]
 }
 
 func (q *clusterQueue) nextCluster() (next ranked, ok bool) {
@@ -43,11 +45,18 @@ func (q *clusterQueue) nextCluster() (next ranked, ok bool) {
 			return next, false
 		}
 	}
-	q.compareUpTo(q.compared[0].priority)
+	if bound := q.compared[0].priority; bound > q.covered {
+		// The least of the heap's fourth level is a few clusters ahead, so one pass over the bounds serves them all.
+		if len(q.compared) >= 15 {
+			bound = slices.MinFunc(q.compared[7:15], compareRanked).priority
+		}
+		q.compareUpTo(bound)
+	}
 	return q.compared.pop(), true
 }
 
 func (q *clusterQueue) compareUpTo(bound float32) {
+	q.covered = bound
 	numbers := kernel.Select(q.selected, q.bounds, bound)
 	for i, at := range numbers {
 		q.bounds[at] = float32(math.NaN())
