@@ -10,6 +10,8 @@ import (
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/fabric/schema"
 	"github.com/selvedge-db/selvedge/internal/feature"
+	"github.com/selvedge-db/selvedge/query/check"
+	"github.com/selvedge-db/selvedge/query/parse"
 	"github.com/selvedge-db/selvedge/value"
 )
 
@@ -42,6 +44,9 @@ func (r *PromisesRequest) declare(ctx context.Context, c *Call, collection strin
 	if err := checkReferenceRights(c, &d, collection); err != nil {
 		return nil, err
 	}
+	if err := checkAnalyzers(c, &d, collection); err != nil {
+		return nil, err
+	}
 	if err := checkAcrossRegions(ctx, c, &d, collection); err != nil {
 		return nil, err
 	}
@@ -52,6 +57,24 @@ func (r *PromisesRequest) declare(ctx context.Context, c *Call, collection strin
 		}
 	}
 	return &d, nil
+}
+
+// checkAnalyzers refuses a new check that names a custom analyzer, whose definition can differ between times and locations.
+func checkAnalyzers(c *Call, d *fabric.Declaration, collection string) error {
+	if d.Invariants == nil {
+		return nil
+	}
+	coll, exists := c.Fabric.Collection(collection)
+	for _, text := range d.Invariants.Check {
+		e, err := parse.Expression(text, parse.Limits{})
+		if err != nil {
+			return Fail(BadParameter, "invariants.check: %v", err)
+		}
+		if name := check.CustomAnalyzer(e); name != "" && !(exists && slices.Contains(coll.Promises.Check, text)) {
+			return Fail(BadParameter, "invariants.check: %s is no built-in analyzer: use one that is, or store the terms in a field and check that", quote(name))
+		}
+	}
+	return nil
 }
 
 // checkAcrossRegions refuses to turn that option on without a unique key, or while some location would misread it.

@@ -7,6 +7,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/selvedge-db/selvedge/api"
 	"github.com/selvedge-db/selvedge/api/functions"
 	"github.com/selvedge-db/selvedge/api/pipelines"
 	"github.com/selvedge-db/selvedge/clock"
@@ -32,7 +33,7 @@ func ownerServices() []ownerService {
 	startSubjects := func(h *hosted) (stop func()) {
 		return h.startRunner(subjectService{h.node.regions, h.node.env}.runner(h.reg.Name, h.purger))
 	}
-	return []ownerService{startReplication, startDelivery, startViews, startTriggers, startPipelines, startPresence, startSubjects, startReservations}
+	return []ownerService{startReplication, startDelivery, startViews, startSearchRepair, startTriggers, startPipelines, startPresence, startSubjects, startReservations}
 }
 
 // Promote makes this process the owner of the fabric: it starts the owner services in their order, unless they are running.
@@ -112,6 +113,19 @@ func startViews(h *hosted) (stop func()) {
 	}
 	h.notifyViews()
 	return views.Close
+}
+
+// startSearchRepair starts making the hidden indexes match the search views. A region gets its indexes from its parent.
+func startSearchRepair(h *hosted) (stop func()) {
+	if h.fabric.Scope.Region != "" {
+		return func() {}
+	}
+	return h.startRunner(func(ctx context.Context, e compute.Env) {
+		catalog := api.SearchCatalog(h.node.web.service, &api.Call{Tenant: e.Tenant, FabricName: e.Name, Fabric: e.Fabric})
+		catalog.Maintain(ctx, e.Clock, func(err error) {
+			e.Log.Warn("the indexes of search views are not repaired yet; the location tries again", "error", err)
+		})
+	})
 }
 
 // startTriggers starts running the user-defined functions that have triggers.

@@ -37,7 +37,7 @@ func (p *plan) execute(ctx context.Context, e *execution) (Result, error) {
 		e.beginTransition,
 		e.stepsThrough(phaseData),
 		e.catchUpBeforeSwitch,
-		e.stepsThrough(phaseTighten),
+		e.stepsThrough(phaseSearch),
 		e.switchVersion,
 		e.stepsThrough(phaseEndUsers),
 		e.endTransition,

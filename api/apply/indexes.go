@@ -107,6 +107,11 @@ func (p *plan) planIndexes(section, collection string, have, want []definition.I
 		if named, unnamed := (identity{o, x.Name}), (identity{o, ""}); declared[named] || declared[unnamed] && !declaredNames[x.Name] {
 			present[named], present[unnamed] = true, true
 		} else if declaredNames[x.Name] || p.classifyUndeclared(o) { // its name is reused, or an earlier apply declared it
+			if i := successorOf(p, collection, x, have, want); i >= 0 && section == "collections" {
+				present[identity{indexObject(collection, want[i]), want[i].Name}] = true
+				planReplacement(p, collection, x, want[i], i)
+				continue
+			}
 			s := p.add(definition.Remove, o, []string{section, collection, "indexes"}, nil)
 			s.setRun(phaseRemoveIndexes, "dropIndex", func(ctx context.Context, t *target) error {
 				return errorOf(t.service.DropIndex(ctx, t.call, collection, x.Name))
@@ -116,12 +121,6 @@ func (p *plan) planIndexes(section, collection string, have, want []definition.I
 			}
 			if isSearchIndex(x) && s.phase == phaseRemoveConflicts {
 				s.warnf("searches that need this index fail until its successor is built")
-			}
-			if section == "collections" && hasInvertedSuccessor(x, want) {
-				// This shortens the gap, and passes the protection of aliased indexes: an alias finds the successor by its name.
-				s.setRun(createPhase, "dropIndex", func(ctx context.Context, t *target) error {
-					return errorOf(t.call.Fabric.DropIndex(ctx, collection, x.Name))
-				})
 			}
 			if x.Unique {
 				s.Destructive = "it withdraws a unique key"

@@ -28,6 +28,7 @@ const (
 	phaseStructure // indexes, graphs, views, subscriptions and secrets
 	phaseData      // migrations and seed data
 	phaseTighten   // adds constraints that the migrated documents have to meet
+	phaseSearch    // replaces search indexes and views, which the old version uses until then
 
 	// These phases are the switch; see switch.go.
 

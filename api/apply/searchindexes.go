@@ -1,8 +1,10 @@
 package apply
 
 import (
+	"context"
 	"errors"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/selvedge-db/selvedge/api"
@@ -21,8 +23,49 @@ func isSearchIndex(x definition.Index) bool {
 	return x.Type == schema.Inverted || x.Type == schema.Vector
 }
 
-func hasInvertedSuccessor(x definition.Index, want []definition.Index) bool {
-	return x.Type == schema.Inverted && slices.ContainsFunc(want, func(next definition.Index) bool { return next.Name == x.Name && next.Type == x.Type })
+// successorOf returns the position in want of the search index that can replace old in one commit, or -1. That is the one of its name, or
+// else the only one of its type, because a query could not choose between the two.
+func successorOf(p *plan, collection string, old definition.Index, have, want []definition.Index) int {
+	isOtherType := func(x definition.Index) bool { return x.Type != old.Type }
+	count := func(list []definition.Index) int { return len(slices.DeleteFunc(slices.Clone(list), isOtherType)) }
+	i := slices.IndexFunc(want, func(x definition.Index) bool { return x.Name == old.Name })
+	if i < 0 && count(have) == 1 && count(want) == 1 {
+		i = slices.IndexFunc(want, func(x definition.Index) bool { return x.Type == old.Type })
+		if isAliased(p.have.Views, collection, old.Name) || isAliased(p.want.Views, collection, want[i].Name) {
+			return -1 // an alias needs both names while it changes
+		}
+	}
+	if i < 0 || !isSearchIndex(old) || isOtherType(want[i]) {
+		return -1
+	}
+	if slices.Equal(old.Fields, want[i].Fields) && !value.Equal(old.Params["dimension"], want[i].Params["dimension"]) {
+		return -1 // no vector could be written while both exist
+	}
+	return i
+}
+
+func isAliased(views map[string]definition.View, collection, index string) bool {
+	return slices.ContainsFunc(sortedKeys(views), func(name string) bool {
+		return slices.Contains(views[name].Indexes, definition.ViewIndex{Collection: collection, Index: index})
+	})
+}
+
+// planReplacement adds the step that builds a search index while the old one serves.
+func planReplacement(p *plan, collection string, old, next definition.Index, position int) {
+	shown := old
+	if next.Name == "" {
+		shown.Name = ""
+	}
+	s := p.add(definition.Update, indexObject(collection, next), []string{"collections", collection, "indexes", strconv.Itoa(position)}, differences(shown, next))
+	s.setRun(phaseSearch, "createIndex", func(ctx context.Context, t *target) error {
+		catalog := t.searchCatalog()
+		spec, err := searchcatalog.ParseIndex(next.Type, searchOptions(next), catalog.Resolver(ctx))
+		if err != nil {
+			return err
+		}
+		spec.Name = next.Name
+		return catalog.ReplaceIndex(ctx, collection, old.Name, spec)
+	})
 }
 
 // shorthandIndex returns the index that the member search of a collection stands for.

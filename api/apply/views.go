@@ -92,6 +92,14 @@ func viewCollections(v definition.View) []string {
 	return names
 }
 
+// resizesVectors reports whether a semantic view keeps a field, with vectors of another length.
+func resizesVectors(old, next definition.View) bool {
+	return slices.ContainsFunc(sortedKeys(old.Links), func(collection string) bool {
+		a, b := membersOf(old.Links[collection]), membersOf(next.Links[collection])
+		return value.Equal(a["field"], b["field"]) && !value.Equal(a["size"], b["size"])
+	})
+}
+
 func (t *target) readAnalyzers(ctx context.Context, c *contents) error {
 	c.Analyzers = map[string]definition.Analyzer{}
 	list, err := t.searchCatalog().CustomAnalyzers(ctx)
@@ -132,11 +140,14 @@ func planAnalyzers(p *plan) {
 func planViews(p *plan) {
 	for _, s := range planUpserts(p, kindView, "views", p.have.Views, p.want.Views) {
 		viewType, properties := viewRequest(p.want.Views[s.Name])
-		operation, store := "createView", (*searchcatalog.Catalog).CreateView
+		stepPhase, operation, store := phaseStructure, "createView", (*searchcatalog.Catalog).CreateView
 		if s.Action == definition.Update {
-			operation, store = "replaceView", (*searchcatalog.Catalog).ReplaceView
+			stepPhase, operation, store = phaseSearch, "replaceView", (*searchcatalog.Catalog).ReplaceView
+			if p.hasMigrations && resizesVectors(p.have.Views[s.Name], p.want.Views[s.Name]) {
+				stepPhase = phaseStructure // the old index would refuse the migrated vectors
+			}
 		}
-		s.setRun(phaseStructure, operation, func(ctx context.Context, t *target) error {
+		s.setRun(stepPhase, operation, func(ctx context.Context, t *target) error {
 			return errorOf(store(t.searchCatalog(), ctx, s.Name, viewType, properties))
 		})
 	}

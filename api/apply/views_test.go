@@ -2,6 +2,7 @@ package apply
 
 import (
 	"cmp"
+	"fmt"
 	"math/rand/v2"
 	"strings"
 	"testing"
@@ -50,6 +51,25 @@ func TestPullReturnsSearchAsDeclared(t *testing.T) {
 	w.wantText(w.diff(Request{Rollback: 1}), "an index of a needs it", `"problems":[]`)
 }
 
+func TestSearchDefinitionsAreReplacedAfterMigrations(t *testing.T) {
+	t.Parallel()
+	w := newFixture(t)
+	const declared = `"collections":{"a":{"search":[%q],"indexes":[{"type":"vector","fields":["e%[1]s"],"params":{"dimension":2,"metric":"l2"}}]}},` +
+		`"views":{"v":{"links":{"a":{"fields":{%[1]q:{}}}}}}`
+	w.deploy(fmt.Sprintf(declared, "x"))
+	r := w.declare("{" + fmt.Sprintf(declared, "y") + `,"migrations":[{"name":"m","language":"c8ql","code":"INSERT {y: 'a'} INTO a"}]}`)
+	changes, err := w.apply(r, oneStepPerRequest)
+	w.must(err)
+	var order string
+	for _, c := range changes {
+		order += ", " + c.Action + " " + c.Kind
+	}
+	if !strings.HasSuffix(order, "migration, update index, update index, update view") || strings.Contains(order, definition.Remove) {
+		t.Errorf("the steps are%s", order)
+	}
+	w.wantUnchanged(r)
+}
+
 func TestSearchDefinitionProblems(t *testing.T) {
 	t.Parallel()
 	w := newFixture(t)
@@ -57,15 +77,18 @@ func TestSearchDefinitionProblems(t *testing.T) {
 	w.deploy(indexed + "," + csvAnalyzer)
 	for declared, want := range map[string]string{
 		indexed: "uses the analyzer",
-		`"analyzers":{"csv":{"type":"identity"}}`:                                                                     "cannot be altered",
-		`"analyzers":{"text":{"type":"identity"}}`:                                                                    "built-in",
-		`"views":{"v":{"links":{"a":{}}}}`:                                                                            "not declared",
-		`"views":{"v":{"links":{"a":null}}}`:                                                                          "empty",
-		`"collections":{"b":{}},"views":{"b":{}}`:                                                                     "is a collection",
-		`"collections":{"a":{"search":["x^0"]}}`:                                                                      "boost",
-		`"collections":{"a":{"indexes":[{"fields":["x"],"analyzer":"text"}]}}`:                                        "need the type inverted",
-		`"collections":{"a":{"search":["x"],"indexes":[{"name":"search","fields":["x"]}]}}`:                           "keep one",
-		`"collections":{"a":{},"b":{"placement":{"shardBy":"k","shards":2}}},"views":{"v":{"links":{"a":{},"b":{}}}}`: "different placements",
+		`"collections":{"a":{"invariants":{"check":["'a' IN tokens(x, y ? 'text_en' : 'csv')"]}}}`:                      "no built-in analyzer",
+		`"collections":{"a":{"invariants":{"check":["HIGHLIGHT(x, 'a', {analyzer: 'csv'}) != x"]}}}`:                    "no built-in analyzer",
+		`"pipelines":{"p":{"program":"CREATE STREAM s (k STRING); INSERT INTO o SELECT TOKENS(k, 'csv') AS v FROM s"}}`: "unknown function",
+		`"analyzers":{"csv":{"type":"identity"}}`:                                                                       "cannot be altered",
+		`"analyzers":{"text":{"type":"identity"}}`:                                                                      "built-in",
+		`"views":{"v":{"links":{"a":{}}}}`:                                                                              "not declared",
+		`"views":{"v":{"links":{"a":null}}}`:                                                                            "empty",
+		`"collections":{"b":{}},"views":{"b":{}}`:                                                                       "is a collection",
+		`"collections":{"a":{"search":["x^0"]}}`:                                                                        "boost",
+		`"collections":{"a":{"indexes":[{"fields":["x"],"analyzer":"text"}]}}`:                                          "need the type inverted",
+		`"collections":{"a":{"search":["x"],"indexes":[{"name":"search","fields":["x"]}]}}`:                             "keep one",
+		`"collections":{"a":{},"b":{"placement":{"shardBy":"k","shards":2}}},"views":{"v":{"links":{"a":{},"b":{}}}}`:   "different placements",
 	} {
 		if got := string(encode(w.diff(w.declare("{" + declared + "}")).Problems)); !strings.Contains(got, want) {
 			t.Errorf("%s: got %s, want %q", declared, got, want)

@@ -2,7 +2,7 @@
 //
 // Guarantees: a view is stored only after its indexes are built, and an index goes only after the last view that uses it. A caller
 // sees a view only with the right to read all its collections. Changes at one location run one at a time. Of concurrent changes at two
-// locations one wins as a whole; if that leaves a view without an index, storing the view again builds it.
+// locations one wins as a whole; if that leaves a view without an index, Maintain builds it again.
 package searchcatalog
 
 import (

@@ -7,13 +7,16 @@ import (
 	"slices"
 	"sync"
 	"testing"
+	"time"
 
 	"github.com/selvedge-db/selvedge/errcode"
 	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/fabric/reserved"
 	"github.com/selvedge-db/selvedge/fabric/rowset"
 	"github.com/selvedge-db/selvedge/internal/env"
 	"github.com/selvedge-db/selvedge/internal/feature"
 	"github.com/selvedge-db/selvedge/rows"
+	"github.com/selvedge-db/selvedge/store/kv"
 	"github.com/selvedge-db/selvedge/store/kv/memory"
 	"github.com/selvedge-db/selvedge/text"
 	"github.com/selvedge-db/selvedge/value"
@@ -22,17 +25,25 @@ import (
 type fixture struct {
 	*Catalog
 	t          *testing.T
+	db         kv.DB
 	afterBuild func(collection string) error
 }
 
-func newFixture(t *testing.T, level uint32) *fixture {
-	f, err := fabric.Open(fabric.Config{Name: "shop", DB: memory.New(memory.Options{}), Env: env.Real(), Options: fabric.Options{Number: 1},
+func openFabric(t *testing.T, db kv.DB, level uint32) *fabric.Fabric {
+	f, err := fabric.Open(fabric.Config{Name: "shop", DB: db, Env: env.Real(), Options: fabric.Options{Number: 1},
 		Feature: func() uint32 { return level }})
 	if err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { _ = f.Close() })
+	return f
+}
+
+func newFixture(t *testing.T, level uint32) *fixture {
+	db := memory.New(memory.Options{})
+	f := openFabric(t, db, level)
 	w := fixtureAt(t, f, "fra")
+	w.db = db
 	for _, name := range []string{"a", "b"} {
 		w.must(f.CreateCollection(t.Context(), fabric.CollectionSpec{Name: name, Type: fabric.DocumentCollection}, nil))
 	}
@@ -166,6 +177,71 @@ func TestRepeatRestoresALostIndex(t *testing.T) {
 	w.must(w.cfg.Fabric.DropIndex(t.Context(), "a", v.Links[0].Index))
 	w.must(w.UpdateView(t.Context(), "v", "", value.Object()))
 	w.wantIndexed("x")
+}
+
+func TestRepairMakesIndexesFollowViews(t *testing.T) {
+	t.Parallel()
+	w := newFixture(t, feature.Current)
+	w.must(nil, w.createView("dropped", "x"))
+	w.must(nil, w.commit(t.Context(), removal(reserved.Views, "dropped"))) // as by a location that has not seen the index
+	for location, field := range map[string]string{"fra": "crashed", "nyc": "building"} {
+		v, err := ParseView("v", TypeSearch, linking(field), w.Resolver(t.Context()))
+		w.must(v, errors.Join(err, fixtureAt(t, w.cfg.Fabric, location).buildLinks(t.Context(), v)))
+	}
+	var due map[mismatch]time.Duration
+	repairAt := func(now time.Duration, indexed ...string) {
+		t.Helper()
+		var err error
+		due, err = w.repair(t.Context(), due, now)
+		w.must(nil, err)
+		w.wantIndexed(indexed...)
+	}
+	repairAt(0, "building", "crashed", "x")
+	repairAt(dropAfter-1, "building", "crashed", "x")
+	repairAt(dropAfter, "building")
+	v, err := ParseView("lost", TypeSearch, linking("x"), w.Resolver(t.Context()))
+	w.must(v, errors.Join(err, w.commit(t.Context(), v.write()))) // as by a location that has not seen the drop
+	repairAt(dropAfter, "building")
+	repairAt(dropAfter+rebuildAfter, "building", "x")
+}
+
+func TestOldIndexServesUntilItsSuccessorIsBuilt(t *testing.T) {
+	t.Parallel()
+	w := newFixture(t, feature.Current)
+	f, ctx := w.cfg.Fabric, t.Context()
+	w.must(f.Commit(ctx, fabric.Transaction{Writes: []fabric.Write{fabric.NewWrite(fabric.Insert, "a", "k", value.Lazy([]byte(`{"x":1,"y":2}`)))}}))
+	specOf := func(field string) fabric.IndexSpec {
+		spec, err := ParseIndex("inverted", value.Object().With("fields", value.Array(value.String(field))), w.Resolver(ctx))
+		w.must(nil, err)
+		spec.Name = "search"
+		return spec
+	}
+	w.must(nil, w.cfg.Build(ctx, "a", specOf("x")))
+	for _, failure := range []error{context.Canceled, nil} {
+		var want uint32
+		w.afterBuild = func(string) error {
+			w.wantIndexed("x", "y")
+			coll, _ := f.Collection("a")
+			want = coll.Indexes[slices.IndexFunc(coll.Indexes, func(x fabric.Index) bool { return IsLink(x.Name) == (failure == nil) })].Number
+			return failure
+		}
+		err := w.ReplaceIndex(ctx, "a", "search", specOf("y"))
+		coll, _ := f.Collection("a")
+		if x, _ := coll.IndexNamed("search"); !errors.Is(err, failure) || len(coll.Indexes) != 1 || !x.Ready || x.Number != want {
+			t.Errorf("got %v and %+v, want %v and the index %d", err, coll.Indexes, failure, want)
+		}
+	}
+	w.afterBuild = nil
+	w.must(nil, w.cfg.Build(ctx, "a", fabric.IndexSpec{Name: "old", Type: "persistent", Fields: []string{"x"}}))
+	renamed := specOf("x")
+	renamed.Name = "new"
+	w.must(nil, w.ReplaceIndex(ctx, "a", "old", renamed))
+	before, _ := f.Collection("a")
+	w.must(nil, f.Close())
+	after, _ := openFabric(t, w.db, feature.Current).Collection("a")
+	if !slices.EqualFunc(before.Indexes, after.Indexes, func(x, y fabric.Index) bool { return x.Number == y.Number && y.Ready }) {
+		t.Errorf("a restart turns %+v into %+v", before.Indexes, after.Indexes)
+	}
 }
 
 func TestConcurrentChangesAreAllKept(t *testing.T) {

@@ -26,6 +26,12 @@ const (
 // IsLink reports whether an index belongs to views, and is hidden from users.
 func IsLink(index string) bool { return strings.HasPrefix(index, rows.LinkPrefix) }
 
+// linkName names a hidden index. Equal ones get one name, at every location.
+func linkName(spec fabric.IndexSpec) string {
+	sum := sha256.Sum256([]byte(spec.Search))
+	return rows.LinkPrefix + hex.EncodeToString(sum[:12])
+}
+
 // tuningOptions change no result in the systems that define them. They are stored and returned.
 var tuningOptions = map[string]value.Kind{
 	"cleanupIntervalStep": value.KindNumber, "commitIntervalMsec": value.KindNumber, "consolidationIntervalMsec": value.KindNumber,
@@ -96,8 +102,7 @@ func (v *View) parseLinks(links value.Value, analyzers search.Analyzers) error {
 		if err != nil {
 			return err
 		}
-		sum := sha256.Sum256([]byte(spec.Search)) // equal links get one name, at every location
-		spec.Name = rows.LinkPrefix + hex.EncodeToString(sum[:12])
+		spec.Name = linkName(spec)
 		v.indexes[m.Name], normal = spec, normal.With(m.Name, link)
 		v.Links = append(v.Links, rows.Link{Collection: m.Name, Index: spec.Name})
 	}

@@ -2,6 +2,7 @@ package searchcatalog
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"slices"
 	"strings"
@@ -9,6 +10,7 @@ import (
 	"github.com/selvedge-db/selvedge/errcode"
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/fabric/schema"
+	"github.com/selvedge-db/selvedge/rows"
 	"github.com/selvedge-db/selvedge/search"
 	"github.com/selvedge-db/selvedge/value"
 )
@@ -44,6 +46,29 @@ func ParseIndex(indexType string, body value.Value, analyzers search.Analyzers) 
 		return spec, invalid("fields differs from the paths of options.fields, which are %q: list these, or none", spec.Fields)
 	}
 	return spec, err
+}
+
+// ReplaceIndex builds a search index under a hidden name, and then puts it in the place of the index old, in one commit.
+func (c *Catalog) ReplaceIndex(ctx context.Context, collection, old string, spec fabric.IndexSpec) error {
+	if _, err := c.administeredCollection(collection); err != nil {
+		return err
+	}
+	if spec.Name != "" {
+		if err := c.cfg.CheckName("index", spec.Name); err != nil {
+			return err
+		}
+	}
+	hidden := spec
+	hidden.Name = linkName(spec) + "_next" // a view may have an equal index, which must stay
+	return c.change(ctx, func() error {
+		if err := c.reserve(ctx, rows.Link{Collection: collection, Index: hidden.Name}); err != nil {
+			return err
+		}
+		if err := c.cfg.Build(ctx, collection, hidden); err != nil {
+			return err
+		}
+		return c.cfg.Fabric.SchemaUpdate(ctx, fabric.ReplaceSearchIndex(collection, old, hidden.Name, spec.Name))
+	})
 }
 
 func isWildcard(field value.Value) bool {

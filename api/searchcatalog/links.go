@@ -25,6 +25,12 @@ const (
 
 func (v *View) isReservation() bool { return v.Type == "" }
 
+// reserve keeps other locations from dropping hidden indexes until the current change ends.
+func (c *Catalog) reserve(ctx context.Context, links ...rows.Link) error {
+	reservation := View{View: rows.View{Name: reservationPrefix + c.cfg.Location, Links: links}}
+	return c.commit(ctx, reservation.write())
+}
+
 // change runs a change of views, and cleans up even if it fails or its caller has left.
 func (c *Catalog) change(ctx context.Context, do func() error) error {
 	return c.locked(ctx, func() error {
@@ -134,8 +140,7 @@ func (c *Catalog) buildLinks(ctx context.Context, v *View) error {
 		return err
 	}
 	if slices.ContainsFunc(v.Links, c.LacksIndex) {
-		reservation := View{View: rows.View{Name: reservationPrefix + c.cfg.Location, Links: v.Links}}
-		if err := c.commit(ctx, reservation.write()); err != nil {
+		if err := c.reserve(ctx, v.Links...); err != nil {
 			return err
 		}
 	}
@@ -147,7 +152,7 @@ func (c *Catalog) buildLinks(ctx context.Context, v *View) error {
 	return nil
 }
 
-// viewsOf lists the views and reservations that link a collection, whatever the caller's rights.
+// viewsOf lists the views and reservations that link a collection, including those hidden from the caller.
 func (c *Catalog) viewsOf(ctx context.Context, collection string) ([]*View, error) {
 	views, err := c.stored(ctx)
 	return slices.DeleteFunc(views, func(v *View) bool { return v.indexOf(collection) == "" }), err

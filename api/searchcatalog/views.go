@@ -23,7 +23,7 @@ func (v *View) write() fabric.Write {
 	return fabric.NewWrite(fabric.Upsert, reserved.Views, v.Name, rowset.EncodeView(&v.View, v.Properties))
 }
 
-// stored lists all views and reservations, whatever the caller's rights.
+// stored lists all views and reservations, including those hidden from the caller.
 func (c *Catalog) stored(ctx context.Context) (out []*View, err error) {
 	docs, err := c.all(ctx, reserved.Views)
 	for _, doc := range docs {

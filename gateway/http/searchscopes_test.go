@@ -1,15 +1,22 @@
 package http
 
 import (
+	"context"
 	"fmt"
 	"net/url"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
+	"github.com/selvedge-db/selvedge/api"
+	"github.com/selvedge-db/selvedge/api/searchcatalog"
+	"github.com/selvedge-db/selvedge/compute/matview"
+	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/internal/env"
 	"github.com/selvedge-db/selvedge/internal/feature"
 	"github.com/selvedge-db/selvedge/region"
+	"github.com/selvedge-db/selvedge/value"
 )
 
 const (
@@ -111,11 +118,11 @@ func TestLiveAndMaterializedSearchesFollowTheirView(t *testing.T) {
 		w.createMenu(placement)
 		w.good(202, "POST", base+"/document/drinks", `{"n":9,"text":"pizza water"}`)
 		const scores = `FOR d IN menu SEARCH PHRASE(d.text, "pizza", "text_en") FILTER d._key == "k1" RETURN {score: BM25(d)}`
-		if placement == "" { // this world maintains none over shards
-			w.materialize("scores", scores)
-			if because := field(t, w.good(200, "GET", base+"/collection/scores/properties", ""), "upkeep.because").Str(); !strings.Contains(because, "searches") {
-				t.Errorf("because %q", because)
-			}
+		f := w.fabrics["demo/_system"]
+		w.viewScopes = map[*fabric.Fabric]func() matview.Scopes{f: func() matview.Scopes { return api.ViewScopes(w.server.service, "demo", "_system", f) }}
+		w.materialize("scores", scores)
+		if because := field(t, w.good(200, "GET", base+"/collection/scores/properties", ""), "upkeep.because").Str(); !strings.Contains(because, "searches") {
+			t.Errorf("because %q", because)
 		}
 		feed, _ := openLiveQuery(t, w.listen(), rootKey, "query="+url.QueryEscape(scores))
 		rows, before := liveRows{}, ""
@@ -132,7 +139,7 @@ func TestLiveAndMaterializedSearchesFollowTheirView(t *testing.T) {
 				_, message := event(t, feed)
 				rows.apply(t, message)
 			}
-			for polls := 0; placement == "" && w.rowsOf(`FOR s IN scores RETURN {score: s.score}`) != want; polls++ {
+			for polls := 0; w.rowsOf(`FOR s IN scores RETURN {score: s.score}`) != want; polls++ {
 				if env.Sleep(t.Context(), env.RealClock(), 10*time.Millisecond) != nil || polls == 6000 {
 					t.Fatalf("the materialized query has missed %s", change)
 				}
@@ -198,5 +205,79 @@ func TestLiveAndMaterializedSearchesFollowReplacements(t *testing.T) {
 				}
 			}
 		})
+	}
+}
+
+func TestEachRegionExpandsTyposOnEveryRoute(t *testing.T) {
+	t.Parallel()
+	w := newRegionWorld(t)
+	w.createMenu(`,"placement":{"by":"in"}`)
+	w.good(200, "PATCH", base+"/view/menu/properties", `{"links":{"drinks":`+dishLink+`}}`)
+	w.good(202, "POST", base+"/document/drinks", `{"n":9,"text":"pizzo","in":"eu"}`)
+	const nearest = `FOR d IN menu SEARCH ANALYZER(LEVENSHTEIN_MATCH(d.text, "pizzo", 1, true, 1), "text_en") SORT d.n RETURN d.n`
+	for policy, want := range map[region.Policy]string{region.Forward: "[9]", region.Refuse: "[1,5,9]"} {
+		w.policies.Store("us", policy)
+		for _, header := range [][]string{nil, {transactionHeader, w.openTransaction()}} {
+			if got := w.rowsOf(nearest, header...); got != want {
+				t.Errorf("%v %q: got %s, want %s", policy, header, got, want)
+			}
+		}
+	}
+	expectParts(t, w.call("POST", base+"/cursor", `{"query":"FOR d IN drinks SEARCH d.n == 1 RETURN d"}`).body, "1571", `"no search index: `)
+	expectParts(t, w.call("POST", base+"/cursor", `{"query":"RETURN FULLTEXT(drinks, 'text', 'a')"}`, euRegionHeader...).body, "1571", `"no fulltext index`)
+}
+
+// The shards get the new index only with the next call, and must then build it.
+func TestLiveSearchAwaitsLateIndexesOfRemoteShards(t *testing.T) {
+	t.Parallel()
+	w := newRegionWorld(t)
+	w.createMenu(inShards)
+	w.server = w.outsider
+	f := w.fabrics["demo/_system"]
+	catalog := api.SearchCatalog(w.server.service, &api.Call{Tenant: "demo", FabricName: "_system", Fabric: f})
+	feed, _ := openLiveQuery(t, w.listen(), rootKey, "query="+url.QueryEscape(`FOR d IN dishes SEARCH d.text == "pizza" COLLECT WITH COUNT INTO n RETURN {n}`))
+	rows := liveRows{}
+	await := func(want string, err error) {
+		t.Helper()
+		if err != nil {
+			t.Fatal(err)
+		}
+		for fmt.Sprintf("%s", rows) != want {
+			_, message := event(t, feed)
+			rows.apply(t, message)
+		}
+	}
+	coll, _ := f.Collection("dishes")
+	original, _ := coll.IndexNamed("inverted_text")
+	exact, err := searchcatalog.ParseIndex("inverted", value.Lazy([]byte(`{"fields":["text"]}`)), catalog.Resolver(t.Context()))
+	await(`[{"n":3}]`, err)
+	exact.Name = "_link_exact"
+	await(`[{"n":3}]`, f.SchemaUpdate(t.Context(), fabric.CreateIndex("dishes", exact, new(fabric.Index))))
+	await(`[{"n":1}]`, f.SchemaUpdate(t.Context(), fabric.ReplaceSearchIndex("dishes", original.Name, exact.Name, original.Name)))
+	await(`[{"n":3}]`, catalog.ReplaceIndex(t.Context(), "dishes", original.Name, original.IndexSpec))
+}
+
+func TestLostLinkOfShardsIsRebuilt(t *testing.T) {
+	t.Parallel()
+	w := newRegionWorld(t)
+	w.createMenu(inShards)
+	f := w.fabrics["demo/_system"]
+	catalog := api.SearchCatalog(w.server.service, &api.Call{Tenant: "demo", FabricName: "_system", Fabric: f})
+	menu, err := catalog.View(t.Context(), "menu")
+	if err == nil {
+		_, err = f.DropIndex(t.Context(), "dishes", menu.Links[0].Index)
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	var repair sync.WaitGroup
+	defer repair.Wait()
+	ctx, stop := context.WithTimeout(t.Context(), time.Minute)
+	defer stop()
+	repair.Go(func() { catalog.Maintain(ctx, env.RealClock(), func(err error) { t.Error(err) }) })
+	for !strings.Contains(w.sendUnchecked("POST", base+"/cursor", fmt.Sprintf(`{"query":%q}`, onMenu)).Body.String(), `[{"n":0},{"n":1},{"n":5}]`) {
+		if env.Sleep(ctx, env.RealClock(), 100*time.Millisecond) != nil {
+			t.Fatal("the view still lacks its index")
+		}
 	}
 }

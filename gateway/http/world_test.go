@@ -51,33 +51,34 @@ import (
 
 // world is a planet of one location whose fabrics are real and in memory.
 type world struct {
-	keys     *strings.Replacer // adds a region to the keys in requests, unless it is nil
-	upkeep   atomic.Pointer[chan struct{}]
-	t        testing.TB
-	server   *Server
-	owner    *Server // nil unless server is a follower
-	config   api.Config
-	shared   *fabrictest.Store
-	access   *access.Access
-	mu       sync.Mutex
-	number   uint32
-	disks    map[string]*disk
-	fabrics  map[string]*fabric.Fabric
-	rooms    map[string]*presence.Rooms
-	delivery map[*fabric.Fabric]*partition.Coordinator
-	views    map[*fabric.Fabric]*matview.Views
-	meta     map[string]value.Value
-	links    map[string]api.LinkChange
-	health   api.Health
-	backups  []string
-	events   []api.Event
-	moved    []api.Delivery
-	level    atomic.Uint32 // the lowest feature level of the locations; 0 for the current one
-	unmet    atomic.Pointer[replication.Unmet]
-	settles  atomic.Bool                            // what is durable counts as being everywhere
-	awaited  atomic.Pointer[replication.Want]       // the last wait
-	most     atomic.Pointer[api.TenantLimits]       // of each tenant, nil for none
-	arrives  atomic.Pointer[func(replication.Want)] // what happens during a wait
+	keys       *strings.Replacer // adds a region to the keys in requests, unless it is nil
+	upkeep     atomic.Pointer[chan struct{}]
+	t          testing.TB
+	server     *Server
+	owner      *Server // nil unless server is a follower
+	config     api.Config
+	shared     *fabrictest.Store
+	access     *access.Access
+	mu         sync.Mutex
+	number     uint32
+	disks      map[string]*disk
+	fabrics    map[string]*fabric.Fabric
+	rooms      map[string]*presence.Rooms
+	delivery   map[*fabric.Fabric]*partition.Coordinator
+	views      map[*fabric.Fabric]*matview.Views
+	viewScopes map[*fabric.Fabric]func() matview.Scopes // for materialized queries over shards
+	meta       map[string]value.Value
+	links      map[string]api.LinkChange
+	health     api.Health
+	backups    []string
+	events     []api.Event
+	moved      []api.Delivery
+	level      atomic.Uint32 // the lowest feature level of the locations; 0 for the current one
+	unmet      atomic.Pointer[replication.Unmet]
+	settles    atomic.Bool                            // what is durable counts as being everywhere
+	awaited    atomic.Pointer[replication.Want]       // the last wait
+	most       atomic.Pointer[api.TenantLimits]       // of each tenant, nil for none
+	arrives    atomic.Pointer[func(replication.Want)] // what happens during a wait
 }
 
 const rootKey = "demo.root.secret"
@@ -229,7 +230,7 @@ func (w *world) viewsOf(tenant, name string) (*matview.Views, error) {
 	f := w.fabrics[tenant+"/"+name]
 	if w.views[f] == nil && f != nil {
 		machine := env.Real()
-		w.views[f] = matview.New(matview.Config{Fabric: f, Area: tenant + "/" + name, Hidden: reserved.Hidden, Clock: machine.Clock, Turn: w.upkeepTurn,
+		w.views[f] = matview.New(matview.Config{Fabric: f, Area: tenant + "/" + name, Hidden: reserved.Hidden, Clock: machine.Clock, Turn: w.upkeepTurn, Scopes: w.viewScopes[f],
 			Queries: engine.New(engine.Config{Clock: machine.Clock, Random: machine.Rand})})
 	}
 	return w.views[f], nil

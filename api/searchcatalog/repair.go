@@ -1,0 +1,100 @@
+package searchcatalog
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/selvedge-db/selvedge/fabric/reserved"
+	"github.com/selvedge-db/selvedge/internal/env"
+	"github.com/selvedge-db/selvedge/rows"
+	"github.com/selvedge-db/selvedge/value"
+)
+
+// Views and indexes merge separately, so concurrent changes can leave a link without its index, or an index without a link. Each location
+// makes the indexes follow the views. It waits first, because a change of an index can arrive through a region before that of its view.
+const (
+	checkInterval = 2 * time.Second
+	rebuildAfter  = 4 * time.Second
+	dropAfter     = time.Minute
+	retryAfter    = time.Minute
+)
+
+// mismatch is a view that lacks an index or, without a view, a hidden index or reservation that no view needs.
+type mismatch struct {
+	view string
+	link rows.Link
+}
+
+// Maintain repairs the hidden indexes until ctx ends. The catalog must have all rights.
+func (c *Catalog) Maintain(ctx context.Context, clock env.Clock, report func(error)) {
+	changed := make(chan struct{}, 1)
+	defer c.cfg.Fabric.Observers().Watch(reserved.Views, changed)() // it also signals changes of the schema
+	var due map[mismatch]time.Duration
+	for env.Sleep(ctx, clock, checkInterval) == nil {
+		var err error
+		if due, err = c.repair(ctx, due, clock.Monotonic()); err != nil && ctx.Err() == nil && c.cfg.Fabric.WritesRefused() == nil {
+			report(err)
+		}
+		if err == nil && len(due) == 0 {
+			select {
+			case <-changed:
+			case <-ctx.Done():
+			}
+		}
+	}
+}
+
+// repair removes the mismatches that are due. It returns when each one that it has found is due next.
+func (c *Catalog) repair(ctx context.Context, due map[mismatch]time.Duration, now time.Duration) (map[mismatch]time.Duration, error) {
+	found, err := c.mismatches(ctx)
+	next, drops := map[mismatch]time.Duration{}, false
+	for _, m := range found {
+		switch at, known := due[m]; {
+		case !known && m.view == "":
+			next[m] = now + dropAfter
+		case !known:
+			next[m] = now + rebuildAfter
+		case now < at:
+			next[m] = at
+		case m.view == "":
+			next[m], drops = now+retryAfter, true
+		default:
+			if _, failure := c.UpdateView(ctx, m.view, "", value.Object()); failure != nil {
+				next[m], err = now+retryAfter, errors.Join(err, fmt.Errorf("view %s: %w", m.view, failure))
+			}
+		}
+	}
+	if drops {
+		err = errors.Join(err, c.locked(ctx, func() error { return c.dropUnusedLinks(ctx) }))
+	}
+	return next, err
+}
+
+func (c *Catalog) mismatches(ctx context.Context) (found []mismatch, _ error) {
+	views, err := c.stored(ctx)
+	if err != nil || !c.exists(reserved.Views) {
+		return nil, err
+	}
+	used := map[rows.Link]bool{}
+	for _, v := range views {
+		for _, l := range v.Links {
+			if used[l] = true; v.isReservation() {
+				found = append(found, mismatch{link: l})
+			}
+		}
+		if !v.isReservation() && slices.ContainsFunc(v.Links, func(l rows.Link) bool { return !c.isDangling(l) && c.LacksIndex(l) }) {
+			found = append(found, mismatch{view: v.Name})
+		}
+	}
+	for _, coll := range c.cfg.Fabric.Schema().All() {
+		for _, x := range coll.Indexes {
+			if l := (rows.Link{Collection: coll.Name, Index: x.Name}); IsLink(x.Name) && !coll.Staged() && !used[l] {
+				found = append(found, mismatch{link: l})
+			}
+		}
+	}
+	return found, nil
+}
