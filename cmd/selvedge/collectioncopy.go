@@ -33,6 +33,9 @@ func collectionCopyCommand(a *app) *cobra.Command {
 			if err != nil {
 				return fmt.Errorf("copy of %s: %w", o.Source, err)
 			}
+			if r.Finished {
+				warnAboutViews(cmd.Context(), c, o.Source, o.Target, a.err)
+			}
 			return a.print(r, func(w io.Writer) {
 				if r.Finished {
 					fmt.Fprintf(w, "verified %d rows: %s is read-only, use %s\n", r.Rows, r.Source, r.Target)

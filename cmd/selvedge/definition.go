@@ -29,7 +29,9 @@ const (
 type definitionFile struct {
 	Version    int               `json:"version"`
 	Collection client.Definition `json:"collection"`
-	Documents  int64             `json:"documents"` // how many the export wrote
+	Analyzers  []client.Analyzer `json:"analyzers,omitempty"`
+	Views      []client.View     `json:"views,omitempty"` // each with only the link to this collection
+	Documents  int64             `json:"documents"`       // how many the export wrote
 	CSV        *rowfile.Layout   `json:"csv,omitempty"`
 }
 

@@ -151,7 +151,10 @@ func (a *app) export(ctx context.Context, c *client.Client, collection string, o
 	definitions := a.definitionTargets(o)
 	d := &definitionFile{Version: definitionVersion}
 	if len(definitions) > 0 {
-		if d.Collection, err = c.Definition(ctx, collection); err != nil {
+		if d.Collection, err = c.Definition(ctx, collection); err == nil {
+			err = d.addSearch(ctx, c.InRegion(""), a.err)
+		}
+		if err != nil {
 			return fmt.Errorf("definition: %w", err)
 		}
 	}

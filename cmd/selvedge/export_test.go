@@ -140,6 +140,10 @@ func TestQueryCSVKeepsTextAndLateFields(t *testing.T) {
 func TestBrokenExportLeavesNoFile(t *testing.T) {
 	t.Parallel()
 	s := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if strings.HasSuffix(r.URL.Path, "/view") { // as a server without search answers
+			http.NotFound(w, r)
+			return
+		}
 		if strings.Contains(r.URL.Path, "/export/") {
 			_, _ = io.WriteString(w, `{"result":[{"_key":"a"}`)
 			return

@@ -22,6 +22,9 @@ type collectionRestore struct {
 	late        client.Definition // what is declared after them
 	needsCreate bool              // the collection is missing
 	needsExtend bool              // the collection lacks some declarations of early
+	needsSearch bool              // the collection is missing or empty, so it gets the analyzers and views of source
+	source      *definitionFile
+	warnings    io.Writer
 }
 
 // planRestore decides what to declare, and reports a conflict before anything is written. It returns nil if the import declares nothing.
@@ -31,7 +34,8 @@ func (a *app) planRestore(ctx context.Context, c *client.Client, o *importFlags,
 		return nil, nil
 	}
 	// The client may be limited to the rows of one region (geo-partition). InRegion("") lifts that, because all regions share the definition.
-	r := &collectionRestore{client: c.InRegion(""), file: d.name, needsCreate: collectionMissing, needsExtend: collectionMissing}
+	r := &collectionRestore{client: c.InRegion(""), file: d.name, needsCreate: collectionMissing, needsExtend: collectionMissing,
+		needsSearch: collectionMissing, source: d.file, warnings: a.err}
 	want := a.adaptDefinition(d.file, o.to, d.withSeals)
 	r.early, r.late = splitDefinition(want)
 	if !collectionMissing {
@@ -145,6 +149,7 @@ func (r *collectionRestore) checkExisting(ctx context.Context, want *client.Defi
 		return advise(fmt.Errorf("collection %s differs from %s, so nothing was imported: %s", name, r.file, strings.Join(plain(differences), "; ")),
 			"import into a new collection, change this one to match, or import only the rows with --rows-only")
 	}
+	r.needsSearch = count == 0
 	if !lacksLate {
 		r.late.Properties = nil
 	}
@@ -177,6 +182,11 @@ func (r *collectionRestore) rejectsUserKeys() bool {
 
 // prepareCollection creates or extends the collection. It does nothing when it is called again.
 func (r *collectionRestore) prepareCollection(ctx context.Context) error {
+	if r.needsSearch {
+		if err := r.source.restoreAnalyzers(ctx, r.client); err != nil {
+			return r.wrapError(err)
+		}
+	}
 	rest := r.early
 	if r.needsCreate {
 		if err := r.client.CreateFromDefinition(ctx, r.early); err != nil {
@@ -193,6 +203,10 @@ func (r *collectionRestore) prepareCollection(ctx context.Context) error {
 		}
 		r.needsExtend = false
 	}
+	if r.needsSearch && !strings.Contains(r.early.Name, stagedInfix) { // a staged collection is linked when it is published
+		r.source.restoreViews(ctx, r.client, r.early.Name, r.warnings)
+	}
+	r.needsSearch = false
 	return nil
 }
 

@@ -119,12 +119,37 @@ func TestImportReportsUnrestoredDeclarations(t *testing.T) {
 	l := startDevLocation(t)
 	for name, test := range map[string]func(*testing.T, devLocation){"existing collection": restoreIntoExisting, "broken definition": restoreBrokenDefinition,
 		"resume": restoreResumed, "keys": restoreKeys, "materialized query": restoreMaterializedQuery, "rights": restoreWithoutRights,
-		"version 1": restoreFirstVersion} {
+		"version 1": restoreFirstVersion, "views": restoreViewsAndAnalyzers} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			test(t, l)
 		})
 	}
+}
+
+func restoreViewsAndAnalyzers(t *testing.T, l devLocation) {
+	const link = `{"fields":{"tags":{"analyzers":["commas"]}}}`
+	send := func(requests ...string) (replies string) {
+		for _, request := range requests {
+			replies += string(l.send(t, request))
+		}
+		return replies
+	}
+	send(`POST /analyzer {"name":"commas","type":"delimiter","properties":{"delimiter":","}}`, `POST /analyzer {"name":"same","type":"identity"}`,
+		`POST /collection {"name":"songs"}`, `POST /collection {"name":"films"}`, `POST /document/songs {"tags":"a,b"}`,
+		`POST /index?collection=songs {"type":"inverted","name":"own","fields":[{"name":"tags","analyzer":"same"}]}`,
+		`POST /view {"name":"media","type":"search","links":{"songs":`+link+`,"films":`+link+`}}`,
+		`POST /view {"name":"alias","type":"search-alias","indexes":[{"collection":"songs","index":"own"}]}`)
+	reads := []string{"GET /view/media/properties", "GET /view/alias/properties", "GET /analyzer"}
+	want, songs, films := send(reads...), l.exportFixture(t, "", "songs"), l.exportFixture(t, "", "films")
+	send("DELETE /view/media", "DELETE /view/alias", "DELETE /collection/songs", "DELETE /collection/films", "DELETE /analyzer/commas", "DELETE /analyzer/same")
+	l.command(t, "import", songs, "--to", "songs").want(t, exitDone)
+	l.command(t, "import", films, "--to", "films").want(t, exitDone)
+	l.command(t, "import", songs, "--to", "tunes").want(t, exitDone, `tunes is not linked to the view "media"`)
+	if got := send(reads...); got != want {
+		t.Errorf("got %s\nwant %s", got, want)
+	}
+	l.command(t, "collection", "copy", "films", "films2", "--shard-by", "_key", "--shards", "2", "--finish").want(t, exitDone, `"media" still links films`)
 }
 
 func restoreIntoExisting(t *testing.T, l devLocation) {

@@ -12,6 +12,9 @@ import (
 
 const cleanupTimeout = 10 * time.Second
 
+// stagedInfix follows the final name in that of a staged collection.
+const stagedInfix = ".staged-"
+
 const (
 	atomicPlacedReason = "--atomic cannot restore a collection in regions or shards, because no commit spans them"
 	atomicPlacedAdvice = "leave --atomic out, and restore each region or shard with --data-region; " +
@@ -24,10 +27,11 @@ func (o *collectionRestoreFlags) loadAtomically(ctx context.Context, a *app, clu
 		return advise(errors.New("--atomic cannot restore a materialized query, or a collection that refers to itself"), "leave --atomic out")
 	}
 	staged := *o
-	staged.target = o.target + ".staged-" + rand.Text()
+	staged.target = o.target + stagedInfix + rand.Text()
 	err := staged.importExtracted(ctx, a, cluster, file, d)
 	if err == nil {
 		if err = cluster.PublishStaged(ctx, staged.target, o.target, replace); err == nil {
+			d.restoreViews(ctx, cluster, o.target, a.err)
 			return nil
 		}
 		err = fmt.Errorf("publish %s: %w", o.target, err)
