@@ -1,8 +1,10 @@
 package fastjson
 
 import (
+	"encoding/binary"
 	"encoding/json"
 	"math"
+	"math/bits"
 	"slices"
 	"strconv"
 )
@@ -30,12 +32,12 @@ func appendFloats(dst []byte, vector []float32) ([]byte, error) {
 	return append(dst, ']'), nil
 }
 
-var powersOfFive = [...]uint64{8: 1e8 >> 8, 1e9 >> 9, 1e10 >> 10, 1e11 >> 11, 1e12 >> 12, 1e13 >> 13}
+var powersOfFive = [...]uint64{1, 5, 25, 125, 625, 3125, 15625, 78125, 390625, 1953125, 9765625, 48828125, 244140625, 1220703125}
 
 // appendFraction writes the shortest decimal of a magnitude from 1e-6 to below 1. In that range the arithmetic is exact in 64 bits.
 func appendFraction(dst []byte, f float32) []byte {
-	bits := math.Float32bits(f)
-	mantissa, exponent := uint64(bits&(1<<23-1)|1<<23), 150-bits>>23&0xff // the magnitude is mantissa / 2^exponent
+	word := math.Float32bits(f)
+	mantissa, exponent := uint64(word&(1<<23-1)|1<<23), 150-word>>23&0xff // the magnitude is mantissa / 2^exponent
 	// With this many places, one to ten decimals round to f. So at most one of them ends in 0, which is then the shortest.
 	places := exponent*1233>>12 + 1
 	radius, shift := powersOfFive[places], (exponent+1-places)&63
@@ -47,11 +49,21 @@ func appendFraction(dst []byte, f float32) []byte {
 	if shorter := (centre + radius) >> shift / 10 * 10; shorter<<shift > centre-radius {
 		digits = shorter
 	}
-	dst = append(append(dst, '-')[:len(dst)+int(bits>>31)], '0')
-	point := len(dst)
-	dst = strconv.AppendUint(dst, radius<<places+digits, 10) // a leading 1 keeps the zeros, and becomes the point
-	for dst[point] = '.'; dst[len(dst)-1] == '0'; {
-		dst = dst[:len(dst)-1]
-	}
-	return dst
+	digits *= powersOfFive[16-places] << (16 - places)
+	head, tail := digitBytes(digits/1e8), digitBytes(digits%1e8)
+	zeros := bits.LeadingZeros64(tail) / 8
+	zeros += zeros / 8 * (bits.LeadingZeros64(head) / 8)
+	const ascii = 0x3030303030303030
+	dst = append(append(dst, '-')[:len(dst)+int(word>>31)], '0', '.')
+	dst = binary.LittleEndian.AppendUint64(binary.LittleEndian.AppendUint64(dst, head|ascii), tail|ascii)
+	return dst[:len(dst)-zeros]
+}
+
+// digitBytes returns the eight digits of a number below 1e8, the first in the lowest byte. It divides all parts of a word at once.
+func digitBytes(n uint64) uint64 {
+	n = n/1e4 | n%1e4<<32
+	hundreds := n * 10486 >> 20 & 0x0000007f0000007f
+	n = hundreds | (n-100*hundreds)<<16
+	tens := n * 103 >> 10 & 0x000f000f000f000f
+	return tens | (n-10*tens)<<8
 }
