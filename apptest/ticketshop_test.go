@@ -198,20 +198,20 @@ func (s *ticketShop) nextBookingAt(location int) <-chan struct{} {
 }
 
 // restoreFromBackup deletes the data of all three locations, and restores the cluster from a backup of fra.
-func (s *ticketShop) restoreFromBackup() {
+func (m *planetOfProcesses) restoreFromBackup() {
 	run := func(args ...string) {
-		if code, out := command(s.t, s.folder, []string{"SELVEDGE_URL=" + url(s.port), "SELVEDGE_API_KEY=" + apiKey}, args...); code != 0 {
-			s.t.Fatalf("%v ended with %d: %s", args, code, out)
+		if code, out := command(m.t, m.folder, []string{"SELVEDGE_URL=" + url(m.port), "SELVEDGE_API_KEY=" + apiKey}, args...); code != 0 {
+			m.t.Fatalf("%v ended with %d: %s", args, code, out)
 		}
 	}
-	backup := filepath.Join(s.folder, "backup")
+	backup := filepath.Join(m.folder, "backup")
 	run("backup", backup)
-	for i, name := range s.names {
-		s.processes[i].kill()
-		must(s.t, os.RemoveAll(filepath.Join(s.folder, name)))
+	for i, name := range m.names {
+		m.processes[i].kill()
+		must(m.t, os.RemoveAll(filepath.Join(m.folder, name)))
 	}
 	run("restore", backup, "--data", "fra", "--alone")
-	s.launchBinary(built)
+	m.launchBinary(built)
 }
 
 // shopCounts is what a location says about the shop.

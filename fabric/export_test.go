@@ -1,5 +1,7 @@
 package fabric
 
+import "context"
+
 // Unanswered returns the number of requests that wait for their group commit to become durable.
 func Unanswered(f *Fabric) int64 { return f.pipeline.delay.unanswered.Load() }
 
@@ -10,4 +12,10 @@ var InTransit = isInTransit
 func HoldCommit(f *Fabric) (answer func()) {
 	f.pipeline.arbiter.Queued()
 	return func() { f.pipeline.arbiter.Answered(1) }
+}
+
+// HoldSearchRounds stops the rounds in the background for good. pass does one round for each search index.
+func HoldSearchRounds(ctx context.Context, f *Fabric) (pass func()) {
+	f.merger.turn.acquire(ctx)
+	return func() { f.merger.pass(ctx, 1) }
 }

@@ -44,6 +44,8 @@ type Config struct {
 	failFast bool
 	// truncations adds frequent truncations, which most locations defer.
 	truncations bool
+	// searchIndexes adds inverted indexes that come and go.
+	searchIndexes bool
 	// only restricts a run with regions to one workload.
 	only string
 }

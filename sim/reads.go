@@ -281,6 +281,9 @@ func (s *site) readEntries(v *fabric.View, name string) {
 	}
 	for i := range c.Indexes {
 		x := &c.Indexes[i]
+		if x.Ready && x.IsSearch() {
+			s.readSearchIndex(v, c, x)
+		}
 		if !x.Ready || x.Type != "geo" && x.Type != "fulltext" && x.Type != "ttl" {
 			continue
 		}

@@ -26,6 +26,9 @@ func (w *world) schemaWork(rng *random, number int) {
 	if number == 0 && w.cfg.truncations {
 		w.truncateOften(work.split())
 	}
+	if number == 0 && w.cfg.searchIndexes {
+		w.replaceSearchIndexes(new(work.split()))
+	}
 	if number == 0 {
 		w.after(work.between(w.cfg.Duration.Microseconds()/4, w.cfg.Duration.Microseconds()/2), func() { w.declare(&work) })
 	}

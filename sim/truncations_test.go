@@ -2,6 +2,7 @@ package sim
 
 import (
 	"fmt"
+	"strings"
 	"testing"
 	"time"
 )
@@ -11,9 +12,11 @@ func TestDeferredTruncations(t *testing.T) {
 	for seed := range max(1, seeds(t)/6) {
 		t.Run(fmt.Sprintf("seed=%d", seed), func(t *testing.T) {
 			t.Parallel()
-			r, err := Run(Config{Seed: seed, Locations: 5, Duration: 30 * time.Second, CommitsPerSecond: 3, Merging: true, truncations: true})
-			if err != nil || r.Counters.Truncates == 0 {
-				t.Fatalf("%d truncations: %v", r.Counters.Truncates, err)
+			searched := false
+			r, err := Run(Config{Seed: seed, Locations: 5, Duration: 30 * time.Second, CommitsPerSecond: 3, Merging: true, truncations: true, searchIndexes: true,
+				Trace: func(line string) { searched = searched || strings.Contains(line, "checks the search index") }})
+			if err != nil || r.Counters.Truncates == 0 || !searched {
+				t.Fatalf("%d truncations, search index checked %t: %v", r.Counters.Truncates, searched, err)
 			}
 			t.Logf("%d truncations; never happened: %v", r.Counters.Truncates, r.Missing)
 			for _, v := range r.Violations {

@@ -82,6 +82,7 @@ func TestRandomSearchesOverShards(t *testing.T) {
 		`FOR d IN both SEARCH d.flag == true OPTIONS {collections: ["b"]} SORT d._id RETURN d._id`,
 		`FOR x IN a FILTER x.n IN [3] FOR d IN both SEARCH d.flag == x.flag SORT x._id, d._id RETURN d._id`,
 		`LET least = MIN(FOR x IN a RETURN x.n) FOR d IN b FILTER d.n >= least SORT APPROX_NEAR_L2(d.v, [1, 1, 1]), d._key LIMIT 99 RETURN d._id`,
+		`FOR w IN ["cart", "card", "fixx", "pita"] FOR d IN a SEARCH MATCHES_TEXT(d, w) SORT w, d._id RETURN [w, d._id]`,
 		`RETURN [(FOR both IN [1] RETURN both), LENGTH(FOR d IN both RETURN 1)]`,
 	} {
 		if difference := w.compareSearch(plain, querytest.SearchCase{Text: text}, ""); difference != "" {
@@ -95,6 +96,35 @@ func TestRandomSearchesOverShards(t *testing.T) {
 		}
 	}
 	t.Error("no search notices that a shard uses its own statistics")
+}
+
+func TestRandomSearchesAtAFollower(t *testing.T) {
+	t.Parallel()
+	w, g := newMachinesWorld(t), querytest.NewSearches(3)
+	w.good(200, "POST", base+"/collection", `{"name":"a"}`)
+	w.good(201, "POST", base+"/index?collection=a", querytest.SearchIndex)
+	w.good(201, "POST", base+"/index?collection=a", querytest.SearchVectorIndex)
+	w.good(201, "POST", base+"/view", `{"name":"linked","type":"arangosearch","links":{"a":`+querytest.SearchLink+`}}`)
+	f, searches := w.fabrics["demo/_system"], testsize.Of(200, 10_000)
+	for i := range searches {
+		if key := fmt.Sprint("k", i%31); i%7 == 6 {
+			w.call("DELETE", base+"/document/a/"+key, "")
+		} else {
+			w.good(202, "POST", base+"/document/a?overwriteMode=replace", g.Document().With("_key", value.String(key)).String())
+		}
+		if i%10 == 9 {
+			if err := f.MergeSearch(t.Context()); err != nil {
+				t.Fatal(err)
+			}
+		}
+		q := []querytest.SearchCase{g.Text("linked"), g.Text("a"), g.Vector("a")}[i%3]
+		if difference := w.compareSearch(rowset.New(f, rowset.Options{}), q, ""); difference != "" {
+			t.Fatal(difference)
+		}
+	}
+	if answered := int(w.machines["c"].queryCounts().started); answered < searches/2 {
+		t.Errorf("the follower has answered only %d of %d searches itself", answered, searches)
+	}
 }
 
 func TestSearchAcceptsBareKeys(t *testing.T) {
