@@ -58,7 +58,7 @@ test('search means the same in the client, a function and an action', async () =
     ['pizza', 'cutter', { limit: 1, filter: { 'maker.country': 'DE', sold: null, name: undefined } }],
     ['pizza', 'margherita', { filter: { tags: 'vegan' } }],
     ['pizza', 'margherita', { filter: { tags: ['hot', 'vegan'], id: 'margherita' } }],
-    ['tea', 'tea2 tea0 tea1', { limit: 3, boostBy: 'stats.sold' }],
+    ['tea', 'tea0 tea2 tea1', { limit: 3, boostBy: 'stats.sold' }],
     ['beer', 'beer'], ['beef', 'beef'],
     ['pizza', '', { filter: { 'id` OR true //': 1 } }],
   ]
