@@ -50,6 +50,7 @@ type Query struct {
 	Undecided      bool // a Like matches instead the long terms of which too little is kept to compare them
 
 	Correction *Correction `json:"-"` // of the Or of a typed word, until Resolve; indexes ignore it
+	knownIn    []string    // of a typo: the scopes that have the word as it was typed
 }
 
 // IsExpansion reports whether the query stands for several terms of the dictionary.

@@ -41,17 +41,22 @@ func undecidedProbe(q *Query) *Query {
 // Resolve adds their typos to the typed words that no document has, and reports whether there were any. It refuses a pattern that
 // could miss a long term.
 func (q *Query) Resolve(s Statistics) (changed bool, err error) {
-	known := map[string]bool{}
+	scopes, knownIn := s.byScope(), map[string][]string{}
+	for scope, own := range scopes {
+		q.Walk(func(part *Query) {
+			if c := part.Correction; c != nil && !slices.Contains(knownIn[c.input], scope) && slices.ContainsFunc(c.exact, own.hasMatch) {
+				knownIn[c.input] = append(knownIn[c.input], scope)
+			} else if probe := undecidedProbe(part); probe != nil && own.hasMatch(probe) {
+				err = fmt.Errorf("the field %s has a term of more than %d bytes, of which the index keeps too little for the pattern %q: "+
+					"use LIKE in a FILTER, or an analyzer that splits the field into words", part.Field.Path, maxTermBytes, part.Text)
+			}
+		})
+	}
 	q.Walk(func(part *Query) {
-		if c := part.Correction; c != nil && slices.ContainsFunc(c.exact, s.hasMatch) {
-			known[c.input] = true
-		} else if probe := undecidedProbe(part); probe != nil && s.hasMatch(probe) {
-			err = fmt.Errorf("the field %s has a term of more than %d bytes, of which the index keeps too little for the pattern %q: "+
-				"use LIKE in a FILTER, or an analyzer that splits the field into words", part.Field.Path, maxTermBytes, part.Text)
-		}
-	})
-	q.Walk(func(part *Query) {
-		if c := part.Correction; c != nil && !known[c.input] {
+		if c := part.Correction; c != nil && len(knownIn[c.input]) < len(scopes) {
+			for _, typo := range c.Typos {
+				typo.knownIn = knownIn[c.input]
+			}
 			part.Children, changed = slices.Concat(part.Children, c.Typos), true
 		}
 		part.Correction = nil

@@ -20,6 +20,7 @@ type FieldStatistics struct {
 	Documents int64            // that have a term in the field
 	Length    int64            // the occurrences of all terms
 	Terms     map[string]int64 // documents by term; never 0
+	scope     string           // see Qualify
 }
 
 // Field returns the statistics of a field, which it adds if they are missing.
@@ -34,6 +35,7 @@ func (s Statistics) Field(f Field) *FieldStatistics {
 func (s Statistics) Add(other Statistics) {
 	for f, from := range other {
 		to := s.Field(f)
+		to.scope = from.scope
 		to.Documents += from.Documents
 		to.Length += from.Length
 		for term, n := range from.Terms {

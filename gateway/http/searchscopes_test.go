@@ -218,8 +218,10 @@ func TestEachRegionExpandsTyposOnEveryRoute(t *testing.T) {
 	for policy, want := range map[region.Policy]string{region.Forward: "[9]", region.Refuse: "[1,5,9]"} {
 		w.policies.Store("us", policy)
 		for _, header := range [][]string{nil, {transactionHeader, w.openTransaction()}} {
-			if got := w.rowsOf(nearest, header...); got != want {
-				t.Errorf("%v %q: got %s, want %s", policy, header, got, want)
+			for _, text := range []string{nearest, `FOR d IN menu SEARCH MATCHES_TEXT(d, "pizzo") SORT d.n RETURN d.n`} {
+				if got := w.rowsOf(text, header...); got != want {
+					t.Errorf("%v %q, %s: got %s, want %s", policy, header, text, got, want)
+				}
 			}
 		}
 	}

@@ -43,33 +43,11 @@ func (s *Snapshot) TermStatistics(c *rows.Collection, x *rows.Index, q rows.Text
 	total := search.Statistics{}
 	for i, statistics := range each {
 		if !shared {
-			statistics = qualify(statistics, targets[i].scope)
+			statistics = statistics.Qualify(targets[i].scope)
 		}
 		total.Add(statistics)
 	}
 	return total, err
-}
-
-// qualify puts the name of a scope before each field, so that a sum over the links of a view keeps the scopes apart.
-func qualify(own search.Statistics, scope string) search.Statistics {
-	qualified := search.Statistics{}
-	for field, counts := range own {
-		field.Path = scope + ":" + field.Path
-		qualified[field] = counts
-	}
-	return qualified
-}
-
-// unqualify returns the part of qualified statistics that belongs to a scope.
-func unqualify(qualified search.Statistics, scope string) search.Statistics {
-	own := search.Statistics{}
-	for field, counts := range qualified {
-		if path, ok := strings.CutPrefix(field.Path, scope+":"); ok {
-			field.Path = path
-			own[field] = counts
-		}
-	}
-	return own
 }
 
 // Search implements rows.Searcher.
@@ -166,13 +144,13 @@ type target struct {
 	index      *rows.Index
 	visible    *rows.Visibility
 	interrupt  func() error
-	qualified  bool // the search has separate statistics for each scope; see qualify
+	qualified  bool // the search has separate statistics for each scope
 }
 
 func (t target) share(q rows.TextSearch) rows.TextSearch {
 	q.Visible, q.Interrupt = t.visible, t.interrupt
 	if t.qualified {
-		q.Statistics = unqualify(q.Statistics, t.scope)
+		q.Query, q.Statistics = q.Query.InScope(t.scope), q.Statistics.InScope(t.scope)
 	}
 	return q
 }
