@@ -37,7 +37,7 @@ func (p *plan) execute(ctx context.Context, e *execution) (Result, error) {
 		e.beginTransition,
 		e.stepsThrough(phaseData),
 		e.catchUpBeforeSwitch,
-		e.stepsThrough(phaseSearch),
+		e.replaceSearchIndexes,
 		e.switchVersion,
 		e.stepsThrough(phaseEndUsers),
 		e.endTransition,
@@ -52,6 +52,15 @@ func (p *plan) execute(ctx context.Context, e *execution) (Result, error) {
 		err = nil
 	}
 	return out, err
+}
+
+// replaceSearchIndexes catches up once more, because late rows gather during a long build.
+func (e *execution) replaceSearchIndexes(ctx context.Context) error {
+	before := e.next
+	if err := e.stepsThrough(phaseSearch)(ctx); err != nil || e.next == before {
+		return err
+	}
+	return e.catchUpBeforeSwitch(ctx)
 }
 
 // pending returns the steps that have not run, up to the end of a phase.

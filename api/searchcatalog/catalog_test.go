@@ -203,6 +203,9 @@ func TestRepairMakesIndexesFollowViews(t *testing.T) {
 	w.must(v, errors.Join(err, w.commit(t.Context(), v.write()))) // as by a location that has not seen the drop
 	repairAt(dropAfter, "building")
 	repairAt(dropAfter+rebuildAfter, "building", "x")
+	w.must(nil, w.commit(t.Context(), removal(reserved.Views, "lost")))
+	repairAt(dropAfter+retryAfter, "building", "x") // the reservation of nyc is due again, but this index is not
+	repairAt(2*dropAfter+retryAfter, "building")
 }
 
 func TestOldIndexServesUntilItsSuccessorIsBuilt(t *testing.T) {

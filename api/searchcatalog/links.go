@@ -43,6 +43,11 @@ func (c *Catalog) change(ctx context.Context, do func() error) error {
 
 // dropUnusedLinks also ends the reservations of this location and of removed ones. The caller holds the lock.
 func (c *Catalog) dropUnusedLinks(ctx context.Context) error {
+	return c.dropLinks(ctx, func(rows.Link) bool { return true })
+}
+
+// dropLinks is dropUnusedLinks for the indexes that are due.
+func (c *Catalog) dropLinks(ctx context.Context, isDue func(rows.Link) bool) error {
 	defer c.cfg.Observe()
 	collections := c.cfg.Fabric.Schema().All() // before the views, which then have the reservations of all these indexes
 	views, err := c.stored(ctx)
@@ -61,7 +66,7 @@ func (c *Catalog) dropUnusedLinks(ctx context.Context) error {
 	}
 	for _, coll := range collections {
 		for _, x := range coll.Indexes {
-			if !IsLink(x.Name) || coll.Staged() || used[rows.Link{Collection: coll.Name, Index: x.Name}] {
+			if l := (rows.Link{Collection: coll.Name, Index: x.Name}); !IsLink(x.Name) || coll.Staged() || used[l] || !isDue(l) {
 				continue
 			}
 			_, err := c.cfg.Fabric.DropIndex(ctx, coll.Name, x.Name)

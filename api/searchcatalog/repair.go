@@ -50,7 +50,7 @@ func (c *Catalog) Maintain(ctx context.Context, clock env.Clock, report func(err
 // repair removes the mismatches that are due. It returns when each one that it has found is due next.
 func (c *Catalog) repair(ctx context.Context, due map[mismatch]time.Duration, now time.Duration) (map[mismatch]time.Duration, error) {
 	found, err := c.mismatches(ctx)
-	next, drops := map[mismatch]time.Duration{}, false
+	next, drops := map[mismatch]time.Duration{}, map[rows.Link]bool{}
 	for _, m := range found {
 		switch at, known := due[m]; {
 		case !known && m.view == "":
@@ -60,17 +60,34 @@ func (c *Catalog) repair(ctx context.Context, due map[mismatch]time.Duration, no
 		case now < at:
 			next[m] = at
 		case m.view == "":
-			next[m], drops = now+retryAfter, true
+			next[m], drops[m.link] = now+retryAfter, true
 		default:
-			if _, failure := c.UpdateView(ctx, m.view, "", value.Object()); failure != nil {
+			if failure := c.locked(ctx, func() error { return c.rebuild(ctx, m.view) }); failure != nil {
 				next[m], err = now+retryAfter, errors.Join(err, fmt.Errorf("view %s: %w", m.view, failure))
 			}
 		}
 	}
-	if drops {
-		err = errors.Join(err, c.locked(ctx, func() error { return c.dropUnusedLinks(ctx) }))
+	if len(drops) > 0 {
+		err = errors.Join(err, c.locked(ctx, func() error { return c.dropLinks(ctx, func(l rows.Link) bool { return drops[l] }) }))
 	}
 	return next, err
+}
+
+// rebuild builds the missing indexes of a view. It does not write the view, because that could undo a change at another location.
+func (c *Catalog) rebuild(ctx context.Context, name string) error {
+	stored, err := c.View(ctx, name)
+	if err != nil {
+		return err
+	}
+	v, err := ParseView(name, stored.Type, stored.patched(value.Object()), c.Resolver(ctx))
+	if err != nil {
+		return err
+	}
+	if !slices.Equal(v.Links, stored.Links) {
+		return errors.New("one of its analyzers was redefined: replace the view")
+	}
+	err = c.buildLinks(ctx, v)
+	return errors.Join(err, c.dropLinks(ctx, func(rows.Link) bool { return false })) // ends the reservation
 }
 
 func (c *Catalog) mismatches(ctx context.Context) (found []mismatch, _ error) {
