@@ -320,6 +320,9 @@ func (o *collectionRestoreFlags) load(ctx context.Context, a *app, cluster *clie
 	if err == nil && o.atomic {
 		return o.loadAtomically(ctx, a, cluster, file, definition, exists)
 	}
+	if err == nil && exists && o.replace { // a redefined analyzer must fail the restore before the drop
+		err = definition.restoreAnalyzers(ctx, cluster.InRegion(""))
+	}
 	if err == nil && exists && o.replace {
 		err = o.dropTarget(ctx, cluster, definition.Collection)
 	}
