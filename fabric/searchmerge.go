@@ -174,7 +174,7 @@ func (m *searchMerger) round(ctx context.Context, x searchindex.Index, task sear
 	if planned == nil {
 		return &searchindex.Round{}, err
 	}
-	task.ScanLimit, task.Workers = m.fabric.cfg.Options.BuildRound, min(maxBuildWorkers, runtime.NumCPU(), runtime.GOMAXPROCS(0)/2)
+	task.ScanLimit, task.Workers = m.fabric.cfg.Options.BuildRound, min(maxBuildWorkers, runtime.GOMAXPROCS(0)-1)
 	r, err := x.Plan(snapshot, task)
 	if err = errors.Join(err, snapshot.Close()); err != nil {
 		if !errors.Is(err, kv.ErrCorrupt) {

@@ -15,27 +15,30 @@ const (
 // frequentWords has the terms of recent runs of ASCII characters between spaces. Most of a text is a few thousand such runs, and a hit
 // replaces splitting, folding and stemming with a comparison of two integers.
 type frequentWords [1 << frequentBits]struct {
-	run    [2]uint64 // with the space behind it, and then zeros
+	run    packedRun
 	term   [15]byte
 	length uint8
 }
 
+// packedRun is a run with the space behind it, and then zeros. Unlike an array, it is passed in registers.
+type packedRun struct{ low, high uint64 }
+
 // firstRun returns up to 16 bytes through the first space, and their number. That is 0 if there is no such space.
-func firstRun(s string) (run [2]uint64, length int) {
+func firstRun(s string) (run packedRun, length int) {
 	const ones = 0x0101010101010101
 	if len(s) < 16 {
 		var padded [16]byte
 		padded[copy(padded[:], s)] = ' '
-		run = [2]uint64{binary.LittleEndian.Uint64(padded[:]), binary.LittleEndian.Uint64(padded[8:])}
+		run = packedRun{binary.LittleEndian.Uint64(padded[:]), binary.LittleEndian.Uint64(padded[8:])}
 	} else {
-		run = [2]uint64{binary.LittleEndian.Uint64([]byte(s[:8])), binary.LittleEndian.Uint64([]byte(s[8:16]))}
+		run = packedRun{binary.LittleEndian.Uint64([]byte(s[:8])), binary.LittleEndian.Uint64([]byte(s[8:16]))}
 	}
 	// Of ASCII bytes, the first whose top bit the subtraction sets is a space.
-	if spaces := ((run[0] ^ ' '*ones) - ones) & (0x80 * ones); spaces != 0 {
-		return [2]uint64{run[0] & (spaces ^ (spaces - 1))}, bits.TrailingZeros64(spaces)/8 + 1
+	if spaces := ((run.low ^ ' '*ones) - ones) & (0x80 * ones); spaces != 0 {
+		return packedRun{run.low & (spaces ^ (spaces - 1)), 0}, bits.TrailingZeros64(spaces)/8 + 1
 	}
-	if spaces := ((run[1] ^ ' '*ones) - ones) & (0x80 * ones); spaces != 0 {
-		return [2]uint64{run[0], run[1] & (spaces ^ (spaces - 1))}, bits.TrailingZeros64(spaces)/8 + 9
+	if spaces := ((run.high ^ ' '*ones) - ones) & (0x80 * ones); spaces != 0 {
+		return packedRun{run.low, run.high & (spaces ^ (spaces - 1))}, bits.TrailingZeros64(spaces)/8 + 9
 	}
 	return run, 0
 }
@@ -50,7 +53,7 @@ func (t *Tokenizer) splitFrequent(s string) {
 			t.splitStandard(long, 0)
 			continue
 		}
-		if known := &t.frequent[(run[0]^run[1]*31)*0x9e3779b97f4a7c15>>(64-frequentBits)]; known.run[0] == run[0] && known.run[1] == run[1] {
+		if known := &t.frequent[(run.low^run.high*31)*0x9e3779b97f4a7c15>>(64-frequentBits)]; known.run == run {
 			t.emit(known.term[:known.length])
 			t.position++
 		} else {

@@ -95,6 +95,9 @@ func (s Space) Index(number uint32) Space {
 	return s
 }
 
+// Limit returns the size of the whole cache.
+func (s Space) Limit() int { return int(s.cache.limit) }
+
 // Get returns a block, or nil.
 func (s Space) Get(key Key) any {
 	s.cache.mu.Lock()

@@ -152,7 +152,7 @@ func (r *Reader) loadVersion() error {
 		h.shared.Store(&sharedVersion{r.Shared, v})
 	}
 	if r.version = v; isNew {
-		r.Cache.Put(key, h, h.size())
+		r.Cache.Put(key, h, min(h.size(), r.Cache.Limit()/2)) // if it did not fit, each search would analyze the backlog again
 	}
 	return err
 }

@@ -62,6 +62,7 @@ func (p *probe) release(pool *sync.Pool) {
 
 func (p *probe) start(s *snapshot, q Request, k int, exhaustive bool) {
 	p.Request, p.stored, p.exhaustive, p.query = q, s, exhaustive, s.rotate(q.Vector)
+	clear(p.candidates)
 	p.depth, p.best, p.candidates = 0, newTopK(k), p.candidates[:0]
 	p.length = max(sqrt(kernel.Dot(p.query, p.query)), minLength)
 	if p.estimator.innerProduct {
