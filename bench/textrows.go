@@ -23,7 +23,7 @@ func textTables() []table {
 	}
 	return []table{
 		{"Top ten from the Go client, against PostgreSQL from pgx", fromGo},
-		{"Top ten from wrk, against PostgreSQL from pgbench", overWire},
+		{"Top ten from wrk, against PostgreSQL from pgbench", append(overWire, untargeted("`RETURN 1`", "/s", "text-http-constant", "per_second"))},
 		{"Top ten in process, against SQLite FTS5", inProcess},
 		{"Indexing texts", []row{
 			compare("Build time of PostgreSQL, against Selvedge", "postgres-text-build", "text-build", "seconds", "s", 5, 2),

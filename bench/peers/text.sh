@@ -53,6 +53,9 @@ run_selvedge() {
 	await_merged
 	say_build text "$began" "$merged_at"
 	search_over_http text-http
+	echo '{"query":"RETURN 1"}' >"$work/constant.jsonl"
+	post_lines /cursor "$work/constant.jsonl" 8 "$short"
+	say "{\"name\":\"text-http-constant\",\"figures\":{\"per_second\":$rate}}"
 	for kind in "${kinds[@]}"; do
 		words_of "$kind" | search_from_go "$kind" "$location_url" "$location_pid" "$(statement_of "$kind")"
 	done
