@@ -98,6 +98,7 @@ func TestJoinsKeepKeysAndFitTheirSets(t *testing.T) {
 	}
 	wantDoubt()
 	p.setFree("a", 50<<30)
+	p.awaitReply("syd/a1", "GET /sets", fmt.Sprint(int64(50<<30)), fmt.Sprint(int64(90<<30))) // a join avoids a set that has not reported its disk
 	p.call("fra/a1", "_system", `PATCH /regions/eu {"locations": ["fra", "syd"]}`)
 	p.eventually(func() error {
 		_, err := p.fixture.Owner("syd.b").Fabric(tenant, "_system.eu")
