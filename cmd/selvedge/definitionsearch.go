@@ -15,17 +15,20 @@ import (
 // Views and analyzers belong to the fabric. The definition file of a collection has those that concern it.
 
 // viewsLinking returns the views that link a collection and that the caller may read, each with only that link.
-func viewsLinking(ctx context.Context, c *client.Client, collection string) (views []client.View, _ error) {
-	isUnavailable := func(err error) bool { // to this caller, or at a server of an earlier version
+func viewsLinking(ctx context.Context, c *client.Client, collection string, warnings io.Writer) (views []client.View, _ error) {
+	isUnavailable := func(what string, err error) bool { // to this caller, or at a server of an earlier version
+		if client.StatusOf(err) == http.StatusForbidden {
+			fmt.Fprintf(warnings, "warning: skipping %s, which may link %s and use custom analyzers: %v\n", what, collection, err)
+		}
 		return slices.Contains([]int{http.StatusForbidden, http.StatusNotFound, http.StatusNotImplemented}, client.StatusOf(err))
 	}
 	names, err := c.ViewNames(ctx)
-	if err != nil && !isUnavailable(err) {
+	if err != nil && !isUnavailable("all views", err) {
 		return nil, err
 	}
 	for _, name := range names {
 		v, err := c.View(ctx, name)
-		if err != nil && !isUnavailable(err) {
+		if err != nil && !isUnavailable(fmt.Sprintf("the view %q", name), err) {
 			return nil, err
 		}
 		if link := linkTo(v, collection); link != nil {
@@ -70,7 +73,7 @@ func collectAnalyzers(names map[string]bool, member string, v any) {
 
 // addSearch adds the views of the collection, and the analyzers that they and its indexes use.
 func (d *definitionFile) addSearch(ctx context.Context, c *client.Client, warnings io.Writer) (err error) {
-	if d.Views, err = viewsLinking(ctx, c, d.Collection.Name); err != nil {
+	if d.Views, err = viewsLinking(ctx, c, d.Collection.Name, warnings); err != nil {
 		return err
 	}
 	names := map[string]bool{}
@@ -83,7 +86,7 @@ func (d *definitionFile) addSearch(ctx context.Context, c *client.Client, warnin
 	for _, name := range slices.Sorted(maps.Keys(names)) {
 		switch a, err := c.Analyzer(ctx, name); {
 		case client.StatusOf(err) == http.StatusNotFound:
-			fmt.Fprintf(warnings, "warning: the analyzer %q was dropped by force: create it before an import\n", name)
+			fmt.Fprintf(warnings, "warning: the analyzer %q was dropped while in use: create it before an import\n", name)
 		case err != nil:
 			return err
 		default:
@@ -128,7 +131,7 @@ func (d *definitionFile) restoreViews(ctx context.Context, c *client.Client, tar
 
 // warnAboutViews names the views that do not follow a collection to its copy.
 func warnAboutViews(ctx context.Context, c *client.Client, source, target string, warnings io.Writer) {
-	views, err := viewsLinking(ctx, c, source)
+	views, err := viewsLinking(ctx, c, source, warnings)
 	if err != nil {
 		fmt.Fprintf(warnings, "warning: views may still link %s: %v\n", source, err)
 	}

@@ -150,6 +150,12 @@ func restoreViewsAndAnalyzers(t *testing.T, l devLocation) {
 		t.Errorf("got %s\nwant %s", got, want)
 	}
 	l.command(t, "collection", "copy", "films", "films2", "--shard-by", "_key", "--shards", "2", "--finish").want(t, exitDone, `"media" still links films`)
+	for i, c := range []struct{ role, skipped string }{
+		{`{"fabric":["read"],"fields":{"films":{"hide":["pin"]}}}`, `the view "media"`}, {`{"fabric":["read"],"operations":{"deny":["listViews"]}}`, "all views"},
+	} {
+		limited := l.withRole(t, fmt.Sprint("limited", i), c.role)
+		limited.command(t, "export", "songs", "--out", songs, "--with-definition").want(t, exitDone, "warning: skipping "+c.skipped)
+	}
 }
 
 func restoreIntoExisting(t *testing.T, l devLocation) {
@@ -227,15 +233,20 @@ func restoreMaterializedQuery(t *testing.T, l devLocation) {
 	}
 }
 
-func restoreWithoutRights(t *testing.T, l devLocation) {
-	file := l.exportFixture(t, "strong", "accounts")
-	l.send(t, `PUT /role/support {"fields":{"accounts":{"hide":["pin"]}}}`)
+// withRole returns the location with a new key that has a new role.
+func (l devLocation) withRole(t *testing.T, name, role string) devLocation {
+	l.send(t, "PUT /role/"+name+" "+role)
 	var key struct{ Key string }
-	if err := json.Unmarshal(l.send(t, `POST /key {"keyid":"support"}`), &key); err != nil {
+	if err := json.Unmarshal(l.send(t, `POST /key {"keyid":"`+name+`"}`), &key); err != nil {
 		t.Fatal(err)
 	}
-	l.send(t, `PUT /apikey/support/roles ["support"]`)
-	support := devLocation{l.url, key.Key}
+	l.send(t, "PUT /apikey/"+name+`/roles ["`+name+`"]`)
+	return devLocation{l.url, key.Key}
+}
+
+func restoreWithoutRights(t *testing.T, l devLocation) {
+	file := l.exportFixture(t, "strong", "accounts")
+	support := l.withRole(t, "support", `{"fields":{"accounts":{"hide":["pin"]}}}`)
 	support.command(t, "import", file, "--to", "denied").want(t, exitFailed, "no row was written", "administrator")
 	support.command(t, "export", "accounts").want(t, exitDone, "exported 1")
 	support.command(t, "export", "accounts", "--out", file, "--with-definition").want(t, exitFailed, "definition: forbidden")
