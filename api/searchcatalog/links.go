@@ -207,7 +207,10 @@ func (c *Catalog) WithLinksCopied(ctx context.Context, from, staged string, publ
 	} else if len(views) == 0 {
 		return publish()
 	}
-	if coll, ok := c.cfg.Fabric.Collection(staged); ok && coll.Local {
+	next, ok := c.cfg.Fabric.Collection(staged)
+	if !ok {
+		return errcode.Fail(errcode.CollectionNotFound, "%s", errcode.Quote(staged))
+	} else if next.Local {
 		return invalid("%s is in a view, so a local collection cannot replace it: remove the link first", from)
 	}
 	return c.change(ctx, func() error {
@@ -215,6 +218,9 @@ func (c *Catalog) WithLinksCopied(ctx context.Context, from, staged string, publ
 		old, exists := c.cfg.Fabric.Collection(from)
 		for i := 0; exists && err == nil && i < len(views); i++ {
 			if x, ok := old.IndexNamed(views[i].indexOf(from)); ok {
+				if own, _ := next.IndexNamed(x.Name); own.Inverted != nil { // an alias follows the name, even to another definition
+					x = own
+				}
 				err = c.cfg.Build(ctx, staged, x.IndexSpec)
 			}
 		}
