@@ -167,6 +167,9 @@ func (c *checker) linkedIndex(view ast.Collection, link rows.Link, kind string) 
 	}
 	collection, _ := c.env.Reader.Collection(link.Collection)
 	switch x := IndexNamed(collection, link.Index); {
+	case x == nil && !strings.HasPrefix(link.Index, rows.LinkPrefix):
+		c.fail(view.Pos, fn.ErrorSearch, "create that index again, or set the properties of the view again without it",
+			"the view '%s' names an index of '%s' that was dropped", view.Name, link.Collection)
 	case x == nil:
 		c.fail(view.Pos, fn.ErrorSearch, "set the properties of the view again", "the view '%s' has lost its index of '%s'", view.Name, link.Collection)
 	case x.Type != kind:

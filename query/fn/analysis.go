@@ -50,6 +50,29 @@ func (c *Context) FindAnalyzer(name string) (_ *text.Analyzer, err error) {
 	return a, nil
 }
 
+// CheckAnalyzers fails a search of x if the query may have computed its terms with a missing analyzer, or with another definition than x has.
+// Both can follow from concurrent changes at two locations.
+func (c *Context) CheckAnalyzers(x *search.Index) error {
+	if c.MissingAnalyzer != nil {
+		return &Error{Number: ErrorSearch, Text: c.MissingAnalyzer.Error() + "; if it was dropped, create it again"}
+	}
+	if len(c.analysis.custom) == 0 {
+		return nil
+	}
+	for _, own := range x.Analyzers() {
+		used, ok := c.analysis.custom[own.Name]
+		if !ok || used == own {
+			continue
+		}
+		if !value.Equal(used.Definition(), own.Definition()) {
+			return &Error{Number: ErrorSearch, Text: "SEARCH: the index was built with another definition of the analyzer '" + own.Name +
+				"'; set the links of the view again, or drop the index and create it again"}
+		}
+		c.analysis.custom[own.Name] = own // the next input row need not compare them
+	}
+	return nil
+}
+
 // customTokens is TOKENS of one text for an analyzer that is not built in.
 func customTokens(c *Context, s, name string) value.Value {
 	a, err := c.FindAnalyzer(name)

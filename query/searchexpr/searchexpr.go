@@ -32,6 +32,7 @@ func Build(c *fn.Context, cond ast.Expr, operands []value.Value, links []Link) (
 	b := builder{context: c, operands: operands, links: links, boost: 1}
 	queries := make([]*search.Query, len(links))
 	for i, link := range links {
+		b.err = cmp.Or(b.err, c.CheckAnalyzers(link.Index.Inverted))
 		b.link, b.clauses, b.missed = link, 0, nil
 		queries[i] = b.condition(cond)
 	}
@@ -84,9 +85,6 @@ func (b *builder) value(operand ast.Expr) value.Value {
 func (b *builder) typed(v value.Value, kind value.Kind, what string) value.Value {
 	if v.Kind() == kind {
 		return v
-	}
-	if v.IsNull() { // TOKENS only warns of a missing analyzer
-		b.err = cmp.Or(b.err, b.context.MissingAnalyzer)
 	}
 	b.refuse("%s must be of type %s, not %s", what, kind, v.Kind())
 	return value.Null()
