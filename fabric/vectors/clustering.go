@@ -54,22 +54,38 @@ func (r *round) assign(m *member, best *draft) {
 	if best.centroid != nil {
 		least = kernel.SquaredDistance(v, best.centroid)
 	}
-	for p, set := range r.centroids {
-		bounds := r.estimator.lowerBounds(v, set.centre, &set.codes)
-		for _, i := range kernel.Select(r.estimator.selected, bounds, least) {
-			if bounds[i] >= least {
-				continue
-			}
-			if distance := kernel.SquaredDistance(v, set.vectors[set.slots[i]]); distance < least {
-				best, least = r.drafts[p*pageSlots+set.slots[i]], distance
+	if r.groups == nil {
+		for p, set := range r.centroids {
+			if slot, distance := set.nearer(r.estimator, v, least); distance < least {
+				best, least = r.drafts[p*pageSlots+slot], distance
 			}
 		}
+	} else if number := r.groups.nearer(v, least); number != noCluster {
+		best = r.drafts[number]
 	}
 	best.members = append(best.members, m)
 }
 
+// nearer returns the nearest centroid and its squared distance, or least if none is below it.
+func (s *centroidSet) nearer(e *estimator, v []float32, least float32) (slot int, _ float32) {
+	bounds := e.lowerBounds(v, s.centre, &s.codes)
+	for _, i := range kernel.Select(e.selected, bounds, least) {
+		if bounds[i] >= least {
+			continue
+		}
+		if distance := kernel.SquaredDistance(v, s.vectors[s.slots[i]]); distance < least {
+			slot, least = s.slots[i], distance
+		}
+	}
+	return slot, least
+}
+
 // indexCentroids makes assign see the current centroids.
 func (r *round) indexCentroids() {
+	if r.groups != nil {
+		r.groups.update(r)
+		return
+	}
 	var sets []*centroidSet
 	for drafts := range slices.Chunk(r.drafts, pageSlots) {
 		if len(sets) < len(r.centroids) && !slices.ContainsFunc(drafts, isRewritten) {
@@ -93,7 +109,7 @@ func (r *round) splitRewritten() {
 
 // split divides a cluster until its parts are small enough, and computes their centroids.
 func (r *round) split(d *draft) {
-	for len(d.members) > r.stored.clusterSize() {
+	for len(d.members) > r.clusterSize {
 		other := r.allocate()
 		d.members, other.members = r.bisect(d.members)
 		r.split(other)

@@ -78,6 +78,9 @@ func (x Index) Merge(r kv.Reader, changes []Change, w Writer) error {
 			return err
 		}
 	}
+	if len(added) >= minGroupedVectors && len(round.drafts) >= minGroupedClusters {
+		round.groups = round.groupCentroids(groupSize)
+	}
 	for i := range added {
 		round.assign(&added[i], round.drafts[0])
 	}
@@ -97,13 +100,15 @@ func (x Index) Purge(r kv.Reader, w Writer) (more bool, err error) {
 
 // round is one call of Merge or Purge.
 type round struct {
-	stored    *snapshot
-	writer    Writer
-	drafts    []*draft       // by cluster; never empty
-	centroids []*centroidSet // of the drafts, as of the last call of indexCentroids
-	nextFree  int            // no slot before it is free
-	estimator *estimator
-	scratch   []float32
+	stored      *snapshot
+	writer      Writer
+	drafts      []*draft        // by cluster; never empty
+	centroids   []*centroidSet  // of the drafts, as of the last call of indexCentroids
+	groups      *centroidGroups // replace centroids, unless nil
+	clusterSize int
+	nextFree    int // no slot before it is free
+	estimator   *estimator
+	scratch     []float32
 }
 
 // draft is a cluster as a round changes it.
@@ -121,7 +126,7 @@ func (d *draft) live() int    { return int(d.before.Members) - d.deleted() + len
 
 func (r *round) needsRewrite(d *draft) bool {
 	// Between two splits, one rewrite moves the centroid and hands members to the clusters that have appeared nearby.
-	size := r.stored.clusterSize()
+	size := r.clusterSize
 	halfway := int(d.before.Members) < size*3/4 && d.live() >= size*3/4
 	return halfway || d.live() > size || 2*d.deleted() > d.live() || d.centroid == nil && len(d.members) > 0
 }
@@ -142,7 +147,7 @@ func (x Index) newRound(r kv.Reader, w Writer) (*round, error) {
 		drafts[i] = &draft{number: i, before: s.entry(i), centroid: s.centroid(i)}
 	}
 	return &round{
-		stored: s, writer: w, drafts: drafts, centroids: s.centroids,
+		stored: s, writer: w, drafts: drafts, centroids: s.centroids, clusterSize: x.clusterSize(),
 		estimator: newEstimator(x.width(), false), scratch: make([]float32, x.width()),
 	}, nil
 }
