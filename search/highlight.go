@@ -21,6 +21,8 @@ type Highlighter struct {
 	terms         map[string]bool // of the input, if an analyzer was given
 	phrases       [][]*Matcher    // otherwise what Typed looks for; a word is a phrase of one
 	corrections   []correctionMatchers
+	document      value.Value          // see SetDocument; null once it is read
+	missing       []correctionMatchers // those whose word the document lacks
 	before, after string
 	escape        bool
 	length        int // of a snippet in characters; 0 for the whole text
@@ -49,6 +51,7 @@ func NewHighlighter(input string, options value.Value, analyzers Analyzers) (*Hi
 	if input = boundInput(input); name == "" {
 		h.analyzer, _ = text.Builtin(text.General)
 		h.addPhrases(typedQuery(input, []typedField{{field: Field{Analyzer: text.General}, tokens: h.analyzer.Longest(input)}}))
+		h.missing = h.corrections
 		return h, nil
 	}
 	if h.analyzer, err = analyzers(name); err != nil {
@@ -63,7 +66,7 @@ func NewHighlighter(input string, options value.Value, analyzers Analyzers) (*Hi
 
 func (h *Highlighter) addPhrases(q *Query) {
 	if c := q.Correction; c != nil {
-		matchers := correctionMatchers{exact: NewMatcher(c.exact[0])}
+		matchers := correctionMatchers{exact: NewMatcher(c.exact[0][0])}
 		for _, typo := range c.Typos {
 			matchers.typos = append(matchers.typos, []*Matcher{NewMatcher(typo)})
 		}
@@ -115,18 +118,58 @@ func (h *Highlighter) Highlight(s string) string {
 	return b.String()
 }
 
-// phrasesFor includes the typos of the words that a text lacks.
+// SetDocument names the document that the next texts are from, or null. A word that it has anywhere is not taken for a typo.
+func (h *Highlighter) SetDocument(document value.Value) {
+	h.document, h.missing = document, h.corrections
+}
+
+// phrasesFor includes the typos of the words that both a text and its document lack.
 func (h *Highlighter) phrasesFor(s string) [][]*Matcher {
-	phrases, missing := slices.Clip(h.phrases), slices.Clone(h.corrections)
-	if len(missing) > 0 {
-		h.analyzer.EachToken(s, func(token text.Token) {
-			missing = slices.DeleteFunc(missing, func(c correctionMatchers) bool { return matchesToken(c.exact, token) })
-		})
+	phrases, missing := slices.Clip(h.phrases), h.dropPresent(slices.Clone(h.missing), value.String(s))
+	if len(missing) > 0 && !h.document.IsNull() {
+		if !h.hasTypo(missing, s) { // which is usual, and saves reading the document
+			return phrases
+		}
+		h.document, h.missing = value.Null(), h.dropPresent(slices.Clone(h.missing), h.document)
+		return h.phrasesFor(s)
 	}
 	for _, c := range missing {
 		phrases = append(phrases, c.typos...)
 	}
 	return phrases
+}
+
+func (h *Highlighter) hasTypo(words []correctionMatchers, s string) (found bool) {
+	h.analyzer.EachToken(s, func(token text.Token) {
+		for _, c := range words {
+			found = found || slices.ContainsFunc(c.typos, func(typo []*Matcher) bool { return matchesToken(typo[0], token) })
+		}
+	})
+	return found
+}
+
+// dropPresent deletes the words that a value has in one of its texts, apart from system attributes.
+func (h *Highlighter) dropPresent(words []correctionMatchers, v value.Value) []correctionMatchers {
+	if len(words) == 0 {
+		return nil
+	}
+	switch v.Kind() {
+	case value.KindString:
+		h.analyzer.EachToken(v.Str(), func(token text.Token) {
+			words = slices.DeleteFunc(words, func(c correctionMatchers) bool { return matchesToken(c.exact, token) })
+		})
+	case value.KindArray:
+		for _, item := range v.Items() {
+			words = h.dropPresent(words, item)
+		}
+	case value.KindObject:
+		for _, m := range v.Members() {
+			if !strings.HasPrefix(m.Name, "_") {
+				words = h.dropPresent(words, m.Value)
+			}
+		}
+	}
+	return words
 }
 
 // findMarks returns the matches in order. No two of them touch.

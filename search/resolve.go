@@ -1,25 +1,20 @@
 package search
 
-import (
-	"fmt"
-	"slices"
-)
+import "fmt"
 
 // Two things depend on the terms that the caller may see: whether a typed word is taken for a typo, and whether the index can answer
 // a pattern. So before a search, the caller gets the statistics of its Probes from all shards and collections, and passes them to Resolve.
 
-// Correction has the matches with typos of a typed word.
-type Correction struct {
-	input string   // from the word on, which identifies it in the queries of different indexes
-	exact []*Query // terms and prefixes that find the word as it was typed
-	Typos []*Query
-}
-
 // Probes returns the terms and expansions whose statistics Resolve needs.
 func (q *Query) Probes() (probes []*Query) {
 	q.Walk(func(part *Query) {
-		if part.Correction != nil {
-			probes = append(probes, part.Correction.exact...)
+		if c := part.Correction; c != nil {
+			for _, parts := range c.exact {
+				probes = append(probes, parts...)
+			}
+			if c.rare {
+				probes = append(probes, c.Typos...)
+			}
 		} else if probe := undecidedProbe(part); probe != nil {
 			probes = append(probes, probe)
 		}
@@ -38,43 +33,45 @@ func undecidedProbe(q *Query) *Query {
 	return &Query{Op: Like, Field: q.Field, Text: q.Text, MaxTerms: 1, Undecided: true}
 }
 
-// Resolve adds their typos to the typed words that no document has, and reports whether there were any. It refuses a pattern that
-// could miss a long term.
-func (q *Query) Resolve(s Statistics) (changed bool, err error) {
-	scopes, knownIn := s.byScope(), map[string][]string{}
-	for scope, own := range scopes {
-		q.Walk(func(part *Query) {
-			if c := part.Correction; c != nil && !slices.Contains(knownIn[c.input], scope) && slices.ContainsFunc(c.exact, own.hasMatch) {
-				knownIn[c.input] = append(knownIn[c.input], scope)
-			} else if probe := undecidedProbe(part); probe != nil && own.hasMatch(probe) {
-				err = fmt.Errorf("the field %s has a term of more than %d bytes, of which the index keeps too little for the pattern %q: "+
-					"use LIKE in a FILTER, or an analyzer that splits the field into words", part.Field.Path, maxTermBytes, part.Text)
-			}
-		})
-	}
+// Resolve adds their typos to the typed words that seem misspelled, and refuses a pattern that could miss a long term. If again is true,
+// the query or its Probes have grown, and the caller repeats the call with their statistics. That happens at most twice.
+func (q *Query) Resolve(s Statistics) (again bool, err error) {
+	scopes, words := s.byScope(), map[string]typedWord{}
 	q.Walk(func(part *Query) {
-		if c := part.Correction; c != nil && len(knownIn[c.input]) < len(scopes) {
-			for _, typo := range c.Typos {
-				typo.knownIn = knownIn[c.input]
+		if c := part.Correction; c != nil {
+			words[c.input] = append(words[c.input], part)
+		} else if probe := undecidedProbe(part); probe != nil {
+			for _, own := range scopes {
+				if own.countUpTo(probe, 1) > 0 {
+					err = fmt.Errorf("the field %s has a term of more than %d bytes, of which the index keeps too little for the pattern %q: "+
+						"use LIKE in a FILTER, or an analyzer that splits the field into words", part.Field.Path, maxTermBytes, part.Text)
+				}
 			}
-			part.Children, changed = slices.Concat(part.Children, c.Typos), true
 		}
-		part.Correction = nil
 	})
-	return changed, err
+	for _, word := range words {
+		again = word.resolve(scopes) || again
+	}
+	return again, err
 }
 
-// hasMatch reports whether a document has a term, or a term of an expansion.
-func (s Statistics) hasMatch(q *Query) bool {
+// countUpTo adds up the documents of a term, or of the terms of an expansion. With a limit of at most MaxTerms, the result does not
+// depend on which further terms the statistics have.
+func (s Statistics) countUpTo(q *Query, limit int64) (sum int64) {
 	field := s[q.Field]
-	if field == nil || q.Op == Term {
-		return field != nil && field.Terms[q.Text] > 0
+	if field == nil {
+		return 0
+	}
+	if q.Op == Term {
+		return min(field.Terms[q.Text], limit)
 	}
 	matcher := NewMatcher(q)
-	for term := range field.Terms {
+	for term, n := range field.Terms {
 		if _, ok := matcher.Match(term); ok {
-			return true
+			if sum += n; sum >= limit {
+				return limit
+			}
 		}
 	}
-	return false
+	return sum
 }

@@ -6,7 +6,7 @@ func TestEachScopeDecidesItsTypos(t *testing.T) {
 	t.Parallel()
 	field := Field{"name", "text"}
 	exact := &Query{Op: Term, Field: field, Text: "beer"}
-	q := &Query{Op: Or, Children: []*Query{exact}, Correction: &Correction{exact: []*Query{exact}, Typos: []*Query{{Op: Fuzzy}}}}
+	q := &Query{Op: Or, Children: []*Query{exact}, Correction: &Correction{exact: [][]*Query{{exact}}, Typos: []*Query{{Op: Fuzzy}}}}
 	sum := Statistics{}
 	sum.Add(Statistics{field: {Terms: map[string]int64{"beer": 1}}}.Qualify("eu"))
 	sum.Add(Statistics{field: {}}.Qualify("us"))

@@ -167,12 +167,11 @@ func (f typedField) matchWord(word span, last, respell bool, c *Correction) []*Q
 	var ways []*Query
 	if to-from > 1 {
 		ways = []*Query{f.phrase(f.tokens[from:to], last, 1)}
+		c.addExact(ways[0].Children...)
 	} else {
 		term := f.tokens[from].Term
 		ways = f.matchTerm(f.field, term, last, c)
-		widest := *ways[len(ways)-1]
-		widest.MaxTerms = 1
-		c.exact = append(c.exact, &widest)
+		c.addExact(ways[len(ways)-1])
 		if f.title && last {
 			ways = append(ways, f.matchTerm(Field{f.field.Path, headWords}, term, last, c)...)
 		}

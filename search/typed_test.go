@@ -6,6 +6,8 @@ import (
 	"strings"
 	"testing"
 	"unicode/utf8"
+
+	"github.com/selvedge-db/selvedge/text"
 )
 
 const shopIndex = `{"analyzer":"text","fields":[{"name":"name","boost":3},{"name":"about","analyzer":"stop"}]}`
@@ -68,6 +70,38 @@ func TestTypedPrefersCloserMatches(t *testing.T) {
 			if weigh(name) == 0 || weigh(name) >= weigh(names[i]) {
 				t.Errorf("%s: want %s, after %s", input, name, names[i])
 			}
+		}
+	}
+}
+
+// isCorrected reports whether Resolve adds typos.
+func isCorrected(q *Query, s Statistics) (found bool) {
+	for again := true; again; {
+		again = succeed(q.Resolve(s))
+	}
+	q.Walk(func(part *Query) { found = found || part.Op == Fuzzy })
+	return found
+}
+
+func TestRareWordsBesideFrequentOnesAreTypos(t *testing.T) {
+	t.Parallel()
+	x := succeed(indexOf(shopIndex))
+	for counts, want := range map[[3]int64]bool{{1, 1, 99}: false, {1, 1, 100}: true, {4, 1, 250}: true, {4, 2, 9000}: false} {
+		terms := map[string]int64{"piza": counts[0], "pizarro": counts[1], "pizza": counts[2]}
+		if got := isCorrected(x.Typed("piza"), Statistics{x.typedFields("")[0].field: {Documents: 10000, Terms: terms}}); got != want {
+			t.Errorf("%v: got %t", terms, got)
+		}
+	}
+}
+
+func TestWordThatOneAnalyzerSplitsIsNoTypo(t *testing.T) {
+	t.Parallel()
+	whole := typedField{field: Field{"a", "whole"}, tokens: []text.Token{{Term: "node.js", End: 7}}}
+	split := typedField{field: Field{"b", "split"}, tokens: []text.Token{{Term: "node", End: 4}, {Term: "js", Start: 5, End: 7}}}
+	for second, want := range map[string]bool{"js": false, "go": true} {
+		s := Statistics{split.field: {Terms: map[string]int64{"node": 1, second: 1}}}
+		if got := isCorrected(typedQuery("node.js", []typedField{whole, split}), s); got != want {
+			t.Errorf("with node and %s: got %t", second, got)
 		}
 	}
 }

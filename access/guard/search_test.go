@@ -195,6 +195,21 @@ func TestHiddenTermsDecideNoTypoAndNoRefusal(t *testing.T) {
 	}
 }
 
+func TestHiddenTermsChangeNoFrequencyAndNoHighlight(t *testing.T) {
+	t.Parallel()
+	const count = `RETURN LENGTH(FOR d IN a SEARCH MATCHES_TEXT(d, "piza") RETURN 1)`
+	const marks = `FOR d IN a SEARCH MATCHES_TEXT(d, "beer") RETURN HIGHLIGHT(d.title, "beer") != d.title`
+	w := newLibrary(t, querytest.SearchLink)
+	w.put("a", "x", `{"owner":"bob","title":"piza beef","body":"beer"}`)
+	w.put("a", "y", `{"owner":"bob","title":"pizza"}`)
+	for i := range 50 {
+		w.put("a", fmt.Sprint(i), `{"owner":"ann","body":"pizza"}`)
+	}
+	w.as("ann", `{"fabric":["read"]}`).expectResults(count, `52`, marks, `false`)
+	w.as("bob", `{"rows":{"a":"d.owner == @user"}}`).expectResults(count, `1`, marks, `false`)
+	w.as("bob", `{"fabric":["read"],"fields":{"a":{"hide":["body"]}}}`).expectResults(count, `1`, marks, `true`)
+}
+
 func TestViewNeedsAllItsCollections(t *testing.T) {
 	t.Parallel()
 	w := newLibrary(t, querytest.SearchLink)

@@ -140,7 +140,7 @@ func TestSearchesInQueries(t *testing.T) {
 	l.refuses(`RETURN CALL("BM25", {})`, "cannot be evaluated here")
 }
 
-func TestTyposCountOnlyForUnknownWords(t *testing.T) {
+func TestTyposOfUnknownWords(t *testing.T) {
 	t.Parallel()
 	l := fables(t)
 	l.put("books", "e", `{"title": "Roast beef"}`)
@@ -154,6 +154,28 @@ func TestTyposCountOnlyForUnknownWords(t *testing.T) {
 	} {
 		l.gives("RETURN CONCAT(FOR d IN "+search+" RETURN d._key)", `["`+keys+`"]`)
 	}
+}
+
+func TestStoredMisspellingIsStillCorrected(t *testing.T) {
+	t.Parallel()
+	const count = `RETURN LENGTH(FOR d IN shelf SEARCH MATCHES_TEXT(d, "piza") RETURN 1)`
+	l := fables(t)
+	l.put("notes", "typo", `{"body": "cold piza"}`)
+	for i := range 49 {
+		l.put("books", fmt.Sprint(i), `{"title": "Pizza"}`)
+	}
+	l.gives(count, `[1]`)
+	l.put("books", "49", `{"title": "Pizza"}`)
+	l.gives(count, `[51]`)
+	l.gives(`FOR d IN shelf SEARCH MATCHES_TEXT(d, "piza") SORT BM25(d) DESC LIMIT 2 RETURN d._key`, `["typo", "0"]`)
+}
+
+func TestHighlightSeesTheWholeHit(t *testing.T) {
+	t.Parallel()
+	l := fables(t)
+	l.put("books", "e", `{"title": "Beef", "body": "beer"}`)
+	l.gives(`FOR w IN ["beer", "beek"] FOR d IN shelf SEARCH MATCHES_TEXT(d, w) RETURN [HIGHLIGHT([d.title, d.body], w), HIGHLIGHT("beef", w)]`,
+		`[[["Beef", "<mark>beer</mark>"], "<mark>beef</mark>"], [["<mark>Beef</mark>", "<mark>beer</mark>"], "<mark>beef</mark>"]]`)
 }
 
 func TestPatternsNeverMissLongTerms(t *testing.T) {

@@ -83,6 +83,7 @@ func TestRandomSearchesOverShards(t *testing.T) {
 		`FOR x IN a FILTER x.n IN [3] FOR d IN both SEARCH d.flag == x.flag SORT x._id, d._id RETURN d._id`,
 		`LET least = MIN(FOR x IN a RETURN x.n) FOR d IN b FILTER d.n >= least SORT APPROX_NEAR_L2(d.v, [1, 1, 1]), d._key LIMIT 99 RETURN d._id`,
 		`FOR w IN ["cart", "card", "fixx", "pita"] FOR d IN a SEARCH MATCHES_TEXT(d, w) SORT w, d._id RETURN [w, d._id]`,
+		`FOR d IN both SEARCH d.flag == true SORT d._id RETURN HIGHLIGHT(TO_STRING(d.title), "cart")`,
 		`RETURN [(FOR both IN [1] RETURN both), LENGTH(FOR d IN both RETURN 1)]`,
 	} {
 		if difference := w.compareSearch(plain, querytest.SearchCase{Text: text}, ""); difference != "" {

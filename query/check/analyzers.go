@@ -31,8 +31,10 @@ func CustomAnalyzer(e ast.Expr) (name string) {
 		}
 	}
 	ast.Walk(e, func(x ast.Expr) bool {
-		if c, ok := x.(*ast.Call); ok && (c.Name == "TOKENS" && len(c.Args) == 2 || c.Name == "HIGHLIGHT" && len(c.Args) == 3) {
-			note(c.Args[len(c.Args)-1])
+		if c, ok := x.(*ast.Call); ok && c.Name == "TOKENS" && len(c.Args) == 2 {
+			note(c.Args[1])
+		} else if ok && c.Name == "HIGHLIGHT" && len(c.Args) > 2 {
+			note(c.Args[2])
 		}
 		return name == ""
 	})

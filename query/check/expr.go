@@ -184,6 +184,7 @@ func (c *checker) call(e *ast.Call) ast.Expr {
 	if c.err == nil {
 		c.alignArgumentTimes(out)
 		c.searchCall(f.Role, out)
+		c.addHighlightDocument(out)
 	}
 	return out
 }

@@ -217,6 +217,23 @@ func (c *checker) searchIndex(in ast.Collection, hint []string) string {
 	return ""
 }
 
+// addHighlightDocument gives HIGHLIGHT the hit that its text comes from, since the search may have found a word in another field.
+func (c *checker) addHighlightDocument(call *ast.Call) {
+	if call.Name != "HIGHLIGHT" {
+		return
+	}
+	ast.Walk(call.Args[0], func(e ast.Expr) bool {
+		if doc, ok := e.(*ast.Ref); ok && len(call.Args) < 4 && slices.Contains(c.scorable, doc.Var) {
+			if len(call.Args) == 2 {
+				call.Args = append(call.Args, &ast.Literal{Pos: call.Pos, Value: value.Object()})
+			}
+			call.Args = append(call.Args, &ast.Ref{Pos: doc.Pos, Name: doc.Name, Var: doc.Var})
+		}
+		_, ownScope := e.(*ast.Subquery)
+		return !ownScope
+	})
+}
+
 // searchCall refuses a function of a search that is out of place.
 func (c *checker) searchCall(role fn.SearchRole, call *ast.Call) {
 	switch role {

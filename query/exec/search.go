@@ -281,7 +281,7 @@ func (x *textSearch) start() error {
 }
 
 // resolve completes the queries by the terms that the caller may see, and makes the links score as one collection does. Each link counts
-// the terms of all queries, which differ if the indexes do. One round of statistics serves both ends, unless a word has a typo.
+// the terms of all queries, which differ if the indexes do. One round of statistics serves both ends, unless a word is rare or unknown.
 func (x *textSearch) resolve() error {
 	request := x.cursors[0].request
 	probes := request.Query.Probes()
@@ -297,16 +297,17 @@ func (x *textSearch) resolve() error {
 			queries, probes = append(queries, own.Query), append(probes, own.Query.Probes()...)
 		}
 	}
-	statistics, err := x.sumStatistics(request, queries, probes)
-	if err != nil {
-		return err
+	for {
+		statistics, err := x.sumStatistics(request, queries, probes)
+		if err != nil {
+			return err
+		}
+		again, err := searchexpr.Resolve(queries, statistics)
+		if x.t.fail(err); !again {
+			return x.t.check()
+		}
+		probes = (&search.Query{Op: search.Or, Children: queries}).Probes()
 	}
-	changed, err := searchexpr.Resolve(queries, statistics)
-	if x.t.fail(err); !changed {
-		return x.t.check()
-	}
-	_, err = x.sumStatistics(request, queries, nil)
-	return err
 }
 
 // sumStatistics counts the probes in all links. If the queries need statistics, it counts those too, and gives them to the cursors.

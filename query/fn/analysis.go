@@ -97,10 +97,11 @@ func customTokens(c *Context, s, name string) value.Value {
 
 var highlightFunctions = []Function{{
 	Name: "HIGHLIGHT", Family: "search", Deterministic: true, Cost: 100, Returns: Text | List | Null,
-	Params: []Param{one("text", Text|List|Null), one("input", Text), opt("options", Object)},
+	Params: []Param{one("text", Text|List|Null), one("input", Text), opt("options", Object), opt("document", Object|Null)},
 	Doc: "Gives a text as HTML, with tags around the words that MATCHES_TEXT finds for the input. The options are before and after (the tags), " +
 		"escape (true), length (the characters of a snippet around the first match) and analyzer (which marks equal terms instead). " +
-		"An array of texts gives an array.",
+		"An array of texts gives an array. Typos are marked only for a word that both the text and the document lack; " +
+		"if the text is computed from the variable of a SEARCH, that is the default document.",
 	Examples: []Example{{`RETURN HIGHLIGHT("Café & pizza", "cafe piz")`, `["<mark>Café</mark> &amp; <mark>pizza</mark>"]`}},
 	Eval:     evalHighlight,
 }}
@@ -130,6 +131,10 @@ func evalHighlight(c *Context, a []value.Value) value.Value {
 		if err != nil {
 			return c.fail(&Error{Number: ErrorSearch, Text: "HIGHLIGHT(): " + err.Error(), Cause: lookupErr})
 		}
+	}
+	if len(a) > 3 {
+		last.highlighter.SetDocument(a[3])
+		defer last.highlighter.SetDocument(value.Null())
 	}
 	if a[0].Kind() != value.KindArray {
 		return highlightText(c, a[0])

@@ -83,8 +83,8 @@ func (r *runner) search(doc *ast.Variable, s *ast.Search, x row) (out []row) {
 		m.statistics.Add(r.corpus(links[i]).statistics)
 	}
 	queries, err := searchexpr.Build(&r.functions, s.Cond, r.evals(s.Operands, x), links)
-	if err == nil {
-		_, err = searchexpr.Resolve(queries, m.statistics)
+	for again := err == nil; again; {
+		again, err = searchexpr.Resolve(queries, m.statistics)
 	}
 	if r.stop(err) {
 		return nil

@@ -6,10 +6,10 @@ import (
 )
 
 // Resolve applies search.Query.Resolve to the queries of all links together.
-func Resolve(queries []*search.Query, statistics search.Statistics) (changed bool, err error) {
+func Resolve(queries []*search.Query, statistics search.Statistics) (again bool, err error) {
 	all := search.Query{Op: search.Or, Children: queries}
-	if changed, err = all.Resolve(statistics); err != nil {
+	if again, err = all.Resolve(statistics); err != nil {
 		return false, &fn.Error{Number: fn.ErrorSearch, Text: "SEARCH: " + err.Error()}
 	}
-	return changed, nil
+	return again, nil
 }
