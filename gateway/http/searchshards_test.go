@@ -54,6 +54,25 @@ func (w *world) compareSearch(plain rows.Store, q querytest.SearchCase, options 
 	return ""
 }
 
+func TestShardsAddUpTheNeighboursOfARareWord(t *testing.T) {
+	t.Parallel()
+	w, _ := newShardedLibrary(t)
+	put := func(n int, title string) {
+		w.good(202, "POST", base+"/document/a", fmt.Sprintf(`{"n":%d,"title":%q}`, n, title))
+	}
+	put(0, "gnochi")
+	for n := range 49 {
+		put(n, "gnocchi")
+	}
+	for _, want := range []string{"[1]", "[51]"} {
+		reply := w.good(201, "POST", base+"/cursor", `{"query":"RETURN LENGTH(FOR d IN a SEARCH MATCHES_TEXT(d, 'gnochi') RETURN 1)"}`)
+		if got := field(t, reply, "result").String(); got != want {
+			t.Errorf("got %s, want %s", got, want)
+		}
+		put(0, "gnocchi")
+	}
+}
+
 func TestRandomSearchesOverShards(t *testing.T) {
 	t.Parallel()
 	w, plain := newShardedLibrary(t)
