@@ -9,7 +9,7 @@ import (
 
 func TestCachesDoNotChangeTerms(t *testing.T) {
 	t.Parallel()
-	parts := strings.Split(" | | | |  |the|Running|dogs|a|1|.|,|'|-|_|!|\x00|\n|internationalizations|é", "|")
+	parts := strings.Split(" | | | |  |the|Running|dogs|a|1|.|,|'|;|:|)|-|_|!|\x00|\n|internationalizations|é", "|")
 	for _, name := range []string{"text_en", "text_de"} {
 		a, _ := Builtin(name)
 		r, tokenizer := rand.New(rand.NewPCG(1, 2)), a.NewTokenizer()

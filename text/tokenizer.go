@@ -55,11 +55,11 @@ func (a *Analyzer) EachToken(s string, visit func(Token)) {
 // Tokenizer applies an analyzer to many texts, and allocates nothing for words that it has seen. It belongs to one goroutine.
 type Tokenizer struct {
 	analyzer  *Analyzer
-	stemLimit int            // the bytes of the longest word that is stemmed
-	offsets   bool           // start and end are wanted
-	cache     *termCache     // may be nil
-	frequent  *frequentWords // nil until it pays
-	texts     int            // that were split into words
+	stemLimit int           // the bytes of the longest word that is stemmed
+	offsets   bool          // start and end are wanted
+	cache     *termCache    // may be nil
+	frequent  frequentWords // nil until it pays
+	texts     int           // that were split into words
 	env       snowballstem.Env
 
 	visit      func(term []byte, position int) bool // nil once it has asked to stop

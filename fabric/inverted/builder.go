@@ -27,8 +27,10 @@ type openSegment struct {
 }
 
 type openField struct {
+	name        search.Field
 	prefix      string
 	terms       intern.Table
+	unnumbered  intern.List // the terms of the last occurrences
 	occurrences []occurrence
 	earlier     [][]occurrence // full buffers, which are cheaper to keep than to copy
 	lengths     []posting      // they divide the occurrences among the documents
@@ -64,9 +66,12 @@ func (b *Builder) Finish() {
 
 // Field implements search.TermSink.
 func (s *openSegment) Field(f search.Field) {
+	if s.current != nil && s.current.name == f {
+		return
+	}
 	if s.current = s.fields[f]; s.current == nil {
-		s.current = &openField{prefix: fieldKey(f)}
-		s.fields[search.Field{Path: strings.Clone(f.Path), Analyzer: f.Analyzer}] = s.current
+		s.current = &openField{name: search.Field{Path: strings.Clone(f.Path), Analyzer: f.Analyzer}, prefix: fieldKey(f)}
+		s.fields[s.current.name] = s.current
 		s.bytes += len(s.current.prefix) + 64
 	}
 }
@@ -74,18 +79,29 @@ func (s *openSegment) Field(f search.Field) {
 // Term implements search.TermSink.
 func (s *openSegment) Term(term []byte, position uint32) {
 	f, doc := s.current, uint32(len(s.keys)-1)
-	number, isNew := f.terms.Number(term)
-	if s.bytes += 4; isNew {
-		s.bytes += len(term) + 4
-	}
 	if n := len(f.occurrences); n == cap(f.occurrences) {
+		s.number(f)
 		f.earlier, f.occurrences = append(f.earlier, f.occurrences), make([]occurrence, 0, min(2*n+2, 1<<15))
+	} else if f.unnumbered.Len() == intern.BatchSize {
+		s.number(f)
 	}
-	f.occurrences = append(f.occurrences, occurrence{number, position})
+	f.unnumbered.Append(term)
+	f.occurrences, s.bytes = append(f.occurrences, occurrence{position: position}), s.bytes+4+len(term)
 	if n := len(f.lengths); n == 0 || f.lengths[n-1].doc != doc {
 		f.lengths = append(f.lengths, posting{doc: doc, frequency: 1})
 	}
 	f.lengths[len(f.lengths)-1].length++
+}
+
+// number completes the last occurrences of a field. Until then each of their terms counts as new in the size of the segment.
+func (s *openSegment) number(f *openField) {
+	s.bytes -= f.unnumbered.Size() + f.terms.Size() + 4*f.terms.Len()
+	numbers, last := f.terms.NumberAll(&f.unnumbered), f.occurrences[len(f.occurrences)-f.unnumbered.Len():]
+	for i := range last {
+		last[i].term = numbers[i]
+	}
+	s.bytes += f.terms.Size() + 4*f.terms.Len()
+	f.unnumbered.Reset()
 }
 
 func (s *openSegment) encode() *part {
@@ -96,6 +112,7 @@ func (s *openSegment) encode() *part {
 			w.addPosting(p)
 		}
 		w.endTerm(f.prefix)
+		s.number(f)
 		places, starts := f.invert()
 		for _, t := range f.sortedTerms() {
 			w.addPlaces(places[starts[t.number]:starts[t.number+1]], lengths)

@@ -16,18 +16,13 @@ type Scratch struct{ pool sync.Pool }
 func (s Set) Search(store Store, request rows.TextSearch, scratch *Scratch) ([]search.Hit, error) {
 	e, _ := scratch.pool.Get().(*evaluator)
 	if e == nil {
-		e = &evaluator{reader: reader{resolved: &termLists{first: map[string]int{}}}}
+		e = &evaluator{}
 	}
 	defer func() {
-		clear(e.resolved.first)
-		clear(e.resolved.lists)
-		e.reader, e.segment, e.resolved.lists = reader{resolved: e.resolved}, nil, e.resolved.lists[:0]
+		e.reader, e.set, e.segment = reader{}, Set{}, nil
 		scratch.pool.Put(e)
 	}()
-	if e.Store = store; request.Statistics == nil {
-		request.Statistics = search.Statistics{}
-		s.count(&e.reader, request.Query, request.Scorer != nil, request.Statistics)
-	}
+	e.Store, e.set = store, s
 	root, collect := e.compile(request.Query, request.Scorer, request.Statistics), e.firstByKey
 	if request.Ranked {
 		collect = e.best

@@ -2,14 +2,16 @@ package inverted
 
 import (
 	"cmp"
+	"encoding/binary"
 	"slices"
 )
 
 // conjunction has the buffers of intersectTerms.
 type conjunction struct {
-	postings []postings
-	docs     []uint32
-	scores   []float64
+	postings    []postings
+	docs, found []uint32
+	scores      []float64
+	wanted      [maxSegmentDocuments / 64]uint64 // empty between calls of retain
 }
 
 // intersectTerms returns the documents that have all terms of a node, with the sums of their scores. It starts from the rarest term, so
@@ -32,8 +34,11 @@ func (e *evaluator) intersectTerms(n *node, within bitmap) (docs []uint32, score
 	}
 	for i := range c.postings {
 		if i != rarest {
-			docs = c.postings[i].retain(docs)
+			docs = c.retain(docs, &c.postings[i])
 		}
+	}
+	if len(docs) == 0 {
+		return nil, nil
 	}
 	docs = slices.DeleteFunc(docs, func(doc uint32) bool { return !within.has(doc) })
 	c.scores = append(c.scores[:0], make([]float64, len(docs))...)
@@ -51,10 +56,10 @@ func (e *evaluator) intersectTerms(n *node, within bitmap) (docs []uint32, score
 }
 
 // retain removes the documents that are not among the postings from a sorted list.
-func (p *postings) retain(docs []uint32) []uint32 {
-	const seekCost = 12 // in postings that a scan reads in the same time
+func (c *conjunction) retain(docs []uint32, p *postings) []uint32 {
+	const seekCost = 24 // in postings that a scan reads in the same time
 	kept := docs[:0]
-	if len(docs) < seekCost || seekCost*len(docs) < p.count() {
+	if seekCost*len(docs) < p.count() {
 		at := 0
 		for _, doc := range docs {
 			if at = p.seek(at, doc); at < p.count() && p.doc(at) == doc {
@@ -63,14 +68,26 @@ func (p *postings) retain(docs []uint32) []uint32 {
 		}
 		return kept
 	}
-	var wanted [maxSegmentDocuments / 64]uint64
 	for _, doc := range docs {
-		bitmap(wanted[:]).set(doc)
+		c.wanted[uint16(doc)/64] |= 1 << (doc % 64)
 	}
-	for i := range p.count() {
-		if doc := p.doc(i); bitmap(wanted[:]).has(doc) {
-			kept = append(kept, doc)
+	found, rest := c.found[:0], p.docs
+	bit := func(doc uint64) uint64 { return c.wanted[uint16(doc)/64] >> (doc % 64) }
+	for len(rest) >= 2 {
+		if len(rest) >= 8 { // few postings match, so four are tested at once
+			if four := binary.LittleEndian.Uint64(rest); (bit(four)|bit(four>>16)|bit(four>>32)|bit(four>>48))&1 == 0 {
+				rest = rest[8:]
+				continue
+			}
 		}
+		if doc := binary.LittleEndian.Uint16(rest); bit(uint64(doc))&1 != 0 {
+			found = append(found, uint32(doc))
+		}
+		rest = rest[2:]
 	}
-	return kept
+	for _, doc := range docs {
+		c.wanted[uint16(doc)/64] = 0
+	}
+	c.found = found
+	return append(kept, found...)
 }

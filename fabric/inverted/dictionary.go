@@ -89,15 +89,6 @@ func (r *reader) lookup(s *segment, key string) list {
 	return list{}
 }
 
-// maxResolved bounds the lists that a search keeps, because each holds a page in memory.
-const maxResolved = 1024
-
-// termLists has the lists that were looked up for the statistics of a search, so that the evaluation need not repeat that.
-type termLists struct {
-	first map[string]int // by dictionary key: where its lists begin
-	lists []list         // one for each part
-}
-
 // expand visits the terms of a field that a matcher accepts, in order, until visit returns false. They share the memory of their pages.
 func (r *reader) expand(s *segment, f search.Field, m *search.Matcher, visit func(term string, l list) bool) {
 	prefix, c := termKey(f, ""), r.terms(s)

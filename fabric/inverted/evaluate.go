@@ -22,12 +22,12 @@ type node struct {
 }
 
 type weightedTerm struct {
-	key     string
-	lists   []list // by part; nil if they were not looked up yet
+	term
 	weight  search.Weight
 	divisor float64
 }
 
+// compile weighs the terms of a query by some statistics, or by those of the set if they are nil.
 func (e *evaluator) compile(q *search.Query, scorer *search.Scorer, statistics search.Statistics) *node {
 	if q.Unscored || q.Op == search.Not || q.Op == search.Exists {
 		scorer = nil
@@ -35,35 +35,50 @@ func (e *evaluator) compile(q *search.Query, scorer *search.Scorer, statistics s
 	if (q.Op == search.And || q.Op == search.Or) && len(q.Children) == 1 && q.Min <= 1 && q.Boost == 0 && q.Offset == q.Children[0].Offset {
 		return e.compile(q.Children[0], scorer, statistics)
 	}
-	n := &node{Query: q, scored: scorer != nil}
-	for _, child := range q.Children {
-		n.children = append(n.children, e.compile(child, scorer, statistics))
+	n := &node{Query: q, scored: scorer != nil, children: make([]*node, len(q.Children)), allTerms: len(q.Children) > 0}
+	for i, child := range q.Children {
+		n.children[i] = e.compile(child, scorer, statistics)
+		n.allTerms = n.allTerms && n.children[i].Op == search.Term
 	}
-	n.allTerms = len(n.children) > 0 && !slices.ContainsFunc(n.children, func(c *node) bool { return c.Op != search.Term })
-	field := cmp.Or(statistics[q.Field], &search.FieldStatistics{})
-	var terms []search.ScoredTerm
 	switch {
 	case q.Op == search.Exists:
-		n.terms = []weightedTerm{{key: fieldKey(q.Field)}}
+		n.terms = []weightedTerm{{term: term{key: fieldKey(q.Field)}}}
 	case q.Op == search.Term:
-		terms = []search.ScoredTerm{{Text: q.Text, Documents: field.Terms[q.Text]}}
+		n.terms = []weightedTerm{e.weighTerm(q, scorer, statistics)}
 	case q.Op == search.Fuzzy, q.IsExpansion() && n.scored:
-		terms = statistics.ScoredTerms(q)
+		n.terms = e.weighExpansion(q, scorer, statistics)
 	}
-	if q.IsExpansion() && q.Op != search.Fuzzy && (!n.scored || len(terms) == q.TermLimit()) {
+	if q.IsExpansion() && q.Op != search.Fuzzy && (!n.scored || len(n.terms) == q.TermLimit()) {
 		n.matcher = search.NewMatcher(q)
 	}
-	for _, t := range terms {
-		w := weightedTerm{key: termKey(q.Field, t.Text), divisor: float64(1 + t.Distance)}
-		if at, ok := e.resolved.first[w.key]; ok {
-			w.lists = e.resolved.lists[at:]
-		}
-		if n.scored {
-			w.weight = scorer.Weight(field, t.Documents)
-		}
-		n.terms = append(n.terms, w)
-	}
 	return n
+}
+
+func (e *evaluator) weighTerm(q *search.Query, scorer *search.Scorer, statistics search.Statistics) weightedTerm {
+	w := weightedTerm{term: e.set.term(&e.reader, q), divisor: 1}
+	if scorer != nil && statistics != nil {
+		field := cmp.Or(statistics[q.Field], &search.FieldStatistics{})
+		w.weight = scorer.Weight(field, field.Terms[q.Text])
+	} else if scorer != nil {
+		t := e.set.fieldTotal(&e.reader, q.Field)
+		w.weight = scorer.Weight(&search.FieldStatistics{Documents: t.documents, Length: t.length}, e.set.countTerm(&e.reader, w.term))
+	}
+	return w
+}
+
+func (e *evaluator) weighExpansion(q *search.Query, scorer *search.Scorer, statistics search.Statistics) (terms []weightedTerm) {
+	if statistics == nil {
+		statistics = search.Statistics{}
+		e.set.count(&e.reader, q, scorer != nil, statistics)
+	}
+	for _, t := range statistics.ScoredTerms(q) {
+		w := weightedTerm{term: term{key: termKey(q.Field, t.Text)}, divisor: float64(1 + t.Distance)}
+		if scorer != nil {
+			w.weight = scorer.Weight(statistics[q.Field], t.Documents)
+		}
+		terms = append(terms, w)
+	}
+	return terms
 }
 
 // matches are documents of a segment. Only their own scores are valid.
@@ -90,6 +105,7 @@ var ErrTooDeep = errors.New("the search nests more than 64 levels of conditions:
 // evaluator finds the matches in one segment after the other.
 type evaluator struct {
 	reader
+	set        Set
 	part       int // the place of the segment in the set
 	segment    *segment
 	stack      []*matches
@@ -99,12 +115,7 @@ type evaluator struct {
 }
 
 // list returns the list of a term in the current segment.
-func (e *evaluator) list(t *weightedTerm) list {
-	if t.lists != nil {
-		return t.lists[e.part]
-	}
-	return e.lookup(e.segment, t.key)
-}
+func (e *evaluator) list(t *weightedTerm) list { return t.list(&e.reader, e.part, e.segment) }
 
 func (e *evaluator) push() *matches {
 	if e.depth == maxDepth {

@@ -11,6 +11,7 @@ type list struct {
 	segment             *segment
 	documents           int
 	block               uint32 // of the postings; 0 if they are in the fields below
+	verified            bool   // the postings are in the field below in any case, and decode has accepted them
 	postings, positions []byte
 }
 
@@ -59,12 +60,16 @@ func appendPostings(dst []byte, all []posting) []byte {
 	return append(dst, byte(lengthBits))
 }
 
+func splitPostings(data []byte, n int) postings {
+	return postings{docs: data[:2*n], impacts: data[2*n : len(data)-1], width: int(uint32(len(data)-1)/uint32(n)) - 2, lengthBits: data[len(data)-1]}
+}
+
 func (l list) decode(data []byte) (postings, error) {
 	n := l.documents
 	if len(data) <= 2*n || (len(data)-1)%n != 0 {
 		return postings{}, errors.New("postings of the wrong size")
 	}
-	p := postings{docs: data[:2*n], impacts: data[2*n : len(data)-1], width: (len(data)-1)/n - 2, lengthBits: data[len(data)-1]}
+	p := splitPostings(data, n)
 	for i, bound := n-1, uint32(l.segment.documents); i >= 0; i-- {
 		if p.doc(i) >= bound {
 			return postings{}, errors.New("postings out of order")
@@ -77,6 +82,9 @@ func (l list) decode(data []byte) (postings, error) {
 func (r *reader) postings(l list) postings {
 	if l.documents == 0 || !r.step(l.documents) {
 		return postings{}
+	}
+	if l.verified {
+		return splitPostings(l.postings, l.documents)
 	}
 	if l.block != 0 {
 		return load(r, l.segment, l.block, func(data []byte) (postings, int, error) {

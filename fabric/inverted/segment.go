@@ -17,7 +17,7 @@ import (
 type Store struct {
 	Reader    kv.Reader
 	Prefix    []byte
-	Cache     blockcache.Space // the package uses the kinds 0 and 1
+	Cache     blockcache.Space // the package uses the kinds 0 to 2
 	Interrupt func() error     // ends long work with its error; may be nil
 }
 
@@ -25,6 +25,7 @@ type Store struct {
 const (
 	cachedBlock = iota
 	cachedPart
+	cachedTerm
 )
 
 func (s Store) bitmapKey(segment uint64) []byte {
@@ -89,10 +90,10 @@ func decodeHeader(data []byte, s *segment) (*header, error) {
 // reader reads segments for one goroutine. It keeps its first error, and later reads give nothing, so callers check once at the end.
 type reader struct {
 	Store
-	err      error
-	uncached bool // the blocks are read once, and would only evict others
-	steps    int
-	resolved *termLists // nil outside a search
+	err       error
+	uncached  bool // the blocks are read once, and would only evict others
+	steps     int
+	heldLists int // see maxCachedLists
 }
 
 func (r *reader) corrupt(s *segment, cause error) {

@@ -61,7 +61,7 @@ func (s Set) count(r *reader, q *search.Query, scored bool, into search.Statisti
 		}
 		return
 	}
-	if n := s.countTerm(r, termKey(q.Field, q.Text)); n > 0 {
+	if n := s.countTerm(r, s.term(r, q)); n > 0 {
 		field.Terms[q.Text] = n
 	}
 }
@@ -84,16 +84,9 @@ func (s Set) fieldTotal(r *reader, f search.Field) (sum total) {
 	return sum
 }
 
-func (s Set) countTerm(r *reader, key string) (n int64) {
-	keep := r.resolved != nil && len(r.resolved.lists)+len(s.parts) <= maxResolved
-	if keep {
-		r.resolved.first[key] = len(r.resolved.lists)
-	}
-	for _, p := range s.parts {
-		l := r.lookup(p.segment, key)
-		if n += r.liveDocuments(p, l); keep {
-			r.resolved.lists = append(r.resolved.lists, l)
-		}
+func (s Set) countTerm(r *reader, t term) (n int64) {
+	for i, p := range s.parts {
+		n += r.liveDocuments(p, t.list(r, i, p.segment))
 	}
 	return n
 }

@@ -26,19 +26,60 @@ type slot struct {
 
 // Number returns the number of a text, which it adds if it is new.
 func (t *Table) Number(text []byte) (number uint32, isNew bool) {
-	if 3*t.Len() >= 2*len(t.slots) {
+	t.reserve(1)
+	digest := t.digest(text)
+	return t.find(text, digest, t.home(digest))
+}
+
+// BatchSize is the most texts that NumberAll takes.
+const BatchSize = 64
+
+// NumberAll is Number for each text of a list. It reads their slots in one short loop first, so that the cache misses overlap.
+func (t *Table) NumberAll(texts *List) (numbers [BatchSize]uint32) {
+	var digests [BatchSize]uint64
+	var homes [BatchSize]int
+	var slots [BatchSize]slot
+	t.reserve(texts.Len())
+	for i := range texts.ends {
+		digests[i] = t.digest(texts.Text(uint32(i)))
+		homes[i] = t.home(digests[i])
+	}
+	for i, home := range homes[:texts.Len()] {
+		slots[i] = t.slots[home]
+	}
+	start := uint32(0)
+	for i, end := range texts.ends {
+		if s := &slots[i]; s.digest == digests[i] && s.length == end-start && s.length-1 < 8 {
+			numbers[i] = s.next - 1
+		} else {
+			numbers[i], _ = t.find(texts.bytes[start:end], digests[i], homes[i])
+		}
+		start = end
+	}
+	return numbers
+}
+
+func (t *Table) reserve(texts int) {
+	for 3*(t.Len()+texts) > 2*len(t.slots) {
 		t.grow()
 	}
-	n, digest := len(text), uint64(0)
-	switch {
-	case n > 8:
-		digest = maphash.Bytes(t.seed, text)
-	case n >= 4:
-		digest = uint64(binary.LittleEndian.Uint32(text)) | uint64(binary.LittleEndian.Uint32(text[n-4:]))<<32
-	case n > 0:
-		digest = uint64(text[0]) | uint64(text[n/2])<<8 | uint64(text[n-1])<<16
+}
+
+func (t *Table) digest(text []byte) uint64 {
+	if len(text) > 8 {
+		return maphash.Bytes(t.seed, text)
 	}
-	for at := t.home(digest); ; at = (at + 1) & (len(t.slots) - 1) {
+	if cap(text) >= 8 {
+		return binary.LittleEndian.Uint64(text[:8]) & (1<<(8*uint(len(text))) - 1)
+	}
+	var padded [8]byte
+	copy(padded[:], text)
+	return binary.LittleEndian.Uint64(padded[:])
+}
+
+func (t *Table) find(text []byte, digest uint64, home int) (number uint32, isNew bool) {
+	n := len(text)
+	for at := home; ; at = (at + 1) & (len(t.slots) - 1) {
 		s := &t.slots[at]
 		if s.next == 0 {
 			t.Append(text)
@@ -85,9 +126,22 @@ type List struct {
 // Len returns the number of texts.
 func (l *List) Len() int { return len(l.ends) }
 
-// Append adds a copy of a text.
+// Size returns the bytes of all texts.
+func (l *List) Size() int { return len(l.bytes) }
+
+// Reset empties the list, and keeps its memory.
+func (l *List) Reset() { l.bytes, l.ends = l.bytes[:0], l.ends[:0] }
+
+// Append adds a copy of a text. It may read the spare capacity of the text, which no other goroutine may be writing.
 func (l *List) Append(text []byte) {
-	l.bytes = append(l.bytes, text...)
+	if n := len(l.bytes); len(text) <= 15 && cap(text) >= 15 && n+15 <= cap(l.bytes) { // a copy of fixed size has no branches to mispredict
+		to, from := l.bytes[n:n+15], text[:15]
+		binary.LittleEndian.PutUint64(to, binary.LittleEndian.Uint64(from))
+		binary.LittleEndian.PutUint64(to[7:], binary.LittleEndian.Uint64(from[7:]))
+		l.bytes = l.bytes[:n+len(text)]
+	} else {
+		l.bytes = append(l.bytes, text...)
+	}
 	l.ends = append(l.ends, uint32(len(l.bytes)))
 }
 
