@@ -88,6 +88,7 @@ func Workloads() []Workload {
 		{"rollups", "hours of 10,000,000 points, kept and computed", "", rollups},
 		{"query-documents", "documents of the query workloads, written to a file for other databases", "--documents 1000000 --data documents.jsonl", queryDocuments},
 		{"query-list", "queries of standard input, a line of JSON with query and bindVars each, in process", "--data ./bench-data --writers 1 < queries.jsonl", atLocation(queryList)},
+		{"search", "build of a text index over synthetic words, and searches from the Go client", "--documents 100000", atLocation(searchTexts)},
 		{"read-http", "latency of point reads over HTTP, open loop", "--rate 2000", readOverHTTP},
 		{"publish", "durable batches of 100 messages of 128 bytes, over HTTP", "--duration 30s --writers 16", publishBatches},
 		{"publish-single", "durable messages of 128 bytes, each in a transaction of its own, over WebSockets", "--duration 30s --writers 64", publishSingly},

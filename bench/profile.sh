@@ -13,6 +13,7 @@ sample insert
 sample kv-set
 sample read-http --rate 5000 --duration 8s
 sample queries --duration 2s
+sample search --documents 200000 --duration 6s
 sample tenants --writers 32 --rate 2000 --duration 2s
 sample publish --duration 2s
 sample visibility --wan real --rate 2000
