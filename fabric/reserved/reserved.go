@@ -54,6 +54,10 @@ const (
 	Views     = "_system.views"     // search views
 	Analyzers = "_system.analyzers" // custom analyzers
 
+	Files      = "_system.files"      // the owner and state of each upload
+	FileChunks = "_system.filechunks" // their bytes
+	Devices    = "_system.devices"    // how far the queue of each offline device has run
+
 	LocalReplies = "_system.localreplies" // like FunctionReplies, for results that show rows of local collections
 
 	MQTTClients = "_system.mqttclients" // when each client last connected to each location
@@ -136,6 +140,9 @@ var table = []collection{
 	{name: Gatherers, level: feature.Layouts},
 	{name: Views, level: feature.Search},
 	{name: Analyzers, level: feature.Search},
+	{name: Files, level: feature.Files},
+	{name: FileChunks, level: feature.Files},
+	{name: Devices, level: feature.Files},
 	{name: QueryWorkers, visible: true},
 	{name: Graphs, visible: true, createdElsewhere: true},
 }

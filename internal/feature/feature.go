@@ -101,9 +101,11 @@ const (
 	Sets = 33
 	// Search adds inverted and vector indexes, views and analyzers.
 	Search = 34
+	// Files adds the files of documents, and the queues of offline devices.
+	Files = 35
 
 	// Current is the level of this program.
-	Current = Search
+	Current = Files
 )
 
 // levelInfo describes a level in error messages.
@@ -152,6 +154,7 @@ var table = [Current + 1]levelInfo{
 	Deploys:           {name: "the newer options of applications", risk: "would ignore them"},
 	Sets:              {name: "replica sets or read-only collections", risk: "would not reach the sets, and would write to the collections"},
 	Search:            {name: "search indexes, views or analyzers", risk: "would not maintain them"},
+	Files:             {name: "files or offline queues", risk: "would not protect their data"},
 }
 
 // Name returns what a level introduced, for messages. The level is one of the constants.
