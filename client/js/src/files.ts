@@ -1,0 +1,170 @@
+import { type Call, type Core, newKey, path } from './core.js'
+import { refusal, SelvedgeError, transient, unreachable } from './errors.js'
+
+const pieceSize = 3 << 20 // a multiple of the server's chunks
+const binary = 'application/octet-stream'
+
+/** FileDescriptor is what a document says about a file, in `_files[name]`. */
+export interface FileDescriptor {
+  id: string
+  size: number
+  type: string
+  /** The hash of the content, in hexadecimal. */
+  sha256: string
+}
+
+/** StoredFile is the result of an upload. `_rev` is the new revision of the document. */
+export type StoredFile = FileDescriptor & { name: string, _key: string, _rev: string }
+
+/** FileData is the content of a file. A `File`, or the result of Node's `fs.openAsBlob`, is read from the disk piece by piece. */
+export type FileData = Blob | ArrayBuffer | ArrayBufferView | string
+
+export interface TransferOptions {
+  /** Gets the bytes transferred so far, and those of the whole transfer. */
+  onProgress?: (done: number, total: number) => void
+  signal?: AbortSignal
+}
+
+export interface PutOptions extends TransferOptions {
+  /** The media type: by default that of the Blob. */
+  type?: string
+  /** Names the upload. A later call with the same name continues it, and must have the same content. */
+  upload?: string
+}
+
+export interface GetOptions extends TransferOptions {
+  /** The bytes from `start` up to `end`, which is excluded. */
+  range?: { start: number, end?: number }
+}
+
+/** A `blob:` URL has the origin of the page that made it, so a Blob keeps only a type that cannot run scripts. */
+const inertType = (type: string): string =>
+  /^((image|audio|video)\/[\w.-]+|text\/(plain|csv)|application\/(json|pdf))(;[^,]*)?$/i.test(type) ? type : binary
+
+/** DocumentFile is a file of a document. Its transfers continue after a broken connection. */
+export class DocumentFile {
+  private readonly path: string
+
+  /** @internal */
+  constructor(private readonly core: Core, readonly collectionName: string, readonly key: string, readonly name: string) {
+    this.path = path('files', collectionName, key, name)
+  }
+
+  /** put creates or replaces the file. The document must exist. */
+  async put(data: FileData, options: PutOptions = {}): Promise<StoredFile> {
+    const given = data instanceof Blob
+    if (!given && typeof data !== 'string' && !(data instanceof ArrayBuffer) && !ArrayBuffer.isView(data)) {
+      throw new TypeError('the content of a file must be a Blob, bytes or a string')
+    }
+    const blob = given ? data : new Blob([data as BlobPart], { type: typeof data === 'string' ? 'text/plain; charset=utf-8' : '' })
+    return this.upload(blob, { ...options, type: options.type || blob.type || binary }, true)
+  }
+
+  /** @internal upload sends a file in pieces. Without `attach` the document stays as it is, and the result has no `_rev`. */
+  async upload(blob: Blob, { type = binary, upload: resumed, onProgress, signal }: PutOptions, attach: boolean): Promise<StoredFile> {
+    const { core, path } = this
+    const { size } = blob
+    const upload = size > 0 ? resumed ?? newKey() : undefined // no range describes an empty file
+    const kept = async (): Promise<number> => (await core.call<{ offset: number }>({ method: 'GET', path, query: { upload }, signal })).offset
+    let offset = upload && resumed ? await kept() : 0
+    for (let setbacks = 0; ;) {
+      onProgress?.(offset, size)
+      const end = Math.min(offset + pieceSize, size)
+      const call: Call = {
+        method: 'PUT', path, query: { upload, attach: attach && undefined }, bytes: blob.slice(offset, end), signal,
+        headers: { 'Content-Type': type, ...(upload && { 'Content-Range': `bytes ${offset}-${end - 1}/${size}` }) },
+        repeat: attach && end === size ? 'keyed' : 'safe',
+      }
+      const reply = await core.call<StoredFile | { offset: number }>(call).catch(async (error: unknown) => {
+        // A part of the piece may have arrived. After a failover, the new location has none of the earlier pieces.
+        if (!upload || !(error instanceof SelvedgeError) || !(error.status === 409 || transient(error))) throw error
+        const now = await kept().catch(() => offset)
+        if (now === offset || (now > offset && error.status === 409)) throw error
+        return { offset: now }
+      })
+      if ('id' in reply) {
+        onProgress?.(size, size)
+        return reply
+      }
+      if (reply.offset <= offset && setbacks++ > core.settings.retries) throw unreachable(call.at!, new Error('the upload makes no progress'))
+      offset = reply.offset
+    }
+  }
+
+  /** get reads the file into memory. The Blob of a type that could run scripts, such as HTML or SVG, has the type `application/octet-stream`. */
+  async get(options: GetOptions = {}): Promise<Blob> {
+    const response = await this.open(options)
+    const reader = this.resumable(response, options).getReader()
+    const parts: BlobPart[] = []
+    for (let part; !(part = await reader.read()).done;) parts.push(part.value as BlobPart)
+    return new Blob(parts, { type: inertType(response.headers.get('Content-Type') ?? '') })
+  }
+
+  /** stream reads the file as fast as its consumer does. */
+  async stream(options: GetOptions = {}): Promise<ReadableStream<Uint8Array>> {
+    return this.resumable(await this.open(options), options)
+  }
+
+  /** info returns null if the document has no such file. */
+  async info({ signal }: { signal?: AbortSignal } = {}): Promise<FileDescriptor | null> {
+    const call: Call = { method: 'GET', path: path('document', this.collectionName, this.key), signal }
+    const file = (await this.core.call<{ _files?: Record<string, FileDescriptor | null> | null }>(call))._files?.[this.name]
+    return file?.sha256 ? file : null
+  }
+
+  async remove({ signal }: { signal?: AbortSignal } = {}): Promise<void> {
+    await this.core.call({ method: 'DELETE', path: this.path, repeat: 'keyed', signal })
+  }
+
+  /** link returns an address that needs no credential until it expires, as for an `<img>`. */
+  async link({ seconds, signal }: { seconds?: number, signal?: AbortSignal } = {}): Promise<{ url: string, expiresAt: string }> {
+    const call: Call = { method: 'POST', path: `${this.path}/link`, body: { seconds }, repeat: 'read', signal }
+    const { url, expiresAt } = await this.core.call<{ url: string, expiresAt: string }>(call)
+    return { url: call.at! + url, expiresAt }
+  }
+
+  /** open requests the range without its first `skip` bytes. */
+  private open({ range, signal }: GetOptions, skip = 0): Promise<Response> {
+    const { start = 0, end } = range ?? {}
+    if (!Number.isSafeInteger(start) || start < 0 || (end !== undefined && !(Number.isSafeInteger(end) && end > start))) {
+      throw new RangeError('a range needs integers with 0 <= start < end')
+    }
+    const headers: Record<string, string> = start + skip || end ? { Range: `bytes=${start + skip}-${end ? end - 1 : ''}` } : {}
+    return this.core.call({ method: 'GET', path: this.path, headers, signal, long: true }, (response) => Promise.resolve(response))
+  }
+
+  /** resumable returns the body of a reply, and requests the rest whenever the connection breaks. */
+  private resumable(first: Response, options: GetOptions): ReadableStream<Uint8Array> {
+    const total = Number(first.headers.get('Content-Length'))
+    let reader = first.body!.getReader()
+    let received = 0
+    let cancelled = false
+    const read = async (failures: number): Promise<Uint8Array | undefined> => {
+      try {
+        return (await reader.read()).value
+      } catch (cause) {
+        options.signal?.throwIfAborted()
+        if (total > 0 && received === total) return undefined
+        if (failures >= this.core.settings.retries) throw Object.assign(unreachable(first.url, cause), { inDoubt: false })
+      }
+      const rest = await this.open(options, received)
+      reader = rest.body!.getReader()
+      if (!cancelled && rest.headers.get('ETag') === first.headers.get('ETag') && (rest.status === 206 || received === 0)) return read(failures + 1)
+      await reader.cancel()
+      throw refusal(412, { message: `the file ${this.name} was replaced during the download; read it again` })
+    }
+    return new ReadableStream({
+      async pull(controller) {
+        const part = await read(0)
+        if (!part) return controller.close()
+        controller.enqueue(part)
+        received += part.length
+        options.onProgress?.(received, total)
+      },
+      cancel(reason) {
+        cancelled = true
+        return reader.cancel(reason)
+      },
+    })
+  }
+}
