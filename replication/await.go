@@ -34,6 +34,13 @@ var errStopped = errors.New("replication of the fabric has stopped")
 // Await blocks until w holds. It registers the wait on the runner's goroutine, which owns the state machine. If the context
 // ends first, the error is an *Unmet.
 func (r *Runner) Await(ctx context.Context, w Want) error {
+	if w.Bulk {
+		return r.pace(ctx, w.Held)
+	}
+	return r.awaitWant(ctx, w)
+}
+
+func (r *Runner) awaitWant(ctx context.Context, w Want) error {
 	id := r.waits.Add(1)
 	met := make(chan struct{})
 	r.put(input{want: true, call: func() { r.met[id] = met; r.machine.Want(r.now(), id, w) }})

@@ -65,6 +65,7 @@ type Runner struct {
 	ctx     context.Context
 	stop    context.CancelFunc
 	done    sync.WaitGroup
+	pacer   *pacer
 	waits   atomic.Uint64            // ids of wants given
 	met     map[uint64]chan struct{} // closed when a want holds; of the goroutine of the machine
 	load    load
@@ -89,7 +90,7 @@ const inboxLimit = 4096
 
 // Start makes the machine and begins to drive it.
 func Start(cfg RunnerConfig) *Runner {
-	r := &Runner{cfg: cfg, inbox: inputQueue{wake: make(chan struct{}, 1)}, durable: make(chan struct{}, 1), met: map[uint64]chan struct{}{}}
+	r := &Runner{cfg: cfg, inbox: inputQueue{wake: make(chan struct{}, 1)}, durable: make(chan struct{}, 1), met: map[uint64]chan struct{}{}, pacer: newPacer()}
 	r.remote.Fabric = cfg.Fabric
 	r.ctx, r.stop = context.WithCancel(context.Background())
 	r.machine = New(cfg.Machine, &runnerStore{r}, r.now())

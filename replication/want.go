@@ -33,6 +33,9 @@ type Want struct {
 	// Whole extends Now to everything that the members had applied when they answered, not
 	// only their own logs.
 	Whole bool
+	// Bulk says that Held is a chunk of a file. Runner.Await then only waits until the links have room for the next one.
+	Bulk     bool
+	caughtUp clock.Vector // with Bulk: members that lack this are not awaited
 }
 
 // Everywhere, as Want.Copies, stands for all members.
@@ -138,6 +141,9 @@ func (m *Machine) meetWants() {
 // awaitedMembers returns the members that a want waits for, judging by their progress reports. If stopAtFirst is true,
 // it may stop after finding one.
 func (m *Machine) awaitedMembers(w *pendingWant, stopAtFirst bool) []AwaitedMember {
+	if w.Bulk {
+		return w.slowerMembers(m)
+	}
 	var out []AwaitedMember
 	if w.Fresh {
 		if out = w.staleMembers(m, stopAtFirst); stopAtFirst && len(out) > 0 {
