@@ -4,7 +4,7 @@ short_warmup=$((warmup < 2 ? warmup : 2))
 events=${BENCH_EVENTS:-3000000} documents=${BENCH_DOCUMENTS:-1000000}
 compared="$rounds × $seconds s after $warmup s" brief="$short s after $short_warmup s"
 
-sections=(comparisons core import streams mqtt compute applications streaming promises roles machines forwarding planet regions sharding capacity text vectors jobs)
+sections=(comparisons core import streams mqtt compute applications streaming promises roles machines forwarding planet regions sharding capacity text vectors files jobs)
 declare -A parts_of=(
 	[comparisons]='insert set queries ycsb jetstream visibility catch-up apply'
 	[core]='insert set queries reads replicate bootstrap series footprint console'
@@ -24,6 +24,7 @@ declare -A parts_of=(
 	[capacity]='capacity set-move'
 	[text]='text-search text-insert text-memory'
 	[vectors]='vectors-128 vectors-768'
+	[files]=files
 	[jobs]='maintenance lifecycle'
 )
 
@@ -54,6 +55,7 @@ declare -A needs=(
 	[text-search]=testdata/clients
 	[vectors-128]=testdata/clients
 	[vectors-768]=testdata/clients
+	[files]='slowlink client'
 	[shipping]=./node
 	[maintenance]=sidewriter
 	[lifecycle]=sidewriter
@@ -300,6 +302,7 @@ texts=${BENCH_TEXTS:-300000}
 part_text_search() { TEXTS=$texts peer text "$rounds × $brief, $texts texts"; }
 part_text_insert() { TEXTS=$texts peer textinsert "$compared"; }
 part_text_memory() { TEXTS=$((10 * texts)) peer textmemory "$((10 * texts)) texts"; }
+part_files() { peer files "$rounds rounds"; }
 
 # compare_vectors COUNT DIMENSION
 compare_vectors() { VECTORS=$1 DIMENSION=$2 peer vectors "one build of $1 vectors, $compared"; }

@@ -40,6 +40,7 @@ func partOf(name string) (part, error) {
 		"vectors":      {"<!-- end of figures of vectors -->", vectorTables()},
 		"jobs":         {"<!-- end of figures of large jobs -->", jobTables()},
 		"promises":     {"<!-- end of figures of promises -->", promiseTables()},
+		"files":        single("files", fileRows()),
 		"applications": single("applications", applicationRows()),
 		"compute":      single("functions and pipelines", computeRows()),
 		"import":       single("imports", importRows()),

@@ -41,6 +41,7 @@ build() {
 		./*) "$go" test -c -vet=off -buildvcs=false -o "$(test_binary "$need")" "$need" || { rm -f "$(test_binary "$need")" && false; } ;;
 		mongodb | flink) "find_$need" ;;
 		browser) [ -d apptest/console/node_modules ] || (cd apptest/console && npm ci --no-audit --no-fund --silent) ;;
+		client) (cd client/js && npm ci --no-audit --no-fund --silent && node build.mjs) ;;
 		zod) (cd bench/peers/testdata/zod && npm ci --no-audit --no-fund --silent) ;;
 		*) build_driver "$need" || { rm -f "$tools/${need##*/}" && false; } ;;
 		esac || failed+=" $need"
