@@ -1,5 +1,5 @@
 // Package live has the pure parts of live queries: which changes can affect a result (Conditions, Matcher), and how a result
-// has changed (Diff).
+// has changed (Diff), also since one that only the client has kept (Digests).
 //
 // A result is a list of rows as JSON text. Changes are splices, as in JavaScript: applied in order to the old result, they give
 // the new one. A row that moved is removed and inserted again, and as few rows as possible move.
@@ -55,8 +55,8 @@ func Apply(rows []string, changes []Splice) []string {
 type pair struct{ old, current int }
 
 // commonSubsequence returns a longest common subsequence of two results, in which equal rows are paired in order.
-func commonSubsequence(old, current []string) []pair {
-	indexes := make(map[string][]int, len(current))
+func commonSubsequence[T comparable](old, current []T) []pair {
+	indexes := make(map[T][]int, len(current))
 	for i, row := range current {
 		indexes[row] = append(indexes[row], i)
 	}

@@ -6,7 +6,8 @@ import (
 	"github.com/selvedge-db/selvedge/compute/live"
 )
 
-// Message is an update for the client of a live query. The first has the whole result in Rows, and later ones have Changes.
+// Message is an update for the client of a live query. The first has the whole result in Rows, unless the query resumes.
+// Later ones have Changes.
 type Message struct {
 	Whole   bool // the message has the complete result, not changes
 	Rows    []string

@@ -83,6 +83,8 @@ type Query struct {
 	rows            []string // the result that the client has
 	baseRun         uint64   // the run that produced rows, or 0 if it belongs to another execution
 	sentFirstResult bool     // later messages hold only changes
+
+	cached *live.Digests // of the rows that the client had when it connected; nil after the first message
 }
 
 // Open begins a live query, which ends with ctx. The query first runs in Next.
@@ -91,6 +93,17 @@ func (r *Registry) Open(ctx context.Context, clock env.Clock, caller Caller, req
 	q := &Query{registry: r, clock: clock, caller: caller, request: request, ctx: ctx, key: key}
 	context.AfterFunc(ctx, func() { r.close(q) })
 	return q
+}
+
+// Resume lets the first message build on an earlier result, of which the client has sent the digests. Empty digests have no effect.
+func (q *Query) Resume(digests string) (err error) {
+	if digests == "" {
+		return nil
+	}
+	if q.cached, err = live.ParseDigests(digests); err != nil {
+		return errcode.Fail(errcode.BadParameter, "resume is invalid: %v; leave it out to get the whole result", err)
+	}
+	return nil
 }
 
 // Next waits for the first result, or until the result has changed. A run that has begun continues when ctx ends.
@@ -126,7 +139,8 @@ func (q *Query) next(ctx context.Context) (Message, error) {
 		case leadErr != nil:
 			return Message{}, leadErr
 		case newest.number > q.lastSeenRun:
-			if m := q.deliver(&newest); m.Whole || len(m.Changes) > 0 {
+			isFirst := !q.sentFirstResult
+			if m := q.deliver(&newest); isFirst || len(m.Changes) > 0 {
 				return m, nil
 			}
 			continue
@@ -158,6 +172,11 @@ func (q *Query) deliver(r *result) Message {
 	m := Message{Whole: true, Rows: r.rows}
 	if q.sentFirstResult {
 		m = Message{Changes: r.changesSince(q.baseRun, q.rows)}
+	} else if q.cached != nil {
+		if changes, ok := q.cached.Diff(r.rows); ok {
+			m = Message{Changes: changes}
+		}
+		q.cached = nil
 	}
 	q.lastSeenRun, q.baseRun, q.rows, q.sentFirstResult = r.number, r.number, r.rows, true
 	return m

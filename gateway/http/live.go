@@ -8,7 +8,7 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// followQuery answers GET and POST /live with server-sent events: first the whole result of the query, then its changes.
+// followQuery answers GET and POST /live with server-sent events: first the result of the query, then its changes.
 func (q *request) followQuery() error {
 	f, end, err := q.openLiveQuery()
 	if err != nil {
@@ -80,6 +80,9 @@ func (q *request) openLiveQuery() (*follower[api.LiveMessage], context.CancelFun
 	}
 	query, err := api.OpenLiveQuery(q.hr.Context(), q.server.service, &q.call, &r, time.Duration(intervalSeconds)*time.Second)
 	if err != nil {
+		return nil, nil, err
+	}
+	if err := query.Resume(q.query.get("resume")); err != nil {
 		return nil, nil, err
 	}
 	f, end := watch(q, query)

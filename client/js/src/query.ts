@@ -1,6 +1,6 @@
 import { type Call, type Core, path, type Repeat } from './core.js'
 import { follow } from './events.js'
-import { Follower } from './follower.js'
+import { type Begin, Follower } from './follower.js'
 import { LiveQuery } from './optimistic.js'
 
 export type Bind = Record<string, unknown>
@@ -133,8 +133,10 @@ interface LiveMessage<T> { result?: T[], changes?: { at: number, remove: number,
 
 /** live yields the result of a query, and again whenever it has changed. Unchanged rows keep their object identity. */
 export function live<T>(core: Core, statement: Statement, { every, signal }: LiveOptions = {}, rowPath?: string): Follower<T[]> {
-  return new LiveQuery<T[]>(async function* (until, connected) {
-    const call = (): Call => ({ method: 'POST', path: '/live', query: { every }, body: statement })
+  // An offline client keeps the latest result in `held`. With a digest of it, a connection begins with only the differences.
+  const open = (held?: { rows?: T[] }, digest?: (rows: T[]) => string | undefined): Begin<T[]> => async function* (until, connected) {
+    let rows = [...held?.rows ?? []]
+    const call = (): Call => ({ method: 'POST', path: '/live', query: { every, resume: digest?.(rows) }, body: statement })
     async function* events(): AsyncGenerator<{ data: unknown }> {
       try {
         yield* follow(rowPath ? await core.inRegionOf(rowPath, false, until) : core, call, until, connected)
@@ -143,14 +145,15 @@ export function live<T>(core: Core, statement: Statement, { every, signal }: Liv
         yield* follow(await core.inRegionOf(rowPath, true, until), call, until, connected)
       }
     }
-    let rows: T[] = []
     for await (const { data } of events()) {
       const { result, changes = [] } = data as LiveMessage<T>
       rows = result ?? [...rows]
       for (const { at, remove, insert } of changes) rows.splice(at, remove, ...insert)
-      yield rows
+      if (held) held.rows = [...rows] // a reader that sorts its list must not move the rows that a digest describes
+      yield held?.rows ?? rows
     }
-  }, signal)
+  }
+  return core.settings.offline?.live(core, statement, open, signal) ?? new LiveQuery(open(), signal)
 }
 
 export interface ChangesOptions {
