@@ -52,12 +52,15 @@ export class DocumentFile {
 
   /** put creates or replaces the file. The document must exist. */
   async put(data: FileData, options: PutOptions = {}): Promise<StoredFile> {
-    const given = data instanceof Blob
-    if (!given && typeof data !== 'string' && !(data instanceof ArrayBuffer) && !ArrayBuffer.isView(data)) {
+    if (!(data instanceof Blob || typeof data === 'string' || data instanceof ArrayBuffer || ArrayBuffer.isView(data))) {
       throw new TypeError('the content of a file must be a Blob, bytes or a string')
     }
-    const blob = given ? data : new Blob([data as BlobPart], { type: typeof data === 'string' ? 'text/plain; charset=utf-8' : '' })
-    return this.upload(blob, { ...options, type: options.type || blob.type || binary }, true)
+    const type = options.type || (typeof data === 'string' ? 'text/plain; charset=utf-8' : (data as Partial<Blob>).type) || binary
+    const blob = new Blob([data as BlobPart], { type })
+    const { core, collectionName: collection, key, name } = this
+    if (core.settings.offline?.queues(core)) return core.settings.offline.file({ collection, key, name, data: blob })
+    await core.settings.offline?.drained(options.signal)
+    return this.upload(blob, { ...options, type }, true)
   }
 
   /** @internal upload sends a file in pieces. Without `attach` the document stays as it is, and the result has no `_rev`. */
@@ -66,6 +69,7 @@ export class DocumentFile {
     const { size } = blob
     const upload = size > 0 ? resumed ?? newKey() : undefined // no range describes an empty file
     const kept = async (): Promise<number> => (await core.call<{ offset: number }>({ method: 'GET', path, query: { upload }, signal })).offset
+    const key = newKey()
     let offset = upload && resumed ? await kept() : 0
     for (let setbacks = 0; ;) {
       onProgress?.(offset, size)
@@ -73,13 +77,13 @@ export class DocumentFile {
       const call: Call = {
         method: 'PUT', path, query: { upload, attach: attach && undefined }, bytes: blob.slice(offset, end), signal,
         headers: { 'Content-Type': type, ...(upload && { 'Content-Range': `bytes ${offset}-${end - 1}/${size}` }) },
-        repeat: attach && end === size ? 'keyed' : 'safe',
+        ...(attach && end === size ? { repeat: 'keyed', key } : { repeat: 'safe' }), // only the last piece changes the document
       }
       const reply = await core.call<StoredFile | { offset: number }>(call).catch(async (error: unknown) => {
         // A part of the piece may have arrived. After a failover, the new location has none of the earlier pieces.
-        if (!upload || !(error instanceof SelvedgeError) || !(error.status === 409 || transient(error))) throw error
+        if (!upload || !(error instanceof SelvedgeError) || !(error.code === 'upload-offset' || transient(error))) throw error
         const now = await kept().catch(() => offset)
-        if (now === offset || (now > offset && error.status === 409)) throw error
+        if (now === offset) throw error
         return { offset: now }
       })
       if ('id' in reply) {
@@ -105,21 +109,26 @@ export class DocumentFile {
     return this.resumable(await this.open(options), options)
   }
 
-  /** info returns null if the document has no such file. */
-  async info({ signal }: { signal?: AbortSignal } = {}): Promise<FileDescriptor | null> {
+  /** info returns undefined if there is no such file or document. */
+  async info({ signal }: { signal?: AbortSignal } = {}): Promise<FileDescriptor | undefined> {
     const call: Call = { method: 'GET', path: path('document', this.collectionName, this.key), signal }
-    const file = (await this.core.call<{ _files?: Record<string, FileDescriptor | null> | null }>(call))._files?.[this.name]
-    return file?.sha256 ? file : null
+    try {
+      const file = (await this.core.call<{ _files?: Record<string, FileDescriptor | null> | null }>(call))._files?.[this.name]
+      return file?.sha256 === undefined ? undefined : file
+    } catch (error) {
+      if (error instanceof SelvedgeError && error.number === 1202) return undefined
+      throw error
+    }
   }
 
   async remove({ signal }: { signal?: AbortSignal } = {}): Promise<void> {
     await this.core.call({ method: 'DELETE', path: this.path, repeat: 'keyed', signal })
   }
 
-  /** link returns an address that needs no credential until it expires, as for an `<img>`. */
-  async link({ seconds, signal }: { seconds?: number, signal?: AbortSignal } = {}): Promise<{ url: string, expiresAt: string }> {
+  /** link returns an address that needs no credential until `expiresAt`, in Unix seconds. It suits an `<img>`. */
+  async link({ seconds, signal }: { seconds?: number, signal?: AbortSignal } = {}): Promise<{ url: string, expiresAt: number }> {
     const call: Call = { method: 'POST', path: `${this.path}/link`, body: { seconds }, repeat: 'read', signal }
-    const { url, expiresAt } = await this.core.call<{ url: string, expiresAt: string }>(call)
+    const { url, expiresAt } = await this.core.call<{ url: string, expiresAt: number }>(call)
     return { url: call.at! + url, expiresAt }
   }
 
@@ -151,7 +160,7 @@ export class DocumentFile {
       reader = rest.body!.getReader()
       if (!cancelled && rest.headers.get('ETag') === first.headers.get('ETag') && (rest.status === 206 || received === 0)) return read(failures + 1)
       await reader.cancel()
-      throw refusal(412, { message: `the file ${this.name} was replaced during the download; read it again` })
+      throw refusal(412, { errorNum: 30223, errorCode: 'file-changed', message: `the file ${this.name} was replaced during the download; read it again` })
     }
     return new ReadableStream({
       async pull(controller) {
