@@ -14,6 +14,6 @@ const aboutRows = [
 export function runsInRegion(method, path, region) {
   const [, route, , key] = path.split('/')
   // A regional edge may lead to a global document.
-  if (route === 'document') return key === undefined || key.startsWith(encodeURIComponent(`${region}:`))
+  if (route === 'document' || route === 'files') return key === undefined || key.startsWith(encodeURIComponent(`${region}:`))
   return aboutRows.some((pattern) => pattern.test(path)) || (method === 'GET' && route === 'index')
 }

@@ -211,6 +211,6 @@ async function takeOther(host, c, now, signal) {
   if (c.path === '' && c.lost.value === undefined) return host.api.call('DELETE', path, { headers, signal })
   if (c.lost.partial) return host.api.call('PATCH', path, { body: write(put(read('{}'), parsePath(c.path), read(c.lost.value))), headers, signal })
   const value = c.lost.value === undefined ? undefined : read(c.lost.value)
-  const tree = c.path === '' ? value : put(read(bare(now)), parsePath(c.path), value)
+  const tree = c.path === '' ? value : put(read(bare(now, ['_id', '_key', '_rev'])), parsePath(c.path), value)
   return host.api.call('PUT', path, { body: write(tree), headers, signal })
 }

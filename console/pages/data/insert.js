@@ -6,11 +6,15 @@ import { check, pretty } from '../../app/json.js'
 import { button, field, formDialog, input, problem } from './parts.js'
 import { KINDS } from './store.js'
 import { members, string, member } from './scan.js'
+import { descriptors } from './descriptors.js'
 import { endControl } from './keyvalue.js'
 
-/** A JSON text without the members that are the database's own. */
-export function bare(text, names = ['_id', '_key', '_rev']) {
-  return '{' + members(text).filter(m => !names.includes(m.name)).map(m => JSON.stringify(m.name) + ':' + m.text).join(',') + '}'
+// Removing the last file leaves an empty `_files`, which would remove later files if the editor sent it back.
+const isSystem = ({ name, text }) => ['_id', '_key', '_rev'].includes(name) || (name === '_files' && (text === '{}' || descriptors(text).length > 0))
+
+/** A JSON text without the members that are the database's own, or without those in `names`. A replace without `_files` keeps the files. */
+export function bare(text, names) {
+  return '{' + members(text).filter(m => !(names ? names.includes(m.name) : isSystem(m))).map(m => JSON.stringify(m.name) + ':' + m.text).join(',') + '}'
 }
 
 /** Throws with line and column unless the text is JSON; an object when it must be. */
