@@ -83,7 +83,7 @@ test('an open page works through a failed deploy, a good one and a rollback', as
   assert.match(await rollback, /002-fee/)
   assert.deepEqual(await served(), firstVersion)
 
-  await order(page).last().getByRole('button').click()
+  await order(page).last().getByRole('button', { name: 'Hand over' }).click()
   await page.locator('#backlog', { hasText: `: ${placed - 1},` }).waitFor()
   await page.reload()
   await order(page, 'delivered').waitFor()

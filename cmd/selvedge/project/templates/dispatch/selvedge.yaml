@@ -56,10 +56,11 @@ collections:
         product: {type: string}
         quantity: {type: integer, minimum: 1}
         cents: {type: integer}
-        address: {type: [string, "null"]}
+        address: {type: [string, "null"], maxLength: 200}
         state: {enum: [unpaid, paid, delivered]}
         at: {type: number}
     search: [address]
+    files: {maxSize: 20000000, types: [image/jpeg, image/png, image/webp]}
     indexes:
       - fields: [team, at]
   couriers:
@@ -73,11 +74,14 @@ roles:
     workers: {joinTeam: [run], teamTicket: [run]}
   # What the ticket of a team allows. It has the attributes region and team.
   member:
-    collections: {products: [read], orders: [read], couriers: [read]}
+    collections: {products: [read], orders: [read, write], couriers: [read]}
+    # Only functions change the other fields.
+    fields:
+      orders: {change: [address, _files]}
     rows:
       orders: d.region == @region AND d.team == @team
       couriers: d.region == @region AND d.team == @team
-    workers: {placeOrder: [run], deliver: [run], reportPosition: [run]}
+    workers: {placeOrder: [run], deliver: [run], withdrawOrder: [run], reportPosition: [run]}
   # What the functions may do.
   registrar:
     collections: {teams: [read, write], members: [read, write]}
@@ -104,6 +108,7 @@ functions:
     hosts: ["${SELVEDGE_HOST}"]
     secrets: [payment-url, payment-key]
   deliver: {strict: true, roles: [dispatcher]}
+  withdrawOrder: {strict: true, roles: [dispatcher]}
   reportPosition: {strict: true, roles: [dispatcher]}
   paymentWebhook:
     strict: true

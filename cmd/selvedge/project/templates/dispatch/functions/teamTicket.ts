@@ -13,5 +13,5 @@ export default function (_event: unknown, db: Database, { caller, tickets }: Con
   if (!membership) return null
   const { team, name, city, invitation } = membership
   const { ticket } = tickets.issue({ subject: user, attributes: { region: cities[city].region, team, name } })
-  return { ticket, city, invitation }
+  return { ticket, user, city, invitation }
 }

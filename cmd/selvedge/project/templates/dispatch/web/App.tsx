@@ -4,14 +4,14 @@ import { cities } from '../lib/cities'
 import { signIn, signOut } from './auth'
 import { Board } from './Board'
 import { Form } from './Form'
-import { account, openTeam, type Team } from './team'
+import { forgetTeam, joinTeam, openTeam, type Team } from './team'
 
 export function App({ user, signInError }: { user: User | null; signInError?: Error }) {
   const [error, setError] = useState(signInError)
   const [team, setTeam] = useState<Team | null>() // undefined while it loads
   const report = (work: Promise<unknown>) => work.then(() => setError(undefined), setError)
   useEffect(() => {
-    if (user) openTeam().then(setTeam, setError)
+    if (user) openTeam(user.profile.sub).then(setTeam, setError)
   }, [user])
 
   return (
@@ -19,13 +19,13 @@ export function App({ user, signInError }: { user: User | null; signInError?: Er
       <header>
         <h1>Dispatch {team?.city}</h1>
         {user?.profile.name}
-        <button onClick={() => report(user ? signOut() : signIn())}>{user ? 'Sign out' : 'Sign in'}</button>
+        <button onClick={() => report(user ? signOut(() => team && forgetTeam(team)) : signIn())}>{user ? 'Sign out' : 'Sign in'}</button>
       </header>
       <p role="status">{error?.message}</p>
       {!user && <p>Sign in to start a team of couriers, or to join one.</p>}
-      {team === null && (
-        <Form button="Start" send={(fields) => report(account.call('joinTeam', fields).then(openTeam).then(setTeam))}>
-          <label>Your name <input name="name" defaultValue={user?.profile.name} maxLength={200} required /></label>
+      {user && team === null && (
+        <Form button="Start" send={(fields) => report(joinTeam(fields).then(() => openTeam(user.profile.sub)).then(setTeam))}>
+          <label>Your name <input name="name" defaultValue={user.profile.name} maxLength={200} required /></label>
           <label>City of a new team <select name="city">{Object.keys(cities).map((city) => <option key={city}>{city}</option>)}</select></label>
           <label>Or an invitation <input name="invitation" autoComplete="off" /></label>
         </Form>

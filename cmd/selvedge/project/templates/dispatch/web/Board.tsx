@@ -5,31 +5,33 @@ import type { Collections, Functions } from '../selvedge-client'
 import { BacklogLine } from './BacklogLine'
 import { type Courier, CourierMap } from './CourierMap'
 import { Form } from './Form'
+import { type Order, OrderRow } from './OrderRow'
+import { Outbox } from './Outbox'
 import { useOrderSearch } from './search'
 import type { Team } from './team'
 
-type Order = Collections['orders'] & { title: string }
 interface Props { team: Team; report: (work: Promise<unknown>) => Promise<void> }
 
 // No query names a team or a region: the row rules of the role member select both.
 export function Board({ team: { db, city, invitation }, report }: Props) {
   const functions = db.functions<Functions>()
+  const unqueued = db.direct().functions<Functions>() // a late position is of no use
   const products = useLiveQuery<Collections['products']>(db, 'FOR p IN products SORT p.title RETURN p')
   const couriers = useLiveQuery<Courier>(db, 'FOR c IN couriers RETURN { key: c._key, name: c.name, position: c.position }')
-  const orders = useLiveQuery<Order>(db, `
-    FOR o IN orders
-      FOR p IN products FILTER p._key == o.product
-      SORT o.at DESC LIMIT 20
-      RETURN MERGE(o, { title: p.title })`)
+  // A list of whole documents shows pending writes by itself. A join with the products would not.
+  const orders = useLiveQuery<Order>(db, 'FOR o IN orders SORT o.at DESC LIMIT 20 RETURN o')
+  const connected = orders.connected !== false
   const [text, setText] = useState('')
   const found = useOrderSearch(db, text.trim(), orders.data)
-  const shown = found.data?.map((order) => ({ ...order, title: products.data?.find(({ _key }) => _key === order.product)?.title })) ?? orders.data
+  const shown = found.data?.map((order) => orders.data?.find(({ _key }) => _key === order._key) ?? order) ?? orders.data
+  const titleOf = ({ product }: Order) => products.data?.find(({ _key }) => _key === product)?.title
   const error = products.error ?? couriers.error ?? orders.error ?? found.error
 
   return (
     <div id="board">
       <section>
         <h2>Orders</h2>
+        <Outbox db={db} connected={connected} />
         {error && <p role="alert">{error.message}</p>}
         <Form button="Order" send={({ product, quantity, address }) => report(functions.call('placeOrder', { product, quantity: Number(quantity), address }))}>
           <label>Product <select name="product" required>{products.data?.map(({ _key, title }) => <option key={_key} value={_key}>{title}</option>)}</select></label>
@@ -40,14 +42,7 @@ export function Board({ team: { db, city, invitation }, report }: Props) {
         <table>
           <thead><tr><th>Items</th><th>Deliver to</th><th>State</th><td /></tr></thead>
           <tbody id="orders">
-            {shown?.map((order) => (
-              <tr key={order._key}>
-                <td>{order.quantity ?? '?'} × {order.title}</td>
-                <td>{order.address ?? 'forgotten'}</td>
-                <td>{order.state}</td>
-                <td>{order.state === 'paid' && <button onClick={() => report(functions.call('deliver', { order: order._key }).then(found.refresh))}>Hand over</button>}</td>
-              </tr>
-            ))}
+            {shown?.map((order) => <OrderRow key={order._key} db={db} order={order} title={titleOf(order)} connected={connected} report={report} />)}
           </tbody>
         </table>
         {found.data?.length === 0 && <p>No order matches.</p>}
@@ -55,7 +50,7 @@ export function Board({ team: { db, city, invitation }, report }: Props) {
       </section>
       <section>
         <h2>Couriers</h2>
-        <CourierMap centre={cities[city]} couriers={couriers.data ?? []} onMove={(position) => report(functions.call('reportPosition', position))} />
+        <CourierMap centre={cities[city]} couriers={couriers.data ?? []} onMove={(position) => report(unqueued.call('reportPosition', position))} />
         <p>Invite others with <code id="invitation">{invitation}</code></p>
       </section>
     </div>

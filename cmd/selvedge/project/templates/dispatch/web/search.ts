@@ -1,15 +1,16 @@
 import type { Selvedge, Stored } from '@selvedge-db/client'
-import { useEffect, useReducer, useState } from 'react'
+import { usePending } from '@selvedge-db/client/react'
+import { useEffect, useState } from 'react'
 import type { Collections } from '../selvedge-client'
 
 interface Result { data?: Stored<Collections['orders']>[]; error?: Error }
 
 const typingMillis = 150
 
-/** useOrderSearch finds orders by their address, best first. It searches again when `version` changes. The row rules leave out other teams. */
+/** useOrderSearch finds orders by their address, best first. It searches again when `version` or the queue changes. The row rules leave out other teams. */
 export function useOrderSearch(db: Selvedge, text: string, version: unknown) {
   const [result, setResult] = useState<Result>({})
-  const [refreshes, refresh] = useReducer((n) => n + 1, 0)
+  const unsent = usePending(db).pending.length
   useEffect(() => {
     if (!text) return setResult({})
     const controller = new AbortController()
@@ -22,6 +23,6 @@ export function useOrderSearch(db: Selvedge, text: string, version: unknown) {
       clearTimeout(timer)
       controller.abort()
     }
-  }, [db, text, version, refreshes])
-  return { ...result, refresh }
+  }, [db, text, version, unsent])
+  return result
 }

@@ -1,17 +1,24 @@
 import { connect, type Selvedge, siteOf } from '@selvedge-db/client'
+import { offline } from '@selvedge-db/client/offline'
 import type { City } from '../lib/cities'
 import type { Functions } from '../selvedge-client'
-import { accessToken } from './auth'
+import { tokenSource } from './auth'
 
 export interface Team { city: City; invitation: string; db: Selvedge }
 
+/** Membership is what the page stores to start without a network. `login` names the user at the identity provider. */
+interface Membership { login: string; user: string; city: City; invitation: string; urls: string[] }
+
 const { tenant, fabric } = siteOf(location.href)
 
-/** account calls functions with the token of the identity provider. */
-export const account = connect(location.origin, { tenant, fabric, token: accessToken }).functions<Functions>()
+// The account calls functions with the token of the identity provider.
+const connectAccount = (urls: string | string[]) => connect(urls, { tenant, fabric, token: tokenSource() })
+let account = connectAccount(location.origin)
+
+export const joinTeam = (fields: Functions['joinTeam']['event']) => account.functions<Functions>().call('joinTeam', fields)
 
 async function newTicket() {
-  const membership = await account.call('teamTicket')
+  const membership = await account.functions<Functions>().call('teamTicket')
   if (!membership) throw new Error('You are no longer in this team.')
   return membership.ticket
 }
@@ -19,18 +26,48 @@ async function newTicket() {
 /** fetchApi calls functions/api.ts. A location that may not read the team's region answers 421, and names those that may. */
 export async function fetchApi(path: string, signal: AbortSignal) {
   const options = { signal, headers: { Authorization: `Bearer ${await newTicket()}` } }
-  const response = await fetch(path, options)
-  if (response.status !== 421) return response
-  const { urls } = await response.json()
-  const site = siteOf(location.href)
-  return fetch(`${urls[0]}${site.tenant ? `/_tenant/${site.tenant}` : ''}/_fabric/${site.fabric}/_api/web/api${path}`, options)
+  const fetchAt = (url: string) => fetch(`${url}${tenant ? `/_tenant/${tenant}` : ''}/_fabric/${fabric}/_api/web/api${path}`, options)
+  const response = await (account.url === location.origin ? fetch(path, options) : fetchAt(account.url))
+  return response.status === 421 ? fetchAt((await response.json()).urls[0]) : response
+}
+
+async function fetchMembership(login: string): Promise<Membership | null> {
+  const [team, locations] = await Promise.all([account.functions<Functions>().call('teamTicket'), account.nearest()])
+  const urls = [...new Set([location.origin, ...locations.map(({ url }) => url)])]
+  const membership = team && { login, user: team.user, city: team.city, invitation: team.invitation, urls }
+  localStorage.setItem('membership', JSON.stringify(membership))
+  return membership
+}
+
+/** loadMembership prefers the stored membership, and checks it in the background. */
+async function loadMembership(login: string) {
+  const stored: Membership | null = JSON.parse(localStorage.getItem('membership') ?? 'null')
+  if (stored?.login !== login) return fetchMembership(login)
+  fetchMembership(login).then((current) => current?.invitation === stored.invitation || location.reload(), () => {})
+  return stored
 }
 
 /** openTeam connects to the user's team, or returns null if there is none. */
-export async function openTeam(): Promise<Team | null> {
-  const membership = await account.call('teamTicket')
+export async function openTeam(login: string): Promise<Team | null> {
+  const membership = await loadMembership(login)
   if (!membership) return null
-  const { ticket, city, invitation } = membership
-  const unused = [ticket] // the client asks for another when it has expired
-  return { city, invitation, db: connect(location.origin, { tenant, fabric, token: () => unused.pop() ?? newTicket() }) }
+  const { user, city, invitation, urls } = membership
+  account = connectAccount(urls)
+  const queue = offline({
+    user,
+    // The page shows these writes until the location has run the function.
+    predict: {
+      deliver: ({ order }: { order: string }) => [{ op: 'update', collection: 'orders', key: order, document: { state: 'delivered' } }],
+      withdrawOrder: ({ order }: { order: string }) => [{ op: 'remove', collection: 'orders', key: order }],
+    },
+  })
+  return { city, invitation, db: connect(urls, { tenant, fabric, token: newTicket, offline: queue }) }
+}
+
+/** forgetTeam removes the team's data from this device. */
+export async function forgetTeam({ db }: Team) {
+  const { pending, refused } = db.queue.status
+  if (pending.length + refused.length > 0 && !confirm('Discard the changes that are not saved?')) throw new Error('You are still signed in.')
+  await db.queue.clear()
+  localStorage.removeItem('membership')
 }

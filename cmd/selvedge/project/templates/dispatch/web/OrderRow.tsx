@@ -1,0 +1,53 @@
+import type { FileDescriptor, Selvedge } from '@selvedge-db/client'
+import { usePending } from '@selvedge-db/client/react'
+import { type ChangeEvent, useState } from 'react'
+import type { Collections, Functions } from '../selvedge-client'
+import { Form } from './Form'
+import { describe } from './Outbox'
+import { LocalPhoto, StoredPhoto } from './Photo'
+
+export type Order = Collections['orders'] & { _files?: { photo?: FileDescriptor } }
+interface Props { db: Selvedge; order: Order; title?: string; connected: boolean; report: (work: Promise<unknown>) => Promise<void> }
+
+// Each write here resolves once it is stored on the device. The Outbox reports those that the location refuses.
+export function OrderRow({ db, order: { _key: order, _files, address, quantity, state }, title, connected, report }: Props) {
+  const functions = db.functions<Functions>()
+  const orders = db.collection<Order>('orders')
+  const pending = usePending(db).pending.filter((write) => describe(write).order === order)
+  const unsentPhoto = pending.findLast(({ file }) => file)?.file?.data
+  const [editing, setEditing] = useState(false)
+
+  const deliver = () => functions.call('deliver', { order, address })
+  function deliverWithPhoto({ target }: ChangeEvent<HTMLInputElement>) {
+    const photo = target.files?.[0]
+    if (photo) report(orders.file(order, 'photo').put(photo).then(deliver))
+    target.value = ''
+  }
+  const save = (fields: Record<string, string>) => report(orders.update(order, { address: fields.address }).then(() => setEditing(false)))
+  const withdraw = () => confirm(`Withdraw the order for ${address}?`) && report(functions.call('withdrawOrder', { order }))
+
+  return (
+    <tr>
+      <td>{quantity ?? '?'} × {title}</td>
+      <td>
+        {editing && state === 'paid'
+          ? <Form button="Save" send={save}><input name="address" aria-label="New address" defaultValue={address ?? ''} maxLength={200} required autoFocus /></Form>
+          : address ?? 'forgotten'}
+      </td>
+      <td>{state} {pending.length > 0 && <small>not sent yet</small>}</td>
+      <td>
+        <div className="actions">
+          {unsentPhoto ? <LocalPhoto data={unsentPhoto} /> : _files?.photo?.id && <StoredPhoto key={_files.photo.id} db={db} order={order} connected={connected} />}
+          {state === 'paid' && (
+            <>
+              <button onClick={() => report(deliver())}>Hand over</button>
+              <label>With photo <input type="file" accept="image/jpeg,image/png,image/webp" capture="environment" onChange={deliverWithPhoto} /></label>
+              <button onClick={() => setEditing(!editing)}>{editing ? 'Cancel' : 'Edit'}</button>
+              <button onClick={withdraw}>Withdraw</button>
+            </>
+          )}
+        </div>
+      </td>
+    </tr>
+  )
+}
