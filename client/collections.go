@@ -66,7 +66,8 @@ type CollectionSpec struct {
 	// AcrossRegions gives a materialized query one result over all regions, instead of one in each.
 	AcrossRegions bool `json:"acrossRegions,omitempty"`
 	// Placement is nil unless the rows are stored in regions.
-	Placement *Placement `json:"placement,omitempty"`
+	Placement *Placement  `json:"placement,omitempty"`
+	Files     *FileLimits `json:"files,omitempty"`
 }
 
 // Collection is a collection as the server describes it.
@@ -100,7 +101,8 @@ type Collection struct {
 	// Warnings come with the reply of SetProperties: one for each promise that the change has withdrawn, and for each misspelt property.
 	Warnings []string `json:"warnings,omitempty"`
 	// Placement is nil unless the rows are stored in regions.
-	Placement *Placement `json:"placement,omitempty"`
+	Placement *Placement  `json:"placement,omitempty"`
+	Files     *FileLimits `json:"files,omitempty"`
 }
 
 // Upkeep tells how far the rows of a materialized query are.

@@ -25,12 +25,13 @@ type Definition struct {
 // KeyValueOptions are the options of a key-value collection.
 type KeyValueOptions struct {
 	Expiration bool `json:"expiration"`
+	Blobs      bool `json:"blobs,omitempty"` // the values are files
 }
 
 // DefinitionProperties lists the names that Definition.Properties can have.
 func DefinitionProperties() []string {
 	return []string{"type", "isLocal", "isSystem", "waitForSync", "allowAsync", "hasStream", "events", "keyOptions", "crdt", "timeseries",
-		"schema", "consistency", "strong", "invariants", "materialized", "acrossRegions", "placement"}
+		"schema", "consistency", "strong", "invariants", "materialized", "acrossRegions", "placement", "files"}
 }
 
 // Definition reads the definition of a collection. The server refuses a caller who may see only a part of the collection.
@@ -65,7 +66,7 @@ func (c *Client) Definition(ctx context.Context, name string) (Definition, error
 		if err != nil {
 			return Definition{}, err
 		}
-		d.KeyValue = &KeyValueOptions{Expiration: slices.Contains(all, KVCollection{Name: name, Expiration: true})}
+		d.KeyValue = &KeyValueOptions{Expiration: slices.Contains(all, KVCollection{Name: name, Expiration: true}), Blobs: string(properties["blobs"]) == "true"}
 	}
 	return d, nil
 }
@@ -122,6 +123,9 @@ func (c *Client) CreateFromDefinition(ctx context.Context, d Definition) error {
 	}
 	if d.KeyValue != nil {
 		body := map[string]any{"isLocal": string(d.Properties["isLocal"]) == "true"}
+		if d.KeyValue.Blobs {
+			body["blobs"] = true
+		}
 		if p := d.Properties["placement"]; p != nil {
 			body["placement"] = p
 		}

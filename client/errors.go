@@ -22,6 +22,7 @@ const (
 	NumFabricNotFound     = 1228
 	NumReferenceMissing   = 30025 // a document refers to one that does not exist
 	NumStillReferenced    = 30026 // others refer to a document that was to be removed
+	NumFileNotFound       = 30220
 	NumKeyValueNotFound   = 101000
 )
 

@@ -147,7 +147,7 @@ func (t *regionTable) regionsOf(k *call) (regions []string, items []json.RawMess
 		key = path[4]
 	case route == "edges":
 		_, key, _ = strings.Cut(k.query.Get("vertex"), "/")
-	case route != "document" && route != "why" && route != "home": // these three have paths like /ROUTE/COLLECTION/KEY
+	case route != "document" && route != "why" && route != "home" && route != "files": // these have paths like /ROUTE/COLLECTION/KEY
 		return nil, nil
 	}
 	if key != "" {
