@@ -144,6 +144,9 @@ func (h *functionHost) dispatch(method string, args []value.Value) ([]byte, erro
 	if err != nil {
 		return nil, err
 	}
+	if method == "files.get" { // the read of its document is routed
+		return h.getFile(args)
+	}
 	if h.router != nil {
 		if answer, err := h.router.before(m, args); answer != nil || err != nil {
 			return answer, err
@@ -167,6 +170,8 @@ func (h *functionHost) dispatch(method string, args []value.Value) ([]byte, erro
 		return h.write(api.Operation{Kind: method, Collection: args[0].Str(), Key: args[1].Str()})
 	case "update", "replace":
 		return h.write(api.Operation{Kind: method, Collection: args[0].Str(), Key: args[1].Str(), Document: args[2]})
+	case "files.put", "files.remove":
+		return h.changeFile(method, args)
 	case "secrets.get", "secrets.sign":
 		return h.serveSecrets(args)
 	case "tickets.issue", "tickets.revoke": // tickets are short-lived access tokens

@@ -232,7 +232,7 @@ func (t *migrationTx) handleHostCall(method string, arguments []byte) []byte {
 	switch method {
 	case "request", "secrets.get", "secrets.sign", "timers.after", "timers.at", "timers.cancel":
 		err = api.Fail(api.Forbidden, "a migration has no %s: publish a message, and let a function handle it", method)
-	case "insert", "upsert", "increment", "update", "replace", "remove", "kv.set", "kv.remove":
+	case "insert", "upsert", "increment", "update", "replace", "remove", "kv.set", "kv.remove", "files.put", "files.remove":
 		t.written++
 	case "search":
 		return askSearch(t.handleHostCall, arguments)

@@ -38,10 +38,10 @@ func methodsPage() string {
 
 This page is written from the declarations that check the calls of [functions](../guides/functions.md) (` + "`compute/binding`" + `), and a test runs the examples.
 
-A function gets its event, the database, and an object with the rest: ` + "`export default function (event, db, { kv, secrets, timers, tickets, trigger, caller })`" + `. All methods return at once,
+A function gets its event, the database, and an object with the rest: ` + "`export default function (event, db, { kv, files, secrets, timers, tickets, trigger, caller })`" + `. All methods return at once,
 without promises. What stands in square brackets may be left out. An error is a ` + "`DatabaseError` with `code` and `errorNum`" + `, as in the [list of errors](errors.md).
 
-The examples find the document ` + "`{_key: '12a', by: 'ada'}` in the collection `seats` with `search: [by]`, the value `{seat: '12a'}` of the key `ada` in the key-value collection `sessions`" + `,
+The examples find the document ` + "`{_key: '12a', by: 'ada'}` in the collection `seats` with `search: [by]`, its file `pass` with the text `row 12`, the value `{seat: '12a'}` of the key `ada` in the key-value collection `sessions`" + `,
 a collection ` + "`totals` with the counter `n`, a stream `payments`" + `, and a secret ` + "`shop-key`" + ` of 12 characters.
 `)
 	for _, o := range binding.Objects() {
@@ -72,6 +72,7 @@ a collection ` + "`totals` with the counter `n`, a stream `payments`" + `, and a
 		{"[actions](../guides/actions.md) at once on a machine, for all fabrics of a tenant", fmt.Sprint(action.MaxCalls, ", with ", bytesText(action.MaxBytes), " together; more get 503")},
 		{"`fetch` of an action", fmt.Sprint(action.MaxFetches, " requests; ", action.MaxConnections, " are sent at once, and more wait")},
 		{"one `fetch`", fmt.Sprint(action.FetchTimeout, " for the headers and for each part of the response; a body of ", bytesText(requests.MaxBodyBytes), " in the request")},
+		{"files", fmt.Sprint(bytesText(maxFileWriteBytes), " for `files.put`, and ", bytesText(maxFileReadBytes), " for one `files.get`")},
 		{"value of a timer", bytesText(maxTimerBytes)},
 		{"functions of a fabric", function.MaxFunctions}, {"versions of a function that are kept", function.MaxVersions},
 		{"secrets of a fabric", fmt.Sprint(function.MaxSecrets, ", with ", function.MinSecretBytes, " bytes to ", bytesText(maxSecretBytes), " each")},

@@ -67,6 +67,7 @@ func (f *failure) err() error {
 
 // ServeScopes lets the functions of other scopes, machines and locations continue here.
 func (f Verbs) ServeScopes() {
+	handleFileReads(f.service)
 	f.service.Regions.Handle(migrateMethod, f.serveMigration)
 	f.service.Regions.Handle(FindResultMethod, f.serveFindResult)
 	f.service.Regions.Handle(scopeMethod, func(ctx context.Context, in regional.Inbound) ([]byte, error) {

@@ -7,6 +7,7 @@ import "github.com/selvedge-db/selvedge/value"
 var objects = []Object{
 	{Database, "Database", "The second argument of a function. Its methods read and write in the transaction of the call."},
 	{"kv", "KeyValues", "Entries of key-value collections, in the same transaction."},
+	{"files", "Files", "Files of documents, in the same transaction. The member `_files` of a document lists them."},
 	{"secrets", "Secrets", "Values that are stored separately from the code, such as keys of other services. A deployment names those that the function may read."},
 	{"timers", "Timers", "Scheduled calls of this function, each run once across the planet. They are set and cancelled when the transaction is committed. The event is a message of the stream `FUNCTION-timers`, with the id as `key`."},
 	{"tickets", "Tickets", "Credentials for end users. A deployment names the roles that the function may issue."},
@@ -67,6 +68,17 @@ var methods = []Method{
 		Example: "[kv.set('sessions', 'kim', 7, {ttl: 3600}), kv.get('sessions', 'kim')]", Result: `[null, 7]`},
 	{Object: "kv", Name: "remove", Params: []Parameter{collection, key}, Returns: "boolean",
 		Doc: "Removes a key, and returns whether it existed.", Example: "[kv.remove('sessions', 'ada'), kv.remove('sessions', 'ada')]", Result: `[true, false]`},
+
+	{Object: "files", Name: "get", Params: []Parameter{collection, key, stringParam("name"), optionsParam("options", "{ offset?: number; length?: number }")},
+		Returns: "ReturnType<Uint8Array['slice']> | null", ReadOnly: true,
+		Doc:     "Gives the bytes of a file, or `length` of them from `offset`, as a `Uint8Array`. It gives null if there is no such file.",
+		Example: "new TextDecoder().decode(files.get('seats', '12a', 'pass', {offset: 4}))", Result: `"12"`},
+	{Object: "files", Name: "put", Params: []Parameter{collection, key, stringParam("name"),
+		{Name: "data", Kind: value.KindString, Type: "string | ArrayBuffer | ArrayBufferView"}, optionsParam("options", "{ type?: string }")}, Returns: "FileDescriptor",
+		Doc:     "Creates or replaces a file of an existing document, and gives its descriptor. A string is stored as UTF-8.",
+		Example: "files.put('seats', '12a', 'bill', '30 €', {type: 'text/plain'}).size", Result: `6`},
+	{Object: "files", Name: "remove", Params: []Parameter{collection, key, stringParam("name")}, Returns: "boolean",
+		Doc: "Removes a file of an existing document, and returns whether it existed.", Example: "[files.remove('seats', '12a', 'pass'), files.get('seats', '12a', 'pass')]", Result: `[true, null]`},
 
 	{Object: "secrets", Name: "get", Params: []Parameter{stringParam("name")}, Returns: "string", ReadOnly: true,
 		Doc: "Gives the value that a secret has at the moment. Logs show `***` in its place.", Example: "secrets.get('shop-key').length", Result: `12`},

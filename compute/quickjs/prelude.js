@@ -148,6 +148,19 @@
   const invoke = action?.request ?? request
   const objects = bindings(invoke)
   if (action) objects.db.transaction = action.transaction
+  // The host takes and gives the bytes of files as base64. The engine would stop a call with far too many before the host could say why.
+  const maxFileBytes = 2 << 20
+  const { get: getFile, put: putFile } = objects.files
+  const bytes = () => globalThis[Symbol.for('selvedge.bytes')]
+  objects.files.get = (...list) => {
+    const encoded = getFile(...list)
+    return encoded === null ? null : bytes().fromBase64(encoded)
+  }
+  objects.files.put = (collection, key, name, data, options) => {
+    const content = isText(data) ? new TextEncoder().encode(data) : data
+    if (content?.byteLength > maxFileBytes) throw new RangeError(`files.put writes at most ${maxFileBytes} bytes, not ${content.byteLength}: let a client upload the file`)
+    return putFile(collection, key, name, bytes().toBase64(content), options)
+  }
   const { db, ...others } = Object.fromEntries(Object.entries(objects).map(([name, methods]) => [name, bind(name, methods)]))
   const context = new Map() // the properties that this call has read
   let hasContext = false

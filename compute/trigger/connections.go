@@ -14,8 +14,8 @@ import (
 func (l *Log) CountHostCall(fn *function.Function, method string, args []value.Value) {
 	e := compute.Endpoint{Use: compute.Output, Kind: compute.KindCollection}
 	switch method {
-	case "insert", "upsert", "increment", "update", "replace", "remove", "kv.set", "kv.remove":
-	case "get", "kv.get":
+	case "insert", "upsert", "increment", "update", "replace", "remove", "kv.set", "kv.remove", "files.put", "files.remove":
+	case "get", "kv.get", "files.get":
 		e.Use = compute.Lookup
 	case "publish":
 		e.Kind = compute.KindStream

@@ -21,6 +21,7 @@ func TestFunctionMethods(t *testing.T) {
 	w.good(200, "POST", base+"/collection", `{"name":"seats"}`)
 	w.good(201, "POST", base+"/index?collection=seats", `{"type":"inverted","analyzer":"text","fields":["by"]}`)
 	w.good(202, "POST", base+"/document/seats", `{"_key":"12a","by":"ada"}`)
+	w.good(201, "PUT", base+"/files/seats/12a/pass", "row 12")
 	w.good(200, "POST", base+"/kv/sessions?expiration=true", "")
 	w.good(202, "PUT", base+"/kv/sessions/value", `[{"_key":"ada","value":{"seat":"12a"}}]`)
 	w.good(200, "POST", base+"/collection", `{"name":"totals","crdt":{"n":{"type":"counter"}}}`)
@@ -28,7 +29,7 @@ func TestFunctionMethods(t *testing.T) {
 	w.good(200, "PUT", base+"/secrets/shop-key", `{"value":"hunter2twice"}`)
 	w.deploy("timed", `export default (event, db, { timers }) => timers`) // this deployment creates the collection of timers
 	for _, m := range binding.Methods() {
-		code := value.String("export default (event, db, { kv, secrets, timers, tickets }) => " + m.Example).String()
+		code := value.String("export default (event, db, { kv, files, secrets, timers, tickets }) => " + m.Example).String()
 		outcome := field(t, w.good(200, "POST", base+"/functions/try", `{"event":{},"hosts":["api.example.org"],"secrets":["shop-key"],"tickets":["read"],"code":`+code+`}`), "result")
 		want, err := value.Parse([]byte(m.Result), value.DefaultLimits)
 		if err != nil {

@@ -1,7 +1,15 @@
 // What functions of Selvedge can use, for editors and tsc. The types of the language are in lib.es2023.d.ts, and those of fetch and
 // other globals of the web in lib.dom.d.ts.
 
-export type Document<T = Record<string, any>> = T & { _key: string; _id: string; _rev: string }
+export type Document<T = Record<string, any>> = T & { _key: string; _id: string; _rev: string } & Omit<{ _files?: Record<string, FileDescriptor> }, keyof T>
+
+/** A file of a document. `size` is in bytes, and `sha256` in hexadecimal digits. */
+export interface FileDescriptor {
+  id: string
+  size: number
+  type: string
+  sha256: string
+}
 
 export interface Written {
   _key: string

@@ -1,0 +1,34 @@
+package http
+
+import (
+	"strings"
+	"testing"
+)
+
+func TestFilesInFunctions(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t)
+	w.good(200, "POST", base+"/collection", `{"name":"p","files":{"types":["application/*"]}}`)
+	const action, reader = `,"action":true`, `,"roles":["read"]`
+	check := func(options, code, want string) {
+		t.Helper()
+		w.deploy("f", "export default (event, db, { files }) => { try { "+code+" } catch (e) { return `${e.code}: ${e.message}` } }", options)
+		if got := w.callFunction("f", "{}"); !strings.Contains(got, want) {
+			t.Errorf("%s gives %s, want %s", code, got, want)
+		}
+	}
+	check("", `db.insert('p', {_key: 'k'}); files.put('p', 'k', 'a', new Uint8Array([0, 255, 7])); return [...files.get('p', 'k', 'a', {offset: 1})]`, "[255,7]")
+	check("", `return [files.get('p', 'k', 'b'), files.get('p', 'none', 'a'), files.get('p', 'k', 'a', {offset: 9}).length]`, "[null,null,0]")
+	check(action, `db.transaction(() => { files.put('p', 'k', 'a', 'other'); throw new Error('undone') })`, "undone")
+	check(reader, `files.put('p', 'k', 'a', 'other')`, "forbidden")
+	check(reader, `files.remove('p', 'k', 'a')`, "forbidden")
+	check(reader, `return [...files.get('p', 'k', 'a')]`, "[0,255,7]")
+	check(`,"roles":[]`, `files.get('p', 'k', 'a')`, ": ")
+	check("", `files.put('p', 'k', 'b', '', {type: 'text/html'})`, "file-type")
+	check("", `files.put('p', 'none', 'b', '')`, "document-not-found")
+	check(action, `files.put('p', 'k', 'b', new Uint8Array(2 << 20)); return files.get('p', 'k', 'b').length`, "2097152")
+	check("", `files.put('p', 'k', 'b', new Uint8Array(5 << 20))`, "let a client upload")
+	w.good(201, "PUT", base+"/files/p/k/long", strings.Repeat("x", 4<<20)+"y")
+	check("", `files.get('p', 'k', 'long')`, "read parts")
+	check("", `const data = files.get('p', 'k', 'long', {offset: 1}); return [data.length, data.at(-1)]`, "[4194304,121]")
+}
