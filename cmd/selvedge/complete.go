@@ -112,7 +112,7 @@ func (a *app) addCompletions(root *cobra.Command) {
 		"get": {documents}, "put": {documents}, "delete": {documents}, "export": {collections}, "index list": {collections},
 		"index create": {collections}, "index drop": {collections, indexes}, "collection drop": {collections}, "collection show": {collections},
 		"link cut": {locations, locations}, "link heal": {locations, locations}, "location evict": {locations}, "location replace": {locations}, "location show": {locations}, "link set": {locations, locations}, "collection truncate": {collections}, "location anchor": {locations},
-		"collection copy": {collections}, "collection read-only": {collections},
+		"collection copy": {collections}, "collection read-only": {collections}, "file get": {documents}, "file list": {documents}, "file link": {documents}, "file remove": {documents},
 		"collection promise list": {collections}, "collection promise add": {collections}, "collection promise drop": {collections},
 		"fabric drop": {fabrics}, "fabric locations": {fabrics, locations, locations, locations, locations, locations},
 		"graph show": {graphs}, "graph drop": {graphs}, "worker run": {workers}, "worker show": {workers}, "worker delete": {workers}, "worker save": {workers},
@@ -127,7 +127,7 @@ func (a *app) addCompletions(root *cobra.Command) {
 			c.ValidArgsFunction = a.completing(of...)
 		case strings.HasPrefix(path, "context ") && path != "context add" && path != "context list":
 			c.ValidArgsFunction = a.completeContexts
-		case c.ValidArgsFunction == nil && path != "import" && path != "backup" && path != "restore" && path != "bench report":
+		case c.ValidArgsFunction == nil && path != "import" && path != "file put" && path != "backup" && path != "restore" && path != "bench report":
 			c.ValidArgsFunction = cobra.NoFileCompletions
 		}
 		of := a.flagCompletions()

@@ -222,6 +222,7 @@ func preparations() map[string]string {
 	greet := "rm -f greet.js\nselvedge fn init greet >/dev/null\nselvedge fn deploy greet.js >/dev/null\nselvedge fn call greet >/dev/null\n"
 	return map[string]string{
 		"move": regionalCustomer, "erase": regionalCustomer, "erasures": shop + "selvedge region create eu --locations fra --fabric shop",
+		"file":     places + "echo soup > menu.txt\nselvedge get places/p1 || selvedge put places/p1 {}",
 		"apply":    "selvedge init notes",
 		"pipeline": program, "pipeline deploy": program, "pipeline show": averages, "pipeline move": averages, "pipeline drop": averages,
 		"fn": "rm -f greet.js", "fn init": "rm -f greet.js", "fn deploy": greet + "selvedge stream create arrivals" + quiet, "fn logs": greet,

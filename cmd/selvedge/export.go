@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
 	"os"
@@ -27,6 +28,7 @@ type exportFlags struct {
 	definition             string // the path of the definitionFile to write, empty for none
 	withDefinition, quiet  bool
 	csv                    rowfile.CSVOptions
+	files                  fileFolderFlags
 	compress               bool // the file's name ends with .gz
 	temporary              bool // the files are an intermediate step of a restore, so no hint names them
 }
@@ -45,6 +47,7 @@ func (a *app) exportCommand() *cobra.Command {
 			"chooses the format: .jsonl, .json, .csv, .tsv or .parquet, with .gz appended for compression. The file has a temporary name until it is complete.\n\n" +
 			"--with-definition also writes FILE.definition.json: the type of the collection, its indexes, CRDT types, schema and promises.\n" +
 			"selvedge import finds it there and restores the collection with all of them.\n\n" +
+			"The files of the documents go to the folder FILE.files, where an import finds them.\n\n" +
 			"CSV has a column for each field in any document, or only those in --columns. Text that looks like a number, a boolean or null has\n" +
 			"quotes; objects and arrays are JSON. With the definition, which holds the column types, an import gives exactly the same documents.\n\n" +
 			escapeFormulasHelp + "\nAn import with the definition removes the apostrophes.",
@@ -73,6 +76,7 @@ func (a *app) exportCommand() *cobra.Command {
 			return nil
 		},
 	})
+	o.files.bind(c)
 	f := c.Flags()
 	f.StringVar(&o.out, "out", "-", "file to write, - for the standard output")
 	f.StringVar(&o.format, "format", "", "jsonl, json, csv or parquet (default: by the file's extension, otherwise jsonl)")
@@ -89,7 +93,7 @@ func (a *app) exportCommand() *cobra.Command {
 // check validates the flags, and derives the settings that the file name
 // implies.
 func (o *exportFlags) check() error {
-	if err := o.chooseFormat(); err != nil {
+	if err := cmp.Or(o.chooseFormat(), o.files.check()); err != nil {
 		return err
 	}
 	if o.format != rowfile.CSV && (len(o.csv.Columns) > 0 || o.delimiter != "" || o.csv.EscapeFormulas) {
@@ -140,7 +144,19 @@ func (o *exportFlags) chooseFormat() error {
 	return usagef("--format %q: want jsonl, json, csv or parquet", o.format)
 }
 
+// export begins again if a file has changed since its document was read, unless the documents have gone to a pipe.
 func (a *app) export(ctx context.Context, c *client.Client, collection string, o *exportFlags) error {
+	for attempt := 1; ; attempt++ {
+		err := a.exportOnce(ctx, c, collection, o)
+		stat, statErr := os.Stat(o.out)
+		if !errors.Is(err, client.ErrFileChanged) || attempt == maxExportAttempts || !o.isFileOutput() || statErr == nil && !stat.Mode().IsRegular() {
+			return err
+		}
+		fmt.Fprintln(a.err, "files have changed: exporting the documents again")
+	}
+}
+
+func (a *app) exportOnce(ctx context.Context, c *client.Client, collection string, o *exportFlags) error {
 	if o.format == formatParquet && !o.isFileOutput() && a.screen != nil { // screen is set if the standard output is a terminal
 		return usagef("Parquet is not text: give --out FILE, or redirect the output")
 	}
@@ -167,10 +183,17 @@ func (a *app) export(ctx context.Context, c *client.Client, collection string, o
 		defer file.discard()
 		files = append(files, file)
 	}
+	folder, err := a.newFileExport(o, len(definitions) > 0)
+	if err != nil {
+		return err
+	}
 	bar := progress.OfRows(a.err, "exported", total, o.quiet || !o.isFileOutput() && progress.IsTerminal(a.out))
-	source := &exportSource{client: c, collection: collection, bar: bar}
+	source := &exportSource{client: c, collection: collection, bar: bar, files: folder}
 	d.CSV, err = o.write(ctx, files[len(definitions)], source, len(definitions) > 0)
 	bar.Close()
+	if err == nil {
+		err = folder.download(ctx, c, collection)
+	}
 	if err != nil {
 		return err
 	}
@@ -182,7 +205,7 @@ func (a *app) export(ctx context.Context, c *client.Client, collection string, o
 	if !o.quiet && !o.temporary {
 		a.printDefinitionHint(ctx, c, collection, o)
 	}
-	return nil
+	return folder.finish()
 }
 
 // definitionTargets returns the files to which the definition is written. They include one that an earlier export left next to the output,
@@ -250,6 +273,7 @@ type exportSource struct {
 	client     *client.Client
 	collection string
 	bar        *progress.Progress
+	files      *fileExport
 	count      int64
 }
 
@@ -261,7 +285,7 @@ func (s *exportSource) forEach(ctx context.Context, write func(document []byte) 
 		if s.count++; s.count%progressStep == 0 {
 			s.bar.Rows(progressStep)
 		}
-		return write(document)
+		return write(s.files.add(document))
 	})
 	s.bar.Rows(s.count % progressStep)
 	return err

@@ -24,6 +24,7 @@ type importFlags struct {
 	force                                   bool
 	batch                                   int
 	batchGiven                              bool // --batch was set explicitly
+	files                                   fileFolderFlags
 	readOptions                             rowfile.Options
 	definition                              definitionFlags // for the optional file with the collection's settings and indexes
 }
@@ -73,6 +74,7 @@ func (a *app) importCommand() *cobra.Command {
 	})
 	addReadingFlags(c)
 	o.definition.bind(c)
+	o.files.bind(c)
 	f := c.Flags()
 	f.StringVar(&o.to, "to", "", "collection (required, except with --dry-run)")
 	f.BoolVar(&o.dryRun, "dry-run", false, "read the whole file and show a preview; write nothing")
@@ -147,6 +149,12 @@ func (o *importFlags) parse(cmd *cobra.Command, file string) (err error) {
 		return usagef("--force belongs to --resume")
 	case o.resume && file == "-":
 		return usagef("--resume needs a file")
+	}
+	if err := o.files.check(); err != nil {
+		return err
+	}
+	if o.files.folder == "" && file != "-" {
+		o.files.folder = file + filesSuffix
 	}
 	o.readOptions, err = rowfile.ParseOptions(func(name string) (string, bool) {
 		flag := cmd.Flags().Lookup(name)

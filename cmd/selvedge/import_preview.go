@@ -37,7 +37,7 @@ func (a *app) previewImport(ctx context.Context, file string, o importFlags) err
 	defer func() { _ = source.Close() }() // it was only read
 	report := a.beginReport(in, source, "read", o.quiet)
 	p := importPreview{Documents: []json.RawMessage{}}
-	err = in.changedOr(p.read(source, report))
+	err = in.changedOr(p.read(source, &o.files, report))
 	report.end(source)
 	p.Detected, p.Warnings = source.Detected(), source.Warnings()
 	if printErr := a.print(p, p.print); printErr != nil {
@@ -53,11 +53,12 @@ func (a *app) previewImport(ctx context.Context, file string, o importFlags) err
 }
 
 // read counts all rows and reports the bad ones.
-func (p *importPreview) read(source *rowfile.Reader, report *rowReport) error {
+func (p *importPreview) read(source *rowfile.Reader, files *fileFolderFlags, report *rowReport) error {
 	var bad []indexedRow
 	defer func() { report.printBadRows(bad, nil) }()
 	for {
 		row, err := source.Next()
+		files.checkRow(&row)
 		switch {
 		case errors.Is(err, io.EOF):
 			return nil

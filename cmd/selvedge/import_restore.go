@@ -91,7 +91,7 @@ func setInvariants(d *client.Definition, invariants client.Invariants) {
 
 // splitDefinition separates the declarations to make before the rows (early) from those to make after them (late).
 // Self-references are late, because their targets may come later in the file. So is a schema whose level tolerates existing
-// invalid documents.
+// invalid documents, and so are the limits of files.
 func splitDefinition(d client.Definition) (early, late client.Definition) {
 	early, late = d, client.Definition{Name: d.Name, Properties: map[string]json.RawMessage{}}
 	early.Properties = maps.Clone(d.Properties)
@@ -105,6 +105,10 @@ func splitDefinition(d client.Definition) (early, late client.Definition) {
 	if json.Unmarshal(d.Properties["schema"], &schema) == nil && (schema.Level == "new" || schema.Level == "moderate") {
 		late.Properties["schema"] = d.Properties["schema"]
 		delete(early.Properties, "schema")
+	}
+	if limits := d.Properties["files"]; limits != nil {
+		late.Properties["files"] = limits
+		delete(early.Properties, "files")
 	}
 	return early, late
 }

@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"crypto/rand"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -38,6 +39,9 @@ func (r *importRun) checkResend() error {
 func (r *importRun) send(ctx context.Context, first int64, rows []indexedRow, keySuffix string) ([]indexedRow, error) {
 	if len(rows) == 0 {
 		return nil, nil
+	}
+	if slices.ContainsFunc(rows, func(row indexedRow) bool { return row.hasFiles }) { // a resumed run sends other descriptors
+		keySuffix = "-" + rand.Text()
 	}
 	items, err := r.client.InsertMany(ctx, r.flags.to, jsonArray(rows), client.WriteOptions{
 		Overwrite: r.flags.overwrite, IdempotencyKey: fmt.Sprintf("%s-%d-%d-%d-%t", r.state.idempotencyPrefix(), first, rows[0].Line, len(rows), r.flags.overwrite) + keySuffix})
@@ -144,6 +148,9 @@ func (r *importRun) alreadyImported(ctx context.Context, row *indexedRow, refusa
 	for _, name := range []string{"_id", "_key", "_rev"} {
 		delete(sent, name)
 		delete(stored, name)
+	}
+	if row.hasFiles && haveSameFiles(row.Document, text) {
+		stored[client.FilesMember] = sent[client.FilesMember]
 	}
 	return sameContent(sent, stored), nil
 }

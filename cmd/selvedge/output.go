@@ -44,7 +44,7 @@ func checkOutput(form string, forms []string) error {
 // hasOwnForm tells whether what a command prints has one form whatever is asked for: data, or lines as it runs.
 func hasOwnForm(c *cobra.Command) bool {
 	words := append(strings.Fields(c.CommandPath()), "")
-	return slices.Contains([]string{"dev", "serve", "sim", "bench", "completion", "export", "generate"}, words[1])
+	return slices.Contains([]string{"dev", "serve", "sim", "bench", "completion", "export", "generate"}, words[1]) || words[1] == "file" && words[2] == "get"
 }
 
 // withOutput adds the flag that every command has.

@@ -300,6 +300,7 @@ func (o *collectionRestoreFlags) importExtracted(ctx context.Context, a *app, cl
 	defer func() { _ = documents.Close() }()
 	a.in = documents
 	err = a.importFile(ctx, "-", importFlags{to: o.target, onError: o.onError, overwrite: o.overwrite, batch: 1000, edges: isEdgeCollection(&definition.Collection),
+		files:       fileFolderFlags{folder: file + filesSuffix},
 		readOptions: rowfile.Options{Format: rowfile.JSONL}, definition: definitionFlags{name: "the backup", file: definition, rowsOnly: o.rowsOnly, withSeals: true}})
 	if err == nil {
 		err = o.restoreSeals(ctx, a, cluster, file) // freezes the increase-only fields that were frozen in the backup

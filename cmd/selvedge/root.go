@@ -106,7 +106,7 @@ func (a *app) root() *cobra.Command {
 	root.SetHelpCommandGroupID("tool")
 	grouped(root, "serve", a.devCommand(), a.serveCommand(), a.backupCommand(), a.restoreCommand(), a.verifyCommand(), a.encryptionCommand(), a.simCommand(), a.benchCommand())
 	grouped(root, "project", (&projectCommands{app: a}).commands()...)
-	grouped(root, "data", a.collectionCommand(), a.indexCommand(), a.graphCommand(), a.getCommand(), a.putCommand(), a.deleteCommand(),
+	grouped(root, "data", a.collectionCommand(), a.indexCommand(), a.graphCommand(), a.getCommand(), a.putCommand(), a.deleteCommand(), (&fileCommands{app: a}).command(),
 		a.queryCommand(), a.importCommand(), a.exportCommand(), a.changesCommand(), a.streamCommand(), a.conflictsCommand(), a.whyCommand(), a.sealCommand(), a.homeCommand(), a.costCommand(), a.generateCommand())
 	grouped(root, "data", (&subjectCommands{app: a}).commands()...)
 	grouped(root, "compute", a.functionCommand(), a.pipelineCommand(), a.workerCommand())

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/selvedge-db/selvedge/client"
+	"github.com/selvedge-db/selvedge/cmd/selvedge/progress"
 )
 
 // DefaultShards is enough for the largest location.
@@ -66,6 +67,10 @@ type copier struct {
 	reportedAt time.Time
 	largestRow int // in bytes, of those seen so far
 
+	postponesFiles bool               // see withFilesLast
+	postponed      []string           // keys of rows with files
+	fileProgress   *progress.Progress // nil unless those are being copied
+
 	verifiedToken string          // the changes of the target after it have yet to be compared
 	suspects      map[string]bool // keys whose rows have differed, and were not copied since
 }
@@ -121,7 +126,9 @@ func (s checkpoint) metadata() json.RawMessage {
 
 func (c *copier) save(ctx context.Context) error {
 	c.savedAt = time.Now()
-	return c.writer.SetMetadata(ctx, c.Target, c.state.metadata())
+	state := c.state
+	state.Gap = state.Gap || len(c.postponed) > 0 // the next command must find these rows
+	return c.writer.SetMetadata(ctx, c.Target, state.metadata())
 }
 
 func (c *copier) saveIfDue(ctx context.Context) error {

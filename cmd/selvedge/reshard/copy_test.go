@@ -22,7 +22,7 @@ func TestOneLocation(t *testing.T) {
 	l.runAll(map[string]func(location){"definition": copiesDefinition, "key-values": copiesKeyValues, "resume": resumes, "expired token": survivesExpiredToken,
 		"other writers": noticesOtherWriters, "rows": refusesRows, "collections": refusesCollections, "rights": checksRights, "interruption": undoesReadOnly,
 		"write paths": refusesAllWrites, "expiry": expiresWhileReadOnly, "stalled command": fencesStalledCommand, "outage": comparesBeforeOutage,
-		"caught up": reportsCaughtUp, "erasure without shards": erasureWaitsForUnshardedSource})
+		"files": copiesFiles, "caught up": reportsCaughtUp, "erasure without shards": erasureWaitsForUnshardedSource})
 }
 
 func copiesDefinition(l location) {

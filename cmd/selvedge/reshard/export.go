@@ -18,7 +18,9 @@ func markOf(r row) string {
 }
 
 // export copies the rows that the source had when the feed began.
-func (c *copier) export(ctx context.Context) error {
+func (c *copier) export(ctx context.Context) error { return c.withFilesLast(ctx, c.exportRows) }
+
+func (c *copier) exportRows(ctx context.Context) error {
 	for !c.state.Exported {
 		found, err := c.exportAfterMark(ctx)
 		if err != nil {

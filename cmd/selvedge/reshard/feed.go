@@ -32,7 +32,7 @@ func (c *copier) tokenOfNow(ctx context.Context, collection string) (string, err
 func (c *copier) catchUp(ctx context.Context) error {
 	for gaps := 0; gaps < maxGaps; {
 		if c.state.Gap {
-			if err := c.repair(ctx); err != nil {
+			if err := c.withFilesLast(ctx, c.repair); err != nil {
 				return err
 			}
 			c.state.Gap = false

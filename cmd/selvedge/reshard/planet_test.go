@@ -174,6 +174,9 @@ func (l location) dump(name string) []string {
 	l.check(err)
 	lines, shard := []string{" " + string(text)}, regexp.MustCompile(`"_key":"s\d+of\d+:`)
 	l.check(l.client().ExportEach(l.Context(), name, func(document json.RawMessage) error {
+		for _, file := range client.FilesOf(document) {
+			document = []byte(strings.Replace(string(document), file.ID, "", 1))
+		}
 		lines = append(lines, shard.ReplaceAllString(string(document), `"_key":"`))
 		return nil
 	}))

@@ -21,11 +21,13 @@ const (
 
 // row is a document in the form that is equal in both collections. The zero value is an absent one.
 type row struct {
-	key       string // without the shard
-	storedKey string
-	rev       string
-	text      json.RawMessage // with key as its _key, and without _id and _rev
-	placeable bool            // its shard field is a string or a number
+	key         string // without the shard
+	storedKey   string
+	rev         string
+	text        json.RawMessage   // with key as its _key, and without _id and _rev
+	files       []client.FileInfo // text has them with blank IDs
+	copiedFiles []client.FileInfo // those of the row that it replaces in the target
+	placeable   bool              // its shard field is a string or a number
 }
 
 // bareKey removes the shard from a stored key. In a collection without shards, what looks like one is part of the key.
@@ -49,6 +51,9 @@ func (c *copier) parse(collection string, document json.RawMessage) (r row, err 
 	_ = json.Unmarshal(members["_rev"], &r.rev) // an export has none
 	delete(members, "_id")
 	delete(members, "_rev")
+	if r.files = client.FilesOf(document); len(r.files) > 0 {
+		members[client.FilesMember] = descriptorsOf(r.files, blankFileID)
+	}
 	field := members[c.placement.ShardBy]
 	r.placeable = len(field) > 0 && bytes.ContainsAny(field[:1], `"-0123456789`)
 	r.text, err = json.Marshal(members)
@@ -141,6 +146,7 @@ func (c *copier) replace(ctx context.Context, differences []difference) error {
 			outdated = append(outdated, client.Meta{Key: d.target.storedKey, Rev: d.target.rev})
 		}
 		if d.source.text != nil {
+			d.source.copiedFiles = d.target.files
 			current = append(current, d.source)
 		}
 	}
@@ -179,6 +185,8 @@ func (c *copier) insert(ctx context.Context, rows []row, refused func(row, error
 			err = refused(r, fmt.Errorf("it has no string or number in the field %s", c.placement.ShardBy))
 		case region.BareKey(r.key) != r.key:
 			err = refused(r, fmt.Errorf("its key begins like a shard, so it would be taken for %s", region.BareKey(r.key)))
+		case len(r.files) > 0:
+			err = c.insertWithFiles(ctx, r, refused)
 		default:
 			batch, size = append(batch, r), size+len(r.text)
 		}

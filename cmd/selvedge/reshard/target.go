@@ -128,6 +128,9 @@ func (c *copier) resume(ctx context.Context) (run string, _ error) {
 func (c *copier) prepareTarget(ctx context.Context) error {
 	properties := c.properties("crdt")
 	maps.Copy(properties, map[string]any{"schema": nil, "strong": false, "consistency": nil, "invariants": map[string]any{"unique": nil, "check": nil}})
+	if c.source.Files != nil { // old files need not keep to the limits
+		properties["files"] = nil
+	}
 	if _, err := c.writer.SetProperties(ctx, c.Target, properties); err != nil {
 		return err
 	}
@@ -154,7 +157,7 @@ func (c *copier) prepareTarget(ctx context.Context) error {
 // completeTarget sets the options that the target has lacked. Events come last, so that copied rows trigger nothing.
 func (c *copier) completeTarget(ctx context.Context) error {
 	properties := map[string]any{"restoreSchema": true, "waitForSync": false, "allowAsync": false, "hasStream": false}
-	maps.Copy(properties, c.properties("schema", "strong", "invariants", "consistency", "waitForSync", "allowAsync", "hasStream"))
+	maps.Copy(properties, c.properties("schema", "strong", "invariants", "consistency", "waitForSync", "allowAsync", "hasStream", "files"))
 	target, err := c.writer.SetProperties(ctx, c.Target, properties)
 	for err == nil && slices.ContainsFunc(target.Promises, func(p client.Promise) bool { return p.State != "active" }) {
 		if err := cmp.Or(checkPromises(&target), pause(ctx)); err != nil {
