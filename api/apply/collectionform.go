@@ -2,6 +2,7 @@ package apply
 
 import (
 	"cmp"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"maps"
@@ -28,7 +29,7 @@ const extraConsistency = "consistency"
 // collectionOf converts a stored collection to normal form. It omits the indexes that edges and constraints create implicitly.
 func collectionOf(coll *fabric.Collection) (definition.Collection, error) {
 	out := definition.Collection{Local: coll.Local, Placement: placementOf(coll.Placement), CRDT: membersOf(coll.Declared.Value()), Events: coll.Events, Consistency: coll.Extra[extraConsistency],
-		WaitForSync: coll.WaitForSync, AllowAsync: coll.AllowAsync, Stream: coll.HasStream, Expiration: coll.Expires,
+		WaitForSync: coll.WaitForSync, AllowAsync: coll.AllowAsync, Stream: coll.HasStream, Expiration: coll.Expires, Blobs: coll.Extra[api.ExtraBlobs] != "",
 		KeyOptions: definition.KeyOptions{Type: omitDefault(coll.Keys.Type, schema.TraditionalKeys), AllowUserKeys: nilIfTrue(!coll.GeneratesKeys)}}
 	if coll.Keys.Type == schema.NumberedKeys {
 		out.KeyOptions.Offset, out.KeyOptions.Increment = int64(coll.Keys.Offset), omitDefault(int64(coll.Keys.Increment), 1)
@@ -50,8 +51,16 @@ func collectionOf(coll *fabric.Collection) (definition.Collection, error) {
 	out.Indexes = indexesOf(specs)
 	setPromises(&out, coll.Promises)
 	var err error
+	if out.Files, err = fileLimitsOf(coll.Extra[api.ExtraFiles]); err != nil {
+		return out, err
+	}
 	out.Schema, err = shortSchema(coll.Extra[schema.ExtraSchema])
 	return out, err
+}
+
+func fileLimitsOf(stored string) (limits definition.FileLimits, err error) {
+	err = json.Unmarshal([]byte(cmp.Or(stored, "{}")), &limits)
+	return limits, err
 }
 
 func normalizeCollection(c definition.Collection, analyzers search.Analyzers) (definition.Collection, error) {
@@ -76,6 +85,12 @@ func normalizeCollection(c definition.Collection, analyzers search.Analyzers) (d
 	}
 	if err != nil {
 		return c, withPath(api.AsError(err), "schema")
+	}
+	if text, err = api.ParseFileLimits(valueOf(c.Files)); err == nil {
+		c.Files, err = fileLimitsOf(text)
+	}
+	if err != nil {
+		return c, withPath(api.AsError(err), "files")
 	}
 	promises, err := promisesOf(c)
 	if err != nil {
@@ -185,7 +200,8 @@ func promisesRequest(c definition.Collection) api.PromisesRequest {
 
 func collectionRequest(name string, c definition.Collection) api.CollectionRequest {
 	r := api.CollectionRequest{Name: name, Local: c.Local, Placement: placementRequest(c.Placement), WaitForSync: c.WaitForSync, AllowAsync: c.AllowAsync, Stream: c.Stream, Expires: c.Expiration,
-		CRDT: objectOf(c.CRDT), TimeSeries: c.TimeSeries, Schema: longSchema(c.Schema), Consistency: c.Consistency, Promises: promisesRequest(c), Events: c.Events}
+		CRDT: objectOf(c.CRDT), TimeSeries: c.TimeSeries, Schema: longSchema(c.Schema), Consistency: c.Consistency, Promises: promisesRequest(c), Events: c.Events,
+		Files: valueOf(c.Files), Blobs: c.Blobs}
 	if c.KeyOptions != (definition.KeyOptions{}) {
 		r.KeyOptions = valueOf(c.KeyOptions)
 	}
@@ -204,6 +220,9 @@ func propertiesChange(from, to definition.Collection) api.PropertiesChange {
 		Events: &to.Events, Schema: new(longSchema(to.Schema)), Consistency: &to.Consistency, CRDT: objectOf(to.CRDT)}
 	if !equalJSON(from.Strong, to.Strong) || !equalJSON(from.Invariants, to.Invariants) {
 		change.Promises = promisesRequest(to)
+	}
+	if !equalJSON(from.Files, to.Files) {
+		change.Files = new(valueOf(to.Files))
 	}
 	return change
 }

@@ -108,7 +108,7 @@ func (p *plan) alterCollection(name string, have, want definition.Collection) {
 	if equalJSON(have, want) {
 		return
 	}
-	checkUnaltered(p, []string{"collections", name}, have, want, "type", "isLocal", "placement", "expiration", "keyOptions", "timeseries")
+	checkUnaltered(p, []string{"collections", name}, have, want, "type", "isLocal", "placement", "expiration", "blobs", "keyOptions", "timeseries")
 	checkUnaltered(p, []string{"collections", name, "crdt"}, have.CRDT, want.CRDT, sortedKeys(have.CRDT)...)
 	checked := want
 	checked.Events = have.Events || want.Events

@@ -61,6 +61,12 @@ const (
 	TimeSeries = "timeseries"
 )
 
+// FileLimits restricts the uploads to a collection.
+type FileLimits struct {
+	MaxSize *int64   `json:"maxSize,omitempty" doc:"The size of the largest file, in bytes."`
+	Types   []string `json:"types,omitzero" doc:"The media types that files may have, such as image/*; all by default."`
+}
+
 // Collection declares a collection. Its flag Stream exists for the clients of another service, whose API Selvedge also serves.
 type Collection struct {
 	Type        string                 `json:"type,omitempty" enum:"document edge keyvalue timeseries" doc:"What it holds; document by default. It cannot change."`
@@ -76,6 +82,8 @@ type Collection struct {
 	AllowAsync  bool                   `json:"allowAsync,omitempty" doc:"Let writes ask to be acknowledged before they are on disk."`
 	Stream      bool                   `json:"stream,omitempty" doc:"The flag hasStream of the compatible API. Triggers need events instead."`
 	Expiration  bool                   `json:"expiration,omitempty" doc:"Entries end at the Unix time in their expireAt. This cannot change."`
+	Files       FileLimits             `json:"files,omitzero" doc:"Limits for the files of its documents."`
+	Blobs       bool                   `json:"blobs,omitempty" doc:"The values of a key-value collection are files. This cannot change."`
 	KeyOptions  KeyOptions             `json:"keyOptions,omitzero" doc:"How keys are generated. This cannot change."`
 	TimeSeries  value.Value            `json:"timeseries,omitzero" doc:"{series, time, values, rollups, retention, timeFormat} of a time series. It cannot change."`
 	Indexes     []Index                `json:"indexes,omitempty" doc:"Its indexes."`
