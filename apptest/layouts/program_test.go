@@ -29,7 +29,7 @@ func allAreas() []area {
 		sessionsArea(), endUsersArea(), feedsArea(), streamsArea(), liveArea(), materializedRowsArea(), materializedTotalsArea(),
 		materializedJoinsArea(), functionsArea(), triggersArea(),
 		schedulesArea(), pipelinesArea(), migrationsArea(), transferArea(), subjectMovesArea(), regionMovesArea(),
-		keysArea(), pipelineTotalsArea(), mqttArea(), foreignReferencesArea(), searchArea(),
+		keysArea(), pipelineTotalsArea(), mqttArea(), foreignReferencesArea(), searchArea(), filesArea(),
 	}
 }
 

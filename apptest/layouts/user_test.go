@@ -210,7 +210,7 @@ var keyPrefix = regexp.MustCompile(`\b(s\d+of\d+|eu|us|c\d+[a-f]0):@?`)
 // canonical returns the text of an answer without what may differ between layouts.
 func (u *user) canonical(a answer) string {
 	text := func(v any) string {
-		s := encode(essence(v))
+		s := fileID.ReplaceAllString(encode(essence(v)), "file")
 		for k, name := range u.names {
 			s = strings.ReplaceAll(s, name, string(k))
 		}
