@@ -33,6 +33,7 @@ var tested = map[string]string{
 	"guides/command-line.md":     "sh",
 	"guides/search.md":           "sh yaml js http c8ql",
 	"guides/embeddings.md":       "sh yaml js c8ql",
+	"guides/files.md":            "sh yaml js",
 	"guides/exporting.md":        "sh",
 	"guides/devices.md":          "sh sql js ini yaml",
 	"guides/demos.md":            "sh c8ql",

@@ -1,0 +1,28 @@
+package docs_test
+
+import (
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+)
+
+// TestFilesPage runs the commands of guides/files.md, with the files that it shows.
+func TestFilesPage(t *testing.T) {
+	t.Parallel()
+	s := newStory(t, 1)
+	s.env = append(s.env, "SELVEDGE_API_KEY="+apiKey)
+	for _, b := range blocks(t, "guides/files.md") {
+		switch _, name, _ := strings.Cut(b.kind, " "); {
+		case b.kind == "sh server":
+			s.serve(t, strings.Fields(b.text))
+		case b.kind == "sh":
+			s.script(t, b)
+		case name != "":
+			if err := os.WriteFile(filepath.Join(s.folder, name), []byte(b.text), 0o600); err != nil {
+				t.Fatal(err)
+			}
+		}
+	}
+	s.enough(t, 12, 8)
+}
