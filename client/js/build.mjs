@@ -4,8 +4,10 @@ import { execFileSync } from 'node:child_process'
 import { copyFileSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { createRequire } from 'node:module'
 import { fileURLToPath } from 'node:url'
+import { gzipSync } from 'node:zlib'
 import { build, transform } from 'esbuild'
 
+const maxOfflineBytes = 15_000
 const here = fileURLToPath(new URL('.', import.meta.url))
 const tsc = createRequire(import.meta.url).resolve('typescript/bin/tsc')
 const { version } = JSON.parse(readFileSync(`${here}package.json`, 'utf8'))
@@ -14,11 +16,13 @@ rmSync(`${here}dist`, { recursive: true, force: true })
 mkdirSync(`${here}dist`)
 // Minifying and formatting again drops the comments, which browsers need not load. Editors find them in the types.
 const { outputFiles } = await build({
-  absWorkingDir: here, entryPoints: ['src/index.ts', 'src/react.ts'], outdir: 'dist', bundle: true, format: 'esm', target: 'es2022', external: ['react'],
-  minifyWhitespace: true, write: false, logLevel: 'warning',
+  absWorkingDir: here, entryPoints: ['src/index.ts', 'src/offline.ts', 'src/react.ts'], outdir: 'dist', bundle: true, format: 'esm', target: 'es2022',
+  external: ['react', './index.js'], minifyWhitespace: true, write: false, logLevel: 'warning',
 })
 for (const { path, text } of outputFiles) {
   writeFileSync(path, (await transform(text, { banner: `// @selvedge-db/client ${version}, Apache-2.0` })).code)
 }
+const offlineBytes = gzipSync(readFileSync(`${here}dist/offline.js`)).length
+if (offlineBytes > maxOfflineBytes) throw new Error(`dist/offline.js has ${offlineBytes} bytes when compressed: at most ${maxOfflineBytes}`)
 execFileSync(process.execPath, [tsc, '--declaration', '--emitDeclarationOnly', '--outDir', 'dist'], { cwd: here, stdio: 'inherit' })
 copyFileSync(`${here}../../LICENSE`, `${here}LICENSE`)

@@ -1,5 +1,5 @@
 import { Collection, type Meta, write, type WriteOptions } from './collection.js'
-import { type Call, Core, type Levels, path, type Query } from './core.js'
+import { type Call, Core, type Levels, type Offline, path, type Query } from './core.js'
 import { Authorization, type Credentials } from './credentials.js'
 import { SelvedgeError } from './errors.js'
 import type { Follower } from './follower.js'
@@ -9,6 +9,7 @@ import { backoff, byAnswer, Locations, pause, usable } from './locations.js'
 import { Multiplexer } from './multiplex.js'
 import type { Operation } from './operation.js'
 import { type BatchedOptions, type BatchedProgress, type Bind, changes, type Changes, type ChangesOptions, Cursor, live, type LiveOptions, type QueryOptions, type QueryText, type Statement, statementOf } from './query.js'
+import type { Queue } from './queued.js'
 import type { Region, RegionList } from './regions.js'
 import { Session } from './session.js'
 import { withDevSite } from './site.js'
@@ -36,6 +37,8 @@ export interface ConnectOptions extends Credentials, Levels {
    * Otherwise the client fetches them when an outsider first refuses a call. Other calls, such as queries, need `inRegion` to avoid outsiders.
    */
   regional?: boolean
+  /** Keep live results and writes on the device: `offline({ user })` of `@selvedge-db/client/offline`. */
+  offline?: Offline
 }
 
 export interface TransactionOptions {
@@ -60,7 +63,9 @@ export function connect(urls: string | string[], options: ConnectOptions = {}): 
     multiplexer: new Multiplexer(options.multiplex), ...levels }
   const seen = new Session()
   seen.text = session
-  return new Selvedge(new Core(settings, new Locations(urls), seen, new Authorization(options)))
+  const core = new Core(settings, new Locations(urls), seen, new Authorization(options))
+  if (options.offline && !options.offline.attach) throw new TypeError('the option offline takes offline({ user }) of @selvedge-db/client/offline')
+  return new Selvedge(options.offline ? options.offline.attach(core) : core)
 }
 
 /** Position is a place on the map, in degrees. */
@@ -89,7 +94,7 @@ const maxMeasured = 16
  *     const db = await connectNearest('https://fra.example.com', { apiKey })
  */
 export async function connectNearest(urls: string | string[], options: ConnectOptions = {}, from?: Position): Promise<Selvedge> {
-  const list = await connect(urls, options).nearest(from)
+  const list = await connect(urls, { ...options, offline: undefined }).nearest(from)
   if (list.length === 0) throw new SelvedgeError('no location that holds the database answers: try again, or use connect with the address of one')
   const order = list.map(({ url }) => url)
   const measured = Math.min(maxMeasured, list.filter(({ copying }) => !copying).length)
@@ -155,6 +160,16 @@ export class Selvedge {
   /** with returns a client whose calls use other levels: `db.with({ consistency: 'bounded=500ms' })`. */
   with(levels: Levels): Selvedge {
     return new Selvedge(this.core.with(levels))
+  }
+
+  /** queue has the pending and refused writes of a client with the option `offline`. */
+  get queue(): Queue | undefined {
+    return this.core.settings.offline?.queue
+  }
+
+  /** direct returns a client that uses neither the offline queue nor the cache. Its writes wait for the queued ones, and return the server's results. */
+  direct(): Selvedge {
+    return new Selvedge(this.core.with({ direct: true }))
   }
 
   collection<T extends object = Record<string, unknown>>(name: string): Collection<T> {

@@ -1,5 +1,6 @@
 import { type Call, type Core, path, type Query } from './core.js'
 import { SelvedgeError } from './errors.js'
+import { DocumentFile } from './files.js'
 import type { Follower } from './follower.js'
 import { type Bind, changes, type Changes, type ChangesOptions, Cursor, live, type LiveOptions } from './query.js'
 import type { Placement } from './regions.js'
@@ -202,6 +203,11 @@ export class Collection<T extends object = Record<string, unknown>> {
 
   async removeMany(keys: string[], options?: ManyOptions): Promise<Item<T>[]> {
     return this.core.many(write('DELETE', this.documents, keys, options))
+  }
+
+  /** file names a file of the document with this key. */
+  file(key: string, name: string): DocumentFile {
+    return new DocumentFile(this.core, this.collectionName, key, name)
   }
 
   /** live follows one document: undefined while there is none with that key. */

@@ -1,9 +1,11 @@
 import type { Authorization } from './credentials.js'
 import { badGateway, FunctionError, keepDoubt, notEncodable, outsideRegion, refusal, refused, reportsOutage, SelvedgeError, undecided, unreachable } from './errors.js'
+import type { Begin, Follower } from './follower.js'
 import type { Reply } from './frames.js'
 import { toJSON } from './json.js'
 import { backoff, Locations, pause, usable } from './locations.js'
 import type { Multiplexer, Outgoing } from './multiplex.js'
+import type { Queue, QueuedFile } from './queued.js'
 import { type RegionList, RegionTable, RegionTables, tableLifetimeMs } from './regions.js'
 import type { Session } from './session.js'
 import type { SetRoute } from './sets.js'
@@ -35,6 +37,32 @@ export interface Settings extends Levels {
   region?: string | undefined
   regional?: boolean | undefined
   multiplexer?: Multiplexer
+  offline?: OfflineHooks | undefined
+  /** Calls bypass the offline queue and cache. */
+  direct?: boolean
+  /** Checks the credential of each try before it is sent. */
+  verify?: (call: Call) => Promise<void>
+}
+
+/** Offline is what `offline()` of the entry point `/offline` returns. */
+export interface Offline {
+  readonly user: string
+  /** @internal */
+  attach(core: Core): Core
+}
+
+/** OpenQuery starts a live query from a held result, which it keeps current. */
+export type OpenQuery<T> = (held: { rows?: T[] }) => Begin<T[]>
+
+/** OfflineHooks are the places at which the offline queue and cache take over. */
+export interface OfflineHooks {
+  readonly queue: Queue
+  /** call queues a call, or sends it in its turn with a core that has no hooks. */
+  call<T>(core: Core, call: Call, send: (core: Core) => Promise<T>): Promise<T>
+  /** queues reports whether the queue can take writes with the settings of a core. */
+  queues(core: Core): boolean
+  upload(core: Core, file: QueuedFile, signal?: AbortSignal): Promise<void>
+  live<T>(core: Core, statement: { query: string, bindVars: Record<string, unknown> }, open: OpenQuery<T>, signal?: AbortSignal): Follower<T[]> | undefined
 }
 
 /**
@@ -57,6 +85,8 @@ export interface Call {
   query?: Query
   headers?: Record<string, string>
   body?: unknown
+  /** A raw body, whose type is among the headers. */
+  bytes?: Blob
   repeat?: Repeat
   key?: string | undefined
   signal?: AbortSignal | undefined
@@ -84,7 +114,7 @@ const reads = (call: Call): boolean => call.method === 'GET' || call.repeat === 
 export const path = (...segments: string[]): string => segments.map((segment) => `/${encodeURIComponent(segment)}`).join('')
 
 /** checkPath refuses a name or key that would select another route: fetch resolves `.` and `..`, and the server skips empty segments. */
-function checkPath({ method, path, verbatim }: Call): void {
+export function checkPath({ method, path, verbatim }: Call): void {
   if (verbatim || !/\/\.{0,2}(\/|$)/.test(path)) return
   const message = `${method} ${path}: a name or key in a URL cannot be empty, "." or ".."; correct it, or reach such a key with a query or a bulk call`
   // The statuses are those that the server gives for a missing key.
@@ -92,7 +122,7 @@ function checkPath({ method, path, verbatim }: Call): void {
   throw refusal(400, { message, errorNum: 10, errorCode: 'bad-parameter' })
 }
 
-function newKey(): string {
+export function newKey(): string {
   const numbers = globalThis.crypto ? crypto.getRandomValues(new Uint32Array(4)) : Array.from({ length: 4 }, () => Math.random() * 2 ** 32)
   return Array.from(numbers, (n) => Math.floor(n).toString(16).padStart(8, '0')).join('')
 }
@@ -175,12 +205,14 @@ export class Core {
     return true
   }
 
-  /** call returns the answer's JSON. */
-  async call<T>(call: Call): Promise<T> {
+  /** call returns the answer's JSON, or what `consume` makes of the answer. */
+  async call<T>(call: Call, consume?: (response: Response) => Promise<T>): Promise<T> {
+    if (this.settings.offline) return this.settings.offline.call(this, call, (core) => core.call(call, consume))
     let member = await this.route(call)
     for (let detours = 0; ; detours++) {
       const asked = call.path
       try {
+        if (consume) return await member.send(call, consume)
         const text = await member.retry(call, () => member.onceForText(call))
         return (text ? JSON.parse(text) : undefined) as T
       } catch (error) {
@@ -201,7 +233,8 @@ export class Core {
 
   /** many sends the items of a bulk call to their regions. */
   async many<T>(call: Call): Promise<(T | SelvedgeError)[]> {
-    const { bound, region } = this.settings
+    const { bound, region, offline } = this.settings
+    if (offline) return offline.call(this, call, (core) => core.many<T>(call))
     if (bound || region || call.query?.transaction) return this.manyAtOne(call)
     let table = await this.regionTable(call)
     let items: (T | SelvedgeError)[] = []
@@ -330,7 +363,7 @@ export class Core {
     const separate = call.absolute || call.anonymous || (call.signal && call.method !== 'GET')
     return this.attempt<Reply, string>(call, (url, request, begun) => {
       const endpoint = separate ? undefined : this.settings.multiplexer?.endpoint(this.url(call.set?.url ?? call.at!, { path: '' }), call.method, call.path)
-      return endpoint ? endpoint.fetch(url, request, begun) : fetch(url, request)
+      return endpoint ? endpoint.fetch(url, request, begun) : fetch(url, { ...request, body: call.bytes ?? request.body })
     }, (reply) => reply.text())
   }
 
@@ -340,6 +373,7 @@ export class Core {
     const at = call.at = this.place(call)
     if (!call.set?.up || call.set.location !== at) call.set = undefined
     call.as = call.anonymous ? undefined : await this.authorization.header()
+    if (this.settings.verify && !call.anonymous) await this.settings.verify(call)
     const headers = this.headers(call)
     const sent = call.anonymous ? [] : this.session.tokens
     if (sent.length > 0 && !call.absolute) headers['Selvedge-Session'] = this.session.text

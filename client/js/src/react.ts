@@ -1,5 +1,5 @@
 import { useEffect, useMemo, useState } from 'react'
-import type { Bind, Follower, LiveOptions, Selvedge, Statement, Stored } from './index.js'
+import type { Bind, Follower, LiveOptions, QueueStatus, Selvedge, Statement, Stored } from './index.js'
 
 /** Live is what a component shows: `data` is undefined until the first result has come. */
 export interface Live<T> {
@@ -50,4 +50,12 @@ export function useOptimisticQuery<T = unknown>(
 export function useDocument<T extends object = Record<string, unknown>>(db: Selvedge, collection: string, key: string): Live<Stored<T> | null> {
   const { data, ...state } = useLiveQuery<Stored<T>>(db, 'FOR d IN @@collection FILTER d._key == @key RETURN d', { '@collection': collection, key })
   return { data: data && (data[0] ?? null), ...state }
+}
+
+/** usePending shows the pending and refused writes of the offline queue. A client without the option `offline` has none. */
+export function usePending({ queue }: Selvedge): QueueStatus & { dismiss: (seq: number) => Promise<void> } {
+  const [, setStatus] = useState<QueueStatus>()
+  useEffect(() => queue?.subscribe(setStatus), [queue])
+  const status = queue?.status
+  return useMemo(() => ({ pending: [], refused: [], paused: undefined, ...status, dismiss: async (seq) => queue?.dismiss(seq) }), [queue, status])
 }

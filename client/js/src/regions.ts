@@ -57,7 +57,7 @@ export class RegionTable {
     const [, route, name = '', ...rest] = path.split('/')
     const placement = this.placements.get(name)
     if (!placement || !('shardBy' in placement)) return undefined
-    const key = rest[route === 'document' ? 0 : 1]
+    const key = rest[route === 'document' || route === 'files' ? 0 : 1]
     const row = (key ? { _key: decodeURIComponent(key) } : [body].flat()[0]) as Record<string, unknown> | undefined
     return shardOf(row?.[route === 'streams' ? 'key' : placement.shardBy], placement.shards)
   }
@@ -74,7 +74,7 @@ export class RegionTable {
     if (route === 'regions' && rest.length > 0) return [name]
     if (path === '/batch/atomic') return this.regionsOfBatch(body as Batch)
     const placement = this.placements.get(name)
-    if (!placement || !(['document', 'kv', 'why', 'home'].includes(route) || rest[0] === 'messages')) return []
+    if (!placement || !(['document', 'files', 'kv', 'why', 'home'].includes(route) || rest[0] === 'messages')) return []
     const key = rest[route === 'kv' || route === 'streams' ? 1 : 0]
     return [key ?? body].flat().map((item: unknown) => {
       const row = (typeof item === 'string' ? { _key: item } : item ?? {}) as Record<string, unknown>

@@ -68,7 +68,7 @@ func (p *Project) Generate() ([]string, error) {
 // addClientTypes copies the sources of the JavaScript client into the project, so that tsc can check types without npm install.
 // A stale copy never ends up in a web page's bundle, because the bundler ignores tsconfig.json paths that end with .d.ts.
 func addClientTypes(files Files) error {
-	for _, entry := range []string{"index", "react"} {
+	for _, entry := range []string{"index", "offline", "react"} {
 		files[".selvedge/"+entry+".d.ts"] = []byte("export * from './client/" + entry + "'\n")
 	}
 	return files.copyFrom(js.Sources, "src", ".selvedge/client")

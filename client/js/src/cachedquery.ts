@@ -1,0 +1,45 @@
+import type { Connected, Follower, Update } from './follower.js'
+import { internals } from './index.js'
+import type { Prediction, View } from './view.js'
+
+/** Writers has the running predictions of each query. The latest one of a query owns the entries that are queued. */
+export type Writers = Map<object, Prediction[]>
+
+/** cachedQuery returns a live query whose subscriptions are views. With `single` it yields one document instead of a list. */
+export function cachedQuery(newView: (connected: Connected) => View, writers: Writers, signal?: AbortSignal, single = false): Follower<unknown> {
+  const views = new Set<View>()
+  const query = new internals.Follower<unknown>(async function* (until, connected) {
+    const view = newView(connected)
+    views.add(view)
+    try {
+      for await (const rows of view.results(until)) yield single ? rows[0] : rows
+    } finally {
+      views.delete(view)
+    }
+  }, signal)
+
+  async function optimistic<R>(update: Update<unknown>, write: () => PromiseLike<R>): Promise<R> {
+    const prediction: Prediction = { update: (rows) => (single ? [update(rows[0])].filter(Boolean) : update(rows) as unknown[]), entries: [], state: 'writing' }
+    const running = writers.get(query) ?? []
+    writers.set(query, running)
+    running.push(prediction)
+    for (const view of views) {
+      view.predictions.add(prediction)
+      view.changed()
+    }
+    try {
+      const result = await write()
+      prediction.state = 'written'
+      return result
+    } finally {
+      if (prediction.state === 'writing') prediction.state = 'failed'
+      running.splice(running.indexOf(prediction), 1)
+      if (running.length === 0) writers.delete(query)
+      for (const view of views) view.changed()
+      await Promise.all([...views].map((view) => view.save()))
+    }
+  }
+
+  // Only Collection.live maps a live query, and it takes the first row.
+  return Object.assign(query, { optimistic, map: () => cachedQuery(newView, writers, signal, true) })
+}

@@ -1,0 +1,223 @@
+import type { ResultCache } from './cache.js'
+import { internals } from './index.js'
+import type { QueueEntry } from './overlay.js'
+import type { SeenDocuments } from './seen.js'
+import { type Changes, failure, ignore, isFull, type Store } from './store.js'
+
+const format = 1
+const pruneAbove = 200
+/** So much space is held back, so that a full storage can still record the progress that empties it. */
+const reserveSize = 32 << 10
+
+/** State has the positions in the queue: pruned <= settled <= pinned <= last. */
+interface State {
+  format: number
+  device: string
+  /** Entries up to here are deleted. Later ones stay after their confirmation, for cached results that lack them. */
+  pruned: number
+  /** Entries up to here are confirmed or refused. */
+  settled: number
+  /** Entries up to here may have been sent, and are only ever sent with `pin`. */
+  pinned: number
+  last: number
+  pin?: string
+  /** The server's name for the owner of the queue. */
+  caller?: string
+  /** It covers the settled entries. */
+  session: string
+  /** It counts the changes of the list of refusals. */
+  refusalVersion: number
+  reserved?: boolean
+}
+
+/** ErrorReply is an error as the server sends it. */
+export interface ErrorReply { code: number, [member: string]: unknown }
+export interface Outcome { seq: number, error?: ErrorReply }
+type Refusal = QueueEntry & { error: ErrorReply }
+
+const range = (after: number, through: number): number[] => Array.from({ length: through - after }, (_, i) => after + 1 + i)
+const entryKey = (seq: number): string => `entry/${seq}`
+const fileKey = (seq: number): string => `file/${seq}`
+const refusalKey = (seq: number): string => `refusal/${seq}`
+const deletions = (keys: string[]): Changes => keys.map((key) => [key, undefined])
+
+/** Journal is the stored queue, and this tab's copy of it. Each change is one atomic write under a lock that the tabs share. */
+export class Journal {
+  state: State = { format, device: '', pruned: 0, settled: 0, pinned: 0, last: 0, session: '', refusalVersion: 0 }
+  /** The entries after `pruned`, without the refused ones. */
+  readonly entries = new Map<number, QueueEntry>()
+  /** The content of pending and refused uploads. */
+  readonly files = new Map<number, Blob>()
+  refusals = new Map<number, Refusal>()
+  readonly listeners = new Set<() => void>()
+  private readonly control = new AbortController()
+  readonly closed = this.control.signal
+  /** Concurrent writes share a commit. */
+  private group: { items: [QueueEntry, Blob?][], stored: Promise<void> } | undefined
+
+  constructor(readonly store: Store, readonly cache: ResultCache, readonly seen: SeenDocuments) {}
+
+  between(after: number, through = this.state.last): QueueEntry[] {
+    return range(Math.max(after, this.state.pruned), through).flatMap((seq) => this.entries.get(seq) ?? [])
+  }
+
+  /** locked runs a function when the copy is current, and while no other tab can change the journal. */
+  locked<T>(run: () => T | Promise<T>): Promise<T> {
+    return this.store.lock('journal', async () => {
+      await this.load()
+      return run()
+    })
+  }
+
+  /** refresh waits for this tab's earlier writes, and reads those of other tabs. */
+  refresh(): Promise<void> {
+    return this.locked(ignore)
+  }
+
+  notify(): void {
+    for (const listener of [...this.listeners]) listener()
+  }
+
+  close(): void {
+    this.control.abort(failure(410, 'queue-closed', 'the offline queue was closed or cleared: connect again'))
+    this.notify()
+  }
+
+  append(entries: QueueEntry[], data?: Blob): Promise<void> {
+    if (!this.group) {
+      const items: [QueueEntry, Blob?][] = []
+      const seal = (): void => { if (this.group?.items === items) this.group = undefined }
+      const stored = this.locked(async () => {
+        seal()
+        await this.add(items).catch(async (error: unknown) => {
+          if (!isFull(error) || this.state.pruned === this.state.settled) throw error
+          await this.prune()
+          await this.add(items)
+        })
+      }).catch((error: unknown) => {
+        seal()
+        for (const [entry] of items) this.seen.undo(entry)
+        this.notify()
+        throw error
+      })
+      this.group = { items, stored }
+    }
+    for (const entry of entries) this.group.items.push([entry, data])
+    return this.group.stored
+  }
+
+  /** bind makes the first caller the owner of the queue, and reports whether this caller is the owner. */
+  bind(caller: string): Promise<boolean> {
+    return this.locked(async () => {
+      if (this.state.caller === undefined) await this.commit({ caller }, [])
+      return this.state.caller === caller
+    })
+  }
+
+  /** pin must precede the first sending of entries. It also stores the descriptor that an upload has got. */
+  pin(pin: string, entries: QueueEntry[], session: string): Promise<void> {
+    const uploads = entries.filter(({ file }) => file)
+    return this.locked(() => this.commit({ pin, pinned: entries.at(-1)!.seq, session }, uploads.map((entry) => [entryKey(entry.seq), entry])))
+  }
+
+  /** settle stores the outcomes of the first pending entries. */
+  settle(outcomes: Outcome[], session: string): Promise<void> {
+    return this.locked(async () => {
+      const settled = outcomes.at(-1)!.seq
+      const refused = outcomes.filter(({ error }) => error)
+      const changes = deletions(outcomes.filter(({ seq, error }) => !error && this.files.has(seq)).map(({ seq }) => fileKey(seq)))
+      for (const { seq, error } of refused) changes.push([entryKey(seq), undefined], [refusalKey(seq), { ...this.entries.get(seq), seen: [], error }])
+      if (refused.length > 0) changes.push(['refusals', [...this.refusals.keys(), ...refused.map(({ seq }) => seq)]])
+      await this.commit({ settled, pinned: Math.max(settled, this.state.pinned), session, refusalVersion: this.state.refusalVersion + refused.length }, changes)
+      if (settled - this.state.pruned > Math.max(pruneAbove, this.state.last - settled)) await this.prune()
+    })
+  }
+
+  dismiss(seqs: number[]): Promise<void> {
+    return this.locked(() => {
+      const taken = new Set(seqs.filter((seq) => this.refusals.has(seq)))
+      return this.commit({ refusalVersion: this.state.refusalVersion + 1 },
+        [...deletions([...taken].flatMap((seq) => [refusalKey(seq), fileKey(seq)])), ['refusals', [...this.refusals.keys()].filter((seq) => !taken.has(seq))]])
+    })
+  }
+
+  clear(): Promise<void> {
+    return this.locked(async () => {
+      const keys = [...this.entries.keys(), ...this.refusals.keys()].flatMap((seq) => [entryKey(seq), fileKey(seq), refusalKey(seq)])
+      await this.store.set(deletions(['state', 'reserve', 'refusals', ...keys, ...await this.cache.keys()]))
+      this.close()
+    })
+  }
+
+  private async add(items: [QueueEntry, Blob?][]): Promise<void> {
+    const first = this.state.last + 1
+    const state = { ...this.state, last: this.state.last + items.length, reserved: true }
+    const changes: Changes = [['state', state]]
+    if (!this.state.reserved) changes.push(['reserve', range(0, reserveSize / 32).map(internals.newKey).join('')]) // random, because storages compress
+    items.forEach(([entry, data], i) => {
+      changes.push([entryKey(first + i), { ...entry, seq: first + i }])
+      if (data) changes.push([fileKey(first + i), data])
+    })
+    await this.store.set(changes)
+    this.state = state
+    items.forEach(([entry, data], i) => {
+      this.entries.set(entry.seq = first + i, entry)
+      if (data) this.files.set(entry.seq, data)
+      this.seen.saved(entry)
+    })
+    this.notify()
+  }
+
+  private async prune(): Promise<void> {
+    const { pruned, settled } = this.state
+    await this.cache.absorb(this.between(pruned, settled), settled).catch(async () => this.store.set(deletions(await this.cache.keys())))
+    await this.commit({ pruned: settled }, deletions(range(pruned, settled).map(entryKey)))
+  }
+
+  /** commit records progress. If the storage is full, it gives up the reserve and the cache. */
+  private async commit(change: Partial<State>, changes: Changes): Promise<void> {
+    await this.store.set([...changes, ['state', { ...this.state, ...change }]]).catch(async (error: unknown) => {
+      if (!isFull(error)) throw error
+      await this.store.set(deletions(['reserve', ...await this.cache.keys()]))
+      await this.store.set([...changes, ['state', { ...this.state, ...change, reserved: false }]])
+    })
+    await this.load()
+  }
+
+  private async load(): Promise<void> {
+    let [state] = await this.store.get<State>(['state'])
+    if (this.state.device && state?.device !== this.state.device && !this.closed.aborted) this.close()
+    if (this.closed.aborted) throw this.closed.reason
+    if (!state) await this.store.set([['state', state = { ...this.state, device: internals.newKey() }]])
+    if (state.format !== format) throw new Error('a newer client has written it: reload the page')
+    if (JSON.stringify(state) !== JSON.stringify(this.state)) await this.advance(this.state, state)
+  }
+
+  /** advance reads what has changed between two states, and then updates the copy in one step. */
+  private async advance(old: State, state: State): Promise<void> {
+    const passed = (position: 'settled' | 'pinned' | 'last'): number[] => range(Math.max(old[position], state.pruned), state[position])
+    const seqs = [...new Set([...passed('settled'), ...passed('pinned').filter((seq) => this.files.has(seq)), ...passed('last')])]
+    const entries = await this.store.get<QueueEntry>(seqs.map(entryKey))
+    const [refused] = state.refusalVersion === old.refusalVersion ? [] : await this.store.get<number[]>(['refusals'])
+    const refusals = await this.store.get<Refusal>((refused ?? []).filter((seq) => !this.refusals.has(seq)).map(refusalKey))
+    const uploads = [...entries, ...refusals].flatMap((entry) => (entry?.file && !this.files.has(entry.seq) ? entry.seq : []))
+    const files = await this.store.get<Blob>(uploads.map(fileKey))
+
+    seqs.forEach((seq, i) => {
+      const entry = entries[i]
+      if (!entry && this.entries.has(seq)) this.seen.undo(this.entries.get(seq)!)
+      if (entry && seq > old.last) this.seen.saved(entry)
+      if (entry) this.entries.set(seq, entry)
+      else this.entries.delete(seq)
+    })
+    if (old.device && state.pruned > old.settled) this.seen.clear() // this tab has missed some outcomes
+    for (const seq of range(old.pruned, Math.min(old.last, state.pruned))) this.entries.delete(seq)
+    uploads.forEach((seq, i) => { if (files[i]) this.files.set(seq, files[i]) })
+    for (const refusal of refusals) this.refusals.set(refusal!.seq, refusal!)
+    const done = [...range(old.settled, Math.min(old.last, state.settled)), ...refused ? this.refusals.keys() : []]
+    if (refused) this.refusals = new Map(refused.map((seq) => [seq, this.refusals.get(seq)!]))
+    for (const seq of done) if (!this.refusals.has(seq)) this.files.delete(seq)
+    this.state = state
+    this.notify()
+  }
+}

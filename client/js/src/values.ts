@@ -1,0 +1,70 @@
+// JSON values as the server compares and patches them.
+
+export type Fields = Record<string, unknown>
+
+export const isObject = (value: unknown): value is Fields => typeof value === 'object' && value !== null && !Array.isArray(value)
+
+/** member ignores what objects inherit, because a field may be called `constructor`. */
+export const member = (value: unknown, name: string): unknown => (isObject(value) && Object.hasOwn(value, name) ? value[name] : undefined)
+
+const namesOf = (a: object, b: object): string[] => [...new Set([...Object.keys(a), ...Object.keys(b)])]
+
+/** identical tells null from a missing member, unlike compare. */
+export function identical(a: unknown, b: unknown): boolean {
+  if (a === b) return true
+  if (Array.isArray(a) && Array.isArray(b)) return a.length === b.length && a.every((item, i) => identical(item, b[i]))
+  return isObject(a) && isObject(b) && namesOf(a, b).every((name) => identical(member(a, name), member(b, name)))
+}
+
+const kinds = ['boolean', 'number', 'string', 'array', 'object']
+const rank = (value: unknown): number => (value === null ? -1 : kinds.indexOf(Array.isArray(value) ? 'array' : typeof value))
+
+/** compare orders values as C8QL does. */
+export function compare(a: unknown, b: unknown): number {
+  if (a === b || rank(a) !== rank(b) || rank(a) < 0) return rank(a) - rank(b)
+  if (typeof a === 'string' && typeof b === 'string') {
+    let i = 0
+    while (a[i] === b[i]) i++
+    return (a.codePointAt(i) ?? -1) - (b.codePointAt(i) ?? -1)
+  }
+  if (Array.isArray(a) && Array.isArray(b)) return (a.length > b.length ? a : b).reduce<number>((order, _, i) => order || compare(a[i], b[i]), 0)
+  if (isObject(a) && isObject(b)) return namesOf(a, b).sort(compare).reduce((order, name) => order || compare(member(a, name), member(b, name)), 0)
+  return Number(a) - Number(b)
+}
+
+export interface PatchOptions { keepNull?: boolean, mergeObjects?: boolean, overwrite?: boolean, overwriteMode?: string }
+
+/** patched returns an object after an update or increment. */
+export function patched(before: unknown, patch: Fields, options: PatchOptions): Fields {
+  const fields = new Map(isObject(before) ? Object.entries(before) : [])
+  for (const [name, value] of Object.entries(patch)) {
+    const old = fields.get(name)
+    if (value === null && options.keepNull === false) fields.delete(name)
+    else if (isObject(value) && options.mergeObjects !== false) fields.set(name, patched(old, value, options))
+    else if (options.overwriteMode === 'increment' && typeof value === 'number' && typeof old === 'number') fields.set(name, add(old, value))
+    else fields.set(name, value)
+  }
+  return Object.fromEntries(fields)
+}
+
+/** add rounds away the error of binary fractions, because counters are decimal. */
+const add = (a: number, b: number): number => (Number.isInteger(a + b) ? a + b : Number((a + b).toPrecision(15)))
+
+/** changedFields returns the part of a patch that changes a document, and the document's values of those fields. */
+export function changedFields(before: Fields, patch: Fields, options: PatchOptions): { document: Fields, base: Fields } {
+  const changed: [string, unknown][] = []
+  const base: [string, unknown][] = []
+  for (const [name, value] of Object.entries(patch)) {
+    const old = member(before, name)
+    if (isObject(old) && isObject(value) && options.mergeObjects !== false && name !== '_files') { // a descriptor is valid only whole
+      const nested = changedFields(old, value, options)
+      if (Object.keys(nested.document).length === 0) continue
+      changed.push([name, nested.document])
+      base.push([name, nested.base])
+    } else if (!identical(old, value) || (value === null && options.keepNull === false)) {
+      changed.push([name, value])
+      if (old !== undefined) base.push([name, old])
+    }
+  }
+  return { document: Object.fromEntries(changed), base: Object.fromEntries(base) }
+}
