@@ -6,7 +6,7 @@ func TestFileLimitsAreAppliedAndPulled(t *testing.T) {
 	t.Parallel()
 	w := newFixture(t)
 	for _, limits := range []string{`{"maxSize":1000,"types":["image/*"]}`, `{"maxSize":5}`, `{}`} {
-		r := w.declare(`"collections":{"a":{"files":` + limits + `},"b":{"type":"keyvalue","blobs":true}}`)
+		r := w.declare(`{"collections":{"a":{"files":` + limits + `},"b":{"type":"keyvalue","blobs":true}}}`)
 		_, err := w.apply(r)
 		w.must(err)
 		w.wantUnchanged(r)

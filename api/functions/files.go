@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/base64"
 	"io"
+	"time"
 
 	"github.com/selvedge-db/selvedge/api"
 	apifiles "github.com/selvedge-db/selvedge/api/files"
@@ -171,4 +172,24 @@ func (h *functionHost) putFile(ref apifiles.Ref, doc, encoded, options value.Val
 		_, err = h.write(api.Operation{Kind: "update", Collection: ref.Collection, Key: ref.Key, Document: files.Attach(ref.Name, file)})
 	}
 	return value.AppendJSON(nil, file.Value()), err
+}
+
+func (h *functionHost) linkFile(args []value.Value) ([]byte, error) {
+	if h.function.RunAsCaller { // the link could outlive the caller's token
+		return nil, api.Fail(api.Forbidden, "files.link needs a function with its own roles, and this one runs as its caller: let the caller request the link")
+	}
+	seconds := int64(apifiles.DefaultLinkSeconds)
+	for _, o := range args[3].Members() {
+		var isInteger bool
+		if seconds, isInteger = o.Value.Int64(); o.Name != "seconds" || !isInteger || seconds < 1 || seconds > apifiles.MaxLinkSeconds {
+			return nil, api.Fail(api.BadParameter, "files.link: the option %s: want seconds, from 1 to %d", errcode.Quote(o.Name), apifiles.MaxLinkSeconds)
+		}
+	}
+	ref, doc, err := h.fileOwner(args)
+	file, found := files.Find(doc, ref.Name)
+	if !found {
+		return []byte("null"), err
+	}
+	link, expires, err := apifiles.Of(h.service, h.call).FunctionLink(h.ctx, ref, file.ID, time.Duration(seconds)*time.Second)
+	return value.AppendJSON(nil, value.Object().With("url", value.String(link.URL())).With("expiresAt", value.Int(expires.Unix()))), err
 }

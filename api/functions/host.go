@@ -144,8 +144,11 @@ func (h *functionHost) dispatch(method string, args []value.Value) ([]byte, erro
 	if err != nil {
 		return nil, err
 	}
-	if method == "files.get" { // the read of its document is routed
+	switch method { // these are routed when they read the file's document
+	case "files.get":
 		return h.getFile(args)
+	case "files.link":
+		return h.linkFile(args)
 	}
 	if h.router != nil {
 		if answer, err := h.router.before(m, args); answer != nil || err != nil {

@@ -230,7 +230,7 @@ func (t *migrationTx) Ask(method string, arguments []byte) []byte {
 func (t *migrationTx) handleHostCall(method string, arguments []byte) []byte {
 	var err error
 	switch method {
-	case "request", "secrets.get", "secrets.sign", "timers.after", "timers.at", "timers.cancel":
+	case "request", "secrets.get", "secrets.sign", "timers.after", "timers.at", "timers.cancel", "files.link":
 		err = api.Fail(api.Forbidden, "a migration has no %s: publish a message, and let a function handle it", method)
 	case "insert", "upsert", "increment", "update", "replace", "remove", "kv.set", "kv.remove", "files.put", "files.remove":
 		t.written++

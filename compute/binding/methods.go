@@ -77,6 +77,10 @@ var methods = []Method{
 		{Name: "data", Kind: value.KindString, Type: "string | ArrayBuffer | ArrayBufferView"}, optionsParam("options", "{ type?: string }")}, Returns: "FileDescriptor",
 		Doc:     "Creates or replaces a file of an existing document, and gives its descriptor. A string is stored as UTF-8.",
 		Example: "files.put('seats', '12a', 'bill', '30 €', {type: 'text/plain'}).size", Result: `6`},
+	{Object: "files", Name: "link", Params: []Parameter{collection, key, stringParam("name"), optionsParam("options", "{ seconds?: number }")},
+		Returns: "{ url: string; expiresAt: number } | null", ReadOnly: true,
+		Doc:     "Gives a path from which anyone can download this version of a file, or null if there is no such file. It lasts 3600 `seconds` by default, and `expiresAt` is in Unix seconds. A function that runs as its caller cannot make links.",
+		Example: "typeof files.link('seats', '12a', 'pass', {seconds: 60}).url", Result: `"string"`},
 	{Object: "files", Name: "remove", Params: []Parameter{collection, key, stringParam("name")}, Returns: "boolean",
 		Doc: "Removes a file of an existing document, and returns whether it existed.", Example: "[files.remove('seats', '12a', 'pass'), files.get('seats', '12a', 'pass')]", Result: `[true, null]`},
 

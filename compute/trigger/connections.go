@@ -15,7 +15,7 @@ func (l *Log) CountHostCall(fn *function.Function, method string, args []value.V
 	e := compute.Endpoint{Use: compute.Output, Kind: compute.KindCollection}
 	switch method {
 	case "insert", "upsert", "increment", "update", "replace", "remove", "kv.set", "kv.remove", "files.put", "files.remove":
-	case "get", "kv.get", "files.get":
+	case "get", "kv.get", "files.get", "files.link":
 		e.Use = compute.Lookup
 	case "publish":
 		e.Kind = compute.KindStream

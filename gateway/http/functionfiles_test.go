@@ -23,7 +23,8 @@ func TestFilesInFunctions(t *testing.T) {
 	check(reader, `files.put('p', 'k', 'a', 'other')`, "forbidden")
 	check(reader, `files.remove('p', 'k', 'a')`, "forbidden")
 	check(reader, `return [...files.get('p', 'k', 'a')]`, "[0,255,7]")
-	check(`,"roles":[]`, `files.get('p', 'k', 'a')`, ": ")
+	w.caller("picky", `{"collections":{"p":["read"]},"rows":{"p":"d.open == true"}}`)
+	check(`,"roles":["picky"]`, `return [files.get('p', 'k', 'a'), files.link('p', 'k', 'a')]`, "[null,null]")
 	check("", `files.put('p', 'k', 'b', '', {type: 'text/html'})`, "file-type")
 	check("", `files.put('p', 'none', 'b', '')`, "document-not-found")
 	check(action, `files.put('p', 'k', 'b', new Uint8Array(2 << 20)); return files.get('p', 'k', 'b').length`, "2097152")
@@ -31,4 +32,11 @@ func TestFilesInFunctions(t *testing.T) {
 	w.good(201, "PUT", base+"/files/p/k/long", strings.Repeat("x", 4<<20)+"y")
 	check("", `files.get('p', 'k', 'long')`, "read parts")
 	check("", `const data = files.get('p', 'k', 'long', {offset: 1}); return [data.length, data.at(-1)]`, "[4194304,121]")
+	check(`,"runAs":"caller"`, `files.link('p', 'k', 'a')`, "forbidden")
+	for _, options := range []string{"", reader} {
+		w.good(201, "PUT", base+"/files/p/k/b", `{"linked":true}`)
+		check(options, `return files.link('p', 'k', 'b').url`, "link=")
+		link := strings.Trim(w.callFunction("f", "{}"), `"`)
+		field(t, w.good(200, "GET", link, "", "Authorization", ""), "linked")
+	}
 }
