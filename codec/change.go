@@ -34,13 +34,16 @@ const (
 	Stripped
 	// Cells is what one transaction did to a state table. It has no collection.
 	Cells
+	// Conflict is the conflict record of a value that the transaction has overwritten unseen.
+	Conflict
 	changeKindEnd
 )
 
 // String names the kind.
 func (k ChangeKind) String() string {
 	names := [...]string{Document: "document", Schema: "schema", Member: "member",
-		Truncate: "truncate", Mark: "mark", Idempotency: "idempotency", Points: "points", Messages: "messages", Stripped: "stripped", Cells: "cells"}
+		Truncate: "truncate", Mark: "mark", Idempotency: "idempotency", Points: "points", Messages: "messages", Stripped: "stripped", Cells: "cells",
+		Conflict: "conflict"}
 	if k == 0 || int(k) >= len(names) {
 		return fmt.Sprintf("change kind %d", uint8(k))
 	}

@@ -8,6 +8,7 @@ import (
 
 	"github.com/selvedge-db/selvedge/api"
 	"github.com/selvedge-db/selvedge/api/functions"
+	"github.com/selvedge-db/selvedge/api/queue"
 	"github.com/selvedge-db/selvedge/internal/timeout"
 )
 
@@ -47,6 +48,7 @@ func NewBackend(service *api.Service, d *Dispatcher, log *slog.Logger) *Backend 
 	if service.Regions != nil {
 		service.Regions.Handle(regionMethod, b.receiveForRegion)
 		functions.Of(b.Service).ServeScopes()
+		queue.Serve(service)
 	}
 	return b
 }

@@ -166,10 +166,14 @@ func (s *SubjectSet) ofDocument(coll *schema.Collection, key string, record []by
 	return s.OfDocumentKey(key)
 }
 
+func holdsResults(collection string) bool {
+	return collection == repliesCollection || collection == devicesCollection
+}
+
 // isStaleReply reports whether a document holds the result of a function call that was stored at or before the given time. A
 // result may hold any subject's data.
 func isStaleReply(coll *schema.Collection, record []byte, before clock.Time) bool {
-	if coll.Name != repliesCollection || codec.RecordHidden(record) {
+	if !holdsResults(coll.Name) || codec.RecordHidden(record) {
 		return false
 	}
 	stamp, _ := codec.RecordRev(record)
@@ -206,7 +210,7 @@ func (e Erasure) removals(v *View, limit int, wanted func(*schema.Collection) bo
 		err = each(v.reader, space, layout.End(space), func(dkey, record []byte) error {
 			w := Write{Op: expel, Collection: coll.Name, Key: string(dkey[len(space):])}
 			switch subject := set.ofDocument(coll, w.Key, record); {
-			case e.Now && isStaleReply(coll, record, closedAt):
+			case (e.Now || coll.Name == devicesCollection) && isStaleReply(coll, record, closedAt): // the results of devices never expire
 				w.Op, w.Document = Upsert, value.Lazy(bytes.Clone(codec.RecordText(record))).Without("result")
 			case subject == "":
 				return nil

@@ -296,7 +296,7 @@ func (s *sweep) eraseConflict(key, data []byte) error {
 	switch {
 	case err != nil:
 		return corrupt(key, err)
-	case r.Collection == repliesCollection, s.set.OfCopy(r.Key, value.AppendJSON(nil, r.Kept.Value), value.AppendJSON(nil, r.Lost.Value)) != "":
+	case holdsResults(r.Collection), s.set.OfCopy(r.Key, value.AppendJSON(nil, r.Kept.Value), value.AppendJSON(nil, r.Lost.Value)) != "":
 		s.delete(key)
 	case s.set.NamedIn([]byte(r.Reason)) != "":
 		r.Reason = reasonSalvaged + ": the transaction also wrote to a data subject that is now closed"

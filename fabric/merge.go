@@ -213,6 +213,8 @@ func (m *merging) change(ch *codec.Change, number int) error {
 		return m.stripped(ch)
 	case codec.Cells:
 		return m.core.tables.merge(&m.out, ch.Data)
+	case codec.Conflict:
+		return m.overwrite(ch.Data)
 	case codec.Mark:
 		return nil
 	}

@@ -33,6 +33,8 @@ type Recommit struct {
 	Fabric *Fabric
 	// IsSystemCollection reports whether a collection belongs to the system.
 	IsSystemCollection func(collection string) bool
+	// EnsureCollection creates a system collection unless it exists.
+	EnsureCollection func(ctx context.Context, f *Fabric, name string) error
 	// Dropped counts the documents, messages and points that were left out because they belong to a person whose data has since been erased,
 	// or moved to another geo-partition.
 	Dropped int
@@ -81,9 +83,12 @@ func (r *Recommit) ReplayEntry(ctx context.Context, stamp clock.Stamp, record []
 // commitOrRefuse commits an old transaction again, or stores it as conflict records if it is refused.
 // A non-empty refusal is the caller's reason to refuse it without an attempt.
 func (r *Recommit) commitOrRefuse(ctx context.Context, old *unsentTransaction, refusal string) (RecommitOutcome, error) {
+	if err := r.ensureQueueCollections(ctx, old); err != nil {
+		return RecommitSkipped, err
+	}
 	refusal = cmp.Or(refusal, old.refusal)
 	for attempt := 1; refusal == ""; attempt++ {
-		p, err := r.plan(old)
+		p, err := r.planOnce(old)
 		if err != nil || p.done {
 			return p.outcome, err
 		}
@@ -91,7 +96,7 @@ func (r *Recommit) commitOrRefuse(ctx context.Context, old *unsentTransaction, r
 			break
 		}
 		receipt, err := r.Fabric.Commit(ctx, Transaction{Writes: p.writes, Messages: p.batches, Idempotency: old.idempotencyKey, resolved: p.resolved,
-			key: txKey{carried: old.carried}})
+			key: txKey{carried: old.carried}, overwrites: old.queued.overwrites})
 		switch code := CodeOf(err); {
 		case err == nil:
 			r.recordCommit(p, receipt.Stamp)
@@ -126,8 +131,9 @@ type unsentTransaction struct {
 	carried        [][]byte       // those of them that the new commit stores again
 	schema         []*unsentDocument
 	reads          []strongRead // of single-writer documents
-	shared         bool         // its documents were independent writes of a bulk request
-	refusal        string       // why it is never committed again; usually empty
+	queued         unsentEntries
+	shared         bool   // its documents were independent writes of a bulk request
+	refusal        string // why it is never committed again; usually empty
 }
 
 // unsentDocument is the change that an unsentTransaction made to one document.
@@ -172,6 +178,10 @@ func (r *Recommit) decodeEntry(stamp clock.Stamp, record []byte) (*unsentTransac
 		case isSchemaChange(ch):
 			if !r.IsSystemCollection(currentName(r.Fabric.Schema(), ch.Key)) {
 				old.schema = append(old.schema, &unsentDocument{documentID: documentID{ch.Collection, ch.Generation, ch.Key}, ops: ch.Ops})
+			}
+		case ch.Kind == codec.Conflict, ch.Collection == devicesCollection:
+			if err := old.queued.add(ch); err != nil {
+				return nil, err
 			}
 		case ch.Kind == codec.Messages && isEventStream(ch.Collection): // change events: the new commit publishes its own
 		case !r.IsSystemCollection(r.Fabric.Schema().NameOf(ch.Collection, ch.Generation)):

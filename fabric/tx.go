@@ -71,6 +71,8 @@ type Tx struct {
 	checks  txChecks
 	key     txKey
 
+	overwrites []ConflictRecord // see ReportOverwrite
+
 	savepoint *Savepoint // nil for none
 	searches  searchindex.OwnWrites
 

@@ -118,6 +118,7 @@ func (t *Tx) conclude(o TxCommit) (nothing bool) {
 	t.ending = &txEnding{tx: t, request: Transaction{Writes: writes, Idempotency: cmp.Or(t.key.once, o.Idempotency), key: t.key, IgnoreSubjects: t.options.IgnoreSubjects, interactive: true}, scanned: t.readSet(),
 		unchanged: t.targets.unchanged(writes), validates: len(t.targets.list) > 0 || t.options.ConfirmReads}
 	t.streams.into(&t.ending.request)
+	t.ending.request.overwrites = t.overwrites
 	return t.ending.nothing()
 }
 

@@ -46,3 +46,6 @@ func (f *Fabric) repeated(t *Transaction) (done Receipt, before bool, err error)
 	}
 	return done, before, err
 }
+
+// Placeholder returns the text that stands for the commit's stamp in the revisions of the transaction's writes.
+func (t *Tx) Placeholder() string { return t.marker }

@@ -254,6 +254,20 @@ func (v *View) each(c *Collection, after string, reverse bool, visit func(Docume
 	} else if after != "" {
 		lower = append(append(append([]byte(nil), space...), after...), 0)
 	}
+	return v.eachInRange(c, lower, upper, reverse, visit)
+}
+
+// EachBetween is Each for the keys from first to last. It reads no tombstone outside that range.
+func (v *View) EachBetween(collection, first, last string, visit func(Document) bool) error {
+	c, err := v.collection(collection)
+	if err != nil || first > last {
+		return err
+	}
+	return v.eachInRange(c, v.core.keys.Document(nil, c.Number, first), append(v.core.keys.Document(nil, c.Number, last), 0), false, visit)
+}
+
+func (v *View) eachInRange(c *Collection, lower, upper []byte, reverse bool, visit func(Document) bool) error {
+	space := v.core.keys.DocumentSpace(c.Number)
 	it, err := v.reader.Scan(lower, upper)
 	if err != nil {
 		return err

@@ -74,7 +74,7 @@ func (h *hosted) commitAgain() {
 	h.again.Lock()
 	defer h.again.Unlock()
 	n, ctx := h.node, h.lasts // ctx ends when the fabric is closed
-	recommit := fabric.Recommit{Fabric: h.fabric, IsSystemCollection: skipsRecommit}
+	recommit := fabric.Recommit{Fabric: h.fabric, IsSystemCollection: skipsRecommit, EnsureCollection: reserved.Ensure}
 	count := map[fabric.RecommitOutcome]int{}
 	lastError := ""
 	for ctx.Err() == nil {
@@ -200,6 +200,7 @@ func skipsRecommit(collection string) bool {
 		reserved.Owners,                            // which location may write a single-writer document, or use a unique value
 		reserved.LateWrites,                        // a write that is committed again during a deploy gets a new marker
 		reserved.UniqueValues, reserved.References, // a write that is committed again asks the other scopes again
+		reserved.Devices, reserved.Takeovers, // Recommit writes the records of queued entries itself
 		reserved.Subjects, reserved.Confirmations: // the progress of erasing or moving a person's data
 		return true
 	// The files of a hosted web site. A deploy is several transactions, and its removals without the final switch to the new files would

@@ -146,7 +146,7 @@ func (c salvageCleaner) cleanChange(ch *salvagedChange) (keep bool, err error) {
 	// Anything but a list of stream messages or points stays or goes as a whole.
 	if listed := ch.Kind == codec.Messages.String() || ch.Kind == codec.Points.String(); !listed || json.Unmarshal(ch.Value, &items) != nil {
 		// The results of server-side functions, stored for idempotent retries, go from a finished file even if they name no subject.
-		isReply := c.finished && ch.Collection == reserved.FunctionReplies
+		isReply := c.finished && (ch.Collection == reserved.FunctionReplies || ch.Collection == reserved.Devices)
 		return !isReply && !c.isSubjectData(ch.Key, ch.Value), nil
 	}
 	if isHexBatch := len(items) == 1 && items[0][0] == '"'; isHexBatch {

@@ -36,14 +36,18 @@ func (f Verbs) Call(ctx context.Context, c *api.Call, name string, event []byte)
 
 func (f Verbs) call(ctx context.Context, c *api.Call, fn *Deployment, invokedBy invocation, event []byte) ([]byte, error) {
 	if len(event) > program.MaxEventBytes {
-		return nil, api.Fail(api.BodyTooLarge, "the event of a function has at most %d bytes, not %d", program.MaxEventBytes, len(event)).
-			WithTitle("event too large").WithHelp("Store the data as documents, and pass their keys to the function.")
+		return nil, eventTooLarge(event)
 	}
 	// Ignore the client's disconnection, which must not stop an action between, say, making a payment and recording it.
 	if fn.Action && c.Detach != nil {
 		ctx = c.Detach()
 	}
 	return f.callActive(ctx, c, fn, invokedBy, event)
+}
+
+func eventTooLarge(event []byte) error {
+	return api.Fail(api.BodyTooLarge, "the event of a function has at most %d bytes, not %d", program.MaxEventBytes, len(event)).
+		WithTitle("event too large").WithHelp("Store the data as documents, and pass their keys to the function.")
 }
 
 // invoke loads a deployed function and runs it once under a trace span, in the call's open transaction.

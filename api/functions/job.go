@@ -37,6 +37,7 @@ type job struct {
 
 	reply         action.Reply // for an attempt in the origin
 	acks          stream.Acks  // for an attempt in the origin
+	queued        *QueuedCall  // nil unless a device has queued it
 	triggerBuffer [24]byte     // holds the Trigger of a client's call, to save allocations
 }
 
@@ -136,6 +137,8 @@ func (f Verbs) attemptFunction(ctx context.Context, c *api.Call, j *job) (outcom
 			return err
 		}
 		switch read.Regions = routed.sources(); {
+		case j.queued != nil:
+			return j.queued.record(r.Value, routed)
 		case j.Marker != "":
 			return f.markHandled(c, j)
 		case !routed.hasForeignRows():
@@ -156,6 +159,7 @@ func (f Verbs) attemptFunction(ctx context.Context, c *api.Call, j *job) (outcom
 		f.record(c, j.Function, &r, err, routed.hasForeignRows())
 	}
 	if err != nil {
+		j.queued.noteReads(routed)
 		return outcome{}, j.redact(c, err, routed)
 	}
 	result := revise(r.Value) // fills in the revisions that the commit assigned

@@ -57,6 +57,7 @@ const (
 	Files      = "_system.files"      // the owner and state of each upload
 	FileChunks = "_system.filechunks" // their bytes
 	Devices    = "_system.devices"    // how far the queue of each offline device has run
+	Takeovers  = "_system.takeovers"  // which location runs the entries that were pinned to an ended incarnation
 
 	LocalReplies = "_system.localreplies" // like FunctionReplies, for results that show rows of local collections
 
@@ -143,6 +144,7 @@ var table = []collection{
 	{name: Files, level: feature.Files},
 	{name: FileChunks, level: feature.Files},
 	{name: Devices, level: feature.Files},
+	{name: Takeovers, strong: true, level: feature.Files},
 	{name: QueryWorkers, visible: true},
 	{name: Graphs, visible: true, createdElsewhere: true},
 }

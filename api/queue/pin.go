@@ -1,0 +1,113 @@
+package queue
+
+import (
+	"cmp"
+	"context"
+	"encoding/base64"
+	"encoding/json"
+	"math"
+	"slices"
+	"time"
+
+	"github.com/selvedge-db/selvedge/api"
+	"github.com/selvedge-db/selvedge/api/regional"
+	"github.com/selvedge-db/selvedge/clock"
+	"github.com/selvedge-db/selvedge/errcode"
+	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/fabric/member"
+)
+
+// pin names the executor of each scope: the incarnation that a location had there at a time. It needs no signature, because a
+// forged one affects only the entries of its sender.
+type pin struct {
+	Caller   string            `json:"caller"`
+	Location string            `json:"location"`
+	AtMs     int64             `json:"at"`
+	Members  map[string]string `json:"members,omitempty"` // for the regions that Location does not store
+}
+
+const maxPinBytes = 64 << 10
+
+func newPin(s *api.Service, c *api.Call) (pin, error) {
+	origin, members := c.Fabric.Membership()
+	self, _ := members.ByOrigin(origin)
+	p := pin{Caller: callerOf(c.Identity), Location: cmp.Or(self.Name, s.Local().Name), AtMs: max(s.Now(), self.Incarnation.Millis()), Members: map[string]string{}}
+	resolver := s.Scopes.Resolver(c)
+	for _, info := range resolver.Regions {
+		if !info.Member && len(info.Locations) > 0 {
+			p.Members[info.Name] = nearestMember(s, c, info)
+		}
+	}
+	return p, resolver.ListErr
+}
+
+// nearestMember prefers the members that are up.
+func nearestMember(s *api.Service, c *api.Call, info regional.Info) string {
+	urls := s.Regions.URLs(refOf(c, info.Name))
+	best, bestRank := info.Locations[0], math.MaxInt
+	for _, l := range s.Planet().AllLocations() {
+		if rank := slices.Index(urls, l.URL); rank < bestRank && l.State == "up" && slices.Contains(info.Locations, l.Name) {
+			best, bestRank = l.Name, rank
+		}
+	}
+	return best
+}
+
+func (p pin) String() string {
+	text, _ := json.Marshal(p) // it has only texts and numbers
+	return base64.RawURLEncoding.EncodeToString(text)
+}
+
+func parsePin(text string) (p pin, _ error) {
+	data, err := base64.RawURLEncoding.DecodeString(text)
+	if err != nil || len(data) > maxPinBytes || json.Unmarshal(data, &p) != nil || p.Location == "" || p.AtMs <= 0 {
+		return p, api.Fail(api.BadParameter, "pin %s: want the pin of an earlier reply; a request without entries gets one", errcode.Quote(text))
+	}
+	return p, nil
+}
+
+func (p pin) locationIn(scope string) string { return cmp.Or(p.Members[scope], p.Location) }
+
+// incarnation returns the pinned member of a scope, or the zero member.
+func (p pin) incarnation(f *fabric.Fabric) (pinned member.Member) {
+	_, members := f.Membership()
+	for _, m := range members.Members() {
+		if m.Name == p.locationIn(f.Scope.Region) && m.Incarnation.Millis() <= p.AtMs && m.Incarnation >= pinned.Incarnation {
+			pinned = m
+		}
+	}
+	return pinned
+}
+
+// joinTimeout limits the wait for the entries that may tell of the pinned incarnation.
+const joinTimeout = 2 * time.Second
+
+// executor returns the other location that must run the entries, or "" for this one. takeover says that no pinned incarnation can
+// write any more, and that all which remains of its log is here.
+func (p pin) executor(ctx context.Context, c *api.Call) (other string, takeover bool, err error) {
+	m := p.incarnation(c.Fabric)
+	if m.State == 0 || m.State == member.Closed && m.Closed.Time.Millis() <= p.AtMs {
+		limited, cancel := context.WithTimeout(ctx, joinTimeout)
+		defer cancel()
+		// For an unknown origin, Await waits until the logs of all members are here up to the time.
+		c.Work().Wait(ctx, func() {
+			err = c.Fabric.Await(limited, clock.Vector{{Origin: math.MaxUint32, Time: clock.TimeOf(p.AtMs + 1)}})
+		})
+		m = p.incarnation(c.Fabric)
+	}
+	origin, members := c.Fabric.Membership()
+	switch self, _ := members.ByOrigin(origin); {
+	case m.State == member.Joined && m.Origin == origin:
+		return "", false, nil
+	case m.State == member.Joined && m.Name != self.Name:
+		return m.Name, false, nil
+	case err == nil && (m.State == 0 || m.State == member.Closed):
+		return "", true, nil
+	}
+	return "", false, errInDoubt(p.locationIn(c.Fabric.Scope.Region))
+}
+
+func errInDoubt(location string) error {
+	return api.Fail(api.HomeUnreachable, "only location %s knows whether it has run the next entry of the queue", errcode.Quote(location)).
+		WithHelp("Repeat the request with the same pin. The queue continues when that location answers, or when its eviction has finished.")
+}

@@ -1,0 +1,60 @@
+package fabric
+
+import (
+	"slices"
+
+	"github.com/selvedge-db/selvedge/clock"
+	"github.com/selvedge-db/selvedge/codec"
+	"github.com/selvedge-db/selvedge/fabric/layout"
+	"github.com/selvedge-db/selvedge/fabric/sequencer"
+)
+
+// The write of an offline device follows all earlier writes in the log, although the device may not have seen them. No merge can
+// find such a conflict, so the transaction reports it, and the record travels in its entry. The key of the record has the stamp of that
+// entry, because the lost write may be weeks old.
+
+// ReportOverwrite adds a value that the transaction overwrites unseen to the conflicts of every location. The commit sets the reason, the
+// time and the stamp of the kept value. The fabric must have feature.Files.
+func (t *Tx) ReportOverwrite(r ConflictRecord) {
+	if r.Lost.Stamp == t.pending { // an earlier write of the transaction has changed the document
+		coll, _ := t.view.Collection(r.Collection)
+		if d, err := t.core.document(&t.state, coll, r.Key, false); err == nil {
+			r.Lost.Stamp = t.present(d).stamp
+		}
+	}
+	t.overwrites = append(t.overwrites, r)
+}
+
+func (p *Prepared) prepareOverwrites(c *Core, records []ConflictRecord) {
+	for _, r := range slices.Backward(records) { // of two records for one field the first stays, which has the value of another writer
+		coll, ok := p.schema.Collection(r.Collection)
+		if !ok {
+			continue
+		}
+		r.Reason, r.At = "offline", p.wallMs
+		data := appendConflict(nil, &r)
+		p.Body = codec.AppendChange(p.Body, codec.Change{Kind: codec.Conflict, Collection: coll.StoredName(), Generation: coll.Generation, Key: r.Key, Data: data})
+		p.Puts = append(p.Puts, sequencer.Put{Key: c.keys.Conflict(clock.Stamp{}, r.place()), KeyStamp: layout.PrefixLen + 1, Value: data, Stamps: []int{keptStampOffset(data)}})
+	}
+}
+
+func keptStampOffset(record []byte) int {
+	_, r := openConflict(record)
+	r.Uvarint()
+	for range 4 { // collection, key, path and reason
+		r.Bytes()
+	}
+	r.Byte()
+	return len(record) - r.Len()
+}
+
+// overwrite stores the conflict record of another location's entry.
+func (m *merging) overwrite(data []byte) error {
+	r, err := decodeConflict(data)
+	if err != nil {
+		return err
+	}
+	r.At, r.Kept.Stamp = m.wallMs, m.entry.Stamp
+	m.out.Puts = append(m.out.Puts, sequencer.Put{Key: m.core.keys.Conflict(m.entry.Stamp, r.place()), Value: appendConflict(nil, &r)})
+	return nil
+}
