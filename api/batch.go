@@ -212,7 +212,7 @@ func (c *Call) step(p *Operation) (fabric.Write, error) {
 		if p.Kind == "kvdelete" {
 			return prepare(c.Fabric, fabric.Remove, p.Collection, p.Key, p.Document, &o)
 		}
-		doc, err := pairDocument(p.Document)
+		doc, err := PairDocument(p.Document)
 		if err != nil {
 			return fabric.Write{}, err
 		}

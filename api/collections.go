@@ -1,6 +1,7 @@
 package api
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"math"
@@ -46,6 +47,9 @@ type CollectionRequest struct {
 	Placement     *region.Placement
 	RestoreSchema bool // see fabric.SchemaDeclaration
 	AcrossRegions bool // a materialized query has one result for all regions
+
+	Files value.Value // {"maxSize": BYTES, "types": [...]}, null for no limits
+	Blobs bool        // the values of a key-value collection are files
 }
 
 // CollectionInfo describes a collection.
@@ -210,6 +214,7 @@ func infoOf(c *fabric.Collection) CollectionInfo {
 			out.Metadata = v
 		}
 	}
+	out.Files, out.Blobs = fileLimitsOf(c), c.Extra[extraBlobs] != ""
 	out.Indexes, out.Promised, out.Consistency = indexesOf(c), promisesOf(c), defaultLevelText(c)
 	return out
 }
@@ -246,6 +251,9 @@ func (s *Service) CreateCollection(ctx context.Context, c *Call, r CollectionReq
 		return CollectionInfo{}, AsError(err)
 	}
 	if err := checkCountLimit(s, c, "collections", func() int64 { return collectionsOf(c.Fabric) }); err != nil {
+		return CollectionInfo{}, err
+	}
+	if err := r.addFileOptions(ctx, c.Fabric, &spec); err != nil {
 		return CollectionInfo{}, err
 	}
 	if err := place(ctx, &spec, r.Placement, s, c); err != nil {
@@ -413,6 +421,7 @@ type PropertiesChange struct {
 	ReadOnly                        *bool
 	Metadata                        *value.Value
 	Schema                          *value.Value // null takes it away
+	Files                           *value.Value // null takes the limits away
 	RestoreSchema                   bool         // see fabric.SchemaDeclaration
 	Consistency                     *string      // "" takes it away
 	Promises                        PromisesRequest
@@ -497,7 +506,7 @@ func (s *Service) SetProperties(ctx context.Context, c *Call, name string, p Pro
 			return CollectionInfo{}, err
 		}
 	}
-	if err := p.addReadOnly(ctx, c.Fabric, got, change.Extra); err != nil {
+	if err := cmp.Or(p.addReadOnly(ctx, c.Fabric, got, change.Extra), addFileLimits(ctx, c.Fabric, &got.CollectionSpec, p.Files, change.Extra)); err != nil {
 		return CollectionInfo{}, err
 	}
 	if p.Metadata != nil {

@@ -17,9 +17,9 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// storeReply stores a Go value as the result of a request. Its JSON goes into one string, so that the results of two locations that
+// StoreReply stores a Go value as the result of a request. Its JSON goes into one string, so that the results of two locations that
 // have both run the request never merge member by member.
-func storeReply[T any](key ReplyKey, tx *fabric.Tx, reply *T, nowMs int64) error {
+func StoreReply[T any](key ReplyKey, tx *fabric.Tx, reply *T, nowMs int64) error {
 	if reply == nil {
 		return key.Store(tx, nil, nowMs)
 	}
@@ -30,8 +30,8 @@ func storeReply[T any](key ReplyKey, tx *fabric.Tx, reply *T, nowMs int64) error
 	return key.Store(tx, value.AppendQuoted(nil, string(text)), nowMs)
 }
 
-// findReply returns what storeReply has stored, or nil.
-func findReply[T any](ctx context.Context, s *Service, c *Call, key ReplyKey) (reply *T, err error) {
+// FindReply returns what StoreReply has stored, or nil.
+func FindReply[T any](ctx context.Context, s *Service, c *Call, key ReplyKey) (reply *T, err error) {
 	stored, err := key.Find(ctx, s, c)
 	if stored == nil {
 		return nil, err
@@ -92,7 +92,7 @@ func (r *QueryRequest) identity() string {
 }
 
 func (q *keyedQuery) replay(ctx context.Context) (*query.Execution, error) {
-	result, err := findReply[query.Result](ctx, q.service, q.call, q.key)
+	result, err := FindReply[query.Result](ctx, q.service, q.call, q.key)
 	if result == nil || err != nil {
 		return nil, err
 	}
@@ -131,7 +131,7 @@ func (q *keyedQuery) store(ctx context.Context, t rows.Transaction, run *query.E
 	if result != nil && len(result.Rows)+len(result.Warnings) > 0 {
 		key = key.WithSources(ctx, q.service, q.call, Reads{q.call.regionReads.list(), beganMs})
 	}
-	return storeReply(key, t.(*rowset.Transaction).Tx(), result, q.service.Now())
+	return StoreReply(key, t.(*rowset.Transaction).Tx(), result, q.service.Now())
 }
 
 // writeOnce runs a transaction around one document write, unless that has been committed under the call's idempotency key. As for
@@ -148,7 +148,7 @@ func (s *Service) writeOnce(ctx context.Context, c *Call, w *fabric.Write, o row
 	}
 	revise, err := s.atomically(ctx, c, o, func(j *joined) (err error) {
 		if keyed {
-			first, err := findReply[storedWrite](ctx, s, c, key)
+			first, err := FindReply[storedWrite](ctx, s, c, key)
 			if err != nil {
 				return err
 			}
@@ -160,7 +160,7 @@ func (s *Service) writeOnce(ctx context.Context, c *Call, w *fabric.Write, o row
 		if reply, err = write(j); err != nil || !keyed {
 			return err
 		}
-		return storeReply(key, j.state.Tx(), &storedWrite{reply.Key, reply.Rev, reply.OldRev, reply.Created}, s.Now())
+		return StoreReply(key, j.state.Tx(), &storedWrite{reply.Key, reply.Rev, reply.OldRev, reply.Created}, s.Now())
 	})
 	if err == nil {
 		reply.Rev, reply.New = string(revise([]byte(reply.Rev))), revise(reply.New)

@@ -44,9 +44,9 @@ func (c *Call) keyValue(collection string) error {
 	return nil
 }
 
-// pairDocument is the document of an entry: value, and expireAt when there is
+// PairDocument is the document of an entry: value, and expireAt when there is
 // one; zero and less mean never and are kept. So are other members.
-func pairDocument(doc value.Value) (value.Value, error) {
+func PairDocument(doc value.Value) (value.Value, error) {
 	if doc.Kind() != value.KindObject {
 		return doc, Fail(BadDocument, "want an object with value, not %s", doc.Kind())
 	}
@@ -121,9 +121,12 @@ func (s *Service) KVSet(ctx context.Context, c *Call, collection string, pairs [
 	if err := c.keyValue(collection); err != nil {
 		return nil, err
 	}
+	if HoldsBlobs(c, collection) {
+		return nil, Fail(BadParameter, "%s holds blobs: send multipart/form-data with the parts meta and value", quote(collection))
+	}
 	docs, bad := make([]value.Value, 0, len(pairs)), make(map[int]*Error)
 	for i, p := range pairs {
-		doc, err := pairDocument(p)
+		doc, err := PairDocument(p)
 		if k, ok := p.Get("_key"); err == nil && (!ok || k.Str() == "") {
 			err = Fail(BadKey, "_key is missing").
 				WithHelp("Give each item a `_key`.")
@@ -137,7 +140,7 @@ func (s *Service) KVSet(ctx context.Context, c *Call, collection string, pairs [
 	o := DefaultWriteOptions()
 	o.Overwrite, o.Sync = OverwriteReplace, sync
 	done, err := s.WriteMany(ctx, c, OpInsert, collection, docs, &o)
-	warnOfExpiry(c, collection, docs, done)
+	WarnOfExpiry(c, collection, docs, done)
 	if err != nil || len(bad) == 0 {
 		return done, err
 	}
@@ -152,8 +155,8 @@ func (s *Service) KVSet(ctx context.Context, c *Call, collection string, pairs [
 	return out, nil
 }
 
-// warnOfExpiry marks the first written entry whose expireAt will not remove it.
-func warnOfExpiry(c *Call, collection string, docs []value.Value, done []Item) {
+// WarnOfExpiry marks the first written entry whose expireAt will not remove it.
+func WarnOfExpiry(c *Call, collection string, docs []value.Value, done []Item) {
 	for i := range done {
 		if at, ok := docs[i].Get("expireAt"); ok && at.Float64() > 0 && done[i].Err == nil {
 			coll, found := parentOf(c.Fabric).Collection(collection)

@@ -82,7 +82,7 @@ func (r *CollectionRequest) checkViewOptions() error {
 		set  bool
 	}{{"type", r.Type != 0 && r.Type != uint8(fabric.DocumentCollection)}, {"isLocal", r.Local}, {"isSystem", r.System}, {"crdt", r.CRDT.Len() > 0},
 		{"placement", r.Placement != nil}, {"timeseries", !r.TimeSeries.IsNull()}, {"schema", !r.Schema.IsNull()}, {"keyOptions", r.KeyOptions.Len() > 0}, {"consistency", r.Consistency != ""},
-		{"events", r.Events}, {"strong", r.Promises.Strong != nil}, {"invariants", r.Promises.Invariants != nil}} {
+		{"events", r.Events}, {"files", !r.Files.IsNull()}, {"strong", r.Promises.Strong != nil}, {"invariants", r.Promises.Invariants != nil}} {
 		if o.set {
 			return Fail(BadParameter, "%s cannot be combined with materialized: only the query determines the rows", o.name)
 		}
@@ -232,6 +232,9 @@ func redefineView(ctx context.Context, s *Service, c *Call, coll *fabric.Collect
 	}
 	if p.Materialized == nil && p.AcrossRegions == nil {
 		return CollectionInfo{}, Fail(BadParameter, "%s is a materialized query, of which only the query can change: send materialized", quote(coll.Name))
+	}
+	if p.Files != nil && !p.Files.IsNull() {
+		return CollectionInfo{}, Fail(BadParameter, "files: the rows of a materialized query have no files")
 	}
 	stored := matview.Definitions(c.Fabric)[coll.Name]
 	d := matview.Definition{Query: matview.QueryOf(coll), AcrossRegions: stored.AcrossRegions, Placement: stored.Placement}

@@ -49,7 +49,7 @@ func (r *Request) RunOnce(ctx context.Context, content string, handle func(recor
 		return nil, AsError(err)
 	}
 	defer unlock()
-	if first, err := findReply[RecordedReply](ctx, s, c, key); first != nil || err != nil {
+	if first, err := FindReply[RecordedReply](ctx, s, c, key); first != nil || err != nil {
 		return first, err
 	}
 	claim := NewReplyKey(c, "begun "+content, "")
@@ -58,7 +58,7 @@ func (r *Request) RunOnce(ctx context.Context, content string, handle func(recor
 	}
 	c.Idempotency = "" // the commits of the handler may differ between attempts
 	err = handle(func(reply *RecordedReply) error {
-		if err := s.commitDetached(ctx, c, func(tx *fabric.Tx) error { return storeReply(key, tx, reply, s.Now()) }); err != nil {
+		if err := s.commitDetached(ctx, c, func(tx *fabric.Tx) error { return StoreReply(key, tx, reply, s.Now()) }); err != nil {
 			e := *AsError(err)
 			e.InDoubt = true
 			return e.WithAdvice(false, "The request has taken effect, but its reply could not be stored. Do not repeat it.")

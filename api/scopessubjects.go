@@ -67,7 +67,7 @@ func (s scopeRouter) canRetry() bool {
 			return false
 		}
 	}
-	return r.Call.joined == nil && r.routed && !r.replyHasBegun()
+	return r.Call.joined == nil && r.routed && !r.replyHasBegun() && !r.StreamsBody
 }
 
 func (s scopeRouter) runWithSubjectCheck(verb Verb) error {

@@ -47,6 +47,7 @@ const SystemFabric = "_system"
 type Limits struct {
 	BodyBytes   int64         // of a request body; default 64 MiB
 	ImportBytes int64         // of the files that one tenant imports at a time, and of what one expands to; default 16 GiB
+	FileBytes   int64         // of a file of a document; default 256 MiB
 	Items       int           // of a bulk call or an atomic batch; default 100,000
 	Page        int           // documents of one page; default 10,000
 	Deadline    time.Duration // when the request names none; default 5 s
@@ -120,6 +121,7 @@ func fill[T int | int64 | time.Duration](limit *T, value T) {
 func (l Limits) orDefaults() Limits {
 	fill(&l.BodyBytes, 64<<20)
 	fill(&l.ImportBytes, 16<<30)
+	fill(&l.FileBytes, 256<<20)
 	fill(&l.Items, 100_000)
 	fill(&l.Page, 10_000)
 	fill(&l.Deadline, 5*time.Second)

@@ -173,6 +173,16 @@ const (
 	BlobNotFound      Code = "blob-not-found"
 )
 
+// The codes of files.
+const (
+	FileNotFound        Code = "file-not-found"
+	FileTooLarge        Code = "file-too-large"
+	FileType            Code = "file-type"
+	FileChanged         Code = "file-changed"
+	UploadOffset        Code = "upload-offset"
+	RangeNotSatisfiable Code = "range-not-satisfiable"
+)
+
 // The codes of functions.
 const (
 	FunctionNotFound Code = "function-not-found"
@@ -219,7 +229,8 @@ const (
 // locations of an installation, and C8QL is the query language, a dialect of ArangoDB's AQL.
 func Catalogue() []Row {
 	out := append(append(append(dataRows(), readOnlyRows()...), queryRows()...), regionRows()...)
-	return append(append(append(append(out, sessionRows()...), graphRows()...), tenantRows()...), fileRows()...)
+	out = append(append(append(out, sessionRows()...), graphRows()...), tenantRows()...)
+	return append(append(out, fileRows()...), attachedFileRows()...)
 }
 
 // dataRows are the errors of data and of every request.
@@ -382,6 +393,18 @@ func sessionRows() []Row {
 		{BlobNotFound, 409, 30144, "the definition refers to content that the fabric lacks", "Send the content in place of its hash.", 0},
 		{TenantExists, 409, 1207, "duplicate tenant", "Choose another name, or change the tenant with PATCH /tenant/NAME.", 0},
 		{JobNotFound, 404, 404, "job not found", "The job was fetched, deleted or has expired, or belongs to another user. Send the request again if its result is needed.", 0},
+	}
+}
+
+// attachedFileRows are the errors of the files of documents.
+func attachedFileRows() []Row {
+	return []Row{
+		{FileNotFound, 404, 30220, "file not found", "The member `_files` of the document lists its files. A link ends when its file is replaced.", 0},
+		{FileTooLarge, 413, 30221, "file too large", "Send a smaller file, or raise the limit that the message names.", 0},
+		{FileType, 415, 30222, "the collection does not take this type of file", "Check `Content-Type`, or add the type to the property `files.types` of the collection.", 0},
+		{FileChanged, 412, 30223, "the precondition on the file does not hold", "Read the file again, and repeat the request with its new `ETag`.", 0},
+		{UploadOffset, 409, 30224, "the piece leaves a gap in the upload", "Continue at the byte that `offset` names.", 0},
+		{RangeNotSatisfiable, 416, 30225, "the range is outside the file", "Ask for a range that begins before the end of the file.", 0},
 	}
 }
 

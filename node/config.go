@@ -99,6 +99,7 @@ func (t TLSFiles) Empty() bool { return t == TLSFiles{} }
 type LimitsConfig struct {
 	Document    int64
 	Body        int64
+	File        int64
 	Import      int64
 	Batch       int64
 	Truncate    int64
@@ -261,7 +262,7 @@ func (c Config) validateLimits(say sayer) {
 		key   string
 		value int64
 	}{
-		{"import", l.Import}, {"truncate", l.Truncate}, {"connections", l.Connections}, {"queue", l.Queue}, {"history-age", int64(l.HistoryAge)},
+		{"file", l.File}, {"import", l.Import}, {"truncate", l.Truncate}, {"connections", l.Connections}, {"queue", l.Queue}, {"history-age", int64(l.HistoryAge)},
 		{"history-size", l.HistorySize}, {"audit-age", int64(l.AuditAge)}, {"cache", l.Cache}, {"record-cache", l.RecordCache}, {"memtable", l.Memtable},
 		{"state-cache", l.StateCache}, {"search-cache", l.SearchCache}, {"state-size", l.StateSize}, {"disk-reserve", l.DiskReserve}, {"clock-offset", int64(l.ClockOffset)},
 		{"query.memory", l.Query.Memory}, {"query.time", int64(l.Query.Time)}, {"query.time-most", int64(l.Query.TimeMost)},

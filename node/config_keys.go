@@ -144,6 +144,7 @@ func limitKeys() []ConfigKey {
 	return []ConfigKey{
 		sizeKey("document", "4MiB", "Largest document, at most 16MiB.", func(l *LimitsConfig) *int64 { return &l.Document }),
 		sizeKey("body", "64MiB", "Largest request body, at least 64MiB.", func(l *LimitsConfig) *int64 { return &l.Body }),
+		sizeKey("file", "256MiB", "Largest file of a document.", func(l *LimitsConfig) *int64 { return &l.File }),
 		sizeKey("import", "16GiB", "Most bytes of the files that one tenant uploads to POST /import at a time, and that one of them expands to.", func(l *LimitsConfig) *int64 { return &l.Import }),
 		countKey("batch", "100000", "Most documents in one request, at least 10000.", func(l *LimitsConfig) *int64 { return &l.Batch }),
 		sizeKey("truncate", "256MiB", "Largest collection that is truncated in one step if that cannot be deferred, at most 1GiB; larger ones take many transactions.", func(l *LimitsConfig) *int64 { return &l.Truncate }),

@@ -196,7 +196,7 @@ func spoolFolder(cfg *Config) *spool.Folder {
 }
 
 func apiLimits(l *LimitsConfig) api.Limits {
-	return api.Limits{BodyBytes: l.Body, ImportBytes: l.Import, Items: int(l.Batch), AuditAge: l.AuditAge, Deadline: l.Deadline,
+	return api.Limits{BodyBytes: l.Body, FileBytes: l.File, ImportBytes: l.Import, Items: int(l.Batch), AuditAge: l.AuditAge, Deadline: l.Deadline,
 		Cursors: api.CursorLimits{Time: l.Query.Time, TimeMost: l.Query.TimeMost, Open: int(l.Query.Cursors), Memory: l.Query.CursorMemory,
 			BatchBytes: int(l.Query.Batch), TTLMost: l.Query.CursorTime},
 		Transactions: api.TransactionLimits{Open: int(l.Transaction.Open), Idle: l.Transaction.Idle, Time: l.Transaction.Time, Size: l.Transaction.Size},

@@ -200,7 +200,10 @@ func (w *Work) CheckEgress() error {
 }
 
 // CheckStorage fails if the request's tenant has reached its storage limit.
-func (w *Work) CheckStorage() error {
+func (w *Work) CheckStorage() error { return w.CheckRoom(0) }
+
+// CheckRoom is CheckStorage that also fails if further bytes would exceed the limit.
+func (w *Work) CheckRoom(bytes int64) error {
 	if w.Tenant == nil {
 		return nil
 	}
@@ -208,7 +211,7 @@ func (w *Work) CheckStorage() error {
 	if l == nil || l.StoredBytes <= 0 {
 		return nil
 	}
-	if stored := w.Tenant.storedBytes.Load(); stored >= l.StoredBytes {
+	if stored := w.Tenant.storedBytes.Load(); stored >= l.StoredBytes || bytes > l.StoredBytes-stored {
 		return &LimitError{"stored-bytes", stored, l.StoredBytes, "bytes", 0}
 	}
 	return nil

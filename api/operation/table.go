@@ -163,6 +163,8 @@ var groups = []group{
 		{ID: "sealField", Retry: Safe, Right: Write, Scope: OfCollection, Class: Writes, Regional: ByKey}, // closes an increasing field to later writes
 		{ID: "listEdges", Retry: Safe, Right: Read, Scope: OfCollection, Class: Reads, FineGrainedAccess: true, Transaction: TxJoined, ListsEdges: true, Machine: OnAnyMachine, Regional: ByHeader},
 		{ID: "writeAtomically", Retry: Keyed, Right: Write, Scope: OfContent, Class: Writes, FineGrainedAccess: true, Transaction: TxJoined, Command: true, Regional: ByBatch},
+		// Each entry of a queue is authorised and admitted as its own operation.
+		{ID: "runQueue", Retry: Safe, Right: Authenticated, Scope: OfContent, Class: Queries, FineGrainedAccess: true, Regional: ByHeader},
 		{ID: "getProvenance", Retry: Safe, Right: Read, Scope: OfCollection, Class: Reads, Regional: ByKey},
 		{ID: "getWhy", Retry: Safe, Right: Read, Scope: OfCollection, Class: Reads, Regional: ByKey},                                            // the writes behind a document, and those that lost conflicts
 		{ID: "getCosts", Retry: Safe, Right: Read, Scope: OfCollection, Class: Reads, LocalState: true, Regional: ByKey},                        // what each constraint adds to a write
@@ -175,6 +177,15 @@ var groups = []group{
 		{ID: "followChangesBySocket", Retry: Safe, Right: Read, Scope: OfContent, Class: Streams, FeedTicket: TicketOfCollection, Spans: true, Regional: ByHeader},
 		// Issues a short-lived credential that only the operations with a FeedTicket accept.
 		{ID: "createFeedTicket", Retry: Safe, Right: Read, Scope: OfContent, Unmetered: true, Spans: true, Regional: ByHeaderMetadata},
+	}},
+	// Files
+	{fabricData, []Spec{
+		{ID: "putFile", Retry: Keyed, Right: Write, Scope: OfCollection, FineGrainedAccess: true, Class: Writes, LongRunning: true, Regional: ByKey},
+		{ID: "getUpload", Retry: Safe, Right: Write, Scope: OfCollection, FineGrainedAccess: true, Class: Reads, Regional: ByKey},
+		{ID: "getFile", Retry: Safe, Right: Read, Scope: OfCollection, FineGrainedAccess: true, Class: Reads, LongRunning: true, Regional: ByKey},
+		{ID: "headFile", Retry: Safe, Right: Read, Scope: OfCollection, FineGrainedAccess: true, Class: Reads, Regional: ByKey},
+		{ID: "removeFile", Retry: Keyed, Right: Write, Scope: OfCollection, FineGrainedAccess: true, Class: Writes, FreesStorage: true, Regional: ByKey},
+		{ID: "createFileLink", Retry: Safe, Right: Read, Scope: OfCollection, FineGrainedAccess: true, Class: Reads, Regional: ByKey},
 	}},
 	// Key-values
 	{fabricData, []Spec{

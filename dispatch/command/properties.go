@@ -34,6 +34,12 @@ func PropertiesOf(c *api.CollectionInfo) Properties {
 	if !c.TimeSeries.IsNull() {
 		out = append(out, member("timeseries", c.TimeSeries))
 	}
+	if !c.Files.IsNull() {
+		out = append(out, member("files", c.Files))
+	}
+	if c.Blobs {
+		out = append(out, member("blobs", value.Bool(true)))
+	}
 	if c.Upkeep != nil {
 		out = append(out, str("materialized", c.Materialized), member("upkeep", upkeepValue(c.Upkeep)))
 	}

@@ -92,6 +92,9 @@ func (q *request) readOperation() (err error) {
 	if q.envelope.Region, err = op.rows.namedRegion(q); err != nil {
 		return err
 	}
+	if op.ID == "getFile" || op.ID == "headFile" {
+		return fileOf(q).redeemLink()
+	}
 	if op.Class != operation.Streams {
 		return nil
 	}
@@ -126,6 +129,10 @@ const maxShortBodyBytes = 4 << 10
 // ReadBody implements api.Codec.
 func (q *request) ReadBody() error {
 	if n := q.hr.ContentLength; n >= 0 && n <= maxShortBodyBytes {
+		return nil
+	}
+	if q.operation.uploadsFile() { // its handler makes further checks first
+		q.api.StreamsBody = !q.whole
 		return nil
 	}
 	if q.streamsBody() {

@@ -125,6 +125,7 @@ func decodeCollection(body value.Value) (api.CollectionRequest, error) {
 		System: f.flag("isSystem", false), WaitForSync: f.flag("waitForSync", false), AllowAsync: f.flag("allowAsync", false),
 		Stream: f.flag("stream", false) || f.flag("hasStream", false), Events: f.flag("events", false), KeyOptions: f.sub("keyOptions"), CRDT: f.sub("crdt"), TimeSeries: f.sub("timeseries")}
 	r.Schema, _ = body.Get("schema")
+	r.Files, _ = body.Get("files")
 	r.RestoreSchema = f.flag("restoreSchema", false)
 	r.AcrossRegions = f.flag("acrossRegions", false)
 	r.Consistency, r.Materialized, r.Placement = f.text("consistency"), f.text("materialized"), f.placement()
@@ -174,6 +175,9 @@ func decodeProperties(body value.Value) (api.PropertiesChange, error) {
 	}
 	if v, ok := body.Get("schema"); ok {
 		p.Schema, p.RestoreSchema = &v, f.flag("restoreSchema", false)
+	}
+	if v, ok := body.Get("files"); ok {
+		p.Files = &v
 	}
 	if _, ok := body.Get("consistency"); ok { // null takes it away
 		text := f.text("consistency")

@@ -12,7 +12,7 @@ import (
 // collectionProperties are the JSON members that have an effect when a collection is created or changed.
 var collectionProperties = []string{"name", "type", "isLocal", "isSystem", "waitForSync", "allowAsync", "stream", "hasStream", "events", "keyOptions",
 	"crdt", "timeseries", "schema", "restoreSchema", "consistency", "materialized", "strong", "strongConsistency", "isSpot", "invariants", "baseInvariants", "placement",
-	"acrossRegions", "readOnly"}
+	"acrossRegions", "readOnly", "files"}
 
 // misspeltProperties returns a warning for each member that was probably meant to have an effect. Drivers of other databases send members
 // of their own, so unknown members are accepted, with a warning only if they resemble a property.

@@ -145,6 +145,7 @@ var handlers = map[string]func(*request) error{
 	"sealField":        (*request).sealField,
 	"listEdges":        (*request).listEdges,
 	"writeAtomically":  (*request).writeAtomically,
+	"runQueue":         (*request).runQueue,
 	"getProvenance":    (*request).getProvenance,
 	"getWhy":           (*request).getWhy, // the writes that produced a document, and those that lost a conflict
 	"getCosts":         (*request).getCosts,
@@ -162,6 +163,14 @@ var handlers = map[string]func(*request) error{
 	"followQueryBySocket":   (*request).followQueryBySocket,
 	"createFeedTicket":      (*request).createFeedTicket,
 
+	// Files.
+	"putFile":        withFile(fileRequest.put),
+	"getUpload":      withFile(fileRequest.offset),
+	"getFile":        withFile(fileRequest.get),
+	"headFile":       withFile(fileRequest.get),
+	"removeFile":     withFile(fileRequest.remove),
+	"createFileLink": withFile(fileRequest.createLink),
+
 	// Key-value collections.
 	"listKeyValueCollections":  (*request).listKeyValueCollections,
 	"createKeyValueCollection": (*request).createKeyValueCollection,
@@ -169,11 +178,11 @@ var handlers = map[string]func(*request) error{
 	"countKeyValues":           (*request).countKeyValues,
 	"listKeysOfValues":         (*request).listKeysOfValues,
 	"truncateKeyValues":        (*request).truncateKeyValues,
-	"setValues":                (*request).setValues,
-	"getValue":                 (*request).getValue,
+	"setValues":                withBlobs("Content-Type", fileRequest.setBlob, (*request).setValues),
+	"getValue":                 withBlobs("Accept", fileRequest.getBlob, (*request).getValue),
 	"headValue":                (*request).getValue,
 	"removeValue":              (*request).removeValue,
-	"getValues":                (*request).getValues,
+	"getValues":                withBlobs("Accept", fileRequest.getBlobs, (*request).getValues),
 	"removeValues":             (*request).removeValues,
 	"countKeyValueGroup":       (*request).countKeyValueGroup,
 	"listKeyValueGroups":       (*request).listKeyValueGroups,

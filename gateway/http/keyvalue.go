@@ -64,9 +64,8 @@ func (q *request) createKeyValueCollection() error {
 		AllowAsync: f.flag("allowAsync", false), Local: f.flag("isLocal", false), Placement: f.placement()}
 	spec.Schema, _ = body.Get("schema")
 	spec.Promises, _ = f.promises()
-	if f.err == nil && f.flag("blobs", false) {
-		f.err = api.Fail(api.NotAvailable, "blobs come later")
-	}
+	spec.Files, _ = body.Get("files")
+	spec.Blobs = f.flag("blobs", false)
 	if f.err != nil {
 		return f.err
 	}
@@ -203,15 +202,7 @@ func (q *request) listKeysOfValues() error {
 // getValues answers the entries of the keys in the body, or a page when there
 // is no body.
 func (q *request) getValues() error {
-	p, err := q.entryPage()
-	if err != nil {
-		return err
-	}
-	body, err := q.jsonOr(value.Null())
-	if err != nil {
-		return err
-	}
-	keys, err := keysOfValues(body)
+	p, keys, err := q.valuesToRead()
 	if err != nil {
 		return err
 	}
@@ -228,6 +219,17 @@ func (q *request) getValues() error {
 	q.out = append(q.out[:0], `{"error":false,"code":200,"result":`...)
 	q.out = append(appendLookups(q.out, found), '}')
 	return q.send(http.StatusOK, q.out)
+}
+
+func (q *request) valuesToRead() (p api.Page, keys []string, err error) {
+	if p, err = q.entryPage(); err != nil {
+		return p, nil, err
+	}
+	body, err := q.jsonOr(value.Null())
+	if err == nil {
+		keys, err = keysOfValues(body)
+	}
+	return p, keys, err
 }
 
 // keysOfValues decodes the keys that getValues is asked for.

@@ -22,7 +22,7 @@ const operationsWithoutData = `listCollections getCollection getCollectionProper
 	getQueryProperties listRules listFunctions listUserFunctions listFunctionLogs listFunctionDeliveries listPipelineDeliveries checkStreamApp listStreamAppSamples
 	beginTransaction listTransactions getTransaction commitTransaction abortTransaction listGraphs getGraph listVertexCollections listEdgeCollections
 	listStreams getStream nameSubscriptions listSubscriptions setSubscription seekSubscription clearBacklog clearBacklogs acknowledgeMessages extendLease
-	removeSubscription removeSubscriptions listGuests enterRoom listViews getView getViewProperties listAnalyzers getAnalyzer`
+	removeSubscription removeSubscriptions listGuests enterRoom listViews getView getViewProperties listAnalyzers getAnalyzer runQueue`
 
 // These methods of api.Streams and api.Consumers return no messages.
 const verbsWithoutData = `CanPublishAll CheckDestination CheckTopicScope Create Declare Exists MayConsume MayPublish MayRead MayReadInRegions PublishAll RegionsOfKeys RegisterFilterHolder Subscribe Subscriptions Subscription Unsubscribe`

@@ -54,6 +54,9 @@ func readPaths() []readPath {
 		{operation: "getProvenance", read: viaKeyLookup("/provenance/orders/")},
 		{operation: "getWhy", read: viaKeyLookup("/why/orders/")},
 		{operation: "headDocument", read: viaHead("/document/orders/rowsecret1")},
+		{operation: "getFile", read: viaRequest("GET", "/files/bank/rowsecret1/photo", "")},
+		{operation: "headFile", read: viaHead("/files/bank/rowsecret1/photo")},
+		{operation: "createFileLink", read: viaFileLink},
 		{operation: "headValue", read: viaHead("/kv/pairs/value/rowsecret1")},
 		{operation: "countDocuments", read: viaCount("/collection/orders/count")},
 		{operation: "countKeyValues", read: viaCount("/kv/pairs/count")},
@@ -140,6 +143,14 @@ func viaKeyLookup(path string) readFunc {
 		got.answer.body += m.request(p, "GET", path+"a1", "").answer.body
 		return got
 	}
+}
+
+func viaFileLink(m *readMatrix, p *matrixCaller, _ derivedStream) httpExchange {
+	got := m.request(p, "POST", "/files/bank/rowsecret1/photo/link", "")
+	if got.status == http.StatusCreated {
+		got.answer.body = m.sendUnchecked("GET", field(m.t, value.Lazy(got.answer.body), "url").Str(), "", "Authorization", "").Body.String()
+	}
+	return got
 }
 
 // viaHead and viaCount add rowCanary to a reply that reveals the existence of a hidden row.

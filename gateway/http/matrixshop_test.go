@@ -36,6 +36,8 @@ var shopSetupRequests = []struct{ method, path, body string }{
 	{"POST", "/import?onDuplicate=replace&collection=links", ownAndForeignRows(`"_from":"orders/b1","_to":"orders/b1"`)},
 	{"POST", "/import?onDuplicate=replace&collection=lots", ownAndForeignRows(`"bid":1`)},
 	{"POST", "/import?onDuplicate=replace&collection=bank", ownAndForeignRows(`"sum":1`)},
+	{"PUT", "/files/bank/a1/photo", `"rows"`},
+	{"PUT", "/files/bank/rowsecret1/photo", "rowsecret"},
 	{"PUT", "/kv/pairs/value", `[{"_key":"a1","value":{"owner":"rows","pinsecret":"pinsecret"}},{"_key":"rowsecret1","groupID":"rowsecret","value":{"text":"rowsecret","owner":"bob"}}]`},
 	{"POST", "/document/points", `[{"owner":"rows","at":1700000000000,"v":1},{"owner":"rowsecret","at":1700000000000,"v":2}]`},
 	{"POST", "/import?onDuplicate=replace&collection=vaultsecret", `{"_key":"a1","text":"vaultsecret"}`},

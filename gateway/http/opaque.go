@@ -3,6 +3,7 @@ package http
 import (
 	"bytes"
 	"context"
+	"errors"
 	"maps"
 	"net/http"
 	"slices"
@@ -35,7 +36,9 @@ type opaque struct {
 // serveOpaque answers a request wherever it belongs. The server may be nil.
 func serveOpaque(d *dispatch.Dispatcher, s *Server, w http.ResponseWriter, hr *http.Request, hops int) {
 	o := opaque{w: w, hr: hr, server: s, trip: dispatch.Trip{Deadline: hr.Header.Get(deadlineHeader), Hops: hops}}
-	if err := d.Route(hr.Context(), &o.trip, o.attempt, o.forward); err != nil {
+	if err := d.Route(hr.Context(), &o.trip, o.attempt, o.forward); errors.Is(err, errNeedsPieces) {
+		relayFile(&o)
+	} else if err != nil {
 		o.refuse(err)
 	}
 }
@@ -145,6 +148,9 @@ func (o *opaque) answer(q *request) error {
 	q.rerouted, o.route = true, q.operation
 	o.tenant, o.user = q.caller()
 	if to.IsLocation() {
+		if needsPieces(q) {
+			return errNeedsPieces
+		}
 		if _, err := q.read(); err != nil {
 			return err
 		}

@@ -85,7 +85,10 @@ func (a rowAddress) movedLocation(q *request, movedTo string) string {
 	segments[a.key] = movedTo + key[len(oldPrefix):]
 	tenant, _ := q.caller()
 	prefix := "/_tenant/" + tenant + "/_fabric/" + cmp.Or(q.path.fabric, api.SystemFabric) + "/_api/"
-	return (&url.URL{Path: prefix + strings.Join(segments, "/"), RawQuery: q.hr.URL.RawQuery}).String()
+	for i := range segments { // the name of a file may have a slash
+		segments[i] = strings.ReplaceAll((&url.URL{Path: segments[i]}).EscapedPath(), "/", "%2F")
+	}
+	return (&url.URL{Path: prefix}).EscapedPath() + strings.Join(segments, "/") + (&url.URL{RawQuery: q.hr.URL.RawQuery}).String()
 }
 
 // regionRelay carries requests to and from the locations that hold a region.

@@ -30,11 +30,12 @@ func accessAttrs(q *request, took time.Duration) []slog.Attr {
 // What pages of other sites may send and read: all headers that routes read, and those that browsers let published clients
 // set; all headers that replies carry.
 const (
-	allowedHeaders = "authorization, charset, content-type, idempotency-key, if-match, if-none-match, last-event-id, " +
+	allowedHeaders = "authorization, charset, content-range, content-type, idempotency-key, if-match, if-none-match, if-range, last-event-id, range, " +
 		"selvedge-consistency, selvedge-deadline, selvedge-durability, selvedge-region, selvedge-session, traceparent, tracestate, " +
 		"x-arango-allow-dirty-read, x-arango-async, x-arango-driver, x-arango-queue-time-seconds, x-arango-trx-id, x-arango-version, " +
 		"x-c8-async, x-c8-version, x-gdn-trxid"
-	exposedHeaders = "allow, etag, location, retry-after, selvedge-feed-token, selvedge-hidden-regions, selvedge-retry, selvedge-session, selvedge-session-lost, " +
+	exposedHeaders = "accept-ranges, allow, content-disposition, content-range, etag, location, retry-after, " +
+		"selvedge-feed-token, selvedge-file-id, selvedge-hidden-regions, selvedge-retry, selvedge-session, selvedge-session-lost, " +
 		"selvedge-unreachable-regions, www-authenticate, x-arango-async-id, x-arango-queue-time-seconds, x-c8-async-id, x-c8-error-codes, x-c8-errors, " +
 		"x-gdn-region, x-gdn-requestid, x-gdn-responsetime"
 )
@@ -155,6 +156,8 @@ func (q *request) WriteError(err error) {
 	e := api.AsError(err)
 	if q.upload != nil && e.Code != api.BodyTooLarge {
 		q.upload.discard()
+	} else if q.operation.uploadsFile() {
+		discardPiece(q)
 	}
 	h := q.headers()
 	if e.RetryAfter > 0 {

@@ -27,10 +27,15 @@ func (q *request) extendWriteDeadline(control *http.ResponseController) {
 // abortWhenDone aborts a reply when a context ends. The caller must call undo before the request ends. undo waits for an abort in progress,
 // because net/http fails on an abort that comes after the end of an HTTP/2 request.
 func abortWhenDone(ctx context.Context, control *http.ResponseController) (undo func()) {
+	return whenDone(ctx, func() { _ = control.SetWriteDeadline(brokenOff) }) // a time in the past
+}
+
+// whenDone is context.AfterFunc with an undo that waits for a call in progress.
+func whenDone(ctx context.Context, abort func()) (undo func()) {
 	broken := make(chan struct{})
 	stop := context.AfterFunc(ctx, func() {
 		defer close(broken)
-		_ = control.SetWriteDeadline(brokenOff) // a time in the past
+		abort()
 	})
 	return func() {
 		if !stop() {

@@ -1,0 +1,128 @@
+package api
+
+import (
+	"context"
+	"fmt"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/selvedge-db/selvedge/errcode"
+	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/internal/feature"
+	"github.com/selvedge-db/selvedge/value"
+)
+
+const (
+	// ExtraFiles is the key in CollectionSpec.Extra of the property files, which limits uploads.
+	ExtraFiles = "files"
+	extraBlobs = "blobs" // not empty if the values of a key-value collection are files
+)
+
+var mediaTypePattern = regexp.MustCompile(`^[\w.+-]{1,127}/(\*|[\w!#$&^.+-]{1,127})$`)
+
+// ParseFileLimits checks the property files, and returns its JSON, or "" if it limits nothing.
+func ParseFileLimits(v value.Value) (string, error) {
+	if !v.IsNull() && v.Kind() != value.KindObject {
+		return "", Fail(BadParameter, "files is %s, want an object with maxSize or types", v.Kind())
+	}
+	for _, m := range v.Members() {
+		switch m.Name {
+		case "maxSize":
+			if n, whole := m.Value.Int64(); m.Value.Kind() != value.KindNumber || !whole || n < 1 {
+				return "", Fail(BadParameter, "files.maxSize: want a whole number of bytes above 0")
+			}
+		case "types":
+			types := m.Value.Items()
+			if len(types) == 0 || len(types) > 100 || slices.ContainsFunc(types, func(t value.Value) bool { return !mediaTypePattern.MatchString(t.Str()) }) {
+				return "", Fail(BadParameter, `files.types: want 1 to 100 media types, as in ["image/*", "application/pdf"]`)
+			}
+		default:
+			return "", Fail(BadParameter, "files: %s is not known: want maxSize or types", quote(m.Name))
+		}
+	}
+	if v.Len() == 0 {
+		return "", nil
+	}
+	return string(value.AppendJSON(nil, v)), nil
+}
+
+func fileLimitsOf(coll *fabric.Collection) value.Value {
+	if text := coll.Extra[ExtraFiles]; text != "" {
+		return value.Lazy([]byte(text))
+	}
+	return value.Null()
+}
+
+// addFileLimits puts the property files into the options of a collection, unless it is nil or unchanged.
+func addFileLimits(ctx context.Context, f *fabric.Fabric, coll *fabric.CollectionSpec, limits *value.Value, options map[string]string) error {
+	if limits == nil {
+		return nil
+	}
+	text, err := ParseFileLimits(*limits)
+	if err != nil || text == coll.Extra[ExtraFiles] {
+		return err
+	}
+	if coll.Series != nil || coll.Stream != nil {
+		return Fail(BadParameter, "files: only documents have files, and %s is a stream or a time series", quote(coll.Name))
+	}
+	options[ExtraFiles] = text
+	return orNil(f.Require(ctx, feature.Files))
+}
+
+// addFileOptions puts the properties files and blobs into a new collection.
+func (r *CollectionRequest) addFileOptions(ctx context.Context, f *fabric.Fabric, spec *fabric.CollectionSpec) error {
+	if r.Files.IsNull() && !r.Blobs {
+		return nil
+	}
+	if spec.Extra == nil {
+		spec.Extra = map[string]string{}
+	}
+	if err := addFileLimits(ctx, f, spec, &r.Files, spec.Extra); err != nil || !r.Blobs {
+		return err
+	}
+	if r.Placement != nil {
+		return Fail(BadParameter, "blobs cannot be combined with placement: leave blobs out, and attach files to the entries with PUT /files")
+	}
+	spec.Extra[extraBlobs] = "true"
+	return orNil(f.Require(ctx, feature.Files))
+}
+
+// HoldsBlobs reports whether the caller sees a key-value collection of this name whose values are files.
+func HoldsBlobs(c *Call, collection string) bool {
+	coll, ok := parentOf(c.Fabric).Collection(collection)
+	return ok && coll.Extra[extraBlobs] != "" && c.exists(collection)
+}
+
+// CheckFileLimits refuses a file that the location or its collection does not take. mediaType is in lower case and has no parameters.
+func CheckFileLimits(s *Service, c *Call, collection string, size int64, mediaType string) error {
+	coll, ok := parentOf(c.Fabric).Collection(collection)
+	if !ok || c.open(collection) != nil {
+		return Fail(CollectionNotFound, "%s", quote(collection))
+	}
+	limits := fileLimitsOf(coll)
+	maxSize, _ := limits.Get("maxSize")
+	if limit, _ := maxSize.Int64(); limit > 0 && size > limit {
+		return Fail(errcode.FileTooLarge, "%s takes at most %d bytes (files.maxSize)", quote(collection), limit)
+	}
+	if size > s.limits.FileBytes {
+		return Fail(errcode.FileTooLarge, "at most %d bytes (limits.file)", s.limits.FileBytes)
+	}
+	family, _, _ := strings.Cut(mediaType, "/")
+	allows := func(t value.Value) bool {
+		return strings.EqualFold(t.Str(), mediaType) || strings.EqualFold(t.Str(), family+"/*")
+	}
+	if types, limited := limits.Get("types"); limited && !slices.ContainsFunc(types.Items(), allows) {
+		return Fail(errcode.FileType, "%s takes %s, not %s", quote(collection), types, quote(mediaType))
+	}
+	return nil
+}
+
+// CheckRoom refuses bytes that would take the tenant beyond its limit of storage.
+func CheckRoom(c *Call, bytes int64) error {
+	err := limitError(c, c.work.CheckRoom(bytes))
+	if err != nil && bytes > 0 {
+		AsError(err).Message += fmt.Sprintf(", and the file needs %d more", bytes)
+	}
+	return err
+}
