@@ -214,7 +214,7 @@ func infoOf(c *fabric.Collection) CollectionInfo {
 			out.Metadata = v
 		}
 	}
-	out.Files, out.Blobs = fileLimitsOf(c), c.Extra[extraBlobs] != ""
+	out.Files, out.Blobs = fileLimitsOf(c), c.Extra[ExtraBlobs] != ""
 	out.Indexes, out.Promised, out.Consistency = indexesOf(c), promisesOf(c), defaultLevelText(c)
 	return out
 }

@@ -16,7 +16,8 @@ import (
 const (
 	// ExtraFiles is the key in CollectionSpec.Extra of the property files, which limits uploads.
 	ExtraFiles = "files"
-	extraBlobs = "blobs" // not empty if the values of a key-value collection are files
+	// ExtraBlobs is the key of an option that is not empty if the values of a key-value collection are files.
+	ExtraBlobs = "blobs"
 )
 
 var mediaTypePattern = regexp.MustCompile(`^[\w.+-]{1,127}/(\*|[\w!#$&^.+-]{1,127})$`)
@@ -84,14 +85,14 @@ func (r *CollectionRequest) addFileOptions(ctx context.Context, f *fabric.Fabric
 	if r.Placement != nil {
 		return Fail(BadParameter, "blobs cannot be combined with placement: leave blobs out, and attach files to the entries with PUT /files")
 	}
-	spec.Extra[extraBlobs] = "true"
+	spec.Extra[ExtraBlobs] = "true"
 	return orNil(f.Require(ctx, feature.Files))
 }
 
 // HoldsBlobs reports whether the caller sees a key-value collection of this name whose values are files.
 func HoldsBlobs(c *Call, collection string) bool {
 	coll, ok := parentOf(c.Fabric).Collection(collection)
-	return ok && coll.Extra[extraBlobs] != "" && c.exists(collection)
+	return ok && coll.Extra[ExtraBlobs] != "" && c.exists(collection)
 }
 
 // CheckFileLimits refuses a file that the location or its collection does not take. mediaType is in lower case and has no parameters.

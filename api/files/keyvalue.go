@@ -24,8 +24,8 @@ func (f Files) SetValue(ctx context.Context, collection string, meta value.Value
 	if err != nil {
 		return Info{}, err
 	}
-	size, identity := int64(len(content)), fmt.Sprintf("set %q %s", collection, value.AppendJSON(nil, meta))
-	u := &Upload{files: f, request: Request{Ref: Ref{collection, cmp.Or(key.Str(), api.RandomID(f.service)), ValueName}, Piece: Piece{0, size, size}}}
+	size, identity := int64(len(content)), fmt.Sprintf("set %q %q %s", collection, mediaType, value.AppendJSON(nil, meta))
+	u := &Upload{files: f, identity: identity, request: Request{Ref: Ref{collection, cmp.Or(key.Str(), api.RandomID(f.service)), ValueName}, Piece: Piece{0, size, size}}}
 	set := func(d blobs.Descriptor) (Info, error) {
 		doc := entry.With(blobs.Member, value.Object().With(ValueName, d.Value()))
 		reply, err := f.service.Write(ctx, f.call, api.OpInsert, collection, u.request.Key, doc, &api.WriteOptions{KeepNull: true, IgnoreRevs: true, Overwrite: api.OverwriteReplace})
@@ -45,7 +45,7 @@ func (f Files) SetValue(ctx context.Context, collection string, meta value.Value
 	if err != nil {
 		return Info{}, err
 	}
-	return u.commit(ctx, identity, func() (Info, error) { return set(u.stored) })
+	return u.commit(ctx, func() (Info, error) { return set(u.stored) })
 }
 
 // Meta returns an entry of a collection of blobs without its value.

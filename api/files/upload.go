@@ -50,10 +50,11 @@ type Request struct {
 
 // Upload is a request that has passed the checks. It has three steps, Begin, Receive and Commit, because only the first and the last have a deadline.
 type Upload struct {
-	files   Files
-	request Request
-	first   Info             // the reply to an earlier request with the same idempotency key
-	stored  blobs.Descriptor // set after the last piece
+	files    Files
+	request  Request
+	identity string           // what a repeat must have in common with it, besides the bytes
+	first    Info             // the reply to an earlier request with the same idempotency key
+	stored   blobs.Descriptor // set after the last piece
 	// Offset is the number of bytes that are kept. Receive sets it, also if it fails with errcode.UploadOffset.
 	Offset int64
 }
@@ -61,7 +62,8 @@ type Upload struct {
 // Begin refuses an upload that could not be committed now, so that the client need not send its bytes.
 func (f Files) Begin(ctx context.Context, r Request) (_ *Upload, err error) {
 	u, size := &Upload{files: f, request: r}, max(r.Total, r.From+r.Length, 0)
-	if u.first, err = f.firstReply(ctx, r.identity()); err != nil || u.first.ID != "" {
+	u.identity = fmt.Sprintf("put %q %q %q %t", r.Ref, r.Type, r.Condition, r.Detached)
+	if u.first, err = f.firstReply(ctx, u.identity); err != nil || u.first.ID != "" {
 		return u, err
 	}
 	if len(r.ID) > maxUploadIDBytes {
@@ -76,7 +78,7 @@ func (f Files) Begin(ctx context.Context, r Request) (_ *Upload, err error) {
 	if err := cmp.Or(api.CheckRoom(f.call, size-r.From), f.call.Fabric.Require(ctx, feature.Files)); err != nil {
 		return nil, api.AsError(err)
 	}
-	return u, f.try(ctx, func() error {
+	err = f.try(ctx, func() error {
 		err := u.checkDocument(ctx)
 		if err == nil {
 			_, err = u.attach(ctx, placeholder(size, u.request.Type))
@@ -87,10 +89,12 @@ func (f Files) Begin(ctx context.Context, r Request) (_ *Upload, err error) {
 		}
 		return err
 	})
-}
-
-func (r *Request) identity() string {
-	return fmt.Sprintf("put %q %q %t", r.Ref, r.Condition, r.Detached)
+	if err != nil { // an earlier attempt may just have committed, and so have broken the condition
+		if u.first, _ = f.firstReply(ctx, u.identity); u.first.ID == "" {
+			return nil, err
+		}
+	}
+	return u, nil
 }
 
 func (f Files) mayWriteAll(collection string) bool {
@@ -239,7 +243,7 @@ func OtherContent() error {
 // Commit checks the upload again after its last piece, and attaches the file.
 func (u *Upload) Commit(ctx context.Context) (Info, error) {
 	r := &u.request
-	return u.commit(ctx, r.identity(), func() (Info, error) {
+	return u.commit(ctx, func() (Info, error) {
 		if r.Detached {
 			return Info{Name: r.Name, Descriptor: u.stored, Key: r.Key}, nil
 		}
@@ -250,10 +254,10 @@ func (u *Upload) Commit(ctx context.Context) (Info, error) {
 	})
 }
 
-func (u *Upload) commit(ctx context.Context, identity string, write func() (Info, error)) (info Info, err error) {
+func (u *Upload) commit(ctx context.Context, write func() (Info, error)) (info Info, err error) {
 	f := u.files
 	if info = u.first; info.ID == "" {
-		info, err = f.commit(ctx, identity, func() (Info, error) {
+		info, err = f.commit(ctx, u.identity, func() (Info, error) {
 			_, err := f.Check(u.request.Ref, u.stored.Size, u.stored.Type)
 			if err = cmp.Or(f.service.CheckRightsUnchanged(f.call), err); err != nil {
 				return Info{}, err

@@ -7,8 +7,6 @@ import (
 	"encoding/json"
 	"io"
 	"net/http"
-	"net/url"
-	"strings"
 	"time"
 
 	"github.com/selvedge-db/selvedge/api"
@@ -220,11 +218,7 @@ func (q fileRequest) createLink() error {
 	if err != nil {
 		return err
 	}
-	segments := []string{"", "_tenant", l.Tenant, "_fabric", l.Fabric, "_api", "files", l.Collection, l.Key, l.Name}
-	for i := range segments {
-		segments[i] = url.PathEscape(segments[i])
-	}
-	return q.ok(http.StatusCreated, str("url", strings.Join(segments, "/")+"?version="+l.Version+"&link="+l.Token), member("expiresAt", value.Int(expires.Unix())))
+	return q.ok(http.StatusCreated, str("url", l.URL()), member("expiresAt", value.Int(expires.Unix())))
 }
 
 // redeemLink makes a download with a link run as the link's maker.
