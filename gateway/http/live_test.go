@@ -319,3 +319,28 @@ func TestWriteUnderARowRuleRunsOneLiveQuery(t *testing.T) {
 		t.Errorf("%d writes have run %d queries", writesPerQuery*len(feeds), ran)
 	}
 }
+
+func TestLiveQueryResumesFromDigests(t *testing.T) {
+	t.Parallel()
+	var sample struct {
+		Rows    []string
+		Digests string
+	}
+	if err := json.Unmarshal([]byte(readText(t, "../../compute/live/testdata/digests-v1.json")), &sample); err != nil {
+		t.Fatal(err)
+	}
+	address, cached := newWorld(t).listen(), strings.Join(sample.Rows, ",")
+	for rows, want := range map[string]string{
+		cached:        `{"changes":[]}`,
+		"7," + cached: `{"changes":[{"at":0,"remove":0,"insert":[7]}]}`,
+		"7":           `{"result":[7]}`,
+	} {
+		feed, _ := openLiveQuery(t, address, rootKey, "query=FOR+r+IN+@rows+RETURN+r&resume="+sample.Digests+"&bindVars="+url.QueryEscape(`{"rows":[`+rows+`]}`))
+		if _, message := event(t, feed); message != want {
+			t.Errorf("got %s, want %s", message, want)
+		}
+	}
+	if _, status := openLiveQuery(t, address, rootKey, "query=RETURN+1&resume=AQ"); status != 400 {
+		t.Errorf("malformed digests give the status %d", status)
+	}
+}
