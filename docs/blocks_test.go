@@ -38,6 +38,7 @@ var tested = map[string]string{
 	"guides/devices.md":          "sh sql js ini yaml",
 	"guides/demos.md":            "sh c8ql",
 	"guides/go-client.md":        "sh go text",
+	"guides/offline.md":          "js jsx text",    // client/js
 	"guides/javascript.md":       "sh js jsx text", // client/js
 	"guides/kafka.md":            "sql",            // compute/pipelinerunner
 	"guides/event-time.md":       "sql",            // likewise

@@ -7,8 +7,7 @@ const maxResults = 200
 
 /** CachedResult is the last result of a live query. */
 export interface CachedResult {
-  /** The rows, and what the query needs to resume from them. */
-  held: { rows?: unknown[] }
+  rows: unknown[]
   /** The rows include the queue's entries up to this one. */
   through: number
   readAt: number
@@ -55,9 +54,9 @@ export class ResultCache {
       const result = await this.get(key)
       if (!result || result.through >= through) continue
       const statement = JSON.parse(key) as Statement & { region?: string }
-      const from = result.predicted ?? { rows: result.held.rows!, through: result.through }
+      const from = result.predicted ?? result
       const rows = overlay(planOf(statement), from.rows, entries.filter(({ seq }) => seq > from.through), statement.region)
-      await this.put(key, { held: rows === result.held.rows ? result.held : { rows }, through: Math.max(through, from.through), readAt: result.readAt })
+      await this.put(key, { rows, through: Math.max(through, from.through), readAt: result.readAt })
     }
   }
 

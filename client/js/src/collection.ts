@@ -1,6 +1,6 @@
 import { type Call, type Core, path, type Query } from './core.js'
 import { SelvedgeError } from './errors.js'
-import { DocumentFile } from './files.js'
+import { DocumentFile, type FileDescriptor } from './files.js'
 import type { Follower } from './follower.js'
 import { type Bind, changes, type Changes, type ChangesOptions, Cursor, live, type LiveOptions } from './query.js'
 import type { Placement } from './regions.js'
@@ -13,7 +13,7 @@ export interface Meta {
 }
 
 /** Stored is a document as it is read. */
-export type Stored<T> = T & Meta
+export type Stored<T> = T & Meta & ('_files' extends keyof T ? unknown : { _files?: Record<string, FileDescriptor> })
 
 /** Draft is a document as it is written: the server chooses a `_key` if there is none. */
 export type Draft<T> = Omit<T, keyof Meta> & { _key?: string }

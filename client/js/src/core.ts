@@ -52,7 +52,7 @@ export interface Offline {
 }
 
 /** OpenQuery starts a live query from a held result, which it keeps current. */
-export type OpenQuery<T> = (held: { rows?: T[] }) => Begin<T[]>
+export type OpenQuery<T> = (held: { rows?: T[] }, digest: (rows: T[]) => string | undefined) => Begin<T[]>
 
 /** OfflineHooks are the places at which the offline queue and cache take over. */
 export interface OfflineHooks {

@@ -1,6 +1,6 @@
 import type { ResultCache } from './cache.js'
 import { internals } from './index.js'
-import type { QueueEntry } from './overlay.js'
+import { type QueueEntry, writesFile } from './overlay.js'
 import type { SeenDocuments } from './seen.js'
 import { type Changes, failure, ignore, isFull, type Store } from './store.js'
 
@@ -120,15 +120,19 @@ export class Journal {
     return this.locked(() => this.commit({ pin, pinned: entries.at(-1)!.seq, session }, uploads.map((entry) => [entryKey(entry.seq), entry])))
   }
 
-  /** settle stores the outcomes of the first pending entries. */
-  settle(outcomes: Outcome[], session: string): Promise<void> {
+  /** settle stores the outcomes of the first pending entries. An `expired` upload goes to the end of the queue, unless a later write has its file. */
+  settle(outcomes: Outcome[], session: string, expired?: QueueEntry): Promise<void> {
     return this.locked(async () => {
       const settled = outcomes.at(-1)!.seq
       const refused = outcomes.filter(({ error }) => error)
       const changes = deletions(outcomes.filter(({ seq, error }) => !error && this.files.has(seq)).map(({ seq }) => fileKey(seq)))
       for (const { seq, error } of refused) changes.push([entryKey(seq), undefined], [refusalKey(seq), { ...this.entries.get(seq), seen: [], error }])
       if (refused.length > 0) changes.push(['refusals', [...this.refusals.keys(), ...refused.map(({ seq }) => seq)]])
-      await this.commit({ settled, pinned: Math.max(settled, this.state.pinned), session, refusalVersion: this.state.refusalVersion + refused.length }, changes)
+      let { last } = this.state
+      if (expired && !this.between(expired.seq).some((later) => writesFile(later, expired.file!))) {
+        changes.push([entryKey(++last), { ...expired, seq: last }], [fileKey(last), this.files.get(expired.seq)])
+      }
+      await this.commit({ settled, last, pinned: Math.max(settled, this.state.pinned), session, refusalVersion: this.state.refusalVersion + refused.length }, changes)
       if (settled - this.state.pruned > Math.max(pruneAbove, this.state.last - settled)) await this.prune()
     })
   }

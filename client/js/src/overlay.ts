@@ -1,5 +1,5 @@
 import { evaluate, type ListPlan } from './listplan.js'
-import { type Fields, isObject, patched, type PatchOptions } from './values.js'
+import { type Fields, isObject, member, patched, type PatchOptions } from './values.js'
 
 /** Write is an operation as the queue sends it. */
 export interface Write {
@@ -34,6 +34,9 @@ export const effectsOf = (entry: QueueEntry): Write[] => entry.writes ?? entry.p
 export const keyOf = (write: Write): string => (write.key ?? write.document?._key) as string
 export const idOf = (write: Write): string => `${write.collection!}/${keyOf(write)}`
 
+export const writesFile = ({ writes = [] }: QueueEntry, { collection, key, name }: NonNullable<QueueEntry['file']>): boolean =>
+  writes.some((write) => idOf(write) === `${collection}/${key}` && (write.op === 'remove' || member(write.document?._files, name) !== undefined))
+
 /** kindOf says what a write does to an existing document. */
 function kindOf({ op, options }: Write): string {
   if (op === 'insert') return options?.overwriteMode ?? (options?.overwrite ? 'replace' : op)
@@ -48,10 +51,7 @@ export function applied(before: Fields | null | undefined, write: Write): Fields
   const unchanged = before ? !merges && kind !== 'replace' : before === null ? write.op === 'update' || write.op === 'replace' : merges
   if (unchanged || !isObject(write.document)) return before
   const after: Fields = merges ? patched(before, write.document, write.options ?? {}) : { ...(!!before?._files && { _files: before._files }), ...write.document }
-  if (isObject(write.document._files)) {
-    after._files = patched({}, after._files as Fields, { keepNull: false })
-    if (Object.keys(after._files as Fields).length === 0) delete after._files
-  }
+  if (isObject(write.document._files)) after._files = patched({}, after._files as Fields, { keepNull: false })
   return { ...after, _id: idOf(write), _key: keyOf(write), _rev: before?._rev ?? '' }
 }
 

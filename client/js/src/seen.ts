@@ -1,7 +1,11 @@
 import { applied, effectsOf, idOf, type QueueEntry } from './overlay.js'
-import { changedFields, type Fields, isObject } from './values.js'
+import { changedFields, type Fields, isObject, member } from './values.js'
 
 const maxDocuments = 50_000
+
+/** The device does not know the descriptor that a pending upload will get, so it has no base for a later write of that file. */
+const replacesPendingFile = (before: Fields, { _files: files, ...others }: Fields): boolean =>
+  isObject(files) && Object.keys(others).length === 0 && Object.keys(files).some((name) => member(member(before._files, name), 'id') === '')
 
 /** SeenDocuments has the documents that the application has read, with its writes applied. Updates are differences to them. */
 export class SeenDocuments {
@@ -31,7 +35,7 @@ export class SeenDocuments {
     entry.seen = effectsOf(entry).map((write) => {
       const id = idOf(write)
       const before = this.get(id)
-      if (before && entry.writes && isObject(write.document)) {
+      if (before && entry.writes && isObject(write.document) && !replacesPendingFile(before, write.document)) {
         if (write.op === 'update') Object.assign(write, { key: before._key }, changedFields(before, write.document, write.options ?? {}))
         if (write.op === 'replace') write.base = before
       }
@@ -58,6 +62,14 @@ export class SeenDocuments {
 
   forget(id: string): void {
     this.documents.delete(id)
+  }
+
+  /** forgetMissing forgets the documents that have left a result, because they have changed in an unknown way. It reports whether any had. */
+  forgetMissing(before: unknown[], after: unknown[]): boolean {
+    const kept = new Set(after.map((row) => member(row, '_id')))
+    const missing = before.map((row) => member(row, '_id') as string).filter((id) => !kept.has(id))
+    for (const id of missing) this.forget(id)
+    return missing.length > 0
   }
 
   /** clear is for writes whose effect is unknown. */

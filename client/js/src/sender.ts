@@ -108,7 +108,10 @@ export class Sender {
         if (!reply.results?.length || reply.results.some(({ seq }, i) => seq !== entries[i]?.seq)) throw failure(502, 'unreachable', 'the reply does not match the queue')
         pin = reply.pin
         this.paused = undefined
-        await journal.settle(reply.results, core.session.text)
+        // The server reclaims content that stays unattached for a day.
+        const expired = first.file && first.seq <= inDoubt && String(reply.results[0]!.error?.errorMessage).includes('upload the file')
+        if (expired) reply.results[0] = { seq: first.seq }
+        await journal.settle(reply.results, core.session.text, expired ? first : undefined)
         limit = Math.min(2 * limit, maxEntries)
       } catch (error) {
         // Halving finds the entry that makes a request too large or unreadable, and the number of refusals that a full storage can take.

@@ -6,6 +6,7 @@ import type { Journal } from './journal.js'
 import { type ListPlan, planOf } from './listplan.js'
 import { overlay, type QueueEntry, writesTo } from './overlay.js'
 import type { Statement } from './query.js'
+import { digester } from './resume.js'
 import { coverSettled } from './sender.js'
 import { ignore } from './store.js'
 import { throttled } from './throttle.js'
@@ -27,6 +28,7 @@ interface Round { control: AbortController, through: number, covered: Set<Predic
  */
 export class View {
   readonly predictions = new Set<Prediction>()
+  private readonly digest = digester()
   private readonly key: string
   private readonly plan: ListPlan | undefined
   private result: CachedResult | undefined
@@ -107,14 +109,13 @@ export class View {
     const { journal, plan, shown } = this
     const { pruned, last } = journal.state
     if (this.result && shown && this.result.through < pruned) { // the entries are gone, but the page shows them
-      const held = shown.rows === this.result.held.rows ? this.result.held : { rows: shown.rows }
-      this.result = { held, through: Math.max(shown.through, pruned), readAt: this.result.readAt }
+      this.result = { rows: shown.rows, through: Math.max(shown.through, pruned), readAt: this.result.readAt }
       this.predictions.clear()
     }
     for (const prediction of this.predictions) {
       if (prediction.state === 'failed' || prediction.entries.some(({ seq }) => seq > pruned && !journal.entries.has(seq))) this.predictions.delete(prediction)
     }
-    const rows = this.result ? this.apply(this.result.held.rows!, this.result.through) : this.withoutResult()
+    const rows = this.result ? this.apply(this.result.rows, this.result.through) : this.withoutResult()
     if (!rows) return
     if (plan) journal.seen.record(rows, this.result?.readAt ?? 0)
     this.shown = { rows: shown && identical(rows, shown.rows) ? shown.rows : rows, through: last }
@@ -179,25 +180,26 @@ export class View {
 
   private async follow(round: Round): Promise<void> {
     const { signal } = round.control
-    const held = { ...this.result?.held }
+    const held = { rows: this.result?.rows }
     const connected = (yes: boolean): void => {
       if (signal.aborted) return
       this.connected(yes)
       this.disconnected ||= !yes
       this.changed()
     }
-    for await (const rows of this.open(held)(signal, connected)) {
+    for await (const rows of this.open(held, this.digest)(signal, connected)) {
       await this.journal.refresh() // another tab may have sent entries
       if (signal.aborted) return
       round.answered = true
       this.skipped = this.ambiguous(round)
       if (!this.skipped) {
         for (const prediction of round.covered) this.predictions.delete(prediction)
-        this.result = { held: { ...held, rows }, through: round.through, readAt: Date.now() }
+        if (this.plan && this.journal.seen.forgetMissing(this.result?.rows ?? [], rows)) this.journal.notify() // other views may show them
+        this.result = { rows, through: round.through, readAt: Date.now() }
         this.render()
         void this.save()
       } else if (!this.shown) { // a result that may lack some entries is better than none
-        this.result = { held: { ...held, rows }, through: this.journal.state.pinned, readAt: 0 }
+        this.result = { rows, through: this.journal.state.pinned, readAt: 0 }
       }
       this.changed()
     }

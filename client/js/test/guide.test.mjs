@@ -1,4 +1,4 @@
-// Runs the programs of docs/guides/javascript.md, each in its own process. Each must print the output that follows it
+// Runs the programs of docs/guides/javascript.md and offline.md, each in its own process. Each must print the output that follows it
 // on the page.
 
 import assert from 'node:assert/strict'
@@ -19,12 +19,13 @@ const [first] = blocks
 const sockets = 'WebSocket' in globalThis ? [] : ['--experimental-websocket'] // Node.js 20 has them behind a flag
 const again = first.text.split('\n').slice(0, 3).join('\n') // the import and the connection
 
+blocks.push(...guide('offline.md'))
 blocks.forEach(({ kind, text, line }, i) => {
   if (kind !== 'js') return
   test(`the program at line ${line}`, async () => {
     const expected = blocks[i + 1]
     assert.equal(expected.kind, 'text')
-    const program = (text === first.text ? text : `${again}\n${text}`).replace(/127\.0\.0\.1:840(\d)/g, (_, place) => new URL(planet.url(Number(place))).host)
+    const program = (text.startsWith('import { connect }') ? text : `${again}\n${text}`).replace(/127\.0\.0\.1:840(\d)/g, (_, place) => new URL(planet.url(Number(place))).host)
     writeFileSync(join(folder, 'program.mjs'), program)
     const child = spawn(process.execPath, [...sockets, 'program.mjs'], { cwd: folder, stdio: ['ignore', 'pipe', 'pipe'] })
     let printed = ''

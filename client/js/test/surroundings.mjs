@@ -14,9 +14,9 @@ export const client = fileURLToPath(new URL('..', import.meta.url))
 export const binary = process.env.SELVEDGE_BINARY || join(client, '../../bin/selvedge')
 export const apiKey = 'demo.root.secret'
 
-// guide returns the code blocks of the client's guide that name a language.
-export function guide() {
-  const page = readFileSync(join(client, '../../docs/guides/javascript.md'), 'utf8')
+// guide returns the code blocks of a guide that name a language.
+export function guide(name = 'javascript.md') {
+  const page = readFileSync(join(client, '../../docs/guides', name), 'utf8')
   return [...page.matchAll(/^```(\w+)[^\n]*\n(.*?)^```$|^```\n.*?^```$/gms)].filter(([, kind]) => kind)
     .map((match) => ({ kind: match[1], text: match[2], line: page.slice(0, match.index).split('\n').length }))
 }

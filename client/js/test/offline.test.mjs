@@ -1,0 +1,273 @@
+// The offline client against real locations. OFFLINE_SEEDS=50 runs more schedules of faults.
+
+import assert from 'node:assert/strict'
+import { after, afterEach, test } from 'node:test'
+import { setTimeout as sleep } from 'node:timers/promises'
+import { build } from 'esbuild'
+import { start, test as browserTest, until as eventually } from '../../../apptest/console/harness.mjs'
+import { connect, FunctionError } from '../dist/index.js'
+import { memoryStorage, offline } from '../dist/offline.js'
+import { client, guide, site } from './surroundings.mjs'
+
+const { planet } = await start({ locations: 'fra,lon' })
+const office = connect(planet.url(), { apiKey: planet.key })
+const setLink = (state) => Promise.all(['fra/lon', 'lon/fra'].map((way) => planet.api('PUT', `/mesh/links/${way}`, { state })))
+const until = (ask) => eventually(ask, String(ask), 20_000)
+
+// A device's requests pass through `network`. Its deadline tells them from those of the office.
+const realFetch = fetch
+const noNetwork = () => Promise.reject(new TypeError('no network'))
+const entriesOf = (url, { body }) => (url.includes('/queue/') ? JSON.parse(body).entries : undefined)
+let network = realFetch
+globalThis.fetch = (url, request) => (request?.headers?.['Selvedge-Deadline'] ? network : realFetch)(url, request)
+
+const devices = []
+function device({ urls = planet.url(), token, deadline = 20_000, ...options } = {}) {
+  const db = connect(urls, { ...(token ? { token } : { apiKey: planet.key }), deadline, retries: 1, offline: offline({ user: 'kim', storage: memoryStorage(), ...options }) })
+  devices.push(db)
+  return db
+}
+afterEach(() => {
+  for (const db of devices.splice(0)) db.queue.close()
+  network = realFetch
+})
+
+async function collection(name, documents = []) {
+  await office.collection(name).create({ crdt: { n: { type: 'counter' }, bid: { type: 'max', by: 'sum' } } })
+  if (documents.length > 0) await office.collection(name).insertMany(documents)
+  return office.collection(name)
+}
+
+/** watch collects the distinct states that a query shows. */
+async function watch(live, show) {
+  const states = []
+  live.subscribe((result) => { if (show(result) !== states.at(-1)) states.push(show(result)) })
+  await until(() => states.length)
+  return states
+}
+const keys = (rows) => rows.map(({ _key }) => _key).join('')
+await office.request('PUT', '/functions/add', { body: { code: `export default ({ to, key, n }, db) => {
+  if (n < 0) throw new FunctionError('negative', { status: 422, code: 'negative', data: n })
+  db.increment(to, { _key: key, n })
+}` } })
+
+/** faultyRun queues an increment for each of some keys, and returns the keys whose count is wrong. */
+async function faultyRun(seed, steps, plantDoubleSend = false) {
+  const stream = (state) => (n) => ((state = (Math.imul(state, 1664525) + 1013904223) >>> 0) >>> 8) % n
+  const [plan, wire] = [stream(seed), stream(~seed)]
+  const { collectionName: name } = await collection(`counts${seed}`)
+  await office.at(planet.url(1)).collection(name).count()
+  const disk = memoryStorage()
+  const [expected, duplicates] = [new Map(), []]
+  const replay = ([url, request], at) => realFetch(planet.url(at) + new URL(url).pathname, { ...request, signal: null }).then((reply) => reply.text())
+  const lossy = async (url, request) => {
+    if (!entriesOf(url, request)) return realFetch(url, request)
+    duplicates.push([url, request])
+    const fault = wire(5)
+    if (fault === 0) return noNetwork() // it arrives later, as a duplicate
+    const reply = await realFetch(url, request)
+    if (plantDoubleSend) await replay([`${url}x`, request], 0) // as from a client that has lost its identity
+    return fault === 1 ? reply.text().then(noNetwork) : reply
+  }
+  // A client crashes before or after some step of its storage. A write counts if it has reached the disk.
+  let db, crashed, writing
+  const boot = (life, at) => {
+    const step = () => { if (life-- <= 0) { own.queue.close(); crashed ||= own === db; throw new Error('crash') } }
+    const storage = {
+      async get(names) { step(); return disk.get(names) },
+      async set(changes) {
+        step()
+        if (JSON.stringify(changes).includes(`"${writing}"`)) expected.set(writing, 1)
+        await disk.set(changes)
+        step()
+      },
+    }
+    db?.queue.close()
+    crashed = false
+    const own = db = device({ storage, urls: planet.url(at), deadline: life === Infinity ? 20_000 : 300 })
+  }
+  const late = []
+  for (let i = 0; i < steps; i++) {
+    const [life, at, event, kind] = [plan(60), plan(2), plan(10), plan(3)]
+    network = event === 0 ? noNetwork : lossy
+    if (!db || crashed || event < 3) boot(life, at)
+    if (event >= 7) await setLink(event === 7 ? 'cut' : 'up')
+    if (event % 2 && duplicates.length > 0) late.push(replay(duplicates[wire(duplicates.length)], at))
+    expected.set(writing = `k${i}`, 0)
+    await (kind ? db.collection(name).increment({ _key: writing, n: 1 }) : db.call('add', { to: name, key: writing, n: 1 }))
+      .then(() => expected.set(writing, 1), (error) => assert.ok(crashed, error))
+    await db.queue.flush({ signal: AbortSignal.timeout(40) }).catch(() => undefined)
+  }
+  await setLink('up')
+  network = lossy
+  boot(Infinity, 0)
+  await db.queue.flush({ signal: AbortSignal.timeout(60_000) })
+  assert.deepEqual(db.queue.status.refused, [])
+  await Promise.all([...late, ...duplicates.flatMap((sent) => [replay(sent, 0), replay(sent, 1)])])
+  const wrong = []
+  for (const at of [0, 1]) {
+    const counts = new Map(await connect(planet.url(at), { apiKey: planet.key, session: db.session }).query(`FOR d IN ${name} RETURN [d._key, d.n]`))
+    for (const [key, n] of expected) if ((counts.get(key) ?? 0) !== n) wrong.push(`${key}: ${counts.get(key)}`)
+  }
+  return wrong
+}
+
+test('each increment counts once, despite lost replies, late duplicates, crashes and cuts', async () => {
+  for (let seed = 1; seed <= Number(process.env.OFFLINE_SEEDS ?? 1); seed++) assert.deepEqual(await faultyRun(seed, 50), [], `seed ${seed}`)
+})
+
+test('that count catches a planted double send', async () => {
+  assert.match(String(await faultyRun(0, 6, true)), /: 2/)
+})
+
+test('pending writes show after a reload, and neither twice nor with a gap while their replies are lost', async () => {
+  const tasks = await collection('tasks', [{ _key: 'a', open: true, n: 1 }, { _key: 'b', open: false }, { _key: 'c', open: true }])
+  const options = { storage: memoryStorage(), predict: { add: ({ to, key, n }) => [{ op: 'insert', collection: to, document: { _key: key, n }, options: { overwriteMode: 'increment' } }] } }
+  const load = async () => {
+    const db = device(options)
+    const count = db.live`RETURN LENGTH(tasks)`
+    const states = await Promise.all([watch(db.live`FOR t IN tasks FILTER t.open SORT t._key RETURN t`, keys), watch(db.collection('tasks').live('a'), ({ n }) => n), watch(count, String)])
+    return { db, count, states }
+  }
+  const first = await load()
+  await first.db.collection('tasks').get('b')
+  network = noNetwork
+  await first.db.collection('tasks').updateMany([{ _key: 'b', open: true }, { _key: 'c', open: false }])
+  await first.db.collection('tasks').increment({ _key: 'a', n: 2 })
+  await first.db.call('add', { to: 'tasks', key: 'a', n: 4 })
+  await first.count.optimistic(([n]) => [n + 1], () => first.db.collection('tasks').insert({ _key: 'd', open: true }))
+  first.db.queue.close()
+
+  const { db, states } = await load()
+  assert.equal((await db.collection('tasks').get('a')).n, 7)
+  let opened = 0
+  network = async (url, request) => {
+    const reply = await realFetch(url, request)
+    if (url.includes('/live')) opened++
+    return entriesOf(url, request) ? noNetwork() : reply
+  }
+  await until(async () => opened >= 3 && tasks.get('d'))
+  await sleep(100) // results with the writes arrive
+  network = realFetch
+  await db.queue.flush()
+  await office.batch([{ op: 'update', collection: 'tasks', key: 'a', document: { n: 100 } }, ...['y', 'z'].map((key) => ({ op: 'insert', collection: 'tasks', key, document: { open: true } }))])
+  await until(() => states.every(({ length }) => length > 1))
+  assert.deepEqual(states, [['abd', 'abdyz'], [7, 100], ['4', '6']])
+})
+
+test('the device evaluates simple lists as the server does', async () => {
+  await collection('mixed')
+  const db = device()
+  const clauses = ['SORT d.v DESC, d._key', 'SORT d.v, d._key LIMIT 5', ...['d.v', '!d.v', 'd.v == null', 'd.v > 1 AND d.v <= "b"', 'd.v IN [1, "a", false] || d.v.x == -1.5', '1 IN d.v',
+    '1 NOT IN d.v', 'NOT d.v == false', "d.`v` != 'a' /* or */ && (d.constructor == NULL)", 'd.v >= [1]'].map((filter) => `FILTER ${filter} SORT d._key`)]
+  const queries = clauses.map((clause) => `FOR d IN mixed ${clause} RETURN d`)
+  const states = await Promise.all(queries.map((query) => watch(db.live(query), keys)))
+  network = noNetwork
+  const values = [undefined, null, false, true, 0, 1, 2.5, '', 'a', 'B', '\uffee', '😀', [], [1], [1, null], [0, 2], {}, { x: -1.5 }, { a: 1 }]
+  await db.collection('mixed').insertMany(values.map((v, i) => ({ _key: `k${i}`, v })))
+  await until(() => states.every(({ length }) => length > 1))
+  network = realFetch
+  for (const [i, query] of queries.entries()) assert.equal(states[i][1], keys(await db.query(query)), query)
+})
+
+test('updates and replacements change only what the device has changed', async () => {
+  const start = { n: 5, note: 'x', to: { floor: 1, bell: 'A' }, bid: { sum: 1, by: 'kim' } }
+  const stored = await collection('merged', [{ _key: 'update', ...start }, { _key: 'replace', ...start }])
+  const db = device()
+  for (const method of ['update', 'replace']) {
+    const document = await db.collection('merged').get(method)
+    await stored.update(method, { n: 15, note: 'office', to: { floor: 2 }, bid: { sum: 2, by: 'lee' } })
+    document.to.bell = 'B'
+    document.bid.sum = 3
+    await Promise.all([6, 7].map((n) => db.collection('merged')[method](method, { ...document, n })))
+    const { n, note, to, bid } = await db.collection('merged').get(method)
+    assert.deepEqual({ n, note, to, bid }, { n: 17, note: 'office', to: { floor: 2, bell: 'B' }, bid: { sum: 3, by: 'kim' } }, method)
+  }
+})
+
+test('refusals are undone, and kept with their content until the application takes them', async () => {
+  const stored = await collection('refused', [{ _key: 'a', n: 1 }])
+  const storage = memoryStorage()
+  const db = device({ storage })
+  const live = db.collection('refused').live('a')
+  const states = await watch(live, ({ n }) => n)
+  await live.optimistic((a) => ({ ...a, n: 0 }), () => db.call('add', { to: 'refused', key: 'a', n: -1 }))
+  await db.collection('refused').file('missing', 'photo').put('pixels')
+  await db.collection('refused').insert({ deep: JSON.parse('['.repeat(1200) + ']'.repeat(1200)) })
+  const { _key } = await db.collection('refused').insert({})
+  await db.collection('refused').file(_key, 'photo').put('first')
+  await db.collection('refused').file(_key, 'photo').put('later')
+  await db.queue.flush()
+  assert.equal(await (await stored.file(_key, 'photo').get()).text(), 'later')
+  await db.collection('refused').file(_key, 'photo').remove()
+  assert.equal(await db.collection('refused').file(_key, 'photo').info(), undefined)
+  assert.deepEqual(states, [1, 0, 1])
+  const taken = []
+  device({ storage, onRefused: (write) => taken.push(write) })
+  await until(() => db.queue.status.refused.length === 0)
+  assert.deepEqual(taken.map(({ error }) => error.status), [422, 404, 400])
+  assert.ok(taken[0].error instanceof FunctionError)
+  assert.deepEqual([taken[0].event.n, await taken[1].file.data.text()], [-1, 'pixels'])
+})
+
+test('an upload whose content the server no longer has is repeated', async () => {
+  const stored = await collection('photos', [{ _key: 'a' }])
+  const db = device()
+  network = (url, request) => (entriesOf(url, request) ? noNetwork() : realFetch(url, request))
+  await db.collection('photos').file('a', 'photo').put('pixels')
+  await until(() => db.queue.status.paused)
+  network = (url, request) => realFetch(url, entriesOf(url, request)?.[0].seq === 1 ? { ...request, body: request.body.replace(/file-\w{8}/, 'file-00000000') } : request)
+  await until(() => stored.file('a', 'photo').info())
+  assert.deepEqual(db.queue.status.refused, [])
+})
+
+test("a bad token or another user's pauses the queue, and users share nothing", async () => {
+  const stored = await collection('notes')
+  await office.request('PUT', '/role/writer', { body: { collections: { notes: ['read', 'insert'] } } })
+  const [kim, lee] = await Promise.all(['kim', 'lee'].map((user) => office.ticket({ roles: ['writer'], attributes: { user } })))
+  const storage = memoryStorage()
+  let token = 'expired'
+  const db = device({ storage, token: () => token })
+  await db.collection('notes').insert({ _key: 'a' })
+  await until(() => db.queue.status.paused?.status === 401)
+  token = lee
+  await until(() => db.queue.status.paused.code === 'wrong-user')
+  await assert.rejects(db.live`RETURN LENGTH(notes)`[Symbol.asyncIterator]().next(), { code: 'wrong-user' })
+  const other = device({ storage, user: 'lee', token: lee })
+  assert.deepEqual([await watch(other.live`FOR n IN notes RETURN n`, keys), other.queue.status.pending], [[''], []])
+  token = kim
+  await db.queue.flush()
+  assert.equal(await stored.count(), 1)
+  await assert.rejects(device({ storage }).collection('notes').count(), { code: 'wrong-user' })
+})
+
+const contents = `${guide('offline.md').find(({ kind }) => kind === 'jsx').text}
+  import { createRoot } from 'react-dom/client'
+  import { connect } from '@selvedge-db/client'
+  import { offline } from '@selvedge-db/client/offline'
+  window.db = connect('${planet.url()}', { apiKey: '${planet.key}', offline: offline({ user: 'kim' }) })
+  window.db.collection('tabs').live('a').subscribe(({ n }) => { document.title = n })
+  createRoot(document.querySelector('div')).render(<Outbox db={window.db} />)`
+const { outputFiles: [app] } = await build({ stdin: { contents, loader: 'jsx', resolveDir: client }, bundle: true, write: false, format: 'esm', jsx: 'automatic' })
+const pages = await site({ 'app.js': app.text, 'app.html': '<!doctype html><title>app</title><div></div><script type="module" src="app.js"></script>' })
+after(() => pages.close())
+
+browserTest('tabs share one queue in IndexedDB', async ({ page, context, expect }) => {
+  expect.errors(/ERR_|WebSocket/) // while it is offline
+  const stored = await collection('tabs', [{ _key: 'a', n: 1 }])
+  const tabs = [page, await context.newPage()]
+  const show = (n, pending) => Promise.all(tabs.map((tab) => until(async () => await tab.title() === String(n) && tab.getByText(`${pending} to send`).count())))
+  await Promise.all(tabs.map((tab) => tab.goto(`${pages.url}app.html`)))
+  await show(1, 0)
+  await context.route(`${planet.url()}/**`, (route) => route.abort())
+  await Promise.all(tabs.map((tab) => tab.evaluate(() => window.db.collection('tabs').increment({ _key: 'a', n: 1 }))))
+  await page.evaluate(() => Promise.all([window.db.collection('tabs').file('a', 'photo').put('pixels'), window.db.call('add', { n: -1 })]))
+  await page.reload()
+  await show(3, 4)
+  await context.unroute(`${planet.url()}/**`)
+  await page.evaluate(() => window.db.queue.flush())
+  await show(3, 0)
+  assert.deepEqual([(await stored.get('a')).n, await (await stored.file('a', 'photo').get()).text()], [3, 'pixels'])
+  await tabs[1].getByRole('button', { name: 'negative' }).click()
+  await page.getByRole('button').waitFor({ state: 'detached' })
+})
