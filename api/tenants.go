@@ -18,6 +18,7 @@ import (
 	"github.com/selvedge-db/selvedge/api/site"
 	"github.com/selvedge-db/selvedge/compute/livequery"
 	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/fabric/files"
 	"github.com/selvedge-db/selvedge/fabric/reserved"
 )
 
@@ -86,7 +87,7 @@ func (s *Service) MeasureTenants() {
 	s.tenants.EvictIdle(24 * time.Hour)
 }
 
-// estimateStoredBytes estimates what a tenant stores in this replica set: its documents as JSON, its static websites and its stream-processing state.
+// estimateStoredBytes estimates what a tenant stores in this replica set: its documents as JSON, their files, its static websites and its stream-processing state.
 func estimateStoredBytes(s *Service, tenant string) (total int64) {
 	for _, name := range withRegions(s.planet.ListFabrics(tenant)) {
 		if s.Routes.OtherSet(machineroute.Fabric{Tenant: tenant, Name: name}) != "" {
@@ -102,7 +103,7 @@ func estimateStoredBytes(s *Service, tenant string) (total int64) {
 				total += estimateSize(v, c.Name)
 			}
 		}
-		total += site.StoredBytes(v)
+		total += site.StoredBytes(v) + files.StoredBytes(v)
 		stateBytes, _ := f.Streams().Tables().TotalBytes(v) // as with collections, what cannot be read is not charged
 		liveQueryBytes, _ := livequery.StateBytes(f.Streams().Tables(), v)
 		total += max(0, stateBytes-liveQueryBytes) // live queries are free, or a reader could use up the writers' storage quota

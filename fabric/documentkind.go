@@ -98,7 +98,7 @@ func (documentKind) prepare(c *Core, p *Prepared, collection *schema.Collection,
 		p.results = append(p.results, r)
 		return nil
 	}
-	if err := d.assign(&w, content, generated, p.writer); err != nil {
+	if err := d.assign(c, p, &w, content, generated); err != nil {
 		return err.in(w.Collection, key)
 	}
 	p.results = append(p.results, r)
@@ -121,7 +121,7 @@ func resolveWriteKey(w *Write, key string, c *Core, p *Prepared, collection *sch
 }
 
 // assign applies the content of a write to d, a transaction's in-memory copy of a document, if its collection accepts the result.
-func (d *writing) assign(w *Write, content value.Value, generated bool, writer schema.Writer) *Error {
+func (d *writing) assign(c *Core, p *Prepared, w *Write, content value.Value, generated bool) *Error {
 	content, err := d.resolveIncrement(w, content, generated)
 	if err != nil {
 		return err
@@ -137,6 +137,9 @@ func (d *writing) assign(w *Write, content value.Value, generated bool, writer s
 	if d.exists && d.collection.Extra[RetainsOption] != "" {
 		next = withoutStaleCopy(d.value, next)
 	}
+	if next, err = (fileCheck{c, p, d}).resolve(w, next); err != nil {
+		return err
+	}
 	if err := checkEdge(d.collection, next); err != nil {
 		return err
 	}
@@ -146,7 +149,7 @@ func (d *writing) assign(w *Write, content value.Value, generated bool, writer s
 		if err := d.checkPlacingField(next); err != nil {
 			return err
 		}
-		if err := admit(d, next, generated, writer); err != nil {
+		if err := admit(d, next, generated, p.writer); err != nil {
 			return err
 		}
 	}

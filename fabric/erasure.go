@@ -8,6 +8,7 @@ import (
 
 	"github.com/selvedge-db/selvedge/clock"
 	"github.com/selvedge-db/selvedge/codec"
+	"github.com/selvedge-db/selvedge/fabric/blob"
 	"github.com/selvedge-db/selvedge/fabric/layout"
 	"github.com/selvedge-db/selvedge/fabric/schema"
 	"github.com/selvedge-db/selvedge/region"
@@ -77,8 +78,11 @@ func (s *SubjectSet) OfKey(key string) string {
 }
 
 // OfDocumentKey is like OfKey, but also accepts the key of a retained message (as in MQTT), which is stored as a document under an
-// escaped form of its message key.
+// escaped form of its message key, and the keys of blobs and chunks.
 func (s *SubjectSet) OfDocumentKey(key string) string {
+	if hash := blob.SubjectOf(key); s.records[hash] {
+		return hash
+	}
 	return s.OfKey(Scope{Region: s.region}.UnescapedKey(key))
 }
 
@@ -160,6 +164,7 @@ func (s *SubjectSet) ofDocument(coll *schema.Collection, key string, record []by
 		return s.NamedIn(record)
 	case coll.Name == LateWritesCollection:
 		return s.NamedIn(record)
+	case blob.IsCollection(coll.Name): // the key decides
 	case coll.Derived || coll.System && coll.Placement == nil: // a materialized query, or a system collection that is not geo-partitioned
 		return ""
 	}
@@ -185,7 +190,8 @@ func isStaleReply(coll *schema.Collection, record []byte, before clock.Time) boo
 var errStopScan = errors.New("the scan has found enough")
 
 // Removals returns up to limit writes that remove what is left of the subjects' documents, retained messages and timers. With e.Now,
-// they also drop the cached results of earlier idempotent function calls. It reads all documents. The caller commits the writes with
+// they also drop the cached results of earlier idempotent function calls. It reads all documents but blobs and chunks, which
+// package cluster/subject removes. The caller commits the writes with
 // IgnoreSubjects, because the subjects' markers would refuse them.
 func (e Erasure) Removals(v *View, limit int) ([]Write, error) {
 	return e.removals(v, limit, func(*schema.Collection) bool { return true })
@@ -201,7 +207,7 @@ func (e Erasure) removals(v *View, limit int, wanted func(*schema.Collection) bo
 	set, markers := e.SubjectSet(v.core.region), subjectRecords{core: v.core, reader: v.reader, schema: v.state.schema}
 	closedAt := markers.lastChange(e.Subjects) // when the last of the subjects' markers was written
 	for _, coll := range v.state.schema.All() {
-		if !wanted(coll) || coll.Derived || coll.Name == OwnersCollection || err != nil { // Derived: the rows of a materialized query
+		if !wanted(coll) || coll.Derived || coll.Name == OwnersCollection || blob.IsCollection(coll.Name) || err != nil { // Derived: the rows of a materialized query
 			continue
 		}
 		// Remove each document of the subjects, even an expired one (expel), unless it is already removed or must outlive a move to

@@ -5,6 +5,7 @@ import (
 	"math"
 	"slices"
 
+	"github.com/selvedge-db/selvedge/fabric/blob"
 	"github.com/selvedge-db/selvedge/fabric/schema"
 	"github.com/selvedge-db/selvedge/internal/feature"
 )
@@ -27,6 +28,9 @@ func (f *Fabric) FeatureLevel() uint32 {
 // Require fails with UpgradeNeeded unless every member has at least the given level. Call it before a change that starts using a feature.
 // A member whose level stays unknown fails it too, except for feature.Roles and feature.Topics: permissions must be revocable in an outage.
 func (f *Fabric) Require(ctx context.Context, level uint32) error {
+	if level == feature.Files && lastKnownLevel(f) >= level {
+		return nil // the first upload is an ordinary write, which must work in a partition
+	}
 	if err := feature.Require(ctx, f.cfg.Env.Clock, f.cfg.Name, f.FeatureLevel, level); err != nil {
 		return failure(UpgradeNeeded, "%v", err)
 	}
@@ -49,6 +53,8 @@ func (f *Fabric) JoinLevel() uint32 {
 	streams := f.Core().state.Load().schema.Streams(schema.FirstNumber, math.MaxInt)
 	versionsMayDiffer := f.cfg.Feature != nil // if false, all members count as running this version
 	switch {
+	case has(blob.Chunks), has("_system.devices"):
+		return feature.Files
 	case hasReplicatedSearchIndex(f.Schema()), has("_system.views"), has("_system.analyzers"): // an older version would show these two
 		return feature.Search
 	case slices.ContainsFunc(f.Schema().All(), func(c *schema.Collection) bool { return !c.Local && c.Transition.Records(schema.ActiveVersion) }):

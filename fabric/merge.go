@@ -9,6 +9,7 @@ import (
 	"github.com/selvedge-db/selvedge/clock"
 	"github.com/selvedge-db/selvedge/codec"
 	"github.com/selvedge-db/selvedge/crdt"
+	"github.com/selvedge-db/selvedge/fabric/blob"
 	"github.com/selvedge-db/selvedge/fabric/index"
 	"github.com/selvedge-db/selvedge/fabric/layout"
 	"github.com/selvedge-db/selvedge/fabric/member"
@@ -354,6 +355,10 @@ func (m *merging) losses(d *writing, doc *crdt.Document, losses []crdt.Loss) {
 		m.definitionLosses(d, doc, losses)
 		return
 	}
+	if len(losses) == 0 || blob.IsCollection(d.collection.Name) {
+		return
+	}
+	losses = joinDescriptorLosses(losses, doc, d.collection.CRDT)
 	for i := range losses {
 		l := &losses[i]
 		if l.KeptMembers {

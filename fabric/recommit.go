@@ -73,6 +73,9 @@ func (r *Recommit) ReplayEntry(ctx context.Context, stamp clock.Stamp, record []
 	if len(old.schema) > 0 {
 		return r.redeclareAll(ctx, old)
 	}
+	if err := r.recommitUploads(ctx, old); err != nil || len(old.docs)+len(old.other) == 0 {
+		return RecommitSkipped, err
+	}
 	if old.shared {
 		return r.recommitEachDocument(ctx, old)
 	}

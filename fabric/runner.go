@@ -109,6 +109,9 @@ func Open(cfg Config) (*Fabric, error) {
 // Name is the fabric's name.
 func (f *Fabric) Name() string { return f.cfg.Name }
 
+// Env returns the clock and the randomness of the fabric.
+func (f *Fabric) Env() env.Env { return f.cfg.Env }
+
 // Close stops the fabric: what is queued is still committed, later calls fail.
 func (f *Fabric) Close() error {
 	f.pipeline.gate.end(failure(Closed, "fabric %s is closed", f.cfg.Name))

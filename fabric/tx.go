@@ -9,6 +9,7 @@ import (
 
 	"github.com/selvedge-db/selvedge/clock"
 	"github.com/selvedge-db/selvedge/codec"
+	"github.com/selvedge-db/selvedge/fabric/blob"
 	"github.com/selvedge-db/selvedge/fabric/index"
 	"github.com/selvedge-db/selvedge/fabric/layout"
 	"github.com/selvedge-db/selvedge/fabric/lockqueue"
@@ -393,7 +394,7 @@ func (t *Tx) record(d *writing) ([]byte, error) {
 
 // fits refuses what is too large, and what would keep a revision that is not known yet.
 func (t *Tx) fits(d *writing, now, was *inTx) error {
-	if len(now.text) > t.core.limits.DocumentBytes {
+	if len(now.text) > t.core.limits.DocumentBytes && !blob.IsCollection(d.collection.Name) {
 		return failure(TooLarge, "the document has %d bytes, at most %d are allowed", len(now.text), t.core.limits.DocumentBytes).in(d.collection.Name, d.key)
 	}
 	if err := indexable(&t.state, d, now.value, len(now.text)); err != nil {

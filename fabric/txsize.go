@@ -2,6 +2,7 @@ package fabric
 
 import (
 	"github.com/selvedge-db/selvedge/crdt"
+	"github.com/selvedge-db/selvedge/fabric/blob"
 	"github.com/selvedge-db/selvedge/value"
 )
 
@@ -11,7 +12,7 @@ import (
 
 // checkExpandedDocument refuses a document whose text would be longer than limit.
 func checkExpandedDocument(d *writing, limit int) error {
-	if !d.exists || d.value.Memory() <= limit {
+	if !d.exists || d.value.Memory() <= limit || blob.IsCollection(d.collection.Name) {
 		return nil
 	}
 	doc, atLeast := d.value, ""

@@ -15,7 +15,8 @@ import (
 // Definitions have to merge above all in a partition, but a location that restarts in one cannot ask for the versions of the others.
 // So it stores which members it has known to have feature.MergedDefinitions. Truncations need the same for feature.Layouts.
 
-// layoutsMarker follows the stored origins if they also had feature.Layouts. It is no member's origin, so older versions ignore it.
+// layoutsMarker follows the stored origins if they also had feature.Layouts, and once more for feature.Files. It is no member's
+// origin, so older versions ignore it.
 const layoutsMarker = 0
 
 // MergesDefinitions reports whether all members had feature.MergedDefinitions when they were last heard, even before a restart.
@@ -27,15 +28,17 @@ func lastKnownLevel(f *Fabric) uint32 {
 		return level
 	}
 	core := f.Core()
-	upgraded := map[uint32]bool{}
+	upgraded := map[uint32]int{}
 	for rest := *core.promises.upgraded.Load(); len(rest) >= 4; rest = rest[4:] {
-		upgraded[binary.BigEndian.Uint32(rest)] = true
+		upgraded[binary.BigEndian.Uint32(rest)]++
 	}
-	isUnknown := func(m member.Member) bool { return !upgraded[uint32(m.Origin)] }
+	isUnknown := func(m member.Member) bool { return upgraded[uint32(m.Origin)] == 0 }
 	switch {
 	case len(upgraded) == 0 || slices.ContainsFunc(core.state.Load().members.Counted(), isUnknown):
 		return 0
-	case upgraded[layoutsMarker]:
+	case upgraded[layoutsMarker] > 1:
+		return feature.Files
+	case upgraded[layoutsMarker] == 1:
 		return feature.Layouts
 	}
 	return feature.MergedDefinitions
@@ -63,8 +66,10 @@ func storeUpgradedMembers(f *Fabric) {
 			origins = binary.BigEndian.AppendUint32(origins, uint32(members[i].Origin))
 		}
 	}
-	if level >= feature.Layouts {
-		origins = binary.BigEndian.AppendUint32(origins, layoutsMarker)
+	for _, marked := range [...]uint32{feature.Layouts, feature.Files} {
+		if level >= marked {
+			origins = binary.BigEndian.AppendUint32(origins, layoutsMarker)
+		}
 	}
 	if bytes.Equal(origins, *f.Core().promises.upgraded.Load()) {
 		return

@@ -82,12 +82,13 @@ type Ground struct {
 	Unnoted kv.Reader
 	Keys    layout.Keys
 	Schema  *schema.Schema
-	WallMs  int64 // what expires at or before it has expired
+	Region  string // empty unless the fabric is a region or shard
+	WallMs  int64  // what expires at or before it has expired
 }
 
 // Ground gives what the view stands on. It is of no use once the view is closed.
 func (v *View) Ground() Ground {
-	g := Ground{Reader: v.reader, Unnoted: v.reader, Keys: v.core.keys, Schema: v.state.schema, WallMs: v.wallMs}
+	g := Ground{Reader: v.reader, Unnoted: v.reader, Keys: v.core.keys, Schema: v.state.schema, Region: v.core.region, WallMs: v.wallMs}
 	if v.tx != nil {
 		g.Unnoted = v.tx.reader.Unnoted()
 	}

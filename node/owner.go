@@ -15,6 +15,7 @@ import (
 	"github.com/selvedge-db/selvedge/compute/matview"
 	"github.com/selvedge-db/selvedge/compute/presence"
 	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/fabric/files"
 	"github.com/selvedge-db/selvedge/internal/backoff"
 	"github.com/selvedge-db/selvedge/replication"
 	"github.com/selvedge-db/selvedge/stream/partition"
@@ -33,7 +34,7 @@ func ownerServices() []ownerService {
 	startSubjects := func(h *hosted) (stop func()) {
 		return h.startRunner(subjectService{h.node.regions, h.node.env}.runner(h.reg.Name, h.purger))
 	}
-	return []ownerService{startReplication, startDelivery, startViews, startSearchRepair, startTriggers, startPipelines, startPresence, startSubjects, startReservations}
+	return []ownerService{startReplication, startDelivery, startViews, startSearchRepair, startTriggers, startPipelines, startPresence, startSubjects, startReservations, startFileReclaimer}
 }
 
 // Promote makes this process the owner of the fabric: it starts the owner services in their order, unless they are running.
@@ -124,6 +125,16 @@ func startSearchRepair(h *hosted) (stop func()) {
 		catalog := api.SearchCatalog(h.node.web.service, &api.Call{Tenant: e.Tenant, FabricName: e.Name, Fabric: e.Fabric})
 		catalog.Maintain(ctx, e.Clock, func(err error) {
 			e.Log.Warn("the indexes of search views are not repaired yet; the location tries again", "error", err)
+		})
+	})
+}
+
+// startFileReclaimer starts deleting the bytes of files that no document has.
+func startFileReclaimer(h *hosted) (stop func()) {
+	return h.startRunner(func(ctx context.Context, e compute.Env) {
+		reclaimer := files.Reclaimer{Fabric: e.Fabric}
+		reclaimer.Run(ctx, func(err error) {
+			e.Log.Warn("unused files are not deleted yet; the location tries again", "error", err)
 		})
 	})
 }

@@ -1,6 +1,7 @@
 package node_test
 
 import (
+	"encoding/base64"
 	"fmt"
 	"math/rand/v2"
 	"path/filepath"
@@ -15,10 +16,10 @@ import (
 	"github.com/selvedge-db/selvedge/region"
 )
 
-// filesWith returns the files below folder that contain text.
-func (f regionFabric) filesWith(folder, text string) []canary.Match {
+// filesWith returns the files below folder that contain one of the texts.
+func (f regionFabric) filesWith(folder string, texts ...string) []canary.Match {
 	f.t.Helper()
-	found, err := canary.Search(folder, text)
+	found, err := canary.Search(folder, texts...)
 	f.must(err)
 	return found
 }
@@ -27,6 +28,7 @@ func (f regionFabric) filesWith(folder, text string) []canary.Match {
 // location may contain the subject.
 func regionsPurge(t *testing.T, p *regionPlanet) {
 	const erased, kept = "purged-canary", "unpurged-person"
+	erasedChunk, keptChunk := base64.StdEncoding.EncodeToString([]byte(erased)), base64.StdEncoding.EncodeToString([]byte(kept))
 	f := p.createFabric(t, "purge", euAndUS("refuse")[0])
 	f.expectStatus(200, "fra", "POST", "/collection", `{"name":"people","placement":{"by":"region"}}`)
 	f.expectStatus(200, "fra", "POST", "/collection", `{"name":"pulse","placement":{"by":"who"},"timeseries":{"time":"at","series":["who"],"values":["v"]}}`)
@@ -36,6 +38,9 @@ func regionsPurge(t *testing.T, p *regionPlanet) {
 	f.awaitReplication()
 	for _, subject := range []string{erased, kept} {
 		f.expectStatus(201, "fra", "POST", "/document/people?waitForSync=true", fmt.Sprintf(`{"_key":%q,"region":"eu","mail":%[1]q}`, subject), "Idempotency-Key", subject)
+		for range 2 { // the first file is replaced, and not reclaimed yet
+			f.expectStatus(201, "fra", "PUT", "/files/people/eu:"+subject+"/photo", subject)
+		}
 		f.expectStatus(201, "fra", "POST", "/document/pulse?waitForSync=true", `{"who":"eu:`+subject+`","at":1,"v":60}`)
 		f.expectStatus(202, "fra", "POST", "/streams/chat/messages", `[{"key":"eu:`+subject+`","value":1}]`)
 	}
@@ -49,20 +54,20 @@ func regionsPurge(t *testing.T, p *regionPlanet) {
 	})
 	backup, restored, lon := filepath.Join(t.TempDir(), "backup"), t.TempDir(), node.DataFolder(p.Node("lon"))
 	f.must(p.Node("lon").Backup(within(t), backup))
-	if len(f.filesWith(backup, erased)) == 0 || len(f.filesWith(lon, erased)) == 0 {
+	if len(f.filesWith(backup, erased)) == 0 || len(f.filesWith(lon, erased)) == 0 || len(f.filesWith(backup, erasedChunk)) == 0 {
 		t.Fatal("the search does not find the subject before its erasure")
 	}
 
 	name := node.RegionName{Tenant: "demo", Fabric: f.name, Region: "eu"}
 	_, err := node.Restorer{Backup: backup, Data: restored, Alone: true, Erasures: map[node.RegionName][]string{name: {region.RecordKey("eu:" + erased)}}}.Run(within(t))
 	f.must(err)
-	if found := f.filesWith(restored, erased); len(found) > 0 || len(f.filesWith(restored, kept)) == 0 {
+	if found := f.filesWith(restored, erased, erasedChunk); len(found) > 0 || len(f.filesWith(restored, keptChunk)) == 0 || len(f.filesWith(restored, kept)) == 0 {
 		t.Errorf("the restore loses the other subject, or leaves %v", found)
 	}
 
 	_, err = client.Subjects{Client: f.client("fra")}.AwaitErasure(within(t), "eu:"+erased, true)
 	f.must(err)
-	if found := f.filesWith(filepath.Dir(lon), erased); len(found) > 0 {
+	if found := f.filesWith(filepath.Dir(lon), erased, erasedChunk); len(found) > 0 {
 		t.Errorf("after the receipt, the data folders have %v", found)
 	}
 	if reply := f.expectStatus(200, "lon", "GET", "/streams/chat/messages?after=earliest", "", region.Header, "eu"); len(reply.field("result").Items()) != 1 {
@@ -71,7 +76,7 @@ func regionsPurge(t *testing.T, p *regionPlanet) {
 
 	_, err = f.regions("fra").Update(within(t), "eu", client.RegionChange{Locations: []string{"fra"}})
 	f.must(err)
-	eventually(t, "no file of a former member has the region's data", func() bool { return len(f.filesWith(lon, kept)) == 0 })
+	eventually(t, "no file of a former member has the region's data", func() bool { return len(f.filesWith(lon, kept, keptChunk)) == 0 })
 }
 
 func TestErasureIsConfirmedOnlyAfterAllMachinesPurge(t *testing.T) {

@@ -113,7 +113,8 @@ func (c salvageCleaner) copyCleaned(path string, out io.Writer) (changed bool, e
 func (c salvageCleaner) cleanLine(line []byte) ([]byte, error) {
 	var entry salvagedEntry
 	if json.Unmarshal(line, &entry) != nil { // truncated by a crash
-		if c.subjects.NamedIn(line) != "" {
+		isSubjectKey := func(text string) bool { return c.subjects.OfDocumentKey(text) != "" } // a chunk has only the hash of the name
+		if c.subjects.NamedIn(line) != "" || slices.ContainsFunc(strings.Split(string(line), `"`), isSubjectKey) {
 			return nil, nil
 		}
 		return line, nil

@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/selvedge-db/selvedge/codec"
+	"github.com/selvedge-db/selvedge/fabric/blob"
 	"github.com/selvedge-db/selvedge/internal/env/disk"
 	"github.com/selvedge-db/selvedge/node/machine"
 	"github.com/selvedge-db/selvedge/region"
@@ -29,7 +30,8 @@ func TestSalvageFilesLoseErasedSubjects(t *testing.T) {
 		return list(codec.Points, `"`+hex.EncodeToString(codec.AppendPointPart(codec.AppendPointsHead(nil, 1, 1, 1), &part))+`"`)
 	}
 	const friend = `{"key":"eu:anabel","kind":"insert","value":{"friend":"eu:ana"}}`
-	before := line(`{"key":"eu:ana:1"}`, friend) + line(`{"key":"eu=3Aana:watch"}`, `{"collection":"_functionreplies"}`) +
+	chunk := `{"key":"` + blob.Owner{Key: "eu:ana:1"}.RecordKey("eu", "id") + `"`
+	before := line(chunk+"}") + line(chunk) + line(`{"key":"eu:ana:1"}`, friend) + line(`{"key":"eu=3Aana:watch"}`, `{"collection":"_functionreplies"}`) +
 		line(list(codec.Messages, `{"key":"eu:ana"},{"key":"eu:bo"}`), list(codec.Points, `{"who":"eu:ana"}`), encodedPoint("eu:ana"), encodedPoint("eu:bo")) + `{"key":"eu:ana","v`
 	after := line(friend) + line(list(codec.Messages, `{"key":"eu:bo"}`), encodedPoint("eu:bo"))
 	files := map[string]string{"salvage-t-a.eu-g1-5.jsonl": after, "salvage-t-a.eu-g1-5.jsonl.cleaning": "", "salvage-t-b.eu-g1-5.jsonl": before}

@@ -151,7 +151,19 @@ func (noLoader) Load(string) (any, error) {
 }
 
 // Check returns an error that describes how a document violates the rule, one that wraps ErrUndecided, or nil.
-func (r *Rule) Check(doc value.Value) (err error) {
+func (r *Rule) Check(doc value.Value) error {
+	list, _ := doc.Get(FilesMember)
+	if list.Kind() != value.KindObject || list.Len() > 0 && !HasFiles(doc) {
+		return r.check(doc)
+	}
+	err := r.check(doc.Without(FilesMember))
+	if err != nil && list.Len() == 0 && r.check(doc) == nil { // an empty list may also be plain data that the rule requires
+		return nil
+	}
+	return err
+}
+
+func (r *Rule) check(doc value.Value) (err error) {
 	defer func() { // the library assumes a valid rule, which a stored one need not be
 		if p := recover(); p != nil {
 			err = fmt.Errorf("%w: applying the rule failed (%v); correct the rule", ErrUndecided, p)

@@ -7,6 +7,7 @@ import (
 
 	"github.com/selvedge-db/selvedge/access/policy"
 	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/fabric/blob"
 	"github.com/selvedge-db/selvedge/rows"
 	"github.com/selvedge-db/selvedge/value"
 )
@@ -167,8 +168,12 @@ func checkExisting(p *policy.Collection, w rows.Write, row, redacted *rows.Row) 
 		return w, p.Change(old, value.Null())
 	}
 	next := w.Document.Without("_id").Without("_key").Without("_rev")
-	if w.Op == rows.Update || w.Op == rows.Merge {
-		next = value.MergePatch(value.Lazy(redacted.Text), next, w.KeepNull, w.MergeObjects)
+	visible, isPatch := value.Lazy(redacted.Text), w.Op == rows.Update || w.Op == rows.Merge
+	if isPatch {
+		next = value.MergePatch(visible, next, w.KeepNull, w.MergeObjects)
+	}
+	if blob.HasFiles(visible) {
+		next = blob.Resolve(visible, next, isPatch)
 	}
 	next, err := p.KeepHidden(old, next) // copies the fields that the caller cannot see into the replacement
 	if err != nil {

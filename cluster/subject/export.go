@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/fabric/blob"
 	"github.com/selvedge-db/selvedge/region"
 	"github.com/selvedge-db/selvedge/value"
 )
@@ -60,16 +61,9 @@ func (e *export) run() error {
 		collections = append(collections, otherCollections(e.view)...)
 	}
 	slices.SortFunc(collections, func(a, b *fabric.Collection) int { return cmp.Compare(section(a), section(b)) })
-	for _, c := range collections {
-		if section(c) < e.after && !strings.HasPrefix(e.after, section(c)) {
-			continue
-		}
-		err := e.addCollection(c)
-		if e.more = errors.Is(err, errStopScan); e.more {
-			break
-		} else if err != nil {
-			return err
-		}
+	err := e.addAll(collections)
+	if e.more = errors.Is(err, errStopScan); err != nil && !e.more {
+		return err
 	}
 	if e.after != "" {
 		return nil
@@ -78,8 +72,21 @@ func (e *export) run() error {
 	return eachForeignEdge(e.view, placed, e.from, e.checkReferrer)
 }
 
+func (e *export) addAll(collections []*fabric.Collection) error {
+	for _, add := range []func(*fabric.Collection) error{e.addFiles, e.addCollection} {
+		for _, c := range collections {
+			if err := add(c); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
 func (e *export) addCollection(c *fabric.Collection) error {
 	switch {
+	case section(c) < e.after && !strings.HasPrefix(e.after, section(c)):
+		return nil
 	case c.Series != nil:
 		return e.addPoints(c)
 	case c.Stream != nil:
@@ -165,6 +172,9 @@ func (e *export) add(c *fabric.Collection, key string) (doc value.Value, _ error
 	}
 	if err := cmp.Or(e.checkPlacement(c), e.checkReferences(c, key, doc)); err != nil {
 		return doc, err
+	}
+	if e.pageRows == 0 && blob.HasFiles(doc) {
+		return doc, obstacle(filesNeedUpgrade)
 	}
 	if placing, ok := doc.Get(c.Placement.By); ok && c.Placement.By != "" {
 		doc = doc.With(c.Placement.By, e.renameRegion(placing))

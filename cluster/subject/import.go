@@ -95,6 +95,10 @@ func (p *pageImport) transaction(r *record, progress fabric.Write) *fabric.Trans
 
 // add adds the writes of one row. With mayExist, an earlier page may have brought it as a parent.
 func (p *pageImport) add(d *Document, mayExist bool) error {
+	if d.Chunk != nil {
+		p.addChunk(d.Chunk)
+		return nil
+	}
 	c, ok := p.view.Collection(d.Collection)
 	isAttachment := d.Kind == kindTimer || d.Kind == kindRetained // each region creates their collections by itself
 	if !ok || isAttachment && !fabric.HasAttachments(c) || !isAttachment && (c.Generation != d.Generation || c.Placement == nil) {

@@ -55,6 +55,7 @@ const (
 	kindMessage  = "message" // Text is an encoded codec.Message
 	kindTimer    = "timer"
 	kindRetained = "retained"
+	kindFile     = "file" // see Document.Chunk
 )
 
 // Document is one row of an offer.
@@ -65,6 +66,8 @@ type Document struct {
 	Key        string   `json:"key"`
 	Text       []byte   `json:"text"`
 	Sealed     []string `json:"sealed,omitempty"` // the increase-only fields that are frozen at their final value
+
+	Chunk *FileChunk `json:"chunk,omitempty"`
 }
 
 // Answer is the target region's decision on an Offer.

@@ -181,11 +181,18 @@ func (m *Member) prepareImport(ctx context.Context, o *Offer) (err error) {
 	case level < feature.Layouts:
 		o.Refusal = "it is large, or has more than documents, " + needsUpgrade
 		return nil
+	case level < feature.Files && slices.ContainsFunc(o.Documents, func(d Document) bool { return d.Kind == kindFile }):
+		o.Refusal = filesNeedUpgrade
+		return nil
 	}
 	for i := 0; i < len(o.Documents) && err == nil; i++ {
 		d := &o.Documents[i]
 		if d.Kind == kindTimer {
 			err = cmp.Or(reserved.Ensure(ctx, m.Fabric, reserved.Timers), reserved.Ensure(ctx, m.Fabric, reserved.Schedules))
+		} else if d.Kind == kindFile {
+			if err = reserved.Ensure(ctx, m.Fabric, reserved.FileChunks); err == nil {
+				err = reserved.Ensure(ctx, m.Fabric, reserved.Files)
+			}
 		} else if _, exists := m.Fabric.Collection(d.Collection); !exists && d.Kind == kindRetained {
 			_, err = m.Fabric.CreateCollection(ctx, fabric.RetainedSpec(d.Collection, false), nil)
 		}

@@ -70,6 +70,9 @@ func (b ErasureReplay) step(hash, name string) (t *fabric.Transaction, more bool
 	if err == nil && name != "" {
 		writes, err = planRemovals(s.view, name, maxRemovalWrites)
 	}
+	if err == nil && len(writes) == 0 {
+		writes, err = planFileRemovals(s.view, hash)
+	}
 	if err != nil {
 		return nil, false, err
 	}

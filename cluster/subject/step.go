@@ -121,6 +121,11 @@ func (s *State) planRemoval(r *record, name string) (*fabric.Transaction, error)
 			return r.transaction(writes...), nil
 		}
 	}
+	if writes, err := planFileRemovals(s.view, r.hash); err != nil {
+		return nil, err
+	} else if len(writes) > 0 {
+		return r.transaction(writes...), nil
+	}
 	if !s.Stable.Covers(r.stamp) {
 		return nil, nil
 	}

@@ -11,6 +11,7 @@ import (
 	"github.com/selvedge-db/selvedge/codec"
 	"github.com/selvedge-db/selvedge/errcode"
 	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/fabric/blob"
 	"github.com/selvedge-db/selvedge/fabric/reserved"
 	"github.com/selvedge-db/selvedge/stream/consumer"
 	"github.com/selvedge-db/selvedge/value"
@@ -166,7 +167,7 @@ func (b *Batch) qualifyKey(key string) string {
 }
 
 func (b *Batch) write(r *Row) fabric.Write {
-	doc := value.Lazy([]byte(r.Value))
+	doc := blob.WithoutFiles(value.Lazy([]byte(r.Value)))
 	if key, _ := doc.Get("_key"); key.Kind() == value.KindString && !r.Plain {
 		doc = doc.With("_key", value.String(b.qualifyKey(key.Str())))
 	}

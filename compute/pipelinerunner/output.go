@@ -10,6 +10,7 @@ import (
 	"github.com/selvedge-db/selvedge/compute/pipeline/flow"
 	"github.com/selvedge-db/selvedge/errcode"
 	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/fabric/blob"
 	"github.com/selvedge-db/selvedge/rows"
 	"github.com/selvedge-db/selvedge/stream"
 	"github.com/selvedge-db/selvedge/stream/consumer"
@@ -142,7 +143,7 @@ func retractsInDroppedStream(v *fabric.View, row *flow.Row) bool {
 
 // documentWrite turns a row for a table into a write.
 func documentWrite(row *flow.Row) fabric.Write {
-	doc := value.Lazy(row.Text)
+	doc := blob.WithoutFiles(value.Lazy(row.Text)) // files stay with the document that the row comes from
 	w := fabric.NewWrite(fabric.Upsert, row.Into.Target, "", doc)
 	if w.Depth = int(row.Depth) + 1; row.Change == pipeline.Put {
 		return w

@@ -1,0 +1,188 @@
+package fabric
+
+import (
+	"slices"
+
+	"github.com/selvedge-db/selvedge/codec"
+	"github.com/selvedge-db/selvedge/crdt"
+	"github.com/selvedge-db/selvedge/fabric/blob"
+	"github.com/selvedge-db/selvedge/value"
+)
+
+// This file has the rules for the descriptors of files, which documents have in blob.Member. See docs/internals/files.md.
+
+// fileCheck applies those rules to one document of a local transaction.
+type fileCheck struct {
+	core *Core
+	p    *Prepared
+	d    *writing
+}
+
+// CheckAcceptsFiles refuses a document that has plain data where its descriptors would be.
+func CheckAcceptsFiles(doc value.Value) *Error {
+	if blob.HasOwnData(doc) {
+		return failure(BadDocument, "the document has data of its own in _files, where files are listed: rename that field first")
+	}
+	return nil
+}
+
+// resolve returns the document that a write stores, given the result of the plain write.
+func (c fileCheck) resolve(w *Write, next value.Value) (value.Value, *Error) {
+	old := value.Null()
+	if c.d.exists {
+		old = c.d.value
+	}
+	before, had := old.Get(blob.Member)
+	if _, has := next.Get(blob.Member); !had && !has || c.p.computed { // a materialized query only shows descriptors
+		return next, nil
+	}
+	c.d.mayHaveFiles = true
+	if w.admitted || c.p.subjects.ignored || !c.applies(old, next) {
+		return next, nil
+	}
+	if err := CheckAcceptsFiles(old); err != nil {
+		return next, err
+	}
+	next = blob.Resolve(old, next, w.Op == Update || w.Op == UpsertPatch)
+	after, _ := next.Get(blob.Member)
+	if !after.IsNull() && after.Kind() != value.KindObject {
+		return next, failure(BadDocument, "_files lists the files of the document: leave it out to keep them, or set it to null to remove them")
+	}
+	before = value.Object(before.Members()...) // a lazy value would be scanned for each name
+	for _, m := range after.Members() {
+		if was, _ := before.Get(m.Name); !value.Identical(was, m.Value) {
+			if err := c.checkEntry(m); err != nil {
+				return next, err
+			}
+		}
+	}
+	return next, nil
+}
+
+// applies reports whether blob.Member lists files. An empty list is plain data until the fabric has had an upload.
+func (c fileCheck) applies(old, next value.Value) bool {
+	records, _ := blob.Collections(c.d.collection.Local)
+	_, inUse := c.p.schema.Collection(records)
+	return blob.HasFiles(old) || blob.HasFiles(next) || inUse && !blob.HasOwnData(old) && !blob.HasOwnData(next)
+}
+
+// checkEntry checks a new or changed member of the list.
+func (c fileCheck) checkEntry(m value.Member) *Error {
+	if err := blob.CheckName(m.Name); err != nil {
+		return failure(BadDocument, "%v", err)
+	}
+	switch file, ok := blob.Parse(m.Value); {
+	case !ok:
+		return failure(BadDocument, "%q in _files is not the descriptor of a file: upload a file, or use another field for data", m.Name)
+	case c.d.collection.CRDT.Below(value.Path{blob.Member}):
+		return failure(BadDocument, "the collection declares a merge rule for _files, so its documents cannot have files")
+	case c.p.reader != nil: // an interactive transaction can go on after a refusal
+		return c.checkBlob(file)
+	}
+	return nil
+}
+
+// checkOps checks every descriptor that the log will have, even an unchanged one, because it may win over a concurrent removal.
+// It also keeps uploads from adding to a data subject that is moving or gone.
+func (c fileCheck) checkOps(ops []crdt.Op) error {
+	if c.core.region != "" && c.d.exists && !c.p.subjects.ignored && blob.IsCollection(c.d.collection.Name) {
+		records := c.p.subjectRecords(c.core)
+		if refusal := subjectRefusal(records.get(blob.SubjectOf(c.d.key))); refusal != nil {
+			return refusal
+		}
+		return records.err
+	}
+	for i := 0; c.d.mayHaveFiles && i < len(ops); i++ {
+		for _, file := range blob.Below(ops[i].Path, ops[i].Value) {
+			if err := c.checkBlob(file); err != nil {
+				return err.in(c.d.collection.Name, c.d.key)
+			}
+		}
+	}
+	return nil
+}
+
+func (c fileCheck) checkBlob(file blob.Descriptor) *Error {
+	switch r, err := c.record(file.ID); {
+	case err != nil:
+		return failure(Failed, "reading the record of a file failed").from(err)
+	case r.File != file || !r.IsLive():
+		return failure(BadDocument, "_files names a file that belongs to another document, or is no longer stored: upload the file to this document, or leave _files out")
+	}
+	return nil
+}
+
+// record returns the record of one of the document's blobs as the transaction sees it, or an empty one.
+func (c fileCheck) record(id string) (blob.Record, error) {
+	name, _ := blob.Collections(c.d.collection.Local)
+	records, ok := c.p.schema.Collection(name)
+	if !ok {
+		return blob.Record{}, nil
+	}
+	dkey := c.core.keys.Document(nil, records.Number, c.d.collection.FileOwner(c.d.key).RecordKey(c.core.region, id))
+	if written := c.p.find(dkey); written != nil && written.exists {
+		return blob.ParseRecord(value.AppendJSON(nil, written.value))
+	}
+	c.p.Reads = append(c.p.Reads, guard(dkey))
+	stored, err := c.core.get(c.p, dkey)
+	if err != nil || stored == nil || codec.RecordHidden(stored) {
+		return blob.Record{}, err
+	}
+	return blob.ParseRecord(codec.RecordText(stored))
+}
+
+// wholeDescriptors replaces the operations on the fields of a descriptor by one insert. All its fields then have one stamp, so they
+// win or lose together.
+func wholeDescriptors(ops []crdt.Op, doc value.Value) []crdt.Op {
+	list, _ := doc.Get(blob.Member)
+	out := ops[:0]
+	for _, op := range ops {
+		if len(op.Path) > 2 && op.Path[0] == blob.Member {
+			entry, _ := list.Get(op.Path[1])
+			if _, ok := blob.Parse(entry); ok {
+				if op = (crdt.Op{Kind: crdt.OpInsert, Path: op.Path[:2], Value: entry}); len(out) > 0 && out[len(out)-1].Path.Equal(op.Path) {
+					continue
+				}
+			}
+		}
+		out = append(out, op)
+	}
+	return out
+}
+
+// joinDescriptorLosses turns the lost fields of each descriptor into one loss. Fields that both sides share are not among the losses,
+// so they come from the merged document.
+func joinDescriptorLosses(losses []crdt.Loss, doc *crdt.Document, decls crdt.Declarations) []crdt.Loss {
+	isField := func(l crdt.Loss) bool { return len(l.Path) == 3 && l.Path[0] == blob.Member }
+	if !slices.ContainsFunc(losses, isField) {
+		return losses
+	}
+	joined := map[string]*crdt.Loss{} // by the name of the file
+	var wholes []*crdt.Loss
+	for _, l := range losses {
+		if isField(l) && l.Path[2] == "id" && (blob.IsID(l.Lost.Str()) || blob.IsID(l.Kept.Str())) {
+			l.Path, l.KeptMembers, l.Lost = l.Path[:2], l.KeptPresent, doc.Members(l.Path[:2], decls)
+			joined[l.Path[1]], wholes = &l, append(wholes, &l)
+		}
+	}
+	losses = slices.DeleteFunc(losses, func(l crdt.Loss) bool {
+		if len(l.Path) < 2 || l.Path[0] != blob.Member || joined[l.Path[1]] == nil {
+			return false
+		}
+		switch whole := joined[l.Path[1]]; {
+		case isField(l):
+			whole.Lost = whole.Lost.With(l.Path[2], l.Lost)
+		case l.LostStamp == whole.LostStamp && whole.LostPresent: // the winner was removed since
+			whole.Kept, whole.KeptPresent, whole.KeptStamp, whole.KeptMembers = l.Kept, l.KeptPresent, l.KeptStamp, l.KeptMembers
+		default:
+			return false
+		}
+		return true
+	})
+	for _, whole := range wholes {
+		if whole.LostPresent {
+			losses = append(losses, *whole)
+		}
+	}
+	return losses
+}

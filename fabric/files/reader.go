@@ -1,0 +1,139 @@
+package files
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+
+	"github.com/selvedge-db/selvedge/codec"
+	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/fabric/blob"
+)
+
+// Reader reads a file through one buffer. Chunks never change, so each is read from a snapshot of its own, and a slow client holds
+// none. A read fails with NotFound if the file was reclaimed since Open. It is not safe for concurrent use.
+type Reader struct {
+	ctx      context.Context
+	fabric   *fabric.Fabric
+	blob     storedBlob
+	position int64
+	chunk    []byte // empty if none is loaded
+	index    int64  // of chunk
+}
+
+// Open returns a reader of a file, or NotFound unless d describes a whole blob of the owner.
+func Open(ctx context.Context, f *fabric.Fabric, o Owner, d Descriptor) (*Reader, error) {
+	v := f.View()
+	defer func() { _ = v.Close() }()
+	b, err := loadWhole(v, o, d)
+	if err != nil {
+		return nil, err
+	}
+	return &Reader{ctx: ctx, fabric: f, blob: b}, nil
+}
+
+// ReadAll returns the bytes of a file as a view or transaction has it.
+func ReadAll(v *fabric.View, o Owner, d Descriptor) ([]byte, error) {
+	b, err := loadWhole(v, o, d)
+	if err != nil {
+		return nil, err
+	}
+	data := make([]byte, 0, d.Size)
+	for i := int64(0); i < d.Chunks() && err == nil; i++ {
+		data, err = b.appendChunk(data, v, i)
+	}
+	return data, err
+}
+
+// ReadChunk returns one chunk of a file.
+func ReadChunk(v *fabric.View, o Owner, d Descriptor, index int64) ([]byte, error) {
+	b, err := loadWhole(v, o, d)
+	if err != nil || index >= d.Chunks() {
+		return nil, err
+	}
+	return b.appendChunk(nil, v, index)
+}
+
+// appendChunk decodes a chunk straight from the store. After an error it returns nil.
+func (b *storedBlob) appendChunk(dst []byte, v *fabric.View, index int64) (out []byte, err error) {
+	if c, ok := v.Collection(b.chunks); ok {
+		raw := v.Ground()
+		_, err = raw.Unnoted.View(raw.Keys.Document(nil, c.Number, blob.ChunkKey(b.key, index)), func(record []byte) (err error) {
+			if !codec.RecordHidden(record) {
+				out, err = blob.AppendChunk(dst, codec.RecordText(record))
+			}
+			return err
+		})
+	}
+	if err != nil {
+		return nil, fmt.Errorf("reading chunk %d of %s: %w", index, b.File.ID, err)
+	}
+	if len(out)-len(dst) != b.File.ChunkSize(index) {
+		return nil, failure(fabric.NotFound, "the file was removed or replaced while it was read")
+	}
+	return out, nil
+}
+
+// peek returns the bytes from the position to the end of its chunk.
+func (r *Reader) peek() (_ []byte, err error) {
+	if r.position >= r.blob.File.Size {
+		return nil, io.EOF
+	}
+	if index := r.position / ChunkBytes; len(r.chunk) == 0 || index != r.index {
+		if err := r.ctx.Err(); err != nil {
+			return nil, err
+		}
+		v := r.fabric.View()
+		defer func() { _ = v.Close() }()
+		if r.chunk, err = r.blob.appendChunk(r.chunk[:0], v, index); err != nil {
+			return nil, err
+		}
+		r.index = index
+	}
+	return r.chunk[r.position%ChunkBytes:], nil
+}
+
+// Read implements io.Reader.
+func (r *Reader) Read(p []byte) (int, error) {
+	rest, err := r.peek()
+	n := copy(p, rest)
+	r.position += int64(n)
+	return n, err
+}
+
+// WriteTo implements io.WriterTo.
+func (r *Reader) WriteTo(w io.Writer) (total int64, _ error) {
+	for r.position < r.blob.File.Size {
+		rest, err := r.peek()
+		if err != nil {
+			return total, err
+		}
+		n, err := w.Write(rest)
+		if r.position, total = r.position+int64(n), total+int64(n); err != nil {
+			return total, err
+		}
+	}
+	return total, nil
+}
+
+// Seek implements io.Seeker.
+func (r *Reader) Seek(offset int64, whence int) (int64, error) {
+	switch whence {
+	case io.SeekCurrent:
+		offset += r.position
+	case io.SeekEnd:
+		offset += r.blob.File.Size
+	}
+	if offset < 0 {
+		return r.position, errors.New("the position is before the start of the file")
+	}
+	r.position = offset
+	return offset, nil
+}
+
+// Close releases the buffer.
+func (r *Reader) Close() error {
+	r.chunk = nil
+	return nil
+}

@@ -1,0 +1,182 @@
+package files
+
+import (
+	"context"
+	"errors"
+	"math"
+	"slices"
+	"time"
+
+	"github.com/selvedge-db/selvedge/clock"
+	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/fabric/blob"
+	"github.com/selvedge-db/selvedge/internal/env"
+	"github.com/selvedge-db/selvedge/value"
+)
+
+const (
+	passInterval = time.Minute
+	// gracePeriod follows the moment when all locations have a mark. In it downloads end, and locations hold the blobs of their conflicts.
+	gracePeriod = 5 * time.Minute
+
+	recordsPerRound   = 256
+	conflictsPerRound = 16 // each may have two whole documents
+	chunksPerCommit   = 8  // a removal writes the chunk once more, into its tombstone
+
+	// After each round, the reclaimer rests for so many times as long as the round took.
+	restAfterReads  = 50
+	restAfterWrites = 2
+)
+
+// Reclaimer deletes the blobs that nothing refers to. It marks a blob, which stops new references, and looks again when all
+// locations have the mark. Every location runs one for its conflicts and local collections; only the anchor marks replicated blobs.
+type Reclaimer struct {
+	Fabric *fabric.Fabric
+
+	settled    clock.Vector // was stable at least gracePeriod ago
+	settling   clock.Vector // was stable at settlingMs
+	settlingMs int64
+	seen       clock.Vector  // when the last complete pass began
+	dueMs      int64         // when a pass may find work although nothing was written
+	restedAt   time.Duration // on the monotonic clock
+}
+
+// Run makes passes until ctx ends. It has no timer while the fabric has no blobs.
+func (r *Reclaimer) Run(ctx context.Context, onError func(error)) {
+	wake := make(chan struct{}, 1)
+	defer r.Fabric.Observers().Watch(blob.Records, wake)()
+	defer r.Fabric.Observers().Watch(blob.LocalRecords, wake)()
+	for ctx.Err() == nil {
+		if !r.hasBlobs() {
+			select {
+			case <-wake:
+			case <-ctx.Done():
+			}
+		} else if env.Sleep(ctx, r.Fabric.Env().Clock, passInterval) == nil {
+			if err := r.Pass(ctx); err != nil && ctx.Err() == nil && r.Fabric.WritesRefused() == nil {
+				onError(err)
+			}
+		}
+	}
+}
+
+func (r *Reclaimer) hasBlobs() bool {
+	v := r.Fabric.View()
+	defer func() { _ = v.Close() }()
+	return slices.ContainsFunc([]string{blob.Records, blob.LocalRecords}, func(records string) bool {
+		n, err := v.Count(records)
+		return n > 0 || err != nil && fabric.CodeOf(err) != fabric.CollectionNotFound
+	})
+}
+
+// Pass takes the next step for each blob. It reads nothing if the last pass has left nothing due, and nothing was written since.
+func (r *Reclaimer) Pass(ctx context.Context) error {
+	f := r.Fabric
+	seen, nowMs := f.Seen(), f.Env().Clock.WallMs()
+	if nowMs-r.settlingMs >= gracePeriod.Milliseconds() {
+		r.settled, r.settling, r.settlingMs = r.settling, f.Core().Stable(), nowMs
+	}
+	if seen.Equal(r.seen) && nowMs < r.dueMs {
+		return nil
+	}
+	r.seen, r.dueMs, r.restedAt = seen, math.MaxInt64, f.Env().Clock.Monotonic()
+	err := r.holdConflicts(ctx)
+	if self, members := f.Membership(); err == nil && self == members.Anchor() {
+		err = r.sweep(ctx, false)
+	}
+	if err = errors.Join(err, r.sweep(ctx, true)); err != nil {
+		r.dueMs = 0
+	}
+	return err
+}
+
+// holdConflicts keeps the files of lost writes for as long as this location lists them. Other locations may list other conflicts.
+func (r *Reclaimer) holdConflicts(ctx context.Context) error {
+	for since := ""; ; {
+		conflicts, next, err := r.Fabric.Conflicts(ctx, "", since, conflictsPerRound)
+		var writes []fabric.Write
+		for i := 0; i < len(conflicts) && err == nil; i++ {
+			writes, err = r.appendHolds(writes, &conflicts[i])
+		}
+		if err == nil {
+			err = r.commitAndRest(ctx, writes)
+		}
+		if since = next; err != nil || next == "" {
+			return err
+		}
+	}
+}
+
+func (r *Reclaimer) appendHolds(writes []fabric.Write, c *fabric.ConflictRecord) ([]fabric.Write, error) {
+	path, _ := value.ParsePath(c.Path) // the path of a descriptor is valid
+	v := r.Fabric.View()
+	defer func() { _ = v.Close() }()
+	history := r.Fabric.Limits().History.AgeMs
+	margin := history / 8 // conflicts are trimmed late, and locations find one at different times
+	for _, file := range blob.Below(path, c.Lost.Value) {
+		b, err := loadWhole(v, Owner{c.Collection, c.Key}, file)
+		if err != nil && fabric.CodeOf(err) == "" {
+			return nil, err
+		}
+		if err == nil && b.HeldUntil < c.At+history+margin {
+			b.HeldUntil = c.At + history + 2*margin
+			writes = append(writes, b.write())
+		}
+	}
+	return writes, nil
+}
+
+// sweep visits the blobs of either the local or the replicated collections, in rounds that each have a snapshot.
+func (r *Reclaimer) sweep(ctx context.Context, local bool) error {
+	records, _ := blob.Collections(local)
+	if _, ok := r.Fabric.Collection(records); !ok {
+		return nil
+	}
+	for after := ""; ; {
+		round := reclaimRound{Reclaimer: r, local: local}
+		err := round.plan(after)
+		if err == nil {
+			err = r.commitAndRest(ctx, round.updates)
+		}
+		if err == nil {
+			err = r.remove(ctx, round.garbage)
+		}
+		if after = round.next; err != nil || after == "" {
+			return err
+		}
+	}
+}
+
+// remove deletes blobs, each record after its chunks, so that the next pass continues an interrupted removal.
+func (r *Reclaimer) remove(ctx context.Context, garbage []storedBlob) error {
+	var writes []fabric.Write
+	chunks := 0
+	for _, b := range garbage {
+		for i := range b.Chunks {
+			writes = append(writes, fabric.Write{Op: fabric.Remove, Collection: b.chunks, Key: blob.ChunkKey(b.key, i), IgnoreAbsent: true})
+			if chunks++; chunks%chunksPerCommit == 0 {
+				if err := r.commitAndRest(ctx, writes); err != nil {
+					return err
+				}
+				writes = nil
+			}
+		}
+		writes = append(writes, fabric.Write{Op: fabric.Remove, Collection: b.records, Key: b.key, IgnoreAbsent: true})
+	}
+	return r.commitAndRest(ctx, writes)
+}
+
+// commitAndRest ends a round. If one of its records has changed, it leaves the writes to the next pass.
+func (r *Reclaimer) commitAndRest(ctx context.Context, writes []fabric.Write) error {
+	factor, timer := time.Duration(restAfterReads), r.Fabric.Env().Clock
+	if len(writes) > 0 {
+		_, err := r.Fabric.Commit(ctx, fabric.Transaction{Writes: writes, IgnoreSubjects: true, UseReserve: true})
+		if err != nil && fabric.CodeOf(err) != fabric.RevConflict {
+			return err
+		}
+		factor, r.dueMs = restAfterWrites, 0
+	}
+	err := env.Sleep(ctx, timer, min(factor*(timer.Monotonic()-r.restedAt), passInterval))
+	r.restedAt = timer.Monotonic()
+	return err
+}

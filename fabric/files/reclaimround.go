@@ -1,0 +1,130 @@
+package files
+
+import (
+	"bytes"
+
+	"github.com/selvedge-db/selvedge/clock"
+	"github.com/selvedge-db/selvedge/codec"
+	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/fabric/blob"
+	"github.com/selvedge-db/selvedge/fabric/index"
+	"github.com/selvedge-db/selvedge/fabric/schema"
+	"github.com/selvedge-db/selvedge/value"
+)
+
+// reclaimRound decides about some blobs from one snapshot.
+type reclaimRound struct {
+	*Reclaimer
+	local  bool
+	self   clock.Origin
+	stable clock.Vector // read before the snapshot, which therefore has all writes that are concurrent with a stable one
+	view   *fabric.View
+	owner  ownerState // of the previous blob; those of one document are adjacent
+
+	updates []fabric.Write
+	garbage []storedBlob
+	next    string // the key after which the next round begins; empty at the end
+}
+
+// ownerState has the references of a document, including those that readers do not see and a merge could show again.
+type ownerState struct {
+	blob.Owner
+	ids      map[string]bool // in its content, even if it is removed, expired or orphaned
+	metadata []byte          // has the descriptors of removed files until they are folded
+	untilMs  int64           // when its content may be purged without a further write
+	isMoving bool            // a move copies the blobs before the document
+}
+
+func (r *reclaimRound) plan(after string) error {
+	r.self, _ = r.Fabric.Membership()
+	r.stable = r.Fabric.Core().Stable()
+	r.view = r.Fabric.View()
+	defer func() { _ = r.view.Close() }()
+	var b storedBlob
+	b.records, b.chunks = blob.Collections(r.local)
+	docs, err := r.view.Scan(b.records, after, recordsPerRound, false)
+	for i := 0; i < len(docs) && err == nil; i++ {
+		if err = b.decode(docs[i]); err == nil {
+			err = r.visit(b)
+		}
+	}
+	if len(docs) == recordsPerRound {
+		r.next = b.key
+	}
+	return err
+}
+
+// visit plans the next step of a blob. Only the author of a mark ends it, and only once it is stable, so two locations that both
+// take themselves for the anchor never decide differently.
+func (r *reclaimRound) visit(b storedBlob) error {
+	if b.Deleting { // a commit of its own has set it, so a record that a concurrent write brings back still has it
+		r.garbage = append(r.garbage, b)
+		return nil
+	}
+	needed, err := r.isNeeded(&b)
+	if err != nil || needed && b.MarkedBy == 0 {
+		return err
+	}
+	r.dueMs = 0
+	state, _, _, err := r.view.Provenance(b.records, b.key)
+	if err != nil {
+		return err
+	}
+	isOld := r.view.Ground().WallMs-state.Touched().Time.Millis() >= gracePeriod.Milliseconds()
+	switch {
+	case b.MarkedBy != r.self:
+		b.MarkedBy = r.self
+	case !r.local && !state.Stable(r.stable):
+		return nil
+	case needed:
+		b.MarkedBy = 0
+	case isOld && (r.local || state.Stable(r.settled)):
+		b.Deleting = true
+	default:
+		return nil
+	}
+	r.updates = append(r.updates, b.write())
+	return nil
+}
+
+// isNeeded reports whether a blob must stay, and notes when that can change by itself.
+func (r *reclaimRound) isNeeded(b *storedBlob) (bool, error) {
+	if until := max(b.LeasedUntil, b.HeldUntil); until > r.view.Ground().WallMs {
+		r.dueMs = min(r.dueMs, until)
+		return true, nil
+	}
+	if r.owner.Owner != b.Owner {
+		if err := r.loadOwner(b.Owner); err != nil {
+			return false, err
+		}
+	}
+	id := blob.IDOf(b.key)
+	if r.owner.ids[id] {
+		r.dueMs = min(r.dueMs, r.owner.untilMs)
+		return true, nil
+	}
+	r.dueMs = 0
+	return r.owner.isMoving || bytes.Contains(r.owner.metadata, []byte(id)), nil
+}
+
+func (r *reclaimRound) loadOwner(o blob.Owner) error {
+	r.owner = ownerState{Owner: o, ids: map[string]bool{}}
+	raw := r.view.Ground()
+	c, ok := raw.Schema.Identified(schema.Identity{Name: o.Collection, Generation: o.Generation, Local: r.local})
+	if !ok {
+		return nil
+	}
+	r.owner.isMoving = fabric.CodeOf(r.Fabric.Scope.CheckSubject(r.view, o.Key)) == fabric.SubjectMoving
+	record, found, err := raw.Reader.Get(raw.Keys.Document(nil, c.Number, o.Key))
+	if err != nil || !found {
+		return err
+	}
+	content := value.Lazy(codec.RecordText(record))
+	for _, file := range All(content) {
+		r.owner.ids[file.ID] = true
+	}
+	if r.owner.metadata = record[:codec.RecordMetaLen(record)]; !codec.RecordHidden(record) {
+		r.owner.untilMs = index.ExpiresAt(c, content)
+	}
+	return nil
+}
