@@ -66,8 +66,8 @@ export async function openTeam(login: string): Promise<Team | null> {
 
 /** forgetTeam removes the team's data from this device. */
 export async function forgetTeam({ db }: Team) {
-  const { pending, refused } = db.queue.status
+  const { pending, refused } = db.queue!.status
   if (pending.length + refused.length > 0 && !confirm('Discard the changes that are not saved?')) throw new Error('You are still signed in.')
-  await db.queue.clear()
+  await db.queue!.clear()
   localStorage.removeItem('membership')
 }
