@@ -13,7 +13,7 @@ export interface FileDescriptor {
   sha256: string
 }
 
-/** StoredFile is the result of an upload. `_rev` is the new revision of the document. */
+/** StoredFile is the result of an upload. `_rev` is the new revision of the document. A queued upload has no `id`, `sha256` and `_rev` yet. */
 export type StoredFile = FileDescriptor & { name: string, _key: string, _rev: string }
 
 /** FileData is the content of a file. A `File`, or the result of Node's `fs.openAsBlob`, is read from the disk piece by piece. */
@@ -58,9 +58,10 @@ export class DocumentFile {
     const type = options.type || (typeof data === 'string' ? 'text/plain; charset=utf-8' : (data as Partial<Blob>).type) || binary
     const blob = new Blob([data as BlobPart], { type })
     const { core, collectionName: collection, key, name } = this
-    if (core.settings.offline?.queues(core)) return core.settings.offline.file({ collection, key, name, data: blob })
-    await core.settings.offline?.drained(options.signal)
-    return this.upload(blob, { ...options, type }, true)
+    if (!core.settings.offline?.queues(core)) return this.upload(blob, { ...options, type }, true)
+    await core.settings.offline.upload(core, { collection, key, name, data: blob }, options.signal)
+    options.onProgress?.(blob.size, blob.size)
+    return { name, id: '', size: blob.size, type, sha256: '', _key: key, _rev: '' }
   }
 
   /** @internal upload sends a file in pieces. Without `attach` the document stays as it is, and the result has no `_rev`. */
