@@ -1,0 +1,58 @@
+package queue
+
+import (
+	"encoding/base64"
+	"encoding/json"
+	"strings"
+	"testing"
+
+	"github.com/selvedge-db/selvedge/access"
+	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/rows"
+)
+
+// Devices keep pins, and fabrics keep records, across any number of upgrades.
+const (
+	samplePin      = `{"caller":"c","location":"nyc","at":1800000000000,"members":{"eu":"fra"}}`
+	sampleOutcomes = `{"first":1,"last":4,"entries":[{"seq":1,"digest":"a"},{"seq":2,"digest":"b"},{"seq":4,"digest":"c","code":"forbidden"}],"result":"\"\u0001\"\n\n"}`
+	sampleStep     = `{"Device":"d","Kind":"run","Tasks":[{"Seq":1,"Writes":[{"Kind":"update","Document":{"n":12345678901234567890},"Base":{},"Message":{"Properties":{"a":"b"}}}]}]}`
+)
+
+func TestStoredFormats(t *testing.T) {
+	t.Parallel()
+	p, err := parsePin(base64.RawURLEncoding.EncodeToString([]byte(samplePin)))
+	if err != nil || p.locationIn("") != "nyc" || p.locationIn("eu") != "fra" || p.AtMs != 1800000000000 {
+		t.Errorf("the pin is %#v, %v", p, err)
+	}
+	if got := callerOf(access.Identity{Tenant: "demo", User: "ana", KeyID: "any"}); got != "aa84c39e69ee7bf2dfe256f887556b52" {
+		t.Errorf("the caller is %s", got)
+	}
+	doc := fabric.Document{Text: []byte(sampleOutcomes)}
+	list, err := decodeOutcomes(&doc)
+	var text []byte
+	for _, d := range list {
+		text = d.AppendJSON(text)
+	}
+	want := `{"seq":1,"result":"` + doc.Rev()[:rows.StampLen] + `"}{"seq":2,"result":null,"resultDropped":true}{"seq":4,"error":{"error":true,"code":403`
+	if err != nil || !strings.HasPrefix(string(text), want) {
+		t.Errorf("the outcomes are %s, %v", text, err)
+	}
+	var s step
+	if err := json.Unmarshal([]byte(sampleStep), &s); err != nil {
+		t.Fatal(err)
+	}
+	if w := s.Tasks[0].Writes[0]; s.Device+w.Kind+w.Document.String()+w.Base.String()+w.Message.Properties.String() != `dupdate{"n":12345678901234567890}{}{"a":"b"}` {
+		t.Errorf("the step is %+v", s)
+	}
+}
+
+func FuzzFormats(f *testing.F) {
+	for _, sample := range []string{samplePin, sampleOutcomes, sampleStep} {
+		f.Add([]byte(sample))
+	}
+	f.Fuzz(func(_ *testing.T, data []byte) {
+		_, _ = parsePin(base64.RawURLEncoding.EncodeToString(data))
+		_, _ = decodeOutcomes(&fabric.Document{Text: data})
+		_ = json.Unmarshal(data, new(step))
+	})
+}

@@ -1,0 +1,244 @@
+package node_test
+
+import (
+	"fmt"
+	"path/filepath"
+	"strings"
+	"sync"
+	"testing"
+
+	"github.com/selvedge-db/selvedge/client"
+	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/fabric/reserved"
+	"github.com/selvedge-db/selvedge/node"
+)
+
+// device sends an offline queue by hand.
+type device struct {
+	*spreadSession
+	name, pin string
+	header    []string
+}
+
+// newDevice returns a device whose entries are pinned to a location.
+func newDevice(s *spreadSession, name, location string, header ...string) *device {
+	s.t.Helper()
+	d := &device{spreadSession: s, name: "device-" + name, header: header}
+	d.pin = s.expect(location+" POST /queue/"+d.name+" {}", 200, `"results":[]`, header...).field("pin").Str()
+	return d
+}
+
+// queueBody numbers the entries from first, and acknowledges all before. An entry is the members of a call, or a list of operations.
+func queueBody(pin string, first int, entries ...string) string {
+	list := make([]string, len(entries))
+	for i, e := range entries {
+		if strings.HasPrefix(e, "{") {
+			e = `"writes":[` + e + `]`
+		}
+		list[i] = fmt.Sprintf(`{"seq":%d,%s}`, first+i, e)
+	}
+	return fmt.Sprintf(`{"pin":%q,"acknowledged":%d,"entries":[%s]}`, pin, first-1, strings.Join(list, ","))
+}
+
+func (d *device) request(location string, first int, entries ...string) string {
+	return location + " POST /queue/" + d.name + " " + queueBody(d.pin, first, entries...)
+}
+
+// run repeats a request until it has all outcomes, and matches them against a pattern.
+func (d *device) run(location string, first int, pattern string, entries ...string) string {
+	d.t.Helper()
+	for {
+		reply := d.expect(d.request(location, first, entries...), 200, "", d.header...)
+		results := reply.field("results")
+		if reply.status == 200 && results.Len() < len(entries) {
+			continue
+		}
+		rest := results.String()
+		for part := range strings.SplitSeq(pattern, "*") {
+			var found bool
+			if _, rest, found = strings.Cut(rest, part); !found {
+				d.t.Fatalf("%s at %s: got %s, want %s", entries, location, results, pattern)
+			}
+		}
+		return results.String()
+	}
+}
+
+func queuedIncrement(key string, n int) string {
+	return fmt.Sprintf(`{"op":"insert","collection":"counts","document":{"_key":%q,"n":%d},"options":{"overwriteMode":"increment"}}`, key, n)
+}
+
+func queuedInsert(collection, document string) string {
+	return fmt.Sprintf(`{"op":"insert","collection":%q,"document":%s}`, collection, document)
+}
+
+func queuedChange(op, key, base, document string) string {
+	return fmt.Sprintf(`{"op":%q,"collection":"orders","key":%q,"base":%s,"document":%s}`, op, key, base, document)
+}
+
+const countsCollection = `{"name":"counts","crdt":{"n":{"type":"counter"}}}`
+
+func queueOnce(t *testing.T, p *regionPlanet) {
+	s := &spreadSession{regionFabric: p.createFabric(t, "queueonce")}
+	s.expect(`fra POST /collection `+countsCollection, 200, "")
+	s.expect(`fra POST /collection {"name":"here","isLocal":true}`, 200, "")
+	s.expect(`fra POST /collection {"name":"notes","keyOptions":{"allowUserKeys":false}}`, 200, "")
+	s.expect(`fra POST /streams/log {}`, 202, "")
+	s.expect(`fra PUT /functions/note `+bodyWithText("code", `export default (e, db) => { if (e.fail) throw new Error('no'); return e.read ? Math.random() : db.insert('notes', {}) }`, ""), 200, "")
+	s.expect(`fra PUT /functions/act `+bodyWithText("code", `export default () => 1`, `,"action":true`), 200, "")
+	d := newDevice(s, "once", "fra")
+	entries := []string{queuedIncrement("a", 1), queuedIncrement("a", 2) + `,{"op":"remove","collection":"counts","key":"b"}`, queuedIncrement("b", 1), queuedIncrement("a", 4),
+		`"call":"note"`, `"call":"note","event":{"read":true}`, `"call":"note","event":{"fail":true}`, `"call":"act"`, `{"op":7}`,
+		`{"op":"publish","stream":"log","value":"<1>","properties":{"a":"b"}}`, `{"op":"insert","collection":"notes","document":{"_key":"mine"},"generatedKey":true}`}
+
+	var duplicates sync.WaitGroup
+	for _, location := range []string{"lon", "nyc"} {
+		token := s.token
+		duplicates.Go(func() {
+			s.send(location, "POST", "/queue/"+d.name, queueBody(d.pin, 1, entries...), "Selvedge-Session", token)
+		})
+	}
+	first := d.run("lon", 1, `counts/a*document-not-found*"index":1*counts/b*counts/a*notes/*"result":0.*function-failed*is an action*bad-parameter*[{}]*notes/`, entries...)
+	duplicates.Wait()
+	for _, location := range []string{"fra", "nyc"} {
+		d.run(location, 1, first, entries...)
+	}
+	if rev := s.expect(`nyc GET /document/counts/a`, 200, `"n":5`).field("_rev").Str(); !strings.Contains(first, rev) {
+		t.Errorf("the revision %s is not in %s", rev, first)
+	}
+	s.expect(`nyc GET /collection/notes/count`, 200, `"count":2`)
+	if reply := s.expect(`nyc GET /streams/log/messages?after=earliest`, 200, `"a":"b"`); reply.field("result").Len() != 1 {
+		t.Errorf("the stream has %s", reply.body)
+	}
+	d.run("fra", 1, "other content", queuedIncrement("a", 100))
+	d.run("fra", 12, "is local", queuedInsert("here", "{}"))
+
+	newDevice(s, "once", "nyc").run("nyc", 13, "[]")
+	s.expect(d.request("fra", 1, entries...), 400, "not run again")
+	v := at(t, p.Dev, "fra", s.name).View()
+	s.must(v.Each(reserved.Devices, "", false, func(doc fabric.Document) bool {
+		if !strings.Contains(doc.Key, ".floor.") {
+			t.Errorf("after the acknowledgement there is %s", doc.Key)
+		}
+		return true
+	}))
+	s.must(v.Close())
+	s.expect(`fra POST /queue/device-once `+queueBody("x", 20, entries[0]), 400, "pin")
+	s.expect(`fra POST /queue/short {}`, 400, "device")
+}
+
+func queueMerges(t *testing.T, p *regionPlanet) {
+	s := &spreadSession{regionFabric: p.createFabric(t, "queuemerges")}
+	s.expect(`fra POST /collection {"name":"orders","crdt":{"stock":{"type":"counter","min":0},"tags":{"type":"set"}}}`, 200, "")
+	s.expect(`fra POST /collection {"name":"bids","crdt":{"top":{"type":"max"}}}`, 200, "")
+	s.expect(`fra POST /document/orders {"_key":"a","stock":7,"tags":["old","office"],"state":"held","note":"office"}`, 202, "")
+	d := newDevice(s, "merges", "fra")
+	d.run("fra", 1, `orders/a*orders/a*document-not-found*out-of-bounds*orders/a*bids/a*bids/a`,
+		queuedChange("update", "a", `{"stock":5,"tags":["old"]}`, `{"stock":3,"tags":["new"]}`),
+		queuedChange("replace", "a", `{"_key":"a","state":"open","note":""}`, `{"_key":"a","state":"done","note":""}`),
+		queuedChange("update", "gone", `{}`, `{"state":"done"}`),
+		queuedChange("update", "a", `{"stock":9}`, `{"stock":0}`),
+		queuedChange("update", "a", `{"stock":0}`, `{"stock":10}`),
+		queuedInsert("bids", `{"_key":"a","top":9}`), `{"op":"update","collection":"bids","key":"a","document":{"top":2}}`)
+	s.expect(`lon GET /document/orders/a`, 200, `"note":"office","state":"done","stock":15,"tags":["new","office"]`)
+	s.expect(`lon GET /document/bids/a`, 200, `"top":9`)
+	for _, location := range []string{"fra", "nyc"} {
+		conflicts := s.expect(location+` GET /conflicts`, 200, "").field("result")
+		if text := conflicts.String(); conflicts.Len() != 1 || strings.Count(text, `"location":"fra"`) != 2 || !strings.Contains(text, `"held"},"path":"state","reason":"offline"`) {
+			t.Errorf("the conflicts at %s are %s", location, text)
+		}
+	}
+	restoreLostWrite(t, p.Node("nyc").URL()+"/_fabric/"+s.name+"/_api/why/orders/a")
+	s.expect(`nyc GET /document/orders/a`, 200, `"state":"held"`)
+}
+
+func queueRights(t *testing.T, p *regionPlanet) {
+	s := &spreadSession{regionFabric: p.createFabric(t, "queuerights")}
+	s.expect(`fra POST /collection {"name":"orders"}`, 200, "")
+	s.expect(`fra POST /collection {"name":"hidden"}`, 200, "")
+	s.expect(`fra PUT /role/courier {"collections":{"orders":["read","write"]},"fields":{"orders":{"hide":["price"]}},"rows":{"orders":"d.by == @user"},"operations":{"deny":["removeDocument"]}}`, 200, "")
+	s.expect(`fra POST /document/orders [{"_key":"a","by":"ana","price":5,"state":"held"},{"_key":"b","by":"bob"}]`, 202, "")
+	s.awaitReplication()
+	as := func(user string) *device {
+		ticket := s.expect(`fra POST /ticket {"roles":["courier"],"attributes":{"user":"`+user+`"}}`, 201, "").field("ticket").Str()
+		return newDevice(s, "shared", "fra", "Authorization", "bearer "+ticket)
+	}
+	ana, bob := as("ana"), as("bob")
+	entries := []string{queuedChange("replace", "a", `{"by":"ana"}`, `{"by":"ana","state":"done"}`), queuedChange("update", "b", `{}`, `{"state":"done"}`),
+		queuedChange("update", "a", `{"price":5}`, `{"price":1}`), queuedInsert("hidden", "{}"), queuedInsert(reserved.Devices, "{}"),
+		`{"op":"remove","collection":"orders","key":"a"}`, `"call":"any"`}
+	first := ana.run("lon", 1, `"_id":"orders/a"*document-not-found*forbidden*collection-not-found*collection-not-found*denies*forbidden`, entries...)
+	s.expect(`fra GET /document/orders/a`, 200, `"price":5,"state":"done"`)
+	s.expect(`fra GET /conflicts`, 200, `"result":[]`, ana.header...)
+
+	s.expect(ana.request("fra", 1, entries...), 403, "another user", bob.header...)
+	bob.run("fra", 1, `document-not-found*"_id":"orders/b"`, entries[:2]...)
+	bob.run("fra", 100, "[]")
+	ana.header = as("ana").header
+	ana.run("fra", 1, first, entries...)
+
+	s.expect(`fra PUT /subject-limits {"requestsPerSecond":1}`, 200, "")
+	many := strings.Fields(strings.Repeat(queuedInsert("orders", `{"by":"bob"}`)+" ", 500))
+	admitted := s.expect(bob.request("fra", 100, many...), 200, "", bob.header...).field("results").Len()
+	if s.expect(`fra GET /collection/orders/count`, 200, fmt.Sprintf(`"count":%d,`, 2+admitted)); admitted > 100 {
+		t.Errorf("%d entries have passed the limit", admitted)
+	}
+}
+
+func queueShards(t *testing.T, p *regionPlanet) {
+	s := &spreadSession{regionFabric: p.createFabric(t, "queueshards")}
+	s.expect(`fra POST /collection {"name":"orders","placement":`+twoShardsByTeam+`}`, 200, "")
+	s.expect(`fra POST /collection {"name":"counts","crdt":{"n":{"type":"counter"}},"placement":{"shardBy":"_key","shards":2}}`, 200, "")
+	s.expect(`fra PUT /functions/any `+bodyWithText("code", `export default (e, db) => db.insert('counts', {_key: 'k' + Math.random(), n: 1})`, ""), 200, "")
+	s.awaitReplication()
+	var entries []string
+	for _, key := range []string{"a", "b", "c", "d"} { // a repeat finds the shard of neither the call nor the removed row
+		entries = append(entries, queuedIncrement(key, 1), `"call":"any"`, queuedInsert("orders", fmt.Sprintf(`{"_key":%q,"team":%[1]q}`, key)),
+			queuedChange("update", key, `{}`, `{"state":"done"}`), `{"op":"remove","collection":"orders","key":"`+key+`"}`)
+	}
+	d := newDevice(s, "shards", "fra")
+	first := d.run("lon", 1, "", entries...)
+	if strings.Contains(first, "error") {
+		t.Fatal(first)
+	}
+	for _, location := range []string{"fra", "nyc"} {
+		d.run(location, 1, first, entries...)
+	}
+	d.run("fra", 21, "wrong-scope", strings.Join([]string{entries[0], entries[5], entries[10], entries[15]}, ","))
+	d.run("fra", 22, "[]")
+	s.expect(d.request("fra", 1, entries...), 400, "not run again")
+	s.expect(`nyc POST /cursor {"query":"RETURN SUM(FOR c IN counts RETURN c.n)"}`, 201, `"result":[8]`)
+}
+
+// queueSubjects repeats entries through an outsider after their subjects have moved or were erased.
+func queueSubjects(t *testing.T, p *regionPlanet) {
+	const canary = "queued-canary"
+	regions := euAndUS("forward")
+	regions[1].Outside = "refuse"
+	s := &spreadSession{regionFabric: p.createFabric(t, "queuesubjects", regions...)}
+	s.expect(`fra POST /collection {"name":"counts","crdt":{"n":{"type":"counter"}},"placement":{"by":"_key"}}`, 200, "")
+	s.expect(`fra PUT /functions/get `+bodyWithText("code", `export default (key, db) => db.get('counts', key)`, ""), 200, "")
+	s.awaitReplication()
+	d := newDevice(s, "subjects", "nyc")
+	d.run("nyc", 1, canary, queuedInsert("counts", `{"_key":"eu:`+canary+`","state":"held"}`))
+	entries := []string{queuedIncrement("eu:ana", 1), `"call":"get","event":"eu:` + canary + `"`,
+		`{"op":"update","collection":"counts","key":"eu:` + canary + `","base":{},"document":{"state":"done"}}`}
+	d.run("lon", 2, d.run("nyc", 2, "eu:ana*held*"+canary, entries...), entries...)
+
+	subjects := client.Subjects{Client: s.client("fra")}
+	_, err := subjects.AwaitErasure(within(t), "eu:"+canary, true)
+	s.must(err)
+	entries = append(entries, queuedIncrement("eu:"+canary, 1))
+	d.run("nyc", 2, "resultDropped*resultDropped*resultDropped*subject-erased", entries...)
+	if found := s.filesWith(filepath.Dir(node.DataFolder(p.Node("lon"))), canary); len(found) > 0 {
+		t.Errorf("after the receipt, the data folders have %v", found)
+	}
+
+	_, err = subjects.Move(within(t), "eu:ana", "us")
+	s.must(err)
+	d.run("nyc", 2, `resultDropped*subject-erased*"movedTo":"us:ana"`, append(entries, entries[0])...)
+	d = newDevice(s, "subjects", "fra")
+	s.expect(d.request("fra", 7, queuedIncrement("us:ana", 2)), 421, "urls")
+	d.run("nyc", 7, "counts/us:ana", queuedIncrement("us:ana", 2))
+	s.expect(`nyc GET /document/counts/us:ana`, 200, `"n":3`)
+}
