@@ -178,6 +178,7 @@ func TestFileChecksPrecedeAndFollowTheBody(t *testing.T) {
 	blind := w.caller("blind", rights+`"fields":{"c":{"hide":["_files"]}}}`)
 	courier := w.caller("courier", rights+`"fields":{"c":{"change":["_files.photo"]}}}`)
 	w.good(201, "PUT", photo, "kept", courier...)
+	w.good(202, "PUT", base+"/document/c/a", `{"owner":"ann"}`, courier...) // it keeps the files
 	w.refusesUnread(403, photo+"2", courier...)
 	w.refusesUnread(403, photo, blind...)
 	w.refusesUnread(404, photo, bob...)
