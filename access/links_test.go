@@ -6,7 +6,7 @@ import (
 )
 
 // sampleLink has format 1. It seals "token" for "file" with the secret "secret", until second 1,000.
-const sampleLink = "SAMPLE"
+const sampleLink = "AQcHBwcHBwcHBwcHBwcHBwcAAAAAAAAD6JFLq5kr4RjFlMk4vRpP4_VGzzluRw"
 
 func TestLinkOpensItsResourceUntilItExpires(t *testing.T) {
 	t.Parallel()
