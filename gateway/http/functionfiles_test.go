@@ -34,9 +34,11 @@ func TestFilesInFunctions(t *testing.T) {
 	check("", `const data = files.get('p', 'k', 'long', {offset: 1}); return [data.length, data.at(-1)]`, "[4194304,121]")
 	check(`,"runAs":"caller"`, `files.link('p', 'k', 'a')`, "forbidden")
 	for _, options := range []string{"", reader} {
-		w.good(201, "PUT", base+"/files/p/k/b", `{"linked":true}`)
+		w.good(201, "PUT", base+"/files/p/k/b", "linked")
 		check(options, `return files.link('p', 'k', 'b').url`, "link=")
 		link := strings.Trim(w.callFunction("f", "{}"), `"`)
-		field(t, w.good(200, "GET", link, "", "Authorization", ""), "linked")
+		if got := w.call("GET", link, "", "Authorization", ""); got.body != "linked" {
+			t.Errorf("the link gives %s", got.body)
+		}
 	}
 }
