@@ -30,7 +30,7 @@ func writeRebased(ctx context.Context, s *api.Service, c *api.Call, w *Write) (a
 		if stored, err = before.Value(); err != nil {
 			return err
 		}
-		r = rebase{declared: coll.CRDT, replaces: write.Op == fabric.Replace}
+		r = rebase{declared: coll.CRDT, replaces: write.Op == fabric.Replace, mergesObjects: write.MergeObjects, keepsNull: write.KeepNull}
 		current, err := visibleContent(ctx, s, c, write, stored)
 		if err == nil && !current.IsNull() {
 			write.Document = r.document(w.Base, write.Document, current)
@@ -105,9 +105,10 @@ func memberNames(objects ...field) (names []string) {
 
 // rebase is a three-way merge of what a device saw (base), what it has sent, and the current document.
 type rebase struct {
-	declared    crdt.Declarations
-	replaces    bool         // the device has sent the whole document
-	incremented []value.Path // the counters that it has changed
+	declared                 crdt.Declarations
+	replaces                 bool         // the device has sent the whole document
+	mergesObjects, keepsNull bool         // the options of an update
+	incremented              []value.Path // the counters that it has changed
 }
 
 func (r *rebase) document(base, sent, current value.Value) value.Value {
@@ -132,7 +133,7 @@ func (r *rebase) merge(path value.Path, base, sent, current field) field {
 	case d.Type == crdt.Register && sent.hasFields(path):
 		var members []value.Member
 		for _, name := range memberNames(sent, current) {
-			if !r.replaces && !sent.member(name).present {
+			if r.omits(path, base.member(name), sent.member(name)) {
 				continue
 			}
 			if merged := r.merge(path.With(name), base.member(name), sent.member(name), current.member(name)); merged.present {
@@ -142,6 +143,13 @@ func (r *rebase) merge(path value.Path, base, sent, current field) field {
 		return field{value.Object(members...), true}
 	}
 	return sent
+}
+
+// omits reports whether an update leaves a member of the object at path alone. A device also sends nested members that it has not
+// changed, because it does not know which objects merge whole.
+func (r *rebase) omits(path value.Path, base, sent field) bool {
+	unchanged := len(path) > 0 && r.mergesObjects && sent.equals(base) && (r.keepsNull || !sent.IsNull())
+	return !r.replaces && (!sent.present || unchanged)
 }
 
 // addDifference returns current + sent - base. It fails for a value that the counter cannot hold, which the write then refuses.

@@ -21,10 +21,11 @@ func TestRebase(t *testing.T) {
 		{"update", `{"a":1,"b":1,"c":1,"d":1}`, `{"a":2,"b":2,"c":2,"d":2}`, `{"a":1,"b":2,"c":3}`, `{"a":2,"b":2,"c":2,"d":2}`, "c d"},
 		{"update", `{"o":{"n":1}}`, `{"o":null}`, `{"o":{"n":2}}`, `{"o":null}`, "o"},
 		{"update", `{}`, `{"_files":{"f":{"id":2}}}`, `{"_files":{"f":{"id":1}}}`, `{"_files":{"f":{"id":2}}}`, "_files.f"},
+		{"update", `{"o":{"a":1,"b":1}}`, `{"o":{"a":1,"b":2}}`, `{"o":{"a":3,"b":1}}`, `{"o":{"a":3,"b":2}}`, ""},
 		{"replace", `{"a":1,"b":1,"c":1,"e":1}`, `{"a":1,"e":1}`, `{"a":2,"b":1,"c":2,"d":1}`, `{"a":2,"d":1}`, "c"},
 		{"replace", `{"_files":{"f":1}}`, `{"a":1}`, `{"_files":{"f":1}}`, `{"_files":{"f":1},"a":1}`, ""},
 	} {
-		r := rebase{declared: declared, replaces: c.op == "replace"}
+		r := rebase{declared: declared, replaces: c.op == "replace", mergesObjects: true, keepsNull: true}
 		base, current := value.Lazy(c.base), value.Lazy(c.current)
 		got := r.document(base, value.Lazy(c.sent), current)
 		if !r.replaces {
