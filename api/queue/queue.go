@@ -57,6 +57,7 @@ type Write struct {
 type Reply struct {
 	Pin      string // for entries that the device has not sent yet
 	Caller   string // identifies the owner of the queue
+	Subject  string // its name; empty for an API key, and for a ticket that names no user
 	Outcomes []Outcome
 }
 
@@ -110,6 +111,9 @@ func Run(ctx context.Context, r *api.Request, in *Request) (Reply, error) {
 	c.Idempotency, r.Envelope.Idempotency = "", "" // the sequence numbers take its place
 	current, err := newPin(s, c)
 	reply := Reply{Pin: current.String(), Caller: current.Caller}
+	if id := c.Identity; id.Name() != id.User || id.KeyID == "" && id.Scope == "" {
+		reply.Subject = id.Name()
+	}
 	if err != nil || len(in.Entries) == 0 && in.Acknowledged == 0 {
 		return reply, err
 	}

@@ -27,6 +27,9 @@ func (q *request) runQueue() error {
 		return err
 	}
 	out := value.AppendQuoted(append(q.out[:0], `{"error":false,"code":200,"pin":`...), reply.Pin)
+	if reply.Subject != "" {
+		out = value.AppendQuoted(append(out, `,"subject":`...), reply.Subject)
+	}
 	out = append(value.AppendQuoted(append(out, `,"caller":`...), reply.Caller), `,"results":[`...)
 	for i := range reply.Outcomes {
 		out = reply.Outcomes[i].AppendJSON(comma(out))
