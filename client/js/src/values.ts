@@ -50,21 +50,13 @@ export function patched(before: unknown, patch: Fields, options: PatchOptions): 
 /** add rounds away the error of binary fractions, because counters are decimal. */
 const add = (a: number, b: number): number => (Number.isInteger(a + b) ? a + b : Number((a + b).toPrecision(15)))
 
-/** changedFields returns the part of a patch that changes a document, and the document's values of those fields. */
+/**
+ * changedFields returns the fields of a patch that change a document, and the document's values of them. The server finds the changes within an
+ * object, because only it knows which objects merge whole.
+ */
 export function changedFields(before: Fields, patch: Fields, options: PatchOptions): { document: Fields, base: Fields } {
-  const changed: [string, unknown][] = []
-  const base: [string, unknown][] = []
-  for (const [name, value] of Object.entries(patch)) {
-    const old = member(before, name)
-    if (isObject(old) && isObject(value) && options.mergeObjects !== false && name !== '_files') { // a descriptor is valid only whole
-      const nested = changedFields(old, value, options)
-      if (Object.keys(nested.document).length === 0) continue
-      changed.push([name, nested.document])
-      base.push([name, nested.base])
-    } else if (!identical(old, value) || (value === null && options.keepNull === false)) {
-      changed.push([name, value])
-      if (old !== undefined) base.push([name, old])
-    }
-  }
-  return { document: Object.fromEntries(changed), base: Object.fromEntries(base) }
+  const after = patched(before, patch, options)
+  const changed = Object.keys(patch).filter((name) => !identical(member(before, name), member(after, name)))
+  const pick = (from: Fields): Fields => Object.fromEntries(changed.map((name) => [name, member(from, name)]))
+  return { document: pick(patch), base: pick(before) }
 }
