@@ -7,7 +7,7 @@ import { fileURLToPath } from 'node:url'
 import { gzipSync } from 'node:zlib'
 import { build, transform } from 'esbuild'
 
-const maxOfflineBytes = 15_000
+const maxOfflineBytes = 14_000
 const here = fileURLToPath(new URL('.', import.meta.url))
 const tsc = createRequire(import.meta.url).resolve('typescript/bin/tsc')
 const { version } = JSON.parse(readFileSync(`${here}package.json`, 'utf8'))
@@ -20,7 +20,8 @@ const { outputFiles } = await build({
   external: ['react', './index.js'], minifyWhitespace: true, write: false, logLevel: 'warning',
 })
 for (const { path, text } of outputFiles) {
-  writeFileSync(path, (await transform(text, { banner: `// @selvedge-db/client ${version}, Apache-2.0` })).code)
+  const minify = path.endsWith('offline.js') // with the hooks in index.js, it must stay within 15 kB
+  writeFileSync(path, (await transform(text, { minify, format: minify ? 'esm' : undefined, banner: `// @selvedge-db/client ${version}, Apache-2.0` })).code)
 }
 const offlineBytes = gzipSync(readFileSync(`${here}dist/offline.js`)).length
 if (offlineBytes > maxOfflineBytes) throw new Error(`dist/offline.js has ${offlineBytes} bytes when compressed: at most ${maxOfflineBytes}`)

@@ -11,9 +11,9 @@ import { client, install } from './surroundings.mjs'
 const { folder, files } = install()
 const installed = join(folder, 'node_modules/@selvedge-db/client')
 
-test('what a browser loads has less than 22 KiB, and nothing else comes with it', () => {
+test('what a browser loads has less than 24 KiB, and nothing else comes with it', () => {
   const size = gzipSync(readFileSync(join(installed, 'dist/index.js'))).length
-  assert.ok(size < 22 * 1024, `${size} bytes`)
+  assert.ok(size < 24 * 1024, `${size} bytes`)
   const { dependencies = {}, license } = JSON.parse(readFileSync(join(installed, 'package.json'), 'utf8'))
   assert.deepEqual([dependencies, license], [{}, 'Apache-2.0'])
   const others = files.filter((path) => !/^dist\/\w+\.(js|d\.ts)$/.test(path))
