@@ -166,7 +166,10 @@ export class DocumentFile {
     return new ReadableStream({
       async pull(controller) {
         const part = await read(0)
-        if (!part) return controller.close()
+        if (!part) {
+          controller.close()
+          return
+        }
         controller.enqueue(part)
         received += part.length
         options.onProgress?.(received, total)

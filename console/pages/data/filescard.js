@@ -18,7 +18,10 @@ const OPEN_PREVIEWS = 3 // the others load when the user opens them
 export class FilesCard {
   /** @param {any} host @param {string} key @param {AbortSignal} signal @param {() => Promise<void>} changed follows each write */
   constructor(host, key, signal, changed) {
-    Object.assign(this, { host, key, signal, changed })
+    this.host = host
+    this.key = key
+    this.signal = signal
+    this.changed = changed
     /** @type {Map<string, {id: string, node: HTMLElement}>} */
     this.rows = new Map()
     this.list = h('div', { class: 'col' })
