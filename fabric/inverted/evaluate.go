@@ -55,11 +55,14 @@ func (e *evaluator) compile(q *search.Query, scorer *search.Scorer, statistics s
 }
 
 func (e *evaluator) weighTerm(q *search.Query, scorer *search.Scorer, statistics search.Statistics) weightedTerm {
+	if scorer == nil { // the search may skip most segments
+		return weightedTerm{term: term{key: termKey(q.Field, q.Text)}}
+	}
 	w := weightedTerm{term: e.set.term(&e.reader, q), divisor: 1}
-	if scorer != nil && statistics != nil {
+	if statistics != nil {
 		field := cmp.Or(statistics[q.Field], &search.FieldStatistics{})
 		w.weight = scorer.Weight(field, field.Terms[q.Text])
-	} else if scorer != nil {
+	} else {
 		t := e.set.fieldTotal(&e.reader, q.Field)
 		w.weight = scorer.Weight(&search.FieldStatistics{Documents: t.documents, Length: t.length}, e.set.countTerm(&e.reader, w.term))
 	}

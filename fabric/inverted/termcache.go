@@ -84,7 +84,9 @@ func (s Set) term(r *reader, q *search.Query) term {
 
 func (t *term) list(r *reader, part int, s *segment) list {
 	if part < len(t.lists) {
-		return t.lists[part]
+		l := t.lists[part]
+		l.segment = s // a deletion replaces its description, and so the shortcut to its header
+		return l
 	}
 	return r.lookup(s, t.key)
 }
