@@ -52,8 +52,9 @@ export class Sender {
       // The number is dropped so that this error is not taken for a refusal of the call's content.
       throw Object.assign(error, { unsent: true, message: `cannot open the offline queue: ${error.message}` }, error.status < 500 && { number: 0 })
     })
-    if ((subject && subject !== this.user) || !await this.journal.bind(caller)) {
-      throw failure(401, 'wrong-user', `the offline data belongs to ${JSON.stringify(this.user)}, and the credential to ${subject && subject !== this.user ? JSON.stringify(subject) : 'another caller'}: ` +
+    const isOther = subject && ![subject, subject.replace(/^[^:]*:/, '')].includes(this.user) // a token's subject begins with its issuer
+    if (isOther || !await this.journal.bind(caller)) {
+      throw failure(401, 'wrong-user', `the offline data belongs to ${JSON.stringify(this.user)}, and the credential to ${isOther ? JSON.stringify(subject) : 'another caller'}: ` +
         'sign in as that user, or connect with another value of user')
     }
     this.verified = { header }

@@ -58,16 +58,16 @@ export function browserStorage(): OfflineStorage {
     const begin = (db: IDBDatabase): IDBTransaction => db.transaction(storeName, mode, { durability: 'strict' })
     // Browsers close the connection of a page in the background.
     const transaction = await (database ??= open()).then(begin).catch(() => (database = open()).then(begin))
-    try {
-      const requests = run(transaction.objectStore(storeName))
-      return new Promise((resolve, reject) => {
+    return new Promise((resolve, reject) => {
+      try {
+        const requests = run(transaction.objectStore(storeName))
         transaction.oncomplete = () => { resolve(requests.map(({ result }) => result as unknown)) }
         transaction.onabort = () => { reject(transaction.error ?? new Error('IndexedDB aborted the transaction')) }
-      })
-    } catch (error) {
-      transaction.abort()
-      throw error
-    }
+      } catch (error) {
+        transaction.abort()
+        throw error
+      }
+    })
   }
   return {
     get: (keys) => transact('readonly', (store) => keys.map((key) => store.get(key))),
