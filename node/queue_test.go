@@ -49,8 +49,11 @@ func (d *device) run(location string, first int, pattern string, entries ...stri
 	d.t.Helper()
 	for {
 		reply := d.expect(d.request(location, first, entries...), 200, "", d.header...)
+		if reply.status != 200 {
+			d.t.FailNow()
+		}
 		results := reply.field("results")
-		if reply.status == 200 && results.Len() < len(entries) {
+		if results.Len() < len(entries) {
 			continue
 		}
 		rest := results.String()
@@ -234,11 +237,11 @@ func queueSubjects(t *testing.T, p *regionPlanet) {
 		t.Errorf("after the receipt, the data folders have %v", found)
 	}
 
-	_, err = subjects.Move(within(t), "eu:ana", "us")
+	moved, err := subjects.Move(within(t), "eu:ana", "us")
 	s.must(err)
-	d.run("nyc", 2, `resultDropped*subject-erased*"movedTo":"us:ana"`, append(entries, entries[0])...)
+	d.run("nyc", 2, `resultDropped*subject-erased*"movedTo":"`+moved, append(entries, entries[0])...)
 	d = newDevice(s, "subjects", "fra")
-	s.expect(d.request("fra", 7, queuedIncrement("us:ana", 2)), 421, "urls")
-	d.run("nyc", 7, "counts/us:ana", queuedIncrement("us:ana", 2))
-	s.expect(`nyc GET /document/counts/us:ana`, 200, `"n":3`)
+	s.expect(d.request("fra", 7, queuedIncrement(moved, 2)), 421, "urls")
+	d.run("nyc", 7, "counts/"+moved, queuedIncrement(moved, 2))
+	s.expect(`nyc GET /document/counts/`+moved, 200, `"n":3`)
 }

@@ -4,10 +4,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"sync"
 
 	"github.com/selvedge-db/selvedge/api"
 	"github.com/selvedge-db/selvedge/api/locationroute"
+	"github.com/selvedge-db/selvedge/api/queue"
 	"github.com/selvedge-db/selvedge/clock"
 	"github.com/selvedge-db/selvedge/fabric/member"
 	"github.com/selvedge-db/selvedge/fabric/spanning"
@@ -145,7 +147,7 @@ func (d *regionDirectory) serveRelayedCall(ctx context.Context, message []byte) 
 // serveLocationCall serves the call of another location.
 func (d *regionDirectory) serveLocationCall(ctx context.Context, from string, message []byte) ([]byte, error) {
 	request, err := regioncall.Decode(message)
-	if err != nil || request.Region == "" && request.Method != spanning.Method && request.Method != purgeViewsMethod && request.Method != purgeFiltersMethod {
+	if err != nil || request.Region == "" && !slices.Contains([]string{spanning.Method, purgeViewsMethod, purgeFiltersMethod, queue.Method}, request.Method) {
 		return nil, &mesh.CallError{Code: codeMalformedCall, Message: "the call names no region"}
 	}
 	c := regionCall{request, d.node}

@@ -16,8 +16,8 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// stepMethod is the call of regional.Directory that carries a step. Its name has the version of the format.
-const stepMethod = "queue.1"
+// Method is the call of regional.Directory that carries a step. Its name has the version of the format.
+const Method = "queue.1"
 
 // The kinds of steps. All but the first need the executor.
 const (
@@ -144,7 +144,7 @@ func (co *coordinator) sendTo(ctx context.Context, scope, location string, s *st
 	}
 	body, err := encode(s)
 	if err == nil {
-		co.call.Work().Wait(ctx, func() { body, err = co.service.Regions.CallAt(ctx, location, refOf(co.call, scope), stepMethod, body) })
+		co.call.Work().Wait(ctx, func() { body, err = co.service.Regions.CallAt(ctx, location, refOf(co.call, scope), Method, body) })
 	}
 	if err == nil {
 		err = json.Unmarshal(body, &a)
@@ -161,7 +161,7 @@ func (co *coordinator) sendTo(ctx context.Context, scope, location string, s *st
 
 // Serve lets the coordinators of other scopes, machines and locations run steps here.
 func Serve(service *api.Service) {
-	service.Regions.Handle(stepMethod, func(ctx context.Context, in regional.Inbound) ([]byte, error) {
+	service.Regions.Handle(Method, func(ctx context.Context, in regional.Inbound) ([]byte, error) {
 		a, err := serve(ctx, service, in)
 		if errors.Is(err, locationroute.ErrNotMember) {
 			return nil, locationroute.ErrNotMember
