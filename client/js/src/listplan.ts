@@ -77,7 +77,8 @@ class Parser {
     this.require(!negated || test === contains)
     if (!test) return left
     const right = this.operand()
-    return (document) => test(left(document), right(document)) !== negated
+    if (negated) return (document) => Array.isArray(right(document)) && !contains(left(document), right(document))
+    return (document) => test(left(document), right(document))
   }
 
   private operand(): Expression {

@@ -72,7 +72,7 @@ async function faultyRun(seed, steps, plantDoubleSend = false) {
   // A client crashes before or after some step of its storage. A write counts if it has reached the disk.
   let db, crashed, writing
   const boot = (life, at) => {
-    const step = () => { if (life-- <= 0) { own.queue.close(); crashed ||= own === db; throw new Error('crash') } }
+    const step = () => { if (life-- <= 0 || own !== db) { own.queue.close(); crashed ||= own === db; throw new Error('crash') } }
     const storage = {
       async get(names) { step(); return disk.get(names) },
       async set(changes) {
@@ -101,7 +101,7 @@ async function faultyRun(seed, steps, plantDoubleSend = false) {
   await setLink('up')
   network = lossy
   boot(Infinity, 0)
-  await db.queue.flush({ signal: AbortSignal.timeout(60_000) })
+  await db.queue.flush({ signal: AbortSignal.timeout(30_000) }).catch((error) => { throw db.queue.status.paused ?? error })
   assert.deepEqual(db.queue.status.refused, [])
   await Promise.all([...late, ...duplicates.flatMap((sent) => [replay(sent, 0), replay(sent, 1)])])
   const wrong = []
@@ -223,7 +223,7 @@ test('an upload whose content the server no longer has is repeated', async () =>
 
 test("a bad token or another user's pauses the queue, and users share nothing", async () => {
   const stored = await collection('notes')
-  await office.request('PUT', '/role/writer', { body: { collections: { notes: ['read', 'insert'] } } })
+  await office.request('PUT', '/role/writer', { body: { collections: { notes: ['read', 'write'] } } })
   const [kim, lee] = await Promise.all(['kim', 'lee'].map((user) => office.ticket({ roles: ['writer'], attributes: { user } })))
   const storage = memoryStorage()
   let token = 'expired'
