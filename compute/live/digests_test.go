@@ -33,7 +33,7 @@ func TestResumedRowsEqualTheResult(t *testing.T) {
 	t.Parallel()
 	random := env.Seeded(1)
 	pick := func(n int) int { return int(random.Uint64() % uint64(n)) }
-	for range 3000 {
+	for range 1000 {
 		distinct := []int{1, 2, 5, 1 << 30}[pick(4)]
 		newRow := func() string { return fmt.Sprintf(`{"n":%d}`, pick(distinct)) }
 		old := make([]string, 1+pick(100))

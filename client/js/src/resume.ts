@@ -39,7 +39,7 @@ export function digestsOf(rows: unknown[], rowBase = randomBase(), runBase = ran
 /** textOf is empty, and so matches no row, if the application has put a cycle or a BigInt into the row. */
 function textOf(row: unknown): string {
   try {
-    return JSON.stringify(row) as string | undefined ?? ''
+    return JSON.stringify(row) ?? ''
   } catch {
     return ''
   }

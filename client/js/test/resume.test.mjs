@@ -1,6 +1,7 @@
 // The live queries of an offline client fetch only what has changed since its cached results.
 
 import assert from 'node:assert/strict'
+import { spawnSync } from 'node:child_process'
 import { once } from 'node:events'
 import { readFileSync } from 'node:fs'
 import net from 'node:net'
@@ -11,6 +12,10 @@ import { launch, until } from '../../../apptest/console/harness.mjs'
 import { connect } from '../dist/index.js'
 import { memoryStorage, offline } from '../dist/offline.js'
 
+if (!('WebSocket' in globalThis)) { // Node.js 20 has it behind a flag
+  process.exit(spawnSync(process.execPath, ['--experimental-websocket', process.argv[1]], { stdio: 'inherit' }).status ?? 1)
+}
+
 const read = (path) => readFileSync(new URL(path, import.meta.url), 'utf8')
 const { code } = await transform(read('../src/resume.ts'), { loader: 'ts' })
 const { digestsOf } = await import(`data:text/javascript,${encodeURIComponent(code)}`)
@@ -19,7 +24,6 @@ const planet = await launch({ locations: 'fra,ams' })
 after(() => planet.close())
 const [fra, ams] = [0, 1]
 const office = connect(planet.url(fra), { apiKey: planet.key })
-const transports = 'WebSocket' in globalThis ? [false, true] : [false]
 
 /** meter is a proxy to a location that records both directions. `rewrite` changes the requests. */
 async function meter(at, rewrite = (text) => text) {
@@ -71,7 +75,7 @@ async function fill(name, count, { placement, prefix = '' } = {}) {
     rows[n] = (await collection.update(rows[n]._key, { note: `${rows[n].note}!` }, { returnNew: true })).new
     return rows
   }
-  return { rows, edit, follow: (db) => db.live(query) }
+  return { query, rows, edit, follow: (db) => db.live(query) }
 }
 
 test('the digests are those of the stored sample', () => {
@@ -83,7 +87,7 @@ test('after a reload at another location, one changed row of 10,000 costs under 
   const { rows, edit, follow } = await fill('parcels', 10_000)
   const storage = memoryStorage()
   const whole = (await visit({ storage }, follow, rows)).received.length
-  for (const webSocket of transports) {
+  for (const webSocket of [false, true]) {
     const { sent, received } = await visit({ storage, at: ams, webSocket }, follow, await edit(4321))
     t.diagnostic(`webSocket ${webSocket}: sent ${sent.length} bytes, received ${received.length} of ${whole}`)
     assert.ok(Math.max(sent.length, received.length) < whole / 100)
@@ -92,7 +96,7 @@ test('after a reload at another location, one changed row of 10,000 costs under 
 })
 
 test('shards and regions resume, and a broken connection resumes from its last change', async () => {
-  await planet.api('POST', '/regions', { name: 'eu', locations: ['fra'] })
+  await planet.api('POST', '/regions', { name: 'eu', locations: ['fra'], outside: 'forward' })
   const layouts = { sharded: { placement: { shardBy: 'owner', shards: 2 } }, placed: { placement: { by: 'owner' }, prefix: 'eu:' } }
   for (const [name, layout] of Object.entries(layouts)) {
     const { rows, edit, follow } = await fill(name, 500, layout)
@@ -104,7 +108,8 @@ test('shards and regions resume, and a broken connection resumes from its last c
       await shows(await edit(499))
     }
     const { received } = await visit({ storage, at: ams, andThen }, follow, await edit(0))
-    assert.deepEqual(received.match(/(?<=parcel )\d+!?/g), ['0!', '1', '100!', ...received.includes('parcel 498') ? ['498'] : [], '499!'], name)
+    // A run has two rows. The last edit comes with its run, or alone if the client has reconnected before it.
+    assert.match(String(received.match(/(?<=parcel )\d+!?/g)), /^0!,1,100!,(498,)?499!$/, received)
   }
 })
 
@@ -113,13 +118,13 @@ test('an unchanged live document is not sent again', async () => {
   const { new: note } = await office.collection('notes').insert({ _key: 'a', text: 'ring twice '.repeat(50) }, { returnNew: true })
   const [storage, follow] = [memoryStorage(), (db) => db.collection('notes').live('a')]
   await visit({ storage }, follow, note)
-  for (const webSocket of transports) assert.match((await visit({ storage, webSocket }, follow, note)).received, /\{"changes":\[\]\}/)
+  for (const webSocket of [false, true]) assert.match((await visit({ storage, webSocket }, follow, note)).received, /\{"changes":\[\]\}/)
   await office.collection('notes').remove('a')
   assert.match((await visit({ storage }, follow, undefined)).received, /\{"result":\[\]\}/)
 })
 
 test('cached rows and fields disappear with the right to see them', async () => {
-  const { rows, follow } = await fill('guarded', 50)
+  const { query, rows, follow } = await fill('guarded', 50)
   const allow = (rules) => planet.api('PUT', '/role/courier', { collections: { guarded: ['read'] }, ...rules })
   await allow({})
   const device = { storage: memoryStorage(), apiKey: (await planet.api('POST', '/_api/key', { keyid: 'courier', roles: ['courier'] })).key }
@@ -127,8 +132,9 @@ test('cached rows and fields disappear with the right to see them', async () => 
   await allow({ rows: { guarded: 'd.n < 20' } })
   assert.match((await visit(device, follow, rows.slice(0, 20))).received, /"at":20,"remove":30,"insert":\[\]/)
   await allow({ fields: { guarded: { hide: ['note'] } } })
-  for (const row of rows) delete row.note
-  await visit(device, follow, rows)
+  const redacted = await connect(planet.url(fra), { apiKey: device.apiKey }).query(query)
+  assert.ok(redacted.every((row) => !('note' in row)))
+  await visit(device, follow, redacted)
 })
 
 test('a location that ignores the digests sends the whole result, and other clients send none', async () => {
