@@ -30,7 +30,9 @@ test('files are uploaded, previewed, kept by an edit, downloaded and removed', a
   await page.getByTestId('data-mode-edit').click()
   const editor = page.getByTestId('data-editor').locator('.cm-content')
   assert.doesNotMatch(await editor.textContent(), /_files/)
-  await editor.fill('{"kg": 2}')
+  await editor.click()
+  await page.keyboard.press('ControlOrMeta+a')
+  await page.keyboard.insertText('{"kg": 2}')
   const [name, log] = ['<b>log 50%.txt', '€'.repeat(10_000)]
   await upload(page, name, 'text/plain', log)
   assert.match(await row(page, name).locator('pre').textContent(), /^€{5461}$/)
