@@ -8,29 +8,35 @@ const maxRows = 0xffff
 const maxRuns = 256 // their digests fit in the URL of a WebSocket
 const minRunLength = 128 // characters; a digest would save little on fewer
 
-/** digester returns a digestsOf that remembers its last result, because each attempt without a network asks about the same list. */
-export function digester(): (rows: unknown[]) => string | undefined {
-  let last: { rows: unknown[], digests: string | undefined } | undefined
+/**
+ * digester returns a function that describes the successive results of one query, or gives undefined for a result that is too small. The bases
+ * are random, so that no writer can construct two rows with the same hash.
+ */
+export function digester(rowBase = randomBase(), runBase = randomBase()): (rows: unknown[]) => string | undefined {
+  let known = new Map<string, bigint>() // hashing is the slow part, and a query reopens after each write
+  let last: { rows: unknown[], digests: string } | undefined // attempts without a network ask about the same list
   return (rows) => {
-    if (last?.rows !== rows) last = { rows, digests: digestsOf(rows) }
+    if (last?.rows === rows) return last.digests
+    const texts = rows.map(textOf)
+    const runs = Math.min(maxRuns, Math.floor(texts.reduce((sum, text) => sum + text.length, 0) / minRunLength))
+    if (runs === 0 || rows.length > maxRows) return undefined
+    const added = texts.filter((text) => !known.has(text))
+    rowHashes(added, rowBase).forEach((hash, i) => known.set(added[i]!, hash))
+    const hashes = texts.map((text) => known.get(text)!)
+    known = new Map(texts.map((text, i) => [text, hashes[i]!]))
+    last = { rows, digests: encodeRuns(hashes, Math.ceil(rows.length / runs), rowBase, runBase) }
     return last.digests
   }
 }
 
-/** digestsOf hashes runs of rows. The bases are random, so that no writer can construct two rows with the same hash. */
-export function digestsOf(rows: unknown[], rowBase = randomBase(), runBase = randomBase()): string | undefined {
-  const texts = rows.map(textOf)
-  const runs = Math.min(maxRuns, Math.floor(texts.reduce((sum, text) => sum + text.length, 0) / minRunLength))
-  if (runs === 0 || rows.length > maxRows) return undefined
-  const runRows = Math.ceil(rows.length / runs)
-  const hashes = rowHashes(texts, rowBase)
-  const out = new DataView(new ArrayBuffer(headerBytes + 8 * Math.ceil(rows.length / runRows)))
+function encodeRuns(hashes: bigint[], runRows: number, rowBase: bigint, runBase: bigint): string {
+  const out = new DataView(new ArrayBuffer(headerBytes + 8 * Math.ceil(hashes.length / runRows)))
   out.setUint8(0, version)
-  out.setUint16(1, rows.length)
+  out.setUint16(1, hashes.length)
   out.setUint16(3, runRows)
   out.setBigUint64(5, rowBase)
   out.setBigUint64(13, runBase)
-  for (let first = 0, at = headerBytes; first < rows.length; first += runRows, at += 8) {
+  for (let first = 0, at = headerBytes; first < hashes.length; first += runRows, at += 8) {
     out.setBigUint64(at, hashes.slice(first, first + runRows).reduce((sum, hash) => (sum * runBase + hash) % prime))
   }
   return btoa(String.fromCharCode(...new Uint8Array(out.buffer))).replaceAll('+', '-').replaceAll('/', '_').replaceAll('=', '')

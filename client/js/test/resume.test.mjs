@@ -18,7 +18,7 @@ if (!('WebSocket' in globalThis)) { // Node.js 20 has it behind a flag
 
 const read = (path) => readFileSync(new URL(path, import.meta.url), 'utf8')
 const { code } = await transform(read('../src/resume.ts'), { loader: 'ts' })
-const { digestsOf } = await import(`data:text/javascript,${encodeURIComponent(code)}`)
+const { digester } = await import(`data:text/javascript,${encodeURIComponent(code)}`)
 
 const planet = await launch({ locations: 'fra,ams' })
 after(() => planet.close())
@@ -80,7 +80,7 @@ async function fill(name, count, { placement, prefix = '' } = {}) {
 
 test('the digests are those of the stored sample', () => {
   const { rows, bases, digests } = JSON.parse(read('../../../compute/live/testdata/digests-v1.json'))
-  assert.equal(digestsOf(rows.map((row) => JSON.parse(row)), ...bases.map(BigInt)), digests)
+  assert.equal(digester(...bases.map(BigInt))(rows.map((row) => JSON.parse(row))), digests)
 })
 
 test('after a reload at another location, one changed row of 10,000 costs under 1% each way', async (t) => {
@@ -174,6 +174,7 @@ test('client and location agree on the text of random values, and repair an edit
     () => `{${[...new Set(several(() => names[pick(names.length)]))].map((name) => `"${name}":${random(depth + 1)}`)}}`,
   ][pick(depth < 3 ? 6 : 4)]()
   const json = `[${Array.from({ length: 5000 }, () => random(0))}]`
+  const digestsOf = digester()
   const { result } = await firstMessage(json, '')
   assert.deepEqual(await firstMessage(json, digestsOf(result)), { changes: [] })
 
