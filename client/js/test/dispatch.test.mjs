@@ -78,7 +78,7 @@ for (const [fabric, layout] of Object.entries(layouts)) {
     const site = (at) => `${planet.url(at)}/_site/demo/${fabric}/`
     initProject(join(folder, fabric), 'dispatch')
     if (fabric === 'placed') { // released pages read the path, and must still reach other regions from the site's own origin
-      editFile(join(folder, fabric, 'web/team.ts'), '{ tenant, fabric } = siteOf(location.href)', "[, , tenant, fabric] = location.pathname.split('/')")
+      editFile(join(folder, fabric, 'web/team.ts'), 'connect(urls, { tenant, fabric,', "connect(location.origin, { fabric: location.pathname.split('/')[3],")
     }
     editManifest(fabric, placed, layout.placement)
     editManifest(fabric, 'webhook-key: {generate: true}', `webhook-key: {default: ${webhookKey}}`)
