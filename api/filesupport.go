@@ -3,6 +3,8 @@ package api
 import (
 	"context"
 	"fmt"
+
+	"github.com/selvedge-db/selvedge/fabric/reserved"
 )
 
 // RandomID returns 32 random hexadecimal digits.
@@ -11,4 +13,12 @@ func RandomID(s *Service) string { return fmt.Sprintf("%016x%016x", s.rand.Uint6
 // NativeAuthorization returns the credential of a request in a form from which package access can derive others.
 func NativeAuthorization(ctx context.Context, s *Service, e *Envelope) (string, error) {
 	return e.nativeAuthorization(ctx, s)
+}
+
+// ForCollection returns the key for storing the result of a write to a collection, and creates the place for it. The result of a local
+// collection stays at this location.
+func (k ReplyKey) ForCollection(ctx context.Context, c *Call, name string) (ReplyKey, error) {
+	coll, ok := c.Fabric.Collection(name)
+	k.local = ok && isLocalOnly(coll) && c.Fabric.Scope.Region == ""
+	return k, orNil(reserved.Ensure(ctx, c.Fabric, k.collection()))
 }

@@ -16,7 +16,6 @@ import (
 	"github.com/selvedge-db/selvedge/errcode"
 	"github.com/selvedge-db/selvedge/fabric"
 	blobs "github.com/selvedge-db/selvedge/fabric/files"
-	"github.com/selvedge-db/selvedge/fabric/reserved"
 	"github.com/selvedge-db/selvedge/stream"
 	"github.com/selvedge-db/selvedge/value"
 )
@@ -113,7 +112,7 @@ func (c Condition) Check(hash string) error {
 
 // Remove takes a file from its document, and describes it.
 func (f Files) Remove(ctx context.Context, r Ref, cond Condition) (Info, error) {
-	return f.commit(ctx, fmt.Sprintf("remove %q %q", r, cond), func() (Info, error) {
+	return f.commit(ctx, r.Collection, fmt.Sprintf("remove %q %q", r, cond), func() (Info, error) {
 		doc, err := f.readForUpdate(ctx, r)
 		if err != nil {
 			return Info{}, err
@@ -151,11 +150,11 @@ func (f Files) try(ctx context.Context, write func() error) error {
 }
 
 // commit runs writes in a transaction, once for the call's idempotency key. request has all that a repeat must have in common with it.
-func (f Files) commit(ctx context.Context, request string, write func() (Info, error)) (info Info, err error) {
-	c := f.call
+func (f Files) commit(ctx context.Context, collection, request string, write func() (Info, error)) (info Info, err error) {
+	c, key := f.call, f.replyKey(request)
 	if c.Idempotency != "" {
-		if err := reserved.Ensure(ctx, c.Fabric, reserved.FunctionReplies); err != nil {
-			return info, api.AsError(err)
+		if key, err = key.ForCollection(ctx, c, collection); err != nil {
+			return info, err
 		}
 	}
 	revise, err := f.service.RunTx(ctx, c, stream.Acks{}, func() (err error) {
@@ -165,7 +164,7 @@ func (f Files) commit(ctx context.Context, request string, write func() (Info, e
 		if info, err = write(); err != nil || c.Idempotency == "" {
 			return err
 		}
-		return api.StoreReply(f.replyKey(request), c.Tx(), &info, f.service.Now())
+		return api.StoreReply(key, c.Tx(), &info, f.service.Now())
 	})
 	if err != nil {
 		return Info{}, f.writeError(err)

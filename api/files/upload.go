@@ -257,7 +257,7 @@ func (u *Upload) Commit(ctx context.Context) (Info, error) {
 func (u *Upload) commit(ctx context.Context, write func() (Info, error)) (info Info, err error) {
 	f := u.files
 	if info = u.first; info.ID == "" {
-		info, err = f.commit(ctx, u.identity, func() (Info, error) {
+		info, err = f.commit(ctx, u.request.Collection, u.identity, func() (Info, error) {
 			_, err := f.Check(u.request.Ref, u.stored.Size, u.stored.Type)
 			if err = cmp.Or(f.service.CheckRightsUnchanged(f.call), err); err != nil {
 				return Info{}, err

@@ -11,6 +11,7 @@ import (
 	"github.com/selvedge-db/selvedge/api"
 	"github.com/selvedge-db/selvedge/api/files"
 	"github.com/selvedge-db/selvedge/errcode"
+	"github.com/selvedge-db/selvedge/gateway/http/peer"
 )
 
 var (
@@ -125,7 +126,7 @@ func describeRange(h http.Header, status int, part files.Piece, length int64) {
 		h.Set("Content-Range", contentRange(part))
 	}
 	if length < part.Length {
-		h.Set(pieceHeader, contentRange(part))
+		h.Set(peer.PieceHeader, contentRange(part))
 	}
 }
 

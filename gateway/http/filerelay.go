@@ -16,14 +16,13 @@ import (
 	"github.com/selvedge-db/selvedge/api"
 	"github.com/selvedge-db/selvedge/api/files"
 	"github.com/selvedge-db/selvedge/errcode"
+	"github.com/selvedge-db/selvedge/gateway/http/peer"
 	"github.com/selvedge-db/selvedge/internal/env"
 	"github.com/selvedge-db/selvedge/value"
 )
 
 const (
 	pieceBytes = 16 * files.ChunkBytes
-	// pieceHeader asks for at most pieceBytes of a download. A reply that was cut short has in it the range that it stands for.
-	pieceHeader = "Selvedge-File-Piece"
 	// maxPieceAttempts bounds how often a transfer that has begun waits out a rate limit or a failover.
 	maxPieceAttempts = 10
 )
@@ -84,11 +83,11 @@ func (r *fileRelay) passHeader() {
 }
 
 func (r *fileRelay) download(hr *http.Request) {
-	hr.Header.Set(pieceHeader, "true")
+	hr.Header.Set(peer.PieceHeader, "true")
 	status := r.send(hr, nil, 1)
 	first := r.reply.header
-	part, isCut := parseContentRange(first.Get(pieceHeader))
-	first.Del(pieceHeader)
+	part, isCut := parseContentRange(first.Get(peer.PieceHeader))
+	first.Del(peer.PieceHeader)
 	if isCut = isCut && status < http.StatusMultipleChoices; isCut {
 		first.Set("Content-Length", strconv.FormatInt(part.Length, 10))
 	}

@@ -12,6 +12,7 @@ import (
 	"github.com/selvedge-db/selvedge/api"
 	"github.com/selvedge-db/selvedge/api/files"
 	"github.com/selvedge-db/selvedge/errcode"
+	"github.com/selvedge-db/selvedge/gateway/http/peer"
 	"github.com/selvedge-db/selvedge/value"
 )
 
@@ -147,7 +148,7 @@ func (q fileRequest) get() error {
 		return err
 	}
 	length := part.Length
-	if q.header(pieceHeader) != "" {
+	if q.header(peer.PieceHeader) != "" {
 		length = min(length, pieceBytes)
 	}
 	ctx, end := q.transfer(length)

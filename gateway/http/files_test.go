@@ -92,7 +92,10 @@ func checkFileTransfers(w *world, path string) {
 
 func TestFileTransfers(t *testing.T) {
 	t.Parallel()
-	checkFileTransfers(newFileWorld(t, api.Limits{BodyBytes: 1 << 20}), photo)
+	w := limitedWorld(t, api.Limits{BodyBytes: 1 << 20})
+	w.good(200, "POST", base+"/collection", `{"name":"c","isLocal":true}`)
+	w.good(202, "POST", base+"/document/c", `{"_key":"a"}`)
+	checkFileTransfers(w, photo)
 }
 
 func TestFilesAtAFollower(t *testing.T) {

@@ -135,7 +135,7 @@ func (c *optionCase) request(t *testing.T, inputs []string) (path, body string, 
 }
 
 // volatile matches what differs between two runs of the same requests.
-var volatile = regexp.MustCompile(`"(_rev|_oldRev|id|next|globallyUniqueId|objectId|jwt|ticket|token|lease|since|createdAt|created_at|fingerprint|publishedAt|` +
+var volatile = regexp.MustCompile(`"(_rev|_oldRev|id|next|globallyUniqueId|objectId|pin|jwt|ticket|token|lease|since|createdAt|created_at|fingerprint|publishedAt|` +
 	`started|startedAt|endedAt|deployed|ms|runTime|executionTime|peakMemoryUsage|errorMessage|sealed)":("([^"\\]|\\.)*"|[-+.e0-9]+)|` +
 	`"valid_until":[12]\d{9}|127\.0\.0\.1:\d+|"demo\.\w+\.[-\w]{16,}"|"profile":\{[^}]*\}|\b\d{4}-\d\d-\d\dT[0-9:]+\.\d+Z|"\d{15,}"|"[0-9a-f]{16,}[-:\d]*"`)
 

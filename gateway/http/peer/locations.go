@@ -10,3 +10,6 @@ type (
 
 // MaxReply is the largest body of a Reply from another location.
 const MaxReply = locationroute.MaxReply
+
+// PieceHeader asks for only the first piece of a download. A reply that was cut short has in it the range that it stands for.
+const PieceHeader = "Selvedge-File-Piece"
