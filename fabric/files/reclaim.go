@@ -16,7 +16,7 @@ import (
 
 const (
 	passInterval = time.Minute
-	// gracePeriod follows the moment when all locations have a mark. In it downloads end, and locations hold the blobs of their conflicts.
+	// gracePeriod precedes a deletion. In it downloads end, and locations hold the blobs of their conflicts.
 	gracePeriod = 5 * time.Minute
 
 	recordsPerRound   = 256
@@ -33,12 +33,30 @@ const (
 type Reclaimer struct {
 	Fabric *fabric.Fabric
 
-	settled    clock.Vector // was stable at least gracePeriod ago
-	settling   clock.Vector // was stable at settlingMs
-	settlingMs int64
-	seen       clock.Vector  // when the last complete pass began
-	dueMs      int64         // when a pass may find work although nothing was written
-	restedAt   time.Duration // on the monotonic clock
+	horizon  horizon
+	seen     clock.Vector  // when the last complete pass began
+	dueMs    int64         // when a pass may find work although nothing was written
+	restedAt time.Duration // on the monotonic clock
+}
+
+// horizon says which marks are old enough for a deletion. A write that has missed a mark can lose at a location that it reaches only
+// after the mark is stable, so the grace period begins when such writes are stable too.
+type horizon struct {
+	passed     clock.Vector // covers those marks
+	next       clock.Vector // a stable vector, which replaces passed after the grace period
+	concurrent clock.Vector // covers the writes that are concurrent with next
+	graceEndMs int64        // 0 until those are stable
+}
+
+func (h *horizon) advance(f *fabric.Fabric, nowMs int64) {
+	stable := f.Core().Stable()
+	visible := f.Core().VisibleVector()
+	if h.graceEndMs != 0 && nowMs >= h.graceEndMs {
+		*h = horizon{passed: h.next, next: stable, concurrent: visible}
+	}
+	if h.graceEndMs == 0 && stable.Dominates(clock.MinOf(h.concurrent, visible)) { // an eviction can discard writes
+		h.graceEndMs = nowMs + gracePeriod.Milliseconds()
+	}
 }
 
 // Run makes passes until ctx ends. It has no timer while the fabric has no blobs.
@@ -73,9 +91,7 @@ func (r *Reclaimer) hasBlobs() bool {
 func (r *Reclaimer) Pass(ctx context.Context) error {
 	f := r.Fabric
 	seen, nowMs := f.Seen(), f.Env().Clock.WallMs()
-	if nowMs-r.settlingMs >= gracePeriod.Milliseconds() {
-		r.settled, r.settling, r.settlingMs = r.settling, f.Core().Stable(), nowMs
-	}
+	r.horizon.advance(f, nowMs)
 	if seen.Equal(r.seen) && nowMs < r.dueMs {
 		return nil
 	}

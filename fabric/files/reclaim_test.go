@@ -77,6 +77,33 @@ func TestCutOffWritesKeepTheirFiles(t *testing.T) {
 	})
 }
 
+func TestConflictThatOnlyALateLocationLists(t *testing.T) {
+	withWorld(t, 3, func(w *world, a, c *location) {
+		b := w.all[1]
+		lost := b.upload(one, 1)
+		w.exchange()
+		passes := func() {
+			for range 6 {
+				w.skip(shortLease)
+				w.check(a.reclaimer.Pass(w.Context()))
+			}
+		}
+		passes()
+		c.pull(a, -1)
+		a.pull(c, -1)
+		w.check(b.write(fabric.Insert, one, Attach("a", lost)))
+		kept := b.put(one, "a", 2)
+		b.pull(a, -1)
+		a.pull(b, -1) // the mark is stable, and nothing here refers to the blob
+		a.wantFiles(one, kept)
+		passes()
+		c.put(one, "a", 3)
+		w.reclaim()
+		w.check(c.write(fabric.Update, one, c.parse(`{"_files":{"a":%s}}`, c.conflicts()[0].Lost.Value)))
+		c.wantFiles(one, lost)
+	})
+}
+
 func TestRunWakesForTheFirstBlob(t *testing.T) {
 	withWorld(t, 1, func(w *world, a, _ *location) {
 		var running sync.WaitGroup

@@ -78,7 +78,7 @@ func (r *reclaimRound) visit(b storedBlob) error {
 		return nil
 	case needed:
 		b.MarkedBy = 0
-	case isOld && (r.local || state.Stable(r.settled)):
+	case isOld && (r.local || state.Stable(r.horizon.passed)):
 		b.Deleting = true
 	default:
 		return nil

@@ -106,9 +106,9 @@ func (w *world) exchange() {
 	}
 }
 
-// reclaim gives connected locations the passes that the deletion of a blob takes, in about an hour.
+// reclaim gives connected locations the passes that the deletion of a blob takes, in under two hours.
 func (w *world) reclaim() {
-	for range 6 {
+	for range 8 {
 		w.exchange()
 		w.skip(shortLease)
 		for _, l := range w.all {
