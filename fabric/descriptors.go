@@ -63,7 +63,7 @@ func (c fileCheck) resolve(w *Write, next value.Value) (value.Value, *Error) {
 func (c fileCheck) applies(old, next value.Value) bool {
 	records, _ := blob.Collections(c.d.collection.Local)
 	_, inUse := c.p.schema.Collection(records)
-	return blob.HasFiles(old) || blob.HasFiles(next) || inUse && !blob.HasOwnData(old) && !blob.HasOwnData(next)
+	return blob.HasFiles(old) || blob.HasFiles(next) || inUse && blob.HasEmptyList(old) && !blob.HasOwnData(next)
 }
 
 // checkEntry checks a new or changed member of the list.

@@ -7,6 +7,7 @@ import (
 	"github.com/selvedge-db/selvedge/clock"
 	"github.com/selvedge-db/selvedge/codec"
 	"github.com/selvedge-db/selvedge/crdt"
+	"github.com/selvedge-db/selvedge/fabric/blob"
 	"github.com/selvedge-db/selvedge/fabric/schema"
 	"github.com/selvedge-db/selvedge/value"
 )
@@ -130,6 +131,9 @@ func (d *documentReplay) valueAt(doc value.Value, exists bool, path value.Path) 
 func (d *documentReplay) write() ([]Write, error) {
 	w := NewWrite(Replace, d.collection.Name, d.key, d.next)
 	w.IfRev = d.rev
+	if _, has := d.next.Get(blob.Member); !has && blob.HasFiles(d.current) { // a plain replacement would keep the files
+		w.Document = d.next.With(blob.Member, value.Object())
+	}
 	for _, op := range d.ops {
 		if op.Kind == crdt.OpDelta {
 			w.Incremented = append(w.Incremented, op.Path)

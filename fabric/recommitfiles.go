@@ -13,6 +13,9 @@ import (
 // recommitUploads takes the blob records and chunks out of an unsent transaction, and commits those that continue an upload without
 // a gap. The others are dropped, as is the work of reclaiming. The write that attaches a dropped upload is then refused like any other.
 func (r *Recommit) recommitUploads(ctx context.Context, old *unsentTransaction) error {
+	if err := r.checkUnmarked(old); err != nil {
+		return err
+	}
 	chunks := map[string]value.Value{}
 	var records []*unsentDocument
 	old.docs = slices.DeleteFunc(old.docs, func(d *unsentDocument) bool {
@@ -31,6 +34,31 @@ func (r *Recommit) recommitUploads(ctx context.Context, old *unsentTransaction) 
 		}
 		if code := CodeOf(err); err != nil && !isErasedOrMoved(code) && (code == "" || code == RevConflict || code == Conflict || isTransient(code)) {
 			return err
+		}
+	}
+	return nil
+}
+
+// checkUnmarked makes a transaction wait while one of its blobs has a mark. The anchor sets marks during a partition, and removes them
+// after the eviction.
+func (r *Recommit) checkUnmarked(old *unsentTransaction) error {
+	v := r.Fabric.View()
+	defer func() { _ = v.Close() }()
+	var keys []string
+	for _, d := range old.docs {
+		if d.collection == blob.Records {
+			keys = append(keys, d.key)
+		}
+		for _, op := range d.ops {
+			for _, file := range blob.Below(op.Path, op.Value) {
+				keys = append(keys, blob.Owner{Collection: d.collection, Generation: d.generation, Key: d.key}.RecordKey(v.core.region, file.ID))
+			}
+		}
+	}
+	for _, key := range keys {
+		doc, _, _ := v.Get(blob.Records, key) // the commit reports a record that is missing or unreadable
+		if record, _ := blob.ParseRecord(doc.Text); record.MarkedBy != 0 && !record.Deleting {
+			return failure(Conflict, "the anchor has not decided yet whether it keeps an unattached file")
 		}
 	}
 	return nil

@@ -180,7 +180,11 @@ func checkExisting(p *policy.Collection, w rows.Write, row, redacted *rows.Row) 
 		return w, err
 	}
 	w.Op, w.Document = rows.Replace, next
-	return w, p.Change(old, withIdentity(next, w.Collection, w.Key))
+	if err = p.Change(old, withIdentity(next, w.Collection, w.Key)); err != nil && blob.HasEmptyList(visible) {
+		w.Document = blob.Resolve(visible, next, isPatch) // a caller that may not remove the list keeps it
+		err = p.Change(old, withIdentity(w.Document, w.Collection, w.Key))
+	}
+	return w, err
 }
 
 // withIdentity adds _id and _key to a document if it has a key.

@@ -83,6 +83,12 @@ func Below(path value.Path, v value.Value) (found []Descriptor) {
 // HasFiles reports whether a document has a descriptor.
 func HasFiles(doc value.Value) bool { return validation.HasFiles(doc) }
 
+// HasEmptyList reports whether a document looks as it does after the removal of its last file.
+func HasEmptyList(doc value.Value) bool {
+	list, _ := doc.Get(Member)
+	return list.Kind() == value.KindObject && list.Len() == 0
+}
+
 // WithoutFiles returns a document without its descriptors.
 func WithoutFiles(doc value.Value) value.Value {
 	if HasFiles(doc) {

@@ -103,7 +103,7 @@ func TestRulesOfWrites(t *testing.T) {
 				w.check(write(a, fabric.Update, one, Detach("x")))
 				a.wantFiles(one)
 
-				for _, own := range []string{`{"_files":[1]}`, `{}`, `{"_files":{"a":null,"b":{"id":"file-1"}}}`} {
+				for _, own := range []string{`{"_files":[1]}`, `{}`, `{"_files":{"a":null}}`, `{"_files":{"a":null,"b":{"id":"file-1"}}}`} {
 					if w.check(write(a, fabric.Upsert, two, w.parse("%s", own))); a.document(two).String() != own {
 						w.Fatalf("%s is stored as %s", own, a.document(two))
 					}
@@ -193,9 +193,7 @@ func TestReplayAfterAnEviction(t *testing.T) {
 		t.Run(strconv.Itoa(missing), func(t *testing.T) {
 			withWorld(t, 2, func(w *world, a, b *location) {
 				d := b.put(one, "a", 2*ChunkBytes+1)
-				w.check(a.f.AppendMember(w.Context(), member.Change{Kind: member.Evict, Origin: 2}))
-				w.check(a.f.AppendMember(w.Context(), member.Change{Kind: member.End, Origin: 2}))
-				replay, i := fabric.Recommit{Fabric: a.f, IsSystemCollection: func(string) bool { return false }}, 0
+				replay, i := a.evictSecond(), 0
 				w.check(b.f.EachUnsent(0, func(stamp clock.Stamp, record []byte) (err error) {
 					for repeat := 0; repeat < 2 && i != missing && err == nil; repeat++ {
 						_, err = replay.ReplayEntry(w.Context(), stamp, record)
@@ -211,4 +209,39 @@ func TestReplayAfterAnEviction(t *testing.T) {
 			})
 		})
 	}
+}
+
+// evictSecond evicts the other location of two, and returns what commits its unsent writes here.
+func (l *location) evictSecond() *fabric.Recommit {
+	end := l.f.Seen().At(2)
+	l.check(l.f.AppendMember(l.Context(), member.Change{Kind: member.Evict, Origin: 2}))
+	l.check(l.f.AppendMember(l.Context(), member.Change{Kind: member.End, Origin: 2, End: end}))
+	l.all = l.all[:1]
+	return &fabric.Recommit{Fabric: l.f, IsSystemCollection: func(string) bool { return false }}
+}
+
+func TestReplayFinishesAnInterruptedUpload(t *testing.T) {
+	withWorld(t, 2, func(w *world, a, b *location) {
+		b.put(two, "a", 1)
+		upload := b.begin(Upload{Owner: one}, content(ChunkBytes+1))
+		w.exchange()
+		sent := a.f.Seen().At(2)
+		d, err := upload.Finish()
+		w.check(err)
+		w.check(b.write(fabric.Insert, one, Attach("a", d)))
+		_, err = b.f.Commit(w.Context(), fabric.Transaction{Writes: []fabric.Write{fabric.NewWrite(fabric.Remove, "c", "2", value.Null()), fabric.NewWrite(fabric.Insert, "c", "2", value.Object())}})
+		w.check(err)
+		w.skip(shortLease)
+		w.check(a.reclaimer.Pass(w.Context()))
+		recommit := a.evictSecond()
+		replay := func(stamp clock.Stamp, record []byte) error {
+			_, err := recommit.ReplayEntry(w.Context(), stamp, record)
+			return err
+		}
+		w.wantCode(b.f.EachUnsent(sent, replay), fabric.Conflict)
+		w.reclaim()
+		w.check(b.f.EachUnsent(sent, replay))
+		a.wantFiles(one, d)
+		a.wantFiles(two)
+	})
 }

@@ -20,6 +20,8 @@ type reclaimRound struct {
 	stable clock.Vector // read before the snapshot, which therefore has all writes that are concurrent with a stable one
 	view   *fabric.View
 	owner  ownerState // of the previous blob; those of one document are adjacent
+	// rejoinUntilMs is until when all blobs stay, because an evicted location may return with writes that finish or attach them.
+	rejoinUntilMs int64
 
 	updates []fabric.Write
 	garbage []storedBlob
@@ -36,8 +38,13 @@ type ownerState struct {
 }
 
 func (r *reclaimRound) plan(after string) error {
-	r.self, _ = r.Fabric.Membership()
 	r.stable = r.Fabric.Core().Stable()
+	self, members := r.Fabric.Membership()
+	if r.self = self; !r.local {
+		for _, m := range members.Closed() {
+			r.rejoinUntilMs = max(r.rejoinUntilMs, m.Closed.Time.Millis()+blob.Lease.Milliseconds())
+		}
+	}
 	r.view = r.Fabric.View()
 	defer func() { _ = r.view.Close() }()
 	var b storedBlob
@@ -89,7 +96,7 @@ func (r *reclaimRound) visit(b storedBlob) error {
 
 // isNeeded reports whether a blob must stay, and notes when that can change by itself.
 func (r *reclaimRound) isNeeded(b *storedBlob) (bool, error) {
-	if until := max(b.LeasedUntil, b.HeldUntil); until > r.view.Ground().WallMs {
+	if until := max(b.LeasedUntil, b.HeldUntil, r.rejoinUntilMs); until > r.view.Ground().WallMs {
 		r.dueMs = min(r.dueMs, until)
 		return true, nil
 	}
