@@ -30,6 +30,8 @@ type Upload struct {
 	Type  string
 	// Resume, unless empty, names the upload among those of its document at this location, so that a later Writer can continue it.
 	Resume string
+	// Transient says that only a running request resumes the upload, so its chunks need not be kept for blob.Lease.
+	Transient bool
 	// AttachNow says that the caller attaches the file at once, so the blob need not be kept for blob.Lease.
 	AttachNow bool
 	// Pace, unless nil, is called after the commit of each chunk but the last. It blocks until the links have room.
@@ -143,7 +145,7 @@ func (w *Writer) storeChunk() (err error) {
 	if next.HashState, err = w.hash.MarshalBinary(); err != nil {
 		return err
 	}
-	stamp, err := w.commit(next, w.upload.Resume == "")
+	stamp, err := w.commit(next, w.upload.Resume == "" || w.upload.Transient)
 	if err == nil && w.upload.Pace != nil {
 		w.upload.Pace(w.ctx, stamp)
 	}
