@@ -62,6 +62,18 @@ export interface KeyValues {
   remove(collection: string, key: string): boolean
 }
 
+/** Files of documents, in the same transaction. The member `_files` of a document lists them. */
+export interface Files {
+  /** Gives the bytes of a file, or `length` of them from `offset`, as a `Uint8Array`. It gives null if there is no such file. */
+  get(collection: string, key: string, name: string, options?: { offset?: number; length?: number }): ReturnType<Uint8Array['slice']> | null
+  /** Creates or replaces a file of an existing document, and gives its descriptor. A string is stored as UTF-8. */
+  put(collection: string, key: string, name: string, data: string | ArrayBuffer | ArrayBufferView, options?: { type?: string }): FileDescriptor
+  /** Gives a path from which anyone can download this version of a file, or null if there is no such file. It lasts 3600 `seconds` by default, and `expiresAt` is in Unix seconds. A function that runs as its caller cannot make links. */
+  link(collection: string, key: string, name: string, options?: { seconds?: number }): { url: string; expiresAt: number } | null
+  /** Removes a file of an existing document, and returns whether it existed. */
+  remove(collection: string, key: string, name: string): boolean
+}
+
 /** Values that are stored separately from the code, such as keys of other services. A deployment names those that the function may read. */
 export interface Secrets {
   /** Gives the value that a secret has at the moment. Logs show `***` in its place. */
@@ -91,6 +103,7 @@ export interface Tickets {
 /** The third argument of a function. */
 export interface Context {
   kv: KeyValues
+  files: Files
   secrets: Secrets
   timers: Timers
   tickets: Tickets
