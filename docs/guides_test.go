@@ -15,7 +15,7 @@ import (
 
 // storied guides have tests of their own: those of commands and programs here, ten-locations.md, promises.md, permissions.md, mqtt.md, events.md, fleet.md and regional-shop.md in apptest,
 // first-application.md in cmd/selvedge, javascript.md, ticket-shop.md and delivery.md in client/js, react.md in apptest/console, end-users.md in gateway/http, kafka.md, pipeline-calls.md and event-time.md in compute/pipelinerunner. The console's tour has nothing to run.
-var storied = map[string]bool{"quickstart.md": true, "go-client.md": true, "clients.md": true, "demos.md": true, "devices.md": true, "command-line.md": true, "exporting.md": true, "importing.md": true, "sharding.md": true,
+var storied = map[string]bool{"quickstart.md": true, "go-client.md": true, "clients.md": true, "demos.md": true, "devices.md": true, "command-line.md": true, "exporting.md": true, "files.md": true, "importing.md": true, "sharding.md": true,
 	"search.md": true, "embeddings.md": true,
 	"bundling.md": true, "migrations.md": true, // cmd/selvedge/bundle and gateway/http
 	"offline.md":          true, // client/js

@@ -145,7 +145,7 @@ func (e *fileExport) finish() error {
 	case e.advice != "":
 		fmt.Fprintf(e.app.err, "warning: the export lacks the files of the documents (%d): %s\n", e.count, e.advice)
 	case e.folder != "" && !e.flags.temporary:
-		fmt.Fprintf(e.app.err, "the files (%d, %s) are in %s\n", e.count, binarySize(e.bytes), e.folder)
+		fmt.Fprintf(e.app.err, "the files (%d) are in %s\n", e.count, e.folder)
 	}
 	if e.folder == "" || e.flags.files.folder != "" {
 		return nil

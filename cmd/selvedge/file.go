@@ -118,7 +118,7 @@ func (f *fileCommands) put(ctx context.Context, args []string) error {
 	if bar.Close(); err != nil {
 		return err
 	}
-	return f.app.print(info, func(w io.Writer) { fmt.Fprintf(w, "%s is stored: %s, %s\n", args[0], binarySize(info.Size), info.Type) })
+	return f.app.print(info, func(w io.Writer) { fmt.Fprintf(w, "%s is stored: %d bytes, %s\n", args[0], info.Size, info.Type) })
 }
 
 func (f *fileCommands) get(ctx context.Context, _ []string) error {
@@ -150,9 +150,9 @@ func (f *fileCommands) list(ctx context.Context, _ []string) error {
 		return err
 	}
 	files := append([]client.FileInfo{}, client.FilesOf(document)...)
-	t := table{head: []string{"NAME", "SIZE", "TYPE", "SHA-256"}}
+	t := table{head: []string{"NAME", "BYTES", "TYPE", "SHA-256"}}
 	for _, file := range files {
-		t.add(file.Name, binarySize(file.Size), file.Type, file.SHA256)
+		t.add(file.Name, fmt.Sprint(file.Size), file.Type, file.SHA256)
 	}
 	return f.app.print(files, t.print)
 }

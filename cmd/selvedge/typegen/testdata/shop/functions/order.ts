@@ -1,6 +1,6 @@
-import type { Database } from '../selvedge.js'
+import type { Context, Database } from '../selvedge.js'
 
-export default async function (event: { total: number }, db: Database) {
+export default async function (event: { total: number }, db: Database, { files }: Context) {
   const { _key } = db.insert('orders', { _key: 'a', total: event.total, place: [1, 2], lines: [{ sku: 'a', parts: [{ sku: 'b' }] }], 'odd "name"\n}': '*/' })
   db.update('orders', _key, { state: 'paid', address: { zip: null } })
   db.update('page-views', 'home', { stats: { views: 1 }, 'a.b': [], other: true })
@@ -33,6 +33,7 @@ export default async function (event: { total: number }, db: Database) {
   db.search('orders', 'lamp', { filter: { state: 'lost' } })
   const order = db.get('orders', _key)!
   db.replace('orders', _key, { ...order, total: 2 })
+  files.put('orders', _key, 'copy', await new Response(files.get('orders', _key, 'bill')).text(), { type: order._files?.bill.type })
   // @ts-expect-error concurrent notes show as an array
   order.note?.trim()
   return { order, at: new Date() }
