@@ -25,6 +25,9 @@ const (
 	linkHeaderBytes = linkExpiryAt + 8
 )
 
+// LinkGrace is how long the credential in a link outlasts the link, so that a download in several requests can finish.
+const LinkGrace = time.Hour
+
 // IssueLink exchanges an Authorization header for a link to a resource. The link does not outlive that credential.
 func IssueLink(ctx context.Context, a *Access, header string, local bool, resource string, life time.Duration) (link string, expires time.Time, err error) {
 	id, err := a.Authenticate(ctx, header, local)
@@ -35,10 +38,15 @@ func IssueLink(ctx context.Context, a *Access, header string, local bool, resour
 	if err != nil {
 		return "", expires, err
 	}
-	if expires, err = s.capExpiry(header, s.now().Add(life+time.Second-1).Truncate(time.Second)); err != nil {
+	expires = s.now().Add(life + time.Second - 1).Truncate(time.Second)
+	until, err := s.capExpiry(header, expires.Add(LinkGrace))
+	if err != nil {
 		return "", expires, err
 	}
-	token, err := s.token(id, expires)
+	if until.Before(expires) {
+		expires = until
+	}
+	token, err := s.token(id, until)
 	if err != nil {
 		return "", expires, err
 	}

@@ -30,8 +30,8 @@ func ParseFileLimits(v value.Value) (string, error) {
 	for _, m := range v.Members() {
 		switch m.Name {
 		case "maxSize":
-			if n, whole := m.Value.Int64(); m.Value.Kind() != value.KindNumber || !whole || n < 1 {
-				return "", Fail(BadParameter, "files.maxSize: want a whole number of bytes above 0")
+			if n, whole := m.Value.Int64(); m.Value.Kind() != value.KindNumber || !whole || n < 0 {
+				return "", Fail(BadParameter, "files.maxSize: want a whole number of bytes, or 0 for no files")
 			}
 		case "types":
 			types := m.Value.Items()
@@ -102,8 +102,10 @@ func CheckFileLimits(s *Service, c *Call, collection string, size int64, mediaTy
 		return Fail(CollectionNotFound, "%s", quote(collection))
 	}
 	limits := fileLimitsOf(coll)
-	maxSize, _ := limits.Get("maxSize")
-	if limit, _ := maxSize.Int64(); limit > 0 && size > limit {
+	maxSize, hasMax := limits.Get("maxSize")
+	if limit, _ := maxSize.Int64(); hasMax && limit == 0 {
+		return Fail(errcode.FileTooLarge, "%s takes no files (files.maxSize is 0)", quote(collection))
+	} else if hasMax && size > limit {
 		return Fail(errcode.FileTooLarge, "%s takes at most %d bytes (files.maxSize)", quote(collection), limit)
 	}
 	if size > s.limits.FileBytes {

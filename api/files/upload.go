@@ -45,6 +45,7 @@ type Request struct {
 	Type      string
 	ID        string // chosen by the client; empty if the upload cannot be resumed
 	Detached  bool   // it stores the bytes, and leaves the document as it is
+	Transient bool   // only a running request knows the ID, so an abandoned upload is freed soon
 	Condition Condition
 }
 
@@ -132,7 +133,10 @@ func (u *Upload) attach(ctx context.Context, d blobs.Descriptor) (Info, error) {
 
 // blobOf names an upload, so that only its caller can continue it.
 func (f Files) blobOf(r *Request) blobs.Upload {
-	u := blobs.Upload{Owner: blobs.Owner{Collection: r.Collection, Key: r.Key}, Type: r.Type, AttachNow: !r.Detached, Pace: f.pace}
+	u := blobs.Upload{Owner: blobs.Owner{Collection: r.Collection, Key: r.Key}, Type: r.Type, AttachNow: !r.Detached, Transient: r.Transient}
+	if coll, ok := f.call.Fabric.Collection(r.Collection); ok && !coll.Local {
+		u.Pace = f.pace
+	}
 	if r.ID != "" {
 		caller := f.call.Identity.Bearer()
 		if f.call.Identity.User == access.EndUser { // a renewed token may have other claims

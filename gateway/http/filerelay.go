@@ -10,6 +10,7 @@ import (
 	"io"
 	"maps"
 	"net/http"
+	"net/url"
 	"strconv"
 	"time"
 
@@ -44,12 +45,14 @@ type fileRelay struct {
 	q     *request
 	hops  int
 	reply *recorder // to the last piece
+
+	credential string // what the link of the request stands for, if it has one
 }
 
 func relayFile(o *opaque) {
 	q := o.beginReply()
 	defer q.end()
-	r := fileRelay{q: q, hops: o.trip.Hops, reply: new(recorder)}
+	r := fileRelay{q: q, hops: o.trip.Hops, reply: new(recorder), credential: o.redeemed}
 	q.stream = true
 	if hr := o.hr.Clone(o.hr.Context()); hr.Method == http.MethodGet {
 		r.download(hr)
@@ -94,6 +97,10 @@ func (r *fileRelay) download(hr *http.Request) {
 	r.passHeader()
 	hr.Header.Set(ifMatch, first.Get("Etag")) // all pieces are of one content
 	hr.Header.Del("If-Range")
+	if r.credential != "" { // the link may expire before the last piece
+		hr.Header.Set("Authorization", r.credential)
+		hr.URL.RawQuery = url.Values{"version": {r.q.query.get("version")}}.Encode()
+	}
 	body := replyBody{r.q, hr.Context(), http.NewResponseController(r.q.w)}
 	for next, end := part.From, part.From+part.Length; len(r.reply.body) > 0; {
 		n, err := body.Write(r.reply.body)
@@ -118,6 +125,7 @@ func (r *fileRelay) upload(hr *http.Request) error {
 	id, resumable := api.RandomID(r.q.server.service), r.q.query.get("upload") != ""
 	if !resumable {
 		hr.URL.RawQuery += "&upload=" + id
+		hr.Header.Set(peer.PieceHeader, "true")
 	}
 	hr.Header.Set("Idempotency-Key", cmp.Or(hr.Header.Get("Idempotency-Key"), id)) // a key keeps the pieces at one location
 	hr.Header.Del("Expect")

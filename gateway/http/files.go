@@ -39,6 +39,7 @@ func (q fileRequest) put() error {
 		return err
 	}
 	r := files.Request{Ref: q.ref, Type: q.header("Content-Type"), ID: q.query.get("upload"), Detached: !attach, Condition: fileCondition(q.hr.Header)}
+	r.Transient = q.header(peer.PieceHeader) != ""
 	if r.Piece, err = pieceOf(q.hr); err != nil {
 		return err
 	}

@@ -204,6 +204,8 @@ func TestFileChecksPrecedeAndFollowTheBody(t *testing.T) {
 	w.wantFile(200, photo, "kept")
 	w.good(200, "DELETE", photo, "", courier...)
 	w.bad(404, 30220, "GET", photo, "")
+	w.good(200, "PUT", properties, `{"files":{"maxSize":0}}`)
+	w.bad(413, 30221, "PUT", photo, "")
 	newFileWorld(t, api.Limits{FileBytes: 1 << 20}).putStream(413, photo, -1, rand.NewChaCha8([32]byte{}))
 }
 

@@ -31,6 +31,7 @@ type opaque struct {
 	whole  *peer.Request // set once it must go to another location
 
 	tenant, user string // as the last attempt has authenticated them, for the access log
+	redeemed     string // for fileRelay
 }
 
 // serveOpaque answers a request wherever it belongs. The server may be nil.
@@ -149,6 +150,7 @@ func (o *opaque) answer(q *request) error {
 	o.tenant, o.user = q.caller()
 	if to.IsLocation() {
 		if needsPieces(q) {
+			o.redeemed = q.redeemed
 			return errNeedsPieces
 		}
 		if _, err := q.read(); err != nil {
