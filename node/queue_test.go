@@ -3,6 +3,7 @@ package node_test
 import (
 	"fmt"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"sync"
 	"testing"
@@ -11,6 +12,7 @@ import (
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/fabric/reserved"
 	"github.com/selvedge-db/selvedge/node"
+	"github.com/selvedge-db/selvedge/value"
 )
 
 // device sends an offline queue by hand.
@@ -44,27 +46,23 @@ func (d *device) request(location string, first int, entries ...string) string {
 	return location + " POST /queue/" + d.name + " " + queueBody(d.pin, first, entries...)
 }
 
-// run repeats a request until it has all outcomes, and matches them against a pattern.
+// run sends entries until it has all outcomes, and matches them against a pattern. It acknowledges none of them.
 func (d *device) run(location string, first int, pattern string, entries ...string) string {
 	d.t.Helper()
-	for {
-		reply := d.expect(d.request(location, first, entries...), 200, "", d.header...)
+	var outcomes []value.Value
+	for more := true; more; more = len(outcomes) < len(entries) {
+		body := mustParse(queueBody(d.pin, first+len(outcomes), entries[len(outcomes):]...)).With("acknowledged", value.Int(int64(first-1)))
+		reply := d.expect(location+" POST /queue/"+d.name+" "+body.String(), 200, "", d.header...)
 		if reply.status != 200 {
 			d.t.FailNow()
 		}
-		results := reply.field("results")
-		if results.Len() < len(entries) {
-			continue
-		}
-		rest := results.String()
-		for part := range strings.SplitSeq(pattern, "*") {
-			var found bool
-			if _, rest, found = strings.Cut(rest, part); !found {
-				d.t.Fatalf("%s at %s: got %s, want %s", entries, location, results, pattern)
-			}
-		}
-		return results.String()
+		outcomes = append(outcomes, reply.field("results").Items()...)
 	}
+	text := value.Array(outcomes...).String()
+	if !regexp.MustCompile(strings.ReplaceAll(regexp.QuoteMeta(pattern), `\*`, ".*")).MatchString(text) {
+		d.t.Fatalf("from entry %d at %s: got %s, want %s", first, location, text, pattern)
+	}
+	return text
 }
 
 func queuedIncrement(key string, n int) string {
@@ -190,6 +188,7 @@ func queueRights(t *testing.T, p *regionPlanet) {
 
 func queueShards(t *testing.T, p *regionPlanet) {
 	s := &spreadSession{regionFabric: p.createFabric(t, "queueshards")}
+	beforeShards := newDevice(s, "before", "fra")
 	s.expect(`fra POST /collection {"name":"orders","placement":`+twoShardsByTeam+`}`, 200, "")
 	s.expect(`fra POST /collection {"name":"counts","crdt":{"n":{"type":"counter"}},"placement":{"shardBy":"_key","shards":2}}`, 200, "")
 	s.expect(`fra PUT /functions/any `+bodyWithText("code", `export default (e, db) => db.insert('counts', {_key: 'k' + Math.random(), n: 1})`, ""), 200, "")
@@ -210,7 +209,8 @@ func queueShards(t *testing.T, p *regionPlanet) {
 	d.run("fra", 21, "wrong-scope", strings.Join([]string{entries[0], entries[5], entries[10], entries[15]}, ","))
 	d.run("fra", 22, "[]")
 	s.expect(d.request("fra", 1, entries...), 400, "not run again")
-	s.expect(`nyc POST /cursor {"query":"RETURN SUM(FOR c IN counts RETURN c.n)"}`, 201, `"result":[8]`)
+	beforeShards.run("fra", 1, beforeShards.run("lon", 1, "counts/*counts/", entries[:2]...), entries[:2]...)
+	s.expect(`nyc POST /cursor {"query":"RETURN SUM(FOR c IN counts RETURN c.n)"}`, 201, `"result":[10]`)
 }
 
 // queueSubjects repeats entries through an outsider after their subjects have moved or were erased.
@@ -244,4 +244,14 @@ func queueSubjects(t *testing.T, p *regionPlanet) {
 	s.expect(d.request("fra", 7, queuedIncrement(moved, 2)), 421, "urls")
 	d.run("nyc", 7, "counts/"+moved, queuedIncrement(moved, 2))
 	s.expect(`nyc GET /document/counts/`+moved, 200, `"n":3`)
+
+	d = newDevice(s, "outsider", "nyc")
+	first := d.run("nyc", 1, "counts/eu:bob", queuedIncrement("eu:bob", 1))
+	_, err = s.regions("fra").Update(within(t), "eu", client.RegionChange{Locations: []string{"lon"}})
+	s.must(err)
+	eventually(t, "the pinned member has left", func() bool { return len(s.open("lon", "eu").Status().Members.Counted()) == 1 })
+	s.awaitReplication()
+	d.run("nyc", 1, first, queuedIncrement("eu:bob", 1))
+	d.run("nyc", 2, "counts/eu:bob", queuedIncrement("eu:bob", 2))
+	s.expect(`nyc GET /document/counts/eu:bob`, 200, `"n":3`)
 }

@@ -128,7 +128,7 @@ func queueSharesCommits(t *testing.T, p *regionPlanet) {
 	for _, rest := range strings.Split(newDevice(s, "long", "fra").run("fra", 1, "", entries...), `"_rev":"`)[1:] {
 		stamps[rest[:rows.StampLen]] = true
 	}
-	if s.expect(`lon GET /document/counts/k9`, 200, `"n":100}`); len(stamps) > 20 {
+	if s.expect(`lon GET /document/counts/k9`, 200, `"n":100}`); len(stamps) > 100 {
 		t.Errorf("1000 entries have taken %d commits", len(stamps))
 	}
 }

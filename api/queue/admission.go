@@ -108,6 +108,9 @@ func (co *coordinator) scopeOf(e *Entry, search bool) (string, error) {
 	for i := range e.Writes {
 		operations[i] = e.Writes[i].Operation
 	}
+	if search { // the search must see what earlier entries have written at other locations
+		co.request.Envelope.Session = string(co.service.AppendSession(nil, co.call))
+	}
 	return co.request.ScopeOfBatch(operations, e.Region, search)
 }
 

@@ -63,7 +63,7 @@ func (co *coordinator) run(ctx context.Context, current pin) error {
 	co.location = current.Location
 	stopAt := stopTime(ctx, co.service)
 	if len(co.tasks) == 0 || co.Pin.Location != current.Location || !maps.Equal(co.Pin.Members, current.Members) {
-		if co.recall(ctx, current); len(co.outcomes) > 0 || len(co.tasks) == 0 {
+		if co.recall(ctx, current); len(co.outcomes) > 0 || len(co.tasks) == 0 { // the rest may have to wait
 			return nil
 		}
 	}

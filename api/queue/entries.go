@@ -164,7 +164,9 @@ func (g *group) add(ctx context.Context, t *task) (Outcome, error) {
 		if shared, again := g.written[ids[i]]; again && !(shared && g.coalesces(&t.Writes[i])) {
 			return Outcome{}, errNeedsOwnCommit
 		}
-		reply.OldRev = ""
+		if reply.OldRev = ""; reply.Key == "" { // a point has no revision within a transaction
+			reply.Rev = ""
+		}
 		text = append(reply.AppendJSON(text), ',')
 	}
 	for i, id := range ids {
