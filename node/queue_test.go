@@ -114,7 +114,10 @@ func queueOnce(t *testing.T, p *regionPlanet) {
 	d.run("fra", 1, "other content", queuedIncrement("a", 100))
 	d.run("fra", 12, "is local", queuedInsert("here", "{}"))
 
-	newDevice(s, "once", "nyc").run("nyc", 13, "[]")
+	d.run("lon", 12, "is local*cancelled", `"cancel":true`, `"cancel":true`)
+	d.run("fra", 13, "cancelled", entries[0])
+
+	newDevice(s, "once", "nyc").run("nyc", 14, "[]")
 	s.expect(d.request("fra", 1, entries...), 400, "not run again")
 	v := at(t, p.Dev, "fra", s.name).View()
 	s.must(v.Each(reserved.Devices, "", false, func(doc fabric.Document) bool {

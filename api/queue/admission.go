@@ -18,6 +18,8 @@ var operationOfKind = map[string]string{"insert": "insertDocument", "upsert": "i
 // operation returns the request that an online client would have sent.
 func (e *Entry) operation() (_ *operation.Spec, resource string) {
 	switch {
+	case e.Cancel: // it passes the storage limit, which may be what holds the entry up
+		return operation.Find("removeDocument"), ""
 	case e.Call != "":
 		return operation.Find("callFunction"), e.Call
 	case len(e.Writes) == 1 && operationOfKind[e.Writes[0].Kind] != "":
@@ -53,6 +55,8 @@ func (co *coordinator) refuse(t *task, err error) (scope string) {
 
 func (co *coordinator) check(e *Entry) error {
 	switch limit := co.service.Limits().Items; {
+	case e.Cancel:
+		return api.Fail(api.BadParameter, "the device has cancelled the entry").WithHelp("Nothing was written.")
 	case e.Malformed != nil:
 		return e.Malformed
 	case (e.Call == "") == (len(e.Writes) == 0):

@@ -48,7 +48,11 @@ func newCoordinator(r *api.Request, in *Request, pinned pin) *coordinator {
 		head:      head{Device: hash([]byte(pinned.Caller + in.Device)), Pin: pinned, Acknowledged: in.Acknowledged},
 		decidedIn: map[int64]string{}, announced: map[string]bool{"": true}, executors: map[string]string{}}
 	for _, e := range in.Entries {
-		co.tasks = append(co.tasks, task{Entry: e, Digest: hash(e.Text)[:digestLength]})
+		t := task{Entry: e}
+		if !e.Cancel {
+			t.Digest = hash(e.Text)[:digestLength]
+		}
+		co.tasks = append(co.tasks, t)
 		co.First, co.Last = cmp.Or(co.First, e.Seq), e.Seq
 	}
 	return co

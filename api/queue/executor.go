@@ -90,16 +90,31 @@ func (x *executor) loadState(v *fabric.View) error {
 		return err
 	}
 	waiting, err := x.outcomeKeys(v, x.Acknowledged+1, max(x.First-1, 0))
-	if len(waiting) >= MaxEntries {
-		return api.Fail(api.BadParameter, "at least %d outcomes of the device are not acknowledged: raise acknowledged", len(waiting))
+	later, laterErr := x.outcomeKeys(v, x.Last+1, MaxSeq)
+	if err = cmp.Or(err, laterErr); err != nil || x.Kind == stepRecall {
+		return err
+	}
+	if floor == 0 && len(x.obsolete) == 0 {
+		err = x.checkStorage()
+	}
+	if max(len(waiting), len(later)) >= MaxEntries {
+		return api.Fail(api.BadParameter, "at least %d outcomes of the device are not acknowledged: raise acknowledged", MaxEntries)
 	}
 	x.fence.Scopes = map[string]int64{}
 	return cmp.Or(err, load(v, reserved.Devices, x.fenceKey(x.call.Fabric.Scope.Region), &x.fence))
 }
 
+// checkStorage precedes the records that no acknowledgement removes. Even refused entries leave those.
+func (x *executor) checkStorage() error {
+	if err := x.call.Work().CheckStorage(); err != nil {
+		return api.Fail(api.TenantLimit, "the queue cannot store the records of this device: %v", err)
+	}
+	return nil
+}
+
 // takeOver locks the device in this scope. The commit brings the home of the lock here, and with it all that its earlier holders have run.
 func (x *executor) takeOver(ctx context.Context) error {
-	if err := reserved.Ensure(ctx, x.call.Fabric, reserved.Takeovers); err != nil {
+	if err := cmp.Or(x.checkStorage(), reserved.Ensure(ctx, x.call.Fabric, reserved.Takeovers)); err != nil {
 		return err
 	}
 	origin, _ := x.call.Fabric.Membership()

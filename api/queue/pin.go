@@ -60,7 +60,7 @@ func (p pin) String() string {
 
 func parsePin(text string) (p pin, _ error) {
 	data, err := base64.RawURLEncoding.DecodeString(text)
-	if err != nil || len(data) > maxPinBytes || json.Unmarshal(data, &p) != nil || p.Location == "" || p.AtMs <= 0 {
+	if err != nil || len(data) > maxPinBytes || json.Unmarshal(data, &p) != nil || p.Location == "" || p.Members[""] != "" || p.AtMs <= 0 {
 		return p, api.Fail(api.BadParameter, "pin %s: want the pin of an earlier reply; a request without entries gets one", errcode.Quote(text))
 	}
 	return p, nil

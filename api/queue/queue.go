@@ -41,6 +41,7 @@ type Entry struct {
 	Call   string
 	Event  []byte
 	Region string // in place of the header Selvedge-Region
+	Cancel bool   // refuses the entry with this number, unless it has an outcome
 
 	Text      []byte `json:"-"` // the entry as the device has sent it
 	Malformed error  `json:"-"` // why the gateway could not decode it
@@ -58,6 +59,7 @@ type Reply struct {
 	Pin      string // for entries that the device has not sent yet
 	Caller   string // identifies the owner of the queue
 	Subject  string // its name; empty for an API key, and for a ticket that names no user
+	ReadOnly bool   // this location takes no writes now, so the device should get its pin from another
 	Outcomes []Outcome
 }
 
@@ -110,7 +112,7 @@ func Run(ctx context.Context, r *api.Request, in *Request) (Reply, error) {
 	}
 	c.Idempotency, r.Envelope.Idempotency = "", "" // the sequence numbers take its place
 	current, err := newPin(s, c)
-	reply := Reply{Pin: current.String(), Caller: current.Caller}
+	reply := Reply{Pin: current.String(), Caller: current.Caller, ReadOnly: c.Fabric.WritesRefused() != nil}
 	if id := c.Identity; id.Name() != id.User || id.KeyID == "" && id.Scope == "" {
 		reply.Subject = id.Name()
 	}
@@ -125,7 +127,9 @@ func Run(ctx context.Context, r *api.Request, in *Request) (Reply, error) {
 		return reply, api.Fail(api.Forbidden, "the pin belongs to another user").WithHelp("Send the queue with a credential of the user who has filled it.")
 	}
 	co := newCoordinator(r, in, pinned)
-	err = co.run(ctx, current)
+	if err = co.run(ctx, current); err != nil && len(co.outcomes) == 0 { // a limit or a full disk must not hide an outcome
+		co.recall(ctx, current)
+	}
 	if reply.Outcomes = co.outcomes; len(reply.Outcomes) > 0 {
 		return reply, nil
 	}

@@ -123,7 +123,7 @@ type decided struct {
 
 // outcomeFor returns the outcome, or a refusal if another entry has had the task's number.
 func (d decided) outcomeFor(t *task) Outcome {
-	if d.digest == t.Digest {
+	if d.digest == t.Digest || d.digest == "" || t.Digest == "" { // a cancellation has no content
 		return d.Outcome
 	}
 	return refusal(t.Seq, api.Fail(api.BadParameter, "the device has sent seq %d with other content before", t.Seq).

@@ -27,6 +27,9 @@ func (q *request) runQueue() error {
 		return err
 	}
 	out := value.AppendQuoted(append(q.out[:0], `{"error":false,"code":200,"pin":`...), reply.Pin)
+	if reply.ReadOnly {
+		out = append(out, `,"readOnly":true`...)
+	}
 	if reply.Subject != "" {
 		out = value.AppendQuoted(append(out, `,"subject":`...), reply.Subject)
 	}
@@ -58,7 +61,7 @@ func decodeQueue(device string, body value.Value) (*queue.Request, error) {
 }
 
 func decodeEntry(f *fields, entry *queue.Entry) error {
-	entry.Call, entry.Region = f.text("call"), f.text("region")
+	entry.Call, entry.Region, entry.Cancel = f.text("call"), f.text("region"), f.flag("cancel", false)
 	if event, given := f.of.Get("event"); given {
 		entry.Event = value.AppendJSON(nil, event)
 	} else {
