@@ -18,6 +18,7 @@ import (
 var one, two = Owner{"c", "1"}, Owner{"c", "2"}
 
 func TestReadAndSeek(t *testing.T) {
+	t.Parallel()
 	withWorld(t, 1, func(w *world, a, _ *location) {
 		for _, size := range []int{0, 1, ChunkBytes, 2*ChunkBytes + 1} {
 			d := a.put(one, "a", size)
@@ -38,6 +39,7 @@ func TestReadAndSeek(t *testing.T) {
 }
 
 func TestResume(t *testing.T) {
+	t.Parallel()
 	withWorld(t, 2, func(w *world, a, b *location) {
 		u, data := Upload{Owner: one, Resume: "x"}, content(3*ChunkBytes)
 		wantOffset := func(l *location, want int64) {
@@ -87,6 +89,7 @@ func TestRulesOfWrites(t *testing.T) {
 	t.Parallel()
 	for name, write := range writers {
 		t.Run(name, func(t *testing.T) {
+			t.Parallel()
 			withWorld(t, 1, func(w *world, a, _ *location) {
 				x, y := a.upload(one, 1), a.upload(one, 2)
 				w.check(write(a, fabric.Insert, one, Attach("x", x)))
@@ -115,6 +118,7 @@ func TestRulesOfWrites(t *testing.T) {
 }
 
 func TestSchemaIgnoresFiles(t *testing.T) {
+	t.Parallel()
 	withWorld(t, 1, func(w *world, a, _ *location) {
 		rule, err := fabric.ParseSchema(w.parse(`{"rule":{"additionalProperties":false}}`))
 		w.check(err)
@@ -127,6 +131,7 @@ func TestSchemaIgnoresFiles(t *testing.T) {
 }
 
 func TestStoreInATransaction(t *testing.T) {
+	t.Parallel()
 	withWorld(t, 1, func(w *world, a, _ *location) {
 		w.check(Ensure(w.Context(), a.f, "c"))
 		tx, err := a.f.Begin(fabric.TxOptions{})
@@ -148,6 +153,7 @@ func TestStoreInATransaction(t *testing.T) {
 }
 
 func TestConcurrentUploads(t *testing.T) {
+	t.Parallel()
 	withWorld(t, 2, func(w *world, a, b *location) {
 		const name = "a.png"
 		for round := range 2 { // the first file, and then a replacement, of which the winner keeps the size and the hash
@@ -175,6 +181,7 @@ func TestConcurrentUploads(t *testing.T) {
 }
 
 func TestFirstUploadNeedsOnlyTheLastKnownLevel(t *testing.T) {
+	t.Parallel()
 	withWorld(t, 2, func(w *world, a, _ *location) {
 		for _, level := range []uint32{feature.Files - 1, feature.Files} {
 			w.level.Store(level)
@@ -191,6 +198,7 @@ func TestReplayAfterAnEviction(t *testing.T) {
 	t.Parallel()
 	for missing := -1; missing < 5; missing++ { // the entries create two collections, store three chunks, and attach the file
 		t.Run(strconv.Itoa(missing), func(t *testing.T) {
+			t.Parallel()
 			withWorld(t, 2, func(w *world, a, b *location) {
 				d := b.put(one, "a", 2*ChunkBytes+1)
 				replay, i := a.evictSecond(), 0
@@ -221,6 +229,7 @@ func (l *location) evictSecond() *fabric.Recommit {
 }
 
 func TestReplayFinishesAnInterruptedUpload(t *testing.T) {
+	t.Parallel()
 	withWorld(t, 2, func(w *world, a, b *location) {
 		b.put(two, "a", 1)
 		upload := b.begin(Upload{Owner: one}, content(ChunkBytes+1))

@@ -18,6 +18,7 @@ import (
 var seeds = flag.Int("seeds", 12, "the number of random histories")
 
 func TestReclaim(t *testing.T) {
+	t.Parallel()
 	withWorld(t, 2, func(w *world, a, b *location) {
 		for _, name := range []string{"truncated", "dropped", "renamed", "local"} {
 			b.create(fabric.CollectionSpec{Name: name, Local: name == "local"})
@@ -60,6 +61,7 @@ func TestReclaim(t *testing.T) {
 }
 
 func TestCutOffWritesKeepTheirFiles(t *testing.T) {
+	t.Parallel()
 	withWorld(t, 2, func(w *world, a, b *location) {
 		revived, late := a.put(one, "a", 1), a.upload(two, 2)
 		w.exchange()
@@ -78,6 +80,7 @@ func TestCutOffWritesKeepTheirFiles(t *testing.T) {
 }
 
 func TestConflictThatOnlyALateLocationLists(t *testing.T) {
+	t.Parallel()
 	withWorld(t, 3, func(w *world, a, c *location) {
 		b := w.all[1]
 		lost := b.upload(one, 1)
@@ -105,6 +108,7 @@ func TestConflictThatOnlyALateLocationLists(t *testing.T) {
 }
 
 func TestRunWakesForTheFirstBlob(t *testing.T) {
+	t.Parallel()
 	withWorld(t, 1, func(w *world, a, _ *location) {
 		var running sync.WaitGroup
 		defer running.Wait()
@@ -169,6 +173,7 @@ func TestRandomHistories(t *testing.T) {
 	t.Parallel()
 	for seed := range *seeds {
 		t.Run(strconv.Itoa(seed), func(t *testing.T) {
+			t.Parallel()
 			withWorld(t, 3, func(w *world, a, _ *location) {
 				h := history{world: w, random: rand.New(rand.NewPCG(uint64(seed), 0)), uploaded: map[Owner][]Descriptor{}}
 				for range 200 {

@@ -42,7 +42,6 @@ type location struct {
 func (w *world) WallMs() int64 { return w.Clock.WallMs() + w.skippedMs.Load() }
 
 func withWorld(t *testing.T, locations int, test func(w *world, first, last *location)) {
-	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		w := &world{T: t, Clock: env.Real().Clock}
 		w.level.Store(feature.Current)
