@@ -85,7 +85,7 @@ const (
 	StateRecords    = 'R' // + a key of the caller: a record of this location, see fabric.RecordWrite
 	StateStrippable = 'e' // there when every member reads entries whose payloads can leave the log
 	StateCells      = 'c' // there when every member reads the cells of state tables
-	StateUpgraded   = 'l' // the origins, u32 each, of the members when all were last known to merge definitions; then 0 if all had feature.Layouts
+	StateUpgraded   = 'l' // the origins, u32 each, of the members when all were last known to merge definitions; then a 0 each for feature.Layouts and feature.Files
 )
 
 // PrefixLen is the length of a fabric's prefix.

@@ -12,7 +12,6 @@ import (
 	"strings"
 
 	"github.com/selvedge-db/selvedge/fabric"
-	"github.com/selvedge-db/selvedge/fabric/blob"
 	"github.com/selvedge-db/selvedge/internal/feature"
 	"github.com/selvedge-db/selvedge/internal/invariant"
 )
@@ -55,10 +54,13 @@ const (
 	Views     = "_system.views"     // search views
 	Analyzers = "_system.analyzers" // custom analyzers
 
-	Files      = blob.Records        // the owner and state of each upload
-	FileChunks = blob.Chunks         // their bytes
-	Devices    = "_system.devices"   // how far the queue of each offline device has run
-	Takeovers  = "_system.takeovers" // which location runs the entries that were pinned to an ended incarnation
+	Files      = "_system.files"      // the owner and state of each upload
+	FileChunks = "_system.filechunks" // their bytes
+	Devices    = "_system.devices"    // how far the queue of each offline device has run
+	Takeovers  = "_system.takeovers"  // which location runs the entries that were pinned to an ended incarnation
+
+	LocalFiles      = "_system.localfiles" // like Files, for local collections
+	LocalFileChunks = "_system.localfilechunks"
 
 	LocalReplies = "_system.localreplies" // like FunctionReplies, for results that show rows of local collections
 
@@ -144,8 +146,8 @@ var table = []collection{
 	{name: Analyzers, level: feature.Search},
 	{name: Files, level: feature.Files},
 	{name: FileChunks, level: feature.Files},
-	{name: blob.LocalRecords, local: true, level: feature.Files},
-	{name: blob.LocalChunks, local: true, level: feature.Files},
+	{name: LocalFiles, local: true, level: feature.Files},
+	{name: LocalFileChunks, local: true, level: feature.Files},
 	{name: Devices, level: feature.Files},
 	{name: Takeovers, strong: true, level: feature.Files},
 	{name: QueryWorkers, visible: true},
