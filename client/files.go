@@ -28,7 +28,7 @@ var (
 
 // FileLimits restricts the uploads to a collection.
 type FileLimits struct {
-	MaxSize int64    `json:"maxSize,omitempty"` // in bytes; zero for the location's limit
+	MaxSize *int64   `json:"maxSize,omitempty"` // in bytes; nil for the location's limit, and zero for no files
 	Types   []string `json:"types,omitempty"`   // such as image/*; empty for all
 }
 

@@ -63,7 +63,7 @@ const (
 
 // FileLimits restricts the uploads to a collection.
 type FileLimits struct {
-	MaxSize *int64   `json:"maxSize,omitempty" doc:"The size of the largest file, in bytes."`
+	MaxSize *int64   `json:"maxSize,omitempty" doc:"The size of the largest file, in bytes; 0 allows none."`
 	Types   []string `json:"types,omitzero" doc:"The media types that files may have, such as image/*; all by default."`
 }
 

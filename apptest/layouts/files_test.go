@@ -14,30 +14,30 @@ const chunkBytes = 192 << 10
 
 func filesArea() area {
 	return area{
-		name: "files", period: 8, turns: 8, collections: []string{"parcels"},
+		name: "files", period: 8, turns: 8, collections: []string{"albums"},
 		definitions: []string{
-			`POST /collection {"name":"parcels","placement":PLACED(customer),"files":{"types":["text/*"]}}`,
-			deploy("read-files", "", `(keys, db, {files}) => keys.map(key => files.get('parcels', key, 'label', {length: 9})?.join())`),
-			deploy("stamp", "", `(key, db, {files}) => db.get('parcels', key) && [files.remove('parcels', key, 'photo'),
-				files.put('parcels', key, 'label', 'stamped', {type: 'text/plain'}), files.get('parcels', key, 'label').length]`),
+			`POST /collection {"name":"albums","placement":PLACED(customer),"files":{"types":["text/*"]}}`,
+			deploy("read-files", "", `(keys, db, {files}) => keys.map(key => files.get('albums', key, 'label', {length: 9})?.join())`),
+			deploy("stamp", "", `(key, db, {files}) => db.get('albums', key) && [files.remove('albums', key, 'photo'),
+				files.put('albums', key, 'label', 'stamped', {type: 'text/plain'}), files.get('albums', key, 'label').length]`),
 		},
 		begin: func(p *program) {
-			p.load("parcels", p.parcels(), p.order)
-			for _, k := range p.most(p.parcels()) {
-				p.putFile(fmt.Sprintf("/files/parcels/~%s/label", k)).auxiliary = true
+			p.load("albums", p.albums(), p.order)
+			for _, k := range p.most(p.albums()) {
+				p.putFile(fmt.Sprintf("/files/albums/~%s/label", k)).auxiliary = true
 			}
 		},
 		next: (*program).useFile,
 		end: func(p *program) {
-			for _, k := range p.parcels() { // their customers may have moved
-				p.send("get", "GET /files/parcels/~%s/label", k)
+			for _, k := range p.albums() { // their customers may have moved
+				p.send("get", "GET /files/albums/~%s/label", k)
 			}
 		},
 	}
 }
 
-// parcels returns one key for each customer, so that steps meet.
-func (p *program) parcels() (keys []key) {
+// albums returns one key for each customer, so that steps meet.
+func (p *program) albums() (keys []key) {
 	for _, letter := range everybody {
 		keys = append(keys, p.keys('o', string(letter))[0])
 	}
@@ -45,8 +45,8 @@ func (p *program) parcels() (keys []key) {
 }
 
 func (p *program) useFile() {
-	k := oneOf(p, p.parcels()...)
-	switch path := fmt.Sprintf("/files/parcels/~%s/%s", k, oneOf(p, "label", "label", "photo")); p.IntN(10) {
+	k := oneOf(p, p.albums()...)
+	switch path := fmt.Sprintf("/files/albums/~%s/%s", k, oneOf(p, "label", "label", "photo")); p.IntN(10) {
 	case 0:
 		p.putFile(path, "If-None-Match", oneOf(p, "", "*"))
 	case 1:
@@ -64,13 +64,13 @@ func (p *program) useFile() {
 			return u.sendOnce(fmt.Sprint("GET ", member(a.body, "url")), []string{"Authorization", ""})
 		}})
 	case 5:
-		p.send("replace the document", "POST /document/parcels?overwriteMode=replace&returnNew=true %s", p.order(k))
+		p.send("replace the document", "POST /document/albums?overwriteMode=replace&returnNew=true %s", p.order(k))
 	case 6:
-		p.send("remove the document", "DELETE /document/parcels/~%s?returnOld=true", k)
+		p.send("remove the document", "DELETE /document/albums/~%s?returnOld=true", k)
 	case 7:
-		p.read("query", step{request: cursor("FOR p IN parcels SORT p.name RETURN p._files.label.size"), scans: true})
+		p.read("query", step{request: cursor("FOR p IN albums SORT p.name RETURN p._files.label.size"), scans: true})
 	case 8:
-		p.read("read in a function", step{request: "POST /functions/read-files/call " + array(p.sample(p.parcels(), 3), lookup)})
+		p.read("read in a function", step{request: "POST /functions/read-files/call " + array(p.sample(p.albums(), 3), lookup)})
 	case 9:
 		p.send("write in a function", "POST /functions/stamp/call %s", lookup(k))
 	}
