@@ -3,14 +3,16 @@ package blob
 import (
 	"bytes"
 	"crypto/sha256"
-	"encoding/base64"
 	"encoding/json"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 	"unicode"
 	"unicode/utf8"
+
+	"github.com/segmentio/asm/base64"
 
 	"github.com/selvedge-db/selvedge/clock"
 	"github.com/selvedge-db/selvedge/region"
@@ -140,5 +142,7 @@ func AppendChunk(dst, text []byte) ([]byte, error) {
 	if !opens || !closes {
 		return dst, errors.New("the chunk has an unknown form")
 	}
-	return base64.StdEncoding.AppendDecode(dst, text)
+	dst = slices.Grow(dst, base64.StdEncoding.DecodedLen(len(text)))
+	n, err := base64.StdEncoding.Decode(dst[len(dst):cap(dst)], text)
+	return dst[:len(dst)+n], err
 }
