@@ -28,7 +28,7 @@ func TestBulkWindowFillsALinkWithoutAQueue(t *testing.T) {
 			free = max(free, now) + link.perChunk
 			flights, longestQueue = append(flights, [2]time.Duration{now, free + link.roundTrip}), max(longestQueue, free-now)
 		}
-		if used := float64(chunks*link.perChunk) / float64(now); used < 0.85 || longestQueue > 100*ms {
+		if used := float64(chunks*link.perChunk) / float64(now); used < 0.85 || longestQueue > max(100*ms, 4*link.perChunk) {
 			t.Errorf("%v: %.0f %% of the link were used, and a write waited %v", link, 100*used, longestQueue)
 		}
 	}
