@@ -204,7 +204,7 @@ async function showConflict(host, c, signal, changed) {
 async function takeOther(host, c, now, signal) {
   const path = documentPath(c.collection, c.key)
   if (now === null) {
-    const tree = put(read(bare(c.lost.value)), ['_key'], JSON.stringify(c.key))
+    const tree = put(read(bare(c.lost.value, ['_id', '_key', '_rev'])), ['_key'], JSON.stringify(c.key))
     return host.api.call('POST', `/document/${encodeURIComponent(c.collection)}`, { body: write(tree), headers: { 'If-None-Match': '*' }, signal })
   }
   const headers = { 'If-Match': `"${string(member(now, '_rev'))}"` }

@@ -121,7 +121,7 @@ export class FilesCard {
   /** With a link, the browser streams the file to the disk. @param {string} name */
   async download(name) {
     const { api } = this.host
-    const { url } = await api.call('POST', `${this.path(name)}/link`, { body: { seconds: 60 }, signal: this.signal })
+    const { url } = await api.call('POST', `${this.path(name)}/link`, { body: {}, signal: this.signal })
     const address = new URL(url, api.origin || location.origin)
     address.searchParams.set('download', 'true')
     h('a', { href: address.href, download: name }).click()

@@ -9,8 +9,7 @@ import { members, string, member } from './scan.js'
 import { descriptors } from './descriptors.js'
 import { endControl } from './keyvalue.js'
 
-// Removing the last file leaves an empty `_files`, which would remove later files if the editor sent it back.
-const isSystem = ({ name, text }) => ['_id', '_key', '_rev'].includes(name) || (name === '_files' && (text === '{}' || descriptors(text).length > 0))
+const isSystem = ({ name, text }) => ['_id', '_key', '_rev'].includes(name) || (name === '_files' && descriptors(text).length > 0)
 
 /** A JSON text without the members that are the database's own, or without those in `names`. A replace without `_files` keeps the files. */
 export function bare(text, names) {
