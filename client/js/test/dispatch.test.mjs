@@ -174,11 +174,22 @@ async function loseFirstDelivery(page) {
   return lost
 }
 
+const storesText = (page, text) => page.evaluate(async (text) => {
+  const result = (request) => new Promise((resolve) => { request.onsuccess = () => resolve(request.result) })
+  const values = []
+  for (const { name } of await indexedDB.databases()) {
+    const db = await result(indexedDB.open(name))
+    for (const store of db.objectStoreNames) values.push(await result(db.transaction(store).objectStore(store).getAll()))
+    db.close()
+  }
+  return JSON.stringify(values).includes(text)
+}, text)
+
 test('a courier delivers offline, reloads, and reconnects at another location', async ({ page: office, browser, expect, axe, shot, narrow }) => {
   const fabric = 'tour'
   initProject(join(folder, fabric), 'dispatch')
   editManifest(fabric, 'eu: {locations: [fra]}', 'eu: {locations: [fra, nyc]}')
-  editFile(join(folder, fabric, 'functions/deliver.ts'), "{ state: 'delivered' }", "{ state: 'delivered', runs: (order.runs ?? 0) + 1 }")
+  editFile(join(folder, fabric, 'functions/deliver.ts'), "state: 'delivered'", "state: 'delivered', runs: (order.runs ?? 0) + 1")
   editFile(join(folder, fabric, 'lib/orders.ts'), "order.state === 'delivered'", 'false') // only the queue prevents a second effect
   selvedge('apply', fabric)
   const toFra = await line(planet.url(fra))
@@ -236,5 +247,10 @@ test('a courier delivers offline, reloads, and reconnects at another location', 
   await courier.getByRole('button', { name: 'Sign out' }).click()
   await signIn(courier, 'Max')
   await courier.getByRole('button', { name: 'Start' }).waitFor()
-  assert.equal(await order(courier).count(), 0)
+  assert.deepEqual([await storesText(courier, 'Torstraße'), await storesText(office, 'Torstraße')], [false, true])
+
+  await planet.api('POST', '/cursor', { query: 'FOR m IN members REMOVE m IN members' }, { fabric })
+  await office.reload({ waitUntil: 'commit' })
+  await office.getByRole('button', { name: 'Start' }).waitFor()
+  assert.equal(await storesText(office, 'Torstraße'), false)
 })

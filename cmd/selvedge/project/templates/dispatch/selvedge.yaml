@@ -58,6 +58,7 @@ collections:
         cents: {type: integer}
         address: {type: [string, "null"], maxLength: 200}
         state: {enum: [unpaid, paid, delivered]}
+        photo: {type: [string, "null"]} # the name of a file of the order
         at: {type: number}
     search: [address]
     files: {maxSize: 20000000, types: [image/jpeg, image/png, image/webp]}

@@ -6,21 +6,22 @@ import { Form } from './Form'
 import { describe } from './Outbox'
 import { LocalPhoto, StoredPhoto } from './Photo'
 
-export type Order = Collections['orders'] & { _files?: { photo?: FileDescriptor } }
+export type Order = Collections['orders'] & { _files?: Record<string, FileDescriptor> }
 interface Props { db: Selvedge; order: Order; title?: string; connected: boolean; report: (work: Promise<unknown>) => Promise<void> }
 
 // Each write here resolves once it is stored on the device. The Outbox reports those that the location refuses.
-export function OrderRow({ db, order: { _key: order, _files, address, quantity, state }, title, connected, report }: Props) {
+export function OrderRow({ db, order: { _key: order, _files, address, photo, quantity, state }, title, connected, report }: Props) {
   const functions = db.functions<Functions>()
   const orders = db.collection<Order>('orders')
   const pending = usePending(db).pending.filter((write) => describe(write).order === order)
   const unsentPhoto = pending.findLast(({ file }) => file)?.file?.data
   const [editing, setEditing] = useState(false)
 
-  const deliver = () => functions.call('deliver', { order, address })
+  const deliver = (name?: string) => functions.call('deliver', { order, address, photo: name })
   function deliverWithPhoto({ target }: ChangeEvent<HTMLInputElement>) {
-    const photo = target.files?.[0]
-    if (photo) report(orders.file(order, 'photo').put(photo).then(deliver))
+    const data = target.files?.[0]
+    const name = `photo-${crypto.randomUUID()}` // a late upload must not replace the photo of another courier
+    if (data) report(orders.file(order, name).put(data).then(() => deliver(name)))
     target.value = ''
   }
   const save = (fields: Record<string, string>) => report(orders.update(order, { address: fields.address }).then(() => setEditing(false)))
@@ -37,7 +38,7 @@ export function OrderRow({ db, order: { _key: order, _files, address, quantity, 
       <td>{state} {pending.length > 0 && <small>not sent yet</small>}</td>
       <td>
         <div className="actions">
-          {unsentPhoto ? <LocalPhoto data={unsentPhoto} /> : _files?.photo?.id && <StoredPhoto key={_files.photo.id} db={db} order={order} connected={connected} />}
+          {unsentPhoto ? <LocalPhoto data={unsentPhoto} /> : photo && _files?.[photo]?.id && <StoredPhoto key={photo} db={db} order={order} name={photo} connected={connected} />}
           {state === 'paid' && (
             <>
               <button onClick={() => report(deliver())}>Hand over</button>

@@ -8,14 +8,14 @@ function Thumbnail({ url, download }: { url?: string; download?: string }) {
 }
 
 /** StoredPhoto shows the photo of an order through an expiring link, because an image cannot send the ticket. */
-export function StoredPhoto({ db, order, connected }: { db: Selvedge; order: string; connected: boolean }) {
+export function StoredPhoto({ db, order, name, connected }: { db: Selvedge; order: string; name: string; connected: boolean }) {
   const [link, setLink] = useState<{ url?: string; expiresAt: number }>()
   useEffect(() => {
     if (!connected) return
-    const renew = () => db.collection('orders').file(order, 'photo').link().then(setLink, () => setLink({ expiresAt: 0 }))
+    const renew = () => db.collection('orders').file(order, name).link().then(setLink, () => setLink({ expiresAt: 0 }))
     const timer = setTimeout(renew, link ? Math.max(minRenewalMillis, link.expiresAt * 1000 - Date.now()) : 0)
     return () => clearTimeout(timer)
-  }, [db, order, connected, link])
+  }, [db, order, name, connected, link])
   return <Thumbnail url={link?.url} />
 }
 

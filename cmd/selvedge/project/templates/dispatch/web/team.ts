@@ -4,7 +4,7 @@ import type { City } from '../lib/cities'
 import type { Functions } from '../selvedge-client'
 import { tokenSource } from './auth'
 
-export interface Team { city: City; invitation: string; db: Selvedge }
+export interface Team extends Membership { db: Selvedge }
 
 /** Membership is what the page stores to start without a network. `login` names the user at the identity provider. */
 interface Membership { login: string; user: string; city: City; invitation: string; urls: string[] }
@@ -17,9 +17,10 @@ let account = connectAccount(location.origin)
 
 export const joinTeam = (fields: Functions['joinTeam']['event']) => account.functions<Functions>().call('joinTeam', fields)
 
-async function newTicket() {
+/** newTicket fails unless the user's team has the given invitation, so that the queue of one team never goes to another. */
+async function newTicket(invitation?: string) {
   const membership = await account.functions<Functions>().call('teamTicket')
-  if (!membership) throw new Error('You are no longer in this team.')
+  if (!membership || (invitation && invitation !== membership.invitation)) throw new Error('You are no longer in this team.')
   return membership.ticket
 }
 
@@ -34,40 +35,47 @@ export async function fetchApi(path: string, signal: AbortSignal) {
 async function fetchMembership(login: string): Promise<Membership | null> {
   const [team, locations] = await Promise.all([account.functions<Functions>().call('teamTicket'), account.nearest()])
   const urls = [...new Set([location.origin, ...locations.map(({ url }) => url)])]
-  const membership = team && { login, user: team.user, city: team.city, invitation: team.invitation, urls }
-  localStorage.setItem('membership', JSON.stringify(membership))
-  return membership
+  return team && { login, user: team.user, city: team.city, invitation: team.invitation, urls }
 }
 
-/** loadMembership prefers the stored membership, and checks it in the background. */
-async function loadMembership(login: string) {
-  const stored: Membership | null = JSON.parse(localStorage.getItem('membership') ?? 'null')
-  if (stored?.login !== login) return fetchMembership(login)
-  fetchMembership(login).then((current) => current?.invitation === stored.invitation || location.reload(), () => {})
-  return stored
-}
+const storageKey = (login: string) => `membership:${login}`
+const store = (membership: Membership) => localStorage.setItem(storageKey(membership.login), JSON.stringify(membership))
 
 /** openTeam connects to the user's team, or returns null if there is none. */
 export async function openTeam(login: string): Promise<Team | null> {
-  const membership = await loadMembership(login)
+  const stored: Membership | null = JSON.parse(localStorage.getItem(storageKey(login)) ?? 'null')
+  const membership = stored ?? await fetchMembership(login)
   if (!membership) return null
-  const { user, city, invitation, urls } = membership
-  account = connectAccount(urls)
+  account = connectAccount(membership.urls)
+  const team = { ...membership, db: connectTeam(membership) }
+  if (stored) checkMembership(team).catch(() => {}) // the next start checks again
+  else store(membership)
+  return team
+}
+
+async function checkMembership(team: Team) {
+  const current = await fetchMembership(team.login)
+  if (current?.invitation === team.invitation) return store(current)
+  await forgetTeam(team, 'You are no longer in this team.')
+  location.reload()
+}
+
+function connectTeam({ user, invitation, urls }: Membership) {
   const queue = offline({
     user,
     // The page shows these writes until the location has run the function.
     predict: {
-      deliver: ({ order }: { order: string }) => [{ op: 'update', collection: 'orders', key: order, document: { state: 'delivered' } }],
+      deliver: ({ order, photo }: { order: string; photo?: string }) => [{ op: 'update', collection: 'orders', key: order, document: { state: 'delivered', photo } }],
       withdrawOrder: ({ order }: { order: string }) => [{ op: 'remove', collection: 'orders', key: order }],
     },
   })
-  return { city, invitation, db: connect(urls, { tenant, fabric, token: newTicket, offline: queue }) }
+  return connect(urls, { tenant, fabric, token: () => newTicket(invitation), offline: queue })
 }
 
 /** forgetTeam removes the team's data from this device. */
-export async function forgetTeam({ db }: Team) {
+export async function forgetTeam({ db, login }: Team, reason = 'You are signing out.') {
   const { pending, refused } = db.queue!.status
-  if (pending.length + refused.length > 0 && !confirm('Discard the changes that are not saved?')) throw new Error('You are still signed in.')
+  if (pending.length + refused.length > 0 && !confirm(`${reason} Discard the changes that are not saved?`)) throw new Error('You are still signed in.')
   await db.queue!.clear()
-  localStorage.removeItem('membership')
+  localStorage.removeItem(storageKey(login))
 }
