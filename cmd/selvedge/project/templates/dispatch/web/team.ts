@@ -9,6 +9,7 @@ export interface Team extends Membership { db: Selvedge }
 /** Membership is what the page stores to start without a network. `login` names the user at the identity provider. */
 interface Membership { login: string; user: string; city: City; invitation: string; urls: string[] }
 
+const flushMillis = 2000
 const { tenant, fabric } = siteOf(location.href)
 
 // The account calls functions with the token of the identity provider.
@@ -74,6 +75,7 @@ function connectTeam({ user, invitation, urls }: Membership) {
 
 /** forgetTeam removes the team's data from this device. */
 export async function forgetTeam({ db, login }: Team, reason = 'You are signing out.') {
+  await db.queue!.flush({ signal: AbortSignal.timeout(flushMillis) }).catch(() => {}) // this also waits until the queue is loaded
   const { pending, refused } = db.queue!.status
   if (pending.length + refused.length > 0 && !confirm(`${reason} Discard the changes that are not saved?`)) throw new Error('You are still signed in.')
   await db.queue!.clear()
