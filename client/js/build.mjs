@@ -7,7 +7,7 @@ import { fileURLToPath } from 'node:url'
 import { gzipSync } from 'node:zlib'
 import { build, transform } from 'esbuild'
 
-const maxOfflineBytes = 14_000
+const maxOfflineBytes = 14_500
 const here = fileURLToPath(new URL('.', import.meta.url))
 const tsc = createRequire(import.meta.url).resolve('typescript/bin/tsc')
 const { version } = JSON.parse(readFileSync(`${here}package.json`, 'utf8'))

@@ -54,7 +54,9 @@ export class ResultCache {
       const result = await this.get(key)
       if (!result || result.through >= through) continue
       const statement = JSON.parse(key) as Statement & { region?: string }
-      const from = result.predicted ?? result
+      const end = Math.min(through, result.predicted?.through ?? 0)
+      const noneRefused = entries.filter(({ seq }) => seq > result.through && seq <= end).length === end - result.through
+      const from = (noneRefused && result.predicted) || result
       const rows = overlay(planOf(statement), from.rows, entries.filter(({ seq }) => seq > from.through), statement.region)
       await this.put(key, { rows, through: Math.max(through, from.through), readAt: result.readAt })
     }

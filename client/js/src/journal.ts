@@ -1,11 +1,13 @@
 import type { ResultCache } from './cache.js'
 import { internals } from './index.js'
+import { type KeyChanges, keyChanges, withStoredKeys } from './newkeys.js'
 import { type QueueEntry, writesFile } from './overlay.js'
 import type { SeenDocuments } from './seen.js'
 import { type Changes, failure, ignore, isFull, type Store } from './store.js'
 
 const format = 1
 const pruneAbove = 200
+const keptKeyPages = 100
 /** So much space is held back, so that a full storage can still record the progress that empties it. */
 const reserveSize = 32 << 10
 
@@ -28,17 +30,22 @@ interface State {
   /** It counts the changes of the list of refusals. */
   refusalVersion: number
   reserved?: boolean
+  /** Pending entries that the application has given up. */
+  cancelled?: number[]
+  /** The stored lists of changed keys: one for each reply that had some. */
+  keyPages?: [after: number, through: number]
 }
 
 /** ErrorReply is an error as the server sends it. */
 export interface ErrorReply { code: number, [member: string]: unknown }
-export interface Outcome { seq: number, error?: ErrorReply }
+export interface Outcome { seq: number, result?: unknown, error?: ErrorReply }
 type Refusal = QueueEntry & { error: ErrorReply }
 
 const range = (after: number, through: number): number[] => Array.from({ length: through - after }, (_, i) => after + 1 + i)
 const entryKey = (seq: number): string => `entry/${seq}`
 const fileKey = (seq: number): string => `file/${seq}`
 const refusalKey = (seq: number): string => `refusal/${seq}`
+const pageKeys = ([after, through] = [0, 0]): string[] => range(after, through).map((page) => `keys/${page}`)
 const deletions = (keys: string[]): Changes => keys.map((key) => [key, undefined])
 
 /** Journal is the stored queue, and this tab's copy of it. Each change is one atomic write under a lock that the tabs share. */
@@ -50,6 +57,9 @@ export class Journal {
   readonly files = new Map<number, Blob>()
   refusals = new Map<number, Refusal>()
   readonly listeners = new Set<() => void>()
+  /** The views that need a result before more entries are sent. */
+  readonly starved = new Set<object>()
+  private readonly changedKeys = new Map<string, string>()
   private readonly control = new AbortController()
   readonly closed = this.control.signal
   /** Concurrent writes share a commit. */
@@ -58,7 +68,7 @@ export class Journal {
   constructor(readonly store: Store, readonly cache: ResultCache, readonly seen: SeenDocuments) {}
 
   between(after: number, through = this.state.last): QueueEntry[] {
-    return range(Math.max(after, this.state.pruned), through).flatMap((seq) => this.entries.get(seq) ?? [])
+    return range(Math.max(after, this.state.pruned), through).flatMap((seq) => this.entries.get(seq) ?? []).map((entry) => withStoredKeys(entry, this.changedKeys))
   }
 
   /** locked runs a function when the copy is current, and while no other tab can change the journal. */
@@ -114,10 +124,10 @@ export class Journal {
     })
   }
 
-  /** pin must precede the first sending of entries. It also stores the descriptor that an upload has got. */
+  /** pin must precede the first sending of entries. It stores those that have got a descriptor or other keys, because they must not change again. */
   pin(pin: string, entries: QueueEntry[], session: string): Promise<void> {
-    const uploads = entries.filter(({ file }) => file)
-    return this.locked(() => this.commit({ pin, pinned: entries.at(-1)!.seq, session }, uploads.map((entry) => [entryKey(entry.seq), entry])))
+    const changed = entries.filter((entry) => entry !== this.entries.get(entry.seq))
+    return this.locked(() => this.commit({ pin, pinned: entries.at(-1)!.seq, session }, changed.map((entry) => [entryKey(entry.seq), entry])))
   }
 
   /** settle stores the outcomes of the first pending entries. An `expired` upload goes to the end of the queue, unless a later write has its file. */
@@ -126,14 +136,24 @@ export class Journal {
       const settled = outcomes.at(-1)!.seq
       const refused = outcomes.filter(({ error }) => error)
       const changes = deletions(outcomes.filter(({ seq, error }) => !error && this.files.has(seq)).map(({ seq }) => fileKey(seq)))
-      for (const { seq, error } of refused) changes.push([entryKey(seq), undefined], [refusalKey(seq), { ...this.entries.get(seq), seen: [], error }])
+      for (const { seq, error } of refused) changes.push([entryKey(seq), undefined], [refusalKey(seq), { ...this.between(seq - 1, seq)[0], seen: [], error }])
       if (refused.length > 0) changes.push(['refusals', [...this.refusals.keys(), ...refused.map(({ seq }) => seq)]])
       let { last } = this.state
       if (expired && !this.between(expired.seq).some((later) => writesFile(later, expired.file!))) {
-        changes.push([entryKey(++last), { ...expired, seq: last }], [fileKey(last), this.files.get(expired.seq)])
+        changes.push([entryKey(++last), { ...expired, seq: last, repeats: expired.repeats ?? expired.seq }], [fileKey(last), this.files.get(expired.seq)])
       }
-      await this.commit({ settled, last, pinned: Math.max(settled, this.state.pinned), session, refusalVersion: this.state.refusalVersion + refused.length }, changes)
+      await this.commit({
+        settled, last, session, pinned: Math.max(settled, this.state.pinned), refusalVersion: this.state.refusalVersion + refused.length,
+        cancelled: this.state.cancelled?.filter((seq) => seq > settled), keyPages: this.addKeyPage(outcomes, settled === last, changes),
+      }, changes)
       if (settled - this.state.pruned > Math.max(pruneAbove, this.state.last - settled)) await this.prune()
+    })
+  }
+
+  cancel(seq: number): Promise<void> {
+    return this.locked(async () => {
+      const { settled, last, cancelled = [] } = this.state
+      if (seq > settled && seq <= last) await this.commit({ cancelled: [...cancelled, seq] }, [])
     })
   }
 
@@ -148,7 +168,7 @@ export class Journal {
   clear(): Promise<void> {
     return this.locked(async () => {
       const keys = [...this.entries.keys(), ...this.refusals.keys()].flatMap((seq) => [entryKey(seq), fileKey(seq), refusalKey(seq)])
-      await this.store.set(deletions(['state', 'reserve', 'refusals', ...keys, ...await this.cache.keys()]))
+      await this.store.set(deletions(['state', 'reserve', 'refusals', ...keys, ...pageKeys(this.state.keyPages), ...await this.cache.keys()]))
       this.close()
     })
   }
@@ -170,6 +190,16 @@ export class Journal {
       this.seen.saved(entry)
     })
     this.notify()
+  }
+
+  /** addKeyPage deletes old pages only while no pending entry can need them. */
+  private addKeyPage(outcomes: Outcome[], drained: boolean, changes: Changes): State['keyPages'] {
+    const page = outcomes.flatMap(({ seq, result }) => keyChanges(this.entries.get(seq)!, result))
+    if (page.length === 0) return this.state.keyPages
+    const [after, through] = this.state.keyPages ?? [0, 0]
+    const kept = drained ? Math.max(after, through - keptKeyPages) : after
+    changes.push(...deletions(pageKeys([after, kept])), [`keys/${through + 1}`, page])
+    return [kept, through + 1]
   }
 
   private async prune(): Promise<void> {
@@ -200,13 +230,15 @@ export class Journal {
   /** advance reads what has changed between two states, and then updates the copy in one step. */
   private async advance(old: State, state: State): Promise<void> {
     const passed = (position: 'settled' | 'pinned' | 'last'): number[] => range(Math.max(old[position], state.pruned), state[position])
-    const seqs = [...new Set([...passed('settled'), ...passed('pinned').filter((seq) => this.files.has(seq)), ...passed('last')])]
+    const seqs = [...new Set([...passed('settled'), ...passed('pinned'), ...passed('last')])]
     const entries = await this.store.get<QueueEntry>(seqs.map(entryKey))
     const [refused] = state.refusalVersion === old.refusalVersion ? [] : await this.store.get<number[]>(['refusals'])
     const refusals = await this.store.get<Refusal>((refused ?? []).filter((seq) => !this.refusals.has(seq)).map(refusalKey))
     const uploads = [...entries, ...refusals].flatMap((entry) => (entry?.file && !this.files.has(entry.seq) ? entry.seq : []))
     const files = await this.store.get<Blob>(uploads.map(fileKey))
+    const pages = await this.store.get<KeyChanges>(pageKeys(state.keyPages && [Math.max(state.keyPages[0], old.keyPages?.[1] ?? 0), state.keyPages[1]]))
 
+    for (const page of pages) for (const change of page!) this.changedKeys.set(...change)
     seqs.forEach((seq, i) => {
       const entry = entries[i]
       if (!entry && this.entries.has(seq)) this.seen.undo(this.entries.get(seq)!)
@@ -214,7 +246,8 @@ export class Journal {
       if (entry) this.entries.set(seq, entry)
       else this.entries.delete(seq)
     })
-    if (old.device && state.pruned > old.settled) this.seen.clear() // this tab has missed some outcomes
+    if (old.device && state.pruned > old.settled) this.seen.doubt() // this tab has missed some outcomes
+    if (state.settled === state.last) this.seen.unconfirmed.clear()
     for (const seq of range(old.pruned, Math.min(old.last, state.pruned))) this.entries.delete(seq)
     uploads.forEach((seq, i) => { if (files[i]) this.files.set(seq, files[i]) })
     for (const refusal of refusals) this.refusals.set(refusal!.seq, refusal!)

@@ -1,7 +1,7 @@
 // The entry point `/offline`. Its modules take values of the main entry point only from index.js, which the build does not bundle again.
 
 import { ResultCache } from './cache.js'
-import { cachedQuery, type Writers } from './cachedquery.js'
+import { cachedQuery, ownersOf, type Writers } from './cachedquery.js'
 import type { Call, Core, Offline, OfflineHooks, OpenQuery } from './core.js'
 import { DeviceQueue } from './devicequeue.js'
 import type { Follower } from './follower.js'
@@ -23,9 +23,13 @@ import { View } from './view.js'
 export type { Queue, QueuedFile, QueuedWrite, QueueStatus, RefusedWrite } from './queued.js'
 export { canPersist, memoryStorage, type OfflineStorage } from './storage.js'
 
+const maxReadWaitMs = 5_000
+
 export interface OfflineOptions {
   /** The owner of the cache and the queue: the `sub` of the tokens, the attribute `user` of the tickets, or the name of a database user. */
   user: string
+  /** Separates the data of installations that one origin uses with the same tenant, database and user. */
+  name?: string
   /** IndexedDB if left out. */
   storage?: OfflineStorage
   /** Takes a write that the server has refused. The write stays stored until this function has returned, or its promise has resolved. */
@@ -42,7 +46,7 @@ export interface OfflineOptions {
  *     const db = connect(url, { token, offline: offline({ user }) })
  */
 export function offline(options: OfflineOptions): Offline {
-  const known = ['user', 'storage', 'onRefused', 'predict', 'cacheSize']
+  const known = ['user', 'name', 'storage', 'onRefused', 'predict', 'cacheSize']
   for (const name in options) if (!known.includes(name)) throw new TypeError(`offline has no option ${name}: want ${known.join(', ')}`)
   if (typeof options?.user !== 'string' || !options.user) throw new TypeError('offline needs the option user: the name of the signed-in user')
   if (!((options.cacheSize ?? 0) >= 0)) throw new RangeError('cacheSize must be 0 or more')
@@ -73,8 +77,8 @@ class Interceptor implements OfflineHooks {
   private readonly writers: Writers = new Map()
 
   constructor(private readonly core: Core, private readonly options: OfflineOptions) {
-    const { user, storage = browserStorage(), cacheSize = 16e6, onRefused } = options
-    const store = new Store(storage, JSON.stringify([core.settings.tenant ?? '', core.settings.fabric, user]))
+    const { user, name = '', storage = browserStorage(), cacheSize = 16e6, onRefused } = options
+    const store = new Store(storage, JSON.stringify([name, core.settings.tenant ?? '', core.settings.fabric, user]))
     const journal = this.journal = new Journal(store, new ResultCache(store, cacheSize), this.seen)
     const { retryNow } = this.sender = new Sender(core, journal, user)
     this.queue = new DeviceQueue(journal, this.sender, onRefused)
@@ -95,7 +99,7 @@ class Interceptor implements OfflineHooks {
     if (!mayWrite(call)) return this.read(core, call, () => send(plain))
     await this.queue.drained(call.signal)
     coverSettled(core, this.journal)
-    return send(plain).finally(() => { if (!/^\/(streams|kv)\//.test(call.path)) this.seen.clear() })
+    return send(plain).finally(() => { if (!/^\/(streams|kv)\//.test(call.path)) this.seen.doubt() })
   }
 
   queues({ settings }: Core): boolean {
@@ -117,15 +121,16 @@ class Interceptor implements OfflineHooks {
   /** enqueue does not wait before it appends, so that the queue has the order of the calls. */
   private enqueue(core: Core, entries: QueueEntry[], signal?: AbortSignal, data?: Blob): Promise<void> {
     if (signal?.aborted) throw signal.reason
+    const owners = ownersOf(this.writers)
     for (const entry of entries) {
       entry.region = core.settings.region
       if (entry.call) {
         const predict = member(this.options.predict, entry.call) as ((event: unknown) => Write[]) | undefined
         if (predict) entry.predicted = snapshot(predict(snapshot(entry.event))).map(withKey)
-        else this.seen.clear()
+        else this.seen.doubt()
       }
       this.seen.prepare(entry)
-      for (const running of this.writers.values()) running.at(-1)!.entries.push(entry)
+      for (const owner of owners) owner.entries.push(entry)
     }
     return this.journal.append(entries, data)
   }
@@ -134,24 +139,32 @@ class Interceptor implements OfflineHooks {
   private async read<T>(core: Core, call: Call, send: () => Promise<T>): Promise<T> {
     const { journal, seen } = this
     if (core.settings.fabric !== this.core.settings.fabric || call.path.endsWith('/link')) return send()
-    await (this.sender.paused ? journal.refresh() : this.queue.drained(call.signal).catch(() => journal.refresh()))
+    const behind = await journal.locked(() => journal.state.settled < journal.state.last) && (!!this.sender.paused || !await this.drainsSoon(call.signal))
     coverSettled(core, journal)
     const { settled } = journal.state
     const id = call.verbatim || !call.path.startsWith('/document/') ? undefined : decodeURIComponent(call.path.slice('/document/'.length))
     const known = id && this.queues(core) ? seen.get(id) : undefined
-    if (known !== undefined && settled < journal.state.last && this.sender.paused) return found(known) as T
+    if (known !== undefined && behind) return found(known) as T
     try {
       const reply = await send()
       const statement = statementOf(call)
       if (id) this.record([reply], true, settled)
       else if (statement) this.record((reply as { result?: unknown[] }).result ?? [], !!planOf(statement), settled)
-      if (statement && member(reply, 'hasMore')) seen.clear() // later batches may show newer versions
+      if (statement && member(reply, 'hasMore')) seen.doubt() // later batches may show newer versions
       return reply
     } catch (error) {
       if (known !== undefined && error instanceof SelvedgeError && error.status === 0) return found(known) as T
       if (id) seen.forget(id)
       throw error
     }
+  }
+
+  private drainsSoon(signal?: AbortSignal): Promise<boolean> {
+    const control = new AbortController()
+    const abort = (): void => { control.abort() }
+    signal?.addEventListener('abort', abort, { signal: control.signal })
+    internals.pause(maxReadWaitMs, control.signal).then(abort, ignore)
+    return this.queue.drained(control.signal).then(() => true, () => false).finally(abort)
   }
 
   /** record notes rows that include the entries up to `through`. A row that is not a whole document only proves the known version outdated. */

@@ -24,6 +24,8 @@ export interface QueueEntry {
   region?: string
   /** The content is stored under a key of its own. */
   file?: { collection: string, key: string, name: string, type: string }
+  /** The first position of an upload that had to be queued again. */
+  repeats?: number
   /** The writes that the application expects of a call. */
   predicted?: Write[]
   /** The document that the device saw before each write, for lists that the write moves it into. */

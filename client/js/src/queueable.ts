@@ -1,5 +1,6 @@
 import type { Call } from './core.js'
 import { internals } from './index.js'
+import { generateKey } from './newkeys.js'
 import { idOf, keyOf, type QueueEntry, type Write } from './overlay.js'
 import { type Fields, isObject } from './values.js'
 
@@ -20,10 +21,10 @@ function needsServer({ op, options, rev }: Write): boolean {
   return op === 'ack' || !!returnNew || !!returnOld || overwriteMode === 'ignore'
 }
 
-/** withKey names a new document, so that the page can show it and later writes can refer to it. Keys sort by their time, like the server's. */
+/** withKey names a new document, so that the page can show it and later writes can refer to it. */
 export function withKey(write: Write): Write {
   if (!['insert', 'upsert'].includes(write.op) || !isObject(write.document) || keyOf(write) !== undefined) return write
-  return { ...write, document: { ...write.document, _key: Date.now().toString(36) + internals.newKey().slice(0, 20) }, generatedKey: true }
+  return { ...write, document: { ...write.document, _key: generateKey() }, generatedKey: true }
 }
 
 export const fileWrite = (collection: string, key: string, name: string, descriptor: object | null): Write =>

@@ -32,6 +32,8 @@ export interface Queue {
   subscribe(next: (status: QueueStatus) => void): () => void
   /** flush waits until all earlier writes are confirmed or refused, however long the device is offline. */
   flush(options?: { signal?: AbortSignal }): Promise<void>
+  /** cancel gives up a pending write. When its turn comes, the server refuses it, unless it has taken effect already. */
+  cancel(seq: number): Promise<void>
   /** dismiss forgets a refused write. */
   dismiss(seq: number): Promise<void>
   /** close ends this client. Its cache and queue stay in the storage. */

@@ -1,7 +1,16 @@
-import { applied, effectsOf, idOf, type QueueEntry } from './overlay.js'
-import { changedFields, type Fields, isObject, member } from './values.js'
+import { applied, effectsOf, idOf, type QueueEntry, type Write } from './overlay.js'
+import { changedFields, type Fields, identical, isObject, member } from './values.js'
 
 const maxDocuments = 50_000
+const maxVersions = 16
+
+/** SeenDocument is kept as text, because the application may edit the objects that it has read. */
+interface SeenDocument {
+  json: string
+  readAt: number
+  /** The text of recent revisions, of which a form may still hold a copy. */
+  versions: Map<unknown, string>
+}
 
 /** The device does not know the descriptor that a pending upload will get, so it has no base for a later write of that file. */
 const replacesPendingFile = (before: Fields, { _files: files, ...others }: Fields): boolean =>
@@ -9,8 +18,10 @@ const replacesPendingFile = (before: Fields, { _files: files, ...others }: Field
 
 /** SeenDocuments has the documents that the application has read, with its writes applied. Updates are differences to them. */
 export class SeenDocuments {
-  /** They are kept as text, because the application may edit the objects that it has read. */
-  private readonly documents = new Map<string, { json: string, readAt: number }>()
+  /** The fields that queued writes have set, as `ID/NAME`. Those writes may yet be refused. */
+  readonly unconfirmed = new Set<string>()
+  private doubtedAt = -1
+  private readonly documents = new Map<string, SeenDocument>()
   private readonly texts = new WeakMap<object, string>()
   /** The last write to each document that is on its way into the storage. No result shows it yet. */
   private readonly unsaved = new Map<string, QueueEntry>()
@@ -26,7 +37,7 @@ export class SeenDocuments {
     for (const row of rows.filter(isObject)) {
       const id = row._id as string
       if (!this.texts.has(row)) this.texts.set(row, JSON.stringify(row))
-      if (!this.unsaved.has(id) && readAt >= (this.documents.get(id)?.readAt ?? 0)) this.set(id, this.texts.get(row)!, readAt)
+      if (!this.unsaved.has(id) && readAt >= (this.documents.get(id)?.readAt ?? 0)) this.set(id, row._rev, this.texts.get(row)!, readAt)
     }
   }
 
@@ -35,12 +46,10 @@ export class SeenDocuments {
     entry.seen = effectsOf(entry).map((write) => {
       const id = idOf(write)
       const before = this.get(id)
-      if (before && entry.writes && isObject(write.document) && !replacesPendingFile(before, write.document)) {
-        if (write.op === 'update') Object.assign(write, { key: before._key }, changedFields(before, write.document, write.options ?? {}))
-        if (write.op === 'replace') write.base = before
-      }
+      if (before && entry.writes && isObject(write.document) && !replacesPendingFile(before, write.document)) this.addBase(write, write.document)
+      this.markUnconfirmed(write)
       const after = applied(before, write)
-      if (after !== undefined) this.set(id, JSON.stringify(after), this.documents.get(id)?.readAt ?? 0)
+      if (after !== undefined) this.set(id, after?._rev, JSON.stringify(after), this.documents.get(id)?.readAt ?? 0)
       this.unsaved.set(id, entry)
       return before ?? null
     })
@@ -48,6 +57,7 @@ export class SeenDocuments {
 
   /** saved ends what prepare has begun. The documents that another tab has written are unknown until a result shows them. */
   saved(entry: QueueEntry): void {
+    for (const write of effectsOf(entry)) this.markUnconfirmed(write)
     for (const id of new Set(effectsOf(entry).map(idOf))) {
       if (!this.unsaved.has(id)) this.forget(id)
       else if (this.unsaved.get(id) === entry) this.unsaved.delete(id)
@@ -72,14 +82,34 @@ export class SeenDocuments {
     return missing.length > 0
   }
 
-  /** clear is for writes whose effect is unknown. */
-  clear(): void {
-    this.documents.clear()
+  /** doubt is for writes whose effect is unknown. A patch that repeats a value which was read before them may then be a change. */
+  doubt(): void {
+    this.doubtedAt = Date.now()
   }
 
-  private set(id: string, json: string, readAt: number): void {
+  /** addBase compares a write with the revision that it was copied from, or else with the latest one. */
+  private addBase(write: Write, document: Fields): void {
+    if (write.op !== 'update' && write.op !== 'replace') return
+    const id = idOf(write)
+    const { json, readAt, versions } = this.documents.get(id)!
+    const base = JSON.parse((document._rev !== undefined && versions.get(document._rev)) || json) as Fields
+    const doubted = readAt <= this.doubtedAt && document._rev === undefined
+    const uncertain = (name: string): boolean => !name.startsWith('_') && (doubted || this.unconfirmed.has(`${id}/${name}`))
+    Object.assign(write, { key: base._key, base }, write.op === 'update' && changedFields(base, document, write.options ?? {}, uncertain))
+    versions.set(base._rev, JSON.stringify(applied(base, write)))
+  }
+
+  private markUnconfirmed(write: Write): void {
+    for (const name in write.document) {
+      if (write.op !== 'replace' || !identical(write.document[name], member(write.base, name))) this.unconfirmed.add(`${idOf(write)}/${name}`)
+    }
+  }
+
+  private set(id: string, rev: unknown, json: string, readAt: number): void {
+    const versions = (this.documents.get(id)?.versions ?? new Map<unknown, string>()).set(rev, json)
+    if (versions.size > maxVersions) versions.delete(versions.keys().next().value)
     this.documents.delete(id)
-    this.documents.set(id, { json, readAt })
+    this.documents.set(id, { json, readAt, versions })
     if (this.documents.size > maxDocuments) for (const old of [...this.documents.keys()].slice(0, maxDocuments / 10)) this.forget(old)
   }
 }

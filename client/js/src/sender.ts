@@ -1,14 +1,16 @@
 import type { Call, Core } from './core.js'
 import { internals, Selvedge, SelvedgeError } from './index.js'
 import type { ErrorReply, Journal, Outcome } from './journal.js'
-import type { QueueEntry } from './overlay.js'
+import { generatedKeysIn, keyChanges } from './newkeys.js'
+import { keyOf, type QueueEntry } from './overlay.js'
 import { failure, ignore, isFull } from './store.js'
 
 const maxEntries = 1_000
 const maxBodyLength = 512 << 10
 const silenceMs = 120_000
+const maxViewWaitMs = 1_000
 
-interface Reply { pin: string, caller: string, subject?: string, results: Outcome[] }
+interface Reply { pin: string, caller: string, subject?: string, readOnly?: boolean, results: Outcome[] }
 
 const wireForm = ({ seq, call, event, writes, region }: QueueEntry): object => ({ seq, call, event, writes, region })
 
@@ -19,8 +21,12 @@ const replyOf = (error: SelvedgeError, inDoubt: boolean): ErrorReply =>
 const refusesContent = (error: unknown, statuses: number[]): error is SelvedgeError =>
   error instanceof SelvedgeError && (error.status === 413 || (error.number !== 0 && error.code !== 'write-conflict' && statuses.includes(error.status)))
 
-/** coverSettled extends a client's session to the entries that any tab has settled. */
+const covered = new WeakMap<object, string>()
+
+/** coverSettled extends a client's session to the entries that any tab has settled. It does not bring back what `allowStale` has dropped. */
 export function coverSettled({ session }: Core, journal: Journal): void {
+  if (covered.get(session) === journal.state.session) return
+  covered.set(session, journal.state.session)
   for (const token of journal.state.session.split(',')) session.answered([], token)
 }
 
@@ -30,6 +36,8 @@ export class Sender {
   private running = false
   private delay = new AbortController()
   private verified: { header: string | undefined } | undefined
+  /** The collections that have kept a generated key. */
+  private readonly keepsKeys = new Set<string | undefined>()
   private readonly core: Core
 
   constructor(private readonly plain: Core, private readonly journal: Journal, private readonly user: string) {
@@ -91,28 +99,15 @@ export class Sender {
     if (!this.busy) return
     coverSettled(core, journal)
     let inDoubt = journal.state.pinned
-    let { pin } = await this.post({})
+    let reply = await this.post({})
     for (let limit = maxEntries; this.busy;) {
+      if (journal.state.pinned === journal.state.settled && !await this.pinNext(reply, limit)) continue
       const entries = this.nextEntries(limit)
       const first = entries[0]!
-      if (first.seq > journal.state.pinned) {
-        if (first.file) {
-          const uploaded = await this.upload(first)
-          pin = (await this.post({})).pin
-          if (!uploaded) continue
-          entries[0] = uploaded
-        }
-        await journal.pin(pin, entries, core.session.text)
-      }
       try {
-        const reply = await this.post({ pin: journal.state.pin, acknowledged: journal.state.settled, entries: entries.map(wireForm) })
-        if (!reply.results?.length || reply.results.some(({ seq }, i) => seq !== entries[i]?.seq)) throw failure(502, 'unreachable', 'the reply does not match the queue')
-        pin = reply.pin
-        this.paused = undefined
-        // The server reclaims content that stays unattached for a day.
-        const expired = first.file && first.seq <= inDoubt && String(reply.results[0]!.error?.errorMessage).includes('upload the file')
-        if (expired) reply.results[0] = { seq: first.seq }
-        await journal.settle(reply.results, core.session.text, expired ? first : undefined)
+        const sent = entries.map((entry) => (this.isCancelled(entry) ? { seq: entry.seq, cancel: true } : wireForm(entry)))
+        reply = await this.post({ pin: journal.state.pin, acknowledged: journal.state.settled, entries: sent })
+        await this.settle(entries, reply.results, first.seq <= inDoubt)
         limit = Math.min(2 * limit, maxEntries)
       } catch (error) {
         // Halving finds the entry that makes a request too large or unreadable, and the number of refusals that a full storage can take.
@@ -125,14 +120,55 @@ export class Sender {
     }
   }
 
-  /** nextEntries has the entries of one pin. An upload begins a request, because earlier entries may create its document. */
+  /** pinNext pins the entries of the next request. It returns false if it has settled a refused upload instead. */
+  private async pinNext(reply: Reply, limit: number): Promise<boolean> {
+    const { journal, core } = this
+    for (let waited = 0; journal.starved.size > 0 && waited < maxViewWaitMs; waited += 10) await internals.pause(10)
+    journal.starved.clear()
+    const entries = this.nextEntries(limit)
+    if (entries[0]!.file && !this.isCancelled(entries[0]!)) {
+      const uploaded = await this.upload(entries[0]!)
+      if (!uploaded) return false
+      entries[0] = uploaded
+      reply = await this.post({})
+    }
+    if (reply.readOnly) {
+      core.locations.leave(core.locations.current)
+      throw failure(503, 'read-only', 'the location takes no writes at the moment')
+    }
+    await journal.pin(reply.pin, entries, core.session.text)
+    return true
+  }
+
+  private async settle(entries: QueueEntry[], outcomes: Outcome[], resent: boolean): Promise<void> {
+    if (!outcomes?.length || outcomes.some(({ seq }, i) => seq !== entries[i]?.seq)) throw failure(502, 'unreachable', 'the reply does not match the queue')
+    outcomes.forEach(({ result }, i) => {
+      if (!result || keyChanges(entries[i]!, result).length > 0) return
+      for (const write of entries[i]!.writes ?? []) if (write.generatedKey) this.keepsKeys.add(write.collection)
+    })
+    // The server reclaims content that stays unattached for a day. If the refusal has another reason, the new upload gets it too.
+    const [first, { error }] = [entries[0]!, outcomes[0]!]
+    const expired = resent && first.file && error?.code === 400 && !error.inDoubt && !this.isCancelled(first)
+    if (expired) outcomes[0] = { seq: first.seq }
+    this.paused = undefined
+    await this.journal.settle(outcomes, this.core.session.text, expired ? first : undefined)
+  }
+
+  private isCancelled({ seq }: QueueEntry): boolean {
+    return !!this.journal.state.cancelled?.includes(seq)
+  }
+
+  /** nextEntries has the entries of one pin. An entry begins a request if it needs earlier outcomes: an upload, or one with a key that may change. */
   private nextEntries(limit: number): QueueEntry[] {
     const { settled, pinned, last } = this.journal.state
     const entries: QueueEntry[] = []
+    const newKeys = new Set<string>()
     for (let seq = settled + 1, length = 0; seq <= (pinned > settled ? pinned : last) && entries.length < limit; seq++) {
-      const entry = this.journal.entries.get(seq)!
-      length += JSON.stringify(wireForm(entry)).length
-      if (entries.length > 0 && (entry.file || length > maxBodyLength)) break
+      const entry = (seq <= pinned ? this.journal.entries.get(seq) : this.journal.between(seq - 1, seq)[0])!
+      const json = JSON.stringify(wireForm(entry))
+      length += json.length
+      if (entries.length > 0 && (entry.file || length > maxBodyLength || generatedKeysIn(json).some((key) => newKeys.has(key)))) break
+      for (const write of entry.writes ?? []) if (write.generatedKey && !this.keepsKeys.has(write.collection)) newKeys.add(keyOf(write))
       entries.push(entry)
     }
     return entries

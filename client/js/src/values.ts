@@ -51,12 +51,12 @@ export function patched(before: unknown, patch: Fields, options: PatchOptions): 
 const add = (a: number, b: number): number => (Number.isInteger(a + b) ? a + b : Number((a + b).toPrecision(15)))
 
 /**
- * changedFields returns the fields of a patch that change a document, and the document's values of them. The server finds the changes within an
+ * changedFields returns the fields of a patch that may change a document, and the document's values of them. The server finds the changes within an
  * object, because only it knows which objects merge whole.
  */
-export function changedFields(before: Fields, patch: Fields, options: PatchOptions): { document: Fields, base: Fields } {
+export function changedFields(before: Fields, patch: Fields, options: PatchOptions, uncertain: (name: string) => boolean): { document: Fields, base: Fields } {
   const after = patched(before, patch, options)
-  const changed = Object.keys(patch).filter((name) => !identical(member(before, name), member(after, name)))
+  const changed = Object.keys(patch).filter((name) => uncertain(name) || !identical(member(before, name), member(after, name)))
   const pick = (from: Fields): Fields => Object.fromEntries(changed.map((name) => [name, member(from, name)]))
   return { document: pick(patch), base: pick(before) }
 }

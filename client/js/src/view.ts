@@ -16,7 +16,8 @@ import { identical } from './values.js'
 export interface Prediction {
   update: Update<unknown[]>
   entries: { seq: number }[]
-  state: 'writing' | 'written' | 'failed'
+  /** It is `starting` until its write function first returns. */
+  state: 'starting' | 'writing' | 'written' | 'failed'
 }
 
 /** Round is one opening of the query. Its session covers the entries up to `through`, and the writes of the predictions in `covered`. */
@@ -33,6 +34,9 @@ export class View {
   private readonly plan: ListPlan | undefined
   private result: CachedResult | undefined
   private shown: { rows: unknown[], through: number } | undefined
+  /** The predictions that `shown` includes, and those that `result` includes. */
+  private shownPredictions: Prediction[] = []
+  private absorbed = new Set<Prediction>()
   private round: Round | undefined
   /** The last result of the round was ambiguous. */
   private skipped = false
@@ -92,6 +96,7 @@ export class View {
 
   private end(how: { error?: unknown }): void {
     this.ended ??= how
+    this.journal.starved.delete(this)
     this.journal.listeners.delete(this.changed)
     this.round?.control.abort()
     this.wake()
@@ -110,7 +115,7 @@ export class View {
     const { pruned, last } = journal.state
     if (this.result && shown && this.result.through < pruned) { // the entries are gone, but the page shows them
       this.result = { rows: shown.rows, through: Math.max(shown.through, pruned), readAt: this.result.readAt }
-      this.predictions.clear()
+      this.absorbed = new Set(this.shownPredictions)
     }
     for (const prediction of this.predictions) {
       if (prediction.state === 'failed' || prediction.entries.some(({ seq }) => seq > pruned && !journal.entries.has(seq))) this.predictions.delete(prediction)
@@ -119,6 +124,7 @@ export class View {
     if (!rows) return
     if (plan) journal.seen.record(rows, this.result?.readAt ?? 0)
     this.shown = { rows: shown && identical(rows, shown.rows) ? shown.rows : rows, through: last }
+    this.shownPredictions = [...this.predictions]
     this.wake()
   }
 
@@ -136,6 +142,7 @@ export class View {
     const { region } = this.core.settings
     const waiting = new Set(this.predictions)
     const owners = new Map([...waiting].flatMap((prediction) => prediction.entries.map(({ seq }) => [seq, prediction] as const)))
+    for (const prediction of this.absorbed) waiting.delete(prediction)
     const others: QueueEntry[] = []
     for (const entry of this.journal.between(through)) {
       const owner = owners.get(entry.seq)
@@ -192,7 +199,9 @@ export class View {
       if (signal.aborted) return
       round.answered = true
       this.skipped = this.ambiguous(round)
+      this.journal.starved[this.skipped ? 'add' : 'delete'](this)
       if (!this.skipped) {
+        this.absorbed.clear()
         for (const prediction of round.covered) this.predictions.delete(prediction)
         if (this.plan && this.journal.seen.forgetMissing(this.result?.rows ?? [], rows)) this.journal.notify() // other views may show them
         this.result = { rows, through: round.through, readAt: Date.now() }

@@ -185,6 +185,55 @@ test('updates and replacements change only what the device has changed', async (
   }
 })
 
+test('a form is compared with the revision that it copied, and a value of a refused write is sent again', async () => {
+  const stored = await collection('forms', [{ _key: 'a', n: 5 }])
+  const db = device()
+  const forms = db.collection('forms')
+  const form = await forms.get('a')
+  await stored.update('a', { n: 8 })
+  await forms.get('a')
+  await db.call('add', { to: 'forms', key: 'a', n: 10 })
+  await Promise.all([{ ...form, n: 6 }, { ...form, n: 6 }].map((patch) => forms.update('a', patch)))
+  await Promise.all([{ state: 'done', n: 'no number' }, { state: 'done' }].map((patch) => forms.update('a', patch)))
+  await db.queue.flush()
+  const { n, state } = await stored.get('a')
+  assert.deepEqual([n, state, db.queue.status.refused.length], [19, 'done', 1])
+})
+
+test('later writes follow a key that the server changes, and a cancelled write has no effect', async () => {
+  const stored = office.collection('numbered')
+  await stored.create({ keyOptions: { allowUserKeys: false } })
+  const storage = memoryStorage()
+  const db = device({ storage })
+  const numbered = db.collection('numbered')
+  const lengths = await watch(db.live`FOR d IN numbered RETURN d`, ({ length }) => length)
+  network = noNetwork
+  const { _key, _id } = await numbered.insert({})
+  await Promise.all([numbered.update(_key, { self: _id }), numbered.file(_key, 'photo').put('pixels'), numbered.update(_key, { self: null })])
+  await db.queue.cancel(4)
+  network = realFetch
+  await db.queue.flush()
+  await device({ storage }).collection('numbered').update(_key, { late: true })
+  await db.queue.flush()
+  const [row] = await office.query`FOR d IN numbered RETURN d`
+  assert.notEqual(row._key, _key)
+  assert.deepEqual([row.self, row._files.photo.size, row.late, lengths, db.queue.status.refused.map(({ seq }) => seq)], [row._id, 6, true, [0, 1], [4]])
+})
+
+test('a list shows the changes of others while the device keeps writing', async () => {
+  const stored = await collection('busy')
+  const db = device()
+  const states = await watch(db.live`FOR d IN busy SORT d._key RETURN d`, keys)
+  network = async (url, request) => {
+    if (entriesOf(url, request)) await db.collection('busy').increment({ _key: 'a', n: 1 })
+    return realFetch(url, request)
+  }
+  await db.collection('busy').increment({ _key: 'a', n: 1 })
+  await until(() => stored.get('a'))
+  await stored.insert({ _key: 'b' })
+  await until(() => states.at(-1) === 'ab')
+})
+
 test('refusals are undone, and kept with their content until the application takes them', async () => {
   const stored = await collection('refused', [{ _key: 'a', n: 1 }])
   const storage = memoryStorage()
@@ -217,7 +266,8 @@ test('an upload whose content the server no longer has is repeated', async () =>
   await db.collection('photos').file('a', 'photo').put('pixels')
   await until(() => db.queue.status.paused)
   network = (url, request) => realFetch(url, entriesOf(url, request)?.[0].seq === 1 ? { ...request, body: request.body.replace(/file-\w{8}/, 'file-00000000') } : request)
-  await until(() => stored.file('a', 'photo').info())
+  await db.queue.flush()
+  assert.ok(await stored.file('a', 'photo').info())
   assert.deepEqual(db.queue.status.refused, [])
 })
 

@@ -139,6 +139,17 @@ test('a document that was created offline shows, and queries that are no simple 
   assert.equal((await first(open().collection('c').live(_key))).n, 1)
 })
 
+test('an optimistic update stands only for its own writes', async (t) => {
+  const { server, open } = setup(t)
+  const db = open()
+  const live = db.live`FOR d IN c RETURN d`
+  server.online = true
+  await new Promise((resolve) => { live.subscribe(resolve) })
+  server.online = false
+  await Promise.all([live.optimistic((rows) => [...rows, { _key: 'a' }], () => db.call('f')), db.collection('c').insert({ _key: 'b' })])
+  assert.deepEqual((await first(open().live`FOR d IN c RETURN d`)).map(({ _key }) => _key), ['a', 'b'])
+})
+
 test('mistakes fail at the call', async (t) => {
   const { open } = setup(t)
   assert.throws(() => offline({}), /needs the option user/)
