@@ -49,7 +49,7 @@ type Request struct {
 	Condition Condition
 }
 
-// Upload is a request that has passed the checks. It has three steps, Begin, Receive and Commit, because only the first and the last have a deadline.
+// Upload is a request that has passed the checks. It has three steps, Prepare, Receive and Commit, because only the first and the last have a deadline.
 type Upload struct {
 	files    Files
 	request  Request
@@ -60,8 +60,8 @@ type Upload struct {
 	Offset int64
 }
 
-// Begin refuses an upload that could not be committed now, so that the client need not send its bytes.
-func (f Files) Begin(ctx context.Context, r Request) (_ *Upload, err error) {
+// Prepare refuses an upload that could not be committed now, so that the client need not send its bytes.
+func (f Files) Prepare(ctx context.Context, r Request) (_ *Upload, err error) {
 	u, size := &Upload{files: f, request: r}, max(r.Total, r.From+r.Length, 0)
 	u.identity = fmt.Sprintf("put %q %q %q %t", r.Ref, r.Type, r.Condition, r.Detached)
 	if u.first, err = f.firstReply(ctx, u.identity); err != nil || u.first.ID != "" {

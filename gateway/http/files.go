@@ -43,7 +43,7 @@ func (q fileRequest) put() error {
 	if r.Piece, err = pieceOf(q.hr); err != nil {
 		return err
 	}
-	u, err := q.verbs.Begin(q.ctx, r)
+	u, err := q.verbs.Prepare(q.ctx, r)
 	if err != nil {
 		return err
 	}
