@@ -5,8 +5,9 @@ package main
 
 import (
 	"flag"
-	"log"
+	"fmt"
 	"net"
+	"os"
 	"strings"
 	"sync"
 	"time"
@@ -50,16 +51,16 @@ func (d *direction) copy(to, from net.Conn) {
 	}
 }
 
-func forward(route string, out, back *direction) {
+func forward(route string, out, back *direction) error {
 	address, target, _ := strings.Cut(route, "=")
 	listener, err := net.Listen("tcp", address)
 	if err != nil {
-		log.Fatal(err)
+		return err
 	}
 	for {
 		caller, err := listener.Accept()
 		if err != nil {
-			log.Fatal(err)
+			return err
 		}
 		server, err := net.Dial("tcp", target)
 		if err != nil {
@@ -74,9 +75,13 @@ func forward(route string, out, back *direction) {
 func main() {
 	mbits, delay := flag.Float64("mbits", 100, "rate in Mbit/s"), flag.Duration("delay", 25*time.Millisecond, "one-way delay")
 	if flag.Parse(); flag.NArg() != 2 {
-		log.Fatal("give LISTEN=TARGET for both ends of the link")
+		fmt.Fprintln(os.Stderr, "give LISTEN=TARGET for both ends of the link")
+		os.Exit(2)
 	}
 	east, west := &direction{mbits: *mbits, delay: *delay}, &direction{mbits: *mbits, delay: *delay}
-	go forward(flag.Arg(0), east, west)
-	forward(flag.Arg(1), west, east)
+	failed := make(chan error)
+	go func() { failed <- forward(flag.Arg(0), east, west) }()
+	go func() { failed <- forward(flag.Arg(1), west, east) }()
+	fmt.Fprintln(os.Stderr, <-failed)
+	os.Exit(1)
 }
