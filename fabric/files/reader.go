@@ -5,13 +5,14 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"sync"
 
 	"github.com/selvedge-db/selvedge/codec"
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/fabric/blob"
 )
 
-// Reader reads a file through one buffer. Chunks never change, so each is read from a snapshot of its own, and a slow client holds
+// Reader reads a file. Chunks never change, so each is read from a snapshot of its own, and a slow client holds
 // none. A read fails with NotFound if the file was reclaimed since Open. It is not safe for concurrent use.
 type Reader struct {
 	ctx      context.Context
@@ -81,17 +82,22 @@ func (r *Reader) peek() (_ []byte, err error) {
 		return nil, io.EOF
 	}
 	if index := r.position / ChunkBytes; len(r.chunk) == 0 || index != r.index {
-		if err := r.ctx.Err(); err != nil {
-			return nil, err
-		}
-		v := r.fabric.View()
-		defer func() { _ = v.Close() }()
-		if r.chunk, err = r.blob.appendChunk(r.chunk[:0], v, index); err != nil {
+		if r.chunk, err = r.load(r.chunk, index); err != nil {
 			return nil, err
 		}
 		r.index = index
 	}
 	return r.chunk[r.position%ChunkBytes:], nil
+}
+
+// load reads a chunk into a buffer. Several goroutines may call it.
+func (r *Reader) load(buffer []byte, index int64) ([]byte, error) {
+	if err := r.ctx.Err(); err != nil {
+		return nil, err
+	}
+	v := r.fabric.View()
+	defer func() { _ = v.Close() }()
+	return r.blob.appendChunk(buffer[:0], v, index)
 }
 
 // Read implements io.Reader.
@@ -102,19 +108,33 @@ func (r *Reader) Read(p []byte) (int, error) {
 	return n, err
 }
 
+// readAhead is how many chunks WriteTo has in progress. Loading one takes longer than sending it.
+const readAhead = 3
+
 // WriteTo implements io.WriterTo.
-func (r *Reader) WriteTo(w io.Writer) (total int64, _ error) {
-	for r.position < r.blob.File.Size {
-		rest, err := r.peek()
-		if err != nil {
-			return total, err
-		}
-		n, err := w.Write(rest)
-		if r.position, total = r.position+int64(n), total+int64(n); err != nil {
-			return total, err
-		}
+func (r *Reader) WriteTo(w io.Writer) (total int64, err error) {
+	var loads [readAhead]struct {
+		sync.WaitGroup
+		data []byte
+		err  error
 	}
-	return total, nil
+	for next := r.position / ChunkBytes; r.position < r.blob.File.Size && err == nil; {
+		current := r.position / ChunkBytes
+		for ; next < min(current+readAhead, r.blob.File.Chunks()); next++ {
+			l, index := &loads[next%readAhead], next
+			l.Go(func() { l.data, l.err = r.load(l.data, index) })
+		}
+		l, n := &loads[current%readAhead], 0
+		l.Wait()
+		if err = l.err; err == nil {
+			n, err = w.Write(l.data[r.position%ChunkBytes:])
+		}
+		r.position, total = r.position+int64(n), total+int64(n)
+	}
+	for i := range loads {
+		loads[i].Wait() // the fabric may close when the request has ended
+	}
+	return total, err
 }
 
 // Seek implements io.Seeker.
