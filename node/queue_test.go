@@ -178,6 +178,8 @@ func queueRights(t *testing.T, p *regionPlanet) {
 	s.expect(ana.request("fra", 1, entries...), 403, "another user", bob.header...)
 	bob.run("fra", 1, `document-not-found*"_id":"orders/b"`, entries[:2]...)
 	bob.run("fra", 100, "[]")
+	foreign := regionFabric{t, p, "_system"}.send("fra", "POST", "/ticket", `{"roles":["read"],"attributes":{"user":"ana"}}`).field("ticket").Str()
+	s.expect(ana.request("fra", 1, entries...), 404, "fabric-not-found", "Authorization", "bearer "+foreign)
 	ana.header = as("ana").header
 	ana.run("fra", 1, first, entries...)
 
@@ -226,17 +228,22 @@ func queueSubjects(t *testing.T, p *regionPlanet) {
 	s.expect(`fra PUT /functions/get `+bodyWithText("code", `export default (key, db) => db.get('counts', key)`, ""), 200, "")
 	s.awaitReplication()
 	d := newDevice(s, "subjects", "nyc")
-	d.run("nyc", 1, canary, queuedInsert("counts", `{"_key":"eu:`+canary+`","state":"held"}`))
+	d.run("nyc", 1, canary, queuedInsert("counts", `{"_key":"eu:`+canary+`","state":"held-`+canary+`"}`))
 	entries := []string{queuedIncrement("eu:ana", 1), `"call":"get","event":"eu:` + canary + `"`,
 		`{"op":"update","collection":"counts","key":"eu:` + canary + `","base":{},"document":{"state":"done"}}`}
 	d.run("lon", 2, d.run("nyc", 2, "eu:ana*held*"+canary, entries...), entries...)
 
+	s.expect(`lon GET /conflicts`, 200, "held-"+canary+"*offline", "Selvedge-Region", "eu")
+	folders := filepath.Dir(node.DataFolder(p.Node("lon")))
+	if len(s.filesWith(folders, canary)) == 0 {
+		t.Error("the search misses the canary before the erasure")
+	}
 	subjects := client.Subjects{Client: s.client("fra")}
 	_, err := subjects.AwaitErasure(within(t), "eu:"+canary, true)
 	s.must(err)
 	entries = append(entries, queuedIncrement("eu:"+canary, 1))
 	d.run("nyc", 2, "resultDropped*resultDropped*resultDropped*subject-erased", entries...)
-	if found := s.filesWith(filepath.Dir(node.DataFolder(p.Node("lon"))), canary); len(found) > 0 {
+	if found := s.filesWith(folders, canary); len(found) > 0 {
 		t.Errorf("after the receipt, the data folders have %v", found)
 	}
 

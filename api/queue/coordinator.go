@@ -44,8 +44,9 @@ type coordinator struct {
 }
 
 func newCoordinator(r *api.Request, in *Request, pinned pin) *coordinator {
+	_, account := callerOf(r.Call.Identity)
 	co := &coordinator{service: r.Service(), request: r, call: r.Call, regions: r.Service().Scopes.Resolver(r.Call).Regions,
-		head:      head{Device: hash([]byte(pinned.Caller + in.Device)), Pin: pinned, Acknowledged: in.Acknowledged},
+		head:      head{Device: account + "." + hash([]byte(pinned.Caller+in.Device)), Pin: pinned, Acknowledged: in.Acknowledged},
 		decidedIn: map[int64]string{}, announced: map[string]bool{"": true}, executors: map[string]string{}}
 	for _, e := range in.Entries {
 		t := task{Entry: e}

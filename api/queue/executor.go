@@ -38,7 +38,10 @@ func execute(ctx context.Context, service *api.Service, c *api.Call, s *step) (a
 	}
 	defer unlock()
 	x := &executor{step: s, service: service, call: c}
-	if a.Takeover {
+	if s.CheckAccount {
+		err = x.read(ctx, x.checkAccount)
+	}
+	if err == nil && a.Takeover {
 		err = x.takeOver(ctx)
 	}
 	if err == nil {

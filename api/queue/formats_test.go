@@ -24,8 +24,11 @@ func TestStoredFormats(t *testing.T) {
 	if err != nil || p.locationIn("") != "nyc" || p.locationIn("eu") != "fra" || p.AtMs != 1800000000000 {
 		t.Errorf("the pin is %#v, %v", p, err)
 	}
-	if got := callerOf(access.Identity{Tenant: "demo", User: "ana", KeyID: "any"}); got != "aa84c39e69ee7bf2dfe256f887556b52" {
-		t.Errorf("the caller is %s", got)
+	if got, account := callerOf(access.Identity{Tenant: "demo", User: "ana", KeyID: "any"}); got != "aa84c39e69ee7bf2dfe256f887556b52" || account != "8f4b5d1ac48e96224bf1b68492a97a37" {
+		t.Errorf("the caller is %s, its account %s", got, account)
+	}
+	if got, _ := callerOf(access.Identity{Tenant: "demo", User: "ana", Scope: `{"attributes":{"user":"kim"}}`}); got != "f9d328d9885457f8f92b6bfc6462b0d4" {
+		t.Errorf("the caller of a ticket is %s", got)
 	}
 	doc := fabric.Document{Text: []byte(sampleOutcomes)}
 	list, err := decodeOutcomes(&doc)
@@ -43,6 +46,29 @@ func TestStoredFormats(t *testing.T) {
 	}
 	if w := s.Tasks[0].Writes[0]; s.Device+w.Kind+w.Document.String()+w.Base.String()+w.Message.Properties.String() != `dupdate{"n":12345678901234567890}{}{"a":"b"}` {
 		t.Errorf("the step is %+v", s)
+	}
+}
+
+func TestCallersOfTickets(t *testing.T) {
+	t.Parallel()
+	of := func(issuer, role, attributes string) (caller, account string) {
+		return callerOf(access.Identity{Tenant: "demo", User: issuer, Scope: `{"roles":["` + role + `"],"attributes":{` + attributes + `}}`})
+	}
+	for _, c := range []struct {
+		first, issuer, role, second string
+		sameCaller, sameAccount     bool
+	}{
+		{`"user":"kim"`, "backend", "b", `"user":"kim","van":1`, true, true},
+		{`"user":"kim"`, "root", "a", `"user":"ana"`, false, false},
+		{`"user":"kim"`, "kim", "a", ``, false, false},
+		{`"van":1`, "root", "b", `"van":1`, false, true},
+		{`"van":1`, "root", "a", `"van":2`, false, false},
+		{``, "backend", "a", ``, false, false},
+	} {
+		caller, account := of("root", "a", c.first)
+		if other, otherAccount := of(c.issuer, c.role, c.second); (other == caller) != c.sameCaller || (otherAccount == account) != c.sameAccount {
+			t.Errorf("%+v: the callers are %s and %s, the accounts %s and %s", c, caller, other, account, otherAccount)
+		}
 	}
 }
 

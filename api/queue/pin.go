@@ -31,7 +31,8 @@ const maxPinBytes = 64 << 10
 func newPin(s *api.Service, c *api.Call) (pin, error) {
 	origin, members := c.Fabric.Membership()
 	self, _ := members.ByOrigin(origin)
-	p := pin{Caller: callerOf(c.Identity), Location: cmp.Or(self.Name, s.Local().Name), AtMs: max(s.Now(), self.Incarnation.Millis()), Members: map[string]string{}}
+	caller, _ := callerOf(c.Identity)
+	p := pin{Caller: caller, Location: cmp.Or(self.Name, s.Local().Name), AtMs: max(s.Now(), self.Incarnation.Millis()), Members: map[string]string{}}
 	resolver := s.Scopes.Resolver(c)
 	for _, info := range resolver.Regions {
 		if !info.Member && len(info.Locations) > 0 {
@@ -109,5 +110,6 @@ func (p pin) executor(ctx context.Context, c *api.Call) (other string, takeover 
 
 func errInDoubt(location string) error {
 	return api.Fail(api.HomeUnreachable, "only location %s knows whether it has run the next entry of the queue", errcode.Quote(location)).
-		WithHelp("Repeat the request with the same pin. The queue continues when that location answers, or when its eviction has finished.")
+		WithHelp("Repeat the request with the same pin. The queue continues when that location answers, or when its eviction has finished. " +
+			"A queue needs the location that gave the pin even for other regions, so connect devices to a member of their region.")
 }

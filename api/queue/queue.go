@@ -9,12 +9,10 @@ import (
 	"context"
 	"crypto/sha256"
 	"encoding/hex"
-	"fmt"
 	"net/http"
 	"regexp"
 	"strconv"
 
-	"github.com/selvedge-db/selvedge/access"
 	"github.com/selvedge-db/selvedge/api"
 	"github.com/selvedge-db/selvedge/errcode"
 	"github.com/selvedge-db/selvedge/fabric/reserved"
@@ -107,12 +105,13 @@ func Run(ctx context.Context, r *api.Request, in *Request) (Reply, error) {
 	if err := in.check(c); err != nil {
 		return Reply{}, err
 	}
-	if err := reserved.Ensure(ctx, c.Fabric, reserved.Devices); err != nil {
+	readOnly := c.Fabric.WritesRefused() != nil // a device needs the reply before it reads, too
+	if err := reserved.Ensure(ctx, c.Fabric, reserved.Devices); err != nil && (!readOnly || len(in.Entries) > 0) {
 		return Reply{}, err
 	}
 	c.Idempotency, r.Envelope.Idempotency = "", "" // the sequence numbers take its place
 	current, err := newPin(s, c)
-	reply := Reply{Pin: current.String(), Caller: current.Caller, ReadOnly: c.Fabric.WritesRefused() != nil}
+	reply := Reply{Pin: current.String(), Caller: current.Caller, ReadOnly: readOnly}
 	if id := c.Identity; id.Name() != id.User || id.KeyID == "" && id.Scope == "" {
 		reply.Subject = id.Name()
 	}
@@ -124,7 +123,8 @@ func Run(ctx context.Context, r *api.Request, in *Request) (Reply, error) {
 		return reply, err
 	}
 	if pinned.Caller != current.Caller {
-		return reply, api.Fail(api.Forbidden, "the pin belongs to another user").WithHelp("Send the queue with a credential of the user who has filled it.")
+		return reply, api.Fail(api.Forbidden, "the pin belongs to another user").
+			WithHelp("Send the queue with a credential of the user who has filled it. A ticket without the attribute `user` needs the same issuer, roles and attributes as then.")
 	}
 	co := newCoordinator(r, in, pinned)
 	if err = co.run(ctx, current); err != nil && len(co.outcomes) == 0 { // a limit or a full disk must not hide an outcome
@@ -155,15 +155,6 @@ func (in *Request) check(c *api.Call) error {
 		previous = in.Entries[i].Seq
 	}
 	return nil
-}
-
-// callerOf identifies a user across renewed tokens and replaced keys. Tickets that name no user differ by their roles and attributes.
-func callerOf(id access.Identity) string {
-	name, scope := id.Name(), ""
-	if name == id.User {
-		scope = id.Scope
-	}
-	return hash(fmt.Appendf(nil, "%q %q %q %q", id.Tenant, id.User, name, scope))
 }
 
 func hash(text []byte) string {

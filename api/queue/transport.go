@@ -29,7 +29,7 @@ const (
 
 // head is what all steps of a request have in common.
 type head struct {
-	Device       string // the hash of its name and its user
+	Device       string // the caller's account, a dot, and the hash of the caller and the device's name
 	Pin          pin
 	Acknowledged int64
 	First, Last  int64 // the sequence numbers of the request
@@ -43,6 +43,8 @@ type step struct {
 	From  api.Continuation
 	Scope string `json:",omitempty"`
 	Tasks []task `json:",omitempty"`
+
+	CheckAccount bool `json:",omitempty"` // in the first step of a request in each scope
 }
 
 // task is an admitted entry.
@@ -109,6 +111,7 @@ func refOf(parent *api.Call, scope string) regional.Ref {
 
 // send runs a step at the executor of a scope. Only members know which that is.
 func (co *coordinator) send(ctx context.Context, scope string, s *step) (answer, error) {
+	s.CheckAccount = co.executors[scope] == "" && !mayWrite(co.call)
 	location := cmp.Or(co.executors[scope], co.firstMember(scope))
 	a, err := co.sendTo(ctx, scope, location, s)
 	if a.Executor != "" {

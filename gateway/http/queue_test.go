@@ -1,0 +1,112 @@
+package http
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/selvedge-db/selvedge/api"
+	"github.com/selvedge-db/selvedge/internal/feature"
+)
+
+const (
+	queuedInsert = `"writes":[{"op":"insert","collection":"c","document":{"_key":"a"}}]`
+	queuedRemove = `"writes":[{"op":"remove","collection":"c","key":"a"}]`
+)
+
+// queueSender sends entries, which it numbers from first, and acknowledges all before them.
+type queueSender func(device string, first int, entries ...string) string
+
+func newQueueSender(w *world, header ...string) queueSender {
+	pin := field(w.t, w.good(200, "POST", base+"/queue/device-0", `{}`, header...), "pin")
+	return func(device string, first int, entries ...string) string {
+		list := make([]string, len(entries))
+		for i, e := range entries {
+			list[i] = fmt.Sprintf(`{"seq":%d,%s}`, first+i, e)
+		}
+		body := fmt.Sprintf(`{"pin":%s,"acknowledged":%d,"entries":[%s]}`, pin, first-1, strings.Join(list, ","))
+		return w.sendAsRoot("POST", base+"/queue/device-"+device, body, header...).body
+	}
+}
+
+func wantQueueReply(t *testing.T, got, part string) {
+	t.Helper()
+	if !strings.Contains(got, part) {
+		t.Errorf("got %.600s, want %s", got, part)
+	}
+}
+
+func TestQueueAtTheStorageLimit(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t)
+	w.good(200, "POST", base+"/collection", `{"name":"c"}`)
+	send := newQueueSender(w)
+	send("old", 1, queuedInsert)
+	w.server.service.MeasureTenants()
+	w.most.Store(&api.TenantLimits{StoredBytes: 10})
+	wantQueueReply(t, send("old", 1, queuedInsert), `"c/a"`)
+	wantQueueReply(t, send("new", 1, queuedRemove), "stored-bytes")
+	wantQueueReply(t, send("old", 2, queuedRemove), `"c/a"`)
+	wantQueueReply(t, send("old", 3, queuedInsert), "stored-bytes")
+	w.most.Store(&api.TenantLimits{})
+	wantQueueReply(t, send("old", 3, queuedInsert), `"c/a"`)
+}
+
+func TestQueueAtAReadOnlyLocation(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t)
+	w.good(200, "POST", base+"/collection", `{"name":"c"}`)
+	f, _ := w.Fabric("demo", "_system")
+	f.RefuseWrites("disk", "the disk is full")
+	wantQueueReply(t, w.call("POST", base+"/queue/device-1", `{}`).body, `"readOnly":true`) // before the first queue of the fabric
+	send := newQueueSender(w)
+	wantQueueReply(t, send("1", 1, queuedInsert), "the disk is full")
+	f.AllowWrites("disk")
+	wantQueueReply(t, send("1", 1, queuedInsert), `"c/a"`)
+	f.RefuseWrites("disk", "the disk is full")
+	wantQueueReply(t, send("1", 1, queuedInsert), `"c/a"`)
+	wantQueueReply(t, send("1", 2, queuedRemove), "the disk is full")
+	f.AllowWrites("disk")
+	wantQueueReply(t, send("1", 2, queuedRemove), `"c/a"`)
+}
+
+func TestQueueNeedsItsLevel(t *testing.T) {
+	t.Parallel()
+	w := newRegionWorld(t)
+	w.level.Store(feature.Files - 1)
+	w.expectReply("upgrade-needed", "POST /queue/device-1 {}")
+	w.level.Store(feature.Files)
+	w.expectReply(`"pin"`, "POST /queue/device-1 {}")
+}
+
+func TestQueueLimitsTheRecordsOfReaders(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t)
+	w.good(200, "POST", base+"/collection", `{"name":"c"}`)
+	as := func(role, user string) queueSender {
+		ticket := w.good(201, "POST", base+"/ticket", fmt.Sprintf(`{"roles":[%q],"attributes":{"user":%q}}`, role, user))
+		return newQueueSender(w, "Authorization", "bearer "+field(t, ticket, "ticket").Str())
+	}
+	kim, many := as("read", "kim"), strings.Fields(strings.Repeat(queuedInsert+" ", 1000))
+	fill := func(prefix string, first int) {
+		for i := 0; !strings.Contains(kim(fmt.Sprint(prefix, i), first, many...), "caller-limit"); i++ {
+			if i == 99 {
+				t.Fatalf("the %s devices have no limit", prefix)
+			}
+		}
+	}
+	for i := range 100 {
+		wantQueueReply(t, kim(fmt.Sprint("known", i), 1, queuedInsert), "forbidden")
+	}
+	fill("new", 1)
+	wantQueueReply(t, kim("known0", 2, queuedInsert), "forbidden")
+	fill("known", 3)
+	wantQueueReply(t, kim("known99", 1, queuedInsert), "forbidden") // a recorded outcome
+	wantQueueReply(t, as("read", "ana")("next", 1, queuedInsert), "forbidden")
+	wantQueueReply(t, as("write", "kim")("writer", 1, queuedInsert), `"c/a"`)
+	for i := range 100 {
+		kim(fmt.Sprint("new", i), 2000)
+		kim(fmt.Sprint("known", i), 2000)
+	}
+	wantQueueReply(t, kim("next", 1, queuedInsert), "forbidden")
+}
