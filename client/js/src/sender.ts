@@ -7,6 +7,7 @@ import { failure, ignore, isFull } from './store.js'
 
 const maxEntries = 1_000
 const maxBodyLength = 512 << 10
+const maxUnacknowledgedLength = 4 << 10
 const silenceMs = 120_000
 const maxViewWaitMs = 1_000
 
@@ -63,7 +64,7 @@ export class Sender {
     const isOther = subject && ![subject, subject.replace(/^[^:]*:/, '')].includes(this.user) // a token's subject begins with its issuer
     if (isOther || !await this.journal.bind(caller)) {
       throw failure(401, 'wrong-user', `the offline data belongs to ${JSON.stringify(this.user)}, and the credential to ${isOther ? JSON.stringify(subject) : 'another caller'}: ` +
-        'sign in as that user, or connect with another value of user')
+        'sign in as that user, or connect with another value of user' + (subject ? '' : '. A ticket without the attribute user needs its earlier issuer, roles and attributes'))
     }
     this.verified = { header }
   }
@@ -118,6 +119,8 @@ export class Sender {
         limit ||= 1
       }
     }
+    // The server keeps the last outcomes of a device that never returns, and they count for the user's limit.
+    if (JSON.stringify(reply.results).length > maxUnacknowledgedLength) await this.post({ pin: reply.pin, acknowledged: journal.state.settled }).catch(ignore)
   }
 
   /** pinNext pins the entries of the next request. It returns false if it has settled a refused upload instead. */

@@ -162,3 +162,16 @@ test('mistakes fail at the call', async (t) => {
   await assert.rejects(db.collection('c').remove('a', { ifRev: '' }), /no revision yet/)
   assert.deepEqual(db.queue.status.pending, [])
 })
+
+test('only large last outcomes get an acknowledgement of their own', async (t) => {
+  const { server, open } = setup(t)
+  const db = open()
+  for (const count of [1, 500, 1]) {
+    server.online = false
+    for (let i = 0; i < count; i++) await db.call('f')
+    server.online = true
+    await db.queue.flush()
+    await new Promise((resolve) => { setImmediate(resolve) })
+  }
+  assert.deepEqual(server.requests.map(({ entries }) => entries.length), [1, 500, 0, 1])
+})
