@@ -126,6 +126,7 @@ func newDB(dir string, lock *pebble.Lock, o Options, ring *encrypted.Ring, saved
 	}
 	d.spaces = newBusySpaces(o.MemtableBytes) // tracks hot key prefixes, which get their own sstables
 	d.reclaim = newReclaimer(d, o)
+	d.flusher = &earlyFlusher{store: d, maxSize: uint64(o.MemtableBytes), wake: make(chan struct{}, 1)}
 	d.filters = keyfilter.New(d, o.MemtableBytes/4)
 	d.guard = newGuard(d.Files(), dir, env.RealClock(), o.OnFatal) // wraps the file system to intercept fatal disk errors
 	d.guard.plain = ring == nil
@@ -158,6 +159,7 @@ func openWritable(d *DB, o Options, version int) (*DB, error) {
 	// Rewrite in the background the files that do not match the current encryption keys.
 	rewriter{&d.encryption, d.guard, d.disk, d.dir, d.warn}.start()
 	go d.reclaim.run(d.backoff.ctx) // Close ends that context
+	go d.flusher.run(d.backoff.ctx)
 	return d, nil
 }
 

@@ -100,6 +100,7 @@ type DB struct {
 	spaces  *busySpaces
 	filters *keyfilter.Set
 	reclaim *reclaimer
+	flusher *earlyFlusher
 	sorters sync.Pool // of *sorter
 
 	// readOnly is why the store takes no batches since it was opened, nil when
@@ -203,6 +204,7 @@ func (d *DB) apply(b kv.Batch, o *pebble.WriteOptions) (*pebble.Batch, error) {
 	written := d.bytes.Add(int64(own.made().Len()))
 	d.spaces.sample(own.b, written)
 	d.reclaim.note(own.b)
+	d.flusher.note(own.b)
 	if own.b.Empty() {
 		// Without a record there would be no sync to wait for.
 		if err := own.b.LogData(nil, nil); err != nil {
@@ -224,6 +226,14 @@ func (d *DB) apply(b kv.Batch, o *pebble.WriteOptions) (*pebble.Batch, error) {
 
 var errApplied = errors.New("batch was applied before; make a new one for each Apply")
 
+// recoverPanic is deferred by calls that may begin a write-ahead log, because Pebble panics if that fails.
+func (d *DB) recoverPanic(err *error) {
+	if r := recover(); r != nil {
+		d.poisoned.Store(true)
+		*err = d.guard.die(fmt.Errorf("storage engine panicked: %v\n%s", r, debug.Stack()))
+	}
+}
+
 // commit hands a batch to the library. Whatever goes wrong inside leaves its
 // commit pipeline blocked, so every failure is fatal.
 func (d *DB) commit(b *pebble.Batch, o *pebble.WriteOptions) (err error) {
@@ -233,12 +243,7 @@ func (d *DB) commit(b *pebble.Batch, o *pebble.WriteOptions) (err error) {
 		write := d.records.BeginWrite(operations(b))
 		defer d.records.EndWrite(write)
 	}
-	defer func() {
-		if r := recover(); r != nil {
-			d.poisoned.Store(true)
-			err = d.guard.die(fmt.Errorf("storage engine panicked: %v\n%s", r, debug.Stack()))
-		}
-	}()
+	defer d.recoverPanic(&err)
 	if o.Sync {
 		err = d.db.ApplyNoSyncWait(b, o)
 	} else {

@@ -117,7 +117,8 @@ func (p Purge) markAndFlush(ctx context.Context, ranges ...Range) error {
 	return p.Store.flush(ctx)
 }
 
-func (d *DB) flush(ctx context.Context) error {
+func (d *DB) flush(ctx context.Context) (err error) {
+	defer d.recoverPanic(&err)
 	flushed, err := d.db.AsyncFlush()
 	if err != nil {
 		return err
