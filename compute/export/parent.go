@@ -99,7 +99,7 @@ func (b *Batch) commit(ctx context.Context, parent *fabric.Fabric) error {
 	written := map[[2]string]value.Value{}
 	for i := range b.Rows {
 		if r := &b.Rows[i]; r.ToCollection {
-			w := b.write(r)
+			w := b.write(ctx, parent, r)
 			if err := b.checkBefore(ctx, parent, r, &w, written); err != nil {
 				return err
 			}
@@ -166,11 +166,16 @@ func (b *Batch) qualifyKey(key string) string {
 	return b.Region + ":" + key
 }
 
-func (b *Batch) write(r *Row) fabric.Write {
-	doc := blob.WithoutFiles(value.Lazy([]byte(r.Value)))
+func (b *Batch) write(ctx context.Context, parent *fabric.Fabric, r *Row) fabric.Write {
+	doc := value.Lazy([]byte(r.Value))
 	if key, _ := doc.Get("_key"); key.Kind() == value.KindString && !r.Plain {
 		doc = doc.With("_key", value.String(b.qualifyKey(key.Str())))
 	}
+	doc = blob.WithoutFiles(doc, func() []byte {
+		key, _ := doc.Get("_key")
+		stored, _, _ := parent.Get(ctx, r.Target, key.Str()) // the write reports a document that cannot be read
+		return stored.Text
+	})
 	w := fabric.NewWrite(fabric.Upsert, r.Target, "", doc)
 	switch key, _ := doc.Get("_key"); r.Change {
 	case Patch:

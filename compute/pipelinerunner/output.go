@@ -70,7 +70,7 @@ func (p *Processor) buildOutput(v *fabric.View, r *flow.Result, messages []*deli
 		}
 		toOwnCollection := row.Into.Table && !p.region.isExported(row) // a table of the SQL program is a collection
 		if toOwnCollection {
-			if w := documentWrite(row); row.Refused == nil {
+			if w := documentWrite(v, row); row.Refused == nil {
 				out.Writes = append(out.Writes, w)
 			} else {
 				p.run.Faults++
@@ -142,8 +142,12 @@ func retractsInDroppedStream(v *fabric.View, row *flow.Row) bool {
 }
 
 // documentWrite turns a row for a table into a write.
-func documentWrite(row *flow.Row) fabric.Write {
-	doc := blob.WithoutFiles(value.Lazy(row.Text)) // files stay with the document that the row comes from
+func documentWrite(v *fabric.View, row *flow.Row) fabric.Write {
+	doc := blob.WithoutFiles(value.Lazy(row.Text), func() []byte {
+		key, _ := value.Lazy(row.Text).Get("_key")
+		stored, _, _ := v.Get(row.Into.Target, plainText(key)) // the write reports a document that cannot be read
+		return stored.Text
+	})
 	w := fabric.NewWrite(fabric.Upsert, row.Into.Target, "", doc)
 	if w.Depth = int(row.Depth) + 1; row.Change == pipeline.Put {
 		return w

@@ -89,12 +89,18 @@ func HasEmptyList(doc value.Value) bool {
 	return list.Kind() == value.KindObject && list.Len() == 0
 }
 
-// WithoutFiles returns a document without its descriptors.
-func WithoutFiles(doc value.Value) value.Value {
-	if HasFiles(doc) {
-		return doc.Without(Member)
+// WithoutFiles returns a row that a pipeline copies, without the files of its source. An empty or null list would remove the files of
+// the stored document, so it stays only where it may be plain data. stored returns the JSON of that document, or nil.
+func WithoutFiles(row value.Value, stored func() []byte) value.Value {
+	if _, has := row.Get(Member); !has || HasOwnData(row) {
+		return row
 	}
-	return doc
+	if !HasFiles(row) {
+		if text := stored(); len(text) == 0 || !HasFiles(value.Lazy(text)) {
+			return row
+		}
+	}
+	return row.Without(Member)
 }
 
 // HasOwnData reports whether a document uses Member for plain data, as programs could before there were files.
