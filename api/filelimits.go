@@ -102,6 +102,9 @@ func CheckFileLimits(s *Service, c *Call, collection string, size int64, mediaTy
 		return Fail(CollectionNotFound, "%s", quote(collection))
 	}
 	limits := fileLimitsOf(coll)
+	if limits.IsNull() && coll.Extra[ExtraBlobs] == "" && coll.Validator.IsClosed() {
+		return Fail(errcode.SchemaViolated, "%s takes no files, because its schema forbids further members: to allow them, declare its property files with maxSize or types", quote(collection))
+	}
 	maxSize, hasMax := limits.Get("maxSize")
 	if limit, _ := maxSize.Int64(); hasMax && limit == 0 {
 		return Fail(errcode.FileTooLarge, "%s takes no files (files.maxSize is 0)", quote(collection))

@@ -42,6 +42,11 @@ func TestConcurrentUploadsThroughACut(t *testing.T) {
 			}
 		}
 	}
+	_, token, _ := strings.Cut(p.send(winner, "GET /why/c/a"), `"restore":"`)
+	token, _, _ = strings.Cut(token, `"`)
+	if got := p.send(winner, `POST /why/c/a {"restore":"`+token+`"}`, "GET /files/c/a/photo"); got != contents[loser] {
+		t.Errorf("the restored file has %d bytes, which are not those of %s", len(got), loser)
+	}
 }
 
 func TestNewcomerForwardsLargeFiles(t *testing.T) {

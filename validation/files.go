@@ -4,6 +4,8 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/santhosh-tekuri/jsonschema/v6"
+
 	"github.com/selvedge-db/selvedge/value"
 )
 
@@ -37,4 +39,31 @@ func IsDescriptor(v value.Value) bool {
 func HasFiles(doc value.Value) bool {
 	list, _ := doc.Get(FilesMember)
 	return slices.ContainsFunc(list.Members(), func(m value.Member) bool { return IsDescriptor(m.Value) })
+}
+
+// HasFilesAsText reports whether a document has the JSON of descriptors in a string, as a row from CSV does.
+func HasFilesAsText(doc value.Value) bool {
+	text, _ := doc.Get(FilesMember)
+	if !strings.Contains(text.Str(), FileIDPrefix) {
+		return false
+	}
+	list, err := value.Parse([]byte(text.Str()), value.DefaultLimits)
+	return err == nil && HasFiles(doc.With(FilesMember, list))
+}
+
+// isClosed reports whether the rule, or one of its alternatives, forbids further members at the top of a document.
+func (r *Rule) isClosed() bool {
+	seen := map[*jsonschema.Schema]bool{nil: true}
+	for queue := []*jsonschema.Schema{r.schema}; len(queue) > 0; queue = queue[1:] {
+		s := queue[0]
+		if seen[s] {
+			continue
+		}
+		seen[s] = true
+		if rest := s.UnevaluatedProperties; s.AdditionalProperties == false || rest != nil && rest.Bool != nil && !*rest.Bool {
+			return true
+		}
+		queue = append(queue, slices.Concat([]*jsonschema.Schema{s.Ref, s.Then, s.Else}, s.AllOf, s.AnyOf, s.OneOf)...)
+	}
+	return false
 }

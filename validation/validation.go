@@ -43,6 +43,7 @@ type Definition struct {
 	Rule    value.Value
 	Level   Level
 	Message string // error text for a document that violates the rule; may be empty
+	Closed  bool   // the rule forbids members that it does not name
 }
 
 // Parse reads a definition and checks that its rule compiles. It returns nil for null and {}, which mean no schema.
@@ -86,7 +87,8 @@ func Parse(v value.Value) (*Definition, error) {
 	if !slices.Contains([]Level{None, New, Moderate, Strict}, d.Level) {
 		return nil, fmt.Errorf("level is %q; want none, new, moderate or strict", d.Level)
 	}
-	_, err := Compile(d.Rule)
+	rule, err := Compile(d.Rule)
+	d.Closed = err == nil && rule.isClosed()
 	return d, err
 }
 

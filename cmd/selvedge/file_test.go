@@ -66,6 +66,19 @@ func TestFilesSurviveTransfers(t *testing.T) {
 	run("import @p.jsonl --to shards --rows-only --resume").want(t, exitDone)
 	check("shards")
 
+	l.send(t, `PUT /collection/p/properties {"files":null,"schema":{"rule":{"properties":{"n":{},"_files":{}},"additionalProperties":false}}}`)
+	run("export p --with-definition --out @p.jsonl").want(t, exitDone)
+	write(small, "smell")
+	run("import @p.jsonl --to closed").want(t, exitFailed, "SHA-256")
+	write(small, "small")
+	run("import @p.jsonl --to closed --resume").want(t, exitDone)
+	check("closed")
+	run("file put closed/a/more @in").want(t, exitFailed, "forbids further members")
+
+	run("export p --columns _key,_files --out @text.csv").want(t, exitDone, "lacks the files")
+	run("import @text.csv --to text").want(t, exitFailed, "without their bytes")
+	run("import @text.csv --to text2 --no-files").want(t, exitDone)
+
 	run("export blobs --with-definition --out @blobs.jsonl").want(t, exitDone)
 	run("import @blobs.jsonl --to blobs2").want(t, exitDone)
 	if got := l.send(t, "GET /collection/blobs2/properties"); !strings.Contains(string(got), `"blobs":true`) {

@@ -35,7 +35,7 @@ func (o *fileFolderFlags) check() error {
 	return nil
 }
 
-// withoutFiles takes a document in which client.FilesOf has found files, so it is an object.
+// withoutFiles takes a document in which files were found, so it is an object.
 func withoutFiles(document json.RawMessage) json.RawMessage {
 	var members map[string]json.RawMessage
 	_ = json.Unmarshal(document, &members)

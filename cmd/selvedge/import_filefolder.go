@@ -12,12 +12,14 @@ import (
 
 	"github.com/selvedge-db/selvedge/client"
 	"github.com/selvedge-db/selvedge/rowfile"
+	"github.com/selvedge-db/selvedge/validation"
+	"github.com/selvedge-db/selvedge/value"
 )
 
 // checkRow returns the files of a row. It makes the row a bad one if the folder lacks any.
 func (o *fileFolderFlags) checkRow(row *rowfile.Row) []client.FileInfo {
 	files := client.FilesOf(row.Document)
-	if len(files) > 0 && o.disabled {
+	if o.disabled && (len(files) > 0 || hasFilesAsText(row.Document)) {
 		row.Document = withoutFiles(row.Document)
 		return nil
 	}
@@ -28,6 +30,16 @@ func (o *fileFolderFlags) checkRow(row *rowfile.Row) []client.FileInfo {
 		}
 	}
 	return files
+}
+
+func hasFilesAsText(document []byte) bool {
+	doc, err := value.Parse(document, value.Limits{Bytes: len(document)})
+	return err == nil && validation.HasFilesAsText(doc)
+}
+
+func (o *fileFolderFlags) hasFolder() bool {
+	_, err := os.Stat(o.folder)
+	return err == nil && !o.disabled
 }
 
 func (o *fileFolderFlags) open(file client.FileInfo) (io.ReadCloser, error) {

@@ -23,6 +23,7 @@ type collectionRestore struct {
 	needsCreate bool              // the collection is missing
 	needsExtend bool              // the collection lacks some declarations of early
 	needsSearch bool              // the collection is missing or empty, so it gets the analyzers and views of source
+	fileLimits  json.RawMessage   // the property files of the existing collection
 	source      *definitionFile
 	warnings    io.Writer
 }
@@ -48,7 +49,20 @@ func (a *app) planRestore(ctx context.Context, c *client.Client, o *importFlags,
 			return nil, err
 		}
 	}
+	if string(r.fileLimits) == anyFiles || r.fileLimits == nil && r.needsExtend && want.Properties["schema"] != nil && o.files.hasFolder() {
+		r.admitFiles(want.Properties["files"])
+	}
 	return r, nil
+}
+
+// anyFiles is the property files during a restore. It limits nothing, and lets a collection with a closed schema take uploads.
+const anyFiles = `{"maxSize":9007199254740991}`
+
+// admitFiles declares anyFiles before the rows, and the final limits, which may be nil, after them.
+func (r *collectionRestore) admitFiles(final json.RawMessage) {
+	late := map[string]json.RawMessage{"files": final}
+	maps.Copy(late, r.late.Properties)
+	r.early.Properties["files"], r.late.Properties = json.RawMessage(anyFiles), late
 }
 
 // adaptDefinition returns the definition for the target collection, and warns about the parts that cannot be restored.
@@ -130,6 +144,9 @@ func (r *collectionRestore) checkExisting(ctx context.Context, want *client.Defi
 	}
 	if err != nil {
 		return fmt.Errorf("collection %s: %w", name, err)
+	}
+	if r.fileLimits = existing.Properties["files"]; string(r.fileLimits) == anyFiles { // an interrupted restore has left it
+		delete(existing.Properties, "files")
 	}
 	actual, wanted, late := declarationsOf(&existing), declarationsOf(want), declarationsOf(&r.late)
 	var differences []string

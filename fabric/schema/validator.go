@@ -71,6 +71,15 @@ func (v *Validator) Check(old value.Value, existed bool, next value.Value) (viol
 	return v.check(old, existed, next, false)
 }
 
+// IsClosed reports whether a schema is in force that forbids members which it does not name. v may be nil.
+func (v *Validator) IsClosed() bool {
+	if v == nil {
+		return false
+	}
+	d, _ := v.definition() // a schema that cannot be applied refuses the write
+	return d != nil && d.Closed && d.Level != validation.None
+}
+
 // check is Check, with at most the moderate level if that is asked for. A nil validator accepts everything.
 func (v *Validator) check(old value.Value, existed bool, next value.Value, moderate bool) (violation string, err error) {
 	if v == nil {

@@ -20,6 +20,8 @@ type fileExport struct {
 	write       func(ctx context.Context, out io.Writer) error
 	csv         rowfile.CSVOptions
 	rows        dispatch.Listing
+	flow        *flow
+	warned      bool
 }
 
 // newFileExport reads the query parameters. It returns nil if the request asks for the ordinary JSON reply.
@@ -75,7 +77,7 @@ func (e *fileExport) send(rows dispatch.Listing) error {
 	// A flow is a reply that is sent while it is produced. It calls inTime before the first byte, which disarms the deadline.
 	f := &flow{q: q, ctx: ctx, media: []string{e.contentType}, control: http.NewResponseController(q.w), inTime: context.AfterFunc(deadline, cancel)}
 	defer f.end()
-	q.out = q.out[:0]
+	e.flow, q.out = f, q.out[:0]
 	out := flowWriter{f}
 	err := e.write(ctx, out)
 	if err == nil {
@@ -118,8 +120,21 @@ func (e *fileExport) forEachDocument(ctx context.Context, visit func(document []
 	return e.rows.Each(ctx, func(d *api.Document) error {
 		api.GiveWay(ctx, &e.q.call)
 		document = appendExported(d, document[:0])
+		if !e.warned && describesFiles(document) {
+			e.warnOfFiles()
+		}
 		return visit(document)
 	})
+}
+
+// warnOfFiles uses a header, or a trailer once the reply has begun, because the formats have no place for a warning.
+func (e *fileExport) warnOfFiles() {
+	name := warningHeader
+	if e.flow.begun() {
+		name = http.TrailerPrefix + name
+	}
+	e.q.w.Header().Set(name, lacksFilesWarning)
+	e.warned = true
 }
 
 func (e *fileExport) writeLines(ctx context.Context, out io.Writer) error {

@@ -28,14 +28,14 @@ func (q *request) listing(cmd command.List, one func(*api.Document, []byte) []by
 		return err
 	}
 	defer list.Close()
-	return q.chunks(q.ctx, func(ctx context.Context, emit func(func([]byte) []byte) error) error {
+	return q.chunks(q.ctx, cmd.Detail == command.WithoutRevisions, func(ctx context.Context, emit func(func([]byte) []byte) error) error {
 		return list.Each(ctx, func(d *api.Document) error { return emit(func(dst []byte) []byte { return one(d, dst) }) })
 	})
 }
 
 // exportRows is listing for the rows of a query.
 func (q *request) exportRows(deadline context.Context, rows *api.ExportRows) error {
-	return q.chunks(deadline, func(ctx context.Context, emit func(func([]byte) []byte) error) error {
+	return q.chunks(deadline, true, func(ctx context.Context, emit func(func([]byte) []byte) error) error {
 		return rows.Each(ctx, func(v value.Value) error {
 			if v.Kind() == value.KindObject {
 				v = v.Without("_id").Without("_rev")
@@ -45,26 +45,32 @@ func (q *request) exportRows(deadline context.Context, rows *api.ExportRows) err
 	})
 }
 
-// chunks answers a list whose elements come one by one.
-func (q *request) chunks(deadline context.Context, each func(ctx context.Context, emit func(func([]byte) []byte) error) error) error {
+// chunks answers a list whose elements come one by one. An export ends with a warning if they have files.
+func (q *request) chunks(deadline context.Context, isExport bool, each func(ctx context.Context, emit func(func([]byte) []byte) error) error) error {
 	ctx, cancel := context.WithCancel(q.hr.Context())
 	defer cancel()
 	defer context.AfterFunc(q.server.streams, cancel)()
 	f := flow{q: q, ctx: ctx, media: q.server.metrics.fixed.json, control: http.NewResponseController(q.w), inTime: context.AfterFunc(deadline, cancel)}
 	defer f.end()
 	q.out = append(q.out[:0], `{"error":false,"code":200,"result":[`...)
-	first := true
+	first, hasFiles := true, false
 	err := each(ctx, func(one func([]byte) []byte) error {
 		if !first {
 			q.out = append(q.out, ',')
 		}
 		first = false
-		if q.out = one(q.out); len(q.out) < chunk {
+		start := len(q.out)
+		q.out = one(q.out)
+		hasFiles = hasFiles || isExport && describesFiles(q.out[start:])
+		if len(q.out) < chunk {
 			return nil
 		}
 		return f.push()
 	})
 	if err == nil {
+		if hasFiles {
+			q.out = append(q.out, `],"warnings":["`+lacksFilesWarning+`"`...)
+		}
 		q.out = append(q.out, "]}"...)
 		if !f.begun() && deadline.Err() == nil {
 			return q.send(http.StatusOK, q.out)

@@ -7,7 +7,8 @@ import { bytes, count, ms, plural } from '../../app/text.js'
 import { button, checkbox, field, problem, save, scope, select } from './parts.js'
 import { KINDS } from './store.js'
 import { pace, slices } from './pace.js'
-import { ElementStream, kind, members } from './scan.js'
+import { ElementStream, kind, member, members } from './scan.js'
+import { descriptors } from './descriptors.js'
 import { fromQuery, isEmpty, queryText } from './filter.js'
 
 const FORMATS = {
@@ -49,7 +50,7 @@ export function exportView(host) {
     start.disabled = true
     cancel.disabled = false
     const began = performance.now()
-    const state = { rows: 0, size: 0 }
+    const state = { rows: 0, size: 0, files: 0 }
     try {
       const total = what.value === 'all' ? await host.store.count(host.name, own.signal) : null
       if (total) bar.max = total
@@ -57,12 +58,14 @@ export function exportView(host) {
       await readRows(host, what.value === 'all' ? null : text.value, own.signal, async rows => {
         await writer.rows(rows)
         state.rows += rows.length
+        for (const row of rows) state.files += countFiles(row)
         if (total) bar.value = Math.min(total, state.rows)
         line.textContent = `${plural(state.rows, KINDS[host.kind].one, KINDS[host.kind].word)}${total ? ' of ' + count(total) : ''}, ${bytes((writer.waiting ?? out).size)}`
       })
       await writer.end()
       await out.close()
       replace(report, h('p', { class: 'data-good', data: { testid: 'data-export-done' } }, `${plural(state.rows, KINDS[host.kind].one, KINDS[host.kind].word)}, ${bytes(out.size)} in ${ms(performance.now() - began)}, as ${name}.`))
+      if (state.files > 0) report.append(filesWarning(state.files))
     } catch (error) {
       await out.abort()
       if (life.signal.aborted) return
@@ -81,6 +84,13 @@ export function exportView(host) {
       h('div', { class: 'data-grid' }, field('What', what), field('Format', format)), box, formulas.node, direct.node, h('div', { class: 'row' }, start, cancel), report),
     close() { own?.close(); life.close() },
   }
+}
+
+const countFiles = row => row.includes('"_files"') && kind(row) === 'object' ? descriptors(member(row, '_files')).length : 0
+
+function filesWarning(files) {
+  return h('p', { class: 'data-news', role: 'alert', data: { testid: 'data-export-files' } }, h('strong', {}, `The export lacks the bytes of ${plural(files, 'attached file')}.`),
+    ' To get them, use the command ', h('code', {}, 'selvedge export'), '.')
 }
 
 function safeQuery(host, filter) {
