@@ -52,6 +52,10 @@ test('files are uploaded, previewed, kept by an edit, downloaded and removed', a
   await row(page, name).getByTestId('data-file-remove').click()
   await page.getByTestId('confirm-action').click()
   await row(page, name).waitFor({ state: 'detached' })
+
+  await open('data/parcels?tab=export')
+  await page.getByTestId('data-export-start').click()
+  await page.getByTestId('data-export-files').getByText('2 attached files').waitFor()
 })
 
 test("an application's own _files stays in the editor", async ({ page, open }) => {

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -18,10 +19,13 @@ import (
 
 // checkRow returns the files of a row. It makes the row a bad one if the folder lacks any.
 func (o *fileFolderFlags) checkRow(row *rowfile.Row) []client.FileInfo {
-	files := client.FilesOf(row.Document)
-	if o.disabled && (len(files) > 0 || hasFilesAsText(row.Document)) {
+	files, asText := client.FilesOf(row.Document), hasFilesAsText(row.Document)
+	if o.disabled && (len(files) > 0 || asText) {
 		row.Document = withoutFiles(row.Document)
 		return nil
+	}
+	if asText {
+		row.Err = errors.New("_files describes files as text, without their bytes: add --no-files, or export again with selvedge export --with-definition")
 	}
 	for _, file := range files {
 		if stat, err := os.Stat(filepath.Join(o.folder, file.SHA256)); o.folder == "" || err != nil || !stat.Mode().IsRegular() {
@@ -33,6 +37,9 @@ func (o *fileFolderFlags) checkRow(row *rowfile.Row) []client.FileInfo {
 }
 
 func hasFilesAsText(document []byte) bool {
+	if !bytes.Contains(document, []byte(client.FilesMember)) {
+		return false
+	}
 	doc, err := value.Parse(document, value.Limits{Bytes: len(document)})
 	return err == nil && validation.HasFilesAsText(doc)
 }
