@@ -3,8 +3,11 @@ package api
 import (
 	"context"
 	"fmt"
+	"strings"
 
+	"github.com/selvedge-db/selvedge/fabric/blob"
 	"github.com/selvedge-db/selvedge/fabric/reserved"
+	"github.com/selvedge-db/selvedge/value"
 )
 
 // RandomID returns 32 random hexadecimal digits.
@@ -21,4 +24,14 @@ func (k ReplyKey) ForCollection(ctx context.Context, c *Call, name string) (Repl
 	coll, ok := c.Fabric.Collection(name)
 	k.local = ok && isLocalOnly(coll) && c.Fabric.Scope.Region == ""
 	return k, orNil(reserved.Ensure(ctx, c.Fabric, k.collection()))
+}
+
+// hasFilesAsText reports whether a document has the JSON of descriptors in a string, as a row from CSV does.
+func hasFilesAsText(doc value.Value) bool {
+	text, _ := doc.Get(blob.Member)
+	if !strings.Contains(text.Str(), blob.IDPrefix) {
+		return false
+	}
+	list, err := value.Parse([]byte(text.Str()), value.DefaultLimits)
+	return err == nil && blob.HasFiles(doc.With(blob.Member, list))
 }

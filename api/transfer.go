@@ -9,7 +9,6 @@ import (
 	"github.com/selvedge-db/selvedge/access/policy"
 	"github.com/selvedge-db/selvedge/api/regional"
 	"github.com/selvedge-db/selvedge/fabric"
-	"github.com/selvedge-db/selvedge/validation"
 	"github.com/selvedge-db/selvedge/value"
 )
 
@@ -365,7 +364,7 @@ func (r *ImportRequest) document(row value.Value) (value.Value, *Error) {
 	if row.Kind() != value.KindObject {
 		return row, Fail(BadDocument, "want an object, not %s", row.Kind())
 	}
-	if validation.HasFilesAsText(row) {
+	if hasFilesAsText(row) {
 		return row, Fail(BadDocument, "_files describes files as text, without their bytes: leave that column out, or copy the files with selvedge export and selvedge import")
 	}
 	if r.PrimaryKey != "" && r.PrimaryKey != "_key" {

@@ -41,16 +41,6 @@ func HasFiles(doc value.Value) bool {
 	return slices.ContainsFunc(list.Members(), func(m value.Member) bool { return IsDescriptor(m.Value) })
 }
 
-// HasFilesAsText reports whether a document has the JSON of descriptors in a string, as a row from CSV does.
-func HasFilesAsText(doc value.Value) bool {
-	text, _ := doc.Get(FilesMember)
-	if !strings.Contains(text.Str(), FileIDPrefix) {
-		return false
-	}
-	list, err := value.Parse([]byte(text.Str()), value.DefaultLimits)
-	return err == nil && HasFiles(doc.With(FilesMember, list))
-}
-
 // isClosed reports whether the rule, or one of its alternatives, forbids further members at the top of a document.
 func (r *Rule) isClosed() bool {
 	seen := map[*jsonschema.Schema]bool{nil: true}

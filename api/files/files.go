@@ -3,6 +3,7 @@
 package files
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"errors"
@@ -15,6 +16,7 @@ import (
 	"github.com/selvedge-db/selvedge/api"
 	"github.com/selvedge-db/selvedge/errcode"
 	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/fabric/blob"
 	blobs "github.com/selvedge-db/selvedge/fabric/files"
 	"github.com/selvedge-db/selvedge/stream"
 	"github.com/selvedge-db/selvedge/value"
@@ -75,6 +77,15 @@ func Find(doc *api.Document, name string) (Info, error) {
 		return Info{}, notFound(Ref{doc.Collection, doc.Key, name})
 	}
 	return Info{name, d, doc.Key, doc.Rev()}, nil
+}
+
+// HasDescriptors reports whether the JSON of a row has descriptors. It parses only rows that mention their member.
+func HasDescriptors(row []byte) bool {
+	if !bytes.Contains(row, []byte(blob.Member+`":{"`)) {
+		return false
+	}
+	doc, err := value.Parse(row, value.Limits{Bytes: len(row)})
+	return err == nil && blob.HasFiles(doc)
 }
 
 func notFound(r Ref) error {

@@ -3,6 +3,7 @@ package main
 import (
 	"bytes"
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -13,8 +14,6 @@ import (
 
 	"github.com/selvedge-db/selvedge/client"
 	"github.com/selvedge-db/selvedge/rowfile"
-	"github.com/selvedge-db/selvedge/validation"
-	"github.com/selvedge-db/selvedge/value"
 )
 
 // checkRow returns the files of a row. It makes the row a bad one if the folder lacks any.
@@ -40,8 +39,10 @@ func hasFilesAsText(document []byte) bool {
 	if !bytes.Contains(document, []byte(client.FilesMember)) {
 		return false
 	}
-	doc, err := value.Parse(document, value.Limits{Bytes: len(document)})
-	return err == nil && validation.HasFilesAsText(doc)
+	var members map[string]any
+	_ = json.Unmarshal(document, &members) // what is not an object has no files
+	text, _ := members[client.FilesMember].(string)
+	return len(client.FilesOf(fmt.Appendf(nil, "{%q:%s}", client.FilesMember, text))) > 0
 }
 
 func (o *fileFolderFlags) hasFolder() bool {

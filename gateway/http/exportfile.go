@@ -8,9 +8,15 @@ import (
 	"slices"
 
 	"github.com/selvedge-db/selvedge/api"
+	"github.com/selvedge-db/selvedge/api/files"
 	"github.com/selvedge-db/selvedge/dispatch"
 	"github.com/selvedge-db/selvedge/internal/env/spool"
 	"github.com/selvedge-db/selvedge/rowfile"
+)
+
+const (
+	warningHeader     = "Selvedge-Warning"
+	lacksFilesWarning = "the export describes files in _files, but lacks their bytes: use selvedge export to get them"
 )
 
 // fileExport is a request to GET /export whose reply is a file.
@@ -120,7 +126,7 @@ func (e *fileExport) forEachDocument(ctx context.Context, visit func(document []
 	return e.rows.Each(ctx, func(d *api.Document) error {
 		api.GiveWay(ctx, &e.q.call)
 		document = appendExported(d, document[:0])
-		if !e.warned && describesFiles(document) {
+		if !e.warned && files.HasDescriptors(document) {
 			e.warnOfFiles()
 		}
 		return visit(document)

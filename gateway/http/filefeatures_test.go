@@ -39,6 +39,10 @@ func TestExportsWarnOfFiles(t *testing.T) {
 		}
 		w.good(201, "PUT", base+"/files/c/b/photo", "x")
 	}
+	csv := w.sendUnchecked("GET", base+"/export/c?format=csv&offset=1", "").Body.String()
+	if got := w.sendUnchecked("POST", base+"/import?collection=c&format=csv&details=true", csv).Body.String(); !strings.Contains(got, "without their bytes") {
+		t.Errorf("the import of descriptors as text gives %s", got)
+	}
 }
 
 func TestNullIsNoFile(t *testing.T) {

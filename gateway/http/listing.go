@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/selvedge-db/selvedge/api"
+	"github.com/selvedge-db/selvedge/api/files"
 	"github.com/selvedge-db/selvedge/dispatch"
 	"github.com/selvedge-db/selvedge/dispatch/command"
 	"github.com/selvedge-db/selvedge/gateway/listen"
@@ -61,7 +62,7 @@ func (q *request) chunks(deadline context.Context, isExport bool, each func(ctx 
 		first = false
 		start := len(q.out)
 		q.out = one(q.out)
-		hasFiles = hasFiles || isExport && describesFiles(q.out[start:])
+		hasFiles = hasFiles || isExport && files.HasDescriptors(q.out[start:])
 		if len(q.out) < chunk {
 			return nil
 		}
