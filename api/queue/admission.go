@@ -83,8 +83,10 @@ func (co *coordinator) checkWrite(w *Write) error {
 		return api.Fail(api.BadBatch, "op ack cannot be queued, because its lease would expire: send it online")
 	case w.Options.ReturnOld || w.Options.ReturnNew:
 		return api.Fail(api.BadParameter, "a queued write cannot have returnOld or returnNew: read the document afterwards")
-	case !w.Base.IsNull() && (w.Base.Kind() != value.KindObject || w.Kind != "update" && w.Kind != "replace"):
-		return api.Fail(api.BadParameter, "base must be an object, and belongs to an update or a replace")
+	case !w.Base.IsNull() && (w.Base.Kind() != value.KindObject || w.Kind != "update" && w.Kind != "replace" && w.Kind != "remove"):
+		return api.Fail(api.BadParameter, "base must be an object, and belongs to an update, a replace or a remove")
+	case !w.Unconfirmed.IsNull() && (w.Unconfirmed.Kind() != value.KindObject || w.Base.IsNull()):
+		return api.Fail(api.BadParameter, "unconfirmed must be an object, and needs a base")
 	}
 	coll, exists := co.call.Fabric.Collection(w.Collection)
 	if !exists || co.call.CheckVisible(w.Collection) != nil { // the write reports that

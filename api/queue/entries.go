@@ -190,7 +190,7 @@ func (g *group) coalesces(w *Write) bool {
 }
 
 func (g *group) write(ctx context.Context, w *Write) (api.WriteReply, error) {
-	if !w.Base.IsNull() {
+	if w.mayOverwrite() {
 		return writeRebased(ctx, g.service, g.call, w)
 	}
 	replies, err := g.service.Batch(ctx, g.call, []api.Operation{w.Operation}, api.SyncDefault)

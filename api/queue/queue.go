@@ -49,6 +49,7 @@ type Entry struct {
 type Write struct {
 	api.Operation
 	Base         value.Value // what the device saw of the document; null if it has not seen it
+	Unconfirmed  value.Value // has the members of Base that pending writes have set, which may have been refused
 	GeneratedKey bool        // the device, and not the application, has chosen the key
 }
 

@@ -13,7 +13,15 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// writeRebased applies what an update or replace has changed since its base, and reports the values that it overwrites unseen.
+// mayOverwrite reports whether a write can destroy values of a document.
+func (w *Write) mayOverwrite() bool {
+	if w.Kind == "insert" {
+		return w.Options.Overwrite == api.OverwriteReplace || w.Options.Overwrite == api.OverwriteUpdate
+	}
+	return slices.Contains([]string{"update", "replace", "upsert", "remove"}, w.Kind)
+}
+
+// writeRebased applies what a write has changed since its base, and reports the values that it overwrites unseen.
 func writeRebased(ctx context.Context, s *api.Service, c *api.Call, w *Write) (api.WriteReply, error) {
 	view := c.Tx().View()
 	var before fabric.Document
@@ -24,13 +32,17 @@ func writeRebased(ctx context.Context, s *api.Service, c *api.Call, w *Write) (a
 		if found {
 			before, found, _ = view.Get(write.Collection, write.Key)
 		}
-		if !found { // the write fails too, with an error that the caller may see
+		if !found { // the write inserts, or fails with an error that the caller may see
 			return nil
 		}
 		if stored, err = before.Value(); err != nil {
 			return err
 		}
-		r = rebase{declared: coll.CRDT, replaces: write.Op == fabric.Replace, mergesObjects: write.MergeObjects, keepsNull: write.KeepNull}
+		r = rebase{declared: coll.CRDT, replaces: write.Op == fabric.Replace, mergesObjects: write.MergeObjects, keepsNull: write.KeepNull,
+			blind: w.Base.IsNull(), unconfirmed: w.Unconfirmed}
+		if r.blind || write.Op == fabric.Remove {
+			return nil
+		}
 		current, err := visibleContent(ctx, s, c, write, stored)
 		if err == nil && !current.IsNull() {
 			write.Document = r.document(w.Base, write.Document, current)
@@ -38,19 +50,27 @@ func writeRebased(ctx context.Context, s *api.Service, c *api.Call, w *Write) (a
 		}
 		return err
 	})
-	if err != nil {
+	if err != nil || stored.IsNull() || w.Rev != "" { // a matching revision proves that the device has seen the document
 		return reply, err
+	}
+	report := func(path value.Path, lost, kept field) {
+		c.Tx().ReportOverwrite(fabric.ConflictRecord{Collection: reply.Collection, Key: reply.Key, Path: path.String(),
+			Lost: fabric.ConflictSide{Value: lost.Value, Present: lost.present, Stamp: before.Stamp}, Kept: fabric.ConflictSide{Value: kept.Value, Present: kept.present}})
 	}
 	after, found, err := view.Get(reply.Collection, reply.Key)
 	if !found {
+		if w.Kind == "remove" && (r.blind || !content(stored).seenAs(nil, content(w.Base))) {
+			report(nil, field{stored, true}, field{})
+		}
 		return reply, err
 	}
 	result, err := after.Value()
-	r.overwritten(nil, field{w.Base, true}, field{stored, true}, field{result, true}, func(path value.Path, lost, kept field) {
-		c.Tx().ReportOverwrite(fabric.ConflictRecord{Collection: reply.Collection, Key: reply.Key, Path: path.String(),
-			Lost: fabric.ConflictSide{Value: lost.Value, Present: lost.present, Stamp: before.Stamp}, Kept: fabric.ConflictSide{Value: kept.Value, Present: kept.present}})
-	})
+	r.overwritten(nil, field{w.Base, true}, content(stored), content(result), report)
 	return reply, err
+}
+
+func content(document value.Value) field {
+	return field{document.Without("_id").Without("_key").Without("_rev"), true}
 }
 
 // visibleContent returns the document without the caller's hidden fields, which a rebased write must not carry. It is null if the
@@ -88,6 +108,19 @@ func (f field) equals(other field) bool {
 	return f.present == other.present && (value.Identical(f.Value, other.Value) || f.Kind() == value.KindNumber && value.Equal(f.Value, other.Value))
 }
 
+// seenAs reports whether a stored value is the one that a device has as its base.
+func (f field) seenAs(path value.Path, base field) bool {
+	switch {
+	case f.equals(base), f.IsNull() && base.IsNull(): // a query shows an absent field as null
+		return true
+	case f.Kind() == value.KindObject && !f.hasFields(path): // the device does not know the id of its own upload
+		return value.Identical(base.member("id").Value, value.String("")) && f.member("size").equals(base.member("size"))
+	}
+	return f.hasFields(path) && base.hasFields(path) && !slices.ContainsFunc(memberNames(f, base), func(name string) bool {
+		return !f.member(name).seenAs(path.With(name), base.member(name))
+	})
+}
+
 // hasFields reports whether the members of a value merge one by one.
 func (f field) hasFields(path value.Path) bool {
 	return f.Kind() == value.KindObject && (len(path) != 2 || path[0] != files.Member)
@@ -108,6 +141,8 @@ type rebase struct {
 	declared                 crdt.Declarations
 	replaces                 bool         // the device has sent the whole document
 	mergesObjects, keepsNull bool         // the options of an update
+	blind                    bool         // there is no base, so counters and sets are overwritten too
+	unconfirmed              value.Value  // as in Write
 	incremented              []value.Path // the counters that it has changed
 }
 
@@ -120,7 +155,7 @@ func (r *rebase) document(base, sent, current value.Value) value.Value {
 
 func (r *rebase) merge(path value.Path, base, sent, current field) field {
 	switch d := r.declared.At(path); {
-	case r.replaces && sent.equals(base):
+	case r.replaces && r.unchanged(path, base, sent):
 		return current
 	case d.Disputed:
 	case d.Type == crdt.Counter:
@@ -133,7 +168,7 @@ func (r *rebase) merge(path value.Path, base, sent, current field) field {
 	case d.Type == crdt.Register && sent.hasFields(path):
 		var members []value.Member
 		for _, name := range memberNames(sent, current) {
-			if r.omits(path, base.member(name), sent.member(name)) {
+			if r.omits(path.With(name), base.member(name), sent.member(name)) {
 				continue
 			}
 			if merged := r.merge(path.With(name), base.member(name), sent.member(name), current.member(name)); merged.present {
@@ -145,11 +180,20 @@ func (r *rebase) merge(path value.Path, base, sent, current field) field {
 	return sent
 }
 
-// omits reports whether an update leaves a member of the object at path alone. A device also sends nested members that it has not
+// omits reports whether an update leaves the member at path alone. A device also sends nested members that it has not
 // changed, because it does not know which objects merge whole.
 func (r *rebase) omits(path value.Path, base, sent field) bool {
-	unchanged := len(path) > 0 && r.mergesObjects && sent.equals(base) && (r.keepsNull || !sent.IsNull())
+	unchanged := len(path) > 1 && r.mergesObjects && r.unchanged(path, base, sent) && (r.keepsNull || !sent.IsNull())
 	return !r.replaces && (!sent.present || unchanged)
+}
+
+// unchanged reports whether the device repeats a value that it has from the server.
+func (r *rebase) unchanged(path value.Path, base, sent field) bool {
+	mark := field{r.unconfirmed, true}
+	for _, name := range path {
+		mark = mark.member(name)
+	}
+	return mark.IsNull() && sent.equals(base)
 }
 
 // addDifference returns current + sent - base. It fails for a value that the counter cannot hold, which the write then refuses.
@@ -177,13 +221,13 @@ func without(items, removed []value.Value) []value.Value {
 // overwritten reports the fields that a write has changed although their values differed from its base.
 func (r *rebase) overwritten(path value.Path, base, before, after field, report func(path value.Path, lost, kept field)) {
 	switch d := r.declared.At(path); {
-	case before.equals(after), before.equals(base), before.IsNull() && base.IsNull(): // a query shows an absent field as null
-	case d.Type != crdt.Register && d.Type != crdt.Multi && !d.Disputed && !after.IsNull(): // both writes count
+	case before.equals(after), before.equals(base):
+	case !r.blind && d.Type != crdt.Register && d.Type != crdt.Multi && !d.Disputed && !after.IsNull(): // both writes count
 	case before.hasFields(path) && after.hasFields(path):
 		for _, name := range memberNames(before, after) {
 			r.overwritten(path.With(name), base.member(name), before.member(name), after.member(name), report)
 		}
-	default:
+	case !before.seenAs(path, base):
 		report(path, before, after)
 	}
 }

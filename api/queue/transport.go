@@ -75,14 +75,14 @@ type answer struct {
 func (w *Write) UnmarshalJSON(text []byte) error {
 	var wire struct {
 		api.Operation
-		Document, Base wireValue
-		Message        struct {
+		Document, Base, Unconfirmed wireValue
+		Message                     struct {
 			api.StreamMessage
 			Properties wireValue
 		}
 	}
 	err := json.Unmarshal(text, &wire)
-	*w = Write{Operation: wire.Operation, Base: wire.Base.Value}
+	*w = Write{Operation: wire.Operation, Base: wire.Base.Value, Unconfirmed: wire.Unconfirmed.Value}
 	w.Document, w.Message = wire.Document.Value, wire.Message.StreamMessage
 	w.Message.Properties = wire.Message.Properties.Value
 	return err

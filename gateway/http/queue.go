@@ -71,7 +71,7 @@ func decodeEntry(f *fields, entry *queue.Entry) error {
 	for i, item := range writes.Items() {
 		op, err := decodeOperation(item)
 		w := object(item)
-		entry.Writes = append(entry.Writes, queue.Write{Operation: op, Base: w.sub("base"), GeneratedKey: w.flag("generatedKey", false)})
+		entry.Writes = append(entry.Writes, queue.Write{Operation: op, Base: w.sub("base"), Unconfirmed: w.sub("unconfirmed"), GeneratedKey: w.flag("generatedKey", false)})
 		if err = cmp.Or(err, w.err); err != nil {
 			e := *api.AsError(err)
 			e.Index = i

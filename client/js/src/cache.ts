@@ -62,6 +62,17 @@ export class ResultCache {
     }
   }
 
+  /** documents returns the rows of all simple lists, the oldest result first, after the entries that they lack. */
+  async documents(entries: QueueEntry[]): Promise<unknown[]> {
+    const results: CachedResult[] = []
+    for (const { key } of await this.index()) {
+      const plan = planOf(JSON.parse(key) as Statement)
+      const result = plan && await this.get(key)
+      if (result) results.push({ ...result, rows: overlay({ ...plan, filters: [Boolean], limit: Infinity }, result.rows, entries.filter(({ seq }) => seq > result.through)) })
+    }
+    return results.sort((a, b) => a.readAt - b.readAt).flatMap(({ rows }) => rows)
+  }
+
   /** keys lists all that the cache has stored. */
   async keys(): Promise<string[]> {
     return ['results', ...(await this.index()).map(({ key }) => key)]

@@ -109,7 +109,7 @@ export class DeviceQueue implements Queue {
   private copy(entry: QueueEntry): QueuedWrite {
     if (!this.copies.has(entry)) {
       const { seq, call, event, file } = entry
-      const writes = entry.writes?.map((write) => ({ ...write, base: undefined, generatedKey: undefined }))
+      const writes = entry.writes?.map((write) => ({ ...write, base: undefined, unconfirmed: undefined, generatedKey: undefined }))
       const copy = JSON.parse(JSON.stringify({ seq, call, event, writes, file })) as QueuedWrite
       if (copy.file) copy.file.data = this.journal.files.get(seq)!
       this.copies.set(entry, copy)

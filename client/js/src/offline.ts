@@ -24,6 +24,8 @@ export type { Queue, QueuedFile, QueuedWrite, QueueStatus, RefusedWrite } from '
 export { canPersist, memoryStorage, type OfflineStorage } from './storage.js'
 
 const maxReadWaitMs = 5_000
+/** The query of `search`, whose hits are whole documents. */
+const searchPattern = /^FOR d IN @@collection SEARCH .* @limit RETURN d$/
 
 export interface OfflineOptions {
   /** The owner of the cache and the queue: the `sub` of the tokens, the attribute `user` of the tickets, or the name of a database user. */
@@ -75,6 +77,8 @@ class Interceptor implements OfflineHooks {
   private readonly journal: Journal
   private readonly seen = new SeenDocuments()
   private readonly writers: Writers = new Map()
+  /** The entries that wait for their bases until the cache has been read. */
+  private early: QueueEntry[] | undefined = []
 
   constructor(private readonly core: Core, private readonly options: OfflineOptions) {
     const { user, name = '', storage = browserStorage(), cacheSize = 16e6, onRefused } = options
@@ -85,7 +89,12 @@ class Interceptor implements OfflineHooks {
     const refresh = (): void => { journal.refresh().catch(ignore) } // the next call reports a broken storage
     journal.closed.addEventListener('abort', storage.watch?.(refresh) ?? ignore)
     globalThis.addEventListener?.('online', retryNow, { signal: journal.closed })
-    refresh()
+    journal.locked(async () => {
+      // The time -1 puts the rows in doubt until a query shows them, because they may be old.
+      this.seen.record(await journal.cache.documents(journal.between(0)), -1)
+      for (const entry of this.early!) this.seen.prepare(entry)
+      this.early = undefined
+    }).catch(() => this.early = undefined)
   }
 
   async call<T>(core: Core, call: Call, send: (core: Core) => Promise<T>): Promise<T> {
@@ -129,7 +138,8 @@ class Interceptor implements OfflineHooks {
         if (predict) entry.predicted = snapshot(predict(snapshot(entry.event))).map(withKey)
         else this.seen.doubt()
       }
-      this.seen.prepare(entry)
+      if (this.early) this.early.push(entry)
+      else this.seen.prepare(entry)
       for (const owner of owners) owner.entries.push(entry)
     }
     return this.journal.append(entries, data)
@@ -149,7 +159,7 @@ class Interceptor implements OfflineHooks {
       const reply = await send()
       const statement = statementOf(call)
       if (id) this.record([reply], true, settled)
-      else if (statement) this.record((reply as { result?: unknown[] }).result ?? [], !!planOf(statement), settled)
+      else if (statement) this.record((reply as { result?: unknown[] }).result ?? [], !!planOf(statement) || searchPattern.test(statement.query), settled)
       if (statement && member(reply, 'hasMore')) seen.doubt() // later batches may show newer versions
       return reply
     } catch (error) {

@@ -11,6 +11,8 @@ export interface Write {
   rev?: string
   /** The values that the device saw of the fields that it sends. */
   base?: Fields
+  /** It has the members whose base may not be what the server has had. */
+  unconfirmed?: Fields
   generatedKey?: boolean
 }
 

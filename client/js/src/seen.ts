@@ -1,5 +1,5 @@
 import { applied, effectsOf, idOf, type QueueEntry, type Write } from './overlay.js'
-import { changedFields, type Fields, identical, isObject, member } from './values.js'
+import { changedFields, type Fields, isObject, marks, member, patched } from './values.js'
 
 const maxDocuments = 50_000
 const maxVersions = 16
@@ -12,14 +12,10 @@ interface SeenDocument {
   versions: Map<unknown, string>
 }
 
-/** The device does not know the descriptor that a pending upload will get, so it has no base for a later write of that file. */
-const replacesPendingFile = (before: Fields, { _files: files, ...others }: Fields): boolean =>
-  isObject(files) && Object.keys(others).length === 0 && Object.keys(files).some((name) => member(member(before._files, name), 'id') === '')
-
 /** SeenDocuments has the documents that the application has read, with its writes applied. Updates are differences to them. */
 export class SeenDocuments {
-  /** The fields that queued writes have set, as `ID/NAME`. Those writes may yet be refused. */
-  readonly unconfirmed = new Set<string>()
+  /** The fields that queued writes have set, by document. Those writes may yet be refused. */
+  readonly unconfirmed = new Map<string, Fields>()
   private doubtedAt = -1
   private readonly documents = new Map<string, SeenDocument>()
   private readonly texts = new WeakMap<object, string>()
@@ -37,7 +33,7 @@ export class SeenDocuments {
     for (const row of rows.filter(isObject)) {
       const id = row._id as string
       if (!this.texts.has(row)) this.texts.set(row, JSON.stringify(row))
-      if (!this.unsaved.has(id) && readAt >= (this.documents.get(id)?.readAt ?? 0)) this.set(id, row._rev, this.texts.get(row)!, readAt)
+      if (!this.unsaved.has(id) && readAt >= (this.documents.get(id)?.readAt ?? -1)) this.set(id, row._rev, this.texts.get(row)!, readAt)
     }
   }
 
@@ -46,7 +42,10 @@ export class SeenDocuments {
     entry.seen = effectsOf(entry).map((write) => {
       const id = idOf(write)
       const before = this.get(id)
-      if (before && entry.writes && isObject(write.document) && !replacesPendingFile(before, write.document)) this.addBase(write, write.document)
+      if (before && entry.writes) {
+        if (write.op === 'remove') write.base = before
+        else if (isObject(write.document)) this.addBase(write, write.document, !!entry.file)
+      }
       this.markUnconfirmed(write)
       const after = applied(before, write)
       if (after !== undefined) this.set(id, after?._rev, JSON.stringify(after), this.documents.get(id)?.readAt ?? 0)
@@ -87,22 +86,24 @@ export class SeenDocuments {
     this.doubtedAt = Date.now()
   }
 
-  /** addBase compares a write with the revision that it was copied from, or else with the latest one. */
-  private addBase(write: Write, document: Fields): void {
+  /** addBase compares a write with the revision that it was copied from, if that is known. A write without `_rev` is compared with the latest one. */
+  private addBase(write: Write, document: Fields, upload: boolean): void {
     if (write.op !== 'update' && write.op !== 'replace') return
     const id = idOf(write)
     const { json, readAt, versions } = this.documents.get(id)!
-    const base = JSON.parse((document._rev !== undefined && versions.get(document._rev)) || json) as Fields
+    const text = document._rev === undefined ? json : versions.get(document._rev)
+    if (!text) return
+    const base = JSON.parse(text) as Fields
     const doubted = readAt <= this.doubtedAt && document._rev === undefined
-    const uncertain = (name: string): boolean => !name.startsWith('_') && (doubted || this.unconfirmed.has(`${id}/${name}`))
-    Object.assign(write, { key: base._key, base }, write.op === 'update' && changedFields(base, document, write.options ?? {}, uncertain))
+    // The descriptors of two pending uploads can be equal, and a copy of one must not be sent.
+    const unconfirmed = { ...doubted ? marks(document) : this.unconfirmed.get(id), _id: undefined, _key: undefined, _rev: undefined, _files: upload || undefined }
+    Object.assign(write, { key: base._key, base, unconfirmed }, write.op === 'update' && changedFields(base, document, write.options ?? {}, unconfirmed))
     versions.set(base._rev, JSON.stringify(applied(base, write)))
   }
 
   private markUnconfirmed(write: Write): void {
-    for (const name in write.document) {
-      if (write.op !== 'replace' || !identical(write.document[name], member(write.base, name))) this.unconfirmed.add(`${idOf(write)}/${name}`)
-    }
+    const id = idOf(write)
+    this.unconfirmed.set(id, patched(this.unconfirmed.get(id), marks(write.document, write.base, write.op === 'replace'), {}))
   }
 
   private set(id: string, rev: unknown, json: string, readAt: number): void {

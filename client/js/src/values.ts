@@ -50,13 +50,20 @@ export function patched(before: unknown, patch: Fields, options: PatchOptions): 
 /** add rounds away the error of binary fractions, because counters are decimal. */
 const add = (a: number, b: number): number => (Number.isInteger(a + b) ? a + b : Number((a + b).toPrecision(15)))
 
+/** marks has the members of a write that differ from its base, at any depth. A `whole` write also changes those that it lacks. */
+export function marks(sent: unknown, base?: unknown, whole?: boolean): Fields {
+  const names = isObject(sent) ? namesOf(sent, whole && isObject(base) ? base : {}) : []
+  return Object.fromEntries(names.filter((name) => !identical(member(sent, name), member(base, name)))
+    .map((name) => [name, marks(member(sent, name), member(base, name), whole)]))
+}
+
 /**
  * changedFields returns the fields of a patch that may change a document, and the document's values of them. The server finds the changes within an
  * object, because only it knows which objects merge whole.
  */
-export function changedFields(before: Fields, patch: Fields, options: PatchOptions, uncertain: (name: string) => boolean): { document: Fields, base: Fields } {
+export function changedFields(before: Fields, patch: Fields, options: PatchOptions, unconfirmed: Fields): Record<string, Fields> {
   const after = patched(before, patch, options)
-  const changed = Object.keys(patch).filter((name) => uncertain(name) || !identical(member(before, name), member(after, name)))
+  const changed = Object.keys(patch).filter((name) => member(unconfirmed, name) || !identical(member(before, name), member(after, name)))
   const pick = (from: Fields): Fields => Object.fromEntries(changed.map((name) => [name, member(from, name)]))
-  return { document: pick(patch), base: pick(before) }
+  return { document: pick(patch), base: pick(before), unconfirmed: pick(unconfirmed) }
 }

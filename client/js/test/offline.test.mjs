@@ -51,9 +51,10 @@ await office.request('PUT', '/functions/add', { body: { code: `export default ({
   db.increment(to, { _key: key, n })
 }` } })
 
+const stream = (state) => (n) => ((state = (Math.imul(state, 1664525) + 1013904223) >>> 0) >>> 8) % n
+
 /** faultyRun queues an increment for each of some keys, and returns the keys whose count is wrong. */
 async function faultyRun(seed, steps, plantDoubleSend = false) {
-  const stream = (state) => (n) => ((state = (Math.imul(state, 1664525) + 1013904223) >>> 0) >>> 8) % n
   const [plan, wire] = [stream(seed), stream(~seed)]
   const { collectionName: name } = await collection(`counts${seed}`)
   await office.at(planet.url(1)).collection(name).count()
@@ -170,6 +171,28 @@ test('the device evaluates simple lists as the server does', async () => {
   for (const [i, query] of queries.entries()) assert.equal(states[i][1], keys(await db.query(query)), query)
 })
 
+test('random lists that the device accepts have the results of the server', async () => {
+  const { outputFiles: [{ text }] } = await build({ absWorkingDir: client, entryPoints: ['src/listplan.ts'], bundle: true, write: false, format: 'esm' })
+  const { planOf, evaluate } = await import(`data:text/javascript,${encodeURIComponent(text)}`)
+  const random = stream(1)
+  const pick = (...choices) => choices[random(choices.length)]
+  const value = () => pick(null, false, true, 0, 1, -1.5, '', 'a', 'B', '1', [], [1], [null, 'a'])
+  const field = () => pick('d.a', 'd.b', 'd.b.x', 'd.missing')
+  const expression = (depth) => pick('', '', '', '', '!', 'NOT ') + (depth === 0 ? pick(field(), field(), JSON.stringify(value()))
+    : pick('_', '(_)').replace('_', [expression(depth - 1), pick('==', '!=', '<', '<=', '>', '>=', 'IN', 'NOT IN', 'AND', 'OR', '&&', '||'), expression(random(depth))].join(' ')))
+  await collection('random', Array.from({ length: 40 }, (_, i) => ({ _key: `k${i}`, a: value(), b: pick(value(), { x: value() }, undefined) })))
+  const rows = await office.query`FOR d IN random RETURN d`
+  let accepted = 0
+  for (let i = 0; i < 150 * Number(process.env.OFFLINE_SEEDS ?? 1); i++) {
+    const query = `FOR d IN random FILTER ${expression(random(4))} SORT ${field()} ${pick('', 'ASC', 'DESC')}, d._key ${pick('', 'LIMIT 7')} RETURN d`
+    const plan = planOf({ query })
+    if (!plan) continue
+    accepted++
+    assert.equal(keys(evaluate(plan, rows)), keys(await office.query(query)), query)
+  }
+  assert.ok(accepted > 50)
+})
+
 test('updates and replacements change only what the device has changed', async () => {
   const start = { n: 5, note: 'x', to: { floor: 1, bell: 'A' }, bid: { sum: 1, by: 'kim' } }
   const stored = await collection('merged', [{ _key: 'update', ...start }, { _key: 'replace', ...start }])
@@ -198,6 +221,70 @@ test('a form is compared with the revision that it copied, and a value of a refu
   await db.queue.flush()
   const { n, state } = await stored.get('a')
   assert.deepEqual([n, state, db.queue.status.refused.length], [19, 'done', 1])
+})
+
+await planet.api('POST', '/regions', { name: 'eu', locations: ['fra'], outside: 'forward' })
+for (const [name, placement] of Object.entries({ plain: undefined, sharded: { shardBy: 'owner', shards: 2 }, regional: { by: 'owner' } })) {
+  test(`after a restart, an unseen edit in a ${name} collection stays or becomes a conflict`, async () => {
+    const stored = office.collection(name)
+    await stored.create({ placement, crdt: { n: { type: 'counter' } } })
+    const key = {}
+    for (const title of ['cached', 'removed', 'untouched', 'unknown', 'copied']) {
+      key[title] = (await stored.insert({ title, owner: name === 'regional' ? 'eu:kim' : 'kim', n: 5, s: 'open' }))._key
+    }
+    const copy = await stored.get(key.copied)
+    await stored.update(key.copied, { n: 15, s: 'office' })
+    const storage = memoryStorage()
+    let db = device({ storage })
+    await watch(db.live(`FOR r IN ${name} FILTER r.title != 'unknown' RETURN r`), keys)
+    await db.queue.flush()
+    db.queue.close()
+    for (const title of ['cached', 'removed', 'unknown']) await stored.update(key[title], { n: 15, s: 'office' })
+    await stored.file(key.removed, 'photo').put('pixels')
+
+    network = noNetwork
+    for (const n of [6, 7]) {
+      db.queue.close()
+      db = device({ storage })
+      await db.collection(name).update(key.cached, { n })
+    }
+    const reports = db.collection(name)
+    assert.equal((await reports.get(key.removed)).n, 5)
+    for (const text of ['first', 'later']) await reports.file(key.untouched, 'photo').put(text)
+    await reports.removeMany([key.removed, key.untouched])
+    await reports.update(key.unknown, { n: 6, notes: 'x' })
+    await reports.update(key.copied, copy)
+    network = realFetch
+    await db.queue.flush()
+    assert.deepEqual([db.queue.status.refused, (await stored.get(key.cached)).n], [[], 17])
+    const { result } = await (placement ? office.inRegion(key.cached.split(':')[0]) : office).request('GET', '/conflicts', { query: { collection: name } })
+    const lost = result.map(({ key, path, lost: { value } }) => [key, path, value._files ? [value.s, value._files.photo.size] : value])
+    assert.deepEqual(lost.sort(), [[key.removed, '', ['office', 6]], [key.unknown, 'n', 15], [key.copied, 'n', 15], [key.copied, 's', 'office']].sort())
+  })
+}
+
+test('a search hit counts as seen', async () => {
+  const stored = await collection('hits', [{ _key: 'a', title: 'boiler', n: 5, s: 'open' }])
+  await office.request('POST', '/index', { query: { collection: 'hits' }, body: { type: 'inverted', analyzer: 'text', fields: ['title'] } })
+  const hits = device().collection('hits')
+  const [hit] = await hits.search('boiler')
+  await stored.update('a', { n: 15, s: 'office' })
+  await hits.update('a', { ...hit, notes: 'x' })
+  const { n, s, notes } = await hits.get('a')
+  assert.deepEqual([n, s, notes], [15, 'office', 'x'])
+})
+
+test('a nested value of a refused write is sent again, without its neighbours', async () => {
+  const stored = await collection('nested')
+  const nested = device().collection('nested')
+  for (const method of ['update', 'replace']) {
+    await stored.insert({ _key: method, n: 1, to: { floor: 1, bell: 'A' } })
+    await nested.get(method)
+    await stored.update(method, { to: { floor: 2 } })
+    const to = { floor: 1, bell: 'B' }
+    await Promise.all([nested.update(method, { to }, { ifRev: (await stored.insert({}))._rev }), nested[method](method, { n: 1, to })])
+    assert.deepEqual((await nested.get(method)).to, { floor: 2, bell: 'B' }, method)
+  }
 })
 
 test('later writes follow a key that the server changes, and a cancelled write has no effect', async () => {
