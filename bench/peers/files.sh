@@ -69,6 +69,7 @@ download() {
 
 mkdir "$work/static"
 head -c "${mib}M" /dev/urandom >"$work/static/file"
+sync "$work/static/file"
 start_pair
 start_nginx
 upload first file-first
