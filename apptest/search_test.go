@@ -142,7 +142,7 @@ func storeOfBooks(t *testing.T, documents value.Value) rows.Store {
 }
 
 // The release has the same store format, and would write documents that the index never gets.
-func TestDowngradeNeedsSearchIndexesDropped(t *testing.T) {
+func TestSearchIndexesAndFilesPreventADowngrade(t *testing.T) {
 	t.Parallel()
 	p, older := newMesh(t, nil), releaseBinary(t, regionsRelease)
 	p.files, p.names, p.processes = p.files[:1], p.names[:1], p.processes[:1]
@@ -157,16 +157,24 @@ func TestDowngradeNeedsSearchIndexesDropped(t *testing.T) {
 	expect("POST", "/collection", `{"name":"books"}`, "books")
 	expect("POST", "/index?collection=books", querytest.SearchIndex, "inverted")
 	expect("POST", "/document/books", `{"_key":"k","title":"tea"}`, "books/k")
-	p.processes[0].stop()
-	refusing := startBinary(t, older, p.folder, nil, "serve", "--config", p.files[0])
-	if !eventually(func() bool { return strings.Contains(refusing.text(), "fabric head has version 3") }) {
-		t.Fatalf("the older release does not refuse the store: %s", refusing.text())
+	expectRefusal := func() {
+		t.Helper()
+		p.processes[0].stop()
+		refusing := startBinary(t, older, p.folder, nil, "serve", "--config", p.files[0])
+		if !eventually(func() bool { return strings.Contains(refusing.text(), "fabric head has version 3") }) {
+			t.Fatalf("the older release does not refuse the store: %s", refusing.text())
+		}
+		<-refusing.exited
 	}
-	<-refusing.exited
+	expectRefusal()
 	p.launchBinary(built)
 	expect("POST", "/cursor", `{"query":"FOR d IN books SEARCH d.title == 'tea' RETURN d._id"}`, "books/k")
 	expect("DELETE", "/index/books/search", "", "")
 	p.processes[0].stop()
 	p.launchBinary(older)
 	expect("GET", "/document/books/k", "", "tea")
+	p.processes[0].stop()
+	p.launchBinary(built)
+	expect("PUT", "/files/books/k/cover", "bytes", "sha256")
+	expectRefusal()
 }

@@ -53,7 +53,7 @@ func (f *Fabric) JoinLevel() uint32 {
 	streams := f.Core().state.Load().schema.Streams(schema.FirstNumber, math.MaxInt)
 	versionsMayDiffer := f.cfg.Feature != nil // if false, all members count as running this version
 	switch {
-	case has(blob.Chunks), has("_system.devices"):
+	case hasFilesOrQueues(f.Schema()):
 		return feature.Files
 	case hasReplicatedSearchIndex(f.Schema()), has("_system.views"), has("_system.analyzers"): // an older version would show these two
 		return feature.Search
@@ -104,4 +104,10 @@ func streamsLevel(streams []*schema.Collection) (level uint32) {
 		}
 	}
 	return level
+}
+
+func hasFilesOrQueues(s *schema.Schema) bool {
+	_, files := s.Collection(blob.Chunks)
+	_, queues := s.Collection("_system.devices")
+	return files || queues
 }

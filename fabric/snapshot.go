@@ -234,7 +234,7 @@ func (s *Snapshot) appendPair(dst, key, data []byte) ([]byte, error) {
 		// The ceiling bounds the sender's stamps. The newcomer's begin above the mark; taking the ceiling over
 		// would move its clock ahead, and with every join the fabric's.
 		head.Ceiling = head.Mark
-		head.HasSearchIndex = s.hasSearchIndex
+		head.NoDowngrade = s.hasSearchIndex
 		return codec.AppendBytes(dst, sequencer.AppendStoredHead(nil, head)), nil
 	}
 	if key[layout.PrefixLen] == layout.State && key[layout.PrefixLen+1] == layout.StateIndex {

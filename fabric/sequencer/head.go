@@ -24,14 +24,14 @@ type StoredHead struct {
 	// Partial means that Vector has only the rows that are later than in the base vector, a separate record. With hundreds of locations the
 	// whole vector would be most of a group's writes.
 	Partial bool
-	// HasSearchIndex raises the version, so that a release which would not maintain such an index refuses to open the fabric.
-	HasSearchIndex bool
+	// NoDowngrade raises the version, so that a release which would not maintain search indexes, files or queues refuses to open the fabric.
+	NoDowngrade bool
 }
 
 const (
-	headVersion      = 1
-	headPartial      = 2 // the version of partial heads
-	headSearchOffset = 2 // added to either for StoredHead.HasSearchIndex
+	headVersion     = 1
+	headPartial     = 2 // the version of partial heads
+	headNoDowngrade = 2 // added to either for StoredHead.NoDowngrade
 )
 
 const (
@@ -41,7 +41,7 @@ const (
 
 // storeHead adds the head to the batch of the open group commit. It also writes a new base vector if the old one is too far behind.
 func (m *Machine) storeHead(ceiling clock.Time) {
-	head := StoredHead{Order: m.order, LogBytes: m.logBytes, Mark: m.clock.Now(), Ceiling: ceiling, Vector: m.vector, HasSearchIndex: m.HasSearchIndex}
+	head := StoredHead{Order: m.order, LogBytes: m.logBytes, Mark: m.clock.Now(), Ceiling: ceiling, Vector: m.vector, NoDowngrade: m.NoDowngrade}
 	if len(m.vector) > maxFullVectorRows {
 		if !m.findRowsAboveBase() {
 			m.base, m.risen = m.sealed.vector, m.risen[:0]
@@ -96,8 +96,8 @@ func AppendStoredHead(dst []byte, h StoredHead) []byte {
 	if h.Partial {
 		version = headPartial
 	}
-	if h.HasSearchIndex {
-		version += headSearchOffset
+	if h.NoDowngrade {
+		version += headNoDowngrade
 	}
 	dst = codec.AppendUvarint(append(dst, version), h.Order)
 	dst = codec.AppendUvarint(dst, h.LogBytes)
@@ -110,11 +110,11 @@ func AppendStoredHead(dst []byte, h StoredHead) []byte {
 func DecodeStoredHead(data []byte) (h StoredHead, err error) {
 	r := codec.NewReader("fabric head", data)
 	v := r.Byte()
-	if r.Err() == nil && (v < headVersion || v > headPartial+headSearchOffset) {
-		return h, fmt.Errorf("fabric head has version %d, this program knows up to %d", v, headPartial+headSearchOffset)
+	if r.Err() == nil && (v < headVersion || v > headPartial+headNoDowngrade) {
+		return h, fmt.Errorf("fabric head has version %d, this program knows up to %d", v, headPartial+headNoDowngrade)
 	}
-	if h.HasSearchIndex = v > headPartial; h.HasSearchIndex {
-		v -= headSearchOffset
+	if h.NoDowngrade = v > headPartial; h.NoDowngrade {
+		v -= headNoDowngrade
 	}
 	h.Order, h.LogBytes, h.Partial = r.Uvarint(), r.Uvarint(), v == headPartial
 	h.Mark, h.Ceiling = r.Time(), r.Time()

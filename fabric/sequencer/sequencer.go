@@ -108,7 +108,7 @@ type Group struct {
 
 // Machine is the sequencer of one fabric.
 type Machine struct {
-	HasSearchIndex bool // for the next StoredHead
+	NoDowngrade bool // for the next StoredHead
 
 	keys     layout.Keys
 	self     clock.Origin
