@@ -22,5 +22,6 @@ func fileRows() []row {
 				return "; " + f.text("file-download", rate) + " against " + f.text("nginx-download", rate) + " MiB/s"
 			}},
 		atMost("Draining 10,000 queued writes at a round trip of 100 ms", "s", "offline-drain", "seconds", 10),
+		atMost("The same over four shards", "s", "offline-drain-shards", "seconds", 10),
 	}
 }

@@ -78,5 +78,6 @@ for pid in "${pids[@]}"; do eventually resting "$pid"; done
 for round in $(seq "${1:-3}"); do
 	download file-download "$far/files/parcels/p/$round"
 	download nginx-download "http://$(address 2)/file"
-	say "$(node "$here/testdata/offline/drain.mjs" "${near%/_api}" "$key")"
+	node "$here/testdata/offline/drain.mjs" "${near%/_api}" "$key" | tee -a "$results"
 done
+for round in $(seq "${1:-3}"); do node "$here/testdata/offline/drain.mjs" "${near%/_api}" "$key" 4 | tee -a "$results"; done

@@ -1,4 +1,4 @@
-// Measures how long an offline queue takes to drain over a slow link: node drain.mjs URL API_KEY. Build client/js first.
+// Measures how long an offline queue takes to drain over a slow link: node drain.mjs URL API_KEY [SHARDS]. Build client/js first.
 
 import assert from 'node:assert/strict'
 import net from 'node:net'
@@ -7,8 +7,8 @@ import { memoryStorage, offline } from '../../../../client/js/dist/offline.js'
 
 const writes = 10_000
 const roundTripMs = 100
-const [url, apiKey] = process.argv.slice(2)
-assert.ok(url && apiKey, 'usage: node drain.mjs URL API_KEY')
+const [url, apiKey, shards] = process.argv.slice(2)
+assert.ok(url && apiKey, 'usage: node drain.mjs URL API_KEY [SHARDS]')
 
 let online = false
 const link = net.createServer({ noDelay: true }, (near) => {
@@ -23,7 +23,7 @@ await new Promise((resolve) => { link.listen(0, '127.0.0.1', resolve) })
 
 const server = connect(url, { apiKey })
 const stored = server.collection(`drain${Date.now()}`)
-await stored.create({ crdt: { n: { type: 'counter' } } })
+await stored.create({ crdt: { n: { type: 'counter' } }, placement: shards ? { shardBy: '_key', shards: Number(shards) } : undefined })
 const db = connect(`http://127.0.0.1:${link.address().port}`, { apiKey, offline: offline({ user: 'bench', storage: memoryStorage() }) })
 const queued = db.collection(stored.collectionName)
 for (let i = 0; i < writes / 4; i++) {
@@ -44,4 +44,4 @@ assert.equal((await stored.get('total')).n, writes / 4)
 assert.deepEqual(await server.query`FOR p IN ${stored} FILTER p.state == 'delivered' COLLECT WITH COUNT INTO n RETURN n`, [writes / 4])
 await stored.drop()
 link.close()
-console.log(JSON.stringify({ name: 'offline-drain', figures: { seconds } }))
+console.log(JSON.stringify({ name: shards ? 'offline-drain-shards' : 'offline-drain', figures: { seconds } }))
