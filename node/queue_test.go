@@ -154,6 +154,12 @@ func queueMerges(t *testing.T, p *regionPlanet) {
 	}
 	restoreLostWrite(t, p.Node("nyc").URL()+"/_fabric/"+s.name+"/_api/why/orders/a")
 	s.expect(`nyc GET /document/orders/a`, 200, `"state":"held"`)
+	s.expect(`fra POST /kv/pairs {}`, 200, "")
+	s.expect(`fra PUT /kv/pairs/value [{"_key":"a","value":"replaced"},{"_key":"b","value":"deleted"}]`, 202, "")
+	d.run("fra", 8, `pairs/a*pairs/b`, `{"op":"kvset","collection":"pairs","key":"a","value":1}`, `{"op":"kvdelete","collection":"pairs","key":"b"}`)
+	for _, lost := range []string{`"value":"replaced"`, `"value":"deleted"`} {
+		s.expect(`fra GET /conflicts?collection=pairs`, 200, lost)
+	}
 }
 
 func queueRights(t *testing.T, p *regionPlanet) {

@@ -18,7 +18,7 @@ func (w *Write) mayOverwrite() bool {
 	if w.Kind == "insert" {
 		return w.Options.Overwrite == api.OverwriteReplace || w.Options.Overwrite == api.OverwriteUpdate
 	}
-	return slices.Contains([]string{"update", "replace", "upsert", "remove"}, w.Kind)
+	return slices.Contains([]string{"update", "replace", "upsert", "remove", "kvset", "kvdelete"}, w.Kind)
 }
 
 // writeRebased applies what a write has changed since its base, and reports the values that it overwrites unseen.
@@ -59,7 +59,7 @@ func writeRebased(ctx context.Context, s *api.Service, c *api.Call, w *Write) (a
 	}
 	after, found, err := view.Get(reply.Collection, reply.Key)
 	if !found {
-		if w.Kind == "remove" && (r.blind || !content(stored).seenAs(nil, content(w.Base))) {
+		if (w.Kind == "remove" || w.Kind == "kvdelete") && (r.blind || !content(stored).seenAs(nil, content(w.Base))) {
 			report(nil, field{stored, true}, field{})
 		}
 		return reply, err
@@ -110,11 +110,8 @@ func (f field) equals(other field) bool {
 
 // seenAs reports whether a stored value is the one that a device has as its base.
 func (f field) seenAs(path value.Path, base field) bool {
-	switch {
-	case f.equals(base), f.IsNull() && base.IsNull(): // a query shows an absent field as null
+	if f.equals(base) || f.IsNull() && base.IsNull() { // a query shows an absent field as null
 		return true
-	case f.Kind() == value.KindObject && !f.hasFields(path): // the device does not know the id of its own upload
-		return value.Identical(base.member("id").Value, value.String("")) && f.member("size").equals(base.member("size"))
 	}
 	return f.hasFields(path) && base.hasFields(path) && !slices.ContainsFunc(memberNames(f, base), func(name string) bool {
 		return !f.member(name).seenAs(path.With(name), base.member(name))
