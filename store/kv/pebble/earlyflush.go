@@ -10,6 +10,7 @@ import (
 const (
 	earlyFlushBytes = 3 << 20
 	minChunkBytes   = 16 << 10 // the mean size of an operation in a batch of chunks
+	minChunkBatch   = 256 << 10
 	maxChunkBatch   = 3 << 20
 )
 
@@ -24,7 +25,7 @@ type earlyFlusher struct {
 
 func (f *earlyFlusher) note(b *pebble.Batch) {
 	size := int64(b.Len())
-	if size < minChunkBytes*int64(b.Count()) || size > maxChunkBatch {
+	if size < max(minChunkBatch, minChunkBytes*int64(b.Count())) || size > maxChunkBatch {
 		if f.balance.Load() > 0 {
 			f.balance.Add(-min(size, earlyFlushBytes))
 		}
