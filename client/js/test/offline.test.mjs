@@ -229,7 +229,7 @@ for (const [name, placement] of Object.entries({ plain: undefined, sharded: { sh
     const stored = office.collection(name)
     await stored.create({ placement, crdt: { n: { type: 'counter' } } })
     const key = {}
-    for (const title of ['cached', 'removed', 'untouched', 'unknown', 'copied']) {
+    for (const title of ['cached', 'removed', 'untouched', 'unknown', 'copied', 'retaken']) {
       key[title] = (await stored.insert({ title, owner: name === 'regional' ? 'eu:kim' : 'kim', n: 5, s: 'open' }))._key
     }
     const copy = await stored.get(key.copied)
@@ -250,7 +250,7 @@ for (const [name, placement] of Object.entries({ plain: undefined, sharded: { sh
     }
     const reports = db.collection(name)
     assert.equal((await reports.get(key.removed)).n, 5)
-    for (const text of ['first', 'later']) await reports.file(key.untouched, 'photo').put(text)
+    for (const text of ['first', 'later']) await reports.file(key.retaken, 'photo').put(text)
     await reports.removeMany([key.removed, key.untouched])
     await reports.update(key.unknown, { n: 6, notes: 'x' })
     await reports.update(key.copied, copy)
@@ -258,8 +258,9 @@ for (const [name, placement] of Object.entries({ plain: undefined, sharded: { sh
     await db.queue.flush()
     assert.deepEqual([db.queue.status.refused, (await stored.get(key.cached)).n], [[], 17])
     const { result } = await (placement ? office.inRegion(key.cached.split(':')[0]) : office).request('GET', '/conflicts', { query: { collection: name } })
-    const lost = result.map(({ key, path, lost: { value } }) => [key, path, value._files ? [value.s, value._files.photo.size] : value])
-    assert.deepEqual(lost.sort(), [[key.removed, '', ['office', 6]], [key.unknown, 'n', 15], [key.copied, 'n', 15], [key.copied, 's', 'office']].sort())
+    const lost = result.map(({ key, path, lost: { value } }) => [key, path, value._files ? [value.s, value._files.photo.size] : value.size ?? value])
+    assert.deepEqual(lost.sort(), [[key.removed, '', ['office', 6]], [key.unknown, 'n', 15], [key.copied, 'n', 15], [key.copied, 's', 'office'],
+      [key.retaken, '_files.photo', 5]].sort())
   })
 }
 
