@@ -130,7 +130,7 @@ UNRACED    = CrashWhileRotating|Damage|OpenRemovesPartialFlushOnFullDisk|EveryFa
 	|RemovedTriggerIsStoppedFirst|RowsOfTheOldVersionAreMigrated|RandomSearches.*|ResultsDoNotDependOnSegments|RandomQueriesEqualNaiveOverTheUnion|FollowerStateMatchesRunningFabric \
 	|RandomConditionsKeepJoinsLinear|JoinsStayLinearInWritesAndShards|JoinsThatKeepTheirRanges|RangeTableNeverExhaustsMemory|PlannerDoesNotExpandRepeatedConstants \
 	|ValueAboveTheMemoryLimitIsNotEncoded|CopiesOfNestedObjectsAreCharged|ZeroFilledLogSurvivesTornWrites|AscendingReaderAgreesWithGet|IndexesAreAsIfMadeAnew \
-	|DeferredTruncationsConverge|ChangeInSeveralCommitsSurvivesCrash|IntlMatchesRecordedNodeJSResults|GlobalsMatchRecordedNodeJSResults|StrictFailsWhatIsOtherwiseLogged
+	|DeferredTruncationsConverge|ChangeInSeveralCommitsSurvivesCrash|IntlMatchesRecordedNodeJSResults|GlobalsMatchRecordedNodeJSResults|StrictFailsWhatIsOtherwiseLogged|FilesInFunctions
 # So are these subtests, whose many shards stay on a shared planet and together fill both cores under the detector.
 UNRACED_REGIONS = unique_across|migrations|key_forms|writes_find_their_scope|feeds|subscriptions|status|live_shards|live_policies|functions_in_shards|functions_under_policies|shard_promises|shard_joins|joins|rules_choose_regions
 # The detector leaves out wazero's code generator, which works on one goroutine and is slow with it. It still sees wazero's runtime.

@@ -38,7 +38,7 @@ func TestRefusedBeforeAnyChange(t *testing.T) {
 		{``, `"collections":{"a":{"schema":{"type":"thing"}}}`, `collections.a.schema: `},
 		{``, `"collections":{"a":{"schema":{"items":{"type":"int"}}}}`, `at /items/type: `},
 		{``, `"collections":{"a":{"crdt":{"n":{"type":"sum"}}}}`, `collections.a.crdt.n: `},
-		{``, `"collections":{"a":{"files":{"maxSize":-1}}}`, `collections.a.files: `},
+		{``, `"collections":{"a":{"files":{"maxSize":-1}}}`, `collections.a.files.maxSize: `},
 		{``, `"collections":{"a":{"indexes":[{"fields":["n"],"unique":true}]}}`, `collections.a.indexes.0: `},
 		{``, `"collections":{"a":{"invariants":{"reference":{"b":"b"}}}}`, `which does not exist`},
 		{``, `"collections":{"a":{}},"streams":{"a":{}}`, `streams.a: a collection is declared`},
