@@ -36,7 +36,7 @@ const (
 		"x-c8-async, x-c8-version, x-gdn-trxid"
 	exposedHeaders = "accept-ranges, allow, content-disposition, content-range, etag, location, retry-after, " +
 		"selvedge-feed-token, selvedge-file-id, selvedge-hidden-regions, selvedge-retry, selvedge-session, selvedge-session-lost, " +
-		"selvedge-unreachable-regions, www-authenticate, x-arango-async-id, x-arango-queue-time-seconds, x-c8-async-id, x-c8-error-codes, x-c8-errors, " +
+		"selvedge-unreachable-regions, selvedge-warning, www-authenticate, x-arango-async-id, x-arango-queue-time-seconds, x-c8-async-id, x-c8-error-codes, x-c8-errors, " +
 		"x-gdn-region, x-gdn-requestid, x-gdn-responsetime"
 )
 
