@@ -20,6 +20,13 @@ func (c *Client) ViewNames(ctx context.Context) (names []string, err error) {
 	return names, err
 }
 
+// HasHiddenViews reports whether a collection is linked by a view that the caller does not see, because it may not read another of its collections.
+func (c *Client) HasHiddenViews(ctx context.Context, collection string) (bool, error) {
+	var answer struct{ Hidden bool }
+	err := c.do(ctx, &call{method: http.MethodGet, path: "/view", query: url.Values{"hiddenFor": {collection}}, repeat: repeatSafe}, &answer)
+	return answer.Hidden, err
+}
+
 // View reads the definition of a search view.
 func (c *Client) View(ctx context.Context, name string) (v View, err error) {
 	err = c.do(ctx, &call{method: http.MethodGet, path: "/view/" + url.PathEscape(name) + "/properties", repeat: repeatSafe}, &v)

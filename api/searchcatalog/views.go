@@ -47,6 +47,17 @@ func (c *Catalog) Views(ctx context.Context) ([]*View, error) {
 	return slices.DeleteFunc(all, c.isHidden), err
 }
 
+// HidesViewOf reports whether the caller may read a collection, but does not see one of the views that link it.
+func (c *Catalog) HidesViewOf(ctx context.Context, collection string) (bool, error) {
+	if !c.exists(collection) || !c.mayRead(collection) {
+		return false, nil
+	}
+	all, err := c.stored(ctx)
+	return slices.ContainsFunc(all, func(v *View) bool {
+		return !v.isReservation() && c.isHidden(v) && slices.ContainsFunc(v.Links, func(l rows.Link) bool { return l.Collection == collection })
+	}), err
+}
+
 // View finds a view that the caller sees.
 func (c *Catalog) View(ctx context.Context, name string) (*View, error) {
 	doc, found, err := c.get(ctx, reserved.Views, name)

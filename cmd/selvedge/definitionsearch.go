@@ -18,13 +18,21 @@ import (
 func viewsLinking(ctx context.Context, c *client.Client, collection string, warnings io.Writer) (views []client.View, _ error) {
 	isUnavailable := func(what string, err error) bool { // to this caller, or at a server of an earlier version
 		if client.StatusOf(err) == http.StatusForbidden {
-			fmt.Fprintf(warnings, "warning: skipping %s, which may link %s and use custom analyzers: %v\n", what, collection, err)
+			fmt.Fprintf(warnings, "warning: skipping %s, which may link %s and use custom analyzers: %v; use a key that has this right\n", what, collection, err)
 		}
 		return slices.Contains([]int{http.StatusForbidden, http.StatusNotFound, http.StatusNotImplemented}, client.StatusOf(err))
 	}
 	names, err := c.ViewNames(ctx)
+	hidden := false
+	if err == nil {
+		hidden, err = c.HasHiddenViews(ctx, collection)
+	}
 	if err != nil && !isUnavailable("all views", err) {
 		return nil, err
+	}
+	if hidden {
+		fmt.Fprintf(warnings, "warning: skipping views that link %s and a collection that this key may not read, and their analyzers; "+
+			"use a key that may read all their collections\n", collection)
 	}
 	for _, name := range names {
 		v, err := c.View(ctx, name)

@@ -156,6 +156,16 @@ func restoreViewsAndAnalyzers(t *testing.T, l devLocation) {
 		limited := l.withRole(t, fmt.Sprint("limited", i), c.role)
 		limited.command(t, "export", "songs", "--out", songs, "--with-definition").want(t, exitDone, "warning: skipping "+c.skipped)
 	}
+	send(`POST /collection {"name":"unlinked"}`)
+	partial := l.withRole(t, "partial", `{"collections":{"songs":["read"],"unlinked":["read"]}}`)
+	got := partial.command(t, "export", "songs", "--out", songs, "--with-definition")
+	got.want(t, exitDone, "warning: skipping views that link songs", "use a key that may read all their collections")
+	if text := fmt.Sprint(got); strings.Contains(text, "media") || strings.Contains(text, "films") {
+		t.Errorf("the warning names what the caller may not see: %s", text)
+	}
+	if text := fmt.Sprint(partial.command(t, "export", "unlinked", "--out", songs, "--with-definition")); strings.Contains(text, "skipping") {
+		t.Errorf("a warning about the views of other collections: %s", text)
+	}
 }
 
 func restoreIntoExisting(t *testing.T, l devLocation) {

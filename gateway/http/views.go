@@ -62,7 +62,15 @@ func (q *request) listViews() error {
 	if err != nil {
 		return err
 	}
-	return q.ok(http.StatusOK, member("result", each(list, func(v **searchcatalog.View) value.Value { return value.Object(viewSummary(*v)...) })))
+	reply := []value.Member{member("result", each(list, func(v **searchcatalog.View) value.Value { return value.Object(viewSummary(*v)...) }))}
+	if collection := q.query.get("hiddenFor"); collection != "" {
+		hidden, err := q.searchCatalog().HidesViewOf(q.ctx, collection)
+		if err != nil {
+			return err
+		}
+		reply = append(reply, member("hidden", value.Bool(hidden)))
+	}
+	return q.ok(http.StatusOK, reply...)
 }
 
 func (q *request) createView() error {

@@ -9,7 +9,7 @@ const (
 )
 
 var viewOperations = []Operation{
-	{Method: "GET", Path: "/view", Also: "GET /search/view", ID: "listViews", Summary: "Lists the views whose collections the caller may read.", Replies: `200 {...Ok, result: [{` + viewSummary + `}]}`},
+	{Method: "GET", Path: "/view", Also: "GET /search/view", ID: "listViews", Summary: "Lists the views whose collections the caller may read.", Query: `hiddenFor?: string`, Replies: `200 {...Ok, result: [{` + viewSummary + `}], hidden?: boolean}`},
 	{Method: "POST", Path: "/view", Also: "POST /search/view", ID: "createView", Names: "name", Summary: "Creates a view, and waits until its indexes are built.", Body: `{name: string, type: string, ` + viewSources + `, ...}`, Replies: `201 ` + viewReply},
 	{Method: "GET", Path: "/view/{view}", Also: "GET /search/view/{view}", ID: "getView", Summary: "Shows the name and type of a view.", Replies: `200 ` + viewReply},
 	{Method: "GET", Path: "/view/{view}/properties", Also: "GET /search/view/{view}/properties", ID: "getViewProperties", Summary: "Shows the definition of a view.", Replies: `200 ` + viewReply},
