@@ -18,6 +18,8 @@ type Predicate struct {
 	Fields []value.Path // the fields that the check reads
 	// Holds reports whether a document fulfils the check. A document that lacks one of the fields passes.
 	Holds func(doc value.Value) bool
+	// Failure returns the error, if any, because of which Holds is false. It may be nil.
+	Failure func(doc value.Value) error
 }
 
 // checkCache compiles the checks of all collections on first use.
@@ -81,10 +83,15 @@ func (p *checkCache) violation(text string, doc value.Value) (string, error) {
 			return fmt.Sprintf("names %s, which is an object: members of objects merge one by one, so name them in the check, or write a single value or an array", path), nil
 		}
 	}
-	if !predicate.Holds(doc) {
-		return "does not hold", nil
+	if predicate.Holds(doc) {
+		return "", nil
 	}
-	return "", nil
+	if predicate.Failure != nil {
+		if cause := predicate.Failure(doc); cause != nil {
+			return fmt.Sprintf("does not hold, because it cannot be evaluated: %v; change the check or the document", cause), nil
+		}
+	}
+	return "does not hold", nil
 }
 
 // inspections returns a test for each constraint whose name is a key of promises. The test reports whether a document violates that

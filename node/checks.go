@@ -12,5 +12,5 @@ func compileCheck(text string) (*fabric.Predicate, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &fabric.Predicate{Fields: p.Fields(), Holds: p.Holds}, nil
+	return &fabric.Predicate{Fields: p.Fields(), Holds: p.Holds, Failure: p.Failure}, nil
 }

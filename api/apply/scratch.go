@@ -70,7 +70,7 @@ func compileCheck(text string) (*fabric.Predicate, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &fabric.Predicate{Fields: p.Fields(), Holds: p.Holds}, nil
+	return &fabric.Predicate{Fields: p.Fields(), Holds: p.Holds, Failure: p.Failure}, nil
 }
 
 // rootCall returns a call with all rights. No tenant limit applies to it, because Home marks the tenant as the one that runs the installation.

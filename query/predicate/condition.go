@@ -160,7 +160,6 @@ func (b *Bound) acquireEvaluation() *evaluation {
 		return t
 	}
 	env := newEnvironment(&b.condition.shape, b.attributes)
-	env.Context.Analyzers = noCustomAnalyzers{}
 	return &evaluation{env: env, row: make([]value.Value, len(b.condition.fields))}
 }
 

@@ -104,7 +104,7 @@ func BenchmarkCondition(b *testing.B) {
 	}
 }
 
-func TestUnknownAnalyzerFailsRowRulesButNotChecks(t *testing.T) {
+func TestUnknownAnalyzerFailsRowRulesAndChecks(t *testing.T) {
 	t.Parallel()
 	doc := value.Object().With("tags", value.String("a,b"))
 	rule, err := predicate.NewCondition(`LENGTH(TOKENS(d.tags, "csv")) == 0`)
@@ -114,7 +114,9 @@ func TestUnknownAnalyzerFailsRowRulesButNotChecks(t *testing.T) {
 	if bound, _ := rule.Bind(value.Object()); bound.Holds(doc) {
 		t.Error("the row rule holds")
 	}
-	if check, err := predicate.Compile(`LENGTH(TOKENS(tags, "csv")) == 0`); err != nil || !check.Holds(doc) {
-		t.Errorf("the check does not hold: %v", err)
+	for _, name := range []string{`"csv"`, `CONCAT("c", "sv")`} {
+		if check, err := predicate.Compile(`LENGTH(TOKENS(tags, ` + name + `)) == 0`); err != nil || check.Holds(doc) {
+			t.Errorf("the check with the analyzer %s holds, or does not compile: %v", name, err)
+		}
 	}
 }

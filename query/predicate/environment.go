@@ -21,16 +21,16 @@ type environment struct{ closure.Env }
 // newEnvironment returns an environment with the given bind parameters.
 func newEnvironment(shape *closure.Shape, bind value.Value) *environment {
 	e := new(environment)
-	e.Failed, e.Grow, e.Context = new(error), e.allocate, &fn.Context{Grow: e.allocate, Fail: e.fail}
+	e.Failed, e.Grow, e.Context = new(error), e.allocate, &fn.Context{Grow: e.allocate, Fail: e.fail, Analyzers: noCustomAnalyzers{}}
 	shape.Begin(&e.Env, bind)
 	return e
 }
 
-// noCustomAnalyzers fails a row rule that names a custom analyzer. TOKENS would otherwise give null, which could make the rule hold.
+// noCustomAnalyzers fails an expression that names a custom analyzer. TOKENS would otherwise give null, which could make it hold.
 type noCustomAnalyzers struct{}
 
 func (noCustomAnalyzers) Analyzer(name string) (*text.Analyzer, error) {
-	return nil, fmt.Errorf("a row rule can use only built-in analyzers, not %.64q", name)
+	return nil, fmt.Errorf("checks and row rules can use only built-in analyzers, not %.64q", name)
 }
 
 // passes reports whether a test is true of a row, and ran without an error.

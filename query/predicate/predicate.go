@@ -82,9 +82,19 @@ func Compile(text string) (*Predicate, error) {
 // Fields returns the paths that the predicate reads.
 func (p *Predicate) Fields() []value.Path { return p.fields }
 
-// Holds reports whether a document satisfies the predicate. It returns false if the
-// evaluation needs too much memory.
+// Holds reports whether a document satisfies the predicate. It returns false if the evaluation fails.
 func (p *Predicate) Holds(doc value.Value) bool {
+	holds, _ := p.evaluate(doc)
+	return holds
+}
+
+// Failure returns why the evaluation fails for a document, or nil. It may need too much memory, or a custom analyzer.
+func (p *Predicate) Failure(doc value.Value) error {
+	_, err := p.evaluate(doc)
+	return err
+}
+
+func (p *Predicate) evaluate(doc value.Value) (bool, error) {
 	env, _ := p.envs.Get().(*environment)
 	if env == nil {
 		env = newEnvironment(&p.shape, value.Object())
@@ -105,10 +115,10 @@ func (p *Predicate) Holds(doc value.Value) bool {
 			return !exists || v.IsNull()
 		})
 		if !absent && !env.passes(conjunct.test, row) {
-			return false
+			return false, *env.Failed
 		}
 	}
-	return true
+	return true, nil
 }
 
 // freeNames lists the names that stand for fields, sorted. CURRENT is not one: it is the element in an array filter.
