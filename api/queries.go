@@ -247,17 +247,6 @@ func (s *Service) KillQuery(ctx context.Context, c *Call, id string) error {
 // counts are of queries since the start.
 type counts struct{ started, failed atomic.Uint64 }
 
-// start runs a query.
-func (s *Service) start(ctx context.Context, c *Call, r query.Request) (*query.Execution, error) {
-	s.counts.started.Add(1)
-	run, err := s.startQuery(ctx, c, r)
-	if err != nil {
-		return nil, s.failedQuery(ctx, c, r.Transaction, err)
-	}
-	c.work.Exclude(run.Settled())
-	return run, nil
-}
-
 // failedQuery is the error of a query. One that has written in a transaction dooms it, as that is not taken back.
 func (s *Service) failedQuery(ctx context.Context, c *Call, in rows.Transaction, err error) *Error {
 	if !c.speculative {

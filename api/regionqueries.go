@@ -66,17 +66,23 @@ func (q regionQueries) involvesRegions() bool {
 	return q.call.Fabric.Scope.Region != "" || q.call.onlyRegion != "" || q.call.Fabric.Schema().HasPlaced()
 }
 
-// start is Service.start for a query that may use geo-partitioned collections, whose rows are stored in regions.
-func (q regionQueries) start(ctx context.Context, r *QueryRequest, request query.Request) (*query.Execution, error) {
+// attempt starts a query once, in the regions that it needs.
+func (q regionQueries) attempt(ctx context.Context, r *QueryRequest, request query.Request) (*query.Execution, error) {
 	if !q.involvesRegions() {
-		return q.service.start(ctx, q.call, request)
+		return q.service.startQuery(ctx, q.call, request)
 	}
-	s := q.service
 	run, err := q.tryUnrouted(ctx, request)
 	if errors.Is(err, regionquery.ErrNeedsRouting) {
-		run, err = q.startRouted(ctx, r, request)
+		return q.startRouted(ctx, r, request)
 	}
-	if err != nil && q.call.joined == nil {
+	return run, err
+}
+
+// start runs and counts a query. It may use geo-partitioned collections, whose rows are stored in regions.
+func (q regionQueries) start(ctx context.Context, r *QueryRequest, request query.Request) (*query.Execution, error) {
+	s := q.service
+	run, err := q.startWhenBuilt(ctx, r, request)
+	if err != nil && q.call.joined == nil && q.involvesRegions() {
 		if e := AsError(err); (e.Code == WrongScope || e.Code == WriteConflict) && e.Region != "" { // the query restarts in that region, and is counted there
 			return nil, e
 		}

@@ -12,9 +12,12 @@ import (
 )
 
 // RunTx runs do in a new transaction (c.joined), whose commit also acknowledges the stream messages in acks. It retries after a write conflict
-// or the loss of the sandbox process that runs user code. revise puts the committed revisions into JSON with the transaction's documents.
+// or the loss of the sandbox process that runs user code, and while a search needs an index that is being built.
+// revise puts the committed revisions into JSON with the transaction's documents.
 func (s *Service) RunTx(ctx context.Context, c *Call, acks stream.Acks, do func() error) (revise func([]byte) []byte, err error) {
-	state, err := s.states.of(c).store.BeginTx(ctx, fabric.TxOptions{MaxBytes: int(s.limits.Transactions.Size), Strong: c.level.strong, ConfirmReads: c.level.strong})
+	options := fabric.TxOptions{MaxBytes: int(s.limits.Transactions.Size), Strong: c.level.strong, ConfirmReads: c.level.strong}
+	var wait buildWait
+	state, err := s.states.of(c).store.BeginTx(ctx, options)
 	for attempt, sandboxLosses := 1, 0; err == nil; attempt++ {
 		t := &transaction{owner: c.owner(), state: state, newest: c.level.strong} // newest marks linearizable reads
 		c.joined = &joined{transaction: t, rights: c.Rights, scope: c.Fabric.Scope}
@@ -31,6 +34,14 @@ func (s *Service) RunTx(ctx context.Context, c *Call, acks stream.Acks, do func(
 			_ = state.Close()      // closing only releases memory
 			c.saw(c.Fabric.Seen()) // lets the client's later requests read this write
 			return state.Revise, nil
+		}
+		if t.needsBuild {
+			_ = state.Close() // it must hold nothing during the pause
+			if err = wait.pause(ctx, s, c, err); err == nil {
+				state, err = s.states.of(c).store.BeginTx(ctx, options)
+			}
+			attempt-- // only conflicts count
+			continue
 		}
 		if !isRetryable(err) {
 			err = cmp.Or(state.Confirm(ctx, cpuShareOf(c)), err) // an error caused by stale reads becomes a conflict

@@ -4,7 +4,9 @@ import (
 	"fmt"
 	"net/http"
 	"strings"
+	"sync"
 	"testing"
+	"time"
 
 	"github.com/selvedge-db/selvedge/client"
 	"github.com/selvedge-db/selvedge/internal/feature"
@@ -21,13 +23,13 @@ func TestSearchDefinitionsAcrossACut(t *testing.T) {
 	checkDropsAgainstNewUses(t, d, fra, syd)
 }
 
-// awaitCount repeats a search until it finds count documents. Each earlier reply must say that the index is being built, or contain a tolerated text.
+// awaitCount repeats a search until it finds count documents. Each earlier reply must contain a tolerated text.
 func (c caller) awaitCount(count int, search string, tolerated ...string) {
 	c.t.Helper()
 	eventually(c.t, search, func() bool {
 		got := c.exchange("POST", "cursor", countOfSearch(search))
 		done := strings.Contains(got, fmt.Sprintf(`"result":[%d]`, count))
-		ok := done || strings.HasPrefix(got, "503") && strings.Contains(got, "being built")
+		ok := done
 		for _, text := range tolerated {
 			ok = ok || strings.Contains(got, text)
 		}
@@ -36,6 +38,26 @@ func (c caller) awaitCount(count int, search string, tolerated ...string) {
 		}
 		return done
 	})
+}
+
+// searchThroughSwap searches the field c by query and in a function, without a pause. Each reply must come from the old index, which
+// lacks that field, or from the complete successor.
+func (c caller) searchThroughSwap(count int) {
+	var searches sync.WaitGroup
+	for path, body := range map[string]string{"cursor": countOfSearch("notes SEARCH d.c == 'x'"), "functions/count/call": "{}"} {
+		searches.Go(func() {
+			for began := time.Now(); ; {
+				got := c.exchange("POST", path, body)
+				if strings.Contains(got, fmt.Sprintf("[%d]", count)) {
+					return
+				} else if !strings.Contains(got, "[0]") || time.Since(began) > time.Minute {
+					c.t.Errorf("%s during the swap: %s", path, got)
+					return
+				}
+			}
+		})
+	}
+	searches.Wait()
 }
 
 func countOfSearch(search string) string {
@@ -61,13 +83,14 @@ func checkIndexSwaps(t *testing.T, d *node.Dev, fra, syd caller) {
 	}
 	const documents, oldIndex = 2000, `"result":[0]`
 	apply("b")
+	fra.expect(200, "", "PUT", "functions/count", `{"code":"export default (event, db) => db.query('RETURN LENGTH(FOR d IN notes SEARCH d.c == \"x\" RETURN 1)')"}`)
 	syncAndPartition(t, d)
 	// syd gets the successor and the swap together, before it has indexed these documents.
 	syd.expect(201, "", "POST", "cursor", fmt.Sprintf(`{"query":"FOR i IN 1..%d INSERT {a: 'x', c: 'x', e: 'x', f: 'x'} INTO notes"}`, documents))
 	syd.awaitCount(documents, "notes SEARCH d.a == 'x'")
 	apply("c")
 	d.Links().HealAll()
-	syd.awaitCount(documents, "notes SEARCH d.c == 'x'", oldIndex)
+	syd.searchThroughSwap(documents)
 	syd.awaitCount(documents, "shelf SEARCH d.c == 'x'", oldIndex)
 
 	syncAndPartition(t, d)
@@ -99,6 +122,8 @@ func checkDropsAgainstNewUses(t *testing.T, d *node.Dev, fra, syd caller) {
 	fra.expect(201, "", "POST", "index?collection=songs", index)
 	createAnalyzer("dropped", ",")
 	createAnalyzer("redefined", ",")
+	fra.expect(200, "", "POST", "collection", `{"name":"checked","invariants":{"check":["LENGTH(TOKENS(tags, analyzer)) < 2"]}}`)
+	fra.expect(409, "only built-in analyzers", "POST", "document/checked", `{"tags":"a,b","analyzer":"dropped"}`)
 	createView(fra, "first", "identity")
 	syncAndPartition(t, d)
 	for _, path := range []string{"view/first", "index/songs/own", "analyzer/dropped", "analyzer/redefined"} {

@@ -3,6 +3,7 @@ package plan
 import (
 	"slices"
 	"strconv"
+	"strings"
 
 	"github.com/selvedge-db/selvedge/query/ast"
 	"github.com/selvedge-db/selvedge/query/check"
@@ -60,6 +61,11 @@ func (l *lowering) search(o *ast.For, s *ast.Search) {
 	}, nil)
 	l.b.searches = append(l.b.searches, n)
 	l.p.add(n)
+}
+
+// RefusesUnbuiltSearch reports whether the text of an IndexBuilding error is that of a text or vector search.
+func RefusesUnbuiltSearch(text string) bool {
+	return strings.HasPrefix(text, "the "+rows.Inverted+" index ") || strings.HasPrefix(text, "the "+rows.Vector+" index ")
 }
 
 // link refuses an index that cannot be searched.
