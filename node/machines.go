@@ -56,7 +56,7 @@ func startMachineOn(ctx context.Context, cfg Config, e env.Env, fs disk.FS) (*Ma
 		}
 	}
 	s.cache = pebble.NewShared(cfg.Limits.Cache, openFiles)
-	s.records = newRecordCache(cfg.Limits.RecordCache)
+	s.records, s.searchCache = newRecordCache(cfg.Limits.RecordCache), newSearchCache(&cfg.Limits)
 	return startMachine(ctx, cfg, s, s.cache.Close)
 }
 

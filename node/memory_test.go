@@ -59,3 +59,28 @@ func TestGCPercentFollowsScannedHeap(t *testing.T) {
 		}
 	}
 }
+
+func TestSearchCachePaysForWhatNoCacheCounts(t *testing.T) {
+	t.Parallel()
+	for _, c := range []struct{ configuredMiB, cachesMiB, otherMiB, wantMiB int64 }{
+		{256, 640, 100, 256}, {256, 640, 300, 109}, {256, 640, 900, 85}, {512, 2560, 1200, 512}, {30, 100, 0, 10},
+	} {
+		fit := searchCacheFit{configured: c.configuredMiB << 20, caches: c.cachesMiB << 20}
+		if got := fit.limit(c.otherMiB<<20) >> 20; got != c.wantMiB {
+			t.Errorf("%+v: %d MiB", c, got)
+		}
+	}
+}
+
+func TestMemoryTargetOnlyWhileSearchesFillAShrunkenCache(t *testing.T) {
+	t.Parallel()
+	fit := searchCacheFit{configured: 256 << 20, caches: 640 << 20}
+	for _, c := range []struct {
+		liveMiB, heldMiB int64
+		want             bool
+	}{{430, 90, true}, {430, 0, false}, {300, 250, false}, {500, 85, false}} {
+		if got := fit.needsTarget(c.liveMiB<<20, c.heldMiB<<20); got != c.want {
+			t.Errorf("%+v: %t", c, got)
+		}
+	}
+}

@@ -193,7 +193,7 @@ func startOn(ctx context.Context, cfg Config, e env.Env, fs disk.FS) (*Node, err
 	}
 	s := shared{env: e, fs: fs, notables: newNotables(e.Clock), plans: replication.NewPlans(plan.Default()), pages: pages}
 	s.cache, s.stateCache = pebble.NewShared(cfg.Limits.Cache, openFiles), state.NewCache(cfg.Limits.StateCache)
-	s.searchCache = blockcache.New(cfg.Limits.SearchCache)
+	s.searchCache = newSearchCache(&cfg.Limits)
 	s.records = newRecordCache(cfg.Limits.RecordCache)
 	s.functions = functionProcess(cfg.FunctionCommand, cfg.Data, e.Clock, cfg.Logger)
 	return startServing(ctx, cfg, s, func() {

@@ -17,8 +17,9 @@ const entryOverhead = 200
 
 // Cache evicts blocks that were not used recently, by the CLOCK algorithm. Many goroutines may use it at once.
 type Cache struct {
-	owners atomic.Uint32
-	limit  int64
+	owners  atomic.Uint32
+	limit   atomic.Int64
+	largest int64 // the largest block that Put takes: the first limit
 
 	mu      sync.Mutex
 	bytes   int64
@@ -71,7 +72,19 @@ func (e *entry) bind(ref *Ref) {
 }
 
 // New returns a cache of about limit bytes.
-func New(limit int64) *Cache { return &Cache{limit: limit, entries: map[fullKey]*entry{}} }
+func New(limit int64) *Cache {
+	c := &Cache{largest: limit, entries: map[fullKey]*entry{}}
+	c.limit.Store(limit)
+	return c
+}
+
+// SetLimit changes the limit, and evicts what exceeds it.
+func (c *Cache) SetLimit(limit int64) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.limit.Store(limit)
+	c.makeRoom(0)
+}
 
 // Bytes returns how much the cache holds.
 func (c *Cache) Bytes() int64 {
@@ -96,7 +109,7 @@ func (s Space) Index(number uint32) Space {
 }
 
 // Limit returns the size of the whole cache.
-func (s Space) Limit() int { return int(s.cache.limit) }
+func (s Space) Limit() int { return int(s.cache.limit.Load()) }
 
 // Get returns a block, or nil.
 func (s Space) Get(key Key) any {
@@ -127,18 +140,23 @@ func (s Space) Put(key Key, block any, bytes int) {
 	if e := c.entries[added.key]; e != nil {
 		c.remove(e)
 	}
-	if added.bytes > c.limit {
+	if added.bytes > c.largest {
 		return
 	}
-	for chances := len(c.entries); c.bytes+added.bytes > c.limit; chances-- {
+	c.makeRoom(added.bytes)
+	c.entries[added.key], added.place = added, c.recent.PushFront(added)
+	c.bytes += added.bytes
+}
+
+// makeRoom evicts blocks until this many bytes fit, or the cache is empty.
+func (c *Cache) makeRoom(bytes int64) {
+	for chances := len(c.entries); c.bytes+bytes > c.limit.Load() && len(c.entries) > 0; chances-- {
 		if e := c.recent.Back().Value.(*entry); chances > 0 && e.used.Swap(false) {
 			c.recent.MoveToFront(e.place)
 		} else {
 			c.remove(e)
 		}
 	}
-	c.entries[added.key], added.place = added, c.recent.PushFront(added)
-	c.bytes += added.bytes
 }
 
 func (c *Cache) remove(e *entry) {

@@ -32,3 +32,19 @@ func TestShortcutsFollowReplacementAndEviction(t *testing.T) {
 		t.Error("a shortcut keeps an evicted block")
 	}
 }
+
+func TestLowerLimitEvictsAtOnce(t *testing.T) {
+	t.Parallel()
+	c := New(10_000)
+	s := c.NewSpace()
+	for i := range uint32(8) {
+		s.Put(Key{Number: i}, i, 1000)
+	}
+	s.Get(Key{})
+	if c.SetLimit(3000); c.Bytes() > 3000 || s.Get(Key{}) == nil {
+		t.Errorf("the cache has %d bytes, or has lost the block in use", c.Bytes())
+	}
+	if s.Put(Key{Kind: 1}, "large", 5000); s.Get(Key{Kind: 1}) == nil || s.Get(Key{}) != nil {
+		t.Error("a block within the first limit does not replace all others")
+	}
+}
