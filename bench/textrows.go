@@ -9,7 +9,9 @@ func textTables() []table {
 			}}
 	}
 	var overWire, fromGo, inProcess, memory []row
-	for _, kind := range []struct{ name, what string }{{"one", "One term"}, {"any", "Either of two terms"}, {"all", "Both of two terms"}} {
+	for _, kind := range []struct{ name, what string }{
+		{"mixed", "One term and both of two, in turn"}, {"one", "One term"}, {"any", "Either of two terms"}, {"all", "Both of two terms"},
+	} {
 		overWire = append(overWire, compare(kind.what, "text-http-"+kind.name, "postgres-text-"+kind.name, "per_second", "/s", 10, 3))
 		fromGo = append(fromGo, compare(kind.what, "selvedge-go-text-"+kind.name, "postgres-go-text-"+kind.name, "per_second", "/s", 10, 3))
 		inProcess = append(inProcess, compare(kind.what, "text-"+kind.name, "sqlite-text-"+kind.name, "per_second", "/s", 10, 3))

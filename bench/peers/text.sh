@@ -22,7 +22,7 @@ load_peers() {
 		\\copy raw (body) FROM '$work/texts'
 		\\copy words (a, b) FROM '$work/words' (DELIMITER ' ')
 		CREATE TABLE queries AS SELECT id, to_tsquery('english', a) AS "one", to_tsquery('english', a || '|' || b) AS "any",
-			to_tsquery('english', a || '&' || b) AS "all" FROM words;
+			to_tsquery('english', a || '&' || b) AS "all", to_tsquery('english', CASE id % 2 WHEN 1 THEN a ELSE a || '&' || b END) AS "mixed" FROM words;
 		ALTER TABLE queries ADD PRIMARY KEY (id);
 	SQL
 	sqlite <<-SQL
@@ -31,7 +31,7 @@ load_peers() {
 		.import $work/texts raw
 		.separator " "
 		.import $work/words words
-		CREATE TABLE queries AS SELECT a AS "one", a || ' OR ' || b AS "any", a || ' AND ' || b AS "all" FROM words;
+		CREATE TABLE queries AS SELECT a AS "one", a || ' OR ' || b AS "any", a || ' AND ' || b AS "all", iif(rowid % 2, a, a || ' AND ' || b) AS "mixed" FROM words;
 	SQL
 }
 
@@ -82,7 +82,7 @@ run_postgres() {
 		pgbench_rate "$short_warmup" >/dev/null
 		rate=$(pgbench_rate "$short")
 		say "{\"name\":\"postgres-text-$kind\",\"figures\":{\"per_second\":$rate}}"
-		[ "$kind" = all ] && operator='&' || operator='|'
+		[ "$kind" = any ] && operator='|' || operator='&'
 		words_of "$kind" | tr ' ' "$operator" | search_from_go "$kind" "postgres://bench@127.0.0.1:$pg_port/postgres?sslmode=disable" "$postgres_pid" \
 			"SELECT id FROM texts, to_tsquery('english', \$1) q WHERE terms @@ q ORDER BY ts_rank(terms, q) DESC LIMIT 10"
 	done

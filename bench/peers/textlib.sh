@@ -5,7 +5,7 @@ need_wrk
 export LC_ALL=C SELVEDGE_API_KEY=$key
 query_count=${BENCH_TEXT_QUERIES:-1000}
 short=${BENCH_SHORT:-10} short_warmup=$((warmup < 2 ? warmup : 2))
-kinds=(one any all)
+kinds=(one any all mixed)
 
 # write_texts COUNT: the paragraphs of the dictionary in pieces of up to three lines, without markup. They repeat if there are too few.
 write_texts() {
@@ -41,12 +41,12 @@ write_queries() {
 }
 
 # words_of KIND
-words_of() { if [ "$1" = one ]; then cut -d' ' -f1; else cat; fi <"$work/words"; }
+words_of() { awk -v kind="$1" '{ print kind == "one" || kind == "mixed" && NR % 2 ? $1 : $0 }' "$work/words"; }
 
 # statement_of KIND
 statement_of() {
 	local condition="d.body IN TOKENS(@q, 'text_en')"
-	[ "$1" != all ] || condition="TOKENS(@q, 'text_en') ALL == d.body"
+	[[ $1 = one || $1 = any ]] || condition="TOKENS(@q, 'text_en') ALL == d.body"
 	echo "FOR d IN texts SEARCH $condition SORT BM25(d) DESC LIMIT 10 RETURN d._key"
 }
 
