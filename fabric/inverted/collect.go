@@ -31,10 +31,22 @@ func (s Set) Search(store Store, request rows.TextSearch, scratch *Scratch) ([]s
 	if e.err != nil {
 		return nil, e.err
 	}
-	for i := range hits {
-		hits[i].Key = strings.Clone(hits[i].Key)
-	}
+	detachKeys(hits)
 	return hits, nil
+}
+
+// detachKeys copies the keys into one allocation, so that the hits keep no pages in memory.
+func detachKeys(hits []search.Hit) {
+	size := 0
+	for _, hit := range hits {
+		size += len(hit.Key)
+	}
+	var keys strings.Builder
+	keys.Grow(size)
+	for i, hit := range hits {
+		keys.WriteString(hit.Key)
+		hits[i].Key = keys.String()[keys.Len()-len(hit.Key):]
+	}
 }
 
 // firstByKey returns a page of matches in the order of keys.

@@ -48,7 +48,11 @@ func (e *evaluator) intersectTerms(n *node, within bitmap) (docs []uint32, score
 		}
 		p, weight, boost, at := &c.postings[i], &child.terms[0].weight, cmp.Or(child.Boost, 1), 0
 		for j, doc := range docs {
-			at = p.seek(at, doc)
+			if p.dense != nil {
+				at = p.dense.rank(doc)
+			} else {
+				at = p.seek(at, doc)
+			}
 			c.scores[j] += float64(weight.Score(p.impact(at)) * boost)
 		}
 	}
@@ -59,6 +63,14 @@ func (e *evaluator) intersectTerms(n *node, within bitmap) (docs []uint32, score
 func (c *conjunction) retain(docs []uint32, p *postings) []uint32 {
 	const seekCost = 24 // in postings that a scan reads in the same time
 	kept := docs[:0]
+	if p.dense != nil {
+		for _, doc := range docs {
+			if p.dense.members.has(doc) {
+				kept = append(kept, doc)
+			}
+		}
+		return kept
+	}
 	if seekCost*len(docs) < p.count() {
 		at := 0
 		for _, doc := range docs {

@@ -41,6 +41,32 @@ type postings struct {
 	docs, impacts []byte
 	width         int // of an impact, in bytes
 	lengthBits    uint8
+	dense         *denseList // nil unless the list is long and cached
+}
+
+// denseList finds a document in a long list without a search.
+type denseList struct {
+	members bitmap
+	before  []uint16 // the number of members in the earlier words
+}
+
+func newDenseList(p *postings, documents int) *denseList {
+	d := &denseList{members: newBitmap(documents)}
+	for i := range p.count() {
+		d.members.set(p.doc(i))
+	}
+	d.before = make([]uint16, len(d.members))
+	for i := 1; i < len(d.before); i++ {
+		d.before[i] = d.before[i-1] + uint16(bits.OnesCount64(d.members[i-1]))
+	}
+	return d
+}
+
+func (d *denseList) size() int { return 8*len(d.members) + 2*len(d.before) }
+
+// rank returns the first posting whose document is not below doc.
+func (d *denseList) rank(doc uint32) int {
+	return int(d.before[doc/64]) + bits.OnesCount64(d.members[doc/64]&(1<<(doc%64)-1))
 }
 
 func appendPostings(dst []byte, all []posting) []byte {
@@ -89,7 +115,11 @@ func (r *reader) postings(l list) postings {
 	if l.block != 0 {
 		return load(r, l.segment, l.block, func(data []byte) (postings, int, error) {
 			p, err := l.decode(data)
-			return p, cap(data), err
+			if err != nil || r.uncached || l.documents <= maxCopiedPostings {
+				return p, cap(data), err
+			}
+			p.dense = newDenseList(&p, l.segment.documents)
+			return p, cap(data) + p.dense.size(), nil
 		})
 	}
 	p, err := l.decode(l.postings)
