@@ -12,7 +12,7 @@ func MayReadIdentity(text string) bool {
 			continue
 		}
 		word := text[start:end]
-		if len(word) >= len("CALL") && (strings.EqualFold(word, "CALL") || strings.EqualFold(word, "APPLY") ||
+		if len(word) >= len("CALL") && (word[0]|0x20 == 'c' || word[0]|0x20 == 'a') && (strings.EqualFold(word, "CALL") || strings.EqualFold(word, "APPLY") ||
 			len(word) > len(prefix) && strings.EqualFold(word[:len(prefix)], prefix)) {
 			return true
 		}
