@@ -2,6 +2,8 @@ package search
 
 import (
 	"fmt"
+	"unicode"
+	"unicode/utf8"
 
 	"github.com/selvedge-db/selvedge/text"
 	"github.com/selvedge-db/selvedge/value"
@@ -37,6 +39,7 @@ type Extractor struct {
 	visit      func(term []byte, position int) bool // emit, bound once
 	visitTitle func(term []byte, position int) bool // keepHeadWord, bound once
 	buffer     []byte
+	title      titleWords
 
 	sink        TermSink
 	path        []byte
@@ -153,6 +156,9 @@ func (e *Extractor) addString(a *attribute, s string) {
 	for _, i := range a.analyzers {
 		e.analyzer, e.announced = e.index.analyzers[i].Name, false
 		positions = max(positions, e.tokenizers[i].Each(s, e.visit))
+		if e.analyzer == text.General && len(a.path) > 0 { // Typed searches only named fields
+			e.addCodes(s)
+		}
 	}
 	if positions == 0 {
 		e.addTyped(a, append(e.buffer[:0], stringMarker...))
@@ -162,19 +168,44 @@ func (e *Extractor) addString(a *attribute, s string) {
 	e.base += positions + positionGap
 }
 
+func (e *Extractor) addCodes(s string) {
+	e.analyzer, e.announced = joinedCodes, false
+	position := 0
+	eachCode(s, func(code text.Token) {
+		e.emit([]byte(code.Term), position)
+		position++
+	})
+}
+
+// titleWords is the state of addHeadWord.
+type titleWords struct {
+	text      string
+	tokenizer *text.Tokenizer
+	named     []byte // see namedWords; empty unless the head word is capitalized, and follows another
+}
+
 // addHeadWord emits the last word of a title that is no quantity and precedes any preposition: cutter in "Cutter for pizza".
 func (e *Extractor) addHeadWord(t *text.Tokenizer, title string) {
-	e.buffer = e.buffer[:0]
+	e.buffer, e.title = e.buffer[:0], titleWords{title, t, e.title.named[:0]}
 	t.Each(title, e.visitTitle)
 	if len(e.buffer) > 0 {
 		e.analyzer, e.announced = headWords, false
 		e.emit(e.buffer, 0)
+	}
+	if e.title.text = ""; len(e.title.named) > 0 {
+		e.analyzer, e.announced = namedWords, false
+		e.emit(e.title.named, 0)
 	}
 }
 
 func (e *Extractor) keepHeadWord(term []byte, _ int) bool {
 	if term[0]-'0' < 10 || len(term) > maxTermBytes || isPreposition(term) {
 		return len(e.buffer) == 0
+	}
+	if first, _ := utf8.DecodeRuneInString(e.title.text[e.title.tokenizer.Start():]); !unicode.IsUpper(first) {
+		e.title.named = e.title.named[:0]
+	} else if len(e.title.named) == 0 {
+		e.title.named = append(e.title.named, e.buffer...)
 	}
 	e.buffer = append(e.buffer[:0], term...)
 	return true

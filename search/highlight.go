@@ -20,6 +20,7 @@ type Highlighter struct {
 	analyzer      *text.Analyzer
 	terms         map[string]bool // of the input, if an analyzer was given
 	phrases       [][]*Matcher    // otherwise what Typed looks for; a word is a phrase of one
+	codes         []*Matcher      // for joinedCodes
 	corrections   []correctionMatchers
 	document      value.Value          // see SetDocument; null once it is read
 	missing       []correctionMatchers // those whose word the document lacks
@@ -84,7 +85,11 @@ func (h *Highlighter) addPhrases(q *Query) {
 		}
 		h.phrases = append(h.phrases, phrase)
 	default:
-		h.phrases = append(h.phrases, []*Matcher{NewMatcher(q)})
+		if q.Field.Analyzer == joinedCodes {
+			h.codes = append(h.codes, NewMatcher(q))
+		} else {
+			h.phrases = append(h.phrases, []*Matcher{NewMatcher(q)})
+		}
 	}
 }
 
@@ -193,7 +198,22 @@ func (h *Highlighter) findMarks(s string) []span {
 			marks = appendMark(marks, mark, s)
 		}
 	})
-	return marks
+	return h.addCodeMarks(marks, s)
+}
+
+func (h *Highlighter) addCodeMarks(marks []span, s string) (all []span) {
+	if len(h.codes) == 0 {
+		return marks
+	}
+	eachCode(s, func(code text.Token) {
+		if slices.ContainsFunc(h.codes, func(m *Matcher) bool { return matchesToken(m, code) }) {
+			marks = append(marks, span{code.Start, code.End})
+		}
+	})
+	for _, mark := range mergeSpans(marks) {
+		all = appendMark(all, mark, s)
+	}
+	return all
 }
 
 func matchesToken(m *Matcher, token text.Token) bool {

@@ -51,6 +51,7 @@ type Query struct {
 
 	Correction *Correction `json:"-"` // of the Or of a typed word, until Resolve; indexes ignore it
 	knownIn    []string    // of a typo: the scopes that have the word as it was typed
+	typed      bool        // a way to match a typed word, until equalizeRarity
 }
 
 // IsExpansion reports whether the query stands for several terms of the dictionary.

@@ -17,6 +17,8 @@ func (q *Query) Probes() (probes []*Query) {
 			}
 		} else if probe := undecidedProbe(part); probe != nil {
 			probes = append(probes, probe)
+		} else if part.typed && part.Op == Term {
+			probes = append(probes, &Query{Op: Term, Field: part.Field, Text: part.Text})
 		}
 	})
 	return probes
@@ -35,6 +37,7 @@ func undecidedProbe(q *Query) *Query {
 
 // Resolve adds their typos to the typed words that seem misspelled, and refuses a pattern that could miss a long term. If again is true,
 // the query or its Probes have grown, and the caller repeats the call with their statistics. That happens at most twice.
+// If the search is scored, s must also have the statistics of the query itself.
 func (q *Query) Resolve(s Statistics) (again bool, err error) {
 	scopes, words := s.byScope(), map[string]typedWord{}
 	q.Walk(func(part *Query) {
@@ -51,6 +54,9 @@ func (q *Query) Resolve(s Statistics) (again bool, err error) {
 	})
 	for _, word := range words {
 		again = word.resolve(scopes) || again
+	}
+	if !again {
+		q.equalizeRarity(s)
 	}
 	return again, err
 }

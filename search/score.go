@@ -32,8 +32,10 @@ func (s *Scorer) Weight(field *FieldStatistics, documents int64) Weight {
 		return Weight{factor: math.Log1p((all + 1) / (n + 1)), tfidf: true, normalize: s.Normalize}
 	}
 	meanLength := float64(max(field.Length, 1)) / all
-	return Weight{factor: math.Log1p((all-n+0.5)/(n+0.5)) * (s.K + 1), constant: s.K * (1 - s.B), perTerm: s.K * s.B / meanLength}
+	return Weight{factor: inverseFrequency(all, n) * (s.K + 1), constant: s.K * (1 - s.B), perTerm: s.K * s.B / meanLength}
 }
+
+func inverseFrequency(all, n float64) float64 { return math.Log1p((all - n + 0.5) / (n + 0.5)) }
 
 // Score returns the score of a term that occurs frequency times among length terms.
 func (w *Weight) Score(frequency, length uint32) float64 {

@@ -15,6 +15,10 @@ const (
 	// headWords holds the last word of short titles, which mostly says what a thing is: a pizza cutter is a cutter. The title is
 	// the first field of an inverted index, if it has the general analyzer.
 	headWords = "#head"
+	// namedWords holds the word before the capitalized words that end a short title. Those may only name a variety: Pizza Margherita.
+	namedWords = "#named"
+	// joinedCodes holds the codes that a text writes with separators, without them: pv1042 for PV-1042.
+	joinedCodes = "#code"
 )
 
 // Markers let EXISTS find values that have no term. They sort after all numbers.

@@ -32,12 +32,19 @@ const (
 	omissionWeight = 0.02
 )
 
+// The weights of the words that say what a title names. Each step outweighs a mention in another field of the same boost.
+const (
+	headWeight  = 3
+	namedWeight = 1.5
+)
+
 // typedField is a text field, with the input as its analyzer reads it.
 type typedField struct {
 	field  Field
 	boost  float64
 	title  bool
 	tokens []text.Token
+	codes  bool // try the other spellings of codes
 }
 
 // span is a range of bytes in a text.
@@ -63,7 +70,7 @@ func (x *Index) typedFields(input string) []typedField {
 			if tokens[i] == nil {
 				tokens[i] = analyzer.Longest(input)
 			}
-			fields = append(fields, typedField{Field{fieldPath(a.path), analyzer.Name}, cmp.Or(a.boost, 1), a.title, tokens[i]})
+			fields = append(fields, typedField{Field{fieldPath(a.path), analyzer.Name}, cmp.Or(a.boost, 1), a.title, tokens[i], false})
 		}
 	}
 	return fields
@@ -89,6 +96,7 @@ func typedQuery(input string, fields []typedField) *Query {
 		stopword, correction := false, &Correction{input: input[word.start:]}
 		for n, f := range fields {
 			respell := len(words) <= maxRespelledWords && n < maxRespelledFields && f.field.Analyzer == text.General
+			f.codes = len(words) <= maxCodeInputWords && n < maxRespelledFields && f.field.Analyzer == text.General
 			own := f.matchWord(word, i == len(words)-1, respell, correction)
 			ways, stopword = append(ways, own...), stopword || len(own) == 0 || own[0].Text == "and"
 		}
@@ -170,10 +178,14 @@ func (f typedField) matchWord(word span, last, respell bool, c *Correction) []*Q
 		c.addExact(ways[0].Children...)
 	} else {
 		term := f.tokens[from].Term
-		ways = f.matchTerm(f.field, term, last, c)
+		ways = f.matchTerm(f.field, term, 1, last, c)
 		c.addExact(ways[len(ways)-1])
 		if f.title && last {
-			ways = append(ways, f.matchTerm(Field{f.field.Path, headWords}, term, last, c)...)
+			ways = append(ways, f.matchTerm(Field{f.field.Path, headWords}, term, headWeight, last, c)...)
+			ways = append(ways, f.matchTerm(Field{f.field.Path, namedWords}, term, namedWeight, last, c)...)
+		}
+		if f.codes {
+			ways = append(ways, f.codeSpellings(from)...)
 		}
 		if respell {
 			ways = append(ways, f.otherSpellings(from, c)...)
@@ -185,17 +197,20 @@ func (f typedField) matchWord(word span, last, respell bool, c *Correction) []*Q
 	return ways
 }
 
-func (f typedField) matchTerm(field Field, term string, last bool, c *Correction) []*Query {
-	ways := []*Query{{Op: Term, Field: field, Text: storedTerm(term), Boost: f.boost}}
+func (f typedField) matchTerm(field Field, term string, weight float64, last bool, c *Correction) []*Query {
+	ways := []*Query{{Op: Term, Field: field, Text: storedTerm(term), Boost: f.boost * weight, typed: true}}
 	if len(term) > keptBytes {
 		return ways
 	}
-	if last {
-		ways = append(ways, &Query{Op: Prefix, Field: field, Text: term, Blend: true, Boost: f.boost * prefixWeight})
+	if prefixBoost := f.boost * prefixWeight; last {
+		if weight > 1 { // or else "Hamburger" would precede "Ham and cheese toast" for ham
+			prefixBoost *= weight / 2
+		}
+		ways = append(ways, &Query{Op: Prefix, Field: field, Text: term, Blend: true, Boost: prefixBoost, typed: true})
 	}
 	if typos := allowedTypos(term); typos > 0 {
 		c.Typos = append(c.Typos, &Query{Op: Fuzzy, Field: field, Text: term, Distance: typos, Transpositions: true, Blend: true,
-			Boost: f.boost * typoWeight})
+			Boost: f.boost * weight * typoWeight, typed: true})
 	}
 	return ways
 }

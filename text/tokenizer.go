@@ -108,6 +108,9 @@ func (t *Tokenizer) Each(s string, visit func(term []byte, position int) bool) i
 	return t.position
 }
 
+// Start returns the offset of the word that Each is visiting. It is exact only for the general analyzer.
+func (t *Tokenizer) Start() int { return t.start }
+
 func (t *Tokenizer) emit(term []byte) {
 	if t.visit != nil && !t.visit(term, t.position) {
 		t.visit = nil

@@ -1,0 +1,91 @@
+package rowset_test
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/query"
+)
+
+// newShop returns the collection products. Each product is a name, or "name|description". Keys follow the order of the list.
+func newShop(t *testing.T, boost int, products ...string) *library {
+	l := newLibrary(t)
+	l.collection(fabric.CollectionSpec{Name: "products"},
+		l.searchIndex("search", fmt.Sprintf(`{"analyzer": "text", "fields": [{"name": "name", "boost": %d}, "description"]}`, boost)))
+	for i, product := range products {
+		name, description, _ := strings.Cut(product, "|")
+		l.put("products", fmt.Sprintf("%03d", i), fmt.Sprintf(`{"name": %q, "description": %q}`, name, description))
+	}
+	return l
+}
+
+func (l *library) shopFor(input, result string) (found []string) {
+	l.Helper()
+	got := l.run(query.Request{Text: fmt.Sprintf(`LET input = %q FOR p IN products SEARCH MATCHES_TEXT(p, input) SORT BM25(p) DESC RETURN %s`, input, result)})
+	l.check(got.err)
+	for _, row := range got.rows.Items() {
+		found = append(found, row.Str())
+	}
+	return found
+}
+
+func TestPizzasPrecedeTheirTools(t *testing.T) {
+	t.Parallel()
+	tools := []string{"Pizza cutter|A sharp wheel that slices pizza", "Pizza stone|Bakes a crisp pizza in any oven"}
+	titleCase := []string{"Pizza Cutter|A sharp wheel that slices pizza", "Steel Pizza Stone|Bakes a crisp pizza in any oven"}
+	pizzas := []string{"Pizza Margherita|Tomato, mozzarella and basil", "Pizza Quattro Formaggi|Four cheeses on a thin crust",
+		"Pepperoni pizza|Spicy sausage and mozzarella", "Frozen pizza Diavola|Hot salami, chili and tomato", "Pizza with ham|Cooked ham and mushrooms"}
+	groceries := []string{"Whole milk|From cows on pasture", "Café crème|Whole beans with a mild roast", "Rye bread|Baked with sourdough"}
+	for name, shop := range map[string][3][]string{
+		"one pizza": {tools, pizzas[:1]}, "pizzeria": {tools, slices.Repeat(pizzas, 4)}, "grocer": {tools, pizzas, slices.Repeat(groceries, 5)},
+		"title case": {titleCase, slices.Repeat([]string{"Margherita Pizza|Tomato, mozzarella and basil"}, 9), groceries},
+	} {
+		for variant := range 4 {
+			products := slices.Concat(shop[:]...)
+			for i := 0; i < len(products) && variant < 2; i++ {
+				products[i], _, _ = strings.Cut(products[i], "|")
+			}
+			l := newShop(t, 1+variant%2*2, products...)
+			for _, input := range []string{"pizza", "pizza,", "piza"} {
+				keys := l.shopFor(input, "p._key")
+				if len(keys) != 2+len(shop[1]) || max(keys[len(keys)-2], keys[len(keys)-1]) != "001" {
+					t.Errorf("%s, variant %d: %s finds %q", name, variant, input, l.shopFor(input, "p.name"))
+				}
+			}
+			if keys := l.shopFor("pizza cutter", "p._key"); !slices.Equal(keys, []string{"000"}) {
+				t.Errorf("%s: pizza cutter finds %q", name, keys)
+			}
+		}
+	}
+}
+
+func TestArticleNumbersInAnySpelling(t *testing.T) {
+	t.Parallel()
+	for _, spellings := range [][]string{
+		{"PV-1042", "pv1042", "PV 1042", "pv/10-42"}, {"WH-1000XM5", "wh1000xm5", "WH 1000 XM5", "wh-1000-xm-5"},
+		{"KDL-W800", "kdlw800", "kdl_w_800"}, {"702.611.45", "70261145", "702-611-45"}, {"B12", "b-12"},
+	} {
+		for _, stored := range spellings {
+			l := newShop(t, 3, "Valve PV-1043", "Valve 1042", "Valve ("+stored+")")
+			for _, input := range spellings {
+				for _, input := range []string{input, "valve " + input, input + " valve", input[:len(input)-1]} {
+					want := "Valve (<mark>" + stored + "</mark>)"
+					found := l.shopFor(input, `SUBSTITUTE(HIGHLIGHT(p.name, input), "<mark>Valve</mark>", "Valve")`)
+					if isWhole := len(input) >= len(stored)+6; !slices.ContainsFunc(found, func(s string) bool { return unmarked(s) == unmarked(want) && strings.HasSuffix(s, "</mark>)") }) &&
+						(isWhole || !strings.HasSuffix(input, "-")) {
+						t.Errorf("%s finds %q, want %s", input, found, want)
+					}
+				}
+			}
+		}
+	}
+	l := newShop(t, 3, "Valve PV10420", "Valve PV-10421", "Valve PV-1042", "Valve PV-1043", "Water 1.5l")
+	if got := l.shopFor("pv1042", "p._key"); len(got) != 3 || got[0] != "002" || len(l.shopFor("15l", "p._key")) > 0 {
+		t.Errorf("pv1042 finds %q, or 15l finds 1.5l", got)
+	}
+}
+
+func unmarked(s string) string { return strings.NewReplacer("<mark>", "", "</mark>", "").Replace(s) }
