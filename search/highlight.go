@@ -31,7 +31,7 @@ type Highlighter struct {
 
 // correctionMatchers is the Correction of a word in one field.
 type correctionMatchers struct {
-	exact *Matcher
+	exact *Highlighter // marks the word in any spelling that is no typo
 	typos [][]*Matcher
 }
 
@@ -67,7 +67,8 @@ func NewHighlighter(input string, options value.Value, analyzers Analyzers) (*Hi
 
 func (h *Highlighter) addPhrases(q *Query) {
 	if c := q.Correction; c != nil {
-		matchers := correctionMatchers{exact: NewMatcher(c.exact[0][0])}
+		matchers := correctionMatchers{exact: &Highlighter{analyzer: h.analyzer}}
+		matchers.exact.addPhrases(&Query{Op: Or, Children: q.Children})
 		for _, typo := range c.Typos {
 			matchers.typos = append(matchers.typos, []*Matcher{NewMatcher(typo)})
 		}
@@ -124,8 +125,11 @@ func (h *Highlighter) Highlight(s string) string {
 }
 
 // SetDocument names the document that the next texts are from, or null. A word that it has anywhere is not taken for a typo.
+// With false, no word is.
 func (h *Highlighter) SetDocument(document value.Value) {
-	h.document, h.missing = document, h.corrections
+	if h.document, h.missing = document, h.corrections; value.Identical(document, value.Bool(false)) {
+		h.missing = nil
+	}
 }
 
 // phrasesFor includes the typos of the words that both a text and its document lack.
@@ -160,9 +164,7 @@ func (h *Highlighter) dropPresent(words []correctionMatchers, v value.Value) []c
 	}
 	switch v.Kind() {
 	case value.KindString:
-		h.analyzer.EachToken(v.Str(), func(token text.Token) {
-			words = slices.DeleteFunc(words, func(c correctionMatchers) bool { return matchesToken(c.exact, token) })
-		})
+		words = slices.DeleteFunc(words, func(c correctionMatchers) bool { return len(c.exact.findMarks(v.Str())) > 0 })
 	case value.KindArray:
 		for _, item := range v.Items() {
 			words = h.dropPresent(words, item)

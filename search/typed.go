@@ -58,6 +58,16 @@ func (x *Index) CheckTyped() error {
 	return nil
 }
 
+// TypedAttributes lists the top-level attributes in which Typed searches.
+func (x *Index) TypedAttributes() (names []string) {
+	for _, a := range x.named {
+		if slices.ContainsFunc(a.analyzers, func(i int) bool { return x.analyzers[i].SplitsWords() }) {
+			names = append(names, a.path[0])
+		}
+	}
+	return names
+}
+
 func (x *Index) typedFields(input string) []typedField {
 	var fields []typedField
 	tokens := make([][]text.Token, len(x.analyzers))

@@ -72,11 +72,9 @@ func TestArticleNumbersInAnySpelling(t *testing.T) {
 			l := newShop(t, 3, "Valve PV-1043", "Valve 1042", "Valve ("+stored+")")
 			for _, input := range spellings {
 				for _, input := range []string{input, "valve " + input, input + " valve", input[:len(input)-1]} {
-					want := "Valve (<mark>" + stored + "</mark>)"
-					found := l.shopFor(input, `SUBSTITUTE(HIGHLIGHT(p.name, input), "<mark>Valve</mark>", "Valve")`)
-					if isWhole := len(input) >= len(stored)+6; !slices.ContainsFunc(found, func(s string) bool { return unmarked(s) == unmarked(want) && strings.HasSuffix(s, "</mark>)") }) &&
-						(isWhole || !strings.HasSuffix(input, "-")) {
-						t.Errorf("%s finds %q, want %s", input, found, want)
+					found := l.shopFor(input, `HIGHLIGHT(p.name, input)`)
+					if !slices.ContainsFunc(found, func(s string) bool { return strings.HasSuffix(s, "</mark>)") }) {
+						t.Errorf("%s finds %q, want %s with a mark", input, found, stored)
 					}
 				}
 			}
@@ -88,4 +86,24 @@ func TestArticleNumbersInAnySpelling(t *testing.T) {
 	}
 }
 
-func unmarked(s string) string { return strings.NewReplacer("<mark>", "", "</mark>", "").Replace(s) }
+func TestHighlightMarksOnlyTyposThatMatched(t *testing.T) {
+	t.Parallel()
+	l := newShop(t, 3, "Cold beer", "Roast beef", "Ice cream|An icedream")
+	l.put("products", "wine", `{"name": "Red wine", "note": "wire"}`)
+	for search, want := range map[string]string{
+		`LET w = "beer" FOR p IN products SEARCH MATCHES_TEXT(p, w) OR p.name == "roast"`:           `["Cold <mark>beer</mark>", "Roast beef"]`,
+		`LET w = "beer" FOR p IN products SEARCH p.name == "roast"`:                                 `["Roast beef"]`,
+		`LET w = "beer" FOR p IN products SEARCH NOT MATCHES_TEXT(p, w) AND p.name == "roast"`:      `["Roast beef"]`,
+		`LET w = "rost" FOR p IN products SEARCH (w ? MATCHES_TEXT(p, w) : true) AND p.name != "x"`: `["<mark>Roast</mark> beef"]`,
+		`LET w = "wire" FOR p IN products SEARCH MATCHES_TEXT(p, w)`:                                `["Red <mark>wine</mark>"]`,
+	} {
+		l.gives(search+` RETURN HIGHLIGHT(p.name, w)`, want)
+	}
+	l.gives(`RETURN HIGHLIGHT("Ice cream, an icedream", "icecream")`, `["<mark>Ice cream</mark>, an icedream"]`)
+}
+
+func TestUnrelatedMissingAnalyzerFailsNoSearch(t *testing.T) {
+	t.Parallel()
+	newShop(t, 3, "Beer").gives(`FOR name IN ["gone"] LET t = TOKENS("a", name) FILTER t == null
+		FOR p IN products SEARCH MATCHES_TEXT(p, "beer") RETURN p.name`, `["Beer"]`)
+}

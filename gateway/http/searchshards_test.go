@@ -183,3 +183,54 @@ func TestCommitValidatesEarlierSearchesOfAShard(t *testing.T) {
 		}
 	}
 }
+
+func TestShardsCannotComputeTermsWithADroppedAnalyzer(t *testing.T) {
+	t.Parallel()
+	w, _ := newShardedLibrary(t)
+	w.good(201, "POST", base+"/analyzer", `{"name":"csv","type":"delimiter","properties":{"delimiter":","}}`)
+	w.good(200, "POST", base+"/collection", `{"name":"global"}`)
+	for _, name := range []string{"a", "global"} {
+		w.good(201, "POST", base+"/index?collection="+name, `{"type":"inverted","name":"tags","fields":[{"name":"tags","analyzer":"csv"}]}`)
+		w.good(202, "POST", base+"/document/"+name, `{"n":1,"tags":"x,y"}`)
+	}
+	check := func(want string) {
+		for _, terms := range []string{`TOKENS('x', 'csv')[0]`,
+			`FIRST(FOR x IN a FILTER x.tags == 'x,y' RETURN TOKENS(x.tags, 'csv')[0])`,
+			`MAX(FOR x IN a FILTER x.tags == 'x,y' RETURN TOKENS(x.tags, CONCAT('cs', x.z, 'v'))[0])`} {
+			for _, source := range []string{"a", "global"} {
+				for _, result := range []string{"1", "BM25(d) > 0 ? 1 : 0"} {
+					text := fmt.Sprintf(`LET t = %s FOR d IN %s SEARCH d.tags == t OPTIONS {indexHint: 'tags'} RETURN %s`, terms, source, result)
+					if got := w.sendUnchecked("POST", base+"/cursor", `{"query":"`+text+`"}`).Body.String(); !strings.Contains(got, want) {
+						t.Errorf("%s: got %.200s, want %s", text, got, want)
+					}
+				}
+			}
+		}
+	}
+	w.server = w.outsider
+	check(`"result":[1]`)
+	w.good(200, "DELETE", base+"/analyzer/csv?force=true", "")
+	check("if it was dropped, create it again")
+}
+
+func TestHighlightFetchesNoWholeHitFromShards(t *testing.T) {
+	t.Parallel()
+	w, _ := newShardedLibrary(t)
+	w.good(202, "POST", base+"/document/a", `{"n":1,"title":"cart","unsearched":"canary"}`)
+	w.server = w.outsider
+	w.rowCalls.Lock()
+	for method, serve := range w.handlers {
+		w.handlers[method] = func(ctx context.Context, in regional.Inbound) ([]byte, error) {
+			reply, err := serve(ctx, in)
+			if strings.Contains(string(reply), "canary") {
+				t.Errorf("%s sends the whole hit", method)
+			}
+			return reply, err
+		}
+	}
+	w.rowCalls.Unlock()
+	reply := w.good(201, "POST", base+"/cursor", `{"query":"FOR d IN a SEARCH d.title == 'cart' SORT d.n LIMIT 50 RETURN HIGHLIGHT(d.title, 'cart')"}`)
+	if got := field(t, reply, "result").Items(); len(got) == 0 || !strings.Contains(got[0].Str(), "<mark>") {
+		t.Errorf("got %s", got)
+	}
+}

@@ -134,8 +134,9 @@ type checker struct {
 	times   map[*ast.Variable]value.Value // where variables have times of time series
 	keys    *keyAligner                   // if set, shapes say where keys are instead
 
-	scorable []*ast.Variable // the variables of text searches
-	unsorted []*ast.Call     // the calls of APPROX_NEAR that belong to no vector search so far
+	searches  map[*ast.Variable]*ast.Search // the text searches, by their variables
+	analyzers []string                      // see noteAnalyzer
+	unsorted  []*ast.Call                   // the calls of APPROX_NEAR that belong to no vector search so far
 }
 
 func newChecker(text string, env Env) *checker {

@@ -83,7 +83,10 @@ func (c *checker) searchLoop(o *ast.For) *ast.For {
 		s.Cond = conditions.condition(o.Search)
 		conditions.refuseShardedKeys()
 	}
-	c.scorable, c.out.Searches = append(c.scorable, to.Var), true
+	if c.addAnalyzerOperands(s); c.searches == nil {
+		c.searches = map[*ast.Variable]*ast.Search{}
+	}
+	c.searches[to.Var], c.out.Searches = s, true
 	return to
 }
 
@@ -217,23 +220,6 @@ func (c *checker) searchIndex(in ast.Collection, hint []string) string {
 	return ""
 }
 
-// addHighlightDocument gives HIGHLIGHT the hit that its text comes from, since the search may have found a word in another field.
-func (c *checker) addHighlightDocument(call *ast.Call) {
-	if call.Name != "HIGHLIGHT" {
-		return
-	}
-	ast.Walk(call.Args[0], func(e ast.Expr) bool {
-		if doc, ok := e.(*ast.Ref); ok && len(call.Args) < 4 && slices.Contains(c.scorable, doc.Var) {
-			if len(call.Args) == 2 {
-				call.Args = append(call.Args, &ast.Literal{Pos: call.Pos, Value: value.Object()})
-			}
-			call.Args = append(call.Args, &ast.Ref{Pos: doc.Pos, Name: doc.Name, Var: doc.Var})
-		}
-		_, ownScope := e.(*ast.Subquery)
-		return !ownScope
-	})
-}
-
 // searchCall refuses a function of a search that is out of place.
 func (c *checker) searchCall(role fn.SearchRole, call *ast.Call) {
 	switch role {
@@ -243,7 +229,7 @@ func (c *checker) searchCall(role fn.SearchRole, call *ast.Call) {
 		c.unsorted, c.out.Searches = append(c.unsorted, call), true
 	case fn.Scorer:
 		doc, ok := call.Args[0].(*ast.Ref)
-		if !ok || c.env.Reader != nil && !slices.Contains(c.scorable, doc.Var) { // without a reader, any name may be a view
+		if !ok || c.env.Reader != nil && c.searches[doc.Var] == nil { // without a reader, any name may be a view
 			c.fail(call.Pos, fn.ErrorSearch, "write FOR d IN view SEARCH ... SORT "+call.Name+"(d) DESC", "%s() needs the variable of a search", call.Name)
 		} else if !constant(&ast.Array{Items: call.Args[1:]}) {
 			c.fail(call.Pos, fn.ErrorSearch, "write constants or parameters", "the parameters of %s() are not constant", call.Name)

@@ -2,6 +2,7 @@ package fn
 
 import (
 	"errors"
+	"slices"
 	"strings"
 
 	"github.com/selvedge-db/selvedge/rows"
@@ -51,9 +52,9 @@ func (c *Context) FindAnalyzer(name string) (_ *text.Analyzer, err error) {
 }
 
 // CheckAnalyzers fails a search of x if the query may have computed its terms with a missing analyzer, or with another definition than x has.
-// Both can follow from concurrent changes at two locations.
-func (c *Context) CheckAnalyzers(x *search.Index) error {
-	if c.MissingAnalyzer != nil {
+// Both can follow from concurrent changes at two locations. A missing analyzer concerns the search only if it has made an operand null.
+func (c *Context) CheckAnalyzers(x *search.Index, operands []value.Value) error {
+	if c.MissingAnalyzer != nil && slices.ContainsFunc(operands, value.Value.IsNull) {
 		return &Error{Number: ErrorSearch, Text: c.MissingAnalyzer.Error() + "; if it was dropped, create it again"}
 	}
 	if len(c.analysis.custom) == 0 {
@@ -97,11 +98,12 @@ func customTokens(c *Context, s, name string) value.Value {
 
 var highlightFunctions = []Function{{
 	Name: "HIGHLIGHT", Family: "search", Deterministic: true, Cost: 100, Returns: Text | List | Null,
-	Params: []Param{one("text", Text|List|Null), one("input", Text), opt("options", Object), opt("document", Object|Null)},
+	Params: []Param{one("text", Text|List|Null), one("input", Text), opt("options", Object), opt("document", Object|List|Bool|Null)},
 	Doc: "Gives a text as HTML, with tags around the words that MATCHES_TEXT finds for the input. The options are before and after (the tags), " +
 		"escape (true), length (the characters of a snippet around the first match) and analyzer (which marks equal terms instead). " +
-		"An array of texts gives an array. Typos are marked only for a word that both the text and the document lack; " +
-		"if the text is computed from the variable of a SEARCH, that is the default document.",
+		"An array of texts gives an array. Typos are marked only for a word that both the text and the document lack, and never if the " +
+		"document is false. If the text is computed from the variable of a SEARCH, the default document is the searched fields of the hit, " +
+		"or false unless every hit must match MATCHES_TEXT.",
 	Examples: []Example{{`RETURN HIGHLIGHT("Café & pizza", "cafe piz")`, `["<mark>Café</mark> &amp; <mark>pizza</mark>"]`}},
 	Eval:     evalHighlight,
 }}

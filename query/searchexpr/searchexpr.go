@@ -32,7 +32,7 @@ func Build(c *fn.Context, cond ast.Expr, operands []value.Value, links []Link) (
 	b := builder{context: c, operands: operands, links: links, boost: 1}
 	queries := make([]*search.Query, len(links))
 	for i, link := range links {
-		b.err = cmp.Or(b.err, c.CheckAnalyzers(link.Index.Inverted))
+		b.err = cmp.Or(b.err, c.CheckAnalyzers(link.Index.Inverted, operands))
 		b.link, b.clauses, b.missed = link, 0, nil
 		queries[i] = b.condition(cond)
 	}

@@ -1,0 +1,75 @@
+package check
+
+import (
+	"slices"
+
+	"github.com/selvedge-db/selvedge/query/ast"
+	"github.com/selvedge-db/selvedge/search"
+	"github.com/selvedge-db/selvedge/value"
+)
+
+// addHighlightDocument tells HIGHLIGHT whether the hit that its text comes from can have matched by a typo.
+func (c *checker) addHighlightDocument(call *ast.Call) {
+	if call.Name != "HIGHLIGHT" {
+		return
+	}
+	ast.Walk(call.Args[0], func(e ast.Expr) bool {
+		if doc, ok := e.(*ast.Ref); ok && len(call.Args) < 4 && c.searches[doc.Var] != nil {
+			if len(call.Args) == 2 {
+				call.Args = append(call.Args, &ast.Literal{Pos: call.Pos, Value: value.Object()})
+			}
+			call.Args = append(call.Args, c.searchedFields(doc))
+		}
+		_, ownScope := e.(*ast.Subquery)
+		return !ownScope
+	})
+}
+
+// searchedFields returns the attributes of a hit that MATCHES_TEXT has searched: a word that they lack has matched by a typo. If the hit
+// need not match MATCHES_TEXT, that does not follow, and the result is false.
+func (c *checker) searchedFields(doc *ast.Ref) ast.Expr {
+	s := c.searches[doc.Var]
+	if !requiresText(s.Cond) {
+		return &ast.Literal{Pos: doc.Pos, Value: value.Bool(false)}
+	}
+	var names []string
+	for _, x := range c.invertedIndexes(s) {
+		names = append(names, x.TypedAttributes()...)
+	}
+	slices.Sort(names)
+	fields := &ast.Array{Pos: doc.Pos}
+	for _, name := range slices.Compact(names) {
+		fields.Items = append(fields.Items, &ast.Attribute{Pos: doc.Pos, Of: &ast.Ref{Pos: doc.Pos, Name: doc.Name, Var: doc.Var}, Name: name})
+	}
+	return fields
+}
+
+// requiresText reports whether every hit of a condition matches a MATCHES_TEXT. A constant branch is taken to be for an empty input.
+func requiresText(e ast.Expr) bool {
+	switch e := e.(type) {
+	case *ast.Binary:
+		return e.Op == ast.OpAnd && (requiresText(e.L) || requiresText(e.R)) || e.Op == ast.OpOr && requiresText(e.L) && requiresText(e.R)
+	case *ast.Ternary:
+		_, constantThen := e.Then.(*ast.Operand)
+		_, constantElse := e.Else.(*ast.Operand)
+		return requiresText(e.Then) && (constantElse || requiresText(e.Else)) || constantThen && requiresText(e.Else)
+	case *ast.Call:
+		return e.Name == "MATCHES_TEXT" || (e.Name == "BOOST" || e.Name == "ANALYZER") && requiresText(e.Args[0])
+	}
+	return false
+}
+
+// invertedIndexes returns the definitions of the indexes of a search. Without a reader there are none.
+func (c *checker) invertedIndexes(s *ast.Search) (found []*search.Index) {
+	if c.env.Reader == nil || c.err != nil {
+		return nil
+	}
+	for _, link := range s.Links {
+		if collection, ok := c.env.Reader.Collection(link.Collection.Collection.Name); ok {
+			if x := IndexNamed(collection, link.Index); x != nil && x.Inverted != nil {
+				found = append(found, x.Inverted)
+			}
+		}
+	}
+	return found
+}
