@@ -61,9 +61,8 @@ func (f searchCacheFit) needsTarget(live, held int64) bool {
 }
 
 func (f *searchCacheFit) setTarget(on bool) {
-	if on && f.replacedTarget == 0 {
-		f.replacedTarget = debug.SetMemoryLimit(-1)
-		debug.SetMemoryLimit(min(f.replacedTarget, f.caches-programBytes))
+	if target := f.caches - programBytes; on && f.replacedTarget == 0 && debug.SetMemoryLimit(-1) > target { // another location of the process may have lowered it
+		f.replacedTarget = debug.SetMemoryLimit(target)
 	} else if !on && f.replacedTarget != 0 {
 		debug.SetMemoryLimit(f.replacedTarget)
 		f.replacedTarget = 0
