@@ -57,7 +57,11 @@ func canRespell(term string) bool {
 // splitSpellings matches a word that is written as two, or letter by letter.
 func (f typedField) splitSpellings(letters []rune, unfinished bool) []*Query {
 	var ways []*Query
-	for at := minPartLength; at <= len(letters)-minPartLength; at++ {
+	shortestEnd := minPartLength
+	if unfinished { // a single further letter counts as a typo
+		shortestEnd = 2
+	}
+	for at := minPartLength; at <= len(letters)-shortestEnd; at++ {
 		ways = append(ways, f.phrase([]text.Token{{Term: string(letters[:at])}, {Term: string(letters[at:])}}, unfinished, spellingWeight))
 	}
 	if len(letters) > 1 && len(letters) <= maxAcronymLength {

@@ -108,7 +108,7 @@ func typedQuery(input string, fields []typedField) *Query {
 			respell := len(words) <= maxRespelledWords && n < maxRespelledFields && f.field.Analyzer == text.General
 			f.codes = len(words) <= maxCodeInputWords && n < maxRespelledFields && f.field.Analyzer == text.General
 			own := f.matchWord(word, i == len(words)-1, respell, correction)
-			ways, stopword = append(ways, own...), stopword || len(own) == 0 || own[0].Text == "and"
+			ways, stopword = append(ways, own...), stopword || len(own) == 0 || own[0].Text == "and" || own[0].Text == "an" && i == len(words)-1
 		}
 		q := &Query{Op: Or, Children: ways, Correction: correction}
 		if len(correction.Typos) == 0 {

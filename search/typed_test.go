@@ -44,6 +44,7 @@ func TestTypedAndHighlightAgreeOnOtherSpellings(t *testing.T) {
 		"mac and cheese": "Hot [Mac] & [cheese]", "and": "[Andouille] soup", "stirfry": "[Stir-fry]", "icecream": "[Ice cream] cone",
 		"icecre": "[Ice cream]", "meat balls": "[Meatballs]", "meat ba": "[Meatballs]", "meat balls hot": "[Hot] [meatballs]", "blt": "[B.L.T].",
 		"찌개": "[김치찌개]", "かれー": "[カレー]ライス", "スシ": "[すし]", "كشري": "[الكُشري]", "الكشري": "[كشري]", "choclat": "[Chocolate]",
+		"icecr": "[Ice cream]", "mac an": "[Mac] & cheese", "0,5l": "Soda [0.5L]", "3.5": "Milk [3,5]%", "5,3": "Milk 3,5%", "40": "Sizes 38,[40],42",
 		"AND": "Soup", "hotdog": "Dog, hot", "3 4": "Size 34", "12": "1 2", "개": "김치찌개", "choclat bar": "Chocolate",
 	} {
 		name := strings.NewReplacer("[", "", "]", "").Replace(want)

@@ -68,20 +68,26 @@ func (t *Tokenizer) splitGeneral(s string) {
 				continue
 			}
 		}
-		end, apostrophe := wordEnd(s, at)
-		if apostrophe {
-			t.emitParts(s[at:end], at)
+		end, hasParts := wordEnd(s, at)
+		word := s[at:end]
+		if hasParts {
+			t.emitParts(word, at)
+			word = strings.ReplaceAll(word, ",", ".")
 		}
-		t.emitWord(s[at:end], at)
+		t.emitWord(word, at)
 		at = end
 	}
 }
 
-// emitParts emits the parts between a word's apostrophes, so that joe finds Joe's and hotel finds l'hôtel.
+// emitParts emits the parts between a word's apostrophes, so that joe finds Joe's and hotel finds l'hôtel. It also emits both sides
+// of a decimal comma, because 38,40 may be a list.
 func (t *Tokenizer) emitParts(word string, start int) {
-	const shortest = 3
+	shortest := 3
+	if strings.Contains(word, ",") {
+		shortest = 1
+	}
 	t.start, t.end = start, start+len(word)
-	for part := range strings.FieldsFuncSeq(word, isApostrophe) {
+	for part := range strings.FieldsFuncSeq(word, func(r rune) bool { return r == ',' || isApostrophe(r) }) {
 		if t.convert(part); utf8.RuneCount(t.term) >= shortest {
 			t.emit(t.term)
 		}
@@ -92,27 +98,37 @@ func isAlphanumeric(c byte) bool { return (c|0x20)-'a' < 26 || c-'0' < 10 }
 
 func inWord(r rune) bool { return (unicode.IsLetter(r) || unicode.IsNumber(r)) && !standsAlone(r) }
 
-// wordEnd finds the end of the word that begins at an offset. Inner apostrophes and decimal points belong to it.
-func wordEnd(s string, at int) (end int, apostrophe bool) {
+// wordEnd finds the end of the word that begins at an offset. Inner apostrophes, decimal points and decimal commas belong to it.
+func wordEnd(s string, at int) (end int, hasParts bool) {
 	for {
 		for at < len(s) && isAlphanumeric(s[at]) {
 			at++
 		}
 		if at == len(s) || s[at] == ' ' {
-			return at, apostrophe
+			return at, hasParts
 		}
 		r, size := utf8.DecodeRuneInString(s[at:])
 		next, _ := utf8.DecodeRuneInString(s[at+size:])
 		switch {
 		case r >= utf8.RuneSelf && (inWord(r) || extends(r)):
-		case isApostrophe(r) && inWord(next):
-			apostrophe = true
+		case isApostrophe(r) && inWord(next), r == ',' && isDecimalComma(s[:at], s[at+1:]):
+			hasParts = true
 		case (r == '.' || r == '．') && unicode.IsDigit(next) && inWord(next) && endsInDigit(s[:at]):
 		default:
-			return at, apostrophe
+			return at, hasParts
 		}
 		at += size
 	}
+}
+
+// isDecimalComma reports whether a comma has digits before it and one or two after it, and is not one of a series.
+func isDecimalComma(before, after string) bool {
+	const digits = "0123456789"
+	left, right := strings.TrimRight(before, digits), strings.TrimLeft(after, digits)
+	if decimals := len(after) - len(right); len(left) == len(before) || decimals == 0 || decimals > 2 {
+		return false
+	}
+	return !(strings.HasSuffix(left, ",") && endsInDigit(left[:len(left)-1])) && !(len(right) > 1 && right[0] == ',' && right[1]-'0' < 10)
 }
 
 func endsInDigit(s string) bool {

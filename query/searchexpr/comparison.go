@@ -95,7 +95,7 @@ func (b *builder) miss(f field) {
 		analyzer = "the analyzer '" + f.analyzer + "'"
 	}
 	b.context.Warn(fn.ErrorSearch, "SEARCH: the field '"+b.path(f)+"' is not indexed with "+analyzer+
-		", so a condition on it matches nothing, and its negation every document; index it, or name its analyzer with ANALYZER()")
+		", so a condition on it matches nothing, and its negation every document; move it to a FILTER, index the field, or name its analyzer with ANALYZER()")
 }
 
 func (b *builder) comparison(e *ast.Binary) *search.Query {
