@@ -66,7 +66,7 @@ func TestArticleNumbersInAnySpelling(t *testing.T) {
 	t.Parallel()
 	for _, spellings := range [][]string{
 		{"PV-1042", "pv1042", "PV 1042", "pv/10-42"}, {"WH-1000XM5", "wh1000xm5", "WH 1000 XM5", "wh-1000-xm-5"},
-		{"KDL-W800", "kdlw800", "kdl_w_800"}, {"702.611.45", "70261145", "702-611-45"}, {"B12", "b-12"},
+		{"KDL-W800", "kdlw800", "kdl_w_800"}, {"702.611.45", "70261145", "702-611-45"}, {"B12", "b-12"}, {"330ml", "330 ml"}, {"7UP", "7 up", "7-up"}, {"1.5ML", "1,5 ml"},
 	} {
 		for _, stored := range spellings {
 			l := newShop(t, 3, "Valve PV-1043", "Valve 1042", "Valve ("+stored+")")
