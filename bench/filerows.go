@@ -17,6 +17,7 @@ func fileRows() []row {
 		untargeted("Delay that it adds to other writes, median", "ms", "file-upload", "p50_ms"),
 		atMost("The same, 99th percentile", "ms", "file-upload", "p99_ms", 100),
 		atMost("The same, maximum", "ms", "file-upload", "max_ms", 100),
+		untargeted("That maximum without an upload, while `dd` writes the file to the same disk", "ms", "file-disk", "max_ms"),
 		{what: "Download, against nginx", unit: "x", target: 0.5, floor: 0.25, value: ratio("file-download", rate, "nginx-download", rate),
 			remark: func(f figures) string {
 				return "; " + f.text("file-download", rate) + " against " + f.text("nginx-download", rate) + " MiB/s"

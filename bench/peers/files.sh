@@ -60,6 +60,20 @@ upload() {
 			name, seconds, sender, receiver, $4 - $1, $5 - $1, $6 - $1 }' <<<"$idle $busy")"
 }
 
+# write_beside writes the file to the disk twice, at the rate of the link and with a sync for each chunk, but past the locations.
+write_beside() {
+	curl -fsS --limit-rate 12M "http://$(address 2)/file" | tee >(dd of="$work/copy1" bs=192K iflag=fullblock oflag=dsync status=none) |
+		dd of="$work/copy2" bs=192K iflag=fullblock oflag=dsync status=none
+}
+
+# probe_disk shows how much of the delay during an upload the disk alone can cause.
+probe_disk() {
+	local idle busy
+	idle=$(probe_during sleep 3)
+	busy=$(probe_during write_beside)
+	say "$(awk '{ printf "{\"name\":\"file-disk\",\"figures\":{\"max_ms\":%.1f}}", $6 - $1 }' <<<"$idle $busy")"
+}
+
 # download RESULT URL
 download() {
 	curl -fsS -H "$auth" "$2" | cmp - "$work/static/file"
@@ -73,7 +87,10 @@ sync "$work/static/file"
 start_pair
 start_nginx
 upload first file-first
-for round in $(seq "${1:-3}"); do upload "$round" file-upload; done
+for round in $(seq "${1:-3}"); do
+	upload "$round" file-upload
+	probe_disk
+done
 for pid in "${pids[@]}"; do eventually resting "$pid"; done
 for round in $(seq "${1:-3}"); do
 	download file-download "$far/files/parcels/p/$round"
