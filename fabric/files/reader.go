@@ -111,28 +111,48 @@ func (r *Reader) Read(p []byte) (int, error) {
 // readAhead is how many chunks WriteTo has in progress. Loading one takes longer than sending it.
 const readAhead = 3
 
+// loader loads one chunk after another. A new goroutine for each would spend a tenth of the time on growing its stack.
+type loader struct {
+	indexes chan int64
+	done    chan error
+	data    []byte
+}
+
+func (l *loader) run(r *Reader) {
+	for index := range l.indexes {
+		var err error
+		l.data, err = r.load(l.data, index)
+		l.done <- err
+	}
+}
+
 // WriteTo implements io.WriterTo.
 func (r *Reader) WriteTo(w io.Writer) (total int64, err error) {
-	var loads [readAhead]struct {
-		sync.WaitGroup
-		data []byte
-		err  error
-	}
+	var loaders [readAhead]loader
+	var running sync.WaitGroup
+	defer func() {
+		for i := range loaders {
+			if loaders[i].indexes != nil {
+				close(loaders[i].indexes)
+			}
+		}
+		running.Wait() // the fabric may close when the request has ended
+	}()
 	for next := r.position / ChunkBytes; r.position < r.blob.File.Size && err == nil; {
 		current := r.position / ChunkBytes
 		for ; next < min(current+readAhead, r.blob.File.Chunks()); next++ {
-			l, index := &loads[next%readAhead], next
-			l.Go(func() { l.data, l.err = r.load(l.data, index) })
+			l := &loaders[next%readAhead]
+			if l.indexes == nil {
+				l.indexes, l.done = make(chan int64, 1), make(chan error, 1)
+				running.Go(func() { l.run(r) })
+			}
+			l.indexes <- next
 		}
-		l, n := &loads[current%readAhead], 0
-		l.Wait()
-		if err = l.err; err == nil {
+		l, n := &loaders[current%readAhead], 0
+		if err = <-l.done; err == nil {
 			n, err = w.Write(l.data[r.position%ChunkBytes:])
 		}
 		r.position, total = r.position+int64(n), total+int64(n)
-	}
-	for i := range loads {
-		loads[i].Wait() // the fabric may close when the request has ended
 	}
 	return total, err
 }
