@@ -34,6 +34,7 @@ func ViewScopes(s *Service, tenant, name string, f *fabric.Fabric) matview.Scope
 // Start implements matview.Scopes.
 func (l scopeLogs) Start(ctx context.Context, r query.Request) (*query.Execution, error) {
 	call, request := *l.call, &QueryRequest{Text: r.Text, Options: r.Options}
+	request.skipsBuildWait = true // a refresh holds a slot that other views need, and is repeated anyway
 	asked := l.service.asked(&call, request, r.Access)
 	asked.Turn = r.Turn
 	return regionQueries{l.service, &call}.startHere(ctx, request, asked)

@@ -40,6 +40,8 @@ type QueryRequest struct {
 	export   bool
 	scanned  map[string][]string // in a transaction: see regionquery.Route
 	part     *query.Part         // set for a batch of a batched query
+
+	skipsBuildWait bool // a search fails at once if its index is being built
 }
 
 // QueryOptions are the options of a query.

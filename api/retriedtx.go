@@ -23,6 +23,7 @@ func (s *Service) RunTx(ctx context.Context, c *Call, acks stream.Acks, do func(
 		c.joined = &joined{transaction: t, rights: c.Rights, scope: c.Fabric.Scope}
 		err = do()
 		c.joined = nil
+		awaitsBuild := err != nil && t.needsBuild // not after a failed commit, which may have taken effect
 		s.dropCursors(t)
 		if err == nil && t.doomed != "" { // an earlier failure forbids the commit
 			err = Fail(TransactionAborted, "%s", t.doomed)
@@ -35,7 +36,7 @@ func (s *Service) RunTx(ctx context.Context, c *Call, acks stream.Acks, do func(
 			c.saw(c.Fabric.Seen()) // lets the client's later requests read this write
 			return state.Revise, nil
 		}
-		if t.needsBuild {
+		if awaitsBuild {
 			_ = state.Close() // it must hold nothing during the pause
 			if err = wait.pause(ctx, s, c, err); err == nil {
 				state, err = s.states.of(c).store.BeginTx(ctx, options)
@@ -82,6 +83,9 @@ func (c *Call) Tx() *fabric.Tx { return c.joined.state.Tx() }
 
 // RequiredRegion names the region (a store for rows that only some locations hold) that the transaction tried to use from outside, or "".
 func (c *Call) RequiredRegion() string { return c.joined.wanted }
+
+// NeedsSearchBuild reports whether a search of the joined transaction was refused because its index is being built.
+func (c *Call) NeedsSearchBuild() bool { return c.joined.needsBuild }
 
 // CheckWrites runs the commit-time checks on the joined transaction without committing it.
 func (c *Call) CheckWrites() error {

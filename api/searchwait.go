@@ -43,7 +43,7 @@ func (q regionQueries) startWhenBuilt(ctx context.Context, r *QueryRequest, requ
 	var wait buildWait
 	for {
 		run, err := q.attempt(ctx, r, request)
-		if err == nil || !needsSearchBuild(err) {
+		if err == nil || r.skipsBuildWait || !needsSearchBuild(err) {
 			return run, err
 		}
 		if q.call.joined != nil {

@@ -87,6 +87,7 @@ type runnerTx struct {
 	batched bool          // the transaction acknowledges several messages
 
 	leavesScope bool // a message needs a delivery of its own
+	loggedBuild bool // the log has a failure for an index that is being built, so the repeats add none
 }
 
 func (t *runnerTx) Storage() *fabric.Tx { return t.call.Tx() }
@@ -123,7 +124,8 @@ func (t *runnerTx) CallFunction(ctx context.Context, call compute.Invocation) er
 	}
 	if err == nil {
 		Of(t.service).record(t.call, fn, &r, nil, routed.hasForeignRows())
-	} else if !t.batched {
+	} else if needsBuild := t.call.NeedsSearchBuild(); !t.batched && (!needsBuild || !t.loggedBuild) {
+		t.loggedBuild = needsBuild
 		Of(t.service).record(t.call, fn, &r, reply.Translate(err, fn.Name), false)
 	}
 	return err
