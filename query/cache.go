@@ -197,7 +197,8 @@ func (p *prepared) valid(in rows.Reader) bool {
 
 func same(a, b *rows.Collection) bool {
 	sameIndex := func(x, y *rows.Index) bool { // a role that hides a field gets a copy of an inverted index with each snapshot
-		return x == y || x.Inverted != nil && x.Inverted == y.Inverted && x.Number == y.Number
+		return x == y || x.Inverted != nil && x.Inverted == y.Inverted && x.Number == y.Number &&
+			slices.EqualFunc(x.Fields, y.Fields, func(f, g rows.Field) bool { return f.Path.Equal(g.Path) })
 	}
 	return a.Number == b.Number && a.Type == b.Type && a.Series == b.Series && a.Stream == b.Stream && a.Expires == b.Expires &&
 		(a.Placement == nil) == (b.Placement == nil) && slices.EqualFunc(a.Indexes, b.Indexes, sameIndex)

@@ -192,7 +192,8 @@ func (e *Extractor) addHeadWord(t *text.Tokenizer, title string) {
 		e.analyzer, e.announced = headWords, false
 		e.emit(e.buffer, 0)
 	}
-	if e.title.text = ""; len(e.title.named) > 0 {
+	e.title.text = "" // or the extractor would keep the document in memory
+	if len(e.title.named) > 0 {
 		e.analyzer, e.announced = namedWords, false
 		e.emit(e.title.named, 0)
 	}

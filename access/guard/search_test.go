@@ -210,6 +210,23 @@ func TestHiddenTermsChangeNoFrequencyAndNoHighlight(t *testing.T) {
 	w.as("bob", `{"fabric":["read"],"fields":{"a":{"hide":["body"]}}}`).expectResults(count, `1`, marks, `true`)
 }
 
+func TestPlanOfHighlightNamesNoHiddenField(t *testing.T) {
+	t.Parallel()
+	const marks = `FOR d IN a SEARCH MATCHES_TEXT(d, "beer") RETURN HIGHLIGHT(d.title, "beer") != d.title`
+	w := newLibrary(t, querytest.SearchLink)
+	w.put("a", "x", `{"title":"beef","body":"beer"}`)
+	full, masked := w.as("ann", `{"fabric":["read"]}`), w.as("bob", `{"fabric":["read"],"fields":{"a":{"hide":["body"]}}}`)
+	masked.engine = full.engine // they share the cache of plans
+	for _, p := range []*querySession{masked, full, masked} {
+		p.runQuery(marks)
+		e, err := p.engine.Explain(t.Context(), query.Request{Text: marks, Bind: value.Object(), Fabric: "f", Store: guard.Store(p.store, p.rights)}, false)
+		if w.check(err); strings.Contains(fmt.Sprint(e.Text, e.Plans), "body") != (p == full) {
+			t.Errorf("with all fields %t: %s", p == full, e.Text)
+		}
+		full.expectResults(marks, `false`)
+	}
+}
+
 func TestViewNeedsAllItsCollections(t *testing.T) {
 	t.Parallel()
 	w := newLibrary(t, querytest.SearchLink)

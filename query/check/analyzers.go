@@ -62,7 +62,7 @@ func (c *checker) addAnalyzerOperands(s *ast.Search) {
 		return
 	}
 	for _, x := range c.invertedIndexes(s) {
-		for _, a := range x.Analyzers() {
+		for _, a := range x.Inverted.Analyzers() {
 			if !a.IsBuiltin() && (slices.Contains(c.analyzers, a.Name) || slices.Contains(c.analyzers, "")) {
 				args := []ast.Expr{&ast.Literal{Pos: s.At(), Value: value.String("")}, &ast.Literal{Pos: s.At(), Value: value.String(a.Name)}}
 				s.Operands = append(s.Operands, &ast.Call{Pos: s.At(), Name: "TOKENS", Args: args})

@@ -4,7 +4,7 @@ import (
 	"slices"
 
 	"github.com/selvedge-db/selvedge/query/ast"
-	"github.com/selvedge-db/selvedge/search"
+	"github.com/selvedge-db/selvedge/rows"
 	"github.com/selvedge-db/selvedge/value"
 )
 
@@ -34,7 +34,12 @@ func (c *checker) searchedFields(doc *ast.Ref) ast.Expr {
 	}
 	var names []string
 	for _, x := range c.invertedIndexes(s) {
-		names = append(names, x.TypedAttributes()...)
+		for _, name := range x.Inverted.TypedAttributes() {
+			// Fields lacks those that the caller may not see, which a plan must not name.
+			if slices.ContainsFunc(x.Fields, func(f rows.Field) bool { return f.Path[0] == name }) {
+				names = append(names, name)
+			}
+		}
 	}
 	slices.Sort(names)
 	fields := &ast.Array{Pos: doc.Pos}
@@ -59,15 +64,15 @@ func requiresText(e ast.Expr) bool {
 	return false
 }
 
-// invertedIndexes returns the definitions of the indexes of a search. Without a reader there are none.
-func (c *checker) invertedIndexes(s *ast.Search) (found []*search.Index) {
+// invertedIndexes returns the indexes of a search. Without a reader there are none.
+func (c *checker) invertedIndexes(s *ast.Search) (found []*rows.Index) {
 	if c.env.Reader == nil || c.err != nil {
 		return nil
 	}
 	for _, link := range s.Links {
 		if collection, ok := c.env.Reader.Collection(link.Collection.Collection.Name); ok {
 			if x := IndexNamed(collection, link.Index); x != nil && x.Inverted != nil {
-				found = append(found, x.Inverted)
+				found = append(found, x)
 			}
 		}
 	}

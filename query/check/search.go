@@ -83,7 +83,8 @@ func (c *checker) searchLoop(o *ast.For) *ast.For {
 		s.Cond = conditions.condition(o.Search)
 		conditions.refuseShardedKeys()
 	}
-	if c.addAnalyzerOperands(s); c.searches == nil {
+	c.addAnalyzerOperands(s)
+	if c.searches == nil {
 		c.searches = map[*ast.Variable]*ast.Search{}
 	}
 	c.searches[to.Var], c.out.Searches = s, true
