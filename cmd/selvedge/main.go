@@ -23,7 +23,7 @@ import (
 )
 
 func main() {
-	runtime.MemProfileRate = 0 // linking the CPU profiler turns on the sampling of allocations, which nothing reads
+	runtime.MemProfileRate = 0 // linking the CPU profiler turns on the sampling of allocations, which only bench --allocprofile reads
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	if runsFunctions(os.Args) { // a signal to the process group ends the location, which then ends this
 		folder := "" // an earlier version that started this one gave none

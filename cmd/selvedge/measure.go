@@ -76,6 +76,9 @@ func (a *app) bench(w bench.Workload, o bench.Options, cpuProfile, allocProfile 
 		}
 		defer pprof.StopCPUProfile()
 	}
+	if allocProfile != "" {
+		runtime.MemProfileRate = 512 << 10 // Go's default, which main has turned off
+	}
 	node.PaceGC()
 	node.TuneThreads()
 	o.Functions = a.functions
