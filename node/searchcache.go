@@ -1,6 +1,7 @@
 package node
 
 import (
+	"os"
 	"runtime"
 	"runtime/debug"
 	"runtime/metrics"
@@ -41,7 +42,7 @@ func (f searchCacheFit) adjust() {
 	metrics.Read(sample)
 	live, held := int64(sample[0].Value.Uint64()), cache.Bytes()
 	cache.SetLimit(f.limit(live - held))
-	f.setTarget(f.needsTarget(live, held))
+	f.setTarget(f.needsTarget(live, held) && os.Getenv("GOMEMLIMIT") == "")
 	runtime.AddCleanup(new(*byte), searchCacheFit.adjust, f)
 }
 
