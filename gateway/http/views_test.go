@@ -129,6 +129,9 @@ func TestViewsNeedRightsToTheirCollections(t *testing.T) {
 		200 PUT /role/masked {"fabric":["read"],"fields":{"a":{"hide":["x"]}}}`)
 	for role, script := range map[string]string{
 		"half": `200 GET /view => "result":[]
+			200 GET /view?hiddenFor=a => "hidden":true
+			200 GET /view?hiddenFor=b => "hidden":false
+			200 GET /view?hiddenFor=none => "hidden":false
 			404 GET /view/v
 			404 GET /view/v/properties`,
 		"keeper": `200 GET /view/v/properties
