@@ -109,6 +109,11 @@ type Record struct {
 	HeldUntil   int64        `json:"heldUntil,omitempty"`   // some location lists it in a conflict until then
 	MarkedBy    clock.Origin `json:"markedBy,omitempty"`    // this location has found no reference, and none may be added
 	Deleting    bool         `json:"deleting,omitempty"`    // chunks may be missing; never reset
+
+	Uploader clock.Origin `json:"uploader,omitempty"` // the incarnation that received the bytes; 0 after a move
+	// Notice announces the deletion, and Acks has the last notice that each member has answered after storing its holds.
+	Notice string                  `json:"notice,omitempty"`
+	Acks   map[clock.Origin]string `json:"acks,omitempty"`
 }
 
 // IsWhole reports whether the last chunk was stored.

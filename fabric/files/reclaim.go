@@ -16,12 +16,15 @@ import (
 
 const (
 	passInterval = time.Minute
-	// gracePeriod precedes a deletion. In it downloads end, and locations hold the blobs of their conflicts.
+	// gracePeriod precedes a deletion, so that downloads can end.
 	gracePeriod = 5 * time.Minute
+	// rejoinWindow is how long the uploads that an eviction has interrupted wait for their location.
+	rejoinWindow = 30 * 24 * time.Hour
 
 	recordsPerRound   = 256
-	conflictsPerRound = 16 // each may have two whole documents
-	chunksPerCommit   = 8  // a removal writes the chunk once more, into its tombstone
+	noticesPerScan    = 4096 // of the conflicts
+	conflictsPerRound = 16   // each may have two whole documents
+	chunksPerCommit   = 8    // a removal writes the chunk once more, into its tombstone
 
 	// After each round, the reclaimer rests for so many times as long as the round took.
 	restAfterReads  = 50
@@ -29,7 +32,8 @@ const (
 )
 
 // Reclaimer deletes the blobs that nothing refers to. It marks a blob, which stops new references, and looks again when all
-// locations have the mark. Every location runs one for its conflicts and local collections; only the anchor marks replicated blobs.
+// locations have the mark. Every location runs one for its conflicts and local collections; only the anchor marks replicated blobs,
+// and it deletes one only after every other member has acknowledged a notice.
 type Reclaimer struct {
 	Fabric *fabric.Fabric
 
@@ -97,13 +101,69 @@ func (r *Reclaimer) Pass(ctx context.Context) error {
 	}
 	r.seen, r.dueMs, r.restedAt = seen, math.MaxInt64, f.Env().Clock.Monotonic()
 	err := r.holdConflicts(ctx)
-	if self, members := f.Membership(); err == nil && self == members.Anchor() {
-		err = r.sweep(ctx, false)
+	if err == nil {
+		if self, members := f.Membership(); self == members.Anchor() {
+			err = r.sweep(ctx, false)
+		} else {
+			err = r.answerNotices(ctx, self)
+		}
+		err = errors.Join(err, r.sweep(ctx, true))
 	}
-	if err = errors.Join(err, r.sweep(ctx, true)); err != nil {
+	if err != nil {
 		r.dueMs = 0
 	}
+	if errors.Is(err, errHoldRaced) {
+		return nil
+	}
 	return err
+}
+
+// errHoldRaced ends a pass early, because nothing may be deleted or acknowledged while a hold is missing.
+var errHoldRaced = errors.New("a blob record changed before its hold was stored")
+
+// answerNotices acknowledges the deletions that the anchor has announced. It reads the notices before the conflicts, so the holds cover
+// every write that precedes a notice, and they reach the anchor before the acknowledgement.
+func (r *Reclaimer) answerNotices(ctx context.Context, self clock.Origin) error {
+	if _, ok := r.Fabric.Collection(blob.Records); !ok {
+		return nil
+	}
+	var acks []fabric.Write
+	for after := ""; ; {
+		more, next, err := r.planAcks(self, after)
+		if err == nil {
+			err = r.commitAndRest(ctx, nil)
+		}
+		if acks = append(acks, more...); err == nil && len(acks) > 0 && (next == "" || len(acks) >= noticesPerScan) {
+			err = r.holdConflicts(ctx)
+			for ; err == nil && len(acks) > 0; acks = acks[min(len(acks), recordsPerRound):] {
+				err = r.commitAndRest(ctx, acks[:min(len(acks), recordsPerRound)])
+			}
+		}
+		if after = next; err != nil || next == "" {
+			return err
+		}
+	}
+}
+
+// planAcks returns the acknowledgements for one round of records, and the key after which the next round begins.
+func (r *Reclaimer) planAcks(self clock.Origin, after string) (acks []fabric.Write, next string, err error) {
+	v := r.Fabric.View()
+	defer func() { _ = v.Close() }()
+	b := storedBlob{records: blob.Records}
+	docs, err := v.Scan(b.records, after, recordsPerRound, false)
+	for i := 0; i < len(docs) && err == nil; i++ {
+		if err = b.decode(docs[i]); err == nil && b.Notice != "" && !b.Deleting && b.Acks[self] != b.Notice {
+			if b.Acks == nil {
+				b.Acks = map[clock.Origin]string{}
+			}
+			b.Acks[self] = b.Notice
+			acks = append(acks, b.write())
+		}
+	}
+	if len(docs) == recordsPerRound {
+		next = b.key
+	}
+	return acks, next, err
 }
 
 // holdConflicts keeps the files of lost writes for as long as this location lists them. Other locations may list other conflicts.
@@ -115,7 +175,13 @@ func (r *Reclaimer) holdConflicts(ctx context.Context) error {
 			writes, err = r.appendHolds(writes, &conflicts[i])
 		}
 		if err == nil {
-			err = r.commitAndRest(ctx, writes)
+			err = r.commit(ctx, writes)
+		}
+		if fabric.CodeOf(err) == fabric.RevConflict {
+			return errHoldRaced
+		}
+		if err == nil {
+			err = r.rest(ctx, len(writes) > 0)
 		}
 		if since = next; err != nil || next == "" {
 			return err
@@ -184,13 +250,24 @@ func (r *Reclaimer) remove(ctx context.Context, garbage []storedBlob) error {
 
 // commitAndRest ends a round. If one of its records has changed, it leaves the writes to the next pass.
 func (r *Reclaimer) commitAndRest(ctx context.Context, writes []fabric.Write) error {
-	factor, timer := time.Duration(restAfterReads), r.Fabric.Env().Clock
+	if err := r.commit(ctx, writes); err != nil && fabric.CodeOf(err) != fabric.RevConflict {
+		return err
+	}
+	return r.rest(ctx, len(writes) > 0)
+}
+
+func (r *Reclaimer) commit(ctx context.Context, writes []fabric.Write) (err error) {
 	if len(writes) > 0 {
-		_, err := r.Fabric.Commit(ctx, fabric.Transaction{Writes: writes, IgnoreSubjects: true, UseReserve: true})
-		if err != nil && fabric.CodeOf(err) != fabric.RevConflict {
-			return err
-		}
-		factor, r.dueMs = restAfterWrites, 0
+		r.dueMs = 0
+		_, err = r.Fabric.Commit(ctx, fabric.Transaction{Writes: writes, IgnoreSubjects: true, UseReserve: true})
+	}
+	return err
+}
+
+func (r *Reclaimer) rest(ctx context.Context, hasWritten bool) error {
+	factor, timer := time.Duration(restAfterReads), r.Fabric.Env().Clock
+	if hasWritten {
+		factor = restAfterWrites
 	}
 	err := env.Sleep(ctx, timer, min(factor*(timer.Monotonic()-r.restedAt), passInterval))
 	r.restedAt = timer.Monotonic()

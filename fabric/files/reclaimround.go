@@ -2,12 +2,16 @@ package files
 
 import (
 	"bytes"
+	"fmt"
+	"slices"
+	"strings"
 
 	"github.com/selvedge-db/selvedge/clock"
 	"github.com/selvedge-db/selvedge/codec"
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/fabric/blob"
 	"github.com/selvedge-db/selvedge/fabric/index"
+	"github.com/selvedge-db/selvedge/fabric/member"
 	"github.com/selvedge-db/selvedge/fabric/schema"
 	"github.com/selvedge-db/selvedge/value"
 )
@@ -15,11 +19,12 @@ import (
 // reclaimRound decides about some blobs from one snapshot.
 type reclaimRound struct {
 	*Reclaimer
-	local  bool
-	self   clock.Origin
-	stable clock.Vector // read before the snapshot, which therefore has all writes that are concurrent with a stable one
-	view   *fabric.View
-	owner  ownerState // of the previous blob; those of one document are adjacent
+	local   bool
+	self    clock.Origin
+	members member.Table
+	stable  clock.Vector // read before the snapshot, which therefore has all writes that are concurrent with a stable one
+	view    *fabric.View
+	owner   ownerState // of the previous blob; those of one document are adjacent
 	// rejoinUntilMs is until when all blobs stay, because an evicted location may return with writes that finish or attach them.
 	rejoinUntilMs int64
 
@@ -39,9 +44,8 @@ type ownerState struct {
 
 func (r *reclaimRound) plan(after string) error {
 	r.stable = r.Fabric.Core().Stable()
-	self, members := r.Fabric.Membership()
-	if r.self = self; !r.local {
-		for _, m := range members.Closed() {
+	if r.self, r.members = r.Fabric.Membership(); !r.local {
+		for _, m := range r.members.Closed() {
 			r.rejoinUntilMs = max(r.rejoinUntilMs, m.Closed.Time.Millis()+blob.Lease.Milliseconds())
 		}
 	}
@@ -78,15 +82,20 @@ func (r *reclaimRound) visit(b storedBlob) error {
 		return err
 	}
 	isOld := r.view.Ground().WallMs-state.Touched().Time.Millis() >= gracePeriod.Milliseconds()
+	author := r.self.String() + "/"
+	hasNotice := strings.HasPrefix(b.Notice, author)
 	switch {
 	case b.MarkedBy != r.self:
-		b.MarkedBy = r.self
+		b.MarkedBy, b.Notice = r.self, ""
 	case !r.local && !state.Stable(r.stable):
 		return nil
 	case needed:
-		b.MarkedBy = 0
-	case isOld && (r.local || state.Stable(r.horizon.passed)):
+		b.MarkedBy, b.Notice = 0, ""
+	case r.local && isOld, hasNotice && r.isAcknowledged(&b):
 		b.Deleting = true
+	case !hasNotice && isOld && state.Stable(r.horizon.passed):
+		b.Notice = fmt.Sprint(author, state.Touched().Time) // no earlier notice of this blob has that text
+		b.Deleting = r.isAcknowledged(&b)                   // there may be no other member
 	default:
 		return nil
 	}
@@ -94,9 +103,29 @@ func (r *reclaimRound) visit(b storedBlob) error {
 	return nil
 }
 
+// isAcknowledged reports whether all other members have answered the blob's notice.
+func (r *reclaimRound) isAcknowledged(b *storedBlob) bool {
+	return !slices.ContainsFunc(r.members.Counted(), func(m member.Member) bool { return m.Origin != r.self && b.Acks[m.Origin] != b.Notice })
+}
+
+// awaitsUploaderUntil returns until when a blob waits for an evicted uploader, whose unsent writes may finish or attach it.
+func (r *reclaimRound) awaitsUploaderUntil(b *storedBlob) int64 {
+	m, _ := r.members.ByOrigin(b.Uploader)
+	if r.local || m.State != member.Closed || b.LeasedUntil < m.End.Millis() {
+		return 0
+	}
+	until := m.Closed.Time.Millis() + rejoinWindow.Milliseconds()
+	for _, next := range r.members.Members() {
+		if next.Name == m.Name && next.Incarnation > m.Incarnation { // it has rejoined, and commits those writes at once
+			until = min(until, next.Incarnation.Millis()+blob.Lease.Milliseconds())
+		}
+	}
+	return until
+}
+
 // isNeeded reports whether a blob must stay, and notes when that can change by itself.
 func (r *reclaimRound) isNeeded(b *storedBlob) (bool, error) {
-	if until := max(b.LeasedUntil, b.HeldUntil, r.rejoinUntilMs); until > r.view.Ground().WallMs {
+	if until := max(b.LeasedUntil, b.HeldUntil, r.rejoinUntilMs, r.awaitsUploaderUntil(b)); until > r.view.Ground().WallMs {
 		r.dueMs = min(r.dueMs, until)
 		return true, nil
 	}

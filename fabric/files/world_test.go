@@ -107,7 +107,7 @@ func (w *world) exchange() {
 
 // reclaim gives connected locations the passes that the deletion of a blob takes, in under two hours.
 func (w *world) reclaim() {
-	for range 8 {
+	for range 11 {
 		w.exchange()
 		w.skip(shortLease)
 		for _, l := range w.all {

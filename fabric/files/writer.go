@@ -185,6 +185,7 @@ func (w *Writer) commit(next storedBlob, isShortLease bool) (clock.Stamp, error)
 		lease = shortLease
 	}
 	next.LeasedUntil = w.fabric.Env().Clock.WallMs() + lease.Milliseconds()
+	next.Uploader, _ = w.fabric.Membership()
 	var writes []fabric.Write
 	if len(w.pending) > 0 {
 		writes = append(writes, next.addChunk(w.pending))
