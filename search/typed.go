@@ -80,7 +80,7 @@ func (x *Index) typedFields(input string) []typedField {
 			if tokens[i] == nil {
 				tokens[i] = analyzer.Longest(input)
 			}
-			fields = append(fields, typedField{Field{fieldPath(a.path), analyzer.Name}, cmp.Or(a.boost, 1), a.title, tokens[i], false})
+			fields = append(fields, typedField{field: Field{fieldPath(a.path), analyzer.Name}, boost: cmp.Or(a.boost, 1), title: a.title, tokens: tokens[i]})
 		}
 	}
 	return fields
@@ -212,8 +212,9 @@ func (f typedField) matchTerm(field Field, term string, weight float64, last boo
 	if len(term) > keptBytes {
 		return ways
 	}
-	if prefixBoost := f.boost * prefixWeight; last {
-		if weight > 1 { // or else "Hamburger" would precede "Ham and cheese toast" for ham
+	if last {
+		prefixBoost := f.boost * prefixWeight
+		if field != f.field { // Among the words that a title names, "Hamburger" would otherwise precede "Ham and cheese toast" for ham
 			prefixBoost *= weight / 2
 		}
 		ways = append(ways, &Query{Op: Prefix, Field: field, Text: term, Blend: true, Boost: prefixBoost, typed: true})
