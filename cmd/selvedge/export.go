@@ -187,6 +187,7 @@ func (a *app) exportOnce(ctx context.Context, c *client.Client, collection strin
 	if err != nil {
 		return err
 	}
+	defer folder.close()
 	bar := progress.OfRows(a.err, "exported", total, o.quiet || !o.isFileOutput() && progress.IsTerminal(a.out))
 	source := &exportSource{client: c, collection: collection, bar: bar, files: folder}
 	d.CSV, err = o.write(ctx, files[len(definitions)], source, len(definitions) > 0)

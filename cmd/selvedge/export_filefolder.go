@@ -1,6 +1,7 @@
 package main
 
 import (
+	"bufio"
 	"context"
 	"crypto/sha256"
 	"encoding/hex"
@@ -9,6 +10,7 @@ import (
 	"fmt"
 	"io"
 	"maps"
+	"math"
 	"os"
 	"path/filepath"
 	"slices"
@@ -22,6 +24,9 @@ import (
 // maxExportAttempts bounds the repeats of an export whose files change. Each downloads only what the folder lacks.
 const maxExportAttempts = 5
 
+// filesPerBatch bounds how many files an export has in memory.
+const filesPerBatch = 1 << 16
+
 // fileExport downloads the files of an export. It waits for the last document, because the server ends a stream that stalls.
 type fileExport struct {
 	app    *app
@@ -30,18 +35,21 @@ type fileExport struct {
 	advice string // how to get them then
 	strip  bool   // the descriptors are left out too
 
-	owners map[string]fileOwner // by hash
-	count  int
-	bytes  int64
+	count int
+	bytes int64
+
+	spool    *os.File // lists the files to download, so that memory does not grow with them; nil without any
+	buffered *bufio.Writer
+	spoolErr error
 }
 
 type fileOwner struct {
-	key, name string
-	size      int64
+	Key, Name, SHA256 string
+	Size              int64
 }
 
 func (a *app) newFileExport(o *exportFlags, hasDefinition bool) (*fileExport, error) {
-	e := &fileExport{app: a, flags: o, owners: map[string]fileOwner{}, strip: o.files.disabled}
+	e := &fileExport{app: a, flags: o, strip: o.files.disabled}
 	named := slices.Contains(o.csv.Columns, client.FilesMember)
 	switch {
 	case o.files.disabled:
@@ -74,19 +82,54 @@ func (e *fileExport) add(document json.RawMessage) json.RawMessage {
 	var members map[string]any
 	_ = json.Unmarshal(document, &members) // FilesOf has parsed it
 	key, _ := members["_key"].(string)
-	for _, file := range files {
-		if _, known := e.owners[file.SHA256]; !known {
-			e.owners[file.SHA256] = fileOwner{key, strings.Clone(file.Name), file.Size}
-			e.bytes += file.Size
-		}
+	if e.spool == nil && e.spoolErr == nil {
+		e.spool, e.spoolErr = os.CreateTemp(e.flags.tempDir(), ".selvedge-files-*")
+		e.buffered = bufio.NewWriter(e.spool)
+	}
+	for i := 0; i < len(files) && e.spoolErr == nil; i++ {
+		e.spoolErr = json.NewEncoder(e.buffered).Encode(fileOwner{key, files[i].Name, files[i].SHA256, files[i].Size})
+		e.bytes += files[i].Size
 	}
 	return document
 }
 
+// close removes the spool.
+func (e *fileExport) close() {
+	if e.spool != nil {
+		_, _ = e.spool.Close(), os.Remove(e.spool.Name()) // the export does not depend on it
+	}
+}
+
+// eachBatch visits the files that add has noted, by hash. Size is the sum of all files of the batch that have that hash.
+func (e *fileExport) eachBatch(visit func(map[string]fileOwner) error) error {
+	if e.spool == nil {
+		return nil
+	}
+	if err := e.buffered.Flush(); err != nil {
+		return err
+	}
+	for list := json.NewDecoder(io.NewSectionReader(e.spool, 0, math.MaxInt64)); ; {
+		batch := map[string]fileOwner{}
+		for len(batch) < filesPerBatch {
+			var file fileOwner
+			if err := list.Decode(&file); errors.Is(err, io.EOF) {
+				return visit(batch)
+			} else if err != nil {
+				return err
+			}
+			file.Size += batch[file.SHA256].Size
+			batch[file.SHA256] = file
+		}
+		if err := visit(batch); err != nil {
+			return err
+		}
+	}
+}
+
 // download fills the folder. It goes on after a file that has changed, so that a repeat is short.
 func (e *fileExport) download(ctx context.Context, c *client.Client, collection string) error {
-	if len(e.owners) == 0 {
-		return nil
+	if e.spool == nil || e.spoolErr != nil {
+		return e.spoolErr
 	}
 	coll, err := c.Collection(ctx, collection)
 	if err != nil {
@@ -104,22 +147,25 @@ func (e *fileExport) download(ctx context.Context, c *client.Client, collection 
 	var mu sync.Mutex
 	var done int64
 	var changed error
-	err = transferEach(ctx, slices.Collect(maps.Keys(e.owners)), func(ctx context.Context, sum string) (err error) {
-		owner, path := e.owners[sum], filepath.Join(e.folder, sum)
+	fetch := func(ctx context.Context, owner fileOwner) (err error) {
+		sum, path := owner.SHA256, filepath.Join(e.folder, owner.SHA256)
 		if !hasHash(path, sum) {
-			err = e.app.download(ctx, c.File(collection, owner.key, owner.name), client.DownloadOptions{IfSHA256: sum}, path)
+			err = e.app.download(ctx, c.File(collection, owner.Key, owner.Name), client.DownloadOptions{IfSHA256: sum}, path)
 		}
 		mu.Lock()
 		defer mu.Unlock()
-		done += owner.size
+		done += owner.Size
 		bar.Set(done, e.bytes)
 		if client.IsNotFound(err) || errors.Is(err, client.ErrFileChanged) {
-			changed = advise(fmt.Errorf("%q of %s: %w or removed during the export", owner.name, owner.key, client.ErrFileChanged),
+			changed = advise(fmt.Errorf("%q of %s: %w or removed during the export", owner.Name, owner.Key, client.ErrFileChanged),
 				"repeat the command, which keeps the downloaded files")
 		} else if err != nil {
-			return fmt.Errorf("file %q of %s: %w", owner.name, owner.key, err)
+			return fmt.Errorf("file %q of %s: %w", owner.Name, owner.Key, err)
 		}
 		return nil
+	}
+	err = e.eachBatch(func(batch map[string]fileOwner) error {
+		return transferEach(ctx, slices.Collect(maps.Values(batch)), fetch)
 	})
 	if err != nil {
 		return err
@@ -150,14 +196,32 @@ func (e *fileExport) finish() error {
 	if e.folder == "" || e.flags.files.folder != "" {
 		return nil
 	}
-	entries, _ := os.ReadDir(e.folder) // most exports have no folder
-	for _, entry := range entries {
-		sum, err := hex.DecodeString(strings.TrimSuffix(entry.Name(), ".unfinished"))
-		if _, used := e.owners[entry.Name()]; !used && err == nil && len(sum) == sha256.Size {
-			if err := os.Remove(filepath.Join(e.folder, entry.Name())); err != nil {
-				return fmt.Errorf("it is complete, but a file of an earlier export remains: %w", err)
-			}
+	folder, err := os.Open(e.folder)
+	if err != nil {
+		return nil // most exports have no folder
+	}
+	defer func() { _ = folder.Close() }()
+	for {
+		names, _ := folder.Readdirnames(filesPerBatch)
+		if len(names) == 0 {
+			return nil
+		}
+		if err := e.removeUnused(names); err != nil {
+			return fmt.Errorf("it is complete, but a file of an earlier export remains: %w", err)
 		}
 	}
-	return nil
+}
+
+// removeUnused removes those of the folder's entries that only an earlier export has.
+func (e *fileExport) removeUnused(names []string) error {
+	err := e.eachBatch(func(batch map[string]fileOwner) error {
+		names = slices.DeleteFunc(names, func(name string) bool { return batch[name].SHA256 != "" })
+		return nil
+	})
+	for i := 0; i < len(names) && err == nil; i++ {
+		if sum, notHex := hex.DecodeString(strings.TrimSuffix(names[i], ".unfinished")); notHex == nil && len(sum) == sha256.Size {
+			err = os.Remove(filepath.Join(e.folder, names[i]))
+		}
+	}
+	return err
 }
