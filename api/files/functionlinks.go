@@ -11,6 +11,9 @@ import (
 
 // FunctionLink is Link for a function that runs with its own roles, and so has no credential. It has read that version of the file.
 func (f Files) FunctionLink(ctx context.Context, r Ref, version string, life time.Duration) (l Link, expires time.Time, err error) {
+	if err := f.checkHasBytes(r); err != nil {
+		return l, expires, err
+	}
 	s, c := f.service, f.service.Scopes.Parent(f.call)
 	ticket, err := c.Identity.SignUntil(s.Access(), time.UnixMilli(s.Now()).Add(life+access.LinkGrace))
 	if err != nil {

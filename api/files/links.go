@@ -31,6 +31,9 @@ func (l *Link) resource() string {
 // Link makes a link to the current version of a file.
 func (f Files) Link(ctx context.Context, e *api.Envelope, r Ref, life time.Duration) (l Link, expires time.Time, err error) {
 	info, err := f.Stat(ctx, r)
+	if err == nil {
+		err = f.checkHasBytes(r)
+	}
 	if err != nil {
 		return l, expires, err
 	}
@@ -41,6 +44,14 @@ func (f Files) Link(ctx context.Context, e *api.Envelope, r Ref, life time.Durat
 	l = Link{Tenant: f.call.Tenant, Fabric: cmp.Or(e.Fabric, api.SystemFabric), Ref: Ref{r.Collection, info.Key, r.Name}, Version: info.ID}
 	l.Token, expires, err = access.IssueLink(ctx, f.service.Access(), authorization, e.Local, l.resource(), life)
 	return l, expires, err
+}
+
+// checkHasBytes refuses a link that could never be downloaded.
+func (f Files) checkHasBytes(r Ref) error {
+	if c, ok := f.service.Scopes.Parent(f.call).Fabric.Collection(r.Collection); ok && c.Derived {
+		return api.Fail(api.BadParameter, "%q is a materialized query, whose rows only describe files: link to the document that has the file", r.Collection)
+	}
+	return nil
 }
 
 // Redeem returns the Authorization of the link's maker. The request must only read the file, through StatVersion.

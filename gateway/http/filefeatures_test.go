@@ -67,4 +67,11 @@ func TestMaterializedRowsOnlyDescribeFiles(t *testing.T) {
 	w.good(200, "POST", base+"/collection", `{"name":"m","materialized":"FOR d IN c RETURN d"}`)
 	w.refusesUnread(400, base+"/files/m/a/photo")
 	w.bad(404, 30220, "GET", base+"/files/m/a/photo", "")
+	if got := w.call("POST", base+"/files/m/a/photo/link", "{}"); got.status != 400 || !strings.Contains(got.body, "materialized query") {
+		t.Errorf("a link gives %d %s", got.status, got.body)
+	}
+	w.deploy("f", "export default (event, db, { files }) => { try { return files.link('m', 'a', 'photo') } catch (e) { return e.message } }", "")
+	if got := w.callFunction("f", "{}"); !strings.Contains(got, "materialized query") {
+		t.Errorf("a function's link gives %s", got)
+	}
 }
