@@ -2,10 +2,12 @@ package fabric
 
 import (
 	"slices"
+	"strings"
 
 	"github.com/selvedge-db/selvedge/codec"
 	"github.com/selvedge-db/selvedge/crdt"
 	"github.com/selvedge-db/selvedge/fabric/blob"
+	"github.com/selvedge-db/selvedge/fabric/layout"
 	"github.com/selvedge-db/selvedge/value"
 )
 
@@ -26,6 +28,17 @@ func CheckAcceptsFiles(doc value.Value) *Error {
 	return nil
 }
 
+// withoutFiles applies Write.KeepFiles to the content of a write.
+func (d *writing) withoutFiles(w *Write, content value.Value) value.Value {
+	switch {
+	case !w.KeepFiles:
+		return content
+	case !d.exists:
+		return blob.WithoutFiles(content, value.Null())
+	}
+	return blob.WithoutFiles(content, d.value)
+}
+
 // resolve returns the document that a write stores, given the result of the plain write.
 func (c fileCheck) resolve(w *Write, next value.Value) (value.Value, *Error) {
 	old := value.Null()
@@ -37,7 +50,12 @@ func (c fileCheck) resolve(w *Write, next value.Value) (value.Value, *Error) {
 		return next, nil
 	}
 	c.d.mayHaveFiles = true
-	if w.admitted || c.p.subjects.ignored || !c.applies(old, next) {
+	if w.admitted || c.p.subjects.ignored {
+		return next, nil
+	}
+	if applies, err := c.applies(old, next); err != nil {
+		return next, unreadableBlob(err)
+	} else if !applies {
 		return next, nil
 	}
 	if err := CheckAcceptsFiles(old); err != nil {
@@ -49,21 +67,92 @@ func (c fileCheck) resolve(w *Write, next value.Value) (value.Value, *Error) {
 		return next, failure(BadDocument, "_files lists the files of the document: leave it out to keep them, or set it to null to remove them")
 	}
 	before = value.Object(before.Members()...) // a lazy value would be scanned for each name
-	for _, m := range after.Members() {
+	list, err := c.resolveCopies(before, after)
+	if err != nil {
+		return next, unreadableBlob(err)
+	}
+	for _, m := range list.Members() {
 		if was, _ := before.Get(m.Name); !value.Identical(was, m.Value) {
 			if err := c.checkEntry(m); err != nil {
 				return next, err
 			}
 		}
 	}
+	if list.Len() > 0 {
+		next = next.With(blob.Member, list)
+	}
 	return next, nil
 }
 
-// applies reports whether blob.Member lists files. An empty list is plain data until the fabric has had an upload.
-func (c fileCheck) applies(old, next value.Value) bool {
-	records, _ := blob.Collections(c.d.collection.Local)
-	_, inUse := c.p.schema.Collection(records)
-	return blob.HasFiles(old) || blob.HasFiles(next) || inUse && blob.HasEmptyList(old) && !blob.HasOwnData(next)
+// resolveCopies returns the list with the descriptors of other documents marked as not copied. Such an entry never replaces a file.
+// A copied list that names none of the document's own files removes none either.
+func (c fileCheck) resolveCopies(before, after value.Value) (value.Value, error) {
+	entries, isCopy, namesOwn := slices.Clone(after.Members()), false, false
+	for i, m := range entries {
+		was, _ := before.Get(m.Name)
+		file, isFile := blob.Parse(m.Value)
+		if value.Identical(was, m.Value) {
+			namesOwn = namesOwn || isFile
+			continue
+		}
+		if isFile {
+			r, err := c.record(file.ID)
+			if err != nil {
+				return after, err
+			}
+			if r.Owner.Key != "" || strings.HasSuffix(file.ID, c.d.collection.FileOwner(c.d.key).IDSuffix()) {
+				namesOwn = true
+				continue
+			}
+			entries[i].Value = file.NotCopied()
+		} else if !blob.IsNotCopied(m.Value) {
+			continue
+		}
+		isCopy = true
+		if _, hadFile := blob.Parse(was); hadFile {
+			entries[i].Value = was
+		}
+	}
+	if !isCopy {
+		return after, nil
+	}
+	list := value.Object(entries...)
+	for _, m := range before.Members() {
+		_, named := list.Get(m.Name)
+		if _, isFile := blob.Parse(m.Value); isFile && !named && !namesOwn {
+			list = list.With(m.Name, m.Value)
+		}
+	}
+	return list, nil
+}
+
+func unreadableBlob(err error) *Error {
+	return failure(Failed, "reading the record of a file failed").from(err)
+}
+
+// applies reports whether blob.Member lists files. An empty list is plain data unless the document has had an upload, which a blob
+// record shows. The read needs no guard, because attaching a new blob writes the document.
+func (c fileCheck) applies(old, next value.Value) (bool, error) {
+	if blob.ListsFiles(old) || blob.ListsFiles(next) {
+		return true, nil
+	}
+	name, _ := blob.Collections(c.d.collection.Local)
+	records, inUse := c.p.schema.Collection(name)
+	if !inUse || !blob.HasEmptyList(old) || blob.HasOwnData(next) {
+		return false, nil
+	}
+	lower := c.core.keys.Document(nil, records.Number, c.d.collection.FileOwner(c.d.key).RecordKey(c.core.region, ""))
+	it, err := c.core.db.Scan(lower, layout.End(lower))
+	if err != nil {
+		return false, err
+	}
+	defer func() { _ = it.Close() }()
+	for it.Next() {
+		if !codec.RecordHidden(it.Value()) {
+			return true, nil
+		}
+	}
+	return false, it.Err()
 }
 
 // checkEntry checks a new or changed member of the list.
@@ -72,6 +161,8 @@ func (c fileCheck) checkEntry(m value.Member) *Error {
 		return failure(BadDocument, "%v", err)
 	}
 	switch file, ok := blob.Parse(m.Value); {
+	case blob.IsNotCopied(m.Value):
+		return nil
 	case !ok:
 		return failure(BadDocument, "%q in _files is not the descriptor of a file: upload a file, or use another field for data", m.Name)
 	case c.d.collection.CRDT.Below(value.Path{blob.Member}):
@@ -105,9 +196,9 @@ func (c fileCheck) checkOps(ops []crdt.Op) error {
 func (c fileCheck) checkBlob(file blob.Descriptor) *Error {
 	switch r, err := c.record(file.ID); {
 	case err != nil:
-		return failure(Failed, "reading the record of a file failed").from(err)
+		return unreadableBlob(err)
 	case r.File != file || !r.IsLive():
-		return failure(BadDocument, "_files names a file that belongs to another document, or is no longer stored: upload the file to this document, or leave _files out")
+		return failure(BadDocument, "_files names a file that is no longer stored, or changes its descriptor: upload the file again, or leave _files out")
 	}
 	return nil
 }
@@ -139,7 +230,7 @@ func wholeDescriptors(ops []crdt.Op, doc value.Value) []crdt.Op {
 	for _, op := range ops {
 		if len(op.Path) > 2 && op.Path[0] == blob.Member {
 			entry, _ := list.Get(op.Path[1])
-			if _, ok := blob.Parse(entry); ok {
+			if _, ok := blob.Parse(entry); ok || blob.IsNotCopied(entry) {
 				if op = (crdt.Op{Kind: crdt.OpInsert, Path: op.Path[:2], Value: entry}); len(out) > 0 && out[len(out)-1].Path.Equal(op.Path) {
 					continue
 				}

@@ -126,6 +126,7 @@ func (d *writing) assign(c *Core, p *Prepared, w *Write, content value.Value, ge
 	if err != nil {
 		return err
 	}
+	content = d.withoutFiles(w, content)
 	next := content
 	if d.exists && (w.Op == Update || w.Op == UpsertPatch) {
 		next = value.MergePatch(d.value, content, w.KeepNull, w.MergeObjects)

@@ -131,7 +131,7 @@ func (d *documentReplay) valueAt(doc value.Value, exists bool, path value.Path) 
 func (d *documentReplay) write() ([]Write, error) {
 	w := NewWrite(Replace, d.collection.Name, d.key, d.next)
 	w.IfRev = d.rev
-	if _, has := d.next.Get(blob.Member); !has && blob.HasFiles(d.current) { // a plain replacement would keep the files
+	if _, has := d.next.Get(blob.Member); !has && blob.ListsFiles(d.current) { // a plain replacement would keep the files
 		w.Document = d.next.With(blob.Member, value.Object())
 	}
 	for _, op := range d.ops {

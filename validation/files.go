@@ -13,6 +13,8 @@ import (
 const (
 	FilesMember  = "_files"
 	FileIDPrefix = "file-"
+	// NotCopiedID replaces the id in the copy of another document's descriptor. Such an entry has no bytes.
+	NotCopiedID = "not-copied"
 
 	fileIDDigits = 32
 )
@@ -25,9 +27,23 @@ func IsFileID(text string) bool {
 
 // IsDescriptor reports whether a value has the form of a file's descriptor.
 func IsDescriptor(v value.Value) bool {
-	if id, _ := v.Get("id"); !IsFileID(id.Str()) {
-		return false
-	}
+	id, _ := v.Get("id")
+	return IsFileID(id.Str()) && describesContent(v)
+}
+
+// IsNotCopied reports whether a value describes a file that was copied without its bytes.
+func IsNotCopied(v value.Value) bool {
+	id, _ := v.Get("id")
+	return id.Str() == NotCopiedID && describesContent(v)
+}
+
+// ListsFiles reports whether a document describes a file, with or without bytes.
+func ListsFiles(doc value.Value) bool {
+	list, _ := doc.Get(FilesMember)
+	return slices.ContainsFunc(list.Members(), func(m value.Member) bool { return IsDescriptor(m.Value) || IsNotCopied(m.Value) })
+}
+
+func describesContent(v value.Value) bool {
 	sum, _ := v.Get("sha256")
 	mediaType, _ := v.Get("type")
 	number, _ := v.Get("size")

@@ -153,7 +153,7 @@ func (noLoader) Load(string) (any, error) {
 // Check returns an error that describes how a document violates the rule, one that wraps ErrUndecided, or nil.
 func (r *Rule) Check(doc value.Value) error {
 	list, _ := doc.Get(FilesMember)
-	if list.Kind() != value.KindObject || list.Len() > 0 && !HasFiles(doc) {
+	if list.Kind() != value.KindObject || list.Len() > 0 && !ListsFiles(doc) {
 		return r.check(doc)
 	}
 	err := r.check(doc.Without(FilesMember))

@@ -172,7 +172,7 @@ func checkExisting(p *policy.Collection, w rows.Write, row, redacted *rows.Row) 
 	if isPatch {
 		next = value.MergePatch(visible, next, w.KeepNull, w.MergeObjects)
 	}
-	if blob.HasFiles(visible) {
+	if blob.ListsFiles(visible) {
 		next = blob.Resolve(visible, next, isPatch)
 	}
 	next, err := p.KeepHidden(old, next) // copies the fields that the caller cannot see into the replacement

@@ -73,6 +73,9 @@ func (f Files) Stat(ctx context.Context, r Ref) (Info, error) {
 // Find describes a file of a document that the caller has read.
 func Find(doc *api.Document, name string) (Info, error) {
 	d, ok := blobs.Find(value.Lazy(doc.Text), name)
+	if entry, _ := value.Lazy(doc.Text).At(value.Path{blob.Member, name}); blob.IsNotCopied(entry) {
+		return Info{}, api.Fail(errcode.FileNotFound, "%.255q was copied without its bytes: read it from the original document, or upload it to this one", name)
+	}
 	if !ok {
 		return Info{}, notFound(Ref{doc.Collection, doc.Key, name})
 	}

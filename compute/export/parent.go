@@ -11,7 +11,6 @@ import (
 	"github.com/selvedge-db/selvedge/codec"
 	"github.com/selvedge-db/selvedge/errcode"
 	"github.com/selvedge-db/selvedge/fabric"
-	"github.com/selvedge-db/selvedge/fabric/blob"
 	"github.com/selvedge-db/selvedge/fabric/reserved"
 	"github.com/selvedge-db/selvedge/stream/consumer"
 	"github.com/selvedge-db/selvedge/value"
@@ -99,7 +98,7 @@ func (b *Batch) commit(ctx context.Context, parent *fabric.Fabric) error {
 	written := map[[2]string]value.Value{}
 	for i := range b.Rows {
 		if r := &b.Rows[i]; r.ToCollection {
-			w := b.write(ctx, parent, r)
+			w := b.write(r)
 			if err := b.checkBefore(ctx, parent, r, &w, written); err != nil {
 				return err
 			}
@@ -166,17 +165,13 @@ func (b *Batch) qualifyKey(key string) string {
 	return b.Region + ":" + key
 }
 
-func (b *Batch) write(ctx context.Context, parent *fabric.Fabric, r *Row) fabric.Write {
+func (b *Batch) write(r *Row) fabric.Write {
 	doc := value.Lazy([]byte(r.Value))
 	if key, _ := doc.Get("_key"); key.Kind() == value.KindString && !r.Plain {
 		doc = doc.With("_key", value.String(b.qualifyKey(key.Str())))
 	}
-	doc = blob.WithoutFiles(doc, func() []byte {
-		key, _ := doc.Get("_key")
-		stored, _, _ := parent.Get(ctx, r.Target, key.Str()) // the write reports a document that cannot be read
-		return stored.Text
-	})
 	w := fabric.NewWrite(fabric.Upsert, r.Target, "", doc)
+	w.KeepFiles = true
 	switch key, _ := doc.Get("_key"); r.Change {
 	case Patch:
 		w.Op, w.Key, w.Document, w.MergeObjects = fabric.Update, key.Str(), doc.Without("_key"), false

@@ -10,7 +10,6 @@ import (
 	"github.com/selvedge-db/selvedge/compute/pipeline/flow"
 	"github.com/selvedge-db/selvedge/errcode"
 	"github.com/selvedge-db/selvedge/fabric"
-	"github.com/selvedge-db/selvedge/fabric/blob"
 	"github.com/selvedge-db/selvedge/rows"
 	"github.com/selvedge-db/selvedge/stream"
 	"github.com/selvedge-db/selvedge/stream/consumer"
@@ -70,7 +69,7 @@ func (p *Processor) buildOutput(v *fabric.View, r *flow.Result, messages []*deli
 		}
 		toOwnCollection := row.Into.Table && !p.region.isExported(row) // a table of the SQL program is a collection
 		if toOwnCollection {
-			if w := documentWrite(v, row); row.Refused == nil {
+			if w := documentWrite(row); row.Refused == nil {
 				out.Writes = append(out.Writes, w)
 			} else {
 				p.run.Faults++
@@ -142,13 +141,10 @@ func retractsInDroppedStream(v *fabric.View, row *flow.Row) bool {
 }
 
 // documentWrite turns a row for a table into a write.
-func documentWrite(v *fabric.View, row *flow.Row) fabric.Write {
-	doc := blob.WithoutFiles(value.Lazy(row.Text), func() []byte {
-		key, _ := value.Lazy(row.Text).Get("_key")
-		stored, _, _ := v.Get(row.Into.Target, plainText(key)) // the write reports a document that cannot be read
-		return stored.Text
-	})
+func documentWrite(row *flow.Row) fabric.Write {
+	doc := value.Lazy(row.Text)
 	w := fabric.NewWrite(fabric.Upsert, row.Into.Target, "", doc)
+	w.KeepFiles = true
 	if w.Depth = int(row.Depth) + 1; row.Change == pipeline.Put {
 		return w
 	}

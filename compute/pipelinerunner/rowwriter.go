@@ -69,7 +69,7 @@ func (w *rowWriter) write(row *flow.Row) (refused error) {
 	if row.Depth >= consumer.MaxDepth || w.failed != nil {
 		return nil // buildOutput reports the exceeded hop limit, and commit reports the failure
 	}
-	_, err := w.tx.Write(documentWrite(w.tx.View(), row))
+	_, err := w.tx.Write(documentWrite(row))
 	if err != nil && (!causedByRow(err) || fabric.CodeOf(err) == fabric.Conflict) {
 		w.failed = err
 	}

@@ -83,6 +83,18 @@ func Below(path value.Path, v value.Value) (found []Descriptor) {
 // HasFiles reports whether a document has a descriptor.
 func HasFiles(doc value.Value) bool { return validation.HasFiles(doc) }
 
+// ListsFiles is HasFiles that also counts the entries of files that were not copied.
+func ListsFiles(doc value.Value) bool { return validation.ListsFiles(doc) }
+
+// IsNotCopied reports whether an entry of the list describes another document's file, whose bytes this one lacks.
+func IsNotCopied(entry value.Value) bool { return validation.IsNotCopied(entry) }
+
+// NotCopied returns the entry that a copy of its document gets for the file.
+func (d Descriptor) NotCopied() value.Value {
+	d.ID = validation.NotCopiedID
+	return d.Value()
+}
+
 // HasEmptyList reports whether a document looks as it does after the removal of its last file.
 func HasEmptyList(doc value.Value) bool {
 	list, _ := doc.Get(Member)
@@ -90,15 +102,10 @@ func HasEmptyList(doc value.Value) bool {
 }
 
 // WithoutFiles returns a row that a pipeline copies, without the files of its source. An empty or null list would remove the files of
-// the stored document, so it stays only where it may be plain data. stored returns the JSON of that document, or nil.
-func WithoutFiles(row value.Value, stored func() []byte) value.Value {
-	if _, has := row.Get(Member); !has || HasOwnData(row) {
+// the stored document, so it stays only where it may be plain data.
+func WithoutFiles(row, stored value.Value) value.Value {
+	if _, has := row.Get(Member); !has || HasOwnData(row) || !ListsFiles(row) && !ListsFiles(stored) {
 		return row
-	}
-	if !HasFiles(row) {
-		if text := stored(); len(text) == 0 || !HasFiles(value.Lazy(text)) {
-			return row
-		}
 	}
 	return row.Without(Member)
 }
@@ -109,7 +116,7 @@ func HasOwnData(doc value.Value) bool {
 	if list.Kind() != value.KindObject {
 		return !list.IsNull()
 	}
-	return !HasFiles(doc) && slices.ContainsFunc(list.Members(), func(m value.Member) bool { return !m.Value.IsNull() })
+	return !ListsFiles(doc) && slices.ContainsFunc(list.Members(), func(m value.Member) bool { return !m.Value.IsNull() })
 }
 
 // Resolve returns the document that a write stores, given the old one and the result of the plain write. A replacement that does not

@@ -77,6 +77,12 @@ func (o Owner) RecordKey(regionName, id string) string {
 	return fmt.Sprintf("%s%x:%s", SubjectPrefix(subjectHash), sum[:16], id)
 }
 
+// IDSuffix returns the last digits of the ids of the owner's uploads. They tell a reclaimed file of the owner from another document's file.
+func (o Owner) IDSuffix() string {
+	sum := sha256.Sum256([]byte(o.Collection + "/" + o.Key))
+	return fmt.Sprintf("%x", sum[:4])
+}
+
 // ChunkKey returns the key of one chunk of a blob.
 func ChunkKey(recordKey string, index int64) string { return fmt.Sprintf("%s:%08x", recordKey, index) }
 
@@ -118,6 +124,9 @@ type Record struct {
 
 // IsWhole reports whether the last chunk was stored.
 func (r *Record) IsWhole() bool { return r.File.ID != "" }
+
+// IsRemnant reports whether only the record is left, as evidence that its document has had a file.
+func (r *Record) IsRemnant() bool { return r.Deleting && r.Chunks == 0 && !r.IsWhole() }
 
 // IsLive reports whether the blob may be continued or attached.
 func (r *Record) IsLive() bool { return r.MarkedBy == 0 && !r.Deleting }

@@ -103,6 +103,7 @@ type storedBlob struct {
 	records, chunks string // the collections
 	key             string
 	rev             string // empty until it is stored
+	keepsRecord     bool   // its deletion leaves a remnant
 }
 
 // newBlob returns the empty record of one of a document's blobs.

@@ -9,6 +9,7 @@ import (
 
 	"github.com/selvedge-db/selvedge/clock"
 	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/fabric/blob"
 	"github.com/selvedge-db/selvedge/fabric/member"
 	"github.com/selvedge-db/selvedge/fabric/schema"
 	"github.com/selvedge-db/selvedge/internal/feature"
@@ -95,7 +96,11 @@ func TestRulesOfWrites(t *testing.T) {
 				w.check(write(a, fabric.Insert, one, Attach("x", x)))
 				w.check(write(a, fabric.Update, one, Attach("y", y)))
 				w.check(write(a, fabric.Replace, one, w.parse(`{"n":1}`)))
-				w.wantCode(write(a, fabric.Insert, two, a.document(one)), fabric.BadDocument)
+				copied := Owner{"c", "copy"}
+				w.check(write(a, fabric.Insert, copied, a.document(one)))
+				if got := a.document(copied); blob.HasFiles(got) || !blob.ListsFiles(got) {
+					w.Fatalf("the copy is %s", got)
+				}
 				for _, list := range []string{`1`, `{"z":1}`, `{"x":{"size":2}}`, `{"x":{"type":"text/html"}}`, `{"x":{"more":1}}`, `{"":` + x.Value().String() + `}`} {
 					w.wantCode(write(a, fabric.Update, one, w.parse(`{"_files":%s}`, list)), fabric.BadDocument)
 				}

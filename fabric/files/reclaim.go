@@ -231,7 +231,7 @@ func (r *Reclaimer) sweep(ctx context.Context, local bool) error {
 
 // remove deletes blobs, each record after its chunks, so that the next pass continues an interrupted removal.
 func (r *Reclaimer) remove(ctx context.Context, garbage []storedBlob) error {
-	var writes []fabric.Write
+	var writes, remnants []fabric.Write
 	chunks := 0
 	for _, b := range garbage {
 		for i := range b.Chunks {
@@ -243,9 +243,17 @@ func (r *Reclaimer) remove(ctx context.Context, garbage []storedBlob) error {
 				writes = nil
 			}
 		}
+		if b.keepsRecord {
+			b.Record = blob.Record{Owner: b.Owner, Deleting: true}
+			remnants = append(remnants, b.write())
+			continue
+		}
 		writes = append(writes, fabric.Write{Op: fabric.Remove, Collection: b.records, Key: b.key, IgnoreAbsent: true})
 	}
-	return r.commitAndRest(ctx, writes)
+	if err := r.commitAndRest(ctx, writes); err != nil || len(remnants) == 0 {
+		return err
+	}
+	return r.commitAndRest(ctx, remnants) // apart, because a changed record must not undo the removal of chunks
 }
 
 // commitAndRest ends a round. If one of its records has changed, it leaves the writes to the next pass.

@@ -40,6 +40,8 @@ type ownerState struct {
 	metadata []byte          // has the descriptors of removed files until they are folded
 	untilMs  int64           // when its content may be purged without a further write
 	isMoving bool            // a move copies the blobs before the document
+
+	needsRemnant bool // it has an empty list of files, and this round has kept no record for it yet
 }
 
 func (r *reclaimRound) plan(after string) error {
@@ -69,8 +71,7 @@ func (r *reclaimRound) plan(after string) error {
 // take themselves for the anchor never decide differently.
 func (r *reclaimRound) visit(b storedBlob) error {
 	if b.Deleting { // a commit of its own has set it, so a record that a concurrent write brings back still has it
-		r.garbage = append(r.garbage, b)
-		return nil
+		return r.planRemoval(b)
 	}
 	needed, err := r.isNeeded(&b)
 	if err != nil || needed && b.MarkedBy == 0 {
@@ -100,6 +101,22 @@ func (r *reclaimRound) visit(b storedBlob) error {
 		return nil
 	}
 	r.updates = append(r.updates, b.write())
+	return nil
+}
+
+// planRemoval leaves one record for a document whose last file was removed, so that writes can tell its empty list from plain data.
+func (r *reclaimRound) planRemoval(b storedBlob) error {
+	if r.owner.Owner != b.Owner {
+		if err := r.loadOwner(b.Owner); err != nil {
+			return err
+		}
+	}
+	if r.owner.needsRemnant {
+		b.keepsRecord, r.owner.needsRemnant, r.dueMs = true, false, min(r.dueMs, r.owner.untilMs)
+	}
+	if !b.keepsRecord || !b.IsRemnant() {
+		r.garbage = append(r.garbage, b)
+	}
 	return nil
 }
 
@@ -161,6 +178,7 @@ func (r *reclaimRound) loadOwner(o blob.Owner) error {
 	}
 	if r.owner.metadata = record[:codec.RecordMetaLen(record)]; !codec.RecordHidden(record) {
 		r.owner.untilMs = index.ExpiresAt(c, content)
+		r.owner.needsRemnant = blob.HasEmptyList(content)
 	}
 	return nil
 }

@@ -245,6 +245,12 @@ func (l *location) wantStored(files ...Descriptor) {
 	for _, name := range []string{blob.Records, blob.Chunks, blob.LocalRecords, blob.LocalChunks} {
 		n, _ := v.Count(name)
 		documents += n
+		_ = v.Each(name, "", false, func(doc fabric.Document) bool {
+			if r, _ := blob.ParseRecord(doc.Text); r.IsRemnant() {
+				documents--
+			}
+			return true
+		})
 	}
 	for _, d := range files {
 		documents, size = documents-1-d.Chunks(), size+d.Size

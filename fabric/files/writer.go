@@ -79,9 +79,13 @@ func Offset(ctx context.Context, f *fabric.Fabric, u Upload) (int64, error) {
 	return b.Offset, err
 }
 
-func newID(f *fabric.Fabric, firstDigits string) string {
-	random := f.Env().Rand
-	return blob.IDPrefix + firstDigits + fmt.Sprintf("%016x%016x", random.Uint64(), random.Uint64())[len(firstDigits):]
+func newID(f *fabric.Fabric, v *fabric.View, o Owner, firstDigits string) string {
+	random, suffix := f.Env().Rand, ""
+	if c, ok := v.Collection(o.Collection); ok { // newBlob reports a missing one
+		suffix = c.FileOwner(o.Key).IDSuffix()
+	}
+	digits := fmt.Sprintf("%016x%016x", random.Uint64(), random.Uint64())
+	return blob.IDPrefix + firstDigits + digits[len(firstDigits):len(digits)-len(suffix)] + suffix
 }
 
 // findUpload returns the blob that an upload continues, or a new one. No id is used twice, even by one upload.
@@ -89,11 +93,11 @@ func findUpload(ctx context.Context, f *fabric.Fabric, u Upload) (storedBlob, er
 	v := f.View()
 	defer func() { _ = v.Close() }()
 	if u.Resume == "" {
-		return newBlob(v, u.Owner, newID(f, ""))
+		return newBlob(v, u.Owner, newID(f, v, u.Owner, ""))
 	}
 	self, _ := f.Membership()
 	name := fmt.Sprintf("%x", sha256.Sum256([]byte(self.String()+"/"+u.Resume)))
-	best, err := newBlob(v, u.Owner, newID(f, name[:resumeDigits]))
+	best, err := newBlob(v, u.Owner, newID(f, v, u.Owner, name[:resumeDigits]))
 	if _, exists := v.Collection(best.records); err != nil || !exists {
 		return best, err
 	}
@@ -218,7 +222,7 @@ func Store(ctx context.Context, f *fabric.Fabric, tx *fabric.Tx, o Owner, mediaT
 	if err := Ensure(ctx, f, o.Collection); err != nil {
 		return Descriptor{}, err
 	}
-	b, err := newBlob(tx.View(), o, newID(f, ""))
+	b, err := newBlob(tx.View(), o, newID(f, tx.View(), o, ""))
 	if err != nil {
 		return Descriptor{}, err
 	}
