@@ -10,6 +10,9 @@ import (
 
 // This file has what package api/queue needs to treat each entry of a request as a request of its own.
 
+// StartedMs returns the wall time at which the service has started. Its machine's disk cannot have been replaced since.
+func (s *Service) StartedMs() int64 { return s.startedMs }
+
 // AuthorizePart checks the caller's right to an operation within the request. It writes no audit entry.
 func (r *Request) AuthorizePart(op *operation.Spec, resource string) error {
 	return r.authorize(op, resource)

@@ -185,6 +185,7 @@ type Service struct {
 	planet       Planet
 	access       *access.Access
 	clock        env.Clock
+	startedMs    int64
 	realClock    env.Clock // for the deadlines of contexts
 	version      string
 	machineLevel func() uint32
@@ -247,7 +248,7 @@ func New(cfg Config) *Service {
 		j.permit.Release()
 		s.jobMemory.Release(j.tenant, j.bytes)
 	})
-	s.Regions, s.machineLevel = cfg.Regions, cfg.MachineLevel
+	s.Regions, s.machineLevel, s.startedMs = cfg.Regions, cfg.MachineLevel, s.Now()
 	here := cfg.Planet.Local().Name
 	s.Scopes = Scopes{s, here, locationroute.NewRegions(cfg.Regions, here), new(regionHandlers)}
 	s.cursors.Location, s.transactions.Location = here, here

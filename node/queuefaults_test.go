@@ -80,6 +80,44 @@ func TestQueueAfterThirtyDaysAndARestore(t *testing.T) {
 	}
 }
 
+// TestQueueOnAnOldCopy starts a location on a disk that lacks an entry which it has run and replicated.
+func TestQueueOnAnOldCopy(t *testing.T) {
+	t.Parallel()
+	dir, old := t.TempDir(), filepath.Join(t.TempDir(), "old")
+	p := &regionPlanet{startDev(t, "fra,lon", dir)}
+	defer func() { closeDev(t, p.Dev) }()
+	s := &spreadSession{regionFabric: regionFabric{t, p, "_system"}}
+	s.expect(`lon POST /collection `+countsCollection, 200, "")
+	d := newDevice(s, "old-copy", "lon")
+	restart := func(between func()) {
+		s.must(p.Node("lon").Close(within(t)))
+		between()
+		s.must(p.Restart(within(t), "lon"))
+		s.token = ""
+		eventually(t, "lon takes writes", func() bool { return at(t, p.Dev, "lon", "_system").WritesRefused() == nil })
+	}
+	entries := []string{queuedIncrement("a", 1), queuedIncrement("a", 10)}
+	restart(func() { copyTree(t, filepath.Join(dir, "lon"), old) })
+	d.run("lon", 1, "counts/a", entries[0])
+	s.expect(`fra GET /document/counts/a`, 200, `"n":1}`)
+
+	s.must(p.Links().Cut("lon", "fra", false))
+	restart(func() { copyTree(t, old, filepath.Join(dir, "lon")) })
+	resend := func() regionReply {
+		return s.send("lon", "POST", "/queue/"+d.name, queueBody(d.pin, 1, entries...), "Selvedge-Deadline", "200ms")
+	}
+	if reply := resend(); reply.status < 503 {
+		t.Fatalf("an entry in doubt gets %s", reply.body)
+	}
+	newDevice(s, "fresh", "lon").run("lon", 1, "counts/b", queuedIncrement("b", 1))
+	p.Links().HealAll()
+	eventually(t, "lon has joined again", func() bool { return s.send("lon", "GET", "/document/counts/a", "").status == 200 })
+	s.token = ""
+	eventually(t, "the queue continues", func() bool { return resend().field("results").Len() > 0 })
+	d.run("fra", 1, "counts/a*counts/a", entries...)
+	s.expect(`fra GET /document/counts/a`, 200, `"n":11}`)
+}
+
 func TestQueueAfterFailover(t *testing.T) {
 	t.Parallel()
 	g := newMachineGroup(t, nil)

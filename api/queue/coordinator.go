@@ -50,12 +50,16 @@ func newCoordinator(r *api.Request, in *Request, pinned pin) *coordinator {
 		decidedIn: map[int64]string{}, announced: map[string]bool{"": true}, executors: map[string]string{}}
 	for _, e := range in.Entries {
 		t := task{Entry: e}
-		if !e.Cancel {
+		switch {
+		case e.Upload: // it gets another descriptor if the device uploads again
+			t.Digest = uploadDigest
+		case !e.Cancel:
 			t.Digest = hash(e.Text)[:digestLength]
 		}
 		co.tasks = append(co.tasks, t)
 		co.First, co.Last = cmp.Or(co.First, e.Seq), e.Seq
 	}
+	markRepeated(co.tasks)
 	return co
 }
 
@@ -67,7 +71,7 @@ func stopTime(ctx context.Context, s *api.Service) time.Duration {
 func (co *coordinator) run(ctx context.Context, current pin) error {
 	co.location = current.Location
 	stopAt := stopTime(ctx, co.service)
-	if len(co.tasks) == 0 || co.Pin.Location != current.Location || !maps.Equal(co.Pin.Members, current.Members) {
+	if len(co.tasks) == 0 || co.Pin.Location != current.Location || !maps.Equal(co.Pin.Members, current.Members) || co.Pin.predatesStart(co.service) {
 		if co.recall(ctx, current); len(co.outcomes) > 0 || len(co.tasks) == 0 { // the rest may have to wait
 			return nil
 		}
@@ -87,6 +91,9 @@ func (co *coordinator) run(ctx context.Context, current pin) error {
 		}
 		if limitErr != nil || len(outcomes) < len(tasks) || co.bytes >= maxReplyBytes || co.service.Monotonic() >= stopAt {
 			return err
+		}
+		if last := len(tasks) - 1; tasks[last].endsRequest(outcomes[last]) {
+			return nil
 		}
 	}
 }

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"slices"
+	"strings"
 
 	"github.com/selvedge-db/selvedge/access/policy"
 	"github.com/selvedge-db/selvedge/api"
@@ -41,6 +42,9 @@ func (x *executor) run(ctx context.Context, a *answer) error {
 			size = min(2*len(outcomes), maxGroup) // so that failures waste no more work than succeeds
 		}
 		a.Outcomes = append(a.Outcomes, outcomes...)
+		if last := len(outcomes) - 1; last >= 0 && rest[last].endsRequest(outcomes[last]) {
+			break
+		}
 	}
 	if len(a.Outcomes) > 0 {
 		return nil
@@ -70,6 +74,10 @@ func (x *executor) runCall(ctx context.Context, tasks []task) (_ []Outcome, next
 func (x *executor) refuse(ctx context.Context, tasks []task, cause error, quotesOtherScope bool) ([]Outcome, error) {
 	if !isFinal(cause) || ctx.Err() != nil {
 		return nil, cause
+	}
+	if e := api.AsError(cause); tasks[0].Upload && e.Code == api.BadDocument && strings.Contains(e.Message, "no longer stored") {
+		return nil, api.Fail(errcode.UploadOffset, "the content of the file in entry %d is no longer stored", tasks[0].Seq).
+			WithHelp("Upload it again, and resend the entry with the new descriptor.")
 	}
 	if x.service.CheckRightsUnchanged(x.call) != nil { // that may be the only cause
 		return nil, api.Fail(api.Overloaded, "the rights of the caller have just changed")
@@ -142,7 +150,7 @@ func (g *group) fill(ctx context.Context, tx *fabric.Tx, tasks []task) error {
 		if tasks[i].Regional {
 			o.Text = nil
 		}
-		if stored = append(stored, o); changesRights(g.call, &tasks[i].Entry) {
+		if stored = append(stored, o); tasks[i].endsRequest(o) || changesRights(g.call, &tasks[i].Entry) {
 			break
 		}
 	}

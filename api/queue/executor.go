@@ -27,7 +27,9 @@ func execute(ctx context.Context, service *api.Service, c *api.Call, s *step) (a
 		if a.Executor, a.Takeover, err = s.Pin.executor(ctx, c); a.Executor != "" || err != nil {
 			return a, err
 		}
-		err = reserved.Ensure(ctx, c.Fabric, reserved.Devices)
+		if err = s.Pin.checkDiskIsCurrent(ctx, service, c); err == nil {
+			err = reserved.Ensure(ctx, c.Fabric, reserved.Devices)
+		}
 	}
 	if _, exists := c.Fabric.Collection(reserved.Devices); !exists && s.Kind == stepRecall || err != nil {
 		return a, err

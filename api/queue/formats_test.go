@@ -13,7 +13,7 @@ import (
 
 // Devices keep pins, and fabrics keep records, across any number of upgrades.
 const (
-	samplePin      = `{"caller":"c","location":"nyc","at":1800000000000,"members":{"eu":"fra"}}`
+	samplePin      = `{"caller":"c","fabric":"f","location":"nyc","at":1800000000000,"members":{"eu":"fra"}}`
 	sampleOutcomes = `{"first":1,"last":4,"entries":[{"seq":1,"digest":"a"},{"seq":2,"digest":"b"},{"seq":4,"digest":"c","code":"forbidden"}],"result":"\"\u0001\"\n\n"}`
 	sampleStep     = `{"Device":"d","Kind":"run","Tasks":[{"Seq":1,"Writes":[{"Kind":"update","Document":{"n":12345678901234567890},"Base":{},"Message":{"Properties":{"a":"b"}}}]}]}`
 )

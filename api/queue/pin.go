@@ -5,6 +5,7 @@ import (
 	"context"
 	"encoding/base64"
 	"encoding/json"
+	"fmt"
 	"math"
 	"slices"
 	"time"
@@ -21,6 +22,7 @@ import (
 // forged one affects only the entries of its sender.
 type pin struct {
 	Caller   string            `json:"caller"`
+	Fabric   string            `json:"fabric"` // see fabricID
 	Location string            `json:"location"`
 	AtMs     int64             `json:"at"`
 	Members  map[string]string `json:"members,omitempty"` // for the regions that Location does not store
@@ -32,7 +34,7 @@ func newPin(s *api.Service, c *api.Call) (pin, error) {
 	origin, members := c.Fabric.Membership()
 	self, _ := members.ByOrigin(origin)
 	caller, _ := callerOf(c.Identity)
-	p := pin{Caller: caller, Location: cmp.Or(self.Name, s.Local().Name), AtMs: max(s.Now(), self.Incarnation.Millis()), Members: map[string]string{}}
+	p := pin{Caller: caller, Fabric: fabricID(members), Location: cmp.Or(self.Name, s.Local().Name), AtMs: max(s.Now(), self.Incarnation.Millis()), Members: map[string]string{}}
 	resolver := s.Scopes.Resolver(c)
 	for _, info := range resolver.Regions {
 		if !info.Member && len(info.Locations) > 0 {
@@ -40,6 +42,11 @@ func newPin(s *api.Service, c *api.Call) (pin, error) {
 		}
 	}
 	return p, resolver.ListErr
+}
+
+// fabricID tells a fabric from those of the same name in other installations, and from earlier ones. A restore keeps it.
+func fabricID(members member.Table) string {
+	return hash(fmt.Appendf(nil, "%s %d", members.Fabric(), members.Created().Time))
 }
 
 // nearestMember prefers the members that are up.
@@ -80,7 +87,7 @@ func (p pin) incarnation(f *fabric.Fabric) (pinned member.Member) {
 	return pinned
 }
 
-// joinTimeout limits the wait for the entries that may tell of the pinned incarnation.
+// joinTimeout limits the wait for the logs of other members.
 const joinTimeout = 2 * time.Second
 
 // executor returns the other location that must run the entries, or "" for this one. takeover says that no pinned incarnation can
@@ -88,12 +95,7 @@ const joinTimeout = 2 * time.Second
 func (p pin) executor(ctx context.Context, c *api.Call) (other string, takeover bool, err error) {
 	m := p.incarnation(c.Fabric)
 	if m.State == 0 || m.State == member.Closed && m.Closed.Time.Millis() <= p.AtMs {
-		limited, cancel := context.WithTimeout(ctx, joinTimeout)
-		defer cancel()
-		// For an unknown origin, Await waits until the logs of all members are here up to the time.
-		c.Work().Wait(ctx, func() {
-			err = c.Fabric.Await(limited, clock.Vector{{Origin: math.MaxUint32, Time: clock.TimeOf(p.AtMs + 1)}})
-		})
+		err = awaitAllLogs(ctx, c, p.AtMs)
 		m = p.incarnation(c.Fabric)
 	}
 	origin, members := c.Fabric.Membership()
@@ -106,6 +108,31 @@ func (p pin) executor(ctx context.Context, c *api.Call) (other string, takeover 
 		return "", true, nil
 	}
 	return "", false, errInDoubt(p.locationIn(c.Fabric.Scope.Region))
+}
+
+// awaitAllLogs waits until the logs of all members are here up to a time. Await does that for an unknown origin.
+func awaitAllLogs(ctx context.Context, c *api.Call, ms int64) (err error) {
+	limited, cancel := context.WithTimeout(ctx, joinTimeout)
+	defer cancel()
+	c.Work().Wait(ctx, func() {
+		err = c.Fabric.Await(limited, clock.Vector{{Origin: math.MaxUint32, Time: clock.TimeOf(ms + 1)}})
+	})
+	return err
+}
+
+// predatesStart reports whether an earlier process may have run the pinned entries here.
+func (p pin) predatesStart(s *api.Service) bool { return p.AtMs < s.StartedMs() }
+
+// checkDiskIsCurrent keeps a location on an old copy of its disk from running entries again. It waits until all members have been heard
+// since the start, because one that has more of this location's log rejects it instead.
+func (p pin) checkDiskIsCurrent(ctx context.Context, s *api.Service, c *api.Call) error {
+	_, members := c.Fabric.Membership()
+	if !p.predatesStart(s) || len(members.Counted()) == 1 || awaitAllLogs(ctx, c, s.StartedMs()) == nil {
+		return nil
+	}
+	return api.Fail(api.HomeUnreachable, "location %s has restarted since the device sent the next entry, and cannot rule out that it has run it until all members have answered",
+		errcode.Quote(s.Local().Name)).
+		WithHelp("Repeat the request with the same pin. The queue continues when the other members answer, or when they are evicted.")
 }
 
 func errInDoubt(location string) error {

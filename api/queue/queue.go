@@ -14,6 +14,7 @@ import (
 	"strconv"
 
 	"github.com/selvedge-db/selvedge/api"
+	"github.com/selvedge-db/selvedge/api/operation"
 	"github.com/selvedge-db/selvedge/errcode"
 	"github.com/selvedge-db/selvedge/fabric/reserved"
 	"github.com/selvedge-db/selvedge/value"
@@ -40,6 +41,7 @@ type Entry struct {
 	Event  []byte
 	Region string // in place of the header Selvedge-Region
 	Cancel bool   // refuses the entry with this number, unless it has an outcome
+	Upload bool   // attaches a file whose content the device can upload again
 
 	Text      []byte `json:"-"` // the entry as the device has sent it
 	Malformed error  `json:"-"` // why the gateway could not decode it
@@ -55,10 +57,12 @@ type Write struct {
 
 // Reply has the outcomes of a prefix of the entries.
 type Reply struct {
-	Pin      string // for entries that the device has not sent yet
-	Caller   string // identifies the owner of the queue
-	Subject  string // its name; empty for an API key, and for a ticket that names no user
-	ReadOnly bool   // this location takes no writes now, so the device should get its pin from another
+	Pin      string   // for entries that the device has not sent yet
+	Caller   string   // identifies the owner of the queue
+	Fabric   string   // identifies the fabric across installations
+	URLs     []string // of the locations; only in the reply to a request without a pin
+	Subject  string   // its name; empty for an API key, and for a ticket that names no user
+	ReadOnly bool     // this location takes no writes now, so the device should get its pin from another
 	Outcomes []Outcome
 }
 
@@ -112,7 +116,12 @@ func Run(ctx context.Context, r *api.Request, in *Request) (Reply, error) {
 	}
 	c.Idempotency, r.Envelope.Idempotency = "", "" // the sequence numbers take its place
 	current, err := newPin(s, c)
-	reply := Reply{Pin: current.String(), Caller: current.Caller, ReadOnly: readOnly}
+	reply := Reply{Pin: current.String(), Caller: current.Caller, Fabric: current.Fabric, ReadOnly: readOnly}
+	if in.Pin == "" && r.AuthorizePart(operation.Find("listDatacenters"), "") == nil {
+		for _, l := range s.Locations() {
+			reply.URLs = append(reply.URLs, l.URL)
+		}
+	}
 	if id := c.Identity; id.Name() != id.User || id.KeyID == "" && id.Scope == "" {
 		reply.Subject = id.Name()
 	}
@@ -122,6 +131,10 @@ func Run(ctx context.Context, r *api.Request, in *Request) (Reply, error) {
 	pinned, err := parsePin(in.Pin)
 	if err != nil {
 		return reply, err
+	}
+	if pinned.Fabric != current.Fabric {
+		return reply, api.Fail(api.Forbidden, "the pin belongs to another database, or to one of this name in another installation").
+			WithHelp("Send the queue to the database that gave the pin. If that was dropped, clear the queue.")
 	}
 	if pinned.Caller != current.Caller {
 		return reply, api.Fail(api.Forbidden, "the pin belongs to another user").

@@ -66,6 +66,7 @@ type claim struct {
 
 const (
 	digestLength = 8
+	uploadDigest = "upload"
 	// maxStoredBytes limits the text that is kept of one outcome.
 	maxStoredBytes = 64 << 10
 	// stampMark stands for the stamp of the commit in stored revisions. No JSON text has this character.

@@ -53,6 +53,7 @@ type task struct {
 	Digest   string
 	Moves    int      `json:",omitempty"` // how often its call has begun again in another scope
 	Refusal  *Outcome `json:",omitempty"`
+	Repeated bool     `json:",omitempty"` // see markRepeated
 	Regional bool     `json:",omitempty"` // the refusal may quote data of a region
 }
 

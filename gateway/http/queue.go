@@ -27,7 +27,11 @@ func (q *request) runQueue() error {
 		return err
 	}
 	out := value.AppendQuoted(append(q.out[:0], `{"error":false,"code":200,"pin":`...), reply.Pin)
-	if reply.ReadOnly {
+	out = append(value.AppendQuoted(append(out, `,"fabric":`...), reply.Fabric), `,"urls":[`...)
+	for _, url := range reply.URLs {
+		out = value.AppendQuoted(comma(out), url)
+	}
+	if out = append(out, ']'); reply.ReadOnly {
 		out = append(out, `,"readOnly":true`...)
 	}
 	if reply.Subject != "" {
@@ -62,6 +66,7 @@ func decodeQueue(device string, body value.Value) (*queue.Request, error) {
 
 func decodeEntry(f *fields, entry *queue.Entry) error {
 	entry.Call, entry.Region, entry.Cancel = f.text("call"), f.text("region"), f.flag("cancel", false)
+	entry.Upload = f.flag("upload", false)
 	if event, given := f.of.Get("event"); given {
 		entry.Event = value.AppendJSON(nil, event)
 	} else {

@@ -2,8 +2,10 @@ package http
 
 import (
 	"fmt"
+	"regexp"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/selvedge-db/selvedge/api"
 	"github.com/selvedge-db/selvedge/internal/feature"
@@ -50,6 +52,41 @@ func TestQueueAtTheStorageLimit(t *testing.T) {
 	wantQueueReply(t, send("old", 3, queuedInsert), "stored-bytes")
 	w.most.Store(&api.TenantLimits{})
 	wantQueueReply(t, send("old", 3, queuedInsert), `"c/a"`)
+}
+
+func TestQueueAsksForLostContent(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t)
+	w.good(200, "POST", base+"/collection", `{"name":"c"}`)
+	send := newQueueSender(w)
+	send("a", 1, queuedInsert)
+	attach := fmt.Sprintf(`"writes":[{"op":"update","collection":"c","key":"a","document":{"_files":{"f":{"id":"file-%032d","size":1,"type":"text/plain","sha256":"%064d"}}}}]`, 0, 0)
+	wantQueueReply(t, send("a", 2, `"upload":true,`+attach), "upload-offset")
+	wantQueueReply(t, send("a", 2, attach), `"results":[{"seq":2,"error"`)
+}
+
+func TestQueueWithTokensOfAProvider(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t).withNotes()
+	provider := w.trustIssuer("shop", "customer")
+	post := func(subject string, claims map[string]any, body string) string {
+		return w.sendAsRoot("POST", base+"/queue/device-0", body, asBearer(provider.Token(time.Now(), subject, claims))...).body
+	}
+	opened := post("kim", nil, `{}`)
+	wantQueueReply(t, opened, `"subject":"shop:kim"`)
+	body := `{"pin":` + regexp.MustCompile(`"pin":("[^"]*")`).FindStringSubmatch(opened)[1] + `,"entries":[{"seq":1,"writes":[{"op":"insert","collection":"notes","document":{"owner":"shop:kim"}}]}]}`
+	wantQueueReply(t, post("lee", nil, body), "another user")
+	_, first, _ := strings.Cut(post("kim", nil, body), `"results":`)
+	wantQueueReply(t, first, `"notes/`)
+	wantQueueReply(t, post("kim", map[string]any{"plan": "pro"}, body), first) // a renewed token with other roles
+}
+
+func TestQueueRefusesThePinOfAnotherDatabase(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t)
+	w.good(201, "POST", base+"/database", `{"name":"other"}`)
+	pin := field(t, w.good(200, "POST", "/_fabric/other/_api/queue/device-0", `{}`), "pin")
+	wantQueueReply(t, w.sendAsRoot("POST", base+"/queue/device-0", `{"pin":`+pin.String()+`,"entries":[{"seq":1,`+queuedInsert+`}]}`).body, "another database")
 }
 
 func TestQueueAtAReadOnlyLocation(t *testing.T) {
