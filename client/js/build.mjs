@@ -1,7 +1,7 @@
 // Makes dist/ from src/: one file for each entry of the package, and the types.
 
 import { execFileSync } from 'node:child_process'
-import { copyFileSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { copyFileSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { createRequire } from 'node:module'
 import { fileURLToPath } from 'node:url'
 import { gzipSync } from 'node:zlib'
@@ -19,9 +19,21 @@ const { outputFiles } = await build({
   absWorkingDir: here, entryPoints: ['src/index.ts', 'src/offline.ts', 'src/react.ts'], outdir: 'dist', bundle: true, format: 'esm', target: 'es2022',
   external: ['react', './index.js'], minifyWhitespace: true, write: false, logLevel: 'warning',
 })
+
+/** internalNames matches the members that the offline bundle may shorten: some of its own, and private ones that are only used through `this`. */
+function internalNames() {
+  const sources = readdirSync(`${here}src`).map((name) => readFileSync(`${here}src/${name}`, 'utf8')).join('')
+  const code = outputFiles.map(({ text }) => text).join('')
+  const names = [...sources.matchAll(/\bprivate (?:readonly |async |get )*(\w+)/g)].map(([, name]) => name)
+  const isShared = (name) => new RegExp(`(?<!\\bthis|\\.\\.)\\.${name}\\b|[{,]${name}[:,}=]`).test(code)
+  const own = 'journal|sender|listeners|locked|between|starved|retryNow|forgetMissing|drained|refresh|notify|absorb|prepare|doubt|refusals|store|undo|saved|forget|' +
+    'closed|cache|record|settle|writers|append'
+  return new RegExp(`^(${own}|${names.filter((name) => !isShared(name)).join('|')})$`)
+}
+
 for (const { path, text } of outputFiles) {
   const minify = path.endsWith('offline.js') // with the hooks in index.js, it must stay within 15 kB
-  writeFileSync(path, (await transform(text, { minify, format: minify ? 'esm' : undefined, banner: `// @selvedge-db/client ${version}, Apache-2.0` })).code)
+  writeFileSync(path, (await transform(text, { ...minify && { minify, format: 'esm', mangleProps: internalNames() }, banner: `// @selvedge-db/client ${version}, Apache-2.0` })).code)
 }
 const offlineBytes = gzipSync(readFileSync(`${here}dist/offline.js`)).length
 if (offlineBytes > maxOfflineBytes) throw new Error(`dist/offline.js has ${offlineBytes} bytes when compressed: at most ${maxOfflineBytes}`)

@@ -52,7 +52,7 @@ export class DeviceQueue implements Queue {
       check = () => {
         const aborted = [signal, journal.closed].find((one) => one?.aborted)
         if (aborted) reject(aborted.reason as Error)
-        else if (journal.state.settled >= last && !journal.between(journal.state.settled).some(({ repeats }) => repeats && repeats <= last)) resolve()
+        else if (journal.state.settled >= last) resolve()
         else if (!patient && sender.paused && sender.paused !== before) {
           reject(failure(0, 'queue-pending', `this call cannot be queued, and earlier writes are still pending (${sender.paused.message}): repeat it after queue.flush()`, sender.paused))
         }

@@ -1,9 +1,11 @@
 import type { ResultCache } from './cache.js'
 import { internals } from './index.js'
 import { type KeyChanges, keyChanges, withStoredKeys } from './newkeys.js'
-import { type QueueEntry, writesFile } from './overlay.js'
+import { effectsOf, idOf, type QueueEntry, rebaseRepeats } from './overlay.js'
+import { snapshot } from './queueable.js'
 import type { SeenDocuments } from './seen.js'
 import { type Changes, failure, ignore, isFull, type Store } from './store.js'
+import { identical } from './values.js'
 
 const format = 1
 const pruneAbove = 200
@@ -25,10 +27,16 @@ interface State {
   pin?: string
   /** The server's name for the owner of the queue. */
   caller?: string
+  /** The server's name for the database, which differs between installations. */
+  fabric?: string
+  /** They are known to belong to that installation. */
+  addresses?: string[]
   /** It covers the settled entries. */
   session: string
   /** It counts the changes of the list of refusals. */
   refusalVersion: number
+  /** The value of `settled` when a refusal has last changed pending entries. */
+  rebasedAt?: number
   reserved?: boolean
   /** Pending entries that the application has given up. */
   cancelled?: number[]
@@ -116,35 +124,35 @@ export class Journal {
     return this.group.stored
   }
 
-  /** bind makes the first caller the owner of the queue, and reports whether this caller is the owner. */
-  bind(caller: string): Promise<boolean> {
+  /** bind gives the queue to the first caller and database, and notes the addresses of a client that has both. */
+  bind(caller: string, fabric: string, addresses: string[]): Promise<void> {
     return this.locked(async () => {
-      if (this.state.caller === undefined) await this.commit({ caller }, [])
-      return this.state.caller === caller
+      const { state } = this
+      if ((state.caller ?? caller) !== caller || (state.fabric ?? fabric) !== fabric || addresses.every((address) => state.addresses?.includes(address))) return
+      await this.commit({ caller, fabric, addresses: [...new Set([...state.addresses ?? [], ...addresses])] }, [])
     })
   }
 
   /** pin must precede the first sending of entries. It stores those that have got a descriptor or other keys, because they must not change again. */
   pin(pin: string, entries: QueueEntry[], session: string): Promise<void> {
     const changed = entries.filter((entry) => entry !== this.entries.get(entry.seq))
-    return this.locked(() => this.commit({ pin, pinned: entries.at(-1)!.seq, session }, changed.map((entry) => [entryKey(entry.seq), entry])))
+    return this.locked(() => this.commit({ pin, pinned: Math.max(entries.at(-1)!.seq, this.state.pinned), session }, changed.map((entry) => [entryKey(entry.seq), entry])))
   }
 
-  /** settle stores the outcomes of the first pending entries. An `expired` upload goes to the end of the queue, unless a later write has its file. */
-  settle(outcomes: Outcome[], session: string, expired?: QueueEntry): Promise<void> {
+  /** settle stores the outcomes of the first pending entries. */
+  settle(outcomes: Outcome[], session: string): Promise<void> {
     return this.locked(async () => {
       const settled = outcomes.at(-1)!.seq
       const refused = outcomes.filter(({ error }) => error)
       const changes = deletions(outcomes.filter(({ seq, error }) => !error && this.files.has(seq)).map(({ seq }) => fileKey(seq)))
       for (const { seq, error } of refused) changes.push([entryKey(seq), undefined], [refusalKey(seq), { ...this.between(seq - 1, seq)[0], seen: [], error }])
       if (refused.length > 0) changes.push(['refusals', [...this.refusals.keys(), ...refused.map(({ seq }) => seq)]])
-      let { last } = this.state
-      if (expired && !this.between(expired.seq).some((later) => writesFile(later, expired.file!))) {
-        changes.push([entryKey(++last), { ...expired, seq: last, repeats: expired.repeats ?? expired.seq }], [fileKey(last), this.files.get(expired.seq)])
-      }
+      const rebased = this.rebased(refused.flatMap(({ seq, error }) => (error!.inDoubt ? [] : this.between(seq - 1, seq)))).filter(({ seq }) => seq > settled)
+      for (const entry of rebased) changes.push([entryKey(entry.seq), entry])
       await this.commit({
-        settled, last, session, pinned: Math.max(settled, this.state.pinned), refusalVersion: this.state.refusalVersion + refused.length,
-        cancelled: this.state.cancelled?.filter((seq) => seq > settled), keyPages: this.addKeyPage(outcomes, settled === last, changes),
+        settled, session, pinned: Math.max(settled, this.state.pinned), refusalVersion: this.state.refusalVersion + refused.length,
+        rebasedAt: rebased.length > 0 ? settled : this.state.rebasedAt,
+        cancelled: this.state.cancelled?.filter((seq) => seq > settled), keyPages: this.addKeyPage(outcomes, settled === this.state.last, changes),
       }, changes)
       if (settled - this.state.pruned > Math.max(pruneAbove, this.state.last - settled)) await this.prune()
     })
@@ -192,6 +200,15 @@ export class Journal {
     this.notify()
   }
 
+  /** rebased returns copies of the stored entries that refusals change. It changes `unsaved` ones in place. */
+  private rebased(refused: QueueEntry[], unsaved: QueueEntry[] = []): QueueEntry[] {
+    const ids = new Set(refused.flatMap(effectsOf).map(idOf))
+    const later = this.between(refused[0]?.seq ?? this.state.last).filter((entry) => effectsOf(entry).some((write) => ids.has(idOf(write))))
+    const copies = snapshot(later)
+    for (const entry of refused) rebaseRepeats(entry, [...copies.filter(({ seq }) => seq > entry.seq), ...unsaved].flatMap(effectsOf))
+    return copies.filter((copy, i) => !identical(copy, later[i]))
+  }
+
   /** addKeyPage deletes old pages only while no pending entry can need them. */
   private addKeyPage(outcomes: Outcome[], drained: boolean, changes: Changes): State['keyPages'] {
     const page = outcomes.flatMap(({ seq, result }) => keyChanges(this.entries.get(seq)!, result))
@@ -230,7 +247,7 @@ export class Journal {
   /** advance reads what has changed between two states, and then updates the copy in one step. */
   private async advance(old: State, state: State): Promise<void> {
     const passed = (position: 'settled' | 'pinned' | 'last'): number[] => range(Math.max(old[position], state.pruned), state[position])
-    const seqs = [...new Set([...passed('settled'), ...passed('pinned'), ...passed('last')])]
+    const seqs = [...new Set([...passed('settled'), ...passed('pinned'), ...passed('last'), ...state.rebasedAt === old.rebasedAt ? [] : range(state.settled, state.last)])]
     const entries = await this.store.get<QueueEntry>(seqs.map(entryKey))
     const [refused] = state.refusalVersion === old.refusalVersion ? [] : await this.store.get<number[]>(['refusals'])
     const refusals = await this.store.get<Refusal>((refused ?? []).filter((seq) => !this.refusals.has(seq)).map(refusalKey))
@@ -241,7 +258,9 @@ export class Journal {
     for (const page of pages) for (const change of page!) this.changedKeys.set(...change)
     seqs.forEach((seq, i) => {
       const entry = entries[i]
-      if (!entry && this.entries.has(seq)) this.seen.undo(this.entries.get(seq)!)
+      const undone = !entry && this.entries.get(seq)
+      if (undone) this.seen.undo(undone)
+      if (undone && this.group) this.rebased([undone], this.group.items.map(([unsaved]) => unsaved))
       if (entry && seq > old.last) this.seen.saved(entry)
       if (entry) this.entries.set(seq, entry)
       else this.entries.delete(seq)

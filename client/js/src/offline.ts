@@ -133,6 +133,7 @@ class Interceptor implements OfflineHooks {
     const owners = ownersOf(this.writers)
     for (const entry of entries) {
       entry.region = core.settings.region
+      entry.address = core.locations.list[0]
       if (entry.call) {
         const predict = member(this.options.predict, entry.call) as ((event: unknown) => Write[]) | undefined
         if (predict) entry.predicted = snapshot(predict(snapshot(entry.event))).map(withKey)

@@ -1,5 +1,5 @@
 import { evaluate, type ListPlan } from './listplan.js'
-import { type Fields, isObject, member, patched, type PatchOptions } from './values.js'
+import { type Fields, isObject, patched, type PatchOptions, restoreBase } from './values.js'
 
 /** Write is an operation as the queue sends it. */
 export interface Write {
@@ -26,8 +26,8 @@ export interface QueueEntry {
   region?: string
   /** The content is stored under a key of its own. */
   file?: { collection: string, key: string, name: string, type: string }
-  /** The first position of an upload that had to be queued again. */
-  repeats?: number
+  /** The address of the client that has queued it. */
+  address?: string
   /** The writes that the application expects of a call. */
   predicted?: Write[]
   /** The document that the device saw before each write, for lists that the write moves it into. */
@@ -38,8 +38,10 @@ export const effectsOf = (entry: QueueEntry): Write[] => entry.writes ?? entry.p
 export const keyOf = (write: Write): string => (write.key ?? write.document?._key) as string
 export const idOf = (write: Write): string => `${write.collection!}/${keyOf(write)}`
 
-export const writesFile = ({ writes = [] }: QueueEntry, { collection, key, name }: NonNullable<QueueEntry['file']>): boolean =>
-  writes.some((write) => idOf(write) === `${collection}/${key}` && (write.op === 'remove' || member(write.document?._files, name) !== undefined))
+/** rebaseRepeats changes the later writes that repeat a value of a refused entry, so that they differ from their base again. */
+export function rebaseRepeats(refused: QueueEntry, later: Write[]): void {
+  for (const write of refused.writes ?? []) if (write.base) restoreBase(write, later.filter((other) => idOf(other) === idOf(write)))
+}
 
 /** kindOf says what a write does to an existing document. */
 function kindOf({ op, options }: Write): string {

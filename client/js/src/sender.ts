@@ -11,9 +11,9 @@ const maxUnacknowledgedLength = 4 << 10
 const silenceMs = 120_000
 const maxViewWaitMs = 1_000
 
-interface Reply { pin: string, caller: string, subject?: string, readOnly?: boolean, results: Outcome[] }
+interface Reply { pin: string, caller: string, fabric: string, urls?: string[], subject?: string, readOnly?: boolean, results: Outcome[] }
 
-const wireForm = ({ seq, call, event, writes, region }: QueueEntry): object => ({ seq, call, event, writes, region })
+const wireForm = ({ seq, call, event, writes, region, file }: QueueEntry): object => ({ seq, call, event, writes, region, upload: file && true })
 
 const replyOf = (error: SelvedgeError, inDoubt: boolean): ErrorReply =>
   ({ code: error.status, errorNum: error.number, errorCode: error.code, errorMessage: error.message, errorHelp: error.help, inDoubt })
@@ -21,6 +21,9 @@ const replyOf = (error: SelvedgeError, inDoubt: boolean): ErrorReply =>
 /** refusesContent reports whether the same request would always fail. A status without a number comes from a proxy or a captive portal. */
 const refusesContent = (error: unknown, statuses: number[]): error is SelvedgeError =>
   error instanceof SelvedgeError && (error.status === 413 || (error.number !== 0 && error.code !== 'write-conflict' && statuses.includes(error.status)))
+
+const wrongInstallation = (problem: string): SelvedgeError =>
+  failure(409, 'wrong-installation', `${problem}. Give each installation its own value of the option name`)
 
 const covered = new WeakMap<object, string>()
 
@@ -56,13 +59,16 @@ export class Sender {
     if (this.verified && this.verified.header === header) return
     await this.journal.refresh()
     const call: Call = { ...this.request({}), anonymous: true, headers: header ? { Authorization: header } : {}, held: at, signal }
-    const { caller, subject } = await this.plain.once(call, (response) => response.json() as Promise<Reply>).catch((error: unknown) => {
+    const { caller, fabric, urls = [], subject } = await this.plain.once(call, (response) => response.json() as Promise<Reply>).catch((error: unknown) => {
       if (!(error instanceof SelvedgeError)) throw error
       // The number is dropped so that this error is not taken for a refusal of the call's content.
       throw Object.assign(error, { unsent: true, message: `cannot open the offline queue: ${error.message}` }, error.status < 500 && { number: 0 })
     })
     const isOther = subject && ![subject, subject.replace(/^[^:]*:/, '')].includes(this.user) // a token's subject begins with its issuer
-    if (isOther || !await this.journal.bind(caller)) {
+    if (!isOther) await this.journal.bind(caller, fabric, [...this.core.locations.list, ...urls])
+    const { state } = this.journal
+    if ((state.fabric ?? fabric) !== fabric) throw wrongInstallation('the offline data belongs to another installation or database: queue.clear() deletes it')
+    if (isOther || state.caller !== caller) {
       throw failure(401, 'wrong-user', `the offline data belongs to ${JSON.stringify(this.user)}, and the credential to ${isOther ? JSON.stringify(subject) : 'another caller'}: ` +
         'sign in as that user, or connect with another value of user' + (subject ? '' : '. A ticket without the attribute user needs its earlier issuer, roles and attributes'))
     }
@@ -108,9 +114,13 @@ export class Sender {
       try {
         const sent = entries.map((entry) => (this.isCancelled(entry) ? { seq: entry.seq, cancel: true } : wireForm(entry)))
         reply = await this.post({ pin: journal.state.pin, acknowledged: journal.state.settled, entries: sent })
-        await this.settle(entries, reply.results, first.seq <= inDoubt)
+        await this.settle(entries, reply.results)
         limit = Math.min(2 * limit, maxEntries)
       } catch (error) {
+        if ((error as SelvedgeError).code === 'upload-offset') { // the server reclaims content that stays unattached for a day
+          const uploaded = await this.upload(first)
+          if (uploaded) await journal.pin(journal.state.pin!, [uploaded], core.session.text)
+        }
         // Halving finds the entry that makes a request too large or unreadable, and the number of refusals that a full storage can take.
         limit = entries.length >> 1
         if (isFull(error) && limit > 0) inDoubt = journal.state.pinned
@@ -129,6 +139,7 @@ export class Sender {
     for (let waited = 0; journal.starved.size > 0 && waited < maxViewWaitMs; waited += 10) await internals.pause(10)
     journal.starved.clear()
     const entries = this.nextEntries(limit)
+    if (this.isForeign(entries[0]!)) throw wrongInstallation(`write ${entries[0]!.seq} is for ${entries[0]!.address!}: connect there, or cancel it`)
     if (entries[0]!.file && !this.isCancelled(entries[0]!)) {
       const uploaded = await this.upload(entries[0]!)
       if (!uploaded) return false
@@ -143,22 +154,23 @@ export class Sender {
     return true
   }
 
-  private async settle(entries: QueueEntry[], outcomes: Outcome[], resent: boolean): Promise<void> {
+  private async settle(entries: QueueEntry[], outcomes: Outcome[]): Promise<void> {
     if (!outcomes?.length || outcomes.some(({ seq }, i) => seq !== entries[i]?.seq)) throw failure(502, 'unreachable', 'the reply does not match the queue')
     outcomes.forEach(({ result }, i) => {
       if (!result || keyChanges(entries[i]!, result).length > 0) return
       for (const write of entries[i]!.writes ?? []) if (write.generatedKey) this.keepsKeys.add(write.collection)
     })
-    // The server reclaims content that stays unattached for a day. If the refusal has another reason, the new upload gets it too.
-    const [first, { error }] = [entries[0]!, outcomes[0]!]
-    const expired = resent && first.file && error?.code === 400 && !error.inDoubt && !this.isCancelled(first)
-    if (expired) outcomes[0] = { seq: first.seq }
     this.paused = undefined
-    await this.journal.settle(outcomes, this.core.session.text, expired ? first : undefined)
+    await this.journal.settle(outcomes, this.core.session.text)
   }
 
   private isCancelled({ seq }: QueueEntry): boolean {
     return !!this.journal.state.cancelled?.includes(seq)
+  }
+
+  /** isForeign reports whether an entry may be meant for another installation. */
+  private isForeign(entry: QueueEntry): boolean {
+    return !!entry.address && !this.journal.state.addresses?.includes(entry.address) && !this.isCancelled(entry)
   }
 
   /** nextEntries has the entries of one pin. An entry begins a request if it needs earlier outcomes: an upload, or one with a key that may change. */
@@ -170,7 +182,7 @@ export class Sender {
       const entry = (seq <= pinned ? this.journal.entries.get(seq) : this.journal.between(seq - 1, seq)[0])!
       const json = JSON.stringify(wireForm(entry))
       length += json.length
-      if (entries.length > 0 && (entry.file || length > maxBodyLength || generatedKeysIn(json).some((key) => newKeys.has(key)))) break
+      if (entries.length > 0 && (entry.file || this.isForeign(entry) || length > maxBodyLength || generatedKeysIn(json).some((key) => newKeys.has(key)))) break
       for (const write of entry.writes ?? []) if (write.generatedKey && !this.keepsKeys.has(write.collection)) newKeys.add(keyOf(write))
       entries.push(entry)
     }
@@ -188,7 +200,7 @@ export class Sender {
       return { ...entry, writes: [{ ...entry.writes![0]!, document: { _files: { [name]: { id, size, type, sha256 } } } }] }
     } catch (error) {
       if (!refusesContent(error, [400, 403, 404, 405, 409, 410, 415, 422, 501])) throw error
-      await journal.settle([{ seq: entry.seq, error: replyOf(error, false) }], core.session.text)
+      await journal.settle([{ seq: entry.seq, error: replyOf(error, entry.seq <= journal.state.pinned) }], core.session.text)
       return undefined
     }
   }

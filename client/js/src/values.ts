@@ -57,6 +57,20 @@ export function marks(sent: unknown, base?: unknown, whole?: boolean): Fields {
     .map((name) => [name, marks(member(sent, name), member(base, name), whole)]))
 }
 
+interface Change { base?: unknown, document?: unknown }
+
+/** restoreBase gives the base of each number and array of a refused change to the next change of that field, if that only repeats the value. */
+export function restoreBase(refused: Change, later: Change[]): void {
+  for (const [name, value] of Object.entries(refused.document ?? {})) {
+    const inner = ({ base, document }: Change): Change => ({ base: member(base, name), document: member(document, name) })
+    if (isObject(value)) restoreBase(inner(refused), later.map(inner))
+    else if (typeof value === 'number' || Array.isArray(value)) {
+      const next = later.find((change) => inner(change).document !== undefined)
+      if (next && identical(inner(next), { base: value, document: value })) (next.base as Fields)[name] = inner(refused).base
+    }
+  }
+}
+
 /**
  * changedFields returns the fields of a patch that may change a document, and the document's values of them. The server finds the changes within an
  * object, because only it knows which objects merge whole.

@@ -347,16 +347,49 @@ test('refusals are undone, and kept with their content until the application tak
   assert.deepEqual([taken[0].event.n, await taken[1].file.data.text()], [-1, 'pixels'])
 })
 
-test('an upload whose content the server no longer has is repeated', async () => {
-  const stored = await collection('photos', [{ _key: 'a' }])
-  const db = device()
-  network = (url, request) => (entriesOf(url, request) ? noNetwork() : realFetch(url, request))
+test('an upload whose content the server no longer has is repeated in its place', async () => {
+  await collection('photos', [{ _key: 'a' }])
+  await office.request('PUT', '/functions/unfile', { body: { code: `export default (event, db) => { db.update('photos', 'a', { _files: { photo: null } }) }` } })
+  const storage = memoryStorage()
+  let db = device({ storage })
+  // The server gets the id of content that it does not have, until the device uploads again.
+  let uploads = 0
+  const expiring = (url, request) => {
+    if (request.method === 'PUT') uploads++
+    return realFetch(url, entriesOf(url, request) && uploads < 2 ? { ...request, body: request.body.replace(/file-\w{8}/, 'file-00000000') } : request)
+  }
+  network = (url, request) => (entriesOf(url, request) ? noNetwork() : expiring(url, request))
   await db.collection('photos').file('a', 'photo').put('pixels')
   await until(() => db.queue.status.paused)
-  network = (url, request) => realFetch(url, entriesOf(url, request)?.[0].seq === 1 ? { ...request, body: request.body.replace(/file-\w{8}/, 'file-00000000') } : request)
+  await db.call('unfile')
+  db.queue.close()
+  network = expiring
+  db = device({ storage, urls: planet.url(1) })
   await db.queue.flush()
-  assert.ok(await stored.file('a', 'photo').info())
-  assert.deepEqual(db.queue.status.refused, [])
+  assert.deepEqual([uploads, await db.collection('photos').file('a', 'photo').info(), db.queue.status.refused], [2, undefined, []])
+})
+
+test('the repeat of a refused change of a counter or set counts, and that of an accepted one does not', async () => {
+  const stored = office.collection('repeats')
+  await stored.create({ crdt: { n: { type: 'counter' }, 'in.n': { type: 'counter' }, tags: { type: 'set' } } })
+  const db = device()
+  const repeats = db.collection('repeats')
+  const change = { n: 6, in: { n: 2 }, tags: ['x'] }
+  const { _rev: ifRev } = await stored.insert({})
+  for (const first of ['refused', 'cancelled', 'accepted']) {
+    await stored.insert({ _key: first, n: 5, in: { n: 1 }, tags: [] })
+    await repeats.get(first)
+    await stored.increment({ _key: first, n: 10 })
+    network = noNetwork
+    await repeats.update(first, change, first === 'refused' ? { ifRev } : {})
+    if (first === 'cancelled') await db.queue.cancel(db.queue.status.pending[0].seq)
+    await repeats.update(first, change)
+    await repeats.update(first, change)
+    network = realFetch
+    await db.queue.flush()
+    const { n, in: nested, tags } = await stored.get(first)
+    assert.deepEqual({ n, in: nested, tags }, { ...change, n: 16 }, first)
+  }
 })
 
 test("a bad token or another user's pauses the queue, and users share nothing", async () => {

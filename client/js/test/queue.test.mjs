@@ -8,14 +8,14 @@ import { memoryStorage, offline } from '../dist/offline.js'
 
 /** setup returns a server that confirms all entries, a storage that counts its traffic, and a way to open clients. */
 function setup(t, stored = []) {
-  const server = { online: false, pin: 'first', requests: [], others: [], rows: [], prefix: Infinity }
+  const server = { online: false, pin: 'first', caller: 'kim', urls: [], requests: [], others: [], rows: [], prefix: Infinity }
   t.mock.method(globalThis, 'fetch', async (url, { body }) => {
     if (!server.online) throw new TypeError('no network')
     if (url.includes('/live')) return new Response(`data: ${JSON.stringify({ result: server.rows })}\n\n`)
     if (!url.includes('/queue/')) return Response.json({ result: [server.others.push(server.requests.length)] })
     const { pin, entries = [] } = JSON.parse(body)
     if (pin) server.requests.push({ pin, entries })
-    return Response.json({ pin: server.pin, caller: 'kim', results: entries.slice(0, server.prefix).map(({ seq }) => ({ seq })) })
+    return Response.json({ pin: server.pin, caller: server.caller, fabric: url.includes(':2/') ? 'other' : 'own', urls: server.urls, results: entries.slice(0, server.prefix).map(({ seq }) => ({ seq })) })
   })
   const storage = {
     values: new Map(stored), traffic: 0, capacity: Infinity,
@@ -34,8 +34,8 @@ function setup(t, stored = []) {
       throw new DOMException('full', 'QuotaExceededError')
     },
   }
-  const open = (options) => {
-    const db = connect('http://127.0.0.1:1', { retries: 0, offline: offline({ user: 'kim', storage, ...options }) })
+  const open = (options, port = 1) => {
+    const db = connect(`http://127.0.0.1:${port}`, { retries: 0, offline: offline({ user: 'kim', storage, ...options }) })
     t.after(() => db.queue.close())
     return db
   }
@@ -174,4 +174,49 @@ test('only large last outcomes get an acknowledgement of their own', async (t) =
     await new Promise((resolve) => { setImmediate(resolve) })
   }
   assert.deepEqual(server.requests.map(({ entries }) => entries.length), [1, 500, 0, 1])
+})
+
+/** paused resolves to the error that holds up a queue that has a network. */
+const paused = (db) => new Promise((resolve) => { db.queue.subscribe(({ paused }) => { if (paused?.status) resolve(paused) }) })
+
+test('a write for another installation is never sent to this one', { timeout: 5_000 }, async (t) => {
+  const { server, open, sent } = setup(t)
+  server.online = true
+  const own = open()
+  await own.call('f', 'own')
+  await own.queue.flush()
+  own.queue.close()
+  const other = open({}, 2)
+  await other.call('f', 'other')
+  assert.match((await paused(other)).message, /another installation.*name/)
+  other.queue.close()
+  const db = open()
+  assert.equal((await paused(db)).code, 'wrong-installation')
+  await db.queue.cancel(2)
+  await db.queue.flush()
+  assert.deepEqual(sent().map(({ event, cancel }) => event ?? cancel), ['own', true])
+})
+
+test('a write for another location of the installation is sent', { timeout: 5_000 }, async (t) => {
+  const { server, open, sent } = setup(t)
+  const away = open({}, 3)
+  await away.call('f')
+  away.queue.close()
+  Object.assign(server, { online: true, urls: ['http://127.0.0.1:3'] })
+  await open().queue.flush()
+  assert.equal(sent().length, 1)
+})
+
+test('a changed ticket without a user is reported, and the earlier one continues the queue', async (t) => {
+  const { server, open } = setup(t)
+  server.online = true
+  const before = open()
+  await before.query('RETURN 1')
+  before.queue.close()
+  server.caller = 'other roles'
+  const db = open()
+  await db.call('f')
+  assert.match((await paused(db)).message, /ticket without the attribute user/)
+  server.caller = 'kim'
+  await db.queue.flush()
 })
