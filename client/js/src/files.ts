@@ -59,6 +59,7 @@ export class DocumentFile {
     const blob = new Blob([data as BlobPart], { type })
     const { core, collectionName: collection, key, name } = this
     if (!core.settings.offline?.queues(core)) return this.upload(blob, { ...options, type }, true)
+    if (!blob.type) throw new TypeError('the media type of a file must be in ASCII') // Blob has dropped it
     await core.settings.offline.upload(core, { collection, key, name, data: blob }, options.signal)
     options.onProgress?.(blob.size, blob.size)
     return { name, id: '', size: blob.size, type, sha256: '', _key: key, _rev: '' }

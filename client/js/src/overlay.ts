@@ -58,7 +58,13 @@ export function applied(before: Fields | null | undefined, write: Write): Fields
   if (unchanged || !isObject(write.document)) return before
   const after: Fields = merges ? patched(before, write.document, write.options ?? {}) : { ...(!!before?._files && { _files: before._files }), ...write.document }
   if (isObject(write.document._files)) after._files = patched({}, after._files as Fields, { keepNull: false })
-  return { ...after, _id: idOf(write), _key: keyOf(write), _rev: before?._rev ?? '' }
+  return { ...after, _id: idOf(write), _key: keyOf(write), _rev: before ? nextRevision(before._rev) : '' }
+}
+
+/** nextRevision names a document with one more pending write, so that a copy of it is told from one that was taken before that write. */
+function nextRevision(rev: unknown): string {
+  const [stored, pending = 0] = String(rev).split('~')
+  return `${stored!}~${Number(pending) + 1}`
 }
 
 /** writesTo returns the writes of an entry that can change a list. */

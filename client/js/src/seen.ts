@@ -95,10 +95,11 @@ export class SeenDocuments {
     if (!text) return
     const base = JSON.parse(text) as Fields
     const doubted = readAt <= this.doubtedAt && document._rev === undefined
+    const copiesStored = document._rev && !String(base._rev).includes('~')
     // The descriptors of two pending uploads can be equal, and a copy of one must not be sent.
-    const unconfirmed = { ...doubted ? marks(document) : this.unconfirmed.get(id), _id: undefined, _key: undefined, _rev: undefined, _files: upload || undefined }
+    const unconfirmed = { ...doubted ? marks(document) : !copiesStored && this.unconfirmed.get(id), _id: undefined, _key: undefined, _rev: undefined, _files: upload || undefined }
     Object.assign(write, { key: base._key, base, unconfirmed }, write.op === 'update' && changedFields(base, document, write.options ?? {}, unconfirmed))
-    versions.set(base._rev, JSON.stringify(applied(base, write)))
+    if (document._rev !== undefined) versions.set(document._rev, JSON.stringify(applied(base, write))) // the form may be saved again
   }
 
   private markUnconfirmed(write: Write): void {

@@ -442,3 +442,31 @@ browserTest('tabs share one queue in IndexedDB', async ({ page, context, expect 
   await tabs[1].getByRole('button', { name: 'negative' }).click()
   await page.getByRole('button').waitFor({ state: 'detached' })
 })
+
+test('a copy of a document leaves the later writes of its own device alone', async () => {
+  const reports = await collection('reports', [...'abcd'].map((_key) => ({ _key, floor: 1, note: 'old' })))
+  const db = device()
+  const own = db.collection('reports')
+  let rows
+  db.live`FOR r IN reports SORT r._key RETURN r`.subscribe((result) => { rows = result })
+  await until(() => rows)
+  for (const [i, save] of ['update', 'replace', 'update', 'replace'].entries()) {
+    const { _key: key } = rows[i]
+    let form = rows[i]
+    network = noNetwork
+    await own.update(key, { note: 'new' })
+    await own.file(key, 'photo').put('bytes')
+    await until(() => rows[i]._files)
+    if (i >= 2) form = rows[i] // it shows the pending upload
+    if (i > 0) {
+      network = realFetch
+      await db.queue.flush()
+      await until(() => rows[i]._files.photo.id)
+    }
+    await own[save](key, { ...form, floor: 2 })
+    network = realFetch
+    await db.queue.flush()
+    const { floor, note, _files } = await reports.get(key)
+    assert.deepEqual([key, floor, note, _files?.photo?.size, db.queue.status.refused], [key, 2, 'new', 5, []])
+  }
+})
