@@ -26,7 +26,7 @@ func descriptorsOf(files []client.FileInfo, id string) json.RawMessage {
 	return text
 }
 
-// reuseFiles inserts a changed row with the files that its copy had. That fails if they differ, are in another shard, or were reclaimed.
+// reuseFiles inserts a changed row with the files that its copy had. That fails if they differ, or were reclaimed.
 func (c *copier) reuseFiles(ctx context.Context, r row) (reused bool, err error) {
 	var members map[string]json.RawMessage
 	if err := json.Unmarshal(r.text, &members); err != nil || !bytes.Equal(members[client.FilesMember], descriptorsOf(r.copiedFiles, blankFileID)) {

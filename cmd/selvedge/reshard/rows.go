@@ -26,7 +26,8 @@ type row struct {
 	rev         string
 	text        json.RawMessage   // with key as its _key, and without _id and _rev
 	files       []client.FileInfo // text has them with blank IDs
-	copiedFiles []client.FileInfo // those of the row that it replaces in the target
+	copiedFiles []client.FileInfo // those of the row that it replaces in the same shard of the target
+	shardField  json.RawMessage   // the value that selects its shard in the target
 	placeable   bool              // its shard field is a string or a number
 }
 
@@ -54,8 +55,8 @@ func (c *copier) parse(collection string, document json.RawMessage) (r row, err 
 	if r.files = client.FilesOf(document); len(r.files) > 0 {
 		members[client.FilesMember] = descriptorsOf(r.files, blankFileID)
 	}
-	field := members[c.placement.ShardBy]
-	r.placeable = len(field) > 0 && bytes.ContainsAny(field[:1], `"-0123456789`)
+	r.shardField = members[c.placement.ShardBy]
+	r.placeable = len(r.shardField) > 0 && bytes.ContainsAny(r.shardField[:1], `"-0123456789`)
 	r.text, err = json.Marshal(members)
 	c.largestRow = max(c.largestRow, len(r.text))
 	return r, err
@@ -146,7 +147,9 @@ func (c *copier) replace(ctx context.Context, differences []difference) error {
 			outdated = append(outdated, client.Meta{Key: d.target.storedKey, Rev: d.target.rev})
 		}
 		if d.source.text != nil {
-			d.source.copiedFiles = d.target.files
+			if bytes.Equal(d.source.shardField, d.target.shardField) { // another shard would accept the descriptors without their bytes
+				d.source.copiedFiles = d.target.files
+			}
 			current = append(current, d.source)
 		}
 	}
