@@ -13,6 +13,7 @@ import (
 	"github.com/selvedge-db/selvedge/crdt"
 	"github.com/selvedge-db/selvedge/errcode"
 	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/fabric/files"
 	"github.com/selvedge-db/selvedge/value"
 )
 
@@ -165,6 +166,9 @@ func (g *group) add(ctx context.Context, t *task) (Outcome, error) {
 	text, ids := []byte{'['}, make([]documentID, len(t.Writes))
 	for i := range t.Writes {
 		reply, err := g.write(ctx, &t.Writes[i])
+		if err == nil && t.Upload {
+			err = g.checkAttached(&t.Writes[i], reply.Collection, reply.Key)
+		}
 		if err != nil {
 			return Outcome{}, atIndex(i, err)
 		}
@@ -184,6 +188,27 @@ func (g *group) add(ctx context.Context, t *task) (Outcome, error) {
 	}
 	text[len(text)-1] = ']'
 	return Outcome{Seq: t.Seq, Text: text}, nil
+}
+
+// checkAttached fails if the content was uploaded for another document, as before a change of its shard. The fabric takes such a write for
+// a copy and accepts it without the bytes, so the device would delete the only content.
+func (g *group) checkAttached(w *Write, collection, key string) error {
+	doc, found, err := g.call.Tx().View().Get(collection, key)
+	if err != nil || !found {
+		return err
+	}
+	stored, err := doc.Value()
+	if err != nil {
+		return err
+	}
+	sent, _ := w.Document.Get(files.Member)
+	for _, m := range sent.Members() {
+		want, named := m.Value.Get("id")
+		if got, _ := stored.At(value.Path{files.Member, m.Name, "id"}); named && got.Str() != want.Str() {
+			return api.Fail(api.BadDocument, "_files names a file that is no longer stored for this document: upload the file again")
+		}
+	}
+	return nil
 }
 
 // coalesces reports whether one commit of a write and others to its document has the effect of a commit for each. A trigger would miss

@@ -1,6 +1,7 @@
 package http
 
 import (
+	"crypto/sha256"
 	"fmt"
 	"regexp"
 	"strings"
@@ -60,9 +61,14 @@ func TestQueueAsksForLostContent(t *testing.T) {
 	w.good(200, "POST", base+"/collection", `{"name":"c"}`)
 	send := newQueueSender(w)
 	send("a", 1, queuedInsert)
-	attach := fmt.Sprintf(`"writes":[{"op":"update","collection":"c","key":"a","document":{"_files":{"f":{"id":"file-%032d","size":1,"type":"text/plain","sha256":"%064d"}}}}]`, 0, 0)
-	wantQueueReply(t, send("a", 2, `"upload":true,`+attach), "upload-offset")
-	wantQueueReply(t, send("a", 2, attach), `"results":[{"seq":2,"error"`)
+	attach := func(owner string) string {
+		sum := sha256.Sum256([]byte(owner)) // an id ends with the hash of its document
+		return fmt.Sprintf(`"writes":[{"op":"update","collection":"c","key":"a","document":{"_files":{"f":{"id":"file-%024d%x","size":1,"type":"text/plain","sha256":"%064d"}}}}]`, 0, sum[:4], 0)
+	}
+	for _, owner := range []string{"c/a", "c/other"} {
+		wantQueueReply(t, send("a", 2, `"upload":true,`+attach(owner)), "upload-offset")
+	}
+	wantQueueReply(t, send("a", 2, attach("c/a")), `"results":[{"seq":2,"error"`)
 }
 
 func TestQueueWithTokensOfAProvider(t *testing.T) {
