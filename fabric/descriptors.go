@@ -126,6 +126,38 @@ func (c fileCheck) resolveCopies(before, after value.Value) (value.Value, error)
 	return list, nil
 }
 
+// refuseMovedFiles fails a transaction that copies a document and removes the original, because that would delete the bytes of its files.
+func (p *Prepared) refuseMovedFiles() error {
+	var copied map[string]bool // by SHA-256
+	for _, d := range p.docs {
+		if !d.mayHaveFiles || !d.exists || p.subjects.ignored {
+			continue
+		}
+		list, _ := d.value.Get(blob.Member)
+		for _, m := range list.Members() {
+			if hash, _ := m.Value.Get("sha256"); blob.IsNotCopied(m.Value) {
+				if copied == nil {
+					copied = map[string]bool{}
+				}
+				copied[hash.Str()] = true
+			}
+		}
+	}
+	for i := 0; copied != nil && i < len(p.docs); i++ {
+		d := p.docs[i]
+		if d.exists || !d.existed || d.old == nil {
+			continue
+		}
+		for name, file := range blob.All(value.Lazy(codec.RecordText(d.old))) {
+			if copied[file.SHA256] {
+				return d.failed(failure(BadDocument, "removing the document would delete the file %q, whose bytes its copy lacks: "+
+					"upload the file to the copy first, or copy the document without _files", name).in(d.collection.Name, d.key))
+			}
+		}
+	}
+	return nil
+}
+
 func unreadableBlob(err error) *Error {
 	return failure(Failed, "reading the record of a file failed").from(err)
 }

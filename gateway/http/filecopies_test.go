@@ -19,6 +19,12 @@ func TestCopiesDescribeFilesWithoutTheirBytes(t *testing.T) {
 	if got := w.callFunction("f", "{}"); !strings.Contains(got, `"id":"not-copied"`) || !strings.Contains(got, `"size":6`) {
 		t.Errorf("the copy of a function has the files %s", got)
 	}
+	w.deploy("move", "export default (event, db) => { db.insert('archive', db.get('c', 'a')); db.remove('c', 'a') }", "")
+	for path, body := range map[string]string{"/cursor": `{"query":"FOR d IN c INSERT d INTO archive REMOVE d IN c"}`, "/functions/move/call": "{}"} {
+		if got := w.call("POST", base+path, body); got.status != 400 || !strings.Contains(got.body, "would delete the file") {
+			t.Errorf("a move by %s gives %d %s", path, got.status, got.body)
+		}
+	}
 	query("FOR d IN c INSERT d INTO archive")
 	if got := w.call("GET", copied, ""); got.status != 404 || !strings.Contains(got.body, "copied without its bytes") {
 		t.Errorf("the download from a copy gives %d %s", got.status, got.body)
