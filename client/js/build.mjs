@@ -27,7 +27,7 @@ function internalNames() {
   const names = [...sources.matchAll(/\bprivate (?:readonly |async |get )*(\w+)/g)].map(([, name]) => name)
   const isShared = (name) => new RegExp(`(?<!\\bthis|\\.\\.)\\.${name}\\b|[{,]${name}[:,}=]`).test(code)
   const own = 'journal|sender|listeners|locked|between|starved|retryNow|forgetMissing|drained|refresh|notify|absorb|prepare|doubt|refusals|store|undo|saved|forget|' +
-    'closed|cache|record|settle|writers|append'
+    'closed|cache|record|settle|writers|append|versions'
   return new RegExp(`^(${own}|${names.filter((name) => !isShared(name)).join('|')})$`)
 }
 

@@ -67,7 +67,7 @@ export class Sender {
     const isOther = subject && ![subject, subject.replace(/^[^:]*:/, '')].includes(this.user) // a token's subject begins with its issuer
     if (!isOther) await this.journal.bind(caller, fabric, [...this.core.locations.list, ...urls])
     const { state } = this.journal
-    if ((state.fabric ?? fabric) !== fabric) throw wrongInstallation('the offline data belongs to another installation or database: queue.clear() deletes it')
+    if ((state.fabric ?? fabric) !== fabric) throw wrongInstallation('the offline data belongs to another installation: queue.clear() deletes it')
     if (isOther || state.caller !== caller) {
       throw failure(401, 'wrong-user', `the offline data belongs to ${JSON.stringify(this.user)}, and the credential to ${isOther ? JSON.stringify(subject) : 'another caller'}: ` +
         'sign in as that user, or connect with another value of user' + (subject ? '' : '. A ticket without the attribute user needs its earlier issuer, roles and attributes'))
@@ -148,7 +148,7 @@ export class Sender {
     }
     if (reply.readOnly) {
       core.locations.leave(core.locations.current)
-      throw failure(503, 'read-only', 'the location takes no writes at the moment')
+      throw failure(503, 'read-only', 'the location takes no writes')
     }
     await journal.pin(reply.pin, entries, core.session.text)
     return true
