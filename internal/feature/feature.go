@@ -103,9 +103,13 @@ const (
 	Search = 34
 	// Files adds the files of documents, and the queues of offline devices.
 	Files = 35
+	// Redis adds the keys of the Redis protocol, whose documents merge by their own rules.
+	Redis = 36
+	// ReferenceWorkers adds the functions, mappings, sources and sinks of the reference system's stream workers.
+	ReferenceWorkers = Redis
 
 	// Current is the level of this program.
-	Current = Files
+	Current = Redis
 )
 
 // levelInfo describes a level in error messages.
@@ -155,6 +159,7 @@ var table = [Current + 1]levelInfo{
 	Sets:              {name: "replica sets or read-only collections", risk: "would not reach the sets, and would write to the collections"},
 	Search:            {name: "search indexes, views or analyzers", risk: "would not maintain them"},
 	Files:             {name: "files or offline queues", risk: "would not protect their data"},
+	Redis:             {name: "Redis keys or the newer constructs of stream workers", risk: "would merge or run them wrongly"},
 }
 
 // Name returns what a level introduced, for messages. The level is one of the constants.
