@@ -36,6 +36,8 @@ const (
 	Cells
 	// Conflict is the conflict record of a value that the transaction has overwritten unseen.
 	Conflict
+	// KeyRemoval removes what its transaction had seen of the documents of Redis keys whose _key begins with Key.
+	KeyRemoval
 	changeKindEnd
 )
 
@@ -43,7 +45,7 @@ const (
 func (k ChangeKind) String() string {
 	names := [...]string{Document: "document", Schema: "schema", Member: "member",
 		Truncate: "truncate", Mark: "mark", Idempotency: "idempotency", Points: "points", Messages: "messages", Stripped: "stripped", Cells: "cells",
-		Conflict: "conflict"}
+		Conflict: "conflict", KeyRemoval: "redis removal"}
 	if k == 0 || int(k) >= len(names) {
 		return fmt.Sprintf("change kind %d", uint8(k))
 	}
@@ -154,6 +156,8 @@ func appendOp(dst []byte, op *crdt.Op, before value.Path) []byte {
 		return append(AppendVarint(dst, op.Number), byte(op.Sides))
 	case op.Kind == crdt.OpGive:
 		return AppendUvarint(append(AppendVarint(dst, op.Number), byte(op.Sides)), uint64(op.To))
+	case op.Kind == crdt.OpKey:
+		return appendKeyChange(dst, op.Key)
 	case !op.Kind.HasValue():
 		return dst
 	}
@@ -241,6 +245,8 @@ func (r *Reader) op(before value.Path) crdt.Op {
 		op.Number, op.Sides = r.Varint(), crdt.Sides(r.Byte())
 	case op.Kind == crdt.OpGive:
 		op.Number, op.Sides, op.To = r.Varint(), crdt.Sides(r.Byte()), clock.Origin(r.Uvarint32())
+	case op.Kind == crdt.OpKey:
+		op.Key = r.keyChange()
 	case op.Kind.HasValue():
 		op.Value = r.value()
 	}

@@ -117,6 +117,9 @@ func AppendDocumentPending(dst []byte, d *crdt.Document, decls crdt.Declarations
 }
 
 func appendDocument(dst []byte, d *crdt.Document, decls crdt.Declarations, offsets []int) ([]byte, []int) {
+	if d.Key() != nil {
+		return appendKeyDocument(dst, d, offsets)
+	}
 	start, flags := len(dst), byte(0)
 	if !d.Exists() {
 		flags |= recordHidden
@@ -304,7 +307,7 @@ func (w *documentWriter) slots(s *crdt.Slots) {
 
 // recordTextAt returns where the text begins, or -1.
 func recordTextAt(record []byte) int {
-	if len(record) < recordFixed || record[0]>>4 != documentVersion || record[0]&0xF&^recordFlags != 0 {
+	if len(record) < recordFixed || record[0]>>4 != documentVersion && !RecordOfKey(record) || record[0]&0xF&^recordFlags != 0 {
 		return -1
 	}
 	if record[0]&recordExtended == 0 {
@@ -341,7 +344,7 @@ func RecordSettled(record []byte) bool {
 	if RecordQuiet(record) || record != nil && record[0]&recordOverruled != 0 {
 		return true
 	}
-	if len(record) <= recordFixed || RecordHidden(record) && !RecordCounts(record) {
+	if len(record) <= recordFixed || RecordOfKey(record) || RecordHidden(record) && !RecordCounts(record) {
 		return false
 	}
 	r := NewReader("document", record[recordFixed:])
@@ -364,6 +367,9 @@ func RecordMetaLen(record []byte) int { return max(recordTextAt(record), 0) }
 
 // DecodeDocument reads a record. It shares no bytes with it.
 func DecodeDocument(record []byte) (*crdt.Document, error) {
+	if RecordOfKey(record) {
+		return decodeKeyDocument(record)
+	}
 	r := NewReader("document", record)
 	head := r.Byte()
 	if head>>4 > documentVersion || head&0xF&^recordFlags != 0 {

@@ -11,7 +11,7 @@ import (
 // The result is that of crdt.Document.Fold. For any other record it returns nil.
 func FoldStamps(record []byte, stable clock.Vector) []byte {
 	textAt := recordTextAt(record)
-	if textAt < 0 || record[0]&recordFlags != recordExtended {
+	if textAt < 0 || RecordOfKey(record) || record[0]&recordFlags != recordExtended {
 		return nil
 	}
 	r := NewReader("document", record[recordFixed:textAt])

@@ -2,6 +2,7 @@ package crdt
 
 import (
 	"github.com/selvedge-db/selvedge/clock"
+	"github.com/selvedge-db/selvedge/crdt/rediskey"
 	"github.com/selvedge-db/selvedge/value"
 )
 
@@ -11,6 +12,7 @@ type Document struct {
 	root    Node
 	touched clock.Stamp
 	bounded []BoundedCounter // by path
+	key     *rediskey.State  // of a Redis key, see key.go
 }
 
 // New returns the state of a document that was never written.
@@ -47,6 +49,13 @@ func (d *Document) Merge(stamp clock.Stamp, deps clock.Vector, op Op, log Log) (
 		return nil, nil // it changes nothing that shows, so it makes no revision
 	}
 	m := merge{stamp: stamp, deps: deps, op: op, log: log}
+	if op.Kind == OpKey {
+		onHeap := m // the merges of other documents allocate nothing for it
+		return d.mergeKey(&onHeap)
+	}
+	if d.key != nil && op.Kind == OpUnset && len(op.Path) == 0 {
+		return d.truncateKey(&m), nil
+	}
 	m.at(&d.root, 0)
 	if m.err == nil && op.Kind != OpExpire && d.touched.Less(stamp) { // an expiry changes no revision: a concurrent write may stand
 		d.touched = stamp
@@ -68,7 +77,7 @@ func (d *Document) Touch(stamp clock.Stamp, origin clock.Origin) {
 }
 
 // Exists reports whether the document shows at all.
-func (d *Document) Exists() bool { return d.root.State == Object }
+func (d *Document) Exists() bool { return d.root.State == Object && (d.key == nil || d.key.Exists()) }
 
 // Touched returns the newest stamp that touched the document: with a hash of what it shows, its revision.
 func (d *Document) Touched() clock.Stamp { return d.touched }
@@ -79,6 +88,9 @@ func (d *Document) Base() clock.Stamp { return d.root.PlainStamp }
 // Quiet reports whether one stamp says it all: the document exists, nothing is in a slot, nothing removed is remembered, and every
 // path bears the stamp Touched or every path is folded.
 func (d *Document) Quiet() bool {
+	if d.key != nil {
+		return d.root.State == Object && d.key.IsUniform(d.touched)
+	}
 	// The stamp of the root's plain members counts even when there are none: it says when expireAt was left out.
 	stamp := d.root.PlainStamp
 	return d.root.State == Object && (stamp.IsZero() || stamp == d.touched) && d.root.quiet(stamp) && len(d.Counters()) == 0
@@ -103,7 +115,7 @@ func (n *Node) quiet(stamp clock.Stamp) bool {
 // Stamps calls f for every stamp in the document that is not folded, until f returns false. Stamps may come more than once.
 func (d *Document) Stamps(f func(clock.Stamp) bool) {
 	all := func(s clock.Stamp) bool { return s.IsZero() || f(s) }
-	if all(d.root.PlainStamp) {
+	if all(d.root.PlainStamp) && (d.key == nil || d.key.EachStamp(all)) {
 		d.root.stamps(all)
 	}
 }
@@ -114,7 +126,8 @@ func (d *Document) Stable(stable clock.Vector) bool {
 	if !covers(stable, d.touched) || !covers(stable, d.root.PlainStamp) {
 		return false
 	}
-	return d.root.stamps(func(s clock.Stamp) bool { return covers(stable, s) })
+	covered := func(s clock.Stamp) bool { return covers(stable, s) }
+	return d.root.stamps(covered) && (d.key == nil || d.key.EachStamp(covered))
 }
 
 // covers is Vector.Covers, for which folded stamps are covered and Pending never is.

@@ -12,6 +12,9 @@ import (
 // what its bounded counters hold must be.
 // The declarations tell which candidate is beaten and what scale a sum has.
 func (d *Document) Fold(stable clock.Vector, decls Declarations) (purge bool) {
+	if d.key != nil {
+		return d.foldKey(stable)
+	}
 	d.showCounters(decls)
 	d.root.fold(stable, decls.root)
 	return d.root.State == Absent && d.Stable(stable) && len(d.Counters()) == 0

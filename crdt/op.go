@@ -5,6 +5,7 @@ import (
 	"math"
 
 	"github.com/selvedge-db/selvedge/clock"
+	"github.com/selvedge-db/selvedge/crdt/rediskey"
 	"github.com/selvedge-db/selvedge/value"
 )
 
@@ -26,19 +27,21 @@ const (
 	OpCount                    // Number is added to the bounded counter at Path, whose bounds are those of Sides
 	OpGive                     // Number rights of one of the Sides of the bounded counter at Path go to the origin To
 	OpExpire                   // the document is removed, as far as it was seen: concurrent writes of it stay
+	OpKey                      // Key changes the document of a Redis key
 )
 
 var opNames = [...]string{
 	OpInsert: "insert", OpAssign: "assign", OpUnset: "unset", OpDelta: "delta", OpAdd: "add", OpDrop: "drop", OpMax: "max",
 	OpMin: "min", OpMulti: "multi", OpRaise: "raise", OpSeal: "seal", OpCount: "count", OpGive: "give", OpExpire: "expire",
+	OpKey: "redis",
 }
 
 // Known reports whether this version can merge the kind.
-func (k OpKind) Known() bool { return k >= OpInsert && k <= OpExpire }
+func (k OpKind) Known() bool { return k >= OpInsert && k <= OpKey }
 
 // HasValue reports whether operations of the kind carry a Value.
 func (k OpKind) HasValue() bool {
-	return k.Known() && k != OpUnset && k != OpDelta && k != OpSeal && k != OpCount && k != OpGive && k != OpExpire
+	return k.Known() && k != OpUnset && k != OpDelta && k != OpSeal && k != OpCount && k != OpGive && k != OpExpire && k != OpKey
 }
 
 func (k OpKind) String() string {
@@ -53,9 +56,10 @@ type Op struct {
 	Kind   OpKind
 	Path   value.Path
 	Value  value.Value
-	Number int64        // OpDelta, OpCount and OpGive
-	Sides  Sides        // OpCount and OpGive
-	To     clock.Origin // OpGive
+	Number int64            // OpDelta, OpCount and OpGive
+	Sides  Sides            // OpCount and OpGive
+	To     clock.Origin     // OpGive
+	Key    *rediskey.Change // OpKey
 }
 
 // MaxPath bounds the length of an operation's path, as the depth of documents is bounded.
@@ -74,7 +78,9 @@ func (o Op) check() error {
 		return fmt.Errorf("merge at %q: an assign carries a scalar or an array; an object is inserted", o.Path.String())
 	case o.Kind == OpCount && o.Sides > Down|Up, o.Kind == OpGive && (o.Sides != Down && o.Sides != Up || o.Number < 0 || o.To == 0):
 		return fmt.Errorf("merge %v at %q: %d of sides %d to origin %v is not possible", o.Kind, o.Path.String(), o.Number, o.Sides, o.To)
-	case len(o.Path) == 0 && o.Kind != OpInsert && o.Kind != OpUnset && o.Kind != OpExpire:
+	case o.Kind == OpKey && (o.Key == nil || len(o.Path) > 0):
+		return fmt.Errorf("merge at %q: a Redis key changes as a whole", o.Path.String())
+	case len(o.Path) == 0 && o.Kind != OpKey && o.Kind != OpInsert && o.Kind != OpUnset && o.Kind != OpExpire:
 		return fmt.Errorf("merge: %v needs a path; only insert, unset and expire speak of the whole document", o.Kind)
 	case len(o.Path) > 0 && o.Kind == OpExpire:
 		return fmt.Errorf("merge at %q: a document expires as a whole", o.Path.String())

@@ -16,6 +16,9 @@ func (d *Document) View(decls Declarations) (value.Value, bool) {
 
 // HiddenView returns what the document shows, or would show if it existed.
 func (d *Document) HiddenView(decls Declarations) value.Value {
+	if d.key != nil {
+		return d.keyView()
+	}
 	d.showCounters(decls)
 	return d.root.assemble(decls.root)
 }

@@ -171,10 +171,10 @@ type part struct {
 
 // extent holds the lengths of the slices of a Prepared, a transaction that is ready to commit. The parts are appended to the same
 // slices, so two extents delimit one part. Of the log entry, body is the section that is replicated, and local the one that stays here.
-type extent struct{ reads, puts, deletes, counts, changes, body, local, docs, derived int }
+type extent struct{ reads, puts, deletes, counts, keys, changes, body, local, docs, derived int }
 
 func extentOf(p *Prepared) extent {
-	return extent{len(p.Reads), len(p.Puts), len(p.Deletes), len(p.Counts), len(p.Changes), len(p.Body), len(p.Local), len(p.docs), len(p.derived)}
+	return extent{len(p.Reads), len(p.Puts), len(p.Deletes), len(p.Counts), len(p.Keys), len(p.Changes), len(p.Body), len(p.Local), len(p.docs), len(p.derived)}
 }
 
 // appendExtent appends what src holds between two extents.
@@ -183,6 +183,7 @@ func (p *Prepared) appendExtent(src *Prepared, from, to extent) {
 	p.Puts = append(p.Puts, src.Puts[from.puts:to.puts]...)
 	p.Deletes = append(p.Deletes, src.Deletes[from.deletes:to.deletes]...)
 	p.Counts = append(p.Counts, src.Counts[from.counts:to.counts]...)
+	p.Keys = append(p.Keys, src.Keys[from.keys:to.keys]...)
 	p.Changes = append(p.Changes, src.Changes[from.changes:to.changes]...)
 	p.Body = append(p.Body, src.Body[from.body:to.body]...)
 	p.Local = append(p.Local, src.Local[from.local:to.local]...)
@@ -351,6 +352,7 @@ func (s *sharedCommit) join() (*Prepared, error) {
 	anyStale := slices.ContainsFunc(s.parts, func(part part) bool { return part.stale })
 	if anyStale {
 		p.Reads, p.Puts, p.Deletes, p.Counts, p.Changes, p.Body, p.Local, p.docs, p.derived = nil, nil, nil, nil, nil, nil, nil, nil, nil
+		p.Keys = nil
 	}
 	var from extent
 	for i := range s.parts {

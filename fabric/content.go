@@ -5,6 +5,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/selvedge-db/selvedge/clock"
+	"github.com/selvedge-db/selvedge/crdt/rediskey"
 	"github.com/selvedge-db/selvedge/fabric/schema"
 	"github.com/selvedge-db/selvedge/rows"
 	"github.com/selvedge-db/selvedge/value"
@@ -25,6 +26,9 @@ func ParseRev(rev string) (stamp clock.Stamp, hash uint32, ok bool) { return row
 // empty when one must be generated.
 func (c *Core) content(collection *schema.Collection, w *Write) (value.Value, string, *Error) {
 	key := w.Key
+	if w.Op.isInternal() && rediskey.IsKey(key) { // a ttl index may have been declared later
+		return value.Value{}, key, nil
+	}
 	if w.Op == Remove || w.Op.isInternal() {
 		return value.Value{}, key, c.checkKey(key)
 	}
@@ -66,6 +70,9 @@ const keyPunctuation = "_-:.@()+,=;$!*'%"
 func (c *Core) checkKey(key string) *Error {
 	if key == "" || len(key) > c.limits.KeyBytes {
 		return failure(BadKey, "a key has 1 to %d bytes, this one has %d", c.limits.KeyBytes, len(key))
+	}
+	if rediskey.IsKey(key) {
+		return redisKeyError(key)
 	}
 	for i := 0; i < len(key); i++ {
 		ch := key[i]

@@ -132,6 +132,12 @@ func (d *digester) hashCollection() error {
 		// A wrong count must show as a difference between locations even when all documents agree.
 		d.sum += xxhash.Sum64String(fmt.Sprintf("count of %s is %d", d.coll.StoredName(), count))
 	}
+	if hasRedisKeys(d.state.schema) {
+		discrepancy, err := keyIndexDiscrepancy(d)
+		if d.sum += discrepancy; err != nil {
+			return err
+		}
+	}
 	for i := range d.coll.Indexes {
 		if x := &d.coll.Indexes[i]; x.Ready {
 			if err := d.hashIndex(x); err != nil {

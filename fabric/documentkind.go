@@ -267,5 +267,6 @@ func (documentKind) spaces(keys layout.Keys, coll *schema.Collection) [][]byte {
 	return [][]byte{keys.DocumentSpace(coll.Number),
 		layout.Number(keys.Space(nil, layout.Expiring), coll.Number),
 		layout.Number(keys.Space(nil, layout.Expired), coll.Number),
-		layout.Number(keys.Space(nil, layout.Hidden), coll.Number)}
+		layout.Number(keys.Space(nil, layout.Hidden), coll.Number),
+		keys.RedisSpace(coll.Number)}
 }

@@ -8,6 +8,7 @@ import (
 
 	"github.com/selvedge-db/selvedge/clock"
 	"github.com/selvedge-db/selvedge/codec"
+	"github.com/selvedge-db/selvedge/crdt/rediskey"
 	"github.com/selvedge-db/selvedge/fabric/index"
 	"github.com/selvedge-db/selvedge/fabric/layout"
 	"github.com/selvedge-db/selvedge/fabric/schema"
@@ -26,8 +27,17 @@ func corrupt(key []byte, cause error) error {
 // effects adds to a commit what one document's change does in the store: the record, its indexes, its expiry,
 // the count, and a note for folding when the record gains metadata.
 func (c *Core) effects(p *sequencer.Prepared, d *writing, stamps []int, wallMs int64) error {
-	p.Puts = append(slices.Grow(p.Puts, 1+len(d.collection.Indexes)), sequencer.Put{Key: d.dkey, Value: d.record, Stamps: stamps, Guard: guard(d.dkey)})
-	if !codec.RecordQuiet(d.record) && (d.old == nil || codec.RecordSettled(d.old)) {
+	if rediskey.IsKey(d.key) {
+		if err := keyEffects(p, d); err != nil {
+			return err
+		}
+	}
+	if d.redis.purged {
+		p.Deletes = append(p.Deletes, sequencer.Put{Key: d.dkey, Guard: guard(d.dkey)})
+	} else {
+		p.Puts = append(slices.Grow(p.Puts, 1+len(d.collection.Indexes)), sequencer.Put{Key: d.dkey, Value: d.record, Stamps: stamps, Guard: guard(d.dkey)})
+	}
+	if !d.redis.purged && !codec.RecordQuiet(d.record) && (d.old == nil || codec.RecordSettled(d.old)) {
 		p.Puts = append(p.Puts, sequencer.Put{Key: c.keys.Fold(clock.TimeOf(wallMs), d.collection.Number, d.key)})
 	}
 	if delta := b2i(d.exists) - b2i(d.stored); delta != 0 {

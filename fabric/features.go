@@ -28,8 +28,8 @@ func (f *Fabric) FeatureLevel() uint32 {
 // Require fails with UpgradeNeeded unless every member has at least the given level. Call it before a change that starts using a feature.
 // A member whose level stays unknown fails it too, except for feature.Roles and feature.Topics: permissions must be revocable in an outage.
 func (f *Fabric) Require(ctx context.Context, level uint32) error {
-	if level == feature.Files && lastKnownLevel(f) >= level {
-		return nil // the first upload is an ordinary write, which must work in a partition
+	if (level == feature.Files || level == feature.Redis) && lastKnownLevel(f) >= level {
+		return nil // the first upload or Redis key is an ordinary write, which must work in a partition
 	}
 	if err := feature.Require(ctx, f.cfg.Env.Clock, f.cfg.Name, f.FeatureLevel, level); err != nil {
 		return failure(UpgradeNeeded, "%v", err)
@@ -53,6 +53,8 @@ func (f *Fabric) JoinLevel() uint32 {
 	streams := f.Core().state.Load().schema.Streams(schema.FirstNumber, math.MaxInt)
 	versionsMayDiffer := f.cfg.Feature != nil // if false, all members count as running this version
 	switch {
+	case hasRedisKeys(f.Schema()):
+		return feature.Redis
 	case hasFilesOrQueues(f.Schema()):
 		return feature.Files
 	case hasReplicatedSearchIndex(f.Schema()), has("_system.views"), has("_system.analyzers"): // an older version would show these two

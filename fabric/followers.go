@@ -38,6 +38,7 @@ func (fs *Followers) Open(cfg Config) (*Fabric, error) {
 	close(p.sequenced)
 	close(p.persisted)
 	f := &Fabric{Scope: cfg.Scope, Admission: p.admission, cfg: cfg, pipeline: p, stop: stop}
+	f.keys.fabric = f
 	fl := &follower{set: fs, fabric: f, applied: make(chan struct{}, 1)}
 	p.follower = fl
 

@@ -216,6 +216,8 @@ func (m *merging) change(ch *codec.Change, number int) error {
 		return m.core.tables.merge(&m.out, ch.Data)
 	case codec.Conflict:
 		return m.overwrite(ch.Data)
+	case codec.KeyRemoval:
+		return m.removeKeys(ch)
 	case codec.Mark:
 		return nil
 	}
@@ -248,6 +250,9 @@ func (m *merging) document(ch *codec.Change) error {
 	old, err := c.current(d.dkey)
 	if err != nil {
 		return err
+	}
+	if isKeyChange(ch) {
+		return m.key(ch, d, old)
 	}
 	if err := d.before(old); err != nil {
 		return err
@@ -341,7 +346,11 @@ func (m *merging) finish(d *writing) error {
 	if err := m.core.effects(&m.out, d, nil, m.wallMs); err != nil {
 		return err
 	}
-	m.overlay(d.dkey, d.record)
+	if d.redis.purged {
+		m.overlay(d.dkey, nil)
+	} else {
+		m.overlay(d.dkey, d.record)
+	}
 	m.core.links.add(m.core, d)
 	// Also what was and stays removed is told: a reader who comes from another location may have the document.
 	m.out.Changes = append(m.out.Changes, d.changelogEntry(m.wallMs))
@@ -401,7 +410,7 @@ func (m *merging) dropped(ch *codec.Change, stamp clock.Stamp) {
 			continue // nobody wrote anything
 		}
 		m.conflict(ConflictRecord{Collection: ch.Collection, Key: ch.Key, Path: op.Path.String(), Reason: "dropped", At: m.wallMs,
-			Lost: ConflictSide{Value: op.Value, Present: op.Kind != crdt.OpUnset, Stamp: stamp}})
+			Lost: ConflictSide{Value: op.Described(), Present: op.Kind != crdt.OpUnset, Stamp: stamp}})
 	}
 }
 
@@ -541,7 +550,11 @@ func (c *Core) reviewCollection(collection *schema.Collection) error {
 
 // eachRecord visits the records of a collection, the open group included. The slices may be kept.
 func (c *Core) eachRecord(collection uint32, visit func(dkey, record []byte) error) error {
-	space := c.keys.DocumentSpace(collection)
+	return c.eachRecordFrom(c.keys.DocumentSpace(collection), visit)
+}
+
+// eachRecordFrom is eachRecord for the store keys with a prefix.
+func (c *Core) eachRecordFrom(space []byte, visit func(dkey, record []byte) error) error {
 	ahead := map[string][]byte{} // as it is now: a visit may add to the overlay
 	for key, record := range c.overlay {
 		if strings.HasPrefix(key, string(space)) {

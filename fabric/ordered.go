@@ -53,7 +53,7 @@ type orderedEntry struct {
 // Operation is one CRDT operation of a write, such as "add 1 to this counter", as the writing location logged it. The operations and
 // their order are enough to compute the same result at every location.
 type Operation struct {
-	Type    string   // insert, assign, unset, delta, add, drop, max, min, multi, raise or seal
+	Type    string   // insert, assign, unset, delta, add, drop, max, min, multi, raise, seal or redis
 	Path    []string // none for the whole document
 	Value   value.Value
 	NoValue bool // there is no value
@@ -315,6 +315,8 @@ func (c logMerger) feedChanges(e *orderedEntry, collection string) ([]FeedChange
 				return nil, corrupt([]byte(e.stamp.String()), err)
 			}
 			change.Type, change.Points.Count, change.Points.From, change.Points.To = "points", span.Points, span.First, span.Last
+		case ch.Kind == codec.KeyRemoval:
+			change.Type, change.Operations = keyOperations(ch)
 		case ch.Kind != codec.Document:
 			continue
 		}
@@ -356,6 +358,10 @@ func (c logMerger) describeDocumentChange(out *FeedChange, ch *codec.Change, sta
 		// OpGive only moves the right to decrement a bounded counter between locations, and an expiring document carries its own
 		// time.
 		if op.Kind == crdt.OpGive || op.Kind == crdt.OpExpire {
+			continue
+		}
+		if op.Kind == crdt.OpKey {
+			out.Type, out.Operations = keyOperations(ch)
 			continue
 		}
 		operation := Operation{Type: op.Kind.String(), Path: op.Path, Value: op.Value, NoValue: !op.Kind.HasValue()}

@@ -100,6 +100,10 @@ func (c *Core) present(p *Prepared, d *writing, old []byte) error {
 }
 
 func (d *writing) parseOld() (err error) {
+	if codec.RecordOfKey(d.old) { // it is flat, and seldom read
+		d.oldValue, d.parsed = value.Lazy(codec.RecordText(d.old)), true
+		return nil
+	}
 	if d.oldValue, err = value.Parse(codec.RecordText(d.old), storedLimits); err != nil {
 		return corrupt(d.dkey, err)
 	}

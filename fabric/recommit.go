@@ -73,6 +73,9 @@ func (r *Recommit) ReplayEntry(ctx context.Context, stamp clock.Stamp, record []
 	if len(old.schema) > 0 {
 		return r.redeclareAll(ctx, old)
 	}
+	if err := r.expandKeyRemovals(old); err != nil {
+		return RecommitSkipped, err
+	}
 	if err := r.recommitUploads(ctx, old); err != nil || len(old.docs)+len(old.other) == 0 {
 		return RecommitSkipped, err
 	}
@@ -130,8 +133,9 @@ type unsentTransaction struct {
 	seen           clock.Vector // the version vector of its dependencies, as far as the fabric still has them
 	docs           []*unsentDocument
 	other          []codec.Change // Points, Messages and Truncate
-	clientRecords  [][]byte       // idempotency records of clients, which begin with the 16-byte hash of the key
-	carried        [][]byte       // those of them that the new commit stores again
+	keyRemovals    []codec.Change
+	clientRecords  [][]byte // idempotency records of clients, which begin with the 16-byte hash of the key
+	carried        [][]byte // those of them that the new commit stores again
 	schema         []*unsentDocument
 	reads          []strongRead // of single-writer documents
 	queued         unsentEntries
@@ -200,7 +204,7 @@ func (r *Recommit) decodeEntry(stamp clock.Stamp, record []byte) (*unsentTransac
 			d.before = append(d.before, before[i].Ops...)
 		}
 	}
-	if len(old.docs)+len(old.other)+len(old.schema) == 0 {
+	if len(old.docs)+len(old.other)+len(old.schema)+len(old.keyRemovals) == 0 {
 		return nil, nil
 	}
 	return old, nil
@@ -214,6 +218,8 @@ func (t *unsentTransaction) add(ch *codec.Change) {
 		}
 	case codec.Points, codec.Messages, codec.Truncate:
 		t.other = append(t.other, *ch)
+	case codec.KeyRemoval:
+		t.keyRemovals = append(t.keyRemovals, *ch)
 	case codec.Document:
 		// Drop transfers of a bounded counter's allowance (OpGive), which ended with the incarnation, and expiries, which will recur.
 		ops := slices.DeleteFunc(slices.Clone(ch.Ops), func(op crdt.Op) bool { return op.Kind == crdt.OpGive || op.Kind == crdt.OpExpire })
@@ -275,16 +281,15 @@ func (r *Recommit) plan(old *unsentTransaction) (p recommitPlan, err error) {
 		// No other writer has changed the document if its last write is one that this Recommit made, or one that the transaction had seen.
 		// After a refused write to it, the transaction may still have seen content that was never committed.
 		untouched := replay.lastWrite == r.recommitted[d.documentID] || old.seen.Covers(replay.lastWrite)
-		if p.refusal = replay.refusal(untouched && !refused); p.refusal != "" {
+		if d.keyChange() != nil {
+			untouched = untouched || replay.lastWrite.Origin == old.stamp.Origin || replay.rev == ""
+		}
+		var w []Write
+		if w, p.refusal = replay.repeat(untouched && !refused); p.refusal != "" {
 			return p, nil
 		}
 		if untouched {
 			p.untouched = append(p.untouched, d.documentID)
-		}
-		w, err := replay.write()
-		if err != nil {
-			p.refusal = err.Error()
-			return p, nil
 		}
 		p.writes = append(p.writes, w...)
 	}

@@ -75,6 +75,21 @@ func replayDocument(v *View, old *unsentDocument) (*documentReplay, error) {
 	return d, nil
 }
 
+// repeat returns the writes that repeat the transaction for the document, or why it must not be repeated.
+func (d *documentReplay) repeat(untouched bool) (writes []Write, refusal string) {
+	if change := d.keyChange(); change != nil {
+		return d.keyWrite(*change, untouched)
+	}
+	if refusal := d.refusal(untouched); refusal != "" {
+		return nil, refusal
+	}
+	writes, err := d.write()
+	if err != nil {
+		return nil, err.Error()
+	}
+	return writes, ""
+}
+
 // refusal returns why the transaction must not write the document, or "". untouched means that no other writer has changed the
 // document since the transaction saw it.
 func (d *documentReplay) refusal(untouched bool) string {
@@ -199,7 +214,7 @@ func (r *Recommit) conflictRecords(old *unsentTransaction) (out []ConflictRecord
 		if err != nil {
 			return nil, nil, err
 		}
-		createdOrRemoved[t.documentID] = slices.ContainsFunc(d.ops, func(op crdt.Op) bool { return len(op.Path) == 0 })
+		createdOrRemoved[t.documentID] = slices.ContainsFunc(d.ops, func(op crdt.Op) bool { return len(op.Path) == 0 && op.Kind != crdt.OpKey })
 		for i := range d.ops {
 			path := d.ops[i].Path
 			if slices.ContainsFunc(d.ops[:i], func(op crdt.Op) bool { return path.HasPrefix(op.Path) }) {
@@ -210,7 +225,7 @@ func (r *Recommit) conflictRecords(old *unsentTransaction) (out []ConflictRecord
 			c.Kept.Value, c.Kept.Present = d.valueAt(d.current, d.rev != "", path)
 			c.Lost.Value, c.Lost.Present = d.valueAt(d.next, d.nextExists, path)
 			if d.collection == nil || d.mergeErr != nil || !d.nextExists { // the replay gave no document, so show the operation's value
-				c.Lost.Value, c.Lost.Present = d.ops[i].Value, d.ops[i].Kind != crdt.OpUnset
+				c.Lost.Value, c.Lost.Present = d.ops[i].Described(), d.ops[i].Kind != crdt.OpUnset
 			}
 			out = append(out, c)
 		}

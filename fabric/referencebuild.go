@@ -229,6 +229,10 @@ func (p *commitPipeline) prepareAfterBuilds(ctx context.Context, turn rows.Turn,
 				return nil
 			})
 		}
+		if errors.Is(err, errNoRedisMarker) {
+			err = core.promises.fabric.keys.enable(ctx)
+			built = err == nil
+		}
 		if !built {
 			return core, t, err
 		}

@@ -62,6 +62,7 @@ type Fabric struct {
 	upkeep   sync.WaitGroup     // the goroutine of upkeep
 	marks    markStatus
 	merger   searchMerger
+	keys     Keys
 }
 
 const defaultQueueLimit = 16_384
@@ -94,6 +95,7 @@ func Open(cfg Config) (*Fabric, error) {
 	core.promises.fabric, core.streams.fabric = f, f
 	f.pipeline = newPipeline(cfg, core, f.markSystem)
 	f.Admission = f.pipeline.admission
+	f.keys.fabric = f
 	f.merger.fabric, f.merger.turn, f.merger.failures.cfg = f, make(semaphore, 1), &f.cfg
 	go f.pipeline.sequence()
 	go f.pipeline.persist()

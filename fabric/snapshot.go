@@ -460,7 +460,7 @@ func (t *taking) adapt(key, value []byte) ([]byte, error) {
 func numberIn(key []byte) ([]byte, bool) {
 	at := 0
 	switch key[0] {
-	case layout.Documents, layout.Indexes, layout.Expiring, layout.Expired, layout.Points, layout.Messages, layout.Orphans, layout.Hidden:
+	case layout.Documents, layout.Indexes, layout.Expiring, layout.Expired, layout.Points, layout.Messages, layout.Orphans, layout.Hidden, layout.RedisKeys:
 		at = 1
 	case layout.Folding:
 		at = 9

@@ -8,6 +8,7 @@ import (
 	"github.com/selvedge-db/selvedge/codec"
 	"github.com/selvedge-db/selvedge/crdt"
 	"github.com/selvedge-db/selvedge/fabric/changelog"
+	"github.com/selvedge-db/selvedge/fabric/keyindex"
 	"github.com/selvedge-db/selvedge/fabric/layout"
 	"github.com/selvedge-db/selvedge/fabric/schema"
 	"github.com/selvedge-db/selvedge/fabric/sequencer"
@@ -134,6 +135,9 @@ func (t *truncationMerge) deferRemovals() {
 		if x := &t.coll.Indexes[i]; x.IsSearch() {
 			c.search.invalidate(x.Number)
 		}
+	}
+	if hasRedisKeys(c.schema) {
+		spaces, t.out.Keys = append(spaces, c.keys.RedisSpace(number)), append(t.out.Keys, keyindex.Change{Collection: number})
 	}
 	for _, space := range spaces {
 		t.cleared = append(t.cleared, [2][]byte{space, layout.End(space)})

@@ -6,6 +6,7 @@ import (
 	"github.com/selvedge-db/selvedge/clock"
 	"github.com/selvedge-db/selvedge/codec"
 	"github.com/selvedge-db/selvedge/crdt"
+	"github.com/selvedge-db/selvedge/crdt/rediskey"
 	"github.com/selvedge-db/selvedge/fabric/changelog"
 	"github.com/selvedge-db/selvedge/fabric/index"
 	"github.com/selvedge-db/selvedge/fabric/layout"
@@ -296,6 +297,11 @@ func (c *Core) purgeOne(collection *schema.Collection, xkey []byte) error {
 		work.Puts = append(work.Puts, sequencer.Put{Key: d.dkey, Value: codec.AppendDocument(nil, left, collection.CRDT), Guard: guard(d.dkey)})
 	} else {
 		work.Deletes = append(work.Deletes, sequencer.Put{Key: d.dkey, Guard: guard(d.dkey)})
+	}
+	if rediskey.IsKey(d.key) {
+		if err := keyEffects(&work, d); err != nil {
+			return err
+		}
 	}
 	work.Counts = []sequencer.Count{{Collection: collection.Number, Delta: -1}}
 	for i := range collection.Indexes {

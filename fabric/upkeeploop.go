@@ -58,6 +58,7 @@ func (f *Fabric) upkeepLoop(ctx context.Context) {
 			more = activateRound(ctx, f) || more               // activates newly declared constraints
 			more = orphansRound(ctx, f, failures) || more      // removes documents whose foreign key has lost its target
 			more = expiryEventsRound(ctx, f, failures) || more // removes expired documents
+			more = keyExpiryRound(ctx, f, failures) || more    // removes expired Redis keys
 			more = uniqueBuildsRound(ctx, f, failures) || more // resolves the duplicates that new unique indexes have met
 		}
 		failures.report(ctx, "finding the next expiry", f.pipeline.findExpiry())
@@ -111,7 +112,7 @@ func idleIntervalOf(f *Fabric) time.Duration {
 	switch {
 	case !isIdle(f):
 		return 0
-	case isAlone(f) && !f.Core().expiry.isSet(): // a long wait would miss the deadline, or a jump of the wall clock
+	case isAlone(f) && !f.Core().expiry.isSet() && f.Core().redis.expiry.dueMs.Load() == 0: // a long wait would miss the deadline, or a jump of the wall clock
 		// Wake up often enough to trim old log entries and reports of write conflicts on time.
 		return max(idleInterval, min(idleAloneInterval, retention/conflictRoundsPerHistory))
 	}
@@ -147,7 +148,7 @@ func isIdle(f *Fabric) bool {
 	}
 	core := f.Core()
 	state := core.state.Load()
-	if core.promises.owners.hasWork(state.members) {
+	if core.promises.owners.hasWork(state.members) || core.redis.expiry.isNear(f.pipeline.wall()) {
 		return false
 	}
 	for _, coll := range state.schema.WithUpkeep() {

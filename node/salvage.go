@@ -235,7 +235,7 @@ func salvagedChanges(changes []codec.Change, appendPoints func(dst []byte, ch co
 		}
 		for _, op := range ch.Ops {
 			out = append(out, salvagedChange{Collection: ch.Collection, Key: ch.Key, Kind: op.Kind.String(), Path: op.Path.String(),
-				Value: value.AppendJSON(nil, op.Value), Number: op.Number})
+				Value: value.AppendJSON(nil, op.Described()), Number: op.Number})
 		}
 	}
 	return out

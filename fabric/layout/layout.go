@@ -15,6 +15,7 @@
 //	|     |        | m | collection u32 | letter ...                  | messages of a stream      |
 //	|     |        | w | index u32 | value... | key                   | reference of an orphan    |
 //	|     |        | h | collection u32 | key                         | what was here when hidden |
+//	|     |        | k | collection u32 | letter ...                  | Redis keys (keyindex)     |
 //	|     |        | y | hash 16 bytes                                | idempotency record        |
 //	|     |        | z | time u64 | hash 16 bytes                     | when it may be forgotten  |
 //	|     |        | t | scope | owner | name                         | size of a state table     |
@@ -55,6 +56,7 @@ const (
 	Cells       = 'v'
 	Stripping   = 'Q'
 	Redo        = 'P'
+	RedisKeys   = 'k'
 )
 
 // Scopes divide the spaces Tables and Cells.
@@ -85,7 +87,7 @@ const (
 	StateRecords    = 'R' // + a key of the caller: a record of this location, see fabric.RecordWrite
 	StateStrippable = 'e' // there when every member reads entries whose payloads can leave the log
 	StateCells      = 'c' // there when every member reads the cells of state tables
-	StateUpgraded   = 'l' // the origins, u32 each, of the members when all were last known to merge definitions; then a 0 each for feature.Layouts and feature.Files
+	StateUpgraded   = 'l' // the origins, u32 each, of the members when all were last known to merge definitions; then a 0 each for feature.Layouts, feature.Files and feature.Redis
 )
 
 // PrefixLen is the length of a fabric's prefix.
@@ -144,6 +146,11 @@ func (k Keys) PointSpace(collection uint32) []byte { return Number(k.Space(nil, 
 // MessageSpace is the beginning of a stream's messages.
 func (k Keys) MessageSpace(collection uint32) []byte {
 	return Number(k.Space(nil, Messages), collection)
+}
+
+// RedisSpace is the beginning of the index of a collection's Redis keys.
+func (k Keys) RedisSpace(collection uint32) []byte {
+	return Number(k.Space(nil, RedisKeys), collection)
 }
 
 // IndexSpace is the beginning of an index's entries.

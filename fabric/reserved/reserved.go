@@ -59,6 +59,8 @@ const (
 	Devices    = "_system.devices"    // how far the queue of each offline device has run
 	Takeovers  = "_system.takeovers"  // which location runs the entries that were pinned to an ended incarnation
 
+	Redis = fabric.RedisMarker // empty; the fabric has had Redis keys
+
 	LocalFiles      = "_system.localfiles" // like Files, for local collections
 	LocalFileChunks = "_system.localfilechunks"
 
@@ -148,6 +150,7 @@ var table = []collection{
 	{name: FileChunks, level: feature.Files},
 	{name: LocalFiles, local: true, level: feature.Files},
 	{name: LocalFileChunks, local: true, level: feature.Files},
+	{name: Redis, level: feature.Redis},
 	{name: Devices, level: feature.Files},
 	{name: Takeovers, strong: true, level: feature.Files},
 	{name: QueryWorkers, visible: true},

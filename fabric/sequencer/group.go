@@ -82,6 +82,9 @@ func (m *Machine) Set(key, value []byte) {
 	m.folds.note(key)
 }
 
+// Delete adds a deletion to the open group.
+func (m *Machine) Delete(key []byte) { m.batch.Delete(key) }
+
 // DeleteRange adds a range deletion to the open group.
 func (m *Machine) DeleteRange(lower, upper []byte) {
 	m.batch.DeleteRange(lower, upper)

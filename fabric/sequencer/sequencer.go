@@ -29,6 +29,7 @@ import (
 	"github.com/selvedge-db/selvedge/clock"
 	"github.com/selvedge-db/selvedge/codec"
 	"github.com/selvedge-db/selvedge/fabric/changelog"
+	"github.com/selvedge-db/selvedge/fabric/keyindex"
 	"github.com/selvedge-db/selvedge/fabric/layout"
 	"github.com/selvedge-db/selvedge/store/kv"
 )
@@ -65,6 +66,7 @@ type Prepared struct {
 	Writers      []Writer
 	Emptied      [][]byte // prefixes whose keys all count as written
 	Counts       []Count
+	Keys         []keyindex.Change  // of the documents of Redis keys
 	Changes      []changelog.Change // their Stamp zero: the commit's own
 	Body, Local  []byte
 	BodyHash     uint32
@@ -136,9 +138,10 @@ type Machine struct {
 		heads  []*Head
 	}
 
-	deletions *Deletions // nil unless they are tracked
-	folds     foldAdditions
-	serial    uint64 // the last one given to a Put
+	deletions  *Deletions // nil unless they are tracked
+	folds      foldAdditions
+	keyChanges []KeyChanges // of the open group
+	serial     uint64       // the last one given to a Put
 }
 
 // State is what a machine starts from.
@@ -408,6 +411,7 @@ func (m *Machine) add(p *Prepared, stamp clock.Stamp) {
 	for _, w := range p.Writers {
 		w.Write(m.batch, stamp)
 	}
+	m.addKeyChanges(p.Keys, stamp)
 	for _, c := range p.Counts {
 		m.counts[c.Collection] += c.Delta
 		m.changed[c.Collection] = true

@@ -1,0 +1,207 @@
+package keyindex
+
+import (
+	"encoding/binary"
+
+	"github.com/selvedge-db/selvedge/clock"
+	"github.com/selvedge-db/selvedge/crdt/rediskey"
+	"github.com/selvedge-db/selvedge/fabric/layout"
+)
+
+// Entry is what a document contributes to the index.
+type Entry struct {
+	SortKey   string // empty unless it has a value
+	ExpiresMs int64
+}
+
+// stringSortKey stands for the value of a string, which is in no tree.
+const stringSortKey = "value"
+
+// EntryOf returns the entry of a document.
+func EntryOf(id rediskey.ID, c *rediskey.Content) Entry {
+	switch {
+	case !c.HasValue:
+		return Entry{ExpiresMs: c.ExpiresMs}
+	case id.Type == rediskey.String:
+		return Entry{SortKey: stringSortKey, ExpiresMs: c.ExpiresMs}
+	}
+	return Entry{SortKey: c.SortKey(id)}
+}
+
+// Change is a write of one document. With the type None it says that the collection's index has been deleted.
+type Change struct {
+	Collection    uint32
+	Key           rediskey.Digest
+	Type          rediskey.Type
+	Before, After Entry
+	Head          *Head // as the store has it, if the writer has read it
+}
+
+// Guard returns the hash by which readers of a key notice the writes of all its documents.
+func Guard(collection uint32, key rediskey.Digest) uint64 {
+	return binary.BigEndian.Uint64(key[:]) ^ CollectionGuard(collection)<<1 | 1
+}
+
+// CollectionGuard is the same for readers of all keys.
+func CollectionGuard(collection uint32) uint64 { return uint64(collection)*0x9e3779b97f4a7c15 | 1 }
+
+// Writer is the open batch. It copies what it is given.
+type Writer interface {
+	Set(key, value []byte)
+	Delete(key []byte)
+}
+
+// Update applies the changes of one batch to the index of one collection. Its Reader must show the store without that batch.
+type Update struct {
+	Index
+	// FirstExpiryMs is the earliest expiry that the changes have added, or 0.
+	FirstExpiryMs int64
+
+	keys     map[rediskey.Digest]*keyUpdate
+	order    []*keyUpdate
+	expiries []expiryUpdate
+}
+
+type keyUpdate struct {
+	digest       rediskey.Digest
+	before, head Head
+	trees        [rediskey.List + 1]*Tree
+	stamp        clock.Stamp // of the last change
+}
+
+type expiryUpdate struct {
+	key     []byte
+	present bool
+}
+
+// Clash is a container that a key of another type has begun to hide, or that has changed while it is hidden.
+type Clash struct {
+	Key          rediskey.Digest
+	Shown        rediskey.Type
+	Hidden       rediskey.Type
+	HiddenSize   int64
+	HiddenSample []string // its first sort keys
+	Stamp        clock.Stamp
+}
+
+// clashSample bounds Clash.HiddenSample.
+const clashSample = 100
+
+// Apply takes the next change.
+func (u *Update) Apply(c *Change, stamp clock.Stamp) error {
+	if c.Type == rediskey.None {
+		*u = Update{Index: Index{Keys: u.Keys, Collection: u.Collection}}
+		return nil
+	}
+	if before, after := c.Before.ExpiresMs, c.After.ExpiresMs; before != after {
+		if before != 0 {
+			u.expiries = append(u.expiries, expiryUpdate{u.expiryKey(before, c.Key), false})
+		}
+		if after != 0 {
+			u.expiries = append(u.expiries, expiryUpdate{u.expiryKey(after, c.Key), true})
+		}
+		if after != 0 && (u.FirstExpiryMs == 0 || after < u.FirstExpiryMs) {
+			u.FirstExpiryMs = after
+		}
+	}
+	if c.Before.SortKey == c.After.SortKey {
+		return nil
+	}
+	k, err := u.open(c)
+	if err != nil {
+		return err
+	}
+	if k.stamp = stamp; c.Type == rediskey.String {
+		k.head.Sizes[c.Type] = int64(min(len(c.After.SortKey), 1))
+		return nil
+	}
+	if k.trees[c.Type] == nil {
+		if k.trees[c.Type], err = u.Tree(c.Key, c.Type, &k.head); err != nil {
+			return err
+		}
+	}
+	return k.trees[c.Type].Move(c.Before.SortKey, c.After.SortKey)
+}
+
+func (u *Update) open(c *Change) (k *keyUpdate, err error) {
+	if k = u.keys[c.Key]; k != nil {
+		return k, nil
+	}
+	k = &keyUpdate{digest: c.Key}
+	if c.Head != nil && u.Reader != nil {
+		k.head = *c.Head
+	} else if k.head, err = u.Head(c.Key); err != nil {
+		return nil, err
+	}
+	if u.keys == nil {
+		u.keys = map[rediskey.Digest]*keyUpdate{}
+	}
+	k.before, u.keys[c.Key], u.order = k.head, k, append(u.order, k)
+	return k, nil
+}
+
+// Flush writes the result.
+func (u *Update) Flush(w Writer) (clashes []Clash, err error) {
+	for _, e := range u.expiries {
+		if e.present {
+			w.Set(e.key, nil)
+		} else {
+			w.Delete(e.key)
+		}
+	}
+	var buffer []byte
+	added := int64(0)
+	for _, k := range u.order {
+		for typ, t := range k.trees {
+			if t != nil {
+				t.flush(w, &buffer)
+				k.head.Sizes[typ], k.head.lastPage[typ] = t.Size(), t.lastPage
+			}
+		}
+		existed, exists := k.before.Type() != rediskey.None, k.head.Type() != rediskey.None
+		if existed && !exists {
+			w.Delete(u.headKey(k.digest))
+			added--
+		} else if k.head != k.before {
+			buffer = k.head.appendTo(buffer[:0])
+			w.Set(u.headKey(k.digest), buffer)
+		}
+		if exists && !existed {
+			added++
+		}
+		if clashes, err = u.appendClashes(clashes, k); err != nil {
+			return nil, err
+		}
+	}
+	if added == 0 {
+		return clashes, nil
+	}
+	count, err := u.Count()
+	w.Set(u.key(countLetter, 0), layout.Long(nil, uint64(count+added)))
+	return clashes, err
+}
+
+func (u *Update) appendClashes(clashes []Clash, k *keyUpdate) (_ []Clash, err error) {
+	shown := k.head.Type()
+	for typ := shown + 1; typ <= rediskey.List; typ++ {
+		size, t := k.head.Sizes[typ], k.trees[typ]
+		if size == 0 || size <= k.before.Sizes[typ] && k.before.Type() != typ {
+			continue
+		}
+		if t == nil {
+			if t, err = u.Tree(k.digest, typ, &k.head); err != nil {
+				return nil, err
+			}
+		}
+		c := Clash{Key: k.digest, Shown: shown, Hidden: typ, HiddenSize: size, Stamp: k.stamp}
+		err := t.Range(0, false, func(key string) bool {
+			c.HiddenSample = append(c.HiddenSample, key)
+			return len(c.HiddenSample) < clashSample
+		})
+		if err != nil {
+			return nil, err
+		}
+		clashes = append(clashes, c)
+	}
+	return clashes, nil
+}

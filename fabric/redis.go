@@ -1,0 +1,309 @@
+package fabric
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"runtime/debug"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/selvedge-db/selvedge/fabric/schema"
+	"github.com/selvedge-db/selvedge/internal/feature"
+	"github.com/selvedge-db/selvedge/rows"
+)
+
+// RedisMarker is an empty system collection. It exists in a fabric that has had Redis keys, and keeps older versions out.
+const RedisMarker = "_system.redis"
+
+func hasRedisKeys(s *schema.Schema) bool {
+	_, ok := s.Collection(RedisMarker)
+	return ok
+}
+
+// Keys runs transactions on the Redis keys of a fabric's collections.
+//
+// Redis clients write few hot keys, on which optimistic transactions would mostly conflict. So one goroutine for each collection runs
+// all writes that wait, one after the other, in one transaction. A write that needs another location leaves that queue, and commits alone.
+type Keys struct {
+	fabric  *Fabric
+	mu      sync.Mutex
+	queues  map[string]*keyQueue // by collection, while they have writes
+	waiting keyWaiting
+}
+
+// Keys returns the Redis keys of the fabric.
+func (f *Fabric) Keys() *Keys { return &f.keys }
+
+// KeyWrite is one transaction that writes keys.
+type KeyWrite struct {
+	// Run may run several times, on another goroutine, and never after Write has returned. If it fails, it writes nothing.
+	Run   func(*KeyTx) error
+	Watch *KeyWatch // if it has noticed a change, Write fails with ErrWatchChanged
+	Turn  rows.Turn // the caller's CPU slot, released while it waits
+}
+
+// keyQueue holds the writes of one collection.
+type keyQueue struct {
+	collection string
+	jobs       []*keyJob // guarded by Keys.mu, as the next two
+	running    bool      // its goroutine runs
+	users      int
+	turn       semaphore // held from the preparation of a commit to its end
+}
+
+// keyJob is a KeyWrite in a queue.
+type keyJob struct {
+	KeyWrite
+	taken   atomic.Bool // by a commit, or by its caller, who gives up
+	done    chan struct{}
+	receipt Receipt
+	err     error
+}
+
+const (
+	// A shared commit takes no further job once it has this many documents or bytes.
+	sharedKeyWrites = 4096
+	sharedKeyBytes  = maxSharedBytes
+	// keyCommitTimeout bounds a shared commit, which has no single caller whose deadline could.
+	keyCommitTimeout = 2 * time.Minute
+)
+
+var (
+	errNeedsHome = errors.New("another location is the home of a key")
+	errJobFailed = errors.New("a job has failed, so the others must run again without it")
+)
+
+// Read runs a function on a snapshot, and returns when all that it saw is durable.
+func (k *Keys) Read(ctx context.Context, collection string, run func(*KeyTx) error) error {
+	f := k.fabric
+	v := f.View()
+	err := v.ReadKeys(collection, run)
+	_ = v.Close()
+	if v.number > v.core.durable.Load().number {
+		if err := f.Settle(ctx, v.number); err != nil {
+			return err
+		}
+	}
+	return f.pipeline.latch(err)
+}
+
+// enable creates RedisMarker, unless some member cannot merge keys.
+func (k *Keys) enable(ctx context.Context) error {
+	f := k.fabric
+	if hasRedisKeys(f.Schema()) {
+		return nil
+	}
+	if primary := f.Primary(); primary != nil {
+		return primary.Ensure(ctx, RedisMarker)
+	}
+	if err := f.Require(ctx, feature.Redis); err != nil {
+		return err
+	}
+	_, err := f.CreateCollection(ctx, CollectionSpec{Name: RedisMarker, Type: DocumentCollection, Model: "DOC", System: true}, nil)
+	if CodeOf(err) == CollectionExists {
+		return nil
+	}
+	return err
+}
+
+// Write runs a transaction, and returns when it is durable. It retries conflicts, and acquires the homes of strong keys.
+func (k *Keys) Write(ctx context.Context, collection string, w KeyWrite) (Receipt, error) {
+	if _, refusal := writableKeyCollection(k.fabric.Schema(), collection); refusal != nil {
+		return Receipt{}, refusal
+	}
+	if w.Turn != nil {
+		w.Turn.Pause()
+		defer w.Turn.Resume(ctx)
+	}
+	if err := k.enable(ctx); err != nil {
+		return Receipt{}, err
+	}
+	job := &keyJob{KeyWrite: w, done: make(chan struct{})}
+	q := k.enqueue(collection, job)
+	defer k.leave(q)
+	select {
+	case <-job.done:
+	case <-ctx.Done():
+		if job.taken.CompareAndSwap(false, true) {
+			return Receipt{}, timedOut(ctx, "nothing was written")
+		}
+		<-job.done
+	}
+	if errors.Is(job.err, errNeedsHome) {
+		return k.commitAlone(ctx, q, job)
+	}
+	return job.receipt, job.err
+}
+
+func (k *Keys) enqueue(collection string, job *keyJob) *keyQueue {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	q := k.queues[collection]
+	if q == nil {
+		q = &keyQueue{collection: collection, turn: make(semaphore, 1)}
+		if k.queues == nil {
+			k.queues = map[string]*keyQueue{}
+		}
+		k.queues[collection] = q
+	}
+	q.jobs, q.users = append(q.jobs, job), q.users+1
+	if !q.running {
+		q.running, q.users = true, q.users+1
+		go k.serve(q)
+	}
+	return q
+}
+
+func (k *Keys) leave(q *keyQueue) {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	if q.users--; q.users == 0 {
+		delete(k.queues, q.collection)
+	}
+}
+
+// serve commits the jobs of a queue until it is empty.
+func (k *Keys) serve(q *keyQueue) {
+	defer k.leave(q)
+	var left []*keyJob
+	for {
+		q.turn <- struct{}{}
+		k.mu.Lock()
+		waiting := q.jobs
+		q.jobs, q.running = nil, len(waiting)+len(left) > 0
+		k.mu.Unlock()
+		if len(waiting)+len(left) == 0 {
+			q.turn.release()
+			return
+		}
+		commit := keyCommit{fabric: k.fabric, collection: q.collection, jobs: left}
+		for _, job := range waiting {
+			if job.taken.CompareAndSwap(false, true) {
+				commit.jobs = append(commit.jobs, job)
+			}
+		}
+		left = commit.run()
+		q.turn.release()
+	}
+}
+
+// keyCommit is the commit that some jobs share.
+type keyCommit struct {
+	fabric     *Fabric
+	collection string
+	jobs       []*keyJob
+	ran        int // how many of them the last preparation has taken
+
+	mu    sync.Mutex // held by a preparation, which the sequencer may begin after the commit has timed out
+	ended bool
+}
+
+// run commits the jobs and answers them. It returns those that did not fit.
+func (c *keyCommit) run() (left []*keyJob) {
+	ctx, cancel := context.WithTimeout(context.Background(), keyCommitTimeout)
+	defer cancel()
+	c.ran = len(c.jobs)
+	receipt, err := c.fabric.pipeline.commit(ctx, commitOptions{}, func(core *Core, wall int64, _ bool) (*Prepared, error) {
+		c.mu.Lock()
+		defer c.mu.Unlock()
+		if c.ended {
+			return nil, timedOut(ctx, "nothing was written")
+		}
+		return c.prepare(core, wall)
+	})
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.ended = true
+	if CodeOf(err) == TooLarge && c.ran > 1 { // the commit as a whole was refused, perhaps for one job's document
+		for _, job := range c.jobs[:c.ran] {
+			alone := keyCommit{fabric: c.fabric, collection: c.collection, jobs: []*keyJob{job}}
+			alone.run()
+		}
+		return c.jobs[c.ran:]
+	}
+	for _, job := range c.jobs[:c.ran] {
+		if job.err == nil {
+			job.receipt, job.err = receipt, err
+		}
+		close(job.done)
+	}
+	return c.jobs[c.ran:]
+}
+
+// prepare runs the jobs that have not failed. Failures are rare, so it starts again after one, and needs no savepoints.
+func (c *keyCommit) prepare(core *Core, wallMs int64) (*Prepared, error) {
+	for {
+		p, err := core.PrepareKeys(c.collection, wallMs, c.runJobs)
+		if !errors.Is(err, errJobFailed) {
+			return p, err
+		}
+	}
+}
+
+func (c *keyCommit) runJobs(t *KeyTx) error {
+	for c.ran = 0; c.ran < len(c.jobs) && t.writes < sharedKeyWrites && t.bytes < sharedKeyBytes; c.ran++ {
+		job := c.jobs[c.ran]
+		if job.err != nil {
+			continue
+		}
+		if job.Watch != nil && job.Watch.hasChanged(c.fabric, t) {
+			job.err = ErrWatchChanged
+			continue
+		}
+		if job.err = c.fabric.pipeline.latch(job.run(t)); t.prepared.Lacks() {
+			job.err = errNeedsHome
+		}
+		if job.err != nil {
+			t.err = nil
+			return errJobFailed
+		}
+	}
+	return nil
+}
+
+func (job *keyJob) run(t *KeyTx) (err error) {
+	defer func() { // it is not on the goroutine of its request, which would recover
+		if r := recover(); r != nil {
+			err = fmt.Errorf("a Redis command has panicked: %v\n%s", r, debug.Stack())
+		}
+	}()
+	t.beginJob()
+	if job.Watch != nil {
+		job.Watch.addReads(t)
+	}
+	t.fail(job.Run(t))
+	return t.err
+}
+
+// commitAlone commits a job that needs other locations. It holds the queue's turn only while it lacks nothing.
+func (k *Keys) commitAlone(ctx context.Context, q *keyQueue, job *keyJob) (Receipt, error) {
+	var mu sync.Mutex // as in keyCommit
+	hasTurn, ended := false, false
+	defer func() {
+		mu.Lock()
+		defer mu.Unlock()
+		if ended = true; hasTurn {
+			q.turn.release()
+		}
+	}()
+	return k.fabric.pipeline.commit(ctx, commitOptions{}, func(core *Core, wall int64, inOrder bool) (*Prepared, error) {
+		mu.Lock()
+		defer mu.Unlock()
+		if ended || !hasTurn && (inOrder || !q.turn.acquire(ctx)) {
+			return nil, timedOut(ctx, "nothing was written")
+		}
+		p, err := core.PrepareKeys(q.collection, max(wall, k.fabric.pipeline.wall()), func(t *KeyTx) error {
+			if job.Watch != nil && job.Watch.hasChanged(k.fabric, t) {
+				return ErrWatchChanged
+			}
+			return job.run(t)
+		})
+		if hasTurn = p == nil || !p.Lacks() || inOrder; !hasTurn {
+			q.turn.release()
+			return p, nil // its error may come from a stale copy
+		}
+		return p, err
+	})
+}

@@ -1,0 +1,173 @@
+package fabric
+
+import (
+	"context"
+	"maps"
+	"slices"
+	"sync/atomic"
+
+	"github.com/selvedge-db/selvedge/crdt/rediskey"
+	"github.com/selvedge-db/selvedge/fabric/keyindex"
+	"github.com/selvedge-db/selvedge/fabric/schema"
+)
+
+// Commands hide an expired key at once. One location removes its documents with an ordinary commit: the anchor, or the home of a strong
+// key. It waits for the watermark, so that it has every write that might have extended the expiry.
+
+const (
+	// maxExaminedExpiries bounds a round in a strong collection, which passes over the keys of other homes.
+	maxExaminedExpiries = 16 * expiryBatch
+	// unwritableRetryMs is the pause after which a collection is examined again that takes no writes of keys.
+	unwritableRetryMs = 60_000
+)
+
+// keyExpiry knows where the next expiries are, so that upkeep reads only the collections that have some.
+type keyExpiry struct {
+	loaded bool
+	next   map[uint32]int64 // by collection: no expiry in its index is earlier
+	paused map[uint32]int64 // by collection: it is not examined before
+	dueMs  atomic.Int64     // when a collection must be examined next; 0 for never
+}
+
+func (e *keyExpiry) note(collection uint32, atMs int64) {
+	if next, known := e.next[collection]; atMs == 0 || known && next <= atMs {
+		return
+	}
+	if e.next == nil {
+		e.next, e.paused = map[uint32]int64{}, map[uint32]int64{}
+	}
+	e.next[collection] = atMs
+	if due := e.dueMs.Load(); due == 0 || atMs < due {
+		e.dueMs.Store(atMs)
+	}
+}
+
+// isNear reports whether an idle wait could last beyond the next expiry, whose removal needs the watermark to move.
+func (e *keyExpiry) isNear(wallMs int64) bool {
+	due := e.dueMs.Load()
+	return due != 0 && due <= wallMs+2*idleInterval.Milliseconds()
+}
+
+// ExpiredKeys is a batch of expired Redis keys.
+type ExpiredKeys struct {
+	Collection string
+	digests    []rediskey.Digest
+	beforeMs   int64
+}
+
+// ExpiredKeys returns the next keys that this location must remove, or nil. It runs between groups.
+func (c *Core) ExpiredKeys(wallMs int64) (*ExpiredKeys, error) {
+	e := &c.redis.expiry
+	if c.usable() != nil || c.pub.self == 0 {
+		return nil, nil
+	}
+	c.redis.forgetStable(c.pub.stable)
+	if !e.loaded {
+		collections, err := keyindex.Collections(c.db, c.keys)
+		if err != nil {
+			return nil, err
+		}
+		for _, number := range collections {
+			e.note(number, 1)
+		}
+		e.loaded = true
+	}
+	due := int64(0)
+	for _, number := range slices.Sorted(maps.Keys(e.next)) {
+		if max(e.next[number], e.paused[number]) <= wallMs {
+			if batch, err := e.examine(c, number, wallMs); batch != nil || err != nil {
+				return batch, err
+			}
+		}
+		if next, known := e.next[number]; known && (due == 0 || max(next, e.paused[number]) < due) {
+			due = max(next, e.paused[number])
+		}
+	}
+	e.dueMs.Store(due)
+	return nil, nil
+}
+
+// examine moves the collection's next expiry to the first one that is left, and gathers the keys to remove.
+func (e *keyExpiry) examine(c *Core, number uint32, wallMs int64) (*ExpiredKeys, error) {
+	from := e.next[number]
+	delete(e.next, number)
+	delete(e.paused, number)
+	coll, ok := c.pub.schema.Numbered(number)
+	if !ok {
+		return nil, nil
+	}
+	if named, refusal := writableKeyCollection(c.pub.schema, coll.Name); refusal != nil || named != coll {
+		e.next[number], e.paused[number] = from, wallMs+unwritableRetryMs
+		return nil, nil
+	}
+	batch := ExpiredKeys{Collection: coll.Name, beforeMs: min(wallMs, c.watermark.Millis()) - keyExpiryGraceMs}
+	if coll.Local {
+		batch.beforeMs = wallMs - keyExpiryGraceMs
+	}
+	var failed error
+	index, examined := keyindex.Index{Reader: c.db, Keys: c.keys, Collection: number}, 0
+	err := index.EachExpiry(from, func(atMs int64, digest rediskey.Digest) bool {
+		if examined++; examined == 1 {
+			e.next[number] = atMs
+		}
+		if atMs >= batch.beforeMs {
+			return false
+		}
+		var removes bool
+		if removes, failed = removesExpiredKey(c, coll, digest); removes {
+			batch.digests = append(batch.digests, digest)
+		}
+		return failed == nil && (removes || coll.Promises.Strong()) && len(batch.digests) < expiryBatch && examined < maxExaminedExpiries
+	})
+	if err != nil {
+		e.next[number], failed = from, err
+	}
+	if failed != nil || len(batch.digests) == 0 {
+		return nil, failed
+	}
+	return &batch, nil
+}
+
+func removesExpiredKey(c *Core, coll *schema.Collection, digest rediskey.Digest) (bool, error) {
+	if !coll.Promises.Strong() {
+		return coll.Local || c.pub.members.Anchor() == c.pub.self, nil
+	}
+	home, err := c.promises.Home(coll.Name, keyHome(digest))
+	return home == c.pub.self, err
+}
+
+// Remove removes the keys that have not been written again. It stops when the commit is large.
+func (x *ExpiredKeys) Remove(t *KeyTx) error {
+	removed := int64(0)
+	for _, digest := range x.digests {
+		stored := t.storedKey(digest)
+		if !stored.own.now.Exists() {
+			continue
+		}
+		k := t.key(stored.name)
+		if at := k.own.now.ExpiresMs; at != 0 && at < x.beforeMs {
+			removed += t.size(k, t.typeOf(k))
+			t.remove(k)
+		}
+		if removed > maxListedRemovals {
+			break
+		}
+	}
+	return nil
+}
+
+// keyExpiryRound commits one batch of removals of expired keys. A later round retries a failure.
+func keyExpiryRound(ctx context.Context, f *Fabric, failures *upkeepFailures) (more bool) {
+	if f.Failure() != nil || !hasRedisKeys(f.Schema()) {
+		return false
+	}
+	var batch *ExpiredKeys
+	var err error
+	f.pipeline.betweenGroups(func(core *Core) { batch, err = core.ExpiredKeys(f.pipeline.wall()) })
+	var receipt Receipt
+	if batch != nil {
+		receipt, err = f.keys.Write(ctx, batch.Collection, KeyWrite{Run: batch.Remove})
+	}
+	failures.report(ctx, "removing expired Redis keys", err)
+	return f.pipeline.latch(err) == nil && !receipt.Stamp.IsZero()
+}

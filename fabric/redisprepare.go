@@ -1,0 +1,364 @@
+package fabric
+
+import (
+	"bytes"
+	"errors"
+	"slices"
+
+	"github.com/selvedge-db/selvedge/codec"
+	"github.com/selvedge-db/selvedge/crdt"
+	"github.com/selvedge-db/selvedge/crdt/rediskey"
+	"github.com/selvedge-db/selvedge/fabric/index"
+	"github.com/selvedge-db/selvedge/fabric/keyindex"
+	"github.com/selvedge-db/selvedge/fabric/layout"
+	"github.com/selvedge-db/selvedge/fabric/schema"
+	"github.com/selvedge-db/selvedge/value"
+)
+
+// keyRemovalBytes is what the removal of a member counts against Limits.TruncateBytes.
+const keyRemovalBytes = 64
+
+// maxKeyMembers is how many documents one removal by prefix takes, and so how large a container may grow.
+func (l *Limits) maxKeyMembers() int64 { return int64(l.TruncateBytes / keyRemovalBytes) }
+
+// keyExpiryGraceMs is how long after its expiry a key can still be written by a transaction that saw it alive, and so how long its
+// documents stay. Without it, all commands that share a commit would run again whenever one of their keys expires meanwhile.
+const keyExpiryGraceMs = 1000
+
+// keyCollection finds a collection that can hold Redis keys.
+func keyCollection(s *schema.Schema, name string) (*schema.Collection, *Error) {
+	c, ok := s.Collection(name)
+	if !ok || c.Number < schema.FirstNumber {
+		return nil, failure(CollectionNotFound, "collection %q does not exist", name).in(name, "")
+	}
+	if reason := whyNoKeys(c); reason != "" {
+		return nil, failure(BadArgument, "the collection cannot hold Redis keys, because it %s: use a plain collection of documents", reason).in(name, "")
+	}
+	return c, nil
+}
+
+// whyNoKeys names a rule of the collection that the documents of keys would break or bypass.
+func whyNoKeys(c *schema.Collection) string {
+	promises := &c.Promises
+	switch {
+	case !c.HoldsDocuments() || c.Type != schema.DocumentCollection || c.Model == keyValueModel || c.Extra[RetainsOption] != "":
+		return "has edges, key-values, points or messages"
+	case c.Placement != nil:
+		return "is sharded or placed in regions"
+	case c.Expiring():
+		return "has a ttl index"
+	case c.Validator != nil || c.GeneratesKeys || !c.CRDT.Empty():
+		return "has a schema, generated keys or merge rules"
+	case len(promises.Unique)+len(promises.Check)+len(promises.Reference)+len(promises.Increasing)+len(c.ReferencedBy) > 0,
+		slices.ContainsFunc(c.Indexes, func(x schema.Index) bool { return x.Unique }):
+		return "has unique values, checks or references"
+	case promises.Strong() && promises.Home != schema.HomeDocument && promises.Home != schema.HomeCollection:
+		return "takes the home of each document from a field"
+	}
+	return ""
+}
+
+func writableKeyCollection(s *schema.Schema, name string) (*schema.Collection, *Error) {
+	c, err := keyCollection(s, name)
+	switch {
+	case err != nil:
+		return nil, err
+	case c.Derived:
+		return nil, derivedRows(c)
+	case c.ReadOnly:
+		return nil, readOnlyError(c)
+	}
+	return c, nil
+}
+
+// ReadKeys runs a function on the Redis keys of a collection.
+func (v *View) ReadKeys(collection string, run func(*KeyTx) error) error {
+	coll, refusal := keyCollection(v.state.schema, collection)
+	if refusal != nil {
+		return refusal
+	}
+	t := v.keyTx(coll)
+	t.fail(run(t))
+	return t.err
+}
+
+func (v *View) keyTx(coll *schema.Collection) *KeyTx {
+	// The hybrid clock never goes back, so a key that a commit has found expired stays so.
+	return &KeyTx{core: v.core, coll: coll, nowMs: max(v.wallMs, v.state.now.Millis()),
+		index: keyindex.Index{Reader: v.reader, Keys: v.core.keys, Collection: coll.Number}}
+}
+
+// PrepareKeys is like Prepare for a function that reads and writes the Redis keys of a collection. All members must have feature.Redis.
+//
+// It reads the store, even under the sequencer's lock. There it can conflict only with writes of the same keys in the open group.
+func (c *Core) PrepareKeys(collection string, wallMs int64, run func(*KeyTx) error) (*Prepared, error) {
+	p := c.begin(wallMs, false)
+	coll, refusal := writableKeyCollection(p.schema, collection)
+	if refusal != nil {
+		return nil, refusal
+	}
+	v := c.CommonView(wallMs)
+	defer func() { _ = v.Close() }()
+	t := v.keyTx(coll)
+	t.prepared = p
+	t.beginJob()
+	if t.fail(run(t)); t.err != nil || p.Lacks() {
+		return p, t.err
+	}
+	return p, t.finish()
+}
+
+// beginJob gives the next function that runs in the transaction the limits of a transaction of its own.
+func (t *KeyTx) beginJob() {
+	t.maxWrites, t.maxBytes = t.writes+t.core.limits.Writes, t.bytes+t.core.limits.BatchBytes
+}
+
+func keyHome(digest rediskey.Digest) string {
+	return string(rediskey.ID{Key: digest, Type: rediskey.String}.AppendKey(nil))
+}
+
+// requireKeyHome is constraintCheck.atHome for a key with all its members.
+func requireKeyHome(c constraintCheck, coll *schema.Collection, digest rediskey.Digest) error {
+	owned, err := c.require(homeResource(coll, keyHome(digest)))
+	if owned && c.promises.owners.unconfirmed.Load() {
+		c.p.needs.unconfirmed = true
+	}
+	return err
+}
+
+// finish turns the changes into records, index changes and the log entry.
+func (t *KeyTx) finish() error {
+	c, p := t.core, t.prepared
+	if t.flushed {
+		t.fail(t.removeByPrefix(rediskey.Prefix))
+	}
+	for _, k := range t.keys {
+		if k.cleared && !t.flushed {
+			t.fail(t.removeByPrefix(keyHome(k.own.id.Key)))
+		}
+		p.Reads = append(p.Reads, keyindex.Guard(t.coll.Number, k.own.id.Key))
+		if at := k.own.stored.ExpiresMs; at > t.nowMs && at < rediskey.Never-keyExpiryGraceMs && (p.AliveUntil == 0 || at+keyExpiryGraceMs < p.AliveUntil) {
+			p.AliveUntil = at + keyExpiryGraceMs
+		}
+	}
+	writings := make([]writing, 0, t.writes)
+	p.docs, p.Puts, p.Changes = slices.Grow(p.docs, t.writes), slices.Grow(p.Puts, t.writes), slices.Grow(p.Changes, t.writes)
+	p.Body, p.Keys = slices.Grow(p.Body, t.bytes), slices.Grow(p.Keys, t.writes)
+	for _, k := range t.keys {
+		for _, d := range k.changed {
+			if d.record != nil || d.change.Writes() {
+				writings = append(writings, t.writingOf(d))
+				w := &writings[len(writings)-1]
+				w.redis.head, p.docs = k.stored, append(p.docs, w)
+			}
+		}
+	}
+	if t.err != nil {
+		return t.err
+	}
+	if err := c.prepareInto(p, Transaction{}); err != nil {
+		return err
+	}
+	if err := t.releaseHomes(); err != nil {
+		return err
+	}
+	if len(p.Body) > 0 {
+		markShared(p) // salvage treats each document alone, as merging does
+	}
+	p.Quiet = t.validates && p.Empty()
+	return nil
+}
+
+func (t *KeyTx) writingOf(d *keyDocument) writing {
+	w := writing{collection: t.coll, key: string(d.storeKey[documentKeyOffset:]), dkey: d.storeKey, old: d.record, oldExpiry: index.Never, dirty: true,
+		redis: redisWrite{change: &d.change, document: d}}
+	if w.stored = d.record != nil && !codec.RecordHidden(d.record); w.stored {
+		w.existed, w.oldValue = true, value.Lazy(codec.RecordText(d.record))
+	}
+	if d.record != nil && !codec.RecordSettled(d.record) { // folding may rewrite it meanwhile, and forget its note
+		t.prepared.Reads = append(t.prepared.Reads, guard(d.storeKey))
+	}
+	return w
+}
+
+// removeByPrefix logs one removal, and applies it to the stored documents that the transaction does not write itself.
+func (t *KeyTx) removeByPrefix(prefix string) error {
+	c, p := t.core, t.prepared
+	change := codec.Change{Kind: codec.KeyRemoval, Collection: t.coll.StoredName(), Generation: t.coll.Generation, Key: prefix}
+	if t.coll.Local {
+		p.Local = codec.AppendChange(p.Local, change)
+	} else {
+		p.Body = codec.AppendChange(p.Body, change)
+	}
+	written := map[string]bool{}
+	for _, k := range t.keys {
+		if t.flushed || keyHome(k.own.id.Key) == prefix {
+			for _, d := range k.changed {
+				written[string(d.storeKey)] = true
+			}
+		}
+	}
+	lower := c.keys.Document(nil, t.coll.Number, prefix)
+	return each(t.index.Reader, lower, layout.End(lower), func(storeKey, record []byte) (err error) {
+		if written[string(storeKey)] {
+			return nil
+		}
+		d := keyDocument{storeKey: bytes.Clone(storeKey), change: rediskey.Removal()}
+		if !codec.RecordHidden(record) {
+			d.record = bytes.Clone(record)
+		} else if d.record, _, err = t.index.Reader.Get(storeKey); err != nil { // a scan abridges the records that a truncation masks
+			return err
+		}
+		w := t.writingOf(&d)
+		w.redis = redisWrite{change: &d.change, unlogged: true}
+		if err := c.finish(p, &w); err != nil {
+			return err
+		}
+		if t.coll.EventStream != nil || t.coll.Transition != nil {
+			w.redis.finished, p.docs = true, append(p.docs, &w)
+		}
+		return nil
+	})
+}
+
+// releaseHomes returns the homes of absent keys to the collection's owner, or each lock would leave a record behind.
+func (t *KeyTx) releaseHomes() error {
+	if t.coll.Promises.Home != schema.HomeDocument {
+		return nil
+	}
+	for _, k := range t.keys {
+		home := t.prepared.needs.find(homeResource(t.coll, keyHome(k.own.id.Key)).name())
+		if home != nil && home.transferred && t.typeOf(k) == rediskey.None {
+			t.fail(constraintCheck{t.core, t.prepared}.writeOwners("t:"+home.name, value.Null()))
+		}
+	}
+	return t.err
+}
+
+// redisWrite is the part of a writing that concerns the document of a Redis key.
+type redisWrite struct {
+	change   *rediskey.Change // of a local transaction; nil for any other document
+	document *keyDocument     // nil unless its entries in the index are known
+	head     *keyindex.Head   // see keyindex.Change
+	unlogged bool             // a removal by prefix stands for the change
+	finished bool
+	purged   bool // nothing need be kept of the record
+}
+
+// finishKey is Core.finish for the document of a Redis key.
+func finishKey(c *Core, p *Prepared, d *writing) error {
+	if d.redis.finished {
+		return nil
+	}
+	doc, err := c.decode(d.old, d.collection, p.seen)
+	if err != nil {
+		return corrupt(d.dkey, err)
+	}
+	ops := []crdt.Op{crdt.KeyOp(d.redis.change)}
+	if _, err := doc.Merge(crdt.Pending, nil, ops[0], nil); err != nil {
+		return err
+	}
+	var stamps []int
+	d.record, stamps = codec.AppendDocumentPending(nil, doc, d.collection.CRDT)
+	d.text, d.exists, d.changed = codec.RecordText(d.record), doc.Exists(), true
+	d.value, d.redis.purged = value.Lazy(d.text), canPurgeKey(doc, d.collection, p.seen)
+	_, d.hash = codec.RecordRev(d.record)
+	switch {
+	case d.redis.unlogged:
+	case d.collection.Local:
+		p.Local = d.appendChange(p.Local, ops)
+	default:
+		p.Body = d.appendChange(p.Body, ops)
+	}
+	if err := indexable(p, d, d.value, len(d.text)); err != nil {
+		return err
+	}
+	p.events = p.events || d.collection.EventStream != nil
+	change := d.change(p.judgedMs)
+	if !d.redis.change.Writes() && d.exists { // a removal of a part keeps the stamp
+		change.Stamp = doc.Touched()
+	}
+	p.Changes = append(p.Changes, change)
+	return c.effects(&p.Prepared, d, stamps, p.wallMs)
+}
+
+// canPurgeKey reports whether a document needs no tombstone, because all that can still arrive has seen its writes.
+func canPurgeKey(doc *crdt.Document, coll *schema.Collection, state *published) bool {
+	return !doc.Exists() && !coll.Linked() && doc.Stable(state.foldable(coll))
+}
+
+// errNoRedisMarker asks the commit to call Keys.enable, and to prepare the transaction again.
+var errNoRedisMarker = errors.New("the fabric has not had Redis keys yet")
+
+// isKeyWrite reports whether an ordinary write names the document of a Redis key.
+func isKeyWrite(w *Write) bool {
+	if w.Key != "" {
+		return rediskey.IsKey(w.Key)
+	}
+	key, _ := w.Document.Get("_key")
+	return key.Kind() == value.KindString && rediskey.IsKey(key.Str())
+}
+
+// prepareKeyWrite serves the writes that bring such a document back whole, or remove it: imports, copies and salvage.
+func prepareKeyWrite(c *Core, p *Prepared, collection string, w *Write, position int) *Error {
+	key, change, refusal := keyChangeOf(w)
+	if refusal != nil {
+		return refusal.in(collection, key)
+	}
+	coll, refusal := writableKeyCollection(p.schema, collection)
+	if refusal != nil {
+		return refusal
+	}
+	if !hasRedisKeys(p.schema) {
+		return failure(UpgradeNeeded, "%v", errNoRedisMarker).from(errNoRedisMarker)
+	}
+	d, err := c.document(p, coll, key, false)
+	if id, _ := rediskey.ParseID(key); err == nil && coll.Promises.Strong() {
+		err = requireKeyHome(constraintCheck{c, p}, coll, id.Key)
+	}
+	if err != nil {
+		return failure(Failed, "reading %s/%s failed", collection, key).from(err)
+	}
+	if p.Lacks() {
+		return nil
+	}
+	result := pendingResult{doc: d, op: w.Op, old: w.ReturnOld, new: w.ReturnNew, created: !d.exists}
+	if w.Op != Insert || !w.IgnoreExisting || !d.exists {
+		if refusal := precondition(d, w); refusal != nil {
+			return refusal.in(collection, key)
+		}
+		d.last, d.depth, d.cause = position, max(d.depth, w.Depth), max(d.cause, w.cause)
+		if d.exists || change.Writes() {
+			d.dirty, d.exists, d.redis.change = true, change.Writes(), change
+		}
+	}
+	p.results = append(p.results, result)
+	return nil
+}
+
+func keyChangeOf(w *Write) (key string, change *rediskey.Change, _ *Error) {
+	named, _ := w.Document.Get("_key")
+	if key = w.Key; key == "" {
+		key = named.Str()
+	}
+	change = new(rediskey.Removal())
+	if _, ok := rediskey.ParseID(key); !ok || w.Op != Insert && w.Op != Upsert && w.Op != Replace && w.Op != Remove {
+		return key, nil, redisKeyError(key)
+	}
+	if w.keyChange != nil {
+		return key, w.keyChange, nil
+	}
+	if w.Op == Remove {
+		return key, change, nil
+	}
+	content, err := rediskey.FromDocument(key, w.Document.Without("_id").Without("_key").Without("_rev"))
+	if err != nil {
+		return key, nil, failure(BadKey, "a _key that begins with ~ is that of a Redis key, and this document is none: %v", err)
+	}
+	change.Names, change.HasValue, change.Value, change.ExpiresMs = content.Names, content.HasValue, content.Value, content.ExpiresMs
+	return key, change, nil
+}
+
+func redisKeyError(key string) *Error {
+	return failure(BadKey, "character '~' at byte 1 of key %q is not allowed: such documents belong to Redis keys, and Redis commands change them", key)
+}

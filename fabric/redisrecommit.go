@@ -1,0 +1,91 @@
+package fabric
+
+import (
+	"github.com/selvedge-db/selvedge/codec"
+	"github.com/selvedge-db/selvedge/crdt"
+	"github.com/selvedge-db/selvedge/crdt/rediskey"
+	"github.com/selvedge-db/selvedge/fabric/layout"
+	"github.com/selvedge-db/selvedge/fabric/schema"
+)
+
+// Recommit replays the changes of Redis keys with the meaning that they have in a merge. Increments add up, and the longer expiry
+// holds. A value or a removal is repeated unless another location has written the document since; then it becomes a conflict record.
+
+// keyChange returns the change if the document is that of a Redis key.
+func (d *unsentDocument) keyChange() *rediskey.Change {
+	if len(d.ops) == 1 && d.ops[0].Kind == crdt.OpKey {
+		return d.ops[0].Key
+	}
+	return nil
+}
+
+// expandKeyRemovals replaces each removal by prefix with the removals of the documents that are there now, and that it had seen.
+func (r *Recommit) expandKeyRemovals(old *unsentTransaction) error {
+	if len(old.keyRemovals) == 0 {
+		return nil
+	}
+	v := r.Fabric.View()
+	defer func() { _ = v.Close() }()
+	written := map[documentID]bool{}
+	for _, d := range old.docs {
+		written[d.documentID] = true
+	}
+	ops := []crdt.Op{crdt.KeyOp(new(rediskey.Removal()))}
+	for _, ch := range old.keyRemovals {
+		coll, ok := v.state.schema.Identified(schema.Identity{Name: ch.Collection, Generation: ch.Generation})
+		if !ok {
+			continue
+		}
+		lower := v.core.keys.Document(nil, coll.Number, ch.Key)
+		err := each(v.reader, lower, layout.End(lower), func(storeKey, record []byte) error {
+			id := documentID{ch.Collection, ch.Generation, string(storeKey[documentKeyOffset:])}
+			if last, _ := codec.RecordRev(record); !codec.RecordHidden(record) && !written[id] &&
+				(last == r.recommitted[id] || last.Origin == old.stamp.Origin || old.seen.Covers(last)) {
+				old.docs = append(old.docs, &unsentDocument{documentID: id, ops: ops})
+			}
+			return nil
+		})
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// keyWrite returns the write that repeats a change, or why it cannot be repeated. untouched means that no other location has written the
+// document since.
+func (d *documentReplay) keyWrite(change rediskey.Change, untouched bool) (writes []Write, refusal string) {
+	if d.collection == nil {
+		return nil, d.refusal(untouched)
+	}
+	exists := d.rev != ""
+	if exists && !untouched {
+		current, err := rediskey.FromDocument(d.key, d.current)
+		switch {
+		case err != nil:
+			return nil, err.Error()
+		case change.HasValue && change.Increment == "" && current.HasValue && current.Value != change.Value,
+			change.Increment != "" && current.HasValue && !rediskey.IsNumber(current.Value),
+			change.Increment != "" && change.HasValue && change.Value != "0",
+			!change.Writes():
+			return nil, "the document " + d.collection.Name + "/" + d.key + " of a Redis key has been written since"
+		case change.Increment != "" && current.HasValue:
+			change.HasValue, change.Value = false, "" // a counter that both have started at 0
+		}
+		change.Clear = change.HasValue
+		if change.ExpiresMs <= current.ExpiresMs {
+			change.ClearExpiry, change.ExpiresMs = false, 0
+		}
+		if !change.Writes() {
+			return nil, ""
+		}
+	}
+	if !exists {
+		change.Clear, change.ClearExpiry = true, true // as in every write of an absent document
+	}
+	w := Write{Op: Upsert, Collection: d.collection.Name, Key: d.key, IfRev: d.rev, keyChange: &change}
+	if !exists {
+		w.Op = Insert
+	}
+	return []Write{w}, ""
+}
