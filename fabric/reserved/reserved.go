@@ -59,7 +59,7 @@ const (
 	Devices    = "_system.devices"    // how far the queue of each offline device has run
 	Takeovers  = "_system.takeovers"  // which location runs the entries that were pinned to an ended incarnation
 
-	Redis = fabric.RedisMarker // empty; the fabric has had Redis keys
+	Redis = "_system.redis" // empty; the fabric has had Redis keys
 
 	LocalFiles      = "_system.localfiles" // like Files, for local collections
 	LocalFileChunks = "_system.localfilechunks"
