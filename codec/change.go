@@ -68,7 +68,7 @@ const (
 	opSegments  = 4                 // shift of the number of path segments in an operation's head
 	opManyNames = 7                 // so many or more: the number follows
 	opShared    = 1 << 7            // begins with names of the path before
-	opCode      = 1<<opSegments - 1 // the rest is the number of the operation's kind
+	opCode      = 1<<opSegments - 1 // the rest is the number of the operation's kind; only 0 is left, for an escape
 
 	// maxDepth is how deep values in a body may nest.
 	maxDepth = 1000

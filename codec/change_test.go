@@ -166,7 +166,7 @@ func TestChangesRefused(t *testing.T) {
 	}{
 		{"kind 0", head(0), codec.ErrMalformed},
 		{"a kind to come", head(40), codec.ErrNewer},
-		{"an operation to come", append(head(1), 1, 15), codec.ErrNewer},
+		{"an operation to come", append(head(1), 1, 0), codec.ErrNewer},
 		{"no collection before", []byte{1 | 1<<7, 1, 'k', 0}, codec.ErrMalformed},
 		{"more operations than bytes", append(head(1), 200), codec.ErrMalformed},
 		{"a key that is no text", []byte{1, 1, 'c', 1, 1, 0xff, 0}, codec.ErrMalformed},

@@ -110,7 +110,7 @@ func TestRecordsThatAreNone(t *testing.T) {
 	t.Parallel()
 	good := AppendDocument(nil, crdt.Uniform(mustParse(t, `{}`), at(1, 1)), crdt.Declarations{})
 	newer := bytes.Clone(good)
-	newer[0] += 1 << 4
+	newer[0] += keyDocumentVersion << 4
 	if _, err := DecodeDocument(newer); !errors.Is(err, ErrNewer) {
 		t.Errorf("a newer version gives %v", err)
 	}

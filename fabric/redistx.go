@@ -304,7 +304,7 @@ func (t *KeyTx) mayWrite() bool {
 // writable returns a key for a write, without the remains of an expired or absent one. It returns nil after a failure.
 func (t *KeyTx) writable(name string) *redisKey {
 	k := t.key(name)
-	if t.mayWrite() && (t.hasExpired(k) || k.own.now.ExpiresMs != 0 && t.typeOf(k) == rediskey.None) {
+	if t.mayWrite() && (t.hasExpired(k) || k.own.record != nil && t.typeOf(k) == rediskey.None) {
 		t.remove(k)
 	}
 	if t.err != nil {
