@@ -2,6 +2,8 @@ package redis
 
 import (
 	"slices"
+
+	"github.com/selvedge-db/selvedge/crdt/rediskey"
 )
 
 // runner runs a data command. args[0] is its name.
@@ -44,6 +46,11 @@ var (
 func table() []*Command {
 	return slices.Concat(
 		group("string", Data, stringRows),
+		group("bitmap", Data, bitmapRows),
+		group("hash", Data, hashRows),
+		group("list", Data, listRows),
+		group("set", Data, setRows),
+		group("sorted-set", Data, sortedSetRows),
 		group("generic", Data, genericRows),
 		group("server", Data, serverRows),
 		group("scripting", Script, scriptRows),
@@ -89,17 +96,133 @@ var stringRows = []row{
 	{"substr", 4, reads, oneKey, getrange, "key start end"},
 }
 
+var bitmapRows = []row{
+	{"bitcount", -2, reads, oneKey, bitcount, "key [start end [BYTE|BIT]]"},
+	{"bitop", -4, writes, keyRange{first: 2, last: -1, step: 1}, bitop, "AND|OR|XOR|NOT destination key ..."},
+	{"bitpos", -3, reads, oneKey, bitpos, "key bit [start [end [BYTE|BIT]]]"},
+	{"getbit", 3, reads, oneKey, getbit, "key offset"},
+	{"setbit", 4, writes, oneKey, setbit, "key offset bit"},
+}
+
+var hashRows = []row{
+	{"hdel", -3, writes, oneKey, removeMembers(rediskey.Hash), "key field ..."},
+	{"hexists", 3, reads, oneKey, hasMember(rediskey.Hash), "key field"},
+	{"hget", 3, reads, oneKey, hget, "key field"},
+	{"hgetall", 2, reads, oneKey, listMembers(rediskey.Hash, KindMap, namesAndValues), "key"},
+	{"hincrby", 4, writes, oneKey, hincrby, "key field increment"},
+	{"hincrbyfloat", 4, writes, oneKey, hincrbyfloat, "key field increment"},
+	{"hkeys", 2, reads, oneKey, listMembers(rediskey.Hash, KindArray, namesOnly), "key"},
+	{"hlen", 2, reads, oneKey, countMembers(rediskey.Hash), "key"},
+	{"hmget", -3, reads, oneKey, lookUpMembers(rediskey.Hash, bulkOrNull), "key field ..."},
+	{"hmset", -4, writes, oneKey, hmset, "key field value ..."},
+	{"hrandfield", -2, reads, oneKey, randomMembers(rediskey.Hash, "withvalues", namesAndValues), "key [count [WITHVALUES]]"},
+	{"hscan", -3, reads, oneKey, scanMembers(rediskey.Hash, namesAndValues), "key cursor [MATCH pattern] [COUNT count]"},
+	{"hset", -4, writes, oneKey, hset, "key field value ..."},
+	{"hsetnx", 4, writes, oneKey, hsetnx, "key field value"},
+	{"hstrlen", 3, reads, oneKey, hstrlen, "key field"},
+	{"hvals", 2, reads, oneKey, listMembers(rediskey.Hash, KindArray, valuesOnly), "key"},
+}
+
+var listRows = []row{
+	{"blmove", 6, writes | blocks, twoKeys, lmove, "source destination LEFT|RIGHT LEFT|RIGHT timeout"},
+	{"blmpop", -5, writes | blocks, countedAt2, popFirst(rediskey.List, 2), "timeout numkeys key ... LEFT|RIGHT [COUNT count]"},
+	{"blpop", -3, writes | blocks, allButLast, blockingPop(rediskey.List, front), "key ... timeout"},
+	{"brpop", -3, writes | blocks, allButLast, blockingPop(rediskey.List, back), "key ... timeout"},
+	{"brpoplpush", 4, writes | blocks, twoKeys, rpoplpush, "source destination timeout"},
+	{"lindex", 3, reads, oneKey, lindex, "key index"},
+	{"linsert", 5, writes, oneKey, linsert, "key BEFORE|AFTER pivot element"},
+	{"llen", 2, reads, oneKey, countMembers(rediskey.List), "key"},
+	{"lmove", 5, writes, twoKeys, lmove, "source destination LEFT|RIGHT LEFT|RIGHT"},
+	{"lmpop", -4, writes, countedAt1, popFirst(rediskey.List, 1), "numkeys key ... LEFT|RIGHT [COUNT count]"},
+	{"lpop", -2, writes, oneKey, listPop("lpop", front), "key [count]"},
+	{"lpos", -3, reads, oneKey, lpos, "key element [RANK rank] [COUNT count] [MAXLEN length]"},
+	{"lpush", -3, writes, oneKey, push(front), "key element ..."},
+	{"lpushx", -3, writes, oneKey, pushIfExists(front), "key element ..."},
+	{"lrange", 4, reads, oneKey, lrange, "key start stop"},
+	{"lrem", 4, writes, oneKey, lrem, "key count element"},
+	{"lset", 4, writes, oneKey, lset, "key index element"},
+	{"ltrim", 4, writes, oneKey, ltrim, "key start stop"},
+	{"rpop", -2, writes, oneKey, listPop("rpop", back), "key [count]"},
+	{"rpoplpush", 3, writes, twoKeys, rpoplpush, "source destination"},
+	{"rpush", -3, writes, oneKey, push(back), "key element ..."},
+	{"rpushx", -3, writes, oneKey, pushIfExists(back), "key element ..."},
+}
+
+var setRows = []row{
+	{"sadd", -3, writes, oneKey, sadd, "key member ..."},
+	{"scard", 2, reads, oneKey, countMembers(rediskey.Set), "key"},
+	{"sdiff", -2, reads, allKeys, combineSets(difference), "key ..."},
+	{"sdiffstore", -3, writes, allKeys, storeSets(difference), "destination key ..."},
+	{"sinter", -2, reads, allKeys, combineSets(intersection), "key ..."},
+	{"sintercard", -3, reads, countedAt1, sintercard, "numkeys key ... [LIMIT limit]"},
+	{"sinterstore", -3, writes, allKeys, storeSets(intersection), "destination key ..."},
+	{"sismember", 3, reads, oneKey, hasMember(rediskey.Set), "key member"},
+	{"smembers", 2, reads, oneKey, listMembers(rediskey.Set, KindSet, namesOnly), "key"},
+	{"smismember", -3, reads, oneKey, lookUpMembers(rediskey.Set, foundFlag), "key member ..."},
+	{"smove", 4, writes, twoKeys, smove, "source destination member"},
+	{"spop", -2, writes, oneKey, spop, "key [count]"},
+	{"srandmember", -2, reads, oneKey, randomMembers(rediskey.Set, "", namesOnly), "key [count]"},
+	{"srem", -3, writes, oneKey, removeMembers(rediskey.Set), "key member ..."},
+	{"sscan", -3, reads, oneKey, scanMembers(rediskey.Set, namesOnly), "key cursor [MATCH pattern] [COUNT count]"},
+	{"sunion", -2, reads, allKeys, combineSets(union), "key ..."},
+	{"sunionstore", -3, writes, allKeys, storeSets(union), "destination key ..."},
+}
+
+var sortedSetRows = []row{
+	{"bzmpop", -5, writes | blocks, countedAt2, popFirst(rediskey.SortedSet, 2), "timeout numkeys key ... MIN|MAX [COUNT count]"},
+	{"bzpopmax", -3, writes | blocks, allButLast, blockingPop(rediskey.SortedSet, back), "key ... timeout"},
+	{"bzpopmin", -3, writes | blocks, allButLast, blockingPop(rediskey.SortedSet, front), "key ... timeout"},
+	{"zadd", -4, writes, oneKey, zadd(addOptions{}), "key [NX|XX] [GT|LT] [CH] [INCR] score member ..."},
+	{"zcard", 2, reads, oneKey, countMembers(rediskey.SortedSet), "key"},
+	{"zcount", 4, reads, oneKey, countRange(byScore), "key min max"},
+	{"zdiff", -3, reads, countedAt1, combineSorted("zdiff", difference), "numkeys key ... [WITHSCORES]"},
+	{"zdiffstore", -4, writes, storedKeys, storeSorted("zdiffstore", difference), "destination numkeys key ..."},
+	{"zincrby", 4, writes, oneKey, zadd(addOptions{incr: true}), "key increment member"},
+	{"zinter", -3, reads, countedAt1, combineSorted("zinter", intersection), "numkeys key ... [WEIGHTS weight ...] [AGGREGATE SUM|MIN|MAX] [WITHSCORES]"},
+	{"zintercard", -3, reads, countedAt1, zintercard, "numkeys key ... [LIMIT limit]"},
+	{"zinterstore", -4, writes, storedKeys, storeSorted("zinterstore", intersection), "destination numkeys key ... [WEIGHTS weight ...] [AGGREGATE SUM|MIN|MAX]"},
+	{"zlexcount", 4, reads, oneKey, countRange(byName), "key min max"},
+	{"zmpop", -4, writes, countedAt1, popFirst(rediskey.SortedSet, 1), "numkeys key ... MIN|MAX [COUNT count]"},
+	{"zmscore", -3, reads, oneKey, lookUpMembers(rediskey.SortedSet, scoreOrNull), "key member ..."},
+	{"zpopmax", -2, writes, oneKey, zpop(back), "key [count]"},
+	{"zpopmin", -2, writes, oneKey, zpop(front), "key [count]"},
+	{"zrandmember", -2, reads, oneKey, randomMembers(rediskey.SortedSet, "withscores", namesAndScores), "key [count [WITHSCORES]]"},
+	{"zrange", -4, reads, oneKey, zrange(rangeQuery{open: true}), "key start stop [BYSCORE|BYLEX] [REV] [LIMIT offset count] [WITHSCORES]"},
+	{"zrangebylex", -4, reads, oneKey, zrange(rangeQuery{by: byName}), "key min max [LIMIT offset count]"},
+	{"zrangebyscore", -4, reads, oneKey, zrange(rangeQuery{by: byScore}), "key min max [WITHSCORES] [LIMIT offset count]"},
+	{"zrangestore", -5, writes, twoKeys, zrangestore, "destination source start stop [BYSCORE|BYLEX] [REV] [LIMIT offset count]"},
+	{"zrank", 3, reads, oneKey, zrank(front), "key member"},
+	{"zrem", -3, writes, oneKey, removeMembers(rediskey.SortedSet), "key member ..."},
+	{"zremrangebylex", 4, writes, oneKey, removeRange(byName), "key min max"},
+	{"zremrangebyrank", 4, writes, oneKey, removeRange(byRank), "key start stop"},
+	{"zremrangebyscore", 4, writes, oneKey, removeRange(byScore), "key min max"},
+	{"zrevrange", -4, reads, oneKey, zrange(rangeQuery{from: back}), "key start stop [WITHSCORES]"},
+	{"zrevrangebylex", -4, reads, oneKey, zrange(rangeQuery{by: byName, from: back}), "key max min [LIMIT offset count]"},
+	{"zrevrangebyscore", -4, reads, oneKey, zrange(rangeQuery{by: byScore, from: back}), "key max min [WITHSCORES] [LIMIT offset count]"},
+	{"zrevrank", 3, reads, oneKey, zrank(back), "key member"},
+	{"zscan", -3, reads, oneKey, scanMembers(rediskey.SortedSet, namesAndScoreTexts), "key cursor [MATCH pattern] [COUNT count]"},
+	{"zscore", 3, reads, oneKey, zscore, "key member"},
+	{"zunion", -3, reads, countedAt1, combineSorted("zunion", union), "numkeys key ... [WEIGHTS weight ...] [AGGREGATE SUM|MIN|MAX] [WITHSCORES]"},
+	{"zunionstore", -4, writes, storedKeys, storeSorted("zunionstore", union), "destination numkeys key ... [WEIGHTS weight ...] [AGGREGATE SUM|MIN|MAX]"},
+}
+
 var genericRows = []row{
+	{"copy", -3, writes, twoKeys, copyKey, "source destination [REPLACE]"},
 	{"del", -2, writes, allKeys, del, "key ..."},
 	{"exists", -2, reads, allKeys, exists, "key ..."},
 	{"expire", -3, writes, oneKey, expire("expire", "ex"), "key s [NX|XX|GT|LT]"},
 	{"expireat", -3, writes, oneKey, expire("expireat", "exat"), "key s [NX|XX|GT|LT]"},
 	{"expiretime", 2, reads, oneKey, readExpiry("exat"), "key"},
+	{"keys", 2, reads, noKey, matchKeys, "pattern"},
 	{"persist", 2, writes, oneKey, persist, "key"},
 	{"pexpire", -3, writes, oneKey, expire("pexpire", "px"), "key ms [NX|XX|GT|LT]"},
 	{"pexpireat", -3, writes, oneKey, expire("pexpireat", "pxat"), "key ms [NX|XX|GT|LT]"},
 	{"pexpiretime", 2, reads, oneKey, readExpiry("pxat"), "key"},
 	{"pttl", 2, reads, oneKey, readExpiry("px"), "key"},
+	{"randomkey", 1, reads, noKey, randomkey, ""},
+	{"rename", 3, writes, twoKeys, rename, "key newkey"},
+	{"renamenx", 3, writes, twoKeys, renamenx, "key newkey"},
+	{"scan", -2, reads, noKey, scan, "cursor [MATCH pattern] [COUNT count] [TYPE type]"},
 	{"touch", -2, reads, allKeys, exists, "key ..."},
 	{"ttl", 2, reads, oneKey, readExpiry("ex"), "key"},
 	{"type", 2, reads, oneKey, typeOf, "key"},
