@@ -32,6 +32,7 @@ type Config struct {
 	Moves            bool          // also move the fabric to another machine of a location, while the streams stay up
 	Global           bool          // also run functions and pipelines, over subscriptions that all locations share
 	Cells            bool          // with Global: write state tables at random, in place of functions and pipelines
+	Redis            bool          // also run Redis commands
 	Merging          bool          // write only what merges: no homes, unique values, counters with bounds and auctions
 	Regions          bool          // run a parent fabric and three regions at five locations, in place of all other workloads
 	Sets             bool          // move a fabric between the replica sets of one location, in place of all other workloads
@@ -46,6 +47,8 @@ type Config struct {
 	truncations bool
 	// searchIndexes adds inverted indexes that come and go.
 	searchIndexes bool
+	// strongKeys adds the Redis keys of a strong collection.
+	strongKeys bool
 	// only restricts a run with regions to one workload.
 	only string
 }

@@ -243,6 +243,9 @@ func (w *world) judgeAll() {
 			} else if i > 0 {
 				continue
 			}
+			if c.Name == keysName || c.Name == locksName {
+				continue // checkKeys has their specification
+			}
 			if slices.Contains(linkedNames(), c.Name) {
 				s.readCount(v, c.Name)
 				continue
@@ -260,5 +263,6 @@ func (w *world) judgeAll() {
 		s.checkShop(v)
 		_ = v.Close()
 		s.readLinked()
+		s.checkKeys()
 	}
 }

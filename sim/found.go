@@ -153,7 +153,7 @@ func (f *founding) initialSchema() (changes []fabric.SchemaChange) {
 	if w.cfg.Sets {
 		return setSchema()
 	}
-	for _, c := range slices.Concat(collections(), w.linkedCollections(), w.globalCollections()) {
+	for _, c := range slices.Concat(collections(), w.linkedCollections(), w.globalCollections(), w.redisCollections()) {
 		c.Events = w.cfg.Events && hasExpiry(c.Name)
 		changes = append(changes, fabric.CreateCollection(ownedBy(c, f.s.self), declared(c.Name)))
 	}

@@ -29,7 +29,7 @@ func Mutants() []Mutant {
 		delivery, merge, isolation                  = check.Delivery, check.Merge, check.Isolation
 	)
 	breaks := func(p ...check.Property) []check.Property { return p }
-	return slices.Concat(workerMutants(), failoverMutants(), []Mutant{
+	return slices.Concat(workerMutants(), failoverMutants(), redisMutants(), []Mutant{
 		{"no-fsync", "a batch counts as durable when it was handed to the disk", breaks(durability)},
 		{"ignored-dependency", "entries are applied in their origin's order, without their dependencies", breaks(causality)},
 		{"old-dependencies", "entries say that they had seen less than they had", breaks(causality)},

@@ -101,6 +101,8 @@ func profile(name string) (Config, uint64) {
 		cfg.Locations, cfg.Duration, cfg.CommitsPerSecond, cfg.Faults = 3, 15*time.Second, 4, "none"
 		cfg.Moves, cfg.Takeovers = true, name != "ignored-generation"
 		return cfg, 60
+	case "later-del-wins", "dropped-sadd", "lost-expiry":
+		cfg.Locations, cfg.Duration, cfg.CommitsPerSecond, cfg.Faults, cfg.Redis = 4, 20*time.Second, 0.2, "cut,slow", true
 	case "removal-wins", "forgotten-parent":
 		cfg.References = true
 	case "early-purge", "forgotten-losers":

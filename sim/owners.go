@@ -39,7 +39,7 @@ func ownedBy(c fabric.CollectionSpec, owner clock.Origin) fabric.CollectionSpec 
 	switch c.Name {
 	case fabric.PartitionsCollection:
 		return fabric.PartitionsSpec(owner)
-	case vaultName:
+	case vaultName, locksName:
 		p.Home = schema.HomeDocument
 	case peopleName:
 		// The first key implies the second. The second is here because the fields of a key are written together, so changing

@@ -71,6 +71,11 @@ type Reading struct {
 	Indexed uint64 `json:"indexReads"`              // indexes of which all entries were compared
 	Finals  uint64 `json:"finalResults" sim:"rare"` // of auctions, each time a location called one so
 	Digests uint64 `json:"digests"`
+
+	KeyReads    uint64 `json:"keyReads" sim:"rare"`    // Redis keys that were compared
+	ExpiredKeys uint64 `json:"expiredKeys" sim:"rare"` // and removed after their expiry
+	Exchanges   uint64 `json:"exchanges" sim:"rare"`   // writes of strong keys that one order explains
+
 	// PointReads is how often all points were compared.
 	PointReads uint64 `json:"pointReads"`
 	// StreamReads is how often all messages were compared.

@@ -14,6 +14,7 @@ import (
 
 // world is one run: the locations, what lies between them, their clients and the judges.
 type world struct {
+	redis redisWork
 	*schedule
 	scope          scope
 	cfg            Config
@@ -82,6 +83,7 @@ func Run(cfg Config) (Result, error) {
 	w.planSpans()
 	w.planReferences()
 	w.planWorkers()
+	w.planRedis()
 	for _, s := range w.sites {
 		w.planShared(s)
 	}
@@ -90,6 +92,7 @@ func Run(cfg Config) (Result, error) {
 	defer w.stopShared()
 	w.until(cfg.Duration.Microseconds(), w.stop)
 	w.count.Ordered = w.strong.Check(w.report)
+	w.count.Exchanges = w.redis.exchanges.Check(w.report)
 	w.finish()
 	return w.result(), nil
 }
