@@ -1,0 +1,72 @@
+package codec_test
+
+import (
+	"encoding/hex"
+	"testing"
+
+	"github.com/selvedge-db/selvedge/clock"
+	"github.com/selvedge-db/selvedge/codec"
+	"github.com/selvedge-db/selvedge/crdt"
+	"github.com/selvedge-db/selvedge/crdt/rediskey"
+)
+
+// Samples of version 1: two concurrent values of a key, one with an increment and an expiry, and a removal by prefix.
+const (
+	keyBodySample   = "01017200177e565f493239505a634a45514b44536f72516f564c7656010f0501016b000662656174656e81177e565f493239505a634a45514b44536f72516f564c7656010f1f01016b00013503312e358080a2a9eae8018c017e00"
+	keyRecordSample = "2224c36ee90000000003e80000000000024b00020000000003e8000000000001000662656174656e0000000003e8000000000002000135010000000003e80000000000020003312e35010000000003e80000000000028080a2a9eae8017b22657870697265734d73223a343030303030303030303030302c226b6579223a226b222c2274797065223a22737472696e67222c2276616c7565223a22362e35227d"
+)
+
+func TestRedisKeysKeepTheirFormat(t *testing.T) {
+	t.Parallel()
+	names := rediskey.Names{Key: "k", Type: rediskey.String}
+	var changes []codec.Change
+	for _, c := range []rediskey.Change{
+		{Names: names, Clear: true, HasValue: true, Value: "beaten"},
+		{Names: names, Clear: true, ClearExpiry: true, HasValue: true, Value: "5", Increment: "1.5", ExpiresMs: 4_000_000_000_000},
+	} {
+		changes = append(changes, codec.Change{Kind: codec.Document, Collection: "r", Key: string(names.ID().AppendKey(nil)), Ops: []crdt.Op{crdt.KeyOp(&c)}})
+	}
+	body := codec.AppendChanges(nil, append(changes, codec.Change{Kind: codec.KeyRemoval, Collection: "r", Key: "~"}))
+	if got := hex.EncodeToString(body); got != keyBodySample {
+		t.Errorf("the body is %s", got)
+	}
+	changes, err := codec.DecodeChanges(body)
+	if err != nil {
+		t.Fatal(err)
+	}
+	doc := crdt.New()
+	for i, change := range changes[:2] {
+		if _, err := doc.Merge(clock.Stamp{Time: clock.TimeOf(1000), Origin: clock.Origin(1 + i)}, nil, change.Ops[0], nil); err != nil {
+			t.Fatal(err)
+		}
+	}
+	record := codec.AppendDocument(nil, doc, crdt.Declarations{})
+	if doc, err = codec.DecodeDocument(record); err != nil {
+		t.Fatal(err)
+	}
+	if got := hex.EncodeToString(codec.AppendDocument(nil, doc, crdt.Declarations{})); got != keyRecordSample || got != hex.EncodeToString(record) {
+		t.Errorf("the record is %s", got)
+	}
+	if text := string(codec.RecordText(record)); text != `{"expiresMs":4000000000000,"key":"k","type":"string","value":"6.5"}` {
+		t.Errorf("it shows %s", text)
+	}
+}
+
+func FuzzDecodeRedisKey(f *testing.F) {
+	for _, sample := range []string{keyBodySample, keyRecordSample} {
+		data, _ := hex.DecodeString(sample)
+		f.Add(data)
+	}
+	f.Fuzz(func(t *testing.T, data []byte) {
+		if changes, err := codec.DecodeChanges(data); err == nil {
+			if _, err := codec.DecodeChanges(codec.AppendChanges(nil, changes)); err != nil {
+				t.Fatal(err)
+			}
+		}
+		if doc, err := codec.DecodeDocument(data); err == nil && codec.RecordOfKey(data) {
+			if _, err := codec.DecodeDocument(codec.AppendDocument(nil, doc, crdt.Declarations{})); err != nil {
+				t.Fatal(err)
+			}
+		}
+	})
+}
