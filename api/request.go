@@ -233,6 +233,7 @@ func (r *Request) run(handler Verb) error {
 	if err := r.preflight(); err != nil {
 		return err
 	}
+	r.Call.request = r
 	if err := r.router().runHandler(handler); err != nil || r.Codec != nil {
 		return err
 	}

@@ -181,6 +181,8 @@ type Service struct {
 	Declarations Declarations
 	Exports      *regionexport.Exporter
 	Compute      *ComputeRuntime
+	// Connections keeps what the commands of a connection leave for its later ones, such as a watch of keys.
+	Connections *lease.Book[interface{ Close() }]
 
 	planet       Planet
 	access       *access.Access
@@ -237,6 +239,9 @@ type Service struct {
 	Offload  *replicaquery.Runner // nil in a location of one machine
 }
 
+// maxConnectionLeases bounds the items of one tenant in Service.Connections.
+const maxConnectionLeases = 10_000
+
 // New makes a service. Close ends what it keeps between requests.
 func New(cfg Config) *Service {
 	s := &Service{planet: cfg.Planet, access: cfg.Access, clock: cfg.Env.Clock, realClock: env.RealClock(), version: cfg.Version, limits: cfg.Limits.orDefaults(), queries: cfg.Queries, accounts: cfg.Accounts, rooms: cfg.Rooms, holders: cfg.Holders, plans: cfg.Plans, maintained: cfg.Views, forwarders: cfg.Forwarders}
@@ -244,6 +249,7 @@ func New(cfg Config) *Service {
 	s.cursorMemory.Limit, s.jobMemory.Limit = s.limits.Cursors.Memory, s.limits.Jobs.Memory
 	s.cursors = lease.New(cfg.Env, s.limits.Cursors.Open, s.endCursor)
 	s.transactions = lease.New(cfg.Env, s.limits.Transactions.Open, s.endTransaction)
+	s.Connections = lease.New(cfg.Env, maxConnectionLeases, func(item interface{ Close() }) { item.Close() })
 	s.jobs = lease.New(cfg.Env, s.limits.Jobs.Kept, func(j *Job) {
 		j.permit.Release()
 		s.jobMemory.Release(j.tenant, j.bytes)
@@ -296,6 +302,7 @@ func (s *Service) Close() {
 	s.cursors.Close()
 	s.transactions.Close()
 	s.jobs.Close()
+	s.Connections.Close()
 	s.audit.Close()
 }
 
@@ -348,6 +355,7 @@ type Call struct {
 	others      session.Others // what the session has seen of other fabrics, kept for the reply
 	joined      *joined        // the transaction that the call takes part in
 	refusal     *Error         // see AuditAs
+	request     *Request       // nil for a call that has bypassed Service.Do
 	InFunction  bool           // a function waits for what the call does
 	seen        clock.Vector
 	lost        []string     // locations whose last writes the session had seen and nobody has any more

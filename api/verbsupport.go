@@ -60,6 +60,20 @@ func (c *Call) CheckExists(collection string) error { return c.known(collection)
 // IsKeyValue reports whether the caller sees a key-value collection of this name.
 func (c *Call) IsKeyValue(collection string) bool { return c.keyValue(collection) == nil }
 
+// Request returns the request whose verb is running.
+func (c *Call) Request() *Request { return c.request }
+
+// AwaitReadable waits until documents can be read at the caller's level of consistency. Without keys that is the whole collection.
+func (s *Service) AwaitReadable(ctx context.Context, c *Call, collection string, keys ...string) error {
+	return s.awaitReadable(ctx, c, collection, keys...)
+}
+
+// CheckWriteLevel refuses a level of consistency or durability that writes to a collection cannot have.
+func (c *Call) CheckWriteLevel(collection string) error { return c.checkWriteLevel(collection) }
+
+// ObserveCommit is Observe for a commit of the call, which the wait for durability then covers.
+func (c *Call) ObserveCommit(r *fabric.Receipt) { c.recordCommit(r) }
+
 // DeclareCollections limits the transaction of RunTx to some collections.
 func (s *Service) DeclareCollections(c *Call, r *TransactionRequest) error {
 	c.joined.strict = r.Strict

@@ -31,7 +31,7 @@ func TestWriteMatrixIsComplete(t *testing.T) {
 	}
 	for _, o := range openapi.Operations() {
 		// Operations that need admin and cannot be part of a transaction change definitions, not documents.
-		canWrite := o.Right == operation.Write || o.Right == operation.Run || o.Right == operation.Authenticated || o.Right == operation.Admin && o.Transaction == operation.TxJoined
+		canWrite := o.Right == operation.Write || o.Right == operation.Run || o.Right == operation.Authenticated || o.Right == operation.Admin && o.Transaction == operation.TxJoined || o.Tag == "redis"
 		if _, ok := listed[o.ID]; !ok && canWrite && o.Data && o.Method != "GET" && o.Method != "HEAD" {
 			t.Errorf("%s (%s %s) can write: add it to writePaths, or to notDocumentWrites with the reason", o.ID, o.Method, o.Path)
 		}

@@ -114,6 +114,7 @@ var notDocumentWrites = map[string]string{
 	"restoreLost":       "it needs a lost conflict, and then is a single update or replacement",
 	"moveSubject":       "it takes no content from the caller; cluster/subject tests its imports against promises",
 	"eraseSubject":      "it removes all documents of a data subject; cluster/subject tests that with promises",
+	"runRedis":          "a collection with promises holds no keys of Redis, unless it is strong; gateway/redis tests that",
 	"insertPoints":      "time series have no promises",
 	"publishMessage":    "streams have no promises",
 	"sayInRoom":         "it stores nothing",

@@ -24,6 +24,14 @@ var receivers = byName(
 	// Streams.
 	receiverOf(command.Publish{}),
 
+	// Redis.
+	receiverOf(command.Redis{}),
+	receiverOf(command.RedisPop{}),
+	receiverOf(command.RedisWatch{}),
+	receiverOf(command.RedisAwaitPush{}),
+	receiverOf(command.RedisAwaitCopies{}),
+	receiverOf(command.RedisConnect{}),
+
 	// Queries and transactions.
 	receiverOf(command.Query{}),
 	receiverOf(command.Next{}),

@@ -61,6 +61,7 @@ type Trip struct {
 
 	redirects int    // how often a member has named another region for it
 	query     string // its text, if the request is a query
+	level     uint32 // see command.Address
 	began     time.Duration
 	timeout   time.Duration // the first Deadline, or 0
 }

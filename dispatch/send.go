@@ -79,16 +79,19 @@ func send[C command.Command[C, R], R any](ctx context.Context, s *Session, to De
 // checkLevel keeps commands from older peers. Without a fallback a peer of unknown level is tried, because it declines what it cannot read.
 func (s *Session) checkLevel(to Destination) error {
 	if to.Peer == nil {
+		if s.trip.level > 0 && !to.service.LocationsHave(s.trip.level) {
+			return errcode.Fail(errcode.UpgradeNeeded, "another location must run the command, and some location's version does not know it: upgrade all locations")
+		}
 		if s.hasFallback && !to.service.LocationsHave(feature.Commands) {
 			return ErrOlderPeer
 		}
 		return nil
 	}
 	level := to.Peer.Level()
-	if s.hasFallback && level < feature.Commands {
+	if s.hasFallback && level < feature.Commands && !feature.Lacks(level, s.trip.level) {
 		return ErrOlderPeer
 	}
-	if feature.Lacks(level, feature.Commands) {
+	if feature.Lacks(level, max(s.trip.level, feature.Commands)) {
 		return errcode.Fail(errcode.UpgradeNeeded, "machine %s runs the fabric, and its version does not serve this protocol: upgrade it", to.Peer.Name())
 	}
 	return nil

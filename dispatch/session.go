@@ -25,6 +25,9 @@ type Session struct {
 	Transaction string
 	// Operation, unless nil, replaces the operation of the command for rights, limits and the audit log.
 	Operation *operation.Spec
+	// PasswordAccepted exempts the session from the throttle, so that wrong passwords from the same address do not block it. The gateway
+	// must clear it with a new credential, and when the password is refused.
+	PasswordAccepted bool
 
 	dispatcher *Dispatcher
 	request    *api.Request // the last attempt on this machine
@@ -106,7 +109,7 @@ func (s *Session) begin(a *command.Address) {
 	}
 	s.remote, s.hint = nil, nil
 	s.trip = Trip{Operation: op, Repeatable: op.ReadOnly() && op.Retry == operation.Safe, Keyed: s.Idempotency != "", InTransaction: s.Transaction != "",
-		Deadline: s.Deadline, Hops: s.hops, query: a.Query}
+		Deadline: s.Deadline, Hops: s.hops, query: a.Query, level: a.Level}
 	s.Routing.Forwardable, s.Routing.RegionForwardable, s.Routing.Lease = s.Routing.From == "", true, cmp.Or(a.Target.Lease, s.Transaction)
 	a.Target.Region = s.RegionHint
 	if op.Transaction == operation.TxJoined {
@@ -119,7 +122,7 @@ func (s *Session) begin(a *command.Address) {
 
 // throttledAddress returns the address by which wrong passwords are counted, or "" for another credential.
 func (s *Session) throttledAddress() string {
-	if scheme, _, _ := strings.Cut(s.Authorization, " "); strings.EqualFold(scheme, "basic") {
+	if scheme, _, _ := strings.Cut(s.Authorization, " "); !s.PasswordAccepted && strings.EqualFold(scheme, "basic") {
 		return s.Client
 	}
 	return ""
@@ -191,7 +194,7 @@ func (s *Session) newAttempt(a *command.Address) *api.Request {
 	r := s.request
 	*r.Call, *r.Envelope = api.Call{}, s.Envelope
 	*r = api.Request{Operation: s.trip.Operation, Envelope: r.Envelope, Call: r.Call, Resource: cmp.Or(a.Resource, a.Target.Collection),
-		Transaction: s.Transaction, Peer: s.Client, BodyBytes: s.BodyBytes, Target: a.Target, Admitted: s.admitted}
+		Transaction: s.Transaction, Peer: s.Client, BodyBytes: s.BodyBytes, Target: a.Target, Admitted: s.admitted, NotFoundIsRefusal: a.NotFoundIsRefusal}
 	return r
 }
 

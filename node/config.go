@@ -25,6 +25,7 @@ type Config struct {
 	Data         string
 	HTTP         HTTPConfig
 	MQTT         MQTTConfig
+	Redis        RedisConfig
 	Mesh         MeshConfig
 	Machine      MachineConfig
 	Encryption   EncryptionConfig
@@ -73,6 +74,11 @@ type HTTPConfig struct {
 type MQTTConfig struct {
 	Listen      string
 	Authorities authorityConfigs
+}
+
+// RedisConfig is the address for clients of Redis.
+type RedisConfig struct {
+	Listen string
 }
 
 // MeshConfig is the address for other locations, and how they know each other.
@@ -238,6 +244,7 @@ func (c Config) validateAddresses(say sayer) {
 		say(badAddress(a.text), "%s: %q: want HOST:PORT, for example 0.0.0.0:8400", a.key, a.text)
 	}
 	say(c.MQTT.Listen != "" && badAddress(c.MQTT.Listen), "mqtt.listen: %q: want HOST:PORT, for example 0.0.0.0:1883", c.MQTT.Listen)
+	say(c.Redis.Listen != "" && badAddress(c.Redis.Listen), "redis.listen: %q: want HOST:PORT, for example 0.0.0.0:6379", c.Redis.Listen)
 	say(m.Advertise != "" && badAddress(m.Advertise), "mesh.advertise: %q: want HOST:PORT", m.Advertise)
 	for _, a := range m.Join {
 		say(badAddress(a), "mesh.join: %q: want HOST:PORT of a location's mesh address", a)

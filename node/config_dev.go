@@ -22,6 +22,8 @@ type DevConfig struct {
 	Places []mesh.Place
 	// Port is that of the first location; location i has Port+i.
 	Port int
+	// RedisPort is like Port for clients of Redis; zero means none.
+	RedisPort int
 	// Machines is how many each location has; zero means as many as in the data folder, or one. The ports of further
 	// machines follow those of the first ones.
 	Machines int

@@ -75,6 +75,8 @@ func httpKeys() []ConfigKey {
 			func(c *Config) any { return &c.MQTT.Listen }},
 		{"mqtt.authorities", "map", "", "Authorities of the [client certificates](../guides/devices.md#client-certificates) that devices sign in with, as `{NAME: {ca, crl, tenant, fabric, roles, attributes, from-certificate}}`.",
 			func(c *Config) any { return &c.MQTT.Authorities }},
+		{"redis.listen", "text", "", "An address for clients of Redis, for example 0.0.0.0:6379. With `http.tls` it serves only TLS. Client libraries can connect to `http.listen` as well; inline commands work only here.",
+			func(c *Config) any { return &c.Redis.Listen }},
 	}
 }
 

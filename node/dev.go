@@ -185,7 +185,7 @@ func (d *Dev) config(i int) Config {
 	c.Limits.Memtable = d.memtableBytes()
 	c.Location = LocationConfig{Name: p.ID, Latitude: p.Latitude, Longitude: p.Longitude, City: p.City, Country: p.Country}
 	c.Data = filepath.Join(d.cfg.Data, p.ID)
-	c.HTTP.Listen = d.cfg.clientAddress(i, 0)
+	c.HTTP.Listen, c.Redis.Listen = d.cfg.clientAddress(i, 0), d.cfg.redisAddress(i, 0)
 	c.HTTP.SiteDomain = "localhost" // browsers resolve the names below it to this machine
 	c.Mesh = MeshConfig{Listen: "127.0.0.1:0", Create: i == 0}
 	c.Logger, c.Encryption, c.Fixture = d.cfg.Logger, d.cfg.Encryption, d.cfg.Fixture

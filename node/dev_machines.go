@@ -59,6 +59,14 @@ func (c *DevConfig) clientAddress(i, k int) string {
 	return net.JoinHostPort("127.0.0.1", strconv.Itoa(c.Port+k*len(c.Places)+i))
 }
 
+// redisAddress is like clientAddress, and empty without a RedisPort.
+func (c *DevConfig) redisAddress(i, k int) string {
+	if c.RedisPort == 0 {
+		return ""
+	}
+	return net.JoinHostPort("127.0.0.1", strconv.Itoa(c.RedisPort+k*len(c.Places)+i))
+}
+
 // storedMachines returns how many machines a set has had in the data folder, and at least 1.
 func (c *DevConfig) storedMachines(location string, set int) int {
 	for k := machine.MaxMachines - 1; k > 0 && c.Data != ""; k-- {
@@ -147,6 +155,7 @@ func (d *Dev) machineConfig(c Config, i, set, k int) Config {
 	location := c.Location.Name
 	c.Data = devMachineFolder(d.cfg.Data, location, set, k)
 	c.HTTP.Listen, c.HTTP.FallbackURL = d.cfg.clientAddress(i, set*d.cfg.Machines+k), "http://"+d.cfg.clientAddress(i, set*d.cfg.Machines) // the set keeps its URL after a failover
+	c.Redis.Listen = d.cfg.redisAddress(i, set*d.cfg.Machines+k)
 	c.Machine = MachineConfig{Name: devMachineName(set, k), Listen: devMachineAddress(location, set, k), Timeout: devMachineTimeout}
 	for other := range d.cfg.Machines {
 		if set > 0 {

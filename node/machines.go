@@ -135,21 +135,19 @@ func (h *machineHost) machineConfig(ctx context.Context, certificates *renewal.K
 func (h *machineHost) listen(ctx context.Context) (machine.Listeners, error) {
 	var open []net.Listener
 	for _, port := range []struct{ callers, address string }{
-		{"other machines", h.cfg.Machine.Listen}, {"other locations", h.cfg.Mesh.Listen}, {"clients", h.cfg.HTTP.Listen}, {"devices", h.cfg.MQTT.Listen},
+		{"other machines", h.cfg.Machine.Listen}, {"other locations", h.cfg.Mesh.Listen}, {"clients", h.cfg.HTTP.Listen},
 	} {
-		if port.callers == "devices" && port.address == "" {
-			continue
-		}
 		l, err := h.shared.env.Net.Listen(ctx, "tcp", port.address)
 		if err != nil {
-			for _, l := range open {
-				err = errors.Join(err, l.Close())
-			}
-			return machine.Listeners{}, fmt.Errorf("listening for %s: %w", port.callers, err)
+			return machine.Listeners{}, fmt.Errorf("listening for %s: %w", port.callers, errors.Join(err, closeListeners(open)))
 		}
 		open = append(open, l)
 	}
-	return machine.Listeners{Machines: open[0], Mesh: open[1], Clients: open[2:]}, nil
+	others, err := h.cfg.listenForProtocols(ctx, h.shared.env.Net)
+	if err != nil {
+		return machine.Listeners{}, errors.Join(err, closeListeners(open))
+	}
+	return machine.Listeners{Machines: open[0], Mesh: open[1], Clients: append(open[2:], others...)}, nil
 }
 
 // meshAddresses lists where other locations may reach this machine. All machines may share one mesh.advertise, which

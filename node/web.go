@@ -37,7 +37,7 @@ type web struct {
 	backend  *dispatch.Backend
 	mqtt     *mqtt.Server
 	listener net.Listener
-	devices  net.Listener // a second address, or nil
+	others   []net.Listener // for MQTT and Redis
 	url      string
 
 	followers sync.Map // on the owner, has the *rpc.Conn of each follower as a key
@@ -58,11 +58,9 @@ func (n *Node) listen(ctx context.Context) error {
 		}
 	}
 	n.web = &web{listener: l, url: n.cfg.HTTP.urlOf(l)}
-	if n.cfg.MQTT.Listen != "" {
-		var err error
-		if n.web.devices, err = n.env.Net.Listen(ctx, "tcp", n.cfg.MQTT.Listen); err != nil {
-			return errors.Join(fmt.Errorf("listening for devices: %w", err), l.Close())
-		}
+	var err error
+	if n.web.others, err = n.cfg.listenForProtocols(ctx, n.env.Net); err != nil {
+		return errors.Join(err, l.Close())
 	}
 	return nil
 }
@@ -153,7 +151,7 @@ func (n *Node) startServer(cfg web_.Config) (err error) {
 	if err != nil {
 		return err
 	}
-	for _, l := range []net.Listener{n.web.listener, n.web.devices} {
+	for _, l := range append([]net.Listener{n.web.listener}, n.web.others...) {
 		if l == nil {
 			continue
 		}
@@ -237,9 +235,7 @@ func (s *shared) webTLS(cfg *Config, certificates *renewal.Keeper) (*tls.Config,
 
 func (w *web) close(ctx context.Context) error {
 	if w.server == nil {
-		if w.devices != nil {
-			_ = w.devices.Close()
-		}
+		_ = closeListeners(w.others)
 		if w.listener == nil {
 			return nil
 		}

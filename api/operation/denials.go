@@ -28,6 +28,8 @@ var variants = map[string]string{
 	"countKeyValues":     "countKeyValueGroup",
 	"getValues":          "listKeyValueGroups",
 	"setValues":          "groupKeyValues",
+	"runRedis":           "runRedisByPath",
+	"runRedisByPath":     "runRedis",
 	"importLines":        "importRows",
 	"importRows":         "importLines",
 	"createCollection":   "createKeyValueCollection",

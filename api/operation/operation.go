@@ -153,7 +153,7 @@ const (
 	fabricData            // its contents too; see Spec.Data
 )
 
-// All lists every operation.
+// All lists every operation of the public API.
 func All() []Spec {
 	var out []Spec
 	for _, g := range groups {
@@ -172,7 +172,7 @@ func All() []Spec {
 	return out
 }
 
-var byID = index(All())
+var byID = index(append(All(), connectionOperations...))
 
 func index(all []Spec) map[string]*Spec {
 	out := make(map[string]*Spec, len(all))

@@ -205,6 +205,11 @@ var groups = []group{
 		{ID: "listKeyValueGroups", Retry: Safe, Right: Read, Scope: OfCollection, Class: Reads, FineGrainedAccess: true, Transaction: TxJoined, Splits: true, LongRunning: true, Regional: ByHeader},
 		{ID: "groupKeyValues", Retry: Keyed, ClaimsKey: true, Right: Write, Scope: OfCollection, Class: Writes, FineGrainedAccess: true, Transaction: TxJoined, Splits: true, LongRunning: true, Command: true, Regional: ByHeader},
 	}},
+	// Redis. The verb checks the right to write and the storage limit, because they depend on the commands.
+	{fabricData, []Spec{
+		{ID: "runRedis", Retry: Keyed, ClaimsKey: true, Right: Read, Scope: OfCollection, Class: Writes, FreesStorage: true, Command: true, Regional: InParent},
+		{ID: "runRedisByPath", Retry: Keyed, ClaimsKey: true, Right: Read, Scope: OfCollection, Class: Writes, FreesStorage: true, Command: true, Regional: InParent},
+	}},
 	// Search views and analyzers
 	{fabricData, []Spec{
 		{ID: "listViews", Retry: Safe, Right: Read, Scope: OfContent, FineGrainedAccess: true, Regional: InParent},
@@ -473,4 +478,12 @@ var groups = []group{
 		{ID: "visitSite", Retry: Safe, Right: Public, Scope: OfPlanet, Class: Reads, Audit: AuditNever, OnAnySet: true},
 		{ID: "startJob", Retry: Keyed, Right: Authenticated, Scope: OfOwn, Unmetered: true, Transaction: TxIgnored, Regional: ByParts},
 	}},
+}
+
+// connectionOperations are commands of connections that have no route in HTTP. Roles cannot name them.
+var connectionOperations = []Spec{
+	{ID: "readRedis", Retry: Safe, Right: Read, Scope: OfCollection, Class: Reads, Fabric: true, Data: true, Machine: OnFabricMachine, Regional: InParent},
+	// It only waits, so it takes no turn.
+	{ID: "awaitRedis", Retry: Safe, Right: Read, Scope: OfCollection, Class: Reads, Unmetered: true, Fabric: true, Data: true, Machine: OnFabricMachine, Regional: InParent},
+	{ID: "connectRedis", Retry: Safe, Right: Read, Scope: OfNothing, Class: Reads, Unmetered: true, Fabric: true, Data: true, Machine: OnFabricMachine, Regional: InParent},
 }

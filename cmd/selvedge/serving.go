@@ -49,7 +49,7 @@ type devFlags struct {
 	locations, apiKey, rootPassword, data, wan string
 	demo                                       string
 	log                                        node.LogConfig
-	port, machines, sets                       int
+	port, redisPort, machines, sets            int
 	encryption                                 node.EncryptionConfig
 	application                                devApplication
 }
@@ -95,6 +95,7 @@ func (a *app) devCommand() *cobra.Command {
 	f := c.Flags()
 	f.StringVar(&o.locations, "locations", "", "number of locations, or their city or airport codes, such as fra,lon,nyc; any other name gets an unused city (default: those of the data folder, or 10)")
 	f.IntVar(&o.port, "port", 8400, "port of the first location; the next ones follow")
+	f.IntVar(&o.redisPort, "redis-port", 0, "port of the first location for clients of Redis; the next ones follow (default: none)")
 	f.IntVar(&o.sets, "sets", 0, "replica sets of each location, up to 26; without it those of the data folder, or 1")
 	f.IntVar(&o.machines, "machines", 0, "machines of each location or set, up to 7; without it those of the data folder, or 1")
 	f.StringVar(&o.apiKey, "api-key", "", "API key of the user root, TENANT.KEYID.SECRET (default: generated)")
@@ -122,6 +123,9 @@ func (o *devFlags) config(withPassword bool) (node.DevConfig, error) {
 	}
 	if last := o.port + len(cfg.Places) - 1; o.port < 1 || last > 65535 {
 		return cfg, fmt.Errorf("port %d: want ports from 1 to 65535 for %d locations", o.port, len(cfg.Places))
+	}
+	if cfg.RedisPort = o.redisPort; o.redisPort < 0 || o.redisPort+len(cfg.Places)-1 > 65535 {
+		return cfg, fmt.Errorf("redis-port %d: want ports from 1 to 65535 for %d locations", o.redisPort, len(cfg.Places))
 	}
 	if o.apiKey != "" {
 		if err := node.CheckAPIKey(o.apiKey); err != nil {

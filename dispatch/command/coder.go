@@ -23,6 +23,7 @@ type Coder struct {
 	data     []byte // the output so far, or the rest of the input
 	decoding bool
 	failed   bool
+	depth    int // of nested replies of Redis
 }
 
 // NewEncoder begins a message in a buffer, which may be nil.

@@ -28,6 +28,9 @@ type Address struct {
 	Resource  string // what the operation's right applies to, unless that is Target.Collection
 	Query     string // the text of a query, for the advice after a lost reply
 	Target    api.Target
+	Level     uint32 // the feature level of the peers that know the command, if that is above feature.Commands
+
+	NotFoundIsRefusal bool // as in api.Request
 }
 
 // Splitter is a command that names many rows, which may lie in several regions. Its methods neither read nor write rows.

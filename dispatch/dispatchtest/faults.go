@@ -15,6 +15,7 @@ type fault struct {
 	// check returns what the gateway has got wrong. It fails the test only if it cannot bring the fault about.
 	check  func(*testing.T, *dataset) error
 	mutant mutant
+	redis  func(*testing.T, *dataset) // the same fault in the commands of Redis; may be nil
 }
 
 // mutant is a mistake that a check must catch. The check plants it at a seam if dataset.mutated is set.
@@ -35,9 +36,9 @@ func regionFaults() []fault {
 		{name: "silent-region", layout: regions("fra", "lon"), check: silentRegion},
 		{name: "producer-order", layout: regions("fra lon", "fra"), check: producerOrder},
 		{name: "transaction-order", layout: regions("fra lon", "fra"), check: transactionOrder},
-		{"lost-reply-of-member", regions("fra lon", "fra"), lostReplyOfMember, mutant{"resend-in-doubt", "got 1, want region-unreachable in doubt"}},
-		{"policy-change", regions("fra", "fra"), policyChange, mutant{"no-policy-check-at-receiver", `"n":1}, want outside-region`}},
-		{"lagging-member", regions("fra lon", "fra"), laggingMember, mutant{"part-without-session-token", "has not waited"}},
+		{"lost-reply-of-member", regions("fra lon", "fra"), lostReplyOfMember, mutant{"resend-in-doubt", "got 1, want region-unreachable in doubt"}, nil},
+		{"policy-change", regions("fra", "fra"), policyChange, mutant{"no-policy-check-at-receiver", `"n":1}, want outside-region`}, nil},
+		{"lagging-member", regions("fra lon", "fra"), laggingMember, mutant{"part-without-session-token", "has not waited"}, nil},
 	}
 }
 
@@ -46,8 +47,8 @@ func machineFaults() []fault {
 	global := layout{locations: home}
 	return []fault{
 		{name: "inserts-during-moves", layout: layout{locations: home, eu: home, us: home, outside: region.Forward}, check: insertsDuringMoves},
-		{"lost-reply-of-machine", global, lostReplyOfMachine, mutant{"resend-in-doubt", "got duplicate-key"}},
-		{"takeover", global, takeover, mutant{"no-fence", `"n":1}, want`}},
+		{"lost-reply-of-machine", global, lostReplyOfMachine, mutant{"resend-in-doubt", "got duplicate-key"}, redisLostReply},
+		{"takeover", global, takeover, mutant{"no-fence", `"n":1}, want`}, redisTakeover},
 		{name: "no-majority", layout: global, check: noMajority},
 	}
 }

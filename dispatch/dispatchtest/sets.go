@@ -29,7 +29,7 @@ func (s *suite) setPlaces() []place {
 func setFaults() []fault {
 	global := layout{locations: home}
 	return []fault{
-		{"lost-reply-of-set", global, lostReplyOfSet, mutant{"resend-in-doubt", "got duplicate-key"}},
+		{"lost-reply-of-set", global, lostReplyOfSet, mutant{"resend-in-doubt", "got duplicate-key"}, nil},
 		{name: "inserts-during-set-moves", layout: layout{locations: home, sharded: true}, check: insertsDuringSetMoves},
 		{name: "repeat-after-set-move", layout: layout{locations: "fra lon nyc", eu: "fra lon", us: home, outside: region.Forward}, check: repeatAfterSetMove},
 	}

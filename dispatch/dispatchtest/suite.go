@@ -39,7 +39,11 @@ func Run(t *testing.T, gateways ...Gateway) {
 	for _, f := range machineFaults() {
 		t.Run(f.name, func(t *testing.T) {
 			t.Parallel()
-			s.runFault(t, s.newPlanet(t, home, 1, 3), f) // these faults affect the whole location
+			p := s.newPlanet(t, home, 1, 3) // these faults affect the whole location
+			s.runFault(t, p, f)
+			if f.redis != nil {
+				t.Run("redis", func(t *testing.T) { f.redis(t, newRedisDataset(t, newTenant(t, p, "keys", f.layout))) })
+			}
 		})
 	}
 	t.Run("sets-faults", func(t *testing.T) {
@@ -58,8 +62,12 @@ func (s *suite) runPlace(t *testing.T, p place) {
 	for _, g := range s.gateways {
 		datasets = append(datasets, newDataset(t, n, g))
 	}
+	keys := newRedisDataset(t, n)
 	n.awaitReplication(t)
 	address := p.arrange(t, n)
+	t.Run("redis", func(t *testing.T) {
+		n.whileMoving(t, p.moving, func() { keys.checkRedis(t, address, p.moving != nil) })
+	})
 	for _, d := range datasets {
 		t.Run(d.gateway.Name, func(t *testing.T) {
 			if !p.barred {

@@ -196,6 +196,8 @@ var handlers = map[string]func(*request) error{
 	"dropIndex":         (*request).dropIndex,
 
 	// Time-series points, import and export.
+	"runRedis":         (*request).runRedis,
+	"runRedisByPath":   (*request).runRedisByPath,
 	"insertPoints":     (*request).insertPoints,
 	"importLines":      (*request).importLines,
 	"importRows":       (*request).importRows,

@@ -51,6 +51,8 @@ func readPaths() []readPath {
 		{operation: "getVertex", filtersRows: true, read: viaKeyLookup("/graph/roads/vertex/orders/")},
 		{operation: "getEdge", filtersRows: true, read: viaKeyLookup("/graph/roads/edge/links/")},
 		{operation: "getValue", filtersRows: true, read: viaKeyLookup("/kv/pairs/value/")},
+		{operation: "runRedis", read: viaRequest("POST", "/redis/cache", `["GET","k"]`)},
+		{operation: "runRedisByPath", read: viaRequest("GET", "/redis/cache/GET/k", "")},
 		{operation: "getProvenance", read: viaKeyLookup("/provenance/orders/")},
 		{operation: "getWhy", read: viaKeyLookup("/why/orders/")},
 		{operation: "headDocument", read: viaHead("/document/orders/rowsecret1")},

@@ -137,6 +137,8 @@ func newReadMatrix(t *testing.T, w *world, service *api.Service, regionHeader ..
 	if regionHeader == nil {
 		m.deployPipeline("ask", connectorPipeline)
 		m.good(200, "POST", base+"/collection", `{"name":"sentinel"}`)
+		m.good(200, "POST", base+"/collection", `{"name":"cache"}`)
+		m.good(200, "POST", base+"/redis/cache", `["SET","k","rowsecret"]`)
 	} else {
 		root.FabricName, root.Fabric = "_system.eu", m.fabrics["demo/_system.eu"]
 		m.provision(root.Fabric)
@@ -175,7 +177,7 @@ func (m *readMatrix) newRestrictedCaller(r restriction) *matrixCaller {
 	name := fmt.Sprint("caller", m.serial)
 	rules := "{" + regexp.MustCompile(`EACH\((.*)\)`).ReplaceAllStringFunc(r.rules, func(each string) string {
 		entry := each[len("EACH(") : len(each)-1]
-		return `"` + strings.Join(slices.Concat(shopCollections, []string{"vaultsecretlinks"}), `":`+entry+`,"`) + `":` + entry
+		return `"` + strings.Join(slices.Concat(shopCollections, []string{"vaultsecretlinks", "cache"}), `":`+entry+`,"`) + `":` + entry
 	}) + "}"
 	if r.legacy {
 		m.storeRole(name, rules)

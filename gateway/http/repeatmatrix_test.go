@@ -37,8 +37,10 @@ var writingRequests = map[string]func(m *matrix) (path, body string){
 	"runBatch": func(*matrix) (string, string) {
 		return "/batch", crlf("--XXX", "Content-Id: 1", "", "POST /_api/cursor HTTP/1.1", "", `{"query":"`+addOne+`"}`, "--XXX--")
 	},
-	"startJob":    func(*matrix) (string, string) { return "/cursor", `{"query":"` + addOne + `"}` },
-	"restoreLost": loseAWrite,
+	"runRedis":       func(*matrix) (string, string) { return "/redis/redis0", `["INCR","n"]` },
+	"runRedisByPath": func(*matrix) (string, string) { return "/redis/redis0/INCR/n", "" },
+	"startJob":       func(*matrix) (string, string) { return "/cursor", `{"query":"` + addOne + `"}` },
+	"restoreLost":    loseAWrite,
 }
 
 // loseAWrite lets a local write lose to one of another location, and returns the request that restores it.
@@ -96,7 +98,9 @@ func (m *matrix) repeatWithKey(o *openapi.Operation, s sample, p *matrixCaller) 
 	method, path, body := s.request(m, p, o, true)
 	if prepare := writingRequests[o.ID]; prepare != nil {
 		path, body = prepare(m)
-		method, path = "POST", base+path
+		if path = base + path; body != "" {
+			method = "POST"
+		}
 	}
 	if o.ID == "startJob" {
 		s.header = append(s.header, asyncHeader, "true")

@@ -163,7 +163,7 @@ func TestPathForms(t *testing.T) {
 			t.Errorf("BREW %s: %d, allow %q, want %q", path, a.status, a.header.Get("Allow"), allow)
 		}
 	}
-	w.bad(501, 9, "POST", base+"/redis/c", "")
+	w.bad(501, 9, "POST", base+"/dynamo/c", "")
 	w.bad(501, 9, "GET", base+"/streams/ttl", "")
 }
 

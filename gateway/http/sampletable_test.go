@@ -120,6 +120,8 @@ var samples = map[string]sample{
 	"createIndexOfType":        {body: `{"fields":["sum","owner"]}`},
 	"getIndex":                 {id: "bysum"},
 	"dropIndex":                {id: "bysum"},
+	"runRedis":                 {collection: "bank", body: `["GET","k"]`},
+	"runRedisByPath":           {collection: "bank"},
 	"insertPoints":             {collection: "points", body: `{"owner":"rows","at":[1700000000000],"v":[1]}`},
 	"importLines":              {body: aDocument},
 	"importRows":               {body: `{"data":[` + aDocument + `]}`},

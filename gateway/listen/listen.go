@@ -77,6 +77,14 @@ func (p *Port) Listener(l net.Listener) net.Listener {
 	return &listener{Listener: l, port: p, closed: closed, markClosed: sync.OnceFunc(func() { close(closed) })}
 }
 
+// Dedicate makes one of a port's Protocols take all connections of a listener, whatever their first byte is.
+func Dedicate(l net.Listener, protocol string) net.Listener { return dedicated{l, protocol} }
+
+type dedicated struct {
+	net.Listener
+	protocol string
+}
+
 // SlotsInUse counts the open connections and the calls of Accept that wait for one.
 func (p *Port) SlotsInUse() int { return len(p.slots) }
 
@@ -142,6 +150,9 @@ func (l *listener) Accept() (net.Conn, error) {
 		raw = &stallConn{Conn: newLazyConn(rawsocket.Wrap(raw)), clock: l.port.cfg.Clock}
 	}
 	c := newConn(raw, l.port)
+	if d, ok := l.Listener.(dedicated); ok {
+		c.protocol = d.protocol
+	}
 	l.port.register(c)
 	return c, nil
 }
@@ -150,6 +161,7 @@ func (l *listener) Accept() (net.Conn, error) {
 type conn struct {
 	net.Conn   // always the raw connection
 	port       *Port
+	protocol   string // of a dedicated listener
 	detectOnce sync.Once
 	detectErr  error // returned by every Read
 	tls        atomic.Pointer[tls.Conn]
@@ -207,7 +219,7 @@ func (c *conn) detect(b []byte) (int, error) {
 		return 0, errTLSRequired
 	}
 	for _, p := range cfg.Protocols {
-		if n > 0 && p.Detect(b[0]) {
+		if n > 0 && (c.protocol == p.Name || c.protocol == "" && p.Detect(b[0])) {
 			_ = plain.SetReadDeadline(time.Time{}) // the caller of Read has set one for its own protocol
 			c.port.serve(p, newPrefixConn(plain, b[:n]))
 			return 0, io.EOF

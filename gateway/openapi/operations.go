@@ -120,6 +120,10 @@ var groups = []group{
 	{"time series", "Points by series and time.", []Operation{
 		{Method: "POST", Path: "/timeseries/{collection}", ID: "insertPoints", Summary: "Inserts points in columns, all or none.", Body: `{...} | [{...}]`, Replies: `202 {...Ok, points: integer, _rev: string}`},
 	}},
+	{"redis", "The commands of Redis, on the keys in a document collection.", []Operation{
+		{Method: "POST", Path: "/redis/{collection}", ID: "runRedis", Summary: "Runs a command, given as its name and its arguments, or an array of such commands as one transaction. One that writes needs the right to write.", Body: `[any]`, Replies: `200 {...Ok, result: any}`},
+		{Method: "GET", Path: "/redis/{collection}/{command}", Also: "GET /redis/{collection}/{command}/{a}; GET /redis/{collection}/{command}/{a}/{b}; GET /redis/{collection}/{command}/{a}/{b}/{c}; GET /redis/{collection}/{command}/{a}/{b}/{c}/{d}; GET /redis/{collection}/{command}/{a}/{b}/{c}/{d}/{e}; GET /redis/{collection}/{command}/{a}/{b}/{c}/{d}/{e}/{f}", ID: "runRedisByPath", Summary: "The same, with up to six arguments as further segments of the path. A write needs an API key or a token.", Query: `ex?: integer`, Replies: `200 {...Ok, result: any}`},
+	}},
 	{"import and export", "Many documents in and out.", []Operation{
 		{Method: "POST", Path: "/import", ID: "importLines", Summary: "Imports JSON lines, one array, or a file: CSV, JSON, a workbook or Parquet, also compressed.", Query: `collection: string, type?: string, onDuplicate?: string, overwrite?: boolean, complete?: boolean, details?: boolean, primaryKey?: string, fromPrefix?: string, toPrefix?: string, dryRun?: boolean, onError?: string, fileName?: string, format?: string, encoding?: string, delimiter?: string, decimal?: string, dateFormat?: string, columns?: string, skipLines?: integer, null?: string, escape?: string, types?: string, emptyValues?: string, sheet?: string, member?: string`, Body: `any`, BodyMedia: "application/x-ndjson", Replies: `201 {...ImportReport}; 200 {...ImportReport, preview: [{...}]}`},
 		{Method: "POST", Path: "/import/{collection}", ID: "importRows", Summary: "Imports the rows of an object.", Body: `{data: [any], details?: boolean, primaryKey?: string, replace?: boolean, ...}`, Replies: `200 {...Ok, result: {created: integer, errors: integer, unprocessed: integer, undecided?: integer, details?: {errors: [{document: any, errorNumber: integer, errorMessage: string}], unprocessed: [any]}}}`},
@@ -194,7 +198,7 @@ var groups = []group{
 		{Method: "GET", Path: "/audit", ID: "listAudit", Summary: "Lists the newest entries of the tenant's audit log, in the order of time. It is asked of _system.", Query: `since?: string, until?: string, user?: string, operation?: string, limit?: integer`, Replies: `200 {...Ok, result: [AuditEntry]}`},
 	}},
 	{"others", "What clients of other systems ask, and what has no path of its own.", []Operation{
-		{Method: "*", Path: "/redis/...", Also: "* /streams/...; * /streams/ttl; * /streams/ttl/{number}; * /streamapps/...; * /function/...; * /dynamo/...", ID: "useLaterParts", Hidden: true, Summary: "Comes later."},
+		{Method: "*", Path: "/dynamo/...", Also: "* /streams/...; * /streams/ttl; * /streams/ttl/{number}; * /streamapps/...; * /function/...", ID: "useLaterParts", Hidden: true, Summary: "Comes later."},
 		{Method: "POST", Path: "/apid/otp", ID: "createStreamPassword", Summary: "Gives a password for one WebSocket of a stream, good for a minute: it stands in the address, as otp.", Replies: `200 {...Ok, otp: string}`},
 		{Method: "GET", ID: "showPage", Hidden: true, Summary: "Shows a page to a browser."},
 		{Method: "*", ID: "startJob", Alone: true, Hidden: true, Summary: "Takes a request to the background."},

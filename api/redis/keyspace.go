@@ -1,0 +1,104 @@
+package redis
+
+import (
+	"cmp"
+
+	"github.com/selvedge-db/selvedge/access/policy"
+	"github.com/selvedge-db/selvedge/api"
+	"github.com/selvedge-db/selvedge/crdt/rediskey"
+	"github.com/selvedge-db/selvedge/redis"
+)
+
+const flushOperation = "truncateCollection"
+
+// keyspace applies the rights and limits that depend on what a command does, so that they also hold within scripts.
+type keyspace struct {
+	redis.Keyspace
+	execution *execution
+	err       error
+	readBytes int64 // by the current command, which may hold all of them in memory
+	flushed   bool
+}
+
+func (k *keyspace) fail(err error) { k.err = cmp.Or(k.err, err) }
+
+// Err implements redis.Keyspace.
+func (k *keyspace) Err() error { return cmp.Or(k.err, k.Keyspace.Err()) }
+
+// count reports whether the command may read more.
+func (k *keyspace) count(bytes int) bool {
+	k.readBytes += int64(bytes)
+	k.fail(k.execution.service.CheckReadBytes(k.readBytes))
+	return k.err == nil
+}
+
+// Get implements redis.Keyspace.
+func (k *keyspace) Get(key string, t rediskey.Type, member string) (string, bool) {
+	if k.err != nil {
+		return "", false
+	}
+	value, found := k.Keyspace.Get(key, t, member)
+	k.count(len(value))
+	return value, found
+}
+
+// Range implements redis.Keyspace.
+func (k *keyspace) Range(key string, from int64, reverse bool, visit func(member, value string) bool) {
+	k.Keyspace.Range(key, from, reverse, func(member, value string) bool { return k.count(len(member)+len(value)) && visit(member, value) })
+}
+
+// ScanMembers implements redis.Keyspace.
+func (k *keyspace) ScanMembers(key string, cursor uint64, count int, visit func(member, value string)) uint64 {
+	return k.Keyspace.ScanMembers(key, cursor, count, func(member, value string) {
+		if k.count(len(member) + len(value)) {
+			visit(member, value)
+		}
+	})
+}
+
+// ScanKeys implements redis.Keyspace.
+func (k *keyspace) ScanKeys(cursor uint64, count int, visit func(key string, t rediskey.Type)) uint64 {
+	if k.fail(checkOperations(k.execution.call, "exportCollection")); k.err != nil {
+		return 0
+	}
+	return k.Keyspace.ScanKeys(cursor, count, visit)
+}
+
+// mayGrow fails at the tenant's storage limit, where removals still run.
+func (k *keyspace) mayGrow() bool {
+	k.fail(k.execution.call.CheckStorage())
+	return k.err == nil
+}
+
+// Put implements redis.Keyspace.
+func (k *keyspace) Put(key string, t rediskey.Type, member, value string) {
+	if k.mayGrow() {
+		k.Keyspace.Put(key, t, member, value)
+	}
+}
+
+// Increment implements redis.Keyspace.
+func (k *keyspace) Increment(key string, t rediskey.Type, member, result string) {
+	if k.mayGrow() {
+		k.Keyspace.Increment(key, t, member, result)
+	}
+}
+
+// Insert implements redis.Keyspace.
+func (k *keyspace) Insert(key string, index int64, value string) {
+	if k.mayGrow() {
+		k.Keyspace.Insert(key, index, value)
+	}
+}
+
+// Flush implements redis.Keyspace.
+func (k *keyspace) Flush() {
+	x := k.execution
+	if !x.call.Rights.Collection(x.Collection).Right().Has(policy.Admin) {
+		k.fail(api.AsError(policy.Missing(policy.Admin, x.Collection)))
+	}
+	if k.fail(checkOperations(x.call, flushOperation)); k.err == nil {
+		k.flushed = true
+		k.Keyspace.Flush()
+	}
+}

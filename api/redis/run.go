@@ -1,0 +1,244 @@
+// Package redis has the verbs that run the commands of Redis on a collection.
+//
+// A caller needs the right to read all rows and fields of the collection. To write, it also needs the right to write all of them, and no
+// role may deny it a kind of write to documents, because one command can insert, change and remove them. FLUSHDB needs the rights of a
+// truncation, and creating a database those of creating a collection.
+//
+// Watches and waiters are leases on the machine that runs the fabric. One that is lost, as in a move or a failover, counts as triggered.
+package redis
+
+import (
+	"context"
+	"errors"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/selvedge-db/selvedge/access/policy"
+	"github.com/selvedge-db/selvedge/api"
+	"github.com/selvedge-db/selvedge/api/operation"
+	"github.com/selvedge-db/selvedge/crdt/rediskey"
+	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/redis"
+)
+
+// Databases is the number of databases that SELECT accepts.
+const Databases = 16
+
+const databasePrefix = "redis"
+
+// Database returns the collection of a database.
+func Database(n int) string { return databasePrefix + strconv.Itoa(n) }
+
+// IsDatabase reports whether a collection is one that the first write creates.
+func IsDatabase(collection string) bool {
+	digits, ok := strings.CutPrefix(collection, databasePrefix)
+	if !ok {
+		return false
+	}
+	n, err := strconv.ParseUint(digits, 10, 8)
+	return err == nil && n < Databases && (digits[0] != '0' || len(digits) == 1)
+}
+
+// Batch is a list of commands that run as one transaction.
+type Batch struct {
+	Collection string
+	Commands   [][]string
+	Write      bool   // some command may write
+	Watch      string // the id of a watch, which the batch ends; may be empty
+}
+
+// Run returns a reply for each command, or none if a watched key has changed. A command that replies with an error undoes no other.
+func Run(ctx context.Context, s *api.Service, c *api.Call, b Batch) ([]redis.Reply, error) {
+	x := &execution{ctx: ctx, service: s, call: c, Batch: b}
+	if b.Watch != "" {
+		held, w := take[*watch](ctx, s, c, b.Watch)
+		if held == nil {
+			return nil, nil
+		}
+		defer held.Drop()
+		x.watch = w.keys
+	}
+	err := x.execute()
+	if errors.Is(err, fabric.ErrWatchChanged) {
+		return nil, nil
+	}
+	if err != nil {
+		return nil, api.AsError(c.RedactError(err))
+	}
+	return x.replies, nil
+}
+
+// execution is a batch under way.
+type execution struct {
+	Batch
+	ctx      context.Context
+	service  *api.Service
+	call     *api.Call
+	watch    *fabric.KeyWatch
+	keyspace keyspace // of the last attempt
+	replies  []redis.Reply
+}
+
+func (x *execution) execute() error {
+	c := x.call
+	if err := x.authorize(); err != nil {
+		return err
+	}
+	coll, exists := c.Fabric.Collection(x.Collection)
+	if !exists && IsDatabase(x.Collection) {
+		if !x.Write {
+			return x.readMissing()
+		}
+		if err := x.create(); err != nil {
+			return err
+		}
+	}
+	if x.Write {
+		return x.write()
+	}
+	return x.read(exists && coll.Promises.Strong())
+}
+
+func (x *execution) authorize() error {
+	c := x.call
+	if err := c.CheckVisible(x.Collection); err != nil {
+		return err
+	}
+	if err := checkOperations(c, "runRedis", "getDocument"); err != nil || !x.Write {
+		return err
+	}
+	if !c.Rights.Collection(x.Collection).WritesAll() {
+		return policy.Missing(policy.Write, x.Collection)
+	}
+	return checkOperations(c, "insertDocument", "updateDocument", "replaceDocument", "removeDocument")
+}
+
+func checkOperations(c *api.Call, ids ...string) error {
+	for _, id := range ids {
+		if !c.Rights.AllowsOperation(id) {
+			return api.Fail(api.Forbidden, "a role of the caller denies the operation %s", id)
+		}
+	}
+	return nil
+}
+
+func (x *execution) create() error {
+	err := x.call.Request().DoNested(operation.Find("createCollection"), x.Collection, func() error {
+		_, err := x.service.CreateCollection(x.ctx, x.call, api.CollectionRequest{Name: x.Collection})
+		return err
+	})
+	if _, exists := x.call.Fabric.Collection(x.Collection); err != nil && exists { // a concurrent write has created it
+		return nil
+	}
+	if err != nil && api.AsError(err).Code == api.Forbidden {
+		return api.Fail(api.Forbidden, "the collection %s does not exist, and the right to create it is missing: let an administrator create it", x.Collection)
+	}
+	return err
+}
+
+// readMissing reads a database that has never been written.
+func (x *execution) readMissing() error {
+	if x.watch != nil && x.watch.Changed() {
+		return fabric.ErrWatchChanged
+	}
+	x.call.Observe(x.call.Fabric.Seen())
+	return x.runCommands(redis.Empty(x.service.Now()))
+}
+
+// documentKeys returns the documents of the keys that the commands name.
+func (x *execution) documentKeys() (out []string) {
+	for _, args := range x.Commands {
+		if cmd, _ := redis.Check(args); cmd != nil {
+			for _, key := range cmd.Keys(args) {
+				out = append(out, string(rediskey.ID{Key: rediskey.DigestOf(key), Type: rediskey.String}.AppendKey(nil)))
+			}
+		}
+	}
+	return out
+}
+
+func (x *execution) read(strong bool) error {
+	c := x.call
+	var keys []string
+	if strong { // their homes have the newest state
+		keys = x.documentKeys()
+	}
+	if err := x.service.AwaitReadable(x.ctx, c, x.Collection, keys...); err != nil {
+		return err
+	}
+	if err := c.Fabric.Keys().Read(x.ctx, x.Collection, func(tx *fabric.KeyTx) error { return x.runCommands(tx) }); err != nil {
+		return err
+	}
+	if x.watch != nil && x.watch.Changed() { // afterwards, so that it covers the snapshot
+		return fabric.ErrWatchChanged
+	}
+	c.Observe(c.Fabric.Seen())
+	return nil
+}
+
+func (x *execution) write() error {
+	c, work := x.call, x.call.Work()
+	if err := c.CheckWriteLevel(x.Collection); err != nil {
+		return err
+	}
+	var busy time.Duration
+	began := work.Now()
+	receipt, err := c.Fabric.Keys().Write(x.ctx, x.Collection, fabric.KeyWrite{Watch: x.watch, Turn: work.Turn(false), Run: func(tx *fabric.KeyTx) error {
+		began := work.Now()
+		err := x.runCommands(tx)
+		busy += work.Now() - began
+		return err
+	}})
+	work.Exclude(work.Now() - began - busy) // the tenant pays for the commands, and not for the wait
+	if err != nil {
+		return err
+	}
+	c.ObserveCommit(&receipt)
+	if x.keyspace.flushed { // only for the audit log
+		return c.Request().DoNested(operation.Find(flushOperation), x.Collection, func() error { return nil })
+	}
+	return nil
+}
+
+// runCommands is one attempt of the transaction.
+func (x *execution) runCommands(stored redis.Keyspace) error {
+	ks := &x.keyspace
+	*ks = keyspace{Keyspace: stored, execution: x}
+	x.replies = make([]redis.Reply, len(x.Commands))
+	var replyBytes int64
+	for i, args := range x.Commands {
+		x.replies[i] = x.runCommand(args)
+		replyBytes += sizeOf(&x.replies[i])
+		if ks.fail(x.service.CheckReadBytes(replyBytes)); ks.Err() != nil {
+			break
+		}
+	}
+	return ks.Err()
+}
+
+// runCommand runs a command within runCommands. It fails the transaction through x.keyspace.
+func (x *execution) runCommand(args []string) redis.Reply {
+	cmd, failure := redis.Check(args)
+	switch {
+	case cmd == nil:
+		return failure
+	case cmd.Handler != redis.Data:
+		return redis.Error("ERR '" + cmd.Name + "' needs a connection in the protocol of Redis")
+	case cmd.Write && !x.Write:
+		return redis.Error("ERR Write commands are not allowed here")
+	}
+	x.keyspace.readBytes = 0
+	return cmd.Run(&x.keyspace, args)
+}
+
+// itemBytes is what an item of a reply takes besides its text.
+const itemBytes = 16
+
+func sizeOf(r *redis.Reply) int64 {
+	size := int64(len(r.Text) + itemBytes)
+	for i := range r.Items {
+		size += sizeOf(&r.Items[i])
+	}
+	return size
+}

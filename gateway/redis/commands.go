@@ -1,0 +1,158 @@
+package redis
+
+import (
+	"strings"
+
+	"github.com/selvedge-db/selvedge/dispatch"
+	"github.com/selvedge-db/selvedge/dispatch/command"
+	"github.com/selvedge-db/selvedge/errcode"
+	"github.com/selvedge-db/selvedge/redis"
+)
+
+// maxPipelineCommands bounds the commands that share a request.
+const maxPipelineCommands = 256
+
+// batch is a list of commands for one request.
+type batch struct {
+	commands [][]string
+	bytes    int
+	write    bool
+	refused  bool // a command could not be queued
+}
+
+func (b *batch) add(cmd *redis.Command, args []string, size int) {
+	b.commands, b.bytes, b.write = append(b.commands, args), b.bytes+size, b.write || cmd.Write
+}
+
+// check is redis.Check with CONFIG GET, which tools send when they connect.
+func check(args []string) (*redis.Command, redis.Reply) {
+	cmd, failure := redis.Check(args)
+	if cmd == nil && len(args) > 2 && strings.EqualFold(args[0], "config") && strings.EqualFold(args[1], "get") {
+		return &redis.Command{Name: "config", Handler: redis.Connection}, redis.Reply{}
+	}
+	return cmd, failure
+}
+
+// handle runs a command, or queues it.
+func (c *conn) handle(args []string, size int) {
+	cmd, failure := check(args)
+	if cmd != nil && c.login.accepted && c.transaction == nil && isPipelined(cmd) {
+		if c.pipeline.add(cmd, args, size); len(c.pipeline.commands) == maxPipelineCommands {
+			c.runPipeline()
+		}
+		return
+	}
+	c.runPipeline()
+	switch {
+	case strings.EqualFold(args[0], "post") || strings.EqualFold(args[0], "host:"): // a web page can send commands as the body of a request
+		c.closing = true
+	case cmd == nil:
+		c.refuse(failure)
+	case !c.login.accepted && !precedesLogin(cmd.Name) && !c.logInAnonymously():
+		c.refuse(redis.Error("NOAUTH Authentication required."))
+	case c.transaction != nil && !controlsTransaction(cmd.Name):
+		c.queue(cmd, args, size)
+	case cmd.Blocking:
+		c.reply(c.pop(cmd, args, size))
+	case usesKeys(cmd):
+		c.reply(c.runAlone(args, size))
+	default:
+		c.reply(c.answer(cmd, args))
+	}
+}
+
+// usesKeys reports whether a command runs in a database. The others need no right to one.
+func usesKeys(cmd *redis.Command) bool {
+	return cmd.Handler == redis.Script || cmd.Handler == redis.Data && !cmd.Keyless
+}
+
+func isPipelined(cmd *redis.Command) bool {
+	return cmd.Handler == redis.Data && !cmd.Blocking && usesKeys(cmd)
+}
+
+func precedesLogin(name string) bool {
+	return name == "auth" || name == "hello" || name == "quit" || name == "reset"
+}
+
+// refuse answers a command that has not run. That dooms an open transaction.
+func (c *conn) refuse(failure redis.Reply) {
+	if c.transaction != nil {
+		c.transaction.refused = true
+	}
+	c.reply(failure)
+}
+
+// runPipeline answers the queued commands.
+func (c *conn) runPipeline() {
+	p := &c.pipeline
+	if len(p.commands) == 0 {
+		return
+	}
+	replies, err := run(c, command.Redis{Collection: c.collection, Commands: p.commands, Write: p.write}, p.bytes)
+	for i, args := range p.commands {
+		switch {
+		case err == nil:
+			c.reply(replies[i])
+		case len(p.commands) > 1 && mayBeCausedByOne(errcode.From(err)):
+			c.reply(c.runAlone(args, 0))
+		default:
+			c.reply(errorReply(err))
+		}
+	}
+	clear(p.commands)
+	*p = batch{commands: p.commands[:0]}
+}
+
+// mayBeCausedByOne reports whether a failed request has written nothing, and some of its commands could succeed alone.
+func mayBeCausedByOne(e *errcode.Error) bool {
+	if e.MayHaveWritten() || e.Code == errcode.Unauthorized {
+		return false
+	}
+	return e.Code == errcode.HomeUnreachable || e.Code == errcode.ReadOnly || e.Code == errcode.UpgradeNeeded || e.RetryAfter == 0 && e.Code != errcode.ShuttingDown
+}
+
+func (c *conn) runAlone(args []string, size int) redis.Reply {
+	cmd, _ := check(args)
+	replies, err := run(c, command.Redis{Collection: c.collection, Commands: [][]string{args}, Write: cmd.Write}, size)
+	if err != nil {
+		return errorReply(err)
+	}
+	return replies[0]
+}
+
+// run passes a command of some bytes to package dispatch. It logs the client out if its credential is no longer valid.
+func run[C command.Command[C, R], R any](c *conn, cmd C, bytes int) (result R, err error) {
+	if err = c.checkExpiry(); err == nil {
+		c.session.BodyBytes = bytes
+		result, err = dispatch.Run(c.ctx, c.session, cmd)
+	}
+	if err != nil && errcode.From(err).Code == errcode.Unauthorized {
+		c.logOut()
+	}
+	return result, err
+}
+
+// errorReply gives an error of the catalogue the code by which clients of Redis know it.
+func errorReply(err error) redis.Reply {
+	e := errcode.From(err)
+	code := "ERR"
+	switch {
+	case e.InDoubt:
+		return redis.Error("ERR " + e.Error() + "; the command may have taken effect")
+	case e.Code == errcode.Unauthorized:
+		code = "NOAUTH"
+	case e.Code == errcode.CollectionNotFound: // a database exists for every caller who has a right to it
+		return redis.Error("NOPERM the caller has no right to this database: " + e.Message)
+	case e.Code == errcode.Forbidden, e.Code == errcode.FabricNotFound:
+		code = "NOPERM"
+	case e.Code == errcode.DeadlineExceeded:
+		return redis.Error("ERR " + e.Error() + "; a write may have taken effect")
+	case e.Code == errcode.ReadOnly, e.Code == errcode.CollectionReadOnly:
+		code = "READONLY"
+	case e.Code == errcode.HomeUnreachable, e.Code == errcode.ShuttingDown, e.Code == errcode.Overloaded, e.RetryAfter > 0:
+		code = "TRYAGAIN"
+	case e.Code == errcode.TenantLimit:
+		code = "OOM"
+	}
+	return redis.Error(code + " " + e.Error())
+}

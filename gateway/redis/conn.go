@@ -1,0 +1,138 @@
+// Package redis serves the protocol of Redis, in RESP2 and RESP3.
+//
+// A connection stays on the machine that accepted it, and passes each command to package dispatch, so it outlives a failover and a move
+// of its fabric. Its commands run in order. Those that have arrived together share one request and one commit, and yet each succeeds or
+// fails by itself.
+package redis
+
+import (
+	"context"
+	"net"
+	"net/netip"
+	"sync/atomic"
+	"time"
+
+	verbs "github.com/selvedge-db/selvedge/api/redis"
+	"github.com/selvedge-db/selvedge/dispatch"
+	"github.com/selvedge-db/selvedge/gateway/listen"
+	"github.com/selvedge-db/selvedge/internal/env"
+	"github.com/selvedge-db/selvedge/redis"
+	"github.com/selvedge-db/selvedge/redis/resp"
+)
+
+// Name identifies the protocol in package listen.
+const Name = "redis"
+
+const (
+	maxBytesBeforeLogin = 16 << 10
+	loginTimeout        = 30 * time.Second
+	keptReplyBytes      = 64 << 10 // a larger buffer is sent at once, and not reused
+)
+
+// server is what the connections of a machine share.
+type server struct {
+	dispatcher *dispatch.Dispatcher
+	clock      env.Clock
+	startedMs  int64
+	accepted   atomic.Int64
+}
+
+// Protocol returns the gateway of a machine. On a port that it shares, it takes the clients that begin with an array.
+func Protocol(d *dispatch.Dispatcher) listen.Protocol {
+	s := &server{dispatcher: d, clock: env.RealClock()}
+	s.startedMs = s.clock.WallMs()
+	return listen.Protocol{Name: Name, Detect: func(first byte) bool { return first == '*' }, ServeConn: s.serve}
+}
+
+// conn is the state of one client. It belongs to one goroutine.
+type conn struct {
+	server  *server
+	ctx     context.Context
+	socket  net.Conn
+	in      *resp.Reader
+	out     output
+	replies []byte // that out does not have yet
+	count   int    // of those replies
+	closing bool
+
+	session *dispatch.Session
+	address netip.Addr
+	login   login
+
+	id         int64
+	version    resp.Version
+	database   int
+	collection string
+	labels     labels
+
+	pipeline    batch  // commands that have not run yet
+	transaction *batch // nil outside of MULTI
+	watch       watch
+}
+
+func (s *server) serve(ctx context.Context, socket net.Conn) {
+	from, _ := netip.ParseAddrPort(socket.RemoteAddr().String()) // without an address the client is not local
+	c := &conn{server: s, ctx: ctx, socket: socket, in: resp.NewReader(socket, maxBytesBeforeLogin), address: from.Addr().Unmap(),
+		id: s.accepted.Add(1), version: 2, collection: verbs.Database(0)}
+	c.out.init(socket)
+	c.logOut()
+	for !c.closing {
+		c.handleArrived()
+		c.runPipeline()
+		c.flush()
+		c.closing = c.closing || c.in.Fill() != nil
+	}
+	c.unwatch()
+	c.session.Close()
+	c.out.wait()
+}
+
+// handleArrived handles the commands that have arrived whole.
+func (c *conn) handleArrived() {
+	for !c.closing {
+		args, size, err := c.in.Next()
+		if err != nil {
+			c.runPipeline()
+			c.reply(redis.Error("ERR " + err.Error()))
+			c.closing = true
+		}
+		if args == nil {
+			return
+		}
+		c.handle(args, size)
+	}
+}
+
+func (c *conn) reply(r redis.Reply) {
+	before := len(c.replies)
+	c.replies = c.version.Append(c.replies, r)
+	c.session.Sent(len(c.replies) - before)
+	if c.count++; len(c.replies) > keptReplyBytes {
+		c.flush()
+	}
+}
+
+func (c *conn) flush() {
+	if len(c.replies) == 0 {
+		return
+	}
+	limit := maxBytesBeforeLogin
+	if c.login.accepted {
+		limit = maxUnsentBytes
+	}
+	// A client may send a whole pipeline before it reads, so only the reply to a single command may block the reader.
+	inline := c.count == 1 && c.in.Buffered() == 0 && len(c.replies) <= keptReplyBytes
+	c.closing = !c.out.send(c.replies, inline, limit) || c.closing
+	if c.replies, c.count = c.replies[:0], 0; cap(c.replies) > 2*keptReplyBytes {
+		c.replies = nil
+	}
+}
+
+// setReadTimeout removes the timeout for 0.
+func (c *conn) setReadTimeout(d time.Duration) {
+	var deadline time.Time
+	if d != 0 {
+		deadline = time.UnixMilli(c.server.clock.WallMs()).Add(d)
+	}
+	_ = c.socket.SetReadDeadline(deadline) // the next read reports a closed connection
+}
