@@ -41,6 +41,8 @@ var tested = map[string]string{
 	"guides/offline.md":          "js jsx text",    // client/js
 	"guides/javascript.md":       "sh js jsx text", // client/js
 	"guides/kafka.md":            "sql",            // compute/pipelinerunner
+	"guides/connectors.md":       "sql",            // likewise
+	"guides/pipeline-formats.md": "sql",            // likewise
 	"guides/event-time.md":       "sql",            // likewise
 	"guides/pipeline-calls.md":   "sql",            // likewise
 	"guides/bundling.md":         "js",             // cmd/selvedge/bundle

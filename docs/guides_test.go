@@ -18,9 +18,10 @@ import (
 var storied = map[string]bool{"quickstart.md": true, "go-client.md": true, "clients.md": true, "demos.md": true, "devices.md": true, "command-line.md": true, "exporting.md": true, "files.md": true, "importing.md": true, "sharding.md": true,
 	"search.md": true, "embeddings.md": true,
 	"bundling.md": true, "migrations.md": true, // cmd/selvedge/bundle and gateway/http
-	"offline.md":          true, // client/js
-	"regional-compute.md": true, // node
-	"ten-locations.md":    true, "promises.md": true, "permissions.md": true, "mqtt.md": true, "events.md": true, "fleet.md": true, "regional-shop.md": true, "console.md": true, "javascript.md": true,
+	"offline.md":          true,                              // client/js
+	"regional-compute.md": true,                              // node
+	"connectors.md":       true, "pipeline-formats.md": true, // compute/pipelinerunner
+	"ten-locations.md": true, "promises.md": true, "permissions.md": true, "mqtt.md": true, "events.md": true, "fleet.md": true, "regional-shop.md": true, "console.md": true, "javascript.md": true,
 	"end-users.md": true, "test-users.md": true, "kafka.md": true, "pipeline-calls.md": true, "event-time.md": true, "first-application.md": true, "ticket-shop.md": true, "delivery.md": true, "react.md": true}
 
 // TestGuides runs every request and every query of the guides, each page on a planet of its own.

@@ -27,6 +27,8 @@ func joinLevel(f *fabric.Fabric, offered uint32) (uint32, error) {
 		level uint32
 		inUse func(*fabric.Fabric) (bool, error)
 	}{
+		{feature.ReferenceWorkers, pipelinerunner.NeedsConnectors},
+		{feature.ReferenceWorkers, func(f *fabric.Fabric) (bool, error) { _, ok := f.Collection(reserved.StreamTTL); return ok, nil }},
 		{feature.Sets, hasSets},
 		{feature.Sets, hasReadOnlyOrCopy},
 		{feature.Deploys, enduser.HasExtendedIssuers},

@@ -124,6 +124,8 @@ func TestJoinNeedsTheLevelOfStoredFeatures(t *testing.T) {
 		{"timers", function.EnsureTimerCollections, feature.Functions},
 		{"a plain schedule", storeFunction(function.Function{Schedule: "0 3 * * mon-fri"}), 0},
 		{"a function with a time zone", storeFunction(function.Function{Schedule: "CRON_TZ=Asia/Tokyo 0 3 * * *"}), feature.TimeZones},
+		{"a pipeline that reads CSV", storePipeline("CREATE SOURCE s WITH (map.type = 'csv') (t STRING); INSERT INTO o SELECT t FROM s;"), feature.ReferenceWorkers},
+		{"a TTL for all streams", storeDefinition(reserved.StreamTTL, `{"seconds":60}`), feature.ReferenceWorkers},
 		{"a pipeline that reads topics", storePipeline("CREATE SOURCE s WITH (topic.field = 't') (t STRING); INSERT INTO o SELECT t FROM s;"), feature.Topics},
 		{"a function that signs", storeCode(sender, "export default (e, db) => db.request(e.url, { sign: 'key' })"), feature.Webhooks},
 		{"a function that does not sign", storeCode(sender, "export default (e, db, c) => ({ design: c.secrets.sign('key', '') })"), feature.Functions},

@@ -316,6 +316,7 @@ var groups = []group{
 		{ID: "updateStreamApp", Retry: Safe, Right: Admin, Scope: OfContent, Class: Queries, Audit: AuditAlways, LocalState: true, Regional: InParent},
 		{ID: "activateStreamApp", Retry: Safe, Right: Admin, Scope: OfContent, Audit: AuditAlways, LocalState: true, Regional: InParent},
 		{ID: "askStreamApp", Retry: Safe, Right: Read, Scope: OfWorker, Class: Queries, FineGrainedAccess: true, LocalState: true, Regional: ByHeader}, // queries a table of a pipeline
+		{ID: "publishToStreamApp", Retry: Keyed, Right: Write, Scope: OfContent, Class: Writes, PublishOnly: true, FineGrainedAccess: true, Regional: InParent},
 		{ID: "dropStreamApp", Retry: Safe, Right: Admin, Scope: OfContent, Audit: AuditAlways, LocalState: true, Regional: InParent},
 	}},
 	// Functions
@@ -394,6 +395,8 @@ var groups = []group{
 		{ID: "createStream", Retry: Safe, Right: Admin, Scope: OfContent, Audit: AuditAlways, LongRunning: true, Regional: InParent},
 		{ID: "getStream", Retry: Safe, Right: Read, Scope: OfCollection, FineGrainedAccess: true, Regional: ByHeaderMetadata},
 		{ID: "keepStream", Retry: Safe, Right: Admin, Scope: OfCollection, Audit: AuditAlways, LocalState: true, Regional: InParent}, // sets retention and compaction
+		{ID: "getStreamsTTL", Retry: Safe, Right: Authenticated, Scope: OfFabric, LocalState: true, Regional: InParent},
+		{ID: "setStreamsTTL", Retry: Safe, Right: Admin, Scope: OfContent, Audit: AuditAlways, LongRunning: true, LocalState: true, Regional: InParent},
 		{ID: "dropStream", Retry: Safe, Right: Admin, Scope: OfCollection, Audit: AuditAlways, LocalState: true, Spans: true, Regional: InParent},
 		{ID: "publishMessage", Retry: Keyed, Right: Write, Scope: OfCollection, Class: Writes, PublishOnly: true, Transaction: TxJoined, FineGrainedAccess: true, Splits: true, Command: true, Regional: ByHeader},
 		{ID: "publishMessages", Retry: Keyed, Right: Write, Scope: OfCollection, Class: Writes, PublishOnly: true, Transaction: TxJoined, FineGrainedAccess: true, Splits: true, Command: true, Regional: ByHeader},

@@ -197,6 +197,11 @@ func checkPipeline(c *api.Call, r *DeployRequest) (*flow.Plan, error) {
 	if err := c.RequireAdmin(); err != nil {
 		return nil, err
 	}
+	return checkProgram(r)
+}
+
+// checkProgram is checkPipeline for any caller.
+func checkProgram(r *DeployRequest) (*flow.Plan, error) {
 	if err := api.CheckName("pipeline", r.Name, false); err != nil {
 		return nil, err
 	}
@@ -380,24 +385,35 @@ func subscriptionSpec(d *pipelinerunner.Definition, plan *flow.Plan) api.Subscri
 	return api.SubscriptionSpec{Type: subscriptionTypeFor[placement], Scope: stream.ScopeGlobal, Pipeline: d.Name}
 }
 
-// ensureTarget creates a stream or collection of a program, or checks that the existing one fits.
-func (p Verbs) ensureTarget(ctx context.Context, c *api.Call, s *pipeline.Stream) error {
+// checkTarget checks that a stream or collection of a program fits the existing one, if any.
+func checkTarget(c *api.Call, s *pipeline.Stream) error {
 	if name := cmp.Or(s.ChangesOf, s.Target); reserved.Hidden(name) {
 		return api.Fail(api.BadParameter, "%s is a system collection", errcode.Quote(name))
 	}
-	if s.ChangesOf != "" {
-		return p.ensureChangeFeed(ctx, c, s.ChangesOf)
+	switch coll, exists := c.Fabric.Collection(s.Target); {
+	case s.ChangesOf != "":
+	case !exists:
+		return api.CheckName(targetKind(s.Table), s.Target, false)
+	case (coll.Stream == nil) != s.Table:
+		return api.Fail(api.BadParameter, "%s is a %s, and the program uses it as a %s", errcode.Quote(s.Target), targetKind(!s.Table), targetKind(s.Table))
+	case coll.Derived:
+		return api.Fail(api.BadParameter, "%s is a materialized query, whose rows are computed and cannot be written", errcode.Quote(s.Target))
 	}
-	coll, exists := c.Fabric.Collection(s.Target)
-	var err error
-	switch {
-	case exists && (coll.Stream == nil) != s.Table:
-		err = api.Fail(api.BadParameter, "%s is a %s, and the program uses it as a %s", errcode.Quote(s.Target), targetKind(!s.Table), targetKind(s.Table))
-	case exists && coll.Derived:
-		err = api.Fail(api.BadParameter, "%s is a materialized query, whose rows are computed and cannot be written", errcode.Quote(s.Target))
+	return nil
+}
+
+// ensureTarget creates a stream or collection of a program, or checks that the existing one fits.
+func (p Verbs) ensureTarget(ctx context.Context, c *api.Call, s *pipeline.Stream) error {
+	err := checkTarget(c, s)
+	switch _, exists := c.Fabric.Collection(s.Target); {
+	case err != nil:
+	case s.ChangesOf != "":
+		return p.ensureChangeFeed(ctx, c, s.ChangesOf)
 	case exists:
 	case s.Table:
 		_, err = p.service.CreateCollection(ctx, c, api.CollectionRequest{Name: s.Target, Local: s.Local, Expires: s.Aggregated})
+	case len(s.Fields) > 0: // the program declares it
+		_, err = api.StreamsOf(p.service).CreateWithTTL(ctx, c, api.StreamInfo{Name: s.Target, Local: s.Local})
 	default:
 		_, err = api.StreamsOf(p.service).Create(ctx, c, api.StreamInfo{Name: s.Target, Local: s.Local})
 	}

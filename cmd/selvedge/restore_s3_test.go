@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"regexp"
 	"strings"
@@ -17,6 +16,7 @@ import (
 
 	"github.com/selvedge-db/selvedge/client"
 	"github.com/selvedge-db/selvedge/internal/env"
+	"github.com/selvedge-db/selvedge/internal/seaweedtest"
 	"github.com/selvedge-db/selvedge/internal/testport"
 	"github.com/selvedge-db/selvedge/node"
 	"github.com/selvedge-db/selvedge/node/backup/s3"
@@ -31,30 +31,13 @@ func awaitTrue(t *testing.T, what string, holds func() bool) {
 	}
 }
 
-// startSeaweed starts an S3 server on loopback with the bucket "backups", and returns its URL.
+// startSeaweed starts an S3 server on loopback with the bucket "backups", and returns its URL, or "" if it is not installed.
 func startSeaweed(t *testing.T) string {
 	t.Helper()
-	dir, port := t.TempDir(), testport.Take(t, 8)
-	identities := write(t, "s3.json", `{"identities":[{"name":"test","credentials":[{"accessKey":"id","secretKey":"secret"}],"actions":["Admin","Read","Write","List"]}]}`)
-	args := []string{"-logtostderr", "server", "-dir=" + dir, "-ip=127.0.0.1", "-ip.bind=127.0.0.1", "-master.telemetry=false", "-master.peers=none",
-		"-master.volumeSizeLimitMB=16", "-volume.max=32", "-volume.minFreeSpace=0", "-filer.localSocket=filer.sock",
-		"-s3", "-s3.config=" + identities, "-s3.port.iceberg=0", "-s3.localSocket=s3.sock"}
-	for i, part := range []string{"s3", "master", "volume", "filer"} {
-		args = append(args, fmt.Sprintf("-%s.port=%d", part, port+2*i), fmt.Sprintf("-%s.port.grpc=%d", part, port+2*i+1))
+	address := seaweedtest.Start(t, "id", "secret")
+	if address == "" {
+		return ""
 	}
-	var log strings.Builder
-	server := exec.Command("weed", args...)
-	server.Dir, server.Env, server.Stderr = dir, []string{"HOME=" + dir, "TMPDIR=" + dir}, &log
-	if err := server.Start(); err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() {
-		_ = server.Process.Kill()
-		if _ = server.Wait(); t.Failed() {
-			t.Log("the end of the log of SeaweedFS:\n", log.String()[max(log.Len()-2000, 0):])
-		}
-	})
-	address := fmt.Sprintf("127.0.0.1:%d", port)
 	admin, err := minio.New(address, &minio.Options{Creds: credentials.NewStaticV4("id", "secret", ""), Region: "us-east-1", MaxRetries: 1})
 	if err != nil {
 		t.Fatal(err)
@@ -156,11 +139,10 @@ func (s *backupCluster) digest(n *node.Node) string {
 
 func TestBackupToS3(t *testing.T) {
 	t.Parallel()
-	if _, err := exec.LookPath("weed"); err != nil && os.Getenv("CI") == "" {
-		t.Logf("backups in S3 are not tested: install SeaweedFS (%v)", err)
+	endpoint := startSeaweed(t)
+	if endpoint == "" {
 		return
 	}
-	endpoint := startSeaweed(t)
 	s := &backupCluster{T: t, dir: t.TempDir(), port: testport.Take(t, 4), keyFile: write(t, "key", node.NewEncryptionKey()), fixture: node.NewFixture()}
 	s.environment = []string{fmt.Sprintf("SELVEDGE_URL=http://127.0.0.1:%d", s.port), "SELVEDGE_API_KEY=" + testKey, "SELVEDGE_BACKUP_LOG_INTERVAL=500ms",
 		"SELVEDGE_BACKUP_ENDPOINT=" + endpoint, "AWS_ENDPOINT_URL=" + endpoint, "AWS_ACCESS_KEY_ID=id", "AWS_SECRET_ACCESS_KEY=secret"}

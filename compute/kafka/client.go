@@ -12,7 +12,6 @@ package kafka
 import (
 	"context"
 	"crypto/tls"
-	"crypto/x509"
 	"errors"
 	"fmt"
 	"net"
@@ -116,33 +115,11 @@ func saslMechanism(cfg *Config) sasl.Mechanism {
 	return plain.Auth{User: auth.User, Pass: auth.Pass}.AsMechanism()
 }
 
-// trust returns TLS settings that trust the certificates in a secret, or without one those of the system.
-func (cfg *Config) trust(secret string) (*tls.Config, error) {
-	out := &tls.Config{MinVersion: tls.VersionTLS12}
-	if secret != "" {
-		if out.RootCAs = x509.NewCertPool(); !out.RootCAs.AppendCertsFromPEM([]byte(cfg.Credentials[secret])) {
-			return nil, fmt.Errorf("the secret %s holds no certificate in PEM", secret)
-		}
-	}
-	return out, nil
-}
-
 func tlsConfig(cfg *Config) (*tls.Config, error) {
 	if !cfg.TLS {
 		return nil, nil
 	}
-	out, err := cfg.trust(cfg.CASecret)
-	if err != nil {
-		return nil, err
-	}
-	if cfg.CertificateSecret != "" {
-		pair, err := tls.X509KeyPair([]byte(cfg.Credentials[cfg.CertificateSecret]), []byte(cfg.Credentials[cfg.KeySecret]))
-		if err != nil {
-			return nil, fmt.Errorf("the secrets %s and %s are not a certificate and its key in PEM", cfg.CertificateSecret, cfg.KeySecret)
-		}
-		out.Certificates = []tls.Certificate{pair}
-	}
-	return out, nil
+	return requests.TLSConfig(cfg.Credentials, cfg.CASecret, cfg.CertificateSecret, cfg.KeySecret)
 }
 
 // dial opens every connection of the client.

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/selvedge-db/selvedge/compute/pipeline"
+	"github.com/selvedge-db/selvedge/compute/requests"
 )
 
 const (
@@ -63,7 +64,7 @@ func newRegistry(cfg *Config) (*registry, error) {
 	if cfg.Registry.URL == "" {
 		return nil, nil
 	}
-	trusted, err := cfg.trust(cfg.Registry.CASecret)
+	trusted, err := requests.TLSConfig(cfg.Credentials, cfg.Registry.CASecret, "", "")
 	if err != nil {
 		return nil, err
 	}

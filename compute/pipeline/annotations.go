@@ -22,6 +22,9 @@ type setting struct {
 	value string
 }
 
+// String quotes the setting for an error.
+func (s setting) String() string { return s.text + " = '" + abbreviate(s.value) + "'" }
+
 // read reads @App:name('x'), @sink(type = 'log', @map(type = 'json')) and the like.
 func (a *annotationCall) read(p *parser) {
 	a.at = p.current.at

@@ -149,6 +149,9 @@ func (c *checker) declare(p *parser, s *Stream) {
 	if hint := s.resolveTopic(); hint != "" {
 		p.fail(s.at, s.Name+" cannot read its topic", hint)
 	}
+	if hint := s.resolveMapping(); hint != "" {
+		p.fail(s.at, s.Name+" cannot have this mapping", hint)
+	}
 	// OnError asks for a fault stream, which receives the rows that fail.
 	if s.onError && (s.Table || s.Sink.Kind != "") {
 		p.fail(s.at, s.Name+" cannot have a fault stream", "leave OnError out, and read the stream NAME-faults with another pipeline")

@@ -64,11 +64,11 @@ func (a *annotationCall) apply(p *parser, c *checker, s *Stream) {
 		a.settings[0], a.settings[i] = a.settings[i], a.settings[0]
 		kind = a.settings[0].value
 	}
-	for _, o := range a.settings {
+	for _, o := range withURLAfterType(a.settings) {
 		if o.text == "collection" && strings.EqualFold(kind, "c8streams") || o.text == "stream" && s.ReplySinkKind() != "" {
 			c.warnIgnored("the option "+o.text, "the type "+kind+" does not use it")
 		} else if hint := c.applyOption(s, o.text, o.value); hint != "" {
-			p.fail(o.at, s.Name+" cannot have "+o.text+" = '"+abbreviate(o.value)+"'", hint)
+			p.fail(o.at, s.Name+" cannot have "+o.String(), hint)
 		}
 	}
 }

@@ -2,6 +2,7 @@ package pipeline
 
 import (
 	"bytes"
+	"cmp"
 	"errors"
 	"fmt"
 	"regexp"
@@ -23,20 +24,15 @@ const (
 	maxMappedBytes  = 4 << 20
 )
 
-// mapping holds the parsed map.* options of a source.
-type mapping struct {
-	isText     bool                      // the payload is not JSON
-	enclosing  []string                  // the path to the events
-	patterns   map[string]*regexp.Regexp // by their names in lower case
-	attributes []attribute
-}
-
-// attribute says where a field comes from: a transport property, a capture group of a regular expression, or else a JSON path.
+// attribute says where a field comes from: a transport property, a capture group of a regular expression, a column of CSV, or else a JSON path.
 type attribute struct {
 	field    string
+	from     string // as it was written
 	property string
+	implied  bool // the property comes from a topic filter, and not from map.attributes
 	pattern  string
 	group    int
+	column   int // a position in CSV; -1 if from is a name
 	path     []string
 }
 
@@ -46,26 +42,15 @@ var (
 	pathRegexp      = regexp.MustCompile(`^(?:\$|[\pL\d_-]+)(?:\.[\pL\d_@-]+|\[\d+\])*$`)
 )
 
-// applyOption applies an option with the prefix "map.", which the caller has removed. hint is empty on success, and otherwise
-// says what to write instead.
-func (m *mapping) applyOption(option, setting string) (hint string, known bool) {
+// applyFieldOption applies an option that says where the fields are. The caller has removed the prefix "map.".
+func (m *mapping) applyFieldOption(option, setting string) (hint string, known bool) {
 	switch kind, name, _ := strings.Cut(option, "."); {
-	case option == "type" && strings.EqualFold(setting, "passThrough"):
-	case option == "type":
-		m.isText, hint = parseChoice(setting, "text", "json")
 	case option == "enclosing.element" && setting == "$.*": // the default: the elements of an array, or the content of {"event": ...}
 	case option == "enclosing.element":
 		m.enclosing, hint = parseJSONPath(setting)
 	case option == "attributes":
-		if attributeRegexp.ReplaceAllString(setting, "") != "" {
-			return `write map.attributes = "town = '$.address.town', id = 'trp:id'"`, true
-		}
-		for _, found := range attributeRegexp.FindAllStringSubmatch(setting, -1) {
-			if hint = m.addAttribute(found[1], found[2]+found[3]+found[4]); hint != "" {
-				break
-			}
-		}
-	case kind == "attributes":
+		hint = m.addAttributes(setting)
+	case kind == "attributes", kind == "payload" && name != "": // the latter is the position of a field in a CSV sink
 		hint = m.addAttribute(name, setting)
 	case kind == "regex":
 		pattern, err := regexp.Compile(setting)
@@ -89,32 +74,49 @@ func parseJSONPath(text string) (steps []string, hint string) {
 	return strings.FieldsFunc(text, func(r rune) bool { return strings.ContainsRune("$.[]", r) }), ""
 }
 
+func (m *mapping) addAttributes(list string) (hint string) {
+	if attributeRegexp.ReplaceAllString(list, "") != "" {
+		return `write map.attributes = "town = '$.address.town', id = 'trp:id'"`
+	}
+	for _, found := range attributeRegexp.FindAllStringSubmatch(list, -1) {
+		hint = cmp.Or(hint, m.addAttribute(found[1], found[2]+found[3]+found[4]))
+	}
+	return hint
+}
+
 func (m *mapping) addAttribute(field, from string) (hint string) {
-	a := attribute{field: field}
-	if property, ok := strings.CutPrefix(from, "trp:"); ok && property != "" {
+	a := attribute{field: field, from: from, column: -1}
+	if property, ok := strings.CutPrefix(from, "trp:"); ok {
 		a.property = property
-	} else {
-		a.path, hint = parseJSONPath(from)
 	}
 	if found := groupRegexp.FindStringSubmatch(from); found != nil {
 		a.pattern = strings.ToLower(found[1])
 		a.group, _ = strconv.Atoi(found[2]) // 0 for the whole match
 	}
-	m.attributes = append(m.attributes, a)
-	return hint
+	if n, err := strconv.ParseUint(from, 10, 16); err == nil {
+		a.column = int(n)
+	}
+	if m.attributes = append(m.attributes, a); field == "" || from == "" {
+		return "write a field, and where it comes from"
+	}
+	return ""
 }
 
-// resolve checks the attributes against the fields of their source.
-func (m *mapping) resolve(fields []Field) (hint string) {
-	const textHint = `take fields from a text with map.regex.A = '(.*)', map.attributes = "line = 'A[1]'"`
-	switch {
-	case !m.isText && len(m.patterns) > 0:
-		return "write map.type = 'text', or leave out map.regex"
-	case m.isText && len(m.enclosing) > 0:
-		return "leave out map.enclosing.element: a text has no members"
-	case m.isText && len(m.attributes) == 0:
-		return textHint
+// attributeOf returns nil for a field without an attribute.
+func (m *mapping) attributeOf(f Field) *attribute {
+	if i := slices.IndexFunc(m.attributes, func(a attribute) bool { return a.field == f.Name }); i >= 0 {
+		return &m.attributes[i]
 	}
+	return nil
+}
+
+// readsPayload reports whether a field has an attribute other than a transport property.
+func (m *mapping) readsPayload() bool {
+	return slices.ContainsFunc(m.attributes, func(a attribute) bool { return a.property == "" })
+}
+
+// resolveFields checks that each attribute names a field of its own.
+func (m *mapping) resolveFields(fields []Field) (hint string) {
 	for i := range m.attributes {
 		a := &m.attributes[i]
 		at := slices.Index(fieldNames(fields), a.field)
@@ -128,20 +130,73 @@ func (m *mapping) resolve(fields []Field) (hint string) {
 		if slices.ContainsFunc(m.attributes[:i], func(earlier attribute) bool { return earlier.field == a.field }) {
 			return "name " + abbreviate(a.field) + " only once in map.attributes"
 		}
-		if pattern := m.patterns[a.pattern]; m.isText && a.property == "" && (pattern == nil || a.group > pattern.NumSubexp()) {
-			return textHint
+		if a.implied && fields[at].Type != String {
+			return a.field + " comes from the topic: declare it as STRING"
 		}
 	}
 	return ""
 }
 
-// Events turns a reply or a Kafka record into the messages of its source, which are JSON objects. property looks up
-// a transport property, such as the Kafka offset, which a program names as "trp:NAME".
+// resolveSourceMapping checks the mapping of a source against its fields.
+func (s *Stream) resolveSourceMapping() (hint string) {
+	m := &s.mapping
+	if hint := m.resolveFields(s.Fields); hint != "" {
+		return hint
+	}
+	for i, f := range s.Fields {
+		switch a := m.attributeOf(f); {
+		case a != nil && s.Topic.Sets(i):
+			return f.Name + " comes from the topic: leave it out of map.attributes"
+		case a != nil && a.property != "" && s.Connector == nil:
+			return "leave out trp:" + abbreviate(a.property) + ": the messages of a stream have no transport properties"
+		case !s.Topic.Sets(i) && (a == nil || a.property == ""):
+			m.columns = append(m.columns, f)
+		}
+	}
+	// Kafka and replies keep what earlier releases did with a text whose attributes are all properties: they ignore it.
+	m.namesLines = m.format == TextFormat && !m.readsPayload() && (len(m.attributes) == 0 || !s.isKafka() && s.ReplySinkKind() == "")
+	for i := range m.attributes {
+		if a := &m.attributes[i]; a.property == "" {
+			hint = cmp.Or(hint, m.resolveAttribute(a))
+		}
+	}
+	switch {
+	case m.namesLines && len(m.patterns) > 0:
+		return textHint
+	case m.format == CSV && m.readsPayload() && m.header != yes && slices.ContainsFunc(m.columns, func(f Field) bool { return m.attributeOf(f) == nil || m.attributeOf(f).column < 0 }):
+		return "give each field a position in map.attributes, or write map.header.present = 'true'"
+	case m.format == TextFormat && m.delimiter != "" && m.grouping != yes:
+		return "write map.event.grouping.enabled = 'true', or leave out map.delimiter"
+	case s.ChangesOf != "" && !m.isDefault():
+		return "leave out the mapping: the changes of a collection are its documents"
+	case s.MapsMessages() && m.grouping == yes:
+		return "leave out map.event.grouping.enabled: a message of a stream is one event, and a source of the type 'http' takes several"
+	}
+	return hint
+}
+
+const textHint = `take fields from a text with map.regex.A = '(.*)', map.attributes = "line = 'A[1]'"`
+
+func (m *mapping) resolveAttribute(a *attribute) (hint string) {
+	switch pattern := m.patterns[a.pattern]; {
+	case m.format == TextFormat && (pattern == nil || a.group > pattern.NumSubexp()):
+		return textHint
+	case m.format == JSON, m.format == Parquet:
+		a.path, hint = parseJSONPath(a.from)
+	}
+	return hint
+}
+
+// Events turns a payload into the events of its source, which are JSON objects. property looks up a transport property, such as
+// the Kafka offset, which a program names as "trp:NAME".
 func (s *Stream) Events(payload []byte, property func(name string) value.Value) (events [][]byte, err error) {
-	m := &s.Connector.mapping
+	m := &s.mapping
 	items, err := s.items(payload)
 	if err != nil {
 		return nil, err
+	}
+	if m.grouping == no && len(items) > 1 {
+		return nil, errors.New("the payload has several events, and map.event.grouping.enabled is false")
 	}
 	size := 0
 	for _, item := range items {
@@ -162,6 +217,9 @@ func (s *Stream) Events(payload []byte, property func(name string) value.Value) 
 			}
 			event = event.With(m.attributes[i].field, field)
 		}
+		if err := m.checkMissing(event); err != nil {
+			return nil, err
+		}
 		text := value.AppendJSON(nil, event)
 		if size += len(text); size > maxMappedBytes || len(events) == MaxMappedEvents {
 			return nil, fmt.Errorf("the payload gives more than %d events or %d bytes: divide it", MaxMappedEvents, maxMappedBytes)
@@ -171,16 +229,44 @@ func (s *Stream) Events(payload []byte, property func(name string) value.Value) 
 	return events, nil
 }
 
+// checkMissing refuses an event of JSON or Parquet that has no value for a field, if the source asks for that.
+func (m *mapping) checkMissing(event value.Value) error {
+	if m.failOnMissing != yes || m.format == CSV || m.format == TextFormat {
+		return nil
+	}
+	for _, f := range m.columns {
+		if v, _ := event.Get(f.Name); v.IsNull() {
+			return fmt.Errorf("the event has no value for %s, and map.fail.on.missing.attribute is true", f.Name)
+		}
+	}
+	return nil
+}
+
+// Event maps a message of a source that has MapsMessages. It returns nil for a message without an event.
+func (s *Stream) Event(payload []byte) ([]byte, error) {
+	events, err := s.Events(payload, nil)
+	switch {
+	case len(events) > 1:
+		return nil, fmt.Errorf("the message has %d events: publish each alone, or send them to a source of the type 'http'", len(events))
+	case len(events) == 0:
+		return nil, err
+	}
+	return events[0], nil
+}
+
 // items returns the part of a payload for each event.
 func (s *Stream) items(payload []byte) ([]value.Value, error) {
-	m := &s.Connector.mapping
-	if m.isText {
-		return []value.Value{value.String(strings.ToValidUTF8(string(payload), "\uFFFD"))}, nil
+	m := &s.mapping
+	switch {
+	case m.format == CSV && !s.isRemote(S3): // there, ReadCSV has made an object of each row
+		return m.csvItems(payload)
+	case m.format == TextFormat:
+		return m.textItems(payload)
 	}
 	if len(payload) == 0 && len(m.attributes) > 0 { // properties may be all that the source wants
 		return []value.Value{value.Null()}, nil
 	}
-	if _, body, ok := CutSchemaID(payload); ok && s.Connector.Kafka != nil {
+	if _, body, ok := CutSchemaID(payload); ok && s.isKafka() {
 		if payload = bytes.TrimSpace(body); len(payload) == 0 || payload[0] != '{' && payload[0] != '[' { // short Avro can look like a JSON number
 			return nil, errors.New("the payload is not JSON, and has the header of a schema registry: to read Avro, write schema.registry.url")
 		}
@@ -189,7 +275,7 @@ func (s *Stream) items(payload []byte) ([]value.Value, error) {
 	if err != nil {
 		return nil, fmt.Errorf("the payload is not JSON: %w", err)
 	}
-	if s.Connector.Kafka != nil && isConnectEnvelope(content) && s.unwrapsEnvelope() {
+	if s.isKafka() && isConnectEnvelope(content) && s.unwrapsEnvelope() {
 		if content, _ = content.Get("payload"); content.IsNull() { // a tombstone
 			return nil, nil
 		}
@@ -219,18 +305,22 @@ func valueAtPath(v value.Value, steps []string) value.Value {
 }
 
 func (s *Stream) attributeValue(a *attribute, item value.Value, property func(string) value.Value) (value.Value, error) {
-	m, wantsText := &s.Connector.mapping, s.Fields[s.fieldIndex(a.field)].Type == String
+	m, wantsText := &s.mapping, s.Fields[s.fieldIndex(a.field)].Type == String
 	var v value.Value
 	switch {
 	case a.property != "":
 		if v = property(a.property); !wantsText && s.isHeader(a.property) {
 			v = parseIfJSON(v)
 		}
-	case !m.isText:
+	case m.format == CSV: // the item has the field already
+		v, _ = item.Get(a.field)
+	case m.format != TextFormat:
 		v = valueAtPath(item, a.path)
 	default:
 		found := m.patterns[a.pattern].FindStringSubmatch(item.Str())
-		if found == nil {
+		if found == nil && m.failOnMissing == no {
+			return v, nil
+		} else if found == nil {
 			return v, fmt.Errorf("the text does not match the pattern of the field %s", a.field)
 		}
 		if v = value.String(found[a.group]); !wantsText {

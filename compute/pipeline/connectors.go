@@ -27,20 +27,20 @@ const (
 // maxStreamName is the longest name of a stream in the fabric, in bytes.
 const maxStreamName = 64
 
-// maxKafkaStreams limits the sources and sinks of Kafka in a program, since each has its own connections and buffers.
-const maxKafkaStreams = 10
+// maxLinks limits the sources and sinks of a program that have a link, since each has its own connections and buffers.
+const maxLinks = 10
 
-// Connector holds the options of a Kafka source or sink, of a sink that makes calls (HTTP requests or saved queries), or of a
+// Connector holds the options of a source or sink in another system, of a sink that makes calls (HTTP requests or saved queries), or of a
 // source that receives the replies to those calls.
 type Connector struct {
 	Kafka        *Kafka   // nil for the others
+	Remote       *Remote  // likewise
 	SinkID       string   // pairs a sink with the sources of its replies
 	IgnoreParams bool     // a saved query does not get the row as its parameters
 	Ignored      []string // options that have no effect
 
 	repliesOf SinkKind       // in a source of replies, the kind of the sink that makes the calls
 	status    *regexp.Regexp // the HTTP statuses that such a source takes; nil for 200
-	mapping   mapping
 }
 
 // connectorOptions are the options that pair sinks with replies, and those that fill fields from replies and Kafka records.
@@ -48,7 +48,9 @@ var connectorOptions = []Option{
 	{"sink.id", "sinks of the types http and query-worker, sources of replies", "sink.id = 'prices'", "Pairs a sink with the sources of its [replies](../guides/pipeline-calls.md)."},
 	{"ignore.params", "sinks of the type query-worker", "ignore.params = 'true'", "The query runs without the row as its parameters."},
 	{"http.status.code", "sources of the type http-call-response", "http.status.code = '4..'", "A regular expression for the statuses that the source takes. The default is `200`."},
-	{"map.attributes", "sources of replies and of Kafka", `map.attributes = "town = '$.address.town'"`, "[Where fields come from](../guides/pipeline-calls.md#fields)."},
+	{"map.attributes", "sources", `map.attributes = "town = '$.address.town'"`, "[Where fields come from](../guides/pipeline-formats.md#sources)."},
+	{"map.payload", "sinks", `map.payload = '{"text": "{{machine}} is hot"}'`, "A [template](../guides/pipeline-formats.md#sinks) for each payload."},
+	{"url", "sources and sinks of the type mqtt", "url = 'tcp://broker.example.org:1883'", "The address of [another broker](../guides/connectors.md#another-mqtt-broker)."},
 }
 
 // UsesConnectors reports whether a program has a source or sink with a Connector.
@@ -62,6 +64,33 @@ func (s *Stream) Kafka() *Kafka {
 		return nil
 	}
 	return s.Connector.Kafka
+}
+
+// Remote returns the options of a source or sink of MQTT, server-sent events or S3 that a query uses, and nil for any other stream.
+func (s *Stream) Remote() *Remote {
+	if !s.HasLink() {
+		return nil
+	}
+	return s.Connector.Remote
+}
+
+// HasLink reports whether a query uses the stream, and a link copies its messages from or to another system.
+func (s *Stream) HasLink() bool { return s.hasLinkType() && (s.Input || s.Output) }
+
+func (s *Stream) hasLinkType() bool {
+	return s.isKafka() || s.Connector != nil && s.Connector.Remote != nil
+}
+
+func (s *Stream) isKafka() bool { return s.Connector != nil && s.Connector.Kafka != nil }
+
+// Secrets lists the secrets that the stream's link needs.
+func (s *Stream) Secrets() (names []string) {
+	if k := s.Kafka(); k != nil {
+		names = []string{k.PasswordSecret, k.CASecret, k.CertificateSecret, k.KeySecret, k.Registry.PasswordSecret, k.Registry.CASecret}
+	} else if r := s.Remote(); r != nil {
+		names = []string{r.Secret, r.CASecret, r.CertificateSecret, r.KeySecret}
+	}
+	return slices.DeleteFunc(names, func(name string) bool { return name == "" })
 }
 
 // ReplySinkKind returns the kind of sink whose replies this source receives. It is empty for other streams.
@@ -101,6 +130,10 @@ func (s *Stream) setConnectorType(setting string) (known bool) {
 		return false
 	case setting == "kafka" && (source || sink):
 		s.ensureConnector().Kafka, s.Sink.Kind = &Kafka{}, ToKafka
+	case setting == "s3" && (source || sink):
+		s.setRemote(S3, ToS3)
+	case source && (setting == "sse" || setting == "sse-server"):
+		s.setRemote(SSE, "")
 	case sink && setting == "http-call":
 		s.Connector, s.Sink.Kind = &Connector{}, ToHTTP
 	case sink && setting == "restql-call":
@@ -127,6 +160,11 @@ func (s *Stream) applyConnectorOption(option, setting string) (hint string, know
 			hint = "write the type before " + s.streamOption
 		}
 		return hint, known
+	case option == "url" && k == nil && s.Sink.Kind == ToMQTT:
+		s.setRemote(MQTT, ToBroker)
+		fallthrough
+	case k != nil && k.Remote != nil:
+		return s.applyRemoteOption(option, setting)
 	case k == nil && slices.Contains([]string{"key", "stream", "stream.list", "topic.field", "subscription.initial.position"}, option):
 		s.streamOption = option
 		return "", false
@@ -147,10 +185,6 @@ func (s *Stream) applyConnectorOption(option, setting string) (hint string, know
 		hint = "leave it out: the pipeline has a stream of its own for these messages"
 	case option == "http.status.code" && k.repliesOf == ToHTTP:
 		hint = k.setStatus(setting)
-	case option == "map.type" && strings.EqualFold(setting, "avro") && k.Kafka != nil && s.form == formSource:
-		hint = "write schema.registry.url instead: Avro is then mapped like 'json'"
-	case strings.HasPrefix(option, "map.") && s.form == formSource:
-		return k.mapping.applyOption(strings.TrimPrefix(option, "map."), setting)
 	case k.Kafka != nil:
 		return k.applyKafkaOption(s.form == formSource, option, setting)
 	case option == "topic":
@@ -189,23 +223,23 @@ func (s *Stream) completeConnector() (hint string) {
 	case k.repliesOf != "" && k.SinkID == "":
 		return "write sink.id = 'name' here and in the sink"
 	case k.Kafka != nil:
-		if hint := k.Kafka.complete(s); hint != "" {
-			return hint
-		}
+		return k.Kafka.complete(s)
+	case k.Remote != nil:
+		return k.Remote.complete(s)
 	}
-	return s.Connector.mapping.resolve(s.Fields)
+	return ""
 }
 
 // linkConnector names the stream that queues a connector's messages, and finds the sink that belongs to a source of replies. It
 // also checks the connector against the program's placement, the rule for which location processes an event.
 func (c *checker) linkConnector(s *Stream) {
 	k := s.Connector
-	if k == nil || k.Kafka == nil && k.repliesOf == "" {
+	if !s.hasLinkType() && s.ReplySinkKind() == "" {
 		return
 	}
-	if !c.explicitPlacement && slices.ContainsFunc(c.Streams, func(s *Stream) bool { return s.Input && s.Kafka() != nil }) {
-		// The default, ByOrigin, processes an event at the location that published it. That does not suit Kafka: the location that publishes
-		// its records changes when another takes over the source.
+	if !c.explicitPlacement && slices.ContainsFunc(c.Streams, func(s *Stream) bool { return s.Input && s.HasLink() }) {
+		// The default, ByOrigin, processes an event at the location that published it. That does not suit a link: the location that publishes
+		// its messages changes when another takes over the source.
 		c.Placement = SingleLocation
 	}
 	switch {
@@ -217,22 +251,27 @@ func (c *checker) linkConnector(s *Stream) {
 		c.fail(s.at, "the replies of "+s.Name+" have no key, so they would not reach the partition of the events that caused them", "write @App:placement('one') above the program")
 	case c.Placement == ByOrigin && k.repliesOf != "" && c.combinesRowsOf(s, c.statements):
 		c.fail(s.at, "any location may make a call, so the replies of "+s.Name+" could miss their join, pattern or window", "write @App:placement('one') above the program")
-	case len(slices.DeleteFunc(slices.Clone(c.Streams), func(s *Stream) bool { return s.Kafka() == nil })) > maxKafkaStreams:
-		c.fail(s.at, fmt.Sprintf("the program has more than %d sources and sinks of Kafka", maxKafkaStreams), "list several topics in a source, or write topic = '{{field}}' in a sink")
+	case len(slices.DeleteFunc(slices.Clone(c.Streams), func(s *Stream) bool { return !s.HasLink() })) > maxLinks:
+		c.fail(s.at, fmt.Sprintf("the program has more than %d sources and sinks of Kafka and other systems", maxLinks), "list several topics in a source, or write topic = '{{field}}' in a sink")
 	case s.form == formSink && s.Input:
 		c.fail(s.at, s.Name+" is a sink that no query writes", "read a topic with CREATE SOURCE")
+	case s.form == formSource && s.written && k.Remote != nil:
+		c.fail(s.at, s.Name+" is a source that a query writes", "write to a sink")
 	}
+	c.checkClientIDs(s)
 	if s.form == formSink {
 		s.Target = connectorStream(c.Name, s.Name, OutboxSuffix)
 		return
 	}
 	s.Target = connectorStream(c.Name, s.Name, InboxSuffix)
 	properties := kafkaProperties
-	if k.Kafka == nil {
+	if k.Remote != nil {
+		properties = remoteProperties[k.Remote.Protocol]
+	} else if k.Kafka == nil {
 		properties = c.replyProperties(s)
 	}
-	for _, a := range k.mapping.attributes {
-		if a.property != "" && !s.isHeader(a.property) && !slices.Contains(properties, a.property) {
+	for _, a := range s.mapping.attributes {
+		if a.property != "" && !a.implied && !s.isHeader(a.property) && !slices.Contains(properties, a.property) {
 			c.fail(s.at, s.Name+" has no property trp:"+abbreviate(a.property), "known are "+shortenedList(properties))
 		}
 	}

@@ -31,7 +31,7 @@ func TestConnectorErrorsSayWhatToWrite(t *testing.T) {
 		kafkaSource + ", topic.offsets.map = 'other=1'":                  "to topic.list",
 		kafkaSource + ", stream = 'other'":                               "a stream of its own",
 		kafkaSource + ", map.type = 'avro'":                              "'json'",
-		kafkaSource + ", map.type = 'text'":                              "map.regex.A",
+		kafkaSource + ", map.type = 'text', map.regex.A = '.'":           "map.regex.A",
 		kafkaSource + ", map.attributes.x = '$.a'":                       "x is not a field",
 		kafkaSource + ", map.attributes.v = '$..a'":                      "names and indexes",
 		kafkaSource + ", map.attributes.v = 'trp:colour'":                "known are topic",

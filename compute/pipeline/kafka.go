@@ -15,8 +15,8 @@ type Kafka struct {
 
 	TLS, SASL       bool
 	Mechanism, User string
-	// These are names of secrets, or empty.
-	PasswordSecret, CASecret, CertificateSecret, KeySecret string
+	PasswordSecret  string // the name of a secret, or empty
+	TLSSecrets
 
 	// Source options.
 	Topics       []string
@@ -36,12 +36,6 @@ type Kafka struct {
 	Headers               []KafkaHeader
 	TimeField             string // the field with the timestamp of a record; empty for the time of sending
 	Compression           string // in lower case; empty for the default
-}
-
-// Secrets lists the secrets that the connection needs.
-func (k *Kafka) Secrets() []string {
-	return slices.DeleteFunc([]string{k.PasswordSecret, k.CASecret, k.CertificateSecret, k.KeySecret, k.Registry.PasswordSecret, k.Registry.CASecret},
-		func(name string) bool { return name == "" })
 }
 
 // kafkaProperties are the transport properties of a record, which a source can map to fields as "trp:NAME".
@@ -134,13 +128,10 @@ func (k *Kafka) applyConnectionOption(option, setting string) (hint string, know
 		k.User = setting
 	case "sasl.password.secret":
 		k.PasswordSecret = setting
-	case "ssl.ca.secret":
-		k.CASecret = setting
-	case "ssl.certificate.secret":
-		k.CertificateSecret = setting
-	case "ssl.key.secret":
-		k.KeySecret = setting
 	default:
+		if k.TLSSecrets.applyOption(option, setting) {
+			return "", true
+		}
 		return "store credentials as secrets, and name them in sasl.password.secret, ssl.ca.secret, ssl.certificate.secret and ssl.key.secret",
 			strings.HasPrefix(option, "ssl.") || strings.HasPrefix(option, "sasl.")
 	}
@@ -265,6 +256,6 @@ func (k *Kafka) complete(s *Stream) (hint string) {
 			return abbreviate(found[0]) + " is not a field: it has " + formatFieldNames(s.Fields)
 		}
 	}
-	k.ReadsHeaders = slices.ContainsFunc(s.Connector.mapping.attributes, func(a attribute) bool { return a.property == HeadersProperty || s.isHeader(a.property) })
-	return k.Registry.complete(&s.Connector.mapping)
+	k.ReadsHeaders = slices.ContainsFunc(s.mapping.attributes, func(a attribute) bool { return a.property == HeadersProperty || s.isHeader(a.property) })
+	return k.Registry.complete(&s.mapping)
 }

@@ -45,7 +45,7 @@ func (k *Kafka) addHeaders(setting string) (hint string) {
 // isHeader reports whether a transport property of the source names one header of a Kafka record.
 func (s *Stream) isHeader(property string) bool {
 	name, ok := strings.CutPrefix(property, HeaderPrefix)
-	return ok && name != "" && s.Connector.Kafka != nil
+	return ok && name != "" && s.isKafka()
 }
 
 // checkCompression reports an unknown codec as a mistake and not as an error, because earlier releases have deployed any value.
@@ -108,8 +108,8 @@ func (r *SchemaRegistry) complete(m *mapping) (hint string) {
 	case !r.hasOptions:
 	case r.URL == "":
 		return "write schema.registry.url = 'https://registry.example.org'"
-	case m.isText:
-		return "leave out map.type = 'text' or schema.registry.url: a text has no schema"
+	case m.format != JSON:
+		return "leave out map.type or schema.registry.url: a text has no schema"
 	case (r.User == "") != (r.PasswordSecret == ""):
 		return "write both schema.registry.username and schema.registry.password.secret"
 	case r.CASecret != "" && !strings.HasPrefix(r.URL, "https:"):
@@ -136,7 +136,7 @@ func isConnectEnvelope(v value.Value) bool {
 // unwrapsEnvelope reports whether a source wants the content of Kafka Connect's envelope. It does not if an unmapped field or a path addresses the
 // envelope itself, or if all fields come from transport properties.
 func (s *Stream) unwrapsEnvelope() bool {
-	m := &s.Connector.mapping
+	m := &s.mapping
 	if len(m.enclosing) > 0 {
 		return !inEnvelope(m.enclosing[0])
 	}
@@ -154,7 +154,7 @@ func (s *Stream) unwrapsEnvelope() bool {
 func inEnvelope(name string) bool { return name == "schema" || name == "payload" }
 
 func (s *Stream) isMapped(f Field) bool {
-	return slices.ContainsFunc(s.Connector.mapping.attributes, func(a attribute) bool { return a.field == f.Name })
+	return slices.ContainsFunc(s.mapping.attributes, func(a attribute) bool { return a.field == f.Name })
 }
 
 // readsEnvelope reports whether a field takes a member of the envelope by its name.
@@ -162,7 +162,7 @@ func (s *Stream) readsEnvelope(f Field) bool { return inEnvelope(f.Name) && !s.i
 
 // checkEnvelope warns of a Kafka source that keeps the envelope for one field, and so leaves others null.
 func (c *checker) checkEnvelope(s *Stream) {
-	if s.form != formSource || s.Connector == nil || s.Connector.Kafka == nil || s.Connector.mapping.isText || len(s.Connector.mapping.enclosing) > 0 {
+	if s.form != formSource || !s.isKafka() || s.mapping.format != JSON || len(s.mapping.enclosing) > 0 {
 		return
 	}
 	i := slices.IndexFunc(s.Fields, s.readsEnvelope)

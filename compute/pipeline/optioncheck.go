@@ -43,6 +43,7 @@ func (c *checker) checkOptions() {
 		c.checkInitialPosition(s)
 		c.checkCompression(s)
 		c.checkEnvelope(s)
+		c.checkMapping(s)
 	}
 	for i := range c.hints {
 		c.checkHint(&c.hints[i])

@@ -11,6 +11,9 @@ import (
 func (c *checker) applyOption(s *Stream, option, text string) (hint string) {
 	table := s.form == formTable || s.form == formStore
 	option, text = c.canonicalOption(s, option, text)
+	if _, ok := mappingOption(option); ok {
+		return s.applyMappingOption(option, text)
+	}
 	if hint, known := s.applySinkOption(option, text); known {
 		return hint
 	}
@@ -31,10 +34,6 @@ func (c *checker) applyOption(s *Stream, option, text string) (hint string) {
 	case "collection.type":
 		if text != "doc" {
 			return "write 'doc', and create a collection of another type before the deployment"
-		}
-	case "map.type":
-		if text != "json" {
-			return "messages are JSON: leave the option out"
 		}
 	case "stream", "stream.list", "collection":
 		if option == "collection" && !table && s.form != formSource || text == "" || strings.Contains(text, ",") {
@@ -83,8 +82,8 @@ func (c *checker) canonicalOption(s *Stream, written, writtenText string) (optio
 	option, text = cmp.Or(optionSynonyms[written], written), writtenText
 	switch lower := strings.ToLower(text); {
 	case option == "type" && lower == "http" && s.form == formSource:
-		text = "stream"
-		c.warn(s.Name + " opens no port of its own: send its events to POST /_api/streams/" + s.Target + "/messages")
+		text, s.TakesHTTP = "stream", true
+		c.warn(s.Name + " opens no port of its own: send its events to POST /_api/streamapps/http/" + cmp.Or(c.Name, "PIPELINE") + "/" + s.Name)
 	case option == "type":
 		text = cmp.Or(typeSynonyms[lower], lower)
 	case option == "map.type" && lower == "passthrough":
@@ -126,8 +125,6 @@ func (c *checker) applyOtherOption(s *Stream, option, text string) (hint string)
 	case ignoredOptions[option] != "":
 		c.warnIgnored("the option "+option, ignoredOptions[option])
 		return ""
-	case strings.HasPrefix(option, "map."):
-		return mappingHint
 	case strings.HasPrefix(option, "distribution."):
 		return distributionHint
 	}

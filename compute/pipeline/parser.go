@@ -363,18 +363,21 @@ func (p *parser) dottedName() name {
 // options reads WITH (name = 'value', ...).
 func (p *parser) options(c *checker, s *Stream) {
 	p.expect("(")
+	var settings []setting
 	for p.err == nil && !p.accept(")") {
 		option := p.dottedName()
 		p.expect("=")
-		argument := p.current
-		if p.string(); p.err != nil {
-			return
-		}
-		if hint := c.applyOption(s, strings.ToLower(option.text), argument.text); hint != "" {
-			p.fail(option.at, s.Name+" cannot have "+option.text+" = '"+abbreviate(argument.text)+"'", hint)
-		}
+		settings = append(settings, setting{name{strings.ToLower(option.text), option.at}, p.string()})
 		if !p.isSymbol(")") {
 			p.expect(",")
+		}
+	}
+	for _, o := range withURLAfterType(settings) {
+		if p.err != nil {
+			return
+		}
+		if hint := c.applyOption(s, o.text, o.value); hint != "" {
+			p.fail(o.at, s.Name+" cannot have "+o.String(), hint)
 		}
 	}
 }

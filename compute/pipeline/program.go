@@ -115,7 +115,9 @@ type Stream struct {
 	Aggregated   bool       // a table of CREATE AGGREGATION, whose documents expire at the time in their field expireAt
 	Purged       bool       // such a table with a retention period
 	Connector    *Connector // set for Kafka sources and sinks, and for the sinks and sources of calls with replies; otherwise nil
-	streamOption string     // an option already applied with its meaning for ordinary streams; a later connector type is then an error
+	TakesHTTP    bool       // a source of the type http
+	mapping      mapping
+	streamOption string // an option already applied with its meaning for ordinary streams; a later connector type is then an error
 
 	// Faults is the error stream: it receives the rows of this stream on which a query fails, with the message in an extra last
 	// field, _error. If it is nil, those rows become dead letters of the whole pipeline.

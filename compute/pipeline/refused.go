@@ -9,10 +9,11 @@ import (
 // Selvedge also serves. A test checks that docs/compat.md contains each hint.
 
 const (
-	mappingHint      = "leave it out: declare the fields of the JSON messages, and reshape them in a query"
+	formatHint       = "the formats are 'json', 'csv' and 'text', and in S3 also 'parquet'"
+	listenerHint     = "write the rows to a stream, which clients read over a WebSocket or with GET /_api/streams/NAME/messages"
 	distributionHint = "write a sink for each destination, and a query with a condition for each"
 	joinLatestHint   = "write the rows to a table with the key as _key, and join that table"
-	bridgeHint       = "use the type 'kafka', 'mqtt' or 'http', or a stream that your own client reads or writes"
+	bridgeHint       = "use the type 'kafka', 'mqtt', 's3' or 'http', or a stream that your own client reads or writes"
 	serviceHint      = "write a function in JavaScript, which can answer requests"
 	scriptHint       = "declare a function in JavaScript with CREATE FUNCTION"
 	cacheHint        = "keep the values in a table, with UPDATE OR INSERT INTO and JOIN"
@@ -28,7 +29,8 @@ var refusedAnnotations = map[string]string{"primarykey": "the key of a document 
 
 // refusedTypes maps unsupported source and sink types to hints.
 var refusedTypes = map[string]string{
-	"tcp": bridgeHint, "sse": bridgeHint, "jms": bridgeHint, "s3": bridgeHint, "googlepubsub": bridgeHint, "prometheus": bridgeHint, "kafkamultidc": bridgeHint,
+	"tcp": bridgeHint, "jms": bridgeHint, "googlepubsub": bridgeHint, "prometheus": bridgeHint, "kafkamultidc": bridgeHint,
+	"sse": listenerHint, "sse-server": listenerHint, // as sinks
 	"http-service": serviceHint, "http-service-response": serviceHint,
 	"inmemory": "write CREATE STREAM without a type",
 	"trigger":  "write CREATE TRIGGER name EVERY 5 sec",

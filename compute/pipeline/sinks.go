@@ -24,8 +24,8 @@ type Option struct {
 func Options() []Option { return slices.Concat(options, connectorOptions) }
 
 var options = []Option{
-	{"type", "all", "type = 'database'", "The default is `stream`. A source can also be `database`, for the changes of a collection, or `mqtt`. A sink can also be `log`, `http`, `mqtt` or `query-worker`. Both can be [`kafka`](../guides/kafka.md), and a source can have the [replies](../guides/pipeline-calls.md) of a sink."},
-	{"map.type", "all", "map.type = 'json'", "Messages are JSON objects."},
+	{"type", "all", "type = 'database'", "The default is `stream`. A source can also be `database`, for the changes of a collection, or `mqtt`. A sink can also be `log`, `http`, `mqtt` or `query-worker`. Both can be [`kafka`](../guides/kafka.md) or [`s3`](../guides/connectors.md). A source can be [`sse`](../guides/connectors.md) or `http`, or have the [replies](../guides/pipeline-calls.md) of a sink."},
+	{"map.type", "all", "map.type = 'csv'", "The [format](../guides/pipeline-formats.md) of a source or sink: `json`, which is the default, `csv` or `text`."},
 	{"stream", "streams, sources, sinks", "stream = 'readings'", "The name of the stream, if it differs from the name in the program. `stream.list` is the same."},
 	{"collection", "tables, sources", "collection = 'machines'", "The name of the collection, likewise."},
 	{"collection.type", "tables", "collection.type = 'doc'", "Documents."},

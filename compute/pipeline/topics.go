@@ -65,9 +65,13 @@ func (s *Stream) setTopicFilter(filter string) (hint string) {
 		return ""
 	}
 	s.topicFilter = strings.Split(filter, "/")
-	for i, level := range s.topicFilter {
+	return checkFilterLevels(s.topicFilter)
+}
+
+func checkFilterLevels(levels []string) (hint string) {
+	for i, level := range levels {
 		_, field := placeholder(level)
-		if !field && (len(level) > 1 && strings.ContainsAny(level, "+#") || strings.Contains(level, "{{")) || level == "#" && i < len(s.topicFilter)-1 {
+		if !field && (len(level) > 1 && strings.ContainsAny(level, "+#") || strings.Contains(level, "{{")) || level == "#" && i < len(levels)-1 {
 			return "+, # and {{field}} stand for whole levels, and # comes last, as in 'sensors/{{room}}/#'"
 		}
 	}

@@ -19,6 +19,8 @@ func (d *Definition) endpoint(use compute.Use, s *pipeline.Stream) compute.Endpo
 		e.Kind, e.Name = compute.KindCollection, s.ChangesOf
 	case s.Kafka() != nil:
 		e.Kind, e.Name = "kafka", s.Name
+	case s.Remote() != nil:
+		e.Kind, e.Name = string(s.Remote().Protocol), s.Name
 	case s.Sink.Kind == pipeline.ToLog:
 		e.Name = d.Name + LogSuffix
 	case s.Sink.Kind != "":

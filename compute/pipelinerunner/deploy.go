@@ -52,7 +52,7 @@ func (d *Definition) InheritFrom(previous *Definition, plan *flow.Plan, newID st
 	if abandonedStream, err = d.keepSubscription(previous, plan); err != nil {
 		return "", err
 	}
-	if abandonedStream == "" || len(slices.Concat(previous.kafkaLinks())) > 0 { // a removed Kafka sink also needs the program that declared it
+	if abandonedStream == "" || len(slices.Concat(previous.links())) > 0 { // a removed Kafka sink also needs the program that declared it
 		d.keepPrograms(previous)
 	}
 	if d.id == previous.id {
@@ -261,7 +261,7 @@ func MoveLostStarts(f *fabric.Fabric, d *Definition, now int64) (patch value.Val
 	if encoded := encodeStarts(starts); len(starts) > 0 && encoded != d.starts {
 		d.starts, moved = encoded, append(moved, value.Member{Name: "starts", Value: value.String(encoded)})
 	}
-	hasSinks := d.HasOutbox() || slices.ContainsFunc(slices.Concat(d.kafkaLinks()), func(s *pipeline.Stream) bool { return s.Output })
+	hasSinks := d.HasOutbox() || slices.ContainsFunc(slices.Concat(d.links()), func(s *pipeline.Stream) bool { return s.Output })
 	if since := strconv.FormatInt(now, 10); hasSinks && since != d.outboxSince {
 		d.outboxSince, moved = since, append(moved, value.Member{Name: "outbox", Value: value.String(since)})
 	}

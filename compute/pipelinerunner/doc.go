@@ -13,7 +13,7 @@
 //   - An origin identifies one incarnation of a location, from joining the fabric until it leaves, is evicted or is restored. Then it is
 //     closed: it publishes nothing more.
 //   - An "earlier version" or "later version" is another release of Selvedge. An "earlier program" is a previous deployment of the pipeline.
-//   - A link copies between Kafka and a stream. The outbox is the stream of pending HTTP requests and calls of saved queries.
+//   - A link copies between a stream and another system, such as Kafka. The outbox is the stream of pending HTTP requests and calls of saved queries.
 //   - A region is a separate database, attached to the fabric, for rows that only some locations may store, such as those in the EU.
 //     A "placed" stream or collection is stored in regions.
 //

@@ -21,7 +21,7 @@ func CheckSinks(program *pipeline.Program) error {
 		for _, f := range s.Fields {
 			row = row.With(f.Name, value.String("1"))
 		}
-		if _, err := sinkRequest(&s.Sink, row); err != nil {
+		if _, err := sinkRequest(s, row, nil); err != nil {
 			return fmt.Errorf("the sink %s cannot send any row: %w", s.Name, err)
 		}
 	}

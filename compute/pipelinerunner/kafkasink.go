@@ -15,6 +15,7 @@ import (
 	"github.com/selvedge-db/selvedge/compute/kafka"
 	"github.com/selvedge-db/selvedge/compute/pipeline"
 	"github.com/selvedge-db/selvedge/compute/pipeline/flow"
+	"github.com/selvedge-db/selvedge/compute/remote"
 	"github.com/selvedge-db/selvedge/errcode"
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/stream"
@@ -36,12 +37,13 @@ const secondCopyTimeout = 3 * time.Second
 type sinkLink struct {
 	// link.owned is the owner's handle for reading the buffer stream, and has its position.
 	*link
-	sink    *kafka.Sink // nil while it is not connected
+	sink    *kafka.Sink    // nil while it is not connected
+	broker  *remote.Broker // likewise, for MQTT
 	sent    sentMark
 	maxRows int // the most rows in the next Kafka transaction; it shrinks to isolate a row that Kafka refuses
 }
 
-// runSink sends rows to Kafka until the context ends or a batch fails.
+// runSink sends rows until the context ends or a batch fails.
 func (l *sinkLink) runSink(ctx context.Context) error {
 	defer l.disconnect()
 	timer := l.Clock.Timer(idleInterval)
@@ -72,15 +74,18 @@ func (l *sinkLink) disconnect() {
 		l.sink.Close()
 		l.sink = nil
 	}
+	if l.broker != nil {
+		l.broker.Close()
+		l.broker = nil
+	}
 }
 
-// connect opens the sink. Its id is the same at all locations, and differs in a copy of the fabric under another name.
 func (l *sinkLink) connect(ctx context.Context) (err error) {
 	if err := l.readSecrets(ctx); err != nil {
 		return err
 	}
 	var mark string
-	l.sink, mark, err = kafka.OpenSink(ctx, l.cluster, strings.Join([]string{"selvedge", l.Tenant, l.Name, l.def.Name, l.subscription.ID}, "."))
+	l.sink, mark, err = kafka.OpenSink(ctx, l.cluster, l.id())
 	if err == nil {
 		l.sent, err = parseSentMark(mark)
 	}
@@ -95,7 +100,18 @@ func (l *sinkLink) sendBatch(ctx context.Context) (more bool, err error) {
 	if err := l.reportExpired(ctx); err != nil {
 		return false, err
 	}
-	scanned, err := l.scan()
+	switch l.stream.Sink.Kind {
+	case pipeline.ToBroker:
+		return l.publishBatch(ctx)
+	case pipeline.ToS3:
+		return l.uploadBatch(ctx)
+	}
+	return l.produceBatch(ctx)
+}
+
+// produceBatch is sendBatch for Kafka.
+func (l *sinkLink) produceBatch(ctx context.Context) (more bool, err error) {
+	scanned, err := l.scan(l.maxRows, maxLinkBytes)
 	if err != nil {
 		return false, err
 	}
@@ -133,7 +149,12 @@ func (l *sinkLink) sendBatch(ctx context.Context) (more bool, err error) {
 		}
 	}
 	l.addFaults(out, batch, len(batch.rows))
-	if scanned.End != l.owned.Position.Upto || l.state.Failure != "" {
+	return l.finishBatch(ctx, out, &scanned)
+}
+
+// finishBatch commits the faults of a batch, and the position after it.
+func (l *sinkLink) finishBatch(ctx context.Context, out *Output, scanned *delivery.ScanResult) (more bool, err error) {
+	if scanned.End != l.owned.Position.Upto || l.state.Failure != "" || l.state.Batch != 0 {
 		if err := l.commit(ctx, nil, out, scanned.End, linkState{Expired: l.state.Expired}); err != nil {
 			return false, err
 		}
@@ -180,7 +201,7 @@ func (l *sinkLink) reportExpired(ctx context.Context) error {
 	}
 	out := l.newOutput()
 	if next.Expired > l.state.Expired {
-		out.addFault(0, "rows have expired before they were sent to Kafka: to outlast longer outages, raise the retention of the stream "+l.stream.Target,
+		out.addFault(0, "rows have expired before they were sent to "+l.system()+": to outlast longer outages, raise the retention of the stream "+l.stream.Target,
 			value.Member{Name: "expired", Value: value.Int(int64(next.Expired - l.state.Expired))}, l.sinkField())
 	}
 	return l.commit(ctx, nil, out, l.owned.Position.Upto, next)
@@ -208,8 +229,8 @@ func (l *sinkLink) awaitSecondCopy(ctx context.Context, messages []delivery.Mess
 }
 
 // scan reads the rows of the next transaction, from at most half as many origins as a sentMark holds.
-func (l *sinkLink) scan() (delivery.ScanResult, error) {
-	scan := delivery.Scan{After: l.owned.Position.Upto, MaxMessages: l.maxRows, MaxBytes: maxLinkBytes, Exact: true,
+func (l *sinkLink) scan(maxRows, maxBytes int) (delivery.ScanResult, error) {
+	scan := delivery.Scan{After: l.owned.Position.Upto, MaxMessages: maxRows, MaxBytes: maxBytes, Exact: true,
 		Wanted: func(m *delivery.Message) bool { return l.owned.Tracker.Wanted(m.Stamp, m.ID.Index, m.Key) }}
 	scanned, err := scan.Run(l.owned.Read, nil)
 	origins := map[clock.Origin]bool{}
@@ -236,7 +257,7 @@ func (l *sinkLink) unsentRecords(ctx context.Context, messages []delivery.Messag
 	defer releaseCPU(0)
 	b := &sinkBatch{rows: messages, faults: make([]error, len(messages))}
 	for i := range messages {
-		if r, err := sinkRecord(l.cluster.Kafka, &messages[i]); err != nil {
+		if r, err := sinkRecord(l.stream, &messages[i]); err != nil {
 			b.faults[i] = err
 		} else if l.sent.add(messages[i].Stamp, messages[i].ID.Index) {
 			b.records, b.rowOf = append(b.records, r), append(b.rowOf, i)
@@ -264,15 +285,20 @@ func (l *sinkLink) sinkField() value.Member {
 }
 
 // sinkRecord returns the record for a row.
-func sinkRecord(k *pipeline.Kafka, m *delivery.Message) (kafka.Record, error) {
+func sinkRecord(sink *pipeline.Stream, m *delivery.Message) (kafka.Record, error) {
 	if !m.JSON {
-		return kafka.Record{}, errors.New("the message is not a row")
+		return kafka.Record{}, errNotARow
 	}
+	payload, err := sink.Payload(m.Payload)
+	if err != nil {
+		return kafka.Record{}, err
+	}
+	k := sink.Kafka()
 	fill := func(template string) string {
 		text, _ := expandTemplate(template, value.Lazy(m.Payload), func(text string, _ bool) (string, error) { return text, nil }) // only the escape can fail
 		return text
 	}
-	r := kafka.Record{Topic: fill(k.Topic), Value: m.Payload, ID: stream.MessageID(m)}
+	r := kafka.Record{Topic: fill(k.Topic), Value: payload, ID: stream.MessageID(m)}
 	if r.Topic != k.Topic && !pipeline.IsKafkaTopic(r.Topic) {
 		return r, fmt.Errorf("%s cannot be the name of a topic", errcode.Quote(r.Topic))
 	}

@@ -13,6 +13,7 @@ import (
 	"github.com/selvedge-db/selvedge/compute/kafka"
 	"github.com/selvedge-db/selvedge/compute/pipeline"
 	"github.com/selvedge-db/selvedge/internal/env"
+	"github.com/selvedge-db/selvedge/rows"
 	"github.com/selvedge-db/selvedge/stream"
 	"github.com/selvedge-db/selvedge/stream/consumer"
 	"github.com/selvedge-db/selvedge/stream/partition"
@@ -119,6 +120,12 @@ func (l *sourceLink) commitBatch(ctx context.Context) error {
 	}
 	l.copyRecords(out)
 	next := linkState{Offsets: l.source.Offsets()}
+	l.reported = l.reported && reflect.DeepEqual(next, l.state)
+	return l.commitSource(ctx, cpuSlot, out, next)
+}
+
+// commitSource commits the messages of a source with its next state, unless neither is new.
+func (l *sourceLink) commitSource(ctx context.Context, cpuSlot rows.Turn, out *Output, next linkState) error {
 	if len(out.batches) == 0 && reflect.DeepEqual(next, l.state) {
 		return nil
 	}
@@ -130,7 +137,6 @@ func (l *sourceLink) commitBatch(ctx context.Context) error {
 	if closeView(v); err != nil {
 		return err
 	}
-	l.reported = false
 	return l.commit(ctx, cpuSlot, out, subscription.Before(nextBatch), next)
 }
 
@@ -141,26 +147,25 @@ func (l *sourceLink) copyRecords(out *Output) {
 	l.source.Take(func(r *kafka.Record) bool {
 		payloads, err := recordEvents(l.stream, r)
 		if err != nil {
-			l.addFault(out, r, err)
+			l.addFault(out, recordProperties(r), r.Value, err)
 		}
 		for _, payload := range payloads {
 			events = append(events, kafkaEvent{record: r, payload: payload})
 			eventBytes += len(r.Key) + len(payload)
 		}
-		count, bytes := len(events), eventBytes
-		for i := range out.batches {
-			count, bytes = count+out.batches[i].count, bytes+len(out.batches[i].data)
-		}
-		return count < maxLinkRecords && bytes < maxLinkBytes
+		count, bytes := out.size()
+		return count+len(events) < maxLinkRecords && bytes+eventBytes < maxLinkBytes
 	})
 	l.clocks.setLeads(events, l.source.Backlogs, l.Clock.WallMs())
 	for _, e := range events {
 		if err := out.publish(l.stream.Target, &codec.Message{Key: e.record.Key, Properties: leadProperties(e.lead), Payload: e.payload, JSON: true}); err != nil {
-			l.addFault(out, e.record, err)
+			l.addFault(out, recordProperties(e.record), e.record.Value, err)
 		}
 	}
 	l.eventsSinceCheck += len(events)
 }
+
+var errKeyTooLong = errors.New("the key is too long to be repeated for each event of the record")
 
 // recordEvents returns the events of a record, and encodes its key as text. A tombstone (a record without a value) has none.
 func recordEvents(source *pipeline.Stream, r *kafka.Record) ([][]byte, error) {
@@ -185,7 +190,7 @@ func recordEvents(source *pipeline.Stream, r *kafka.Record) ([][]byte, error) {
 		return v
 	})
 	if len(events)*len(r.Key) > maxLinkBytes {
-		return nil, errors.New("the key is too long to be repeated for each event of the record")
+		return nil, errKeyTooLong
 	}
 	return events, err
 }
@@ -208,10 +213,10 @@ func recordHeaders(r *kafka.Record) value.Value {
 	return value.Object(members...)
 }
 
-func (l *sourceLink) addFault(out *Output, r *kafka.Record, cause error) {
-	content := consumer.Content(r.Value, true)
-	record := recordProperties(r)
-	if len(r.Value) < out.maxMessageBytes/8 { // escaping enlarges it, and the offset matters more
+// addFault reports a record, which is described by its transport properties.
+func (l *sourceLink) addFault(out *Output, record value.Value, payload []byte, cause error) {
+	content := consumer.Content(payload, true)
+	if !record.IsNull() && len(payload) < out.maxMessageBytes/8 { // escaping enlarges it, and the offset matters more
 		record = record.With(content.Name, content.Value)
 	}
 	out.addFault(0, cause.Error(), value.Member{Name: "record", Value: record}, value.Member{Name: "source", Value: value.String(l.stream.Name)})

@@ -43,7 +43,7 @@ func (d *Definition) DeployedDocument(f *fabric.Fabric) value.Value {
 	}
 	record := *d
 	record.formerSinks = strings.Join(d.sinks(), ",")
-	record.setEarlierPrograms(slices.DeleteFunc(d.earlierPrograms(), func(text string) bool { return len(kafkaStreams(text)) == 0 }))
+	record.setEarlierPrograms(slices.DeleteFunc(d.earlierPrograms(), func(text string) bool { return len(linkedStreams(text)) == 0 }))
 	content := record.Document()
 	hash := shortHash(content.String())
 	if d.starts != "" { // retention reads this field itself, and only a changed field competes in a merge

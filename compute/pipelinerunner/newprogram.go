@@ -19,6 +19,11 @@ func CheckNewProgram(ctx context.Context, f *fabric.Fabric, program *pipeline.Pr
 	if mismatches := TargetMismatches(f, program); len(mismatches) > 0 {
 		return errcode.Fail(errcode.PipelineInvalid, "%s", mismatches[0])
 	}
+	if program.NeedsConnectors() {
+		if err := f.Require(ctx, feature.ReferenceWorkers); err != nil {
+			return errcode.OrNil(err)
+		}
+	}
 	if program.NeedsKafkaRecords() {
 		if err := f.Require(ctx, feature.Layouts); err != nil {
 			return errcode.OrNil(err)
@@ -60,13 +65,22 @@ func NeedsOptions(f *fabric.Fabric) (bool, error) {
 	}), err
 }
 
-// NeedsKafkaRecords reports whether a pipeline of the fabric has Kafka options that need feature.Layouts. Earlier programs count, because
-// their sinks may have unsent rows.
+// NeedsKafkaRecords reports whether a pipeline of the fabric has Kafka options that need feature.Layouts.
 func NeedsKafkaRecords(f *fabric.Fabric) (bool, error) {
+	return anyVersion(f, (*pipeline.Program).NeedsKafkaRecords)
+}
+
+// NeedsConnectors reports whether a pipeline of the fabric has sources, sinks or mappings that need feature.ReferenceWorkers.
+func NeedsConnectors(f *fabric.Fabric) (bool, error) {
+	return anyVersion(f, (*pipeline.Program).NeedsConnectors)
+}
+
+// anyVersion reports whether a program of the fabric has a property. Earlier programs count, because their sinks may have unsent rows.
+func anyVersion(f *fabric.Fabric, has func(*pipeline.Program) bool) (bool, error) {
 	all, err := List(f)
 	needs := func(text string) bool {
 		program, err := pipeline.Read(text)
-		return err == nil && program.NeedsKafkaRecords()
+		return err == nil && has(program)
 	}
 	return slices.ContainsFunc(all, func(d Definition) bool { return needs(d.Text) || slices.ContainsFunc(d.earlierPrograms(), needs) }), err
 }

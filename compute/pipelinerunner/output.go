@@ -125,7 +125,7 @@ func rowMessage(row *flow.Row, properties []byte) codec.Message {
 	m := codec.Message{EventTime: row.Time, Properties: properties, Payload: row.Text, JSON: true}
 	if row.Into.Key >= 0 {
 		key, _ := value.Lazy(row.Text).Get(row.Into.Fields[row.Into.Key].Name)
-		m.Key = []byte(plainText(key))
+		m.Key = []byte(pipeline.PlainText(key))
 	}
 	return m
 }
@@ -149,22 +149,11 @@ func documentWrite(row *flow.Row) fabric.Write {
 		return w
 	}
 	key, _ := doc.Get("_key")
-	w.Op, w.Key, w.Document, w.MergeObjects = fabric.Update, plainText(key), doc.Without("_key"), false
+	w.Op, w.Key, w.Document, w.MergeObjects = fabric.Update, pipeline.PlainText(key), doc.Without("_key"), false
 	if row.Change == pipeline.Remove {
 		w.Op, w.Document, w.IgnoreAbsent = fabric.Remove, value.Null(), true
 	}
 	return w
-}
-
-// plainText formats a value for a key or an address: a string stays as it is, null is empty, and anything else is JSON.
-func plainText(v value.Value) string {
-	switch v.Kind() {
-	case value.KindNull:
-		return ""
-	case value.KindString:
-		return v.Str()
-	}
-	return v.String()
 }
 
 // nextDepthProperties returns the properties of a message that is derived from messages of the given depth.
@@ -265,6 +254,14 @@ func (o *Output) add(name string, m *codec.Message) {
 	}
 	o.batches[i].count++
 	o.batches[i].data = codec.AppendMessage(o.batches[i].data, m)
+}
+
+// size returns the number of messages and their bytes.
+func (o *Output) size() (count, bytes int) {
+	for i := range o.batches {
+		count, bytes = count+o.batches[i].count, bytes+len(o.batches[i].data)
+	}
+	return count, bytes
 }
 
 // Messages returns one batch for each stream that the step publishes to.

@@ -85,8 +85,8 @@ func (r *partitionRun) attachOwnShard(ctx context.Context, cpuSlot rows.Turn, st
 	}
 	step.Write = func(row *flow.Row) error {
 		doc := value.Lazy(row.Text)
-		if key, _ := doc.Get(region.KeyField); row.Change != pipeline.Put && tables[row.Into.Target].IsBare(plainText(key)) {
-			row.Text = value.AppendJSON(nil, doc.With(region.KeyField, value.String(o.prefix+plainText(key))))
+		if key, _ := doc.Get(region.KeyField); row.Change != pipeline.Put && tables[row.Into.Target].IsBare(pipeline.PlainText(key)) {
+			row.Text = value.AppendJSON(nil, doc.With(region.KeyField, value.String(o.prefix+pipeline.PlainText(key))))
 		}
 		if write == nil {
 			return nil

@@ -207,12 +207,14 @@ func unsupportedInRegions(plan *flow.Plan) string {
 	case p.ProvisionalDelay > 0:
 		return "@App:provisional"
 	case p.UsesConnectors():
-		return "a connector to Kafka, or replies of sinks"
+		return "a connector to Kafka or another system, or replies of sinks"
 	}
 	for _, s := range plan.Program.Streams {
 		switch {
 		case s.Trigger != nil:
 			return "CREATE TRIGGER, which would fire in each region"
+		case s.HasMapping(): // the erasure of a subject could not look into such messages
+			return "the mapping of " + s.Name + ": use plain JSON"
 		case s.Aggregated:
 			return "CREATE AGGREGATION: use a window"
 		case s.Sink.Kind == pipeline.ToMQTT, s.Sink.Kind == pipeline.ToQuery:

@@ -109,7 +109,7 @@ func (u *shardUpdates) wholeKey(table, key string) string {
 func (u *shardUpdates) locate(row *flow.Row) {
 	table, doc := row.Into.Target, value.Lazy(row.Text)
 	given, _ := doc.Get(region.KeyField)
-	switch placement, key := u.tables[table], plainText(given); {
+	switch placement, key := u.tables[table], pipeline.PlainText(given); {
 	case placement == nil || key == "":
 	case !placement.IsBare(key):
 		u.remember(table, key)
@@ -135,7 +135,7 @@ func (u *shardUpdates) noteWrite(row *flow.Row) {
 	if u.tables[table] == nil || key.IsNull() {
 		return
 	}
-	id := [2]string{table, u.wholeKey(table, plainText(key))}
+	id := [2]string{table, u.wholeKey(table, pipeline.PlainText(key))}
 	before, known := u.documents[id]
 	u.documents[id] = exportedChange(row).Apply(before, doc)
 	if !known {

@@ -37,16 +37,27 @@ func (o *Output) publishRow(v *fabric.View, row *flow.Row, m *codec.Message) err
 		return err
 	}
 	sink, doc := &row.Into.Sink, value.Lazy(row.Text)
+	content := doc // the payload: its JSON, or its text as a string
+	if row.Into.MapsMessages() {
+		var err error
+		if m.Payload, err = row.Into.Payload(row.Text); err != nil {
+			return err
+		}
+		if m.JSON, content = row.Into.Format() == pipeline.JSON, value.Lazy(m.Payload); !m.JSON {
+			content = value.String(string(m.Payload))
+		}
+	}
 	switch sink.Kind {
 	case pipeline.ToLog:
-		m.Payload = value.AppendJSON(nil, value.Object(value.Member{Name: "prefix", Value: value.String(sink.Target)}, value.Member{Name: "row", Value: doc},
+		m.JSON = true
+		m.Payload = value.AppendJSON(nil, value.Object(value.Member{Name: "prefix", Value: value.String(sink.Target)}, value.Member{Name: "row", Value: content},
 			value.Member{Name: "sink", Value: value.String(row.Into.Name)}))
 		return o.publish(o.pipeline+LogSuffix, m)
 	case pipeline.ToQuery:
 		if k := row.Into.Connector; k != nil && k.IgnoreParams {
-			doc = value.Object()
+			content = value.Object()
 		}
-		return o.publishCall(row, m, value.Object(value.Member{Name: "parameters", Value: doc}, value.Member{Name: "worker", Value: value.String(sink.Target)}))
+		return o.publishCall(row, m, value.Object(value.Member{Name: "parameters", Value: content}, value.Member{Name: "worker", Value: value.String(sink.Target)}))
 	case pipeline.ToMQTT:
 		topic, err := expandTemplate(sink.Target, doc, checkTopicLevel)
 		if err != nil {
@@ -62,7 +73,7 @@ func (o *Output) publishRow(v *fabric.View, row *flow.Row, m *codec.Message) err
 		m.Key = []byte(key)
 		return o.publishTopic(name, m)
 	case pipeline.ToHTTP:
-		r, err := sinkRequest(sink, doc)
+		r, err := sinkRequest(row.Into, doc, m.Payload)
 		if err != nil {
 			return err
 		}
@@ -80,12 +91,13 @@ func (o *Output) publishCall(row *flow.Row, m *codec.Message, content value.Valu
 		// Record the sink and the row, so that the reply can be routed to the pipeline's inputs that consume it.
 		content = content.With(outbox.CallField, outbox.CallFieldValue(k.SinkID, value.Lazy(row.Text)))
 	}
-	m.Payload = value.AppendJSON(nil, content)
+	m.Payload, m.JSON = value.AppendJSON(nil, content), true
 	return o.publish(o.pipeline+OutboxSuffix, m)
 }
 
-// sinkRequest returns the request that an http sink sends for a row.
-func sinkRequest(sink *pipeline.Sink, row value.Value) (requests.Request, error) {
+// sinkRequest returns the request that an http sink sends for a row and its payload.
+func sinkRequest(s *pipeline.Stream, row value.Value, payload []byte) (requests.Request, error) {
+	sink := &s.Sink
 	address, err := expandTemplate(sink.Target, row, escapeURLPart)
 	if err != nil {
 		return requests.Request{}, err
@@ -96,10 +108,17 @@ func sinkRequest(sink *pipeline.Sink, row value.Value) (requests.Request, error)
 	headers := value.Object(slices.Clone(sink.Headers)...)
 	if sink.KeyField != "" {
 		key, _ := row.Get(sink.KeyField)
-		headers = headers.With(requests.KeyHeader, value.String(plainText(key)))
+		headers = headers.With(requests.KeyHeader, value.String(pipeline.PlainText(key)))
+	}
+	body := row
+	if s.MapsMessages() {
+		body = value.String(string(payload))
+		if !slices.ContainsFunc(sink.Headers, func(h value.Member) bool { return strings.EqualFold(h.Name, "Content-Type") }) {
+			headers = headers.With("Content-Type", value.String(s.ContentType()))
+		}
 	}
 	options := value.Object(value.Member{Name: "method", Value: value.String(cmp.Or(sink.Method, "POST"))},
-		value.Member{Name: "headers", Value: headers}, value.Member{Name: "body", Value: row})
+		value.Member{Name: "headers", Value: headers}, value.Member{Name: "body", Value: body})
 	if sink.Method == "GET" {
 		options = options.Without("body")
 	}
@@ -120,7 +139,7 @@ func expandTemplate(template string, row value.Value, escape func(text string, i
 		}
 		name, after, _ := strings.Cut(rest, "}}")
 		field, _ := row.Get(name)
-		text, err := escape(plainText(field), strings.Contains(b.String(), "?"))
+		text, err := escape(pipeline.PlainText(field), strings.Contains(b.String(), "?"))
 		if err != nil {
 			return "", err
 		}

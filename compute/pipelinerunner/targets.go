@@ -81,19 +81,19 @@ func AddSources(ctx context.Context, f *fabric.Fabric, name string, program *pip
 	return err
 }
 
-// addConnectorSources is AddSources for the streams that buffer Kafka records, or the replies to HTTP requests and saved queries.
+// addConnectorSources is AddSources for the streams that buffer the messages of links, or the replies to HTTP requests and saved queries.
 // data names the input streams and tables of the program.
 func addConnectorSources(ctx context.Context, f *fabric.Fabric, name string, program *pipeline.Program, data []string) (err error) {
 	for _, s := range program.Streams {
 		switch {
 		case s.Input && s.ReplySinkKind() == pipeline.ToQuery:
 			err = errors.Join(err, stream.AddSources(ctx, f, s.Target, stream.AllData))
-		case s.Input && (s.Kafka() != nil || s.ReplySinkKind() != ""):
+		case s.Input && (s.HasLink() || s.ReplySinkKind() != ""):
 			err = errors.Join(err, stream.AddSources(ctx, f, s.Target, stream.WorkerSource+name)) // the messages are fetched with the program's credentials
 		}
 	}
 	for _, s := range program.Streams { // a second pass, because stream.AddSources also copies the sources that the inputs got above
-		if s.Input && s.ReplySinkKind() != "" || s.Output && s.Kafka() != nil {
+		if s.Input && s.ReplySinkKind() != "" || s.Output && s.HasLink() {
 			err = errors.Join(err, stream.AddSources(ctx, f, s.Target, data...))
 		}
 	}

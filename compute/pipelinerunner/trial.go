@@ -138,7 +138,7 @@ func absentFields(plan *flow.Plan, events []flow.Event) (warnings []string) {
 		}
 		sawObject := false
 		for _, e := range events {
-			if e.Input != i {
+			if e.Input != i || in.MapsMessages() {
 				continue
 			}
 			if doc, err := value.Parse(e.Payload, value.DefaultLimits); err == nil && doc.Kind() == value.KindObject {

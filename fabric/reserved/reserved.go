@@ -66,6 +66,9 @@ const (
 
 	LocalReplies = "_system.localreplies" // like FunctionReplies, for results that show rows of local collections
 
+	StreamTTL      = "_system.streamttl"      // the retention of new streams
+	LocalStreamTTL = "_system.localstreamttl" // the same for local streams
+
 	MQTTClients = "_system.mqttclients" // when each client last connected to each location
 
 	// For an application, whose collections, functions and files are deployed together from one declaration.
@@ -131,6 +134,8 @@ var table = []collection{
 	{name: QueryFunctions},
 	{name: Schedules, strong: true},
 	{name: Timers, expires: true},
+	{name: StreamTTL, level: feature.ReferenceWorkers},
+	{name: LocalStreamTTL, local: true},
 	{name: MQTTClients, expires: true},
 	{name: Application, strong: true, level: feature.Applications},
 	{name: AppliedData, level: feature.Applications},

@@ -253,6 +253,7 @@ var handlers = map[string]func(*request) error{
 	"updateStreamApp":        (*request).updateStreamApp,
 	"activateStreamApp":      (*request).activateStreamApp,
 	"dropStreamApp":          (*request).dropPipeline,
+	"publishToStreamApp":     (*request).publishToStreamApp,
 	"askStreamApp":           (*request).askStreamApp, // an ad hoc query of a pipeline's table
 
 	// Serverless functions and secrets.
@@ -317,6 +318,8 @@ var handlers = map[string]func(*request) error{
 	"removeSubscription":   (*request).removeSubscription,
 	"seekSubscription":     (*request).seekSubscription,
 	"clearBacklog":         (*request).clearBacklog,
+	"getStreamsTTL":        (*request).getStreamsTTL,
+	"setStreamsTTL":        (*request).setStreamsTTL,
 	"clearBacklogs":        (*request).clearBacklogs,
 	"removeSubscriptions":  (*request).removeSubscriptions,
 	"pullMessages":         (*request).pullMessages,

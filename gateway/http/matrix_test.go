@@ -153,12 +153,16 @@ func (p *matrixCaller) isAllowedOnContent(o *openapi.Operation, s *sample) bool 
 	case o.Scope == operation.OfContent && (right == operation.Read || right == operation.Authenticated): // the reply is filtered for the caller
 		return true
 	}
-	if o.Tag == "streams" && right == operation.Write && p.restriction == "insert" { // publishing needs no right to read
+	onStream := o.Tag == "streams" || o.PublishOnly
+	if onStream && right == operation.Write && p.restriction == "insert" { // publishing needs no right to read
+		return true
+	}
+	if o.ID == "publishToStreamApp" && (p.restriction == "hidden" || p.restriction == "fixed") { // its sample is an object without such a field
 		return true
 	}
 	// The sample messages meet no rule, and the sample subscription is shared. messagerules_test.go covers the allowed requests.
 	hidesMessages := p.restriction == "rows" || p.restriction == "hidden"
-	if o.Tag == "streams" && !strings.HasSuffix(o.ID, "BySocket") && (o.PublishOnly && p.restriction != "" || hidesMessages && strings.Contains(o.Path, "{subscription}")) {
+	if onStream && !strings.HasSuffix(o.ID, "BySocket") && (o.PublishOnly && p.restriction != "" || hidesMessages && strings.Contains(o.Path, "{subscription}")) {
 		return false
 	}
 	if !hasRight(p.shopRights, right) || p.restriction != "" && !o.FineGrainedAccess {

@@ -21,7 +21,7 @@ const operationsWithoutData = `listCollections getCollection getCollectionProper
 	getSeal getCosts getHome getRights listConflicts createFeedTicket listKeyValueCollections countKeyValueGroup listIndexes getIndex closeCursor runSQL parseQuery explainQuery runBatchedQuery
 	getQueryProperties listRules listFunctions listUserFunctions listFunctionLogs listFunctionDeliveries listPipelineDeliveries checkStreamApp listStreamAppSamples
 	beginTransaction listTransactions getTransaction commitTransaction abortTransaction listGraphs getGraph listVertexCollections listEdgeCollections
-	listStreams getStream nameSubscriptions listSubscriptions setSubscription seekSubscription clearBacklog clearBacklogs acknowledgeMessages extendLease
+	listStreams getStream getStreamsTTL nameSubscriptions listSubscriptions setSubscription seekSubscription clearBacklog clearBacklogs acknowledgeMessages extendLease
 	removeSubscription removeSubscriptions listGuests enterRoom listViews getView getViewProperties listAnalyzers getAnalyzer runQueue`
 
 // These methods of api.Streams and api.Consumers return no messages.

@@ -49,7 +49,7 @@ var shopSetupRequests = []struct{ method, path, body string }{
 	{"POST", "/graph", `{"name":"vaultsecretgraph","edgeDefinitions":[{"collection":"vaultsecretlinks","from":["vaultsecret"],"to":["orders"]}]}`},
 	{"POST", "/restql", `{"query":{"name":"report","value":"FOR o IN orders RETURN o"}}`},
 	{"POST", "/restql", `{"query":{"name":"worksecret","value":"` + vaultQuery + `"}}`},
-	{"PUT", "/pipelines/report", `{"text":"CREATE STREAM news (sum DOUBLE); CREATE TABLE orders (owner STRING, sum DOUBLE); INSERT INTO sums SELECT sum FROM news;"}`},
+	{"PUT", "/pipelines/report", `{"text":"CREATE SOURCE news WITH (type = 'http') (sum DOUBLE); CREATE TABLE orders (owner STRING, sum DOUBLE); INSERT INTO sums SELECT sum FROM news;"}`},
 	{"PUT", "/pipelines/worksecret", `{"text":"CREATE STREAM news (sum DOUBLE); INSERT INTO sums SELECT sum, 'vaultsecret' AS what FROM news;"}`},
 	{"PUT", "/functions/report", `{"code":"export default () => 1","stream":"news"}`},
 	{"PUT", "/functions/report", `{"code":"export default () => 2","stream":"news"}`},

@@ -164,7 +164,7 @@ func TestPathForms(t *testing.T) {
 		}
 	}
 	w.bad(501, 9, "POST", base+"/dynamo/c", "")
-	w.bad(501, 9, "GET", base+"/streams/ttl", "")
+	w.bad(501, 9, "POST", base+"/streams/s/split/9", "")
 }
 
 func TestHostNames(t *testing.T) {

@@ -134,7 +134,7 @@ func (s *sample) request(m *matrix, p *matrixCaller, o *openapi.Operation, own b
 	tenant := cmp.Or(s.id, "demo")
 	path = strings.NewReplacer("{collection}", collection, "{key}", "a1", "{graph}", "roads", "{view}", cmp.Or(id, "c8search_view_orders"), "{analyzer}", "spare", "{name}", name, "{id}", id, "{user}", user, "{number}", number, "{kind}", kind, "{thing}", collection, "{role}", "spare", "{attribute}", "colour", "{batch}", "2", "{type}", "persistent",
 		"{subscription}", cmp.Or(s.id, "mail"), "{namespace}", "c8global._system",
-		"{location}", "syd", "{from}", "fra", "{to}", "syd", "{tenant}", tenant, "{plan}", "free", "{region}", "eu", "{state}", "x", "{file}", "photo", "{device}", "device-1", "{command}", "DBSIZE", "/...", "/x").Replace(o.Path)
+		"{location}", "syd", "{from}", "fra", "{to}", "syd", "{tenant}", tenant, "{plan}", "free", "{region}", "eu", "{state}", "x", "{source}", "news", "{seconds}", "259200", "{file}", "photo", "{device}", "device-1", "{command}", "DBSIZE", "/...", "/x").Replace(o.Path)
 	fill := strings.NewReplacer("$IN", collection, "$ID", id, "$ME", p.name)
 	query := s.query
 	if o.Scope == operation.OfCollection && !strings.Contains(o.Path, "{collection}") {

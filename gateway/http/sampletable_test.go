@@ -170,6 +170,7 @@ var samples = map[string]sample{
 	"updateStreamApp":          {id: "report", body: `{"definition":"@App:name('report') define stream news (sum double); select sum from news insert into sums;"}`},
 	"activateStreamApp":        {id: "report"},
 	"dropStreamApp":            {id: "report"},
+	"publishToStreamApp":       {id: "report", body: `{"sum":1}`},
 	"askStreamApp":             {id: "report", body: `{"query":"SELECT * FROM orders"}`},
 	"visitFunction":            {fails: true}, // no function of the shop is public
 	"listSecrets":              {},
@@ -295,6 +296,8 @@ var samples = map[string]sample{
 	"listStreams":              {},
 	"createStream":             {collection: "fresh"},
 	"getStream":                {collection: "news"},
+	"getStreamsTTL":            {},
+	"setStreamsTTL":            {},
 	"keepStream":               {collection: "news", query: "retention=2d"},
 	"dropStream":               {collection: "news"},
 	"publishMessage":           {collection: "news", body: "news"},

@@ -5,6 +5,8 @@ import (
 	"net/http"
 	"slices"
 
+	"github.com/selvedge-db/selvedge/api"
+	"github.com/selvedge-db/selvedge/api/operation"
 	"github.com/selvedge-db/selvedge/api/pipelines"
 	"github.com/selvedge-db/selvedge/value"
 )
@@ -79,7 +81,7 @@ func (q *request) checkStreamApp() error {
 	if err != nil {
 		return err
 	}
-	if err := q.pipelines().CheckLocations(&q.call, r.Text, r.Locations); err != nil {
+	if err := q.pipelines().Validate(q.ctx, &q.call, r); err != nil {
 		return err
 	}
 	return q.ok(http.StatusOK)
@@ -143,4 +145,27 @@ func (q *request) askStreamApp() error {
 		return err
 	}
 	return q.ok(http.StatusOK, member("records", value.Lazy(append(append([]byte{'['}, b.Rows...), ']'))))
+}
+
+// publishToStreamApp answers POST /streamapps/http/PIPELINE/SOURCE. It publishes the events of the body in one transaction.
+func (q *request) publishToStreamApp() error {
+	source, err := q.pipelines().HTTPSource(&q.call, q.path.at(2), q.path.at(3))
+	if err != nil {
+		return err
+	}
+	body, err := q.read()
+	if err != nil {
+		return err
+	}
+	err = q.api.DoNested(operation.Find("publishMessages"), source.Stream, func() error {
+		messages, err := source.Messages(body)
+		if err == nil {
+			_, err = api.StreamsOf(q.server.service).Publish(q.ctx, &q.call, source.Stream, messages)
+		}
+		return err
+	})
+	if err != nil {
+		return err
+	}
+	return q.ok(http.StatusAccepted)
 }

@@ -24,7 +24,7 @@ func (q *request) streamKind() (api.StreamKind, error) {
 // checkStreamKind keeps a request for a local stream away from the global one of that name, and the reverse.
 func (q *request) checkStreamKind() error {
 	o := q.operation
-	if o.Tag != "streams" || o.ID == "createStream" {
+	if o.Tag != "streams" || o.ID == "createStream" || o.ID == "getStreamsTTL" || o.ID == "setStreamsTTL" {
 		return nil
 	}
 	kind, err := q.streamKind()

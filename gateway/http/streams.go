@@ -116,7 +116,7 @@ func (q *request) createStream() error {
 	if err != nil {
 		return err
 	}
-	created, err := api.StreamsOf(q.server.service).Create(q.ctx, &q.call, api.StreamInfo{Name: q.path.at(1), Local: kind == api.LocalStream, Retention: retention, Compact: compact, Placement: placement})
+	created, err := api.StreamsOf(q.server.service).CreateWithTTL(q.ctx, &q.call, api.StreamInfo{Name: q.path.at(1), Local: kind == api.LocalStream, Retention: retention, Compact: compact, Placement: placement})
 	if err != nil {
 		return err
 	}

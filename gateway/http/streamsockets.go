@@ -56,7 +56,7 @@ func (q *request) ensureTopic() error {
 		return nil
 	}
 	err := q.api.DoNested(operation.Find("createStream"), name, func() error {
-		_, err := streams.Create(q.ctx, &q.call, api.StreamInfo{Name: name, Local: q.path.topicKind == api.LocalStream})
+		_, err := streams.CreateWithTTL(q.ctx, &q.call, api.StreamInfo{Name: name, Local: q.path.topicKind == api.LocalStream})
 		return err
 	})
 	if err != nil && api.AsError(err).Code == api.CollectionExists {

@@ -77,7 +77,7 @@ func TestAmbiguousPathsAreRoutedByMethod(t *testing.T) {
 	for asked, want := range map[string]string{"GET /database/user": "listFabricsInFull", "DELETE /database/user": "dropFabric", "GET /transaction/begin": ": POST", "GET /key/validate": "getKey", "GET /restql/import": "getWorker",
 		"GET /restql/execute": "getWorker", "PUT /document/c?onlyget=true": "readDocuments", "PUT /document/c": "replaceDocuments", "PUT /gharial/g/edge/e": "replaceEdgeDefinition",
 		"GET /document/c/k/l/m": "refuseKey", "PUT /document/c/k/seal": "sealField", "DELETE /document/c/k/seal": ": GET, PUT", "PATCH /database/user": ": GET, DELETE", "GET /nothing": ": ",
-		"HEAD /dynamo": "useLaterParts", "GET /streams/ttl": "useLaterParts", "POST /streams/clearbacklog": "clearBacklogs", "POST /streams/s/expiry/9": "keepStream", "POST /streams/s/split/9": "useLaterParts", "BREW /dynamo/a/b/c/d": "useLaterParts", "POST /user/u": ": GET, PUT, PATCH, DELETE", "POST /user/u/permission": ": ", "GET /apikey/k/roles": "getKeyRoles", "GET /user/u/database/d/c": "listUserLevels"} {
+		"HEAD /dynamo": "useLaterParts", "GET /streams/ttl": "getStreamsTTL", "POST /streams/clearbacklog": "clearBacklogs", "POST /streams/s/expiry/9": "keepStream", "POST /streams/s/split/9": "useLaterParts", "BREW /dynamo/a/b/c/d": "useLaterParts", "POST /user/u": ": GET, PUT, PATCH, DELETE", "POST /user/u/permission": ": ", "GET /apikey/k/roles": "getKeyRoles", "GET /user/u/database/d/c": "listUserLevels"} {
 		method, text, _ := strings.Cut(asked, " ")
 		u, err := url.Parse(text)
 		if err != nil {

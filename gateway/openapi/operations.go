@@ -198,7 +198,7 @@ var groups = []group{
 		{Method: "GET", Path: "/audit", ID: "listAudit", Summary: "Lists the newest entries of the tenant's audit log, in the order of time. It is asked of _system.", Query: `since?: string, until?: string, user?: string, operation?: string, limit?: integer`, Replies: `200 {...Ok, result: [AuditEntry]}`},
 	}},
 	{"others", "What clients of other systems ask, and what has no path of its own.", []Operation{
-		{Method: "*", Path: "/dynamo/...", Also: "* /streams/...; * /streams/ttl; * /streams/ttl/{number}; * /streamapps/...; * /function/...", ID: "useLaterParts", Hidden: true, Summary: "Comes later."},
+		{Method: "*", Path: "/dynamo/...", Also: "* /streams/...; * /streamapps/...; * /function/...", ID: "useLaterParts", Hidden: true, Summary: "Comes later."},
 		{Method: "POST", Path: "/apid/otp", ID: "createStreamPassword", Summary: "Gives a password for one WebSocket of a stream, good for a minute: it stands in the address, as otp.", Replies: `200 {...Ok, otp: string}`},
 		{Method: "GET", ID: "showPage", Hidden: true, Summary: "Shows a page to a browser."},
 		{Method: "*", ID: "startJob", Alone: true, Hidden: true, Summary: "Takes a request to the background."},

@@ -20,5 +20,6 @@ var pipelineOperations = []Operation{
 	{Method: "PUT", Path: "/streamapps/{name}", ID: "updateStreamApp", Summary: "Replaces the program of a pipeline. It keeps its regions and isActive unless the body has them.", Body: `{definition: string, regions?: [string], isActive?: boolean, name?: string}`, Replies: `200 StreamApps`},
 	{Method: "PATCH", Path: "/streamapps/{name}/active", ID: "activateStreamApp", Summary: "Stops or resumes a pipeline.", Query: `active?: boolean`, Replies: `200 StreamApps`},
 	{Method: "POST", Path: "/streamapps/query/{name}", ID: "askStreamApp", Summary: "Reads a table of a pipeline: SELECT ... FROM table WHERE ... ORDER BY ... LIMIT ... Each record is an array of the columns.", Body: `{query: string}`, Replies: `200 {...Ok, records: [[any]]}`},
+	{Method: "POST", Path: "/streamapps/http/{name}/{source}", ID: "publishToStreamApp", Summary: "Publishes the events of the body, in the format of a pipeline's source of the type http, in one transaction. It needs the right to publish to the stream of that source.", Body: `string`, BodyMedia: "application/octet-stream", Replies: `202 Ok`},
 	{Method: "DELETE", Path: "/streamapps/{name}", ID: "dropStreamApp", Summary: "Removes a pipeline.", Replies: `200 Done`},
 }

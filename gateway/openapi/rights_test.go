@@ -53,7 +53,7 @@ func TestFlagsAgreeWithPaths(t *testing.T) {
 		privileged := o.Right == operation.Admin || o.Right == operation.Root || o.Right == operation.Planet
 		for flag, agrees := range map[string]bool{
 			"Audit":        !changes || !privileged || o.Audit == operation.AuditAlways,
-			"Publishes":    o.PublishOnly == (o.Tag == "streams" && o.Right == operation.Write),
+			"Publishes":    o.PublishOnly == (o.Tag == "streams" && o.Right == operation.Write || o.ID == "publishToStreamApp"),
 			"Removes":      o.FreesStorage == (o.Class == operation.Writes && o.Method == "DELETE" || o.ID == "eraseSubject" || o.ID == "acknowledgeMessages" || o.Tag == "redis"),
 			"Unmetered":    o.Unmetered == (o.Alone && o.Class != operation.Streams),                  // Alone: not for batches or background jobs
 			"WritesSystem": o.WritesSystem == (changes && system && !o.Data && o.ID != "validateKey"), // Data: it needs the fabric's contents

@@ -41,10 +41,16 @@ func (e *Event) decodeFields(input *pipeline.Stream, row []value.Value) (hasRow 
 	if input.Topic != nil && !input.Topic.Match(e.Topic, row) {
 		return false, nil
 	}
-	if input.Topic == nil && input.ChangesOf == "" && decodeFlat(e.Payload, input.Fields, row) {
+	payload := e.Payload
+	if input.MapsMessages() {
+		if payload, err = input.Event(payload); payload == nil {
+			return false, err
+		}
+	}
+	if input.Topic == nil && input.ChangesOf == "" && decodeFlat(payload, input.Fields, row) {
 		return true, nil
 	}
-	v, err := value.Parse(e.Payload, value.DefaultLimits)
+	v, err := value.Parse(payload, value.DefaultLimits)
 	if err != nil {
 		return false, fmt.Errorf("the message is not JSON: %w", err)
 	}

@@ -90,7 +90,7 @@ func (c *clocks) add(o sourceClock) {
 	ofInput := func(other sourceClock) bool { return other.Input == o.Input }
 	isOld := o.eventTime != unsetTime && o.eventTime < o.published-maxAhead
 	switch {
-	case in.stream.Kafka() != nil: // one location at a time copies the records, so the previous one has no more
+	case in.stream.HasLink(): // one location at a time copies the records, so the previous one has no more
 		c.list = slices.DeleteFunc(c.list, ofInput)
 	case isOld && c.firstEventWait > 0 && !c.oneOrigin && !in.stream.Local && !slices.ContainsFunc(c.list, ofInput):
 		in.waitingSince, c.inputsDirty = o.published, true

@@ -40,7 +40,7 @@ type previewer interface {
 // canPreview reports whether a query can emit provisional rows. Only the messages of a stream can carry a Revision.
 func (q *query) canPreview() bool {
 	periodic := q.Window != nil && (q.Window.Kind == pipeline.Tumbling || q.Window.Kind == pipeline.Hopping)
-	return periodic && q.Rate == nil && q.Into.Output && !q.Into.Table && q.Into.Sink.Kind == "" && q.Into.Connector == nil
+	return periodic && q.Rate == nil && q.Into.Output && !q.Into.Table && q.Into.Sink.Kind == "" && q.Into.Connector == nil && !q.Into.MapsMessages()
 }
 
 // preview emits provisional rows if the input lags by more than the delay Program.ProvisionalDelay, as it does while a location is

@@ -10,7 +10,7 @@ import { input } from './parts.js'
 
 /** @import {FlowEdge, FlowNode, Graph, Worker} from './flowmodel.js' */
 
-const kindLabels = { http: 'HTTP', mqtt: 'MQTT', kafka: 'Kafka', 'query-worker': 'saved query' }
+const kindLabels = { http: 'HTTP', mqtt: 'MQTT', kafka: 'Kafka', sse: 'SSE', s3: 'S3', 'query-worker': 'saved query' }
 
 /** @param {any} context @returns {{node: HTMLElement, close: () => void}} */
 export function flow(context) {

@@ -15,8 +15,8 @@ import (
 	"github.com/selvedge-db/selvedge/stream/partition"
 )
 
-// A pipeline is a streaming SQL job. Each of its Kafka sources and sinks is buffered in a stream of this database (Stream.Target).
-// A task called a link copies between that stream and Kafka, and stores its progress in a subscription (a durable consumer) of
+// A pipeline is a streaming SQL job. Each of its sources and sinks in another system is buffered in a stream of this database (Stream.Target).
+// A task called a link copies between that stream and that system, and stores its progress in a subscription (a durable consumer) of
 // the stream. This file creates and removes those subscriptions.
 //
 // A deployment first creates the subscriptions, so it can leave them behind if it fails. It then stores the Definition, which has
@@ -43,11 +43,11 @@ func (c linkChange) removed() []*pipeline.Stream {
 	if c.from == nil {
 		return nil
 	}
-	links := slices.Concat(c.from.kafkaLinks())
+	links := slices.Concat(c.from.links())
 	if len(links) == 0 || c.to == nil || c.to.createdAt != c.from.createdAt {
 		return links
 	}
-	kept := slices.Concat(c.to.kafkaLinks())
+	kept := slices.Concat(c.to.links())
 	return slices.DeleteFunc(links, func(s *pipeline.Stream) bool { return hasTarget(kept, s.Target) })
 }
 
@@ -69,8 +69,8 @@ func DeclareLinks(ctx context.Context, db compute.Database, d, previous *Definit
 		}
 	}
 	added := change.added()
-	current := kafkaStreams(d.Text)
-	for _, s := range slices.Concat(d.kafkaLinks()) {
+	current := linkedStreams(d.Text)
+	for _, s := range slices.Concat(d.links()) {
 		from := stream.FromLatest
 		// If the subscription of an existing link has to be recreated, include the rows that the previous program wrote.
 		if !hasTarget(added, s.Target) {
@@ -112,7 +112,7 @@ func ReleaseUnusedLinks(ctx context.Context, env compute.Env, d *Definition) {
 		err = ReleaseLinks(ctx, env.DB, d, stored)
 	}
 	if err != nil {
-		env.Log.Warn("a failed deployment leaves subscriptions for Kafka behind", "pipeline", d.Name, "error", err)
+		env.Log.Warn("a failed deployment leaves the subscriptions of its links behind", "pipeline", d.Name, "error", err)
 	}
 }
 

@@ -14,6 +14,7 @@ import (
 	"github.com/selvedge-db/selvedge/compute/kafka"
 	"github.com/selvedge-db/selvedge/compute/pipeline"
 	"github.com/selvedge-db/selvedge/compute/pipeline/flow"
+	"github.com/selvedge-db/selvedge/compute/remote"
 	"github.com/selvedge-db/selvedge/errcode"
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/internal/env"
@@ -24,7 +25,7 @@ import (
 	"github.com/selvedge-db/selvedge/stream/subscription"
 )
 
-// A pipeline (a streaming SQL job) can read from Kafka or write to it. Each such source or sink is buffered in a stream, a message log
+// A pipeline (a streaming SQL job) can read from another system, such as Kafka, or write to it. Each such source or sink is buffered in a stream, a message log
 // in the fabric, and a link copies the records:
 //
 //	Kafka -> source link -> stream -> pipeline -> stream -> sink link -> Kafka
@@ -43,10 +44,12 @@ const (
 
 // linkState is the checkpoint of a link. It is replicated as JSON with the partition, so that the next owner can resume from it.
 type linkState struct {
-	Offsets  kafka.Offsets `json:"offsets,omitempty"`  // where a source continues in Kafka
-	Expired  uint64        `json:"expired,omitempty"`  // how many rows of a sink expired unsent and are already reported
-	Failure  string        `json:"failure,omitempty"`  // the error that blocks the link, stored so that other locations can show it
-	FailedAt int64         `json:"failedAt,omitempty"` // Unix milliseconds
+	Offsets  kafka.Offsets   `json:"offsets,omitempty"`  // where a source continues in Kafka
+	Position remote.Position `json:"position,omitzero"`  // where any other source continues
+	Batch    int             `json:"batch,omitempty"`    // how many rows a sink is writing to S3
+	Expired  uint64          `json:"expired,omitempty"`  // how many rows of a sink expired unsent and are already reported
+	Failure  string          `json:"failure,omitempty"`  // the error that blocks the link, stored so that other locations can show it
+	FailedAt int64           `json:"failedAt,omitempty"` // Unix milliseconds
 }
 
 // link is what source and sink links share: election, checkpoints and error reports. It stops at its first error. The compute.Supervisor
@@ -65,6 +68,7 @@ type link struct {
 	// These are set once this location owns the partition.
 	owned   *partition.Owned
 	plan    *flow.Plan
+	secrets map[string]string
 	cluster kafka.Config
 }
 
@@ -161,24 +165,45 @@ func (l *link) copy(ctx context.Context) (err error) {
 	if l.plan, err = Compile(l.def.Text); err != nil {
 		return err
 	}
-	l.cluster = kafka.Config{Kafka: l.stream.Kafka(), Credentials: map[string]string{}, Dial: l.HTTP.Dial, Clock: l.Clock}
-	if l.stream.Input {
-		return (&sourceLink{link: l}).runSource(ctx)
+	l.secrets = map[string]string{}
+	l.cluster = kafka.Config{Kafka: l.stream.Kafka(), Credentials: l.secrets, Dial: l.HTTP.Dial, Clock: l.Clock}
+	switch {
+	case !l.stream.Input:
+		return (&sinkLink{link: l, maxRows: maxLinkRecords}).runSink(ctx)
+	case l.stream.Remote() != nil:
+		return (&sourceLink{link: l}).runRemoteSource(ctx)
 	}
-	return (&sinkLink{link: l, maxRows: maxLinkRecords}).runSink(ctx)
+	return (&sourceLink{link: l}).runSource(ctx)
 }
 
-// readSecrets loads the Kafka credentials. It runs before each connection, so a changed password takes effect once the old one fails.
+// id identifies the link to the other system. It is the same at all locations, and differs in a copy of the fabric under another name.
+func (l *link) id() string {
+	return strings.Join([]string{"selvedge", l.Tenant, l.Name, l.def.Name, l.subscription.ID}, ".")
+}
+
+func (l *link) remoteConfig() *remote.Config {
+	return &remote.Config{Remote: l.stream.Remote(), Stream: l.stream, ID: l.id(), Secrets: l.secrets, Dial: l.HTTP.Dial, Clock: l.Clock}
+}
+
+// system names the other system in messages.
+func (l *link) system() string {
+	if r := l.stream.Remote(); r != nil {
+		return strings.ToUpper(string(r.Protocol))
+	}
+	return "Kafka"
+}
+
+// readSecrets loads the credentials. It runs before each connection, so a changed password takes effect once the old one fails.
 func (l *link) readSecrets(ctx context.Context) (err error) {
-	for _, name := range l.cluster.Secrets() {
-		if l.cluster.Credentials[name], err = function.ReadSecret(ctx, l.Fabric, name); err != nil {
+	for _, name := range l.stream.Secrets() {
+		if l.secrets[name], err = function.ReadSecret(ctx, l.Fabric, name); err != nil {
 			return function.SecretError(err, name)
 		}
 	}
 	return nil
 }
 
-// checkCanCommit fails if the link is not allowed to commit. Callers check it first, to avoid work in Kafka that they could not checkpoint.
+// checkCanCommit fails if the link is not allowed to commit. Callers check it first, to avoid work in the other system that they could not checkpoint.
 func (l *link) checkCanCommit() error {
 	return errors.Join(l.Fabric.WritesRefused(), l.subscription.Verify(), l.owned.Verify())
 }
@@ -189,12 +214,15 @@ func (l *link) recordFailure(ctx context.Context, cause error) error {
 		return ctx.Err()
 	}
 	text := cause.Error()
-	if password := l.cluster.Credentials[l.cluster.PasswordSecret]; password != "" {
-		text = strings.ReplaceAll(text, password, "[secret]") // a broker may quote it
+	for _, secret := range l.secrets {
+		if secret != "" {
+			text = strings.ReplaceAll(text, secret, "[secret]") // a broker may quote it
+		}
 	}
-	text = "Kafka of " + l.stream.Name + ", at " + l.Location + ": " + strings.ToValidUTF8(text[:min(len(text), 1000)], "")
+	text = l.system() + " of " + l.stream.Name + ", at " + l.Location + ": " + strings.ToValidUTF8(text[:min(len(text), 1000)], "")
 	if now := l.Clock.WallMs(); text != l.state.Failure && now >= l.state.FailedAt+failureReportInterval.Milliseconds() {
-		failed := linkState{Offsets: l.state.Offsets, Expired: l.state.Expired, Failure: text, FailedAt: now}
+		failed := l.state
+		failed.Failure, failed.FailedAt = text, now
 		if err := l.commit(ctx, nil, l.newOutput(), l.owned.Position.Upto, failed); err != nil {
 			return err
 		}

@@ -1,0 +1,116 @@
+package remote
+
+import (
+	"bufio"
+	"bytes"
+	"encoding/json"
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/eclipse/paho.golang/packets"
+)
+
+var eventStreams = map[string]string{
+	"\uFEFFdata: a\r\ndata:b\r\n\r\n: comment\revent: edit\rid: 1\rdata:  c\r\rdata: d\n\n": `"a\nb" message @; " c" edit @1; "d" message @1; `,
+	"id: 1\n\ndata\n\nid: 2\ndata: cut off\n":                                               `""  @1; `,
+	"id: 1\ndata: a\n\nid: \x00\ndata: b\n\nid\ndata: c\n\n":                                `"a" message @1; "b" message @1; "c" message @; `,
+	"id: 1\ndata: " + strings.Repeat("x", MaxMessageBytes+1) + "\n\ndata: a\n\n":            `"too large" message @1; "a" message @1; `,
+}
+
+func TestEventsAreParsed(t *testing.T) {
+	t.Parallel()
+	for stream, want := range eventStreams {
+		var p eventParser
+		var got strings.Builder
+		err := p.parse(strings.NewReader(stream), func(m Message) error {
+			if m.Err != nil {
+				m.Payload = []byte("too large")
+			}
+			kind, _ := m.Properties.Get("event")
+			_, err := fmt.Fprintf(&got, "%q %s @%s; ", m.Payload, kind.Str(), p.lastID)
+			return err
+		})
+		if err != nil || got.String() != want {
+			t.Errorf("%.80q gives %.200s, %v; want %s", stream, got.String(), err, want)
+		}
+	}
+}
+
+func FuzzEvents(f *testing.F) {
+	for stream := range eventStreams {
+		f.Add(stream[:min(len(stream), 100)] + "retry: 5\n")
+	}
+	f.Fuzz(func(t *testing.T, stream string) {
+		p := eventParser{retry: time.Second}
+		if err := p.parse(strings.NewReader(stream), func(Message) error { return nil }); err != nil || p.retry < minRetry || p.retry > maxRetry || strings.ContainsAny(p.lastID, "\r\n\x00") {
+			t.Errorf("the parser is %+v after %v", p, err)
+		}
+	})
+}
+
+func publishPacket(t testing.TB, payloadBytes int) []byte {
+	var b bytes.Buffer
+	if _, err := (&packets.Publish{Topic: "t", QoS: 1, PacketID: 1, Payload: make([]byte, payloadBytes), Properties: &packets.Properties{}}).WriteTo(&b); err != nil {
+		t.Fatal(err)
+	}
+	return b.Bytes()
+}
+
+func TestLongPacketIsCut(t *testing.T) {
+	t.Parallel()
+	conn := &packetConn{r: bufio.NewReader(bytes.NewReader(append(publishPacket(t, 2*maxPacketBytes), publishPacket(t, 3)...)))}
+	for _, want := range [][2]int{{MaxMessageBytes + 1, maxPacketBytes}, {3, 3}} {
+		p, err := packets.ReadPacket(conn)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if n := len(p.Content.(*packets.Publish).Payload); n < want[0] || n > want[1] {
+			t.Errorf("the payload has %d bytes, want %v", n, want)
+		}
+	}
+}
+
+// FuzzPackets also covers the library's decoder, because a panic in its goroutine would end the location.
+func FuzzPackets(f *testing.F) {
+	f.Add(publishPacket(f, 3))
+	f.Add([]byte("\x20\x06\x00\x00\x03\x21\x00\x0a\x40\x04\x00\x01\x10\x00\x90\x04\x00\x01\x00\x01\xe0\x02\x8e\x00\x30\xff\xff\xff\x7f"))
+	f.Fuzz(func(t *testing.T, data []byte) {
+		for conn := (&packetConn{r: bufio.NewReader(bytes.NewReader(data))}); ; {
+			if _, err := packets.ReadPacket(conn); conn.left > maxPacketBytes {
+				t.Fatalf("a packet has %d bytes", conn.left)
+			} else if err != nil {
+				return
+			}
+		}
+	})
+}
+
+func TestProgressIsBoundedAndSkipsNoUnreadObject(t *testing.T) {
+	t.Parallel()
+	var p progress
+	late := object{Modified: 3, Key: "late"}
+	for i := range maxRemembered + 10 {
+		p.remember(object{Modified: int64(i), Key: "k", etag: fmt.Sprint(i)})
+	}
+	if p.compact([]object{late}); p.Upto.compare(late) >= 0 {
+		t.Errorf("%v covers the unread %v", p.Upto, late)
+	}
+	if p.compact(nil); len(p.Read) != maxRemembered || p.Upto.Modified != 9 {
+		t.Errorf("%d objects are remembered after %v", len(p.Read), p.Upto)
+	}
+}
+
+func TestStoredPositionIsRead(t *testing.T) {
+	t.Parallel()
+	var at Position
+	var p progress
+	err := json.Unmarshal([]byte(`{"of":"1f","mark":"{\"upto\":{\"modified\":5,\"key\":\"a\"},\"read\":[\"2e\"]}","object":"3d","rows":7}`), &at)
+	if err == nil {
+		err = json.Unmarshal([]byte(at.Mark), &p)
+	}
+	if err != nil || at != (Position{Of: "1f", Mark: p.String(), Object: "3d", Rows: 7}) || p.Upto != (object{Modified: 5, Key: "a"}) {
+		t.Errorf("got %+v and %+v, %v", at, p, err)
+	}
+}

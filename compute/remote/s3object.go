@@ -1,0 +1,178 @@
+package remote
+
+import (
+	"bufio"
+	"bytes"
+	"compress/gzip"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"strings"
+
+	"github.com/minio/minio-go/v7"
+
+	"github.com/selvedge-db/selvedge/compute/pipeline"
+	"github.com/selvedge-db/selvedge/rowfile"
+	"github.com/selvedge-db/selvedge/value"
+)
+
+const (
+	maxBufferedObject = 4 << 20   // a larger Parquet file is read in ranges
+	maxParquetMemory  = 256 << 20 // for the current pages of all columns
+)
+
+// download reads one version of an object. It records a failed transfer, which is tried again, unlike an error in the content.
+type download struct {
+	ctx    context.Context
+	bucket *Bucket
+	object object
+	body   io.ReadCloser // of Read; nil before the first
+	err    error
+}
+
+func (d *download) get(ctx context.Context, options minio.GetObjectOptions) (body io.ReadCloser, err error) {
+	if err = options.SetMatchETag(d.object.etag); err == nil {
+		body, _, _, err = d.bucket.client.GetObject(ctx, d.bucket.cfg.Bucket, d.object.Key, options)
+	}
+	return body, err
+}
+
+func (d *download) Read(p []byte) (n int, err error) {
+	if d.body == nil && d.err == nil {
+		d.body, d.err = d.get(d.ctx, minio.GetObjectOptions{})
+	}
+	if d.err != nil {
+		return 0, d.err
+	}
+	body := d.body
+	stalled, cancel := context.WithTimeout(d.ctx, answerTimeout)
+	defer cancel()
+	defer context.AfterFunc(stalled, func() { _ = body.Close() })()
+	if n, err = body.Read(p); !errors.Is(err, io.EOF) {
+		d.err = err
+	}
+	return n, err
+}
+
+func (d *download) ReadAt(p []byte, offset int64) (n int, err error) {
+	want := int(min(int64(len(p)), d.object.size-offset))
+	if want > 0 && d.err == nil {
+		n, d.err = d.readRange(p[:want], offset)
+	}
+	if d.err == nil && n < len(p) {
+		return n, io.EOF
+	}
+	return n, d.err
+}
+
+func (d *download) readRange(p []byte, offset int64) (int, error) {
+	ctx, cancel := context.WithTimeout(d.ctx, transferTimeout)
+	defer cancel()
+	var options minio.GetObjectOptions
+	if err := options.SetRange(offset, offset+int64(len(p))-1); err != nil {
+		return 0, err
+	}
+	body, err := d.get(ctx, options)
+	if err != nil {
+		return 0, err
+	}
+	n, err := io.ReadFull(body, p)
+	return n, errors.Join(err, body.Close())
+}
+
+// readObject emits the rows of an object that follow a position. What is wrong with its content becomes a message with an error.
+func (s *Source) readObject(ctx context.Context, b *Bucket, o object, at Position) error {
+	d, row, key := &download{ctx: ctx, bucket: b, object: o}, 0, strings.ToValidUTF8(o.Key, "\uFFFD")
+	emit := func(document []byte, rowErr error) error {
+		if row++; row <= at.Rows || d.err != nil { // a failed transfer may have cut the row
+			return errors.Join(d.err, ctx.Err())
+		}
+		s.setConnected()
+		at.Rows = row
+		return s.emit(ctx, Message{Key: key, Payload: document, Err: rowErr, Position: new(at),
+			Properties: value.Object(text("key", key), value.Member{Name: "row", Value: value.Int(int64(row))})})
+	}
+	read := readFile
+	if s.cfg.Stream.Format() == pipeline.CSV {
+		read = readCSV
+	}
+	err := read(s.cfg.Stream, d, emit)
+	if d.body != nil {
+		_ = d.body.Close() // the rows have been read
+	}
+	switch code := minio.ToErrorResponse(d.err).Code; {
+	case code == minio.NoSuchKey, code == minio.PreconditionFailed, code == "InvalidObjectState":
+		err, d.err = fmt.Errorf("it was deleted, replaced or archived: %w", d.err), nil
+	case d.err != nil:
+		return fmt.Errorf("reading the object %q: %w", o.Key, d.err)
+	}
+	if err != nil {
+		row = at.Rows // the error may precede the rows that were to be skipped
+		return emit(nil, fmt.Errorf("the rest of the object cannot be read: %w", err))
+	}
+	return nil
+}
+
+func readCSV(source *pipeline.Stream, d *download, emit func([]byte, error) error) error {
+	r := bufio.NewReader(d)
+	if magic, _ := r.Peek(2); string(magic) != "\x1f\x8b" { // download keeps the error
+		return source.ReadCSV(r, emit)
+	}
+	expanded, err := gzip.NewReader(r)
+	if err != nil {
+		return err
+	}
+	return source.ReadCSV(expanded, emit)
+}
+
+// readFile reads JSON or Parquet.
+func readFile(source *pipeline.Stream, d *download, emit func([]byte, error) error) error {
+	in, options := rowfile.Input{Name: d.object.Key, Stream: d}, rowfile.Options{Format: rowfile.JSONL, Budget: memoryBudget{}}
+	if source.Format() == pipeline.Parquet {
+		in, options.Format = rowfile.Input{Name: d.object.Key, At: d, Size: d.object.size}, rowfile.Parquet
+	} else if strings.HasSuffix(strings.TrimSuffix(strings.TrimSuffix(in.Name, ".gz"), ".zst"), ".json") {
+		options.Format = rowfile.JSON
+	}
+	if in.At != nil && in.Size <= maxBufferedObject {
+		data := make([]byte, in.Size)
+		if _, err := d.ReadAt(data, 0); err != nil {
+			return err
+		}
+		in.At = bytes.NewReader(data)
+	}
+	r, err := rowfile.Open(in, options)
+	if err != nil {
+		return errors.New(strings.Replace(err.Error(), "--format", "map.type", 1))
+	}
+	defer func() { _ = r.Close() }() // it only reads
+	for {
+		row, err := r.Next()
+		if errors.Is(err, io.EOF) {
+			return nil
+		}
+		if err == nil {
+			err = emit(row.Document, row.Err)
+		}
+		if err != nil {
+			return err
+		}
+	}
+}
+
+// memoryBudget implements rowfile.Budget. It allows no temporary file.
+type memoryBudget struct{}
+
+func (memoryBudget) Check() error          { return nil }
+func (memoryBudget) ReserveDecoder() error { return nil }
+
+func (memoryBudget) ReserveMemory(total int64) error {
+	if total > maxParquetMemory {
+		return fmt.Errorf("its pages take more than %d bytes: write smaller pages", maxParquetMemory)
+	}
+	return nil
+}
+
+func (memoryBudget) ReserveDisk(int) error {
+	return errors.New("it is an archive, or not in the format of map.type")
+}
