@@ -26,7 +26,7 @@ INSTALLED := node_modules/.package-lock.json
 	cd $* && npm ci --no-audit --no-fund
 
 .PHONY: build install dist packages vet format lint static test test-full test-binary test-stories test-sim test-arm64 race race-compile race-units race-node stress ci ci-foreground ci-background
-.PHONY: jsc8 arangojs openapi client-js board console planet-200 console-check quickjs-check console-lint screenshots bench bench-go sim pipeline-kills region-faults fleet differ layouts fuzz clean
+.PHONY: jsc8 arangojs redis openapi client-js board console planet-200 console-check quickjs-check console-lint screenshots bench bench-go sim pipeline-kills region-faults fleet differ layouts fuzz clean
 .DEFAULT_GOAL := build
 
 build:
@@ -76,7 +76,7 @@ GOTEST = GOGC=400 GOMEMLIMIT=3GiB TEST_SIZE=$(TEST_SIZE) SELVEDGE_BINARY='$(CURD
 # Tests that start locations mostly wait for them, so more run at once than there are cores. The locations share the compiled JavaScript engine.
 ENGINE     := $(CURDIR)/bin/engine
 SERVERTEST  = SELVEDGE_TEST_ENGINE='$(ENGINE)' $(GOTEST) -p 3 -parallel 4
-stress jsc8 arangojs client-js console: export SELVEDGE_TEST_ENGINE := $(ENGINE)
+stress jsc8 arangojs redis client-js console: export SELVEDGE_TEST_ENGINE := $(ENGINE)
 
 SERVERS = ./node ./cmd/selvedge ./gateway/http ./dispatch/dispatchtest ./node/settest ./cmd/selvedge/reshard
 # Of these packages `make test` runs only the tests in QUICK. TestReadme is its story with real processes.
@@ -162,14 +162,14 @@ ci: build
 	$(MAKE) -k -j2 ci-foreground ci-background
 
 ci-foreground:
-	$(MAKE) -j1 format test race-node test-stories console-check console-lint jsc8 arangojs openapi client-js $(CI_EXTRA) console race-units
+	$(MAKE) -j1 format test race-node test-stories console-check console-lint jsc8 arangojs redis openapi client-js $(CI_EXTRA) console race-units
 
 # These checks have no deadlines, so they run while the others wait.
 ci-background:
 	nice -n 19 $(MAKE) -j1 vet static test-sim race-compile test-arm64 quickjs-check
 
-# Published JavaScript clients, and a public validator of OpenAPI documents, against the real binary.
-jsc8 arangojs openapi: %: build apptest/%/$(INSTALLED)
+# Published clients, and a public validator of OpenAPI documents, against the real binary.
+jsc8 arangojs redis openapi: %: build apptest/%/$(INSTALLED)
 	cd apptest/$@ && npm test
 
 # The JavaScript client in Node.js and in a browser, which the tests of the console bring along.

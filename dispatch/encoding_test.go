@@ -10,6 +10,7 @@ import (
 	"unsafe"
 
 	"github.com/selvedge-db/selvedge/dispatch/command"
+	"github.com/selvedge-db/selvedge/redis"
 	"github.com/selvedge-db/selvedge/value"
 )
 
@@ -38,6 +39,7 @@ var addedLater = map[string]bool{"Stats.SpilledBytes": true, "Envelope.CopyRun":
 type filler struct {
 	t                  testing.TB
 	n, flags, onlyFlag int
+	inReply            bool
 }
 
 func (f *filler) fill(v reflect.Value) {
@@ -60,7 +62,12 @@ func (f *filler) fill(v reflect.Value) {
 	case v.Kind() == reflect.Pointer:
 		v.Set(reflect.New(v.Type().Elem()))
 		f.fill(v.Elem())
+	case v.Type() == reflect.TypeFor[[]redis.Reply]() && f.inReply: // the type is recursive
 	case v.Kind() == reflect.Slice:
+		if v.Type() == reflect.TypeFor[[]redis.Reply]() {
+			f.inReply = true
+			defer func() { f.inReply = false }()
+		}
 		v.Set(reflect.MakeSlice(v.Type(), 2, 2))
 		f.fill(v.Index(0))
 		f.fill(v.Index(1))

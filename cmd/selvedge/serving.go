@@ -95,7 +95,7 @@ func (a *app) devCommand() *cobra.Command {
 	f := c.Flags()
 	f.StringVar(&o.locations, "locations", "", "number of locations, or their city or airport codes, such as fra,lon,nyc; any other name gets an unused city (default: those of the data folder, or 10)")
 	f.IntVar(&o.port, "port", 8400, "port of the first location; the next ones follow")
-	f.IntVar(&o.redisPort, "redis-port", 0, "port of the first location for clients of Redis; the next ones follow (default: none)")
+	f.IntVar(&o.redisPort, "redis-port", 0, "port of the first location for clients of Redis, or 0 for none; the next ones follow")
 	f.IntVar(&o.sets, "sets", 0, "replica sets of each location, up to 26; without it those of the data folder, or 1")
 	f.IntVar(&o.machines, "machines", 0, "machines of each location or set, up to 7; without it those of the data folder, or 1")
 	f.StringVar(&o.apiKey, "api-key", "", "API key of the user root, TENANT.KEYID.SECRET (default: generated)")

@@ -219,7 +219,7 @@ func (c *conn) detect(b []byte) (int, error) {
 		return 0, errTLSRequired
 	}
 	for _, p := range cfg.Protocols {
-		if n > 0 && (c.protocol == p.Name || c.protocol == "" && p.Detect(b[0])) {
+		if n > 0 && (c.protocol == "" && p.Detect(b[0]) || c.protocol != "" && c.protocol == p.Name) {
 			_ = plain.SetReadDeadline(time.Time{}) // the caller of Read has set one for its own protocol
 			c.port.serve(p, newPrefixConn(plain, b[:n]))
 			return 0, io.EOF

@@ -45,6 +45,7 @@ var parameterTexts = map[string]string{
 	"file": "Name of the file.", "upload": "Names an upload that can be resumed. Choose a new one for each content.", "attach": "false stores the bytes, and leaves it to a later write to attach them.",
 	"download": "Makes a browser save the file.", "link": "The credential of a link.", "device": "Random name of the device's queue: 8 to 64 letters, digits, - or _.",
 	"after": "earliest, latest, a time, or the id of a message. For documents and key-values, the key before the page.", "subscription": "Name of the subscription.", "room": "Name of the room.", "data": "What others see of the guest, as JSON.", "source": "Name of the source in the program.", "retention": "How long messages are kept, as 12h or 7d.", "force": "Drops it even if it is in use. For a stream, that is the default.", "lease": "Seconds, 30 when absent.", "seconds": "How long messages are kept, in seconds.",
+	"command": "Name of a command of Redis.", "ex": "Appends EX and this number of seconds to the command.",
 	"all": "Of all fabrics of the tenant.", "acrossRegions": "Adds the sharded and placed collections to a feed of all.", "ticket": "In place of the Authorization header, from createFeedTicket or createTicket.",
 }
 

@@ -108,7 +108,16 @@ func mayBeCausedByOne(e *errcode.Error) bool {
 	if e.MayHaveWritten() || e.Code == errcode.Unauthorized {
 		return false
 	}
-	return e.Code == errcode.HomeUnreachable || e.Code == errcode.ReadOnly || e.Code == errcode.UpgradeNeeded || e.RetryAfter == 0 && e.Code != errcode.ShuttingDown
+	switch e.Code {
+	case errcode.HomeUnreachable, errcode.ReadOnly, errcode.UpgradeNeeded:
+		return true
+	}
+	return isStorageLimit(e) || e.RetryAfter == 0 && e.Code != errcode.ShuttingDown
+}
+
+// isStorageLimit goes by the message, because the cause of an error does not travel between machines.
+func isStorageLimit(e *errcode.Error) bool {
+	return e.Code == errcode.TenantLimit && strings.Contains(e.Message, ": stored-bytes ")
 }
 
 func (c *conn) runAlone(args []string, size int) redis.Reply {
@@ -135,9 +144,12 @@ func run[C command.Command[C, R], R any](c *conn, cmd C, bytes int) (result R, e
 // errorReply gives an error of the catalogue the code by which clients of Redis know it.
 func errorReply(err error) redis.Reply {
 	e := errcode.From(err)
+	_, repeatable := e.Advice()
 	code := "ERR"
 	switch {
-	case e.InDoubt:
+	case e.MayHaveWritten() && repeatable.Bool():
+		code = "TRYAGAIN"
+	case e.MayHaveWritten():
 		return redis.Error("ERR " + e.Error() + "; the command may have taken effect")
 	case e.Code == errcode.Unauthorized:
 		code = "NOAUTH"
@@ -145,14 +157,12 @@ func errorReply(err error) redis.Reply {
 		return redis.Error("NOPERM the caller has no right to this database: " + e.Message)
 	case e.Code == errcode.Forbidden, e.Code == errcode.FabricNotFound:
 		code = "NOPERM"
-	case e.Code == errcode.DeadlineExceeded:
-		return redis.Error("ERR " + e.Error() + "; a write may have taken effect")
+	case isStorageLimit(e):
+		code = "OOM"
 	case e.Code == errcode.ReadOnly, e.Code == errcode.CollectionReadOnly:
 		code = "READONLY"
 	case e.Code == errcode.HomeUnreachable, e.Code == errcode.ShuttingDown, e.Code == errcode.Overloaded, e.RetryAfter > 0:
 		code = "TRYAGAIN"
-	case e.Code == errcode.TenantLimit:
-		code = "OOM"
 	}
 	return redis.Error(code + " " + e.Error())
 }

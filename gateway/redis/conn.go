@@ -75,7 +75,7 @@ func (s *server) serve(ctx context.Context, socket net.Conn) {
 	c := &conn{server: s, ctx: ctx, socket: socket, in: resp.NewReader(socket, maxBytesBeforeLogin), address: from.Addr().Unmap(),
 		id: s.accepted.Add(1), version: 2, collection: verbs.Database(0)}
 	c.out.init(socket)
-	c.logOut()
+	c.awaitLogin()
 	for !c.closing {
 		c.handleArrived()
 		c.runPipeline()
@@ -90,6 +90,7 @@ func (s *server) serve(ctx context.Context, socket net.Conn) {
 // handleArrived handles the commands that have arrived whole.
 func (c *conn) handleArrived() {
 	for !c.closing {
+		c.in.MaxBytes = c.login.maxBytes
 		args, size, err := c.in.Next()
 		if err != nil {
 			c.runPipeline()

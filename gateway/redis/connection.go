@@ -110,9 +110,7 @@ func (c *conn) selectDatabase(text string) redis.Reply {
 
 func (c *conn) reset() redis.Reply {
 	c.unwatch()
-	wasAnonymous := c.login.accepted && c.session.Authorization == "" && c.session.Device == nil
 	c.logOut()
-	c.login.triedAnonymous = c.login.triedAnonymous && !wasAnonymous
 	c.transaction, c.version, c.labels.name, c.database, c.collection = nil, 2, "", 0, verbs.Database(0)
 	return redis.Status("RESET")
 }

@@ -22,6 +22,7 @@ type login struct {
 	accepted       bool
 	triedAnonymous bool
 	user           string
+	maxBytes       int // of a command
 }
 
 // envelopeOf reads a user name and a password. The name is USER or FABRIC:USER, with USER as in HTTP Basic. The users default and apikey
@@ -60,7 +61,7 @@ func (c *conn) logIn(user string, e api.Envelope) error {
 	c.dropWatch()
 	c.session.Close()
 	next.PasswordAccepted = true
-	c.session, c.login, c.in.MaxBytes = next, login{accepted: true, user: cmp.Or(user, defaultUser)}, int(maxBytes)
+	c.session, c.login = next, login{accepted: true, user: cmp.Or(user, defaultUser), maxBytes: int(maxBytes)}
 	c.setReadTimeout(0)
 	return nil
 }
@@ -77,14 +78,18 @@ func (c *conn) logInAnonymously() bool {
 
 // logOut forgets the credential. The client must send another in time.
 func (c *conn) logOut() {
-	if c.session != nil {
-		c.session.Close()
+	if !c.login.accepted {
+		return
 	}
-	c.session, c.in.MaxBytes = c.server.dispatcher.NewSession(c.address.String()), maxBytesBeforeLogin
-	if c.login.accepted || c.login.user == "" { // otherwise a client could renew its time without ever logging in
-		c.setReadTimeout(loginTimeout)
-	}
-	c.login = login{user: defaultUser, triedAnonymous: c.login.accepted || c.login.triedAnonymous}
+	wasAnonymous := c.session.Authorization == "" && c.session.Device == nil
+	c.session.Close()
+	c.awaitLogin()
+	c.login.triedAnonymous = !wasAnonymous // a revoked client must not continue as root of an open location
+}
+
+func (c *conn) awaitLogin() {
+	c.session, c.login = c.server.dispatcher.NewSession(c.address.String()), login{maxBytes: maxBytesBeforeLogin}
+	c.setReadTimeout(loginTimeout)
 }
 
 // checkExpiry refuses a ticket or token that has expired since the login.

@@ -94,9 +94,9 @@ func (p *planet) keyWith(name, role string) string {
 }
 
 func (p *planet) cut() (heal func()) {
-	links := p.Node("fra").Links()
-	must(p.t, links.Cut("fra", "lon", false))
-	return links.HealAll
+	p.administer(`PUT /mesh/links/fra/lon {"state":"cut"}`, "")
+	p.administer(`PUT /mesh/links/lon/fra {"state":"cut"}`, "")
+	return func() { p.administer("DELETE /mesh/links", "") }
 }
 
 func receive(t *testing.T, c *redistest.Client, want string) {

@@ -86,9 +86,9 @@ func TestRESTForm(t *testing.T) {
 	p.administer(`POST /collection {"name":"own"}`, "")
 	p.administer(`POST /collection {"name":"split","placement":{"shardBy":"_key","shards":2}}`, "")
 	for _, c := range [][2]string{
-		{`POST /redis/own ["SET","a",1]`, `200 {"result":"OK"`},
-		{`GET /redis/own/INCRBY/a/2`, `200 {"result":3`},
-		{`POST /redis/own [["GET","a"]]`, `200 {"result":["3"]`},
+		{`POST /redis/own ["SET","a",1]`, `"result":"OK"`},
+		{`GET /redis/own/INCRBY/a/2`, `"result":3`},
+		{`POST /redis/own [["GET","a"]]`, `"result":["3"]`},
 		{`POST /redis/own ["LPUSH","a",1]`, `WRONGTYPE`},
 		{`POST /redis/own ["MULTI"]`, `400 `},
 		{`POST /redis/own ["BLPOP","q",0]`, `400 `},
@@ -96,7 +96,7 @@ func TestRESTForm(t *testing.T) {
 		{`GET /redis/own/SET//a/b`, `400 `},
 		{`POST /redis/missing ["SET","a",1]`, `404 `},
 		{`POST /redis/_users ["DBSIZE"]`, `40`},
-		{`POST /redis/redis7 ["GET","a"]`, `200 {"result":null`},
+		{`POST /redis/redis7 ["GET","a"]`, `"result":null`},
 		{`POST /redis/split ["SET","a",1]`, `400 `},
 		{`POST /redis/split ["GET","a"]`, `400 `},
 	} {

@@ -40,7 +40,7 @@ func (c *conn) queue(cmd *redis.Command, args []string, size int) {
 	switch name := cmd.Name; {
 	case name == "select" || name == "auth" || name == "hello" || name == "wait" || strings.HasSuffix(name, "subscribe"):
 		c.refuse(redis.Error("ERR Command not allowed inside a transaction: send '" + name + "' before MULTI or after EXEC"))
-	case t.bytes+size+argumentBytes*len(args) > c.in.MaxBytes:
+	case t.bytes+size+argumentBytes*len(args) > c.login.maxBytes:
 		c.refuse(redis.Error("ERR the transaction is too large: send fewer commands between MULTI and EXEC"))
 	default:
 		t.add(cmd, args, size+argumentBytes*len(args))

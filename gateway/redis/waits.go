@@ -16,7 +16,7 @@ func (c *conn) untilClosed(wait func()) {
 	c.flush()
 	outer, reading := c.ctx, make(chan struct{})
 	ctx, cancel := context.WithCancel(outer)
-	in, limit := c.in, c.in.MaxBytes
+	in, limit := c.in, c.login.maxBytes
 	go func() {
 		defer close(reading)
 		defer cancel()

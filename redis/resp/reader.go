@@ -26,7 +26,7 @@ const errTooLarge = ProtocolError("the command is too large")
 
 // Reader reads commands from a connection.
 type Reader struct {
-	// MaxBytes bounds a command as it is sent. It may change between commands.
+	// MaxBytes bounds a command as it is sent. It may change between calls.
 	MaxBytes int
 
 	source io.Reader
@@ -70,6 +70,9 @@ func (r *Reader) Next() (args []string, size int, err error) {
 	for len(args) == 0 && r.Buffered() > 0 { // empty commands are skipped
 		input := r.buffer[r.start:]
 		input = input[:min(len(input), r.MaxBytes)]
+		if r.parsed > len(input) { // the limit was lowered
+			return nil, 0, errTooLarge
+		}
 		if input[0] == '*' {
 			args, size, err = r.array(input)
 		} else {

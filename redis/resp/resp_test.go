@@ -62,6 +62,19 @@ func TestLargeCommandsAmongSmallOnes(t *testing.T) {
 	}
 }
 
+func TestLimitIsLoweredWithinACommand(t *testing.T) {
+	t.Parallel()
+	r := NewReader(strings.NewReader("*2\r\n$9\r\n123456789\r\n"), 100)
+	_ = r.Fill()
+	if args, _, err := r.Next(); args != nil || err != nil {
+		t.Fatal(args, err)
+	}
+	r.MaxBytes = 10
+	if _, _, err := r.Next(); err != errTooLarge {
+		t.Errorf("got %v", err)
+	}
+}
+
 func FuzzReader(f *testing.F) {
 	for input := range inputs {
 		f.Add([]byte(input))

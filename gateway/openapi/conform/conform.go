@@ -254,6 +254,8 @@ func canonical(path string) []string {
 		if len(segments) > 1 && (segments[1] == "view" || segments[1] == "analyzer") {
 			segments = segments[1:]
 		}
+	case "redis": // the arguments of a command may follow it
+		segments = segments[:min(len(segments), 3)]
 	case "explain":
 		segments = append([]string{"query"}, segments...)
 	}
