@@ -15,7 +15,8 @@ import (
 // tries a pop, so one that has closed pops nothing. Its waiter keeps its place in between.
 
 const (
-	maxWaitMs = 1000
+	// maxWaitMs is below the age at which api.Request.Recheck refuses a caller whose rights have changed in any way.
+	maxWaitMs = 900
 	// waiterTTL is how long the waiter of a connection whose machine has failed can delay those behind it.
 	waiterTTL = 5 * time.Second
 )
