@@ -68,6 +68,7 @@ var tested = map[string]string{
 	"operate/troubleshooting.md": "sh",
 	"reference/c8ql.md":          "http c8ql explain",
 	"reference/search.md":        "http c8ql",
+	"reference/redis.md":         "http",
 	"reference/functions.md":     "c8ql",      // query/fn
 	"reference/rest.md":          "http json", // gateway/http; the one of JSON shows a form
 	"reference/errors.md":        "json",      // api

@@ -31,7 +31,7 @@ func TestGuides(t *testing.T) {
 	if err != nil || len(files) < 2 {
 		t.Fatalf("found %d guides: %v", len(files), err)
 	}
-	for _, file := range append(files, "reference/c8ql.md", "reference/search.md") {
+	for _, file := range append(files, "reference/c8ql.md", "reference/search.md", "reference/redis.md") {
 		if storied[filepath.Base(file)] {
 			continue
 		}

@@ -164,7 +164,7 @@ func indexSpan(start, stop, size int64) span {
 	return span{start, min(stop, size-1) + 1}
 }
 
-func flag(set bool) Reply {
+func oneIf(set bool) Reply {
 	if set {
 		return Integer(1)
 	}

@@ -22,7 +22,7 @@ func getbit(ks Keyspace, args []string) Reply {
 	var v check
 	offset := v.bitOffset(args[2])
 	value, found := v.getString(ks, args[1])
-	return v.or(flag(found && bitAt(value, offset)))
+	return v.or(oneIf(found && bitAt(value, offset)))
 }
 
 func setbit(ks Keyspace, args []string) Reply {
@@ -39,7 +39,7 @@ func setbit(ks Keyspace, args []string) Reply {
 		value[offset/8] |= mask
 	}
 	ks.Put(args[1], rediskey.String, "", string(value))
-	return flag(bitAt(old, offset))
+	return oneIf(bitAt(old, offset))
 }
 
 // bitSpan resolves a range of bytes, or of bits, to one of bits.

@@ -59,5 +59,5 @@ func renamenx(ks Keyspace, args []string) Reply {
 	if free {
 		rename(ks, args)
 	}
-	return flag(free)
+	return oneIf(free)
 }

@@ -89,5 +89,5 @@ func persist(ks Keyspace, args []string) Reply {
 	if expires {
 		ks.SetExpiry(args[1], 0)
 	}
-	return flag(expires)
+	return oneIf(expires)
 }

@@ -128,11 +128,11 @@ func hasMember(t rediskey.Type) runner {
 	return func(ks Keyspace, args []string) Reply {
 		var v check
 		_, found := v.get(ks, args[1], t, args[2])
-		return v.or(flag(found))
+		return v.or(oneIf(found))
 	}
 }
 
-func foundFlag(_ string, found bool) Reply { return flag(found) }
+func oneIfFound(_ string, found bool) Reply { return oneIf(found) }
 
 func lookUpMembers(t rediskey.Type, reply func(value string, found bool) Reply) runner {
 	return func(ks Keyspace, args []string) Reply {

@@ -91,10 +91,11 @@ func isScan(name string) bool {
 }
 
 // RESTResult returns the result of the REST form for the reply to a command. The types are the reference's, which differ by command.
-// Bytes that are not UTF-8 become {"base64": text}, and an infinite score stays a string.
+// Bytes that are not UTF-8 become {"base64": text}, an infinite score stays a string, and an error becomes {"error": text}.
 func RESTResult(args []string, r Reply) value.Value {
 	switch name := args[0]; {
 	case r.Failed():
+		return value.Object(value.Member{Name: "error", Value: value.String(strings.ToValidUTF8(r.Text, "?"))})
 	case isScan(name) && len(r.Items) == 2:
 		return restPage(name, r.Items[0].Text, r.Items[1].Items)
 	case is(name, "hincrby"):

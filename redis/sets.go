@@ -24,7 +24,7 @@ func smove(ks Keyspace, args []string) Reply {
 		ks.Remove(source, rediskey.Set, member)
 		ks.Put(destination, rediskey.Set, member, "")
 	}
-	return flag(found)
+	return oneIf(found)
 }
 
 // combinedSets returns the members that an operation makes of sets.

@@ -158,7 +158,7 @@ var setRows = []row{
 	{"sinterstore", -3, writes, allKeys, storeSets(intersection), "destination key ..."},
 	{"sismember", 3, reads, oneKey, hasMember(rediskey.Set), "key member"},
 	{"smembers", 2, reads, oneKey, listMembers(rediskey.Set, KindSet, namesOnly), "key"},
-	{"smismember", -3, reads, oneKey, lookUpMembers(rediskey.Set, foundFlag), "key member ..."},
+	{"smismember", -3, reads, oneKey, lookUpMembers(rediskey.Set, oneIfFound), "key member ..."},
 	{"smove", 4, writes, twoKeys, smove, "source destination member"},
 	{"spop", -2, writes, oneKey, spop, "key [count]"},
 	{"srandmember", -2, reads, oneKey, randomMembers(rediskey.Set, "", namesOnly), "key [count]"},

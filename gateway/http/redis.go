@@ -66,11 +66,16 @@ func (q *request) answerRedis(commands [][]string, isPipeline bool) error {
 		if replies[0].Failed() {
 			return api.Fail(api.BadParameter, "%s", replies[0].Text)
 		}
-		return q.result(http.StatusOK, redis.RESTResult(commands[0], replies[0]))
+		return q.sendRedisResult(redis.RESTResult(commands[0], replies[0]))
 	}
 	results := make([]value.Value, len(replies)) // the error of one command is its result, because the others have run
 	for i, reply := range replies {
 		results[i] = redis.RESTResult(commands[i], reply)
 	}
-	return q.result(http.StatusOK, value.OwnItems(results))
+	return q.sendRedisResult(value.OwnItems(results))
+}
+
+// sendRedisResult leaves out the member error, as the reference does. Programs compare the whole reply.
+func (q *request) sendRedisResult(result value.Value) error {
+	return q.plain(http.StatusOK, value.Object(member("code", value.Int(http.StatusOK)), member("result", result)))
 }
