@@ -26,7 +26,7 @@ INSTALLED := node_modules/.package-lock.json
 	cd $* && npm ci --no-audit --no-fund
 
 .PHONY: build install dist packages vet format lint static test test-full test-binary test-stories test-sim test-arm64 race race-compile race-units race-node stress ci ci-foreground ci-background
-.PHONY: jsc8 arangojs redis openapi client-js board console planet-200 console-check quickjs-check console-lint screenshots bench bench-go sim pipeline-kills region-faults fleet differ layouts fuzz clean
+.PHONY: jsc8 arangojs redis openapi client-js board console planet-200 console-check quickjs-check console-lint screenshots bench bench-go sim pipeline-kills region-faults fleet differ redis-differ layouts fuzz clean
 .DEFAULT_GOAL := build
 
 build:
@@ -238,6 +238,10 @@ fleet:
 # Random queries through the planner and through the evaluator without one; counts what they reached.
 differ:
 	$(GO) test -count=1 -timeout 2h -v -run 'RandomQueries$$' ./query/querytest/planned -queries $(QUERIES)
+
+# Random commands at a location and in redis-server; compares their replies.
+redis-differ: test-binary
+	$(GOTEST) -timeout 2h -v -run RedisMatchesRedisServer ./apptest -redis-commands 1000000 -redis-seed $(or $(SEED),1)
 
 # Random programs on a plain fabric, and on shards, regions and machines; counts answers and refusals.
 layouts: SEEDS = 500

@@ -53,6 +53,25 @@ async function keyValues(client) {
   await client.deleteKVCollection("pairs");
 }
 
+// The types of results are the reference's, which differ by command.
+async function redis(client) {
+  await client.createCollection("game");
+  const { redis } = client;
+  check(await redis.set("visits", "41", "game"), { code: 200, result: "OK" }, "SET");
+  check((await redis.incr("visits", "game")).result, 42, "INCR");
+  check((await redis.hset("kim", { level: "3", city: "Kyoto" }, "game")).result, 2, "HSET");
+  check((await redis.hincrby("kim", "level", 2, "game")).result, "5", "HINCRBY gives a text");
+  check((await redis.hgetall("kim", "game")).result, ["city", "Kyoto", "level", "5"], "fields by name");
+  await redis.zadd("scores", [0.1, "kim", 7, "ada"], "game");
+  check((await redis.zrange("scores", 0, -1, "game", ["WITHSCORES"])).result, ["kim", 0.1, "ada", 7], "scores are numbers");
+  check((await redis.zpopmin("scores", "game")).result, ["kim", "0.1"], "but not those of a pop");
+  const [cursor, keys] = (await redis.scan(0, "game")).result;
+  check([cursor, keys], ["cursor:visits", ["kim", "scores", "visits"]], "the last page of a scan");
+  check((await redis.scan(cursor, "game")).result, ["0", []], "nothing follows it");
+  await assert.rejects(redis.lpush("visits", ["x"], "game"), /WRONGTYPE/);
+  await client.deleteCollection("game");
+}
+
 async function queries(client) {
   await client.createCollection("numbers");
   const ids = (await client.insertDocumentMany("numbers", [{ n: 1 }, { n: 2 }, { n: 3 }])).map((d) => d._id);
@@ -241,6 +260,7 @@ run("jsc8", async ({ port, apiKey, ca }) => {
   await documents(client);
   await fabrics(client);
   await keyValues(client);
+  await redis(client);
   await queries(client);
   await workers(client);
   await streamApps(client);
