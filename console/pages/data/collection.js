@@ -19,10 +19,12 @@ import { documentView } from './document.js'
 import { reach } from './placement.js'
 import { pointsView } from './points.js'
 import { messagesView } from './messages.js'
+import { hasRedisKeys, redisView } from './rediskeys.js'
 import { subscriptionsView } from './subscriptions.js'
 
 const TABS = [
   { id: 'documents', kinds: ['document', 'edge', 'kv', 'series', 'derived'], label: info => (info.materialized ? 'Rows' : KINDS[kindOf(info)].title), view: host => (host.kind === 'series' ? pointsView(host) : documentsView(host)) },
+  { id: 'redis', kinds: ['document'], label: () => 'Redis keys', view: redisView, when: host => host.kept.hasRedisKeys },
   { id: 'messages', kinds: ['stream'], label: () => 'Messages', view: messagesView },
   { id: 'subscriptions', kinds: ['stream'], label: () => 'Subscriptions', view: subscriptionsView },
   { id: 'indexes', kinds: ['document', 'edge', 'kv', 'derived'], label: () => 'Indexes', view: indexesView },
@@ -90,6 +92,7 @@ export function collectionView(store, name, route, onPlaced = null) {
     host.feed.subscribe(changes => { if (changes.some(c => c.type === 'drop')) gone() })
     showHead(host, head)
     children.show(host.route)
+    if (host.kind === 'document' && !host.info.placement) hasRedisKeys(host).then(has => { host.kept.hasRedisKeys = has; if (has) host.showHead() })
   }
   begin()
   const stop = store.subscribe(changed => {
@@ -150,7 +153,7 @@ function showHead(host, head) {
   const open = route.path[1]
   const selected = tabOf(route, kind)
   const tabs = h('nav', { class: 'views', aria: { label: 'Parts of the collection' } },
-    TABS.filter(t => t.kinds.includes(kind)).map(t => link(store, [name], t.label(info), {
+    TABS.filter(t => t.kinds.includes(kind) && (!t.when || t.when(host) || t === selected)).map(t => link(store, [name], t.label(info), {
       query: t === tabOf({ query: new URLSearchParams() }, kind) ? {} : { tab: t.id }, data: { testid: `data-tab-${t.id}` },
       aria: { current: t.id === (open === undefined || kind === 'stream' ? selected.id : 'documents') ? 'page' : null },
     })))
