@@ -178,7 +178,7 @@ func (d *redisDice) damage(args []string) []string {
 		"9223372036854775807", "-9223372036854775808", "9223372036854775808", "4294967296", "(", "[", "(1", "-", "+",
 		"NX", "XX", "GT", "COUNT", "LIMIT", "WITHSCORES", "LEFT", "REV", "BYSCORE", "EX", "WEIGHTS", "BIT")
 	switch at := 1 + d.IntN(len(args)); {
-	case d.IntN(8) == 0:
+	case d.IntN(3) == 0: // some commands can fail in no other way
 		return args[:1]
 	case at == len(args) || d.IntN(5) == 0:
 		return slices.Insert(args, at, slices.Repeat([]string{junk}, 1+d.IntN(2))...)
