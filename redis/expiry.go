@@ -2,6 +2,7 @@ package redis
 
 import (
 	"math"
+	"strings"
 
 	"github.com/selvedge-db/selvedge/crdt/rediskey"
 )
@@ -39,7 +40,7 @@ func expire(command, unit string) runner {
 			case is(word, "lt"):
 				lt = true
 			default:
-				return Error("ERR Unsupported option " + printable(word, 128))
+				return Error("ERR Unsupported option " + printable(strings.TrimRight(word, "\r\n"), len(word)))
 			}
 		}
 		v.require(!nx || !xx && !gt && !lt, "ERR NX and XX, GT or LT options at the same time are not compatible")
