@@ -18,12 +18,23 @@ import (
 func Serve(in io.Reader, out io.Writer, clock env.Clock, limits quickjs.Limits, folder string) error {
 	debug.SetMaxStack(maxStackBytes)
 	runtime.GOMAXPROCS(max(runtime.GOMAXPROCS(0), maxCalls)) // a function in a long operation occupies a processor
-	c := &child{pool: NewPool(clock, limits), wire: frameWriter{to: out}, calls: map[uint32]*call{}}
-	c.pool.cacheFolder = folder
-	if _, err := c.pool.ensureEngine(context.Background()); err != nil {
+	pool := NewPool(clock, limits)
+	pool.cacheFolder = folder
+	if _, err := pool.ensureEngine(context.Background()); err != nil {
 		return err
 	}
 	debug.FreeOSMemory() // compiling the engine leaves much garbage, and a function could delay a later garbage collection
+	return ServeEngine(in, out, pool)
+}
+
+// Engine runs the calls of a child process. Pool is the engine of functions.
+type Engine interface {
+	Run(ctx context.Context, f *Function, event []byte, host quickjs.Host) (quickjs.Result, error)
+}
+
+// ServeEngine is like Serve for any engine.
+func ServeEngine(in io.Reader, out io.Writer, engine Engine) error {
+	c := &child{engine: engine, wire: frameWriter{to: out}, calls: map[uint32]*call{}}
 	if err := c.wire.send(noCall, kindKeepalive, nil); err != nil {
 		return err
 	}
@@ -49,10 +60,10 @@ func Serve(in io.Reader, out io.Writer, clock env.Clock, limits quickjs.Limits, 
 // process exits beyond it.
 const maxStackBytes = 128 << 20
 
-// child is the state of the child process: its pool and its running calls.
+// child is the state of the child process: its engine and its running calls.
 type child struct {
-	pool *Pool
-	wire frameWriter
+	engine Engine
+	wire   frameWriter
 
 	mu    sync.Mutex
 	calls map[uint32]*call
@@ -121,7 +132,7 @@ func (c *child) dispatch(f frame) error {
 func (k *call) run(f *Function, event []byte) {
 	f.Source = func() (string, error) { return string(k.Ask(sourceMethod, nil)), k.ctx.Err() }
 	f.Shared.Source = func() (string, error) { return string(k.Ask(sharedMethod, nil)), k.ctx.Err() }
-	r, err := k.child.pool.Run(k.ctx, f, event, k)
+	r, err := k.child.engine.Run(k.ctx, f, event, k)
 	if errors.Is(err, context.Canceled) {
 		// Other errors reach the parent as plain text, and it would report them as internal errors.
 		err = &quickjs.Error{Reason: quickjs.Canceled, Message: "the function was stopped, because its caller stopped waiting"}

@@ -7,6 +7,7 @@ import (
 	"io"
 	"log/slog"
 	"os/exec"
+	"slices"
 	"sync"
 	"time"
 
@@ -86,6 +87,9 @@ func NewProcess(command []string, clock env.Clock, log *slog.Logger) *Process {
 	}
 	return p
 }
+
+// Command returns the command of the child processes.
+func (p *Process) Command() []string { return slices.Clone(p.command) }
 
 // Close kills the process. Running calls fail.
 func (p *Process) Close() {

@@ -9,6 +9,7 @@
 //   - A Process answers within its limits whatever a function does: a function that ignores a stop is killed with the process.
 //     Other functions that ran in it get ErrLost: they have returned no result, and can be called again in a new process.
 //   - An action shares its process only with actions, and tenants share one only when more than four run actions at once.
+//   - A call of an Exclusive shares its process with no other running call.
 //   - Tenants get call slots in a Process in turn, so none keeps others from running. An action that waits holds no slot.
 //   - A function that nobody has called for 30 seconds has no instance. A Process that nobody has called for a minute has ended,
 //     or for 15 minutes if it has compiled shared modules.

@@ -1,6 +1,7 @@
 package sandbox
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"sync"
@@ -15,11 +16,18 @@ const (
 
 // callSlots shares the concurrent calls fairly: the next slot goes to the tenant that holds the fewest.
 type callSlots struct {
+	limit int // the number of slots; 0 means maxCalls
+
 	mu      sync.Mutex
 	taken   map[string]int // slots by tenant; has no zero entries
 	total   int
 	waiting []waiter // in order of arrival
 }
+
+func (p *callSlots) size() int { return cmp.Or(p.limit, maxCalls) }
+
+// share is the number of slots that one tenant may hold.
+func (p *callSlots) share() int { return p.size() * MaxCallsPerTenant / maxCalls }
 
 type waiter struct {
 	tenant  string
@@ -29,7 +37,7 @@ type waiter struct {
 // acquire waits for a slot. The caller holds none after an error.
 func (p *callSlots) acquire(ctx context.Context, tenant string) error {
 	p.mu.Lock()
-	if len(p.waiting) == 0 && p.total < maxCalls && p.taken[tenant] < MaxCallsPerTenant {
+	if len(p.waiting) == 0 && p.total < p.size() && p.taken[tenant] < p.share() {
 		p.admit(tenant)
 		p.mu.Unlock()
 		return nil
@@ -65,10 +73,10 @@ func (p *callSlots) release(tenant string) {
 
 // grant hands free slots to eligible waiters. The caller holds p.mu.
 func (p *callSlots) grant() {
-	for p.total < maxCalls {
+	for p.total < p.size() {
 		best := -1
 		for i, w := range p.waiting {
-			if taken := p.taken[w.tenant]; taken < MaxCallsPerTenant && (best < 0 || taken < p.taken[p.waiting[best].tenant]) {
+			if taken := p.taken[w.tenant]; taken < p.share() && (best < 0 || taken < p.taken[p.waiting[best].tenant]) {
 				best = i
 			}
 		}
