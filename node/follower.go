@@ -154,7 +154,7 @@ func (f *follower) awaitApplied(commit replicated.Commit) error {
 // queueEvent runs on the connection's reader, which must not wait for a fabric.
 func (f *follower) queueEvent(body []byte) {
 	e := decodeMeshEvent(body)
-	if e.kind == replicationFrame && len(f.events) >= maxRelayedFrames {
+	if e.mayBeDropped() && len(f.events) >= maxRelayedFrames {
 		return
 	}
 	select {

@@ -10,6 +10,7 @@ import (
 	"sync/atomic"
 
 	"github.com/selvedge-db/selvedge/api"
+	"github.com/selvedge-db/selvedge/compute/room"
 	"github.com/selvedge-db/selvedge/internal/rpc"
 	"github.com/selvedge-db/selvedge/mesh"
 	"github.com/selvedge-db/selvedge/replication"
@@ -89,10 +90,15 @@ const (
 )
 
 func (e meshEvent) sendOn(conn *rpc.Conn) error {
-	if e.kind == replicationFrame && conn.Queued() > maxRelayedBytes {
+	if e.mayBeDropped() && conn.Queued() > maxRelayedBytes {
 		return mesh.ErrOverflow
 	}
 	return conn.Notify(topicMesh, e.encode())
+}
+
+// mayBeDropped reports whether a backlog may cost the event. Replication repeats its frames, and a publication arrives at most once.
+func (e meshEvent) mayBeDropped() bool {
+	return e.kind == replicationFrame || e.kind == roomFrame && room.IsPublication(e.payload)
 }
 
 // relayedStreams is the transport of a follower machine. It sends all frames through the owner.

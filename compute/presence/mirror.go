@@ -16,6 +16,9 @@ type Mirror struct {
 
 // Receive records a frame from another location.
 func (m *Mirror) Receive(location string, frame []byte) error {
+	if room.IsPublication(frame) {
+		return nil
+	}
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if m.peers == nil {

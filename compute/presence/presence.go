@@ -1,5 +1,6 @@
 // Package presence runs the rooms (presence channels) of a fabric, using the state machine of package room. It assigns ids to
 // guests (the clients in a room), keeps a bounded mailbox for each guest, and sends frames to the other locations.
+// It also runs the channels of Redis, whose messages travel in the same frames.
 package presence
 
 import (
@@ -49,6 +50,8 @@ type Rooms struct {
 	cancelRepair context.CancelFunc           // set while a repair is pending
 	work         sync.WaitGroup
 	closed       chan struct{}
+
+	channels channels
 }
 
 // New returns the rooms of a fabric. The function send must not block; its error means that the frame is lost.
@@ -126,8 +129,11 @@ func (r *Rooms) Enter(name string, data json.RawMessage, local bool) (*Guest, er
 	return g, nil
 }
 
-// HasSharedGuests reports whether this location has guests that other locations learn of.
+// HasSharedGuests reports whether this location has guests that other locations learn of, or subscribers of channels.
 func (r *Rooms) HasSharedGuests() bool {
+	if r.channels.subscribers.Load() > 0 {
+		return true
+	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return r.sharedGuests > 0
@@ -211,9 +217,12 @@ func (r *Rooms) SetPeers(locations map[string]bool) {
 // Receive handles a frame from another location.
 func (r *Rooms) Receive(location string, frame []byte) error {
 	r.mu.Lock()
-	defer r.mu.Unlock()
 	result, err := r.machine.Receive(location, frame)
 	r.apply(result)
+	r.mu.Unlock()
+	for _, p := range result.Published {
+		r.channels.deliver(string(p.Channel), string(p.Message))
+	}
 	return err
 }
 
@@ -233,7 +242,7 @@ func (r *Rooms) apply(result room.Result) {
 		}
 	}
 	for _, s := range result.Send {
-		if r.send(s.To, s.Frame) != nil {
+		if r.send(s.To, s.Frame) != nil && !room.IsPublication(s.Frame) {
 			r.machine.MarkFrameLost(s.To)
 			r.scheduleRepair()
 		}

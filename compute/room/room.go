@@ -10,6 +10,7 @@
 package room
 
 import (
+	"bytes"
 	"encoding/json"
 	"fmt"
 	"slices"
@@ -43,6 +44,12 @@ type Event struct {
 	Message json.RawMessage // only for the kind Message
 }
 
+// Publication is a message on a channel of Redis. Channels are apart from rooms, and other locations do not learn of their subscribers.
+type Publication struct {
+	Channel []byte `json:"channel"`
+	Message []byte `json:"message"`
+}
+
 // Envelope is a frame for another location.
 type Envelope struct {
 	To    string
@@ -51,8 +58,9 @@ type Envelope struct {
 
 // Result holds the effects of one input to the Machine.
 type Result struct {
-	Events []Event    // for the guests at this location
-	Send   []Envelope // in this order
+	Events    []Event       // for the guests at this location
+	Send      []Envelope    // in this order
+	Published []Publication // for the subscribers at this location
 }
 
 // Machine holds the rooms of a fabric at one location. It is not safe for concurrent use.
@@ -85,6 +93,7 @@ type frame struct {
 	Entered    []roomGuest   `json:"in,omitempty"`  // guests that joined or changed their data
 	Exited     []roomGuest   `json:"out,omitempty"`
 	Messages   []roomMessage `json:"says,omitempty"`
+	Published  []Publication `json:"pub,omitempty"` // has a frame to itself, which an older release reads as empty
 }
 
 type roomGuest struct {
@@ -124,6 +133,15 @@ func (m *Machine) Broadcast(room, from string, message json.RawMessage, local bo
 	}
 	return r
 }
+
+// Publish sends a publication to all reachable locations.
+func (m *Machine) Publish(p Publication) (r Result) {
+	m.send(&r, &frame{Published: []Publication{p}}, nil)
+	return r
+}
+
+// IsPublication reports whether a frame is one of Publish. Its loss needs no repair.
+func IsPublication(frame []byte) bool { return bytes.HasPrefix(frame, []byte(`{"pub":`)) }
 
 // Guests lists the guests of a room, ordered by id.
 func (m *Machine) Guests(room string) []Guest {
@@ -194,6 +212,7 @@ func (m *Machine) Receive(location string, text []byte) (r Result, err error) {
 	for _, s := range f.Messages {
 		r.Events = append(r.Events, Event{Room: s.Room, Kind: Message, Guest: Guest{ID: s.From}, Message: s.Message})
 	}
+	r.Published = f.Published
 	return r, nil
 }
 
@@ -264,7 +283,7 @@ func (m *Machine) send(r *Result, f *frame, recipients map[string]bool) {
 		if recipients != nil && !recipients[location] {
 			continue
 		}
-		if p.needsList && len(f.Messages) == 0 {
+		if p.needsList && len(f.Messages)+len(f.Published) == 0 {
 			m.sendFullList(r, location)
 			continue
 		}
