@@ -27,7 +27,7 @@ type endedTransaction struct {
 func (s *Service) TakeCarryover(f machineroute.Fabric) *Carryover {
 	area := (&Call{Tenant: f.Tenant, FabricName: f.Name}).area() // the fabric's name in the query engine
 	c := &Carryover{Fabric: f, Tracking: s.queries.Tracking(area), Log: s.Compute.Log(f.Tenant, f.Name).State()}
-	s.Compute.dropLog(f.Tenant, f.Name) // if the fabric returned without a carryover, the log's lines would be published again
+	s.Compute.forget(f.Tenant, f.Name) // if the fabric returned without a carryover, the log's lines would be published again
 	if s.Sets.Several() {
 		c.Found = s.found.export(f)
 	}

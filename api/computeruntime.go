@@ -12,6 +12,7 @@ import (
 	"github.com/selvedge-db/selvedge/compute"
 	"github.com/selvedge-db/selvedge/compute/action"
 	"github.com/selvedge-db/selvedge/compute/function"
+	"github.com/selvedge-db/selvedge/compute/lua"
 	"github.com/selvedge-db/selvedge/compute/program"
 	"github.com/selvedge-db/selvedge/compute/quickjs"
 	"github.com/selvedge-db/selvedge/compute/requests"
@@ -28,6 +29,7 @@ type FunctionRunner = program.Runner
 // ComputeRuntime is what all user code at a location shares: deployed functions, and pipelines (streaming SQL programs).
 type ComputeRuntime struct {
 	Runner  FunctionRunner
+	Scripts *lua.Scripts
 	Sender  *requests.Sender
 	Clock   env.Clock
 	Rand    env.Rand
@@ -55,6 +57,7 @@ func newComputeRuntime(cfg *Config) *ComputeRuntime {
 	if r.Logger == nil {
 		r.Logger = slog.New(slog.DiscardHandler)
 	}
+	r.Scripts = lua.New(cfg.ScriptCommand, cfg.Env, r.Logger)
 	return r
 }
 
@@ -68,8 +71,11 @@ func (r *ComputeRuntime) Log(tenant, fabric string) *trigger.Log {
 	return log.(*trigger.Log)
 }
 
-// dropLog deletes the log of a fabric that was dropped or has left this machine.
-func (r *ComputeRuntime) dropLog(tenant, fabric string) { r.logs.Delete(tenant + "/" + fabric) }
+// forget deletes the log and the cached scripts of a fabric that was dropped or has left this machine.
+func (r *ComputeRuntime) forget(tenant, fabric string) {
+	r.logs.Delete(tenant + "/" + fabric)
+	r.Scripts.Forget(tenant + "/" + fabric)
+}
 
 // scriptsOf returns the user-defined functions of a query, or nil if its text lacks the "::" that their names contain.
 func scriptsOf(s *Service, c *Call, text string) query.Scripts {

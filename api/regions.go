@@ -208,7 +208,7 @@ func (r Regions) Forget(fabrics ...string) {
 	s, tenant := r.Service, r.Call.Tenant
 	for _, name := range fabrics {
 		s.states.drop(tenant, name)
-		s.Compute.dropLog(tenant, name)
+		s.Compute.forget(tenant, name)
 	}
 	inDropped := func(o lease.Owner) bool { return o.Tenant == tenant && slices.Contains(fabrics, o.Fabric) }
 	s.cursors.Evict(inDropped)

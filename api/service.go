@@ -161,6 +161,8 @@ type Config struct {
 	Tracer *tracing.Tracer // nil for none
 	// Functions runs functions in JavaScript. The owner of the Config closes it. When it is nil, functions run in this process.
 	Functions FunctionRunner
+	// ScriptCommand starts a process for the scripts of Redis; see lua.New.
+	ScriptCommand []string
 	// Networks are those with addresses that are not public, to which functions may send requests all the same.
 	Networks []netip.Prefix
 	// Proxy carries the requests of functions and pipelines; nil for none.
@@ -298,6 +300,7 @@ func (s *Service) Close() {
 	s.Scopes.handlers.hub.Close()
 	s.endUsers.Close()
 	s.Compute.close()
+	s.Compute.Scripts.Close()
 	s.Compute.Sender.Close()
 	s.cursors.Close()
 	s.transactions.Close()

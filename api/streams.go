@@ -390,6 +390,12 @@ func (s Streams) Rooms(c *Call, name string, right policy.Right) (_ *presence.Ro
 		return nil, false, err
 	}
 	shut(v)
-	all, err := s.service.rooms(c.Tenant, c.FabricName)
-	return all, coll.Local, orNil(err)
+	all, err := s.service.PresenceOf(c)
+	return all, coll.Local, err
+}
+
+// PresenceOf returns the rooms and channels of the call's fabric. It checks no right.
+func (s *Service) PresenceOf(c *Call) (*presence.Rooms, error) {
+	all, err := s.rooms(c.Tenant, c.FabricName)
+	return all, orNil(err)
 }

@@ -231,7 +231,7 @@ func (s *Service) tenancy() access.Tenancy { return access.TenancyOf(s.access) }
 func (s *Service) ForgetTenant(name string, fabrics []FabricInfo) {
 	for _, f := range withRegions(fabrics) {
 		s.states.drop(name, f)
-		s.Compute.dropLog(name, f)
+		s.Compute.forget(name, f)
 	}
 	ofTenant := func(o lease.Owner) bool { return o.Tenant == name }
 	s.cursors.Evict(ofTenant)

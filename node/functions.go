@@ -12,6 +12,7 @@ import (
 	"slices"
 
 	"github.com/selvedge-db/selvedge/api"
+	"github.com/selvedge-db/selvedge/compute/lua"
 	"github.com/selvedge-db/selvedge/compute/quickjs"
 	outgoing "github.com/selvedge-db/selvedge/compute/requests"
 	"github.com/selvedge-db/selvedge/compute/sandbox"
@@ -70,6 +71,23 @@ func ServeFunctions(in io.Reader, out io.Writer, folder string) error {
 	debug.SetGCPercent(-1)
 	debug.SetMemoryLimit(sandboxHeapLimit)
 	return sandbox.Serve(in, out, env.RealClock(), quickjs.DefaultLimits(), folder)
+}
+
+// AsScripts follows the arguments of a process for functions in one that must call ServeScripts instead.
+const AsScripts = "lua"
+
+// ServeScripts is like ServeFunctions for the scripts of Redis.
+func ServeScripts(in io.Reader, out io.Writer) error {
+	env.Expendable()
+	return lua.Serve(in, out, env.Real(), quickjs.DefaultLimits())
+}
+
+// scriptCommand returns nil without a process for functions. Scripts then run in this process too.
+func scriptCommand(functions *sandbox.Process) []string {
+	if functions == nil {
+		return nil
+	}
+	return append(functions.Command(), AsScripts)
 }
 
 // functionProcess prepares the sandbox process, which starts with the first call. It returns nil without a command.

@@ -26,11 +26,7 @@ func main() {
 	runtime.MemProfileRate = 0 // linking the CPU profiler turns on the sampling of allocations, which only bench --allocprofile reads
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	if runsFunctions(os.Args) { // a signal to the process group ends the location, which then ends this
-		folder := "" // an earlier version that started this one gave none
-		if len(os.Args) > 2 {
-			folder = os.Args[2]
-		}
-		if err := node.ServeFunctions(env.Polled(os.Stdin), os.Stdout, folder); err != nil {
+		if err := serveSandbox(os.Args[2:]); err != nil {
 			fmt.Fprintln(os.Stderr, err)
 			os.Exit(exitFailed)
 		}
@@ -50,6 +46,19 @@ func main() {
 const asFunctions = "run-functions"
 
 func runsFunctions(args []string) bool { return len(args) > 1 && args[1] == asFunctions }
+
+// serveSandbox takes the arguments that follow asFunctions.
+func serveSandbox(args []string) error {
+	in := env.Polled(os.Stdin)
+	if len(args) > 1 && args[1] == node.AsScripts {
+		return node.ServeScripts(in, os.Stdout)
+	}
+	folder := "" // an earlier version that started this one gave none
+	if len(args) > 0 {
+		folder = args[0]
+	}
+	return node.ServeFunctions(in, os.Stdout, folder)
+}
 
 // functionRunner is the command for that: the program that runs, also after an upgrade has replaced its file.
 func functionRunner() []string {
