@@ -31,6 +31,8 @@ var receivers = byName(
 	receiverOf(command.RedisAwaitPush{}),
 	receiverOf(command.RedisAwaitCopies{}),
 	receiverOf(command.RedisConnect{}),
+	receiverOf(command.RedisSubscribe{}),
+	receiverOf(command.RedisReceive{}),
 
 	// Queries and transactions.
 	receiverOf(command.Query{}),

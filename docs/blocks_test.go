@@ -21,6 +21,7 @@ var tested = map[string]string{
 	"guides/promises.md":         "sh",      // apptest
 	"guides/permissions.md":      "sh",      // apptest
 	"guides/mqtt.md":             "sh ini",  // apptest
+	"guides/redis-scripts.md":    "sh",      // apptest
 	"guides/change-feeds.md":     "http js", // the script: apptest/console
 	"guides/live-queries.md":     "http js", // likewise
 	"guides/presence.md":         "http js", // likewise

@@ -18,6 +18,7 @@ import (
 var storied = map[string]bool{"quickstart.md": true, "go-client.md": true, "clients.md": true, "demos.md": true, "devices.md": true, "command-line.md": true, "exporting.md": true, "files.md": true, "importing.md": true, "sharding.md": true,
 	"search.md": true, "embeddings.md": true,
 	"bundling.md": true, "migrations.md": true, // cmd/selvedge/bundle and gateway/http
+	"redis-scripts.md":    true,                              // apptest
 	"offline.md":          true,                              // client/js
 	"regional-compute.md": true,                              // node
 	"connectors.md":       true, "pipeline-formats.md": true, // compute/pipelinerunner

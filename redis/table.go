@@ -247,7 +247,7 @@ var scriptRows = []row{
 
 var pubSubRows = []row{
 	{"psubscribe", -2, noScript, noKey, nil, "pattern ..."},
-	{"publish", 3, reads, noKey, nil, "channel message"},
+	{"publish", 3, writes, noKey, nil, "channel message"},
 	{"pubsub", -2, reads, noKey, nil, "CHANNELS [pattern]|NUMSUB [channel ...]|NUMPAT"},
 	{"punsubscribe", -1, noScript, noKey, nil, "[pattern ...]"},
 	{"subscribe", -2, noScript, noKey, nil, "channel ..."},

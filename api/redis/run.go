@@ -66,6 +66,7 @@ func Run(ctx context.Context, s *api.Service, c *api.Call, b Batch) ([]redis.Rep
 	if err != nil {
 		return nil, api.AsError(c.RedactError(err))
 	}
+	x.sendOutbox()
 	return x.replies, nil
 }
 
@@ -78,12 +79,16 @@ type execution struct {
 	watch    *fabric.KeyWatch
 	keyspace keyspace // of the last attempt
 	replies  []redis.Reply
+	outbox   outbox
 }
 
 func (x *execution) execute() error {
 	c := x.call
 	if err := x.authorize(); err != nil {
 		return err
+	}
+	if x.usesOnlyChannels() {
+		return x.readMissing()
 	}
 	coll, exists := c.Fabric.Collection(x.Collection)
 	if !exists && IsDatabase(x.Collection) {
@@ -205,7 +210,7 @@ func (x *execution) write() error {
 func (x *execution) runCommands(stored redis.Keyspace) error {
 	ks := &x.keyspace
 	*ks = keyspace{Keyspace: stored, execution: x}
-	x.replies = make([]redis.Reply, len(x.Commands))
+	x.replies, x.outbox = make([]redis.Reply, len(x.Commands)), outbox{}
 	var replyBytes int64
 	for i, args := range x.Commands {
 		x.replies[i] = x.runCommand(args)
@@ -223,10 +228,14 @@ func (x *execution) runCommand(args []string) redis.Reply {
 	switch {
 	case cmd == nil:
 		return failure
-	case cmd.Handler != redis.Data:
+	case cmd.Handler == redis.Connection, cmd.Handler == redis.PubSub && cmd.NoScript:
 		return redis.Error("ERR '" + cmd.Name + "' needs a connection in the protocol of Redis")
 	case cmd.Write && !x.Write:
 		return redis.Error("ERR Write commands are not allowed here")
+	case cmd.Handler == redis.Script:
+		return x.runScript(cmd, args)
+	case cmd.Handler == redis.PubSub:
+		return x.runOnChannels(cmd, args)
 	}
 	x.keyspace.readBytes = 0
 	return cmd.Run(&x.keyspace, args)

@@ -223,9 +223,9 @@ func (h *host) command(args []string) redis.Reply {
 		return redis.Error("ERR Wrong number of args calling Redis command from script")
 	case c == nil:
 		return failure
-	case c.NoScript:
+	case c.NoScript, c.Blocking:
 		return redis.Error("ERR This Redis command is not allowed from script")
-	case h.readOnly && (c.Write || c.Name == "publish"):
+	case h.readOnly && c.Write:
 		return redis.Error("ERR Write commands are not allowed from read-only scripts.")
 	}
 	return h.call(args)

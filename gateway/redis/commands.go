@@ -3,6 +3,7 @@ package redis
 import (
 	"strings"
 
+	verbs "github.com/selvedge-db/selvedge/api/redis"
 	"github.com/selvedge-db/selvedge/dispatch"
 	"github.com/selvedge-db/selvedge/dispatch/command"
 	"github.com/selvedge-db/selvedge/errcode"
@@ -36,7 +37,7 @@ func check(args []string) (*redis.Command, redis.Reply) {
 // handle runs a command, or queues it.
 func (c *conn) handle(args []string, size int) {
 	cmd, failure := check(args)
-	if cmd != nil && c.login.accepted && c.transaction == nil && isPipelined(cmd) {
+	if cmd != nil && c.login.accepted && c.transaction == nil && c.subscriber == nil && isPipelined(cmd) {
 		if c.pipeline.add(cmd, args, size); len(c.pipeline.commands) == maxPipelineCommands {
 			c.runPipeline()
 		}
@@ -50,8 +51,11 @@ func (c *conn) handle(args []string, size int) {
 		c.refuse(failure)
 	case !c.login.accepted && !precedesLogin(cmd.Name) && !c.logInAnonymously():
 		c.refuse(redis.Error("NOAUTH Authentication required."))
+	case c.subscriber != nil && c.answerSubscriber(cmd, args):
 	case c.transaction != nil && !controlsTransaction(cmd.Name):
 		c.queue(cmd, args, size)
+	case isSubscription(cmd.Name):
+		c.changeSubscriptions(cmd.Name, args[1:], size)
 	case cmd.Blocking:
 		c.reply(c.pop(cmd, args, size))
 	case usesKeys(cmd):
@@ -63,7 +67,7 @@ func (c *conn) handle(args []string, size int) {
 
 // usesKeys reports whether a command runs in a database. The others need no right to one.
 func usesKeys(cmd *redis.Command) bool {
-	return cmd.Handler == redis.Script || cmd.Handler == redis.Data && !cmd.Keyless
+	return cmd.Handler == redis.Script || cmd.Handler == redis.PubSub || cmd.Handler == redis.Data && !cmd.Keyless
 }
 
 func isPipelined(cmd *redis.Command) bool {
@@ -122,7 +126,11 @@ func isStorageLimit(e *errcode.Error) bool {
 
 func (c *conn) runAlone(args []string, size int) redis.Reply {
 	cmd, _ := check(args)
-	replies, err := run(c, command.Redis{Collection: c.collection, Commands: [][]string{args}, Write: cmd.Write}, size)
+	collection := c.collection
+	if cmd.Handler == redis.PubSub {
+		collection = verbs.ChannelCollection()
+	}
+	replies, err := run(c, command.Redis{Collection: collection, Commands: [][]string{args}, Write: cmd.Write}, size)
 	if err != nil {
 		return errorReply(err)
 	}
@@ -130,15 +138,26 @@ func (c *conn) runAlone(args []string, size int) redis.Reply {
 }
 
 // run passes a command of some bytes to package dispatch. It logs the client out if its credential is no longer valid.
-func run[C command.Command[C, R], R any](c *conn, cmd C, bytes int) (result R, err error) {
+func run[C command.Command[C, R], R any](c *conn, cmd C, bytes int) (R, error) {
+	result, err := dispatchChecked(c, cmd, bytes)
+	c.logOutIfRefused(err)
+	return result, err
+}
+
+func dispatchChecked[C command.Command[C, R], R any](c *conn, cmd C, bytes int) (result R, err error) {
 	if err = c.checkExpiry(); err == nil {
 		c.session.BodyBytes = bytes
 		result, err = dispatch.Run(c.ctx, c.session, cmd)
 	}
+	return result, err
+}
+
+func (c *conn) logOutIfRefused(err error) {
 	if err != nil && errcode.From(err).Code == errcode.Unauthorized {
+		c.closing = c.closing || c.subscriber != nil // a client would not notice that its subscriptions have ended
+		c.unsubscribeAll()
 		c.logOut()
 	}
-	return result, err
 }
 
 // errorReply gives an error of the catalogue the code by which clients of Redis know it.

@@ -68,6 +68,7 @@ type conn struct {
 	pipeline    batch  // commands that have not run yet
 	transaction *batch // nil outside of MULTI
 	watch       watch
+	subscriber  *subscriber // nil without subscriptions
 }
 
 func (s *server) serve(ctx context.Context, socket net.Conn) {
@@ -83,6 +84,7 @@ func (s *server) serve(ctx context.Context, socket net.Conn) {
 		c.closing = c.closing || c.in.Fill() != nil
 	}
 	c.unwatch()
+	c.unsubscribeAll()
 	c.session.Close()
 	c.out.wait()
 }

@@ -109,6 +109,7 @@ func (c *conn) selectDatabase(text string) redis.Reply {
 }
 
 func (c *conn) reset() redis.Reply {
+	c.unsubscribeAll()
 	c.unwatch()
 	c.logOut()
 	c.transaction, c.version, c.labels.name, c.database, c.collection = nil, 2, "", 0, verbs.Database(0)

@@ -49,6 +49,12 @@ func (o *output) send(data []byte, inline bool, limit int) bool {
 	return !o.failed
 }
 
+func (o *output) unsentBytes() int {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	return o.unsent
+}
+
 func (o *output) writeBacklog() {
 	for len(o.backlog) > 0 {
 		data := o.backlog

@@ -1,0 +1,189 @@
+package redis
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/selvedge-db/selvedge/api"
+	"github.com/selvedge-db/selvedge/compute/presence"
+	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/redis"
+)
+
+// Channels belong to a fabric, and have the rights of its database 0. A subscriber is a lease, which its connection polls like a waiter.
+
+const (
+	// subscriberTTL is how long the subscriber of a connection whose machine has failed still counts as a receiver.
+	subscriberTTL     = 15 * time.Second
+	maxPublishedBytes = 16 << 20 // by one transaction
+)
+
+// The types in which a gateway subscribes and receives.
+type (
+	Subscription = presence.Subscription
+	Delivery     = presence.Delivery
+)
+
+// ChannelCollection returns the collection whose rights apply to channels.
+func ChannelCollection() string { return Database(0) }
+
+func openChannels(s *api.Service, c *api.Call, write bool) (*presence.Rooms, error) {
+	if err := authorizeOn(c, ChannelCollection(), write); err != nil {
+		return nil, api.AsError(err)
+	}
+	return s.PresenceOf(c)
+}
+
+// outbox holds what an attempt of a transaction has published, until it has committed.
+type outbox struct {
+	channels *presence.Rooms
+	messages []Delivery
+	bytes    int
+}
+
+// usesOnlyChannels reports whether the batch can run without its database, which it then must not create.
+func (x *execution) usesOnlyChannels() bool {
+	return !slices.ContainsFunc(x.Commands, func(args []string) bool {
+		cmd, _ := redis.Check(args)
+		return cmd == nil || cmd.Handler != redis.PubSub
+	})
+}
+
+// runOnChannels runs PUBLISH or PUBSUB.
+func (x *execution) runOnChannels(cmd *redis.Command, args []string) redis.Reply {
+	channels, err := openChannels(x.service, x.call, cmd.Write)
+	if x.keyspace.fail(err); err != nil {
+		return redis.Reply{}
+	}
+	if cmd.Name == "pubsub" {
+		return describeChannels(channels, args[1], args[2:])
+	}
+	o, channel, message := &x.outbox, args[1], args[2]
+	if len(channel) > presence.MaxChannelBytes || len(message) > presence.MaxMessageBytes {
+		return redis.Error(fmt.Sprintf("ERR a channel may have %d bytes, and a message %d", presence.MaxChannelBytes, presence.MaxMessageBytes))
+	}
+	if o.bytes += len(channel) + len(message) + itemBytes; o.bytes > maxPublishedBytes {
+		x.keyspace.fail(api.Fail(api.ResourceLimit, "a transaction may publish at most %d bytes", maxPublishedBytes))
+	}
+	o.channels, o.messages = channels, append(o.messages, Delivery{Channel: channel, Message: message})
+	return redis.Integer(int64(channels.Receivers(channel)))
+}
+
+// sendOutbox publishes the messages of the last attempt. They stay at this location if the keys of database 0 do.
+func (x *execution) sendOutbox() {
+	if len(x.outbox.messages) == 0 {
+		return
+	}
+	coll, exists := x.call.Fabric.Collection(ChannelCollection())
+	for _, m := range x.outbox.messages {
+		// The texts may be parts of a larger buffer, which a mailbox would keep.
+		x.outbox.channels.Publish(strings.Clone(m.Channel), strings.Clone(m.Message), exists && coll.Local)
+	}
+}
+
+func describeChannels(channels *presence.Rooms, subcommand string, args []string) redis.Reply {
+	var items []redis.Reply
+	switch name := strings.ToLower(subcommand); {
+	case name == "numpat" && len(args) == 0:
+		return redis.Integer(int64(channels.CountPatterns()))
+	case name == "numsub":
+		for _, channel := range args {
+			items = append(items, redis.Bulk(channel), redis.Integer(int64(channels.CountSubscribers(channel))))
+		}
+	case name == "channels" && len(args) == 1 && len(args[0]) > redis.MaxPatternBytes:
+		return redis.Error(fmt.Sprintf("ERR the pattern has more than %d bytes; use a shorter one", redis.MaxPatternBytes))
+	case name == "channels" && len(args) <= 1:
+		for _, channel := range slices.Sorted(slices.Values(channels.Channels())) {
+			if len(args) == 0 || redis.Match(args[0], channel) {
+				items = append(items, redis.Bulk(channel))
+			}
+		}
+	default:
+		return redis.Error(fmt.Sprintf("ERR unknown subcommand or wrong number of arguments for %.128q. PUBSUB has CHANNELS, NUMSUB and NUMPAT.", subcommand))
+	}
+	return redis.Array(items...)
+}
+
+type subscriber struct {
+	*presence.Subscriber
+	fabric *fabric.Fabric
+}
+
+func (s *subscriber) observed() *fabric.Fabric { return s.fabric }
+
+func errSubscriberLost() error {
+	return api.Fail(api.Overloaded, "the subscriptions have ended, for example because the fabric has moved: connect and subscribe again")
+}
+
+// SubscriptionChange adds subscriptions to a subscriber, or removes them.
+type SubscriptionChange struct {
+	Subscriber    string // empty for a new one
+	Remove        bool
+	Subscriptions []Subscription
+}
+
+// ChangeSubscriptions returns the id of the subscriber. Release ends it.
+func ChangeSubscriptions(s *api.Service, c *api.Call, change SubscriptionChange) (id string, err error) {
+	channels, err := openChannels(s, c, false)
+	if err != nil {
+		return "", err
+	}
+	if id = change.Subscriber; id != "" {
+		item, _ := s.Connections.Peek(ownerOf(c), id) // a poll holds the lease, and a Subscriber is safe for concurrent use
+		existing, ok := item.(*subscriber)
+		if !ok || existing.fabric != c.Fabric {
+			return "", errSubscriberLost()
+		}
+		return id, existing.apply(change)
+	}
+	created := &subscriber{channels.NewSubscriber(), c.Fabric}
+	if err = created.apply(change); err == nil {
+		if id, err = s.Connections.Put(ownerOf(c), created, subscriberTTL, false); err == nil {
+			return id, nil
+		}
+		err = errTooManyLeases()
+	}
+	created.Close()
+	return "", err
+}
+
+func (s *subscriber) apply(change SubscriptionChange) error {
+	if change.Remove {
+		s.Unsubscribe(change.Subscriptions)
+		return nil
+	}
+	return subscriberError(s.Subscribe(change.Subscriptions))
+}
+
+// Receive waits for at most a second, and returns the messages that have arrived for a subscriber.
+func Receive(ctx context.Context, s *api.Service, c *api.Call, id string) ([]Delivery, error) {
+	if _, err := openChannels(s, c, false); err != nil {
+		return nil, err
+	}
+	held, sub := take[*subscriber](ctx, s, c, id)
+	if held == nil {
+		return nil, errSubscriberLost()
+	}
+	defer held.Return()
+	ctx, cancel := waitContext(ctx, maxWaitMs)
+	defer cancel()
+	if sub.Wait(ctx); s.CheckRightsUnchanged(c) != nil {
+		return nil, nil // the next poll has the new rights
+	}
+	messages, err := sub.Take()
+	return messages, subscriberError(err)
+}
+
+func subscriberError(err error) error {
+	switch {
+	case err == nil:
+		return nil
+	case errors.Is(err, presence.ErrClosed):
+		return errSubscriberLost()
+	}
+	return api.Fail(api.ResourceLimit, "%v", err)
+}
