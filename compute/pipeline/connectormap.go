@@ -205,7 +205,7 @@ func (s *Stream) Events(payload []byte, property func(name string) value.Value) 
 			event = inner // unwraps {"event": {...}}, for compatibility
 		}
 		if event.Kind() != value.KindObject {
-			if len(m.attributes) == 0 {
+			if len(m.attributes) == 0 || s.Remote() != nil && len(m.columns) > 0 && !m.readsPayload() { // a topic filter also adds attributes
 				return nil, fmt.Errorf("the event is %s, want an object with the fields of %s", item.Kind(), s.Name)
 			}
 			event = value.Object()

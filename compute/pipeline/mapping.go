@@ -94,8 +94,10 @@ func (s *Stream) applyMappingOption(option, setting string) (hint string) {
 		return formatHint
 	case s.form != formSource && s.form != formSink:
 		return "only CREATE SOURCE and CREATE SINK can have a mapping"
-	case name == "type":
-		m.format = format
+	}
+	m.isExtended = m.isExtended || s.Connector == nil // earlier releases need the type first
+	if name == "type" {
+		m.format = Format(setting)
 		return ""
 	}
 	word, _, _ := strings.Cut(name, ".")

@@ -62,6 +62,8 @@ var textPayloads = []struct{ options, payload, want string }{
 	{httpText + ", map.event.grouping.enabled = 'true'", "v:1,\nw:'a'\n~~~~~~~~~~\nv:null,\nw:b\n", `{"v":1,"w":"a"} {"v":null,"w":"b"}`},
 	{httpText + `, map.event.grouping.enabled = 'true', map.delimiter = '\n', map.regex.A = 'n=(\d+)', map.attributes.v = 'A[1]', map.fail.on.missing.attribute = 'false'`,
 		"n=1\r\n\nnone", `{"v":1} {"v":null}`},
+	{"map.type = 'text', map.regex.A = '.', map.attributes.v = 'A', " + kafkaSource, "1", `{"v":1}`},
+	{broker + ", topic = 'a/{{w}}'", "21.5", "want an object"},
 	{"type = 'http', fail.on.missing.attribute = 'true'", `{"v":1}`, "no value for w"},
 }
 
