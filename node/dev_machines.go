@@ -154,7 +154,7 @@ func (p devPorts) Dial(ctx context.Context, network, address string) (net.Conn, 
 func (d *Dev) machineConfig(c Config, i, set, k int) Config {
 	location := c.Location.Name
 	c.Data = devMachineFolder(d.cfg.Data, location, set, k)
-	c.FunctionCommand = d.cfg.FunctionCommand // a machine does not use the shared process
+	c.FunctionCommand = d.cfg.FunctionCommand                                                                                              // a machine does not use the shared process
 	c.HTTP.Listen, c.HTTP.FallbackURL = d.cfg.clientAddress(i, set*d.cfg.Machines+k), "http://"+d.cfg.clientAddress(i, set*d.cfg.Machines) // the set keeps its URL after a failover
 	c.Redis.Listen = d.cfg.redisAddress(i, set*d.cfg.Machines+k)
 	c.Machine = MachineConfig{Name: devMachineName(set, k), Listen: devMachineAddress(location, set, k), Timeout: devMachineTimeout}
