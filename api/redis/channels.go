@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/selvedge-db/selvedge/access/policy"
 	"github.com/selvedge-db/selvedge/api"
 	"github.com/selvedge-db/selvedge/compute/presence"
 	"github.com/selvedge-db/selvedge/fabric"
@@ -34,6 +35,9 @@ func ChannelCollection() string { return Database(0) }
 func openChannels(s *api.Service, c *api.Call, write bool) (*presence.Rooms, error) {
 	if err := authorizeOn(c, ChannelCollection(), write); err != nil {
 		return nil, api.AsError(err)
+	}
+	if !c.Rights.Collection(ChannelCollection()).SeesAll() { // the request may have been admitted for another database
+		return nil, api.AsError(policy.Missing(policy.Read, ChannelCollection()))
 	}
 	return s.PresenceOf(c)
 }
