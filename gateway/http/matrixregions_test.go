@@ -68,7 +68,8 @@ func TestReadMatrixInRegions(t *testing.T) {
 	w.placeShop() // stores the rows of the test collections in the region eu
 	m := newReadMatrix(t, w.world, w.member.service, euRegionHeader...)
 	paths := slices.DeleteFunc(readPaths(), func(p readPath) bool {
-		return regexp.MustCompile(readsDefinitions).MatchString(p.operation + " " + p.variant) || strings.HasPrefix(p.operation, "runRedis") // no region has keys of Redis
+		// No region has keys of Redis.
+		return regexp.MustCompile(readsDefinitions).MatchString(p.operation+" "+p.variant) || strings.HasPrefix(p.operation, "runRedis")
 	})
 	paths = append(paths, readPath{operation: "followChanges", variant: "a collection", filtersRows: true,
 		read: viaEventStream("GET", "/changes?collection=orders&since=start", "", "the last change")}) // which viaCollectionStream has written
